@@ -111,16 +111,20 @@ bool osd_pg_is_sorted(const struct osd_pg *pg)
     return is_sorted;
 }
 
+struct split_clone {
+    uint64_t root;
+    const struct map_image *image;
+};
+
 struct split_places {
     const struct map *map;
-    const struct map_image **clones; /* by their roots; NULL: nobody has asked yet */
+    struct split_clone *clones; /* by their roots; NULL: nobody has asked yet */
     uint32_t clones_count;
 };
 
 static int clone_compare(const void *a, const void *b)
 {
-    const struct map_image *x = *(const struct map_image *const *)a;
-    const struct map_image *y = *(const struct map_image *const *)b;
+    const struct split_clone *x = a, *y = b;
 
     return (x->root > y->root) - (x->root < y->root);
 }
@@ -128,20 +132,21 @@ static int clone_compare(const void *a, const void *b)
 /* There may be a hundred thousand, so they are sorted once for all that a step looks at. */
 static const struct map_image *split_clone_of(struct split_places *s, uint64_t root)
 {
-    const struct map_image sought = {.root = root}, *key = &sought;
+    const struct split_clone key = {.root = root};
     const struct map *m = s->map;
 
     if (s->clones == NULL) {
         s->clones = mem_zalloc((m->images_count + 1) * sizeof(s->clones[0]));
         for (uint32_t i = 0; i < m->images_count; i++) {
             if (m->images[i].root != m->images[i].id)
-                s->clones[s->clones_count++] = &m->images[i];
+                s->clones[s->clones_count++] =
+                    (struct split_clone){m->images[i].root, &m->images[i]};
         }
         qsort(s->clones, s->clones_count, sizeof(s->clones[0]), clone_compare);
     }
-    const struct map_image *const *found =
+    const struct split_clone *found =
         bsearch(&key, s->clones, s->clones_count, sizeof(s->clones[0]), clone_compare);
-    return found != NULL ? *found : NULL;
+    return found != NULL ? found->image : NULL;
 }
 
 /*
