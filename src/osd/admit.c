@@ -301,6 +301,17 @@ bool osd_has_room_to_cover(struct osd_pg *pg, const struct store_id *id,
            osd_has_room(pg->osd, OSD_ROOM_IN_PLACE);
 }
 
+/* A trim that frees nothing now, and would only hide what a layer below has. Guests trim all of their
+ * clones, and each would take as much of the log as if it was written whole. */
+static bool admit_is_costly_trim(struct osd *o, const struct wire_osd_io *io)
+{
+    if ((io->flags & (WIRE_OSD_TRIM | WIRE_OSD_RESERVE)) != WIRE_OSD_TRIM ||
+        osd_has_room(o, OSD_ROOM_SPARE))
+        return false;
+    struct store_id id = osd_head_id(o, io);
+    return osd_layers_have(o, &id, io) && admit_slots_now(o, &id, io) == 0;
+}
+
 /* There is room for new data everywhere, or what is kept for this one; or it takes the place of
  * what is there already, and our own store has room for that; or it gives room back. */
 static int admit_data(struct osd_pg *pg, const struct rpc_request *req,
@@ -308,6 +319,8 @@ static int admit_data(struct osd_pg *pg, const struct rpc_request *req,
 {
     bool reserve = (io->flags & WIRE_OSD_RESERVE) != 0;
 
+    if (req->kind == WIRE_OSD_ZERO && admit_is_costly_trim(pg->osd, io))
+        return -ENOSPC;
     if (osd_pg_has_room(pg, reserve ? OSD_ROOM_RESERVE : OSD_ROOM_NEW) || MUTANT(room_not_asked))
         return 0;
     struct store_id id = osd_head_id(pg->osd, io);

@@ -596,6 +596,7 @@ enum osd_room {
     OSD_ROOM_RESERVE,  /* WIRE_OSD_RESERVE */
     OSD_ROOM_IN_PLACE, /* what replaces its own */
     OSD_ROOM_COVER,    /* zeros that hide a layer below: only records */
+    OSD_ROOM_SPARE,    /* … and that nobody needs: half of the log is left for others */
     OSD_ROOM_FREES,    /* what gives room back, but for the record of its request */
 };
 bool osd_has_room(struct osd *o, enum osd_room what);

@@ -53,6 +53,9 @@ bool osd_has_room(struct osd *o, enum osd_room what)
         log /= 2;
     } else if (what == OSD_ROOM_COVER) {
         data = 0;
+    } else if (what == OSD_ROOM_SPARE) {
+        data = 0;
+        log = st.log_bytes / 2;
     }
     if (what == OSD_ROOM_FREES)
         return st.log_reserve_bytes > records;

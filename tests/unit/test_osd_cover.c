@@ -135,6 +135,37 @@ static void zeros_of_who_frees_room_may_use_what_is_kept(void **state)
     assert_int_equal(r->status, 0);
 }
 
+/* Its own record is under way when its turn comes. That must not send it back for ever. */
+static void zeros_that_were_let_in_with_the_last_room_are_written(void **state)
+{
+    (void)state;
+    begin();
+    world->log_free = (128 << 10) + 256;
+    struct request *r = client_io(WIRE_OSD_ZERO, 1, 0, STORE_BLOCK);
+
+    assert_int_equal(world->writes_count, 1);
+    answer_write(0);
+    assert_int_equal(r->status, 0);
+}
+
+/* Or guests that trim their clones would use up the log that all pools need. */
+static void trims_that_free_nothing_leave_half_of_the_log(void **state)
+{
+    (void)state;
+    begin();
+    world->log_free = 500 << 10;
+    struct request *r = trim(1, STORE_BLOCK);
+
+    assert_true(r->answered);
+    assert_int_equal(r->status, 0);
+    assert_int_equal(world->writes_count, 0);
+    world->layer = 0; /* the head has the block, too */
+    r = trim(2, STORE_BLOCK);
+    assert_int_equal(world->writes_count, 1);
+    answer_write(0);
+    assert_int_equal(r->status, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -144,6 +175,8 @@ int main(void)
         TEST(an_object_that_is_hidden_is_a_hole),
         TEST(without_room_zeros_are_refused_and_trims_do_nothing),
         TEST(zeros_of_who_frees_room_may_use_what_is_kept),
+        TEST(zeros_that_were_let_in_with_the_last_room_are_written),
+        TEST(trims_that_free_nothing_leave_half_of_the_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
