@@ -134,6 +134,26 @@ static bool lock_is_free(struct meta_state *s, const struct meta_command *c, str
     return false;
 }
 
+/* The list is full. One claim of a gateway that is gone has to stay, so that another host begins with a
+ * new epoch. If it is the only one, the epoch ends now. */
+static bool claims_make_room(struct meta_state *s, struct map_image *i, struct map_note *n,
+                             struct meta_result *r)
+{
+    char node[META_NAME_MAX];
+    uint8_t at = 0;
+
+    while (at < n->claims_count && claim_lives(s, &n->claims[at], node))
+        at++;
+    if (at == n->claims_count)
+        return true;
+    const struct map_claim dead = n->claims[at];
+    claims_drop_dead(s, n);
+    if (n->claims_count == META_CLAIMS_MAX - 1)
+        return lock_take_over(s, i, n, r);
+    n->claims[n->claims_count++] = dead;
+    return true;
+}
+
 void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     const struct map_claim claim = {c->client, c->life};
@@ -154,11 +174,8 @@ void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct
     if (is_for_good) /* it stays when its connections end */
         return;
     const bool is_new = c->client != 0 && !claims_have(&n, &claim);
-    if (is_new && n.claims_count == META_CLAIMS_MAX) {
-        claims_drop_dead(s, &n);
-        if (n.claims_count < META_CLAIMS_MAX && !lock_take_over(s, &i, &n, r))
-            return;
-    }
+    if (is_new && n.claims_count == META_CLAIMS_MAX && !claims_make_room(s, &i, &n, r))
+        return;
     if (is_new && n.claims_count == META_CLAIMS_MAX) {
         meta_result_set(r, -EBUSY, "%.40s has %.30s open in %d programs, which is the most",
                         n.holder, i.name, META_CLAIMS_MAX);

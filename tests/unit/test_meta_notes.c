@@ -348,6 +348,28 @@ static void a_gateway_that_is_gone_keeps_the_lock_until_it_is_taken_over(void **
     world_close(&w);
 }
 
+static void programs_that_were_killed_do_not_cut_off_a_writer_of_their_host(void **arg)
+{
+    struct meta_command gone = {.kind = META_CLIENT_REMOVE};
+    struct world w;
+
+    (void)arg;
+    world_open(&w);
+    assert_int_equal(image_create(&w, "a"), 0);
+    uint64_t writer = client(&w), other = client(&w);
+    assert_int_equal(lock(&w, "10.0.0.5", writer, 1, 1000), 0);
+    for (uint32_t i = 0; i < 3 * META_CLAIMS_MAX; i++) {
+        gone.client = client(&w);
+        assert_int_equal(lock(&w, "10.0.0.5", gone.client, 1, 1000), 0);
+        assert_int_equal(apply(&w, &gone), 0);
+    }
+    assert_int_equal(image(&w, "a").epoch, 1);
+    assert_int_equal(unlock(&w, writer, 1), 0);
+    assert_int_equal(lock(&w, "10.0.0.6", other, 1, 2000), 0);
+    assert_int_equal(image(&w, "a").epoch, 2); /* one of them may live on */
+    world_close(&w);
+}
+
 static void what_an_operator_locks_stays_locked(void **arg)
 {
     struct world w;
@@ -402,6 +424,7 @@ int main(void)
         cmocka_unit_test(a_host_has_an_image_until_its_last_program_ends),
         cmocka_unit_test(who_takes_over_a_lock_begins_another_epoch),
         cmocka_unit_test(a_gateway_that_is_gone_keeps_the_lock_until_it_is_taken_over),
+        cmocka_unit_test(programs_that_were_killed_do_not_cut_off_a_writer_of_their_host),
         cmocka_unit_test(what_an_operator_locks_stays_locked),
         cmocka_unit_test(an_image_from_the_trash_is_nobodys),
     };
