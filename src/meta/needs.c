@@ -41,15 +41,6 @@ static uint64_t *place_of(const struct needs *n, const struct map *m, uint64_t r
     return at != NULL ? &n->of_roots[at - n->roots] : NULL;
 }
 
-static uint64_t join(uint64_t a, uint64_t b)
-{
-    if (a == b || b == 0)
-        return a;
-    if (a == 0)
-        return b;
-    return a == NEEDS_LIVE || b == NEEDS_LIVE ? NEEDS_LIVE : NEEDS_TRASH;
-}
-
 static uint64_t name_of(const struct map *m, uint64_t image)
 {
     return map_trashed(m, image) != NULL ? image : NEEDS_LIVE;
@@ -62,8 +53,8 @@ static void note(struct needs *n, const struct map *m, uint64_t root, uint32_t n
     const uint64_t who = name_of(m, image);
     uint64_t *at = place_of(n, m, root, number);
 
-    while (at != NULL && join(*at, who) != *at) {
-        *at = join(*at, who);
+    while (at != NULL && *at < who) {
+        *at = who;
         const struct map_layer *l = number != 0 ? map_layer(m, number) : NULL;
         number = l != NULL ? l->parent : MAP_NO_LAYER;
         at = number != MAP_NO_LAYER ? place_of(n, m, root, number) : NULL;

@@ -11,9 +11,8 @@
 
 #include "meta/map.h"
 
-/* In place of the number of the only image that needs a layer. */
-#define NEEDS_LIVE  UINT64_MAX       /* one that is not in the trash does */
-#define NEEDS_TRASH (UINT64_MAX - 1) /* several do, which are all in the trash */
+/* In place of the number of an image: one that is not in the trash needs the layer. */
+#define NEEDS_LIVE UINT64_MAX
 
 struct needs {
     uint64_t revision;          /* of the map; 0: of none */
@@ -25,7 +24,8 @@ struct needs {
 void needs_look(struct needs *n, const struct map *m);
 void needs_free(struct needs *n);
 
-/* By the map of the last look; the layer as the store names it. 0: nothing needs it. */
+/* By the map of the last look; the layer as the store names it. 0: nothing needs it. Of several images
+ * in the trash it is the youngest: a clone has to go before its original can. */
 uint64_t needs_of(const struct needs *n, const struct map *m, uint64_t layer);
 
 #endif /* META_NEEDS_H */

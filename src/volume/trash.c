@@ -127,7 +127,7 @@ static void trash_add_layer(struct trash *t, uint32_t pool, uint64_t layer)
     t->layers[t->layers_count++] = layer;
 }
 
-/* Which images have data that only they need? */
+/* Which images hold on to data that only the trash needs? */
 static void trash_ask(struct trash *t, uint32_t pool)
 {
     const struct map *map = t->room->map;

@@ -32,7 +32,7 @@ struct trash {
     struct trash_want wants[META_POOLS_MAX]; /* as the map has the pools */
     struct client_usage usage;
     struct needs needs;
-    /* What only one image needs, which is in the trash of the pool: layer, image, how much it has. */
+    /* What only the trash of the pool needs: layer, the image that has to go first, its blocks. */
     uint64_t *layers, *images, *blocks;
     uint32_t layers_count;
     struct meta_call call;
@@ -47,8 +47,8 @@ bool trash_is_wanted(const struct room_table *t, const struct map *map, uint32_t
 /* Has it for long enough? To be asked again and again. */
 bool trash_want_lasts(struct trash_want *w, uint32_t pool, bool is_wanted, uint64_t now_ns);
 
-/* Of images in the trash, which may be named several times, each time with some blocks that purging
- * it gives back: the one that has to give way; NULL: none has. Pure. */
+/* Of images in the trash, which may be named several times, each time with some blocks that it
+ * holds on to: the one that has to give way; NULL: none has. Pure. */
 const struct map_trashed *trash_gives_way(const struct map *map, const uint64_t *images,
                                           const uint64_t *blocks, uint32_t count);
 

@@ -259,8 +259,8 @@ static void a_layer_knows_what_needs_it(void **arg)
     needs_look(&n, &m);
     assert_int_equal(needs_of(&n, &m, store_layer(1, 12)), 1);
     assert_int_equal(needs_of(&n, &m, store_layer(1, 13)), 0);
-    assert_int_equal(needs_of(&n, &m, store_layer(1, 10)), NEEDS_TRASH);
-    assert_int_equal(needs_of(&n, &m, store_layer(1, 0)), NEEDS_TRASH);
+    assert_int_equal(needs_of(&n, &m, store_layer(1, 10)), 3); /* also if it has no data itself */
+    assert_int_equal(needs_of(&n, &m, store_layer(1, 0)), 3);
     needs_free(&n);
 }
 
