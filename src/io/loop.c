@@ -372,7 +372,7 @@ int64_t loop_disk_free(struct loop *l, const char *path)
 
 static const uint8_t v4_prefix[12] = {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff};
 
-static bool addr_is_v4(const struct loop_addr *a)
+bool loop_addr_is_v4(const struct loop_addr *a)
 {
     return memcmp(a->ip, v4_prefix, sizeof(v4_prefix)) == 0;
 }
@@ -414,7 +414,7 @@ void loop_addr_format(const struct loop_addr *a, char *dst, size_t dst_size)
     char host[INET6_ADDRSTRLEN];
 
     check(dst_size >= LOOP_ADDR_STR);
-    if (addr_is_v4(a)) {
+    if (loop_addr_is_v4(a)) {
         inet_ntop(AF_INET, a->ip + sizeof(v4_prefix), host, sizeof(host));
         snprintf(dst, dst_size, "%s:%" PRIu16, host, a->port);
     } else {
@@ -427,7 +427,7 @@ bool loop_addr_is_loopback(const struct loop_addr *a)
 {
     static const uint8_t v6_loopback[16] = {[15] = 1};
 
-    return (addr_is_v4(a) && a->ip[12] == 127) || memcmp(a->ip, v6_loopback, 16) == 0;
+    return (loop_addr_is_v4(a) && a->ip[12] == 127) || memcmp(a->ip, v6_loopback, 16) == 0;
 }
 
 bool loop_addr_equal(const struct loop_addr *a, const struct loop_addr *b)

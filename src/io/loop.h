@@ -281,6 +281,7 @@ struct loop_addr {
 enum { LOOP_ADDR_STR = 64 };
 bool loop_addr_parse(const char *s, struct loop_addr *out);
 void loop_addr_format(const struct loop_addr *a, char *dst, size_t dst_size);
+bool loop_addr_is_v4(const struct loop_addr *a);
 bool loop_addr_is_loopback(const struct loop_addr *a);
 bool loop_addr_equal(const struct loop_addr *a, const struct loop_addr *b);
 
