@@ -147,26 +147,41 @@ static int gateway_portmapper_on_loop(void *arg)
     return nfs_server_map_ports(g->nfs, &g->node->conf.portmapper);
 }
 
+static int gateway_register_on_loop(void *arg)
+{
+    struct gateway *g = arg;
+    return nfs_server_register(g->nfs);
+}
+
 /* Where clients look for NFS if they are given no port. Unless the node file names an address, it is
- * only a help for them: another service may have the port, or only root may use it. */
+ * only a help for them: another service may have the port, or only root may use it. Then the host's
+ * rpcbind is asked to say it. That speaks for the whole host, so it is not told of a node that other
+ * hosts cannot reach, such as those of a demo. */
 static int gateway_start_portmapper(struct node *n, struct problem *p)
 {
     enum { NFS_PORT = 2049, PORTMAPPER_PORT = 111 };
+    struct gateway *g = node_nfs_gateway(n);
     struct loop_addr *at = &n->conf.portmapper;
     char text[LOOP_ADDR_STR];
+    int result = 0;
 
-    if (n->conf.portmapper_off || (!n->conf.portmapper_given && n->conf.nfs.port != NFS_PORT))
+    if (n->conf.portmapper_off)
         return 0;
     if (!n->conf.portmapper_given) {
         *at = n->conf.nfs;
         at->port = PORTMAPPER_PORT;
     }
-    struct gateway *g = node_nfs_gateway(n);
-    int result = node_thread_call(&g->thread, gateway_portmapper_on_loop, g);
-    if (result == 0)
-        return 0;
+    if (n->conf.portmapper_given || n->conf.nfs.port == NFS_PORT) {
+        result = node_thread_call(&g->thread, gateway_portmapper_on_loop, g);
+        if (result == 0)
+            return 0;
+    }
     if (n->conf.portmapper_given)
         return node_cannot_listen_at(result, at, "for the portmapper", "[nfs] portmapper", p);
+    if (!loop_addr_is_loopback(&n->conf.nfs))
+        result = node_thread_call(&g->thread, gateway_register_on_loop, g);
+    if (result == 0)
+        return 0;
     loop_addr_format(at, text, sizeof(text));
     log_info("node", "no portmapper: NFS clients have to name the port addr=%s: %s", text,
              strerror(-result));

@@ -180,6 +180,7 @@ struct nfs_server {
     struct nfs_refusals refusals;
     struct portmap portmap;
     struct datagrams *datagrams; /* for the portmapper; may be NULL */
+    struct rpcbind *rpcbind;     /* may be NULL */
     struct nfs_status status;    /* what is counted elsewhere comes when it is asked for */
 };
 

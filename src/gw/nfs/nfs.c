@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "gw/nfs/internal.h"
+#include "gw/nfs/rpcbind.h"
 #include "io/datagrams.h"
 
 /* ---- Places ---- */
@@ -103,6 +104,11 @@ int nfs_server_map_ports(struct nfs_server *s, const struct loop_addr *at)
     return error;
 }
 
+int nfs_server_register(struct nfs_server *s)
+{
+    return rpcbind_open(&s->portmap.nfs, &s->rpcbind);
+}
+
 void nfs_server_limit(struct nfs_server *s, uint32_t connections_max, uint64_t idle_ns)
 {
     gw_server_limit(&s->base, connections_max);
@@ -111,6 +117,8 @@ void nfs_server_limit(struct nfs_server *s, uint32_t connections_max, uint64_t i
 
 void nfs_server_stop(struct nfs_server *s, struct loop *to, struct loop_msg *done_msg)
 {
+    if (s->rpcbind != NULL)
+        rpcbind_stop(s->rpcbind);
     loop_timer_stop(s->loop, &s->tick);
     gw_server_stop(&s->base, to, done_msg);
     list_for_each (pos, &s->conns)
@@ -119,6 +127,8 @@ void nfs_server_stop(struct nfs_server *s, struct loop *to, struct loop_msg *don
 
 void nfs_server_close(struct nfs_server *s)
 {
+    if (s->rpcbind != NULL)
+        rpcbind_close(s->rpcbind);
     if (s->datagrams != NULL)
         datagrams_close(s->datagrams);
     gw_server_deinit(&s->base);

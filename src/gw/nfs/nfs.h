@@ -92,6 +92,10 @@ int nfs_server_create(const struct nfs_server_config *config, struct nfs_server 
  * does, or this process may not use the port. */
 int nfs_server_map_ports(struct nfs_server *s, const struct loop_addr *at);
 
+/* Or have the rpcbind of this host say it, whenever one runs, until the server stops (rpcbind.h).
+ * -errno: there is no thread for that. */
+int nfs_server_register(struct nfs_server *s);
+
 /* Orderly stop: accept nobody, start nothing new, answer what is in flight, drop the connections.
  * Then `done_msg` is posted to `to`. The caller has a deadline, and may close without it. */
 void nfs_server_stop(struct nfs_server *s, struct loop *to, struct loop_msg *done_msg);

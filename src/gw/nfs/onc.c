@@ -1,3 +1,5 @@
+#include <errno.h>
+
 #include "base/check.h"
 #include "gw/nfs/proto.h"
 
@@ -167,4 +169,37 @@ enum onc_verdict onc_call_parse(struct slice bytes, struct onc_call *out, struct
     }
     out->args = in;
     return ONC_FINE;
+}
+
+/* ---- Calls of our own ---- */
+
+void onc_call_begin(struct xdr_out *call, uint32_t xid, uint32_t program, uint32_t version,
+                    uint32_t procedure)
+{
+    const uint32_t words[] = {0,         xid,       CALL, RPC_VERSION, program, version,
+                              procedure, AUTH_NONE, 0,    AUTH_NONE,   0};
+
+    for (size_t i = 0; i < COUNT_OF(words); i++)
+        xdr_put_u32(call, words[i]);
+}
+
+void onc_call_end(struct xdr_out *call)
+{
+    onc_reply_end(call, 0); /* the record mark is the same */
+}
+
+int onc_reply_parse(struct slice bytes, uint32_t xid, struct xdr_in *result)
+{
+    struct xdr_in in = xdr_in(bytes);
+
+    if (xdr_get_u32(&in) != xid || xdr_get_u32(&in) != REPLY)
+        return -EBADMSG;
+    if (xdr_get_u32(&in) != ACCEPTED)
+        return -EACCES;
+    xdr_get_u32(&in); /* a verifier */
+    xdr_get_opaque(&in, AUTH_BODY_MAX);
+    if (xdr_get_u32(&in) != SUCCESS)
+        return -ENOTSUP;
+    *result = in;
+    return in.is_bad ? -EBADMSG : 0;
 }

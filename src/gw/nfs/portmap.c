@@ -36,7 +36,7 @@ static uint16_t port_find(const struct portmap *m, uint32_t program, uint32_t tr
     return 0;
 }
 
-/* ---- Universal addresses: "10.0.0.1.8.1" is port 2049 of 10.0.0.1 ---- */
+/* ---- Universal addresses ---- */
 
 static void uaddr_put(struct xdr_out *out, const char *host, int host_len, uint16_t port)
 {
@@ -47,7 +47,7 @@ static void uaddr_put(struct xdr_out *out, const char *host, int host_len, uint1
     xdr_put_opaque(out, text, (size_t)len);
 }
 
-static void uaddr_put_of(struct xdr_out *out, const struct loop_addr *addr)
+void portmap_uaddr_put(struct xdr_out *out, const struct loop_addr *addr)
 {
     char text[LOOP_ADDR_STR];
 
@@ -73,6 +73,29 @@ static int uaddr_host_len(struct slice uaddr)
             return 0;
     }
     return len < LOOP_ADDR_STR - 8 ? (int)len : 0;
+}
+
+bool portmap_uaddr_parse(struct slice uaddr, struct loop_addr *out)
+{
+    const char *text = uaddr.base;
+    const int host_len = uaddr_host_len(uaddr);
+    char host[LOOP_ADDR_STR];
+    uint32_t port = 0;
+
+    if (host_len == 0)
+        return false;
+    for (size_t at = (size_t)host_len; at < uaddr.len;) { /* twice: a dot, and a byte of the port */
+        const size_t first = ++at;
+        uint32_t byte = 0;
+        while (at < uaddr.len && text[at] >= '0' && text[at] <= '9' && byte <= UINT8_MAX)
+            byte = byte * 10 + (uint32_t)(text[at++] - '0');
+        if (at == first || byte > UINT8_MAX || (at < uaddr.len && text[at] != '.'))
+            return false;
+        port = port << 8 | byte;
+    }
+    const bool is_v6 = memchr(text, ':', (size_t)host_len) != NULL;
+    snprintf(host, sizeof(host), is_v6 ? "[%.*s]:%u" : "%.*s:%u", host_len, text, port);
+    return loop_addr_parse(host, out);
 }
 
 /* ---- Procedures ---- */
@@ -108,7 +131,7 @@ static bool getaddr_put(const struct portmap *m, struct xdr_in *args, struct xdr
     else if (host_len > 0)
         uaddr_put(out, known_as.base, host_len, port);
     else
-        uaddr_put_of(out, program == ONC_PORTMAP ? &m->own : &m->nfs);
+        portmap_uaddr_put(out, program == ONC_PORTMAP ? &m->own : &m->nfs);
     return true;
 }
 
@@ -128,7 +151,7 @@ static void dump_put(const struct portmap *m, uint32_t version, struct xdr_out *
             continue;
         }
         xdr_put_opaque(out, s->transport == TCP ? "tcp" : "udp", 3);
-        uaddr_put_of(out, addr);
+        portmap_uaddr_put(out, addr);
         xdr_put_u32(out, 0); /* nobody's */
     }
     xdr_put_u32(out, 0);

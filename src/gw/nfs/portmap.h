@@ -22,4 +22,8 @@ bool portmap_result_put(const struct portmap *m, const struct onc_call *call, st
 /* A whole call as a datagram. The reply's length; 0: there is none. */
 size_t portmap_answer(void *portmap, struct slice call, uint8_t *reply, size_t size);
 
+/* Universal addresses: "10.0.0.1.8.1" is port 2049 of 10.0.0.1. False: that is none. */
+void portmap_uaddr_put(struct xdr_out *out, const struct loop_addr *addr);
+bool portmap_uaddr_parse(struct slice uaddr, struct loop_addr *out);
+
 #endif /* GW_NFS_PORTMAP_H */

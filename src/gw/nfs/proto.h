@@ -46,6 +46,13 @@ void onc_reply_garbage(struct xdr_out *reply, uint32_t xid);
 /* Its record mark: `more` bytes follow those of `reply`. */
 void onc_reply_end(struct xdr_out *reply, size_t more);
 
+/* A call of our own, without credentials. Its arguments go between the two. */
+void onc_call_begin(struct xdr_out *call, uint32_t xid, uint32_t program, uint32_t version,
+                    uint32_t procedure);
+void onc_call_end(struct xdr_out *call);
+/* The reply to it, without the record mark. -EBADMSG: that is none; -EACCES, -ENOTSUP: refused. */
+int onc_reply_parse(struct slice bytes, uint32_t xid, struct xdr_in *result);
+
 /* ---- NFS ---- */
 
 enum nfs_procedure {
