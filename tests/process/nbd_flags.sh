@@ -45,10 +45,14 @@ done_ "write -P 7 0 1M" "write -z -u -n 0 40M" "write -z -u 100M 1M" "read -P 0 
 expect 0 "zeros that may leave a hole"
 
 # In pieces of less than a block: cheap, and free when all of a block was trimmed. Zeros have to be there at once.
-subwrites() {
+# The figures of a loop that is late are missing.
+scrape() { curl -s "$(of "$1" metrics)" >"$dir/metrics.$1" && grep -qx 'skerry_loop_silent_loops 0' "$dir/metrics.$1"; }
+total() {
     local i
-    for i in 0 1 2; do curl -s "$(of $i metrics)"; done | awk '/^skerry_osd_subwrites_total/ { n += $2 } END { print n }'
+    for i in 0 1 2; do until_true 60 scrape $i || fail "no metrics of node $i"; done
+    awk -v name="^$1" '$1 ~ name { n += $2 } END { print n }' "$dir"/metrics.?
 }
+subwrites() { total skerry_osd_subwrites_total; }
 pieces() { qemu-io -d unmap -f raw "$uri" >"$dir/io.out" 2>&1 || { cat "$dir/io.out" >&2; fail "$1"; }; }
 done_ "write -P 7 0 2M"
 expect 6 "2 MiB are written"
@@ -67,6 +71,29 @@ qemu-img create -q -f qcow2 "$dir/large.qcow2" 1T
 qemu-io -f qcow2 -c "write -P 5 700G 1M" "$dir/large.qcow2" >/dev/null
 timeout 10 qemu-img convert -n --target-is-zero -O raw "$dir/large.qcow2" "${uri%/disk}/large" || fail "a large new image"
 qemu-io -f raw -c "read -P 5 700G 1M" "${uri%/disk}/large" | grep -q "1 ops" || fail "a large new image has other bytes"
+
+# The same for clients that zero all of an image first, as mkfs does and qemu-img without that option. What is counted
+# are the requests to OSDs: a terabyte has 8 million objects, of which 8 hold something. The bound leaves room
+# for an OSD that is too late to say where the holes are.
+# is_cheap WHAT COMMAND...
+is_cheap() {
+    local before requests began
+    before=$(total skerry_client_requests_total)
+    began=$(date +%s%3N)
+    timeout 120 "${@:2}" >"$dir/io.out" 2>&1 || fail "$1: exit $?"
+    requests=$(($(total skerry_client_requests_total) - before))
+    echo "$1: $requests requests, $(($(date +%s%3N) - began)) ms"
+    ((requests > 0 && requests < 100000)) || fail "$1: not by what is there"
+}
+huge=${uri%/disk}/huge
+cli image create huge 11T >/dev/null
+qemu-io -f raw -c "write -P 5 10T 1M" -c "write -P 5 11263G 1M" "$huge" >/dev/null
+seq 11200 11263 | sed 's/.*/write -z -u &G 1G/' | is_cheap "zeros over 64 GiB of 11 TiB" qemu-io -d unmap -f raw "$huge"
+seq 0 11263 | sed 's/.*/discard &G 1G/' | is_cheap "trims over 11 TiB" qemu-io -d unmap -f raw "$huge"
+qemu-io -f raw -c "read -P 0 10T 1M" -c "read -P 0 11263G 1M" "$huge" >/dev/null || fail "data is left after trims and zeros"
+qemu-img create -q -f qcow2 "$dir/empty.qcow2" 1T
+is_cheap "a copy of an empty terabyte" qemu-img convert -n -O raw "$dir/empty.qcow2" "${uri%/disk}/large"
+qemu-io -f raw -c "read -P 0 700G 1M" "${uri%/disk}/large" >/dev/null || fail "data is left under a copy of an empty image"
 
 # map CONTEXT EXPORT LINE...: "OFFSET LENGTH TYPE" for each extent.
 map() {
