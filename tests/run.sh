@@ -195,6 +195,7 @@ if wanted process; then
         start "NFS while nodes die" 600 tests/process/nfs.sh build
         start "NFS writes that come late" 600 tests/process/late_nfs.sh build
         start "NFS clients that are given no port" 600 tests/process/nfs_ports.sh build
+        start "NFS clients that ask the host's rpcbind" 600 tests/process/nfs_rpcbind.sh build
         start "the room of a disk with two volumes" 600 tests/process/nfs_room.sh build
         start "what everybody says of the room of three disks" 1000 tests/process/room.sh build
         start "a full volume" 600 tests/process/nfs_full.sh build
