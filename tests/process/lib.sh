@@ -110,6 +110,7 @@ demo_pid=""
 
 # demo_start [OPTION...]: in $dir/demo; sets demo_pid.
 demo_start() {
+    : >"$dir/demo.out" # or what the last one said may be read before this one begins
     "$skerry" demo --dir "$dir/demo" --keep-data "$@" >"$dir/demo.out" 2>&1 &
     demo_pid=$!
     pids+=("$demo_pid")

@@ -24,6 +24,7 @@ run() { timeout 60 "$@"; }
 fail() { echo "FAILED: $*" >&2; exit 1; }
 
 start() { # OPTION...: a server; $ports is what a URL needs
+    : >"$dir/log" # or what the last one said may be read before this one begins
     "$server" "$@" >"$dir/log" 2>"$dir/err" &
     pid=$!
     for _ in $(seq 100); do

@@ -27,6 +27,7 @@ fail() { echo "FAILED: $*" >&2; exit 1; }
 same() { cmp "$1" "$2" || fail "other data came back: $2"; }
 
 start() { # OPTION...: a server
+    : >"$dir/log" # or what the last one said may be read before this one begins
     "$server" "$@" >"$dir/log" 2>"$dir/err" &
     pid=$!
     for _ in $(seq 200); do

@@ -30,6 +30,7 @@ lines() {
 # serve IMAGE: as the service does it, with a group of QEMU's.
 declare -A server
 serve() {
+    : >"$dir/$1.out"
     setpriv --regid nogroup --clear-groups "$skerry" --dir "$(of 1 dir)" map "$1" --socket "$dir/vm/$1.sock" \
         --foreground >"$dir/$1.out" 2>>"$dir/$1.log" &
     server[$1]=$!
@@ -38,6 +39,7 @@ serve() {
 }
 
 serve_fast() {
+    : >"$dir/fast.out"
     "$skerry" --dir "$(of 1 dir)" vhost fast "$dir/vm/fast.sock" >"$dir/fast.out" 2>>"$dir/fast.log" &
     server[fast]=$!
     pids+=($!)
