@@ -458,6 +458,14 @@ int nodedir_set_encrypted(const char *dir, struct problem *p)
     return nodedir_write_file(dir, "encrypted", "", p);
 }
 
+int nodedir_unset_encrypted(const char *dir, struct problem *p)
+{
+    char path[NODEDIR_PATH_MAX];
+    if (nodedir_path(dir, "encrypted", path, sizeof(path)) && unlink(path) < 0 && errno != ENOENT)
+        return dir_failed(p, "remove", path);
+    return 0;
+}
+
 static int nodedir_check_outdated(const char *dir, struct problem *p)
 {
     char path[NODEDIR_PATH_MAX];

@@ -89,6 +89,7 @@ int nodedir_set_outdated(const char *dir, struct problem *p);
 /* All nodes know TLS: from its next start on, this one never speaks plainly to another host. */
 bool nodedir_is_encrypted(const char *dir);
 int nodedir_set_encrypted(const char *dir, struct problem *p);
+int nodedir_unset_encrypted(const char *dir, struct problem *p); /* for [net] tls = off */
 
 /* The keys of certificates: those of the secret if they were never replaced. */
 int nodedir_read_keys(const char *dir, const struct identity *id, struct keys *out,

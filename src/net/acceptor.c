@@ -148,12 +148,22 @@ static enum hello_verdict slot_judge(const struct slot *s)
     }
 }
 
+/* Such a node refuses our connections. With only its own, the two would hear each other and not work together. */
+static bool slot_encrypts_alone(const struct slot *s)
+{
+    unsigned kind = net_endpoint_kind(s->shake.hello.from);
+
+    return s->shake.stage.tls != NULL && net_tls_is_off(s->acceptor->config.identity.tls) &&
+           kind != NET_JOINER && kind != NET_CLIENT;
+}
+
 static void slot_route(struct slot *s)
 {
     struct net_acceptor *a = s->acceptor;
     struct net *n = a->config.route(a->config.arg, s->shake.hello.target);
     bool is_bare = stage_is_bare(&s->shake.stage, a->config.identity.tls);
     enum hello_verdict verdict = is_bare                           ? HELLO_NEEDS_TLS
+                                 : slot_encrypts_alone(s)          ? HELLO_NO_TLS
                                  : n == NULL || !slot_is_honest(s) ? HELLO_BAD_ENDPOINT
                                  : !acceptor_may_lend(a, n)        ? HELLO_BUSY
                                                                    : slot_judge(s);

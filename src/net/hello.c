@@ -68,6 +68,7 @@ const char *hello_verdict_text(enum hello_verdict v)
         [HELLO_EARLY] = "an earlier process of its node may still run",
         [HELLO_OUTDATED] = "it runs from a copy of its node's directory",
         [HELLO_REMOVED] = "its node was removed from the cluster",
+        [HELLO_NO_TLS] = "one side encrypts, and the other has [net] tls = off",
     };
 
     check((unsigned)v < HELLO_VERDICTS);
@@ -93,6 +94,7 @@ int hello_verdict_error(enum hello_verdict v)
     case HELLO_EARLY:
     case HELLO_MALFORMED:
     case HELLO_NEEDS_TLS:
+    case HELLO_NO_TLS:
     case HELLO_VERDICTS:
         break;
     }

@@ -48,6 +48,7 @@ enum hello_verdict {
     HELLO_OUTDATED = 8,  /* another process is that node: this one runs from a copy */
     HELLO_EARLY = 9,     /* an earlier process of its node may still run: again in a moment */
     HELLO_REMOVED = 10,  /* its node was removed from the cluster */
+    HELLO_NO_TLS = 11,   /* the server encrypts nothing between nodes */
     HELLO_VERDICTS,
 };
 

@@ -186,7 +186,7 @@ static void attempt_judge(struct attempt *a)
         return;
     }
     if (h->state == HELLO_REFUSED && h->verdict == HELLO_NEEDS_TLS && h->refused_by_peer &&
-        a->net->config.identity.tls != NULL) {
+        !net_tls_is_off(a->net->config.identity.tls)) {
         net_tls_demand(a->net->config.identity.tls); /* the peer has heard of it earlier than we */
         attempt_finish(a, -EPIPE);
     } else if (h->state == HELLO_REFUSED) {

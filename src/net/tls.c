@@ -58,7 +58,7 @@ struct net_tls {
     int (*prepare)(void *arg,
                    gnutls_session_t session); /* NULL: members are served, by the above */
     void *prepare_arg;
-    bool everywhere;
+    bool everywhere, is_off;
     atomic_bool is_demanded;
     atomic_flag lock; /* for conns: held for a few instructions, when a connection comes or goes */
     struct list conns;
@@ -677,9 +677,19 @@ void net_tls_destroy(struct net_tls *t)
     free(t);
 }
 
+void net_tls_turn_off(struct net_tls *t)
+{
+    t->is_off = true;
+}
+
+bool net_tls_is_off(const struct net_tls *t)
+{
+    return t == NULL || t->is_off;
+}
+
 void net_tls_demand(struct net_tls *t)
 {
-    if (t != NULL && !atomic_exchange(&t->is_demanded, true))
+    if (!net_tls_is_off(t) && !atomic_exchange(&t->is_demanded, true))
         log_info("net", "connections to other hosts are encrypted from now on");
 }
 

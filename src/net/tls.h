@@ -38,6 +38,11 @@ void net_tls_destroy(struct net_tls *t); /* all nets are destroyed; NULL is fine
 
 void net_tls_demand(struct net_tls *t);
 
+/* It is never demanded, and other nodes that encrypt are refused. Joiners and clients still may: a token works in no other
+ * way, and a tool may have been running since before. Before any net has it. */
+void net_tls_turn_off(struct net_tls *t);
+bool net_tls_is_off(const struct net_tls *t); /* NULL is */
+
 /* Is a connection to this address to be encrypted? NULL: never. */
 bool net_tls_is_due(struct net_tls *t, const struct loop_addr *peer);
 

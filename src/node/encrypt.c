@@ -22,15 +22,19 @@ int node_encrypt_open(struct node *n, struct problem *p)
 {
     struct net_identity *id = &n->net_identity;
     bool always = n->conf.tls == CONF_TLS_ALWAYS;
-    int result =
-        n->conf.tls == CONF_TLS_OFF ? 0 : net_tls_create(id->cluster, id->secret, always, &id->tls);
+    int result = net_tls_create(id->cluster, id->secret, always, &id->tls);
 
-    if (result == 0 && nodedir_is_encrypted(n->conf.dir))
+    if (result < 0)
+        return problem_set(p, PROBLEM_FAILED, "no_tls", "cannot make a certificate: %s",
+                           strerror(-result));
+    if (n->conf.tls == CONF_TLS_OFF) {
+        net_tls_turn_off(id->tls);
+        if (nodedir_unset_encrypted(n->conf.dir, p) < 0) /* tools go by the directory */
+            return -1;
+    } else if (nodedir_is_encrypted(n->conf.dir)) {
         net_tls_demand(id->tls);
-    if (result == 0)
-        return node_keys_open(n, p);
-    return problem_set(p, PROBLEM_FAILED, "no_tls", "cannot make a certificate: %s",
-                       strerror(-result));
+    }
+    return node_keys_open(n, p);
 }
 
 static int level_on_control(void *arg)
@@ -45,7 +49,8 @@ void node_demand_tls(struct node *n)
 {
     struct problem p;
 
-    if (n->is_encrypted || node_thread_call(&n->control, level_on_control, n) < META_LEVEL_TLS)
+    if (n->is_encrypted || n->conf.tls == CONF_TLS_OFF ||
+        node_thread_call(&n->control, level_on_control, n) < META_LEVEL_TLS)
         return;
     n->is_encrypted = true;
     net_tls_demand(n->net_identity.tls);

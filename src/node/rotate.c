@@ -37,7 +37,7 @@ int node_keys_open(struct node *n, struct problem *p)
 
     if (nodedir_read_keys(n->conf.dir, &n->identity, &n->rotation.keys, p) < 0)
         return -1;
-    int result = id->tls != NULL ? net_tls_set_keys(id->tls, id->cluster, &n->rotation.keys) : 0;
+    int result = net_tls_set_keys(id->tls, id->cluster, &n->rotation.keys);
     return result == 0 ? 0
                        : problem_set(p, PROBLEM_FAILED, "no_tls", "cannot make a certificate: %s",
                                      strerror(-result));
@@ -53,7 +53,7 @@ static bool keys_change(struct node *n, const struct keys *keys)
         log_warn("node", "%s: %s", p.message, p.why);
         return false;
     }
-    int result = id->tls != NULL ? net_tls_set_keys(id->tls, id->cluster, keys) : 0;
+    int result = net_tls_set_keys(id->tls, id->cluster, keys);
     if (result < 0)
         log_warn("node", "cannot make a certificate: %s", strerror(-result));
     else

@@ -205,6 +205,28 @@ static void members_that_do_not_know_it_are_served_until_then(void **state)
     world_close(w);
 }
 
+static void who_has_turned_it_off_refuses_nodes_that_encrypt(void **state)
+{
+    struct world *w = world_open(true, true, 1);
+
+    (void)state;
+    net_tls_turn_off(w->server.identity.tls);
+    net_tls_demand(w->server.identity.tls);
+    assert_int_equal(call(w), 0);
+    assert_false(is_encrypted(w->client.net));
+    net_tls_demand(w->client.identity.tls);
+    sim_run_until(w->sim, sim_now(w->sim) + NS_PER_S);
+    assert_int_equal(call(w), -EPIPE);
+    world_close(w);
+
+    w = world_open(true, true, 1);
+    net_tls_turn_off(w->client.identity.tls);
+    net_tls_demand(w->server.identity.tls);
+    assert_int_equal(call(w), -EPIPE);
+    assert_int_equal(call(w), -EPIPE); /* and a refusal does not turn it on */
+    world_close(w);
+}
+
 static void another_secret_gets_nobody_in(void **state)
 {
     struct world *w = world_open(true, true, 2);
@@ -369,6 +391,7 @@ int main(void)
         cmocka_unit_test(it_begins_when_all_members_know_it),
         cmocka_unit_test(who_has_not_heard_of_it_is_told),
         cmocka_unit_test(members_that_do_not_know_it_are_served_until_then),
+        cmocka_unit_test(who_has_turned_it_off_refuses_nodes_that_encrypt),
         cmocka_unit_test(another_secret_gets_nobody_in),
         cmocka_unit_test(a_token_opens_nothing_but_the_way_to_join),
         cmocka_unit_test(a_token_whose_time_is_over_opens_nothing),
