@@ -106,8 +106,8 @@ cluster_start() { # [INIT OPTION...]
     start 1
     until_true 20 leads 1 || fail "no leader"
     for k in $(seq 2 "$nodes"); do
-        in_space "$k" "$skerry" join - --dir "$dir/n$k" --name "n$k" --listen "$(addr "$k"):7400" \
-            <<<"$token" >>"$dir/join.out" 2>&1 || fail "node $k cannot join"
+        in_space "$k" "$skerry" join "$token" --dir "$dir/n$k" --name "n$k" --listen "$(addr "$k"):7400" \
+            >>"$dir/join.out" 2>&1 || fail "node $k cannot join"
         start "$k"
     done
     for k in $(seq "$nodes"); do until_true 30 leads "$k" || fail "node $k does not start"; done
