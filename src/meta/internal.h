@@ -118,6 +118,7 @@ struct meta {
     bool own_life_told;    /* after META_OWN_DONE: node_life */
     uint64_t own_revision; /* from here on, maps have this node */
     uint64_t own_not_before_ns;
+    char own_location[META_NAME_MAX]; /* of `own`, which outlives a map */
     uint8_t cluster[16];
     uint32_t replicas;
 

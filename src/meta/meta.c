@@ -484,9 +484,29 @@ static int64_t ahead_ms(void *arg)
     return meta_clocks(arg, &v);
 }
 
+static bool own_can_tell_life(struct meta *m)
+{
+    const struct map *map = feeds_map(&m->feeds);
+
+    return m->config.node_life != 0 && map != NULL && map->level >= META_LEVEL_LIFE;
+}
+
+/* A node without a location is where its name says, and only the state knows that name: it may have
+ * been renamed. NULL: it has a location, is there already, or does not know yet. */
+static const char *own_name_to_move_to(struct meta *m)
+{
+    const struct map *map = feeds_map(&m->feeds);
+
+    if (m->config.location[0] != '\0' || map == NULL || map->revision < m->own_revision)
+        return NULL;
+    const struct map_node *n = map_node(map, m->config.node);
+    return n != NULL && strcmp(n->location, n->name) != 0 ? n->name : NULL;
+}
+
 static void own_begin(struct meta *m)
 {
     struct meta_command *c = &m->own.command;
+    const char *name = own_name_to_move_to(m);
 
     *c = (struct meta_command){.name = m->config.node_name, .location = m->config.location};
     switch (m->own_step) {
@@ -500,8 +520,10 @@ static void own_begin(struct meta *m)
         c->addr = m->config.advertise;
         memcpy(c->join_id, m->cluster, sizeof(c->join_id));
         break;
-    case META_OWN_DONE: /* once more, with what not all members knew at first */
-        c->life = m->config.node_life;
+    case META_OWN_DONE: /* once more, with what was not known to all, or to us, at first */
+        c->life = own_can_tell_life(m) ? m->config.node_life : 0;
+        if (name != NULL && str_copy(m->own_location, sizeof(m->own_location), name))
+            c->location = m->own_location;
         /* fallthrough */
     case META_OWN_SET:
         c->kind = META_NODE_SET;
@@ -535,7 +557,7 @@ static void own_done(struct meta_call *call)
     else if (code == -EEXIST || code == -EINVAL)
         meta_fatal(m, call->result.message, code);
     if (code == 0 && m->own_step == META_OWN_DONE)
-        m->own_life_told = true;
+        m->own_life_told = call->command.life != 0;
     else if (code == 0)
         m->own_step++;
     if (code == 0)
@@ -555,10 +577,8 @@ static bool own_is_gone(struct meta *m)
 
 static bool own_is_all_told(struct meta *m)
 {
-    const struct map *map = feeds_map(&m->feeds);
-    bool can_tell = m->config.node_life != 0 && map != NULL && map->level >= META_LEVEL_LIFE;
-
-    return m->own_step == META_OWN_DONE && (m->own_life_told || !can_tell);
+    return m->own_step == META_OWN_DONE && (m->own_life_told || !own_can_tell_life(m)) &&
+           own_name_to_move_to(m) == NULL;
 }
 
 static void own_run(struct meta *m, uint64_t now)
@@ -757,6 +777,8 @@ int meta_open(const struct meta_config *config, struct meta **out)
         m->config.level = META_LEVEL_LAST;
     if (m->config.heartbeat_ms == 0)
         m->config.heartbeat_ms = HEARTBEAT_MS;
+    if (m->config.location == NULL)
+        m->config.location = "";
     if (m->config.down_after_ms == 0)
         m->config.down_after_ms = DOWN_AFTER_MS;
     if (m->config.voter_dead_ms == 0)

@@ -85,8 +85,9 @@ struct meta_config {
     uint32_t node_incarnation;
     uint8_t secret[32]; /* the cluster's, for who joins with a token */
     uint64_t node_life; /* random, of this start; 0: none, and nobody notices copies */
-    const char *node_name, *location;
-    uint8_t join_id[16]; /* of the join that gave the number; zero: it is not compared */
+    const char *node_name;
+    const char *location; /* NULL or empty: the name that the node has in the state */
+    uint8_t join_id[16];  /* of the join that gave the number; zero: it is not compared */
     struct loop_addr advertise;
     uint32_t heartbeat_ms;  /* node -> leader; 0: 500 */
     uint32_t down_after_ms; /* silent this long: its OSDs are down; 0: 2,500 */

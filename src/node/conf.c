@@ -622,8 +622,6 @@ int node_conf_complete(struct node_conf *conf, const struct identity *id, struct
     json_decref(ports);
 
     str_copy(conf->name, sizeof(conf->name), id->name);
-    if (conf->location[0] == '\0')
-        str_copy(conf->location, sizeof(conf->location), id->name);
     if (conf->listen.port == 0 && setup_free_port(&conf->listen, p) < 0)
         return -1;
     if (!conf->nbd_off && conf->nbd.port == 0 && setup_free_port(&conf->nbd, p) < 0)

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Disks and nodes leave a cluster under verified load: drained, and dead for good. Another host joins
 # under the name of one that left. Then more copies are lost than the cluster keeps: what it says to
-# that, and that the newest copy that is left goes on.
+# that, and that the newest copy that is left goes on. A node gets another name.
 #
 #   tests/process/leave.sh BUILD_DIR
 . "$(dirname "$0")/lib.sh"
@@ -136,4 +136,29 @@ let_go() { [ -z "$(ls "$dir/n2/osd")" ] && ! "$skerry" --admin "$dir/n2/admin.so
 until_true 30 let_go || { "$skerry" --admin "$dir/n2/admin.sock" status; fail "it does not let go of a disk that was removed"; }
 "$skerry" --admin "$dir/n2/admin.sock" disk add "$dir/n2/disk" --yes >/dev/null || fail "its disk cannot be added again"
 until_true 60 is_whole 0 || { cli status; fail "not whole with a disk that was removed before"; }
+
+# ---- Another name ----
+
+refused 4 "named n1 already" "${ask[@]}" node rename n2 n1
+refused 3 "nobody" "${ask[@]}" node rename nobody two
+osd=$(osd_of n2)
+cli node rename n2 two >/dev/null || fail "a node is not renamed"
+is_at() { # LOCATION
+    cli -o json node list | jq -e --arg at "$1" 'any(.name == "two" and .location == $at and .up) and all(.name != "n2")'
+}
+until_true 30 is_at two || { cli node list; fail "a node has not its new name"; }
+[ "$(osd_of two)" = "$osd" ] || fail "a renamed node has not its disk"
+restart_with() { # the text of its node file
+    pid2=$(node_pid "$dir/n2")
+    kill "$pid2"
+    wait "$pid2" || fail "a renamed node ends with $?"
+    echo "$1" >"$dir/n2/node.conf"
+    start n2
+}
+restart_with $'[node]\nlocation = elsewhere'
+until_true 60 is_at elsewhere || { cli node list; fail "a node loses its new name when it starts"; }
+# Not where its first name says: it would count as one host with the next node of that name.
+restart_with ""
+until_true 60 is_at two || { cli node list; fail "a renamed node without a location is not where its name says"; }
+until_true 60 is_whole 0 || { cli status; fail "not whole with a renamed node"; }
 demo_stop
