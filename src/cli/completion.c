@@ -54,6 +54,19 @@ static void print_words(void)
     printf("    's3 key') echo create list delete ;;\n    esac\n");
 }
 
+/* Options that may stand before the command, and whose value is the next word. */
+static void print_globals_with_value(void)
+{
+    const char *between = "";
+
+    for (const struct cli_option *o = cli_globals; o->name != NULL; o++) {
+        if (o->value == NULL)
+            continue;
+        printf("%s%s", between, o->name);
+        between = " | ";
+    }
+}
+
 void cli_print_completion(void)
 {
     printf("# bash completion for skerry(1); `skerry help --completion` prints it.\n\n"
@@ -63,7 +76,13 @@ void cli_print_completion(void)
            "_skerry() {\n"
            "    local word words=() current=${COMP_WORDS[COMP_CWORD]} found i\n"
            "    for ((i = 1; i < COMP_CWORD; i++)); do\n"
-           "        [[ ${COMP_WORDS[i]} == -* ]] || words+=(\"${COMP_WORDS[i]}\")\n"
+           "        case ${COMP_WORDS[i]} in\n"
+           "        ");
+    print_globals_with_value();
+    printf(") ((++i)) ;;\n"
+           "        -*) ;;\n"
+           "        *) words+=(\"${COMP_WORDS[i]}\") ;;\n"
+           "        esac\n"
            "    done\n"
            "    while :; do\n"
            "        word=\"${words[*]}\"\n"
