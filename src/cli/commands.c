@@ -372,8 +372,10 @@ const struct cli_command cli_commands[] = {
      cli_demo},
     {"init", NULL, "", 0, 0, init_options,
      "create a new cluster with this node as its first member",
-     "Writes the node directory and prints the token that other nodes need to join. Keep the token "
-     "as secret as a password. No node has to run for this; start this one with `skerry node`.",
+     "Writes the node directory. Other nodes join with tokens of `skerry token create`, or with "
+     "the one that this prints unless it starts a service: that has the cluster's secret and does "
+     "not end, so keep it like a password. No node has to run for this; start this one with "
+     "`skerry node`.",
      cli_init},
     {"join", NULL, "[-|TOKEN]", 0, 1, join_options, "add this node to a cluster",
      "Asks a node named in the token for a node number, then writes the node directory. Start the "

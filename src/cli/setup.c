@@ -291,7 +291,7 @@ static void setup_report(struct cli *c, const struct identity *id, bool joined)
         printf("Node %s (number %u) is in cluster %s, and listens on %s for the other nodes.\n",
                id->name, id->node, cluster, listen);
         if (!joined)
-            printf("On every other node, run skerry join - and enter the token\n\n  %s\n\n", token);
+            printf("For each other node, run skerry token create here, and skerry join - there.\n");
         return;
     }
     if (joined) {
@@ -311,6 +311,10 @@ static void setup_report(struct cli *c, const struct identity *id, bool joined)
     printf("  and enter the token      %s\n", token);
     printf("  then give each a disk    skerry disk add PATH [--size SIZE]%s\n",
            c->dir != NULL ? " --dir DIR" : "");
+    printf(
+        "\nThat token has the cluster's secret and does not end. One for a single join is safer:\n"
+        "  skerry token create%s%s\n",
+        c->dir != NULL ? " --dir " : "", c->dir != NULL ? dir : "");
     setup_report_again(id, dir, listen);
 }
 

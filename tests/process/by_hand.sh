@@ -27,6 +27,7 @@ node_dirs=("$dir/n1" "$dir/n2" "$dir/n3")
 grep -q 'skerry node --dir' "$dir/init.out" || fail "init does not name the next command"
 grep -q -- '--listen IP:PORT (they cannot reach 127.0.0.1' "$dir/init.out" || fail "init does not say who reaches it"
 grep -q 'skerry join -$' "$dir/init.out" || fail "init does not say how other nodes join"
+grep -q "skerry token create --dir $dir/n1$" "$dir/init.out" || fail "init does not name the safer token"
 token=$(sed -n 's/.*enter the token *//p' "$dir/init.out")
 [ "$token" = "$("$skerry" token show --dir "$dir/n1")" ] || fail "token show shows another token"
 refused 4 'already holds a node' "$skerry" init --dir "$dir/n1"
