@@ -1,7 +1,7 @@
 #!/bin/bash
 # The Debian package, unpacked into a folder of its own, on three hosts with a network, disks and folders of their own:
 # the commands of docs/tutorials/three-nodes.md, as they stand there. In place of systemd, something starts the node as
-# the unit says; in place of mount, a client lists the file system.
+# the unit says; in place of mount, a client lists the file system. Also what `cmake --install` puts into a prefix.
 #
 #   tests/process/package.sh BUILD_DIR
 . "$(dirname "$0")/lib.sh"
@@ -41,6 +41,44 @@ gcc -std=c99 -D_DEFAULT_SOURCE -Wall -Wextra -Werror "$root"/usr/share/doc/skerr
 # shellcheck disable=SC2086
 clang++-14 -Wall -Wextra -Werror "$here/library.cpp" $flags -o "$dir/library" || fail "no program in C++ can be made with the library"
 nm -D --defined-only "$libraries/libskerry.so" | grep -v ' skerry_[a-z_]*@@SKERRY_1$\| A SKERRY_1$' && fail "the library shows what is its own"
+
+# ---- Without a package ----
+
+prefixed=$dir/opt
+cmake --install "$build" --prefix "$prefixed" >"$dir/install.out" 2>&1 || fail "cmake --install"
+grep -qx "ExecStart=$prefixed/bin/skerry node" "$prefixed/lib/systemd/system/skerry.service" || fail "its unit starts another program"
+MANPATH=$prefixed/share/man man -w skerry-pool >/dev/null || fail "it installs no man pages"
+[ "$(PKG_CONFIG_PATH=$(dirname "$(find "$prefixed" -name skerry.pc)") pkg-config --variable=prefix skerry)" = "$prefixed" ] ||
+    fail "its library is looked for elsewhere"
+
+# completes EXPECTED WORD...: what bash offers for the last of these words, by the function that is registered.
+completes() {
+    local offered
+    offered=$(cd "$dir" && bash -c '. "$0" && COMP_WORDS=("$@") && COMP_CWORD=$(($# - 1)) &&
+        "$(complete -p skerry | sed "s/.*-F \([^ ]*\).*/\1/")"; echo "${COMPREPLY[*]}"' \
+        "$prefixed/share/bash-completion/completions/skerry" skerry "${@:2}")
+    [ "$offered" = "$1" ] || fail "bash completes 'skerry ${*:2}' to '$offered'"
+}
+completes pool poo
+completes rename node ren
+completes --object-size pool create fast --obj
+completes create -o json token cr
+completes opt disk add op
+cmp {"$prefixed","$root/usr"}/share/bash-completion/completions/skerry || fail "the package completes otherwise"
+
+# What was installed runs a cluster where neither the sources nor what was built from them can be seen.
+unshare --mount true 2>/dev/null || skip "mount namespaces are refused"
+alone=$dir/alone
+cat >"$alone" <<EOF
+#!/bin/sh
+cd / && exec unshare --mount sh -c 'mount -t tmpfs none "\$1" && mount -t tmpfs none "\$2" && shift 2 && exec "\$@"' \\
+    - "$build" "$(realpath "$here/../..")" "$prefixed/bin/skerry" "\$@"
+EOF
+chmod +x "$alone"
+skerry=$alone demo_start --size 256M
+"$alone" --admin "$(of 0 admin)" image create vm 8M >/dev/null || fail "what was installed makes no image"
+qemu-io -f raw -c "write -P 5 0 1M" -c "read -P 5 0 1M" "$(of 0 nbd)/vm" >/dev/null || fail "what was installed does not serve"
+demo_stop
 
 # ---- The tutorial ----
 
@@ -90,12 +128,15 @@ while IFS='#' read -r name command <&3; do
     typed=$((typed + 1))
     case $command in
     *' mount '*) until_true 20 on "$k" nfs-ls "nfs://127.0.0.1/files" || fail "nothing to mount" ; break ;;
-    *' join '*) on 1 skerry token show >"$dir/token" ;;
     esac
     # shellcheck disable=SC2086
-    on "$k" $command <"$dir/token" >>"$dir/tutorial.out" 2>&1 || { cat "$dir/tutorial.out"; fail "$name# $command"; }
+    on "$k" $command <"$dir/token" >"$dir/said" 2>&1 || { cat "$dir/said"; fail "$name# $command"; }
+    cat "$dir/said" >>"$dir/tutorial.out"
+    [[ $command != *' token create'* ]] || cp "$dir/said" "$dir/token"
 done 3< <(sed -n '/^## Create/,$s/^\(one\|two\|three\)#/\1#/p' "$here/../../docs/tutorials/three-nodes.md")
 if [ $typed -lt 4 ] || [ $typed -gt 8 ]; then fail "$typed commands to a mounted file system"; fi
+! grep -q 'skerry1\.' "$dir/tutorial.out" || fail "the tutorial shows the token that has the cluster's secret"
+refused 5 'used or revoked' ip netns exec "${prefix}c" "$skerry" join - --dir "$dir/four" --name four <"$dir/token"
 
 whole() { on 2 skerry -o json status | jq -e '.pgs.total > 0 and .pgs.whole == .pgs.total and .osds.up == 3'; }
 until_true 30 whole || { on 2 skerry status; fail "not whole"; }
