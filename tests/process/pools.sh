@@ -1,7 +1,7 @@
 #!/bin/bash
 # A pool gets more copies and fewer, in another failure domain, and on other classes of disks, while
 # clients write; another pool is made and deleted, and its placement groups are split. Then a quota
-# is reached over NBD, NFS and S3.
+# is reached over NBD, NFS and S3. In the end the disks show that pools keep to their size of objects, and to racks.
 #
 #   tests/process/pools.sh BUILD_DIR
 . "$(dirname "$0")/lib.sh"
@@ -28,6 +28,8 @@ cli pool set one --replicas 3 | grep -q "asks for 2" || fail "min_size is not to
 until_true 60 has_copies one 3 || fail "no three copies"
 settled() { pool one | jq -e '.min_size == 2 and .min_size_wanted == 2'; }
 until_true 10 settled || fail "min_size does not rise"
+# Two hosts are in one rack from their next start on. Each of the others counts as a rack of its own.
+for i in 2 3; do printf '[node]\nlocation = rack-1/n%s\n' $((i + 1)) >"$(of $i dir)/node.conf"; done
 node_kill 3
 sleep 2
 node_restart 3
@@ -90,8 +92,39 @@ wait "$fio_pid" || { cat "$dir/fio.out" >&2; fail "fio ended with an error while
 jq -r '.jobs[0] | "16 placement groups split; \(.write.total_ios) writes, \(.read.total_ios) verified reads, \(.error) errors; longest write \(.write.clat_ns.max / 1e6 | floor) ms"' "$dir/fio.json"
 qemu-io -f raw -c "read -P 7 0 32M" "$(of 2 nbd)/other" >/dev/null || fail "after the split something is missing"
 
+# Objects of the least and the greatest size, with a copy in each rack.
+refused 2 "power of two" "${ask[@]}" pool create odd --object-size 96K
+declare -A image_of=()
+for size in 4K 1M; do
+    cli pool create "racks$size" --domain 1 --object-size $size --pgs 16 >/dev/null || fail "no pool with objects of $size"
+    until_true 60 has_copies "racks$size" 3 || fail "no copies in three racks"
+    until_true 60 is_placed 0 || fail "copies do not come to where they are to be"
+    bytes=$((32 * $(numfmt --from=iec $size)))
+    image_of[$size]=$(cli -o json image create "cut$size" $bytes --pool "racks$size" | jq -r .id)
+    qemu-io -f raw -c "write -P 8 0 $bytes" -c "write -P 9 3584 $((bytes / 2))" "$(of 0 nbd)/cut$size" >/dev/null ||
+        fail "objects of $size are not written"
+    qemu-io -f raw -c "read -P 8 0 3584" -c "read -P 9 3584 $((bytes / 2))" \
+        -c "read -P 8 $((bytes / 2 + 3584)) $((bytes / 2 - 3584))" "$(of 0 nbd)/cut$size" >/dev/null ||
+        fail "objects of $size are not read as they were written"
+done
+refused 1 "are needed for as many copies" "${ask[@]}" pool set racks1M --replicas 4
+
 cli volume create files >/dev/null
 cli export add files 127.0.0.1 --squash none --any-port >/dev/null
 here=$(cd "$(dirname "$0")" && pwd)
 PYTHONPATH=$here PYTHONDONTWRITEBYTECODE=1 timeout 200 python3 "$here/quota.py" "$skerry" "$dir/demo" || fail "quotas"
+until_true 60 is_whole 0 || { cli status; fail "not whole in the end"; }
 demo_stop
+
+# objects IMAGE NODE...: the numbers of its objects on the disks of these nodes, as often as they are there.
+objects() {
+    local node
+    for node in "${@:2}"; do "$skerry" -o json store dump "$dir/demo/$node/disk" --objects; done |
+        jq -r --arg image "$1" 'select((.image | tostring) == $image) | .object' | sort -n
+}
+for size in 4K 1M; do
+    for rack in n1 n2 "n3 n4"; do
+        # shellcheck disable=SC2086
+        [ "$(objects "${image_of[$size]}" $rack)" = "$(seq 0 31)" ] || fail "not one copy of each object of $size on $rack"
+    done
+done
