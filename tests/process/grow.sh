@@ -1,11 +1,11 @@
 #!/bin/bash
 # A cluster lives under verified load: it grows from one node to three, with three copies instead of one, and to five;
-# a disk is replaced, a node is lost and comes back under its name; it shrinks to three nodes, and each of them is
-# restarted in turn, as docs/how-to/restart-or-replace-a-node.md says. No client sees an error.
+# a disk is replaced, a node is lost and comes back under its name, placement groups are split; it shrinks to three nodes,
+# and each of them is restarted in turn, as docs/how-to/restart-or-replace-a-node.md says. No client sees an error.
 #
 #   tests/process/grow.sh BUILD_DIR [--all] [--data MIB] [--pgs N] [--rate N] [--quiet SECONDS] [--strict]
 #
-# It tells how long clients' operations take meanwhile. Without --all, no disk is replaced and no node is lost.
+# It tells how long clients' operations take meanwhile. Without --all, no disk is replaced, no node lost, no group split.
 # --data: what there is to copy besides what the load writes; --pgs: placement groups; --rate: writes a second; --quiet:
 # so long nothing moves before each part, to compare with. With --strict, it is a failure if the 99th percentile of the
 # parts in which data moves is more than twice that of the quiet times. That says something only where nothing else runs:
@@ -102,6 +102,11 @@ rebuild() {
     cli node remove n3 --lost >/dev/null || fail "a lost node is not removed"
     join n3
 }
+split_groups() {
+    cli pool set vm --pg-count $((2 * pgs)) >/dev/null || fail "the groups are not to double"
+    until_true 600 are_split || fail "the groups do not double"
+}
+are_split() { cli -o json pool show vm | jq -e --argjson n $((2 * pgs)) '.pg_count == $n and .pgs_whole == $n'; }
 to_three() {
     local node
     for node in n4 n5; do
@@ -159,6 +164,7 @@ until_true 30 votes 5 || fail "not five voters"
 if [ $all = 1 ]; then
     part "a disk replaced" 5 replace_disk
     part "a node rebuilt" 5 rebuild
+    part "groups split" 5 split_groups
 fi
 part "three nodes" 3 to_three
 until_true 30 votes 3 || fail "not three voters again"
@@ -194,7 +200,7 @@ quiet, moving, restarts = [], [], 0
 for name, begin, end in parts:
     begin, end = int(begin), int(end)
     times = sorted(took for began, took in operations if begin <= began < end)
-    (quiet if name == "quiet" else moving if name != "restarts" else []).extend(times)
+    (quiet if name == "quiet" else moving if name not in ("groups split", "restarts") else []).extend(times)
     if name == "restarts":
         restarts = (end - begin) / 1000
     if times:
