@@ -3,6 +3,10 @@
  * two loops on two threads. With the name of an RDMA device, only over it and over 127.0.0.1. The last line is JSON.
  *
  *   bench_net_rpc [SECONDS per case [DEVICE]]
+ *   bench_net_rpc --tls [ROUNDS]
+ *
+ * With --tls: the processor time of both sides for 4 KiB and 4 MiB, without and with encryption. The two take turns, a
+ * quarter of a second each, so that what else the machine does meets both; the figures are medians.
  */
 
 #include <pthread.h>
@@ -22,6 +26,8 @@ enum {
     DATA_SMALL = 4096,
     DATA_OBJECT = 128 << 10,
     DATA_LARGE = 1 << 20,
+    DATA_WRITE = 4 << 20,
+    ROUNDS_MAX = 101,
     BODY = 60
 };
 
@@ -219,7 +225,69 @@ static struct result measure(uint32_t depth, uint32_t data_len, enum path path,
     return r;
 }
 
-int main(int argc, char **argv)
+/* ---- What encryption costs ---- */
+
+static int by_value(const void *a, const void *b)
+{
+    double x = *(const double *)a, y = *(const double *)b;
+
+    return (x > y) - (x < y);
+}
+
+static double median(double *values, uint32_t count)
+{
+    qsort(values, count, sizeof(*values), by_value);
+    return values[count / 2];
+}
+
+static int compare_tls(uint64_t rounds)
+{
+    /* No frame has 4 MiB. Such a write is a call for each object that it touches, all at once: of the
+     * usual size, or of the greatest. */
+    static const struct {
+        const char *name;
+        uint32_t depth, data_len, calls;
+    } cases[] = {
+        {"4k_depth_1", 1, DATA_SMALL, 1},
+        {"4k_depth_32", 32, DATA_SMALL, 1},
+        {"4m_of_128k", DATA_WRITE / DATA_OBJECT, DATA_OBJECT, DATA_WRITE / DATA_OBJECT},
+        {"4m_of_1m", DATA_WRITE / DATA_LARGE, DATA_LARGE, DATA_WRITE / DATA_LARGE},
+    };
+    static const enum path paths[] = {PATH_TCP, PATH_TLS};
+    double cpu_us[COUNT_OF(cases)][COUNT_OF(paths)][ROUNDS_MAX];
+
+    if (rounds < 1 || rounds > ROUNDS_MAX) {
+        fprintf(stderr, "1 to %d rounds\n", ROUNDS_MAX);
+        return 2;
+    }
+    for (uint32_t round = 0; round < rounds; round++) {
+        for (size_t i = 0; i < COUNT_OF(cases); i++) {
+            for (size_t k = 0; k < COUNT_OF(paths); k++) {
+                struct result r =
+                    measure(cases[i].depth, cases[i].data_len, paths[k], NS_PER_S / 4);
+                cpu_us[i][k][round] = r.cpu_us * cases[i].calls;
+            }
+        }
+    }
+    double plain[COUNT_OF(cases)], tls[COUNT_OF(cases)];
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        plain[i] = median(cpu_us[i][0], (uint32_t)rounds);
+        tls[i] = median(cpu_us[i][1], (uint32_t)rounds);
+        printf("%-12s us CPU each: plain %7.1f (%.1f to %.1f), TLS %7.1f (%.1f to %.1f)\n",
+               cases[i].name, plain[i], cpu_us[i][0][0], cpu_us[i][0][rounds - 1], tls[i],
+               cpu_us[i][1][0], cpu_us[i][1][rounds - 1]);
+    }
+    printf("{\"bench\": \"net_rpc_tls\", \"rounds\": %u", (unsigned)rounds);
+    for (size_t i = 0; i < COUNT_OF(cases); i++)
+        printf(", \"%s\": {\"plain_cpu_us\": %.2f, \"tls_cpu_us\": %.2f}", cases[i].name, plain[i],
+               tls[i]);
+    printf("}\n");
+    return 0;
+}
+
+/* ---- All paths ---- */
+
+static int compare_paths(int argc, char **argv)
 {
     static const struct {
         const char *name;
@@ -262,4 +330,11 @@ int main(int argc, char **argv)
     }
     printf("}\n");
     return 0;
+}
+
+int main(int argc, char **argv)
+{
+    if (argc > 1 && strcmp(argv[1], "--tls") == 0)
+        return compare_tls(argc > 2 ? strtoull(argv[2], NULL, 10) : 21);
+    return compare_paths(argc, argv);
 }
