@@ -4,17 +4,19 @@
 #
 #   tests/process/fence.sh BUILD_DIR
 . "$(dirname "$0")/lib.sh"
-need jq qemu-io
+need jq qemu-io qemu-img
 
 demo_start --size 1G
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 cli image create vm 64M >/dev/null
 
-# An owner writes 4 KiB again and again through node 2, by one connection, until an error ends it.
-coproc owner { exec stdbuf -oL qemu-io -f raw "$(of 1 nbd)/vm" 2>&1; }
-# shellcheck disable=SC2154
-owner_pid=$owner_PID
-pids+=("$owner_pid")
+# own IMAGE: an owner does what it is told through node 2, by one connection.
+own() {
+    coproc owner { exec stdbuf -oL qemu-io -f raw "$(of 1 nbd)/$1" 2>&1; }
+    # shellcheck disable=SC2154
+    owner_pid=$owner_PID
+    pids+=("$owner_pid")
+}
 tell() { echo "$1" >&"${owner[1]}"; }
 # answers TEXT: a line of the owner's says so, within 20 s.
 answers() {
@@ -24,6 +26,7 @@ answers() {
     done
     return 1
 }
+own vm
 tell "write -P 1 0 4k"
 answers "wrote 4096/4096" || fail "the owner cannot write"
 
@@ -51,6 +54,25 @@ until_true 20 eval "! cli -o json client list one | jq -e '.[1]'" || fail "a pro
 refused 6 "127.0.0.1 has one since" "$skerry" --admin "$(of 0 admin)" image lock one 10.9.9.9
 kill "${users[0]}"
 until_true 20 cli image lock one 10.9.9.9 || fail "the image of a host whose programs have ended is not free"
+
+# An image that is taken from its host by force is free, and that host is fenced.
+kill "$owner_pid"
+wait "$owner_pid" || true
+cli image create taken 16M --writers one >/dev/null
+until_true 20 qemu-img info "$(of 1 nbd)/taken" || fail "node 2 does not know the image"
+own taken
+tell "write -P 4 0 4k"
+answers "wrote 4096/4096" || fail "the holder cannot write"
+refused 6 "force" "$skerry" --admin "$(of 0 admin)" image unlock taken
+tell "write -P 5 0 4k"
+answers "wrote 4096/4096" || fail "an unlock that was refused has cut the holder off"
+cli image unlock taken --force || fail "unlock --force"
+tell "write -P 6 0 4k"
+answers "Operation not permitted" || fail "the former holder may write"
+until_true 20 cli image lock taken 10.9.9.9 || fail "another host cannot have the image, while the former holder is connected"
+cli image unlock taken >/dev/null || fail "the other host does not give the image back"
+until_true 20 qemu-io -f raw -c "read -P 5 0 4k" -c "write 4k 4k" "$(of 2 nbd)/taken" ||
+    fail "the next holder does not find the last write that was answered"
 
 # A node that is gone does not keep a fence waiting for longer than its failure takes to be seen.
 node_kill 1
