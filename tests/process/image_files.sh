@@ -3,7 +3,7 @@
 #
 #   tests/process/image_files.sh BUILD_DIR [SEED]
 . "$(dirname "$0")/lib.sh"
-need qemu-io jq cmp
+need qemu-io qemu-img nbdinfo jq cmp
 seed=${2:-$RANDOM}
 RANDOM=$seed
 echo "seed $seed"
@@ -29,6 +29,40 @@ same disk.img back.img "a file"
 quiet image copy vm copied
 quiet image export copied back2.img
 same disk.img back2.img "a copy"
+
+quiet pool create small --replicas 2 --pgs 8 --object-size 64K
+quiet image copy vm elsewhere --pool small
+"$skerry" -o json image show elsewhere | jq -e '.pool == "small" and .object_size_bytes == 65536' >/dev/null ||
+    fail "a copy is not in its pool: $("$skerry" image show elsewhere)"
+qemu-img compare -q -f raw -F raw disk.img "$(of 1 nbd)/elsewhere" || fail "a copy in another pool"
+refused 3 "no pool" "$skerry" image copy vm nowhere --pool none
+
+# ---- What other programs are told of them over NBD ----
+
+# The data begin at 300 MiB, and end within an object or with it.
+qemu-img map -f raw --output json "$(of 1 nbd)/vm" >map.out || fail "qemu-img map"
+jq -e 'map([.data, .zero]) == [[false, true], [true, false], [false, true]] and (map(.length) | add) == 1073741824 and
+    .[1].start == 314572800 and .[1].length >= 5000000 and .[1].length <= 5111808' map.out >/dev/null ||
+    fail "qemu-img map does not find the data and the holes"
+qemu-img measure -f raw -O qcow2 --output json "$(of 1 nbd)/vm" >measure.out || fail "qemu-img measure"
+jq -e '.required >= 5000000 and .required < 6000000 and ."fully-allocated" > 1073741824' measure.out >/dev/null ||
+    fail "qemu-img measure counts holes, or no data"
+qemu-img bench -f raw -w --pattern 7 -c 512 -d 16 -s 4k --flush-interval 128 "$(of 1 nbd)/copied" >bench.out 2>&1 ||
+    fail "qemu-img bench cannot write"
+qemu-img bench -f raw -c 512 -d 16 -s 4k "$(of 2 nbd)/copied" >bench.out 2>&1 || fail "qemu-img bench cannot read"
+qemu-io -f raw -c "read -P 7 0 2M" -c "read -P 0 2M 1M" "$(of 2 nbd)/copied" >io.out || fail "what qemu-img bench has written"
+
+quiet snapshot create elsewhere@then
+quiet image resize elsewhere 2G
+descriptions() { nbdinfo --json --no-content "$@" | jq -r '.exports[].description'; }
+is_described() { [ "$(descriptions "$(of 1 nbd)/$1")" = "$2" ]; }
+for export in "vm=1.00 GiB in pool default" "elsewhere=2.00 GiB in pool small" "elsewhere@then=snapshot, 1.00 GiB in pool small"; do
+    until_true 30 is_described "${export%=*}" "${export#*=}" ||
+        fail "${export%=*} is described as: $(descriptions "$(of 1 nbd)/${export%=*}")"
+done
+lists() { [ "$(descriptions --list "$(of 1 nbd)" | sort -u | paste -sd ';')" = "$1" ]; }
+until_true 30 lists "1.00 GiB in pool default;2.00 GiB in pool small" ||
+    fail "the list of exports says: $(descriptions --list "$(of 1 nbd)")"
 
 head -c 70000001 /dev/urandom >part.img # no whole block at its end, and more than one step of a pipe
 "$skerry" image import - piped <part.img >/dev/null || fail "import of standard input"
@@ -76,7 +110,7 @@ quiet image rename late.unready late2
 cut_off TERM cut
 grep -q "interrupted" cut.out || fail "an interrupted import says $(cat cut.out)"
 cut_off KILL killed
-[ "$("$skerry" -o json image list | jq -r '[.[].name] | sort | join(" ")')" = "copied killed.unready late late2 piped piped2 vm" ] ||
+[ "$("$skerry" -o json image list | jq -r '[.[].name] | sort | join(" ")')" = "copied elsewhere killed.unready late late2 piped piped2 vm" ] ||
     fail "not what should be left: $("$skerry" image list)"
 [ "$("$skerry" -o json trash list)" = "[]" ] || fail "half an image is in the trash: $("$skerry" trash list)"
 refused 4 "image delete killed.unready" "$skerry" image import part.img killed
