@@ -6,6 +6,8 @@
 Starts a demo of three nodes with its files in $TMPDIR, and prints a table in Markdown; the last line is JSON. Requests go
 to the admin API without the command line, whose start takes longer than they do. Of what is measured several times the
 median is told, and rounds that are compared take turns.
+
+Exits 1 if a block is wrong. A time that misses its aim is only told.
 """
 
 import http.client
@@ -278,6 +280,8 @@ def main() -> None:
             said = "" if aim is None else f"{aim} {unit}".strip() + (": met" if value <= aim else ": **missed**")
             print(f"| {what} | {value:.{0 if value >= 100 or value == 0 else 1}f} {unit} | {said} |".replace("  ", " "))
     print(json.dumps({"bench": "snapshots", **found}))
+    if "chain" in found and found["chain"]["wrong"]:
+        sys.exit(f"{found['chain']['wrong']} blocks of the chain of snapshots are wrong")
 
 
 if __name__ == "__main__":
