@@ -344,8 +344,13 @@ void apply_image_set(struct meta_state *s, const struct meta_command *c, struct 
     state_note_get(s, i.id, &n);
     if (!image_set_note(c, &n, r))
         return;
+    const bool was_for_one_host = i.one_host;
     if ((changed & META_IMAGE_MANY_WRITERS) != 0 && !image_set_writers(&i, c->set, r))
         return;
+    /* Claims would keep other hosts out for as long as their connections last. What an operator has
+     * locked has none, and stays so. */
+    if (was_for_one_host && !i.one_host && n.claims_count > 0)
+        apply_lock_end(s, &n);
     if ((changed & META_IMAGE_READ_ONLY) != 0)
         i.read_only = (c->set & META_IMAGE_READ_ONLY) != 0;
     if ((changed & META_IMAGE_PROTECTED) != 0)

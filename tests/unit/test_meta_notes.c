@@ -389,6 +389,49 @@ static void what_an_operator_locks_stays_locked(void **arg)
     world_close(&w);
 }
 
+static int set_writers(struct world *w, uint32_t flags)
+{
+    const uint32_t both = META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST;
+
+    return apply(w, &(struct meta_command){.kind = META_IMAGE_SET,
+                                           .name = "a",
+                                           .value = "",
+                                           .set = flags,
+                                           .clear = both & ~flags});
+}
+
+/* A guest that runs is to be migrated. */
+static void an_image_that_is_no_longer_for_one_host_is_nobodys(void **arg)
+{
+    static const uint32_t others[] = {0, META_IMAGE_MANY_WRITERS};
+    struct world w;
+
+    (void)arg;
+    world_open(&w);
+    assert_int_equal(image_create(&w, "a"), 0);
+    uint64_t one = client(&w), two = client(&w);
+    for (uint32_t i = 0; i < COUNT_OF(others); i++) {
+        assert_int_equal(set_writers(&w, META_IMAGE_ONE_HOST), 0);
+        assert_int_equal(lock(&w, "10.0.0.5", one, i + 1, 1000), 0);
+        assert_int_equal(set_writers(&w, META_IMAGE_ONE_HOST), 0);
+        assert_int_equal(set_flags(&w, META_IMAGE_PROTECTED), 0);
+        assert_string_equal(note(&w, "a").holder, "10.0.0.5");
+        const uint32_t epoch = image(&w, "a").epoch;
+        assert_int_equal(set_writers(&w, others[i]), 0);
+        assert_string_equal(note(&w, "a").holder, "");
+        assert_int_equal(image(&w, "a").epoch, epoch); /* it writes on */
+    }
+    assert_int_equal(set_writers(&w, META_IMAGE_ONE_HOST), 0);
+    assert_int_equal(lock(&w, "10.0.0.6", two, 1, 2000), 0);
+    assert_int_equal(unlock(&w, one, 2), 0); /* the old host leaves late */
+    assert_string_equal(note(&w, "a").holder, "10.0.0.6");
+
+    assert_int_equal(lock(&w, "10.0.0.6", 0, 0, 3000), 0); /* an operator's lock stays */
+    assert_int_equal(set_writers(&w, 0), 0);
+    assert_int_equal(lock(&w, "10.0.0.5", one, 3, 4000), -EBUSY);
+    world_close(&w);
+}
+
 /* Its host is cut off, and cannot give back what is in the trash. */
 static void an_image_from_the_trash_is_nobodys(void **arg)
 {
@@ -426,6 +469,7 @@ int main(void)
         cmocka_unit_test(a_gateway_that_is_gone_keeps_the_lock_until_it_is_taken_over),
         cmocka_unit_test(programs_that_were_killed_do_not_cut_off_a_writer_of_their_host),
         cmocka_unit_test(what_an_operator_locks_stays_locked),
+        cmocka_unit_test(an_image_that_is_no_longer_for_one_host_is_nobodys),
         cmocka_unit_test(an_image_from_the_trash_is_nobodys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
