@@ -26,10 +26,11 @@ program() { /x/ld.so --library-path /x/lib "/x/bin/$1" "${@:2}"; }
 skerry() { program skerry --dir /x/node "$@"; }
 exec 5<>/dev/host
 
-serve() {
-    /x/ld.so --library-path /x/lib /x/bin/skerry --dir /x/node map vol --foreground >/tmp/out 2>>/tmp/map.log &
+serve() { # [IMAGE]
+    local image=${1:-vol}
+    /x/ld.so --library-path /x/lib /x/bin/skerry --dir /x/node map "$image" --foreground >/tmp/out 2>>/tmp/map.log &
     server=$!
-    until_true 60 grep -q 'vol is /dev/nbd0' /tmp/out || fail "no device"
+    until_true 60 grep -q "$image is /dev/nbd0" /tmp/out || fail "no device"
 }
 begin=$(now)
 serve
@@ -131,3 +132,26 @@ skerry unmap vol || fail "unmap"
 [ "$(blockdev --getsize64 /dev/nbd0)" = 0 ] || fail "the device is still there"
 wait $server || fail "the process ended with $?"
 cat /tmp/map.log
+
+# ---- `skerry unmount` unmaps, too ----
+
+# There is no systemd here, by which `skerry mount` would begin the process.
+mount_and_unmount() {
+    serve other
+    skerry mount other /mnt --mkfs ext4 || fail "mount of another image"
+    cp /tmp/file /mnt/file
+    (cd /mnt && skerry unmount /mnt) >/tmp/out 2>&1 && fail "unmounted while it is in use"
+    grep -q 'cannot be unmounted' /tmp/out || fail "it does not say that it is in use"
+    skerry unmount /mnt || fail "unmount"
+    ! mountpoint -q /mnt || fail "it is still mounted"
+    [ "$(skerry -o json maps)" = "[]" ] || fail "it is still mapped: $(skerry maps)"
+    [ "$(blockdev --getsize64 /dev/nbd0)" = 0 ] || fail "the device is there after unmount"
+    wait $server || fail "after unmount, the process ended with $?"
+    skerry unmount /mnt >/tmp/out 2>&1 && fail "unmounted twice"
+    grep -q 'no image is mounted' /tmp/out || fail "it does not say that nothing is mounted"
+    serve other
+    skerry mount other /mnt --read-only || fail "mount after unmount"
+    cmp /tmp/file /mnt/file || fail "unmount has lost what was written"
+    skerry unmount /mnt || fail "unmount of what is read-only"
+}
+[ ! -e /x/all ] || mount_and_unmount
