@@ -15,6 +15,7 @@ static void claim_on_done(struct meta_call *call)
 
     claim->look = (struct client_look){.done = claim_on_map, .client = claim->client};
     claim->look.call.result = call->result;
+    claim->look.call.deadline_ns = call->deadline_ns;
     list_init(&claim->look.link);
     if (claim->ends)
         claim->done(claim);

@@ -177,6 +177,7 @@ static void client_refresh_images(struct client *c)
 static void look_finish(struct client_look *l)
 {
     list_remove(&l->link);
+    loop_timer_stop(l->client->loop, &l->timer);
     l->done(l);
 }
 
@@ -190,14 +191,24 @@ static void client_looks_see_map(struct client *c)
     }
 }
 
+static void look_on_deadline(struct loop_timer *timer)
+{
+    look_finish(container_of(timer, struct client_look, timer));
+}
+
+/* The first map may come later than the answer, by another connection. */
 void client_look_until(struct client *c, struct client_look *l)
 {
     const struct meta_result *r = &l->call.result;
 
-    if (r->code == 0 && c->map != NULL && c->map->revision < r->revision)
-        list_push(&c->looks, &l->link);
-    else
+    loop_timer_init(&l->timer, look_on_deadline);
+    if (r->code != 0 || (c->map != NULL && c->map->revision >= r->revision)) {
         look_finish(l);
+        return;
+    }
+    list_push(&c->looks, &l->link);
+    if (c->map == NULL)
+        loop_timer_start(c->loop, &l->timer, l->call.deadline_ns);
 }
 
 static void look_on_answer(struct meta_call *call)

@@ -60,6 +60,7 @@ struct client_look {
     struct list link;
     struct client *client;
     struct meta_call call;
+    struct loop_timer timer; /* while there is no map at all */
 };
 void client_look_start(struct client *c, struct client_look *l, uint64_t deadline_ns);
 

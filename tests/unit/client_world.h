@@ -261,7 +261,7 @@ static void world_make_map(struct world *w)
     };
 }
 
-static void world_init_without_id(struct world *w, uint64_t seed)
+static void world_init_without_map(struct world *w, uint64_t seed)
 {
     memset(w, 0, sizeof(*w));
     world_current = w;
@@ -278,6 +278,11 @@ static void world_init_without_id(struct world *w, uint64_t seed)
         .parts_max = WORLD_PARTS,
     };
     check(client_open(&config, &w->client) == 0);
+}
+
+static void world_init_without_id(struct world *w, uint64_t seed)
+{
+    world_init_without_map(w, seed);
     check(client_image_open(w->client, "disk", &w->disk) == -EAGAIN);
     world_publish(w);
     check(client_image_open(w->client, "disc", &w->disk) == -ENOENT);

@@ -580,9 +580,36 @@ static void refused_connection_is_reported_for_the_incarnation_we_tried(void **s
     world_deinit(&w);
 }
 
+static void on_look(struct client_look *l)
+{
+    (void)l;
+    world_current->done_count++;
+}
+
+/* The leader's answer and the map come by different connections. */
+static void a_look_waits_for_the_first_map_until_its_deadline(void **state)
+{
+    (void)state;
+    struct client_look patient = {.done = on_look}, hasty = {.done = on_look};
+    struct world w;
+    world_init_without_map(&w, 1);
+    client_look_start(w.client, &patient, w.now + NS_PER_S);
+    client_look_start(w.client, &hasty, w.now + 10 * NS_PER_MS);
+    world_pass(&w, 9);
+    assert_int_equal(w.done_count, 0);
+    world_pass(&w, 1);
+    assert_int_equal(w.done_count, 1);
+    world_publish(&w);
+    assert_int_equal(w.done_count, 2);
+    world_pass(&w, 1000);
+    assert_int_equal(w.done_count, 2);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_look_waits_for_the_first_map_until_its_deadline),
         cmocka_unit_test(op_is_cut_at_the_borders_of_objects),
         cmocka_unit_test(zeros_of_whole_blocks_go_apart_from_parts_of_blocks),
         cmocka_unit_test(a_snapshot_stays_as_large_as_it_was),
