@@ -216,7 +216,28 @@ static json_t *client_table(const struct map *m)
     return array;
 }
 
-/* All columns of a table that has only numbers and texts. */
+/* Lists only say how long they are. */
+static json_t *column_value(const struct column *c, const uint8_t *row)
+{
+    switch (c->type) {
+    case COLUMN_INTEGER:
+        return c->size == 8 ? id_text(column_integer(c, row))
+                            : json_integer((json_int_t)column_integer(c, row));
+    case COLUMN_BOOL:
+        return json_boolean(column_integer(c, row));
+    case COLUMN_TEXT:
+        return json_string((const char *)row + c->offset);
+    case COLUMN_BYTES:
+        return bin_text(row + c->offset);
+    case COLUMN_OSDS:
+    case COLUMN_STALE:
+    case COLUMN_CLAIMS:
+        return json_integer(row[c->count]);
+    }
+    never("a column of no type");
+}
+
+/* All columns of a table, under their own names. */
 static json_t *plain_table(enum meta_table number, const void *rows, uint32_t count, size_t size)
 {
     const struct table *t = &meta_tables[number];
@@ -225,15 +246,8 @@ static json_t *plain_table(enum meta_table number, const void *rows, uint32_t co
     for (uint32_t i = 0; i < count; i++) {
         const uint8_t *row = (const uint8_t *)rows + i * size;
         json_t *object = json_object();
-        for (uint32_t k = 0; k < t->count; k++) {
-            const struct column *c = &t->columns[k];
-            check(c->type == COLUMN_TEXT || c->type == COLUMN_BOOL || c->type == COLUMN_INTEGER);
-            json_t *value = c->type == COLUMN_TEXT   ? json_string((const char *)row + c->offset)
-                            : c->type == COLUMN_BOOL ? json_boolean(column_integer(c, row))
-                            : c->size == 8           ? id_text(column_integer(c, row))
-                                           : json_integer((json_int_t)column_integer(c, row));
-            json_object_set_new(object, c->name, value);
-        }
+        for (uint32_t k = 0; k < t->count; k++)
+            json_object_set_new(object, t->columns[k].name, column_value(&t->columns[k], row));
         json_array_append_new(array, object);
     }
     return array;
