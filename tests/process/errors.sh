@@ -85,5 +85,7 @@ refused 1 "are needed for as many copies, and there are" "${cli[@]}" pool create
 "${cli[@]}" pool create one --replicas 1 >/dev/null
 until_true 20 "${cli[@]}" image create vol1 64M --pool one || fail "no image"
 refused 6 "images and volumes: delete them first" "${cli[@]}" pool delete one
+knows_room() { "${cli[@]}" -o json pool show one | jq -e '.size_bytes > 0'; }
+until_true 60 knows_room || fail "nobody knows the room of the pool"
 "${cli[@]}" image create huge 900T --pool one >"$dir/huge.out" 2>&1 || fail "an image that is thin is refused"
 grep -q "larger than its pool" "$dir/huge.out" || fail "nobody warns of an image that never fits"

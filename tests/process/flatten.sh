@@ -38,7 +38,7 @@ both vm "write -P 3 5M 1M" "write -z -u 20M 2M" "write -P 4 25000000 700"
 cli snapshot create vm@own >/dev/null
 cp --sparse=always "$dir/vm.raw" "$dir/own.raw"
 both vm "write -P 5 30M 1M"
-refused 6 "skerry snapshot delete gold@one" "$skerry" --admin "$(of 0 admin)" image delete gold --yes
+refused 6 "skerry image flatten vm" "$skerry" --admin "$(of 0 admin)" image delete gold --yes
 refused 2 "gold is no clone" "$skerry" --admin "$(of 0 admin)" image flatten gold
 cli image show vm | grep -q '^clone of *gold@one$' || fail "image show does not say what the clone shares"
 
