@@ -213,6 +213,7 @@ if wanted process; then
         start "an image as a device of Linux, while a node dies" 1000 tests/process/map.sh build
         start "requests that come again" 600 tests/process/again.sh build
         start "snapshots, clones and rollbacks" 600 tests/process/snapshots.sh build
+        start "a snapshot of several images under load is a cut" 300 tests/process/group_cut.sh build
         start "a clone that outlives its original" 300 tests/process/flatten.sh build
         start "images as files, pipes and differences" 300 tests/process/image_files.sh build
         start "snapshots of files and buckets" 300 tests/process/volume_snapshots.sh build
@@ -220,6 +221,7 @@ if wanted process; then
         start "NBD clients that encrypt" 300 tests/process/nbd_tls.sh build
         start "S3 and metrics over HTTPS" 600 tests/process/https.sh build
         start "what nodes say to each other cannot be read" 600 tests/process/encrypted.sh build
+        start "a cluster of the first release is taken over to TLS" 600 tests/process/encrypted.sh build takeover
         start "the package, and the commands of the tutorial" 600 tests/process/package.sh build
         start "a majority is lost for good" 600 tests/process/recover.sh build
         start "a node from a backup" 600 tests/process/outdated.sh build
