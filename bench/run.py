@@ -1,12 +1,12 @@
 #!/usr/bin/env python3
 """Three nodes on this machine, beside the raw device.
 
-Method. `skerry demo` starts three node processes with default settings, nothing pinned; each has an OSD on a
-file, in memory (tmpfs) or on disk. One image is written whole before. A round measures for each row, one after
-the other and each time in another order: fio on a file of the same directory (io_uring, O_DIRECT), `skerry
-bench` with the client in its own loop, a small program through libskerry (`bench/bench_lib_load.c`), a small guest
-through `skerry vhost` (`bench/bench_gw_vhost_load.c`: what a hypervisor adds is not in it), and a small client through
-NBD (`bench/bench_gw_nbd_load.c`: fio's own takes 16 us of
+Method. `skerry demo` starts three node processes with default settings, nothing pinned; each has an OSD on a file
+in memory (tmpfs), a loop device over such a file that needs no flushes, or a file on disk. One image is written
+whole before. A round measures for each row, one after the other and each time in another order: fio on a file of
+the same directory (io_uring, O_DIRECT), `skerry bench` with the client in its own loop, a small program through
+libskerry (`bench/bench_lib_load.c`), a small guest through `skerry vhost` (`bench/bench_gw_vhost_load.c`: what a
+hypervisor adds is not in it), and a small client through NBD (`bench/bench_gw_nbd_load.c`: fio's own takes 16 us of
 CPU for each request). Figures are medians of the rounds; so are ratios, each of figures of one round.
 
 CPU is all threads of a process, those that have ended too, by the kernel's process clock; of all three nodes
@@ -21,6 +21,10 @@ On disk the raw file is flushed (fdatasync) after every write at depth 1, and af
 flight at other depths; its latency is that of write and flush together. It was written whole before, and so were the
 files of the OSDs, as a device is: else each write also makes the file system allocate a block, which costs several
 times the write.
+
+The peer is Vitastor 3.0.8: three OSDs, crc32c, three replicas, and a small client on its own library, which is what its
+QEMU driver gives a guest. It is not run here. Its figures are of one run on such a machine, in turn with Skerry 0.1, whose
+library took 111 us for a write and 38 us for a read at depth 1 then.
 """
 
 import argparse
@@ -52,17 +56,24 @@ TITLES = {
     "seqwrite": "sequential write 128 KiB, depth 4",
     "seqread": "sequential read 4 MiB, depth 4",
 }
-# What is to be reached in memory: (figure, bar, aim, the fastest peer on such a machine). The peer is
-# Vitastor 3.0.8 with crc32c and without flushes.
+WHERES = {"memory": "Files in memory", "device": "Block devices in memory", "disk": "Files on disk"}
+# What is to be reached in memory: (figure, bar, aim).
 BARS = {
-    "write-1": [("median_us", 200, 130, 264), ("nodes_cpu_us", 200, 120, 317)],
-    "write-32": [("iops", 27000, 45000, 18100), ("nodes_cpu_us", 55, 30, 87)],
-    "write-128": [("nodes_cpu_us", 38, 25, 47)],
-    "read-1": [("median_us", 65, 45, 84), ("nodes_cpu_us", 45, 28, 73)],
-    "read-32": [("iops", 60000, 100000, 39300), ("nodes_cpu_us", 18, 10, 29)],
-    "seqwrite": [("mb_per_s", 500, 800, 332), ("nodes_cpu_us", 380, 250, 582)],
-    "seqread": [("mb_per_s", 1500, 2500, 1141), ("nodes_cpu_us", 2000, 1200, 2700)],
+    "write-1": [("median_us", 200, 90), ("nodes_cpu_us", 200, 110)],
+    "write-32": [("iops", 27000, 55000), ("nodes_cpu_us", 55, 26)],
+    "write-128": [("nodes_cpu_us", 38, 25)],
+    "read-1": [("median_us", 65, 45), ("nodes_cpu_us", 45, 28)],
+    "read-32": [("iops", 60000, 220000), ("nodes_cpu_us", 18, 10)],
+    "seqwrite": [("mb_per_s", 500, 1000), ("nodes_cpu_us", 380, 250)],
+    "seqread": [("mb_per_s", 1500, 2500), ("nodes_cpu_us", 2000, 1200)],
 }
+# The peer's main figure of a row, as the method says; and how many times as fast each way is to be.
+PEER = {
+    "memory": {"write-1": 219, "write-32": 23200, "write-128": 45400, "read-1": 56, "read-32": 93200, "read-128": 192000,
+               "seqwrite": 414, "seqread": 1658},
+    "device": {"write-1": 238, "write-32": 17400, "read-1": 64, "read-32": 71800},
+}
+PEER_AIMS = {"library": None, "vhost": 1.3, "nbd": 1.0}
 MORE_IS_BETTER = ("iops", "mb_per_s")
 QUIET_US = {"write": 50, "read": 45}
 QUIET_OTHERS = 0.2
@@ -81,19 +92,43 @@ def run(argv, **options):
 # ---- The cluster ----
 
 
-class Cluster:
-    """A demo that ends with us."""
+class LoopDevices:
+    """Block devices over files in memory. A node copies such a file itself, which no real disk allows."""
 
-    def __init__(self, skerry, directory, size, sparse):
+    def __init__(self, directory):
+        self.directory, self.caches = directory, {}
+
+    def put_in_place_of(self, path):
+        backing = os.path.join(self.directory, f"loop{len(self.caches)}")
+        os.rename(path, backing)
+        device = run(["losetup", "--find", "--show", backing]).strip()
+        self.caches[device] = "write back"
+        self.set_cache(device, "write through")
+        os.symlink(device, path)
+
+    def set_cache(self, device, mode):
+        with open(f"/sys/block/{os.path.basename(device)}/queue/write_cache", "w", encoding="utf-8") as f:
+            f.write(mode)
+
+    def close(self):
+        for device, mode in self.caches.items():
+            self.set_cache(device, mode)
+            run(["losetup", "--detach", device])
+
+
+class Cluster:
+    """A demo that ends with us. `prepare_disk` gets the path of each OSD's file, while no node runs."""
+
+    def __init__(self, skerry, directory, size, prepare_disk=None):
         self.skerry = skerry
         self.dir = os.path.join(directory, "demo")
         self.server = None
         self.log_path = os.path.join(directory, "demo.out")
         self.start(size)
-        if not sparse:
+        if prepare_disk is not None:
             self.stop()
             for disk in glob.glob(os.path.join(self.dir, "*", "osd", "*")):
-                write_all_over(disk)
+                prepare_disk(disk)
             self.start(size)
 
     def start(self, size):
@@ -223,12 +258,15 @@ def fio(words, pattern, size, depth, seconds):
 class Bench:
     """Rounds over one cluster."""
 
-    def __init__(self, options, where, directory, quiet_file):
+    def __init__(self, options, where, directory, quiet_file, devices):
         self.options, self.where = options, where
         self.quiet_file = quiet_file
         self.raw_file = os.path.join(directory, "raw")
         make_file(self.raw_file, options.image_bytes)
-        self.cluster = Cluster(options.skerry, directory, options.disk_bytes, sparse=where == "memory")
+        if where == "device":
+            devices.put_in_place_of(self.raw_file)
+        prepare_disk = {"memory": None, "device": devices.put_in_place_of, "disk": write_all_over}[where]
+        self.cluster = Cluster(options.skerry, directory, options.disk_bytes, prepare_disk)
 
     def prepare(self):
         self.cluster.cli("image", "create", IMAGE, str(self.options.image_bytes))
@@ -368,14 +406,14 @@ def summary(samples):
 
 
 def measure_where(options, where):
-    base = options.memory if where == "memory" else options.disk
+    base = options.disk if where == "disk" else options.memory
     directory = tempfile.mkdtemp(prefix="skerry-bench-", dir=base)
     quiet_dir = tempfile.mkdtemp(prefix="skerry-bench-", dir=options.memory)
-    bench = None
+    bench, devices = None, LoopDevices(directory)
     try:
         quiet_file = os.path.join(quiet_dir, "quiet")
         make_file(quiet_file, 64 << 20)
-        bench = Bench(options, where, directory, quiet_file)
+        bench = Bench(options, where, directory, quiet_file, devices)
         bench.prepare()
         samples = {}
         for number in range(options.rounds):
@@ -391,6 +429,7 @@ def measure_where(options, where):
     finally:
         if bench is not None:
             bench.cluster.stop()
+        devices.close()
         shutil.rmtree(directory, ignore_errors=True)
         shutil.rmtree(quiet_dir, ignore_errors=True)
 
@@ -434,35 +473,54 @@ def verdict(name, value, bar, aim):
     return "aim reached" if holds(aim) else "met" if holds(bar) else "**missed**"
 
 
+def main_figure(row):
+    return "mb_per_s" if row in TITLES else "median_us" if ROWS[row][2] == 1 else "iops"
+
+
+def tell_peer(where, name):
+    lines = []
+    for row, peer in PEER[name].items():
+        if row not in where["rows"]:
+            continue
+        figure, cells = main_figure(row), []
+        for way, aim in PEER_AIMS.items():
+            value = where["rows"][row][way][figure]
+            times = value / peer if figure in MORE_IS_BETTER else peer / value
+            cells.append(f"{number(value)} ({times:.2f}{', **missed**' if aim and times < aim else ''})")
+        lines.append([title(row), figure, number(peer), *cells])
+    return table(["work", "figure", "peer"] + [f"{way} (times as fast{f'; aim {aim}' if aim else ''})"
+                                               for way, aim in PEER_AIMS.items()], lines)
+
+
 def tell_bars(where, name):
     lines = []
     if name == "memory":
         for row, bars in BARS.items():
-            for figure, bar, aim, peer in bars if row in where["rows"] else []:
+            for figure, bar, aim in bars if row in where["rows"] else []:
                 value = where["rows"][row]["library"][figure]
                 scaled_too = where["rows"][row]["noisy"] and figure != "nodes_cpu_us"
-                lines.append([title(row), figure, number(peer), number(bar), number(aim), number(value),
+                lines.append([title(row), figure, number(bar), number(aim), number(value),
                               verdict(figure, value, bar, aim) + (" (scaled)" if scaled_too else "")])
-        lines.append(["a node's memory", "rss_mb", "64-93, + 86", "90", "60", number(where["rss_mb"]),
+        lines.append(["a node's memory", "rss_mb", "90", "60", number(where["rss_mb"]),
                       verdict("rss_mb", where["rss_mb"], 90, 60)])
-    else:
+    elif name == "disk":
         if "write-1" in where["rows"]:
             value = where["rows"]["write-1"]["library"]["median_us_per_raw"]
-            lines.append([title("write-1"), "median / raw", 6.1, 3, "", value, "met" if value <= 3 else "**missed**"])
+            lines.append([title("write-1"), "median / raw", 3, "", value, "met" if value <= 3 else "**missed**"])
         if "write-32" in where["rows"]:
             value = round(3 * where["rows"]["write-32"]["library"]["iops_per_raw"], 2)
-            lines.append([title("write-32"), "iops / a third of raw", "", 0.5, "", value,
+            lines.append([title("write-32"), "iops / a third of raw", 0.5, "", value,
                           "met" if value >= 0.5 else "**missed**"])
     for row in ("write-1", "read-1", "write-32", "read-32"):
         if row in where["rows"]:
-            for way, most, least in (("nbd", 25, 0.7), ("vhost", 15, 0.8)):
+            for way, most, least in (("nbd", 25, 0.8), ("vhost", 15, 0.8)):
                 added, share = (where["rows"][row][way][figure] for figure in ("adds_us", "iops_per_library"))
                 first = row.endswith("-1")
                 held = added <= most if first else share >= least
-                lines.append([title(row), f"{way} adds us" if first else f"{way} / library", "",
+                lines.append([title(row), f"{way} adds us" if first else f"{way} / library",
                               most if first else least, "", f"{added:.0f}" if first else f"{share:.2f}",
                               "met" if held else "**missed**"])
-    return table(["work", "figure", "peer", "bar", "aim", "here", ""], lines)
+    return table(["work", "figure", "bar", "aim", "here", ""], lines)
 
 
 def machine():
@@ -495,8 +553,9 @@ def report(result):
              f"Machine: {m['cpu']}, {m['cores']} cores, {m['memory_gib']} GiB, Linux {m['kernel']}. "
              "Clients and all nodes share it.\n"]
     for name, where in result["where"].items():
-        parts.append(f"## Files {'in memory' if name == 'memory' else 'on disk'}\n\n{tell_noise(where)}")
+        parts.append(f"## {WHERES[name]}\n\n{tell_noise(where)}")
         parts += [f"![{chart}]({name}-{chart}.svg)\n" for chart in result.get("charts", {}).get(name, [])]
+        parts += [tell_peer(where, name)] if name in PEER else []
         parts += [tell_bars(where, name), tell_rows(where)]
     parts.append("## Method\n\n" + __doc__.split("\n\n", 1)[1].replace("Method. ", "", 1) +
                  f"\nThree replicas, checksums, durable writes; the default pool of 64 PGs; an image of "
@@ -521,13 +580,11 @@ def draw(where, name, folder):
             continue
         ways = [way for way in WAYS if figure in where["rows"][rows[0]][way]]
         head, lines = ways[:], []
-        if name == "memory":
-            head += ["bar", "peer"]
+        has_peer = name in PEER and figure == main_figure(rows[0])
+        head += ["peer"] if has_peer else []
         for row in rows:
             values = [str(where["rows"][row][way][figure]) for way in ways]
-            bar = next((b for b in BARS.get(row, []) if b[0] == figure), None)
-            if name == "memory":
-                values += [str(bar[1]), str(bar[3])] if bar else ["NaN", "NaN"]
+            values += [str(PEER[name].get(row, "NaN"))] if has_peer else []
             lines.append(" ".join([row, *values]))
         data = "\n".join([" ".join(["row", *head]), *lines])
         script = (f"$data << EOD\n{data}\nEOD\nset terminal svg size 800,400 font 'sans,12' background 'white'\n"
@@ -560,7 +617,8 @@ def publish(result):
 def parse():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("build", help="where skerry was built")
-    parser.add_argument("--where", default="memory,disk", help="memory, disk, or both (default)")
+    parser.add_argument("--where", default=",".join(name for name in WHERES if name != "device" or os.geteuid() == 0),
+                        help="some of these: memory, device (needs root), disk")
     parser.add_argument("--rows", default=",".join(ROWS), help="some of these: %(default)s")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=2, help="of each measurement (2)")
@@ -572,7 +630,7 @@ def parse():
     options.rows = options.rows.split(",")
     options.where = options.where.split(",")
     unknown = [name for name in options.rows if name not in ROWS]
-    unknown += [name for name in options.where if name not in ("memory", "disk")]
+    unknown += [name for name in options.where if name not in WHERES]
     if unknown or options.rounds < 1 or options.seconds < 1:
         parser.error("there is no " + ", ".join(unknown) if unknown else "at least 1")
     options.skerry = os.path.join(os.path.abspath(options.build), "skerry")
