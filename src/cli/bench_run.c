@@ -538,6 +538,7 @@ static int bench_open(struct bench *b, const char *dir)
 
     if (error != 0)
         return setup_no_loop(LOOP_AUTO, error, b->problem);
+    loop_busy_poll(b->loop, LOOP_BUSY_POLL_NS);
     prng_init(&b->prng, loop_random_u64(b->loop));
     b->result->check.run = loop_random_u64(b->loop);
     b->images = mem_zalloc(BENCH_IMAGES_MAX * sizeof(*b->images));

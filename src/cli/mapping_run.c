@@ -504,6 +504,7 @@ static int mapping_open(struct mapping *m)
     int error = loop_create(&m->loop, LOOP_AUTO, 512);
     if (error != 0)
         return setup_no_loop(LOOP_AUTO, error, m->problem);
+    loop_busy_poll(m->loop, LOOP_BUSY_POLL_NS);
     if (cluster_open(&m->way, m->loop, m->config->dir, m->problem) < 0)
         return -1;
     nbd_images_backend_init(&m->backend, m->way.net.client);

@@ -51,7 +51,7 @@ void loop_stop(struct loop *l)
 
 void loop_busy_poll(struct loop *l, uint64_t ns)
 {
-    l->busy_poll_ns = ns;
+    l->busy_poll.most_ns = ns;
 }
 
 void loop_usage(struct loop *l, struct loop_usage *out)

@@ -59,10 +59,11 @@ void loop_stop(struct loop *l);
 
 /*
  * How long the loop may look for new events before it sleeps. It only does so while events arrive
- * within that time, and yields the processor to others meanwhile. This avoids waking an idle
- * processor, and costs the time of one. With 0, the default, the loop sleeps at once; over libuv it
- * always does.
+ * within that time, and while nobody else wants the processor (io/busy_poll.h). This avoids waking an
+ * idle processor, and costs the time of one. With 0, the default, the loop sleeps at once; over libuv
+ * it always does.
  */
+enum { LOOP_BUSY_POLL_NS = 100000 }; /* for loops that clients' requests pass */
 void loop_busy_poll(struct loop *l, uint64_t ns);
 
 /* What it has cost so far. On its own thread. */

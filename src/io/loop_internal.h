@@ -8,6 +8,7 @@
 #ifndef IO_LOOP_INTERNAL_H
 #define IO_LOOP_INTERNAL_H
 
+#include "io/busy_poll.h"
 #include "io/loop.h"
 
 struct loop_backend {
@@ -75,8 +76,8 @@ struct loop_backend {
 struct loop {
     const struct loop_backend *backend;
     struct runq runq;
-    struct heap timers;    /* struct loop_timer.node, keyed by loop_now() */
-    uint64_t busy_poll_ns; /* loop_busy_poll() */
+    struct heap timers; /* struct loop_timer.node, keyed by loop_now() */
+    struct busy_poll busy_poll;
     uint64_t turns;
     bool dead; /* calls nobody any more; loop.c lets no call through to the back end */
 };

@@ -234,23 +234,25 @@ static bool ring_has_news(const struct uring_loop *l)
            io_uring_cq_ready(&l->ring) > 0;
 }
 
-/*
- * If nothing is left to do and the previous wait was short, looks for new events before sleeping;
- * others who want this processor get it meanwhile. Returns when the loop became idle, or 0 if it is
- * not idle or does not look.
- */
+/* Looks for events before sleeping, if that is due. Returns when the loop became idle, or 0 if it is
+ * not idle or never looks. */
 static uint64_t ring_busy_poll(struct uring_loop *l)
 {
-    uint64_t most = l->os.base.busy_poll_ns;
+    struct busy_poll *p = &l->os.base.busy_poll;
 
-    if (most == 0 || !os_is_idle(&l->os))
+    if (p->most_ns == 0 || !os_is_idle(&l->os))
         return 0;
-    uint64_t since = os_now(&l->os.base);
-    if (l->was_short)
-        ring_poll(l);
-    while (l->was_short && !ring_has_news(l) && os_is_idle(&l->os) &&
-           os_now(&l->os.base) - since < most)
+    const uint64_t since = os_now(&l->os.base);
+    if (!busy_poll_is_due(p, since, since))
+        return since;
+    ring_poll(l);
+    uint64_t now = os_now(&l->os.base);
+    while (!ring_has_news(l) && os_is_idle(&l->os) && busy_poll_is_due(p, since, now)) {
+        const uint64_t before = now;
         sched_yield();
+        now = os_now(&l->os.base);
+        busy_poll_has_yielded(p, before, now);
+    }
     return since;
 }
 
@@ -274,7 +276,7 @@ static void loop_turn(struct uring_loop *l)
     else
         ring_poll(l);
     if (idle_since != 0)
-        l->was_short = os_now(&l->os.base) - idle_since < l->os.base.busy_poll_ns;
+        busy_poll_has_event(&l->os.base.busy_poll, idle_since, os_now(&l->os.base));
     ring_reap(l);
 }
 

@@ -50,7 +50,6 @@ struct uring_loop {
     bool has_fallocate;
     bool is_urgent;       /* among the prepared is more than receives */
     uint32_t turns_alone; /* since the last system call */
-    bool was_short;       /* the last wait, for loop_busy_poll() */
     pthread_t thread;     /* of the last run */
     uint64_t wake_value;  /* what the ring reads from wake_fd */
 

@@ -198,7 +198,7 @@ static int start_thread(struct skerry *s)
 
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = node_thread_start(&s->thread, LOOP_AUTO, ENTRIES, 0, "skerry");
+    int error = node_thread_start(&s->thread, LOOP_AUTO, ENTRIES, LOOP_BUSY_POLL_NS, "skerry");
     pthread_sigmask(SIG_SETMASK, &before, NULL);
     return error;
 }

@@ -172,12 +172,15 @@ static bool conf_ms(const char *text, uint32_t min, uint32_t max, uint32_t *out)
     return true;
 }
 
-/* "50us", or "off". */
+/* "50us", "auto" or "off". */
 static bool conf_busy_poll(const char *text, uint64_t *out_ns)
 {
     uint64_t ns = 0;
 
-    if (!conf_is_off(text) && (!str_to_ns(text, &ns) || ns < 1000 || ns > BUSY_POLL_MAX_US * 1000))
+    if (strcasecmp(text, "auto") == 0)
+        ns = LOOP_BUSY_POLL_NS;
+    else if (!conf_is_off(text) &&
+             (!str_to_ns(text, &ns) || ns < 1000 || ns > BUSY_POLL_MAX_US * 1000))
         return false;
     *out_ns = ns;
     return true;
@@ -288,7 +291,7 @@ static const char *const conf_takes[CONF_COUNT] = {
     [CONF_CERTIFICATE_NAMES] = "names or addresses, separated by commas",
     [CONF_LOG] = "debug, info, warn or error",
     [CONF_IO] = "auto, uring or uv",
-    [CONF_BUSY_POLL] = "a time such as 50us, up to 1000us, or off",
+    [CONF_BUSY_POLL] = "a time such as 50us, up to 1000us, or auto or off",
     [CONF_SCRUB_PERIOD] = "a time such as 14d or 36 hours, from 1m to 366d, or off",
     [CONF_SCRUB_RATE] = "bytes per second such as 64M, at least 1M",
     [CONF_DISCARD] = "auto, on or off",
@@ -530,6 +533,7 @@ int node_conf_read(const struct cli *c, struct node_conf *out, struct problem *p
     memset(out, 0, sizeof(*out));
     out->admin_of_env = c->admin == NULL && admin != NULL && admin[0] != '\0';
     out->log_level = (enum log_level)map_config(NULL, SETTING_LOG_LEVEL);
+    out->busy_poll_ns = LOOP_BUSY_POLL_NS;
     out->scrub_period_s = map_config(NULL, SETTING_SCRUB_PERIOD) / NS_PER_S;
     loop_addr_parse("127.0.0.1:10809", &out->nbd);
     loop_addr_parse("127.0.0.1:2049", &out->nfs);

@@ -90,6 +90,7 @@ static void values_are_taken_as_people_type_them(void **state)
     assert_string_equal(conf.location, "rack-1");
     assert_true(conf.nfs_off);
     assert_int_equal(conf.scrub_period_s, 14 * 86400);
+    assert_int_equal(conf.busy_poll_ns, LOOP_BUSY_POLL_NS);
     assert_int_equal(conf.scrub_rate, 64 << 20);
     assert_int_equal(conf.silence_ms, 2500);
     place_write(&p, "node.conf", "[timers]\nsilence = 2.5 parsec\n");

@@ -1,0 +1,49 @@
+/*
+ * When a loop that has nothing to do looks for events instead of sleeping (loop_busy_poll()). Pure.
+ *
+ * It does so while events follow each other closely, and while processors are idle. Between two looks
+ * it yields. If another thread then keeps the processor for long, looking has cost what it was to save:
+ * a sleeper that is woken runs at once, but one that has yielded waits for the end of the other's time
+ * slice. So the loop sleeps for a hundred times as long as it has lost, before it tries again.
+ */
+
+#ifndef IO_BUSY_POLL_H
+#define IO_BUSY_POLL_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+    BUSY_POLL_YIELD_NS_MAX = 500000, /* turns of our other loops are shorter, time slices longer */
+    BUSY_POLL_REST_TIMES = 100,
+    BUSY_POLL_REST_NS_MAX = 1000000000, /* the whole process may have stood still */
+};
+
+struct busy_poll {
+    uint64_t most_ns; /* 0: never */
+    uint64_t rest_until_ns;
+    bool was_short; /* the last wait */
+};
+
+static inline bool busy_poll_is_due(const struct busy_poll *p, uint64_t idle_since_ns,
+                                    uint64_t now_ns)
+{
+    return p->was_short && now_ns >= p->rest_until_ns && now_ns - idle_since_ns < p->most_ns;
+}
+
+static inline void busy_poll_has_yielded(struct busy_poll *p, uint64_t before_ns, uint64_t now_ns)
+{
+    const uint64_t lost_ns = now_ns - before_ns, rest_ns = lost_ns * BUSY_POLL_REST_TIMES;
+
+    if (lost_ns > BUSY_POLL_YIELD_NS_MAX)
+        p->rest_until_ns =
+            now_ns + (rest_ns < BUSY_POLL_REST_NS_MAX ? rest_ns : BUSY_POLL_REST_NS_MAX);
+}
+
+/* Whether it was found by looking, or has ended a sleep. */
+static inline void busy_poll_has_event(struct busy_poll *p, uint64_t idle_since_ns, uint64_t now_ns)
+{
+    p->was_short = now_ns - idle_since_ns < p->most_ns;
+}
+
+#endif /* IO_BUSY_POLL_H */
