@@ -328,6 +328,9 @@ static void the_verifier_changes_with_the_owner(struct client c[2], pid_t owner)
     expect(kill(owner, SIGKILL) == 0);
     struct answer next = commit(&c[0], &file);
     expect(memcmp(next.verifier, first.verifier, 8) != 0);
+    /* The new owner may doubt a connection that was silent a while ago, and have it closed (F15). */
+    nfs_client_close(&c[1]);
+    c[1] = nfs_client_connect(ports[1], 0);
     expect(memcmp(write_unstable(&c[1], &file).verifier, next.verifier, 8) == 0);
 }
 
