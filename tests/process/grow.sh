@@ -115,16 +115,15 @@ to_three() {
     done
 }
 restart_each() {
-    local node rc leader
+    local node rc
     for node in n1 n2 n3; do
         until_true 100 "${ask[@]}" osd ok-to-stop $node || fail "$node may never stop"
-        leader=$("$skerry" --admin "$dir/$node/admin.sock" -o json status | jq -r .raft.leader_name)
         kill -TERM "${pid_of[$node]}"
         rc=0
         wait "${pid_of[$node]}" || rc=$?
         [ $rc = 0 ] || fail "$node ends with $rc"
-        [ "$leader" != $node ] || sed -n '/msg="stopping"/,$p' "$dir/$node.log" | grep -q "no longer leads" ||
-            fail "$node leads until its end"
+        [ "$(sed -n 's/.*msg="this node \(leads now\|no longer leads\)".*/\1/p; s/.*msg="stopped".*/end/p' "$dir/$node.log" |
+            tail -n 2 | head -n 1)" != "leads now" ] || fail "$node leads until its end"
         start $node
     done
 }
