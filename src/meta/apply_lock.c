@@ -173,6 +173,8 @@ void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct
     r->id = i.id;
     if (is_for_good) /* it stays when its connections end */
         return;
+    if (c->client != 0 && !i.one_host && n.holder[0] == '\0') /* asked for by an older map */
+        return;
     const bool is_new = c->client != 0 && !claims_have(&n, &claim);
     if (is_new && n.claims_count == META_CLAIMS_MAX && !claims_make_room(s, &i, &n, r))
         return;

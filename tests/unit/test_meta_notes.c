@@ -237,6 +237,24 @@ static int unlock(struct world *w, uint64_t client, uint64_t claim)
                                            .life = claim});
 }
 
+static int set_writers(struct world *w, uint32_t flags)
+{
+    const uint32_t both = META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST;
+
+    return apply(w, &(struct meta_command){.kind = META_IMAGE_SET,
+                                           .name = "a",
+                                           .value = "",
+                                           .set = flags,
+                                           .clear = both & ~flags});
+}
+
+static void begin_for_one_host(struct world *w)
+{
+    world_open(w);
+    assert_int_equal(image_create(w, "a"), 0);
+    assert_int_equal(set_writers(w, META_IMAGE_ONE_HOST), 0);
+}
+
 static uint64_t client(struct world *w)
 {
     assert_int_equal(apply(w, &(struct meta_command){.kind = META_CLIENT_ADD, .node = 1}), 0);
@@ -248,8 +266,7 @@ static void a_second_host_is_refused_until_the_first_has_left(void **arg)
     struct world w;
 
     (void)arg;
-    world_open(&w);
-    assert_int_equal(image_create(&w, "a"), 0);
+    begin_for_one_host(&w);
     uint64_t one = client(&w), two = client(&w);
     assert_int_equal(lock(&w, "10.0.0.5", one, 1, 1000), 0);
     assert_int_equal(lock(&w, "10.0.0.6", two, 1, 2000), -EBUSY);
@@ -276,8 +293,7 @@ static void a_host_has_an_image_until_its_last_program_ends(void **arg)
     struct world w;
 
     (void)arg;
-    world_open(&w);
-    assert_int_equal(image_create(&w, "a"), 0);
+    begin_for_one_host(&w);
     uint64_t one = client(&w), two = client(&w), other = client(&w);
     assert_int_equal(lock(&w, "10.0.0.5", one, 1, 1000), 0);
     assert_int_equal(lock(&w, "10.0.0.5", two, 1, 2000), 0);
@@ -307,21 +323,20 @@ static void who_takes_over_a_lock_begins_another_epoch(void **arg)
     struct world w;
 
     (void)arg;
-    world_open(&w);
-    assert_int_equal(image_create(&w, "a"), 0);
+    begin_for_one_host(&w);
     uint64_t one = client(&w), two = client(&w);
     assert_int_equal(lock(&w, "10.0.0.5", one, 1, 1000), 0);
     const struct map_image before = image(&w, "a");
-    assert_int_equal(before.epoch, 1);
+    assert_int_equal(before.epoch, 2);
     gone.client = one;
     assert_int_equal(apply(&w, &gone), 0);
     assert_int_equal(lock(&w, "10.0.0.6", two, 1, 2000), 0);
-    assert_int_equal(image(&w, "a").epoch, 2);
+    assert_int_equal(image(&w, "a").epoch, 3);
     assert_int_equal(image(&w, "a").pen_since, 1);
     assert_int_equal(note(&w, "a").held_ms, 2000);
     assert_int_equal(unlock(&w, two, 1), 0);
     assert_int_equal(lock(&w, "10.0.0.5", two, 2, 3000), 0); /* it was free */
-    assert_int_equal(image(&w, "a").epoch, 2);
+    assert_int_equal(image(&w, "a").epoch, 3);
     world_close(&w);
 }
 
@@ -332,8 +347,7 @@ static void a_gateway_that_is_gone_keeps_the_lock_until_it_is_taken_over(void **
     struct world w;
 
     (void)arg;
-    world_open(&w);
-    assert_int_equal(image_create(&w, "a"), 0);
+    begin_for_one_host(&w);
     uint64_t one = client(&w), two = client(&w), other = client(&w);
     assert_int_equal(lock(&w, "10.0.0.5", one, 1, 1000), 0);
     assert_int_equal(lock(&w, "10.0.0.5", two, 1, 1000), 0);
@@ -342,9 +356,9 @@ static void a_gateway_that_is_gone_keeps_the_lock_until_it_is_taken_over(void **
     assert_int_equal(lock(&w, "10.0.0.5", two, 2, 1000), 0);
     assert_int_equal(unlock(&w, two, 1), 0);
     assert_int_equal(unlock(&w, two, 2), 0);
-    assert_int_equal(image(&w, "a").epoch, 1);
-    assert_int_equal(lock(&w, "10.0.0.6", other, 1, 2000), 0);
     assert_int_equal(image(&w, "a").epoch, 2);
+    assert_int_equal(lock(&w, "10.0.0.6", other, 1, 2000), 0);
+    assert_int_equal(image(&w, "a").epoch, 3);
     world_close(&w);
 }
 
@@ -354,8 +368,7 @@ static void programs_that_were_killed_do_not_cut_off_a_writer_of_their_host(void
     struct world w;
 
     (void)arg;
-    world_open(&w);
-    assert_int_equal(image_create(&w, "a"), 0);
+    begin_for_one_host(&w);
     uint64_t writer = client(&w), other = client(&w);
     assert_int_equal(lock(&w, "10.0.0.5", writer, 1, 1000), 0);
     for (uint32_t i = 0; i < 3 * META_CLAIMS_MAX; i++) {
@@ -363,10 +376,10 @@ static void programs_that_were_killed_do_not_cut_off_a_writer_of_their_host(void
         assert_int_equal(lock(&w, "10.0.0.5", gone.client, 1, 1000), 0);
         assert_int_equal(apply(&w, &gone), 0);
     }
-    assert_int_equal(image(&w, "a").epoch, 1);
+    assert_int_equal(image(&w, "a").epoch, 2);
     assert_int_equal(unlock(&w, writer, 1), 0);
     assert_int_equal(lock(&w, "10.0.0.6", other, 1, 2000), 0);
-    assert_int_equal(image(&w, "a").epoch, 2); /* one of them may live on */
+    assert_int_equal(image(&w, "a").epoch, 3); /* one of them may live on */
     world_close(&w);
 }
 
@@ -375,8 +388,7 @@ static void what_an_operator_locks_stays_locked(void **arg)
     struct world w;
 
     (void)arg;
-    world_open(&w);
-    assert_int_equal(image_create(&w, "a"), 0);
+    begin_for_one_host(&w);
     uint64_t one = client(&w);
     assert_int_equal(lock(&w, "", 0, 0, 1), -EINVAL);
     assert_int_equal(lock(&w, "10.0.0.5", 0, 0, 1000), 0);
@@ -389,17 +401,6 @@ static void what_an_operator_locks_stays_locked(void **arg)
     world_close(&w);
 }
 
-static int set_writers(struct world *w, uint32_t flags)
-{
-    const uint32_t both = META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST;
-
-    return apply(w, &(struct meta_command){.kind = META_IMAGE_SET,
-                                           .name = "a",
-                                           .value = "",
-                                           .set = flags,
-                                           .clear = both & ~flags});
-}
-
 /* A guest that runs is to be migrated. */
 static void an_image_that_is_no_longer_for_one_host_is_nobodys(void **arg)
 {
@@ -407,8 +408,7 @@ static void an_image_that_is_no_longer_for_one_host_is_nobodys(void **arg)
     struct world w;
 
     (void)arg;
-    world_open(&w);
-    assert_int_equal(image_create(&w, "a"), 0);
+    begin_for_one_host(&w);
     uint64_t one = client(&w), two = client(&w);
     for (uint32_t i = 0; i < COUNT_OF(others); i++) {
         assert_int_equal(set_writers(&w, META_IMAGE_ONE_HOST), 0);
@@ -418,6 +418,7 @@ static void an_image_that_is_no_longer_for_one_host_is_nobodys(void **arg)
         assert_string_equal(note(&w, "a").holder, "10.0.0.5");
         const uint32_t epoch = image(&w, "a").epoch;
         assert_int_equal(set_writers(&w, others[i]), 0);
+        assert_int_equal(lock(&w, "10.0.0.5", one, 9, 1000), 0); /* it was on its way */
         assert_string_equal(note(&w, "a").holder, "");
         assert_int_equal(image(&w, "a").epoch, epoch); /* it writes on */
     }
@@ -438,8 +439,7 @@ static void an_image_from_the_trash_is_nobodys(void **arg)
     struct world w;
 
     (void)arg;
-    world_open(&w);
-    assert_int_equal(image_create(&w, "a"), 0);
+    begin_for_one_host(&w);
     uint64_t one = client(&w), id = image(&w, "a").id;
     assert_int_equal(lock(&w, "10.0.0.5", one, 1, 1000), 0);
     assert_int_equal(apply(&w, &(struct meta_command){.kind = META_IMAGE_TRASH, .name = "a"}), 0);
