@@ -38,9 +38,11 @@ const struct map_trashed *trash_gives_way(const struct map *map, const uint64_t 
 
     for (uint32_t i = 0; i < count; i++) {
         const struct map_trashed *t = blocks[i] > 0 ? map_trashed(map, images[i]) : NULL;
-        if (t != NULL && (best == NULL || t->deleted_ms < best->deleted_ms) &&
-            map_clone_of(map, t->id) == NULL)
-            best = t;
+        if (t == NULL || (best != NULL && t->deleted_ms >= best->deleted_ms))
+            continue;
+        const struct map_image *clone = map_clone_of(map, t->id); /* has to go first */
+        t = clone != NULL ? map_trashed(map, clone->id) : t;
+        best = t != NULL ? t : best;
     }
     return best;
 }

@@ -224,6 +224,22 @@ static void what_has_no_data_does_not_give_way(void **state)
     assert_null(trash_gives_way(&world.map, images, (uint64_t[]){0, 0, 0, 0}, 4));
 }
 
+static void an_empty_clone_gives_way_for_its_original(void **state)
+{
+    static struct map_trashed trashed[] = {{5, "original", 20}, {7, "clone", 15}};
+    static struct map_image images[] = {{.id = 5, .root = 5}, {.id = 7, .root = 5, .head = 8}};
+    static struct map_layer layer = {.id = 8, .root = 5, .image = 7};
+    const struct map map = {.trash = trashed,
+                            .trash_count = 2,
+                            .images = images,
+                            .images_count = 2,
+                            .layers = &layer,
+                            .layers_count = 1};
+
+    (void)state;
+    assert_ptr_equal(trash_gives_way(&map, (uint64_t[]){5, 7}, (uint64_t[]){1, 0}, 2), &trashed[1]);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
@@ -236,6 +252,7 @@ int main(void)
         TEST(the_trash_is_wanted_when_a_pool_gets_full),
         TEST(a_want_of_room_has_to_last),
         TEST(what_has_no_data_does_not_give_way),
+        TEST(an_empty_clone_gives_way_for_its_original),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
