@@ -89,6 +89,7 @@ huge=${uri%/disk}/huge
 cli image create huge 11T >/dev/null
 qemu-io -f raw -c "write -P 5 10T 1M" -c "write -P 5 11263G 1M" "$huge" >/dev/null
 seq 11200 11263 | sed 's/.*/write -z -u &G 1G/' | is_cheap "zeros over 64 GiB of 11 TiB" qemu-io -d unmap -f raw "$huge"
+qemu-io -f raw -c "read -P 5 10T 1M" -c "read -P 0 11263G 1M" "$huge" >/dev/null || fail "zeros are not where they belong"
 seq 0 11263 | sed 's/.*/discard &G 1G/' | is_cheap "trims over 11 TiB" qemu-io -d unmap -f raw "$huge"
 qemu-io -f raw -c "read -P 0 10T 1M" -c "read -P 0 11263G 1M" "$huge" >/dev/null || fail "data is left after trims and zeros"
 qemu-img create -q -f qcow2 "$dir/empty.qcow2" 1T
