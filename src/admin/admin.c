@@ -275,7 +275,11 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
     } else if (kind == PROBLEM_EXISTS) {
         problem_set(&p, kind, "exists", "%s", r->message);
         problem_why(&p, "names are unique in the whole cluster");
-        problem_action(&p, "choose another name, or use the existing one (skerry %s list)", noun);
+        if (command == META_IMAGE_RESTORE)
+            problem_action(&p, "give it another name: skerry trash restore NAME NEW-NAME");
+        else
+            problem_action(&p, "choose another name, or use the existing one (skerry %s list)",
+                           noun);
     } else if (kind == PROBLEM_NOT_FOUND && strcmp(noun, "node") == 0) {
         admin_answer_not_found(op, noun); /* the state knows only its number */
         return;
@@ -292,7 +296,9 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
             admin_say_busy_volume(op, &p);
         else if (call->command.lost)
             problem_action(&p, "if its data is to be given up, stop its node first");
-        else if (command != META_POOL_DELETE)
+        else if (command == META_POOL_DELETE)
+            problem_action(&p, "see skerry image list, volume list and trash list");
+        else
             problem_action(&p, "empty it first with `skerry osd drain`; if it will not come back, "
                                "remove it with --lost");
     } else {

@@ -37,7 +37,9 @@ void admin_suggest(const struct map *m, const char *noun, const char *name, stru
 {
     const char *word = nearest_name(m, noun, name);
 
-    if (word != NULL)
+    if (strcmp(noun, "image") == 0 && strchr(name, '@') != NULL)
+        problem_action(p, "that is the name of a snapshot: see skerry help snapshot");
+    else if (word != NULL)
         problem_action(p, "did you mean \"%.150s\"? Otherwise, see what exists with skerry %s list",
                        word, noun);
     else

@@ -205,6 +205,8 @@ static void status_count_pgs(const struct map *m, struct status_report *r)
         if (pool == NULL)
             continue;
         enum status_pg state = status_of_pg(&places, pool, pg);
+        if (state == STATUS_PG_BLOCKED)
+            r->blocked_pool = counts[state] == 0 || r->blocked_pool == pool->id ? pool->id : 0;
         counts[state]++;
         r->pgs++;
         r->pgs_active += pg->active;
@@ -546,7 +548,9 @@ static void status_blocked(const struct map *m, struct status_report *r)
             r->pgs_blocked, r->pgs);
         say(c->action, "wait a few seconds");
     } else {
-        say(r->writable_why, "%u of %u placement groups have too few copies up%s", stuck, r->pgs,
+        const struct map_pool *pool = m->pools_count > 1 ? map_pool(m, r->blocked_pool) : NULL;
+        say(r->writable_why, "%u of %u placement groups have too few copies up%s%.64s%s", stuck,
+            r->pgs, pool != NULL ? ", all in pool " : "", pool != NULL ? pool->name : "",
             r->pgs_activating > 0 ? ", and others are being activated" : "");
         say(c->action, "%s",
             status_lacks_hosts(m, r)

@@ -79,6 +79,7 @@ struct status_report {
     uint32_t nodes, nodes_up, osds, osds_up, voters, voters_up;
     uint32_t images, volumes;     /* images: block devices only */
     uint32_t nodes_new, osds_new; /* never started; counted nowhere else */
+    uint32_t blocked_pool;        /* that has all PGs with too few copies; 0: none, or several */
     uint32_t pgs, pgs_active, pgs_whole, pgs_misplaced, pgs_degraded, pgs_blocked;
     uint32_t pgs_activating; /* those of the blocked that have enough copies up */
     uint64_t size_bytes, recovery_objects_left, recovery_bytes_left;

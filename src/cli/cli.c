@@ -83,10 +83,9 @@ static int cli_bad_command(const char *const *words, int count, struct problem *
     const char *left;
     bool is_begun = count < 2;
     for (const struct cli_command *cmd = cli_commands; cmd->noun != NULL; cmd++) {
-        if (strcmp(cmd->noun, words[0]) != 0)
+        if (strcmp(cmd->noun, words[0]) != 0 || cmd->verb == NULL)
             continue;
-        is_begun |= cmd->verb != NULL &&
-                    cli_match_verb(cmd->verb, words + 1, count - 1, &left) == count - 1;
+        is_begun |= cli_match_verb(cmd->verb, words + 1, count - 1, &left) == count - 1;
         size_t len = strlen(verbs);
         snprintf(verbs + len, sizeof(verbs) - len, "%s%s", len > 0 ? ", " : "", cmd->verb);
     }
@@ -249,6 +248,18 @@ static int cli_take_args(struct cli *c, const struct cli_words *w, int used, str
     return 0;
 }
 
+/* "node" is a command, and begins others: a word behind it was meant as a verb. */
+static bool cli_lacks_its_verb(const struct cli_command *found, int words_count)
+{
+    if (found->verb != NULL || found->args_max > 0 || words_count < 2)
+        return false;
+    for (const struct cli_command *cmd = cli_commands; cmd->noun != NULL; cmd++) {
+        if (cmd->verb != NULL && strcmp(cmd->noun, found->noun) == 0)
+            return true;
+    }
+    return false;
+}
+
 static int cli_parse(struct cli *c, int argc, char **argv, bool *help, struct problem *p)
 {
     static const char *const version[] = {"version"};
@@ -280,6 +291,8 @@ static int cli_parse(struct cli *c, int argc, char **argv, bool *help, struct pr
         return cli_bad_command(w.words, w.count, p);
     if (cli_collect_options(c, argc, argv, p) < 0)
         return -1;
+    if (cli_lacks_its_verb(c->command, w.count))
+        return cli_bad_command(w.words, w.count, p);
     return cli_take_args(c, &w, used, p);
 }
 

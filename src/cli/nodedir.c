@@ -323,6 +323,7 @@ int nodedir_read_identity(const char *dir, struct identity *out, struct problem 
     char *text = file_read(dir, "identity");
     if (text == NULL && errno == ENOENT) {
         problem_set(p, PROBLEM_NOT_FOUND, "no_node", "there is no node in %.200s", dir);
+        problem_why(p, "this command needs a node's own files; its admin socket is not enough");
         problem_action(p, "name the directory of a node with --dir DIR, or create one with skerry "
                           "init or skerry join -");
         return -1;

@@ -70,7 +70,7 @@ int cli_node_list(struct cli *c, struct problem *p)
         {"ADDRESS", "address", CLI_TEXT}, {"LOCATION", "location", CLI_TEXT},
         {"VERSION", "version", CLI_TEXT}, {"VOTER", "voter", CLI_YESNO},
         {"LEADER", "leader", CLI_YESNO},  {"STARTS", "incarnation", CLI_NUMBER},
-        {"STATE", "state", CLI_TEXT},
+        {"STATE", "state", CLI_TEXT},     {"DRAINED", "leaving", CLI_YESNO},
     };
     return show_table(c, "nodes", columns, COUNT_OF(columns), p);
 }

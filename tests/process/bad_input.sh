@@ -12,10 +12,11 @@ refused 2 'no command "nonsense"' "$skerry" nonsense
 refused 2 'continue with one of: create' "$skerry" image
 refused 2 'no command "image destroy"' "$skerry" image destroy
 refused 2 'no option --frob' "$skerry" --frob
-refused 2 'usage is: skerry node$' "$skerry" node frob
+refused 2 'use one of: list, drain' "$skerry" node frob
 refused 2 'status has no option --frob' "$skerry" status --frob
 refused 2 'did you mean skerry image list' "$skerry" imgae ls
 refused 2 'did you mean skerry osd remove' "$skerry" osd delete osd.1
+refused 2 'did you mean skerry node list' "$skerry" node lsit
 refused 2 'did you mean --watch' "$skerry" status --wacth
 refused 3 'did you mean OSD_DOWN' "$skerry" health explain osd_dwon
 refused 2 'NAME SIZE' "$skerry" image create only-a-name

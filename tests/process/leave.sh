@@ -32,6 +32,7 @@ refused 2 "cannot be cancelled" "${ask[@]}" jobs cancel scrub
 timeout 60 "${ask[@]}" osd drain osd.2 >/dev/null || fail "a disk is not drained"
 cli osd remove osd.2 >/dev/null || fail "an empty disk is not removed"
 timeout 60 "${ask[@]}" node drain n2 >/dev/null || fail "a node is not drained"
+"${ask[@]}" node list | grep -q '^n2 .* up  *yes *$' || fail "node list does not show who is drained"
 cli node remove n2 >/dev/null || fail "an empty node is not removed"
 removed() { ! kill -0 "$(node_pid "$(of 1 dir)")"; }
 until_true 10 removed || fail "a node that was removed runs on"

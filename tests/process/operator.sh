@@ -91,6 +91,7 @@ meant() {
 }
 meant 2 'skerry trash restore NAME' image undelete vol1
 meant 2 'skerry trash restore NAME' restore vol1
+refused 3 'that is the name of a snapshot' "$skerry" --admin "$(of 0 admin)" image delete vol1@c --yes
 meant 2 'skerry snapshot create volume:' volume snapshot files
 meant 3 'volume:files@c?' snapshot create files@c
 meant 3 'volume:files@c?' snapshot delete files@c

@@ -402,6 +402,21 @@ static void below_min_size_nothing_is_writable(void **state)
     assert_non_null(strstr(world_judge(&w, "PG_BLOCKED")->action, "start the nodes"));
 }
 
+static void the_only_pool_that_is_blocked_is_named(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    struct map_pool pools[] = {w.pool, {.id = 2, .name = "two", .replicas = 3, .min_size = 2}};
+    w.map.pools = pools;
+    w.map.pools_count = 2;
+    w.pgs[1].id = 2ull << 32;
+    w.pgs[1].set_count = 1;
+    assert_non_null(strstr(world_judge(&w, "PG_BLOCKED")->message, "all in pool two"));
+    w.pgs[0].set_count = 1;
+    assert_null(strstr(world_judge(&w, "PG_BLOCKED")->message, "in pool"));
+}
+
 static void pgs_that_are_being_activated_ask_nobody_to_start_anything(void **state)
 {
     (void)state;
@@ -579,6 +594,7 @@ int main(void)
         cmocka_unit_test(a_member_that_is_still_in_s_but_down_leaves_the_pg_degraded),
         cmocka_unit_test(a_primary_that_is_down_blocks_its_pg),
         cmocka_unit_test(below_min_size_nothing_is_writable),
+        cmocka_unit_test(the_only_pool_that_is_blocked_is_named),
         cmocka_unit_test(pgs_that_are_being_activated_ask_nobody_to_start_anything),
         cmocka_unit_test(a_pg_that_is_split_alarms_nobody),
         cmocka_unit_test(what_never_started_is_not_counted),
