@@ -670,6 +670,24 @@ static void a_call_to_an_unknown_address_waits_for_a_kick(void **state)
     world_deinit(w);
 }
 
+static void an_address_may_be_forgotten_while_its_peer_is_left_alone(void **state)
+{
+    struct world *w = &world;
+    struct node *a = two_nodes(w, 7);
+    const struct spec spec = {.to = 2, .kind = KIND_ECHO, .timeout_ns = 2 * S};
+
+    (void)state;
+    net_acceptor_close_listener(w->nodes[1].acceptor);
+    for (int i = 0; i < 8; i++) /* the pause grows */
+        assert_int_equal(call(a, spec)->status, -ECONNREFUSED);
+    w->nodes[1].known = false;
+    net_want(a->net, net_endpoint_make(NET_OSD, 2), true);
+    net_kick(a->net);
+    world_run(w, 1 * MS);
+    assert_int_equal(call(a, spec)->status, -ETIMEDOUT);
+    world_deinit(w);
+}
+
 static void nobody_listening_is_refused_not_lost(void **state)
 {
     struct world *w = &world;
@@ -1776,6 +1794,7 @@ int main(void)
         cmocka_unit_test(a_call_ends_at_its_deadline_and_the_answer_is_dropped),
         cmocka_unit_test(a_cancelled_call_ends_once_whatever_state_it_is_in),
         cmocka_unit_test(a_call_to_an_unknown_address_waits_for_a_kick),
+        cmocka_unit_test(an_address_may_be_forgotten_while_its_peer_is_left_alone),
         cmocka_unit_test(nobody_listening_is_refused_not_lost),
         cmocka_unit_test(a_crashed_peer_is_lost_at_once_and_refused_after),
         cmocka_unit_test(a_silent_partition_ends_calls_within_four_seconds),
@@ -1818,6 +1837,7 @@ int main(void)
         cmocka_unit_test(a_call_ends_at_its_deadline_and_the_answer_is_dropped),
         cmocka_unit_test(a_cancelled_call_ends_once_whatever_state_it_is_in),
         cmocka_unit_test(a_call_to_an_unknown_address_waits_for_a_kick),
+        cmocka_unit_test(an_address_may_be_forgotten_while_its_peer_is_left_alone),
         cmocka_unit_test(nobody_listening_is_refused_not_lost),
         cmocka_unit_test(a_crashed_peer_is_lost_at_once_and_refused_after),
         cmocka_unit_test(a_silent_partition_ends_calls_within_four_seconds),
