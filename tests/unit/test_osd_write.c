@@ -64,6 +64,25 @@ static void a_write_in_flight_is_sent_again_under_the_new_epoch_with_its_old_ver
     assert_int_equal(get_u64((const uint8_t *)again->body.base + 16), version);
 }
 
+/* While the write waited for others, the member has started again, and has dropped it. */
+static void the_answer_of_a_member_that_is_in_doubt_since_counts_no_more(void **state)
+{
+    (void)state;
+    activate();
+    struct request *r = client_write(1);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    world->pg.stale_count = 1;
+    world->pg.stale[0] = (struct map_stale){2, osd_version(4, 9)};
+    lose_osd_3();
+    world_run(30);
+    assert_false(r->answered);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    world_run(30);
+    assert_true(r->answered);
+    assert_int_equal(r->status, 0);
+}
+
 /* 2^32 writes of one epoch: at 2,000 a second, of one PG, that is 25 days. */
 static void versions_do_not_come_round(void **state)
 {
@@ -556,6 +575,7 @@ int main(void)
         TEST(a_write_is_not_answered_before_our_own_store_has_it),
         TEST(a_member_that_refuses_connections_leaves_the_set_before_the_answer),
         TEST(a_write_in_flight_is_sent_again_under_the_new_epoch_with_its_old_version),
+        TEST(the_answer_of_a_member_that_is_in_doubt_since_counts_no_more),
         TEST(versions_do_not_come_round),
         TEST(a_sub_write_out_of_order_is_refused),
         TEST(a_sub_write_behind_a_deletion_is_the_first_of_an_object),
