@@ -34,11 +34,12 @@ enum snaps_state {
 struct snap {
     char name[16];
     uint64_t call_ns, answer_ns;
-    bool is_known;  /* it was read once */
-    bool looked;    /* behind snaps_stop() */
-    bool is_gone;   /* or going: somebody was asked to delete it */
-    char clone[24]; /* an image that began with it; "": none */
-    bool is_flat;   /* … which was to be cut loose, once at least */
+    bool is_known;   /* it was read once */
+    bool looked;     /* behind snaps_stop() */
+    bool is_gone;    /* or going: somebody was asked to delete it */
+    char clone[24];  /* an image that began with it; "": none */
+    uint32_t clones; /* that were asked for. One that was never answered may have kept its name */
+    bool is_flat;    /* … which was to be cut loose, once at least */
     uint64_t values[REGISTERS];
 };
 
@@ -313,7 +314,8 @@ static void snaps_ask(struct snaps *s, struct cluster_node *n, enum meta_kind ki
     if (kind == META_SNAPSHOT_DELETE)
         s->snap->is_gone = true;
     else if (kind == META_IMAGE_CLONE)
-        snprintf(s->snap->clone, sizeof(s->snap->clone), "c.%s", s->snap->name);
+        snprintf(s->snap->clone, sizeof(s->snap->clone), "%c.%s",
+                 'c' + (int)(s->snap->clones++ % 24), s->snap->name);
     else if (s->snap->is_flat)
         gives_up = prng_chance(&s->prng, 1, 2);
     else
