@@ -201,7 +201,11 @@ static void fence_take(struct fences *f, const struct client_fence *fence)
                  fence->epoch_next, image->epoch);
     for (uint32_t i = 0; i < FENCE_REGS && fence->epoch_next < FENCE_EPOCHS; i++) {
         uint64_t pg = map_pg_of(pool, image, f->regs[i].offset / OBJECT);
-        if (!fence->pgs[(uint32_t)pg].inactive)
+        /* If it was split off meanwhile, the fence knows only where it came from. */
+        uint32_t known = (uint32_t)pg, turn = pool->pg_turn;
+        while (known >= fence->pgs_count)
+            check(map_pg_parent(pool, &known, &turn));
+        if (!fence->pgs[known].inactive && (known == (uint32_t)pg || map_pg(map, pg)->active))
             f->done_ns[fence->epoch_next][i] = sim_now(f->run->sim);
     }
 }
