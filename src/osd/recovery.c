@@ -289,6 +289,16 @@ static bool recovery_member_has_lapsed(const struct osd_recovery *r)
     return r->bound > 0 && r->newest < r->cursor.there && osd_sees_lapses();
 }
 
+/*
+ * The same, by what is left of an image or layer that is gone. The member may only have dropped that
+ * sooner, or never got it. But the last tombstone of a fold lets the one before it go, and nothing
+ * else may show that the member still has what the fold has deleted.
+ */
+static bool recovery_member_may_have_lapsed(const struct osd_recovery *r)
+{
+    return r->bound > 0 && r->newest < r->cursor.below && osd_sees_lapses();
+}
+
 /* And the other way round: what it has up to w was on all of S, so on us. */
 static bool recovery_we_have_lapsed(const struct osd_recovery *r)
 {
@@ -296,17 +306,22 @@ static bool recovery_we_have_lapsed(const struct osd_recovery *r)
 }
 
 /* The row goes first: what is copied from here on would hide what is missing. */
-static void recovery_forget_row(struct osd_recovery *r, uint32_t lapsed)
+static void recovery_forget_row(struct osd_recovery *r)
 {
     struct meta_pg_change c;
 
-    log_warn(r->pg->osd->name, "osd.%u has lost writes of pg %u.%x: all of it is compared", lapsed,
-             (uint32_t)(r->pg->id >> 32), (uint32_t)r->pg->id);
     osd_pg_change_fill(r->pg, META_PG_FORGET_STALE, &c);
     c.set_count = 1;
     c.set[0] = r->member;
     osd_pg_propose(r->pg, &c);
     r->failed = true;
+}
+
+static void recovery_mend_lapse(struct osd_recovery *r, uint32_t lapsed)
+{
+    log_warn(r->pg->osd->name, "osd.%u has lost writes of pg %u.%x: all of it is compared", lapsed,
+             (uint32_t)(r->pg->id >> 32), (uint32_t)r->pg->id);
+    recovery_forget_row(r);
 }
 
 /*
@@ -319,7 +334,7 @@ static void recovery_admit_lapse(struct osd_recovery *r)
     if (r->activating && r->pg->view.set_count > 1)
         r->lapsed = true;
     else
-        recovery_forget_row(r, r->pg->osd->config.id);
+        recovery_mend_lapse(r, r->pg->osd->config.id);
 }
 
 /* What only they have is compared too: it may be a leftover of a write that never was. */
@@ -350,9 +365,12 @@ static void recovery_compare(struct osd_recovery *r)
         r->failed = true; /* since it was listed: what else there is counts */
     } else if (recovery_member_has_lapsed(r)) {
         MARK(member_has_lost_what_its_row_promises);
-        recovery_forget_row(r, r->member);
+        recovery_mend_lapse(r, r->member);
     } else if (recovery_we_have_lapsed(r)) {
         recovery_admit_lapse(r);
+    } else if (recovery_member_may_have_lapsed(r)) {
+        MARK(member_lacks_what_is_gone);
+        recovery_forget_row(r);
     } else {
         recovery_settle_unseen(r);
     }

@@ -32,13 +32,13 @@ static void who_has_just_come_up_is_soon_asked_again(void **state)
     assert_non_null(call_to(WIRE_LIST, 3));
 }
 
-/* Its row says that it has all up to 5.9. It has up to 5.7, and we have 5.8, and something newer of
- * an image that is gone, or nothing such. */
-static void find_who_lacks_what_its_row_promises(uint64_t gone)
+/* Its row says that it has all up to 5.9. It has up to 5.7, and we have `ours`, and something newer
+ * of an image that is gone, or nothing such. */
+static void find_who_lacks_what_its_row_promises(uint64_t ours, uint64_t gone)
 {
     world->gone = gone;
     activate();
-    world->version = osd_version(5, 8);
+    world->version = ours;
     world->pg.set_count = 2;
     world->pg.set[1] = 3;
     world->pg.epoch = 6;
@@ -55,13 +55,20 @@ static void find_who_lacks_what_its_row_promises(uint64_t gone)
 static void a_member_without_what_its_row_promises_loses_its_row(void **state)
 {
     (void)state;
-    find_who_lacks_what_its_row_promises(0);
+    find_who_lacks_what_its_row_promises(osd_version(5, 8), 0);
 }
 
 static void what_is_gone_does_not_hide_that_something_is_lost(void **state)
 {
     (void)state;
-    find_who_lacks_what_its_row_promises(osd_version(5, 9));
+    find_who_lacks_what_its_row_promises(osd_version(5, 8), osd_version(5, 9));
+}
+
+/* A fold has deleted an object, and then the one above it. Only the last tombstone is kept. */
+static void a_member_that_lacks_only_what_is_gone_is_compared_too(void **state)
+{
+    (void)state;
+    find_who_lacks_what_its_row_promises(osd_version(5, 7), osd_version(5, 9));
 }
 
 static void a_primary_that_lacks_what_a_row_promises_compares_everything(void **state)
@@ -503,6 +510,7 @@ int main(void)
         TEST(who_has_just_come_up_is_soon_asked_again),
         TEST(a_member_without_what_its_row_promises_loses_its_row),
         TEST(what_is_gone_does_not_hide_that_something_is_lost),
+        TEST(a_member_that_lacks_only_what_is_gone_is_compared_too),
         TEST(a_primary_that_lacks_what_a_row_promises_compares_everything),
         TEST(what_can_wait_waits_until_few_epochs_came_lately),
         TEST(who_joins_has_granted_a_lease_before),
