@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #include "base/ini.h"
@@ -411,13 +412,27 @@ static int lock_open(const char *dir, int flags)
     return open(path, O_RDWR | O_CLOEXEC | flags, 0600);
 }
 
+/* A node that was killed a moment ago has its lock until the last of its threads has ended. */
+static bool lock_take(int fd)
+{
+    enum { WAIT_MS = 2000, TRY_MS = 20 };
+    const struct timespec pause = {.tv_nsec = TRY_MS * 1000000L};
+    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
+
+    for (int waited_ms = 0; fcntl(fd, F_SETLK, &whole) != 0; waited_ms += TRY_MS) {
+        if ((errno != EAGAIN && errno != EACCES) || waited_ms >= WAIT_MS)
+            return false;
+        nanosleep(&pause, NULL);
+    }
+    return true;
+}
+
 int nodedir_lock(const char *dir, struct problem *p)
 {
     int fd = lock_open(dir, O_CREAT);
     if (fd < 0)
         return dir_failed(p, "lock", dir);
-    struct flock whole = {.l_type = F_WRLCK, .l_whence = SEEK_SET};
-    if (fcntl(fd, F_SETLK, &whole) == 0)
+    if (lock_take(fd))
         return 0; /* the descriptor lives as long as the process */
 
     int error = errno;

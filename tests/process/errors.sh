@@ -54,6 +54,14 @@ wait $joining || rc=$?
 [ $rc = 7 ] || fail "join ends with $rc without an answer"
 grep -q "no node of the cluster answered in time" "$dir/join.out" || fail "join without an answer: $(cat "$dir/join.out")"
 
+# Its last life was killed just now, and has not let go of the directory yet.
+python3 -c 'import fcntl, sys, time
+lock = open(sys.argv[1], "a")
+fcntl.lockf(lock, fcntl.LOCK_EX)
+print("locked", flush=True)
+time.sleep(0.5)' "$dir/n1/lock" >"$dir/dying" &
+pids+=($!)
+until_true 20 grep -q locked "$dir/dying" || fail "no lock"
 "${node[@]}" >"$dir/n1.log" 2>&1 &
 pids+=($!)
 until_true 20 "${cli[@]}" status || fail "no node"

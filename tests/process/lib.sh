@@ -144,8 +144,9 @@ node_kill() {
     pid=$(node_pid "$(of "$1" dir)")
     [ -n "$pid" ] || fail "node $1 has no pid"
     kill -KILL "$pid"
-    until_true 5 test ! -e "/proc/$pid/fd/0" || fail "node $1 did not die"
+    until_true 20 has_no_files "$pid" || fail "node $1 did not die"
 }
+has_no_files() { ! compgen -G "/proc/$1/task/*/fd/0"; } # its first thread may end long before the last
 
 # is_whole INDEX: by that node's word, every PG is whole and every OSD up.
 is_whole() {
