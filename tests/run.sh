@@ -156,6 +156,7 @@ if wanted process; then
     headline "process tests"
     tests/process/guest.sh --prepare || true # while there is a network; tests that need it say what is missing
     if [ "$asan" = 1 ]; then
+        tests/process/s3_memory.sh build-asan --prepare || true
         start "scrub and discard" 600 tests/process/scrub.sh build-asan
         start "a cluster by hand" 600 tests/process/by_hand.sh build-asan
         start "bad input" 600 tests/process/bad_input.sh build-asan

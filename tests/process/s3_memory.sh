@@ -3,6 +3,7 @@
 # shuffled order.
 #
 #   tests/process/s3_memory.sh BUILD_DIR [CLIENT...]     aws boto s3cmd rclone javascript raw page asked; without: all
+#   tests/process/s3_memory.sh BUILD_DIR --prepare       fetches the JavaScript SDK, for runs without a network
 #
 # Exit 0: all is well; 77: a client is not installed (the others were tested).
 set -euo pipefail
@@ -135,12 +136,15 @@ END
     rm -f "$dir/range"
 }
 
-test_javascript() {
+install_javascript() {
     mkdir -p "$build/s3-js"
     cp "$here"/s3-js/* "$here/s3-js/.npmrc" "$build/s3-js"
     (cd "$build/s3-js" && { cmp -s package-lock.json installed || {
         timeout 300 npm ci --silent >"$dir/npm" 2>&1 && cp package-lock.json installed
-    }; }) || return 77
+    }; })
+}
+test_javascript() {
+    install_javascript || return 77
     run node "$build/s3-js/client.mjs" "http://127.0.0.1:$port" $key $secret
 }
 
@@ -164,6 +168,11 @@ try() {
     rc=$?
     set -e
 }
+
+if [ "$clients" = --prepare ]; then
+    install_javascript
+    exit
+fi
 
 missing= tested=
 start --memory 16M --refused-one-in 10 --domain other.test,s3.test
