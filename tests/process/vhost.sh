@@ -34,6 +34,7 @@ for k in 0 1 2; do
     node_kill $k
     sleep 1
     kill -KILL $server # requests are under way, and some wait for the dead node
+    wait $server 2>/dev/null || true
     serve
     sleep 1
     node_restart $k
