@@ -316,7 +316,8 @@ static int hands_over_on_control(void *arg)
     struct node *n = arg;
     struct raft_core_status raft;
     meta_group(n->meta, &raft);
-    return raft.leader == n->identity.node && meta_hands_over(n->meta);
+    /* It names no leader while it hands over. */
+    return raft.state == RAFT_CORE_LEADER && meta_hands_over(n->meta);
 }
 
 static int close_listener_on_control(void *arg)

@@ -592,6 +592,20 @@ static void core_on_transfer(struct raft_transfer *req)
     r->transferring = false;
 }
 
+/* The core would take any voter that it has sent everything to. But one that still writes refuses
+ * (G4), and is not asked again. 0: no voter has answered for all of the log. */
+static uint32_t core_successor(struct raft_core *r)
+{
+    const struct raft_configuration *conf = &r->raft.configuration;
+
+    for (unsigned i = 0; i < conf->n; i++) {
+        if (conf->servers[i].id != r->config.id && conf->servers[i].role == RAFT_VOTER &&
+            r->raft.leader_state.progress[i].match_index == raft_last_index(&r->raft))
+            return (uint32_t)conf->servers[i].id;
+    }
+    return 0;
+}
+
 int raft_core_transfer(struct raft_core *r, uint32_t id)
 {
     if (r->stopped || raft_state(&r->raft) != RAFT_LEADER)
@@ -600,7 +614,8 @@ int raft_core_transfer(struct raft_core *r, uint32_t id)
         return -EBUSY;
     r->transferring = true;
     r->transfer = (struct raft_transfer){.data = r};
-    int rv = raft_transfer(&r->raft, &r->transfer, id, core_on_transfer);
+    int rv =
+        raft_transfer(&r->raft, &r->transfer, id != 0 ? id : core_successor(r), core_on_transfer);
     if (rv != 0)
         r->transferring = false;
     return core_error(rv);

@@ -150,6 +150,29 @@ static void the_lead_can_be_handed_over(void **state)
     cluster_deinit(&c);
 }
 
+/* The other one was sent the last entry too, but still writes it, and would refuse (G4). */
+static void the_lead_goes_to_a_voter_that_has_stored_everything(void **state)
+{
+    (void)state;
+    for (uint32_t slow = 2; slow <= 3; slow++) {
+        struct cluster c;
+        int result;
+        cluster_init(&c, 5, 3);
+        cluster_bootstrap(&c);
+        cluster_grow(&c, 3);
+        struct node *leader = cluster_leader(&c);
+        struct transferred t = {&c, 5 - slow};
+        assert_int_equal(leader->id, 1);
+        cluster_await_even(&c);
+        sim_disk_set_slow(c.nodes[slow].host, 1, 1, 200 * NS_PER_MS);
+        node_propose(leader, &result);
+        assert_int_equal(cluster_wait(&c, &result, 5), 0);
+        assert_int_equal(raft_core_transfer(leader->core, 0), 0);
+        assert_true(sim_run_until_true(c.sim, leads_now, &t, sim_now(c.sim) + 150 * NS_PER_MS));
+        cluster_deinit(&c);
+    }
+}
+
 static void propose_and_wait(struct cluster *c, int count)
 {
     int result;
@@ -850,6 +873,7 @@ int main(void)
         cmocka_unit_test(members_come_change_their_role_and_go),
         cmocka_unit_test(a_leader_can_remove_itself),
         cmocka_unit_test(the_lead_can_be_handed_over),
+        cmocka_unit_test(the_lead_goes_to_a_voter_that_has_stored_everything),
         cmocka_unit_test(a_new_member_is_brought_up_by_a_snapshot),
         cmocka_unit_test(entries_and_snapshots_larger_than_a_frame_arrive),
         cmocka_unit_test(a_member_that_misses_more_than_a_message_holds_catches_up),
