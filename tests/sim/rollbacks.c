@@ -221,7 +221,8 @@ static void writer_on_timer(struct loop_timer *t)
     }
     if (client_handle_epoch(w->image) > b->epoch)
         b->epoch = client_handle_epoch(w->image);
-    if (b->reader == w->number && places[b->read_next].offset >= client_handle_size(w->image))
+    if (b->reader == w->number && b->read_next < REGS &&
+        places[b->read_next].offset >= client_handle_size(w->image))
         b->read_next = REGS;
     if (b->reader == w->number && b->read_next == REGS)
         return;
