@@ -2,7 +2,7 @@
  * What lib/skerry.h promises, on an image with a snapshot `before` of when it was empty.
  *
  *     library all DIR IMAGE        everything, one after the other
- *     library write DIR IMAGE N    N writes, 16 at a time: then the longest one, in ms
+ *     library write DIR IMAGE N    N writes, 16 at a time, or fewer after SIGUSR1: then the longest one, in ms
  *     library try DIR IMAGE        opens it and writes a block: exits with the number of the error
  *     library crowd DIR IMAGE      threads open it together, and close it; then it stays until it is killed
  */
@@ -10,6 +10,7 @@
 #include <errno.h>
 #include <poll.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -34,8 +35,11 @@ static const int running = 1 << 30;
 static void wait_ready(struct skerry *s)
 {
     struct pollfd fd = {.fd = skerry_fd(s), .events = POLLIN};
+    int ready;
 
-    MUST(poll(&fd, 1, 60000) == 1);
+    while ((ready = poll(&fd, 1, 60000)) < 0 && errno == EINTR)
+        continue;
+    MUST(ready == 1);
     MUST(skerry_run(s) > 0);
 }
 
@@ -245,26 +249,35 @@ static void on_written(void *arg, int result)
     w->is_busy = 0;
 }
 
+static volatile sig_atomic_t is_enough;
+
+static void on_enough(int number)
+{
+    is_enough = number;
+}
+
 static void write_many(struct skerry *s, struct skerry_image *i, int count)
 {
     const uint64_t blocks = skerry_image_size(i) / BLOCK;
     const double begun = now_ms();
+    int done = 0;
 
-    for (int k = 0; k < count; k++) {
-        struct write *w = &writes[k % DEPTH];
+    signal(SIGUSR1, on_enough);
+    for (; done < count && !is_enough; done++) {
+        struct write *w = &writes[done % DEPTH];
         while (w->is_busy)
             wait_ready(s);
         if (w->iov.iov_base == NULL)
             w->iov = (struct iovec){calloc(1, BLOCK), BLOCK};
         *w = (struct write){w->iov, now_ms(), 1};
-        MUST(skerry_writev(i, &w->iov, 1, (uint64_t)k * 7 % blocks * BLOCK, on_written, w) == 0);
+        MUST(skerry_writev(i, &w->iov, 1, (uint64_t)done * 7 % blocks * BLOCK, on_written, w) == 0);
     }
     for (int k = 0; k < DEPTH; k++) {
         while (writes[k].is_busy)
             wait_ready(s);
         free(writes[k].iov.iov_base);
     }
-    printf("%d writes in %.0f ms, the longest took %.0f ms\n", count, now_ms() - begun, longest);
+    printf("%d writes in %.0f ms, the longest took %.0f ms\n", done, now_ms() - begun, longest);
 }
 
 /* ---- Many handles of an image ---- */

@@ -44,20 +44,21 @@ before=$(date +%s%3N)
 "$library" write "$(of 0 dir)" shut 300 >/dev/null
 [ $(($(date +%s%3N) - before)) -ge 1300 ] || fail "300 writes at 200 a second took no time"
 
-"$library" write "$(of 0 dir)" disk 20000 >"$dir/writes" &
+"$library" write "$(of 0 dir)" disk 2000000000 >"$dir/writes" &
 writer=$!
 pids+=("$writer")
+is_listed() { "$skerry" --admin "$(of 2 admin)" -o json client list disk | jq -e 'length == 1 and .[0].writer' >/dev/null; }
 for k in 0 1; do
     sleep 0.3
-    kill -0 "$writer" 2>/dev/null || fail "the writes were over before node $k was killed"
     node_kill $k
     sleep 1
     # Its host's node may be the dead one; what belongs to no node is known all the same.
-    "$skerry" --admin "$(of 2 admin)" -o json client list disk | jq -e 'length == 1 and .[0].writer' >/dev/null ||
+    until_true 20 is_listed ||
         fail "who writes is not listed while node $k is down: $("$skerry" --admin "$(of 2 admin)" client list)"
     node_restart $k
     until_true 30 is_whole 2 || fail "not whole"
 done
+kill -USR1 "$writer" || fail "the writer has ended by itself"
 wait "$writer" || fail "a write has failed"
 cat "$dir/writes"
 demo_stop
