@@ -9,6 +9,7 @@
  *
  *   THEIRS   its list of what lies above w, the stable version at which it left S (0: everything)
  *   OURS     our own list of the same, some objects a turn; what differs is to be copied
+ *   BELOW    if it has something newer than all that we have up to w: its list of what lies between
  *   COPYING  object by object, each write-locked while its copy is under way; from then on writes
  *            to it need the member. A write to an object that is not copied yet puts it on the list
  *   JOINING  nothing is left: the member is needed for every write, its lease is asked for, then
@@ -20,6 +21,7 @@
 enum recovery_state {
     RECOVERY_THEIRS,
     RECOVERY_OURS,
+    RECOVERY_BELOW,
     RECOVERY_COPYING,
     RECOVERY_JOINING,
 };
@@ -56,6 +58,7 @@ struct osd_recovery {
     enum recovery_state state;
     uint32_t member, incarnation;
     uint64_t bound;  /* w */
+    uint64_t above;  /* what it is asked to list: w, or less in BELOW */
     uint64_t newest; /* version that it has, of anything */
     uint64_t there;  /* highest not above w, tombstones too, of an image that is not gone ... */
     uint64_t there_image; /* ... and whose that is */
@@ -73,7 +76,8 @@ struct osd_recovery {
 
 static const uint32_t recovery_moves[] = {
     [RECOVERY_THEIRS] = TO(RECOVERY_OURS),
-    [RECOVERY_OURS] = TO(RECOVERY_COPYING),
+    [RECOVERY_OURS] = TO(RECOVERY_BELOW) | TO(RECOVERY_COPYING),
+    [RECOVERY_BELOW] = TO(RECOVERY_COPYING),
     [RECOVERY_COPYING] = TO(RECOVERY_JOINING),
     [RECOVERY_JOINING] = 0,
 };
@@ -198,6 +202,33 @@ static void recovery_note_there(struct osd_recovery *r, uint64_t version, uint64
     r->there_image = image;
 }
 
+static void recovery_note_theirs(struct osd_recovery *r, const struct store_id *id,
+                                 uint64_t version)
+{
+    struct recovery_object *object = recovery_find(r, id);
+
+    if (object == NULL)
+        object = recovery_add(r, id);
+    object->theirs = version;
+    if (version > r->newest)
+        r->newest = version;
+    if (version <= r->bound)
+        recovery_note_there(r, version, id->image);
+}
+
+/* What we have written since is known already. */
+static void recovery_note_below(struct osd_recovery *r, const struct store_id *id, uint64_t version)
+{
+    const struct osd *o = r->pg->osd;
+    struct store_object own;
+
+    if (recovery_find(r, id) != NULL || osd_image_is_gone(o, id->image) ||
+        (store_lookup(o->store, id, &own) && own.version == version))
+        return;
+    MARK(leftover_is_below_the_row);
+    recovery_add(r, id);
+}
+
 static bool recovery_take_theirs(struct osd_recovery *r, struct slice chunk)
 {
     const uint8_t *p = chunk.base;
@@ -213,14 +244,10 @@ static bool recovery_take_theirs(struct osd_recovery *r, struct slice chunk)
             return false;
         struct store_id id = {get_u64(p + at), get_u64(p + at + 8)};
         uint32_t dedups = get_u32(p + at + 28);
-        struct recovery_object *object = recovery_find(r, &id);
-        if (object == NULL)
-            object = recovery_add(r, &id);
-        object->theirs = get_u64(p + at + 16);
-        if (object->theirs > r->newest)
-            r->newest = object->theirs;
-        if (object->theirs <= r->bound)
-            recovery_note_there(r, object->theirs, id.image);
+        if (r->state == RECOVERY_BELOW)
+            recovery_note_below(r, &id, get_u64(p + at + 16));
+        else
+            recovery_note_theirs(r, &id, get_u64(p + at + 16));
         at += WIRE_LIST_ITEM;
         if (dedups > (chunk.len - at) / WIRE_DEDUP_SIZE)
             return false;
@@ -229,7 +256,9 @@ static bool recovery_take_theirs(struct osd_recovery *r, struct slice chunk)
     r->cursor.started = true;
     r->cursor.position[0] = get_u64(p + 8);
     r->cursor.position[1] = get_u64(p + 16);
-    if (get_u32(p + 4) == 0) {
+    if (get_u32(p + 4) == 0 && r->state == RECOVERY_BELOW) {
+        recovery_move(r, RECOVERY_COPYING);
+    } else if (get_u32(p + 4) == 0) {
         recovery_move(r, RECOVERY_OURS);
         r->cursor = osd_pg_cursor(r->pg);
     }
@@ -257,7 +286,7 @@ static void recovery_ask_theirs(struct osd_recovery *r)
 {
     struct osd *o = r->pg->osd;
 
-    put_u64(r->body, r->bound);
+    put_u64(r->body, r->above);
     put_u64(r->body + 8, r->cursor.position[0]);
     put_u64(r->body + 16, r->cursor.position[1]);
     put_u32(r->body + 24, r->cursor.started);
@@ -352,7 +381,22 @@ static void recovery_settle_unseen(struct osd_recovery *r)
             MUTANT(leftovers_stay))
             recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
     }
-    recovery_move(r, RECOVERY_COPYING);
+}
+
+/*
+ * What it has between our newest version up to w, and w, we have overwritten since; or we never had
+ * it. A disk that was put back may bring a leftover back that an earlier recovery had removed, and if
+ * all that it lacks was overwritten, nothing else shows that.
+ */
+static void recovery_look_below(struct osd_recovery *r)
+{
+    if (r->bound == 0 || r->there <= r->cursor.there || !RULE(list_below_row)) {
+        recovery_move(r, RECOVERY_COPYING);
+        return;
+    }
+    r->above = r->cursor.there;
+    r->cursor = (struct store_cursor){.pg = r->pg->id};
+    recovery_move(r, RECOVERY_BELOW);
 }
 
 /* Both lists are complete. */
@@ -373,6 +417,7 @@ static void recovery_compare(struct osd_recovery *r)
         recovery_forget_row(r);
     } else {
         recovery_settle_unseen(r);
+        recovery_look_below(r);
     }
 }
 
@@ -635,7 +680,7 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, bool activating)
     r->activating = activating;
     r->member = member;
     r->incarnation = osd_incarnation_of(pg->osd, member);
-    r->bound = osd_pg_stale_of(pg, member);
+    r->bound = r->above = osd_pg_stale_of(pg, member);
     MARK_IF(r->bound == 0, recovery_compares_everything);
     MARK_IF(r->bound != 0, recovery_compares_what_is_newer);
     MARK_IF(recovery_is_move(pg), move_begins);
@@ -655,6 +700,7 @@ static bool recovery_advance(struct osd_recovery *r)
 {
     switch (r->state) {
     case RECOVERY_THEIRS:
+    case RECOVERY_BELOW:
         if (!r->in_flight)
             recovery_ask_theirs(r);
         return false;

@@ -127,6 +127,8 @@ static const struct mutant_case cases[] = {
          TEST(test_osd_write, tombstones_stay_for_who_is_away)),
     CASE("no_lapse_check", "R8", "what a copy has lost is not looked for",
          .set = {"disks_put_back=40"}, .seed = 2),
+    CASE("no_list_below_row", "R8", "a leftover that came back with a disk stays",
+         TEST(test_osd_recovery, a_leftover_below_the_row_is_removed)),
     CASE("drops_untold", "R8, S3", "what a start has dropped was never answered",
          TEST(test_osd_life, what_a_start_has_dropped_is_told_before_it_is_registered)),
     CASE("no_drop_check", "R8", "an activation takes a copy that has dropped what counts",

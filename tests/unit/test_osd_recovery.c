@@ -109,6 +109,35 @@ static void who_joins_has_granted_a_lease_before(void **state)
     expect_proposal(META_PG_GROW, 3);
 }
 
+/* Its row says 5.9. All that we have is object 0, written since. It has object 1 at 5.8. */
+static void a_leftover_below_the_row_is_removed(void **state)
+{
+    uint8_t list[WIRE_LIST_HEAD + WIRE_LIST_ITEM] = {0};
+
+    (void)state;
+    activate();
+    world->version = osd_version(6, 1);
+    world->is_sparse = true;
+    world->reads_stay = true;
+    world->pg.set_count = 2;
+    world->pg.set[1] = 3;
+    world->pg.epoch = 6;
+    world->pg.stale_count = 1;
+    world->pg.stale[0] = (struct map_stale){2, osd_version(5, 9)};
+    world_publish();
+    put_u64(list + 24, osd_version(5, 8));
+    put_u64(list + 32, IMAGE);
+    answer(WIRE_LIST, 2, 0, list, WIRE_LIST_HEAD);
+    world_run(30);
+    assert_non_null(call_to(WIRE_LIST, 2));
+    put_u32(list, 1);
+    put_u64(list + WIRE_LIST_HEAD, IMAGE);
+    put_u64(list + WIRE_LIST_HEAD + 8, 1);
+    put_u64(list + WIRE_LIST_HEAD + 16, osd_version(5, 8));
+    answer(WIRE_LIST, 2, 0, list, sizeof(list));
+    assert_int_equal(osd_recovery_left(osd_pg_find(world->osd, PG_ID)), 2);
+}
+
 /* ---- What is copied ---- */
 
 /* OSD 3 was started again, and lists so many objects. */
@@ -512,6 +541,7 @@ int main(void)
         TEST(what_is_gone_does_not_hide_that_something_is_lost),
         TEST(a_member_that_lacks_only_what_is_gone_is_compared_too),
         TEST(a_primary_that_lacks_what_a_row_promises_compares_everything),
+        TEST(a_leftover_below_the_row_is_removed),
         TEST(what_can_wait_waits_until_few_epochs_came_lately),
         TEST(who_joins_has_granted_a_lease_before),
         TEST(what_is_written_during_a_recovery_is_copied_too),
