@@ -60,9 +60,11 @@ static int node_check_space(const char *dir, struct problem *p)
 static int node_check_log(const struct node *n, struct problem *p)
 {
     char term[NODEDIR_PATH_MAX], ports[NODEDIR_PATH_MAX];
+    struct stat st;
+
     if (!nodedir_path(n->conf.dir, "raft/term", term, sizeof(term)) ||
-        !nodedir_path(n->conf.dir, "ports", ports, sizeof(ports)) || access(term, F_OK) == 0 ||
-        errno != ENOENT || (!n->identity.founder && access(ports, F_OK) < 0))
+        !nodedir_path(n->conf.dir, "ports", ports, sizeof(ports)) || stat(term, &st) == 0 ||
+        errno != ENOENT || (!n->identity.founder && stat(ports, &st) < 0))
         return 0;
     problem_set(p, PROBLEM_FAILED, "log_missing", "the cluster state in %.200s/raft is missing",
                 n->conf.dir);
