@@ -201,6 +201,7 @@ if wanted process; then
         start "what everybody says of the room of three disks" 1000 tests/process/room.sh build
         start "a full volume" 600 tests/process/nfs_full.sh build
         start "programs that use libskerry" 600 tests/process/library.sh build
+        start "write-back, while its process is killed" 600 tests/process/writeback.sh build
         start "a machine whose memory is shared, while all are killed" 600 tests/process/vhost.sh build
         start "an address that moves to a node that serves" 600 tests/process/floating.sh build
         start "no room" 600 tests/process/full.sh build
@@ -274,6 +275,7 @@ if wanted sim; then
             --require-marks "$marks"
         campaign "30 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 30 --beyond --seconds 15
         campaign "20 seeds over RDMA" 300 build --from 1 --count 20 --set rdma=1
+        campaign "20 seeds with write-back" 300 build --from 1 --count 20 --set cached=1
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
         campaign "a failing seed is shrunk to what is needed" 300 build --self-test

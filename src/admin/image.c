@@ -287,6 +287,7 @@ static void image_set(struct admin_op *op, const json_t *body, struct problem *p
     }
     image_set_flag(c, json_object_get(body, "read_only"), META_IMAGE_READ_ONLY);
     image_set_flag(c, json_object_get(body, "protected"), META_IMAGE_PROTECTED);
+    image_set_flag(c, json_object_get(body, "writeback"), META_IMAGE_WRITES_BACK);
     if (admin_take_path(op))
         admin_submit(op);
     else
@@ -296,13 +297,13 @@ static void image_set(struct admin_op *op, const json_t *body, struct problem *p
 void admin_image_set(struct admin_op *op)
 {
     static const struct admin_key keys[] = {
-        {"writers", JSON_STRING, false},        {"name", JSON_STRING, false},
-        {"size_bytes", JSON_INTEGER, false},    {"shrink", JSON_TRUE, false},
-        {"read_only", JSON_TRUE, false},        {"protected", JSON_TRUE, false},
-        {"labels", JSON_STRING, false},         {"description", JSON_STRING, false},
-        {"iops", JSON_INTEGER, false},          {"bytes_per_second", JSON_INTEGER, false},
-        {"burst_seconds", JSON_INTEGER, false}, {"snapshot_every_seconds", JSON_INTEGER, false},
-        {"snapshots_kept", JSON_INTEGER, false}};
+        {"writers", JSON_STRING, false},         {"name", JSON_STRING, false},
+        {"size_bytes", JSON_INTEGER, false},     {"shrink", JSON_TRUE, false},
+        {"read_only", JSON_TRUE, false},         {"protected", JSON_TRUE, false},
+        {"labels", JSON_STRING, false},          {"description", JSON_STRING, false},
+        {"iops", JSON_INTEGER, false},           {"bytes_per_second", JSON_INTEGER, false},
+        {"burst_seconds", JSON_INTEGER, false},  {"snapshot_every_seconds", JSON_INTEGER, false},
+        {"snapshots_kept", JSON_INTEGER, false}, {"writeback", JSON_TRUE, false}};
     struct problem p;
     json_t *body = admin_body(op, &p);
 

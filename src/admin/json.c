@@ -338,6 +338,7 @@ static void json_image_notes(const struct map *m, const struct map_image *i, jso
     n = n != NULL ? n : &nothing;
     json_object_set_new(object, "read_only", json_boolean(i->read_only));
     json_object_set_new(object, "protected", json_boolean(i->is_protected));
+    json_object_set_new(object, "writeback", json_boolean(n->writes_back));
     json_object_set_new(object, "labels", json_string(n->labels));
     json_object_set_new(object, "description", json_string(n->description));
     json_object_set_new(object, "host",

@@ -197,6 +197,9 @@ static const struct cli_option image_set_options[] = {
      "write, for cluster file systems"},
     {"--access", "read|write", "read: refuse all writes, on every node"},
     {"--protect", "on|off", "refuse to delete, shrink or roll it back"},
+    {"--cache", "writeback|none",
+     "writeback: writes of clients on a node's own host are answered from its memory, and are "
+     "durable when they are flushed"},
     {"--labels", "WORDS", "what you find it by, like team=web,env=test; empty: none"},
     {"--description", "TEXT", "what people should know of it; empty: none"},
     {"--iops", "N", "requests a second that clients may make; none: any"},

@@ -130,6 +130,7 @@ int cli_image_set(struct cli *c, struct problem *p)
     if (put_text(c, "--writers", body, "writers", p) == 0 &&
         put_switch(c, "--access", "read", "write", body, "read_only", p) == 0 &&
         put_switch(c, "--protect", "on", "off", body, "protected", p) == 0 &&
+        put_switch(c, "--cache", "writeback", "none", body, "writeback", p) == 0 &&
         put_text(c, "--labels", body, "labels", p) == 0 &&
         put_text(c, "--description", body, "description", p) == 0 &&
         put_number(c, "--iops", body, "iops", parse_requests, p) == 0 &&
@@ -283,6 +284,8 @@ static void print_notes(const json_t *image)
     cli_print_snapshots(image);
     if (json_is_true(json_object_get(image, "read_only")))
         printf("%-14s %s\n", "read-only", "yes");
+    if (json_is_true(json_object_get(image, "writeback")))
+        printf("%-14s %s\n", "cache", "writeback: writes are durable when they are flushed");
     if (json_is_true(json_object_get(image, "protected")))
         printf("%-14s %s\n", "protected", "yes: it cannot be deleted, shrunk or rolled back");
 }

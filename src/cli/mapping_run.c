@@ -507,6 +507,7 @@ static int mapping_open(struct mapping *m)
     loop_busy_poll(m->loop, LOOP_BUSY_POLL_NS);
     if (cluster_open(&m->way, m->loop, m->config->dir, m->problem) < 0)
         return -1;
+    client_cache_use(m->way.net.client, &keeper_of_machine);
     nbd_images_backend_init(&m->backend, m->way.net.client);
     m->images = m->backend.base;
     m->backend.base.open = open_only;

@@ -249,6 +249,7 @@ static void client_map_step(struct task *task)
     client_fence_see_map(c);
     client_folds_see_map(c);
     client_pens_see_map(c);
+    client_caches_wake(c);
     client_looks_see_map(c);
     client_cut_wake(c);
 }
@@ -362,6 +363,7 @@ int client_open(const struct client_config *config, struct client **out)
     list_init(&c->usages);
     client_folds_open(c);
     list_init(&c->pens);
+    list_init(&c->caches);
     list_init(&c->looks);
     list_init(&c->ops_open);
     list_init(&c->parts_open);
@@ -398,6 +400,7 @@ void client_close(struct client *c)
     client_snapshots_free(c);
     client_usages_free(c);
     client_pens_close(c);
+    client_caches_close(c);
     client_holes_free(c);
     pool_deinit(&c->parts);
     free(c->osds);
@@ -405,6 +408,25 @@ void client_close(struct client *c)
 }
 
 /* ---- Images ---- */
+
+struct client_handle *client_handle_copy(const struct client_handle *like)
+{
+    struct client_handle *h = mem_zalloc(sizeof(*h));
+
+    *h = (struct client_handle){.client = like->client,
+                                .id = like->id,
+                                .root = like->root,
+                                .size = like->size,
+                                .pool = like->pool,
+                                .object_size = like->object_size,
+                                .volume = like->volume};
+    client_handle_set_epoch(h, like->epoch);
+    list_init(&h->link);
+    list_init(&h->writes);
+    list_init(&h->flushes);
+    list_push(&h->client->handles, &h->link);
+    return h;
+}
 
 static int client_image_open_row(struct client *c, const struct map_image *row,
                                  struct client_handle **out)
@@ -415,20 +437,14 @@ static int client_image_open_row(struct client *c, const struct map_image *row,
     if (pool == NULL || pool->object_size == 0 || pool->object_size > META_OBJECT_SIZE_MAX)
         return -ENOENT;
 
-    struct client_handle *h = mem_zalloc(sizeof(*h));
-    h->client = c;
-    list_init(&h->link);
-    list_init(&h->writes);
-    list_init(&h->flushes);
-    h->id = row->id;
-    h->root = row->root;
-    h->size = row->size;
-    client_handle_set_epoch(h, row->epoch);
-    h->volume = row->volume;
-    h->pool = row->pool;
-    h->object_size = pool->object_size;
-    list_push(&c->handles, &h->link);
-    *out = h;
+    *out = client_handle_copy(&(struct client_handle){.client = c,
+                                                      .id = row->id,
+                                                      .root = row->root,
+                                                      .size = row->size,
+                                                      .pool = row->pool,
+                                                      .object_size = pool->object_size,
+                                                      .volume = row->volume,
+                                                      .epoch = row->epoch});
     return 0;
 }
 
@@ -509,6 +525,7 @@ void client_handle_close(struct client_handle *h)
     check(h->ops_count == 0);
 
     client_holes_forget(h->client, h);
+    client_caches_wake(h->client);
     list_remove(&h->link);
     free(h);
 }
@@ -607,6 +624,8 @@ static const struct metric_field client_fields[] = {
              "metric."},
     {"client_crc_errors_total", METRIC_COUNTER, OF(crc_errors_total),
      .help = "Answers that did not match their checksums and were requested again."},
+    {"client_cached_writes_total", METRIC_COUNTER, OF(cached_writes_total),
+     .help = "Writes that were answered from memory, of images with `--cache writeback`."},
     {"client_fenced_total", METRIC_COUNTER, OF(fenced_total),
      .help = "How often the cluster considered this node's gateways dead."},
 };

@@ -24,6 +24,7 @@
 #define CLIENT_CLIENT_H
 
 #include "base/metric.h"
+#include "io/keeper.h"
 #include "meta/meta.h"
 #include "net/rpc.h"
 
@@ -233,6 +234,20 @@ struct client_pen_take {
 void client_pen_take(struct client *c, struct client_pen_take *t);
 void client_pen_leave(struct client_pen_take *t); /* done() will not be called */
 
+/*
+ * Write-back, for images that have it set: from now on, a write that `may_cache` is answered when it is in
+ * memory of this keeper. Callers have to end with that memory: so it is the machine's, if they are other
+ * processes of this machine, and nobody on another machine may cache.
+ */
+void client_cache_use(struct client *c, struct keeper *keeper);
+
+/*
+ * Ask this when a handle is opened, before its image is claimed, and again before it is given back or
+ * closed. False: writes are still in memory, of an earlier process or of this handle. `task`, unless NULL, is
+ * woken when they are done, lost, or refused for now.
+ */
+bool client_cache_settle(struct client_handle *h, struct task *task);
+
 enum client_op_kind { CLIENT_READ = 1, CLIENT_WRITE, CLIENT_ZERO, CLIENT_FLUSH, CLIENT_EXTENTS };
 
 struct client_op {
@@ -245,6 +260,8 @@ struct client_op {
     bool reserve;   /* WRITE, ZERO: may take the room that is kept back, since it frees some */
     bool is_trim;   /* ZERO: only to free room. What is read there until it is written again may be
                      zeros, or what was there */
+    bool may_cache; /* WRITE: the caller flushes what has to be durable. FLUSH: of such a caller. It
+                      ends with -EIO if such writes were lost, until the same handle flushes again */
     void *buf;      /* READ, WRITE; any alignment (page-aligned is faster). EXTENTS: see below */
     /* ZERO: end early, when so many objects were met that may hold something, or fewer after a long
      * way. `len` then says how far it came. 0: go on to the end. */
@@ -257,6 +274,8 @@ struct client_op {
     struct list link;        /* on a queue, until it is cut */
     struct list open_link;   /* on the client's list of ops that are not done */
     struct list handle_link; /* writes and flushes: on the handle's list, in order of start */
+    struct list cache_link;  /* it waits for a cache, or is a write that has passed it */
+    uint64_t cache_end;      /* … what came before it there */
     struct task task;
     uint32_t parts_left;
     uint64_t cut; /* bytes already given to parts, or known to hold nothing */
@@ -302,7 +321,8 @@ struct client_status {
     uint64_t stall_ns_max; /* longest op since the last call */
     uint32_t ops_in_flight, parts_in_flight;
     uint64_t crc_errors_total; /* answers to reads that did not match their checksums */
-    uint64_t fenced_total;     /* times this client lost its id */
+    uint64_t cached_writes_total;
+    uint64_t fenced_total; /* times this client lost its id */
 };
 void client_status(struct client *c, struct client_status *out);
 

@@ -6,7 +6,8 @@
  *   part  (part.c)    a range of one object: routed, sent, and sent again
  *
  * and two for image epochs: fence.c ends one, and pen.c says who writes in it. holes.c finds out
- * where zeros have nothing to do, and extents.c what is there and what has changed.
+ * where zeros have nothing to do, and extents.c what is there and what has changed. cache.c answers
+ * writes before they are done.
  */
 
 #ifndef CLIENT_INTERNAL_H
@@ -37,6 +38,7 @@ enum client_id_state {
 };
 
 enum client_op_state {
+    CLIENT_OP_HELD,     /* waits for writes in a cache */
     CLIENT_OP_QUEUED,   /* waits for a part, a client id, a place in the window */
     CLIENT_OP_RUNNING,  /* all cut (or failed): waits for its parts */
     CLIENT_OP_FLUSHING, /* waits for the writes of its image that were started before it */
@@ -72,6 +74,13 @@ struct client_handle {
     bool has_pen;
     bool has_tail; /* it goes on to where its image ended before it was cut */
     uint32_t ops_count;
+
+    /* cache.c */
+    bool has_sought_cache, has_no_cache;
+    uint64_t cached_last;     /* number of its last write there */
+    struct task *settling;    /* is woken when that is gone */
+    uint32_t loss_told;       /* 1 + how many losses there were when a flush said so, … */
+    uint64_t loss_told_order; /* … and the newest op at that time */
 };
 
 /* Who serves an object, by one map. */
@@ -163,6 +172,9 @@ struct client {
         char event[160]; /* for when it was flattened */
     } fold;
     struct list pens;
+    struct keeper *keeper; /* NULL: there are no caches */
+    struct list caches;
+    uint32_t caches_count;
     struct list looks; /* whose answer came before the map that shows it */
     struct list ops_open;
     struct list queues[CLIENT_QUEUES]; /* client_op.link */
@@ -179,6 +191,16 @@ struct client {
 
 /* Our id is fenced, as an OSD or the map says. May be called repeatedly. */
 void client_set_fenced(struct client *c);
+
+/* Another one of the same image, in the same epoch, without the pen. */
+struct client_handle *client_handle_copy(const struct client_handle *like);
+
+/* cache.c */
+/* True: client_op_go() or client_op_answer() was called, or will be. */
+bool client_cache_take(struct client_op *op);
+void client_cache_see_taking(struct client *c, const struct map_image *row); /* of its pen */
+void client_caches_wake(struct client *c); /* there is another map, or a handle less */
+void client_caches_close(struct client *c);
 
 /* fence.c */
 
@@ -214,6 +236,13 @@ bool client_handle_is_fenced(const struct client_handle *h);
 bool client_handle_lost_pen(const struct client_handle *h);
 
 /* op.c */
+static inline bool client_op_is_write(const struct client_op *op)
+{
+    return op->kind == CLIENT_WRITE || op->kind == CLIENT_ZERO;
+}
+
+void client_op_go(struct client_op *op);                 /* it is held no longer */
+void client_op_answer(struct client_op *op, int result); /* … and needs no OSD */
 void client_cut_init(struct client *c);
 void client_cut_wake(struct client *c);
 /* l->call has its result: done() runs when the map shows that. */

@@ -5,6 +5,8 @@
 #include "base/state.h"
 
 /*
+ *     HELD, by a cache: it goes on as QUEUED or FLUSHING, or is answered there (RUNNING)
+ *
  *     QUEUED --all cut, or failed--> RUNNING --last part--> DONE
  *        |                              ^                    ^
  *        +--refused at once-------------+                    |
@@ -16,6 +18,7 @@
  */
 
 static const uint32_t op_moves[] = {
+    [CLIENT_OP_HELD] = TO(CLIENT_OP_QUEUED) | TO(CLIENT_OP_FLUSHING) | TO(CLIENT_OP_RUNNING),
     [CLIENT_OP_QUEUED] = TO(CLIENT_OP_RUNNING),
     [CLIENT_OP_RUNNING] = TO(CLIENT_OP_DONE),
     [CLIENT_OP_FLUSHING] = TO(CLIENT_OP_DONE),
@@ -31,12 +34,7 @@ static void op_move(struct client_op *op, enum client_op_state next)
     if (next == CLIENT_OP_RUNNING)
         check(op->cut == op->len || op->result != 0);
     else
-        check(next == CLIENT_OP_DONE && op->parts_left == 0);
-}
-
-static bool op_is_write(const struct client_op *op)
-{
-    return op->kind == CLIENT_WRITE || op->kind == CLIENT_ZERO;
+        check(op->parts_left == 0);
 }
 
 /* True if no write of the image that was started before the flush is in flight. */
@@ -69,7 +67,8 @@ static void op_finish(struct client_op *op)
     op_move(op, CLIENT_OP_DONE);
     list_remove(&op->open_link);
     list_remove(&op->handle_link);
-    if (op_is_write(op))
+    list_remove(&op->cache_link);
+    if (client_op_is_write(op))
         op_wake_flushes(c, h);
     if (op->kind == CLIENT_WRITE)
         client_holes_see_write(c, op);
@@ -93,6 +92,7 @@ static void op_step(struct task *task)
         if (op_is_flushed(op))
             op_finish(op);
         return;
+    case CLIENT_OP_HELD:
     case CLIENT_OP_QUEUED: /* the queue is cut in its order, by cut_step() */
         return;
     case CLIENT_OP_DONE:
@@ -120,7 +120,8 @@ static bool cut_is_blocked(const struct client *c, const struct client_op *op)
     if (op->queue != CLIENT_QUEUE_ZEROS &&
         c->parts.used - c->parts_of[CLIENT_QUEUE_ZEROS] == c->config.parts_max)
         return true;
-    return op_is_write(op) && (c->id_state != CLIENT_ID_VALID || seq_window_is_full(&c->window));
+    return client_op_is_write(op) &&
+           (c->id_state != CLIENT_ID_VALID || seq_window_is_full(&c->window));
 }
 
 /* Zeros for whole blocks free them. Together with a part of a block, they would all be written. */
@@ -230,7 +231,7 @@ static int op_validate(const struct client_op *op)
 
     if (op->kind == CLIENT_FLUSH)
         return 0;
-    if (h->snapshot != 0 && op_is_write(op))
+    if (h->snapshot != 0 && client_op_is_write(op))
         return -EROFS;
     if (op->len > (op->kind == CLIENT_EXTENTS ? CLIENT_EXTENTS_MAX : CLIENT_IO_MAX) &&
         op->kind != CLIENT_ZERO)
@@ -244,9 +245,41 @@ static int op_validate(const struct client_op *op)
 
 static enum client_queue op_queue(const struct client_op *op)
 {
-    if (!op_is_write(op))
+    if (!client_op_is_write(op))
         return CLIENT_QUEUE_READS;
     return client_op_is_wide(op) ? CLIENT_QUEUE_ZEROS : CLIENT_QUEUE_WRITES;
+}
+
+void client_op_go(struct client_op *op)
+{
+    struct client *c = op->client;
+    struct client_handle *h = op->handle;
+
+    op->order = ++c->order_last;
+    if (op->kind == CLIENT_FLUSH) {
+        op_move(op, CLIENT_OP_FLUSHING);
+        list_push(&h->flushes, &op->handle_link);
+        loop_wake(c->loop, &op->task);
+        return;
+    }
+    if (op->kind == CLIENT_WRITE)
+        client_holes_see_write(c, op);
+    op_move(op, CLIENT_OP_QUEUED);
+    op->queue = op_queue(op);
+    if (op->kind == CLIENT_EXTENTS && op->result == 0)
+        client_extents_begin(c, op);
+    if (op->queue == CLIENT_QUEUE_WRITES) /* a flush does not wait for zeros of terabytes */
+        list_push(&h->writes, &op->handle_link);
+    list_push(&c->queues[op->queue], &op->link);
+    client_cut_wake(c);
+}
+
+void client_op_answer(struct client_op *op, int result)
+{
+    op->result = result;
+    op->cut = op->len;
+    op_move(op, CLIENT_OP_RUNNING);
+    loop_wake(op->client->loop, &op->task);
 }
 
 void client_op_start(struct client *c, struct client_op *op)
@@ -268,25 +301,12 @@ void client_op_start(struct client *c, struct client_op *op)
     list_init(&op->link);
     list_init(&op->open_link);
     list_init(&op->handle_link);
+    list_init(&op->cache_link);
     list_push(&c->ops_open, &op->open_link);
     h->ops_count++;
     c->status.ops_total++;
     c->status.ops_in_flight++;
-
-    if (op->kind == CLIENT_FLUSH) {
-        op->state = CLIENT_OP_FLUSHING;
-        list_push(&h->flushes, &op->handle_link);
-        loop_wake(c->loop, &op->task);
-        return;
-    }
-    if (op->kind == CLIENT_WRITE)
-        client_holes_see_write(c, op);
-    op->state = CLIENT_OP_QUEUED;
-    op->queue = op_queue(op);
-    if (op->kind == CLIENT_EXTENTS && op->result == 0)
-        client_extents_begin(c, op);
-    if (op->queue == CLIENT_QUEUE_WRITES) /* a flush does not wait for zeros of terabytes */
-        list_push(&h->writes, &op->handle_link);
-    list_push(&c->queues[op->queue], &op->link);
-    client_cut_wake(c);
+    op->state = CLIENT_OP_HELD;
+    if (c->keeper == NULL || op->result != 0 || !client_cache_take(op))
+        client_op_go(op);
 }

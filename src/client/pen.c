@@ -184,6 +184,7 @@ static void pen_begin_taking(struct client_pen *p, const struct map_image *row)
         p->first = row->epoch;
     p->ended = row->epoch;
     p->begun++;
+    client_cache_see_taking(c, row);
     p->fence_is_done = false;
     p->fence = (struct client_fence){
         .image = p->image,

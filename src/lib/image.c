@@ -109,6 +109,42 @@ int skerry_image_open(struct skerry *s, const char *name, struct skerry_image **
     return 0;
 }
 
+struct last_flush {
+    struct client *client;
+    struct client_op op;
+    sem_t done;
+};
+
+static void on_last_flush(struct client_op *op)
+{
+    sem_post(&container_of(op, struct last_flush, op)->done);
+}
+
+static int flush_on_loop(void *arg)
+{
+    struct last_flush *f = arg;
+
+    client_op_start(f->client, &f->op);
+    return 0;
+}
+
+/* What is still in the cache would end with the process. */
+static int image_flush(struct skerry_image *image)
+{
+    struct last_flush f = {.client = image->s->way.net.client,
+                           .op = {.kind = CLIENT_FLUSH,
+                                  .handle = image->handle,
+                                  .may_cache = true,
+                                  .done = on_last_flush}};
+
+    sem_init(&f.done, 0, 0);
+    node_thread_call(&image->s->thread, flush_on_loop, &f);
+    while (sem_wait(&f.done) < 0)
+        check(errno == EINTR);
+    sem_destroy(&f.done);
+    return f.op.result;
+}
+
 int skerry_image_close(struct skerry_image *image)
 {
     struct skerry *s = image->s;
@@ -120,8 +156,9 @@ int skerry_image_close(struct skerry_image *image)
     pthread_mutex_unlock(&s->lock);
     if (is_busy)
         return -EBUSY;
+    int result = image_flush(image);
     image_free(image);
-    return 0;
+    return result;
 }
 
 struct size_question {
@@ -338,7 +375,7 @@ static struct io *io_make(struct skerry_image *image, enum client_op_kind kind, 
     struct io *io = mem_zalloc(sizeof(*io));
 
     io->request = (struct request){.s = image->s, .image = image, .done = done, .arg = arg};
-    io->op = (struct client_op){.kind = kind, .offset = offset, .len = len};
+    io->op = (struct client_op){.kind = kind, .offset = offset, .len = len, .may_cache = true};
     list_init(&io->waiting);
     return io;
 }

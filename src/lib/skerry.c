@@ -186,6 +186,7 @@ static int open_on_loop(void *arg)
 
     if (cluster_open(&s->way, s->thread.loop, o->dir, o->problem) < 0)
         return -1;
+    client_cache_use(s->way.net.client, &keeper_of_process);
     loop_timer_init(&s->follow, on_follow);
     on_follow(&s->follow);
     return 0;

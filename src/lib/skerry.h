@@ -9,7 +9,8 @@
  * Any event loop will do: when skerry_fd() can be read, call skerry_run(), which calls the done
  * functions of what is finished.
  *
- * Promise: a write that ends with 0 is durable on every in-sync copy. A read returns the newest
+ * Promise: a write that ends with 0 is durable on every in-sync copy; if the image has `--cache
+ * writeback`, after the next skerry_flush(). A read returns the newest
  * data, and its checksums were checked. If nodes die, operations wait and go on through others, for
  * as long as it takes; there is no timeout. Operations that are in flight together have no order,
  * but for skerry_flush().
@@ -61,7 +62,8 @@ int skerry_open(const char *dir, int timeout_ms, struct skerry **out);
 /* Why skerry_open() has failed on this thread, and what to do: a text for people. */
 const char *skerry_error(void);
 
-/* What is in flight never comes back, and its buffers are yours again. Frees images, too. Takes half a
+/* What is in flight never comes back, and its buffers are yours again; what was written back and not
+ * flushed may be lost. Frees images, too. Takes half a
  * second at most. Not from a done function. */
 void skerry_close(struct skerry *s);
 
@@ -77,7 +79,8 @@ int skerry_run(struct skerry *s);
  * 5 s. -EBUSY: another host has the image to itself. */
 int skerry_image_open(struct skerry *s, const char *name, struct skerry_image **out);
 
-/* -EBUSY: operations are in flight. */
+/* Flushes first, and says how that ended; the image is closed in any case. But -EBUSY: operations are in
+ * flight, and nothing was done. */
 int skerry_image_close(struct skerry_image *image);
 
 /* In bytes, now: it may grow. */
@@ -101,7 +104,8 @@ int skerry_discard(struct skerry_image *image, uint64_t offset, uint64_t len,
 int skerry_write_zeroes(struct skerry_image *image, uint64_t offset, uint64_t len,
                         void (*done)(void *arg, int result), void *arg);
 
-/* Ends when the writes that were begun before it have ended. They are durable without it. */
+/* Ends when the writes that were begun before it are durable. -EIO: with write-back, some are lost, as the
+ * image was fenced or another client has begun to write. */
 int skerry_flush(struct skerry_image *image, void (*done)(void *arg, int result), void *arg);
 
 /* ---- What is there ---- */

@@ -355,6 +355,8 @@ void apply_image_set(struct meta_state *s, const struct meta_command *c, struct 
         i.read_only = (c->set & META_IMAGE_READ_ONLY) != 0;
     if ((changed & META_IMAGE_PROTECTED) != 0)
         i.is_protected = (c->set & META_IMAGE_PROTECTED) != 0;
+    if ((changed & META_IMAGE_WRITES_BACK) != 0)
+        n.writes_back = (c->set & META_IMAGE_WRITES_BACK) != 0;
     r->id = i.id;
     state_image_put(s, &i);
     state_note_put(s, &n);

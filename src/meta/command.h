@@ -181,6 +181,7 @@ enum meta_image_flag {
     META_IMAGE_READ_ONLY = 2,
     META_IMAGE_PROTECTED = 4,
     META_IMAGE_ONE_HOST = 8,
+    META_IMAGE_WRITES_BACK = 16,
 };
 
 struct meta_command {

@@ -144,6 +144,7 @@ struct map_note {
     uint32_t iops;    /* requests a second of its clients; 0: any */
     uint64_t rate;    /* bytes a second; 0: any */
     uint32_t burst_s; /* so many seconds' worth of these may be saved up */
+    bool writes_back; /* clients may answer a write before it is durable (client/cache.c) */
     uint32_t every_s; /* a snapshot is taken so often; 0: never */
     uint32_t keep;    /* so many of these snapshots are kept */
     /* How large it was before it was cut: what lies behind its end becomes zeros (volume/cut.c), and

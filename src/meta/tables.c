@@ -196,6 +196,7 @@ static const struct column note_columns[] = {
     {"keep", COLUMN_INTEGER, NOTE(keep)},
     {"tail", COLUMN_INTEGER, NOTE(tail)},
     {"cut_epoch", COLUMN_INTEGER, NOTE(cut_epoch)},
+    {"writes_back", COLUMN_BOOL, NOTE(writes_back)},
 };
 
 #define TABLE(name, constraint)                                        \

@@ -100,6 +100,7 @@ static int gateway_nbd_on_loop(void *arg)
 
     for (uint32_t i = 1; i < n->gateways_count; i++)
         others[i - 1] = n->gateways[i].nbd;
+    client_cache_use(g->client.client, &keeper_of_machine);
     nbd_images_backend_init(&g->nbd_backend, g->client.client);
     struct nbd_server_config nbd = {
         .loop = g->thread.loop,

@@ -3,6 +3,7 @@
  *
  *     library all DIR IMAGE        everything, one after the other
  *     library write DIR IMAGE N    N writes, 16 at a time, or fewer after SIGUSR1: then the longest one, in ms
+ *     library last DIR IMAGE       writes 200 blocks of 'l', and closes the image without a flush
  *     library try DIR IMAGE        opens it and writes a block: exits with the number of the error
  *     library crowd DIR IMAGE      threads open it together, and close it; then it stays until it is killed
  */
@@ -311,6 +312,13 @@ static void open_together(struct skerry *s, const char *name)
         MUST(skerry_image_close(crowd[k].image) == 0);
 }
 
+static void write_last(struct skerry *s, struct skerry_image *i)
+{
+    for (uint64_t k = 0; k < 200; k++)
+        MUST(write_at(s, i, k * BLOCK, BLOCK, 'l') == 0);
+    MUST(skerry_image_close(i) == 0);
+}
+
 int main(int argc, char **argv)
 {
     struct skerry_image *i;
@@ -336,7 +344,9 @@ int main(int argc, char **argv)
         return -error;
     }
     MUST(error == 0);
-    if (argc == 5)
+    if (strcmp(argv[1], "last") == 0)
+        write_last(s, i);
+    else if (argc == 5)
         write_many(s, i, atoi(argv[4]));
     else
         check_all(argv[2], s, i, argv[3]);

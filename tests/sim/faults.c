@@ -149,6 +149,7 @@ void faults_end_node(struct run *r, uint32_t i, bool power, uint64_t back_ns)
     }
     sim_disk_clear_faults(n->host);
     cluster_crash_node(&r->cluster, i, power);
+    guest_lost(r->guest, i, power);
     r->restart_ns[i] = back_ns;
     r->raft_disk_ns[i] = r->hold_ns[i] = 0;
 }

@@ -46,6 +46,7 @@ static const struct {
     [KNOB_ROLLBACKS] = {"rollbacks", 0, 1, "an image goes back to its snapshots"},
     [KNOB_UPGRADE] = {"upgrade", 0, 1, "nodes begin with programs of feature level 1"},
     [KNOB_RDMA] = {"rdma", 0, 1, "nodes have RDMA devices"},
+    [KNOB_CACHED] = {"cached", 0, 1, "a guest writes through a write-back cache"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
 };
 

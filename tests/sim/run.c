@@ -112,6 +112,7 @@ void run_until(struct run *r, uint64_t ns)
     images_step(r->images);
     snaps_step(r->snaps);
     rollbacks_step(r->rollbacks);
+    guest_step(r->guest);
     files_step(r->files);
 }
 
@@ -508,6 +509,7 @@ static void run_deinit(struct run *r)
     images_free(r->images);
     snaps_free(r->snaps);
     rollbacks_free(r->rollbacks);
+    guest_free(r->guest);
     files_free(r->files);
     free(r);
 }
@@ -530,6 +532,8 @@ static void run_invite(struct run *r)
         r->snaps = snaps_create(r);
     if (run_knob(r, KNOB_ROLLBACKS, 1) != 0)
         r->rollbacks = rollbacks_create(r);
+    if (run_knob(r, KNOB_CACHED, 0) != 0)
+        r->guest = guest_create(r);
 }
 
 void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out)

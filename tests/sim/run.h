@@ -26,6 +26,7 @@
 #include "tests/sim/cluster.h"
 #include "tests/sim/fences.h"
 #include "tests/sim/files.h"
+#include "tests/sim/guest.h"
 #include "tests/sim/history.h"
 #include "tests/sim/images.h"
 #include "tests/sim/marks.h"
@@ -134,6 +135,7 @@ enum knob {
     KNOB_SNAPS,
     KNOB_ROLLBACKS,
     KNOB_RDMA,
+    KNOB_CACHED,
     KNOBS
 };
 
@@ -251,6 +253,7 @@ struct run {
     struct movers *movers; /* these three: NULL in some seeds */
     struct images *images;
     struct snaps *snaps;
+    struct guest *guest;
     struct rollbacks *rollbacks;
     struct files *files;
     struct reg regs[REGISTERS];

@@ -382,6 +382,7 @@ void workers_stop(struct run *r)
     images_stop(r->images);
     snaps_stop(r->snaps);
     rollbacks_stop(r->rollbacks);
+    guest_stop(r->guest);
     files_stop(r->files);
 }
 
@@ -394,7 +395,8 @@ bool workers_idle(const struct run *r)
             return false;
     }
     return fences_idle(r->fences) && movers_idle(r->movers) && images_idle(r->images) &&
-           snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) && files_idle(r->files);
+           snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) && files_idle(r->files) &&
+           guest_idle(r->guest);
 }
 
 void workers_burst(struct run *r, bool on)

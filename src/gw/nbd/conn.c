@@ -99,6 +99,14 @@ static bool conn_may_not_know(const struct nbd_conn *c, const char *name)
     return image != 0 && nbd_conn_right(c, image) == NBD_RIGHT_NONE;
 }
 
+static bool conn_has_settled(const struct nbd_conn *c, struct client_handle *handle,
+                             struct task *task)
+{
+    const struct nbd_backend *b = c->server->backend;
+
+    return handle == NULL || b->settle == NULL || b->settle(handle, task);
+}
+
 /* Another host has the image, or that is not known yet. True: the negotiation goes on. */
 static bool conn_is_refused(struct nbd_conn *c, struct client_handle *handle, int claimed)
 {
@@ -123,9 +131,11 @@ static bool conn_answer_found(struct nbd_conn *c, struct nbd_opened *opened)
         return false;
     }
     const enum nbd_right right = nbd_conn_right(c, opened->image);
-    const bool claims = opened->claims != 0 && right != NBD_RIGHT_NONE && nbd_negotiation_begins(n);
-    const int claimed = claims ? nbd_claim_look(c, opened->claims) : 0;
+    const bool begins = right != NBD_RIGHT_NONE && nbd_negotiation_begins(n);
+    if (begins && c->claim == NBD_CLAIM_NONE && !conn_has_settled(c, opened->handle, NULL))
+        return conn_is_refused(c, opened->handle, -EAGAIN);
 
+    const int claimed = begins && opened->claims != 0 ? nbd_claim_look(c, opened->claims) : 0;
     if (claimed != 0)
         return conn_is_refused(c, opened->handle, claimed);
     opened->terms.is_read_only |= right == NBD_RIGHT_READ;
@@ -464,7 +474,7 @@ static void conn_step(struct task *task)
     c->now_ns = 0;
     if (c->state == NBD_CONN_CLOSING) {
         conn_take_results(c);
-        if (conn_can_be_freed(c) && nbd_claim_is_over(c))
+        if (conn_can_be_freed(c) && conn_has_settled(c, c->handle, task) && nbd_claim_is_over(c))
             conn_free(c);
         return;
     }
@@ -487,14 +497,12 @@ static void conn_step(struct task *task)
     nbd_conn_watch(c);
 }
 
-/* Nobody listens within this machine. A unix socket has no port. */
+/* Nobody listens within this machine. */
 static enum nbd_tls_rule conn_tls_rule(const struct nbd_conn *c)
 {
-    const bool is_local = c->address.port == 0 || loop_addr_is_loopback(&c->address);
-
     if (c->server->tls == NULL)
         return NBD_TLS_OFF;
-    return c->server->tls_required && !is_local ? NBD_TLS_REQUIRED : NBD_TLS_OFFERED;
+    return c->server->tls_required && !c->is_local ? NBD_TLS_REQUIRED : NBD_TLS_OFFERED;
 }
 
 struct nbd_conn *nbd_conn_start(struct nbd_server *s, struct loop_conn *socket)
@@ -513,6 +521,7 @@ struct nbd_conn *nbd_conn_start(struct nbd_server *s, struct loop_conn *socket)
     list_init(&c->export_link);
     list_init(&c->take.link);
     loop_conn_peer(socket, &c->address);
+    c->is_local = c->address.port == 0 || loop_addr_is_loopback(&c->address);
     gw_socket_init(&c->socket, s->loop, socket, &c->task);
     gw_share_init(&c->share, &s->buffers, &c->task);
     loop_timer_init(&c->deadline, conn_on_deadline);

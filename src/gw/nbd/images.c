@@ -176,6 +176,7 @@ void nbd_images_backend_init(struct nbd_images_backend *b, struct client *client
                  .look = images_look,
                  .size = client_handle_size,
                  .claim = images_claim,
+                 .settle = client_cache_settle,
                  .limits = images_limits},
         .client = client,
     };

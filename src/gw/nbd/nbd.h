@@ -3,7 +3,7 @@
  *
  * Promise: a request answered without error is carried out and durable in the
  * whole cluster, so FUA and FLUSH add nothing and any number of connections, to any gateways, see
- * the same data. An error is answered only for what is wrong with the request or the
+ * the same data; unless the image has write-back, and the client is on this machine. An error is answered only for what is wrong with the request or the
  * image. Trouble of the cluster makes a request wait; an end of this node, or a fenced client,
  * drops the connection instead, so that a client that reconnects loses nothing.
  *
@@ -68,6 +68,8 @@ struct nbd_backend {
     uint64_t (*size)(const struct client_handle *handle);
     /* As client_claim_start(). NULL: open() never asks for it. */
     bool (*claim)(struct nbd_backend *b, struct client_claim *claim, uint64_t deadline_ns);
+    /* As client_cache_settle(). NULL: there is no cache. */
+    bool (*settle)(struct client_handle *handle, struct task *task);
     /* What its clients may do in a second. NULL: whatever they can. */
     void (*limits)(const struct client_handle *handle, struct gw_limits *out);
 };

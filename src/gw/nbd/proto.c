@@ -31,8 +31,7 @@ enum {
     INFO_DESCRIPTION = 2,
     INFO_BLOCK_SIZE = 3,
 
-    /* What every export can do: FUA costs nothing, as all writes are durable when
-     * answered, on every gateway, which is also what makes several connections legal. */
+    /* What every export can do: several connections are legal, as a FLUSH is for all of them. */
     EXPORT_FLAGS = 1 << 0   /* there are flags */
                    | 1 << 2 /* FLUSH */
                    | 1 << 3 /* FUA */

@@ -152,6 +152,8 @@ static struct nbd_piece *request_cut(struct nbd_request *r)
     p->op.handle = r->conn->handle;
     p->op.file = 0;
     p->op.is_trim = r->cmd.type == NBD_TRIM;
+    p->op.may_cache =
+        r->conn->is_local && (r->cmd.type == NBD_FLUSH || (r->cmd.flags & NBD_FUA) == 0);
     p->op.offset = r->cmd.offset + r->cut;
     p->op.since = r->conn->terms.since;
     p->op.buf = p->buf;
@@ -366,6 +368,7 @@ static const struct nbd_fault *request_fault(int result)
         NBD_EPERM, "an operator has fenced the image since this client connected: connect again"};
     static const struct nbd_fault deleted = {NBD_EIO, "the image or snapshot was deleted"};
     static const struct nbd_fault unreadable = {NBD_EIO, "no copy of these data can be read"};
+    static const struct nbd_fault lost = {NBD_EIO, "writes that were not flushed are lost"};
     static const struct nbd_fault other = {NBD_EIO, "the cluster cannot do this with the image"};
 
     switch (result) {
@@ -381,6 +384,8 @@ static const struct nbd_fault *request_fault(int result)
         return &deleted;
     case -ENODATA:
         return &unreadable;
+    case -EIO:
+        return &lost;
     default:
         return &other;
     }

@@ -118,6 +118,8 @@ int vhost_image_open(struct vhost_session *s)
     }
     s->terms.is_read_only = s->server->is_read_only || s->server->right != VHOST_MAY_WRITE ||
                             is_snapshot || (i != NULL && i->read_only);
+    if (s->claim == VHOST_CLAIM_NONE && !client_cache_settle(s->handle, &s->task))
+        return -EAGAIN;
     return !is_snapshot && i != NULL && is_for_one_host(client, i) ? claim_look(s, i->id) : 0;
 }
 
@@ -126,6 +128,8 @@ bool vhost_image_close(struct vhost_session *s)
     if (s->pen == VHOST_PEN_ASKED)
         client_pen_leave(&s->take);
     s->pen = VHOST_PEN_NONE;
+    if (s->handle != NULL && !client_cache_settle(s->handle, &s->task))
+        return false;
     if (s->claim == VHOST_CLAIM_NONE && s->claim_is_unknown)
         s->claim = VHOST_CLAIM_HELD;
     if (s->claim == VHOST_CLAIM_HELD && !claim_ask(s, true)) {

@@ -54,6 +54,7 @@ struct vhost_request {
     uint32_t iov_at;   /* … and the segment, … */
     uint64_t iov_skip; /* … and the place in it, where the next one begins */
     uint32_t pieces;   /* under way */
+    bool has_to_flush; /* … and a piece without bytes is still to come */
     uint8_t status;
     struct vhost_chain chain;
 };

@@ -110,6 +110,8 @@ static bool piece_get_memory(struct vhost_session *s, const struct vhost_request
 
 static enum client_op_kind op_kind(enum vhost_command_kind kind)
 {
+    if (kind == VHOST_FLUSH)
+        return CLIENT_FLUSH;
     return kind == VHOST_READ ? CLIENT_READ : kind == VHOST_WRITE ? CLIENT_WRITE : CLIENT_ZERO;
 }
 
@@ -125,6 +127,7 @@ static bool cut_piece(struct vhost_session *s, struct vhost_request *r)
     p->request = r;
     p->op.kind = op_kind(r->command.kind);
     p->op.is_trim = r->command.kind == VHOST_DISCARD;
+    p->op.may_cache = (s->features & 1ull << VIRTIO_BLK_F_FLUSH) != 0;
     p->op.handle = s->handle;
     p->op.offset = r->command.offset + r->cut;
     p->op.len = piece_len(r);
@@ -142,7 +145,8 @@ static bool cut_piece(struct vhost_session *s, struct vhost_request *r)
         advance(r, p->op.len);
     else
         r->cut = r->command.len;
-    if (p->op.kind == CLIENT_READ || vhost_image_may_change(s))
+    r->has_to_flush = false;
+    if (p->op.kind == CLIENT_READ || p->op.kind == CLIENT_FLUSH || vhost_image_may_change(s))
         piece_submit(s, p);
     else
         list_push(&s->waiting, &p->link);
@@ -212,7 +216,7 @@ static void request_go_on(struct vhost_request *r)
 {
     struct vhost_session *s = r->queue->session;
 
-    while (r->cut < r->command.len && r->status == VIRTIO_BLK_S_OK) {
+    while ((r->cut < r->command.len || r->has_to_flush) && r->status == VIRTIO_BLK_S_OK) {
         if (cut_piece(s, r))
             continue;
         if (list_empty(&r->link))
@@ -246,7 +250,7 @@ static void request_begin(struct vhost_request *r)
     r->status = r->command.kind == VHOST_REFUSED ? r->command.refusal : VIRTIO_BLK_S_OK;
     if (r->command.kind == VHOST_ID)
         answer_id(r);
-    /* What was written before a flush is on the disks already. */
+    r->has_to_flush = r->command.kind == VHOST_FLUSH;
     request_go_on(r);
 }
 

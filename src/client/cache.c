@@ -1,0 +1,523 @@
+#include "client/internal.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/log.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "client/journal.h"
+
+/*
+ * Write-back (C11 to C14). A write is answered when it is in the journal, and is sent at once, unless an
+ * earlier one to the same bytes is still there. Everything else *passes*: it waits for what the journal had
+ * of its bytes when it came, and is then done as if there was no cache.
+ *
+ *     WRITING --our epoch or client id has ended--> BROKEN --nobody else has written--> ASKING
+ *        ^  ^-------------somebody may have: all is lost--+  ^------not given------------+ |
+ *        +-------------------------------the pen is ours again-----------------------------+
+ *
+ * A cache that finds writes of an earlier process begins as BROKEN.
+ */
+
+enum { CACHES_MAX = 256, CACHE_AGAIN_MS = 1000 };
+
+enum cache_state { CACHE_WRITING, CACHE_BROKEN, CACHE_ASKING };
+
+struct cache_send {
+    struct client_op op;
+    struct client_cache *cache;
+    uint64_t number;
+    uint32_t behind; /* earlier writes in the journal to its bytes */
+    bool is_sent;
+};
+
+struct client_cache {
+    struct client *client;
+    struct list link; /* in client.caches */
+    enum cache_state state;
+    struct task task;
+    struct loop_timer again; /* runs while the cluster refuses */
+    int refusal;             /* … with this */
+
+    struct kept memory;
+    struct journal *journal;
+    struct journal_span span;
+    uint64_t found_end; /* numbers before it are of an earlier process */
+    uint32_t losses;
+
+    struct client_handle *handle; /* its own: writes outlive that of their caller */
+    struct client_pen_take take;
+    struct list waiting, passing; /* client_op.cache_link */
+    uint32_t sent_count;
+    struct cache_send sends[JOURNAL_WRITES];
+};
+
+static bool cache_is_empty(const struct client_cache *k)
+{
+    return k->span.first == k->span.end;
+}
+
+static const struct map_image *cache_row(const struct client_cache *k)
+{
+    return map_image(k->client->map, k->handle->id);
+}
+
+static struct journal_pen pen_of(const struct map_image *row)
+{
+    return (struct journal_pen){row->pen, row->epoch};
+}
+
+static bool op_touches(const struct client_op *op, uint64_t offset, uint64_t len)
+{
+    return op->kind == CLIENT_FLUSH || (op->offset < offset + len && offset < op->offset + op->len);
+}
+
+/* How many writes before `end` are to bytes of this operation. `last`: the newest of them. */
+static uint32_t cache_count_before(const struct client_cache *k, const struct client_op *op,
+                                   uint64_t end, const struct journal_write **last)
+{
+    uint32_t count = 0;
+
+    for (uint64_t number = k->span.first; number < end; number++) {
+        const struct journal_write *w = journal_find(k->journal, number);
+        if (w != NULL && op_touches(op, w->offset, w->len)) {
+            *last = w;
+            count++;
+        }
+    }
+    return count;
+}
+
+/* ---- From the journal to the cluster ---- */
+
+static struct cache_send *send_of(struct client_cache *k, uint64_t number)
+{
+    return &k->sends[number % JOURNAL_WRITES];
+}
+
+static void send_on_done(struct client_op *op);
+
+static void send_prepare(struct client_cache *k, uint64_t number)
+{
+    const struct journal_write *w = journal_find(k->journal, number), *last;
+    struct cache_send *s = send_of(k, number);
+
+    *s = (struct cache_send){.cache = k, .number = number};
+    s->op = (struct client_op){.kind = CLIENT_WRITE,
+                               .handle = k->handle,
+                               .offset = w->offset,
+                               .len = w->len,
+                               .buf = k->journal->data + w->at,
+                               .done = send_on_done};
+    s->behind = cache_count_before(k, &s->op, number, &last);
+}
+
+static void send_if_free(struct client_cache *k, struct cache_send *s)
+{
+    if (k->state != CACHE_WRITING || k->refusal != 0 || s->is_sent ||
+        (s->behind > 0 && RULE(order_in_cache)))
+        return;
+    s->is_sent = true;
+    k->sent_count++;
+    client_op_start(k->client, &s->op);
+}
+
+static void cache_send_all(struct client_cache *k)
+{
+    for (uint64_t number = k->span.first; number < k->span.end; number++) {
+        if (journal_find(k->journal, number) != NULL)
+            send_if_free(k, send_of(k, number));
+    }
+}
+
+static void send_succeed(struct client_cache *k, const struct cache_send *s)
+{
+    journal_remove(k->journal, &k->span, s->number);
+    for (uint64_t number = s->number + 1; number < k->span.end; number++) {
+        struct cache_send *later = send_of(k, number);
+        if (later->behind == 0 || journal_find(k->journal, number) == NULL ||
+            !op_touches(&later->op, s->op.offset, s->op.len))
+            continue;
+        later->behind--;
+        send_if_free(k, later);
+    }
+}
+
+static void send_on_done(struct client_op *op)
+{
+    struct cache_send *s = container_of(op, struct cache_send, op);
+    struct client_cache *k = s->cache;
+    struct loop *l = k->client->loop;
+
+    s->is_sent = false;
+    k->sent_count--;
+    if (op->result == 0) {
+        send_succeed(k, s);
+    } else if (op->result == -EPERM || op->result == -EREMCHG || op->result == -EKEYREVOKED) {
+        k->state = CACHE_BROKEN;
+    } else if (k->refusal == 0) {
+        MARK(cached_write_is_refused);
+        k->refusal = op->result;
+        loop_timer_start(l, &k->again, loop_now(l) + CACHE_AGAIN_MS * NS_PER_MS);
+    }
+    loop_wake(l, &k->task);
+}
+
+static void cache_on_again(struct loop_timer *timer)
+{
+    struct client_cache *k = container_of(timer, struct client_cache, again);
+    const struct map_image *row = cache_row(k);
+
+    k->refusal = 0;
+    if (k->state == CACHE_WRITING && (row == NULL || row->epoch != k->handle->epoch))
+        k->state = CACHE_BROKEN;
+    cache_send_all(k);
+    loop_wake(k->client->loop, &k->task);
+}
+
+/* ---- When the epoch has ended ---- */
+
+static void cache_lose(struct client_cache *k)
+{
+    const struct map_image *row = cache_row(k);
+
+    MARK(cached_writes_are_lost);
+    if (row != NULL)
+        log_error("client",
+                  "writes that were not flushed are lost, as the image was fenced or opened "
+                  "elsewhere: the next flush on this host fails image=%s",
+                  row->name);
+    journal_lose(k->journal, &k->span);
+    k->losses++;
+    k->state = CACHE_WRITING;
+}
+
+static void cache_on_pen(struct client_pen_take *t)
+{
+    struct client_cache *k = container_of(t, struct client_cache, take);
+
+    k->state = CACHE_BROKEN; /* then the map has changed, and is judged again */
+    if (t->result == 0 && t->is_shared) {
+        cache_lose(k);
+    } else if (t->result == 0) {
+        MARK(cached_writes_are_done_again);
+        k->state = CACHE_WRITING;
+        cache_send_all(k);
+    }
+    loop_wake(k->client->loop, &k->task);
+}
+
+/* A new epoch ends what the earlier process or id had under way. */
+static void cache_judge(struct client_cache *k)
+{
+    const struct map_image *row = cache_row(k);
+
+    if (cache_is_empty(k)) {
+        k->state = CACHE_WRITING;
+    } else if (row != NULL && row->epoch < k->journal->held.epoch) {
+        return; /* our map is older than the writes */
+    } else if (row == NULL || (!journal_knows_pen(k->journal, pen_of(row)) && RULE(pen_of_cache))) {
+        cache_lose(k);
+    } else {
+        k->state = CACHE_ASKING;
+        k->handle->has_pen = false;
+        client_handle_set_epoch(k->handle, row->epoch);
+        k->take =
+            (struct client_pen_take){.handle = k->handle, .has_come = true, .done = cache_on_pen};
+        client_pen_take(k->client, &k->take);
+    }
+}
+
+/* ---- What passes ---- */
+
+/* An error that was told may not have arrived: it has, if the same caller flushes again. */
+static int cache_flush_result(struct client_cache *k, const struct client_op *op)
+{
+    struct client_handle *h = op->handle;
+
+    if (!op->may_cache || k->journal->has_lost == 0 || MUTANT(loss_is_not_told))
+        return 0;
+    if (h->loss_told != k->losses + 1 || op->order <= h->loss_told_order) {
+        h->loss_told = k->losses + 1;
+        h->loss_told_order = k->client->order_last;
+        return -EIO;
+    }
+    k->journal->has_lost = 0;
+    return 0;
+}
+
+/* False: it has to wait. */
+static bool cache_let_pass(struct client_cache *k, struct client_op *op)
+{
+    const struct journal_write *last = NULL;
+    const bool is_behind = cache_count_before(k, op, op->cache_end, &last) > 0 &&
+                           (op->kind != CLIENT_FLUSH || RULE(flush_of_cache));
+
+    if (is_behind && op->kind == CLIENT_READ && k->state == CACHE_WRITING &&
+        op->handle->epoch == k->handle->epoch && last->offset <= op->offset &&
+        op->offset + op->len <= last->offset + last->len) {
+        memcpy(op->buf, k->journal->data + last->at + (op->offset - last->offset), op->len);
+        list_remove(&op->cache_link);
+        client_op_answer(op, 0);
+        return true;
+    }
+    if (is_behind && (k->refusal == 0 || op->kind == CLIENT_READ || op->kind == CLIENT_EXTENTS))
+        return false;
+
+    list_remove(&op->cache_link);
+    const int result = is_behind                  ? k->refusal
+                       : op->kind == CLIENT_FLUSH ? cache_flush_result(k, op)
+                                                  : 0;
+    if (result != 0) {
+        client_op_answer(op, result);
+        return true;
+    }
+    if (client_op_is_write(op))
+        list_push(&k->passing, &op->cache_link);
+    client_op_go(op);
+    return true;
+}
+
+static bool list_changes(const struct list *ops, const struct client_op *op)
+{
+    list_for_each (pos, ops) {
+        const struct client_op *other = container_of(pos, struct client_op, cache_link);
+        if (client_op_is_write(other) && op_touches(other, op->offset, op->len))
+            return true;
+    }
+    return false;
+}
+
+/* ---- Open and close ---- */
+
+static void cache_step(struct task *task);
+
+static struct client_cache *cache_find(struct client *c, uint64_t image)
+{
+    list_for_each (pos, &c->caches) {
+        struct client_cache *k = container_of(pos, struct client_cache, link);
+        if (k->handle->id == image)
+            return k;
+    }
+    return NULL;
+}
+
+static int cache_map_journal(struct client_handle *h, bool makes, struct kept *out)
+{
+    struct client *c = h->client;
+    char name[KEPT_NAME_MAX];
+
+    snprintf(name, sizeof(name), "%016llx%016llx-%llu",
+             (unsigned long long)get_u64(c->map->cluster),
+             (unsigned long long)get_u64(c->map->cluster + 8), (unsigned long long)h->id);
+    return c->keeper->open(c->keeper, name, sizeof(struct journal), makes, out);
+}
+
+/* What is under way already passes. */
+static void cache_see_writes(struct client_cache *k)
+{
+    list_for_each (pos, &k->client->ops_open) {
+        struct client_op *op = container_of(pos, struct client_op, open_link);
+        if (op->handle->id == k->handle->id && client_op_is_write(op) &&
+            op->state != CLIENT_OP_HELD)
+            list_push(&k->passing, &op->cache_link);
+    }
+}
+
+/* NULL: the handle does without. */
+static struct client_cache *cache_open(struct client_handle *h, bool makes)
+{
+    struct client *c = h->client;
+    struct kept memory;
+
+    int error =
+        makes && c->caches_count >= CACHES_MAX ? -EMFILE : cache_map_journal(h, makes, &memory);
+    if (error != 0 && makes) {
+        h->has_no_cache = true;
+        log_warn("client", "no memory for a cache, so writes wait for the cluster: %s image=%s",
+                 error == -EBUSY ? "another process of this host has it" : strerror(-error),
+                 map_image(c->map, h->id)->name);
+    }
+    if (error != 0)
+        return NULL;
+
+    struct client_cache *k = mem_zalloc(sizeof(*k));
+    k->client = c;
+    k->memory = memory;
+    k->journal = memory.base;
+    k->span = journal_open(k->journal);
+    k->found_end = k->span.end;
+    k->state = cache_is_empty(k) ? CACHE_WRITING : CACHE_BROKEN;
+    k->handle = client_handle_copy(h);
+    task_init(&k->task, cache_step);
+    loop_timer_init(&k->again, cache_on_again);
+    list_init(&k->waiting);
+    list_init(&k->passing);
+    list_init(&k->link);
+    list_push(&c->caches, &k->link);
+    c->caches_count++;
+    for (uint64_t number = k->span.first; number < k->span.end; number++) {
+        if (journal_find(k->journal, number) != NULL)
+            send_prepare(k, number);
+    }
+    cache_see_writes(k);
+    loop_wake(c->loop, &k->task);
+    return k;
+}
+
+static void cache_free(struct client_cache *k, bool is_wanted)
+{
+    struct client *c = k->client;
+
+    c->keeper->close(c->keeper, &k->memory,
+                     !is_wanted || (cache_is_empty(k) && k->journal->has_lost == 0));
+    list_remove(&k->link);
+    c->caches_count--;
+    free(k);
+}
+
+void client_caches_close(struct client *c)
+{
+    while (!list_empty(&c->caches))
+        cache_free(container_of(c->caches.next, struct client_cache, link), true);
+}
+
+static bool cache_has_settled(const struct client_cache *k, const struct client_handle *h)
+{
+    return k->refusal != 0 || (k->span.first >= k->found_end && k->span.first > h->cached_last);
+}
+
+/* True: there are any. */
+static bool cache_wake_users(struct client_cache *k)
+{
+    bool has_users = false;
+
+    list_for_each (pos, &k->client->handles) {
+        struct client_handle *h = container_of(pos, struct client_handle, link);
+        if (h == k->handle || h->id != k->handle->id || h->snapshot != 0)
+            continue;
+        has_users = true;
+        if (h->settling != NULL && cache_has_settled(k, h)) {
+            loop_wake(k->client->loop, h->settling);
+            h->settling = NULL;
+        }
+    }
+    return has_users;
+}
+
+static void cache_step(struct task *task)
+{
+    struct client_cache *k = container_of(task, struct client_cache, task);
+
+    if (k->state == CACHE_BROKEN && k->sent_count == 0)
+        cache_judge(k);
+    for (struct list *pos = k->waiting.next, *next; pos != &k->waiting; pos = next) {
+        next = pos->next;
+        cache_let_pass(k, container_of(pos, struct client_op, cache_link));
+    }
+    if (cache_wake_users(k) || !cache_is_empty(k) || k->state != CACHE_WRITING)
+        return;
+
+    struct client_handle *own = k->handle;
+    loop_timer_stop(k->client->loop, &k->again);
+    task_cancel(&k->task);
+    cache_free(k, cache_row(k) != NULL || map_trashed(k->client->map, own->id) != NULL);
+    client_handle_close(own);
+}
+
+/* ---- What the client asks ---- */
+
+/* By the row, the handle's epoch goes on: so that pen is the one under which the write is made. */
+static const struct map_image *op_cached_in(const struct client_op *op)
+{
+    const struct client_handle *h = op->handle;
+
+    if (op->kind != CLIENT_WRITE || !op->may_cache || !h->has_pen || h->has_no_cache ||
+        op->len == 0 || op->len > JOURNAL_WRITE_MAX)
+        return NULL;
+    const struct map_note *note = client_handle_note(h);
+    const struct map_image *row =
+        note != NULL && note->writes_back ? map_image(h->client->map, h->id) : NULL;
+    return row != NULL && row->epoch == h->epoch && !row->read_only ? row : NULL;
+}
+
+static bool cache_add(struct client_cache *k, struct client_op *op, const struct map_image *row)
+{
+    if (k->state != CACHE_WRITING || k->refusal != 0 || k->span.first < k->found_end ||
+        (!cache_is_empty(k) && k->handle->epoch != row->epoch) ||
+        ((list_changes(&k->passing, op) || list_changes(&k->waiting, op)) && RULE(cache_gives_way)))
+        return false;
+    k->handle->has_pen = true;
+    client_handle_set_epoch(k->handle, row->epoch);
+    journal_hold_pen(k->journal, pen_of(row));
+
+    const uint64_t number =
+        journal_add(k->journal, &k->span, op->offset, op->buf, (uint32_t)op->len);
+    if (number == 0)
+        return false;
+    op->handle->cached_last = number;
+    k->client->status.cached_writes_total++;
+    send_prepare(k, number);
+    client_op_answer(op, 0);
+    send_if_free(k, send_of(k, number));
+    return true;
+}
+
+bool client_cache_take(struct client_op *op)
+{
+    struct client_handle *h = op->handle;
+    struct client_cache *k = h->snapshot == 0 ? cache_find(h->client, h->id) : NULL;
+
+    if (k != NULL && h == k->handle)
+        return false;
+    const struct map_image *row = op_cached_in(op);
+    if (k == NULL && row != NULL)
+        k = cache_open(h, true);
+    if (k == NULL)
+        return false;
+    if (row != NULL && cache_add(k, op, row))
+        return true;
+    op->cache_end = k->span.end;
+    if (op->kind == CLIENT_FLUSH && !list_empty(&k->waiting)) /* it is for these, too */
+        loop_wake(h->client->loop, &k->task);
+    else if (cache_let_pass(k, op))
+        return true;
+    list_push(&k->waiting, &op->cache_link);
+    return true;
+}
+
+void client_cache_use(struct client *c, struct keeper *keeper)
+{
+    c->keeper = keeper;
+}
+
+bool client_cache_settle(struct client_handle *h, struct task *task)
+{
+    if (h->client->keeper == NULL || h->snapshot != 0)
+        return true;
+
+    struct client_cache *k = cache_find(h->client, h->id);
+    if (k == NULL && !h->has_sought_cache && RULE(journal_of_cache))
+        k = cache_open(h, false);
+    h->has_sought_cache = true;
+    if (k == NULL || cache_has_settled(k, h))
+        return true;
+    h->settling = task;
+    return false;
+}
+
+void client_cache_see_taking(struct client *c, const struct map_image *row)
+{
+    struct client_cache *k = cache_find(c, row->id);
+
+    if (k != NULL && (cache_is_empty(k) || journal_knows_pen(k->journal, pen_of(row))))
+        journal_ask_pen(k->journal, pen_of(row), c->id);
+}
+
+void client_caches_wake(struct client *c)
+{
+    list_for_each (pos, &c->caches)
+        loop_wake(c->loop, &container_of(pos, struct client_cache, link)->task);
+}

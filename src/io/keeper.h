@@ -1,0 +1,35 @@
+/*
+ * Memory that has a name, and may outlive the process: the next one that asks for the name finds what
+ * was in it. It never outlives the machine's kernel. One process has it at a time.
+ *
+ * Threading: any thread, one at a time for each struct kept.
+ */
+
+#ifndef IO_KEEPER_H
+#define IO_KEEPER_H
+
+#include <stdbool.h>
+#include <stddef.h>
+
+enum { KEPT_NAME_MAX = 96 };
+
+struct kept {
+    void *base; /* on a page */
+    size_t len;
+
+    /* The keeper's. */
+    int fd;
+    char name[KEPT_NAME_MAX];
+};
+
+struct keeper {
+    /* What is new is zero. -ENOENT: there is none, and `makes` is false; -EBUSY: somebody else has it;
+     * -EPERM: the name is another user's; -ENOSPC. */
+    int (*open)(struct keeper *k, const char *name, size_t len, bool makes, struct kept *out);
+    void (*close)(struct keeper *k, struct kept *m, bool removes);
+};
+
+extern struct keeper keeper_of_machine; /* in /dev/shm */
+extern struct keeper keeper_of_process; /* keeps nothing after close() */
+
+#endif /* IO_KEEPER_H */

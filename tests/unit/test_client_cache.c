@@ -1,0 +1,190 @@
+/* Write-back (C11 to C14), where the simulator's guest seldom comes; and the journal by itself. */
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "client/internal.h"
+#include "client/journal.h"
+#include "tests/unit/client_world.h"
+
+enum { BLOCK = 4096 };
+
+static struct map_note note = {.id = WORLD_IMAGE, .writes_back = true};
+static uint8_t data[BLOCK];
+
+/* Its handle has the pen. */
+static void begin(struct world *w)
+{
+    world_init(w);
+    w->map.notes = &note;
+    w->map.notes_count = 1;
+    w->image.pen = w->id_last;
+    w->disk->has_pen = true;
+    world_publish(w);
+    client_cache_use(w->client, &keeper_of_process);
+}
+
+static void start(struct world *w, struct client_op *op, enum client_op_kind kind, uint64_t offset)
+{
+    *op = (struct client_op){.kind = kind,
+                             .handle = w->disk,
+                             .offset = offset,
+                             .len = kind == CLIENT_FLUSH ? 0 : BLOCK,
+                             .buf = data,
+                             .may_cache = true,
+                             .done = world_on_done};
+    client_op_start(w->client, op);
+    world_run(w);
+}
+
+static bool is_done(const struct client_op *op)
+{
+    return op->state == CLIENT_OP_DONE;
+}
+
+/* Else reads would get the second one from the cache, and then the first one from the OSDs. */
+static void a_write_gives_way_to_one_that_is_under_way(void **state)
+{
+    struct client_op forced, same, other;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    world_start(&w, &forced, CLIENT_WRITE, 0, BLOCK, data);
+    start(&w, &same, CLIENT_WRITE, 0);
+    start(&w, &other, CLIENT_WRITE, BLOCK);
+    assert_false(is_done(&same));
+    assert_true(is_done(&other));
+    world_deinit(&w);
+}
+
+static void what_finds_no_room_is_kept_and_flushes_say_so(void **state)
+{
+    struct client_op first, next, flush;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    start(&w, &first, CLIENT_WRITE, 0);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_true(is_done(&first) && !is_done(&flush));
+    world_answer(&w, 0, -ENOSPC, true);
+    assert_true(is_done(&flush));
+    assert_int_equal(flush.result, -ENOSPC);
+
+    start(&w, &next, CLIENT_WRITE, BLOCK);
+    assert_false(is_done(&next));
+    world_answer(&w, 0, -ENOSPC, true);
+    assert_int_equal(next.result, -ENOSPC);
+
+    world_pass(&w, 1100);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(w.calls_count, 1);
+    assert_int_equal(world_io(w.calls[0]).offset, 0);
+    world_answer(&w, 0, 0, true);
+    assert_true(is_done(&flush));
+    assert_int_equal(flush.result, 0);
+    world_deinit(&w);
+}
+
+/* The first answer may have gone to a connection that was just ending. */
+static void a_loss_is_told_until_who_heard_it_flushes_again(void **state)
+{
+    struct client_op write, flush, together;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    start(&w, &write, CLIENT_WRITE, 0);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    start(&w, &together, CLIENT_FLUSH, 0);
+    w.image.pen_since = w.image.epoch++;
+    w.image.pen = 99;
+    world_publish(&w);
+    world_answer(&w, 0, -EKEYREVOKED, true);
+    assert_int_equal(flush.result, -EIO);
+    assert_int_equal(together.result, -EIO);
+
+    assert_int_equal(client_image_open(w.client, "disk", &w.disk), 0);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(flush.result, -EIO);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_true(is_done(&flush));
+    assert_int_equal(flush.result, 0);
+    world_deinit(&w);
+}
+
+/* ---- The journal ---- */
+
+static struct journal journal;
+
+static void expect_whole(uint64_t number)
+{
+    const struct journal_write *found = journal_find(&journal, number);
+
+    for (uint32_t at = 0; found != NULL && at < found->len; at += 511)
+        assert_int_equal(journal.data[found->at + at], (uint8_t)number);
+}
+
+static void no_write_takes_the_room_of_another(void **state)
+{
+    static uint8_t bytes[JOURNAL_WRITE_MAX];
+    struct journal_span span = journal_open(&journal);
+    uint32_t refusals = 0;
+    struct prng prng;
+
+    (void)state;
+    prng_init(&prng, 1);
+    for (uint32_t i = 0; i < 6000; i++) {
+        const uint32_t len = 1 + (uint32_t)prng_below(&prng, i / 1500 % 2 ? 8192 : 300000);
+        const uint64_t number = span.first + prng_below(&prng, 3);
+        memset(bytes, (uint8_t)span.end, len);
+        if (prng_chance(&prng, 2, 3))
+            refusals += journal_add(&journal, &span, i, bytes, len) == 0;
+        expect_whole(number);
+        if (number < span.end && journal_find(&journal, number) != NULL)
+            journal_remove(&journal, &span, number);
+    }
+    assert_in_range(refusals, 100, 3000);
+
+    const struct journal_span found = journal_open(&journal);
+    assert_int_equal(found.first, span.first);
+    assert_int_equal(found.end, span.end);
+    assert_int_equal(journal.has_lost, 0);
+}
+
+static void a_journal_that_makes_no_sense_is_a_loss(void **state)
+{
+    const struct journal_write bad[] = {{.number = 2, .len = BLOCK},
+                                        {.number = 1},
+                                        {.number = 1, .len = BLOCK, .at = JOURNAL_BYTES - 1},
+                                        {.number = 1 + 2 * JOURNAL_WRITES, .len = BLOCK}};
+
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(bad); i++) {
+        memset(&journal, 0, offsetof(struct journal, data));
+        memcpy(&journal.writes[1], &bad[i], sizeof(bad[i]));
+        journal.writes[3].number = 3;
+        journal.writes[3].len = BLOCK;
+        const struct journal_span span = journal_open(&journal);
+        assert_int_equal(span.first, span.end);
+        assert_int_equal(journal.has_lost, 1);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_write_gives_way_to_one_that_is_under_way),
+        cmocka_unit_test(what_finds_no_room_is_kept_and_flushes_say_so),
+        cmocka_unit_test(a_loss_is_told_until_who_heard_it_flushes_again),
+        cmocka_unit_test(no_write_takes_the_room_of_another),
+        cmocka_unit_test(a_journal_that_makes_no_sense_is_a_loss),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
