@@ -102,6 +102,15 @@ static char *file_read(const char *dir, const char *name)
     return text;
 }
 
+/* Not by access(), which leaves out the capabilities of a user other than root: the service would
+ * read a directory of root's, and miss these files in it. */
+static bool file_is_there(const char *dir, const char *name)
+{
+    char path[NODEDIR_PATH_MAX];
+    struct stat st;
+    return nodedir_path(dir, name, path, sizeof(path)) && stat(path, &st) == 0;
+}
+
 /* Its name must last as long as what is promised in it. */
 static int dir_make(const char *dir)
 {
@@ -465,8 +474,7 @@ int nodedir_set_outdated(const char *dir, struct problem *p)
 
 bool nodedir_is_encrypted(const char *dir)
 {
-    char path[NODEDIR_PATH_MAX];
-    return nodedir_path(dir, "encrypted", path, sizeof(path)) && access(path, F_OK) == 0;
+    return file_is_there(dir, "encrypted");
 }
 
 int nodedir_set_encrypted(const char *dir, struct problem *p)
@@ -484,8 +492,7 @@ int nodedir_unset_encrypted(const char *dir, struct problem *p)
 
 static int nodedir_check_outdated(const char *dir, struct problem *p)
 {
-    char path[NODEDIR_PATH_MAX];
-    if (!nodedir_path(dir, "outdated", path, sizeof(path)) || access(path, F_OK) < 0)
+    if (!file_is_there(dir, "outdated"))
         return 0;
     problem_set(p, PROBLEM_SAFETY, "outdated", "%.200s is an old copy of this node's directory",
                 dir);

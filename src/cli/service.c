@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <pwd.h>
 #include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -116,6 +117,16 @@ static int add_disk(struct cli *c, const char *admin, const char *disk, struct p
     return 0;
 }
 
+/* The package creates the service's user, but `cmake --install` only describes it. If this fails, the
+ * service does not start, and says why. */
+static void add_user(void)
+{
+    static const char *const words[] = {"systemd-sysusers", "skerry.conf", NULL};
+
+    if (getpwnam("skerry") == NULL)
+        service_run(words);
+}
+
 int service_start(struct cli *c, struct problem *p)
 {
     static const char *const words[] = {"systemctl", "enable", "--now", "skerry.service", NULL};
@@ -124,6 +135,7 @@ int service_start(struct cli *c, struct problem *p)
 
     if (cli_value(c, "--service") == NULL)
         return 0;
+    add_user();
     if (service_run(words) != 0) {
         problem_set(p, PROBLEM_FAILED, "not_started", "the service skerry does not start");
         problem_action(p, "see what it says: journalctl -u skerry");
