@@ -362,6 +362,74 @@ static void say_images(const char *images, char *dst, size_t size)
         snprintf(dst + len, size - len, " and %u more", others);
 }
 
+/* ---- What a request has set ---- */
+
+/* The length of `key` without this ending; 0 if it has another one. */
+static int stem_len(const char *key, const char *ending)
+{
+    const size_t len = strlen(key), cut = strlen(ending);
+
+    return len > cut && strcmp(key + len - cut, ending) == 0 ? (int)(len - cut) : 0;
+}
+
+/* "replicas=2", "quota=10.00 GiB", "class=none". */
+static void say_key(const char *key, const json_t *value, char *dst, size_t size)
+{
+    const json_int_t number = json_integer_value(value);
+    const int stem = stem_len(key, "_bytes");
+    char bytes[24] = "none";
+
+    if (json_is_integer(value) && stem > 0) {
+        if (number > 0)
+            size_to_str((uint64_t)number, bytes, sizeof(bytes));
+        snprintf(dst, size, "%.*s=%s", stem, key, bytes);
+    } else if (json_is_integer(value)) {
+        snprintf(dst, size, "%s=%lld", key, (long long)number);
+    } else if (json_is_string(value)) {
+        snprintf(dst, size, "%s=%s", key,
+                 json_string_length(value) > 0 ? json_string_value(value) : "none");
+    } else {
+        snprintf(dst, size, "%s=%s", key, json_is_true(value) ? "yes" : "no");
+    }
+}
+
+/* Requests whose words do not say what is different now. None of them has a secret in its body. */
+static bool tells_its_body(const struct admin_route *r)
+{
+    return (strcmp(r->method, "PATCH") == 0 && strcmp(r->noun, "settings") != 0) ||
+           strcmp(r->action, "allow") == 0;
+}
+
+/* ": replicas=2, domain=osd". What does not fit ends with "...", between two characters. */
+static void say_body(const struct admin_op *op, char *dst, size_t size)
+{
+    json_t *body = json_loadb(op->req->body, op->req->body_len, 0, NULL), *value;
+    const char *key;
+    size_t len = 0;
+
+    check(size > sizeof("..."));
+    dst[0] = '\0';
+    json_object_foreach(body, key, value)
+    {
+        char said[META_NAME_MAX];
+        say_key(key, value, said, sizeof(said));
+        if (len < size)
+            len += (size_t)snprintf(dst + len, size - len, "%s %s", len == 0 ? ":" : ",", said);
+    }
+    json_decref(body);
+    for (char *at = dst; *at != '\0'; at++) {
+        if ((unsigned char)*at < ' ' || *at == 0x7f)
+            *at = ' '; /* a description must not pass for another event, or steer a terminal */
+    }
+    if (len < size)
+        return;
+    for (len = size - sizeof("..."); (dst[len] & 0xc0) == 0x80;)
+        len--;
+    memcpy(dst + len, "...", sizeof("..."));
+}
+
+/* ---- The note of a change ---- */
+
 /* " to warn" for a setting, " to vol2" for a clone, " (10.00 GiB)" for an image. */
 static void say_more(const struct admin_op *op, const json_t *answer, char *dst, size_t size)
 {
@@ -391,11 +459,13 @@ void events_note_change(struct events *e, const struct admin_op *op, const json_
             strcmp(changes[i].action, r->action) != 0)
             continue;
         const char *name = strcmp(r->noun, "tokens") != 0 ? name_of_change(op, answer) : "";
-        char more[80];
-        say_more(op, answer, more, sizeof(more));
-        struct note n =
-            note_of(is_everyday(r->noun) ? META_EVENT_EVERYDAY : "change", "%s%s%.50s%s",
-                    changes[i].words, name[0] != '\0' ? " " : "", name, more);
+        struct note n = note_of(is_everyday(r->noun) ? META_EVENT_EVERYDAY : "change", "%s%s%.50s",
+                                changes[i].words, name[0] != '\0' ? " " : "", name);
+        const size_t len = strlen(n.text);
+        if (tells_its_body(r))
+            say_body(op, n.text + len, sizeof(n.text) - len);
+        else
+            say_more(op, answer, n.text + len, sizeof(n.text) - len);
         snprintf(n.by, sizeof(n.by), "%.40s%s%.70s", user, user[0] != '\0' ? " at " : "",
                  e->admin->config.node_name);
         if (e->admin->map != NULL && e->admin->map->level >= META_LEVEL_SETTINGS)

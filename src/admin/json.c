@@ -258,8 +258,9 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
     json_object_set_new(object, "tags", json_string(o->tags));
     json_object_set_new(object, "given_up", json_boolean(o->given_up));
     json_object_set_new(object, "down_since", admin_json_time(o->down_since_ms / 1000));
-    osd_row(object, row_of_osd(q, o->id));
-    admin_room_of_osd(object, &q->room, o->id);
+    const struct admin_osd_row *row = row_of_osd(q, o->id);
+    osd_row(object, row);
+    admin_room_of_osd(object, &q->room, o->id, row != NULL ? &row->used_bytes : NULL);
     return object;
 }
 

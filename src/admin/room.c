@@ -12,10 +12,13 @@ static json_t *json_bytes(uint64_t bytes)
     return json_integer((json_int_t)bytes);
 }
 
-void admin_room_of_osd(json_t *object, const struct room_table *t, uint32_t osd)
+void admin_room_of_osd(json_t *object, const struct room_table *t, uint32_t osd,
+                       const uint64_t *used_here)
 {
     const struct wire_osd_room *r = room_of_osd(t, osd);
+    const uint64_t *used = used_here != NULL ? used_here : r != NULL ? &r->used : NULL;
 
+    json_object_set_new(object, "taken_bytes", used != NULL ? json_bytes(*used) : json_null());
     json_object_set_new(object, "free_bytes", r != NULL ? json_bytes(r->left) : json_null());
 }
 

@@ -13,8 +13,10 @@
 void admin_room_uses(const struct room_table *t, const struct map *m, struct status_use *uses,
                      uint32_t *count);
 
-/* Add keys to the object of an OSD or a pool. */
-void admin_room_of_osd(json_t *object, const struct room_table *t, uint32_t osd);
+/* Add keys to the object of an OSD or a pool. `used_here` is what an OSD of this node has said just
+ * now, which is newer than the table; NULL for others. */
+void admin_room_of_osd(json_t *object, const struct room_table *t, uint32_t osd,
+                       const uint64_t *used_here);
 void admin_room_of_pool(json_t *object, const struct room_table *t, const struct map *m,
                         uint32_t pool);
 

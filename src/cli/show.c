@@ -82,7 +82,7 @@ int cli_osd_list(struct cli *c, struct problem *p)
         {"NODE", "node", CLI_TEXT},
         {"UP", "up", CLI_YESNO},
         {"SIZE", "size_bytes", CLI_SIZE},
-        {"USED", "used_bytes", CLI_SIZE},
+        {"USED", "taken_bytes", CLI_SIZE},
         {"FREE", "free_bytes", CLI_SIZE},
         {"PGS", "pgs", CLI_NUMBER},
         {"PRIMARY", "pgs_primary", CLI_NUMBER},

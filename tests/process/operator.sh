@@ -113,11 +113,29 @@ on 0 image lock vol2 10.0.0.5 >/dev/null
 says '^locked for  *10.0.0.5' image show vol2
 SKERRY_ADMIN=$(of 0 admin) "$skerry" ca show | grep -q 'BEGIN CERTIFICATE' || fail "ca show does not use SKERRY_ADMIN"
 
-noted() { on 2 events --last 1000 | grep -qF "$1"; }
+on 0 pool set default --replicas 3 --quota 10G >/dev/null
+on 0 pool set default --class none --quota none >/dev/null
+on 0 osd set osd.1 --tag new >/dev/null
+on 0 image set vol2 --description "$(printf 'ä%.0s' {1..60})" >/dev/null
+on 0 image set vol2 --description "a$(printf 'ä%.0s' {1..60})" >/dev/null
+on 0 image set vol2 --description $'two\nlines' >/dev/null
+
+noted() { on 2 -o json events --last 1000 | jq -r '.[].text' | grep -F "$1"; }
 for event in 'created image vol1 (64.00 MiB)' 'took snapshot a of vol1' 'created volume files' \
-    'took snapshot b of vol1 and 1 more' 'cloned snapshot vol1@a to vol2'; do
+    'took snapshot b of vol1 and 1 more' 'cloned snapshot vol1@a to vol2' \
+    'changed pool default: quota=10.00 GiB, replicas=3' 'changed pool default: class=none, quota=none' \
+    'changed osd.1: tags=new' 'changed image vol2: iops=100' 'vol2: description=ää' 'vol2: description=aää' 'ää...' \
+    'description=two lines'; do
     until_true 5 noted "$event" || { on 2 events; fail "events do not say: $event"; }
 done
+
+# Any node shows what is used of all disks. In JSON, used_bytes stays with its own: scripts add it up over the nodes.
+own_use() { for i in 0 1 2; do on $i -o json osd list; done | jq -sc 'add | sort_by(.id) | map(.used_bytes | values)'; }
+shows_use() {
+    on 0 -o json osd list | jq -e --argjson own "$(own_use)" 'map(.taken_bytes) == $own and ($own | min) > 0' &&
+        [ "$(on 0 osd list | grep -cE '^osd.* yes( +[0-9.]+ [KMG]iB){3} ')" = 3 ]
+}
+until_true 20 shows_use || { on 0 osd list; fail "osd list does not show what is used of each disk"; }
 
 on 0 jobs pause scrub >/dev/null
 no_scrub() { on 0 jobs | grep '^scrub.*no disk is read'; }
