@@ -333,6 +333,19 @@ const char *cli_dir(const struct cli *c)
     return c->dir != NULL ? c->dir : "/var/lib/skerry";
 }
 
+int cli_identity(const struct cli *c, struct identity *out, struct problem *p)
+{
+    const char *admin = c->admin != NULL ? c->admin : getenv("SKERRY_ADMIN");
+    const bool names_a_node = c->connect != NULL || (admin != NULL && admin[0] != '\0');
+
+    if (nodedir_read_identity(cli_dir(c), out, p) == 0)
+        return 0;
+    if (c->dir == NULL && names_a_node && strcmp(p->code, "no_node") == 0)
+        problem_why(p, "this command needs a node's own files; its admin %s is not enough",
+                    c->connect != NULL ? "API" : "socket");
+    return -1;
+}
+
 int cli_admin_default(char *dst, size_t dst_size, struct problem *p)
 {
     const char *runtime = getenv("XDG_RUNTIME_DIR");

@@ -76,6 +76,10 @@ int cli_parse_count(const char *text, const char *what, uint64_t min, uint64_t m
 /* The node directory: --dir, else /var/lib/skerry. */
 const char *cli_dir(const struct cli *c);
 
+/* The identity in that directory, for commands that one might expect to ask a node. */
+struct identity;
+int cli_identity(const struct cli *c, struct identity *out, struct problem *p);
+
 /* The path of the admin socket to use, or the URL of --connect: --admin; or that of the node in --dir, which must run; or
  * SKERRY_ADMIN; or the default, if this user has one. -1 with the problem. */
 int cli_admin_path(const struct cli *c, char *dst, size_t dst_size, struct problem *p);

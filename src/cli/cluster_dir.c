@@ -18,5 +18,5 @@ int cluster_dir(const struct cli *c, char dst[NODEDIR_PATH_MAX], struct problem 
     }
     if (!str_copy(dst, NODEDIR_PATH_MAX, cli_dir(c)))
         return problem_set(p, PROBLEM_USAGE, "usage", "the path of --dir is too long");
-    return nodedir_read_identity(dst, &id, p);
+    return cli_identity(c, &id, p);
 }

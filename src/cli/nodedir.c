@@ -327,17 +327,29 @@ static bool identity_is_newer(const char *text)
     return sscanf(text, "version = %u", &version) == 1 && version > 1;
 }
 
+static int dir_has_no_node(const char *dir, struct problem *p)
+{
+    problem_set(p, PROBLEM_NOT_FOUND, "no_node", "there is no node in %.200s", dir);
+    if (file_is_there(dir, "joining")) {
+        problem_why(p, "a skerry join was begun there, and has not finished");
+        problem_action(p, "run that skerry join again");
+        return -1;
+    }
+    problem_why(p, "%s",
+                file_is_there(dir, ".")
+                    ? "it has no file \"identity\", which skerry init and skerry join write"
+                    : "that directory does not exist");
+    problem_action(p, "name the directory of a node with --dir DIR, or create one with skerry "
+                      "init or skerry join -");
+    return -1;
+}
+
 int nodedir_read_identity(const char *dir, struct identity *out, struct problem *p)
 {
     memset(out, 0, sizeof(*out));
     char *text = file_read(dir, "identity");
-    if (text == NULL && errno == ENOENT) {
-        problem_set(p, PROBLEM_NOT_FOUND, "no_node", "there is no node in %.200s", dir);
-        problem_why(p, "this command needs a node's own files; its admin socket is not enough");
-        problem_action(p, "name the directory of a node with --dir DIR, or create one with skerry "
-                          "init or skerry join -");
-        return -1;
-    }
+    if (text == NULL && errno == ENOENT)
+        return dir_has_no_node(dir, p);
     if (text == NULL)
         return dir_failed(p, "read the identity in", dir);
 

@@ -75,16 +75,31 @@ static void say_pool(const json_t *pool)
         printf("Once every placement group has %ld copies, it asks for %ld.\n", wanted, wanted);
 }
 
+/* On stderr, so that it is seen beside JSON too. */
+static void warn_of_one_copy(const char *pool)
+{
+    fprintf(stderr,
+            "warning: pool %s has no redundancy now: all copies but one are deleted.\n"
+            "  If a disk dies or damages a block, that data is lost for good.\n"
+            "  While any of its disks or nodes is down, even for a restart, clients wait.\n"
+            "  For more copies: skerry pool set %s --replicas 3\n",
+            pool, pool);
+}
+
 /* The request takes the body's reference. */
 static int send_pool(struct cli *c, const char *method, const char *path, json_t *body,
                      struct problem *p)
 {
+    const bool asks_for_one = json_integer_value(json_object_get(body, "replicas")) == 1;
     json_t *reply;
 
     if (cli_api(c, method, path, body, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))
         say_pool(reply);
+    fflush(stdout);
+    if (asks_for_one && strcmp(method, "PATCH") == 0)
+        warn_of_one_copy(c->args[0]);
     json_decref(reply);
     return 0;
 }

@@ -415,8 +415,7 @@ int cli_token_show(struct cli *c, struct problem *p)
     struct identity id;
     char token[TOKEN_TEXT_MAX];
     struct keys keys;
-    if (nodedir_read_identity(cli_dir(c), &id, p) < 0 ||
-        nodedir_read_keys(cli_dir(c), &id, &keys, p) < 0)
+    if (cli_identity(c, &id, p) < 0 || nodedir_read_keys(cli_dir(c), &id, &keys, p) < 0)
         return -1;
     if (keys.step != KEYS_WANTED || memcmp(keys.now, id.secret, sizeof(id.secret)) != 0) {
         problem_set(p, PROBLEM_FAILED, "token_over", "the token that never ends has ended");

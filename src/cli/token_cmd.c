@@ -36,7 +36,7 @@ int cli_token_create(struct cli *c, struct problem *p)
     uint64_t seconds;
     struct keys keys;
 
-    if (take_seconds(c, &seconds, p) < 0 || nodedir_read_identity(cli_dir(c), &id, p) < 0 ||
+    if (take_seconds(c, &seconds, p) < 0 || cli_identity(c, &id, p) < 0 ||
         nodedir_read_keys(cli_dir(c), &id, &keys, p) < 0 ||
         setup_random(random, sizeof(random), p) < 0)
         return -1;

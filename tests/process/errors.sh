@@ -54,6 +54,19 @@ wait $joining || rc=$?
 [ $rc = 7 ] || fail "join ends with $rc without an answer"
 grep -q "no node of the cluster answered in time" "$dir/join.out" || fail "join without an answer: $(cat "$dir/join.out")"
 
+# Why a directory has no node. Only who has named a socket hears of it.
+refused 3 "that directory does not exist" "$skerry" node --dir "$dir/none"
+refused 3 'it has no file "identity"' "$skerry" recover --dir "$dir"
+refused 3 'it has no file "identity"' "${cli[@]}" token create --dir "$dir"
+refused 3 "join was begun there" "$skerry" status --dir "$dir/n3"
+if [ ! -e /var/lib/skerry ]; then
+    refused 3 "that directory does not exist" "$skerry" token create
+    for command in "token create" "token show" "ca show"; do
+        # shellcheck disable=SC2086
+        refused 3 "its admin socket is not enough" "${cli[@]}" $command
+    done
+fi
+
 # Its last life was killed just now, and has not let go of the directory yet.
 python3 -c 'import fcntl, sys, time
 lock = open(sys.argv[1], "a")
@@ -91,6 +104,9 @@ refused 2 "is not a valid name" "${cli[@]}" image create "my disk" 1G
 refused 2 "is not a valid size" "${cli[@]}" image create vol1 1X
 refused 1 "are needed for as many copies, and there are" "${cli[@]}" pool create many --replicas 3
 "${cli[@]}" pool create one --replicas 1 >/dev/null
+"${cli[@]}" -o json pool set one --replicas 1 2>"$dir/warned" | jq -e '.replicas == 1' >/dev/null || fail "pool set"
+grep -q "lost for good" "$dir/warned" || fail "nobody warns of a single copy"
+[ -z "$("${cli[@]}" pool set one --quota none 2>&1 >/dev/null)" ] || fail "a warning for what was not asked"
 until_true 20 "${cli[@]}" image create vol1 64M --pool one || fail "no image"
 refused 6 "images and volumes: delete them first" "${cli[@]}" pool delete one
 knows_room() { "${cli[@]}" -o json pool show one | jq -e '.size_bytes > 0'; }
