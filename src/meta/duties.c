@@ -251,7 +251,7 @@ static void note_nodes(struct duties *d, uint64_t now, const struct map *map)
     }
 }
 
-/* What the map says of each OSD now: a new life gets a full period; what was registered when its
+/* What the map says of each OSD now: a new life gets a full period, as one that was down; what was registered when its
  * node first refused is what a second refusal is about. */
 static void note_osds(struct duties *d, uint64_t now, const struct map *map)
 {
@@ -262,7 +262,7 @@ static void note_osds(struct duties *d, uint64_t now, const struct map *map)
 
         if (o == NULL || n == NULL)
             continue;
-        if (o->incarnation != m->incarnation || o->seen_ns == 0) {
+        if (o->incarnation != m->incarnation || o->seen_ns == 0 || !m->up) {
             o->incarnation = m->incarnation;
             o->seen_ns = now;
         }

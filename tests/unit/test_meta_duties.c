@@ -317,6 +317,22 @@ static void a_new_life_of_an_osd_gets_a_full_period(void **unused)
     world_close(&w);
 }
 
+/* Its command may come long before its next heartbeat: else it goes up and down as fast as the log grows. */
+static void an_osd_that_says_it_is_back_gets_a_full_period(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 3);
+    pass_ms(&w, 1000);
+    w.silent[2] = true;
+    pass_ms(&w, 10000);
+    w.osds[1].up = false;
+    run(&w);
+    w.osds[1].up = true;
+    assert_in_range(pass_ms(&w, 10000), DOWN_MS, DOWN_MS + 200);
+    world_close(&w);
+}
+
 static void the_heartbeat_of_an_older_start_counts_for_nothing(void **unused)
 {
     (void)unused;
@@ -1430,6 +1446,7 @@ int main(void)
         cmocka_unit_test(the_level_rises_when_all_nodes_know_the_next),
         cmocka_unit_test(a_node_that_is_down_delays_the_next_level_for_an_hour),
         cmocka_unit_test(a_new_life_of_an_osd_gets_a_full_period),
+        cmocka_unit_test(an_osd_that_says_it_is_back_gets_a_full_period),
         cmocka_unit_test(the_heartbeat_of_an_older_start_counts_for_nothing),
         cmocka_unit_test(a_node_that_refuses_twice_has_no_process),
         cmocka_unit_test(where_firewalls_refuse_who_refuses_may_live),
