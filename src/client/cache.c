@@ -1,7 +1,6 @@
 #include "client/internal.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/log.h"
@@ -21,7 +20,7 @@
  * A cache that finds writes of an earlier process begins as BROKEN.
  */
 
-enum { CACHES_MAX = 256, CACHE_AGAIN_MS = 1000 };
+enum { CACHE_AGAIN_MS = 1000 };
 
 enum cache_state { CACHE_WRITING, CACHE_BROKEN, CACHE_ASKING };
 
@@ -44,8 +43,8 @@ struct client_cache {
     struct kept memory;
     struct journal *journal;
     struct journal_span span;
-    uint64_t found_end; /* numbers before it are of an earlier process */
     uint32_t losses;
+    bool is_used; /* by a handle; false: not known */
 
     struct client_handle *handle; /* its own: writes outlive that of their caller */
     struct client_pen_take take;
@@ -171,7 +170,8 @@ static void cache_on_again(struct loop_timer *timer)
     const struct map_image *row = cache_row(k);
 
     k->refusal = 0;
-    if (k->state == CACHE_WRITING && (row == NULL || row->epoch != k->handle->epoch))
+    if (k->state == CACHE_WRITING &&
+        (row == NULL || row->read_only || row->epoch != k->handle->epoch))
         k->state = CACHE_BROKEN;
     cache_send_all(k);
     loop_wake(k->client->loop, &k->task);
@@ -186,8 +186,8 @@ static void cache_lose(struct client_cache *k)
     MARK(cached_writes_are_lost);
     if (row != NULL)
         log_error("client",
-                  "writes that were not flushed are lost, as the image was fenced or opened "
-                  "elsewhere: the next flush on this host fails image=%s",
+                  "writes that were not flushed are lost, as this host may no longer make them: "
+                  "flushes here fail image=%s",
                   row->name);
     journal_lose(k->journal, &k->span);
     k->losses++;
@@ -216,9 +216,10 @@ static void cache_judge(struct client_cache *k)
 
     if (cache_is_empty(k)) {
         k->state = CACHE_WRITING;
-    } else if (row != NULL && row->epoch < k->journal->held.epoch) {
+    } else if (row != NULL && row->epoch < k->journal->head.held.epoch) {
         return; /* our map is older than the writes */
-    } else if (row == NULL || (!journal_knows_pen(k->journal, pen_of(row)) && RULE(pen_of_cache))) {
+    } else if (row == NULL || row->read_only ||
+               (!journal_knows_pen(&k->journal->head, pen_of(row)) && RULE(pen_of_cache))) {
         cache_lose(k);
     } else {
         k->state = CACHE_ASKING;
@@ -232,19 +233,13 @@ static void cache_judge(struct client_cache *k)
 
 /* ---- What passes ---- */
 
-/* An error that was told may not have arrived: it has, if the same caller flushes again. */
 static int cache_flush_result(struct client_cache *k, const struct client_op *op)
 {
-    struct client_handle *h = op->handle;
-
-    if (!op->may_cache || k->journal->has_lost == 0 || MUTANT(loss_is_not_told))
+    if (!op->may_cache || k->journal->head.has_lost == 0 || MUTANT(loss_is_not_told))
         return 0;
-    if (h->loss_told != k->losses + 1 || op->order <= h->loss_told_order) {
-        h->loss_told = k->losses + 1;
-        h->loss_told_order = k->client->order_last;
+    if (!client_flush_knows_loss(op, k->losses))
         return -EIO;
-    }
-    k->journal->has_lost = 0;
+    k->journal->head.has_lost = 0;
     return 0;
 }
 
@@ -304,17 +299,6 @@ static struct client_cache *cache_find(struct client *c, uint64_t image)
     return NULL;
 }
 
-static int cache_map_journal(struct client_handle *h, bool makes, struct kept *out)
-{
-    struct client *c = h->client;
-    char name[KEPT_NAME_MAX];
-
-    snprintf(name, sizeof(name), "%016llx%016llx-%llu",
-             (unsigned long long)get_u64(c->map->cluster),
-             (unsigned long long)get_u64(c->map->cluster + 8), (unsigned long long)h->id);
-    return c->keeper->open(c->keeper, name, sizeof(struct journal), makes, out);
-}
-
 /* What is under way already passes. */
 static void cache_see_writes(struct client_cache *k)
 {
@@ -332,15 +316,7 @@ static struct client_cache *cache_open(struct client_handle *h, bool makes)
     struct client *c = h->client;
     struct kept memory;
 
-    int error =
-        makes && c->caches_count >= CACHES_MAX ? -EMFILE : cache_map_journal(h, makes, &memory);
-    if (error != 0 && makes) {
-        h->has_no_cache = true;
-        log_warn("client", "no memory for a cache, so writes wait for the cluster: %s image=%s",
-                 error == -EBUSY ? "another process of this host has it" : strerror(-error),
-                 map_image(c->map, h->id)->name);
-    }
-    if (error != 0)
+    if (!client_kept_open(h, makes, &memory))
         return NULL;
 
     struct client_cache *k = mem_zalloc(sizeof(*k));
@@ -348,7 +324,6 @@ static struct client_cache *cache_open(struct client_handle *h, bool makes)
     k->memory = memory;
     k->journal = memory.base;
     k->span = journal_open(k->journal);
-    k->found_end = k->span.end;
     k->state = cache_is_empty(k) ? CACHE_WRITING : CACHE_BROKEN;
     k->handle = client_handle_copy(h);
     task_init(&k->task, cache_step);
@@ -372,7 +347,7 @@ static void cache_free(struct client_cache *k, bool is_wanted)
     struct client *c = k->client;
 
     c->keeper->close(c->keeper, &k->memory,
-                     !is_wanted || (cache_is_empty(k) && k->journal->has_lost == 0));
+                     !is_wanted || (cache_is_empty(k) && k->journal->head.has_lost == 0));
     list_remove(&k->link);
     c->caches_count--;
     free(k);
@@ -386,25 +361,31 @@ void client_caches_close(struct client *c)
 
 static bool cache_has_settled(const struct client_cache *k, const struct client_handle *h)
 {
-    return k->refusal != 0 || (k->span.first >= k->found_end && k->span.first > h->cached_last);
+    return k->refusal != 0 ||
+           (k->span.first >= k->journal->head.found_end && k->span.first > h->cached_last);
 }
 
-/* True: there are any. */
-static bool cache_wake_users(struct client_cache *k)
+static void cache_wake_settled(struct client_cache *k)
 {
-    bool has_users = false;
+    struct client *c = k->client;
 
-    list_for_each (pos, &k->client->handles) {
-        struct client_handle *h = container_of(pos, struct client_handle, link);
-        if (h == k->handle || h->id != k->handle->id || h->snapshot != 0)
-            continue;
-        has_users = true;
-        if (h->settling != NULL && cache_has_settled(k, h)) {
-            loop_wake(k->client->loop, h->settling);
-            h->settling = NULL;
-        }
+    for (struct list *pos = c->settling.next, *next; pos != &c->settling; pos = next) {
+        struct client_handle *h = container_of(pos, struct client_handle, settling_link);
+        next = pos->next;
+        if (h->id == k->handle->id && cache_has_settled(k, h))
+            client_settling_end(h);
     }
-    return has_users;
+}
+
+static bool cache_has_users(struct client_cache *k)
+{
+    list_for_each (pos, &k->client->handles) {
+        const struct client_handle *h = container_of(pos, struct client_handle, link);
+        if (k->is_used)
+            break;
+        k->is_used = h != k->handle && h->id == k->handle->id && h->snapshot == 0;
+    }
+    return k->is_used;
 }
 
 static void cache_step(struct task *task)
@@ -417,7 +398,8 @@ static void cache_step(struct task *task)
         next = pos->next;
         cache_let_pass(k, container_of(pos, struct client_op, cache_link));
     }
-    if (cache_wake_users(k) || !cache_is_empty(k) || k->state != CACHE_WRITING)
+    cache_wake_settled(k);
+    if (!cache_is_empty(k) || k->state != CACHE_WRITING || cache_has_users(k))
         return;
 
     struct client_handle *own = k->handle;
@@ -440,12 +422,13 @@ static const struct map_image *op_cached_in(const struct client_op *op)
     const struct map_note *note = client_handle_note(h);
     const struct map_image *row =
         note != NULL && note->writes_back ? map_image(h->client->map, h->id) : NULL;
-    return row != NULL && row->epoch == h->epoch && !row->read_only ? row : NULL;
+    return row != NULL && row->epoch == h->epoch && row->pen != 0 && !row->read_only ? row : NULL;
 }
 
 static bool cache_add(struct client_cache *k, struct client_op *op, const struct map_image *row)
 {
-    if (k->state != CACHE_WRITING || k->refusal != 0 || k->span.first < k->found_end ||
+    if (k->state != CACHE_WRITING || k->refusal != 0 ||
+        k->span.first < k->journal->head.found_end ||
         (!cache_is_empty(k) && k->handle->epoch != row->epoch) ||
         ((list_changes(&k->passing, op) || list_changes(&k->waiting, op)) && RULE(cache_gives_way)))
         return false;
@@ -475,6 +458,10 @@ bool client_cache_take(struct client_op *op)
     const struct map_image *row = op_cached_in(op);
     if (k == NULL && row != NULL)
         k = cache_open(h, true);
+    if (k == NULL && client_kept_fails_flush(op)) {
+        client_op_answer(op, -EIO);
+        return true;
+    }
     if (k == NULL)
         return false;
     if (row != NULL && cache_add(k, op, row))
@@ -488,9 +475,9 @@ bool client_cache_take(struct client_op *op)
     return true;
 }
 
-void client_cache_use(struct client *c, struct keeper *keeper)
+bool client_cache_is_there(const struct client_handle *h)
 {
-    c->keeper = keeper;
+    return h->kept_error == -EBUSY || cache_find(h->client, h->id) != NULL;
 }
 
 bool client_cache_settle(struct client_handle *h, struct task *task)
@@ -501,10 +488,10 @@ bool client_cache_settle(struct client_handle *h, struct task *task)
     struct client_cache *k = cache_find(h->client, h->id);
     if (k == NULL && !h->has_sought_cache && RULE(journal_of_cache))
         k = cache_open(h, false);
-    h->has_sought_cache = true;
-    if (k == NULL || cache_has_settled(k, h))
+    h->has_sought_cache = k != NULL || h->has_sought_cache || !client_kept_has_to_wait(h);
+    if (k != NULL ? cache_has_settled(k, h) : h->has_sought_cache)
         return true;
-    h->settling = task;
+    client_settling_begin(h, task);
     return false;
 }
 
@@ -512,12 +499,16 @@ void client_cache_see_taking(struct client *c, const struct map_image *row)
 {
     struct client_cache *k = cache_find(c, row->id);
 
-    if (k != NULL && (cache_is_empty(k) || journal_knows_pen(k->journal, pen_of(row))))
+    if (k != NULL && (cache_is_empty(k) || journal_knows_pen(&k->journal->head, pen_of(row))))
         journal_ask_pen(k->journal, pen_of(row), c->id);
 }
 
-void client_caches_wake(struct client *c)
+void client_caches_wake(struct client *c, uint64_t left)
 {
-    list_for_each (pos, &c->caches)
-        loop_wake(c->loop, &container_of(pos, struct client_cache, link)->task);
+    list_for_each (pos, &c->caches) {
+        struct client_cache *k = container_of(pos, struct client_cache, link);
+        k->is_used = k->is_used && k->handle->id != left;
+        if (left == 0 || k->handle->id == left)
+            loop_wake(c->loop, &k->task);
+    }
 }

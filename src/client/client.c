@@ -249,7 +249,7 @@ static void client_map_step(struct task *task)
     client_fence_see_map(c);
     client_folds_see_map(c);
     client_pens_see_map(c);
-    client_caches_wake(c);
+    client_caches_wake(c, 0);
     client_looks_see_map(c);
     client_cut_wake(c);
 }
@@ -364,6 +364,7 @@ int client_open(const struct client_config *config, struct client **out)
     client_folds_open(c);
     list_init(&c->pens);
     list_init(&c->caches);
+    list_init(&c->settling);
     list_init(&c->looks);
     list_init(&c->ops_open);
     list_init(&c->parts_open);
@@ -424,6 +425,7 @@ struct client_handle *client_handle_copy(const struct client_handle *like)
     list_init(&h->link);
     list_init(&h->writes);
     list_init(&h->flushes);
+    list_init(&h->settling_link);
     list_push(&h->client->handles, &h->link);
     return h;
 }
@@ -525,7 +527,8 @@ void client_handle_close(struct client_handle *h)
     check(h->ops_count == 0);
 
     client_holes_forget(h->client, h);
-    client_caches_wake(h->client);
+    client_caches_wake(h->client, h->id);
+    list_remove(&h->settling_link);
     list_remove(&h->link);
     free(h);
 }

@@ -248,6 +248,9 @@ void client_cache_use(struct client *c, struct keeper *keeper);
  */
 bool client_cache_settle(struct client_handle *h, struct task *task);
 
+/* False: what was answered is durable, and a flush has nothing to tell. */
+bool client_cache_is_there(const struct client_handle *h);
+
 enum client_op_kind { CLIENT_READ = 1, CLIENT_WRITE, CLIENT_ZERO, CLIENT_FLUSH, CLIENT_EXTENTS };
 
 struct client_op {
@@ -261,7 +264,7 @@ struct client_op {
     bool is_trim;   /* ZERO: only to free room. What is read there until it is written again may be
                      zeros, or what was there */
     bool may_cache; /* WRITE: the caller flushes what has to be durable. FLUSH: of such a caller. It
-                      ends with -EIO if such writes were lost, until the same handle flushes again */
+                      ends with -EIO if such writes were lost, until a handle with the pen flushes again */
     void *buf;      /* READ, WRITE; any alignment (page-aligned is faster). EXTENTS: see below */
     /* ZERO: end early, when so many objects were met that may hold something, or fewer after a long
      * way. `len` then says how far it came. 0: go on to the end. */

@@ -77,10 +77,12 @@ struct client_handle {
 
     /* cache.c */
     bool has_sought_cache, has_no_cache;
-    uint64_t cached_last;     /* number of its last write there */
-    struct task *settling;    /* is woken when that is gone */
-    uint32_t loss_told;       /* 1 + how many losses there were when a flush said so, … */
-    uint64_t loss_told_order; /* … and the newest op at that time */
+    int kept_error;            /* of the last try to open its journal */
+    struct list settling_link; /* in client.settling */
+    uint64_t cached_last;      /* number of its last write there */
+    struct task *settling;     /* is woken when that is gone */
+    uint32_t loss_told;        /* 1 + how many losses there were when a flush said so, … */
+    uint64_t loss_told_order;  /* … and the newest op at that time */
 };
 
 /* Who serves an object, by one map. */
@@ -175,6 +177,8 @@ struct client {
     struct keeper *keeper; /* NULL: there are no caches */
     struct list caches;
     uint32_t caches_count;
+    struct list settling;
+    struct loop_timer settling_timer;
     struct list looks; /* whose answer came before the map that shows it */
     struct list ops_open;
     struct list queues[CLIENT_QUEUES]; /* client_op.link */
@@ -199,8 +203,19 @@ struct client_handle *client_handle_copy(const struct client_handle *like);
 /* True: client_op_go() or client_op_answer() was called, or will be. */
 bool client_cache_take(struct client_op *op);
 void client_cache_see_taking(struct client *c, const struct map_image *row); /* of its pen */
-void client_caches_wake(struct client *c); /* there is another map, or a handle less */
+void client_caches_wake(struct client *c,
+                        uint64_t left); /* a handle of this image; 0: a map came */
 void client_caches_close(struct client *c);
+
+/* kept.c */
+bool client_kept_open(struct client_handle *h, bool makes, struct kept *out);
+/* After that has failed: there may be writes of an earlier process all the same. */
+bool client_kept_has_to_wait(const struct client_handle *h);
+bool client_kept_fails_flush(const struct client_op *op); /* for the journal of another process */
+/* False: it has to fail. `losses`: how many there were before. */
+bool client_flush_knows_loss(const struct client_op *op, uint32_t losses);
+void client_settling_begin(struct client_handle *h, struct task *task);
+void client_settling_end(struct client_handle *h);
 
 /* fence.c */
 

@@ -15,13 +15,13 @@ static bool write_makes_sense(const struct journal_write *w, uint32_t place)
 struct journal_span journal_open(struct journal *j)
 {
     struct journal_span s = {.first = UINT64_MAX, .end = 1};
-    bool makes_sense = j->format <= JOURNAL_FORMAT;
+    bool makes_sense = j->head.format <= JOURNAL_FORMAT;
 
     for (uint32_t place = 0; place < JOURNAL_WRITES; place++) {
-        const uint64_t number = j->writes[place].number;
+        const uint64_t number = j->head.writes[place].number;
         if (number == 0)
             continue;
-        makes_sense = makes_sense && write_makes_sense(&j->writes[place], place);
+        makes_sense = makes_sense && write_makes_sense(&j->head.writes[place], place);
         s.first = number < s.first ? number : s.first;
         s.end = number >= s.end ? number + 1 : s.end;
     }
@@ -30,7 +30,8 @@ struct journal_span journal_open(struct journal *j)
         s.end = 1;
         journal_lose(j, &s);
     }
-    j->format = JOURNAL_FORMAT;
+    j->head.format = JOURNAL_FORMAT;
+    j->head.found_end = s.end;
     return s;
 }
 
@@ -57,7 +58,7 @@ uint64_t journal_add(struct journal *j, struct journal_span *s, uint64_t offset,
     if (at < 0)
         return 0;
 
-    struct journal_write *w = &j->writes[s->end % JOURNAL_WRITES];
+    struct journal_write *w = &j->head.writes[s->end % JOURNAL_WRITES];
     memcpy(j->data + at, data, len);
     w->offset = offset;
     w->len = len;
@@ -71,17 +72,26 @@ void journal_remove(struct journal *j, struct journal_span *s, uint64_t number)
 {
     check(journal_find(j, number) != NULL);
 
-    atomic_store(&j->writes[number % JOURNAL_WRITES].number, 0);
+    atomic_store(&j->head.writes[number % JOURNAL_WRITES].number, 0);
     while (s->first < s->end && journal_find(j, s->first) == NULL)
         s->first++;
 }
 
 void journal_lose(struct journal *j, struct journal_span *s)
 {
-    atomic_store(&j->has_lost, 1);
+    atomic_store(&j->head.has_lost, 1);
     for (uint32_t place = 0; place < JOURNAL_WRITES; place++)
-        atomic_store(&j->writes[place].number, 0);
+        atomic_store(&j->head.writes[place].number, 0);
     s->first = s->end;
+}
+
+bool journal_has_before(const struct journal_head *head, uint64_t end)
+{
+    for (uint32_t place = 0; place < JOURNAL_WRITES; place++) {
+        if (head->writes[place].number != 0 && head->writes[place].number < end)
+            return true;
+    }
+    return false;
 }
 
 /* ---- The pen ---- */
@@ -91,9 +101,9 @@ static bool pen_is(struct journal_pen a, struct journal_pen b)
     return a.client == b.client && a.epoch == b.epoch;
 }
 
-bool journal_knows_pen(const struct journal *j, struct journal_pen pen)
+bool journal_knows_pen(const struct journal_head *head, struct journal_pen pen)
 {
-    return pen.client != 0 && (pen_is(pen, j->held) || pen_is(pen, j->asked));
+    return pen.client != 0 && (pen_is(pen, head->held) || pen_is(pen, head->asked));
 }
 
 /* Half of a change would name a pen that we may never have had. */
@@ -111,11 +121,11 @@ static void pen_set(struct journal_pen *to, struct journal_pen pen)
 
 void journal_hold_pen(struct journal *j, struct journal_pen pen)
 {
-    pen_set(&j->held, pen);
+    pen_set(&j->head.held, pen);
 }
 
 void journal_ask_pen(struct journal *j, struct journal_pen pen, uint64_t client)
 {
-    pen_set(&j->held, pen);
-    pen_set(&j->asked, (struct journal_pen){client, pen.epoch + 1});
+    pen_set(&j->head.held, pen);
+    pen_set(&j->head.asked, (struct journal_pen){client, pen.epoch + 1});
 }

@@ -31,13 +31,18 @@ struct journal_write {
     uint32_t len, at;        /* in `data` */
 };
 
-/* Zeros are an empty one. */
-struct journal {
+struct journal_head {
     _Atomic uint32_t format;
-    _Atomic uint32_t has_lost; /* and nobody is known to have heard of it */
+    _Atomic uint32_t has_lost;  /* and nobody is known to have heard of it */
+    _Atomic uint64_t found_end; /* numbers before it are of an earlier process */
     /* While the image's row shows one of these, nobody else has written since our writes. */
     struct journal_pen held, asked;
     struct journal_write writes[JOURNAL_WRITES]; /* by number, round and round */
+};
+
+/* Zeros are an empty one. */
+struct journal {
+    struct journal_head head;
     _Alignas(JOURNAL_BLOCK) uint8_t data[JOURNAL_BYTES];
 };
 
@@ -60,12 +65,14 @@ void journal_lose(struct journal *j, struct journal_span *s); /* all */
 /* NULL: it is gone. */
 static inline const struct journal_write *journal_find(const struct journal *j, uint64_t number)
 {
-    const struct journal_write *w = &j->writes[number % JOURNAL_WRITES];
+    const struct journal_write *w = &j->head.writes[number % JOURNAL_WRITES];
 
     return atomic_load_explicit(&w->number, memory_order_relaxed) == number ? w : NULL;
 }
 
-bool journal_knows_pen(const struct journal *j, struct journal_pen pen);
+bool journal_has_before(const struct journal_head *head, uint64_t end);
+
+bool journal_knows_pen(const struct journal_head *head, struct journal_pen pen);
 void journal_hold_pen(struct journal *j, struct journal_pen pen);
 /* `client` is about to take it from `pen`. */
 void journal_ask_pen(struct journal *j, struct journal_pen pen, uint64_t client);

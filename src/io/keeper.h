@@ -24,8 +24,10 @@ struct kept {
 
 struct keeper {
     /* What is new is zero. -ENOENT: there is none, and `makes` is false; -EBUSY: somebody else has it;
-     * -EPERM: the name is another user's; -ENOSPC. */
+     * -EPERM: the name cannot be ours; else the machine lacks something just now. */
     int (*open)(struct keeper *k, const char *name, size_t len, bool makes, struct kept *out);
+    /* A copy of its first bytes, although somebody else has it. NULL: nobody ever has. */
+    int (*peek)(struct keeper *k, const char *name, void *dst, size_t len);
     void (*close)(struct keeper *k, struct kept *m, bool removes);
 };
 

@@ -289,7 +289,8 @@ static bool image_set_writers(struct map_image *i, uint32_t set, struct meta_res
         return true;
     if ((i->many_writers || one_host) && !apply_image_begin_anew(i, r))
         return false;
-    i->pen = 0;
+    if (many)
+        i->pen = 0;
     i->many_writers = many;
     i->one_host = one_host;
     return true;

@@ -49,11 +49,12 @@ def flush_error():
 $3"
 }
 
-# Node 1 is killed with writes that no other node has: b, then c over it, and d.
+# die_with_writes IMAGE [CODE]: node 1 is killed with writes that no other node has: b, then c over it, and d.
 die_with_writes() {
     nbd 0 "$1" "
 h.pwrite(block('a') * 2, 0)
 h.flush()
+${2-}
 others(signal.SIGSTOP)
 try:
     for letter, offset in ('b', 0), ('c', 0), ('d', 4096):
@@ -81,18 +82,25 @@ nbd 0 vm "assert h.pread(8192, 0) == block('c') + block('d') and flush_error() i
 until_true 20 is_shm_empty || fail "memory is kept for an image that nobody has open"
 nbd 1 vm "assert h.pread(8192, 0) == block('c') + block('d')" || fail "they are not in the cluster"
 
+die_with_writes vm "assert os.system('$skerry --admin $(of 0 admin) image set vm --writers turns >/dev/null') == 0; time.sleep(0.2)"
+come_back
+nbd 0 vm "assert h.pread(4096, 0) == block('c') and flush_error() is None" || fail "writes are lost after --writers turns"
+
 # ---- … and another host writes meanwhile ----
 
-cli image create moved 16M >/dev/null
+cli image create moved 16M --writers one >/dev/null
 cli image set moved --cache writeback >/dev/null
 die_with_writes moved
 mv /dev/shm/skerry-* "$dir" # another host does not have it
+until_true 30 "$skerry" --admin "$(of 1 admin)" image unlock moved || fail "the image is not free"
 nbd 1 moved "h.pwrite(block('e'), 0)" 10.9.9.1 || fail "another host cannot write"
 mv "$dir"/skerry-* /dev/shm
 come_back
 nbd 0 moved "assert h.pread(4096, 0) == block('e')" || fail "old writes were done again"
 nbd 0 moved "assert flush_error() == 'EIO'" || fail "a flush succeeds after a loss"
-nbd 0 moved "assert flush_error() == 'EIO' and flush_error() is None" || fail "the loss is not told as it should"
+nbd 0 moved "
+h.pwrite(block('e'), 0)
+assert flush_error() == 'EIO' and flush_error() is None" || fail "the loss is not told as it should"
 grep -q "writes that were not flushed are lost.*image=moved" "$dir/demo/n1.log" || fail "the log does not say it"
 until_true 20 is_shm_empty || fail "memory is kept after the loss was told"
 

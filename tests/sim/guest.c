@@ -417,7 +417,7 @@ struct guest *guest_create(struct run *r)
     struct guest *g = mem_zalloc(sizeof(*g));
 
     g->run = r;
-    g->keeper = (struct keeper){keeper_open, keeper_close};
+    g->keeper = (struct keeper){keeper_open, NULL, keeper_close};
     g->own = (struct side){.guest = g, .writes = true};
     g->rival = (struct side){.guest = g};
     g->comings = 1;

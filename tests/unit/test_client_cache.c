@@ -110,11 +110,104 @@ static void a_loss_is_told_until_who_heard_it_flushes_again(void **state)
     assert_int_equal(together.result, -EIO);
 
     assert_int_equal(client_image_open(w.client, "disk", &w.disk), 0);
-    start(&w, &flush, CLIENT_FLUSH, 0);
-    assert_int_equal(flush.result, -EIO);
+    for (uint32_t i = 0; i < 3; i++) { /* who only reads ends nothing */
+        start(&w, &flush, CLIENT_FLUSH, 0);
+        assert_int_equal(flush.result, -EIO);
+    }
+    w.disk->has_pen = true;
     start(&w, &flush, CLIENT_FLUSH, 0);
     assert_true(is_done(&flush));
     assert_int_equal(flush.result, 0);
+    world_deinit(&w);
+}
+
+static void who_had_the_pen_caches_nothing_when_all_may_write(void **state)
+{
+    struct client_op write;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    w.image.many_writers = true;
+    w.image.pen = 0;
+    world_publish(&w);
+    start(&w, &write, CLIENT_WRITE, 0);
+    assert_false(is_done(&write));
+    world_deinit(&w);
+}
+
+static void what_an_image_that_is_read_only_refuses_is_lost(void **state)
+{
+    struct client_op write, flush;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    start(&w, &write, CLIENT_WRITE, 0);
+    w.image.read_only = true;
+    world_publish(&w);
+    world_answer(&w, 0, -EROFS, true);
+    world_pass(&w, 1100);
+    assert_int_equal(w.calls_count, 0);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(flush.result, -EIO);
+    world_deinit(&w);
+}
+
+/* ---- Another process has the journal ---- */
+
+static struct journal_head theirs;
+
+static int busy_open(struct keeper *k, const char *name, size_t len, bool makes, struct kept *out)
+{
+    (void)k, (void)name, (void)len, (void)makes, (void)out;
+    return -EBUSY;
+}
+
+static int busy_peek(struct keeper *k, const char *name, void *dst, size_t len)
+{
+    (void)k, (void)name;
+    memcpy(dst, &theirs, len);
+    return 0;
+}
+
+static void on_settled(struct task *task)
+{
+    (void)task;
+    world_current->done_count++;
+}
+
+static void what_another_process_does_again_is_waited_for_and_its_loss_told(void **state)
+{
+    struct keeper busy = {busy_open, busy_peek, NULL};
+    struct client_op flush;
+    struct task task;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    client_cache_use(w.client, &busy);
+    task_init(&task, on_settled);
+    theirs.held = (struct journal_pen){w.image.pen, w.image.epoch};
+    theirs.found_end = 2;
+    theirs.writes[1].number = 1;
+    assert_false(client_cache_settle(w.disk, &task));
+    theirs.writes[1].number = 1 + JOURNAL_WRITES; /* one of its own */
+    world_pass(&w, 100);
+    assert_int_equal(w.done_count, 1);
+    assert_true(client_cache_settle(w.disk, &task));
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(flush.result, 0);
+
+    theirs.held.client = 99; /* it has not heard yet that the pen is gone */
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(flush.result, -EIO);
+    theirs.writes[1].number = 0;
+    theirs.has_lost = 1;
+    assert_int_equal(client_image_open(w.client, "disk", &w.disk), 0);
+    assert_true(client_cache_settle(w.disk, &task));
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(flush.result, -EIO);
     world_deinit(&w);
 }
 
@@ -154,7 +247,7 @@ static void no_write_takes_the_room_of_another(void **state)
     const struct journal_span found = journal_open(&journal);
     assert_int_equal(found.first, span.first);
     assert_int_equal(found.end, span.end);
-    assert_int_equal(journal.has_lost, 0);
+    assert_int_equal(journal.head.has_lost, 0);
 }
 
 static void a_journal_that_makes_no_sense_is_a_loss(void **state)
@@ -167,12 +260,12 @@ static void a_journal_that_makes_no_sense_is_a_loss(void **state)
     (void)state;
     for (size_t i = 0; i < COUNT_OF(bad); i++) {
         memset(&journal, 0, offsetof(struct journal, data));
-        memcpy(&journal.writes[1], &bad[i], sizeof(bad[i]));
-        journal.writes[3].number = 3;
-        journal.writes[3].len = BLOCK;
+        memcpy(&journal.head.writes[1], &bad[i], sizeof(bad[i]));
+        journal.head.writes[3].number = 3;
+        journal.head.writes[3].len = BLOCK;
         const struct journal_span span = journal_open(&journal);
         assert_int_equal(span.first, span.end);
-        assert_int_equal(journal.has_lost, 1);
+        assert_int_equal(journal.head.has_lost, 1);
     }
 }
 
@@ -182,6 +275,9 @@ int main(void)
         cmocka_unit_test(a_write_gives_way_to_one_that_is_under_way),
         cmocka_unit_test(what_finds_no_room_is_kept_and_flushes_say_so),
         cmocka_unit_test(a_loss_is_told_until_who_heard_it_flushes_again),
+        cmocka_unit_test(who_had_the_pen_caches_nothing_when_all_may_write),
+        cmocka_unit_test(what_an_image_that_is_read_only_refuses_is_lost),
+        cmocka_unit_test(what_another_process_does_again_is_waited_for_and_its_loss_told),
         cmocka_unit_test(no_write_takes_the_room_of_another),
         cmocka_unit_test(a_journal_that_makes_no_sense_is_a_loss),
     };

@@ -130,6 +130,7 @@ static void a_leftover_below_the_row_is_removed(void **state)
     answer(WIRE_LIST, 2, 0, list, WIRE_LIST_HEAD);
     world_run(30);
     assert_non_null(call_to(WIRE_LIST, 2));
+    assert_true(get_u64(call_to(WIRE_LIST, 2)->body.base) < osd_version(5, 8));
     put_u32(list, 1);
     put_u64(list + WIRE_LIST_HEAD, IMAGE);
     put_u64(list + WIRE_LIST_HEAD + 8, 1);

@@ -132,7 +132,7 @@ static bool conn_answer_found(struct nbd_conn *c, struct nbd_opened *opened)
     }
     const enum nbd_right right = nbd_conn_right(c, opened->image);
     const bool begins = right != NBD_RIGHT_NONE && nbd_negotiation_begins(n);
-    if (begins && c->claim == NBD_CLAIM_NONE && !conn_has_settled(c, opened->handle, NULL))
+    if (begins && !conn_has_settled(c, opened->handle, NULL) && c->claim == NBD_CLAIM_NONE)
         return conn_is_refused(c, opened->handle, -EAGAIN);
 
     const int claimed = begins && opened->claims != 0 ? nbd_claim_look(c, opened->claims) : 0;

@@ -1,0 +1,127 @@
+#include "client/internal.h"
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "base/log.h"
+#include "client/journal.h"
+
+/*
+ * How a handle gets at the journal of its image. If another process of this machine has it, the handle does without a
+ * cache. But its caller may have been that of a process that has died, so it looks at what becomes of those writes.
+ */
+
+enum { KEPT_MAX = 256, KEPT_AGAIN_MS = 20 };
+
+static void kept_name(const struct client_handle *h, char name[KEPT_NAME_MAX])
+{
+    const uint8_t *cluster = h->client->map->cluster;
+
+    snprintf(name, KEPT_NAME_MAX, "%016llx%016llx-%llu", (unsigned long long)get_u64(cluster),
+             (unsigned long long)get_u64(cluster + 8), (unsigned long long)h->id);
+}
+
+bool client_kept_open(struct client_handle *h, bool makes, struct kept *out)
+{
+    struct client *c = h->client;
+    char name[KEPT_NAME_MAX];
+
+    kept_name(h, name);
+    h->kept_error = makes && c->caches_count >= KEPT_MAX
+                        ? -EMFILE
+                        : c->keeper->open(c->keeper, name, sizeof(struct journal), makes, out);
+    if (h->kept_error != 0 && makes) {
+        h->has_no_cache = true;
+        log_warn("client", "no memory for a cache, so writes wait for the cluster: %s image=%s",
+                 h->kept_error == -EBUSY ? "another process of this host has it"
+                                         : strerror(-h->kept_error),
+                 map_image(c->map, h->id)->name);
+    }
+    return h->kept_error == 0;
+}
+
+static int kept_peek(const struct client_handle *h, struct journal_head *out)
+{
+    struct keeper *keeper = h->client->keeper;
+    char name[KEPT_NAME_MAX];
+
+    kept_name(h, name);
+    return keeper->peek(keeper, name, out, sizeof(*out));
+}
+
+bool client_kept_has_to_wait(const struct client_handle *h)
+{
+    struct journal_head head;
+
+    if (h->kept_error != -EBUSY)
+        return h->kept_error != 0 && h->kept_error != -ENOENT && h->kept_error != -EPERM;
+    return kept_peek(h, &head) != 0 || journal_has_before(&head, head.found_end);
+}
+
+/* ---- Losses ---- */
+
+/* An error that was told may not have arrived: it has, if the same caller flushes again. */
+bool client_flush_knows_loss(const struct client_op *op, uint32_t losses)
+{
+    struct client_handle *h = op->handle;
+
+    if (h->loss_told == losses + 1 && op->order > h->loss_told_order && h->has_pen)
+        return true;
+    h->loss_told = losses + 1;
+    h->loss_told_order = h->client->order_last;
+    return false;
+}
+
+/* Writes under a pen that is gone are as good as lost. */
+bool client_kept_fails_flush(const struct client_op *op)
+{
+    const struct client_handle *h = op->handle;
+    struct journal_head head;
+
+    if (op->kind != CLIENT_FLUSH || !op->may_cache || h->kept_error != -EBUSY ||
+        kept_peek(h, &head) != 0)
+        return false;
+    const struct map_image *row = map_image(h->client->map, h->id);
+    const bool is_doomed = row != NULL && row->epoch >= head.held.epoch &&
+                           journal_has_before(&head, UINT64_MAX) &&
+                           !journal_knows_pen(&head, (struct journal_pen){row->pen, row->epoch});
+    return (head.has_lost != 0 || is_doomed) && !client_flush_knows_loss(op, 0);
+}
+
+/* ---- Who waits ---- */
+
+void client_settling_end(struct client_handle *h)
+{
+    list_remove(&h->settling_link);
+    loop_wake(h->client->loop, h->settling);
+}
+
+/* Nothing tells us what other processes do. */
+static void settling_on_timer(struct loop_timer *timer)
+{
+    struct client *c = container_of(timer, struct client, settling_timer);
+
+    while (!list_empty(&c->settling))
+        client_settling_end(container_of(c->settling.next, struct client_handle, settling_link));
+}
+
+void client_settling_begin(struct client_handle *h, struct task *task)
+{
+    struct client *c = h->client;
+
+    if (task == NULL)
+        return;
+    h->settling = task;
+    list_remove(&h->settling_link);
+    list_push(&c->settling, &h->settling_link);
+    if (!h->has_sought_cache && !loop_timer_is_running(&c->settling_timer))
+        loop_timer_start(c->loop, &c->settling_timer,
+                         loop_now(c->loop) + KEPT_AGAIN_MS * NS_PER_MS);
+}
+
+void client_cache_use(struct client *c, struct keeper *keeper)
+{
+    if (c->keeper == NULL)
+        loop_timer_init(&c->settling_timer, settling_on_timer);
+    c->keeper = keeper;
+}
