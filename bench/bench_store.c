@@ -8,6 +8,7 @@
  *
  *   fill PERCENT                  new objects of 128 KiB until so much of the slots is in use
  *   randwrite|randread|write|read BYTES DEPTH MS     over all objects; fio's names
+ *   age BYTES DEPTH PERCENT       randwrite, until so much of what the objects hold was written
  *   stall BYTES DEPTH MS          randwrite, with a probe of the device beside it (see below)
  *
  * Everything is as the OSD does it (osd/write.c, osd/member.c, osd/read.c): the crc of what comes
@@ -225,6 +226,7 @@ struct bench {
     uint64_t floors[PGS];
     uint64_t objects, seq, position;
     uint64_t fill_until; /* objects; 0: not filling */
+    uint64_t age_until;  /* seq; 0: not aging */
     uint64_t begun_ns, end_ns, last_ns;
     uint32_t running;
     int result;
@@ -263,6 +265,13 @@ static void slot_tell_floor(struct bench *b, uint64_t pg)
     store_dedup_floor(b->store, pg, CLIENT, oldest->seq);
 }
 
+static bool bench_has_more(const struct bench *b, uint64_t now)
+{
+    if (b->fill_until > 0)
+        return b->objects < b->fill_until;
+    return b->age_until > 0 ? b->seq < b->age_until : now < b->end_ns;
+}
+
 static void slot_done(struct slot *s, int result)
 {
     struct bench *b = s->bench;
@@ -277,7 +286,7 @@ static void slot_done(struct slot *s, int result)
         fprintf(stderr, "bench_store: %s: %s\n", b->job.name, strerror(-result));
         b->result = result;
     }
-    if (b->result == 0 && (b->fill_until > 0 ? b->objects < b->fill_until : now < b->end_ns))
+    if (b->result == 0 && bench_has_more(b, now))
         slot_next(s);
     else if (b->running == 0)
         loop_stop(b->loop);
@@ -446,6 +455,10 @@ static void bench_print(struct bench *b, const struct store_status *before, stru
                (double)(st.blocks_total - before->blocks_total) * STORE_BLOCK /
                    (ops * b->job.bytes),
                st.flushes_total - before->flushes_total, st.cleaned_total - before->cleaned_total);
+    if (b->job.is_write)
+        printf(", \"data_transfers\": %.4f, \"log_transfers\": %.4f",
+               (double)(st.data_transfers_total - before->data_transfers_total) / ops,
+               (double)(st.log_transfers_total - before->log_transfers_total) / ops);
     if (strcmp(b->job.name, "stall") == 0)
         bench_print_stalls(b);
     printf(", \"objects\": %" PRIu64 ", \"used\": %.4f, \"index_bytes\": %" PRIu64 "}\n",
@@ -497,7 +510,7 @@ static bool job_parse(const char *line, struct job *j)
                &j->ms) != 4)
         return false;
     j->is_write = strcmp(j->name, "write") == 0 || strcmp(j->name, "randwrite") == 0 ||
-                  strcmp(j->name, "stall") == 0;
+                  strcmp(j->name, "stall") == 0 || strcmp(j->name, "age") == 0;
     j->is_random = strcmp(j->name, "write") != 0 && strcmp(j->name, "read") != 0;
     if (!j->is_write && strcmp(j->name, "read") != 0 && strcmp(j->name, "randread") != 0)
         return false;
@@ -521,7 +534,10 @@ static bool bench_command(struct bench *b, const char *line, uint64_t probe_offs
         probe_start(&b->probe, b->open.config.path, probe_offset);
         b->has_probe = true;
     }
+    if (strcmp(b->job.name, "age") == 0) /* its last number is no time */
+        b->age_until = b->seq + b->objects * OBJECT_BYTES / b->job.bytes * b->job.ms / 100;
     bench_measure(b);
+    b->age_until = 0;
     return true;
 }
 

@@ -146,6 +146,7 @@ void ring_submit(struct store *s, struct batch *b)
     b->ops_left = count < b->count ? 2 : 1;
     list_push(&s->batches, &b->link);
     device_asked(s, b->ops_left);
+    s->counters.log_transfers_total += b->ops_left;
     loop_op_init(&b->ops[0], batch_on_first);
     loop_op_init(&b->ops[1], batch_on_second);
     b->fua = s->sync == SYNC_FUA && s->writes_count <= STORE_FUA_WRITES;

@@ -457,6 +457,7 @@ struct store_status {
     uint64_t objects, tombstones, dedups;
     uint64_t writes_total, reads_total, blocks_total, cleaned_total, flushes_total,
         crc_errors_total;
+    uint64_t data_transfers_total, log_transfers_total; /* writes that the device was given */
     uint64_t index_bytes;
     /* Scrub: 0 where it is off. */
     uint32_t scrub_permille;   /* of this round */

@@ -577,6 +577,7 @@ void writes_submit(struct store *s)
         while (t->writes_count < STORE_GATHER && !list_empty(&s->unsent) &&
                transfer_add_run(s, t, &end))
             ;
+        s->counters.data_transfers_total++;
         loop_op_init(&t->op, transfer_write_done);
         if (w->fua)
             loop_write_durable(s->loop, &t->op, s->file, t->parts[0].iov_base, t->parts[0].iov_len,
