@@ -47,6 +47,8 @@ enum {
     OBJECT_BYTES = RECORD_HEADER + 2 * PIECE_HEADER + 8,
     OBJECT_BLOCK_BYTES = RECORD_RUN + RECORD_CRC,
     SLOTS_GROUP = 4096,
+    SLOTS_RANK = 128, /* groups are ranked by their free slots, in steps of so many */
+    SLOTS_RANKS = SLOTS_GROUP / SLOTS_RANK + 2, /* the first is for full groups */
     PREPARED_BLOCKS = 2, /* what a prepared part takes besides its blocks, as if it were so many */
 };
 
@@ -179,11 +181,15 @@ struct slots {
     uint16_t *groups; /* free slots per SLOTS_GROUP */
     uint64_t *freed;  /* a bit per group: a slot of it was freed since it was last looked at */
     uint64_t *crumbs; /* a bit per group: few of its slots are free */
+    uint64_t *ranks;  /* for each rank, a bit per group: it has that rank */
+    uint64_t ranks_count[SLOTS_RANKS];
     uint64_t crumbs_count, roomy_count;
     uint64_t count;
     uint64_t free;
     uint64_t next, crumbs_next; /* where to look first */
     uint64_t crumbs_from;       /* in the group crumbs_next all slots before this one are used */
+    uint64_t row_next, row_end; /* what slots_take_in_row() has left of its group */
+    uint32_t row_least;         /* … where it passes over shorter runs than this */
 };
 
 /* Slots that wait: for a durable mark >= seq, and for the reads that began before it (S1). */
@@ -379,6 +385,9 @@ void slots_init(struct slots *sl, uint64_t count);
 void slots_deinit(struct slots *sl);
 /* Up to `want` slots in a row; prefers a run that holds them all. 0: there is none. */
 uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first);
+/* One slot for a block that comes with others: if possible, the one behind that of the last call.
+ * One must be free. */
+uint64_t slots_take_in_row(struct slots *sl);
 void slots_mark(struct slots *sl, uint64_t slot, bool used); /* must change it */
 bool slots_is_used(const struct slots *sl, uint64_t slot);
 void slots_return(struct slots *sl, uint64_t slot);      /* it becomes free, and that is no news */

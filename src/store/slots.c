@@ -9,12 +9,42 @@
  *
  * Single blocks that are overwritten at random would leave no long run anywhere in time. So they go
  * to groups where only small pieces are free, and long runs go to groups with more space.
+ *
+ * But single blocks that come together are one transfer only if their slots follow each other, and
+ * among crumbs none do. So these go through a group that is about half free, from run to run. That
+ * scatters free space, so the emptiest groups, with a quarter of the device, are left to long runs.
+ * If no more than that is free, all single blocks get crumbs.
  */
 enum {
     SLOTS_LOOK = 4096, /* slots to look through for a better run, once there is one */
     SLOTS_LONG = 8,
     SLOTS_ROOMY = SLOTS_GROUP / 4, /* free slots of a group that has more than crumbs */
+    SLOTS_KEPT_PARTS = 4,          /* one part of the device is left to long runs */
+    SLOTS_ROW = 3,                 /* a run that is never too short for single blocks */
+    SLOTS_RANKS_BETTER = 8,        /* a group is much emptier than another */
 };
+
+static_assert(SLOTS_ROOMY % SLOTS_RANK == 0, "a group becomes roomy when its rank changes");
+
+static uint32_t slots_rank(uint32_t free)
+{
+    return free == 0 ? 0 : free / SLOTS_RANK + 1;
+}
+
+/* Of a bitmap with a bit per group. */
+static uint64_t slots_group_words(const struct slots *sl)
+{
+    return ((sl->count + SLOTS_GROUP - 1) / SLOTS_GROUP + 63) / 64;
+}
+
+/* Full groups are not listed. */
+static void slots_rank_group(struct slots *sl, uint64_t group, uint32_t rank, bool has)
+{
+    if (rank == 0)
+        return;
+    sl->ranks[rank * slots_group_words(sl) + group / 64] ^= (uint64_t)1 << (group % 64);
+    sl->ranks_count[rank] = has ? sl->ranks_count[rank] + 1 : sl->ranks_count[rank] - 1;
+}
 
 /* The group has so many free slots now. */
 static void slots_sort_group(struct slots *sl, uint64_t group, uint32_t before, uint32_t now)
@@ -26,6 +56,8 @@ static void slots_sort_group(struct slots *sl, uint64_t group, uint32_t before, 
     sl->crumbs_count = sl->crumbs_count + has_crumbs - had_crumbs;
     if (has_crumbs != had_crumbs)
         sl->crumbs[group / 64] ^= (uint64_t)1 << (group % 64);
+    slots_rank_group(sl, group, slots_rank(before), false);
+    slots_rank_group(sl, group, slots_rank(now), true);
 }
 
 void slots_init(struct slots *sl, uint64_t count)
@@ -39,6 +71,7 @@ void slots_init(struct slots *sl, uint64_t count)
     for (uint64_t i = 0; i < (groups + 63) / 64; i++)
         sl->freed[i] = UINT64_MAX; /* of what was before nothing is known */
     sl->crumbs = mem_zalloc((groups + 63) / 64 * sizeof(uint64_t));
+    sl->ranks = mem_zalloc(SLOTS_RANKS * slots_group_words(sl) * sizeof(uint64_t));
     for (uint64_t i = 0; i < groups; i++) {
         sl->groups[i] = (uint16_t)(count - i * SLOTS_GROUP < SLOTS_GROUP ? count - i * SLOTS_GROUP
                                                                          : SLOTS_GROUP);
@@ -52,6 +85,7 @@ void slots_deinit(struct slots *sl)
     free(sl->groups);
     free(sl->freed);
     free(sl->crumbs);
+    free(sl->ranks);
     *sl = (struct slots){0};
 }
 
@@ -71,7 +105,8 @@ static void slots_change(struct slots *sl, uint64_t slot, bool used)
     *group = (uint16_t)(used ? before - 1 : before + 1);
     if (!used && slot < sl->crumbs_from && slot / SLOTS_GROUP == sl->crumbs_next)
         sl->crumbs_from = slot;
-    slots_sort_group(sl, slot / SLOTS_GROUP, before, *group);
+    if (slots_rank(before) != slots_rank(*group))
+        slots_sort_group(sl, slot / SLOTS_GROUP, before, *group);
 }
 
 void slots_mark(struct slots *sl, uint64_t slot, bool used)
@@ -161,18 +196,47 @@ static uint32_t slots_search(const struct slots *sl, uint32_t want, uint32_t lea
     return best;
 }
 
+/* The first group from `from` on, all round the device, whose bit is set. There must be one. */
+static uint64_t slots_next_group(const struct slots *sl, const uint64_t *bits, uint64_t from)
+{
+    uint64_t i = from / 64, word = bits[i] >> (from % 64) << (from % 64);
+
+    while (word == 0) {
+        i = i + 1 < slots_group_words(sl) ? i + 1 : 0;
+        word = bits[i];
+    }
+    return 64 * i + (uint64_t)__builtin_ctzll(word);
+}
+
+/* Where the next group of this rank begins, from that of `slot` on. */
+static uint64_t slots_next_of_rank(const struct slots *sl, uint32_t rank, uint64_t slot)
+{
+    const uint64_t *bits = &sl->ranks[rank * slots_group_words(sl)];
+
+    check(sl->ranks_count[rank] > 0);
+    return slots_next_group(sl, bits, slot < sl->count ? slot / SLOTS_GROUP : 0) * SLOTS_GROUP;
+}
+
+/* In a roomy group. If that has only shorter runs, in a much emptier one, if there is any. */
+static uint32_t slots_search_long(struct slots *sl, uint32_t want, uint64_t *first)
+{
+    uint32_t len = slots_search(sl, want, SLOTS_ROOMY, first), top = SLOTS_RANKS - 1;
+
+    if (len == 0 || len == want)
+        return len;
+    while (sl->ranks_count[top] == 0)
+        top--;
+    if (top < slots_rank(sl->groups[*first / SLOTS_GROUP]) + SLOTS_RANKS_BETTER)
+        return len;
+    sl->next = slots_next_of_rank(sl, top, sl->next);
+    return slots_search(sl, want, SLOTS_ROOMY, first);
+}
+
 /* The first free slot of a group that has only crumbs; groups take turns when one is used up. */
 static uint64_t slots_crumb(struct slots *sl)
 {
-    uint64_t groups = (sl->count + SLOTS_GROUP - 1) / SLOTS_GROUP, words = (groups + 63) / 64;
-    uint64_t i = sl->crumbs_next / 64;
-    uint64_t word = sl->crumbs[i] >> (sl->crumbs_next % 64) << (sl->crumbs_next % 64);
+    uint64_t group = slots_next_group(sl, sl->crumbs, sl->crumbs_next);
 
-    while (word == 0) {
-        i = i + 1 < words ? i + 1 : 0;
-        word = sl->crumbs[i];
-    }
-    uint64_t group = 64 * i + (uint64_t)__builtin_ctzll(word);
     if (group != sl->crumbs_next)
         sl->crumbs_from = group * SLOTS_GROUP;
     sl->crumbs_next = group;
@@ -193,7 +257,7 @@ uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first)
         return 1;
     }
     if (want >= SLOTS_LONG && sl->roomy_count > 0)
-        len = slots_search(sl, want, SLOTS_ROOMY, first);
+        len = slots_search_long(sl, want, first);
     if (len == 0)
         len = slots_search(sl, want, 1, first);
     check(len > 0);
@@ -201,6 +265,74 @@ uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first)
         slots_mark(sl, *first + i, true);
     sl->next = *first + len < sl->count ? *first + len : 0;
     return len;
+}
+
+/* ---- Single blocks that come together ---- */
+
+/* That of the fullest groups that are half free; a lower one if long runs need these. */
+static uint32_t slots_row_rank(const struct slots *sl)
+{
+    uint64_t spare = sl->free - sl->count / SLOTS_KEPT_PARTS, at_most = 0;
+
+    for (uint32_t rank = 1; rank < SLOTS_RANKS; rank++) {
+        at_most += sl->ranks_count[rank] * rank * SLOTS_RANK;
+        if (sl->ranks_count[rank] > 0 && (at_most >= spare || rank >= slots_rank(SLOTS_GROUP / 2)))
+            return rank;
+    }
+    never("free slots are in no group");
+}
+
+/* Moves on to the next run of the group that is long enough. False: it has none. */
+static bool slots_find_row(struct slots *sl)
+{
+    for (uint64_t at = sl->row_next; at < sl->row_end;) {
+        uint64_t word = ~sl->words[at / 64] >> (at % 64);
+        if (word == 0) {
+            at = (at / 64 + 1) * 64;
+            continue;
+        }
+        at += (uint64_t)__builtin_ctzll(word);
+        if (at >= sl->row_end)
+            break;
+        uint32_t len = slots_free_run(sl, at, sl->row_least);
+        if (len == sl->row_least) {
+            sl->row_next = at;
+            return true;
+        }
+        at += len;
+    }
+    return false;
+}
+
+/* The emptier the next group is, the more of its short runs are left to grow. */
+static void slots_open_rows(struct slots *sl)
+{
+    uint64_t first = slots_next_of_rank(sl, slots_row_rank(sl), sl->row_end);
+    uint32_t least = 1 + sl->groups[first / SLOTS_GROUP] / SLOTS_ROOMY;
+
+    sl->row_next = first;
+    sl->row_end = first + SLOTS_GROUP < sl->count ? first + SLOTS_GROUP : sl->count;
+    sl->row_least = least < SLOTS_ROW ? least : SLOTS_ROW;
+    while (!slots_find_row(sl)) {
+        check(sl->row_least > 1);
+        sl->row_least--;
+    }
+}
+
+uint64_t slots_take_in_row(struct slots *sl)
+{
+    uint64_t slot;
+
+    if (sl->free <= sl->count / SLOTS_KEPT_PARTS) {
+        uint32_t len = slots_take(sl, 1, &slot);
+        check(len == 1);
+        return slot;
+    }
+    bool goes_on = sl->row_next < sl->row_end && !slots_is_used(sl, sl->row_next);
+    if (!goes_on && !slots_find_row(sl))
+        slots_open_rows(sl);
+    slots_mark(sl, sl->row_next, true);
+    return sl->row_next++;
 }
 
 /* ---- Slots that wait ---- */

@@ -4,27 +4,29 @@
 
 enum {
     SLOTS = 1 << 18,
-    USED = SLOTS / 10 * 8 / 32 * 32,
     WAITING = 64, /* what was replaced comes back only then */
     WHOLE = 32,   /* blocks of an object */
     WHOLES = 2000,
+    TOGETHER = 16, /* single blocks */
 };
 
 struct aged {
     struct slots slots;
     uint64_t *at; /* where each block of data lies */
+    uint64_t used;
     struct prng p;
 };
 
-static void aged_init(struct aged *a)
+static void aged_init(struct aged *a, uint32_t percent)
 {
+    a->used = (uint64_t)SLOTS * percent / 100 / WHOLE * WHOLE;
     slots_init(&a->slots, SLOTS);
     prng_init(&a->p, 1);
-    a->at = mem_zalloc(USED * sizeof(*a->at));
-    for (uint64_t i = 0; i < USED;) {
+    a->at = mem_zalloc(a->used * sizeof(*a->at));
+    for (uint64_t i = 0; i < a->used;) {
         uint64_t first;
         uint32_t len = slots_take(&a->slots, WHOLE, &first);
-        for (uint32_t k = 0; k < len && i < USED; k++)
+        for (uint32_t k = 0; k < len && i < a->used; k++)
             a->at[i++] = first + k;
     }
 }
@@ -35,13 +37,19 @@ static void aged_deinit(struct aged *a)
     free(a->at);
 }
 
-static void overwrite_blocks(struct aged *a, uint64_t count)
+/* Each block once, on average. Returns how many of them do not lie behind the one before. */
+static double overwrite_blocks(struct aged *a, bool together)
 {
-    uint64_t waiting[WAITING];
+    uint64_t waiting[WAITING] = {0}, pieces = 0, last = 0;
 
-    for (uint64_t n = 0; n < count; n++) {
-        uint64_t i = prng_below(&a->p, USED), slot;
-        assert_int_equal(slots_take(&a->slots, 1, &slot), 1);
+    for (uint64_t n = 0; n < a->used; n++) {
+        uint64_t i = prng_below(&a->p, a->used), slot;
+        if (together)
+            slot = slots_take_in_row(&a->slots);
+        else
+            assert_int_equal(slots_take(&a->slots, 1, &slot), 1);
+        pieces += slot != last + 1;
+        last = slot;
         if (n >= WAITING)
             slots_mark(&a->slots, waiting[n % WAITING], false);
         waiting[n % WAITING] = a->at[i];
@@ -49,6 +57,7 @@ static void overwrite_blocks(struct aged *a, uint64_t count)
     }
     for (uint64_t n = 0; n < WAITING; n++)
         slots_mark(&a->slots, waiting[n], false);
+    return (double)pieces / (double)a->used;
 }
 
 /* Into how many runs of slots an object falls that is written whole, on average. */
@@ -57,7 +66,7 @@ static double overwrite_wholes(struct aged *a)
     uint64_t pieces = 0;
 
     for (uint32_t n = 0; n < WHOLES; n++) {
-        uint64_t *at = &a->at[prng_below(&a->p, USED / WHOLE) * WHOLE], now[WHOLE], first;
+        uint64_t *at = &a->at[prng_below(&a->p, a->used / WHOLE) * WHOLE], now[WHOLE], first;
         for (uint32_t have = 0; have < WHOLE; pieces++) {
             uint32_t len = slots_take(&a->slots, WHOLE - have, &first);
             for (uint32_t k = 0; k < len; k++)
@@ -76,15 +85,15 @@ static void blocks_overwritten_at_random_leave_long_runs(void **state)
     struct aged a;
     (void)state;
 
-    aged_init(&a);
+    aged_init(&a, 80);
     assert_true(overwrite_wholes(&a) <= 1.1);
     for (uint32_t round = 1; round <= 4; round++) {
-        overwrite_blocks(&a, USED);
+        overwrite_blocks(&a, round % 2 == 0);
         double pieces = overwrite_wholes(&a);
         printf("80 %% full, overwritten %u times in single blocks: %.2f runs for 128 KiB\n", round,
                pieces);
         assert_true(pieces < 9); /* 14 when all take the next free slot */
-        assert_int_equal(a.slots.free, SLOTS - USED);
+        assert_int_equal(a.slots.free, SLOTS - a.used);
     }
     aged_deinit(&a);
 }
@@ -140,12 +149,150 @@ static void crumbs_are_taken_from_the_front_of_a_group(void **state)
     slots_deinit(&sl);
 }
 
+static void blocks_that_come_together_lie_in_rows_and_leave_long_runs(void **state)
+{
+    static const struct {
+        uint32_t percent;
+        double pieces; /* 0.97 and more when they take crumbs */
+        double wholes; /* these fill a quarter of the device */
+    } cases[] = {{20, 0.3, 1.1}, {50, 0.35, 1.2}, {65, 0.8, 1.6}};
+    (void)state;
+
+    for (uint32_t i = 0; i < COUNT_OF(cases); i++) {
+        struct aged a;
+        aged_init(&a, cases[i].percent);
+        overwrite_blocks(&a, true);
+        overwrite_blocks(&a, true);
+        double pieces = overwrite_blocks(&a, true);
+        a.slots.next = 0; /* as after a start */
+        double wholes = overwrite_wholes(&a);
+        printf("%u %% full: %.2f runs for a single block, %.2f for 128 KiB\n", cases[i].percent,
+               pieces, wholes);
+        assert_true(pieces < cases[i].pieces);
+        assert_true(wholes < cases[i].wholes);
+        aged_deinit(&a);
+    }
+}
+
+static void rows_leave_the_last_quarter_of_the_device_to_long_runs(void **state)
+{
+    struct aged alone, together;
+    (void)state;
+
+    aged_init(&alone, 76);
+    aged_init(&together, 76);
+    overwrite_blocks(&alone, false);
+    overwrite_blocks(&together, true);
+    assert_memory_equal(alone.at, together.at, alone.used * sizeof(*alone.at));
+    aged_deinit(&alone);
+    aged_deinit(&together);
+}
+
+/* Otherwise a sparse file would grow to its full size. */
+static void rows_do_not_wander_over_an_empty_device(void **state)
+{
+    struct aged a;
+    (void)state;
+
+    aged_init(&a, 10);
+    for (uint32_t round = 0; round < 10; round++) {
+        overwrite_blocks(&a, true);
+        for (uint64_t i = 0; i < a.used; i++)
+            assert_true(a.at[i] < 2 * a.used);
+    }
+    aged_deinit(&a);
+}
+
+/* Every other slot is free, up to a last group that is not whole. */
+static void where_no_slots_lie_in_a_row_each_is_still_given_out(void **state)
+{
+    struct slots sl;
+    (void)state;
+
+    slots_init(&sl, 10000);
+    for (uint64_t slot = 0; slot < sl.count; slot += 2)
+        slots_mark(&sl, slot, true);
+    for (uint32_t n = 0; n < 5000; n++)
+        assert_int_equal(slots_take_in_row(&sl) % 2, 1);
+    assert_int_equal(sl.free, 0);
+    slots_deinit(&sl);
+}
+
+/* Groups that rows went through have much room, and no long run. */
+static void a_long_run_leaves_scattered_groups_for_an_empty_one(void **state)
+{
+    struct slots sl;
+    uint64_t first;
+    (void)state;
+
+    slots_init(&sl, (uint64_t)5 * SLOTS_GROUP);
+    for (uint64_t slot = 0; slot < (uint64_t)4 * SLOTS_GROUP; slot += 2)
+        slots_mark(&sl, slot, true);
+    assert_int_equal(slots_take(&sl, WHOLE, &first), WHOLE);
+    assert_int_equal(first, 4 * SLOTS_GROUP);
+    slots_deinit(&sl);
+}
+
+/* So many single blocks at once, over and over. Returns transfers of data a write. */
+static double world_overwrite(struct world *w, uint64_t objects, uint32_t together, uint32_t rounds)
+{
+    struct store_status before = world_status(w);
+    struct prng *p = sim_prng(w->sim);
+    struct op *ops[TOGETHER];
+
+    for (uint32_t i = 0; i < together; i++)
+        ops[i] = op_new(w);
+    for (uint32_t round = 0; round < rounds; round++) {
+        for (uint32_t i = 0; i < together; i++) {
+            uint64_t version = before.writes_total + 1 + (uint64_t)round * together + i;
+            op_prepare_range(ops[i], STORE_WRITE, 1 + prng_below(p, objects), version,
+                             (uint32_t)prng_below(p, WHOLE), 1, version);
+            store_write_start(w->store, &ops[i]->w);
+        }
+        for (uint32_t i = 0; i < together; i++) {
+            assert_true(world_wait(w, &ops[i]->done, NS_PER_S));
+            assert_int_equal(ops[i]->w.result, 0);
+        }
+    }
+    for (uint32_t i = 0; i < together; i++)
+        op_free(ops[i]);
+    return (double)(world_status(w).data_transfers_total - before.data_transfers_total) /
+           (together * rounds);
+}
+
+static void an_aged_store_gives_the_device_fewer_transfers_than_it_gets_writes(void **state)
+{
+    enum { OBJECTS = WORLD_BLOCKS / WHOLE * 2 / 5 };
+    struct world w;
+    (void)state;
+
+    world_init(&w, 1);
+    for (uint64_t object = 1; object <= OBJECTS; object++)
+        assert_int_equal(world_write(&w, object, 1, 0, WHOLE, 1), 0);
+    world_overwrite(&w, OBJECTS, TOGETHER, 2000);
+    double transfers = world_overwrite(&w, OBJECTS, TOGETHER, 1000);
+    printf("40 %% full, %d at once: %.2f transfers of data a write\n", TOGETHER, transfers);
+    assert_true(transfers < 0.4);
+
+    /* A write that is alone has nothing to gain from a row. */
+    uint64_t row_next = w.store->slots.row_next;
+    assert_true(world_overwrite(&w, OBJECTS, 1, 10) == 1);
+    assert_int_equal(w.store->slots.row_next, row_next);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blocks_overwritten_at_random_leave_long_runs),
         cmocka_unit_test(every_slot_is_given_out_once),
         cmocka_unit_test(crumbs_are_taken_from_the_front_of_a_group),
+        cmocka_unit_test(blocks_that_come_together_lie_in_rows_and_leave_long_runs),
+        cmocka_unit_test(rows_leave_the_last_quarter_of_the_device_to_long_runs),
+        cmocka_unit_test(rows_do_not_wander_over_an_empty_device),
+        cmocka_unit_test(where_no_slots_lie_in_a_row_each_is_still_given_out),
+        cmocka_unit_test(a_long_run_leaves_scattered_groups_for_an_empty_one),
+        cmocka_unit_test(an_aged_store_gives_the_device_fewer_transfers_than_it_gets_writes),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
