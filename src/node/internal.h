@@ -5,7 +5,8 @@
  *   control    acceptor, control net, meta (and raft), requests of the admin API, the table of OSDs
  *   gateways   one thread or a few, by the number of processors: each a client, its net, a share of
  *              the images over NBD; the first also listens for NBD, and one each has NFS and S3
- *   volumes    the volumes that this node owns, their net, and a client of their own
+ *   volumes    one thread or a few: each a share of the volumes that this node owns, a net, and a
+ *              client of its own; the first also takes the requests for all
  *   OSDs       one thread for each disk: the OSD and its net
  *   databases  one thread for each volume that this node owns: its database, which blocks
  *   MHD        libmicrohttpd's own threads, for the admin socket and for metrics: pass requests on
@@ -147,6 +148,15 @@ struct gateway {
     const struct map *map; /* that it was told last; may be NULL */
 };
 
+/* A loop of the volumes that this node owns. */
+struct volumes_loop {
+    struct node *node;
+    struct node_thread thread;
+    char name[16]; /* "volumes", "volumes.1" */
+    struct client_net client;
+    struct owners *owners;
+};
+
 struct node {
     struct node_conf conf;
     struct identity identity;
@@ -164,7 +174,7 @@ struct node {
     struct node_thread control;
     struct net_acceptor *acceptor;
     struct net *control_net;
-    struct net *volumes_route; /* that of volumes_client, once it serves */
+    struct net *volumes_route; /* that of the first volumes loop, once it serves */
     struct meta *meta;
     struct admin *admin;
     struct metrics *metrics;          /* NULL: --http off */
@@ -190,10 +200,8 @@ struct node {
     struct list snapshots; /* struct snapshot_job of snapshot.c */
     struct list usages;    /* struct usage_job of usage.c */
 
-    /* Volumes loop. */
-    struct node_thread volumes;
-    struct client_net volumes_client;
-    struct owners *owners;
+    struct volumes_loop volumes[OWNERS_LOOPS_MAX];
+    uint32_t volumes_count;
 
     /* The worker, on the control loop. */
     struct list jobs; /* the first is under way */
@@ -406,11 +414,16 @@ void node_gateways_link(struct node *n, net_endpoint peer, struct net *to);
 
 /* ---- volume.c: on a plain thread ---- */
 
+int node_volumes_start_threads(struct node *n); /* after those of the gateways; -errno */
 /* Call it after the gateway's start and before that of the OSDs: each links itself with those that
  * exist. */
 int node_volumes_start(struct node *n, struct problem *p);
 /* Answer what is in flight, within `ms`, and take no more. */
 void node_volumes_stop(struct node *n, uint32_t ms);
+void node_volumes_end_threads(struct node *n);
 void node_volumes_free(struct node *n);
+void node_volumes_destroy_threads(struct node *n);
+/* Calls of all their loops to `peer` go to its net `to` without a socket. */
+void node_volumes_link(struct node *n, net_endpoint peer, struct net *to);
 
 #endif /* NODE_INTERNAL_H */

@@ -218,12 +218,13 @@ static void gateway_read(void *arg, struct list *rows)
 
 static void volumes_read(void *arg, struct list *rows)
 {
-    struct node *n = arg;
-    const struct room *room = owners_room(n->owners);
-    if (room->map != NULL)
+    const struct volumes_loop *v = arg;
+    const struct room *room = v == &v->node->volumes[0] ? owners_room(v->owners) : NULL;
+
+    if (room != NULL && room->map != NULL)
         metrics_room(rows, &room->table, room->map);
-    owners_metrics(n->owners, rows);
-    usage_read(n->volumes.loop, n->volumes_client.net, "volumes", rows);
+    owners_metrics(v->owners, rows);
+    usage_read(v->thread.loop, v->client.net, v->name, rows);
 }
 
 static void osd_read(void *arg, struct list *rows)
@@ -246,13 +247,16 @@ uint32_t node_metrics_sources(void *arg, struct metrics_source out[METRICS_SOURC
     struct node *n = arg;
     uint32_t count = 0;
 
-    static_assert((int)NODE_OSDS_MAX + NODE_GATEWAYS_MAX + 2 <= (int)METRICS_SOURCES_MAX,
+    static_assert(1 + NODE_GATEWAYS_MAX + OWNERS_LOOPS_MAX + NODE_OSDS_MAX <=
+                      (int)METRICS_SOURCES_MAX,
                   "all loops of a node");
     out[count++] = (struct metrics_source){n->control.loop, control_read, n};
     for (uint32_t i = 0; i < n->gateways_count; i++)
         out[count++] =
             (struct metrics_source){n->gateways[i].thread.loop, gateway_read, &n->gateways[i]};
-    out[count++] = (struct metrics_source){n->volumes.loop, volumes_read, n};
+    for (uint32_t i = 0; i < n->volumes_count; i++)
+        out[count++] =
+            (struct metrics_source){n->volumes[i].thread.loop, volumes_read, &n->volumes[i]};
     for (uint32_t i = 0; i < n->osds_count; i++) {
         if (n->osds[i]->outcome != NODE_OSD_GONE)
             out[count++] = (struct metrics_source){n->osds[i]->thread.loop, osd_read, n->osds[i]};

@@ -280,7 +280,7 @@ static int node_start_threads(struct node *n, struct problem *p)
     if (result == 0)
         result = node_gateways_start_threads(n);
     if (result == 0)
-        result = node_thread_start(&n->volumes, n->conf.io, 1024, 0, "volumes");
+        result = node_volumes_start_threads(n);
     return result < 0 ? setup_no_loop(n->conf.io, result, p) : 0;
 }
 
@@ -356,7 +356,7 @@ static void node_free(struct node *n)
 {
     node_osds_halt(n);
     node_gateways_end_threads(n);
-    node_thread_stop(&n->volumes);
+    node_volumes_end_threads(n);
     node_thread_stop(&n->control);
     node_osds_free(n);
     node_queries_free(n);
@@ -365,7 +365,7 @@ static void node_free(struct node *n)
     node_volumes_free(n);
     node_control_free(n);
     node_gateways_destroy_threads(n);
-    node_thread_destroy(&n->volumes);
+    node_volumes_destroy_threads(n);
     node_thread_destroy(&n->control);
 }
 

@@ -206,7 +206,7 @@ static void osd_link_all(struct node_osd *o)
     net_endpoint self = net_endpoint_make(NET_OSD, o->id);
 
     node_gateways_link(n, self, o->net);
-    node_link(&n->volumes, n->volumes_client.net, self, o->net);
+    node_volumes_link(n, self, o->net);
     node_link(&n->control, n->control_net, self, o->net);
     node_link(&o->thread, o->net, net_endpoint_make(NET_CONTROL, n->identity.node), n->control_net);
     for (uint32_t i = 0; i < n->osds_count; i++) {

@@ -120,7 +120,7 @@ static void query_on_room(struct loop_msg *msg)
 static void query_on_volumes(struct loop_msg *msg)
 {
     struct osds_query *s = container_of(msg, struct osds_query, room_msg);
-    room_table_copy(&s->room, &owners_room(s->node->owners)->table);
+    room_table_copy(&s->room, &owners_room(s->node->volumes[0].owners)->table);
     msg->run = query_on_room;
     loop_post(s->node->control.loop, msg);
 }
@@ -150,7 +150,7 @@ void node_osds_query(void *node, struct admin_osds *q)
         loop_post(n->osds[i]->thread.loop, &r->msg);
     }
     s->room_msg.run = query_on_volumes;
-    loop_post(n->volumes.loop, &s->room_msg);
+    loop_post(n->volumes[0].thread.loop, &s->room_msg);
 }
 
 void node_queries_free(struct node *n)

@@ -1,57 +1,115 @@
 #include "node/internal.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/log.h"
 
-static void volumes_handle(void *arg, struct rpc_request *req)
+/* ---- Loops ---- */
+
+/* One for each processor that we may use, as the gateways have. */
+int node_volumes_start_threads(struct node *n)
 {
-    struct node *n = container_of(arg, struct node, volumes_client);
-    if (n->owners != NULL)
-        owners_handle(n->owners, req);
-    else
-        rpc_reply_status(req, -EAGAIN);
+    for (uint32_t i = 0; i < n->gateways_count && i < OWNERS_LOOPS_MAX; i++) {
+        struct volumes_loop *v = &n->volumes[i];
+        v->node = n;
+        snprintf(v->name, sizeof(v->name), i == 0 ? "volumes" : "volumes.%u", i);
+        int result = node_thread_start(&v->thread, n->conf.io, 1024, 0, v->name);
+        if (result < 0)
+            return result;
+        n->volumes_count++;
+    }
+    return 0;
+}
+
+void node_volumes_end_threads(struct node *n)
+{
+    for (uint32_t i = 0; i < n->volumes_count; i++)
+        node_thread_stop(&n->volumes[i].thread);
+}
+
+void node_volumes_destroy_threads(struct node *n)
+{
+    for (uint32_t i = 0; i < n->volumes_count; i++)
+        node_thread_destroy(&n->volumes[i].thread);
+}
+
+void node_volumes_link(struct node *n, net_endpoint peer, struct net *to)
+{
+    for (uint32_t i = 0; i < n->volumes_count; i++)
+        node_link(&n->volumes[i].thread, n->volumes[i].client.net, peer, to);
 }
 
 /* ---- Starting ---- */
 
+static void volumes_handle(void *arg, struct rpc_request *req)
+{
+    struct volumes_loop *v = container_of(arg, struct volumes_loop, client);
+    if (v->owners != NULL)
+        owners_handle(v->owners, req);
+    else
+        rpc_reply_status(req, -EAGAIN);
+}
+
+/* To the rest of the cluster, the first loop is the node's volumes. The others are clients, numbered
+ * as the gateways' are, and after them. */
+static net_endpoint volumes_endpoint(const struct node *n, uint32_t index)
+{
+    const uint64_t loop = (uint64_t)(NODE_GATEWAYS_MAX + index) << 52;
+
+    if (index == 0)
+        return net_endpoint_make(NET_VOLUMES, n->identity.node);
+    return net_endpoint_make(NET_CLIENT,
+                             loop | (uint64_t)n->identity.node << 24 | (n->incarnation & 0xffffff));
+}
+
 static int volumes_open_on_loop(void *arg)
 {
-    struct node *n = arg;
-    struct net_config net = {.loop = n->volumes.loop,
+    struct volumes_loop *v = arg;
+    struct node *n = v->node;
+    const uint32_t index = (uint32_t)(v - n->volumes);
+    struct net_config net = {.loop = v->thread.loop,
                              .identity = n->net_identity,
-                             .self = net_endpoint_make(NET_VOLUMES, n->identity.node),
+                             .self = volumes_endpoint(n, index),
                              .incarnation = n->incarnation,
-                             .handle = volumes_handle};
-    int result = client_net_open(&n->volumes_client, &net, meta_access(n->meta), n->identity.node);
+                             .handle = index == 0 ? volumes_handle : NULL};
+    int result = client_net_open(&v->client, &net, meta_access(n->meta), n->identity.node);
     if (result < 0)
         return result;
-    struct owners_config owners = {.loop = n->volumes.loop,
-                                   .client = n->volumes_client.client,
+    struct owners_config owners = {.loop = v->thread.loop,
+                                   .client = v->client.client,
                                    .meta = meta_access(n->meta),
                                    .node = n->identity.node,
-                                   .net = n->volumes_client.net};
-    return owners_open(&owners, &n->owners);
+                                   .net = v->client.net,
+                                   .index = index,
+                                   .others_count = n->volumes_count - 1};
+    for (uint32_t i = 1; index == 0 && i < n->volumes_count; i++)
+        owners.others[i - 1] = n->volumes[i].owners;
+    return owners_open(&owners, &v->owners);
 }
 
 static int volumes_enter_on_control(void *arg)
 {
     struct node *n = arg;
-    n->volumes_route = n->volumes_client.net;
+    n->volumes_route = n->volumes[0].client.net;
     return 0;
 }
 
 int node_volumes_start(struct node *n, struct problem *p)
 {
-    int result = node_thread_call(&n->volumes, volumes_open_on_loop, n);
+    int result = 0;
+
+    for (uint32_t i = n->volumes_count; i-- > 0 && result == 0;)
+        result = node_thread_call(&n->volumes[i].thread, volumes_open_on_loop, &n->volumes[i]);
     if (result < 0) {
         problem_set(p, PROBLEM_FAILED, "volumes_failed", "volumes cannot be served");
         problem_why(p, "%s", strerror(-result));
         return -1;
     }
-    node_gateways_link(n, net_endpoint_make(NET_VOLUMES, n->identity.node), n->volumes_client.net);
+    node_gateways_link(n, net_endpoint_make(NET_VOLUMES, n->identity.node),
+                       n->volumes[0].client.net);
     node_thread_call(&n->control, volumes_enter_on_control, n);
     return 0;
 }
@@ -61,16 +119,16 @@ int node_volumes_start(struct node *n, struct problem *p)
 static int volumes_finish_on_loop(void *arg)
 {
     struct node *n = arg;
-    return owners_finish(n->owners);
+    return owners_finish(n->volumes[0].owners);
 }
 
 void node_volumes_stop(struct node *n, uint32_t ms)
 {
     const struct timespec tick = {.tv_nsec = 10 * 1000000L};
-    if (n->owners == NULL)
+    if (n->volumes[0].owners == NULL)
         return;
-    for (uint32_t waited_ms = 0; !node_thread_call(&n->volumes, volumes_finish_on_loop, n);
-         waited_ms += 10) {
+    for (uint32_t waited_ms = 0;
+         !node_thread_call(&n->volumes[0].thread, volumes_finish_on_loop, n); waited_ms += 10) {
         if (waited_ms >= ms) {
             log_warn("volume", "stopped although requests were still in flight");
             return;
@@ -79,13 +137,17 @@ void node_volumes_stop(struct node *n, uint32_t ms)
     }
 }
 
+/* The first loop comes last: the threads of the others may still read a request, which is its own
+ * and its net's. */
 void node_volumes_free(struct node *n)
 {
-    struct client_net *c = &n->volumes_client;
-    if (c->client != NULL)
-        client_close(c->client); /* first: it lets go of fences, whose memory is the owners' */
-    c->client = NULL;
-    if (n->owners != NULL)
-        owners_close(n->owners); /* its threads may still read a request, which is the net's */
-    client_net_close(c);
+    for (uint32_t i = n->volumes_count; i-- > 0;) {
+        struct volumes_loop *v = &n->volumes[i];
+        if (v->client.client != NULL) /* first: it lets go of fences, whose memory is the owners' */
+            client_close(v->client.client);
+        v->client.client = NULL;
+        if (v->owners != NULL)
+            owners_close(v->owners);
+        client_net_close(&v->client);
+    }
 }

@@ -64,7 +64,9 @@ enum {
 struct owner_request {
     struct list link;           /* in one of owned's queues */
     struct owner_request *twin; /* the same one, asked again meanwhile: it gets the same answer */
-    struct owners *owners;
+    struct owners *first;       /* whose memory it is, and on whose loop it is answered */
+    struct owners *serving;     /* has it from when it is lent until it is returned */
+    struct loop_msg msg;
     struct rpc_request *rpc;
     struct db_request db;
     struct admit admit;
@@ -121,18 +123,33 @@ struct gateway {
     bool is_gone; /* nobody listens there any more */
 };
 
+/* What the first loop knows for all, on its way to another one. */
+struct news {
+    struct loop_msg msg;
+    struct owners *first;
+    bool is_lent, is_old; /* the first loop's; old: more is known by now */
+    struct places places;
+    struct room_table room;
+    uint64_t room_told_ns;
+};
+
 struct owners {
     struct owners_config config;
     struct loop *loop;
     struct map_feed feed;
     const struct map *map;
     struct task task;
-    struct room room;
+    struct room room; /* other loops than the first only have its table and told_ns */
+    struct places places;
+    struct news news;
+    struct list volumes;
+
+    /* Only on the first loop. */
+    struct task news_task;
     struct trash trash;
     struct schedule schedule;
     struct cut cut;
-    struct list volumes;
-    struct pool requests;
+    struct pool requests; /* of all loops */
     bool is_finishing;
 
     struct rpc_call question; /* to a gateway's node: is it there? */
@@ -252,7 +269,27 @@ static void request_on_replied(struct rpc_request *rpc, void *arg)
     (void)rpc;
     if (r->db.reply != r->db.room)
         free(r->db.reply);
-    pool_put(&r->owners->requests, r);
+    pool_put(&r->first->requests, r);
+}
+
+static void request_on_returned(struct loop_msg *msg)
+{
+    struct owner_request *r = container_of(msg, struct owner_request, msg);
+
+    r->rpc->replied = request_on_replied;
+    r->rpc->replied_arg = r;
+    rpc_reply(r->rpc);
+}
+
+/* The last touch of the volume's loop. */
+static void request_return(struct owner_request *r, int status)
+{
+    r->rpc->status = status;
+    r->msg.run = request_on_returned;
+    if (r->serving == r->first)
+        request_on_returned(&r->msg);
+    else
+        loop_post(r->first->loop, &r->msg);
 }
 
 static void request_answer(struct owned *v, struct owner_request *r, int status)
@@ -267,7 +304,6 @@ static void request_answer(struct owned *v, struct owner_request *r, int status)
     }
     admit_answer(&v->writes, &r->admit, status, (struct slice){r->db.reply, r->db.reply_len},
                  loop_now(v->owners->loop), ms);
-    rpc->status = status;
     if (status == 0) {
         put_u32(r->body, client_handle_epoch(v->image));
         put_u32(r->body + 4, ms[0]);
@@ -276,9 +312,7 @@ static void request_answer(struct owned *v, struct owner_request *r, int status)
         rpc->reply_data = r->db.reply;
         rpc->reply_data_len = r->db.reply_len;
     }
-    rpc->replied = request_on_replied;
-    rpc->replied_arg = r;
-    rpc_reply(rpc);
+    request_return(r, status);
 }
 
 static struct list *owned_queue(struct owned *v, const struct owner_request *r)
@@ -748,10 +782,16 @@ static void owners_add(struct owners *o, uint32_t volume, enum map_volume_kind k
 static void owners_step(struct task *task)
 {
     struct owners *o = container_of(task, struct owners, task);
+    const uint32_t others = o->config.others_count;
 
+    if (o->config.index == 0 && places_update(&o->places, o->map, o->config.node, others + 1) &&
+        others > 0)
+        loop_wake(o->loop, &o->news_task);
     for (uint32_t i = 0; i < o->map->volumes_count; i++) {
         const struct map_volume *row = &o->map->volumes[i];
-        if (row->owner == o->config.node && owners_find(o, row->id) == NULL)
+        if (row->owner == o->config.node &&
+            places_loop_of(&o->places, row->id) == o->config.index &&
+            owners_find(o, row->id) == NULL)
             owners_add(o, row->id, row->kind);
     }
     list_for_each (pos, &o->volumes)
@@ -763,9 +803,67 @@ static void owners_on_map(struct map_feed *feed, const struct map *map)
     struct owners *o = container_of(feed, struct owners, feed);
 
     o->map = map;
-    room_take_map(&o->room, map);
+    if (o->config.index == 0)
+        room_take_map(&o->room, map);
     loop_wake(o->loop, &o->task);
 }
+
+/* ---- News, for the other loops ---- */
+
+static void news_send(struct owners *to);
+
+static void news_on_returned(struct loop_msg *msg)
+{
+    struct owners *to = container_of(msg, struct owners, news.msg);
+
+    to->news.is_lent = false;
+    if (to->news.is_old)
+        news_send(to);
+}
+
+static void news_on_arrived(struct loop_msg *msg)
+{
+    struct owners *o = container_of(msg, struct owners, news.msg);
+    struct news *news = &o->news;
+
+    places_free(&o->places);
+    room_table_free(&o->room.table);
+    o->places = news->places;
+    o->room.table = news->room;
+    o->room.told_ns = news->room_told_ns;
+    news->places = (struct places){0};
+    news->room = (struct room_table){0};
+    if (o->map != NULL)
+        loop_wake(o->loop, &o->task);
+    msg->run = news_on_returned;
+    loop_post(news->first->loop, msg);
+}
+
+/* On the first loop. While the message is under way, the next one waits for it. */
+static void news_send(struct owners *to)
+{
+    struct news *news = &to->news;
+
+    news->is_old = news->is_lent;
+    if (news->is_lent)
+        return;
+    news->is_lent = true;
+    places_copy(&news->places, &news->first->places);
+    room_table_copy(&news->room, &news->first->room.table);
+    news->room_told_ns = news->first->room.told_ns;
+    news->msg.run = news_on_arrived;
+    loop_post(to->loop, &news->msg);
+}
+
+static void news_step(struct task *task)
+{
+    struct owners *o = container_of(task, struct owners, news_task);
+
+    for (uint32_t i = 0; i < o->config.others_count; i++)
+        news_send(o->config.others[i]);
+}
+
+/* ---- Requests ---- */
 
 /* From memory: whether we still own the volume is seen when something comes of it (ticket.h). */
 static void owned_give_tickets(struct owned *v, struct owner_request *r, uint64_t count)
@@ -781,25 +879,50 @@ static void owned_give_tickets(struct owned *v, struct owner_request *r, uint64_
     request_answer(v, r, 0);
 }
 
+/* On the volume's loop. */
+static void request_on_lent(struct loop_msg *msg)
+{
+    struct owner_request *r = container_of(msg, struct owner_request, msg);
+    struct volumes_head head;
+
+    volumes_head_get(r->rpc->body.base, &head);
+    struct owned *v = owners_find(r->serving, head.volume);
+    if (v == NULL || v->state != OWNED_SERVING) {
+        request_return(r, -EAGAIN);
+        return;
+    }
+    if (r->db.request.len == 0) {
+        owned_give_tickets(v, r, head.ticket);
+        return;
+    }
+    list_init(&r->link);
+    if (owned_admits(v, r, &head))
+        owned_enqueue(v, r);
+    else
+        request_answer(v, r, -EAGAIN);
+    loop_wake(v->owners->loop, &v->task);
+}
+
 void owners_handle(struct owners *o, struct rpc_request *rpc)
 {
     struct volumes_head head;
 
+    check(o->config.index == 0);
     if (rpc->kind != VOLUMES_REQUEST || rpc->body.len < VOLUMES_HEAD) {
         rpc_reply_status(rpc, -EINVAL);
         return;
     }
-    volumes_head_get(rpc->body.base, &head);
-    struct owned *v = owners_find(o, head.volume);
-    struct owner_request *r = NULL;
-    if (v != NULL && v->state == OWNED_SERVING && !o->is_finishing)
-        r = pool_get(&o->requests);
+    struct owner_request *r = o->is_finishing ? NULL : pool_get(&o->requests);
     if (r == NULL) {
         rpc_reply_status(rpc, -EAGAIN);
         return;
     }
+    volumes_head_get(rpc->body.base, &head);
+    const uint32_t index = places_loop_of(&o->places, head.volume);
     *r = (struct owner_request){
-        .owners = o,
+        .first = o,
+        .serving = index == 0 || index == PLACES_NONE ? o : o->config.others[index - 1],
+        .msg.run = request_on_lent,
         .rpc = rpc,
         .db = {.client = head.client,
                .id = head.id,
@@ -810,16 +933,10 @@ void owners_handle(struct owners *o, struct rpc_request *rpc)
                .request = {(const uint8_t *)rpc->body.base + VOLUMES_HEAD,
                            rpc->body.len - VOLUMES_HEAD}},
     };
-    if (r->db.request.len == 0) {
-        owned_give_tickets(v, r, head.ticket);
-        return;
-    }
-    list_init(&r->link);
-    if (owned_admits(v, r, &head))
-        owned_enqueue(v, r);
+    if (r->serving == o)
+        request_on_lent(&r->msg);
     else
-        request_answer(v, r, -EAGAIN);
-    loop_wake(o->loop, &v->task);
+        loop_post(r->serving->loop, &r->msg);
 }
 
 const struct room *owners_room(const struct owners *o)
@@ -881,19 +998,34 @@ bool owners_finish(struct owners *o)
     return o->requests.used == 0;
 }
 
+static void owners_open_first(struct owners *o)
+{
+    const struct owners_config *config = &o->config;
+
+    pool_init(&o->requests, OWNER_REQUESTS_MAX, sizeof(struct owner_request), 64);
+    task_init(&o->news_task, news_step);
+    for (uint32_t i = 0; i < config->others_count; i++)
+        config->others[i]->news.first = o;
+    if (config->others_count > 0)
+        o->room.on_told = &o->news_task;
+    trash_open(&o->trash, &o->room, config->client, config->meta, config->node);
+    cut_open(&o->cut, o->loop, config->client, config->meta, config->node);
+    schedule_open(&o->schedule, o->loop, config->client, config->meta, config->node);
+}
+
 int owners_open(const struct owners_config *config, struct owners **out)
 {
+    check(config->index <= config->others_count && config->others_count < OWNERS_LOOPS_MAX);
+
     struct owners *o = mem_zalloc(sizeof(*o));
 
     o->config = *config;
     o->loop = config->loop;
     list_init(&o->volumes);
     task_init(&o->task, owners_step);
-    pool_init(&o->requests, OWNER_REQUESTS_MAX, sizeof(struct owner_request), 64);
     room_open(&o->room, o->loop, config->net);
-    trash_open(&o->trash, &o->room, config->client, config->meta, config->node);
-    cut_open(&o->cut, o->loop, config->client, config->meta, config->node);
-    schedule_open(&o->schedule, o->loop, config->client, config->meta, config->node);
+    if (config->index == 0)
+        owners_open_first(o);
     o->feed.loop = o->loop;
     o->feed.on_map = owners_on_map;
     config->meta->feed_add(config->meta, &o->feed);
@@ -905,8 +1037,13 @@ void owners_close(struct owners *o)
 {
     while (!list_empty(&o->volumes))
         owned_free(container_of(o->volumes.next, struct owned, link));
-    pool_deinit(&o->requests);
-    trash_close(&o->trash);
+    if (o->config.index == 0) {
+        pool_deinit(&o->requests);
+        trash_close(&o->trash);
+    }
+    places_free(&o->news.places);
+    room_table_free(&o->news.room);
+    places_free(&o->places);
     room_close(&o->room);
     free(o);
 }

@@ -6,7 +6,10 @@
  * request was under way, whoever owns the volume by then (README.md). -EAGAIN: the request may come
  * again, here or elsewhere, and is done once all the same.
  *
- * Threading: one loop; each volume has a worker for its database.
+ * Threading: a node has one of these on each of a few loops. A volume belongs to one of them
+ * (places.h), and has a worker for its database. The first loop takes all requests, lends them to the
+ * volume's loop, and sends the answers. It also does what a node does once: it asks for the room of
+ * the disks, and looks after the trash and the snapshots.
  */
 
 #ifndef VOLUME_OWNER_H
@@ -14,7 +17,10 @@
 
 #include "base/metric.h"
 #include "client/client.h"
+#include "volume/places.h"
 #include "volume/room.h"
+
+enum { OWNERS_LOOPS_MAX = PLACES_LOOPS_MAX };
 
 struct owners;
 
@@ -23,18 +29,24 @@ struct owners_config {
     struct client *client;
     struct meta_access *meta;
     uint32_t node;
-    struct net *net; /* which takes the requests */
+    struct net *net; /* of this loop; the first one's takes the requests */
+
+    /* Which loop this is, and how many there are beside the first. Those are opened before the
+     * first, which is told of them. */
+    uint32_t index, others_count;
+    struct owners *others[OWNERS_LOOPS_MAX - 1];
 };
 
 int owners_open(const struct owners_config *config, struct owners **out);
 
-/* Their loop is dead, and their client closed; before the nets whose requests they have. */
+/* All their loops are dead, and their client is closed. The first comes last, and before the nets
+ * whose requests it has. */
 void owners_close(struct owners *o);
 
-/* A request to the endpoint NET_VOLUMES (wire.h). */
+/* On the first loop: a request to the endpoint NET_VOLUMES (wire.h). */
 void owners_handle(struct owners *o, struct rpc_request *req);
 
-/* On their loop: what the disks have left. */
+/* On the first loop: what the disks have left. */
 const struct room *owners_room(const struct owners *o);
 
 extern const struct metric_table volume_metrics; /* a row for each volume that is ours */
@@ -42,7 +54,7 @@ extern const struct metric_table volume_metrics; /* a row for each volume that i
 /* On their loop. */
 void owners_metrics(const struct owners *o, struct list *rows);
 
-/* Take no more requests. True: none is left. */
+/* On the first loop: take no more requests. True: none is left, on any loop. */
 bool owners_finish(struct owners *o);
 
 #endif /* VOLUME_OWNER_H */

@@ -66,8 +66,11 @@ static void room_step(struct task *task)
         if (o->up)
             room_ask(r, o->id);
     }
-    if (!r->is_asking)
-        r->told_ns = r->begun_ns;
+    if (r->is_asking)
+        return;
+    r->told_ns = r->begun_ns;
+    if (r->on_told != NULL)
+        loop_wake(r->loop, r->on_told);
 }
 
 static void room_look_at_quotas(struct room *r)

@@ -3,7 +3,7 @@
  * API, the metrics, and S3 when it refuses an upload that would not fit. So do the OSDs, which end
  * a write with "no space left on device" when they have nothing left by the same figures.
  *
- * A node has one of these, on the loop of its volumes. It asks each OSD once a second, one after
+ * A node has one of these, on the first loop of its volumes. It asks each OSD once a second, one after
  * the other. Who is on another loop gets a copy of the table, and computes the rest itself.
  *
  * With the question it tells them which pools have reached their quota, as of the round before. So a
@@ -46,6 +46,7 @@ struct room {
         over[4 * WIRE_ROOM_POOLS_MAX]; /* pools that have reached their quota, as they are sent */
     uint32_t over_len;
     uint64_t begun_ns, told_ns; /* when the last round began, and the last one that is over */
+    struct task *on_told;       /* woken when a round is over; may be NULL */
 };
 
 void room_open(struct room *r, struct loop *loop, struct net *net);

@@ -49,14 +49,14 @@ def fill(root, name, most):
 
 
 def work():
-    """So far: writes at the OSD, and turns of the volumes' loop. Zeros that hit nothing only show in the latter."""
+    """So far: writes at the OSD, and turns of the volumes' loops. Zeros that hit nothing only show in the latter."""
     while True:
         node = HTTPConnection("127.0.0.1", int(sys.argv[2]))
         node.request("GET", "/metrics")
         now = dict(line.rsplit(" ", 1) for line in node.getresponse().read().decode().splitlines() if line)
         if now["skerry_loop_silent_loops"] == "0":  # the figures of a loop that is late are missing
             return (int(now['skerry_osd_operation_seconds_count{osd="1",op="write"}']),
-                    int(now['skerry_loop_turns_total{loop="volumes"}']))
+                    sum(int(n) for name, n in now.items() if name.startswith('skerry_loop_turns_total{loop="volumes')))
 
 
 def expect(what, is_so):

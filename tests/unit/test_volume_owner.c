@@ -1169,5 +1169,8 @@ int main(void)
         cmocka_unit_test(a_disk_that_hangs_does_not_stop_the_volume),
         cmocka_unit_test(each_call_is_done_once_whoever_owns_the_volume),
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests_name("one loop", tests, NULL, NULL);
+
+    world_lends = true;
+    return failed + cmocka_run_group_tests_name("the volume is on another loop", tests, NULL, NULL);
 }

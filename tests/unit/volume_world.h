@@ -4,6 +4,8 @@
  *
  * Each has its own map, as old as the test likes. OSDs know the image's epoch, refuse what comes
  * under an older one (R11), and answer after a moment; who is cut off gets no answer.
+ *
+ * With `world_lends`, a node has a first loop that only takes the requests, and the volume is on another.
  */
 
 #ifndef TESTS_VOLUME_WORLD_H
@@ -37,7 +39,9 @@ struct client {
     uint32_t node;
     struct sim_host *host;
     struct loop *loop;
-    struct owners *owners; /* NULL: it is dead */
+    struct owners *owners; /* that takes the requests; NULL: it is dead */
+    struct owners *lent;   /* that has the volume, if it is another one */
+    struct client *first;  /* … and then the loop of `owners` */
     struct meta_access meta;
     struct map_feed *feed;
     bool is_cut;             /* from the OSDs */
@@ -45,7 +49,7 @@ struct client {
     uint32_t answered_count; /* requests, with 0 */
     struct map map;
     struct map_image image;
-    struct map_volume volume;
+    struct map_volume volume, volumes[2];
     struct map_node gateway;
     struct map_osd lost_disk;
     struct rpc_call *question; /* to the gateways: do they live? */
@@ -100,6 +104,7 @@ struct world {
 };
 
 static struct world *world_current; /* the net's */
+static bool world_lends;
 
 /* ---- OSDs ---- */
 
@@ -270,6 +275,15 @@ static void world_tell(struct world *w, uint32_t party)
     c->map.revision++;
     if (c->feed != NULL)
         c->feed->on_map(c->feed, &c->map);
+    if (c->first == NULL)
+        return;
+    /* A volume without an image, which is never opened, takes the place on the first loop. */
+    c->first->volumes[0] = (struct map_volume){.id = VOLUME - 1, .owner = c->node};
+    c->first->volumes[1] = c->volume;
+    c->first->map = c->map;
+    c->first->map.volumes = c->first->volumes;
+    c->first->map.volumes_count++;
+    c->first->feed->on_map(c->first->feed, &c->first->map);
 }
 
 /* ---- The net, from the gateway to the nodes ---- */
@@ -385,6 +399,24 @@ void rpc_call_cancel(struct net *n, struct rpc_call *c)
 
 /* ---- Nodes that live and die ---- */
 
+/* The first loop has no world: if it took the volume too, its fence would crash the test. */
+static void node_start_lending(struct client *c, struct owners_config config)
+{
+    config.index = config.others_count = 1;
+    assert_int_equal(owners_open(&config, &c->lent), 0);
+
+    c->first = mem_zalloc(sizeof(*c->first));
+    c->first->loop = sim_loop_create(c->host);
+    c->first->meta.feed_add = world_feed_add;
+    config = (struct owners_config){.loop = c->first->loop,
+                                    .client = c->first,
+                                    .meta = &c->first->meta,
+                                    .node = c->node,
+                                    .others_count = 1,
+                                    .others = {c->lent}};
+    assert_int_equal(owners_open(&config, &c->owners), 0);
+}
+
 static void party_start(struct world *w, uint32_t party)
 {
     struct client *c = &w->parties[party];
@@ -397,8 +429,12 @@ static void party_start(struct world *w, uint32_t party)
         assert_int_equal(volumes_open(&config, &w->volumes), 0);
         assert_int_equal(volumes_open(&config, &w->others), 0);
     } else {
-        struct owners_config config = {c->loop, c, &c->meta, party, (struct net *)c};
-        assert_int_equal(owners_open(&config, &c->owners), 0);
+        struct owners_config config = {
+            .loop = c->loop, .client = c, .meta = &c->meta, .node = party, .net = (struct net *)c};
+        if (world_lends)
+            node_start_lending(c, config);
+        else
+            assert_int_equal(owners_open(&config, &c->owners), 0);
     }
     world_tell(w, party);
 }
@@ -420,8 +456,14 @@ static void node_kill(struct world *w, uint32_t node)
     struct client *c = &w->parties[node];
 
     sim_host_crash(c->host, false);
+    if (c->lent != NULL)
+        owners_close(c->lent);
     owners_close(c->owners);
-    c->owners = NULL;
+    if (c->first != NULL)
+        loop_destroy(c->first->loop);
+    free(c->first);
+    c->first = NULL;
+    c->owners = c->lent = NULL;
     c->feed = NULL;
     for (struct list *pos = w->parcels.next, *next; pos != &w->parcels; pos = next) {
         struct parcel *p = container_of(pos, struct parcel, link);
