@@ -11,7 +11,11 @@ static int encrypt(struct cluster *c, struct problem *p)
 {
     if (nodedir_read_keys(c->dir, &c->id, &c->keys, p) < 0)
         return -1;
-    int error = net_tls_create(c->id.cluster, c->id.secret, false, &c->tls);
+
+    json_t *ports = nodedir_read_ports(c->dir);
+    const bool always = json_is_true(json_object_get(ports, "tls_always"));
+    json_decref(ports);
+    int error = net_tls_create(c->id.cluster, c->id.secret, always, &c->tls);
     if (error == 0)
         error = net_tls_set_keys(c->tls, c->id.cluster, &c->keys);
     if (error != 0)

@@ -217,6 +217,8 @@ static int node_write_ports(struct node *n, struct problem *p)
     json_object_set_new(ports, "nfs", node_port_json(n->conf.nfs_off, &n->conf.nfs));
     json_object_set_new(ports, "s3", node_port_json(n->conf.s3_off, &n->conf.s3));
     json_object_set_new(ports, "http", node_port_json(n->conf.http_off, &n->conf.http));
+    if (n->conf.tls == CONF_TLS_ALWAYS) /* for tools of this host */
+        json_object_set_new(ports, "tls_always", json_true());
     json_t *from_file = json_array();
     for (size_t i = 0; i < CONF_PORTS; i++) {
         if (n->conf.from_file[i])

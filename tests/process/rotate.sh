@@ -31,6 +31,7 @@ for k in 1 2 3; do until_true 20 ask $k disk add "$dir/disk$k" --size 512M || fa
 until_true 30 ask 1 image create vm 64M || fail "no image"
 voters() { ask 1 -o json node list | jq -e '[.[] | select(.voter)] | length == 3'; }
 until_true 60 voters || fail "no three voters"
+timeout 60 "$skerry" --dir "$dir/n2" image export vm "$dir/vm.raw" >/dev/null || fail "tools of this host do not encrypt"
 
 # Buckets of a user from before: the secret of his key is encrypted with what the nodes have.
 ask 1 -o json s3 key create ann >"$dir/ann.json" || fail "s3 key create"
