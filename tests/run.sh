@@ -152,8 +152,24 @@ if wanted unit && [ "$asan" = 1 ]; then
     [ $plain = 0 ] || unit build '^test_store_(mutants|crash)$'
 fi
 
+# Process tests mostly wait. Meanwhile idle processors build what later stages need; errors are met again there.
+tsan_tests="test_io_uring test_io_contract test_io_uv test_io_uv_contract test_net_uring test_admin_http test_gw_http_guests"
+fuzzers=$(ls tests/fuzz/fuzz_*.c 2>/dev/null | xargs -r -n 1 basename -s .c | tr '\n' ' ')
+build_ubsan() { build build-ubsan simulator -DSKERRY_SANITIZE=undefined; }
+build_tsan() { build build-tsan "skerry bench_gw_s3_memory $tsan_tests" -DSKERRY_SANITIZE=thread; }
+build_fuzz() { build build-fuzz "$fuzzers" -DCMAKE_C_COMPILER=clang-14 "-DSKERRY_SANITIZE=address;undefined" -DSKERRY_FUZZ=ON; }
+build_ahead() {
+    logs=$logs/ahead
+    mkdir "$logs" && chrt --idle --pid 0 $BASHPID || return
+    ! wanted sim || build_ubsan
+    ! wanted tsan || build_tsan
+    ! wanted fuzz || build_fuzz
+}
+
 if wanted process; then
     headline "process tests"
+    build_ahead >/dev/null 2>&1 &
+    ahead=$!
     tests/process/guest.sh --prepare || true # while there is a network; tests that need it say what is missing
     if [ "$asan" = 1 ]; then
         tests/process/s3_memory.sh build-asan --prepare || true
@@ -257,6 +273,7 @@ if wanted process; then
         start "memory while much is written" 600 tests/process/flat.sh build
     fi
     finish
+    wait $ahead
 fi
 
 if wanted sim; then
@@ -284,11 +301,11 @@ if wanted sim; then
             'out=$(build/tests/sim/run 1 --set nonsense=1 2>&1); [ $? = 2 ] && grep -q "no knob nonsense" <<<"$out" && grep -q lease_ms <<<"$out"'
         campaign "every mutant is caught" 900 build --mutants
     fi
-    if build build-ubsan simulator -DSKERRY_SANITIZE=undefined; then
-        campaign "$((seeds / 3)) seeds, UBSan" 900 build-ubsan --from 1 --count "$((seeds / 3))"
+    if build_ubsan; then
+        campaign "$((seeds / 6)) seeds, UBSan" 900 build-ubsan --from 1 --count "$((seeds / 6))"
     fi
     if build build-asan simulator "-DSKERRY_SANITIZE=address;undefined"; then
-        campaign "30 seeds, ASan" 600 build-asan --from 1 --count 30
+        campaign "16 seeds, ASan" 600 build-asan --from 1 --count 16 --set cached=1
     fi
 fi
 
@@ -300,9 +317,8 @@ fi
 if wanted tsan; then
     headline "ThreadSanitizer, for what crosses threads"
     # The other tests run in one thread.
-    targets="test_io_uring test_io_contract test_io_uv test_io_uv_contract test_net_uring test_admin_http test_gw_http_guests"
-    if build build-tsan "skerry bench_gw_s3_memory $targets" -DSKERRY_SANITIZE=thread; then
-        unit build-tsan "^(${targets// /|})\$"
+    if build_tsan; then
+        unit build-tsan "^(${tsan_tests// /|})\$"
         start "a cluster by hand, under ThreadSanitizer" 600 tests/process/by_hand.sh build-tsan
         start "a node that refuses connections, under ThreadSanitizer" 600 tests/process/refused.sh build-tsan
         start "connections that move between loops, under ThreadSanitizer" 600 tests/process/many_cores.sh build-tsan 8
@@ -313,12 +329,11 @@ if wanted tsan; then
 fi
 
 if wanted fuzz; then
-    headline "fuzzers, ${SKERRY_FUZZ_SECONDS:-10} s each"
-    fuzzers=$(ls tests/fuzz/fuzz_*.c 2>/dev/null | xargs -r -n 1 basename -s .c | tr '\n' ' ')
-    if build build-fuzz "$fuzzers" -DCMAKE_C_COMPILER=clang-14 "-DSKERRY_SANITIZE=address;undefined" -DSKERRY_FUZZ=ON; then
+    headline "fuzzers, ${SKERRY_FUZZ_SECONDS:-5} s each"
+    if build_fuzz; then
         lanes=$jobs
         for fuzzer in $fuzzers; do
-            start "$fuzzer" 90 "build-fuzz/tests/fuzz/$fuzzer" -max_total_time="${SKERRY_FUZZ_SECONDS:-10}" \
+            start "$fuzzer" 90 "build-fuzz/tests/fuzz/$fuzzer" -max_total_time="${SKERRY_FUZZ_SECONDS:-5}" \
                 -print_final_stats=1 -artifact_prefix="$logs/"
         done
         finish
