@@ -363,8 +363,8 @@ static void node_free(struct node *n)
     node_osds_free(n);
     node_queries_free(n);
     node_says_free(n);
+    node_volumes_free(n); /* first: their workers may still read what the gateways have lent */
     node_gateway_free(n);
-    node_volumes_free(n);
     node_control_free(n);
     node_gateways_destroy_threads(n);
     node_volumes_destroy_threads(n);
