@@ -43,6 +43,7 @@ struct client_cache {
     struct kept memory;
     struct journal *journal;
     struct journal_span span;
+    uint64_t found_end; /* numbers before it are of an earlier process */
     uint32_t losses;
     bool is_used; /* by a handle; false: not known */
 
@@ -324,6 +325,7 @@ static struct client_cache *cache_open(struct client_handle *h, bool makes)
     k->memory = memory;
     k->journal = memory.base;
     k->span = journal_open(k->journal);
+    k->found_end = k->span.end;
     k->state = cache_is_empty(k) ? CACHE_WRITING : CACHE_BROKEN;
     k->handle = client_handle_copy(h);
     task_init(&k->task, cache_step);
@@ -361,8 +363,7 @@ void client_caches_close(struct client *c)
 
 static bool cache_has_settled(const struct client_cache *k, const struct client_handle *h)
 {
-    return k->refusal != 0 ||
-           (k->span.first >= k->journal->head.found_end && k->span.first > h->cached_last);
+    return k->refusal != 0 || (k->span.first >= k->found_end && k->span.first > h->cached_last);
 }
 
 static void cache_wake_settled(struct client_cache *k)
@@ -427,8 +428,7 @@ static const struct map_image *op_cached_in(const struct client_op *op)
 
 static bool cache_add(struct client_cache *k, struct client_op *op, const struct map_image *row)
 {
-    if (k->state != CACHE_WRITING || k->refusal != 0 ||
-        k->span.first < k->journal->head.found_end ||
+    if (k->state != CACHE_WRITING || k->refusal != 0 || k->span.first < k->found_end ||
         (!cache_is_empty(k) && k->handle->epoch != row->epoch) ||
         ((list_changes(&k->passing, op) || list_changes(&k->waiting, op)) && RULE(cache_gives_way)))
         return false;
@@ -477,7 +477,7 @@ bool client_cache_take(struct client_op *op)
 
 bool client_cache_is_there(const struct client_handle *h)
 {
-    return h->kept_error == -EBUSY || cache_find(h->client, h->id) != NULL;
+    return h->is_beside_cache || cache_find(h->client, h->id) != NULL;
 }
 
 bool client_cache_settle(struct client_handle *h, struct task *task)

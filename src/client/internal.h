@@ -72,11 +72,13 @@ struct client_handle {
     uint32_t epoch;      /* R11: of when it was opened */
     uint32_t read_epoch; /* the newest, if only the pen was lost: then it may still read */
     bool has_pen;
-    bool has_tail; /* it goes on to where its image ended before it was cut */
+    bool shares_pen; /* it writes, and nobody has the pen */
+    bool has_tail;   /* it goes on to where its image ended before it was cut */
     uint32_t ops_count;
 
     /* cache.c */
     bool has_sought_cache, has_no_cache;
+    bool is_beside_cache;      /* that another process has, or that could not be opened */
     int kept_error;            /* of the last try to open its journal */
     struct list settling_link; /* in client.settling */
     uint64_t cached_last;      /* number of its last write there */
@@ -177,6 +179,10 @@ struct client {
     struct keeper *keeper; /* NULL: there are no caches */
     struct list caches;
     uint32_t caches_count;
+    struct client_awaited {
+        uint64_t image, end; /* writes before this number, in the journal of another process */
+        uint64_t since_ns, looked_ns;
+    } awaited[16]; /* by image */
     struct list settling;
     struct loop_timer settling_timer;
     struct list looks; /* whose answer came before the map that shows it */
@@ -210,7 +216,7 @@ void client_caches_close(struct client *c);
 /* kept.c */
 bool client_kept_open(struct client_handle *h, bool makes, struct kept *out);
 /* After that has failed: there may be writes of an earlier process all the same. */
-bool client_kept_has_to_wait(const struct client_handle *h);
+bool client_kept_has_to_wait(struct client_handle *h);
 bool client_kept_fails_flush(const struct client_op *op); /* for the journal of another process */
 /* False: it has to fail. `losses`: how many there were before. */
 bool client_flush_knows_loss(const struct client_op *op, uint32_t losses);

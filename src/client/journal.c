@@ -14,7 +14,7 @@ static bool write_makes_sense(const struct journal_write *w, uint32_t place)
 
 struct journal_span journal_open(struct journal *j)
 {
-    struct journal_span s = {.first = UINT64_MAX, .end = 1};
+    struct journal_span s = {.first = UINT64_MAX, .end = journal_end(&j->head)};
     bool makes_sense = j->head.format <= JOURNAL_FORMAT;
 
     for (uint32_t place = 0; place < JOURNAL_WRITES; place++) {
@@ -23,7 +23,6 @@ struct journal_span journal_open(struct journal *j)
             continue;
         makes_sense = makes_sense && write_makes_sense(&j->head.writes[place], place);
         s.first = number < s.first ? number : s.first;
-        s.end = number >= s.end ? number + 1 : s.end;
     }
     s.first = s.first < s.end ? s.first : s.end;
     if (!makes_sense || s.end - s.first > JOURNAL_WRITES) {
@@ -31,7 +30,6 @@ struct journal_span journal_open(struct journal *j)
         journal_lose(j, &s);
     }
     j->head.format = JOURNAL_FORMAT;
-    j->head.found_end = s.end;
     return s;
 }
 
@@ -83,6 +81,17 @@ void journal_lose(struct journal *j, struct journal_span *s)
     for (uint32_t place = 0; place < JOURNAL_WRITES; place++)
         atomic_store(&j->head.writes[place].number, 0);
     s->first = s->end;
+}
+
+uint64_t journal_end(const struct journal_head *head)
+{
+    uint64_t end = 1;
+
+    for (uint32_t place = 0; place < JOURNAL_WRITES; place++) {
+        if (head->writes[place].number >= end)
+            end = head->writes[place].number + 1;
+    }
+    return end;
 }
 
 bool journal_has_before(const struct journal_head *head, uint64_t end)

@@ -33,8 +33,7 @@ struct journal_write {
 
 struct journal_head {
     _Atomic uint32_t format;
-    _Atomic uint32_t has_lost;  /* and nobody is known to have heard of it */
-    _Atomic uint64_t found_end; /* numbers before it are of an earlier process */
+    _Atomic uint32_t has_lost; /* and nobody is known to have heard of it */
     /* While the image's row shows one of these, nobody else has written since our writes. */
     struct journal_pen held, asked;
     struct journal_write writes[JOURNAL_WRITES]; /* by number, round and round */
@@ -70,6 +69,7 @@ static inline const struct journal_write *journal_find(const struct journal *j, 
     return atomic_load_explicit(&w->number, memory_order_relaxed) == number ? w : NULL;
 }
 
+uint64_t journal_end(const struct journal_head *head); /* behind the highest number */
 bool journal_has_before(const struct journal_head *head, uint64_t end);
 
 bool journal_knows_pen(const struct journal_head *head, struct journal_pen pen);

@@ -21,6 +21,11 @@ static void kept_name(const struct client_handle *h, char name[KEPT_NAME_MAX])
              (unsigned long long)get_u64(cluster + 8), (unsigned long long)h->id);
 }
 
+static bool is_none(int error)
+{
+    return error == -ENOENT || error == -EPERM;
+}
+
 bool client_kept_open(struct client_handle *h, bool makes, struct kept *out)
 {
     struct client *c = h->client;
@@ -30,6 +35,8 @@ bool client_kept_open(struct client_handle *h, bool makes, struct kept *out)
     h->kept_error = makes && c->caches_count >= KEPT_MAX
                         ? -EMFILE
                         : c->keeper->open(c->keeper, name, sizeof(struct journal), makes, out);
+    if (h->kept_error == -EBUSY || (!makes && h->kept_error != 0 && !is_none(h->kept_error)))
+        h->is_beside_cache = true;
     if (h->kept_error != 0 && makes) {
         h->has_no_cache = true;
         log_warn("client", "no memory for a cache, so writes wait for the cluster: %s image=%s",
@@ -49,13 +56,31 @@ static int kept_peek(const struct client_handle *h, struct journal_head *out)
     return keeper->peek(keeper, name, out, sizeof(*out));
 }
 
-bool client_kept_has_to_wait(const struct client_handle *h)
+/* Only for what was there at the first look: that process may go on writing. Handles come and go meanwhile. */
+bool client_kept_has_to_wait(struct client_handle *h)
 {
+    struct client *c = h->client;
+    struct client_awaited *a = &c->awaited[h->id % COUNT_OF(c->awaited)];
+    const uint64_t now = loop_now(c->loop);
     struct journal_head head;
 
-    if (h->kept_error != -EBUSY)
-        return h->kept_error != 0 && h->kept_error != -ENOENT && h->kept_error != -EPERM;
-    return kept_peek(h, &head) != 0 || journal_has_before(&head, head.found_end);
+    if (h->kept_error == 0 || is_none(h->kept_error))
+        return false;
+    const bool is_read = h->kept_error == -EBUSY && kept_peek(h, &head) == 0;
+    if (a->image != h->id || now - a->looked_ns > NS_PER_S)
+        *a = (struct client_awaited){.image = h->id, .since_ns = now};
+    if (a->end == 0 && is_read)
+        a->end = journal_end(&head);
+    if (a->looked_ns < a->since_ns + NS_PER_S && now >= a->since_ns + NS_PER_S)
+        log_warn("client", "an image is not opened yet: %s id=%llu",
+                 is_read ? "another process of this host has writes to it in memory"
+                         : "its cache cannot be read",
+                 (unsigned long long)h->id);
+    a->looked_ns = now;
+    if (!is_read || journal_has_before(&head, a->end))
+        return true;
+    a->image = 0;
+    return false;
 }
 
 /* ---- Losses ---- */
@@ -65,7 +90,8 @@ bool client_flush_knows_loss(const struct client_op *op, uint32_t losses)
 {
     struct client_handle *h = op->handle;
 
-    if (h->loss_told == losses + 1 && op->order > h->loss_told_order && h->has_pen)
+    if (h->loss_told == losses + 1 && op->order > h->loss_told_order &&
+        (h->has_pen || h->shares_pen))
         return true;
     h->loss_told = losses + 1;
     h->loss_told_order = h->client->order_last;
@@ -78,9 +104,11 @@ bool client_kept_fails_flush(const struct client_op *op)
     const struct client_handle *h = op->handle;
     struct journal_head head;
 
-    if (op->kind != CLIENT_FLUSH || !op->may_cache || h->kept_error != -EBUSY ||
-        kept_peek(h, &head) != 0)
+    if (op->kind != CLIENT_FLUSH || !op->may_cache || !h->is_beside_cache)
         return false;
+    const int error = kept_peek(h, &head);
+    if (error != 0)
+        return !is_none(error);
     const struct map_image *row = map_image(h->client->map, h->id);
     const bool is_doomed = row != NULL && row->epoch >= head.held.epoch &&
                            journal_has_before(&head, UINT64_MAX) &&

@@ -111,6 +111,7 @@ static void pen_share(struct client_pen *p, uint32_t epoch)
         next = pos->next;
         if (epoch != 0)
             client_handle_set_epoch(t->handle, epoch);
+        t->handle->shares_pen = true;
         take_answer(t, 0, true);
     }
 }

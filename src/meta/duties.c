@@ -251,7 +251,7 @@ static void note_nodes(struct duties *d, uint64_t now, const struct map *map)
     }
 }
 
-/* What the map says of each OSD now: a new life gets a full period, as one that was down; what was registered when its
+/* What the map says of each OSD now: one that is back, or in a new life, gets a full period; what was registered when its
  * node first refused is what a second refusal is about. */
 static void note_osds(struct duties *d, uint64_t now, const struct map *map)
 {

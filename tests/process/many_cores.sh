@@ -11,7 +11,12 @@ need jq fio curl nbdcopy python3
 
 demo_start --size 1G
 admin=$(of 0 admin) nbd=$(of 0 nbd)
-metric() { curl -sf "$(of 0 metrics)" | awk -v name="$1" '$1 == name { print $2 }'; }
+metric() { # a loop that is late is left out of an answer
+    for _ in {1..30}; do
+        curl -sf "$(of 0 metrics)" | awk -v name="$1" '$1 == name { print $2; found = 1 } END { exit !found }' && return
+        sleep 0.2
+    done
+}
 cpu_ms() { metric "skerry_loop_cpu_seconds_total{loop=\"$1\"}" | awk '{ printf "%d", $1 * 1000 }'; }
 
 cli() { "$skerry" --admin "$(of 2 admin)" "$@"; }

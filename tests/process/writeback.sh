@@ -98,6 +98,7 @@ mv "$dir"/skerry-* /dev/shm
 come_back
 nbd 0 moved "assert h.pread(4096, 0) == block('e')" || fail "old writes were done again"
 nbd 0 moved "assert flush_error() == 'EIO'" || fail "a flush succeeds after a loss"
+cli image set moved --writers many >/dev/null # then nobody has the pen
 nbd 0 moved "
 h.pwrite(block('e'), 0)
 assert flush_error() == 'EIO' and flush_error() is None" || fail "the loss is not told as it should"
@@ -106,6 +107,7 @@ until_true 20 is_shm_empty || fail "memory is kept after the loss was told"
 
 # ---- Who does not end with this machine has no cache; nor has anybody without the setting ----
 
+cli image set moved --writers turns >/dev/null
 is_direct="
 h.pwrite(block('f'), 0)
 h.pwrite(block('g'), 0)

@@ -157,6 +157,7 @@ static void what_an_image_that_is_read_only_refuses_is_lost(void **state)
 /* ---- Another process has the journal ---- */
 
 static struct journal_head theirs;
+static int peek_error;
 
 static int busy_open(struct keeper *k, const char *name, size_t len, bool makes, struct kept *out)
 {
@@ -168,7 +169,7 @@ static int busy_peek(struct keeper *k, const char *name, void *dst, size_t len)
 {
     (void)k, (void)name;
     memcpy(dst, &theirs, len);
-    return 0;
+    return peek_error;
 }
 
 static void on_settled(struct task *task)
@@ -189,7 +190,6 @@ static void what_another_process_does_again_is_waited_for_and_its_loss_told(void
     client_cache_use(w.client, &busy);
     task_init(&task, on_settled);
     theirs.held = (struct journal_pen){w.image.pen, w.image.epoch};
-    theirs.found_end = 2;
     theirs.writes[1].number = 1;
     assert_false(client_cache_settle(w.disk, &task));
     theirs.writes[1].number = 1 + JOURNAL_WRITES; /* one of its own */
@@ -199,6 +199,10 @@ static void what_another_process_does_again_is_waited_for_and_its_loss_told(void
     start(&w, &flush, CLIENT_FLUSH, 0);
     assert_int_equal(flush.result, 0);
 
+    peek_error = -EMFILE;
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(flush.result, -EIO);
+    peek_error = 0;
     theirs.held.client = 99; /* it has not heard yet that the pen is gone */
     start(&w, &flush, CLIENT_FLUSH, 0);
     assert_int_equal(flush.result, -EIO);

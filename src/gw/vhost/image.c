@@ -125,11 +125,11 @@ int vhost_image_open(struct vhost_session *s)
 
 bool vhost_image_close(struct vhost_session *s)
 {
+    if (s->pen == VHOST_PEN_HELD && !client_cache_settle(s->handle, &s->task))
+        return false;
     if (s->pen == VHOST_PEN_ASKED)
         client_pen_leave(&s->take);
     s->pen = VHOST_PEN_NONE;
-    if (s->handle != NULL && !client_cache_settle(s->handle, &s->task))
-        return false;
     if (s->claim == VHOST_CLAIM_NONE && s->claim_is_unknown)
         s->claim = VHOST_CLAIM_HELD;
     if (s->claim == VHOST_CLAIM_HELD && !claim_ask(s, true)) {
