@@ -40,9 +40,21 @@ static void local_on_lent(struct loop_msg *msg)
     loop_wake(net_loop(n), &n->task);
 }
 
+/* An OSD sends a write on to other nodes from where it lies. Only a gateway's memory outlives every OSD. */
+static const struct rdma_pool *local_pool(const struct rpc_call *c)
+{
+    const struct net *from = c->net;
+
+    if (from->rdma.memory.count == 0 || c->data_count != 1 ||
+        net_endpoint_kind(from->config.self) != NET_CLIENT || net_endpoint_kind(c->to) != NET_OSD)
+        return NULL;
+    return rdma_memory_pool(&from->rdma.memory, c->data[0].iov_base);
+}
+
 void local_lend(struct rpc_call *c, struct net *to)
 {
     c->lent_to = to;
+    c->lent_pool = local_pool(c);
     c->flags |= CALL_IS_LENT;
     call_move(c, CALL_LENT);
     c->msg.run = local_on_lent;
@@ -123,6 +135,8 @@ static void local_serve_class(struct net *n, struct intake *in)
         if (r == NULL)
             return; /* until something is given back */
         list_remove(&c->link);
+        if (c->lent_pool != NULL)
+            net_add_memory(n, c->lent_pool->base, c->lent_pool->len);
         local_fill(r, c);
         request_handle(r);
     }

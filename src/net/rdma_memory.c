@@ -28,9 +28,19 @@ void rdma_memory_deinit(struct rdma_memory *m)
     m->count = 0;
 }
 
+const struct rdma_pool *rdma_memory_pool(const struct rdma_memory *m, const void *at)
+{
+    for (uint32_t i = 0; i < m->count; i++) {
+        if ((uintptr_t)at - (uintptr_t)m->pools[i].base < m->pools[i].len)
+            return &m->pools[i];
+    }
+    return NULL;
+}
+
 void rdma_memory_add(struct rdma_memory *m, void *base, size_t len)
 {
-    if (m->device == NULL || len == 0 || m->count == RDMA_POOLS_MAX)
+    if (m->device == NULL || len == 0 || m->count == RDMA_POOLS_MAX ||
+        rdma_memory_pool(m, base) != NULL)
         return;
     struct rdma_pool *p = &m->pools[m->count++];
     *p = (struct rdma_pool){.base = base, .len = len};
@@ -44,7 +54,7 @@ static size_t chunk_len(const struct rdma_pool *p, size_t chunk)
     return rest < RDMA_CHUNK ? rest : RDMA_CHUNK;
 }
 
-static bool chunk_register(struct rdma_memory *m, struct rdma_pool *p, size_t chunk)
+static bool chunk_register(struct rdma_memory *m, const struct rdma_pool *p, size_t chunk)
 {
     if (m->is_full)
         return false;
@@ -59,17 +69,14 @@ static bool chunk_register(struct rdma_memory *m, struct rdma_pool *p, size_t ch
 
 size_t rdma_memory_find(struct rdma_memory *m, const void *at, size_t len, struct verbs_key *key)
 {
-    for (uint32_t i = 0; i < m->count; i++) {
-        struct rdma_pool *p = &m->pools[i];
-        size_t offset = (uintptr_t)at - (uintptr_t)p->base;
-        if ((uintptr_t)at < (uintptr_t)p->base || offset >= p->len)
-            continue;
-        size_t chunk = offset / RDMA_CHUNK;
-        if (p->keys[chunk].memory == NULL && !chunk_register(m, p, chunk))
-            return 0;
-        size_t rest = chunk_len(p, chunk) - offset % RDMA_CHUNK;
-        *key = p->keys[chunk];
-        return len < rest ? len : rest;
-    }
-    return 0;
+    const struct rdma_pool *p = rdma_memory_pool(m, at);
+
+    if (p == NULL)
+        return 0;
+    size_t offset = (uintptr_t)at - (uintptr_t)p->base, chunk = offset / RDMA_CHUNK;
+    if (p->keys[chunk].memory == NULL && !chunk_register(m, p, chunk))
+        return 0;
+    size_t rest = chunk_len(p, chunk) - offset % RDMA_CHUNK;
+    *key = p->keys[chunk];
+    return len < rest ? len : rest;
 }

@@ -13,7 +13,7 @@
 
 #include "io/verbs.h"
 
-enum { RDMA_POOLS_MAX = 8, RDMA_CHUNK = 1 << 20 };
+enum { RDMA_POOLS_MAX = 24, RDMA_CHUNK = 1 << 20 };
 
 struct rdma_pool {
     uint8_t *base;
@@ -31,8 +31,11 @@ struct rdma_memory {
 void rdma_memory_init(struct rdma_memory *m, struct verbs *device);
 void rdma_memory_deinit(struct rdma_memory *m); /* before the pools are freed */
 
-/* Beyond RDMA_POOLS_MAX pools, data of the others is copied. */
+/* Again is harmless. Beyond RDMA_POOLS_MAX pools, data of the others is copied. */
 void rdma_memory_add(struct rdma_memory *m, void *base, size_t len);
+
+/* NULL: it lies in none. Base and length of a pool never change. */
+const struct rdma_pool *rdma_memory_pool(const struct rdma_memory *m, const void *at);
 
 /* How many of these bytes, from the first on, the device may use by this key; 0: none. */
 size_t rdma_memory_find(struct rdma_memory *m, const void *at, size_t len, struct verbs_key *key);

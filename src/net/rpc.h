@@ -220,7 +220,8 @@ struct rpc_call {
     struct task task;
     struct loop_msg msg;
     struct net *net;
-    struct net *lent_to; /* in-process: the net that serves it */
+    struct net *lent_to;               /* in-process: the net that serves it */
+    const struct rdma_pool *lent_pool; /* in which its data lies; NULL: of no use to the receiver */
     void *peer;
     void *conn;
     uint8_t header[80];
