@@ -98,7 +98,7 @@ unit() {
         *Skipped*) printf 'not run  %s %s\n' "$to" "$name" ;;
         *)
             fail "$to $name"
-            sed -n "/ Test: $name\$/,/^Test time/p" "$to/Testing/Temporary/LastTest.log" | grep -av '\[ RUN \|\[       OK' |
+            sed -n "/ Test: $name\$/,/^Test time/p" "$to"/Testing/Temporary/LastTest.log* | grep -av '\[ RUN \|\[       OK' |
                 tail -n 40 | evidence
             ;;
         esac

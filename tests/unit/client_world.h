@@ -17,7 +17,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/prng.h"
-#include "client/client.h"
+#include "client/internal.h"
 #include "io/loop_internal.h"
 #include "net/wire_osd.h"
 
@@ -324,7 +324,7 @@ static inline void world_start(struct world *w, struct client_op *op, enum clien
         .result = 1,
     };
     client_op_start(w->client, op);
-    check(op->result != 0 || op->state != 3); /* done() never runs inside start */
+    check(op->result != 0 || op->state != CLIENT_OP_DONE); /* done() never runs inside start */
     world_run(w);
 }
 
