@@ -285,7 +285,10 @@ static void print_notes(const json_t *image)
     if (json_is_true(json_object_get(image, "read_only")))
         printf("%-14s %s\n", "read-only", "yes");
     if (json_is_true(json_object_get(image, "writeback")))
-        printf("%-14s %s\n", "cache", "writeback: writes are durable when they are flushed");
+        printf("%-14s writeback%s\n", "cache",
+               strcmp(cli_text_of(image, "writers"), "many") == 0
+                   ? ", but not in effect with many writers"
+                   : ": writes are durable when they are flushed");
     if (json_is_true(json_object_get(image, "protected")))
         printf("%-14s %s\n", "protected", "yes: it cannot be deleted, shrunk or rolled back");
 }

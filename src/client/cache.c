@@ -188,8 +188,9 @@ static void cache_lose(struct client_cache *k)
     if (row != NULL)
         log_error("client",
                   "writes that were not flushed are lost, as this host may no longer make them: "
-                  "flushes here fail image=%s",
+                  "restart whoever had the image here image=%s",
                   row->name);
+    k->client->status.cache_losses_total += row != NULL;
     journal_lose(k->journal, &k->span);
     k->losses++;
     k->state = CACHE_WRITING;

@@ -629,6 +629,8 @@ static const struct metric_field client_fields[] = {
      .help = "Answers that did not match their checksums and were requested again."},
     {"client_cached_writes_total", METRIC_COUNTER, OF(cached_writes_total),
      .help = "Writes that were answered from memory, of images with `--cache writeback`."},
+    {"client_cache_losses_total", METRIC_COUNTER, OF(cache_losses_total),
+     .help = "How often such writes were lost before they were flushed. The log names the image."},
     {"client_fenced_total", METRIC_COUNTER, OF(fenced_total),
      .help = "How often the cluster considered this node's gateways dead."},
 };

@@ -11,7 +11,7 @@ if [ -z "${SKERRY_OWN_MOUNTS-}" ]; then
 fi
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/lib.sh"
-need jq ip
+need jq ip curl
 /usr/bin/python3 -c "import nbd" 2>/dev/null || skip "no python3-libnbd"
 mount -t tmpfs none /dev/shm
 ip link set lo up
@@ -99,10 +99,13 @@ come_back
 nbd 0 moved "assert h.pread(4096, 0) == block('e')" || fail "old writes were done again"
 nbd 0 moved "assert flush_error() == 'EIO'" || fail "a flush succeeds after a loss"
 cli image set moved --writers many >/dev/null # then nobody has the pen
+cli image show moved | grep -q '^cache .*not in effect' || fail "image show promises a cache to many writers"
 nbd 0 moved "
 h.pwrite(block('e'), 0)
 assert flush_error() == 'EIO' and flush_error() is None" || fail "the loss is not told as it should"
 grep -q "writes that were not flushed are lost.*image=moved" "$dir/demo/n1.log" || fail "the log does not say it"
+is_counted() { curl -sf "$(of 0 metrics)" | grep -x 'skerry_client_cache_losses_total 1'; }
+until_true 20 is_counted || fail "the metrics do not say it"
 until_true 20 is_shm_empty || fail "memory is kept after the loss was told"
 
 # ---- Who does not end with this machine has no cache; nor has anybody without the setting ----
