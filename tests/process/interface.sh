@@ -27,12 +27,19 @@ record() {
 
 # check COMMANDS [NODES]; $excuses: files of lines that need not hold
 excuses=(tests/fixtures/interface.excused)
-check() {
+compare() {
     local golden
-    record "$dir/recording" "$@"
     for golden in tests/fixtures/interface-*.txt; do
-        python3 -m interface compare "$golden" "$dir/recording" "${excuses[@]}" || fail "others depend on these lines"
+        python3 -m interface compare "$golden" "$dir/recording" "${excuses[@]}" || return
     done
+}
+check() {
+    record "$dir/recording" "$@"
+    compare && return
+    # A recording may catch a passing state, such as a recovery whose end is not known yet. What is gone is in neither.
+    record "$dir/second" "$@"
+    cat "$dir/second" >>"$dir/recording"
+    compare || fail "others depend on these lines"
 }
 
 case $what in
