@@ -27,7 +27,8 @@ sleep 12
 
 cli config unset pool.groups_max >/dev/null
 begins() { [ "$(groups)" -gt 64 ]; }
-until_true 30 begins || { cli status; fail "a pool with few groups for its disks does not get more"; }
+# It takes ten seconds in which no disk leaves a group as too slow: on a busy machine, perhaps only when the load is over.
+until_true 150 begins || { cli status; fail "a pool with few groups for its disks does not get more"; }
 node_kill 3
 sleep 1
 node_restart 3
