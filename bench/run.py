@@ -548,6 +548,7 @@ def report(result):
              f"[What it costs with more PGs, OSDs, images and objects](scaling.md). "
              "[What snapshots cost](snapshots.md). "
              f"[How soon an OSD that was away is back](recovery.md). "
+             "[Disks of virtual machines](virtual-machines.md). "
              f"[The store alone](store.md). [How evenly data is placed](placement.md).\n\n"
              f"Machine: {m['cpu']}, {m['cores']} cores, {m['memory_gib']} GiB, Linux {m['kernel']}. "
              "Clients and all nodes share it.\n"]
