@@ -127,11 +127,13 @@ buckets || fail "a key is refused after the second time"
 
 kill "${node_pids[3]}"
 wait "${node_pids[3]}" || fail "n3 does not stop"
+is_down() { ask 1 -o json node list | jq -e '.[] | select(.name == "n3") | .up | not'; }
+until_true 30 is_down || fail "n3 is not missed" # else it may still count as up when the thief is looked at
 mv "$dir/n3" "$dir/n3.away"
 mv "$dir/stolen" "$dir/n3"
 : >"$dir/n3.log"
 start 3 --nbd off --http off --s3 off
 until_true 20 grep -q 'certificates were replaced' "$dir/n3.log" || fail "the log does not say why it is not let in"
 sleep 2
-ask 1 -o json node list | jq -e '.[] | select(.name == "n3") | .up | not' >/dev/null || fail "a stolen directory gets in"
+is_down >/dev/null || fail "a stolen directory gets in"
 echo "replaced in $took s; the slowest of $count writes took $slowest ms"
