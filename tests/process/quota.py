@@ -4,6 +4,7 @@
     quota.py SKERRY DEMO_DIRECTORY
 """
 import http.client
+import itertools
 import json
 import subprocess
 import sys
@@ -90,12 +91,14 @@ print(f"NBD: {written} MiB of a quota of {QUOTA}, then: {why}", flush=True)
 assert why is not None and "No space left" in why and written >= QUOTA - 8
 
 until("df has nothing left", lambda: pool()["free_bytes"] == 0)
-until("NFS has no space", lambda: nfs(kept, b"4" * MIB, 8 * MIB) == 28)
-assert s3("PUT", "/bucket/more", b"5" * MIB) == 507
+# The disks hear of it one after the other. What was taken meanwhile can be overwritten, so each try has a new place.
+places = itertools.count(8)
+until("NFS has no space", lambda: nfs(kept, b"4" * MIB, next(places) * MIB) == 28, 10)
+until("S3 has no space", lambda: s3("PUT", f"/bucket/{next(places)}", b"5" * MIB) == 507, 10)
 assert nbd("write -P 8 0 4M") is None and nfs(kept, b"6" * MIB) == 0  # what is there can be overwritten
 CLIENT.remove(root, "removed")
 assert s3("DELETE", "/bucket/object") == 204
 cli("image", "delete", "filler", "--yes", "--now")
-until("there is room again", lambda: nfs(kept, b"4" * MIB, 8 * MIB) == 0)
+until("there is room again", lambda: nfs(kept, b"4" * MIB, next(places) * MIB) == 0)
 until("S3 has room again", lambda: s3("PUT", "/bucket/more", b"5" * MIB) == 200)
 assert cli("pool", "set", "default", "--quota", "none")["quota_bytes"] is None
