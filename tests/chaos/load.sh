@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The two loads, and what they say in the end. Sourced by run.sh.
+# The loads, and what they say in the end. Sourced by run.sh.
 
 extra='{}' # figures of the scenario's own
 loads=()
@@ -30,6 +30,30 @@ load_nbd() { # NODE IMAGE: through that node
         --blocks 256 --threads 8 >"$dir/nbd.out" 2>"$dir/nbd.log"
     loads+=("$pid") load_names+=(nbd)
 }
+
+# A virtual machine that looks at each byte of its disk, and the `skerry vhost` that serves it.
+declare -A server_of=()
+serve_machine() { # IMAGE
+    : >"$dir/$1-server.out"
+    spawn c "$skerry" --dir "$dir/n1" vhost "$1" "$dir/$1.sock" >"$dir/$1-server.out" 2>>"$dir/$1-server.log"
+    server_of[$1]=$pid
+    until_true 120 grep -q "served at" "$dir/$1-server.out" || fail "image $1 is not served"
+}
+load_machine() { # IMAGE
+    serve_machine "$1"
+    spawn c "$build/tests/process/vhost_client" "$dir/$1.sock" endure "$dir/until" "$dir/full" >"$dir/$1.out" 2>"$dir/$1.log"
+    loads+=("$pid") load_names+=("$1")
+}
+journal=""
+find_journal() { journal=$(grep -o -m 1 '/dev/shm/skerry-[0-9a-f-]*' "/proc/${server_of[$1]}/maps"); }
+remove_journal() { rm -f "$journal"; }
+load_machine_with_cache() { # IMAGE
+    cli 1 image set "$1" --cache writeback >/dev/null
+    load_machine "$1"
+    until_true 60 find_journal "$1" || fail "the machine has no cache"
+    at_end+=(remove_journal)
+}
+
 # They end, and it must have been as promised.
 load_off() {
     local i rc name bad=""
@@ -48,7 +72,8 @@ load_off() {
 figures() {
     local name
     for name in "${load_names[@]}"; do
-        note "$name" "$(jq -c '{answers, violations, bad_blocks, errors, no_space, unanswered, gap_max_ms, gap_max_at_ms}' "$dir/$name.out")"
+        note "$name" "$(jq -c '{answers, violations, bad_blocks, errors, no_space, unanswered, gap_max_ms, gap_max_at_ms, servers_lost} |
+            del(.[] | nulls)' "$dir/$name.out")"
     done
     jq -cn --arg scenario "$scenario" --argjson seconds $SECONDS --argjson revived "$revived" --argjson extra "$extra" \
         '{chaos: $scenario, ok: true, seconds: $seconds} + $extra + {revived: $revived}'

@@ -11,10 +11,11 @@
 # Two loads go on meanwhile: one by our client library, one through NBD by qemu-storage-daemon, which
 # reconnects to the same node. What either saw of each block must be linearizable: the checker is
 # the simulator's (tests/sim/history.c). In the end all is healed, and every placement group must be
-# whole, by every node's word. The last line on standard output is JSON.
+# whole, by every node's word. Weather also has two virtual machines with disks of `skerry vhost`, one
+# with write-back. The last line on standard output is JSON.
 #
-# Kinds of weather: kill pause cut partial one_way split corrupt full. Needs root. Only what it made is
-# touched, and nothing is left. README.md says more.
+# Kinds of weather: kill pause cut partial one_way split corrupt full servers. Needs root. Only what it
+# made is touched, and nothing is left. README.md says more.
 here=$(cd "$(dirname "$0")" && pwd)
 if [ "${1:-}" = --list ]; then
     sed -n 's/^# scenario \([a-z0-9_]*\): \(.*\)/\1\t\2/p' "$here/scenarios.sh" | expand -t 24
@@ -27,7 +28,7 @@ fi
 . "$here/weather.sh"
 shift
 minutes=1 seed=$$ scenario=weather outage=600
-kinds="kill kill kill pause pause cut cut partial one_way split corrupt full"
+kinds="kill kill kill pause pause cut cut partial one_way split corrupt full servers"
 while [ $# -gt 0 ]; do
     [ $# -ge 2 ] || fail "no value: $1"
     case $1 in

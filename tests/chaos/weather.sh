@@ -35,6 +35,7 @@ PYTHON
 fill_up() {
     local mb
     until_true 30 cli 1 image create filling 2G || return 0
+    touch "$dir/full"
     for mb in $(seq 0 16 2032); do io 1 filling 60 "write -P 0x5a ${mb}M 16M" || break; done
     say "  no room after $mb MiB: $(grep -o 'No space left.*' "$dir/io.out" || echo "of another reason")"
     sleep $((1 + RANDOM % 4))
@@ -87,6 +88,15 @@ one() { # KIND
         back "$a"
         ;;
     full) fill_up ;;
+    servers) # half of the time with writes that cannot end, so that a cache has some
+        [ $((RANDOM % 2)) = 0 ] || { cut_both c "$a"; sleep 1; }
+        for s in "${!server_of[@]}"; do
+            kill -KILL "${server_of[$s]}"
+            wait "${server_of[$s]}" 2>/dev/null || true
+        done
+        mend
+        for s in "${!server_of[@]}"; do serve_machine "$s"; done
+        ;;
     *) fail "no kind $kind" ;;
     esac
     mend
@@ -104,6 +114,12 @@ scenario_weather() {
     until_true 60 is_whole 1 || fail "not whole at first"
     until_true 20 cli 1 image create vol 64M || fail "no image"
     until_true 20 cli 1 image create served 64M || fail "no image"
+    for k in machine cached; do
+        until_true 20 cli 1 image create "$k" 8M || fail "no image"
+        cli 1 image set "$k" --iops 500 >/dev/null # or they take all processors
+    done
+    load_machine machine
+    load_machine_with_cache cached
     load_client vol
     load_nbd "$(pick)" served
     end=$((SECONDS + minutes * 60))
@@ -114,6 +130,7 @@ scenario_weather() {
     done
     heal
     load_off
+    ! grep "are lost" "$dir/cached-server.log" >&2 || fail "the cache has lost writes"
     for kind in "${!by_kind[@]}"; do line="$line${line:+, }\"$kind\": ${by_kind[$kind]}"; done
     note seed "$seed"
     note faults "$faults"

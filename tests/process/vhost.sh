@@ -45,7 +45,7 @@ serve
 touch "$dir/end"
 wait $user || { cat "$dir/use.out" >&2 && fail "the machine"; }
 cat "$dir/use.out"
-grep -q "lost 4 times" "$dir/use.out" || fail "the machine has not lost its server four times"
+grep -q '"servers_lost": 4}' "$dir/use.out" || fail "the machine has not lost its server four times"
 
 # ---- One machine at a time, who keeps to the rules ----
 

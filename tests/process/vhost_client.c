@@ -3,6 +3,9 @@
  * rules.
  *
  *   vhost_client SOCKET use FILE    until there is FILE. Goes on when the server is lost and comes back
+ *   vhost_client SOCKET endure FILE FULL
+ *                                   the same in bad weather: it waits for minutes, and once there is the file
+ *                                   FULL, writes again after an error, as QEMU does when it is resumed
  *   vhost_client SOCKET break       breaks one rule after the other; each costs the connection, and no more
  *   vhost_client SOCKET size BYTES  waits until it is told that the disk has so many
  *   vhost_client SOCKET look        prints whether the disk can be written, and its name
@@ -17,8 +20,8 @@ enum {
     SPAN = 256 << 10, /* of the disk, for each slot */
     DATA = 160 << 10,
     DEPTH = 24,
-    BACK_MS = 30000, /* within which the server is back */
     STUCK_MS = 30000,
+    WEATHER_MS = 300000,
 };
 
 #define SEED 0x5eed
@@ -28,6 +31,9 @@ static void fail(const char *what)
     fprintf(stderr, "vhost_client: %s\n", what);
     exit(1);
 }
+
+static uint64_t patience_ms = STUCK_MS;
+static const char *full_path;
 
 static uint64_t now_ms(void)
 {
@@ -39,7 +45,7 @@ static uint64_t now_ms(void)
 
 static void dial(struct machine *m)
 {
-    const uint64_t end = now_ms() + BACK_MS;
+    const uint64_t end = now_ms() + patience_ms;
 
     while (!machine_dial(m)) {
         if (now_ms() > end)
@@ -61,7 +67,7 @@ struct work {
 };
 
 static struct prng prng;
-static uint64_t answers, longest_ms;
+static uint64_t answers, refusals, longest_ms;
 
 static void fill(const struct work *w, uint8_t *data)
 {
@@ -121,8 +127,15 @@ static void take_answer(struct machine *m, struct work *works, uint32_t slot, bo
 
     if (slot >= DEPTH || !w->is_busy)
         fail("a request was answered twice");
-    if (m->queues[0].slots[slot].status != VIRTIO_BLK_S_OK)
-        fail("an I/O error");
+    if (m->queues[0].slots[slot].status != VIRTIO_BLK_S_OK) {
+        if (full_path == NULL || access(full_path, F_OK) != 0 || w->step == READ ||
+            w->step == READ_ZEROS)
+            fail("an I/O error");
+        refusals++;
+        usleep(10000);
+        begin(m, w, slot);
+        return;
+    }
     const uint64_t took = now_ms() - w->since_ms;
     longest_ms = took > longest_ms ? took : longest_ms;
     answers++;
@@ -144,7 +157,7 @@ static bool is_lost(const struct machine *m)
 static bool any_busy(const struct work *works)
 {
     for (uint32_t i = 0; i < DEPTH; i++) {
-        if (works[i].is_busy && now_ms() - works[i].since_ms > STUCK_MS)
+        if (works[i].is_busy && now_ms() - works[i].since_ms > patience_ms)
             fail("a request gets no answer");
     }
     for (uint32_t i = 0; i < DEPTH; i++) {
@@ -180,8 +193,9 @@ static void use(struct machine *m, const char *end)
     }
     if (machine_stop_queue(m, 0) != q->avail->idx)
         fail("the server does not know where it has ended");
-    printf("%llu answers, the longest after %llu ms; the server was lost %u times\n",
-           (unsigned long long)answers, (unsigned long long)longest_ms, losses);
+    printf("{\"answers\": %llu, \"no_space\": %llu, \"gap_max_ms\": %llu, \"servers_lost\": %u}\n",
+           (unsigned long long)answers, (unsigned long long)refusals,
+           (unsigned long long)longest_ms, losses);
 }
 
 /* ---- Break the rules ---- */
@@ -371,9 +385,13 @@ int main(int argc, char **argv)
         break_rules(argv[1]);
         return 0;
     }
+    if (strcmp(argv[2], "endure") == 0 && argc == 5) {
+        patience_ms = WEATHER_MS;
+        full_path = argv[4];
+    }
     machine_init(&m, argv[1], 1, DATA);
     dial(&m);
-    if (strcmp(argv[2], "use") == 0 && argc == 4)
+    if (full_path != NULL || (strcmp(argv[2], "use") == 0 && argc == 4))
         use(&m, argv[3]);
     else if (strcmp(argv[2], "size") == 0 && argc == 4)
         wait_for_size(&m, strtoull(argv[3], NULL, 10));
