@@ -261,6 +261,7 @@ static void draft_init(struct draft *d, const struct store *s, const struct obje
         .flags = RECORD_KEEP,
         .id = o->id,
         .pg = object_pg(s, o),
+        .shard = (uint8_t)o->shard,
         .version = o->version,
     };
     d->is.count = 0;
@@ -484,7 +485,7 @@ static bool compose_record(struct composer *c, struct object *o, bool copy)
     *r = (struct record){.object = o, .seq = ++s->seq_last};
     r->full = d.head.kind == RECORD_FULL;
     r->purge = d.head.kind == RECORD_PURGE;
-    if (map_has_zeros(o->map) && !store_mutated(s, STORE_MUTANT_ZEROS_UNSAID))
+    if ((map_has_zeros(o->map) || o->shard != 0) && !store_mutated(s, STORE_MUTANT_ZEROS_UNSAID))
         s->zeros_block = c->b->first + c->b->count + composer_new_blocks(c, len) - 1;
     r->first_block = composer_put(c, r->seq, s->scratch, len);
     c->bytes += len;

@@ -241,7 +241,7 @@ void record_head_encode(uint8_t *buf, const struct record_head *h)
     put_u16(buf + 6, (uint16_t)h->dedups_count);
     put_u64(buf + 8, h->id.image);
     put_u64(buf + 16, h->id.object);
-    put_u64(buf + 24, h->pg);
+    put_u64(buf + 24, h->pg | (uint64_t)h->shard << 24);
     put_u64(buf + 32, h->version);
     if (h->crcs_count % 2 != 0)
         put_u32(buf + record_crcs_at(h) + h->crcs_count * RECORD_CRC, 0);
@@ -249,12 +249,13 @@ void record_head_encode(uint8_t *buf, const struct record_head *h)
 
 static_assert(RECORD_DEDUPS_MAX <= UINT16_MAX, "the count has 16 bits");
 
-/* Zeros are only what is, never prepared, and there is nothing to check on the device. */
+/* Of zeros there is nothing to check on the device. Only a shard has prepared ones. */
 static bool record_slots_ok(const struct record_head *h, const struct record_run *run,
                             uint64_t blocks)
 {
     if (run->slot == SLOT_ZEROS)
-        return run->settled && !run->prepared && (h->flags & RECORD_PREPARE) == 0;
+        return run->settled &&
+               (h->shard != 0 || (!run->prepared && (h->flags & RECORD_PREPARE) == 0));
     if (run->slot != 0)
         return run->slot + run->count <= blocks;
     return (h->kind == RECORD_DELTA || run->prepared) && !run->settled;
@@ -331,7 +332,8 @@ int record_decode(const uint8_t *buf, uint32_t len, uint64_t blocks, struct reco
         .crcs_count = get_u16(buf + 4),
         .dedups_count = get_u16(buf + 6),
         .id = {get_u64(buf + 8), get_u64(buf + 16)},
-        .pg = get_u64(buf + 24),
+        .pg = get_u64(buf + 24) & ~((uint64_t)UINT8_MAX << 24),
+        .shard = buf[24 + 3],
         .version = get_u64(buf + 32),
     };
     bool both = (out->flags & RECORD_BOTH) != 0;

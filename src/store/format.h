@@ -191,6 +191,7 @@ struct record_head {
     bool has_zeros;        /* found by record_decode() */
     struct store_id id;
     uint64_t pg;
+    uint8_t shard; /* lies in bits 24 to 31 of the PG, which no number of a PG has */
     uint64_t version;
 };
 

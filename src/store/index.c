@@ -123,7 +123,7 @@ static uint32_t pg_take_place(struct store *s, struct pg *pg)
 
 static void pg_add(struct store *s, struct pg *pg, struct object *o)
 {
-    o->pg = pg->index;
+    o->pg = pg->index & 0xffffff;
     o->pg_place = pg_take_place(s, pg);
     pg->places[o->pg_place] = object_handle(s, o);
     pg->objects++;
@@ -497,6 +497,11 @@ void prepared_read(const struct object *o, const struct prepared *p, struct layo
     }
 }
 
+uint32_t prepared_slots(const struct prepared *p)
+{
+    return p->blocks - map_zeros(p->map, p->runs);
+}
+
 struct prepared *prepared_make(struct store *s, struct object *o, uint64_t version,
                                const struct layout *changes, const uint64_t *touched)
 {
@@ -508,7 +513,7 @@ struct prepared *prepared_make(struct store *s, struct object *o, uint64_t versi
     memcpy(p->touched, touched, sizeof(p->touched));
     p->map = map_pack(NULL, &p->runs, &p->blocks, changes);
     s->maps_bytes += map_bytes(p->runs, p->blocks) + sizeof(*p);
-    slots_count(s, o->id.image, 0, p->blocks);
+    slots_count(s, o->id.image, 0, prepared_slots(p));
     x->prepared = p;
     return p;
 }
@@ -519,7 +524,7 @@ void prepared_free(struct store *s, struct object *o)
     struct prepared *p = x->prepared;
 
     s->maps_bytes -= map_bytes(p->runs, p->blocks) + sizeof(*p);
-    slots_count(s, o->id.image, p->blocks, 0);
+    slots_count(s, o->id.image, prepared_slots(p), 0);
     free(p->map);
     free(p);
     x->prepared = NULL;
@@ -566,7 +571,8 @@ void index_deinit(struct store *s)
 
 /* ---- Looking ---- */
 
-static void object_show(const struct store *s, const struct object *o, struct store_object *out)
+static void object_show_committed(const struct store *s, const struct object *o,
+                                  struct store_object *out)
 {
     const struct work *x = object_work(s, o);
 
@@ -578,8 +584,45 @@ static void object_show(const struct store *s, const struct object *o, struct st
         .waits = x != NULL && x->deferred_states > 0,
         .prepared = x != NULL && x->prepared != NULL ? x->prepared->version : 0,
         .dedups = x != NULL ? x->dedups_count : 0,
+        .shard = (uint8_t)o->shard,
     };
     map_present(o->map, o->runs, out->present);
+}
+
+/* A copy that waits for room will take the place of what is prepared, and shows already. */
+static void object_show(const struct store *s, const struct object *o, struct store_object *out)
+{
+    uint64_t written[STORE_BLOCKS_MAX / 64];
+
+    object_show_committed(s, o, out);
+    if (out->prepared == 0 || out->waits)
+        return;
+    const struct prepared *p = object_work(s, o)->prepared;
+    out->version = p->version;
+    out->deleted = p->deleted;
+    map_present(p->map, p->runs, written);
+    for (uint32_t i = 0; i < COUNT_OF(written); i++)
+        out->present[i] = (p->clear ? 0 : out->present[i] & ~p->touched[i]) | written[i];
+}
+
+bool store_lookup_committed(struct store *s, const struct store_id *id, struct store_object *out)
+{
+    const struct object *o = object_find(s, id);
+
+    if (o == NULL || object_is_hidden(s, o))
+        return false;
+    object_show_committed(s, o, out);
+    return true;
+}
+
+void store_prepared_range(struct store *s, const struct store_id *id, uint32_t *first,
+                          uint32_t *count)
+{
+    const uint64_t *touched = object_work(s, object_find(s, id))->prepared->touched;
+    const uint32_t end = bitmap_end(touched);
+
+    *first = end == 0 ? 0 : bitmap_next(touched, 0);
+    *count = end - *first;
 }
 
 bool store_lookup(struct store *s, const struct store_id *id, struct store_object *out)

@@ -865,7 +865,7 @@ static void image_count(struct inspect *in, struct object *o)
     image->blocks += object_slots(o);
     if (x != NULL && x->prepared != NULL) {
         image->prepared++;
-        image->blocks += x->prepared->blocks;
+        image->blocks += prepared_slots(x->prepared);
         in->report.prepared++;
     }
 }

@@ -193,6 +193,8 @@ struct inspect_object {
     uint32_t prepared_blocks;
     const struct layout *now;     /* until the call returns */
     const struct layout *changes; /* … the prepared version's */
+    const struct layout *next;    /* … and all that the object has with them */
+    uint8_t shard;                /* 1 + its position; 0: a whole copy */
 };
 
 /* In the order of their newest full records. */

@@ -126,7 +126,7 @@ static void object_visit(struct inspect *in, const struct object *o,
 {
     const struct work *x = object_work(in->s, o);
     const struct prepared *p = x == NULL ? NULL : x->prepared;
-    struct layout now, changes;
+    struct layout now, changes, next;
     struct inspect_object out = {
         .id = o->id,
         .pg = object_pg(in->s, o),
@@ -137,12 +137,15 @@ static void object_visit(struct inspect *in, const struct object *o,
         .full_block = object_full(in->s, o),
         .now = &now,
         .changes = &changes,
+        .next = p != NULL ? &next : &now,
+        .shard = (uint8_t)o->shard,
     };
 
     changes.count = 0;
     object_read(o, &now);
     if (p != NULL) {
         prepared_changes(p, &changes);
+        prepared_read(o, p, &next);
         out.prepared = p->version;
         out.prepared_clear = p->clear;
         out.prepared_deleted = p->deleted;

@@ -73,8 +73,9 @@ struct object {
     struct map *map;
     uint32_t by_id;              /* the next of the same bucket */
     uint32_t age_prev, age_next; /* store.age: by its newest full record that is composed */
-    uint32_t pg;                 /* in store.pgs_by_index */
-    uint32_t pg_place;           /* in the PG's places */
+    uint32_t pg : 24;            /* in store.pgs_by_index */
+    uint32_t shard : 8;
+    uint32_t pg_place;   /* in the PG's places */
     uint32_t full_place; /* where in the ring its newest full record begins that is composed */
     uint32_t work;
     uint32_t runs : 9, blocks : 9; /* of the map */
@@ -429,6 +430,7 @@ void prepared_changes(const struct prepared *p, struct layout *out);
 struct prepared *prepared_make(struct store *s, struct object *o, uint64_t version,
                                const struct layout *changes, const uint64_t *touched);
 void prepared_free(struct store *s, struct object *o);
+uint32_t prepared_slots(const struct prepared *p);
 void object_forget(struct object *o);
 /* Its newest full record begins in this block of the ring (0: it has none), composed or found. */
 void object_set_full(struct store *s, struct object *o, uint64_t block);

@@ -72,8 +72,11 @@ static uint64_t read_owner(const struct store_read *r, uint32_t block)
         const struct object *o = read_object(r, image);
         if (o == NULL)
             continue;
+        const struct work *x = object_work(r->store, o);
         map_read(o->map, o->runs, block, 1, &slot, &crc);
-        if (slot == r->slots[block - r->offset / STORE_BLOCK])
+        if (slot == r->slots[block - r->offset / STORE_BLOCK] ||
+            (r->newest && x != NULL && x->prepared != NULL &&
+             bitmap_has(x->prepared->touched, block)))
             return image;
     }
     return r->id.image;
@@ -179,13 +182,30 @@ static bool read_is_blocked(const struct store_read *r, const struct work *x)
     return false;
 }
 
+static bool read_is_of_prepared(const struct store_read *r, const struct work *x)
+{
+    return r->newest && x != NULL && x->prepared != NULL;
+}
+
+static void read_find_prepared(const struct store_read *r, const struct object *o, uint64_t *slots,
+                               uint32_t *crcs)
+{
+    const uint32_t first = r->offset / STORE_BLOCK;
+    struct layout l;
+
+    prepared_read(o, object_work(r->store, o)->prepared, &l);
+    for (uint32_t i = 0; i < r->len / STORE_BLOCK; i++) {
+        slots[i] = layout_slot(&l, first + i);
+        crcs[i] = l.crcs[first + i];
+    }
+}
+
 /* Where its blocks lie; 0, or -ENOENT. */
 static int read_find(struct store_read *r, const struct object *o, const struct work *x)
 {
     uint32_t first = r->offset / STORE_BLOCK, count = r->len / STORE_BLOCK;
-    struct layout l;
 
-    if (!r->prepared) {
+    if (!r->prepared && !read_is_of_prepared(r, x)) {
         map_read(o->map, o->runs, first, count, r->slots, r->expected);
         r->version = o->version; /* not that of writes that wait for room: this is not their data */
         if (x != NULL && store_mutated(r->store, STORE_MUTANT_READ_VERSION))
@@ -194,11 +214,7 @@ static int read_find(struct store_read *r, const struct object *o, const struct 
     }
     if (x == NULL || x->prepared == NULL)
         return -ENOENT;
-    prepared_read(o, x->prepared, &l);
-    for (uint32_t i = 0; i < count; i++) {
-        r->slots[i] = layout_slot(&l, first + i);
-        r->expected[i] = l.crcs[first + i];
-    }
+    read_find_prepared(r, o, r->slots, r->expected);
     r->version = x->prepared->version;
     return 0;
 }
@@ -231,7 +247,10 @@ static bool read_find_below(struct store_read *r)
             continue;
         if (read_must_wait(r, object_work(r->store, o)))
             return false;
-        map_read(o->map, o->runs, first, count, slots, crcs);
+        if (read_is_of_prepared(r, object_work(r->store, o)))
+            read_find_prepared(r, o, slots, crcs);
+        else
+            map_read(o->map, o->runs, first, count, slots, crcs);
         for (uint32_t i = 0; i < count; i++) {
             if (r->slots[i] == 0) {
                 r->slots[i] = slots[i];

@@ -391,9 +391,18 @@ static void replay_purge(struct replay *r, struct object *o)
 static void replay_note_drop(struct replay *r)
 {
     const struct object *o = object_find(r->s, &r->head.id);
-    uint64_t had = o != NULL ? o->version : 0, first = r->head.version;
+    const struct work *x = o != NULL ? object_work(r->s, o) : NULL;
+    const uint64_t had = x != NULL && x->prepared != NULL ? x->prepared->version
+                         : o != NULL                      ? o->version
+                                                          : 0;
+    uint64_t first = r->head.version;
+    struct record_prepared both;
 
-    if (first == had || first == 0)
+    if ((r->head.flags & RECORD_BOTH) != 0 && first <= had) {
+        record_prepared_get(r->s->scratch, &r->head, &both);
+        first = both.version;
+    }
+    if (first == had || first == 0 || (r->head.shard != 0 && first < had))
         return;
     for (uint32_t i = 0; i < r->head.dedups_count; i++) {
         struct store_dedup d;
@@ -459,6 +468,7 @@ int replay_apply(struct replay *r, bool matches)
         return 0;
     }
     struct object *o = object_get(s, &r->head.id, r->head.pg);
+    o->shard = r->head.shard;
     object_work_make(s, o);
     switch (r->head.kind) {
     case RECORD_FULL:

@@ -235,8 +235,8 @@ enum store_write_kind {
      * and PURGE forget it.
      */
     STORE_PREPARE,  /* data, or holes (`zero`), for whole blocks; or a tombstone (`deleted`); or,
-                       with  len 0, the version alone. An older prepared version is committed by it,
-                       the  same one replaced. -ESTALE: `version` is not above what is */
+                       with len 0, the version alone. An older prepared version is committed by it,
+                       the same one replaced. -ESTALE: `version` is not above what is */
     STORE_COMMIT,   /* the prepared `version` is what is. 0 also if it, or a later one, was before;
                        -ENOENT: it was never prepared */
     STORE_ROLLBACK, /* the prepared `version` is forgotten. 0 also if there is none; -ESTALE: it is
@@ -264,7 +264,8 @@ struct store_write {
     uint64_t present[STORE_BLOCKS_MAX / 64]; /* REPLACE: which blocks there are */
     bool deleted;                            /* REPLACE, PREPARE */
     bool zero;                               /* PREPARE: the range becomes holes; no data */
-    bool covers;           /* REPLACE: blocks of zeros take no slot, as after COVER */
+    bool covers;           /* REPLACE, PREPARE: blocks of zeros take no slot, as after COVER */
+    uint8_t shard;         /* REPLACE, PREPARE: kept with the object; 0: it is a whole copy */
     uint64_t client, seq;  /* WRITE, ZERO, COVER, DELETE, PREPARE: dedup record stored with it;
                               client 0: none */
     uint64_t client_floor; /* … with it, what is known of the client's floor, seq at most; 0:
@@ -317,6 +318,7 @@ struct store_read {
     void *buf;            /* page-aligned, len bytes; holes are zeroed */
     uint32_t *crcs; /* room for one per block; holes: crc32c_block() of zeros (optional: NULL) */
     bool prepared;  /* of the prepared version, on top of what is; -ENOENT if there is none */
+    bool newest;    /* … if there is one, also in what is below */
     /* Optional. Where this object has holes, the object of that number in another image is looked
      * at, and then in the next one: what `below` says. It says 0 after the last one. */
     uint64_t (*below)(const void *arg, uint64_t image);
@@ -347,6 +349,7 @@ void store_read_start(struct store *s, struct store_read *r);
 
 /* ---- Looking at the index: immediate ---- */
 
+/* As its newest version has it, which may be a prepared one. */
 struct store_object {
     struct store_id id;
     uint64_t pg;
@@ -356,10 +359,16 @@ struct store_object {
     uint64_t present[STORE_BLOCKS_MAX / 64];
     uint64_t prepared; /* version; 0: none. It shows once its write's turn has come */
     uint32_t dedups;   /* records of requests it has */
+    uint8_t shard;     /* as it was last written */
 };
 
 /* False: never heard of. */
 bool store_lookup(struct store *s, const struct store_id *id, struct store_object *out);
+/* The same as it would be after a ROLLBACK, but for `prepared` and `dedups`. */
+bool store_lookup_committed(struct store *s, const struct store_id *id, struct store_object *out);
+/* The blocks that its prepared version writes, or makes holes of. */
+void store_prepared_range(struct store *s, const struct store_id *id, uint32_t *first,
+                          uint32_t *count);
 
 /*
  * A number that stands for an object's contents: made of its version and the checksums of its

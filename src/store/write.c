@@ -75,7 +75,7 @@ static void write_count_blocks(struct store_write *w)
     for (uint32_t i = 0; w->kind == STORE_REPLACE && i < COUNT_OF(w->present); i++)
         w->blocks += (uint32_t)__builtin_popcountll(w->present[i]);
     w->data_blocks = w->kind == STORE_COVER ? 0 : w->blocks;
-    if (w->kind == STORE_REPLACE && w->covers)
+    if ((w->kind == STORE_REPLACE || w->kind == STORE_PREPARE) && w->covers)
         w->data_blocks -= write_find_zeros(w);
 }
 
@@ -210,7 +210,8 @@ static int write_admit(struct store *s, struct store_write *w, const struct obje
     struct growth g = write_growth(w, o, x);
     uint32_t bytes = write_new_bytes(w, o, x, g.blocks);
     uint32_t dedups = write_dedups(w), had = x == NULL ? 0 : x->dedups_count + x->promised_dedups;
-    bool grows = w->kind == STORE_WRITE || w->kind == STORE_COVER || w->kind == STORE_PREPARE;
+    bool grows = w->kind == STORE_WRITE || w->kind == STORE_COVER ||
+                 (w->kind == STORE_PREPARE && w->blocks > 0);
     uint64_t limit = grows ? write_log_limit(s) : s->live_limit;
 
     if (s->failed != 0)
@@ -333,13 +334,13 @@ static void write_place_data(struct store *s, struct store_write *w, struct layo
     }
 }
 
-/* The blocks of a copy, which replace all there were. */
-static void write_place_copy(const struct store_write *w, struct layout *l)
+/* Its data, in order, to these blocks, where nothing is. */
+static void write_place_at(const struct store_write *w, const uint64_t *blocks, struct layout *l)
 {
     const struct room *room = w->room;
-    uint32_t b = bitmap_next(w->present, 0), run = 0, k = 0;
+    uint32_t b = bitmap_next(blocks, 0), run = 0, k = 0;
 
-    for (uint32_t n = 0; n < w->blocks; n++, b = bitmap_next(w->present, b + 1)) {
+    for (uint32_t n = 0; n < w->blocks; n++, b = bitmap_next(blocks, b + 1)) {
         if (write_covers(w, n)) {
             layout_set(l, b, SLOT_ZEROS, w->crcs[n]);
             continue;
@@ -427,7 +428,7 @@ static void write_prepare(struct store *s, struct store_write *w, struct object 
     else if (x->prepared != NULL)
         write_commit(s, w, o, x);
     bitmap_set(touched, w->offset / STORE_BLOCK, w->len / STORE_BLOCK);
-    write_place_data(s, w, &l, w->offset / STORE_BLOCK);
+    write_place_at(w, touched, &l);
     struct prepared *p = prepared_make(s, o, w->version, &l, touched);
     p->clear = w->deleted;
     p->deleted = w->deleted;
@@ -494,7 +495,7 @@ static void write_change_blocks(struct store *s, struct store_write *w, struct o
     case STORE_DELETE:
     case STORE_REPLACE:
         write_clear(s, w, &l, 0, STORE_BLOCKS_MAX);
-        write_place_copy(w, &l);
+        write_place_at(w, w->present, &l);
         break;
     case STORE_DEDUP:
     case STORE_PURGE:
@@ -527,6 +528,8 @@ static void write_change_object(struct store *s, struct store_write *w, struct o
     o->full_needed = o->full_needed || was_gone || w->kind == STORE_REPLACE;
     if (w->kind == STORE_REPLACE)
         write_rollback(s, w, o, x);
+    if (w->kind == STORE_REPLACE || w->kind == STORE_PREPARE)
+        o->shard = w->shard;
     if (write_is_step(w))
         write_step(s, w, o, x);
     else if (w->kind != STORE_DEDUP)
@@ -664,6 +667,7 @@ static void write_check(const struct store_write *w)
         check(w->client == 0);
     }
     check(w->kind != STORE_PREPARE || !w->deleted || w->len == 0);
+    check(w->kind != STORE_PREPARE || !w->covers || w->shard != 0);
     check(!write_is_step(w) || w->version > 0);
     check(w->kind != STORE_REPLACE || !w->deleted || w->blocks == 0);
 }

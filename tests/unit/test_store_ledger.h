@@ -281,7 +281,7 @@ static inline bool shape_matches(struct ledger *l, struct store *s, uint32_t ite
     struct store_id id = {1, item_object(item)};
     struct store_object o;
 
-    if (!store_lookup(s, &id, &o))
+    if (!store_lookup_committed(s, &id, &o))
         return !shape->there || shape_is_trimmable(l, item, shape);
     return shape->there && o.version == shape->version && o.deleted == shape->deleted &&
            o.prepared == shape->pending.version && o.pg == item_pg(item) &&
@@ -382,7 +382,8 @@ static inline bool ledger_check(struct ledger *l, struct world *w, bool adopt)
         int k = ledger_find(l, w->store, i);
         if (k < 0) {
             struct store_object o = {0};
-            bool there = store_lookup(w->store, &(struct store_id){1, item_object(i)}, &o);
+            bool there =
+                store_lookup_committed(w->store, &(struct store_id){1, item_object(i)}, &o);
             ledger_fault(l, "object %u is in no state from %u to %u (%s, version %llu)", i,
                          it->acked, it->count - 1, there ? "there" : "not there",
                          (unsigned long long)o.version);
@@ -676,7 +677,7 @@ static inline void ledger_start_write(struct ledger *l, const struct step *st)
     /* A tombstone that was forgotten: what comes now begins from nothing, though a restart may
      * still find it. */
     if (shape_is_trimmable(l, st->item, item_newest(it)) &&
-        !store_lookup(l->w->store, &(struct store_id){1, item_object(st->item)}, &o))
+        !store_lookup_committed(l->w->store, &(struct store_id){1, item_object(st->item)}, &o))
         *item_push(it) = (struct shape){0};
     struct shape *shape = item_push(it);
     shape_drop_floored(l, shape);

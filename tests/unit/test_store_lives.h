@@ -255,7 +255,7 @@ static inline bool state_matches(struct life *l, const struct model *m, const st
 {
     struct store_object o;
 
-    if (!store_lookup(l->w.store, &m->id, &o))
+    if (!store_lookup_committed(l->w.store, &m->id, &o))
         return !s->there || state_is_trimmable(l, m, s);
     /* A rollback forgets an object that nothing is left of; to a restarted store, which was not
      * told the floors yet, old requests are left. */
@@ -571,7 +571,8 @@ static inline void life_write(struct life *l)
     struct model *m = &l->models[s->object];
     /* A tombstone that was forgotten: what comes now begins from nothing, though a restart may
      * still find it. */
-    if (state_is_trimmable(l, m, model_newest(m)) && !store_lookup(l->w.store, &m->id, &o))
+    if (state_is_trimmable(l, m, model_newest(m)) &&
+        !store_lookup_committed(l->w.store, &m->id, &o))
         *model_push(m) = (struct state){0};
     struct state *state = model_push(m);
     state_drop_floored(l, state);
@@ -822,7 +823,7 @@ static inline void life_check_object(struct life *l, uint32_t i)
         return;
     }
     struct store_object o = {0};
-    bool there = store_lookup(l->w.store, &m->id, &o);
+    bool there = store_lookup_committed(l->w.store, &m->id, &o);
     fault(
         l,
         "boot %u: object %u is in no state from %u to %u (%s, version %llu, blocks %d, %u dedups)",

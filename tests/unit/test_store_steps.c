@@ -8,7 +8,7 @@ static struct store_object lookup(struct world *w)
 {
     struct store_object o = {0};
 
-    assert_true(store_lookup(w->store, &(struct store_id){1, OBJECT}, &o));
+    assert_true(store_lookup_committed(w->store, &(struct store_id){1, OBJECT}, &o));
     return o;
 }
 
@@ -16,7 +16,7 @@ static bool exists(struct world *w)
 {
     struct store_object o;
 
-    return store_lookup(w->store, &(struct store_id){1, OBJECT}, &o);
+    return store_lookup_committed(w->store, &(struct store_id){1, OBJECT}, &o);
 }
 
 /* ---- Steps in one line ---- */
@@ -177,6 +177,45 @@ static void holes_may_be_prepared(void **state)
                               .slots = 4});
     assert_int_equal(step(&w, STORE_COMMIT, 20), 0);
     expect(&w, used, &(struct expected){.version = 20, .is = {100, 0, 0, 103}, .slots = 2});
+    world_deinit(&w);
+}
+
+/* Rows 4 and 5 as the shard of position 4: data, and zeros that take no slot. */
+static void a_shard_shows_its_newest_version_and_keeps_its_position(void **state)
+{
+    const struct store_id id = {1, OBJECT};
+    struct store_object newest;
+    uint32_t first, count;
+    struct world w;
+    (void)state;
+
+    begin(&w, 30);
+    struct op *op = op_new(&w);
+    op_prepare_step(op, 20, 4, 2, 200);
+    memset(op->data + STORE_BLOCK, 0, STORE_BLOCK);
+    op->crcs[1] = crc32c_block(1, OBJECT, 5, op->data + STORE_BLOCK, STORE_BLOCK);
+    op->w.covers = true;
+    op->w.shard = 5;
+    assert_int_equal(op_run(op), 0);
+    op_free(op);
+    for (int pass = 0; pass < 6; pass++) {
+        if (pass == 3)
+            assert_int_equal(step(&w, STORE_COMMIT, 20), 0);
+        assert_true(store_lookup(w.store, &id, &newest));
+        assert_int_equal(newest.version, 20);
+        assert_int_equal(newest.shard, 5);
+        assert_int_equal(newest.present[0], 0x3f);
+        assert_int_equal(newest.pg, lookup(&w).pg);
+        assert_int_equal(lookup(&w).present[0], pass < 3 ? 0xf : 0x3f);
+        assert_int_equal(store_image_blocks(w.store, 1), 5);
+        assert_int_equal(read_one(&w, 4, pass < 3, 0), 200);
+        assert_int_equal(read_one(&w, 5, pass < 3, 0), 0);
+        if (pass < 3) {
+            store_prepared_range(w.store, &id, &first, &count);
+            assert_true(first == 4 && count == 2);
+        }
+        assert_int_equal(world_restart(&w, pass % 2 == 0), 0);
+    }
     world_deinit(&w);
 }
 
@@ -647,12 +686,12 @@ static void what_was_answered_shows_though_others_wait(void **state)
             later->w.dedups_count = 1;
             store_write_start(w.store, &later->w);
         }
-        assert_true(store_lookup(w.store, &(struct store_id){1, 5}, &o));
+        assert_true(store_lookup_committed(w.store, &(struct store_id){1, 5}, &o));
         world_run(&w, 100 * 1000);
     }
     assert_true(world_wait(&w, &step->done, NS_PER_S));
     assert_int_equal(step->w.result, 0);
-    assert_true(store_lookup(w.store, &(struct store_id){1, 5}, &o));
+    assert_true(store_lookup_committed(w.store, &(struct store_id){1, 5}, &o));
     assert_int_equal(o.version, 6);
     assert_int_equal(o.prepared, 0);
     assert_true(world_wait(&w, &later->done, NS_PER_S));
@@ -733,7 +772,7 @@ static void what_is_read_is_of_the_version_that_comes_with_it(void **state)
     slots_squeeze(&w);
     op_prepare_range(later, STORE_WRITE, OBJECT, 2, 0, 2, 200);
     store_write_start(w.store, &later->w);
-    assert_true(store_lookup(w.store, &(struct store_id){1, OBJECT}, &o));
+    assert_true(store_lookup_committed(w.store, &(struct store_id){1, OBJECT}, &o));
     assert_true(o.version == 2 && o.waits);
     assert_int_equal(op_read(read, OBJECT, 0, 2), 0);
     assert_true(block_is(read->data, 100) && read->r.version == 1);
@@ -742,7 +781,7 @@ static void what_is_read_is_of_the_version_that_comes_with_it(void **state)
         slots_mark(&w.store->slots, w.store->slots.count - i, false);
     store_wake(w.store);
     assert_true(world_wait(&w, &later->done, NS_PER_S));
-    assert_true(store_lookup(w.store, &(struct store_id){1, OBJECT}, &o));
+    assert_true(store_lookup_committed(w.store, &(struct store_id){1, OBJECT}, &o));
     assert_true(o.version == 2 && !o.waits && o.present[0] == 3);
     assert_int_equal(op_read(read, OBJECT, 0, 2), 0);
     assert_true(block_is(read->data, 200) && read->r.version == 2);
@@ -757,6 +796,7 @@ int main(void)
         cmocka_unit_test(a_prepared_version_lies_beside_what_is_until_it_is_committed),
         cmocka_unit_test(a_rollback_leaves_what_was_and_its_slots),
         cmocka_unit_test(holes_may_be_prepared),
+        cmocka_unit_test(a_shard_shows_its_newest_version_and_keeps_its_position),
         cmocka_unit_test(a_version_alone_may_be_prepared),
         cmocka_unit_test(a_delete_may_be_prepared),
         cmocka_unit_test(a_later_prepare_commits_an_earlier_one_and_replaces_itself),
