@@ -128,10 +128,26 @@ static uint32_t find_heir(const struct map_osd *osds, uint32_t count, const stru
     return heir;
 }
 
+/* A pool that nobody could ever read again without the OSD: k shards of a PG would not be left. */
+static bool find_ruined(struct meta_state *s, const uint64_t *pgs, uint32_t count, uint32_t osd,
+                        struct map_pool *pool)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct map_pg g;
+        bool found =
+            state_pg_get(s, pgs[i], &g) && state_pool_get(s, (uint32_t)(pgs[i] >> 32), pool);
+        check(found);
+        if (g.set_count <= pool->data_shards && map_pg_has(&g, osd))
+            return true;
+    }
+    return false;
+}
+
 static bool may_go(struct meta_state *s, const struct meta_command *c, const struct map_osd *o,
                    const uint64_t *pgs, uint32_t count, struct meta_result *r)
 {
     uint32_t dependent = count_dependent(s, pgs, count, o->id);
+    struct map_pool ruined;
 
     if (dependent == 0)
         return true;
@@ -141,6 +157,11 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
     else if (!c->lost)
         meta_result_set(r, -EBUSY, "%u placement groups may still need what is on osd.%u",
                         dependent, o->id);
+    else if (find_ruined(s, pgs, count, o->id, &ruined))
+        meta_result_set(r, -ENODATA,
+                        "without osd.%u too few shards of pool %.64s are left: bring it back, or "
+                        "delete the pool",
+                        o->id, ruined.name);
     return r->code == 0;
 }
 

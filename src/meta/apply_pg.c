@@ -263,6 +263,48 @@ void apply_pg_forget(struct meta_state *s, struct map_pg *g, uint32_t osd, uint3
     state_pg_put(s, g);
 }
 
+/* ---- Positions of a coded PG (E2) ---- */
+
+/* Each newcomer names a position of its own: the one that it had, if it is still a holder. */
+static bool positions_fit(const struct map_pg *g, const struct meta_pg_change *c,
+                          const uint32_t *newcomers, uint8_t count)
+{
+    if (c->positions_count != (g->holders_count > 0 ? count : 0))
+        return false;
+    for (uint8_t i = 0; i < c->positions_count; i++) {
+        const uint32_t position = c->positions[i], had = map_pg_position(g, newcomers[i]);
+        if (position >= g->holders_count || has(c->positions, i, position) ||
+            (had < g->holders_count && had != position))
+            return false;
+        const uint32_t holder = g->holders[position];
+        if (holder != newcomers[i] && (holder == g->primary || has(c->set, c->set_count, holder)))
+            return false;
+    }
+    return true;
+}
+
+/* A row speaks of the position that its OSD holds: it goes with that. */
+static void positions_give(struct map_pg *g, const struct meta_pg_change *c,
+                           const uint32_t *newcomers)
+{
+    for (uint8_t i = 0; i < c->positions_count; i++) {
+        uint32_t *holder = &g->holders[c->positions[i]];
+        MARK_IF(*holder != newcomers[i], position_changes_hands);
+        if (RULE(row_of_position))
+            stale_remove(g, *holder);
+        *holder = newcomers[i];
+    }
+}
+
+static uint32_t data_shards_of(struct meta_state *s, const struct map_pg *g)
+{
+    struct map_pool p;
+    bool found = state_pool_get(s, (uint32_t)(g->id >> 32), &p);
+
+    check(found);
+    return p.data_shards;
+}
+
 /* ---- Conditions ---- */
 
 /* The sender is the primary of this epoch, in its present life. */
@@ -303,7 +345,8 @@ static bool activate_fits(struct meta_state *s, const struct map_pg *g,
         if (!has(c->joiners, c->joiners_count, c->set[i]) && !has(g->set, g->set_count, c->set[i]))
             return false;
     }
-    return set_is_large_enough(s, g, c->set_count);
+    return positions_fit(g, c, c->joiners, c->joiners_count) &&
+           set_is_large_enough(s, g, c->set_count);
 }
 
 static bool shrink_fits(struct meta_state *s, const struct map_pg *g,
@@ -328,7 +371,8 @@ static bool grow_fits(struct meta_state *s, const struct map_pg *g, const struct
 
     if (!is_from_primary(s, g, c) || !g->active || c->set_count != 1)
         return false;
-    if (has(g->set, g->set_count, c->set[0]) || g->set_count == META_REPLICAS_MAX)
+    if (has(g->set, g->set_count, c->set[0]) || !positions_fit(g, c, c->set, 1) ||
+        (g->set_count == META_REPLICAS_MAX && g->holders_count == 0))
         return false;
     return state_osd_get(s, c->set[0], &o) && o.up &&
            (o.incarnation == c->osd_incarnation || MUTANT(grow_of_any_life));
@@ -344,6 +388,7 @@ static bool pg_activate(struct meta_state *s, struct map_pg *g, const struct met
     MARK_IF(c->set_count < g->set_count, pg_becomes_active_with_fewer);
     MARK_IF(c->joiners_count > 0, pg_becomes_active_with_joiners);
     set_members(g, c->set, c->set_count, c->version);
+    positions_give(g, c, c->joiners);
     for (uint8_t i = 0; i < g->set_count; i++)
         stale_remove(g, g->set[i]);
     g->activated = g->epoch;
@@ -370,8 +415,13 @@ static bool pg_grow(struct meta_state *s, struct map_pg *g, const struct meta_pg
         return false;
     MARK(pg_grows);
     memcpy(set, g->set, sizeof(set));
-    set[g->set_count] = c->set[0];
-    set_members(g, set, (uint8_t)(g->set_count + 1), 0);
+    uint8_t count = g->set_count;
+    if (c->positions_count > 0)
+        count = list_without(set, count, g->holders[c->positions[0]]);
+    MARK_IF(count < g->set_count, pg_exchanges_a_member);
+    set[count] = c->set[0];
+    set_members(g, set, (uint8_t)(count + 1), 0);
+    positions_give(g, c, c->set);
     bump(g);
     return true;
 }
@@ -414,7 +464,7 @@ static bool pg_expel(struct meta_state *s, struct map_pg *g, const struct meta_p
     uint8_t kept = 0;
 
     if (!is_from_primary(s, g, c) || g->active || c->set_count != 1 || c->set[0] == g->primary ||
-        !has(g->set, g->set_count, c->set[0]))
+        !has(g->set, g->set_count, c->set[0]) || g->set_count <= data_shards_of(s, g))
         return false;
     MARK(pg_expels);
     for (uint8_t i = 0; i < g->set_count; i++) {

@@ -10,11 +10,21 @@
 #include "meta/placement.h"
 #include "meta/state_internal.h"
 
+enum { CODED_OBJECT_SIZE_MIN = 128 << 10 }; /* has a chunk for each of its data shards (E1) */
 enum { OBJECT_SIZE_MIN = 4096, DEFAULT_PG_COUNT = 64, DEFAULT_OBJECT_SIZE = 128 << 10 };
 
 static bool copies_are_valid(const struct meta_command *c, struct meta_result *r)
 {
-    if (c->replicas < 1 || c->replicas > META_REPLICAS_MAX)
+    if (c->data_shards != 0 &&
+        (c->data_shards < 2 || c->replicas <= c->data_shards || c->replicas > META_REPLICAS_MAX))
+        meta_result_set(
+            r, -EINVAL,
+            "a code has at least 2 shards of data and 1 of parity, and %d in all at most",
+            META_REPLICAS_MAX);
+    else if (c->data_shards != 0 && (c->min_size < c->data_shards || c->min_size > c->replicas))
+        meta_result_set(r, -EINVAL, "min_size is %u to %u for this code", c->data_shards,
+                        c->replicas);
+    else if (c->replicas < 1 || c->replicas > META_REPLICAS_MAX)
         meta_result_set(r, -EINVAL, "a pool has 1 to %d replicas", META_REPLICAS_MAX);
     else if (c->min_size < 1 || c->min_size > c->replicas)
         meta_result_set(r, -EINVAL, "min_size is 1 to the number of replicas");
@@ -61,6 +71,8 @@ static bool pool_is_valid(const struct meta_command *c, struct meta_result *r)
     else if (c->object_size < OBJECT_SIZE_MIN || c->object_size > META_OBJECT_SIZE_MAX ||
              (c->object_size & (c->object_size - 1)) != 0)
         meta_result_set(r, -EINVAL, "the object size is a power of two, 4 KiB to 1 MiB");
+    else if (c->data_shards != 0 && c->object_size < CODED_OBJECT_SIZE_MIN)
+        meta_result_set(r, -EINVAL, "objects of a coded pool have at least 128 KiB");
     return r->code == 0;
 }
 
@@ -107,6 +119,10 @@ static void create_pgs(struct meta_state *s, const struct map_pool *p,
         check(pgs[i].count == p->replicas);
         g.target_count = g.set_count = pgs[i].count;
         memcpy(g.target, pgs[i].osds, sizeof(g.target));
+        if (p->data_shards != 0) {
+            g.holders_count = g.target_count;
+            memcpy(g.holders, g.target, sizeof(g.holders));
+        }
         for (uint8_t k = 0; k < g.set_count; k++) { /* S is kept by id */
             uint8_t at = k;
             for (; at > 0 && g.set[at - 1] > g.target[k]; at--)
@@ -137,11 +153,11 @@ static uint32_t make_pool(struct meta_state *s, struct map_pool *p)
 static void say_too_few(const struct meta_command *c, uint32_t domains, struct meta_result *r)
 {
     meta_result_set(r, -ENODEV,
-                    "hosts that have an OSD%s that is up: %u are needed for as many copies, "
+                    "hosts that have an OSD%s that is up: %u are needed for as many %s, "
                     "and there are %u",
                     c->class[0] != '\0' || c->tags[0] != '\0' ? " of this class and with these tags"
                                                               : "",
-                    c->replicas, domains);
+                    c->replicas, c->data_shards != 0 ? "shards" : "copies", domains);
 }
 
 void apply_pool_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -152,7 +168,8 @@ void apply_pool_create(struct meta_state *s, const struct meta_command *c, struc
                          .pg_count = c->pg_count,
                          .object_size = c->object_size,
                          .domain = (uint8_t)c->domain,
-                         .quota = c->quota};
+                         .quota = c->quota,
+                         .data_shards = c->data_shards};
     const uint32_t pgs_max =
         s->cluster.feature_level >= META_LEVEL_SPLIT ? META_PGS_MAX : META_PGS_NEW_MAX;
 
@@ -244,7 +261,8 @@ static struct meta_command pool_wants(const struct map_pool *p, const struct met
         w.domain = p->domain;
     if (w.quota == META_QUOTA_KEPT)
         w.quota = p->quota;
-    if (w.min_size == 0 && min_size == map_usual_min_size(p->replicas))
+    w.data_shards = p->data_shards;
+    if (w.min_size == 0 && p->data_shards == 0 && min_size == map_usual_min_size(p->replicas))
         w.min_size = map_usual_min_size(w.replicas);
     else if (w.min_size == 0)
         w.min_size = min_size < w.replicas ? min_size : w.replicas;
@@ -259,6 +277,11 @@ void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct m
     if (!pool_find(s, c, &p, r))
         return;
     const struct meta_command wants = pool_wants(&p, c);
+    if (p.data_shards != 0 && wants.replicas != p.replicas) {
+        meta_result_set(r, -EINVAL,
+                        "a coded pool keeps the number of shards that it was made with");
+        return;
+    }
     if (!copies_are_valid(&wants, r))
         return;
     old = p;

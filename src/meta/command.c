@@ -23,7 +23,7 @@
  *
  *     osds     array of [osd, incarnation, dead]
  *     changes  array of [kind, pg, epoch, primary, primary incarnation, [set], [joiners],
- *              osd incarnation, version]
+ *              osd incarnation, version], and [positions] if there are any
  *     targets  array of [pg, [osds]]
  *     addr     [bin16 ip, port]
  *     network  [bin16 ip, bits]
@@ -72,7 +72,7 @@ static const struct field {
     FIELD(tags, TYPE_TEXT),         FIELD(was, TYPE_TEXT),        FIELD(quota, TYPE_U64),
     FIELD(set, TYPE_U32),           FIELD(clear, TYPE_U32),       FIELD(iops, TYPE_U32),
     FIELD(rate, TYPE_U64),          FIELD(burst, TYPE_U32),       FIELD(every, TYPE_U32),
-    FIELD(keep, TYPE_U32),
+    FIELD(keep, TYPE_U32),          FIELD(data_shards, TYPE_U32),
 };
 
 /* The places of the table above, as bits. */
@@ -133,7 +133,8 @@ enum {
 #define HAS_BURST        (UINT64_C(1) << 52)
 #define HAS_EVERY        (UINT64_C(1) << 53)
 #define HAS_KEEP         (UINT64_C(1) << 54)
-static_assert(COUNT_OF(fields) == 55, "HAS_* name the fields by their place");
+#define HAS_DATA_SHARDS  (UINT64_C(1) << 55)
+static_assert(COUNT_OF(fields) == 56, "HAS_* name the fields by their place");
 
 static const struct {
     const char *name;
@@ -212,7 +213,7 @@ static_assert(COUNT_OF(kinds) == META_KIND_LAST + 1, "every kind has its fields"
 static uint64_t later_fields(enum meta_kind kind)
 {
     if (kind == META_POOL_CREATE)
-        return HAS_DOMAIN | HAS_CLASS | HAS_TAGS | HAS_QUOTA;
+        return HAS_DOMAIN | HAS_CLASS | HAS_TAGS | HAS_QUOTA | HAS_DATA_SHARDS;
     if (kind == META_OSD_UP)
         return HAS_CLASS;
     if (kind == META_NODE_SET)
@@ -239,6 +240,7 @@ static bool is_of_later_version(const struct meta_command *c)
            (says(c->class) && (later & HAS_CLASS) != 0) ||
            (says(c->tags) && (later & HAS_TAGS) != 0) ||
            (c->quota != 0 && (later & HAS_QUOTA) != 0) ||
+           (c->data_shards != 0 && (later & HAS_DATA_SHARDS) != 0) ||
            (c->image != 0 && (later & HAS_IMAGE) != 0) ||
            (c->life != 0 && (later & HAS_LIFE) != 0) || (c->until != 0 && (later & HAS_UNTIL) != 0);
 }
@@ -290,7 +292,7 @@ static void encode_changes(struct pack *p, const struct meta_command *c)
     for (uint32_t i = 0; i < c->list_count; i++) {
         const struct meta_pg_change *g = &c->changes[i];
 
-        pack_array(p, 9);
+        pack_array(p, g->positions_count > 0 ? 10 : 9);
         pack_u64(p, (uint64_t)g->kind);
         pack_u64(p, g->pg);
         pack_u64(p, g->epoch);
@@ -300,6 +302,8 @@ static void encode_changes(struct pack *p, const struct meta_command *c)
         encode_ids(p, g->joiners, g->joiners_count);
         pack_u64(p, g->osd_incarnation);
         pack_u64(p, g->version);
+        if (g->positions_count > 0)
+            encode_ids(p, g->positions, g->positions_count);
     }
 }
 
@@ -423,7 +427,8 @@ static uint8_t decode_ids(struct unpack *u, uint32_t *ids)
 
 static void decode_change(struct unpack *u, struct meta_pg_change *g)
 {
-    unpack_array_exact(u, 9);
+    const uint32_t parts = unpack_array(u, 10);
+
     g->kind = (enum meta_pg_change_kind)unpack_u64(u, META_PG_CHANGE_LAST);
     if (g->kind == 0)
         u->failed = true;
@@ -435,6 +440,10 @@ static void decode_change(struct unpack *u, struct meta_pg_change *g)
     g->joiners_count = decode_ids(u, g->joiners);
     g->osd_incarnation = unpack_u32(u);
     g->version = unpack_u64(u, UINT64_MAX);
+    if (parts == 10)
+        g->positions_count = decode_ids(u, g->positions);
+    if (parts != (g->positions_count > 0 ? 10u : 9u))
+        u->failed = true;
 }
 
 static void decode_osd(struct unpack *u, struct meta_osd_state *o)

@@ -131,7 +131,7 @@ enum meta_pg_change_kind {
     META_PG_FORGET_STALE,
     /* The primary, of a member of S whose copy lacks what S has: set[0], not itself. Fits if epoch
        and primary match and not active. It leaves S, however few are left, without a row (then:
-       full listing). epoch + 1, same primary. */
+       full listing). epoch + 1, same primary. But of a coded PG k stay. */
     META_PG_EXPEL,
     /*
      * An OSD before it is registered, of itself: set[0]. Its start has dropped writes of the PG
@@ -153,6 +153,10 @@ struct meta_pg_change {
     uint8_t set_count, joiners_count;
     uint32_t set[META_REPLICAS_MAX];
     uint32_t joiners[META_REPLICAS_MAX];
+    /* Of a coded PG (E2): those that the joiners take, or set[0] of a GROW. A member of S that has
+     * the position leaves: that may not be the primary, nor one of an ACTIVATE's set. */
+    uint8_t positions_count;
+    uint32_t positions[META_REPLICAS_MAX];
     uint32_t osd_incarnation; /* GROW, DOUBT */
     uint64_t version;         /* W: ACTIVATE, SHRINK; DOUBT */
 };
@@ -199,7 +203,7 @@ struct meta_command {
     const char *class, *tags;
     struct loop_addr addr;
     uint32_t node, osd, incarnation, pool;
-    uint32_t replicas, min_size, pg_count, object_size;
+    uint32_t replicas, min_size, pg_count, object_size, data_shards;
     uint32_t image_epoch;
     uint32_t volume, volume_kind, owner;
     uint32_t squash; /* enum map_squash */

@@ -83,10 +83,11 @@ static json_t *pool_table(const struct map *m)
     for (uint32_t i = 0; i < m->pools_count; i++) {
         const struct map_pool *p = &m->pools[i];
         json_array_append_new(
-            array, json_pack("{s:I, s:s, s:I, s:I, s:I, s:I}", "id", (json_int_t)p->id, "name",
+            array, json_pack("{s:I, s:s, s:I, s:I, s:I, s:I, s:I}", "id", (json_int_t)p->id, "name",
                              p->name, "replicas", (json_int_t)p->replicas, "min_size",
                              (json_int_t)p->min_size, "pg_count", (json_int_t)p->pg_count,
-                             "object_size_bytes", (json_int_t)p->object_size));
+                             "object_size_bytes", (json_int_t)p->object_size, "data_shards",
+                             (json_int_t)p->data_shards));
     }
     return array;
 }
@@ -108,12 +109,13 @@ static json_t *pg_table(const struct map *m)
     for (uint32_t i = 0; i < m->pgs_count; i++) {
         const struct map_pg *g = &m->pgs[i];
         json_array_append_new(
-            array, json_pack("{s:o, s:I, s:I, s:I, s:b, s:o, s:o, s:o}", "id",
+            array, json_pack("{s:o, s:I, s:I, s:I, s:b, s:o, s:o, s:o, s:o}", "id",
                              json_sprintf("%u.%x", (unsigned)(g->id >> 32), (unsigned)g->id),
                              "epoch", (json_int_t)g->epoch, "primary", (json_int_t)g->primary,
                              "activated", (json_int_t)g->activated, "active", g->active, "in_sync",
                              ids_array(g->set, g->set_count), "target",
-                             ids_array(g->target, g->target_count), "stale", stale_array(g)));
+                             ids_array(g->target, g->target_count), "stale", stale_array(g),
+                             "holders", ids_array(g->holders, g->holders_count)));
     }
     return array;
 }

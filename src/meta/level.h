@@ -16,7 +16,8 @@
  *       settings of the cluster, and what happened lately; heartbeats compare clocks; secrets of S3
  *       keys are sealed; classes and tags of OSDs, and pools that take only such; quotas;
  *       PGs are split; snapshots and clones of images, and what has changed between them; deleted
- *       images in the trash; images that are read-only or protected, and notes about them
+ *       images in the trash; images that are read-only or protected, and notes about them;
+ *       erasure-coded pools
  */
 
 #ifndef META_LEVEL_H
@@ -45,6 +46,7 @@ enum {
     META_LEVEL_EXTENTS = 2,
     META_LEVEL_TRASH = 2,
     META_LEVEL_NOTES = 2,
+    META_LEVEL_CODES = 2,
     META_LEVEL_LAST = META_LEVEL_PENS
 };
 

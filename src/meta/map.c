@@ -157,6 +157,15 @@ bool map_pg_has(const struct map_pg *g, uint32_t osd)
     return false;
 }
 
+uint32_t map_pg_position(const struct map_pg *g, uint32_t osd)
+{
+    uint32_t position = 0;
+
+    while (position < g->holders_count && g->holders[position] != osd)
+        position++;
+    return position;
+}
+
 bool map_pg_needs(const struct map_pg *g, const struct map_pool *pool, uint32_t osd)
 {
     for (uint8_t i = 0; i < g->target_count; i++) {

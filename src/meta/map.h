@@ -84,7 +84,22 @@ struct map_pool {
     uint64_t quota;    /* bytes that may be stored in it, without copies; 0: any */
     uint32_t pg_turn;  /* what pg_count doubles to, or has doubled to; 0: it never did */
     uint32_t pg_first; /* what pg_count was before that; 0: as above */
+    /* k of erasure coding: an object is `replicas` shards, and any k of them give it back. 0: it has
+     * whole copies. */
+    uint32_t data_shards;
 };
+
+/* So many members of a PG it takes to read it; each holds this part of an object. */
+static inline uint32_t map_pool_parts(const struct map_pool *p)
+{
+    return p->data_shards != 0 ? p->data_shards : 1;
+}
+
+/* E12: one more than it takes to read, unless then each failure would stop writes. */
+static inline uint32_t map_coded_min_size(uint32_t data_shards, uint32_t shards)
+{
+    return shards > data_shards + 1 ? data_shards + 1 : data_shards;
+}
 
 struct map_stale {
     uint32_t osd;
@@ -101,8 +116,10 @@ struct map_pg {
     uint8_t set_count;    /* S */
     uint8_t target_count; /* where placement wants it */
     uint8_t stale_count;
+    uint8_t holders_count; /* 0: it is not coded */
     uint32_t set[META_REPLICAS_MAX];
     uint32_t target[META_REPLICAS_MAX];
+    uint32_t holders[META_REPLICAS_MAX]; /* by position: who has it in S, or had it last (E2) */
     struct map_stale stale[META_STALE_MAX];
 };
 
@@ -304,6 +321,8 @@ bool map_osd_is_removed(const struct map *m, uint32_t id);
 uint32_t map_osd_share(const struct map_osd *o, const struct map_node *n);
 const struct map_pool *map_pool(const struct map *m, uint32_t id);
 bool map_pg_has(const struct map_pg *g, uint32_t osd); /* in S */
+/* The position that it has, or had last; holders_count: none. */
+uint32_t map_pg_position(const struct map_pg *g, uint32_t osd);
 /* The OSD has a copy that counts, is to have one, or has an old one while others are missing. */
 bool map_pg_needs(const struct map_pg *g, const struct map_pool *pool, uint32_t osd);
 const struct map_pg *map_pg(const struct map *m, uint64_t id);

@@ -71,6 +71,8 @@ static const struct column pool_columns[] = {
     {"quota", COLUMN_INTEGER, POOL(quota), .max = INT64_MAX, .level = META_LEVEL_QUOTAS},
     {"pg_turn", COLUMN_INTEGER, POOL(pg_turn), .max = META_PGS_MAX, .level = META_LEVEL_SPLIT},
     {"pg_first", COLUMN_INTEGER, POOL(pg_first), .max = META_PGS_MAX, .level = META_LEVEL_SPLIT},
+    {"data_shards", COLUMN_INTEGER, POOL(data_shards), .max = META_REPLICAS_MAX - 1,
+     .level = META_LEVEL_CODES},
 };
 
 static const struct column pg_columns[] = {
@@ -83,6 +85,8 @@ static const struct column pg_columns[] = {
     {"target", COLUMN_OSDS, PG(target), .count = offsetof(struct map_pg, target_count)},
     {"stale", COLUMN_STALE, PG(stale), .count = offsetof(struct map_pg, stale_count)},
     {"split", COLUMN_INTEGER, PG(split), .level = META_LEVEL_SPLIT},
+    {"holders", COLUMN_OSDS, PG(holders), .count = offsetof(struct map_pg, holders_count),
+     .level = META_LEVEL_CODES},
 };
 
 static const struct column image_columns[] = {

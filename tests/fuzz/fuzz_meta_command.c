@@ -222,6 +222,8 @@ static void check_rows(struct replica *p)
         const struct map_pg *g = &map->pgs[i];
         check(g->primary == 0 || map_osd(map, g->primary)->up); /* apply_pg.c says so */
         check(map_pool(map, (uint32_t)(g->id >> 32)) != NULL);
+        for (uint32_t k = 0; k < g->set_count && g->holders_count > 0; k++)
+            check(map_pg_position(g, g->set[k]) < g->holders_count);
     }
     for (uint32_t i = 0; i < map->volumes_count; i++) {
         const struct map_image *image = map_image(map, map->volumes[i].image);
@@ -290,6 +292,8 @@ static void take_change(struct replica *p, struct input *in, struct meta_pg_chan
         c->primary = take_number(in);
     if (spoil & 16)
         c->set_count = c->set_count > 0 ? c->set_count - 1 : 0;
+    if (spoil & 32)
+        c->positions_count = take_set(in, c->positions);
     c->osd_incarnation = 1 + take(in) % 4;
     c->version = (uint64_t)take(in) << 32 | take(in);
 }
@@ -337,6 +341,7 @@ static void take_command(struct replica *p, struct input *in, struct lists *l,
     c->pool = take_number(in) % 3;
     c->replicas = take_number(in);
     c->min_size = take_number(in);
+    c->data_shards = take(in) % 2 == 0 ? 0 : take_number(in);
     c->pg_count = take(in) % 20;
     c->object_size = 4096u << take(in) % 12;
     c->size = (uint64_t)take_number(in) << take(in) % 48;
