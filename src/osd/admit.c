@@ -1,4 +1,4 @@
-#include "osd/pg.h"
+#include "osd/shards.h"
 
 #include <errno.h>
 
@@ -207,7 +207,7 @@ static uint32_t admit_blocks_now(struct osd *o, const struct wire_osd_io *io)
     struct store_id id = osd_head_id(o, io);
     struct store_object object;
 
-    return store_lookup(o->store, &id, &object) ? osd_blocks_there(&object, io) : 0;
+    return osd_look(o, &id, &object) ? osd_blocks_there(&object, io) : 0;
 }
 
 /* There is no data that zeros would take away: only holes, and zeros that hide something. */
@@ -296,7 +296,7 @@ bool osd_has_room_to_cover(struct osd_pg *pg, const struct store_id *id,
 
     if (osd_pg_has_room(pg, OSD_ROOM_RESERVE) && (reserve || osd_has_room(pg->osd, OSD_ROOM_COVER)))
         return true;
-    return store_lookup(pg->osd->store, id, &object) &&
+    return osd_look(pg->osd, id, &object) &&
            osd_blocks_there(&object, io) == wire_pieces(io->offset, io->len) &&
            osd_has_room(pg->osd, OSD_ROOM_IN_PLACE);
 }
@@ -312,6 +312,25 @@ static bool admit_is_costly_trim(struct osd *o, const struct wire_osd_io *io)
     return osd_layers_have(o, &id, io) && admit_slots_now(o, &id, io) == 0;
 }
 
+/* Shards keep what is overwritten until W has passed (E4), so all take of their reserve for a moment. So
+ * do zeros, unless they make holes of whole rows, or leave nothing of the object. */
+static int admit_shards(struct osd_pg *pg, const struct rpc_request *req,
+                        const struct wire_osd_io *io)
+{
+    struct osd *o = pg->osd;
+    const struct store_id id = osd_head_id(o, io);
+    const bool is_zeros = req->kind == WIRE_OSD_ZERO;
+
+    if (osd_pg_has_room(pg, OSD_ROOM_RESERVE) &&
+        (is_zeros || admit_blocks_now(o, io) == wire_pieces(io->offset, io->len)))
+        return 0;
+    if (!is_zeros || osd_layers_have(o, &id, io) || !osd_stripe_only_frees(pg, &id, io))
+        return -ENOSPC;
+    if (osd_object_find(o, &id) != NULL) /* by its turn the object may be another */
+        return -EBUSY;
+    return osd_has_room(o, OSD_ROOM_FREES) ? 0 : -ENOSPC;
+}
+
 /* There is room for new data everywhere, or what is kept for this one; or it takes the place of
  * what is there already, and our own store has room for that; or it gives room back. */
 static int admit_data(struct osd_pg *pg, const struct rpc_request *req,
@@ -323,6 +342,8 @@ static int admit_data(struct osd_pg *pg, const struct rpc_request *req,
         return -ENOSPC;
     if (osd_pg_has_room(pg, reserve ? OSD_ROOM_RESERVE : OSD_ROOM_NEW) || MUTANT(room_not_asked))
         return 0;
+    if (pg->code.k != 0)
+        return admit_shards(pg, req, io);
     struct store_id id = osd_head_id(pg->osd, io);
     if (req->kind == WIRE_OSD_ZERO && !osd_io_is_partial(io)) {
         if (osd_layers_have(pg->osd, &id, io))
@@ -343,7 +364,7 @@ static bool admit_fits_its_record(struct osd *o, const struct wire_osd_io *io)
     struct store_id id = osd_head_id(o, io);
     struct store_object object;
 
-    return !store_lookup(o->store, &id, &object) || object.dedups < OSD_DEDUPS_LIMIT;
+    return !osd_look(o, &id, &object) || object.dedups < OSD_DEDUPS_LIMIT;
 }
 
 static int admit_room(struct osd_pg *pg, const struct rpc_request *req,
@@ -358,14 +379,14 @@ static int admit_room(struct osd_pg *pg, const struct rpc_request *req,
     return result;
 }
 
-/* A trim that had to hide something, and finds no room for that. */
+/* A trim that had to hide something, or to write parity, and finds no room for that. */
 static bool admit_drops_trim(struct osd_pg *pg, const struct rpc_request *req,
                              const struct wire_osd_io *io)
 {
     struct store_id id = osd_head_id(pg->osd, io);
 
     if (req->kind != WIRE_OSD_ZERO || (io->flags & WIRE_OSD_TRIM) == 0 ||
-        !osd_layers_have(pg->osd, &id, io))
+        (pg->code.k == 0 && !osd_layers_have(pg->osd, &id, io)))
         return false;
     osd_note_nothing(pg->osd, pg->id, io->client, io->seq);
     return true;

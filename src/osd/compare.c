@@ -21,6 +21,8 @@
  *   - Otherwise the newest version is right: a version is given once, and acknowledged by all of S,
  *     so an older copy has missed it. Of one version, what most of them have is right, or our own
  *     if there are as many.
+ *   - Of shards, k must have what is right, or the others cannot be made. Their digests tell version,
+ *     rows and position, and nothing of the content.
  *
  * A mending push names what it replaces and changes nothing else: however late it comes, it does
  * not touch what clients wrote meanwhile (copy.c).
@@ -114,6 +116,11 @@ static void suspect_add(struct osd_compare *c, uint64_t pg, const struct store_i
     loop_wake(c->osd->loop, &c->osd->task);
 }
 
+void osd_compare_suspect(struct osd_pg *pg, const struct store_id *id)
+{
+    suspect_add(pg->osd->compare, pg->id, id);
+}
+
 void osd_compare_forget(struct osd *o)
 {
     o->compare->suspects_count = 0;
@@ -125,7 +132,7 @@ void osd_compare_forget(struct osd *o)
 static uint64_t settled_digest(struct osd_pg *pg, const struct store_id *id, uint64_t *version)
 {
     struct osd *o = pg->osd;
-    uint64_t digest = store_digest(o->store, id, version);
+    uint64_t digest = osd_digest(pg, id, version);
     uint64_t stable = osd_pg_acting(pg) ? osd_pg_stable(pg) : osd_pg_known(pg);
 
     if (osd_image_is_gone(o, id->image) || osd_object_find(o, id) != NULL || *version > stable)
@@ -388,7 +395,7 @@ static void judge_ask(struct osd_compare *c)
 
     judge_move(j, JUDGE_ASKING);
     j->legs_count = 0;
-    j->digest = store_digest(o->store, &j->suspect.id, &j->version);
+    j->digest = osd_digest(pg, &j->suspect.id, &j->version);
     put_u32(j->body, 1);
     put_u32(j->body + 4, 0);
     item_put(j->body + WIRE_COMPARE_HEAD, &j->suspect.id, j->version, j->digest);
@@ -449,7 +456,8 @@ static int judge_decide(const struct judging *j)
             digest = leg->digest;
         }
     }
-    return best;
+    return digest == STORE_DIGEST_NOTHING || judge_votes(j, digest) >= j->pg->code.k ? best
+                                                                                     : -ENODATA;
 }
 
 static void judge_end(struct osd_compare *c, bool settled)
@@ -494,6 +502,9 @@ static void judge_mend(struct osd_compare *c, uint32_t from, uint32_t to, uint64
     copy->st.dedup_above = 0;
     copy->locked = copy->mend = true;
     copy->from = from;
+    if (j->pg->code.k != 0)
+        copy->shard =
+            (uint8_t)(1 + map_pg_position(&j->pg->view, to != 0 ? to : c->osd->config.id));
     copy->replace = from != 0;
     copy->how = from != 0 ? WIRE_PUSH_RECOVERY : WIRE_PUSH_MEND;
     copy->expect = expect;

@@ -1,4 +1,4 @@
-#include "osd/pg.h"
+#include "osd/shards.h"
 
 #include <errno.h>
 #include <string.h>
@@ -13,6 +13,9 @@
  *   answering a fetch              READING -> ANSWERING
  *   answering a push               REPLACING -> DONE
  *
+ * In a coded PG nobody has what is to be copied: READING makes the shard from the others (rebuild.c). If
+ * our own index is not to be trusted, FETCHING comes before that, for the state alone.
+ *
  * Pushes are numbered (epoch, counter). A member applies each once, and none after a later one. So
  * a push of an abandoned round cannot arrive after one of the next round (R8).
  */
@@ -22,7 +25,8 @@ static void copy_step(struct task *task);
 static const uint32_t copy_moves[] = {
     [OSD_COPY_LOCKING] =
         TO(OSD_COPY_FETCHING) | TO(OSD_COPY_READING) | TO(OSD_COPY_REPLACING) | TO(OSD_COPY_DONE),
-    [OSD_COPY_FETCHING] = TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
+    [OSD_COPY_FETCHING] =
+        TO(OSD_COPY_READING) | TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
     [OSD_COPY_READING] =
         TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) | TO(OSD_COPY_ANSWERING) | TO(OSD_COPY_DONE),
     [OSD_COPY_REPLACING] = TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
@@ -115,7 +119,7 @@ static uint32_t state_encode(const struct osd_state *st, uint8_t *p)
     put_u32(p + 24, st->deleted);
     put_u32(p + 28, st->blocks);
     put_u32(p + 32, st->dedups_count);
-    put_u32(p + 36, 0);
+    put_u32(p + 36, st->shard);
     put_u64(p + 40, st->dedup_above);
     for (uint32_t i = 0; i < COUNT_OF(st->present); i++)
         put_u64(p + 48 + 8 * (size_t)i, st->present[i]);
@@ -140,6 +144,7 @@ static bool state_decode(struct osd_state *st, const uint8_t *p, size_t len)
     st->id = (struct store_id){get_u64(p), get_u64(p + 8)};
     st->version = get_u64(p + 16);
     st->deleted = get_u32(p + 24) != 0;
+    st->shard = p[36];
     st->blocks = get_u32(p + 28);
     st->dedups_count = get_u32(p + 32);
     st->dedup_above = get_u64(p + 40);
@@ -161,7 +166,7 @@ static bool state_decode(struct osd_state *st, const uint8_t *p, size_t len)
     return true;
 }
 
-/* Every block of `data` against its crc. */
+/* Every block of `data` against its crc. That of a row that is lost is turned round (rebuild.c). */
 static bool state_verify(const struct osd_state *st, const uint8_t *data)
 {
     uint32_t n = 0;
@@ -169,8 +174,9 @@ static bool state_verify(const struct osd_state *st, const uint8_t *data)
     for (uint32_t block = 0; block < STORE_BLOCKS_MAX; block++) {
         if (!osd_has_block(st->present, block))
             continue;
-        if (crc32c_block(st->id.image, st->id.object, block, data + (size_t)n * STORE_BLOCK,
-                         STORE_BLOCK) != st->crcs[n])
+        const uint32_t crc = crc32c_block(st->id.image, st->id.object, block,
+                                          data + (size_t)n * STORE_BLOCK, STORE_BLOCK);
+        if (crc != st->crcs[n] && (st->shard == 0 || crc != ~st->crcs[n]))
             return false;
         n++;
     }
@@ -262,9 +268,12 @@ static int copy_take_fetched(struct osd_copy *c)
 static bool copy_is_wanted(const struct osd_copy *c)
 {
     struct store_object own;
+    uint64_t version;
 
     if (!c->repair)
         return true;
+    if (c->shard != 0 && store_digest(c->osd->store, &c->st.id, &version) == STORE_DIGEST_BUSY)
+        return false; /* it would take the place of what is prepared, or waits to be */
     return store_lookup(c->osd->store, &c->st.id, &own) && own.version == c->st.version &&
            own.pg == c->pg->id && osd_pg_is_sorted(c->pg);
 }
@@ -278,19 +287,54 @@ static void copy_on_read(struct store_read *sr)
     loop_wake(c->osd->loop, &c->task);
 }
 
+/* The blocks of the state; 0, or why they will not come. */
+static int copy_read_blocks(struct osd_copy *c)
+{
+    struct osd_state *st = &c->st;
+    uint32_t last = 0;
+
+    for (uint32_t block = 0; block < STORE_BLOCKS_MAX; block++)
+        last = osd_has_block(st->present, block) ? block : last;
+    if ((last + 1) * STORE_BLOCK > c->data_size)
+        return -EFBIG; /* no client of its pool wrote that */
+    c->sr = (struct store_read){
+        .id = st->id,
+        .offset = 0,
+        .len = (last + 1) * STORE_BLOCK,
+        .buf = c->data,
+        .crcs = st->crcs,
+        .newest = true,
+        .done = copy_on_read,
+    };
+    if (c->shard != 0)
+        return osd_rebuild_start(c);
+    store_read_start(c->osd->store, &c->sr);
+    return 0;
+}
+
+static void copy_await_blocks(struct osd_copy *c)
+{
+    c->st.shard = c->shard != 0 ? c->shard : c->st.shard;
+    c->result = c->st.blocks > 0 ? copy_read_blocks(c) : 0;
+    c->waits = c->st.blocks > 0 && c->result == 0;
+    if (c->waits == 0)
+        loop_wake(c->osd->loop, &c->task);
+}
+
 static void copy_begin_read(struct osd_copy *c)
 {
     struct osd *o = c->osd;
     struct store_object object = {.id = c->st.id};
     struct osd_state *st = &c->st;
-    uint32_t last = 0;
+    /* The other shards may be gone already. */
+    const bool is_over = c->shard != 0 && osd_image_is_gone(o, st->id.image);
 
     copy_move(c, OSD_COPY_READING);
     c->result = 0;
     st->version = 0;
     st->deleted = true;
     memset(st->present, 0, sizeof(st->present));
-    if (store_lookup(o->store, &st->id, &object)) {
+    if (store_lookup(o->store, &st->id, &object) && (!is_over || object.deleted)) {
         if (object.waits) { /* this version's blocks are not there yet */
             c->result = -EAGAIN;
             loop_wake(o->loop, &c->task);
@@ -298,33 +342,14 @@ static void copy_begin_read(struct osd_copy *c)
         }
         st->version = object.version;
         st->deleted = object.deleted || object.version == 0;
+        st->shard = object.shard;
         memcpy(st->present, object.present, sizeof(st->present));
     }
     st->dedups_count = osd_dedups_newest(o, &st->id, st->dedup_above, st->dedups, OSD_DEDUPS_MAX);
     if (c->how == WIRE_PUSH_RECOVERY && MUTANT(records_not_brought))
         st->dedups_count = 0;
     st->blocks = osd_count_blocks(st->present);
-    if (st->blocks == 0) {
-        loop_wake(o->loop, &c->task);
-        return;
-    }
-    for (uint32_t block = 0; block < STORE_BLOCKS_MAX; block++)
-        last = osd_has_block(st->present, block) ? block : last;
-    if ((last + 1) * STORE_BLOCK > c->data_size) {
-        c->result = -EFBIG; /* no client of its pool wrote that */
-        loop_wake(o->loop, &c->task);
-        return;
-    }
-    c->waits = 1;
-    c->sr = (struct store_read){
-        .id = st->id,
-        .offset = 0,
-        .len = (last + 1) * STORE_BLOCK,
-        .buf = c->data,
-        .crcs = st->crcs,
-        .done = copy_on_read,
-    };
-    store_read_start(o->store, &c->sr);
+    copy_await_blocks(c);
 }
 
 /* Only the blocks there are, one behind the other, and their crcs. */
@@ -394,7 +419,8 @@ static void copy_begin_replace(struct osd_copy *c)
         .data = c->data,
         .crcs = c->st.crcs,
         .deleted = c->st.deleted,
-        .covers = store_layer_number(c->st.id.image) != 0,
+        .covers = store_layer_number(c->st.id.image) != 0 || c->st.shard != 0,
+        .shard = c->st.shard,
         .dedups = c->st.dedups,
         .dedups_count = c->st.dedups_count,
         .dedup_above = activation || MUTANT(records_stay) ? UINT64_MAX : c->st.dedup_above,
@@ -501,10 +527,24 @@ static void copy_have_state(struct osd_copy *c)
         copy_finish(c, 0);
 }
 
+static void copy_have_blocks(struct osd_copy *c, int result)
+{
+    if (result != 0) {
+        copy_finish(c, result);
+    } else if (c->state == OSD_COPY_FETCHING && c->shard != 0) {
+        copy_move(c, OSD_COPY_READING);
+        copy_await_blocks(c);
+    } else if (!copy_is_wanted(c)) {
+        copy_finish(c, -EAGAIN);
+    } else if (c->serving) {
+        copy_answer_fetch(c);
+    } else {
+        copy_have_state(c);
+    }
+}
+
 static void copy_step_phase(struct osd_copy *c)
 {
-    int result = 0;
-
     switch (c->state) {
     case OSD_COPY_LOCKING:
         if (c->use.begun && c->from != 0)
@@ -513,16 +553,10 @@ static void copy_step_phase(struct osd_copy *c)
             copy_begin_read(c);
         return;
     case OSD_COPY_FETCHING:
+        copy_have_blocks(c, copy_take_fetched(c));
+        return;
     case OSD_COPY_READING:
-        result = c->state == OSD_COPY_FETCHING ? copy_take_fetched(c) : copy_take_read(c);
-        if (result != 0)
-            copy_finish(c, result);
-        else if (!copy_is_wanted(c))
-            copy_finish(c, -EAGAIN);
-        else if (c->serving)
-            copy_answer_fetch(c);
-        else
-            copy_have_state(c);
+        copy_have_blocks(c, copy_take_read(c));
         return;
     case OSD_COPY_REPLACING:
         if (c->result == 0 && !c->serving && c->legs_count > 0)
@@ -681,7 +715,7 @@ static bool push_meets_what_it_expects(const struct osd_pg *pg, const struct osd
 {
     uint64_t version;
 
-    return store_digest(pg->osd->store, &c->st.id, &version) == digest;
+    return osd_digest(pg, &c->st.id, &version) == digest;
 }
 
 static int push_parse(struct osd_pg *pg, struct rpc_request *req, struct osd_copy *c)
@@ -695,7 +729,8 @@ static int push_parse(struct osd_pg *pg, struct rpc_request *req, struct osd_cop
     if (c->how < WIRE_PUSH_ACTIVATION || c->how > WIRE_PUSH_MEND)
         return -EINVAL;
     if (!state_decode(&c->st, p + WIRE_PUSH_HEAD, req->body.len - WIRE_PUSH_HEAD) ||
-        req->data_len != c->st.blocks * STORE_BLOCK)
+        req->data_len != c->st.blocks * STORE_BLOCK || c->st.shard > pg->code.n ||
+        (pg->code.k != 0 && c->st.shard == 0 && c->st.blocks > 0))
         return -EINVAL;
     if (!state_verify(&c->st, req->data))
         return -EBADMSG;

@@ -60,7 +60,7 @@ static void extents_add(const struct extents *e, uint64_t object, uint64_t top, 
     struct store_object there;
 
     for (struct store_id id = {top, object}; id.image != end; id.image = layer_below(e, id.image)) {
-        if (!store_lookup(e->pg->osd->store, &id, &there))
+        if (!osd_look(e->pg->osd, &id, &there))
             continue;
         for (uint32_t i = 0; i < COUNT_OF(there.present); i++)
             blocks[i] |= there.present[i];

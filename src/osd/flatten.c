@@ -68,13 +68,13 @@ struct osd_flattener {
 static bool find_missing(struct osd *o, const struct store_id *to, uint64_t *missing)
 {
     struct store_object own, below;
-    bool is_there = store_lookup(o->store, to, &own);
+    bool is_there = osd_look(o, to, &own);
 
     memset(missing, 0, STORE_BLOCKS_MAX / 8);
     if (is_there && own.waits)
         return false;
     for (struct store_id id = *to; (id.image = osd_layer_below(o, id.image)) != 0;) {
-        if (!store_lookup(o->store, &id, &below))
+        if (!osd_look(o, &id, &below))
             continue;
         if (below.waits)
             return false;
@@ -155,7 +155,8 @@ static void op_read(struct flatten_op *f)
                                   .below = osd_layer_below,
                                   .below_arg = f->osd,
                                   .done = op_on_read};
-    store_read_start(f->osd->store, &f->read);
+    if (!osd_read_blocks(f->pg, &f->read))
+        op_end(f, false);
 }
 
 static uint8_t *op_block(const struct flatten_op *f, uint32_t block)
@@ -209,7 +210,7 @@ static void op_step_read(struct flatten_op *f, bool is_over)
 {
     const int result = f->read.result == -ENOENT ? 0 : f->read.result;
 
-    if (result != 0 && !is_over)
+    if (osd_is_unreadable(result) && !is_over)
         osd_repair_start(f->pg, &(struct store_id){f->read.bad_image, f->to.object});
     if (result != 0 || is_over)
         op_end(f, false);
@@ -375,7 +376,7 @@ static bool shows_through(struct osd *o, uint64_t layer, const struct store_obje
          (id.image = osd_layer_below(o, id.image)) != 0;) {
         if (id.image == object->id.image)
             return true;
-        if (store_lookup(o->store, &id, &other) && !other.deleted)
+        if (osd_look(o, &id, &other) && !other.deleted)
             return false;
     }
     return false;

@@ -104,7 +104,7 @@ static void fold_read(struct osd_fold *f)
 {
     struct store_object object;
 
-    if (!store_lookup(f->osd->store, &f->from, &object) || object.deleted || object.waits ||
+    if (!osd_look(f->osd, &f->from, &object) || object.deleted || object.waits ||
         !osd_pg_has_room(f->pg, OSD_ROOM_RESERVE)) {
         fold_end(f); /* there is nothing, or another walk will find it */
         return;
@@ -127,7 +127,8 @@ static void fold_read(struct osd_fold *f)
                                   .buf = f->data,
                                   .crcs = f->crcs,
                                   .done = fold_on_read};
-    store_read_start(f->osd->store, &f->read);
+    if (!osd_read_blocks(f->pg, &f->read))
+        fold_end(f);
 }
 
 /* ---- What becomes of a block ---- */
@@ -138,7 +139,7 @@ static bool layer_has(const struct osd_fold *f, uint64_t image, uint32_t block)
 {
     struct store_object object;
 
-    return store_lookup(f->osd->store, &(struct store_id){image, f->to.object}, &object) &&
+    return osd_look(f->osd, &(struct store_id){image, f->to.object}, &object) &&
            osd_has_block(object.present, block);
 }
 
@@ -224,7 +225,7 @@ static void fold_step(struct task *task)
     case FOLD_READING:
         if (!f->is_read)
             return;
-        if (f->read.result != 0 && !is_over)
+        if (osd_is_unreadable(f->read.result) && !is_over)
             osd_repair_start(f->pg, &f->from);
         if (f->read.result != 0 || is_over)
             fold_end(f);

@@ -99,7 +99,8 @@ static uint32_t holes_find(struct osd *o, const struct wire_osd_holes *h, uint8_
     const struct map_pool *pool = map_pool(o->map, image->pool);
     const uint32_t turn = map_pool_turn(pool), pgs = turn < h->count ? turn : h->count;
     const uint64_t head = store_layer(image->root, image->head);
-    const bool is_empty = image->head == 0 && store_image_blocks(o->store, head) == 0;
+    const bool is_empty =
+        image->head == 0 && pool->data_shards == 0 && store_image_blocks(o->store, head) == 0;
     uint64_t known[WIRE_HOLES_MAX / 64] = {0}, lookups = 0;
 
     for (uint32_t i = 0; i < pgs; i++) {

@@ -65,7 +65,7 @@ bool osd_layers_have(struct osd *o, const struct store_id *id, const struct wire
     struct store_object object;
 
     while (RULE(zeros_hide) && (below.image = osd_layer_below(o, below.image)) != 0) {
-        if (store_lookup(o->store, &below, &object) && osd_blocks_there(&object, io) > 0)
+        if (osd_look(o, &below, &object) && osd_blocks_there(&object, io) > 0)
             return true;
     }
     return false;
@@ -78,9 +78,9 @@ void osd_layers_show(struct osd *o, const struct store_id *top, uint64_t *data)
 
     memset(data, 0, sizeof(hidden));
     for (struct store_id id = *top; id.image != 0; id.image = osd_layer_below(o, id.image)) {
-        if (!store_lookup(o->store, &id, &there))
+        if (!osd_look(o, &id, &there))
             continue;
-        if (store_layer_number(id.image) != 0)
+        if (store_layer_number(id.image) != 0 && there.shard == 0) /* other shards may have data */
             store_zeros(o->store, &id, zeros);
         else
             memset(zeros, 0, sizeof(zeros));

@@ -1,4 +1,4 @@
-#include "osd/pg.h"
+#include "osd/shards.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -17,6 +17,9 @@
  *   version <= the object's           we have it: acknowledge, once it is durable
  *   previous == the object's version  apply it
  *   otherwise                         an earlier one is missing: refuse, it will be sent again
+ *
+ * A shard only prepares the version. It does so for an activation too, or takes one back (settle.c), unless
+ * a later round has asked what it has.
  */
 
 static void sub_step(struct task *task);
@@ -68,14 +71,32 @@ static void sub_step(struct task *task)
 
 /* ---- Sub-writes ---- */
 
+static bool sub_is_of_activation(const struct rpc_request *req)
+{
+    return ((const uint8_t *)req->body.base)[85] != 0;
+}
+
+/* What only a shard may be asked, and what it may not. */
+static bool sub_fits(const struct osd_pg *pg, const struct rpc_request *req,
+                     const struct store_write *w)
+{
+    const uint8_t shard = ((const uint8_t *)req->body.base)[84];
+
+    if (pg->code.k == 0)
+        return shard == 0 && !sub_is_of_activation(req) && w->len > 0 && w->kind != STORE_ROLLBACK;
+    return shard > 0 && shard <= pg->code.n && w->version > 0 && w->kind != STORE_COVER &&
+           (w->kind != STORE_DELETE || w->len == 0) &&
+           (w->kind != STORE_ROLLBACK || (sub_is_of_activation(req) && w->client == 0));
+}
+
 static int sub_parse(const struct osd_pg *pg, struct rpc_request *req, struct osd_sub *s)
 {
     const uint8_t *p = req->body.base;
 
     if (req->body.len < WIRE_SUB_WRITE_SIZE)
         return -EINVAL;
-    static const enum store_write_kind kinds[] = {0, STORE_WRITE, STORE_ZERO, STORE_DELETE,
-                                                  STORE_COVER};
+    static const enum store_write_kind kinds[] = {
+        0, STORE_WRITE, STORE_ZERO, STORE_DELETE, STORE_COVER, STORE_ROLLBACK};
     uint32_t kind = get_u32(p + 80);
     if (kind < 1 || kind >= COUNT_OF(kinds))
         return -EINVAL;
@@ -94,13 +115,13 @@ static int sub_parse(const struct osd_pg *pg, struct rpc_request *req, struct os
         .done = sub_on_store,
     };
     const struct store_write *w = &s->sw;
-    if (w->len == 0 || w->len % STORE_BLOCK != 0 || w->offset % STORE_BLOCK != 0 ||
+    if (!sub_fits(pg, req, w) || w->len % STORE_BLOCK != 0 || w->offset % STORE_BLOCK != 0 ||
         w->len > STORE_OBJECT_MAX || w->offset > STORE_OBJECT_MAX - w->len)
         return -EINVAL;
 
-    uint32_t blocks = kind == 1 ? w->len / STORE_BLOCK : 0;
+    uint32_t blocks = kind == WIRE_SUB_DATA ? w->len / STORE_BLOCK : 0;
     if (req->body.len != WIRE_SUB_WRITE_SIZE + 4 * blocks ||
-        req->data_len != (kind == 1 ? w->len : 0))
+        req->data_len != (kind == WIRE_SUB_DATA ? w->len : 0))
         return -EINVAL;
     for (uint32_t i = 0; i < blocks; i++)
         s->crcs[i] = get_u32(p + WIRE_SUB_WRITE_SIZE + 4 * (size_t)i);
@@ -159,6 +180,31 @@ static int sub_judge(struct osd_sub *s, uint64_t previous)
     return -EAGAIN;
 }
 
+/* The same for a shard, whose store shows a version only when its turn has come. */
+static int sub_judge_shard(struct osd_sub *s, const uint8_t *head)
+{
+    struct store_write *w = &s->sw;
+    const bool activates = sub_is_of_activation(s->req);
+
+    if (activates && get_u64(head + 40) < s->pg->round && RULE(end_of_round_of_shards)) {
+        MARK(earlier_round_is_refused);
+        return -EAGAIN;
+    }
+    if (sub_object_busy(s->pg, &w->id))
+        return -EAGAIN;
+    if (w->kind == STORE_ROLLBACK)
+        return 1;
+    const int result = sub_judge(s, get_u64(head + 24));
+    if (result == -EAGAIN && activates)
+        return -EILSEQ; /* nobody will send what it goes on top of */
+    if (result == 1) {
+        osd_write_as_shard(w, head[84]);
+        osd_commit_note(s->pg, &w->id, w->version,
+                        activates ? osd_version(s->req->epoch, 0) : w->version);
+    }
+    return result;
+}
+
 void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
 {
     struct osd_sub *s = sub_get(pg, req);
@@ -172,10 +218,11 @@ void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
         result = sub_verify(s);
     if (result == 0) {
         const uint8_t *p = req->body.base;
-        osd_pg_hear(pg, get_u64(p + 32), get_u64(p + 40));
+        if (!sub_is_of_activation(req))
+            osd_pg_hear(pg, get_u64(p + 32), get_u64(p + 40));
         if (s->sw.client != 0)
             osd_floor(o, pg->id, s->sw.client, get_u64(p + 64));
-        result = sub_judge(s, get_u64(p + 24));
+        result = pg->code.k != 0 ? sub_judge_shard(s, p) : sub_judge(s, get_u64(p + 24));
     }
     if (result <= 0) {
         sub_finish(s, result);
@@ -240,6 +287,8 @@ static void drain(struct osd_pg *pg, struct rpc_request *req)
 void osd_query_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
 {
     (void)o;
+    if (req->body.len == sizeof(uint64_t) && get_u64(req->body.base) > pg->round)
+        pg->round = get_u64(req->body.base);
     drain(pg, req);
 }
 
@@ -277,21 +326,43 @@ uint32_t osd_dedups_newest(struct osd *o, const struct store_id *id, uint64_t ab
     return max;
 }
 
+/* Behind the item: what the version would go back to, and what it changes. */
+static void list_put_prepared(struct osd *o, const struct store_object *object, uint8_t *item)
+{
+    struct store_object committed;
+    uint32_t first, count;
+
+    store_lookup_committed(o->store, &object->id, &committed);
+    store_prepared_range(o->store, &object->id, &first, &count);
+    item[24] |= WIRE_ITEM_PREPARED;
+    if (committed.deleted)
+        item[24] |= WIRE_ITEM_WAS_DELETED;
+    if (count > 0 && !osd_has_block(object->present, first))
+        item[24] |= WIRE_ITEM_HOLES;
+    put_u64(item + WIRE_LIST_ITEM, committed.version);
+    put_u32(item + WIRE_LIST_ITEM + 8, first);
+    put_u32(item + WIRE_LIST_ITEM + 12, count);
+}
+
 static uint8_t *list_put_object(struct osd *o, const struct store_object *object, uint64_t above,
                                 uint8_t *p, const uint8_t *end)
 {
     static_assert(OSD_LIST_CHUNK > WIRE_LIST_HEAD + 2 * WIRE_LIST_ITEM, "an object fits");
     struct store_dedup dedups[2 * OSD_WRITES_MAX];
     uint32_t count = osd_dedups_newest(o, &object->id, above, dedups, COUNT_OF(dedups));
+    const size_t size = WIRE_LIST_ITEM + (object->prepared != 0 ? WIRE_LIST_PREPARED : 0);
 
-    if ((size_t)(end - p) < WIRE_LIST_ITEM + (size_t)count * WIRE_DEDUP_SIZE)
+    if ((size_t)(end - p) < size + (size_t)count * WIRE_DEDUP_SIZE)
         return NULL;
     put_u64(p, object->id.image);
     put_u64(p + 8, object->id.object);
     put_u64(p + 16, object->version);
-    put_u32(p + 24, object->deleted);
+    put_u16(p + 24, object->deleted ? WIRE_ITEM_DELETED : 0);
+    put_u16(p + 26, object->shard);
     put_u32(p + 28, count);
-    p += WIRE_LIST_ITEM;
+    if (object->prepared != 0)
+        list_put_prepared(o, object, p);
+    p += size;
     for (uint32_t i = 0; i < count; i++, p += WIRE_DEDUP_SIZE) {
         put_u64(p, dedups[i].client);
         put_u64(p + 8, dedups[i].seq);
@@ -313,17 +384,20 @@ static uint8_t *list_put_there(struct osd *o, const struct store_cursor *cursor,
     return list_put_object(o, &object, above, p, end);
 }
 
-uint32_t osd_list_encode(struct osd *o, uint64_t pg, uint64_t above, struct store_cursor *cursor,
-                         uint8_t *out, uint32_t out_max, bool *more)
+uint32_t osd_list_encode(struct osd_pg *pg, uint64_t above, uint64_t due,
+                         struct store_cursor *cursor, uint8_t *out, uint32_t out_max, bool *more)
 {
+    struct osd *o = pg->osd;
     uint8_t *p = out + WIRE_LIST_HEAD;
     uint32_t count = 0;
 
     *more = false;
+    if (!cursor->started) /* all that is prepared is listed */
+        pg->prepareds.first = pg->prepareds.end = 0;
     for (;;) {
         struct store_cursor before = *cursor;
         struct store_object object;
-        if (store_list(o->store, pg, above, cursor, &object, 1) == 0) {
+        if (store_list(o->store, pg->id, above, cursor, &object, 1) == 0) {
             *more = !cursor->ended;
             break;
         }
@@ -333,6 +407,9 @@ uint32_t osd_list_encode(struct osd *o, uint64_t pg, uint64_t above, struct stor
             *more = true;
             break;
         }
+        if (object.prepared != 0)
+            osd_commit_note(pg, &object.id, object.prepared,
+                            due > object.prepared ? due : object.prepared);
         p = next;
         count++;
     }
@@ -370,8 +447,9 @@ static void list_answer(struct osd_pg *pg, struct rpc_request *req)
     cursor.position[0] = get_u64(p + 8);
     cursor.position[1] = get_u64(p + 16);
     cursor.started = get_u32(p + 24) == 1;
+    const uint64_t due = get_u32(p + 28) == 1 ? 0 : osd_version(req->epoch, 0);
     uint32_t len =
-        osd_list_encode(o, pg->id, get_u64(p), &cursor, o->list_scratch, OSD_LIST_CHUNK, &more);
+        osd_list_encode(pg, get_u64(p), due, &cursor, o->list_scratch, OSD_LIST_CHUNK, &more);
     req->status = 0;
     req->reply_body = (struct slice){o->list_scratch, len};
     if (len > NET_BODY_INLINE) {

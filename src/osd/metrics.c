@@ -76,6 +76,8 @@ static const struct metric_field fields[] = {
      .help = "Objects whose copies differed."},
     {"osd_mended_objects_total", METRIC_COUNTER, OF(mended_objects_total),
      .help = "Objects whose wrong copies were replaced."},
+    {"osd_computed_shards_total", METRIC_COUNTER, OF(computed_shards_total),
+     .help = "Times that a missing shard of an erasure-coded object was computed from the others."},
     {"osd_undecided_objects_total", METRIC_COUNTER, OF(undecided_objects_total),
      .help = "Objects whose copies differed without a way to tell which is right."},
 

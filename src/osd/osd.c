@@ -1,4 +1,4 @@
-#include "osd/pg.h"
+#include "osd/shards.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -322,6 +322,8 @@ static void osd_on_map(struct map_feed *f, const struct map *map)
         const struct map_pool *pool = map_pool(map, (uint32_t)(row->id >> 32));
         if (pool == NULL)
             continue;
+        if (pool->data_shards != 0)
+            osd_coder_open(o);
         struct osd_pg *pg = osd_pg_of_row(o, row);
         bool was_foreign = pg->foreign;
         osd_pg_view(pg, row, pool, map->revision);
@@ -534,6 +536,9 @@ static void osd_handle_member(struct osd *o, struct osd_pg *pg, struct rpc_reque
     case WIRE_PUSH:
         osd_push_handle(o, pg, req);
         return;
+    case WIRE_SHARD_READ:
+        osd_shard_read_handle(o, pg, req);
+        return;
     case WIRE_COMPARE:
         osd_compare_handle(o, pg, req);
         return;
@@ -738,9 +743,10 @@ static bool osd_pg_waits_for_time(const struct osd_pg *pg)
     if (pg->peering != NULL || pg->recovery != NULL)
         return true;
     uint32_t self = pg->osd->config.id;
-    return pg->acting && (pg->view.set_count > pg->replicas || osd_recovery_candidate(pg) != 0 ||
-                          pg->seq >= OSD_SEQ_RENEW || osd_is_left_out(pg->osd, self) ||
-                          osd_pg_stale_of(pg, self) != 0);
+    return pg->acting &&
+           (pg->view.set_count > pg->replicas || osd_recovery_candidate(pg) != 0 ||
+            (pg->code.k != 0 && !osd_pg_is_target(pg, self)) || pg->seq >= OSD_SEQ_RENEW ||
+            osd_is_left_out(pg->osd, self) || osd_pg_stale_of(pg, self) != 0);
 }
 
 static void osd_tick_pg(struct osd_pg *pg, uint64_t now)
@@ -748,6 +754,8 @@ static void osd_tick_pg(struct osd_pg *pg, uint64_t now)
     if (osd_pg_waits_for_time(pg))
         osd_pg_wake(pg);
     osd_writes_tick(pg, now);
+    if (pg->code.k != 0)
+        osd_commits_step(pg);
 }
 
 /* Who goes first, and how many objects at once. */
@@ -1050,6 +1058,7 @@ void osd_close(struct osd *o)
     free(o->trims);
     free(o->purge);
     osd_compare_close(o);
+    osd_coder_close(o);
     osd_folds_close(o);
     osd_flattens_close(o);
     free(o->list_scratch);

@@ -76,6 +76,7 @@ struct osd_status {
     uint32_t pgs_primary, pgs_active, pgs_recovering;
     /* Copies compared with others'; found to be another thing; mended; of which nobody can tell
      * which is right. */
+    uint64_t computed_shards_total;
     uint64_t compared_objects_total, differing_objects_total, mended_objects_total,
         undecided_objects_total;
     uint64_t compare_rounds_total;

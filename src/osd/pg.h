@@ -17,6 +17,7 @@
 #include "base/state.h"
 #include "meta/needs.h"
 #include "net/wire_osd.h"
+#include "osd/code.h"
 #include "osd/osd.h"
 #include "osd/pace.h"
 #include "osd/slow.h"
@@ -73,6 +74,7 @@ struct osd_pg;
 struct osd_object;
 struct osd_peering;
 struct osd_recovery;
+struct osd_stripe; /* shards.h */
 
 /* ---- Objects by their ids ---- */
 
@@ -176,6 +178,7 @@ struct osd_write {
     uint32_t room;                    /* its part of osd.queued_bytes */
     uint8_t *data;                    /* the request's, or merge */
     uint8_t *merge;
+    struct osd_stripe *stripe; /* of a coded PG, from its turn on */
     uint64_t version, previous;
     uint64_t started_ns, sent_ns;
     uint64_t turn_ns, local_ns; /* when it got its version; what our own store took */
@@ -234,6 +237,7 @@ struct osd_state {
     struct store_id id;
     uint64_t version;
     bool deleted;
+    uint8_t shard; /* 1 + position; 0: a whole copy */
     uint32_t blocks;
     uint32_t dedups_count;
     uint64_t dedup_above;
@@ -283,8 +287,9 @@ struct osd_copy {
     bool mend;     /* copies differ (compare.c) */
     bool scrubbed; /* … as scrub found out */
     bool refused;
-    uint32_t from;   /* OSD to fetch from; 0: the own store has it */
-    uint32_t how;    /* WIRE_PUSH_* */
+    uint8_t shard; /* of a coded PG: 1 + the position that is made; 0: the state alone is copied */
+    uint32_t from; /* OSD to fetch from; 0: the own store has it */
+    uint32_t how;  /* WIRE_PUSH_* */
     uint64_t expect; /* … MEND: digest of what it replaces */
     uint32_t epoch;  /* it was started in */
     uint32_t weight; /* recovery: its part of osd.recovery_copies */
@@ -343,6 +348,17 @@ struct osd_member {
 
 /* ---- A PG ---- */
 
+/* Versions that our shard has prepared, oldest first (commit.c). */
+struct osd_prepared {
+    struct store_id id;
+    uint64_t version, due;
+};
+
+struct osd_prepareds {
+    struct osd_prepared *items;
+    size_t first, end, capacity;
+};
+
 struct osd_pg {
     struct osd *osd;
     struct hash_link by_id;
@@ -354,12 +370,15 @@ struct osd_pg {
     struct map_pg view;
     uint64_t view_revision;
     uint32_t replicas, min_size, object_size;
+    struct code code;
 
     /* As a member. */
     uint64_t epochs_ns[OSD_EPOCHS_CALM + 1]; /* when the last ones came */
     uint32_t promised;                       /* R3: nothing of a lower epoch is started or acked */
     uint64_t stable;                         /* W as heard; osd_pg_known() adds what Raft says */
-    uint64_t push_last;  /* number of the last push applied, in this incarnation */
+    uint64_t push_last; /* number of the last push applied, in this incarnation */
+    uint64_t round;     /* the last one of an activation that has asked us, of a coded PG (E9) */
+    struct osd_prepareds prepareds;
     uint32_t store_busy; /* writes of this PG in the own store, whoever they are for */
     bool foreign;        /* nothing of it belongs here any more: its objects go */
     uint32_t joins;      /* R9: highest epoch in which somebody was bringing us up to date */
@@ -532,8 +551,9 @@ struct osd {
     struct osd_purge *purge;
     uint8_t *list_scratch; /* OSD_LIST_CHUNK */
     struct osd_compare *compare;
-    struct osd_trim *trims; /* each object has one place */
-    bool has_trims;         /* or had some */
+    struct osd_coder *coder; /* NULL: there is no coded PG */
+    struct osd_trim *trims;  /* each object has one place */
+    bool has_trims;          /* or had some */
     struct osd_folder *folder;
     struct osd_flattener *flattener;
     struct loop *stop_to;
@@ -711,6 +731,43 @@ void osd_uses_refuse(struct osd_pg *pg, int status);
 /* Is anybody using it, or waiting to? */
 struct osd_object *osd_object_find(struct osd *o, const struct store_id *id);
 
+/* ---- What whole copies and shards (shards.h) do in different ways ---- */
+
+void osd_spread(struct osd *o, struct store_object *shard);
+/* As store_lookup(), with the blocks that the whole object has. */
+static inline bool osd_look(struct osd *o, const struct store_id *id, struct store_object *out)
+{
+    if (!store_lookup(o->store, id, out))
+        return false;
+    if (out->shard != 0)
+        osd_spread(o, out);
+    return true;
+}
+
+/* As store_digest(), equal on all members. */
+uint64_t osd_digest(const struct osd_pg *pg, const struct store_id *id, uint64_t *version);
+
+/* From all shards. Another result: -EAGAIN. */
+bool osd_stripe_read(struct osd_pg *pg, struct store_read *r);
+/* As store_read_start(), of the whole object. False: too much is under way. */
+static inline bool osd_read_blocks(struct osd_pg *pg, struct store_read *r)
+{
+    if (pg->code.k != 0)
+        return osd_stripe_read(pg, r);
+    store_read_start(pg->osd->store, r);
+    return true;
+}
+
+/* What a whole copy would write, a shard prepares. */
+static inline void osd_write_as_shard(struct store_write *w, uint32_t shard)
+{
+    w->deleted = w->kind == STORE_DELETE;
+    w->zero = w->kind == STORE_ZERO;
+    w->covers = w->kind == STORE_WRITE;
+    w->shard = (uint8_t)shard;
+    w->kind = STORE_PREPARE;
+}
+
 /* ---- layers.c ---- */
 
 /* For store_read: the layer below `image`; 0: there is none. */
@@ -843,9 +900,10 @@ void osd_queries_drained(struct osd_pg *pg);
 /* The newest dedup records of an object above a version, at most `max`; returns how many. */
 uint32_t osd_dedups_newest(struct osd *o, const struct store_id *id, uint64_t above,
                            struct store_dedup *out, uint32_t max);
-/* One chunk of LIST's answer from the own store. Returns its length. */
-uint32_t osd_list_encode(struct osd *o, uint64_t pg, uint64_t above, struct store_cursor *cursor,
-                         uint8_t *out, uint32_t out_max, bool *more);
+/* One chunk of LIST's answer from the own store. Returns its length. What it lists as prepared is
+ * committed when W has come to `due`, and to its version. */
+uint32_t osd_list_encode(struct osd_pg *pg, uint64_t above, uint64_t due,
+                         struct store_cursor *cursor, uint8_t *out, uint32_t out_max, bool *more);
 
 /* Asks all members for the leases of this PG soon, beside those that are renewed. */
 void osd_lease_want(const struct osd_pg *pg);
@@ -884,6 +942,12 @@ void osd_peering_step(struct osd_pg *pg);
 void osd_peering_stop(struct osd_pg *pg);
 /* Its participants are the members of the reign that begins. */
 void osd_peering_admit(struct osd_peering *p);
+/* It takes part in this round; in which life. */
+bool osd_peering_has(const struct osd_pg *pg, uint32_t osd);
+uint32_t osd_peering_incarnation(const struct osd_pg *pg, uint32_t osd);
+/* This round is under way; and one of its objects has gone on, or back (settle.c). */
+bool osd_peering_is_in(const struct osd_pg *pg, uint64_t round);
+void osd_peering_settled(struct osd_pg *pg, int result, uint32_t behind);
 void osd_peerings_free(struct osd *o); /* the loop is dead: those whose calls will not come back */
 void osd_recoveries_free(struct osd *o);
 
@@ -891,6 +955,8 @@ bool osd_is_unreadable(int result);
 /* Begin one, or go on with it. -EAGAIN: whoever wanted the object shall come again; -ENODATA: it is
  * bad on every member. */
 int osd_repair_start(struct osd_pg *pg, const struct store_id *id);
+bool osd_repair_is_hopeless(struct osd_pg *pg, const struct store_id *id); /* by what was tried */
+void osd_repair_forget(struct osd_pg *pg, const struct store_id *id);      /* it was read */
 /* No client gets the pen of an image whose first object is in this PG: for now. */
 bool osd_pen_stays(struct osd_pg *pg);
 void osd_pen_hold(struct osd_pg *pg);
@@ -901,6 +967,7 @@ void osd_repairs_step(struct osd *o);
 void osd_compare_open(struct osd *o);
 void osd_compare_close(struct osd *o); /* the loop is dead */
 void osd_compare_step(struct osd *o);
+void osd_compare_suspect(struct osd_pg *pg, const struct store_id *id); /* before its turn */
 void osd_compare_forget(struct osd *o); /* what was found to differ: it may be of another PG now */
 bool osd_compare_is_quiet(const struct osd *o); /* it waits for nobody */
 void osd_compare_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
@@ -916,13 +983,14 @@ void osd_recovery_step(struct osd_pg *pg);
 /* R6e: bring `member` fully up to date before the activation that includes it. 1: it is; 0: under
  * way, call again; -EAGAIN: it failed; -ESTALE: it shows that we have lost something, which another
  * one of S may have. */
-int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member);
+int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t position);
 void osd_recovery_stop(struct osd_pg *pg);
 /* A write to this object gets a version: it differs from now on. */
 void osd_recovery_written(struct osd_pg *pg, const struct store_id *id);
 /* Is the object already on the member being recovered, so that writes need it? */
 bool osd_recovery_has(const struct osd_pg *pg, const struct store_id *id);
 uint32_t osd_recovery_member(const struct osd_pg *pg);
+uint32_t osd_recovery_position(const struct osd_pg *pg);
 uint32_t osd_recovery_incarnation(const struct osd_pg *pg); /* of the member; 0: none */
 uint64_t
 osd_recovery_bound(const struct osd_pg *pg); /* for the tombstone floor; UINT64_MAX: none */

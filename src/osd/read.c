@@ -135,7 +135,8 @@ static void read_start_store(struct osd_read *r)
         return;
     }
     r->sr.buf = r->buf;
-    store_read_start(r->osd->store, &r->sr);
+    if (!osd_read_blocks(r->pg, &r->sr))
+        read_finish(r, -EBUSY);
 }
 
 /* Our device does not give it back: another member has it (repair.c). */
@@ -213,8 +214,8 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
     list_push(&pg->reads, &r->link);
     r->use = (struct osd_use){
         .kind = OSD_USE_READ,
-        .offset = io.offset,
-        .len = io.len,
+        .offset = pg->code.k != 0 ? 0 : io.offset, /* all shards are to have one version (E5) */
+        .len = pg->code.k != 0 ? STORE_OBJECT_MAX : io.len,
         .begin = read_on_begin,
         .refuse = read_on_refuse,
     };

@@ -1,4 +1,4 @@
-#include "osd/pg.h"
+#include "osd/shards.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -57,10 +57,11 @@ struct osd_recovery {
     bool activating; /* R6e: before the PG is active, for peering.c; there is no GROW */
     enum recovery_state state;
     uint32_t member, incarnation;
-    uint64_t bound;  /* w */
-    uint64_t above;  /* what it is asked to list: w, or less in BELOW */
-    uint64_t newest; /* version that it has, of anything */
-    uint64_t there;  /* highest not above w, tombstones too, of an image that is not gone ... */
+    uint32_t position; /* that it gets, of a coded PG */
+    uint64_t bound;    /* w */
+    uint64_t above;    /* what it is asked to list: w, or less in BELOW */
+    uint64_t newest;   /* version that it has, of anything */
+    uint64_t there;    /* highest not above w, tombstones too, of an image that is not gone ... */
     uint64_t there_image; /* ... and whose that is */
     uint64_t ours;        /* newest version above w that we have, of anything */
     uint64_t left;
@@ -149,6 +150,11 @@ uint32_t osd_recovery_member(const struct osd_pg *pg)
     return pg->recovery != NULL ? pg->recovery->member : 0;
 }
 
+uint32_t osd_recovery_position(const struct osd_pg *pg)
+{
+    return pg->recovery->position;
+}
+
 uint32_t osd_recovery_incarnation(const struct osd_pg *pg)
 {
     return pg->recovery != NULL ? pg->recovery->incarnation : 0;
@@ -202,14 +208,24 @@ static void recovery_note_there(struct osd_recovery *r, uint64_t version, uint64
     r->there_image = image;
 }
 
+/* A shard of another position is equal to nothing, whatever its version (E2). */
+static uint64_t recovery_counted(const struct osd_recovery *r, const uint8_t *item)
+{
+    const bool fits = r->pg->code.k == 0 || (item[24] & WIRE_ITEM_DELETED) != 0 ||
+                      get_u16(item + 26) == r->position + 1 || !RULE(position_of_leftover);
+
+    MARK_IF(!fits, leftover_is_of_another_position);
+    return fits ? get_u64(item + 16) : UINT64_MAX;
+}
+
 static void recovery_note_theirs(struct osd_recovery *r, const struct store_id *id,
-                                 uint64_t version)
+                                 uint64_t version, uint64_t counted)
 {
     struct recovery_object *object = recovery_find(r, id);
 
     if (object == NULL)
         object = recovery_add(r, id);
-    object->theirs = version;
+    object->theirs = counted;
     if (version > r->newest)
         r->newest = version;
     if (version <= r->bound)
@@ -240,15 +256,15 @@ static bool recovery_take_theirs(struct osd_recovery *r, struct slice chunk)
         r->newest = get_u64(p + 24);
     recovery_note_there(r, get_u64(p + 24), get_u64(p + 32));
     for (uint32_t i = 0, count = get_u32(p); i < count; i++) {
-        if (chunk.len - at < WIRE_LIST_ITEM)
+        if (chunk.len - at < WIRE_LIST_ITEM || chunk.len - at < wire_list_item_size(p + at))
             return false;
         struct store_id id = {get_u64(p + at), get_u64(p + at + 8)};
         uint32_t dedups = get_u32(p + at + 28);
         if (r->state == RECOVERY_BELOW)
-            recovery_note_below(r, &id, get_u64(p + at + 16));
+            recovery_note_below(r, &id, recovery_counted(r, p + at));
         else
-            recovery_note_theirs(r, &id, get_u64(p + at + 16));
-        at += WIRE_LIST_ITEM;
+            recovery_note_theirs(r, &id, get_u64(p + at + 16), recovery_counted(r, p + at));
+        at += wire_list_item_size(p + at);
         if (dedups > (chunk.len - at) / WIRE_DEDUP_SIZE)
             return false;
         at += (size_t)dedups * WIRE_DEDUP_SIZE;
@@ -450,6 +466,8 @@ static void recovery_list_ours(struct osd_recovery *r)
 
 static bool recovery_is_of_small(const struct osd_pg *pg)
 {
+    if (pg->code.k != 0)
+        return (code_row_of(&pg->code, pg->code.blocks - 1) + 1) * STORE_BLOCK <= OSD_SMALL_MAX;
     return pg->object_size <= OSD_SMALL_MAX;
 }
 
@@ -580,6 +598,7 @@ static void recovery_copy_some(struct osd_recovery *r)
         c->st.id = object->by_id.id;
         c->st.dedup_above = r->bound;
         c->how = WIRE_PUSH_RECOVERY;
+        c->shard = r->pg->code.k != 0 ? (uint8_t)(r->position + 1) : 0;
         c->locked = true;
         c->done = recovery_on_copy;
         c->owner = r;
@@ -624,6 +643,8 @@ static void recovery_join(struct osd_recovery *r)
     c.set_count = 1;
     c.set[0] = r->member;
     c.osd_incarnation = r->incarnation;
+    if (pg->code.k != 0)
+        c.positions[c.positions_count++] = r->position;
     osd_pg_propose(pg, &c);
 }
 
@@ -659,18 +680,26 @@ static void recovery_give_up(struct osd_recovery *r)
  */
 uint32_t osd_recovery_candidate(const struct osd_pg *pg)
 {
-    if (pg->view.set_count > pg->replicas || pg->view.set_count == META_REPLICAS_MAX)
+    uint32_t newcomer = 0;
+
+    if (pg->code.k == 0 &&
+        (pg->view.set_count > pg->replicas || pg->view.set_count == META_REPLICAS_MAX))
         return 0;
     for (uint32_t i = 0; i < pg->view.target_count; i++) {
         uint32_t osd = pg->view.target[i];
-        if (osd != pg->osd->config.id && !osd_pg_in_set(pg, osd) && osd_is_up(pg->osd, osd) &&
-            (!osd_is_left_out(pg->osd, osd) || pg->view.set_count < pg->min_size))
-            return osd;
+        if (osd == pg->osd->config.id || osd_pg_in_set(pg, osd) || !osd_is_up(pg->osd, osd) ||
+            (osd_is_left_out(pg->osd, osd) && pg->view.set_count >= pg->min_size &&
+             pg->view.set_count > pg->code.k))
+            continue;
+        if (pg->code.k == 0 || map_pg_position(&pg->view, osd) < pg->code.n)
+            return osd; /* before anybody who might take its position */
+        if (newcomer == 0 && osd_position_for(pg, osd, 0) < pg->code.n)
+            newcomer = osd;
     }
-    return 0;
+    return newcomer;
 }
 
-static void recovery_start(struct osd_pg *pg, uint32_t member, bool activating)
+static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position, bool activating)
 {
     struct osd_recovery *r = mem_zalloc(sizeof(*r));
 
@@ -679,6 +708,7 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, bool activating)
     r->pg = pg;
     r->activating = activating;
     r->member = member;
+    r->position = position;
     r->incarnation = osd_incarnation_of(pg->osd, member);
     r->bound = r->above = osd_pg_stale_of(pg, member);
     MARK_IF(r->bound == 0, recovery_compares_everything);
@@ -693,6 +723,11 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, bool activating)
     list_init(&r->todo);
     list_init(&r->others);
     hash_init(&r->objects, 64);
+    list_for_each (pos, &pg->writes) { /* a shard that waits for room does not list it yet */
+        const struct osd_write *w = container_of(pos, struct osd_write, link);
+        if (w->stripe != NULL && w->version != 0 && RULE(writes_before_recovery))
+            osd_recovery_written(pg, &w->id);
+    }
 }
 
 /* True when the member has everything and nothing is under way. */
@@ -718,14 +753,14 @@ static bool recovery_advance(struct osd_recovery *r)
     return false;
 }
 
-int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member)
+int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t position)
 {
     if (pg->recovery == NULL && pg->osd->joinings == OSD_SESSIONS_MAX) {
         MARK(joiner_waits_for_a_session);
         return 0;
     }
     if (pg->recovery == NULL)
-        recovery_start(pg, member, true);
+        recovery_start(pg, member, position, true);
     struct osd_recovery *r = pg->recovery;
     if (r->failed || osd_incarnation_of(pg->osd, member) != r->incarnation) {
         osd_recovery_stop(pg);
@@ -751,7 +786,7 @@ void osd_recovery_step(struct osd_pg *pg)
         if (member == 0 || o->recovery_is_paused || o->sessions >= most ||
             loop_now(o->loop) < pg->recovery_retry_ns)
             return;
-        recovery_start(pg, member, false);
+        recovery_start(pg, member, osd_position_for(pg, member, 0), false);
         r = pg->recovery;
     }
     bool is_silent = pg->pending_add != 0 && osd_pg_unanswered(pg, r->member) == OSD_SILENT;

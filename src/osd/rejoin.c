@@ -1,4 +1,4 @@
-#include "osd/pg.h"
+#include "osd/shards.h"
 
 #include <string.h>
 
@@ -67,7 +67,8 @@ bool osd_is_quiet(struct osd *o)
     return osd_is_idle(o) && o->writes_pool.used == 0 && o->reads_pool.used == 0 &&
            o->subs_pool.used == 0 && o->copies_pool.used == 0 && list_empty(&o->peerings_leaving) &&
            list_empty(&o->recoveries_leaving) && osd_leases_are_quiet(o) &&
-           osd_compare_is_quiet(o) && osd_folds_are_quiet(o) && osd_flattens_are_quiet(o);
+           osd_compare_is_quiet(o) && osd_coder_is_quiet(o) && osd_folds_are_quiet(o) &&
+           osd_flattens_are_quiet(o);
 }
 
 static void rejoin_on_renewed(struct store_renew *n)

@@ -17,6 +17,9 @@
  * moment. Copies of the same version have the same content: a version is given once, to what is
  * written on top of one other version, and members write it on top of no other (member.c). The
  * version is checked when the new content is handed to the store, which keeps its writes in order.
+ *
+ * A shard is made from k others instead. Clients do not wait for that, as their rows are computed the same
+ * way: whoever finds its shard bad treats it as what scrub has found.
  */
 
 enum {
@@ -54,6 +57,11 @@ static void bad_note(struct osd_pg *pg, const struct store_id *id, int result)
         b = &pg->bad[pg->bad_next++ % OSD_BAD_MAX];
         *b = (struct osd_bad){.id = *id, .tries = 1};
     }
+}
+
+void osd_repair_forget(struct osd_pg *pg, const struct store_id *id)
+{
+    bad_note(pg, id, 0);
 }
 
 /* ---- What scrub found ---- */
@@ -97,8 +105,14 @@ static void repair_on_done(struct osd_copy *c)
         MARK(repair_from_another_copy);
         rotten_forget(o, &c->st.id);
         o->counters.repaired_objects_total++;
-        log_warn(o->name, "repaired object=%llu image=%llu from=osd.%u",
-                 (unsigned long long)c->st.id.object, (unsigned long long)c->st.id.image, c->from);
+        if (c->shard != 0)
+            log_warn(o->name, "repaired object=%llu image=%llu shard=%u",
+                     (unsigned long long)c->st.id.object, (unsigned long long)c->st.id.image,
+                     c->shard - 1u);
+        else
+            log_warn(o->name, "repaired object=%llu image=%llu from=osd.%u",
+                     (unsigned long long)c->st.id.object, (unsigned long long)c->st.id.image,
+                     c->from);
     }
     osd_copy_put(c);
 }
@@ -145,6 +159,11 @@ static int repair_hope(struct osd_pg *pg, const struct store_id *id)
     return b != NULL && b->tries >= REPAIR_ROUNDS * others ? -ENODATA : -EAGAIN;
 }
 
+bool osd_repair_is_hopeless(struct osd_pg *pg, const struct store_id *id)
+{
+    return repair_hope(pg, id) == -ENODATA;
+}
+
 /* False: not now. */
 static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scrubbed)
 {
@@ -160,7 +179,10 @@ static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scru
     c->st.id = *id;
     c->st.dedup_above = UINT64_MAX; /* our dedup records are not concerned */
     c->how = WIRE_PUSH_RECOVERY;
-    c->from = from;
+    if (pg->code.k != 0)
+        c->shard = (uint8_t)(1 + map_pg_position(&pg->view, pg->osd->config.id));
+    else
+        c->from = from;
     c->locked = c->replace = c->repair = true;
     c->done = repair_on_done;
     osd_copy_start(c);
@@ -171,18 +193,21 @@ int osd_repair_start(struct osd_pg *pg, const struct store_id *id)
 {
     int hope = repair_hope(pg, id);
 
-    repair_begin(pg, id, false); /* who reads it again asks again */
+    if (pg->code.k != 0) /* all were asked just now */
+        bad_note(pg, id, -EBADMSG);
+    else
+        repair_begin(pg, id, false); /* who reads it again asks again */
     return hope;
 }
 
-/* Is there anything left to mend? A prepared version would not survive the repair. */
+/* Is there anything left to mend? */
 static bool rotten_is_here(struct osd *o, const struct osd_rotten *r)
 {
     const struct osd_pg *pg = osd_pg_find(o, r->pg);
     struct store_object own;
 
     return pg != NULL && !pg->foreign && !osd_image_is_gone(o, r->id.image) &&
-           store_lookup(o->store, &r->id, &own) && !own.deleted && own.prepared == 0;
+           store_lookup(o->store, &r->id, &own) && !own.deleted;
 }
 
 /* A member of S, and nothing newer was promised; as primary, an active one. */

@@ -15,8 +15,10 @@
  *     64  u64 the client's floor
  *     72  u32 offset
  *     76  u32 len, whole blocks
- *     80  u32 kind (1 write, 2 zero, 3 delete, 4 zeros that hide a layer below)
- *     84  u32 0
+ *     80  u32 kind (WIRE_SUB_*)
+ *     84  u8 1 + position; 0: of a whole copy. A shard prepares the version, and len may be 0
+ *     85  u8 1: of an activation. Then W is 0, and in place of the floor is the number of its round
+ *     86  u16 0
  *     88  u32 crc[len / 4096], of a write only
  *   Data: `len` bytes, of a write only.
  *
@@ -32,7 +34,16 @@
  *      4  u32 0
  *      8  per PG: u64 pg, u32 epoch, u32 0
  *
- * QUERY       candidate -> member (R6b): no body
+ * SHARD_READ  member -> member of a coded PG: rows of one shard
+ *      0  u64 object
+ *      8  u32 first row
+ *     12  u32 rows
+ *     16  u32 position
+ *     20  u32 layers
+ *     24  per layer, from the top: u64 image, u64 digest of version and rows
+ *   Answer: u32 crc[rows]. Data: the rows.
+ *
+ * QUERY       candidate -> member (R6b): no body; of a coded PG u64 the number of the round
  *   Answer: u64 W.
  *
  * LIST        candidate or primary -> member: what have you above this version?
@@ -46,8 +57,9 @@
  *      8  u64 position[2]
  *     24  u64 highest version, tombstones too, of what this chunk went past because it is not above
  *     32  u64 image of that
- *     40  per object: u64 image, u64 object, u64 version, u32 deleted, u32 dedups,
- *         then per dedup: u64 client, u64 seq, u64 version
+ *     40  per object: u64 image, u64 object, u64 version, u16 flags (WIRE_ITEM_*), u16 shard,
+ *         u32 dedups; if it is prepared: u64 the version that is committed, u32 first row and u32 rows
+ *         that it changes; then per dedup: u64 client, u64 seq, u64 version
  *
  * FETCH       candidate or primary -> member: one object
  *      0  u64 image
@@ -76,7 +88,7 @@
  *     24  u32 deleted
  *     28  u32 blocks
  *     32  u32 dedups
- *     36  u32 0
+ *     36  u32 1 + position; 0: a whole copy
  *     40  u64 version above which the dedups are
  *     48  u64 present[4], a bit per block
  *     80  u32 crc[blocks], padded to 8 bytes
@@ -97,6 +109,7 @@ enum {
     WIRE_FETCH = 25,
     WIRE_PUSH = 26,
     WIRE_COMPARE = 27,
+    WIRE_SHARD_READ = 28,
 };
 
 enum {
@@ -107,6 +120,9 @@ enum {
     WIRE_LIST_SIZE = 32,
     WIRE_LIST_HEAD = 40,
     WIRE_LIST_ITEM = 32,
+    WIRE_LIST_PREPARED = 16,
+    WIRE_SHARD_READ_HEAD = 24,
+    WIRE_SHARD_READ_ITEM = 16,
     WIRE_DEDUP_SIZE = 24,
     WIRE_FETCH_SIZE = 24,
     WIRE_PUSH_HEAD = 24,
@@ -115,6 +131,27 @@ enum {
     WIRE_COMPARE_MAX = 64,
     WIRE_STATE_SIZE = 80,
 };
+
+enum {
+    WIRE_SUB_DATA = 1,
+    WIRE_SUB_ZERO,
+    WIRE_SUB_DELETE,
+    WIRE_SUB_COVER, /* zeros that hide a layer below */
+    WIRE_SUB_BACK,  /* a shard forgets this version, which it has prepared */
+};
+
+enum {
+    WIRE_ITEM_DELETED = 1,
+    WIRE_ITEM_PREPARED = 2,
+    WIRE_ITEM_WAS_DELETED = 4, /* by the version that is committed */
+    WIRE_ITEM_HOLES = 8,       /* is what the prepared version makes of its rows */
+};
+
+/* Without its dedup records. WIRE_LIST_ITEM bytes of it are there. */
+static inline size_t wire_list_item_size(const uint8_t *item)
+{
+    return WIRE_LIST_ITEM + ((item[24] & WIRE_ITEM_PREPARED) != 0 ? WIRE_LIST_PREPARED : 0);
+}
 
 /* MEND: onto exactly what has this digest, by a member of S. */
 enum { WIRE_PUSH_ACTIVATION = 1, WIRE_PUSH_RECOVERY = 2, WIRE_PUSH_MEND = 3 };

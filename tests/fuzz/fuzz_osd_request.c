@@ -1,7 +1,7 @@
 /*
  * Whatever another party sends to an OSD, that is member of one PG and primary of another, with a
  * store that does everything at once. Nothing may be read or written out of bounds, each request is
- * answered exactly once, and no check may fail.
+ * answered exactly once, and no check may fail. Every other OSD has a shard in the first PG, not a copy.
  *
  * Input: a byte each for the kind, the epoch, the length of the data, and by how much the body is
  * cut or longer; then (place, value) pairs that spoil a well-formed request of that kind. With the
@@ -13,14 +13,14 @@
 #include <string.h>
 
 #include "io/sim/sim.h"
-#include "osd/pg.h"
+#include "osd/shards.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size);
 
 enum { PG_EPOCH = 5, WAITING_MAX = 64, INPUTS_PER_OSD = 64, IMAGE = 7, BODY_MAX = 4096 };
 
-#define PG_MEMBER  (1ull << 32)    /* another OSD leads it */
-#define PG_PRIMARY (PG_MEMBER + 1) /* this OSD alone is in it */
+#define PG_PRIMARY (1ull << 32) /* this OSD alone is in it */
+#define PG_MEMBER  (2ull << 32) /* another OSD leads it */
 
 static struct sim *sim;
 static struct sim_host *host;
@@ -35,6 +35,7 @@ static uint64_t object_version;
 static uint32_t answers;
 static uint8_t *page;
 static uint64_t inputs;
+static uint8_t shard; /* in the PG that another OSD leads: 1 + our position; 0: it has copies */
 
 void store_open_start(struct store_open *o)
 {
@@ -51,7 +52,8 @@ void store_write_start(struct store *s, struct store_write *w)
     (void)s;
     check(writes_count < WAITING_MAX);
     check(w->offset <= STORE_OBJECT_MAX && w->len <= STORE_OBJECT_MAX - w->offset);
-    if (w->kind == STORE_WRITE || w->kind == STORE_ZERO || w->kind == STORE_COVER)
+    if (w->kind == STORE_WRITE || w->kind == STORE_ZERO || w->kind == STORE_COVER ||
+        w->kind == STORE_PREPARE)
         object_version = w->version;
     writes[writes_count++] = w;
 }
@@ -69,8 +71,21 @@ void store_read_start(struct store *s, struct store_read *r)
 bool store_lookup(struct store *s, const struct store_id *id, struct store_object *out)
 {
     (void)s;
-    *out = (struct store_object){.id = *id, .pg = PG_MEMBER, .version = object_version};
+    *out = (struct store_object){
+        .id = *id, .pg = PG_MEMBER, .version = object_version, .shard = shard};
     return object_version != 0;
+}
+
+bool store_lookup_committed(struct store *s, const struct store_id *id, struct store_object *out)
+{
+    return store_lookup(s, id, out);
+}
+
+void store_prepared_range(struct store *s, const struct store_id *id, uint32_t *first,
+                          uint32_t *count)
+{
+    (void)s, (void)id;
+    *first = *count = 0;
 }
 
 uint64_t store_image_blocks(struct store *s, uint64_t image)
@@ -264,8 +279,8 @@ static void settle(void)
 /* ---- The OSD ---- */
 
 static struct map_pg pgs[2] = {
-    {.id = PG_MEMBER, .primary = 2, .set_count = 2, .set = {1, 2}},
     {.id = PG_PRIMARY, .primary = 1, .set_count = 1, .set = {1}},
+    {.id = PG_MEMBER, .primary = 2, .set_count = 2, .set = {1, 2}, .holders = {1, 2, 3}},
 };
 
 static void publish(bool active)
@@ -273,16 +288,17 @@ static void publish(bool active)
     static struct map_node nodes[2] = {{.id = 1}, {.id = 2}};
     static struct map_osd osds[2] = {{.id = 1, .node = 1, .incarnation = 1, .up = true},
                                      {.id = 2, .node = 2, .incarnation = 1, .up = true}};
-    static struct map_pool pool = {
-        .id = 1, .replicas = 2, .min_size = 1, .pg_count = 2, .object_size = 128 << 10};
+    static struct map_pool pools[2] = {
+        {.id = 1, .replicas = 2, .min_size = 1, .pg_count = 1, .object_size = 128 << 10},
+        {.id = 2, .replicas = 3, .min_size = 2, .pg_count = 1, .object_size = 128 << 10}};
     static struct map_image image = {.id = IMAGE, .root = IMAGE, .size = 1 << 20, .pool = 1};
     static struct map_client client = {.id = 9};
     static struct map map = {.nodes_count = 2,
                              .nodes = nodes,
                              .osds_count = 2,
                              .osds = osds,
-                             .pools_count = 1,
-                             .pools = &pool,
+                             .pools_count = 2,
+                             .pools = pools,
                              .pgs_count = 2,
                              .pgs = pgs,
                              .images_count = 1,
@@ -297,6 +313,8 @@ static void publish(bool active)
         pgs[i].active = active;
         pgs[i].activated = active ? PG_EPOCH : 0;
     }
+    pools[1].data_shards = shard != 0 ? 2 : 0;
+    pgs[1].holders_count = shard != 0 ? 3 : 0;
     osds[0].life = osd->life;
     map.revision = active ? 2 : 1;
     feed->on_map(feed, &map);
@@ -315,6 +333,7 @@ static void start(void)
     loop = sim_loop_create(host);
     oc.loop = loop;
     object_version = 0;
+    shard = inputs / INPUTS_PER_OSD % 2;
     check(osd_open(&oc, &osd) == 0);
     opening->result = 0;
     opening->incarnation = 1;
@@ -337,9 +356,9 @@ static void stop(void)
 /* ---- Well-formed requests ---- */
 
 static const uint16_t kinds[] = {
-    WIRE_OSD_WRITE, WIRE_OSD_READ, WIRE_OSD_ZERO,  WIRE_SUB_WRITE,   WIRE_LEASE,
-    WIRE_RELEASE,   WIRE_QUERY,    WIRE_LIST,      WIRE_FETCH,       WIRE_PUSH,
-    WIRE_OSD_FENCE, WIRE_COMPARE,  WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
+    WIRE_OSD_WRITE, WIRE_OSD_READ,    WIRE_OSD_ZERO,  WIRE_SUB_WRITE,  WIRE_LEASE,     WIRE_RELEASE,
+    WIRE_QUERY,     WIRE_LIST,        WIRE_FETCH,     WIRE_PUSH,       WIRE_OSD_FENCE, WIRE_COMPARE,
+    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE, WIRE_SHARD_READ,
 };
 
 static uint32_t make_client(uint16_t kind, uint8_t *p)
@@ -347,8 +366,6 @@ static uint32_t make_client(uint16_t kind, uint8_t *p)
     struct wire_osd_io io = {
         .image = IMAGE, .len = STORE_BLOCK, .client = 9, .seq = 1 + inputs, .floor = 1 + inputs};
 
-    while ((mix64(IMAGE) + io.object) % 2 != 1) /* an object of the PG it leads */
-        io.object++;
     wire_osd_io_put(p, &io);
     if (kind != WIRE_OSD_WRITE)
         return WIRE_OSD_IO_SIZE;
@@ -365,6 +382,7 @@ static uint32_t make_sub_write(uint8_t *p, uint32_t *data_len)
     put_u64(p + 56, inputs);
     put_u32(p + 76, STORE_BLOCK);
     put_u32(p + 80, 1 + inputs % 4);
+    p[84] = shard;
     if (inputs % 4 != 0) { /* zeros of any kind come without data */
         *data_len = 0;
         return WIRE_SUB_WRITE_SIZE;
@@ -383,10 +401,22 @@ static uint32_t make_push(uint8_t *p)
     put_u64(state + 16, object_version + 1);
     put_u32(state + 28, 1);
     put_u32(state + 32, 1);
+    put_u32(state + 36, shard);
     put_u64(state + 48, 1);
     put_u32(state + WIRE_STATE_SIZE, crc32c_block(IMAGE, 0, 0, page, STORE_BLOCK));
     put_u64(state + WIRE_STATE_SIZE + 8, 9);
     return WIRE_PUSH_HEAD + WIRE_STATE_SIZE + 8 + WIRE_DEDUP_SIZE;
+}
+
+static uint32_t make_shard_read(uint8_t *p)
+{
+    const uint64_t rows[STORE_BLOCKS_MAX / 64] = {0};
+
+    put_u32(p + 12, 1);
+    put_u32(p + 20, 1);
+    put_u64(p + WIRE_SHARD_READ_HEAD, IMAGE);
+    put_u64(p + WIRE_SHARD_READ_HEAD + 8, osd_shard_digest(object_version, rows));
+    return WIRE_SHARD_READ_HEAD + WIRE_SHARD_READ_ITEM;
 }
 
 /* Returns the body's length; `data_len` becomes what such a request carries. */
@@ -430,6 +460,8 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
         return make_sub_write(p, data_len);
     if (kind == WIRE_PUSH)
         return make_push(p);
+    if (kind == WIRE_SHARD_READ)
+        return make_shard_read(p);
     if (kind == WIRE_QUERY)
         return 0;
     if (kind == WIRE_LIST)

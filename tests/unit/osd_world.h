@@ -71,6 +71,9 @@ static struct world {
     uint64_t version; /* of the one object */
     uint64_t layer;   /* of the store's only object, which is `object`; 0: it has IMAGE's */
     uint64_t object;
+    uint64_t prepared;  /* its version, if that is only prepared */
+    uint64_t committed; /* ... and then the one below it */
+    uint8_t shard;      /* 1 + the position that it was written for */
     uint64_t dedup_client, dedup_seq;
     uint64_t log_free; /* of 1 MiB */
     uint64_t log_reserve;
@@ -128,6 +131,9 @@ void store_write_start(struct store *s, struct store_write *w)
     world->writes[world->writes_count++] = w;
     if (w->kind != STORE_DEDUP)
         world->version = w->version;
+    if (w->kind == STORE_PREPARE)
+        world->shard = w->shard;
+    world->prepared = w->kind == STORE_PREPARE ? w->version : 0;
     if (w->client != 0) {
         world->dedup_client = w->client;
         world->dedup_seq = w->seq;
@@ -150,9 +156,26 @@ bool store_lookup(struct store *s, const struct store_id *id, struct store_objec
                                  .version = world->version,
                                  .deleted = world->deleted,
                                  .present = {world->present},
-                                 .dedups = world->dedups_many};
+                                 .prepared = world->prepared,
+                                 .dedups = world->dedups_many,
+                                 .shard = world->shard};
     return world->version != 0 && (!world->is_sparse || id->object == world->object) &&
            (world->layer == 0 || id->image == world->layer);
+}
+
+bool store_lookup_committed(struct store *s, const struct store_id *id, struct store_object *out)
+{
+    const bool is_there = store_lookup(s, id, out);
+
+    out->version = world->prepared != 0 ? world->committed : world->version;
+    return is_there;
+}
+
+void store_prepared_range(struct store *s, const struct store_id *id, uint32_t *first,
+                          uint32_t *count)
+{
+    (void)s, (void)id;
+    *first = *count = 0;
 }
 
 bool store_block_crc(struct store *s, const struct store_id *id, uint32_t block, uint32_t *crc)

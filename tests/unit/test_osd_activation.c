@@ -33,7 +33,7 @@ static void of_many_dedup_records_the_newest_are_listed(void **state)
     (void)state;
     world->version = 5000;
     world->dedups_many = 5000;
-    osd_list_encode(world->osd, PG_ID, 0, &cursor, chunk, OSD_LIST_CHUNK, &more);
+    osd_list_encode(osd_pg_find(world->osd, PG_ID), 0, 0, &cursor, chunk, OSD_LIST_CHUNK, &more);
     uint32_t count = get_u32(chunk + WIRE_LIST_HEAD + 28);
     assert_int_equal(count, 1024);
     uint64_t least = UINT64_MAX;
@@ -55,10 +55,12 @@ static void the_newest_of_what_is_not_gone_is_listed(void **state)
 
     (void)state;
     world->version = osd_version(4, 7);
-    osd_list_encode(world->osd, PG_ID, osd_version(4, 9), &cursor, chunk, sizeof(chunk), &more);
+    osd_list_encode(osd_pg_find(world->osd, PG_ID), osd_version(4, 9), 0, &cursor, chunk,
+                    sizeof(chunk), &more);
     assert_int_equal(get_u32(chunk), 0);
     world->gone = osd_version(4, 9);
-    osd_list_encode(world->osd, PG_ID, osd_version(4, 9), &cursor, chunk, sizeof(chunk), &more);
+    osd_list_encode(osd_pg_find(world->osd, PG_ID), osd_version(4, 9), 0, &cursor, chunk,
+                    sizeof(chunk), &more);
     assert_int_equal(get_u32(chunk), 1);
     assert_int_equal(get_u64(chunk + 24), osd_version(4, 9));
     assert_int_equal(get_u64(chunk + WIRE_LIST_HEAD), IMAGE);
@@ -92,7 +94,7 @@ static void a_listing_without_end_leaves_the_loop_to_others(void **state)
     world->version = osd_version(4, 7);
     world->list_gaps = 2; /* what a member answers */
     for (uint32_t i = 0; i < 3; i++) {
-        osd_list_encode(world->osd, PG_ID, 0, &cursor, chunk, sizeof(chunk), &more);
+        osd_list_encode(osd_pg_find(world->osd, PG_ID), 0, 0, &cursor, chunk, sizeof(chunk), &more);
         assert_int_equal(get_u32(chunk), i == 2);
         assert_int_equal(more, i != 2);
     }

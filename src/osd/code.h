@@ -1,0 +1,76 @@
+/*
+ * Erasure coding without any I/O: where a block of an object lies (E1), and how shards follow from
+ * each other. Any k of the n shards of a row give back the others.
+ *
+ * The code is Reed-Solomon over GF(2^8). Parity j of a row is the sum of (2^j)^i times data shard i,
+ * so parity 0 is the XOR. That, and the place of each block, is a format: it lies on disks.
+ */
+
+#ifndef OSD_CODE_H
+#define OSD_CODE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "meta/map.h"
+#include "store/store.h"
+
+enum {
+    CODE_SHARDS_MAX = META_REPLICAS_MAX,
+    CODE_CHUNK = 4, /* blocks that follow each other on one shard */
+    CODE_ROWS_MAX = STORE_BLOCKS_MAX / 2,
+};
+
+struct code {
+    uint32_t k, n;   /* k 0: there is none */
+    uint32_t blocks; /* of an object */
+};
+
+struct code_rows {
+    uint32_t first, count;
+};
+
+static inline uint32_t code_position_of(const struct code *c, uint32_t block)
+{
+    return block / CODE_CHUNK % c->k;
+}
+
+static inline uint32_t code_row_of(const struct code *c, uint32_t block)
+{
+    return block / CODE_CHUNK / c->k * CODE_CHUNK + block % CODE_CHUNK;
+}
+
+/* From c->blocks on they only fill the last rows, and are zeros. */
+static inline uint32_t code_block_at(const struct code *c, uint32_t position, uint32_t row)
+{
+    return (row / CODE_CHUNK * c->k + position) * CODE_CHUNK + row % CODE_CHUNK;
+}
+
+/* Widens `rows` so that it has `other`, and all between. */
+void code_rows_add(struct code_rows *rows, struct code_rows other);
+/* The rows from the first to the last that these blocks lie in: of all, and of each data position. */
+struct code_rows code_rows_of(const struct code *c, uint32_t block, uint32_t count,
+                              struct code_rows of[CODE_SHARDS_MAX]);
+/* Bits of rows become bits of the blocks that lie in them. */
+void code_spread(const struct code *c, uint64_t bits[STORE_BLOCKS_MAX / 64]);
+
+/* `have` and `want` have a bit for each position; at least k are had. Each shard has `len` bytes. */
+void code_restore(const struct code *c, uint32_t have, uint32_t want, uint8_t *const *shards,
+                  uint32_t len);
+
+/* Does the library, by the path that it takes on this processor, compute what plain code does? */
+bool code_is_sound(void);
+
+/*
+ * A block has one checksum for its client and another on its shard, as each is seeded with its place.
+ * A crc is linear: one follows from the other without a look at the data, so the data is never
+ * without one.
+ */
+struct code_seeds {
+    uint32_t through[8][16]; /* what each half byte of a seed becomes behind a block */
+};
+void code_seeds_init(struct code_seeds *s);
+uint32_t code_reseed(const struct code_seeds *s, const struct store_id *id, uint32_t crc,
+                     uint32_t from_block, uint32_t to_block);
+
+#endif /* OSD_CODE_H */

@@ -1,0 +1,320 @@
+#include "osd/shards.h"
+
+#include <errno.h>
+#include <string.h>
+
+/*
+ * Some rows of some shards, wherever they are. Each is asked of who has it. If one of these is away, or
+ * gives nothing, as many others are asked as make k, and it is computed (E8).
+ *
+ * Whoever gathers keeps writes away from the object, or is content with an error when one comes between.
+ */
+
+enum { ANSWER_MS = 1000 };
+
+static void gather_step(struct task *task);
+
+static uint32_t count_of_bits(uint32_t bits)
+{
+    return (uint32_t)__builtin_popcount(bits);
+}
+
+struct osd_stripe *osd_stripe_get(struct osd_pg *pg, uint64_t object, struct code_rows rows)
+{
+    struct osd_coder *c = pg->osd->coder;
+    const bool fits = pg->code.k != 0 && rows.first + rows.count <= CODE_ROWS_MAX;
+    struct osd_stripe *s = fits ? pool_get(&c->stripes) : NULL;
+
+    check(rows.count > 0);
+    if (s == NULL)
+        return NULL;
+    memset(s, 0, offsetof(struct osd_stripe, view.layers));
+    s->data = arena_get(&c->pages, pg->code.n * rows.count);
+    if (s->data == NULL) {
+        pool_put(&c->stripes, s);
+        return NULL;
+    }
+    s->pg = pg;
+    s->code = pg->code;
+    s->view.object = object;
+    s->view.rows = rows;
+    task_init(&s->task, gather_step);
+    return s;
+}
+
+void osd_stripe_put(struct osd_stripe *s)
+{
+    struct osd_coder *c = s->pg->osd->coder;
+
+    check(s->waits == 0);
+    task_cancel(&s->task);
+    arena_put(&c->pages, s->data, s->code.n * s->view.rows.count);
+    pool_put(&c->stripes, s);
+}
+
+/* ---- Which versions ---- */
+
+void osd_stripe_see(struct osd_stripe *s, uint64_t image, uint64_t version, const uint64_t *rows)
+{
+    struct osd_view *v = &s->view;
+
+    v->layers[v->count].image = image;
+    v->layers[v->count++].digest = osd_shard_digest(version, rows);
+}
+
+bool osd_stripe_see_own(struct osd_stripe *s, const struct store_id *top, bool looks_below)
+{
+    const struct code_rows rows = s->view.rows;
+    struct osd *o = s->pg->osd;
+    uint64_t found[CODE_ROWS_MAX / 64] = {0};
+    uint32_t left = rows.count;
+    struct store_object own;
+
+    for (struct store_id id = *top; id.image != 0 && left > 0;
+         id.image = looks_below ? osd_layer_below(o, id.image) : 0) {
+        const uint32_t before = left;
+        if (!store_lookup(o->store, &id, &own))
+            continue;
+        if (own.waits)
+            return false;
+        for (uint32_t row = rows.first; row < rows.first + rows.count; row++) {
+            if (!osd_has_block(own.present, row) || osd_has_block(found, row))
+                continue;
+            found[row / 64] |= 1ull << (row % 64);
+            left--;
+        }
+        if (left < before)
+            osd_stripe_see(s, id.image, own.version, own.present);
+    }
+    return true;
+}
+
+/* ---- Asking ---- */
+
+static uint32_t stripe_bytes(const struct osd_stripe *s)
+{
+    return s->view.rows.count * STORE_BLOCK;
+}
+
+/* A fold or a flatten writes beside reads, as it changes nothing that they see. */
+static bool gather_meets_a_write(const struct osd_stripe *s)
+{
+    list_for_each (pos, &s->pg->writes) {
+        const struct osd_write *w = container_of(pos, struct osd_write, link);
+        if (w->own_done != NULL && w->id.object == s->view.object)
+            return true;
+    }
+    return false;
+}
+
+/* A shard has another version than we name: one of us is wrong, and is to be mended. */
+static int gather_doubt(const struct osd_stripe *s)
+{
+    if (gather_meets_a_write(s))
+        return -EAGAIN;
+    for (uint32_t i = 0; i < s->view.count && osd_pg_acting(s->pg); i++)
+        osd_compare_suspect(s->pg, &(struct store_id){s->view.layers[i].image, s->view.object});
+    return -EBADMSG;
+}
+
+static void gather_record(struct osd_stripe *s, uint32_t position, int result)
+{
+    if (result == -EILSEQ)
+        result = gather_doubt(s);
+    if (result == 0)
+        s->have |= 1u << position;
+    else
+        s->failed |= 1u << position;
+    s->may_pass = s->may_pass || (result != 0 && !osd_is_unreadable(result));
+    s->waits--;
+    loop_wake(s->pg->osd->loop, &s->task);
+}
+
+static void gather_on_own(struct store_read *r)
+{
+    struct osd_stripe *s = container_of(r, struct osd_stripe, own);
+    const uint32_t position = (uint32_t)(((uint8_t *)r->buf - s->data) / stripe_bytes(s));
+
+    gather_record(s, position, osd_shard_read_end(s->pg, &s->view, position, r));
+}
+
+static int gather_verify(struct osd_stripe *s, uint32_t position, const struct rpc_call *call)
+{
+    const struct osd_view *v = &s->view;
+
+    if (call->reply_body.len != 4 * (size_t)v->rows.count ||
+        call->reply_data_len != stripe_bytes(s))
+        return -EPROTO;
+    osd_stripe_sum(s, v->layers[0].image, 1u << position);
+    for (uint32_t i = 0; i < v->rows.count; i++) {
+        if (s->crcs[position][i] != get_u32((const uint8_t *)call->reply_body.base + 4 * (size_t)i))
+            return -EPROTO;
+    }
+    return 0;
+}
+
+static void gather_on_answer(struct rpc_call *call)
+{
+    struct osd_stripe_leg *leg = container_of(call, struct osd_stripe_leg, call);
+    struct osd_stripe *s = leg->stripe;
+    const uint32_t position = (uint32_t)(leg - s->legs);
+
+    gather_record(s, position, call->status != 0 ? call->status : gather_verify(s, position, call));
+}
+
+static struct slice gather_question(const struct osd_view *v, uint32_t position, uint8_t *body)
+{
+    uint8_t *p = body + WIRE_SHARD_READ_HEAD;
+
+    put_u64(body, v->object);
+    put_u32(body + 8, v->rows.first);
+    put_u32(body + 12, v->rows.count);
+    put_u32(body + 16, position);
+    put_u32(body + 20, v->count);
+    for (uint32_t i = 0; i < v->count; i++, p += WIRE_SHARD_READ_ITEM) {
+        put_u64(p, v->layers[i].image);
+        put_u64(p + 8, v->layers[i].digest);
+    }
+    return (struct slice){body, (size_t)(p - body)};
+}
+
+static void gather_ask_self(struct osd_stripe *s, uint32_t position)
+{
+    s->own.buf = osd_stripe_at(s, position, s->view.rows.first);
+    s->own.crcs = s->crcs[position];
+    s->own.done = gather_on_own;
+    const int result = osd_shard_read(s->pg, &s->view, position, &s->own);
+    if (result != 0)
+        gather_record(s, position, result);
+}
+
+static void gather_ask(struct osd_stripe *s, uint32_t position)
+{
+    struct osd_pg *pg = s->pg;
+    struct osd *o = pg->osd;
+    struct osd_stripe_leg *leg = &s->legs[position];
+    const uint32_t osd = pg->view.holders[position];
+
+    s->asked |= 1u << position;
+    s->waits++;
+    if (osd == o->config.id) {
+        gather_ask_self(s, position);
+        return;
+    }
+    leg->stripe = s;
+    memset(&leg->call, 0, offsetof(struct rpc_call, inline_body));
+    leg->call.to = net_endpoint_make(NET_OSD, osd);
+    leg->call.kind = WIRE_SHARD_READ;
+    leg->call.pg = pg->id;
+    leg->call.epoch = pg->view.epoch;
+    leg->call.to_incarnation = osd_incarnation_of(o, osd);
+    leg->call.revision = pg->view_revision;
+    leg->call.body = gather_question(&s->view, position, leg->body);
+    leg->call.data_buf = osd_stripe_at(s, position, s->view.rows.first);
+    leg->call.data_buf_size = stripe_bytes(s);
+    leg->call.deadline_ns = loop_now(o->loop) + ANSWER_MS * NS_PER_MS;
+    leg->call.done = gather_on_answer;
+    rpc_call_start(o->net, &leg->call);
+}
+
+/* Positions that were not asked yet, and can be. */
+static uint32_t gather_open(struct osd_stripe *s)
+{
+    uint32_t open = 0;
+
+    for (uint32_t p = 0; p < s->code.n && s->pg->code.k != 0; p++) {
+        if (((s->asked | s->failed) >> p & 1) != 0)
+            continue;
+        if (osd_position_source(s->pg, p) != 0)
+            open |= 1u << p;
+        else /* it may come back, unless S has done without it */
+            s->may_pass = s->may_pass || osd_pg_in_set(s->pg, s->pg->view.holders[p]);
+    }
+    return open;
+}
+
+/* Those that are wanted if all of them may still come, else as many as make k: our own first. */
+static void gather_ask_more(struct osd_stripe *s)
+{
+    const uint32_t own = 1u << map_pg_position(&s->pg->view, s->pg->osd->config.id);
+    uint32_t open = gather_open(s), next = s->wanted & open;
+    const uint32_t coming = s->asked & ~s->failed;
+
+    if ((s->wanted & ~(coming | next)) != 0) {
+        if (count_of_bits(coming | open) < s->code.k)
+            return;
+        while (count_of_bits(coming | next) < s->code.k) {
+            open &= ~next;
+            next |= (open & own) != 0 ? own : open & -open;
+        }
+    }
+    for (; next != 0; next &= next - 1)
+        gather_ask(s, (uint32_t)__builtin_ctz(next));
+}
+
+/* ---- The end ---- */
+
+void osd_stripe_sum(struct osd_stripe *s, uint64_t image, uint32_t positions)
+{
+    const struct code_rows rows = s->view.rows;
+
+    for (; positions != 0; positions &= positions - 1) {
+        const uint32_t p = (uint32_t)__builtin_ctz(positions);
+        for (uint32_t row = rows.first; row < rows.first + rows.count; row++)
+            *osd_stripe_crc(s, p, row) =
+                crc32c_block(image, s->view.object, row, osd_stripe_at(s, p, row), STORE_BLOCK);
+    }
+}
+
+void osd_stripe_restore(struct osd_stripe *s, uint64_t image, uint32_t have, uint32_t want)
+{
+    uint8_t *shards[CODE_SHARDS_MAX];
+
+    for (uint32_t p = 0; p < s->code.n; p++)
+        shards[p] = osd_stripe_at(s, p, s->view.rows.first);
+    code_restore(&s->code, have, want, shards, stripe_bytes(s));
+    osd_stripe_sum(s, image, want);
+}
+
+static void gather_step(struct task *task)
+{
+    struct osd_stripe *s = container_of(task, struct osd_stripe, task);
+    const uint32_t missing = s->wanted & ~s->have;
+    const uint32_t asked = s->asked;
+
+    if (missing != 0 && count_of_bits(s->have) < s->code.k)
+        gather_ask_more(s);
+    if (s->waits > 0 || s->asked != asked)
+        return;
+    if (missing == 0) {
+        s->result = 0;
+    } else if (count_of_bits(s->have) >= s->code.k) {
+        MARK(shard_is_computed);
+        s->pg->osd->counters.computed_shards_total++;
+        osd_stripe_restore(s, s->view.layers[0].image, s->have, missing);
+        s->result = 0;
+    } else {
+        MARK(too_few_shards_answer);
+        s->result = s->may_pass ? -EAGAIN : -EBADMSG;
+    }
+    s->done(s);
+}
+
+void osd_stripe_gather(struct osd_stripe *s, uint64_t image, uint32_t wanted, uint32_t avoided)
+{
+    s->wanted = wanted;
+    s->failed = avoided;
+    s->asked = s->have = 0;
+    s->may_pass = false;
+    if (s->view.count == 0) { /* no layer has any of these rows */
+        for (uint32_t left = wanted; left != 0; left &= left - 1)
+            memset(osd_stripe_at(s, (uint32_t)__builtin_ctz(left), s->view.rows.first), 0,
+                   stripe_bytes(s));
+        osd_stripe_sum(s, image, wanted);
+        s->have = wanted;
+    } else if (wanted != 0) {
+        gather_ask_more(s);
+    }
+    if (s->waits == 0)
+        loop_wake(s->pg->osd->loop, &s->task);
+}

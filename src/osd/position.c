@@ -1,0 +1,50 @@
+#include "osd/shards.h"
+
+/*
+ * Positions (E2). Placement only says which OSDs are to have a coded PG. Which shard a newcomer gets is
+ * decided here, by the primary that makes it, and counts from the GROW or ACTIVATE that names it.
+ */
+
+uint32_t osd_position_of(const struct osd_pg *pg, uint32_t osd)
+{
+    return osd_pg_in_set(pg, osd) ? map_pg_position(&pg->view, osd) : osd_recovery_position(pg);
+}
+
+/* The higher, the better. 0: this position is not to be had. */
+static uint32_t position_rank(const struct osd_pg *pg, uint32_t holder)
+{
+    const bool is_wanted = osd_pg_is_target(pg, holder);
+
+    if (!osd_pg_in_set(pg, holder))
+        return !is_wanted ? 4 : !osd_is_up(pg->osd, holder) ? 3 : 2;
+    if (pg->peering != NULL)
+        return osd_peering_has(pg, holder) ? 0 : is_wanted ? 1 : 4;
+    return !is_wanted && holder != pg->osd->config.id;
+}
+
+/* Who has had a position keeps it: its row counts for that. Others fill a gap before they take the place
+ * of a member, and leave alone what an OSD may come back to. */
+uint32_t osd_position_for(const struct osd_pg *pg, uint32_t osd, uint32_t taken)
+{
+    uint32_t best = map_pg_position(&pg->view, osd), best_rank = 0;
+
+    if (best < pg->code.n)
+        return (taken >> best & 1) == 0 ? best : pg->code.n;
+    for (uint32_t p = 0; p < pg->code.n; p++) {
+        const uint32_t rank = (taken >> p & 1) == 0 ? position_rank(pg, pg->view.holders[p]) : 0;
+        if (rank > best_rank) {
+            best = p;
+            best_rank = rank;
+        }
+    }
+    return best;
+}
+
+uint32_t osd_position_source(const struct osd_pg *pg, uint32_t position)
+{
+    const uint32_t osd = pg->view.holders[position];
+
+    if (!osd_pg_in_set(pg, osd) || !osd_is_up(pg->osd, osd))
+        return 0;
+    return pg->peering == NULL || osd_peering_has(pg, osd) ? osd : 0;
+}

@@ -1,0 +1,98 @@
+#include "osd/shards.h"
+
+#include <errno.h>
+#include <string.h>
+
+/*
+ * The blocks of a copy (copy.c) in a coded PG: one shard of a whole object, made from k others (E11).
+ *
+ * A shard gives all rows that it is asked for or none. So if too few do, each row is asked for by
+ * itself: bad blocks of different rows do not add up.
+ *
+ * A row of which fewer than k blocks are left must not keep a joiner out, or the whole PG would stay
+ * without its parity. Once the object counts as lost (repair.c), the joiner gets a bad block there.
+ * Reading it is an error, as it was before, and writing it anew ends that.
+ */
+
+static int rebuild_ask(struct osd_copy *c, struct code_rows rows);
+
+static void rebuild_end(struct osd_copy *c, int result)
+{
+    c->sr.version = c->st.version;
+    c->sr.result = result;
+    c->sr.done(&c->sr);
+}
+
+static void rebuild_give_up_row(struct osd_copy *c, uint32_t row)
+{
+    uint8_t *block = memset(c->data + (size_t)row * STORE_BLOCK, UINT8_MAX, STORE_BLOCK);
+
+    MARK(row_is_lost);
+    log_error(c->osd->name,
+              "too few shards are left of a row: it is lost object=%llu image=%llu row=%u",
+              (unsigned long long)c->st.id.object, (unsigned long long)c->st.id.image, row);
+    c->st.crcs[row] = ~crc32c_block(c->st.id.image, c->st.id.object, row, block, STORE_BLOCK);
+}
+
+/* Asks for the next row that is there, or ends. */
+static void rebuild_go_on(struct osd_copy *c, uint32_t row)
+{
+    while (row < c->sr.len / STORE_BLOCK && !osd_has_block(c->st.present, row))
+        row++;
+    if (row == c->sr.len / STORE_BLOCK) {
+        rebuild_end(c, 0);
+        return;
+    }
+    const int result = c->refused ? -EAGAIN : rebuild_ask(c, (struct code_rows){row, 1});
+    if (result != 0)
+        rebuild_end(c, result);
+}
+
+static void rebuild_on_gathered(struct osd_stripe *s)
+{
+    struct osd_copy *c = s->owner;
+    const struct code_rows rows = s->view.rows;
+    const uint32_t position = c->shard - 1u;
+    const bool is_for_joiner = !c->repair && !c->mend;
+    int result = s->result;
+
+    if (result == 0) {
+        memcpy(c->data + (size_t)rows.first * STORE_BLOCK, osd_stripe_at(s, position, rows.first),
+               (size_t)rows.count * STORE_BLOCK);
+        memcpy(c->st.crcs + rows.first, s->crcs[position], rows.count * sizeof(c->st.crcs[0]));
+    }
+    osd_stripe_put(s);
+    if (result == -EBADMSG && rows.count > 1) {
+        MARK(shard_is_made_row_by_row);
+        rebuild_go_on(c, 0);
+        return;
+    }
+    if (result == -EBADMSG && is_for_joiner && osd_repair_is_hopeless(c->pg, &c->st.id)) {
+        rebuild_give_up_row(c, rows.first);
+        result = 0;
+    }
+    if (result == 0)
+        rebuild_go_on(c, rows.first + rows.count);
+    else
+        rebuild_end(c, result);
+}
+
+/* What is to be mended is not asked for. */
+static int rebuild_ask(struct osd_copy *c, struct code_rows rows)
+{
+    const uint32_t position = 1u << (c->shard - 1);
+    struct osd_stripe *s = osd_stripe_get(c->pg, c->st.id.object, rows);
+
+    if (s == NULL)
+        return -EBUSY;
+    osd_stripe_see(s, c->st.id.image, c->st.version, c->st.present);
+    s->done = rebuild_on_gathered;
+    s->owner = c;
+    osd_stripe_gather(s, c->st.id.image, position, c->mend ? position : 0);
+    return 0;
+}
+
+int osd_rebuild_start(struct osd_copy *c)
+{
+    return rebuild_ask(c, (struct code_rows){0, c->sr.len / STORE_BLOCK});
+}

@@ -1,0 +1,203 @@
+/* One OSD of a PG with the code 2+1, at position 0: rules whose moments seeds hardly ever meet. */
+
+#include "tests/unit/osd_world.h"
+
+#include "osd/shards.h"
+
+#define CODED_TEST(f) cmocka_unit_test_setup_teardown(f, setup_coded, teardown)
+
+static int setup_coded(void **state)
+{
+    setup(state);
+    world->pool.data_shards = 2;
+    world->pg.holders_count = 3;
+    memcpy(world->pg.holders, world->pg.set, sizeof(world->pg.holders));
+    world_publish();
+    return 0;
+}
+
+static struct request *ask(struct request *r, size_t len)
+{
+    r->req.body.len = len;
+    osd_handle(world->osd, &r->req);
+    world_run(1);
+    return r;
+}
+
+static struct request *from_osd_2(uint16_t kind)
+{
+    return request(kind, net_endpoint_make(NET_OSD, 2), world->pg.epoch);
+}
+
+/* ---- As a member ---- */
+
+/* The version alone. Round 0: it is of a write. */
+static struct request *sub_write_of_shard(uint32_t kind, uint64_t version, uint64_t round)
+{
+    struct request *r = from_osd_2(WIRE_SUB_WRITE);
+
+    put_u64(r->body, IMAGE);
+    put_u64(r->body + 16, version);
+    put_u64(r->body + 40, round);
+    put_u32(r->body + 80, kind);
+    r->body[84] = 1;
+    r->body[85] = round != 0;
+    return ask(r, WIRE_SUB_WRITE_SIZE);
+}
+
+static void a_version_is_committed_when_W_has_passed_it(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    const struct request *r = sub_write_of_shard(WIRE_SUB_DATA, osd_version(6, 2), 0);
+    assert_int_equal(world->writes[0]->kind, STORE_PREPARE);
+    answer_store(0, 0);
+    assert_true(r->answered && r->status == 0);
+    ask_for_lease(1000, osd_version(6, 1));
+    world_run(100);
+    assert_int_equal(world->writes_count, 1);
+    ask_for_lease(1000, osd_version(6, 2));
+    world_run(100);
+    assert_int_equal(world->writes_count, 2);
+    assert_int_equal(world->writes[1]->kind, STORE_COMMIT);
+}
+
+/* The later round has seen the version, and counts on it. */
+static void an_earlier_round_takes_nothing_back(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    world->version = world->prepared = osd_version(5, 1);
+    struct request *query = from_osd_2(WIRE_QUERY);
+    put_u64(query->body, osd_version(6, 2));
+    assert_true(ask(query, sizeof(uint64_t))->answered);
+
+    const struct request *r = sub_write_of_shard(WIRE_SUB_BACK, world->version, osd_version(6, 1));
+    assert_true(r->answered && r->status == -EAGAIN);
+    assert_int_equal(world->writes_count, 0);
+    sub_write_of_shard(WIRE_SUB_BACK, world->version, osd_version(6, 2));
+    assert_int_equal(world->writes[0]->kind, STORE_ROLLBACK);
+}
+
+/* We have row 0 of version 5.2. Returns the status. */
+static int read_row(uint32_t position, uint64_t version)
+{
+    const uint64_t rows[STORE_BLOCKS_MAX / 64] = {1};
+    struct request *r = from_osd_2(WIRE_SHARD_READ);
+
+    world->version = osd_version(5, 2);
+    world->shard = 1;
+    put_u32(r->body + 12, 1);
+    put_u32(r->body + 16, position);
+    put_u32(r->body + 20, 1);
+    put_u64(r->body + WIRE_SHARD_READ_HEAD, IMAGE);
+    put_u64(r->body + WIRE_SHARD_READ_HEAD + 8, osd_shard_digest(version, rows));
+    if (!ask(r, WIRE_SHARD_READ_HEAD + WIRE_SHARD_READ_ITEM)->answered)
+        answer_read();
+    assert_true(r->answered);
+    return r->status;
+}
+
+static void rows_are_given_only_for_their_position(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    assert_int_equal(read_row(0, osd_version(5, 2)), 0);
+    assert_int_equal(read_row(1, osd_version(5, 2)), -EILSEQ);
+}
+
+static void rows_are_given_only_of_the_version_that_is_named(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    assert_int_equal(read_row(0, osd_version(5, 1)), -EILSEQ);
+    assert_int_equal(read_row(0, osd_version(5, 3)), -EILSEQ);
+}
+
+/* ---- As the primary ---- */
+
+/* W is 4.8. We and OSD 2 have prepared 4.9 on top of 4.8; the disk of OSD 3 is back at 4.7. */
+static void what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below(void **state)
+{
+    uint8_t stable[8], list[WIRE_LIST_HEAD + WIRE_LIST_ITEM + WIRE_LIST_PREPARED] = {1};
+    uint8_t *item = list + WIRE_LIST_HEAD, nothing[WIRE_LIST_HEAD] = {0};
+
+    (void)state;
+    world->version = world->prepared = osd_version(4, 9);
+    world->committed = osd_version(4, 8);
+    world->pg.epoch = 6;
+    world_publish();
+    put_u64(stable, world->committed);
+    put_u64(item, IMAGE);
+    put_u64(item + 16, world->prepared);
+    item[24] = WIRE_ITEM_PREPARED;
+    put_u64(item + WIRE_LIST_ITEM, world->committed);
+    put_u64(nothing + 24, osd_version(4, 7));
+    put_u64(nothing + 32, IMAGE);
+    answer(WIRE_QUERY, 2, 0, stable, sizeof(stable));
+    answer(WIRE_LIST, 2, 0, list, sizeof(list));
+    answer(WIRE_QUERY, 3, 0, stable, sizeof(stable));
+    answer(WIRE_LIST, 3, 0, nothing, sizeof(nothing));
+    expect_proposal(META_PG_EXPEL, 3);
+}
+
+/* OSD 3 is to have position 2, and lists our version with this shard. Is one made for it? */
+static bool makes_a_shard_in_place_of(uint16_t shard)
+{
+    uint8_t list[WIRE_LIST_HEAD + WIRE_LIST_ITEM] = {1};
+
+    activate();
+    world->version = osd_version(4, 1);
+    world->shard = 1;
+    lose_osd_3();
+    world_run(30);
+    put_u64(list + WIRE_LIST_HEAD, IMAGE);
+    put_u64(list + WIRE_LIST_HEAD + 16, world->version);
+    put_u16(list + WIRE_LIST_HEAD + 26, shard);
+    answer(WIRE_LIST, 3, 0, list, sizeof(list));
+    world_run(30);
+    return call_to(WIRE_SHARD_READ, 2) != NULL;
+}
+
+static void a_leftover_of_another_position_is_replaced(void **state)
+{
+    (void)state;
+    assert_true(makes_a_shard_in_place_of(2));
+}
+
+static void a_leftover_of_the_same_position_and_version_stays(void **state)
+{
+    (void)state;
+    assert_false(makes_a_shard_in_place_of(3));
+}
+
+static void a_recovery_waits_for_a_write_that_our_store_does_not_list_yet(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    client_write(1);
+    assert_int_equal(world->writes[0]->kind, STORE_PREPARE);
+    world->version = world->prepared = 0;
+    lose_osd_3();
+    world_run(30);
+    answer_list(3, 0);
+    world_run(30);
+    assert_int_equal(osd_pg_find(world->osd, PG_ID)->pending_add, 0);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CODED_TEST(a_version_is_committed_when_W_has_passed_it),
+        CODED_TEST(an_earlier_round_takes_nothing_back),
+        CODED_TEST(rows_are_given_only_for_their_position),
+        CODED_TEST(rows_are_given_only_of_the_version_that_is_named),
+        CODED_TEST(what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below),
+        CODED_TEST(a_leftover_of_another_position_is_replaced),
+        CODED_TEST(a_leftover_of_the_same_position_and_version_stays),
+        CODED_TEST(a_recovery_waits_for_a_write_that_our_store_does_not_list_yet),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
