@@ -31,6 +31,11 @@ static const unsigned takes[FAULT_KINDS] = {
     [FAULT_ROOM] = TAKES_PROCESS,
 };
 
+bool atlas_takes_data(enum fault_kind kind)
+{
+    return (takes[kind] & (TAKES_BLOCK | TAKES_WRITE | TAKES_TAIL | TAKES_DISK)) != 0;
+}
+
 bool atlas_is_frail(const struct run *r, uint32_t node)
 {
     return sim_now(r->sim) < r->frail_ns && node == r->liar % CLUSTER_NODES;

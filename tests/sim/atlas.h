@@ -24,6 +24,7 @@ enum atlas_takes {
 
 /* May a fault of this kind begin? By what is going on; what the copies hold is looked at by
  * cluster_can_spare(). */
+bool atlas_takes_data(enum fault_kind kind); /* that was acknowledged, of one OSD */
 bool atlas_allows(const struct run *r, enum fault_kind kind);
 /* A node whose Raft keeps something damaged has not come back so far. */
 bool atlas_log_is_away(const struct run *r);

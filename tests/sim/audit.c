@@ -45,7 +45,7 @@ static void compare_object(struct run *r, uint32_t first, uint32_t other,
                  (unsigned long long)b.version, osd_id(r, other));
         return;
     }
-    for (uint32_t i = 0; i < STORE_BLOCKS_MAX; i++) {
+    for (uint32_t i = 0; i < STORE_BLOCKS_MAX && a->shard == 0; i++) {
         if (!store_block_crc(store_at(r, first), &a->id, i, &crc_a))
             continue;
         if (!store_block_crc(store_at(r, other), &a->id, i, &crc_b) || crc_a != crc_b)
@@ -90,6 +90,8 @@ static void compare_pg(struct run *r, const struct map_pg *pg)
     while (store_list(store_at(r, first), pg->id, 0, &cursor, &object, 1) != 0) {
         for (uint32_t i = 1; is_kept(&object) && i < pg->set_count; i++)
             compare_object(r, first, cluster_find_osd(&r->cluster, pg->set[i]), &object);
+        if (is_kept(&object) && pg->holders_count > 0)
+            coded_audit(r, pg, &object);
     }
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
         if (!is_there(r, i))

@@ -8,7 +8,7 @@
 
 #include "base/pool.h"
 #include "client/internal.h"
-#include "osd/pg.h"
+#include "osd/shards.h"
 #include "tests/sim/atlas.h"
 
 enum {
@@ -459,7 +459,7 @@ static void check_memory(struct run *r)
 static uint32_t held_by_operations(const struct osd *o)
 {
     return o->writes_pool.used + o->reads_pool.used + o->subs_pool.used + o->objects_pool.used +
-           o->copies_pool.used + o->merges_pool.used;
+           o->copies_pool.used + o->merges_pool.used + !osd_coder_is_quiet(o);
 }
 
 static bool is_on_its_way_out(const struct osd *o)

@@ -762,7 +762,8 @@ static bool set_has(const struct map_pg *pg, uint32_t osd)
 
 static bool pg_is_home(const struct map_pg *pg)
 {
-    bool home = pg->active && pg->set_count == CLUSTER_FOUNDERS && pg->stale_count == 0 &&
+    const uint32_t members = pg->holders_count != 0 ? pg->holders_count : CLUSTER_FOUNDERS;
+    bool home = pg->active && pg->set_count == members && pg->stale_count == 0 &&
                 pg->target_count == pg->set_count;
 
     for (uint32_t i = 0; home && i < pg->target_count; i++)

@@ -1,6 +1,7 @@
 /*
  * A copy that is not what it should be though its device gives back what it holds: an object is
- * missing on one member of S, or an older one, or another one of the same version. Nobody reads or
+ * missing on one member of S, or an older one, or another one of the same version (a shard: of another
+ * position). Nobody reads or
  * writes; the members find out by comparing (osd/compare.c), and put it right.
  */
 
@@ -44,6 +45,9 @@ static void copy_damage(struct run *r, uint32_t place, const struct map_pg *pg,
         .data = data,
         .crcs = &crc,
         .present = {1},
+        .shard = damage == DAMAGE_OTHER && object->shard != 0
+                     ? object->shard % pg->holders_count + 1
+                     : object->shard,
         .dedup_above = UINT64_MAX,
         .done = write_on_done,
         .priv = &done,
@@ -89,7 +93,8 @@ static bool copies_are_equal(struct run *r, uint64_t pg_id, const struct store_i
 
     for (uint32_t k = 0; k < pg->set_count; k++) {
         uint32_t place = cluster_find_osd(&r->cluster, pg->set[k]);
-        uint64_t digest = store_digest(store_at(r, place), id, &version);
+        uint64_t digest =
+            osd_digest(osd_pg_find(r->cluster.osds[place].object, pg_id), id, &version);
         if (digest == STORE_DIGEST_BUSY || (k > 0 && digest != first))
             return false;
         first = digest;

@@ -47,7 +47,26 @@ static bool find_image(const struct cluster_osd *o, uint64_t offset, struct stor
     return true;
 }
 
-/* Where on the device the block is; 0: nowhere, or on its way. */
+static void newest_layout(const struct cluster_osd *o, const struct object *object,
+                          struct layout *l)
+{
+    const struct work *x = object_work(o->object->store, object);
+
+    if (x != NULL && x->prepared != NULL)
+        prepared_read(object, x->prepared, l);
+    else
+        object_read(object, l);
+}
+
+/* So many members of the PG it takes to read it. */
+static uint32_t parts_of(const struct map *map, uint64_t pg)
+{
+    const struct map_pool *pool = map_pool(map, (uint32_t)(pg >> 32));
+
+    return pool != NULL ? map_pool_parts(pool) : 1;
+}
+
+/* Where on the device the block is, or its row; 0: nowhere, or on its way. */
 static uint64_t block_slot(const struct cluster_osd *o, uint64_t offset)
 {
     struct store_id id;
@@ -56,8 +75,11 @@ static uint64_t block_slot(const struct cluster_osd *o, uint64_t offset)
     const struct object *object = find_image(o, offset, &id) ? find_settled(o, &id) : NULL;
     if (object == NULL)
         return 0;
-    object_read(object, &l);
-    return layout_slot(&l, (uint32_t)(offset % CLUSTER_OBJECT) / STORE_BLOCK);
+    const struct code *code = &osd_pg_find(o->object, object_pg(o->object->store, object))->code;
+    const uint32_t block = (uint32_t)(offset % CLUSTER_OBJECT) / STORE_BLOCK;
+    newest_layout(o, object, &l);
+    const uint64_t slot = layout_slot(&l, code->k != 0 ? code_row_of(code, block) : block);
+    return slot_is_real(slot) ? slot : 0;
 }
 
 static bool flip(const struct cluster_osd *o, uint64_t slot, uint32_t bit)
@@ -65,24 +87,46 @@ static bool flip(const struct cluster_osd *o, uint64_t slot, uint32_t bit)
     return sim_disk_flip(o->node->host, o->path, 8ull * STORE_BLOCK * slot + bit) == 0;
 }
 
-bool disk_object_is_sound(const struct cluster_osd *o, const struct store_id *id)
+void disk_peek_block(const struct cluster_osd *o, const struct store_id *id, uint32_t block,
+                     uint8_t *out)
 {
-    const struct object *object = object_find(o->object->store, id);
-    uint8_t block[STORE_BLOCK];
     struct layout l;
 
-    if (object == NULL)
-        return true;
-    object_read(object, &l);
+    newest_layout(o, object_find(o->object->store, id), &l);
+    const uint64_t slot = layout_slot(&l, block);
+    memset(out, 0, STORE_BLOCK);
+    if (slot_is_real(slot))
+        check(sim_disk_peek(o->node->host, o->path, slot * STORE_BLOCK, out, STORE_BLOCK) == 0);
+}
+
+static bool layout_is_sound(const struct cluster_osd *o, const struct store_id *id,
+                            const struct layout *l)
+{
+    uint8_t block[STORE_BLOCK];
+
     for (uint32_t b = 0; b < STORE_BLOCKS_MAX; b++) {
-        uint64_t slot = layout_slot(&l, b);
+        uint64_t slot = layout_slot(l, b);
         if (!slot_is_real(slot))
             continue;
         check(sim_disk_peek(o->node->host, o->path, slot * STORE_BLOCK, block, STORE_BLOCK) == 0);
-        if (crc32c_block(id->image, id->object, b, block, STORE_BLOCK) != l.crcs[b])
+        if (crc32c_block(id->image, id->object, b, block, STORE_BLOCK) != l->crcs[b])
             return false;
     }
     return true;
+}
+
+/* The version that it may go back to, too. */
+bool disk_object_is_sound(const struct cluster_osd *o, const struct store_id *id)
+{
+    const struct object *object = object_find(o->object->store, id);
+    struct layout committed, newest;
+
+    if (object == NULL)
+        return true;
+    object_read(object, &committed);
+    newest_layout(o, object, &newest);
+    return layout_is_sound(o, id, &committed) &&
+           (object->shard == 0 || layout_is_sound(o, id, &newest));
 }
 
 /* ---- Bit rot ---- */
@@ -103,7 +147,7 @@ bool disk_rot_block(struct cluster_osd *o, uint64_t offset, uint32_t bit)
     struct cluster *c = o->node->cluster;
     uint64_t slot = block_slot(o, offset);
     struct store_id id;
-    bool elsewhere = false;
+    uint32_t elsewhere = 0;
 
     if (slot == 0 || !find_image(o, offset, &id))
         return false;
@@ -111,10 +155,11 @@ bool disk_rot_block(struct cluster_osd *o, uint64_t offset, uint32_t bit)
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
         const struct cluster_osd *other = &c->osds[i];
         const struct object *copy = other != o ? find_settled(other, &id) : NULL;
-        elsewhere = elsewhere || (copy != NULL && copy->version == object->version &&
-                                  is_in_set(o, &id, other->id) && disk_object_is_sound(other, &id));
+        elsewhere += copy != NULL && copy->version == object->version &&
+                     is_in_set(o, &id, other->id) && disk_object_is_sound(other, &id);
     }
-    return elsewhere && flip(o, slot, bit);
+    return elsewhere >= parts_of(o->object->map, object_pg(o->object->store, object)) &&
+           flip(o, slot, bit);
 }
 
 /* ---- What may be lost ---- */
@@ -145,7 +190,7 @@ static bool others_are_sound(const struct cluster_osd *o, const struct map_pg *p
             return false;
         sound++;
     }
-    return sound > 0;
+    return sound >= parts_of(o->object->map, pg->id);
 }
 
 static const struct map *newest_map(struct cluster *c)
@@ -217,12 +262,12 @@ bool node_can_be_spared(struct cluster *c, uint32_t index)
 
     for (uint32_t i = 0; map != NULL && i < map->pgs_count; i++) {
         const struct map_pg *pg = &map->pgs[i];
-        bool other = false;
+        uint32_t others = 0;
         for (uint32_t k = 0; k < pg->set_count; k++) {
             const struct cluster_osd *o = &c->osds[cluster_find_osd(c, pg->set[k])];
-            other = other || (o->node != &c->nodes[index] && o->id == pg->set[k]);
+            others += o->node != &c->nodes[index] && o->id == pg->set[k];
         }
-        if (!other)
+        if (others < parts_of(map, pg->id))
             return false;
     }
     return map != NULL;

@@ -338,10 +338,11 @@ bool files_setup(struct files *f)
 {
     struct meta_result result;
     struct meta_command volume = {
-        .kind = META_VOLUME_CREATE, .name = "home", .volume_kind = MAP_VOLUME_FILES, .pool = 1};
+        .kind = META_VOLUME_CREATE, .name = "home", .volume_kind = MAP_VOLUME_FILES};
 
     if (f == NULL)
         return true;
+    volume.pool = f->run->pool;
     bool made = cluster_command(&f->run->cluster, 0, &volume, &result);
     f->volume = (uint32_t)result.id;
     return made;

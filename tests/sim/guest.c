@@ -355,7 +355,7 @@ static bool guest_make_image(struct guest *g, struct cluster_node *n)
     const struct map *map = client_map(n->client);
     const struct map_image *image = map != NULL ? map_image_by_name(map, IMAGE_NAME) : NULL;
     const struct meta_command create = {
-        .kind = META_IMAGE_CREATE, .name = IMAGE_NAME, .size = 1 << 20, .pool = 1};
+        .kind = META_IMAGE_CREATE, .name = IMAGE_NAME, .size = 1 << 20, .pool = g->run->pool};
     const struct meta_command set = {.kind = META_IMAGE_SET,
                                      .name = IMAGE_NAME,
                                      .set = META_IMAGE_WRITES_BACK,

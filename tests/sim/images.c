@@ -71,7 +71,7 @@ static void image_ask(struct image *m, struct cluster_node *n, enum meta_kind ki
                     .name = m->name,
                     .image = is_named ? client_handle_id(m->handle) : 0,
                     .size = IMAGE_BYTES,
-                    .pool = 1},
+                    .pool = m->images->run->pool},
         .deadline_ns = loop_now(n->control_loop) + CALL_LIMIT_S * NS_PER_S,
         .done = image_on_call,
     };

@@ -320,7 +320,7 @@ bool movers_setup(struct movers *ms)
         struct meta_command image = {.kind = META_IMAGE_CREATE,
                                      .name = ms->all[i].name,
                                      .size = ms->sweeps ? SWEPT_BYTES : IMAGE_BYTES,
-                                     .pool = 1};
+                                     .pool = ms->run->pool};
         if (!cluster_command(&ms->run->cluster, 0, &image, &result))
             return false;
     }

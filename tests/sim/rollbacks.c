@@ -456,9 +456,10 @@ static void choose(struct rollbacks *b, struct cluster_node *n)
     const struct map_image *image = map != NULL ? map_image_by_name(map, IMAGE_NAME) : NULL;
 
     if (!b->made) {
-        ask_for(b, n,
-                (struct meta_command){
-                    .kind = META_IMAGE_CREATE, .name = IMAGE_NAME, .size = SIZE, .pool = 1});
+        ask_for(
+            b, n,
+            (struct meta_command){
+                .kind = META_IMAGE_CREATE, .name = IMAGE_NAME, .size = SIZE, .pool = b->run->pool});
         return;
     }
     if (image == NULL)

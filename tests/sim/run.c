@@ -131,6 +131,8 @@ static void dump_pgs(const struct map *map)
                 pg->primary, pg->active ? "" : " inactive");
         dump_osds("on", pg->set, pg->set_count);
         dump_osds("to", pg->target, pg->target_count);
+        if (pg->holders_count > 0)
+            dump_osds("by position", pg->holders, pg->holders_count);
         for (uint32_t k = 0; k < pg->stale_count; k++)
             fprintf(stderr, " stale %u:%llx", pg->stale[k].osd,
                     (unsigned long long)pg->stale[k].version);
@@ -210,6 +212,7 @@ static bool run_setup(struct run *r)
         run_fail(r, "the cluster did not come up");
         return false;
     }
+    coded_shape_pool(r, &pool);
     if (pool.pg_count != 0) {
         if (!cluster_command(&r->cluster, 0, &pool, &result)) {
             run_fail(r, "the pool was not created: %.100s", result.message);
@@ -217,6 +220,7 @@ static bool run_setup(struct run *r)
         }
         image.pool = (uint32_t)result.id;
     }
+    r->pool = r->coded.k != 0 ? image.pool : 1;
     if (!cluster_command(&r->cluster, 0, &image, &result)) {
         run_fail(r, "the image was not created: %.100s", result.message);
         return false;
@@ -558,6 +562,7 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
     prng_init(&r->tides, mix64(seed ^ 0x7469646573ull));
     workers_init(r);
     run_invite(r);
+    coded_init(r);
     upgrade_init(r);
     shares_init(r);
     splits_init(r);
@@ -571,6 +576,7 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
         if (o->beyond && !run_failed(r))
             run_beyond(r);
         bool core = run_knob(r, KNOB_CORE, prng_chance(&r->tides, 1, 3)) != 0 && !o->beyond;
+        core = core && coded_spares_a_node(r);
         core = core && !atlas_log_is_away(r); /* with two of three it could not serve */
         for (uint32_t i = 0; i < CLUSTER_OSDS; i++)
             core = core && !faults_disk_is_lost(r, i);

@@ -24,6 +24,7 @@
 #define TESTS_SIM_RUN_H
 
 #include "tests/sim/cluster.h"
+#include "tests/sim/coded.h"
 #include "tests/sim/fences.h"
 #include "tests/sim/files.h"
 #include "tests/sim/guest.h"
@@ -136,6 +137,7 @@ enum knob {
     KNOB_ROLLBACKS,
     KNOB_RDMA,
     KNOB_CACHED,
+    KNOB_CODED,
     KNOBS
 };
 
@@ -264,6 +266,8 @@ struct run {
         auditor; /* index of the node whose first worker reads everything; else CLUSTER_FOUNDERS */
     uint32_t audit_next;
 
+    struct coded coded;
+    uint32_t pool;        /* of all but the images of the workers and the fences */
     uint32_t disks_count; /* of each node */
     uint32_t nodes_count; /* that there are, or may be later */
     uint32_t weights[FAULT_KINDS], weights_sum;
