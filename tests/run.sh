@@ -69,7 +69,9 @@ result() {
     77) printf 'not run  %s: %s\n' "$name" "$(tail -n 1 "$log")" ;;
     *)
         fail "$name (exit $rc)"
-        { tail -n 40 "$log"; grep -a '^FAILED\|: not so: ' "$log" || true; } | evidence
+        # The ends of the nodes' logs, then the end of what the test itself said.
+        { sed -n '/^==> /,$p' "$log" | tail -n 40; sed '/^==> /,$d' "$log" | tail -n 40; grep -a '^FAILED\|: not so: ' "$log"; } |
+            evidence
         ;;
     esac
 }
@@ -249,6 +251,7 @@ if wanted process; then
         start "virtual machines, as the manual starts them" 600 tests/process/vm.sh build
         start "tokens for one join" 600 tests/process/tokens.sh build
         start "pools change" 600 tests/process/pools.sh build
+        start "erasure-coded pools" 600 tests/process/coded.sh build
         start "a pool gets more placement groups by itself" 300 tests/process/split.sh build
         start "two hosts and a witness" 300 tests/process/witness.sh build
         start "settings" 120 tests/process/operator.sh build
@@ -293,6 +296,9 @@ if wanted sim; then
         campaign "30 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 30 --beyond --seconds 15
         campaign "20 seeds over RDMA" 300 build --from 1 --count 20 --set rdma=1
         campaign "20 seeds with write-back" 300 build --from 1 --count 20 --set cached=1
+        for code in 1 2 3; do
+            campaign "10 seeds with erasure code $code" 300 build --from 1 --count 10 --set coded=$code
+        done
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
         campaign "a failing seed is shrunk to what is needed" 300 build --self-test
@@ -305,7 +311,8 @@ if wanted sim; then
         campaign "$((seeds / 6)) seeds, UBSan" 900 build-ubsan --from 1 --count "$((seeds / 6))"
     fi
     if build build-asan simulator "-DSKERRY_SANITIZE=address;undefined"; then
-        campaign "16 seeds, ASan" 600 build-asan --from 1 --count 16 --set cached=1
+        campaign "12 seeds, ASan" 600 build-asan --from 1 --count 12 --set cached=1
+        campaign "4 seeds with shards, ASan" 600 build-asan --from 1 --count 4 --set coded=3
     fi
 fi
 

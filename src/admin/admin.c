@@ -240,6 +240,16 @@ static bool admin_needs_pool(enum meta_kind kind)
     return kind == META_IMAGE_CREATE || kind == META_VOLUME_CREATE || kind == META_S3_KEY_CREATE;
 }
 
+static void admin_advise(const struct meta_command *c, int code, struct problem *p)
+{
+    if (code == -ENODEV && c->data_shards != 0)
+        problem_action(p, "add disks on more hosts, or ask for a code with fewer shards");
+    else if (code == -ENODEV && (c->kind == META_POOL_CREATE || c->kind == META_POOL_SET))
+        problem_action(p, "add disks on more hosts, or ask for fewer copies with --replicas");
+    else if (c->kind == META_IMAGE_FLATTEN)
+        problem_action(p, "if clones keep you from deleting it, flatten these");
+}
+
 void admin_refused(struct admin_op *op, const struct meta_call *call)
 {
     const struct meta_result *r = &call->result;
@@ -304,10 +314,7 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
     } else {
         problem_set(&p, kind, kind == PROBLEM_USAGE ? "invalid" : "refused", "%s",
                     r->message[0] != '\0' ? r->message : strerror(-r->code));
-        if (command == META_POOL_CREATE || command == META_POOL_SET)
-            problem_action(&p, "add disks on more hosts, or ask for fewer copies with --replicas");
-        else if (command == META_IMAGE_FLATTEN)
-            problem_action(&p, "if clones keep you from deleting it, flatten these");
+        admin_advise(&call->command, r->code, &p);
     }
     admin_answer_problem(op, &p);
 }

@@ -72,7 +72,7 @@ const char dashboard_page[] =
     "    Vote: n => n.leader ? 'leader' : n.voter ? 'yes' : ''});\n"
     "  fill('osds', osds, {Name: o => o.name, Node: o => o.node, State: o => o.state, Size: o => size(o.size_bytes),\n"
     "    Free: o => size(o.free_bytes)});\n"
-    "  fill('pools', pools, {Name: p => p.name, Copies: p => p.replicas, Stored: p => size(p.stored_bytes),\n"
+    "  fill('pools', pools, {Name: p => p.name, Copies: p => p.ec ?? p.replicas, Stored: p => size(p.stored_bytes),\n"
     "    Free: p => size(p.free_bytes)});\n"
     "  fill('images', images, {Name: i => i.name, Size: i => size(i.size_bytes), Pool: i => i.pool, Writer: i => i.writer});\n"
     "};\n"

@@ -85,12 +85,17 @@ static void say_places(const struct map_pool *pool, const struct places *p, stru
 
     snprintf(out->why, sizeof(out->why),
              "pool %.80s keeps %u %s on different %ss, and %s%u %s%s would be left%s", pool->name,
-             pool->replicas, pool->replicas == 1 ? "copy" : "copies", what,
-             p->left > 0 ? "only " : "", p->left, what, p->left == 1 ? "" : "s",
+             pool->replicas,
+             pool->data_shards != 0 ? "shards"
+             : pool->replicas == 1  ? "copy"
+                                    : "copies",
+             what, p->left > 0 ? "only " : "", p->left, what, p->left == 1 ? "" : "s",
              is_picky ? " with disks that it takes" : "");
     if (pool->replicas == 1)
         snprintf(out->why, sizeof(out->why), "pool %.80s has no other disk to be on", pool->name);
-    if (p->left > 0)
+    if (pool->data_shards != 0)
+        snprintf(out->action, sizeof(out->action), "add a disk on another %s first", what);
+    else if (p->left > 0)
         snprintf(out->action, sizeof(out->action),
                  "add a disk on another %s first, or keep fewer copies: skerry pool set %.80s "
                  "--replicas %u",

@@ -232,7 +232,7 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
         const struct map_pool *pool = map_pool(m, (uint32_t)(g->id >> 32));
         primary += g->primary == o->id;
         pgs += map_pg_has(g, o->id);
-        last += map_pg_has(g, o->id) && g->set_count == 1;
+        last += map_pg_has(g, o->id) && pool != NULL && g->set_count <= map_pool_parts(pool);
         needed += pool != NULL && map_pg_needs(g, pool, o->id);
     }
     char name[24];
@@ -280,6 +280,11 @@ json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const str
     json_object_set_new(object, "id", json_count(p->id));
     json_object_set_new(object, "name", json_string(p->name));
     json_object_set_new(object, "replicas", json_count(p->replicas));
+    json_object_set_new(object, "ec",
+                        p->data_shards == 0
+                            ? json_null()
+                            : json_sprintf("%u+%u", p->data_shards, p->replicas - p->data_shards));
+    json_object_set_new(object, "data_shards", json_count(p->data_shards));
     json_object_set_new(object, "min_size", json_count(p->min_size));
     json_object_set_new(object, "min_size_wanted",
                         json_count(p->min_size_wanted != 0 ? p->min_size_wanted : p->min_size));

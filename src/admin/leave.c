@@ -204,7 +204,7 @@ static void count_pgs(struct stop *s)
             continue;
         s->pgs++;
         s->blocked += pool != NULL && left < pool->min_size;
-        s->last += left == 0;
+        s->last += left < (pool != NULL ? map_pool_parts(pool) : 1);
     }
 }
 

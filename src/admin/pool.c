@@ -136,14 +136,46 @@ static bool take_copies(struct admin_op *op, const json_t *body, struct problem 
            (domain == NULL || take_domain(domain, &c->domain, p));
 }
 
+/* "4+2". Whether there is such a code is the state's to say. */
+static bool take_code(struct meta_command *c, const json_t *body, struct problem *p)
+{
+    const char *text = json_string_value(json_object_get(body, "ec"));
+    char part[4] = "";
+    uint64_t data = 0, parity = 0;
+
+    if (text == NULL)
+        return true;
+    const size_t len = strcspn(text, "+");
+    if (len < sizeof(part))
+        memcpy(part, text, len);
+    if (json_object_get(body, "replicas") != NULL) {
+        problem_set(p, PROBLEM_USAGE, "invalid_code", "a pool has replicas or a code, not both");
+        return false;
+    }
+    if (text[len] != '+' || !str_to_u64(part, &data) || !str_to_u64(text + len + 1, &parity) ||
+        data == 0 || parity > UINT8_MAX) {
+        problem_set(p, PROBLEM_USAGE, "invalid_code", "\"%.40s\" is no code", text);
+        problem_action(p, "name the shards of data and those of parity, such as 2+1 or 4+2");
+        return false;
+    }
+    c->data_shards = (uint32_t)data;
+    c->replicas = (uint32_t)(data + parity);
+    /* A shard is about as large as a whole copy of the usual pool, and costs as much memory (E1). */
+    while (c->object_size < META_OBJECT_SIZE_MAX && c->object_size < data * POOL_OBJECT_SIZE)
+        c->object_size *= 2;
+    if (c->min_size == 0)
+        c->min_size = map_coded_min_size(c->data_shards, c->replicas);
+    return true;
+}
+
 void admin_pool_create(struct admin_op *op)
 {
     static const struct admin_key keys[] = {
-        {"name", JSON_STRING, true},         {"replicas", JSON_INTEGER, false},
-        {"min_size", JSON_INTEGER, false},   {"domain", JSON_STRING, false},
-        {"pg_count", JSON_INTEGER, false},   {"object_size_bytes", JSON_INTEGER, false},
-        {"class", JSON_STRING, false},       {"tags", JSON_STRING, false},
-        {"quota_bytes", JSON_INTEGER, false}};
+        {"name", JSON_STRING, true},          {"replicas", JSON_INTEGER, false},
+        {"min_size", JSON_INTEGER, false},    {"domain", JSON_STRING, false},
+        {"pg_count", JSON_INTEGER, false},    {"object_size_bytes", JSON_INTEGER, false},
+        {"class", JSON_STRING, false},        {"tags", JSON_STRING, false},
+        {"quota_bytes", JSON_INTEGER, false}, {"ec", JSON_STRING, false}};
     struct meta_command *c = &op->u.call.command;
     const struct map *m = op->admin->map;
     struct problem p;
@@ -155,7 +187,7 @@ void admin_pool_create(struct admin_op *op)
     bool is_right = body != NULL && admin_body_fits(body, keys, COUNT_OF(keys), &p) &&
                     admin_take_name(op, json_string_value(json_object_get(body, "name")), &p) &&
                     take_copies(op, body, &p) && admin_take_class(op, body, &p) &&
-                    take_quota(op, body, &p);
+                    take_quota(op, body, &p) && take_code(c, body, &p);
     if (is_right && c->min_size == 0)
         c->min_size = map_usual_min_size(c->replicas);
     if (is_right)

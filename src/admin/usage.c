@@ -215,7 +215,7 @@ static json_t *bytes_of(struct usage *u, const struct map *m, uint32_t pool, uin
     /* Exact if every PG has as many copies. */
     const uint64_t whole = blocks / u->copies, rest = blocks % u->copies;
     const uint64_t stored = whole * p->pg_count + rest * p->pg_count / u->copies;
-    const uint64_t bytes = stored * WIRE_BLOCK;
+    const uint64_t bytes = stored * map_pool_parts(p) * WIRE_BLOCK;
     return json_integer((json_int_t)bytes);
 }
 

@@ -44,4 +44,7 @@ int cli_check_unwritten(const struct cli *c, const char *image, struct problem *
 void cli_print_clients_of(struct cli *c, const char *image);
 void cli_print_rules(const json_t *rules); /* of an image, if there are any */
 
+/* What an erasure-coded pool survives, in words (pool.c). */
+void cli_pool_say_code(const json_t *pool);
+
 #endif /* CLI_API_H */

@@ -117,7 +117,9 @@ static const struct cli_option disk_add_options[] = {
 
 #define POOL_OPTIONS                                                                              \
     {"--replicas", "N", "copies to keep, each in another failure domain (1 to 7)"},               \
-        {"--min-size", "N", "copies that must be up for writes (default 2, with one copy 1)"},    \
+        {"--min-size", "N",                                                                       \
+         "copies that must be up for writes (default 2, with one copy 1; K+1 shards, with one "   \
+         "parity K)"},                                                                            \
         {"--domain", "host|osd|N",                                                                \
          "what may have one copy at most: a host, a disk, or all nodes whose location "           \
          "has the same first N parts, such as hall-1/rack-2 (default host)"},                     \
@@ -135,7 +137,11 @@ static const struct cli_option osd_set_options[] = {
 
 static const struct cli_option pool_create_options[] = {
     POOL_OPTIONS,
-    {"--object-size", "SIZE", "size of the pieces that images are cut into (default 128K)"},
+    {"--ec", "K+M",
+     "in place of copies, K shards of data and M of parity, such as 2+1 or 4+2: any M may be lost "
+     "(7 shards at most)"},
+    {"--object-size", "SIZE",
+     "size of the pieces that images are cut into (default 128K; with --ec, for each of K)"},
     {"--pgs", "N", "placement groups (default: by the number of disks)"},
     {NULL, NULL, NULL},
 };
@@ -560,9 +566,8 @@ const struct cli_command cli_commands[] = {
      "disk stay as they are.",
      cli_osd_remove},
     {"pool", "create", "NAME", 1, 1, pool_create_options, "create a pool",
-     "Images, volumes and buckets of a pool are kept in its number of copies. The pool `default` "
-     "is "
-     "made by itself.",
+     "Images, volumes and buckets of a pool are kept in its number of copies, or erasure-coded. "
+     "The pool `default` is made by itself.",
      cli_pool_create},
     {"pool", "set", "NAME", 1, 1, pool_set_options,
      "change how many copies a pool keeps, and where",

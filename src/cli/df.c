@@ -31,6 +31,7 @@ int cli_df(struct cli *c, struct problem *p)
         {"QUOTA", "quota_bytes", CLI_SIZE},
         {"LEFT", "free_bytes", CLI_SIZE},
         {"BEING FREED", "freeing_bytes", CLI_SIZE},
+        {"EC", "ec", CLI_TEXT},
     };
     json_t *pools, *status;
 

@@ -49,6 +49,35 @@ static int take_options(struct cli *c, json_t *body, struct problem *p)
     return take_number(c, body, "--min-size", "min_size", META_REPLICAS_MAX, p);
 }
 
+void cli_pool_say_code(const json_t *pool)
+{
+    const long shards = cli_number_of(pool, NULL, "replicas"),
+               data = cli_number_of(pool, NULL, "data_shards");
+    const long min = cli_number_of(pool, NULL, "min_size_wanted");
+
+    printf("Pool %s keeps %ld shards of data and %ld of parity: %.2f times the data.\n",
+           json_string_value(json_object_get(pool, "name")), data, shards - data,
+           (double)shards / (double)data);
+    printf("Nothing is lost with any %ld of them gone. ", shards - data);
+    if (min == shards)
+        printf("While one is missing, writes wait.\n");
+    else
+        printf("Clients go on with %ld missing, and wait with %ld.\n", shards - min,
+               shards - min + 1);
+    if (min == data)
+        printf("With %ld missing, one more bad disk or block loses data.\n", shards - min);
+}
+
+static void say_copies(const char *pool, long replicas, long min_size)
+{
+    printf("Pool %s keeps %ld %s and accepts writes with %ld.\n", pool, replicas,
+           replicas == 1 ? "copy" : "copies", min_size);
+    if (replicas == 1)
+        printf("A disk that dies takes its part of the data with it.\n");
+    else if (replicas == min_size)
+        printf("While one of them is missing, writes wait.\n");
+}
+
 static void say_pool(const json_t *pool)
 {
     long replicas = (long)json_integer_value(json_object_get(pool, "replicas"));
@@ -58,13 +87,10 @@ static void say_pool(const json_t *pool)
     long pgs = (long)json_integer_value(json_object_get(pool, "pg_count"));
     long pgs_wanted = (long)json_integer_value(json_object_get(pool, "pg_count_wanted"));
 
-    printf("Pool %s keeps %ld %s and accepts writes with %ld.\n",
-           json_string_value(json_object_get(pool, "name")), replicas,
-           replicas == 1 ? "copy" : "copies", now);
-    if (replicas == 1)
-        printf("A disk that dies takes its part of the data with it.\n");
-    else if (replicas == now)
-        printf("While one of them is missing, writes wait.\n");
+    if (cli_number_of(pool, NULL, "data_shards") > 0)
+        cli_pool_say_code(pool);
+    else
+        say_copies(json_string_value(json_object_get(pool, "name")), replicas, now);
     if (cli_number_of(pool, NULL, "quota_bytes") > 0) {
         size_to_str((uint64_t)cli_number_of(pool, NULL, "quota_bytes"), quota, sizeof(quota));
         printf("It takes at most %s of data, without copies.\n", quota);
@@ -118,6 +144,9 @@ int cli_pool_create(struct cli *c, struct problem *p)
         json_decref(body);
         return -1;
     }
+    json_t *code = json_string(cli_value(c, "--ec"));
+    if (cli_value(c, "--ec") != NULL) /* what is not UTF-8 is no code either */
+        json_object_set_new(body, "ec", code != NULL ? code : json_string("?"));
     if (text != NULL)
         json_object_set_new(body, "object_size_bytes", json_integer((json_int_t)size));
     return send_pool(c, "POST", "pools", body, p);

@@ -182,6 +182,7 @@ int cli_pool_list(struct cli *c, struct problem *p)
         {"DEGRADED", "pgs_degraded", CLI_NUMBER},
         {"BLOCKED", "pgs_blocked", CLI_NUMBER},
         {"IMAGES", "images", CLI_NUMBER},
+        {"EC", "ec", CLI_TEXT},
     };
     return show_table(c, "pools", columns, COUNT_OF(columns), p);
 }
@@ -191,6 +192,7 @@ int cli_pool_show(struct cli *c, struct problem *p)
     static const struct cli_column columns[] = {
         {"pool", "name", CLI_TEXT},
         {"replicas", "replicas", CLI_NUMBER},
+        {"ec", "ec", CLI_TEXT},
         {"min_size", "min_size", CLI_NUMBER},
         {"domain", "domain", CLI_TEXT},
         {"class", "class", CLI_TEXT},
@@ -215,9 +217,13 @@ int cli_pool_show(struct cli *c, struct problem *p)
         long replicas = cli_number_of(reply, NULL, "replicas"),
              min = cli_number_of(reply, NULL, "min_size");
         cli_print_object(reply, columns, COUNT_OF(columns));
-        printf("\nKeeps %ld copies on different hosts. Stays writable with %ld of those hosts "
-               "down, and blocks with %ld down.\n",
-               replicas, replicas - min, replicas - min + 1);
+        printf("\n");
+        if (cli_number_of(reply, NULL, "data_shards") > 0)
+            cli_pool_say_code(reply);
+        else
+            printf("Keeps %ld copies on different hosts. Stays writable with %ld of those hosts "
+                   "down, and blocks with %ld down.\n",
+                   replicas, replicas - min, replicas - min + 1);
     }
     json_decref(reply);
     return 0;

@@ -1,7 +1,8 @@
 /*
  * store export: an image, read from the disks of a cluster of which no node runs. What counts of an
  * object is the newest copy on a disk that was in sync with its placement group, as a node directory
- * says; where none of those is given, the newest copy there is.
+ * says; where none of those is given, the newest copy there is. Of shards it is the newest version that
+ * k of them have, as an activation would decide.
  */
 
 #include "cli/store_cmd.h"
@@ -15,6 +16,7 @@
 
 #include "base/pool.h"
 #include "cli/offline.h"
+#include "osd/code.h"
 
 enum { EXPORT_DISKS_MAX = CLI_ARGS_MAX };
 
@@ -23,6 +25,9 @@ struct export_copy {
     bool is_there, is_deleted, is_in_sync;
     uint64_t version;
     struct layout layout;
+    uint8_t shard;
+    uint64_t prepared;
+    struct layout next; /* with what is prepared */
 };
 
 struct export
@@ -35,7 +40,7 @@ struct export
     uint32_t layer; /* the newest that counts: of the image, or of a snapshot */
     const struct map_pool *pool;
     int file;
-    uint8_t *block;
+    uint8_t *block; /* room for one of each shard */
     uint64_t size, bytes, bad_blocks, old_objects;
 };
 
@@ -49,6 +54,9 @@ static void on_copy(void *arg, const struct inspect_object *o)
     copy->is_deleted = o->deleted;
     copy->version = o->version;
     copy->layout = *o->now;
+    copy->shard = o->shard;
+    copy->prepared = o->prepared;
+    copy->next = *o->next;
 }
 
 static void find_copies(struct export *e, const struct store_id *id)
@@ -58,7 +66,7 @@ static void find_copies(struct export *e, const struct store_id *id)
     for (uint32_t i = 0; i < e->disks_count; i++) {
         struct export_copy *copy = &e->copies[i];
         copy->is_there = false;
-        copy->version = 0;
+        copy->version = copy->prepared = 0;
         copy->is_in_sync = pg != NULL && map_pg_has(pg, e->disks[i].report.super.osd);
         inspect_object(e->disks[i].in, id, on_copy, copy);
     }
@@ -101,34 +109,153 @@ static bool read_block(struct export *e, const struct store_id *id, uint64_t ver
     return false;
 }
 
+static int put_block(struct export *e, uint64_t object, uint32_t block, const uint8_t *data)
+{
+    const uint64_t at = object * e->pool->object_size + (uint64_t)block * STORE_BLOCK;
+    const uint64_t len = e->size - at < STORE_BLOCK ? e->size - at : STORE_BLOCK;
+
+    e->bytes += len;
+    return pwrite(e->file, data, len, (off_t)at) == (ssize_t)len ? 0 : -errno;
+}
+
+/* Is it a block of the image that no newer layer has? Then this one has it. */
+static bool take_block(const struct export *e, uint64_t object, uint32_t block, uint64_t *seen)
+{
+    const uint64_t bit = (uint64_t)1 << (block % 64);
+    const bool is_new = (seen[block / 64] & bit) == 0;
+
+    seen[block / 64] |= bit;
+    return is_new && object * e->pool->object_size + (uint64_t)block * STORE_BLOCK < e->size;
+}
+
+/* ---- Shards ---- */
+
+/* NULL: the disk has no shard of this version. */
+static const struct layout *shard_of(const struct export *e, const struct export_copy *copy,
+                                     uint64_t version)
+{
+    if (!copy->is_there || copy->shard > e->pool->replicas)
+        return NULL;
+    return copy->prepared == version  ? &copy->next
+           : copy->version == version ? &copy->layout
+                                      : NULL;
+}
+
+/* Do k positions have it? A tombstone may be of none, and needs no other. */
+static bool is_restorable(const struct export *e, uint64_t version)
+{
+    uint32_t positions = 0;
+
+    for (uint32_t i = 0; i < e->disks_count; i++) {
+        const struct export_copy *copy = &e->copies[i];
+        if (shard_of(e, copy, version) != NULL && copy->version == version && copy->is_deleted)
+            return true;
+        if (shard_of(e, copy, version) != NULL && copy->shard != 0)
+            positions |= 1u << (copy->shard - 1);
+    }
+    return (uint32_t)__builtin_popcount(positions) >= e->pool->data_shards;
+}
+
+/* The newest that can be had of what a disk in sync has, or of any if none is given; else the newest that
+ * is committed. 0: there is none. */
+static uint64_t choose_version(struct export *e)
+{
+    const bool has_sync = choose_copy(e)->is_in_sync;
+    uint64_t best = 0, committed = 0;
+    uint32_t in_sync = 0;
+
+    for (uint32_t i = 0; i < e->disks_count; i++) {
+        const struct export_copy *copy = &e->copies[i];
+        in_sync += copy->is_in_sync;
+        if (has_sync && !copy->is_in_sync)
+            continue;
+        if (copy->prepared > best && is_restorable(e, copy->prepared))
+            best = copy->prepared;
+        if (copy->version > best && is_restorable(e, copy->version))
+            best = copy->version;
+        committed = copy->version > committed ? copy->version : committed;
+    }
+    const uint64_t version = best != 0 ? best : committed;
+    e->old_objects += in_sync < e->pool->data_shards || has_newer(e, version);
+    return version;
+}
+
+/* Into e->block, by position. Returns the positions that are there. */
+static uint32_t read_row(struct export *e, const struct code *code, const struct store_id *id,
+                         uint64_t version, uint32_t row)
+{
+    const uint32_t data = (1u << code->k) - 1;
+    uint8_t *shards[CODE_SHARDS_MAX];
+    uint32_t have = 0;
+
+    for (uint32_t p = 0; p < code->n; p++)
+        shards[p] = e->block + (size_t)p * STORE_BLOCK;
+    for (uint32_t i = 0; i < e->disks_count; i++) {
+        const struct layout *l = shard_of(e, &e->copies[i], version);
+        const uint32_t p = e->copies[i].shard - 1u;
+        if (l != NULL && p < code->n && (have >> p & 1) == 0 && layout_slot(l, row) != 0 &&
+            inspect_block(e->disks[i].in, id, l, row, shards[p]) == 0)
+            have |= 1u << p;
+    }
+    if ((data & ~have) == 0 || (uint32_t)__builtin_popcount(have) < code->k)
+        return have;
+    code_restore(code, have, data & ~have, shards, STORE_BLOCK);
+    return have | data;
+}
+
+static int export_shards(struct export *e, const struct store_id *id, uint64_t *seen)
+{
+    const struct code code = {e->pool->data_shards, e->pool->replicas,
+                              e->pool->object_size / STORE_BLOCK};
+    const uint64_t version = choose_version(e);
+    const struct layout *rows = NULL;
+    int result = 0;
+
+    for (uint32_t i = 0; i < e->disks_count && rows == NULL && version != 0; i++)
+        rows = shard_of(e, &e->copies[i], version);
+    for (uint32_t row = 0; rows != NULL && row < rows->count && row < CODE_ROWS_MAX; row++) {
+        if (layout_slot(rows, row) == 0)
+            continue;
+        const uint32_t have = read_row(e, &code, id, version, row);
+        for (uint32_t p = 0; p < code.k && result == 0; p++) {
+            const uint32_t block = code_block_at(&code, p, row);
+            if (block >= code.blocks || !take_block(e, id->object, block, seen))
+                continue;
+            if ((have >> p & 1) != 0)
+                result = put_block(e, id->object, block, e->block + (size_t)p * STORE_BLOCK);
+            else
+                e->bad_blocks++;
+        }
+    }
+    return result;
+}
+
+/* ---- Layers ---- */
+
 /* `seen` has the blocks that a newer layer has, readable or not. */
 static int export_layer(struct export *e, const struct store_id *id,
                         uint64_t seen[STORE_BLOCKS_MAX / 64])
 {
+    int result = 0;
+
     find_copies(e, id);
+    if (e->pool->data_shards != 0)
+        return export_shards(e, id, seen);
     const struct export_copy *copy = choose_copy(e);
     /* Also if nothing is there: another disk may have it. */
     e->old_objects += !copy->is_in_sync || has_newer(e, copy->version);
     if (!copy->is_there || copy->is_deleted)
         return 0;
-    for (uint32_t block = 0; block < copy->layout.count; block++) {
-        uint64_t at = id->object * e->pool->object_size + (uint64_t)block * STORE_BLOCK;
-        uint64_t len = at < e->size ? e->size - at : 0, bit = (uint64_t)1 << (block % 64);
-        if (layout_slot(&copy->layout, block) == 0 || len == 0 || (seen[block / 64] & bit) != 0)
-            continue;
-        seen[block / 64] |= bit;
-        if (layout_slot(&copy->layout, block) == SLOT_ZEROS)
-            continue; /* as the new file is */
-        if (!read_block(e, id, copy->version, block)) {
+    for (uint32_t block = 0; block < copy->layout.count && result == 0; block++) {
+        const uint64_t slot = layout_slot(&copy->layout, block);
+        if (slot == 0 || !take_block(e, id->object, block, seen) || slot == SLOT_ZEROS)
+            continue; /* the new file is zeros */
+        if (read_block(e, id, copy->version, block))
+            result = put_block(e, id->object, block, e->block);
+        else
             e->bad_blocks++;
-            continue;
-        }
-        len = len < STORE_BLOCK ? len : STORE_BLOCK;
-        if (pwrite(e->file, e->block, len, (off_t)at) != (ssize_t)len)
-            return -errno;
-        e->bytes += len;
     }
-    return 0;
+    return result;
 }
 
 /* What a layer lacks, the one below has. */
@@ -240,7 +367,7 @@ int cli_store_export(struct cli *c, struct problem *p)
     struct export *e = mem_zalloc(sizeof(*e));
     int result = -1;
 
-    e->block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
+    e->block = mem_alloc_aligned((size_t)CODE_SHARDS_MAX * STORE_BLOCK, STORE_BLOCK);
     if (path == NULL)
         problem_set(p, PROBLEM_USAGE, "usage", "--output FILE is missing");
     else if (offline_map(cli_dir(c), &e->map, p) == 0 && find_image(e, c->args[0], p) == 0 &&

@@ -413,9 +413,10 @@ static void owned_look_at_room(struct owned *v, uint64_t now)
         return;
     for (uint32_t i = 0; i < map->osds_count; i++)
         bytes += map->osds[i].up ? map->osds[i].size : 0;
-    v->room = (struct room_of_pool){.total = pool->replicas != 0 ? bytes / pool->replicas : 0,
-                                    .left = UINT64_MAX,
-                                    .small_left = UINT64_MAX};
+    v->room = (struct room_of_pool){
+        .total = pool->replicas != 0 ? bytes / pool->replicas * map_pool_parts(pool) : 0,
+        .left = UINT64_MAX,
+        .small_left = UINT64_MAX};
 }
 
 /* After a write that took of the reserve, for a while, or until the disks have said that there is room

@@ -197,6 +197,8 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
     const struct map_pool *p = map_pool(map, pool);
     uint32_t *pgs = mem_zalloc((t->count + 1) * sizeof(*pgs));
     bool is_known = p != NULL && count_pgs(t, map, p, pgs);
+    /* So many PGs' worth on a disk is all the data once. */
+    const uint64_t whole = p != NULL ? (uint64_t)p->pg_count * map_pool_parts(p) : 0;
     uint64_t later = UINT64_MAX, copies = 0;
 
     *out = (struct room_of_pool){.total = UINT64_MAX, .left = UINT64_MAX, .small_left = UINT64_MAX};
@@ -206,17 +208,17 @@ bool room_of_pool(const struct room_table *t, const struct map *map, uint32_t po
             continue;
         copies += pgs[i];
         add_used(out, &t->osds[i], pool);
-        if (o->left / pgs[i] * p->pg_count < out->left)
+        if (o->left / pgs[i] * whole < out->left)
             out->osd = i;
-        lower(&out->total, o->total / pgs[i] * p->pg_count);
-        lower(&out->left, o->left / pgs[i] * p->pg_count);
+        lower(&out->total, o->total / pgs[i] * whole);
+        lower(&out->left, o->left / pgs[i] * whole);
         lower(&out->small_left, o->small_left / pgs[i] * p->pg_count);
-        lower(&later, left_later(o) / pgs[i] * p->pg_count);
+        lower(&later, left_later(o) / pgs[i] * whole);
     }
     free(pgs);
     if (copies > 0) {
-        out->stored = (uint64_t)((double)out->used * p->pg_count / (double)copies);
-        out->trashed = (uint64_t)((double)out->trashed * p->pg_count / (double)copies);
+        out->stored = (uint64_t)((double)out->used * (double)whole / (double)copies);
+        out->trashed = (uint64_t)((double)out->trashed * (double)whole / (double)copies);
     }
     if (p != NULL && p->quota != 0) {
         uint64_t rest = p->quota > out->stored ? p->quota - out->stored : 0;

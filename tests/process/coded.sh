@@ -1,0 +1,98 @@
+#!/bin/bash
+# Erasure-coded pools as their users have them: images, files and objects while nodes die, a disk that is
+# replaced, snapshots, the room that they take, and images read from the disks alone.
+#
+#   tests/process/coded.sh BUILD_DIR
+# shellcheck source=tests/process/lib.sh
+. "$(dirname "$0")/lib.sh"
+need jq fio qemu-img qemu-io python3
+
+demo_start --nodes 5 --size 1G
+ask=("$skerry" --admin "$(of 0 admin)")
+cli() { "${ask[@]}" "$@"; }
+same() { qemu-img compare -q -f raw -F raw "$dir/$1" "$(of 0 nbd)/$2" || fail "$2 is not what was written: $3"; }
+
+# ---- Pools ----
+
+refused 2 "is no code" "${ask[@]}" pool create none --ec 4
+refused 2 "7 in all at most" "${ask[@]}" pool create none --ec 8+3
+refused 2 "not both" "${ask[@]}" pool create none --ec 2+1 --replicas 3
+refused 2 "min_size is 3 to 5" "${ask[@]}" pool create none --ec 3+2 --min-size 2
+refused 1 "6 are needed for as many shards" "${ask[@]}" pool create none --ec 4+2
+cli pool create wide --ec 3+2 --pgs 16 | grep -q "Nothing is lost with any 2" || fail "it is not said what 3+2 survives"
+cli pool create narrow --ec 2+1 --pgs 16 | grep -q "one more bad disk" || fail "2+1 comes without a warning"
+refused 2 "keeps the number of shards" "${ask[@]}" pool set wide --replicas 4
+cli -o json pool show wide | jq -e '.ec == "3+2" and .min_size == 4' >/dev/null || fail "pool show"
+
+# ---- An image, its snapshot, and their room ----
+
+head -c 48M /dev/urandom >"$dir/then"
+cli image create kept 48M --pool wide >/dev/null
+qemu-img convert -n -f raw -O raw "$dir/then" "$(of 0 nbd)/kept"
+counted() {
+    cli -o json df | jq -e --argjson n $((48 << 20)) 'any(.pools[]; .name == "wide" and
+        .stored_bytes >= $n and .stored_bytes < 1.1 * $n and .used_bytes < 1.67 * .stored_bytes)'
+}
+until_true 30 counted || { cli df; fail "df does not say what is stored"; }
+cli snapshot create kept@then >/dev/null
+cp "$dir/then" "$dir/now"
+for to in "$dir/now" "$(of 1 nbd)/kept"; do # parts of blocks, of rows and of objects
+    qemu-io -f raw -c "write -P 1 512 1k" -c "write -P 2 20k 4k" -c "write -P 3 500k 3M" -c "write -z -u 8196k 2M" \
+        -c "write -z 20M 12k" "$to" >/dev/null
+done
+same now kept "after a snapshot"
+same "then" kept@then "after writes"
+
+# ---- Files and objects ----
+
+cli volume create files --pool wide >/dev/null
+cli export add files 127.0.0.1 --squash none --any-port >/dev/null
+cli volume delete s3 --yes >/dev/null
+cli volume create s3 --buckets --pool wide >/dev/null
+gateways() { # put|get: a file and an object
+    PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$(dirname "$0") timeout 120 python3 "$(dirname "$0")/coded.py" "$1" "$dir/demo" "$dir/then" ||
+        fail "files and objects: $1"
+}
+gateways put
+
+# ---- Nodes die ----
+
+cli image create busy 128M --pool narrow >/dev/null
+fio_start "$(of 0 nbd)/busy" 20
+for i in 3 4; do
+    sleep 2
+    node_kill $i
+    same now kept "without node $i"
+    node_restart $i
+    until_true 120 is_whole 0 || { cli status; fail "not whole after node $i is back"; }
+done
+fio_end 2
+
+# ---- Two disks are lost for good, one after the other ----
+
+for i in 1 2; do
+    node_kill $i
+    rm "$(of $i dir)/disk" "$(of $i dir)"/osd/*
+    node_restart $i
+    until_true 60 cli osd remove "osd.$((i + 1))" --lost --yes || fail "the disk of node $i is not given up"
+    until_true 60 "$skerry" --admin "$(of $i admin)" disk add "$(of $i dir)/disk" --size 1G || fail "no new disk"
+    until_true 120 is_whole 0 || { cli status; fail "not whole with a new disk in node $i"; }
+done
+until_true 120 is_placed 0 || fail "shards do not come to where they are to be"
+gateways get
+demo_stop
+
+# ---- From any three disks, the new ones among them ----
+
+export_from() { # IMAGE NODE...
+    local disks=() i
+    for i in "${@:2}"; do disks+=("$(of "$i" dir)/disk"); done
+    rm -f "$dir/export"
+    "$skerry" store export "$1" "${disks[@]}" --dir "$(of 0 dir)" --output "$dir/export" >"$dir/export.out" 2>&1
+}
+for three in "0 1 2" "1 2 4"; do
+    # shellcheck disable=SC2086
+    { export_from kept $three && cmp "$dir/now" "$dir/export"; } || fail "the image from disks $three"
+done
+{ export_from kept@then 2 3 4 && cmp "$dir/then" "$dir/export"; } || fail "the snapshot from the disks"
+! export_from kept 1 2 || fail "two disks are said to be enough"
