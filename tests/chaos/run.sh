@@ -2,11 +2,11 @@
 # Five nodes, each in a network namespace of its own, while things go wrong: as named scenarios, each
 # after what really happened to some storage system, or as weather, at random from a seed.
 #
-#   tests/chaos/run.sh BUILD_DIR [--minutes N] [--seed N] [--kinds "KIND..."]     weather
+#   tests/chaos/run.sh BUILD_DIR [--minutes N] [--seed N] [--kinds "KIND..."] [--ec K+M]     weather
 #   tests/chaos/run.sh BUILD_DIR --scenario NAME [--outage SECONDS]
 #   tests/chaos/run.sh --list
 #
-# With --logs DIR what everybody said is kept there.
+# With --logs DIR what everybody said is kept there. With --ec the images of weather are erasure-coded.
 #
 # Two loads go on meanwhile: one by our client library, one through NBD by qemu-storage-daemon, which
 # reconnects to the same node. What either saw of each block must be linearizable: the checker is
@@ -27,7 +27,7 @@ fi
 . "$here/scenarios.sh"
 . "$here/weather.sh"
 shift
-minutes=1 seed=$$ scenario=weather outage=600
+minutes=1 seed=$$ scenario=weather outage=600 ec=""
 kinds="kill kill kill pause pause cut cut partial one_way split corrupt full servers"
 while [ $# -gt 0 ]; do
     [ $# -ge 2 ] || fail "no value: $1"
@@ -35,6 +35,7 @@ while [ $# -gt 0 ]; do
     --minutes) minutes=$2 ;;
     --seed) seed=$2 ;;
     --kinds) kinds=$2 ;;
+    --ec) ec=$2 ;;
     --scenario) scenario=$2 ;;
     --outage) outage=$2 ;;
     --logs) logs=$2 ;;

@@ -2,6 +2,7 @@
 # Faults at random, from a seed. Sourced by run.sh.
 
 faults=0
+pool=default
 declare -A by_kind
 pick() { echo $((1 + RANDOM % nodes)); }
 
@@ -34,7 +35,7 @@ PYTHON
 # No room anywhere: what is there can still be overwritten. With the filling gone there is room again.
 fill_up() {
     local mb
-    until_true 30 cli 1 image create filling 2G || return 0
+    until_true 30 cli 1 image create filling 2G --pool "$pool" || return 0
     touch "$dir/full"
     for mb in $(seq 0 16 2032); do io 1 filling 60 "write -P 0x5a ${mb}M 16M" || break; done
     say "  no room after $mb MiB: $(grep -o 'No space left.*' "$dir/io.out" || echo "of another reason")"
@@ -112,10 +113,15 @@ scenario_weather() {
     cluster_start
     for k in $(seq "$nodes"); do disk "$k" 256M; done
     until_true 60 is_whole 1 || fail "not whole at first"
-    until_true 20 cli 1 image create vol 64M || fail "no image"
-    until_true 20 cli 1 image create served 64M || fail "no image"
+    if [ -n "$ec" ]; then
+        pool=coded
+        cli 1 pool create "$pool" --ec "$ec" >/dev/null || fail "no pool with the code $ec"
+        note ec "\"$ec\""
+    fi
+    until_true 20 cli 1 image create vol 64M --pool "$pool" || fail "no image"
+    until_true 20 cli 1 image create served 64M --pool "$pool" || fail "no image"
     for k in machine cached; do
-        until_true 20 cli 1 image create "$k" 8M || fail "no image"
+        until_true 20 cli 1 image create "$k" 8M --pool "$pool" || fail "no image"
         cli 1 image set "$k" --iops 500 >/dev/null # or they take all processors
     done
     load_machine machine
