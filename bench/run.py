@@ -7,7 +7,8 @@ whole before. A round measures for each row, one after the other and each time i
 the same directory (io_uring, O_DIRECT), `skerry bench` with the client in its own loop, a small program through
 libskerry (`bench/bench_lib_load.c`), a small guest through `skerry vhost` (`bench/bench_gw_vhost_load.c`: what a
 hypervisor adds is not in it), and a small client through NBD (`bench/bench_gw_nbd_load.c`: fio's own takes 16 us of
-CPU for each request). Figures are medians of the rounds; so are ratios, each of figures of one round.
+CPU for each request). `coded` is `skerry bench` again, on an image of a pool with the code 2+1. Figures are
+medians of the rounds; so are ratios, each of figures of one round.
 
 CPU is all threads of a process, those that have ended too, by the kernel's process clock; of all three nodes
 together, for each operation. Context switches are those of threads that live at the end.
@@ -78,8 +79,11 @@ MORE_IS_BETTER = ("iops", "mb_per_s")
 QUIET_US = {"write": 50, "read": 45}
 QUIET_OTHERS = 0.2
 USUAL_US = {"write": 47, "read": 39}
-IMAGE = "bench"
-WAYS = ("raw", "library", "libskerry", "nbd", "vhost")
+IMAGE, CODED = "bench", "coded"
+WAYS = ("raw", "library", "libskerry", "nbd", "vhost", CODED)
+# The code 2+1 beside three replicas: the figure that is compared, and how many times theirs it is to be at most.
+CODED_AIMS = {"write-1": ("median_us", 1.5), "write-32": ("nodes_cpu_us", 1.6), "read-1": ("median_us", 1.3),
+              "read-32": ("nodes_cpu_us", 1.3), "seqwrite": ("median_us", 1.0), "seqread": ("median_us", 1.3)}
 
 
 def run(argv, **options):
@@ -170,8 +174,8 @@ class Cluster:
     def cli(self, *words):
         return run([self.skerry, "--dir", self.nodes[0]["dir"], *words])
 
-    def bench(self, *words):
-        return json.loads(self.cli("-o", "json", "bench", IMAGE, "--yes",
+    def bench(self, *words, image=IMAGE):
+        return json.loads(self.cli("-o", "json", "bench", image, "--yes",
                                    "--cpu-of", ",".join(map(str, self.pids)), *words))
 
     def stop(self):
@@ -273,6 +277,11 @@ class Bench:
         self.cluster.bench("--fill")
         self.cluster.serve(IMAGE)
 
+    def prepare_coded(self):
+        self.cluster.cli("pool", "create", CODED, "--ec", "2+1", "--pgs", "64")
+        self.cluster.cli("image", "create", CODED, str(self.options.image_bytes), "--pool", CODED)
+        self.cluster.bench("--fill", image=CODED)
+
     def quiet(self):
         """Microseconds of a write and a read of a file in memory."""
         return {kind: fio([f"--filename={self.quiet_file}", "--ioengine=io_uring", "--direct=1"], "rand" + kind, 4096,
@@ -284,10 +293,13 @@ class Bench:
         return fio([f"--filename={self.raw_file}", "--ioengine=io_uring", "--direct=1", *sync], pattern, size, depth,
                    self.options.seconds)
 
-    def library(self, row):
+    def coded(self, row):
+        return self.library(row, CODED)
+
+    def library(self, row, image=IMAGE):
         pattern, size, depth = ROWS[row]
         r = self.cluster.bench("--pattern", pattern, "--size", str(size), "--depth", str(depth), "--time",
-                               str(self.options.seconds))
+                               str(self.options.seconds), image=image)
         return {
             "operations": r["operations"],
             "iops": r["iops"],
@@ -399,6 +411,8 @@ def summary(samples):
     for way, base in (("library", "raw"), ("nbd", "raw"), ("nbd", "library"), ("vhost", "raw"), ("vhost", "library")):
         for name in ("median_us", "iops"):
             out[way][f"{name}_per_{base}"] = round(median(one[way][name] / max(one[base][name], 0.1) for one in use), 2)
+    for name in ("median_us", "nodes_cpu_us"):
+        out[CODED][f"{name}_per_library"] = round(median(one[CODED][name] / one["library"][name] for one in use), 2)
     for way in ("nbd", "vhost"):
         out[way]["adds_us"] = round(median((one[way]["median_us"] - one["library"]["median_us"]) * one["factor"]
                                            for one in use), 1)
@@ -415,6 +429,7 @@ def measure_where(options, where):
         make_file(quiet_file, 64 << 20)
         bench = Bench(options, where, directory, quiet_file, devices)
         bench.prepare()
+        bench.prepare_coded()
         samples = {}
         for number in range(options.rounds):
             bench.round(number, samples)
@@ -523,6 +538,15 @@ def tell_bars(where, name):
     return table(["work", "figure", "bar", "aim", "here", ""], lines)
 
 
+def tell_coded(where):
+    lines = []
+    for row, (figure, aim) in CODED_AIMS.items():
+        if row in where["rows"]:
+            times = where["rows"][row][CODED][f"{figure}_per_library"]
+            lines.append([title(row), figure, aim, f"{times:.2f}", "met" if times <= aim else "**missed**"])
+    return table(["work", "figure", "aim for 2+1 / replicas", "here", ""], lines)
+
+
 def machine():
     with open("/proc/cpuinfo", encoding="utf-8") as f:
         model = re.search(r"^model name\s*: (.*)$", f.read(), re.M)
@@ -556,7 +580,7 @@ def report(result):
         parts.append(f"## {WHERES[name]}\n\n{tell_noise(where)}")
         parts += [f"![{chart}]({name}-{chart}.svg)\n" for chart in result.get("charts", {}).get(name, [])]
         parts += [tell_peer(where, name)] if name in PEER else []
-        parts += [tell_bars(where, name), tell_rows(where)]
+        parts += [tell_bars(where, name), tell_coded(where), tell_rows(where)]
     parts.append("## Method\n\n" + __doc__.split("\n\n", 1)[1].replace("Method. ", "", 1) +
                  f"\nThree replicas, checksums, durable writes; the default pool of 64 PGs; an image of "
                  f"{result['image_bytes'] >> 20} MiB on OSDs of {result['disk_bytes'] >> 20} MiB.\n")
@@ -622,7 +646,7 @@ def parse():
     parser.add_argument("--rows", default=",".join(ROWS), help="some of these: %(default)s")
     parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--seconds", type=int, default=2, help="of each measurement (2)")
-    parser.add_argument("--image-mib", type=int, default=1024, help="the image's size (1024); an OSD has twice that")
+    parser.add_argument("--image-mib", type=int, default=1024, help="the image's size (1024); an OSD has three times that")
     parser.add_argument("--memory", default="/dev/shm", help="a directory in memory (/dev/shm)")
     parser.add_argument("--disk", default="/var/tmp", help="a directory on disk (/var/tmp)")
     parser.add_argument("--publish", action="store_true", help="write report and charts into docs/benchmarks/")
@@ -638,7 +662,7 @@ def parse():
     options.lib_client = os.path.join(os.path.abspath(options.build), "bench", "bench_lib_load")
     options.vhost_client = os.path.join(os.path.abspath(options.build), "bench", "bench_gw_vhost_load")
     options.image_bytes = options.image_mib << 20
-    options.disk_bytes = 2 * options.image_bytes
+    options.disk_bytes = 3 * options.image_bytes
     return options
 
 
