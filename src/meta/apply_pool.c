@@ -152,12 +152,12 @@ static uint32_t make_pool(struct meta_state *s, struct map_pool *p)
 
 static void say_too_few(const struct meta_command *c, uint32_t domains, struct meta_result *r)
 {
-    meta_result_set(r, -ENODEV,
-                    "hosts that have an OSD%s that is up: %u are needed for as many %s, "
-                    "and there are %u",
-                    c->class[0] != '\0' || c->tags[0] != '\0' ? " of this class and with these tags"
-                                                              : "",
-                    c->replicas, c->data_shards != 0 ? "shards" : "copies", domains);
+    meta_result_set(
+        r, -ENODEV, "hosts that have an OSD%s that is up: %u %s, and there are %u",
+        c->class[0] != '\0' || c->tags[0] != '\0' ? " of this class and with these tags" : "",
+        c->replicas,
+        c->data_shards != 0 ? "are needed for as many shards" : "are needed for as many copies",
+        domains);
 }
 
 void apply_pool_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
