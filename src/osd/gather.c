@@ -34,6 +34,7 @@ struct osd_stripe *osd_stripe_get(struct osd_pg *pg, uint64_t object, struct cod
         pool_put(&c->stripes, s);
         return NULL;
     }
+    pg->stripe_pages += pg->code.n * rows.count;
     s->pg = pg;
     s->code = pg->code;
     s->view.object = object;
@@ -48,6 +49,7 @@ void osd_stripe_put(struct osd_stripe *s)
 
     check(s->waits == 0);
     task_cancel(&s->task);
+    s->pg->stripe_pages -= s->code.n * s->view.rows.count;
     arena_put(&c->pages, s->data, s->code.n * s->view.rows.count);
     pool_put(&c->stripes, s);
 }
@@ -126,6 +128,7 @@ static void gather_record(struct osd_stripe *s, uint32_t position, int result)
     else
         s->failed |= 1u << position;
     s->may_pass = s->may_pass || (result != 0 && !osd_is_unreadable(result));
+    s->was_busy = s->was_busy || result == -EBUSY;
     s->waits--;
     loop_wake(s->pg->osd->loop, &s->task);
 }
@@ -305,7 +308,7 @@ void osd_stripe_gather(struct osd_stripe *s, uint64_t image, uint32_t wanted, ui
     s->wanted = wanted;
     s->failed = avoided;
     s->asked = s->have = 0;
-    s->may_pass = false;
+    s->may_pass = s->was_busy = false;
     if (s->view.count == 0) { /* no layer has any of these rows */
         for (uint32_t left = wanted; left != 0; left &= left - 1)
             memset(osd_stripe_at(s, (uint32_t)__builtin_ctz(left), s->view.rows.first), 0,

@@ -288,11 +288,12 @@ struct osd_copy {
     bool scrubbed; /* … as scrub found out */
     bool refused;
     uint8_t shard; /* of a coded PG: 1 + the position that is made; 0: the state alone is copied */
-    uint32_t from; /* OSD to fetch from; 0: the own store has it */
-    uint32_t how;  /* WIRE_PUSH_* */
-    uint64_t expect; /* … MEND: digest of what it replaces */
-    uint32_t epoch;  /* it was started in */
-    uint32_t weight; /* recovery: its part of osd.recovery_copies */
+    uint8_t row_tries; /* … and how often the row that it is at could not be */
+    uint32_t from;     /* OSD to fetch from; 0: the own store has it */
+    uint32_t how;      /* WIRE_PUSH_* */
+    uint64_t expect;   /* … MEND: digest of what it replaces */
+    uint32_t epoch;    /* it was started in */
+    uint32_t weight;   /* recovery: its part of osd.recovery_copies */
     int result;
     uint32_t waits;
     uint32_t legs_count;
@@ -323,7 +324,8 @@ struct osd_grant { /* given to others (R6a) */
 /* An object that no copy of S gave back so far (repair.c). */
 struct osd_bad {
     struct store_id id;
-    uint32_t tries; /* since a repair of it went well; 0: none */
+    uint32_t tries;    /* since a repair of it went well; 0: none */
+    uint64_t tried_ns; /* of shards */
 };
 
 /* An object that scrub found a bad block in, until it is mended (repair.c). */
@@ -379,10 +381,12 @@ struct osd_pg {
     uint64_t push_last; /* number of the last push applied, in this incarnation */
     uint64_t round;     /* the last one of an activation that has asked us, of a coded PG (E9) */
     struct osd_prepareds prepareds;
-    uint32_t store_busy; /* writes of this PG in the own store, whoever they are for */
-    bool foreign;        /* nothing of it belongs here any more: its objects go */
-    uint32_t joins;      /* R9: highest epoch in which somebody was bringing us up to date */
-    uint32_t purged;     /* highest epoch in which objects of it were dropped as foreign */
+    uint32_t stripe_pages; /* that it has of the coder's */
+    bool has_lapsed_shard; /* its last activation could not do without one (E10) */
+    uint32_t store_busy;   /* writes of this PG in the own store, whoever they are for */
+    bool foreign;          /* nothing of it belongs here any more: its objects go */
+    uint32_t joins;        /* R9: highest epoch in which somebody was bringing us up to date */
+    uint32_t purged;       /* highest epoch in which objects of it were dropped as foreign */
     /* R14 (split.c) */
     bool unsorted;           /* the store may list objects of others under its number */
     uint32_t split_place;    /* … how far it was gone through */
@@ -955,8 +959,6 @@ bool osd_is_unreadable(int result);
 /* Begin one, or go on with it. -EAGAIN: whoever wanted the object shall come again; -ENODATA: it is
  * bad on every member. */
 int osd_repair_start(struct osd_pg *pg, const struct store_id *id);
-bool osd_repair_is_hopeless(struct osd_pg *pg, const struct store_id *id); /* by what was tried */
-void osd_repair_forget(struct osd_pg *pg, const struct store_id *id);      /* it was read */
 /* No client gets the pen of an image whose first object is in this PG: for now. */
 bool osd_pen_stays(struct osd_pg *pg);
 void osd_pen_hold(struct osd_pg *pg);

@@ -10,9 +10,11 @@
  * itself: bad blocks of different rows do not add up.
  *
  * A row of which fewer than k blocks are left must not keep a joiner out, or the whole PG would stay
- * without its parity. Once the object counts as lost (repair.c), the joiner gets a bad block there.
- * Reading it is an error, as it was before, and writing it anew ends that.
+ * without its parity. So after some tries the joiner gets a bad block there. Reading it is an error, as it
+ * was before. Writing it anew ends that, and so does a repair, should the others come back.
  */
+
+enum { ROW_TRIES = 3 };
 
 static int rebuild_ask(struct osd_copy *c, struct code_rows rows);
 
@@ -54,7 +56,7 @@ static void rebuild_on_gathered(struct osd_stripe *s)
     const struct code_rows rows = s->view.rows;
     const uint32_t position = c->shard - 1u;
     const bool is_for_joiner = !c->repair && !c->mend;
-    int result = s->result;
+    int result = s->result == -EAGAIN && s->was_busy ? -EBUSY : s->result;
 
     if (result == 0) {
         memcpy(c->data + (size_t)rows.first * STORE_BLOCK, osd_stripe_at(s, position, rows.first),
@@ -67,7 +69,12 @@ static void rebuild_on_gathered(struct osd_stripe *s)
         rebuild_go_on(c, 0);
         return;
     }
-    if (result == -EBADMSG && is_for_joiner && osd_repair_is_hopeless(c->pg, &c->st.id)) {
+    if (result == -EBADMSG && is_for_joiner && ++c->row_tries < ROW_TRIES) {
+        rebuild_go_on(c, rows.first);
+        return;
+    }
+    c->row_tries = 0;
+    if (result == -EBADMSG && is_for_joiner) {
         rebuild_give_up_row(c, rows.first);
         result = 0;
     }
@@ -94,5 +101,6 @@ static int rebuild_ask(struct osd_copy *c, struct code_rows rows)
 
 int osd_rebuild_start(struct osd_copy *c)
 {
+    c->row_tries = 0;
     return rebuild_ask(c, (struct code_rows){0, c->sr.len / STORE_BLOCK});
 }

@@ -26,6 +26,7 @@ enum {
     REPAIR_ROUNDS = 3,  /* of all others; then it is lost */
     REPAIR_AT_ONCE = 2, /* of what scrub found */
     REPAIR_TRIES = 60,
+    REPAIR_FORGET_S = 10,
     REPAIR_RETRY_MS = 1000,
 };
 
@@ -59,9 +60,16 @@ static void bad_note(struct osd_pg *pg, const struct store_id *id, int result)
     }
 }
 
-void osd_repair_forget(struct osd_pg *pg, const struct store_id *id)
+/* All shards were asked in vain. No repair will say when that is over, so it is forgotten in time. */
+static void bad_note_shards(struct osd_pg *pg, const struct store_id *id)
 {
-    bad_note(pg, id, 0);
+    const uint64_t now = loop_now(pg->osd->loop);
+    const struct osd_bad *b = bad_find(pg, id);
+
+    if (b != NULL && now > b->tried_ns + REPAIR_FORGET_S * NS_PER_S)
+        bad_note(pg, id, 0);
+    bad_note(pg, id, -EBADMSG);
+    bad_find(pg, id)->tried_ns = now;
 }
 
 /* ---- What scrub found ---- */
@@ -159,11 +167,6 @@ static int repair_hope(struct osd_pg *pg, const struct store_id *id)
     return b != NULL && b->tries >= REPAIR_ROUNDS * others ? -ENODATA : -EAGAIN;
 }
 
-bool osd_repair_is_hopeless(struct osd_pg *pg, const struct store_id *id)
-{
-    return repair_hope(pg, id) == -ENODATA;
-}
-
 /* False: not now. */
 static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scrubbed)
 {
@@ -191,12 +194,13 @@ static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scru
 
 int osd_repair_start(struct osd_pg *pg, const struct store_id *id)
 {
+    if (pg->code.k != 0) {
+        bad_note_shards(pg, id);
+        return repair_hope(pg, id);
+    }
     int hope = repair_hope(pg, id);
 
-    if (pg->code.k != 0) /* all were asked just now */
-        bad_note(pg, id, -EBADMSG);
-    else
-        repair_begin(pg, id, false); /* who reads it again asks again */
+    repair_begin(pg, id, false); /* who reads it again asks again */
     return hope;
 }
 

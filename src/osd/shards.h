@@ -88,6 +88,7 @@ struct osd_stripe {
     uint32_t wanted, asked, failed, have; /* a bit for each position */
     uint32_t waits;
     bool may_pass; /* what has failed may go well next time */
+    bool was_busy; /* … somebody had too much to do */
     /* 0; -EAGAIN; -EBADMSG: fewer than k shards give it back. */
     int result;
     void (*done)(struct osd_stripe *s);

@@ -16,6 +16,19 @@ static uint32_t data_positions(const struct code *code)
     return (1u << code->k) - 1;
 }
 
+/* Writes that wait for a member keep their rows. So no PG gets all of the memory, and clients leave some to
+ * the activations and recoveries that end such a wait. */
+static struct osd_stripe *stripe_for_client(struct osd_pg *pg, uint64_t object,
+                                            struct code_rows rows)
+{
+    const struct osd_coder *c = pg->osd->coder;
+
+    if (pg->stripe_pages > OSD_STRIPE_PAGES / 4 || c->pages.used > OSD_STRIPE_PAGES / 4 * 3 ||
+        c->stripes.used > OSD_STRIPES_MAX / 4 * 3)
+        return NULL;
+    return osd_stripe_get(pg, object, rows);
+}
+
 /* ---- Reads ---- */
 
 static void read_on_gathered(struct osd_stripe *s)
@@ -33,8 +46,6 @@ static void read_on_gathered(struct osd_stripe *s)
     }
     r->result = s->result;
     r->bad_image = r->id.image;
-    if (s->result == 0)
-        osd_repair_forget(s->pg, &r->id);
     osd_stripe_put(s);
     r->done(r);
 }
@@ -44,7 +55,7 @@ bool osd_stripe_read(struct osd_pg *pg, struct store_read *r)
     struct code_rows of[CODE_SHARDS_MAX];
     const struct code_rows rows =
         code_rows_of(&pg->code, r->offset / STORE_BLOCK, r->len / STORE_BLOCK, of);
-    struct osd_stripe *s = osd_stripe_get(pg, r->id.object, rows);
+    struct osd_stripe *s = stripe_for_client(pg, r->id.object, rows);
     uint32_t wanted = 0;
 
     if (s == NULL)
@@ -123,8 +134,11 @@ int osd_stripe_open(struct osd_write *w)
     const struct code *code = &w->pg->code;
     struct code_rows of[CODE_SHARDS_MAX];
     const struct code_rows rows = osd_stripe_rows(w->pg, &w->io, of);
-    struct osd_stripe *s = w->stripe = osd_stripe_get(w->pg, w->id.object, rows);
 
+    /* That shard would refuse a version for ever, and could not be left out. */
+    if (w->pg->has_lapsed_shard && w->pg->view.set_count <= code->k)
+        return -EAGAIN;
+    struct osd_stripe *s = w->stripe = stripe_for_client(w->pg, w->id.object, rows);
     if (s == NULL)
         return -EBUSY;
     if (!osd_stripe_see_own(s, &w->id, store_layer_number(w->id.image) != 0))

@@ -186,6 +186,53 @@ static void a_recovery_waits_for_a_write_that_our_store_does_not_list_yet(void *
     assert_int_equal(osd_pg_find(world->osd, PG_ID)->pending_add, 0);
 }
 
+/* Two shards are left, and that of OSD 2 is back at 4.7. */
+static void no_write_begins_that_a_shard_would_refuse_for_ever(void **state)
+{
+    uint8_t stable[8], nothing[WIRE_LIST_HEAD] = {0};
+
+    (void)state;
+    world->version = osd_version(4, 8);
+    world->shard = 1;
+    world->pg.target_count = 2;
+    lose_osd_3();
+    put_u64(stable, world->version);
+    put_u64(nothing + 24, osd_version(4, 7));
+    put_u64(nothing + 32, IMAGE);
+    answer(WIRE_QUERY, 2, 0, stable, sizeof(stable));
+    answer(WIRE_LIST, 2, 0, nothing, sizeof(nothing));
+    assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
+    answer_proposal();
+    world->pg.active = true;
+    world->pg.activated = world->pg.epoch;
+    world_publish();
+    const struct request *r = client_io(WIRE_OSD_WRITE, 1, STORE_BLOCK, STORE_BLOCK);
+    assert_true(r->answered && r->status == -EAGAIN);
+    assert_int_equal(world->writes_count, 0);
+}
+
+/* All members are to leave. OSD 4 is on the host of OSD 3, and then on ours. */
+static void an_exchange_puts_no_second_shard_on_a_host(void **state)
+{
+    struct map_osd osds[4] = {[3] = {.id = 4, .node = 3, .incarnation = 1, .up = true}};
+
+    (void)state;
+    activate();
+    for (uint32_t i = 0; i < COUNT_OF(world->nodes); i++)
+        world->nodes[i].location[0] = (char)('a' + i);
+    memcpy(osds, world->osds, sizeof(world->osds));
+    world->map.osds = osds;
+    world->map.osds_count = COUNT_OF(osds);
+    struct osd_pg *pg = osd_pg_find(world->osd, PG_ID);
+    pg->view.target_count = 1;
+    pg->view.target[0] = 4;
+    assert_int_equal(osd_position_for(pg, 4, 0), 2);
+    osds[3].node = 1;
+    assert_int_equal(osd_position_for(pg, 4, 0), pg->code.n); /* we hand the PG over first */
+    world->map.osds = world->osds;
+    world->map.osds_count = COUNT_OF(world->osds);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -197,6 +244,8 @@ int main(void)
         CODED_TEST(a_leftover_of_another_position_is_replaced),
         CODED_TEST(a_leftover_of_the_same_position_and_version_stays),
         CODED_TEST(a_recovery_waits_for_a_write_that_our_store_does_not_list_yet),
+        CODED_TEST(no_write_begins_that_a_shard_would_refuse_for_ever),
+        CODED_TEST(an_exchange_puts_no_second_shard_on_a_host),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
