@@ -14,8 +14,9 @@ const struct health_code health_codes[] = {
      "Start the voters that the message names, or mend the network between them. If a majority is "
      "lost for good, see `skerry help recover`."},
     {"PG_BLOCKED", STATUS_ERROR,
-     "Some placement groups accept no writes, and clients that need them wait.",
-     "Fewer copies are up than the pool's min_size asks for. Or enough are up, and the next "
+     "Some placement groups accept no writes and no reads, and clients that need them wait.",
+     "Fewer copies or shards are up than the pool's min_size asks for. Or enough are up, and the "
+     "next "
      "primary "
      "is still being activated, which takes some seconds.",
      "Start the nodes that are down: `skerry osd list` shows them. If the message says that they "
@@ -105,6 +106,11 @@ const struct health_code health_codes[] = {
      "Too few other hosts have a disk that the pool takes, or these have no room.",
      "Add disks, let the pool keep fewer copies, or use them again: `skerry osd in OSD`, `skerry "
      "node drain NODE --undo`."},
+    {"NO_PARITY", STATUS_WARN,
+     "Placement groups of an erasure-coded pool have just enough shards to be read. One more bad "
+     "disk or block loses data.",
+     "As many disks or nodes are down, or being filled again, as the code has shards of parity.",
+     "Start what is down, or replace it. Stop nothing else meanwhile."},
     {"PG_DEGRADED", STATUS_WARN,
      "Placement groups lack a copy, or are making one. Clients do not notice it, but another "
      "failure may stop them.",

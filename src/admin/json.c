@@ -226,13 +226,14 @@ static const struct admin_osd_row *row_of_osd(const struct admin_osds *q, uint32
 
 json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struct admin_osds *q)
 {
-    uint32_t pgs = 0, primary = 0, needed = 0, last = 0;
+    uint32_t pgs = 0, primary = 0, needed = 0, last = 0, last_shard = 0;
     for (uint32_t i = 0; i < m->pgs_count; i++) {
         const struct map_pg *g = &m->pgs[i];
         const struct map_pool *pool = map_pool(m, (uint32_t)(g->id >> 32));
         primary += g->primary == o->id;
         pgs += map_pg_has(g, o->id);
-        last += map_pg_has(g, o->id) && pool != NULL && g->set_count <= map_pool_parts(pool);
+        last += map_pg_has(g, o->id) && g->set_count == 1;
+        last_shard += map_pg_has(g, o->id) && pool != NULL && g->set_count <= pool->data_shards;
         needed += pool != NULL && map_pg_needs(g, pool, o->id);
     }
     char name[24];
@@ -251,6 +252,7 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
     json_object_set_new(object, "pgs_primary", json_count(primary));
     json_object_set_new(object, "pgs_needed", json_count(needed));
     json_object_set_new(object, "pgs_last_copy", json_count(last));
+    json_object_set_new(object, "pgs_last_shard", json_count(last_shard));
     json_object_set_new(object, "uuid", json_uuid(o->uuid));
     json_object_set_new(object, "share_percent",
                         json_count(100 - o->held_back / (MAP_OSD_OUT / 100)));

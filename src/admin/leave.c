@@ -180,7 +180,7 @@ void admin_node_was_set(struct admin_op *op)
 struct stop {
     const struct map *map;
     bool *osds, *nodes; /* would stop, at the place of the map's */
-    uint32_t pgs, blocked, last, voters, voters_left;
+    uint32_t pgs, blocked, bare, last, voters, voters_left;
 };
 
 static bool stop_osd(const struct stop *s, uint32_t id)
@@ -204,6 +204,7 @@ static void count_pgs(struct stop *s)
             continue;
         s->pgs++;
         s->blocked += pool != NULL && left < pool->min_size;
+        s->bare += pool != NULL && left > 0 && left == pool->data_shards;
         s->last += left < (pool != NULL ? map_pool_parts(pool) : 1);
     }
 }
@@ -249,6 +250,9 @@ static void say_stop(const struct stop *s, char *why, size_t size)
                  s->voters_left, s->voters);
     else if (s->blocked > 0)
         snprintf(why, size, "%u placement groups would accept no writes", s->blocked);
+    else if (s->bare > 0)
+        snprintf(why, size, "%u placement groups would go on, %u of them without any parity",
+                 s->pgs, s->bare);
     else
         snprintf(why, size, "%u placement groups would have a copy less, and go on", s->pgs);
 }

@@ -210,6 +210,7 @@ static void status_count_pgs(const struct map *m, struct status_report *r)
         counts[state]++;
         r->pgs++;
         r->pgs_active += pg->active;
+        r->pgs_bare += pool->data_shards != 0 && status_members_up(m, pg, 0) == pool->data_shards;
         if (state < STATUS_PG_ACTIVATING)
             status_judge_pg(m, pool, pg, r);
     }
@@ -577,6 +578,18 @@ static void status_say_out_after(const struct map *m, struct status_check *c)
             time);
 }
 
+static void status_check_parity(struct status_report *r)
+{
+    if (r->pgs_bare == 0)
+        return;
+    struct status_check *c = status_add(r, "NO_PARITY", STATUS_WARN);
+    say(c->message,
+        "%u erasure-coded placement groups have no shard to spare: one more bad disk or block "
+        "loses data",
+        r->pgs_bare);
+    say(c->action, "start what is down, or replace it; stop nothing else meanwhile");
+}
+
 static void status_judge_writable(const struct status_input *in, const char *missing,
                                   struct status_report *r)
 {
@@ -591,6 +604,7 @@ static void status_judge_writable(const struct status_input *in, const char *mis
         say(r->writable_why, "every placement group is active%s",
             r->osds_full > 0 ? ", but full disks only accept overwrites" : "");
     }
+    status_check_parity(r);
     if (r->pgs_degraded > 0) {
         struct status_check *c = status_add(r, "PG_DEGRADED", STATUS_WARN);
         say(c->message, "%u of %u placement groups lack a copy or are making one", r->pgs_degraded,

@@ -32,7 +32,7 @@
 #include "meta/meta.h"
 #include "volume/room.h"
 
-enum { STATUS_CHECKS_MAX = 20, STATUS_TEXT_MAX = 256 };
+enum { STATUS_CHECKS_MAX = 24, STATUS_TEXT_MAX = 256 };
 
 struct status_check {
     const char *code; /* of health_codes[] */
@@ -81,6 +81,7 @@ struct status_report {
     uint32_t nodes_new, osds_new; /* never started; counted nowhere else */
     uint32_t blocked_pool;        /* that has all PGs with too few copies; 0: none, or several */
     uint32_t pgs, pgs_active, pgs_whole, pgs_misplaced, pgs_degraded, pgs_blocked;
+    uint32_t pgs_bare;       /* coded ones that have just enough shards up to be read */
     uint32_t pgs_activating; /* those of the blocked that have enough copies up */
     uint64_t size_bytes, recovery_objects_left, recovery_bytes_left;
     uint64_t recovery_eta_s;         /* at the present rate; UINT64_MAX: not known */

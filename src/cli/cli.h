@@ -101,7 +101,13 @@ bool cli_print_json(const struct cli *c, const json_t *object);
 
 struct cli_column {
     const char *title, *key;
-    enum { CLI_TEXT, CLI_NUMBER, CLI_SIZE, CLI_YESNO } form;
+    enum {
+        CLI_TEXT,
+        CLI_NUMBER,
+        CLI_SIZE,
+        CLI_YESNO,
+        CLI_COPIES /* a number, or the row's code */
+    } form;
 };
 
 void cli_print_table(const json_t *rows, const struct cli_column *columns, int columns_count);

@@ -24,14 +24,13 @@ int cli_df(struct cli *c, struct problem *p)
 {
     static const struct cli_column columns[] = {
         {"POOL", "name", CLI_TEXT},
-        {"COPIES", "replicas", CLI_NUMBER},
+        {"COPIES", "replicas", CLI_COPIES},
         {"STORED", "stored_bytes", CLI_SIZE},
         {"ON DISKS", "used_bytes", CLI_SIZE},
         {"IN TRASH", "trash_bytes", CLI_SIZE},
         {"QUOTA", "quota_bytes", CLI_SIZE},
         {"LEFT", "free_bytes", CLI_SIZE},
         {"BEING FREED", "freeing_bytes", CLI_SIZE},
-        {"EC", "ec", CLI_TEXT},
     };
     json_t *pools, *status;
 

@@ -266,6 +266,14 @@ static int may_be_replaced(const json_t *old, struct problem *p)
 {
     long last = cli_number_of(old, NULL, "pgs_last_copy");
 
+    if (cli_number_of(old, NULL, "pgs_last_shard") > 0 &&
+        !json_is_true(json_object_get(old, "up"))) {
+        problem_set(p, PROBLEM_SAFETY, "last_shard",
+                    "%s is down, and too few shards are left to compute what it had",
+                    cli_text_of(old, "name"));
+        problem_action(p, "bring the disk back");
+        return -1;
+    }
     if (last == 0 || json_is_true(json_object_get(old, "up")))
         return 0;
     problem_set(p, PROBLEM_SAFETY, "last_copy",

@@ -35,6 +35,8 @@ bool cli_print_json(const struct cli *c, const json_t *object)
 static void cell_format(const json_t *row, const struct cli_column *col, char *dst)
 {
     const json_t *v = json_object_get(row, col->key);
+    if (col->form == CLI_COPIES && json_is_string(json_object_get(row, "ec")))
+        v = json_object_get(row, "ec");
     if (v == NULL || json_is_null(v))
         snprintf(dst, CELL_MAX, "-");
     else if (col->form == CLI_SIZE)
@@ -51,7 +53,7 @@ static void cell_format(const json_t *row, const struct cli_column *col, char *d
 
 static bool cell_is_right(const struct cli_column *col)
 {
-    return col->form == CLI_NUMBER || col->form == CLI_SIZE;
+    return col->form == CLI_NUMBER || col->form == CLI_SIZE || col->form == CLI_COPIES;
 }
 
 void cli_print_table(const json_t *rows, const struct cli_column *columns, int columns_count)

@@ -58,7 +58,7 @@ void cli_pool_say_code(const json_t *pool)
     printf("Pool %s keeps %ld shards of data and %ld of parity: %.2f times the data.\n",
            json_string_value(json_object_get(pool, "name")), data, shards - data,
            (double)shards / (double)data);
-    printf("Nothing is lost with any %ld of them gone. ", shards - data);
+    printf("Nothing is lost with any %ld of all shards gone. ", shards - data);
     if (min == shards)
         printf("While one is missing, writes wait.\n");
     else
@@ -98,7 +98,8 @@ static void say_pool(const json_t *pool)
     if (pgs_wanted > pgs)
         printf("It has %ld placement groups, and gets %ld.\n", pgs, pgs_wanted);
     if (wanted > now)
-        printf("Once every placement group has %ld copies, it asks for %ld.\n", wanted, wanted);
+        printf("Once every placement group has %ld %s, it asks for %ld.\n", wanted,
+               cli_number_of(pool, NULL, "data_shards") > 0 ? "shards" : "copies", wanted);
 }
 
 /* On stderr, so that it is seen beside JSON too. */

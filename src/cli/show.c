@@ -171,7 +171,7 @@ int cli_pool_list(struct cli *c, struct problem *p)
 {
     static const struct cli_column columns[] = {
         {"POOL", "name", CLI_TEXT},
-        {"REPLICAS", "replicas", CLI_NUMBER},
+        {"REPLICAS", "replicas", CLI_COPIES},
         {"MIN", "min_size", CLI_NUMBER},
         {"DOMAIN", "domain", CLI_TEXT},
         {"CLASS", "class", CLI_TEXT},
@@ -182,7 +182,6 @@ int cli_pool_list(struct cli *c, struct problem *p)
         {"DEGRADED", "pgs_degraded", CLI_NUMBER},
         {"BLOCKED", "pgs_blocked", CLI_NUMBER},
         {"IMAGES", "images", CLI_NUMBER},
-        {"EC", "ec", CLI_TEXT},
     };
     return show_table(c, "pools", columns, COUNT_OF(columns), p);
 }
@@ -191,8 +190,7 @@ int cli_pool_show(struct cli *c, struct problem *p)
 {
     static const struct cli_column columns[] = {
         {"pool", "name", CLI_TEXT},
-        {"replicas", "replicas", CLI_NUMBER},
-        {"ec", "ec", CLI_TEXT},
+        {"replicas", "replicas", CLI_COPIES},
         {"min_size", "min_size", CLI_NUMBER},
         {"domain", "domain", CLI_TEXT},
         {"class", "class", CLI_TEXT},

@@ -160,7 +160,7 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
     else if (find_ruined(s, pgs, count, o->id, &ruined))
         meta_result_set(r, -ENODATA,
                         "without osd.%u too few shards of pool %.64s are left: bring it back, or "
-                        "delete the pool",
+                        "save what `store export` finds and delete the pool",
                         o->id, ruined.name);
     return r->code == 0;
 }

@@ -34,6 +34,7 @@ counted() {
         .stored_bytes >= $n and .stored_bytes < 1.1 * $n and .used_bytes < 1.67 * .stored_bytes)'
 }
 until_true 30 counted || { cli df; fail "df does not say what is stored"; }
+cli df | grep -q '^wide  *3+2 ' || fail "df does not show the code"
 cli snapshot create kept@then >/dev/null
 cp "$dir/then" "$dir/now"
 for to in "$dir/now" "$(of 1 nbd)/kept"; do # parts of blocks, of rows and of objects
@@ -59,10 +60,12 @@ gateways put
 
 cli image create busy 128M --pool narrow >/dev/null
 fio_start "$(of 0 nbd)/busy" 20
+warns() { cli -o json status | jq -e 'any(.checks[]; .code == "NO_PARITY")'; }
 for i in 3 4; do
     sleep 2
     node_kill $i
     same now kept "without node $i"
+    until_true 30 warns || fail "health does not say that 2+1 has no parity left"
     node_restart $i
     until_true 120 is_whole 0 || { cli status; fail "not whole after node $i is back"; }
 done
@@ -80,9 +83,44 @@ for i in 1 2; do
 done
 until_true 120 is_placed 0 || fail "shards do not come to where they are to be"
 gateways get
-demo_stop
+
+# ---- A bad block, while no parity is left: its row is lost, and nothing else ----
+
+cli pool create bare --ec 4+1 --pgs 1 >/dev/null
+cli image create marked 1M --pool bare >/dev/null
+python3 -c 'print("".join(("block %4d " % i).ljust(4096, "x") for i in range(256)), end="")' >"$dir/marked"
+qemu-img convert -n -f raw -O raw "$dir/marked" "$(of 0 nbd)/marked"
+read -r -a holders < <(cli meta dump | jq -r '.pg[-1].holders | map(tostring) | join(" ")')
+node_of() { cli -o json osd list | jq -r ".[] | select(.id == $1) | .node | ltrimstr(\"n\") | tonumber - 1"; }
+spoiled=$(node_of "${holders[0]}") gone=$(node_of "${holders[1]}")
+[ "$gone" != 0 ] || gone=$(node_of "${holders[2]}")
+node_kill "$gone"
+qemu-io -f raw -c "write -P 5 256k 4k" "$(of 0 nbd)/marked" >/dev/null # so that its shard is made again
+qemu-io -f raw -c "write -P 5 256k 4k" "$dir/marked" >/dev/null
+python3 - "$(of "$spoiled" dir)/disk" <<'PYTHON' || fail "the first block is not on the first shard"
+import mmap, sys
+with open(sys.argv[1], "r+b") as f, mmap.mmap(f.fileno(), 0) as disk:
+    at = disk.find(b"block    0 xxx")
+    assert at > 0
+    disk[at + 100] = 0
+    disk.flush()
+PYTHON
+refused 1 "Input/output error" qemu-io -f raw -c "read 0 4k" "$(of 0 nbd)/marked"
+node_restart "$gone"
+until_true 120 is_whole 0 || { cli status; fail "a lost row keeps a shard out"; }
+refused 1 "Input/output error" qemu-io -f raw -c "read 0 4k" "$(of 0 nbd)/marked"
+head -c 64k "$dir/marked" >"$dir/rows"
+qemu-img convert -n -f raw -O raw "$dir/rows" "$(of 0 nbd)/marked"
+same marked marked "after a lost row was written anew"
+until_true 120 is_placed 0 || fail "shards do not come home"
 
 # ---- From any three disks, the new ones among them ----
+
+# All at once: a node that saw another one go would take its shards for old ones.
+all=()
+for i in 0 1 2 3 4; do all+=("$(node_pid "$(of $i dir)")"); done
+kill -STOP "${all[@]}"
+for i in 0 1 2 3 4; do node_kill $i; done
 
 export_from() { # IMAGE NODE...
     local disks=() i
