@@ -1046,6 +1046,31 @@ static void mistakes_of_the_caller_end_the_program(void **state)
     }
 }
 
+/* Milliseconds for a hundred writes of a page, one after the other. */
+static uint64_t time_writes(struct world *w, struct loop_file *f, uint64_t stride)
+{
+    const uint64_t begin = sim_now(w->sim), pages = loop_file_size(f) / PAGE;
+
+    for (uint64_t i = 0; i < 100; i++)
+        assert_int_equal(write_page(w, f, 'a', i * i * stride % pages), PAGE);
+    return (sim_now(w->sim) - begin) / NS_PER_MS;
+}
+
+static void a_rotating_disk_takes_a_turn_for_the_same_place_and_more_for_others(void **state)
+{
+    struct world w;
+    (void)state;
+
+    world_init(&w, 1);
+    sim_disk_rotate(w.host[0]);
+    struct loop_file *f = open_file(&w, "platter");
+    assert_int_equal(loop_file_resize(f, (uint64_t)1 << 40, false), 0);
+    assert_in_range(time_writes(&w, f, 0), 825, 842);
+    assert_in_range(time_writes(&w, f, 123456791), 1100, 1400);
+    loop_file_close(f);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1076,6 +1101,7 @@ int main(void)
         cmocka_unit_test(without_power_a_dead_process_sends_nothing),
         cmocka_unit_test(bytes_under_way_when_power_is_lost_may_be_lost_but_only_the_last),
         cmocka_unit_test(a_peer_that_does_not_read_stops_the_sender),
+        cmocka_unit_test(a_rotating_disk_takes_a_turn_for_the_same_place_and_more_for_others),
         cmocka_unit_test(a_slow_network_delays_some_sends),
         cmocka_unit_test(a_paused_process_runs_late_and_a_dead_one_never),
         cmocka_unit_test(a_loop_that_is_held_stands_still_alone),

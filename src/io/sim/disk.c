@@ -38,6 +38,7 @@ void sim_disk_power_loss(struct sim_host *h)
 
 void sim_disk_init(struct sim_host *h)
 {
+    list_init(&h->disk.arm.queue);
     list_init(&h->disk.inodes);
     list_init(&h->disk.faults);
     sim_names_init(h);
@@ -376,6 +377,7 @@ static void op_fire(struct sim_event *e)
     uint64_t who = (uint64_t)o->loop->number << 32 | o->file->inode->number;
     int64_t result;
 
+    sim_arm_remove(o);
     if (o->kind == SIM_OP_READ)
         result = op_read(o);
     else if (o->kind == SIM_OP_WRITE)
@@ -407,6 +409,7 @@ void sim_disk_op_killed(struct sim_op *o)
     struct sim_host *h = o->loop->host;
 
     o->file->ops_count--;
+    sim_arm_remove(o);
     if (o->mark == NULL && o->kind == SIM_OP_DISCARD) {
         discard_apply(o, true);
     } else if (o->mark == NULL && o->kind == SIM_OP_WRITE) {
@@ -458,6 +461,7 @@ static void op_set_iov(struct sim_op *o, const struct iovec *iov, int iov_count,
     o->len = sim_iov_len(iov, iov_count);
     o->offset = offset;
     check(o->len > 0 && o->len <= INT64_MAX - offset);
+    sim_arm_add(o);
 }
 
 void sim_file_readv(struct loop *l, struct loop_op *op, struct loop_file *f,

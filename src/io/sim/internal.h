@@ -100,6 +100,9 @@ struct sim_op {
     uint64_t progress; /* bytes of a send that are in the socket */
     uint32_t crc_copied;
 
+    struct list in_arm; /* in sim_arm.queue, unless it is its turn */
+    bool is_on_arm;
+
     struct sim_file *file;
     int fault;             /* injected: 0, -errno, or enum sim_disk_lie */
     bool is_durable;       /* a write that is durable when it is done */
@@ -200,7 +203,16 @@ struct sim_fault {
     bool once;
 };
 
+struct sim_arm {
+    bool is_there;
+    struct list queue; /* oldest first */
+    struct sim_op *busy;
+    uint64_t at; /* where the head is, once that is done */
+    uint32_t passed;
+};
+
 struct sim_disk {
+    struct sim_arm arm;
     struct list inodes;
     struct sim_names names, names_durable;
     struct list name_ops; /* struct sim_name_op, oldest first */
@@ -354,6 +366,10 @@ struct sim {
     uint32_t net_slow_num, net_slow_den;
     uint64_t net_slow_ns_max;
 };
+
+/* arm.c: if the disk rotates, that decides when a read or write ends. */
+void sim_arm_add(struct sim_op *o);
+void sim_arm_remove(struct sim_op *o); /* it has ended, or was killed */
 
 /* sim.c */
 static inline struct sim_loop *sim_loop_of(const struct loop *l)

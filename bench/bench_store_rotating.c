@@ -1,0 +1,196 @@
+/*
+ * The store on a simulated rotating disk (src/io/sim/arm.c), beside that disk alone.
+ *
+ *   bench_store_rotating new|aged
+ *
+ * A store of 256 MiB is half filled; for `aged` as many blocks are then overwritten, at random. Then each
+ * kind of work runs for 10 s of simulated time, so the figures are the same on every machine. A write
+ * comes up to 300 us after the answer to the one before, as over a network. Prints a table.
+ */
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/check.h"
+#include "base/crc32c.h"
+#include "base/pool.h"
+#include "io/sim/sim.h"
+#include "store/store.h"
+
+enum { SIZE = 256 << 20, OBJECT_BLOCKS = 32, DEPTH_MAX = 128, THINK_NS = 300000, SECONDS = 10 };
+
+static const struct work {
+    const char *name;
+    uint32_t blocks, depth;
+} works[] = {
+    {"128 KiB in sequence, depth 4", OBJECT_BLOCKS, 4},
+    {"128 KiB in sequence, depth 32", OBJECT_BLOCKS, 32},
+    {"128 KiB in sequence, depth 128", OBJECT_BLOCKS, 128},
+    {"4 KiB at random, depth 1", 1, 1},
+    {"4 KiB at random, depth 8", 1, 8},
+    {"4 KiB at random, depth 32", 1, 32},
+    {"4 KiB at random, depth 128", 1, 128},
+};
+
+struct writer {
+    struct loop_timer think;
+    struct loop_op raw;
+    struct store_write write;
+    uint32_t crcs[OBJECT_BLOCKS];
+};
+
+static struct {
+    struct sim *sim;
+    struct loop *loop;
+    struct store *store;
+    struct loop_file *raw; /* NULL: the store is written */
+    struct writer writers[DEPTH_MAX];
+    uint8_t *data;
+    uint32_t blocks, running;
+    uint64_t objects, version, begun, most, end_ns;
+} bench;
+
+static void writer_go_on(struct writer *w)
+{
+    const uint64_t now = loop_now(bench.loop);
+
+    if (bench.begun == bench.most || now >= bench.end_ns) {
+        bench.running--;
+        return;
+    }
+    bench.begun++;
+    loop_timer_start(bench.loop, &w->think, now + prng_below(sim_prng(bench.sim), THINK_NS));
+}
+
+static void writer_on_raw(struct loop_op *op)
+{
+    check(op->result > 0);
+    writer_go_on(container_of(op, struct writer, raw));
+}
+
+static void writer_on_store(struct store_write *sw)
+{
+    check(sw->result == 0);
+    writer_go_on(container_of(sw, struct writer, write));
+}
+
+static void writer_write(struct loop_timer *t)
+{
+    struct writer *w = container_of(t, struct writer, think);
+    const uint64_t all = bench.raw != NULL ? SIZE / STORE_BLOCK : bench.objects * OBJECT_BLOCKS;
+    const uint64_t block = bench.blocks == 1 ? prng_below(sim_prng(bench.sim), all)
+                                             : bench.version * OBJECT_BLOCKS % all;
+    const uint64_t object = block / OBJECT_BLOCKS;
+    const uint32_t first = (uint32_t)(block % OBJECT_BLOCKS), len = bench.blocks * STORE_BLOCK;
+
+    bench.version++;
+    if (bench.raw != NULL) {
+        loop_op_init(&w->raw, writer_on_raw);
+        loop_write(bench.loop, &w->raw, bench.raw, bench.data, len, block * STORE_BLOCK);
+        return;
+    }
+    for (uint32_t i = 0; i < bench.blocks; i++)
+        w->crcs[i] = crc32c_block(1, object, first + i, bench.data, STORE_BLOCK);
+    w->write = (struct store_write){.kind = STORE_WRITE,
+                                    .id = {1, object},
+                                    .pg = object % 16,
+                                    .version = bench.version,
+                                    .offset = first * STORE_BLOCK,
+                                    .len = len,
+                                    .data = bench.data,
+                                    .crcs = w->crcs,
+                                    .done = writer_on_store};
+    store_write_start(bench.store, &w->write);
+}
+
+static bool is_over(void *arg)
+{
+    (void)arg;
+    return bench.running == 0;
+}
+
+/* So many writes, or for SECONDS if that is 0. Returns how many there were a second. */
+static double run(uint32_t blocks, uint32_t depth, uint64_t writes)
+{
+    const uint64_t begin = loop_now(bench.loop);
+
+    bench.blocks = blocks;
+    bench.running = depth;
+    bench.begun = 0;
+    bench.most = writes != 0 ? writes : UINT64_MAX;
+    bench.end_ns = writes != 0 ? UINT64_MAX : begin + SECONDS * NS_PER_S;
+    for (uint32_t i = 0; i < depth; i++) {
+        loop_timer_init(&bench.writers[i].think, writer_write);
+        writer_go_on(&bench.writers[i]);
+    }
+    const bool has_ended = sim_run_until_true(bench.sim, is_over, NULL, UINT64_MAX / 2);
+    check(has_ended);
+    return (double)bench.begun * 1e9 / (double)(loop_now(bench.loop) - begin);
+}
+
+static void on_failed(void *arg, int error, const char *what)
+{
+    (void)arg;
+    fprintf(stderr, "the store failed: %s: %s\n", what, strerror(-error));
+    exit(1);
+}
+
+static void on_opened(struct store_open *o)
+{
+    check(o->result == 0);
+    bench.store = o->store;
+    bench.running = 0;
+}
+
+static void open_store(void)
+{
+    static struct store_open opening = {.config = {.path = "store", .failed = on_failed},
+                                        .done = on_opened};
+    const struct store_format format = {.size = SIZE, .object_size = OBJECT_BLOCKS * STORE_BLOCK};
+    const int result = store_format(bench.loop, opening.config.path, &format, true);
+
+    check(result == 0);
+    opening.config.loop = bench.loop;
+    bench.running = 1;
+    store_open_start(&opening);
+    sim_run_until_true(bench.sim, is_over, NULL, UINT64_MAX / 2);
+}
+
+static void compare(const struct work *work, struct loop_file *raw)
+{
+    const double stored = run(work->blocks, work->depth, 0);
+
+    bench.raw = raw;
+    const double alone = run(work->blocks, work->depth, 0);
+    bench.raw = NULL;
+    printf("| %s | %.0f | %.0f | %.2f |\n", work->name, alone, stored, stored / alone);
+}
+
+int main(int argc, char **argv)
+{
+    struct loop_file *raw;
+
+    if (argc != 2 || (strcmp(argv[1], "new") != 0 && strcmp(argv[1], "aged") != 0)) {
+        fprintf(stderr, "usage: bench_store_rotating new|aged\n");
+        return 2;
+    }
+    bench.sim = sim_create(&(struct sim_config){.seed = 1});
+    struct sim_host *host = sim_host_create(bench.sim, 1);
+    sim_disk_rotate(host);
+    bench.loop = sim_loop_create(host);
+    bench.data = mem_alloc_aligned((size_t)OBJECT_BLOCKS * STORE_BLOCK, STORE_BLOCK);
+    memset(bench.data, 1, (size_t)OBJECT_BLOCKS * STORE_BLOCK);
+    if (loop_file_open(bench.loop, "raw", LOOP_FILE_CREATE | LOOP_FILE_WRITE, &raw) != 0 ||
+        loop_file_resize(raw, SIZE, false) != 0)
+        return 1;
+    open_store();
+    bench.objects = SIZE / (OBJECT_BLOCKS * STORE_BLOCK) / 2;
+    printf("| writes a second | the disk alone | the store | times |\n|---|---|---|---|\n");
+    run(OBJECT_BLOCKS, 32, bench.objects);
+    if (strcmp(argv[1], "aged") == 0)
+        run(1, DEPTH_MAX, bench.objects * OBJECT_BLOCKS);
+    for (uint32_t i = 0; i < COUNT_OF(works); i++)
+        compare(&works[i], raw);
+    return 0;
+}

@@ -1,0 +1,100 @@
+#include "io/sim/internal.h"
+
+/*
+ * How long a rotating disk takes: 7,200 turns a minute, 189 MB/s, 8.3 ms for the mean seek. Each file stands
+ * for the whole platter. Of the 32 oldest operations it takes the one that it gets to first, unless one has
+ * waited too long. It has no cache, so a flush or a discard takes no time of its own.
+ */
+
+enum {
+    TURN_NS = 8333333,
+    TRACK_BYTES = 3 << 19,
+    SETTLE_NS = 800000,
+    STROKE_NS = 14000000, /* more, from the first track to the last */
+    QUEUE_DEPTH = 32,
+    PATIENCE = 4 * QUEUE_DEPTH, /* how often the oldest one may be passed over */
+};
+
+static uint64_t root_of(uint64_t square)
+{
+    uint64_t root = 0;
+
+    for (uint64_t bit = 1u << 16; bit != 0; bit /= 2)
+        root += (root + bit) * (root + bit) <= square ? bit : 0;
+    return root;
+}
+
+/* The turns that pass below the head with so many bytes, in ns. */
+static uint64_t arm_passing_ns(uint64_t bytes)
+{
+    return bytes / TRACK_BYTES * TURN_NS + bytes % TRACK_BYTES * TURN_NS / TRACK_BYTES;
+}
+
+/* When its first byte is below the head. */
+static uint64_t arm_arrival(const struct sim_arm *a, const struct sim_op *o, uint64_t now)
+{
+    const uint64_t tracks =
+        (o->offset > a->at ? o->offset - a->at : a->at - o->offset) / TRACK_BYTES;
+    const uint64_t all = o->file->inode->size / TRACK_BYTES + 1;
+    const uint64_t share = tracks < all ? (tracks << 32) / all : (uint64_t)1 << 32;
+    const uint64_t there = now + (tracks > 0 ? SETTLE_NS + (STROKE_NS * root_of(share) >> 16) : 0);
+
+    return there + (arm_passing_ns(o->offset) % TURN_NS + TURN_NS - there % TURN_NS) % TURN_NS;
+}
+
+static void arm_go_on(struct sim_host *h)
+{
+    struct sim_arm *a = &h->disk.arm;
+    const uint64_t now = h->sim->now;
+    struct sim_op *best = NULL;
+    uint64_t first = UINT64_MAX;
+    uint32_t seen = 0;
+
+    list_for_each (pos, &a->queue) {
+        struct sim_op *o = container_of(pos, struct sim_op, in_arm);
+        const uint64_t arrival = arm_arrival(a, o, now);
+        if (arrival < first) {
+            first = arrival;
+            best = o;
+        }
+        if (++seen == QUEUE_DEPTH || a->passed == PATIENCE)
+            break;
+    }
+    a->busy = best;
+    if (best == NULL)
+        return;
+    a->passed = &best->in_arm == a->queue.next ? 0 : a->passed + 1;
+    list_remove(&best->in_arm);
+    a->at = best->offset + best->len;
+    sim_at(h->sim, &best->event, first + arm_passing_ns(a->at) - arm_passing_ns(best->offset));
+}
+
+void sim_disk_rotate(struct sim_host *h)
+{
+    h->disk.arm.is_there = true;
+}
+
+void sim_arm_add(struct sim_op *o)
+{
+    struct sim_host *h = o->loop->host;
+
+    if (!h->disk.arm.is_there)
+        return;
+    heap_remove(&h->sim->events, &o->event.node);
+    o->is_on_arm = true;
+    list_init(&o->in_arm);
+    list_push(&h->disk.arm.queue, &o->in_arm);
+    if (h->disk.arm.busy == NULL)
+        arm_go_on(h);
+}
+
+void sim_arm_remove(struct sim_op *o)
+{
+    if (!o->is_on_arm)
+        return;
+    o->is_on_arm = false;
+    if (o->loop->host->disk.arm.busy == o)
+        arm_go_on(o->loop->host);
+    else
+        list_remove(&o->in_arm);
+}
