@@ -63,7 +63,8 @@ struct admin_disk {
     struct problem problem; /* kind NONE: it worked */
     uint32_t osd;
     uint64_t size_bytes;
-    bool is_back; /* it was an OSD of this cluster before, and still is the same */
+    bool is_back;      /* it was an OSD of this cluster before, and still is the same */
+    uint64_t flush_ns; /* what a durable write took; 0: not tried */
 };
 
 /* A block device of the machine that the node runs on, or a file that is a disk of this node. */

@@ -145,6 +145,21 @@ int cli_add_disk(struct cli *c, const char *name, json_t **reply, struct problem
     return api_call(admin, "POST", "disks", body, 600, reply, p);
 }
 
+static void say_flush(const json_t *disk)
+{
+    enum { SLOW_US = 1000 };
+    const long us = cli_number_of(disk, NULL, "flush_us");
+
+    if (us >= SLOW_US)
+        printf("A durable write takes %.1f ms there, as on rotating disks and on SSDs without "
+               "capacitors.\n"
+               "Writes that come together share that time. For single ones, see `skerry help image "
+               "set`: --cache.\n",
+               (double)us / 1000);
+    else if (us > 0)
+        printf("A durable write takes %ld us there.\n", us);
+}
+
 int cli_disk_add(struct cli *c, struct problem *p)
 {
     json_t *reply;
@@ -155,6 +170,7 @@ int cli_disk_add(struct cli *c, struct problem *p)
         printf("%s is %s%s of node %s%s.\n", cli_text_of(reply, "path"), is_back ? "" : "now ",
                cli_text_of(reply, "name"), cli_text_of(reply, "node"),
                is_back ? " again, with its data" : "");
+        say_flush(reply);
         printf("Next: %s\n",
                there_is_a_pool(c)
                    ? "see with skerry status what is being copied there, or run skerry image "

@@ -395,6 +395,32 @@ static int disk_number(struct disk_job *j)
     return 0;
 }
 
+/* How long a block takes to be durable: the middle one of some tries, in a slot of the new store. 0: one
+ * has failed, as the store will find out. */
+static uint64_t disk_time_flush(struct disk_job *j)
+{
+    enum { TRIES = 9 };
+    const uint64_t slot = j->size / STORE_BLOCK - 2; /* the last block is a superblock */
+    uint8_t *block = memset(mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK), 1, STORE_BLOCK);
+    uint64_t sorted_ns[TRIES] = {0};
+    bool works = true;
+
+    for (uint32_t i = 0, at; i < TRIES && works; i++) {
+        struct timespec begin, end;
+        clock_gettime(CLOCK_MONOTONIC, &begin);
+        works = loop_write_now(j->file, block, STORE_BLOCK, slot * STORE_BLOCK) == STORE_BLOCK &&
+                loop_flush_now(j->file) == 0;
+        clock_gettime(CLOCK_MONOTONIC, &end);
+        const uint64_t ns = (uint64_t)((end.tv_sec - begin.tv_sec) * (int64_t)NS_PER_S +
+                                       end.tv_nsec - begin.tv_nsec);
+        for (at = i; at > 0 && sorted_ns[at - 1] > ns; at--)
+            sorted_ns[at] = sorted_ns[at - 1];
+        sorted_ns[at] = ns;
+    }
+    free(block);
+    return works ? sorted_ns[TRIES / 2] : 0;
+}
+
 static int disk_format(struct disk_job *j)
 {
     struct store_format format = {.osd = j->osd,
@@ -406,6 +432,8 @@ static int disk_format(struct disk_job *j)
     int result = disk_wipe(j->file);
     if (result == 0)
         result = store_format_file(j->job.loop, j->file, &format, j->d->force);
+    if (result == 0)
+        j->d->flush_ns = disk_time_flush(j);
     if (result == -ENOSPC)
         return disk_full(j);
     return result < 0 ? disk_failed(j, "format_failed", "format", result) : 0;

@@ -64,7 +64,8 @@ for k in 2 3; do until_true 20 answers $k || fail "node $k has no leader"; done
 cli 1 status | grep -q 'NO_POOL' || fail "a cluster without disks does not say so"
 refused 2 'size' "$skerry" --admin "$dir/n1.sock" disk add "$dir/d1"
 for k in 1 2 3; do
-    cli $k disk add "$dir/d$k" --size 256M | grep -q "osd.$k of node" || fail "disk add $k"
+    cli $k disk add "$dir/d$k" --size 256M | tr '\n' ' ' | grep -q "osd.$k of node.* A durable write takes [0-9]" ||
+        fail "disk add $k"
     [ $(($(stat -c %b "$dir/d$k") * 512)) -ge $((256 << 20)) ] || fail "disk $k is not reserved in full"
 done
 for k in 1 2 3; do until_true 30 whole $k || { cli $k status; fail "node $k does not see every PG whole"; }; done
