@@ -45,9 +45,9 @@ static void copy_damage(struct run *r, uint32_t place, const struct map_pg *pg,
         .data = data,
         .crcs = &crc,
         .present = {1},
-        .shard = damage == DAMAGE_OTHER && object->shard != 0
-                     ? object->shard % pg->holders_count + 1
-                     : object->shard,
+        .shard = (uint8_t)(damage == DAMAGE_OTHER && object->shard != 0
+                               ? object->shard % pg->holders_count + 1
+                               : object->shard),
         .dedup_above = UINT64_MAX,
         .done = write_on_done,
         .priv = &done,
