@@ -71,7 +71,7 @@ cli image set vm1 --iops 50 >/dev/null
 sleep 1
 begin=$SECONDS
 (sleep 2 && touch "$dir/end_slow") &
-answers=$("$client" "$socket" use "$dir/end_slow" | cut -d' ' -f1)
+answers=$("$client" "$socket" use "$dir/end_slow" | jq .answers)
 [ "$answers" -le $(((SECONDS - begin + 2) * 50)) ] || fail "$answers requests in $((SECONDS - begin)) s"
 cli image set vm1 --iops 0 >/dev/null
 stop
