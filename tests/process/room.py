@@ -214,6 +214,8 @@ def each_gateway_finds_the_end_where_it_was_said():
     expect("written over NFS, then no space left", fill_nfs(file, 0, 4096), free)
     everybody_is_full()
     CLIENT.cut(file, 0)
+    left()
+    time.sleep(2)  # primaries hear of their members' room with the next lease
     free = left()
     expect("written over S3, then no space left", fill_s3(4096), free)
 
