@@ -88,7 +88,7 @@ void status_places_deinit(struct status_places *p)
 /* At how many locations the members of S are. */
 static uint32_t status_locations(const struct status_places *p, const struct map_pg *pg)
 {
-    uint32_t seen[META_REPLICAS_MAX], count = 0;
+    uint32_t seen[META_MEMBERS_MAX], count = 0;
 
     for (uint32_t i = 0; i < pg->set_count; i++) {
         const struct map_osd *o = map_osd(p->map, pg->set[i]);

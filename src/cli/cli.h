@@ -16,7 +16,7 @@
 
 #include "admin/problem.h"
 
-enum { CLI_ARGS_MAX = 16, CLI_OPTIONS_MAX = 16 };
+enum { CLI_ARGS_MAX = 64, CLI_NAMES_MAX = 16, CLI_OPTIONS_MAX = 16 };
 
 struct cli;
 

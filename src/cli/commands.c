@@ -139,7 +139,7 @@ static const struct cli_option pool_create_options[] = {
     POOL_OPTIONS,
     {"--ec", "K+M",
      "in place of copies, K shards of data and M of parity, such as 2+1 or 4+2: any M may be lost "
-     "(7 shards at most)"},
+     "(16+4 at most)"},
     {"--object-size", "SIZE",
      "size of the pieces that images are cut into (default 128K; with --ec, for each of K)"},
     {"--pgs", "N", "placement groups (default: by the number of disks)"},
@@ -532,7 +532,7 @@ const struct cli_command cli_commands[] = {
     {"node", "rename", "NODE NAME", 2, 2, NULL, "give a node another name", NULL, cli_node_rename},
     {"osd", "list", "", 0, 0, NULL, "list the data disks (OSDs) of the cluster", NULL,
      cli_osd_list},
-    {"osd", "ok-to-stop", "NAME...", 1, CLI_ARGS_MAX, NULL,
+    {"osd", "ok-to-stop", "NAME...", 1, CLI_NAMES_MAX, NULL,
      "ask whether OSDs or nodes can stop without stopping clients",
      "Counts all of them together: name each OSD, or node, that will be down at the same time. "
      "Exits "
@@ -665,7 +665,7 @@ const struct cli_command cli_commands[] = {
      "name, the one that was "
      "deleted last is meant. Clients have to connect again.",
      cli_trash_restore},
-    {"trash", "purge", "[NAME...]", 0, CLI_ARGS_MAX, trash_purge_options,
+    {"trash", "purge", "[NAME...]", 0, CLI_NAMES_MAX, trash_purge_options,
      "delete images in the trash for good, which frees their room", "Refused without --yes.",
      cli_trash_purge},
     {"client", "list", "[IMAGE]", 0, 1, NULL, "show who has images open",
@@ -674,7 +674,7 @@ const struct cli_command cli_commands[] = {
      "missing, and "
      "of virtual machines on its host, only those that write are shown, without figures.",
      cli_client_list},
-    {"snapshot", "create", "IMAGE@SNAPSHOT...", 1, CLI_ARGS_MAX, NULL,
+    {"snapshot", "create", "IMAGE@SNAPSHOT...", 1, CLI_NAMES_MAX, NULL,
      "keep images and volumes as they are at this moment",
      "Clients go on writing. With several, each needs the same name behind the @, and all are "
      "taken "
@@ -689,7 +689,7 @@ const struct cli_command cli_commands[] = {
      cli_snapshot_schedule},
     {"snapshot", "list", "[IMAGE|volume:NAME]", 0, 1, NULL, "list the snapshots", NULL,
      cli_snapshot_list},
-    {"snapshot", "delete", "IMAGE@SNAPSHOT...", 1, CLI_ARGS_MAX, NULL, "delete snapshots",
+    {"snapshot", "delete", "IMAGE@SNAPSHOT...", 1, CLI_NAMES_MAX, NULL, "delete snapshots",
      "The image and its other snapshots stay as they are. Space that only these used is freed "
      "in "
      "the background.",
@@ -764,7 +764,7 @@ const struct cli_command cli_commands[] = {
     {"mount", NULL, "IMAGE DIR", 2, 2, mount_options, "mount the file system on an image",
      "Maps the image if necessary.", cli_mount},
     {"unmount", NULL, "DIR", 1, 1, NULL, "unmount an image, and unmap it", NULL, cli_unmount},
-    {"bench", NULL, "IMAGE...", 1, CLI_ARGS_MAX, bench_options, "measure how fast images are",
+    {"bench", NULL, "IMAGE...", 1, CLI_NAMES_MAX, bench_options, "measure how fast images are",
      "Talks to the OSDs directly, as a gateway does. It reads the cluster's secret and addresses "
      "from the node directory (--dir); that node does not have to run. IMAGE may be a pattern such "
      "as 'vm-*'; several images take turns. Anything that writes is refused without --yes. Exits 1 "

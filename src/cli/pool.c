@@ -46,7 +46,7 @@ static int take_options(struct cli *c, json_t *body, struct problem *p)
         json_object_set_new(body, "quota_bytes", json_integer((json_int_t)bytes));
     if (take_number(c, body, "--replicas", "replicas", META_REPLICAS_MAX, p) < 0)
         return -1;
-    return take_number(c, body, "--min-size", "min_size", META_REPLICAS_MAX, p);
+    return take_number(c, body, "--min-size", "min_size", META_MEMBERS_MAX, p);
 }
 
 void cli_pool_say_code(const json_t *pool)

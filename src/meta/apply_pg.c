@@ -162,14 +162,23 @@ static void stale_remove(struct map_pg *g, uint32_t osd)
     g->stale_count = kept;
 }
 
-static_assert(META_STALE_MAX > META_REPLICAS_MAX, "doubts of all members leave room");
+static uint32_t members_max(const struct map_pg *g)
+{
+    return g->holders_count > META_REPLICAS_MAX ? g->holders_count : META_REPLICAS_MAX;
+}
+
+/* Doubts of all members leave room for one more. */
+static uint32_t stale_room(const struct map_pg *g)
+{
+    return members_max(g) + 1;
+}
 
 /* Outside S no row means a full comparison, which is always right; so when there is no room, of
  * those the one that says least goes. */
 static void stale_put(struct map_pg *g, uint32_t osd, uint64_t version)
 {
     stale_remove(g, osd);
-    if (g->stale_count == META_STALE_MAX) {
+    if (g->stale_count >= stale_room(g)) {
         MARK(rows_of_who_left_do_not_fit);
         const struct map_stale *least = NULL;
         for (uint8_t i = 0; i < g->stale_count; i++) {
@@ -330,7 +339,7 @@ static bool set_is_large_enough(struct meta_state *s, const struct map_pg *g, ui
 static bool activate_fits(struct meta_state *s, const struct map_pg *g,
                           const struct meta_pg_change *c)
 {
-    if (!is_from_primary(s, g, c) || g->active)
+    if (!is_from_primary(s, g, c) || g->active || c->set_count > members_max(g))
         return false;
     if (!is_distinct(c->set, c->set_count) || !is_distinct(c->joiners, c->joiners_count))
         return false;
@@ -409,7 +418,7 @@ static bool pg_shrink(struct meta_state *s, struct map_pg *g, const struct meta_
 
 static bool pg_grow(struct meta_state *s, struct map_pg *g, const struct meta_pg_change *c)
 {
-    uint32_t set[META_REPLICAS_MAX];
+    uint32_t set[META_MEMBERS_MAX];
 
     if (!grow_fits(s, g, c))
         return false;
@@ -592,7 +601,7 @@ void apply_pg_target(struct meta_state *s, const struct meta_command *c, struct 
     for (uint32_t i = 0; i < c->list_count; i++) {
         const struct meta_pg_target *t = &c->targets[i];
         struct map_pg g;
-        if (!state_pg_get(s, t->pg, &g) || !target_fits(s, &known, t))
+        if (!state_pg_get(s, t->pg, &g) || t->count > members_max(&g) || !target_fits(s, &known, t))
             continue;
         if (g.target_count == t->count &&
             memcmp(g.target, t->osds, t->count * sizeof(t->osds[0])) == 0)

@@ -10,21 +10,20 @@
 #include "meta/placement.h"
 #include "meta/state_internal.h"
 
-enum { CODED_OBJECT_SIZE_MIN = 128 << 10 }; /* has a chunk for each of its data shards (E1) */
+enum { CODED_OBJECT_SIZE_MIN = 128 << 10, CHUNK_SIZE = 16 << 10 };
 enum { OBJECT_SIZE_MIN = 4096, DEFAULT_PG_COUNT = 64, DEFAULT_OBJECT_SIZE = 128 << 10 };
 
 static bool copies_are_valid(const struct meta_command *c, struct meta_result *r)
 {
     if (c->data_shards != 0 &&
-        (c->data_shards < 2 || c->replicas <= c->data_shards || c->replicas > META_REPLICAS_MAX))
-        meta_result_set(
-            r, -EINVAL,
-            "a code has at least 2 shards of data and 1 of parity, and %d in all at most",
-            META_REPLICAS_MAX);
+        (c->data_shards < 2 || c->data_shards > META_DATA_SHARDS_MAX ||
+         c->replicas <= c->data_shards || c->replicas > c->data_shards + META_PARITIES_MAX))
+        meta_result_set(r, -EINVAL, "a code has 2 to %d shards of data, and 1 to %d of parity",
+                        META_DATA_SHARDS_MAX, META_PARITIES_MAX);
     else if (c->data_shards != 0 && (c->min_size < c->data_shards || c->min_size > c->replicas))
         meta_result_set(r, -EINVAL, "min_size is %u to %u for this code", c->data_shards,
                         c->replicas);
-    else if (c->replicas < 1 || c->replicas > META_REPLICAS_MAX)
+    else if (c->data_shards == 0 && (c->replicas < 1 || c->replicas > META_REPLICAS_MAX))
         meta_result_set(r, -EINVAL, "a pool has 1 to %d replicas", META_REPLICAS_MAX);
     else if (c->min_size < 1 || c->min_size > c->replicas)
         meta_result_set(r, -EINVAL, "min_size is 1 to the number of replicas");
@@ -71,8 +70,11 @@ static bool pool_is_valid(const struct meta_command *c, struct meta_result *r)
     else if (c->object_size < OBJECT_SIZE_MIN || c->object_size > META_OBJECT_SIZE_MAX ||
              (c->object_size & (c->object_size - 1)) != 0)
         meta_result_set(r, -EINVAL, "the object size is a power of two, 4 KiB to 1 MiB");
-    else if (c->data_shards != 0 && c->object_size < CODED_OBJECT_SIZE_MIN)
-        meta_result_set(r, -EINVAL, "objects of a coded pool have at least 128 KiB");
+    else if (c->data_shards != 0 && (c->object_size < CODED_OBJECT_SIZE_MIN ||
+                                     c->object_size < c->data_shards * CHUNK_SIZE))
+        meta_result_set(
+            r, -EINVAL,
+            "objects of a coded pool have at least 128 KiB, and 16 KiB for each shard of data");
     return r->code == 0;
 }
 

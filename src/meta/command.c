@@ -271,7 +271,7 @@ const char *meta_kind_name(enum meta_kind kind)
 
 static void encode_ids(struct pack *p, const uint32_t *ids, uint8_t count)
 {
-    check(count <= META_REPLICAS_MAX);
+    check(count <= META_MEMBERS_MAX);
     pack_array(p, count);
     for (uint8_t i = 0; i < count; i++)
         pack_u64(p, ids[i]);
@@ -418,7 +418,7 @@ static void decode_text(struct unpack *u, struct meta_arena *a, const char **out
 
 static uint8_t decode_ids(struct unpack *u, uint32_t *ids)
 {
-    uint32_t count = unpack_array(u, META_REPLICAS_MAX);
+    uint32_t count = unpack_array(u, META_MEMBERS_MAX);
 
     for (uint32_t i = 0; i < count; i++)
         ids[i] = unpack_u32(u);

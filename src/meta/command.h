@@ -151,12 +151,12 @@ struct meta_pg_change {
     uint32_t epoch;
     uint32_t primary, primary_incarnation;
     uint8_t set_count, joiners_count;
-    uint32_t set[META_REPLICAS_MAX];
-    uint32_t joiners[META_REPLICAS_MAX];
+    uint32_t set[META_MEMBERS_MAX];
+    uint32_t joiners[META_MEMBERS_MAX];
     /* Of a coded PG (E2): those that the joiners take, or set[0] of a GROW. A member of S that has
      * the position leaves: that may not be the primary, nor one of an ACTIVATE's set. */
     uint8_t positions_count;
-    uint32_t positions[META_REPLICAS_MAX];
+    uint32_t positions[META_MEMBERS_MAX];
     uint32_t osd_incarnation; /* GROW, DOUBT */
     uint64_t version;         /* W: ACTIVATE, SHRINK; DOUBT */
 };
@@ -169,13 +169,13 @@ struct meta_osd_state {
 struct meta_pg_target {
     uint64_t pg;
     uint8_t count;
-    uint32_t osds[META_REPLICAS_MAX];
+    uint32_t osds[META_MEMBERS_MAX];
 };
 
 enum {
     META_LIST_MAX = 1024,
     META_COMMAND_MAX = 192 << 10,   /* bytes of one encoded command; fits one entry */
-    META_COMMAND_ARENA = 160 << 10, /* room for what the largest decoded command points to */
+    META_COMMAND_ARENA = 304 << 10, /* room for what the largest decoded command points to */
     META_RESULT_MAX = 256,          /* bytes of an encoded result */
     META_BATCH_MAX = 512,           /* commands of one entry */
 };

@@ -19,7 +19,10 @@ enum {
     META_NAME_MAX = 129, /* with the terminator */
     META_CLASS_MAX = 32,
     META_REPLICAS_MAX = 7,
-    META_STALE_MAX = 8,
+    META_DATA_SHARDS_MAX = 16,
+    META_PARITIES_MAX = 4, /* with more, not any k shards would do (osd/code.h) */
+    META_MEMBERS_MAX = META_DATA_SHARDS_MAX + META_PARITIES_MAX, /* of any PG */
+    META_STALE_MAX = META_MEMBERS_MAX + 1,
     META_CLAIMS_MAX = 16,       /* programs of one host that have an image to themselves */
     META_PGS_MAX = 1 << 17,     /* of a cluster; as many as a pool may get by splitting */
     META_PGS_NEW_MAX = 1 << 16, /* that a pool is made with; below META_LEVEL_SPLIT, of a cluster */
@@ -117,9 +120,9 @@ struct map_pg {
     uint8_t target_count; /* where placement wants it */
     uint8_t stale_count;
     uint8_t holders_count; /* 0: it is not coded */
-    uint32_t set[META_REPLICAS_MAX];
-    uint32_t target[META_REPLICAS_MAX];
-    uint32_t holders[META_REPLICAS_MAX]; /* by position: who has it in S, or had it last (E2) */
+    uint32_t set[META_MEMBERS_MAX];
+    uint32_t target[META_MEMBERS_MAX];
+    uint32_t holders[META_MEMBERS_MAX]; /* by position: who has it in S, or had it last (E2) */
     struct map_stale stale[META_STALE_MAX];
 };
 

@@ -405,7 +405,8 @@ static void note_failure(struct placement *p, uint32_t moves)
 
 static void balance(struct placement *p, bool order)
 {
-    uint32_t tries = 4 * p->pgs_count * META_REPLICAS_MAX, moves = 1;
+    const uint32_t places = p->wanted > META_REPLICAS_MAX ? p->wanted : META_REPLICAS_MAX;
+    uint32_t tries = 4 * p->pgs_count * places, moves = 1;
 
     memset(p->stuck, 0, p->osds_count * sizeof(*p->stuck));
     memset(p->failed_at, 0, p->osds_count * sizeof(*p->failed_at));
@@ -570,7 +571,7 @@ void placement_run(const struct placement_osd *osds, uint32_t osds_count, struct
     uint32_t domains = placement_domains(osds, osds_count);
     bool is_new = true;
 
-    check(replicas >= 1 && replicas <= META_REPLICAS_MAX);
+    check(replicas >= 1 && replicas <= META_MEMBERS_MAX);
     p.wanted = domains < replicas ? (uint8_t)domains : replicas;
     placement_open(&p);
     number_domains(&p);

@@ -22,7 +22,7 @@ struct placement_osd {
 struct placement_pg {
     uint64_t id;
     uint8_t count; /* in: where it is wanted now, preferred primary first; out: where from now on */
-    uint32_t osds[META_REPLICAS_MAX];
+    uint32_t osds[META_MEMBERS_MAX];
 };
 
 /*

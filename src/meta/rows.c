@@ -7,7 +7,7 @@
 
 static void put_ids(struct pack *p, const uint32_t *ids, uint8_t count)
 {
-    check(count <= META_REPLICAS_MAX);
+    check(count <= META_MEMBERS_MAX);
     pack_array(p, count);
     for (uint8_t i = 0; i < count; i++)
         pack_u64(p, ids[i]);
@@ -15,7 +15,7 @@ static void put_ids(struct pack *p, const uint32_t *ids, uint8_t count)
 
 static uint8_t get_ids(struct unpack *u, uint32_t *ids)
 {
-    uint32_t count = unpack_array(u, META_REPLICAS_MAX);
+    uint32_t count = unpack_array(u, META_MEMBERS_MAX);
 
     for (uint32_t i = 0; i < count; i++)
         ids[i] = unpack_u32(u);

@@ -268,8 +268,8 @@ void state_commit(struct meta_state *s)
 
 /* ---- Lists as text ---- */
 
-enum { LIST_TEXT_MAX = META_CLAIMS_MAX * 42 + 1 }; /* pairs of numbers of up to 20 digits */
-static_assert(META_REPLICAS_MAX <= META_CLAIMS_MAX && META_STALE_MAX <= META_CLAIMS_MAX,
+enum { LIST_TEXT_MAX = META_STALE_MAX * 42 + 1 }; /* pairs of numbers of up to 20 digits */
+static_assert(META_MEMBERS_MAX <= META_STALE_MAX && META_CLAIMS_MAX <= META_STALE_MAX,
               "all kinds of text fit");
 
 /* Faster than snprintf(): every change of a PG prints some. Returns what follows the digits. */
@@ -291,7 +291,7 @@ static void ids_print(const uint32_t *ids, uint8_t count, char dst[LIST_TEXT_MAX
 {
     char *at = dst;
 
-    check(count <= META_REPLICAS_MAX);
+    check(count <= META_MEMBERS_MAX);
     for (uint8_t i = 0; i < count; i++) {
         if (i > 0)
             *at++ = ',';
@@ -315,7 +315,7 @@ static uint8_t ids_scan(const char *text, uint32_t *ids)
     uint8_t count = 0;
 
     while (*text != '\0') {
-        check(count < META_REPLICAS_MAX);
+        check(count < META_MEMBERS_MAX);
         ids[count++] = (uint32_t)number_scan(&text);
         if (*text == ',')
             text++;

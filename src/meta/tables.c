@@ -59,11 +59,11 @@ static const struct column osd_columns[] = {
 static const struct column pool_columns[] = {
     ID(struct map_pool),
     {"name", COLUMN_TEXT, POOL(name), .is_unique = true},
-    {"replicas", COLUMN_INTEGER, POOL(replicas), .min = 1, .max = META_REPLICAS_MAX},
-    {"min_size", COLUMN_INTEGER, POOL(min_size), .min = 1, .max = META_REPLICAS_MAX},
+    {"replicas", COLUMN_INTEGER, POOL(replicas), .min = 1, .max = META_MEMBERS_MAX},
+    {"min_size", COLUMN_INTEGER, POOL(min_size), .min = 1, .max = META_MEMBERS_MAX},
     {"pg_count", COLUMN_INTEGER, POOL(pg_count), .min = 1, .max = META_PGS_MAX},
     {"object_size", COLUMN_INTEGER, POOL(object_size), .min = 1, .max = META_OBJECT_SIZE_MAX},
-    {"min_size_wanted", COLUMN_INTEGER, POOL(min_size_wanted), .max = META_REPLICAS_MAX,
+    {"min_size_wanted", COLUMN_INTEGER, POOL(min_size_wanted), .max = META_MEMBERS_MAX,
      .level = META_LEVEL_LEAVING},
     {"domain", COLUMN_INTEGER, POOL(domain), .max = MAP_DOMAIN_LAST, .level = META_LEVEL_LEAVING},
     {"class", COLUMN_TEXT, POOL(class), .level = META_LEVEL_CLASSES},
@@ -71,7 +71,7 @@ static const struct column pool_columns[] = {
     {"quota", COLUMN_INTEGER, POOL(quota), .max = INT64_MAX, .level = META_LEVEL_QUOTAS},
     {"pg_turn", COLUMN_INTEGER, POOL(pg_turn), .max = META_PGS_MAX, .level = META_LEVEL_SPLIT},
     {"pg_first", COLUMN_INTEGER, POOL(pg_first), .max = META_PGS_MAX, .level = META_LEVEL_SPLIT},
-    {"data_shards", COLUMN_INTEGER, POOL(data_shards), .max = META_REPLICAS_MAX - 1,
+    {"data_shards", COLUMN_INTEGER, POOL(data_shards), .max = META_DATA_SHARDS_MAX,
      .level = META_LEVEL_CODES},
 };
 

@@ -79,8 +79,11 @@ static void code_factors_through(const struct code *c, uint32_t position, const 
 void code_restore(const struct code *c, uint32_t have, uint32_t want, uint8_t *const *shards,
                   uint32_t len)
 {
-    enum { SQUARE = CODE_SHARDS_MAX * CODE_SHARDS_MAX };
-    uint8_t known[SQUARE], inverse[SQUARE], factors[SQUARE], tables[SQUARE * TABLE_BYTES];
+    enum {
+        SQUARE = META_DATA_SHARDS_MAX * META_DATA_SHARDS_MAX,
+        FACTORS_MAX = META_DATA_SHARDS_MAX * META_PARITIES_MAX
+    };
+    uint8_t known[SQUARE], inverse[SQUARE], factors[FACTORS_MAX], tables[FACTORS_MAX * TABLE_BYTES];
     uint8_t *sources[CODE_SHARDS_MAX], *results[CODE_SHARDS_MAX];
     const uint32_t data = (1u << c->k) - 1;
     const bool has_data = (have & data) == data;
@@ -92,6 +95,7 @@ void code_restore(const struct code *c, uint32_t have, uint32_t want, uint8_t *c
         code_factors(c, p, known + count * c->k);
         sources[count++] = shards[p];
     }
+    check(c->k <= META_DATA_SHARDS_MAX && c->n - c->k <= META_PARITIES_MAX);
     check(count == c->k && (have & want) == 0 && want != 0);
     const bool is_solved = has_data || gf_invert_matrix(known, inverse, (int)c->k) == 0;
     check(is_solved);
@@ -107,6 +111,67 @@ void code_restore(const struct code *c, uint32_t have, uint32_t want, uint8_t *c
     ec_init_tables((int)c->k, (int)wanted, factors, tables);
     ec_encode_data((int)len, (int)c->k, (int)wanted, tables, sources, results);
 }
+
+void code_add_to_parity(const struct code *c, uint32_t position, const uint8_t *data,
+                        uint8_t *const *parities, uint32_t len)
+{
+    const uint32_t count = c->n - c->k;
+    uint8_t factors[META_PARITIES_MAX], of_all[CODE_SHARDS_MAX],
+        tables[META_PARITIES_MAX * TABLE_BYTES];
+    uint8_t *results[META_PARITIES_MAX];
+
+    for (uint32_t j = 0; j < count; j++) {
+        code_factors(c, c->k + j, of_all);
+        factors[j] = of_all[position];
+        results[j] = parities[j];
+    }
+    ec_init_tables(1, (int)count, factors, tables);
+    ec_encode_data_update((int)len, 1, (int)count, 0, tables, (uint8_t *)(uintptr_t)data, results);
+}
+
+/* ---- Shards that do not fit ---- */
+
+/* The first k of `have` give the others. */
+static bool code_fits(const struct code *c, uint32_t have, uint8_t *const *shards)
+{
+    uint8_t made[META_PARITIES_MAX][STORE_BLOCK], *places[CODE_SHARDS_MAX];
+    uint32_t others = have, count = 0;
+
+    for (uint32_t i = 0; i < c->k; i++)
+        others &= others - 1;
+    for (uint32_t p = 0; p < c->n; p++)
+        places[p] = (others >> p & 1) != 0 ? made[count++] : shards[p];
+    code_restore(c, have & ~others, others, places, STORE_BLOCK);
+    for (uint32_t p = 0; p < c->n; p++) {
+        if ((others >> p & 1) != 0 && memcmp(places[p], shards[p], STORE_BLOCK) != 0)
+            return false;
+    }
+    return true;
+}
+
+int code_find_wrong(const struct code *c, uint32_t have, uint8_t *const *shards)
+{
+    if (code_fits(c, have, shards))
+        return CODE_FITS;
+    for (uint32_t p = 0; p < c->n && (uint32_t)__builtin_popcount(have) > c->k + 1; p++) {
+        if ((have >> p & 1) != 0 && code_fits(c, have & ~(1u << p), shards))
+            return (int)p;
+    }
+    return CODE_NOBODY_KNOWS;
+}
+
+void code_sum_rows(uint8_t *rows, uint32_t count)
+{
+    uint8_t factor = 1, table[TABLE_BYTES];
+
+    for (uint32_t row = 1; row < count; row++) {
+        factor = gf_mul(factor, 2);
+        ec_init_tables(1, 1, &factor, table);
+        ec_encode_data_update(STORE_BLOCK, 1, 1, 0, table, rows + (size_t)row * STORE_BLOCK, &rows);
+    }
+}
+
+/* ---- The library ---- */
 
 static uint8_t plain_times_two(uint8_t x)
 {
@@ -138,9 +203,13 @@ bool code_is_sound(void)
             bytes[p][at] = (uint8_t)(at * (2 * p + 1) + at / 256 + p);
     }
     /* The library has other instructions for each number of results. */
-    for (uint32_t k = CODE_SHARDS_MAX - 1; k >= 2; k--) {
-        const struct code c = {.k = k, .n = CODE_SHARDS_MAX};
+    for (uint32_t parities = 1; parities <= META_PARITIES_MAX; parities++) {
+        const uint32_t k = META_DATA_SHARDS_MAX;
+        const struct code c = {.k = k, .n = k + parities};
         code_restore(&c, (1u << k) - 1, (1u << c.n) - (1u << k), shards, LEN);
+        code_add_to_parity(&c, parities, bytes[parities], shards + k, LEN);
+        bytes[parities][parities]++;
+        code_add_to_parity(&c, parities, bytes[parities], shards + k, LEN);
         for (uint32_t i = 0; i < (c.n - k) * LEN; i++)
             is_sound = is_sound &&
                        bytes[k + i / LEN][i % LEN] == plain_parity(&c, shards, i / LEN, i % LEN);

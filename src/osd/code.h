@@ -3,7 +3,7 @@
  * each other. Any k of the n shards of a row give back the others.
  *
  * The code is Reed-Solomon over GF(2^8). Parity j of a row is the sum of (2^j)^i times data shard i,
- * so parity 0 is the XOR. That, and the place of each block, is a format: it lies on disks.
+ * so parity 0 is the XOR. Such a matrix does not let any k do for all sizes, but up to 16+4 it does. That, and the place of each block, is a format: it lies on disks.
  */
 
 #ifndef OSD_CODE_H
@@ -16,7 +16,7 @@
 #include "store/store.h"
 
 enum {
-    CODE_SHARDS_MAX = META_REPLICAS_MAX,
+    CODE_SHARDS_MAX = META_MEMBERS_MAX,
     CODE_CHUNK = 4, /* blocks that follow each other on one shard */
     CODE_ROWS_MAX = STORE_BLOCKS_MAX / 2,
 };
@@ -57,6 +57,18 @@ void code_spread(const struct code *c, uint64_t bits[STORE_BLOCKS_MAX / 64]);
 /* `have` and `want` have a bit for each position; at least k are had. Each shard has `len` bytes. */
 void code_restore(const struct code *c, uint32_t have, uint32_t want, uint8_t *const *shards,
                   uint32_t len);
+
+/* Adds to all parity what `data` of this position gives it. As that also takes it out again, old data and then new data
+ * change the parity as a write does (E7). */
+void code_add_to_parity(const struct code *c, uint32_t position, const uint8_t *data,
+                        uint8_t *const *parities, uint32_t len);
+
+enum { CODE_FITS = -1, CODE_NOBODY_KNOWS = -2 };
+/* Which of more than k shards, of a block each, does not fit the others. */
+int code_find_wrong(const struct code *c, uint32_t have, uint8_t *const *shards);
+/* Row 0 becomes a sum of all rows, each with a factor of its own. The sums of all shards fit together if their
+ * rows do (E14). */
+void code_sum_rows(uint8_t *rows, uint32_t count);
 
 /* Does the library, by the path that it takes on this processor, compute what plain code does? */
 bool code_is_sound(void);

@@ -57,7 +57,7 @@ struct telling {
     uint64_t pg;
     uint32_t count, waits, legs_count;
     struct store_id ids[WIRE_COMPARE_MAX];
-    struct compare_leg legs[META_REPLICAS_MAX];
+    struct compare_leg legs[META_MEMBERS_MAX];
     uint8_t body[WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * WIRE_COMPARE_MAX];
 };
 
@@ -72,7 +72,7 @@ struct judging {
     struct osd_use use;
     bool refused, failed;
     uint64_t version, digest; /* our own */
-    struct compare_leg legs[META_REPLICAS_MAX];
+    struct compare_leg legs[META_MEMBERS_MAX];
     uint8_t body[WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM];
 };
 

@@ -112,7 +112,7 @@ static bool gather_meets_a_write(const struct osd_stripe *s)
 /* A shard has another version than we name: one of us is wrong, and is to be mended. */
 static int gather_doubt(const struct osd_stripe *s)
 {
-    if (gather_meets_a_write(s))
+    if (s->is_of_sums || gather_meets_a_write(s))
         return -EAGAIN;
     for (uint32_t i = 0; i < s->view.count && osd_pg_acting(s->pg); i++)
         osd_compare_suspect(s->pg, &(struct store_id){s->view.layers[i].image, s->view.object});
@@ -200,14 +200,14 @@ static void gather_ask(struct osd_stripe *s, uint32_t position)
 
     s->asked |= 1u << position;
     s->waits++;
-    if (osd == o->config.id) {
+    if (osd == o->config.id && !s->is_of_sums) {
         gather_ask_self(s, position);
         return;
     }
     leg->stripe = s;
     memset(&leg->call, 0, offsetof(struct rpc_call, inline_body));
     leg->call.to = net_endpoint_make(NET_OSD, osd);
-    leg->call.kind = WIRE_SHARD_READ;
+    leg->call.kind = s->is_of_sums ? WIRE_SHARD_SUM : WIRE_SHARD_READ;
     leg->call.pg = pg->id;
     leg->call.epoch = pg->view.epoch;
     leg->call.to_incarnation = osd_incarnation_of(o, osd);

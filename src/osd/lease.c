@@ -60,13 +60,15 @@ static struct osd_lease *lease_of(struct osd_pg *pg, uint32_t osd)
 {
     struct osd_lease *free_slot = NULL;
 
-    for (uint32_t i = 0; i < OSD_MEMBERS_MAX; i++) {
+    for (uint32_t i = 0; i < pg->leases_count; i++) {
         if (pg->leases[i].osd == osd)
             return &pg->leases[i];
         uint32_t holder = pg->leases[i].osd;
-        if (holder == 0 || (!osd_pg_in_set(pg, holder) && holder != pg->pending_add))
+        if (!osd_pg_in_set(pg, holder) && holder != pg->pending_add)
             free_slot = &pg->leases[i];
     }
+    if (pg->leases_count < OSD_MEMBERS_MAX)
+        free_slot = &pg->leases[pg->leases_count++];
     if (free_slot != NULL)
         *free_slot = (struct osd_lease){.osd = osd};
     return free_slot;
@@ -82,7 +84,7 @@ bool osd_leased(const struct osd_pg *pg)
         return true;
     for (uint32_t i = 0; i < count; i++) {
         bool live = need[i] == pg->pending_add && MUTANT(joiner_lease_not_needed);
-        for (uint32_t k = 0; k < OSD_MEMBERS_MAX; k++) {
+        for (uint32_t k = 0; k < pg->leases_count; k++) {
             const struct osd_lease *l = &pg->leases[k];
             live = live ||
                    (l->osd == need[i] && l->sent_ns != 0 && now < l->sent_ns + pg->osd->lease_ns);
@@ -455,7 +457,7 @@ static void release_on_sent(struct rpc_call *call)
 /* Its OSD granted us a lease of this PG; or it may have, and the answer is on its way. */
 static bool lease_may_be_ours(const struct osd_lease_call *c, const struct osd_pg *pg)
 {
-    for (uint32_t i = 0; i < OSD_MEMBERS_MAX; i++) {
+    for (uint32_t i = 0; i < pg->leases_count; i++) {
         if (pg->leases[i].osd == c->to)
             return true;
     }

@@ -537,6 +537,7 @@ static void osd_handle_member(struct osd *o, struct osd_pg *pg, struct rpc_reque
         osd_push_handle(o, pg, req);
         return;
     case WIRE_SHARD_READ:
+    case WIRE_SHARD_SUM:
         osd_shard_read_handle(o, pg, req);
         return;
     case WIRE_COMPARE:
@@ -874,6 +875,7 @@ static void osd_step(struct task *task)
     if (o->registered) {
         osd_repairs_step(o);
         osd_compare_step(o);
+        osd_parity_step(o);
         osd_folds_step(o);
         osd_flattens_step(o);
     }

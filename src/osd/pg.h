@@ -24,7 +24,7 @@
 #include "osd/wire.h"
 
 enum {
-    OSD_MEMBERS_MAX = META_REPLICAS_MAX + 1, /* S and one pending add */
+    OSD_MEMBERS_MAX = META_MEMBERS_MAX + 1, /* S and one pending add */
     OSD_GRANTS_MAX = 8,
     OSD_WRITES_MAX = 512,
     OSD_READS_MAX = 512,
@@ -183,13 +183,13 @@ struct osd_write {
     uint64_t started_ns, sent_ns;
     uint64_t turn_ns, local_ns; /* when it got its version; what our own store took */
     uint32_t legs_count;
-    struct osd_leg legs[OSD_MEMBERS_MAX];
     struct iovec iov;
     struct store_read edge[2];
     struct store_write sw;
     uint32_t crcs[STORE_BLOCKS_MAX];
     uint32_t body_len;
     uint8_t body[WIRE_SUB_WRITE_SIZE + 4 * STORE_BLOCKS_MAX];
+    struct osd_leg legs[OSD_MEMBERS_MAX]; /* last: most of them are never touched */
 };
 
 /* A request that had been executed, and was only answered now. */
@@ -410,6 +410,7 @@ struct osd_pg {
     struct list reads;
     struct list copies;
     uint32_t push_counter;
+    uint32_t leases_count;
     struct osd_lease leases[OSD_MEMBERS_MAX];
     uint32_t members_count;
     struct osd_member members[OSD_MEMBERS_MAX]; /* in which lives S was found to be complete */
@@ -973,6 +974,8 @@ void osd_compare_suspect(struct osd_pg *pg, const struct store_id *id); /* befor
 void osd_compare_forget(struct osd *o); /* what was found to differ: it may be of another PG now */
 bool osd_compare_is_quiet(const struct osd *o); /* it waits for nobody */
 void osd_compare_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
+
+void osd_parity_step(struct osd *o);
 
 /* Before this incarnation is registered. False: call it again, when osd.task is woken. */
 bool osd_doubts_are_told(struct osd *o);

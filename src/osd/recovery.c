@@ -611,7 +611,7 @@ static void recovery_copy_some(struct osd_recovery *r)
 
 static bool recovery_member_leased(const struct osd_recovery *r)
 {
-    for (uint32_t i = 0; i < OSD_MEMBERS_MAX; i++) {
+    for (uint32_t i = 0; i < r->pg->leases_count; i++) {
         const struct osd_lease *l = &r->pg->leases[i];
         if (l->osd == r->member && l->sent_ns != 0 &&
             loop_now(r->pg->osd->loop) < l->sent_ns + r->pg->osd->lease_ns)
@@ -629,8 +629,8 @@ static void recovery_join(struct osd_recovery *r)
         MARK(joiner_has_everything);
         pg->pending_add = r->member;
         pg->asking_ns = loop_now(pg->osd->loop);
-        for (uint32_t i = 0; i < OSD_MEMBERS_MAX;
-             i++) { /* a lease of an earlier membership says nothing now */
+        /* A lease of an earlier membership says nothing now. */
+        for (uint32_t i = 0; i < pg->leases_count; i++) {
             if (pg->leases[i].osd == r->member)
                 pg->leases[i].sent_ns = 0;
         }

@@ -56,7 +56,8 @@ bool osd_coder_is_quiet(const struct osd *o)
     const struct osd_coder *c = o->coder;
 
     return c == NULL ||
-           c->stripes.used + c->shard_reads.used + c->commits.used + c->settlings.used == 0;
+           (!c->parity.is_busy &&
+            c->stripes.used + c->shard_reads.used + c->commits.used + c->settlings.used == 0);
 }
 
 /* ---- What it tells ---- */
@@ -195,11 +196,34 @@ static uint32_t served_position(const struct osd_shard_read *r)
     return get_u32((const uint8_t *)r->req->body.base + 16);
 }
 
+/* Up to the last row that we have: all shards of that version have the same. */
+static void served_take_all_rows(struct osd_shard_read *r)
+{
+    struct store_object own = {.version = 0};
+
+    store_lookup(r->pg->osd->store, &(struct store_id){r->view.layers[0].image, r->view.object},
+                 &own);
+    r->view.rows = (struct code_rows){0, CODE_ROWS_MAX};
+    while (r->view.rows.count > 1 && !osd_has_block(own.present, r->view.rows.count - 1))
+        r->view.rows.count--;
+}
+
+static void served_sum(struct osd_shard_read *r)
+{
+    code_sum_rows(r->sr.buf, r->view.rows.count);
+    r->view.rows.count = 1;
+    r->sr.len = STORE_BLOCK;
+    r->crcs[0] = crc32c_block(r->sr.id.image, r->sr.id.object, 0, r->sr.buf, STORE_BLOCK);
+}
+
 static void served_on_read(struct store_read *sr)
 {
     struct osd_shard_read *r = container_of(sr, struct osd_shard_read, sr);
+    const int result = osd_shard_read_end(r->pg, &r->view, served_position(r), sr);
 
-    served_end(r, osd_shard_read_end(r->pg, &r->view, served_position(r), sr));
+    if (result == 0 && r->req->kind == WIRE_SHARD_SUM)
+        served_sum(r);
+    served_end(r, result);
 }
 
 void osd_shard_read_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
@@ -216,6 +240,8 @@ void osd_shard_read_handle(struct osd *o, struct osd_pg *pg, struct rpc_request 
         served_end(r, -EINVAL);
         return;
     }
+    if (req->kind == WIRE_SHARD_SUM)
+        served_take_all_rows(r);
     r->sr.buf = rpc_reply_buffer(req, r->view.rows.count * STORE_BLOCK);
     r->sr.crcs = r->crcs;
     r->sr.done = served_on_read;

@@ -18,7 +18,20 @@ enum {
     OSD_SETTLINGS_MAX = 16,
 };
 
+/* A round through the objects of the PGs that we lead (parity.c). */
+struct osd_parity {
+    bool is_busy;
+    uint64_t pg; /* 0: it has not begun */
+    struct store_cursor cursor;
+    struct store_id id;
+    uint64_t digest;
+    uint32_t epoch;      /* of the PG, when its shards were asked */
+    uint32_t looks_left; /* at this object */
+    uint64_t looked_ns, pause_ns, paced_ns;
+};
+
 struct osd_coder {
+    struct osd_parity parity;
     struct arena pages;
     struct pool stripes, shard_reads, commits, settlings;
     struct code_seeds seeds;
@@ -87,8 +100,11 @@ struct osd_stripe {
     uint8_t *data;
     uint32_t wanted, asked, failed, have; /* a bit for each position */
     uint32_t waits;
-    bool may_pass; /* what has failed may go well next time */
-    bool was_busy; /* … somebody had too much to do */
+    bool may_pass;   /* what has failed may go well next time */
+    bool was_busy;   /* … somebody had too much to do */
+    bool is_of_sums; /* the one row stands for all that a shard has (parity.c) */
+    uint64_t
+        changes_in; /* the layer whose old parity was fetched, to be changed; 0: it is made anew */
     /* 0; -EAGAIN; -EBADMSG: fewer than k shards give it back. */
     int result;
     void (*done)(struct osd_stripe *s);
@@ -141,6 +157,8 @@ bool osd_stripe_only_frees(const struct osd_pg *pg, const struct store_id *id,
                            const struct wire_osd_io *io);
 /* The write has its turn. Fetches what it leaves of its rows, and then wakes it. -errno: not now. */
 int osd_stripe_open(struct osd_write *w);
+/* A snapshot has come between: what was fetched is not enough for rows in a new layer. */
+bool osd_stripe_is_outdated(const struct osd_write *w);
 /* That is there: what becomes of the rows? Sets `zero` and `deletes`, of whole rows. */
 void osd_stripe_change(struct osd_write *w);
 /* The body of a SUB_WRITE for a position. `head` is that for a whole copy. */

@@ -7,13 +7,19 @@
  * Blocks of an object, as clients know them, to rows of shards and back (E1).
  *
  * A write makes the parity of its rows anew. What it leaves of these rows is gathered first (E6); for
- * whole rows and new ones that is nothing. Every shard then prepares the new version (E3): with the rows
+ * whole rows and new ones that is nothing. With a wide code, a small write gathers its old data and the old parity instead,
+ * and changes that (E7). Every shard then prepares the new version (E3): with the rows
  * that change on it, or with none. If a row is new in its layer, all shards get it.
  */
 
 static uint32_t data_positions(const struct code *code)
 {
     return (1u << code->k) - 1;
+}
+
+static uint32_t parity_positions(const struct code *code)
+{
+    return (1u << code->n) - (1u << code->k);
 }
 
 /* Writes that wait for a member keep their rows. So no PG gets all of the memory, and clients leave some to
@@ -119,6 +125,32 @@ bool osd_stripe_only_frees(const struct osd_pg *pg, const struct store_id *id,
            io_spans_object(pg->osd, id, io);
 }
 
+static uint32_t count_rows(struct osd *o, const struct store_id *id, struct code_rows rows)
+{
+    struct store_object own;
+    uint32_t count = 0;
+
+    if (!store_lookup(o->store, id, &own))
+        return 0;
+    for (uint32_t row = rows.first; row < rows.first + rows.count; row++)
+        count += osd_has_block(own.present, row);
+    return count;
+}
+
+/* Old data and old parity, if these are fewer shards than what it leaves of its rows; else 0. Zeros may empty a row,
+ * and a row that is new in its layer goes to all shards: these need all of it. */
+static uint32_t write_old_parts(const struct osd_write *w, uint32_t left)
+{
+    const struct osd_stripe *s = w->stripe;
+    uint32_t parts = 0;
+
+    for (uint32_t p = 0; p < s->code.n; p++)
+        parts |= (uint32_t)(s->legs[p].rows.count > 0) << p;
+    if (w->zero || __builtin_popcount(parts) >= __builtin_popcount(left))
+        return 0;
+    return count_rows(w->osd, &w->id, s->view.rows) == s->view.rows.count ? parts : 0;
+}
+
 static void write_on_gathered(struct osd_stripe *s)
 {
     struct osd_write *w = s->owner;
@@ -149,10 +181,20 @@ int osd_stripe_open(struct osd_write *w)
     s->done = write_on_gathered;
     s->owner = w;
     s->wanted = w->deletes ? 0 : io_leaves(&w->io, code, rows);
+    const uint32_t old_parts = write_old_parts(w, s->wanted);
+    if (old_parts != 0) {
+        s->wanted = old_parts;
+        s->changes_in = w->id.image;
+    }
     w->merges_left = s->wanted != 0;
     if (s->wanted != 0)
         osd_stripe_gather(s, w->id.image, s->wanted, 0);
     return 0;
+}
+
+bool osd_stripe_is_outdated(const struct osd_write *w)
+{
+    return w->stripe->changes_in != 0 && w->stripe->changes_in != w->id.image;
 }
 
 /* ---- Writes: what becomes of the rows ---- */
@@ -178,6 +220,30 @@ static void write_block(struct osd_write *w, uint32_t block)
                            w->crcs[block - w->block_offset / STORE_BLOCK], block, row);
 }
 
+static void write_add_to_parity(struct osd_stripe *s, uint32_t block)
+{
+    const uint32_t position = code_position_of(&s->code, block), row = code_row_of(&s->code, block);
+    uint8_t *parities[META_PARITIES_MAX];
+
+    for (uint32_t p = s->code.k; p < s->code.n; p++)
+        parities[p - s->code.k] = osd_stripe_at(s, p, row);
+    code_add_to_parity(&s->code, position, osd_stripe_at(s, position, row), parities, STORE_BLOCK);
+}
+
+static void write_change_parity(struct osd_write *w)
+{
+    struct osd_stripe *s = w->stripe;
+    const uint32_t first = w->block_offset / STORE_BLOCK;
+
+    MARK(parity_is_changed);
+    for (uint32_t block = first; block < first + w->block_len / STORE_BLOCK; block++) {
+        write_add_to_parity(s, block);
+        write_block(w, block);
+        write_add_to_parity(s, block);
+    }
+    osd_stripe_sum(s, w->id.image, parity_positions(&s->code));
+}
+
 /* The last rows of an object may have more room than it has blocks. */
 static void write_fill(struct osd_write *w)
 {
@@ -192,18 +258,6 @@ static void write_fill(struct osd_write *w)
                 crc32c_block(w->id.image, w->id.object, row, at, STORE_BLOCK);
         }
     }
-}
-
-static uint32_t count_rows(struct osd *o, const struct store_id *id, struct code_rows rows)
-{
-    struct store_object own;
-    uint32_t count = 0;
-
-    if (!store_lookup(o->store, id, &own))
-        return 0;
-    for (uint32_t row = rows.first; row < rows.first + rows.count; row++)
-        count += osd_has_block(own.present, row);
-    return count;
 }
 
 /* Zeros have left nothing but zeros in the rows, and these hide nothing. */
@@ -235,10 +289,14 @@ static void write_make_holes(struct osd_write *w)
 void osd_stripe_change(struct osd_write *w)
 {
     struct osd_stripe *s = w->stripe;
-    const uint32_t data = data_positions(&s->code), first = w->block_offset / STORE_BLOCK;
+    const uint32_t first = w->block_offset / STORE_BLOCK;
 
     if (w->deletes || (w->zero && !w->partial && !w->covers && s->wanted == 0)) {
         write_make_holes(w);
+        return;
+    }
+    if (s->changes_in != 0) {
+        write_change_parity(w);
         return;
     }
     for (uint32_t block = first; block < first + w->block_len / STORE_BLOCK; block++)
@@ -249,7 +307,7 @@ void osd_stripe_change(struct osd_write *w)
         write_make_holes(w);
         return;
     }
-    osd_stripe_restore(s, w->id.image, data, ((1u << s->code.n) - 1) & ~data);
+    osd_stripe_restore(s, w->id.image, data_positions(&s->code), parity_positions(&s->code));
     w->zero = w->covers = false;
     if (count_rows(w->osd, &w->id, s->view.rows) == s->view.rows.count || !RULE(rows_on_all))
         return;

@@ -43,6 +43,8 @@
  *     24  per layer, from the top: u64 image, u64 digest of version and rows
  *   Answer: u32 crc[rows]. Data: the rows.
  *
+ * SHARD_SUM   primary -> member: the same, of one layer and row 0. That row stands for all (code_sum_rows()).
+ *
  * QUERY       candidate -> member (R6b): no body; of a coded PG u64 the number of the round
  *   Answer: u64 W.
  *
@@ -110,6 +112,7 @@ enum {
     WIRE_PUSH = 26,
     WIRE_COMPARE = 27,
     WIRE_SHARD_READ = 28,
+    WIRE_SHARD_SUM = 29,
 };
 
 enum {

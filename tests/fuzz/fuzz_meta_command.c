@@ -258,7 +258,7 @@ static uint32_t take_number(struct input *in)
 
 static uint8_t take_set(struct input *in, uint32_t *set)
 {
-    uint8_t count = take(in) % (META_REPLICAS_MAX + 1);
+    uint8_t count = take(in) % (META_MEMBERS_MAX + 1);
 
     for (uint8_t i = 0; i < count; i++)
         set[i] = take_number(in);

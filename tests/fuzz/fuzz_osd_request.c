@@ -358,7 +358,7 @@ static void stop(void)
 static const uint16_t kinds[] = {
     WIRE_OSD_WRITE, WIRE_OSD_READ,    WIRE_OSD_ZERO,  WIRE_SUB_WRITE,  WIRE_LEASE,     WIRE_RELEASE,
     WIRE_QUERY,     WIRE_LIST,        WIRE_FETCH,     WIRE_PUSH,       WIRE_OSD_FENCE, WIRE_COMPARE,
-    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE, WIRE_SHARD_READ,
+    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE, WIRE_SHARD_READ, WIRE_SHARD_SUM,
 };
 
 static uint32_t make_client(uint16_t kind, uint8_t *p)

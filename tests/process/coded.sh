@@ -15,7 +15,8 @@ same() { qemu-img compare -q -f raw -F raw "$dir/$1" "$(of 0 nbd)/$2" || fail "$
 # ---- Pools ----
 
 refused 2 "is no code" "${ask[@]}" pool create none --ec 4
-refused 2 "7 in all at most" "${ask[@]}" pool create none --ec 8+3
+refused 2 "2 to 16 shards of data" "${ask[@]}" pool create none --ec 17+3
+refused 2 "1 to 4 of parity" "${ask[@]}" pool create none --ec 8+5
 refused 2 "not both" "${ask[@]}" pool create none --ec 2+1 --replicas 3
 refused 2 "min_size is 3 to 5" "${ask[@]}" pool create none --ec 3+2 --min-size 2
 refused 1 "6 are needed for as many shards" "${ask[@]}" pool create none --ec 4+2

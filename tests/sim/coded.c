@@ -10,9 +10,11 @@ enum { PGS = 16 };
 
 void coded_init(struct run *r)
 {
-    static const struct coded kinds[CODED_KINDS] = {{0, 0}, {2, 1}, {2, 2}, {3, 2}};
+    static const struct coded kinds[CODED_KINDS] = {{0, 0}, {2, 1}, {2, 2}, {3, 2}, {5, 1}};
+    const uint64_t seed = r->result->seed;
 
-    r->coded = kinds[run_knob(r, KNOB_CODED, 0)];
+    r->coded =
+        kinds[run_knob(r, KNOB_CODED, seed % 10 == 9 ? 1 + seed / 10 % (CODED_KINDS - 1) : 0)];
     if (r->coded.k + r->coded.m > CLUSTER_FOUNDERS)
         r->disks_count = 2;
 }

@@ -1,9 +1,10 @@
 /*
- * Seeds in which all clients use an erasure-coded pool, and what must hold of its shards.
+ * Seeds in which all clients use an erasure-coded pool (those that end in 9), and what must hold of its shards.
  *
  *   2+1   one shard on each founder. Writes go on with k, so nothing that was acknowledged may be taken
  *   2+2   on two disks of each node, with min_size k+1: all faults, as for three replicas
  *   3+2   the same, and the last rows of an object are filled up
+ *   5+1   small writes change the parity, in place of making it anew
  */
 
 #ifndef TESTS_SIM_CODED_H
@@ -12,7 +13,7 @@
 #include "meta/command.h"
 #include "store/store.h"
 
-enum { CODED_KINDS = 4 };
+enum { CODED_KINDS = 5 };
 
 struct run;
 

@@ -463,6 +463,7 @@ static void options_for(struct run_options *options, const struct run_options *o
 {
     *options = *o;
     options->mutant = mutant;
+    options->knobs.own[KNOB_CODED] = 0; /* unless the rule is one of shards */
     for (uint32_t i = 0; i < MUTANT_SETS_MAX; i++)
         check(cases[mutant].set[i] == NULL || knobs_set(&options->knobs, cases[mutant].set[i]));
 }

@@ -74,7 +74,9 @@ static void a_code_has_data_and_parity_and_a_min_size_that_can_read(void **unuse
     world_with_osds(&w);
     assert_int_equal(create_coded(&w, 1, 3, 2), -EINVAL);
     assert_int_equal(create_coded(&w, 3, 3, 3), -EINVAL);
-    assert_int_equal(create_coded(&w, 6, META_REPLICAS_MAX + 1, 7), -EINVAL);
+    assert_int_equal(create_coded(&w, 17, 18, 17), -EINVAL);
+    assert_int_equal(create_coded(&w, 6, 11, 7), -EINVAL);
+    assert_int_equal(create_coded(&w, 6, 10, 7), -ENODEV);
     assert_int_equal(create_coded(&w, 2, 3, 1), -EINVAL);
     assert_int_equal(create_coded(&w, 2, 3, 4), -EINVAL);
     assert_int_equal(create_coded(&w, 2, 4, 3), -ENODEV);

@@ -12,7 +12,7 @@
 #include "base/prng.h"
 #include "osd/shards.h"
 
-enum { LEN = 256 };
+enum { LEN = 64 };
 
 /* ---- Where blocks lie ---- */
 
@@ -52,7 +52,7 @@ static void expect_rows(const struct code *code, uint32_t first, uint32_t count)
 static void the_rows_of_a_range_are_those_of_its_blocks(void **state)
 {
     (void)state;
-    for (uint32_t k = 2; k < CODE_SHARDS_MAX; k++) {
+    for (uint32_t k = 2; k <= META_DATA_SHARDS_MAX; k++) {
         const struct code code = {.k = k, .n = k + 1, .blocks = 64};
         for (uint32_t first = 0; first < code.blocks; first++) {
             for (uint32_t count = 1; first + count <= code.blocks; count++)
@@ -67,7 +67,7 @@ static void a_row_that_is_there_stands_for_all_of_its_blocks(void **state)
     (void)state;
 
     prng_init(&prng, 1);
-    for (uint32_t k = 2; k < CODE_SHARDS_MAX; k++) {
+    for (uint32_t k = 2; k <= META_DATA_SHARDS_MAX; k++) {
         const struct code code = {.k = k, .n = k + 1, .blocks = STORE_BLOCKS_MAX >> k % 2};
         const uint64_t rows[STORE_BLOCKS_MAX / 64] = {prng_next(&prng), prng_next(&prng)};
         uint64_t blocks[STORE_BLOCKS_MAX / 64];
@@ -125,10 +125,70 @@ static void any_k_shards_of_any_code_give_back_the_others(void **state)
     (void)state;
 
     prng_init(&prng, 2);
-    for (uint32_t n = 3; n <= CODE_SHARDS_MAX; n++) {
-        for (uint32_t k = 2; k < n; k++)
-            restore_from_each_subset(&(struct code){.k = k, .n = n}, &prng);
+    for (uint32_t k = 2; k <= META_DATA_SHARDS_MAX; k++) {
+        for (uint32_t m = 1; m <= META_PARITIES_MAX; m++)
+            restore_from_each_subset(&(struct code){.k = k, .n = k + m}, &prng);
     }
+}
+
+enum { ROWS = 3 };
+static uint8_t words[CODE_SHARDS_MAX][ROWS][STORE_BLOCK];
+
+static void make_code_words(const struct code *code, uint8_t **shards, struct prng *prng)
+{
+    for (uint32_t p = 0; p < code->n; p++) {
+        shards[p] = words[p][0];
+        for (uint32_t at = 0; at < ROWS * STORE_BLOCK; at++)
+            words[p][at / STORE_BLOCK][at % STORE_BLOCK] = (uint8_t)prng_next(prng);
+    }
+    code_restore(code, (1u << code->k) - 1, (1u << code->n) - (1u << code->k), shards,
+                 sizeof(words[0]));
+}
+
+static void old_data_and_then_new_data_change_the_parity(void **state)
+{
+    const struct code code = {.k = 16, .n = 20};
+    uint8_t *shards[CODE_SHARDS_MAX];
+    struct prng prng;
+    (void)state;
+
+    prng_init(&prng, 4);
+    make_code_words(&code, shards, &prng);
+    for (uint32_t p = 0; p < code.k; p++) {
+        code_add_to_parity(&code, p, shards[p], shards + code.k, STORE_BLOCK);
+        memset(shards[p], (int)p, STORE_BLOCK);
+        code_add_to_parity(&code, p, shards[p], shards + code.k, STORE_BLOCK);
+        assert_int_equal(code_find_wrong(&code, (1u << code.n) - 1, shards), CODE_FITS);
+    }
+}
+
+/* The same bit of two rows is wrong: a plain sum would not show it. */
+static int judge_sums(const struct code *code, uint32_t have, uint32_t wrong)
+{
+    uint8_t *shards[CODE_SHARDS_MAX];
+    struct prng prng;
+
+    prng_init(&prng, 5);
+    make_code_words(code, shards, &prng);
+    for (uint32_t p = 0; p < code->n; p++) {
+        words[p][1][77] ^= wrong >> p & 1;
+        words[p][2][77] ^= wrong >> p & 1;
+        code_sum_rows(shards[p], ROWS);
+    }
+    return code_find_wrong(code, have, shards);
+}
+
+static void sums_name_the_wrong_shard_if_there_are_two_more_than_k(void **state)
+{
+    const struct code code = {.k = 5, .n = 8};
+    (void)state;
+
+    assert_int_equal(judge_sums(&code, 0xff, 0), CODE_FITS);
+    for (uint32_t p = 0; p < code.n; p++)
+        assert_int_equal(judge_sums(&code, 0xff, 1u << p), p);
+    assert_int_equal(judge_sums(&code, 0xfe, 1u << 3), 3);
+    assert_int_equal(judge_sums(&code, 0xfc, 1u << 3), CODE_NOBODY_KNOWS);
+    assert_int_equal(judge_sums(&code, 0xff, 0x11), CODE_NOBODY_KNOWS);
 }
 
 static void a_checksum_follows_its_block_to_another_place(void **state)
@@ -210,6 +270,8 @@ int main(void)
         cmocka_unit_test(a_row_that_is_there_stands_for_all_of_its_blocks),
         cmocka_unit_test(parity_is_what_it_always_was),
         cmocka_unit_test(any_k_shards_of_any_code_give_back_the_others),
+        cmocka_unit_test(old_data_and_then_new_data_change_the_parity),
+        cmocka_unit_test(sums_name_the_wrong_shard_if_there_are_two_more_than_k),
         cmocka_unit_test(a_checksum_follows_its_block_to_another_place),
         cmocka_unit_test(a_version_goes_on_if_k_have_it_and_else_back),
         cmocka_unit_test(who_lacks_what_is_committed_is_behind),
