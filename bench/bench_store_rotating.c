@@ -1,10 +1,10 @@
 /*
  * The store on a simulated rotating disk (src/io/sim/arm.c), beside that disk alone.
  *
- *   bench_store_rotating new|aged
+ *   bench_store_rotating new|aged [log]
  *
- * A store of 256 MiB is half filled; for `aged` as many blocks are then overwritten, at random. Then each
- * kind of work runs for 10 s of simulated time, so the figures are the same on every machine. A write
+ * With `log` it has a log device, which takes 20 to 300 us for a write. A store of 1 GiB is half filled; for `aged` as many blocks are then overwritten, at random. Then each
+ * kind of work runs for 10 s of simulated time, after 3 s that fill the log device, so the figures are the same on every machine. A write
  * comes up to 300 us after the answer to the one before, as over a network. Prints a table.
  */
 
@@ -18,7 +18,14 @@
 #include "io/sim/sim.h"
 #include "store/store.h"
 
-enum { SIZE = 256 << 20, OBJECT_BLOCKS = 32, DEPTH_MAX = 128, THINK_NS = 300000, SECONDS = 10 };
+enum {
+    SIZE = 1 << 30,
+    OBJECT_BLOCKS = 32,
+    DEPTH_MAX = 128,
+    THINK_NS = 300000,
+    SECONDS = 10,
+    WARM_SECONDS = 3
+};
 
 static const struct work {
     const char *name;
@@ -110,8 +117,8 @@ static bool is_over(void *arg)
     return bench.running == 0;
 }
 
-/* So many writes, or for SECONDS if that is 0. Returns how many there were a second. */
-static double run(uint32_t blocks, uint32_t depth, uint64_t writes)
+/* So many writes, or for `seconds` if that is 0. Returns how many there were a second. */
+static double run(uint32_t blocks, uint32_t depth, uint64_t writes, uint64_t seconds)
 {
     const uint64_t begin = loop_now(bench.loop);
 
@@ -119,7 +126,7 @@ static double run(uint32_t blocks, uint32_t depth, uint64_t writes)
     bench.running = depth;
     bench.begun = 0;
     bench.most = writes != 0 ? writes : UINT64_MAX;
-    bench.end_ns = writes != 0 ? UINT64_MAX : begin + SECONDS * NS_PER_S;
+    bench.end_ns = writes != 0 ? UINT64_MAX : begin + seconds * NS_PER_S;
     for (uint32_t i = 0; i < depth; i++) {
         loop_timer_init(&bench.writers[i].think, writer_write);
         writer_go_on(&bench.writers[i]);
@@ -143,13 +150,28 @@ static void on_opened(struct store_open *o)
     bench.running = 0;
 }
 
-static void open_store(void)
+static struct loop_file *make_file(const char *path, uint64_t size)
+{
+    struct loop_file *file;
+    const bool is_made =
+        loop_file_open(bench.loop, path, LOOP_FILE_CREATE | LOOP_FILE_WRITE, &file) == 0 &&
+        loop_file_resize(file, size, false) == 0;
+
+    check(is_made);
+    return file;
+}
+
+static void open_store(struct loop_file *log)
 {
     static struct store_open opening = {.config = {.path = "store", .failed = on_failed},
                                         .done = on_opened};
     const struct store_format format = {.size = SIZE, .object_size = OBJECT_BLOCKS * STORE_BLOCK};
-    const int result = store_format(bench.loop, opening.config.path, &format, true);
+    struct loop_file *file = make_file(opening.config.path, SIZE);
+    int result = store_format_file(bench.loop, file, &format, true);
 
+    if (result == 0 && log != NULL)
+        result = store_attach_journal(bench.loop, file, "log", log, STORE_JOURNAL_BLOCKS);
+    loop_file_close(file);
     check(result == 0);
     opening.config.loop = bench.loop;
     bench.running = 1;
@@ -159,37 +181,39 @@ static void open_store(void)
 
 static void compare(const struct work *work, struct loop_file *raw)
 {
-    const double stored = run(work->blocks, work->depth, 0);
+    run(work->blocks, work->depth, 0, WARM_SECONDS);
+    const double stored = run(work->blocks, work->depth, 0, SECONDS);
 
+    sim_run_until(bench.sim, sim_now(bench.sim) + SECONDS * NS_PER_S); /* the disk comes to rest */
     bench.raw = raw;
-    const double alone = run(work->blocks, work->depth, 0);
+    const double alone = run(work->blocks, work->depth, 0, SECONDS);
     bench.raw = NULL;
     printf("| %s | %.0f | %.0f | %.2f |\n", work->name, alone, stored, stored / alone);
 }
 
 int main(int argc, char **argv)
 {
-    struct loop_file *raw;
+    const bool has_log = argc == 3 && strcmp(argv[2], "log") == 0;
 
-    if (argc != 2 || (strcmp(argv[1], "new") != 0 && strcmp(argv[1], "aged") != 0)) {
-        fprintf(stderr, "usage: bench_store_rotating new|aged\n");
+    if (argc != 2 + has_log || (strcmp(argv[1], "new") != 0 && strcmp(argv[1], "aged") != 0)) {
+        fprintf(stderr, "usage: bench_store_rotating new|aged [log]\n");
         return 2;
     }
     bench.sim = sim_create(&(struct sim_config){.seed = 1});
     struct sim_host *host = sim_host_create(bench.sim, 1);
-    sim_disk_rotate(host);
     bench.loop = sim_loop_create(host);
     bench.data = mem_alloc_aligned((size_t)OBJECT_BLOCKS * STORE_BLOCK, STORE_BLOCK);
     memset(bench.data, 1, (size_t)OBJECT_BLOCKS * STORE_BLOCK);
-    if (loop_file_open(bench.loop, "raw", LOOP_FILE_CREATE | LOOP_FILE_WRITE, &raw) != 0 ||
-        loop_file_resize(raw, SIZE, false) != 0)
-        return 1;
-    open_store();
+    struct loop_file *raw = make_file("raw", SIZE);
+    struct loop_file *log =
+        has_log ? make_file("log", (uint64_t)STORE_JOURNAL_BLOCKS * STORE_BLOCK) : NULL;
+    sim_disk_rotate(host, log);
+    open_store(log);
     bench.objects = SIZE / (OBJECT_BLOCKS * STORE_BLOCK) / 2;
     printf("| writes a second | the disk alone | the store | times |\n|---|---|---|---|\n");
-    run(OBJECT_BLOCKS, 32, bench.objects);
+    run(OBJECT_BLOCKS, 32, bench.objects, 0);
     if (strcmp(argv[1], "aged") == 0)
-        run(1, DEPTH_MAX, bench.objects * OBJECT_BLOCKS);
+        run(1, DEPTH_MAX, bench.objects * OBJECT_BLOCKS, 0);
     for (uint32_t i = 0; i < COUNT_OF(works); i++)
         compare(&works[i], raw);
     return 0;

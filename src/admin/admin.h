@@ -28,7 +28,7 @@
  *   POST   buckets                 {"name", "user"?}
  *   DELETE buckets/NAME            an empty one
  *   GET    disks                   an array: the block devices of the machine
- *   POST   disks                   {"path", "size_bytes"?, "log_blocks"?, "sparse"?, "force"?}
+ *   POST   disks                   {"path", "size_bytes"?, "log"?, "log_blocks"?, "sparse"?, "force"?}
  *   GET    users                   an array; POST {"name", "role", "seconds"?}: the only answer with the token
  *   DELETE users/NAME
  *   GET    meta                    the replicated state, table by table
@@ -53,10 +53,11 @@
 struct admin_disk {
     /* Set by the caller. */
     char path[HTTP_PATH_MAX];
-    uint64_t size;       /* 0: as large as it is */
-    uint64_t log_blocks; /* 0: what fits the size */
-    bool sparse;         /* do not reserve the space now (the demo) */
-    bool force;          /* overwrite what is there */
+    char log[HTTP_PATH_MAX]; /* its log device; empty: none */
+    uint64_t size;           /* 0: as large as it is */
+    uint64_t log_blocks;     /* 0: what fits the size */
+    bool sparse;             /* do not reserve the space now (the demo) */
+    bool force;              /* overwrite what is there */
     void (*done)(struct admin_disk *d);
 
     /* Valid in done(). */

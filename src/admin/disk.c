@@ -26,18 +26,20 @@ static void admin_send_disk(struct admin_op *op)
 
 static bool admin_disk_parse(struct admin_op *op, json_t *body, struct problem *p)
 {
-    static const struct admin_key keys[] = {{"path", JSON_STRING, true},
-                                            {"size_bytes", JSON_INTEGER, false},
-                                            {"log_blocks", JSON_INTEGER, false},
-                                            {"sparse", JSON_TRUE, false},
-                                            {"force", JSON_TRUE, false}};
+    static const struct admin_key keys[] = {
+        {"path", JSON_STRING, true},  {"size_bytes", JSON_INTEGER, false},
+        {"log", JSON_STRING, false},  {"log_blocks", JSON_INTEGER, false},
+        {"sparse", JSON_TRUE, false}, {"force", JSON_TRUE, false}};
     if (!admin_body_fits(body, keys, COUNT_OF(keys), p))
         return false;
     const char *path = json_string_value(json_object_get(body, "path"));
     json_int_t size = json_integer_value(json_object_get(body, "size_bytes"));
     json_int_t log = json_integer_value(json_object_get(body, "log_blocks"));
     struct admin_disk *d = &op->u.disk;
-    if (path[0] != '/' || !str_copy(d->path, sizeof(d->path), path) || size < 0) {
+    const char *device = json_string_value(json_object_get(body, "log"));
+    d->log[0] = '\0';
+    if (path[0] != '/' || !str_copy(d->path, sizeof(d->path), path) || size < 0 ||
+        (device != NULL && (device[0] != '/' || !str_copy(d->log, sizeof(d->log), device)))) {
         problem_set(p, PROBLEM_USAGE, "invalid_path",
                     "the path of a disk must be absolute and at most %d bytes long",
                     HTTP_PATH_MAX - 1);
@@ -78,10 +80,11 @@ void admin_disk_added(struct admin_op *op)
     char name[24];
     snprintf(name, sizeof(name), "osd.%u", d->osd);
     admin_answer(op, 201,
-                 json_pack("{s:i, s:s, s:s, s:o, s:I, s:b, s:I}", "id", (int)d->osd, "name", name,
-                           "node", op->admin->config.node_name, "path", problem_text(d->path),
+                 json_pack("{s:i, s:s, s:s, s:o, s:I, s:b, s:I, s:o?}", "id", (int)d->osd, "name",
+                           name, "node", op->admin->config.node_name, "path", problem_text(d->path),
                            "size_bytes", (json_int_t)d->size_bytes, "returned", d->is_back,
-                           "flush_us", (json_int_t)((d->flush_ns + 999) / 1000)));
+                           "flush_us", (json_int_t)((d->flush_ns + 999) / 1000), "log",
+                           d->log[0] != '\0' ? problem_text(d->log) : NULL));
 }
 
 /* ---- Which there are ---- */

@@ -108,10 +108,18 @@ static const struct cli_option events_options[] = {
 static const struct cli_option disk_add_options[] = {
     {"--size", "SIZE",
      "size of the file to create or enlarge (default: use an existing file or device whole)"},
+    {"--log", "SSD",
+     "for a rotating disk: answer its writes from 128 MiB of this partition, or of a new file in "
+     "this folder"},
     {"--log-blocks", "N",
      "number of 4 KiB blocks for the disk's log, from 256 to a quarter of the disk (default: "
      "depends on the disk's size)"},
     {"--yes", NULL, "overwrite the data on the file or device"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option store_set_log_options[] = {
+    {"--yes", NULL, "overwrite the data on the new log device"},
     {NULL, NULL, NULL},
 };
 
@@ -783,6 +791,14 @@ const struct cli_command cli_commands[] = {
      "For tests, benchmarks and recovery; to give a cluster a disk, use `skerry disk add`. A file "
      "or device that holds data is refused without --force.",
      cli_store_format},
+    {"store", "set-log", "DISK SSD|none", 2, 2, store_set_log_options,
+     "give a disk a log device, another one, or none",
+     "Stop its node first. SSD is a partition of 128 MiB or more, or a folder, which several disks "
+     "can share. "
+     "What the old log device holds is written to the disk, so it must still be there; if it has "
+     "another name now, "
+     "give that one.",
+     cli_store_set_log},
     {"store", "check", "PATH", 1, 1, NULL, "check whether a node would serve a disk",
      "Reads the superblocks, the log, and the data that was being written at the end; writes "
      "nothing. Exits 0 if a node would serve the disk, 1 if it is damaged, 2 if it is not a store "

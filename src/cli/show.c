@@ -105,13 +105,12 @@ int cli_disk_list(struct cli *c, struct problem *p)
 }
 
 /* The node opens the path, and its working directory is not ours. */
-static int absolute_path(const char *path, char *dst, size_t dst_size, struct problem *p)
+int cli_absolute_path(const char *path, char *dst, size_t dst_size, struct problem *p)
 {
     char here[PATH_MAX];
-    if (path[0] == '/')
-        snprintf(dst, dst_size, "%s", path);
-    else if (getcwd(here, sizeof(here)) == NULL ||
-             (size_t)snprintf(dst, dst_size, "%s/%s", here, path) >= dst_size)
+    if (path[0] == '/' ? (size_t)snprintf(dst, dst_size, "%s", path) >= dst_size
+                       : getcwd(here, sizeof(here)) == NULL ||
+                             (size_t)snprintf(dst, dst_size, "%s/%s", here, path) >= dst_size)
         return problem_set(p, PROBLEM_USAGE, "invalid_path", "the path is too long");
     return 0;
 }
@@ -130,10 +129,12 @@ static bool there_is_a_pool(const struct cli *c)
 
 int cli_add_disk(struct cli *c, const char *name, json_t **reply, struct problem *p)
 {
-    char path[PATH_MAX * 2], admin[512];
+    char path[PATH_MAX * 2], device_path[PATH_MAX], admin[512];
     const char *size_text = cli_value(c, "--size"), *log_text = cli_value(c, "--log-blocks");
     uint64_t size = 0, log = 0;
-    if (absolute_path(name, path, sizeof(path), p) < 0 ||
+    const char *device = cli_value(c, "--log");
+    if (cli_absolute_path(name, path, sizeof(path), p) < 0 ||
+        (device != NULL && cli_absolute_path(device, device_path, sizeof(device_path), p) < 0) ||
         (log_text != NULL &&
          cli_parse_count(log_text, "--log-blocks", 1, UINT32_MAX, &log, p) < 0) ||
         (size_text != NULL && cli_parse_size(size_text, "--size", &size, p) < 0) ||
@@ -142,6 +143,8 @@ int cli_add_disk(struct cli *c, const char *name, json_t **reply, struct problem
 
     json_t *body = json_pack("{s:s, s:I, s:I, s:b}", "path", path, "size_bytes", (json_int_t)size,
                              "log_blocks", (json_int_t)log, "force", cli_value(c, "--yes") != NULL);
+    if (device != NULL)
+        json_object_set_new(body, "log", json_string(device_path));
     return api_call(admin, "POST", "disks", body, 600, reply, p);
 }
 
@@ -150,11 +153,15 @@ static void say_flush(const json_t *disk)
     enum { SLOW_US = 1000 };
     const long us = cli_number_of(disk, NULL, "flush_us");
 
-    if (us >= SLOW_US)
+    if (json_is_string(json_object_get(disk, "log")))
+        printf(
+            "Writes are answered from its log device %s. Without that, the disk cannot be read.\n",
+            cli_text_of(disk, "log"));
+    else if (us >= SLOW_US)
         printf("A durable write takes %.1f ms there, as on rotating disks and on SSDs without "
                "capacitors.\n"
-               "Writes that come together share that time. For single ones, see `skerry help image "
-               "set`: --cache.\n",
+               "Writes that come together share that time. For single ones, give the disk a log "
+               "device (`skerry help store set-log`).\n",
                (double)us / 1000);
     else if (us > 0)
         printf("A durable write takes %ld us there.\n", us);

@@ -25,6 +25,7 @@
 
 #include "base/pool.h"
 #include "base/text.h"
+#include "cli/log_device.h"
 #include "cli/setup.h"
 #include "io/disks.h"
 #include "store/store.h"
@@ -41,6 +42,7 @@ struct disk_job {
     bool made;                  /* we created the file: it goes again if this fails */
     bool adopt;                 /* it is a disk of this cluster … */
     struct store_format format; /* … and what it says of itself */
+    struct log_device log;
     uint64_t size;
     uint8_t uuid[16];
     uint32_t osd;
@@ -370,6 +372,25 @@ static void disk_close(struct disk_job *j)
     if (j->file != NULL)
         loop_file_close(j->file);
     j->file = NULL;
+    log_device_close(&j->log);
+}
+
+/* A disk that comes back keeps what it had. */
+static int disk_look_at_log(struct disk_job *j)
+{
+    struct problem *p = &j->d->problem;
+    struct store_format of = {.osd = 0};
+
+    if (j->d->log[0] == '\0' || (j->adopt && j->format.journal[0] != '\0'))
+        return 0;
+    if (j->adopt) {
+        problem_set(p, PROBLEM_USAGE, "log_device_not_changed",
+                    "%.200s is osd.%u, and has no log device", j->path, j->osd);
+        problem_action(p, "give it one with skerry store set-log, and add it without --log");
+        return -1;
+    }
+    memcpy(of.uuid, j->uuid, sizeof(of.uuid));
+    return log_device_open(&j->log, j->job.loop, j->d->log, &of, j->d->force, p);
 }
 
 static int disk_number(struct disk_job *j)
@@ -436,7 +457,10 @@ static int disk_format(struct disk_job *j)
         j->d->flush_ns = disk_time_flush(j);
     if (result == -ENOSPC)
         return disk_full(j);
-    return result < 0 ? disk_failed(j, "format_failed", "format", result) : 0;
+    if (result < 0)
+        return disk_failed(j, "format_failed", "format", result);
+    return j->log.file != NULL ? log_device_attach(&j->log, j->job.loop, j->file, &j->d->problem)
+                               : 0;
 }
 
 int node_disk_link(struct node *n, struct loop *loop, uint32_t osd, const char *path)
@@ -529,6 +553,8 @@ static int disk_add(struct disk_job *j)
         return -1;
     if (!j->adopt && (disk_reserve(j) < 0 || disk_make_uuid(j) < 0))
         return -1;
+    if (disk_look_at_log(j) < 0)
+        return -1;
     pthread_mutex_lock(&j->job.node->osds_lock);
     int result = disk_begin(j, &o);
     pthread_mutex_unlock(&j->job.node->osds_lock);
@@ -558,6 +584,7 @@ static void disk_done(struct node_job *job)
     d->is_back = j->adopt;
     d->size_bytes = j->size;
     str_copy(d->path, sizeof(d->path), j->path);
+    str_copy(d->log, sizeof(d->log), j->adopt ? j->format.journal : j->log.path);
     j->job.node->disk = NULL;
     free(j);
     d->done(d);

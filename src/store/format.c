@@ -44,7 +44,7 @@ void superblock_encode(const struct superblock *sb, uint8_t block[STORE_BLOCK])
 {
     memset(block, 0, STORE_BLOCK);
     put_u64(block, SUPER_MAGIC);
-    put_u32(block + 8, SUPER_VERSION);
+    put_u32(block + 8, sb->journal_nonce != 0 ? SUPER_VERSION : SUPER_VERSION_FIRST);
     put_u32(block + 12, sb->copy);
     memcpy(block + 16, sb->cluster, 16);
     memcpy(block + 32, sb->uuid, 16);
@@ -55,6 +55,8 @@ void superblock_encode(const struct superblock *sb, uint8_t block[STORE_BLOCK])
     put_u64(block + 72, sb->ring_blocks);
     put_u64(block + 80, sb->nonce);
     put_u32(block + 88, sb->boot);
+    put_u64(block + 96, sb->journal_nonce);
+    memcpy(block + 104, sb->journal, strlen(sb->journal));
     put_u32(block + SUPER_CRC_AT, crc32c(0, block, SUPER_CRC_AT));
 }
 
@@ -80,7 +82,13 @@ int superblock_decode(const uint8_t block[STORE_BLOCK], struct superblock *out)
     };
     memcpy(out->cluster, block + 16, 16);
     memcpy(out->uuid, block + 32, 16);
-    if (get_u32(block + 8) != SUPER_VERSION || out->copy >= SUPER_COPIES ||
+    if (get_u32(block + 8) == SUPER_VERSION) {
+        out->journal_nonce = get_u64(block + 96);
+        memcpy(out->journal, block + 104, sizeof(out->journal) - 1);
+        if (out->journal_nonce == 0 || out->journal[0] == '\0')
+            return -EINVAL;
+    }
+    if (get_u32(block + 8) < SUPER_VERSION_FIRST || out->copy >= SUPER_COPIES ||
         out->blocks > STORE_SLOTS_MAX || out->ring_first != 1 ||
         out->ring_blocks < RING_BLOCKS_MIN || out->ring_blocks >= out->blocks / 2 ||
         out->ring_blocks > RING_BLOCKS_MAX || out->object_size == 0 ||

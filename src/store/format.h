@@ -16,7 +16,8 @@
 
 enum {
     SUPER_COPIES = 3,
-    SUPER_VERSION = 2,
+    SUPER_VERSION_FIRST = 2,
+    SUPER_VERSION = 3, /* of a store with a log device */
 
     RING_BLOCKS_MIN = STORE_LOG_BLOCKS_MIN,
     BLOCK_VERSION_FIRST = 2,
@@ -72,8 +73,10 @@ struct superblock {
     uint32_t object_size;
     uint64_t blocks; /* of the device, all of it */
     uint64_t ring_first, ring_blocks;
-    uint64_t nonce; /* of this formatting: older ring blocks carry another */
-    uint32_t boot;  /* boots so far */
+    uint64_t nonce;         /* of this formatting: older ring blocks carry another */
+    uint32_t boot;          /* boots so far */
+    uint64_t journal_nonce; /* 0: it has no log device */
+    char journal[STORE_JOURNAL_PATH_MAX];
 };
 
 /* Where copy `i` lies on a device of `blocks` blocks. */

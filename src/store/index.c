@@ -814,6 +814,13 @@ static bool object_is_trimmable(const struct store *s, const struct object *o, u
  * The newest tombstone stays. It says how much this store has seen, in case another store still has
  * what was deleted.
  */
+uint32_t store_count(struct store *s, uint64_t pg_id)
+{
+    const struct pg *pg = pg_find(s, pg_id);
+
+    return pg != NULL ? pg->objects : 0;
+}
+
 void store_trim(struct store *s, uint64_t pg_id, uint64_t floor)
 {
     struct pg *pg = pg_find(s, pg_id);

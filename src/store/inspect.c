@@ -112,8 +112,10 @@ static int inspect_open_file(struct inspect *in, char *error)
 static bool inspect_read(struct inspect *in, uint64_t block, uint32_t count, uint8_t *buf)
 {
     size_t len = (size_t)count * STORE_BLOCK;
+    const bool is_read = loop_read_now(in->file, buf, len, block * STORE_BLOCK) == (int64_t)len;
 
-    return loop_read_now(in->file, buf, len, block * STORE_BLOCK) == (int64_t)len;
+    journal_overlay(in->journal, block, count, buf);
+    return is_read;
 }
 
 /* Why no superblock of `blocks` is taken, if one of them was written by another version. */
@@ -122,7 +124,8 @@ static bool supers_other_version(const uint8_t *blocks, char *error)
     for (uint32_t i = 0; i < SUPER_COPIES; i++) {
         struct block_doubt d;
         superblock_doubt(blocks + (size_t)i * STORE_BLOCK, &d);
-        if (!d.has_magic || d.crc != d.crc_found || d.version == SUPER_VERSION)
+        if (!d.has_magic || d.crc != d.crc_found ||
+            (d.version >= SUPER_VERSION_FIRST && d.version <= SUPER_VERSION))
             continue;
         snprintf(error, INSPECT_ERROR_MAX,
                  "was written by another version: its format is %u, this one reads %d", d.version,
@@ -165,6 +168,17 @@ static int inspect_supers(struct inspect *in, char *error)
     return 0;
 }
 
+static int inspect_journal(struct inspect *in, char *error)
+{
+    const struct superblock *sb = &in->report.super;
+    const char *why;
+    const int result = journal_load(in->config.loop, sb, sb->journal, false, &in->journal, &why);
+
+    if (result < 0)
+        snprintf(error, INSPECT_ERROR_MAX, "%s (%.100s)", why, sb->journal);
+    return result;
+}
+
 /* Ring and slots, before the first record. */
 static int inspect_memory(struct inspect *in, char *error)
 {
@@ -194,6 +208,8 @@ int inspect_open(const struct inspect_config *config, struct inspect **out,
     int result = inspect_open_file(in, error);
     if (result == 0)
         result = inspect_supers(in, error);
+    if (result == 0 && in->report.super.journal_nonce != 0)
+        result = inspect_journal(in, error);
     if (result == 0 && in->report.super.blocks <= in->report.device_blocks)
         result = inspect_memory(in, error);
     if (result < 0) {
@@ -216,6 +232,7 @@ void inspect_close(struct inspect *in)
     }
     if (in->file != NULL)
         loop_file_close(in->file);
+    journal_close(in->journal);
     free(in->images);
     free(in->chunk);
     free(in->slots);

@@ -23,6 +23,7 @@
 #include "base/pool.h"
 #include "store/slab.h"
 #include "store/format.h"
+#include "store/journal.h"
 #include "store/map.h"
 
 enum {
@@ -191,6 +192,8 @@ struct slots {
     uint64_t crumbs_from;       /* in the group crumbs_next all slots before this one are used */
     uint64_t row_next, row_end; /* what slots_take_in_row() has left of its group */
     uint32_t row_least;         /* … where it passes over shorter runs than this */
+    bool
+        has_arm; /* to pass over slots takes as long as to write them: no crumbs are left on purpose */
 };
 
 /* Slots that wait: for a durable mark >= seq, and for the reads that began before it (S1). */
@@ -281,6 +284,7 @@ struct store {
     struct store_open *open; /* until it is answered */
     struct recovery *recovery;
     struct loop_file *file;
+    struct journal *journal; /* NULL: there is no log device */
     struct loop_file_info info;
     enum store_sync sync;
     struct superblock super;

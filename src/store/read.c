@@ -137,6 +137,18 @@ static void read_step(struct task *task)
         read_finish(r, result);
 }
 
+/* True: the disk may not have this block yet, and it is taken from memory. */
+static bool read_from_journal(struct store_read *r, uint32_t i)
+{
+    const struct journal *j = r->store->journal;
+    const uint8_t *block =
+        j != NULL && r->state != READ_ASKING ? journal_find(j, r->slots[i]) : NULL;
+
+    if (block != NULL)
+        memcpy((uint8_t *)r->buf + (size_t)i * STORE_BLOCK, block, STORE_BLOCK);
+    return block != NULL;
+}
+
 /* Give the device as much as there are transfers for. */
 static void read_submit(struct store_read *r)
 {
@@ -145,11 +157,12 @@ static void read_submit(struct store_read *r)
 
     while (r->next < blocks) {
         uint32_t i = r->next, run = 1;
-        if (!slot_is_real(r->slots[i])) {
+        if (!slot_is_real(r->slots[i]) || read_from_journal(r, i)) {
             r->next++;
             continue;
         }
-        while (i + run < blocks && r->slots[i + run] == r->slots[i] + run)
+        while (i + run < blocks && r->slots[i + run] == r->slots[i] + run &&
+               !read_from_journal(r, i + run))
             run++;
         struct transfer *t = transfer_get(s);
         if (t == NULL) {

@@ -1,4 +1,5 @@
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -301,6 +302,31 @@ static void recover_raise_boot(struct recovery *r, uint32_t copy)
     recover_write_super(r, r->copy_first);
 }
 
+/* The rest of a start knows nothing of a log device: the disk gets all that it holds first. This blocks the
+ * loop. False: the store is refused, and r is gone. */
+static bool recover_journal(struct recovery *r)
+{
+    struct store *s = r->s;
+    char error[sizeof(s->open->error) + STORE_JOURNAL_PATH_MAX];
+    const char *why;
+    int result;
+
+    if (s->super.journal_nonce == 0 || super_refuse(s, &result) != NULL)
+        return true;
+    result = journal_load(s->loop, &s->super, s->super.journal, true, &s->journal, &why);
+    if (result == 0) {
+        why = "cannot be brought up to date from its log device";
+        result = journal_replay(s->journal, s->file);
+    }
+    if (result < 0) {
+        snprintf(error, sizeof(error), "%s (%s)", why, s->super.journal);
+        recover_fail(r, result, error);
+        return false;
+    }
+    s->sync = SYNC_NONE;
+    return true;
+}
+
 static void recover_supers(struct recovery *r)
 {
     uint32_t copy;
@@ -310,7 +336,7 @@ static void recover_supers(struct recovery *r)
         recover_fail(r, result,
                      result == -ENOTSUP ? "was written by a newer version"
                                         : "holds no Skerry store");
-    else
+    else if (recover_journal(r))
         recover_raise_boot(r, copy);
 }
 

@@ -132,6 +132,20 @@ static void batch_on_second(struct loop_op *op)
     batch_written(container_of(op, struct batch, ops[1]), op);
 }
 
+static void batch_write(struct batch *b, struct loop_op *op, uint32_t from, uint32_t count,
+                        uint64_t slot)
+{
+    struct store *s = b->store;
+    const struct iovec iov = {b->buf + (size_t)from * STORE_BLOCK, (size_t)count * STORE_BLOCK};
+
+    if (s->journal != NULL)
+        journal_write(s->journal, op, &iov, 1, slot);
+    else if (b->fua)
+        loop_write_durable(s->loop, op, s->file, iov.iov_base, iov.iov_len, slot * STORE_BLOCK);
+    else
+        loop_write(s->loop, op, s->file, iov.iov_base, iov.iov_len, slot * STORE_BLOCK);
+}
+
 /* In two writes where the ring's end lies between. */
 void ring_submit(struct store *s, struct batch *b)
 {
@@ -150,13 +164,9 @@ void ring_submit(struct store *s, struct batch *b)
     loop_op_init(&b->ops[0], batch_on_first);
     loop_op_init(&b->ops[1], batch_on_second);
     b->fua = s->sync == SYNC_FUA && s->writes_count <= STORE_FUA_WRITES;
-    (b->fua ? loop_write_durable : loop_write)(s->loop, &b->ops[0], s->file, b->buf,
-                                               (size_t)count * STORE_BLOCK,
-                                               (s->super.ring_first + place) * STORE_BLOCK);
+    batch_write(b, &b->ops[0], 0, count, s->super.ring_first + place);
     if (count < b->count)
-        (b->fua ? loop_write_durable : loop_write)(
-            s->loop, &b->ops[1], s->file, b->buf + (size_t)count * STORE_BLOCK,
-            (size_t)(b->count - count) * STORE_BLOCK, s->super.ring_first * STORE_BLOCK);
+        batch_write(b, &b->ops[1], count, b->count - count, s->super.ring_first);
 }
 
 /* How many batches from the first on a flush would make durable, and their last block. */

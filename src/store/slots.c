@@ -256,8 +256,12 @@ uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first)
         slots_mark(sl, *first, true);
         return 1;
     }
-    if (want >= SLOTS_LONG && sl->roomy_count > 0)
+    if (sl->has_arm && sl->next < sl->count && slots_free_run(sl, sl->next, want) == want) {
+        *first = sl->next;
+        len = want;
+    } else if (want >= SLOTS_LONG && sl->roomy_count > 0) {
         len = slots_search_long(sl, want, first);
+    }
     if (len == 0)
         len = slots_search(sl, want, 1, first);
     check(len > 0);

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "store/scan.h"
 
 /* Formatting, opening and closing a store, and the one step that takes all decisions. */
@@ -56,6 +57,7 @@ void store_limits(struct store *s)
     uint64_t turnover;
 
     slots_init(&s->slots, sb->blocks);
+    s->slots.has_arm = sb->journal_nonce != 0;
     for (uint32_t i = 0; i < SUPER_COPIES; i++)
         slots_mark(&s->slots, superblock_place(sb->blocks, i), true);
     for (uint64_t i = 0; i < sb->ring_blocks; i++)
@@ -180,10 +182,84 @@ int store_probe(struct loop_file *file, struct store_format *out)
         .size = sb.blocks * STORE_BLOCK,
         .object_size = sb.object_size,
         .boots = sb.boot,
+        .journal_nonce = sb.journal_nonce,
     };
+    memcpy(out->journal, sb.journal, sizeof(out->journal));
     memcpy(out->cluster, sb.cluster, sizeof(out->cluster));
     memcpy(out->uuid, sb.uuid, sizeof(out->uuid));
     return 0;
+}
+
+/* ---- A log device comes or goes ---- */
+
+/* As by a start: the higher boot number counts, and one copy is written at a time. */
+static int super_rewrite(struct loop_file *file, struct superblock *sb)
+{
+    const uint64_t blocks = loop_file_size(file) / STORE_BLOCK;
+    uint8_t *block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
+    int result = sb->blocks > blocks || sb->boot == UINT32_MAX ? -EINVAL : 0;
+
+    sb->boot++;
+    for (uint32_t i = SUPER_COPIES + (blocks > sb->blocks); i-- > 0 && result == 0;) {
+        sb->copy = i < SUPER_COPIES ? i : SUPER_COPIES - 1;
+        superblock_encode(sb, block);
+        result = format_write(file, block,
+                              superblock_place(i < SUPER_COPIES ? sb->blocks : blocks, sb->copy));
+        if (result == 0)
+            result = loop_flush_now(file);
+    }
+    free(block);
+    return result;
+}
+
+int store_attach_journal(struct loop *loop, struct loop_file *file, const char *path,
+                         struct loop_file *journal, uint32_t blocks)
+{
+    struct superblock sb;
+    int result = super_find(file, &sb);
+
+    if (result < 0)
+        return result;
+    if (sb.journal_nonce != 0 || !str_copy(sb.journal, sizeof(sb.journal), path))
+        return -EINVAL;
+    sb.journal_nonce = loop_random_u64(loop) | 1;
+    result = journal_format(loop, &sb, journal, blocks - JOURNAL_CHECKPOINTS);
+    return result < 0 ? result : super_rewrite(file, &sb);
+}
+
+int store_detach_journal(struct loop *loop, struct loop_file *file, const char *path,
+                         const char **why)
+{
+    struct superblock sb;
+    struct journal *j;
+    int result = super_find(file, &sb);
+
+    *why = "holds no Skerry store";
+    if (result < 0 || sb.journal_nonce == 0)
+        return result;
+    result = journal_load(loop, &sb, path, true, &j, why);
+    if (result < 0)
+        return result;
+    *why = "cannot be brought up to date from its log device";
+    result = journal_replay(j, file);
+    journal_close(j);
+    sb.journal_nonce = 0;
+    sb.journal[0] = '\0';
+    return result < 0 ? result : super_rewrite(file, &sb);
+}
+
+bool store_owns_journal(const struct store_format *of, struct loop_file *journal)
+{
+    const struct superblock sb = {.journal_nonce = of->journal_nonce};
+    struct journal j = {.super = &sb};
+    uint8_t *block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
+
+    for (uint64_t i = 0; i < JOURNAL_CHECKPOINTS; i++) {
+        if (loop_read_now(journal, block, STORE_BLOCK, i * STORE_BLOCK) == STORE_BLOCK)
+            journal_take_checkpoint(&j, block);
+    }
+    free(block);
+    return j.checkpoints > 0;
 }
 
 /* ---- The step ---- */
@@ -297,11 +373,13 @@ void store_opened(struct store *s, int result, const char *error)
     s->open = NULL;
     recovery_free(s);
     o->result = result;
-    snprintf(o->error, sizeof(o->error), "%s", error);
+    snprintf(o->error, sizeof(o->error), "%.*s", (int)sizeof(o->error) - 1, error);
     o->incarnation = s->super.boot;
     if (result == 0) {
         o->drops = s->drops;
         o->drops_count = s->drops_count;
+        if (s->journal != NULL)
+            journal_serve(s->journal, s);
         scrub_start(s);
         discard_start(s);
         store_wake(s); /* what the last block could not say is said when it stays quiet */
@@ -324,7 +402,7 @@ bool store_is_quiet(const struct store *s)
 {
     return s->recovery == NULL && s->device_ops == 0 && !discard_is_busy(s) &&
            list_empty(&s->reads) && list_empty(&s->writes) && list_empty(&s->deferred) &&
-           list_empty(&s->finished);
+           list_empty(&s->finished) && (s->journal == NULL || journal_is_quiet(s->journal));
 }
 
 void store_close(struct store *s)
@@ -341,6 +419,7 @@ void store_close(struct store *s)
     ring_deinit(s);
     pool_deinit(&s->transfers_pool);
     pool_deinit(&s->rooms_pool);
+    journal_close(s->journal);
     if (s->file != NULL)
         loop_file_close(s->file);
     free(s);

@@ -47,7 +47,9 @@ struct store_id {
 
 enum {
     STORE_SIZE_MIN = 64 << 20,
-    STORE_LOG_BLOCKS_MIN = 256, /* below, it would not hold a long record, copies and reserve */
+    STORE_LOG_BLOCKS_MIN = 256,   /* below, it would not hold a long record, copies and reserve */
+    STORE_JOURNAL_BLOCKS = 32768, /* of a log device; as much memory is taken */
+    STORE_JOURNAL_PATH_MAX = 256,
 };
 
 struct store_format {
@@ -60,6 +62,8 @@ struct store_format {
         ring_blocks; /* of the log ring; 0: what fits the size. More lets more objects be smaller
                         than `object_size` (README.md); STORE_LOG_BLOCKS_MIN to a quarter */
     uint32_t boots;  /* only of store_probe(): how often it was started */
+    char journal[STORE_JOURNAL_PATH_MAX]; /* … where its log device is; empty: it has none */
+    uint64_t journal_nonce;
 };
 
 /* Blocks. Writes the superblocks and an empty ring; creates the file, or grows it to `size`.
@@ -74,6 +78,16 @@ int store_format_file(struct loop *loop, struct loop_file *file, const struct st
 /* Blocks. Finds out what a file holds without opening the store. -EINVAL: no Skerry store;
  * -ENOTSUP: a newer version created it. */
 int store_probe(struct loop_file *file, struct store_format *out);
+
+/*
+ * A log device (journal.h) comes to a store that has none, or leaves it. Both block, and a crash leaves the
+ * store whole, with it or without. `blocks` of `journal` are used. `path`: where it is now.
+ */
+int store_attach_journal(struct loop *loop, struct loop_file *file, const char *path,
+                         struct loop_file *journal, uint32_t blocks);
+int store_detach_journal(struct loop *loop, struct loop_file *file, const char *path,
+                         const char **why);
+bool store_owns_journal(const struct store_format *of, struct loop_file *journal);
 
 /* Is the space of free blocks given back to the device or file system, in the background? */
 enum store_discard {
@@ -455,6 +469,8 @@ uint32_t store_dedup_clients(struct store *s, uint64_t *cursor, struct store_cli
  * store_list() tells how much this store has seen. Each call does a limited amount of work; repeat
  * it now and then. */
 void store_trim(struct store *s, uint64_t pg, uint64_t floor);
+/* How many objects it has, tombstones too. */
+uint32_t store_count(struct store *s, uint64_t pg);
 
 struct store_status {
     uint64_t size_bytes, data_bytes, used_bytes,

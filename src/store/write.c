@@ -302,7 +302,8 @@ static void write_take_slots(struct store *s, struct store_write *w)
     struct room *room = w->room;
     uint32_t have = 0, n = 0;
 
-    if (w->data_blocks == 1 && s->writes_count > (s->sync == SYNC_FUA ? STORE_FUA_WRITES : 1)) {
+    if (w->data_blocks == 1 &&
+        (s->writes_count > (s->sync == SYNC_FUA ? STORE_FUA_WRITES : 1) || s->slots.has_arm)) {
         room->slots[w->slots_count++] = slot_run_make(slots_take_in_row(&s->slots), 1);
         return;
     }
@@ -586,7 +587,9 @@ void writes_submit(struct store *s)
             ;
         s->counters.data_transfers_total++;
         loop_op_init(&t->op, transfer_write_done);
-        if (w->fua)
+        if (s->journal != NULL)
+            journal_write(s->journal, &t->op, t->parts, (int)t->writes_count, first);
+        else if (w->fua)
             loop_write_durable(s->loop, &t->op, s->file, t->parts[0].iov_base, t->parts[0].iov_len,
                                first * STORE_BLOCK);
         else

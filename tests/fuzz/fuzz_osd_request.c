@@ -190,6 +190,13 @@ void store_renew_start(struct store *s, struct store_renew *n)
     (void)s, (void)n;
 }
 
+uint32_t store_count(struct store *s, uint64_t pg)
+{
+    (void)s;
+    (void)pg;
+    return 0;
+}
+
 void store_trim(struct store *s, uint64_t pg, uint64_t floor)
 {
     (void)s, (void)pg, (void)floor;

@@ -92,6 +92,7 @@ def main():
         elif what == "snapshot":
             raise_number(file, 0, 4, 60)
         elif what == "superblock":
+            raise_number(file, 0, 8, PAGE - 4)  # 3 is that of a disk with a log device
             raise_number(file, 0, 8, PAGE - 4)
         else:
             {"record": record, "state": state, "ring": ring}[what](file)

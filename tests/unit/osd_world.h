@@ -297,6 +297,13 @@ bool store_images_walk(struct store *s, struct store_images *w, uint64_t buckets
     return false;
 }
 
+uint32_t store_count(struct store *s, uint64_t pg)
+{
+    (void)s;
+    (void)pg;
+    return 0;
+}
+
 void store_trim(struct store *s, uint64_t pg, uint64_t floor)
 {
     (void)s, (void)pg;

@@ -1062,7 +1062,7 @@ static void a_rotating_disk_takes_a_turn_for_the_same_place_and_more_for_others(
     (void)state;
 
     world_init(&w, 1);
-    sim_disk_rotate(w.host[0]);
+    sim_disk_rotate(w.host[0], NULL);
     struct loop_file *f = open_file(&w, "platter");
     assert_int_equal(loop_file_resize(f, (uint64_t)1 << 40, false), 0);
     assert_in_range(time_writes(&w, f, 0), 825, 842);

@@ -260,7 +260,7 @@ static void what_is_no_store_of_this_version_is_told_apart(void **state)
 {
     struct world w;
     struct look l;
-    static const uint32_t versions[] = {1, 3};
+    static const uint32_t versions[] = {1, SUPER_VERSION + 1};
     (void)state;
 
     for (uint32_t k = 0; k < COUNT_OF(versions); k++) {

@@ -964,6 +964,8 @@ static inline void life_choose_disk(struct life *l, uint64_t seed)
         sim_disk_set_info(l->w.host, &info);
 }
 
+enum { LIVES_WITH_JOURNAL = 1 << 30 }; /* from this seed on, the store has a log device */
+
 static inline void life_init(struct life *l, uint64_t seed, uint64_t mutants)
 {
     *l = (struct life){0};
@@ -997,6 +999,8 @@ static inline void life_init(struct life *l, uint64_t seed, uint64_t mutants)
     if (seed % 8 == 5) /* so big that a start does not read all of it */
         l->ring = 2049 + prng_below(l->p, 1000);
     world_shrink_ring(&l->w, l->ring);
+    if (seed >= LIVES_WITH_JOURNAL)
+        world_attach_journal(&l->w, 66 + (uint32_t)prng_below(l->p, seed % 3 == 0 ? 2000 : 300));
 }
 
 static inline void life_deinit(struct life *l)

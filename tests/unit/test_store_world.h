@@ -17,7 +17,8 @@
 #include "io/sim/sim.h"
 #include "store/internal.h"
 
-#define WORLD_PATH "osd"
+#define WORLD_PATH    "osd"
+#define WORLD_JOURNAL "journal"
 
 enum {
     WORLD_SIZE = 64 << 20,
@@ -97,6 +98,21 @@ static inline void world_shrink_ring(struct world *w, uint64_t ring_blocks)
     assert_int_equal(loop_flush_now(file), 0);
     loop_file_close(file);
     free(block);
+}
+
+/* Of a store that is not open. */
+static inline void world_attach_journal(struct world *w, uint32_t blocks)
+{
+    struct loop_file *file, *journal;
+
+    assert_int_equal(loop_file_open(w->loop, WORLD_PATH, LOOP_FILE_WRITE, &file), 0);
+    assert_int_equal(
+        loop_file_open(w->loop, WORLD_JOURNAL, LOOP_FILE_WRITE | LOOP_FILE_CREATE, &journal), 0);
+    assert_int_equal(loop_file_resize(journal, (uint64_t)blocks * STORE_BLOCK, false), 0);
+    assert_int_equal(loop_dir_sync(w->loop, "."), 0);
+    assert_int_equal(store_attach_journal(w->loop, file, WORLD_JOURNAL, journal, blocks), 0);
+    loop_file_close(journal);
+    loop_file_close(file);
 }
 
 static inline void world_on_failed(void *arg, int error, const char *what)

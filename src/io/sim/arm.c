@@ -69,8 +69,9 @@ static void arm_go_on(struct sim_host *h)
     sim_at(h->sim, &best->event, first + arm_passing_ns(a->at) - arm_passing_ns(best->offset));
 }
 
-void sim_disk_rotate(struct sim_host *h)
+void sim_disk_rotate(struct sim_host *h, const struct loop_file *fast)
 {
+    h->disk.arm.fast = fast != NULL ? ((const struct sim_file *)fast)->inode : NULL;
     h->disk.arm.is_there = true;
 }
 
@@ -78,7 +79,7 @@ void sim_arm_add(struct sim_op *o)
 {
     struct sim_host *h = o->loop->host;
 
-    if (!h->disk.arm.is_there)
+    if (!h->disk.arm.is_there || o->file->inode == h->disk.arm.fast)
         return;
     heap_remove(&h->sim->events, &o->event.node);
     o->is_on_arm = true;

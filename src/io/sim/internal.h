@@ -205,7 +205,8 @@ struct sim_fault {
 
 struct sim_arm {
     bool is_there;
-    struct list queue; /* oldest first */
+    const struct sim_inode *fast; /* lies on another device */
+    struct list queue;            /* oldest first */
     struct sim_op *busy;
     uint64_t at; /* where the head is, once that is done */
     uint32_t passed;

@@ -1,0 +1,212 @@
+#include "cli/log_device.h"
+
+#include <errno.h>
+#include <glob.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "cli/cli.h"
+#include "cli/setup.h"
+#include "io/disks.h"
+
+static const uint64_t LOG_DEVICE_BYTES = (uint64_t)STORE_JOURNAL_BLOCKS * STORE_BLOCK;
+
+static int log_failed(const char *path, const char *what, int error, struct problem *p)
+{
+    problem_set(p, error == -EACCES ? PROBLEM_NOT_PERMITTED : PROBLEM_FAILED, "log_device_failed",
+                "cannot %s the log device %.200s", what, path);
+    problem_why(p, "%s",
+                error == -EWOULDBLOCK || error == -EBUSY ? "it is in use" : strerror(-error));
+    problem_action(p, "name a folder on an SSD, or a free partition of 128 MiB or more");
+    return -1;
+}
+
+/* ---- Its name ---- */
+
+/* /dev/sdb1 may be another device after a restart. */
+static void name_device(const char *name, char *path, size_t size)
+{
+    glob_t names = {0};
+
+    if (strchr(name + strlen("/dev/"), '/') != NULL)
+        return;
+    glob("/dev/disk/by-id/*", 0, NULL, &names);
+    glob("/dev/disk/by-partuuid/*", GLOB_APPEND, NULL, &names);
+    for (size_t i = names.gl_pathc; i-- > 0;) {
+        if (strlen(names.gl_pathv[i]) < size && disk_is_same(names.gl_pathv[i], name))
+            str_copy(path, size, names.gl_pathv[i]);
+    }
+    globfree(&names);
+}
+
+static int name_it(struct log_device *d, const char *name, const struct store_format *of,
+                   struct stat *st)
+{
+    char uuid[37];
+
+    if (stat(name, st) < 0)
+        return -errno;
+    setup_format_uuid(of->uuid, uuid);
+    const int len = S_ISDIR(st->st_mode)
+                        ? snprintf(d->path, sizeof(d->path), "%s/%s.log", name, uuid)
+                        : snprintf(d->path, sizeof(d->path), "%s", name);
+    if (len >= (int)sizeof(d->path))
+        return -ENAMETOOLONG;
+    if (S_ISBLK(st->st_mode) && strncmp(name, "/dev/", strlen("/dev/")) == 0)
+        name_device(name, d->path, sizeof(d->path));
+    return S_ISDIR(st->st_mode) || S_ISBLK(st->st_mode) || S_ISREG(st->st_mode) ? 0 : -ENOTBLK;
+}
+
+/* ---- Looking ---- */
+
+static int log_refuse_used(struct log_device *d, struct problem *p)
+{
+    char what[DISK_HOLDS_MAX];
+    const int result = disk_holds(d->file, what);
+
+    if (result < 0)
+        return log_failed(d->path, "read", result, p);
+    if (what[0] == '\0')
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "disk_in_use", "%.200s is not empty", d->path);
+    problem_why(p, "it holds %s, which would be overwritten", what);
+    problem_action(p, "choose another log device, or use --yes to overwrite the data");
+    return -1;
+}
+
+/* The node may run as the folder's owner. */
+static int log_make_file(struct log_device *d, struct loop *loop, const char *folder,
+                         const struct stat *st)
+{
+    const int result = loop_file_open(
+        loop, d->path, LOOP_FILE_WRITE | LOOP_FILE_CREATE | LOOP_FILE_EXCLUSIVE | LOOP_FILE_LOCK,
+        &d->file);
+
+    if (result < 0)
+        return result;
+    d->is_made = true;
+    if (geteuid() == 0 && lchown(d->path, st->st_uid, st->st_gid) < 0)
+        return -errno;
+    return loop_dir_sync(loop, folder);
+}
+
+int log_device_open(struct log_device *d, struct loop *loop, const char *name,
+                    const struct store_format *of, bool force, struct problem *p)
+{
+    struct stat st;
+
+    *d = (struct log_device){.file = NULL};
+    int result = name_it(d, name, of, &st);
+    if (result < 0)
+        return log_failed(name, "use", result, p);
+    result = loop_file_open(loop, d->path, LOOP_FILE_WRITE | LOOP_FILE_LOCK, &d->file);
+    if (result == -ENOENT && S_ISDIR(st.st_mode))
+        result = log_make_file(d, loop, name, &st);
+    if (result < 0)
+        return log_failed(d->path, "open", result, p);
+    if (!S_ISDIR(st.st_mode) && !force && !store_owns_journal(of, d->file) &&
+        log_refuse_used(d, p) < 0)
+        return -1;
+    if (loop_file_size(d->file) < LOG_DEVICE_BYTES)
+        result = S_ISBLK(st.st_mode) ? -ENOSPC : loop_file_resize(d->file, LOG_DEVICE_BYTES, true);
+    return result < 0 ? log_failed(d->path, "find 128 MiB on", result, p) : 0;
+}
+
+int log_device_attach(struct log_device *d, struct loop *loop, struct loop_file *disk,
+                      struct problem *p)
+{
+    int result = disk_wipe(d->file);
+
+    if (result == 0) {
+        d->is_made = false; /* a superblock may name it, whatever comes of this */
+        result = store_attach_journal(loop, disk, d->path, d->file, STORE_JOURNAL_BLOCKS);
+    }
+    return result < 0 ? log_failed(d->path, "write to", result, p) : 0;
+}
+
+void log_device_close(struct log_device *d)
+{
+    if (d->file != NULL)
+        loop_file_close(d->file);
+    if (d->is_made)
+        unlink(d->path);
+    d->file = NULL;
+    d->is_made = false;
+}
+
+/* ---- skerry store set-log ---- */
+
+static int set_log_refuse(const char *path, const char *why, struct problem *p)
+{
+    problem_set(p, PROBLEM_FAILED, "log_device_not_changed", "%.200s %s", path, why);
+    return -1;
+}
+
+/* The new one is looked at before anything changes. It may be the old one, under another name. */
+static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, const char *name,
+                   struct log_device *d, struct problem *p)
+{
+    struct store_format of;
+    const char *why = NULL;
+
+    if (store_probe(disk, &of) < 0)
+        return set_log_refuse(c->args[0], "holds no store of this version", p);
+    if (name != NULL && log_device_open(d, loop, name, &of, cli_value(c, "--yes") != NULL, p) < 0)
+        return -1;
+    const bool has_moved = d->file != NULL && store_owns_journal(&of, d->file);
+    if (has_moved)
+        log_device_close(d);
+    if (store_detach_journal(loop, disk, has_moved ? d->path : of.journal, &why) < 0) {
+        set_log_refuse(c->args[0], why, p);
+        problem_why(p, "its newest writes are in %.200s", of.journal);
+        problem_action(p, "name that device where it is now; if it is gone, replace the disk: "
+                          "skerry osd replace");
+        return -1;
+    }
+    if (has_moved && log_device_open(d, loop, name, &of, true, p) < 0)
+        return -1;
+    if (name != NULL && log_device_attach(d, loop, disk, p) < 0)
+        return -1;
+    json_t *said = json_pack("{s:o, s:o?}", "path", problem_text(c->args[0]), "log",
+                             name != NULL ? problem_text(d->path) : NULL);
+    if (!cli_print_json(c, said)) {
+        printf("%s has %s%s now.\n", c->args[0], name != NULL ? "the log device " : "no log device",
+               d->path);
+        if (of.journal[0] != '\0' && !has_moved)
+            printf("%s is not needed any more.\n", of.journal);
+    }
+    json_decref(said);
+    return 0;
+}
+
+int cli_store_set_log(struct cli *c, struct problem *p)
+{
+    char name[STORE_JOURNAL_PATH_MAX];
+    const bool is_none = strcmp(c->args[1], "none") == 0;
+    struct log_device d = {.file = NULL};
+    struct loop_file *disk = NULL;
+    struct loop *loop = NULL;
+
+    if (!is_none && cli_absolute_path(c->args[1], name, sizeof(name), p) < 0)
+        return -1;
+    int result = loop_create(&loop, LOOP_AUTO, 1);
+    if (result < 0)
+        return setup_no_loop(LOOP_AUTO, result, p);
+    result = loop_file_open(loop, c->args[0], LOOP_FILE_WRITE | LOOP_FILE_LOCK, &disk);
+    if (result < 0) {
+        set_log_refuse(c->args[0], "cannot be opened", p);
+        problem_why(p, "%s",
+                    result == -EWOULDBLOCK || result == -EBUSY
+                        ? "it is in use: stop the node that serves it"
+                        : strerror(-result));
+    } else {
+        result = set_log(c, loop, disk, is_none ? NULL : name, &d, p);
+        loop_file_close(disk);
+    }
+    log_device_close(&d);
+    loop_destroy(loop);
+    return result < 0 ? -1 : 0;
+}

@@ -1,0 +1,24 @@
+/* The log device of a disk, as its operator names it: a partition, a file, or a folder that gets a file. */
+
+#ifndef CLI_LOG_DEVICE_H
+#define CLI_LOG_DEVICE_H
+
+#include "admin/problem.h"
+#include "store/store.h"
+
+struct log_device {
+    char path[STORE_JOURNAL_PATH_MAX]; /* under which it is found again */
+    struct loop_file *file;
+    bool is_made; /* the file goes again unless it is attached */
+};
+
+/* Locks it, and refuses it if it holds something that is not `of` this store. `name` is absolute. Blocks.
+ * Returns 0, or -1 with the problem; log_device_close() follows in both cases. */
+int log_device_open(struct log_device *d, struct loop *loop, const char *name,
+                    const struct store_format *of, bool force, struct problem *p);
+/* The store in `disk` has none so far. */
+int log_device_attach(struct log_device *d, struct loop *loop, struct loop_file *disk,
+                      struct problem *p);
+void log_device_close(struct log_device *d);
+
+#endif /* CLI_LOG_DEVICE_H */

@@ -1,0 +1,190 @@
+#include "store/journal.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/pool.h"
+
+/* Making a journal, reading it, and emptying it into its disk. */
+
+enum { READ_BLOCKS = 256 };
+
+static struct journal *journal_new(struct loop *loop, const struct superblock *super)
+{
+    struct journal *j = mem_zalloc(sizeof(*j));
+
+    j->loop = loop;
+    j->super = super;
+    j->boot = super->boot;
+    j->checkpoint = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
+    return j;
+}
+
+void journal_close(struct journal *j)
+{
+    if (j == NULL)
+        return;
+    if (j->store != NULL) {
+        loop_timer_stop(j->loop, &j->timer);
+        task_cancel(&j->task);
+    }
+    if (j->file != NULL)
+        loop_file_close(j->file);
+    if (j->blocks != NULL)
+        hash_deinit(&j->by_slot);
+    free(j->memory);
+    free(j->blocks);
+    free(j->items);
+    free(j->writes);
+    free(j->runs);
+    free(j->checkpoint);
+    free(j);
+}
+
+static int write_checkpoint(struct journal *j, struct loop_file *file)
+{
+    const uint64_t offset = journal_encode_checkpoint(j, j->tail);
+    const int64_t result = loop_write_now(file, j->checkpoint, STORE_BLOCK, offset);
+
+    return result < 0 ? (int)result : loop_flush_now(file);
+}
+
+/* J4. Both checkpoints say so: the older one counts if the newer one goes bad. */
+static int begin_chain(struct journal *j, struct loop_file *file)
+{
+    j->chain = (uint32_t)loop_random_u64(j->loop);
+    const int result = write_checkpoint(j, file);
+    return result < 0 ? result : write_checkpoint(j, file);
+}
+
+int journal_format(struct loop *loop, const struct superblock *super, struct loop_file *file,
+                   uint32_t size)
+{
+    struct journal *j = journal_new(loop, super);
+
+    j->size = size;
+    const int result = begin_chain(j, file);
+    journal_close(j);
+    return result;
+}
+
+/* ---- Reading ---- */
+
+/* A block that was being written may be unreadable: it counts as none. */
+static int read_blocks(struct journal *j, uint8_t *buf, uint32_t count, uint64_t offset)
+{
+    const size_t len = (size_t)count * STORE_BLOCK;
+
+    if (loop_read_now(j->file, buf, len, offset) == (int64_t)len)
+        return 0;
+    uint32_t bad = 0;
+    for (size_t at = 0; at < len; at += STORE_BLOCK) {
+        if (loop_read_now(j->file, buf + at, STORE_BLOCK, offset + at) == STORE_BLOCK)
+            continue;
+        memset(buf + at, 0, STORE_BLOCK);
+        bad++;
+    }
+    return count > 1 && bad == count ? -ENODEV : 0;
+}
+
+static int load_checkpoint(struct journal *j, const char **why)
+{
+    int64_t boots = -1;
+
+    for (uint64_t i = 0; i < JOURNAL_CHECKPOINTS; i++) {
+        read_blocks(j, j->checkpoint, 1, i * STORE_BLOCK);
+        const int64_t newer = journal_take_checkpoint(j, j->checkpoint);
+        boots = newer >= 0 ? newer : boots;
+    }
+    if (boots < 0)
+        *why = "has a log device, but what is there now is another one";
+    else if (boots > j->super->boot)
+        *why = "is an older copy: its log device has served with a newer one since";
+    else if (loop_file_size(j->file) / STORE_BLOCK < JOURNAL_CHECKPOINTS + j->size)
+        *why = "has a log device that is smaller than it was";
+    else
+        return 0;
+    return -ENXIO;
+}
+
+static int load_entries(struct journal *j, const char **why)
+{
+    uint32_t crc = 0;
+    int count = 0;
+
+    j->memory = mem_alloc_aligned((size_t)j->size * STORE_BLOCK, STORE_BLOCK);
+    j->blocks = mem_zalloc(j->size * sizeof(*j->blocks));
+    j->items = mem_zalloc(j->size * sizeof(*j->items));
+    hash_init(&j->by_slot, j->size);
+    *why = "has a log device that cannot be read";
+    for (uint32_t at = 0; at < j->size; at += READ_BLOCKS) {
+        const uint32_t blocks = j->size - at < READ_BLOCKS ? j->size - at : READ_BLOCKS;
+        const int result = read_blocks(j, journal_at(j, at), blocks, journal_offset(j, at));
+        if (result < 0)
+            return result;
+    }
+    while ((count = journal_open_entry(j, j->head, &crc)) >= 0) {
+        const uint8_t *places = journal_at(j, j->head) + JOURNAL_PLACES_AT;
+        journal_note(j, j->head++, 0);
+        for (size_t i = 0; i < (size_t)count; i++)
+            journal_note(j, j->head++, get_u64(places + 8 * i));
+        j->chain = crc;
+    }
+    j->durable = j->head;
+    *why = "has a log device that is damaged: blocks that were durable are missing";
+    return journal_vouches_for(j, j->head) ? -EBADMSG : 0;
+}
+
+int journal_load(struct loop *loop, const struct superblock *super, const char *path,
+                 bool may_write, struct journal **out, const char **why)
+{
+    const unsigned flags = may_write ? LOOP_FILE_WRITE | LOOP_FILE_STAYS : 0;
+    struct journal *j = journal_new(loop, super);
+    int result = loop_file_open(loop, path, flags | LOOP_FILE_DIRECT | LOOP_FILE_LOCK, &j->file);
+
+    *why = result == -ENOENT                            ? "has a log device that is not there"
+           : result == -EWOULDBLOCK || result == -EBUSY ? "has a log device that is in use"
+                                                        : "has a log device that cannot be opened";
+    if (result == 0)
+        result = load_checkpoint(j, why);
+    if (result == 0)
+        result = load_entries(j, why);
+    if (result < 0)
+        journal_close(j);
+    *out = result == 0 ? j : NULL;
+    return result;
+}
+
+/* ---- Emptying ---- */
+
+static int replay_round(struct journal *j, struct loop_file *disk, uint8_t *buf)
+{
+    struct journal_run run;
+
+    journal_plan_round(j);
+    while (j->items_next < j->items_count) {
+        const int count = journal_next_run(j, &run);
+        size_t len = 0;
+        for (int i = 0; i < count; len += run.iov[i++].iov_len)
+            memcpy(buf + len, run.iov[i].iov_base, run.iov[i].iov_len);
+        const int64_t result = loop_write_now(disk, buf, len, run.slot * STORE_BLOCK);
+        if (result < 0)
+            return (int)result;
+    }
+    journal_end_round(j);
+    return 0;
+}
+
+/* What a process has left in the fast device's cache is made durable first: a later start finds no less. */
+int journal_replay(struct journal *j, struct loop_file *disk)
+{
+    uint8_t *buf = mem_alloc_aligned((size_t)JOURNAL_RUN_BLOCKS * STORE_BLOCK, STORE_BLOCK);
+    int result = loop_flush_now(j->file);
+
+    while (result == 0 && j->tail < j->head)
+        result = replay_round(j, disk, buf);
+    free(buf);
+    if (result == 0)
+        result = loop_flush_now(disk);
+    return result < 0 ? result : begin_chain(j, j->file);
+}

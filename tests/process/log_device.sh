@@ -1,0 +1,81 @@
+#!/bin/bash
+# Disks with a log device: two share a folder, their node is killed, the device is away, moves, and is replaced.
+#
+#   tests/process/log_device.sh BUILD_DIR
+# shellcheck source=tests/process/lib.sh
+. "$(dirname "$0")/lib.sh"
+need jq qemu-img qemu-io
+
+ask=("$skerry" --admin "$dir/n1.sock")
+cli() { "${ask[@]}" "$@"; }
+port=$(free_port)
+image=nbd://127.0.0.1:$port/v
+start() {
+    "$skerry" node --dir "$dir/n1" --admin "$dir/n1.sock" --nbd "127.0.0.1:$port" --nfs off --s3 off --http off \
+        >>"$dir/n1.log" 2>&1 &
+    node=$!
+    pids+=("$node")
+}
+stop() { kill -KILL "$node"; wait "$node" 2>/dev/null || true; }
+is_served() { cli -o json status | jq -e '.pgs.total > 0 and .pgs.whole == .pgs.total and .writable'; }
+same() {
+    until_true 60 is_served || fail "not served: $1"
+    qemu-img compare -q -f raw -F raw "$dir/data" "$image" || fail "not what was written: $1"
+}
+# The disks have no time to get it.
+write_and_kill() {
+    qemu-io -f raw -c "write -P $1 1M 2M" "$dir/data" >/dev/null
+    qemu-io -f raw -c "write -P $1 1M 2M" "$image" >/dev/null
+    stop
+}
+
+mkdir "$dir/ssd" "$dir/other"
+"$skerry" init --dir "$dir/n1" --name one --replicas 1 --listen "127.0.0.1:$(free_port)" >/dev/null
+start
+until_true 20 cli status || fail "no node"
+
+echo letter >"$dir/letter"
+refused 1 "cannot use the log device" "${ask[@]}" disk add "$dir/d1" --size 512M --log "$dir/nowhere"
+refused 6 "is not empty" "${ask[@]}" disk add "$dir/d1" --size 512M --log "$dir/letter"
+{ [ "$(cat "$dir/letter")" = letter ] && [ ! -e "$dir/d1" ]; } || fail "a refusal has changed something"
+until_true 20 cli disk add "$dir/d1" --size 512M --log "$dir/ssd" || fail "disk add"
+log1=$(echo "$dir"/ssd/*)
+refused 1 "it is in use" "${ask[@]}" disk add "$dir/d2" --size 512M --log "$log1" --yes
+cli disk add "$dir/d2" --size 512M --log "$dir/ssd" | grep -q "log device $dir/ssd/" || fail "the log device is not named"
+
+cli pool create both --replicas 1 --pgs 8 >/dev/null
+cli image create v 160M --pool both >/dev/null
+head -c 160M /dev/urandom >"$dir/data"
+qemu-img convert -n -f raw -O raw "$dir/data" "$image"
+refused 1 "stop the node" "$skerry" store set-log "$dir/d1" none
+until_true 60 is_served || fail "not served"
+write_and_kill 1
+
+"$skerry" store verify "$dir/d1" >/dev/null || fail "store verify"
+"$skerry" store export v "$dir/d1" "$dir/d2" --dir "$dir/n1" --output "$dir/export" >"$dir/export.out" 2>&1 || fail "store export"
+cmp "$dir/data" "$dir/export" || fail "store export lacks what only the log devices have"
+
+# ---- It is away, and comes back ----
+
+mv "$log1" "$dir/moved"
+refused 2 "log device that is not there" "$skerry" store check "$dir/d1"
+refused 1 "its newest writes are in $log1" "$skerry" store set-log "$dir/d1" none
+start
+until_true 30 grep -q "log device that is not there ($log1)" "$dir/n1.log" || fail "the node does not say what is missing"
+mv "$dir/moved" "$log1"
+same "when the log device is back"
+write_and_kill 2
+
+# ---- It has another name; it is replaced; it goes ----
+
+mv "$log1" "$dir/moved"
+"$skerry" store set-log "$dir/d1" "$dir/moved" >/dev/null
+"$skerry" store set-log "$dir/d2" "$dir/other" | grep -q "is not needed any more" || fail "set-log"
+rm "$dir"/ssd/*
+start
+same "with other log devices"
+write_and_kill 3
+"$skerry" -o json store set-log "$dir/d1" none | jq -e '.log == null' >/dev/null || fail "set-log none"
+rm "$dir/moved"
+start
+same "without a log device"

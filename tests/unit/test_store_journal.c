@@ -1,0 +1,207 @@
+/* A store with a log device (src/store/journal.h). */
+
+#include "test_store_lives.h"
+
+enum { SEEDS = 40, JOURNAL = 512 };
+
+static void whatever_happens_each_object_is_in_one_state_at_or_after_the_last_acked(void **state)
+{
+    const char *text = getenv("SEEDS");
+    const uint64_t seeds = text != NULL ? strtoull(text, NULL, 10) : SEEDS;
+    uint64_t writes = 0;
+    (void)state;
+
+    for (uint64_t seed = LIVES_WITH_JOURNAL; seed < LIVES_WITH_JOURNAL + seeds; seed++) {
+        struct life l;
+        lives(&l, seed, 0);
+        if (l.error[0] != 0)
+            fail_msg("SEED=%llu test_store_random: %s", (unsigned long long)seed, l.error);
+        writes += l.total.writes;
+    }
+    assert_true(writes > 100 * seeds);
+}
+
+/* Objects 1 to 3 are written, one after the other, and only the journal has them. */
+static void begin(struct world *w)
+{
+    world_create(w, &(struct sim_config){.seed = 1});
+    world_format_store(w);
+    world_attach_journal(w, JOURNAL);
+    assert_int_equal(world_open(w), 0);
+    for (uint64_t object = 1; object <= 3; object++)
+        assert_int_equal(world_write(w, object, object, 0, 2, 10 * object), 0);
+    assert_int_equal(w->store->journal->tail, 0);
+}
+
+static void expect_objects(struct world *w)
+{
+    uint64_t value = 0;
+
+    for (uint64_t object = 1; object <= 3; object++) {
+        assert_int_equal(world_read(w, object, 1, &value), 0);
+        assert_int_equal(value, 10 * object + 1);
+    }
+}
+
+static void flip_journal(struct world *w, uint64_t block)
+{
+    assert_int_equal(sim_disk_flip(w->host, WORLD_JOURNAL, 8 * (block * STORE_BLOCK + 100)), 0);
+}
+
+static void what_is_left_alone_reaches_the_disk(void **state)
+{
+    struct world w;
+    (void)state;
+
+    begin(&w);
+    world_run(&w, 5 * NS_PER_S);
+    assert_true(w.store->journal->tail > 0 && w.store->journal->tail == w.store->journal->head);
+    assert_true(store_is_quiet(w.store));
+    expect_objects(&w);
+    world_deinit(&w);
+}
+
+static void a_disk_is_refused_without_its_journal_and_served_when_that_is_back(void **state)
+{
+    struct world w;
+    (void)state;
+
+    begin(&w);
+    world_crash(&w, true);
+    assert_int_equal(loop_rename(w.loop, WORLD_JOURNAL, "away"), 0);
+    assert_int_equal(world_open(&w), -ENOENT);
+    assert_non_null(strstr(w.open.error, "log device that is not there (journal)"));
+    assert_int_equal(loop_rename(w.loop, "away", WORLD_JOURNAL), 0);
+    assert_int_equal(world_open(&w), 0);
+    expect_objects(&w);
+    world_deinit(&w);
+}
+
+static void damage_to_what_was_answered_is_not_taken_for_the_end(void **state)
+{
+    (void)state;
+    for (uint64_t block = 0; block < 3; block++) { /* of the first entry: header and data */
+        struct world w;
+        begin(&w);
+        world_crash(&w, true);
+        flip_journal(&w, JOURNAL_CHECKPOINTS + block);
+        assert_int_equal(world_open(&w), -EBADMSG);
+        assert_non_null(strstr(w.open.error, "log device that is damaged"));
+        world_deinit(&w);
+    }
+}
+
+static void one_checkpoint_may_go_bad(void **state)
+{
+    (void)state;
+    for (uint64_t block = 0; block < JOURNAL_CHECKPOINTS; block++) {
+        struct world w;
+        begin(&w);
+        world_crash(&w, true);
+        flip_journal(&w, block);
+        assert_int_equal(world_open(&w), 0);
+        expect_objects(&w);
+        world_deinit(&w);
+    }
+}
+
+/* J4: the start has written to the disk in the belief that the entry is not there. */
+static void an_entry_that_a_start_did_not_find_never_counts(void **state)
+{
+    struct world w;
+    struct store_object object;
+    (void)state;
+
+    begin(&w);
+    const uint64_t last = JOURNAL_CHECKPOINTS + w.store->journal->head - 1;
+    world_crash(&w, true);
+    flip_journal(&w, last);
+    assert_int_equal(world_open(&w), 0);
+    assert_false(store_lookup(w.store, &(struct store_id){1, 3}, &object));
+    const uint64_t head = w.store->journal->head;
+    world_crash(&w, true);
+    flip_journal(&w, last);
+    assert_int_equal(world_open(&w), 0);
+    assert_int_equal(w.store->journal->head, head);
+    world_deinit(&w);
+}
+
+static void an_older_copy_of_the_disk_does_not_get_the_journal(void **state)
+{
+    struct world w;
+    (void)state;
+
+    begin(&w);
+    world_crash(&w, true);
+    struct sim_image *older = sim_image_take(w.host, WORLD_PATH);
+    assert_int_equal(world_open(&w), 0);
+    assert_int_equal(world_write(&w, 4, 4, 0, 1, 40), 0);
+    world_run(&w, 5 * NS_PER_S);
+    world_crash(&w, true);
+    assert_int_equal(sim_image_put(w.host, WORLD_PATH, older, NULL, true), 0);
+    assert_int_equal(world_open(&w), -ENXIO);
+    assert_non_null(strstr(w.open.error, "older copy"));
+    sim_image_free(older);
+    world_deinit(&w);
+}
+
+static void an_error_of_either_device_fails_the_store_and_loses_nothing(void **state)
+{
+    static const char *const paths[] = {WORLD_PATH, WORLD_JOURNAL};
+    (void)state;
+
+    for (uint32_t i = 0; i < COUNT_OF(paths); i++) {
+        struct world w;
+        int result = 0;
+        begin(&w);
+        sim_disk_fail(w.host, paths[i], SIM_DISK_WRITE, 0, -EIO, false);
+        for (uint64_t version = 4; version < JOURNAL && result == 0; version++)
+            result = world_write(&w, 4, version, 0, 32, version);
+        assert_int_equal(result, -EIO);
+        world_run(&w, NS_PER_S);
+        assert_true(w.failed_count == 1 && store_is_quiet(w.store));
+        assert_int_equal(world_restart(&w, true), 0);
+        expect_objects(&w);
+        world_deinit(&w);
+    }
+}
+
+/* Each call to a device is the last one in turn. */
+static void a_journal_leaves_its_disk_whole_wherever_that_is_cut_off(void **state)
+{
+    int result = -EIO;
+    (void)state;
+
+    for (uint64_t calls = 0; result != 0; calls++) {
+        struct world w;
+        struct loop_file *file = NULL;
+        const char *why = NULL;
+        begin(&w);
+        world_crash(&w, true);
+        assert_int_equal(loop_file_open(w.loop, WORLD_PATH, LOOP_FILE_WRITE, &file), 0);
+        sim_disk_fail(w.host, "", SIM_DISK_ANY, calls, -ENODEV, false);
+        result = store_detach_journal(w.loop, file, WORLD_JOURNAL, &why);
+        loop_file_close(file);
+        assert_int_equal(world_restart(&w, true), 0);
+        assert_true(result != 0 || (w.store->journal == NULL && calls > 10));
+        expect_objects(&w);
+        world_deinit(&w);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(whatever_happens_each_object_is_in_one_state_at_or_after_the_last_acked),
+        cmocka_unit_test(what_is_left_alone_reaches_the_disk),
+        cmocka_unit_test(a_disk_is_refused_without_its_journal_and_served_when_that_is_back),
+        cmocka_unit_test(damage_to_what_was_answered_is_not_taken_for_the_end),
+        cmocka_unit_test(one_checkpoint_may_go_bad),
+        cmocka_unit_test(an_entry_that_a_start_did_not_find_never_counts),
+        cmocka_unit_test(an_older_copy_of_the_disk_does_not_get_the_journal),
+        cmocka_unit_test(an_error_of_either_device_fails_the_store_and_loses_nothing),
+        cmocka_unit_test(a_journal_leaves_its_disk_whole_wherever_that_is_cut_off),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
