@@ -165,13 +165,12 @@ static void open_store(struct loop_file *log)
 {
     static struct store_open opening = {.config = {.path = "store", .failed = on_failed},
                                         .done = on_opened};
-    const struct store_format format = {.size = SIZE, .object_size = OBJECT_BLOCKS * STORE_BLOCK};
-    struct loop_file *file = make_file(opening.config.path, SIZE);
-    int result = store_format_file(bench.loop, file, &format, true);
+    struct store_format format = {.size = SIZE, .object_size = OBJECT_BLOCKS * STORE_BLOCK};
+    int result =
+        log != NULL ? store_format_logdev(bench.loop, log, "log", STORE_LOGDEV_BLOCKS, &format) : 0;
 
-    if (result == 0 && log != NULL)
-        result = store_attach_journal(bench.loop, file, "log", log, STORE_JOURNAL_BLOCKS);
-    loop_file_close(file);
+    if (result == 0)
+        result = store_format(bench.loop, opening.config.path, &format, true);
     check(result == 0);
     opening.config.loop = bench.loop;
     bench.running = 1;
@@ -206,7 +205,7 @@ int main(int argc, char **argv)
     memset(bench.data, 1, (size_t)OBJECT_BLOCKS * STORE_BLOCK);
     struct loop_file *raw = make_file("raw", SIZE);
     struct loop_file *log =
-        has_log ? make_file("log", (uint64_t)STORE_JOURNAL_BLOCKS * STORE_BLOCK) : NULL;
+        has_log ? make_file("log", (uint64_t)STORE_LOGDEV_BLOCKS * STORE_BLOCK) : NULL;
     sim_disk_rotate(host, log);
     open_store(log);
     bench.objects = SIZE / (OBJECT_BLOCKS * STORE_BLOCK) / 2;

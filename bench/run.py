@@ -20,7 +20,7 @@ processors. If three rounds were quiet only those count; else all do, and latenc
 
 On disk the raw file is flushed (fdatasync) after every write at depth 1, and after as many writes as are in
 flight at other depths; its latency is that of write and flush together. It was written whole before, and so were the
-files of the OSDs, as a device is: else each write also makes the file system allocate a block, which costs several
+files of the OSDs, as a device is: else each write also makes the file system allocate a block or a page, which costs several
 times the write.
 
 The peer is Vitastor 3.0.8: three OSDs, crc32c, three replicas, and a small client on its own library, which is what its
@@ -104,6 +104,7 @@ class LoopDevices:
 
     def put_in_place_of(self, path):
         backing = os.path.join(self.directory, f"loop{len(self.caches)}")
+        write_all_over(path)
         os.rename(path, backing)
         device = run(["losetup", "--find", "--show", backing]).strip()
         self.caches[device] = "write back"
@@ -269,7 +270,7 @@ class Bench:
         make_file(self.raw_file, options.image_bytes)
         if where == "device":
             devices.put_in_place_of(self.raw_file)
-        prepare_disk = {"memory": None, "device": devices.put_in_place_of, "disk": write_all_over}[where]
+        prepare_disk = {"memory": write_all_over, "device": devices.put_in_place_of, "disk": write_all_over}[where]
         self.cluster = Cluster(options.skerry, directory, options.disk_bytes, prepare_disk)
 
     def prepare(self):
@@ -572,7 +573,6 @@ def report(result):
              f"[What it costs with more PGs, OSDs, images and objects](scaling.md). "
              "[What snapshots cost](snapshots.md). "
              f"[How soon an OSD that was away is back](recovery.md). "
-             "[Disks of virtual machines](virtual-machines.md). "
              f"[The store alone](store.md). [How evenly data is placed](placement.md).\n\n"
              f"Machine: {m['cpu']}, {m['cores']} cores, {m['memory_gib']} GiB, Linux {m['kernel']}. "
              "Clients and all nodes share it.\n"]

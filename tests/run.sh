@@ -252,6 +252,8 @@ if wanted process; then
         start "tokens for one join" 600 tests/process/tokens.sh build
         start "pools change" 600 tests/process/pools.sh build
         start "erasure-coded pools" 600 tests/process/coded.sh build
+        start "the widest code, and shards that do not fit" 600 tests/process/coded_wide.sh build
+        start "disks with a log device" 300 tests/process/log_device.sh build
         start "a pool gets more placement groups by itself" 300 tests/process/split.sh build
         start "two hosts and a witness" 300 tests/process/witness.sh build
         start "settings" 120 tests/process/operator.sh build

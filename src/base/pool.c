@@ -1,15 +1,21 @@
 #include "base/pool.h"
 
+#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/check.h"
 
+/* glibc's calloc() does not use the thread's cache of small blocks; and of memset() the compiler would make calloc(). */
 void *mem_zalloc(size_t size)
 {
-    void *p = calloc(1, size == 0 ? 1 : size);
+    const bool is_small = size > 0 && size <= 256;
+    void *p = is_small ? malloc(size) : calloc(1, size == 0 ? 1 : size);
+
     if (p == NULL)
         never("out of memory");
+    if (is_small)
+        explicit_bzero(p, size);
     return p;
 }
 

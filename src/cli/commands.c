@@ -118,11 +118,6 @@ static const struct cli_option disk_add_options[] = {
     {NULL, NULL, NULL},
 };
 
-static const struct cli_option store_set_log_options[] = {
-    {"--yes", NULL, "overwrite the data on the new log device"},
-    {NULL, NULL, NULL},
-};
-
 #define POOL_OPTIONS                                                                              \
     {"--replicas", "N", "copies to keep, each in another failure domain (1 to 7)"},               \
         {"--min-size", "N",                                                                       \
@@ -791,7 +786,7 @@ const struct cli_command cli_commands[] = {
      "For tests, benchmarks and recovery; to give a cluster a disk, use `skerry disk add`. A file "
      "or device that holds data is refused without --force.",
      cli_store_format},
-    {"store", "set-log", "DISK SSD|none", 2, 2, store_set_log_options,
+    {"store", "set-log", "DISK SSD|none", 2, 2, NULL,
      "give a disk a log device, another one, or none",
      "Stop its node first. SSD is a partition of 128 MiB or more, or a folder, which several disks "
      "can share. "

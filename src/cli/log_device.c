@@ -12,7 +12,7 @@
 #include "cli/setup.h"
 #include "io/disks.h"
 
-static const uint64_t LOG_DEVICE_BYTES = (uint64_t)STORE_JOURNAL_BLOCKS * STORE_BLOCK;
+static const uint64_t LOG_DEVICE_BYTES = (uint64_t)STORE_LOGDEV_BLOCKS * STORE_BLOCK;
 
 static int log_failed(const char *path, const char *what, int error, struct problem *p)
 {
@@ -55,6 +55,8 @@ static int name_it(struct log_device *d, const char *name, const struct store_fo
                         : snprintf(d->path, sizeof(d->path), "%s", name);
     if (len >= (int)sizeof(d->path))
         return -ENAMETOOLONG;
+    if (S_ISDIR(st->st_mode) && readlink(d->path, uuid, sizeof(uuid)) >= 0)
+        return -ELOOP; /* whoever owns the folder might point it anywhere */
     if (S_ISBLK(st->st_mode) && strncmp(name, "/dev/", strlen("/dev/")) == 0)
         name_device(name, d->path, sizeof(d->path));
     return S_ISDIR(st->st_mode) || S_ISBLK(st->st_mode) || S_ISREG(st->st_mode) ? 0 : -ENOTBLK;
@@ -73,7 +75,8 @@ static int log_refuse_used(struct log_device *d, struct problem *p)
         return 0;
     problem_set(p, PROBLEM_SAFETY, "disk_in_use", "%.200s is not empty", d->path);
     problem_why(p, "it holds %s, which would be overwritten", what);
-    problem_action(p, "choose another log device, or use --yes to overwrite the data");
+    problem_action(p, "choose another log device; if nothing needs that data, write 4 MiB of zeros "
+                      "to its beginning");
     return -1;
 }
 
@@ -94,7 +97,7 @@ static int log_make_file(struct log_device *d, struct loop *loop, const char *fo
 }
 
 int log_device_open(struct log_device *d, struct loop *loop, const char *name,
-                    const struct store_format *of, bool force, struct problem *p)
+                    const struct store_format *of, struct problem *p)
 {
     struct stat st;
 
@@ -102,29 +105,41 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
     int result = name_it(d, name, of, &st);
     if (result < 0)
         return log_failed(name, "use", result, p);
-    result = loop_file_open(loop, d->path, LOOP_FILE_WRITE | LOOP_FILE_LOCK, &d->file);
+    result =
+        loop_file_open(loop, d->path, LOOP_FILE_WRITE | LOOP_FILE_LOCK | LOOP_FILE_STAYS, &d->file);
     if (result == -ENOENT && S_ISDIR(st.st_mode))
         result = log_make_file(d, loop, name, &st);
     if (result < 0)
         return log_failed(d->path, "open", result, p);
-    if (!S_ISDIR(st.st_mode) && !force && !store_owns_journal(of, d->file) &&
-        log_refuse_used(d, p) < 0)
+    if (!store_owns_logdev(of, d->file) && log_refuse_used(d, p) < 0)
         return -1;
     if (loop_file_size(d->file) < LOG_DEVICE_BYTES)
         result = S_ISBLK(st.st_mode) ? -ENOSPC : loop_file_resize(d->file, LOG_DEVICE_BYTES, true);
     return result < 0 ? log_failed(d->path, "find 128 MiB on", result, p) : 0;
 }
 
-int log_device_attach(struct log_device *d, struct loop *loop, struct loop_file *disk,
+int log_device_format(struct log_device *d, struct loop *loop, struct store_format *f,
                       struct problem *p)
 {
     int result = disk_wipe(d->file);
 
-    if (result == 0) {
-        d->is_made = false; /* a superblock may name it, whatever comes of this */
-        result = store_attach_journal(loop, disk, d->path, d->file, STORE_JOURNAL_BLOCKS);
-    }
-    return result < 0 ? log_failed(d->path, "write to", result, p) : 0;
+    if (result == 0)
+        result = store_format_logdev(loop, d->file, d->path, STORE_LOGDEV_BLOCKS, f);
+    if (result < 0)
+        return log_failed(d->path, "write to", result, p);
+    d->is_made = false; /* a superblock may name it from now on */
+    return 0;
+}
+
+bool log_device_is_at(struct loop *loop, const char *path, const struct store_format *of)
+{
+    struct loop_file *file = NULL;
+
+    if (loop_file_open(loop, path, 0, &file) < 0)
+        return false;
+    const bool is_it = store_owns_logdev(of, file);
+    loop_file_close(file);
+    return is_it;
 }
 
 void log_device_close(struct log_device *d)
@@ -145,7 +160,8 @@ static int set_log_refuse(const char *path, const char *why, struct problem *p)
     return -1;
 }
 
-/* The new one is looked at before anything changes. It may be the old one, under another name. */
+/* The new one is looked at before anything changes. It may be the old one, under this or another name; or a copy
+ * of it, which counts only if the old one is gone. */
 static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, const char *name,
                    struct log_device *d, struct problem *p)
 {
@@ -154,29 +170,32 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
 
     if (store_probe(disk, &of) < 0)
         return set_log_refuse(c->args[0], "holds no store of this version", p);
-    if (name != NULL && log_device_open(d, loop, name, &of, cli_value(c, "--yes") != NULL, p) < 0)
+    if (name != NULL && log_device_open(d, loop, name, &of, p) < 0)
         return -1;
-    const bool has_moved = d->file != NULL && store_owns_journal(&of, d->file);
-    if (has_moved)
+    const bool is_same = d->file != NULL && store_owns_logdev(&of, d->file);
+    const bool has_moved = is_same && !log_device_is_at(loop, of.logdev, &of);
+    if (is_same)
         log_device_close(d);
-    if (store_detach_journal(loop, disk, has_moved ? d->path : of.journal, &why) < 0) {
+    if (store_detach_logdev(loop, disk, has_moved ? d->path : of.logdev, &why) < 0) {
         set_log_refuse(c->args[0], why, p);
-        problem_why(p, "its newest writes are in %.200s", of.journal);
+        problem_why(p, "its newest writes are in %.200s", of.logdev);
         problem_action(p, "name that device where it is now; if it is gone, replace the disk: "
-                          "skerry osd replace");
+                          "skerry osd replace --yes");
         return -1;
     }
-    if (has_moved && log_device_open(d, loop, name, &of, true, p) < 0)
+    struct store_format with = of;
+    if ((is_same && log_device_open(d, loop, name, &of, p) < 0) ||
+        (name != NULL && log_device_format(d, loop, &with, p) < 0))
         return -1;
-    if (name != NULL && log_device_attach(d, loop, disk, p) < 0)
-        return -1;
+    if (name != NULL && store_attach_logdev(disk, &with) < 0)
+        return set_log_refuse(c->args[0], "cannot be written to", p);
     json_t *said = json_pack("{s:o, s:o?}", "path", problem_text(c->args[0]), "log",
                              name != NULL ? problem_text(d->path) : NULL);
     if (!cli_print_json(c, said)) {
         printf("%s has %s%s now.\n", c->args[0], name != NULL ? "the log device " : "no log device",
                d->path);
-        if (of.journal[0] != '\0' && !has_moved)
-            printf("%s is not needed any more.\n", of.journal);
+        if (of.logdev[0] != '\0' && !has_moved && !disk_is_same(of.logdev, d->path))
+            printf("This disk does not need %s any more.\n", of.logdev);
     }
     json_decref(said);
     return 0;
@@ -184,7 +203,7 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
 
 int cli_store_set_log(struct cli *c, struct problem *p)
 {
-    char name[STORE_JOURNAL_PATH_MAX];
+    char name[STORE_LOGDEV_PATH_MAX];
     const bool is_none = strcmp(c->args[1], "none") == 0;
     struct log_device d = {.file = NULL};
     struct loop_file *disk = NULL;

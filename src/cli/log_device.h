@@ -7,7 +7,7 @@
 #include "store/store.h"
 
 struct log_device {
-    char path[STORE_JOURNAL_PATH_MAX]; /* under which it is found again */
+    char path[STORE_LOGDEV_PATH_MAX]; /* under which it is found again */
     struct loop_file *file;
     bool is_made; /* the file goes again unless it is attached */
 };
@@ -15,10 +15,12 @@ struct log_device {
 /* Locks it, and refuses it if it holds something that is not `of` this store. `name` is absolute. Blocks.
  * Returns 0, or -1 with the problem; log_device_close() follows in both cases. */
 int log_device_open(struct log_device *d, struct loop *loop, const char *name,
-                    const struct store_format *of, bool force, struct problem *p);
-/* The store in `disk` has none so far. */
-int log_device_attach(struct log_device *d, struct loop *loop, struct loop_file *disk,
+                    const struct store_format *of, struct problem *p);
+/* Makes it an empty log device, and names it in `f`. */
+int log_device_format(struct log_device *d, struct loop *loop, struct store_format *f,
                       struct problem *p);
+/* Is what lies at `path` the log device `of` this store? */
+bool log_device_is_at(struct loop *loop, const char *path, const struct store_format *of);
 void log_device_close(struct log_device *d);
 
 #endif /* CLI_LOG_DEVICE_H */

@@ -190,6 +190,9 @@ static int disk_probe_ours(struct disk_job *j, const struct store_format *format
         return disk_refuse_served(j, format->osd);
     if (k.is_twin)
         return j->in_use ? disk_refuse_in_use(j) : disk_refuse_twin(j, format->osd);
+    if (j->d->force && format->logdev[0] != '\0' &&
+        !log_device_is_at(j->job.loop, format->logdev, format))
+        return 0;
     if (k.is_known && !k.has_failed && !k.is_old && !k.is_served) {
         j->adopt = true;
         j->in_use = j->in_use && !k.is_down; /* by us: it is let go */
@@ -381,7 +384,7 @@ static int disk_look_at_log(struct disk_job *j)
     struct problem *p = &j->d->problem;
     struct store_format of = {.osd = 0};
 
-    if (j->d->log[0] == '\0' || (j->adopt && j->format.journal[0] != '\0'))
+    if (j->d->log[0] == '\0' || (j->adopt && j->format.logdev[0] != '\0'))
         return 0;
     if (j->adopt) {
         problem_set(p, PROBLEM_USAGE, "log_device_not_changed",
@@ -390,7 +393,8 @@ static int disk_look_at_log(struct disk_job *j)
         return -1;
     }
     memcpy(of.uuid, j->uuid, sizeof(of.uuid));
-    return log_device_open(&j->log, j->job.loop, j->d->log, &of, j->d->force, p);
+    return log_device_open(&j->log, j->job.loop, j->d->log, &of,
+                           p); /* --yes was said of the disk */
 }
 
 static int disk_number(struct disk_job *j)
@@ -450,6 +454,8 @@ static int disk_format(struct disk_job *j)
                                   .ring_blocks = j->d->log_blocks};
     memcpy(format.cluster, j->job.node->identity.cluster, sizeof(format.cluster));
     memcpy(format.uuid, j->uuid, sizeof(format.uuid));
+    if (j->log.file != NULL && log_device_format(&j->log, j->job.loop, &format, &j->d->problem) < 0)
+        return -1;
     int result = disk_wipe(j->file);
     if (result == 0)
         result = store_format_file(j->job.loop, j->file, &format, j->d->force);
@@ -457,10 +463,7 @@ static int disk_format(struct disk_job *j)
         j->d->flush_ns = disk_time_flush(j);
     if (result == -ENOSPC)
         return disk_full(j);
-    if (result < 0)
-        return disk_failed(j, "format_failed", "format", result);
-    return j->log.file != NULL ? log_device_attach(&j->log, j->job.loop, j->file, &j->d->problem)
-                               : 0;
+    return result < 0 ? disk_failed(j, "format_failed", "format", result) : 0;
 }
 
 int node_disk_link(struct node *n, struct loop *loop, uint32_t osd, const char *path)
@@ -584,7 +587,7 @@ static void disk_done(struct node_job *job)
     d->is_back = j->adopt;
     d->size_bytes = j->size;
     str_copy(d->path, sizeof(d->path), j->path);
-    str_copy(d->log, sizeof(d->log), j->adopt ? j->format.journal : j->log.path);
+    str_copy(d->log, sizeof(d->log), j->adopt ? j->format.logdev : j->log.path);
     j->job.node->disk = NULL;
     free(j);
     d->done(d);

@@ -46,6 +46,12 @@ static inline uint32_t code_block_at(const struct code *c, uint32_t position, ui
     return (row / CODE_CHUNK * c->k + position) * CODE_CHUNK + row % CODE_CHUNK;
 }
 
+/* Old data and old parity of a block are fewer shards than the rest of its row (E7). */
+static inline bool code_is_wide(const struct code *c)
+{
+    return 1 + (c->n - c->k) < c->k - 1;
+}
+
 /* Widens `rows` so that it has `other`, and all between. */
 void code_rows_add(struct code_rows *rows, struct code_rows other);
 /* The rows from the first to the last that these blocks lie in: of all, and of each data position. */

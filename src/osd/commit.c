@@ -3,7 +3,7 @@
 /*
  * W commits (E4). Until a version is known to be on all of S, a store keeps the one before beside it.
  * Nobody is told of single versions: each OSD remembers what it has prepared, and commits what W has
- * passed, many in one block of its log.
+ * passed, in the block of its log that the PG's next write takes anyway.
  *
  * What a start finds prepared may have gone back on the others meanwhile, though it is below W. So it
  * is remembered only when it is listed for an activation or a recovery, which decides it.

@@ -150,8 +150,8 @@ static bool state_decode(struct osd_state *st, const uint8_t *p, size_t len)
     st->dedup_above = get_u64(p + 40);
     for (uint32_t i = 0; i < COUNT_OF(st->present); i++)
         st->present[i] = get_u64(p + 48 + 8 * (size_t)i);
-    if (st->blocks != osd_count_blocks(st->present) || st->dedups_count > OSD_DEDUPS_MAX ||
-        (st->deleted && st->blocks != 0))
+    if (st->shard > CODE_SHARDS_MAX || st->blocks != osd_count_blocks(st->present) ||
+        st->dedups_count > OSD_DEDUPS_MAX || (st->deleted && st->blocks != 0))
         return false;
 
     size_t crcs_len = 4 * (size_t)(st->blocks + st->blocks % 2);

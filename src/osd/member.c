@@ -232,6 +232,8 @@ void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     pg->store_busy++;
     o->counters.subwrites_total++;
     store_write_start(o->store, &s->sw);
+    if (pg->code.k != 0)
+        osd_commits_step(pg);
 }
 
 /*

@@ -7,6 +7,9 @@
  * So once a period the primary asks all shards of each object for a sum of their rows. The sums are a code word if the
  * rows are. With two parities they also name the shard that does not fit, and that is made anew from the others.
  *
+ * But not a data shard of a wide code. If its wrong block was overwritten since, the error has gone into all parity (E7),
+ * and the shard that does not fit is the only one that is right.
+ *
  * Nothing is locked for the question: shards are asked by their version, and one that has another gives nothing.
  */
 
@@ -61,8 +64,9 @@ static bool parity_judge(struct osd_pg *pg, int wrong)
     struct osd *o = pg->osd;
     struct osd_parity *p = &o->coder->parity;
     const unsigned long long image = p->id.image, object = p->id.object;
+    const bool is_doubtful = wrong >= 0 && (uint32_t)wrong < pg->code.k && code_is_wide(&pg->code);
 
-    if (wrong < 0)
+    if (wrong < 0 || is_doubtful)
         p->looks_left = 0;
     if (wrong == CODE_FITS)
         return false;
@@ -75,10 +79,11 @@ static bool parity_judge(struct osd_pg *pg, int wrong)
             object, image);
         return false;
     }
-    o->counters.differing_objects_total++;
-    log_error(o->name, "the shard of osd.%u does not fit the others object=%llu image=%llu",
-              pg->view.holders[wrong], object, image);
-    return parity_mend(pg, (uint32_t)wrong);
+    o->counters.undecided_objects_total += is_doubtful;
+    o->counters.differing_objects_total += !is_doubtful;
+    log_error(o->name, "the shard of osd.%u does not fit the others%s object=%llu image=%llu",
+              pg->view.holders[wrong], is_doubtful ? ", and is left as it is" : "", object, image);
+    return !is_doubtful && parity_mend(pg, (uint32_t)wrong);
 }
 
 /* All of S must have answered, in this epoch: any k of them may be what a shard is made from. */
@@ -135,18 +140,16 @@ static bool pg_is_ours(const struct osd_pg *pg)
     return pg != NULL && pg->code.k != 0 && osd_pg_acting(pg) && pg->view.set_count > pg->code.k;
 }
 
-/* So long for each object that a round takes a period, if PGs are of one size. */
+/* So long that a round takes a period. Going on to another PG is a turn, too. */
 static uint64_t parity_pause_ns(const struct osd *o)
 {
-    struct store_status st;
-    uint64_t pgs = 1, ours = 0;
+    uint64_t turns = 1;
 
-    store_status(o->store, &st);
     list_for_each (pos, &o->pgs_list) {
-        pgs++;
-        ours += pg_is_ours(container_of(pos, struct osd_pg, link));
+        const struct osd_pg *pg = container_of(pos, struct osd_pg, link);
+        turns += pg_is_ours(pg) ? 2 + store_count(o->store, pg->id) : 0;
     }
-    const uint64_t ms = o->scrub_period_s * 1000 / (st.objects * ours / pgs + ours + 1);
+    const uint64_t ms = o->scrub_period_s * 1000 / turns;
     return (ms < PAUSE_MS_MIN ? PAUSE_MS_MIN : ms) * NS_PER_MS;
 }
 

@@ -146,7 +146,7 @@ static uint32_t write_old_parts(const struct osd_write *w, uint32_t left)
 
     for (uint32_t p = 0; p < s->code.n; p++)
         parts |= (uint32_t)(s->legs[p].rows.count > 0) << p;
-    if (w->zero || __builtin_popcount(parts) >= __builtin_popcount(left))
+    if (w->zero || !code_is_wide(&s->code) || __builtin_popcount(parts) >= __builtin_popcount(left))
         return 0;
     return count_rows(w->osd, &w->id, s->view.rows) == s->view.rows.count ? parts : 0;
 }

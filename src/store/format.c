@@ -44,7 +44,7 @@ void superblock_encode(const struct superblock *sb, uint8_t block[STORE_BLOCK])
 {
     memset(block, 0, STORE_BLOCK);
     put_u64(block, SUPER_MAGIC);
-    put_u32(block + 8, sb->journal_nonce != 0 ? SUPER_VERSION : SUPER_VERSION_FIRST);
+    put_u32(block + 8, sb->logdev_nonce != 0 ? SUPER_VERSION : SUPER_VERSION_FIRST);
     put_u32(block + 12, sb->copy);
     memcpy(block + 16, sb->cluster, 16);
     memcpy(block + 32, sb->uuid, 16);
@@ -55,8 +55,8 @@ void superblock_encode(const struct superblock *sb, uint8_t block[STORE_BLOCK])
     put_u64(block + 72, sb->ring_blocks);
     put_u64(block + 80, sb->nonce);
     put_u32(block + 88, sb->boot);
-    put_u64(block + 96, sb->journal_nonce);
-    memcpy(block + 104, sb->journal, strlen(sb->journal));
+    put_u64(block + 96, sb->logdev_nonce);
+    memcpy(block + 104, sb->logdev, strlen(sb->logdev));
     put_u32(block + SUPER_CRC_AT, crc32c(0, block, SUPER_CRC_AT));
 }
 
@@ -83,9 +83,9 @@ int superblock_decode(const uint8_t block[STORE_BLOCK], struct superblock *out)
     memcpy(out->cluster, block + 16, 16);
     memcpy(out->uuid, block + 32, 16);
     if (get_u32(block + 8) == SUPER_VERSION) {
-        out->journal_nonce = get_u64(block + 96);
-        memcpy(out->journal, block + 104, sizeof(out->journal) - 1);
-        if (out->journal_nonce == 0 || out->journal[0] == '\0')
+        out->logdev_nonce = get_u64(block + 96);
+        memcpy(out->logdev, block + 104, sizeof(out->logdev) - 1);
+        if (out->logdev_nonce == 0 || out->logdev[0] == '\0')
             return -EINVAL;
     }
     if (get_u32(block + 8) < SUPER_VERSION_FIRST || out->copy >= SUPER_COPIES ||
@@ -345,8 +345,9 @@ int record_decode(const uint8_t *buf, uint32_t len, uint64_t blocks, struct reco
         .version = get_u64(buf + 32),
     };
     bool both = (out->flags & RECORD_BOTH) != 0;
-    if (!record_flags_ok(out) || out->runs_count > RECORD_RUNS_MAX ||
-        out->crcs_count > RECORD_RUNS_MAX || out->dedups_count > RECORD_DEDUPS_MAX ||
+    if (!record_flags_ok(out) || out->shard > STORE_SHARD_MAX ||
+        out->runs_count > RECORD_RUNS_MAX || out->crcs_count > RECORD_RUNS_MAX ||
+        out->dedups_count > RECORD_DEDUPS_MAX ||
         len != record_size(out->runs_count, out->crcs_count, out->dedups_count, both) ||
         (out->kind == RECORD_PURGE && len != RECORD_HEADER) || !record_runs_ok(buf, out, blocks) ||
         !record_prepared_ok(buf, out))

@@ -73,10 +73,10 @@ struct superblock {
     uint32_t object_size;
     uint64_t blocks; /* of the device, all of it */
     uint64_t ring_first, ring_blocks;
-    uint64_t nonce;         /* of this formatting: older ring blocks carry another */
-    uint32_t boot;          /* boots so far */
-    uint64_t journal_nonce; /* 0: it has no log device */
-    char journal[STORE_JOURNAL_PATH_MAX];
+    uint64_t nonce;        /* of this formatting: older ring blocks carry another */
+    uint32_t boot;         /* boots so far */
+    uint64_t logdev_nonce; /* 0: it has no log device */
+    char logdev[STORE_LOGDEV_PATH_MAX];
 };
 
 /* Where copy `i` lies on a device of `blocks` blocks. */

@@ -123,7 +123,8 @@ static uint32_t pg_take_place(struct store *s, struct pg *pg)
 
 static void pg_add(struct store *s, struct pg *pg, struct object *o)
 {
-    o->pg = pg->index & 0xffffff;
+    check(pg->index <= PG_INDEX_MAX);
+    o->pg = pg->index & PG_INDEX_MAX;
     o->pg_place = pg_take_place(s, pg);
     pg->places[o->pg_place] = object_handle(s, o);
     pg->objects++;
@@ -299,8 +300,7 @@ struct work *object_work_make(struct store *s, struct object *o)
     list_init(&x->waiting);
     list_init(&x->records);
     list_init(&x->writing);
-    x->ring_blocks = o->blocks;
-    x->next_blocks = o->blocks;
+    x->ring_blocks = x->next_blocks = (uint32_t)o->blocks + o->ring_more;
     x->ring_dedups = o->ring_dedups;
     x->next_dedups = o->ring_dedups;
     x->version_visible = o->version;
@@ -309,7 +309,7 @@ struct work *object_work_make(struct store *s, struct object *o)
     x->counted_object = object_is_plain(o);
     x->counted_tombstone = object_is_tombstone(o);
     x->bytes_counted = o->gone || o->trimmed ? 0 : bytes_of(o->blocks, 0);
-    x->bytes_ring = o->gone ? 0 : bytes_of(o->blocks, o->ring_dedups);
+    x->bytes_ring = o->gone ? 0 : bytes_of(x->ring_blocks, o->ring_dedups);
     return x;
 }
 
@@ -330,7 +330,7 @@ static void work_free(struct store *s, struct object *o, struct work *x)
 static bool work_is_over(const struct object *o, const struct work *x)
 {
     return list_empty(&x->in_wanted) && x->dedups_count == 0 && x->prepared == NULL &&
-           x->ring_blocks == o->blocks && x->next_blocks == o->blocks &&
+           x->ring_blocks == x->next_blocks && x->ring_blocks - o->blocks <= UINT8_MAX &&
            x->ring_dedups == x->next_dedups && x->ring_dedups <= UINT8_MAX;
 }
 
@@ -348,9 +348,11 @@ void object_rest(struct store *s, struct object *o)
             object_set_full(s, o, 0);
             heap_remove(&s->held, &x->held);
             o->ring_dedups = 0;
+            o->ring_more = 0;
             work_free(s, o, x);
         } else if (work_is_over(o, x)) {
             o->ring_dedups = (uint8_t)x->ring_dedups;
+            o->ring_more = (uint8_t)(x->ring_blocks - o->blocks);
             work_free(s, o, x);
         }
     }

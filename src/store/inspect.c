@@ -114,7 +114,7 @@ static bool inspect_read(struct inspect *in, uint64_t block, uint32_t count, uin
     size_t len = (size_t)count * STORE_BLOCK;
     const bool is_read = loop_read_now(in->file, buf, len, block * STORE_BLOCK) == (int64_t)len;
 
-    journal_overlay(in->journal, block, count, buf);
+    logdev_overlay(in->logdev, block, count, buf);
     return is_read;
 }
 
@@ -168,14 +168,16 @@ static int inspect_supers(struct inspect *in, char *error)
     return 0;
 }
 
-static int inspect_journal(struct inspect *in, char *error)
+static int inspect_logdev(struct inspect *in, char *error)
 {
     const struct superblock *sb = &in->report.super;
     const char *why;
-    const int result = journal_load(in->config.loop, sb, sb->journal, false, &in->journal, &why);
+    int result = logdev_open(in->config.loop, sb, sb->logdev, false, &in->logdev, &why);
 
+    if (result == 0)
+        result = logdev_load(in->logdev, &why);
     if (result < 0)
-        snprintf(error, INSPECT_ERROR_MAX, "%s (%.100s)", why, sb->journal);
+        snprintf(error, INSPECT_ERROR_MAX, "%s (%.100s)", why, sb->logdev);
     return result;
 }
 
@@ -208,8 +210,8 @@ int inspect_open(const struct inspect_config *config, struct inspect **out,
     int result = inspect_open_file(in, error);
     if (result == 0)
         result = inspect_supers(in, error);
-    if (result == 0 && in->report.super.journal_nonce != 0)
-        result = inspect_journal(in, error);
+    if (result == 0 && in->report.super.logdev_nonce != 0)
+        result = inspect_logdev(in, error);
     if (result == 0 && in->report.super.blocks <= in->report.device_blocks)
         result = inspect_memory(in, error);
     if (result < 0) {
@@ -232,7 +234,7 @@ void inspect_close(struct inspect *in)
     }
     if (in->file != NULL)
         loop_file_close(in->file);
-    journal_close(in->journal);
+    logdev_close(in->logdev);
     free(in->images);
     free(in->chunk);
     free(in->slots);

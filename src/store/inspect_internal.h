@@ -12,7 +12,7 @@ enum { INSPECT_CHUNK = 256 }; /* blocks; also the superblocks are read into it *
 struct inspect {
     struct inspect_config config;
     struct loop_file *file;
-    struct journal *journal; /* NULL: it has none */
+    struct logdev *logdev; /* NULL: it has none */
     struct inspect_report report;
     struct inspect_image *images;
     uint64_t images_capacity;

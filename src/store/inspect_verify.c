@@ -148,7 +148,7 @@ static void verify_end_read(struct verifier *r, struct verify_read *read)
         if (!whole)
             got = loop_read_now(r->in->file, read->buf + (size_t)i * STORE_BLOCK, STORE_BLOCK,
                                 (read->first + i) * STORE_BLOCK);
-        journal_overlay(r->in->journal, read->first + i, 1, read->buf + (size_t)i * STORE_BLOCK);
+        logdev_overlay(r->in->logdev, read->first + i, 1, read->buf + (size_t)i * STORE_BLOCK);
         verify_block(r, read, i, got == STORE_BLOCK ? 0 : got < 0 ? (int)got : -EIO);
     }
 }

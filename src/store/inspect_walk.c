@@ -189,7 +189,7 @@ int inspect_block(struct inspect *in, const struct store_id *id, const struct la
         len = loop_read_now(in->file, buf, STORE_BLOCK, slot * STORE_BLOCK);
     if (len != STORE_BLOCK)
         return len < 0 ? (int)len : -EIO;
-    journal_overlay(in->journal, slot, 1, buf);
+    logdev_overlay(in->logdev, slot, 1, buf);
     return crc32c_block(id->image, id->object, block, buf, STORE_BLOCK) == l->crcs[block]
                ? 0
                : -EBADMSG;

@@ -23,7 +23,7 @@
 #include "base/pool.h"
 #include "store/slab.h"
 #include "store/format.h"
-#include "store/journal.h"
+#include "store/logdev.h"
 #include "store/map.h"
 
 enum {
@@ -74,8 +74,10 @@ struct object {
     struct map *map;
     uint32_t by_id;              /* the next of the same bucket */
     uint32_t age_prev, age_next; /* store.age: by its newest full record that is composed */
-    uint32_t pg : 24;            /* in store.pgs_by_index */
-    uint32_t shard : 8;
+    uint32_t pg : 19;            /* in store.pgs_by_index */
+    uint32_t shard : 5;
+    uint32_t
+        ring_more : 8; /* while it has no work: by how many work.ring_blocks and next_blocks exceed `blocks` */
     uint32_t pg_place;   /* in the PG's places */
     uint32_t full_place; /* where in the ring its newest full record begins that is composed */
     uint32_t work;
@@ -90,6 +92,8 @@ struct object {
 };
 
 static_assert(sizeof(struct object) == 64, "published in README.md");
+
+enum { PG_INDEX_MAX = (1 << 19) - 1 }; /* four times the PGs of the largest cluster */
 
 #define FULL_NOWHERE UINT32_MAX
 
@@ -284,7 +288,7 @@ struct store {
     struct store_open *open; /* until it is answered */
     struct recovery *recovery;
     struct loop_file *file;
-    struct journal *journal; /* NULL: there is no log device */
+    struct logdev *logdev; /* NULL: there is no log device */
     struct loop_file_info info;
     enum store_sync sync;
     struct superblock super;

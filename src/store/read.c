@@ -138,11 +138,11 @@ static void read_step(struct task *task)
 }
 
 /* True: the disk may not have this block yet, and it is taken from memory. */
-static bool read_from_journal(struct store_read *r, uint32_t i)
+static bool read_from_logdev(struct store_read *r, uint32_t i)
 {
-    const struct journal *j = r->store->journal;
+    const struct logdev *j = r->store->logdev;
     const uint8_t *block =
-        j != NULL && r->state != READ_ASKING ? journal_find(j, r->slots[i]) : NULL;
+        j != NULL && r->state != READ_ASKING ? logdev_find(j, r->slots[i]) : NULL;
 
     if (block != NULL)
         memcpy((uint8_t *)r->buf + (size_t)i * STORE_BLOCK, block, STORE_BLOCK);
@@ -157,12 +157,12 @@ static void read_submit(struct store_read *r)
 
     while (r->next < blocks) {
         uint32_t i = r->next, run = 1;
-        if (!slot_is_real(r->slots[i]) || read_from_journal(r, i)) {
+        if (!slot_is_real(r->slots[i]) || read_from_logdev(r, i)) {
             r->next++;
             continue;
         }
         while (i + run < blocks && r->slots[i + run] == r->slots[i] + run &&
-               !read_from_journal(r, i + run))
+               !read_from_logdev(r, i + run))
             run++;
         struct transfer *t = transfer_get(s);
         if (t == NULL) {

@@ -10,7 +10,7 @@
 /*
  * The start of a store is a walk through these states:
  *
- *   OPEN --> SUPERS --> BOOT_FIRST --> BOOT_FIRST_FLUSH --> BOOT_REST --> BOOT_REST_FLUSH
+ *   OPEN --> SUPERS --> [LOGDEV] --> BOOT_FIRST --> BOOT_FIRST_FLUSH --> BOOT_REST --> BOOT_REST_FLUSH
  *                      reads the copies of the superblock, raises the boot number in one of them,
  *                      makes that durable, then writes the others: whenever a crash comes, one copy
  *                      is whole. The last flush is also the one that S3 asks for.
@@ -35,6 +35,7 @@
 enum recovery_state {
     RECOVER_OPEN,
     RECOVER_SUPERS,
+    RECOVER_LOGDEV,
     RECOVER_RENEW,
     RECOVER_BOOT_FIRST,
     RECOVER_BOOT_FIRST_FLUSH,
@@ -82,6 +83,7 @@ struct recovery {
     uint8_t *buf;    /* BUF_BLOCKS: superblocks, ring, start block */
     uint8_t *verify; /* VERIFY_BLOCKS: slots */
 
+    uint32_t copy_found;
     uint32_t copies, copy_first; /* BOOT_FIRST: of so many copies, this one */
     struct scan scan;
     uint32_t scans;       /* SCAN: so many came to nothing */
@@ -302,42 +304,60 @@ static void recover_raise_boot(struct recovery *r, uint32_t copy)
     recover_write_super(r, r->copy_first);
 }
 
-/* The rest of a start knows nothing of a log device: the disk gets all that it holds first. This blocks the
- * loop. False: the store is refused, and r is gone. */
-static bool recover_journal(struct recovery *r)
+/* ---- A log device. The rest of a start knows nothing of it: the disk gets all that it holds first. ---- */
+
+static void recover_refuse_logdev(struct recovery *r, int result, const char *why)
+{
+    char error[sizeof(r->s->open->error) + STORE_LOGDEV_PATH_MAX];
+
+    snprintf(error, sizeof(error), "%s (%s)", why, r->s->super.logdev);
+    recover_fail(r, result, error);
+}
+
+/* What follows blocks the loop. So first the device is to show that it answers. */
+static void recover_open_logdev(struct recovery *r)
 {
     struct store *s = r->s;
-    char error[sizeof(s->open->error) + STORE_JOURNAL_PATH_MAX];
     const char *why;
-    int result;
+    const int result = logdev_open(s->loop, &s->super, s->super.logdev, true, &s->logdev, &why);
 
-    if (s->super.journal_nonce == 0 || super_refuse(s, &result) != NULL)
-        return true;
-    result = journal_load(s->loop, &s->super, s->super.journal, true, &s->journal, &why);
+    if (result < 0) {
+        recover_refuse_logdev(r, result, why);
+        return;
+    }
+    r->state = RECOVER_LOGDEV;
+    loop_read(s->loop, &recover_io(r, INT64_MIN)->op, s->logdev->file, r->buf, STORE_BLOCK, 0);
+}
+
+static void recover_logdev(struct recovery *r)
+{
+    struct store *s = r->s;
+    const char *why;
+    int result = logdev_load(s->logdev, &why);
+
     if (result == 0) {
         why = "cannot be brought up to date from its log device";
-        result = journal_replay(s->journal, s->file);
-    }
-    if (result < 0) {
-        snprintf(error, sizeof(error), "%s (%s)", why, s->super.journal);
-        recover_fail(r, result, error);
-        return false;
+        result = logdev_replay(s->logdev, s->file);
     }
     s->sync = SYNC_NONE;
-    return true;
+    if (result < 0)
+        recover_refuse_logdev(r, result, why);
+    else
+        recover_raise_boot(r, r->copy_found);
 }
 
 static void recover_supers(struct recovery *r)
 {
-    uint32_t copy;
-    int result = scan_supers(r->buf, &r->s->super, &copy);
+    int result = scan_supers(r->buf, &r->s->super, &r->copy_found);
 
     if (result < 0)
         recover_fail(r, result,
                      result == -ENOTSUP ? "was written by a newer version"
                                         : "holds no Skerry store");
-    else if (recover_journal(r))
-        recover_raise_boot(r, copy);
+    else if (r->s->super.logdev_nonce != 0 && super_refuse(r->s, &result) == NULL)
+        recover_open_logdev(r);
+    else
+        recover_raise_boot(r, r->copy_found);
 }
 
 static void recover_other_supers(struct recovery *r)
@@ -430,6 +450,10 @@ static uint64_t recover_scan_last(const struct recovery *r)
 /* The device is ours, and its superblock says how it is laid out. */
 static void recover_read_log(struct recovery *r)
 {
+    if (r->s->logdev != NULL && logdev_begin(r->s->logdev) < 0) {
+        recover_refuse_logdev(r, -ENODEV, "has a log device that cannot be written to");
+        return;
+    }
     store_limits(r->s);
     index_size(r->s);
     if (scan_init(&r->scan, &r->s->super) < 0) {
@@ -709,6 +733,9 @@ static void recover_check(const struct recovery *r)
     case RECOVER_SUPERS:
         check(r->renew == NULL && s->super.boot == 0);
         break;
+    case RECOVER_LOGDEV:
+        check(r->renew == NULL && s->logdev != NULL);
+        break;
     case RECOVER_RENEW:
         check(r->renew != NULL);
         break;
@@ -755,6 +782,9 @@ static void recover_step(struct task *task)
         break;
     case RECOVER_SUPERS:
         recover_supers(r);
+        break;
+    case RECOVER_LOGDEV:
+        recover_logdev(r);
         break;
     case RECOVER_RENEW:
         recover_raise_boot(r, 0); /* all are whole since the start */

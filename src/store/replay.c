@@ -468,7 +468,7 @@ int replay_apply(struct replay *r, bool matches)
         return 0;
     }
     struct object *o = object_get(s, &r->head.id, r->head.pg);
-    o->shard = r->head.shard;
+    o->shard = r->head.shard & 0x1fu;
     object_work_make(s, o);
     switch (r->head.kind) {
     case RECORD_FULL:

@@ -138,8 +138,8 @@ static void batch_write(struct batch *b, struct loop_op *op, uint32_t from, uint
     struct store *s = b->store;
     const struct iovec iov = {b->buf + (size_t)from * STORE_BLOCK, (size_t)count * STORE_BLOCK};
 
-    if (s->journal != NULL)
-        journal_write(s->journal, op, &iov, 1, slot);
+    if (s->logdev != NULL)
+        logdev_write(s->logdev, op, &iov, 1, slot);
     else if (b->fua)
         loop_write_durable(s->loop, op, s->file, iov.iov_base, iov.iov_len, slot * STORE_BLOCK);
     else

@@ -57,7 +57,7 @@ void store_limits(struct store *s)
     uint64_t turnover;
 
     slots_init(&s->slots, sb->blocks);
-    s->slots.has_arm = sb->journal_nonce != 0;
+    s->slots.has_arm = sb->logdev_nonce != 0;
     for (uint32_t i = 0; i < SUPER_COPIES; i++)
         slots_mark(&s->slots, superblock_place(sb->blocks, i), true);
     for (uint64_t i = 0; i < sb->ring_blocks; i++)
@@ -150,7 +150,9 @@ int store_format_file(struct loop *loop, struct loop_file *file, const struct st
         .blocks = f->size / STORE_BLOCK,
         .ring_first = 1,
         .nonce = loop_random_u64(loop),
+        .logdev_nonce = f->logdev_nonce,
     };
+    memcpy(sb.logdev, f->logdev, sizeof(sb.logdev));
     memcpy(sb.cluster, f->cluster, sizeof(sb.cluster));
     memcpy(sb.uuid, f->uuid, sizeof(sb.uuid));
     sb.ring_blocks = f->ring_blocks != 0 ? f->ring_blocks : ring_size(sb.blocks, sb.object_size);
@@ -182,9 +184,9 @@ int store_probe(struct loop_file *file, struct store_format *out)
         .size = sb.blocks * STORE_BLOCK,
         .object_size = sb.object_size,
         .boots = sb.boot,
-        .journal_nonce = sb.journal_nonce,
+        .logdev_nonce = sb.logdev_nonce,
     };
-    memcpy(out->journal, sb.journal, sizeof(out->journal));
+    memcpy(out->logdev, sb.logdev, sizeof(out->logdev));
     memcpy(out->cluster, sb.cluster, sizeof(out->cluster));
     memcpy(out->uuid, sb.uuid, sizeof(out->uuid));
     return 0;
@@ -192,19 +194,22 @@ int store_probe(struct loop_file *file, struct store_format *out)
 
 /* ---- A log device comes or goes ---- */
 
-/* As by a start: the higher boot number counts, and one copy is written at a time. */
+/* As by a start: the higher boot number counts, one copy is written at a time, and last the one that was read. */
 static int super_rewrite(struct loop_file *file, struct superblock *sb)
 {
     const uint64_t blocks = loop_file_size(file) / STORE_BLOCK;
+    const uint32_t copies = SUPER_COPIES + (blocks > sb->blocks);
+    const uint32_t found = sb->copy == SUPER_COPIES - 1 ? copies - 1 : sb->copy;
     uint8_t *block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
     int result = sb->blocks > blocks || sb->boot == UINT32_MAX ? -EINVAL : 0;
 
     sb->boot++;
-    for (uint32_t i = SUPER_COPIES + (blocks > sb->blocks); i-- > 0 && result == 0;) {
-        sb->copy = i < SUPER_COPIES ? i : SUPER_COPIES - 1;
+    for (uint32_t k = 1; k <= copies && result == 0; k++) {
+        const bool at_new_end = (found + k) % copies == SUPER_COPIES;
+        sb->copy = at_new_end ? SUPER_COPIES - 1 : (found + k) % copies;
         superblock_encode(sb, block);
-        result = format_write(file, block,
-                              superblock_place(i < SUPER_COPIES ? sb->blocks : blocks, sb->copy));
+        result =
+            format_write(file, block, superblock_place(at_new_end ? blocks : sb->blocks, sb->copy));
         if (result == 0)
             result = loop_flush_now(file);
     }
@@ -212,51 +217,61 @@ static int super_rewrite(struct loop_file *file, struct superblock *sb)
     return result;
 }
 
-int store_attach_journal(struct loop *loop, struct loop_file *file, const char *path,
-                         struct loop_file *journal, uint32_t blocks)
+int store_format_logdev(struct loop *loop, struct loop_file *logdev, const char *path,
+                        uint32_t blocks, struct store_format *f)
 {
-    struct superblock sb;
-    int result = super_find(file, &sb);
+    const struct superblock sb = {.logdev_nonce = loop_random_u64(loop) | 1, .boot = f->boots};
 
-    if (result < 0)
-        return result;
-    if (sb.journal_nonce != 0 || !str_copy(sb.journal, sizeof(sb.journal), path))
-        return -EINVAL;
-    sb.journal_nonce = loop_random_u64(loop) | 1;
-    result = journal_format(loop, &sb, journal, blocks - JOURNAL_CHECKPOINTS);
-    return result < 0 ? result : super_rewrite(file, &sb);
+    f->logdev_nonce = sb.logdev_nonce;
+    if (!str_copy(f->logdev, sizeof(f->logdev), path))
+        return -ENAMETOOLONG;
+    return logdev_format(loop, &sb, logdev, blocks - LOGDEV_CHECKPOINTS);
 }
 
-int store_detach_journal(struct loop *loop, struct loop_file *file, const char *path,
-                         const char **why)
+int store_attach_logdev(struct loop_file *file, const struct store_format *f)
 {
     struct superblock sb;
-    struct journal *j;
+    const int result = super_find(file, &sb);
+
+    if (result < 0 || sb.logdev_nonce != 0)
+        return result < 0 ? result : -EEXIST;
+    sb.logdev_nonce = f->logdev_nonce;
+    memcpy(sb.logdev, f->logdev, sizeof(sb.logdev));
+    return super_rewrite(file, &sb);
+}
+
+int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *path,
+                        const char **why)
+{
+    struct superblock sb;
+    struct logdev *j;
     int result = super_find(file, &sb);
 
     *why = "holds no Skerry store";
-    if (result < 0 || sb.journal_nonce == 0)
+    if (result < 0 || sb.logdev_nonce == 0)
         return result;
-    result = journal_load(loop, &sb, path, true, &j, why);
-    if (result < 0)
-        return result;
-    *why = "cannot be brought up to date from its log device";
-    result = journal_replay(j, file);
-    journal_close(j);
-    sb.journal_nonce = 0;
-    sb.journal[0] = '\0';
+    result = logdev_open(loop, &sb, path, true, &j, why);
+    if (result == 0)
+        result = logdev_load(j, why);
+    if (result == 0) {
+        *why = "cannot be brought up to date from its log device";
+        result = logdev_replay(j, file);
+    }
+    logdev_close(j);
+    sb.logdev_nonce = 0;
+    sb.logdev[0] = '\0';
     return result < 0 ? result : super_rewrite(file, &sb);
 }
 
-bool store_owns_journal(const struct store_format *of, struct loop_file *journal)
+bool store_owns_logdev(const struct store_format *of, struct loop_file *logdev)
 {
-    const struct superblock sb = {.journal_nonce = of->journal_nonce};
-    struct journal j = {.super = &sb};
+    const struct superblock sb = {.logdev_nonce = of->logdev_nonce};
+    struct logdev j = {.super = &sb};
     uint8_t *block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
 
-    for (uint64_t i = 0; i < JOURNAL_CHECKPOINTS; i++) {
-        if (loop_read_now(journal, block, STORE_BLOCK, i * STORE_BLOCK) == STORE_BLOCK)
-            journal_take_checkpoint(&j, block);
+    for (uint64_t i = 0; i < LOGDEV_CHECKPOINTS; i++) {
+        if (loop_read_now(logdev, block, STORE_BLOCK, i * STORE_BLOCK) == STORE_BLOCK)
+            logdev_take_checkpoint(&j, block);
     }
     free(block);
     return j.checkpoints > 0;
@@ -378,8 +393,8 @@ void store_opened(struct store *s, int result, const char *error)
     if (result == 0) {
         o->drops = s->drops;
         o->drops_count = s->drops_count;
-        if (s->journal != NULL)
-            journal_serve(s->journal, s);
+        if (s->logdev != NULL)
+            logdev_serve(s->logdev, s);
         scrub_start(s);
         discard_start(s);
         store_wake(s); /* what the last block could not say is said when it stays quiet */
@@ -393,6 +408,8 @@ void store_opened(struct store *s, int result, const char *error)
 void store_renewed(struct store *s, struct store_renew *n, int result)
 {
     recovery_free(s);
+    if (result == 0 && s->logdev != NULL)
+        s->logdev->boot = s->super.boot;
     n->result = result;
     n->incarnation = s->super.boot;
     n->done(n);
@@ -402,7 +419,7 @@ bool store_is_quiet(const struct store *s)
 {
     return s->recovery == NULL && s->device_ops == 0 && !discard_is_busy(s) &&
            list_empty(&s->reads) && list_empty(&s->writes) && list_empty(&s->deferred) &&
-           list_empty(&s->finished) && (s->journal == NULL || journal_is_quiet(s->journal));
+           list_empty(&s->finished) && (s->logdev == NULL || logdev_is_quiet(s->logdev));
 }
 
 void store_close(struct store *s)
@@ -419,7 +436,7 @@ void store_close(struct store *s)
     ring_deinit(s);
     pool_deinit(&s->transfers_pool);
     pool_deinit(&s->rooms_pool);
-    journal_close(s->journal);
+    logdev_close(s->logdev);
     if (s->file != NULL)
         loop_file_close(s->file);
     free(s);

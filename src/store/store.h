@@ -35,7 +35,8 @@ enum {
     STORE_BLOCK = 4096,
     STORE_OBJECT_MAX = 1 << 20,
     STORE_BLOCKS_MAX = STORE_OBJECT_MAX / STORE_BLOCK, /* 256 */
-    STORE_WRITES_MAX = 1024,                           /* in flight; more wait inside, in order */
+    STORE_SHARD_MAX = 31,
+    STORE_WRITES_MAX = 1024, /* in flight; more wait inside, in order */
 };
 
 struct store_id {
@@ -47,9 +48,9 @@ struct store_id {
 
 enum {
     STORE_SIZE_MIN = 64 << 20,
-    STORE_LOG_BLOCKS_MIN = 256,   /* below, it would not hold a long record, copies and reserve */
-    STORE_JOURNAL_BLOCKS = 32768, /* of a log device; as much memory is taken */
-    STORE_JOURNAL_PATH_MAX = 256,
+    STORE_LOG_BLOCKS_MIN = 256,  /* below, it would not hold a long record, copies and reserve */
+    STORE_LOGDEV_BLOCKS = 32768, /* of a log device; as much memory is taken */
+    STORE_LOGDEV_PATH_MAX = 256,
 };
 
 struct store_format {
@@ -62,8 +63,8 @@ struct store_format {
         ring_blocks; /* of the log ring; 0: what fits the size. More lets more objects be smaller
                         than `object_size` (README.md); STORE_LOG_BLOCKS_MIN to a quarter */
     uint32_t boots;  /* only of store_probe(): how often it was started */
-    char journal[STORE_JOURNAL_PATH_MAX]; /* … where its log device is; empty: it has none */
-    uint64_t journal_nonce;
+    char logdev[STORE_LOGDEV_PATH_MAX]; /* where its log device is; empty: it has none */
+    uint64_t logdev_nonce;
 };
 
 /* Blocks. Writes the superblocks and an empty ring; creates the file, or grows it to `size`.
@@ -79,15 +80,16 @@ int store_format_file(struct loop *loop, struct loop_file *file, const struct st
  * -ENOTSUP: a newer version created it. */
 int store_probe(struct loop_file *file, struct store_format *out);
 
-/*
- * A log device (journal.h) comes to a store that has none, or leaves it. Both block, and a crash leaves the
- * store whole, with it or without. `blocks` of `journal` are used. `path`: where it is now.
- */
-int store_attach_journal(struct loop *loop, struct loop_file *file, const char *path,
-                         struct loop_file *journal, uint32_t blocks);
-int store_detach_journal(struct loop *loop, struct loop_file *file, const char *path,
-                         const char **why);
-bool store_owns_journal(const struct store_format *of, struct loop_file *journal);
+/* Blocks. Makes an empty log device (logdev.h) of `blocks`, and names it in `f`, for a store that is formatted
+ * then, or gets it by store_attach_logdev(). */
+int store_format_logdev(struct loop *loop, struct loop_file *logdev, const char *path,
+                        uint32_t blocks, struct store_format *f);
+/* A log device comes to a store that has none, or leaves it from `path`. Both block, and a crash leaves the
+ * store whole, with it or without. */
+int store_attach_logdev(struct loop_file *file, const struct store_format *f);
+int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *path,
+                        const char **why);
+bool store_owns_logdev(const struct store_format *of, struct loop_file *logdev);
 
 /* Is the space of free blocks given back to the device or file system, in the background? */
 enum store_discard {

@@ -23,7 +23,10 @@ void device_answered(struct store *s)
 
 uint64_t store_unanswered_ns(const struct store *s)
 {
-    return s->device_ops > 0 ? loop_now(s->loop) - s->answered_ns : 0;
+    const uint64_t own = s->device_ops > 0 ? loop_now(s->loop) - s->answered_ns : 0;
+    const uint64_t of_logdev = s->logdev != NULL ? logdev_unanswered_ns(s->logdev) : 0;
+
+    return own > of_logdev ? own : of_logdev; /* one device must not hide the other */
 }
 
 struct transfer *transfer_get(struct store *s)

@@ -530,7 +530,7 @@ static void write_change_object(struct store *s, struct store_write *w, struct o
     if (w->kind == STORE_REPLACE)
         write_rollback(s, w, o, x);
     if (w->kind == STORE_REPLACE || w->kind == STORE_PREPARE)
-        o->shard = w->shard;
+        o->shard = w->shard & 0x1fu;
     if (write_is_step(w))
         write_step(s, w, o, x);
     else if (w->kind != STORE_DEDUP)
@@ -587,8 +587,8 @@ void writes_submit(struct store *s)
             ;
         s->counters.data_transfers_total++;
         loop_op_init(&t->op, transfer_write_done);
-        if (s->journal != NULL)
-            journal_write(s->journal, &t->op, t->parts, (int)t->writes_count, first);
+        if (s->logdev != NULL)
+            logdev_write(s->logdev, &t->op, t->parts, (int)t->writes_count, first);
         else if (w->fua)
             loop_write_durable(s->loop, &t->op, s->file, t->parts[0].iov_base, t->parts[0].iov_len,
                                first * STORE_BLOCK);
@@ -671,6 +671,7 @@ static void write_check(const struct store_write *w)
     }
     check(w->kind != STORE_PREPARE || !w->deleted || w->len == 0);
     check(w->kind != STORE_PREPARE || !w->covers || w->shard != 0);
+    check(w->shard <= STORE_SHARD_MAX);
     check(!write_is_step(w) || w->version > 0);
     check(w->kind != STORE_REPLACE || !w->deleted || w->blocks == 0);
 }

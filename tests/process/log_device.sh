@@ -36,7 +36,7 @@ until_true 20 cli status || fail "no node"
 
 echo letter >"$dir/letter"
 refused 1 "cannot use the log device" "${ask[@]}" disk add "$dir/d1" --size 512M --log "$dir/nowhere"
-refused 6 "is not empty" "${ask[@]}" disk add "$dir/d1" --size 512M --log "$dir/letter"
+refused 6 "is not empty" "${ask[@]}" disk add "$dir/d1" --size 512M --log "$dir/letter" --yes
 { [ "$(cat "$dir/letter")" = letter ] && [ ! -e "$dir/d1" ]; } || fail "a refusal has changed something"
 until_true 20 cli disk add "$dir/d1" --size 512M --log "$dir/ssd" || fail "disk add"
 log1=$(echo "$dir"/ssd/*)
@@ -70,12 +70,23 @@ write_and_kill 2
 
 mv "$log1" "$dir/moved"
 "$skerry" store set-log "$dir/d1" "$dir/moved" >/dev/null
-"$skerry" store set-log "$dir/d2" "$dir/other" | grep -q "is not needed any more" || fail "set-log"
+"$skerry" store set-log "$dir/d2" "$dir/other" | grep -q "does not need" || fail "set-log"
 rm "$dir"/ssd/*
 start
 same "with other log devices"
 write_and_kill 3
+cp "$dir/d1" "$dir/copy" # what is done to a copy takes nothing from the disk
+"$skerry" store set-log "$dir/copy" none >/dev/null
 "$skerry" -o json store set-log "$dir/d1" none | jq -e '.log == null' >/dev/null || fail "set-log none"
 rm "$dir/moved"
 start
 same "without a log device"
+
+# ---- It dies while the node is off: its disk becomes a new one ----
+
+stop
+rm "$dir"/other/*
+start
+until_true 30 grep -q "log device that is not there ($dir/other" "$dir/n1.log" || fail "the node does not say what is missing"
+cli -o json disk add "$dir/d2" --log "$dir/ssd" --yes | jq -e '.returned == false and .log != null' >/dev/null ||
+    fail "the disk cannot be used anew"

@@ -110,7 +110,8 @@ static int super_huge(uint64_t ring_blocks)
 static void a_superblock_keeps_every_rule(void **state)
 {
     (void)state;
-    assert_int_equal(super_with(8, 3, false), -ENOTSUP);
+    assert_int_equal(super_with(8, 3, false), -EINVAL); /* it names no log device */
+    assert_int_equal(super_with(8, 4, false), -ENOTSUP);
     assert_int_equal(super_with(8, 1, false), -EINVAL);
     assert_int_equal(super_with(12, 3, false), -EINVAL);
     assert_int_equal(super_with(52, 0, false), -EINVAL);

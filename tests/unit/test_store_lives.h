@@ -751,9 +751,10 @@ static inline void life_check_books(struct life *l)
         const struct work *x = object_work(s, o);
         live += object_bytes(s, o);
         ring += x != NULL ? x->bytes_ring
-                : o->gone ? 0
-                          : OBJECT_BYTES + (uint32_t)o->blocks * OBJECT_BLOCK_BYTES +
-                                (uint32_t)o->ring_dedups * RECORD_DEDUP;
+                : o->gone
+                    ? 0
+                    : OBJECT_BYTES + (uint32_t)(o->blocks + o->ring_more) * OBJECT_BLOCK_BYTES +
+                          (uint32_t)o->ring_dedups * RECORD_DEDUP;
         slots += object_slots(o) + (x != NULL && x->prepared != NULL ? x->prepared->blocks : 0);
         dedups += x != NULL ? x->dedups_count : 0;
         objects += !o->gone && !o->trimmed && !o->deleted;
@@ -964,7 +965,7 @@ static inline void life_choose_disk(struct life *l, uint64_t seed)
         sim_disk_set_info(l->w.host, &info);
 }
 
-enum { LIVES_WITH_JOURNAL = 1 << 30 }; /* from this seed on, the store has a log device */
+enum { LIVES_WITH_LOGDEV = 1 << 30 }; /* from this seed on, the store has a log device */
 
 static inline void life_init(struct life *l, uint64_t seed, uint64_t mutants)
 {
@@ -999,8 +1000,8 @@ static inline void life_init(struct life *l, uint64_t seed, uint64_t mutants)
     if (seed % 8 == 5) /* so big that a start does not read all of it */
         l->ring = 2049 + prng_below(l->p, 1000);
     world_shrink_ring(&l->w, l->ring);
-    if (seed >= LIVES_WITH_JOURNAL)
-        world_attach_journal(&l->w, 66 + (uint32_t)prng_below(l->p, seed % 3 == 0 ? 2000 : 300));
+    if (seed >= LIVES_WITH_LOGDEV)
+        world_attach_logdev(&l->w, 66 + (uint32_t)prng_below(l->p, seed % 3 == 0 ? 2000 : 300));
 }
 
 static inline void life_deinit(struct life *l)

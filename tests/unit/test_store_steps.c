@@ -790,12 +790,28 @@ static void what_is_read_is_of_the_version_that_comes_with_it(void **state)
     world_deinit(&w);
 }
 
+static void what_is_committed_costs_no_more_memory_than_what_is_written(void **state)
+{
+    struct world w;
+    (void)state;
+
+    begin(&w, 31);
+    struct op *op = op_new(&w);
+    op_prepare_step(op, 20, 1, 2, 200);
+    assert_int_equal(op_run(op), 0);
+    op_free(op);
+    assert_int_equal(step(&w, STORE_COMMIT, 20), 0);
+    assert_null(object_work(w.store, object_find(w.store, &(struct store_id){1, OBJECT})));
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_prepared_version_lies_beside_what_is_until_it_is_committed),
         cmocka_unit_test(a_rollback_leaves_what_was_and_its_slots),
         cmocka_unit_test(holes_may_be_prepared),
+        cmocka_unit_test(what_is_committed_costs_no_more_memory_than_what_is_written),
         cmocka_unit_test(a_shard_shows_its_newest_version_and_keeps_its_position),
         cmocka_unit_test(a_version_alone_may_be_prepared),
         cmocka_unit_test(a_delete_may_be_prepared),

@@ -17,8 +17,8 @@
 #include "io/sim/sim.h"
 #include "store/internal.h"
 
-#define WORLD_PATH    "osd"
-#define WORLD_JOURNAL "journal"
+#define WORLD_PATH   "osd"
+#define WORLD_LOGDEV "logdev"
 
 enum {
     WORLD_SIZE = 64 << 20,
@@ -101,17 +101,19 @@ static inline void world_shrink_ring(struct world *w, uint64_t ring_blocks)
 }
 
 /* Of a store that is not open. */
-static inline void world_attach_journal(struct world *w, uint32_t blocks)
+static inline void world_attach_logdev(struct world *w, uint32_t blocks)
 {
-    struct loop_file *file, *journal;
+    struct loop_file *file, *logdev;
 
     assert_int_equal(loop_file_open(w->loop, WORLD_PATH, LOOP_FILE_WRITE, &file), 0);
     assert_int_equal(
-        loop_file_open(w->loop, WORLD_JOURNAL, LOOP_FILE_WRITE | LOOP_FILE_CREATE, &journal), 0);
-    assert_int_equal(loop_file_resize(journal, (uint64_t)blocks * STORE_BLOCK, false), 0);
+        loop_file_open(w->loop, WORLD_LOGDEV, LOOP_FILE_WRITE | LOOP_FILE_CREATE, &logdev), 0);
+    assert_int_equal(loop_file_resize(logdev, (uint64_t)blocks * STORE_BLOCK, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);
-    assert_int_equal(store_attach_journal(w->loop, file, WORLD_JOURNAL, journal, blocks), 0);
-    loop_file_close(journal);
+    struct store_format f = {.boots = 0};
+    assert_int_equal(store_format_logdev(w->loop, logdev, WORLD_LOGDEV, blocks, &f), 0);
+    assert_int_equal(store_attach_logdev(file, &f), 0);
+    loop_file_close(logdev);
     loop_file_close(file);
 }
 

@@ -1,11 +1,11 @@
-#include "store/journal.h"
+#include "store/logdev.h"
 
 #include <errno.h>
 
 #include "store/internal.h"
 
 /*
- * The journal of a store that serves. Writes are appended as room allows. Beside that go the rounds:
+ * The log device of a store that serves. Writes are appended as room allows. Beside that go the rounds:
  *
  *   NONE --much has come, or some has waited--> WRITING --> FLUSHING --> CHECKPOINT --> NONE
  *
@@ -19,9 +19,9 @@ enum {
     ROUND_AFTER_MS = 1000, /* … or after so long */
 };
 
-static_assert((int)JOURNAL_WRITES_MAX >= STORE_TRANSFERS_MAX + 2 * STORE_BATCHES, "all may wait");
+static_assert((int)LOGDEV_WRITES_MAX >= STORE_TRANSFERS_MAX + 2 * STORE_BATCHES, "all may wait");
 
-static void journal_came(struct journal *j, int64_t result, const char *what)
+static void logdev_came(struct logdev *j, int64_t result, const char *what)
 {
     if (result < 0) {
         j->has_failed = true;
@@ -30,20 +30,27 @@ static void journal_came(struct journal *j, int64_t result, const char *what)
     loop_wake(j->loop, &j->task);
 }
 
-/* ---- Appending ---- */
-
-static struct journal_write *write_at(const struct journal *j, uint64_t number)
+/* What was answered is durable whatever has become of this write. So the disk may serve again when the
+ * device is back, or has room. */
+static void logdev_came_from_log(struct logdev *j, int64_t result)
 {
-    return &j->writes[number % JOURNAL_WRITES_MAX];
+    logdev_came(j, result >= 0 || result == -ENOSPC ? result : -ENODEV, "write to the log device");
 }
 
-void journal_write(struct journal *j, struct loop_op *op, const struct iovec *iov, int iov_count,
-                   uint64_t slot)
-{
-    check(j->writes_end - j->writes_first < JOURNAL_WRITES_MAX);
-    struct journal_write *w = write_at(j, j->writes_end++);
+/* ---- Appending ---- */
 
-    *w = (struct journal_write){.op = op, .iov = iov, .only = iov[0], .slot = slot};
+static struct logdev_write *write_at(const struct logdev *j, uint64_t number)
+{
+    return &j->writes[number % LOGDEV_WRITES_MAX];
+}
+
+void logdev_write(struct logdev *j, struct loop_op *op, const struct iovec *iov, int iov_count,
+                  uint64_t slot)
+{
+    check(j->writes_end - j->writes_first < LOGDEV_WRITES_MAX);
+    struct logdev_write *w = write_at(j, j->writes_end++);
+
+    *w = (struct logdev_write){.op = op, .iov = iov, .only = iov[0], .slot = slot};
     if (iov_count == 1)
         w->iov = &w->only;
     for (int i = 0; i < iov_count; i++)
@@ -51,12 +58,12 @@ void journal_write(struct journal *j, struct loop_op *op, const struct iovec *io
     loop_wake(j->loop, &j->task);
 }
 
-static void append_block(struct journal *j, uint64_t number)
+static void append_block(struct logdev *j, uint64_t number)
 {
-    struct journal_write *w = write_at(j, j->writes_uncopied);
+    struct logdev_write *w = write_at(j, j->writes_uncopied);
 
-    memcpy(journal_at(j, number), (const uint8_t *)w->iov->iov_base + w->iov_at, STORE_BLOCK);
-    journal_note(j, number, w->slot + w->copied);
+    memcpy(logdev_at(j, number), (const uint8_t *)w->iov->iov_base + w->iov_at, STORE_BLOCK);
+    logdev_note(j, number, w->slot + w->copied);
     w->iov_at += STORE_BLOCK;
     if (w->iov_at == w->iov->iov_len) {
         w->iov++;
@@ -65,26 +72,25 @@ static void append_block(struct journal *j, uint64_t number)
     j->writes_uncopied += ++w->copied == w->blocks;
 }
 
-static void append_entry(struct journal *j, uint64_t end)
+static void append_entry(struct logdev *j, uint64_t end)
 {
     uint32_t count = 0;
 
-    journal_note(j, j->head, 0);
-    while (count < JOURNAL_ENTRY_BLOCKS && j->head + 1 + count < end &&
+    logdev_note(j, j->head, 0);
+    while (count < LOGDEV_ENTRY_BLOCKS && j->head + 1 + count < end &&
            j->writes_uncopied < j->writes_end)
         append_block(j, j->head + 1 + count++);
-    journal_seal(j, count);
+    logdev_seal(j, count);
 }
 
-/* Of a flush that failed, nobody knows what it has lost. */
 static void append_on_written(struct loop_op *op)
 {
-    struct journal *j = container_of(op, struct journal, append_op);
+    struct logdev *j = container_of(op, struct logdev, append_op);
 
     j->appends = false;
     if (op->result >= 0)
         j->durable = j->head;
-    journal_came(j, op->result < 0 ? -EIO : 0, "write to the log device");
+    logdev_came_from_log(j, op->result);
 }
 
 static uint64_t least_of(uint64_t a, uint64_t b)
@@ -92,7 +98,7 @@ static uint64_t least_of(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-static void append_more(struct journal *j)
+static void append_more(struct logdev *j)
 {
     const uint64_t begin = j->head, ring_end = begin - begin % j->size + j->size;
     const uint64_t end = least_of(least_of(ring_end, j->tail + j->size), begin + APPEND_BLOCKS);
@@ -102,18 +108,19 @@ static void append_more(struct journal *j)
     if (j->head == begin)
         return;
     j->appends = true;
+    j->append_ns = loop_now(j->loop);
     loop_op_init(&j->append_op, append_on_written);
-    loop_write_durable(j->loop, &j->append_op, j->file, journal_at(j, begin),
-                       (size_t)(j->head - begin) * STORE_BLOCK, journal_offset(j, begin));
+    loop_write_durable(j->loop, &j->append_op, j->file, logdev_at(j, begin),
+                       (size_t)(j->head - begin) * STORE_BLOCK, logdev_offset(j, begin));
 }
 
 /* No transfer is under way: what is copied is durable, or never will be. */
-static void append_answer(struct journal *j)
+static void append_answer(struct logdev *j)
 {
     if (j->has_failed)
         j->writes_uncopied = j->writes_end;
     while (j->writes_first < j->writes_uncopied) {
-        const struct journal_write *w = write_at(j, j->writes_first++);
+        const struct logdev_write *w = write_at(j, j->writes_first++);
         w->op->result = j->has_failed ? -EIO : (int64_t)w->blocks * STORE_BLOCK;
         w->op->done(w->op);
     }
@@ -123,49 +130,53 @@ static void append_answer(struct journal *j)
 
 static void round_on_run(struct loop_op *op)
 {
-    struct journal_run *run = container_of(op, struct journal_run, op);
-    struct journal *j = run->journal;
+    struct logdev_run *run = container_of(op, struct logdev_run, op);
+    struct logdev *j = run->logdev;
 
+    j->round_ns = loop_now(j->loop);
     j->runs_busy--;
     j->runs_blocks -= run->blocks;
     run->blocks = 0;
-    journal_came(j, op->result, "write of data");
+    logdev_came(j, op->result, "write of data");
 }
 
 static void round_on_durable(struct loop_op *op)
 {
-    struct journal *j = container_of(op, struct journal, round_op);
+    struct logdev *j = container_of(op, struct logdev, round_op);
 
     j->round_waits = false;
-    journal_came(j, op->result < 0 ? -EIO : 0,
-                 j->round == ROUND_FLUSHING ? "flush" : "write to the log device");
+    if (j->round == ROUND_FLUSHING) /* nobody knows what one that failed has lost */
+        logdev_came(j, op->result < 0 ? -EIO : 0, "flush");
+    else
+        logdev_came_from_log(j, op->result);
 }
 
 static void round_on_due(struct loop_timer *t)
 {
-    struct journal *j = container_of(t, struct journal, timer);
+    struct logdev *j = container_of(t, struct logdev, timer);
 
     j->is_due = true;
     loop_wake(j->loop, &j->task);
 }
 
-static struct loop_op *round_await(struct journal *j, enum journal_round state)
+static struct loop_op *round_await(struct logdev *j, enum logdev_round state)
 {
     j->round = state;
     j->round_waits = true;
+    j->round_ns = loop_now(j->loop);
     loop_op_init(&j->round_op, round_on_durable);
     return &j->round_op;
 }
 
-static void round_write_more(struct journal *j)
+static void round_write_more(struct logdev *j)
 {
-    for (struct journal_run *run = j->runs; run < j->runs + JOURNAL_RUNS; run++) {
+    for (struct logdev_run *run = j->runs; run < j->runs + LOGDEV_RUNS; run++) {
         if (run->blocks != 0 || j->items_next == j->items_count || j->runs_blocks >= RUNS_BLOCKS)
             continue;
-        const int count = journal_next_run(j, run);
+        const int count = logdev_next_run(j, run);
         j->runs_busy++;
         j->runs_blocks += run->blocks;
-        run->journal = j;
+        run->logdev = j;
         loop_op_init(&run->op, round_on_run);
         loop_writev(j->loop, &run->op, j->store->file, run->iov, count, run->slot * STORE_BLOCK);
     }
@@ -173,7 +184,7 @@ static void round_write_more(struct journal *j)
         loop_flush(j->loop, round_await(j, ROUND_FLUSHING), j->store->file);
 }
 
-static void round_begin_if_due(struct journal *j)
+static void round_begin_if_due(struct logdev *j)
 {
     if (j->durable == j->tail)
         return;
@@ -185,11 +196,12 @@ static void round_begin_if_due(struct journal *j)
     loop_timer_stop(j->loop, &j->timer);
     j->is_due = false;
     j->round = ROUND_WRITING;
-    journal_plan_round(j);
+    j->round_ns = loop_now(j->loop);
+    logdev_plan_round(j);
     round_write_more(j);
 }
 
-static void round_step(struct journal *j)
+static void round_step(struct logdev *j)
 {
     switch (j->round) {
     case ROUND_NONE:
@@ -200,10 +212,10 @@ static void round_step(struct journal *j)
         return;
     case ROUND_FLUSHING:
         loop_write_durable(j->loop, round_await(j, ROUND_CHECKPOINT), j->file, j->checkpoint,
-                           STORE_BLOCK, journal_encode_checkpoint(j, j->round_end));
+                           STORE_BLOCK, logdev_encode_checkpoint(j, j->round_end));
         return;
     case ROUND_CHECKPOINT:
-        journal_end_round(j);
+        logdev_end_round(j);
         j->round = ROUND_NONE;
         round_begin_if_due(j);
         return;
@@ -212,9 +224,9 @@ static void round_step(struct journal *j)
 
 /* ---- The step ---- */
 
-static void journal_step(struct task *task)
+static void logdev_step(struct task *task)
 {
-    struct journal *j = container_of(task, struct journal, task);
+    struct logdev *j = container_of(task, struct logdev, task);
 
     check(j->tail <= j->durable && j->durable <= j->head && j->head <= j->tail + j->size);
     if (!j->has_failed && !j->round_waits)
@@ -225,17 +237,24 @@ static void journal_step(struct task *task)
     append_more(j);
 }
 
-void journal_serve(struct journal *j, struct store *s)
+void logdev_serve(struct logdev *j, struct store *s)
 {
     j->store = s;
-    j->boot = s->super.boot;
-    j->writes = mem_zalloc(JOURNAL_WRITES_MAX * sizeof(*j->writes));
-    j->runs = mem_zalloc(JOURNAL_RUNS * sizeof(*j->runs));
-    task_init(&j->task, journal_step);
+    j->writes = mem_zalloc(LOGDEV_WRITES_MAX * sizeof(*j->writes));
+    j->runs = mem_zalloc(LOGDEV_RUNS * sizeof(*j->runs));
+    task_init(&j->task, logdev_step);
     loop_timer_init(&j->timer, round_on_due);
 }
 
-bool journal_is_quiet(const struct journal *j)
+uint64_t logdev_unanswered_ns(const struct logdev *j)
+{
+    const uint64_t now = loop_now(j->loop);
+
+    return now - least_of(j->appends ? j->append_ns : now,
+                          j->round_waits || j->runs_busy > 0 ? j->round_ns : now);
+}
+
+bool logdev_is_quiet(const struct logdev *j)
 {
     return !j->appends && !j->round_waits && j->runs_busy == 0;
 }

@@ -9,9 +9,9 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "io/sim/sim.h"
-#include "store/journal.h"
+#include "store/logdev.h"
 
-enum { BLOCKS = JOURNAL_CHECKPOINTS + JOURNAL_SIZE_MIN, DISK_BLOCKS = 200, TAKEN = 72 };
+enum { BLOCKS = LOGDEV_CHECKPOINTS + LOGDEV_SIZE_MIN, DISK_BLOCKS = 200, TAKEN = 72 };
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -34,17 +34,17 @@ static void put_heads(struct loop_file *file, const uint8_t *data, size_t size)
     uint32_t chain = 0;
 
     for (uint64_t at = 0; at < BLOCKS && size >= TAKEN; at++, data += TAKEN, size -= TAKEN) {
-        const uint32_t count = at < JOURNAL_CHECKPOINTS ? 0 : data[0] % 4;
+        const uint32_t count = at < LOGDEV_CHECKPOINTS ? 0 : data[0] % 4;
         memset(block, 0, sizeof(block));
-        memcpy(block, at < JOURNAL_CHECKPOINTS ? "SKERRYJC\1" : "SKERRYJE\1", 10);
-        put_u64(block + 16, at < JOURNAL_CHECKPOINTS ? 1 : at - JOURNAL_CHECKPOINTS);
+        memcpy(block, at < LOGDEV_CHECKPOINTS ? "SKERRYJC\1" : "SKERRYJE\1", 10);
+        put_u64(block + 16, at < LOGDEV_CHECKPOINTS ? 1 : at - LOGDEV_CHECKPOINTS);
         put_u32(block + 32, chain);
-        put_u32(block + 36, at < JOURNAL_CHECKPOINTS ? JOURNAL_SIZE_MIN : count);
+        put_u32(block + 36, at < LOGDEV_CHECKPOINTS ? LOGDEV_SIZE_MIN : count);
         put_u32(block + 40, crc32c(0, zeros, (size_t)count * STORE_BLOCK));
         for (size_t i = 1; i < TAKEN; i++)
             block[i] ^= data[i];
         put_u32(block + STORE_BLOCK - 4, crc32c(0, block, STORE_BLOCK - 4));
-        chain = at < JOURNAL_CHECKPOINTS ? 0 : get_u32(block + STORE_BLOCK - 4);
+        chain = at < LOGDEV_CHECKPOINTS ? 0 : get_u32(block + STORE_BLOCK - 4);
         loop_write_now(file, block, STORE_BLOCK, at * STORE_BLOCK);
         at += count;
     }
@@ -52,23 +52,23 @@ static void put_heads(struct loop_file *file, const uint8_t *data, size_t size)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const struct superblock super = {.blocks = DISK_BLOCKS, .journal_nonce = 1};
+    const struct superblock super = {.blocks = DISK_BLOCKS, .logdev_nonce = 1};
     struct sim *sim = sim_create(&(struct sim_config){.seed = 1});
     struct sim_host *host = sim_host_create(sim, 1);
     struct loop *loop = sim_loop_create(host);
     struct loop_file *disk = make_file(loop, "disk", DISK_BLOCKS);
-    struct loop_file *file = make_file(loop, "journal", BLOCKS);
-    struct journal *j = NULL;
+    struct loop_file *file = make_file(loop, "logdev", BLOCKS);
+    struct logdev *j = NULL;
     const char *why = NULL;
 
     put_heads(file, data, size);
     loop_file_close(file);
-    if (journal_load(loop, &super, "journal", true, &j, &why) == 0) {
-        const int result = journal_replay(j, disk);
+    if (logdev_open(loop, &super, "logdev", true, &j, &why) == 0 && logdev_load(j, &why) == 0) {
+        const int result = logdev_replay(j, disk);
         check(result == 0 && j->by_slot.count == 0);
         check(loop_file_size(disk) == (uint64_t)DISK_BLOCKS * STORE_BLOCK);
     }
-    journal_close(j);
+    logdev_close(j);
     loop_file_close(disk);
     sim_host_crash(host, false);
     loop_destroy(loop);

@@ -1,17 +1,17 @@
-#include "store/journal.h"
+#include "store/logdev.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
 #include "base/pool.h"
 
-/* Making a journal, reading it, and emptying it into its disk. */
+/* Making a log device, reading it, and emptying it into its disk. */
 
 enum { READ_BLOCKS = 256 };
 
-static struct journal *journal_new(struct loop *loop, const struct superblock *super)
+static struct logdev *logdev_new(struct loop *loop, const struct superblock *super)
 {
-    struct journal *j = mem_zalloc(sizeof(*j));
+    struct logdev *j = mem_zalloc(sizeof(*j));
 
     j->loop = loop;
     j->super = super;
@@ -20,7 +20,7 @@ static struct journal *journal_new(struct loop *loop, const struct superblock *s
     return j;
 }
 
-void journal_close(struct journal *j)
+void logdev_close(struct logdev *j)
 {
     if (j == NULL)
         return;
@@ -41,37 +41,43 @@ void journal_close(struct journal *j)
     free(j);
 }
 
-static int write_checkpoint(struct journal *j, struct loop_file *file)
+static int write_checkpoint(struct logdev *j, struct loop_file *file)
 {
-    const uint64_t offset = journal_encode_checkpoint(j, j->tail);
+    const uint64_t offset = logdev_encode_checkpoint(j, j->tail);
     const int64_t result = loop_write_now(file, j->checkpoint, STORE_BLOCK, offset);
 
     return result < 0 ? (int)result : loop_flush_now(file);
 }
 
 /* J4. Both checkpoints say so: the older one counts if the newer one goes bad. */
-static int begin_chain(struct journal *j, struct loop_file *file)
+static int begin_chain(struct logdev *j, struct loop_file *file)
 {
     j->chain = (uint32_t)loop_random_u64(j->loop);
     const int result = write_checkpoint(j, file);
     return result < 0 ? result : write_checkpoint(j, file);
 }
 
-int journal_format(struct loop *loop, const struct superblock *super, struct loop_file *file,
-                   uint32_t size)
+int logdev_begin(struct logdev *j)
 {
-    struct journal *j = journal_new(loop, super);
+    j->boot = j->super->boot;
+    return begin_chain(j, j->file);
+}
+
+int logdev_format(struct loop *loop, const struct superblock *super, struct loop_file *file,
+                  uint32_t size)
+{
+    struct logdev *j = logdev_new(loop, super);
 
     j->size = size;
     const int result = begin_chain(j, file);
-    journal_close(j);
+    logdev_close(j);
     return result;
 }
 
 /* ---- Reading ---- */
 
 /* A block that was being written may be unreadable: it counts as none. */
-static int read_blocks(struct journal *j, uint8_t *buf, uint32_t count, uint64_t offset)
+static int read_blocks(struct logdev *j, uint8_t *buf, uint32_t count, uint64_t offset)
 {
     const size_t len = (size_t)count * STORE_BLOCK;
 
@@ -87,27 +93,27 @@ static int read_blocks(struct journal *j, uint8_t *buf, uint32_t count, uint64_t
     return count > 1 && bad == count ? -ENODEV : 0;
 }
 
-static int load_checkpoint(struct journal *j, const char **why)
+static int load_checkpoint(struct logdev *j, const char **why)
 {
     int64_t boots = -1;
 
-    for (uint64_t i = 0; i < JOURNAL_CHECKPOINTS; i++) {
+    for (uint64_t i = 0; i < LOGDEV_CHECKPOINTS; i++) {
         read_blocks(j, j->checkpoint, 1, i * STORE_BLOCK);
-        const int64_t newer = journal_take_checkpoint(j, j->checkpoint);
+        const int64_t newer = logdev_take_checkpoint(j, j->checkpoint);
         boots = newer >= 0 ? newer : boots;
     }
     if (boots < 0)
         *why = "has a log device, but what is there now is another one";
     else if (boots > j->super->boot)
         *why = "is an older copy: its log device has served with a newer one since";
-    else if (loop_file_size(j->file) / STORE_BLOCK < JOURNAL_CHECKPOINTS + j->size)
+    else if (loop_file_size(j->file) / STORE_BLOCK < LOGDEV_CHECKPOINTS + j->size)
         *why = "has a log device that is smaller than it was";
     else
         return 0;
     return -ENXIO;
 }
 
-static int load_entries(struct journal *j, const char **why)
+static int load_entries(struct logdev *j, const char **why)
 {
     uint32_t crc = 0;
     int count = 0;
@@ -119,51 +125,54 @@ static int load_entries(struct journal *j, const char **why)
     *why = "has a log device that cannot be read";
     for (uint32_t at = 0; at < j->size; at += READ_BLOCKS) {
         const uint32_t blocks = j->size - at < READ_BLOCKS ? j->size - at : READ_BLOCKS;
-        const int result = read_blocks(j, journal_at(j, at), blocks, journal_offset(j, at));
+        const int result = read_blocks(j, logdev_at(j, at), blocks, logdev_offset(j, at));
         if (result < 0)
             return result;
     }
-    while ((count = journal_open_entry(j, j->head, &crc)) >= 0) {
-        const uint8_t *places = journal_at(j, j->head) + JOURNAL_PLACES_AT;
-        journal_note(j, j->head++, 0);
+    while ((count = logdev_open_entry(j, j->head, &crc)) >= 0) {
+        const uint8_t *places = logdev_at(j, j->head) + LOGDEV_PLACES_AT;
+        logdev_note(j, j->head++, 0);
         for (size_t i = 0; i < (size_t)count; i++)
-            journal_note(j, j->head++, get_u64(places + 8 * i));
+            logdev_note(j, j->head++, get_u64(places + 8 * i));
         j->chain = crc;
     }
     j->durable = j->head;
     *why = "has a log device that is damaged: blocks that were durable are missing";
-    return journal_vouches_for(j, j->head) ? -EBADMSG : 0;
+    return logdev_vouches_for(j, j->head) ? -EBADMSG : 0;
 }
 
-int journal_load(struct loop *loop, const struct superblock *super, const char *path,
-                 bool may_write, struct journal **out, const char **why)
+int logdev_open(struct loop *loop, const struct superblock *super, const char *path, bool may_write,
+                struct logdev **out, const char **why)
 {
-    const unsigned flags = may_write ? LOOP_FILE_WRITE | LOOP_FILE_STAYS : 0;
-    struct journal *j = journal_new(loop, super);
+    const unsigned flags = (may_write ? LOOP_FILE_WRITE : 0) | LOOP_FILE_STAYS;
+    struct logdev *j = logdev_new(loop, super);
     int result = loop_file_open(loop, path, flags | LOOP_FILE_DIRECT | LOOP_FILE_LOCK, &j->file);
 
     *why = result == -ENOENT                            ? "has a log device that is not there"
            : result == -EWOULDBLOCK || result == -EBUSY ? "has a log device that is in use"
                                                         : "has a log device that cannot be opened";
-    if (result == 0)
-        result = load_checkpoint(j, why);
-    if (result == 0)
-        result = load_entries(j, why);
     if (result < 0)
-        journal_close(j);
+        logdev_close(j);
     *out = result == 0 ? j : NULL;
     return result;
 }
 
+int logdev_load(struct logdev *j, const char **why)
+{
+    const int result = load_checkpoint(j, why);
+
+    return result < 0 ? result : load_entries(j, why);
+}
+
 /* ---- Emptying ---- */
 
-static int replay_round(struct journal *j, struct loop_file *disk, uint8_t *buf)
+static int replay_round(struct logdev *j, struct loop_file *disk, uint8_t *buf)
 {
-    struct journal_run run;
+    struct logdev_run run;
 
-    journal_plan_round(j);
+    logdev_plan_round(j);
     while (j->items_next < j->items_count) {
-        const int count = journal_next_run(j, &run);
+        const int count = logdev_next_run(j, &run);
         size_t len = 0;
         for (int i = 0; i < count; len += run.iov[i++].iov_len)
             memcpy(buf + len, run.iov[i].iov_base, run.iov[i].iov_len);
@@ -171,20 +180,18 @@ static int replay_round(struct journal *j, struct loop_file *disk, uint8_t *buf)
         if (result < 0)
             return (int)result;
     }
-    journal_end_round(j);
+    logdev_end_round(j);
     return 0;
 }
 
 /* What a process has left in the fast device's cache is made durable first: a later start finds no less. */
-int journal_replay(struct journal *j, struct loop_file *disk)
+int logdev_replay(struct logdev *j, struct loop_file *disk)
 {
-    uint8_t *buf = mem_alloc_aligned((size_t)JOURNAL_RUN_BLOCKS * STORE_BLOCK, STORE_BLOCK);
+    uint8_t *buf = mem_alloc_aligned((size_t)LOGDEV_RUN_BLOCKS * STORE_BLOCK, STORE_BLOCK);
     int result = loop_flush_now(j->file);
 
     while (result == 0 && j->tail < j->head)
         result = replay_round(j, disk, buf);
     free(buf);
-    if (result == 0)
-        result = loop_flush_now(disk);
-    return result < 0 ? result : begin_chain(j, j->file);
+    return result < 0 ? result : loop_flush_now(disk);
 }

@@ -1,11 +1,11 @@
-#include "store/journal.h"
+#include "store/logdev.h"
 
 #include <stdlib.h>
 
 #include "base/check.h"
 #include "base/crc32c.h"
 
-/* The journal in memory: which blocks it has, their headers, and the order in which they leave. Pure. */
+/* The log device in memory: which blocks it has, their headers, and the order in which they leave. Pure. */
 
 #define CHECKPOINT_MAGIC 0x434a595252454b53ull /* "SKERRYJC" */
 #define ENTRY_MAGIC      0x454a595252454b53ull /* "SKERRYJE" */
@@ -15,49 +15,48 @@ enum {
     ROUND_SEEKS = 128, /* writers may have to wait for a whole round: about half a second */
 };
 
-static_assert(JOURNAL_PLACES_AT + 8 * JOURNAL_ENTRY_BLOCKS <= CRC_AT, "a header has room");
+static_assert(LOGDEV_PLACES_AT + 8 * LOGDEV_ENTRY_BLOCKS <= CRC_AT, "a header has room");
 
 /* ---- Blocks by their slots ---- */
 
-static struct journal_block *block_of(const struct journal *j, uint64_t number)
+static struct logdev_block *block_of(const struct logdev *j, uint64_t number)
 {
     return &j->blocks[number % j->size];
 }
 
-static void block_forget(struct journal *j, struct journal_block *b)
+static void block_forget(struct logdev *j, struct logdev_block *b)
 {
     if (b->is_newest)
         hash_remove(&j->by_slot, &b->by_slot);
     b->is_newest = false;
 }
 
-void journal_note(struct journal *j, uint64_t number, uint64_t slot)
+void logdev_note(struct logdev *j, uint64_t number, uint64_t slot)
 {
     struct hash_link *older = hash_find(&j->by_slot, slot);
-    struct journal_block *b = block_of(j, number);
+    struct logdev_block *b = block_of(j, number);
 
     check(!b->is_newest);
     if (older != NULL)
-        block_forget(j, container_of(older, struct journal_block, by_slot));
-    *b = (struct journal_block){.slot = slot, .chain = j->chain, .is_newest = slot != 0};
+        block_forget(j, container_of(older, struct logdev_block, by_slot));
+    *b = (struct logdev_block){.slot = slot, .chain = j->chain, .is_newest = slot != 0};
     if (b->is_newest)
         hash_insert(&j->by_slot, &b->by_slot, slot);
 }
 
-const uint8_t *journal_find(const struct journal *j, uint64_t slot)
+const uint8_t *logdev_find(const struct logdev *j, uint64_t slot)
 {
     struct hash_link *found = hash_find(&j->by_slot, slot);
 
     if (found == NULL)
         return NULL;
-    return journal_at(j,
-                      (uint64_t)(container_of(found, struct journal_block, by_slot) - j->blocks));
+    return logdev_at(j, (uint64_t)(container_of(found, struct logdev_block, by_slot) - j->blocks));
 }
 
-void journal_overlay(const struct journal *j, uint64_t slot, uint32_t count, uint8_t *buf)
+void logdev_overlay(const struct logdev *j, uint64_t slot, uint32_t count, uint8_t *buf)
 {
     for (uint32_t i = 0; i < count && j != NULL; i++) {
-        const uint8_t *newer = journal_find(j, slot + i);
+        const uint8_t *newer = logdev_find(j, slot + i);
         if (newer != NULL)
             memcpy(buf + (size_t)i * STORE_BLOCK, newer, STORE_BLOCK);
     }
@@ -65,11 +64,11 @@ void journal_overlay(const struct journal *j, uint64_t slot, uint32_t count, uin
 
 /* ---- Headers and checkpoints ---- */
 
-static void head_begin(const struct journal *j, uint8_t *block, uint64_t magic)
+static void head_begin(const struct logdev *j, uint8_t *block, uint64_t magic)
 {
     memset(block, 0, STORE_BLOCK);
     put_u64(block, magic);
-    put_u64(block + 8, j->super->journal_nonce);
+    put_u64(block + 8, j->super->logdev_nonce);
 }
 
 static uint32_t head_end(uint8_t *block)
@@ -80,9 +79,9 @@ static uint32_t head_end(uint8_t *block)
     return crc;
 }
 
-static bool head_is_whole(const struct journal *j, const uint8_t *block, uint64_t magic)
+static bool head_is_whole(const struct logdev *j, const uint8_t *block, uint64_t magic)
 {
-    return get_u64(block) == magic && get_u64(block + 8) == j->super->journal_nonce &&
+    return get_u64(block) == magic && get_u64(block + 8) == j->super->logdev_nonce &&
            get_u32(block + CRC_AT) == crc32c(0, block, CRC_AT);
 }
 
@@ -91,9 +90,9 @@ static uint32_t entry_crc(const uint8_t *header, uint32_t count)
     return crc32c(0, header + STORE_BLOCK, (size_t)count * STORE_BLOCK);
 }
 
-void journal_seal(struct journal *j, uint32_t count)
+void logdev_seal(struct logdev *j, uint32_t count)
 {
-    uint8_t *header = journal_at(j, j->head);
+    uint8_t *header = logdev_at(j, j->head);
 
     head_begin(j, header, ENTRY_MAGIC);
     put_u64(header + 16, j->head);
@@ -102,23 +101,23 @@ void journal_seal(struct journal *j, uint32_t count)
     put_u32(header + 36, count);
     put_u32(header + 40, entry_crc(header, count));
     for (uint32_t i = 0; i < count; i++)
-        put_u64(header + JOURNAL_PLACES_AT + 8 * (size_t)i, block_of(j, j->head + 1 + i)->slot);
+        put_u64(header + LOGDEV_PLACES_AT + 8 * (size_t)i, block_of(j, j->head + 1 + i)->slot);
     j->chain = head_end(header);
     j->head += 1 + count;
 }
 
-int journal_open_entry(const struct journal *j, uint64_t number, uint32_t *crc)
+int logdev_open_entry(const struct logdev *j, uint64_t number, uint32_t *crc)
 {
-    const uint8_t *header = journal_at(j, number);
+    const uint8_t *header = logdev_at(j, number);
     const uint32_t count = get_u32(header + 36);
 
     if (!head_is_whole(j, header, ENTRY_MAGIC) || get_u64(header + 16) != number ||
-        get_u32(header + 32) != j->chain || count > JOURNAL_ENTRY_BLOCKS ||
+        get_u32(header + 32) != j->chain || count > LOGDEV_ENTRY_BLOCKS ||
         number % j->size + count >= j->size || number - j->tail + count >= j->size ||
         get_u32(header + 40) != entry_crc(header, count))
         return -1;
     for (uint32_t i = 0; i < count; i++) {
-        const uint64_t slot = get_u64(header + JOURNAL_PLACES_AT + 8 * (size_t)i);
+        const uint64_t slot = get_u64(header + LOGDEV_PLACES_AT + 8 * (size_t)i);
         if (slot == 0 || slot >= j->super->blocks)
             return -1;
     }
@@ -126,17 +125,17 @@ int journal_open_entry(const struct journal *j, uint64_t number, uint32_t *crc)
     return (int)count;
 }
 
-bool journal_vouches_for(const struct journal *j, uint64_t number)
+bool logdev_vouches_for(const struct logdev *j, uint64_t number)
 {
     for (uint32_t place = 0; place < j->size; place++) {
-        const uint8_t *block = journal_at(j, place);
+        const uint8_t *block = logdev_at(j, place);
         if (head_is_whole(j, block, ENTRY_MAGIC) && get_u64(block + 24) > number)
             return true;
     }
     return false;
 }
 
-uint64_t journal_encode_checkpoint(struct journal *j, uint64_t tail)
+uint64_t logdev_encode_checkpoint(struct logdev *j, uint64_t tail)
 {
     head_begin(j, j->checkpoint, CHECKPOINT_MAGIC);
     put_u64(j->checkpoint + 16, ++j->checkpoints);
@@ -145,16 +144,16 @@ uint64_t journal_encode_checkpoint(struct journal *j, uint64_t tail)
     put_u32(j->checkpoint + 36, j->size);
     put_u32(j->checkpoint + 40, j->boot);
     head_end(j->checkpoint);
-    return j->checkpoints % JOURNAL_CHECKPOINTS * STORE_BLOCK;
+    return j->checkpoints % LOGDEV_CHECKPOINTS * STORE_BLOCK;
 }
 
-int64_t journal_take_checkpoint(struct journal *j, const uint8_t *block)
+int64_t logdev_take_checkpoint(struct logdev *j, const uint8_t *block)
 {
     const uint32_t size = get_u32(block + 36);
 
     if (!head_is_whole(j, block, CHECKPOINT_MAGIC) || get_u64(block + 16) <= j->checkpoints ||
         get_u64(block + 16) >= BLOCK_NUMBERS_MAX || get_u64(block + 24) >= BLOCK_NUMBERS_MAX ||
-        size < JOURNAL_SIZE_MIN || size > JOURNAL_SIZE_MAX)
+        size < LOGDEV_SIZE_MIN || size > LOGDEV_SIZE_MAX)
         return -1;
     j->checkpoints = get_u64(block + 16);
     j->tail = j->durable = j->head = get_u64(block + 24);
@@ -167,7 +166,7 @@ int64_t journal_take_checkpoint(struct journal *j, const uint8_t *block)
 
 static int item_compare(const void *a, const void *b)
 {
-    const struct journal_item *x = a, *y = b;
+    const struct logdev_item *x = a, *y = b;
 
     if (x->slot != y->slot)
         return x->slot < y->slot ? -1 : 1;
@@ -175,7 +174,7 @@ static int item_compare(const void *a, const void *b)
 }
 
 /* Whole entries, up to half of the ring: the other half is filled meanwhile. */
-void journal_plan_round(struct journal *j)
+void logdev_plan_round(struct logdev *j)
 {
     uint32_t seeks = 0;
 
@@ -186,25 +185,25 @@ void journal_plan_round(struct journal *j)
             break;
         if (slot == 0)
             continue;
-        seeks += journal_find(j, slot - 1) == NULL;
-        j->items[j->items_count++] = (struct journal_item){slot, j->round_end};
+        seeks += logdev_find(j, slot - 1) == NULL;
+        j->items[j->items_count++] = (struct logdev_item){slot, j->round_end};
     }
     qsort(j->items, j->items_count, sizeof(*j->items), item_compare);
 }
 
-int journal_next_run(struct journal *j, struct journal_run *run)
+int logdev_next_run(struct logdev *j, struct logdev_run *run)
 {
     int count = 0;
 
     run->slot = j->items[j->items_next].slot;
-    for (run->blocks = 0; run->blocks < JOURNAL_RUN_BLOCKS && j->items_next < j->items_count;
+    for (run->blocks = 0; run->blocks < LOGDEV_RUN_BLOCKS && j->items_next < j->items_count;
          j->items_next++) {
-        const struct journal_item *item = &j->items[j->items_next];
+        const struct logdev_item *item = &j->items[j->items_next];
         if (item->slot != run->slot + run->blocks)
             break;
         if (j->items_next + 1 < j->items_count && item[1].slot == item->slot)
             continue;
-        uint8_t *data = journal_at(j, item->number);
+        uint8_t *data = logdev_at(j, item->number);
         if (count > 0 &&
             (uint8_t *)run->iov[count - 1].iov_base + run->iov[count - 1].iov_len == data)
             run->iov[count - 1].iov_len += STORE_BLOCK;
@@ -215,7 +214,7 @@ int journal_next_run(struct journal *j, struct journal_run *run)
     return count;
 }
 
-void journal_end_round(struct journal *j)
+void logdev_end_round(struct logdev *j)
 {
     for (; j->tail < j->round_end; j->tail++)
         block_forget(j, block_of(j, j->tail));

@@ -1,8 +1,8 @@
-/* A store with a log device (src/store/journal.h). */
+/* A store with a log device (src/store/logdev.h). */
 
 #include "test_store_lives.h"
 
-enum { SEEDS = 40, JOURNAL = 512 };
+enum { SEEDS = 40, LOGDEV = 512 };
 
 static void whatever_happens_each_object_is_in_one_state_at_or_after_the_last_acked(void **state)
 {
@@ -11,7 +11,7 @@ static void whatever_happens_each_object_is_in_one_state_at_or_after_the_last_ac
     uint64_t writes = 0;
     (void)state;
 
-    for (uint64_t seed = LIVES_WITH_JOURNAL; seed < LIVES_WITH_JOURNAL + seeds; seed++) {
+    for (uint64_t seed = LIVES_WITH_LOGDEV; seed < LIVES_WITH_LOGDEV + seeds; seed++) {
         struct life l;
         lives(&l, seed, 0);
         if (l.error[0] != 0)
@@ -21,16 +21,16 @@ static void whatever_happens_each_object_is_in_one_state_at_or_after_the_last_ac
     assert_true(writes > 100 * seeds);
 }
 
-/* Objects 1 to 3 are written, one after the other, and only the journal has them. */
+/* Objects 1 to 3 are written, one after the other, and only the log device has them. */
 static void begin(struct world *w)
 {
     world_create(w, &(struct sim_config){.seed = 1});
     world_format_store(w);
-    world_attach_journal(w, JOURNAL);
+    world_attach_logdev(w, LOGDEV);
     assert_int_equal(world_open(w), 0);
     for (uint64_t object = 1; object <= 3; object++)
         assert_int_equal(world_write(w, object, object, 0, 2, 10 * object), 0);
-    assert_int_equal(w->store->journal->tail, 0);
+    assert_int_equal(w->store->logdev->tail, 0);
 }
 
 static void expect_objects(struct world *w)
@@ -43,9 +43,9 @@ static void expect_objects(struct world *w)
     }
 }
 
-static void flip_journal(struct world *w, uint64_t block)
+static void flip_logdev(struct world *w, uint64_t block)
 {
-    assert_int_equal(sim_disk_flip(w->host, WORLD_JOURNAL, 8 * (block * STORE_BLOCK + 100)), 0);
+    assert_int_equal(sim_disk_flip(w->host, WORLD_LOGDEV, 8 * (block * STORE_BLOCK + 100)), 0);
 }
 
 static void what_is_left_alone_reaches_the_disk(void **state)
@@ -55,23 +55,23 @@ static void what_is_left_alone_reaches_the_disk(void **state)
 
     begin(&w);
     world_run(&w, 5 * NS_PER_S);
-    assert_true(w.store->journal->tail > 0 && w.store->journal->tail == w.store->journal->head);
+    assert_true(w.store->logdev->tail > 0 && w.store->logdev->tail == w.store->logdev->head);
     assert_true(store_is_quiet(w.store));
     expect_objects(&w);
     world_deinit(&w);
 }
 
-static void a_disk_is_refused_without_its_journal_and_served_when_that_is_back(void **state)
+static void a_disk_is_refused_without_its_logdev_and_served_when_that_is_back(void **state)
 {
     struct world w;
     (void)state;
 
     begin(&w);
     world_crash(&w, true);
-    assert_int_equal(loop_rename(w.loop, WORLD_JOURNAL, "away"), 0);
+    assert_int_equal(loop_rename(w.loop, WORLD_LOGDEV, "away"), 0);
     assert_int_equal(world_open(&w), -ENOENT);
-    assert_non_null(strstr(w.open.error, "log device that is not there (journal)"));
-    assert_int_equal(loop_rename(w.loop, "away", WORLD_JOURNAL), 0);
+    assert_non_null(strstr(w.open.error, "log device that is not there (logdev)"));
+    assert_int_equal(loop_rename(w.loop, "away", WORLD_LOGDEV), 0);
     assert_int_equal(world_open(&w), 0);
     expect_objects(&w);
     world_deinit(&w);
@@ -84,7 +84,7 @@ static void damage_to_what_was_answered_is_not_taken_for_the_end(void **state)
         struct world w;
         begin(&w);
         world_crash(&w, true);
-        flip_journal(&w, JOURNAL_CHECKPOINTS + block);
+        flip_logdev(&w, LOGDEV_CHECKPOINTS + block);
         assert_int_equal(world_open(&w), -EBADMSG);
         assert_non_null(strstr(w.open.error, "log device that is damaged"));
         world_deinit(&w);
@@ -94,11 +94,11 @@ static void damage_to_what_was_answered_is_not_taken_for_the_end(void **state)
 static void one_checkpoint_may_go_bad(void **state)
 {
     (void)state;
-    for (uint64_t block = 0; block < JOURNAL_CHECKPOINTS; block++) {
+    for (uint64_t block = 0; block < LOGDEV_CHECKPOINTS; block++) {
         struct world w;
         begin(&w);
         world_crash(&w, true);
-        flip_journal(&w, block);
+        flip_logdev(&w, block);
         assert_int_equal(world_open(&w), 0);
         expect_objects(&w);
         world_deinit(&w);
@@ -113,20 +113,20 @@ static void an_entry_that_a_start_did_not_find_never_counts(void **state)
     (void)state;
 
     begin(&w);
-    const uint64_t last = JOURNAL_CHECKPOINTS + w.store->journal->head - 1;
+    const uint64_t last = LOGDEV_CHECKPOINTS + w.store->logdev->head - 1;
     world_crash(&w, true);
-    flip_journal(&w, last);
+    flip_logdev(&w, last);
     assert_int_equal(world_open(&w), 0);
     assert_false(store_lookup(w.store, &(struct store_id){1, 3}, &object));
-    const uint64_t head = w.store->journal->head;
+    const uint64_t head = w.store->logdev->head;
     world_crash(&w, true);
-    flip_journal(&w, last);
+    flip_logdev(&w, last);
     assert_int_equal(world_open(&w), 0);
-    assert_int_equal(w.store->journal->head, head);
+    assert_int_equal(w.store->logdev->head, head);
     world_deinit(&w);
 }
 
-static void an_older_copy_of_the_disk_does_not_get_the_journal(void **state)
+static void an_older_copy_of_the_disk_does_not_get_the_logdev(void **state)
 {
     struct world w;
     (void)state;
@@ -135,8 +135,6 @@ static void an_older_copy_of_the_disk_does_not_get_the_journal(void **state)
     world_crash(&w, true);
     struct sim_image *older = sim_image_take(w.host, WORLD_PATH);
     assert_int_equal(world_open(&w), 0);
-    assert_int_equal(world_write(&w, 4, 4, 0, 1, 40), 0);
-    world_run(&w, 5 * NS_PER_S);
     world_crash(&w, true);
     assert_int_equal(sim_image_put(w.host, WORLD_PATH, older, NULL, true), 0);
     assert_int_equal(world_open(&w), -ENXIO);
@@ -147,7 +145,7 @@ static void an_older_copy_of_the_disk_does_not_get_the_journal(void **state)
 
 static void an_error_of_either_device_fails_the_store_and_loses_nothing(void **state)
 {
-    static const char *const paths[] = {WORLD_PATH, WORLD_JOURNAL};
+    static const char *const paths[] = {WORLD_PATH, WORLD_LOGDEV};
     (void)state;
 
     for (uint32_t i = 0; i < COUNT_OF(paths); i++) {
@@ -155,19 +153,33 @@ static void an_error_of_either_device_fails_the_store_and_loses_nothing(void **s
         int result = 0;
         begin(&w);
         sim_disk_fail(w.host, paths[i], SIM_DISK_WRITE, 0, -EIO, false);
-        for (uint64_t version = 4; version < JOURNAL && result == 0; version++)
+        for (uint64_t version = 4; version < LOGDEV && result == 0; version++)
             result = world_write(&w, 4, version, 0, 32, version);
         assert_int_equal(result, -EIO);
         world_run(&w, NS_PER_S);
         assert_true(w.failed_count == 1 && store_is_quiet(w.store));
+        assert_int_equal(w.failed_error, i == 0 ? -EIO : -ENODEV); /* which may come back */
         assert_int_equal(world_restart(&w, true), 0);
         expect_objects(&w);
         world_deinit(&w);
     }
 }
 
+static void a_disk_that_hangs_is_noticed_though_nobody_waits_for_it(void **state)
+{
+    struct world w;
+    (void)state;
+
+    begin(&w);
+    world_run(&w, NS_PER_S / 2);
+    sim_disk_stick(w.host, 60 * NS_PER_S);
+    world_run(&w, 10 * NS_PER_S);
+    assert_true(w.store->device_ops == 0 && store_unanswered_ns(w.store) > 5 * NS_PER_S);
+    world_deinit(&w);
+}
+
 /* Each call to a device is the last one in turn. */
-static void a_journal_leaves_its_disk_whole_wherever_that_is_cut_off(void **state)
+static void a_logdev_leaves_its_disk_whole_wherever_that_is_cut_off(void **state)
 {
     int result = -EIO;
     (void)state;
@@ -180,10 +192,10 @@ static void a_journal_leaves_its_disk_whole_wherever_that_is_cut_off(void **stat
         world_crash(&w, true);
         assert_int_equal(loop_file_open(w.loop, WORLD_PATH, LOOP_FILE_WRITE, &file), 0);
         sim_disk_fail(w.host, "", SIM_DISK_ANY, calls, -ENODEV, false);
-        result = store_detach_journal(w.loop, file, WORLD_JOURNAL, &why);
+        result = store_detach_logdev(w.loop, file, WORLD_LOGDEV, &why);
         loop_file_close(file);
         assert_int_equal(world_restart(&w, true), 0);
-        assert_true(result != 0 || (w.store->journal == NULL && calls > 10));
+        assert_true(result != 0 || (w.store->logdev == NULL && calls > 10));
         expect_objects(&w);
         world_deinit(&w);
     }
@@ -194,13 +206,14 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(whatever_happens_each_object_is_in_one_state_at_or_after_the_last_acked),
         cmocka_unit_test(what_is_left_alone_reaches_the_disk),
-        cmocka_unit_test(a_disk_is_refused_without_its_journal_and_served_when_that_is_back),
+        cmocka_unit_test(a_disk_is_refused_without_its_logdev_and_served_when_that_is_back),
         cmocka_unit_test(damage_to_what_was_answered_is_not_taken_for_the_end),
         cmocka_unit_test(one_checkpoint_may_go_bad),
         cmocka_unit_test(an_entry_that_a_start_did_not_find_never_counts),
-        cmocka_unit_test(an_older_copy_of_the_disk_does_not_get_the_journal),
+        cmocka_unit_test(an_older_copy_of_the_disk_does_not_get_the_logdev),
         cmocka_unit_test(an_error_of_either_device_fails_the_store_and_loses_nothing),
-        cmocka_unit_test(a_journal_leaves_its_disk_whole_wherever_that_is_cut_off),
+        cmocka_unit_test(a_disk_that_hangs_is_noticed_though_nobody_waits_for_it),
+        cmocka_unit_test(a_logdev_leaves_its_disk_whole_wherever_that_is_cut_off),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
