@@ -45,6 +45,11 @@ bool apply_image_make(struct meta_state *s, const struct meta_command *c, struct
 
     if (!image_pool(s, c, &p, r))
         return false;
+    if (i->volume != 0 && (p.converts_to != 0 || p.converts_from != 0)) {
+        meta_result_set(r, -EINVAL, "pool %.64s takes no volume while it is being converted",
+                        p.name);
+        return false;
+    }
     if (!image_has_room(s, r))
         return false;
     i->id = ++s->cluster.image_last;
@@ -352,8 +357,10 @@ void apply_image_set(struct meta_state *s, const struct meta_command *c, struct 
      * locked has none, and stays so. */
     if (was_for_one_host && !i.one_host && n.claims_count > 0)
         apply_lock_end(s, &n);
-    if ((changed & META_IMAGE_READ_ONLY) != 0)
+    if ((changed & META_IMAGE_READ_ONLY) != 0) {
         i.read_only = (c->set & META_IMAGE_READ_ONLY) != 0;
+        n.frozen = 0; /* a conversion can no longer count on it (apply_convert.c, V4) */
+    }
     if ((changed & META_IMAGE_PROTECTED) != 0)
         i.is_protected = (c->set & META_IMAGE_PROTECTED) != 0;
     if ((changed & META_IMAGE_WRITES_BACK) != 0)

@@ -208,8 +208,8 @@ void apply_snapshot_begin(struct meta_state *s, const struct meta_command *c, st
     images_each(s, c->value, r, snapshot_set_pending, c);
 }
 
-static bool snapshot_take(struct meta_state *s, const struct meta_command *c, struct map_image *i,
-                          struct meta_result *r)
+bool apply_snapshot_take(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                         struct meta_result *r)
 {
     struct map_snapshot t = {.id = (uint32_t)++s->cluster.image_last,
                              .image = i->id,
@@ -240,7 +240,7 @@ void apply_snapshot_end(struct meta_state *s, const struct meta_command *c, stru
     for (uint32_t n = 0; n < count && r->code == 0; n++) {
         if (!state_image_get(s, ids[n], &i))
             continue;
-        if (!c->lost && !snapshot_take(s, c, &i, r))
+        if (!c->lost && !apply_snapshot_take(s, c, &i, r))
             break;
         i.pending = 0;
         state_image_put(s, &i);

@@ -323,6 +323,13 @@ void apply_pool_settle(struct meta_state *s, const struct meta_command *c, struc
     state_pool_put(s, &p);
 }
 
+void apply_pool_drop(struct meta_state *s, const struct map_pool *p)
+{
+    for (uint32_t i = 0; i < p->pg_count; i++)
+        state_pg_delete(s, (uint64_t)p->id << 32 | i);
+    state_pool_delete(s, p->id);
+}
+
 void apply_pool_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_pool p;
@@ -331,14 +338,16 @@ void apply_pool_delete(struct meta_state *s, const struct meta_command *c, struc
         meta_result_set(r, -ENOENT, "there is no pool named %.64s", c->name);
         return;
     }
+    if (p.converts_to != 0 || p.converts_from != 0) {
+        meta_result_set(r, -EINVAL, "pool %.64s is being converted: see `skerry jobs`", c->name);
+        return;
+    }
     uint32_t images = state_images_of(s, p.id);
     if (images > 0) {
         meta_result_set(r, -EBUSY, "pool %.64s has %u images and volumes: delete them first",
                         c->name, images);
         return;
     }
-    for (uint32_t i = 0; i < p.pg_count; i++)
-        state_pg_delete(s, (uint64_t)p.id << 32 | i);
-    state_pool_delete(s, p.id);
+    apply_pool_drop(s, &p);
     r->id = p.id;
 }

@@ -206,6 +206,15 @@ static const struct {
     [META_IMAGE_UNLOCK] = {"image_unlock", 2, HAS_IMAGE | HAS_CLIENT | HAS_LIFE},
     [META_IMAGE_FLATTEN] = {"image_flatten", 2, HAS_IMAGE | HAS_LOST},
     [META_LAYER_FLATTENED] = {"layer_flattened", 2, HAS_IMAGE},
+    [META_CONVERT_BEGIN] = {"convert_begin", 2,
+                            HAS_POOL | HAS_REPLICAS | HAS_MIN_SIZE | HAS_PG_COUNT |
+                                HAS_OBJECT_SIZE | HAS_DATA_SHARDS},
+    [META_CONVERT_AIM] = {"convert_aim", 2, HAS_IMAGE},
+    [META_CONVERT_COPIED] = {"convert_copied", 2, HAS_IMAGE | HAS_LIFE | HAS_SIZE | HAS_LASTS},
+    [META_CONVERT_FREEZE] = {"convert_freeze", 2, HAS_IMAGE | HAS_IMAGE_EPOCH | HAS_LOST},
+    [META_CONVERT_SWITCH] = {"convert_switch", 2,
+                             HAS_IMAGE | HAS_IMAGE_EPOCH | HAS_SIZE | HAS_LIFE},
+    [META_CONVERT_END] = {"convert_end", 2, HAS_POOL | HAS_LOST},
 };
 static_assert(COUNT_OF(kinds) == META_KIND_LAST + 1, "every kind has its fields");
 

@@ -103,7 +103,15 @@ enum meta_kind {
     META_IMAGE_FLATTEN,   /* image: its number, lost: it is given up. It gets what it shares with
                              others, to do without them -> number of the layer */
     META_LAYER_FLATTENED, /* image: number of a layer. It has all that is below */
-    META_KIND_LAST = META_LAYER_FLATTENED
+    /* A pool is converted (apply_convert.c). `image` is a number, `life` the ticket of its copy. */
+    META_CONVERT_BEGIN,  /* pool; replicas, min_size, pg_count, object_size, data_shards: of the new
+                            one -> its id */
+    META_CONVERT_AIM,    /* image: the note of its copy says what that gets next -> a ticket */
+    META_CONVERT_COPIED, /* image, life: the copy has all of that; if it `lasts`, `size` bytes */
+    META_CONVERT_FREEZE, /* image, image_epoch: it is read-only -> its next epoch. lost: no longer */
+    META_CONVERT_SWITCH, /* image, image_epoch, size, life: the copy takes its place -> id */
+    META_CONVERT_END,    /* pool: it is empty, and the other one takes its place. lost: given up */
+    META_KIND_LAST = META_CONVERT_END
 };
 
 enum meta_pg_change_kind {

@@ -17,7 +17,7 @@
  *       keys are sealed; classes and tags of OSDs, and pools that take only such; quotas;
  *       PGs are split; snapshots and clones of images, and what has changed between them; deleted
  *       images in the trash; images that are read-only or protected, and notes about them;
- *       erasure-coded pools
+ *       erasure-coded pools, and pools that are converted
  */
 
 #ifndef META_LEVEL_H

@@ -90,6 +90,8 @@ struct map_pool {
     /* k of erasure coding: an object is `replicas` shards, and any k of them give it back. 0: it has
      * whole copies. */
     uint32_t data_shards;
+    /* Its images move to that pool, or come from that one (apply_convert.c); 0: they do not. */
+    uint32_t converts_to, converts_from;
 };
 
 /* So many members of a PG it takes to read it; each holds this part of an object. */
@@ -171,6 +173,11 @@ struct map_note {
      * then this 0. */
     uint64_t tail;
     uint32_t cut_epoch; /* the image epoch that its last cut began: no other cut has it */
+    /* While its pool is converted (apply_convert.c): */
+    uint64_t copy;                    /* the image that will take its place; 0: none yet */
+    uint8_t frozen;                   /* meta/convert.h; 0: it is not */
+    uint32_t copy_since, copy_moment; /* of a copy: the snapshots that it has, and gets */
+    uint64_t copy_done;               /* … up to this byte */
 };
 
 /* What was written to an image between two snapshots. Its number is one that no image has. */

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "base/check.h"
+#include "meta/convert.h"
 #include "meta/tables.h"
 
 static void put_ids(struct pack *p, const uint32_t *ids, uint8_t count)
@@ -229,13 +230,13 @@ void meta_row_put(struct pack *p, const struct meta_row *row, uint32_t level)
         put_item(p, &meta_tables[row->table], &row->node, level);
 }
 
-/* Names that begin with @ are of the images that volumes have, and of those in the trash: no block
- * device that clients can open is named so (apply_volume.c, apply_trash.c). */
+/* Names that begin with @ are of the images that volumes have, of those in the trash, and of a
+ * conversion's copies: no block device that clients can open is named so. */
 static bool image_is_named_right(const struct map_image *i)
 {
     if (i->volume != 0)
         return i->name[0] == '@';
-    return i->name[0] != '@' ||
+    return i->name[0] != '@' || convert_is_copy(i) ||
            strncmp(i->name, META_TRASH_PREFIX, sizeof(META_TRASH_PREFIX) - 1) == 0;
 }
 

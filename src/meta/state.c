@@ -278,6 +278,12 @@ static void (*const appliers[META_KIND_LAST + 1])(struct meta_state *s,
     [META_IMAGE_CUT] = apply_image_cut,
     [META_IMAGE_FLATTEN] = apply_image_flatten,
     [META_LAYER_FLATTENED] = apply_layer_flattened,
+    [META_CONVERT_BEGIN] = apply_convert_begin,
+    [META_CONVERT_AIM] = apply_convert_aim,
+    [META_CONVERT_COPIED] = apply_convert_copied,
+    [META_CONVERT_FREEZE] = apply_convert_freeze,
+    [META_CONVERT_SWITCH] = apply_convert_switch,
+    [META_CONVERT_END] = apply_convert_end,
 };
 
 static bool is_zero(const uint8_t id[16])

@@ -34,6 +34,7 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_PG_OF_PRIMARY] = "SELECT id FROM pg WHERE prim = ? ORDER BY id",
     [Q_NODE_BY_JOIN] = "SELECT * FROM node WHERE join_id = ? ORDER BY id LIMIT 1",
     [Q_IMAGE_OF_POOL] = "SELECT COUNT(*) FROM image WHERE pool = ?",
+    [Q_IMAGE_IN_POOL] = "SELECT id FROM image WHERE pool = ? ORDER BY id",
     [Q_PG_IDS] = "SELECT id FROM pg ORDER BY id",
     [Q_PG_PRIMARIES] = "SELECT prim, COUNT(*) FROM pg GROUP BY prim ORDER BY prim",
     [Q_IMAGE_BY_NAME] = "SELECT * FROM image WHERE name = ?",

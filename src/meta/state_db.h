@@ -26,6 +26,7 @@ enum state_query {
     Q_PG_OF_PRIMARY,
     Q_PG_IDS,
     Q_IMAGE_OF_POOL,
+    Q_IMAGE_IN_POOL,
     Q_NODE_BY_JOIN,
     Q_PG_PRIMARIES,
     Q_IMAGE_BY_NAME,

@@ -117,6 +117,10 @@ struct state_candidate *state_candidates_load(struct meta_state *s, uint32_t *co
 bool state_image_get(struct meta_state *s, uint64_t id, struct map_image *out);
 bool state_image_by_name(struct meta_state *s, const char *name, struct map_image *out);
 uint32_t state_images_of(struct meta_state *s, uint32_t pool); /* how many; volumes' too */
+/* Their ids, ascending; free() them. */
+uint64_t *state_images_in(struct meta_state *s, uint32_t pool, uint32_t *count);
+/* Who may open one image may open the other instead. */
+void state_image_move_rules(struct meta_state *s, uint64_t from, uint64_t to);
 void state_image_put(struct meta_state *s, const struct map_image *i);
 void state_image_delete(struct meta_state *s, uint64_t id);
 
@@ -298,6 +302,15 @@ void apply_layer_folded(struct meta_state *s, const struct meta_command *c, stru
 void apply_image_flatten(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_layer_flattened(struct meta_state *s, const struct meta_command *c,
                            struct meta_result *r);
+void apply_convert_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_convert_aim(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_convert_copied(struct meta_state *s, const struct meta_command *c,
+                          struct meta_result *r);
+void apply_convert_freeze(struct meta_state *s, const struct meta_command *c,
+                          struct meta_result *r);
+void apply_convert_switch(struct meta_state *s, const struct meta_command *c,
+                          struct meta_result *r);
+void apply_convert_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_event_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_event_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 
@@ -370,6 +383,12 @@ void apply_pg_forget(struct meta_state *s, struct map_pg *g, uint32_t osd, uint3
  * (apply_pool.c). */
 bool apply_class(const struct meta_command *c, char class[META_CLASS_MAX], char tags[META_NAME_MAX],
                  struct meta_result *r);
+
+/* It has no images, and goes with its PGs (apply_pool.c). */
+void apply_pool_drop(struct meta_state *s, const struct map_pool *p);
+/* Of the head as it is, named as the command says. The caller puts `i` (apply_layer.c). */
+bool apply_snapshot_take(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                         struct meta_result *r);
 
 /* Makes the pool `default`, unless there was a pool or too few hosts have an OSD that is up
  * (apply_pool.c). */

@@ -367,25 +367,54 @@ uint32_t state_images_of(struct meta_state *s, uint32_t pool)
     return db_count(st);
 }
 
+uint64_t *state_images_in(struct meta_state *s, uint32_t pool, uint32_t *count)
+{
+    sqlite3_stmt *st = db_query(s, Q_IMAGE_IN_POOL);
+    db_bind_u64(st, 1, pool);
+    return db_ids(st, count);
+}
+
 void state_image_put(struct meta_state *s, const struct map_image *i)
 {
     row_put(s, META_TABLE_IMAGE, i);
 }
 
 /* Who may open it: "allow/ID/WHO" (gw/nbd/rules.h). A zero follows the slash. */
-static void image_delete_rules(struct meta_state *s, uint64_t id)
+static uint64_t *image_rules(struct meta_state *s, uint64_t id, uint32_t *count)
 {
     char first[META_NAME_MAX], end[META_NAME_MAX];
-    uint32_t count;
 
-    if (s->cluster.feature_level < META_LEVEL_SETTINGS)
-        return;
     snprintf(first, sizeof(first), "allow/%llu/", (unsigned long long)id);
     snprintf(end, sizeof(end), "allow/%llu0", (unsigned long long)id);
     sqlite3_stmt *st = db_query(s, Q_SETTING_BETWEEN);
     db_bind_text(st, 1, first);
     db_bind_text(st, 2, end);
-    uint64_t *ids = db_ids(st, &count);
+    return db_ids(st, count);
+}
+
+void state_image_move_rules(struct meta_state *s, uint64_t from, uint64_t to)
+{
+    uint32_t count;
+    uint64_t *ids = image_rules(s, from, &count);
+    struct map_setting t;
+
+    for (uint32_t i = 0; i < count && GET(s, SETTING, ids[i], &t); i++) {
+        char name[META_NAME_MAX] = "";
+        snprintf(name, sizeof(name), "allow/%llu%.100s", (unsigned long long)to,
+                 strchr(t.name + strlen("allow/"), '/'));
+        memcpy(t.name, name, sizeof(t.name));
+        state_setting_put(s, &t);
+    }
+    free(ids);
+}
+
+static void image_delete_rules(struct meta_state *s, uint64_t id)
+{
+    uint32_t count;
+
+    if (s->cluster.feature_level < META_LEVEL_SETTINGS)
+        return;
+    uint64_t *ids = image_rules(s, id, &count);
     for (uint32_t i = 0; i < count; i++)
         state_setting_delete(s, (uint32_t)ids[i]);
     free(ids);
@@ -658,7 +687,8 @@ void state_note_put(struct meta_state *s, const struct map_note *n)
     struct map_note before;
 
     if (n->labels[0] != '\0' || n->description[0] != '\0' || n->holder[0] != '\0' || n->iops != 0 ||
-        n->rate != 0 || n->every_s != 0 || n->tail != 0 || n->writes_back)
+        n->rate != 0 || n->every_s != 0 || n->tail != 0 || n->writes_back || n->copy != 0 ||
+        n->frozen != 0 || n->copy_since != 0 || n->copy_moment != 0)
         row_put(s, META_TABLE_NOTE, n);
     else if (state_note_get(s, n->id, &before))
         row_delete(s, META_TABLE_NOTE, n->id);

@@ -73,6 +73,8 @@ static const struct column pool_columns[] = {
     {"pg_first", COLUMN_INTEGER, POOL(pg_first), .max = META_PGS_MAX, .level = META_LEVEL_SPLIT},
     {"data_shards", COLUMN_INTEGER, POOL(data_shards), .max = META_DATA_SHARDS_MAX,
      .level = META_LEVEL_CODES},
+    {"converts_to", COLUMN_INTEGER, POOL(converts_to), .level = META_LEVEL_CODES},
+    {"converts_from", COLUMN_INTEGER, POOL(converts_from), .level = META_LEVEL_CODES},
 };
 
 static const struct column pg_columns[] = {
@@ -201,6 +203,11 @@ static const struct column note_columns[] = {
     {"tail", COLUMN_INTEGER, NOTE(tail)},
     {"cut_epoch", COLUMN_INTEGER, NOTE(cut_epoch)},
     {"writes_back", COLUMN_BOOL, NOTE(writes_back)},
+    {"copy", COLUMN_INTEGER, NOTE(copy)},
+    {"frozen", COLUMN_INTEGER, NOTE(frozen)},
+    {"copy_since", COLUMN_INTEGER, NOTE(copy_since)},
+    {"copy_moment", COLUMN_INTEGER, NOTE(copy_moment)},
+    {"copy_done", COLUMN_INTEGER, NOTE(copy_done)},
 };
 
 #define TABLE(name, constraint)                                        \

@@ -1,0 +1,45 @@
+/*
+ * What the state and `skerry pool convert` agree on. apply_convert.c has the rules of a conversion,
+ * and cli/pool_convert.c moves the data.
+ */
+
+#ifndef META_CONVERT_H
+#define META_CONVERT_H
+
+#include <string.h>
+
+#include "meta/map.h"
+
+/* Behind the name of a pool: that of the new one, until it takes the old one's. */
+#define CONVERT_POOL_SUFFIX ".new"
+/* Before the number of an image: the name of its copy, which nobody can ask for. */
+#define CONVERT_COPY_PREFIX "@copy/"
+/* Snapshots that a conversion takes for itself begin so. They go with it. */
+#define CONVERT_SNAPSHOT_PREFIX "pool-convert."
+
+/* map_note.frozen: the image is read-only for its switch, and what it was before. */
+enum { CONVERT_WAS_WRITABLE = 1, CONVERT_WAS_READ_ONLY };
+
+static inline bool convert_owns_snapshot(const struct map_snapshot *t)
+{
+    return strncmp(t->name, CONVERT_SNAPSHOT_PREFIX, strlen(CONVERT_SNAPSHOT_PREFIX)) == 0;
+}
+
+static inline bool convert_is_copy(const struct map_image *i)
+{
+    return strncmp(i->name, CONVERT_COPY_PREFIX, strlen(CONVERT_COPY_PREFIX)) == 0;
+}
+
+/* A copy in one of its epochs. Only the holder of the newest ticket may say what the copy has. */
+static inline uint64_t convert_ticket(uint64_t copy, uint32_t epoch)
+{
+    return copy << 32 | epoch;
+}
+
+/* `to` is the pool that a conversion has made. False: that was given up, and images move back. */
+static inline bool convert_goes_forward(const struct map_pool *from, const struct map_pool *to)
+{
+    return strlen(to->name) > strlen(from->name);
+}
+
+#endif /* META_CONVERT_H */
