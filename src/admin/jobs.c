@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "meta/convert.h"
 
 enum { PERCENT_UNKNOWN = -1 };
 static const uint64_t never_ends = UINT64_MAX; /* nobody knows when */
@@ -29,7 +30,7 @@ static void add_job(const struct jobs *j, const char *kind, const char *name, in
 /* Copies are made for drains and pools as well. */
 static uint64_t paused_since_ms(const struct map *m, const char *kind)
 {
-    if (strcmp(kind, "deletion") == 0)
+    if (strcmp(kind, "deletion") == 0 || strcmp(kind, "convert") == 0)
         return 0;
     if (strcmp(kind, "flatten") == 0)
         return map_config(m, SETTING_PAUSE_FLATTEN);
@@ -149,6 +150,11 @@ static void add_pools(const struct jobs *j)
             add_job(j, "pool", p->name, PERCENT_UNKNOWN, never_ends,
                     "min_size rises from %u to %u once all copies are there", p->min_size,
                     p->min_size_wanted);
+        const struct map_pool *to = map_pool(j->map, p->converts_to);
+        char text[400];
+        if (to != NULL && admin_say_conversion(j->map, p, text, sizeof(text)))
+            add_job(j, "convert", convert_goes_forward(p, to) ? p->name : to->name, PERCENT_UNKNOWN,
+                    never_ends, "%s", text);
         const uint32_t turn = map_pool_turn(p);
         if (p->pg_count < turn)
             add_job(j, "pool", p->name, (int)((p->pg_count - turn / 2) * 100ull / (turn / 2)),

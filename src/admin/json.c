@@ -7,6 +7,7 @@
 
 #include "admin/room.h"
 #include "base/text.h"
+#include "meta/convert.h"
 
 static json_t *json_id(uint64_t id)
 {
@@ -266,6 +267,27 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
     return object;
 }
 
+bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *dst, size_t dst_size)
+{
+    const struct map_pool *from = p->converts_from != 0 ? map_pool(m, p->converts_from) : p;
+    const struct map_pool *to = from != NULL ? map_pool(m, from->converts_to) : NULL;
+    char form[32] = "--cancel";
+
+    if (to == NULL)
+        return false;
+    const bool is_forward = convert_goes_forward(from, to);
+    if (is_forward && to->data_shards != 0)
+        snprintf(form, sizeof(form), "--ec %u+%u", to->data_shards, to->replicas - to->data_shards);
+    else if (is_forward)
+        snprintf(form, sizeof(form), "--replicas %u", to->replicas);
+    snprintf(
+        dst, dst_size,
+        "images move %sto pool %.100s, %u of %u to go, while this runs: skerry pool convert %s %s",
+        is_forward ? "" : "back ", to->name, images_of(m, from->id),
+        images_of(m, from->id) + images_of(m, to->id), is_forward ? from->name : to->name, form);
+    return true;
+}
+
 json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const struct admin_osds *q)
 {
     char domain[ADMIN_DOMAIN_MAX];
@@ -303,6 +325,10 @@ json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const str
     json_object_set_new(object, "pgs_blocked",
                         json_count(pgs[STATUS_PG_BLOCKED] + pgs[STATUS_PG_ACTIVATING]));
     json_object_set_new(object, "images", json_count(images_of(m, p->id)));
+    char text[400];
+    json_object_set_new(object, "conversion",
+                        admin_say_conversion(m, p, text, sizeof(text)) ? json_string(text)
+                                                                       : json_null());
     admin_room_of_pool(object, &q->room, m, p->id);
     return object;
 }

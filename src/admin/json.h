@@ -28,6 +28,9 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
 enum { ADMIN_DOMAIN_MAX = 16 };
 /* "host", "osd", or how many parts of a location count. */
 void admin_domain_name(uint32_t domain, char dst[ADMIN_DOMAIN_MAX]);
+/* False: the pool is no part of a conversion. */
+bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *dst,
+                          size_t dst_size);
 json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const struct admin_osds *q);
 json_t *admin_json_image(const struct map *m, const struct map_image *i, const char *nbd);
 

@@ -13,7 +13,6 @@ enum {
     POOL_PGS_MIN = 64,
     POOL_PGS_MAX = 8192, /* that are chosen; more can be asked for */
     POOL_PGS_OSD = 64,   /* copies of PGs an OSD, about */
-    POOL_OBJECT_SIZE = 128 << 10,
 };
 
 /* ---- Failure domains as people name them ---- */
@@ -136,22 +135,14 @@ static bool take_copies(struct admin_op *op, const json_t *body, struct problem 
            (domain == NULL || take_domain(domain, &c->domain, p));
 }
 
-/* "4+2". Whether there is such a code is the state's to say. */
-static bool take_code(struct meta_command *c, const json_t *body, struct problem *p)
+bool admin_pool_take_code(struct meta_command *c, const char *text, struct problem *p)
 {
-    const char *text = json_string_value(json_object_get(body, "ec"));
     char part[4] = "";
     uint64_t data = 0, parity = 0;
 
-    if (text == NULL)
-        return true;
     const size_t len = strcspn(text, "+");
     if (len < sizeof(part))
         memcpy(part, text, len);
-    if (json_object_get(body, "replicas") != NULL) {
-        problem_set(p, PROBLEM_USAGE, "invalid_code", "a pool has replicas or a code, not both");
-        return false;
-    }
     if (text[len] != '+' || !str_to_u64(part, &data) || !str_to_u64(text + len + 1, &parity) ||
         data == 0 || parity > UINT8_MAX) {
         problem_set(p, PROBLEM_USAGE, "invalid_code", "\"%.40s\" is no code", text);
@@ -161,11 +152,24 @@ static bool take_code(struct meta_command *c, const json_t *body, struct problem
     c->data_shards = (uint32_t)data;
     c->replicas = (uint32_t)(data + parity);
     /* A shard is about as large as a whole copy of the usual pool, and costs as much memory (E1). */
-    while (c->object_size < META_OBJECT_SIZE_MAX && c->object_size < data * POOL_OBJECT_SIZE)
+    while (c->object_size < META_OBJECT_SIZE_MAX && c->object_size < data * ADMIN_POOL_OBJECT_SIZE)
         c->object_size *= 2;
     if (c->min_size == 0)
         c->min_size = map_coded_min_size(c->data_shards, c->replicas);
     return true;
+}
+
+static bool take_code(struct meta_command *c, const json_t *body, struct problem *p)
+{
+    const char *text = json_string_value(json_object_get(body, "ec"));
+
+    if (text == NULL)
+        return true;
+    if (json_object_get(body, "replicas") != NULL) {
+        problem_set(p, PROBLEM_USAGE, "invalid_code", "a pool has replicas or a code, not both");
+        return false;
+    }
+    return admin_pool_take_code(c, text, p);
 }
 
 void admin_pool_create(struct admin_op *op)
@@ -181,8 +185,9 @@ void admin_pool_create(struct admin_op *op)
     struct problem p;
     json_t *body = admin_body(op, &p);
 
-    *c = (struct meta_command){
-        .kind = META_POOL_CREATE, .replicas = m->default_replicas, .object_size = POOL_OBJECT_SIZE};
+    *c = (struct meta_command){.kind = META_POOL_CREATE,
+                               .replicas = m->default_replicas,
+                               .object_size = ADMIN_POOL_OBJECT_SIZE};
     admin_keep_class(op, "", "");
     bool is_right = body != NULL && admin_body_fits(body, keys, COUNT_OF(keys), &p) &&
                     admin_take_name(op, json_string_value(json_object_get(body, "name")), &p) &&

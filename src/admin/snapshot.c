@@ -74,7 +74,9 @@ void admin_snapshots(struct admin_op *op)
         return;
     json_t *list = json_array();
     for (uint32_t i = 0; i < m->snapshots_count; i++) {
-        if (map_trashed(m, m->snapshots[i].image) != NULL)
+        const struct map_image *of = map_image(m, m->snapshots[i].image);
+        if (of != NULL && of->volume == 0 &&
+            !map_image_is_device(of)) /* trash, or a conversion's */
             continue;
         json_t *object = json_snapshot(m, &m->snapshots[i], op->admin->config.nbd);
         admin_put_snapshot_usage(op, &m->snapshots[i], object);

@@ -21,36 +21,43 @@ struct copy {
     uint32_t since; /* the snapshot that was copied last; 0: nothing was */
 };
 
-static int put_run(struct copy *k, uint64_t offset, const uint8_t *data, uint64_t len,
-                   struct problem *p)
+static int put_run(struct image_ring *to, bool is_empty, uint64_t offset, const uint8_t *data,
+                   uint64_t len, struct problem *p)
 {
-    if (data == NULL && k->since == 0) /* nothing is there */
+    if (data == NULL && is_empty)
         return 0;
-    struct image_piece *piece = image_ring_take(&k->to, p);
+    struct image_piece *piece = image_ring_take(to, p);
     if (piece == NULL)
         return -1;
     if (data != NULL)
         memcpy(piece->buf, data, (size_t)len);
-    image_ring_start(&k->to, piece, data != NULL ? CLIENT_WRITE : CLIENT_ZERO, offset, len);
+    image_ring_start(to, piece, data != NULL ? CLIENT_WRITE : CLIENT_ZERO, offset, len);
+    return 0;
+}
+
+int image_copy_piece(struct image_ring *to, const struct image_piece *piece, bool is_empty,
+                     struct problem *p)
+{
+    const struct client_op *op = &piece->op;
+
+    image_io_progress(to->io, op->offset);
+    if (op->kind != CLIENT_READ)
+        return put_run(to, is_empty, op->offset, NULL, op->len, p);
+    for (size_t at = 0; at < op->len;) {
+        bool is_zero;
+        const size_t len = image_run(piece->buf + at, op->len - at, &is_zero);
+        if (put_run(to, is_empty, op->offset + at, is_zero ? NULL : piece->buf + at, len, p) < 0)
+            return -1;
+        at += len;
+    }
     return 0;
 }
 
 static int on_read(void *arg, struct image_piece *piece, struct problem *p)
 {
     struct copy *k = arg;
-    const struct client_op *op = &piece->op;
 
-    image_io_progress(&k->io, op->offset);
-    if (op->kind != CLIENT_READ)
-        return put_run(k, op->offset, NULL, op->len, p);
-    for (size_t at = 0; at < op->len;) {
-        bool is_zero;
-        const size_t len = image_run(piece->buf + at, op->len - at, &is_zero);
-        if (put_run(k, op->offset + at, is_zero ? NULL : piece->buf + at, len, p) < 0)
-            return -1;
-        at += len;
-    }
-    return 0;
+    return image_copy_piece(&k->to, piece, k->since == 0, p);
 }
 
 static int create(struct copy *k, uint64_t size, struct problem *p)

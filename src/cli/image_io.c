@@ -17,6 +17,7 @@
 enum {
     CONNECT_MS = 10000,
     LOOK_MS = 10000,
+    COMMAND_MS = 30000,
     TICK_MS = 200, /* a signal is seen then at the latest */
     PIPE_MS = 20,
     TELL_MS = 500,
@@ -163,7 +164,7 @@ static void on_look(struct client_look *l)
 }
 
 /* What the admin API has done may not be known to this process yet. */
-static int look(struct image_io *io, struct problem *p)
+int image_io_look(struct image_io *io, struct problem *p)
 {
     io->look = (struct client_look){.done = on_look};
     client_look_start(io->way.net.client, &io->look, loop_now(io->loop) + LOOK_MS * NS_PER_MS);
@@ -178,7 +179,7 @@ static int look(struct image_io *io, struct problem *p)
 int image_io_find(struct image_io *io, const char *name, struct client_handle **out,
                   struct problem *p)
 {
-    if (look(io, p) < 0)
+    if (image_io_look(io, p) < 0)
         return -1;
     if (client_image_open(io->way.net.client, name, out) == 0)
         return 0;
@@ -191,7 +192,7 @@ int image_io_find(struct image_io *io, const char *name, struct client_handle **
 int image_io_await_size(struct image_io *io, const struct client_handle *h, uint64_t size,
                         struct problem *p)
 {
-    if (look(io, p) < 0)
+    if (image_io_look(io, p) < 0)
         return -1;
     return client_handle_size(h) >= size
                ? 0
@@ -218,6 +219,66 @@ int image_io_take_pen(struct image_io *io, struct client_handle *h, struct probl
                                : problem_set(p, PROBLEM_FAILED, "no_pen",
                                              "another client began to write to the image: %s",
                                              strerror(-io->pen.result));
+}
+
+/* ---- Commands of the state ---- */
+
+static int command_problem(int code, const char *message, struct problem *p)
+{
+    if (code == 0)
+        return 0;
+    if (code == -ETIMEDOUT)
+        return problem_set(p, PROBLEM_TIMED_OUT, "timed_out",
+                           "the cluster did not answer within %d s", COMMAND_MS / 1000);
+    return problem_set(p, problem_of_errno(code), "refused", "%s",
+                       message[0] != '\0' ? message : strerror(-code));
+}
+
+static void on_command(struct meta_call *call)
+{
+    call->done = NULL;
+    wake(container_of(call, struct image_io, call));
+}
+
+int image_io_command(struct image_io *io, const struct meta_command *command, struct problem *p)
+{
+    struct meta_access *meta = meta_remote_access(io->way.net.remote);
+
+    io->call = (struct meta_call){.loop = io->loop,
+                                  .command = *command,
+                                  .deadline_ns = loop_now(io->loop) + COMMAND_MS * NS_PER_MS,
+                                  .done = on_command};
+    meta->submit(meta, &io->call);
+    while (io->call.done != NULL)
+        wait_some(io, TICK_MS);
+    return command_problem(io->call.result.code, io->call.result.message, p);
+}
+
+static void on_fenced(struct client_fence *f)
+{
+    f->done = NULL;
+    wake(container_of(f, struct image_io, fence));
+}
+
+int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct problem *p)
+{
+    io->fence = (struct client_fence){.image = image,
+                                      .epoch = epoch,
+                                      .deadline_ns = loop_now(io->loop) + COMMAND_MS * NS_PER_MS,
+                                      .done = on_fenced};
+    client_fence_start(io->way.net.client, &io->fence);
+    while (io->fence.done != NULL) {
+        if (image_io_interrupted(p) < 0)
+            return -1;
+        wait_some(io, TICK_MS);
+    }
+    return command_problem(io->fence.result, "somebody else has changed the image meanwhile", p);
+}
+
+int image_io_rest(struct image_io *io, uint64_t ms, struct problem *p)
+{
+    wait_some(io, ms);
+    return image_io_interrupted(p);
 }
 
 /* ---- Operations ---- */

@@ -27,6 +27,8 @@ struct image_io {
     struct meta_call leave;
     struct client_look look;
     struct client_pen_take pen;
+    struct meta_call call;      /* of the last image_io_command() */
+    struct client_fence fence;  /* … and image_io_fence() */
     struct image_piece *single; /* one that was begun by itself, and has not ended; or NULL */
 
     /* What is said to a terminal, and in the end. */
@@ -39,6 +41,15 @@ struct image_io {
 /* Reaches the cluster. -1 with the problem: image_io_close() frees what there is. */
 int image_io_open(struct image_io *io, const struct cli *c, const char *what, struct problem *p);
 void image_io_close(struct image_io *io);
+
+/* The map shows all that was answered anywhere before. */
+int image_io_look(struct image_io *io, struct problem *p);
+/* io->call.result has the answer. Ctrl-C does not end it: it may be one that tidies up. */
+int image_io_command(struct image_io *io, const struct meta_command *command, struct problem *p);
+/* All that was begun in this epoch of the image is over, and the map shows io->fence.epoch_next. */
+int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct problem *p);
+/* -1: interrupted. */
+int image_io_rest(struct image_io *io, uint64_t ms, struct problem *p);
 
 /* The image, or IMAGE@SNAPSHOT: also one that was just made. */
 int image_io_find(struct image_io *io, const char *name, struct client_handle **out,
@@ -100,6 +111,13 @@ int image_ring_drain(struct image_ring *r, struct problem *p);
  * only_changed: since that snapshot, or, if it is 0, since there was nothing.
  */
 int image_read(struct image_ring *r, bool only_changed, uint32_t since, struct problem *p);
+/* The same from this byte on. */
+int image_read_from(struct image_ring *r, uint64_t offset, bool only_changed, uint32_t since,
+                    struct problem *p);
+/* Writes what such a piece has to the same place of another image. is_empty: nothing is there that
+ * zeros would have to replace (image_copy.c). */
+int image_copy_piece(struct image_ring *to, const struct image_piece *piece, bool is_empty,
+                     struct problem *p);
 
 /* Was anything written since that snapshot? */
 int image_has_changed(struct image_io *io, struct client_handle *h, uint32_t since, bool *out,

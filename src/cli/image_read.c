@@ -51,11 +51,17 @@ static int read_range(struct image_ring *r, const struct client_op *extents, boo
 
 int image_read(struct image_ring *r, bool only_changed, uint32_t since, struct problem *p)
 {
+    return image_read_from(r, 0, only_changed, since, p);
+}
+
+int image_read_from(struct image_ring *r, uint64_t offset, bool only_changed, uint32_t since,
+                    struct problem *p)
+{
     const uint64_t size = client_handle_size(r->handle);
     struct client_op op;
     int result = 0;
 
-    for (uint64_t at = 0; at < size && result == 0; at += op.len) {
+    for (uint64_t at = offset; at < size && result == 0; at += op.len) {
         result = ask(r->io, r->handle, at, size - at, since, &op, p);
         if (result == 0)
             result = read_range(r, &op, only_changed, p);

@@ -135,6 +135,10 @@ int cli_jobs_cancel(struct cli *c, struct problem *p)
         problem_action(p, "see what is going on with skerry jobs");
     } else if (strcmp(cli_text_of(job, "kind"), "flatten") == 0) {
         result = flatten_no_more(c, p);
+    } else if (strcmp(cli_text_of(job, "kind"), "convert") == 0) {
+        problem_set(p, PROBLEM_USAGE, "not_possible",
+                    "a conversion is given up by its own command");
+        problem_action(p, "on a node: skerry pool convert %s --cancel", c->args[0]);
     } else if (strncmp(cli_text_of(job, "kind"), "drain_", 6) != 0) {
         problem_set(p, PROBLEM_USAGE, "not_possible", "%s cannot be cancelled", c->args[0]);
         problem_why(p, "only emptying a disk or node, and flattening a clone, can be taken back");

@@ -190,6 +190,23 @@ int cli_disk_add(struct cli *c, struct problem *p)
 
 /* ---- Pools ---- */
 
+static void print_conversion(const json_t *pool)
+{
+    if (cli_text_of(pool, "conversion")[0] != '\0')
+        cli_print_line("converting", 12, "%s", cli_text_of(pool, "conversion"));
+}
+
+/* Both pools of a conversion say the same. */
+static bool is_first_to_tell(const json_t *pools, size_t at)
+{
+    const char *text = cli_text_of(json_array_get(pools, at), "conversion");
+    size_t i = 0;
+
+    while (strcmp(cli_text_of(json_array_get(pools, i), "conversion"), text) != 0)
+        i++;
+    return i == at;
+}
+
 int cli_pool_list(struct cli *c, struct problem *p)
 {
     static const struct cli_column columns[] = {
@@ -206,7 +223,21 @@ int cli_pool_list(struct cli *c, struct problem *p)
         {"BLOCKED", "pgs_blocked", CLI_NUMBER},
         {"IMAGES", "images", CLI_NUMBER},
     };
-    return show_table(c, "pools", columns, COUNT_OF(columns), p);
+    json_t *pools, *pool;
+    size_t i;
+
+    if (cli_api(c, "GET", "pools", NULL, &pools, p) < 0)
+        return -1;
+    if (!cli_print_json(c, pools)) {
+        cli_print_table(pools, columns, COUNT_OF(columns));
+        json_array_foreach(pools, i, pool)
+        {
+            if (is_first_to_tell(pools, i))
+                print_conversion(pool);
+        }
+    }
+    json_decref(pools);
+    return 0;
 }
 
 int cli_pool_show(struct cli *c, struct problem *p)
@@ -245,6 +276,7 @@ int cli_pool_show(struct cli *c, struct problem *p)
             printf("Keeps %ld copies on different hosts. Stays writable with %ld of those hosts "
                    "down, and blocks with %ld down.\n",
                    replicas, replicas - min, replicas - min + 1);
+        print_conversion(reply);
     }
     json_decref(reply);
     return 0;

@@ -1,0 +1,496 @@
+#include "cli/pool_convert.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "admin/admin.h"
+#include "base/layer.h"
+#include "base/pool.h"
+#include "base/text.h"
+#include "cli/api.h"
+#include "meta/convert.h"
+
+enum {
+    FORM_MAX = 32,
+    ROOM_WAIT_MS = 1000,
+    ROOM_WAITS = 5, /* until the disks have told of what was deleted a moment ago */
+};
+
+struct job {
+    struct convert k;
+    const struct cli *cli;
+    const char *name;
+    struct meta_command wanted; /* META_CONVERT_BEGIN */
+    bool cancels, is_under_way;
+    struct map_pool from, to; /* `to` only if it is under way */
+    json_t *images;           /* as the API listed them when we began */
+    uint32_t moved, left;
+    char first_left[PROBLEM_TEXT_MAX];
+};
+
+static void say(const struct job *j, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+static void say(const struct job *j, const char *fmt, ...)
+{
+    va_list args;
+
+    if (j->cli->json)
+        return;
+    va_start(args, fmt);
+    vprintf(fmt, args);
+    va_end(args);
+    fflush(stdout);
+}
+
+/* As an option says it. */
+static void form_of(uint32_t data_shards, uint32_t replicas, char dst[FORM_MAX])
+{
+    if (data_shards != 0)
+        snprintf(dst, FORM_MAX, "--ec %u+%u", data_shards, replicas - data_shards);
+    else
+        snprintf(dst, FORM_MAX, "--replicas %u", replicas);
+}
+
+static bool is_as_wanted(const struct job *j, const struct map_pool *pool)
+{
+    return pool->data_shards == j->wanted.data_shards && pool->replicas == j->wanted.replicas;
+}
+
+/* ---- What is asked for ---- */
+
+static int take_options(struct job *j, struct problem *p)
+{
+    const char *code = cli_value(j->cli, "--ec"), *replicas = cli_value(j->cli, "--replicas");
+    uint64_t count = 0;
+
+    j->cancels = cli_value(j->cli, "--cancel") != NULL;
+    if ((code != NULL) + (replicas != NULL) + j->cancels != 1)
+        return problem_set(p, PROBLEM_USAGE, "nothing_to_set",
+                           "say one of --ec K+M, --replicas N and --cancel");
+    if (replicas != NULL &&
+        cli_parse_count(replicas, "--replicas", 1, META_REPLICAS_MAX, &count, p) < 0)
+        return -1;
+    j->wanted =
+        (struct meta_command){.kind = META_CONVERT_BEGIN,
+                              .replicas = (uint32_t)count,
+                              .min_size = count != 0 ? map_usual_min_size((uint32_t)count) : 0,
+                              .object_size = ADMIN_POOL_OBJECT_SIZE};
+    if (code != NULL && !admin_pool_take_code(&j->wanted, code, p))
+        return -1;
+    if (code == NULL || (j->wanted.data_shards >= 2 && j->wanted.replicas > j->wanted.data_shards))
+        return 0;
+    return problem_set(p, PROBLEM_USAGE, "invalid_code",
+                       "a code has at least 2 shards of data and 1 of parity");
+}
+
+static int find_pools(struct job *j, struct problem *p)
+{
+    const struct map_pool *named = NULL;
+
+    if (image_io_look(&j->k.io, p) < 0)
+        return -1;
+    const struct map *m = convert_map(&j->k);
+    for (uint32_t i = 0; i < m->pools_count; i++)
+        named = strcmp(m->pools[i].name, j->name) == 0 ? &m->pools[i] : named;
+    if (named == NULL) {
+        problem_set(p, PROBLEM_NOT_FOUND, "pool_not_found", "there is no pool \"%.100s\"", j->name);
+        problem_action(p, "see skerry pool list");
+        return -1;
+    }
+    const struct map_pool *from = named->converts_from ? map_pool(m, named->converts_from) : named;
+    j->from = *from;
+    j->is_under_way = from->converts_to != 0;
+    if (!j->is_under_way)
+        return 0;
+    j->to = *map_pool(m, from->converts_to);
+    const struct map_pool *own = convert_goes_forward(&j->from, &j->to) ? &j->from : &j->to;
+    if (own->id == named->id)
+        return 0;
+    problem_set(p, PROBLEM_USAGE, "converting", "pool %.100s is a part of a conversion", j->name);
+    problem_action(p, "name the pool that is converted: %s", own->name);
+    return -1;
+}
+
+/* ---- What cannot be converted ---- */
+
+static uint64_t lowest_layer(const struct map *m, const struct map_image *i)
+{
+    uint64_t layer = store_layer(i->root, i->head);
+
+    while (map_layer_below(m, layer) != 0)
+        layer = map_layer_below(m, layer);
+    return layer;
+}
+
+/* An older image that this one shares data with; NULL: there is none. */
+static const struct map_image *shares_with(const struct map *m, const struct map_image *i)
+{
+    for (const struct map_image *o = m->images; i->root != i->id && o < i; o++) {
+        if (o->root == i->root && lowest_layer(m, o) == lowest_layer(m, i))
+            return o;
+    }
+    return NULL;
+}
+
+static int check_image(const struct map *m, const struct map_image *i, struct problem *p)
+{
+    const struct map_volume *v = map_volume(m, i->volume);
+    const struct map_trashed *t = map_trashed(m, i->id);
+    const struct map_image *original = shares_with(m, i);
+
+    if (v != NULL) {
+        problem_set(p, PROBLEM_SAFETY, "has_volumes", "the pool has the volume %s", v->name);
+        problem_why(p, "only images can be converted, not files or buckets");
+        problem_action(p, "make another pool with skerry pool create, and copy the data there");
+    } else if (t != NULL) {
+        problem_set(p, PROBLEM_SAFETY, "has_trash", "the pool has %s in the trash", t->name);
+        problem_why(p, "what is in the trash is not converted, and would be lost");
+        problem_action(p,
+                       "skerry trash restore %" PRIu64 ", or skerry trash purge %" PRIu64 " --yes",
+                       i->id, i->id);
+    } else if (original != NULL) {
+        problem_set(p, PROBLEM_SAFETY, "has_clones", "%s is a clone that shares data with %s",
+                    i->name, original->name);
+        problem_why(p, "a converted image shares nothing, so clones take more room afterwards");
+        problem_action(p, "skerry image flatten %s, and wait until that is done", i->name);
+    } else {
+        return 0;
+    }
+    return -1;
+}
+
+static int check_images(const struct job *j, struct problem *p)
+{
+    const struct map *m = convert_map(&j->k);
+
+    for (uint32_t i = 0; i < m->images_count; i++) {
+        if (m->images[i].pool == j->from.id && check_image(m, &m->images[i], p) < 0)
+            return -1;
+    }
+    for (uint32_t n = 0; n < m->snapshots_count && !j->is_under_way; n++) {
+        const struct map_snapshot *t = &m->snapshots[n];
+        const struct map_image *i = map_image(m, t->image);
+        if (i == NULL || i->pool != j->from.id || !convert_owns_snapshot(t))
+            continue;
+        problem_set(p, PROBLEM_SAFETY, "reserved_name", "there is a snapshot %s@%s", i->name,
+                    t->name);
+        problem_why(p, "a conversion names its own snapshots so, and deletes them");
+        problem_action(p, "delete it first");
+        return -1;
+    }
+    return 0;
+}
+
+/* ---- Room ---- */
+
+/* With its snapshots, without copies. 0: not known. */
+static uint64_t used_by(const struct job *j, const char *image)
+{
+    const json_t *row;
+    size_t n;
+
+    json_array_foreach(j->images, n, row)
+    {
+        if (strcmp(cli_text_of(row, "name"), image) == 0)
+            return (uint64_t)cli_number_of(row, NULL, "used_bytes");
+    }
+    return 0;
+}
+
+struct plan {
+    uint32_t images, in_use;
+    uint64_t data;  /* of all images */
+    uint64_t twice; /* … that has to be in the new pool beside what the old one takes now */
+};
+
+/* An image frees its room when it has moved; those that are in use do not. */
+static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
+{
+    const struct map *m = convert_map(&j->k);
+    const double before = (double)j->from.replicas / map_pool_parts(&j->from);
+    const double after =
+        (double)j->wanted.replicas / (j->wanted.data_shards ? j->wanted.data_shards : 1);
+    char why[PROBLEM_TEXT_MAX];
+    uint64_t largest = 0;
+    json_t *clients;
+
+    if (cli_clients_of(j->cli, NULL, &clients, p) < 0)
+        return -1;
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        if (i->pool != j->from.id)
+            continue;
+        const uint64_t used = used_by(j, i->name);
+        const bool is_in_use = convert_is_in_use(m, i, clients, why);
+        plan->images++;
+        plan->in_use += is_in_use;
+        plan->data += used;
+        plan->twice += is_in_use ? used : 0;
+        largest = !is_in_use && used > largest ? used : largest;
+    }
+    json_decref(clients);
+    plan->twice += largest;
+    if (after > before)
+        plan->twice += (uint64_t)((double)(plan->data - plan->twice) * (1 - before / after));
+    return 0;
+}
+
+/* What the pool's disks can take, if no failure domain gets more than `share`; and in how many. */
+static uint64_t room_for(const struct job *j, const json_t *osds, uint64_t share, uint32_t *domains)
+{
+    const struct map *m = convert_map(&j->k);
+    const bool by_osd = j->from.domain == MAP_DOMAIN_OSD;
+    const uint32_t count = by_osd ? m->osds_count : m->nodes_count;
+    uint32_t *places = map_locations(m, by_osd ? MAP_DOMAIN_HOST : j->from.domain);
+    struct {
+        uint64_t left;
+        bool has_disk;
+    } *of = mem_zalloc((count + 1) * sizeof(*of));
+    uint64_t room = 0;
+    const json_t *row;
+    size_t n;
+
+    json_array_foreach(osds, n, row)
+    {
+        const struct map_osd *o = map_osd(m, (uint32_t)cli_number_of(row, NULL, "id"));
+        const struct map_node *node = o != NULL ? map_node(m, o->node) : NULL;
+        if (node == NULL || !o->up || !map_pool_takes(&j->from, o) || map_osd_share(o, node) == 0)
+            continue;
+        const size_t at = by_osd ? (size_t)(o - m->osds) : places[node - m->nodes];
+        const bool is_known = json_is_integer(json_object_get(row, "free_bytes"));
+        of[at].left += is_known ? (uint64_t)cli_number_of(row, NULL, "free_bytes") : o->size;
+        of[at].has_disk = true;
+    }
+    *domains = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        room += of[i].left < share ? of[i].left : share;
+        *domains += of[i].has_disk;
+    }
+    free(of);
+    free(places);
+    return room;
+}
+
+static int check_room(const struct job *j, const struct plan *plan, char need[32],
+                      struct problem *p)
+{
+    const uint64_t share = plan->twice / (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1);
+    uint32_t domains;
+    char there[32];
+    json_t *osds;
+
+    if (cli_api(j->cli, "GET", "osds", NULL, &osds, p) < 0)
+        return -1;
+    const uint64_t room = room_for(j, osds, share, &domains);
+    json_decref(osds);
+    size_to_str(share * j->wanted.replicas, need, 32);
+    size_to_str(room, there, sizeof(there));
+    if (domains < j->wanted.replicas) {
+        problem_set(p, PROBLEM_FAILED, "too_few_hosts",
+                    "%u failure domains with a disk that is up are needed, and the pool has %u",
+                    j->wanted.replicas, domains);
+        problem_action(p, "add disks on more hosts, or ask for fewer shards or copies");
+        return -1;
+    }
+    if (room >= share * j->wanted.replicas)
+        return 0;
+    problem_set(p, PROBLEM_FAILED, "no_room",
+                "the conversion needs %s on the pool's disks, and they can take %s", need, there);
+    problem_why(p, "an image is there twice until it has moved, and one that is in use stays so");
+    problem_action(p, "delete what is not needed, stop clients, or add disks");
+    return -1;
+}
+
+/* What the last image has left may not be free yet. */
+static int await_room(struct job *j, const char *image, struct problem *p)
+{
+    const long need = (long)used_by(j, image);
+    char path[600];
+    json_t *pool;
+
+    api_path(path, sizeof(path), "pools", j->to.name);
+    for (uint32_t waits = 0; waits < ROOM_WAITS; waits++) {
+        if (cli_api(j->cli, "GET", path, NULL, &pool, p) < 0)
+            return -1;
+        const bool fits = !json_is_integer(json_object_get(pool, "free_bytes")) ||
+                          cli_number_of(pool, NULL, "free_bytes") >= need;
+        waits = cli_number_of(pool, NULL, "freeing_bytes") > 0 ? 0 : waits;
+        json_decref(pool);
+        if (fits)
+            return 0;
+        if (image_io_rest(&j->k.io, ROOM_WAIT_MS, p) < 0)
+            return -1;
+    }
+    problem_set(p, PROBLEM_FAILED, "no_room", "pool %s has no room for image %s", j->to.name,
+                image);
+    problem_action(p, "see skerry df; make room, and say the same command again");
+    return -1;
+}
+
+/* ---- The job ---- */
+
+static int begin(struct job *j, struct problem *p)
+{
+    char data[32], need[32], before[FORM_MAX], after[FORM_MAX];
+    struct plan plan = {0};
+
+    if (j->from.data_shards == 0 && j->wanted.data_shards == 0) {
+        problem_set(p, PROBLEM_USAGE, "has_copies", "pool %s keeps copies already", j->name);
+        problem_action(p, "skerry pool set %s --replicas %u", j->name, j->wanted.replicas);
+        return -1;
+    }
+    if (check_images(j, p) < 0 || make_plan(j, &plan, p) < 0 || check_room(j, &plan, need, p) < 0)
+        return -1;
+    size_to_str(plan.data, data, sizeof(data));
+    form_of(j->from.data_shards, j->from.replicas, before);
+    form_of(j->wanted.data_shards, j->wanted.replicas, after);
+    say(j, "Pool %s goes from %s to %s. Images: %u, with %s of data.\n", j->name, before + 2,
+        after + 2, plan.images, data);
+    say(j, "They move to pool %s" CONVERT_POOL_SUFFIX " one by one, which then takes the name.\n",
+        j->name);
+    say(j, "That needs up to %s more on the disks.\n", need);
+    if (plan.in_use > 0)
+        say(j, "In use: %u. These are copied now, and move once their clients have stopped.\n",
+            plan.in_use);
+    if (j->wanted.replicas == 1)
+        say(j, "With one copy, a disk that dies takes its part of the data with it.\n");
+    if (cli_value(j->cli, "--dry-run") != NULL)
+        return 0;
+    j->wanted.pool = j->from.id;
+    j->wanted.pg_count = j->from.pg_count < META_PGS_NEW_MAX ? j->from.pg_count : META_PGS_NEW_MAX;
+    if (image_io_command(&j->k.io, &j->wanted, p) == 0)
+        return find_pools(j, p);
+    if (p->kind == PROBLEM_EXISTS)
+        problem_action(p, "the conversion needs that name: delete that pool first");
+    return -1;
+}
+
+/* The one after `last`; NULL: there is none. */
+static const struct map_image *next_image(const struct job *j, uint64_t last)
+{
+    const struct map *m = convert_map(&j->k);
+
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        if (i->id > last && i->pool == j->from.id && map_image_is_device(i))
+            return i;
+    }
+    return NULL;
+}
+
+static int move_images(struct job *j, struct problem *p)
+{
+    char name[META_NAME_MAX];
+    uint64_t id = 0;
+
+    for (const struct map_image *i; (i = next_image(j, id)) != NULL;) {
+        const struct map_note *note = map_note(convert_map(&j->k), i->id);
+        id = i->id;
+        str_copy(name, sizeof(name), i->name);
+        if ((note == NULL || note->copy == 0) && await_room(j, name, p) < 0)
+            return -1;
+        say(j, "Copying %s.\n", name);
+        const int result = convert_image(&j->k, id, p);
+        if (result < 0)
+            return -1;
+        if (result > 0 && j->left++ == 0)
+            snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", name, j->k.why_left);
+        j->moved += result == 0;
+        if (result == 0)
+            say(j, "  it has moved\n");
+        else
+            say(j, "  it is copied, and stays for now: %s\n", j->k.why_left);
+    }
+    return image_io_look(&j->k.io, p);
+}
+
+static int end(struct job *j, bool gives_up, struct problem *p)
+{
+    const struct meta_command command = {
+        .kind = META_CONVERT_END, .pool = j->from.id, .lost = gives_up};
+
+    return image_io_command(&j->k.io, &command, p) < 0 ? -1 : find_pools(j, p);
+}
+
+static int go_on(struct job *j, struct problem *p)
+{
+    if (check_images(j, p) < 0 || move_images(j, p) < 0)
+        return -1;
+    if (j->left == 0)
+        return check_images(j, p) < 0 ? -1 : end(j, false, p);
+    problem_set(p, PROBLEM_PARTIAL, "in_use", "images that have not moved yet: %u", j->left);
+    problem_why(p, "%s", j->first_left);
+    problem_action(p, "stop their clients, and say the same command again: it only copies what "
+                      "has changed");
+    return -1;
+}
+
+static int cancel(struct job *j, struct problem *p)
+{
+    if (!j->is_under_way)
+        return 0;
+    if (convert_goes_forward(&j->from, &j->to) && end(j, true, p) < 0)
+        return -1;
+    if (!j->is_under_way)
+        return 0;
+    say(j, "The images that have moved to pool %s move back.\n", j->from.name);
+    return go_on(j, p);
+}
+
+static int refuse_other(const struct job *j, struct problem *p)
+{
+    char form[FORM_MAX];
+
+    form_of(j->to.data_shards, j->to.replicas, form);
+    problem_set(p, PROBLEM_EXISTS, "converting", "another conversion of pool %s is under way",
+                j->name);
+    problem_action(p, "finish it first: skerry pool convert %s %s", j->name,
+                   convert_goes_forward(&j->from, &j->to) ? form : "--cancel");
+    return -1;
+}
+
+static int run(struct job *j, struct problem *p)
+{
+    if (image_io_open(&j->k.io, j->cli, "copied", p) < 0 ||
+        cli_api(j->cli, "GET", "images", NULL, &j->images, p) < 0 || find_pools(j, p) < 0)
+        return -1;
+    image_ring_open(&j->k.from, &j->k.io, NULL);
+    image_ring_open(&j->k.to, &j->k.io, NULL);
+    const bool is_dry = cli_value(j->cli, "--dry-run") != NULL;
+    if (j->cancels)
+        return is_dry ? 0 : cancel(j, p);
+    if (j->is_under_way && (!convert_goes_forward(&j->from, &j->to) || !is_as_wanted(j, &j->to)))
+        return refuse_other(j, p);
+    if (!j->is_under_way && !is_as_wanted(j, &j->from) && begin(j, p) < 0)
+        return -1;
+    return j->is_under_way && !is_dry ? go_on(j, p) : 0;
+}
+
+int cli_pool_convert(struct cli *c, struct problem *p)
+{
+    static struct job j;
+    char form[FORM_MAX];
+
+    j.cli = c;
+    j.name = c->args[0];
+    if (take_options(&j, p) < 0)
+        return -1;
+    const int result = run(&j, p);
+    image_io_close(&j.k.io);
+    image_ring_close(&j.k.from);
+    image_ring_close(&j.k.to);
+    json_decref(j.images);
+    if (result < 0 && j.is_under_way && p->action[0] == '\0')
+        problem_action(p, "say the same command again: it goes on where it stopped");
+    if (result < 0)
+        return -1;
+    json_t *object = json_pack("{s:s, s:i}", "pool", j.name, "images_moved", (int)j.moved);
+    cli_print_json(c, object);
+    json_decref(object);
+    form_of(j.from.data_shards, j.from.replicas, form);
+    if (cli_value(c, "--dry-run") != NULL)
+        say(&j, "Nothing was changed.\n");
+    else
+        say(&j, "Pool %s has %s%s.\n", j.name, form + 2, j.cancels ? ", and stays so" : " now");
+    return 0;
+}

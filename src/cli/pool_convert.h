@@ -1,0 +1,38 @@
+/*
+ * pool convert. The rules, and all that is remembered, are the state's (meta/apply_convert.c).
+ *
+ *   pool_convert.c        the command: what it refuses, what it says, and which image is next
+ *   pool_convert_image.c  one image: its copy is filled, and takes its place
+ */
+
+#ifndef CLI_POOL_CONVERT_H
+#define CLI_POOL_CONVERT_H
+
+#include "cli/image_io.h"
+
+struct convert {
+    struct image_io io;
+    struct image_ring from, to;
+    uint64_t image;       /* that is being moved */
+    uint64_t ticket;      /* of its copy (meta/convert.h) */
+    uint32_t since;       /* the snapshot that the copy has; 0: none */
+    uint32_t moment;      /* … and the one that it gets; 0: the image itself */
+    uint64_t size;        /* of that moment */
+    uint64_t noted_moved; /* io.moved when the state was last told how far the copy is */
+    char why_left[PROBLEM_TEXT_MAX];
+};
+
+static inline const struct map *convert_map(const struct convert *k)
+{
+    return client_map(k->io.way.net.client);
+}
+
+/* True: `why` says who has the image, or a snapshot of it, open. clients: cli_clients_of() all. */
+bool convert_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
+                       char why[PROBLEM_TEXT_MAX]);
+
+/* 0: it is in the other pool. 1: it is copied, but stays for now, as why_left says. -1 with the
+ * problem. */
+int convert_image(struct convert *k, uint64_t image, struct problem *p);
+
+#endif /* CLI_POOL_CONVERT_H */

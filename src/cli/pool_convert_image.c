@@ -1,0 +1,239 @@
+#include "cli/pool_convert.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/text.h"
+#include "meta/convert.h"
+
+/* Bytes that are read and written between two notes of how far a copy is: an eighth of all so far. */
+static const uint64_t note_bytes_min = 16ull << 20, note_bytes_max = 2ull << 30;
+
+static int changed(struct problem *p)
+{
+    return problem_set(p, PROBLEM_FAILED, "changed",
+                       "the image or a snapshot was deleted meanwhile, or another command "
+                       "converts it now");
+}
+
+static int tell(struct convert *k, struct meta_command command, struct problem *p)
+{
+    command.image = k->image;
+    command.life = k->ticket;
+    return image_io_command(&k->io, &command, p);
+}
+
+/* ---- Who uses it ---- */
+
+bool convert_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
+                       char why[PROBLEM_TEXT_MAX])
+{
+    const struct map_client *writer = i->pen != 0 ? map_client(m, i->pen) : NULL;
+    const struct map_note *note = map_note(m, i->id);
+    const size_t len = strlen(i->name);
+    const json_t *row;
+    size_t n;
+
+    json_array_foreach(clients, n, row)
+    {
+        const char *open = cli_text_of(row, "image");
+        if (strncmp(open, i->name, len) != 0 || (open[len] != '\0' && open[len] != '@'))
+            continue;
+        snprintf(why, PROBLEM_TEXT_MAX, "client %.100s has it open", cli_text_of(row, "client"));
+        return true;
+    }
+    if (writer != NULL && !writer->fenced && writer->node == 0)
+        snprintf(why, PROBLEM_TEXT_MAX,
+                 "a program writes to it (if that has crashed: skerry image fence %s)", i->name);
+    else if (i->pen != 0 && note != NULL && note->writes_back)
+        snprintf(why, PROBLEM_TEXT_MAX,
+                 "it has write-back, so a host may have writes in memory (if its last writer has "
+                 "ended well: skerry image fence %s)",
+                 i->name);
+    else
+        return false;
+    return true;
+}
+
+/* ---- One moment ---- */
+
+/* Pieces come in order: once the writes are over, all before the end of this one is there. */
+static int on_read(void *arg, struct image_piece *piece, struct problem *p)
+{
+    struct convert *k = arg;
+    const uint64_t moved = k->io.moved - k->noted_moved;
+    const struct meta_command so_far = {
+        .kind = META_CONVERT_COPIED, .size = piece->op.offset + piece->op.len, .lasts = true};
+
+    if (image_copy_piece(&k->to, piece, k->since == 0, p) < 0)
+        return -1;
+    if (k->moment == 0 || moved < note_bytes_min ||
+        (moved < k->io.moved / 8 && moved < note_bytes_max))
+        return 0;
+    k->noted_moved = k->io.moved;
+    return image_ring_drain(&k->to, p) < 0 ? -1 : tell(k, so_far, p);
+}
+
+/* The copy is ours, and nothing of an earlier run is on its way to it (V3). */
+static int aim(struct convert *k, struct problem *p)
+{
+    if (tell(k, (struct meta_command){.kind = META_CONVERT_AIM}, p) < 0)
+        return -1;
+    const uint64_t copy = k->io.call.result.id >> 32;
+    if (image_io_fence(&k->io, copy, (uint32_t)k->io.call.result.id, p) < 0)
+        return -1;
+    k->ticket = convert_ticket(copy, k->io.fence.epoch_next);
+    return 0;
+}
+
+/* Both ends, by one map. `done`: how far an earlier run came. */
+static int open_moment(struct convert *k, uint64_t *done, struct problem *p)
+{
+    struct client *client = k->io.way.net.client;
+    const struct map *m = convert_map(k);
+    const struct map_image *i = map_image(m, k->image), *copy = map_image(m, k->ticket >> 32);
+    const struct map_note *note = map_note(m, k->ticket >> 32);
+    char name[2 * META_NAME_MAX];
+
+    k->since = note != NULL ? note->copy_since : 0;
+    k->moment = note != NULL ? note->copy_moment : 0;
+    *done = note != NULL ? note->copy_done : 0;
+    const struct map_snapshot *t = map_snapshot(m, k->moment);
+    if (i == NULL || copy == NULL || convert_ticket(copy->id, copy->epoch) != k->ticket ||
+        (k->moment != 0 && t == NULL))
+        return changed(p);
+    snprintf(name, sizeof(name), "%s%s%s", i->name, t != NULL ? "@" : "", t != NULL ? t->name : "");
+    /* A copy has no name to ask for, and no tail. */
+    if (client_image_open(client, name, &k->from.handle) != 0 ||
+        client_tail_open(client, copy->id, &k->to.handle) != 0)
+        return changed(p);
+    k->size = k->io.total = client_handle_size(k->from.handle);
+    return 0;
+}
+
+/* What the copy has of a time when the image was larger. */
+static int clear_tail(struct convert *k, struct problem *p)
+{
+    const uint64_t end = client_handle_size(k->to.handle);
+    struct image_piece *piece = end > k->size ? image_ring_take(&k->to, p) : NULL;
+
+    if (piece != NULL)
+        image_ring_start(&k->to, piece, CLIENT_ZERO, k->size, end - k->size);
+    return piece != NULL || end <= k->size ? 0 : -1;
+}
+
+/* The snapshot that is next. If there is none, k->moment is 0: then the image, if it is frozen. */
+static int copy_moment(struct convert *k, bool is_frozen, struct problem *p)
+{
+    uint64_t done;
+
+    if (aim(k, p) < 0 || open_moment(k, &done, p) < 0)
+        return -1;
+    if (done > 0 && !k->io.cli->json)
+        printf("  going on at byte %" PRIu64 "\n", done);
+    if ((k->moment != 0 || is_frozen) && (image_read_from(&k->from, done, true, k->since, p) < 0 ||
+                                          clear_tail(k, p) < 0 || image_ring_drain(&k->to, p) < 0))
+        return -1;
+    client_handle_close(k->from.handle);
+    client_handle_close(k->to.handle);
+    return k->moment != 0 ? tell(k, (struct meta_command){.kind = META_CONVERT_COPIED}, p) : 0;
+}
+
+static int copy_moments(struct convert *k, bool is_frozen, struct problem *p)
+{
+    do {
+        if (copy_moment(k, is_frozen, p) < 0)
+            return -1;
+    } while (k->moment != 0);
+    return 0;
+}
+
+/* ---- The image ---- */
+
+static int thaw(struct convert *k, struct problem *p)
+{
+    return tell(k, (struct meta_command){.kind = META_CONVERT_FREEZE, .lost = true}, p);
+}
+
+/* Clients go on meanwhile. A run that was killed may have left the image frozen. */
+static int copy_in_use(struct convert *k, struct problem *p)
+{
+    char name[META_NAME_MAX], snapshot[META_NAME_MAX];
+
+    if (thaw(k, p) < 0 || image_io_look(&k->io, p) < 0)
+        return -1;
+    const struct map *m = convert_map(k);
+    const struct map_image *i = map_image(m, k->image);
+    if (i == NULL)
+        return changed(p);
+    str_copy(name, sizeof(name), i->name);
+    snprintf(snapshot, sizeof(snapshot), CONVERT_SNAPSHOT_PREFIX "%" PRIu64, m->image_last);
+    return image_new_snapshot(k->io.cli, name, snapshot, p) < 0 ? -1 : copy_moments(k, false, p);
+}
+
+/* A command was refused. 1: only for now, because somebody else does something with the image. */
+static int leave_or_fail(struct convert *k, struct problem *p)
+{
+    const struct meta_result *r = &k->io.call.result;
+
+    if (r->code != -ESTALE && r->code != -EBUSY)
+        return -1;
+    str_copy(k->why_left, sizeof(k->why_left), r->message);
+    *p = (struct problem){0};
+    return 1;
+}
+
+/* A client that comes after the question gets errors, and loses nothing that it was answered. */
+static int freeze_if_unused(struct convert *k, struct problem *p)
+{
+    json_t *clients;
+
+    if (image_io_look(&k->io, p) < 0 || cli_clients_of(k->io.cli, NULL, &clients, p) < 0)
+        return -1;
+    const struct map_image *i = map_image(convert_map(k), k->image);
+    const bool is_in_use = i != NULL && convert_is_in_use(convert_map(k), i, clients, k->why_left);
+    json_decref(clients);
+    if (i == NULL)
+        return changed(p);
+    if (is_in_use)
+        return 1;
+    const struct meta_command freeze = {.kind = META_CONVERT_FREEZE, .image_epoch = i->epoch};
+    return tell(k, freeze, p) < 0 ? leave_or_fail(k, p) : 0;
+}
+
+/* V4. */
+static int switch_frozen(struct convert *k, uint32_t epoch, struct problem *p)
+{
+    struct meta_command command = {.kind = META_CONVERT_SWITCH};
+
+    if (image_io_fence(&k->io, k->image, epoch, p) < 0)
+        return -1;
+    command.image_epoch = k->io.fence.epoch_next;
+    if (copy_moments(k, true, p) < 0)
+        return -1;
+    command.size = k->size;
+    return tell(k, command, p) < 0 ? leave_or_fail(k, p) : 0;
+}
+
+int convert_image(struct convert *k, uint64_t image, struct problem *p)
+{
+    struct problem not_thawed;
+
+    k->image = image;
+    k->from.retire = on_read;
+    k->from.arg = k;
+    if (copy_in_use(k, p) < 0)
+        return -1;
+    image_io_progress_end(&k->io);
+    int result = freeze_if_unused(k, p);
+    if (result != 0)
+        return result;
+    result = switch_frozen(k, (uint32_t)k->io.call.result.id, p);
+    if (result != 0 && thaw(k, &not_thawed) < 0 && k->io.call.result.code != -ENOENT) {
+        *p = result > 0 ? not_thawed : *p;
+        problem_why(p, "the image may be read-only until the conversion goes on, or is given up");
+        return -1;
+    }
+    return result;
+}

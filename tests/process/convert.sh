@@ -1,0 +1,170 @@
+#!/bin/bash
+# A pool goes from copies to a code and back, while a client writes, and the command and all nodes are killed.
+# Every byte of its images and snapshots is compared, and all that was said of them.
+#
+#   tests/process/convert.sh BUILD_DIR
+. "$(dirname "$0")/lib.sh"
+need qemu-io qemu-img jq
+
+demo_start --size 1G
+sk=("$skerry" --admin "$(of 0 admin)")
+nbd=$(of 1 nbd)
+cli() { "${sk[@]}" "$@"; }
+quiet() { cli "$@" >"$dir/quiet.out" 2>&1 || fail "$*"; }
+both() { # IMAGE COMMAND...: in the cluster, and in a file
+    local image=$1 command commands=() target
+    shift
+    for command in "$@"; do commands+=(-c "$command"); done
+    for target in "$nbd/$image" "$dir/$image.raw"; do
+        qemu-io -d unmap -f raw "${commands[@]}" "$target" >"$dir/io.out" 2>&1 || fail "$target: $*"
+    done
+}
+make_image() {
+    quiet image create "$1" "$2" --pool p
+    truncate -s "$2" "$dir/$1.raw"
+}
+snapshot() {
+    quiet snapshot create "$1"
+    cp --sparse=always "$dir/${1%@*}.raw" "$dir/$1.raw"
+}
+said() { # but for what a conversion is to change
+    cli -o json image list | jq -S 'map(del(.id, .epoch, .writer, .used_bytes, .own_bytes,
+        .object_size_bytes)) | sort_by(.name)'
+    cli -o json image show small | jq -S .allowed
+    cli -o json snapshot list | jq -S 'map(del(.own_bytes)) | sort_by(.name)'
+    cli -o json pool list | jq -S 'map({name, class, tags, domain, quota_bytes, conversion}) | sort_by(.name)'
+}
+is_as_before() { # CODE
+    local file name
+    for file in "$dir"/*.raw; do
+        name=$(basename "$file" .raw)
+        qemu-img compare -f raw -F raw "$file" "$nbd/$name" >/dev/null || fail "$name differs with $1"
+    done
+    said | diff "$dir/said" - >&2 || fail "something else has changed with $1"
+    [ "$(cli -o json pool show p | jq -r '.ec // .replicas')" = "$1" ] || fail "the pool does not have $1"
+    cli meta dump | jq -e '.image | all(.name | startswith("@copy") | not)' >/dev/null || fail "a copy is left"
+}
+is_open() { cli -o json client list big | jq -e 'length > 0'; }
+is_closed() { ! is_open; }
+open_big() { # its commands come from file 7
+    rm -f "$dir/commands"
+    mkfifo "$dir/commands"
+    qemu-io -f raw "$nbd/big" <"$dir/commands" >"$dir/writer.out" 2>&1 &
+    writer=$!
+    pids+=("$writer")
+    exec 7>"$dir/commands"
+    until_true 30 is_open || fail "the writer does not come"
+}
+close_big() {
+    exec 7>&-
+    wait "$writer" || fail "the writer got an error"
+    until_true 30 is_closed || fail "the writer does not go"
+}
+
+for osd in 1 2 3; do quiet osd set "osd.$osd" --class ssd --tag blue; done
+quiet pool create p --class ssd --tag blue --domain osd --quota 600M --pgs 8
+make_image small 8M
+both small "write -P 1 0 8M"
+snapshot small@wide
+quiet image resize small 4M --shrink
+truncate -s 4M "$dir/small.raw"
+until_true 30 cli snapshot create small@narrow || fail "no snapshot after a cut"
+cp "$dir/small.raw" "$dir/small@narrow.raw"
+quiet image resize small 6M
+truncate -s 6M "$dir/small.raw"
+both small "write -P 2 5M 700" "write -z -u 1M 1M"
+quiet image set small --access read --protect on --labels team=web --description "a small one" --iops 90000
+quiet image allow small 127.0.0.0/8
+quiet image lock small 127.0.0.1
+make_image big 128M
+head -c 1000003 /dev/urandom >"$dir/noise"
+both big "write -s $dir/noise 0 30M" "write -s $dir/noise 30M 30M" "write -P 5 100M 3000"
+snapshot big@one
+both big "write -P 6 5M 1M" "write -z -u 20M 2M"
+snapshot big@two
+quiet snapshot rollback big@one --yes
+cp "$dir/big@one.raw" "$dir/big.raw"
+both big "write -P 7 25000000 700" "write -z -u 40M 300k"
+quiet image set big --writers many
+
+# What is refused, before anything is changed.
+convert=("${sk[@]}" pool convert p)
+refused 2 'say one of' "${convert[@]}"
+refused 2 'is no code' "${convert[@]}" --ec two
+refused 2 'at least 2 shards' "${convert[@]}" --ec 1+1
+refused 2 'skerry pool set p --replicas 2' "${convert[@]}" --replicas 2
+refused 3 'no pool' "${sk[@]}" pool convert q --ec 2+1
+refused 1 '6 failure domains' "${convert[@]}" --ec 4+2
+quiet image clone big@one child
+refused 6 'skerry image flatten child' "${convert[@]}" --ec 2+1
+quiet image delete child --yes
+refused 6 'child in the trash' "${convert[@]}" --ec 2+1
+quiet trash purge child --yes
+quiet volume create files --pool p
+refused 6 'the volume files' "${convert[@]}" --ec 2+1
+quiet volume delete files --yes
+said >"$dir/said"
+grep -q '127.0.0.0/8' "$dir/said" || fail "rules are not compared"
+refused 0 'needs up to .* MiB' "${convert[@]}" --ec 2+1 --dry-run
+is_as_before 3
+
+# It runs in short steps until a part of a snapshot of big is copied. If it is past that, it is given up, and tried again.
+is_half_way() { cli meta dump | jq -e '.note | any((.copy_done | tonumber) > 8388608)' >/dev/null; }
+try_half_way() {
+    "${convert[@]}" "$@" >"$dir/convert.out" 2>&1 7>&- &
+    tool=$!
+    pids+=("$tool")
+    while sleep 0.03 && kill -STOP "$tool" 2>/dev/null; do
+        is_half_way && return 0
+        kill -CONT "$tool" 2>/dev/null || true
+    done
+    quiet pool convert p --cancel
+    return 1
+}
+stop_half_way() { # OPTION...
+    open_big
+    for _ in $(seq 20); do
+        try_half_way "$@" && close_big && return 0
+    done
+    fail "it is never seen half-way"
+}
+stop_half_way --ec 2+1
+{ kill -KILL "$tool" && wait "$tool"; } 2>/dev/null && fail "it was not killed"
+for i in 0 1 2; do node_kill $i; done
+for i in 0 1 2; do node_restart $i; done
+until_true 60 is_whole 0 || fail "the cluster does not come back"
+for command in "pool show p" "pool list" jobs; do
+    # shellcheck disable=SC2086
+    cli $command | tr -s ' \n' ' ' | grep -q '1 of 2 to go.*convert p --ec 2+1' || fail "$command does not tell of it"
+done
+refused 4 'skerry pool convert p --ec 2+1' "${convert[@]}" --replicas 3
+refused 2 'being converted' "${sk[@]}" pool delete p.new
+refused 2 'takes no volume' "${sk[@]}" volume create files --pool p
+
+# It goes on beside a writer, and leaves that image for later. All that was written until then arrives.
+open_big
+for n in $(seq 300); do echo "write -P $((n % 250 + 1)) $((n * 7 % 250 * 524288 + n)) 20k"; done >"$dir/load"
+head -n 200 "$dir/load" >&7
+refused 8 'big: client .* has it open' "${convert[@]}" --ec 2+1
+grep -q 'going on at byte' "$dir/refused.out" || fail "it began anew"
+tail -n 100 "$dir/load" >&7
+close_big
+qemu-io -f raw "$dir/big.raw" <"$dir/load" >/dev/null
+quiet pool convert p --ec 2+1
+is_as_before 2+1
+quiet pool convert p --ec 2+1
+
+# It is given up after small has moved.
+open_big
+refused 8 'have not moved yet: 1' "${convert[@]}" --replicas 3
+close_big
+refused 0 'move back' "${convert[@]}" --cancel
+is_as_before 2+1
+
+# A client comes and goes after the conversion has taken its snapshot.
+stop_half_way --replicas 3
+both big "write -P 8 127M 1M" "write -z -u 0 1M" "write -P 9 2000001 77"
+kill -CONT "$tool"
+wait "$tool" || fail "the conversion back ended with $?"
+is_as_before 3
+echo "a pool that was converted there and back has every byte, snapshot and setting"
