@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/check.h"
 #include "base/pool.h"
 
 /* Making a log device, reading it, and emptying it into its disk. */
@@ -123,6 +124,7 @@ static int load_entries(struct logdev *j, const char **why)
     j->items = mem_zalloc(j->size * sizeof(*j->items));
     hash_init(&j->by_slot, j->size);
     *why = "has a log device that cannot be read";
+    check(j->size > 0);
     for (uint32_t at = 0; at < j->size; at += READ_BLOCKS) {
         const uint32_t blocks = j->size - at < READ_BLOCKS ? j->size - at : READ_BLOCKS;
         const int result = read_blocks(j, logdev_at(j, at), blocks, logdev_offset(j, at));
