@@ -47,6 +47,16 @@ const struct health_code health_codes[] = {
      "Delete the copy at the address that the message names. If the node itself is gone, run "
      "`skerry node remove NODE --lost`, and let the host join again; its disks can stay. Then hide "
      "the message with `skerry health mute NODE_COPIED`."},
+    {"WRITES_LOST", STATUS_WARN,
+     "Within the last day, a host found that writes to an image with `--cache writeback` were "
+     "answered from its memory and can no longer be made. Whoever wrote them believes in data that "
+     "is not there, and gets an I/O error when it flushes. What was flushed before is safe. The "
+     "message names the image, and the node; \"in a client\" means `skerry map`, `skerry vhost`, "
+     "`skerry mount` or libskerry.",
+     "While the writes were in memory, another client wrote to the image, or it was fenced, "
+     "locked, shrunk, rolled back or made read-only. Or their file in `/dev/shm` was damaged.",
+     "Restart the guest or program that wrote them, if it still runs, and check its file system. "
+     "Then hide the message with `skerry health mute WRITES_LOST`."},
     {"CLOCK_SKEW", STATUS_WARN,
      "Clocks of nodes are more than a second apart. A node that is 15 minutes off refuses S3 "
      "signatures, and files get wrong times from it. Data is safe: nodes wait by other clocks.",

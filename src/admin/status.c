@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "client/client.h"
 #include "meta/duties.h"
 
 enum { STATUS_LIST_MAX = 180 };
@@ -473,6 +474,35 @@ static void status_check_copies(const struct status_input *in, struct status_rep
                    "let the host join again");
 }
 
+/* Whoever lost them has told the cluster, which forgets it after a day. */
+static void status_check_losses(const struct status_input *in, struct status_report *r)
+{
+    char images[STATUS_LIST_MAX] = "", text[STATUS_LIST_MAX];
+    const size_t len = strlen(CLIENT_LOSS_SETTING);
+    uint32_t count = 0;
+    uint64_t id;
+
+    for (uint32_t i = 0; i < in->map->settings_count; i++) {
+        const struct map_setting *t = &in->map->settings[i];
+        if (strncmp(t->name, CLIENT_LOSS_SETTING, len) != 0 || t->until_ms <= in->now_ms ||
+            !str_to_u64(t->name + len, &id))
+            continue;
+        const struct map_image *image = map_image(in->map, id);
+        if (image == NULL)
+            continue;
+        snprintf(text, sizeof(text), "%.128s (%.40s)", image->name, t->value);
+        status_list(images, text);
+        count++;
+    }
+    if (count == 0)
+        return;
+    struct status_check *c = status_add(r, "WRITES_LOST", STATUS_WARN);
+    c->count = count;
+    say(c->message, "cached writes were answered and then lost: %s", images);
+    say(c->action, "restart the guest or program that wrote them, and check its file system; then "
+                   "run skerry health mute WRITES_LOST");
+}
+
 /* Counts them, and lists those that do not answer. */
 static void status_count_voters(const struct status_input *in, struct status_report *r,
                                 char missing[STATUS_LIST_MAX])
@@ -691,6 +721,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_nodes(in, out);
     status_check_clocks(in, out);
     status_check_copies(in, out);
+    status_check_losses(in, out);
     status_check_pauses(in, out);
     status_count_voters(in, out, missing);
     status_check_osds(in->map, out);

@@ -185,12 +185,14 @@ static void cache_lose(struct client_cache *k)
     const struct map_image *row = cache_row(k);
 
     MARK(cached_writes_are_lost);
-    if (row != NULL)
+    if (row != NULL) {
         log_error("client",
                   "writes that were not flushed are lost, as this host may no longer make them: "
                   "restart whoever had the image here image=%s",
                   row->name);
-    k->client->status.cache_losses_total += row != NULL;
+        k->client->status.cache_losses_total++;
+        client_loss_report(k->client, row->id);
+    }
     journal_lose(k->journal, &k->span);
     k->losses++;
     k->state = CACHE_WRITING;
@@ -341,6 +343,8 @@ static struct client_cache *cache_open(struct client_handle *h, bool makes)
             send_prepare(k, number);
     }
     cache_see_writes(k);
+    if (k->journal->head.has_lost != 0) /* it was damaged, or its process may have died too soon */
+        client_loss_report(c, h->id);
     loop_wake(c->loop, &k->task);
     return k;
 }
@@ -479,6 +483,12 @@ bool client_cache_take(struct client_op *op)
 bool client_cache_is_there(const struct client_handle *h)
 {
     return h->is_beside_cache || cache_find(h->client, h->id) != NULL;
+}
+
+void client_cache_seek(struct client_handle *h)
+{
+    if (cache_find(h->client, h->id) == NULL)
+        cache_open(h, false);
 }
 
 bool client_cache_settle(struct client_handle *h, struct task *task)

@@ -364,6 +364,7 @@ int client_open(const struct client_config *config, struct client **out)
     client_folds_open(c);
     list_init(&c->pens);
     list_init(&c->caches);
+    list_init(&c->losses);
     list_init(&c->settling);
     list_init(&c->looks);
     list_init(&c->ops_open);
@@ -402,6 +403,7 @@ void client_close(struct client *c)
     client_usages_free(c);
     client_pens_close(c);
     client_caches_close(c);
+    client_losses_free(c);
     client_holes_free(c);
     pool_deinit(&c->parts);
     free(c->osds);
@@ -430,8 +432,7 @@ struct client_handle *client_handle_copy(const struct client_handle *like)
     return h;
 }
 
-static int client_image_open_row(struct client *c, const struct map_image *row,
-                                 struct client_handle **out)
+int client_image_open_row(struct client *c, const struct map_image *row, struct client_handle **out)
 {
     if (row == NULL)
         return -ENOENT;

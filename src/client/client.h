@@ -242,6 +242,15 @@ void client_pen_leave(struct client_pen_take *t); /* done() will not be called *
 void client_cache_use(struct client *c, struct keeper *keeper);
 
 /*
+ * Once, after that: as soon as the cluster answers, what earlier processes have left with the keeper is
+ * written to it, or found to be lost. Only for images whose id leaves `share` when divided by `shares`.
+ */
+void client_cache_resume(struct client *c, uint32_t share, uint32_t shares);
+
+/* The setting that says for a day where cached writes to an image were lost: "lost.7". */
+#define CLIENT_LOSS_SETTING "lost."
+
+/*
  * Ask this when a handle is opened, before its image is claimed, and again before it is given back or
  * closed. False: writes are still in memory, of an earlier process or of this handle. `task`, unless NULL, is
  * woken when they are done, lost, or refused for now.

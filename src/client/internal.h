@@ -182,7 +182,13 @@ struct client {
     struct client_awaited {
         uint64_t image, end; /* writes before this number, in the journal of another process */
         uint64_t since_ns, looked_ns;
-    } awaited[16]; /* by image */
+    } awaited[16];      /* by image */
+    struct list losses; /* that are being reported */
+    struct client_resume {
+        struct client_look look;
+        struct loop_timer timer;
+        uint32_t share, shares;
+    } resume;
     struct list settling;
     struct loop_timer settling_timer;
     struct list looks; /* whose answer came before the map that shows it */
@@ -205,7 +211,11 @@ void client_set_fenced(struct client *c);
 /* Another one of the same image, in the same epoch, without the pen. */
 struct client_handle *client_handle_copy(const struct client_handle *like);
 
+int client_image_open_row(struct client *c, const struct map_image *row,
+                          struct client_handle **out);
+
 /* cache.c */
+void client_cache_seek(struct client_handle *h); /* its journal, unless another process has it */
 /* True: client_op_go() or client_op_answer() was called, or will be. */
 bool client_cache_take(struct client_op *op);
 void client_cache_see_taking(struct client *c, const struct map_image *row); /* of its pen */
@@ -222,6 +232,10 @@ bool client_kept_fails_flush(const struct client_op *op); /* for the journal of 
 bool client_flush_knows_loss(const struct client_op *op, uint32_t losses);
 void client_settling_begin(struct client_handle *h, struct task *task);
 void client_settling_end(struct client_handle *h);
+
+/* loss.c */
+void client_loss_report(struct client *c, uint64_t image);
+void client_losses_free(struct client *c);
 
 /* fence.c */
 

@@ -101,6 +101,8 @@ static int gateway_nbd_on_loop(void *arg)
     for (uint32_t i = 1; i < n->gateways_count; i++)
         others[i - 1] = n->gateways[i].nbd;
     client_cache_use(g->client.client, &keeper_of_machine);
+    /* Each loop takes the images whose connections it gets (gw/nbd/move.c). */
+    client_cache_resume(g->client.client, (uint32_t)(g - n->gateways), n->gateways_count);
     nbd_images_backend_init(&g->nbd_backend, g->client.client);
     struct nbd_server_config nbd = {
         .loop = g->thread.loop,

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Images with write-back: writes are answered while the cluster stands still, and a flush is not. They outlive the process
-# that answered them, and never overwrite what another host has written since.
+# that answered them, and never overwrite what another host has written since. If they are lost, the cluster says so.
 #
 #   tests/process/writeback.sh BUILD_DIR
 #
@@ -20,6 +20,10 @@ ip address add 10.9.9.1/32 dev lo
 demo_start --size 1G
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 others=("$(node_pid "$(of 1 dir)")" "$(node_pid "$(of 2 dir)")")
+says_lost() { # TEXT: by another node's word
+    "$skerry" --admin "$(of 2 admin)" -o json status |
+        jq -e --arg text "$1" 'any(.checks[]; .code == "WRITES_LOST" and (.message | contains($text)))' >/dev/null
+}
 is_shm_empty() { [ -z "$(ls /dev/shm)" ]; }
 
 # nbd NODE IMAGE CODE [ADDRESS]: Python, with a connection from this address.
@@ -78,13 +82,14 @@ cli image set vm --cache writeback >/dev/null
 cli image show vm | grep -q '^cache  *writeback' || fail "image show does not say it"
 die_with_writes vm
 come_back
-nbd 0 vm "assert h.pread(8192, 0) == block('c') + block('d') and flush_error() is None" || fail "answered writes are lost"
-until_true 20 is_shm_empty || fail "memory is kept for an image that nobody has open"
-nbd 1 vm "assert h.pread(8192, 0) == block('c') + block('d')" || fail "they are not in the cluster"
+until_true 60 is_shm_empty || fail "the node keeps writes in memory until somebody opens the image"
+nbd 1 vm "assert h.pread(8192, 0) == block('c') + block('d') and flush_error() is None" || fail "answered writes are lost"
 
 die_with_writes vm "assert os.system('$skerry --admin $(of 0 admin) image set vm --writers turns >/dev/null') == 0; time.sleep(0.2)"
 come_back
 nbd 0 vm "assert h.pread(4096, 0) == block('c') and flush_error() is None" || fail "writes are lost after --writers turns"
+until_true 20 is_shm_empty || fail "memory is kept for an image that nobody has open"
+! says_lost "" || fail "status warns although nothing is lost"
 
 # ---- … and another host writes meanwhile ----
 
@@ -95,7 +100,9 @@ mv /dev/shm/skerry-* "$dir" # another host does not have it
 until_true 30 "$skerry" --admin "$(of 1 admin)" image unlock moved || fail "the image is not free"
 nbd 1 moved "h.pwrite(block('e'), 0)" 10.9.9.1 || fail "another host cannot write"
 mv "$dir"/skerry-* /dev/shm
+journal=$(echo /dev/shm/skerry-*)
 come_back
+until_true 60 says_lost "moved (on n1)" || fail "status does not say it until somebody opens the image"
 nbd 0 moved "assert h.pread(4096, 0) == block('e')" || fail "old writes were done again"
 nbd 0 moved "assert flush_error() == 'EIO'" || fail "a flush succeeds after a loss"
 cli image set moved --writers many >/dev/null # then nobody has the pen
@@ -145,6 +152,18 @@ done
 touch "$dir/end"
 wait "$user" || fail "the machine has lost a write"
 ! grep "are lost" "$dir/vhost.log" || fail "the server has lost writes"
+! says_lost vm1 || fail "status says that the server has lost writes"
+
+# What is no node tells the cluster, too: here of a journal that makes no sense.
+kill -KILL "$server"
+wait "$server" 2>/dev/null || true
+journal=${journal%-*}-$(cli -o json image show vm1 | jq -r .id)
+(umask 077 && echo damaged >"$journal")
+serve
+"$build/tests/process/vhost_client" "$dir/vm1.sock" look >/dev/null 2>&1 || true # its flush may fail
+until_true 60 says_lost "vm1 (in a client)" || fail "status does not say what a server has lost"
+has_event() { cli -o json events | jq -e 'any(.[]; .name == "WRITES_LOST" and (.text | contains("moved")))'; }
+until_true 60 has_event || fail "events do not say it"
 
 cli image create disk 64M >/dev/null
 cli image set disk --cache writeback >/dev/null

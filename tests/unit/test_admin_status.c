@@ -262,6 +262,25 @@ static void a_copy_of_a_node_that_was_refused_is_told_for_a_day(void **state)
     assert_null(world_judge(&w, "NODE_COPIED"));
 }
 
+static void lost_writes_are_told_for_a_day_if_their_image_is_there(void **state)
+{
+    (void)state;
+    struct world w;
+    struct map_image image = {.id = 7, .name = "vm1"};
+    struct map_setting losses[] = {{.id = 1, .name = "lost.6", .value = "on n1", .until_ms = 1001},
+                                   {.id = 2, .name = "lost.7", .value = "on n2", .until_ms = 1001}};
+    world_init(&w);
+    w.map.images = &image;
+    w.map.images_count = 1;
+    w.map.settings = losses;
+    w.map.settings_count = 2;
+    assert_string_equal(world_judge(&w, "WRITES_LOST")->message,
+                        "cached writes were answered and then lost: vm1 (on n2)");
+    assert_int_equal(w.report.health, STATUS_WARN);
+    losses[1].until_ms = 1000;
+    assert_null(world_judge(&w, "WRITES_LOST"));
+}
+
 static void disks_of_this_node_without_room_are_told(void **state)
 {
     (void)state;
@@ -611,6 +630,7 @@ int main(void)
         cmocka_unit_test(a_pause_is_told_until_it_ends),
         cmocka_unit_test(clocks_that_are_off_are_told_with_the_figure),
         cmocka_unit_test(a_copy_of_a_node_that_was_refused_is_told_for_a_day),
+        cmocka_unit_test(lost_writes_are_told_for_a_day_if_their_image_is_there),
         cmocka_unit_test(disks_of_this_node_without_room_are_told),
         cmocka_unit_test(disks_of_other_nodes_without_room_are_told),
         cmocka_unit_test(a_log_that_fills_up_is_told),

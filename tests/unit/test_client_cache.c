@@ -121,6 +121,49 @@ static void a_loss_is_told_until_who_heard_it_flushes_again(void **state)
     world_deinit(&w);
 }
 
+static uint32_t sought;
+
+static int seek_in_vain(struct keeper *k, const char *name, size_t len, bool makes,
+                        struct kept *out)
+{
+    (void)k, (void)name, (void)len, (void)out;
+    assert_false(makes);
+    sought++;
+    return -ENOENT;
+}
+
+/* Client 50 had the pen, and the last id that was given is 60. */
+static bool start_seeks_journal(uint64_t claimer, uint32_t share)
+{
+    struct map_note claimed = {.id = WORLD_IMAGE, .claims_count = 1, .claims = {{claimer, 1}}};
+    struct keeper keeper = {.open = seek_in_vain};
+    struct world w;
+
+    world_init(&w);
+    w.map.notes = &claimed;
+    w.map.notes_count = 1;
+    w.map.client_last = 60;
+    w.image.pen = 50;
+    world_publish(&w);
+    sought = 0;
+    client_cache_use(w.client, &keeper);
+    client_cache_resume(w.client, share, 2);
+    world_pass(&w, 1);
+    world_deinit(&w);
+    return sought > 0;
+}
+
+static void a_start_leaves_alone_what_a_living_client_has_claimed(void **state)
+{
+    const uint32_t share = WORLD_IMAGE % 2;
+
+    (void)state;
+    assert_true(start_seeks_journal(50, share));
+    assert_false(start_seeks_journal(50, 1 - share));
+    assert_true(start_seeks_journal(49, share)); /* it is gone */
+    assert_false(start_seeks_journal(61, share));
+}
+
 static void who_had_the_pen_caches_nothing_when_all_may_write(void **state)
 {
     struct client_op write;
@@ -279,6 +322,7 @@ int main(void)
         cmocka_unit_test(a_write_gives_way_to_one_that_is_under_way),
         cmocka_unit_test(what_finds_no_room_is_kept_and_flushes_say_so),
         cmocka_unit_test(a_loss_is_told_until_who_heard_it_flushes_again),
+        cmocka_unit_test(a_start_leaves_alone_what_a_living_client_has_claimed),
         cmocka_unit_test(who_had_the_pen_caches_nothing_when_all_may_write),
         cmocka_unit_test(what_an_image_that_is_read_only_refuses_is_lost),
         cmocka_unit_test(what_another_process_does_again_is_waited_for_and_its_loss_told),
