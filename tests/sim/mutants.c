@@ -190,7 +190,7 @@ static const struct mutant_case cases[] = {
     CASE("no_journal_of_cache", "C13", "cached writes end with their process", .set = {"cached=1"},
          .seed = 3),
     CASE("no_pen_of_cache", "C13", "cached writes are done again after another host has written",
-         .set = {"cached=1"}, .seed = 19),
+         .set = {"cached=1"}, .seed = 4),
     CASE("loss_is_not_told", "C14", "a flush succeeds although cached writes were lost",
          .set = {"cached=1"}, .seed = 2),
     CASE("no_rollback_epoch", "L4", "a rollback begins no image epoch", .set = {"rollbacks=1"},
