@@ -42,24 +42,39 @@ static void name_device(const char *name, char *path, size_t size)
     globfree(&names);
 }
 
+/* The file that it has, if that is there. Else a name that neither it nor an older copy of it has had. */
+static int name_file(const char *folder, const struct store_format *of, char *path, size_t size)
+{
+    const char *had = strrchr(of->logdev, '/');
+    char uuid[37];
+
+    if (had != NULL && (size_t)snprintf(path, size, "%s%s", folder, had) < size &&
+        access(path, F_OK) == 0)
+        return 0;
+    setup_format_uuid(of->uuid, uuid);
+    if ((size_t)snprintf(path, size, "%s/%s.%u.log", folder, uuid, of->boots) >= size)
+        return -ENAMETOOLONG;
+    return 1;
+}
+
+/* 1: the name is ours, and so is whatever an interrupted command has left there. */
 static int name_it(struct log_device *d, const char *name, const struct store_format *of,
                    struct stat *st)
 {
-    char uuid[37];
+    char target;
 
     if (stat(name, st) < 0)
         return -errno;
-    setup_format_uuid(of->uuid, uuid);
-    const int len = S_ISDIR(st->st_mode)
-                        ? snprintf(d->path, sizeof(d->path), "%s/%s.log", name, uuid)
-                        : snprintf(d->path, sizeof(d->path), "%s", name);
-    if (len >= (int)sizeof(d->path))
+    if (S_ISDIR(st->st_mode)) {
+        const int result = name_file(name, of, d->path, sizeof(d->path));
+        /* Whoever owns the folder might point a link anywhere. */
+        return readlink(d->path, &target, 1) >= 0 ? -ELOOP : result;
+    }
+    if (!str_copy(d->path, sizeof(d->path), name))
         return -ENAMETOOLONG;
-    if (S_ISDIR(st->st_mode) && readlink(d->path, uuid, sizeof(uuid)) >= 0)
-        return -ELOOP; /* whoever owns the folder might point it anywhere */
     if (S_ISBLK(st->st_mode) && strncmp(name, "/dev/", strlen("/dev/")) == 0)
         name_device(name, d->path, sizeof(d->path));
-    return S_ISDIR(st->st_mode) || S_ISBLK(st->st_mode) || S_ISREG(st->st_mode) ? 0 : -ENOTBLK;
+    return S_ISBLK(st->st_mode) || S_ISREG(st->st_mode) ? 0 : -ENOTBLK;
 }
 
 /* ---- Looking ---- */
@@ -105,13 +120,14 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
     int result = name_it(d, name, of, &st);
     if (result < 0)
         return log_failed(name, "use", result, p);
+    const bool is_ours = result == 1;
     result =
         loop_file_open(loop, d->path, LOOP_FILE_WRITE | LOOP_FILE_LOCK | LOOP_FILE_STAYS, &d->file);
     if (result == -ENOENT && S_ISDIR(st.st_mode))
         result = log_make_file(d, loop, name, &st);
     if (result < 0)
         return log_failed(d->path, "open", result, p);
-    if (!store_owns_logdev(of, d->file) && log_refuse_used(d, p) < 0)
+    if (!is_ours && !store_owns_logdev(of, d->file) && log_refuse_used(d, p) < 0)
         return -1;
     if (loop_file_size(d->file) < LOG_DEVICE_BYTES)
         result = S_ISBLK(st.st_mode) ? -ENOSPC : loop_file_resize(d->file, LOG_DEVICE_BYTES, true);
@@ -131,7 +147,7 @@ int log_device_format(struct log_device *d, struct loop *loop, struct store_form
     return 0;
 }
 
-bool log_device_is_at(struct loop *loop, const char *path, const struct store_format *of)
+static bool log_device_is_at(struct loop *loop, const char *path, const struct store_format *of)
 {
     struct loop_file *file = NULL;
 
@@ -179,8 +195,11 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
     if (store_detach_logdev(loop, disk, has_moved ? d->path : of.logdev, &why) < 0) {
         set_log_refuse(c->args[0], why, p);
         problem_why(p, "its newest writes are in %.200s", of.logdev);
-        problem_action(p, "name that device where it is now; if it is gone, replace the disk: "
-                          "skerry osd replace --yes");
+        problem_action(
+            p,
+            "name that device where it is now; if it is gone for good, so is the disk's data: "
+            "skerry osd remove osd.%u --lost",
+            of.osd);
         return -1;
     }
     struct store_format with = of;

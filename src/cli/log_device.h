@@ -19,8 +19,6 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
 /* Makes it an empty log device, and names it in `f`. */
 int log_device_format(struct log_device *d, struct loop *loop, struct store_format *f,
                       struct problem *p);
-/* Is what lies at `path` the log device `of` this store? */
-bool log_device_is_at(struct loop *loop, const char *path, const struct store_format *of);
 void log_device_close(struct log_device *d);
 
 #endif /* CLI_LOG_DEVICE_H */

@@ -414,7 +414,8 @@ static int end(struct job *j, bool gives_up, struct problem *p)
 
 static int go_on(struct job *j, struct problem *p)
 {
-    if (check_images(j, p) < 0 || move_images(j, p) < 0)
+    if (convert_thaw_all(&j->k, j->from.id, p) < 0 || check_images(j, p) < 0 ||
+        move_images(j, p) < 0)
         return -1;
     if (j->left == 0)
         return check_images(j, p) < 0 ? -1 : end(j, false, p);

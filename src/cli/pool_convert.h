@@ -35,4 +35,7 @@ bool convert_is_in_use(const struct map *m, const struct map_image *i, const jso
  * problem. */
 int convert_image(struct convert *k, uint64_t image, struct problem *p);
 
+/* A run that was killed may have left an image read-only. */
+int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p);
+
 #endif /* CLI_POOL_CONVERT_H */

@@ -43,6 +43,12 @@ bool convert_is_in_use(const struct map *m, const struct map_image *i, const jso
         snprintf(why, PROBLEM_TEXT_MAX, "client %.100s has it open", cli_text_of(row, "client"));
         return true;
     }
+    for (uint32_t k = 0; note != NULL && k < note->claims_count; k++) {
+        if (map_client_is_fenced(m, note->claims[k].client))
+            continue;
+        snprintf(why, PROBLEM_TEXT_MAX, "host %.100s has it open", note->holder);
+        return true;
+    }
     if (writer != NULL && !writer->fenced && writer->node == 0)
         snprintf(why, PROBLEM_TEXT_MAX,
                  "a program writes to it (if that has crashed: skerry image fence %s)", i->name);
@@ -156,7 +162,19 @@ static int thaw(struct convert *k, struct problem *p)
     return tell(k, (struct meta_command){.kind = META_CONVERT_FREEZE, .lost = true}, p);
 }
 
-/* Clients go on meanwhile. A run that was killed may have left the image frozen. */
+int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p)
+{
+    for (uint32_t n = 0; n < convert_map(k)->notes_count; n++) {
+        const struct map_note *note = &convert_map(k)->notes[n];
+        const struct map_image *i = note->frozen != 0 ? map_image(convert_map(k), note->id) : NULL;
+        k->image = note->id;
+        if (i != NULL && i->pool == pool && map_image_is_device(i) && thaw(k, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* Clients go on meanwhile. */
 static int copy_in_use(struct convert *k, struct problem *p)
 {
     char name[META_NAME_MAX], snapshot[META_NAME_MAX];

@@ -291,6 +291,10 @@ void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct m
     if (!apply_class(c, p.class, p.tags, r))
         return;
     bool is_narrower = strcmp(p.class, old.class) != 0 || strcmp(p.tags, old.tags) != 0;
+    if ((p.converts_to != 0 || p.converts_from != 0) && (is_narrower || p.domain != old.domain)) {
+        meta_result_set(r, -EINVAL, "pool %.64s is being converted: see `skerry jobs`", p.name);
+        return;
+    }
     struct placement_osd *osds = usable_osds(s, &p, &osds_count);
     uint32_t domains = placement_domains(osds, osds_count);
     free(osds);

@@ -45,6 +45,15 @@ uint32_t apply_setting_put(struct meta_state *s, const struct meta_command *c)
     return t.id;
 }
 
+/* "allow/ID/WHO", of an image that is deleted, or has another number since it was converted. */
+static bool is_rule_of_nothing(struct meta_state *s, const char *name)
+{
+    struct map_image i;
+
+    return strncmp(name, "allow/", strlen("allow/")) == 0 &&
+           !state_image_get(s, strtoull(name + strlen("allow/"), NULL, 10), &i);
+}
+
 void apply_setting_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_setting t;
@@ -52,6 +61,8 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
 
     if (!name_is_valid(c->name))
         meta_result_set(r, -EINVAL, "not a valid name for a setting");
+    else if (!is_there && is_rule_of_nothing(s, c->name))
+        meta_result_set(r, -ENOENT, "the image was deleted or has moved meanwhile");
     else if (!is_there && c->value[0] != '\0' && !has_room(s, c))
         meta_result_set(r, -ENOSPC, "there are as many settings like %.60s as there can be",
                         c->name);

@@ -8,13 +8,14 @@
 
 #include <string.h>
 
+#include "base/text.h"
 #include "meta/map.h"
 
 /* Behind the name of a pool: that of the new one, until it takes the old one's. */
 #define CONVERT_POOL_SUFFIX ".new"
 /* Before the number of an image: the name of its copy, which nobody can ask for. */
 #define CONVERT_COPY_PREFIX "@copy/"
-/* Snapshots that a conversion takes for itself begin so. They go with it. */
+/* Snapshots that a conversion takes for itself: this, and a number. They go with it. */
 #define CONVERT_SNAPSHOT_PREFIX "pool-convert."
 
 /* map_note.frozen: the image is read-only for its switch, and what it was before. */
@@ -22,7 +23,11 @@ enum { CONVERT_WAS_WRITABLE = 1, CONVERT_WAS_READ_ONLY };
 
 static inline bool convert_owns_snapshot(const struct map_snapshot *t)
 {
-    return strncmp(t->name, CONVERT_SNAPSHOT_PREFIX, strlen(CONVERT_SNAPSHOT_PREFIX)) == 0;
+    const size_t len = strlen(CONVERT_SNAPSHOT_PREFIX);
+    uint64_t number;
+
+    return strncmp(t->name, CONVERT_SNAPSHOT_PREFIX, len) == 0 &&
+           str_to_u64(t->name + len, &number);
 }
 
 static inline bool convert_is_copy(const struct map_image *i)

@@ -190,9 +190,6 @@ static int disk_probe_ours(struct disk_job *j, const struct store_format *format
         return disk_refuse_served(j, format->osd);
     if (k.is_twin)
         return j->in_use ? disk_refuse_in_use(j) : disk_refuse_twin(j, format->osd);
-    if (j->d->force && format->logdev[0] != '\0' &&
-        !log_device_is_at(j->job.loop, format->logdev, format))
-        return 0;
     if (k.is_known && !k.has_failed && !k.is_old && !k.is_served) {
         j->adopt = true;
         j->in_use = j->in_use && !k.is_down; /* by us: it is let go */

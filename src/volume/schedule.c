@@ -73,8 +73,8 @@ struct schedule_job schedule_next(const struct map *m, uint32_t node, uint64_t w
         struct taken t = taken_of(m, image->id);
         if (is_due(t.newest, since_ms, wall_ms))
             return (struct schedule_job){.image = image->id, .since_ms = since_ms};
-        /* A conversion that lost the snapshot which it copies might never end. */
-        if (t.count > n->keep && n->copy == 0)
+        /* A conversion that lost the snapshot which it copies begins anew: it gets more time. */
+        if (t.count > (n->copy != 0 ? 2 * (uint64_t)n->keep : n->keep))
             return (struct schedule_job){.old = t.oldest->id};
     }
     return (struct schedule_job){0};

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "meta/convert.h"
 #include "meta/state_internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -167,7 +168,7 @@ static int entry_read(struct slice bytes, bool *huge)
     for (uint32_t i = 0; i < count; i++) {
         if (meta_command_decode(&u, &a, &c) != 0)
             return -1;
-        *huge |= c.kind == META_POOL_CREATE && c.pg_count > 64;
+        *huge |= (c.kind == META_POOL_CREATE || c.kind == META_CONVERT_BEGIN) && c.pg_count > 64;
     }
     return u.failed || unpack_left(&u) >= 8 ? -1 : (int)count;
 }
@@ -321,6 +322,16 @@ static void take_lists(struct replica *p, struct input *in, struct lists *l, str
     }
 }
 
+static uint64_t ticket_of(struct replica *p, uint64_t image)
+{
+    struct map_note note;
+    struct map_image copy;
+
+    if (!state_note_get(p->state, image, &note) || !state_image_get(p->state, note.copy, &copy))
+        return 0;
+    return convert_ticket(copy.id, copy.epoch);
+}
+
 static void take_command(struct replica *p, struct input *in, struct lists *l,
                          struct meta_command *c)
 {
@@ -361,6 +372,9 @@ static void take_command(struct replica *p, struct input *in, struct lists *l,
     c->network.ip[0] = take(in);
     c->network.bits = take(in) % 129;
     take_lists(p, in, l, c);
+    c->level = take(in) % 3;
+    c->lost = take(in) & 1;
+    c->life = ticket_of(p, c->image);
 }
 
 /* Every command makes an entry of its own. */

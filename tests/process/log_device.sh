@@ -79,6 +79,7 @@ cp "$dir/d1" "$dir/copy" # what is done to a copy takes nothing from the disk
 "$skerry" store set-log "$dir/copy" none >/dev/null
 "$skerry" -o json store set-log "$dir/d1" none | jq -e '.log == null' >/dev/null || fail "set-log none"
 rm "$dir/moved"
+for to in "$dir/ssd" "$dir/ssd" none "$dir/ssd" none; do "$skerry" store set-log "$dir/d1" "$to" >/dev/null; done
 start
 same "without a log device"
 
@@ -88,5 +89,7 @@ stop
 rm "$dir"/other/*
 start
 until_true 30 grep -q "log device that is not there ($dir/other" "$dir/n1.log" || fail "the node does not say what is missing"
+refused 1 "log device that is not there" "${ask[@]}" disk add "$dir/d2" --log "$dir/ssd" --yes
+until_true 30 cli osd remove osd.2 --lost --yes || fail "the disk is not given up"
 cli -o json disk add "$dir/d2" --log "$dir/ssd" --yes | jq -e '.returned == false and .log != null' >/dev/null ||
     fail "the disk cannot be used anew"

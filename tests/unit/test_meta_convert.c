@@ -103,6 +103,26 @@ static void an_image_that_was_writable_for_a_moment_is_not_switched(void **arg)
     world_close(&t.w);
 }
 
+static void what_would_be_lost_at_the_end_is_refused(void **arg)
+{
+    struct story t;
+
+    (void)arg;
+    story_open(&t);
+    assert_int_equal(tell(&t, (struct meta_command){.kind = META_POOL_SET,
+                                                    .name = "default",
+                                                    .domain = 1 + MAP_DOMAIN_OSD,
+                                                    .class = META_TEXT_KEPT,
+                                                    .tags = META_TEXT_KEPT}),
+                     -EINVAL);
+    assert_non_null(strstr(t.w.result.message, "being converted"));
+    assert_int_equal(tell(&t, (struct meta_command){.kind = META_SETTING_SET,
+                                                    .name = "allow/999/all",
+                                                    .value = "read"}),
+                     -ENOENT);
+    world_close(&t.w);
+}
+
 static void no_snapshot_is_left_behind(void **arg)
 {
     struct map_snapshot twin;
@@ -211,6 +231,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_image_that_was_writable_for_a_moment_is_not_switched),
+        cmocka_unit_test(what_would_be_lost_at_the_end_is_refused),
         cmocka_unit_test(no_snapshot_is_left_behind),
         cmocka_unit_test(only_the_last_run_is_believed),
         cmocka_unit_test(a_copy_goes_back_when_a_snapshot_that_it_needs_is_deleted),
