@@ -659,6 +659,8 @@ void osd_pg_joins(struct osd_pg *pg, uint32_t epoch);
 bool osd_pg_is_restarted(const struct osd_pg *pg, uint32_t osd);
 /* Its copy is complete in this life. */
 void osd_pg_admit(struct osd_pg *pg, uint32_t osd, uint32_t incarnation);
+/* They are in one failure domain of its pool. */
+bool osd_pg_are_neighbours(const struct osd_pg *pg, uint32_t osd, uint32_t other);
 bool osd_pg_is_target(const struct osd_pg *pg, uint32_t osd);
 void osd_pg_wake(struct osd_pg *pg);
 /* Something has ended that an activation or a recovery may wait for. */

@@ -22,26 +22,12 @@ static uint32_t position_rank(const struct osd_pg *pg, uint32_t holder)
     return !is_wanted && holder != pg->osd->config.id;
 }
 
-static const char *location_of(const struct map *m, uint32_t osd)
-{
-    const struct map_osd *o = map_osd(m, osd);
-    const struct map_node *n = o != NULL ? map_node(m, o->node) : NULL;
-
-    return n != NULL ? n->location : NULL;
-}
-
 /* The position of a member that is to leave, in the failure domain of `osd`; code.n: there is none. */
 static uint32_t position_of_neighbour(const struct osd_pg *pg, uint32_t osd)
 {
-    const struct map *m = pg->osd->map;
-    const struct map_pool *pool = map_pool(m, (uint32_t)(pg->id >> 32));
-    const char *here = location_of(m, osd);
-
-    for (uint32_t i = 0; i < pg->view.set_count && pool != NULL && here != NULL; i++) {
+    for (uint32_t i = 0; i < pg->view.set_count; i++) {
         const uint32_t member = pg->view.set[i];
-        const char *there = location_of(m, member);
-        if (!osd_pg_is_target(pg, member) && there != NULL &&
-            map_domain_is_same(here, there, pool->domain))
+        if (!osd_pg_is_target(pg, member) && osd_pg_are_neighbours(pg, member, osd))
             return map_pg_position(&pg->view, member);
     }
     return pg->code.n;

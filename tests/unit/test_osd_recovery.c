@@ -533,9 +533,25 @@ static void a_tombstone_outlives_its_image(void **state)
     assert_int_equal(world->writes_count, 0);
 }
 
+/* One copy is too many, and OSDs 2 and 3 are not wanted. */
+static void who_shares_a_host_leaves_first(void **state)
+{
+    (void)state;
+    activate();
+    for (uint32_t i = 0; i < COUNT_OF(world->nodes); i++)
+        world->nodes[i].location[0] = i == 1 ? 'b' : 'a';
+    world->pool.replicas = 2;
+    world->pg.target_count = 1;
+    world_publish();
+    const struct meta_pg_change *c = proposed();
+    assert_int_equal(c->kind, META_PG_SHRINK);
+    assert_true(c->set_count == 2 && c->set[0] == 1 && c->set[1] == 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(who_shares_a_host_leaves_first, setup, teardown),
         TEST(a_member_that_left_does_not_end_the_recovery_that_brings_it_back),
         TEST(who_has_just_come_up_is_soon_asked_again),
         TEST(a_member_without_what_its_row_promises_loses_its_row),
