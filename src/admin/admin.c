@@ -243,7 +243,8 @@ static bool admin_needs_pool(enum meta_kind kind)
 static void admin_advise(const struct meta_command *c, int code, struct problem *p)
 {
     if (code == -ENODEV && c->data_shards != 0)
-        problem_action(p, "add disks on more hosts, or ask for a code with fewer shards");
+        problem_action(p, "add disks%s, or ask for a code with fewer shards",
+                       c->domain == MAP_DOMAIN_OSD ? "" : " on more hosts");
     else if (code == -ENODEV && (c->kind == META_POOL_CREATE || c->kind == META_POOL_SET))
         problem_action(p, "add disks on more hosts, or ask for fewer copies with --replicas");
     else if (c->kind == META_IMAGE_FLATTEN)

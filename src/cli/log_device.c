@@ -52,7 +52,7 @@ static int name_file(const char *folder, const struct store_format *of, char *pa
         access(path, F_OK) == 0)
         return 0;
     setup_format_uuid(of->uuid, uuid);
-    if ((size_t)snprintf(path, size, "%s/%s.%u.log", folder, uuid, of->boots) >= size)
+    if ((size_t)snprintf(path, size, "%s/%s.%u.logdev", folder, uuid, of->boots) >= size)
         return -ENAMETOOLONG;
     return 1;
 }
@@ -111,8 +111,16 @@ static int log_make_file(struct log_device *d, struct loop *loop, const char *fo
     return loop_dir_sync(loop, folder);
 }
 
+static bool is_in_memory(const struct loop_file *file)
+{
+    struct loop_file_info info;
+
+    loop_file_info(file, &info);
+    return !info.is_device && !info.is_volatile;
+}
+
 int log_device_open(struct log_device *d, struct loop *loop, const char *name,
-                    const struct store_format *of, struct problem *p)
+                    const struct loop_file *disk, const struct store_format *of, struct problem *p)
 {
     struct stat st;
 
@@ -127,6 +135,9 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
         result = log_make_file(d, loop, name, &st);
     if (result < 0)
         return log_failed(d->path, "open", result, p);
+    if (is_in_memory(d->file) && !is_in_memory(disk))
+        return problem_set(p, PROBLEM_SAFETY, "log_device_failed",
+                           "%.200s is in memory: a restart of the host would lose the disk", name);
     if (!is_ours && !store_owns_logdev(of, d->file) && log_refuse_used(d, p) < 0)
         return -1;
     if (loop_file_size(d->file) < LOG_DEVICE_BYTES)
@@ -186,7 +197,7 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
 
     if (store_probe(disk, &of) < 0)
         return set_log_refuse(c->args[0], "holds no store of this version", p);
-    if (name != NULL && log_device_open(d, loop, name, &of, p) < 0)
+    if (name != NULL && log_device_open(d, loop, name, disk, &of, p) < 0)
         return -1;
     const bool is_same = d->file != NULL && store_owns_logdev(&of, d->file);
     const bool has_moved = is_same && !log_device_is_at(loop, of.logdev, &of);
@@ -203,7 +214,7 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
         return -1;
     }
     struct store_format with = of;
-    if ((is_same && log_device_open(d, loop, name, &of, p) < 0) ||
+    if ((is_same && log_device_open(d, loop, name, disk, &of, p) < 0) ||
         (name != NULL && log_device_format(d, loop, &with, p) < 0))
         return -1;
     if (name != NULL && store_attach_logdev(disk, &with) < 0)

@@ -15,7 +15,7 @@ struct log_device {
 /* Locks it, and refuses it if it holds something that is not `of` this store. `name` is absolute. Blocks.
  * Returns 0, or -1 with the problem; log_device_close() follows in both cases. */
 int log_device_open(struct log_device *d, struct loop *loop, const char *name,
-                    const struct store_format *of, struct problem *p);
+                    const struct loop_file *disk, const struct store_format *of, struct problem *p);
 /* Makes it an empty log device, and names it in `f`. */
 int log_device_format(struct log_device *d, struct loop *loop, struct store_format *f,
                       struct problem *p);

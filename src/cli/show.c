@@ -157,7 +157,7 @@ static void say_flush(const json_t *disk)
         printf(
             "Writes are answered from its log device %s. Without that, the disk cannot be read.\n",
             cli_text_of(disk, "log"));
-    else if (us >= SLOW_US)
+    if (us >= SLOW_US && !json_is_string(json_object_get(disk, "log")))
         printf("A durable write takes %.1f ms there, as on rotating disks and on SSDs without "
                "capacitors.\n"
                "Writes that come together share that time. For single ones, give the disk a log "

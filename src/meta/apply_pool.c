@@ -155,9 +155,10 @@ static uint32_t make_pool(struct meta_state *s, struct map_pool *p)
 static void say_too_few(const struct meta_command *c, uint32_t domains, struct meta_result *r)
 {
     meta_result_set(
-        r, -ENODEV, "hosts that have an OSD%s that is up: %u %s, and there are %u",
+        r, -ENODEV, "%s%s that %s up: %u %s, and there are %u",
+        c->domain == MAP_DOMAIN_OSD ? "OSDs" : "hosts that have an OSD",
         c->class[0] != '\0' || c->tags[0] != '\0' ? " of this class and with these tags" : "",
-        c->replicas,
+        c->domain == MAP_DOMAIN_OSD ? "are" : "is", c->replicas,
         c->data_shards != 0 ? "are needed for as many shards" : "are needed for as many copies",
         domains);
 }

@@ -390,7 +390,7 @@ static int disk_look_at_log(struct disk_job *j)
         return -1;
     }
     memcpy(of.uuid, j->uuid, sizeof(of.uuid));
-    return log_device_open(&j->log, j->job.loop, j->d->log, &of,
+    return log_device_open(&j->log, j->job.loop, j->d->log, j->file, &of,
                            p); /* --yes was said of the disk */
 }
 
@@ -417,12 +417,14 @@ static int disk_number(struct disk_job *j)
     return 0;
 }
 
-/* How long a block takes to be durable: the middle one of some tries, in a slot of the new store. 0: one
+/* How long a block takes to be durable: the middle one of some tries, in a free place of the new store or its log device. 0: one
  * has failed, as the store will find out. */
 static uint64_t disk_time_flush(struct disk_job *j)
 {
     enum { TRIES = 9 };
-    const uint64_t slot = j->size / STORE_BLOCK - 2; /* the last block is a superblock */
+    struct loop_file *file = j->log.file != NULL ? j->log.file : j->file;
+    /* The last block of a store is a superblock. */
+    const uint64_t slot = (j->log.file != NULL ? STORE_LOGDEV_BLOCKS : j->size / STORE_BLOCK) - 2;
     uint8_t *block = memset(mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK), 1, STORE_BLOCK);
     uint64_t sorted_ns[TRIES] = {0};
     bool works = true;
@@ -430,8 +432,8 @@ static uint64_t disk_time_flush(struct disk_job *j)
     for (uint32_t i = 0, at; i < TRIES && works; i++) {
         struct timespec begin, end;
         clock_gettime(CLOCK_MONOTONIC, &begin);
-        works = loop_write_now(j->file, block, STORE_BLOCK, slot * STORE_BLOCK) == STORE_BLOCK &&
-                loop_flush_now(j->file) == 0;
+        works = loop_write_now(file, block, STORE_BLOCK, slot * STORE_BLOCK) == STORE_BLOCK &&
+                loop_flush_now(file) == 0;
         clock_gettime(CLOCK_MONOTONIC, &end);
         const uint64_t ns = (uint64_t)((end.tv_sec - begin.tv_sec) * (int64_t)NS_PER_S +
                                        end.tv_nsec - begin.tv_nsec);

@@ -55,6 +55,7 @@ void superblock_encode(const struct superblock *sb, uint8_t block[STORE_BLOCK])
     put_u64(block + 72, sb->ring_blocks);
     put_u64(block + 80, sb->nonce);
     put_u32(block + 88, sb->boot);
+    put_u32(block + 92, sb->logdev_mark);
     put_u64(block + 96, sb->logdev_nonce);
     memcpy(block + 104, sb->logdev, strlen(sb->logdev));
     put_u32(block + SUPER_CRC_AT, crc32c(0, block, SUPER_CRC_AT));
@@ -83,6 +84,7 @@ int superblock_decode(const uint8_t block[STORE_BLOCK], struct superblock *out)
     memcpy(out->cluster, block + 16, 16);
     memcpy(out->uuid, block + 32, 16);
     if (get_u32(block + 8) == SUPER_VERSION) {
+        out->logdev_mark = get_u32(block + 92);
         out->logdev_nonce = get_u64(block + 96);
         memcpy(out->logdev, block + 104, sizeof(out->logdev) - 1);
         if (out->logdev_nonce == 0 || out->logdev[0] == '\0')

@@ -76,6 +76,7 @@ struct superblock {
     uint64_t nonce;        /* of this formatting: older ring blocks carry another */
     uint32_t boot;         /* boots so far */
     uint64_t logdev_nonce; /* 0: it has no log device */
+    uint32_t logdev_mark;  /* J5 (logdev.h) */
     char logdev[STORE_LOGDEV_PATH_MAX];
 };
 

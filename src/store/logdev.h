@@ -10,7 +10,7 @@
  * lies at place n mod size. The ring holds entries: a header and its blocks, never across the end.
  *
  *   checkpoint   0 "SKERRYJC"   8 nonce   16 count of checkpoints   24 tail   32 chain (4)
- *                36 size (4)    40 boots of the store (4)
+ *                36 size (4)    40 boots of the store (4)   44 mark (4)
  *   header       0 "SKERRYJE"   8 nonce   16 its number   24 all before this number was durable
  *                32 chain (4)   36 blocks (4)   40 crc of the blocks (4)   48 their places on the disk
  *
@@ -23,6 +23,8 @@
  *      header says that this one was durable, the log device is damaged.
  *   J4 Then it begins a new chain, so that nothing behind that entry ever counts. That has the new boot
  *      number, so that no copy of the disk takes the log device for its own.
+ *   J5 Each start gives first the log device and then the superblock a higher mark. So a copy of the log
+ *      device from before the last start is refused.
  */
 
 #ifndef STORE_LOGDEV_H
@@ -77,6 +79,7 @@ struct logdev {
     struct loop_file *file;
     const struct superblock *super;
     uint32_t boot; /* of the store, and durable there */
+    uint32_t mark;
     uint32_t size; /* blocks of the ring */
     uint8_t *memory;
     struct logdev_block *blocks;
@@ -148,7 +151,7 @@ int logdev_open(struct loop *loop, const struct superblock *super, const char *p
 int logdev_load(struct logdev *j, const char **why);
 /* Then the disk has everything. The fast device is not changed. */
 int logdev_replay(struct logdev *j, struct loop_file *disk);
-/* J4, after a replay, and when the store's boot number is durable. */
+/* J4 and J5: after a replay, and again when the store's boot number is durable. */
 int logdev_begin(struct logdev *j);
 int logdev_format(struct loop *loop, const struct superblock *super, struct loop_file *file,
                   uint32_t size);

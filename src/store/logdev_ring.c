@@ -143,6 +143,7 @@ uint64_t logdev_encode_checkpoint(struct logdev *j, uint64_t tail)
     put_u32(j->checkpoint + 32, tail == j->head ? j->chain : block_of(j, tail)->chain);
     put_u32(j->checkpoint + 36, j->size);
     put_u32(j->checkpoint + 40, j->boot);
+    put_u32(j->checkpoint + 44, j->mark);
     head_end(j->checkpoint);
     return j->checkpoints % LOGDEV_CHECKPOINTS * STORE_BLOCK;
 }
@@ -159,6 +160,7 @@ int64_t logdev_take_checkpoint(struct logdev *j, const uint8_t *block)
     j->tail = j->durable = j->head = get_u64(block + 24);
     j->chain = get_u32(block + 32);
     j->size = size;
+    j->mark = get_u32(block + 44);
     return get_u32(block + 40);
 }
 

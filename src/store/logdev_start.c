@@ -61,6 +61,7 @@ static int begin_chain(struct logdev *j, struct loop_file *file)
 int logdev_begin(struct logdev *j)
 {
     j->boot = j->super->boot;
+    j->mark = j->super->logdev_mark;
     return begin_chain(j, j->file);
 }
 
@@ -107,6 +108,8 @@ static int load_checkpoint(struct logdev *j, const char **why)
         *why = "has a log device, but what is there now is another one";
     else if (boots > j->super->boot)
         *why = "is an older copy: its log device has served with a newer one since";
+    else if (j->mark < j->super->logdev_mark)
+        *why = "has a log device, but what is there now is an older copy of it";
     else if (loop_file_size(j->file) / STORE_BLOCK < LOGDEV_CHECKPOINTS + j->size)
         *why = "has a log device that is smaller than it was";
     else

@@ -339,6 +339,11 @@ static void recover_logdev(struct recovery *r)
         why = "cannot be brought up to date from its log device";
         result = logdev_replay(s->logdev, s->file);
     }
+    s->super.logdev_mark = s->super.boot + 1;
+    if (result == 0 && logdev_begin(s->logdev) < 0) {
+        why = "has a log device that cannot be written to";
+        result = -ENODEV;
+    }
     s->sync = SYNC_NONE;
     if (result < 0)
         recover_refuse_logdev(r, result, why);

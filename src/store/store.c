@@ -259,6 +259,7 @@ int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *p
     }
     logdev_close(j);
     sb.logdev_nonce = 0;
+    sb.logdev_mark = 0;
     sb.logdev[0] = '\0';
     return result < 0 ? result : super_rewrite(file, &sb);
 }

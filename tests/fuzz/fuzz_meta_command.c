@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "meta/convert.h"
+#include "meta/level.h"
 #include "meta/state_internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -109,16 +110,19 @@ static void populate(struct replica *p)
 /* ---- A state for each input ---- */
 
 /*
- * To make a state takes some hundred times as long as an input does. So two are made once, and put
+ * To make a state takes some hundred times as long as an input does. So two of each level are made once, and put
  * back before each input: the bytes of their databases too, which SQLite lets us have after a
  * restore. Its statements stay prepared.
  */
-static void replica_open(struct replica *p, struct kept *k)
+static void replica_open(struct replica *p, struct kept *k, uint32_t level)
 {
     struct meta_state_env env = {on_applied, on_fatal, p, 0};
 
     check(meta_state_open(&env, &p->state) == 0);
     populate(p);
+    if (level > META_LEVEL_FIRST)
+        apply_command(p, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = level});
+    check(p->state->cluster.feature_level == level);
     check(meta_state_serialize(p->state, &k->db, &k->db_len) == 0);
     check(meta_state_restore(p->state, (struct slice){k->db, k->db_len}) == 0);
     k->state = *p->state;
@@ -372,7 +376,6 @@ static void take_command(struct replica *p, struct input *in, struct lists *l,
     c->network.ip[0] = take(in);
     c->network.bits = take(in) % 129;
     take_lists(p, in, l, c);
-    c->level = take(in) % 3;
     c->lost = take(in) & 1;
     c->life = ticket_of(p, c->image);
 }
@@ -425,26 +428,27 @@ static void run_entries(struct replica *a, struct replica *b, struct input *in)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static struct replica a, b;
-    static struct kept kept_a, kept_b;
+    static struct replica replicas[META_LEVEL_LAST][2];
+    static struct kept kept[META_LEVEL_LAST][2];
     static uint32_t inputs;
     struct input in = {data, data + size};
+    const uint32_t how = take(&in), at = how / 2 % META_LEVEL_LAST;
+    struct replica *a = &replicas[at][0], *b = &replicas[at][1];
 
-    if (inputs == 0) {
-        replica_open(&a, &kept_a);
-        replica_open(&b, &kept_b);
-    }
-    replica_reset(&a, &kept_a);
-    replica_reset(&b, &kept_b);
+    for (uint32_t i = 0; inputs == 0 && i < 2 * META_LEVEL_LAST; i++)
+        replica_open(&replicas[i / 2][i % 2], &kept[i / 2][i % 2], META_LEVEL_FIRST + i / 2);
+    replica_reset(a, &kept[at][0]);
+    replica_reset(b, &kept[at][1]);
     if (inputs++ % HASH_EVERY == 0)
-        check(meta_state_hash(a.state) == kept_a.hash && meta_state_hash(b.state) == kept_a.hash);
-    if (take(&in) & 1)
-        run_entries(&a, &b, &in);
+        check(meta_state_hash(a->state) == kept[at][0].hash &&
+              meta_state_hash(b->state) == kept[at][0].hash);
+    if (how & 1)
+        run_entries(a, b, &in);
     else
-        run_fields(&a, &b, &in);
-    if (a.fatals == 0) {
-        check_rows(&a);
-        check(meta_state_hash(a.state) == meta_state_hash(b.state));
+        run_fields(a, b, &in);
+    if (a->fatals == 0) {
+        check_rows(a);
+        check(meta_state_hash(a->state) == meta_state_hash(b->state));
     }
     return 0;
 }

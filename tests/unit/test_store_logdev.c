@@ -126,21 +126,46 @@ static void an_entry_that_a_start_did_not_find_never_counts(void **state)
     world_deinit(&w);
 }
 
-static void an_older_copy_of_the_disk_does_not_get_the_logdev(void **state)
+static void an_older_copy_of_either_device_is_refused(void **state)
 {
-    struct world w;
+    static const char *const paths[] = {WORLD_PATH, WORLD_LOGDEV};
     (void)state;
 
-    begin(&w);
-    world_crash(&w, true);
-    struct sim_image *older = sim_image_take(w.host, WORLD_PATH);
-    assert_int_equal(world_open(&w), 0);
-    world_crash(&w, true);
-    assert_int_equal(sim_image_put(w.host, WORLD_PATH, older, NULL, true), 0);
-    assert_int_equal(world_open(&w), -ENXIO);
-    assert_non_null(strstr(w.open.error, "older copy"));
-    sim_image_free(older);
-    world_deinit(&w);
+    for (uint32_t i = 0; i < COUNT_OF(paths); i++) {
+        struct world w;
+        begin(&w);
+        world_crash(&w, true);
+        struct sim_image *older = sim_image_take(w.host, paths[i]);
+        assert_int_equal(world_open(&w), 0);
+        world_crash(&w, true);
+        assert_int_equal(sim_image_put(w.host, paths[i], older, NULL, true), 0);
+        assert_int_equal(world_open(&w), -ENXIO);
+        assert_non_null(strstr(w.open.error, "older copy"));
+        sim_image_free(older);
+        world_deinit(&w);
+    }
+}
+
+/* Each write or flush is the last one in turn, of two starts after each other. */
+static void a_start_that_is_cut_off_is_no_older_copy(void **state)
+{
+    int result = -EIO;
+    (void)state;
+
+    for (uint64_t calls = 0; result != 0; calls++) {
+        struct world w;
+        begin(&w);
+        for (int start = 0; start < 2; start++) {
+            world_crash(&w, true);
+            sim_disk_clear_faults(w.host);
+            sim_disk_fail(w.host, "", calls % 2 == 0 ? SIM_DISK_WRITE : SIM_DISK_FLUSH, calls / 2,
+                          -ENODEV, false);
+            result = world_open(&w);
+        }
+        assert_int_equal(world_restart(&w, true), 0);
+        expect_objects(&w);
+        world_deinit(&w);
+    }
 }
 
 static void an_error_of_either_device_fails_the_store_and_loses_nothing(void **state)
@@ -210,7 +235,8 @@ int main(void)
         cmocka_unit_test(damage_to_what_was_answered_is_not_taken_for_the_end),
         cmocka_unit_test(one_checkpoint_may_go_bad),
         cmocka_unit_test(an_entry_that_a_start_did_not_find_never_counts),
-        cmocka_unit_test(an_older_copy_of_the_disk_does_not_get_the_logdev),
+        cmocka_unit_test(an_older_copy_of_either_device_is_refused),
+        cmocka_unit_test(a_start_that_is_cut_off_is_no_older_copy),
         cmocka_unit_test(an_error_of_either_device_fails_the_store_and_loses_nothing),
         cmocka_unit_test(a_disk_that_hangs_is_noticed_though_nobody_waits_for_it),
         cmocka_unit_test(a_logdev_leaves_its_disk_whole_wherever_that_is_cut_off),
