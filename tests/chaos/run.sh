@@ -2,11 +2,12 @@
 # Five nodes, each in a network namespace of its own, while things go wrong: as named scenarios, each
 # after what really happened to some storage system, or as weather, at random from a seed.
 #
-#   tests/chaos/run.sh BUILD_DIR [--minutes N] [--seed N] [--kinds "KIND..."] [--ec K+M]     weather
+#   tests/chaos/run.sh BUILD_DIR [--minutes N] [--seed N] [--kinds "KIND..."] [--ec K+M] [--ssd DIR]     weather
 #   tests/chaos/run.sh BUILD_DIR --scenario NAME [--outage SECONDS]
 #   tests/chaos/run.sh --list
 #
 # With --logs DIR what everybody said is kept there. With --ec the images of weather are erasure-coded.
+# With --ssd each disk has a log device, in a folder that is made in DIR.
 #
 # Two loads go on meanwhile: one by our client library, one through NBD by qemu-storage-daemon, which
 # reconnects to the same node. What either saw of each block must be linearizable: the checker is
@@ -27,7 +28,7 @@ fi
 . "$here/scenarios.sh"
 . "$here/weather.sh"
 shift
-minutes=1 seed=$$ scenario=weather outage=600 ec=""
+minutes=1 seed=$$ scenario=weather outage=600 ec="" ssd=""
 kinds="kill kill kill pause pause cut cut partial one_way split corrupt full servers"
 while [ $# -gt 0 ]; do
     [ $# -ge 2 ] || fail "no value: $1"
@@ -36,6 +37,7 @@ while [ $# -gt 0 ]; do
     --seed) seed=$2 ;;
     --kinds) kinds=$2 ;;
     --ec) ec=$2 ;;
+    --ssd) ssd=$(mktemp -d "$2/skerry-XXXXXX") && at_end+=(remove_ssd) ;;
     --scenario) scenario=$2 ;;
     --outage) outage=$2 ;;
     --logs) logs=$2 ;;
