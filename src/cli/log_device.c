@@ -42,34 +42,33 @@ static void name_device(const char *name, char *path, size_t size)
     globfree(&names);
 }
 
-/* The file that it has, if that is there. Else a name that neither it nor an older copy of it has had. */
+/* The file that it has, if that is there. Else a new one: what is there may be of a copy of the disk. */
 static int name_file(const char *folder, const struct store_format *of, char *path, size_t size)
 {
     const char *had = strrchr(of->logdev, '/');
+    struct stat st;
     char uuid[37];
 
     if (had != NULL && (size_t)snprintf(path, size, "%s%s", folder, had) < size &&
-        access(path, F_OK) == 0)
+        lstat(path, &st) == 0 && S_ISREG(st.st_mode))
         return 0;
     setup_format_uuid(of->uuid, uuid);
-    if ((size_t)snprintf(path, size, "%s/%s.%u.logdev", folder, uuid, of->boots) >= size)
-        return -ENAMETOOLONG;
-    return 1;
+    for (uint32_t number = 1;; number++) {
+        if ((size_t)snprintf(path, size, "%s/%s.%u.logdev", folder, uuid, number) >= size)
+            return -ENAMETOOLONG;
+        if (lstat(path, &st) < 0)
+            return 1;
+    }
 }
 
-/* 1: the name is ours, and so is whatever an interrupted command has left there. */
+/* 1: the file is to be made. */
 static int name_it(struct log_device *d, const char *name, const struct store_format *of,
                    struct stat *st)
 {
-    char target;
-
     if (stat(name, st) < 0)
         return -errno;
-    if (S_ISDIR(st->st_mode)) {
-        const int result = name_file(name, of, d->path, sizeof(d->path));
-        /* Whoever owns the folder might point a link anywhere. */
-        return readlink(d->path, &target, 1) >= 0 ? -ELOOP : result;
-    }
+    if (S_ISDIR(st->st_mode))
+        return name_file(name, of, d->path, sizeof(d->path));
     if (!str_copy(d->path, sizeof(d->path), name))
         return -ENAMETOOLONG;
     if (S_ISBLK(st->st_mode) && strncmp(name, "/dev/", strlen("/dev/")) == 0)
@@ -128,17 +127,17 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
     int result = name_it(d, name, of, &st);
     if (result < 0)
         return log_failed(name, "use", result, p);
-    const bool is_ours = result == 1;
-    result =
-        loop_file_open(loop, d->path, LOOP_FILE_WRITE | LOOP_FILE_LOCK | LOOP_FILE_STAYS, &d->file);
-    if (result == -ENOENT && S_ISDIR(st.st_mode))
+    if (result == 1)
         result = log_make_file(d, loop, name, &st);
+    else
+        result = loop_file_open(loop, d->path, LOOP_FILE_WRITE | LOOP_FILE_LOCK | LOOP_FILE_STAYS,
+                                &d->file);
     if (result < 0)
         return log_failed(d->path, "open", result, p);
     if (is_in_memory(d->file) && !is_in_memory(disk))
         return problem_set(p, PROBLEM_SAFETY, "log_device_failed",
                            "%.200s is in memory: a restart of the host would lose the disk", name);
-    if (!is_ours && !store_owns_logdev(of, d->file) && log_refuse_used(d, p) < 0)
+    if (!store_owns_logdev(of, d->file) && log_refuse_used(d, p) < 0)
         return -1;
     if (loop_file_size(d->file) < LOG_DEVICE_BYTES)
         result = S_ISBLK(st.st_mode) ? -ENOSPC : loop_file_resize(d->file, LOG_DEVICE_BYTES, true);
@@ -187,8 +186,7 @@ static int set_log_refuse(const char *path, const char *why, struct problem *p)
     return -1;
 }
 
-/* The new one is looked at before anything changes. It may be the old one, under this or another name; or a copy
- * of it, which counts only if the old one is gone. */
+/* The new one is looked at before anything changes. It may be the old one, under this or another name. */
 static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, const char *name,
                    struct log_device *d, struct problem *p)
 {
@@ -201,6 +199,12 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
         return -1;
     const bool is_same = d->file != NULL && store_owns_logdev(&of, d->file);
     const bool has_moved = is_same && !log_device_is_at(loop, of.logdev, &of);
+    if (is_same && !has_moved && !disk_is_same(of.logdev, d->path)) {
+        set_log_refuse(c->args[0], "has its log device twice, and one may be an older copy", p);
+        problem_why(p, "they are %.150s and %.150s", of.logdev, d->path);
+        problem_action(p, "move away the one that it has not served with last");
+        return -1;
+    }
     if (is_same)
         log_device_close(d);
     if (store_detach_logdev(loop, disk, has_moved ? d->path : of.logdev, &why) < 0) {

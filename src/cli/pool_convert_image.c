@@ -46,7 +46,9 @@ bool convert_is_in_use(const struct map *m, const struct map_image *i, const jso
     for (uint32_t k = 0; note != NULL && k < note->claims_count; k++) {
         if (map_client_is_fenced(m, note->claims[k].client))
             continue;
-        snprintf(why, PROBLEM_TEXT_MAX, "host %.100s has it open", note->holder);
+        snprintf(why, PROBLEM_TEXT_MAX,
+                 "host %.80s has it open (if that has crashed: skerry image unlock %s)",
+                 note->holder, i->name);
         return true;
     }
     if (writer != NULL && !writer->fenced && writer->node == 0)

@@ -328,6 +328,9 @@ static struct client_cache *cache_open(struct client_handle *h, bool makes)
     k->memory = memory;
     k->journal = memory.base;
     k->span = journal_open(k->journal);
+    /* It was damaged, or its process may have died too soon. */
+    if (k->journal->head.has_lost != 0 && !client_loss_is_shown(c, h->id))
+        client_loss_report(c, h->id);
     k->found_end = k->span.end;
     k->state = cache_is_empty(k) ? CACHE_WRITING : CACHE_BROKEN;
     k->handle = client_handle_copy(h);
@@ -343,8 +346,6 @@ static struct client_cache *cache_open(struct client_handle *h, bool makes)
             send_prepare(k, number);
     }
     cache_see_writes(k);
-    if (k->journal->head.has_lost != 0) /* it was damaged, or its process may have died too soon */
-        client_loss_report(c, h->id);
     loop_wake(c->loop, &k->task);
     return k;
 }

@@ -234,6 +234,7 @@ void client_settling_begin(struct client_handle *h, struct task *task);
 void client_settling_end(struct client_handle *h);
 
 /* loss.c */
+bool client_loss_is_shown(const struct client *c, uint64_t image);
 void client_loss_report(struct client *c, uint64_t image);
 void client_losses_free(struct client *c);
 

@@ -34,6 +34,15 @@ static bool loss_is_on_its_way(const struct client *c, uint64_t image)
     return false;
 }
 
+bool client_loss_is_shown(const struct client *c, uint64_t image)
+{
+    char name[META_NAME_MAX];
+
+    snprintf(name, sizeof(name), CLIENT_LOSS_SETTING "%llu", (unsigned long long)image);
+    const struct map_setting *shown = map_setting(c->map, name);
+    return shown != NULL && shown->until_ms > loop_wall_ms(c->loop);
+}
+
 /* It has no deadline: a host that loses writes has often been cut off, and may still be. */
 void client_loss_report(struct client *c, uint64_t image)
 {

@@ -8,17 +8,20 @@
 
 enum { RESUME_LOOK_S = 5, RESUME_AGAIN_MS = 500 };
 
-/* It has read, or may have, and has not written yet: the image should not change under it. */
-static bool is_claimed_by_another(const struct map *map, const struct map_image *row)
+/* The image must not change under a client that has read, and not written yet. Only claims tell of such a one.
+ * Without a pen, cached writes can only be found to be lost. */
+static bool may_resume(const struct map *map, const struct map_image *row)
 {
     const struct map_note *note = map_note(map, row->id);
 
+    if (row->pen == 0)
+        return true;
     for (uint32_t i = 0; note != NULL && i < note->claims_count; i++) {
         const uint64_t client = note->claims[i].client;
         if (client != row->pen && !map_client_is_fenced(map, client))
-            return true;
+            return false;
     }
-    return false;
+    return row->one_host;
 }
 
 /* A cache that finds writes has a handle of its own, and stays until they are done or lost. */
@@ -44,7 +47,7 @@ static void resume_on_look(struct client_look *look)
     for (uint32_t i = 0; i < c->map->images_count; i++) {
         const struct map_image *row = &c->map->images[i];
         if (row->id % c->resume.shares == c->resume.share && map_image_is_device(row) &&
-            !is_claimed_by_another(c->map, row))
+            may_resume(c->map, row))
             resume_image(c, row);
     }
 }

@@ -78,7 +78,7 @@ struct logdev {
     struct loop *loop;
     struct loop_file *file;
     const struct superblock *super;
-    uint32_t boot; /* of the store, and durable there */
+    uint32_t boot; /* of the store, and durable in all copies of its superblock */
     uint32_t mark;
     uint32_t size; /* blocks of the ring */
     uint8_t *memory;
@@ -152,7 +152,7 @@ int logdev_load(struct logdev *j, const char **why);
 /* Then the disk has everything. The fast device is not changed. */
 int logdev_replay(struct logdev *j, struct loop_file *disk);
 /* J4 and J5: after a replay, and again when the store's boot number is durable. */
-int logdev_begin(struct logdev *j);
+int logdev_begin(struct logdev *j, uint32_t boot);
 int logdev_format(struct loop *loop, const struct superblock *super, struct loop_file *file,
                   uint32_t size);
 void logdev_close(struct logdev *j); /* NULL is fine */

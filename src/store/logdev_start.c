@@ -58,9 +58,9 @@ static int begin_chain(struct logdev *j, struct loop_file *file)
     return result < 0 ? result : write_checkpoint(j, file);
 }
 
-int logdev_begin(struct logdev *j)
+int logdev_begin(struct logdev *j, uint32_t boot)
 {
-    j->boot = j->super->boot;
+    j->boot = boot;
     j->mark = j->super->logdev_mark;
     return begin_chain(j, j->file);
 }
@@ -104,6 +104,7 @@ static int load_checkpoint(struct logdev *j, const char **why)
         const int64_t newer = logdev_take_checkpoint(j, j->checkpoint);
         boots = newer >= 0 ? newer : boots;
     }
+    j->boot = (uint32_t)boots;
     if (boots < 0)
         *why = "has a log device, but what is there now is another one";
     else if (boots > j->super->boot)

@@ -340,7 +340,7 @@ static void recover_logdev(struct recovery *r)
         result = logdev_replay(s->logdev, s->file);
     }
     s->super.logdev_mark = s->super.boot + 1;
-    if (result == 0 && logdev_begin(s->logdev) < 0) {
+    if (result == 0 && logdev_begin(s->logdev, s->logdev->boot) < 0) {
         why = "has a log device that cannot be written to";
         result = -ENODEV;
     }
@@ -455,7 +455,7 @@ static uint64_t recover_scan_last(const struct recovery *r)
 /* The device is ours, and its superblock says how it is laid out. */
 static void recover_read_log(struct recovery *r)
 {
-    if (r->s->logdev != NULL && logdev_begin(r->s->logdev) < 0) {
+    if (r->s->logdev != NULL && logdev_begin(r->s->logdev, r->s->super.boot) < 0) {
         recover_refuse_logdev(r, -ENODEV, "has a log device that cannot be written to");
         return;
     }

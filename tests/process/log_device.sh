@@ -68,7 +68,9 @@ write_and_kill 2
 
 # ---- It has another name; it is replaced; it goes ----
 
-mv "$log1" "$dir/moved"
+cp "$log1" "$dir/moved"
+refused 1 "has its log device twice" "$skerry" store set-log "$dir/d1" "$dir/moved"
+rm "$log1"
 "$skerry" store set-log "$dir/d1" "$dir/moved" >/dev/null
 "$skerry" store set-log "$dir/d2" "$dir/other" | grep -q "does not need" || fail "set-log"
 rm "$dir"/ssd/*

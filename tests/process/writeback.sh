@@ -87,6 +87,8 @@ nbd 1 vm "assert h.pread(8192, 0) == block('c') + block('d') and flush_error() i
 
 die_with_writes vm "assert os.system('$skerry --admin $(of 0 admin) image set vm --writers turns >/dev/null') == 0; time.sleep(0.2)"
 come_back
+sleep 1
+! is_shm_empty || fail "cached writes are done unasked, although another host may have the image open"
 nbd 0 vm "assert h.pread(4096, 0) == block('c') and flush_error() is None" || fail "writes are lost after --writers turns"
 until_true 20 is_shm_empty || fail "memory is kept for an image that nobody has open"
 ! says_lost "" || fail "status warns although nothing is lost"

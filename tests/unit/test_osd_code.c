@@ -171,8 +171,8 @@ static int judge_sums(const struct code *code, uint32_t have, uint32_t wrong)
     prng_init(&prng, 5);
     make_code_words(code, shards, &prng);
     for (uint32_t p = 0; p < code->n; p++) {
-        words[p][1][77] ^= wrong >> p & 1;
-        words[p][2][77] ^= wrong >> p & 1;
+        words[p][1][77] ^= (uint8_t)(wrong >> p & 1);
+        words[p][2][77] ^= (uint8_t)(wrong >> p & 1);
         code_sum_rows(shards[p], ROWS);
     }
     return code_find_wrong(code, have, shards);
