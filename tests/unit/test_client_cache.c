@@ -133,7 +133,7 @@ static int seek_in_vain(struct keeper *k, const char *name, size_t len, bool mak
 }
 
 /* Client 50 had the pen, and the last id that was given is 60. */
-static bool start_seeks_journal(uint64_t claimer, uint32_t share)
+static bool start_seeks_journal(uint64_t claimer, uint32_t share, bool one_host)
 {
     struct map_note claimed = {.id = WORLD_IMAGE, .claims_count = 1, .claims = {{claimer, 1}}};
     struct keeper keeper = {.open = seek_in_vain};
@@ -144,6 +144,7 @@ static bool start_seeks_journal(uint64_t claimer, uint32_t share)
     w.map.notes_count = 1;
     w.map.client_last = 60;
     w.image.pen = 50;
+    w.image.one_host = one_host;
     world_publish(&w);
     sought = 0;
     client_cache_use(w.client, &keeper);
@@ -158,10 +159,11 @@ static void a_start_leaves_alone_what_a_living_client_has_claimed(void **state)
     const uint32_t share = WORLD_IMAGE % 2;
 
     (void)state;
-    assert_true(start_seeks_journal(50, share));
-    assert_false(start_seeks_journal(50, 1 - share));
-    assert_true(start_seeks_journal(49, share)); /* it is gone */
-    assert_false(start_seeks_journal(61, share));
+    assert_true(start_seeks_journal(50, share, true));
+    assert_false(start_seeks_journal(50, share, false)); /* another host may have it open */
+    assert_false(start_seeks_journal(50, 1 - share, true));
+    assert_true(start_seeks_journal(49, share, true)); /* it is gone */
+    assert_false(start_seeks_journal(61, share, true));
 }
 
 static void who_had_the_pen_caches_nothing_when_all_may_write(void **state)
