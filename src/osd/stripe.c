@@ -142,9 +142,10 @@ static uint32_t count_rows(struct osd *o, const struct store_id *id, struct code
 static uint32_t write_old_parts(const struct osd_write *w, uint32_t left)
 {
     const struct osd_stripe *s = w->stripe;
-    uint32_t parts = 0;
+    uint32_t parts = parity_positions(&s->code);
 
-    for (uint32_t p = 0; p < s->code.n; p++)
+    check(s->code.k <= META_DATA_SHARDS_MAX);
+    for (uint32_t p = 0; p < s->code.k; p++)
         parts |= (uint32_t)(s->legs[p].rows.count > 0) << p;
     if (w->zero || !code_is_wide(&s->code) || __builtin_popcount(parts) >= __builtin_popcount(left))
         return 0;
