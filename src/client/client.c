@@ -370,6 +370,7 @@ int client_open(const struct client_config *config, struct client **out)
     list_init(&c->ops_open);
     list_init(&c->parts_open);
     pool_init(&c->parts, parts_max + parts_max / 4, sizeof(struct client_part), 64);
+    pool_init(&c->legs, 2 * parts_max, sizeof(struct client_leg), 64);
     c->parts_of_max[CLIENT_QUEUE_READS] = parts_max - parts_max / 4;
     c->parts_of_max[CLIENT_QUEUE_WRITES] = parts_max - parts_max / 4;
     c->parts_of_max[CLIENT_QUEUE_ZEROS] = parts_max / 4;
@@ -406,6 +407,7 @@ void client_close(struct client *c)
     client_losses_free(c);
     client_holes_free(c);
     pool_deinit(&c->parts);
+    pool_deinit(&c->legs);
     free(c->osds);
     free(c);
 }
@@ -628,6 +630,10 @@ static const struct metric_field client_fields[] = {
              "metric."},
     {"client_crc_errors_total", METRIC_COUNTER, OF(crc_errors_total),
      .help = "Answers that did not match their checksums and were requested again."},
+    {"client_shard_reads_total", METRIC_COUNTER, OF(shard_reads_total),
+     .help = "Reads of erasure-coded objects that the shards answered themselves."},
+    {"client_shard_reads_in_vain_total", METRIC_COUNTER, OF(shard_reads_in_vain_total),
+     .help = "Such reads that met a write or a failure, and were repeated through the primary."},
     {"client_cached_writes_total", METRIC_COUNTER, OF(cached_writes_total),
      .help = "Writes that were answered from memory, of images with `--cache writeback`."},
     {"client_cache_losses_total", METRIC_COUNTER, OF(cache_losses_total),

@@ -333,6 +333,7 @@ struct client_status {
     uint64_t stall_ns_max; /* longest op since the last call */
     uint32_t ops_in_flight, parts_in_flight;
     uint64_t crc_errors_total; /* answers to reads that did not match their checksums */
+    uint64_t shard_reads_total, shard_reads_in_vain_total;
     uint64_t cached_writes_total, cache_losses_total;
     uint64_t fenced_total; /* times this client lost its id */
 };

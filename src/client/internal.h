@@ -7,7 +7,7 @@
  *
  * and two for image epochs: fence.c ends one, and pen.c says who writes in it. holes.c finds out
  * where zeros have nothing to do, and extents.c what is there and what has changed. cache.c answers
- * writes before they are done.
+ * writes before they are done. rows.c reads from the shards of a coded object.
  */
 
 #ifndef CLIENT_INTERNAL_H
@@ -16,6 +16,7 @@
 #include "base/pool.h"
 #include "client/client.h"
 #include "client/window.h"
+#include "meta/layout.h"
 #include "net/wire_osd.h"
 
 enum {
@@ -92,6 +93,17 @@ struct client_route {
     uint64_t pg;
     uint32_t epoch, primary, incarnation;
     bool serves; /* the primary is up and its PG active */
+    bool is_coded;
+};
+
+/* A question to one shard (rows.c). */
+struct client_leg {
+    struct client_part *part;
+    struct client_leg *next;
+    uint32_t position;
+    bool leads;
+    uint8_t body[WIRE_ROWS_SIZE];
+    struct rpc_call call;
 };
 
 struct client_part {
@@ -112,6 +124,10 @@ struct client_part {
     bool maybe_executed; /* an attempt ended without saying that it was not */
     uint32_t tries;
     struct client_route route; /* of the last look at the map */
+    struct client_leg *legs;   /* that are sent in place of `call` */
+    uint32_t legs_left;
+    bool has_failed_leg, has_had_legs;
+    struct code code;
     struct rpc_call call;
     struct iovec iov;
     uint8_t body[WIRE_OSD_IO_SIZE + 4 * WIRE_OSD_PIECES_MAX];
@@ -195,7 +211,8 @@ struct client {
     struct list ops_open;
     struct list queues[CLIENT_QUEUES]; /* client_op.link */
     struct task cut_task;
-    struct pool parts;
+    struct pool parts, legs;
+    uint64_t legs_paused_ns; /* until then */
     struct list parts_open;
     uint32_t parts_of[CLIENT_QUEUES];     /* parts in use by ops of each queue */
     uint32_t parts_of_max[CLIENT_QUEUES]; /* so that no kind can keep the others out */
@@ -307,6 +324,11 @@ void client_extents_cut(struct client_op *op, struct client_part *p);
 void client_extents_ask(struct client_part *p); /* fills in the call */
 /* 0: all is known; -EINPROGRESS: the part is about the rest now; -EBADMSG */
 int client_extents_take(struct client_part *p);
+
+/* rows.c */
+bool client_rows_ask(struct client_part *p); /* false: this one is not read so */
+void client_rows_cancel(struct client_part *p);
+bool client_rows_take(struct client_part *p); /* no leg is left. False: it is not read yet */
 
 /* part.c */
 void client_part_start(struct client *c, struct client_op *op, struct client_part *p);

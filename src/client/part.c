@@ -116,6 +116,7 @@ static int part_find_route(const struct client_part *p, struct client_route *out
     out->primary = osd->id;
     out->incarnation = osd->incarnation;
     out->serves = osd->up && pg->active;
+    out->is_coded = pool->data_shards != 0;
     return 0;
 }
 
@@ -204,6 +205,11 @@ static void part_send(struct client_part *p)
     struct rpc_call *call = &p->call;
 
     part_put_body(p);
+    p->call_is_done = false;
+    loop_timer_stop(c->loop, &p->timer);
+    part_move(p, CLIENT_PART_SENT);
+    if (p->route.is_coded && p->op->kind == CLIENT_READ && !p->has_had_legs && client_rows_ask(p))
+        return;
     memset(call, 0, offsetof(struct rpc_call, inline_body));
     call->to = net_endpoint_make(NET_OSD, p->route.primary);
     call->pg = p->route.pg;
@@ -237,9 +243,6 @@ static void part_send(struct client_part *p)
     case CLIENT_FLUSH:
         never("a flush has no parts");
     }
-    p->call_is_done = false;
-    loop_timer_stop(c->loop, &p->timer);
-    part_move(p, CLIENT_PART_SENT);
     rpc_call_start(c->config.net, call);
 }
 
@@ -446,6 +449,20 @@ static void part_take_answer(struct client_part *p)
         part_back_off(p, status);
 }
 
+static void part_take_legs(struct client_part *p)
+{
+    if (p->legs_left > 0) {
+        if (p->has_failed_leg)
+            client_rows_cancel(p);
+        return;
+    }
+    p->has_had_legs = true;
+    if (client_rows_take(p))
+        part_finish(p, 0);
+    else
+        part_try(p, false);
+}
+
 static void part_step(struct task *task)
 {
     struct client_part *p = container_of(task, struct client_part, task);
@@ -462,6 +479,8 @@ static void part_step(struct task *task)
     case CLIENT_PART_SENT:
         if (p->call_is_done)
             part_take_answer(p);
+        else if (p->legs != NULL)
+            part_take_legs(p);
         return;
 
     case CLIENT_PART_UNNAMED: /* woken before anybody else may take a number of the new id */
@@ -484,6 +503,8 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
     p->seq = 0;
     p->call_is_done = false;
     p->maybe_executed = false;
+    p->legs = NULL;
+    p->has_had_legs = false;
     p->tries = 0;
     memset(&p->route, 0, sizeof(p->route));
     task_init(&p->task, part_step);
@@ -517,6 +538,9 @@ void client_part_see_map(struct client_part *p)
     if (p->state == CLIENT_PART_WAITING) {
         if (found == -ENOENT || !part_route_is_same(&route, &p->route))
             loop_wake(c->loop, &p->task);
+    } else if (p->legs != NULL) {
+        if (!part_route_is_same(&route, &p->route))
+            client_rows_cancel(p);
     } else if (route.primary != p->route.primary || route.incarnation != p->route.incarnation) {
         rpc_call_cancel(c->config.net, &p->call);
     }

@@ -48,6 +48,13 @@
  * the data. That has two bitmaps for each object, with a bit for each of its blocks, lowest first:
  * something may be there; it may have changed. What was cleared is known as surely as by a READ.
  *
+ * Body of OSD_ROWS (feature level 2): what one shard has of a range of whole blocks (E17).
+ *    0 as of OSD_READ; the primary is asked with the flag WIRE_OSD_LEADS   56 u32 position
+ * The answer's body:
+ *    0 u64 the name of what shows there; WIRE_ROWS_HOLE: nothing does, and no data comes
+ *    8 u32 wire_rows_sum() of the rows' checksums, which are seeded with the row
+ * Its data is the shard's rows of the range, if it has any. Only the primary's name is as sure as a READ.
+ *
  * Body of OSD_USAGE (feature level 2): a u64 for each layer, as the store names it. The answer's data
  * is how many blocks each of them has on this OSD, a u64 each.
  *
@@ -68,6 +75,7 @@
 #define NET_WIRE_OSD_H
 
 #include "base/bytes.h"
+#include "base/crc32c.h"
 
 enum {
     WIRE_OSD_WRITE = 1,
@@ -78,6 +86,7 @@ enum {
     WIRE_OSD_HOLES = 6,
     WIRE_OSD_EXTENTS = 7,
     WIRE_OSD_USAGE = 8,
+    WIRE_OSD_ROWS = 9,
     WIRE_OSD_CLIENT_LAST = 19
 };
 
@@ -88,6 +97,10 @@ enum {
     WIRE_OSD_WINDOW = 1024,    /* seqs a client may have between its floor and its newest (R10) */
     WIRE_OSD_RESERVE = 1,
     WIRE_OSD_TRIM = 2,
+    WIRE_OSD_LEADS = 4,
+    WIRE_ROWS_SIZE = 60,
+    WIRE_ROWS_ANSWER = 12,
+    WIRE_ROWS_HOLE = 0,
     WIRE_FENCE_SIZE = 24,
     WIRE_FENCE_FLATTENS = 1 << 30,
     WIRE_ROOM_SIZE = 104, /* and for each pool */
@@ -282,6 +295,15 @@ static inline void wire_osd_extents_get(const uint8_t *p, struct wire_osd_extent
 static inline uint32_t wire_extents_bitmap(uint32_t object_size)
 {
     return (object_size / WIRE_BLOCK + 7) / 8;
+}
+
+/* Begins with 0, and takes the rows in their order. */
+static inline uint32_t wire_rows_sum(uint32_t sum, uint32_t crc)
+{
+    uint8_t bytes[4];
+
+    put_u32(bytes, crc);
+    return crc32c(sum, bytes, sizeof(bytes));
 }
 
 /* Pieces of [offset, offset + len), len > 0. */

@@ -98,8 +98,25 @@ int osd_admit_look(const struct osd_pg *pg, const struct rpc_request *req, struc
     return admit_look(pg, req, io);
 }
 
+/* A shard that does not lead promises nothing, so it need not be sure of anything (E17). */
+static int admit_rows(const struct osd_pg *pg, const struct rpc_request *req,
+                      struct wire_osd_io *io)
+{
+    if (req->body.len != WIRE_ROWS_SIZE || req->data_len != 0 || pg->code.k == 0)
+        return -EINVAL;
+    wire_osd_io_get(req->body.base, io);
+    if ((io->offset | io->len) % STORE_BLOCK != 0)
+        return -EINVAL;
+    if ((io->flags & WIRE_OSD_LEADS) != 0)
+        return osd_admit_look(pg, req, io);
+    const int result = admit_image(pg, req->revision, io);
+    return result == 0 ? osd_fence_check(pg->osd, io) : result;
+}
+
 int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struct wire_osd_io *io)
 {
+    if (req->kind == WIRE_OSD_ROWS)
+        return admit_rows(pg, req, io);
     if (req->body.len != WIRE_OSD_IO_SIZE || req->data_len != 0)
         return -EINVAL;
     wire_osd_io_get(req->body.base, io);

@@ -1,9 +1,9 @@
 /*
- * Erasure coding without any I/O: where a block of an object lies (E1), and how shards follow from
+ * Erasure coding without any I/O: which rows a range of an object lies in (meta/layout.h), and how shards follow from
  * each other. Any k of the n shards of a row give back the others.
  *
  * The code is Reed-Solomon over GF(2^8). Parity j of a row is the sum of (2^j)^i times data shard i,
- * so parity 0 is the XOR. Such a matrix does not let any k do for all sizes, but up to 16+4 it does. That, and the place of each block, is a format: it lies on disks.
+ * so parity 0 is the XOR. Such a matrix does not let any k do for all sizes, but up to 16+4 it does. That is a format: it lies on disks.
  */
 
 #ifndef OSD_CODE_H
@@ -12,39 +12,18 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "meta/layout.h"
 #include "meta/map.h"
 #include "store/store.h"
 
 enum {
     CODE_SHARDS_MAX = META_MEMBERS_MAX,
-    CODE_CHUNK = 4, /* blocks that follow each other on one shard */
     CODE_ROWS_MAX = STORE_BLOCKS_MAX / 2,
-};
-
-struct code {
-    uint32_t k, n;   /* k 0: there is none */
-    uint32_t blocks; /* of an object */
 };
 
 struct code_rows {
     uint32_t first, count;
 };
-
-static inline uint32_t code_position_of(const struct code *c, uint32_t block)
-{
-    return block / CODE_CHUNK % c->k;
-}
-
-static inline uint32_t code_row_of(const struct code *c, uint32_t block)
-{
-    return block / CODE_CHUNK / c->k * CODE_CHUNK + block % CODE_CHUNK;
-}
-
-/* From c->blocks on they only fill the last rows, and are zeros. */
-static inline uint32_t code_block_at(const struct code *c, uint32_t position, uint32_t row)
-{
-    return (row / CODE_CHUNK * c->k + position) * CODE_CHUNK + row % CODE_CHUNK;
-}
 
 /* Old data and old parity of a block are fewer shards than the rest of its row (E7). */
 static inline bool code_is_wide(const struct code *c)

@@ -54,43 +54,6 @@ void osd_stripe_put(struct osd_stripe *s)
     pool_put(&c->stripes, s);
 }
 
-/* ---- Which versions ---- */
-
-void osd_stripe_see(struct osd_stripe *s, uint64_t image, uint64_t version, const uint64_t *rows)
-{
-    struct osd_view *v = &s->view;
-
-    v->layers[v->count].image = image;
-    v->layers[v->count++].digest = osd_shard_digest(version, rows);
-}
-
-bool osd_stripe_see_own(struct osd_stripe *s, const struct store_id *top, bool looks_below)
-{
-    const struct code_rows rows = s->view.rows;
-    struct osd *o = s->pg->osd;
-    uint64_t found[CODE_ROWS_MAX / 64] = {0};
-    uint32_t left = rows.count;
-    struct store_object own;
-
-    for (struct store_id id = *top; id.image != 0 && left > 0;
-         id.image = looks_below ? osd_layer_below(o, id.image) : 0) {
-        const uint32_t before = left;
-        if (!store_lookup(o->store, &id, &own))
-            continue;
-        if (own.waits)
-            return false;
-        for (uint32_t row = rows.first; row < rows.first + rows.count; row++) {
-            if (!osd_has_block(own.present, row) || osd_has_block(found, row))
-                continue;
-            found[row / 64] |= 1ull << (row % 64);
-            left--;
-        }
-        if (left < before)
-            osd_stripe_see(s, id.image, own.version, own.present);
-    }
-    return true;
-}
-
 /* ---- Asking ---- */
 
 static uint32_t stripe_bytes(const struct osd_stripe *s)

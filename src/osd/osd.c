@@ -583,7 +583,7 @@ static void osd_handle_client(struct osd *o, struct rpc_request *req)
         osd_holes_handle(o, req);
     else if (pg == NULL)
         rpc_reply_status(req, -EAGAIN);
-    else if (req->kind == WIRE_OSD_READ)
+    else if (req->kind == WIRE_OSD_READ || req->kind == WIRE_OSD_ROWS)
         osd_read_handle(pg, req);
     else if (req->kind == WIRE_OSD_WRITE || req->kind == WIRE_OSD_ZERO)
         osd_write_handle(pg, req);

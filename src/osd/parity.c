@@ -129,7 +129,7 @@ static void parity_ask(struct osd_pg *pg)
     p->epoch = pg->view.epoch;
     s->is_of_sums = true;
     s->done = parity_on_sums;
-    osd_stripe_see(s, p->id.image, own.version, own.present);
+    osd_view_see(&s->view, p->id.image, own.version, own.present);
     osd_stripe_gather(s, p->id.image, members, 0);
 }
 

@@ -211,6 +211,7 @@ struct osd_read {
     struct wire_osd_io io;
     uint64_t revision; /* of the map by which its image epoch was last looked at */
     uint8_t *buf;
+    struct osd_view *view; /* while rows of our shard are read (rows.c) */
     bool begun, refused, done;
     int refuse_status;
     uint64_t started_ns;

@@ -1,4 +1,4 @@
-#include "osd/pg.h"
+#include "osd/shards.h"
 
 #include <errno.h>
 #include <string.h>
@@ -10,6 +10,8 @@
  *
  * A primary that is deposed after that may still answer: at the moment of the check, no other OSD
  * could have acknowledged anything newer.
+ *
+ * A read of one shard's rows (rows.c) is the same at the primary. Other members skip turn and leases.
  */
 
 static void read_step(struct task *task);
@@ -80,16 +82,24 @@ static uint32_t read_encode_crcs(struct osd_read *r)
     return 4 * count;
 }
 
+static bool read_is_beside_primary(const struct osd_read *r)
+{
+    return r->req->kind == WIRE_OSD_ROWS && (r->io.flags & WIRE_OSD_LEADS) == 0;
+}
+
 static void read_count(struct osd_read *r)
 {
     uint64_t took_ns = loop_now(r->osd->loop) - r->started_ns;
 
-    pace_op(&r->osd->pace, PACE_READ, took_ns);
+    if (r->buf != NULL)
+        pace_op(&r->osd->pace, PACE_READ, took_ns);
+    if (took_ns > r->osd->slow_op_ns)
+        osd_note_slow_read(r);
+    if (read_is_beside_primary(r))
+        return;
     metric_time(&r->osd->counters.read_times, took_ns);
     r->osd->counters.reads_total++;
     r->osd->counters.read_bytes_total += r->io.len;
-    if (took_ns > r->osd->slow_op_ns)
-        osd_note_slow_read(r);
 }
 
 /* The answer is built in the read's own memory, which lives until the net has let go of it. */
@@ -108,6 +118,29 @@ static void read_answer(struct osd_read *r)
     req->replied = read_on_replied;
     req->replied_arg = r;
     rpc_reply(req);
+}
+
+static void read_finish_rows(struct osd_read *r, int status)
+{
+    struct rpc_request *req = r->req;
+    uint8_t body[WIRE_ROWS_ANSWER]; /* so short, it is copied */
+
+    if (status == 0) {
+        read_count(r);
+        memcpy(body, r->body, sizeof(body));
+        req->reply_body = (struct slice){body, sizeof(body)};
+        req->reply_data = r->buf;
+        req->reply_data_len = r->sr.len;
+    }
+    read_finish(r, status);
+}
+
+static void read_start_rows(struct osd_read *r)
+{
+    const int result = osd_rows_start(r);
+
+    if (result != 0 || r->sr.len == 0)
+        read_finish_rows(r, result);
 }
 
 static void read_start_store(struct osd_read *r)
@@ -129,6 +162,10 @@ static void read_start_store(struct osd_read *r)
         .below_arg = r->osd,
         .done = read_on_store,
     };
+    if (r->req->kind == WIRE_OSD_ROWS) {
+        read_start_rows(r);
+        return;
+    }
     r->buf = rpc_reply_buffer(r->req, r->sr.len);
     if (r->buf == NULL) {
         read_finish(r, -EBUSY);
@@ -170,7 +207,9 @@ static void read_step_queued(struct osd_read *r)
 
 static void read_step_stored(struct osd_read *r)
 {
-    if (r->sr.result == 0 || r->sr.result == -ENOENT) {
+    if (r->view != NULL) {
+        read_finish_rows(r, osd_rows_end(r));
+    } else if (r->sr.result == 0 || r->sr.result == -ENOENT) {
         MARK_IF(!osd_pg_acting(r->pg), read_is_answered_by_who_was_deposed);
         PROBE(read_is_answered, r);
         read_answer(r);
@@ -212,6 +251,10 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
     task_init(&r->task, read_step);
     list_init(&r->link);
     list_push(&pg->reads, &r->link);
+    if (read_is_beside_primary(r)) {
+        read_start_store(r);
+        return;
+    }
     r->use = (struct osd_use){
         .kind = OSD_USE_READ,
         .offset = pg->code.k != 0 ? 0 : io.offset, /* all shards are to have one version (E5) */

@@ -92,7 +92,7 @@ static int rebuild_ask(struct osd_copy *c, struct code_rows rows)
 
     if (s == NULL)
         return -EBUSY;
-    osd_stripe_see(s, c->st.id.image, c->st.version, c->st.present);
+    osd_view_see(&s->view, c->st.id.image, c->st.version, c->st.present);
     s->done = rebuild_on_gathered;
     s->owner = c;
     osd_stripe_gather(s, c->st.id.image, position, c->mend ? position : 0);

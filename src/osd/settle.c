@@ -230,7 +230,7 @@ static void settle_gather(struct osd_settling *t)
     t->stripe->view.count = 0;
     t->result = 0;
     t->tries++;
-    osd_stripe_see(t->stripe, c->id.image, c->newest.version, own.present);
+    osd_view_see(&t->stripe->view, c->id.image, c->newest.version, own.present);
     t->waits = 1;
     osd_stripe_gather(t->stripe, c->id.image, c->lacking, c->lacking);
 }

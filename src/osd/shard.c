@@ -32,6 +32,7 @@ void osd_coder_open(struct osd *o)
     arena_init(&c->pages, OSD_STRIPE_PAGES);
     pool_init(&c->stripes, OSD_STRIPES_MAX, sizeof(struct osd_stripe), 64);
     pool_init(&c->shard_reads, OSD_SHARD_READS_MAX, sizeof(struct osd_shard_read), 64);
+    pool_init(&c->views, OSD_VIEWS_MAX, sizeof(struct osd_view), 64);
     pool_init(&c->commits, OSD_COMMITS_MAX, sizeof(struct store_write), 64);
     pool_init(&c->settlings, OSD_SETTLINGS_MAX, sizeof(struct osd_settling), 64);
     code_seeds_init(&c->seeds);
@@ -46,6 +47,7 @@ void osd_coder_close(struct osd *o)
     arena_deinit(&c->pages);
     pool_deinit(&c->stripes);
     pool_deinit(&c->shard_reads);
+    pool_deinit(&c->views);
     pool_deinit(&c->commits);
     pool_deinit(&c->settlings);
     free(c);
@@ -56,8 +58,9 @@ bool osd_coder_is_quiet(const struct osd *o)
     const struct osd_coder *c = o->coder;
 
     return c == NULL ||
-           (!c->parity.is_busy &&
-            c->stripes.used + c->shard_reads.used + c->commits.used + c->settlings.used == 0);
+           (!c->parity.is_busy && c->stripes.used + c->shard_reads.used + c->views.used +
+                                          c->commits.used + c->settlings.used ==
+                                      0);
 }
 
 /* ---- What it tells ---- */
@@ -88,6 +91,41 @@ uint64_t osd_digest(const struct osd_pg *pg, const struct store_id *id, uint64_t
         return digest;
     const bool is_ours = own.shard == 1 + map_pg_position(&pg->view, pg->osd->config.id);
     return is_ours ? osd_shard_digest(own.version, own.present) : digest;
+}
+
+/* ---- Which versions ---- */
+
+void osd_view_see(struct osd_view *v, uint64_t image, uint64_t version, const uint64_t *rows)
+{
+    v->layers[v->count].image = image;
+    v->layers[v->count++].digest = osd_shard_digest(version, rows);
+}
+
+bool osd_view_see_own(struct osd *o, struct osd_view *v, const struct store_id *top,
+                      bool looks_below)
+{
+    const struct code_rows rows = v->rows;
+    uint64_t found[CODE_ROWS_MAX / 64] = {0};
+    uint32_t left = rows.count;
+    struct store_object own;
+
+    for (struct store_id id = *top; id.image != 0 && left > 0;
+         id.image = looks_below ? osd_layer_below(o, id.image) : 0) {
+        const uint32_t before = left;
+        if (!store_lookup(o->store, &id, &own))
+            continue;
+        if (own.waits)
+            return false;
+        for (uint32_t row = rows.first; row < rows.first + rows.count; row++) {
+            if (!osd_has_block(own.present, row) || osd_has_block(found, row))
+                continue;
+            found[row / 64] |= 1ull << (row % 64);
+            left--;
+        }
+        if (left < before)
+            osd_view_see(v, id.image, own.version, own.present);
+    }
+    return true;
 }
 
 /* ---- Reading it ---- */

@@ -14,6 +14,7 @@ enum {
     OSD_STRIPES_MAX = 1024,
     OSD_STRIPE_PAGES = 8192, /* of all together */
     OSD_SHARD_READS_MAX = 512,
+    OSD_VIEWS_MAX = 1024,
     OSD_COMMITS_MAX = 256,
     OSD_SETTLINGS_MAX = 16,
 };
@@ -33,7 +34,7 @@ struct osd_parity {
 struct osd_coder {
     struct osd_parity parity;
     struct arena pages;
-    struct pool stripes, shard_reads, commits, settlings;
+    struct pool stripes, shard_reads, views, commits, settlings;
     struct code_seeds seeds;
 };
 
@@ -57,6 +58,12 @@ struct osd_view {
     } layers[CODE_ROWS_MAX];
 };
 
+/* This layer has these rows, in this version. */
+void osd_view_see(struct osd_view *v, uint64_t image, uint64_t version, const uint64_t *rows);
+/* … what our own index says, from `top` down. False: it cannot tell just now. */
+bool osd_view_see_own(struct osd *o, struct osd_view *v, const struct store_id *top,
+                      bool looks_below);
+
 /* Starts `r`, whose buf, crcs and done are set; or says why not. -EILSEQ: ours is another version, or
  * of another position. `view` lives until done(). */
 int osd_shard_read(struct osd_pg *pg, const struct osd_view *view, uint32_t position,
@@ -65,6 +72,13 @@ int osd_shard_read(struct osd_pg *pg, const struct osd_view *view, uint32_t posi
 int osd_shard_read_end(struct osd_pg *pg, const struct osd_view *view, uint32_t position,
                        const struct store_read *r);
 void osd_shard_read_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
+
+/* ---- rows.c: a client's read of our shard alone ---- */
+
+/* r->sr is as for a whole copy, and becomes the read of our rows. If there are none, its len is 0 and nothing is started.
+ * r->body becomes the answer's. */
+int osd_rows_start(struct osd_read *r);
+int osd_rows_end(struct osd_read *r); /* the store has answered: 0, or why the rows are not there */
 
 /* ---- commit.c ---- */
 
@@ -119,10 +133,6 @@ struct osd_stripe {
 /* It sees no layer yet. NULL: too much is under way. */
 struct osd_stripe *osd_stripe_get(struct osd_pg *pg, uint64_t object, struct code_rows rows);
 void osd_stripe_put(struct osd_stripe *s);
-/* This layer has these rows, in this version. */
-void osd_stripe_see(struct osd_stripe *s, uint64_t image, uint64_t version, const uint64_t *rows);
-/* … what our own index says, from `id` down. False: it cannot tell just now. */
-bool osd_stripe_see_own(struct osd_stripe *s, const struct store_id *top, bool looks_below);
 /* Fills the rows and crcs of `wanted`; the shards of `avoided` are not asked. done() and owner are set. */
 void osd_stripe_gather(struct osd_stripe *s, uint64_t image, uint32_t wanted, uint32_t avoided);
 /* The crcs of what lies in these positions. */

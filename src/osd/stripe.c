@@ -66,7 +66,7 @@ bool osd_stripe_read(struct osd_pg *pg, struct store_read *r)
 
     if (s == NULL)
         return false;
-    if (!osd_stripe_see_own(s, &r->id, r->below != NULL)) {
+    if (!osd_view_see_own(s->pg->osd, &s->view, &r->id, r->below != NULL)) {
         osd_stripe_put(s);
         return false;
     }
@@ -174,7 +174,7 @@ int osd_stripe_open(struct osd_write *w)
     struct osd_stripe *s = w->stripe = stripe_for_client(w->pg, w->id.object, rows);
     if (s == NULL)
         return -EBUSY;
-    if (!osd_stripe_see_own(s, &w->id, store_layer_number(w->id.image) != 0))
+    if (!osd_view_see_own(s->pg->osd, &s->view, &w->id, store_layer_number(w->id.image) != 0))
         return -EAGAIN;
     for (uint32_t p = 0; p < code->n; p++)
         s->legs[p].rows = p < code->k ? of[p] : rows;
