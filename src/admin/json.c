@@ -318,7 +318,7 @@ json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const str
     json_object_set_new(object, "quota_bytes", p->quota != 0 ? json_count(p->quota) : json_null());
     json_object_set_new(object, "pg_count", json_count(p->pg_count));
     json_object_set_new(object, "pg_count_wanted", json_count(map_pool_turn(p)));
-    json_object_set_new(object, "object_size_bytes", json_count(p->object_size));
+    json_object_set_new(object, "object_size_bytes", json_count(map_pool_run_size(p)));
     json_object_set_new(object, "pgs_whole", json_count(pgs[STATUS_PG_WHOLE]));
     json_object_set_new(object, "pgs_misplaced", json_count(pgs[STATUS_PG_MISPLACED]));
     json_object_set_new(object, "pgs_degraded", json_count(pgs[STATUS_PG_DEGRADED]));
@@ -394,7 +394,7 @@ json_t *admin_json_image(const struct map *m, const struct map_image *i, const c
     json_object_set_new(object, "size_bytes", json_count(i->size));
     json_object_set_new(object, "pool", json_string(pool != NULL ? pool->name : ""));
     json_object_set_new(object, "object_size_bytes",
-                        json_count(pool != NULL ? pool->object_size : 0));
+                        json_count(pool != NULL ? map_pool_run_size(pool) : 0));
     json_object_set_new(object, "epoch", json_count(i->epoch));
     json_object_set_new(object, "writers",
                         json_string(i->many_writers ? "many"

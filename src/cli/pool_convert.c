@@ -101,6 +101,8 @@ static int find_pools(struct job *j, struct problem *p)
     }
     const struct map_pool *from = named->converts_from ? map_pool(m, named->converts_from) : named;
     j->from = *from;
+    if (from->run_shift != 0) /* it was chosen for the disks */
+        j->wanted.object_size = map_pool_run_size(from);
     j->is_under_way = from->converts_to != 0;
     if (!j->is_under_way)
         return 0;

@@ -10,7 +10,7 @@
  * What is there in a range, and what has changed: all that an OSD knows of it without reading.
  *
  * One object after the other is in one PG after the other, and after a *turn* in the first one
- * again. So a part asks about every object of one PG, and is routed, sent and sent again as a read
+ * again. So a part asks about objects that are a turn apart, and is routed, sent and sent again as a read
  * is. An OSD may look at fewer objects than it was asked about: the part then goes on with the rest.
  *
  * The op's buffer has an entry for each object, as it comes from the OSD: two bitmaps (wire_osd.h).
@@ -55,7 +55,7 @@ void client_extents_begin(struct client *c, struct client_op *op)
 {
     const struct map_pool *pool = map_pool(c->map, op->handle->pool);
 
-    op->turn = pool != NULL ? map_pool_turn(pool) : 1;
+    op->turn = pool != NULL ? map_pool_period(pool) : 1;
     if (c->map->level >= META_LEVEL_EXTENTS)
         return;
     memset(op->buf, UINT8_MAX, client_extents_size(op->handle, op->offset, op->len));

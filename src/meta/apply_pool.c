@@ -59,17 +59,23 @@ bool apply_class(const struct meta_command *c, char class[META_CLASS_MAX], char 
     return true;
 }
 
-static bool pool_is_valid(const struct meta_command *c, struct meta_result *r)
+static bool pool_is_valid(const struct meta_state *s, const struct meta_command *c,
+                          struct meta_result *r)
 {
+    const uint32_t size_max = META_OBJECT_SIZE_MAX
+                              << (s->cluster.feature_level >= META_LEVEL_RUNS ? META_RUN_SHIFT_MAX
+                                                                              : 0);
+
     if (!name_is_valid(c->name))
         meta_result_set(r, -EINVAL, "not a valid name for a pool");
     else if (!copies_are_valid(c, r))
         return false;
     else if (c->pg_count < 1 || c->pg_count > META_PGS_NEW_MAX)
         meta_result_set(r, -EINVAL, "a pool has 1 to %d PGs", META_PGS_NEW_MAX);
-    else if (c->object_size < OBJECT_SIZE_MIN || c->object_size > META_OBJECT_SIZE_MAX ||
+    else if (c->object_size < OBJECT_SIZE_MIN || c->object_size > size_max ||
              (c->object_size & (c->object_size - 1)) != 0)
-        meta_result_set(r, -EINVAL, "the object size is a power of two, 4 KiB to 1 MiB");
+        meta_result_set(r, -EINVAL, "the object size is a power of two, 4 KiB to %u MiB",
+                        size_max >> 20);
     else if (c->data_shards != 0 && (c->object_size < CODED_OBJECT_SIZE_MIN ||
                                      c->object_size < c->data_shards * CHUNK_SIZE))
         meta_result_set(
@@ -176,8 +182,10 @@ void apply_pool_create(struct meta_state *s, const struct meta_command *c, struc
     const uint32_t pgs_max =
         s->cluster.feature_level >= META_LEVEL_SPLIT ? META_PGS_MAX : META_PGS_NEW_MAX;
 
-    if (!pool_is_valid(c, r) || !apply_class(c, p.class, p.tags, r))
+    if (!pool_is_valid(s, c, r) || !apply_class(c, p.class, p.tags, r))
         return;
+    for (; p.object_size > META_OBJECT_SIZE_MAX; p.object_size /= 2)
+        p.run_shift++;
     str_copy(p.name, sizeof(p.name), c->name);
     if (state_pool_by_name(s, c->name, &same)) {
         meta_result_set(r, -EEXIST, "there is a pool named %.64s already", c->name);

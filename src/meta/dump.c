@@ -86,7 +86,7 @@ static json_t *pool_table(const struct map *m)
             array, json_pack("{s:I, s:s, s:I, s:I, s:I, s:I, s:I}", "id", (json_int_t)p->id, "name",
                              p->name, "replicas", (json_int_t)p->replicas, "min_size",
                              (json_int_t)p->min_size, "pg_count", (json_int_t)p->pg_count,
-                             "object_size_bytes", (json_int_t)p->object_size, "data_shards",
+                             "object_size_bytes", (json_int_t)map_pool_run_size(p), "data_shards",
                              (json_int_t)p->data_shards));
     }
     return array;

@@ -17,7 +17,7 @@
  *       keys are sealed; classes and tags of OSDs, and pools that take only such; quotas;
  *       PGs are split; snapshots and clones of images, and what has changed between them; deleted
  *       images in the trash; images that are read-only or protected, and notes about them;
- *       erasure-coded pools, and pools that are converted
+ *       erasure-coded pools, and pools that are converted; objects of more than 1 MiB
  */
 
 #ifndef META_LEVEL_H
@@ -47,6 +47,7 @@ enum {
     META_LEVEL_TRASH = 2,
     META_LEVEL_NOTES = 2,
     META_LEVEL_CODES = 2,
+    META_LEVEL_RUNS = 2,
     META_LEVEL_LAST = META_LEVEL_PENS
 };
 

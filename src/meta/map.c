@@ -349,6 +349,11 @@ uint32_t map_pool_turn(const struct map_pool *p)
     return p->pg_turn != 0 ? p->pg_turn : p->pg_count;
 }
 
+uint32_t map_pool_period(const struct map_pool *p)
+{
+    return map_pool_turn(p) << p->run_shift;
+}
+
 bool map_pg_parent(const struct map_pool *p, uint32_t *number, uint32_t *turn)
 {
     while (*turn > p->pg_first && *number < *turn / 2)
@@ -369,7 +374,7 @@ bool map_pg_parent(const struct map_pool *p, uint32_t *number, uint32_t *turn)
 uint64_t map_pg_of(const struct map_pool *p, const struct map_image *image, uint64_t object)
 {
     static const uint64_t stride = 0x9e3779b97f4a7c15;
-    uint64_t place = mix64(image->root) + object;
+    uint64_t place = mix64(image->root) + (object >> p->run_shift);
 
     if (image->volume != 0)
         place += (object >> META_FILE_SHIFT) * stride;

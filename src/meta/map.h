@@ -27,6 +27,7 @@ enum {
     META_PGS_MAX = 1 << 17,     /* of a cluster; as many as a pool may get by splitting */
     META_PGS_NEW_MAX = 1 << 16, /* that a pool is made with; below META_LEVEL_SPLIT, of a cluster */
     META_OBJECT_SIZE_MAX = 1 << 20,
+    META_RUN_SHIFT_MAX = 5,
 };
 
 struct map_node {
@@ -92,7 +93,14 @@ struct map_pool {
     uint32_t data_shards;
     /* Its images move to that pool, or come from that one (apply_convert.c); 0: they do not. */
     uint32_t converts_to, converts_from;
+    /* What users know as an object of more than META_OBJECT_SIZE_MAX is a *run*: 2^this objects in one PG. */
+    uint32_t run_shift;
 };
+
+static inline uint32_t map_pool_run_size(const struct map_pool *p)
+{
+    return p->object_size << p->run_shift;
+}
 
 /* So many members of a PG it takes to read it; each holds this part of an object. */
 static inline uint32_t map_pool_parts(const struct map_pool *p)
@@ -419,8 +427,9 @@ bool map_pool_takes(const struct map_pool *p, const struct map_osd *o);
 
 /* DESIGN.md section 6: which PG holds object number `object` of an image. */
 uint64_t map_pg_of(const struct map_pool *p, const struct map_image *image, uint64_t object);
-/* So many objects further, the next ones are in the same PGs again, in the same order. */
+/* So many runs further, the next ones are in the same PGs again, in the same order, … */
 uint32_t map_pool_turn(const struct map_pool *p);
+uint32_t map_pool_period(const struct map_pool *p); /* … which is so many objects */
 /*
  * The number of the PG from which another one was split off, or will be. Begin with the pool's
  * pg_turn as `turn`, which becomes that of before. False: it was there from the beginning.

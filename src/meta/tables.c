@@ -75,6 +75,8 @@ static const struct column pool_columns[] = {
      .level = META_LEVEL_CODES},
     {"converts_to", COLUMN_INTEGER, POOL(converts_to), .level = META_LEVEL_CODES},
     {"converts_from", COLUMN_INTEGER, POOL(converts_from), .level = META_LEVEL_CODES},
+    {"run_shift", COLUMN_INTEGER, POOL(run_shift), .max = META_RUN_SHIFT_MAX,
+     .level = META_LEVEL_RUNS},
 };
 
 static const struct column pg_columns[] = {

@@ -82,7 +82,7 @@ static bool is_hole(struct osd *o, const struct store_id *id, bool is_empty)
     return osd_count_blocks(data) == 0;
 }
 
-/* One object after the other is in one PG after the other, and then in the first again: but not
+/* One run after the other is in one PG after the other, and then in the first again: but not
  * behind the one object in 2^64 where that begins anew. */
 static bool are_in_turn(const struct map_pool *pool, const struct map_image *image,
                         const struct wire_osd_holes *h)
@@ -90,14 +90,14 @@ static bool are_in_turn(const struct map_pool *pool, const struct map_image *ima
     const uint64_t last = h->count - 1;
 
     return map_pg_of(pool, image, h->first + last) ==
-           map_pg_of(pool, image, h->first + last % map_pool_turn(pool));
+           map_pg_of(pool, image, h->first + last % map_pool_period(pool));
 }
 
 static uint32_t holes_find(struct osd *o, const struct wire_osd_holes *h, uint8_t *bits)
 {
     const struct map_image *image = map_image(o->map, h->image);
     const struct map_pool *pool = map_pool(o->map, image->pool);
-    const uint32_t turn = map_pool_turn(pool), pgs = turn < h->count ? turn : h->count;
+    const uint32_t turn = map_pool_period(pool), pgs = turn < h->count ? turn : h->count;
     const uint64_t head = store_layer(image->root, image->head);
     const bool is_empty =
         image->head == 0 && pool->data_shards == 0 && store_image_blocks(o->store, head) == 0;
