@@ -370,7 +370,6 @@ int client_open(const struct client_config *config, struct client **out)
     list_init(&c->ops_open);
     list_init(&c->parts_open);
     pool_init(&c->parts, parts_max + parts_max / 4, sizeof(struct client_part), 64);
-    pool_init(&c->legs, 2 * parts_max, sizeof(struct client_leg), 64);
     c->parts_of_max[CLIENT_QUEUE_READS] = parts_max - parts_max / 4;
     c->parts_of_max[CLIENT_QUEUE_WRITES] = parts_max - parts_max / 4;
     c->parts_of_max[CLIENT_QUEUE_ZEROS] = parts_max / 4;

@@ -122,6 +122,8 @@ bool client_rows_ask(struct client_part *p)
 
     if ((p->offset | p->len) % WIRE_BLOCK != 0 || loop_now(c->loop) < c->legs_paused_ns)
         return false;
+    if (c->legs.count == 0) /* most clients never need them */
+        pool_init(&c->legs, 2 * c->config.parts_max, sizeof(struct client_leg), 64);
     p->code = (struct code){pool->data_shards, pool->replicas, pool->object_size / WIRE_BLOCK};
     plan_make(p, &plan);
     const uint32_t count = find_holders(p, &plan, osds);

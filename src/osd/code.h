@@ -25,10 +25,13 @@ struct code_rows {
     uint32_t first, count;
 };
 
-/* Old data and old parity of a block are fewer shards than the rest of its row (E7). */
-static inline bool code_is_wide(const struct code *c)
+/* Is parity changed (E7)? Then scrub cannot make a shard of data anew (parity.c). With one parity it cannot anyway, and
+ * to a wide code it is worth that. */
+static inline bool code_takes_changes(const struct code *c)
 {
-    return 1 + (c->n - c->k) < c->k - 1;
+    const uint32_t parities = c->n - c->k;
+
+    return parities == 1 || c->k >= parities + 3;
 }
 
 /* Widens `rows` so that it has `other`, and all between. */

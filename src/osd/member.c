@@ -23,6 +23,7 @@
  */
 
 static void sub_step(struct task *task);
+static void sub_step_change(struct osd_sub *s, bool fenced);
 
 static struct osd_sub *sub_get(struct osd_pg *pg, struct rpc_request *req)
 {
@@ -43,6 +44,8 @@ static void sub_finish(struct osd_sub *s, int status)
 {
     struct rpc_request *req = s->req;
 
+    if (s->change != NULL)
+        osd_change_end(s);
     list_remove(&s->link);
     task_cancel(&s->task);
     pool_put(&s->osd->subs_pool, s);
@@ -62,6 +65,10 @@ static void sub_step(struct task *task)
     struct osd_sub *s = container_of(task, struct osd_sub, task);
     bool fenced = s->req->epoch < s->pg->promised && RULE(fence);
 
+    if (s->change != NULL && !s->change->is_stored) {
+        sub_step_change(s, fenced);
+        return;
+    }
     if (fenced) {
         MARK(sub_write_is_fenced_behind_the_store);
         s->osd->counters.epochs_refused_total++;
@@ -76,12 +83,20 @@ static bool sub_is_of_activation(const struct rpc_request *req)
     return ((const uint8_t *)req->body.base)[85] != 0;
 }
 
+static bool sub_is_change(const struct rpc_request *req)
+{
+    return get_u32((const uint8_t *)req->body.base + 80) == WIRE_SUB_CHANGE;
+}
+
 /* What only a shard may be asked, and what it may not. */
 static bool sub_fits(const struct osd_pg *pg, const struct rpc_request *req,
                      const struct store_write *w)
 {
     const uint8_t shard = ((const uint8_t *)req->body.base)[84];
 
+    if (sub_is_change(req) &&
+        (pg->code.k == 0 || shard <= pg->code.k || w->len == 0 || sub_is_of_activation(req)))
+        return false;
     if (pg->code.k == 0)
         return shard == 0 && !sub_is_of_activation(req) && w->len > 0 && w->kind != STORE_ROLLBACK;
     return shard > 0 && shard <= pg->code.n && w->version > 0 && w->kind != STORE_COVER &&
@@ -96,7 +111,7 @@ static int sub_parse(const struct osd_pg *pg, struct rpc_request *req, struct os
     if (req->body.len < WIRE_SUB_WRITE_SIZE)
         return -EINVAL;
     static const enum store_write_kind kinds[] = {
-        0, STORE_WRITE, STORE_ZERO, STORE_DELETE, STORE_COVER, STORE_ROLLBACK};
+        0, STORE_WRITE, STORE_ZERO, STORE_DELETE, STORE_COVER, STORE_ROLLBACK, STORE_WRITE};
     uint32_t kind = get_u32(p + 80);
     if (kind < 1 || kind >= COUNT_OF(kinds))
         return -EINVAL;
@@ -119,9 +134,9 @@ static int sub_parse(const struct osd_pg *pg, struct rpc_request *req, struct os
         w->len > STORE_OBJECT_MAX || w->offset > STORE_OBJECT_MAX - w->len)
         return -EINVAL;
 
-    uint32_t blocks = kind == WIRE_SUB_DATA ? w->len / STORE_BLOCK : 0;
+    uint32_t blocks = w->kind == STORE_WRITE ? w->len / STORE_BLOCK : 0;
     if (req->body.len != WIRE_SUB_WRITE_SIZE + 4 * blocks ||
-        req->data_len != (kind == WIRE_SUB_DATA ? w->len : 0))
+        req->data_len != (w->kind == STORE_WRITE ? w->len : 0))
         return -EINVAL;
     for (uint32_t i = 0; i < blocks; i++)
         s->crcs[i] = get_u32(p + WIRE_SUB_WRITE_SIZE + 4 * (size_t)i);
@@ -205,6 +220,27 @@ static int sub_judge_shard(struct osd_sub *s, const uint8_t *head)
     return result;
 }
 
+/* The read counts as work of the store, so no candidate is answered meanwhile. But the image may be gone by now. */
+static void sub_step_change(struct osd_sub *s, bool fenced)
+{
+    struct osd_pg *pg = s->pg;
+
+    if (!fenced && osd_change_goes_on(s))
+        return;
+    list_remove(&s->link);
+    const int result =
+        fenced ? -EAGAIN : sub_judge(s, get_u64((const uint8_t *)s->req->body.base + 24));
+    if (result <= 0) {
+        sub_finish(s, result);
+        osd_pg_store_done(pg);
+        return;
+    }
+    list_push(&pg->subs, &s->link);
+    s->change->is_stored = true;
+    store_write_start(s->osd->store, &s->sw);
+    osd_commits_step(pg);
+}
+
 void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
 {
     struct osd_sub *s = sub_get(pg, req);
@@ -224,6 +260,10 @@ void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
             osd_floor(o, pg->id, s->sw.client, get_u64(p + 64));
         result = pg->code.k != 0 ? sub_judge_shard(s, p) : sub_judge(s, get_u64(p + 24));
     }
+    if (result == 1 && sub_is_change(req)) {
+        const int started = osd_change_start(s);
+        result = started == 0 ? 1 : started;
+    }
     if (result <= 0) {
         sub_finish(s, result);
         return;
@@ -231,6 +271,8 @@ void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     list_push(&pg->subs, &s->link);
     pg->store_busy++;
     o->counters.subwrites_total++;
+    if (s->change != NULL)
+        return;
     store_write_start(o->store, &s->sw);
     if (pg->code.k != 0)
         osd_commits_step(pg);

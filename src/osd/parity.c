@@ -64,7 +64,8 @@ static bool parity_judge(struct osd_pg *pg, int wrong)
     struct osd *o = pg->osd;
     struct osd_parity *p = &o->coder->parity;
     const unsigned long long image = p->id.image, object = p->id.object;
-    const bool is_doubtful = wrong >= 0 && (uint32_t)wrong < pg->code.k && code_is_wide(&pg->code);
+    const bool is_doubtful =
+        wrong >= 0 && (uint32_t)wrong < pg->code.k && code_takes_changes(&pg->code);
 
     if (wrong < 0 || is_doubtful)
         p->looks_left = 0;

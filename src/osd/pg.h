@@ -228,6 +228,7 @@ struct osd_sub {
     struct task task;
     struct list link; /* in pg.subs */
     struct rpc_request *req;
+    struct osd_change *change; /* of parity (change.c) */
     struct store_write sw;
     uint32_t crcs[STORE_BLOCKS_MAX];
 };

@@ -33,6 +33,7 @@ void osd_coder_open(struct osd *o)
     pool_init(&c->stripes, OSD_STRIPES_MAX, sizeof(struct osd_stripe), 64);
     pool_init(&c->shard_reads, OSD_SHARD_READS_MAX, sizeof(struct osd_shard_read), 64);
     pool_init(&c->views, OSD_VIEWS_MAX, sizeof(struct osd_view), 64);
+    pool_init(&c->changes, OSD_CHANGES_MAX, sizeof(struct osd_change), 64);
     pool_init(&c->commits, OSD_COMMITS_MAX, sizeof(struct store_write), 64);
     pool_init(&c->settlings, OSD_SETTLINGS_MAX, sizeof(struct osd_settling), 64);
     code_seeds_init(&c->seeds);
@@ -48,6 +49,7 @@ void osd_coder_close(struct osd *o)
     pool_deinit(&c->stripes);
     pool_deinit(&c->shard_reads);
     pool_deinit(&c->views);
+    pool_deinit(&c->changes);
     pool_deinit(&c->commits);
     pool_deinit(&c->settlings);
     free(c);
@@ -59,7 +61,7 @@ bool osd_coder_is_quiet(const struct osd *o)
 
     return c == NULL ||
            (!c->parity.is_busy && c->stripes.used + c->shard_reads.used + c->views.used +
-                                          c->commits.used + c->settlings.used ==
+                                          c->changes.used + c->commits.used + c->settlings.used ==
                                       0);
 }
 

@@ -14,7 +14,8 @@ enum {
     OSD_STRIPES_MAX = 1024,
     OSD_STRIPE_PAGES = 8192, /* of all together */
     OSD_SHARD_READS_MAX = 512,
-    OSD_VIEWS_MAX = 1024,
+    OSD_VIEWS_MAX = 512,
+    OSD_CHANGES_MAX = 256,
     OSD_COMMITS_MAX = 256,
     OSD_SETTLINGS_MAX = 16,
 };
@@ -34,7 +35,7 @@ struct osd_parity {
 struct osd_coder {
     struct osd_parity parity;
     struct arena pages;
-    struct pool stripes, shard_reads, views, commits, settlings;
+    struct pool stripes, shard_reads, views, changes, commits, settlings;
     struct code_seeds seeds;
 };
 
@@ -80,6 +81,21 @@ void osd_shard_read_handle(struct osd *o, struct osd_pg *pg, struct rpc_request 
 int osd_rows_start(struct osd_read *r);
 int osd_rows_end(struct osd_read *r); /* the store has answered: 0, or why the rows are not there */
 
+/* ---- change.c: a sub-write that is a change of parity ---- */
+
+struct osd_change {
+    struct osd_sub *sub;
+    uint8_t *rows; /* old ones, and then new ones */
+    uint32_t rows_done;
+    bool goes_by_rows, has_bad_row, is_stored;
+    struct store_read sr;
+};
+
+/* Reads the old rows, and wakes `s`. -errno: it has not begun. */
+int osd_change_start(struct osd_sub *s);
+bool osd_change_goes_on(struct osd_sub *s); /* false: s->sw has the new rows */
+void osd_change_end(struct osd_sub *s);
+
 /* ---- commit.c ---- */
 
 /* This version was prepared, and is committed when W has come to `due`. */
@@ -114,11 +130,10 @@ struct osd_stripe {
     uint8_t *data;
     uint32_t wanted, asked, failed, have; /* a bit for each position */
     uint32_t waits;
-    bool may_pass;   /* what has failed may go well next time */
-    bool was_busy;   /* … somebody had too much to do */
-    bool is_of_sums; /* the one row stands for all that a shard has (parity.c) */
-    uint64_t
-        changes_in; /* the layer whose old parity was fetched, to be changed; 0: it is made anew */
+    bool may_pass;       /* what has failed may go well next time */
+    bool was_busy;       /* … somebody had too much to do */
+    bool is_of_sums;     /* the one row stands for all that a shard has (parity.c) */
+    uint64_t changes_in; /* the layer whose parity gets a change; 0: it is made anew */
     /* 0; -EAGAIN; -EBADMSG: fewer than k shards give it back. */
     int result;
     void (*done)(struct osd_stripe *s);

@@ -7,8 +7,8 @@
  * Blocks of an object, as clients know them, to rows of shards and back (E1).
  *
  * A write makes the parity of its rows anew. What it leaves of these rows is gathered first (E6); for
- * whole rows and new ones that is nothing. With a wide code, a small write gathers its old data and the old parity instead,
- * and changes that (E7). Every shard then prepares the new version (E3): with the rows
+ * whole rows and new ones that is nothing. Or a small write gathers its old data instead,
+ * and the shards of parity get what that changes (E7). Every shard then prepares the new version (E3): with the rows
  * that change on it, or with none. If a row is new in its layer, all shards get it.
  */
 
@@ -137,17 +137,20 @@ static uint32_t count_rows(struct osd *o, const struct store_id *id, struct code
     return count;
 }
 
-/* Old data and old parity, if these are fewer shards than what it leaves of its rows; else 0. Zeros may empty a row,
- * and a row that is new in its layer goes to all shards: these need all of it. */
+/* The positions that it writes to, if fewer other OSDs have their old data than what it leaves of its rows; else 0. Zeros
+ * may empty a row, and a row that is new in its layer goes to all shards: these need all of it. */
 static uint32_t write_old_parts(const struct osd_write *w, uint32_t left)
 {
     const struct osd_stripe *s = w->stripe;
-    uint32_t parts = parity_positions(&s->code);
+    const uint32_t others = ~(1u << map_pg_position(&w->pg->view, w->osd->config.id));
+    uint32_t parts = 0;
 
     check(s->code.k <= META_DATA_SHARDS_MAX);
     for (uint32_t p = 0; p < s->code.k; p++)
         parts |= (uint32_t)(s->legs[p].rows.count > 0) << p;
-    if (w->zero || !code_is_wide(&s->code) || __builtin_popcount(parts) >= __builtin_popcount(left))
+    if (w->zero || !code_takes_changes(&s->code) || w->pg->view.set_count <= s->code.k ||
+        (parity_positions(&s->code) & ~others) != 0 ||
+        __builtin_popcount(parts & others) >= __builtin_popcount(left & others))
         return 0;
     return count_rows(w->osd, &w->id, s->view.rows) == s->view.rows.count ? parts : 0;
 }
@@ -237,6 +240,8 @@ static void write_change_parity(struct osd_write *w)
     const uint32_t first = w->block_offset / STORE_BLOCK;
 
     MARK(parity_is_changed);
+    memset(osd_stripe_at(s, s->code.k, s->view.rows.first), 0,
+           (size_t)(s->code.n - s->code.k) * s->view.rows.count * STORE_BLOCK);
     for (uint32_t block = first; block < first + w->block_len / STORE_BLOCK; block++) {
         write_add_to_parity(s, block);
         write_block(w, block);
@@ -327,6 +332,8 @@ void osd_stripe_address(struct osd_stripe *s, uint32_t position, const uint8_t *
     memcpy(leg->body, head, WIRE_SUB_WRITE_SIZE);
     put_u32(leg->body + 72, rows.first * STORE_BLOCK);
     put_u32(leg->body + 76, rows.count * STORE_BLOCK);
+    if (s->changes_in != 0 && position >= s->code.k)
+        put_u32(leg->body + 80, WIRE_SUB_CHANGE);
     leg->body[84] = (uint8_t)(position + 1);
     leg->body_len = WIRE_SUB_WRITE_SIZE;
     leg->iov = (struct iovec){NULL, 0};

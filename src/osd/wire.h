@@ -139,8 +139,9 @@ enum {
     WIRE_SUB_DATA = 1,
     WIRE_SUB_ZERO,
     WIRE_SUB_DELETE,
-    WIRE_SUB_COVER, /* zeros that hide a layer below */
-    WIRE_SUB_BACK,  /* a shard forgets this version, which it has prepared */
+    WIRE_SUB_COVER,  /* zeros that hide a layer below */
+    WIRE_SUB_BACK,   /* a shard forgets this version, which it has prepared */
+    WIRE_SUB_CHANGE, /* as DATA, but it is added to the rows that a shard of parity has (E7) */
 };
 
 enum {

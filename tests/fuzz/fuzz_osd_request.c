@@ -1,7 +1,7 @@
 /*
  * Whatever another party sends to an OSD, that is member of one PG and primary of another, with a
  * store that does everything at once. Nothing may be read or written out of bounds, each request is
- * answered exactly once, and no check may fail. Every other OSD has a shard in the first PG, not a copy.
+ * answered exactly once, and no check may fail. Three OSDs of four have a shard in the first PG, not a copy.
  *
  * Input: a byte each for the kind, the epoch, the length of the data, and by how much the body is
  * cut or longer; then (place, value) pairs that spoil a well-formed request of that kind. With the
@@ -71,8 +71,11 @@ void store_read_start(struct store *s, struct store_read *r)
 bool store_lookup(struct store *s, const struct store_id *id, struct store_object *out)
 {
     (void)s;
-    *out = (struct store_object){
-        .id = *id, .pg = PG_MEMBER, .version = object_version, .shard = shard};
+    *out = (struct store_object){.id = *id,
+                                 .pg = PG_MEMBER,
+                                 .version = object_version,
+                                 .present = {shard != 0 ? 0x37 : 0},
+                                 .shard = shard};
     return object_version != 0;
 }
 
@@ -298,7 +301,9 @@ static void publish(bool active)
     static struct map_pool pools[2] = {
         {.id = 1, .replicas = 2, .min_size = 1, .pg_count = 1, .object_size = 128 << 10},
         {.id = 2, .replicas = 3, .min_size = 2, .pg_count = 1, .object_size = 128 << 10}};
-    static struct map_image image = {.id = IMAGE, .root = IMAGE, .size = 1 << 20, .pool = 1};
+    static struct map_image images[2] = {
+        {.id = IMAGE, .root = IMAGE, .size = 1 << 20, .pool = 1},
+        {.id = IMAGE + 1, .root = IMAGE + 1, .size = 1 << 20, .pool = 2}};
     static struct map_client client = {.id = 9};
     static struct map map = {.nodes_count = 2,
                              .nodes = nodes,
@@ -308,9 +313,9 @@ static void publish(bool active)
                              .pools = pools,
                              .pgs_count = 2,
                              .pgs = pgs,
-                             .images_count = 1,
-                             .images = &image,
-                             .image_last = IMAGE,
+                             .images_count = 2,
+                             .images = images,
+                             .image_last = IMAGE + 1,
                              .clients_count = 1,
                              .clients = &client,
                              .client_last = 9};
@@ -340,7 +345,7 @@ static void start(void)
     loop = sim_loop_create(host);
     oc.loop = loop;
     object_version = 0;
-    shard = inputs / INPUTS_PER_OSD % 2;
+    shard = inputs / INPUTS_PER_OSD % 4;
     check(osd_open(&oc, &osd) == 0);
     opening->result = 0;
     opening->incarnation = 1;
@@ -363,9 +368,10 @@ static void stop(void)
 /* ---- Well-formed requests ---- */
 
 static const uint16_t kinds[] = {
-    WIRE_OSD_WRITE, WIRE_OSD_READ,    WIRE_OSD_ZERO,  WIRE_SUB_WRITE,  WIRE_LEASE,     WIRE_RELEASE,
-    WIRE_QUERY,     WIRE_LIST,        WIRE_FETCH,     WIRE_PUSH,       WIRE_OSD_FENCE, WIRE_COMPARE,
-    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE, WIRE_SHARD_READ, WIRE_SHARD_SUM,
+    WIRE_OSD_WRITE,  WIRE_OSD_READ,  WIRE_OSD_ZERO,  WIRE_SUB_WRITE,   WIRE_LEASE,
+    WIRE_RELEASE,    WIRE_QUERY,     WIRE_LIST,      WIRE_FETCH,       WIRE_PUSH,
+    WIRE_OSD_FENCE,  WIRE_COMPARE,   WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
+    WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,
 };
 
 static uint32_t make_client(uint16_t kind, uint8_t *p)
@@ -388,7 +394,7 @@ static uint32_t make_sub_write(uint8_t *p, uint32_t *data_len)
     put_u64(p + 48, 9);
     put_u64(p + 56, inputs);
     put_u32(p + 76, STORE_BLOCK);
-    put_u32(p + 80, 1 + inputs % 4);
+    put_u32(p + 80, inputs % 8 == 4 && shard == 3 ? WIRE_SUB_CHANGE : 1 + inputs % 4);
     p[84] = shard;
     if (inputs % 4 != 0) { /* zeros of any kind come without data */
         *data_len = 0;
@@ -442,6 +448,11 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
         struct wire_osd_holes h = {.image = IMAGE, .count = 100};
         wire_osd_holes_put(p, &h);
         return WIRE_HOLES_SIZE;
+    }
+    if (kind == WIRE_OSD_ROWS) {
+        wire_osd_io_put(p, &(struct wire_osd_io){.image = IMAGE + 1, .len = 8 * STORE_BLOCK});
+        put_u32(p + WIRE_OSD_IO_SIZE, shard - 1u);
+        return WIRE_ROWS_SIZE;
     }
     if (kind == WIRE_OSD_USAGE) {
         put_u64(p, IMAGE);
@@ -510,7 +521,7 @@ static void request_make(struct rpc_request *req, const uint8_t *input, size_t s
     bool client = req->kind <= WIRE_OSD_CLIENT_LAST;
     req->from = net_endpoint_make(client ? NET_CLIENT : NET_OSD, 2);
     req->from_incarnation = 1;
-    req->pg = client ? PG_PRIMARY : PG_MEMBER;
+    req->pg = client && req->kind != WIRE_OSD_ROWS ? PG_PRIMARY : PG_MEMBER;
     req->epoch = (uint32_t)(PG_EPOCH + (input[1] % 8 == 7 ? 1 : 0));
     req->data_len = data_len + (uint32_t)(input[2] % 4) * STORE_BLOCK;
     req->data = req->data_len > 0 ? page : NULL;

@@ -334,7 +334,8 @@ static struct wire_osd_io world_io(const struct rpc_call *c)
 
     check(c->body.len >= WIRE_OSD_IO_SIZE);
     wire_osd_io_get(c->body.base, &io);
-    check(io.len > 0 && io.offset + io.len <= WORLD_OBJECT && io.image == WORLD_IMAGE);
+    check(io.len > 0 && io.offset + io.len <= world_current->pool.object_size &&
+          io.image == WORLD_IMAGE);
     return io;
 }
 

@@ -114,7 +114,141 @@ static void rows_are_given_only_of_the_version_that_is_named(void **state)
     assert_int_equal(read_row(0, osd_version(5, 3)), -EILSEQ);
 }
 
+/* ---- A change of parity ---- */
+
+enum { OLD = 0x0f, CHANGE = 0x55, CHANGED_ROWS = 2 };
+
+/* We are the shard of parity, and have two rows of version 6.1. */
+static struct request *change_of_parity(void)
+{
+    static _Alignas(STORE_BLOCK) uint8_t rows[CHANGED_ROWS * STORE_BLOCK];
+    struct request *r = from_osd_2(WIRE_SUB_WRITE);
+
+    memset(rows, CHANGE, sizeof(rows));
+    put_u64(r->body, IMAGE);
+    put_u64(r->body + 16, osd_version(6, 2));
+    put_u64(r->body + 24, osd_version(6, 1));
+    put_u32(r->body + 76, sizeof(rows));
+    put_u32(r->body + 80, WIRE_SUB_CHANGE);
+    r->body[84] = 3;
+    for (uint32_t i = 0; i < CHANGED_ROWS; i++)
+        put_u32(r->body + WIRE_SUB_WRITE_SIZE + 4 * (size_t)i,
+                crc32c_block(IMAGE, 0, i, rows, STORE_BLOCK));
+    r->req.data = rows;
+    r->req.data_len = sizeof(rows);
+    return ask(r, WIRE_SUB_WRITE_SIZE + 4 * CHANGED_ROWS);
+}
+
+static void have_parity(void)
+{
+    follow_osd_2();
+    world->version = osd_version(6, 1);
+    world->present = (1 << CHANGED_ROWS) - 1;
+    world->shard = 3;
+}
+
+static void end_read(int result)
+{
+    struct store_read *r = world->read;
+
+    assert_non_null(r);
+    world->read = NULL;
+    memset(r->buf, OLD, r->len);
+    r->result = result;
+    r->done(r);
+    world_run(1);
+}
+
+static bool row_is_changed(const struct store_write *w, uint32_t i)
+{
+    uint8_t row[STORE_BLOCK];
+
+    memset(row, OLD ^ CHANGE, sizeof(row));
+    return memcmp((const uint8_t *)w->data + (size_t)i * STORE_BLOCK, row, sizeof(row)) == 0 &&
+           w->crcs[i] == crc32c_block(IMAGE, 0, i, row, STORE_BLOCK);
+}
+
+static void a_change_is_added_once_however_often_it_comes(void **state)
+{
+    (void)state;
+    have_parity();
+    const struct request *first = change_of_parity();
+    assert_int_equal(change_of_parity()->status, -EAGAIN); /* while the rows are read */
+    end_read(0);
+    assert_true(row_is_changed(world->writes[0], 0) && row_is_changed(world->writes[0], 1));
+    world->version = osd_version(6, 2);
+    answer_store(0, 0);
+    assert_true(first->answered && first->status == 0);
+    const struct request *late = change_of_parity();
+    assert_true(late->answered && late->status == 0);
+    assert_true(world->read == NULL && world->writes_count == 1);
+}
+
+static void a_row_that_cannot_be_read_stays_bad_and_no_other(void **state)
+{
+    (void)state;
+    have_parity();
+    change_of_parity();
+    end_read(-EBADMSG); /* both, … */
+    end_read(-EBADMSG); /* … and then each */
+    end_read(0);
+    const struct store_write *w = world->writes[0];
+    assert_int_not_equal(w->crcs[0], crc32c_block(IMAGE, 0, 0, w->data, STORE_BLOCK));
+    assert_true(row_is_changed(w, 1));
+    answer_store(0, 0);
+    assert_int_equal(world->osd->rotten_count, 1);
+}
+
+static void a_change_is_not_added_to_a_hole_or_another_position(void **state)
+{
+    (void)state;
+    have_parity();
+    world->present = 1;
+    assert_int_equal(change_of_parity()->status, -EAGAIN);
+    world->present = 3;
+    world->shard = 2;
+    assert_int_equal(change_of_parity()->status, -EAGAIN);
+    assert_true(world->read == NULL && world->writes_count == 0);
+}
+
+static void a_candidate_waits_for_a_change_which_then_writes_nothing(void **state)
+{
+    (void)state;
+    have_parity();
+    const struct request *r = change_of_parity();
+    struct request *query = request(WIRE_QUERY, net_endpoint_make(NET_OSD, 3), world->pg.epoch + 1);
+    assert_false(ask(query, 0)->answered);
+    end_read(0);
+    assert_true(r->answered && r->status == -EAGAIN && query->answered);
+    assert_int_equal(world->writes_count, 0);
+}
+
 /* ---- As the primary ---- */
+
+/* Row 0 of our own shard. */
+static struct request *read_rows(uint32_t flags)
+{
+    struct request *r = request(WIRE_OSD_ROWS, net_endpoint_make(NET_CLIENT, 1), world->pg.epoch);
+
+    world->version = osd_version(4, 1);
+    world->shard = 1;
+    wire_osd_io_put(r->body, &(struct wire_osd_io){.image = IMAGE,
+                                                   .image_epoch = world->image.epoch,
+                                                   .flags = flags,
+                                                   .len = STORE_BLOCK});
+    if (!ask(r, WIRE_ROWS_SIZE)->answered)
+        answer_read();
+    return r;
+}
+
+static void rows_are_given_by_anybody_but_named_as_primary_only_under_leases(void **state)
+{
+    (void)state;
+    activate();
+    world_run(10000);
+    assert_int_equal(read_rows(0)->status, 0);
+    assert_int_equal(read_rows(WIRE_OSD_LEADS)->status, -EAGAIN);
+}
 
 /* W is 4.8. We and OSD 2 have prepared 4.9 on top of 4.8; the disk of OSD 3 is back at 4.7. */
 static void what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below(void **state)
@@ -240,6 +374,11 @@ int main(void)
         CODED_TEST(an_earlier_round_takes_nothing_back),
         CODED_TEST(rows_are_given_only_for_their_position),
         CODED_TEST(rows_are_given_only_of_the_version_that_is_named),
+        CODED_TEST(a_change_is_added_once_however_often_it_comes),
+        CODED_TEST(a_row_that_cannot_be_read_stays_bad_and_no_other),
+        CODED_TEST(a_change_is_not_added_to_a_hole_or_another_position),
+        CODED_TEST(a_candidate_waits_for_a_change_which_then_writes_nothing),
+        CODED_TEST(rows_are_given_by_anybody_but_named_as_primary_only_under_leases),
         CODED_TEST(what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below),
         CODED_TEST(a_leftover_of_another_position_is_replaced),
         CODED_TEST(a_leftover_of_the_same_position_and_version_stays),
