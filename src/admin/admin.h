@@ -153,6 +153,7 @@ struct admin_osd_row {
     uint64_t discarded_bytes;
     uint32_t slow_osd; /* osd.h */
     uint64_t slow_ns, usual_ns;
+    char log[256]; /* its log device; empty: it has none */
 };
 
 enum { ADMIN_OSDS_MAX = 64, ADMIN_URL_MAX = 160 };

@@ -203,6 +203,8 @@ static void osd_row(json_t *object, const struct admin_osd_row *row)
                         row ? json_count(row->repaired_objects) : json_null());
     json_object_set_new(object, "discarded_bytes",
                         row ? json_count(row->discarded_bytes) : json_null());
+    json_object_set_new(object, "log",
+                        row && row->log[0] != '\0' ? json_string(row->log) : json_null());
     json_object_set_new(object, "scrub", row ? scrub_json(row) : json_null());
 }
 

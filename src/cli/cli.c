@@ -192,12 +192,30 @@ static int cli_collect_words(int argc, char **argv, struct cli_words *w, struct 
     return 0;
 }
 
+/* The last command about the same thing that takes this option; NULL: there is none. */
+static const struct cli_command *cli_sibling_with(const struct cli_command *of, const char *option)
+{
+    const struct cli_command *found = NULL;
+
+    for (const struct cli_command *cmd = cli_commands; cmd->noun != NULL; cmd++) {
+        if (cmd->verb != NULL && strcmp(cmd->noun, of->noun) == 0 &&
+            cli_find_option(cmd->options, option, strlen(option)) != NULL)
+            found = cmd;
+    }
+    return found;
+}
+
 static int cli_bad_option(const struct cli_command *cmd, const char *arg, struct problem *p)
 {
     char name[64], guess[CLI_GUESS_MAX];
 
     snprintf(name, sizeof(name), "%.*s", (int)cli_option_len(arg), arg);
-    cli_guess_option(cmd, name, guess);
+    const struct cli_command *sibling = cli_sibling_with(cmd, name);
+    if (sibling != NULL)
+        snprintf(guess, sizeof(guess), "skerry %s %s has it. Otherwise, ", sibling->noun,
+                 sibling->verb);
+    else
+        cli_guess_option(cmd, name, guess);
     problem_set(p, PROBLEM_USAGE, "usage", "skerry %s%s%s has no option %.100s", cmd->noun,
                 cmd->verb != NULL ? " " : "", cmd->verb != NULL ? cmd->verb : "", arg);
     problem_action(p, "%ssee its options with skerry help %s", guess, cmd->noun);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "base/pool.h"
+#include "base/text.h"
 
 /*
  * Asks the loops of all OSDs, and that of the volumes how much room all disks of the cluster have.
@@ -102,6 +103,8 @@ static void query_on_osd(struct loop_msg *msg)
                                     .slow_ns = status.slow_mean_ns,
                                     .usual_ns = status.slow_usual_ns,
                                     .discarded_bytes = status.store.discarded_bytes_total};
+    if (status.store.logdev != NULL)
+        str_copy(r->row.log, sizeof(r->row.log), status.store.logdev);
     msg->run = query_on_row;
     loop_post(r->query->node->control.loop, msg);
 }

@@ -448,6 +448,7 @@ void store_status(struct store *s, struct store_status *out)
     uint64_t data = s->slots.count - s->super.ring_blocks - SUPER_COPIES;
 
     *out = s->counters;
+    out->logdev = s->logdev != NULL ? s->super.logdev : NULL;
     out->size_bytes = s->super.blocks * STORE_BLOCK;
     out->data_bytes = s->slots_capacity * STORE_BLOCK;
     out->used_bytes = (data - s->slots.free - discard_held(s)) * STORE_BLOCK;

@@ -493,6 +493,7 @@ struct store_status {
     bool scrub_late;           /* this round should have ended; it goes on */
     uint64_t scrub_rounds_total, scrub_blocks_total, scrub_bad_total;
     uint64_t discarded_bytes_total;
+    const char *logdev; /* where its log device is, while the store is open; NULL: it has none */
     bool failed;
 };
 void store_status(struct store *s, struct store_status *out);

@@ -17,6 +17,7 @@ refused 2 'status has no option --frob' "$skerry" status --frob
 refused 2 'did you mean skerry image list' "$skerry" imgae ls
 refused 2 'did you mean skerry osd remove' "$skerry" osd delete osd.1
 refused 2 'did you mean skerry node list' "$skerry" node lsit
+refused 2 'skerry pool convert has it' "$skerry" pool set default --ec 2+1
 refused 2 'did you mean --watch' "$skerry" status --wacth
 refused 3 'did you mean OSD_DOWN' "$skerry" health explain osd_dwon
 refused 2 'NAME SIZE' "$skerry" image create only-a-name

@@ -5,7 +5,7 @@
 #   tests/process/coded.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/lib.sh"
-need jq fio qemu-img qemu-io python3
+need curl jq fio qemu-img qemu-io python3
 
 demo_start --nodes 5 --size 1G
 ask=("$skerry" --admin "$(of 0 admin)")
@@ -44,6 +44,7 @@ for to in "$dir/now" "$(of 1 nbd)/kept"; do # parts of blocks, of rows and of ob
 done
 same now kept "after a snapshot"
 same "then" kept@then "after writes"
+curl -sS "$(of 0 metrics)" | grep -q '^skerry_client_shard_reads_total[^ ]* [1-9]' || fail "nothing is read from the shards themselves"
 
 # ---- Files and objects ----
 

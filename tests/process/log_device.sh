@@ -43,6 +43,8 @@ log1=$(echo "$dir"/ssd/*)
 refused 1 "it is in use" "${ask[@]}" disk add "$dir/d2" --size 512M --log "$log1" --yes
 cli disk add "$dir/d2" --size 512M --log "$dir/ssd" | grep -q "log device $dir/ssd/" || fail "the log device is not named"
 
+cli -o json osd list | jq -e --arg log "$log1" '.[0].log == $log' >/dev/null || fail "osd list does not name the log device"
+
 cli pool create both --replicas 1 --pgs 8 >/dev/null
 cli image create v 160M --pool both >/dev/null
 head -c 160M /dev/urandom >"$dir/data"
