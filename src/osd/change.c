@@ -4,16 +4,67 @@
 #include <string.h>
 
 /*
- * A change of parity, at the shard that has it (E7): its old rows are read, and the change is added. What comes of it
- * is an ordinary PREPARE on top of one version, so one that comes twice is not added twice (I1).
+ * A change of parity (E7). The shard that has it reads its old rows, and adds the change. What comes of that is an
+ * ordinary PREPARE on top of one version, so a change that comes twice is not added twice (I1).
  *
- * The write has a version, and others have prepared it: it must go on. So a row that we cannot read stays a bad block, now
- * with a checksum that does not fit, until a repair makes it anew. The primary sends changes only while k others are there.
+ * A shard that cannot read its old rows changes nothing, and says -ENODATA. The write has a version by then, so the
+ * primary waits until the others have that, makes the parity anew from them, and sends whole rows. If too few can be
+ * read for that, only an activation can take the version back (E9).
  */
 
-static uint32_t change_rows(const struct osd_change *c)
+enum { ANEW_TRIES = 3, WITHOUT_CHANGES_S = 60 };
+
+/* ---- At the shard of parity ---- */
+
+static void change_on_read(struct store_read *r)
 {
-    return c->sub->sw.len / STORE_BLOCK;
+    struct osd_sub *s = container_of(r, struct osd_change, sr)->sub;
+
+    loop_wake(s->osd->loop, &s->task);
+}
+
+/* A hole would be read as zeros, a shard of another position as ours, and what waits for room not at all. */
+static int change_check(const struct osd_sub *s)
+{
+    const struct store_write *w = &s->sw;
+    struct store_object own;
+
+    if (!store_lookup(s->osd->store, &w->id, &own) || own.waits)
+        return -EAGAIN;
+    for (uint32_t i = 0; i < w->len / STORE_BLOCK; i++) {
+        if (!osd_has_block(own.present, w->offset / STORE_BLOCK + i))
+            return -ENODATA;
+    }
+    return own.shard == w->shard ? 0 : -ENODATA;
+}
+
+int osd_change_start(struct osd_sub *s)
+{
+    struct osd_coder *coder = s->osd->coder;
+    const int result = change_check(s);
+    struct osd_change *c = result == 0 ? pool_get(&coder->changes) : NULL;
+
+    if (c == NULL)
+        return result != 0 ? result : -EBUSY;
+    struct store_read *r = &c->sr;
+    r->buf = arena_get(&coder->pages, s->sw.len / STORE_BLOCK);
+    if (r->buf == NULL) {
+        pool_put(&coder->changes, c);
+        return -EBUSY;
+    }
+    c->sub = s;
+    c->is_added = false;
+    s->change = c;
+    r->id = s->sw.id;
+    r->offset = s->sw.offset;
+    r->len = s->sw.len;
+    r->crcs = NULL;
+    r->prepared = false;
+    r->newest = true;
+    r->below = NULL;
+    r->done = change_on_read;
+    store_read_start(s->osd->store, r);
+    return 0;
 }
 
 static void block_add(uint8_t *restrict sum, const uint8_t *restrict more)
@@ -22,106 +73,100 @@ static void block_add(uint8_t *restrict sum, const uint8_t *restrict more)
         sum[i] ^= more[i];
 }
 
-/* Row `i` of the change is read, or cannot be. */
-static void change_add(struct osd_change *c, uint32_t i, bool is_bad)
+int osd_change_add(struct osd_sub *s)
 {
-    struct osd_sub *s = c->sub;
-    uint8_t *row = c->rows + (size_t)i * STORE_BLOCK;
+    const struct store_read *r = &s->change->sr;
+    struct store_write *w = &s->sw;
 
-    if (is_bad)
-        memset(row, UINT8_MAX, STORE_BLOCK);
-    else
-        block_add(row, (const uint8_t *)s->req->data + (size_t)i * STORE_BLOCK);
-    const uint32_t crc = crc32c_block(s->sw.id.image, s->sw.id.object,
-                                      s->sw.offset / STORE_BLOCK + i, row, STORE_BLOCK);
-    s->crcs[i] = is_bad ? ~crc : crc;
-    c->has_bad_row = c->has_bad_row || is_bad;
-}
-
-/* After a failure each row is read by itself, so that the others are not lost with a bad one. */
-static void change_on_read(struct store_read *r)
-{
-    struct osd_change *c = container_of(r, struct osd_change, sr);
-    const uint32_t count = r->len / STORE_BLOCK;
-
-    if (r->result != 0 && count > 1) {
-        c->goes_by_rows = true;
-    } else {
-        for (uint32_t i = 0; i < count; i++)
-            change_add(c, c->rows_done++, r->result != 0);
-    }
-    loop_wake(c->sub->osd->loop, &c->sub->task);
-}
-
-static void change_read(struct osd_change *c)
-{
-    const struct store_write *w = &c->sub->sw;
-    struct store_read *r = &c->sr;
-
-    r->id = w->id;
-    r->offset = w->offset + c->rows_done * STORE_BLOCK;
-    r->len = c->goes_by_rows ? STORE_BLOCK : w->len;
-    r->buf = c->rows + (size_t)c->rows_done * STORE_BLOCK;
-    r->crcs = NULL;
-    r->prepared = false;
-    r->newest = true;
-    r->below = NULL;
-    r->done = change_on_read;
-    store_read_start(c->sub->osd->store, r);
-}
-
-/* A hole would be read as zeros, and a shard of another position as ours. */
-static bool change_has_its_rows(const struct osd_sub *s)
-{
-    const struct store_write *w = &s->sw;
-    struct store_object own;
-
-    if (!store_lookup(s->osd->store, &w->id, &own) || own.shard != w->shard)
-        return false;
+    if (osd_is_unreadable(r->result))
+        osd_repair_note(s->osd, &w->id, s->pg->id);
+    const int result = r->result != 0 && RULE(old_parity_read) ? -ENODATA : change_check(s);
+    if (result != 0)
+        return result;
     for (uint32_t i = 0; i < w->len / STORE_BLOCK; i++) {
-        if (!osd_has_block(own.present, w->offset / STORE_BLOCK + i))
-            return false;
+        uint8_t *row = (uint8_t *)r->buf + (size_t)i * STORE_BLOCK;
+        block_add(row, (const uint8_t *)w->data + (size_t)i * STORE_BLOCK);
+        s->crcs[i] =
+            crc32c_block(w->id.image, w->id.object, w->offset / STORE_BLOCK + i, row, STORE_BLOCK);
     }
-    return true;
-}
-
-int osd_change_start(struct osd_sub *s)
-{
-    struct osd_coder *coder = s->osd->coder;
-
-    if (!change_has_its_rows(s))
-        return -EAGAIN;
-    struct osd_change *c = pool_get(&coder->changes);
-    if (c == NULL)
-        return -EBUSY;
-    memset(c, 0, offsetof(struct osd_change, sr));
-    c->sub = s;
-    c->rows = arena_get(&coder->pages, change_rows(c));
-    if (c->rows == NULL) {
-        pool_put(&coder->changes, c);
-        return -EBUSY;
-    }
-    s->change = c;
-    s->sw.data = c->rows;
-    change_read(c);
+    w->data = r->buf;
+    s->change->is_added = true;
     return 0;
-}
-
-bool osd_change_goes_on(struct osd_sub *s)
-{
-    if (s->change->rows_done == change_rows(s->change))
-        return false;
-    change_read(s->change);
-    return true;
 }
 
 void osd_change_end(struct osd_sub *s)
 {
-    struct osd_change *c = s->change;
+    struct osd_coder *coder = s->osd->coder;
 
-    MARK_IF(c->has_bad_row, parity_to_change_is_bad);
-    if (c->has_bad_row)
-        osd_repair_note(s->osd, &s->sw.id, s->pg->id);
-    arena_put(&s->osd->coder->pages, c->rows, change_rows(c));
-    pool_put(&s->osd->coder->changes, c);
+    arena_put(&coder->pages, s->change->sr.buf, s->change->sr.len / STORE_BLOCK);
+    pool_put(&coder->changes, s->change);
+}
+
+/* ---- At the primary ---- */
+
+/* The client comes again, and is then to hear that the row is lost. */
+static void change_give_up(struct osd_pg *pg)
+{
+    struct meta_pg_change c;
+
+    MARK(change_of_parity_is_given_up);
+    pg->takes_changes_ns = loop_now(pg->osd->loop) + WITHOUT_CHANGES_S * NS_PER_S;
+    osd_pg_change_fill(pg, META_PG_ROTATE, &c);
+    osd_pg_propose(pg, &c);
+}
+
+static void change_on_gathered(struct osd_stripe *s)
+{
+    struct osd_write *w = s->owner;
+    const uint32_t data = (1u << s->code.k) - 1;
+
+    w->merges_left = 0;
+    loop_wake(w->osd->loop, &w->task);
+    if (s->result == 0) {
+        MARK(changed_parity_is_made_anew);
+        osd_stripe_restore(s, w->id.image, data, (1u << s->code.n) - 1 - data);
+        for (uint32_t p = s->code.k; p < s->code.n; p++) {
+            s->legs[p].rows = s->view.rows;
+            osd_stripe_address(s, p, w->body);
+        }
+        w->stripe->anew = s;
+        return;
+    }
+    w->stripe->anew_tries += s->result == -EBADMSG;
+    for (uint32_t i = 0; i < w->legs_count; i++)
+        w->legs[i].lacks_rows = false; /* until it says so again */
+    osd_stripe_put(s);
+}
+
+void osd_change_help(struct osd_write *w)
+{
+    struct osd_pg *pg = w->pg;
+    uint32_t avoided = 0;
+    bool is_wanted = false;
+
+    if (!w->local_done || w->merges_left > 0 || w->stripe->anew != NULL)
+        return;
+    for (const struct osd_leg *leg = w->legs; leg < w->legs + w->legs_count; leg++) {
+        const bool is_member = osd_pg_in_set(pg, leg->osd);
+        if (is_member && !leg->acked && !leg->lacks_rows)
+            return;
+        is_wanted = is_wanted || (!leg->acked && leg->lacks_rows);
+        if (is_member && !leg->acked)
+            avoided |= 1u << map_pg_position(&pg->view, leg->osd);
+    }
+    if (is_wanted && avoided != 0 && w->stripe->anew_tries >= ANEW_TRIES)
+        change_give_up(pg);
+    if (!is_wanted || w->stripe->anew_tries >= ANEW_TRIES)
+        return;
+    struct osd_stripe *s = osd_stripe_get(pg, w->id.object, w->stripe->view.rows);
+    if (s == NULL)
+        return;
+    if (!osd_view_see_own(w->osd, &s->view, &w->id, false)) {
+        osd_stripe_put(s);
+        return;
+    }
+    s->done = change_on_gathered;
+    s->owner = w;
+    w->merges_left = 1;
+    osd_stripe_gather(s, w->id.image, (1u << s->code.k) - 1, avoided);
 }

@@ -48,6 +48,8 @@ void osd_stripe_put(struct osd_stripe *s)
     struct osd_coder *c = s->pg->osd->coder;
 
     check(s->waits == 0);
+    if (s->anew != NULL)
+        osd_stripe_put(s->anew);
     task_cancel(&s->task);
     s->pg->stripe_pages -= s->code.n * s->view.rows.count;
     arena_put(&c->pages, s->data, s->code.n * s->view.rows.count);

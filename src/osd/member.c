@@ -65,7 +65,7 @@ static void sub_step(struct task *task)
     struct osd_sub *s = container_of(task, struct osd_sub, task);
     bool fenced = s->req->epoch < s->pg->promised && RULE(fence);
 
-    if (s->change != NULL && !s->change->is_stored) {
+    if (s->change != NULL && !s->change->is_added) {
         sub_step_change(s, fenced);
         return;
     }
@@ -212,11 +212,11 @@ static int sub_judge_shard(struct osd_sub *s, const uint8_t *head)
     const int result = sub_judge(s, get_u64(head + 24));
     if (result == -EAGAIN && activates)
         return -EILSEQ; /* nobody will send what it goes on top of */
-    if (result == 1) {
+    if (result == 1)
         osd_write_as_shard(w, head[84]);
+    if (result == 1 && !sub_is_change(s->req))
         osd_commit_note(s->pg, &w->id, w->version,
                         activates ? osd_version(s->req->epoch, 0) : w->version);
-    }
     return result;
 }
 
@@ -225,18 +225,17 @@ static void sub_step_change(struct osd_sub *s, bool fenced)
 {
     struct osd_pg *pg = s->pg;
 
-    if (!fenced && osd_change_goes_on(s))
-        return;
     list_remove(&s->link);
-    const int result =
+    const int verdict =
         fenced ? -EAGAIN : sub_judge(s, get_u64((const uint8_t *)s->req->body.base + 24));
-    if (result <= 0) {
+    const int result = verdict == 1 ? osd_change_add(s) : verdict;
+    if (!s->change->is_added) {
         sub_finish(s, result);
         osd_pg_store_done(pg);
         return;
     }
     list_push(&pg->subs, &s->link);
-    s->change->is_stored = true;
+    osd_commit_note(pg, &s->sw.id, s->sw.version, s->sw.version);
     store_write_start(s->osd->store, &s->sw);
     osd_commits_step(pg);
 }

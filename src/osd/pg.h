@@ -148,6 +148,7 @@ struct osd_leg {
     struct osd_write *write;
     uint32_t osd;
     bool acked, in_flight, refused;
+    bool lacks_rows; /* to add a change of parity to */
     uint64_t sent_ns, took_ns;
     uint64_t retry_ns; /* 0: at once */
     struct rpc_call call;
@@ -383,12 +384,13 @@ struct osd_pg {
     uint64_t push_last; /* number of the last push applied, in this incarnation */
     uint64_t round;     /* the last one of an activation that has asked us, of a coded PG (E9) */
     struct osd_prepareds prepareds;
-    uint32_t stripe_pages; /* that it has of the coder's */
-    bool has_lapsed_shard; /* its last activation could not do without one (E10) */
-    uint32_t store_busy;   /* writes of this PG in the own store, whoever they are for */
-    bool foreign;          /* nothing of it belongs here any more: its objects go */
-    uint32_t joins;        /* R9: highest epoch in which somebody was bringing us up to date */
-    uint32_t purged;       /* highest epoch in which objects of it were dropped as foreign */
+    uint32_t stripe_pages;     /* that it has of the coder's */
+    bool has_lapsed_shard;     /* its last activation could not do without one (E10) */
+    uint64_t takes_changes_ns; /* of parity, from then on (change.c) */
+    uint32_t store_busy;       /* writes of this PG in the own store, whoever they are for */
+    bool foreign;              /* nothing of it belongs here any more: its objects go */
+    uint32_t joins;            /* R9: highest epoch in which somebody was bringing us up to date */
+    uint32_t purged;           /* highest epoch in which objects of it were dropped as foreign */
     /* R14 (split.c) */
     bool unsorted;           /* the store may list objects of others under its number */
     uint32_t split_place;    /* … how far it was gone through */

@@ -252,6 +252,7 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
     list_init(&r->link);
     list_push(&pg->reads, &r->link);
     if (read_is_beside_primary(r)) {
+        r->begun = true;
         read_start_store(r);
         return;
     }

@@ -85,16 +85,16 @@ int osd_rows_end(struct osd_read *r); /* the store has answered: 0, or why the r
 
 struct osd_change {
     struct osd_sub *sub;
-    uint8_t *rows; /* old ones, and then new ones */
-    uint32_t rows_done;
-    bool goes_by_rows, has_bad_row, is_stored;
+    bool is_added;
     struct store_read sr;
 };
 
 /* Reads the old rows, and wakes `s`. -errno: it has not begun. */
 int osd_change_start(struct osd_sub *s);
-bool osd_change_goes_on(struct osd_sub *s); /* false: s->sw has the new rows */
+int osd_change_add(struct osd_sub *s); /* 0: s->sw has the new rows */
 void osd_change_end(struct osd_sub *s);
+/* At the primary, while a write waits: makes stripe->anew, if a shard needs that. */
+void osd_change_help(struct osd_write *w);
 
 /* ---- commit.c ---- */
 
@@ -130,10 +130,12 @@ struct osd_stripe {
     uint8_t *data;
     uint32_t wanted, asked, failed, have; /* a bit for each position */
     uint32_t waits;
-    bool may_pass;       /* what has failed may go well next time */
-    bool was_busy;       /* … somebody had too much to do */
-    bool is_of_sums;     /* the one row stands for all that a shard has (parity.c) */
-    uint64_t changes_in; /* the layer whose parity gets a change; 0: it is made anew */
+    bool may_pass;           /* what has failed may go well next time */
+    bool was_busy;           /* … somebody had too much to do */
+    bool is_of_sums;         /* the one row stands for all that a shard has (parity.c) */
+    uint64_t changes_in;     /* the layer whose parity gets a change; 0: it is made anew */
+    struct osd_stripe *anew; /* … whole parity, for shards that could not add it */
+    uint32_t anew_tries;
     /* 0; -EAGAIN; -EBADMSG: fewer than k shards give it back. */
     int result;
     void (*done)(struct osd_stripe *s);

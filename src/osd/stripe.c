@@ -149,6 +149,7 @@ static uint32_t write_old_parts(const struct osd_write *w, uint32_t left)
     for (uint32_t p = 0; p < s->code.k; p++)
         parts |= (uint32_t)(s->legs[p].rows.count > 0) << p;
     if (w->zero || !code_takes_changes(&s->code) || w->pg->view.set_count <= s->code.k ||
+        loop_now(w->osd->loop) < w->pg->takes_changes_ns ||
         (parity_positions(&s->code) & ~others) != 0 ||
         __builtin_popcount(parts & others) >= __builtin_popcount(left & others))
         return 0;

@@ -116,6 +116,25 @@ qemu-img convert -n -f raw -O raw "$dir/rows" "$(of 0 nbd)/marked"
 same marked marked "after a lost row was written anew"
 until_true 120 is_placed 0 || fail "shards do not come home"
 
+# ---- Parity that a write is to change is bad: it is made anew. If the rest of its row is bad too, the write fails ----
+
+cli pool create changed --ec 2+1 --pgs 1 >/dev/null
+cli image create changed 1M --pool changed >/dev/null
+python3 "$(dirname "$0")/coded_rows.py" make "$dir/changed"
+qemu-img convert -n -f raw -O raw "$dir/changed" "$(of 0 nbd)/changed"
+spoil() { python3 "$(dirname "$0")/coded_rows.py" spoil "$@" "$dir"/demo/n*/disk || fail "no such block: $*"; }
+own=$(cli meta dump | jq '.pg[-1] | .primary as $p | .holders | index($p)') # the primary reads its own old data
+spoil 0 2
+for to in "$dir/changed" "$(of 0 nbd)/changed"; do qemu-io -f raw -c "write -P 6 $((own * 16))k 4k" "$to" >/dev/null; done
+spoil 0 $((1 - own))
+same changed changed "from parity that was made anew"
+spoil 40 2
+spoil 40 $((1 - own))
+refused 1 "Input/output error" timeout 60 qemu-io -f raw -c "write -P 7 $((320 + own * 16))k 4k" "$(of 0 nbd)/changed"
+head -c 352k "$dir/changed" >"$dir/rows"
+qemu-img convert -n -f raw -O raw "$dir/rows" "$(of 0 nbd)/changed"
+same changed changed "after a write that could not change its parity"
+
 # ---- From any three disks, the new ones among them ----
 
 # All at once: a node that saw another one go would take its shards for old ones.

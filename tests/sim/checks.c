@@ -453,7 +453,7 @@ static void check_memory(struct run *r)
         used > spare ? (used - spare) >> 20 : 0; /* a sanitizer's malloc() counts nothing */
     if (mib > r->result->memory_mib_max)
         r->result->memory_mib_max = mib;
-    if (mib > (MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0)) * r->nodes_count *
+    if (mib > (MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0u)) * r->nodes_count *
                   r->cluster.options.osds)
         run_fail(r, "the world takes %llu MiB", (unsigned long long)mib);
 }

@@ -334,6 +334,8 @@ static const struct mutant_case cases[] = {
          .set = {"coded=1"}, .seed = 1),
     CASE("commit_at_once", "E4", "a version is committed before W has passed it",
          TEST(test_osd_shards, a_version_is_committed_when_W_has_passed_it)),
+    CASE("no_old_parity_read", "E7", "a change is added to parity that could not be read",
+         TEST(test_osd_shards, parity_that_cannot_be_read_is_left_as_it_is)),
     CASE("no_version_of_shard", "E8", "a shard is read at any version",
          TEST(test_osd_shards, rows_are_given_only_of_the_version_that_is_named)),
     CASE("no_prepared_shown", "E8", "only what is committed is read", .set = {"coded=1"},

@@ -184,19 +184,14 @@ static void a_change_is_added_once_however_often_it_comes(void **state)
     assert_true(world->read == NULL && world->writes_count == 1);
 }
 
-static void a_row_that_cannot_be_read_stays_bad_and_no_other(void **state)
+static void parity_that_cannot_be_read_is_left_as_it_is(void **state)
 {
     (void)state;
     have_parity();
-    change_of_parity();
-    end_read(-EBADMSG); /* both, … */
-    end_read(-EBADMSG); /* … and then each */
-    end_read(0);
-    const struct store_write *w = world->writes[0];
-    assert_int_not_equal(w->crcs[0], crc32c_block(IMAGE, 0, 0, w->data, STORE_BLOCK));
-    assert_true(row_is_changed(w, 1));
-    answer_store(0, 0);
-    assert_int_equal(world->osd->rotten_count, 1);
+    const struct request *r = change_of_parity();
+    end_read(-EIO);
+    assert_true(r->answered && r->status == -ENODATA);
+    assert_int_equal(world->writes_count, 0);
 }
 
 static void a_change_is_not_added_to_a_hole_or_another_position(void **state)
@@ -204,10 +199,10 @@ static void a_change_is_not_added_to_a_hole_or_another_position(void **state)
     (void)state;
     have_parity();
     world->present = 1;
-    assert_int_equal(change_of_parity()->status, -EAGAIN);
+    assert_int_equal(change_of_parity()->status, -ENODATA);
     world->present = 3;
     world->shard = 2;
-    assert_int_equal(change_of_parity()->status, -EAGAIN);
+    assert_int_equal(change_of_parity()->status, -ENODATA);
     assert_true(world->read == NULL && world->writes_count == 0);
 }
 
@@ -375,7 +370,7 @@ int main(void)
         CODED_TEST(rows_are_given_only_for_their_position),
         CODED_TEST(rows_are_given_only_of_the_version_that_is_named),
         CODED_TEST(a_change_is_added_once_however_often_it_comes),
-        CODED_TEST(a_row_that_cannot_be_read_stays_bad_and_no_other),
+        CODED_TEST(parity_that_cannot_be_read_is_left_as_it_is),
         CODED_TEST(a_change_is_not_added_to_a_hole_or_another_position),
         CODED_TEST(a_candidate_waits_for_a_change_which_then_writes_nothing),
         CODED_TEST(rows_are_given_by_anybody_but_named_as_primary_only_under_leases),
