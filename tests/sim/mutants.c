@@ -349,7 +349,7 @@ static const struct mutant_case cases[] = {
         "what is prepared hides that a shard lacks the version below",
         TEST(test_osd_shards, what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below)),
     CASE("no_name_of_primary", "E17", "a client takes a shard's rows at any version",
-         .set = {"coded=1"}, .seed = 1),
+         .set = {"coded=1"}, .seed = 4),
     CASE("no_writes_before_recovery", "E11", "a recovery misses a write that waits for room",
          TEST(test_osd_shards, a_recovery_waits_for_a_write_that_our_store_does_not_list_yet)),
 };
