@@ -104,13 +104,16 @@ void osd_change_end(struct osd_sub *s)
 
 /* ---- At the primary ---- */
 
-/* The client comes again, and is then to hear that the row is lost. */
+void osd_changes_pause(struct osd_pg *pg)
+{
+    pg->takes_changes_ns = loop_now(pg->osd->loop) + WITHOUT_CHANGES_S * NS_PER_S;
+}
+
 static void change_give_up(struct osd_pg *pg)
 {
     struct meta_pg_change c;
 
     MARK(change_of_parity_is_given_up);
-    pg->takes_changes_ns = loop_now(pg->osd->loop) + WITHOUT_CHANGES_S * NS_PER_S;
     osd_pg_change_fill(pg, META_PG_ROTATE, &c);
     osd_pg_propose(pg, &c);
 }
@@ -133,9 +136,20 @@ static void change_on_gathered(struct osd_stripe *s)
         return;
     }
     w->stripe->anew_tries += s->result == -EBADMSG;
+    if (w->stripe->anew_tries >= ANEW_TRIES)
+        osd_changes_pause(w->pg);
     for (uint32_t i = 0; i < w->legs_count; i++)
         w->legs[i].lacks_rows = false; /* until it says so again */
     osd_stripe_put(s);
+}
+
+bool osd_change_waits(const struct osd_write *w)
+{
+    for (const struct osd_leg *leg = w->legs; leg < w->legs + w->legs_count; leg++) {
+        if (!leg->acked && !leg->lacks_rows && osd_pg_in_set(w->pg, leg->osd))
+            return true;
+    }
+    return false;
 }
 
 void osd_change_help(struct osd_write *w)
@@ -144,14 +158,11 @@ void osd_change_help(struct osd_write *w)
     uint32_t avoided = 0;
     bool is_wanted = false;
 
-    if (!w->local_done || w->merges_left > 0 || w->stripe->anew != NULL)
+    if (!w->local_done || w->merges_left > 0 || w->stripe->anew != NULL || osd_change_waits(w))
         return;
     for (const struct osd_leg *leg = w->legs; leg < w->legs + w->legs_count; leg++) {
-        const bool is_member = osd_pg_in_set(pg, leg->osd);
-        if (is_member && !leg->acked && !leg->lacks_rows)
-            return;
         is_wanted = is_wanted || (!leg->acked && leg->lacks_rows);
-        if (is_member && !leg->acked)
+        if (!leg->acked && osd_pg_in_set(pg, leg->osd))
             avoided |= 1u << map_pg_position(&pg->view, leg->osd);
     }
     if (is_wanted && avoided != 0 && w->stripe->anew_tries >= ANEW_TRIES)

@@ -68,7 +68,7 @@ static bool gather_meets_a_write(const struct osd_stripe *s)
 {
     list_for_each (pos, &s->pg->writes) {
         const struct osd_write *w = container_of(pos, struct osd_write, link);
-        if (w->own_done != NULL && w->id.object == s->view.object)
+        if (w->own_done != NULL && w != s->owner && w->id.object == s->view.object)
             return true;
     }
     return false;

@@ -249,6 +249,7 @@ static void settle_step(struct task *task)
             return;
         }
         MARK(version_that_nobody_reads_goes_back);
+        osd_changes_pause(t->pg);
         t->goes_on = false;
         t->result = 0;
     }

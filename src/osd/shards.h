@@ -95,6 +95,8 @@ int osd_change_add(struct osd_sub *s); /* 0: s->sw has the new rows */
 void osd_change_end(struct osd_sub *s);
 /* At the primary, while a write waits: makes stripe->anew, if a shard needs that. */
 void osd_change_help(struct osd_write *w);
+bool osd_change_waits(const struct osd_write *w); /* … for a member that it is to be made from */
+void osd_changes_pause(struct osd_pg *pg); /* a row may be lost: its writers are to hear that */
 
 /* ---- commit.c ---- */
 

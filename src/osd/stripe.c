@@ -160,6 +160,11 @@ static void write_on_gathered(struct osd_stripe *s)
 {
     struct osd_write *w = s->owner;
 
+    if (s->result == -EBADMSG && s->changes_in != 0) { /* what is lost can still be written anew */
+        s->changes_in = 0;
+        osd_stripe_gather(s, w->id.image, io_leaves(&w->io, &s->code, s->view.rows), 0);
+        return;
+    }
     w->merge_result = s->result;
     w->merge_bad = w->id.image;
     w->merges_left = 0;

@@ -128,6 +128,11 @@ spoil 0 2
 for to in "$dir/changed" "$(of 0 nbd)/changed"; do qemu-io -f raw -c "write -P 6 $((own * 16))k 4k" "$to" >/dev/null; done
 spoil 0 $((1 - own))
 same changed changed "from parity that was made anew"
+spoil 80 2
+spoil 80 "$own"
+for to in "$dir/changed" "$(of 0 nbd)/changed"; do
+    qemu-io -f raw -c "write -P 8 $((640 + own * 16))k 4k" "$to" >/dev/null || fail "a lost block cannot be written anew"
+done
 spoil 40 2
 spoil 40 $((1 - own))
 refused 1 "Input/output error" timeout 60 qemu-io -f raw -c "write -P 7 $((320 + own * 16))k 4k" "$(of 0 nbd)/changed"
