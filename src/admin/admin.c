@@ -240,13 +240,24 @@ static bool admin_needs_pool(enum meta_kind kind)
     return kind == META_IMAGE_CREATE || kind == META_VOLUME_CREATE || kind == META_S3_KEY_CREATE;
 }
 
+static bool admin_is_word(const char *text)
+{
+    return text != NULL && text[0] != '\0' && strcmp(text, META_TEXT_KEPT) != 0;
+}
+
 static void admin_advise(const struct meta_command *c, int code, struct problem *p)
 {
-    if (code == -ENODEV && c->data_shards != 0)
+    if (code == -ENODEV && (admin_is_word(c->class) || admin_is_word(c->tags)))
+        problem_action(
+            p, "add such disks, or see classes and tags in skerry osd list (osd set changes them)");
+    else if (code == -ENODEV && c->data_shards != 0)
         problem_action(p, "add disks%s, or ask for a code with fewer shards",
                        c->domain == MAP_DOMAIN_OSD ? "" : " on more hosts");
     else if (code == -ENODEV && (c->kind == META_POOL_CREATE || c->kind == META_POOL_SET))
         problem_action(p, "add disks on more hosts, or ask for fewer copies with --replicas");
+    else if (code == -EINVAL && c->kind == META_VOLUME_CREATE &&
+             c->volume_kind == MAP_VOLUME_BUCKETS)
+        problem_action(p, "see skerry volume list; to delete that one deletes all buckets");
     else if (c->kind == META_IMAGE_FLATTEN)
         problem_action(p, "if clones keep you from deleting it, flatten these");
 }

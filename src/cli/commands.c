@@ -144,7 +144,8 @@ static const struct cli_option pool_create_options[] = {
      "in place of copies, K shards of data and M of parity, such as 2+1 or 4+2: any M may be lost "
      "(16+4 at most)"},
     {"--object-size", "SIZE",
-     "so much of an image or file lies on the same disks: 4K to 32M (default 128K, with --ec K "
+     "so much of an image or file lies on the same disks: a power of two, 4K to 32M (default 128K, "
+     "with --ec K "
      "times that; 4M suits rotating disks)"},
     {"--pgs", "N", "placement groups (default: by the number of disks)"},
     {NULL, NULL, NULL},

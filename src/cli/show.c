@@ -387,8 +387,9 @@ bool cli_said_yes(const struct cli *c, const char *noun, struct problem *p)
                     "image %.128s goes to the trash for %s, and its clients are cut off",
                     c->args[0], time);
     else
-        problem_set(p, PROBLEM_SAFETY, "needs_yes", "deleting %s %.128s destroys its data", noun,
-                    c->args[0]);
+        problem_set(p, PROBLEM_SAFETY, "needs_yes", "deleting %s %.128s destroys its data%s", noun,
+                    c->args[0],
+                    strcmp(noun, "volume") == 0 ? ": all files, or the buckets of all users" : "");
     problem_action(p, "add --yes to confirm");
     return false;
 }

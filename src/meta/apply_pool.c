@@ -290,7 +290,8 @@ void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct m
     const struct meta_command wants = pool_wants(&p, c);
     if (p.data_shards != 0 && wants.replicas != p.replicas) {
         meta_result_set(r, -EINVAL,
-                        "a coded pool keeps the number of shards that it was made with");
+                        "a coded pool keeps the number of shards that it was made with, unless "
+                        "skerry pool convert changes them");
         return;
     }
     if (!copies_are_valid(&wants, r))

@@ -19,6 +19,7 @@ refused 2 "2 to 16 shards of data" "${ask[@]}" pool create none --ec 17+3
 refused 2 "1 to 4 of parity" "${ask[@]}" pool create none --ec 8+5
 refused 2 "not both" "${ask[@]}" pool create none --ec 2+1 --replicas 3
 refused 2 "min_size is 3 to 5" "${ask[@]}" pool create none --ec 3+2 --min-size 2
+refused 1 "see classes and tags" "${ask[@]}" pool create none --ec 2+1 --class hhd
 refused 1 "6 are needed for as many shards" "${ask[@]}" pool create none --ec 4+2
 cli pool create wide --ec 3+2 --pgs 16 | grep -q "Nothing is lost with any 2" || fail "it is not said what 3+2 survives"
 cli pool create narrow --ec 2+1 --pgs 16 | grep -q "one more bad disk" || fail "2+1 comes without a warning"
