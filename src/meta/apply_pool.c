@@ -62,9 +62,8 @@ bool apply_class(const struct meta_command *c, char class[META_CLASS_MAX], char 
 static bool pool_is_valid(const struct meta_state *s, const struct meta_command *c,
                           struct meta_result *r)
 {
-    const uint32_t size_max = META_OBJECT_SIZE_MAX
-                              << (s->cluster.feature_level >= META_LEVEL_RUNS ? META_RUN_SHIFT_MAX
-                                                                              : 0);
+    const bool has_runs = s->cluster.feature_level >= META_LEVEL_RUNS;
+    const uint32_t size_max = (uint32_t)META_OBJECT_SIZE_MAX << (has_runs ? META_RUN_SHIFT_MAX : 0);
 
     if (!name_is_valid(c->name))
         meta_result_set(r, -EINVAL, "not a valid name for a pool");

@@ -142,15 +142,14 @@ static uint32_t count_rows(struct osd *o, const struct store_id *id, struct code
 static uint32_t write_old_parts(const struct osd_write *w, uint32_t left)
 {
     const struct osd_stripe *s = w->stripe;
-    const uint32_t others = ~(1u << map_pg_position(&w->pg->view, w->osd->config.id));
+    const uint32_t own = map_pg_position(&w->pg->view, w->osd->config.id), others = ~(1u << own);
     uint32_t parts = 0;
 
     check(s->code.k <= META_DATA_SHARDS_MAX);
     for (uint32_t p = 0; p < s->code.k; p++)
         parts |= (uint32_t)(s->legs[p].rows.count > 0) << p;
     if (w->zero || !code_takes_changes(&s->code) || w->pg->view.set_count <= s->code.k ||
-        loop_now(w->osd->loop) < w->pg->takes_changes_ns ||
-        (parity_positions(&s->code) & ~others) != 0 ||
+        loop_now(w->osd->loop) < w->pg->takes_changes_ns || own >= s->code.k ||
         __builtin_popcount(parts & others) >= __builtin_popcount(left & others))
         return 0;
     return count_rows(w->osd, &w->id, s->view.rows) == s->view.rows.count ? parts : 0;
