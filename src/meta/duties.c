@@ -1035,19 +1035,31 @@ static void run_members(struct duties *d, uint64_t now, const struct map *map,
 
 /* ---- Snapshots ---- */
 
-/* Whoever began it may be gone. */
+/* Attempts have rising numbers. The oldest is watched; those that were there with it count from the same moment. */
+static void note_attempts(struct duties *d, uint64_t now, const struct map *map)
+{
+    uint32_t oldest = 0, newest = 0;
+
+    for (uint32_t i = 0; i < map->images_count; i++) {
+        const uint32_t attempt = map->images[i].pending;
+        oldest = attempt != 0 && (oldest == 0 || attempt < oldest) ? attempt : oldest;
+        newest = attempt > newest ? attempt : newest;
+    }
+    if (oldest > d->attempt_last) {
+        d->attempt_last = newest;
+        d->attempt_ns = now;
+    }
+    d->attempt = oldest;
+    d->images_seen = map->images;
+    d->images_seen_ns = now;
+}
+
+/* Whoever began it may be gone. Images that have changed lie elsewhere, unless they have changed twice. */
 static void run_attempts(struct duties *d, uint64_t now, const struct map *map,
                          struct duties_out *out)
 {
-    if (map->images != d->images_seen) { /* else none of them has changed */
-        uint32_t attempt = 0;
-        for (uint32_t i = 0; i < map->images_count && attempt == 0; i++)
-            attempt = map->images[i].pending;
-        if (attempt != d->attempt)
-            d->attempt_ns = now;
-        d->attempt = attempt;
-        d->images_seen = map->images;
-    }
+    if (map->images != d->images_seen || now - d->images_seen_ns >= NS_PER_S)
+        note_attempts(d, now, map);
     if (d->attempt != 0 && now - d->attempt_ns > ns_attempt)
         out->late_attempt = d->attempt;
 }

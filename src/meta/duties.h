@@ -105,7 +105,9 @@ struct duties {
     uint32_t recent_next;
     struct members_node *members; /* of the last run */
     const struct map_image *images_seen;
-    uint32_t attempt; /* at a snapshot, that is under way; 0: none */
+    uint64_t images_seen_ns;
+    uint32_t attempt;      /* at a snapshot: the oldest that is under way; 0: none */
+    uint32_t attempt_last; /* … up to this one, all had begun by attempt_ns */
     uint64_t attempt_ns;
 };
 

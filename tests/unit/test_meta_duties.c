@@ -264,6 +264,34 @@ static void a_new_reign_gives_everybody_a_full_period(void **unused)
 
 /* ---- Feature levels ---- */
 
+/* The first image has a new attempt each second. Maps may lie where earlier ones lay. */
+static void snapshots_of_one_image_hide_no_late_attempt_of_another(void **unused)
+{
+    struct map_image images[3] = {{.id = 1}, {.id = 2}, {.id = 3}};
+    struct world w;
+
+    (void)unused;
+    world_open(&w, 3);
+    w.map.images = images;
+    w.map.images_count = 3;
+    pass_ms(&w, 1000);
+    images[1].pending = 5;
+    images[2].pending = 4;
+    for (uint32_t second = 0; second < 7; second++) {
+        assert_true(second > 4 || w.out.late_attempt == 0);
+        images[0].pending = 10 + second;
+        pass_ms(&w, 1000);
+    }
+    assert_int_equal(w.out.late_attempt, 4);
+    images[2].pending = 0;
+    pass_ms(&w, 1100);
+    assert_int_equal(w.out.late_attempt, 5); /* it is as old */
+    images[1].pending = 0;
+    pass_ms(&w, 1100);
+    assert_int_equal(w.out.late_attempt, 0);
+    world_close(&w);
+}
+
 static void the_level_rises_when_all_nodes_know_the_next(void **unused)
 {
     (void)unused;
@@ -1483,6 +1511,7 @@ int main(void)
         cmocka_unit_test(the_level_rises_when_every_node_knows_the_next),
         cmocka_unit_test(a_node_that_has_started_again_says_anew_what_it_knows),
         cmocka_unit_test(a_node_that_may_come_back_with_its_old_program_is_waited_for),
+        cmocka_unit_test(snapshots_of_one_image_hide_no_late_attempt_of_another),
         cmocka_unit_test(an_osd_that_never_started_is_no_target),
         cmocka_unit_test(data_moves_to_disks_that_the_pool_takes),
         cmocka_unit_test(a_doubling_begins_by_itself_when_all_is_there_and_nothing_moves),
