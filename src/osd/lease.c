@@ -95,6 +95,15 @@ bool osd_leased(const struct osd_pg *pg)
     return true;
 }
 
+bool osd_pg_has_heard(const struct osd_pg *pg, uint32_t osd, uint64_t since_ns)
+{
+    for (uint32_t i = 0; i < pg->leases_count; i++) {
+        if (pg->leases[i].osd == osd)
+            return pg->leases[i].sent_ns >= since_ns;
+    }
+    return false;
+}
+
 static void lease_note_silence(struct osd_lease_call *c)
 {
     if (c->call.status != -ETIMEDOUT || c->call.answered) {

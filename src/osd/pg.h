@@ -928,6 +928,8 @@ void osd_lease_release(struct osd_pg *pg);
 bool osd_leased(const struct osd_pg *pg);
 /* Requests for leases in a row that it has not answered, at most OSD_SILENT: it is not reached. */
 uint32_t osd_pg_unanswered(const struct osd_pg *pg, uint32_t osd);
+/* It has granted a lease that was asked for then, or later. */
+bool osd_pg_has_heard(const struct osd_pg *pg, uint32_t osd, uint64_t since_ns);
 void osd_leases_free(struct osd *o);
 bool osd_leases_are_quiet(const struct osd *o); /* nobody was asked for one, or given one back */
 /* When a lease that is given now has run out by whatever clock; the longest that is given. */

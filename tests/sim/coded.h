@@ -4,7 +4,7 @@
  *   2+1   one shard on each founder. Writes go on with k, so nothing that was acknowledged may be taken
  *   2+2   on two disks of each node, with min_size k+1: all faults, as for three replicas
  *   3+2   the same, and the last rows of an object are filled up
- *   5+1   small writes change the parity, in place of making it anew
+ *   5+1   most small writes change the parity, in place of making it anew
  */
 
 #ifndef TESTS_SIM_CODED_H

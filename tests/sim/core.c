@@ -118,6 +118,12 @@ static void core_step(struct run *r)
     faults_due(r);
 }
 
+/* A SHRINK that was on its way has left a coded PG k shards, and one of them is the rest's. */
+static bool core_lacks_shards(struct run *r, uint32_t rest)
+{
+    return r->coded.k != 0 && !node_can_be_spared(&r->cluster, rest);
+}
+
 /* False: the node that is left out was the only one to know that all copies of a PG are its own. */
 static bool core_is_active(struct run *r, uint32_t rest)
 {
@@ -157,8 +163,13 @@ void core_run(struct run *r)
 
     uint64_t since = sim_now(r->sim);
     while (r->result->why[0] == 0 && !core_is_answered(r, rest, since) &&
-           sim_now(r->sim) < since + ANSWER_LIMIT_S * NS_PER_S)
+           sim_now(r->sim) < since + ANSWER_LIMIT_S * NS_PER_S) {
         core_step(r);
+        if (core_lacks_shards(r, rest)) {
+            rest_end(r, rest, kind);
+            return;
+        }
+    }
     if (r->result->why[0] == 0 && !core_is_answered(r, rest, since))
         run_fail(r, "a client of the core had no answer %d s after it was healed", ANSWER_LIMIT_S);
     r->result->core_ms = (sim_now(r->sim) - begin) / NS_PER_MS;

@@ -340,6 +340,24 @@ static void no_write_begins_that_a_shard_would_refuse_for_ever(void **state)
     assert_int_equal(world->writes_count, 0);
 }
 
+/* It may be us who hear nothing any more. Then the two others must still be able to go on without us. */
+static void the_last_spare_shard_leaves_only_if_the_others_are_still_heard(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    client_write(1);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    world_run(OSD_SUBWRITE_MS + 200);
+    assert_false(world->osd->proposing);
+    answer_lease(2, 1); /* asked for long ago */
+    world_run(1000);
+    answer_lease(2, 1);
+    world_run(200);
+    assert_int_equal(proposed()->kind, META_PG_SHRINK);
+}
+
 /* All members are to leave. OSD 4 is on the host of OSD 3, and then on ours. */
 static void an_exchange_puts_no_second_shard_on_a_host(void **state)
 {
@@ -379,6 +397,7 @@ int main(void)
         CODED_TEST(a_leftover_of_the_same_position_and_version_stays),
         CODED_TEST(a_recovery_waits_for_a_write_that_our_store_does_not_list_yet),
         CODED_TEST(no_write_begins_that_a_shard_would_refuse_for_ever),
+        CODED_TEST(the_last_spare_shard_leaves_only_if_the_others_are_still_heard),
         CODED_TEST(an_exchange_puts_no_second_shard_on_a_host),
     };
 
