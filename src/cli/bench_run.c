@@ -395,8 +395,13 @@ static void step_warming(struct bench *b, uint64_t now)
         if (!bench_check_is_busy(i, block))
             op_start(b, i, block, false);
     }
-    if (b->busy_count > 0) {
-        tick(b, TICK_MS);
+    if (b->busy_count > 0 && bench_signal != 0) {
+        problem_set(b->problem, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
+        fail(b);
+        return;
+    }
+    if (b->busy_count > 0) { /* also beyond until_ns */
+        loop_timer_start(b->loop, &b->timer, now + TICK_MS * NS_PER_MS);
         return;
     }
     b->started = 0;

@@ -59,6 +59,16 @@ wait $pid || rc=$?
 [ $rc = 130 ] && jq -e '.interrupted and .operations > 0 and .seconds < 20' "$dir/cut.json" >/dev/null ||
     fail "a bench that was interrupted ended with $rc"
 
+# So does one whose first reads get no answer.
+cli pool create single --replicas 1 --pgs 8 >/dev/null
+cli image create away 16M --pool single >/dev/null
+kill -STOP "$(node_pid "$(of 2 dir)")"
+rc=0
+timeout --preserve-status -k 10 3 "$skerry" bench --dir "$(of 1 dir)" away --time 30 >/dev/null 2>&1 || rc=$?
+kill -CONT "$(node_pid "$(of 2 dir)")"
+[ $rc = 130 ] || fail "a bench that waited for its first reads ended with $rc"
+until_true 60 is_whole 0 || fail "not whole after a pause"
+
 refused 6 "overwrites" "$skerry" bench b1 --pattern write --dir "$(of 0 dir)"
 refused 3 "no image other" "$skerry" bench other --dir "$(of 0 dir)"
 refused 3 "there is no node in" "$skerry" bench b1 --dir "$dir"
