@@ -145,8 +145,7 @@ static const struct cli_option pool_create_options[] = {
      "(16+4 at most)"},
     {"--object-size", "SIZE",
      "so much of an image or file lies on the same disks: a power of two, 4K to 32M (default 128K, "
-     "with --ec K "
-     "times that; 4M suits rotating disks)"},
+     "with --ec K times that; 4M suits rotating disks)"},
     {"--pgs", "N", "placement groups (default: by the number of disks)"},
     {NULL, NULL, NULL},
 };

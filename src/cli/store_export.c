@@ -184,7 +184,7 @@ static uint64_t choose_version(struct export *e)
 static uint32_t read_row(struct export *e, const struct code *code, const struct store_id *id,
                          uint64_t version, uint32_t row)
 {
-    const uint32_t data = (1u << code->k) - 1;
+    const uint32_t data = code_data_positions(code);
     uint8_t *shards[CODE_SHARDS_MAX];
     uint32_t have = 0;
 

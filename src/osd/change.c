@@ -121,13 +121,13 @@ static void change_give_up(struct osd_pg *pg)
 static void change_on_gathered(struct osd_stripe *s)
 {
     struct osd_write *w = s->owner;
-    const uint32_t data = (1u << s->code.k) - 1;
 
     w->merges_left = 0;
     loop_wake(w->osd->loop, &w->task);
     if (s->result == 0) {
         MARK(changed_parity_is_made_anew);
-        osd_stripe_restore(s, w->id.image, data, (1u << s->code.n) - 1 - data);
+        osd_stripe_restore(s, w->id.image, code_data_positions(&s->code),
+                           code_parity_positions(&s->code));
         for (uint32_t p = s->code.k; p < s->code.n; p++) {
             s->legs[p].rows = s->view.rows;
             osd_stripe_address(s, p, w->body);
@@ -179,5 +179,5 @@ void osd_change_help(struct osd_write *w)
     s->done = change_on_gathered;
     s->owner = w;
     w->merges_left = 1;
-    osd_stripe_gather(s, w->id.image, (1u << s->code.k) - 1, avoided);
+    osd_stripe_gather(s, w->id.image, code_data_positions(&s->code), avoided);
 }

@@ -85,7 +85,7 @@ void code_restore(const struct code *c, uint32_t have, uint32_t want, uint8_t *c
     };
     uint8_t known[SQUARE], inverse[SQUARE], factors[FACTORS_MAX], tables[FACTORS_MAX * TABLE_BYTES];
     uint8_t *sources[CODE_SHARDS_MAX], *results[CODE_SHARDS_MAX];
-    const uint32_t data = (1u << c->k) - 1;
+    const uint32_t data = code_data_positions(c);
     const bool has_data = (have & data) == data;
     size_t count = 0, wanted = 0;
 

@@ -25,6 +25,17 @@ struct code_rows {
     uint32_t first, count;
 };
 
+/* A bit for each. */
+static inline uint32_t code_data_positions(const struct code *c)
+{
+    return (1u << c->k) - 1;
+}
+
+static inline uint32_t code_parity_positions(const struct code *c)
+{
+    return (1u << c->n) - (1u << c->k);
+}
+
 /* Is parity changed (E7)? Then scrub cannot make a shard of data anew (parity.c). With one parity it cannot anyway, and
  * to a wide code it is worth that. */
 static inline bool code_takes_changes(const struct code *c)

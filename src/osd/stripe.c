@@ -12,16 +12,6 @@
  * that change on it, or with none. If a row is new in its layer, all shards get it.
  */
 
-static uint32_t data_positions(const struct code *code)
-{
-    return (1u << code->k) - 1;
-}
-
-static uint32_t parity_positions(const struct code *code)
-{
-    return (1u << code->n) - (1u << code->k);
-}
-
 /* Writes that wait for a member keep their rows. So no PG gets all of the memory, and clients leave some to
  * the activations and recoveries that end such a wait. */
 static struct osd_stripe *stripe_for_client(struct osd_pg *pg, uint64_t object,
@@ -252,7 +242,7 @@ static void write_change_parity(struct osd_write *w)
         write_block(w, block);
         write_add_to_parity(s, block);
     }
-    osd_stripe_sum(s, w->id.image, parity_positions(&s->code));
+    osd_stripe_sum(s, w->id.image, code_parity_positions(&s->code));
 }
 
 /* The last rows of an object may have more room than it has blocks. */
@@ -318,7 +308,8 @@ void osd_stripe_change(struct osd_write *w)
         write_make_holes(w);
         return;
     }
-    osd_stripe_restore(s, w->id.image, data_positions(&s->code), parity_positions(&s->code));
+    osd_stripe_restore(s, w->id.image, code_data_positions(&s->code),
+                       code_parity_positions(&s->code));
     w->zero = w->covers = false;
     if (count_rows(w->osd, &w->id, s->view.rows) == s->view.rows.count || !RULE(rows_on_all))
         return;
