@@ -14,6 +14,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "cli/interrupt.h"
 
 enum { API_REPLY_MAX = 256 << 20 };
 
@@ -23,23 +24,17 @@ static struct {
     const char *ca;
 } login;
 
-static const volatile sig_atomic_t *interrupted; /* NULL: nobody watches */
-
-void api_watch(const volatile sig_atomic_t *flag)
-{
-    interrupted = flag;
-}
-
 /* libcurl asks once a second, and when a signal has come. */
 static int api_on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
 {
     (void)arg, (void)a, (void)b, (void)c, (void)d;
-    return *interrupted != 0;
+    return interrupt_has_come();
 }
 
+/* A call ends when the command is interrupted. One that begins after that does not: it tidies up. */
 static void api_watch_call(CURL *curl)
 {
-    if (interrupted == NULL || *interrupted != 0)
+    if (interrupt_has_come())
         return;
     curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, api_on_progress);
     curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);

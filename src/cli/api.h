@@ -3,8 +3,6 @@
 #ifndef CLI_API_H
 #define CLI_API_H
 
-#include <signal.h>
-
 #include "cli/cli.h"
 
 /*
@@ -15,9 +13,6 @@
  */
 int api_call(const char *admin_path, const char *method, const char *path, json_t *body,
              uint32_t timeout_s, json_t **reply, struct problem *p);
-
-/* A call ends when *flag becomes true. One that begins after that does not: it tidies up. */
-void api_watch(const volatile sig_atomic_t *flag);
 
 /* What nodes of other machines are asked with. `token_file`, `ca`: NULL: none, the system's. -1 with the problem. */
 int api_login(const char *url, const char *token_file, const char *ca, struct problem *p);

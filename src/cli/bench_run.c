@@ -11,7 +11,6 @@
 
 #include <errno.h>
 #include <fnmatch.h>
-#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -19,6 +18,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "cli/setup.h"
+#include "cli/interrupt.h"
 
 static const uint64_t MARKS_BYTES_MAX = UINT64_C(64) << 30; /* of --verify */
 
@@ -81,13 +81,6 @@ struct bench {
     uint64_t busy_count;
     uint64_t begin_ns, last_ns, cpu_begin_ns, cpu_pids_begin_ns;
 };
-
-static volatile sig_atomic_t bench_signal;
-
-static void on_signal(int number)
-{
-    bench_signal = number;
-}
 
 /* ---- CPU time: of all threads of a process, those that have ended too ---- */
 
@@ -231,7 +224,7 @@ static bool next_is_write(struct bench *b)
 
 static bool is_over(const struct bench *b, uint64_t now)
 {
-    return bench_signal != 0 || b->result->errors >= ERRORS_MAX || now >= b->until_ns ||
+    return interrupt_has_come() || b->result->errors >= ERRORS_MAX || now >= b->until_ns ||
            (b->config->ops != 0 && b->started >= b->config->ops);
 }
 
@@ -357,7 +350,7 @@ static void step_connecting(struct bench *b, uint64_t now)
             return;
         }
         enter(b, BENCH_WARMING, WARM_MS * NS_PER_MS);
-    } else if (bench_signal != 0) {
+    } else if (interrupt_has_come()) {
         problem_set(b->problem, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
         fail(b);
     } else if (m != NULL && now >= missing_until) {
@@ -395,7 +388,7 @@ static void step_warming(struct bench *b, uint64_t now)
         if (!bench_check_is_busy(i, block))
             op_start(b, i, block, false);
     }
-    if (b->busy_count > 0 && bench_signal != 0) {
+    if (b->busy_count > 0 && interrupt_has_come()) {
         problem_set(b->problem, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
         fail(b);
         return;
@@ -419,7 +412,7 @@ static void step_draining(struct bench *b, uint64_t now)
     r->cpu_ns = cpu_ns(CLOCK_PROCESS_CPUTIME_ID) - b->cpu_begin_ns;
     r->cpu_pids_ns = cpu_pids_ns(b->config) - b->cpu_pids_begin_ns;
     r->took_ns = b->last_ns - b->begin_ns;
-    r->interrupted = bench_signal != 0;
+    r->interrupted = interrupt_has_come();
     r->unanswered = b->busy_count;
     b->turn = 0;
     for (uint32_t i = 0; i < b->images_count; i++)
@@ -432,7 +425,7 @@ static void step_checking(struct bench *b, uint64_t now)
 {
     struct bench_image *image;
     uint64_t block;
-    bool goes_on = b->config->verify && bench_writes(b->config) && bench_signal == 0 &&
+    bool goes_on = b->config->verify && bench_writes(b->config) && !interrupt_has_come() &&
                    b->result->unanswered == 0 && b->result->errors < ERRORS_MAX;
 
     while (goes_on && !list_empty(&b->idle)) {
@@ -440,7 +433,7 @@ static void step_checking(struct bench *b, uint64_t now)
         if (goes_on && bench_check_was_written(image, block))
             op_start(b, image, block, false);
     }
-    if (b->busy_count > b->result->unanswered && now < b->until_ns && bench_signal == 0) {
+    if (b->busy_count > b->result->unanswered && now < b->until_ns && !interrupt_has_come()) {
         tick(b, TICK_MS);
         return;
     }
@@ -572,7 +565,6 @@ int bench_run(const struct bench_config *config, const char *dir, struct bench_r
               struct problem *p)
 {
     struct bench b = {.config = config, .result = out, .problem = p};
-    struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
 
     if (2 * config->depth * config->size > BUFFERS_MAX)
         return problem_set(p, PROBLEM_USAGE, "usage", "--depth times --size must be at most 1G");
@@ -580,8 +572,7 @@ int bench_run(const struct bench_config *config, const char *dir, struct bench_r
     list_init(&b.answered);
     int result = bench_open(&b, dir);
     if (result == 0) {
-        sigaction(SIGINT, &action, NULL);
-        sigaction(SIGTERM, &action, NULL);
+        interrupt_catch();
         enter(&b, BENCH_CONNECTING, CONNECT_MS * NS_PER_MS);
         loop_run(b.loop);
         result = b.has_failed ? -1 : 0;

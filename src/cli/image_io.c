@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "cli/api.h"
 #include "cli/setup.h"
+#include "cli/interrupt.h"
 
 enum {
     CONNECT_MS = 10000,
@@ -25,18 +26,11 @@ enum {
     LEAVE_SOON_MS = 200, /* … if somebody waits for the end */
 };
 
-static volatile sig_atomic_t was_interrupted;
-
-static void on_signal(int number)
-{
-    (void)number;
-    was_interrupted = 1;
-}
-
 int image_io_interrupted(struct problem *p)
 {
-    return was_interrupted == 0 ? 0
-                                : problem_set(p, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
+    return !interrupt_has_come()
+               ? 0
+               : problem_set(p, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
 }
 
 /* ---- The loop runs while the command waits ---- */
@@ -94,7 +88,6 @@ static int await_map(struct image_io *io, struct problem *p)
 
 int image_io_open(struct image_io *io, const struct cli *c, const char *what, struct problem *p)
 {
-    struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
     char dir[NODEDIR_PATH_MAX];
 
     *io = (struct image_io){.cli = c, .what = what};
@@ -111,9 +104,7 @@ int image_io_open(struct image_io *io, const struct cli *c, const char *what, st
     if (error != 0)
         return setup_no_loop(LOOP_AUTO, error, p);
     signal(SIGPIPE, SIG_IGN);
-    sigaction(SIGINT, &action, NULL);
-    sigaction(SIGTERM, &action, NULL);
-    api_watch(&was_interrupted);
+    interrupt_catch();
     if (cluster_open(&io->way, io->loop, dir, p) < 0 || await_map(io, p) < 0)
         return -1;
     io->begun_ns = loop_now(io->loop);
@@ -127,7 +118,7 @@ static void on_left(struct meta_call *call)
 
 static void leave(struct image_io *io)
 {
-    const uint64_t ms = was_interrupted != 0 ? LEAVE_SOON_MS : LEAVE_MS;
+    const uint64_t ms = interrupt_has_come() ? LEAVE_SOON_MS : LEAVE_MS;
 
     io->leave = (struct meta_call){
         .loop = io->loop,

@@ -25,6 +25,7 @@
 #include "base/text.h"
 #include "cli/service.h"
 #include "cli/setup.h"
+#include "cli/interrupt.h"
 #include "gw/nbd/nbd.h"
 #include "gw/vhost/vhost.h"
 #include "io/log_stderr.h"
@@ -82,13 +83,6 @@ struct mapping {
     atomic_bool is_over;     /* the device is gone; or there is none, and a problem */
     struct problem device_problem;
 };
-
-static volatile sig_atomic_t mapping_signal;
-
-static void on_signal(int number)
-{
-    mapping_signal = number;
-}
 
 /* ---- The only export ---- */
 
@@ -424,7 +418,8 @@ static void step_serving(struct mapping *m, uint64_t now)
     }
     if (is_there && !m->is_announced)
         announce(m);
-    if (atomic_load(&m->is_over) || mapping_signal != 0) { /* an image for one host is given back */
+    if (atomic_load(&m->is_over) ||
+        interrupt_has_come()) { /* an image for one host is given back */
         atomic_store(&m->is_stopping, true);
         m->state = MAPPING_STOPPING;
         m->say_ns = now + STOP_MS * NS_PER_MS;
@@ -440,7 +435,7 @@ static void step(struct task *task)
 
     switch (m->state) {
     case MAPPING_FINDING:
-        if (mapping_signal != 0)
+        if (interrupt_has_come())
             loop_stop(m->loop);
         else
             step_finding(m, now);
@@ -539,7 +534,6 @@ static void mapping_close(struct mapping *m)
 int mapping_run(const struct mapping_config *config, struct problem *p)
 {
     static struct mapping m;
-    const struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
 
     m.config = config;
     m.problem = p;
@@ -549,8 +543,7 @@ int mapping_run(const struct mapping_config *config, struct problem *p)
     log_set(log_stderr(), LOG_INFO, config->image);
     int result = mapping_open(&m);
     if (result == 0) {
-        sigaction(SIGINT, &action, NULL);
-        sigaction(SIGTERM, &action, NULL);
+        interrupt_catch();
         loop_wake(m.loop, &m.task);
         loop_run(m.loop);
         result = m.has_failed ? -1 : 0;

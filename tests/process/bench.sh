@@ -63,8 +63,15 @@ wait $pid || rc=$?
 cli pool create single --replicas 1 --pgs 8 >/dev/null
 cli image create away 16M --pool single >/dev/null
 kill -STOP "$(node_pid "$(of 2 dir)")"
+"$skerry" bench --dir "$(of 1 dir)" away --time 30 >/dev/null 2>&1 &
+pid=$!
+pids+=($pid)
+sleep 3
+kill -TERM $pid
+sleep 0.001
+kill -TERM $pid 2>/dev/null || true # as timeout(1) does
 rc=0
-timeout --preserve-status -k 10 3 "$skerry" bench --dir "$(of 1 dir)" away --time 30 >/dev/null 2>&1 || rc=$?
+until_true 10 has_no_files $pid && wait $pid || rc=$?
 kill -CONT "$(node_pid "$(of 2 dir)")"
 [ $rc = 130 ] || fail "a bench that waited for its first reads ended with $rc"
 until_true 60 is_whole 0 || fail "not whole after a pause"
