@@ -22,9 +22,10 @@ load 1 8 64 || { cat "$dir/load.json" "$dir/load.log" >&2; fail "a good server i
 ! load 1 8 64 || fail "blocks of another run pass"
 jq -e '.bad_blocks > 0' "$dir/load.json" >/dev/null || fail "blocks of another run are not bad"
 
+# One request at a time, of all connections: a read of a file may see half of a write.
 truncate -s 64K "$dir/disk"
 # shellcheck disable=SC2016
-disk=$dir/disk serve eval get_size='echo 65536' thread_model='echo serialize_requests' \
+disk=$dir/disk serve eval get_size='echo 65536' thread_model='echo serialize_all_requests' \
     pread='dd if="$disk" bs=4096 skip=$(($4 / 4096)) count=1 status=none' \
     pwrite='if [ $(($(od -An -N 1 -t u1 /dev/urandom) % 4)) = 0 ]; then cat >/dev/null; else dd of="$disk" bs=4096 seek=$(($4 / 4096)) conv=notrunc iflag=fullblock status=none; fi'
 ! load 10 2 4 || { cat "$dir/load.json" >&2; fail "a server that forgets writes passes"; }

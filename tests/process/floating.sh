@@ -21,7 +21,7 @@ for k in 1 2 3; do
     block '[nfs]' >"$dir/n$k/node.conf"
 done
 cluster_start
-for k in 1 2 3; do disk "$k" 1G; done
+for k in 1 2 3; do disk "$k" 3G; done # objects that were replaced take room for five minutes
 until_true 60 is_whole 1 || fail "the cluster does not become whole"
 cli 1 volume create home >/dev/null
 cli 1 export add home 10.77.0.0/24 --squash none --any-port >/dev/null
