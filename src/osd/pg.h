@@ -663,8 +663,6 @@ void osd_pg_joins(struct osd_pg *pg, uint32_t epoch);
 bool osd_pg_is_restarted(const struct osd_pg *pg, uint32_t osd);
 /* Its copy is complete in this life. */
 void osd_pg_admit(struct osd_pg *pg, uint32_t osd, uint32_t incarnation);
-/* They are in one failure domain of its pool. */
-bool osd_pg_are_neighbours(const struct osd_pg *pg, uint32_t osd, uint32_t other);
 bool osd_pg_is_target(const struct osd_pg *pg, uint32_t osd);
 void osd_pg_wake(struct osd_pg *pg);
 /* Something has ended that an activation or a recovery may wait for. */
@@ -678,9 +676,6 @@ void osd_pg_store_done(struct osd_pg *pg);
 /* Ask Raft for a change; the answer is a newer view. */
 void osd_pg_propose(struct osd_pg *pg, const struct meta_pg_change *change);
 void osd_pg_shrink(struct osd_pg *pg, const uint32_t *out, uint32_t out_count);
-/* `left` members of S answer, ourselves included; of the others so many are back from a restart,
- * and so many are up and do not answer us. */
-void osd_pg_too_few(struct osd_pg *pg, uint32_t left, uint32_t back, uint32_t silent);
 void osd_pg_change_fill(const struct osd_pg *pg, enum meta_pg_change_kind kind,
                         struct meta_pg_change *c);
 uint64_t osd_pg_push_number(struct osd_pg *pg);
@@ -694,6 +689,31 @@ bool osd_is_left_out(const struct osd *o, uint32_t osd);
 struct osd_peer *osd_peer(struct osd *o, uint32_t id); /* until another one is asked for */
 /* It has made a write durable, in so long a time. */
 void osd_peer_took(struct osd *o, uint32_t osd, uint64_t ns);
+
+/* ---- enough.c ---- */
+
+/* Some of S and of the target, each once. */
+struct osd_group {
+    uint32_t count;
+    uint32_t osds[2 * META_MEMBERS_MAX];
+};
+
+static inline void osd_group_add(struct osd_group *g, uint32_t osd)
+{
+    for (uint32_t i = 0; i < g->count; i++) {
+        if (g->osds[i] == osd)
+            return;
+    }
+    check(g->count < COUNT_OF(g->osds));
+    g->osds[g->count++] = osd;
+}
+
+struct osd_group osd_pg_set_without(const struct osd_pg *pg, const uint32_t *out,
+                                    uint32_t out_count);
+/* They may be S. */
+bool osd_pg_are_enough(const struct osd_pg *pg, const struct osd_group *g);
+/* They are in one failure domain of its pool. */
+bool osd_pg_are_neighbours(const struct osd_pg *pg, uint32_t osd, uint32_t other);
 
 /* ---- split.c ---- */
 

@@ -124,7 +124,7 @@ static bool core_lacks_shards(struct run *r, uint32_t rest)
     return r->coded.k != 0 && !node_can_be_spared(&r->cluster, rest);
 }
 
-/* False: the node that is left out was the only one to know that all copies of a PG are its own. */
+/* False: it cannot be, for lack of shards. */
 static bool core_is_active(struct run *r, uint32_t rest)
 {
     uint64_t limit = sim_now(r->sim) + ACTIVE_LIMIT_S * NS_PER_S;
@@ -133,7 +133,7 @@ static bool core_is_active(struct run *r, uint32_t rest)
         core_step(r);
     if (r->result->why[0] != 0 || checks_all_active(r))
         return true;
-    if (!node_can_be_spared(&r->cluster, rest))
+    if (core_lacks_shards(r, rest))
         return false;
     run_fail(r, "a PG was not active %d s after a core was healed", ACTIVE_LIMIT_S);
     return true;

@@ -462,6 +462,7 @@ static inline void world_make_map(void)
     w->image = (struct map_image){.id = IMAGE, .root = IMAGE, .size = 1 << 20, .pool = 1};
     for (uint32_t i = 0; i < 3; i++) {
         w->nodes[i].id = i + 1;
+        w->nodes[i].location[0] = (char)('a' + i);
         w->osds[i] = (struct map_osd){.id = i + 1, .node = i + 1, .incarnation = 1, .up = true};
     }
     w->map = (struct map){.revision = 10,

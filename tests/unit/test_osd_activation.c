@@ -578,9 +578,20 @@ static void a_candidate_in_doubt_waits_a_while_for_another(void **state)
     assert_non_null(call_to(WIRE_LIST, 2));
 }
 
+/* OSD 2 is another disk of our host, and OSD 3 is silent. */
+static void an_activation_does_not_go_on_with_one_host(void **state)
+{
+    (void)state;
+    world->nodes[1].location[0] = world->nodes[0].location[0];
+    answer_peer(2);
+    world_run(3000);
+    assert_int_equal(proposed()->kind, META_PG_ROTATE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(an_activation_does_not_go_on_with_one_host),
         TEST(a_list_waits_for_what_is_on_its_way_to_the_device),
         TEST(of_many_dedup_records_the_newest_are_listed),
         TEST(a_listing_without_end_leaves_the_loop_to_others),

@@ -429,6 +429,33 @@ static void who_is_not_reached_leaves_though_nobody_writes(void **state)
     assert_int_equal(c->set[1], 2);
 }
 
+/* A copy moves from one disk of our host to another. It may be our host that hears nothing. */
+static void two_copies_on_one_host_are_not_enough(void **state)
+{
+    (void)state;
+    world->nodes[1].location[0] = world->nodes[0].location[0];
+    activate();
+    grant_leases();
+    world_run(600);
+    is_silent(3, 1);
+    is_silent(3, 1);
+    assert_int_equal(proposed()->kind, META_PG_ROTATE);
+}
+
+/* The pool's failure domain was the disk until a moment ago. */
+static void a_set_that_is_on_one_host_shrinks_as_ever(void **state)
+{
+    world->nodes[1].location[0] = world->nodes[2].location[0] = world->nodes[0].location[0];
+    who_is_not_reached_leaves_though_nobody_writes(state);
+}
+
+static void two_disks_are_enough_where_the_disk_is_the_domain(void **state)
+{
+    world->nodes[1].location[0] = world->nodes[0].location[0];
+    world->pool.domain = MAP_DOMAIN_OSD;
+    who_is_not_reached_leaves_though_nobody_writes(state);
+}
+
 static void who_answers_in_between_is_reached(void **state)
 {
     (void)state;
@@ -497,6 +524,9 @@ int main(void)
         TEST(a_lease_longer_than_what_is_waited_after_a_start_is_refused),
         TEST(a_refused_connection_is_about_the_life_at_that_address),
         TEST(who_is_not_reached_leaves_though_nobody_writes),
+        TEST(two_copies_on_one_host_are_not_enough),
+        TEST(a_set_that_is_on_one_host_shrinks_as_ever),
+        TEST(two_disks_are_enough_where_the_disk_is_the_domain),
         TEST(who_answers_in_between_is_reached),
         TEST(a_primary_that_reaches_nobody_lets_another_lead),
         TEST(a_joiner_that_is_not_reached_is_given_up),
