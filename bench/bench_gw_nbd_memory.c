@@ -154,6 +154,7 @@ static void memory_execute(struct client_op *op)
         break;
     case CLIENT_FLUSH:
         break;
+    case CLIENT_OBJECTS:
     case CLIENT_EXTENTS: /* they are looked for when they are asked for */
         break;
     }

@@ -254,6 +254,7 @@ if wanted process; then
         start "erasure-coded pools" 600 tests/process/coded.sh build
         start "the widest code, and shards that do not fit" 600 tests/process/coded_wide.sh build
         start "a pool that is converted" 300 tests/process/convert.sh build
+        start "files and buckets move to another pool under load" 600 tests/process/convert_volumes.sh build
         start "objects of 4 MiB" 300 tests/process/large_objects.sh build
         start "disks with a log device" 300 tests/process/log_device.sh build
         start "a pool gets more placement groups by itself" 300 tests/process/split.sh build

@@ -269,6 +269,15 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
     return object;
 }
 
+static uint32_t moving_of(const struct map *m, uint32_t pool)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < m->images_count; i++)
+        count += convert_moves(&m->images[i]) && m->images[i].pool == pool;
+    return count;
+}
+
 bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *dst, size_t dst_size)
 {
     const struct map_pool *from = p->converts_from != 0 ? map_pool(m, p->converts_from) : p;
@@ -284,9 +293,9 @@ bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *d
         snprintf(form, sizeof(form), "--replicas %u", to->replicas);
     snprintf(
         dst, dst_size,
-        "images move %sto pool %.100s, %u of %u to go, while this runs: skerry pool convert %s %s",
-        is_forward ? "" : "back ", to->name, images_of(m, from->id),
-        images_of(m, from->id) + images_of(m, to->id), is_forward ? from->name : to->name, form);
+        "data move %sto pool %.100s, %u of %u to go, while this runs: skerry pool convert %s %s",
+        is_forward ? "" : "back ", to->name, moving_of(m, from->id),
+        moving_of(m, from->id) + moving_of(m, to->id), is_forward ? from->name : to->name, form);
     return true;
 }
 

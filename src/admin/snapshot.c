@@ -10,6 +10,7 @@
 #include "admin/body.h"
 #include "admin/json.h"
 #include "base/text.h"
+#include "meta/convert.h"
 
 #define SUBJECT_MAX (sizeof(MAP_VOLUME_PREFIX) + META_NAME_MAX)
 
@@ -75,8 +76,7 @@ void admin_snapshots(struct admin_op *op)
     json_t *list = json_array();
     for (uint32_t i = 0; i < m->snapshots_count; i++) {
         const struct map_image *of = map_image(m, m->snapshots[i].image);
-        if (of != NULL && of->volume == 0 &&
-            !map_image_is_device(of)) /* trash, or a conversion's */
+        if (of != NULL && !convert_moves(of)) /* trash, or a conversion's */
             continue;
         json_t *object = json_snapshot(m, &m->snapshots[i], op->admin->config.nbd);
         admin_put_snapshot_usage(op, &m->snapshots[i], object);

@@ -153,6 +153,7 @@ static const struct cli_option pool_create_options[] = {
 static const struct cli_option pool_convert_options[] = {
     {"--ec", "K+M", "to K shards of data and M of parity"},
     {"--replicas", "N", "to so many copies"},
+    {"--flatten", NULL, "clones get all the data that they share now"},
     {"--dry-run", NULL, "only say what it would do, and how much room it needs"},
     {"--cancel", NULL, "give the conversion up: images that have moved already move back"},
     {NULL, NULL, NULL},
@@ -589,13 +590,10 @@ const struct cli_command cli_commands[] = {
      cli_pool_set},
     {"pool", "convert", "NAME", 1, 1, pool_convert_options,
      "change a pool from copies to a code, back, or to another code",
-     "Its images move to a new pool with their snapshots and settings, and that pool takes the "
-     "name. "
-     "An image that is in use is copied, but only moves once its clients have stopped (exit code "
-     "8). "
-     "The same command goes on where it stopped. Volumes, clones that share data, and images in "
-     "the "
-     "trash cannot be converted. Runs on a node.",
+     "Its images and volumes move to a new pool with their snapshots and settings, and that pool "
+     "takes the name. Volumes stay in use. An image that is in use is copied, but only moves once "
+     "its clients have stopped (exit code 8). The same command goes on where it stopped. Images "
+     "in the trash cannot be converted. Runs on a node.",
      cli_pool_convert},
     {"pool", "delete", "NAME", 1, 1, NULL, "delete a pool that has no images and volumes", NULL,
      cli_pool_delete},

@@ -40,7 +40,8 @@ int image_copy_piece(struct image_ring *to, const struct image_piece *piece, boo
 {
     const struct client_op *op = &piece->op;
 
-    image_io_progress(to->io, op->offset);
+    image_io_progress(to->io, to->io->total != 0 ? op->offset : to->io->moved / 2);
+    to->file = op->file;
     if (op->kind != CLIENT_READ)
         return put_run(to, is_empty, op->offset, NULL, op->len, p);
     for (size_t at = 0; at < op->len;) {

@@ -371,6 +371,8 @@ void image_ring_start(struct image_ring *r, struct image_piece *piece, enum clie
 {
     piece->op = (struct client_op){.kind = kind,
                                    .handle = r->handle,
+                                   .file = r->file,
+                                   .since = r->since,
                                    .offset = offset,
                                    .len = len,
                                    .buf = piece->buf,
@@ -378,7 +380,7 @@ void image_ring_start(struct image_ring *r, struct image_piece *piece, enum clie
     piece->is_used = true;
     if (kind == 0)
         return;
-    if (kind != CLIENT_ZERO)
+    if (kind == CLIENT_READ || kind == CLIENT_WRITE)
         r->io->moved += len;
     piece->is_busy = true;
     client_op_start(r->io->way.net.client, &piece->op);

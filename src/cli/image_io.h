@@ -5,6 +5,7 @@
  *   image_io.c      the client, and rings of pieces
  *   image_name.c    images under a name that nobody uses until they are complete
  *   image_read.c    what an image has, in order
+ *   volume_read.c   the same of a volume
  *   image_export.c  export
  *   image_import.c  import
  *   image_copy.c    copy
@@ -87,6 +88,8 @@ struct image_piece {
 struct image_ring {
     struct image_io *io;
     struct client_handle *handle;
+    uint64_t file;  /* of the pieces that are begun next, as in a client_op */
+    uint32_t since; /* likewise */
     /* Optional: what to do with one that has been carried out. */
     int (*retire)(void *arg, struct image_piece *piece, struct problem *p);
     void *arg;
@@ -114,6 +117,9 @@ int image_read(struct image_ring *r, bool only_changed, uint32_t since, struct p
 /* The same from this byte on. */
 int image_read_from(struct image_ring *r, uint64_t offset, bool only_changed, uint32_t since,
                     struct problem *p);
+/* The same of a range of the ring's file. The last pieces are not retired yet. */
+int image_read_range(struct image_ring *r, uint64_t offset, uint64_t end, bool only_changed,
+                     uint32_t since, struct problem *p);
 /* Writes what such a piece has to the same place of another image. is_empty: nothing is there that
  * zeros would have to replace (image_copy.c). */
 int image_copy_piece(struct image_ring *to, const struct image_piece *piece, bool is_empty,

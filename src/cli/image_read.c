@@ -21,12 +21,13 @@ static int read_run(struct image_ring *r, const struct client_extent *run, struc
 
 /* What is there from `at` on, and what has changed? `left`: to the end that the image had when we
  * began. The caller frees the buffer. */
-static int ask(struct image_io *io, struct client_handle *h, uint64_t at, uint64_t left,
-               uint32_t since, struct client_op *op, struct problem *p)
+static int ask(struct image_io *io, struct client_handle *h, uint64_t file, uint64_t at,
+               uint64_t left, uint32_t since, struct client_op *op, struct problem *p)
 {
     *op = (struct client_op){
         .kind = CLIENT_EXTENTS,
         .handle = h,
+        .file = file,
         .offset = at,
         .len = left < CLIENT_EXTENTS_MAX ? left : CLIENT_EXTENTS_MAX,
         .since = since,
@@ -57,17 +58,24 @@ int image_read(struct image_ring *r, bool only_changed, uint32_t since, struct p
 int image_read_from(struct image_ring *r, uint64_t offset, bool only_changed, uint32_t since,
                     struct problem *p)
 {
-    const uint64_t size = client_handle_size(r->handle);
+    return image_read_range(r, offset, client_handle_size(r->handle), only_changed, since, p) < 0
+               ? -1
+               : image_ring_drain(r, p);
+}
+
+int image_read_range(struct image_ring *r, uint64_t offset, uint64_t end, bool only_changed,
+                     uint32_t since, struct problem *p)
+{
     struct client_op op;
     int result = 0;
 
-    for (uint64_t at = offset; at < size && result == 0; at += op.len) {
-        result = ask(r->io, r->handle, at, size - at, since, &op, p);
+    for (uint64_t at = offset; at < end && result == 0; at += op.len) {
+        result = ask(r->io, r->handle, r->file, at, end - at, since, &op, p);
         if (result == 0)
             result = read_range(r, &op, only_changed, p);
         free(op.buf);
     }
-    return result == 0 ? image_ring_drain(r, p) : -1;
+    return result;
 }
 
 static bool range_has_changed(const struct client_op *extents)
@@ -92,7 +100,7 @@ int image_has_changed(struct image_io *io, struct client_handle *h, uint32_t sin
 
     *out = false;
     for (uint64_t at = 0; at < size && result == 0 && !*out; at += op.len) {
-        result = ask(io, h, at, size - at, since, &op, p);
+        result = ask(io, h, 0, at, size - at, since, &op, p);
         *out = result == 0 && range_has_changed(&op);
         free(op.buf);
     }

@@ -23,7 +23,7 @@ struct job {
     const struct cli *cli;
     const char *name;
     struct meta_command wanted; /* META_CONVERT_BEGIN */
-    bool cancels, is_under_way;
+    bool cancels, flattens, is_under_way;
     struct map_pool from, to; /* `to` only if it is under way */
     json_t *images;           /* as the API listed them when we began */
     uint32_t moved, left;
@@ -66,6 +66,7 @@ static int take_options(struct job *j, struct problem *p)
     uint64_t count = 0;
 
     j->cancels = cli_value(j->cli, "--cancel") != NULL;
+    j->flattens = j->cancels || cli_value(j->cli, "--flatten") != NULL;
     if ((code != NULL) + (replicas != NULL) + j->cancels != 1)
         return problem_set(p, PROBLEM_USAGE, "nothing_to_set",
                            "say one of --ec K+M, --replicas N and --cancel");
@@ -136,27 +137,26 @@ static const struct map_image *shares_with(const struct map *m, const struct map
     return NULL;
 }
 
-static int check_image(const struct map *m, const struct map_image *i, struct problem *p)
+static int check_image(const struct job *j, const struct map_image *i, struct problem *p)
 {
-    const struct map_volume *v = map_volume(m, i->volume);
+    const struct map *m = convert_map(&j->k);
     const struct map_trashed *t = map_trashed(m, i->id);
-    const struct map_image *original = shares_with(m, i);
+    const struct map_image *original = j->flattens ? NULL : shares_with(m, i);
+    char name[CONVERT_NAME_MAX], other[CONVERT_NAME_MAX];
 
-    if (v != NULL) {
-        problem_set(p, PROBLEM_SAFETY, "has_volumes", "the pool has the volume %s", v->name);
-        problem_why(p, "only images can be converted, not files or buckets");
-        problem_action(p, "make another pool with skerry pool create, and copy the data there");
-    } else if (t != NULL) {
+    if (t != NULL) {
         problem_set(p, PROBLEM_SAFETY, "has_trash", "the pool has %s in the trash", t->name);
         problem_why(p, "what is in the trash is not converted, and would be lost");
         problem_action(p,
                        "skerry trash restore %" PRIu64 ", or skerry trash purge %" PRIu64 " --yes",
                        i->id, i->id);
     } else if (original != NULL) {
-        problem_set(p, PROBLEM_SAFETY, "has_clones", "%s is a clone that shares data with %s",
-                    i->name, original->name);
+        convert_name(m, i, name);
+        convert_name(m, original, other);
+        problem_set(p, PROBLEM_SAFETY, "has_clones", "%s is a clone that shares data with %s", name,
+                    other);
         problem_why(p, "a converted image shares nothing, so clones take more room afterwards");
-        problem_action(p, "skerry image flatten %s, and wait until that is done", i->name);
+        problem_action(p, "add --flatten if there is room for that");
     } else {
         return 0;
     }
@@ -168,7 +168,7 @@ static int check_images(const struct job *j, struct problem *p)
     const struct map *m = convert_map(&j->k);
 
     for (uint32_t i = 0; i < m->images_count; i++) {
-        if (m->images[i].pool == j->from.id && check_image(m, &m->images[i], p) < 0)
+        if (m->images[i].pool == j->from.id && check_image(j, &m->images[i], p) < 0)
             return -1;
     }
     for (uint32_t n = 0; n < m->snapshots_count && !j->is_under_way; n++) {
@@ -176,8 +176,9 @@ static int check_images(const struct job *j, struct problem *p)
         const struct map_image *i = map_image(m, t->image);
         if (i == NULL || i->pool != j->from.id || !convert_owns_snapshot(t))
             continue;
-        problem_set(p, PROBLEM_SAFETY, "reserved_name", "there is a snapshot %s@%s", i->name,
-                    t->name);
+        char name[CONVERT_NAME_MAX];
+        convert_name(m, i, name);
+        problem_set(p, PROBLEM_SAFETY, "reserved_name", "there is a snapshot %s@%s", name, t->name);
         problem_why(p, "a conversion names its own snapshots so, and deletes them");
         problem_action(p, "delete it first");
         return -1;
@@ -188,7 +189,7 @@ static int check_images(const struct job *j, struct problem *p)
 /* ---- Room ---- */
 
 /* With its snapshots, without copies. 0: not known. */
-static uint64_t used_by(const struct job *j, const char *image)
+static uint64_t bytes_of(const struct job *j, const char *image, const char *key)
 {
     const json_t *row;
     size_t n;
@@ -196,18 +197,40 @@ static uint64_t used_by(const struct job *j, const char *image)
     json_array_foreach(j->images, n, row)
     {
         if (strcmp(cli_text_of(row, "name"), image) == 0)
-            return (uint64_t)cli_number_of(row, NULL, "used_bytes");
+            return (uint64_t)cli_number_of(row, NULL, key);
     }
     return 0;
 }
 
 struct plan {
-    uint32_t images, in_use;
+    uint32_t images, volumes, in_use;
     uint64_t data;  /* of all images */
     uint64_t twice; /* … that has to be in the new pool beside what the old one takes now */
 };
 
-/* An image frees its room when it has moved; those that are in use do not. */
+/* Of all its volumes together: what the pool has beside its images. */
+static int used_by_volumes(const struct job *j, uint64_t *out, struct problem *p)
+{
+    char path[600];
+    const json_t *row;
+    json_t *pool;
+    size_t n;
+
+    api_path(path, sizeof(path), "pools", j->from.name);
+    if (cli_api(j->cli, "GET", path, NULL, &pool, p) < 0)
+        return -1;
+    long bytes = cli_number_of(pool, NULL, "stored_bytes");
+    json_decref(pool);
+    json_array_foreach(j->images, n, row)
+    {
+        if (strcmp(cli_text_of(row, "pool"), j->from.name) == 0)
+            bytes -= cli_number_of(row, NULL, "own_bytes");
+    }
+    *out = bytes > 0 ? (uint64_t)bytes : 0;
+    return 0;
+}
+
+/* An image frees its room when it has moved; those that are in use do not, and clones not what they share. */
 static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
 {
     const struct map *m = convert_map(&j->k);
@@ -215,25 +238,30 @@ static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
     const double after =
         (double)j->wanted.replicas / (j->wanted.data_shards ? j->wanted.data_shards : 1);
     char why[PROBLEM_TEXT_MAX];
-    uint64_t largest = 0;
+    uint64_t largest = 0, of_volumes = 0;
     json_t *clients;
 
     if (cli_clients_of(j->cli, NULL, &clients, p) < 0)
         return -1;
     for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
-        if (i->pool != j->from.id)
+        plan->volumes += i->pool == j->from.id && i->volume != 0;
+        if (i->pool != j->from.id || i->volume != 0)
             continue;
-        const uint64_t used = used_by(j, i->name);
+        const uint64_t used = bytes_of(j, i->name, "used_bytes");
+        const uint64_t own = bytes_of(j, i->name, "own_bytes");
         const bool is_in_use = convert_is_in_use(m, i, clients, why);
         plan->images++;
         plan->in_use += is_in_use;
         plan->data += used;
-        plan->twice += is_in_use ? used : 0;
+        plan->twice += is_in_use ? used : i->root != i->id && own < used ? used - own : 0;
         largest = !is_in_use && used > largest ? used : largest;
     }
     json_decref(clients);
-    plan->twice += largest;
-    if (after > before)
+    if (plan->volumes > 0 && used_by_volumes(j, &of_volumes, p) < 0)
+        return -1;
+    plan->data += of_volumes;
+    plan->twice += largest > of_volumes ? largest : of_volumes;
+    if (after > before && plan->data > plan->twice)
         plan->twice += (uint64_t)((double)(plan->data - plan->twice) * (1 - before / after));
     return 0;
 }
@@ -307,7 +335,7 @@ static int check_room(const struct job *j, const struct plan *plan, char need[32
 /* What the last image has left may not be free yet. */
 static int await_room(struct job *j, const char *image, struct problem *p)
 {
-    const long need = (long)used_by(j, image);
+    const long need = (long)bytes_of(j, image, "used_bytes");
     char path[600];
     json_t *pool;
 
@@ -324,8 +352,7 @@ static int await_room(struct job *j, const char *image, struct problem *p)
         if (image_io_rest(&j->k.io, ROOM_WAIT_MS, p) < 0)
             return -1;
     }
-    problem_set(p, PROBLEM_FAILED, "no_room", "pool %s has no room for image %s", j->to.name,
-                image);
+    problem_set(p, PROBLEM_FAILED, "no_room", "pool %s has no room for %s", j->to.name, image);
     problem_action(p, "see skerry df; make room, and say the same command again");
     return -1;
 }
@@ -347,14 +374,16 @@ static int begin(struct job *j, struct problem *p)
     size_to_str(plan.data, data, sizeof(data));
     form_of(j->from.data_shards, j->from.replicas, before);
     form_of(j->wanted.data_shards, j->wanted.replicas, after);
-    say(j, "Pool %s goes from %s to %s. Images: %u, with %s of data.\n", j->name, before + 2,
-        after + 2, plan.images, data);
+    say(j, "Pool %s goes from %s to %s. Images: %u, volumes: %u, with %s of data.\n", j->name,
+        before + 2, after + 2, plan.images, plan.volumes, data);
     say(j, "They move to pool %s" CONVERT_POOL_SUFFIX " one by one, which then takes the name.\n",
         j->name);
     say(j, "That needs up to %s more on the disks.\n", need);
     if (plan.in_use > 0)
         say(j, "In use: %u. These are copied now, and move once their clients have stopped.\n",
             plan.in_use);
+    if (plan.volumes > 0)
+        say(j, "Volumes stay in use. Their clients wait for a moment when each one moves.\n");
     if (j->wanted.replicas == 1)
         say(j, "With one copy, a disk that dies takes its part of the data with it.\n");
     if (cli_value(j->cli, "--dry-run") != NULL)
@@ -368,27 +397,28 @@ static int begin(struct job *j, struct problem *p)
     return -1;
 }
 
-/* The one after `last`; NULL: there is none. */
-static const struct map_image *next_image(const struct job *j, uint64_t last)
+/* The one after `last`, of the clones or of the others; NULL: there is none. */
+static const struct map_image *next_image(const struct job *j, bool is_clone, uint64_t last)
 {
     const struct map *m = convert_map(&j->k);
 
     for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
-        if (i->id > last && i->pool == j->from.id && map_image_is_device(i))
+        if (i->id > last && i->pool == j->from.id && convert_moves(i) &&
+            (i->root != i->id) == is_clone)
             return i;
     }
     return NULL;
 }
 
-static int move_images(struct job *j, struct problem *p)
+static int move_images(struct job *j, bool are_clones, struct problem *p)
 {
-    char name[META_NAME_MAX];
+    char name[CONVERT_NAME_MAX];
     uint64_t id = 0;
 
-    for (const struct map_image *i; (i = next_image(j, id)) != NULL;) {
+    for (const struct map_image *i; (i = next_image(j, are_clones, id)) != NULL;) {
         const struct map_note *note = map_note(convert_map(&j->k), i->id);
         id = i->id;
-        str_copy(name, sizeof(name), i->name);
+        convert_name(convert_map(&j->k), i, name);
         if ((note == NULL || note->copy == 0) && await_room(j, name, p) < 0)
             return -1;
         say(j, "Copying %s.\n", name);
@@ -414,10 +444,11 @@ static int end(struct job *j, bool gives_up, struct problem *p)
     return image_io_command(&j->k.io, &command, p) < 0 ? -1 : find_pools(j, p);
 }
 
+/* An image cannot go while a clone needs it. */
 static int go_on(struct job *j, struct problem *p)
 {
     if (convert_thaw_all(&j->k, j->from.id, p) < 0 || check_images(j, p) < 0 ||
-        move_images(j, p) < 0)
+        move_images(j, true, p) < 0 || move_images(j, false, p) < 0)
         return -1;
     if (j->left == 0)
         return check_images(j, p) < 0 ? -1 : end(j, false, p);
@@ -459,6 +490,7 @@ static int run(struct job *j, struct problem *p)
         return -1;
     image_ring_open(&j->k.from, &j->k.io, NULL);
     image_ring_open(&j->k.to, &j->k.io, NULL);
+    image_ring_open(&j->k.pages, &j->k.io, NULL);
     const bool is_dry = cli_value(j->cli, "--dry-run") != NULL;
     if (j->cancels)
         return is_dry ? 0 : cancel(j, p);
@@ -482,6 +514,7 @@ int cli_pool_convert(struct cli *c, struct problem *p)
     image_io_close(&j.k.io);
     image_ring_close(&j.k.from);
     image_ring_close(&j.k.to);
+    image_ring_close(&j.k.pages);
     json_decref(j.images);
     if (result < 0 && j.is_under_way && p->action[0] == '\0')
         problem_action(p, "say the same command again: it goes on where it stopped");

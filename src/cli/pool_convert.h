@@ -2,7 +2,7 @@
  * pool convert. The rules, and all that is remembered, are the state's (meta/apply_convert.c).
  *
  *   pool_convert.c        the command: what it refuses, what it says, and which image is next
- *   pool_convert_image.c  one image: its copy is filled, and takes its place
+ *   pool_convert_image.c  one image or volume: its copy is filled, and takes its place
  */
 
 #ifndef CLI_POOL_CONVERT_H
@@ -12,8 +12,10 @@
 
 struct convert {
     struct image_io io;
-    struct image_ring from, to;
-    uint64_t image;       /* that is being moved */
+    struct image_ring from, to, pages;
+    uint64_t image; /* that is being moved */
+    bool is_volume;
+    uint32_t object_size; /* of its pool */
     uint64_t ticket;      /* of its copy (meta/convert.h) */
     uint32_t since;       /* the snapshot that the copy has; 0: none */
     uint32_t moment;      /* … and the one that it gets; 0: the image itself */
@@ -26,6 +28,10 @@ static inline const struct map *convert_map(const struct convert *k)
 {
     return client_map(k->io.way.net.client);
 }
+
+/* As commands name it: IMAGE, or volume:NAME. */
+enum { CONVERT_NAME_MAX = sizeof(MAP_VOLUME_PREFIX) + META_NAME_MAX };
+void convert_name(const struct map *m, const struct map_image *i, char dst[CONVERT_NAME_MAX]);
 
 /* True: `why` says who has the image, or a snapshot of it, open. clients: cli_clients_of() all. */
 bool convert_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,

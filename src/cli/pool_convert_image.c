@@ -5,7 +5,11 @@
 #include <stdio.h>
 
 #include "base/text.h"
+#include "cli/volume_read.h"
 #include "meta/convert.h"
+
+/* A volume is copied again while that takes longer than its clients are to wait. */
+enum { ROUND_MS = 1000, ROUNDS_MAX = 8 };
 
 /* Bytes that are read and written between two notes of how far a copy is: an eighth of all so far. */
 static const uint64_t note_bytes_min = 16ull << 20, note_bytes_max = 2ull << 30;
@@ -22,6 +26,14 @@ static int tell(struct convert *k, struct meta_command command, struct problem *
     command.image = k->image;
     command.life = k->ticket;
     return image_io_command(&k->io, &command, p);
+}
+
+void convert_name(const struct map *m, const struct map_image *i, char dst[CONVERT_NAME_MAX])
+{
+    const struct map_volume *v = map_volume(m, i->volume);
+
+    snprintf(dst, CONVERT_NAME_MAX, "%s%s", v != NULL ? MAP_VOLUME_PREFIX : "",
+             v != NULL ? v->name : i->name);
 }
 
 /* ---- Who uses it ---- */
@@ -71,8 +83,11 @@ static int on_read(void *arg, struct image_piece *piece, struct problem *p)
 {
     struct convert *k = arg;
     const uint64_t moved = k->io.moved - k->noted_moved;
+    const uint64_t end = piece->op.offset + piece->op.len;
     const struct meta_command so_far = {
-        .kind = META_CONVERT_COPIED, .size = piece->op.offset + piece->op.len, .lasts = true};
+        .kind = META_CONVERT_COPIED,
+        .size = k->is_volume ? (piece->op.file << META_FILE_SHIFT) + end / k->object_size : end,
+        .lasts = true};
 
     if (image_copy_piece(&k->to, piece, k->since == 0, p) < 0)
         return -1;
@@ -102,20 +117,16 @@ static int open_moment(struct convert *k, uint64_t *done, struct problem *p)
     const struct map *m = convert_map(k);
     const struct map_image *i = map_image(m, k->image), *copy = map_image(m, k->ticket >> 32);
     const struct map_note *note = map_note(m, k->ticket >> 32);
-    char name[2 * META_NAME_MAX];
 
     k->since = note != NULL ? note->copy_since : 0;
     k->moment = note != NULL ? note->copy_moment : 0;
     *done = note != NULL ? note->copy_done : 0;
-    const struct map_snapshot *t = map_snapshot(m, k->moment);
     if (i == NULL || copy == NULL || convert_ticket(copy->id, copy->epoch) != k->ticket ||
-        (k->moment != 0 && t == NULL))
+        client_moment_open(client, i->id, k->moment, &k->from.handle) != 0 ||
+        client_moment_open(client, copy->id, 0, &k->to.handle) != 0)
         return changed(p);
-    snprintf(name, sizeof(name), "%s%s%s", i->name, t != NULL ? "@" : "", t != NULL ? t->name : "");
-    /* A copy has no name to ask for, and no tail. */
-    if (client_image_open(client, name, &k->from.handle) != 0 ||
-        client_tail_open(client, copy->id, &k->to.handle) != 0)
-        return changed(p);
+    k->from.file = k->to.file = 0;
+    k->object_size = map_pool(m, i->pool)->object_size;
     k->size = k->io.total = client_handle_size(k->from.handle);
     return 0;
 }
@@ -131,6 +142,18 @@ static int clear_tail(struct convert *k, struct problem *p)
     return piece != NULL || end <= k->size ? 0 : -1;
 }
 
+static int copy_from(struct convert *k, uint64_t done, struct problem *p)
+{
+    const struct volume_moment moment = {k->image, k->moment, k->since};
+
+    if (done > 0 && !k->io.cli->json)
+        printf("  going on at %s %" PRIu64 "\n", k->is_volume ? "file" : "byte",
+               k->is_volume ? done >> META_FILE_SHIFT : done);
+    const int result = k->is_volume ? volume_read_from(&k->from, &k->pages, &moment, done, p)
+                                    : image_read_from(&k->from, done, true, k->since, p);
+    return result < 0 || clear_tail(k, p) < 0 ? -1 : image_ring_drain(&k->to, p);
+}
+
 /* The snapshot that is next. If there is none, k->moment is 0: then the image, if it is frozen. */
 static int copy_moment(struct convert *k, bool is_frozen, struct problem *p)
 {
@@ -138,10 +161,7 @@ static int copy_moment(struct convert *k, bool is_frozen, struct problem *p)
 
     if (aim(k, p) < 0 || open_moment(k, &done, p) < 0)
         return -1;
-    if (done > 0 && !k->io.cli->json)
-        printf("  going on at byte %" PRIu64 "\n", done);
-    if ((k->moment != 0 || is_frozen) && (image_read_from(&k->from, done, true, k->since, p) < 0 ||
-                                          clear_tail(k, p) < 0 || image_ring_drain(&k->to, p) < 0))
+    if ((k->moment != 0 || is_frozen) && copy_from(k, done, p) < 0)
         return -1;
     client_handle_close(k->from.handle);
     client_handle_close(k->to.handle);
@@ -170,7 +190,7 @@ int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p)
         const struct map_note *note = &convert_map(k)->notes[n];
         const struct map_image *i = note->frozen != 0 ? map_image(convert_map(k), note->id) : NULL;
         k->image = note->id;
-        if (i != NULL && i->pool == pool && map_image_is_device(i) && thaw(k, p) < 0)
+        if (i != NULL && i->pool == pool && convert_moves(i) && thaw(k, p) < 0)
             return -1;
     }
     return 0;
@@ -179,7 +199,7 @@ int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p)
 /* Clients go on meanwhile. */
 static int copy_in_use(struct convert *k, struct problem *p)
 {
-    char name[META_NAME_MAX], snapshot[META_NAME_MAX];
+    char name[CONVERT_NAME_MAX], snapshot[META_NAME_MAX];
 
     if (thaw(k, p) < 0 || image_io_look(&k->io, p) < 0)
         return -1;
@@ -187,9 +207,25 @@ static int copy_in_use(struct convert *k, struct problem *p)
     const struct map_image *i = map_image(m, k->image);
     if (i == NULL)
         return changed(p);
-    str_copy(name, sizeof(name), i->name);
+    convert_name(m, i, name);
+    k->is_volume = i->volume != 0;
     snprintf(snapshot, sizeof(snapshot), CONVERT_SNAPSHOT_PREFIX "%" PRIu64, m->image_last);
     return image_new_snapshot(k->io.cli, name, snapshot, p) < 0 ? -1 : copy_moments(k, false, p);
+}
+
+static int catch_up(struct convert *k, struct problem *p)
+{
+    for (uint32_t round = 0; round < ROUNDS_MAX; round++) {
+        const uint64_t begun_ns = loop_now(k->io.loop);
+        if (copy_in_use(k, p) < 0)
+            return -1;
+        if (!k->is_volume || loop_now(k->io.loop) - begun_ns < ROUND_MS * NS_PER_MS)
+            break;
+    }
+    if (k->is_volume) /* it has no size */
+        k->io.total = k->io.moved / 2;
+    image_io_progress_end(&k->io);
+    return 0;
 }
 
 /* A command was refused. 1: only for now, because somebody else does something with the image. */
@@ -236,6 +272,17 @@ static int switch_frozen(struct convert *k, uint32_t epoch, struct problem *p)
     return tell(k, command, p) < 0 ? leave_or_fail(k, p) : 0;
 }
 
+/* V5. */
+static bool was_thawed(struct convert *k)
+{
+    struct problem interrupted;
+
+    if (!k->is_volume || image_io_look(&k->io, &interrupted) < 0)
+        return false;
+    const struct map_image *i = map_image(convert_map(k), k->image);
+    return i != NULL && !map_image_is_held(i);
+}
+
 int convert_image(struct convert *k, uint64_t image, struct problem *p)
 {
     struct problem not_thawed;
@@ -243,13 +290,18 @@ int convert_image(struct convert *k, uint64_t image, struct problem *p)
     k->image = image;
     k->from.retire = on_read;
     k->from.arg = k;
-    if (copy_in_use(k, p) < 0)
+    if (catch_up(k, p) < 0)
         return -1;
-    image_io_progress_end(&k->io);
     int result = freeze_if_unused(k, p);
     if (result != 0)
         return result;
     result = switch_frozen(k, (uint32_t)k->io.call.result.id, p);
+    if (result != 0 && was_thawed(k)) {
+        problem_set(p, PROBLEM_TIMED_OUT, "timed_out",
+                    "the volume did not move within %d s, and its clients go on", CONVERT_HOLD_S);
+        problem_action(p, "say the same command again when less is written to it");
+        return -1;
+    }
     if (result != 0 && thaw(k, &not_thawed) < 0 && k->io.call.result.code != -ENOENT) {
         *p = result > 0 ? not_thawed : *p;
         problem_why(p, "the image may be read-only until the conversion goes on, or is given up");

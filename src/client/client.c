@@ -464,18 +464,29 @@ static const struct map_image *image_before(const struct map *map, const char *n
     return map_image_by_name(map, image);
 }
 
+int client_moment_open(struct client *c, uint64_t image, uint32_t snapshot,
+                       struct client_handle **out)
+{
+    const struct map_snapshot *t = map_snapshot(c->map, snapshot);
+
+    if (snapshot != 0 && (t == NULL || t->image != image))
+        return -ENOENT;
+    const int result = client_image_open_row(c, map_image(c->map, image), out);
+    if (result == 0 && t != NULL) {
+        (*out)->snapshot = t->id;
+        (*out)->size = t->size;
+    }
+    return result;
+}
+
 static int client_snapshot_open(struct client *c, const char *name, const char *at,
                                 struct client_handle **out)
 {
     const struct map_image *row = image_before(c->map, name, at);
     const struct map_snapshot *t =
         row != NULL ? map_snapshot_by_name(c->map, row->id, at + 1) : NULL;
-    int result = t != NULL ? client_image_open_row(c, row, out) : -ENOENT;
-    if (result == 0) {
-        (*out)->snapshot = t->id;
-        (*out)->size = t->size;
-    }
-    return result;
+
+    return t != NULL ? client_moment_open(c, row->id, t->id, out) : -ENOENT;
 }
 
 int client_image_open(struct client *c, const char *name, struct client_handle **out)

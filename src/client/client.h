@@ -88,6 +88,9 @@ bool client_claim_start(struct client *c, struct client_claim *claim, uint64_t d
 /* "IMAGE", or "IMAGE@SNAPSHOT", which can only be read. -ENOENT if the newest map has none; -EAGAIN
  * while there is no map yet. A handle stays valid when the image is deleted. */
 int client_image_open(struct client *c, const char *name, struct client_handle **out);
+/* Any image, also a volume's, by its number; as in that snapshot of it, unless that is 0. */
+int client_moment_open(struct client *c, uint64_t image, uint32_t snapshot,
+                       struct client_handle **out);
 /* What an image had behind its end before it was cut: to delete that (volume/cut.c). */
 int client_tail_open(struct client *c, uint64_t image, struct client_handle **out);
 /* The image of this volume: for ops with file numbers. */
@@ -260,7 +263,14 @@ bool client_cache_settle(struct client_handle *h, struct task *task);
 /* False: what was answered is durable, and a flush has nothing to tell. */
 bool client_cache_is_there(const struct client_handle *h);
 
-enum client_op_kind { CLIENT_READ = 1, CLIENT_WRITE, CLIENT_ZERO, CLIENT_FLUSH, CLIENT_EXTENTS };
+enum client_op_kind {
+    CLIENT_READ = 1,
+    CLIENT_WRITE,
+    CLIENT_ZERO,
+    CLIENT_FLUSH,
+    CLIENT_EXTENTS,
+    CLIENT_OBJECTS
+};
 
 struct client_op {
     enum client_op_kind kind;
@@ -268,7 +278,7 @@ struct client_op {
     uint64_t file;   /* of a volume; 0: its database, and block devices */
     uint64_t offset; /* any bytes */
     uint64_t len;
-    uint32_t since; /* EXTENTS: a snapshot (client_snapshot_find); 0: there was nothing */
+    uint32_t since; /* EXTENTS, OBJECTS: a snapshot (client_snapshot_find); 0: there was nothing */
     bool reserve;   /* WRITE, ZERO: may take the room that is kept back, since it frees some */
     bool is_trim;   /* ZERO: only to free room. What is read there until it is written again may be
                      zeros, or what was there */
@@ -323,6 +333,21 @@ struct client_extent {
 size_t client_extents_size(const struct client_handle *h, uint64_t offset, uint64_t len);
 /* The run that begins at `offset`, in the range of the op; its neighbours differ from it. */
 struct client_extent client_extents_next(const struct client_op *op, uint64_t offset);
+
+/*
+ * CLIENT_OBJECTS: which objects are worth asking about with CLIENT_EXTENTS? The op's range lies in one
+ * object, and only names its PG. Its buffer is a page of that PG's answer.
+ *
+ * All pages together name each object of the PG that has changed `since`, and perhaps others. That is sure
+ * if nobody writes to what the handle shows, no layer of it folds, and the PG is not split meanwhile.
+ */
+enum { CLIENT_OBJECTS_MAX = 4096 };
+
+struct client_objects {
+    uint64_t numbers[CLIENT_OBJECTS_MAX]; /* file << META_FILE_SHIFT | index */
+    uint32_t count;
+    uint64_t cursor; /* 0 for the first page. The op leaves that of the next; 0: there is none */
+};
 
 /* "SNAPSHOT" of the handle's image, or "IMAGE@SNAPSHOT". -ENOENT if the newest map has none. */
 int client_snapshot_find(const struct client_handle *h, const char *name, uint32_t *out);

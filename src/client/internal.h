@@ -317,6 +317,10 @@ void client_holes_forget(struct client *c, const struct client_handle *handle);
 void client_holes_see_map(struct client *c);
 void client_holes_free(struct client *c);
 
+/* objects.c */
+void client_objects_ask(struct client_part *p); /* fills in the call */
+int client_objects_take(struct client_part *p);
+
 /* extents.c */
 void client_extents_begin(struct client *c, struct client_op *op);
 /* The next part; op.cut is at the end with the last one. */

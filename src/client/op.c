@@ -287,7 +287,7 @@ void client_op_start(struct client *c, struct client_op *op)
     struct client_handle *h = op->handle;
 
     check(op->done != NULL && h != NULL && h->client == c);
-    check(op->kind >= CLIENT_READ && op->kind <= CLIENT_EXTENTS);
+    check(op->kind >= CLIENT_READ && op->kind <= CLIENT_OBJECTS);
     check(op->kind == CLIENT_ZERO || op->kind == CLIENT_FLUSH || op->buf != NULL || op->len == 0);
 
     op->client = c;

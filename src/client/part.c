@@ -240,6 +240,9 @@ static void part_send(struct client_part *p)
     case CLIENT_EXTENTS:
         client_extents_ask(p);
         break;
+    case CLIENT_OBJECTS:
+        client_objects_ask(p);
+        break;
     case CLIENT_FLUSH:
         never("a flush has no parts");
     }
@@ -288,6 +291,8 @@ static int part_judge_answer(struct client_part *p)
     }
     if (status == 0 && p->op->kind == CLIENT_EXTENTS)
         return client_extents_take(p);
+    if (status == 0 && p->op->kind == CLIENT_OBJECTS)
+        return client_objects_take(p);
     if (status == -ENOENT && p->call.reply_revision < c->map->revision &&
         map_image(c->map, p->op->handle->id) != NULL)
         return -EAGAIN;

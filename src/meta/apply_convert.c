@@ -18,6 +18,9 @@
  * V4 FREEZE makes the image read-only in a new epoch, which the tool fences before it reads. SWITCH
  *    is refused unless the image has been so ever since. So the copy has every write that was
  *    answered, and until SWITCH the image itself has.
+ * V5 A volume moves while it is in use. Whoever knows an epoch in which it is frozen neither reads nor
+ *    writes, and all earlier epochs are fenced. So once the copy is the volume, nobody reads the image.
+ *    The leader thaws it if that takes too long (duties.c), and its epochs go on rising.
  */
 
 #include <errno.h>
@@ -44,7 +47,7 @@ static bool pair_find(struct meta_state *s, const struct meta_command *c, struct
     struct map_pool from;
 
     memset(x, 0, sizeof(*x));
-    if (!state_image_get(s, c->image, &x->image) || !map_image_is_device(&x->image))
+    if (!state_image_get(s, c->image, &x->image) || !convert_moves(&x->image))
         meta_result_set(r, -ENOENT, "the image was deleted meanwhile");
     else if (!state_pool_get(s, x->image.pool, &from) || from.converts_to == 0)
         meta_result_set(r, -ENOENT, "the pool of %.64s is not being converted", x->image.name);
@@ -184,7 +187,7 @@ static void name_twins(struct meta_state *s, uint64_t copy)
 static bool copy_make(struct meta_state *s, struct pair *x, struct meta_result *r)
 {
     image_drop(s, x->copy.id); /* then there is room for another */
-    memset(&x->copy, 0, sizeof(x->copy));
+    x->copy = (struct map_image){.volume = x->image.volume};
     snprintf(x->copy.name, sizeof(x->copy.name), CONVERT_COPY_PREFIX "%llu",
              (unsigned long long)x->image.id);
     if (!apply_image_make(s, &(struct meta_command){.pool = x->to}, &x->copy, r))
@@ -244,7 +247,7 @@ void apply_convert_copied(struct meta_state *s, const struct meta_command *c, st
     if (r->code != 0)
         return;
     if (c->lasts) {
-        x.copy_note.copy_done = c->size < t.size ? c->size : t.size;
+        x.copy_note.copy_done = c->size < t.size || x.image.volume != 0 ? c->size : t.size;
         state_note_put(s, &x.copy_note);
         return;
     }
@@ -312,11 +315,14 @@ static bool may_switch(struct meta_state *s, const struct meta_command *c, const
     else if (x->copy_note.copy_moment != 0 || x->image.pending != 0 ||
              next_snapshot(s, x->image.id, x->copy_note.copy_since, &t))
         meta_result_set(r, -ESTALE, "a snapshot of it was taken meanwhile");
+    else if (x->image.epoch == UINT32_MAX || x->copy.epoch == UINT32_MAX)
+        meta_result_set(r, -ENOSPC, "the image has had all of its epochs");
     return r->code == 0 && apply_layers_may_go(s, &x->image, LAYERS_FROM_TRASH, r);
 }
 
 void apply_convert_switch(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
+    struct map_volume volume;
     struct pair x;
 
     if (!pair_of_ticket(s, c, &x, r) || !may_switch(s, c, &x, r))
@@ -333,6 +339,11 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
     i.pool = x.copy.pool;
     i.head = x.copy.head;
     i.epoch = x.copy.epoch;
+    if (state_volume_get(s, i.volume, &volume)) {
+        i.epoch = 1 + (x.image.epoch > i.epoch ? x.image.epoch : i.epoch);
+        volume.image = i.id;
+        state_volume_put(s, &volume);
+    }
     state_image_put(s, &i);
     x.note.id = i.id;
     x.note.copy = 0;
@@ -344,19 +355,6 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
 
 /* ---- Pools ---- */
 
-static bool has_volumes(struct meta_state *s, uint32_t pool)
-{
-    uint32_t count;
-    uint64_t *ids = state_images_in(s, pool, &count);
-    struct map_image i;
-    bool has = false;
-
-    for (uint32_t n = 0; n < count && !has; n++)
-        has = state_image_get(s, ids[n], &i) && i.volume != 0;
-    free(ids);
-    return has;
-}
-
 void apply_convert_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     char name[META_NAME_MAX + sizeof(CONVERT_POOL_SUFFIX)];
@@ -367,8 +365,6 @@ void apply_convert_begin(struct meta_state *s, const struct meta_command *c, str
         meta_result_set(r, -ENOENT, "there is no pool with number %u", c->pool);
     else if (from.converts_to != 0 || from.converts_from != 0)
         meta_result_set(r, -EBUSY, "pool %.64s is being converted already", from.name);
-    else if (has_volumes(s, from.id))
-        meta_result_set(r, -EBUSY, "pool %.64s has volumes", from.name);
     if (r->code != 0)
         return;
     snprintf(name, sizeof(name), "%s" CONVERT_POOL_SUFFIX, from.name);

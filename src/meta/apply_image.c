@@ -45,11 +45,6 @@ bool apply_image_make(struct meta_state *s, const struct meta_command *c, struct
 
     if (!image_pool(s, c, &p, r))
         return false;
-    if (i->volume != 0 && (p.converts_to != 0 || p.converts_from != 0)) {
-        meta_result_set(r, -EINVAL, "pool %.64s takes no volume while it is being converted",
-                        p.name);
-        return false;
-    }
     if (!image_has_room(s, r))
         return false;
     i->id = ++s->cluster.image_last;

@@ -332,7 +332,7 @@ static bool image_may_roll_back(struct meta_state *s, const struct map_image *i,
         meta_result_set(r, -EBUSY, "%.64s is read-only", i->name);
     else if (i->epoch == UINT32_MAX)
         meta_result_set(r, -ENOSPC, "the image has had all of its epochs");
-    else if (i->volume != 0 && state_volume_get(s, i->volume, &v) && v.kind == MAP_VOLUME_FILES)
+    else if (state_volume_get(s, i->volume, &v) && v.image == i->id && v.kind == MAP_VOLUME_FILES)
         meta_result_set(r, -EINVAL,
                         "clients may have files of %.64s open that began later: clone the snapshot "
                         "to a new volume instead",

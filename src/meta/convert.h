@@ -18,6 +18,8 @@
 /* Snapshots that a conversion takes for itself: this, and a number. They go with it. */
 #define CONVERT_SNAPSHOT_PREFIX "pool-convert."
 
+enum { CONVERT_HOLD_S = 15 }; /* a volume that is frozen for so long is thawed */
+
 /* map_note.frozen: the image is read-only for its switch, and what it was before. */
 enum { CONVERT_WAS_WRITABLE = 1, CONVERT_WAS_READ_ONLY };
 
@@ -33,6 +35,12 @@ static inline bool convert_owns_snapshot(const struct map_snapshot *t)
 static inline bool convert_is_copy(const struct map_image *i)
 {
     return strncmp(i->name, CONVERT_COPY_PREFIX, strlen(CONVERT_COPY_PREFIX)) == 0;
+}
+
+/* What a conversion moves: block devices, and the data of volumes. */
+static inline bool convert_moves(const struct map_image *i)
+{
+    return map_image_is_device(i) || (i->volume != 0 && !convert_is_copy(i));
 }
 
 /* A copy in one of its epochs. Only the holder of the newest ticket may say what the copy has. */

@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "base/prng.h"
+#include "meta/convert.h"
 #include "meta/doubling.h"
 #include "meta/level.h"
 #include "meta/placement.h"
@@ -1035,12 +1036,16 @@ static void run_members(struct duties *d, uint64_t now, const struct map *map,
 
 /* ---- Snapshots ---- */
 
-/* Attempts have rising numbers. The oldest is watched; those that were there with it count from the same moment. */
+/* Attempts have rising numbers. The oldest is watched; those that were there with it count from the same moment.
+ * Of volumes that a conversion holds, one is watched at a time. */
 static void note_attempts(struct duties *d, uint64_t now, const struct map *map)
 {
     uint32_t oldest = 0, newest = 0;
+    uint64_t held = 0;
 
     for (uint32_t i = 0; i < map->images_count; i++) {
+        if (map_image_is_held(&map->images[i]) && (held == 0 || map->images[i].id == d->held))
+            held = map->images[i].id;
         const uint32_t attempt = map->images[i].pending;
         oldest = attempt != 0 && (oldest == 0 || attempt < oldest) ? attempt : oldest;
         newest = attempt > newest ? attempt : newest;
@@ -1050,6 +1055,9 @@ static void note_attempts(struct duties *d, uint64_t now, const struct map *map)
         d->attempt_ns = now;
     }
     d->attempt = oldest;
+    if (held != d->held)
+        d->held_ns = now;
+    d->held = held;
     d->images_seen = map->images;
     d->images_seen_ns = now;
 }
@@ -1062,6 +1070,8 @@ static void run_attempts(struct duties *d, uint64_t now, const struct map *map,
         note_attempts(d, now, map);
     if (d->attempt != 0 && now - d->attempt_ns > ns_attempt)
         out->late_attempt = d->attempt;
+    if (d->held != 0 && now - d->held_ns > CONVERT_HOLD_S * NS_PER_S)
+        out->late_held = d->held;
 }
 
 /* ---- Feature level ---- */

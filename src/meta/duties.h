@@ -21,7 +21,8 @@
  *   given up    an OSD that is down for SETTING_OSD_OUT_AFTER has its copies made elsewhere. Of
  *               all that the duties remember, this is also in the state: data moves for it
  *   members     1, 3 or 5 voters, up to two standbys (meta/members.h)
- *   snapshots   an attempt at one that takes too long is given up, for nobody may write meanwhile
+ *   snapshots   an attempt at one that takes too long is given up, for nobody may write meanwhile;
+ *               so is the move of a volume to another pool
  *   level       the cluster's feature level rises when every node knows a higher one
  *
  * What else they remember is in memory only. A new leader, and one that was paused, gives everyone a
@@ -109,6 +110,7 @@ struct duties {
     uint32_t attempt;      /* at a snapshot: the oldest that is under way; 0: none */
     uint32_t attempt_last; /* … up to this one, all had begun by attempt_ns */
     uint64_t attempt_ns;
+    uint64_t held, held_ns; /* the image of a volume, and since when; 0: none */
 };
 
 /* A volume gets another owner. */
@@ -129,6 +131,7 @@ struct duties_out {
     uint32_t changes_count;
     struct meta_pg_change changes[DUTIES_CHANGES_MAX];
     uint32_t late_attempt; /* at a snapshot; 0: none */
+    uint64_t late_held;    /* the image of a volume that is to be thawed; 0: none */
     uint32_t settled_pool; /* that has the copies for a higher min_size; 0: none */
     uint32_t split_pool;   /* whose next PG is to be split; 0: none */
     uint32_t split_count;  /* … how many it has */

@@ -185,7 +185,7 @@ struct map_note {
     uint64_t copy;                    /* the image that will take its place; 0: none yet */
     uint8_t frozen;                   /* meta/convert.h; 0: it is not */
     uint32_t copy_since, copy_moment; /* of a copy: the snapshots that it has, and gets */
-    uint64_t copy_done;               /* … up to this byte */
+    uint64_t copy_done;               /* … up to this byte; of a volume, to this object */
 };
 
 /* What was written to an image between two snapshots. Its number is one that no image has. */
@@ -352,7 +352,12 @@ static inline bool map_image_is_device(const struct map_image *i)
 {
     return i->name[0] != '@';
 }
-/* Such ones only. */
+/* A volume's, just before it moves to another pool (apply_convert.c): its owner and gateways wait. */
+static inline bool map_image_is_held(const struct map_image *i)
+{
+    return i->volume != 0 && i->read_only;
+}
+/* Block devices only. */
 const struct map_image *map_image_by_name(const struct map *m, const char *name);
 const struct map_client *map_client(const struct map *m, uint64_t id);
 bool map_client_is_fenced(const struct map *m, uint64_t id);

@@ -135,6 +135,15 @@ static void start_cancel(struct meta *m, uint64_t now)
     duty_start(&m->cancel, now);
 }
 
+static void start_thaw(struct meta *m, uint64_t now)
+{
+    log_warn("meta", "a volume took too long to move, and stays in its pool image=%llu",
+             (unsigned long long)m->duties_out.late_held);
+    m->cancel.call.command = (struct meta_command){
+        .kind = META_CONVERT_FREEZE, .image = m->duties_out.late_held, .lost = true};
+    duty_start(&m->cancel, now);
+}
+
 static void start_level(struct meta *m, uint64_t now)
 {
     log_info("meta", "every node knows feature level %u: the cluster's rises", m->duties_out.level);
@@ -324,6 +333,8 @@ void meta_lead_run(struct meta *m, uint64_t now, uint64_t *next_ns)
         start_split(m, now);
     if (out->late_attempt != 0 && !duty_is_busy(m, &m->cancel, now))
         start_cancel(m, now);
+    if (out->late_held != 0 && !duty_is_busy(m, &m->cancel, now))
+        start_thaw(m, now);
     if (out->level != 0 && !duty_is_busy(m, &m->level, now))
         start_level(m, now);
     if (out->hand_to != 0 && m->step_down_until_ns == 0) {

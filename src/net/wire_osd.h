@@ -48,6 +48,12 @@
  * the data. That has two bitmaps for each object, with a bit for each of its blocks, lowest first:
  * something may be there; it may have changed. What was cleared is known as surely as by a READ.
  *
+ * Body of OSD_OBJECTS (feature level 2): which objects of this PG may have changed?
+ *    0 as of OSD_EXTENTS, of any object of the PG; count and stride are 0
+ *   72 u64 the cursor of the last answer; 0: from the beginning
+ * The answer's body is a u64 cursor, which is 0 at the end, and a u32 crc32c of the data. That has a u64
+ * for each object. Objects may be named twice. One that was in its layer all the while is named.
+ *
  * Body of OSD_ROWS (feature level 2): what one shard has of a range of whole blocks (E17).
  *    0 as of OSD_READ; the primary is asked with the flag WIRE_OSD_LEADS   56 u32 position
  * The answer's body:
@@ -87,6 +93,7 @@ enum {
     WIRE_OSD_EXTENTS = 7,
     WIRE_OSD_USAGE = 8,
     WIRE_OSD_ROWS = 9,
+    WIRE_OSD_OBJECTS = 10,
     WIRE_OSD_CLIENT_LAST = 19
 };
 
@@ -114,7 +121,11 @@ enum {
     WIRE_HOLES_STAY_MS = 50, /* what an answer promises at most */
     WIRE_EXTENTS_SIZE = 72,
     WIRE_EXTENTS_ANSWER = 8,
-    WIRE_USAGE_MAX = 8192, /* layers */
+    WIRE_OBJECTS_CURSOR = WIRE_EXTENTS_SIZE,
+    WIRE_OBJECTS_SIZE = WIRE_OBJECTS_CURSOR + 8,
+    WIRE_OBJECTS_ANSWER = 12,
+    WIRE_OBJECTS_MAX = 4096, /* of one answer */
+    WIRE_USAGE_MAX = 8192,   /* layers */
 };
 
 struct wire_osd_io {

@@ -161,7 +161,8 @@ static json_t *gateway_ops(void *arg)
     static const char *const kinds[] = {[CLIENT_READ] = "read",
                                         [CLIENT_WRITE] = "write",
                                         [CLIENT_ZERO] = "zero",
-                                        [CLIENT_EXTENTS] = "extents"};
+                                        [CLIENT_EXTENTS] = "extents",
+                                        [CLIENT_OBJECTS] = "objects"};
     const struct gateway *g = arg;
     struct client_wait waits[SAY_OPS_MAX];
     uint32_t count = client_waits(g->client.client, waits, SAY_OPS_MAX);

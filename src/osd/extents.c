@@ -130,11 +130,12 @@ static int extents_admit(struct extents *e, const struct rpc_request *req,
                          struct wire_osd_extents *q)
 {
     const struct osd *o = e->pg->osd;
+    const bool lists = req->kind == WIRE_OSD_OBJECTS;
 
-    if (req->body.len != WIRE_EXTENTS_SIZE || req->data_len != 0)
+    if (req->body.len != (lists ? WIRE_OBJECTS_SIZE : WIRE_EXTENTS_SIZE) || req->data_len != 0)
         return -EINVAL;
     wire_osd_extents_get(req->body.base, q);
-    if (q->count == 0 || q->stride == 0 || q->io.client != 0)
+    if ((!lists && (q->count == 0 || q->stride == 0)) || q->io.client != 0)
         return -EINVAL;
     int result = osd_admit_look(e->pg, req, &q->io);
     e->shown = q->io.head;
@@ -178,5 +179,51 @@ void osd_extents_handle(struct osd_pg *pg, struct rpc_request *req)
     req->reply_body = (struct slice){body, sizeof(body)}; /* so short, it is copied */
     req->reply_data = data;
     req->reply_data_len = count * size;
+    rpc_reply(req);
+}
+
+/* ---- Which objects to ask about: a volume has too many that might be there ---- */
+
+/* Those of the layers above the common one. Returns how many; the cursor moves on. */
+static uint32_t objects_list(const struct extents *e, struct store_cursor *cursor, uint8_t *out)
+{
+    struct store_object some[64];
+    uint32_t count = 0, listed;
+
+    do {
+        listed = store_list(e->pg->osd->store, e->pg->id, 0, cursor, some, COUNT_OF(some));
+        for (const struct store_object *o = some; o < some + listed; o++) {
+            if (store_layer_root(o->id.image) == e->image->root && o->id.image > e->common)
+                put_u64(out + 8 * (size_t)count++, o->id.object);
+        }
+    } while (listed > 0 && !cursor->ended && count + COUNT_OF(some) <= WIRE_OBJECTS_MAX);
+    return count;
+}
+
+/* A cursor is an epoch and a place in our store. Another primary has other places, and begins anew. */
+void osd_objects_handle(struct osd_pg *pg, struct rpc_request *req)
+{
+    struct extents e = {.pg = pg};
+    struct wire_osd_extents q;
+    uint8_t body[WIRE_OBJECTS_ANSWER];
+
+    const int result = extents_admit(&e, req, &q);
+    uint8_t *data = result == 0 ? rpc_reply_buffer(req, 8 * WIRE_OBJECTS_MAX) : NULL;
+    if (data == NULL) {
+        rpc_reply_status(req, result != 0 ? result : -EBUSY);
+        return;
+    }
+    extents_find_common(&e);
+    const uint64_t last = get_u64((const uint8_t *)req->body.base + WIRE_OBJECTS_CURSOR);
+    struct store_cursor cursor = {0};
+    if (last >> 32 == pg->view.epoch)
+        cursor = (struct store_cursor){.pg = pg->id, .position = {(uint32_t)last}, .started = true};
+    const uint32_t len = 8 * objects_list(&e, &cursor, data);
+    put_u64(body, cursor.ended ? 0 : (uint64_t)pg->view.epoch << 32 | cursor.position[0]);
+    put_u32(body + 8, crc32c(0, data, len));
+    req->status = 0;
+    req->reply_body = (struct slice){body, sizeof(body)}; /* so short, it is copied */
+    req->reply_data = data;
+    req->reply_data_len = len;
     rpc_reply(req);
 }

@@ -589,6 +589,8 @@ static void osd_handle_client(struct osd *o, struct rpc_request *req)
         osd_write_handle(pg, req);
     else if (req->kind == WIRE_OSD_EXTENTS)
         osd_extents_handle(pg, req);
+    else if (req->kind == WIRE_OSD_OBJECTS)
+        osd_objects_handle(pg, req);
     else
         rpc_reply_status(req, -EOPNOTSUPP);
 }

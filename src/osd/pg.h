@@ -923,6 +923,7 @@ void osd_holes_handle(struct osd *o, struct rpc_request *req);
 
 /* extents.c */
 void osd_extents_handle(struct osd_pg *pg, struct rpc_request *req);
+void osd_objects_handle(struct osd_pg *pg, struct rpc_request *req);
 
 void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
 void osd_query_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);

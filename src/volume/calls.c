@@ -24,6 +24,7 @@ enum {
     CALLS_LOOK_MS = 100, /* so often, whether the map names another owner */
     CALLS_REQUEST_MAX = 16 << 10,
     IO_MAP_AGAIN_MS = 1,
+    IO_HELD_AGAIN_MS = 10,
     IO_MAP_MS = 5000, /* the owner knows of its epoch by a map, and ours is not far behind */
 };
 
@@ -50,7 +51,7 @@ struct handle {
     struct client_handle *image;
 };
 
-/* WAITING, for the map that shows its epoch --> MOVING --> ENDED */
+/* WAITING, for a map that shows its epoch and does not hold the volume --> MOVING --> ENDED */
 enum io_state { IO_WAITING, IO_MOVING, IO_ENDED };
 
 /* What is in volume_io.priv. */
@@ -301,7 +302,8 @@ static void handle_put(struct handle *i)
 }
 
 /* The handle of the newest epoch: one that is older ends with its last op. What was allowed in
- * `epoch` (0: in any) must not be done in a later one; and waits (-EAGAIN) for its map. */
+ * `epoch` (0: in any) must not be done in a later one; and waits (-EAGAIN) for its map.
+ * -EBUSY: the volume moves to another pool just now. */
 static int handle_get(struct volumes *v, uint32_t volume, uint32_t epoch, struct handle **out)
 {
     const struct map *map = client_map(v->config.client);
@@ -312,6 +314,8 @@ static int handle_get(struct volumes *v, uint32_t volume, uint32_t epoch, struct
         return map == NULL ? -EAGAIN : -ENOENT;
     if (epoch != 0 && epoch != now->epoch)
         return epoch < now->epoch ? -EKEYREVOKED : -EAGAIN;
+    if (map_image_is_held(now))
+        return -EBUSY;
     list_for_each (pos, &v->handles) {
         *out = container_of(pos, struct handle, link);
         if ((*out)->volume == volume && (*out)->epoch == now->epoch) {
@@ -339,7 +343,9 @@ static void io_on_op(struct client_op *op)
     struct io *io = container_of(op, struct io, op);
 
     check(io->state == IO_MOVING && io->handle->ops > 0);
-    io->pub->result = op->result;
+    const struct map *map = client_map(io->volumes->config.client);
+    const bool has_moved = op->result == -ENOENT && map_volume(map, io->handle->volume) != NULL;
+    io->pub->result = has_moved ? -EKEYREVOKED : op->result;
     io->state = IO_ENDED;
     loop_wake(io->volumes->loop, &io->task);
 }
@@ -379,6 +385,10 @@ static void io_try(struct io *io)
     io->handle = NULL;
     if (result == -EAGAIN && pub->epoch != 0 && loop_now(l) < io->deadline_ns) {
         loop_timer_start(l, &io->timer, loop_now(l) + IO_MAP_AGAIN_MS * NS_PER_MS);
+        return;
+    }
+    if (result == -EBUSY) {
+        loop_timer_start(l, &io->timer, loop_now(l) + IO_HELD_AGAIN_MS * NS_PER_MS);
         return;
     }
     pub->result = result;

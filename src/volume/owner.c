@@ -509,7 +509,7 @@ static void owned_step_waiting(struct owned *v)
         return;
     }
     const struct map_image *image = map_image(map, map_volume(map, v->volume)->image);
-    if (image == NULL || loop_timer_is_running(&v->timer))
+    if (image == NULL || map_image_is_held(image) || loop_timer_is_running(&v->timer))
         return;
     v->state = OWNED_FENCING;
     owned_start_fence(v, image->id, image->epoch);

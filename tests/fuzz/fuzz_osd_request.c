@@ -368,10 +368,10 @@ static void stop(void)
 /* ---- Well-formed requests ---- */
 
 static const uint16_t kinds[] = {
-    WIRE_OSD_WRITE,  WIRE_OSD_READ,  WIRE_OSD_ZERO,  WIRE_SUB_WRITE,   WIRE_LEASE,
-    WIRE_RELEASE,    WIRE_QUERY,     WIRE_LIST,      WIRE_FETCH,       WIRE_PUSH,
-    WIRE_OSD_FENCE,  WIRE_COMPARE,   WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
-    WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,
+    WIRE_OSD_WRITE,   WIRE_OSD_READ,   WIRE_OSD_ZERO,  WIRE_SUB_WRITE,   WIRE_LEASE,
+    WIRE_RELEASE,     WIRE_QUERY,      WIRE_LIST,      WIRE_FETCH,       WIRE_PUSH,
+    WIRE_OSD_FENCE,   WIRE_COMPARE,    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
+    WIRE_OSD_OBJECTS, WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,
 };
 
 static uint32_t make_client(uint16_t kind, uint8_t *p)
@@ -458,13 +458,13 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
         put_u64(p, IMAGE);
         return 16;
     }
-    if (kind == WIRE_OSD_EXTENTS) {
+    if (kind == WIRE_OSD_EXTENTS || kind == WIRE_OSD_OBJECTS) {
         struct wire_osd_extents q = {.count = 100, .stride = 2};
         make_client(kind, p);
         wire_osd_io_get(p, &q.io);
         q.io.client = q.io.seq = 0;
         wire_osd_extents_put(p, &q);
-        return WIRE_EXTENTS_SIZE;
+        return kind == WIRE_OSD_EXTENTS ? WIRE_EXTENTS_SIZE : WIRE_OBJECTS_SIZE;
     }
     if (kind == WIRE_COMPARE) {
         put_u32(p, 1);

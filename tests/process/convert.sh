@@ -96,13 +96,10 @@ refused 2 'skerry pool set p --replicas 2' "${convert[@]}" --replicas 2
 refused 3 'no pool' "${sk[@]}" pool convert q --ec 2+1
 refused 1 '6 failure domains' "${convert[@]}" --ec 4+2
 quiet image clone big@one child
-refused 6 'skerry image flatten child' "${convert[@]}" --ec 2+1
+refused 6 'add --flatten' "${convert[@]}" --ec 2+1
 quiet image delete child --yes
 refused 6 'child in the trash' "${convert[@]}" --ec 2+1
 quiet trash purge child --yes
-quiet volume create files --pool p
-refused 6 'the volume files' "${convert[@]}" --ec 2+1
-quiet volume delete files --yes
 said >"$dir/said"
 grep -q '127.0.0.0/8' "$dir/said" || fail "rules are not compared"
 refused 0 'needs up to .* MiB' "${convert[@]}" --ec 2+1 --dry-run
@@ -139,7 +136,6 @@ for command in "pool show p" "pool list" jobs; do
 done
 refused 4 'skerry pool convert p --ec 2+1' "${convert[@]}" --replicas 3
 refused 2 'being converted' "${sk[@]}" pool delete p.new
-refused 2 'takes no volume' "${sk[@]}" volume create files --pool p
 
 # It goes on beside a writer, and leaves that image for later. All that was written until then arrives.
 open_big
@@ -160,6 +156,15 @@ refused 8 'have not moved yet: 1' "${convert[@]}" --replicas 3
 close_big
 refused 0 'move back' "${convert[@]}" --cancel
 is_as_before 2+1
+
+# A clone gets all that it shows.
+quiet image clone big@two child
+cp "$dir/big@two.raw" "$dir/child.raw"
+both child "write -P 3 21M 5000"
+said | sed 's/"clone_of": "big@two"/"clone_of": null/' >"$dir/said"
+quiet pool convert p --replicas 3 --flatten
+is_as_before 3
+quiet pool convert p --ec 2+1
 
 # A client comes and goes after the conversion has taken its snapshot.
 stop_half_way --replicas 3

@@ -24,6 +24,7 @@ import time
 CLIENTS = 4
 ANSWER_S = 60
 HOST = os.environ.get("GATEWAY", "127.0.0.1")
+PAUSE_S = float(os.environ.get("PAUSE_SECONDS", 0))  # of each client, between its steps
 MOUNT, NFS = 100005, 100003
 MNT, SETATTR, LOOKUP, READ, WRITE, CREATE, MKDIR, REMOVE, RENAME, READDIR = 1, 2, 3, 6, 7, 8, 9, 12, 14, 16
 MODE_ONLY = struct.pack(">6I", 1, 0o755, 0, 0, 0, 0) + struct.pack(">I", 0)  # sattr3
@@ -205,6 +206,7 @@ class Worker(threading.Thread):
                 self.client.remove(folder, str(i))
             else:
                 self.kept[str(i)] = data
+            time.sleep(PAUSE_S)
 
     def check(self, reader):
         """Through another gateway."""

@@ -22,7 +22,7 @@ import threading
 import time
 
 import s3_sign
-from nfs_load import HOST, stop_early
+from nfs_load import HOST, PAUSE_S, stop_early
 
 CLIENTS = 4
 KEYS = 12  # of each client
@@ -114,6 +114,7 @@ class Worker(threading.Thread):
         try:
             while time.monotonic() < self.end:
                 self.random.choice(steps + [self.upload])()
+                time.sleep(PAUSE_S)
         except Exception as error:  # told by main()
             self.error = error
 

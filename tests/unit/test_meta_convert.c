@@ -145,6 +145,41 @@ static void no_snapshot_is_left_behind(void **arg)
     world_close(&t.w);
 }
 
+/* Its owners compare epochs, and tickets are made of them. */
+static void a_volume_moves_in_a_later_epoch_and_not_after_a_thaw(void **arg)
+{
+    struct map_volume v;
+    struct story t;
+
+    (void)arg;
+    story_open(&t);
+    assert_int_equal(tell(&t, (struct meta_command){.kind = META_VOLUME_CREATE,
+                                                    .name = "v",
+                                                    .volume_kind = MAP_VOLUME_FILES}),
+                     0);
+    t.id = image(&t.w, "@1").id;
+    struct meta_command move = {.kind = META_CONVERT_SWITCH};
+    for (uint32_t tries = 0; tries < 9; tries++) {
+        move.image_epoch = image(&t.w, "@1").epoch;
+        assert_int_equal(tell(&t, (struct meta_command){.kind = META_CONVERT_FREEZE,
+                                                        .image_epoch = move.image_epoch++}),
+                         0);
+        const struct map_image held = image(&t.w, "@1");
+        assert_true(map_image_is_held(&held));
+        aim(&t);
+        if (tries == 8)
+            break;
+        tell(&t, (struct meta_command){.kind = META_CONVERT_FREEZE, .lost = true});
+        assert_int_equal(tell(&t, move), -ESTALE);
+    }
+    assert_int_equal(tell(&t, move), 0);
+    const struct map_image moved = image(&t.w, "@1");
+    assert_true(state_volume_get(t.w.state, 1, &v) && v.image == moved.id);
+    assert_true(moved.pool != 1 && moved.volume == 1 && !map_image_is_held(&moved));
+    assert_true(moved.epoch > move.image_epoch);
+    world_close(&t.w);
+}
+
 static void only_the_last_run_is_believed(void **arg)
 {
     struct story t;
@@ -233,6 +268,7 @@ int main(void)
         cmocka_unit_test(an_image_that_was_writable_for_a_moment_is_not_switched),
         cmocka_unit_test(what_would_be_lost_at_the_end_is_refused),
         cmocka_unit_test(no_snapshot_is_left_behind),
+        cmocka_unit_test(a_volume_moves_in_a_later_epoch_and_not_after_a_thaw),
         cmocka_unit_test(only_the_last_run_is_believed),
         cmocka_unit_test(a_copy_goes_back_when_a_snapshot_that_it_needs_is_deleted),
         cmocka_unit_test(a_conversion_that_is_given_up_leaves_nothing),

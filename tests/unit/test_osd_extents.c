@@ -190,10 +190,49 @@ static void what_is_not_to_be_asked_is_refused(void **state)
     assert_int_equal(ask()->status, -EINVAL);
 }
 
+/* How many objects are named, if only this layer has one; or the status. */
+static int listed(uint32_t layer, uint32_t since, uint64_t cursor)
+{
+    struct request *r = request(WIRE_OSD_OBJECTS, net_endpoint_make(NET_CLIENT, CLIENT), 5);
+
+    world->layer = store_layer(IMAGE, layer);
+    world->object = 77ull << META_FILE_SHIFT;
+    question.since = since;
+    wire_osd_extents_put(r->body, &question);
+    put_u64(r->body + WIRE_OBJECTS_CURSOR, cursor);
+    r->req.body.len = WIRE_OBJECTS_SIZE;
+    osd_handle(world->osd, &r->req);
+    assert_true(r->answered);
+    assert_true(r->req.reply_data_len == 0 || get_u64(r->data) == world->object);
+    return r->status != 0 ? r->status : (int)r->req.reply_data_len / 8;
+}
+
+static void objects_are_listed_that_may_have_changed(void **state)
+{
+    (void)state;
+    begin();
+    assert_int_equal(listed(FIRST, 0, 0), 1);
+    assert_int_equal(listed(FIRST, OF_FIRST, 0), 0);
+    assert_int_equal(listed(HEAD, OF_FIRST, 0), 1);
+    assert_int_equal(listed(SECOND, OF_THIRD, 0), 1); /* the rollback has undone it */
+    world_run(4000);
+    assert_int_equal(listed(FIRST, 0, 0), -EAGAIN); /* without a lease */
+}
+
+static void a_listing_begins_anew_in_another_epoch(void **state)
+{
+    (void)state;
+    begin();
+    assert_int_equal(listed(FIRST, 0, 5ull << 32 | 1), 0);
+    assert_int_equal(listed(FIRST, 0, 4ull << 32 | 1), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(what_layers_above_a_snapshot_have_has_changed),
+        TEST(objects_are_listed_that_may_have_changed),
+        TEST(a_listing_begins_anew_in_another_epoch),
         TEST(what_a_rollback_has_undone_has_changed),
         TEST(since_the_beginning_all_data_is_new),
         TEST(zeros_that_hide_something_have_changed_and_are_no_data),
