@@ -342,6 +342,19 @@ static void an_activation_needs_no_joiner_when_the_members_answer_after_all(void
     answer_proposal();
 }
 
+/* We are all that is left of S. OSD 2 is another disk of our host. */
+static void a_joiner_of_another_host_goes_first(void **state)
+{
+    (void)state;
+    world->nodes[1].location[0] = world->nodes[0].location[0];
+    world->pg.set_count = 1;
+    world->pg.epoch = 6;
+    world_publish();
+    world_run(2000);
+    assert_null(call_to(WIRE_LIST, 2));
+    assert_non_null(call_to(WIRE_LIST, 3));
+}
+
 /* ---- Who has lost something ---- */
 
 /* It knows that everything up to `stable` is; and has this as its newest thing. */
@@ -591,6 +604,7 @@ static void an_activation_does_not_go_on_with_one_host(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(a_joiner_of_another_host_goes_first),
         TEST(an_activation_does_not_go_on_with_one_host),
         TEST(a_list_waits_for_what_is_on_its_way_to_the_device),
         TEST(of_many_dedup_records_the_newest_are_listed),
