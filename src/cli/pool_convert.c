@@ -213,7 +213,7 @@ static int used_by_volumes(const struct job *j, uint64_t *out, struct problem *p
 {
     char path[600];
     const json_t *row;
-    json_t *pool;
+    json_t *pool, *images;
     size_t n;
 
     api_path(path, sizeof(path), "pools", j->from.name);
@@ -221,11 +221,14 @@ static int used_by_volumes(const struct job *j, uint64_t *out, struct problem *p
         return -1;
     long bytes = cli_number_of(pool, NULL, "stored_bytes");
     json_decref(pool);
-    json_array_foreach(j->images, n, row)
+    if (cli_api(j->cli, "GET", "images", NULL, &images, p) < 0)
+        return -1;
+    json_array_foreach(images, n, row)
     {
         if (strcmp(cli_text_of(row, "pool"), j->from.name) == 0)
             bytes -= cli_number_of(row, NULL, "own_bytes");
     }
+    json_decref(images);
     *out = bytes > 0 ? (uint64_t)bytes : 0;
     return 0;
 }
@@ -333,18 +336,19 @@ static int check_room(const struct job *j, const struct plan *plan, char need[32
 }
 
 /* What the last image has left may not be free yet. */
-static int await_room(struct job *j, const char *image, struct problem *p)
+static int await_room(struct job *j, const char *image, bool is_volume, struct problem *p)
 {
-    const long need = (long)bytes_of(j, image, "used_bytes");
+    uint64_t need = bytes_of(j, image, "used_bytes");
     char path[600];
     json_t *pool;
 
     api_path(path, sizeof(path), "pools", j->to.name);
     for (uint32_t waits = 0; waits < ROOM_WAITS; waits++) {
-        if (cli_api(j->cli, "GET", path, NULL, &pool, p) < 0)
+        if ((is_volume && used_by_volumes(j, &need, p) < 0) ||
+            cli_api(j->cli, "GET", path, NULL, &pool, p) < 0)
             return -1;
         const bool fits = !json_is_integer(json_object_get(pool, "free_bytes")) ||
-                          cli_number_of(pool, NULL, "free_bytes") >= need;
+                          cli_number_of(pool, NULL, "free_bytes") >= (long)need;
         waits = cli_number_of(pool, NULL, "freeing_bytes") > 0 ? 0 : waits;
         json_decref(pool);
         if (fits)
@@ -419,7 +423,7 @@ static int move_images(struct job *j, bool are_clones, struct problem *p)
         const struct map_note *note = map_note(convert_map(&j->k), i->id);
         id = i->id;
         convert_name(convert_map(&j->k), i, name);
-        if ((note == NULL || note->copy == 0) && await_room(j, name, p) < 0)
+        if ((note == NULL || note->copy == 0) && await_room(j, name, i->volume != 0, p) < 0)
             return -1;
         say(j, "Copying %s.\n", name);
         const int result = convert_image(&j->k, id, p);

@@ -9,7 +9,7 @@
 #include "meta/convert.h"
 
 /* A volume is copied again while that takes longer than its clients are to wait. */
-enum { ROUND_MS = 1000, ROUNDS_MAX = 8 };
+enum { ROUND_MS = 1000, ROUND_MS_MAX = CONVERT_HOLD_S * 1000 * 2 / 3, ROUNDS_MAX = 8 };
 
 /* Bytes that are read and written between two notes of how far a copy is: an eighth of all so far. */
 static const uint64_t note_bytes_min = 16ull << 20, note_bytes_max = 2ull << 30;
@@ -213,19 +213,26 @@ static int copy_in_use(struct convert *k, struct problem *p)
     return image_new_snapshot(k->io.cli, name, snapshot, p) < 0 ? -1 : copy_moments(k, false, p);
 }
 
+/* 1: the clients of a volume would wait in vain. */
 static int catch_up(struct convert *k, struct problem *p)
 {
-    for (uint32_t round = 0; round < ROUNDS_MAX; round++) {
+    uint64_t took_ms;
+    uint32_t rounds = 0;
+
+    do {
         const uint64_t begun_ns = loop_now(k->io.loop);
         if (copy_in_use(k, p) < 0)
             return -1;
-        if (!k->is_volume || loop_now(k->io.loop) - begun_ns < ROUND_MS * NS_PER_MS)
-            break;
-    }
+        took_ms = (loop_now(k->io.loop) - begun_ns) / NS_PER_MS;
+    } while (k->is_volume && took_ms >= ROUND_MS && ++rounds < ROUNDS_MAX);
     if (k->is_volume) /* it has no size */
         k->io.total = k->io.moved / 2;
     image_io_progress_end(&k->io);
-    return 0;
+    if (!k->is_volume || took_ms < ROUND_MS_MAX)
+        return 0;
+    snprintf(k->why_left, sizeof(k->why_left),
+             "what its clients write meanwhile takes %" PRIu64 " s to copy", took_ms / 1000);
+    return 1;
 }
 
 /* A command was refused. 1: only for now, because somebody else does something with the image. */
@@ -290,15 +297,18 @@ int convert_image(struct convert *k, uint64_t image, struct problem *p)
     k->image = image;
     k->from.retire = on_read;
     k->from.arg = k;
-    if (catch_up(k, p) < 0)
-        return -1;
-    int result = freeze_if_unused(k, p);
+    int result = catch_up(k, p);
+    if (result == 0)
+        result = freeze_if_unused(k, p);
     if (result != 0)
         return result;
     result = switch_frozen(k, (uint32_t)k->io.call.result.id, p);
     if (result != 0 && was_thawed(k)) {
+        if (result < 0)
+            str_copy(k->why_left, sizeof(k->why_left), p->message);
         problem_set(p, PROBLEM_TIMED_OUT, "timed_out",
                     "the volume did not move within %d s, and its clients go on", CONVERT_HOLD_S);
+        problem_why(p, "%s", k->why_left);
         problem_action(p, "say the same command again when less is written to it");
         return -1;
     }
