@@ -784,7 +784,7 @@ void osd_recovery_step(struct osd_pg *pg)
         bool is_worst = osd_recovery_rank(pg) <= o->worst_waiting;
         uint32_t most = is_move || !is_worst ? o->moves_max : o->sessions_max;
         if (member == 0 || o->recovery_is_paused || o->sessions >= most ||
-            loop_now(o->loop) < pg->recovery_retry_ns)
+            loop_now(o->loop) < pg->recovery_retry_ns || (is_move && !osd_pg_is_calm(pg)))
             return;
         recovery_start(pg, member, osd_position_for(pg, member, 0), false);
         r = pg->recovery;

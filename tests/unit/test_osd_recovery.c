@@ -98,6 +98,23 @@ static void what_can_wait_waits_until_few_epochs_came_lately(void **state)
     assert_int_equal(osd_pg_find(world->osd, PG_ID)->pending_add, 3);
 }
 
+/* It would keep one of the few places for moves while its GROW waits, and other PGs would wait, too. */
+static void a_move_begins_only_when_it_may_end(void **state)
+{
+    (void)state;
+    activate();
+    world->pool.replicas = world->pg.set_count = world->pg.target_count = 2;
+    world->pg.target[1] = 3;
+    for (uint32_t epoch = 6; epoch <= 6 + OSD_EPOCHS_CALM; epoch++) {
+        world->pg.epoch = epoch;
+        world_publish();
+    }
+    world_run(1500);
+    assert_int_equal(world->osd->sessions, 0);
+    world_run(9000);
+    assert_non_null(call_to(WIRE_LIST, 3));
+}
+
 /* R9: it must have promised not to lead before this reign is over. */
 static void who_joins_has_granted_a_lease_before(void **state)
 {
@@ -560,6 +577,7 @@ int main(void)
         TEST(a_primary_that_lacks_what_a_row_promises_compares_everything),
         TEST(a_leftover_below_the_row_is_removed),
         TEST(what_can_wait_waits_until_few_epochs_came_lately),
+        TEST(a_move_begins_only_when_it_may_end),
         TEST(who_joins_has_granted_a_lease_before),
         TEST(what_is_written_during_a_recovery_is_copied_too),
         TEST(a_write_to_what_is_copied_goes_to_who_was_a_member_in_another_life),
