@@ -291,11 +291,12 @@ bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *d
         snprintf(form, sizeof(form), "--ec %u+%u", to->data_shards, to->replicas - to->data_shards);
     else if (is_forward)
         snprintf(form, sizeof(form), "--replicas %u", to->replicas);
-    snprintf(
-        dst, dst_size,
-        "data move %sto pool %.100s, %u of %u to go, while this runs: skerry pool convert %s %s",
-        is_forward ? "" : "back ", to->name, moving_of(m, from->id),
-        moving_of(m, from->id) + moving_of(m, to->id), is_forward ? from->name : to->name, form);
+    snprintf(dst, dst_size,
+             "moving %sto pool %.100s, %u of %u to go. If no command does that now: skerry pool "
+             "convert %s %s",
+             is_forward ? "" : "back ", to->name, moving_of(m, from->id),
+             moving_of(m, from->id) + moving_of(m, to->id), is_forward ? from->name : to->name,
+             form);
     return true;
 }
 

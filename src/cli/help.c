@@ -97,16 +97,17 @@ void cli_help_reference(void)
         "Options may stand anywhere on the line. `ls` and `rm` are other words for `list`, and for "
         "`delete` or `remove`.\nEvery command takes these:\n");
     reference_options(cli_globals);
-    printf("\nA size is a number of bytes, or a number with K, M, G, T or P (powers of 1024; lower "
-           "case works too).\n\n"
-           "| exit code | |\n|---|---|\n"
-           "| 0 | done |\n| 1 | failed |\n| 2 | the command line is wrong |\n| 3 | not found |\n"
-           "| 4 | exists already |\n| 5 | not permitted (a wrong token, another user's socket) |\n"
-           "| 6 | refused for safety: it would destroy something, and --yes was not given |\n"
-           "| 7 | no node can be reached, or there is no quorum |\n| 8 | partly done |\n"
-           "| 9 | timed out; it may or may not have been done |\n| 130 | interrupted |\n\n"
-           "With `-o json`, errors are printed on standard output as\n"
-           "`{\"error\": {\"code\", \"message\", \"why\", \"action\"}}`.\n");
+    printf(
+        "\nA size is a number of bytes, or a number with K, M, G, T or P (powers of 1024; lower "
+        "case works too).\n\n"
+        "| exit code | |\n|---|---|\n"
+        "| 0 | done |\n| 1 | failed |\n| 2 | the command line is wrong |\n| 3 | not found |\n"
+        "| 4 | exists already |\n| 5 | not permitted (a wrong token, another user's socket) |\n"
+        "| 6 | refused for safety: something would be lost, and --yes or the like was not given |\n"
+        "| 7 | no node can be reached, or there is no quorum |\n| 8 | partly done |\n"
+        "| 9 | timed out; it may or may not have been done |\n| 130 | interrupted |\n\n"
+        "With `-o json`, errors are printed on standard output as\n"
+        "`{\"error\": {\"code\", \"message\", \"why\", \"action\"}}`.\n");
     for (const struct cli_command *cmd = cli_commands; cmd->noun != NULL; cmd++) {
         char name[80];
         help_name(cmd, name, sizeof(name));

@@ -323,7 +323,8 @@ static int check_room(const struct job *j, const struct plan *plan, char need[32
         problem_set(p, PROBLEM_FAILED, "too_few_hosts",
                     "%u failure domains with a disk that is up are needed, and the pool has %u",
                     j->wanted.replicas, domains);
-        problem_action(p, "add disks on more hosts, or ask for fewer shards or copies");
+        problem_action(p, "start nodes that are down, add disks on more hosts, or ask for fewer "
+                          "shards or copies");
         return -1;
     }
     if (room >= share * j->wanted.replicas)
@@ -373,7 +374,7 @@ static int begin(struct job *j, struct problem *p)
         problem_action(p, "skerry pool set %s --replicas %u", j->name, j->wanted.replicas);
         return -1;
     }
-    if (check_images(j, p) < 0 || make_plan(j, &plan, p) < 0 || check_room(j, &plan, need, p) < 0)
+    if (make_plan(j, &plan, p) < 0 || check_room(j, &plan, need, p) < 0 || check_images(j, p) < 0)
         return -1;
     size_to_str(plan.data, data, sizeof(data));
     form_of(j->from.data_shards, j->from.replicas, before);
@@ -388,8 +389,9 @@ static int begin(struct job *j, struct problem *p)
             plan.in_use);
     if (plan.volumes > 0)
         say(j, "Volumes stay in use. Their clients wait for a moment when each one moves.\n");
-    if (j->wanted.replicas == 1)
-        say(j, "With one copy, a disk that dies takes its part of the data with it.\n");
+    say(j, "Failure domains that may be lost at once: %u now, %u afterwards.\n",
+        j->from.replicas - map_pool_parts(&j->from),
+        j->wanted.replicas - (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1));
     if (cli_value(j->cli, "--dry-run") != NULL)
         return 0;
     j->wanted.pool = j->from.id;
@@ -465,8 +467,10 @@ static int go_on(struct job *j, struct problem *p)
 
 static int cancel(struct job *j, struct problem *p)
 {
-    if (!j->is_under_way)
+    if (!j->is_under_way) {
+        say(j, "No conversion is under way.\n");
         return 0;
+    }
     if (convert_goes_forward(&j->from, &j->to) && end(j, true, p) < 0)
         return -1;
     if (!j->is_under_way)

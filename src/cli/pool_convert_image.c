@@ -213,6 +213,42 @@ static int copy_in_use(struct convert *k, struct problem *p)
     return image_new_snapshot(k->io.cli, name, snapshot, p) < 0 ? -1 : copy_moments(k, false, p);
 }
 
+/* How many members the weakest PG of a pool may lose. */
+static uint32_t spares_of(const struct map *m, const struct map_pool *pool)
+{
+    uint32_t least = pool->replicas;
+
+    for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
+        if (g->id >> 32 == pool->id && g->set_count < least)
+            least = g->set_count;
+    }
+    return least > map_pool_parts(pool) ? least - map_pool_parts(pool) : 0;
+}
+
+static bool is_unsafe_to_move(const struct convert *k)
+{
+    const struct map *m = convert_map(k);
+    const struct map_image *i = map_image(m, k->image);
+    const struct map_pool *from = i != NULL ? map_pool(m, i->pool) : NULL;
+    const struct map_pool *to = from != NULL ? map_pool(m, from->converts_to) : NULL;
+
+    return to != NULL && spares_of(m, to) < to->replicas - map_pool_parts(to) &&
+           spares_of(m, to) < spares_of(m, from);
+}
+
+static int await_safety(struct convert *k, struct problem *p)
+{
+    if (!k->io.cli->json) {
+        printf("  waiting: the new pool lacks copies or shards (see skerry status)\n");
+        fflush(stdout);
+    }
+    while (is_unsafe_to_move(k)) {
+        if (image_io_rest(&k->io, ROUND_MS, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
 /* 1: the clients of a volume would wait in vain. */
 static int catch_up(struct convert *k, struct problem *p)
 {
@@ -220,11 +256,14 @@ static int catch_up(struct convert *k, struct problem *p)
     uint32_t rounds = 0;
 
     do {
+        if (is_unsafe_to_move(k) && await_safety(k, p) < 0)
+            return -1;
         const uint64_t begun_ns = loop_now(k->io.loop);
         if (copy_in_use(k, p) < 0)
             return -1;
         took_ms = (loop_now(k->io.loop) - begun_ns) / NS_PER_MS;
-    } while (k->is_volume && took_ms >= ROUND_MS && ++rounds < ROUNDS_MAX);
+    } while (is_unsafe_to_move(k) ||
+             (k->is_volume && took_ms >= ROUND_MS && ++rounds < ROUNDS_MAX));
     if (k->is_volume) /* it has no size */
         k->io.total = k->io.moved / 2;
     image_io_progress_end(&k->io);

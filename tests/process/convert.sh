@@ -164,7 +164,17 @@ both child "write -P 3 21M 5000"
 said | sed 's/"clone_of": "big@two"/"clone_of": null/' >"$dir/said"
 quiet pool convert p --replicas 3 --flatten
 is_as_before 3
-quiet pool convert p --ec 2+1
+
+# With a node dead, three copies have one to spare, and 2+1 has none: the images stay until the node is back.
+stop_half_way --ec 2+1
+node_kill 2
+kill -CONT "$tool"
+until_true 60 grep -q 'waiting: the new pool lacks' "$dir/convert.out" || fail "it does not wait for the node"
+[ "$(cli -o json image show big | jq -r .pool)" = p ] || fail "an image has moved to a pool without parity"
+node_restart 2
+wait "$tool" || fail "the conversion ended with $? when the node was back"
+until_true 60 is_whole 0 || fail "the cluster does not become whole"
+is_as_before 2+1
 
 # A client comes and goes after the conversion has taken its snapshot.
 stop_half_way --replicas 3
