@@ -372,6 +372,7 @@ void node_rdma_close(struct node *n); /* all nets are destroyed */
 void node_demand_tls(struct node *n); /* once every node knows it */
 
 /* Start the parts of the control loop, in order; the problem says which one failed. */
+void node_await_leftovers(struct node *n); /* leftovers.c */
 int node_control_start(struct node *n, struct problem *p);
 int node_admin_start(struct node *n, struct problem *p);
 

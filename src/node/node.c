@@ -373,10 +373,13 @@ static void node_free(struct node *n)
 
 static int node_run(struct node *n, const sigset_t *set, struct problem *p)
 {
-    if (node_start_threads(n, p) < 0 || node_control_start(n, p) < 0 ||
-        node_gateway_start(n, p) < 0 || node_volumes_start(n, p) < 0 ||
-        node_osds_start_all(n, p) < 0 || node_finder_start(n, p) < 0 ||
-        node_metrics_start(n, p) < 0 || node_admin_start(n, p) < 0 || node_write_ports(n, p) < 0)
+    if (node_start_threads(n, p) < 0)
+        return -1;
+    node_await_leftovers(n);
+    if (node_control_start(n, p) < 0 || node_gateway_start(n, p) < 0 ||
+        node_volumes_start(n, p) < 0 || node_osds_start_all(n, p) < 0 ||
+        node_finder_start(n, p) < 0 || node_metrics_start(n, p) < 0 || node_admin_start(n, p) < 0 ||
+        node_write_ports(n, p) < 0)
         return -1;
     node_settings_start(n);
     node_control_meet(n);

@@ -55,6 +55,13 @@ refused 0 'n2 does not answer' "$skerry" --admin "$(of 0 admin)" config set heal
 
 on 0 jobs pause recovery >/dev/null
 "$skerry" --admin "$(of 0 admin)" bench vol1 --pattern randwrite --ops 200 --yes >/dev/null
+# The kernel may keep the ports of a killed node for a moment. Here somebody else does.
+python3 -c 'import socket, sys, time
+with socket.create_server(("127.0.0.1", int(sys.argv[1]))):
+    print("held", flush=True)
+    time.sleep(1)' "$(of 1 nfs.port)" >"$dir/held.out" 2>&1 &
+pids+=($!)
+until_true 30 test -s "$dir/held.out" || fail "nobody holds the port"
 node_restart 1
 all_up() { on 2 -o json status | jq -e '.osds.up == 3'; }
 until_true 20 all_up || fail "n2 is not back"
