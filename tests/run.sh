@@ -62,6 +62,33 @@ try() {
     finish
 }
 
+# meanwhile NAME SECONDS COMMAND...: one that depends on no clock. It runs on processors that the process tests leave idle.
+deferred=()
+meanwhile() {
+    local name=$1
+    if wanted process; then
+        deferred+=("$name")
+        printf '%q ' "${@:3}" >"$(log_of "$name").sh"
+    else
+        try "$@"
+    fi
+}
+run_deferred() {
+    local name log
+    for name in "${deferred[@]}"; do
+        log=$(log_of "$name")
+        timeout -k 10 3600 bash "$log.sh" >"$log" 2>&1 </dev/null
+        echo $? >"$log.rc"
+    done
+}
+tell_deferred() { # BEGIN
+    local name log
+    for name in "${deferred[@]}"; do
+        log=$(log_of "$name")
+        result "$name" "$(cat "$log.rc" || echo 1)" "$log" "$1"
+    done
+}
+
 result() {
     local name=$1 rc=$2 log=$3 begin=$4
     case $rc in
@@ -128,7 +155,7 @@ if wanted static; then
     done
     [ ! -e tests/purity.sh ] || try "tests/purity.sh" 120 tests/purity.sh build
     [ $plain = 0 ] || try "tests/hardened.sh" 120 tests/hardened.sh build
-    [ $plain = 0 ] || try "tests/lint.sh" 600 tests/lint.sh build
+    [ $plain = 0 ] || meanwhile "tests/lint.sh" 600 tests/lint.sh build
     [ $plain = 0 ] || try "docs/reference/cli.md is what the program says" 10 \
         bash -c 'diff <(build/skerry help --reference) docs/reference/cli.md'
     [ $plain = 0 ] || try "docs/reference/metrics.md is what the program says" 10 \
@@ -161,15 +188,26 @@ build_ubsan() { build build-ubsan simulator -DSKERRY_SANITIZE=undefined; }
 build_tsan() { build build-tsan "skerry bench_gw_s3_memory $tsan_tests" -DSKERRY_SANITIZE=thread; }
 build_fuzz() { build build-fuzz "$fuzzers" -DCMAKE_C_COMPILER=clang-14 "-DSKERRY_SANITIZE=address;undefined" -DSKERRY_FUZZ=ON; }
 build_ahead() {
+    chrt --idle --pid 0 $BASHPID
+    run_deferred
     logs=$logs/ahead
-    mkdir "$logs" && chrt --idle --pid 0 $BASHPID || return
+    mkdir "$logs" || return
     ! wanted sim || build_ubsan
     ! wanted tsan || build_tsan
     ! wanted fuzz || build_fuzz
 }
 
+seeds=${SKERRY_SEEDS:-300}
+marks=tests/sim/marks.required
+[ "$seeds" -ge 200 ] || marks=/dev/null # fewer seeds do not meet all of them
+if wanted sim && [ $plain = 1 ]; then
+    meanwhile "$seeds seeds, and every mark that they must hit" 900 build/tests/sim/run --from 1 --count "$seeds" \
+        --require-marks "$marks" --jobs "$jobs"
+fi
+
 if wanted process; then
     headline "process tests"
+    process_begin=$SECONDS
     build_ahead >/dev/null 2>&1 &
     ahead=$!
     tests/process/guest.sh --prepare || true # while there is a network; tests that need it say what is missing
@@ -282,6 +320,7 @@ if wanted process; then
     fi
     finish
     wait $ahead
+    tell_deferred $process_begin
 fi
 
 if wanted sim; then
@@ -292,12 +331,7 @@ if wanted sim; then
         shift 3
         try "$name" "$limit" "$to/tests/sim/run" "$@" --jobs "$jobs"
     }
-    seeds=${SKERRY_SEEDS:-300}
-    marks=tests/sim/marks.required
-    [ "$seeds" -ge 200 ] || marks=/dev/null # fewer seeds do not meet all of them
     if [ $plain = 1 ]; then
-        campaign "$seeds seeds, and every mark that they must hit" 900 build --from 1 --count "$seeds" \
-            --require-marks "$marks"
         campaign "30 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 30 --beyond --seconds 15
         campaign "20 seeds over RDMA" 300 build --from 1 --count 20 --set rdma=1
         campaign "20 seeds with write-back" 300 build --from 1 --count 20 --set cached=1
