@@ -1,9 +1,9 @@
 #!/usr/bin/env python3
 """How long a shard takes to be made anew beside a copy, and what each costs in memory.
 
-    bench/shards.py BUILD_DIR [ROUNDS]
+    bench/shards.py BUILD_DIR [ROUNDS [DIR]]
 
-Three nodes with files in memory, as in bench/run.sh. While one is dead, an image is written: 1 GiB with three copies, or
+Three nodes with files in DIR, or in memory, as in bench/run.sh. While one is dead, an image is written: 1 GiB with three copies, or
 2 GiB with the code 2+1. Either way that node lacks 8,192 objects of 128 KiB. The time is from when its disk is up again
 until the pool is whole. The two take turns. The last line is JSON, with medians.
 """
@@ -66,7 +66,7 @@ def main() -> None:
     skerry = os.path.join(os.path.abspath(sys.argv[1]), "skerry")
     figures: dict[str, list[dict[str, float]]] = {pool: [] for pool in POOLS}
     for pool in list(POOLS) * int(sys.argv[2] if len(sys.argv) > 2 else 3):
-        directory = tempfile.mkdtemp(prefix="skerry-bench-", dir="/dev/shm")
+        directory = tempfile.mkdtemp(prefix="skerry-bench-", dir=sys.argv[3] if len(sys.argv) > 3 else "/dev/shm")
         cluster = bench.Cluster(skerry, directory, 3 << 29, bench.write_all_over)
         try:
             figures[pool].append(measure(cluster, pool))
