@@ -8,6 +8,8 @@ static void disk_on_op(struct client_op *op)
 {
     struct cluster_disk *d = ((struct cluster_op *)op)->disk;
 
+    if (op->result == -ENOSPC && op->kind == CLIENT_WRITE)
+        d->full_ns = loop_now(d->loop);
     if (op->result < 0 && d->result == 0)
         d->result = op->result;
     if (--d->left == 0)
@@ -70,7 +72,6 @@ static int disk_write_reserve(struct cluster_disk *d, uint32_t count)
         disk_set(d, refused, CLIENT_WRITE, 0, op->offset, op->len, op->buf);
         d->ops[refused++].op.reserve = true;
     }
-    d->is_full = true;
     return disk_do(d, refused);
 }
 
@@ -99,11 +100,12 @@ static int disk_zero(void *arg, uint64_t file, uint64_t offset, uint64_t *len)
     return result;
 }
 
-void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct client *client,
-                       struct client_handle *image)
+void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct loop *loop,
+                       struct client *client, struct client_handle *image)
 {
     d->disk = (struct volume_disk){disk_read, disk_write, disk_zero, d};
     d->worker = worker;
+    d->loop = loop;
     d->client = client;
     d->image = image;
 }

@@ -18,9 +18,11 @@ struct cluster_op {
 struct cluster_disk {
     struct volume_disk disk; /* for db_open() */
     struct worker *worker;   /* NULL: it is gone, and so is the disk */
+    struct loop *loop;
     struct client *client;
     struct client_handle *image; /* in its epoch all is done */
-    bool is_full; /* set when a write took of the room that is kept back; for the owner to reset */
+    /* When a write was last refused, to take of the room that is kept back; 0: never. */
+    uint64_t full_ns;
     /* Private. */
     struct worker_ask ask;
     uint32_t count, left;
@@ -28,7 +30,7 @@ struct cluster_disk {
     struct cluster_op ops[VFS_WRITES_MAX];
 };
 
-void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct client *client,
-                       struct client_handle *image);
+void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct loop *loop,
+                       struct client *client, struct client_handle *image);
 
 #endif /* VOLUME_DISK_H */

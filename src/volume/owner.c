@@ -98,7 +98,6 @@ struct owned {
     struct room_of_pool room; /* in its pool */
     uint64_t room_told_ns;    /* by what the disks said then */
     uint64_t room_at_ns;      /* when that is looked at again in any case */
-    uint64_t full_ns;         /* when a write last took of the reserve; 0: never */
     bool is_full;
     uint64_t answered_total;
     bool has_more;    /* to clean */
@@ -423,18 +422,17 @@ static void owned_look_at_room(struct owned *v, uint64_t now)
  * again. */
 static bool owned_is_full(const struct owned *v, uint64_t now)
 {
-    if (v->full_ns == 0 || now >= v->full_ns + OWNER_FULL_MS * NS_PER_MS)
+    const uint64_t full_ns = v->disk.full_ns;
+
+    if (full_ns == 0 || now >= full_ns + OWNER_FULL_MS * NS_PER_MS)
         return false;
-    return v->owners->room.told_ns <= v->full_ns || v->room.left == 0;
+    return v->owners->room.told_ns <= full_ns || v->room.left == 0;
 }
 
 static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job))
 {
     uint64_t now = loop_now(v->owners->loop);
 
-    if (v->disk.is_full)
-        v->full_ns = now;
-    v->disk.is_full = false;
     v->now = (struct db_time){(int64_t)(loop_wall_ms(v->owners->loop) * NS_PER_MS), now};
     owned_look_at_room(v, now);
     v->is_full = owned_is_full(v, now);
@@ -547,7 +545,7 @@ static void owned_step_fencing(struct owned *v)
         owned_wait(v);
         return;
     }
-    cluster_disk_init(&v->disk, v->worker, client, v->image);
+    cluster_disk_init(&v->disk, v->worker, v->owners->loop, client, v->image);
     v->state = OWNED_OPENING;
     owned_start_job(v, job_open);
 }
