@@ -371,8 +371,10 @@ void node_rdma_open(struct node *n);
 void node_rdma_close(struct node *n); /* all nets are destroyed */
 void node_demand_tls(struct node *n); /* once every node knows it */
 
+/* Until the ports of a node that was killed in this directory are free. */
+void node_await_leftovers(struct node *n);
+
 /* Start the parts of the control loop, in order; the problem says which one failed. */
-void node_await_leftovers(struct node *n); /* leftovers.c */
 int node_control_start(struct node *n, struct problem *p);
 int node_admin_start(struct node *n, struct problem *p);
 

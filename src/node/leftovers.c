@@ -43,6 +43,8 @@ static int any_is_taken_on_loop(void *arg)
     return port_is_taken(l, &n->conf.listen) ||
            (!n->conf.nbd_off && port_is_taken(l, &n->conf.nbd)) ||
            (!n->conf.nfs_off && port_is_taken(l, &n->conf.nfs)) ||
+           (n->conf.portmapper_given && !n->conf.portmapper_off &&
+            port_is_taken(l, &n->conf.portmapper)) ||
            (!n->conf.s3_off && port_is_taken(l, &n->conf.s3)) ||
            (!n->conf.http_off && port_is_taken(l, &n->conf.http)) ||
            (n->conf.nbd_socket[0] != '\0' && socket_is_taken(l, n->conf.nbd_socket));
