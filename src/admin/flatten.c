@@ -117,14 +117,12 @@ bool admin_flatten_job(const struct map *m, const struct room_table *room,
                        const struct map_layer *l, uint64_t now_ms, struct flatten_job *job)
 {
     const struct map_image *i = map_image(m, l->flattens);
-    const struct map_volume *v = i != NULL && i->volume != 0 ? map_volume(m, i->volume) : NULL;
     const struct map_pool *pool = map_pool(m, l->pool);
     struct room_of_pool left;
 
     if (i == NULL || pool == NULL)
         return false;
-    snprintf(job->name, sizeof(job->name), "%s%s", v != NULL ? MAP_VOLUME_PREFIX : "",
-             v != NULL ? v->name : i->name);
+    map_subject(m, i, job->name);
     const uint64_t done = count_done(m, room, l->id), all = pool->pg_count;
     const uint64_t took_ms = now_ms > l->flattens_ms ? now_ms - l->flattens_ms : 0;
     job->percent = done < all ? (int)(done * 100 / all) : 99; /* the state has yet to hear of it */

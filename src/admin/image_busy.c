@@ -25,27 +25,24 @@ static bool say_snapshots(const struct map *m, const struct map_image *i, struct
 {
     const struct map_note *note = map_note(m, i->id);
     const bool is_scheduled = note != NULL && note->every_s != 0;
-    const struct map_volume *v = i->volume != 0 ? map_volume(m, i->volume) : NULL;
-    const char *prefix = v != NULL ? MAP_VOLUME_PREFIX : "", *name = v != NULL ? v->name : i->name;
-    char text[PROBLEM_TEXT_MAX - 40];
+    char text[PROBLEM_TEXT_MAX - 40], name[MAP_SUBJECT_MAX];
     uint32_t more = 0, said = 0;
-    int len;
+    int len = 0;
 
-    len = 0;
+    map_subject(m, i, name);
     if (is_scheduled)
-        len = snprintf(text, sizeof(text), "skerry snapshot schedule %s%s --every none && ", prefix,
-                       name);
+        len = snprintf(text, sizeof(text), "skerry snapshot schedule %s --every none && ", name);
     len += snprintf(text + len, sizeof(text) - (size_t)len, "skerry snapshot delete");
     for (uint32_t n = 0; n < m->snapshots_count; n++) {
         const struct map_snapshot *t = &m->snapshots[n];
         if (t->image != i->id)
             continue;
-        const size_t size = strlen(prefix) + strlen(name) + strlen(t->name) + 2;
+        const size_t size = strlen(name) + strlen(t->name) + 2;
         if (said == DELETED_AT_ONCE || more > 0 || (size_t)len + size >= sizeof(text)) {
             more++;
             continue;
         }
-        len += snprintf(text + len, sizeof(text) - (size_t)len, " %s%s@%s", prefix, name, t->name);
+        len += snprintf(text + len, sizeof(text) - (size_t)len, " %s@%s", name, t->name);
         said++;
     }
     if (more > 0)
@@ -59,18 +56,17 @@ static bool say_snapshots(const struct map *m, const struct map_image *i, struct
 static void say_clone(const struct map *m, const struct map_image *i, struct problem *p)
 {
     const struct map_image *clone = map_clone_of(m, i->id);
-    const struct map_volume *v =
-        clone != NULL && clone->volume != 0 ? map_volume(m, clone->volume) : NULL;
+    char name[MAP_SUBJECT_MAX];
 
     if (clone == NULL)
         return;
+    map_subject(m, clone, name);
     if (map_trashed(m, clone->id) != NULL)
         problem_action(p, "skerry trash purge %llu --yes", (unsigned long long)clone->id);
     else if (map_image_flattens(m, clone->id) != NULL)
         problem_action(p, "it is being flattened: wait until skerry jobs shows it no longer");
     else
-        problem_action(p, "skerry image flatten %s%s, and wait until that is done",
-                       v != NULL ? MAP_VOLUME_PREFIX : "", v != NULL ? v->name : clone->name);
+        problem_action(p, "skerry image flatten %s, and wait until that is done", name);
 }
 
 void admin_say_busy_volume(const struct admin_op *op, struct problem *p)

@@ -271,7 +271,7 @@ void admin_image_flatten_end(struct admin_op *op);
 void admin_image_flattens(struct admin_op *op);
 
 struct flatten_job {
-    char name[sizeof(MAP_VOLUME_PREFIX) + META_NAME_MAX];
+    char name[MAP_SUBJECT_MAX];
     int percent;
     uint64_t eta_s; /* UINT64_MAX: nobody knows */
     bool is_full;   /* its pool has no room */

@@ -12,8 +12,6 @@
 #include "base/text.h"
 #include "meta/convert.h"
 
-#define SUBJECT_MAX (sizeof(MAP_VOLUME_PREFIX) + META_NAME_MAX)
-
 enum {
     SNAPSHOT_MS = 4000, /* writes wait meanwhile, and the cluster gives up after 5 s */
     SNAPSHOT_IMAGES_MAX = 64,
@@ -22,7 +20,7 @@ enum {
 /* What a request for snapshots is about, in the op's memory. */
 struct snapshot_request {
     char name[META_NAME_MAX];
-    char images[SNAPSHOT_IMAGES_MAX * SUBJECT_MAX]; /* one a line */
+    char images[SNAPSHOT_IMAGES_MAX * MAP_SUBJECT_MAX]; /* one a line */
 };
 
 const struct map_image *admin_image_of_subject(const struct map *m, const char *name)
@@ -35,24 +33,14 @@ const struct map_image *admin_image_of_subject(const struct map *m, const char *
     return v != NULL ? map_image(m, v->image) : NULL;
 }
 
-static void subject_of_image(const struct map *m, const struct map_image *i, char dst[SUBJECT_MAX])
-{
-    const struct map_volume *v = i != NULL && i->volume != 0 ? map_volume(m, i->volume) : NULL;
-
-    snprintf(dst, SUBJECT_MAX, "%s%s", v != NULL ? MAP_VOLUME_PREFIX : "",
-             v != NULL   ? v->name
-             : i != NULL ? i->name
-                         : "");
-}
-
 static json_t *json_snapshot(const struct map *m, const struct map_snapshot *t, const char *nbd)
 {
     const struct map_image *i = map_image(m, t->image);
-    char subject[SUBJECT_MAX], name[SUBJECT_MAX + META_NAME_MAX];
+    char subject[MAP_SUBJECT_MAX], name[MAP_SUBJECT_MAX + META_NAME_MAX];
     char url[ADMIN_URL_MAX + 2 * META_NAME_MAX];
     bool is_volume = i != NULL && i->volume != 0;
 
-    subject_of_image(m, i, subject);
+    map_subject(m, i, subject);
     snprintf(name, sizeof(name), "%s@%s", subject, t->name);
     json_t *object =
         json_pack("{s:s, s:s, s:s, s:o, s:o}", "name", name, "image", subject, "snapshot", t->name,
@@ -90,7 +78,7 @@ static const struct map_snapshot *snapshot_of_path(struct admin_op *op)
 {
     const struct map *m = op->admin->map;
     const char *at = strchr(op->name, '@');
-    char image[SUBJECT_MAX];
+    char image[MAP_SUBJECT_MAX];
 
     if (at == NULL || (size_t)(at - op->name) >= sizeof(image))
         return NULL;

@@ -134,7 +134,7 @@ void admin_volume_set(struct admin_op *op)
     static const struct admin_key keys[] = {{"snapshot_every_seconds", JSON_INTEGER, true},
                                             {"snapshots_kept", JSON_INTEGER, false}};
     const struct map_volume *v = map_volume_by_name(op->admin->map, op->name);
-    const size_t size = sizeof(MAP_VOLUME_PREFIX) + META_NAME_MAX;
+    const size_t size = MAP_SUBJECT_MAX;
     struct meta_command *c = &op->u.call.command;
     char *name = admin_memory(op, size);
     struct problem p;

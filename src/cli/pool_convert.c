@@ -142,7 +142,7 @@ static int check_image(const struct job *j, const struct map_image *i, struct pr
     const struct map *m = convert_map(&j->k);
     const struct map_trashed *t = map_trashed(m, i->id);
     const struct map_image *original = j->flattens ? NULL : shares_with(m, i);
-    char name[CONVERT_NAME_MAX], other[CONVERT_NAME_MAX];
+    char name[MAP_SUBJECT_MAX], other[MAP_SUBJECT_MAX];
 
     if (t != NULL) {
         problem_set(p, PROBLEM_SAFETY, "has_trash", "the pool has %s in the trash", t->name);
@@ -151,8 +151,8 @@ static int check_image(const struct job *j, const struct map_image *i, struct pr
                        "skerry trash restore %" PRIu64 ", or skerry trash purge %" PRIu64 " --yes",
                        i->id, i->id);
     } else if (original != NULL) {
-        convert_name(m, i, name);
-        convert_name(m, original, other);
+        map_subject(m, i, name);
+        map_subject(m, original, other);
         problem_set(p, PROBLEM_SAFETY, "has_clones", "%s is a clone that shares data with %s", name,
                     other);
         problem_why(p, "a converted image shares nothing, so clones take more room afterwards");
@@ -176,8 +176,8 @@ static int check_images(const struct job *j, struct problem *p)
         const struct map_image *i = map_image(m, t->image);
         if (i == NULL || i->pool != j->from.id || !convert_owns_snapshot(t))
             continue;
-        char name[CONVERT_NAME_MAX];
-        convert_name(m, i, name);
+        char name[MAP_SUBJECT_MAX];
+        map_subject(m, i, name);
         problem_set(p, PROBLEM_SAFETY, "reserved_name", "there is a snapshot %s@%s", name, t->name);
         problem_why(p, "a conversion names its own snapshots so, and deletes them");
         problem_action(p, "delete it first");
@@ -418,13 +418,13 @@ static const struct map_image *next_image(const struct job *j, bool is_clone, ui
 
 static int move_images(struct job *j, bool are_clones, struct problem *p)
 {
-    char name[CONVERT_NAME_MAX];
+    char name[MAP_SUBJECT_MAX];
     uint64_t id = 0;
 
     for (const struct map_image *i; (i = next_image(j, are_clones, id)) != NULL;) {
         const struct map_note *note = map_note(convert_map(&j->k), i->id);
         id = i->id;
-        convert_name(convert_map(&j->k), i, name);
+        map_subject(convert_map(&j->k), i, name);
         if ((note == NULL || note->copy == 0) && await_room(j, name, i->volume != 0, p) < 0)
             return -1;
         say(j, "Copying %s.\n", name);

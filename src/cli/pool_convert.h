@@ -29,10 +29,6 @@ static inline const struct map *convert_map(const struct convert *k)
     return client_map(k->io.way.net.client);
 }
 
-/* As commands name it: IMAGE, or volume:NAME. */
-enum { CONVERT_NAME_MAX = sizeof(MAP_VOLUME_PREFIX) + META_NAME_MAX };
-void convert_name(const struct map *m, const struct map_image *i, char dst[CONVERT_NAME_MAX]);
-
 /* True: `why` says who has the image, or a snapshot of it, open. clients: cli_clients_of() all. */
 bool convert_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
                        char why[PROBLEM_TEXT_MAX]);

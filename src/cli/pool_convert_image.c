@@ -28,14 +28,6 @@ static int tell(struct convert *k, struct meta_command command, struct problem *
     return image_io_command(&k->io, &command, p);
 }
 
-void convert_name(const struct map *m, const struct map_image *i, char dst[CONVERT_NAME_MAX])
-{
-    const struct map_volume *v = map_volume(m, i->volume);
-
-    snprintf(dst, CONVERT_NAME_MAX, "%s%s", v != NULL ? MAP_VOLUME_PREFIX : "",
-             v != NULL ? v->name : i->name);
-}
-
 /* ---- Who uses it ---- */
 
 bool convert_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
@@ -199,7 +191,7 @@ int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p)
 /* Clients go on meanwhile. */
 static int copy_in_use(struct convert *k, struct problem *p)
 {
-    char name[CONVERT_NAME_MAX], snapshot[META_NAME_MAX];
+    char name[MAP_SUBJECT_MAX], snapshot[META_NAME_MAX];
 
     if (thaw(k, p) < 0 || image_io_look(&k->io, p) < 0)
         return -1;
@@ -207,7 +199,7 @@ static int copy_in_use(struct convert *k, struct problem *p)
     const struct map_image *i = map_image(m, k->image);
     if (i == NULL)
         return changed(p);
-    convert_name(m, i, name);
+    map_subject(m, i, name);
     k->is_volume = i->volume != 0;
     snprintf(snapshot, sizeof(snapshot), CONVERT_SNAPSHOT_PREFIX "%" PRIu64, m->image_last);
     return image_new_snapshot(k->io.cli, name, snapshot, p) < 0 ? -1 : copy_moments(k, false, p);

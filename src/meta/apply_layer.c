@@ -155,7 +155,7 @@ static void images_each(struct meta_state *s, const char *list, struct meta_resu
                                      struct map_image *i, struct meta_result *r),
                         const struct meta_command *c)
 {
-    char name[sizeof(MAP_VOLUME_PREFIX) + META_NAME_MAX];
+    char name[MAP_SUBJECT_MAX];
     struct map_image i;
 
     while (*list != '\0' && r->code == 0) {

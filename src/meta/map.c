@@ -1,6 +1,7 @@
 #include "meta/map.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "base/check.h"
@@ -245,6 +246,16 @@ bool map_client_is_fenced(const struct map *m, uint64_t id)
 const struct map_volume *map_volume(const struct map *m, uint32_t id)
 {
     return find(META_TABLE_VOLUME, m->volumes, m->volumes_count, id);
+}
+
+void map_subject(const struct map *m, const struct map_image *i, char dst[MAP_SUBJECT_MAX])
+{
+    const struct map_volume *v = i != NULL ? map_volume(m, i->volume) : NULL;
+
+    if (v != NULL)
+        snprintf(dst, MAP_SUBJECT_MAX, MAP_VOLUME_PREFIX "%s", v->name);
+    else
+        snprintf(dst, MAP_SUBJECT_MAX, "%s", i != NULL ? i->name : "");
 }
 
 const struct map_volume *map_volume_by_name(const struct map *m, const char *name)

@@ -234,6 +234,7 @@ enum map_volume_kind { MAP_VOLUME_FILES = 1, MAP_VOLUME_BUCKETS };
 
 /* "volume:NAME" is its data where images are named, for snapshots. No image has such a name. */
 #define MAP_VOLUME_PREFIX "volume:"
+enum { MAP_SUBJECT_MAX = sizeof(MAP_VOLUME_PREFIX) + META_NAME_MAX };
 
 struct map_volume {
     uint32_t id;
@@ -363,6 +364,8 @@ const struct map_client *map_client(const struct map *m, uint64_t id);
 bool map_client_is_fenced(const struct map *m, uint64_t id);
 const struct map_volume *map_volume(const struct map *m, uint32_t id);
 const struct map_volume *map_volume_by_name(const struct map *m, const char *name);
+/* An image as commands name it: IMAGE, or volume:NAME. NULL has an empty name. */
+void map_subject(const struct map *m, const struct map_image *i, char dst[MAP_SUBJECT_MAX]);
 const struct map_export *map_export(const struct map *m, uint32_t id);
 /* What counts for this address; NULL: it may not mount the volume. */
 const struct map_export *map_export_for(const struct map *m, uint32_t volume,

@@ -112,12 +112,9 @@ static void schedule_delete(struct schedule *s, uint32_t snapshot)
 static void schedule_take(struct schedule *s, const struct map *m, const struct map_image *image,
                           uint64_t since_ms)
 {
-    const struct map_volume *v = image->volume != 0 ? map_volume(m, image->volume) : NULL;
-
     s->is_busy = true;
     s->last = image->id;
-    snprintf(s->image, sizeof(s->image), "%s%s", v != NULL ? MAP_VOLUME_PREFIX : "",
-             v != NULL ? v->name : image->name);
+    map_subject(m, image, s->image);
     schedule_name(since_ms, s->name);
     s->snapshot = (struct client_snapshot){
         .name = s->name,

@@ -35,7 +35,7 @@ struct schedule {
     bool is_busy;
     uint64_t last;    /* image of which one was taken, or tried */
     uint64_t rest_ns; /* after a failure */
-    char image[sizeof(MAP_VOLUME_PREFIX) + META_NAME_MAX], name[SCHEDULE_NAME_MAX];
+    char image[MAP_SUBJECT_MAX], name[SCHEDULE_NAME_MAX];
     struct client_snapshot snapshot;
     struct meta_call call;
 };
