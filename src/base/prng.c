@@ -7,13 +7,6 @@ static uint64_t rotl(uint64_t x, unsigned k)
     return (x << k) | (x >> (64 - k));
 }
 
-uint64_t mix64(uint64_t x)
-{
-    x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9ull;
-    x = (x ^ (x >> 27)) * 0x94d049bb133111ebull;
-    return x ^ (x >> 31);
-}
-
 /* Four outputs of splitmix64: never all zero, the one state xoshiro cannot leave. */
 void prng_init(struct prng *p, uint64_t seed)
 {

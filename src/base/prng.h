@@ -22,6 +22,11 @@ bool prng_chance(struct prng *p, uint64_t num, uint64_t den);
 
 /* A fixed bijective mixing of 64 bits (splitmix64's finaliser): DESIGN.md section 6 places objects
  * with it. */
-uint64_t mix64(uint64_t x);
+static inline uint64_t mix64(uint64_t x)
+{
+    x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9ull;
+    x = (x ^ (x >> 27)) * 0x94d049bb133111ebull;
+    return x ^ (x >> 31);
+}
 
 #endif /* BASE_PRNG_H */

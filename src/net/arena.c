@@ -21,21 +21,21 @@ void arena_deinit(struct arena *a)
     *a = (struct arena){0};
 }
 
-/* The first page from `from` on whose bit is `taken`, or a->pages if there is none. */
-static uint32_t arena_find(const struct arena *a, uint32_t from, bool taken)
+/* The first page from `from` on whose bit is `taken`, or `end` if there is none before that. */
+static uint32_t arena_find(const struct arena *a, uint32_t from, uint32_t end, bool taken)
 {
-    while (from < a->pages) {
+    while (from < end) {
         uint64_t word = a->taken[from / 64];
         if (!taken)
             word = ~word;
         word >>= from % 64;
         if (word != 0) {
             uint32_t page = from + (uint32_t)__builtin_ctzll(word);
-            return page < a->pages ? page : a->pages;
+            return page < end ? page : end;
         }
         from = (from / 64 + 1) * 64;
     }
-    return a->pages;
+    return end;
 }
 
 static void arena_mark(struct arena *a, uint32_t first, uint32_t pages, bool taken)
@@ -51,15 +51,15 @@ void *arena_get(struct arena *a, uint32_t pages)
 {
     check(pages > 0);
 
-    uint32_t first = arena_find(a, 0, false);
+    uint32_t first = arena_find(a, 0, a->pages, false);
     while (first + pages <= a->pages) {
-        uint32_t end = arena_find(a, first, true);
-        if (end - first >= pages) {
+        uint32_t end = arena_find(a, first, first + pages, true);
+        if (end == first + pages) {
             arena_mark(a, first, pages, true);
             a->used += pages;
             return a->memory + (size_t)first * ARENA_PAGE;
         }
-        first = arena_find(a, end, false);
+        first = arena_find(a, end, a->pages, false);
     }
     return NULL;
 }

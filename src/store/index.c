@@ -588,7 +588,7 @@ static void object_show_committed(const struct store *s, const struct object *o,
         .dedups = x != NULL ? x->dedups_count : 0,
         .shard = (uint8_t)o->shard,
     };
-    map_present(o->map, o->runs, out->present);
+    map_present(o->map, o->runs, o->blocks, out->present);
 }
 
 /* A copy that waits for room will take the place of what is prepared, and shows already. */
@@ -602,7 +602,7 @@ static void object_show(const struct store *s, const struct object *o, struct st
     const struct prepared *p = object_work(s, o)->prepared;
     out->version = p->version;
     out->deleted = p->deleted;
-    map_present(p->map, p->runs, written);
+    map_present(p->map, p->runs, p->blocks, written);
     for (uint32_t i = 0; i < COUNT_OF(written); i++)
         out->present[i] = (p->clear ? 0 : out->present[i] & ~p->touched[i]) | written[i];
 }

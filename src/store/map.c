@@ -18,6 +18,11 @@ static uint32_t run_count(uint64_t run)
     return (uint32_t)(run >> RUN_COUNT_SHIFT & 0xff) + 1;
 }
 
+static uint32_t run_end(uint64_t run)
+{
+    return run_first(run) + run_count(run);
+}
+
 static uint64_t run_slot(uint64_t run)
 {
     return (run & ~MAP_HAS_ZEROS) >> RUN_SLOT_SHIFT;
@@ -97,18 +102,26 @@ void map_spread(const struct map *m, uint32_t runs, struct layout *out)
         read_zeros(words, runs, 0, out->count, out->slots);
 }
 
-void map_present(const struct map *m, uint32_t runs, uint64_t present[STORE_BLOCKS_MAX / 64])
+static void present_add(uint64_t *present, uint32_t first, uint32_t end)
+{
+    for (uint32_t b = first, next; b < end; b = next) {
+        next = (b | 63) + 1 < end ? (b | 63) + 1 : end;
+        present[b / 64] |= UINT64_MAX >> (64 - (next - b)) << (b % 64);
+    }
+}
+
+void map_present(const struct map *m, uint32_t runs, uint32_t blocks,
+                 uint64_t present[STORE_BLOCKS_MAX / 64])
 {
     const uint64_t *words = (const uint64_t *)m;
 
     memset(present, 0, STORE_BLOCKS_MAX / 8);
-    for (uint32_t i = 0; i < runs; i++) {
-        uint32_t first = run_first(words[i]), end = first + run_count(words[i]);
-        for (uint32_t b = first, next; b < end; b = next) {
-            next = (b | 63) + 1 < end ? (b | 63) + 1 : end;
-            present[b / 64] |= UINT64_MAX >> (64 - (next - b)) << (b % 64);
-        }
+    if (runs > 0 && run_end(words[runs - 1]) == blocks) { /* no holes */
+        present_add(present, 0, blocks);
+        return;
     }
+    for (uint32_t i = 0; i < runs; i++)
+        present_add(present, run_first(words[i]), run_end(words[i]));
 }
 
 uint32_t map_count(const struct map *m, uint32_t runs, uint32_t first, uint32_t count,
@@ -174,4 +187,29 @@ struct map *map_pack(struct map *m, uint32_t *runs, uint32_t *blocks, const stru
     memcpy(m, words, words_count * sizeof(*words));
     memcpy((uint8_t *)m + words_count * sizeof(*words), crcs, crcs_count * sizeof(*crcs));
     return m;
+}
+
+/* Would they be one run? */
+static bool run_goes_on(uint64_t run, uint64_t next)
+{
+    return run_end(run) == run_first(next) && run_slot(run) + run_count(run) == run_slot(next);
+}
+
+uint64_t map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, uint32_t crc)
+{
+    uint64_t *words = (uint64_t *)m;
+    const uint64_t moved = block | slot << RUN_SLOT_SHIFT;
+    uint32_t i = 0, blocks_before = 0;
+
+    while (i < runs && run_first(words[i]) < block)
+        blocks_before += run_count(words[i++]);
+    if (i == runs || run_first(words[i]) != block || run_count(words[i]) != 1 || map_has_zeros(m))
+        return 0;
+    if ((i > 0 && run_goes_on(words[i - 1], moved)) ||
+        (i + 1 < runs && run_goes_on(moved, words[i + 1])))
+        return 0;
+    const uint64_t before = run_slot(words[i]);
+    words[i] = moved;
+    ((uint32_t *)(words + runs))[blocks_before] = crc;
+    return before;
 }

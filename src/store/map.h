@@ -51,7 +51,8 @@ static inline uint32_t layout_run(const struct layout *l, uint32_t first)
 void map_read(const struct map *m, uint32_t runs, uint32_t first, uint32_t count, uint64_t *slots,
               uint32_t *crcs);
 void map_spread(const struct map *m, uint32_t runs, struct layout *out);
-void map_present(const struct map *m, uint32_t runs, uint64_t present[STORE_BLOCKS_MAX / 64]);
+void map_present(const struct map *m, uint32_t runs, uint32_t blocks,
+                 uint64_t present[STORE_BLOCKS_MAX / 64]);
 
 /* In the first run's word: some run is zeros. Hardly any map has it, and then nobody looks for them. */
 #define MAP_HAS_ZEROS ((uint64_t)1 << 63)
@@ -80,6 +81,10 @@ const uint32_t *map_crcs(const struct map *m, uint32_t runs); /* of all blocks, 
 
 /* Replace `m` (which it frees, or uses again) by what `l` says; tells the new counts. */
 struct map *map_pack(struct map *m, uint32_t *runs, uint32_t *blocks, const struct layout *l);
+
+/* The same for one block that goes to another slot, if that leaves the runs as they are: most do in an
+ * object that is overwritten at random. Returns the slot that it had; 0: it takes map_pack(). */
+uint64_t map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, uint32_t crc);
 
 /* Bytes of a map with these counts, with what the allocator takes for it. */
 uint32_t map_bytes(uint32_t runs, uint32_t blocks);

@@ -195,7 +195,7 @@ static bool scrub_want(struct scrub *sc)
         if (o == NULL)
             continue;
         sc->pg = object_pg(sc->s, o);
-        map_present(o->map, o->runs, sc->wanted);
+        map_present(o->map, o->runs, o->blocks, sc->wanted);
     }
     return false;
 }
@@ -212,7 +212,7 @@ static void scrub_take_object(struct scrub *sc, const struct object *o)
     sc->prepared = true; /* first */
     memset(sc->wanted, 0, sizeof(sc->wanted));
     if (x != NULL && x->prepared != NULL)
-        map_present(x->prepared->map, x->prepared->runs, sc->wanted);
+        map_present(x->prepared->map, x->prepared->runs, x->prepared->blocks, sc->wanted);
 }
 
 /* True: there is something to read. False: the goal is reached, or `*looked` is used up. */

@@ -478,7 +478,20 @@ static void write_step(struct store *s, struct store_write *w, struct object *o,
         write_undo(s, w, o, x);
 }
 
-static void write_change_blocks(struct store *s, struct store_write *w, struct object *o)
+/* False: it is no write of one block, or the map needs other runs for it. */
+static bool write_move_block(struct store *s, struct store_write *w, struct object *o)
+{
+    const struct room *room = w->room;
+
+    if (w->kind != STORE_WRITE || w->blocks != 1)
+        return false;
+    const uint64_t before = map_move(o->map, o->runs, w->offset / STORE_BLOCK,
+                                     slot_run_first(room->slots[0]), w->crcs[0]);
+    write_free_slot(s, w, before);
+    return before != 0;
+}
+
+static void write_map_anew(struct store *s, struct store_write *w, struct object *o)
 {
     struct layout l;
 
@@ -506,6 +519,12 @@ static void write_change_blocks(struct store *s, struct store_write *w, struct o
         never("changes no blocks of what is");
     }
     object_write(s, o, &l);
+}
+
+static void write_change_blocks(struct store *s, struct store_write *w, struct object *o)
+{
+    if (!write_move_block(s, w, o))
+        write_map_anew(s, w, o);
     o->version = w->version;
     o->deleted = w->kind == STORE_DELETE || (w->kind == STORE_REPLACE && w->deleted);
 }

@@ -41,11 +41,12 @@ static uint32_t layout_runs(const struct layout *l, uint32_t *blocks)
 static void map_is(const struct map *m, uint32_t runs, const struct layout *l, struct prng *p)
 {
     uint64_t slots[STORE_BLOCKS_MAX], present[STORE_BLOCKS_MAX / 64];
-    uint32_t crcs[STORE_BLOCKS_MAX];
+    uint32_t crcs[STORE_BLOCKS_MAX], blocks;
     struct layout again;
 
     map_spread(m, runs, &again);
-    map_present(m, runs, present);
+    assert_int_equal(runs, layout_runs(l, &blocks));
+    map_present(m, runs, blocks, present);
     for (uint32_t b = 0; b < STORE_BLOCKS_MAX; b++) {
         assert_true(layout_slot(&again, b) == layout_slot(l, b));
         assert_true(layout_slot(l, b) == 0 || again.crcs[b] == l->crcs[b]);
@@ -84,6 +85,34 @@ static void a_map_says_what_was_packed_in_as_few_runs_as_there_are(void **state)
         most = blocks > most ? blocks : most;
     }
     assert_int_equal(most, STORE_BLOCKS_MAX);
+    free(m);
+}
+
+/* From so few slots that a block often comes to lie next to its neighbour. */
+static void a_block_that_moves_leaves_the_map_that_packing_would(void **state)
+{
+    enum { BLOCKS = 12, SLOTS = 8, ROUNDS = 20000 };
+    struct layout l = {0};
+    struct map *m = NULL;
+    uint32_t runs = 0, blocks = 0, moved = 0;
+    struct prng p;
+    (void)state;
+
+    prng_init(&p, 3);
+    for (uint32_t round = 0; round < ROUNDS; round++) {
+        const uint32_t block = (uint32_t)prng_below(&p, BLOCKS), crc = (uint32_t)prng_next(&p);
+        const uint64_t slot = prng_below(&p, SLOTS), had = layout_slot(&l, block);
+        const uint64_t told = slot != 0 ? map_move(m, runs, block, slot, crc) : 0;
+        if (told == 0)
+            map_is(m, runs, &l, &p);
+        layout_set(&l, block, slot, crc);
+        if (told == 0)
+            m = map_pack(m, &runs, &blocks, &l);
+        assert_true(told == 0 || told == had);
+        map_is(m, runs, &l, &p);
+        moved += told != 0;
+    }
+    assert_in_range(moved, ROUNDS / 3, ROUNDS * 2 / 3);
     free(m);
 }
 
@@ -306,6 +335,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_map_says_what_was_packed_in_as_few_runs_as_there_are),
+        cmocka_unit_test(a_block_that_moves_leaves_the_map_that_packing_would),
         cmocka_unit_test(slab_items_are_zeroed_named_by_handles_and_used_again),
         cmocka_unit_test(a_listing_takes_bounded_steps),
         cmocka_unit_test(a_cursor_is_stable_while_objects_come_and_go),
