@@ -335,6 +335,7 @@ if wanted sim; then
         campaign "30 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 30 --beyond --seconds 15
         campaign "20 seeds over RDMA" 300 build --from 1 --count 20 --set rdma=1
         campaign "20 seeds with write-back" 300 build --from 1 --count 20 --set cached=1
+        campaign "10 seeds with log devices" 300 build --from 1 --count 10 --set log_devices=1
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
         campaign "a failing seed is shrunk to what is needed" 300 build --self-test

@@ -147,27 +147,34 @@ static bool loss_is_over(void *arg)
     return ((struct loss *)arg)->done;
 }
 
+static void copy_what_is_durable(struct sim_host *from, struct sim_host *to, const char *path)
+{
+    struct sim_image *image = sim_image_take(from, path);
+
+    check(image != NULL);
+    struct sim_page_choice *oldest =
+        mem_zalloc((sim_image_open_pages(image) + 1) * sizeof(*oldest));
+    check(sim_image_put(to, path, image, oldest, true) == 0);
+    sim_image_free(image);
+    free(oldest);
+}
+
 /* The version that this device shows of an object after it lost all it may lose. */
 static bool version_after_loss(const struct cluster_osd *of, const struct store_id *id,
                                uint64_t *version)
 {
     const struct osd *o = of->object;
-    struct sim_image *image = sim_image_take(of->node->host, o->config.path);
     struct sim_config config = {.seed = 1};
     struct sim *world = sim_create(&config);
     struct sim_host *host = sim_host_create(world, 1);
     struct loop *loop = sim_loop_create(host);
-    struct store_format format = {.osd = o->config.id, .size = 64 << 20};
     struct loss loss = {.done = false};
     struct store_object object = {.version = 0};
 
-    check(image != NULL);
-    struct sim_page_choice *oldest =
-        mem_zalloc((sim_image_open_pages(image) + 1) * sizeof(*oldest));
-    memcpy(format.cluster, o->config.cluster, sizeof(format.cluster));
-    format.object_size = CLUSTER_OBJECT;
-    check(store_format(loop, o->config.path, &format, false) == 0);
-    check(sim_image_put(host, o->config.path, image, oldest, true) == 0);
+    cluster_format_devices(of, loop, (const uint8_t[16]){0});
+    copy_what_is_durable(of->node->host, host, of->path);
+    if (of->log_path != NULL)
+        copy_what_is_durable(of->node->host, host, of->log_path);
     loss.open = (struct store_open){
         .config =
             {
@@ -179,7 +186,7 @@ static bool version_after_loss(const struct cluster_osd *of, const struct store_
             },
         .done = loss_on_open,
     };
-    memcpy(loss.open.config.cluster, o->config.cluster, sizeof(format.cluster));
+    memcpy(loss.open.config.cluster, o->config.cluster, sizeof(o->config.cluster));
     store_open_start(&loss.open);
     bool opened = sim_run_until_true(world, loss_is_over, &loss, sim_now(world) + 60 * NS_PER_S) &&
                   loss.open.result == 0;
@@ -191,8 +198,6 @@ static bool version_after_loss(const struct cluster_osd *of, const struct store_
         store_close(loss.open.store);
     loop_destroy(loop);
     sim_destroy(world);
-    sim_image_free(image);
-    free(oldest);
     return opened;
 }
 

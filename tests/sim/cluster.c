@@ -15,6 +15,7 @@ enum { SETUP_LIMIT_S = 60, PEERS_S = 5 };
 static const char node_dir[] = "/node";
 static const char raft_dir[] = "/node/raft";
 static const char *const paths[] = {"/osd", "/second"}; /* of the devices of a node */
+static const char *const log_paths[] = {"/osd.log", "/second.log"};
 
 /* ---- Wiring of one node ---- */
 
@@ -521,16 +522,34 @@ static uint64_t osd_bytes(const struct cluster *c)
     return c->options.osd_bytes != 0 ? c->options.osd_bytes : CLUSTER_OSD_BYTES;
 }
 
-void cluster_make_store(struct cluster_osd *o, const uint8_t uuid[16])
+static void format_log_device(struct loop *loop, const char *path, struct store_format *format)
+{
+    struct loop_file *file;
+
+    check(loop_file_open(loop, path, LOOP_FILE_WRITE | LOOP_FILE_CREATE, &file) == 0);
+    check(loop_file_resize(file, (uint64_t)CLUSTER_LOG_BLOCKS * STORE_BLOCK, false) == 0);
+    check(store_format_logdev(loop, file, path, CLUSTER_LOG_BLOCKS, format) == 0);
+    loop_file_close(file);
+}
+
+void cluster_format_devices(const struct cluster_osd *o, struct loop *loop, const uint8_t uuid[16])
 {
     const struct cluster *c = o->node->cluster;
     struct store_format format = {
         .osd = o->id, .size = osd_bytes(c), .object_size = CLUSTER_OBJECT};
-    struct loop *loop = sim_loop_create(o->node->host);
 
     memcpy(format.cluster, c->identity.cluster, sizeof(format.cluster));
     memcpy(format.uuid, uuid, sizeof(format.uuid));
+    if (o->log_path != NULL)
+        format_log_device(loop, o->log_path, &format);
     check(store_format(loop, o->path, &format, false) == 0 && loop_dir_sync(loop, "/") == 0);
+}
+
+void cluster_make_store(struct cluster_osd *o, const uint8_t uuid[16])
+{
+    struct loop *loop = sim_loop_create(o->node->host);
+
+    cluster_format_devices(o, loop, uuid);
     loop_destroy(loop);
 }
 
@@ -572,6 +591,7 @@ bool cluster_create(struct cluster *c, struct sim *sim, const struct cluster_opt
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
         c->osds[i].node = &c->nodes[i % CLUSTER_NODES];
         c->osds[i].path = paths[i / CLUSTER_NODES];
+        c->osds[i].log_path = options->log_devices ? log_paths[i / CLUSTER_NODES] : NULL;
     }
     for (uint32_t i = 0; i < c->options.nodes; i++) {
         c->nodes[i].cluster = c;
@@ -596,6 +616,15 @@ bool cluster_create(struct cluster *c, struct sim *sim, const struct cluster_opt
            sim_run_until_true(sim, whole_now, c, sim_now(sim) + SETUP_LIMIT_S * NS_PER_S);
 }
 
+void cluster_forget_kept(struct cluster_osd *o)
+{
+    if (o->kept != NULL)
+        sim_image_free(o->kept);
+    if (o->kept_log != NULL)
+        sim_image_free(o->kept_log);
+    o->kept = o->kept_log = NULL;
+}
+
 void cluster_destroy(struct cluster *c)
 {
     for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
@@ -603,10 +632,8 @@ void cluster_destroy(struct cluster *c)
             cluster_crash_node(c, i, false);
     }
     sim_fabric_destroy(c->fabric);
-    for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
-        if (c->osds[i].kept != NULL)
-            sim_image_free(c->osds[i].kept);
-    }
+    for (uint32_t i = 0; i < CLUSTER_OSDS; i++)
+        cluster_forget_kept(&c->osds[i]);
 }
 
 /* ---- A node that joins again ---- */

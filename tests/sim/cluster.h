@@ -27,6 +27,7 @@ enum {
     CLUSTER_GUESTS_MAX = 15,
     CLUSTER_RAFT_SEGMENT = 512 << 10,
     CLUSTER_OSD_BYTES = 64 << 20, /* small, so that a start reads little, and logs come round */
+    CLUSTER_LOG_BLOCKS = 256,     /* of a log device: it is often full */
     CLUSTER_BUFFERS = 16, /* of nets that get no data to write: there are many in one process */
 };
 
@@ -64,12 +65,13 @@ struct cluster_osd {
     struct cluster_node *node;
     uint32_t id; /* 0: not added yet */
     const char *path;
+    const char *log_path; /* of its log device; NULL: none. Faults of `path` hit it too */
     struct loop *loop;
     struct net *net;
     struct osd *object; /* NULL: it does not run */
     bool has_stopped;   /* in order (stops.h) */
     struct loop_msg stop_msg;
-    struct sim_image *kept; /* of its device, from some time ago; NULL: none */
+    struct sim_image *kept, *kept_log; /* of its devices, from some time ago; NULL: none */
     uint64_t ballast; /* blocks that its store only seems to hold, for as long as it is open */
     bool is_cramped;  /* its file finds no room for now: it may fail ... */
     bool gave_up;     /* ... and did, until its node starts again */
@@ -152,7 +154,8 @@ struct cluster_options {
     void (*services_open)(struct cluster_node *n);
     void (*services_close)(struct cluster_node *n);
     bool volumes, gateways; /* of which these */
-    bool rdma;              /* nodes have RDMA devices, and use them */
+    bool log_devices;
+    bool rdma; /* nodes have RDMA devices, and use them */
     bool
         keeps_lost; /* lost OSDs are not removed: if they had the last copy, that would give its data up */
     bool bare; /* no pool comes by itself, and none is waited for; nothing is discarded */
@@ -199,6 +202,9 @@ uint32_t cluster_find_osd(const struct cluster *c, uint32_t id);
 /* Its node runs, and its device has a store that was made for it. */
 void cluster_open_osd(struct cluster_osd *o);
 void cluster_make_store(struct cluster_osd *o, const uint8_t uuid[16]);
+/* The same files, on any host. */
+void cluster_format_devices(const struct cluster_osd *o, struct loop *loop, const uint8_t uuid[16]);
+void cluster_forget_kept(struct cluster_osd *o);
 
 /* By the maps of all nodes: every PG is active, and on the OSDs that placement wants. */
 bool cluster_is_whole(struct cluster *c);

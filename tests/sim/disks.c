@@ -82,9 +82,25 @@ static uint64_t block_slot(const struct cluster_osd *o, uint64_t offset)
     return slot_is_real(slot) ? slot : 0;
 }
 
+/* NULL: the disk has the newest. */
+static const uint8_t *in_log_device(const struct cluster_osd *o, uint64_t slot)
+{
+    const struct logdev *j = o->object->store->logdev;
+
+    return j != NULL ? logdev_find(j, slot) : NULL;
+}
+
+void disk_peek_slot(const struct cluster_osd *o, uint64_t slot, uint8_t *out)
+{
+    check(sim_disk_peek(o->node->host, o->path, slot * STORE_BLOCK, out, STORE_BLOCK) == 0);
+    check((o->object->store->logdev != NULL) == (o->log_path != NULL));
+    logdev_overlay(o->object->store->logdev, slot, 1, out);
+}
+
 static bool flip(const struct cluster_osd *o, uint64_t slot, uint32_t bit)
 {
-    return sim_disk_flip(o->node->host, o->path, 8ull * STORE_BLOCK * slot + bit) == 0;
+    return in_log_device(o, slot) == NULL &&
+           sim_disk_flip(o->node->host, o->path, 8ull * STORE_BLOCK * slot + bit) == 0;
 }
 
 void disk_peek_block(const struct cluster_osd *o, const struct store_id *id, uint32_t block,
@@ -96,7 +112,7 @@ void disk_peek_block(const struct cluster_osd *o, const struct store_id *id, uin
     const uint64_t slot = layout_slot(&l, block);
     memset(out, 0, STORE_BLOCK);
     if (slot_is_real(slot))
-        check(sim_disk_peek(o->node->host, o->path, slot * STORE_BLOCK, out, STORE_BLOCK) == 0);
+        disk_peek_slot(o, slot, out);
 }
 
 static bool layout_is_sound(const struct cluster_osd *o, const struct store_id *id,
@@ -108,7 +124,7 @@ static bool layout_is_sound(const struct cluster_osd *o, const struct store_id *
         uint64_t slot = layout_slot(l, b);
         if (!slot_is_real(slot))
             continue;
-        check(sim_disk_peek(o->node->host, o->path, slot * STORE_BLOCK, block, STORE_BLOCK) == 0);
+        disk_peek_slot(o, slot, block);
         if (crc32c_block(id->image, id->object, b, block, STORE_BLOCK) != l->crcs[b])
             return false;
     }
@@ -336,9 +352,10 @@ bool disk_let_go(struct cluster_osd *o)
 
 void disk_keep(struct cluster_osd *o)
 {
-    if (o->kept != NULL)
-        sim_image_free(o->kept);
+    cluster_forget_kept(o);
     o->kept = sim_image_take(o->node->host, o->path);
+    if (o->log_path != NULL)
+        o->kept_log = sim_image_take(o->node->host, o->log_path);
 }
 
 bool disk_put_back(struct cluster_osd *o)
@@ -347,8 +364,9 @@ bool disk_put_back(struct cluster_osd *o)
     if (o->kept == NULL)
         return false;
     check(sim_image_put(o->node->host, o->path, o->kept, NULL, true) == 0);
-    sim_image_free(o->kept);
-    o->kept = NULL;
+    if (o->kept_log != NULL)
+        check(sim_image_put(o->node->host, o->log_path, o->kept_log, NULL, true) == 0);
+    cluster_forget_kept(o);
     return true;
 }
 
@@ -398,9 +416,7 @@ void disk_swap(struct cluster_osd *o)
     check(!o->node->running && o->id != 0 && o->gone_count < CLUSTER_GONE_MAX);
     remove_store(o, loop);
     loop_destroy(loop);
-    if (o->kept != NULL)
-        sim_image_free(o->kept);
-    o->kept = NULL;
+    cluster_forget_kept(o);
     o->gone[o->gone_count++] = o->id;
     o->id = 0;
     o->may_lose = o->lost = false;

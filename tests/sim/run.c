@@ -202,6 +202,7 @@ static bool run_setup(struct run *r)
         .volumes = r->files != NULL,
         .gateways = r->movers != NULL,
         .rdma = run_knob(r, KNOB_RDMA, 0) != 0,
+        .log_devices = run_knob(r, KNOB_LOG_DEVICES, 0) != 0,
         .nodes = r->nodes_count,
         .osds = (uint32_t)run_knob(r, KNOB_DISKS, r->disks_count),
         .level = r->upgrade.is_on ? META_LEVEL_FIRST : 0,

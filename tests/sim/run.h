@@ -137,6 +137,7 @@ enum knob {
     KNOB_ROLLBACKS,
     KNOB_RDMA,
     KNOB_CACHED,
+    KNOB_LOG_DEVICES,
     KNOB_CODED,
     KNOBS
 };

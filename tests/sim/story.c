@@ -8,6 +8,7 @@
 #include "base/pool.h"
 #include "osd/pg.h"
 #include "store/internal.h"
+#include "tests/sim/disks.h"
 
 enum {
     PGS_MAX = 1024,
@@ -138,7 +139,7 @@ static void look_at(const struct story *s, uint32_t place, struct held *out)
     const struct reg *g = &s->run->regs[s->run->options->story];
     const struct osd *o = osd_at(s, place);
     uint32_t block = (uint32_t)(g->offset % CLUSTER_OBJECT) / STORE_BLOCK;
-    uint8_t value[8];
+    uint8_t bytes[STORE_BLOCK];
     struct layout l;
 
     memset(out, 0, sizeof(*out));
@@ -153,10 +154,10 @@ static void look_at(const struct story *s, uint32_t place, struct held *out)
     out->version = object->version;
     object_read(object, &l);
     uint64_t slot = object->deleted ? 0 : layout_slot(&l, block);
-    if (slot != 0 &&
-        sim_disk_peek(s->run->cluster.osds[place].node->host, o->config.path,
-                      slot * STORE_BLOCK + g->offset % STORE_BLOCK, value, sizeof(value)) == 0)
-        out->value = get_u64(value);
+    if (!slot_is_real(slot))
+        return;
+    disk_peek_slot(&s->run->cluster.osds[place], slot, bytes);
+    out->value = get_u64(bytes + g->offset % STORE_BLOCK);
 }
 
 bool story_is_close(const struct story *s)
