@@ -151,7 +151,7 @@ static void add_pools(const struct jobs *j)
                     "min_size rises from %u to %u once all copies are there", p->min_size,
                     p->min_size_wanted);
         const struct map_pool *to = map_pool(j->map, p->converts_to);
-        char text[400];
+        char text[ADMIN_CONVERSION_MAX];
         if (to != NULL && admin_say_conversion(j->map, p, text, sizeof(text)))
             add_job(j, "convert", convert_goes_forward(p, to) ? p->name : to->name, PERCENT_UNKNOWN,
                     never_ends, "%s", text);

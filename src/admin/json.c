@@ -90,6 +90,18 @@ static uint32_t images_of(const struct map *m, uint32_t pool)
     return images;
 }
 
+static json_t *status_conversions(const struct map *m)
+{
+    json_t *all = json_array();
+    char text[ADMIN_CONVERSION_MAX];
+
+    for (const struct map_pool *p = m->pools; p < m->pools + m->pools_count; p++) {
+        if (p->converts_to != 0 && admin_say_conversion(m, p, text, sizeof(text)))
+            json_array_append_new(all, json_string(text));
+    }
+    return all;
+}
+
 json_t *admin_json_status(const struct status_report *r, const struct map *m,
                           const struct raft_core_status *raft, const char *node)
 {
@@ -122,6 +134,7 @@ json_t *admin_json_status(const struct status_report *r, const struct map *m,
     json_object_set_new(object, "recovery_eta_seconds",
                         r->recovery_eta_s == UINT64_MAX ? json_null()
                                                         : json_count(r->recovery_eta_s));
+    json_object_set_new(object, "conversions", status_conversions(m));
     json_object_set_new(object, "revision", json_count(m->revision));
     json_object_set_new(object, "level", json_count(m->level));
     return object;
@@ -337,7 +350,7 @@ json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const str
     json_object_set_new(object, "pgs_blocked",
                         json_count(pgs[STATUS_PG_BLOCKED] + pgs[STATUS_PG_ACTIVATING]));
     json_object_set_new(object, "images", json_count(images_of(m, p->id)));
-    char text[400];
+    char text[ADMIN_CONVERSION_MAX];
     json_object_set_new(object, "conversion",
                         admin_say_conversion(m, p, text, sizeof(text)) ? json_string(text)
                                                                        : json_null());

@@ -134,7 +134,7 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
                                 &d->file);
     if (result < 0)
         return log_failed(d->path, "open", result, p);
-    if (is_in_memory(d->file) && !is_in_memory(disk))
+    if (disk_is_ram(d->path) || (is_in_memory(d->file) && !is_in_memory(disk)))
         return problem_set(p, PROBLEM_SAFETY, "log_device_failed",
                            "%.200s is in memory: a restart of the host would lose the disk", name);
     if (!store_owns_logdev(of, d->file) && log_refuse_used(d, p) < 0)

@@ -91,8 +91,22 @@ int cli_osd_list(struct cli *c, struct problem *p)
         {"STARTS", "incarnation", CLI_NUMBER},
         {"STATE", "state", CLI_TEXT},
         {"TAGS", "tags", CLI_TEXT},
+        {"LOG DEVICE", "log", CLI_TEXT}, /* if any has one */
     };
-    return show_table(c, "osds", columns, COUNT_OF(columns), p);
+    json_t *osds, *osd;
+    bool has_log = false;
+    size_t i;
+
+    if (cli_api(c, "GET", "osds", NULL, &osds, p) < 0)
+        return -1;
+    json_array_foreach(osds, i, osd)
+    {
+        has_log = has_log || json_is_string(json_object_get(osd, "log"));
+    }
+    if (!cli_print_json(c, osds))
+        cli_print_table(osds, columns, (int)COUNT_OF(columns) - !has_log);
+    json_decref(osds);
+    return 0;
 }
 
 int cli_disk_list(struct cli *c, struct problem *p)

@@ -130,6 +130,17 @@ static void print_upgrade(const json_t *s)
                    "under way, and any node can still go back; it waits for:%s", names);
 }
 
+static void print_conversions(const json_t *s)
+{
+    json_t *text;
+    size_t index;
+
+    json_array_foreach(json_object_get(s, "conversions"), index, text)
+    {
+        cli_print_line("conversion", STATUS_INDENT, "%s", json_string_value(text));
+    }
+}
+
 static void print_status(const json_t *s)
 {
     bool writable = json_is_true(json_object_get(s, "writable"));
@@ -147,6 +158,7 @@ static void print_status(const json_t *s)
     print_room(s);
     print_data(s);
     print_recovery(s);
+    print_conversions(s);
     print_upgrade(s);
     cli_print_line("cluster", STATUS_INDENT, "%s", cli_text_of(s, "cluster"));
     cli_print_line("asked", STATUS_INDENT, "node %s, skerry %s", cli_text_of(s, "node"),

@@ -76,24 +76,44 @@ void disk_mark_of(const char *path, struct disk_mark *out)
     };
 }
 
-void disk_class_of(const char *path, char dst[DISK_CLASS_MAX])
+enum { SYS_PLACE_MAX = 512 };
+
+/* The device's folder in sysfs, and where that leads. Of a file, the device below it. */
+static bool sys_place(const char *path, char folder[64], char place[SYS_PLACE_MAX])
 {
-    char folder[64], name[512], rotates[8];
     struct stat st;
 
-    dst[0] = '\0';
     if (stat(path, &st) != 0)
-        return;
+        return false;
     sys_folder(S_ISBLK(st.st_mode) ? st.st_rdev : st.st_dev, folder);
+    const ssize_t len = readlink(folder, place, SYS_PLACE_MAX - 1);
+    if (len >= 0)
+        place[len] = '\0';
+    return len >= 0;
+}
+
+void disk_class_of(const char *path, char dst[DISK_CLASS_MAX])
+{
+    char folder[64], place[SYS_PLACE_MAX], rotates[8];
+
+    dst[0] = '\0';
+    if (!sys_place(path, folder, place))
+        return;
     sys_line(folder, "queue/rotational", rotates, sizeof(rotates));
     if (rotates[0] == '\0') /* a partition */
         sys_line(folder, "../queue/rotational", rotates, sizeof(rotates));
-    ssize_t len = readlink(folder, name, sizeof(name) - 1);
-    if (rotates[0] == '\0' || len < 0)
+    if (rotates[0] == '\0')
         return;
-    name[len] = '\0';
-    bool is_nvme = strstr(name, "/nvme") != NULL;
+    bool is_nvme = strstr(place, "/nvme") != NULL;
     str_copy(dst, DISK_CLASS_MAX, rotates[0] != '0' ? "hdd" : is_nvme ? "nvme" : "ssd");
+}
+
+bool disk_is_ram(const char *path)
+{
+    char folder[64], place[SYS_PLACE_MAX];
+
+    return sys_place(path, folder, place) && (strstr(place, "/virtual/block/ram") != NULL ||
+                                              strstr(place, "/virtual/block/zram") != NULL);
 }
 
 bool disk_is_there(const struct disk_mark *mark)

@@ -130,7 +130,7 @@ stop_half_way --ec 2+1
 for i in 0 1 2; do node_kill $i; done
 for i in 0 1 2; do node_restart $i; done
 until_true 60 is_whole 0 || fail "the cluster does not come back"
-for command in "pool show p" "pool list" jobs; do
+for command in "pool show p" "pool list" jobs status; do
     # shellcheck disable=SC2086
     cli $command | tr -s ' \n' ' ' | grep -q '1 of 2 to go.*convert p --ec 2+1' || fail "$command does not tell of it"
 done

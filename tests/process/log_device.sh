@@ -44,6 +44,17 @@ refused 1 "it is in use" "${ask[@]}" disk add "$dir/d2" --size 512M --log "$log1
 cli disk add "$dir/d2" --size 512M --log "$dir/ssd" | grep -q "log device $dir/ssd/" || fail "the log device is not named"
 
 cli -o json osd list | jq -e --arg log "$log1" '.[0].log == $log' >/dev/null || fail "osd list does not name the log device"
+cli osd list | grep -qF "$log1" || fail "the table of osd list does not name the log device"
+
+if number=$(cat /sys/class/zram-control/hot_add 2>/dev/null); then
+    (
+        trap 'echo "$number" >/sys/class/zram-control/hot_remove' EXIT
+        echo 128M >"/sys/block/zram$number/disksize"
+        IFS=: read -r major minor <"/sys/block/zram$number/dev"
+        mknod "$dir/ram" b "$major" "$minor"
+        refused 6 "is in memory" "${ask[@]}" disk add "$dir/d3" --size 512M --log "$dir/ram" --yes
+    )
+fi
 
 cli pool create both --replicas 1 --pgs 8 >/dev/null
 cli image create v 160M --pool both >/dev/null
