@@ -1,8 +1,9 @@
 /*
  * The store on a simulated rotating disk (src/io/sim/arm.c), beside that disk alone.
  *
- *   bench_store_rotating new|aged [log]
+ *   bench_store_rotating new|aged|large [log]
  *
+ * `large` is a new store whose pool has objects of 4 MiB: it gets each as four of 1 MiB.
  * With `log` it has a log device, which takes 20 to 300 us for a write. A store of 1 GiB is half filled; for `aged` as many blocks are then overwritten, at random. Then each
  * kind of work runs for 10 s of simulated time, after 3 s that fill the log device, so the figures are the same on every machine. A write
  * comes up to 300 us after the answer to the one before, as over a network. Prints a table.
@@ -21,6 +22,7 @@
 enum {
     SIZE = 1 << 30,
     OBJECT_BLOCKS = 32,
+    LARGE_BLOCKS = STORE_BLOCKS_MAX,
     DEPTH_MAX = 128,
     THINK_NS = 300000,
     SECONDS = 10,
@@ -30,21 +32,26 @@ enum {
 static const struct work {
     const char *name;
     uint32_t blocks, depth;
-} works[] = {
-    {"128 KiB in sequence, depth 4", OBJECT_BLOCKS, 4},
-    {"128 KiB in sequence, depth 32", OBJECT_BLOCKS, 32},
-    {"128 KiB in sequence, depth 128", OBJECT_BLOCKS, 128},
-    {"4 KiB at random, depth 1", 1, 1},
-    {"4 KiB at random, depth 8", 1, 8},
-    {"4 KiB at random, depth 32", 1, 32},
-    {"4 KiB at random, depth 128", 1, 128},
+} works[] =
+    {
+        {"128 KiB in sequence, depth 4", OBJECT_BLOCKS, 4},
+        {"128 KiB in sequence, depth 32", OBJECT_BLOCKS, 32},
+        {"128 KiB in sequence, depth 128", OBJECT_BLOCKS, 128},
+        {"4 KiB at random, depth 1", 1, 1},
+        {"4 KiB at random, depth 8", 1, 8},
+        {"4 KiB at random, depth 32", 1, 32},
+        {"4 KiB at random, depth 128", 1, 128},
+},
+  large_works[] = {
+      {"1 MiB in sequence, depth 4", LARGE_BLOCKS, 4},
+      {"1 MiB in sequence, depth 16", LARGE_BLOCKS, 16},
 };
 
 struct writer {
     struct loop_timer think;
     struct loop_op raw;
     struct store_write write;
-    uint32_t crcs[OBJECT_BLOCKS];
+    uint32_t crcs[LARGE_BLOCKS];
 };
 
 static struct {
@@ -54,7 +61,7 @@ static struct {
     struct loop_file *raw; /* NULL: the store is written */
     struct writer writers[DEPTH_MAX];
     uint8_t *data;
-    uint32_t blocks, running;
+    uint32_t object_blocks, blocks, running;
     uint64_t objects, version, begun, most, end_ns;
 } bench;
 
@@ -85,11 +92,13 @@ static void writer_on_store(struct store_write *sw)
 static void writer_write(struct loop_timer *t)
 {
     struct writer *w = container_of(t, struct writer, think);
-    const uint64_t all = bench.raw != NULL ? SIZE / STORE_BLOCK : bench.objects * OBJECT_BLOCKS;
+    const uint64_t all =
+        bench.raw != NULL ? SIZE / STORE_BLOCK : bench.objects * bench.object_blocks;
     const uint64_t block = bench.blocks == 1 ? prng_below(sim_prng(bench.sim), all)
-                                             : bench.version * OBJECT_BLOCKS % all;
-    const uint64_t object = block / OBJECT_BLOCKS;
-    const uint32_t first = (uint32_t)(block % OBJECT_BLOCKS), len = bench.blocks * STORE_BLOCK;
+                                             : bench.version * bench.object_blocks % all;
+    const uint64_t object = block / bench.object_blocks;
+    const uint32_t first = (uint32_t)(block % bench.object_blocks),
+                   len = bench.blocks * STORE_BLOCK;
 
     bench.version++;
     if (bench.raw != NULL) {
@@ -165,7 +174,7 @@ static void open_store(struct loop_file *log)
 {
     static struct store_open opening = {.config = {.path = "store", .failed = on_failed},
                                         .done = on_opened};
-    struct store_format format = {.size = SIZE, .object_size = OBJECT_BLOCKS * STORE_BLOCK};
+    struct store_format format = {.size = SIZE, .object_size = bench.object_blocks * STORE_BLOCK};
     int result =
         log != NULL ? store_format_logdev(bench.loop, log, "log", STORE_LOGDEV_BLOCKS, &format) : 0;
 
@@ -193,27 +202,30 @@ static void compare(const struct work *work, struct loop_file *raw)
 int main(int argc, char **argv)
 {
     const bool has_log = argc == 3 && strcmp(argv[2], "log") == 0;
+    const char *kind = argc == 2 + has_log ? argv[1] : "";
+    const bool is_aged = strcmp(kind, "aged") == 0, is_large = strcmp(kind, "large") == 0;
 
-    if (argc != 2 + has_log || (strcmp(argv[1], "new") != 0 && strcmp(argv[1], "aged") != 0)) {
-        fprintf(stderr, "usage: bench_store_rotating new|aged [log]\n");
+    if (!is_aged && !is_large && strcmp(kind, "new") != 0) {
+        fprintf(stderr, "usage: bench_store_rotating new|aged|large [log]\n");
         return 2;
     }
+    bench.object_blocks = is_large ? LARGE_BLOCKS : OBJECT_BLOCKS;
     bench.sim = sim_create(&(struct sim_config){.seed = 1});
     struct sim_host *host = sim_host_create(bench.sim, 1);
     bench.loop = sim_loop_create(host);
-    bench.data = mem_alloc_aligned((size_t)OBJECT_BLOCKS * STORE_BLOCK, STORE_BLOCK);
-    memset(bench.data, 1, (size_t)OBJECT_BLOCKS * STORE_BLOCK);
+    bench.data = mem_alloc_aligned((size_t)bench.object_blocks * STORE_BLOCK, STORE_BLOCK);
+    memset(bench.data, 1, (size_t)bench.object_blocks * STORE_BLOCK);
     struct loop_file *raw = make_file("raw", SIZE);
     struct loop_file *log =
         has_log ? make_file("log", (uint64_t)STORE_LOGDEV_BLOCKS * STORE_BLOCK) : NULL;
     sim_disk_rotate(host, log);
     open_store(log);
-    bench.objects = SIZE / (OBJECT_BLOCKS * STORE_BLOCK) / 2;
+    bench.objects = SIZE / (bench.object_blocks * STORE_BLOCK) / 2;
     printf("| writes a second | the disk alone | the store | times |\n|---|---|---|---|\n");
-    run(OBJECT_BLOCKS, 32, bench.objects, 0);
-    if (strcmp(argv[1], "aged") == 0)
-        run(1, DEPTH_MAX, bench.objects * OBJECT_BLOCKS, 0);
-    for (uint32_t i = 0; i < COUNT_OF(works); i++)
-        compare(&works[i], raw);
+    run(bench.object_blocks, 32, bench.objects, 0);
+    if (is_aged)
+        run(1, DEPTH_MAX, bench.objects * bench.object_blocks, 0);
+    for (uint32_t i = 0; i < (is_large ? COUNT_OF(large_works) : COUNT_OF(works)); i++)
+        compare(is_large ? &large_works[i] : &works[i], raw);
     return 0;
 }

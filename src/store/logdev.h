@@ -70,6 +70,7 @@ struct logdev_run {
 
 struct logdev_item {
     uint64_t slot, number;
+    bool is_behind_arm;
 };
 
 enum logdev_round { ROUND_NONE, ROUND_WRITING, ROUND_FLUSHING, ROUND_CHECKPOINT };
@@ -92,7 +93,8 @@ struct logdev {
     /* A round: the blocks from the tail up to `round_end`. */
     enum logdev_round round;
     uint64_t round_end;
-    struct logdev_item *items; /* by slot */
+    uint64_t arm;              /* the slot behind what the disk has got last */
+    struct logdev_item *items; /* by slot, from `arm` on and round */
     uint32_t items_count, items_next;
 
     /* While it serves. */

@@ -12,7 +12,10 @@
 
 enum {
     CRC_AT = STORE_BLOCK - 4,
-    ROUND_SEEKS = 128, /* writers may have to wait for a whole round: about half a second */
+    SEEK_BLOCKS = 192, /* a disk passes over so many in the time of a short seek */
+    NEAR_BLOCKS = 16,
+    ROUND_IDLE_BLOCKS =
+        128 * SEEK_BLOCKS, /* writers may have to wait for a whole round: about half a second */
 };
 
 static_assert(LOGDEV_PLACES_AT + 8 * LOGDEV_ENTRY_BLOCKS <= CRC_AT, "a header has room");
@@ -170,25 +173,37 @@ static int item_compare(const void *a, const void *b)
 {
     const struct logdev_item *x = a, *y = b;
 
+    if (x->is_behind_arm != y->is_behind_arm)
+        return x->is_behind_arm ? 1 : -1;
     if (x->slot != y->slot)
         return x->slot < y->slot ? -1 : 1;
     return x->number < y->number ? -1 : 1;
 }
 
+/* How long the disk writes nothing before this slot, in blocks. */
+static uint32_t idle_before(const struct logdev *j, uint64_t slot)
+{
+    for (uint32_t gap = 0; gap < NEAR_BLOCKS && gap + 1 < slot; gap++) {
+        if (logdev_find(j, slot - 1 - gap) != NULL)
+            return gap;
+    }
+    return SEEK_BLOCKS;
+}
+
 /* Whole entries, up to half of the ring: the other half is filled meanwhile. */
 void logdev_plan_round(struct logdev *j)
 {
-    uint32_t seeks = 0;
+    uint32_t idle = 0;
 
     j->items_count = j->items_next = 0;
     for (j->round_end = j->tail; j->round_end < j->durable; j->round_end++) {
         const uint64_t slot = block_of(j, j->round_end)->slot;
-        if (slot == 0 && (seeks >= ROUND_SEEKS || j->round_end - j->tail >= j->size / 2))
+        if (slot == 0 && (idle >= ROUND_IDLE_BLOCKS || j->round_end - j->tail >= j->size / 2))
             break;
         if (slot == 0)
             continue;
-        seeks += logdev_find(j, slot - 1) == NULL;
-        j->items[j->items_count++] = (struct logdev_item){slot, j->round_end};
+        idle += idle_before(j, slot);
+        j->items[j->items_count++] = (struct logdev_item){slot, j->round_end, slot < j->arm};
     }
     qsort(j->items, j->items_count, sizeof(*j->items), item_compare);
 }
@@ -213,6 +228,7 @@ int logdev_next_run(struct logdev *j, struct logdev_run *run)
             run->iov[count++] = (struct iovec){data, STORE_BLOCK};
         run->blocks++;
     }
+    j->arm = run->slot + run->blocks;
     return count;
 }
 
