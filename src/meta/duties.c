@@ -184,8 +184,10 @@ void duties_level(struct duties *d, uint32_t node, uint32_t level)
 {
     struct duty_node *n = node_at(d, node);
 
-    if (d->leading && n != NULL)
-        n->level = level;
+    if (!d->leading || n == NULL || n->level == level)
+        return;
+    n->level = level;
+    d->level_news_ns = n->seen_ns;
 }
 
 bool duties_node_is_alive(const struct duties *d, uint32_t node, uint64_t now)
@@ -1079,7 +1081,7 @@ static void run_attempts(struct duties *d, uint64_t now, const struct map *map,
 /*
  * A node that is down may come back with the program that it had, and would have to stop at the
  * first entry of the new level; so it is waited for, but not for ever. One that has never started
- * does not count.
+ * does not count. Each must be heard once more after the last one was upgraded: it may have gone back.
  */
 static void run_level(struct duties *d, uint64_t now, const struct map *map, struct duties_out *out)
 {
@@ -1094,6 +1096,8 @@ static void run_level(struct duties *d, uint64_t now, const struct map *map, str
             if (now - n->seen_ns < DUTIES_LEVEL_S * NS_PER_S)
                 return;
             MARK(level_does_not_wait_for_a_node);
+        } else if (n->seen_ns < d->level_news_ns) {
+            return;
         } else if (n->level < level && !MUTANT(level_waits_for_nobody)) {
             level = n->level;
         }

@@ -87,6 +87,7 @@ struct duties {
     bool leading;
     uint64_t watched_ns; /* last call of duties_watch() */
     uint64_t reign_ns, last_run_ns;
+    uint64_t level_news_ns;  /* when a node last told another level than before */
     struct duty_node *nodes; /* by id */
     uint32_t nodes_size;
     struct duty_osd *osds; /* by id */

@@ -1246,6 +1246,24 @@ static void a_node_that_may_come_back_with_its_old_program_is_waited_for(void **
     world_close(&w);
 }
 
+/* It may have gone back to its old program meanwhile, and not be heard. */
+static void what_a_node_said_before_the_last_one_was_upgraded_does_not_count(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 3);
+    w.d.level = 2;
+    w.map.level = 1;
+    assert_int_equal(level_of(&w, 2, 1), 0);
+    w.silent[2] = true;
+    pass_ms(&w, 500);
+    assert_int_equal(level_of(&w, 2, 2), 0);
+    w.silent[2] = false;
+    pass_ms(&w, 100);
+    assert_int_equal(w.out.level, 2);
+    world_close(&w);
+}
+
 static void an_osd_that_never_started_is_no_target(void **unused)
 {
     (void)unused;
@@ -1509,6 +1527,7 @@ int main(void)
         cmocka_unit_test(a_voter_moves_to_a_location_that_has_none),
         cmocka_unit_test(a_full_group_makes_room_for_a_voter),
         cmocka_unit_test(the_level_rises_when_every_node_knows_the_next),
+        cmocka_unit_test(what_a_node_said_before_the_last_one_was_upgraded_does_not_count),
         cmocka_unit_test(a_node_that_has_started_again_says_anew_what_it_knows),
         cmocka_unit_test(a_node_that_may_come_back_with_its_old_program_is_waited_for),
         cmocka_unit_test(snapshots_of_one_image_hide_no_late_attempt_of_another),
