@@ -12,10 +12,11 @@
 
 enum {
     CRC_AT = STORE_BLOCK - 4,
-    SEEK_BLOCKS = 192, /* a disk passes over so many in the time of a short seek */
-    NEAR_BLOCKS = 16,
-    ROUND_IDLE_BLOCKS =
-        128 * SEEK_BLOCKS, /* writers may have to wait for a whole round: about half a second */
+    /* Writers may have to wait for a whole round. So it has 128 seeks at most, about half a second. */
+    COST_OF_SEEK = 4,
+    COST_OF_GAP = 1, /* of a few blocks: the disk passes over them, but it is a transfer more */
+    GAP_BLOCKS = 16,
+    ROUND_COST = 128 * COST_OF_SEEK,
 };
 
 static_assert(LOGDEV_PLACES_AT + 8 * LOGDEV_ENTRY_BLOCKS <= CRC_AT, "a header has room");
@@ -180,29 +181,28 @@ static int item_compare(const void *a, const void *b)
     return x->number < y->number ? -1 : 1;
 }
 
-/* How long the disk writes nothing before this slot, in blocks. */
-static uint32_t idle_before(const struct logdev *j, uint64_t slot)
+static uint32_t cost_of_way_to(const struct logdev *j, uint64_t slot)
 {
-    for (uint32_t gap = 0; gap < NEAR_BLOCKS && gap + 1 < slot; gap++) {
+    for (uint32_t gap = 0; gap < GAP_BLOCKS && gap + 1 < slot; gap++) {
         if (logdev_find(j, slot - 1 - gap) != NULL)
-            return gap;
+            return gap > 0 ? COST_OF_GAP : 0;
     }
-    return SEEK_BLOCKS;
+    return COST_OF_SEEK;
 }
 
 /* Whole entries, up to half of the ring: the other half is filled meanwhile. */
 void logdev_plan_round(struct logdev *j)
 {
-    uint32_t idle = 0;
+    uint32_t cost = 0;
 
     j->items_count = j->items_next = 0;
     for (j->round_end = j->tail; j->round_end < j->durable; j->round_end++) {
         const uint64_t slot = block_of(j, j->round_end)->slot;
-        if (slot == 0 && (idle >= ROUND_IDLE_BLOCKS || j->round_end - j->tail >= j->size / 2))
+        if (slot == 0 && (cost >= ROUND_COST || j->round_end - j->tail >= j->size / 2))
             break;
         if (slot == 0)
             continue;
-        idle += idle_before(j, slot);
+        cost += cost_of_way_to(j, slot);
         j->items[j->items_count++] = (struct logdev_item){slot, j->round_end, slot < j->arm};
     }
     qsort(j->items, j->items_count, sizeof(*j->items), item_compare);
