@@ -416,16 +416,28 @@ static const struct map_image *next_image(const struct job *j, bool is_clone, ui
     return NULL;
 }
 
+/* By its copy. What volumes need is known only of all together, so of them any copy counts. */
+static bool has_taken_room(const struct map *m, const struct map_image *image)
+{
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        const bool counts =
+            i == image || (image->volume != 0 && i->volume != 0 && i->pool == image->pool);
+        const struct map_note *note = counts ? map_note(m, i->id) : NULL;
+        if (note != NULL && note->copy != 0)
+            return true;
+    }
+    return false;
+}
+
 static int move_images(struct job *j, bool are_clones, struct problem *p)
 {
     char name[MAP_SUBJECT_MAX];
     uint64_t id = 0;
 
     for (const struct map_image *i; (i = next_image(j, are_clones, id)) != NULL;) {
-        const struct map_note *note = map_note(convert_map(&j->k), i->id);
         id = i->id;
         map_subject(convert_map(&j->k), i, name);
-        if ((note == NULL || note->copy == 0) && await_room(j, name, i->volume != 0, p) < 0)
+        if (!has_taken_room(convert_map(&j->k), i) && await_room(j, name, i->volume != 0, p) < 0)
             return -1;
         say(j, "Copying %s.\n", name);
         const int result = convert_image(&j->k, id, p);

@@ -205,14 +205,25 @@ static int copy_in_use(struct convert *k, struct problem *p)
     return image_new_snapshot(k->io.cli, name, snapshot, p) < 0 ? -1 : copy_moments(k, false, p);
 }
 
+static uint32_t members_up(const struct map *m, const struct map_pg *g)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < g->set_count; i++) {
+        const struct map_osd *o = map_osd(m, g->set[i]);
+        count += o != NULL && o->up;
+    }
+    return count;
+}
+
 /* How many members the weakest PG of a pool may lose. */
 static uint32_t spares_of(const struct map *m, const struct map_pool *pool)
 {
     uint32_t least = pool->replicas;
 
     for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
-        if (g->id >> 32 == pool->id && g->set_count < least)
-            least = g->set_count;
+        if (g->id >> 32 == pool->id && members_up(m, g) < least)
+            least = members_up(m, g);
     }
     return least > map_pool_parts(pool) ? least - map_pool_parts(pool) : 0;
 }
@@ -224,8 +235,11 @@ static bool is_unsafe_to_move(const struct convert *k)
     const struct map_pool *from = i != NULL ? map_pool(m, i->pool) : NULL;
     const struct map_pool *to = from != NULL ? map_pool(m, from->converts_to) : NULL;
 
-    return to != NULL && spares_of(m, to) < to->replicas - map_pool_parts(to) &&
-           spares_of(m, to) < spares_of(m, from);
+    if (to == NULL)
+        return false;
+    const uint32_t spares = spares_of(m, to);
+    return spares < to->replicas - map_pool_parts(to) &&
+           (spares == 0 || spares < spares_of(m, from));
 }
 
 static int await_safety(struct convert *k, struct problem *p)
@@ -306,6 +320,10 @@ static int switch_frozen(struct convert *k, uint32_t epoch, struct problem *p)
     command.image_epoch = k->io.fence.epoch_next;
     if (copy_moments(k, true, p) < 0)
         return -1;
+    if (is_unsafe_to_move(k)) {
+        str_copy(k->why_left, sizeof(k->why_left), "the new pool has just lost copies or shards");
+        return 1;
+    }
     command.size = k->size;
     return tell(k, command, p) < 0 ? leave_or_fail(k, p) : 0;
 }
