@@ -19,6 +19,8 @@ add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Wswitch-enum -Wstrict-p
                     -Wmissing-prototypes -Werror -fno-omit-frame-pointer)
 if("address" IN_LIST SKERRY_SANITIZE) # the largest of the builds for tests takes half the time so
   set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O1 -g1 -DNDEBUG")
+elseif(SKERRY_SANITIZE)
+  set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O2 -g1 -DNDEBUG")
 endif()
 foreach(sanitizer ${SKERRY_SANITIZE})
   add_compile_options(-fsanitize=${sanitizer})

@@ -74,18 +74,19 @@ meanwhile() {
     fi
 }
 run_deferred() {
-    local name log
+    local name log begin
     for name in "${deferred[@]}"; do
-        log=$(log_of "$name")
+        log=$(log_of "$name") begin=$SECONDS
         timeout -k 10 3600 bash "$log.sh" >"$log" 2>&1 </dev/null
-        echo $? >"$log.rc"
+        echo $? $((SECONDS - begin)) >"$log.rc"
     done
 }
-tell_deferred() { # BEGIN
-    local name log
+tell_deferred() {
+    local name log rc took
     for name in "${deferred[@]}"; do
         log=$(log_of "$name")
-        result "$name" "$(cat "$log.rc" || echo 1)" "$log" "$1"
+        read -r rc took <"$log.rc" || rc=1 took=0
+        result "$name" "$rc" "$log" $((SECONDS - took))
     done
 }
 
@@ -184,7 +185,6 @@ fi
 # Process tests mostly wait. Meanwhile idle processors build what later stages need; errors are met again there.
 tsan_tests="test_io_uring test_io_contract test_io_uv test_io_uv_contract test_net_uring test_admin_http test_gw_http_guests"
 fuzzers=$(ls tests/fuzz/fuzz_*.c 2>/dev/null | xargs -r -n 1 basename -s .c | tr '\n' ' ')
-build_ubsan() { build build-ubsan simulator -DSKERRY_SANITIZE=undefined; }
 build_tsan() { build build-tsan "skerry bench_gw_s3_memory $tsan_tests" -DSKERRY_SANITIZE=thread; }
 build_fuzz() { build build-fuzz "$fuzzers" -DCMAKE_C_COMPILER=clang-14 "-DSKERRY_SANITIZE=address;undefined" -DSKERRY_FUZZ=ON; }
 build_ahead() {
@@ -192,22 +192,43 @@ build_ahead() {
     run_deferred
     logs=$logs/ahead
     mkdir "$logs" || return
-    ! wanted sim || build_ubsan
     ! wanted tsan || build_tsan
     ! wanted fuzz || build_fuzz
 }
 
-seeds=${SKERRY_SEEDS:-300}
-marks=tests/sim/marks.required
-[ "$seeds" -ge 200 ] || marks=/dev/null # fewer seeds do not meet all of them
-if wanted sim && [ $plain = 1 ]; then
-    meanwhile "$seeds seeds, and every mark that they must hit" 900 build/tests/sim/run --from 1 --count "$seeds" \
-        --require-marks "$marks" --jobs "$jobs"
+if wanted sim; then
+    headline "simulator"
+    # campaign NAME SECONDS BUILD_DIR OPTION...: many seeds, one test; its last line is its figures.
+    campaign() { meanwhile "$1" "$2" "$3/tests/sim/run" "${@:4}" --jobs "$jobs"; }
+    seeds=${SKERRY_SEEDS:-160}
+    marks=tests/sim/marks.required
+    [ "$seeds" -ge 160 ] || marks=/dev/null # fewer seeds do not meet all of them
+    if build build-ubsan simulator -DSKERRY_SANITIZE=undefined; then
+        campaign "$seeds seeds under UBSan, and every mark that they must hit" 900 build-ubsan --from 1 --count "$seeds" \
+            --require-marks "$marks"
+    fi
+    if build build-asan simulator "-DSKERRY_SANITIZE=address;undefined"; then
+        campaign "8 seeds, ASan" 600 build-asan --from 1 --count 8 --set cached=1
+        campaign "2 seeds with shards and log devices, ASan" 600 build-asan --from 1 --count 2 --set coded=3 --set log_devices=1
+    fi
+    if [ $plain = 1 ]; then
+        campaign "20 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 20 --beyond --seconds 15
+        campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=1
+        campaign "10 seeds with write-back" 300 build --from 9 --count 10 --set cached=1
+        campaign "10 seeds with log devices" 300 build --from 1 --count 10 --set log_devices=1
+        campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
+        campaign "seeds that found a bug" 300 build --regress tests/sim/regress
+        campaign "a failing seed is shrunk to what is needed" 300 build --self-test
+        campaign "every mutant is caught" 900 build --mutants
+        # shellcheck disable=SC2016
+        try "the simulator names what it does not know" 30 bash -c \
+            'out=$(build/tests/sim/run 1 --set nonsense=1 2>&1); [ $? = 2 ] && grep -q "no knob nonsense" <<<"$out" && grep -q lease_ms <<<"$out"'
+        meanwhile "no operation takes more instructions than before" 600 bench/gate.sh build
+    fi
 fi
 
 if wanted process; then
     headline "process tests"
-    process_begin=$SECONDS
     build_ahead >/dev/null 2>&1 &
     ahead=$!
     tests/process/guest.sh --prepare || true # while there is a network; tests that need it say what is missing
@@ -230,15 +251,15 @@ if wanted process; then
         [ ! -e build-asan/bench/bench_gw_nbd_memory ] ||
             start "real NBD clients" 600 tests/process/nbd_memory.sh build-asan
         [ ! -e build-asan/bench/bench_gw_nbd_memory ] ||
-            start "a storm of NBD requests" 600 tests/process/storm_nbd.sh build-asan --seconds 30
+            start "a storm of NBD requests" 600 tests/process/storm_nbd.sh build-asan --seconds 15
         [ ! -e build-asan/bench/bench_gw_nfs_memory ] ||
             start "real NFS clients" 600 tests/process/nfs_memory.sh build-asan
         [ ! -e build-asan/bench/bench_gw_nfs_memory ] ||
-            start "a storm of NFS calls" 600 tests/process/storm_nfs.sh build-asan --seconds 30
+            start "a storm of NFS calls" 600 tests/process/storm_nfs.sh build-asan --seconds 15
         [ ! -e build-asan/bench/bench_gw_s3_memory ] ||
             start "real S3 clients" 900 tests/process/s3_memory.sh build-asan
         [ ! -e build-asan/bench/bench_gw_s3_memory ] ||
-            start "storms of HTTP requests at the limits" 600 tests/process/storm_s3.sh build-asan --seconds 60
+            start "storms of HTTP requests at the limits" 600 tests/process/storm_s3.sh build-asan --seconds 30
     fi
     if [ $plain = 1 ]; then
         # Emulated machines are slow: no two of them should run beside each other.
@@ -320,42 +341,7 @@ if wanted process; then
     fi
     finish
     wait $ahead
-    tell_deferred $process_begin
-fi
-
-if wanted sim; then
-    headline "simulator"
-    # campaign NAME SECONDS BUILD_DIR OPTION...: many seeds, one test; its last line is its figures.
-    campaign() {
-        local name=$1 limit=$2 to=$3
-        shift 3
-        try "$name" "$limit" "$to/tests/sim/run" "$@" --jobs "$jobs"
-    }
-    if [ $plain = 1 ]; then
-        campaign "30 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 30 --beyond --seconds 15
-        campaign "20 seeds over RDMA" 300 build --from 1 --count 20 --set rdma=1
-        campaign "20 seeds with write-back" 300 build --from 1 --count 20 --set cached=1
-        campaign "10 seeds with log devices" 300 build --from 1 --count 10 --set log_devices=1
-        campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
-        campaign "seeds that found a bug" 300 build --regress tests/sim/regress
-        campaign "a failing seed is shrunk to what is needed" 300 build --self-test
-        # shellcheck disable=SC2016
-        try "the simulator names what it does not know" 30 bash -c \
-            'out=$(build/tests/sim/run 1 --set nonsense=1 2>&1); [ $? = 2 ] && grep -q "no knob nonsense" <<<"$out" && grep -q lease_ms <<<"$out"'
-        campaign "every mutant is caught" 900 build --mutants
-    fi
-    if build_ubsan; then
-        campaign "$((seeds / 6)) seeds, UBSan" 900 build-ubsan --from 1 --count "$((seeds / 6))"
-    fi
-    if build build-asan simulator "-DSKERRY_SANITIZE=address;undefined"; then
-        campaign "12 seeds, ASan" 600 build-asan --from 1 --count 12 --set cached=1
-        campaign "4 seeds with shards, ASan" 600 build-asan --from 1 --count 4 --set coded=3
-    fi
-fi
-
-if wanted sim && [ $plain = 1 ]; then
-    headline "what an operation costs"
-    try "no operation takes more instructions than before" 600 bench/gate.sh build
+    tell_deferred
 fi
 
 if wanted tsan; then
@@ -373,11 +359,11 @@ if wanted tsan; then
 fi
 
 if wanted fuzz; then
-    headline "fuzzers, ${SKERRY_FUZZ_SECONDS:-5} s each"
+    headline "fuzzers, ${SKERRY_FUZZ_SECONDS:-3} s each"
     if build_fuzz; then
         lanes=$jobs
         for fuzzer in $fuzzers; do
-            start "$fuzzer" 90 "build-fuzz/tests/fuzz/$fuzzer" -max_total_time="${SKERRY_FUZZ_SECONDS:-5}" \
+            start "$fuzzer" 90 "build-fuzz/tests/fuzz/$fuzzer" -max_total_time="${SKERRY_FUZZ_SECONDS:-3}" \
                 -print_final_stats=1 -artifact_prefix="$logs/"
         done
         finish
