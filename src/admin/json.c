@@ -305,8 +305,8 @@ bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *d
     else if (is_forward)
         snprintf(form, sizeof(form), "--replicas %u", to->replicas);
     snprintf(dst, dst_size,
-             "moving %sto pool %.100s, %u of %u to go. If no command does that now: skerry pool "
-             "convert %s %s",
+             "%sto pool %.100s: %u of %u images and volumes to go. They move only while this runs: "
+             "skerry pool convert %s %s",
              is_forward ? "" : "back ", to->name, moving_of(m, from->id),
              moving_of(m, from->id) + moving_of(m, to->id), is_forward ? from->name : to->name,
              form);

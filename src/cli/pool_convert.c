@@ -503,6 +503,28 @@ static int refuse_other(const struct job *j, struct problem *p)
     return -1;
 }
 
+static int say_what_is_left(struct job *j, struct problem *p)
+{
+    char name[MAP_SUBJECT_MAX], why[PROBLEM_TEXT_MAX];
+    json_t *clients;
+
+    if (cli_clients_of(j->cli, NULL, &clients, p) < 0)
+        return -1;
+    const struct map *m = convert_map(&j->k);
+    say(j, "The conversion is under way. Still to move:\n");
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        if (i->pool != j->from.id || !convert_moves(i))
+            continue;
+        map_subject(m, i, name);
+        if (i->volume == 0 && convert_is_in_use(m, i, clients, why))
+            say(j, "  %s: %s\n", name, why);
+        else
+            say(j, "  %s\n", name);
+    }
+    json_decref(clients);
+    return 0;
+}
+
 static int run(struct job *j, struct problem *p)
 {
     if (image_io_open(&j->k.io, j->cli, "copied", p) < 0 ||
@@ -516,9 +538,11 @@ static int run(struct job *j, struct problem *p)
         return is_dry ? 0 : cancel(j, p);
     if (j->is_under_way && (!convert_goes_forward(&j->from, &j->to) || !is_as_wanted(j, &j->to)))
         return refuse_other(j, p);
+    if (j->is_under_way && is_dry)
+        return say_what_is_left(j, p);
     if (!j->is_under_way && !is_as_wanted(j, &j->from) && begin(j, p) < 0)
         return -1;
-    return j->is_under_way && !is_dry ? go_on(j, p) : 0;
+    return j->is_under_way ? go_on(j, p) : 0;
 }
 
 int cli_pool_convert(struct cli *c, struct problem *p)

@@ -206,8 +206,10 @@ int cli_disk_add(struct cli *c, struct problem *p)
 
 static void print_conversion(const json_t *pool)
 {
-    if (cli_text_of(pool, "conversion")[0] != '\0')
-        cli_print_line("converting", 12, "%s", cli_text_of(pool, "conversion"));
+    if (cli_text_of(pool, "conversion")[0] == '\0')
+        return;
+    printf("\n");
+    cli_print_line("conversion", 12, "%s", cli_text_of(pool, "conversion"));
 }
 
 /* Both pools of a conversion say the same. */
