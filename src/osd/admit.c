@@ -389,6 +389,8 @@ static int admit_room(struct osd_pg *pg, const struct rpc_request *req,
 {
     int result = admit_data(pg, req, io);
 
+    if (result == -ENOSPC && osd_pg_room_is_unknown(pg))
+        return -EBUSY;
     if (result == 0 && (!admit_fits_its_record(pg->osd, io) || !osd_pg_has_versions(pg)))
         result = -EBUSY;
     MARK_IF(result == -ENOSPC, write_finds_no_room);

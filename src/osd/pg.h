@@ -655,6 +655,8 @@ bool osd_pg_in_set(const struct osd_pg *pg, uint32_t osd);
 uint64_t osd_pg_stale_of(const struct osd_pg *pg, uint32_t osd); /* 0: no row */
 /* Room for a write on every needed member, as far as their last lease answers say. */
 bool osd_pg_has_room(const struct osd_pg *pg, enum osd_room what); /* NEW or RESERVE: everywhere */
+/* We have room, and what a member has said of its own is older than a lease. */
+bool osd_pg_room_is_unknown(const struct osd_pg *pg);
 /* A version for each write that may be let in; else a new epoch is on its way. */
 bool osd_pg_has_versions(const struct osd_pg *pg);
 /* Somebody brings us up to date in this epoch: what we have counts again. */

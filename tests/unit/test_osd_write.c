@@ -336,6 +336,20 @@ static void a_member_that_is_full_and_leaves_is_full_no_more(void **state)
     assert_int_equal(world->writes_count, 1);
 }
 
+static void that_a_member_was_full_holds_no_longer_than_its_lease(void **state)
+{
+    (void)state;
+
+    activate();
+    world_run(30);
+    answer_lease(2, 1);
+    answer_lease(3, 2);
+    assert_int_equal(client_write(1)->status, -ENOSPC);
+    world_run(OSD_LEASE_MS);
+    assert_int_equal(client_write(2)->status, -EBUSY);
+    assert_int_equal(world->writes_count, 0);
+}
+
 static void what_may_use_the_reserve_is_written_while_there_is_one(void **state)
 {
     (void)state;
@@ -591,6 +605,7 @@ int main(void)
         TEST(a_member_deletes_what_the_primary_does),
         TEST(a_member_that_is_full_and_leaves_is_full_no_more),
         TEST(what_may_use_the_reserve_is_written_while_there_is_one),
+        TEST(that_a_member_was_full_holds_no_longer_than_its_lease),
         TEST(a_full_log_takes_only_what_is_there),
         TEST(what_is_said_to_be_left_is_what_writes_find),
         TEST(a_pool_over_its_quota_takes_what_takes_no_room),
