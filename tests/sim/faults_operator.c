@@ -121,13 +121,29 @@ static uint64_t lease_ns(const struct run *r)
     return (ms != 0 ? ms : OSD_LEASE_MS) * NS_PER_MS * 11 / 10;
 }
 
+/* Who takes it for up grants it leases again when the cut ends. */
+static bool is_down_for_all(const struct run *r, uint32_t node)
+{
+    for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
+        const struct osd *other = r->cluster.osds[i].object;
+        if (other == NULL || other->map == NULL || faults_node_of(i) == node)
+            continue;
+        for (uint32_t k = node; k < CLUSTER_OSDS; k += CLUSTER_NODES) {
+            const struct map_osd *row = map_osd(other->map, r->cluster.osds[k].id);
+            if (row != NULL && row->up)
+                return false;
+        }
+    }
+    return true;
+}
+
 /*
  * As if somebody had been refused a connection to the node that is cut off, by a firewall. Not
  * before its leases have run out: that this costs old reads for as long is known (node-conf.md).
  */
 void faults_declare_dead(struct run *r)
 {
-    if (r->cut_ns != 0 && r->restart_ns[r->dead_node] == 0 &&
+    if (r->cut_ns != 0 && r->restart_ns[r->dead_node] == 0 && is_down_for_all(r, r->dead_node) &&
         cluster_declare_dead(&r->cluster, r->depose_at, r->dead_node, DEAD_MS * NS_PER_MS / 2))
         run_note(r, "declared dead, and lives: node", r->dead_node + 1, 0);
 }
