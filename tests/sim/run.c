@@ -580,7 +580,7 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
         core = core && coded_spares_a_node(r);
         core = core && !atlas_log_is_away(r); /* with two of three it could not serve */
         for (uint32_t i = 0; i < CLUSTER_OSDS; i++)
-            core = core && !faults_disk_is_lost(r, i);
+            core = core && !faults_disk_is_lost(r, i) && r->next_disk[i] == DISK_STAYS;
         if (!run_failed(r) && core)
             core_run(r);
         bool in_recovery = run_knob(r, KNOB_LAST, prng_chance(&r->tides, 1, 2)) != 0;
