@@ -248,7 +248,7 @@ static void note_answer(struct run *r, const struct osd_retry *a)
 
 /* Does a member lack a write that was answered? Of an object that was deleted nothing is left after
  * a while. That is no loss if nobody has the write; whether there was a deletion, clients see by
- * what they read. */
+ * what they read. An older tombstone is nothing too: a start brings back those that were trimmed. */
 static bool lacks_write(struct run *r, const struct map_pg *pg, struct osd *o,
                         const struct store_id *id, uint64_t version, uint64_t *has)
 {
@@ -258,14 +258,15 @@ static bool lacks_write(struct run *r, const struct map_pg *pg, struct osd *o,
     *has = object.version;
     if (object.version >= version)
         return false;
-    for (uint32_t i = 0; object.version == 0 && i < pg->set_count; i++) {
+    if (object.version != 0 && !object.deleted)
+        return true;
+    for (uint32_t i = 0; i < pg->set_count; i++) {
         struct osd *other = osd_at(r, cluster_find_osd(&r->cluster, pg->set[i]));
         if (other != NULL && store_lookup(other->store, id, &object) && !object.deleted &&
             object.version == version)
             return true;
-        object.version = 0;
     }
-    return *has != 0;
+    return false;
 }
 
 /* Its start has dropped something, and said so: what it has of this counts when it was looked at.
