@@ -485,12 +485,6 @@ static inline uint32_t bitmap_next(const uint64_t words[STORE_BLOCKS_MAX / 64], 
     return STORE_BLOCKS_MAX;
 }
 
-static inline void bitmap_set(uint64_t *words, uint32_t first, uint32_t count)
-{
-    for (uint32_t i = first; i < first + count; i++)
-        words[i / 64] |= (uint64_t)1 << (i % 64);
-}
-
 /* dedup.c */
 struct dedup *dedup_add(struct store *s, struct object *o, const struct store_dedup *d);
 struct dedup *dedup_find_in(struct store *s, const struct object *o, uint64_t client, uint64_t seq);

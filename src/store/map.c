@@ -102,14 +102,6 @@ void map_spread(const struct map *m, uint32_t runs, struct layout *out)
         read_zeros(words, runs, 0, out->count, out->slots);
 }
 
-static void present_add(uint64_t *present, uint32_t first, uint32_t end)
-{
-    for (uint32_t b = first, next; b < end; b = next) {
-        next = (b | 63) + 1 < end ? (b | 63) + 1 : end;
-        present[b / 64] |= UINT64_MAX >> (64 - (next - b)) << (b % 64);
-    }
-}
-
 void map_present(const struct map *m, uint32_t runs, uint32_t blocks,
                  uint64_t present[STORE_BLOCKS_MAX / 64])
 {
@@ -117,11 +109,11 @@ void map_present(const struct map *m, uint32_t runs, uint32_t blocks,
 
     memset(present, 0, STORE_BLOCKS_MAX / 8);
     if (runs > 0 && run_end(words[runs - 1]) == blocks) { /* no holes */
-        present_add(present, 0, blocks);
+        bitmap_set(present, 0, blocks);
         return;
     }
     for (uint32_t i = 0; i < runs; i++)
-        present_add(present, run_first(words[i]), run_end(words[i]));
+        bitmap_set(present, run_first(words[i]), run_count(words[i]));
 }
 
 uint32_t map_count(const struct map *m, uint32_t runs, uint32_t first, uint32_t count,

@@ -47,6 +47,14 @@ static inline uint32_t layout_run(const struct layout *l, uint32_t first)
     return b - first;
 }
 
+static inline void bitmap_set(uint64_t *words, uint32_t first, uint32_t count)
+{
+    for (uint32_t b = first, end = first + count, next; b < end; b = next) {
+        next = (b | 63) + 1 < end ? (b | 63) + 1 : end;
+        words[b / 64] |= UINT64_MAX >> (64 - (next - b)) << (b % 64);
+    }
+}
+
 /* Blocks first .. first + count - 1 of the object into slots and crcs [0 .. count - 1]. */
 void map_read(const struct map *m, uint32_t runs, uint32_t first, uint32_t count, uint64_t *slots,
               uint32_t *crcs);
