@@ -416,14 +416,20 @@ static const struct map_image *next_image(const struct job *j, bool is_clone, ui
     return NULL;
 }
 
-/* By its copy. What volumes need is known only of all together, so of them any copy counts. */
+static bool has_copy(const struct map *m, const struct map_image *i)
+{
+    const struct map_note *note = map_note(m, i->id);
+
+    return note != NULL && note->copy != 0;
+}
+
+/* What volumes need is known only of all together, so of them any copy counts. */
 static bool has_taken_room(const struct map *m, const struct map_image *image)
 {
+    if (image->volume == 0)
+        return has_copy(m, image);
     for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
-        const bool counts =
-            i == image || (image->volume != 0 && i->volume != 0 && i->pool == image->pool);
-        const struct map_note *note = counts ? map_note(m, i->id) : NULL;
-        if (note != NULL && note->copy != 0)
+        if (i->volume != 0 && i->pool == image->pool && has_copy(m, i))
             return true;
     }
     return false;

@@ -222,8 +222,10 @@ static uint32_t spares_of(const struct map *m, const struct map_pool *pool)
     uint32_t least = pool->replicas;
 
     for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
-        if (g->id >> 32 == pool->id && members_up(m, g) < least)
-            least = members_up(m, g);
+        if (g->id >> 32 != pool->id)
+            continue;
+        const uint32_t up = members_up(m, g);
+        least = up < least ? up : least;
     }
     return least > map_pool_parts(pool) ? least - map_pool_parts(pool) : 0;
 }
