@@ -32,19 +32,19 @@ enum {
 static const struct work {
     const char *name;
     uint32_t blocks, depth;
-} works[] =
-    {
-        {"128 KiB in sequence, depth 4", OBJECT_BLOCKS, 4},
-        {"128 KiB in sequence, depth 32", OBJECT_BLOCKS, 32},
-        {"128 KiB in sequence, depth 128", OBJECT_BLOCKS, 128},
-        {"4 KiB at random, depth 1", 1, 1},
-        {"4 KiB at random, depth 8", 1, 8},
-        {"4 KiB at random, depth 32", 1, 32},
-        {"4 KiB at random, depth 128", 1, 128},
-},
-  large_works[] = {
-      {"1 MiB in sequence, depth 4", LARGE_BLOCKS, 4},
-      {"1 MiB in sequence, depth 16", LARGE_BLOCKS, 16},
+} works[] = {
+    {"128 KiB in sequence, depth 4", OBJECT_BLOCKS, 4},
+    {"128 KiB in sequence, depth 32", OBJECT_BLOCKS, 32},
+    {"128 KiB in sequence, depth 128", OBJECT_BLOCKS, 128},
+    {"4 KiB at random, depth 1", 1, 1},
+    {"4 KiB at random, depth 8", 1, 8},
+    {"4 KiB at random, depth 32", 1, 32},
+    {"4 KiB at random, depth 128", 1, 128},
+};
+
+static const struct work large_works[] = {
+    {"1 MiB in sequence, depth 4", LARGE_BLOCKS, 4},
+    {"1 MiB in sequence, depth 16", LARGE_BLOCKS, 16},
 };
 
 struct writer {
