@@ -355,6 +355,25 @@ static void a_joiner_of_another_host_goes_first(void **state)
     assert_non_null(call_to(WIRE_LIST, 3));
 }
 
+/* The same, but OSD 3 is not reached. S spans one host, so it may go on with one. */
+static void a_joiner_of_our_host_is_taken_when_no_other_is_reached(void **state)
+{
+    (void)state;
+    world->nodes[1].location[0] = world->nodes[0].location[0];
+    world->pg.set_count = 1;
+    world->pg.epoch = 6;
+    world_publish();
+    world_run(2000);
+    for (uint32_t i = 0; i < 10 && call_to(WIRE_LIST, 2) == NULL; i++) {
+        answer(WIRE_LIST, 3, -ETIMEDOUT, NULL, 0);
+        world_run(2000);
+    }
+    answer_list(2, 0);
+    world_run(30);
+    assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
+    assert_int_equal(proposed()->joiners[0], 2);
+}
+
 /* ---- Who has lost something ---- */
 
 /* It knows that everything up to `stable` is; and has this as its newest thing. */
@@ -605,6 +624,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_joiner_of_another_host_goes_first),
+        TEST(a_joiner_of_our_host_is_taken_when_no_other_is_reached),
         TEST(an_activation_does_not_go_on_with_one_host),
         TEST(a_list_waits_for_what_is_on_its_way_to_the_device),
         TEST(of_many_dedup_records_the_newest_are_listed),
