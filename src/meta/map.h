@@ -420,6 +420,11 @@ bool map_network_has(const struct map_network *n, const struct loop_addr *addr);
 
 /* Are they one domain? Not for MAP_DOMAIN_OSD, where each OSD is its own. */
 bool map_domain_is_same(const char *location, const char *other, uint32_t domain);
+/* The two OSDs are in one failure domain of the pool, which may be NULL. */
+bool map_are_neighbours(const struct map *m, const struct map_pool *pool, uint32_t osd,
+                        uint32_t other);
+uint32_t map_count_domains(const struct map *m, const struct map_pool *pool, const uint32_t *osds,
+                           uint32_t count);
 /* Locations as numbers, at the places of nodes[]: the place of the first node that is in the same
  * domain. free() them. */
 uint32_t *map_locations(const struct map *m, uint32_t domain);

@@ -33,6 +33,37 @@ bool map_domain_is_same(const char *location, const char *other, uint32_t domain
     return compare_parts(location, other, domain) == 0;
 }
 
+static const char *location_of(const struct map *m, uint32_t osd)
+{
+    const struct map_osd *o = map_osd(m, osd);
+    const struct map_node *n = o != NULL ? map_node(m, o->node) : NULL;
+
+    return n != NULL ? n->location : NULL;
+}
+
+bool map_are_neighbours(const struct map *m, const struct map_pool *pool, uint32_t osd,
+                        uint32_t other)
+{
+    const char *here = location_of(m, osd), *there = location_of(m, other);
+
+    return pool != NULL && pool->domain != MAP_DOMAIN_OSD && here != NULL && there != NULL &&
+           map_domain_is_same(here, there, pool->domain);
+}
+
+uint32_t map_count_domains(const struct map *m, const struct map_pool *pool, const uint32_t *osds,
+                           uint32_t count)
+{
+    uint32_t domains = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t k = 0;
+        while (k < i && !map_are_neighbours(m, pool, osds[i], osds[k]))
+            k++;
+        domains += k == i;
+    }
+    return domains;
+}
+
 struct by_location {
     const struct map_node *nodes;
     uint32_t domain;

@@ -677,7 +677,9 @@ void osd_pg_wake_writes(struct osd_pg *pg);
 void osd_pg_store_done(struct osd_pg *pg);
 /* Ask Raft for a change; the answer is a newer view. */
 void osd_pg_propose(struct osd_pg *pg, const struct meta_pg_change *change);
-void osd_pg_shrink(struct osd_pg *pg, const uint32_t *out, uint32_t out_count);
+struct osd_group;
+/* `out` may be NULL: nobody leaves, and a GROW that is under way fails. */
+void osd_pg_shrink(struct osd_pg *pg, const struct osd_group *out);
 void osd_pg_change_fill(const struct osd_pg *pg, enum meta_pg_change_kind kind,
                         struct meta_pg_change *c);
 uint64_t osd_pg_push_number(struct osd_pg *pg);
@@ -700,18 +702,25 @@ struct osd_group {
     uint32_t osds[2 * META_MEMBERS_MAX];
 };
 
-static inline void osd_group_add(struct osd_group *g, uint32_t osd)
+static inline bool osd_group_has(const struct osd_group *g, uint32_t osd)
 {
     for (uint32_t i = 0; i < g->count; i++) {
         if (g->osds[i] == osd)
-            return;
+            return true;
     }
+    return false;
+}
+
+static inline void osd_group_add(struct osd_group *g, uint32_t osd)
+{
+    if (osd_group_has(g, osd))
+        return;
     check(g->count < COUNT_OF(g->osds));
     g->osds[g->count++] = osd;
 }
 
-struct osd_group osd_pg_set_without(const struct osd_pg *pg, const uint32_t *out,
-                                    uint32_t out_count);
+/* `out` may be NULL: nobody. */
+struct osd_group osd_pg_set_without(const struct osd_pg *pg, const struct osd_group *out);
 /* They may be S. */
 bool osd_pg_are_enough(const struct osd_pg *pg, const struct osd_group *g);
 /* They are in one failure domain of its pool. */

@@ -660,7 +660,7 @@ static void recovery_give_up(struct osd_recovery *r)
         pg->pending_add = 0;
     if (pg->pending_add != 0) {
         MARK(grow_of_unknown_outcome_is_killed);
-        osd_pg_shrink(pg, NULL, 0);
+        osd_pg_shrink(pg, NULL);
         return;
     }
     MARK(recovery_is_given_up);
