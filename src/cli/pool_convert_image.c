@@ -205,18 +205,19 @@ static int copy_in_use(struct convert *k, struct problem *p)
     return image_new_snapshot(k->io.cli, name, snapshot, p) < 0 ? -1 : copy_moments(k, false, p);
 }
 
-static uint32_t members_up(const struct map *m, const struct map_pg *g)
+static uint32_t domains_up(const struct map *m, const struct map_pool *pool, const struct map_pg *g)
 {
-    uint32_t count = 0;
+    uint32_t up[META_MEMBERS_MAX], count = 0;
 
     for (uint32_t i = 0; i < g->set_count; i++) {
         const struct map_osd *o = map_osd(m, g->set[i]);
-        count += o != NULL && o->up;
+        if (o != NULL && o->up && !o->failed)
+            up[count++] = o->id;
     }
-    return count;
+    return map_count_domains(m, pool, up, count);
 }
 
-/* How many members the weakest PG of a pool may lose. */
+/* How many failure domains the weakest PG of a pool may lose. */
 static uint32_t spares_of(const struct map *m, const struct map_pool *pool)
 {
     uint32_t least = pool->replicas;
@@ -224,7 +225,7 @@ static uint32_t spares_of(const struct map *m, const struct map_pool *pool)
     for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
         if (g->id >> 32 != pool->id)
             continue;
-        const uint32_t up = members_up(m, g);
+        const uint32_t up = domains_up(m, pool, g);
         least = up < least ? up : least;
     }
     return least > map_pool_parts(pool) ? least - map_pool_parts(pool) : 0;
