@@ -206,7 +206,7 @@ static json_t *node_port_json(bool off, const struct loop_addr *addr)
 
 static int node_write_ports(struct node *n, struct problem *p)
 {
-    char listen[LOOP_ADDR_STR], advertise[LOOP_ADDR_STR], pid[24];
+    char listen[LOOP_ADDR_STR], advertise[LOOP_ADDR_STR];
     loop_addr_format(&n->conf.listen, listen, sizeof(listen));
     loop_addr_format(&n->conf.advertise, advertise, sizeof(advertise));
     json_t *ports = json_pack("{s:s, s:s, s:s}", "listen", listen, "advertise", advertise, "admin",
@@ -229,8 +229,16 @@ static int node_write_ports(struct node *n, struct problem *p)
     json_decref(ports);
     int result = nodedir_write_file(n->conf.dir, "ports", text, p);
     free(text);
+    return result;
+}
+
+/* Before it listens anywhere: the next start knows by this file that ports may be left. */
+static int node_write_pid(const struct node *n, struct problem *p)
+{
+    char pid[24];
+
     snprintf(pid, sizeof(pid), "%d\n", (int)getpid());
-    return result < 0 ? -1 : nodedir_write_file(n->conf.dir, "pid", pid, p);
+    return nodedir_write_file(n->conf.dir, "pid", pid, p);
 }
 
 /* ---- Signals ---- */
@@ -376,7 +384,7 @@ static int node_run(struct node *n, const sigset_t *set, struct problem *p)
     if (node_start_threads(n, p) < 0)
         return -1;
     node_await_leftovers(n);
-    if (node_control_start(n, p) < 0 || node_gateway_start(n, p) < 0 ||
+    if (node_write_pid(n, p) < 0 || node_control_start(n, p) < 0 || node_gateway_start(n, p) < 0 ||
         node_volumes_start(n, p) < 0 || node_osds_start_all(n, p) < 0 ||
         node_finder_start(n, p) < 0 || node_metrics_start(n, p) < 0 || node_admin_start(n, p) < 0 ||
         node_write_ports(n, p) < 0)
