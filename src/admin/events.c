@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "meta/convert.h"
 #include "meta/level.h"
 
 enum {
@@ -75,7 +76,7 @@ static struct note note_of(const char *name, const char *fmt, ...)
 
 /* ---- What lasts ---- */
 
-/* All that is wrong now, each under a name of its own. */
+/* All that is wrong or under way now, each under a name of its own. */
 struct troubles {
     struct note *items;
     uint32_t count;
@@ -111,6 +112,22 @@ static void find_disks_down(struct events *e, struct troubles *t)
         if (o->incarnation > 0 && !status_osd_is_up(o))
             add_trouble(t, note_of(name, "%s on %.80s: %s", name, n != NULL ? n->name : "?",
                                    o->failed ? "failed" : "down"));
+    }
+}
+
+static void find_conversions(struct events *e, struct troubles *t)
+{
+    const struct map *m = e->admin->map;
+    char name[24];
+
+    for (const struct map_pool *from = m->pools; from < m->pools + m->pools_count; from++) {
+        const struct map_pool *to = map_pool(m, from->converts_to);
+        if (to == NULL)
+            continue;
+        snprintf(name, sizeof(name), "convert.%u", from->id);
+        add_trouble(t, convert_goes_forward(from, to)
+                           ? note_of(name, "pool %.80s is being converted", from->name)
+                           : note_of(name, "pool %.80s is being converted back", to->name));
     }
 }
 
@@ -156,9 +173,11 @@ static void note_what_lasts(struct events *e)
     const struct map *m = e->admin->map;
     struct troubles t = {.count = 0};
 
-    t.items = mem_zalloc((m->nodes_count + m->osds_count + STATUS_CHECKS_MAX) * sizeof(*t.items));
+    t.items = mem_zalloc((m->nodes_count + m->osds_count + m->pools_count + STATUS_CHECKS_MAX) *
+                         sizeof(*t.items));
     find_nodes_down(e, &t);
     find_disks_down(e, &t);
+    find_conversions(e, &t);
     find_checks(e, &t);
     for (uint32_t i = 0; i < t.count; i++) {
         if (!is_noted(m, t.items[i].name))
