@@ -62,7 +62,8 @@ try() {
     finish
 }
 
-# meanwhile NAME SECONDS COMMAND...: one that depends on no clock. It runs on processors that the process tests leave idle.
+# meanwhile NAME SECONDS COMMAND...: one that depends on no clock. It runs on processors that the process tests leave idle,
+# and may then take an hour in place of SECONDS.
 deferred=()
 meanwhile() {
     local name=$1

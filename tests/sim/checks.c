@@ -248,9 +248,10 @@ static void note_answer(struct run *r, const struct osd_retry *a)
 
 /* Does a member lack a write that was answered? Of an object that was deleted nothing is left after
  * a while. That is no loss if nobody has the write; whether there was a deletion, clients see by
- * what they read. An older tombstone is nothing too: a start brings back those that were trimmed. */
+ * what they read. Some time after the answer an older tombstone is nothing too: a start brings back
+ * those that were trimmed. */
 static bool lacks_write(struct run *r, const struct map_pg *pg, struct osd *o,
-                        const struct store_id *id, uint64_t version, uint64_t *has)
+                        const struct store_id *id, uint64_t version, bool is_later, uint64_t *has)
 {
     struct store_object object = {.version = 0};
 
@@ -258,7 +259,7 @@ static bool lacks_write(struct run *r, const struct map_pg *pg, struct osd *o,
     *has = object.version;
     if (object.version >= version)
         return false;
-    if (object.version != 0 && !object.deleted)
+    if (object.version != 0 && !(object.deleted && is_later))
         return true;
     for (uint32_t i = 0; i < pg->set_count; i++) {
         struct osd *other = osd_at(r, cluster_find_osd(&r->cluster, pg->set[i]));
@@ -313,7 +314,8 @@ static void check_holders(struct run *r, const struct map *map, const struct ack
         if (o == NULL || r->disk_lies[place] || o->config.id != row->set[i] ||
             is_in_doubt(row, row->set[i], a->version))
             continue;
-        if (lacks_write(r, row, o, &(const struct store_id){a->image, a->object}, a->version, &has))
+        if (lacks_write(r, row, o, &(const struct store_id){a->image, a->object}, a->version, true,
+                        &has))
             run_fail(r, "osd.%u is in S with version %llx of object %llu, and %llx is answered",
                      row->set[i], (unsigned long long)has, (unsigned long long)a->object,
                      (unsigned long long)a->version);
@@ -321,7 +323,7 @@ static void check_holders(struct run *r, const struct map *map, const struct ack
 }
 
 /* A write is answered, for the first time or again: every member has it. */
-static void check_answer(struct run *r, const struct osd_retry *a)
+static void check_answer(struct run *r, const struct osd_retry *a, bool is_retry)
 {
     const struct map_pg *view = &a->pg->view;
     /* Where nothing rots, and not of a device that may have lied: others have that write. */
@@ -340,7 +342,7 @@ static void check_answer(struct run *r, const struct osd_retry *a)
         uint64_t has;
         if (o == NULL || r->disk_lies[place] || o->config.id != view->set[i])
             continue; /* or it has another disk by now */
-        if (lacks_write(r, view, o, &a->id, a->version, &has))
+        if (lacks_write(r, view, o, &a->id, a->version, is_retry, &has))
             run_fail(r, "object %llx/%llu is of version %llx on osd.%u, and %llx is acknowledged",
                      (unsigned long long)a->id.image, (unsigned long long)a->id.object,
                      (unsigned long long)has, view->set[i], (unsigned long long)a->version);
@@ -402,12 +404,12 @@ static void checks_on_probe(void *arg, const char *point, const void *object)
 
     if (strcmp(point, "write_is_answered") == 0) {
         const struct osd_write *w = object;
-        check_answer(r, &(const struct osd_retry){w->pg, w->id, w->version});
+        check_answer(r, &(const struct osd_retry){w->pg, w->id, w->version}, false);
         check_fences(r, w);
     } else if (strcmp(point, "retry_is_answered") == 0) {
         struct osd_retry a = *(const struct osd_retry *)object;
         a.id = layer_that_has(&a);
-        check_answer(r, &a);
+        check_answer(r, &a, true);
     } else if (strcmp(point, "copies_differ") == 0) {
         check_copies(r, object);
     } else {
