@@ -62,7 +62,7 @@ struct bench {
     struct problem *problem;
 
     struct loop *loop;
-    struct cluster way;
+    struct cluster_way way;
     struct task task;
     struct loop_timer timer;
     enum bench_state state;

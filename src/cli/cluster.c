@@ -7,7 +7,7 @@
 #include "net/tls.h"
 
 /* Other hosts take encrypted connections only, once all nodes know TLS. */
-static int encrypt(struct cluster *c, struct problem *p)
+static int encrypt(struct cluster_way *c, struct problem *p)
 {
     if (nodedir_read_keys(c->dir, &c->id, &c->keys, p) < 0)
         return -1;
@@ -27,7 +27,7 @@ static int encrypt(struct cluster *c, struct problem *p)
 }
 
 /* Wherever a node has been seen: one that lives is enough. */
-static uint32_t find_contacts(const struct cluster *c,
+static uint32_t find_contacts(const struct cluster_way *c,
                               struct loop_addr out[2 + 2 * IDENTITY_CONTACTS_MAX])
 {
     struct nodedir_peers peers;
@@ -48,7 +48,7 @@ static uint32_t find_contacts(const struct cluster *c,
     return count;
 }
 
-int cluster_open(struct cluster *c, struct loop *loop, const char *dir, struct problem *p)
+int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, struct problem *p)
 {
     struct loop_addr contacts[2 + 2 * IDENTITY_CONTACTS_MAX];
     struct net_config net = {
@@ -56,7 +56,7 @@ int cluster_open(struct cluster *c, struct loop *loop, const char *dir, struct p
         .self = net_endpoint_make(NET_CLIENT, loop_random_u64(loop) >> 8),
     };
 
-    *c = (struct cluster){0};
+    *c = (struct cluster_way){0};
     str_copy(c->dir, sizeof(c->dir), dir);
     if (nodedir_read_identity(dir, &c->id, p) < 0 || encrypt(c, p) < 0)
         return -1;
@@ -69,7 +69,7 @@ int cluster_open(struct cluster *c, struct loop *loop, const char *dir, struct p
                                     "cannot create a client: %s", strerror(-error));
 }
 
-void cluster_follow(struct cluster *c)
+void cluster_follow(struct cluster_way *c)
 {
     struct keys keys;
     struct problem p;
@@ -83,21 +83,21 @@ void cluster_follow(struct cluster *c)
         c->keys = keys;
 }
 
-static const struct map_node *host_node(const struct cluster *c)
+static const struct map_node *host_node(const struct cluster_way *c)
 {
     const struct map *map = client_map(c->net.client);
 
     return map != NULL ? map_node(map, c->id.node) : NULL;
 }
 
-struct loop_addr cluster_host(const struct cluster *c)
+struct loop_addr cluster_host(const struct cluster_way *c)
 {
     const struct map_node *node = host_node(c);
 
     return node != NULL ? node->addr : (struct loop_addr){.port = 1}; /* [::]:1 */
 }
 
-void cluster_host_name(const struct cluster *c, char dst[META_NAME_MAX])
+void cluster_host_name(const struct cluster_way *c, char dst[META_NAME_MAX])
 {
     const struct map_node *node = host_node(c);
     struct map_network host = {.bits = 128};
@@ -109,7 +109,7 @@ void cluster_host_name(const struct cluster *c, char dst[META_NAME_MAX])
     map_network_format(&host, dst, META_NAME_MAX);
 }
 
-bool cluster_leave(struct cluster *c, struct meta_call *call)
+bool cluster_leave(struct cluster_way *c, struct meta_call *call)
 {
     struct meta_access *meta = meta_remote_access(c->net.remote);
     struct client_status st;
@@ -122,7 +122,7 @@ bool cluster_leave(struct cluster *c, struct meta_call *call)
     return true;
 }
 
-void cluster_close(struct cluster *c)
+void cluster_close(struct cluster_way *c)
 {
     client_net_close(&c->net);
     net_tls_destroy(c->tls);

@@ -8,7 +8,7 @@
 #include "cli/nodedir.h"
 #include "client/net.h"
 
-struct cluster {
+struct cluster_way {
     struct client_net net;
 
     /* Private. */
@@ -23,22 +23,22 @@ struct cluster {
 int cluster_dir(const struct cli *c, char dst[NODEDIR_PATH_MAX], struct problem *p);
 
 /* On the loop's thread. -1 with the problem: cluster_close() frees what there is. */
-int cluster_open(struct cluster *c, struct loop *loop, const char *dir, struct problem *p);
+int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, struct problem *p);
 
 /* For processes that live long: follow the node when the cluster's certificates are replaced. Reads
  * a small file. */
-void cluster_follow(struct cluster *c);
+void cluster_follow(struct cluster_way *c);
 
 /* How rules and locks of images know this host: by the address of its node. Has the cluster removed
  * that node, it is an address that no host has: only rules for all mean it. */
-struct loop_addr cluster_host(const struct cluster *c);
+struct loop_addr cluster_host(const struct cluster_way *c);
 /* The same as text, for a claim of an image; empty: the node is removed. */
-void cluster_host_name(const struct cluster *c, char dst[META_NAME_MAX]);
+void cluster_host_name(const struct cluster_way *c, char dst[META_NAME_MAX]);
 
 /* Gives the client's number back: else the cluster remembers what it wrote until it finds out that it
  * is gone. The caller has set the loop, deadline and done() of `call`. False: there is no number. */
-bool cluster_leave(struct cluster *c, struct meta_call *call);
+bool cluster_leave(struct cluster_way *c, struct meta_call *call);
 
-void cluster_close(struct cluster *c); /* its loop is dead */
+void cluster_close(struct cluster_way *c); /* its loop is dead */
 
 #endif /* CLI_CLUSTER_H */

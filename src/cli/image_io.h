@@ -22,7 +22,7 @@ enum { IMAGE_PIECE = 1 << 20, IMAGE_PIECES = 16, IMAGE_BLOCK = 4096 };
 struct image_io {
     const struct cli *cli;
     struct loop *loop;
-    struct cluster way;
+    struct cluster_way way;
     struct loop_timer timer;
     bool is_woken; /* something was answered, or time has passed */
     struct meta_call leave;

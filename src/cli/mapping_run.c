@@ -53,7 +53,7 @@ struct mapping {
     const struct mapping_config *config;
     struct problem *problem;
     struct loop *loop;
-    struct cluster way;
+    struct cluster_way way;
     struct nbd_images_backend backend;
     struct nbd_backend images; /* what `backend` was before we look at names */
     struct nbd_server *server; /* … or */

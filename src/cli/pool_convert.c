@@ -551,32 +551,40 @@ static int run(struct job *j, struct problem *p)
     return j->is_under_way ? go_on(j, p) : 0;
 }
 
-int cli_pool_convert(struct cli *c, struct problem *p)
+static int convert(struct job *j, struct cli *c, struct problem *p)
 {
-    static struct job j;
     char form[FORM_MAX];
 
-    j.cli = c;
-    j.name = c->args[0];
-    if (take_options(&j, p) < 0)
+    j->cli = c;
+    j->name = c->args[0];
+    if (take_options(j, p) < 0)
         return -1;
-    const int result = run(&j, p);
-    image_io_close(&j.k.io);
-    image_ring_close(&j.k.from);
-    image_ring_close(&j.k.to);
-    image_ring_close(&j.k.pages);
-    json_decref(j.images);
-    if (result < 0 && j.is_under_way && p->action[0] == '\0')
+    const int result = run(j, p);
+    image_io_close(&j->k.io);
+    image_ring_close(&j->k.from);
+    image_ring_close(&j->k.to);
+    image_ring_close(&j->k.pages);
+    json_decref(j->images);
+    if (result < 0 && j->is_under_way && p->action[0] == '\0')
         problem_action(p, "say the same command again: it goes on where it stopped");
     if (result < 0)
         return -1;
-    json_t *object = json_pack("{s:s, s:i}", "pool", j.name, "images_moved", (int)j.moved);
+    json_t *object = json_pack("{s:s, s:i}", "pool", j->name, "images_moved", (int)j->moved);
     cli_print_json(c, object);
     json_decref(object);
-    form_of(j.from.data_shards, j.from.replicas, form);
+    form_of(j->from.data_shards, j->from.replicas, form);
     if (cli_value(c, "--dry-run") != NULL)
-        say(&j, "Nothing was changed.\n");
+        say(j, "Nothing was changed.\n");
     else
-        say(&j, "Pool %s has %s%s.\n", j.name, form + 2, j.cancels ? ", and stays so" : " now");
+        say(j, "Pool %s has %s%s.\n", j->name, form + 2, j->cancels ? ", and stays so" : " now");
     return 0;
+}
+
+int cli_pool_convert(struct cli *c, struct problem *p)
+{
+    struct job *j = mem_zalloc(sizeof(*j));
+    const int result = convert(j, c, p);
+
+    free(j);
+    return result;
 }

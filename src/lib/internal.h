@@ -20,7 +20,7 @@
 
 struct skerry {
     struct node_thread thread;
-    struct cluster way;
+    struct cluster_way way;
     struct loop_timer follow;
     int fd; /* eventfd: there is something in `ready` */
 

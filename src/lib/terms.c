@@ -14,7 +14,7 @@ enum { CLAIM_MS = 5000, CLAIM_AGAIN_MS = 10, RELEASE_MS = 2000 };
 
 void lib_terms_look(struct skerry_image *image)
 {
-    const struct cluster *way = &image->s->way;
+    const struct cluster_way *way = &image->s->way;
     const struct map *map = client_map(way->net.client);
     const struct nbd_visitor host = {.address = cluster_host(way)};
     const struct gw_limits limits = gw_limits_of(image->handle);
