@@ -280,19 +280,37 @@ void osd_want_purge(struct osd *o)
     o->purge_again = true;
 }
 
+static const struct map_pool no_pool = {.replicas = 1, .min_size = 1};
+
 /* Of pools that were deleted: nobody leads them any more, and what is left of them goes. */
 static void osd_drop_gone_pgs(struct osd *o)
 {
-    const struct map_pool none = {.replicas = 1, .min_size = 1};
-
     list_for_each (pos, &o->pgs_list) {
         struct osd_pg *pg = container_of(pos, struct osd_pg, link);
         struct map_pg gone = {.id = pg->id, .epoch = pg->view.epoch + 1};
         if (map_pg(o->map, pg->id) != NULL || pg->view.set_count == 0)
             continue;
         MARK(pool_was_deleted);
-        osd_pg_view(pg, &gone, &none, o->map->revision);
+        osd_pg_view(pg, &gone, &no_pool, o->map->revision);
         pg->foreign = true;
+        osd_want_purge(o);
+    }
+}
+
+/*
+ * A pool may have gone before the first map that we saw. Its PGs are not foreign, so only what is of deleted
+ * images goes: a state that was recovered from an old node may never have heard of the pool.
+ */
+static void osd_find_gone_pgs(struct osd *o)
+{
+    uint64_t id;
+
+    for (uint32_t place = 0; store_next_pg(o->store, &place, &id);) {
+        const struct map_pg gone = {.id = id};
+        if (map_pool(o->map, (uint32_t)(id >> 32)) != NULL || osd_pg_find(o, id) != NULL)
+            continue;
+        MARK(pool_was_deleted_before_a_start);
+        osd_pg_view(osd_pg_of_row(o, &gone), &gone, &no_pool, o->map->revision);
         osd_want_purge(o);
     }
 }
@@ -311,6 +329,7 @@ static void osd_look_at_pools(struct osd *o)
 static void osd_on_map(struct map_feed *f, const struct map *map)
 {
     struct osd *o = container_of(f, struct osd, feed);
+    const bool was_registered = o->registered;
 
     o->map = map;
     osd_take_settings(o);
@@ -331,6 +350,8 @@ static void osd_on_map(struct map_feed *f, const struct map *map)
             osd_want_purge(o);
     }
     osd_look_at_pools(o);
+    if (o->registered && !was_registered) /* the map is newer than all that we have */
+        osd_find_gone_pgs(o);
     uint64_t images = (uint64_t)map->layers_count << 32 | map->images_count;
     if (map->image_last != o->image_last_seen || images != o->images_count_seen) {
         osd_want_purge(o);
@@ -421,8 +442,9 @@ static void purge_on_done(struct store_write *w)
 /* Tombstones go when the store forgets them, and the newest one of a PG has to stay. */
 static bool purge_is_due(struct osd *o, const struct osd_pg *pg, const struct store_object *object)
 {
-    if (!pg->foreign &&
-        ((object->deleted && RULE(kept_tombstones)) || !osd_image_is_gone(o, object->id.image)))
+    const bool is_kept = object->deleted && map_pg(o->map, pg->id) != NULL && RULE(kept_tombstones);
+
+    if (!pg->foreign && (is_kept || !osd_image_is_gone(o, object->id.image)))
         return false;
     if (osd_object_find(o, &object->id) == NULL || MUTANT(purged_in_use))
         return true;

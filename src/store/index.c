@@ -816,6 +816,16 @@ static bool object_is_trimmable(const struct store *s, const struct object *o, u
  * The newest tombstone stays. It says how much this store has seen, in case another store still has
  * what was deleted.
  */
+bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg_id)
+{
+    while (*place < s->pgs_count && s->pgs_by_index[*place] == NULL)
+        ++*place;
+    if (*place == s->pgs_count)
+        return false;
+    *pg_id = s->pgs_by_index[(*place)++]->id;
+    return true;
+}
+
 uint32_t store_count(struct store *s, uint64_t pg_id)
 {
     const struct pg *pg = pg_find(s, pg_id);

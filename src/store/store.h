@@ -473,6 +473,8 @@ uint32_t store_dedup_clients(struct store *s, uint64_t *cursor, struct store_cli
 void store_trim(struct store *s, uint64_t pg, uint64_t floor);
 /* How many objects it has, tombstones too. */
 uint32_t store_count(struct store *s, uint64_t pg);
+/* The PGs that have objects here, in no order. Begin with `place` 0. False: there are no more. */
+bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg);
 
 struct store_status {
     uint64_t size_bytes, data_bytes, used_bytes,

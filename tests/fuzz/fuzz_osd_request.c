@@ -193,6 +193,13 @@ void store_renew_start(struct store *s, struct store_renew *n)
     (void)s, (void)n;
 }
 
+bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg)
+{
+    (void)s;
+    *pg = 7ull << 32; /* of a pool that is gone */
+    return (*place)++ == 0;
+}
+
 uint32_t store_count(struct store *s, uint64_t pg)
 {
     (void)s;

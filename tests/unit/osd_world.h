@@ -297,6 +297,13 @@ bool store_images_walk(struct store *s, struct store_images *w, uint64_t buckets
     return false;
 }
 
+bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg)
+{
+    (void)s;
+    *pg = PG_ID;
+    return (*place)++ == 0;
+}
+
 uint32_t store_count(struct store *s, uint64_t pg)
 {
     (void)s;
@@ -482,14 +489,8 @@ static inline void world_make_map(void)
                           .client_last = CLIENT};
 }
 
-/* Its store is open, as this incarnation, and it has seen its first map, which knows of an earlier
- * one if there was any; no lease was ever granted by it, so it asks at once. */
-static inline void world_begin(bool registered, uint32_t incarnation, uint32_t known)
+static inline void world_create(void)
 {
-    static const struct store_drop drops[] = {{PG_ID, 3ull << 32 | 2, 1},
-                                              {PG_ID, 4ull << 32 | 7, 2},
-                                              {PG_ID, 4ull << 32 | 8, 2},
-                                              {PG_ID + 1, 2ull << 32 | 5, 1}};
     struct sim_config sim = {.seed = 1};
 
     world = mem_zalloc(sizeof(*world));
@@ -502,7 +503,16 @@ static inline void world_begin(bool registered, uint32_t incarnation, uint32_t k
     world->access = (struct meta_access){
         .submit = world_submit, .feed_add = world_feed_add, .report = world_report};
     world_make_map();
+}
 
+/* Its store is open, as this incarnation, and it has seen its first map, which knows of an earlier
+ * one if there was any; no lease was ever granted by it, so it asks at once. */
+static inline void world_open(bool registered, uint32_t incarnation, uint32_t known)
+{
+    static const struct store_drop drops[] = {{PG_ID, 3ull << 32 | 2, 1},
+                                              {PG_ID, 4ull << 32 | 7, 2},
+                                              {PG_ID, 4ull << 32 | 8, 2},
+                                              {PG_ID + 1, 2ull << 32 | 5, 1}};
     struct osd_config config = {
         .loop = world->loop, .meta = &world->access, .id = SELF, .node = 1, .path = "/osd"};
     assert_int_equal(osd_open(&config, &world->osd), 0);
@@ -517,6 +527,12 @@ static inline void world_begin(bool registered, uint32_t incarnation, uint32_t k
     world->opening->done(world->opening);
     world->osds[SELF - 1].life = world->osd->life + !registered;
     world_publish();
+}
+
+static inline void world_begin(bool registered, uint32_t incarnation, uint32_t known)
+{
+    world_create();
+    world_open(registered, incarnation, known);
 }
 
 static inline int setup(void **state)

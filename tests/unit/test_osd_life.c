@@ -54,6 +54,36 @@ static void the_state_is_told_in_which_life_each_dropped_write_was_made(void **s
     }
 }
 
+/* The first map that it sees is from after that. */
+static void start_after_its_pool_went(void)
+{
+    teardown(NULL);
+    world_create();
+    world->version = osd_version(4, 7);
+    world->map.pools_count = world->map.pgs_count = world->map.images_count = 0;
+}
+
+static void what_is_left_of_a_pool_that_went_meanwhile_is_dropped(void **state)
+{
+    (void)state;
+    start_after_its_pool_went();
+    world_open(true, 1, 1);
+    world_run(100);
+    assert_int_equal(world->writes_count, 1);
+    assert_int_equal(world->writes[0]->kind, STORE_PURGE);
+}
+
+/* The state was recovered from a node that had not heard of them. */
+static void what_is_of_a_pool_and_an_image_that_nobody_knows_stays(void **state)
+{
+    (void)state;
+    start_after_its_pool_went();
+    world->map.image_last = IMAGE - 1;
+    world_open(true, 1, 1);
+    world_run(100);
+    assert_int_equal(world->writes_count, 0);
+}
+
 /* A map may be older than the OSD that looks at it. */
 static void who_was_removed_ends_and_who_is_not_in_the_map_yet_waits(void **state)
 {
@@ -268,6 +298,8 @@ int main(void)
                                         setup_restarted_with_an_old_map, teardown),
         cmocka_unit_test_setup_teardown(who_was_removed_ends_and_who_is_not_in_the_map_yet_waits,
                                         setup_restarted, teardown),
+        TEST(what_is_left_of_a_pool_that_went_meanwhile_is_dropped),
+        TEST(what_is_of_a_pool_and_an_image_that_nobody_knows_stays),
         TEST(an_older_incarnation_is_refused),
         TEST(a_member_that_is_back_before_it_was_missed_leaves),
         TEST(who_was_declared_dead_and_lives_comes_back_in_another_life),
