@@ -171,18 +171,6 @@ static int check_images(const struct job *j, struct problem *p)
         if (m->images[i].pool == j->from.id && check_image(j, &m->images[i], p) < 0)
             return -1;
     }
-    for (uint32_t n = 0; n < m->snapshots_count && !j->is_under_way; n++) {
-        const struct map_snapshot *t = &m->snapshots[n];
-        const struct map_image *i = map_image(m, t->image);
-        if (i == NULL || i->pool != j->from.id || !convert_owns_snapshot(t))
-            continue;
-        char name[MAP_SUBJECT_MAX];
-        map_subject(m, i, name);
-        problem_set(p, PROBLEM_SAFETY, "reserved_name", "there is a snapshot %s@%s", name, t->name);
-        problem_why(p, "a conversion names its own snapshots so, and deletes them");
-        problem_action(p, "delete it first");
-        return -1;
-    }
     return 0;
 }
 

@@ -143,7 +143,7 @@ static void drop_own_snapshots(struct meta_state *s, uint64_t image, uint32_t be
     struct map_snapshot t;
 
     for (uint32_t n = 0; n < count && ids[n] < before; n++) {
-        if (state_snapshot_get(s, (uint32_t)ids[n], &t) && convert_owns_snapshot(&t))
+        if (state_snapshot_get(s, (uint32_t)ids[n], &t) && convert_owns_snapshot(t.name))
             snapshot_drop(s, t.id);
     }
     free(ids);
@@ -170,7 +170,7 @@ static void name_twins(struct meta_state *s, uint64_t copy)
     struct map_snapshot t, twin;
 
     for (uint32_t n = 0; n < count; n++) {
-        if (!original_of(s, ids[n], &t) || convert_owns_snapshot(&t)) {
+        if (!original_of(s, ids[n], &t) || convert_owns_snapshot(t.name)) {
             snapshot_drop(s, ids[n]);
         } else if (state_snapshot_get(s, (uint32_t)ids[n], &twin)) {
             memcpy(twin.name, t.name, sizeof(twin.name));

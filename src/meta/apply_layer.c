@@ -14,6 +14,7 @@
 
 #include "base/mutant.h"
 #include "base/text.h"
+#include "meta/convert.h"
 #include "meta/state_internal.h"
 
 /* ---- The tree of one root ---- */
@@ -122,6 +123,18 @@ const char *apply_image_title(struct meta_state *s, const struct map_image *i, s
     return i->volume != 0 && state_volume_get(s, i->volume, v) ? v->name : i->name;
 }
 
+/* A conversion deletes all that are named as its own. So only it has such, and none comes too late for that. */
+static bool snapshot_may_be_named(struct meta_state *s, const char *name, const struct map_image *i,
+                                  struct meta_result *r)
+{
+    struct map_pool pool;
+
+    if (convert_owns_snapshot(name) &&
+        (!state_pool_get(s, i->pool, &pool) || pool.converts_to == 0))
+        meta_result_set(r, -EINVAL, "%.64s is a name that only `pool convert` gives", name);
+    return r->code == 0;
+}
+
 static bool snapshot_may_begin(struct meta_state *s, const char *name, const struct map_image *i,
                                struct meta_result *r)
 {
@@ -131,7 +144,7 @@ static bool snapshot_may_begin(struct meta_state *s, const char *name, const str
     if (i->pending != 0)
         meta_result_set(r, -EBUSY, "a snapshot of %.64s is being taken already",
                         apply_image_title(s, i, &v));
-    else if (!apply_image_has_no_tail(s, i, r))
+    else if (!apply_image_has_no_tail(s, i, r) || !snapshot_may_be_named(s, name, i, r))
         return false;
     else if (state_snapshot_by_name(s, i->id, name, &t))
         meta_result_set(r, -EEXIST, "%.64s has a snapshot named %.64s already",
@@ -237,6 +250,10 @@ void apply_snapshot_end(struct meta_state *s, const struct meta_command *c, stru
 
     if (count == 0)
         meta_result_set(r, -ESTALE, "the snapshot was given up: try again");
+    for (uint32_t n = 0; n < count && r->code == 0 && !c->lost; n++) {
+        if (state_image_get(s, ids[n], &i))
+            snapshot_may_be_named(s, c->name, &i, r);
+    }
     for (uint32_t n = 0; n < count && r->code == 0; n++) {
         if (!state_image_get(s, ids[n], &i))
             continue;

@@ -23,13 +23,12 @@ enum { CONVERT_HOLD_S = 15 }; /* a volume that is frozen for so long is thawed *
 /* map_note.frozen: the image is read-only for its switch, and what it was before. */
 enum { CONVERT_WAS_WRITABLE = 1, CONVERT_WAS_READ_ONLY };
 
-static inline bool convert_owns_snapshot(const struct map_snapshot *t)
+static inline bool convert_owns_snapshot(const char *name)
 {
     const size_t len = strlen(CONVERT_SNAPSHOT_PREFIX);
     uint64_t number;
 
-    return strncmp(t->name, CONVERT_SNAPSHOT_PREFIX, len) == 0 &&
-           str_to_u64(t->name + len, &number);
+    return strncmp(name, CONVERT_SNAPSHOT_PREFIX, len) == 0 && str_to_u64(name + len, &number);
 }
 
 static inline bool convert_is_copy(const struct map_image *i)

@@ -242,6 +242,24 @@ static void a_conversion_that_is_given_up_leaves_nothing(void **arg)
     world_close(&t.w);
 }
 
+/* A second run was slower: the next conversion would take its snapshot for a user's. */
+static void a_late_snapshot_of_a_conversion_is_not_taken(void **arg)
+{
+    struct story t;
+
+    (void)arg;
+    story_open(&t);
+    assert_int_equal(begin(&t.w, CONVERT_SNAPSHOT_PREFIX "1", "a"), 0);
+    const uint64_t attempt = t.w.result.id;
+    assert_int_equal(tell(&t, (struct meta_command){.kind = META_CONVERT_END, .lost = true}), 0);
+    assert_int_equal(end(&t.w, CONVERT_SNAPSHOT_PREFIX "1", attempt, false), -EINVAL);
+    assert_int_equal(end(&t.w, CONVERT_SNAPSHOT_PREFIX "1", attempt, true), 0);
+    assert_int_equal(begin(&t.w, CONVERT_SNAPSHOT_PREFIX "2", "a"), -EINVAL);
+    assert_int_equal(state_count(t.w.state, META_TABLE_SNAPSHOT), 0);
+    take(&t.w, CONVERT_SNAPSHOT_PREFIX "mine", "a");
+    world_close(&t.w);
+}
+
 static void an_image_whose_writer_may_have_a_cache_is_not_frozen(void **arg)
 {
     struct story t;
@@ -272,6 +290,7 @@ int main(void)
         cmocka_unit_test(only_the_last_run_is_believed),
         cmocka_unit_test(a_copy_goes_back_when_a_snapshot_that_it_needs_is_deleted),
         cmocka_unit_test(a_conversion_that_is_given_up_leaves_nothing),
+        cmocka_unit_test(a_late_snapshot_of_a_conversion_is_not_taken),
         cmocka_unit_test(an_image_whose_writer_may_have_a_cache_is_not_frozen),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
