@@ -210,15 +210,19 @@ if(SKERRY_TESTS)
     target_compile_definitions(marked PRIVATE SKERRY_MARKS)
     target_link_libraries(marked PUBLIC skerry_store skerry_net skerry_sim PkgConfig::RAFT PkgConfig::UV
                           PkgConfig::SQLITE PkgConfig::MSGPACK PkgConfig::JANSSON)
-    add_executable(simulator ${simulator_sources})
+    add_executable(simulator ${simulator_sources} src/cli/pool_convert_image.c)
     target_compile_definitions(simulator PRIVATE SKERRY_MARKS)
     set_target_properties(simulator PROPERTIES OUTPUT_NAME run
                           RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/sim)
-    target_link_libraries(simulator PRIVATE marked skerry_gw) # what else its gateways need
+    target_link_libraries(simulator PRIVATE marked skerry_cli) # what else its gateways and commands need
+    foreach(name loop_create loop_run loop_stop interrupt_catch interrupt_has_come cluster_dir cluster_open cli_api
+            cli_clients_of cli_print_json)
+      target_link_options(simulator PRIVATE LINKER:--wrap=${name}) # tests/sim/tools.c
+    endforeach()
     # The tests of single rules, with the rules that can be left out: tests/sim/by_rule.sh.
     add_library(marked_archive STATIC $<TARGET_OBJECTS:marked>)
     foreach(name test_osd_write test_osd_lease test_osd_fence test_osd_holes test_osd_extents test_osd_activation test_osd_recovery test_osd_life
-            test_osd_split test_osd_layers test_osd_fold test_osd_flatten test_osd_shards test_osd_code test_meta_code test_meta_layer test_meta_split test_meta_state test_meta_duties test_client_ops test_client_fence test_client_pen test_client_cache test_raft_snapshot test_volume_vfs test_volume_db
+            test_osd_split test_osd_layers test_osd_fold test_osd_flatten test_osd_shards test_osd_code test_meta_code test_meta_convert test_meta_layer test_meta_split test_meta_state test_meta_duties test_client_ops test_client_fence test_client_pen test_client_cache test_raft_snapshot test_volume_vfs test_volume_db
             test_volume_fs test_volume_owner)
       add_executable(${name}_mutants tests/unit/${name}.c tests/unit/leave_out.c)
       target_compile_definitions(${name}_mutants PRIVATE SKERRY_MARKS)

@@ -217,6 +217,8 @@ if wanted sim; then
         campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=1
         campaign "10 seeds with write-back" 300 build --from 9 --count 10 --set cached=1
         campaign "10 seeds with log devices" 300 build --from 1 --count 10 --set log_devices=1
+        campaign "6 seeds with conversions" 300 build --from 10 --count 6 --set converts=1
+        campaign "2 seeds with conversions and objects of 4 MiB" 300 build --from 1 --count 2 --set converts=1 --set object_kib=4096
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
         campaign "a failing seed is shrunk to what is needed" 300 build --self-test

@@ -4,6 +4,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "base/text.h"
 #include "cli/volume_read.h"
 #include "meta/convert.h"
@@ -153,7 +155,7 @@ static int copy_moment(struct convert *k, bool is_frozen, struct problem *p)
 
     if (aim(k, p) < 0 || open_moment(k, &done, p) < 0)
         return -1;
-    if ((k->moment != 0 || is_frozen) && copy_from(k, done, p) < 0)
+    if ((k->moment != 0 || (is_frozen && RULE(last_copy))) && copy_from(k, done, p) < 0)
         return -1;
     client_handle_close(k->from.handle);
     client_handle_close(k->to.handle);
@@ -328,7 +330,11 @@ static int switch_frozen(struct convert *k, uint32_t epoch, struct problem *p)
         return 1;
     }
     command.size = k->size;
-    return tell(k, command, p) < 0 ? leave_or_fail(k, p) : 0;
+    if (tell(k, command, p) < 0)
+        return leave_or_fail(k, p);
+    MARK_IF(k->is_volume, volume_moves_to_another_pool);
+    MARK_IF(!k->is_volume, image_moves_to_another_pool);
+    return 0;
 }
 
 /* V5. */
@@ -356,6 +362,7 @@ int convert_image(struct convert *k, uint64_t image, struct problem *p)
         return result;
     result = switch_frozen(k, (uint32_t)k->io.call.result.id, p);
     if (result != 0 && was_thawed(k)) {
+        MARK(volume_was_thawed_before_it_moved);
         if (result < 0)
             str_copy(k->why_left, sizeof(k->why_left), p->message);
         problem_set(p, PROBLEM_TIMED_OUT, "timed_out",

@@ -28,6 +28,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/mutant.h"
 #include "base/text.h"
 #include "meta/convert.h"
 #include "meta/state_internal.h"
@@ -310,7 +311,8 @@ static bool may_switch(struct meta_state *s, const struct meta_command *c, const
 {
     struct map_snapshot t;
 
-    if (x->note.frozen == 0 || x->image.epoch != c->image_epoch || x->image.size != c->size)
+    if ((x->note.frozen == 0 || x->image.epoch != c->image_epoch || x->image.size != c->size) &&
+        RULE(frozen_since))
         meta_result_set(r, -ESTALE, "it was changed meanwhile");
     else if (x->copy_note.copy_moment != 0 || x->image.pending != 0 ||
              next_snapshot(s, x->image.id, x->copy_note.copy_since, &t))

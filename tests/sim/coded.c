@@ -6,15 +6,15 @@
 #include "tests/sim/disks.h"
 #include "tests/sim/run.h"
 
-enum { PGS = 16 };
-
 void coded_init(struct run *r)
 {
     static const struct coded kinds[CODED_KINDS] = {{0, 0}, {2, 1}, {2, 2}, {3, 2}, {5, 1}};
     const uint64_t seed = r->result->seed;
+    const uint64_t usual = seed % 10 == 9 ? 1 + seed / 10 % (CODED_KINDS - 1) : 0;
 
-    r->coded =
-        kinds[run_knob(r, KNOB_CODED, seed % 10 == 9 ? 1 + seed / 10 % (CODED_KINDS - 1) : 0)];
+    r->coded = kinds[run_knob(r, KNOB_CODED, usual)];
+    if (r->converts != NULL && r->coded.k == 0)
+        r->coded = kinds[1 + seed % 2];
     if (r->coded.k + r->coded.m > CLUSTER_FOUNDERS)
         r->disks_count = 2;
 }
@@ -28,8 +28,6 @@ void coded_shape_pool(const struct run *r, struct meta_command *pool)
     pool->min_size = map_coded_min_size(pool->data_shards, pool->replicas);
     pool->domain = coded_spares_a_node(r) ? MAP_DOMAIN_HOST : MAP_DOMAIN_OSD;
     pool->class = pool->tags = "";
-    if (pool->pg_count == 0)
-        pool->pg_count = PGS;
 }
 
 bool coded_spares_data(const struct run *r)

@@ -334,15 +334,14 @@ struct files *files_create(struct run *r)
     return f;
 }
 
-bool files_setup(struct files *f)
+bool files_setup(struct files *f, uint32_t pool)
 {
     struct meta_result result;
     struct meta_command volume = {
-        .kind = META_VOLUME_CREATE, .name = "home", .volume_kind = MAP_VOLUME_FILES};
+        .kind = META_VOLUME_CREATE, .name = "home", .volume_kind = MAP_VOLUME_FILES, .pool = pool};
 
     if (f == NULL)
         return true;
-    volume.pool = f->run->pool;
     bool made = cluster_command(&f->run->cluster, 0, &volume, &result);
     f->volume = (uint32_t)result.id;
     return made;

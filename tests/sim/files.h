@@ -19,8 +19,8 @@ struct files;
 
 struct files *files_create(struct run *r);
 void files_free(struct files *f);
-bool files_setup(struct files *f); /* the volume; false: there is none */
-void files_step(struct files *f);  /* time passed */
+bool files_setup(struct files *f, uint32_t pool); /* the volume; false: there is none */
+void files_step(struct files *f);                 /* time passed */
 void files_lost(struct files *f, uint32_t node);
 void files_stop(struct files *f); /* each looks at its names once more, and one at everything */
 bool files_idle(const struct files *f);

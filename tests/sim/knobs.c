@@ -50,6 +50,9 @@ static const struct {
     [KNOB_LOG_DEVICES] = {"log_devices", 0, 1, "each disk has a log device"},
     [KNOB_CODED] = {"coded", 0, CODED_KINDS - 1,
                     "clients use a pool of 0 replicas, 1 the code 2+1, 2 2+2, 3 3+2, 4 5+1"},
+    [KNOB_CONVERTS] = {"converts", 0, 1,
+                       "a pool is converted between copies and a code, there and back"},
+    [KNOB_OBJECT_KIB] = {"object_kib", 128, 32768, "clients use a pool with objects of this size"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
 };
 

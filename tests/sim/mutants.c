@@ -350,6 +350,10 @@ static const struct mutant_case cases[] = {
         TEST(test_osd_shards, what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below)),
     CASE("no_name_of_primary", "E17", "a client takes a shard's rows at any version",
          .set = {"coded=1"}, .seed = 32),
+    CASE("no_last_copy", "V4 of conversions",
+         "what is written after the last snapshot does not move", .set = {"converts=1"}, .seed = 1),
+    CASE("no_frozen_since", "V4 of conversions", "an image moves that was thawed meanwhile",
+         TEST(test_meta_convert, a_volume_moves_in_a_later_epoch_and_not_after_a_thaw)),
     CASE("no_writes_before_recovery", "E11", "a recovery misses a write that waits for room",
          TEST(test_osd_shards, a_recovery_waits_for_a_write_that_our_store_does_not_list_yet)),
 };

@@ -18,6 +18,7 @@
 
 enum {
     IMAGE_BYTES = 64 << 20,
+    POOL_PGS = 16,
     STEP_MS = 20,
     HEAL_LIMIT_S = 60,
     LEVEL_LIMIT_S = 5, /* for the feature level to rise, with all nodes there */
@@ -114,6 +115,8 @@ void run_until(struct run *r, uint64_t ns)
     rollbacks_step(r->rollbacks);
     guest_step(r->guest);
     files_step(r->files);
+    converts_step(r->converts);
+    converted_step(r->converted);
 }
 
 static void dump_osds(const char *what, const uint32_t *osds, uint32_t count)
@@ -186,7 +189,7 @@ static bool run_setup(struct run *r)
         .replicas = CLUSTER_FOUNDERS,
         .min_size = 2,
         .pg_count = (uint32_t)run_knob(r, KNOB_PGS, r->splits.pgs),
-        .object_size = CLUSTER_OBJECT,
+        .object_size = (uint32_t)run_knob(r, KNOB_OBJECT_KIB, CLUSTER_OBJECT >> 10) << 10,
     };
     uint64_t snapshot = prng_chance(&r->tides, 1, 3) ? 64 + prng_below(&r->tides, 400) : 0;
     struct cluster_options options = {
@@ -213,7 +216,10 @@ static bool run_setup(struct run *r)
         run_fail(r, "the cluster did not come up");
         return false;
     }
+    const bool is_for_all = r->coded.k != 0 || pool.object_size != CLUSTER_OBJECT;
     coded_shape_pool(r, &pool);
+    if (is_for_all && pool.pg_count == 0)
+        pool.pg_count = POOL_PGS;
     if (pool.pg_count != 0) {
         if (!cluster_command(&r->cluster, 0, &pool, &result)) {
             run_fail(r, "the pool was not created: %.100s", result.message);
@@ -221,7 +227,7 @@ static bool run_setup(struct run *r)
         }
         image.pool = (uint32_t)result.id;
     }
-    r->pool = r->coded.k != 0 ? image.pool : 1;
+    r->pool = is_for_all ? image.pool : 1;
     if (!cluster_command(&r->cluster, 0, &image, &result)) {
         run_fail(r, "the image was not created: %.100s", result.message);
         return false;
@@ -231,7 +237,9 @@ static bool run_setup(struct run *r)
         run_fail(r, "the image to be fenced was not created: %.100s", result.message);
         return false;
     }
-    if (!movers_setup(r->movers) || !files_setup(r->files)) {
+    const uint32_t pool_of_files = r->converts != NULL ? converts_setup(r->converts) : r->pool;
+    if (!movers_setup(r->movers) || pool_of_files == 0 || !files_setup(r->files, pool_of_files) ||
+        !converted_setup(r->converted, pool_of_files)) {
         run_fail(r, "an image or a volume was not created");
         return false;
     }
@@ -475,6 +483,8 @@ static void run_check(struct run *r)
     snaps_check(r->snaps);
     rollbacks_check(r->rollbacks);
     files_check(r->files);
+    converted_check(r->converted);
+    converts_check(r->converts);
     if (!run_failed(r) && !r->exceeded)
         audit_cluster(r);
 }
@@ -505,6 +515,7 @@ static void run_beyond(struct run *r)
 
 static void run_deinit(struct run *r)
 {
+    converts_free(r->converts);
     cluster_destroy(&r->cluster);
     movers_free(r->movers);
     faults_deinit(r);
@@ -516,6 +527,7 @@ static void run_deinit(struct run *r)
     rollbacks_free(r->rollbacks);
     guest_free(r->guest);
     files_free(r->files);
+    converted_free(r->converted);
     free(r);
 }
 
@@ -530,7 +542,11 @@ static void run_invite(struct run *r)
         r->movers = movers_create(r);
     if (run_knob(r, KNOB_IMAGES, prng_chance(&p, 1, 3)) != 0)
         r->images = images_create(r);
-    if (run_knob(r, KNOB_FILES, prng_chance(&p, 1, 4)) != 0)
+    if (run_knob(r, KNOB_CONVERTS, 0) != 0) {
+        r->converts = converts_create(r);
+        r->converted = converted_create(r);
+    }
+    if (run_knob(r, KNOB_FILES, prng_chance(&p, 1, 4) || r->converts != NULL) != 0)
         r->files = files_create(r);
     r->disks_count = prng_chance(&p, 1, 6) ? 2 : 1;
     if (run_knob(r, KNOB_SNAPS, 1) != 0)

@@ -25,6 +25,8 @@
 
 #include "tests/sim/cluster.h"
 #include "tests/sim/coded.h"
+#include "tests/sim/converted.h"
+#include "tests/sim/converts.h"
 #include "tests/sim/fences.h"
 #include "tests/sim/files.h"
 #include "tests/sim/guest.h"
@@ -139,6 +141,8 @@ enum knob {
     KNOB_CACHED,
     KNOB_LOG_DEVICES,
     KNOB_CODED,
+    KNOB_CONVERTS,
+    KNOB_OBJECT_KIB,
     KNOBS
 };
 
@@ -259,6 +263,8 @@ struct run {
     struct guest *guest;
     struct rollbacks *rollbacks;
     struct files *files;
+    struct converts *converts;
+    struct converted *converted;
     struct reg regs[REGISTERS];
     struct worker workers[WORKERS];
     uint64_t value_last;

@@ -371,6 +371,7 @@ void workers_lost(struct run *r, uint32_t node)
     snaps_lost(r->snaps, node);
     rollbacks_lost(r->rollbacks, node);
     files_lost(r->files, node);
+    converted_lost(r->converted, node);
 }
 
 void workers_stop(struct run *r)
@@ -384,6 +385,8 @@ void workers_stop(struct run *r)
     rollbacks_stop(r->rollbacks);
     guest_stop(r->guest);
     files_stop(r->files);
+    converts_stop(r->converts);
+    converted_stop(r->converted);
 }
 
 bool workers_idle(const struct run *r)
@@ -396,7 +399,7 @@ bool workers_idle(const struct run *r)
     }
     return fences_idle(r->fences) && movers_idle(r->movers) && images_idle(r->images) &&
            snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) && files_idle(r->files) &&
-           guest_idle(r->guest);
+           guest_idle(r->guest) && converts_idle(r->converts) && converted_idle(r->converted);
 }
 
 void workers_burst(struct run *r, bool on)
