@@ -65,8 +65,13 @@ static void set_option(int fd, int level, int name, int value)
 
 /* ---- Connections ---- */
 
-static void conn_set_options(int fd)
+/* Within a host nothing is congested. A default such as BBR would still pace each send by a timer. */
+static void conn_set_options(int fd, const struct loop_addr *peer)
 {
+    static const char plain[] = "reno"; /* every kernel has it, and allows it */
+
+    if (loop_addr_is_loopback(peer))
+        setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, plain, sizeof(plain) - 1);
     set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
     set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
     set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S);
@@ -82,7 +87,7 @@ struct os_conn *os_conn_new(struct os_loop *l, int fd, const struct sockaddr_in6
     c->fd = fd;
     addr_from_sockaddr(peer, &c->peer);
     if (peer->sin6_family != AF_UNIX)
-        conn_set_options(fd);
+        conn_set_options(fd, &c->peer);
     list_init(&c->link);
     list_push(&l->conns, &c->link);
     return c;
