@@ -47,12 +47,19 @@ static void snapshot_submit(struct client_snapshot *s, const struct meta_command
     c->config.meta->submit(c->config.meta, &s->call);
 }
 
+static void snapshot_end(struct client_snapshot *s);
+
 static void snapshot_on_ended(struct meta_call *call)
 {
     struct client_snapshot *s = container_of(call, struct client_snapshot, call);
 
     if (call->result.code != 0)
         snapshot_fail(s, call->result.code, call->result.message);
+    if (call->result.code == -EINVAL && !call->command.lost) { /* writes still wait for it */
+        MARK(snapshot_is_refused_at_its_end);
+        snapshot_end(s);
+        return;
+    }
     MARK_IF(s->result == 0, snapshot_is_taken);
     MARK_IF(s->result != 0, snapshot_is_given_up);
     snapshot_finish(s);

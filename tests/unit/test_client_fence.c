@@ -172,6 +172,46 @@ static void a_snapshot_waits_for_a_pg_that_nobody_serves(void **state)
     world_deinit(&f.w);
 }
 
+static void snapshot_on_done(struct client_snapshot *s)
+{
+    s->done = NULL;
+}
+
+static void snapshot_answer(struct fence_world *f, enum meta_kind kind, bool lost, int code)
+{
+    struct meta_call *call = f->w.fence_call;
+
+    assert_non_null(call);
+    assert_int_equal(call->command.kind, kind);
+    assert_int_equal(call->command.lost, lost);
+    f->w.fence_call = NULL;
+    call->result = (struct meta_result){.code = code, .id = 8};
+    call->done(call);
+    world_run(&f->w);
+}
+
+/* Else writes would wait until the leader gives it up. */
+static void a_snapshot_that_is_refused_at_its_end_is_given_up(void **state)
+{
+    (void)state;
+    struct fence_world f = {0};
+    struct client_snapshot s = {.name = "s", .images = "disk", .done = snapshot_on_done};
+    world_init(&f.w);
+    s.deadline_ns = f.w.now + 5 * NS_PER_S;
+    client_snapshot_start(f.w.client, &s);
+    f.w.image.pending = 8;
+    world_publish(&f.w);
+    snapshot_answer(&f, META_SNAPSHOT_BEGIN, false, 0);
+    fence_answer(&f, 1, 0, 0x9);
+    fence_answer(&f, 2, 0, 0x2);
+    fence_answer(&f, 3, 0, 0x4);
+    snapshot_answer(&f, META_SNAPSHOT_END, false, -EINVAL);
+    snapshot_answer(&f, META_SNAPSHOT_END, true, 0);
+    assert_null(s.done);
+    assert_int_equal(s.result, -EINVAL);
+    world_deinit(&f.w);
+}
+
 static void a_map_that_is_late_is_no_answer(void **state)
 {
     (void)state;
@@ -253,6 +293,7 @@ int main(void)
         cmocka_unit_test(a_pg_that_nobody_serves_needs_no_answer_and_one_activated_since_neither),
         cmocka_unit_test(a_snapshot_waits_for_a_pg_that_nobody_serves),
         cmocka_unit_test(a_map_that_is_late_is_no_answer),
+        cmocka_unit_test(a_snapshot_that_is_refused_at_its_end_is_given_up),
         cmocka_unit_test(who_comes_second_is_told),
         cmocka_unit_test(an_image_that_is_deleted_meanwhile_ends_it),
         cmocka_unit_test(at_its_deadline_it_says_how_many_are_left),
