@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "meta/convert.h"
 
 struct copy {
     struct image_io io;
@@ -114,7 +115,7 @@ static bool next_snapshot(const struct copy *k, uint64_t image, uint32_t last,
     for (uint32_t i = 0; i < m->snapshots_count; i++) {
         const struct map_snapshot *s = &m->snapshots[i];
         if (s->image == image && s->id > k->since && s->id <= last &&
-            (out->id == 0 || s->id < out->id))
+            !convert_owns_snapshot(s->name) && (out->id == 0 || s->id < out->id))
             *out = *s;
     }
     return out->id != 0;

@@ -536,7 +536,12 @@ static int run(struct job *j, struct problem *p)
         return say_what_is_left(j, p);
     if (!j->is_under_way && !is_as_wanted(j, &j->from) && begin(j, p) < 0)
         return -1;
-    return j->is_under_way ? go_on(j, p) : 0;
+    if (j->is_under_way && go_on(j, p) < 0)
+        return -1;
+    return is_dry || is_as_wanted(j, &j->from)
+               ? 0
+               : problem_set(p, PROBLEM_FAILED, "given_up",
+                             "another command has given the conversion up meanwhile");
 }
 
 static int convert(struct job *j, struct cli *c, struct problem *p)

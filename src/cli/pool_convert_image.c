@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "admin/status.h"
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/text.h"
@@ -207,30 +208,31 @@ static int copy_in_use(struct convert *k, struct problem *p)
     return image_new_snapshot(k->io.cli, name, snapshot, p) < 0 ? -1 : copy_moments(k, false, p);
 }
 
-static uint32_t domains_up(const struct map *m, const struct map_pool *pool, const struct map_pg *g)
-{
-    uint32_t up[META_MEMBERS_MAX], count = 0;
+/* Of the weakest PGs of a pool. */
+struct safety {
+    uint32_t spares; /* failure domains that may be lost */
+    bool is_whole;   /* no member is missing, so waiting would gain nothing */
+};
 
-    for (uint32_t i = 0; i < g->set_count; i++) {
-        const struct map_osd *o = map_osd(m, g->set[i]);
-        if (o != NULL && o->up && !o->failed)
-            up[count++] = o->id;
-    }
-    return map_count_domains(m, pool, up, count);
-}
-
-/* How many failure domains the weakest PG of a pool may lose. */
-static uint32_t spares_of(const struct map *m, const struct map_pool *pool)
+static struct safety safety_of(const struct map *m, const struct map_pool *pool)
 {
     uint32_t least = pool->replicas;
+    bool is_whole = true;
 
     for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
+        uint32_t up[META_MEMBERS_MAX], count = 0;
         if (g->id >> 32 != pool->id)
             continue;
-        const uint32_t up = domains_up(m, pool, g);
-        least = up < least ? up : least;
+        for (uint32_t i = 0; i < g->set_count; i++) {
+            if (status_osd_is_up(map_osd(m, g->set[i])))
+                up[count++] = g->set[i];
+        }
+        const uint32_t domains = map_count_domains(m, pool, up, count);
+        least = domains < least ? domains : least;
+        is_whole = is_whole && count == g->set_count && count >= pool->replicas;
     }
-    return least > map_pool_parts(pool) ? least - map_pool_parts(pool) : 0;
+    return (struct safety){least > map_pool_parts(pool) ? least - map_pool_parts(pool) : 0,
+                           is_whole};
 }
 
 static bool is_unsafe_to_move(const struct convert *k)
@@ -242,9 +244,9 @@ static bool is_unsafe_to_move(const struct convert *k)
 
     if (to == NULL)
         return false;
-    const uint32_t spares = spares_of(m, to);
-    return spares < to->replicas - map_pool_parts(to) &&
-           (spares == 0 || spares < spares_of(m, from));
+    const struct safety there = safety_of(m, to);
+    return !there.is_whole && there.spares < to->replicas - map_pool_parts(to) &&
+           (there.spares == 0 || there.spares < safety_of(m, from).spares);
 }
 
 static int await_safety(struct convert *k, struct problem *p)

@@ -182,6 +182,12 @@ is_as_before 2+1
 # A client comes and goes after the conversion has taken its snapshot.
 stop_half_way --replicas 3
 both big "write -P 8 127M 1M" "write -z -u 0 1M" "write -P 9 2000001 77"
+quiet image copy big aside --snapshots --pool default
+for name in $(cli -o json snapshot list | jq -r '.[] | select(.image == "aside") | .name'); do
+    [[ $name != *pool-convert* ]] || fail "a copy has the conversion's snapshot"
+    quiet snapshot delete "$name"
+done
+quiet image delete aside --now --yes
 kill -CONT "$tool"
 wait "$tool" || fail "the conversion back ended with $?"
 is_as_before 3
