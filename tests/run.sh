@@ -210,6 +210,7 @@ if wanted sim; then
     fi
     if build build-asan simulator "-DSKERRY_SANITIZE=address;undefined"; then
         campaign "8 seeds, ASan" 600 build-asan --from 1 --count 8 --set cached=1
+        campaign "a seed with conversions and objects of 4 MiB, ASan" 600 build-asan --from 2 --count 1 --set converts=1 --set object_kib=4096
         campaign "2 seeds with shards and log devices, ASan" 600 build-asan --from 1 --count 2 --set coded=3 --set log_devices=1
     fi
     if [ $plain = 1 ]; then
@@ -217,8 +218,7 @@ if wanted sim; then
         campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=1
         campaign "10 seeds with write-back" 300 build --from 9 --count 10 --set cached=1
         campaign "10 seeds with log devices" 300 build --from 1 --count 10 --set log_devices=1
-        campaign "6 seeds with conversions" 300 build --from 10 --count 6 --set converts=1
-        campaign "2 seeds with conversions and objects of 4 MiB" 300 build --from 1 --count 2 --set converts=1 --set object_kib=4096
+        campaign "6 seeds with conversions" 300 build --from 10 --count 6 --set converts=1 --require-marks tests/sim/marks.converts
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
         campaign "a failing seed is shrunk to what is needed" 300 build --self-test

@@ -807,15 +807,6 @@ static bool object_is_trimmable(const struct store *s, const struct object *o, u
     return x == NULL || (work_is_idle(x) && x->dedups_count == 0 && x->prepared == NULL);
 }
 
-/*
- * A tombstone that is no longer needed leaves memory when cleaning comes to it, which writes a
- * purge in place of a copy. The tombstone may be a delta, so the tail must not pass the full record
- * below it without that purge. Until then, a restart may bring it back, and its place in the ring
- * is accounted for.
- *
- * The newest tombstone stays. It says how much this store has seen, in case another store still has
- * what was deleted.
- */
 bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg_id)
 {
     while (*place < s->pgs_count && s->pgs_by_index[*place] == NULL)
@@ -833,6 +824,15 @@ uint32_t store_count(struct store *s, uint64_t pg_id)
     return pg != NULL ? pg->objects : 0;
 }
 
+/*
+ * A tombstone that is no longer needed leaves memory when cleaning comes to it, which writes a
+ * purge in place of a copy. The tombstone may be a delta, so the tail must not pass the full record
+ * below it without that purge. Until then, a restart may bring it back, and its place in the ring
+ * is accounted for.
+ *
+ * The newest tombstone stays. It says how much this store has seen, in case another store still has
+ * what was deleted.
+ */
 void store_trim(struct store *s, uint64_t pg_id, uint64_t floor)
 {
     struct pg *pg = pg_find(s, pg_id);

@@ -187,6 +187,21 @@ static void check_space(struct run *r, uint32_t place, const struct map *map)
                  (unsigned long long)(st.data_bytes / STORE_BLOCK));
 }
 
+/* Not even a tombstone is left of a pool that has gone. */
+static void check_gone_pools(struct run *r, uint32_t place, const struct map *map)
+{
+    uint64_t pg;
+
+    for (uint32_t at = 0; store_next_pg(store_at(r, place), &at, &pg);) {
+        struct store_cursor cursor = {.pg = pg};
+        struct store_object object;
+        if (map_pg(map, pg) == NULL &&
+            store_list(store_at(r, place), pg, 0, &cursor, &object, 1) != 0)
+            run_fail(r, "osd.%u has object %llu of pg %llx, whose pool has gone", osd_id(r, place),
+                     (unsigned long long)object.id.object, (unsigned long long)pg);
+    }
+}
+
 /* ---- Layers ---- */
 
 static bool layer_is_named(const struct map *map, uint64_t root, uint32_t layer)
@@ -276,7 +291,9 @@ void audit_cluster(struct run *r)
     for (uint32_t i = 0; i < map->pgs_count; i++)
         compare_pg(r, &map->pgs[i]);
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
-        if (is_there(r, i))
-            check_space(r, i, map);
+        if (!is_there(r, i))
+            continue;
+        check_space(r, i, map);
+        check_gone_pools(r, i, map);
     }
 }

@@ -21,11 +21,14 @@ enum {
     CALL_S = 10,
 };
 
+/* Zeros whose fate is not known would explain a block that was not copied. So most registers get none. */
 static const struct {
     uint32_t offset, len;
+    bool is_zeroed;
 } places[REGS] = {
-    {0, SECTOR},        {SECTOR, SECTOR}, {BLOCK, BLOCK},        {4 * BLOCK, BLOCK},
-    {256 << 10, BLOCK}, {1 << 20, BLOCK}, {SIZE - BLOCK, BLOCK},
+    {0, SECTOR, false},           {SECTOR, SECTOR, true},    {BLOCK, BLOCK, false},
+    {4 * BLOCK, BLOCK, false},    {256 << 10, BLOCK, false}, {1 << 20, BLOCK, true},
+    {SIZE - BLOCK, BLOCK, false},
 };
 
 /* A snapshot. */
@@ -122,12 +125,13 @@ static uint64_t value_read(const struct user *u)
 static void user_on_done(struct client_op *op)
 {
     struct user *u = container_of(op, struct user, op);
-    const bool has_moved =
-        op->result == -EKEYREVOKED || op->result == -EROFS || op->result == -ENOENT;
+    const bool is_refused =
+        op->result == -EKEYREVOKED || op->result == -EROFS || op->result == -EREMCHG;
+    const bool has_moved = is_refused || op->result == -ENOENT;
 
     if (op->result == 0 && op->kind == CLIENT_READ)
         u->value = value_read(u);
-    if (u->point == HEAD)
+    if (u->point == HEAD && !is_refused) /* else it was not done, and nobody may ever read it */
         user_record(u, op->result == 0);
     else if (op->result == 0)
         point_record(u);
@@ -251,7 +255,11 @@ static void user_choose(struct user *u)
     else if (what < 40 && point_is_there(&c->points[point]))
         user_work(u, CLIENT_READ, point, reg);
     else
-        user_work(u, what < 110 ? CLIENT_READ : what < 125 ? CLIENT_ZERO : CLIENT_WRITE, HEAD, reg);
+        user_work(u,
+                  what < 110                            ? CLIENT_READ
+                  : what < 140 && places[reg].is_zeroed ? CLIENT_ZERO
+                                                        : CLIENT_WRITE,
+                  HEAD, reg);
 }
 
 static void user_audit(struct user *u)

@@ -293,8 +293,3 @@ void tool_pause(struct tool *t, uint64_t ns)
 {
     sim_host_pause(t->host, ns);
 }
-
-const char *tool_problem(const struct tool *t)
-{
-    return t->problem.message;
-}

@@ -23,7 +23,5 @@ void tool_start(struct tool *t, int (*command)(struct cli *c, struct problem *p)
 bool tool_runs(const struct tool *t);
 void tool_kill(struct tool *t, bool power_loss);
 void tool_pause(struct tool *t, uint64_t ns);
-/* Why the last command has failed; "": it has not. */
-const char *tool_problem(const struct tool *t);
 
 #endif /* TESTS_SIM_TOOLS_H */
