@@ -217,7 +217,7 @@ static void fence_ask_for(struct client_fence *f, struct fence_ask *a, uint32_t 
     if (f->flattens)
         body.image_epoch |= WIRE_FENCE_FLATTENS;
     wire_osd_fence_put(a->body, &body);
-    memset(&a->call, 0, offsetof(struct rpc_call, inline_body));
+    rpc_call_clear(&a->call);
     a->call.to = net_endpoint_make(NET_OSD, a->osd);
     a->call.kind = WIRE_OSD_FENCE;
     a->call.revision = c->map->revision;

@@ -138,7 +138,7 @@ static void ask_start(struct client *c, struct holes_ask *a, const struct map_os
     if (a->answer == NULL)
         a->answer = mem_alloc_aligned(WIRE_HOLES_MAX / 8, WIRE_BLOCK);
     wire_osd_holes_put(a->body, &body);
-    memset(&a->call, 0, offsetof(struct rpc_call, inline_body));
+    rpc_call_clear(&a->call);
     a->call.to = net_endpoint_make(NET_OSD, osd->id);
     a->call.kind = WIRE_OSD_HOLES;
     a->call.to_incarnation = osd->incarnation;

@@ -210,7 +210,7 @@ static void part_send(struct client_part *p)
     part_move(p, CLIENT_PART_SENT);
     if (p->route.is_coded && p->op->kind == CLIENT_READ && !p->has_had_legs && client_rows_ask(p))
         return;
-    memset(call, 0, offsetof(struct rpc_call, inline_body));
+    rpc_call_clear(call);
     call->to = net_endpoint_make(NET_OSD, p->route.primary);
     call->pg = p->route.pg;
     call->epoch = p->route.epoch;

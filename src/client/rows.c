@@ -76,7 +76,7 @@ static void leg_send(struct client_part *p, const struct plan *plan, uint32_t po
     p->legs_left++;
 
     struct rpc_call *call = &leg->call;
-    memset(call, 0, offsetof(struct rpc_call, inline_body));
+    rpc_call_clear(call);
     call->to = net_endpoint_make(NET_OSD, osd->id);
     call->kind = WIRE_OSD_ROWS;
     call->pg = p->route.pg;

@@ -75,7 +75,7 @@ static void ask_start(struct usage_ask *a, const struct map_osd *osd)
 
     for (uint32_t i = 0; i < count; i++)
         put_u64(a->body + 8 * (size_t)i, u->layers[u->begun + i]);
-    memset(&a->call, 0, offsetof(struct rpc_call, inline_body));
+    rpc_call_clear(&a->call);
     a->call.to = net_endpoint_make(NET_OSD, osd->id);
     a->call.kind = WIRE_OSD_USAGE;
     a->call.to_incarnation = osd->incarnation;

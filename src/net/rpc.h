@@ -36,6 +36,9 @@
 #ifndef NET_RPC_H
 #define NET_RPC_H
 
+#include <stddef.h>
+#include <string.h>
+
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "io/loop.h"
@@ -233,6 +236,12 @@ struct rpc_call {
     bool oneway;
     bool lent_answered;
 };
+
+/* Before the caller sets its fields. The private ones are large, and need not be cleared. */
+static inline void rpc_call_clear(struct rpc_call *c)
+{
+    memset(c, 0, offsetof(struct rpc_call, inline_body));
+}
 
 void rpc_call_start(struct net *n, struct rpc_call *c);
 

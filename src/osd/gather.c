@@ -170,7 +170,7 @@ static void gather_ask(struct osd_stripe *s, uint32_t position)
         return;
     }
     leg->stripe = s;
-    memset(&leg->call, 0, offsetof(struct rpc_call, inline_body));
+    rpc_call_clear(&leg->call);
     leg->call.to = net_endpoint_make(NET_OSD, osd);
     leg->call.kind = s->is_of_sums ? WIRE_SHARD_SUM : WIRE_SHARD_READ;
     leg->call.pg = pg->id;

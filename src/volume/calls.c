@@ -169,7 +169,7 @@ static void call_send(struct call *c, uint32_t owner)
     if (pub->write != 0)
         head.age_ms = conn_age_ms(v, pub->conn_ns);
     volumes_head_put(c->body, &head);
-    memset(&c->rpc, 0, offsetof(struct rpc_call, inline_body));
+    rpc_call_clear(&c->rpc);
     c->rpc.to = net_endpoint_make(NET_VOLUMES, owner);
     c->rpc.kind = VOLUMES_REQUEST;
     c->rpc.body = (struct slice){c->body, VOLUMES_HEAD + pub->request.len};

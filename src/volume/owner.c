@@ -186,7 +186,7 @@ static void owners_ask_gateway(struct owners *o, const struct write *w)
 {
     if (o->is_asking || w->node == o->config.node)
         return;
-    memset(&o->question, 0, offsetof(struct rpc_call, inline_body));
+    rpc_call_clear(&o->question);
     o->question.to = net_endpoint_make(NET_VOLUMES, w->node);
     o->question.kind = VOLUMES_REQUEST;
     o->question.body = (struct slice){o->question_body, VOLUMES_HEAD};

@@ -43,7 +43,7 @@ static void room_ask(struct room *r, uint32_t osd)
         memset(t->osds + t->count, 0, (osd + 16 - t->count) * sizeof(*t->osds));
         t->count = osd + 16;
     }
-    memset(&r->call, 0, offsetof(struct rpc_call, inline_body));
+    rpc_call_clear(&r->call);
     r->call.to = net_endpoint_make(NET_OSD, osd);
     r->call.kind = WIRE_OSD_ROOM;
     r->call.body = (struct slice){r->over, r->over_len};
