@@ -452,6 +452,19 @@ void cluster_crash_node(struct cluster *c, uint32_t index, bool power_loss)
     memset(&n->stop, 0, sizeof(n->stop));
 }
 
+const struct map *cluster_newest_map(const struct cluster *c)
+{
+    const struct map *map = NULL;
+
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
+        const struct cluster_node *n = &c->nodes[i];
+        const struct map *m = n->running && !n->stopped ? meta_map(n->meta) : NULL;
+        if (m != NULL && (map == NULL || m->revision > map->revision))
+            map = m;
+    }
+    return map;
+}
+
 /* ---- Commands ---- */
 
 static void command_on_done(struct meta_call *call)

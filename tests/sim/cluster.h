@@ -206,6 +206,8 @@ void cluster_make_store(struct cluster_osd *o, const uint8_t uuid[16]);
 void cluster_format_devices(const struct cluster_osd *o, struct loop *loop, const uint8_t uuid[16]);
 void cluster_forget_kept(struct cluster_osd *o);
 
+/* Of the nodes that run; NULL: none has one. */
+const struct map *cluster_newest_map(const struct cluster *c);
 /* By the maps of all nodes: every PG is active, and on the OSDs that placement wants. */
 bool cluster_is_whole(struct cluster *c);
 

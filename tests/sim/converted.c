@@ -113,15 +113,6 @@ static void point_record(struct user *u)
     t->values[u->reg] = u->value;
 }
 
-static uint64_t value_read(const struct user *u)
-{
-    for (uint32_t i = 8; i < places[u->reg].len; i += 8) {
-        if (get_u64(u->buf + i) != get_u64(u->buf))
-            run_fail(u->all->run, "register %u of the converted image is a mixture", u->reg);
-    }
-    return get_u64(u->buf);
-}
-
 static void user_on_done(struct client_op *op)
 {
     struct user *u = container_of(op, struct user, op);
@@ -129,8 +120,9 @@ static void user_on_done(struct client_op *op)
         op->result == -EKEYREVOKED || op->result == -EROFS || op->result == -EREMCHG;
     const bool has_moved = is_refused || op->result == -ENOENT;
 
-    if (op->result == 0 && op->kind == CLIENT_READ)
-        u->value = value_read(u);
+    if (op->result == 0 && op->kind == CLIENT_READ &&
+        !history_parse(u->buf, places[u->reg].len, &u->value))
+        run_fail(u->all->run, "register %u of the converted image is a mixture", u->reg);
     if (u->point == HEAD && !is_refused) /* else it was not done, and nobody may ever read it */
         user_record(u, op->result == 0);
     else if (op->result == 0)

@@ -32,23 +32,10 @@ struct converts {
     bool is_set_up, stopping;
 };
 
-static const struct map *newest_map(const struct converts *v)
-{
-    const struct map *newest = NULL;
-
-    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
-        const struct cluster_node *n = &v->run->cluster.nodes[i];
-        const struct map *map = n->running && !n->stopped ? meta_map(n->meta) : NULL;
-        if (map != NULL && (newest == NULL || map->revision > newest->revision))
-            newest = map;
-    }
-    return newest;
-}
-
 /* NULL: no node knows. */
 static const struct map_pool *pool_of(const struct converts *v)
 {
-    const struct map *map = newest_map(v);
+    const struct map *map = cluster_newest_map(&v->run->cluster);
 
     for (uint32_t i = 0; map != NULL && i < map->pools_count; i++) {
         if (strcmp(map->pools[i].name, POOL_NAME) == 0)
@@ -142,7 +129,8 @@ bool converts_idle(const struct converts *v)
 
 void converts_check(struct converts *v)
 {
-    const struct map *map = v != NULL && !v->run->exceeded ? newest_map(v) : NULL;
+    const struct map *map =
+        v != NULL && !v->run->exceeded ? cluster_newest_map(&v->run->cluster) : NULL;
 
     for (uint32_t i = 0; map != NULL && i < map->images_count; i++) {
         const struct map_image *image = &map->images[i];

@@ -209,19 +209,6 @@ static bool others_are_sound(const struct cluster_osd *o, const struct map_pg *p
     return sound >= parts_of(o->object->map, pg->id);
 }
 
-static const struct map *newest_map(struct cluster *c)
-{
-    const struct map *map = NULL;
-
-    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
-        const struct cluster_node *n = &c->nodes[i];
-        const struct map *m = n->running && !n->stopped ? meta_map(n->meta) : NULL;
-        if (m != NULL && (map == NULL || m->revision > map->revision))
-            map = m;
-    }
-    return map;
-}
-
 bool disk_can_be_spared(struct cluster_osd *o)
 {
     struct cluster *c = o->node->cluster;
@@ -230,7 +217,7 @@ bool disk_can_be_spared(struct cluster_osd *o)
         if (cluster_has_node(c, i % CLUSTER_NODES) && !osd_serves(&c->osds[i]))
             return false;
     }
-    const struct map *map = newest_map(c);
+    const struct map *map = cluster_newest_map(c);
     for (uint32_t i = 0; map != NULL && i < map->pgs_count; i++) {
         if (!others_are_sound(o, &map->pgs[i]))
             return false;
@@ -259,7 +246,7 @@ static bool other_has_all(const struct map *map, const struct cluster_osd *o, ui
 bool disk_is_matched(struct cluster_osd *o)
 {
     struct cluster *c = o->node->cluster;
-    const struct map *map = newest_map(c);
+    const struct map *map = cluster_newest_map(c);
 
     for (uint32_t i = 0; map != NULL && i < map->pgs_count; i++) {
         const struct map_pg *pg = &map->pgs[i];
@@ -274,7 +261,7 @@ bool disk_is_matched(struct cluster_osd *o)
 
 bool node_can_be_spared(struct cluster *c, uint32_t index)
 {
-    const struct map *map = newest_map(c);
+    const struct map *map = cluster_newest_map(c);
 
     for (uint32_t i = 0; map != NULL && i < map->pgs_count; i++) {
         const struct map_pg *pg = &map->pgs[i];

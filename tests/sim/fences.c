@@ -103,11 +103,8 @@ static void worker_take_value(struct fence_worker *w)
 {
     const struct fence_reg *g = &w->fences->regs[w->reg];
 
-    w->value = get_u64(w->buf);
-    for (uint32_t i = 8; i < g->len; i += 8) {
-        if (get_u64(w->buf + i) != w->value)
-            run_fail(w->fences->run, "fenced register %u holds a mixture of two writes", w->reg);
-    }
+    if (!history_parse(w->buf, g->len, &w->value))
+        run_fail(w->fences->run, "fenced register %u holds a mixture of two writes", w->reg);
 }
 
 /* Another handle, of the newest epoch that is known here. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/pool.h"
 
 /*
@@ -239,4 +240,14 @@ const char *history_check(const struct history *h, uint64_t *value_a, uint64_t *
     free(clusters);
     free(zones);
     return why;
+}
+
+bool history_parse(const uint8_t *p, uint32_t len, uint64_t *value)
+{
+    *value = get_u64(p);
+    for (uint32_t i = 8; i < len; i += 8) {
+        if (get_u64(p + i) != *value)
+            return false;
+    }
+    return true;
 }

@@ -40,4 +40,7 @@ void history_add(struct history *h, const struct history_op *op);
 /* NULL: it can be explained. Else a sentence, and the values that it is about. */
 const char *history_check(const struct history *h, uint64_t *value_a, uint64_t *value_b);
 
+/* The value that a register holds, or false: a mixture. */
+bool history_parse(const uint8_t *p, uint32_t len, uint64_t *value);
+
 #endif /* TESTS_SIM_HISTORY_H */

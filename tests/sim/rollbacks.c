@@ -138,12 +138,10 @@ static void writer_record(struct writer *w, bool known)
 
 static uint64_t value_of(struct run *r, const uint8_t *buf, uint32_t reg)
 {
-    uint64_t value = get_u64(buf);
+    uint64_t value;
 
-    for (uint32_t i = 8; i < places[reg].len; i += 8) {
-        if (get_u64(buf + i) != value)
-            run_fail(r, "register %u of the image that is rolled back is a mixture", reg);
-    }
+    if (!history_parse(buf, places[reg].len, &value))
+        run_fail(r, "register %u of the image that is rolled back is a mixture", reg);
     return value;
 }
 

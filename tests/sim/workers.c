@@ -54,17 +54,6 @@ static void fill(uint8_t *p, uint32_t len, uint64_t value)
         put_u64(p + i, value);
 }
 
-/* The value a register holds, or false: a mixture. */
-static bool parse(const uint8_t *p, uint32_t len, uint64_t *value)
-{
-    *value = get_u64(p);
-    for (uint32_t i = 8; i < len; i += 8) {
-        if (get_u64(p + i) != *value)
-            return false;
-    }
-    return true;
-}
-
 static bool worker_writes(const struct worker *w)
 {
     return w->op.kind != CLIENT_READ;
@@ -96,7 +85,7 @@ static void worker_take_values(struct worker *w)
 
     for (uint32_t i = 0; i < w->span; i++) {
         struct reg *g = &r->regs[w->first + i];
-        if (!parse(w->buf + (size_t)i * g->len, g->len, &w->values[i]))
+        if (!history_parse(w->buf + (size_t)i * g->len, g->len, &w->values[i]))
             run_fail(r, "register %u holds a mixture of two writes", w->first + i);
     }
 }

@@ -343,14 +343,19 @@ static void an_activation_needs_no_joiner_when_the_members_answer_after_all(void
 }
 
 /* We are all that is left of S. OSD 2 is another disk of our host. */
-static void a_joiner_of_another_host_goes_first(void **state)
+static void be_left_beside_a_neighbour(void)
 {
-    (void)state;
     world->nodes[1].location[0] = world->nodes[0].location[0];
     world->pg.set_count = 1;
     world->pg.epoch = 6;
     world_publish();
     world_run(2000);
+}
+
+static void a_joiner_of_another_host_goes_first(void **state)
+{
+    (void)state;
+    be_left_beside_a_neighbour();
     assert_null(call_to(WIRE_LIST, 2));
     assert_non_null(call_to(WIRE_LIST, 3));
 }
@@ -359,11 +364,7 @@ static void a_joiner_of_another_host_goes_first(void **state)
 static void a_joiner_of_our_host_is_taken_when_no_other_is_reached(void **state)
 {
     (void)state;
-    world->nodes[1].location[0] = world->nodes[0].location[0];
-    world->pg.set_count = 1;
-    world->pg.epoch = 6;
-    world_publish();
-    world_run(2000);
+    be_left_beside_a_neighbour();
     for (uint32_t i = 0; i < 10 && call_to(WIRE_LIST, 2) == NULL; i++) {
         answer(WIRE_LIST, 3, -ETIMEDOUT, NULL, 0);
         world_run(2000);
