@@ -205,6 +205,11 @@ struct client {
         struct loop_timer timer;
         uint32_t share, shares;
     } resume;
+    struct client_frozen {
+        struct client_look look;
+        bool is_looking;
+        uint64_t asked, sure; /* the newest op before that look, and before the last answered one */
+    } frozen;
     struct list settling;
     struct loop_timer settling_timer;
     struct list looks; /* whose answer came before the map that shows it */
@@ -338,5 +343,11 @@ bool client_rows_take(struct client_part *p); /* no leg is left. False: it is no
 void client_part_start(struct client *c, struct client_op *op, struct client_part *p);
 void client_part_see_map(struct client_part *p);
 void client_part_see_id(struct client_part *p);
+void client_part_see_look(struct client_part *p);
+
+/* frozen.c */
+bool client_reads_frozen(const struct client_op *op);
+/* False: not yet, and client_part_see_look() follows if the cluster answers. */
+bool client_frozen_is_sure(const struct client_op *op);
 
 #endif /* CLIENT_INTERNAL_H */

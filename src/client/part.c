@@ -415,7 +415,8 @@ static void part_try(struct client_part *p, bool waited)
         waited = false;
     }
     p->route = route;
-    if (found == 0 && (route.serves || waited))
+    if (found == 0 && (route.serves || waited) &&
+        (!client_reads_frozen(p->op) || client_frozen_is_sure(p->op)))
         part_send(p);
     else
         part_wait(p, CLIENT_PROBE_MS * NS_PER_MS);
@@ -549,6 +550,12 @@ void client_part_see_map(struct client_part *p)
     } else if (route.primary != p->route.primary || route.incarnation != p->route.incarnation) {
         rpc_call_cancel(c->config.net, &p->call);
     }
+}
+
+void client_part_see_look(struct client_part *p)
+{
+    if (p->state == CLIENT_PART_WAITING && !part_is_write(p))
+        loop_wake(p->client->loop, &p->task);
 }
 
 /* The client's id was fenced, or there is a new one. */

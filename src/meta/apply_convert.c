@@ -21,6 +21,7 @@
  * V5 A volume moves while it is in use. Whoever knows an epoch in which it is frozen neither reads nor
  *    writes, and all earlier epochs are fenced. So once the copy is the volume, nobody reads the image.
  *    The leader thaws it if that takes too long (duties.c), and its epochs go on rising.
+ *    A frozen block device can be read, but each read asks first whether it has moved (C16).
  */
 
 #include <errno.h>

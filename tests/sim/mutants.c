@@ -354,6 +354,8 @@ static const struct mutant_case cases[] = {
          "what is written after the last snapshot does not move", .set = {"converts=1"}, .seed = 1),
     CASE("no_frozen_since", "V4 of conversions", "an image moves that was thawed meanwhile",
          TEST(test_meta_convert, a_volume_moves_in_a_later_epoch_and_not_after_a_thaw)),
+    CASE("no_look_while_frozen", "C16", "an image is read after its copy has taken its place",
+         TEST(test_client_fence, a_frozen_image_is_only_read_if_it_has_not_moved)),
     CASE("no_writes_before_recovery", "E11", "a recovery misses a write that waits for room",
          TEST(test_osd_shards, a_recovery_waits_for_a_write_that_our_store_does_not_list_yet)),
 };

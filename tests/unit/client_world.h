@@ -40,6 +40,8 @@ struct world {
     struct map_feed *feed;
     struct meta_call *id_call; /* asked and not answered */
     struct meta_call *fence_call;
+    struct meta_call *look_call; /* with `holds_looks` */
+    bool holds_looks;
     uint64_t id_last;
     uint32_t reports, kicks;
     uint32_t report_osd, report_incarnation;
@@ -139,6 +141,11 @@ static void world_submit(struct meta_access *a, struct meta_call *call)
 {
     struct world *w = container_of(a, struct world, meta);
 
+    if (call->command.kind == META_LOOK && w->holds_looks) {
+        check(w->look_call == NULL);
+        w->look_call = call;
+        return;
+    }
     if (call->command.kind == META_LOOK) {
         call->result = (struct meta_result){.revision = w->map.revision};
         call->done(call);

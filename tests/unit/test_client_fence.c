@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "meta/convert.h"
 #include "tests/unit/client_world.h"
 
 struct fence_world {
@@ -285,6 +286,52 @@ static void a_handle_keeps_its_epoch(void **state)
     world_deinit(&f.w);
 }
 
+static void answer_look(struct world *w, int code, uint64_t revision)
+{
+    struct meta_call *call = w->look_call;
+
+    assert_non_null(call);
+    w->look_call = NULL;
+    call->result = (struct meta_result){.code = code, .revision = revision};
+    call->done(call);
+    world_run(w);
+}
+
+static void a_frozen_image_is_only_read_if_it_has_not_moved(void **state)
+{
+    (void)state;
+    static const uint8_t disk[WORLD_SIZE];
+    struct map_note note = {.id = WORLD_IMAGE, .frozen = CONVERT_WAS_WRITABLE};
+    struct client_op first, second;
+    uint8_t buf[512];
+    struct world w;
+
+    world_init(&w);
+    w.holds_looks = w.image.read_only = true;
+    w.map.notes = &note;
+    w.map.notes_count = 1;
+    world_publish(&w);
+    world_start(&w, &first, CLIENT_READ, 0, sizeof(buf), buf);
+    assert_int_equal(w.calls_count, 0);
+    answer_look(&w, -ETIMEDOUT, 0);
+    world_pass(&w, CLIENT_PROBE_MS);
+    assert_int_equal(w.calls_count, 0);
+
+    /* That look began too early for the second one. */
+    world_start(&w, &second, CLIENT_READ, 0, sizeof(buf), buf);
+    answer_look(&w, 0, w.map.revision);
+    assert_int_equal(w.calls_count, 1);
+    world_answer_read(&w, 0, disk, 0);
+    assert_int_equal(first.result, 0);
+    answer_look(&w, 0, w.map.revision + 1);
+    assert_int_equal(w.calls_count, 0);
+    w.map.images_count = 0;
+    world_publish(&w);
+    assert_int_equal(w.done_count, 2);
+    assert_int_equal(second.result, -ENOENT);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -298,6 +345,7 @@ int main(void)
         cmocka_unit_test(an_image_that_is_deleted_meanwhile_ends_it),
         cmocka_unit_test(at_its_deadline_it_says_how_many_are_left),
         cmocka_unit_test(a_handle_keeps_its_epoch),
+        cmocka_unit_test(a_frozen_image_is_only_read_if_it_has_not_moved),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
