@@ -438,6 +438,65 @@ static void who_has_something_newer_has_lost_nothing(void **state)
     assert_non_null(call_to(WIRE_FETCH, 3));
 }
 
+/* Its newest up to W is `there`, of object `object`; it lists that if it is asked to. It has
+ * object 0 above W, as we have. */
+static void answer_peer_with(uint32_t osd, uint64_t there, uint64_t object, uint32_t flags)
+{
+    uint8_t list[WIRE_LIST_HEAD + 2 * WIRE_LIST_ITEM] = {1}, known[8];
+    uint8_t *item = list + WIRE_LIST_HEAD;
+
+    put_u64(known, osd_version(4, 9));
+    answer(WIRE_QUERY, osd, 0, known, sizeof(known));
+    const bool is_listed = there > get_u64(call_to(WIRE_LIST, osd)->body.base);
+    put_u64(list + 24, is_listed ? 0 : there);
+    put_u64(list + 32, IMAGE);
+    put_u64(item, IMAGE);
+    put_u64(item + 16, osd_version(4, 10));
+    item += WIRE_LIST_ITEM;
+    if (is_listed) {
+        list[0]++;
+        put_u64(item, IMAGE);
+        put_u64(item + 8, object);
+        put_u64(item + 16, there);
+        item[24] = (uint8_t)flags;
+        item += WIRE_LIST_ITEM;
+    }
+    answer(WIRE_LIST, osd, 0, list, (size_t)(item - list));
+}
+
+/* OSD 3 has 4.8 of object 1; OSD 2 has `there` of it. All have something above W. */
+static void activate_beside(uint64_t there, uint32_t flags)
+{
+    activate_with(osd_version(4, 10));
+    for (int round = 0; round < 2 && world->proposal == NULL; round++) {
+        answer_peer_with(2, there, 1, 0);
+        answer_peer_with(3, osd_version(4, 8), 1, flags);
+        world_run(120);
+    }
+}
+
+/* Its disk was put back to when it had a write that was never answered. */
+static void who_alone_has_something_up_to_w_leaves(void **state)
+{
+    (void)state;
+    activate_beside(osd_version(4, 5), 0);
+    expect_proposal(META_PG_EXPEL, 3);
+}
+
+static void what_two_have_up_to_w_is_no_leftover(void **state)
+{
+    (void)state;
+    activate_beside(osd_version(4, 8), 0);
+    assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
+}
+
+static void a_tombstone_that_the_others_have_trimmed_is_no_leftover(void **state)
+{
+    (void)state;
+    activate_beside(osd_version(4, 5), WIRE_ITEM_DELETED);
+    assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
+}
+
 /* We still have what the others have deleted; one of them tells of it, the other that all have it.
  */
 static void a_candidate_that_lacks_a_deletion_lets_another_lead(void **state)
@@ -646,6 +705,9 @@ int main(void)
         TEST(the_newest_of_what_is_not_gone_is_listed),
         TEST(an_image_that_goes_meanwhile_accuses_nobody),
         TEST(who_has_something_newer_has_lost_nothing),
+        TEST(who_alone_has_something_up_to_w_leaves),
+        TEST(what_two_have_up_to_w_is_no_leftover),
+        TEST(a_tombstone_that_the_others_have_trimmed_is_no_leftover),
         TEST(a_candidate_that_lacks_a_deletion_lets_another_lead),
         TEST(a_candidate_that_has_lost_something_lets_another_lead),
         TEST(a_candidate_that_has_lost_something_remembers_it),
