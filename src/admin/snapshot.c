@@ -133,19 +133,30 @@ static void snapshot_send(struct admin_op *op)
     op->admin->config.image_snapshot(op->admin->config.arg, &op->u.snapshot);
 }
 
+/* A conversion deletes all that are named as its own. */
+static bool take_name(const json_t *body, struct snapshot_request *q, struct problem *p)
+{
+    str_copy(q->name, sizeof(q->name), json_string_value(json_object_get(body, "name")));
+    if (!convert_owns_snapshot(q->name) || json_is_true(json_object_get(body, "of_conversion")))
+        return true;
+    problem_set(p, problem_of_errno(-EINVAL), "bad_name",
+                "%.64s is a name that only `pool convert` gives", q->name);
+    return false;
+}
+
 void admin_snapshot_create(struct admin_op *op)
 {
     static const struct admin_key keys[] = {{"name", JSON_STRING, true},
-                                            {"images", JSON_ARRAY, true}};
+                                            {"images", JSON_ARRAY, true},
+                                            {"of_conversion", JSON_TRUE, false}};
     struct snapshot_request *q = admin_memory(op, sizeof(*q));
     struct problem p;
     json_t *body = admin_body(op, &p);
 
     if (body == NULL || !admin_body_fits(body, keys, COUNT_OF(keys), &p) ||
-        !take_images(json_object_get(body, "images"), q, &p)) {
+        !take_images(json_object_get(body, "images"), q, &p) || !take_name(body, q, &p)) {
         admin_answer_problem(op, &p);
     } else {
-        str_copy(q->name, sizeof(q->name), json_string_value(json_object_get(body, "name")));
         op->u.snapshot = (struct admin_snapshot){.name = q->name,
                                                  .images = q->images,
                                                  .timeout_ms = SNAPSHOT_MS,

@@ -157,7 +157,7 @@ static int copy_all(struct copy *k, const char *name, struct problem *p)
     snprintf(image, sizeof(image), "%.*s", (int)strcspn(name, "@"), name);
     if (copy_snapshots(k, image, last, p) < 0)
         return -1;
-    return at != NULL ? 0 : copy_moment(k, name, p);
+    return k->since == last ? 0 : copy_moment(k, name, p);
 }
 
 /* ---- The command ---- */

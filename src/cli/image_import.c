@@ -21,6 +21,7 @@
 #include "base/text.h"
 #include "cli/api.h"
 #include "cli/diff.h"
+#include "meta/convert.h"
 
 enum { STREAM_STEP = 64 << 20, SECTOR = 512 };
 
@@ -438,7 +439,8 @@ static int import_diff(struct import *m, struct problem *p)
     head->size = whole_sectors(head->size); /* other clusters have images of any size */
     if (wrong == NULL && head->from[0] == '\0' && (!head->has_size || head->size == 0))
         wrong = "it does not say how large the image is";
-    if (wrong == NULL && head->to[0] != '\0' && !name_is_valid(head->to))
+    if (wrong == NULL && head->to[0] != '\0' &&
+        (!name_is_valid(head->to) || convert_owns_snapshot(head->to)))
         wrong = "its snapshot has a name that is not possible here";
     if (wrong != NULL)
         return diff_problem(m, wrong, p);

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "meta/convert.h"
+
 static const char suffix[] = ".unready";
 
 /* False: the problem says why; PROBLEM_NOT_FOUND: there is none. */
@@ -79,10 +81,11 @@ int image_new_finish(const struct image_new *n, const struct cli *c, struct prob
 
 int image_new_snapshot(const struct cli *c, const char *image, const char *name, struct problem *p)
 {
-    json_t *reply = NULL;
+    json_t *body = json_pack("{s:s, s:[s]}", "name", name, "images", image), *reply = NULL;
 
-    int result = cli_api(c, "POST", "snapshots",
-                         json_pack("{s:s, s:[s]}", "name", name, "images", image), &reply, p);
+    if (convert_owns_snapshot(name))
+        json_object_set_new(body, "of_conversion", json_true());
+    int result = cli_api(c, "POST", "snapshots", body, &reply, p);
     json_decref(reply);
     return result;
 }

@@ -33,6 +33,9 @@ static inline const struct map *convert_map(const struct convert *k)
 bool convert_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
                        char why[PROBLEM_TEXT_MAX]);
 
+/* The pool that `pool` is converted to lacks copies or shards, and survives less than it, or nothing. */
+bool convert_is_unsafe(const struct map *m, uint32_t pool);
+
 /* 0: it is in the other pool. 1: it is copied, but stays for now, as why_left says. -1 with the
  * problem. */
 int convert_image(struct convert *k, uint64_t image, struct problem *p);

@@ -4,7 +4,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "admin/status.h"
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/text.h"
@@ -208,45 +207,11 @@ static int copy_in_use(struct convert *k, struct problem *p)
     return image_new_snapshot(k->io.cli, name, snapshot, p) < 0 ? -1 : copy_moments(k, false, p);
 }
 
-/* Of the weakest PGs of a pool. */
-struct safety {
-    uint32_t spares; /* failure domains that may be lost */
-    bool is_whole;   /* no member is missing, so waiting would gain nothing */
-};
-
-static struct safety safety_of(const struct map *m, const struct map_pool *pool)
-{
-    uint32_t least = pool->replicas;
-    bool is_whole = true;
-
-    for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
-        uint32_t up[META_MEMBERS_MAX], count = 0;
-        if (g->id >> 32 != pool->id)
-            continue;
-        for (uint32_t i = 0; i < g->set_count; i++) {
-            if (status_osd_is_up(map_osd(m, g->set[i])))
-                up[count++] = g->set[i];
-        }
-        const uint32_t domains = map_count_domains(m, pool, up, count);
-        least = domains < least ? domains : least;
-        is_whole = is_whole && count == g->set_count && count >= pool->replicas;
-    }
-    return (struct safety){least > map_pool_parts(pool) ? least - map_pool_parts(pool) : 0,
-                           is_whole};
-}
-
 static bool is_unsafe_to_move(const struct convert *k)
 {
-    const struct map *m = convert_map(k);
-    const struct map_image *i = map_image(m, k->image);
-    const struct map_pool *from = i != NULL ? map_pool(m, i->pool) : NULL;
-    const struct map_pool *to = from != NULL ? map_pool(m, from->converts_to) : NULL;
+    const struct map_image *i = map_image(convert_map(k), k->image);
 
-    if (to == NULL)
-        return false;
-    const struct safety there = safety_of(m, to);
-    return !there.is_whole && there.spares < to->replicas - map_pool_parts(to) &&
-           (there.spares == 0 || there.spares < safety_of(m, from).spares);
+    return i != NULL && convert_is_unsafe(convert_map(k), i->pool);
 }
 
 static int await_safety(struct convert *k, struct problem *p)

@@ -181,13 +181,18 @@ is_as_before 2+1
 
 # A client comes and goes after the conversion has taken its snapshot.
 stop_half_way --replicas 3
-both big "write -P 8 127M 1M" "write -z -u 0 1M" "write -P 9 2000001 77"
-quiet image copy big aside --snapshots --pool default
-for name in $(cli -o json snapshot list | jq -r '.[] | select(.image == "aside") | .name'); do
-    [[ $name != *pool-convert* ]] || fail "a copy has the conversion's snapshot"
-    quiet snapshot delete "$name"
+own=$(cli -o json snapshot list | jq -er 'map(select(.snapshot | startswith("pool-convert."))) | last | .name')
+both "${own%@*}" "write -P 8 127M 1M" "write -z -u 0 1M" "write -P 9 2000001 77"
+refused 2 'only .pool convert. gives' "${sk[@]}" snapshot create big@pool-convert.1
+for source in "${own%@*}" "$own"; do
+    quiet image copy "$source" aside --snapshots --pool default
+    qemu-img compare -f raw -F raw "$nbd/$source" "$nbd/aside" >/dev/null || fail "a copy of $source differs"
+    for name in $(cli -o json snapshot list aside | jq -r '.[].name'); do
+        [[ $name != *pool-convert* ]] || fail "a copy has the conversion's snapshot"
+        quiet snapshot delete "$name"
+    done
+    quiet image delete aside --now --yes
 done
-quiet image delete aside --now --yes
 kill -CONT "$tool"
 wait "$tool" || fail "the conversion back ended with $?"
 is_as_before 3

@@ -137,6 +137,7 @@ static void check_snapshots(struct skerry *s, struct skerry_image *i, const char
     MUST(write_at(s, i, 0, BLOCK, 'a') == 0);
     MUST(WAIT(s, skerry_snapshot_create(s, &image, 1, "then", on_done, &result)) == 0);
     MUST(WAIT(s, skerry_snapshot_create(s, &image, 1, "then", on_done, &result)) == -EEXIST);
+    MUST(skerry_snapshot_create(s, &image, 1, "pool-convert.1", on_done, NULL) == -EINVAL);
     MUST(write_at(s, i, 0, BLOCK, 'b') == 0);
     MUST(WAIT(s, skerry_snapshot_list(s, image, names, sizeof(names), on_done, &result)) == 12);
     MUST(strcmp(names, "before\nthen\n") == 0);
