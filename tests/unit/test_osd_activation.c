@@ -483,6 +483,18 @@ static void who_alone_has_something_up_to_w_leaves(void **state)
     expect_proposal(META_PG_EXPEL, 3);
 }
 
+/* They may have dropped an image of whose deletion we have not heard. */
+static void who_answers_by_a_newer_map_accuses_nobody(void **state)
+{
+    (void)state;
+    world->answers_revision = world->map.revision + 10;
+    activate_beside(osd_version(4, 5), 0);
+    assert_null(world->proposal);
+    answer_peer_of(2, osd_version(4, 8));
+    answer_peer_of(3, osd_version(4, 7));
+    assert_null(world->proposal);
+}
+
 static void what_two_have_up_to_w_is_no_leftover(void **state)
 {
     (void)state;
@@ -705,6 +717,7 @@ int main(void)
         TEST(the_newest_of_what_is_not_gone_is_listed),
         TEST(an_image_that_goes_meanwhile_accuses_nobody),
         TEST(who_has_something_newer_has_lost_nothing),
+        TEST(who_answers_by_a_newer_map_accuses_nobody),
         TEST(who_alone_has_something_up_to_w_leaves),
         TEST(what_two_have_up_to_w_is_no_leftover),
         TEST(a_tombstone_that_the_others_have_trimmed_is_no_leftover),
