@@ -358,6 +358,69 @@ static void the_last_spare_shard_leaves_only_if_the_others_are_still_heard(void 
     assert_int_equal(proposed()->kind, META_PG_SHRINK);
 }
 
+/* Of block 0, which we have: its old data are read for the change of parity. */
+static const struct request *overwrite_own_block(void)
+{
+    activate();
+    grant_leases();
+    world->version = osd_version(4, 1);
+    world->present = world->shard = 1;
+    return client_io(WIRE_OSD_WRITE, 1, 0, STORE_BLOCK);
+}
+
+static void fail_shard_reads(void)
+{
+    for (uint32_t osd = 2; osd <= 3; osd++) {
+        if (call_to(WIRE_SHARD_READ, osd) != NULL)
+            answer(WIRE_SHARD_READ, osd, -EBADMSG, NULL, 0);
+    }
+}
+
+static void a_block_that_is_lost_is_written_anew_from_the_rest_of_its_row(void **state)
+{
+    (void)state;
+    const struct request *r = overwrite_own_block();
+    assert_null(call_to(WIRE_SHARD_READ, 2));
+    end_read(-EBADMSG);
+    answer(WIRE_SHARD_READ, 3, -EBADMSG, NULL, 0);
+    answer(WIRE_SHARD_READ, 2, -EBADMSG, NULL, 0);
+    assert_false(r->answered);
+    assert_non_null(call_to(WIRE_SHARD_READ, 2));
+    assert_null(call_to(WIRE_SHARD_READ, 3));
+}
+
+static void parity_that_waits_for_whole_rows_is_not_blamed_with_who_is_late(void **state)
+{
+    (void)state;
+    overwrite_own_block();
+    end_read(0);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 3, -ENODATA, NULL, 0);
+    world_run(OSD_SUBWRITE_MS + 200);
+    assert_int_equal(proposed()->kind, META_PG_SHRINK);
+    assert_int_equal(proposed()->set_count, 2);
+    assert_int_equal(proposed()->set[1], 3);
+}
+
+static void a_change_whose_parity_cannot_be_made_anew_ends_the_epoch(void **state)
+{
+    (void)state;
+    overwrite_own_block();
+    end_read(0);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    for (int tries = 0; tries < 30 && world->proposal == NULL; tries++) {
+        if (call_to(WIRE_SUB_WRITE, 3) != NULL)
+            answer(WIRE_SUB_WRITE, 3, -ENODATA, NULL, 0);
+        if (world->read != NULL)
+            end_read(0);
+        fail_shard_reads();
+        world_run(10);
+    }
+    assert_int_equal(proposed()->kind, META_PG_ROTATE);
+    assert_true(osd_pg_find(world->osd, PG_ID)->takes_changes_ns > loop_now(world->loop));
+}
+
 /* All members are to leave. OSD 4 is on the host of OSD 3, and then on ours. */
 static void an_exchange_puts_no_second_shard_on_a_host(void **state)
 {
@@ -398,6 +461,9 @@ int main(void)
         CODED_TEST(a_recovery_waits_for_a_write_that_our_store_does_not_list_yet),
         CODED_TEST(no_write_begins_that_a_shard_would_refuse_for_ever),
         CODED_TEST(the_last_spare_shard_leaves_only_if_the_others_are_still_heard),
+        CODED_TEST(a_block_that_is_lost_is_written_anew_from_the_rest_of_its_row),
+        CODED_TEST(parity_that_waits_for_whole_rows_is_not_blamed_with_who_is_late),
+        CODED_TEST(a_change_whose_parity_cannot_be_made_anew_ends_the_epoch),
         CODED_TEST(an_exchange_puts_no_second_shard_on_a_host),
     };
 
