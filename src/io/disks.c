@@ -5,8 +5,11 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
+#include <limits.h>
 #include <mntent.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
@@ -108,12 +111,32 @@ void disk_class_of(const char *path, char dst[DISK_CLASS_MAX])
     str_copy(dst, DISK_CLASS_MAX, rotates[0] != '0' ? "hdd" : is_nvme ? "nvme" : "ssd");
 }
 
+bool disk_folder_is_ram(const char *folder)
+{
+    enum { DEPTH_MAX = 8 };
+    char pattern[PATH_MAX], place[PATH_MAX];
+    bool is_ram = false, has_more = true;
+
+    str_copy(pattern, sizeof(pattern), folder);
+    for (int depth = 0; depth < DEPTH_MAX && has_more && !is_ram; depth++) {
+        glob_t found = {0};
+        has_more = glob(pattern, 0, NULL, &found) == 0;
+        for (size_t i = 0; has_more && !is_ram && i < found.gl_pathc; i++)
+            is_ram = realpath(found.gl_pathv[i], place) != NULL &&
+                     (strstr(place, "/virtual/block/ram") != NULL ||
+                      strstr(place, "/virtual/block/zram") != NULL);
+        globfree(&found);
+        const size_t len = strlen(pattern);
+        str_copy(pattern + len, sizeof(pattern) - len, "/slaves/*"); /* what these are made of */
+    }
+    return is_ram;
+}
+
 bool disk_is_ram(const char *path)
 {
     char folder[64], place[SYS_PLACE_MAX];
 
-    return sys_place(path, folder, place) && (strstr(place, "/virtual/block/ram") != NULL ||
-                                              strstr(place, "/virtual/block/zram") != NULL);
+    return sys_place(path, folder, place) && disk_folder_is_ram(folder);
 }
 
 bool disk_is_there(const struct disk_mark *mark)

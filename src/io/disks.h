@@ -37,8 +37,9 @@ bool disk_is_there(const struct disk_mark *mark);
 enum { DISK_CLASS_MAX = 8 };
 void disk_class_of(const char *path, char dst[DISK_CLASS_MAX]);
 
-/* Is it, or the device below it, one that the kernel keeps in memory: /dev/ram0, /dev/zram0? */
+/* Is it, or a device below it, one that the kernel keeps in memory: /dev/ram0, /dev/zram0? */
 bool disk_is_ram(const char *path);
+bool disk_folder_is_ram(const char *folder); /* the same of a device's folder in sysfs */
 
 /* Does a read of this device or file end within so many seconds of the first question about it,
  * with data or with an error? Ask before anything that would wait for it for ever. */

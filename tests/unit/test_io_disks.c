@@ -129,6 +129,37 @@ static void who_says_nothing_holds_up_nobody(void **state)
     unlink(silent);
 }
 
+/* As in sysfs: dm-1 lies on dm-0, and that on sda and then on ram0 as well. */
+static void a_ram_disk_is_found_below_other_devices(void **state)
+{
+    static const char *const folders[] = {"virtual", "virtual/block", "virtual/block/ram0",
+                                          "sda",     "dm-0",          "dm-0/slaves",
+                                          "dm-1",    "dm-1/slaves"};
+    static const char *const links[][2] = {{"../../dm-0", "dm-1/slaves/dm-0"},
+                                           {"../../sda", "dm-0/slaves/sda"},
+                                           {"../../virtual/block/ram0", "dm-0/slaves/ram0"}};
+    char sys[] = "/tmp/skerry-test-sys-XXXXXX", top[64];
+    bool is_ram[COUNT_OF(links)];
+
+    (void)state;
+    assert_non_null(mkdtemp(sys));
+    const int at = open(sys, O_DIRECTORY | O_CLOEXEC);
+    snprintf(top, sizeof(top), "%s/dm-1", sys);
+    for (size_t i = 0; i < COUNT_OF(folders); i++)
+        assert_int_equal(mkdirat(at, folders[i], 0700), 0);
+    for (size_t i = 0; i < COUNT_OF(links); i++) {
+        assert_int_equal(symlinkat(links[i][0], at, links[i][1]), 0);
+        is_ram[i] = disk_folder_is_ram(top);
+    }
+    for (size_t i = 0; i < COUNT_OF(links); i++)
+        unlinkat(at, links[i][1], 0);
+    for (size_t i = COUNT_OF(folders); i-- > 0;)
+        unlinkat(at, folders[i], AT_REMOVEDIR);
+    close(at);
+    rmdir(sys);
+    assert_true(!is_ram[0] && !is_ram[1] && is_ram[2]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -137,6 +168,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(several_signatures_are_all_named, setup, teardown),
         cmocka_unit_test_setup_teardown(a_wiped_disk_is_empty_at_both_ends_and_stays_sparse, setup,
                                         teardown),
+        cmocka_unit_test(a_ram_disk_is_found_below_other_devices),
         cmocka_unit_test_setup_teardown(who_says_nothing_holds_up_nobody, setup, teardown),
     };
 
