@@ -282,15 +282,20 @@ static int op_problem(const struct client_op *op, struct problem *p)
         return 0;
     problem_set(p, PROBLEM_FAILED, writes ? "write_failed" : "read_failed",
                 "the image cannot be %s at byte %" PRIu64 ": %s", writes ? "written" : "read",
-                op->offset, strerror(-op->result));
+                op->offset,
+                op->result == -EKEYREVOKED ? "its clients were cut off" : strerror(-op->result));
     if (op->result == -ENOSPC)
         problem_action(p, "see skerry df; delete what is not needed, or add disks");
     else if (op->result == -EREMCHG)
         problem_why(p, "another client writes to it since");
     else if (op->result == -ENOENT)
-        problem_why(p, "it was deleted meanwhile");
+        problem_why(p, "it was deleted meanwhile, or `pool convert` has moved it");
+    else if (op->result == -EKEYREVOKED)
+        problem_why(p, "it was fenced or rolled back meanwhile, or `pool convert` moves it");
     else if (op->result == -EINVAL)
         problem_why(p, "it became smaller meanwhile");
+    if (op->result == -ENOENT || op->result == -EKEYREVOKED)
+        problem_action(p, "if skerry image list shows it, say the same command again");
     return -1;
 }
 

@@ -134,9 +134,12 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
                                 &d->file);
     if (result < 0)
         return log_failed(d->path, "open", result, p);
-    if (disk_is_ram(d->path) || (is_in_memory(d->file) && !is_in_memory(disk)))
-        return problem_set(p, PROBLEM_SAFETY, "log_device_failed",
-                           "%.200s is in memory: a restart of the host would lose the disk", name);
+    if (disk_is_ram(d->path) || (is_in_memory(d->file) && !is_in_memory(disk))) {
+        problem_set(p, PROBLEM_SAFETY, "log_device_failed",
+                    "%.200s is in memory: a restart of the host would lose the disk", name);
+        problem_action(p, "name a partition of an SSD, or a folder on one");
+        return -1;
+    }
     if (!store_owns_logdev(of, d->file) && log_refuse_used(d, p) < 0)
         return -1;
     if (loop_file_size(d->file) < LOG_DEVICE_BYTES)

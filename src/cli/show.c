@@ -178,7 +178,7 @@ static void say_flush(const json_t *disk)
                "device (`skerry help store set-log`).\n",
                (double)us / 1000);
     else if (us > 0)
-        printf("A durable write takes %ld us there.\n", us);
+        printf("A durable write takes %ld us on the disk itself.\n", us);
 }
 
 int cli_disk_add(struct cli *c, struct problem *p)

@@ -163,7 +163,15 @@ quiet image clone big@two child
 cp "$dir/big@two.raw" "$dir/child.raw"
 both child "write -P 3 21M 5000"
 said | sed 's/"clone_of": "big@two"/"clone_of": null/' >"$dir/said"
+mkfifo "$dir/export"
+"${sk[@]}" image export big - >"$dir/export" 2>"$dir/export.out" &
+pids+=("$!")
+exec 8<"$dir/export"
+head -c 1 <&8 >/dev/null
 quiet pool convert p --replicas 3 --flatten
+cat <&8 >/dev/null
+! wait "${pids[-1]}" || fail "an export of an image that has moved ends well"
+grep -q 'pool convert. has moved it' "$dir/export.out" || fail "an export is not told that its image has moved"
 is_as_before 3
 
 # With a node dead, three copies have one to spare, and 2+1 has none: the images stay until the node is back.
