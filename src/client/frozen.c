@@ -26,23 +26,19 @@ static void frozen_on_look(struct client_look *look)
         client_part_see_look(container_of(pos, struct client_part, link));
 }
 
-bool client_reads_frozen(const struct client_op *op)
+static bool reads_frozen(const struct client_op *op)
 {
-    const struct map *map = op->client->map;
-    const struct map_image *image = map_image(map, op->handle->id);
+    const struct map_note *note = client_handle_note(op->handle);
 
-    if (image == NULL || !image->read_only || image->volume != 0 || op->handle->snapshot != 0 ||
-        client_op_is_write(op))
-        return false;
-    const struct map_note *note = map_note(map, image->id);
-    return note != NULL && note->frozen != 0;
+    return note != NULL && note->frozen != 0 && op->handle->volume == 0 &&
+           op->handle->snapshot == 0 && !client_op_is_write(op);
 }
 
-bool client_frozen_is_sure(const struct client_op *op)
+bool client_frozen_lets_pass(const struct client_op *op)
 {
     struct client *c = op->client;
 
-    if (op->order <= c->frozen.sure || !RULE(look_while_frozen))
+    if (!reads_frozen(op) || op->order <= c->frozen.sure || !RULE(look_while_frozen))
         return true;
     MARK(read_of_a_frozen_image_waits);
     if (!c->frozen.is_looking) {

@@ -94,6 +94,7 @@ struct client_route {
     uint32_t epoch, primary, incarnation;
     bool serves; /* the primary is up and its PG active */
     bool is_coded;
+    bool is_read_only; /* the image: only then can it be frozen */
 };
 
 /* A question to one shard (rows.c). */
@@ -346,8 +347,7 @@ void client_part_see_id(struct client_part *p);
 void client_part_see_look(struct client_part *p);
 
 /* frozen.c */
-bool client_reads_frozen(const struct client_op *op);
-/* False: not yet, and client_part_see_look() follows if the cluster answers. */
-bool client_frozen_is_sure(const struct client_op *op);
+/* Of a read-only image. False: not yet, and client_part_see_look() follows if the cluster answers. */
+bool client_frozen_lets_pass(const struct client_op *op);
 
 #endif /* CLIENT_INTERNAL_H */

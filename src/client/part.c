@@ -35,7 +35,7 @@ static const uint32_t part_moves[] = {
 
 static bool part_is_write(const struct client_part *p)
 {
-    return p->op->kind == CLIENT_WRITE || p->op->kind == CLIENT_ZERO;
+    return client_op_is_write(p->op);
 }
 
 static void part_check(const struct client_part *p)
@@ -117,6 +117,7 @@ static int part_find_route(const struct client_part *p, struct client_route *out
     out->incarnation = osd->incarnation;
     out->serves = osd->up && pg->active;
     out->is_coded = pool->data_shards != 0;
+    out->is_read_only = image->read_only;
     return 0;
 }
 
@@ -416,7 +417,7 @@ static void part_try(struct client_part *p, bool waited)
     }
     p->route = route;
     if (found == 0 && (route.serves || waited) &&
-        (!client_reads_frozen(p->op) || client_frozen_is_sure(p->op)))
+        (!route.is_read_only || client_frozen_lets_pass(p->op)))
         part_send(p);
     else
         part_wait(p, CLIENT_PROBE_MS * NS_PER_MS);
