@@ -1,9 +1,9 @@
 /*
  * The store on a simulated rotating disk (src/io/sim/arm.c), beside that disk alone.
  *
- *   bench_store_rotating new|aged|large [log]
+ *   bench_store_rotating new|aged|full|large [log]
  *
- * `large` is a new store whose pool has objects of 4 MiB: it gets each as four of 1 MiB.
+ * `full` is as `aged`, with four fifths of the store filled. `large` is a new store whose pool has objects of 4 MiB: it gets each as four of 1 MiB.
  * With `log` it has a log device, which takes 20 to 300 us for a write. A store of 1 GiB is half filled; for `aged` as many blocks are then overwritten, at random. Then each
  * kind of work runs for 10 s of simulated time, after 3 s that fill the log device, so the figures are the same on every machine. A write
  * comes up to 300 us after the answer to the one before, as over a network. Prints a table.
@@ -51,6 +51,7 @@ struct writer {
     struct loop_timer think;
     struct loop_op raw;
     struct store_write write;
+    uint64_t begun_ns;
     uint32_t crcs[LARGE_BLOCKS];
 };
 
@@ -62,7 +63,7 @@ static struct {
     struct writer writers[DEPTH_MAX];
     uint8_t *data;
     uint32_t object_blocks, blocks, running;
-    uint64_t objects, version, begun, most, end_ns;
+    uint64_t objects, version, begun, most, end_ns, longest_ns;
 } bench;
 
 static void writer_go_on(struct writer *w)
@@ -85,8 +86,12 @@ static void writer_on_raw(struct loop_op *op)
 
 static void writer_on_store(struct store_write *sw)
 {
+    struct writer *w = container_of(sw, struct writer, write);
+    const uint64_t took_ns = loop_now(bench.loop) - w->begun_ns;
+
     check(sw->result == 0);
-    writer_go_on(container_of(sw, struct writer, write));
+    bench.longest_ns = took_ns > bench.longest_ns ? took_ns : bench.longest_ns;
+    writer_go_on(w);
 }
 
 static void writer_write(struct loop_timer *t)
@@ -101,6 +106,7 @@ static void writer_write(struct loop_timer *t)
                    len = bench.blocks * STORE_BLOCK;
 
     bench.version++;
+    w->begun_ns = loop_now(bench.loop);
     if (bench.raw != NULL) {
         loop_op_init(&w->raw, writer_on_raw);
         loop_write(bench.loop, &w->raw, bench.raw, bench.data, len, block * STORE_BLOCK);
@@ -189,6 +195,7 @@ static void open_store(struct loop_file *log)
 
 static void compare(const struct work *work, struct loop_file *raw)
 {
+    bench.longest_ns = 0;
     run(work->blocks, work->depth, 0, WARM_SECONDS);
     const double stored = run(work->blocks, work->depth, 0, SECONDS);
 
@@ -196,17 +203,19 @@ static void compare(const struct work *work, struct loop_file *raw)
     bench.raw = raw;
     const double alone = run(work->blocks, work->depth, 0, SECONDS);
     bench.raw = NULL;
-    printf("| %s | %.0f | %.0f | %.2f |\n", work->name, alone, stored, stored / alone);
+    printf("| %s | %.0f | %.0f | %.2f | %.0f |\n", work->name, alone, stored, stored / alone,
+           (double)bench.longest_ns / NS_PER_MS);
 }
 
 int main(int argc, char **argv)
 {
     const bool has_log = argc == 3 && strcmp(argv[2], "log") == 0;
     const char *kind = argc == 2 + has_log ? argv[1] : "";
-    const bool is_aged = strcmp(kind, "aged") == 0, is_large = strcmp(kind, "large") == 0;
+    const bool is_full = strcmp(kind, "full") == 0, is_large = strcmp(kind, "large") == 0;
+    const bool is_aged = is_full || strcmp(kind, "aged") == 0;
 
     if (!is_aged && !is_large && strcmp(kind, "new") != 0) {
-        fprintf(stderr, "usage: bench_store_rotating new|aged|large [log]\n");
+        fprintf(stderr, "usage: bench_store_rotating new|aged|full|large [log]\n");
         return 2;
     }
     bench.object_blocks = is_large ? LARGE_BLOCKS : OBJECT_BLOCKS;
@@ -220,8 +229,9 @@ int main(int argc, char **argv)
         has_log ? make_file("log", (uint64_t)STORE_LOGDEV_BLOCKS * STORE_BLOCK) : NULL;
     sim_disk_rotate(host, log);
     open_store(log);
-    bench.objects = SIZE / (bench.object_blocks * STORE_BLOCK) / 2;
-    printf("| writes a second | the disk alone | the store | times |\n|---|---|---|---|\n");
+    bench.objects = SIZE / (bench.object_blocks * STORE_BLOCK) * (is_full ? 8 : 5) / 10;
+    printf("| writes a second | the disk alone | the store | times | its longest write, ms "
+           "|\n|---|---|---|---|---|\n");
     run(bench.object_blocks, 32, bench.objects, 0);
     if (is_aged)
         run(1, DEPTH_MAX, bench.objects * bench.object_blocks, 0);

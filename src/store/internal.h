@@ -196,8 +196,7 @@ struct slots {
     uint64_t crumbs_from;       /* in the group crumbs_next all slots before this one are used */
     uint64_t row_next, row_end; /* what slots_take_in_row() has left of its group */
     uint32_t row_least;         /* … where it passes over shorter runs than this */
-    bool
-        has_arm; /* to pass over slots takes as long as to write them: no crumbs are left on purpose */
+    bool has_arm;               /* the disk rotates, or has a log device as if it did */
 };
 
 /* Slots that wait: for a durable mark >= seq, and for the reads that began before it (S1). */

@@ -12,10 +12,11 @@
 
 enum {
     CRC_AT = STORE_BLOCK - 4,
-    /* Writers may have to wait for a whole round. So it has 128 seeks at most, about half a second. */
-    COST_OF_SEEK = 4,
-    COST_OF_GAP = 1, /* of a few blocks: the disk passes over them, but it is a transfer more */
-    GAP_BLOCKS = 16,
+    /* Writers may have to wait for a whole round. So it has 128 seeks at most, about half a second.
+     * Costs are in blocks that pass below the head meanwhile. */
+    COST_OF_SEEK = 192,
+    COST_OF_TRANSFER = 10,
+    GAP_BLOCKS = 16, /* so many are passed over without a seek */
     ROUND_COST = 128 * COST_OF_SEEK,
 };
 
@@ -185,7 +186,7 @@ static uint32_t cost_of_way_to(const struct logdev *j, uint64_t slot)
 {
     for (uint32_t gap = 0; gap < GAP_BLOCKS && gap + 1 < slot; gap++) {
         if (logdev_find(j, slot - 1 - gap) != NULL)
-            return gap > 0 ? COST_OF_GAP : 0;
+            return gap > 0 ? COST_OF_TRANSFER + gap : 0;
     }
     return COST_OF_SEEK;
 }

@@ -14,6 +14,9 @@
  * among crumbs none do. So these go through a group that is about half free, from run to run. That
  * scatters free space, so the emptiest groups, with a quarter of the device, are left to long runs.
  * If no more than that is free, all single blocks get crumbs.
+ *
+ * None of this holds for a disk with an arm. There it takes as long to pass over a slot as to write
+ * it, so nothing is passed over: all writes sweep through the emptiest group, and then the next.
  */
 enum {
     SLOTS_LOOK = 4096, /* slots to look through for a better run, once there is one */
@@ -21,6 +24,7 @@ enum {
     SLOTS_ROOMY = SLOTS_GROUP / 4, /* free slots of a group that has more than crumbs */
     SLOTS_KEPT_PARTS = 4,          /* one part of the device is left to long runs */
     SLOTS_ROW = 3,                 /* a run that is never too short for single blocks */
+    SLOTS_RANKS_NEAR = 2,          /* a group is not so much emptier as to be worth a seek */
     SLOTS_RANKS_BETTER = 8,        /* a group is much emptier than another */
 };
 
@@ -132,24 +136,24 @@ bool slots_take_freed(struct slots *sl, uint64_t group)
     return freed;
 }
 
-/* First free slot at or after `from`, of a group that has at least so many; or count. */
-static uint64_t slots_next_free(const struct slots *sl, uint64_t from, uint32_t least)
+/* First free slot from `from` on and before `end`, of a group that has at least so many; or `end`. */
+static uint64_t slots_next_free(const struct slots *sl, uint64_t from, uint64_t end, uint32_t least)
 {
     uint64_t at = from;
 
-    while (at < sl->count) {
+    while (at < end) {
         if (sl->groups[at / SLOTS_GROUP] < least) {
             at = (at / SLOTS_GROUP + 1) * SLOTS_GROUP;
             continue;
         }
         uint64_t word = ~sl->words[at / 64] >> (at % 64);
-        if (word != 0)
-            return at + (uint64_t)__builtin_ctzll(word) < sl->count
-                       ? at + (uint64_t)__builtin_ctzll(word)
-                       : sl->count;
+        if (word != 0) {
+            at += (uint64_t)__builtin_ctzll(word);
+            break;
+        }
         at = (at / 64 + 1) * 64;
     }
-    return sl->count;
+    return at < end ? at : end;
 }
 
 static uint32_t slots_free_run(const struct slots *sl, uint64_t first, uint32_t want)
@@ -175,7 +179,7 @@ static uint32_t slots_search(const struct slots *sl, uint32_t want, uint32_t lea
     bool wrapped = false;
 
     while (best < want) {
-        at = slots_next_free(sl, at, least);
+        at = slots_next_free(sl, at, sl->count, least);
         if (at >= limit) {
             if (wrapped || best > 0)
                 break;
@@ -217,15 +221,24 @@ static uint64_t slots_next_of_rank(const struct slots *sl, uint32_t rank, uint64
     return slots_next_group(sl, bits, slot < sl->count ? slot / SLOTS_GROUP : 0) * SLOTS_GROUP;
 }
 
+/* Of the emptiest groups. A slot must be free. */
+static uint32_t slots_top_rank(const struct slots *sl)
+{
+    uint32_t top = SLOTS_RANKS - 1;
+
+    while (sl->ranks_count[top] == 0)
+        top--;
+    return top;
+}
+
 /* In a roomy group. If that has only shorter runs, in a much emptier one, if there is any. */
 static uint32_t slots_search_long(struct slots *sl, uint32_t want, uint64_t *first)
 {
-    uint32_t len = slots_search(sl, want, SLOTS_ROOMY, first), top = SLOTS_RANKS - 1;
+    uint32_t len = slots_search(sl, want, SLOTS_ROOMY, first);
 
     if (len == 0 || len == want)
         return len;
-    while (sl->ranks_count[top] == 0)
-        top--;
+    const uint32_t top = slots_top_rank(sl);
     if (top < slots_rank(sl->groups[*first / SLOTS_GROUP]) + SLOTS_RANKS_BETTER)
         return len;
     sl->next = slots_next_of_rank(sl, top, sl->next);
@@ -240,8 +253,29 @@ static uint64_t slots_crumb(struct slots *sl)
     if (group != sl->crumbs_next)
         sl->crumbs_from = group * SLOTS_GROUP;
     sl->crumbs_next = group;
-    sl->crumbs_from = slots_next_free(sl, sl->crumbs_from, 1);
+    sl->crumbs_from = slots_next_free(sl, sl->crumbs_from, sl->count, 1);
     return sl->crumbs_from;
+}
+
+/* Where the arm goes on when it has come to the group that begins at `slot`. */
+static uint64_t slots_sweep_on(const struct slots *sl, uint64_t slot)
+{
+    const uint32_t top = slots_top_rank(sl);
+    const uint32_t rank = slot < sl->count ? slots_rank(sl->groups[slot / SLOTS_GROUP]) : 0;
+
+    return rank > 0 && rank + SLOTS_RANKS_NEAR >= top ? slot : slots_next_of_rank(sl, top, slot);
+}
+
+/* The next free run, however short it is. */
+static uint32_t slots_sweep(const struct slots *sl, uint32_t want, uint64_t *first)
+{
+    const uint64_t border = (sl->next + SLOTS_GROUP - 1) / SLOTS_GROUP * SLOTS_GROUP;
+    const uint64_t end = border < sl->count ? border : sl->count;
+
+    *first = slots_next_free(sl, sl->next, end, 1);
+    if (*first == end)
+        *first = slots_next_free(sl, slots_sweep_on(sl, end), sl->count, 1);
+    return slots_free_run(sl, *first, want);
 }
 
 uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first)
@@ -251,17 +285,15 @@ uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first)
     check(want > 0);
     if (sl->free == 0)
         return 0;
-    if (want == 1 && sl->crumbs_count > 0) {
+    if (want == 1 && sl->crumbs_count > 0 && !sl->has_arm) {
         *first = slots_crumb(sl);
         slots_mark(sl, *first, true);
         return 1;
     }
-    if (sl->has_arm && sl->next < sl->count && slots_free_run(sl, sl->next, want) == want) {
-        *first = sl->next;
-        len = want;
-    } else if (want >= SLOTS_LONG && sl->roomy_count > 0) {
+    if (sl->has_arm)
+        len = slots_sweep(sl, want, first);
+    else if (want >= SLOTS_LONG && sl->roomy_count > 0)
         len = slots_search_long(sl, want, first);
-    }
     if (len == 0)
         len = slots_search(sl, want, 1, first);
     check(len > 0);
@@ -327,7 +359,7 @@ uint64_t slots_take_in_row(struct slots *sl)
 {
     uint64_t slot;
 
-    if (sl->free <= sl->count / SLOTS_KEPT_PARTS) {
+    if (sl->has_arm || sl->free <= sl->count / SLOTS_KEPT_PARTS) {
         uint32_t len = slots_take(sl, 1, &slot);
         check(len == 1);
         return slot;

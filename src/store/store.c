@@ -57,7 +57,7 @@ void store_limits(struct store *s)
     uint64_t turnover;
 
     slots_init(&s->slots, sb->blocks);
-    s->slots.has_arm = sb->logdev_nonce != 0;
+    s->slots.has_arm = s->info.rotates || sb->logdev_nonce != 0;
     for (uint32_t i = 0; i < SUPER_COPIES; i++)
         slots_mark(&s->slots, superblock_place(sb->blocks, i), true);
     for (uint64_t i = 0; i < sb->ring_blocks; i++)

@@ -302,8 +302,7 @@ static void write_take_slots(struct store *s, struct store_write *w)
     struct room *room = w->room;
     uint32_t have = 0, n = 0;
 
-    if (w->data_blocks == 1 &&
-        (s->writes_count > (s->sync == SYNC_FUA ? STORE_FUA_WRITES : 1) || s->slots.has_arm)) {
+    if (w->data_blocks == 1 && s->writes_count > (s->sync == SYNC_FUA ? STORE_FUA_WRITES : 1)) {
         room->slots[w->slots_count++] = slot_run_make(slots_take_in_row(&s->slots), 1);
         return;
     }

@@ -955,6 +955,7 @@ static inline void life_choose_disk(struct life *l, uint64_t seed)
     struct loop_file_info info = {
         .is_device = true,
         .is_volatile = seed % 4 != 1,
+        .rotates = seed % 5 == 3,
         .has_fua = seed % 4 == 2,
         .can_discard = true,
         .io_align = 512,

@@ -233,6 +233,85 @@ static void a_long_run_leaves_scattered_groups_for_an_empty_one(void **state)
     slots_deinit(&sl);
 }
 
+/* A seek takes as long as it takes to pass over about so many slots. */
+static uint64_t way_of_the_arm(uint64_t from, uint64_t to)
+{
+    enum { SEEK = 400 };
+
+    return to >= from && to - from < SEEK ? to - from : SEEK;
+}
+
+/* Slots that pass below the head for each that is written, while a tenth of the data is. */
+static double sweep_with(struct aged *a, uint32_t blocks)
+{
+    uint64_t way = 0, arm = 0, written = 0, now[WHOLE], first;
+
+    for (; written < a->used / 10; written += blocks) {
+        uint64_t *at = &a->at[prng_below(&a->p, a->used / blocks) * blocks];
+        for (uint32_t have = 0; have < blocks;) {
+            uint32_t len = slots_take(&a->slots, blocks - have, &first);
+            way += way_of_the_arm(arm, first) + len;
+            arm = first + len;
+            for (uint32_t k = 0; k < len; k++)
+                now[have++] = first + k;
+        }
+        for (uint32_t k = 0; k < blocks; k++) {
+            slots_mark(&a->slots, at[k], false);
+            at[k] = now[k];
+        }
+    }
+    return (double)way / (double)written;
+}
+
+static void an_arm_passes_over_little_more_than_is_in_use(void **state)
+{
+    static const struct {
+        uint32_t percent;
+        double way;
+    } cases[] = {{50, 1.5}, {80, 3.2}, {95, 12}};
+    (void)state;
+
+    for (uint32_t i = 0; i < COUNT_OF(cases); i++) {
+        struct aged a;
+        aged_init(&a, cases[i].percent);
+        a.slots.has_arm = true;
+        for (uint32_t round = 0; round < 3; round++)
+            overwrite_blocks(&a, round % 2 == 0);
+        const double single = sweep_with(&a, 1), whole = sweep_with(&a, WHOLE);
+        printf("%u %% full: the arm passes %.2f slots for a single block, %.2f for one of 128 KiB; "
+               "%.2f runs\n",
+               cases[i].percent, single, whole, overwrite_wholes(&a));
+        assert_true(single < cases[i].way && whole < cases[i].way);
+        aged_deinit(&a);
+    }
+}
+
+/* Slots come back anywhere, also behind the arm, and in a last group that is not whole. */
+static void an_arm_finds_every_slot(void **state)
+{
+    struct slots sl;
+    struct prng p;
+    uint64_t first;
+    (void)state;
+
+    prng_init(&p, 5);
+    slots_init(&sl, 10000);
+    sl.has_arm = true;
+    for (uint32_t round = 0; round < 2000; round++) {
+        for (uint64_t left = sl.free; left > 0; left = sl.free) {
+            const uint32_t len = slots_take(&sl, 1 + (uint32_t)prng_below(&p, 40), &first);
+            assert_true(len > 0 && first + len <= sl.count && sl.free == left - len);
+        }
+        assert_int_equal(slots_take(&sl, 1, &first), 0);
+        for (uint64_t n = prng_below(&p, round % 2 == 0 ? 4 : 2000); n > 0; n--) {
+            const uint64_t slot = prng_below(&p, sl.count);
+            if (slots_is_used(&sl, slot))
+                slots_mark(&sl, slot, false);
+        }
+    }
+    slots_deinit(&sl);
+}
+
 /* So many single blocks at once, over and over. Returns transfers of data a write. */
 static double world_overwrite(struct world *w, uint64_t objects, uint32_t together, uint32_t rounds)
 {
@@ -292,6 +371,8 @@ int main(void)
         cmocka_unit_test(rows_do_not_wander_over_an_empty_device),
         cmocka_unit_test(where_no_slots_lie_in_a_row_each_is_still_given_out),
         cmocka_unit_test(a_long_run_leaves_scattered_groups_for_an_empty_one),
+        cmocka_unit_test(an_arm_passes_over_little_more_than_is_in_use),
+        cmocka_unit_test(an_arm_finds_every_slot),
         cmocka_unit_test(an_aged_store_gives_the_device_fewer_transfers_than_it_gets_writes),
     };
 
