@@ -2,8 +2,8 @@
 """Three nodes on this machine, beside the raw device.
 
 Method. `skerry demo` starts three node processes with default settings, nothing pinned; each has an OSD on a file
-in memory (tmpfs), a loop device over such a file that needs no flushes, or a file on disk. One image is written
-whole before. A round measures for each row, one after the other and each time in another order: fio on a file of
+in memory (tmpfs), a loop device over such a file that needs no flushes, or a file on disk. Only discards are
+off, as they would free a loop device's memory. One image is written whole before. A round measures for each row, one after the other and each time in another order: fio on a file of
 the same directory (io_uring, O_DIRECT), `skerry bench` with the client in its own loop, a small program through
 libskerry (`bench/bench_lib_load.c`), a small guest through `skerry vhost` (`bench/bench_gw_vhost_load.c`: what a
 hypervisor adds is not in it), and a small client through NBD (`bench/bench_gw_nbd_load.c`: fio's own takes 16 us of
@@ -134,6 +134,9 @@ class Cluster:
             self.stop()
             for disk in glob.glob(os.path.join(self.dir, "*", "osd", "*")):
                 prepare_disk(disk)
+            for node in self.nodes:  # a loop device would free the memory of what is discarded
+                with open(os.path.join(node["dir"], "node.conf"), "a", encoding="utf-8") as f:
+                    f.write("\n[disk]\ndiscard = off\n")
             self.start(size)
 
     def start(self, size):
@@ -213,8 +216,21 @@ class Sample:
             self.rss_mb.append(read_fields(f"/proc/{pid}/status")["VmRSS"] / 1024)
 
 
+def kernel_workers_seconds():
+    """Of the kernel's threads that work for others, such as those that stand for the drive of a loop device."""
+    ticks = 0
+    for path in glob.glob("/proc/[0-9]*/stat"):
+        try:
+            with open(path, encoding="utf-8", errors="replace") as f:
+                name, _, rest = f.read().rpartition(") ")
+        except (FileNotFoundError, ProcessLookupError):
+            continue
+        ticks += int(rest.split()[12]) if "(kworker/" in name else 0
+    return ticks / os.sysconf("SC_CLK_TCK")
+
+
 class Others:
-    """Processors that were taken by neither the nodes nor us since we began."""
+    """Processors that were taken neither by the nodes, nor by us, nor by the kernel's workers since we began."""
 
     def __init__(self, pids):
         self.pids = pids
@@ -225,7 +241,7 @@ class Others:
         with open("/proc/stat", encoding="utf-8") as f:
             user, nice, system, _, _, irq, softirq, steal = map(int, f.readline().split()[1:9])
         busy = (user + nice + system + irq + softirq + steal) / os.sysconf("SC_CLK_TCK")
-        ours = sum(os.times()[:4]) + Sample(self.pids).cpu_ns / 1e9
+        ours = sum(os.times()[:4]) + Sample(self.pids).cpu_ns / 1e9 + kernel_workers_seconds()
         return busy, ours
 
     def cores(self):
