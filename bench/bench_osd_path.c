@@ -64,12 +64,15 @@ struct path_kind {
     const char *name;
     bool is_write;
     uint32_t size, depth, count;
+    bool is_coded; /* in a pool with the code 2+1; these come last */
 };
 
 static const struct path_kind kinds[] = {
-    {"write-4k-1", true, 4096, 1, 300},     {"write-4k-32", true, 4096, 32, 1200},
-    {"read-4k-1", false, 4096, 1, 500},     {"read-4k-32", false, 4096, 32, 2000},
-    {"write-128k-4", true, BIGGEST, 4, 80}, {"read-128k-4", false, BIGGEST, 4, 120},
+    {"write-4k-1", true, 4096, 1, 300, false},       {"write-4k-32", true, 4096, 32, 1200, false},
+    {"read-4k-1", false, 4096, 1, 500, false},       {"read-4k-32", false, 4096, 32, 2000, false},
+    {"write-128k-4", true, BIGGEST, 4, 80, false},   {"read-128k-4", false, BIGGEST, 4, 120, false},
+    {"ec-write-4k-32", true, 4096, 32, 1200, true},  {"ec-read-4k-32", false, 4096, 32, 2000, true},
+    {"ec-write-128k-4", true, BIGGEST, 4, 80, true},
 };
 
 struct path;
@@ -107,7 +110,7 @@ struct path {
     uint32_t guests_count;
     struct prng prng;
     struct path_kind kind;
-    bool in_order;
+    bool in_order, is_coded;
     uint32_t started, done;
     struct path_slot slots[DEPTH_MAX * (CLUSTER_GUESTS_MAX + 1)];
 };
@@ -315,11 +318,12 @@ static uint32_t pool_make(struct path *p)
     struct meta_result result;
     struct meta_command pool = {
         .kind = META_POOL_CREATE,
-        .name = "path",
+        .name = p->is_coded ? "coded" : "path",
         .replicas = CLUSTER_FOUNDERS,
+        .data_shards = p->is_coded ? 2 : 0,
         .min_size = 2,
         .pg_count = p->scale.pgs,
-        .object_size = CLUSTER_OBJECT,
+        .object_size = p->is_coded ? 2 * CLUSTER_OBJECT : CLUSTER_OBJECT,
     };
 
     check(cluster_command(&p->cluster, 0, &pool, &result));
@@ -339,7 +343,7 @@ static void images_make(struct path *p, uint32_t pool)
     };
 
     for (uint32_t i = 0; i < p->scale.images; i++) {
-        snprintf(name, sizeof(name), "path%u", i);
+        snprintf(name, sizeof(name), p->is_coded ? "coded%u" : "path%u", i);
         check(cluster_command(&p->cluster, 0, &image, &result));
     }
 }
@@ -350,7 +354,7 @@ static bool images_are_open(void *arg)
     char name[32];
 
     while (p->images_count < p->scale.images) {
-        snprintf(name, sizeof(name), "path%u", p->images_count);
+        snprintf(name, sizeof(name), p->is_coded ? "coded%u" : "path%u", p->images_count);
         if (client_image_open(p->way.client, name, &p->images[p->images_count]) != 0)
             return false;
         p->images_count++;
@@ -361,9 +365,9 @@ static bool images_are_open(void *arg)
 /* All that is read later is written once. */
 static void images_fill(struct path *p)
 {
-    const struct path_kind full = {"fill", true, BIGGEST, 4, 0};
-    const struct path_kind sparse = {"fill", true, 4096, DEPTH_MAX, 0};
-    const struct path_kind one_by_one = {"age", true, 4096, 1, 0};
+    const struct path_kind full = {"fill", true, BIGGEST, 4, 0, false};
+    const struct path_kind sparse = {"fill", true, 4096, DEPTH_MAX, 0, false};
+    const struct path_kind one_by_one = {"age", true, 4096, 1, 0, false};
 
     p->in_order = true;
     if (p->scale.wanted)
@@ -373,6 +377,20 @@ static void images_fill(struct path *p)
     p->in_order = false;
     if (p->scale.aged > 0)
         load_run(p, &one_by_one, p->scale.aged);
+}
+
+/* In place of the first ones. */
+static void images_make_coded(struct path *p)
+{
+    struct sim *sim = p->cluster.sim;
+    const uint64_t limit = sim_now(sim) + LIMIT_S * NS_PER_S;
+
+    p->is_coded = true;
+    p->images_count = 0;
+    images_make(p, pool_make(p));
+    check(sim_run_until_true(sim, images_are_open, p, limit));
+    check(sim_run_until_true(sim, whole_now, &p->cluster, limit));
+    images_fill(p);
 }
 
 static void path_begin(struct path *p, struct sim *sim)
@@ -468,6 +486,8 @@ static void kind_measure(struct path *p, const struct path_kind *one)
     struct sim *sim = p->cluster.sim;
     const struct path_kind k = kind_scaled(one, &p->scale), *kind = &k;
 
+    if (kind->is_coded && !p->is_coded)
+        images_make_coded(p);
     load_run(p, kind, 2 * kind->depth);
     uint64_t begin = sim_now(sim);
     uint64_t cleaned = stores_status(p).cleaned_total;
@@ -510,7 +530,8 @@ int main(int argc, char **argv)
     prng_init(&p->prng, SEED);
     for (uint32_t i = 0; i < DEPTH_MAX * p->scale.osds; i++) {
         p->slots[i] = (struct path_slot){.path = p, .buf = mem_alloc_aligned(BIGGEST, 4096)};
-        memset(p->slots[i].buf, (int)i + 1, BIGGEST);
+        for (uint32_t at = 0; at < BIGGEST; at++) /* blocks differ, or parity would be zeros */
+            p->slots[i].buf[at] = (uint8_t)(i + 1 + at / STORE_BLOCK);
     }
     path_begin(p, sim);
     for (size_t i = 0; i < sizeof(kinds) / sizeof(kinds[0]); i++) {

@@ -43,9 +43,9 @@ awk '
     $2 != "all" { parts[$1] = parts[$1] sprintf(" %s %d", $2, $3)
                   if (($1, $2) in before && before[$1, $2] != $3) parts[$1] = parts[$1] sprintf(" (%+d)", $3 - before[$1, $2])
                   next }
-    !(($1, $2) in before) { printf "%-13s %7d instructions, and no baseline\n", $1, $3; worse = 1; next }
+    !(($1, $2) in before) { printf "%-15s %7d instructions, and no baseline\n", $1, $3; worse = 1; next }
     { change = ($3 / before[$1, $2] - 1) * 100
-      printf "%-13s %7d instructions, %+.1f %%:%s\n", $1, $3, change, parts[$1]
+      printf "%-15s %7d instructions, %+.1f %%:%s\n", $1, $3, change, parts[$1]
       if (change > 5) worse = 1
       if (change < -5) better = 1 }
     END {
