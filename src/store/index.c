@@ -370,13 +370,10 @@ bool object_is_hidden(const struct store *s, const struct object *o)
 uint32_t object_blocks(const struct store *s, const struct object *o)
 {
     const struct work *x = object_work(s, o);
-    uint32_t blocks = o->blocks;
 
     if (x == NULL || x->prepared == NULL)
-        return blocks;
-    for (uint32_t i = 0; i < COUNT_OF(x->prepared->touched); i++)
-        blocks += (uint32_t)__builtin_popcountll(x->prepared->touched[i]);
-    return blocks + PREPARED_BLOCKS;
+        return o->blocks;
+    return o->blocks + x->prepared->touched_count + PREPARED_BLOCKS;
 }
 
 uint32_t object_bytes(const struct store *s, const struct object *o)
@@ -513,6 +510,8 @@ struct prepared *prepared_make(struct store *s, struct object *o, uint64_t versi
     check(x->prepared == NULL);
     p->version = version;
     memcpy(p->touched, touched, sizeof(p->touched));
+    for (uint32_t i = 0; i < COUNT_OF(p->touched); i++)
+        p->touched_count += touched[i] != 0 ? (uint32_t)__builtin_popcountll(touched[i]) : 0;
     p->map = map_pack(NULL, &p->runs, &p->blocks, changes);
     s->maps_bytes += map_bytes(p->runs, p->blocks) + sizeof(*p);
     slots_count(s, o->id.image, 0, prepared_slots(p));

@@ -101,6 +101,7 @@ enum { PG_INDEX_MAX = (1 << 19) - 1 }; /* four times the PGs of the largest clus
 struct prepared {
     uint64_t version;
     bool clear, deleted;
+    uint32_t touched_count;
     uint64_t touched[STORE_BLOCKS_MAX / 64]; /* of these, those that the map has not are holes */
     struct map *map;
     uint32_t runs, blocks;

@@ -389,9 +389,23 @@ static void write_promise_dedup(struct store *s, const struct store_write *w, st
 
 /* ---- The prepared version ---- */
 
-static void write_commit(struct store *s, struct store_write *w, struct object *o, struct work *x)
+/* A small write changes one block of a shard, or none. False: it takes commit_map_anew(). */
+static bool commit_move_block(struct store *s, struct store_write *w, struct object *o,
+                              const struct prepared *p)
 {
-    const struct prepared *p = x->prepared;
+    if (p->clear || p->touched_count > 1 || prepared_slots(p) != p->touched_count)
+        return false;
+    if (p->touched_count == 0)
+        return true;
+    const struct map_run run = map_run(p->map, 0);
+    const uint64_t before = map_move(o->map, o->runs, run.first, run.slot, map_crcs(p->map, 1)[0]);
+    write_free_slot(s, w, before);
+    return before != 0;
+}
+
+static void commit_map_anew(struct store *s, struct store_write *w, struct object *o,
+                            const struct prepared *p)
+{
     struct layout before, now;
 
     object_read(o, &before);
@@ -400,9 +414,17 @@ static void write_commit(struct store *s, struct store_write *w, struct object *
         if (before.slots[b] != layout_slot(&now, b))
             write_free_slot(s, w, before.slots[b]);
     }
+    object_write(s, o, &now);
+}
+
+static void write_commit(struct store *s, struct store_write *w, struct object *o, struct work *x)
+{
+    const struct prepared *p = x->prepared;
+
+    if (!commit_move_block(s, w, o, p))
+        commit_map_anew(s, w, o, p);
     o->version = p->version;
     o->deleted = p->deleted;
-    object_write(s, o, &now);
     prepared_free(s, o);
 }
 
