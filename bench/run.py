@@ -217,16 +217,17 @@ class Sample:
 
 
 def kernel_workers_seconds():
-    """Of the kernel's threads that work for others, such as those that stand for the drive of a loop device."""
-    ticks = 0
+    """Of each of the kernel's threads that work for others, such as those that stand for the drive of a loop device."""
+    seconds = {}
     for path in glob.glob("/proc/[0-9]*/stat"):
         try:
             with open(path, encoding="utf-8", errors="replace") as f:
                 name, _, rest = f.read().rpartition(") ")
         except (FileNotFoundError, ProcessLookupError):
             continue
-        ticks += int(rest.split()[12]) if "(kworker/" in name else 0
-    return ticks / os.sysconf("SC_CLK_TCK")
+        if "(kworker/" in name:
+            seconds[path] = int(rest.split()[12]) / os.sysconf("SC_CLK_TCK")
+    return seconds
 
 
 class Others:
@@ -236,16 +237,18 @@ class Others:
         self.pids = pids
         self.begin = time.monotonic()
         self.busy, self.ours = self.now()
+        self.workers = kernel_workers_seconds()
 
     def now(self):
         with open("/proc/stat", encoding="utf-8") as f:
             user, nice, system, _, _, irq, softirq, steal = map(int, f.readline().split()[1:9])
         busy = (user + nice + system + irq + softirq + steal) / os.sysconf("SC_CLK_TCK")
-        ours = sum(os.times()[:4]) + Sample(self.pids).cpu_ns / 1e9 + kernel_workers_seconds()
+        ours = sum(os.times()[:4]) + Sample(self.pids).cpu_ns / 1e9
         return busy, ours
 
     def cores(self):
         busy, ours = self.now()
+        ours += sum(seconds - self.workers.get(worker, 0) for worker, seconds in kernel_workers_seconds().items())
         return max(0, (busy - self.busy - ours + self.ours) / (time.monotonic() - self.begin))
 
 
