@@ -41,7 +41,7 @@ static void add_job(const struct jobs *j, const char *kind, const char *name, in
                     uint64_t eta_s, const char *fmt, ...)
 {
     uint64_t since_ms = paused_since_ms(j->map, kind);
-    char text[400];
+    char text[ADMIN_CONVERSION_MAX]; /* that is the longest */
     va_list args;
 
     va_start(args, fmt);

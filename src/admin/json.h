@@ -28,7 +28,7 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
 enum { ADMIN_DOMAIN_MAX = 16 };
 /* "host", "osd", or how many parts of a location count. */
 void admin_domain_name(uint32_t domain, char dst[ADMIN_DOMAIN_MAX]);
-enum { ADMIN_CONVERSION_MAX = 400 };
+enum { ADMIN_CONVERSION_MAX = 600 };
 /* False: the pool is no part of a conversion. */
 bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *dst,
                           size_t dst_size);

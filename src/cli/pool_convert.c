@@ -44,13 +44,20 @@ static void say(const struct job *j, const char *fmt, ...)
     fflush(stdout);
 }
 
-/* As an option says it. */
-static void form_of(uint32_t data_shards, uint32_t replicas, char dst[FORM_MAX])
+static void option_of(uint32_t data_shards, uint32_t replicas, char dst[FORM_MAX])
 {
     if (data_shards != 0)
         snprintf(dst, FORM_MAX, "--ec %u+%u", data_shards, replicas - data_shards);
     else
         snprintf(dst, FORM_MAX, "--replicas %u", replicas);
+}
+
+static void form_of(uint32_t data_shards, uint32_t replicas, char dst[FORM_MAX])
+{
+    if (data_shards != 0)
+        snprintf(dst, FORM_MAX, "the code %u+%u", data_shards, replicas - data_shards);
+    else
+        snprintf(dst, FORM_MAX, "%u %s", replicas, replicas == 1 ? "copy" : "copies");
 }
 
 static bool is_as_wanted(const struct job *j, const struct map_pool *pool)
@@ -368,7 +375,7 @@ static int begin(struct job *j, struct problem *p)
     form_of(j->from.data_shards, j->from.replicas, before);
     form_of(j->wanted.data_shards, j->wanted.replicas, after);
     say(j, "Pool %s goes from %s to %s. Images: %u, volumes: %u, with %s of data.\n", j->name,
-        before + 2, after + 2, plan.images, plan.volumes, data);
+        before, after, plan.images, plan.volumes, data);
     say(j, "They move to pool %s" CONVERT_POOL_SUFFIX " one by one, which then takes the name.\n",
         j->name);
     say(j, "That needs up to %s more on the disks.\n", need);
@@ -487,13 +494,13 @@ static int cancel(struct job *j, struct problem *p)
 
 static int refuse_other(const struct job *j, struct problem *p)
 {
-    char form[FORM_MAX];
+    char option[FORM_MAX];
 
-    form_of(j->to.data_shards, j->to.replicas, form);
+    option_of(j->to.data_shards, j->to.replicas, option);
     problem_set(p, PROBLEM_EXISTS, "converting", "another conversion of pool %s is under way",
                 j->name);
     problem_action(p, "finish it first: skerry pool convert %s %s", j->name,
-                   convert_goes_forward(&j->from, &j->to) ? form : "--cancel");
+                   convert_goes_forward(&j->from, &j->to) ? option : "--cancel");
     return -1;
 }
 
@@ -569,7 +576,7 @@ static int convert(struct job *j, struct cli *c, struct problem *p)
     if (cli_value(c, "--dry-run") != NULL)
         say(j, "Nothing was changed.\n");
     else
-        say(j, "Pool %s has %s%s.\n", j->name, form + 2, j->cancels ? ", and stays so" : " now");
+        say(j, "Pool %s has %s%s.\n", j->name, form, j->cancels ? ", and stays so" : " now");
     return 0;
 }
 

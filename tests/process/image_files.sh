@@ -203,6 +203,8 @@ diff_of_odd_size() { # diff_of_odd_size FROM TO: 1,025 bytes, as only other clus
 diff_of_odd_size "" a | quiet image import --diff - odd
 diff_of_odd_size a b | quiet image import --diff - odd
 "$skerry" image export odd - | cmp -n 1025 - <(printf '%1025s' b) || fail "a difference of an odd size"
+printf 'rbd diff v1\nt\16\0\0\0pool-convert.1s\0\4\0\0\0\0\0\0e' >taken.diff
+refused 2 "a name that is not possible here" "$skerry" image import --diff taken.diff taken
 quiet image export model@s4 s4.diff --since s3
 refused 4 "snapshot s4 already" "$skerry" image import --diff s4.diff copy
 refused 3 "no snapshot s3" "$skerry" image import --diff s4.diff short
