@@ -20,6 +20,7 @@ void loop_base_init(struct loop *l, const struct loop_backend *backend)
     l->dead = false;
     runq_init(&l->runq);
     heap_init(&l->timers);
+    list_init(&l->lookouts);
 }
 
 void loop_base_deinit(struct loop *l)
@@ -31,7 +32,7 @@ void loop_base_deinit(struct loop *l)
 void loop_base_kill(struct loop *l)
 {
     l->dead = true;
-    while (list_pop(&l->runq.ready) != NULL)
+    while (list_pop(&l->runq.ready) != NULL || list_pop(&l->lookouts) != NULL)
         ;
     for (uint32_t i = 0; i < l->timers.count; i++)
         l->timers.nodes[i]->slot = 0;
@@ -86,6 +87,44 @@ void loop_destroy(struct loop *l)
 {
     loop_halt(l);
     l->backend->destroy(l);
+}
+
+/* ---- Lookouts ---- */
+
+void loop_lookout_init(struct loop_lookout *o, void (*look)(struct loop_lookout *o, bool is_last))
+{
+    list_init(&o->link);
+    o->look = look;
+}
+
+bool loop_lookout_start(struct loop *l, struct loop_lookout *o)
+{
+    if (l->dead || !l->backend->has_lookouts || l->busy_poll.most_ns == 0)
+        return false;
+    if (list_empty(&o->link))
+        list_push(&l->lookouts, &o->link);
+    return true;
+}
+
+void loop_lookout_stop(struct loop_lookout *o)
+{
+    list_remove(&o->link);
+}
+
+void loop_lookouts_look(struct loop *l)
+{
+    list_for_each (pos, &l->lookouts) {
+        struct loop_lookout *o = container_of(pos, struct loop_lookout, link);
+        o->look(o, false);
+    }
+}
+
+void loop_lookouts_end(struct loop *l)
+{
+    for (struct list *link; (link = list_pop(&l->lookouts)) != NULL;) {
+        struct loop_lookout *o = container_of(link, struct loop_lookout, link);
+        o->look(o, true);
+    }
 }
 
 /* ---- Tasks, time, randomness ---- */

@@ -66,6 +66,21 @@ void loop_stop(struct loop *l);
 enum { LOOP_BUSY_POLL_NS = 100000 }; /* for loops that clients' requests pass */
 void loop_busy_poll(struct loop *l, uint64_t ns);
 
+/*
+ * Memory that another process writes to is looked at as long as the loop is awake, so that the other need
+ * not wake it meanwhile. look() is called in each turn and while the loop looks for events; it may wake
+ * tasks, and nothing else. Before the loop sleeps, it is called once with `is_last`, and the lookout is over.
+ */
+struct loop_lookout {
+    struct list link;
+    void (*look)(struct loop_lookout *o, bool is_last);
+};
+
+void loop_lookout_init(struct loop_lookout *o, void (*look)(struct loop_lookout *o, bool is_last));
+/* It may have been started already. False: this loop sleeps at once, and does not look. */
+bool loop_lookout_start(struct loop *l, struct loop_lookout *o);
+void loop_lookout_stop(struct loop_lookout *o); /* without a last look; it may be over */
+
 /* What it has cost so far. On its own thread. */
 struct loop_usage {
     uint64_t turns;

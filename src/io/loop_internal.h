@@ -14,6 +14,7 @@
 struct loop_backend {
     const char *name;
     bool is_simulated; /* nothing may happen beside a turn of the loop (io/worker.h) */
+    bool has_lookouts; /* it calls loop_lookouts_look() and loop_lookouts_end() */
     void (*run)(struct loop *l);
     void (*stop)(struct loop *l);
     void (*halt)(struct loop *l);    /* end what the kernel holds; NULL: nothing to do. Once. */
@@ -78,6 +79,7 @@ struct loop {
     struct runq runq;
     struct heap timers; /* struct loop_timer.node, keyed by loop_now() */
     struct busy_poll busy_poll;
+    struct list lookouts;
     uint64_t turns;
     bool dead; /* calls nobody any more; loop.c lets no call through to the back end */
 };
@@ -99,6 +101,8 @@ void loop_base_kill(struct loop *l);
 uint64_t loop_timers_next(const struct loop *l);
 
 /* Fire what is due at `now`. A timer that is started meanwhile waits for the next call. */
+void loop_lookouts_look(struct loop *l);
+void loop_lookouts_end(struct loop *l);
 void loop_timers_fire(struct loop *l, uint64_t now);
 
 /*

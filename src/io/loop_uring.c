@@ -252,6 +252,7 @@ static uint64_t ring_busy_poll(struct uring_loop *l)
         sched_yield();
         now = os_now(&l->os.base);
         busy_poll_has_yielded(p, before, now);
+        loop_lookouts_look(&l->os.base);
     }
     return since;
 }
@@ -262,16 +263,25 @@ static bool turn_needs_no_call(struct uring_loop *l)
     return !l->is_urgent && !os_is_idle(&l->os) && ++l->turns_alone < TURNS_ALONE;
 }
 
+static bool turn_may_sleep(struct uring_loop *l)
+{
+    if (ring_has_news(l) || !os_is_idle(&l->os))
+        return false;
+    loop_lookouts_end(&l->os.base);
+    return os_may_sleep(&l->os);
+}
+
 static void loop_turn(struct uring_loop *l)
 {
     os_turn(&l->os);
     ops_submit_waiting(l, &l->waiting_net);
     ops_submit_waiting(l, &l->waiting_file);
     ops_run_in_memory(l);
+    loop_lookouts_look(&l->os.base);
     if (turn_needs_no_call(l))
         return;
     uint64_t idle_since = ring_busy_poll(l);
-    if (!ring_has_news(l) && os_may_sleep(&l->os))
+    if (turn_may_sleep(l))
         ring_wait(l);
     else
         ring_poll(l);
@@ -368,6 +378,7 @@ static void uring_destroy(struct loop *base)
 static const struct loop_backend uring_backend = {
     .name = "uring",
     OS_BACKEND,
+    .has_lookouts = true,
     .run = uring_run,
     .halt = uring_halt,
     .destroy = uring_destroy,

@@ -62,6 +62,7 @@ wait $user || { cat "$dir/size.out" >&2 && fail "the new size"; }
 "$client" "$socket" break || fail "the rules"
 [ "$(grep -c "loses its disk" "$dir/vhost.log")" = 8 ] || fail "the log does not say who lost a disk"
 [ "$("$client" "$socket" look)" = "writable vm1" ] || fail "the disk cannot be used after that"
+"$client" "$socket" dawdle || fail "a guest that takes its time"
 stop
 
 # ---- As fast as it may be ----

@@ -7,6 +7,7 @@
  *                                   the same in bad weather: it waits for minutes, and once there is the file
  *                                   FULL, writes again after an error, as QEMU does when it is resumed
  *   vhost_client SOCKET break       breaks one rule after the other; each costs the connection, and no more
+ *   vhost_client SOCKET dawdle      asks for one thing at a time, about when the server falls asleep
  *   vhost_client SOCKET size BYTES  waits until it is told that the disk has so many
  *   vhost_client SOCKET look        prints whether the disk can be written, and its name
  */
@@ -35,12 +36,17 @@ static void fail(const char *what)
 static uint64_t patience_ms = STUCK_MS;
 static const char *full_path;
 
-static uint64_t now_ms(void)
+static uint64_t now_us(void)
 {
     struct timespec ts;
 
     clock_gettime(CLOCK_MONOTONIC, &ts);
-    return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
+    return (uint64_t)ts.tv_sec * 1000000 + (uint64_t)ts.tv_nsec / 1000;
+}
+
+static uint64_t now_ms(void)
+{
+    return now_us() / 1000;
 }
 
 static void dial(struct machine *m)
@@ -372,6 +378,25 @@ static void look(struct machine *m)
            (const char *)machine_data(m, 0, 0));
 }
 
+/* The bell is rung only if the server asks for it, which it does after it has looked for 100 us. */
+static void dawdle(struct machine *m)
+{
+    struct machine_queue *q = &m->queues[0];
+
+    machine_start(m);
+    for (uint32_t i = 0; i < 5000; i++) {
+        const uint64_t begin = now_us() + prng_below(&prng, 150);
+        while (now_us() < begin)
+            ;
+        machine_submit(m, 0, 0, VIRTIO_BLK_T_GET_ID, 0, VIRTIO_BLK_ID_BYTES, 1);
+        machine_kick(q);
+        while (machine_take(q) < 0) {
+            if (!machine_wait(q, 1000) && now_ms() > begin / 1000 + STUCK_MS)
+                fail("a request is overlooked");
+        }
+    }
+}
+
 int main(int argc, char **argv)
 {
     struct machine m;
@@ -397,6 +422,8 @@ int main(int argc, char **argv)
         wait_for_size(&m, strtoull(argv[3], NULL, 10));
     else if (strcmp(argv[2], "look") == 0)
         look(&m);
+    else if (strcmp(argv[2], "dawdle") == 0)
+        dawdle(&m);
     else
         return 2;
     return 0;

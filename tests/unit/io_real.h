@@ -203,6 +203,57 @@ static void on_alarm(struct loop_timer *t)
     loop_stop(((struct alarm *)t)->loop);
 }
 
+struct looking {
+    struct loop_lookout lookout; /* first: look() finds the rest */
+    struct task task;
+    struct loop *loop;
+    uint32_t looks, last_looks, steps;
+};
+
+static void on_look(struct loop_lookout *o, bool is_last)
+{
+    struct looking *k = (struct looking *)o;
+
+    k->looks++;
+    k->last_looks += is_last;
+    if (is_last || k->looks < 10)
+        loop_wake(k->loop, &k->task);
+}
+
+static void on_seen(struct task *task)
+{
+    struct looking *k = container_of(task, struct looking, task);
+
+    k->steps++;
+    if (k->last_looks > 0)
+        loop_stop(k->loop);
+}
+
+/* Nothing else would wake the loop. */
+static void what_a_lookout_sees_last_is_done_before_the_loop_sleeps(void **state)
+{
+    struct looking k = {0}, stopped = {0};
+
+    (void)state;
+    assert_int_equal(loop_create(&k.loop, real_kind, 8), 0);
+    loop_busy_poll(k.loop, real_busy_poll_ns);
+    task_init(&k.task, on_seen);
+    loop_lookout_init(&k.lookout, on_look);
+    loop_lookout_init(&stopped.lookout, on_look);
+    const bool looks = loop_lookout_start(k.loop, &k.lookout);
+    assert_int_equal(looks, real_busy_poll_ns != 0);
+    loop_lookout_start(k.loop, &k.lookout);
+    loop_lookout_start(k.loop, &stopped.lookout);
+    loop_lookout_stop(&stopped.lookout);
+    if (looks) {
+        loop_run(k.loop);
+        assert_true(k.steps == 10 && k.last_looks == 1 && stopped.looks == 0);
+    }
+    loop_lookout_start(k.loop, &k.lookout);
+    loop_destroy(k.loop);
+    loop_lookout_stop(&k.lookout);
+}
+
 /* The loop sleeps until the late one; then comes an earlier one, and then none. */
 static void a_loop_that_slept_for_a_late_timer_wakes_for_an_earlier_one(void **state)
 {
@@ -573,6 +624,7 @@ static int real_run(enum loop_kind kind, uint64_t busy_poll_ns)
         cmocka_unit_test(two_senders_each_arrive_in_order_and_whole),
         cmocka_unit_test(a_message_wakes_a_sleeping_loop_every_time),
         cmocka_unit_test(a_stop_that_comes_first_is_not_lost),
+        cmocka_unit_test(what_a_lookout_sees_last_is_done_before_the_loop_sleeps),
         cmocka_unit_test(an_op_started_before_the_loop_runs_comes_back_on_its_thread),
         cmocka_unit_test(a_loop_that_slept_for_a_late_timer_wakes_for_an_earlier_one),
         cmocka_unit_test(a_loop_whose_thread_is_gone_is_ended_by_another),

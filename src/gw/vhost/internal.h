@@ -84,9 +84,10 @@ struct vhost_bell {
 
 struct vhost_queue {
     struct vhost_session *session;
-    struct list link;        /* in session.awake: there may be requests, or answers to show */
-    struct vhost_bell *kick; /* NULL: none yet */
-    int call;                /* -1: the guest looks by itself */
+    struct list link;            /* in session.awake: there may be requests, or answers to show */
+    struct vhost_bell *kick;     /* NULL: none yet */
+    struct loop_lookout lookout; /* in place of that, until the loop sleeps */
+    int call;                    /* -1: the guest looks by itself */
     bool is_enabled;
     bool is_open;              /* its ring is: until GET_VRING_BASE */
     bool is_running;           /* … and new requests are begun */

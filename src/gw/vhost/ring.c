@@ -154,6 +154,11 @@ bool vhost_ring_show(struct vhost_ring *r)
     return (GET(r->avail->flags) & VRING_AVAIL_F_NO_INTERRUPT) == 0;
 }
 
+bool vhost_ring_is_empty(const struct vhost_ring *r)
+{
+    return r->again_at == r->again_count && GET(r->avail->idx) == r->avail_next;
+}
+
 bool vhost_ring_wait(struct vhost_ring *r)
 {
     __virtio16 *wanted = (void *)&r->used->ring[r->size]; /* behind the last element */
@@ -161,5 +166,5 @@ bool vhost_ring_wait(struct vhost_ring *r)
     if (r->has_events)
         PUT(*wanted, r->avail_next);
     __sync_synchronize();
-    return r->again_at == r->again_count && GET(r->avail->idx) == r->avail_next;
+    return vhost_ring_is_empty(r);
 }

@@ -59,6 +59,9 @@ void vhost_ring_use(struct vhost_ring *r, uint16_t head, uint32_t written);
 /* The guest sees all answers so far. True: it wants to be told. */
 bool vhost_ring_show(struct vhost_ring *r);
 
+/* No request waits. With has_events, the guest does not tell us of the next one. */
+bool vhost_ring_is_empty(const struct vhost_ring *r);
+
 /* Before we wait for the guest to tell us of new requests. False: there are some. */
 bool vhost_ring_wait(struct vhost_ring *r);
 

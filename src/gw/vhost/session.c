@@ -188,13 +188,33 @@ static void queue_show(struct vhost_queue *q)
         shared_bell_ring(q->call);
 }
 
-/* Begins what there is, and then waits for the guest to say that there is more. False: there is more, but no
+/* A queue that is awake is looked at anyway, when there is room for its requests. */
+static void queue_look(struct loop_lookout *o, bool is_last)
+{
+    struct vhost_queue *q = container_of(o, struct vhost_queue, lookout);
+
+    if (!list_empty(&q->link) || !q->is_running || q->session->state != VHOST_SERVING)
+        return;
+    if (!(is_last ? vhost_ring_wait(&q->ring) : vhost_ring_is_empty(&q->ring)))
+        queue_wake(q);
+}
+
+/* To ring costs a guest an exit from its virtual machine, so it is asked to only when the loop sleeps.
+ * False: there are requests. */
+static bool queue_wait(struct vhost_queue *q)
+{
+    if (loop_lookout_start(q->session->server->loop, &q->lookout))
+        return vhost_ring_is_empty(&q->ring);
+    return vhost_ring_wait(&q->ring);
+}
+
+/* Begins what there is, and then waits for more. False: there is more, but no
  * room for it, or others have their turn. */
 static bool queue_serve(struct vhost_queue *q)
 {
     for (int turn = 0; turn < TURNS_MAX; turn++) {
         vhost_requests_begin(q);
-        if (!q->is_running || q->session->state != VHOST_SERVING || vhost_ring_wait(&q->ring))
+        if (!q->is_running || q->session->state != VHOST_SERVING || queue_wait(q))
             return true;
         if (!list_empty(&q->session->uncut) || q->session->requests == VHOST_REQUESTS_MAX ||
             q->session->is_stopping || loop_timer_is_running(&q->session->server->free))
@@ -575,8 +595,10 @@ static bool drain(struct vhost_session *s)
     q->is_running = false;
     if (q->requests > 0)
         return false;
-    if (q->is_open)
+    if (q->is_open) {
         queue_show(q);
+        vhost_ring_wait(&q->ring); /* whoever serves it next may count on the guest's bell */
+    }
     q->is_open = false;
     list_remove(&q->link);
     bell_drop(&q->kick);
@@ -717,6 +739,7 @@ struct vhost_session *vhost_session_start(struct vhost_server *server, int socke
         s->queues[i].session = s;
         s->queues[i].call = -1;
         list_init(&s->queues[i].link);
+        loop_lookout_init(&s->queues[i].lookout, queue_look);
     }
     s->socket = bell_new(s, NULL, socket);
     loop_wake(server->loop, &s->task);
@@ -730,6 +753,7 @@ void vhost_session_free(struct vhost_session *s)
         bell_free(container_of(s->bells.next, struct vhost_bell, link));
     forget_message(s);
     for (uint32_t i = 0; i < s->queues_count; i++) {
+        loop_lookout_stop(&s->queues[i].lookout);
         shared_close(s->queues[i].call);
         vhost_table_put(s->queues[i].table);
     }
