@@ -3,10 +3,14 @@
  *
  *   bench_store_rotating new|aged|full|large [log]
  *
- * `full` is as `aged`, with four fifths of the store filled. `large` is a new store whose pool has objects of 4 MiB: it gets each as four of 1 MiB.
- * With `log` it has a log device, which takes 20 to 300 us for a write. A store of 1 GiB is half filled; for `aged` as many blocks are then overwritten, at random. Then each
- * kind of work runs for 10 s of simulated time, after 3 s that fill the log device, so the figures are the same on every machine. A write
- * comes up to 300 us after the answer to the one before, as over a network. Prints a table.
+ * A store of 4 GiB is half filled. For `aged`, three times as many blocks are then overwritten, at random. `full` is the
+ * same with four fifths. `large` is a new store whose pool has objects of 4 MiB: it gets each as four of 1 MiB. With `log` it
+ * has a log device, which takes 20 to 300 us for a write.
+ *
+ * Each kind of work writes three times what the log device holds, or for 20 s of simulated time. No object is written in
+ * sequence twice, which would find its free space joined. A full log device takes writes in bursts, so they are counted from
+ * the end of the second pause, when rounds have their size, to that of the last. The figures are the same on every machine. A write comes up to 300 us after
+ * the answer to the one before, as over a network. Prints a table.
  */
 
 #include <stdio.h>
@@ -20,31 +24,36 @@
 #include "store/store.h"
 
 enum {
-    SIZE = 1 << 30,
     OBJECT_BLOCKS = 32,
     LARGE_BLOCKS = STORE_BLOCKS_MAX,
     DEPTH_MAX = 128,
     THINK_NS = 300000,
-    SECONDS = 10,
-    WARM_SECONDS = 3
+    SECONDS = 20,
+    RUN_BLOCKS = 3 * STORE_LOGDEV_BLOCKS,
+    PAUSE_NS = 20000000,
+    AGES = 3,
 };
+
+#define SIZE ((uint64_t)4 << 30)
 
 static const struct work {
     const char *name;
     uint32_t blocks, depth;
+    bool has_reader; /* of one whole object after the other, at random */
 } works[] = {
-    {"128 KiB in sequence, depth 4", OBJECT_BLOCKS, 4},
-    {"128 KiB in sequence, depth 32", OBJECT_BLOCKS, 32},
-    {"128 KiB in sequence, depth 128", OBJECT_BLOCKS, 128},
-    {"4 KiB at random, depth 1", 1, 1},
-    {"4 KiB at random, depth 8", 1, 8},
-    {"4 KiB at random, depth 32", 1, 32},
-    {"4 KiB at random, depth 128", 1, 128},
+    {"128 KiB in sequence, depth 4", OBJECT_BLOCKS, 4, false},
+    {"128 KiB in sequence, depth 32", OBJECT_BLOCKS, 32, false},
+    {"128 KiB in sequence, depth 128", OBJECT_BLOCKS, 128, false},
+    {"the same beside a reader", OBJECT_BLOCKS, 128, true},
+    {"4 KiB at random, depth 1", 1, 1, false},
+    {"4 KiB at random, depth 8", 1, 8, false},
+    {"4 KiB at random, depth 32", 1, 32, false},
+    {"4 KiB at random, depth 128", 1, 128, false},
 };
 
 static const struct work large_works[] = {
-    {"1 MiB in sequence, depth 4", LARGE_BLOCKS, 4},
-    {"1 MiB in sequence, depth 16", LARGE_BLOCKS, 16},
+    {"1 MiB in sequence, depth 4", LARGE_BLOCKS, 4, false},
+    {"1 MiB in sequence, depth 16", LARGE_BLOCKS, 16, false},
 };
 
 struct writer {
@@ -55,15 +64,23 @@ struct writer {
     uint32_t crcs[LARGE_BLOCKS];
 };
 
+struct moment {
+    uint64_t ns, answers;
+};
+
 static struct {
+    struct moment answer, counted_from, counted_to; /* of the store, in this run */
     struct sim *sim;
     struct loop *loop;
     struct store *store;
     struct loop_file *raw; /* NULL: the store is written */
     struct writer writers[DEPTH_MAX];
     uint8_t *data;
-    uint32_t object_blocks, blocks, running;
+    uint32_t object_blocks, blocks, running, pauses;
     uint64_t objects, version, begun, most, end_ns, longest_ns;
+    uint64_t in_sequence[2]; /* writes so far: to the store, and to the disk alone */
+    struct store_read read;
+    bool wants_reads;
 } bench;
 
 static void writer_go_on(struct writer *w)
@@ -87,10 +104,16 @@ static void writer_on_raw(struct loop_op *op)
 static void writer_on_store(struct store_write *sw)
 {
     struct writer *w = container_of(sw, struct writer, write);
-    const uint64_t took_ns = loop_now(bench.loop) - w->begun_ns;
+    const struct moment now = {loop_now(bench.loop), bench.answer.answers + 1};
+    const uint64_t took_ns = now.ns - w->begun_ns;
 
     check(sw->result == 0);
     bench.longest_ns = took_ns > bench.longest_ns ? took_ns : bench.longest_ns;
+    if (now.ns - bench.answer.ns >= PAUSE_NS) {
+        bench.counted_from = ++bench.pauses <= 2 ? now : bench.counted_from;
+        bench.counted_to = now;
+    }
+    bench.answer = now;
     writer_go_on(w);
 }
 
@@ -99,8 +122,9 @@ static void writer_write(struct loop_timer *t)
     struct writer *w = container_of(t, struct writer, think);
     const uint64_t all =
         bench.raw != NULL ? SIZE / STORE_BLOCK : bench.objects * bench.object_blocks;
-    const uint64_t block = bench.blocks == 1 ? prng_below(sim_prng(bench.sim), all)
-                                             : bench.version * bench.object_blocks % all;
+    const uint64_t block = bench.blocks == 1
+                               ? prng_below(sim_prng(bench.sim), all)
+                               : bench.in_sequence[bench.raw != NULL]++ * bench.object_blocks % all;
     const uint64_t object = block / bench.object_blocks;
     const uint32_t first = (uint32_t)(block % bench.object_blocks),
                    len = bench.blocks * STORE_BLOCK;
@@ -126,13 +150,21 @@ static void writer_write(struct loop_timer *t)
     store_write_start(bench.store, &w->write);
 }
 
+static void reader_go_on(struct store_read *r)
+{
+    check(r->result == 0);
+    r->id = (struct store_id){1, prng_below(sim_prng(bench.sim), bench.objects)};
+    if (bench.wants_reads)
+        store_read_start(bench.store, r);
+}
+
 static bool is_over(void *arg)
 {
     (void)arg;
     return bench.running == 0;
 }
 
-/* So many writes, or for `seconds` if that is 0. Returns how many there were a second. */
+/* So many writes, within `seconds` unless that is 0. Returns how many there were a second. */
 static double run(uint32_t blocks, uint32_t depth, uint64_t writes, uint64_t seconds)
 {
     const uint64_t begin = loop_now(bench.loop);
@@ -140,14 +172,19 @@ static double run(uint32_t blocks, uint32_t depth, uint64_t writes, uint64_t sec
     bench.blocks = blocks;
     bench.running = depth;
     bench.begun = 0;
-    bench.most = writes != 0 ? writes : UINT64_MAX;
-    bench.end_ns = writes != 0 ? UINT64_MAX : begin + seconds * NS_PER_S;
+    bench.answer = (struct moment){begin, 0};
+    bench.pauses = 0;
+    bench.most = writes;
+    bench.end_ns = seconds == 0 ? UINT64_MAX : begin + seconds * NS_PER_S;
     for (uint32_t i = 0; i < depth; i++) {
         loop_timer_init(&bench.writers[i].think, writer_write);
         writer_go_on(&bench.writers[i]);
     }
     const bool has_ended = sim_run_until_true(bench.sim, is_over, NULL, UINT64_MAX / 2);
     check(has_ended);
+    if (bench.pauses > 2)
+        return (double)(bench.counted_to.answers - bench.counted_from.answers) * 1e9 /
+               (double)(bench.counted_to.ns - bench.counted_from.ns);
     return (double)bench.begun * 1e9 / (double)(loop_now(bench.loop) - begin);
 }
 
@@ -195,13 +232,17 @@ static void open_store(struct loop_file *log)
 
 static void compare(const struct work *work, struct loop_file *raw)
 {
-    bench.longest_ns = 0;
-    run(work->blocks, work->depth, 0, WARM_SECONDS);
-    const double stored = run(work->blocks, work->depth, 0, SECONDS);
+    const uint64_t writes = RUN_BLOCKS / work->blocks;
 
+    bench.longest_ns = 0;
+    bench.wants_reads = work->has_reader;
+    reader_go_on(&bench.read);
+    const double stored = run(work->blocks, work->depth, writes, SECONDS);
+
+    bench.wants_reads = false;
     sim_run_until(bench.sim, sim_now(bench.sim) + SECONDS * NS_PER_S); /* the disk comes to rest */
     bench.raw = raw;
-    const double alone = run(work->blocks, work->depth, 0, SECONDS);
+    const double alone = run(work->blocks, work->depth, writes, SECONDS);
     bench.raw = NULL;
     printf("| %s | %.0f | %.0f | %.2f | %.0f |\n", work->name, alone, stored, stored / alone,
            (double)bench.longest_ns / NS_PER_MS);
@@ -228,13 +269,20 @@ int main(int argc, char **argv)
     struct loop_file *log =
         has_log ? make_file("log", (uint64_t)STORE_LOGDEV_BLOCKS * STORE_BLOCK) : NULL;
     sim_disk_rotate(host, log);
+    sim_disk_set_info(host, &(struct loop_file_info){
+                                .is_device = true, .is_volatile = true, .io_align = STORE_BLOCK});
     open_store(log);
+    store_set_rotating(bench.store, true);
+    bench.read = (struct store_read){
+        .len = OBJECT_BLOCKS * STORE_BLOCK,
+        .buf = mem_alloc_aligned((size_t)OBJECT_BLOCKS * STORE_BLOCK, STORE_BLOCK),
+        .done = reader_go_on};
     bench.objects = SIZE / (bench.object_blocks * STORE_BLOCK) * (is_full ? 8 : 5) / 10;
     printf("| writes a second | the disk alone | the store | times | its longest write, ms "
            "|\n|---|---|---|---|---|\n");
     run(bench.object_blocks, 32, bench.objects, 0);
     if (is_aged)
-        run(1, DEPTH_MAX, bench.objects * bench.object_blocks, 0);
+        run(1, DEPTH_MAX, AGES * bench.objects * bench.object_blocks, 0);
     for (uint32_t i = 0; i < (is_large ? COUNT_OF(large_works) : COUNT_OF(works)); i++)
         compare(is_large ? &large_works[i] : &works[i], raw);
     return 0;

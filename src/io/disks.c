@@ -105,8 +105,8 @@ void disk_class_of(const char *path, char dst[DISK_CLASS_MAX])
     sys_line(folder, "queue/rotational", rotates, sizeof(rotates));
     if (rotates[0] == '\0') /* a partition */
         sys_line(folder, "../queue/rotational", rotates, sizeof(rotates));
-    if (rotates[0] == '\0')
-        return;
+    if (rotates[0] == '\0' || (rotates[0] != '0' && strstr(place, "/virtio") != NULL))
+        return; /* a virtual disk says that it rotates, whatever is below it */
     bool is_nvme = strstr(place, "/nvme") != NULL;
     str_copy(dst, DISK_CLASS_MAX, rotates[0] != '0' ? "hdd" : is_nvme ? "nvme" : "ssd");
 }

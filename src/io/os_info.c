@@ -58,16 +58,6 @@ int os_partition_disk(dev_t device)
     return open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
 }
 
-/* A disk of a virtual machine says that it rotates, whatever is below it. */
-static bool device_rotates(const char *sysfs_dir)
-{
-    char place[512] = "";
-
-    if (readlink(sysfs_dir, place, sizeof(place) - 1) > 0 && strstr(place, "/virtio") != NULL)
-        return false;
-    return queue_number(sysfs_dir, "rotational") == 1;
-}
-
 void os_device_info(const char *sysfs_dir, struct loop_file_info *out)
 {
     char cache[32];
@@ -77,7 +67,6 @@ void os_device_info(const char *sysfs_dir, struct loop_file_info *out)
     queue_read(sysfs_dir, "write_cache", cache, sizeof(cache));
     *out = (struct loop_file_info){
         .is_volatile = strcmp(cache, "write through") != 0,
-        .rotates = device_rotates(sysfs_dir),
         .has_fua = queue_number(sysfs_dir, "fua") == 1,
         .can_discard = queue_number(sysfs_dir, "discard_max_bytes") > 0 && granularity > 0,
         .io_align = block > 0 && block <= UINT32_MAX ? (uint32_t)block : OS_BLOCK,

@@ -2,6 +2,8 @@
 
 #include "osd/pg.h"
 
+#include <string.h>
+
 static void take_recovery(struct osd *o)
 {
     o->sessions_max = (uint32_t)map_config(o->map, SETTING_RECOVERY_GROUPS_MAX);
@@ -30,6 +32,23 @@ static void take_scrub(struct osd *o)
         store_scrub_set(o->store, o->scrub_period_s, rate);
 }
 
+static bool class_is_of_device(const char *class)
+{
+    return class != NULL &&
+           (strcmp(class, "hdd") == 0 || strcmp(class, "ssd") == 0 || strcmp(class, "nvme") == 0);
+}
+
+/* What the operator says of the device goes before what the kernel does. */
+static void take_class(struct osd *o)
+{
+    const struct map_osd *self = o->map != NULL ? map_osd(o->map, o->config.id) : NULL;
+    const char *class =
+        self != NULL && class_is_of_device(self->class) ? self->class : o->config.class;
+
+    if (o->opened && class_is_of_device(class))
+        store_set_rotating(o->store, strcmp(class, "hdd") == 0);
+}
+
 void osd_take_settings(struct osd *o)
 {
     o->slow_op_ns = map_config(o->map, SETTING_OPS_SLOW);
@@ -38,4 +57,5 @@ void osd_take_settings(struct osd *o)
                                                 : map_config(o->map, SETTING_DISK_SLOW_OUT);
     take_recovery(o);
     take_scrub(o);
+    take_class(o);
 }

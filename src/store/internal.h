@@ -27,9 +27,10 @@
 #include "store/map.h"
 
 enum {
-    STORE_TRANSFERS_MAX = 2048, /* data operations on the device; beyond, they wait in order */
-    STORE_GATHER = 16,          /* runs of slots that may go as one of them */
-    STORE_RECORDS_MAX = 4096,   /* composed and not answered; beyond, composing waits */
+    STORE_TRANSFERS_MAX = 2048,     /* data operations on the device; beyond, they wait in order */
+    STORE_TRANSFERS_WRITING = 1536, /* of them: the rest is left to reads */
+    STORE_GATHER = 16,              /* runs of slots that may go as one of them */
+    STORE_RECORDS_MAX = 4096,       /* composed and not answered; beyond, composing waits */
     /* Groups of ring blocks that are not durable: one waits for its flush while the next is
      * written. More would only make them smaller. */
     STORE_BATCHES = 2,
@@ -197,7 +198,8 @@ struct slots {
     uint64_t crumbs_from;       /* in the group crumbs_next all slots before this one are used */
     uint64_t row_next, row_end; /* what slots_take_in_row() has left of its group */
     uint32_t row_least;         /* … where it passes over shorter runs than this */
-    bool has_arm;               /* the disk rotates, or has a log device as if it did */
+    bool has_arm;               /* the disk rotates */
+    bool is_sparse;             /* a slot that was never written takes no room */
 };
 
 /* Slots that wait: for a durable mark >= seq, and for the reads that began before it (S1). */
@@ -343,6 +345,7 @@ struct store {
     struct list reads, reads_starved, reads_blocked;
     uint64_t read_number;
     struct pool transfers_pool;
+    uint32_t transfers_writing;
 
     /* Ring. */
     struct pool records_pool;
@@ -392,7 +395,7 @@ static inline bool store_mutated(const struct store *s, enum store_mutant m)
 /* slots.c */
 void slots_init(struct slots *sl, uint64_t count);
 void slots_deinit(struct slots *sl);
-/* Up to `want` slots in a row; prefers a run that holds them all. 0: there is none. */
+/* Up to `want` slots in a row; without an arm, prefers a run that holds them all. 0: there is none. */
 uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first);
 /* One slot for a block that comes with others: if possible, the one behind that of the last call.
  * One must be free. */

@@ -12,7 +12,7 @@
 
 enum {
     CRC_AT = STORE_BLOCK - 4,
-    /* Writers may have to wait for a whole round. So it has 128 seeks at most, about half a second.
+    /* Writers may have to wait for a whole round. So it takes as long as 128 seeks at most, about half a second.
      * Costs are in blocks that pass below the head meanwhile. */
     COST_OF_SEEK = 192,
     COST_OF_TRANSFER = 10,
@@ -203,7 +203,7 @@ void logdev_plan_round(struct logdev *j)
             break;
         if (slot == 0)
             continue;
-        cost += cost_of_way_to(j, slot);
+        cost += 1 + cost_of_way_to(j, slot);
         j->items[j->items_count++] = (struct logdev_item){slot, j->round_end, slot < j->arm};
     }
     qsort(j->items, j->items_count, sizeof(*j->items), item_compare);

@@ -257,12 +257,26 @@ static uint64_t slots_crumb(struct slots *sl)
     return sl->crumbs_from;
 }
 
-/* Where the arm goes on when it has come to the group that begins at `slot`. */
+/* The first group that is mostly free, or one of the emptiest. */
+static uint64_t slots_first_thin(const struct slots *sl, uint32_t top)
+{
+    uint64_t first = slots_next_of_rank(sl, top, 0);
+
+    for (uint32_t rank = slots_rank(SLOTS_GROUP / 4 * 3); rank < top; rank++) {
+        const uint64_t slot = sl->ranks_count[rank] > 0 ? slots_next_of_rank(sl, rank, 0) : first;
+        first = slot < first ? slot : first;
+    }
+    return first;
+}
+
+/* Where the arm goes on when it has come to the group that begins at `slot`. A sparse file is not to grow more than it must. */
 static uint64_t slots_sweep_on(const struct slots *sl, uint64_t slot)
 {
     const uint32_t top = slots_top_rank(sl);
     const uint32_t rank = slot < sl->count ? slots_rank(sl->groups[slot / SLOTS_GROUP]) : 0;
 
+    if (sl->is_sparse)
+        return slots_first_thin(sl, top);
     return rank > 0 && rank + SLOTS_RANKS_NEAR >= top ? slot : slots_next_of_rank(sl, top, slot);
 }
 

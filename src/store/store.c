@@ -51,13 +51,19 @@ static uint64_t ring_live_limit(uint64_t ring_blocks)
     return share > fixed ? (share - fixed) * BLOCK_ROOM * 4 / 5 : 0;
 }
 
+void store_set_rotating(struct store *s, bool rotates)
+{
+    s->slots.has_arm = rotates;
+}
+
 void store_limits(struct store *s)
 {
     const struct superblock *sb = &s->super;
     uint64_t turnover;
 
     slots_init(&s->slots, sb->blocks);
-    s->slots.has_arm = s->info.rotates || sb->logdev_nonce != 0;
+    s->slots.has_arm = sb->logdev_nonce != 0;
+    s->slots.is_sparse = s->info.is_sparse;
     for (uint32_t i = 0; i < SUPER_COPIES; i++)
         slots_mark(&s->slots, superblock_place(sb->blocks, i), true);
     for (uint64_t i = 0; i < sb->ring_blocks; i++)

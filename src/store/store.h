@@ -500,6 +500,10 @@ struct store_status {
 };
 void store_status(struct store *s, struct store_status *out);
 
+/* From now on data goes where it suits such a disk, or one without an arm. At first, a disk is taken to rotate if it
+ * has a log device. */
+void store_set_rotating(struct store *s, bool rotates);
+
 /* From now on: as in the configuration. A round goes on where it was, also after a time without. */
 void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate);
 

@@ -60,6 +60,7 @@ void transfer_write_done(struct loop_op *op)
         if (op->result >= 0 && w->data_ops == 0 && w->slots_next == w->slots_count)
             write_data_done(w);
     }
+    s->transfers_writing--;
     transfer_put(t);
     store_wake(s);
 }

@@ -617,7 +617,8 @@ void writes_submit(struct store *s)
 {
     struct transfer *t;
 
-    while (!list_empty(&s->unsent) && (t = transfer_get(s)) != NULL) {
+    while (!list_empty(&s->unsent) && s->transfers_writing < STORE_TRANSFERS_WRITING &&
+           (t = transfer_get(s)) != NULL) {
         const struct store_write *w = container_of(s->unsent.next, struct store_write, flush_link);
         uint64_t first = slot_run_first(((const struct room *)w->room)->slots[w->slots_next]);
         uint64_t end = first;
@@ -625,6 +626,7 @@ void writes_submit(struct store *s)
         while (t->writes_count < STORE_GATHER && !list_empty(&s->unsent) &&
                transfer_add_run(s, t, &end))
             ;
+        s->transfers_writing++;
         s->counters.data_transfers_total++;
         loop_op_init(&t->op, transfer_write_done);
         if (s->logdev != NULL)

@@ -78,6 +78,7 @@ static struct world {
     uint64_t log_free; /* of 1 MiB */
     uint64_t log_reserve;
     uint64_t present;          /* blocks, while it has a version */
+    bool rotates;              /* as the store was told */
     uint64_t answers_revision; /* of the map by which others answer; 0: the newest */
     uint64_t trimmed;          /* the highest version up to which tombstones may go */
     uint64_t gone;             /* version of what the store has of an image that is gone */
@@ -322,6 +323,12 @@ uint64_t store_unanswered_ns(const struct store *s)
 {
     (void)s;
     return 0;
+}
+
+void store_set_rotating(struct store *s, bool rotates)
+{
+    (void)s;
+    world->rotates = rotates;
 }
 
 void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate)

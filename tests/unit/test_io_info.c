@@ -11,7 +11,6 @@
 #include <cmocka.h>
 #include <ftw.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include "io/os.h"
 
@@ -150,20 +149,6 @@ static void numbers_that_are_none_count_for_nothing(void **state)
     assert_int_equal(info_of("vda").io_align, 4096);
 }
 
-static void a_virtual_disk_is_not_believed_to_rotate(void **state)
-{
-    char link[160];
-    (void)state;
-
-    assert_false(info_of("vda").rotates);
-    make_file("vda/queue/rotational", "1");
-    assert_true(info_of("vda").rotates && info_of("vda/vda1").rotates);
-    make_dir("virtio1");
-    snprintf(link, sizeof(link), "%s/254:0", root);
-    assert_int_equal(symlink("./virtio1/../vda", link), 0);
-    assert_true(info_of("254:0").has_fua && !info_of("254:0").rotates);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -173,7 +158,6 @@ int main(void)
             what_cannot_be_read_is_volatile_without_fua_and_without_discard, setup, teardown),
         cmocka_unit_test_setup_teardown(only_the_words_write_through_mean_that, setup, teardown),
         cmocka_unit_test_setup_teardown(numbers_that_are_none_count_for_nothing, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_virtual_disk_is_not_believed_to_rotate, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -85,6 +85,21 @@ static void what_is_of_a_pool_and_an_image_that_nobody_knows_stays(void **state)
 }
 
 /* A map may be older than the OSD that looks at it. */
+static void the_class_in_the_map_tells_the_store_whether_its_disk_rotates(void **state)
+{
+    static const struct {
+        const char *class;
+        bool rotates;
+    } steps[] = {{"hdd", true}, {"shelf-2", true}, {"ssd", false}, {"hdd", true}, {"nvme", false}};
+    (void)state;
+
+    for (uint32_t i = 0; i < COUNT_OF(steps); i++) {
+        strcpy(world->osds[0].class, steps[i].class);
+        world_publish();
+        assert_int_equal(world->rotates, steps[i].rotates);
+    }
+}
+
 static void who_was_removed_ends_and_who_is_not_in_the_map_yet_waits(void **state)
 {
     (void)state;
@@ -302,6 +317,7 @@ int main(void)
         TEST(what_is_of_a_pool_and_an_image_that_nobody_knows_stays),
         TEST(an_older_incarnation_is_refused),
         TEST(a_member_that_is_back_before_it_was_missed_leaves),
+        TEST(the_class_in_the_map_tells_the_store_whether_its_disk_rotates),
         TEST(who_was_declared_dead_and_lives_comes_back_in_another_life),
         TEST(who_is_declared_dead_again_and_again_rests_longer),
         TEST(who_is_much_slower_than_the_others_leaves_and_comes_back_later),

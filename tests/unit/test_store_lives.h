@@ -868,6 +868,8 @@ static inline bool life_open(struct life *l)
     l->incarnation = w->open.incarnation;
     if (l->error[0] != 0)
         return false;
+    if (l->boots % 3 == 2)
+        store_set_rotating(w->store, !w->store->slots.has_arm);
     life_squeeze(l);
     life_discard(l);
     for (uint32_t i = 0; i < OBJECTS; i++)
@@ -955,7 +957,6 @@ static inline void life_choose_disk(struct life *l, uint64_t seed)
     struct loop_file_info info = {
         .is_device = true,
         .is_volatile = seed % 4 != 1,
-        .rotates = seed % 5 == 3,
         .has_fua = seed % 4 == 2,
         .can_discard = true,
         .io_align = 512,

@@ -203,6 +203,21 @@ static void rows_do_not_wander_over_an_empty_device(void **state)
     aged_deinit(&a);
 }
 
+static void an_arm_does_not_wander_over_a_sparse_file(void **state)
+{
+    struct aged a;
+    (void)state;
+
+    aged_init(&a, 10);
+    a.slots.has_arm = a.slots.is_sparse = true;
+    for (uint32_t round = 0; round < 10; round++) {
+        overwrite_blocks(&a, true);
+        for (uint64_t i = 0; i < a.used; i++)
+            assert_true(a.at[i] < 3 * a.used);
+    }
+    aged_deinit(&a);
+}
+
 /* Every other slot is free, up to a last group that is not whole. */
 static void where_no_slots_lie_in_a_row_each_is_still_given_out(void **state)
 {
@@ -298,6 +313,7 @@ static void an_arm_finds_every_slot(void **state)
     slots_init(&sl, 10000);
     sl.has_arm = true;
     for (uint32_t round = 0; round < 2000; round++) {
+        sl.is_sparse = round % 4 < 2;
         for (uint64_t left = sl.free; left > 0; left = sl.free) {
             const uint32_t len = slots_take(&sl, 1 + (uint32_t)prng_below(&p, 40), &first);
             assert_true(len > 0 && first + len <= sl.count && sl.free == left - len);
@@ -360,6 +376,45 @@ static void an_aged_store_gives_the_device_fewer_transfers_than_it_gets_writes(v
     world_deinit(&w);
 }
 
+static bool has_transfers(void *store)
+{
+    return ((struct store *)store)->transfers_pool.used > 0;
+}
+
+/* Every other slot is free, so these writes alone would take all transfers, twice over. */
+static void a_read_does_not_wait_behind_writes_in_many_pieces(void **state)
+{
+    enum { WRITES = 2 * STORE_TRANSFERS_MAX / WHOLE };
+    struct world w;
+    struct op *ops[WRITES];
+    (void)state;
+
+    world_init(&w, 1);
+    assert_int_equal(world_write(&w, WRITES + 1, 1, 0, 1, 1), 0);
+    store_set_rotating(w.store, true);
+    for (uint64_t slot = 0; slot < w.store->slots.count; slot += 2) {
+        if (!slots_is_used(&w.store->slots, slot))
+            slots_mark(&w.store->slots, slot, true);
+    }
+    for (uint32_t i = 0; i < WRITES; i++) {
+        ops[i] = op_new(&w);
+        op_prepare_range(ops[i], STORE_WRITE, 1 + i, 2 + i, 0, WHOLE, i);
+        store_write_start(w.store, &ops[i]->w);
+    }
+    assert_true(sim_run_until_true(w.sim, has_transfers, w.store, sim_now(w.sim) + NS_PER_S));
+    assert_false(list_empty(&w.store->unsent));
+    struct op *read = op_new(&w);
+    op_read_start(read, WRITES + 1, 0, 1);
+    assert_true(list_empty(&w.store->reads_starved));
+    assert_true(world_wait(&w, &read->done, NS_PER_S) && read->r.result == 0);
+    op_free(read);
+    for (uint32_t i = 0; i < WRITES; i++) {
+        assert_true(world_wait(&w, &ops[i]->done, NS_PER_S) && ops[i]->w.result == 0);
+        op_free(ops[i]);
+    }
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -373,6 +428,8 @@ int main(void)
         cmocka_unit_test(a_long_run_leaves_scattered_groups_for_an_empty_one),
         cmocka_unit_test(an_arm_passes_over_little_more_than_is_in_use),
         cmocka_unit_test(an_arm_finds_every_slot),
+        cmocka_unit_test(an_arm_does_not_wander_over_a_sparse_file),
+        cmocka_unit_test(a_read_does_not_wait_behind_writes_in_many_pieces),
         cmocka_unit_test(an_aged_store_gives_the_device_fewer_transfers_than_it_gets_writes),
     };
 

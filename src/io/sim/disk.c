@@ -211,7 +211,6 @@ void sim_file_info(const struct loop_file *f, struct loop_file_info *out)
                                                  .is_sparse = sim_inode_is_sparse(sf->inode),
                                                  .io_align = SIM_PAGE_BYTES,
                                                  .discard_align = SIM_PAGE_BYTES};
-    out->rotates = out->rotates || (d->arm.is_there && sf->inode != d->arm.fast);
 }
 
 int sim_file_resize(struct loop_file *f, uint64_t size, bool reserve)
