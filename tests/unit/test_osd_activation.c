@@ -495,6 +495,37 @@ static void who_answers_by_a_newer_map_accuses_nobody(void **state)
     assert_null(world->proposal);
 }
 
+/* Rounds in which one participant seems to have a leftover, until something is proposed. */
+static void answer_with_a_leftover_for(uint64_t ms)
+{
+    for (uint64_t passed = 0; passed < ms && world->proposal == NULL; passed += 120) {
+        answer_peer_with(2, osd_version(4, 5), 1, 0);
+        answer_peer_with(3, osd_version(4, 8), 1, 0);
+        world_run(120);
+    }
+}
+
+static void a_candidate_whose_map_has_caught_up_goes_on(void **state)
+{
+    (void)state;
+    world->answers_revision = world->map.revision + 10;
+    activate_beside(osd_version(4, 5), 0);
+    answer_with_a_leftover_for(1000);
+    assert_null(world->proposal);
+    world->answers_revision = world->map.revision;
+    answer_with_a_leftover_for(1000);
+    expect_proposal(META_PG_EXPEL, 3);
+}
+
+static void a_candidate_whose_map_stays_behind_lets_another_lead(void **state)
+{
+    (void)state;
+    world->answers_revision = world->map.revision + 10;
+    activate_beside(osd_version(4, 5), 0);
+    answer_with_a_leftover_for(4000);
+    expect_proposal(META_PG_ROTATE, 0);
+}
+
 static void what_two_have_up_to_w_is_no_leftover(void **state)
 {
     (void)state;
@@ -718,6 +749,8 @@ int main(void)
         TEST(an_image_that_goes_meanwhile_accuses_nobody),
         TEST(who_has_something_newer_has_lost_nothing),
         TEST(who_answers_by_a_newer_map_accuses_nobody),
+        TEST(a_candidate_whose_map_has_caught_up_goes_on),
+        TEST(a_candidate_whose_map_stays_behind_lets_another_lead),
         TEST(who_alone_has_something_up_to_w_leaves),
         TEST(what_two_have_up_to_w_is_no_leftover),
         TEST(a_tombstone_that_the_others_have_trimmed_is_no_leftover),
