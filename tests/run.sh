@@ -218,6 +218,9 @@ if wanted sim; then
         campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=1
         campaign "10 seeds with write-back" 300 build --from 9 --count 10 --set cached=1
         campaign "10 seeds with log devices" 300 build --from 1 --count 10 --set log_devices=1
+        campaign "4 seeds with 2+1 on disks that rot and lie" 300 build --from 1 --count 4 --set coded=1 --set only=1 \
+            --set rotten_blocks=60 --set lost_writes=60 --set gap_ms=1500
+        campaign "2 seeds with 3+2 and objects as large as users get" 300 build --from 1 --count 2 --set coded=3 --set object_kib=512
         campaign "6 seeds with conversions" 300 build --from 10 --count 6 --set converts=1 --require-marks tests/sim/marks.converts
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress

@@ -181,6 +181,8 @@ static int sub_judge(struct osd_sub *s, uint64_t previous)
         MARK(sub_write_of_long_ago);
         return 0;
     }
+    if (MUTANT(change_made_twice) && w->version == have && sub_is_change(s->req))
+        return 1;
     if (w->version <= have) {
         bool busy = sub_object_busy(s->pg, &w->id);
         MARK_IF(busy, sub_write_again_not_yet_durable);

@@ -84,11 +84,14 @@ static void object_put_if_idle(struct osd_object *object)
 
 static bool use_conflicts(const struct osd_use *a, const struct osd_use *b)
 {
+    const bool overlap = a->offset < b->offset + b->len && b->offset < a->offset + a->len;
+
     if (a->kind == OSD_USE_READ || b->kind == OSD_USE_READ) {
         const struct osd_use *other = a->kind == OSD_USE_READ ? b : a;
-        bool overlap = a->offset < b->offset + b->len && b->offset < a->offset + a->len;
         return (other->kind == OSD_USE_WRITE || other->kind == OSD_USE_MERGE) && overlap;
     }
+    if (MUTANT(next_write_at_once) && a->kind == OSD_USE_MERGE && b->kind == OSD_USE_MERGE)
+        return overlap;
     return a->kind != OSD_USE_WRITE || b->kind != OSD_USE_WRITE;
 }
 

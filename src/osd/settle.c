@@ -48,7 +48,7 @@ static uint32_t case_far_behind(const struct code *code, const struct osd_case *
 {
     uint32_t behind = 0;
 
-    if (c->newest.committed <= stable || c->newest.was_deleted)
+    if (c->newest.committed <= stable || c->newest.was_deleted || MUTANT(two_behind_gets_one))
         return 0;
     for (uint32_t p = 0; p < code->n; p++)
         behind |= (uint32_t)(c->seen[p].version != c->newest.committed) << p;
@@ -66,7 +66,8 @@ enum osd_verdict osd_settle_judge(const struct code *code, struct osd_case *c, u
     c->lacking &= ~c->behind;
     if (c->newest.committed == c->newest.version)
         return OSD_SETTLED;
-    if ((uint32_t)__builtin_popcount(c->having) < code->k || MUTANT(only_what_all_have))
+    const bool is_readable = (uint32_t)__builtin_popcount(c->having) >= code->k;
+    if ((!is_readable && !MUTANT(newest_of_anybody)) || MUTANT(only_what_all_have))
         return OSD_GOES_BACK;
     return c->lacking != 0 ? OSD_GOES_ON : OSD_SETTLED;
 }

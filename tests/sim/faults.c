@@ -417,7 +417,7 @@ void faults_init(struct run *r)
             r->weights[k] = 0;
         if (r->options->knobs.weights[k] != KNOB_UNSET)
             r->weights[k] = (uint32_t)r->options->knobs.weights[k];
-        if (atlas_takes_data((enum fault_kind)k) && !coded_spares_data(r))
+        if (atlas_takes_data((enum fault_kind)k) && !coded_spares_data(r) && !only)
             r->weights[k] = 0;
         r->weights_sum += r->weights[k];
     }

@@ -19,8 +19,9 @@ extern struct mutant *const __stop_skerry_mutants[];
     {                                                            \
         .name = called, .rule = of, .without = what, __VA_ARGS__ \
     }
-#define STORE(mutant)   .store = 1 + STORE_MUTANT_##mutant
-#define TEST(in, named) .program = #in, .test = #named
+#define STORE(mutant)                .store = 1 + STORE_MUTANT_##mutant
+#define TEST(in, named)              .program = #in, .test = #named
+#define CODED(mutant, of, what, ...) CASE("coded_" mutant, of, what, .again = mutant, __VA_ARGS__)
 
 /* By rule. Those that name a few weights of faults have a window so narrow that only seeds made for
  * it find them in time. Those that name a test have one in which hardly any seed ever is. */
@@ -350,6 +351,33 @@ static const struct mutant_case cases[] = {
         TEST(test_osd_shards, what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below)),
     CASE("no_name_of_primary", "E17", "a client takes a shard's rows at any version",
          .set = {"coded=1"}, .seed = 32),
+    CASE("shard_written_in_place", "E3", "the slots of the version before are free at once",
+         STORE(PREPARE_FREES), .set = {"coded=1"}, .seed = 1),
+    CASE("record_outlives_its_write", "E9", "a write that went back counts as done",
+         STORE(ROLLBACK_KEEPS), .set = {"coded=1", "power_losses=30"}, .seed = 1),
+    CASE("next_write_at_once", "E5",
+         "writes to other blocks of an object do not wait for each other", .set = {"coded=1"},
+         .seed = 1),
+    CASE("change_made_twice", "E7", "a change of parity that comes again is added again",
+         .set = {"coded=1"}, .seed = 1),
+    CASE("newest_of_anybody", "E9", "a version goes on although fewer than k have it",
+         .set = {"coded=1"}, .seed = 2),
+    CASE("two_behind_gets_one", "E10", "who lacks two versions is given the newest only",
+         TEST(test_osd_code, who_lacks_what_is_committed_is_behind)),
+    CODED("ack_before_all", "E3", "a write is answered when k shards have it", .set = {"coded=1"},
+          .seed = 1),
+    CODED("stable_too_high", "E4", "W passes writes in flight, and commits them",
+          .set = {"coded=1"}, .seed = 1),
+    CODED("no_fence", "E9", "shards make no promises", .set = {"coded=1", "old_maps=20"},
+          .seed = 4),
+    CODED("no_copy_lock", "E11", "an object is written while its shard is made", .set = {"coded=1"},
+          .seed = 1),
+    CODED("leftovers_stay", "E11", "a returning shard keeps a version that went back",
+          .set = {"coded=1", "depositions=30"}, .seed = 1),
+    CODED("row_of_last_version", "E11", "a shard that leaves has all that was begun, says its row",
+          .set = {"coded=1", "crashes=60", "slow_disks=40"}, .seed = 8),
+    CODED("no_need_of_joiner", "E11", "writes do not wait for a shard that is being made",
+          .set = {"coded=1"}, .seed = 1),
     CASE("no_last_copy", "V4 of conversions",
          "what is written after the last snapshot does not move", .set = {"converts=1"}, .seed = 1),
     CASE("no_frozen_since", "V4 of conversions", "an image moves that was thawed meanwhile",
@@ -389,11 +417,12 @@ bool mutants_find(const char *name, uint32_t *out)
 void mutants_leave_out(uint32_t mutant)
 {
     const struct mutant_case *left_out = mutants_case(mutant);
+    const char *name = left_out->again != NULL ? left_out->again : left_out->name;
     uint32_t places = 0, listed;
 
     for (struct mutant *const *m = __start_skerry_mutants; m != __stop_skerry_mutants; m++) {
         check(mutants_find((*m)->name, &listed));
-        (*m)->on = listed == mutant;
+        (*m)->on = strcmp((*m)->name, name) == 0;
         places += (*m)->on;
     }
     check(mutant == 0 || left_out->store != 0 || places > 0);

@@ -15,6 +15,7 @@ enum { MUTANT_SETS_MAX = 12 };
 
 struct mutant_case {
     const char *name;
+    const char *again; /* it is that mutant once more, in other seeds; NULL: it is its own */
     const char *rule;
     const char *without;              /* what becomes of it */
     uint64_t seed;                    /* one that has caught it, tried first; 0: none is known */
