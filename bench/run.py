@@ -231,13 +231,13 @@ def kernel_workers_seconds():
 
 
 class Others:
-    """Processors that were taken neither by the nodes, nor by us, nor by the kernel's workers since we began."""
+    """Processors that were taken neither by the nodes, nor by us since we began; nor by the workers of loop devices."""
 
-    def __init__(self, pids):
+    def __init__(self, pids, with_workers):
         self.pids = pids
         self.begin = time.monotonic()
         self.busy, self.ours = self.now()
-        self.workers = kernel_workers_seconds()
+        self.workers = kernel_workers_seconds() if with_workers else None
 
     def now(self):
         with open("/proc/stat", encoding="utf-8") as f:
@@ -248,7 +248,8 @@ class Others:
 
     def cores(self):
         busy, ours = self.now()
-        ours += sum(seconds - self.workers.get(worker, 0) for worker, seconds in kernel_workers_seconds().items())
+        if self.workers is not None:
+            ours += sum(seconds - self.workers.get(worker, 0) for worker, seconds in kernel_workers_seconds().items())
         return max(0, (busy - self.busy - ours + self.ours) / (time.monotonic() - self.begin))
 
 
@@ -378,7 +379,7 @@ class Bench:
     def round(self, number, samples):
         noise = self.quiet()
         for row in self.options.rows:
-            others = Others(self.cluster.pids)
+            others = Others(self.cluster.pids, self.where == "device")
             one = {way: self.measure(way, row) for way in WAYS[number % len(WAYS):] + WAYS[:number % len(WAYS)]}
             after = self.quiet()
             kind = "write" if "write" in ROWS[row][0] else "read"
@@ -505,7 +506,7 @@ def tell_rows(where):
 def verdict(name, value, bar, aim):
     def holds(limit):
         return value >= limit if name in MORE_IS_BETTER else value <= limit
-    return "aim reached" if holds(aim) else "met" if holds(bar) else "**missed**"
+    return "aim reached" if holds(aim) else "bar met, **aim missed**" if holds(bar) else "**missed**"
 
 
 def main_figure(row):
