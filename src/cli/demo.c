@@ -355,8 +355,8 @@ static bool demo_is_whole(const struct demo *d, const json_t *status)
 {
     return demo_number(status, "pgs", "total") > 0 &&
            demo_number(status, "pgs", "whole") == demo_number(status, "pgs", "total") &&
-           demo_number(status, "osds", "up") == d->count &&
-           demo_number(status, "nodes", "up") == d->count &&
+           demo_number(status, "osds", "up") >= d->count && /* more may have been added */
+           demo_number(status, "nodes", "up") >= d->count &&
            json_is_true(json_object_get(status, "writable"));
 }
 

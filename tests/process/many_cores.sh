@@ -124,3 +124,7 @@ for pid in "${loads[@]}"; do
     wait "$pid" || fail "a client of a volume ended with $?"
 done
 demo_stop
+
+# A demo that has got more disks comes back.
+demo_start
+demo_stop
