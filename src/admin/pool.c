@@ -223,6 +223,17 @@ static bool take_pg_count(struct admin_op *op, const json_t *body, const struct 
     return false;
 }
 
+/* Also as many as it has shards: who asks for them must not think that it has got them. */
+static bool may_have_copies(const json_t *body, const struct map_pool *pool, struct problem *p)
+{
+    if (pool->data_shards == 0 || json_object_get(body, "replicas") == NULL)
+        return true;
+    problem_set(p, PROBLEM_USAGE, "has_code",
+                "a coded pool keeps the number of shards that it was made with, and has no copies");
+    problem_action(p, "to give it copies: skerry pool convert %.128s --replicas 3", pool->name);
+    return false;
+}
+
 void admin_pool_set(struct admin_op *op)
 {
     static const struct admin_key keys[] = {
@@ -243,7 +254,8 @@ void admin_pool_set(struct admin_op *op)
     admin_keep_class(op, META_TEXT_KEPT, META_TEXT_KEPT);
     json_t *body = admin_body(op, &p);
     if (body != NULL && admin_body_fits(body, keys, COUNT_OF(keys), &p) &&
-        take_copies(op, body, &p) && admin_take_class(op, body, &p) && take_quota(op, body, &p) &&
+        may_have_copies(body, pool, &p) && take_copies(op, body, &p) &&
+        admin_take_class(op, body, &p) && take_quota(op, body, &p) &&
         take_pg_count(op, body, pool, &p))
         admin_submit(op);
     else

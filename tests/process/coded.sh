@@ -24,6 +24,7 @@ refused 1 "6 are needed for as many shards" "${ask[@]}" pool create none --ec 4+
 cli pool create wide --ec 3+2 --pgs 16 | grep -q "Nothing is lost with any 2" || fail "it is not said what 3+2 survives"
 cli pool create narrow --ec 2+1 --pgs 16 | grep -q "one more bad disk" || fail "2+1 comes without a warning"
 refused 2 "keeps the number of shards" "${ask[@]}" pool set wide --replicas 4
+refused 2 "pool convert wide" "${ask[@]}" pool set wide --replicas 3
 cli -o json pool show wide | jq -e '.ec == "3+2" and .min_size == 4' >/dev/null || fail "pool show"
 
 # ---- An image, its snapshot, and their room ----
