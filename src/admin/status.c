@@ -278,9 +278,12 @@ static void status_check_refused(const struct status_input *in, struct status_re
         return;
     struct status_check *c = status_add(r, "DISK_REFUSED", STATUS_WARN);
     c->count = count;
-    say(c->message, "this node does not serve osd.%u%s: %.120s", first->osd,
+    say(c->message, "this node does not serve osd.%u%s: %.200s", first->osd,
         count > 1 ? " and others" : "", first->refused);
-    say(c->action, "read the node's log; or stop the node and run skerry store check PATH");
+    if (strstr(first->refused, "log device that is not there") != NULL)
+        say(c->action, "bring it back; if it is elsewhere now, run skerry store set-log DISK LOG");
+    else
+        say(c->action, "read the node's log; or stop the node and run skerry store check PATH");
 }
 
 /* What the disks of this node say of others, each once. */

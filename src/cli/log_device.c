@@ -42,15 +42,27 @@ static void name_device(const char *name, char *path, size_t size)
     globfree(&names);
 }
 
+static bool log_device_is_at(struct loop *loop, const char *path, const struct store_format *of)
+{
+    struct loop_file *file = NULL;
+
+    if (loop_file_open(loop, path, 0, &file) < 0)
+        return false;
+    const bool is_it = store_owns_logdev(of, file);
+    loop_file_close(file);
+    return is_it;
+}
+
 /* The file that it has, if that is there. Else a new one: what is there may be of a copy of the disk. */
-static int name_file(const char *folder, const struct store_format *of, char *path, size_t size)
+static int name_file(struct loop *loop, const char *folder, const struct store_format *of,
+                     char *path, size_t size)
 {
     const char *had = strrchr(of->logdev, '/');
     struct stat st;
     char uuid[37];
 
     if (had != NULL && (size_t)snprintf(path, size, "%s%s", folder, had) < size &&
-        lstat(path, &st) == 0 && S_ISREG(st.st_mode))
+        lstat(path, &st) == 0 && S_ISREG(st.st_mode) && log_device_is_at(loop, path, of))
         return 0;
     setup_format_uuid(of->uuid, uuid);
     for (uint32_t number = 1;; number++) {
@@ -62,13 +74,13 @@ static int name_file(const char *folder, const struct store_format *of, char *pa
 }
 
 /* 1: the file is to be made. */
-static int name_it(struct log_device *d, const char *name, const struct store_format *of,
-                   struct stat *st)
+static int name_it(struct log_device *d, struct loop *loop, const char *name,
+                   const struct store_format *of, struct stat *st)
 {
     if (stat(name, st) < 0)
         return -errno;
     if (S_ISDIR(st->st_mode))
-        return name_file(name, of, d->path, sizeof(d->path));
+        return name_file(loop, name, of, d->path, sizeof(d->path));
     if (!str_copy(d->path, sizeof(d->path), name))
         return -ENAMETOOLONG;
     if (S_ISBLK(st->st_mode) && strncmp(name, "/dev/", strlen("/dev/")) == 0)
@@ -124,7 +136,7 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
     struct stat st;
 
     *d = (struct log_device){.file = NULL};
-    int result = name_it(d, name, of, &st);
+    int result = name_it(d, loop, name, of, &st);
     if (result < 0)
         return log_failed(name, "use", result, p);
     if (result == 1)
@@ -158,17 +170,6 @@ int log_device_format(struct log_device *d, struct loop *loop, struct store_form
         return log_failed(d->path, "write to", result, p);
     d->is_made = false; /* a superblock may name it from now on */
     return 0;
-}
-
-static bool log_device_is_at(struct loop *loop, const char *path, const struct store_format *of)
-{
-    struct loop_file *file = NULL;
-
-    if (loop_file_open(loop, path, 0, &file) < 0)
-        return false;
-    const bool is_it = store_owns_logdev(of, file);
-    loop_file_close(file);
-    return is_it;
 }
 
 void log_device_close(struct log_device *d)
@@ -232,7 +233,7 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
         printf("%s has %s%s now.\n", c->args[0], name != NULL ? "the log device " : "no log device",
                d->path);
         if (of.logdev[0] != '\0' && !has_moved && !disk_is_same(of.logdev, d->path))
-            printf("This disk does not need %s any more.\n", of.logdev);
+            printf("This disk does not need %s any more: you may delete or use that.\n", of.logdev);
     }
     json_decref(said);
     return 0;
@@ -258,6 +259,9 @@ int cli_store_set_log(struct cli *c, struct problem *p)
                     result == -EWOULDBLOCK || result == -EBUSY
                         ? "it is in use: stop the node that serves it"
                         : strerror(-result));
+        if (result == -ENOENT)
+            problem_action(
+                p, "name the disk by its path; ls -l osd/ in its node's directory shows it");
     } else {
         result = set_log(c, loop, disk, is_none ? NULL : name, &d, p);
         loop_file_close(disk);

@@ -206,7 +206,7 @@ static int check_names(const struct mapping_wish *wish, struct problem *p)
     if (wish->socket != NULL &&
         (wish->socket[0] != '/' || strpbrk(wish->socket, " \t\n\"'\\$") != NULL))
         return problem_set(p, PROBLEM_USAGE, "usage",
-                           "a socket needs a whole path, without spaces and quotes");
+                           "a socket needs a path that begins with /, without spaces and quotes");
     return 0;
 }
 

@@ -59,7 +59,9 @@ bool convert_is_in_use(const struct map *m, const struct map_image *i, const jso
     }
     if (writer != NULL && !writer->fenced && writer->node == 0)
         snprintf(why, PROBLEM_TEXT_MAX,
-                 "a program writes to it (if that has crashed: skerry image fence %s)", i->name);
+                 "a program such as skerry vhost or map may write to it (if that has crashed: "
+                 "skerry image fence %s)",
+                 i->name);
     else if (i->pen != 0 && note != NULL && note->writes_back)
         snprintf(why, PROBLEM_TEXT_MAX,
                  "it has write-back, so a host may have writes in memory (if its last writer has "

@@ -151,7 +151,11 @@ static int disk_refuse_served(struct disk_job *j, uint32_t osd)
 {
     problem_set(&j->d->problem, PROBLEM_EXISTS, "disk_in_use_here",
                 "%.200s is already osd.%u of this node", j->path, osd);
-    problem_action(&j->d->problem, "nothing to do; skerry osd list shows it");
+    if (j->d->log[0] != '\0')
+        problem_action(&j->d->problem,
+                       "to change its log device, stop the node and run skerry store set-log");
+    else
+        problem_action(&j->d->problem, "nothing to do; skerry osd list shows it");
     return -1;
 }
 

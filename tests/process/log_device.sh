@@ -75,6 +75,8 @@ refused 2 "log device that is not there" "$skerry" store check "$dir/d1"
 refused 1 "its newest writes are in $log1" "$skerry" store set-log "$dir/d1" none
 start
 until_true 30 grep -q "log device that is not there ($log1)" "$dir/n1.log" || fail "the node does not say what is missing"
+says_set_log() { [[ $(cli status 2>&1 | tr -s ' \n' ' ') == *"store set-log"* ]]; }
+until_true 30 says_set_log || fail "status does not say what to do"
 mv "$dir/moved" "$log1"
 same "when the log device is back"
 write_and_kill 2
@@ -94,7 +96,7 @@ cp "$dir/d1" "$dir/copy" # what is done to a copy takes nothing from the disk
 "$skerry" store set-log "$dir/copy" none >/dev/null
 "$skerry" -o json store set-log "$dir/d1" none | jq -e '.log == null' >/dev/null || fail "set-log none"
 rm "$dir/moved"
-for to in "$dir/ssd" "$dir/ssd" none "$dir/ssd" none; do "$skerry" store set-log "$dir/d1" "$to" >/dev/null; done
+for to in "$dir/ssd" "$dir/ssd" "$dir/other" "$dir/ssd" none "$dir/ssd" none; do "$skerry" store set-log "$dir/d1" "$to" >/dev/null; done
 start
 same "without a log device"
 
