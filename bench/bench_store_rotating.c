@@ -277,7 +277,7 @@ int main(int argc, char **argv)
         .len = OBJECT_BLOCKS * STORE_BLOCK,
         .buf = mem_alloc_aligned((size_t)OBJECT_BLOCKS * STORE_BLOCK, STORE_BLOCK),
         .done = reader_go_on};
-    bench.objects = SIZE / (bench.object_blocks * STORE_BLOCK) * (is_full ? 8 : 5) / 10;
+    bench.objects = SIZE / STORE_BLOCK / bench.object_blocks * (is_full ? 8 : 5) / 10;
     printf("| writes a second | the disk alone | the store | times | its longest write, ms "
            "|\n|---|---|---|---|---|\n");
     run(bench.object_blocks, 32, bench.objects, 0);

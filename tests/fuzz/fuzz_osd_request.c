@@ -212,6 +212,11 @@ void store_trim(struct store *s, uint64_t pg, uint64_t floor)
     (void)s, (void)pg, (void)floor;
 }
 
+void store_set_rotating(struct store *s, bool rotates)
+{
+    (void)s, (void)rotates;
+}
+
 void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate)
 {
     (void)s, (void)period_s, (void)rate;

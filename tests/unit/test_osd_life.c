@@ -1,6 +1,7 @@
 /* The lives of an OSD (R3, R4): restarts, disks that were put back, being declared dead, and being
  * too slow. */
 
+#include "base/text.h"
 #include "tests/unit/osd_world.h"
 
 /* ---- Starts ---- */
@@ -94,7 +95,7 @@ static void the_class_in_the_map_tells_the_store_whether_its_disk_rotates(void *
     (void)state;
 
     for (uint32_t i = 0; i < COUNT_OF(steps); i++) {
-        strcpy(world->osds[0].class, steps[i].class);
+        str_copy(world->osds[0].class, sizeof(world->osds[0].class), steps[i].class);
         world_publish();
         assert_int_equal(world->rotates, steps[i].rotates);
     }
