@@ -306,8 +306,7 @@ bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *d
         snprintf(form, sizeof(form), "--replicas %u", to->replicas);
     snprintf(dst, dst_size,
              "%sfrom pool %.100s to pool %.100s: %u of %u images and volumes to go. They move only "
-             "while this runs: "
-             "skerry pool convert %s %s",
+             "while this runs: skerry pool convert %s %s",
              is_forward ? "" : "back ", from->name, to->name, moving_of(m, from->id),
              moving_of(m, from->id) + moving_of(m, to->id), is_forward ? from->name : to->name,
              form);

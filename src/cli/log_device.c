@@ -233,7 +233,8 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
         printf("%s has %s%s now.\n", c->args[0], name != NULL ? "the log device " : "no log device",
                d->path);
         if (of.logdev[0] != '\0' && !has_moved && !disk_is_same(of.logdev, d->path))
-            printf("This disk does not need %s any more: you may delete or use that.\n", of.logdev);
+            printf("This disk does not need %s any more: you may delete or wipe that.\n",
+                   of.logdev);
     }
     json_decref(said);
     return 0;

@@ -101,9 +101,10 @@ void loop_base_kill(struct loop *l);
 uint64_t loop_timers_next(const struct loop *l);
 
 /* Fire what is due at `now`. A timer that is started meanwhile waits for the next call. */
-void loop_lookouts_look(struct loop *l);
-void loop_lookouts_end(struct loop *l);
 void loop_timers_fire(struct loop *l, uint64_t now);
+
+void loop_lookouts_look(struct loop *l);
+void loop_lookouts_end(struct loop *l); /* the last look of each */
 
 /*
  * The single-buffer calls are the vectored ones with an iovec that loop.c keeps in priv[8..9]:
