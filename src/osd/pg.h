@@ -41,6 +41,7 @@ enum {
     OSD_MERGES_MAX = 64,  /* writes that do not cover whole blocks, at once */
     OSD_TRIMS = 1024,     /* objects of which parts of blocks were trimmed */
     OSD_BAD_MAX = 8,      /* objects of a PG that are remembered as lost */
+    OSD_RETURN_S = 20,    /* … but not so soon after a member has left, who may have them */
     OSD_ROTTEN_MAX = 256, /* objects that scrub found, to be mended */
     OSD_SESSIONS_MAX = 8, /* PGs that are brought up to date at once, to be active */
     OSD_LEASE_WAITS = 3,  /* of a lease's length one part is waited for an answer to a request */
@@ -427,6 +428,7 @@ struct osd_pg {
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
     struct osd_bad bad[OSD_BAD_MAX];
     uint32_t bad_next;
+    uint64_t shrunk_ns; /* when we last saw S become smaller, or saw it first */
     uint32_t folded[OSD_FOLDED_KEPT], folded_next; /* layers that nothing is left of (fold.c) */
     uint32_t flattened[OSD_FOLDED_KEPT], flattened_next; /* … that lack nothing (flatten.c) */
 

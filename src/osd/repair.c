@@ -150,6 +150,14 @@ static uint32_t repair_source(struct osd_pg *pg)
     return 0;
 }
 
+/* A node that is restarted is back in seconds. To wait for that is better than an error, which ends a
+ * guest's file system. */
+static bool repair_awaits_return(const struct osd_pg *pg)
+{
+    return pg->view.set_count < pg->replicas && pg->view.stale_count > 0 &&
+           loop_now(pg->osd->loop) < pg->shrunk_ns + OSD_RETURN_S * NS_PER_S;
+}
+
 static int repair_hope(struct osd_pg *pg, const struct store_id *id)
 {
     const struct osd_bad *b = bad_find(pg, id);
@@ -159,6 +167,8 @@ static int repair_hope(struct osd_pg *pg, const struct store_id *id)
     store_status(pg->osd->store, &st);
     if (st.failed) /* not the object, but the whole device: another primary will have it, or we when
                       the device is back */
+        return -EAGAIN;
+    if (repair_awaits_return(pg))
         return -EAGAIN;
     for (uint32_t i = 0, count = osd_pg_need(pg, NULL, need); i < count; i++)
         others += osd_pg_in_set(pg, need[i]);

@@ -125,6 +125,23 @@ static void who_is_alone_loses_nothing_while_the_device_is_gone(void **state)
     }
 }
 
+/* Its node is being restarted, say. An error would end the guest's file system, though nothing is lost. */
+static void who_has_just_left_is_waited_for_before_a_read_fails(void **state)
+{
+    (void)state;
+    world->pool.min_size = 1;
+    activate();
+    world->osds[1].up = false;
+    world->pg.set_count = world->pg.target_count = world->pg.stale_count = 1;
+    world->pg.stale[0] = (struct map_stale){.osd = 2};
+    world->pg.epoch = 6;
+    world_publish();
+    world_run((OSD_RETURN_S - 1) * 1000ull);
+    assert_int_equal(read_alone(-EBADMSG), -EAGAIN);
+    world_run(2000);
+    assert_int_equal(read_alone(-EBADMSG), -ENODATA);
+}
+
 static void a_repair_takes_no_other_version_than_our_own(void **state)
 {
     (void)state;
@@ -281,6 +298,7 @@ int main(void)
         TEST(a_recovery_that_fails_for_bit_rot_does_not_end_the_repair),
         TEST(what_no_member_gives_back_is_an_error_of_the_read),
         TEST(who_is_alone_loses_nothing_while_the_device_is_gone),
+        TEST(who_has_just_left_is_waited_for_before_a_read_fails),
         TEST(a_repair_takes_no_other_version_than_our_own),
         TEST(what_scrub_finds_is_repaired_by_the_primary),
         TEST(what_scrub_finds_is_repaired_by_a_member_too),
