@@ -158,24 +158,54 @@ bool disks_rot_all(struct cluster *c, uint64_t offset, uint32_t bit)
     return any;
 }
 
-bool disk_rot_block(struct cluster_osd *o, uint64_t offset, uint32_t bit)
+/* Enough other members of S have the object as this one has it, and all of it sound. */
+static bool can_be_mended(const struct cluster_osd *o, const struct store_object *object)
 {
-    struct cluster *c = o->node->cluster;
-    uint64_t slot = block_slot(o, offset);
-    struct store_id id;
+    const struct cluster *c = o->node->cluster;
     uint32_t elsewhere = 0;
 
-    if (slot == 0 || !find_image(o, offset, &id))
-        return false;
-    const struct object *object = find_settled(o, &id);
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
         const struct cluster_osd *other = &c->osds[i];
-        const struct object *copy = other != o ? find_settled(other, &id) : NULL;
-        elsewhere += copy != NULL && copy->version == object->version &&
-                     is_in_set(o, &id, other->id) && disk_object_is_sound(other, &id);
+        struct store_object copy;
+        elsewhere += other != o && find_settled(other, &object->id) != NULL &&
+                     store_lookup(other->object->store, &object->id, &copy) &&
+                     copy.version == object->version && is_in_set(o, &object->id, other->id) &&
+                     disk_object_is_sound(other, &object->id);
     }
-    return elsewhere >= parts_of(o->object->map, object_pg(o->object->store, object)) &&
-           flip(o, slot, bit);
+    return elsewhere >= parts_of(o->object->map, object->pg);
+}
+
+/* Any of those that take a slot; 0: none does. */
+static uint64_t any_slot(const struct cluster_osd *o, const struct object *object, struct prng *p)
+{
+    struct layout l;
+    uint64_t slot = 0, seen = 0;
+
+    newest_layout(o, object, &l);
+    for (uint32_t b = 0; b < l.count; b++) {
+        if (slot_is_real(l.slots[b]) && prng_below(p, ++seen) == 0)
+            slot = l.slots[b];
+    }
+    return slot;
+}
+
+bool disk_rot(struct cluster_osd *o, struct prng *p, struct store_id *id)
+{
+    struct store_object object, chosen;
+    uint64_t pg, seen = 0;
+
+    for (uint32_t place = 0; osd_serves(o) && store_next_pg(o->object->store, &place, &pg);) {
+        struct store_cursor cursor = {.pg = pg};
+        while (store_list(o->object->store, pg, 0, &cursor, &object, 1) != 0) {
+            if (find_settled(o, &object.id) != NULL && prng_below(p, ++seen) == 0)
+                chosen = object;
+        }
+    }
+    if (seen == 0 || !can_be_mended(o, &chosen))
+        return false;
+    const uint64_t slot = any_slot(o, find_settled(o, &chosen.id), p);
+    *id = chosen.id;
+    return slot != 0 && flip(o, slot, (uint32_t)prng_below(p, 8ull * STORE_BLOCK));
 }
 
 /* ---- What may be lost ---- */

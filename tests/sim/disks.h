@@ -27,9 +27,9 @@ bool disk_object_is_sound(const struct cluster_osd *o, const struct store_id *id
 
 /* ---- Damage ---- */
 
-/* A bit of a block of the image rots, if the block is there and another member of S that runs holds
- * the object in the same version, all of it sound: of two copies one must be left. False: not. */
-bool disk_rot_block(struct cluster_osd *o, uint64_t offset, uint32_t bit);
+/* A bit rots in any object, of any image, layer or volume, if enough other members of S that run hold
+ * it in the same version, all of it sound. *id: which. False: none has. */
+bool disk_rot(struct cluster_osd *o, struct prng *p, struct store_id *id);
 
 /* A bit of the block rots on every device that holds it. False: on none. */
 bool disks_rot_all(struct cluster *c, uint64_t offset, uint32_t bit);

@@ -419,6 +419,8 @@ void faults_init(struct run *r)
             r->weights[k] = (uint32_t)r->options->knobs.weights[k];
         if (atlas_takes_data((enum fault_kind)k) && !coded_spares_data(r) && !only)
             r->weights[k] = 0;
+        if (atlas_takes_data((enum fault_kind)k) && !coded_spares_data(r) && r->weights[k] > 0)
+            r->trigger.mark = MARKS_MAX; /* a node that falls would be one loss too many */
         r->weights_sum += r->weights[k];
     }
 }

@@ -39,18 +39,16 @@ void fault_slow_disk(struct run *r)
     r->slow_disk_ns[i] = sim_now(r->sim) + ns;
 }
 
-/* One object's only block, where another replica has the same version. */
 void fault_rot(struct run *r)
 {
     struct prng *p = sim_prng(r->sim);
     uint32_t i = faults_any_disk(r, p);
-    const struct reg *g = &r->regs[HOT + (uint32_t)prng_below(p, SPREAD)];
+    struct store_id id;
 
-    if (!atlas_allows(r, FAULT_ROT) ||
-        !disk_rot_block(&r->cluster.osds[i], g->offset, (uint32_t)prng_below(p, 8 * 4096ull)))
+    if (!atlas_allows(r, FAULT_ROT) || !disk_rot(&r->cluster.osds[i], p, &id))
         return;
     faults_begun(r, FAULT_ROT, 10 * NS_PER_S);
-    run_note(r, "a bit of a block rots on osd, offset", r->cluster.osds[i].id, g->offset);
+    run_note(r, "a bit of a block rots on osd, object", r->cluster.osds[i].id, id.object);
     r->rotten_ns = sim_now(r->sim) + ROTTEN_S * NS_PER_S;
 }
 
