@@ -24,6 +24,11 @@ void osd_commit_note(struct osd_pg *pg, const struct store_id *id, uint64_t vers
     q->items[q->end++] = (struct osd_prepared){*id, version, due};
 }
 
+uint64_t osd_commit_due_at_activation(uint32_t epoch)
+{
+    return MUTANT(commit_before_activation) ? 0 : osd_version(epoch, 0);
+}
+
 static void commit_on_done(struct store_write *w)
 {
     struct osd_pg *pg = w->priv;

@@ -218,7 +218,7 @@ static int sub_judge_shard(struct osd_sub *s, const uint8_t *head)
         osd_write_as_shard(w, head[84]);
     if (result == 1 && !sub_is_change(s->req))
         osd_commit_note(s->pg, &w->id, w->version,
-                        activates ? osd_version(s->req->epoch, 0) : w->version);
+                        activates ? osd_commit_due_at_activation(s->req->epoch) : w->version);
     return result;
 }
 

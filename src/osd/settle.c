@@ -161,7 +161,8 @@ static void settle_self(struct osd_settling *t, uint32_t position)
         t->sw.client = c->request.client;
         t->sw.seq = c->request.seq;
         osd_stripe_prepare(t->stripe, position, &t->sw);
-        osd_commit_note(pg, &c->id, c->newest.version, osd_version(pg->view.epoch, 0));
+        osd_commit_note(pg, &c->id, c->newest.version,
+                        osd_commit_due_at_activation(pg->view.epoch));
     }
     pg->store_busy++;
     store_write_start(pg->osd->store, &t->sw);

@@ -102,6 +102,8 @@ void osd_changes_pause(struct osd_pg *pg); /* a row may be lost: its writers are
 
 /* This version was prepared, and is committed when W has come to `due`. */
 void osd_commit_note(struct osd_pg *pg, const struct store_id *id, uint64_t version, uint64_t due);
+/* For what an activation brings: the next candidate may decide otherwise, until ACTIVATE is in force (E9). */
+uint64_t osd_commit_due_at_activation(uint32_t epoch);
 void osd_commits_step(struct osd_pg *pg);
 
 /* ---- position.c ---- */

@@ -62,6 +62,21 @@ static void a_version_is_committed_when_W_has_passed_it(void **state)
     assert_int_equal(world->writes[1]->kind, STORE_COMMIT);
 }
 
+static void what_an_activation_brings_is_committed_when_that_is_in_force(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    sub_write_of_shard(WIRE_SUB_DATA, osd_version(5, 1), osd_version(6, 1));
+    answer_store(0, 0);
+    ask_for_lease(1000, osd_version(5, 1));
+    world_run(100);
+    assert_int_equal(world->writes_count, 1);
+    ask_for_lease(1000, osd_version(6, 0));
+    world_run(100);
+    assert_int_equal(world->writes_count, 2);
+    assert_int_equal(world->writes[1]->kind, STORE_COMMIT);
+}
+
 /* The later round has seen the version, and counts on it. */
 static void an_earlier_round_takes_nothing_back(void **state)
 {
@@ -270,6 +285,34 @@ static void what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below(
     expect_proposal(META_PG_EXPEL, 3);
 }
 
+/* We alone of two show 4.9. But the start of OSD 2 has dropped something, and OSD 3 may have it. */
+static void a_version_that_one_in_doubt_lacks_waits_for_who_is_away(void **state)
+{
+    uint8_t stable[8], nothing[WIRE_LIST_HEAD] = {0};
+    uint32_t seconds = 0;
+
+    (void)state;
+    world->version = world->prepared = osd_version(4, 9);
+    world->committed = osd_version(4, 8);
+    world->osds[2].up = false;
+    world->pg.stale_count = 1;
+    world->pg.stale[0] = (struct map_stale){2, world->committed};
+    world->pg.epoch = 6;
+    world_publish();
+    put_u64(stable, world->committed);
+    put_u64(nothing + 24, world->committed);
+    put_u64(nothing + 32, IMAGE);
+    for (; world->writes_count == 0 && seconds < 20; seconds++) {
+        if (call_to(WIRE_QUERY, 2) != NULL) {
+            answer(WIRE_QUERY, 2, 0, stable, sizeof(stable));
+            answer(WIRE_LIST, 2, 0, nothing, sizeof(nothing));
+        }
+        world_run(1000);
+    }
+    assert_in_range(seconds, 10, 12);
+    assert_int_equal(world->writes[0]->kind, STORE_ROLLBACK);
+}
+
 /* OSD 3 is to have position 2, and lists our version with this shard. Is one made for it? */
 static bool makes_a_shard_in_place_of(uint16_t shard)
 {
@@ -447,6 +490,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         CODED_TEST(a_version_is_committed_when_W_has_passed_it),
+        CODED_TEST(what_an_activation_brings_is_committed_when_that_is_in_force),
         CODED_TEST(an_earlier_round_takes_nothing_back),
         CODED_TEST(rows_are_given_only_for_their_position),
         CODED_TEST(rows_are_given_only_of_the_version_that_is_named),
@@ -456,6 +500,7 @@ int main(void)
         CODED_TEST(a_candidate_waits_for_a_change_which_then_writes_nothing),
         CODED_TEST(rows_are_given_by_anybody_but_named_as_primary_only_under_leases),
         CODED_TEST(what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below),
+        CODED_TEST(a_version_that_one_in_doubt_lacks_waits_for_who_is_away),
         CODED_TEST(a_leftover_of_another_position_is_replaced),
         CODED_TEST(a_leftover_of_the_same_position_and_version_stays),
         CODED_TEST(a_recovery_waits_for_a_write_that_our_store_does_not_list_yet),
