@@ -1,16 +1,18 @@
 /*
  * The store on a simulated rotating disk (src/io/sim/arm.c), beside that disk alone.
  *
- *   bench_store_rotating new|aged|full|large [log]
+ *   bench_store_rotating new|aged|full|large [log|self]
  *
- * A store of 4 GiB is half filled. For `aged`, three times as many blocks are then overwritten, at random. `full` is the
- * same with four fifths. `large` is a new store whose pool has objects of 4 MiB: it gets each as four of 1 MiB. With `log` it
- * has a log device, which takes 20 to 300 us for a write.
+ * A store of 4 GiB is half filled. For `aged`, three times as many blocks are then overwritten, at
+ * random. `full` is the same with four fifths. `large` is a new store whose pool has objects of
+ * 4 MiB: it gets each as four of 1 MiB. With `log` it has a log device, which takes 20 to 300 us for
+ * a write; with `self` the disk is its own.
  *
- * Each kind of work writes three times what the log device holds, or for 20 s of simulated time. No object is written in
- * sequence twice, which would find its free space joined. A full log device takes writes in bursts, so they are counted from
- * the end of the second pause, when rounds have their size, to that of the last. The figures are the same on every machine. A write comes up to 300 us after
- * the answer to the one before, as over a network. Prints a table.
+ * Each kind of work writes three times what the log device holds, or for 20 s of simulated time. No
+ * object is written in sequence twice, which would find its free space joined. A full log device
+ * takes writes in bursts, so they are counted from the end of the second pause, when rounds have
+ * their size, to that of the last. The figures are the same on every machine. A write comes up to
+ * 300 us after the answer to the one before, as over a network. Prints a table.
  */
 
 #include <stdio.h>
@@ -213,11 +215,13 @@ static struct loop_file *make_file(const char *path, uint64_t size)
     return file;
 }
 
-static void open_store(struct loop_file *log)
+static void open_store(struct loop_file *log, bool is_own_log)
 {
     static struct store_open opening = {.config = {.path = "store", .failed = on_failed},
                                         .done = on_opened};
-    struct store_format format = {.size = SIZE, .object_size = bench.object_blocks * STORE_BLOCK};
+    struct store_format format = {.size = SIZE,
+                                  .object_size = bench.object_blocks * STORE_BLOCK,
+                                  .self_blocks = is_own_log ? STORE_LOGDEV_BLOCKS : 0};
     int result =
         log != NULL ? store_format_logdev(bench.loop, log, "log", STORE_LOGDEV_BLOCKS, &format) : 0;
 
@@ -251,12 +255,13 @@ static void compare(const struct work *work, struct loop_file *raw)
 int main(int argc, char **argv)
 {
     const bool has_log = argc == 3 && strcmp(argv[2], "log") == 0;
-    const char *kind = argc == 2 + has_log ? argv[1] : "";
+    const bool is_own_log = argc == 3 && store_logdev_is_self(argv[2]);
+    const char *kind = argc == 2 + has_log + is_own_log ? argv[1] : "";
     const bool is_full = strcmp(kind, "full") == 0, is_large = strcmp(kind, "large") == 0;
     const bool is_aged = is_full || strcmp(kind, "aged") == 0;
 
     if (!is_aged && !is_large && strcmp(kind, "new") != 0) {
-        fprintf(stderr, "usage: bench_store_rotating new|aged|full|large [log]\n");
+        fprintf(stderr, "usage: bench_store_rotating new|aged|full|large [log|self]\n");
         return 2;
     }
     bench.object_blocks = is_large ? LARGE_BLOCKS : OBJECT_BLOCKS;
@@ -271,7 +276,7 @@ int main(int argc, char **argv)
     sim_disk_rotate(host, log);
     sim_disk_set_info(host, &(struct loop_file_info){
                                 .is_device = true, .is_volatile = true, .io_align = STORE_BLOCK});
-    open_store(log);
+    open_store(log, is_own_log);
     store_set_rotating(bench.store, true);
     bench.read = (struct store_read){
         .len = OBJECT_BLOCKS * STORE_BLOCK,

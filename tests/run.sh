@@ -217,7 +217,8 @@ if wanted sim; then
         campaign "20 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 20 --beyond --seconds 15
         campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=1
         campaign "10 seeds with write-back" 300 build --from 9 --count 10 --set cached=1
-        campaign "10 seeds with log devices" 300 build --from 1 --count 10 --set log_devices=1
+        campaign "6 seeds with log devices" 300 build --from 1 --count 6 --set log_devices=1
+        campaign "4 seeds with disks that are their own log devices" 300 build --from 7 --count 4 --set log_devices=2
         campaign "4 seeds with 2+1 on disks that rot and lie" 300 build --from 1 --count 4 --set coded=1 --set only=1 \
             --set rotten_blocks=60 --set lost_writes=60 --set gap_ms=1500
         campaign "2 seeds with 3+2 and objects as large as users get" 300 build --from 1 --count 2 --set coded=3 --set object_kib=512

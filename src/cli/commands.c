@@ -108,9 +108,9 @@ static const struct cli_option events_options[] = {
 static const struct cli_option disk_add_options[] = {
     {"--size", "SIZE",
      "size of the file to create or enlarge (default: use an existing file or device whole)"},
-    {"--log", "SSD",
+    {"--log", "SSD|self",
      "for a rotating disk: answer its writes from 128 MiB of this partition, or of a new file in "
-     "this folder"},
+     "this folder; self: from the disk's own first 128 MiB"},
     {"--log-blocks", "N",
      "number of 4 KiB blocks for the disk's log, from 256 to a quarter of the disk (default: "
      "depends on the disk's size)"},
@@ -803,10 +803,10 @@ const struct cli_command cli_commands[] = {
      "For tests, benchmarks and recovery; to give a cluster a disk, use `skerry disk add`. A file "
      "or device that holds data is refused without --force.",
      cli_store_format},
-    {"store", "set-log", "DISK SSD|none", 2, 2, NULL,
+    {"store", "set-log", "DISK SSD|self|none", 2, 2, NULL,
      "give a disk a log device, another one, or none",
      "Stop its node first. SSD is a partition of 128 MiB or more, or a folder, which several disks "
-     "can share. "
+     "can share. self is only for a disk that was added with --log self. "
      "What the old log device holds is written to the disk, so it must still be there; if it has "
      "another name now, "
      "give that one.",

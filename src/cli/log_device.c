@@ -26,6 +26,14 @@ static int log_failed(const char *path, const char *what, int error, struct prob
 
 /* ---- Its name ---- */
 
+int log_device_parse(const char *text, char *name, size_t size, struct problem *p)
+{
+    if (!store_logdev_is_self(text))
+        return cli_absolute_path(text, name, size, p);
+    str_copy(name, size, text);
+    return 0;
+}
+
 /* /dev/sdb1 may be another device after a restart. */
 static void name_device(const char *name, char *path, size_t size)
 {
@@ -190,15 +198,79 @@ static int set_log_refuse(const char *path, const char *why, struct problem *p)
     return -1;
 }
 
+/* What it holds goes to the disk. `path`: where it is now. */
+static int set_log_detach(struct cli *c, struct loop *loop, struct loop_file *disk,
+                          const char *path, const struct store_format *of, struct problem *p)
+{
+    const char *why = NULL;
+
+    if (store_detach_logdev(loop, disk, path, &why) == 0)
+        return 0;
+    set_log_refuse(c->args[0], why, p);
+    if (store_logdev_is_self(path)) {
+        problem_action(p, "if the disk is broken: skerry osd remove osd.%u --lost", of->osd);
+        return -1;
+    }
+    problem_why(p, "its newest writes are in %.200s", of->logdev);
+    problem_action(
+        p,
+        "name that device where it is now; if it is gone for good, so is the disk's data: "
+        "skerry osd remove osd.%u --lost",
+        of->osd);
+    return -1;
+}
+
+/* `now` and `unneeded` may be empty. */
+static void set_log_say(struct cli *c, const char *now, const char *unneeded)
+{
+    json_t *said = json_pack("{s:o, s:o?}", "path", problem_text(c->args[0]), "log",
+                             now[0] != '\0' ? problem_text(now) : NULL);
+
+    if (!cli_print_json(c, said)) {
+        if (store_logdev_is_self(now))
+            printf("%s is its own log device now.\n", c->args[0]);
+        else
+            printf("%s has %s%s now.\n", c->args[0],
+                   now[0] != '\0' ? "the log device " : "no log device", now);
+        if (unneeded[0] != '\0' && !store_logdev_is_self(unneeded))
+            printf("This disk does not need %s any more: you may delete or wipe that.\n", unneeded);
+    }
+    json_decref(said);
+}
+
+static int set_log_to_self(struct cli *c, struct loop *loop, struct loop_file *disk,
+                           const struct store_format *of, struct problem *p)
+{
+    struct store_format with = *of;
+
+    if (of->self_blocks == 0) {
+        set_log_refuse(c->args[0], "has no room for a log device of its own", p);
+        problem_why(p, "only a disk that was added with --log self keeps that");
+        problem_action(
+            p,
+            "start its node, run skerry osd remove osd.%u, and add the disk anew with --log self",
+            of->osd);
+        return -1;
+    }
+    if (set_log_detach(c, loop, disk, of->logdev, of, p) < 0)
+        return -1;
+    if (store_format_logdev(loop, disk, STORE_LOGDEV_SELF, (uint32_t)of->self_blocks, &with) < 0 ||
+        store_attach_logdev(disk, &with) < 0)
+        return set_log_refuse(c->args[0], "cannot be written to", p);
+    set_log_say(c, STORE_LOGDEV_SELF, of->logdev);
+    return 0;
+}
+
 /* The new one is looked at before anything changes. It may be the old one, under this or another name. */
 static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, const char *name,
                    struct log_device *d, struct problem *p)
 {
     struct store_format of;
-    const char *why = NULL;
 
     if (store_probe(disk, &of) < 0)
         return set_log_refuse(c->args[0], "holds no store of this version", p);
+    if (name != NULL && store_logdev_is_self(name))
+        return set_log_to_self(c, loop, disk, &of, p);
     if (name != NULL && log_device_open(d, loop, name, disk, &of, p) < 0)
         return -1;
     const bool is_same = d->file != NULL && store_owns_logdev(&of, d->file);
@@ -211,32 +283,15 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
     }
     if (is_same)
         log_device_close(d);
-    if (store_detach_logdev(loop, disk, has_moved ? d->path : of.logdev, &why) < 0) {
-        set_log_refuse(c->args[0], why, p);
-        problem_why(p, "its newest writes are in %.200s", of.logdev);
-        problem_action(
-            p,
-            "name that device where it is now; if it is gone for good, so is the disk's data: "
-            "skerry osd remove osd.%u --lost",
-            of.osd);
+    if (set_log_detach(c, loop, disk, has_moved ? d->path : of.logdev, &of, p) < 0)
         return -1;
-    }
     struct store_format with = of;
     if ((is_same && log_device_open(d, loop, name, disk, &of, p) < 0) ||
         (name != NULL && log_device_format(d, loop, &with, p) < 0))
         return -1;
     if (name != NULL && store_attach_logdev(disk, &with) < 0)
         return set_log_refuse(c->args[0], "cannot be written to", p);
-    json_t *said = json_pack("{s:o, s:o?}", "path", problem_text(c->args[0]), "log",
-                             name != NULL ? problem_text(d->path) : NULL);
-    if (!cli_print_json(c, said)) {
-        printf("%s has %s%s now.\n", c->args[0], name != NULL ? "the log device " : "no log device",
-               d->path);
-        if (of.logdev[0] != '\0' && !has_moved && !disk_is_same(of.logdev, d->path))
-            printf("This disk does not need %s any more: you may delete or wipe that.\n",
-                   of.logdev);
-    }
-    json_decref(said);
+    set_log_say(c, d->path, is_same ? "" : of.logdev);
     return 0;
 }
 
@@ -248,7 +303,7 @@ int cli_store_set_log(struct cli *c, struct problem *p)
     struct loop_file *disk = NULL;
     struct loop *loop = NULL;
 
-    if (!is_none && cli_absolute_path(c->args[1], name, sizeof(name), p) < 0)
+    if (!is_none && log_device_parse(c->args[1], name, sizeof(name), p) < 0)
         return -1;
     int result = loop_create(&loop, LOOP_AUTO, 1);
     if (result < 0)

@@ -12,6 +12,8 @@ struct log_device {
     bool is_made; /* the file goes again unless it is attached */
 };
 
+/* As it was typed, to an absolute path or STORE_LOGDEV_SELF. */
+int log_device_parse(const char *text, char *name, size_t size, struct problem *p);
 /* Locks it, and refuses it if it holds something that is not `of` this store. `name` is absolute. Blocks.
  * Returns 0, or -1 with the problem; log_device_close() follows in both cases. */
 int log_device_open(struct log_device *d, struct loop *loop, const char *name,

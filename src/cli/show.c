@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "cli/log_device.h"
 #include "io/loop.h"
 #include "meta/level.h"
 
@@ -148,7 +149,7 @@ int cli_add_disk(struct cli *c, const char *name, json_t **reply, struct problem
     uint64_t size = 0, log = 0;
     const char *device = cli_value(c, "--log");
     if (cli_absolute_path(name, path, sizeof(path), p) < 0 ||
-        (device != NULL && cli_absolute_path(device, device_path, sizeof(device_path), p) < 0) ||
+        (device != NULL && log_device_parse(device, device_path, sizeof(device_path), p) < 0) ||
         (log_text != NULL &&
          cli_parse_count(log_text, "--log-blocks", 1, UINT32_MAX, &log, p) < 0) ||
         (size_text != NULL && cli_parse_size(size_text, "--size", &size, p) < 0) ||
@@ -167,7 +168,9 @@ static void say_flush(const json_t *disk)
     enum { SLOW_US = 1000 };
     const long us = cli_number_of(disk, NULL, "flush_us");
 
-    if (json_is_string(json_object_get(disk, "log")))
+    if (store_logdev_is_self(cli_text_of(disk, "log")))
+        printf("Writes are answered from its first 128 MiB, and go to their places later.\n");
+    else if (json_is_string(json_object_get(disk, "log")))
         printf(
             "Writes are answered from its log device %s. Without that, the disk cannot be read.\n",
             cli_text_of(disk, "log"));
@@ -175,7 +178,8 @@ static void say_flush(const json_t *disk)
         printf("A durable write takes %.1f ms there, as on rotating disks and on SSDs without "
                "capacitors.\n"
                "Writes that come together share that time. For single ones, give the disk a log "
-               "device (`skerry help store set-log`).\n",
+               "device: a part of an SSD (`skerry help store set-log`), or of itself (`skerry help "
+               "disk add`).\n",
                (double)us / 1000);
     else if (us > 0)
         printf("A durable write takes %ld us on the disk itself.\n", us);

@@ -30,7 +30,12 @@
 #include "io/disks.h"
 #include "store/store.h"
 
-enum { DISK_OBJECT_SIZE = 128 << 10, DISK_LET_GO_MS = 5000, DISK_GOES_MS = 5000 };
+enum {
+    DISK_OBJECT_SIZE = 128 << 10,
+    DISK_LET_GO_MS = 5000,
+    DISK_GOES_MS = 5000,
+    DISK_SELF_SIZE_MIN = 1 << 30
+};
 
 struct disk_job {
     struct node_job job;
@@ -343,6 +348,12 @@ static int disk_reserve(struct disk_job *j)
         problem_action(&j->d->problem, "choose another --size or another disk");
         return -1;
     }
+    if (store_logdev_is_self(j->d->log) && j->size < DISK_SELF_SIZE_MIN) {
+        problem_set(&j->d->problem, PROBLEM_USAGE, "invalid_size",
+                    "a disk that is its own log device must have at least 1 GiB");
+        problem_action(&j->d->problem, "choose another --size, or leave --log out");
+        return -1;
+    }
     uint64_t log_most = j->size / STORE_BLOCK / 4;
     if (j->d->log_blocks != 0 &&
         (j->d->log_blocks < STORE_LOG_BLOCKS_MIN || j->d->log_blocks > log_most)) {
@@ -393,6 +404,8 @@ static int disk_look_at_log(struct disk_job *j)
         problem_action(p, "give it one with skerry store set-log, and add it without --log");
         return -1;
     }
+    if (store_logdev_is_self(j->d->log))
+        return 0;
     memcpy(of.uuid, j->uuid, sizeof(of.uuid));
     return log_device_open(&j->log, j->job.loop, j->d->log, j->file, &of,
                            p); /* --yes was said of the disk */
@@ -455,6 +468,8 @@ static int disk_format(struct disk_job *j)
                                   .size = j->size,
                                   .object_size = DISK_OBJECT_SIZE,
                                   .ring_blocks = j->d->log_blocks};
+    if (store_logdev_is_self(j->d->log))
+        format.self_blocks = STORE_LOGDEV_BLOCKS;
     memcpy(format.cluster, j->job.node->identity.cluster, sizeof(format.cluster));
     memcpy(format.uuid, j->uuid, sizeof(format.uuid));
     if (j->log.file != NULL && log_device_format(&j->log, j->job.loop, &format, &j->d->problem) < 0)
@@ -590,7 +605,8 @@ static void disk_done(struct node_job *job)
     d->is_back = j->adopt;
     d->size_bytes = j->size;
     str_copy(d->path, sizeof(d->path), j->path);
-    str_copy(d->log, sizeof(d->log), j->adopt ? j->format.logdev : j->log.path);
+    if (j->adopt || !store_logdev_is_self(d->log))
+        str_copy(d->log, sizeof(d->log), j->adopt ? j->format.logdev : j->log.path);
     j->job.node->disk = NULL;
     free(j);
     d->done(d);

@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "store/logdev.h"
 
 #define SUPER_MAGIC 0x5453595252454b53ull /* "SKERRYST" */
 #define BLOCK_MAGIC 0x42524b53u           /* "SKRB" */
@@ -40,11 +41,19 @@ uint64_t superblock_place(uint64_t blocks, uint32_t i)
     return i == 0 ? 0 : i == 1 ? blocks / 2 : blocks - 1;
 }
 
+/* The lowest that can say it, so that older programs read what they can. */
+static uint32_t superblock_version(const struct superblock *sb)
+{
+    if (sb->ring_first != 1)
+        return SUPER_VERSION;
+    return sb->logdev_nonce != 0 ? SUPER_VERSION_LOGDEV : SUPER_VERSION_FIRST;
+}
+
 void superblock_encode(const struct superblock *sb, uint8_t block[STORE_BLOCK])
 {
     memset(block, 0, STORE_BLOCK);
     put_u64(block, SUPER_MAGIC);
-    put_u32(block + 8, sb->logdev_nonce != 0 ? SUPER_VERSION : SUPER_VERSION_FIRST);
+    put_u32(block + 8, superblock_version(sb));
     put_u32(block + 12, sb->copy);
     memcpy(block + 16, sb->cluster, 16);
     memcpy(block + 32, sb->uuid, 16);
@@ -83,17 +92,18 @@ int superblock_decode(const uint8_t block[STORE_BLOCK], struct superblock *out)
     };
     memcpy(out->cluster, block + 16, 16);
     memcpy(out->uuid, block + 32, 16);
-    if (get_u32(block + 8) == SUPER_VERSION) {
+    if (get_u32(block + 8) >= SUPER_VERSION_LOGDEV) {
         out->logdev_mark = get_u32(block + 92);
         out->logdev_nonce = get_u64(block + 96);
         memcpy(out->logdev, block + 104, sizeof(out->logdev) - 1);
-        if (out->logdev_nonce == 0 || out->logdev[0] == '\0')
+        if ((out->logdev_nonce == 0) != (out->logdev[0] == '\0'))
             return -EINVAL;
     }
-    if (get_u32(block + 8) < SUPER_VERSION_FIRST || out->copy >= SUPER_COPIES ||
-        out->blocks > STORE_SLOTS_MAX || out->ring_first != 1 ||
-        out->ring_blocks < RING_BLOCKS_MIN || out->ring_blocks >= out->blocks / 2 ||
-        out->ring_blocks > RING_BLOCKS_MAX || out->object_size == 0 ||
+    if (get_u32(block + 8) != superblock_version(out) || out->copy >= SUPER_COPIES ||
+        out->blocks > STORE_SLOTS_MAX ||
+        (out->ring_first != 1 && !logdev_fits_into(out->blocks, out->ring_first - 1)) ||
+        out->ring_blocks < RING_BLOCKS_MIN || out->ring_blocks > RING_BLOCKS_MAX ||
+        out->ring_first + out->ring_blocks > out->blocks / 2 || out->object_size == 0 ||
         out->object_size > STORE_OBJECT_MAX || out->object_size % STORE_BLOCK != 0)
         return -EINVAL;
     return 0;

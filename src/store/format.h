@@ -17,7 +17,8 @@
 enum {
     SUPER_COPIES = 3,
     SUPER_VERSION_FIRST = 2,
-    SUPER_VERSION = 3, /* of a store with a log device */
+    SUPER_VERSION_LOGDEV = 3, /* of a store with a log device */
+    SUPER_VERSION = 4,        /* … with room for one before its ring */
 
     RING_BLOCKS_MIN = STORE_LOG_BLOCKS_MIN,
     BLOCK_VERSION_FIRST = 2,

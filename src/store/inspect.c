@@ -172,7 +172,7 @@ static int inspect_logdev(struct inspect *in, char *error)
 {
     const struct superblock *sb = &in->report.super;
     const char *why;
-    int result = logdev_open(in->config.loop, sb, sb->logdev, false, &in->logdev, &why);
+    int result = logdev_open(in->config.loop, sb, sb->logdev, in->file, false, &in->logdev, &why);
 
     if (result == 0)
         result = logdev_load(in->logdev, &why);
@@ -308,7 +308,7 @@ static void check_super(struct inspect *in, uint32_t i)
     }
     if (memcmp(sb->cluster, best->cluster, 16) != 0 || memcmp(sb->uuid, best->uuid, 16) != 0 ||
         sb->nonce != best->nonce || sb->osd != best->osd || sb->blocks != best->blocks ||
-        sb->ring_blocks != best->ring_blocks)
+        sb->ring_first != best->ring_first || sb->ring_blocks != best->ring_blocks)
         inspect_find(in, INSPECT_SUPER_DIFFERS, copy->place,
                      "superblock %u of %d belongs to another store (boot %u); the newest one "
                      "counts, of boot %u",
@@ -769,7 +769,7 @@ static bool slot_is_system(const struct superblock *sb, uint64_t slot)
 
     for (uint32_t i = 0; i < SUPER_COPIES; i++)
         is_super = is_super || slot == superblock_place(sb->blocks, i);
-    return is_super || (slot >= sb->ring_first && slot < sb->ring_first + sb->ring_blocks);
+    return is_super || slot < sb->ring_first + sb->ring_blocks;
 }
 
 static void find_slots(struct inspect *in, const struct object *o, const struct layout *l)

@@ -31,10 +31,12 @@ static void logdev_came(struct logdev *j, int64_t result, const char *what)
 }
 
 /* What was answered is durable whatever has become of this write. So the disk may serve again when the
- * device is back, or has room. */
+ * device is back, or has room. But where the two are one, it is the disk that has failed. */
 static void logdev_came_from_log(struct logdev *j, int64_t result)
 {
-    logdev_came(j, result >= 0 || result == -ENOSPC ? result : -ENODEV, "write to the log device");
+    const bool stays = result >= 0 || result == -ENOSPC || j->is_self;
+
+    logdev_came(j, stays ? result : -ENODEV, "write to the log device");
 }
 
 /* ---- Appending ---- */

@@ -6,6 +6,9 @@
  * memory to their places on the disk, sorted and joined. Until then, reads find them in memory. So the
  * fast device is only read by a start, and a disk whose log device is empty is a store like any other.
  *
+ * A disk can be its own log device, with the blocks between its first superblock and the store's ring. A write
+ * then takes one transfer in place of two, to a place where the arm already is.
+ *
  * On the fast device, in blocks: two checkpoints, written in turn, and then the ring. Block number n
  * lies at place n mod size. The ring holds entries: a header and its blocks, never across the end.
  *
@@ -78,6 +81,7 @@ enum logdev_round { ROUND_NONE, ROUND_WRITING, ROUND_FLUSHING, ROUND_CHECKPOINT 
 struct logdev {
     struct loop *loop;
     struct loop_file *file;
+    bool is_self; /* `file` is the store's */
     const struct superblock *super;
     uint32_t boot; /* of the store, and durable in all copies of its superblock */
     uint32_t mark;
@@ -116,9 +120,22 @@ static inline uint8_t *logdev_at(const struct logdev *j, uint64_t number)
     return j->memory + (size_t)(number % j->size) * STORE_BLOCK;
 }
 
+/* Of its n-th block, in its file. */
+static inline uint64_t logdev_block_offset(const struct logdev *j, uint64_t n)
+{
+    return (j->is_self + n) * STORE_BLOCK;
+}
+
 static inline uint64_t logdev_offset(const struct logdev *j, uint64_t number)
 {
-    return (LOGDEV_CHECKPOINTS + number % j->size) * STORE_BLOCK;
+    return logdev_block_offset(j, LOGDEV_CHECKPOINTS + number % j->size);
+}
+
+/* The store's ring may take another quarter of the disk, and ends before the superblock in the middle. */
+static inline bool logdev_fits_into(uint64_t disk_blocks, uint64_t blocks)
+{
+    return blocks >= LOGDEV_CHECKPOINTS + LOGDEV_SIZE_MIN && blocks <= LOGDEV_SIZE_MAX &&
+           blocks < disk_blocks / 4;
 }
 
 /* ---- logdev_ring.c: what is in memory ---- */
@@ -147,16 +164,16 @@ void logdev_end_round(struct logdev *j);
 
 /* ---- logdev_start.c: all of it blocks ---- */
 
-/* `super` lives as long as the log device. *why: for people. */
-int logdev_open(struct loop *loop, const struct superblock *super, const char *path, bool may_write,
-                struct logdev **out, const char **why);
+/* `super` and `disk` live as long as the log device. *why: for people. */
+int logdev_open(struct loop *loop, const struct superblock *super, const char *path,
+                struct loop_file *disk, bool may_write, struct logdev **out, const char **why);
 int logdev_load(struct logdev *j, const char **why);
 /* Then the disk has everything. The fast device is not changed. */
 int logdev_replay(struct logdev *j, struct loop_file *disk);
 /* J4 and J5: after a replay, and again when the store's boot number is durable. */
 int logdev_begin(struct logdev *j, uint32_t boot);
-int logdev_format(struct loop *loop, const struct superblock *super, struct loop_file *file,
-                  uint32_t size);
+int logdev_format(struct loop *loop, const struct superblock *super, const char *path,
+                  struct loop_file *file, uint32_t size);
 void logdev_close(struct logdev *j); /* NULL is fine */
 
 /* ---- logdev.c ---- */

@@ -123,7 +123,7 @@ int logdev_open_entry(const struct logdev *j, uint64_t number, uint32_t *crc)
         return -1;
     for (uint32_t i = 0; i < count; i++) {
         const uint64_t slot = get_u64(header + LOGDEV_PLACES_AT + 8 * (size_t)i);
-        if (slot == 0 || slot >= j->super->blocks)
+        if (slot < j->super->ring_first || slot >= j->super->blocks)
             return -1;
     }
     *crc = get_u32(header + CRC_AT);
@@ -150,7 +150,7 @@ uint64_t logdev_encode_checkpoint(struct logdev *j, uint64_t tail)
     put_u32(j->checkpoint + 40, j->boot);
     put_u32(j->checkpoint + 44, j->mark);
     head_end(j->checkpoint);
-    return j->checkpoints % LOGDEV_CHECKPOINTS * STORE_BLOCK;
+    return logdev_block_offset(j, j->checkpoints % LOGDEV_CHECKPOINTS);
 }
 
 int64_t logdev_take_checkpoint(struct logdev *j, const uint8_t *block)

@@ -10,11 +10,13 @@
 
 enum { READ_BLOCKS = 256 };
 
-static struct logdev *logdev_new(struct loop *loop, const struct superblock *super)
+static struct logdev *logdev_new(struct loop *loop, const struct superblock *super,
+                                 const char *path)
 {
     struct logdev *j = mem_zalloc(sizeof(*j));
 
     j->loop = loop;
+    j->is_self = store_logdev_is_self(path);
     j->super = super;
     j->boot = super->boot;
     j->checkpoint = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
@@ -29,7 +31,7 @@ void logdev_close(struct logdev *j)
         loop_timer_stop(j->loop, &j->timer);
         task_cancel(&j->task);
     }
-    if (j->file != NULL)
+    if (j->file != NULL && !j->is_self)
         loop_file_close(j->file);
     if (j->blocks != NULL)
         hash_deinit(&j->by_slot);
@@ -65,10 +67,10 @@ int logdev_begin(struct logdev *j, uint32_t boot)
     return begin_chain(j, j->file);
 }
 
-int logdev_format(struct loop *loop, const struct superblock *super, struct loop_file *file,
-                  uint32_t size)
+int logdev_format(struct loop *loop, const struct superblock *super, const char *path,
+                  struct loop_file *file, uint32_t size)
 {
-    struct logdev *j = logdev_new(loop, super);
+    struct logdev *j = logdev_new(loop, super, path);
 
     j->size = size;
     const int result = begin_chain(j, file);
@@ -97,21 +99,25 @@ static int read_blocks(struct logdev *j, uint8_t *buf, uint32_t count, uint64_t 
 
 static int load_checkpoint(struct logdev *j, const char **why)
 {
+    const uint64_t room =
+        j->is_self ? j->super->ring_first - 1 : loop_file_size(j->file) / STORE_BLOCK;
     int64_t boots = -1;
 
     for (uint64_t i = 0; i < LOGDEV_CHECKPOINTS; i++) {
-        read_blocks(j, j->checkpoint, 1, i * STORE_BLOCK);
+        read_blocks(j, j->checkpoint, 1, logdev_block_offset(j, i));
         const int64_t newer = logdev_take_checkpoint(j, j->checkpoint);
         boots = newer >= 0 ? newer : boots;
     }
     j->boot = (uint32_t)boots;
-    if (boots < 0)
+    if (boots < 0 && j->is_self)
+        *why = "has a log device that is damaged: it has no checkpoint";
+    else if (boots < 0)
         *why = "has a log device, but what is there now is another one";
     else if (boots > j->super->boot)
         *why = "is an older copy: its log device has served with a newer one since";
     else if (j->mark < j->super->logdev_mark)
         *why = "has a log device, but what is there now is an older copy of it";
-    else if (loop_file_size(j->file) / STORE_BLOCK < LOGDEV_CHECKPOINTS + j->size)
+    else if (room < LOGDEV_CHECKPOINTS + j->size)
         *why = "has a log device that is smaller than it was";
     else
         return 0;
@@ -147,13 +153,17 @@ static int load_entries(struct logdev *j, const char **why)
     return logdev_vouches_for(j, j->head) ? -EBADMSG : 0;
 }
 
-int logdev_open(struct loop *loop, const struct superblock *super, const char *path, bool may_write,
-                struct logdev **out, const char **why)
+int logdev_open(struct loop *loop, const struct superblock *super, const char *path,
+                struct loop_file *disk, bool may_write, struct logdev **out, const char **why)
 {
     const unsigned flags = (may_write ? LOOP_FILE_WRITE : 0) | LOOP_FILE_STAYS;
-    struct logdev *j = logdev_new(loop, super);
-    int result = loop_file_open(loop, path, flags | LOOP_FILE_DIRECT | LOOP_FILE_LOCK, &j->file);
+    struct logdev *j = logdev_new(loop, super, path);
+    int result = 0;
 
+    if (j->is_self)
+        j->file = disk;
+    else
+        result = loop_file_open(loop, path, flags | LOOP_FILE_DIRECT | LOOP_FILE_LOCK, &j->file);
     *why = result == -ENOENT                            ? "has a log device that is not there"
            : result == -EWOULDBLOCK || result == -EBUSY ? "has a log device that is in use"
                                                         : "has a log device that cannot be opened";

@@ -319,7 +319,8 @@ static void recover_open_logdev(struct recovery *r)
 {
     struct store *s = r->s;
     const char *why;
-    const int result = logdev_open(s->loop, &s->super, s->super.logdev, true, &s->logdev, &why);
+    const int result =
+        logdev_open(s->loop, &s->super, s->super.logdev, s->file, true, &s->logdev, &why);
 
     if (result < 0) {
         recover_refuse_logdev(r, result, why);

@@ -66,8 +66,8 @@ void store_limits(struct store *s)
     s->slots.is_sparse = s->info.is_sparse;
     for (uint32_t i = 0; i < SUPER_COPIES; i++)
         slots_mark(&s->slots, superblock_place(sb->blocks, i), true);
-    for (uint64_t i = 0; i < sb->ring_blocks; i++)
-        slots_mark(&s->slots, sb->ring_first + i, true);
+    for (uint64_t slot = 1; slot < sb->ring_first + sb->ring_blocks; slot++)
+        slots_mark(&s->slots, slot, true);
     turnover = s->slots.free / TURNOVER_PARTS;
     if (turnover < TURNOVER_SLOTS_MIN)
         turnover = TURNOVER_SLOTS_MIN;
@@ -142,6 +142,8 @@ int store_format_file(struct loop *loop, struct loop_file *file, const struct st
     if (f->ring_blocks != 0 &&
         (f->ring_blocks < RING_BLOCKS_MIN || f->ring_blocks > f->size / STORE_BLOCK / 4))
         return -EINVAL;
+    if (f->self_blocks != 0 && !logdev_fits_into(f->size / STORE_BLOCK, f->self_blocks))
+        return -EINVAL;
     int found = force ? -EINVAL : super_find(file, &sb);
     if (found != -EINVAL)
         return found == 0 || found == -ENOTSUP ? -EEXIST : found;
@@ -150,15 +152,22 @@ int store_format_file(struct loop *loop, struct loop_file *file, const struct st
         if (result < 0)
             return result;
     }
+    struct store_format with = *f;
+    if (f->self_blocks != 0) {
+        const int result =
+            store_format_logdev(loop, file, STORE_LOGDEV_SELF, (uint32_t)f->self_blocks, &with);
+        if (result < 0)
+            return result;
+    }
     sb = (struct superblock){
         .osd = f->osd,
         .object_size = f->object_size,
         .blocks = f->size / STORE_BLOCK,
-        .ring_first = 1,
+        .ring_first = 1 + f->self_blocks,
         .nonce = loop_random_u64(loop),
-        .logdev_nonce = f->logdev_nonce,
+        .logdev_nonce = with.logdev_nonce,
     };
-    memcpy(sb.logdev, f->logdev, sizeof(sb.logdev));
+    memcpy(sb.logdev, with.logdev, sizeof(sb.logdev));
     memcpy(sb.cluster, f->cluster, sizeof(sb.cluster));
     memcpy(sb.uuid, f->uuid, sizeof(sb.uuid));
     sb.ring_blocks = f->ring_blocks != 0 ? f->ring_blocks : ring_size(sb.blocks, sb.object_size);
@@ -191,6 +200,7 @@ int store_probe(struct loop_file *file, struct store_format *out)
         .object_size = sb.object_size,
         .boots = sb.boot,
         .logdev_nonce = sb.logdev_nonce,
+        .self_blocks = sb.ring_first - 1,
     };
     memcpy(out->logdev, sb.logdev, sizeof(out->logdev));
     memcpy(out->cluster, sb.cluster, sizeof(out->cluster));
@@ -231,7 +241,7 @@ int store_format_logdev(struct loop *loop, struct loop_file *logdev, const char 
     f->logdev_nonce = sb.logdev_nonce;
     if (!str_copy(f->logdev, sizeof(f->logdev), path))
         return -ENAMETOOLONG;
-    return logdev_format(loop, &sb, logdev, blocks - LOGDEV_CHECKPOINTS);
+    return logdev_format(loop, &sb, path, logdev, blocks - LOGDEV_CHECKPOINTS);
 }
 
 int store_attach_logdev(struct loop_file *file, const struct store_format *f)
@@ -256,7 +266,7 @@ int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *p
     *why = "holds no Skerry store";
     if (result < 0 || sb.logdev_nonce == 0)
         return result;
-    result = logdev_open(loop, &sb, path, true, &j, why);
+    result = logdev_open(loop, &sb, path, file, true, &j, why);
     if (result == 0)
         result = logdev_load(j, why);
     if (result == 0) {
@@ -270,8 +280,11 @@ int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *p
     return result < 0 ? result : super_rewrite(file, &sb);
 }
 
+/* A copy of a disk that is its own log device has checkpoints too, and is none. */
 bool store_owns_logdev(const struct store_format *of, struct loop_file *logdev)
 {
+    if (store_logdev_is_self(of->logdev))
+        return false;
     const struct superblock sb = {.logdev_nonce = of->logdev_nonce};
     struct logdev j = {.super = &sb};
     uint8_t *block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
@@ -451,7 +464,8 @@ void store_close(struct store *s)
 
 void store_status(struct store *s, struct store_status *out)
 {
-    uint64_t data = s->slots.count - s->super.ring_blocks - SUPER_COPIES;
+    uint64_t data =
+        s->slots.count - (s->super.ring_first - 1) - s->super.ring_blocks - SUPER_COPIES;
 
     *out = s->counters;
     out->logdev = s->logdev != NULL ? s->super.logdev : NULL;

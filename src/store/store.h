@@ -25,6 +25,8 @@
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
 
+#include <string.h>
+
 #include "base/hash.h"
 #include "base/layer.h"
 #include "io/loop.h"
@@ -53,6 +55,14 @@ enum {
     STORE_LOGDEV_PATH_MAX = 256,
 };
 
+/* In place of a path: the log device is a part of the disk itself. */
+#define STORE_LOGDEV_SELF "self"
+
+static inline bool store_logdev_is_self(const char *path)
+{
+    return strcmp(path, STORE_LOGDEV_SELF) == 0;
+}
+
 struct store_format {
     uint8_t cluster[16];
     uint8_t uuid[16];     /* of this store */
@@ -65,10 +75,11 @@ struct store_format {
     uint32_t boots;  /* only of store_probe(): how often it was started */
     char logdev[STORE_LOGDEV_PATH_MAX]; /* where its log device is; empty: it has none */
     uint64_t logdev_nonce;
+    uint64_t self_blocks; /* that the disk keeps for a log device of its own; 0: none */
 };
 
-/* Blocks. Writes the superblocks and an empty ring; creates the file, or grows it to `size`.
- * -EEXIST: there already is a Skerry store, and !force; -EINVAL: size, object_size or ring_blocks
+/* Blocks. Writes the superblocks and an empty ring, and an empty log device into `self_blocks`; creates the file, or grows it to `size`.
+ * -EEXIST: there already is a Skerry store, and !force; -EINVAL: size, object_size, ring_blocks or self_blocks
  * is out of range; -EAGAIN: somebody has it open; otherwise an error of the device. */
 int store_format(struct loop *loop, const char *path, const struct store_format *f, bool force);
 
@@ -81,7 +92,7 @@ int store_format_file(struct loop *loop, struct loop_file *file, const struct st
 int store_probe(struct loop_file *file, struct store_format *out);
 
 /* Blocks. Makes an empty log device (logdev.h) of `blocks`, and names it in `f`, for a store that is formatted
- * then, or gets it by store_attach_logdev(). */
+ * then, or gets it by store_attach_logdev(). For STORE_LOGDEV_SELF, `logdev` is the disk and `blocks` its self_blocks. */
 int store_format_logdev(struct loop *loop, struct loop_file *logdev, const char *path,
                         uint32_t blocks, struct store_format *f);
 /* A log device comes to a store that has none, or leaves it from `path`. Both block, and a crash leaves the

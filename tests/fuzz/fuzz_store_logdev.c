@@ -52,7 +52,7 @@ static void put_heads(struct loop_file *file, const uint8_t *data, size_t size)
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const struct superblock super = {.blocks = DISK_BLOCKS, .logdev_nonce = 1};
+    const struct superblock super = {.blocks = DISK_BLOCKS, .ring_first = 1, .logdev_nonce = 1};
     struct sim *sim = sim_create(&(struct sim_config){.seed = 1});
     struct sim_host *host = sim_host_create(sim, 1);
     struct loop *loop = sim_loop_create(host);
@@ -63,7 +63,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     put_heads(file, data, size);
     loop_file_close(file);
-    if (logdev_open(loop, &super, "logdev", true, &j, &why) == 0 && logdev_load(j, &why) == 0) {
+    if (logdev_open(loop, &super, "logdev", disk, true, &j, &why) == 0 &&
+        logdev_load(j, &why) == 0) {
         const int result = logdev_replay(j, disk);
         check(result == 0 && j->by_slot.count == 0);
         check(loop_file_size(disk) == (uint64_t)DISK_BLOCKS * STORE_BLOCK);

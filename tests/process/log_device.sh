@@ -110,3 +110,24 @@ refused 1 "log device that is not there" "${ask[@]}" disk add "$dir/d2" --log "$
 until_true 30 cli osd remove osd.2 --lost --yes || fail "the disk is not given up"
 cli -o json disk add "$dir/d2" --log "$dir/ssd" --yes | jq -e '.returned == false and .log != null' >/dev/null ||
     fail "the disk cannot be used anew"
+
+# ---- A disk is its own ----
+
+refused 2 "at least 1 GiB" "${ask[@]}" disk add "$dir/d3" --size 512M --log self
+cli disk add "$dir/d3" --size 1G --log self | grep -q "its first 128 MiB" || fail "disk add --log self"
+cli osd set "$(cli -o json osd list | jq -r '.[] | select(.log == "self") | .name')" --class own >/dev/null
+cli pool create own --replicas 1 --pgs 8 --class own >/dev/null
+cli image create w 160M --pool own >/dev/null
+image=nbd://127.0.0.1:$port/w
+qemu-img convert -n -f raw -O raw "$dir/data" "$image"
+is_served() { qemu-io -f raw -c "read 0 4k" "$image" >/dev/null; } # other pools have lost a disk
+pattern=4
+for to in "" self none self "$dir/other" self; do
+    write_and_kill $((pattern++))
+    "$skerry" store verify "$dir/d3" >/dev/null || fail "store verify, before $to"
+    [ -z "$to" ] || "$skerry" store set-log "$dir/d3" "$to" >/dev/null
+    start
+    same "a disk that was its own log device, now $to"
+done
+stop
+refused 1 "has no room for a log device" "$skerry" store set-log "$dir/d1" self

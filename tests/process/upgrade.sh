@@ -90,6 +90,7 @@ offline() {
     demo_stop
     new_program late
     refused 1 'written by a newer version' "$old" store check "$dir/demo/n1/disk"
+    refused 2 'its format is 4' "$old" store check "$dir/own"
 }
 new_program() { # COMMAND: with the new nodes
     skerry=$new
@@ -99,6 +100,7 @@ new_program() { # COMMAND: with the new nodes
         split_groups || fail "the placement groups of the first release are not split"
         sed -i 's/"pg_count":64,/"pg_count":128,/' "$dir/shown"
         same 2 "after they were split"
+        cli disk add "$dir/own" --size 1G --log self >/dev/null
     fi
     checked
     more

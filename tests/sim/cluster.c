@@ -553,6 +553,7 @@ void cluster_format_devices(const struct cluster_osd *o, struct loop *loop, cons
 
     memcpy(format.cluster, c->identity.cluster, sizeof(format.cluster));
     memcpy(format.uuid, uuid, sizeof(format.uuid));
+    format.self_blocks = c->options.own_log_devices ? CLUSTER_LOG_BLOCKS : 0;
     if (o->log_path != NULL)
         format_log_device(loop, o->log_path, &format);
     check(store_format(loop, o->path, &format, false) == 0 && loop_dir_sync(loop, "/") == 0);

@@ -93,7 +93,8 @@ static const uint8_t *in_log_device(const struct cluster_osd *o, uint64_t slot)
 void disk_peek_slot(const struct cluster_osd *o, uint64_t slot, uint8_t *out)
 {
     check(sim_disk_peek(o->node->host, o->path, slot * STORE_BLOCK, out, STORE_BLOCK) == 0);
-    check((o->object->store->logdev != NULL) == (o->log_path != NULL));
+    check((o->object->store->logdev != NULL) ==
+          (o->log_path != NULL || o->node->cluster->options.own_log_devices));
     logdev_overlay(o->object->store->logdev, slot, 1, out);
 }
 
@@ -311,10 +312,9 @@ bool node_can_be_spared(struct cluster *c, uint32_t index)
 /* Where the blocks of data begin. */
 static uint64_t data_offset(const struct cluster_osd *o)
 {
-    struct store_status st;
+    const struct superblock *sb = &o->object->store->super;
 
-    store_status(o->object->store, &st);
-    return (1 + st.ring_blocks) * STORE_BLOCK;
+    return (sb->ring_first + sb->ring_blocks) * STORE_BLOCK;
 }
 
 bool disk_lie(struct cluster_osd *o, bool astray, uint64_t after)

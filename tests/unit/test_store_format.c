@@ -107,11 +107,37 @@ static int super_huge(uint64_t ring_blocks)
     return superblock_decode(block, &out);
 }
 
+/* Its version, or why it is refused. */
+static int super_with_room(uint64_t self_blocks, uint64_t ring_blocks)
+{
+    struct superblock sb = any_super(), out;
+    uint8_t block[STORE_BLOCK];
+
+    sb.ring_first = 1 + self_blocks;
+    sb.ring_blocks = ring_blocks;
+    superblock_encode(&sb, block);
+    const int result = superblock_decode(block, &out);
+    return result < 0 ? result : (int)get_u32(block + 8);
+}
+
+static void room_for_a_log_device_takes_version_4_and_ends_before_the_middle(void **state)
+{
+    (void)state;
+    assert_int_equal(super_with_room(0, 563), 2);
+    assert_int_equal(super_with_room(65, 563), -EINVAL);
+    assert_int_equal(super_with_room(66, 563), 4);
+    assert_int_equal(super_with_room(4095, 4096), 4);
+    assert_int_equal(super_with_room(4095, 4097), -EINVAL);
+    assert_int_equal(super_with_room(4096, 563), -EINVAL);
+    assert_int_equal(super_with_room(UINT64_MAX, 563), -EINVAL);
+}
+
 static void a_superblock_keeps_every_rule(void **state)
 {
     (void)state;
     assert_int_equal(super_with(8, 3, false), -EINVAL); /* it names no log device */
-    assert_int_equal(super_with(8, 4, false), -ENOTSUP);
+    assert_int_equal(super_with(8, 4, false), -EINVAL); /* it has no room for one */
+    assert_int_equal(super_with(8, 5, false), -ENOTSUP);
     assert_int_equal(super_with(8, 1, false), -EINVAL);
     assert_int_equal(super_with(12, 3, false), -EINVAL);
     assert_int_equal(super_with(52, 0, false), -EINVAL);
@@ -556,6 +582,7 @@ int main(void)
         cmocka_unit_test(a_superblock_lies_there_byte_by_byte),
         cmocka_unit_test(a_superblock_with_any_byte_changed_is_none),
         cmocka_unit_test(a_superblock_keeps_every_rule),
+        cmocka_unit_test(room_for_a_log_device_takes_version_4_and_ends_before_the_middle),
         cmocka_unit_test(a_ring_block_lies_there_byte_by_byte),
         cmocka_unit_test(a_ring_block_keeps_every_rule),
         cmocka_unit_test(pieces_come_back_in_order_and_know_their_place),

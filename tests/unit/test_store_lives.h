@@ -997,12 +997,14 @@ static inline void life_init(struct life *l, uint64_t seed, uint64_t mutants)
         s->dedups = mem_zalloc(DEDUPS_MAX * sizeof(*s->dedups));
     }
     l->found = mem_zalloc(RECORD_DEDUPS_MAX * sizeof(*l->found));
+    if (seed >= LIVES_WITH_LOGDEV && seed % 5 < 2)
+        l->w.self_blocks = 66 + (uint32_t)prng_below(l->p, seed % 3 == 0 ? 2000 : 300);
     world_format_store(&l->w);
     l->ring = RING_BLOCKS_MIN + prng_below(l->p, seed % 3 == 0 ? 100 : 20);
     if (seed % 8 == 5) /* so big that a start does not read all of it */
         l->ring = 2049 + prng_below(l->p, 1000);
     world_shrink_ring(&l->w, l->ring);
-    if (seed >= LIVES_WITH_LOGDEV)
+    if (seed >= LIVES_WITH_LOGDEV && l->w.self_blocks == 0)
         world_attach_logdev(&l->w, 66 + (uint32_t)prng_below(l->p, seed % 3 == 0 ? 2000 : 300));
 }
 

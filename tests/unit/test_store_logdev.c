@@ -22,15 +22,22 @@ static void whatever_happens_each_object_is_in_one_state_at_or_after_the_last_ac
 }
 
 /* Objects 1 to 3 are written, one after the other, and only the log device has them. */
-static void begin(struct world *w)
+static void begin_with(struct world *w, const char *logdev)
 {
     world_create(w, &(struct sim_config){.seed = 1});
+    w->self_blocks = store_logdev_is_self(logdev) ? LOGDEV : 0;
     world_format_store(w);
-    world_attach_logdev(w, LOGDEV);
+    if (w->self_blocks == 0)
+        world_attach_logdev(w, LOGDEV);
     assert_int_equal(world_open(w), 0);
     for (uint64_t object = 1; object <= 3; object++)
         assert_int_equal(world_write(w, object, object, 0, 2, 10 * object), 0);
     assert_int_equal(w->store->logdev->tail, 0);
+}
+
+static void begin(struct world *w)
+{
+    begin_with(w, WORLD_LOGDEV);
 }
 
 static void expect_objects(struct world *w)
@@ -204,26 +211,59 @@ static void a_disk_that_hangs_is_noticed_though_nobody_waits_for_it(void **state
 }
 
 /* Each call to a device is the last one in turn. */
-static void a_logdev_leaves_its_disk_whole_wherever_that_is_cut_off(void **state)
+static void detach_until_it_is_not_cut_off(const char *logdev)
 {
     int result = -EIO;
-    (void)state;
 
     for (uint64_t calls = 0; result != 0; calls++) {
         struct world w;
         struct loop_file *file = NULL;
         const char *why = NULL;
-        begin(&w);
+        begin_with(&w, logdev);
         world_crash(&w, true);
         assert_int_equal(loop_file_open(w.loop, WORLD_PATH, LOOP_FILE_WRITE, &file), 0);
         sim_disk_fail(w.host, "", SIM_DISK_ANY, calls, -ENODEV, false);
-        result = store_detach_logdev(w.loop, file, WORLD_LOGDEV, &why);
+        result = store_detach_logdev(w.loop, file, logdev, &why);
         loop_file_close(file);
         assert_int_equal(world_restart(&w, true), 0);
         assert_true(result != 0 || (w.store->logdev == NULL && calls > 10));
         expect_objects(&w);
         world_deinit(&w);
     }
+}
+
+static void a_logdev_leaves_its_disk_whole_wherever_that_is_cut_off(void **state)
+{
+    (void)state;
+    detach_until_it_is_not_cut_off(WORLD_LOGDEV);
+    detach_until_it_is_not_cut_off(STORE_LOGDEV_SELF);
+}
+
+static void a_disk_that_is_its_own_logdev_gives_no_slot_of_that_away(void **state)
+{
+    struct world apart, own;
+    (void)state;
+
+    begin(&apart);
+    begin_with(&own, STORE_LOGDEV_SELF);
+    assert_int_equal(apart.store->slots.free - own.store->slots.free, LOGDEV);
+    world_deinit(&apart);
+    world_deinit(&own);
+}
+
+/* A node tries again and again to open a disk that is gone, and gives up one that has failed. */
+static void a_disk_that_is_its_own_logdev_fails_as_a_disk(void **state)
+{
+    struct world w;
+    (void)state;
+
+    begin_with(&w, STORE_LOGDEV_SELF);
+    sim_disk_fail(w.host, WORLD_PATH, SIM_DISK_WRITE, 0, -EIO, true);
+    assert_int_equal(world_write(&w, 4, 4, 0, 2, 40), -EIO);
+    assert_int_equal(w.failed_error, -EIO);
+    assert_int_equal(world_restart(&w, true), 0);
+    expect_objects(&w);
+    world_deinit(&w);
 }
 
 int main(void)
@@ -240,6 +280,8 @@ int main(void)
         cmocka_unit_test(an_error_of_either_device_fails_the_store_and_loses_nothing),
         cmocka_unit_test(a_disk_that_hangs_is_noticed_though_nobody_waits_for_it),
         cmocka_unit_test(a_logdev_leaves_its_disk_whole_wherever_that_is_cut_off),
+        cmocka_unit_test(a_disk_that_is_its_own_logdev_gives_no_slot_of_that_away),
+        cmocka_unit_test(a_disk_that_is_its_own_logdev_fails_as_a_disk),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,6 +36,7 @@ struct world {
     bool opened; /* the open came back */
     uint64_t mutants;
     bool discards;
+    uint32_t self_blocks;                /* it is formatted as its own log device */
     uint64_t scrub_period_s, scrub_rate; /* 0: no scrub */
     void (*scrub_bad)(void *arg, const struct store_id *id, uint64_t pg, uint32_t block, int error);
     uint32_t failed_count;
@@ -65,6 +66,7 @@ static inline void world_format_store(struct world *w)
 {
     struct store_format f = world_format();
 
+    f.self_blocks = w->self_blocks;
     assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);
 }
