@@ -23,6 +23,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "base/log.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "cli/log_device.h"
@@ -484,6 +485,26 @@ static int disk_format(struct disk_job *j)
     return result < 0 ? disk_failed(j, "format_failed", "format", result) : 0;
 }
 
+/* Drives with capacitors need no flushes, and pools may ask for such. The disk serves without its tag too. */
+static void disk_tag(struct disk_job *j)
+{
+    const struct meta_command command = {.kind = META_OSD_SET,
+                                         .osd = j->osd,
+                                         .held_back = META_KEPT,
+                                         .class = META_TEXT_KEPT,
+                                         .tags = "write-through"};
+    struct loop_file_info info;
+    struct meta_result result;
+
+    loop_file_info(j->file, &info);
+    if (!info.is_device || info.is_volatile)
+        return;
+    node_command(j->job.node, &command, NODE_COMMAND_MS, &result);
+    if (result.code != 0)
+        log_warn("node", "osd.%u did not get the tag %s: %s", j->osd, command.tags,
+                 result.message[0] != '\0' ? result.message : strerror(-result.code));
+}
+
 int node_disk_link(struct node *n, struct loop *loop, uint32_t osd, const char *path)
 {
     char dir[NODEDIR_PATH_MAX], name[NODEDIR_PATH_MAX + 16], aside[NODEDIR_PATH_MAX + 24];
@@ -560,6 +581,8 @@ static int disk_begin(struct disk_job *j, struct node_osd **out)
         return -1;
     j->made = false; /* from here on the next start of the node would go on with it */
     j->job.node->disk_again_path[0] = '\0';
+    if (!j->adopt)
+        disk_tag(j);
     disk_close(j); /* its OSD locks it */
     struct node_osd *before = node_osd_find(j->job.node, j->osd);
     if (before != NULL && !disk_let_go(before))

@@ -360,6 +360,20 @@ step_hanging() {
     start
 }
 
+# A pool can ask for drives that need no flushes.
+step_write_cache() {
+    local plain
+    truncate -s 256M "$dir"/disk.{cached,plain}
+    attach 93 "$dir/disk.cached"
+    attach 94 "$dir/disk.plain"
+    echo "write through" >"/sys/class/block/loop$((first + 94))/queue/write_cache"
+    add "$(device 93)" >/dev/null || fail "disk add"
+    plain=$(add "$(device 94)") || fail "disk add"
+    [ "$("$skerry" -o json osd list | jq -c 'map(select(.tags == "write-through").id)')" = "[$plain]" ] ||
+        fail "not that disk alone has the tag"
+    "$skerry" pool create safe --replicas 1 --tag write-through >/dev/null || fail "no pool of such disks"
+}
+
 # One command puts a new disk in the place of one that has failed, and then all is well again.
 step_replaced() {
     local a b c
