@@ -262,7 +262,7 @@ int cli_pool_list(struct cli *c, struct problem *p)
 
 int cli_pool_show(struct cli *c, struct problem *p)
 {
-    static const struct cli_column columns[] = {
+    struct cli_column columns[] = {
         {"pool", "name", CLI_TEXT},
         {"replicas", "replicas", CLI_COPIES},
         {"min_size", "min_size", CLI_NUMBER},
@@ -288,14 +288,18 @@ int cli_pool_show(struct cli *c, struct problem *p)
     if (!cli_print_json(c, reply)) {
         long replicas = cli_number_of(reply, NULL, "replicas"),
              min = cli_number_of(reply, NULL, "min_size");
+        const bool is_coded = cli_number_of(reply, NULL, "data_shards") > 0;
+        const char *where = strcmp(cli_text_of(reply, "domain"), "osd") == 0 ? "disks" : "hosts";
+        if (is_coded)
+            columns[1].title = "code";
         cli_print_object(reply, columns, COUNT_OF(columns));
         printf("\n");
-        if (cli_number_of(reply, NULL, "data_shards") > 0)
+        if (is_coded)
             cli_pool_say_code(reply);
         else
-            printf("Keeps %ld copies on different hosts. Stays writable with %ld of those hosts "
+            printf("Keeps %ld copies on different %s. Stays writable with %ld of those %s "
                    "down, and blocks with %ld down.\n",
-                   replicas, replicas - min, replicas - min + 1);
+                   replicas, where, replicas - min, where, replicas - min + 1);
         print_conversion(reply);
     }
     json_decref(reply);

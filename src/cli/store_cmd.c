@@ -314,7 +314,8 @@ static void print_scrub(const struct inspect_report *rep)
     if (rep->scrub_since == 0 || gmtime_r(&since, &tm) == NULL)
         return;
     strftime(when, sizeof(when), "%Y-%m-%d %H:%M", &tm);
-    printf("scrub        at block %" PRIu64 " of a round that began %s UTC\n", rep->scrub_at, when);
+    printf("scrub        at block %" PRIu64 " of a round that counts from %s UTC\n", rep->scrub_at,
+           when);
 }
 
 static void print_state(const struct inspect_report *rep)
