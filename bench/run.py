@@ -315,9 +315,12 @@ class Bench:
                    self.options.seconds)
 
     def coded(self, row):
-        return self.library(row, CODED)
+        return self.skerry_bench(row, CODED)
 
-    def library(self, row, image=IMAGE):
+    def library(self, row):
+        return self.skerry_bench(row, IMAGE)
+
+    def skerry_bench(self, row, image):
         pattern, size, depth = ROWS[row]
         r = self.cluster.bench("--pattern", pattern, "--size", str(size), "--depth", str(depth), "--time",
                                str(self.options.seconds), image=image)

@@ -7,7 +7,6 @@
 
 #include "admin/body.h"
 #include "base/text.h"
-#include "store/store.h"
 
 /* ---- Adding one ---- */
 
@@ -40,7 +39,7 @@ static bool admin_disk_parse(struct admin_op *op, json_t *body, struct problem *
     const char *device = json_string_value(json_object_get(body, "log"));
     d->log[0] = '\0';
     if (path[0] != '/' || !str_copy(d->path, sizeof(d->path), path) || size < 0 ||
-        (device != NULL && ((device[0] != '/' && !store_logdev_is_self(device)) ||
+        (device != NULL && ((device[0] != '/' && strcmp(device, "self") != 0) ||
                             !str_copy(d->log, sizeof(d->log), device)))) {
         problem_set(p, PROBLEM_USAGE, "invalid_path",
                     "the path of a disk must be absolute and at most %d bytes long",

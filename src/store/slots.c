@@ -273,10 +273,10 @@ static uint64_t slots_first_thin(const struct slots *sl, uint32_t top)
 static uint64_t slots_sweep_on(const struct slots *sl, uint64_t slot)
 {
     const uint32_t top = slots_top_rank(sl);
-    const uint32_t rank = slot < sl->count ? slots_rank(sl->groups[slot / SLOTS_GROUP]) : 0;
 
     if (sl->is_sparse)
         return slots_first_thin(sl, top);
+    const uint32_t rank = slot < sl->count ? slots_rank(sl->groups[slot / SLOTS_GROUP]) : 0;
     return rank > 0 && rank + SLOTS_RANKS_NEAR >= top ? slot : slots_next_of_rank(sl, top, slot);
 }
 

@@ -192,7 +192,7 @@ static uint64_t any_slot(const struct cluster_osd *o, const struct object *objec
 
 bool disk_rot(struct cluster_osd *o, struct prng *p, struct store_id *id)
 {
-    struct store_object object, chosen;
+    struct store_object object, chosen = {.version = 0};
     uint64_t pg, seen = 0;
 
     for (uint32_t place = 0; osd_serves(o) && store_next_pg(o->object->store, &place, &pg);) {

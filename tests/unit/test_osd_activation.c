@@ -465,14 +465,19 @@ static void answer_peer_with(uint32_t osd, uint64_t there, uint64_t object, uint
 }
 
 /* OSD 3 has 4.8 of object 1; OSD 2 has `there` of it. All have something above W. */
-static void activate_beside(uint64_t there, uint32_t flags)
+static void answer_rounds(uint64_t ms, uint64_t there, uint32_t flags)
 {
-    activate_with(osd_version(4, 10));
-    for (int round = 0; round < 2 && world->proposal == NULL; round++) {
+    for (uint64_t passed = 0; passed < ms && world->proposal == NULL; passed += 120) {
         answer_peer_with(2, there, 1, 0);
         answer_peer_with(3, osd_version(4, 8), 1, flags);
         world_run(120);
     }
+}
+
+static void activate_beside(uint64_t there, uint32_t flags)
+{
+    activate_with(osd_version(4, 10));
+    answer_rounds(240, there, flags);
 }
 
 /* Its disk was put back to when it had a write that was never answered. */
@@ -495,25 +500,15 @@ static void who_answers_by_a_newer_map_accuses_nobody(void **state)
     assert_null(world->proposal);
 }
 
-/* Rounds in which one participant seems to have a leftover, until something is proposed. */
-static void answer_with_a_leftover_for(uint64_t ms)
-{
-    for (uint64_t passed = 0; passed < ms && world->proposal == NULL; passed += 120) {
-        answer_peer_with(2, osd_version(4, 5), 1, 0);
-        answer_peer_with(3, osd_version(4, 8), 1, 0);
-        world_run(120);
-    }
-}
-
 static void a_candidate_whose_map_has_caught_up_goes_on(void **state)
 {
     (void)state;
     world->answers_revision = world->map.revision + 10;
     activate_beside(osd_version(4, 5), 0);
-    answer_with_a_leftover_for(1000);
+    answer_rounds(1000, osd_version(4, 5), 0);
     assert_null(world->proposal);
     world->answers_revision = world->map.revision;
-    answer_with_a_leftover_for(1000);
+    answer_rounds(1000, osd_version(4, 5), 0);
     expect_proposal(META_PG_EXPEL, 3);
 }
 
@@ -522,7 +517,7 @@ static void a_candidate_whose_map_stays_behind_lets_another_lead(void **state)
     (void)state;
     world->answers_revision = world->map.revision + 10;
     activate_beside(osd_version(4, 5), 0);
-    answer_with_a_leftover_for(4000);
+    answer_rounds(4000, osd_version(4, 5), 0);
     expect_proposal(META_PG_ROTATE, 0);
 }
 
