@@ -42,6 +42,7 @@ enum {
     OSD_TRIMS = 1024,     /* objects of which parts of blocks were trimmed */
     OSD_BAD_MAX = 8,      /* objects of a PG that are remembered as lost */
     OSD_RETURN_S = 20,    /* … but not so soon after a member has left, who may have them */
+    OSD_CATCH_UP_S = 120, /* … and that is given longer if it is up */
     OSD_ROTTEN_MAX = 256, /* objects that scrub found, to be mended */
     OSD_SESSIONS_MAX = 8, /* PGs that are brought up to date at once, to be active */
     OSD_LEASE_WAITS = 3,  /* of a lease's length one part is waited for an answer to a request */

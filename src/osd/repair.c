@@ -154,8 +154,13 @@ static uint32_t repair_source(struct osd_pg *pg)
  * guest's file system. */
 static bool repair_awaits_return(const struct osd_pg *pg)
 {
-    return pg->view.set_count < pg->replicas && pg->view.stale_count > 0 &&
-           loop_now(pg->osd->loop) < pg->shrunk_ns + OSD_RETURN_S * NS_PER_S;
+    const uint64_t away_s = (loop_now(pg->osd->loop) - pg->shrunk_ns) / NS_PER_S;
+
+    for (uint32_t i = 0; i < pg->view.stale_count && pg->view.set_count < pg->replicas; i++) {
+        if (away_s < (osd_is_up(pg->osd, pg->view.stale[i].osd) ? OSD_CATCH_UP_S : OSD_RETURN_S))
+            return true;
+    }
+    return false;
 }
 
 static int repair_hope(struct osd_pg *pg, const struct store_id *id)

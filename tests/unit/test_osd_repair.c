@@ -142,6 +142,46 @@ static void who_has_just_left_is_waited_for_before_a_read_fails(void **state)
     assert_int_equal(read_alone(-EBADMSG), -ENODATA);
 }
 
+static void grant_leases_for(uint64_t ms)
+{
+    for (uint64_t passed = 0; passed < ms; passed += 50) {
+        world_run(50);
+        for (uint32_t osd = 2; osd <= 3; osd++) {
+            if (call_to(WIRE_LEASE, osd) != NULL)
+                answer_lease(osd, 1);
+        }
+    }
+}
+
+/* Epoch 6: OSD 3 has left S, and is up. OSD 2 is asked in vain, again and again. */
+static void read_what_only_osd_3_has(uint32_t seconds)
+{
+    activate();
+    world->version = osd_version(4, 7);
+    world->pg.target_count = 2;
+    world->pg.stale_count = 1;
+    world->pg.stale[0] = (struct map_stale){.osd = 3};
+    lose_osd_3();
+    for (uint32_t i = 0; i < seconds; i++) {
+        grant_leases_for(1000);
+        assert_int_equal(read_alone(-EBADMSG), -EAGAIN);
+        answer(WIRE_FETCH, 2, -EBADMSG, NULL, 0);
+    }
+}
+
+static void who_is_back_is_waited_for_longer_and_asked_before_a_read_fails(void **state)
+{
+    (void)state;
+    read_what_only_osd_3_has(OSD_RETURN_S + 5);
+    world->pg.epoch = 7;
+    world->pg.set_count = world->pg.target_count = 3;
+    world->pg.stale_count = 0;
+    world_publish();
+    osd_pg_admit(osd_pg_find(world->osd, PG_ID), 3, world->osds[2].incarnation);
+    grant_leases_for(500);
+    assert_int_equal(read_alone(-EBADMSG), -EAGAIN);
+}
+
 static void a_repair_takes_no_other_version_than_our_own(void **state)
 {
     (void)state;
@@ -299,6 +339,7 @@ int main(void)
         TEST(what_no_member_gives_back_is_an_error_of_the_read),
         TEST(who_is_alone_loses_nothing_while_the_device_is_gone),
         TEST(who_has_just_left_is_waited_for_before_a_read_fails),
+        TEST(who_is_back_is_waited_for_longer_and_asked_before_a_read_fails),
         TEST(a_repair_takes_no_other_version_than_our_own),
         TEST(what_scrub_finds_is_repaired_by_the_primary),
         TEST(what_scrub_finds_is_repaired_by_a_member_too),
