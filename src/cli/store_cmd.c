@@ -100,7 +100,8 @@ static uint64_t store_memory_max(void)
     return pages > 0 && size > 0 ? (uint64_t)pages * (uint64_t)size / 10 * 9 : 0;
 }
 
-int store_cmd_open(struct store_cmd *sc, struct cli *c, const char *path, struct problem *p)
+static int store_cmd_inspect(struct store_cmd *sc, struct cli *c, const char *path,
+                             bool only_supers, struct problem *p)
 {
     char error[INSPECT_ERROR_MAX] = "";
 
@@ -112,6 +113,7 @@ int store_cmd_open(struct store_cmd *sc, struct cli *c, const char *path, struct
         .loop = sc->loop,
         .path = sc->path,
         .memory_max = store_memory_max(),
+        .only_supers = only_supers,
         .found = store_on_found,
         .arg = sc,
     };
@@ -119,6 +121,16 @@ int store_cmd_open(struct store_cmd *sc, struct cli *c, const char *path, struct
     if (result == 0)
         result = inspect_check(sc->in, &sc->report, error);
     return result < 0 ? store_no_open(sc->path, result, error, p) : 0;
+}
+
+int store_cmd_open(struct store_cmd *sc, struct cli *c, const char *path, struct problem *p)
+{
+    return store_cmd_inspect(sc, c, path, false, p);
+}
+
+int store_cmd_open_supers(struct store_cmd *sc, struct cli *c, const char *path, struct problem *p)
+{
+    return store_cmd_inspect(sc, c, path, true, p);
 }
 
 void store_cmd_close(struct store_cmd *sc)

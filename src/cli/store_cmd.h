@@ -20,6 +20,8 @@ struct store_cmd {
 /* Open and check a disk. Returns 0, or -1 with the problem. Call store_cmd_close() in both
  * cases. */
 int store_cmd_open(struct store_cmd *sc, struct cli *c, const char *path, struct problem *p);
+/* The same, as far as its superblocks go. */
+int store_cmd_open_supers(struct store_cmd *sc, struct cli *c, const char *path, struct problem *p);
 void store_cmd_close(struct store_cmd *sc);
 
 /* A store has numbers of 64 bits, but JSON here only has 63: larger ones become strings. */

@@ -435,15 +435,16 @@ static int dump_object(struct dump *d, const char *text, struct problem *p)
 
 /* ---- The command ---- */
 
-static int dump_all(struct dump *d, struct problem *p)
+static int dump_all(struct dump *d, struct cli *c, struct problem *p)
 {
-    struct cli *c = d->sc.c;
     const char *object = cli_value(c, "--object");
     bool supers = cli_value(c, "--superblock") != NULL, objects = cli_value(c, "--objects") != NULL;
     bool ring = cli_value(c, "--ring") != NULL || cli_value(c, "--from") != NULL ||
                 cli_value(c, "--count") != NULL;
-    bool all = !supers && !ring && !objects && object == NULL;
+    bool more = ring || objects || object != NULL, all = !supers && !more;
 
+    if ((supers && !more ? store_cmd_open_supers : store_cmd_open)(&d->sc, c, c->args[0], p) < 0)
+        return -1;
     if (d->sc.report.verdict == INSPECT_DAMAGED)
         fprintf(stderr, "note: this store is damaged (see skerry store check); this is what can "
                         "still be read\n");
@@ -461,10 +462,8 @@ static int dump_all(struct dump *d, struct problem *p)
 int cli_store_dump(struct cli *c, struct problem *p)
 {
     struct dump d = {0};
-    int result = store_cmd_open(&d.sc, c, c->args[0], p);
+    const int result = dump_all(&d, c, p);
 
-    if (result == 0)
-        result = dump_all(&d, p);
     store_cmd_close(&d.sc);
     return result;
 }

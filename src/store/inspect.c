@@ -210,7 +210,7 @@ int inspect_open(const struct inspect_config *config, struct inspect **out,
     int result = inspect_open_file(in, error);
     if (result == 0)
         result = inspect_supers(in, error);
-    if (result == 0 && in->report.super.logdev_nonce != 0)
+    if (result == 0 && in->report.super.logdev_nonce != 0 && !config->only_supers)
         result = inspect_logdev(in, error);
     if (result == 0 && in->report.super.blocks <= in->report.device_blocks)
         result = inspect_memory(in, error);
@@ -964,7 +964,7 @@ int inspect_check(struct inspect *in, struct inspect_report *out, char error[INS
 
     check(in->s == NULL);
     in->chunk_count = 0;
-    if (check_supers(in)) {
+    if (check_supers(in) && !in->config.only_supers) {
         inspect_make_index(in);
         in->chunk_count = 0;
         in->no_memory = scan_init(&in->scan, &rep->super) < 0;

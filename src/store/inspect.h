@@ -68,6 +68,7 @@ struct inspect_config {
     struct loop *loop;
     const char *path;
     uint64_t memory_max; /* bytes; 0: no limit */
+    bool only_supers;    /* nothing else is looked at, so a log device need not be there */
     void (*found)(void *arg, const struct inspect_finding *f);
     void *arg;
 };

@@ -72,6 +72,8 @@ cmp "$dir/data" "$dir/export" || fail "store export lacks what only the log devi
 
 mv "$log1" "$dir/moved"
 refused 2 "log device that is not there" "$skerry" store check "$dir/d1"
+[[ $("$skerry" store dump "$dir/d1" --superblock) == *"uuid $(basename "$log1" .1.logdev)"* ]] ||
+    fail "store dump does not say whose log device is missing"
 refused 1 "its newest writes are in $log1" "$skerry" store set-log "$dir/d1" none
 start
 until_true 30 grep -q "log device that is not there ($log1)" "$dir/n1.log" || fail "the node does not say what is missing"
