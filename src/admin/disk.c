@@ -7,6 +7,7 @@
 
 #include "admin/body.h"
 #include "base/text.h"
+#include "meta/level.h"
 
 /* ---- Adding one ---- */
 
@@ -58,11 +59,24 @@ static bool admin_disk_parse(struct admin_op *op, json_t *body, struct problem *
     return true;
 }
 
+/* Until an upgrade has ended a node may go back, and its old program could never open such a disk. */
+static bool admin_disk_is_known_to_all(const struct admin_op *op, struct problem *p)
+{
+    const struct map *map = op->admin->map;
+
+    if (strcmp(op->u.disk.log, "self") != 0 || (map != NULL && map->level >= META_LEVEL_OWN_LOGS))
+        return true;
+    problem_set(p, PROBLEM_FAILED, "refused",
+                "a disk can only be its own log device when all nodes are upgraded");
+    problem_action(p, "see which are not in skerry status");
+    return false;
+}
+
 void admin_disk_add(struct admin_op *op)
 {
     struct problem p;
     json_t *body = admin_body(op, &p);
-    if (body == NULL || !admin_disk_parse(op, body, &p)) {
+    if (body == NULL || !admin_disk_parse(op, body, &p) || !admin_disk_is_known_to_all(op, &p)) {
         admin_answer_problem(op, &p);
     } else {
         op->u.disk.done = admin_on_disk;

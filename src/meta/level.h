@@ -17,7 +17,8 @@
  *       keys are sealed; classes and tags of OSDs, and pools that take only such; quotas;
  *       PGs are split; snapshots and clones of images, and what has changed between them; deleted
  *       images in the trash; images that are read-only or protected, and notes about them;
- *       erasure-coded pools, and pools that are converted; objects of more than 1 MiB
+ *       erasure-coded pools, and pools that are converted; objects of more than 1 MiB;
+ *       disks that are their own log devices
  */
 
 #ifndef META_LEVEL_H
@@ -48,6 +49,7 @@ enum {
     META_LEVEL_NOTES = 2,
     META_LEVEL_CODES = 2,
     META_LEVEL_RUNS = 2,
+    META_LEVEL_OWN_LOGS = 2,
     META_LEVEL_LAST = META_LEVEL_PENS
 };
 

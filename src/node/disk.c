@@ -402,7 +402,7 @@ static int disk_look_at_log(struct disk_job *j)
     if (j->adopt) {
         problem_set(p, PROBLEM_USAGE, "log_device_not_changed",
                     "%.200s is osd.%u, and has no log device", j->path, j->osd);
-        problem_action(p, "give it one with skerry store set-log, and add it without --log");
+        problem_action(p, "add it without --log; skerry help store set-log says how it gets one");
         return -1;
     }
     if (store_logdev_is_self(j->d->log))

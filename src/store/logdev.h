@@ -7,7 +7,8 @@
  * fast device is only read by a start, and a disk whose log device is empty is a store like any other.
  *
  * A disk can be its own log device, with the blocks between its first superblock and the store's ring. A write
- * then takes one transfer in place of two, to a place where the arm already is.
+ * then takes one transfer in place of two, to a place where the arm already is. Its checkpoints are the
+ * first and the last of these blocks, so that a partition table written by mistake takes only one.
  *
  * On the fast device, in blocks: two checkpoints, written in turn, and then the ring. Block number n
  * lies at place n mod size. The ring holds entries: a header and its blocks, never across the end.
@@ -120,15 +121,14 @@ static inline uint8_t *logdev_at(const struct logdev *j, uint64_t number)
     return j->memory + (size_t)(number % j->size) * STORE_BLOCK;
 }
 
-/* Of its n-th block, in its file. */
-static inline uint64_t logdev_block_offset(const struct logdev *j, uint64_t n)
+static inline uint64_t logdev_checkpoint_offset(const struct logdev *j, uint64_t i)
 {
-    return (j->is_self + n) * STORE_BLOCK;
+    return (!j->is_self ? i : i == 0 ? 1 : j->super->ring_first - 1) * STORE_BLOCK;
 }
 
 static inline uint64_t logdev_offset(const struct logdev *j, uint64_t number)
 {
-    return logdev_block_offset(j, LOGDEV_CHECKPOINTS + number % j->size);
+    return (LOGDEV_CHECKPOINTS + number % j->size) * STORE_BLOCK;
 }
 
 /* The store's ring may take another quarter of the disk, and ends before the superblock in the middle. */
@@ -170,7 +170,8 @@ int logdev_open(struct loop *loop, const struct superblock *super, const char *p
 int logdev_load(struct logdev *j, const char **why);
 /* Then the disk has everything. The fast device is not changed. */
 int logdev_replay(struct logdev *j, struct loop_file *disk);
-/* J4 and J5: after a replay, and again when the store's boot number is durable. */
+/* J4 and J5: after a replay, and again when the store's boot number is durable. -ENODEV: another device
+ * than the disk has failed. */
 int logdev_begin(struct logdev *j, uint32_t boot);
 int logdev_format(struct loop *loop, const struct superblock *super, const char *path,
                   struct loop_file *file, uint32_t size);

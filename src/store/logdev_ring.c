@@ -150,7 +150,7 @@ uint64_t logdev_encode_checkpoint(struct logdev *j, uint64_t tail)
     put_u32(j->checkpoint + 40, j->boot);
     put_u32(j->checkpoint + 44, j->mark);
     head_end(j->checkpoint);
-    return logdev_block_offset(j, j->checkpoints % LOGDEV_CHECKPOINTS);
+    return logdev_checkpoint_offset(j, j->checkpoints % LOGDEV_CHECKPOINTS);
 }
 
 int64_t logdev_take_checkpoint(struct logdev *j, const uint8_t *block)

@@ -64,7 +64,8 @@ int logdev_begin(struct logdev *j, uint32_t boot)
 {
     j->boot = boot;
     j->mark = j->super->logdev_mark;
-    return begin_chain(j, j->file);
+    const int result = begin_chain(j, j->file);
+    return result < 0 && !j->is_self ? -ENODEV : result;
 }
 
 int logdev_format(struct loop *loop, const struct superblock *super, const char *path,
@@ -104,7 +105,7 @@ static int load_checkpoint(struct logdev *j, const char **why)
     int64_t boots = -1;
 
     for (uint64_t i = 0; i < LOGDEV_CHECKPOINTS; i++) {
-        read_blocks(j, j->checkpoint, 1, logdev_block_offset(j, i));
+        read_blocks(j, j->checkpoint, 1, logdev_checkpoint_offset(j, i));
         const int64_t newer = logdev_take_checkpoint(j, j->checkpoint);
         boots = newer >= 0 ? newer : boots;
     }

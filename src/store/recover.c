@@ -341,9 +341,9 @@ static void recover_logdev(struct recovery *r)
         result = logdev_replay(s->logdev, s->file);
     }
     s->super.logdev_mark = s->super.boot + 1;
-    if (result == 0 && logdev_begin(s->logdev, s->logdev->boot) < 0) {
+    if (result == 0) {
         why = "has a log device that cannot be written to";
-        result = -ENODEV;
+        result = logdev_begin(s->logdev, s->logdev->boot);
     }
     s->sync = SYNC_NONE;
     if (result < 0)
@@ -456,8 +456,10 @@ static uint64_t recover_scan_last(const struct recovery *r)
 /* The device is ours, and its superblock says how it is laid out. */
 static void recover_read_log(struct recovery *r)
 {
-    if (r->s->logdev != NULL && logdev_begin(r->s->logdev, r->s->super.boot) < 0) {
-        recover_refuse_logdev(r, -ENODEV, "has a log device that cannot be written to");
+    const int result = r->s->logdev != NULL ? logdev_begin(r->s->logdev, r->s->super.boot) : 0;
+
+    if (result < 0) {
+        recover_refuse_logdev(r, result, "has a log device that cannot be written to");
         return;
     }
     store_limits(r->s);

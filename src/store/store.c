@@ -236,7 +236,9 @@ static int super_rewrite(struct loop_file *file, struct superblock *sb)
 int store_format_logdev(struct loop *loop, struct loop_file *logdev, const char *path,
                         uint32_t blocks, struct store_format *f)
 {
-    const struct superblock sb = {.logdev_nonce = loop_random_u64(loop) | 1, .boot = f->boots};
+    const struct superblock sb = {.ring_first = 1 + f->self_blocks,
+                                  .logdev_nonce = loop_random_u64(loop) | 1,
+                                  .boot = f->boots};
 
     f->logdev_nonce = sb.logdev_nonce;
     if (!str_copy(f->logdev, sizeof(f->logdev), path))

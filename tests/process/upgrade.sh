@@ -164,6 +164,7 @@ rolling() {
 waits_for() {
     until_true 10 names_old "$@" || fail "status of node $1 names others than ${*:2}, or none"
     refused 1 'not every node' "$new" --admin "$(of "$1" admin)" image set fenced --writers many
+    refused 1 'when all nodes are upgraded' "$new" --admin "$(of "$1" admin)" disk add "$dir/own" --size 1G --log self
     buckets early "$1" || fail "node $1 makes something public that old nodes do not know"
 }
 names_old() {

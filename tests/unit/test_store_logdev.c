@@ -251,6 +251,22 @@ static void a_disk_that_is_its_own_logdev_gives_no_slot_of_that_away(void **stat
     world_deinit(&own);
 }
 
+/* As many blocks as a GPT takes. */
+static void a_disk_that_is_its_own_logdev_outlives_the_loss_of_its_first_blocks(void **state)
+{
+    struct world w;
+    (void)state;
+
+    begin_with(&w, STORE_LOGDEV_SELF);
+    assert_int_equal(world_restart(&w, true), 0);
+    world_crash(&w, true);
+    for (uint64_t block = 0; block < 5; block++)
+        assert_int_equal(sim_disk_flip(w.host, WORLD_PATH, 8 * block * STORE_BLOCK), 0);
+    assert_int_equal(world_open(&w), 0);
+    expect_objects(&w);
+    world_deinit(&w);
+}
+
 /* A node tries again and again to open a disk that is gone, and gives up one that has failed. */
 static void a_disk_that_is_its_own_logdev_fails_as_a_disk(void **state)
 {
@@ -281,6 +297,7 @@ int main(void)
         cmocka_unit_test(a_disk_that_hangs_is_noticed_though_nobody_waits_for_it),
         cmocka_unit_test(a_logdev_leaves_its_disk_whole_wherever_that_is_cut_off),
         cmocka_unit_test(a_disk_that_is_its_own_logdev_gives_no_slot_of_that_away),
+        cmocka_unit_test(a_disk_that_is_its_own_logdev_outlives_the_loss_of_its_first_blocks),
         cmocka_unit_test(a_disk_that_is_its_own_logdev_fails_as_a_disk),
     };
 
