@@ -51,14 +51,16 @@ static void check_class(const struct map *m, const struct map_pool *p, struct st
     }
     c = status_add(r, "POOL_UNPLACED", STATUS_WARN);
     snprintf(c->message, sizeof(c->message),
-             "pool %.40s keeps %u copies on disks%s%s%s%.60s, but only %u %s such a disk", p->name,
-             p->replicas, p->class[0] != '\0' ? " of class " : "", p->class,
+             "pool %.40s keeps %u %s on disks%s%s%s%.60s, but only %u %s such a disk", p->name,
+             p->replicas, p->data_shards != 0 ? "shards" : "copies",
+             p->class[0] != '\0' ? " of class " : "", p->class,
              p->tags[0] != '\0' ? " tagged " : "", p->tags, places,
              p->domain == MAP_DOMAIN_OSD ? "is"
              : places == 1               ? "host has"
                                          : "hosts have");
     snprintf(c->action, sizeof(c->action),
-             "add such disks on more hosts, or let the pool use all: skerry pool set %.100s "
+             "add such disks, make others so (skerry osd set), or let the pool use all: skerry "
+             "pool set %.80s "
              "--class none --tag none",
              p->name);
 }

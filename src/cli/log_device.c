@@ -20,7 +20,7 @@ static int log_failed(const char *path, const char *what, int error, struct prob
                 "cannot %s the log device %.200s", what, path);
     problem_why(p, "%s",
                 error == -EWOULDBLOCK || error == -EBUSY ? "it is in use" : strerror(-error));
-    problem_action(p, "name a folder on an SSD, or a free partition of 128 MiB or more");
+    problem_action(p, "name a folder on an SSD, a free partition of 128 MiB or more, or self");
     return -1;
 }
 
@@ -246,10 +246,10 @@ static int set_log_to_self(struct cli *c, struct loop *loop, struct loop_file *d
     if (of->self_blocks == 0) {
         set_log_refuse(c->args[0], "has no room for a log device of its own", p);
         problem_why(p, "only a disk that was added with --log self keeps that");
-        problem_action(
-            p,
-            "start its node, run skerry osd remove osd.%u, and add the disk anew with --log self",
-            of->osd);
+        problem_action(p,
+                       "start its node, and move its data to another disk: skerry osd replace "
+                       "osd.%u NEW --log self",
+                       of->osd);
         return -1;
     }
     if (set_log_detach(c, loop, disk, of->logdev, of, p) < 0)
@@ -268,7 +268,7 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
     struct store_format of;
 
     if (store_probe(disk, &of) < 0)
-        return set_log_refuse(c->args[0], "holds no store of this version", p);
+        return set_log_refuse(c->args[0], "holds no Skerry store that this version reads", p);
     if (name != NULL && store_logdev_is_self(name))
         return set_log_to_self(c, loop, disk, &of, p);
     if (name != NULL && log_device_open(d, loop, name, disk, &of, p) < 0)

@@ -148,6 +148,8 @@ int cli_add_disk(struct cli *c, const char *name, json_t **reply, struct problem
     const char *size_text = cli_value(c, "--size"), *log_text = cli_value(c, "--log-blocks");
     uint64_t size = 0, log = 0;
     const char *device = cli_value(c, "--log");
+    if (device != NULL && strcmp(device, "none") == 0)
+        device = NULL;
     if (cli_absolute_path(name, path, sizeof(path), p) < 0 ||
         (device != NULL && log_device_parse(device, device_path, sizeof(device_path), p) < 0) ||
         (log_text != NULL &&

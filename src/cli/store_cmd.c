@@ -77,7 +77,8 @@ static int store_no_open(const char *path, int error, const char *text, struct p
                        : error == -ENOMEM                       ? "no_memory"
                                                                 : "cannot_open";
 
-    problem_set(p, PROBLEM_USAGE, code, "%.150s %.200s", path, text);
+    problem_set(p, error == -EBADMSG ? PROBLEM_FAILED : PROBLEM_USAGE, code, "%.150s %.200s", path,
+                text);
     if (error == -EWOULDBLOCK || error == -EBUSY)
         problem_action(p, "stop the node that serves it, and try again");
     else if (error == -ENOTSUP)
@@ -87,6 +88,8 @@ static int store_no_open(const char *path, int error, const char *text, struct p
             p, "name a disk of a node; the links osd/ID in the node directory point to them");
     else if (error == -ENOMEM)
         problem_action(p, "check the disk on a machine with more memory");
+    else if (error == -EBADMSG)
+        problem_action(p, "give it up with skerry osd remove --lost, and add it anew with --yes");
     else
         problem_why(p, "%s", strerror(-error));
     return -1;
@@ -163,6 +166,8 @@ json_t *store_cmd_super(const struct inspect_super *copy, uint32_t number)
     store_cmd_put(o, "log_first_block", sb->ring_first);
     store_cmd_put(o, "log_blocks", sb->ring_blocks);
     json_object_set_new(o, "nonce", store_cmd_hex64(sb->nonce));
+    json_object_set_new(o, "log_device",
+                        sb->logdev[0] != '\0' ? problem_text(sb->logdev) : json_null());
     return o;
 }
 

@@ -56,6 +56,8 @@ static void dump_super(const struct dump *d, uint32_t i)
            "  object size %u  log %" PRIu64 " blocks from %" PRIu64 "  nonce %016" PRIx64 "\n",
            sb->boot, sb->osd, cluster, uuid, sb->blocks, sb->object_size, sb->ring_blocks,
            sb->ring_first, sb->nonce);
+    if (sb->logdev[0] != '\0')
+        printf("  log device %s\n", sb->logdev);
 }
 
 /* ---- The log ---- */

@@ -546,6 +546,11 @@ static int disk_wait(struct disk_job *j, struct node_osd *o)
     if (o->outcome >= NODE_OSD_FAILED) {
         problem_set(p, PROBLEM_FAILED, "osd_failed", "osd.%u cannot serve", j->osd);
         problem_why(p, "%s", o->why);
+        if (j->adopt)
+            problem_action(p,
+                           "if it is beyond repair: skerry osd remove osd.%u --lost, and then add "
+                           "it with --yes",
+                           j->osd);
         return -1;
     }
     return 0;

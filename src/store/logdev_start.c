@@ -110,9 +110,11 @@ static int load_checkpoint(struct logdev *j, const char **why)
         boots = newer >= 0 ? newer : boots;
     }
     j->boot = (uint32_t)boots;
-    if (boots < 0 && j->is_self)
+    if (boots < 0 && j->is_self) {
         *why = "has a log device that is damaged: it has no checkpoint";
-    else if (boots < 0)
+        return -EBADMSG;
+    }
+    if (boots < 0)
         *why = "has a log device, but what is there now is another one";
     else if (boots > j->super->boot)
         *why = "is an older copy: its log device has served with a newer one since";

@@ -133,3 +133,6 @@ for to in "" self none self "$dir/other" self; do
 done
 stop
 refused 1 "has no room for a log device" "$skerry" store set-log "$dir/d1" self
+for block in 1 32768; do dd if=/dev/zero of="$dir/d3" bs=4k seek=$block count=1 conv=notrunc status=none; done
+refused 1 "log device that is damaged" "$skerry" store check "$dir/d3"
+[[ $("$skerry" store dump "$dir/d3" --superblock) == *"log device self"* ]] || fail "store dump does not name the log device"
