@@ -2,12 +2,12 @@
 # Five nodes, each in a network namespace of its own, while things go wrong: as named scenarios, each
 # after what really happened to some storage system, or as weather, at random from a seed.
 #
-#   tests/chaos/run.sh BUILD_DIR [--minutes N] [--seed N] [--kinds "KIND..."] [--ec K+M] [--ssd DIR]     weather
+#   tests/chaos/run.sh BUILD_DIR [--minutes N] [--seed N] [--kinds "KIND..."] [--ec K+M] [--ssd DIR | --log self]     weather
 #   tests/chaos/run.sh BUILD_DIR --scenario NAME [--outage SECONDS]
 #   tests/chaos/run.sh --list
 #
 # With --logs DIR what everybody said is kept there. With --ec the images of weather are erasure-coded.
-# With --ssd each disk has a log device, in a folder that is made in DIR.
+# With --ssd each disk has a log device, in a folder that is made in DIR. With --log self each is its own.
 #
 # Two loads go on meanwhile: one by our client library, one through NBD by qemu-storage-daemon, which
 # reconnects to the same node. What either saw of each block must be linearizable: the checker is
@@ -38,6 +38,7 @@ while [ $# -gt 0 ]; do
     --kinds) kinds=$2 ;;
     --ec) ec=$2 ;;
     --ssd) ssd=$(mktemp -d "$2/skerry-XXXXXX") && at_end+=(remove_ssd) ;;
+    --log) ssd=$2 disk_size=1G ;;
     --scenario) scenario=$2 ;;
     --outage) outage=$2 ;;
     --logs) logs=$2 ;;
