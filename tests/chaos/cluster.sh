@@ -114,7 +114,7 @@ cluster_start() { # [INIT OPTION...]
 }
 remove_ssd() { rm -rf "$ssd"; }
 disk() { # K [SIZE [NAME]]
-    until_true 30 cli "$1" disk add "$dir/${3:-d$1}" --size "${2:-${disk_size:-512M}}" ${ssd:+--log "$ssd"} || fail "no disk for node $1"
+    until_true 30 cli "$1" disk add "$dir/${3:-d$1}" --size "${2:-512M}" ${ssd:+--log "$ssd"} || fail "no disk for node $1"
 }
 runs() { kill -0 "${node[$1]}" 2>/dev/null; }
 back() { # K

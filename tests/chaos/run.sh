@@ -7,7 +7,7 @@
 #   tests/chaos/run.sh --list
 #
 # With --logs DIR what everybody said is kept there. With --ec the images of weather are erasure-coded.
-# With --ssd each disk has a log device, in a folder that is made in DIR. With --log self each is its own.
+# With --ssd each disk has a log device, in a folder that is made in DIR. With --log self each disk of weather is its own.
 #
 # Two loads go on meanwhile: one by our client library, one through NBD by qemu-storage-daemon, which
 # reconnects to the same node. What either saw of each block must be linearizable: the checker is
@@ -28,7 +28,7 @@ fi
 . "$here/scenarios.sh"
 . "$here/weather.sh"
 shift
-minutes=1 seed=$$ scenario=weather outage=600 ec="" ssd=""
+minutes=1 seed=$$ scenario=weather outage=600 ec="" ssd="" weather_disk=256M
 kinds="kill kill kill pause pause cut cut partial one_way split corrupt full servers"
 while [ $# -gt 0 ]; do
     [ $# -ge 2 ] || fail "no value: $1"
@@ -38,7 +38,7 @@ while [ $# -gt 0 ]; do
     --kinds) kinds=$2 ;;
     --ec) ec=$2 ;;
     --ssd) ssd=$(mktemp -d "$2/skerry-XXXXXX") && at_end+=(remove_ssd) ;;
-    --log) ssd=$2 disk_size=1G ;;
+    --log) ssd=$2 weather_disk=1G ;;
     --scenario) scenario=$2 ;;
     --outage) outage=$2 ;;
     --logs) logs=$2 ;;

@@ -8,15 +8,15 @@ pick() { echo $((1 + RANDOM % nodes)); }
 
 # Twenty blocks of what was ever written to the data area of its disk.
 damage() { # K: its node was just killed, and may still have the disk for a moment
-    local log
+    local first
     until_true 20 "$skerry" store dump "$dir/d$1" --superblock || fail "disk $1 stays in use"
-    log=$("$skerry" -o json store dump "$dir/d$1" --superblock 2>/dev/null | jq -s '.[0].log_blocks')
-    python3 - "$dir/d$1" "$log" $RANDOM <<'PYTHON' || fail "nothing to damage on disk $1"
+    first=$("$skerry" -o json store dump "$dir/d$1" --superblock 2>/dev/null | jq -s '.[0] | .log_first_block + .log_blocks')
+    python3 - "$dir/d$1" "$first" $RANDOM <<'PYTHON' || fail "nothing to damage on disk $1"
 import os, random, sys
-path, log, seed = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
+path, first, seed = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
 f = os.open(path, os.O_RDWR)
 size = os.fstat(f).st_size // 4096
-blocks, at = [], (1 + log) * 4096
+blocks, at = [], first * 4096
 while True:
     try:
         at = os.lseek(f, at, os.SEEK_DATA)
@@ -35,9 +35,9 @@ PYTHON
 # No room anywhere: what is there can still be overwritten. With the filling gone there is room again.
 fill_up() {
     local mb
-    until_true 30 cli 1 image create filling 2G --pool "$pool" || return 0
+    until_true 30 cli 1 image create filling 4G --pool "$pool" || return 0
     touch "$dir/full"
-    for mb in $(seq 0 16 2032); do io 1 filling 60 "write -P 0x5a ${mb}M 16M" || break; done
+    for mb in $(seq 0 16 4080); do io 1 filling 60 "write -P 0x5a ${mb}M 16M" || break; done
     say "  no room after $mb MiB: $(grep -o 'No space left.*' "$dir/io.out" || echo "of another reason")"
     sleep $((1 + RANDOM % 4))
     until_true 30 cli 1 image delete filling --yes --now || fail "a full cluster does not delete an image"
@@ -111,7 +111,7 @@ scenario_weather() {
     read -r -a choices <<<"$kinds"
     cluster_net 5
     cluster_start
-    for k in $(seq "$nodes"); do disk "$k" 256M; done
+    for k in $(seq "$nodes"); do disk "$k" "$weather_disk"; done
     until_true 60 is_whole 1 || fail "not whole at first"
     if [ -n "$ec" ]; then
         pool=coded
