@@ -19,9 +19,13 @@ static void socket_on_sent(struct loop_op *op)
 }
 
 void gw_socket_init(struct gw_socket *s, struct loop *loop, struct loop_conn *conn,
-                    struct task *task)
+                    struct task *task, uint8_t *rx, uint32_t rx_size)
 {
-    memset(s, 0, offsetof(struct gw_socket, rx));
+    check(rx_size > GW_RX_DIRECT);
+
+    memset(s, 0, sizeof(*s));
+    s->rx = rx;
+    s->rx_size = rx_size;
     s->loop = loop;
     s->task = task;
     s->conn = conn;
@@ -72,12 +76,14 @@ static void socket_receive(struct gw_socket *s, void *buf, size_t len, bool is_d
 void gw_socket_receive(struct gw_socket *s)
 {
     const uint32_t len = gw_socket_len(s);
+    /* After a large request there is mostly another one, of which little is to be copied. */
+    const uint32_t end = s->is_direct ? GW_RX_DIRECT : s->rx_size;
 
     if (len > 0) /* seldom */
         memmove(s->rx, s->rx + s->rx_start, len);
     s->rx_start = 0;
     s->rx_end = len;
-    socket_receive(s, s->rx + len, sizeof(s->rx) - len, false);
+    socket_receive(s, s->rx + len, end - len, false);
 }
 
 void gw_socket_receive_to(struct gw_socket *s, void *buf, size_t len)

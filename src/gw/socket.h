@@ -19,7 +19,7 @@
 #include "io/loop.h"
 #include "net/stage.h"
 
-enum { GW_RX_SIZE = 16 << 10 };
+enum { GW_RX_DIRECT = 8 << 10 }; /* a longer rest is received straight into its buffer */
 
 struct gw_socket {
     struct loop *loop;
@@ -31,11 +31,13 @@ struct gw_socket {
     bool receive_is_done, send_is_done;
     bool is_direct;            /* the last receive did not go into rx */
     uint32_t rx_start, rx_end; /* what of rx is not used yet */
-    uint8_t rx[GW_RX_SIZE];
+    uint32_t rx_size;
+    uint8_t *rx;
 };
 
+/* `rx` is the owner's memory, and longer than GW_RX_DIRECT. */
 void gw_socket_init(struct gw_socket *s, struct loop *loop, struct loop_conn *conn,
-                    struct task *task);
+                    struct task *task, uint8_t *rx, uint32_t rx_size);
 /* What follows is encrypted, in both directions. Nothing is under way, or received and not used. -errno */
 int gw_socket_encrypt(struct gw_socket *s, struct net_tls *tls);
 /* To another loop, with what was received and is not used yet. Nothing is under way, not even of TLS itself. */

@@ -79,7 +79,7 @@ static int gateway_client_on_loop(void *arg)
 /* ---- Servers ---- */
 
 /* Connections may take this part of the machine's memory. */
-enum { NBD_MEMORY_SHARE = 32 };
+enum { NBD_MEMORY_SHARE = 20 };
 
 static uint32_t gateway_nbd_connections(void)
 {

@@ -317,7 +317,7 @@ static bool conn_take_data(struct nbd_conn *c)
         p->filled += gw_socket_take(&c->socket, p->buf + p->filled, p->len - p->filled);
         if (p->filled == p->len)
             continue;
-        if (p->len - p->filled > GW_RX_SIZE / 2)
+        if (p->len - p->filled > GW_RX_DIRECT)
             gw_socket_receive_to(&c->socket, p->buf + p->filled, p->len - p->filled);
         else
             gw_socket_receive(&c->socket);
@@ -522,7 +522,7 @@ struct nbd_conn *nbd_conn_start(struct nbd_server *s, struct loop_conn *socket)
     list_init(&c->take.link);
     loop_conn_peer(socket, &c->address);
     c->is_local = c->address.port == 0 || loop_addr_is_loopback(&c->address);
-    gw_socket_init(&c->socket, s->loop, socket, &c->task);
+    gw_socket_init(&c->socket, s->loop, socket, &c->task, c->rx, sizeof(c->rx));
     gw_share_init(&c->share, &s->buffers, &c->task);
     loop_timer_init(&c->deadline, conn_on_deadline);
     loop_timer_init(&c->lookup, conn_on_lookup);

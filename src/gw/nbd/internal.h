@@ -20,7 +20,8 @@ enum {
     NBD_DEPTH_MAX = 128, /* requests in flight for one connection; Linux has as many */
     NBD_SMALL_SIZE = 4096,
     NBD_LARGE_SIZE = 128 << 10,
-    NBD_WINDOW = 8, /* pieces of one request in flight */
+    NBD_WINDOW = 8,         /* pieces of one request in flight */
+    NBD_RX_SIZE = 64 << 10, /* small writes that are received together go to the OSDs together */
     NBD_IOV_MAX = 128,
     NBD_IOV_PIECE = 2, /* of one piece, or what comes before the first: a header, and what it has */
     NBD_SEND_MAX = 1 << 20, /* bytes of one send, about */
@@ -182,6 +183,7 @@ struct nbd_conn {
     int iov_count;
     struct iovec iov[NBD_IOV_MAX];
     struct gw_socket socket;
+    uint8_t rx[NBD_RX_SIZE];
 };
 
 struct nbd_server {

@@ -201,7 +201,7 @@ static bool conn_fill(struct nfs_conn *c, uint8_t *to, uint32_t *filled, uint32_
             continue;
         }
         uint32_t wanted = need - *filled < c->fragment_left ? need - *filled : c->fragment_left;
-        if (c->input == NFS_INPUT_BODY && wanted > GW_RX_SIZE / 2)
+        if (c->input == NFS_INPUT_BODY && wanted > GW_RX_DIRECT)
             conn_receive_body(c, wanted);
         else
             conn_receive(c);
@@ -214,7 +214,7 @@ static bool conn_brings_enough(const struct nfs_conn *c)
 {
     uint32_t here = gw_socket_len(&c->socket);
 
-    return here >= c->fragment_left || here >= GW_RX_SIZE / 2;
+    return here >= c->fragment_left || here >= GW_RX_DIRECT;
 }
 
 static bool conn_take_head(struct nfs_conn *c)
@@ -406,7 +406,7 @@ void nfs_conn_start(struct nfs_server *s, struct loop_conn *socket)
     list_init(&c->calls);
     list_init(&c->finished);
     list_init(&c->replies);
-    gw_socket_init(&c->socket, s->loop, socket, &c->task);
+    gw_socket_init(&c->socket, s->loop, socket, &c->task, c->rx, sizeof(c->rx));
     gw_share_init(&c->share, &s->buffers, &c->task);
     loop_timer_init(&c->watch, conn_on_watch);
     conn_start_watch(c);

@@ -30,6 +30,7 @@ enum {
     NFS_IDLE_MS = 360 * 1000, /* clients connect again when they need to */
     NFS_ROOM_MS = 5 * 1000,   /* so long a connection is idle before another takes its place */
     NFS_ROOM_RETRY_MS = 100,
+    NFS_RX_SIZE = 16 << 10,
     NFS_LOOK_MS = 20, /* an export that was made a moment ago may be in the next map */
     NFS_LOOK_MS_MAX = 500,
     NFS_REFUSALS_MAX = 10,       /* mounts whose refusal is logged … */
@@ -155,6 +156,7 @@ struct nfs_conn {
     struct iovec iov[NFS_IOV_MAX];
     uint8_t head[NFS_HEAD_SIZE];
     struct gw_socket socket;
+    uint8_t rx[NFS_RX_SIZE];
 };
 
 /* Refused mounts, for the log. */
