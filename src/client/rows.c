@@ -132,7 +132,11 @@ bool client_rows_ask(struct client_part *p)
     p->legs_left = 0;
     p->has_failed_leg = false;
     for (uint32_t position = 0; position < p->code.n; position++) {
-        if (osds[position] != NULL)
+        if (plan.rows[position] > 0)
+            leg_send(p, &plan, position, osds[position]);
+    }
+    for (uint32_t position = 0; position < p->code.n; position++) { /* it waits for no disk */
+        if (plan.rows[position] == 0 && osds[position] != NULL)
             leg_send(p, &plan, position, osds[position]);
     }
     return true;
