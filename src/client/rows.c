@@ -135,7 +135,8 @@ bool client_rows_ask(struct client_part *p)
         if (plan.rows[position] > 0)
             leg_send(p, &plan, position, osds[position]);
     }
-    for (uint32_t position = 0; position < p->code.n; position++) { /* it waits for no disk */
+    /* A primary without rows waits for no disk, so it is asked last. */
+    for (uint32_t position = 0; position < p->code.n; position++) {
         if (plan.rows[position] == 0 && osds[position] != NULL)
             leg_send(p, &plan, position, osds[position]);
     }

@@ -109,7 +109,8 @@ static void rows_count_only_when_the_primary_has_named_them(void **state)
     (void)state;
     start_read(CHUNK, WIRE_BLOCK);
     assert_int_equal(world.calls_count, 2);
-    answer_rows(1, NAME);
+    assert_int_equal(net_endpoint_id(world.calls[1]->to), 1); /* it has no rows, so it is last */
+    answer_rows(0, NAME);
     assert_int_equal(world.done_count, 0);
     answer_rows(0, NAME + 1);
     expect_read_through_primary();
@@ -121,11 +122,11 @@ static void a_hole_is_zeros_if_the_primary_says_so_too(void **state)
 
     (void)state;
     start_read(CHUNK, WIRE_BLOCK);
-    answer_rows(1, WIRE_ROWS_HOLE);
+    answer_rows(0, WIRE_ROWS_HOLE);
     answer_rows(0, NAME);
     expect_read_through_primary();
     start_read(CHUNK, WIRE_BLOCK);
-    answer_rows(1, WIRE_ROWS_HOLE);
+    answer_rows(0, WIRE_ROWS_HOLE);
     answer_rows(0, WIRE_ROWS_HOLE);
     assert_int_equal(world.done_count, 1);
     assert_memory_equal(got, zeros, WIRE_BLOCK);
@@ -154,7 +155,7 @@ static void after_a_silent_shard_none_is_asked_for_a_while(void **state)
 {
     (void)state;
     start_read(CHUNK, WIRE_BLOCK);
-    world_answer(&world, 1, -ETIMEDOUT, false);
+    world_answer(&world, 0, -ETIMEDOUT, false);
     expect_read_through_primary();
     start_read(CHUNK, WIRE_BLOCK);
     expect_read_through_primary();
