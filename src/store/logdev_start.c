@@ -103,16 +103,23 @@ static int load_checkpoint(struct logdev *j, const char **why)
     const uint64_t room =
         j->is_self ? j->super->ring_first - 1 : loop_file_size(j->file) / STORE_BLOCK;
     int64_t boots = -1;
+    bool was_unreadable = false;
 
     for (uint64_t i = 0; i < LOGDEV_CHECKPOINTS; i++) {
-        read_blocks(j, j->checkpoint, 1, logdev_checkpoint_offset(j, i));
-        const int64_t newer = logdev_take_checkpoint(j, j->checkpoint);
+        const int64_t got =
+            loop_read_now(j->file, j->checkpoint, STORE_BLOCK, logdev_checkpoint_offset(j, i));
+        const int64_t newer = got == STORE_BLOCK ? logdev_take_checkpoint(j, j->checkpoint) : -1;
+        was_unreadable = was_unreadable || got < 0;
         boots = newer >= 0 ? newer : boots;
     }
     j->boot = (uint32_t)boots;
     if (boots < 0 && j->is_self) {
         *why = "has a log device that is damaged: it has no checkpoint";
         return -EBADMSG;
+    }
+    if (boots < 0 && was_unreadable) {
+        *why = "has a log device that cannot be read";
+        return -ENODEV;
     }
     if (boots < 0)
         *why = "has a log device, but what is there now is another one";

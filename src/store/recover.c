@@ -106,11 +106,22 @@ enum {
     LOCK_TRY_MS = 20,    /* … it is looked at so often */
 };
 
-/* Frees r: the last statement on its path. */
+/* What was read a moment ago cannot be any more. */
+static bool recover_disk_is_gone(struct recovery *r)
+{
+    const uint64_t block =
+        superblock_place(loop_file_size(r->s->file) / STORE_BLOCK, r->copy_found);
+
+    return loop_read_now(r->s->file, r->buf, STORE_BLOCK, block * STORE_BLOCK) != STORE_BLOCK;
+}
+
+/* A disk that is gone looks damaged, but may come back whole. Frees r: the last statement on its path. */
 static void recover_fail(struct recovery *r, int result, const char *error)
 {
     if (r->renew != NULL)
         store_renewed(r->s, r->renew, result);
+    else if (result == -EBADMSG && recover_disk_is_gone(r))
+        store_opened(r->s, -EIO, "cannot be read");
     else
         store_opened(r->s, result, error);
 }

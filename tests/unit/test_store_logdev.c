@@ -267,6 +267,25 @@ static void a_disk_that_is_its_own_logdev_outlives_the_loss_of_its_first_blocks(
     world_deinit(&w);
 }
 
+/* A node never tries a damaged disk again. */
+static void a_logdev_that_goes_during_a_start_is_not_taken_for_damaged(void **state)
+{
+    (void)state;
+    for (int is_self = 0; is_self < 2; is_self++) {
+        int result = -1;
+        for (uint64_t reads = 0; result != 0; reads++) {
+            struct world w;
+            begin_with(&w, is_self ? STORE_LOGDEV_SELF : WORLD_LOGDEV);
+            world_crash(&w, true);
+            sim_disk_fail(w.host, is_self ? WORLD_PATH : WORLD_LOGDEV, SIM_DISK_READ, reads, -EIO,
+                          false);
+            result = world_open(&w);
+            assert_true(result != -EBADMSG && result != -ENXIO);
+            world_deinit(&w);
+        }
+    }
+}
+
 /* A node tries again and again to open a disk that is gone, and gives up one that has failed. */
 static void a_disk_that_is_its_own_logdev_fails_as_a_disk(void **state)
 {
@@ -298,6 +317,7 @@ int main(void)
         cmocka_unit_test(a_logdev_leaves_its_disk_whole_wherever_that_is_cut_off),
         cmocka_unit_test(a_disk_that_is_its_own_logdev_gives_no_slot_of_that_away),
         cmocka_unit_test(a_disk_that_is_its_own_logdev_outlives_the_loss_of_its_first_blocks),
+        cmocka_unit_test(a_logdev_that_goes_during_a_start_is_not_taken_for_damaged),
         cmocka_unit_test(a_disk_that_is_its_own_logdev_fails_as_a_disk),
     };
 
