@@ -212,7 +212,7 @@ int inspect_open(const struct inspect_config *config, struct inspect **out,
         result = inspect_supers(in, error);
     if (result == 0 && in->report.super.logdev_nonce != 0 && !config->only_supers)
         result = inspect_logdev(in, error);
-    if (result == 0 && in->report.super.blocks <= in->report.device_blocks)
+    if (result == 0 && in->report.super.blocks <= in->report.device_blocks && !config->only_supers)
         result = inspect_memory(in, error);
     if (result < 0) {
         inspect_close(in);
