@@ -6,7 +6,7 @@
  * An object that our own device does not give back (a bad checksum, an error). The primary fetches
  * it from another member of S and writes it anew, to other slots. Clients that want to read it are
  * told to come again; or that it is lost, if all other members were asked and none gave it back. An
- * error of a device may pass, so they are asked more than once.
+ * error of a device may pass, so they are asked more than once; and one that has just left is waited for.
  *
  * The copy is taken only if it is of our own version: while it is under way nothing writes to the
  * object (OSD_USE_COPY), and what is not in flight is the same on every member.

@@ -8,7 +8,8 @@
  *
  * A disk can be its own log device, with the blocks between its first superblock and the store's ring. A write
  * then takes one transfer in place of two, to a place where the arm already is. Its checkpoints are the
- * first and the last of these blocks, so that a partition table written by mistake takes only one.
+ * first and the last of these blocks, so that a partition table written by mistake takes only one. A copy
+ * of such a disk has its log device with it, so J4 and J5 do not find it out.
  *
  * On the fast device, in blocks: two checkpoints, written in turn, and then the ring. Block number n
  * lies at place n mod size. The ring holds entries: a header and its blocks, never across the end.
