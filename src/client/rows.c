@@ -132,12 +132,12 @@ bool client_rows_ask(struct client_part *p)
     p->legs_left = 0;
     p->has_failed_leg = false;
     for (uint32_t position = 0; position < p->code.n; position++) {
-        if (plan.rows[position] > 0)
+        if (osds[position] != NULL && plan.rows[position] > 0)
             leg_send(p, &plan, position, osds[position]);
     }
     /* A primary without rows waits for no disk, so it is asked last. */
     for (uint32_t position = 0; position < p->code.n; position++) {
-        if (plan.rows[position] == 0 && osds[position] != NULL)
+        if (osds[position] != NULL && plan.rows[position] == 0)
             leg_send(p, &plan, position, osds[position]);
     }
     return true;
