@@ -18,8 +18,9 @@ start() {
 }
 stop() { kill -KILL "$node"; wait "$node" 2>/dev/null || true; }
 is_served() { cli -o json status | jq -e '.pgs.total > 0 and .pgs.whole == .pgs.total and .writable'; }
+served=(is_served)
 same() {
-    until_true 60 is_served || fail "not served: $1"
+    until_true 60 "${served[@]}" || fail "not served: $1"
     qemu-img compare -q -f raw -F raw "$dir/data" "$image" || fail "not what was written: $1"
 }
 # The disks have no time to get it.
@@ -122,7 +123,7 @@ cli pool create own --replicas 1 --pgs 8 --class own >/dev/null
 cli image create w 160M --pool own >/dev/null
 image=nbd://127.0.0.1:$port/w
 qemu-img convert -n -f raw -O raw "$dir/data" "$image"
-is_served() { qemu-io -f raw -c "read 0 4k" "$image" >/dev/null; } # other pools have lost a disk
+served=(qemu-io -f raw -c "read 0 4k" "$image") # other pools have lost a disk
 pattern=4
 for to in "" self none self "$dir/other" self; do
     write_and_kill $((pattern++))
