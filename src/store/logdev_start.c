@@ -81,8 +81,8 @@ int logdev_format(struct loop *loop, const struct superblock *super, const char 
 
 /* ---- Reading ---- */
 
-/* A block that was being written may be unreadable: it counts as none. */
-static int read_blocks(struct logdev *j, uint8_t *buf, uint32_t count, uint64_t offset)
+/* A block that was being written may be unreadable: it counts as none. Returns how many are. */
+static uint32_t read_blocks(struct logdev *j, uint8_t *buf, uint32_t count, uint64_t offset)
 {
     const size_t len = (size_t)count * STORE_BLOCK;
 
@@ -95,7 +95,7 @@ static int read_blocks(struct logdev *j, uint8_t *buf, uint32_t count, uint64_t 
         memset(buf + at, 0, STORE_BLOCK);
         bad++;
     }
-    return count > 1 && bad == count ? -ENODEV : 0;
+    return bad;
 }
 
 static int load_checkpoint(struct logdev *j, const char **why)
@@ -103,13 +103,13 @@ static int load_checkpoint(struct logdev *j, const char **why)
     const uint64_t room =
         j->is_self ? j->super->ring_first - 1 : loop_file_size(j->file) / STORE_BLOCK;
     int64_t boots = -1;
-    bool was_unreadable = false;
+    uint32_t unreadable = 0;
 
     for (uint64_t i = 0; i < LOGDEV_CHECKPOINTS; i++) {
-        const int64_t got =
-            loop_read_now(j->file, j->checkpoint, STORE_BLOCK, logdev_checkpoint_offset(j, i));
-        const int64_t newer = got == STORE_BLOCK ? logdev_take_checkpoint(j, j->checkpoint) : -1;
-        was_unreadable = was_unreadable || got < 0;
+        const uint64_t offset = logdev_checkpoint_offset(j, i);
+        const uint32_t bad = read_blocks(j, j->checkpoint, 1, offset);
+        unreadable += offset < loop_file_size(j->file) ? bad : 0; /* a short file is another one */
+        const int64_t newer = logdev_take_checkpoint(j, j->checkpoint);
         boots = newer >= 0 ? newer : boots;
     }
     j->boot = (uint32_t)boots;
@@ -117,7 +117,7 @@ static int load_checkpoint(struct logdev *j, const char **why)
         *why = "has a log device that is damaged: it has no checkpoint";
         return -EBADMSG;
     }
-    if (boots < 0 && was_unreadable) {
+    if (boots < 0 && unreadable > 0) {
         *why = "has a log device that cannot be read";
         return -ENODEV;
     }
@@ -147,9 +147,8 @@ static int load_entries(struct logdev *j, const char **why)
     check(j->size > 0);
     for (uint32_t at = 0; at < j->size; at += READ_BLOCKS) {
         const uint32_t blocks = j->size - at < READ_BLOCKS ? j->size - at : READ_BLOCKS;
-        const int result = read_blocks(j, logdev_at(j, at), blocks, logdev_offset(j, at));
-        if (result < 0)
-            return result;
+        if (read_blocks(j, logdev_at(j, at), blocks, logdev_offset(j, at)) == blocks && blocks > 1)
+            return -ENODEV;
     }
     while ((count = logdev_open_entry(j, j->head, &crc)) >= 0) {
         const uint8_t *places = logdev_at(j, j->head) + LOGDEV_PLACES_AT;
