@@ -45,6 +45,17 @@ static struct request *sub_write_of_shard(uint32_t kind, uint64_t version, uint6
     return ask(r, WIRE_SUB_WRITE_SIZE);
 }
 
+static void expect_commit_when_W_goes(uint64_t from, uint64_t to)
+{
+    ask_for_lease(1000, from);
+    world_run(100);
+    assert_int_equal(world->writes_count, 1);
+    ask_for_lease(1000, to);
+    world_run(100);
+    assert_int_equal(world->writes_count, 2);
+    assert_int_equal(world->writes[1]->kind, STORE_COMMIT);
+}
+
 static void a_version_is_committed_when_W_has_passed_it(void **state)
 {
     (void)state;
@@ -53,13 +64,7 @@ static void a_version_is_committed_when_W_has_passed_it(void **state)
     assert_int_equal(world->writes[0]->kind, STORE_PREPARE);
     answer_store(0, 0);
     assert_true(r->answered && r->status == 0);
-    ask_for_lease(1000, osd_version(6, 1));
-    world_run(100);
-    assert_int_equal(world->writes_count, 1);
-    ask_for_lease(1000, osd_version(6, 2));
-    world_run(100);
-    assert_int_equal(world->writes_count, 2);
-    assert_int_equal(world->writes[1]->kind, STORE_COMMIT);
+    expect_commit_when_W_goes(osd_version(6, 1), osd_version(6, 2));
 }
 
 static void what_an_activation_brings_is_committed_when_that_is_in_force(void **state)
@@ -68,13 +73,7 @@ static void what_an_activation_brings_is_committed_when_that_is_in_force(void **
     follow_osd_2();
     sub_write_of_shard(WIRE_SUB_DATA, osd_version(5, 1), osd_version(6, 1));
     answer_store(0, 0);
-    ask_for_lease(1000, osd_version(5, 1));
-    world_run(100);
-    assert_int_equal(world->writes_count, 1);
-    ask_for_lease(1000, osd_version(6, 0));
-    world_run(100);
-    assert_int_equal(world->writes_count, 2);
-    assert_int_equal(world->writes[1]->kind, STORE_COMMIT);
+    expect_commit_when_W_goes(osd_version(5, 1), osd_version(6, 0));
 }
 
 /* The later round has seen the version, and counts on it. */
