@@ -610,7 +610,7 @@ static int connect_cluster(struct bench *b)
         .self = net_endpoint_make(NET_CLIENT, loop_random_u64(b->loop) >> 8),
     };
 
-    return client_net_open_remote(&b->way, &net, b->contacts, b->contacts_count);
+    return client_net_open_remote(&b->way, &net, b->contacts, b->contacts_count, 0);
 }
 
 /* ---- The node directory, as far as it concerns a client ---- */

@@ -122,11 +122,12 @@ static void negotiate(struct load *l)
 
 /* ---- The load ---- */
 
-static void request_put(struct load *l, uint8_t p[NBD_REQUEST_SIZE], uint64_t cookie)
+static void request_put(const struct load *l, uint8_t p[NBD_REQUEST_SIZE], uint64_t cookie,
+                        bool is_write, uint64_t at)
 {
     uint32_t magic = htobe32(0x25609513), len = htobe32((uint32_t)l->plan.size);
-    uint16_t type = htobe16(l->plan.is_write ? NBD_WRITE : NBD_READ);
-    uint64_t offset = htobe64(load_next(&l->plan));
+    uint16_t type = htobe16(is_write ? NBD_WRITE : NBD_READ);
+    uint64_t offset = htobe64(at);
 
     memcpy(p, &magic, 4);
     memset(p + 4, 0, 2);
@@ -143,7 +144,7 @@ static void send_requests(struct load *l)
 
     while (l->idle_count > 0) {
         uint32_t cookie = l->idle[--l->idle_count];
-        request_put(l, l->requests[cookie], cookie);
+        request_put(l, l->requests[cookie], cookie, l->plan.is_write, load_next(&l->plan));
         l->started_ns[cookie] = now;
         l->iov[count++] = (struct iovec){l->requests[cookie], NBD_REQUEST_SIZE};
         if (l->plan.is_write)
@@ -204,6 +205,16 @@ static void receive_replies(struct load *l)
     l->rx_len -= used;
 }
 
+static void write_first(struct load *l)
+{
+    struct iovec iov[] = {{l->requests[0], NBD_REQUEST_SIZE}, {l->data, l->plan.size}};
+
+    request_put(l, l->requests[0], 0, true, 0);
+    send_all(l->fd, iov, COUNT_OF(iov));
+    receive_all(l->fd, l->rx, NBD_REPLY_SIZE);
+    reply_parse(l, l->rx);
+}
+
 static void run(struct load *l)
 {
     while (load_now(CLOCK_MONOTONIC) < l->plan.end_ns) {
@@ -247,6 +258,7 @@ int main(int argc, char **argv)
     l.data = mem_zalloc(l.plan.size);
     l.rx = mem_zalloc(RECEIVE_SIZE);
     memset(l.data, 0x5a, l.plan.size);
+    write_first(&l);
     if (!load_begin(&l.plan, l.export_size)) {
         errno = EINVAL;
         fail("the export is smaller than a request");

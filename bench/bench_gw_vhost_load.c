@@ -40,6 +40,19 @@ static void take_answers(struct load *l, struct machine_queue *q)
     machine_kick(q);
 }
 
+static void write_first(struct load *l)
+{
+    struct machine_queue *q = &l->machine.queues[0];
+
+    machine_submit(&l->machine, 0, 0, VIRTIO_BLK_T_OUT, 0, (uint32_t)l->plan.size, 1);
+    machine_kick(q);
+    for (uint32_t waits = 0; machine_take(q) < 0; waits++) {
+        errno = ETIMEDOUT;
+        if (!machine_wait(q, 1000) && waits == 60)
+            machine_fail(&l->machine, "no answer to the first write");
+    }
+}
+
 static void run(struct load *l)
 {
     struct machine_queue *q = &l->machine.queues[0];
@@ -81,6 +94,7 @@ int main(int argc, char **argv)
     machine_config(&l.machine, &config);
     const uint64_t data = l.plan.depth * l.plan.size;
     memset(l.machine.memory + l.machine.memory_size - data, 0x5a, data);
+    write_first(&l);
     check(load_begin(&l.plan, config.capacity * 512));
     run(&l);
     return 0;

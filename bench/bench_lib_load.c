@@ -63,19 +63,42 @@ static void done(void *arg, int result)
         start(o, now);
 }
 
-static void run(struct load *l, uint8_t *memory)
+static void wait_for_all(struct load *l)
 {
     struct pollfd ready = {.fd = skerry_fd(l->cluster), .events = POLLIN};
 
+    while (l->busy > 0) {
+        if (poll(&ready, 1, IDLE_MS) > 0)
+            skerry_run(l->cluster);
+    }
+}
+
+static void first_done(void *arg, int result)
+{
+    if (result < 0)
+        fail("the first write", result);
+    ((struct load *)arg)->busy--;
+}
+
+static void write_first(struct load *l, uint8_t *memory)
+{
+    const struct iovec data = {memory, l->plan.size};
+    const int result = skerry_writev(l->image, &data, 1, 0, first_done, l);
+
+    if (result < 0)
+        fail("the first write cannot begin", result);
+    l->busy++;
+    wait_for_all(l);
+}
+
+static void run(struct load *l, uint8_t *memory)
+{
     for (uint64_t i = 0; i < l->plan.depth; i++) {
         l->operations[i].load = l;
         l->operations[i].data = (struct iovec){memory + i * l->plan.size, l->plan.size};
         start(&l->operations[i], l->plan.begin_ns);
     }
-    while (l->busy > 0) {
-        if (poll(&ready, 1, IDLE_MS) > 0)
-            skerry_run(l->cluster);
-    }
+    wait_for_all(l);
 }
 
 int main(int argc, char **argv)
@@ -106,6 +129,7 @@ int main(int argc, char **argv)
         fail(image, result);
     uint8_t *memory = mem_alloc_aligned(l.plan.depth * l.plan.size, 4096);
     memset(memory, 0x5a, l.plan.depth * l.plan.size);
+    write_first(&l, memory);
     if (!load_begin(&l.plan, skerry_image_size(l.image)))
         fail("the image is smaller than an operation", -EINVAL);
     run(&l, memory);

@@ -128,7 +128,7 @@ static void client_begin(struct path *p, struct sim *sim)
     p->loop = sim_loop_create(sim_host_create(sim, CLIENT_HOST));
     net.loop = p->loop;
     sim_host_addr(p->cluster.nodes[0].host, CLUSTER_PORT, &contact);
-    check(client_net_open_remote(&p->way, &net, &contact, 1) == 0);
+    check(client_net_open_remote(&p->way, &net, &contact, 1, 0) == 0);
 }
 
 static void client_end(struct path *p)

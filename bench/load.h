@@ -3,6 +3,8 @@
  * options, and the figures that they print as JSON.
  *
  *   --pattern randread|randwrite|read|write   --size BYTES   --depth N   --time SECONDS
+ *
+ * Each writes one block before it begins, as a guest does that mounts its disk. So it has the image's pen.
  */
 
 #ifndef BENCH_LOAD_H

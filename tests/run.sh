@@ -209,14 +209,14 @@ if wanted sim; then
             --require-marks "$marks"
     fi
     if build build-asan simulator "-DSKERRY_SANITIZE=address;undefined"; then
-        campaign "8 seeds, ASan" 600 build-asan --from 1 --count 8 --set cached=1
+        campaign "8 seeds, ASan" 600 build-asan --from 1 --count 8 --set cached=1 --set near=1
         campaign "a seed with conversions and objects of 4 MiB, ASan" 600 build-asan --from 2 --count 1 --set converts=1 --set object_kib=4096
         campaign "2 seeds with shards and log devices, ASan" 600 build-asan --from 1 --count 2 --set coded=3 --set log_devices=1
     fi
     if [ $plain = 1 ]; then
         campaign "20 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 20 --beyond --seconds 15
         campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=1
-        campaign "10 seeds with write-back" 300 build --from 9 --count 10 --set cached=1
+        campaign "10 seeds with write-back and near reads" 300 build --from 9 --count 10 --set cached=1 --set near=1
         campaign "6 seeds with log devices" 300 build --from 1 --count 6 --set log_devices=1
         campaign "4 seeds with disks that are their own log devices" 300 build --from 7 --count 4 --set log_devices=2
         campaign "4 seeds with 2+1 on disks that rot and lie" 300 build --from 1 --count 4 --set coded=1 --set only=1 \
@@ -247,6 +247,7 @@ if wanted process; then
         start "files of a newer version" 600 tests/process/newer.sh build-asan
         start "the store tool" 600 tests/process/store_tool.sh build-asan
         start "an image is fenced" 600 tests/process/fence.sh build-asan
+        start "reads from the reader's own node" 300 tests/process/near.sh build-asan
         start "volumes and exports" 600 tests/process/volumes.sh build-asan
         start "keys and buckets" 600 tests/process/s3_admin.sh build-asan
         start "S3 through a cluster" 600 tests/process/s3.sh build-asan

@@ -63,7 +63,8 @@ int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, stru
     memcpy(net.identity.cluster, c->id.cluster, sizeof(c->id.cluster));
     memcpy(net.identity.secret, c->id.secret, sizeof(c->id.secret));
     net.identity.tls = c->tls;
-    int error = client_net_open_remote(&c->net, &net, contacts, find_contacts(c, contacts));
+    int error =
+        client_net_open_remote(&c->net, &net, contacts, find_contacts(c, contacts), c->id.node);
     return error == 0 ? 0
                       : problem_set(p, PROBLEM_FAILED, "client_failed",
                                     "cannot create a client: %s", strerror(-error));

@@ -644,6 +644,11 @@ static const struct metric_field client_fields[] = {
      .help = "Reads of erasure-coded objects that the shards answered themselves."},
     {"client_shard_reads_in_vain_total", METRIC_COUNTER, OF(shard_reads_in_vain_total),
      .help = "Such reads that met a write or a failure, and were repeated through the primary."},
+    {"client_near_reads_total", METRIC_COUNTER, OF(near_reads_total),
+     .help = "Reads that a copy on this node answered in place of the primary."},
+    {"client_near_reads_in_vain_total", METRIC_COUNTER, OF(near_reads_in_vain_total),
+     .help = "Such reads that met a write or a change of the cluster, and were repeated at the "
+             "primary."},
     {"client_cached_writes_total", METRIC_COUNTER, OF(cached_writes_total),
      .help = "Writes that were answered from memory, of images with `--cache writeback`."},
     {"client_cache_losses_total", METRIC_COUNTER, OF(cache_losses_total),

@@ -38,6 +38,7 @@ struct client_config {
     struct net *net; /* this loop's; its resolve answers from client_resolve() */
     struct meta_access *meta;
     uint32_t node;      /* the node it runs in; 0: a separate process */
+    uint32_t home;      /* the node on its machine; 0: there is none */
     uint32_t parts_max; /* object requests in flight, and a quarter of that for zeros over many
                            objects; the rest queue; 0: 512 */
 };
@@ -359,6 +360,7 @@ struct client_status {
     uint32_t ops_in_flight, parts_in_flight;
     uint64_t crc_errors_total; /* answers to reads that did not match their checksums */
     uint64_t shard_reads_total, shard_reads_in_vain_total;
+    uint64_t near_reads_total, near_reads_in_vain_total;
     uint64_t cached_writes_total, cache_losses_total;
     uint64_t fenced_total; /* times this client lost its id */
 };

@@ -22,9 +22,10 @@
  * find the write settled.
  *
  * Whoever takes the pen needs the word of one OSD, whatever the map shows: of the one that serves the
- * image's first object. It may have promised that the pen stays where it is (osd/holes.c). The first
+ * image's first object. It may have promised that the pen stays where it is (osd/pen.c). The first
  * writers of an image that has many of them since a moment ago need this word too, and nothing else
  * (`shares`). It only counts from an OSD that knows of the change, and so promises nothing new.
+ * Other fences ask for it if somebody serves that object: then whoever had the pen reads no more (C17).
  */
 
 enum {
@@ -193,6 +194,8 @@ static void fence_on_answer(struct rpc_call *call)
     bool is_new = !f->shares || call->reply_revision >= f->revision;
 
     a->in_flight = false;
+    if (RULE(revision_of_fence))
+        client_near_hear(f->client, call);
     if (f->state == FENCE_ASKING && call->status == 0 && is_new &&
         call->reply_body.len == (a->count + 7) / 8) {
         for (uint32_t i = 0; i < a->count; i++) {
@@ -228,6 +231,15 @@ static void fence_ask_for(struct client_fence *f, struct fence_ask *a, uint32_t 
     rpc_call_start(c->config.net, &a->call);
 }
 
+/* Of its primary, who may have promised that the pen stays. */
+static bool fence_needs_word(struct client_fence *f, const struct map_pg *pg)
+{
+    if ((uint32_t)pg->id != f->pg_first || !RULE(word_of_the_first))
+        return false;
+    return f->takes_pen || f->shares ||
+           (f->attempt == 0 && pg->active && fence_ask_of(f, pg->primary) != NULL);
+}
+
 static void fence_look_at_pgs(struct client_fence *f, const struct map *map, uint64_t pool)
 {
     uint64_t now = loop_now(f->client->loop);
@@ -239,8 +251,8 @@ static void fence_look_at_pgs(struct client_fence *f, const struct map *map, uin
         /* Whoever led it may have writes on their way. */
         if (f->attempt != 0 && !pg->active && RULE(snapshot_waits_for_pgs))
             continue;
-        bool is_asked = (f->takes_pen || f->shares) && i == f->pg_first && RULE(word_of_the_first);
-        if (!f->folds && !is_asked && (!pg->active || pg->activated != f->pgs[i].activated)) {
+        if (!f->folds && !fence_needs_word(f, pg) &&
+            (!pg->active || pg->activated != f->pgs[i].activated)) {
             MARK_IF(!pg->active, fence_of_an_inactive_pg);
             f->pgs[i].inactive = !pg->active;
             MARK_IF(pg->active, fence_of_a_pg_activated_since);

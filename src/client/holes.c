@@ -113,7 +113,7 @@ static void ask_take_answer(struct client_holes *h, const struct holes_ask *a)
         h->holes[i] |= a->answer[i];
     if (looked < h->known)
         h->known = looked;
-    if (stay_ms != 0 && stay_ms <= WIRE_HOLES_STAY_MS)
+    if (stay_ms != 0 && stay_ms <= WIRE_PEN_STAY_MS)
         h->stay_ns = h->asked_ns + stay_ms * NS_PER_MS;
 }
 

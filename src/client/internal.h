@@ -7,7 +7,8 @@
  *
  * and two for image epochs: fence.c ends one, and pen.c says who writes in it. holes.c finds out
  * where zeros have nothing to do, and extents.c what is there and what has changed. cache.c answers
- * writes before they are done. rows.c reads from the shards of a coded object.
+ * writes before they are done. rows.c reads from the shards of a coded object, and near.c from the
+ * copy on our own node.
  */
 
 #ifndef CLIENT_INTERNAL_H
@@ -127,7 +128,10 @@ struct client_part {
     struct client_route route; /* of the last look at the map */
     struct client_leg *legs;   /* that are sent in place of `call` */
     uint32_t legs_left;
-    bool has_failed_leg, has_had_legs;
+    bool has_failed_leg;
+    bool has_had_shortcut; /* legs, or the near copy */
+    uint32_t near;         /* the OSD that `call` goes to in place of the primary; 0: none */
+    uint32_t writes_begun; /* … and client_writing.begun at that moment */
     struct code code;
     struct rpc_call call;
     struct iovec iov;
@@ -158,6 +162,24 @@ struct client_holes {
     struct holes_ask *asks;              /* for each OSD of the map */
     uint8_t holes[WIRE_HOLES_MAX / 8];   /* a bit for each object: nothing is there, … */
     uint8_t written[WIRE_HOLES_MAX / 8]; /* … but we may have written to it since */
+};
+
+/* Our writes to the objects that share this place (near.c). */
+struct client_writing {
+    uint32_t open, begun;
+};
+
+enum { CLIENT_WRITING_PLACES = 4096 };
+
+/* The promise that a pen stays with us (near.c). */
+struct client_stay {
+    struct client *client;
+    uint32_t epoch; /* of the image */
+    uint64_t end_ns;
+    bool is_asking;
+    uint64_t asked_ns;
+    struct rpc_call call;
+    uint8_t body[WIRE_PEN_SIZE];
 };
 
 struct client {
@@ -224,6 +246,12 @@ struct client {
     uint32_t parts_of_max[CLIENT_QUEUES]; /* so that no kind can keep the others out */
     struct client_holes holes;
     uint64_t order_last; /* of an op */
+    struct client_near {
+        uint64_t revision;  /* of the newest map by which an OSD has answered us */
+        uint64_t paused_ns; /* until then */
+        uint32_t reads;     /* under way */
+        struct client_writing writing[CLIENT_WRITING_PLACES];
+    } near;
 
     struct client_status status;
 };
@@ -287,6 +315,8 @@ void client_pens_see_map(struct client *c);
 void client_pens_close(struct client *c);
 /* A new epoch of the image began here, and the handle will belong to it in a moment. */
 bool client_pen_goes_on(const struct client_handle *h);
+/* NULL: we do not hold the pen in the row's epoch. */
+struct client_stay *client_pen_stay(struct client *c, const struct map_image *row);
 
 void client_handle_set_epoch(struct client_handle *h, uint32_t epoch);
 /* The newest map says that the epoch of the handle was ended: by a fence, or by a client that took
@@ -339,6 +369,13 @@ int client_extents_take(struct client_part *p);
 bool client_rows_ask(struct client_part *p); /* false: this one is not read so */
 void client_rows_cancel(struct client_part *p);
 bool client_rows_take(struct client_part *p); /* no leg is left. False: it is not read yet */
+
+/* near.c */
+void client_near_write_begins(const struct client_part *p);
+void client_near_write_ends(const struct client_part *p);
+void client_near_hear(struct client *c, const struct rpc_call *call); /* that has ended */
+const struct map_osd *client_near_begin(struct client_part *p); /* NULL: this one is not read so */
+bool client_near_end(struct client_part *p, int status);        /* false: it is not read yet */
 
 /* part.c */
 void client_part_start(struct client *c, struct client_op *op, struct client_part *p);

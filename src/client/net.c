@@ -38,9 +38,10 @@ static int create_net(struct client_net *n, const struct net_config *config)
 }
 
 static int open_client(struct client_net *n, struct loop *loop, struct meta_access *meta,
-                       uint32_t node)
+                       uint32_t node, uint32_t home)
 {
-    const struct client_config client = {.loop = loop, .net = n->net, .meta = meta, .node = node};
+    const struct client_config client = {
+        .loop = loop, .net = n->net, .meta = meta, .node = node, .home = home};
 
     return client_open(&client, &n->client);
 }
@@ -50,11 +51,11 @@ int client_net_open(struct client_net *n, const struct net_config *config, struc
 {
     int error = create_net(n, config);
 
-    return error != 0 ? error : open_client(n, config->loop, meta, node);
+    return error != 0 ? error : open_client(n, config->loop, meta, node, node);
 }
 
 int client_net_open_remote(struct client_net *n, const struct net_config *config,
-                           const struct loop_addr *contacts, uint32_t contacts_count)
+                           const struct loop_addr *contacts, uint32_t contacts_count, uint32_t home)
 {
     int error = create_net(n, config);
 
@@ -65,7 +66,8 @@ int client_net_open_remote(struct client_net *n, const struct net_config *config
                                               .contacts = contacts,
                                               .contacts_count = contacts_count};
     error = meta_remote_open(&remote, &n->remote);
-    return error != 0 ? error : open_client(n, config->loop, meta_remote_access(n->remote), 0);
+    return error != 0 ? error
+                      : open_client(n, config->loop, meta_remote_access(n->remote), 0, home);
 }
 
 void client_net_close(struct client_net *n)

@@ -22,9 +22,11 @@ struct client_net {
 int client_net_open(struct client_net *n, const struct net_config *config, struct meta_access *meta,
                     uint32_t node);
 
-/* The same in a process that is no node: the cluster state comes from the nodes at `contacts`. */
+/* The same in a process that is no node: the cluster state comes from the nodes at `contacts`.
+ * `home`: the node on this machine, or 0. */
 int client_net_open_remote(struct client_net *n, const struct net_config *config,
-                           const struct loop_addr *contacts, uint32_t contacts_count);
+                           const struct loop_addr *contacts, uint32_t contacts_count,
+                           uint32_t home);
 
 /* Its loop is dead. What was not opened, or is closed already, is NULL. */
 void client_net_close(struct client_net *n);

@@ -136,6 +136,7 @@ static void part_on_answer(struct rpc_call *call)
     struct client_part *p = container_of(call, struct client_part, call);
 
     p->call_is_done = true;
+    client_near_hear(p->client, call);
     loop_wake(p->client->loop, &p->task);
 }
 
@@ -174,7 +175,8 @@ static uint32_t part_flags(const struct client_part *p)
 {
     const bool is_trim = p->op->is_trim && p->client->map->level >= META_LEVEL_TRIMS;
 
-    return (p->op->reserve ? WIRE_OSD_RESERVE : 0) | (is_trim ? WIRE_OSD_TRIM : 0);
+    return (p->op->reserve ? WIRE_OSD_RESERVE : 0) | (is_trim ? WIRE_OSD_TRIM : 0) |
+           (p->near != 0 ? WIRE_OSD_NEAR : 0);
 }
 
 /* The fixed part of the body; it differs between attempts in the floor. */
@@ -200,26 +202,40 @@ static void part_put_body(struct client_part *p)
     wire_osd_io_put(p->body, &io);
 }
 
+/* `near`: who is asked in place of the primary, or NULL. */
+static void part_address(struct client_part *p, const struct map_osd *near)
+{
+    const struct client *c = p->client;
+    struct rpc_call *call = &p->call;
+
+    rpc_call_clear(call);
+    call->to = net_endpoint_make(NET_OSD, near != NULL ? near->id : p->route.primary);
+    call->pg = p->route.pg;
+    call->epoch = p->route.epoch;
+    call->to_incarnation = near != NULL ? near->incarnation : p->route.incarnation;
+    call->revision = c->map->revision;
+    if (near != NULL && c->near.revision > call->revision && RULE(revision_heard))
+        call->revision = c->near.revision;
+    call->body = (struct slice){p->body, WIRE_OSD_IO_SIZE};
+    call->deadline_ns = loop_now(c->loop) + CLIENT_TRY_MS * NS_PER_MS;
+    call->done = part_on_answer;
+}
+
 static void part_send(struct client_part *p)
 {
     struct client *c = p->client;
     struct rpc_call *call = &p->call;
+    const bool may_cut_short = p->op->kind == CLIENT_READ && !p->has_had_shortcut;
+    const struct map_osd *near = may_cut_short ? client_near_begin(p) : NULL;
 
+    p->near = near != NULL ? near->id : 0;
     part_put_body(p);
     p->call_is_done = false;
     loop_timer_stop(c->loop, &p->timer);
     part_move(p, CLIENT_PART_SENT);
-    if (p->route.is_coded && p->op->kind == CLIENT_READ && !p->has_had_legs && client_rows_ask(p))
+    if (p->route.is_coded && may_cut_short && client_rows_ask(p))
         return;
-    rpc_call_clear(call);
-    call->to = net_endpoint_make(NET_OSD, p->route.primary);
-    call->pg = p->route.pg;
-    call->epoch = p->route.epoch;
-    call->to_incarnation = p->route.incarnation;
-    call->revision = c->map->revision;
-    call->body = (struct slice){p->body, WIRE_OSD_IO_SIZE};
-    call->deadline_ns = loop_now(c->loop) + CLIENT_TRY_MS * NS_PER_MS;
-    call->done = part_on_answer;
+    part_address(p, near);
     switch (p->op->kind) {
     case CLIENT_WRITE:
         call->kind = WIRE_OSD_WRITE;
@@ -286,8 +302,8 @@ static int part_judge_answer(struct client_part *p)
     if (status == 0 && p->op->kind == CLIENT_READ && !part_read_is_intact(p)) {
         c->status.crc_errors_total++;
         log_warn("client", "read failed its checksums osd=%u pg=%u.%x object=%llu",
-                 p->route.primary, (uint32_t)(p->route.pg >> 32), (uint32_t)p->route.pg,
-                 (unsigned long long)p->object);
+                 (uint32_t)net_endpoint_id(p->call.to), (uint32_t)(p->route.pg >> 32),
+                 (uint32_t)p->route.pg, (unsigned long long)p->object);
         return -EBADMSG;
     }
     if (status == 0 && p->op->kind == CLIENT_EXTENTS)
@@ -373,6 +389,8 @@ static void part_finish(struct client_part *p, int result)
 
     loop_timer_stop(c->loop, &p->timer);
     part_drop_name(p);
+    if (part_is_write(p))
+        client_near_write_ends(p);
     part_move(p, CLIENT_PART_DONE);
     list_remove(&p->link);
     task_cancel(&p->task);
@@ -456,6 +474,15 @@ static void part_take_answer(struct client_part *p)
         part_back_off(p, status);
 }
 
+static void part_take_near(struct client_part *p)
+{
+    p->has_had_shortcut = true;
+    if (client_near_end(p, part_judge_answer(p)))
+        part_finish(p, 0);
+    else
+        part_try(p, false);
+}
+
 static void part_take_legs(struct client_part *p)
 {
     if (p->legs_left > 0) {
@@ -463,7 +490,7 @@ static void part_take_legs(struct client_part *p)
             client_rows_cancel(p);
         return;
     }
-    p->has_had_legs = true;
+    p->has_had_shortcut = true;
     if (client_rows_take(p))
         part_finish(p, 0);
     else
@@ -484,7 +511,9 @@ static void part_step(struct task *task)
         return;
 
     case CLIENT_PART_SENT:
-        if (p->call_is_done)
+        if (p->call_is_done && p->near != 0)
+            part_take_near(p);
+        else if (p->call_is_done)
             part_take_answer(p);
         else if (p->legs != NULL)
             part_take_legs(p);
@@ -511,7 +540,7 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
     p->call_is_done = false;
     p->maybe_executed = false;
     p->legs = NULL;
-    p->has_had_legs = false;
+    p->has_had_shortcut = false;
     p->tries = 0;
     memset(&p->route, 0, sizeof(p->route));
     task_init(&p->task, part_step);
@@ -521,8 +550,10 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
     c->status.parts_total++;
 
     check(wire_pieces(p->offset, p->len) <= WIRE_OSD_PIECES_MAX);
-    if (part_is_write(p))
+    if (part_is_write(p)) {
         part_take_name(p);
+        client_near_write_begins(p);
+    }
     if (op->kind == CLIENT_WRITE)
         part_compute_crcs(p, p->body + WIRE_OSD_IO_SIZE);
     part_check(p);
@@ -548,6 +579,9 @@ void client_part_see_map(struct client_part *p)
     } else if (p->legs != NULL) {
         if (!part_route_is_same(&route, &p->route))
             client_rows_cancel(p);
+    } else if (p->near != 0) {
+        if (!part_route_is_same(&route, &p->route))
+            rpc_call_cancel(c->config.net, &p->call);
     } else if (route.primary != p->route.primary || route.incarnation != p->route.incarnation) {
         rpc_call_cancel(c->config.net, &p->call);
     }

@@ -21,7 +21,7 @@
  * epoch that we begin.
  *
  * If the image has many writers, nobody gets the pen. But a moment ago somebody may have had it, and
- * may still believe what OSDs have promised (osd/holes.c). Handles wait until that is over.
+ * may still believe what OSDs have promised (osd/pen.c). Handles wait until that is over.
  */
 
 enum { PEN_FENCE_MS = 10000, PEN_AGAIN_MS = 5 };
@@ -42,6 +42,7 @@ struct client_pen {
     struct client_fence fence;
     bool fence_is_done;
     struct list takes;
+    struct client_stay stay;
 };
 
 static struct client_pen *pen_find(struct client *c, uint64_t image)
@@ -127,6 +128,15 @@ bool client_pen_goes_on(const struct client_handle *h)
     const struct client_pen *p = pen_find(h->client, h->id);
 
     return p != NULL && pen_is_ours(p, pen_row(p)) && pen_is_kept_by(p, h);
+}
+
+struct client_stay *client_pen_stay(struct client *c, const struct map_image *row)
+{
+    struct client_pen *p = row->pen == c->id ? pen_find(c, row->id) : NULL;
+
+    if (p == NULL || p->state != PEN_HELD || !pen_is_ours(p, row))
+        return NULL;
+    return &p->stay;
 }
 
 static void pen_renew(struct client_pen *p)
@@ -340,6 +350,7 @@ static struct client_pen *pen_create(struct client *c, uint64_t image)
 
     p->client = c;
     p->image = image;
+    p->stay.client = c;
     task_init(&p->task, pen_step);
     loop_timer_init(&p->timer, pen_on_timer);
     list_init(&p->takes);
@@ -388,7 +399,8 @@ void client_pens_see_map(struct client *c)
         next = pos->next;
         if (!list_empty(&p->takes))
             loop_wake(c->loop, &p->task);
-        else if (p->state != PEN_TAKING && p->state != PEN_SHARING && !pen_is_ours(p, pen_row(p)))
+        else if (p->state != PEN_TAKING && p->state != PEN_SHARING && !p->stay.is_asking &&
+                 !pen_is_ours(p, pen_row(p)))
             pen_free(p);
     }
 }

@@ -37,6 +37,7 @@ enum setting_id {
     SETTING_NFS_IDLE,
     SETTING_S3_CONNECTIONS_MAX,
     SETTING_TRASH_KEEP,
+    SETTING_READ_NEAR_MAX,
     SETTINGS,
     /* Set by `jobs pause`, to when it was done: milliseconds since 1970. */
     SETTING_PAUSE_RECOVERY = SETTINGS,

@@ -26,7 +26,13 @@
  * layer that folds, and how many PGs there are as the epoch: … nothing is left of it. With
  * WIRE_FENCE_FLATTENS beside how many there are: … the layer has all that is below it.
  *
- * A READ of a snapshot has its number as seq.
+ * A READ of a snapshot has its number as seq. A READ with the flag WIRE_OSD_NEAR (feature level 2) is
+ * for a member that does not lead (C17). It answers if its copy is complete, by a map that is at least of
+ * the header's revision. Each answer has the revision of the map by which it was given.
+ *
+ * Body of OSD_PEN (feature level 2), for the primary of the image's first object
+ *    0 u64 image    8 u32 image epoch
+ * Status 0: nobody else gets the pen for WIRE_PEN_STAY_MS after the question was sent.
  *
  * The body of OSD_ROOM (feature level 2) names the pools that have reached their quota, a u32 each. An
  * OSD believes its own node. The answer's body is struct wire_osd_room, a u64 each.
@@ -94,6 +100,7 @@ enum {
     WIRE_OSD_USAGE = 8,
     WIRE_OSD_ROWS = 9,
     WIRE_OSD_OBJECTS = 10,
+    WIRE_OSD_PEN = 11,
     WIRE_OSD_CLIENT_LAST = 19
 };
 
@@ -105,6 +112,7 @@ enum {
     WIRE_OSD_RESERVE = 1,
     WIRE_OSD_TRIM = 2,
     WIRE_OSD_LEADS = 4,
+    WIRE_OSD_NEAR = 8,
     WIRE_ROWS_SIZE = 60,
     WIRE_ROWS_ANSWER = 12,
     WIRE_ROWS_HOLE = 0,
@@ -118,7 +126,8 @@ enum {
     WIRE_HOLES_SIZE = 24,
     WIRE_HOLES_MAX = 32768, /* objects that one question is about */
     WIRE_HOLES_ANSWER = 8,
-    WIRE_HOLES_STAY_MS = 50, /* what an answer promises at most */
+    WIRE_PEN_SIZE = 12,
+    WIRE_PEN_STAY_MS = 50, /* what an answer promises at most */
     WIRE_EXTENTS_SIZE = 72,
     WIRE_EXTENTS_ANSWER = 8,
     WIRE_OBJECTS_CURSOR = WIRE_EXTENTS_SIZE,

@@ -113,6 +113,32 @@ static int admit_rows(const struct osd_pg *pg, const struct rpc_request *req,
     return result == 0 ? osd_fence_check(pg->osd, io) : result;
 }
 
+/*
+ * Our copy has every write that was answered by a map up to ours. And it has no other: nobody has
+ * changed it who knows more than we do.
+ */
+bool osd_admit_is_near(const struct osd_pg *pg, const struct rpc_request *req)
+{
+    const struct osd *o = pg->osd;
+
+    MARK_IF(req->revision > o->map->revision, near_copy_is_behind_its_reader);
+    MARK_IF(o->revision_heard > o->map->revision, near_copy_is_behind_its_primary);
+    return (pg->complete == pg->view.epoch || !RULE(word_for_near_copy)) && pg->code.k == 0 &&
+           (req->revision <= o->map->revision || !RULE(map_of_near_reader)) &&
+           (o->revision_heard <= o->map->revision || !RULE(map_of_near_writer));
+}
+
+static int admit_near(const struct osd_pg *pg, const struct rpc_request *req,
+                      struct wire_osd_io *io)
+{
+    if (io->client != 0 || io->seq != 0)
+        return -EINVAL;
+    if (!osd_admit_is_near(pg, req))
+        return -EAGAIN;
+    const int result = admit_image(pg, req->revision, io);
+    return result == 0 ? osd_fence_check(pg->osd, io) : result;
+}
+
 int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struct wire_osd_io *io)
 {
     if (req->kind == WIRE_OSD_ROWS)
@@ -120,7 +146,7 @@ int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struc
     if (req->body.len != WIRE_OSD_IO_SIZE || req->data_len != 0)
         return -EINVAL;
     wire_osd_io_get(req->body.base, io);
-    return admit_look(pg, req, io);
+    return (io->flags & WIRE_OSD_NEAR) != 0 ? admit_near(pg, req, io) : admit_look(pg, req, io);
 }
 
 /* ---- Writes ---- */

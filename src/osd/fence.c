@@ -10,7 +10,7 @@
  * knows the new epoch, so that nothing older gets a version from now on; and nothing older that has
  * one is in flight. A deposed primary may confirm that too and is right: its successor serves only
  * by a state that is newer still (R6d). Of a block device's epoch it says nothing for a moment if it
- * has promised that the pen stays (holes.c).
+ * has promised that the pen stays (pen.c).
  *
  * An operation is checked when it arrives and again when it leaves a queue, just before it gets a
  * version or is read. A retry is looked up first (R10). So "refused" means that the operation was
@@ -71,9 +71,10 @@ int osd_fence_check_again(const struct osd *o, struct wire_osd_io *io, uint64_t 
     return result;
 }
 
-static bool fence_is_done(struct osd_pg *pg, const struct wire_osd_fence *f, bool is_volume)
+static bool fence_is_done(const struct osd_pg *pg, const struct wire_osd_fence *f,
+                          const struct map_image *image)
 {
-    if (!osd_pg_acting(pg) || (f->attempt == 0 && !is_volume && osd_pen_stays(pg)))
+    if (!osd_pg_acting(pg) || (f->attempt == 0 && osd_pen_stays(pg, image)))
         return false;
     if (MUTANT(fence_passes_writes))
         return true;
@@ -157,7 +158,7 @@ void osd_fence_handle(struct osd *o, struct rpc_request *req)
     for (uint32_t i = 0; i < f.count; i++) {
         uint64_t number = (uint64_t)f.first + i;
         struct osd_pg *pg = osd_pg_find(o, (uint64_t)image->pool << 32 | number);
-        if (number <= UINT32_MAX && pg != NULL && fence_is_done(pg, &f, image->volume != 0))
+        if (number <= UINT32_MAX && pg != NULL && fence_is_done(pg, &f, image))
             bits[i / 8] |= (uint8_t)(1u << (i % 8));
     }
     req->status = 0;

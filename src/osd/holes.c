@@ -10,34 +10,11 @@
  * (R7), and not of an object that somebody uses. For what is in flight may be in our index and on
  * no other member yet, zeros too. An object that is not called a hole may be anything.
  *
- * Whoever has the pen of the image (R15) may believe the answer for a moment longer, as only its own
- * writes can change it: until it has lost the pen. The primary of the image's first object promises
- * that nobody else gets it for so long. It keeps that by not confirming the end of any image epoch
- * (fence.c). Its successor does not know what it promised, and confirms none for as long after it
- * began. So the promise holds if it was made under live leases. An image with a snapshot gets none,
- * since a rollback asks nobody.
+ * Whoever has the pen of the image may believe the answer for a moment longer, if the pen stays (pen.c).
+ * That is not said of an image with a snapshot, since a rollback asks nobody.
  */
 
-enum {
-    LOOKUPS_MAX = 4096,  /* of one question: others wait meanwhile */
-    PEN_WANTED_MS = 500, /* no promise for so long after somebody had to wait for one */
-};
-
-void osd_pen_hold(struct osd_pg *pg)
-{
-    pg->pen_stays_ns = osd_lease_end(loop_now(pg->osd->loop), WIRE_HOLES_STAY_MS * NS_PER_MS);
-}
-
-bool osd_pen_stays(struct osd_pg *pg)
-{
-    uint64_t now = loop_now(pg->osd->loop);
-
-    if (now >= pg->pen_stays_ns || !RULE(pen_stays))
-        return false;
-    MARK(pen_stays_for_a_moment);
-    pg->pen_wanted_ns = now;
-    return true;
-}
+enum { LOOKUPS_MAX = 4096 }; /* of one question: others wait meanwhile */
 
 static bool holes_are_known(struct osd *o, uint64_t id)
 {
@@ -46,25 +23,14 @@ static bool holes_are_known(struct osd *o, uint64_t id)
     return pg != NULL && osd_pg_acting(pg) && (osd_leased(pg) || !RULE(lease_for_holes));
 }
 
-static bool pen_is_wanted(const struct osd_pg *pg)
-{
-    return pg->pen_wanted_ns != 0 &&
-           loop_now(pg->osd->loop) < pg->pen_wanted_ns + PEN_WANTED_MS * NS_PER_MS;
-}
-
 /* For how long nobody else writes to the image, or rolls it back; 0: who knows. */
 static uint32_t holes_promise(struct osd *o, uint64_t id)
 {
     const struct map_image *image = map_image(o->map, id);
-    const uint64_t first = map_pg_of(map_pool(o->map, image->pool), image, 0);
-    struct osd_pg *pg = osd_pg_find(o, first);
 
-    if (image->pen == 0 || image->head != 0 || image->pending != 0)
+    if (image->head != 0 || image->pending != 0 || !osd_pen_promise(o, image))
         return 0;
-    if (!holes_are_known(o, first) || pen_is_wanted(pg))
-        return 0;
-    osd_pen_hold(pg);
-    return WIRE_HOLES_STAY_MS;
+    return WIRE_PEN_STAY_MS;
 }
 
 /* `is_empty`: no block of the whole image is here. */

@@ -277,7 +277,7 @@ static void lease_fill(struct osd_lease_call *c)
         uint8_t *p = lease_item(c, c->count++);
         put_u64(p, pg->id);
         put_u32(p + 8, pg->view.epoch);
-        put_u32(p + 12, 0);
+        put_u32(p + 12, osd_pg_vouches_for(pg, c->to) ? WIRE_LEASE_COMPLETE : 0);
         put_u64(p + 16, osd_pg_stable(pg));
         put_u64(p + 24, osd_pg_tombstone_floor(pg));
     }
@@ -418,6 +418,8 @@ static bool lease_grant(struct osd *o, const struct rpc_request *req, const uint
         return false;
     }
     grant_remember(pg, from, req->from_incarnation, epoch, end_ns);
+    if ((get_u32(item + 12) & WIRE_LEASE_COMPLETE) != 0)
+        pg->complete = epoch;
     osd_pg_hear(pg, get_u64(item + 16), get_u64(item + 24));
     return true;
 }

@@ -573,6 +573,8 @@ static void osd_handle_member(struct osd *o, struct osd_pg *pg, struct rpc_reque
 
 static void osd_handle_osd(struct osd *o, struct rpc_request *req)
 {
+    if (net_endpoint_kind(req->from) == NET_OSD && req->revision > o->revision_heard)
+        o->revision_heard = req->revision;
     if (net_endpoint_kind(req->from) != NET_OSD) {
         rpc_reply_status(req, -EPERM);
     } else if (osd_sender_is_old(o, req)) {
@@ -603,6 +605,8 @@ static void osd_handle_client(struct osd *o, struct rpc_request *req)
         osd_usage_handle(o, req);
     else if (req->kind == WIRE_OSD_HOLES)
         osd_holes_handle(o, req);
+    else if (req->kind == WIRE_OSD_PEN)
+        osd_pen_handle(o, req);
     else if (pg == NULL)
         rpc_reply_status(req, -EAGAIN);
     else if (req->kind == WIRE_OSD_READ || req->kind == WIRE_OSD_ROWS)

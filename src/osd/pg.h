@@ -383,6 +383,7 @@ struct osd_pg {
     uint64_t epochs_ns[OSD_EPOCHS_CALM + 1]; /* when the last ones came */
     uint32_t promised;                       /* R3: nothing of a lower epoch is started or acked */
     uint64_t stable;                         /* W as heard; osd_pg_known() adds what Raft says */
+    uint32_t complete;  /* the epoch in which the primary has said that our copy is (C17) */
     uint64_t push_last; /* number of the last push applied, in this incarnation */
     uint64_t round;     /* the last one of an activation that has asked us, of a coded PG (E9) */
     struct osd_prepareds prepareds;
@@ -405,11 +406,10 @@ struct osd_pg {
                                   fit; 0: none */
 
     /* As primary: the reign. */
-    bool mine;              /* the view names this OSD, in this incarnation */
-    bool acting;            /* activated by us and not deposed */
-    uint64_t pen_stays_ns;  /* until then, nobody hears that an image epoch is over (holes.c) … */
-    uint64_t pen_wanted_ns; /* … and when somebody last wanted to */
-    uint64_t asking_ns;     /* since when those who are needed now are asked for leases */
+    bool mine;             /* the view names this OSD, in this incarnation */
+    bool acting;           /* activated by us and not deposed */
+    uint64_t pen_stays_ns; /* the end of what the primary before us may have promised (pen.c) */
+    uint64_t asking_ns;    /* since when those who are needed now are asked for leases */
     uint32_t seq;
     uint64_t version_last;
     struct list writes; /* struct osd_write, queued ones too */
@@ -495,6 +495,14 @@ struct osd_slow_ops {
     uint32_t count; /* ever */
 };
 
+/* That the pen of an image stays with this client (pen.c). */
+struct osd_promise {
+    uint64_t image, pen;
+    uint64_t end_ns;
+};
+
+enum { OSD_PROMISES_MAX = 256 };
+
 struct osd {
     struct osd_config config;
     struct loop *loop;
@@ -504,6 +512,7 @@ struct osd {
     struct map_feed feed;
     bool feed_is_removed; /* at the end */
     const struct map *map;
+    uint64_t revision_heard; /* of the newest map by which another OSD has asked for something */
     char name[24];
     uint32_t incarnation;
     uint64_t life; /* random: tells us from another process that came to the same incarnation */
@@ -568,6 +577,8 @@ struct osd {
     bool has_trims;          /* or had some */
     struct osd_folder *folder;
     struct osd_flattener *flattener;
+    struct osd_promise promises[OSD_PROMISES_MAX];
+    uint32_t promises_count;
     struct loop *stop_to;
     struct loop_msg *stop_msg;
     struct osd_status counters;
@@ -665,6 +676,7 @@ bool osd_pg_has_versions(const struct osd_pg *pg);
 /* Somebody brings us up to date in this epoch: what we have counts again. */
 void osd_pg_joins(struct osd_pg *pg, uint32_t epoch);
 /* It is back from a restart, and what it has was not looked at since. */
+bool osd_pg_vouches_for(const struct osd_pg *pg, uint32_t osd); /* its copy is complete */
 bool osd_pg_is_restarted(const struct osd_pg *pg, uint32_t osd);
 /* Its copy is complete in this life. */
 void osd_pg_admit(struct osd_pg *pg, uint32_t osd, uint32_t incarnation);
@@ -880,6 +892,8 @@ void osd_flattens_tell(const struct osd *o, struct wire_osd_room *room);
 /* ---- admit.c ---- */
 
 /* 0: it may be started; -errno: it is refused. */
+/* A member that does not lead may answer this read by its present map (C17). */
+bool osd_admit_is_near(const struct osd_pg *pg, const struct rpc_request *req);
 int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struct wire_osd_io *io);
 /* The same of a request whose `io` is known: a look at what is there. */
 int osd_admit_look(const struct osd_pg *pg, const struct rpc_request *req, struct wire_osd_io *io);
@@ -1003,12 +1017,15 @@ bool osd_is_unreadable(int result);
 /* Begin one, or go on with it. -EAGAIN: whoever wanted the object shall come again; -ENODATA: it is
  * bad on every member. */
 int osd_repair_start(struct osd_pg *pg, const struct store_id *id);
-/* No client gets the pen of an image whose first object is in this PG: for now. */
-bool osd_pen_stays(struct osd_pg *pg);
-void osd_pen_hold(struct osd_pg *pg);
 /* Scrub found a bad block in it: it is repaired in the background. */
 void osd_repair_note(struct osd *o, const struct store_id *id, uint64_t pg);
 void osd_repairs_step(struct osd *o);
+
+void osd_pen_handle(struct osd *o, struct rpc_request *req);
+bool osd_pen_promise(struct osd *o, const struct map_image *image); /* false: we cannot */
+void osd_pen_see_reign(struct osd_pg *pg);                          /* that begins */
+/* For now, nobody may hear from this PG that an epoch of the image is over. */
+bool osd_pen_stays(const struct osd_pg *pg, const struct map_image *image);
 
 void osd_compare_open(struct osd *o);
 void osd_compare_close(struct osd *o); /* the loop is dead */

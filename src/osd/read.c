@@ -12,6 +12,8 @@
  * could have acknowledged anything newer.
  *
  * A read of one shard's rows (rows.c) is the same at the primary. Other members skip turn and leases.
+ * So does one that is read because it is near (C17). It answers only if what let the read in still holds
+ * when the data is there.
  */
 
 static void read_step(struct task *task);
@@ -87,6 +89,11 @@ static bool read_is_beside_primary(const struct osd_read *r)
     return r->req->kind == WIRE_OSD_ROWS && (r->io.flags & WIRE_OSD_LEADS) == 0;
 }
 
+static bool read_is_near(const struct osd_read *r)
+{
+    return r->req->kind == WIRE_OSD_READ && (r->io.flags & WIRE_OSD_NEAR) != 0;
+}
+
 static void read_count(struct osd_read *r)
 {
     uint64_t took_ns = loop_now(r->osd->loop) - r->started_ns;
@@ -108,7 +115,8 @@ static void read_answer(struct osd_read *r)
     struct rpc_request *req = r->req;
 
     list_remove(&r->link);
-    osd_use_end(&r->use);
+    if (r->use.object != NULL)
+        osd_use_end(&r->use);
     task_cancel(&r->task);
     read_count(r);
     req->status = 0;
@@ -205,10 +213,26 @@ static void read_step_queued(struct osd_read *r)
         read_start_store(r);
 }
 
+static void read_end_near(struct osd_read *r)
+{
+    const bool still_holds =
+        r->revision == r->osd->map->revision && osd_admit_is_near(r->pg, r->req);
+
+    MARK_IF(!still_holds, near_read_is_overtaken_by_a_map);
+    if (osd_is_unreadable(r->sr.result))
+        osd_repair_note(r->osd, &(struct store_id){r->sr.bad_image, r->sr.id.object}, r->pg->id);
+    if ((r->sr.result == 0 || r->sr.result == -ENOENT) && (still_holds || !RULE(near_at_its_end)))
+        read_answer(r);
+    else
+        read_finish(r, -EAGAIN);
+}
+
 static void read_step_stored(struct osd_read *r)
 {
     if (r->view != NULL) {
         read_finish_rows(r, osd_rows_end(r));
+    } else if (read_is_near(r)) {
+        read_end_near(r);
     } else if (r->sr.result == 0 || r->sr.result == -ENOENT) {
         MARK_IF(!osd_pg_acting(r->pg), read_is_answered_by_who_was_deposed);
         PROBE(read_is_answered, r);
@@ -251,7 +275,7 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
     task_init(&r->task, read_step);
     list_init(&r->link);
     list_push(&pg->reads, &r->link);
-    if (read_is_beside_primary(r)) {
+    if (read_is_beside_primary(r) || read_is_near(r)) {
         r->begun = true;
         read_start_store(r);
         return;

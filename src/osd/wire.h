@@ -25,7 +25,8 @@
  * LEASE       primary -> member: grant leases
  *      0  u32 count
  *      4  u32 ms for which a lease is used
- *      8  per PG: u64 pg, u32 epoch, u32 0, u64 W, u64 floor of tombstones
+ *      8  per PG: u64 pg, u32 epoch, u32 flags, u64 W, u64 floor of tombstones
+ *   The flag WIRE_LEASE_COMPLETE: the receiver is in S, and in the life in which its copy was checked.
  *   Answer: two bits per PG, lowest first: 0 refused, 1 granted, 2 granted and the store is full,
  *   3 granted and its reserve is nearly full too.
  *
@@ -119,6 +120,7 @@ enum {
     WIRE_SUB_WRITE_SIZE = 88,
     WIRE_LEASE_HEAD = 8,
     WIRE_LEASE_ITEM = 32,
+    WIRE_LEASE_COMPLETE = 1,
     WIRE_RELEASE_ITEM = 16,
     WIRE_LIST_SIZE = 32,
     WIRE_LIST_HEAD = 40,

@@ -383,14 +383,21 @@ static const uint16_t kinds[] = {
     WIRE_OSD_WRITE,   WIRE_OSD_READ,   WIRE_OSD_ZERO,  WIRE_SUB_WRITE,   WIRE_LEASE,
     WIRE_RELEASE,     WIRE_QUERY,      WIRE_LIST,      WIRE_FETCH,       WIRE_PUSH,
     WIRE_OSD_FENCE,   WIRE_COMPARE,    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
-    WIRE_OSD_OBJECTS, WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,
+    WIRE_OSD_OBJECTS, WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,    WIRE_OSD_PEN,
 };
+
+static bool is_near(uint16_t kind)
+{
+    return kind == WIRE_OSD_READ && inputs % 2 == 0;
+}
 
 static uint32_t make_client(uint16_t kind, uint8_t *p)
 {
     struct wire_osd_io io = {
         .image = IMAGE, .len = STORE_BLOCK, .client = 9, .seq = 1 + inputs, .floor = 1 + inputs};
 
+    if (is_near(kind))
+        io = (struct wire_osd_io){.image = IMAGE + 1, .len = STORE_BLOCK, .flags = WIRE_OSD_NEAR};
     wire_osd_io_put(p, &io);
     if (kind != WIRE_OSD_WRITE)
         return WIRE_OSD_IO_SIZE;
@@ -466,6 +473,10 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
         put_u32(p + WIRE_OSD_IO_SIZE, shard - 1u);
         return WIRE_ROWS_SIZE;
     }
+    if (kind == WIRE_OSD_PEN) {
+        put_u64(p, IMAGE);
+        return WIRE_PEN_SIZE;
+    }
     if (kind == WIRE_OSD_USAGE) {
         put_u64(p, IMAGE);
         return 16;
@@ -501,6 +512,7 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
     put_u32(p, 1);
     put_u64(p + WIRE_LEASE_HEAD, PG_MEMBER);
     put_u32(p + WIRE_LEASE_HEAD + 8, PG_EPOCH);
+    put_u32(p + WIRE_LEASE_HEAD + 12, kind == WIRE_LEASE ? WIRE_LEASE_COMPLETE : 0);
     return WIRE_LEASE_HEAD + (kind == WIRE_LEASE ? WIRE_LEASE_ITEM : WIRE_RELEASE_ITEM);
 }
 
@@ -533,7 +545,7 @@ static void request_make(struct rpc_request *req, const uint8_t *input, size_t s
     bool client = req->kind <= WIRE_OSD_CLIENT_LAST;
     req->from = net_endpoint_make(client ? NET_CLIENT : NET_OSD, 2);
     req->from_incarnation = 1;
-    req->pg = client && req->kind != WIRE_OSD_ROWS ? PG_PRIMARY : PG_MEMBER;
+    req->pg = client && req->kind != WIRE_OSD_ROWS && !is_near(req->kind) ? PG_PRIMARY : PG_MEMBER;
     req->epoch = (uint32_t)(PG_EPOCH + (input[1] % 8 == 7 ? 1 : 0));
     req->data_len = data_len + (uint32_t)(input[2] % 4) * STORE_BLOCK;
     req->data = req->data_len > 0 ? page : NULL;

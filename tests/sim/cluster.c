@@ -391,6 +391,7 @@ void cluster_start_node(struct cluster *c, uint32_t index)
         .net = n->client_net,
         .meta = meta_access(n->meta),
         .node = n->id,
+        .home = n->id,
     };
     check(client_open(&client, &n->client) == 0);
     if (c->options.services_open != NULL)

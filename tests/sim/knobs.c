@@ -47,6 +47,7 @@ static const struct {
     [KNOB_UPGRADE] = {"upgrade", 0, 1, "nodes begin with programs of feature level 1"},
     [KNOB_RDMA] = {"rdma", 0, 1, "nodes have RDMA devices"},
     [KNOB_CACHED] = {"cached", 0, 1, "a guest writes through a write-back cache"},
+    [KNOB_NEAR] = {"near", 0, 1, "who has the pen of an image reads it from its own node"},
     [KNOB_LOG_DEVICES] = {"log_devices", 0, 2, "each disk has a log device; 2: it is its own"},
     [KNOB_CODED] = {"coded", 0, CODED_KINDS - 1,
                     "clients use a pool of 0 replicas, 1 the code 2+1, 2 2+2, 3 3+2, 4 5+1"},

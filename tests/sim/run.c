@@ -114,6 +114,7 @@ void run_until(struct run *r, uint64_t ns)
     snaps_step(r->snaps);
     rollbacks_step(r->rollbacks);
     guest_step(r->guest);
+    residents_step(r->residents);
     files_step(r->files);
     converts_step(r->converts);
     converted_step(r->converted);
@@ -240,7 +241,7 @@ static bool run_setup(struct run *r)
     }
     const uint32_t pool_of_files = r->converts != NULL ? converts_setup(r->converts) : r->pool;
     if (!movers_setup(r->movers) || pool_of_files == 0 || !files_setup(r->files, pool_of_files) ||
-        !converted_setup(r->converted, pool_of_files)) {
+        !converted_setup(r->converted, pool_of_files) || !residents_setup(r->residents)) {
         run_fail(r, "an image or a volume was not created");
         return false;
     }
@@ -483,6 +484,7 @@ static void run_check(struct run *r)
     fences_check(r->fences);
     snaps_check(r->snaps);
     rollbacks_check(r->rollbacks);
+    residents_check(r->residents);
     files_check(r->files);
     converted_check(r->converted);
     converts_check(r->converts);
@@ -527,6 +529,7 @@ static void run_deinit(struct run *r)
     snaps_free(r->snaps);
     rollbacks_free(r->rollbacks);
     guest_free(r->guest);
+    residents_free(r->residents);
     files_free(r->files);
     converted_free(r->converted);
     free(r);
@@ -556,6 +559,8 @@ static void run_invite(struct run *r)
         r->rollbacks = rollbacks_create(r);
     if (run_knob(r, KNOB_CACHED, 0) != 0)
         r->guest = guest_create(r);
+    if (run_knob(r, KNOB_NEAR, 0) != 0)
+        r->residents = residents_create(r);
 }
 
 void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out)

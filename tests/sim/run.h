@@ -36,6 +36,7 @@
 #include "tests/sim/movers.h"
 #include "tests/sim/shares.h"
 #include "tests/sim/splits.h"
+#include "tests/sim/residents.h"
 #include "tests/sim/rollbacks.h"
 #include "tests/sim/snaps.h"
 #include "tests/sim/upgrade.h"
@@ -139,6 +140,7 @@ enum knob {
     KNOB_ROLLBACKS,
     KNOB_RDMA,
     KNOB_CACHED,
+    KNOB_NEAR,
     KNOB_LOG_DEVICES,
     KNOB_CODED,
     KNOB_CONVERTS,
@@ -261,6 +263,7 @@ struct run {
     struct images *images;
     struct snaps *snaps;
     struct guest *guest;
+    struct residents *residents;
     struct rollbacks *rollbacks;
     struct files *files;
     struct converts *converts;

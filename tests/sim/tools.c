@@ -162,7 +162,7 @@ int tool_cluster_open(struct cluster_way *c, struct loop *loop, const char *dir,
     running->io = container_of(c, struct image_io, way);
     for (uint32_t i = 0; i < CLUSTER_FOUNDERS; i++)
         sim_host_addr(cluster->nodes[i].host, CLUSTER_PORT, &contacts[i]);
-    const int error = client_net_open_remote(&c->net, &net, contacts, CLUSTER_FOUNDERS);
+    const int error = client_net_open_remote(&c->net, &net, contacts, CLUSTER_FOUNDERS, 0);
     check(error == 0);
     return 0;
 }

@@ -339,6 +339,7 @@ void workers_start(struct run *r, uint32_t node)
     }
     fences_start(r->fences, node);
     rollbacks_start(r->rollbacks, node);
+    residents_start(r->residents, node);
 }
 
 void workers_lost(struct run *r, uint32_t node)
@@ -359,6 +360,7 @@ void workers_lost(struct run *r, uint32_t node)
     images_lost(r->images, node);
     snaps_lost(r->snaps, node);
     rollbacks_lost(r->rollbacks, node);
+    residents_lost(r->residents, node);
     files_lost(r->files, node);
     converted_lost(r->converted, node);
 }
@@ -373,6 +375,7 @@ void workers_stop(struct run *r)
     snaps_stop(r->snaps);
     rollbacks_stop(r->rollbacks);
     guest_stop(r->guest);
+    residents_stop(r->residents);
     files_stop(r->files);
     converts_stop(r->converts);
     converted_stop(r->converted);
@@ -388,7 +391,8 @@ bool workers_idle(const struct run *r)
     }
     return fences_idle(r->fences) && movers_idle(r->movers) && images_idle(r->images) &&
            snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) && files_idle(r->files) &&
-           guest_idle(r->guest) && converts_idle(r->converts) && converted_idle(r->converted);
+           guest_idle(r->guest) && residents_idle(r->residents) && converts_idle(r->converts) &&
+           converted_idle(r->converted);
 }
 
 void workers_burst(struct run *r, bool on)

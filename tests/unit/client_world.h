@@ -361,6 +361,41 @@ static inline void world_answer(struct world *w, uint32_t i, int status, bool an
     world_run(w);
 }
 
+static inline void world_on_pen(struct client_pen_take *t)
+{
+    check(t->result == 0);
+}
+
+/* For the disk, in a new epoch. The OSDs confirm it by a map that is so far ahead of ours. */
+static inline void world_take_pen(struct world *w, uint64_t ahead)
+{
+    static const uint8_t all = 0xff;
+    struct client_pen_take take = {
+        .handle = w->disk, .has_come = true, .done = world_on_pen, .result = 1};
+
+    client_pen_take(w->client, &take);
+    world_run(w);
+    w->image.epoch++;
+    w->image.pen = w->id_last;
+    w->image.pen_since = 1;
+    struct meta_call *call = w->fence_call;
+    w->fence_call = NULL;
+    call->result = (struct meta_result){.id = w->image.epoch};
+    call->done(call);
+    world_run(w);
+    world_publish(w);
+    while (w->calls_count > 0) {
+        struct rpc_call *c = world_take_call(w, 0);
+        c->status = 0;
+        c->answered = true;
+        c->reply_revision = w->map.revision + ahead;
+        c->reply_body = (struct slice){&all, 1};
+        c->done(c);
+        world_run(w);
+    }
+    check(take.result == 0);
+}
+
 /* The checksums of `data` as the wire has them. */
 static uint32_t world_crcs(const struct wire_osd_io *io, const uint8_t *data, uint8_t *out)
 {

@@ -848,6 +848,30 @@ static inline void grant_leases(void)
     answer_lease(3, 1);
 }
 
+/* Does whoever takes the pen hear that the epoch before this one is over? */
+static inline bool epoch_is_over(void)
+{
+    struct request *r = request(WIRE_OSD_FENCE, net_endpoint_make(NET_CLIENT, CLIENT), 0);
+    struct wire_osd_fence f = {.image = IMAGE, .image_epoch = world->image.epoch, .count = 1};
+
+    wire_osd_fence_put(r->body, &f);
+    r->req.body.len = WIRE_FENCE_SIZE;
+    osd_handle(world->osd, &r->req);
+    assert_int_equal(r->status, 0);
+    return r->answer[0] == 1;
+}
+
+static inline void keep_leases(uint32_t ms)
+{
+    for (; ms > 0; ms -= 10) {
+        world_run(10);
+        for (uint32_t osd = 2; osd <= 3; osd++) {
+            if (call_to(WIRE_LEASE, osd) != NULL)
+                answer_lease(osd, 1);
+        }
+    }
+}
+
 /* Epoch 6: OSD 2 is the primary, and we are a member. */
 static inline void follow_osd_2(void)
 {

@@ -376,41 +376,14 @@ static void zeros_that_fail_leave_their_turn(void **state)
 
 enum { PIECE = 33, LONG = 8 * PIECE };
 
-static void on_taken(struct client_pen_take *t)
-{
-    assert_int_equal(t->result, 0);
-}
-
 /* The disk has more objects, and we have its pen: nothing else was asked. */
 static void begin_long(struct world *w)
 {
-    static const uint8_t all = 0xff;
-    static struct client_pen_take take;
-
     begin(w);
-    stay_ms = WIRE_HOLES_STAY_MS;
+    stay_ms = WIRE_PEN_STAY_MS;
     w->image.size = (uint64_t)LONG * WORLD_OBJECT;
     world_publish(w);
-    take = (struct client_pen_take){.handle = w->disk, .done = on_taken, .result = 1};
-    client_pen_take(w->client, &take);
-    world_run(w);
-    w->image.epoch = 2;
-    w->image.pen = w->id_last;
-    w->image.pen_since = 1;
-    struct meta_call *call = w->fence_call;
-    w->fence_call = NULL;
-    call->result = (struct meta_result){.id = 2};
-    call->done(call);
-    world_run(w);
-    world_publish(w);
-    while (w->calls_count > 0) {
-        struct rpc_call *c = world_take_call(w, 0);
-        c->status = 0;
-        c->reply_body = (struct slice){&all, 1};
-        c->done(c);
-        world_run(w);
-    }
-    assert_int_equal(take.result, 0);
+    world_take_pen(w, 0);
 }
 
 /* Zeros for piece `i`. How many objects was everybody asked about? 0: nobody was. */
@@ -440,7 +413,7 @@ static void zeros_that_follow_each_other_share_a_question(void **state)
     assert_int_equal(zero_piece(&w, 1), LONG - PIECE);
     for (uint32_t i = 2; i < 6; i++)
         assert_int_equal(zero_piece(&w, i), 0);
-    world_pass(&w, WIRE_HOLES_STAY_MS - 1);
+    world_pass(&w, WIRE_PEN_STAY_MS - 1);
     assert_int_equal(zero_piece(&w, 6), 0);
     world_pass(&w, 1);
     assert_int_equal(zero_piece(&w, 7), PIECE);
@@ -507,7 +480,7 @@ static void nothing_is_known_longer_without_a_promise(void **state)
     assert_int_equal(zero_piece(&w, 2), LONG - 2 * PIECE);
     world_deinit(&w);
     begin(&w); /* nor without the pen */
-    stay_ms = WIRE_HOLES_STAY_MS;
+    stay_ms = WIRE_PEN_STAY_MS;
     w.image.size = (uint64_t)LONG * WORLD_OBJECT;
     world_publish(&w);
     for (uint32_t i = 0; i < 4; i++)

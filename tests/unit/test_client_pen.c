@@ -99,7 +99,7 @@ static void the_pen_is_taken_with_an_epoch_and_a_fence(void **state)
     world_deinit(&w);
 }
 
-/* It may have promised that the pen stays (osd/holes.c), and so may the one before. */
+/* It may have promised that the pen stays (osd/pen.c), and so may the one before. */
 static void the_word_of_who_serves_the_first_object_is_needed(void **state)
 {
     (void)state;
@@ -264,7 +264,7 @@ static void an_image_with_many_writers_has_no_pen(void **state)
     world_deinit(&w);
 }
 
-/* Who had the pen a moment ago may still skip zeros where nothing was (osd/holes.c). */
+/* Who had the pen a moment ago may still skip zeros where nothing was (osd/pen.c). */
 static void the_second_writer_waits_for_what_the_pen_was_promised(void **state)
 {
     (void)state;

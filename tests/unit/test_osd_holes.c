@@ -137,66 +137,20 @@ static uint32_t ask_for_promise(void)
     return get_u32(r->answer + 4);
 }
 
-/* Does whoever takes the pen hear that the epoch before this one is over? */
-static bool epoch_is_over(void)
-{
-    struct request *r = request(WIRE_OSD_FENCE, net_endpoint_make(NET_CLIENT, CLIENT), 0);
-    struct wire_osd_fence f = {.image = IMAGE, .image_epoch = world->image.epoch, .count = 1};
-
-    wire_osd_fence_put(r->body, &f);
-    r->req.body.len = WIRE_FENCE_SIZE;
-    osd_handle(world->osd, &r->req);
-    assert_int_equal(r->status, 0);
-    return r->answer[0] == 1;
-}
-
-static void keep_leases(uint32_t ms)
-{
-    for (; ms > 0; ms -= 10) {
-        world_run(10);
-        for (uint32_t osd = 2; osd <= 3; osd++) {
-            if (call_to(WIRE_LEASE, osd) != NULL)
-                answer_lease(osd, 1);
-        }
-    }
-}
-
-static void nobody_takes_the_pen_while_it_is_promised(void **state)
+static void holes_stay_with_the_pen_unless_a_snapshot_could_come_back(void **state)
 {
     (void)state;
     begin();
     keep_leases(100);
     assert_int_equal(ask_for_promise(), 0); /* nobody has it */
-    assert_true(epoch_is_over());
     world->image.pen = CLIENT;
-    assert_int_equal(ask_for_promise(), WIRE_HOLES_STAY_MS);
-    keep_leases(10);
-    assert_int_equal(ask_for_promise(), WIRE_HOLES_STAY_MS);
-    keep_leases(WIRE_HOLES_STAY_MS);
-    assert_false(epoch_is_over());          /* clocks drift */
-    assert_int_equal(ask_for_promise(), 0); /* or they would wait for ever */
-    keep_leases(10);
-    assert_true(epoch_is_over());
-    keep_leases(600);
     world->image.pending = 7; /* a snapshot is being taken: it may be rolled back to */
     assert_int_equal(ask_for_promise(), 0);
     world->image.pending = 0;
-    assert_int_equal(ask_for_promise(), WIRE_HOLES_STAY_MS);
-    world->image.volume = 1; /* has no pen */
-    assert_true(epoch_is_over());
-    world->image.volume = 0;
-    keep_leases(600);
-    world_run(4000); /* nobody grants leases any more: there may be another primary */
-    assert_int_equal(ask_for_promise(), 0);
-}
-
-/* The one before may have promised something. */
-static void a_new_primary_keeps_what_may_have_been_promised(void **state)
-{
-    (void)state;
-    activate();
+    assert_int_equal(ask_for_promise(), WIRE_PEN_STAY_MS);
+    world->image.pen = CLIENT + 1;
     assert_false(epoch_is_over());
-    world_run(2ull * WIRE_HOLES_STAY_MS);
+    world->image.volume = 1; /* has no pen */
     assert_true(epoch_is_over());
 }
 
@@ -210,8 +164,7 @@ int main(void)
         TEST(objects_around_the_last_place_are_not_spoken_of),
         TEST(one_question_does_not_hold_up_others),
         TEST(what_is_not_to_be_asked_is_refused),
-        TEST(nobody_takes_the_pen_while_it_is_promised),
-        TEST(a_new_primary_keeps_what_may_have_been_promised),
+        TEST(holes_stay_with_the_pen_unless_a_snapshot_could_come_back),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,0 +1,167 @@
+#include "client/internal.h"
+
+#include <errno.h>
+
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/prng.h"
+#include "meta/level.h"
+
+/*
+ * C17. Who has the pen of an image reads from the copy on its own node, so that nothing crosses the
+ * network. README.md has the argument. This is a shortcut, tried once: whatever goes wrong, the part
+ * is read from the primary.
+ */
+
+enum {
+    NEAR_LEN_MAX = 64 << 10,
+    NEAR_REFUSED_MS = 20,   /* it is left alone for so long, if it is behind, … */
+    NEAR_SILENT_MS = 10000, /* … or has not answered */
+};
+
+/* ---- What we have written ---- */
+
+static struct client_writing *writing_of(const struct client_part *p)
+{
+    const uint64_t key = mix64(p->op->handle->id) + p->object;
+
+    return &p->client->near.writing[key % CLIENT_WRITING_PLACES];
+}
+
+void client_near_write_begins(const struct client_part *p)
+{
+    struct client_writing *w = writing_of(p);
+
+    w->open++;
+    w->begun++;
+}
+
+void client_near_write_ends(const struct client_part *p)
+{
+    writing_of(p)->open--;
+}
+
+void client_near_hear(struct client *c, const struct rpc_call *call)
+{
+    if (call->answered && call->reply_revision > c->near.revision)
+        c->near.revision = call->reply_revision;
+}
+
+/* ---- That the pen stays ---- */
+
+static void stay_on_answer(struct rpc_call *call)
+{
+    struct client_stay *s = container_of(call, struct client_stay, call);
+
+    s->is_asking = false;
+    client_near_hear(s->client, call);
+    if (call->status != 0)
+        return;
+    s->epoch = get_u32(s->body + 8);
+    s->end_ns = s->asked_ns + WIRE_PEN_STAY_MS * NS_PER_MS;
+}
+
+static void stay_ask(struct client_stay *s, const struct map_image *image)
+{
+    struct client *c = s->client;
+    const struct map_pg *pg = map_pg(c->map, map_pg_of(map_pool(c->map, image->pool), image, 0));
+    const struct map_osd *osd = pg != NULL && pg->active ? map_osd(c->map, pg->primary) : NULL;
+
+    s->asked_ns = loop_now(c->loop);
+    if (osd == NULL || !osd->up)
+        return;
+    put_u64(s->body, image->id);
+    put_u32(s->body + 8, image->epoch);
+    rpc_call_clear(&s->call);
+    s->call.to = net_endpoint_make(NET_OSD, osd->id);
+    s->call.kind = WIRE_OSD_PEN;
+    s->call.to_incarnation = osd->incarnation;
+    s->call.revision = c->map->revision;
+    s->call.body = (struct slice){s->body, sizeof(s->body)};
+    s->call.deadline_ns = s->asked_ns + CLIENT_TRY_MS * NS_PER_MS;
+    s->call.done = stay_on_answer;
+    s->is_asking = true;
+    rpc_call_start(c->config.net, &s->call);
+}
+
+/* The promise is renewed when half of it is over, and only by reads. */
+static bool pen_stays(struct client *c, const struct client_handle *h)
+{
+    const struct map_image *image = map_image(c->map, h->id);
+    struct client_stay *s = client_pen_stay(c, image);
+    const uint64_t now = loop_now(c->loop);
+
+    if (s == NULL)
+        return false;
+    if (!s->is_asking && now >= s->asked_ns + WIRE_PEN_STAY_MS * NS_PER_MS / 2)
+        stay_ask(s, image);
+    return s->epoch == image->epoch && (now < s->end_ns || !RULE(end_of_promise));
+}
+
+/* ---- Reading ---- */
+
+/* Disks that rotate gain more by sharing the work than the network costs. */
+static const struct map_osd *near_member(const struct client_part *p)
+{
+    const struct client *c = p->client;
+    const struct map_pg *pg = map_pg(c->map, p->route.pg);
+    const struct map_osd *near = NULL;
+
+    for (uint32_t i = 0; i < pg->set_count; i++) {
+        const struct map_osd *osd = map_osd(c->map, pg->set[i]);
+        if (osd == NULL || osd->node != c->config.home)
+            continue;
+        if (osd->id == p->route.primary)
+            return NULL;
+        if (osd->up && strcmp(osd->class, "hdd") != 0)
+            near = osd;
+    }
+    return near;
+}
+
+/* Long reads, and many at once, go to the primaries: all disks together do more than ours. */
+static bool near_is_worth_a_look(const struct client_part *p)
+{
+    const struct client *c = p->client;
+    const struct client_handle *h = p->op->handle;
+
+    return p->op->len <= NEAR_LEN_MAX && h->volume == 0 && h->snapshot == 0 && !p->route.is_coded &&
+           p->route.serves && c->config.home != 0 && c->map->level >= META_LEVEL_NEAR &&
+           c->near.reads < map_config(c->map, SETTING_READ_NEAR_MAX) &&
+           loop_now(c->loop) >= c->near.paused_ns;
+}
+
+const struct map_osd *client_near_begin(struct client_part *p)
+{
+    const struct map_osd *osd = near_is_worth_a_look(p) ? near_member(p) : NULL;
+
+    if (osd == NULL || !pen_stays(p->client, p->op->handle))
+        return NULL;
+    const struct client_writing *w = writing_of(p);
+    if (w->open > 0 && RULE(near_beside_writes)) {
+        MARK(near_read_would_meet_a_write);
+        return NULL;
+    }
+    p->writes_begun = w->begun;
+    p->client->near.reads++;
+    return osd;
+}
+
+bool client_near_end(struct client_part *p, int status)
+{
+    struct client *c = p->client;
+    const bool is_overtaken = writing_of(p)->begun != p->writes_begun && RULE(near_before_writes);
+
+    c->near.reads--;
+    MARK_IF(status == 0 && is_overtaken, near_read_is_overtaken_by_a_write);
+    if (status == 0 && !is_overtaken) {
+        MARK(read_is_answered_near);
+        c->status.near_reads_total++;
+        return true;
+    }
+    c->status.near_reads_in_vain_total++;
+    if (status != 0)
+        c->near.paused_ns = loop_now(c->loop) +
+                            (status == -ETIMEDOUT ? NEAR_SILENT_MS : NEAR_REFUSED_MS) * NS_PER_MS;
+    return false;
+}

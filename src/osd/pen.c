@@ -1,0 +1,87 @@
+#include "osd/pg.h"
+
+#include <errno.h>
+
+/*
+ * Whoever has the pen of an image (R15) is the only one who changes it. It can make use of that if it
+ * knows that the pen stays: holes stay holes (C10), and any complete copy is as good as the primary's
+ * (C17).
+ *
+ * The primary of the image's first object promises that for a moment, under live leases. It keeps its
+ * word by not confirming the end of an image epoch (fence.c) in which the pen has gone elsewhere. Its
+ * successor does not know what it promised, and confirms none for as long after it began.
+ *
+ * Nobody waits for longer than that. An OSD that is asked to confirm knows that the pen has left, and
+ * promises nothing new to who had it.
+ */
+
+static uint64_t promise_end(const struct osd *o)
+{
+    return osd_lease_end(loop_now(o->loop), WIRE_PEN_STAY_MS * NS_PER_MS);
+}
+
+/* NULL: none holds. Those that are over are forgotten on the way. */
+static struct osd_promise *promise_find(struct osd *o, uint64_t image)
+{
+    for (uint32_t i = 0; i < o->promises_count;) {
+        struct osd_promise *p = &o->promises[i];
+        if (loop_now(o->loop) >= p->end_ns)
+            *p = o->promises[--o->promises_count];
+        else if (p->image == image)
+            return p;
+        else
+            i++;
+    }
+    return NULL;
+}
+
+void osd_pen_see_reign(struct osd_pg *pg)
+{
+    pg->pen_stays_ns = promise_end(pg->osd);
+}
+
+bool osd_pen_stays(const struct osd_pg *pg, const struct map_image *image)
+{
+    struct osd *o = pg->osd;
+
+    if (image->volume != 0 || !RULE(pen_stays))
+        return false;
+    if (loop_now(o->loop) < pg->pen_stays_ns)
+        return true;
+    const struct osd_promise *p = promise_find(o, image->id);
+    MARK_IF(p != NULL && p->pen != image->pen, pen_stays_for_a_moment);
+    return p != NULL && p->pen != image->pen;
+}
+
+bool osd_pen_promise(struct osd *o, const struct map_image *image)
+{
+    const struct map_pool *pool = map_pool(o->map, image->pool);
+    const struct osd_pg *pg = pool != NULL ? osd_pg_find(o, map_pg_of(pool, image, 0)) : NULL;
+    struct osd_promise *p = promise_find(o, image->id);
+
+    if (image->pen == 0 || pg == NULL || !osd_pg_acting(pg))
+        return false;
+    if (!osd_leased(pg) && RULE(lease_for_pens))
+        return false;
+    if (p != NULL ? p->pen != image->pen : o->promises_count == OSD_PROMISES_MAX)
+        return false;
+    if (p == NULL)
+        p = &o->promises[o->promises_count++];
+    *p = (struct osd_promise){image->id, image->pen, promise_end(o)};
+    return true;
+}
+
+void osd_pen_handle(struct osd *o, struct rpc_request *req)
+{
+    if (req->body.len != WIRE_PEN_SIZE || req->data_len != 0) {
+        rpc_reply_status(req, -EINVAL);
+        return;
+    }
+    const uint8_t *body = req->body.base;
+    const struct wire_osd_io io = {.image = get_u64(body), .image_epoch = get_u32(body + 8)};
+    int result = osd_fence_check(o, &io);
+
+    if (result == 0 && !osd_pen_promise(o, map_image(o->map, io.image)))
+        result = -EAGAIN;
+    rpc_reply_status(req, result);
+}
