@@ -7,8 +7,8 @@ off, as they would free a loop device's memory. One image is written whole befor
 the same directory (io_uring, O_DIRECT), `skerry bench` with the client in its own loop, a small program through
 libskerry (`bench/bench_lib_load.c`), a small guest through `skerry vhost` (`bench/bench_gw_vhost_load.c`: what a
 hypervisor adds is not in it), and a small client through NBD (`bench/bench_gw_nbd_load.c`: fio's own takes 16 us of
-CPU for each request). The last three write a block first, so they have the image's pen, and their small reads stay
-on their node. Those of `skerry bench` go to the primaries. `coded` is `skerry bench` again, on an image of a pool with the code 2+1. Figures are
+CPU for each request). Each is the image's writer, as a virtual machine is: so small reads stay on its node.
+`coded` is `skerry bench` again, on an image of a pool with the code 2+1. Figures are
 medians of the rounds; so are ratios, each of figures of one round.
 
 CPU is all threads of a process, those that have ended too, by the kernel's process clock; of all three nodes
@@ -324,7 +324,7 @@ class Bench:
     def skerry_bench(self, row, image):
         pattern, size, depth = ROWS[row]
         r = self.cluster.bench("--pattern", pattern, "--size", str(size), "--depth", str(depth), "--time",
-                               str(self.options.seconds), image=image)
+                               str(self.options.seconds), "--as-writer", image=image)
         return {
             "operations": r["operations"],
             "iops": r["iops"],

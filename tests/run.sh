@@ -211,7 +211,7 @@ if wanted sim; then
     if build build-asan simulator "-DSKERRY_SANITIZE=address;undefined"; then
         campaign "8 seeds, ASan" 600 build-asan --from 1 --count 8 --set cached=1 --set near=1
         campaign "a seed with conversions and objects of 4 MiB, ASan" 600 build-asan --from 2 --count 1 --set converts=1 --set object_kib=4096
-        campaign "2 seeds with shards and log devices, ASan" 600 build-asan --from 1 --count 2 --set coded=3 --set log_devices=1
+        campaign "2 seeds with shards and log devices, ASan" 600 build-asan --from 1 --count 2 --set coded=3 --set log_devices=1 --set near=1
     fi
     if [ $plain = 1 ]; then
         campaign "20 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 20 --beyond --seconds 15
@@ -219,7 +219,7 @@ if wanted sim; then
         campaign "10 seeds with write-back and near reads" 300 build --from 9 --count 10 --set cached=1 --set near=1
         campaign "6 seeds with log devices" 300 build --from 1 --count 6 --set log_devices=1
         campaign "4 seeds with disks that are their own log devices" 300 build --from 7 --count 4 --set log_devices=2
-        campaign "4 seeds with 2+1 on disks that rot and lie" 300 build --from 1 --count 4 --set coded=1 --set only=1 \
+        campaign "4 seeds with 2+1 on disks that rot and lie" 300 build --from 1 --count 4 --set coded=1 --set near=1 --set only=1 \
             --set rotten_blocks=60 --set lost_writes=60 --set gap_ms=1500
         campaign "2 seeds with 3+2 and objects as large as users get" 300 build --from 1 --count 2 --set coded=3 --set object_kib=512
         campaign "6 seeds with conversions" 300 build --from 10 --count 6 --set converts=1 --require-marks tests/sim/marks.converts

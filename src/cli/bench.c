@@ -90,6 +90,7 @@ static int take_options(const struct cli *c, struct bench_config *config, struct
     config->names_count = c->args_count;
     config->fill = cli_value(c, "--fill") != NULL;
     config->verify = cli_value(c, "--verify") != NULL;
+    config->takes_pens = cli_value(c, "--as-writer") != NULL;
     config->depth = config->fill ? 8 : 1;
     config->reads_percent = 50;
     if (take_pattern(c, config, p) < 0 || take_size(c, config, p) < 0 ||
@@ -103,9 +104,10 @@ static int take_options(const struct cli *c, struct bench_config *config, struct
     if (seconds == 0 && config->ops == 0 && !config->fill)
         seconds = 10;
     config->time_ns = seconds * NS_PER_S;
-    if (!bench_writes(config) || cli_value(c, "--yes") != NULL)
+    if ((!bench_writes(config) && !config->takes_pens) || cli_value(c, "--yes") != NULL)
         return 0;
-    problem_set(p, PROBLEM_SAFETY, "destroys_data", "this overwrites the data in %.150s%s",
+    problem_set(p, PROBLEM_SAFETY, "destroys_data", "this %s %.150s%s",
+                bench_writes(config) ? "overwrites the data in" : "cuts off whoever writes to",
                 c->args[0], c->args_count > 1 ? " and the others" : "");
     problem_action(p, "use an image created for this purpose, and add --yes");
     return -1;

@@ -36,6 +36,7 @@ struct bench_config {
     uint64_t ops;           /* 0: no end by number */
     bool fill;              /* every image once from its beginning to its end, and no further */
     bool verify;
+    bool takes_pens;
     const char *const *names; /* of images, or patterns of names */
     int names_count;
     pid_t pids[BENCH_PIDS_MAX]; /* whose CPU time is counted besides our own */

@@ -1,7 +1,7 @@
 /*
  * The load of skerry bench: one loop, one client, one step function.
  *
- *   CONNECTING -> WARMING -> RUNNING -> DRAINING -> CHECKING -> LEAVING
+ *   CONNECTING -> TAKING -> WARMING -> RUNNING -> DRAINING -> CHECKING -> LEAVING
  *
  * A state ends when what it waits for is there, or its time is over. Only operations that RUNNING
  * has started are reported. WARMING reads a little, so that connections are made before that.
@@ -39,6 +39,7 @@ enum {
 
 enum bench_state {
     BENCH_CONNECTING, /* waits for a map that has the images */
+    BENCH_TAKING,     /* waits for their pens, if it wants them */
     BENCH_WARMING,    /* waits for answers that do not count */
     BENCH_RUNNING,    /* waits for answers */
     BENCH_DRAINING,   /* waits for the last ones */
@@ -75,6 +76,8 @@ struct bench {
     uint32_t images_count;
     uint64_t turn; /* whose it is, and for what goes from image to image, which one */
     uint64_t started;
+    struct client_pen_take take; /* of image `turn` */
+    bool is_taking;
     struct bench_slot *slots;
     uint8_t *read_bufs, *write_bufs;
     struct list idle, answered;
@@ -349,7 +352,7 @@ static void step_connecting(struct bench *b, uint64_t now)
             fail(b);
             return;
         }
-        enter(b, BENCH_WARMING, WARM_MS * NS_PER_MS);
+        enter(b, BENCH_TAKING, 0);
     } else if (interrupt_has_come()) {
         problem_set(b->problem, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
         fail(b);
@@ -368,6 +371,35 @@ static void step_connecting(struct bench *b, uint64_t now)
     } else {
         tick(b, LOOK_MS);
     }
+}
+
+/* If it is refused, the first write says why. */
+static void on_pen(struct client_pen_take *t)
+{
+    struct bench *b = container_of(t, struct bench, take);
+
+    b->is_taking = false;
+    b->turn++;
+    wake(b);
+}
+
+static void step_taking(struct bench *b)
+{
+    if (interrupt_has_come()) {
+        problem_set(b->problem, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
+        fail(b);
+        return;
+    }
+    if (!b->config->takes_pens || b->turn == b->images_count) {
+        enter(b, BENCH_WARMING, WARM_MS * NS_PER_MS);
+        return;
+    }
+    tick(b, TICK_MS);
+    if (b->is_taking)
+        return;
+    b->is_taking = true;
+    b->take = (struct client_pen_take){.handle = b->images[b->turn].handle, .done = on_pen};
+    client_pen_take(b->way.net.client, &b->take);
 }
 
 static void begin(struct bench *b)
@@ -476,6 +508,9 @@ static void step(struct task *task)
     switch (b->state) {
     case BENCH_CONNECTING:
         step_connecting(b, now);
+        return;
+    case BENCH_TAKING:
+        step_taking(b);
         return;
     case BENCH_WARMING:
         step_warming(b, now);

@@ -317,6 +317,9 @@ static const struct cli_option bench_options[] = {
     {"--ops", "N", "stop after this number of operations"},
     {"--fill", NULL, "write every image once from beginning to end, then stop"},
     {"--verify", NULL, "stamp every block written, read it back, and check every block read"},
+    {"--as-writer", NULL,
+     "become the images' only writer first, as a virtual machine does, whose reads take shortcuts; "
+     "whoever writes to them now is cut off"},
     {"--cpu-of", "PID,...", "count the CPU time of these processes too, for example of the nodes"},
     {"--yes", NULL, "overwrite the data in the images"},
     {NULL, NULL, NULL},

@@ -645,7 +645,7 @@ static const struct metric_field client_fields[] = {
     {"client_shard_reads_in_vain_total", METRIC_COUNTER, OF(shard_reads_in_vain_total),
      .help = "Such reads that met a write or a failure, and were repeated through the primary."},
     {"client_near_reads_total", METRIC_COUNTER, OF(near_reads_total),
-     .help = "Reads that a copy on this node answered in place of the primary."},
+     .help = "Reads that a copy on this node, or one shard, answered without the primary."},
     {"client_near_reads_in_vain_total", METRIC_COUNTER, OF(near_reads_in_vain_total),
      .help = "Such reads that met a write or a change of the cluster, and were repeated at the "
              "primary."},

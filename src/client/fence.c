@@ -236,6 +236,8 @@ static bool fence_needs_word(struct client_fence *f, const struct map_pg *pg)
 {
     if ((uint32_t)pg->id != f->pg_first || !RULE(word_of_the_first))
         return false;
+    if (map_image(f->client->map, f->image)->volume != 0)
+        return false;
     return f->takes_pen || f->shares ||
            (f->attempt == 0 && pg->active && fence_ask_of(f, pg->primary) != NULL);
 }

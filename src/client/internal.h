@@ -130,7 +130,7 @@ struct client_part {
     uint32_t legs_left;
     bool has_failed_leg;
     bool has_had_shortcut; /* legs, or the near copy */
-    uint32_t near;         /* the OSD that `call` goes to in place of the primary; 0: none */
+    uint32_t near;         /* the OSD that is asked in place of the primary; 0: none */
     uint32_t writes_begun; /* … and client_writing.begun at that moment */
     struct code code;
     struct rpc_call call;
@@ -247,9 +247,9 @@ struct client {
     struct client_holes holes;
     uint64_t order_last; /* of an op */
     struct client_near {
-        uint64_t revision;  /* of the newest map by which an OSD has answered us */
-        uint64_t paused_ns; /* until then */
-        uint32_t reads;     /* under way */
+        uint64_t revision;   /* of the newest map by which an OSD has answered us */
+        uint64_t paused_ns;  /* until then */
+        uint32_t copy_reads; /* under way */
         struct client_writing writing[CLIENT_WRITING_PLACES];
     } near;
 
@@ -374,8 +374,11 @@ bool client_rows_take(struct client_part *p); /* no leg is left. False: it is no
 void client_near_write_begins(const struct client_part *p);
 void client_near_write_ends(const struct client_part *p);
 void client_near_hear(struct client *c, const struct rpc_call *call); /* that has ended */
-const struct map_osd *client_near_begin(struct client_part *p); /* NULL: this one is not read so */
-bool client_near_end(struct client_part *p, int status);        /* false: it is not read yet */
+/* From this member, which does not lead. False: this one is not read so. */
+bool client_near_begin(struct client_part *p, const struct map_osd *osd);
+const struct map_osd *client_near_begin_copy(struct client_part *p); /* on our node; or NULL */
+uint64_t client_near_revision(const struct client_part *p);          /* that its call names */
+bool client_near_end(struct client_part *p, int status);             /* false: it is not read yet */
 
 /* part.c */
 void client_part_start(struct client *c, struct client_op *op, struct client_part *p);

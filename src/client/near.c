@@ -9,14 +9,14 @@
 
 /*
  * C17. Who has the pen of an image reads from the copy on its own node, so that nothing crosses the
- * network. README.md has the argument. This is a shortcut, tried once: whatever goes wrong, the part
+ * network; and of a coded object from the one shard that has the data, so that nobody else is asked.
+ * README.md has the argument. This is a shortcut, tried once: whatever goes wrong, the part
  * is read from the primary.
  */
 
 enum {
-    NEAR_LEN_MAX = 64 << 10,
-    NEAR_REFUSED_MS = 20,   /* it is left alone for so long, if it is behind, … */
-    NEAR_SILENT_MS = 10000, /* … or has not answered */
+    NEAR_REFUSED_MS = 20, /* it is left alone for so long, if it is behind, … */
+    NEAR_SLOW_MS = 10000, /* … or slow */
 };
 
 /* ---- What we have written ---- */
@@ -119,32 +119,50 @@ static const struct map_osd *near_member(const struct client_part *p)
     return near;
 }
 
-/* Long reads, and many at once, go to the primaries: all disks together do more than ours. */
-static bool near_is_worth_a_look(const struct client_part *p)
+static bool near_may_help(const struct client_part *p)
 {
     const struct client *c = p->client;
     const struct client_handle *h = p->op->handle;
 
-    return p->op->len <= NEAR_LEN_MAX && h->volume == 0 && h->snapshot == 0 && !p->route.is_coded &&
-           p->route.serves && c->config.home != 0 && c->map->level >= META_LEVEL_NEAR &&
-           c->near.reads < map_config(c->map, SETTING_READ_NEAR_MAX) &&
+    return h->volume == 0 && h->snapshot == 0 && p->route.serves &&
+           c->map->level >= META_LEVEL_NEAR && map_config(c->map, SETTING_READ_NEAR_MAX) != 0 &&
            loop_now(c->loop) >= c->near.paused_ns;
 }
 
-const struct map_osd *client_near_begin(struct client_part *p)
+bool client_near_begin(struct client_part *p, const struct map_osd *osd)
 {
-    const struct map_osd *osd = near_is_worth_a_look(p) ? near_member(p) : NULL;
-
-    if (osd == NULL || !pen_stays(p->client, p->op->handle))
-        return NULL;
+    if (!near_may_help(p) || !pen_stays(p->client, p->op->handle))
+        return false;
     const struct client_writing *w = writing_of(p);
     if (w->open > 0 && RULE(near_beside_writes)) {
         MARK(near_read_would_meet_a_write);
-        return NULL;
+        return false;
     }
+    p->near = osd->id;
     p->writes_begun = w->begun;
-    p->client->near.reads++;
-    return osd;
+    p->client->near.copy_reads += !p->route.is_coded;
+    return true;
+}
+
+/* Long reads, and many at once, go to the primaries: all disks together do more than ours. */
+const struct map_osd *client_near_begin_copy(struct client_part *p)
+{
+    const struct client *c = p->client;
+
+    if (c->config.home == 0 || p->op->len > WIRE_NEAR_LEN_MAX ||
+        c->near.copy_reads >= map_config(c->map, SETTING_READ_NEAR_MAX))
+        return NULL;
+    const struct map_osd *osd = near_member(p);
+    return osd != NULL && client_near_begin(p, osd) ? osd : NULL;
+}
+
+uint64_t client_near_revision(const struct client_part *p)
+{
+    const struct client *c = p->client;
+
+    return p->near != 0 && c->near.revision > c->map->revision && RULE(revision_heard)
+               ? c->near.revision
+               : c->map->revision;
 }
 
 bool client_near_end(struct client_part *p, int status)
@@ -152,7 +170,8 @@ bool client_near_end(struct client_part *p, int status)
     struct client *c = p->client;
     const bool is_overtaken = writing_of(p)->begun != p->writes_begun && RULE(near_before_writes);
 
-    c->near.reads--;
+    p->near = 0;
+    c->near.copy_reads -= !p->route.is_coded;
     MARK_IF(status == 0 && is_overtaken, near_read_is_overtaken_by_a_write);
     if (status == 0 && !is_overtaken) {
         MARK(read_is_answered_near);
@@ -160,8 +179,8 @@ bool client_near_end(struct client_part *p, int status)
         return true;
     }
     c->status.near_reads_in_vain_total++;
-    if (status != 0)
-        c->near.paused_ns = loop_now(c->loop) +
-                            (status == -ETIMEDOUT ? NEAR_SILENT_MS : NEAR_REFUSED_MS) * NS_PER_MS;
+    const uint64_t ms = status == 0 ? 0 : status == -ETIMEDOUT ? NEAR_SLOW_MS : NEAR_REFUSED_MS;
+    if (loop_now(c->loop) + ms * NS_PER_MS > c->near.paused_ns)
+        c->near.paused_ns = loop_now(c->loop) + ms * NS_PER_MS;
     return false;
 }

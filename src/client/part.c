@@ -213,9 +213,7 @@ static void part_address(struct client_part *p, const struct map_osd *near)
     call->pg = p->route.pg;
     call->epoch = p->route.epoch;
     call->to_incarnation = near != NULL ? near->incarnation : p->route.incarnation;
-    call->revision = c->map->revision;
-    if (near != NULL && c->near.revision > call->revision && RULE(revision_heard))
-        call->revision = c->near.revision;
+    call->revision = client_near_revision(p);
     call->body = (struct slice){p->body, WIRE_OSD_IO_SIZE};
     call->deadline_ns = loop_now(c->loop) + CLIENT_TRY_MS * NS_PER_MS;
     call->done = part_on_answer;
@@ -226,9 +224,9 @@ static void part_send(struct client_part *p)
     struct client *c = p->client;
     struct rpc_call *call = &p->call;
     const bool may_cut_short = p->op->kind == CLIENT_READ && !p->has_had_shortcut;
-    const struct map_osd *near = may_cut_short ? client_near_begin(p) : NULL;
+    const struct map_osd *near =
+        may_cut_short && !p->route.is_coded ? client_near_begin_copy(p) : NULL;
 
-    p->near = near != NULL ? near->id : 0;
     part_put_body(p);
     p->call_is_done = false;
     loop_timer_stop(c->loop, &p->timer);
@@ -540,6 +538,7 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
     p->call_is_done = false;
     p->maybe_executed = false;
     p->legs = NULL;
+    p->near = 0;
     p->has_had_shortcut = false;
     p->tries = 0;
     memset(&p->route, 0, sizeof(p->route));

@@ -13,6 +13,8 @@
  * Only the primary's answer binds, as that to any read does (R7). It names the version, and rows of
  * other OSDs count if they have the same name. This is a shortcut, tried once: whatever goes wrong,
  * the part is read through the primary, which waits, computes and mends.
+ *
+ * If one shard has all of the range, who has the pen needs no word of the primary (C17, near.c).
  */
 
 enum {
@@ -65,7 +67,7 @@ static void leg_send(struct client_part *p, const struct plan *plan, uint32_t po
     struct wire_osd_io io;
 
     wire_osd_io_get(p->body, &io);
-    io.flags |= leads ? WIRE_OSD_LEADS : 0;
+    io.flags |= (leads ? WIRE_OSD_LEADS : 0) | (p->near != 0 ? WIRE_OSD_NEAR : 0);
     wire_osd_io_put(leg->body, &io);
     put_u32(leg->body + WIRE_OSD_IO_SIZE, position);
     leg->part = p;
@@ -82,7 +84,7 @@ static void leg_send(struct client_part *p, const struct plan *plan, uint32_t po
     call->pg = p->route.pg;
     call->epoch = p->route.epoch;
     call->to_incarnation = osd->incarnation;
-    call->revision = c->map->revision;
+    call->revision = client_near_revision(p);
     call->body = (struct slice){leg->body, sizeof(leg->body)};
     call->data_buf = plan->rows[position] > 0 ? block_at(p, plan->at[position]) : NULL;
     call->data_buf_size = plan->rows[position] * WIRE_BLOCK;
@@ -131,6 +133,12 @@ bool client_rows_ask(struct client_part *p)
         return false;
     p->legs_left = 0;
     p->has_failed_leg = false;
+    const uint32_t first = code_position_of(&p->code, plan.first);
+    if (plan.rows[first] == plan.count && osds[first]->id != p->route.primary &&
+        client_near_begin(p, osds[first])) {
+        leg_send(p, &plan, first, osds[first]);
+        return true;
+    }
     for (uint32_t position = 0; position < p->code.n; position++) {
         if (osds[position] != NULL && plan.rows[position] > 0)
             leg_send(p, &plan, position, osds[position]);
@@ -162,7 +170,7 @@ static bool legs_agree(const struct client_part *p, uint64_t *name)
     for (const struct client_leg *leg = p->legs; leg != NULL; leg = leg->next) {
         if (leg->call.status != 0 || leg->call.reply_body.len != WIRE_ROWS_ANSWER)
             return false;
-        *name = leg->leads ? leg_name(leg) : *name;
+        *name = leg->leads || p->near != 0 ? leg_name(leg) : *name;
     }
     for (const struct client_leg *leg = p->legs; leg != NULL; leg = leg->next) {
         if (leg_name(leg) != *name && RULE(name_of_primary)) {
@@ -228,6 +236,8 @@ bool client_rows_take(struct client_part *p)
         memset(p->data, 0, p->len);
     else if (is_read)
         is_read = rows_take_blocks(p);
+    if (p->near != 0)
+        is_read = client_near_end(p, is_read ? 0 : -EAGAIN);
     while (p->legs != NULL) {
         struct client_leg *leg = p->legs;
         if (leg->call.status == -ETIMEDOUT && !leg->leads)

@@ -26,9 +26,9 @@
  * layer that folds, and how many PGs there are as the epoch: … nothing is left of it. With
  * WIRE_FENCE_FLATTENS beside how many there are: … the layer has all that is below it.
  *
- * A READ of a snapshot has its number as seq. A READ with the flag WIRE_OSD_NEAR (feature level 2) is
+ * A READ of a snapshot has its number as seq. READ or ROWS with the flag WIRE_OSD_NEAR (feature level 2) is
  * for a member that does not lead (C17). It answers if its copy is complete, by a map that is at least of
- * the header's revision. Each answer has the revision of the map by which it was given.
+ * the header's revision; -ETIMEDOUT: its device is slow. Each answer has the revision of the map by which it was given.
  *
  * Body of OSD_PEN (feature level 2), for the primary of the image's first object
  *    0 u64 image    8 u32 image epoch
@@ -126,6 +126,7 @@ enum {
     WIRE_HOLES_SIZE = 24,
     WIRE_HOLES_MAX = 32768, /* objects that one question is about */
     WIRE_HOLES_ANSWER = 8,
+    WIRE_NEAR_LEN_MAX = 64 << 10,
     WIRE_PEN_SIZE = 12,
     WIRE_PEN_STAY_MS = 50, /* what an answer promises at most */
     WIRE_EXTENTS_SIZE = 72,

@@ -98,21 +98,6 @@ int osd_admit_look(const struct osd_pg *pg, const struct rpc_request *req, struc
     return admit_look(pg, req, io);
 }
 
-/* A shard that does not lead promises nothing, so it need not be sure of anything (E17). */
-static int admit_rows(const struct osd_pg *pg, const struct rpc_request *req,
-                      struct wire_osd_io *io)
-{
-    if (req->body.len != WIRE_ROWS_SIZE || req->data_len != 0 || pg->code.k == 0)
-        return -EINVAL;
-    wire_osd_io_get(req->body.base, io);
-    if ((io->offset | io->len) % STORE_BLOCK != 0)
-        return -EINVAL;
-    if ((io->flags & WIRE_OSD_LEADS) != 0)
-        return osd_admit_look(pg, req, io);
-    const int result = admit_image(pg, req->revision, io);
-    return result == 0 ? osd_fence_check(pg->osd, io) : result;
-}
-
 /*
  * Our copy has every write that was answered by a map up to ours. And it has no other: nobody has
  * changed it who knows more than we do.
@@ -123,7 +108,7 @@ bool osd_admit_is_near(const struct osd_pg *pg, const struct rpc_request *req)
 
     MARK_IF(req->revision > o->map->revision, near_copy_is_behind_its_reader);
     MARK_IF(o->revision_heard > o->map->revision, near_copy_is_behind_its_primary);
-    return (pg->complete == pg->view.epoch || !RULE(word_for_near_copy)) && pg->code.k == 0 &&
+    return (pg->complete == pg->view.epoch || !RULE(word_for_near_copy)) &&
            (req->revision <= o->map->revision || !RULE(map_of_near_reader)) &&
            (o->revision_heard <= o->map->revision || !RULE(map_of_near_writer));
 }
@@ -131,10 +116,31 @@ bool osd_admit_is_near(const struct osd_pg *pg, const struct rpc_request *req)
 static int admit_near(const struct osd_pg *pg, const struct rpc_request *req,
                       struct wire_osd_io *io)
 {
-    if (io->client != 0 || io->seq != 0)
+    const struct map_image *image = map_image(pg->osd->map, io->image);
+
+    if (io->client != 0 || io->seq != 0 || io->len > WIRE_NEAR_LEN_MAX)
         return -EINVAL;
+    if (image != NULL && image->pen == 0 && RULE(pen_of_near_reader))
+        return -EAGAIN; /* many may write, and that has begun no epoch */
     if (!osd_admit_is_near(pg, req))
         return -EAGAIN;
+    const int result = admit_image(pg, req->revision, io);
+    return result == 0 ? osd_fence_check(pg->osd, io) : result;
+}
+
+/* A shard that does not lead promises nothing, so it need not be sure of anything (E17): unless it is asked alone. */
+static int admit_rows(const struct osd_pg *pg, const struct rpc_request *req,
+                      struct wire_osd_io *io)
+{
+    if (req->body.len != WIRE_ROWS_SIZE || req->data_len != 0 || pg->code.k == 0)
+        return -EINVAL;
+    wire_osd_io_get(req->body.base, io);
+    if ((io->offset | io->len) % STORE_BLOCK != 0)
+        return -EINVAL;
+    if ((io->flags & WIRE_OSD_LEADS) != 0)
+        return osd_admit_look(pg, req, io);
+    if ((io->flags & WIRE_OSD_NEAR) != 0)
+        return admit_near(pg, req, io);
     const int result = admit_image(pg, req->revision, io);
     return result == 0 ? osd_fence_check(pg->osd, io) : result;
 }
@@ -146,7 +152,9 @@ int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struc
     if (req->body.len != WIRE_OSD_IO_SIZE || req->data_len != 0)
         return -EINVAL;
     wire_osd_io_get(req->body.base, io);
-    return (io->flags & WIRE_OSD_NEAR) != 0 ? admit_near(pg, req, io) : admit_look(pg, req, io);
+    if ((io->flags & (WIRE_OSD_NEAR | WIRE_OSD_LEADS)) == WIRE_OSD_NEAR)
+        return pg->code.k == 0 ? admit_near(pg, req, io) : -EINVAL;
+    return admit_look(pg, req, io);
 }
 
 /* ---- Writes ---- */

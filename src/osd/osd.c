@@ -783,6 +783,7 @@ static void osd_tick_pg(struct osd_pg *pg, uint64_t now)
     if (osd_pg_waits_for_time(pg))
         osd_pg_wake(pg);
     osd_writes_tick(pg, now);
+    osd_reads_tick(pg, now);
     if (pg->code.k != 0)
         osd_commits_step(pg);
 }
@@ -976,6 +977,7 @@ static void osd_init_pools(struct osd *o)
     pool_init(&o->copies_pool,
               OSD_COPIES_OWN + OSD_COPIES_RECOVERY + OSD_COPIES_FETCH + OSD_COPIES_PUSH,
               sizeof(struct osd_copy), 64);
+    pool_init(&o->near_pool, OSD_NEAR_READS_MAX, WIRE_NEAR_LEN_MAX + STORE_BLOCK, STORE_BLOCK);
     pool_init(&o->merges_pool, OSD_MERGES_MAX, STORE_OBJECT_MAX, STORE_BLOCK);
     pool_init(&o->copy_data_pool, OSD_COPIES_OWN + OSD_COPIES_FETCH, STORE_OBJECT_MAX, STORE_BLOCK);
     pool_init(&o->copy_body_pool, OSD_COPIES_OWN + OSD_COPIES_FETCH, OSD_COPY_BODY_MAX,
@@ -1075,9 +1077,10 @@ void osd_close(struct osd *o)
         o->store = o->opening.store; /* its loop died before it was open */
     if (o->store != NULL)
         store_close(o->store);
-    struct pool *pools[] = {&o->writes_pool,    &o->reads_pool,     &o->subs_pool,
-                            &o->objects_pool,   &o->copies_pool,    &o->merges_pool,
-                            &o->copy_data_pool, &o->copy_body_pool, &o->copy_small_pool};
+    struct pool *pools[] = {&o->near_pool,      &o->writes_pool,    &o->reads_pool,
+                            &o->subs_pool,      &o->objects_pool,   &o->copies_pool,
+                            &o->merges_pool,    &o->copy_data_pool, &o->copy_body_pool,
+                            &o->copy_small_pool};
     for (size_t i = 0; i < COUNT_OF(pools); i++)
         pool_deinit(pools[i]);
     hash_deinit(&o->pgs);

@@ -28,6 +28,7 @@ enum {
     OSD_GRANTS_MAX = 8,
     OSD_WRITES_MAX = 512,
     OSD_READS_MAX = 512,
+    OSD_NEAR_READS_MAX = 256,
     OSD_SUBS_MAX = 2048,
     OSD_OBJECTS_MAX = 4096,
     OSD_COPIES_OWN = 16,      /* copies under way: activation, repair, recovery of large objects */
@@ -209,11 +210,12 @@ struct osd_read {
     struct osd_pg *pg;
     struct task task;
     struct osd_use use;
-    struct list link; /* in pg.reads */
-    struct rpc_request *req;
+    struct list link;        /* in pg.reads */
+    struct rpc_request *req; /* NULL: it was given up, and only the device still has it */
     struct wire_osd_io io;
     uint64_t revision; /* of the map by which its image epoch was last looked at */
     uint8_t *buf;
+    bool owns_buf;         /* of osd.near_pool; else it is the request's */
     struct osd_view *view; /* while rows of our shard are read (rows.c) */
     bool begun, refused, done;
     int refuse_status;
@@ -543,7 +545,7 @@ struct osd {
     struct hash floors;
     struct list floors_list;
     struct pool writes_pool, reads_pool, subs_pool, objects_pool, copies_pool, merges_pool;
-    struct pool copy_data_pool, copy_body_pool, copy_small_pool;
+    struct pool near_pool, copy_data_pool, copy_body_pool, copy_small_pool;
     uint32_t copies[OSD_COPY_KINDS];       /* in use */
     uint32_t sessions, joinings;           /* recoveries: of active PGs, and before an activation */
     struct pace pace;                      /* of recovery behind clients */
@@ -675,8 +677,8 @@ bool osd_pg_room_is_unknown(const struct osd_pg *pg);
 bool osd_pg_has_versions(const struct osd_pg *pg);
 /* Somebody brings us up to date in this epoch: what we have counts again. */
 void osd_pg_joins(struct osd_pg *pg, uint32_t epoch);
-/* It is back from a restart, and what it has was not looked at since. */
 bool osd_pg_vouches_for(const struct osd_pg *pg, uint32_t osd); /* its copy is complete */
+/* It is back from a restart, and what it has was not looked at since. */
 bool osd_pg_is_restarted(const struct osd_pg *pg, uint32_t osd);
 /* Its copy is complete in this life. */
 void osd_pg_admit(struct osd_pg *pg, uint32_t osd, uint32_t incarnation);
@@ -891,9 +893,9 @@ void osd_flattens_tell(const struct osd *o, struct wire_osd_room *room);
 
 /* ---- admit.c ---- */
 
-/* 0: it may be started; -errno: it is refused. */
 /* A member that does not lead may answer this read by its present map (C17). */
 bool osd_admit_is_near(const struct osd_pg *pg, const struct rpc_request *req);
+/* 0: it may be started; -errno: it is refused. */
 int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struct wire_osd_io *io);
 /* The same of a request whose `io` is known: a look at what is there. */
 int osd_admit_look(const struct osd_pg *pg, const struct rpc_request *req, struct wire_osd_io *io);
@@ -941,6 +943,7 @@ uint64_t osd_writes_lowest(const struct osd_pg *pg); /* version in flight; 0: no
 
 void osd_read_handle(struct osd_pg *pg, struct rpc_request *req);
 void osd_reads_reset(struct osd_pg *pg);
+void osd_reads_tick(struct osd_pg *pg, uint64_t now);
 
 /* 0; -EKEYREVOKED: its image epoch is over; -EAGAIN: not known here yet; -ENOENT. */
 int osd_fence_check(const struct osd *o, const struct wire_osd_io *io);

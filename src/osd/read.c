@@ -13,8 +13,11 @@
  *
  * A read of one shard's rows (rows.c) is the same at the primary. Other members skip turn and leases.
  * So does one that is read because it is near (C17). It answers only if what let the read in still holds
- * when the data is there.
+ * when the data is there. Its reader has others to ask, so it is not kept waiting for a slow device. For
+ * that it reads into memory of its own: what a client of this process has lent would stay with the device.
  */
+
+enum { NEAR_OVERDUE_MS = 200 };
 
 static void read_step(struct task *task);
 
@@ -43,25 +46,30 @@ static void read_on_store(struct store_read *sr)
     loop_wake(r->osd->loop, &r->task);
 }
 
+static void read_free(struct osd_read *r)
+{
+    if (r->owns_buf)
+        pool_put(&r->osd->near_pool, r->buf);
+    pool_put(&r->osd->reads_pool, r);
+}
+
 static void read_finish(struct osd_read *r, int status)
 {
-    struct osd *o = r->osd;
     struct rpc_request *req = r->req;
 
     list_remove(&r->link);
     if (r->use.object != NULL)
         osd_use_end(&r->use);
     task_cancel(&r->task);
-    pool_put(&o->reads_pool, r);
-    rpc_reply_status(req, status);
+    read_free(r);
+    if (req != NULL)
+        rpc_reply_status(req, status);
 }
 
 static void read_on_replied(struct rpc_request *req, void *arg)
 {
-    struct osd_read *r = arg;
-
     (void)req;
-    pool_put(&r->osd->reads_pool, r);
+    read_free(arg);
 }
 
 /* One crc for each piece: the store's own for whole blocks, computed for the edges. */
@@ -91,7 +99,17 @@ static bool read_is_beside_primary(const struct osd_read *r)
 
 static bool read_is_near(const struct osd_read *r)
 {
-    return r->req->kind == WIRE_OSD_READ && (r->io.flags & WIRE_OSD_NEAR) != 0;
+    return (r->io.flags & (WIRE_OSD_NEAR | WIRE_OSD_LEADS)) == WIRE_OSD_NEAR;
+}
+
+/* What has let a near read in holds still. */
+static bool read_holds(const struct osd_read *r)
+{
+    const bool holds = !read_is_near(r) ||
+                       (r->revision == r->osd->map->revision && osd_admit_is_near(r->pg, r->req));
+
+    MARK_IF(!holds, near_read_is_overtaken_by_a_map);
+    return holds || !RULE(near_at_its_end);
 }
 
 static void read_count(struct osd_read *r)
@@ -102,7 +120,7 @@ static void read_count(struct osd_read *r)
         pace_op(&r->osd->pace, PACE_READ, took_ns);
     if (took_ns > r->osd->slow_op_ns)
         osd_note_slow_read(r);
-    if (read_is_beside_primary(r))
+    if (read_is_beside_primary(r) && !read_is_near(r))
         return;
     metric_time(&r->osd->counters.read_times, took_ns);
     r->osd->counters.reads_total++;
@@ -174,7 +192,8 @@ static void read_start_store(struct osd_read *r)
         read_start_rows(r);
         return;
     }
-    r->buf = rpc_reply_buffer(r->req, r->sr.len);
+    r->buf = read_is_near(r) ? pool_get(&r->osd->near_pool) : rpc_reply_buffer(r->req, r->sr.len);
+    r->owns_buf = read_is_near(r) && r->buf != NULL;
     if (r->buf == NULL) {
         read_finish(r, -EBUSY);
         return;
@@ -215,13 +234,9 @@ static void read_step_queued(struct osd_read *r)
 
 static void read_end_near(struct osd_read *r)
 {
-    const bool still_holds =
-        r->revision == r->osd->map->revision && osd_admit_is_near(r->pg, r->req);
-
-    MARK_IF(!still_holds, near_read_is_overtaken_by_a_map);
     if (osd_is_unreadable(r->sr.result))
         osd_repair_note(r->osd, &(struct store_id){r->sr.bad_image, r->sr.id.object}, r->pg->id);
-    if ((r->sr.result == 0 || r->sr.result == -ENOENT) && (still_holds || !RULE(near_at_its_end)))
+    if ((r->sr.result == 0 || r->sr.result == -ENOENT) && r->req != NULL && read_holds(r))
         read_answer(r);
     else
         read_finish(r, -EAGAIN);
@@ -230,7 +245,8 @@ static void read_end_near(struct osd_read *r)
 static void read_step_stored(struct osd_read *r)
 {
     if (r->view != NULL) {
-        read_finish_rows(r, osd_rows_end(r));
+        const int result = osd_rows_end(r);
+        read_finish_rows(r, result == 0 && !read_holds(r) ? -EAGAIN : result);
     } else if (read_is_near(r)) {
         read_end_near(r);
     } else if (r->sr.result == 0 || r->sr.result == -ENOENT) {
@@ -298,4 +314,17 @@ void osd_reads_reset(struct osd_pg *pg)
 {
     list_for_each (pos, &pg->reads)
         loop_wake(pg->osd->loop, &container_of(pos, struct osd_read, link)->task);
+}
+
+void osd_reads_tick(struct osd_pg *pg, uint64_t now)
+{
+    list_for_each (pos, &pg->reads) {
+        struct osd_read *r = container_of(pos, struct osd_read, link);
+        struct rpc_request *req = r->req;
+        if (!r->owns_buf || req == NULL || now < r->started_ns + NEAR_OVERDUE_MS * NS_PER_MS)
+            continue;
+        MARK(near_read_is_given_up);
+        r->req = NULL;
+        rpc_reply_status(req, -ETIMEDOUT);
+    }
 }

@@ -314,8 +314,8 @@ static void publish(bool active)
         {.id = 1, .replicas = 2, .min_size = 1, .pg_count = 1, .object_size = 128 << 10},
         {.id = 2, .replicas = 3, .min_size = 2, .pg_count = 1, .object_size = 128 << 10}};
     static struct map_image images[2] = {
-        {.id = IMAGE, .root = IMAGE, .size = 1 << 20, .pool = 1},
-        {.id = IMAGE + 1, .root = IMAGE + 1, .size = 1 << 20, .pool = 2}};
+        {.id = IMAGE, .root = IMAGE, .size = 1 << 20, .pool = 1, .pen = 9},
+        {.id = IMAGE + 1, .root = IMAGE + 1, .size = 1 << 20, .pool = 2, .pen = 9}};
     static struct map_client client = {.id = 9};
     static struct map map = {.nodes_count = 2,
                              .nodes = nodes,

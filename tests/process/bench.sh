@@ -37,6 +37,12 @@ bench b1 --pattern read --verify --ops 4096 >"$dir/bad.json" 2>"$dir/bad.txt" ||
 [ $rc = 1 ] && [ "$(jq .verify.bad "$dir/bad.json")" -ge 1 ] || fail "a moved block was not found (exit $rc)"
 grep -q "the block at byte 40960 holds another block's data" "$dir/bad.txt" || fail "the moved block was not named"
 
+# As the writer, it takes the image from whoever has it.
+epoch=$(cli -o json image show b2 | jq .epoch)
+refused 6 "cuts off whoever writes to b2" "$skerry" bench b2 --as-writer --dir "$(of 0 dir)"
+bench b2 --as-writer --verify --yes --ops 1000 | jq -e '.errors == 0 and .verify.bad == 0' >/dev/null || fail "--as-writer"
+[ "$(cli -o json image show b2 | jq .epoch)" = $((epoch + 1)) ] || fail "--as-writer has not taken the pen"
+
 # Whoever is fenced is told errors, and ends.
 "$skerry" bench --dir "$(of 1 dir)" -o json b2 --pattern randwrite --yes --time 30 >"$dir/fenced.json" &
 pid=$!

@@ -227,6 +227,8 @@ static const struct mutant_case cases[] = {
          TEST(test_osd_near, a_copy_that_knows_less_than_its_primary_does_not_answer)),
     CASE("no_near_at_its_end", "C17", "a near read is not looked at again when its data is there",
          TEST(test_osd_near, what_is_read_while_the_map_changes_is_not_answered)),
+    CASE("no_pen_of_near_reader", "C17", "a near copy answers although many may write",
+         TEST(test_osd_near, a_copy_does_not_answer_when_nobody_has_the_pen)),
     CASE("no_rollback_epoch", "L4", "a rollback begins no image epoch", .set = {"rollbacks=1"},
          .seed = 1),
     CASE("fold_of_two", "L5", "a layer folds though there are two on the one below",

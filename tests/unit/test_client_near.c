@@ -217,6 +217,26 @@ static void whatever_goes_wrong_the_primary_is_asked_at_once(void **state)
     }
 }
 
+static void a_slow_copy_is_left_alone_whatever_it_says_afterwards(void **state)
+{
+    (void)state;
+    struct client_op second;
+    struct world w;
+    begin(&w);
+    assert_int_equal(start_read(&w), NEAR);
+    world_start(&w, &second, CLIENT_READ, WIRE_BLOCK, WIRE_BLOCK, buf + WIRE_BLOCK);
+    world_answer(&w, 0, -ETIMEDOUT, true);
+    world_answer(&w, 0, -EAGAIN, true);
+    answer_read(&w);
+    answer_read(&w);
+    world_pass(&w, WIRE_PEN_STAY_MS / 2 - 1);
+    assert_int_equal(read_block(&w), PRIMARY);
+    world_pass(&w, 10000);
+    get_promise(&w);
+    assert_int_equal(read_block(&w), NEAR);
+    world_deinit(&w);
+}
+
 static void a_copy_that_leaves_is_not_waited_for(void **state)
 {
     (void)state;
@@ -265,6 +285,7 @@ int main(void)
         cmocka_unit_test(the_copy_has_to_know_the_map_of_our_last_write),
         cmocka_unit_test(the_copy_has_to_know_the_map_of_the_fence),
         cmocka_unit_test(whatever_goes_wrong_the_primary_is_asked_at_once),
+        cmocka_unit_test(a_slow_copy_is_left_alone_whatever_it_says_afterwards),
         cmocka_unit_test(a_copy_that_leaves_is_not_waited_for),
         cmocka_unit_test(long_reads_many_reads_and_rotating_disks_are_spread),
     };

@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "meta/level.h"
 #include "tests/unit/client_world.h"
 
 enum { OBJECT = 256 << 10, BLOCKS = OBJECT / WIRE_BLOCK, CHUNK = 16 << 10, NAME = 77 };
@@ -59,7 +60,8 @@ static void answer_rows(uint32_t i, uint64_t name)
 
     assert_int_equal(c->kind, WIRE_OSD_ROWS);
     assert_int_equal(net_endpoint_id(c->to), position + 1);
-    assert_int_equal(io.flags, position == 0 ? WIRE_OSD_LEADS : 0);
+    assert_true((io.flags & WIRE_OSD_NEAR) == 0 || world.image.pen != 0);
+    assert_int_equal(io.flags & WIRE_OSD_LEADS, position == 0 ? WIRE_OSD_LEADS : 0);
     for (uint32_t row = 0; row < BLOCKS / 2 && name != WIRE_ROWS_HOLE; row++) {
         const uint32_t at = code_block_at(&code, position, row) * WIRE_BLOCK;
         if (at < io.offset || at >= io.offset + io.len)
@@ -186,6 +188,35 @@ static void parts_of_blocks_go_through_the_primary(void **state)
     expect_read_through_primary();
 }
 
+static void who_has_the_pen_asks_one_shard_alone(void **state)
+{
+    (void)state;
+    world.map.level = META_LEVEL_NEAR;
+    world_take_pen(&world, 0);
+    start_read(CHUNK, WIRE_BLOCK);
+    assert_int_equal(world.calls[0]->kind, WIRE_OSD_PEN);
+    world_answer(&world, 0, 0, true);
+    answer_rows(0, NAME);
+    answer_rows(0, NAME);
+
+    start_read(CHUNK, WIRE_BLOCK);
+    assert_int_equal(world.calls_count, 1);
+    assert_int_equal(world_io(world.calls[0]).flags, WIRE_OSD_NEAR);
+    answer_rows(0, NAME);
+    assert_true(world.done_count == 1 && op.result == 0);
+    assert_memory_equal(got, object + CHUNK, WIRE_BLOCK);
+
+    start_read(CHUNK, 2 * CHUNK); /* two shards must agree */
+    assert_int_equal(world.calls_count, 2);
+    answer_rows(0, NAME);
+    answer_rows(0, NAME + 1);
+    expect_read_through_primary();
+
+    start_read(CHUNK, WIRE_BLOCK);
+    world_answer(&world, 0, -EAGAIN, true);
+    expect_read_through_primary();
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -193,6 +224,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(every_range_of_blocks_arrives_in_its_order),
         TEST(rows_count_only_when_the_primary_has_named_them),
+        TEST(who_has_the_pen_asks_one_shard_alone),
         TEST(a_hole_is_zeros_if_the_primary_says_so_too),
         TEST(rows_that_were_damaged_on_their_way_are_read_again),
         TEST(after_a_refusal_the_others_are_not_waited_for),

@@ -165,6 +165,7 @@ static int status_of(const struct request *r)
 
 static void begin_complete(void)
 {
+    world->image.pen = CLIENT;
     follow_osd_2();
     hear_from_primary(WIRE_LEASE_COMPLETE, world->map.revision);
     assert_int_equal(status_of(read_near(world->map.revision)), 0);
@@ -173,6 +174,7 @@ static void begin_complete(void)
 static void a_copy_answers_in_the_epoch_in_which_it_was_called_complete(void **state)
 {
     (void)state;
+    world->image.pen = CLIENT;
     follow_osd_2();
     hear_from_primary(0, world->map.revision);
     assert_int_equal(status_of(read_near(0)), -EAGAIN);
@@ -217,6 +219,32 @@ static void what_is_read_while_the_map_changes_is_not_answered(void **state)
     assert_int_equal(status_of(r), -EAGAIN);
 }
 
+/* The request was late: others write in its epoch by now. */
+static void a_copy_does_not_answer_when_nobody_has_the_pen(void **state)
+{
+    (void)state;
+    begin_complete();
+    world->image.pen = 0;
+    world->image.many_writers = true;
+    world_publish();
+    assert_int_equal(status_of(read_near(0)), -EAGAIN);
+}
+
+static void nobody_waits_for_a_device_that_hangs(void **state)
+{
+    (void)state;
+    begin_complete();
+    const struct request *r = read_near(0);
+    world_run(150);
+    assert_false(r->answered);
+    world_run(100);
+    assert_true(r->answered);
+    assert_int_equal(r->status, -ETIMEDOUT);
+    assert_null(r->data); /* so the device has nothing of the reader's */
+    answer_read();
+    assert_int_equal(world->osd->near_pool.used + world->osd->reads_pool.used, 0);
+}
+
 static void a_bad_block_of_the_copy_is_mended(void **state)
 {
     (void)state;
@@ -247,6 +275,8 @@ int main(void)
         TEST(a_copy_that_knows_less_than_its_reader_does_not_answer),
         TEST(a_copy_that_knows_less_than_its_primary_does_not_answer),
         TEST(what_is_read_while_the_map_changes_is_not_answered),
+        TEST(a_copy_does_not_answer_when_nobody_has_the_pen),
+        TEST(nobody_waits_for_a_device_that_hangs),
         TEST(a_bad_block_of_the_copy_is_mended),
     };
 

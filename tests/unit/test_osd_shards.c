@@ -259,6 +259,18 @@ static void rows_are_given_by_anybody_but_named_as_primary_only_under_leases(voi
     assert_int_equal(read_rows(WIRE_OSD_LEADS)->status, -EAGAIN);
 }
 
+static void rows_are_given_without_the_primary_only_by_who_was_called_complete(void **state)
+{
+    (void)state;
+    world->image.pen = CLIENT;
+    follow_osd_2();
+    assert_int_equal(read_rows(WIRE_OSD_NEAR)->status, -EAGAIN);
+    osd_pg_find(world->osd, PG_ID)->complete = world->pg.epoch;
+    assert_int_equal(read_rows(WIRE_OSD_NEAR)->status, 0);
+    world->io_flags = WIRE_OSD_NEAR;
+    assert_int_equal(client_io(WIRE_OSD_READ, 0, 0, STORE_BLOCK)->status, -EINVAL);
+}
+
 /* W is 4.8. We and OSD 2 have prepared 4.9 on top of 4.8; the disk of OSD 3 is back at 4.7. */
 static void what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below(void **state)
 {
@@ -497,6 +509,7 @@ int main(void)
         CODED_TEST(parity_that_cannot_be_read_is_left_as_it_is),
         CODED_TEST(a_change_is_not_added_to_a_hole_or_another_position),
         CODED_TEST(a_candidate_waits_for_a_change_which_then_writes_nothing),
+        CODED_TEST(rows_are_given_without_the_primary_only_by_who_was_called_complete),
         CODED_TEST(rows_are_given_by_anybody_but_named_as_primary_only_under_leases),
         CODED_TEST(what_is_prepared_does_not_hide_that_a_shard_lacks_the_version_below),
         CODED_TEST(a_version_that_one_in_doubt_lacks_waits_for_who_is_away),
