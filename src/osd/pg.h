@@ -431,7 +431,7 @@ struct osd_pg {
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
     struct osd_bad bad[OSD_BAD_MAX];
     uint32_t bad_next;
-    uint64_t shrunk_ns; /* when we last saw S become smaller, or saw it first */
+    uint64_t shrunk_ns; /* when we last saw a member leave S, or saw it first */
     uint32_t folded[OSD_FOLDED_KEPT], folded_next; /* layers that nothing is left of (fold.c) */
     uint32_t flattened[OSD_FOLDED_KEPT], flattened_next; /* … that lack nothing (flatten.c) */
 

@@ -182,6 +182,20 @@ static void who_is_back_is_waited_for_longer_and_asked_before_a_read_fails(void 
     assert_int_equal(read_alone(-EBADMSG), -EAGAIN);
 }
 
+/* One map shows that OSD 2 has left, and that OSD 3 is back. */
+static void who_comes_in_place_of_another_is_asked_before_a_read_fails(void **state)
+{
+    (void)state;
+    read_what_only_osd_3_has(5);
+    world->pg.epoch = 8;
+    world->pg.set[1] = world->pg.target[1] = 3;
+    world->pg.stale_count = 0;
+    world_publish();
+    osd_pg_admit(osd_pg_find(world->osd, PG_ID), 3, world->osds[2].incarnation);
+    grant_leases_for(500);
+    assert_int_equal(read_alone(-EBADMSG), -EAGAIN);
+}
+
 static void a_repair_takes_no_other_version_than_our_own(void **state)
 {
     (void)state;
@@ -340,6 +354,7 @@ int main(void)
         TEST(who_is_alone_loses_nothing_while_the_device_is_gone),
         TEST(who_has_just_left_is_waited_for_before_a_read_fails),
         TEST(who_is_back_is_waited_for_longer_and_asked_before_a_read_fails),
+        TEST(who_comes_in_place_of_another_is_asked_before_a_read_fails),
         TEST(a_repair_takes_no_other_version_than_our_own),
         TEST(what_scrub_finds_is_repaired_by_the_primary),
         TEST(what_scrub_finds_is_repaired_by_a_member_too),
