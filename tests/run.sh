@@ -246,6 +246,7 @@ if wanted process; then
         start "bad input" 600 tests/process/bad_input.sh build-asan
         start "files of a newer version" 600 tests/process/newer.sh build-asan
         start "the store tool" 600 tests/process/store_tool.sh build-asan
+        start "a conversion that is left to the cluster" 600 tests/process/convert_background.sh build-asan
         start "an image is fenced" 600 tests/process/fence.sh build-asan
         start "reads from the reader's own node" 300 tests/process/near.sh build-asan
         start "volumes and exports" 600 tests/process/volumes.sh build-asan

@@ -295,21 +295,19 @@ bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *d
 {
     const struct map_pool *from = p->converts_from != 0 ? map_pool(m, p->converts_from) : p;
     const struct map_pool *to = from != NULL ? map_pool(m, from->converts_to) : NULL;
-    char form[32] = "--cancel";
 
     if (to == NULL)
         return false;
     const bool is_forward = convert_goes_forward(from, to);
-    if (is_forward && to->data_shards != 0)
-        snprintf(form, sizeof(form), "--ec %u+%u", to->data_shards, to->replicas - to->data_shards);
-    else if (is_forward)
-        snprintf(form, sizeof(form), "--replicas %u", to->replicas);
+    const bool is_ours = convert_background_of(m, from) != NULL;
     snprintf(dst, dst_size,
-             "%sfrom pool %.100s to pool %.100s: %u of %u images and volumes to go. They move only "
-             "while this runs: skerry pool convert %s %s",
+             "%sfrom pool %.100s to pool %.100s: %u of %u images and volumes to go. %s: skerry "
+             "pool convert %s --resume%s",
              is_forward ? "" : "back ", from->name, to->name, moving_of(m, from->id),
-             moving_of(m, from->id) + moving_of(m, to->id), is_forward ? from->name : to->name,
-             form);
+             moving_of(m, from->id) + moving_of(m, to->id),
+             is_ours ? "The leading node moves them. What is left"
+                     : "They move only while this runs",
+             is_forward ? from->name : to->name, is_ours ? " --dry-run" : "");
     return true;
 }
 

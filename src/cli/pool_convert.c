@@ -23,7 +23,8 @@ struct job {
     const struct cli *cli;
     const char *name;
     struct meta_command wanted; /* META_CONVERT_BEGIN */
-    bool cancels, flattens, is_under_way;
+    bool cancels, resumes, flattens, is_under_way;
+    bool is_left_to_cluster;  /* by us */
     struct map_pool from, to; /* `to` only if it is under way */
     json_t *images;           /* as the API listed them when we began */
     uint32_t moved, left;
@@ -74,9 +75,10 @@ static int take_options(struct job *j, struct problem *p)
 
     j->cancels = cli_value(j->cli, "--cancel") != NULL;
     j->flattens = j->cancels || cli_value(j->cli, "--flatten") != NULL;
-    if ((code != NULL) + (replicas != NULL) + j->cancels != 1)
+    j->resumes = cli_value(j->cli, "--resume") != NULL;
+    if ((code != NULL) + (replicas != NULL) + j->cancels + j->resumes != 1)
         return problem_set(p, PROBLEM_USAGE, "nothing_to_set",
-                           "say one of --ec K+M, --replicas N and --cancel");
+                           "say one of --ec K+M, --replicas N, --resume and --cancel");
     if (replicas != NULL &&
         cli_parse_count(replicas, "--replicas", 1, META_REPLICAS_MAX, &count, p) < 0)
         return -1;
@@ -455,17 +457,44 @@ static int move_images(struct job *j, bool are_clones, struct problem *p)
     return image_io_look(&j->k.io, p);
 }
 
+/* Of the direction that we know. "": it is not left to the cluster. */
+static int set_background(struct job *j, const char *value, struct problem *p)
+{
+    char name[META_NAME_MAX];
+
+    convert_background_name(&j->from, name);
+    const struct meta_command set = {.kind = META_SETTING_SET, .name = name, .value = value};
+    return image_io_command(&j->k.io, &set, p);
+}
+
+/* What is left of the setting if we die in between does no harm. */
 static int end(struct job *j, bool gives_up, struct problem *p)
 {
     const struct meta_command command = {
         .kind = META_CONVERT_END, .pool = j->from.id, .lost = gives_up};
+    const bool has_setting = convert_background_of(convert_map(&j->k), &j->from) != NULL;
 
-    return image_io_command(&j->k.io, &command, p) < 0 ? -1 : find_pools(j, p);
+    if (image_io_command(&j->k.io, &command, p) < 0 ||
+        (has_setting && set_background(j, "", p) < 0))
+        return -1;
+    return find_pools(j, p);
+}
+
+static int leave_to_cluster(struct job *j, struct problem *p)
+{
+    if (check_images(j, p) < 0 ||
+        set_background(j, j->flattens ? CONVERT_BACKGROUND_FLATTEN : CONVERT_BACKGROUND_PLAIN, p) <
+            0)
+        return -1;
+    j->is_left_to_cluster = true;
+    return 0;
 }
 
 /* An image cannot go while a clone needs it. */
 static int go_on(struct job *j, struct problem *p)
 {
+    if (cli_value(j->cli, "--background") != NULL)
+        return leave_to_cluster(j, p);
     if (convert_thaw_all(&j->k, j->from.id, p) < 0 || check_images(j, p) < 0 ||
         move_images(j, true, p) < 0 || move_images(j, false, p) < 0)
         return -1;
@@ -526,6 +555,16 @@ static int say_what_is_left(struct job *j, struct problem *p)
     return 0;
 }
 
+static int resume(struct job *j, bool is_dry, struct problem *p)
+{
+    if (!j->is_under_way) {
+        say(j, "No conversion is under way.\n");
+        return 0;
+    }
+    j->flattens = j->flattens || !convert_goes_forward(&j->from, &j->to);
+    return is_dry ? say_what_is_left(j, p) : go_on(j, p);
+}
+
 static int run(struct job *j, struct problem *p)
 {
     if (image_io_open(&j->k.io, j->cli, "copied", p) < 0 ||
@@ -537,6 +576,8 @@ static int run(struct job *j, struct problem *p)
     const bool is_dry = cli_value(j->cli, "--dry-run") != NULL;
     if (j->cancels)
         return is_dry ? 0 : cancel(j, p);
+    if (j->resumes)
+        return resume(j, is_dry, p);
     if (j->is_under_way && (!convert_goes_forward(&j->from, &j->to) || !is_as_wanted(j, &j->to)))
         return refuse_other(j, p);
     if (j->is_under_way && is_dry)
@@ -545,7 +586,7 @@ static int run(struct job *j, struct problem *p)
         return -1;
     if (j->is_under_way && go_on(j, p) < 0)
         return -1;
-    return is_dry || is_as_wanted(j, &j->from)
+    return is_dry || j->is_left_to_cluster || is_as_wanted(j, &j->from)
                ? 0
                : problem_set(p, PROBLEM_FAILED, "given_up",
                              "another command has given the conversion up meanwhile");
@@ -569,12 +610,15 @@ static int convert(struct job *j, struct cli *c, struct problem *p)
         problem_action(p, "say the same command again: it goes on where it stopped");
     if (result < 0)
         return -1;
-    json_t *object = json_pack("{s:s, s:i}", "pool", j->name, "images_moved", (int)j->moved);
+    json_t *object = json_pack("{s:s, s:i, s:b}", "pool", j->name, "images_moved", (int)j->moved,
+                               "background", j->is_left_to_cluster);
     cli_print_json(c, object);
     json_decref(object);
     form_of(j->from.data_shards, j->from.replicas, form);
     if (cli_value(c, "--dry-run") != NULL)
         say(j, "Nothing was changed.\n");
+    else if (j->is_left_to_cluster)
+        say(j, "The cluster goes on with it. skerry jobs shows how far it is.\n");
     else
         say(j, "Pool %s has %s%s.\n", j->name, form, j->cancels ? ", and stays so" : " now");
     return 0;

@@ -6,6 +6,7 @@
 #ifndef META_CONVERT_H
 #define META_CONVERT_H
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/text.h"
@@ -52,6 +53,27 @@ static inline uint64_t convert_ticket(uint64_t copy, uint32_t epoch)
 static inline bool convert_goes_forward(const struct map_pool *from, const struct map_pool *to)
 {
     return strlen(to->name) > strlen(from->name);
+}
+
+/* A setting of this name leaves a conversion to the cluster (node/convert.c), in one direction. */
+static inline void convert_background_name(const struct map_pool *from, char dst[META_NAME_MAX])
+{
+    snprintf(dst, META_NAME_MAX, "convert.%u.%u", from->id, from->converts_to);
+}
+
+#define CONVERT_BACKGROUND_PLAIN   "on"
+#define CONVERT_BACKGROUND_FLATTEN "flatten"
+
+/* NULL: nothing leaves this pool, or only while a command runs. */
+static inline const struct map_setting *convert_background_of(const struct map *m,
+                                                              const struct map_pool *from)
+{
+    char name[META_NAME_MAX];
+
+    if (from->converts_to == 0)
+        return NULL;
+    convert_background_name(from, name);
+    return map_setting(m, name);
 }
 
 #endif /* META_CONVERT_H */

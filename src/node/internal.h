@@ -157,6 +157,17 @@ struct volumes_loop {
     struct owners *owners;
 };
 
+/* The process that converts a pool for the cluster (convert.c); main's. */
+struct converter {
+    pid_t pid;  /* 0: none runs */
+    int errors; /* … what it says */
+    uint32_t pool;
+    char name[META_NAME_MAX];
+    uint32_t rest_s;
+    uint64_t next_s;
+    char said[3 * PROBLEM_TEXT_MAX]; /* by the last one */
+};
+
 struct node {
     struct node_conf conf;
     struct identity identity;
@@ -169,6 +180,7 @@ struct node {
     char s3_url[ADMIN_URL_MAX];  /* empty: --s3 off */
 
     struct nodedir_peers peers; /* as they were last written down; main's */
+    struct converter converter;
 
     /* Control loop. */
     struct node_thread control;
@@ -262,6 +274,11 @@ struct net *node_osd_route(struct node *n, uint32_t id);
 /* admin's osds: on the control loop, asks the loops of the OSDs. */
 void node_osds_query(void *node, struct admin_osds *q);
 void node_queries_free(struct node *n); /* all loops are halted */
+
+/* ---- convert.c, on main ---- */
+
+bool node_convert(struct node *n); /* true: there is a conversion to look after */
+void node_convert_stop(struct node *n);
 
 /* ---- rotate.c ---- */
 

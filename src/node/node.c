@@ -274,12 +274,14 @@ static void node_wait_signal(struct node *n, const sigset_t *set)
 {
     int sig;
     do {
-        const struct timespec period = {.tv_sec = node_rotate(n) ? 1 : NODE_PEERS_S};
+        const bool converts = node_convert(n);
+        const struct timespec period = {.tv_sec = node_rotate(n) || converts ? 1 : NODE_PEERS_S};
         node_remember_peers(n);
         node_demand_tls(n);
         node_measure_dir(n);
         sig = sigtimedwait(set, NULL, &period);
     } while (sig != SIGTERM && sig != SIGINT);
+    node_convert_stop(n);
 }
 
 /* ---- Start and stop ---- */

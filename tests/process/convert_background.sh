@@ -1,0 +1,69 @@
+#!/bin/bash
+# A conversion that is left to the cluster goes on without a command: past a leader that is killed, until an
+# image's client has stopped. And it can be given up.
+#
+#   tests/process/convert_background.sh BUILD_DIR
+. "$(dirname "$0")/lib.sh"
+need qemu-io jq
+
+demo_start --size 1G
+at=0
+cli() { "$skerry" --admin "$(of $at admin)" "$@"; }
+quiet() { cli "$@" >"$dir/quiet.out" 2>&1 || fail "$*"; }
+io() { qemu-io -f raw -c "$2" "$(of $at nbd)/$1" >"$dir/io.out" 2>&1 && ! grep -q failed "$dir/io.out"; }
+is_in() { [ "$(cli -o json image show "$1" | jq -r .pool)" = "$2" ]; }
+has_form() { cli -o json pool show p | jq -e "(.ec // .replicas | tostring) == \"$1\" and .conversion == null"; }
+hold() {
+    stdbuf -oL qemu-io -f raw -c "write -P $1 0 1M" -c "sleep 600000" "$(of $at nbd)/busy" >"$dir/holder.out" 2>&1 &
+    holder=$!
+    pids+=("$holder")
+    until_true 30 grep -q "^wrote" "$dir/holder.out" || fail "the client cannot write"
+}
+is_whole_with() {
+    io idle "read -P 1 0 4M" && io busy "read -P $1 0 1M" && io busy "read -P 2 1M 3M"
+}
+leader() { cli -o json status | jq .raft.leader; }
+
+quiet pool create p --pgs 8
+quiet image create idle 4M --pool p
+quiet image create busy 4M --pool p
+until_true 30 io idle "write -P 1 0 4M" || fail "idle cannot be written"
+until_true 30 io busy "write -P 2 0 4M" || fail "busy cannot be written"
+cli pool convert p --resume | grep -q "No conversion is under way" || fail "--resume begins something"
+
+first=$(($(leader) - 1))
+at=$(((first + 1) % 3))
+hold 3
+cli -o json pool convert p --ec 2+1 --background | jq -e '.background and .images_moved == 0' >/dev/null ||
+    fail "the conversion is not left to the cluster"
+until_true 60 is_in idle p.new || fail "an image that nobody uses does not move"
+until_true 60 grep -q "will be tried again.*busy" "$dir/demo/n$((first + 1)).log" || fail "the leader's log does not name the image in use"
+cli -o json jobs | grep -q "The leading node moves them" || fail "jobs: $(cli jobs)"
+is_in busy p || fail "an image has moved under its client"
+
+# Without a third shard, what the leader runs waits. It ends with its node, and another leader takes over.
+third=$(((first + 2) % 3))
+node_kill $third
+runner() { grep -ls "^PPid:.$(node_pid "$(of $first dir)")$" /proc/[0-9]*/status | cut -d/ -f3; }
+waits() { child=$(runner || true) && [ -n "$child" ] && sleep 2 && [ -d "/proc/$child" ]; }
+until_true 90 waits || fail "the leader runs nothing"
+node_kill $first
+until_true 30 has_no_files "$child" || fail "the conversion outlives its node"
+node_restart $third
+another_leads() { [ "$(leader)" -ne 0 ] && [ "$(leader)" -ne $((first + 1)) ]; }
+until_true 60 another_leads || fail "nobody else leads"
+node_restart $first
+kill "$holder"
+until_true 120 has_form 2+1 || fail "the conversion does not end: $(cli jobs)"
+is_whole_with 3 || fail "the data differs with the code"
+
+hold 4
+quiet pool convert p --replicas 3 --background
+until_true 60 is_in idle p.new || fail "nothing moves the other way"
+quiet pool convert p --cancel --background
+until_true 120 has_form 2+1 || fail "the conversion is not given up: $(cli jobs)"
+kill "$holder"
+is_whole_with 4 || fail "the data differs after it was given up"
+no_orders() { cli meta dump | jq -e '[.setting[] | select(.name | startswith("convert."))] == []'; }
+until_true 10 no_orders || fail "a setting is left"
+demo_stop
