@@ -299,15 +299,19 @@ bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *d
     if (to == NULL)
         return false;
     const bool is_forward = convert_goes_forward(from, to);
-    const bool is_ours = convert_background_of(m, from) != NULL;
+    const struct map_setting *order = convert_background_of(m, from);
+    char how[2 * META_NAME_MAX];
+    if (order == NULL)
+        snprintf(how, sizeof(how),
+                 "They move only while this runs: skerry pool convert %s --resume",
+                 is_forward ? from->name : to->name);
+    else
+        snprintf(how, sizeof(how), "The cluster moves them%s%s",
+                 order->value[1] != '\0' ? ". Last held up by " : "", order->value + 1);
     snprintf(dst, dst_size,
-             "%sfrom pool %.100s to pool %.100s: %u of %u images and volumes to go. %s: skerry "
-             "pool convert %s --resume%s",
+             "%sfrom pool %.100s to pool %.100s: %u of %u images and volumes to go. %s",
              is_forward ? "" : "back ", from->name, to->name, moving_of(m, from->id),
-             moving_of(m, from->id) + moving_of(m, to->id),
-             is_ours ? "The leading node moves them. What is left"
-                     : "They move only while this runs",
-             is_forward ? from->name : to->name, is_ours ? " --dry-run" : "");
+             moving_of(m, from->id) + moving_of(m, to->id), how);
     return true;
 }
 

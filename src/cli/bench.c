@@ -165,6 +165,8 @@ static json_t *result_json(const struct bench_config *config, const struct bench
     json_object_set_new(o, "errors", json_integer((json_int_t)r->errors));
     json_object_set_new(o, "unanswered", json_integer((json_int_t)r->unanswered));
     json_object_set_new(o, "retries", json_integer((json_int_t)r->retries));
+    if (config->takes_pens)
+        json_object_set_new(o, "near_reads", json_integer((json_int_t)r->near_reads));
     json_object_set_new(o, "interrupted", json_boolean(r->interrupted));
     if (config->verify)
         json_object_set_new(o, "verify",
@@ -207,6 +209,8 @@ static void result_print(const struct cli *c, const struct bench_config *config,
     printf("\n  errors   %" PRIu64 "%s%s; %" PRIu64 " unanswered, %" PRIu64 " retries\n", r->errors,
            r->error != 0 ? ", the first: " : "", r->error != 0 ? strerror(-r->error) : "",
            r->unanswered, r->retries);
+    if (config->takes_pens)
+        printf("  near     %" PRIu64 " reads did not ask a primary\n", r->near_reads);
     if (config->verify)
         printf("  verify   %" PRIu64 " blocks of 4 KiB checked, %" PRIu64 " bad; %" PRIu64
                " without a stamp\n",

@@ -101,6 +101,7 @@ struct bench_result {
     uint64_t cpu_ns;      /* our own */
     uint64_t cpu_pids_ns; /* of config.pids together */
     uint64_t errors, retries, unanswered;
+    uint64_t near_reads;
     int error; /* the first */
     uint32_t images_count;
     bool interrupted;

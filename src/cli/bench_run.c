@@ -472,6 +472,7 @@ static void step_checking(struct bench *b, uint64_t now)
     struct client_status st;
     client_status(b->way.net.client, &st);
     b->result->retries = st.retries_total;
+    b->result->near_reads = st.near_reads_total;
     enter(b, BENCH_LEAVING, 2 * LEAVE_MS * NS_PER_MS);
 }
 

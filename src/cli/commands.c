@@ -157,6 +157,7 @@ static const struct cli_option pool_convert_options[] = {
     {"--background", NULL,
      "return at once: the cluster moves the images, each when it is not in use"},
     {"--resume", NULL, "go on with the conversion that is under way"},
+    {"--unattended", NULL, "one turn of a conversion that is left to the cluster; nodes run this"},
     {"--dry-run", NULL, "only say what it would do, and how much room it needs"},
     {"--cancel", NULL, "give the conversion up: images that have moved already move back"},
     {NULL, NULL, NULL},
@@ -321,7 +322,7 @@ static const struct cli_option bench_options[] = {
     {"--fill", NULL, "write every image once from beginning to end, then stop"},
     {"--verify", NULL, "stamp every block written, read it back, and check every block read"},
     {"--as-writer", NULL,
-     "become the images' only writer first, as a virtual machine does, whose reads take shortcuts; "
+     "become the images' only writer first, as a virtual machine does, for near reads; "
      "whoever writes to them now is cut off"},
     {"--cpu-of", "PID,...", "count the CPU time of these processes too, for example of the nodes"},
     {"--yes", NULL, "overwrite the data in the images"},

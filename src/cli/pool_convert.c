@@ -14,6 +14,7 @@
 
 enum {
     FORM_MAX = 32,
+    TAKE_OVER_MS = 3500, /* until the leader has ended its own run */
     ROOM_WAIT_MS = 1000,
     ROOM_WAITS = 5, /* until the disks have told of what was deleted a moment ago */
 };
@@ -75,10 +76,11 @@ static int take_options(struct job *j, struct problem *p)
 
     j->cancels = cli_value(j->cli, "--cancel") != NULL;
     j->flattens = j->cancels || cli_value(j->cli, "--flatten") != NULL;
-    j->resumes = cli_value(j->cli, "--resume") != NULL;
+    j->k.is_unattended = cli_value(j->cli, "--unattended") != NULL;
+    j->resumes = j->k.is_unattended || cli_value(j->cli, "--resume") != NULL;
     if ((code != NULL) + (replicas != NULL) + j->cancels + j->resumes != 1)
         return problem_set(p, PROBLEM_USAGE, "nothing_to_set",
-                           "say one of --ec K+M, --replicas N, --resume and --cancel");
+                           "say exactly one of --ec K+M, --replicas N, --resume and --cancel");
     if (replicas != NULL &&
         cli_parse_count(replicas, "--replicas", 1, META_REPLICAS_MAX, &count, p) < 0)
         return -1;
@@ -457,14 +459,9 @@ static int move_images(struct job *j, bool are_clones, struct problem *p)
     return image_io_look(&j->k.io, p);
 }
 
-/* Of the direction that we know. "": it is not left to the cluster. */
-static int set_background(struct job *j, const char *value, struct problem *p)
+static bool is_in_background(const struct job *j)
 {
-    char name[META_NAME_MAX];
-
-    convert_background_name(&j->from, name);
-    const struct meta_command set = {.kind = META_SETTING_SET, .name = name, .value = value};
-    return image_io_command(&j->k.io, &set, p);
+    return convert_background_of(convert_map(&j->k), &j->from) != NULL;
 }
 
 /* What is left of the setting if we die in between does no harm. */
@@ -472,29 +469,27 @@ static int end(struct job *j, bool gives_up, struct problem *p)
 {
     const struct meta_command command = {
         .kind = META_CONVERT_END, .pool = j->from.id, .lost = gives_up};
-    const bool has_setting = convert_background_of(convert_map(&j->k), &j->from) != NULL;
+    const bool has_setting = is_in_background(j);
 
     if (image_io_command(&j->k.io, &command, p) < 0 ||
-        (has_setting && set_background(j, "", p) < 0))
+        (has_setting && convert_background_end(&j->k, &j->from, p) < 0))
         return -1;
     return find_pools(j, p);
-}
-
-static int leave_to_cluster(struct job *j, struct problem *p)
-{
-    if (check_images(j, p) < 0 ||
-        set_background(j, j->flattens ? CONVERT_BACKGROUND_FLATTEN : CONVERT_BACKGROUND_PLAIN, p) <
-            0)
-        return -1;
-    j->is_left_to_cluster = true;
-    return 0;
 }
 
 /* An image cannot go while a clone needs it. */
 static int go_on(struct job *j, struct problem *p)
 {
-    if (cli_value(j->cli, "--background") != NULL)
-        return leave_to_cluster(j, p);
+    j->is_left_to_cluster = cli_value(j->cli, "--background") != NULL;
+    if (j->is_left_to_cluster)
+        return check_images(j, p) < 0 ? -1
+                                      : convert_background_begin(&j->k, &j->from, j->flattens, p);
+    if (!j->k.is_unattended && is_in_background(j)) {
+        say(j, "The cluster leaves the conversion to this command. --background gives it back.\n");
+        if (convert_background_end(&j->k, &j->from, p) < 0 ||
+            image_io_rest(&j->k.io, TAKE_OVER_MS, p) < 0 || image_io_look(&j->k.io, p) < 0)
+            return -1;
+    }
     if (convert_thaw_all(&j->k, j->from.id, p) < 0 || check_images(j, p) < 0 ||
         move_images(j, true, p) < 0 || move_images(j, false, p) < 0)
         return -1;
@@ -541,7 +536,10 @@ static int say_what_is_left(struct job *j, struct problem *p)
     if (cli_clients_of(j->cli, NULL, &clients, p) < 0)
         return -1;
     const struct map *m = convert_map(&j->k);
-    say(j, "The conversion is under way. Still to move:\n");
+    if (convert_is_unsafe(m, j->from.id))
+        say(j, "Nothing moves while the new pool lacks copies or shards (see skerry status).\n");
+    say(j, "The conversion is %s. Still to move:\n",
+        convert_goes_forward(&j->from, &j->to) ? "under way" : "being given up");
     for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
         if (i->pool != j->from.id || !convert_moves(i))
             continue;
@@ -555,6 +553,18 @@ static int say_what_is_left(struct job *j, struct problem *p)
     return 0;
 }
 
+static int say_what_goes_back(const struct job *j)
+{
+    const struct map *m = convert_map(&j->k);
+    const struct map_pool *left = convert_goes_forward(&j->from, &j->to) ? &j->to : &j->from;
+    uint32_t count = 0;
+
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++)
+        count += j->is_under_way && i->pool == left->id && convert_moves(i);
+    say(j, "Images and volumes that would move back: %u.\n", count);
+    return 0;
+}
+
 static int resume(struct job *j, bool is_dry, struct problem *p)
 {
     if (!j->is_under_way) {
@@ -562,7 +572,14 @@ static int resume(struct job *j, bool is_dry, struct problem *p)
         return 0;
     }
     j->flattens = j->flattens || !convert_goes_forward(&j->from, &j->to);
-    return is_dry ? say_what_is_left(j, p) : go_on(j, p);
+    if (is_dry)
+        return say_what_is_left(j, p);
+    if (!j->k.is_unattended)
+        return go_on(j, p);
+    if (!is_in_background(j) || go_on(j, p) == 0)
+        return 0;
+    convert_background_tell(&j->k, &j->from, p);
+    return -1;
 }
 
 static int run(struct job *j, struct problem *p)
@@ -575,7 +592,7 @@ static int run(struct job *j, struct problem *p)
     image_ring_open(&j->k.pages, &j->k.io, NULL);
     const bool is_dry = cli_value(j->cli, "--dry-run") != NULL;
     if (j->cancels)
-        return is_dry ? 0 : cancel(j, p);
+        return is_dry ? say_what_goes_back(j) : cancel(j, p);
     if (j->resumes)
         return resume(j, is_dry, p);
     if (j->is_under_way && (!convert_goes_forward(&j->from, &j->to) || !is_as_wanted(j, &j->to)))

@@ -3,6 +3,7 @@
  *
  *   pool_convert.c        the command: what it refuses, what it says, and which image is next
  *   pool_convert_image.c  one image or volume: its copy is filled, and takes its place
+ *   pool_convert_background.c  the setting that leaves a conversion to the cluster
  */
 
 #ifndef CLI_POOL_CONVERT_H
@@ -13,7 +14,8 @@
 struct convert {
     struct image_io io;
     struct image_ring from, to, pages;
-    uint64_t image; /* that is being moved */
+    bool is_unattended; /* it will be run again and again */
+    uint64_t image;     /* that is being moved */
     bool is_volume;
     uint32_t object_size; /* of its pool */
     uint64_t ticket;      /* of its copy (meta/convert.h) */
@@ -42,5 +44,13 @@ int convert_image(struct convert *k, uint64_t image, struct problem *p);
 
 /* A run that was killed may have left an image read-only. */
 int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p);
+
+/* `from`: the pool that images leave. */
+int convert_background_begin(struct convert *k, const struct map_pool *from, bool flattens,
+                             struct problem *p);
+int convert_background_end(struct convert *k, const struct map_pool *from, struct problem *p);
+/* For `skerry jobs`: this has ended a run. */
+void convert_background_tell(struct convert *k, const struct map_pool *from,
+                             const struct problem *trouble);
 
 #endif /* CLI_POOL_CONVERT_H */

@@ -192,19 +192,34 @@ int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p)
     return 0;
 }
 
-/* Clients go on meanwhile. */
+static uint32_t count_own_snapshots(const struct convert *k)
+{
+    const struct map *m = convert_map(k);
+    uint32_t count = 0;
+
+    for (const struct map_snapshot *t = m->snapshots; t < m->snapshots + m->snapshots_count; t++)
+        count += t->image == k->image && convert_owns_snapshot(t->name);
+    return count;
+}
+
+/* Clients go on meanwhile. Our older snapshots go when a newer one is copied: so runs that fail take no more. */
 static int copy_in_use(struct convert *k, struct problem *p)
 {
     char name[MAP_SUBJECT_MAX], snapshot[META_NAME_MAX];
 
     if (thaw(k, p) < 0 || image_io_look(&k->io, p) < 0)
         return -1;
+    if (map_image(convert_map(k), k->image) == NULL)
+        return changed(p);
+    k->is_volume = map_image(convert_map(k), k->image)->volume != 0;
+    if (count_own_snapshots(k) > 1 &&
+        (copy_moments(k, false, p) < 0 || image_io_look(&k->io, p) < 0))
+        return -1;
     const struct map *m = convert_map(k);
     const struct map_image *i = map_image(m, k->image);
     if (i == NULL)
         return changed(p);
     map_subject(m, i, name);
-    k->is_volume = i->volume != 0;
     snprintf(snapshot, sizeof(snapshot), CONVERT_SNAPSHOT_PREFIX "%" PRIu64, m->image_last);
     return image_new_snapshot(k->io.cli, name, snapshot, p) < 0 ? -1 : copy_moments(k, false, p);
 }
@@ -218,8 +233,15 @@ static bool is_unsafe_to_move(const struct convert *k)
 
 static int await_safety(struct convert *k, struct problem *p)
 {
+    const struct map *m = convert_map(k);
+    struct problem trouble;
+
+    problem_set(&trouble, PROBLEM_FAILED, "failed",
+                "the new pool lacks copies or shards (see skerry status)");
+    if (k->is_unattended)
+        convert_background_tell(k, map_pool(m, map_image(m, k->image)->pool), &trouble);
     if (!k->io.cli->json) {
-        printf("  waiting: the new pool lacks copies or shards (see skerry status)\n");
+        printf("  waiting: %s\n", trouble.message);
         fflush(stdout);
     }
     while (is_unsafe_to_move(k)) {
@@ -266,8 +288,8 @@ static int leave_or_fail(struct convert *k, struct problem *p)
     return 1;
 }
 
-/* A client that comes after the question gets errors, and loses nothing that it was answered. */
-static int freeze_if_unused(struct convert *k, struct problem *p)
+/* 1: it is, as why_left says. 0: it is in the map. */
+static int ask_if_in_use(struct convert *k, struct problem *p)
 {
     json_t *clients;
 
@@ -276,10 +298,26 @@ static int freeze_if_unused(struct convert *k, struct problem *p)
     const struct map_image *i = map_image(convert_map(k), k->image);
     const bool is_in_use = i != NULL && convert_is_in_use(convert_map(k), i, clients, k->why_left);
     json_decref(clients);
-    if (i == NULL)
-        return changed(p);
-    if (is_in_use)
-        return 1;
+    return i == NULL ? changed(p) : is_in_use;
+}
+
+/* All of one moment. */
+static bool was_copied_once(const struct convert *k)
+{
+    const struct map_note *note = map_note(convert_map(k), k->image);
+    const struct map_note *copy = note != NULL ? map_note(convert_map(k), note->copy) : NULL;
+
+    return copy != NULL && copy->copy_since != 0 && copy->copy_moment == 0;
+}
+
+/* A client that comes after the question gets errors, and loses nothing that it was answered. */
+static int freeze_if_unused(struct convert *k, struct problem *p)
+{
+    const int is_in_use = ask_if_in_use(k, p);
+
+    if (is_in_use != 0)
+        return is_in_use;
+    const struct map_image *i = map_image(convert_map(k), k->image);
     const struct meta_command freeze = {.kind = META_CONVERT_FREEZE, .image_epoch = i->epoch};
     return tell(k, freeze, p) < 0 ? leave_or_fail(k, p) : 0;
 }
@@ -324,7 +362,10 @@ int convert_image(struct convert *k, uint64_t image, struct problem *p)
     k->image = image;
     k->from.retire = on_read;
     k->from.arg = k;
-    int result = catch_up(k, p);
+    /* An image may be in use for weeks, and is not copied each minute. */
+    int result = k->is_unattended && was_copied_once(k) ? ask_if_in_use(k, p) : 0;
+    if (result == 0)
+        result = catch_up(k, p);
     if (result == 0)
         result = freeze_if_unused(k, p);
     if (result != 0)

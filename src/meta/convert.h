@@ -61,8 +61,8 @@ static inline void convert_background_name(const struct map_pool *from, char dst
     snprintf(dst, META_NAME_MAX, "convert.%u.%u", from->id, from->converts_to);
 }
 
-#define CONVERT_BACKGROUND_PLAIN   "on"
-#define CONVERT_BACKGROUND_FLATTEN "flatten"
+/* Its value is one of these letters, and then what has held up the last run. */
+enum { CONVERT_BACKGROUND_PLAIN = '-', CONVERT_BACKGROUND_FLATTEN = 'f' };
 
 /* NULL: nothing leaves this pool, or only while a command runs. */
 static inline const struct map_setting *convert_background_of(const struct map *m,

@@ -28,7 +28,7 @@
  *
  * A READ of a snapshot has its number as seq. READ or ROWS with the flag WIRE_OSD_NEAR (feature level 2) is
  * for a member that does not lead (C17). It answers if its copy is complete, by a map that is at least of
- * the header's revision; -ETIMEDOUT: its device is slow. Each answer has the revision of the map by which it was given.
+ * the header's revision; -ETIMEDOUT, to READ: its device is slow. Each answer has the revision of the map by which it was given.
  *
  * Body of OSD_PEN (feature level 2), for the primary of the image's first object
  *    0 u64 image    8 u32 image epoch

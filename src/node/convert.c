@@ -1,6 +1,7 @@
 /*
  * Conversions of pools that were left to the cluster (`pool convert --background`). The node that leads
- * runs `skerry pool convert --resume` for one of them, again and again, until that is over.
+ * runs `skerry pool convert --unattended` for one of them at a time, again and again, until it is over.
+ * What holds it up, the command itself notes in the cluster's state.
  *
  * It is a process of its own, so the node's memory and loops know nothing of it. It may die at any time,
  * or run twice (meta/apply_convert.c). So nothing is handed over when another node leads.
@@ -20,15 +21,17 @@
 #include "meta/convert.h"
 
 enum {
-    REST_S_MIN = 2,  /* after a run that has left something, … */
-    REST_S_MAX = 60, /* … doubling up to this */
+    REST_S_MIN = 2,       /* after a run that has left something; it doubles … */
+    REST_S_IN_USE = 60,   /* … up to this, if only clients are in the way, */
+    REST_S_FAILED = 3600, /* … and else to this: a try may make the clients of a volume wait */
     STOP_MS = 2000,
     STOP_LOOK_MS = 10,
 };
 
 struct wanted {
-    const struct node *node;
-    uint32_t pool; /* that images leave; 0: there is nothing to do here */
+    struct node *node;
+    bool is_any;
+    uint32_t pool; /* that images are to leave now; 0: none */
     char name[META_NAME_MAX];
     bool flattens;
 };
@@ -41,13 +44,53 @@ static uint64_t now_s(void)
     return (uint64_t)t.tv_sec;
 }
 
-/* The one that runs, or else the next one: so one that is held up does not keep others waiting. */
+/* ---- Which one ---- */
+
+/* If there are too many, the one that is due first is forgotten. */
+static struct converter_rest *rest_of(struct converter *c, uint32_t pool, bool makes)
+{
+    struct converter_rest *first = c->rests;
+
+    for (struct converter_rest *r = c->rests; r < c->rests + COUNT_OF(c->rests); r++) {
+        if (r->pool == pool)
+            return r;
+        first = r->end_s < first->end_s ? r : first;
+    }
+    if (!makes)
+        return NULL;
+    *first = (struct converter_rest){.pool = pool};
+    return first;
+}
+
+/* A run has died, and left an image read-only. */
+static bool has_frozen_image(const struct map *m, uint32_t pool)
+{
+    for (const struct map_note *note = m->notes; note < m->notes + m->notes_count; note++) {
+        const struct map_image *i = note->frozen != 0 ? map_image(m, note->id) : NULL;
+        if (i != NULL && i->pool == pool)
+            return true;
+    }
+    return false;
+}
+
+/* The lowest goes first. UINT64_MAX: not now. */
+static uint64_t rank_of(struct converter *c, const struct map *m, uint32_t pool)
+{
+    const struct converter_rest *rest = rest_of(c, pool, false);
+
+    if (c->pid != 0)
+        return pool == c->pool ? 0 : UINT64_MAX;
+    if (rest != NULL && now_s() < rest->end_s)
+        return UINT64_MAX;
+    return has_frozen_image(m, pool) ? 0 : 1 + (rest != NULL ? rest->end_s : 0);
+}
+
+/* Main waits meanwhile. */
 static int look_on_control(void *arg)
 {
     struct wanted *w = arg;
-    const struct converter *c = &w->node->converter;
     const struct map *m = meta_map(w->node->meta);
-    const uint32_t first = c->pid != 0 ? c->pool : c->pool + 1;
+    uint64_t best = UINT64_MAX;
     struct raft_core_status raft;
 
     meta_group(w->node->meta, &raft);
@@ -55,31 +98,38 @@ static int look_on_control(void *arg)
         return 0;
     for (const struct map_pool *from = m->pools; from < m->pools + m->pools_count; from++) {
         const struct map_setting *order = convert_background_of(m, from);
-        if (order == NULL || (w->pool != 0 && (w->pool >= first || from->id < first)))
+        const uint64_t rank =
+            order != NULL ? rank_of(&w->node->converter, m, from->id) : UINT64_MAX;
+        w->is_any = w->is_any || order != NULL;
+        if (rank >= best)
             continue;
         const struct map_pool *to = map_pool(m, from->converts_to);
+        best = rank;
         w->pool = from->id;
-        w->flattens = strcmp(order->value, CONVERT_BACKGROUND_FLATTEN) == 0;
+        w->flattens = order->value[0] == CONVERT_BACKGROUND_FLATTEN;
         str_copy(w->name, sizeof(w->name), convert_goes_forward(from, to) ? from->name : to->name);
     }
     return 0;
 }
 
+/* ---- The process ---- */
+
 /* It gets no disk and no listener of ours, which would outlive us. */
-static int spawn(const char *const words[], int errors, pid_t *out)
+static int spawn(const char *const words[], int input, pid_t *out)
 {
     posix_spawn_file_actions_t files;
     posix_spawnattr_t attributes;
     sigset_t none;
 
+    signal(SIGCHLD, SIG_DFL); /* whoever started us may have ignored it */
     sigemptyset(&none);
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigmask(&attributes, &none);
     posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
     posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, errors, STDERR_FILENO);
-    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
     posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
+    posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
     posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
     const int error = posix_spawn(out, "/proc/self/exe", &files, &attributes,
                                   (char *const *)(uintptr_t)words, environ);
@@ -88,92 +138,78 @@ static int spawn(const char *const words[], int errors, pid_t *out)
     return -error;
 }
 
-/* The kernel signals the writer of a pipe whose reader is gone: so it ends with us, also if we are killed. */
-static void tie_to_us(int errors, pid_t pid)
+/* The kernel signals the reader of a pipe whose writer is gone: so it ends with us, also if we are killed. */
+static int spawn_tied(const char *const words[], struct converter *c)
 {
-    fcntl(errors, F_SETOWN, pid);
-    fcntl(errors, F_SETSIG, SIGTERM);
-    fcntl(errors, F_SETFL, O_NONBLOCK | O_ASYNC);
+    int ends[2];
+    pid_t pid;
+
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return -errno;
+    const int result = spawn(words, ends[0], &pid);
+    if (result == 0) {
+        fcntl(ends[0], F_SETOWN, pid);
+        fcntl(ends[0], F_SETSIG, SIGTERM);
+        fcntl(ends[0], F_SETFL, O_ASYNC);
+        c->pid = pid;
+        c->tie = ends[1];
+    } else {
+        close(ends[1]);
+    }
+    close(ends[0]);
+    return result;
 }
 
-static void converter_rest(struct converter *c)
+static void converter_rest(struct converter *c, uint32_t most_s)
 {
-    c->rest_s = c->rest_s == 0               ? REST_S_MIN
-                : 2 * c->rest_s < REST_S_MAX ? 2 * c->rest_s
-                                             : REST_S_MAX;
-    c->next_s = now_s() + c->rest_s;
+    struct converter_rest *r = rest_of(c, c->pool, true);
+
+    r->len_s = r->len_s == 0 ? REST_S_MIN : 2 * r->len_s;
+    r->len_s = r->len_s < most_s ? r->len_s : most_s;
+    r->end_s = now_s() + r->len_s;
 }
 
 static void converter_start(struct node *n, const struct wanted *w)
 {
     const char *const words[] = {
-        "skerry", "--dir", n->conf.dir, "--admin", n->conf.admin, "-o",
-        "table",  "pool",  "convert",   w->name,   "--resume",    w->flattens ? "--flatten" : NULL,
+        "skerry", "--dir",   n->conf.dir, "--admin",      n->conf.admin,
+        "pool",   "convert", w->name,     "--unattended", w->flattens ? "--flatten" : NULL,
         NULL};
     struct converter *c = &n->converter;
-    int ends[2];
+    const int result = spawn_tied(words, c);
 
     c->pool = w->pool;
     str_copy(c->name, sizeof(c->name), w->name);
-    int result = pipe2(ends, O_CLOEXEC | O_NONBLOCK) == 0 ? 0 : -errno;
-    if (result == 0) {
-        result = spawn(words, ends[1], &c->pid);
-        if (result == 0)
-            tie_to_us(ends[1], c->pid);
-        else
-            close(ends[0]);
-        close(ends[1]);
-        c->errors = ends[0];
-    }
     if (result == 0)
         return;
-    c->pid = 0;
     log_warn("node", "pool %s cannot be converted in the background: %s", c->name,
              strerror(-result));
-    converter_rest(c);
+    converter_rest(c, REST_S_FAILED);
 }
 
-/* The end of what it has said, in one line, and without its advice to say it again. */
-static void converter_read(const struct converter *c, char *dst, size_t dst_size)
+/* False: it still runs. `code`: as a shell has it. */
+static bool converter_reap(struct converter *c, int how, int *code)
 {
-    size_t len = 0;
-    char letter;
-
-    while (read(c->errors, &letter, 1) == 1) {
-        const bool is_space = letter == '\n' || letter == ' ';
-        if (len == dst_size - 1)
-            memmove(dst, dst + 1, --len);
-        if (!is_space || (len > 0 && dst[len - 1] != ' '))
-            dst[len++] = (char)(is_space ? ' ' : letter);
-    }
-    dst[len > 0 && dst[len - 1] == ' ' ? len - 1 : len] = '\0';
-    char *advice = strstr(dst, " do: ");
-    if (advice != NULL && strstr(advice, "same command again") != NULL)
-        *advice = '\0';
-}
-
-/* False: it still runs. The same trouble is logged once. */
-static bool converter_reap(struct converter *c, int how, bool tells)
-{
-    char said[sizeof(c->said)];
     int status = 0;
 
     if (waitpid(c->pid, &status, how) == 0)
         return false;
-    converter_read(c, said, sizeof(said));
-    close(c->errors);
+    close(c->tie);
     c->pid = 0;
-    if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
-        log_info("node", "the conversion of pool %s is over", c->name);
-        c->rest_s = 0;
-    } else if (tells) {
-        if (said[0] == '\0' || strcmp(said, c->said) != 0)
-            log_warn("node", "the conversion of pool %s will be tried again: %s", c->name,
-                     said[0] != '\0' ? said : "it was killed");
-        converter_rest(c);
-    }
-    str_copy(c->said, sizeof(c->said), said);
+    *code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
     return true;
+}
+
+static void converter_see_end(struct converter *c, int code)
+{
+    const bool has_failed = code != 0 && code != problem_exit_code(PROBLEM_PARTIAL);
+
+    if (has_failed)
+        log_warn("node",
+                 "the conversion of pool %s has failed, and will be tried again: see skerry jobs "
+                 "code=%d",
+                 c->name, code);
+    converter_rest(c, has_failed ? REST_S_FAILED : REST_S_IN_USE);
 }
 
 /* It is asked first, since it may have to make an image writable again. */
@@ -181,32 +217,34 @@ void node_convert_stop(struct node *n)
 {
     const struct timespec moment = {.tv_nsec = STOP_LOOK_MS * 1000000L};
     struct converter *c = &n->converter;
+    int code;
 
     if (c->pid == 0)
         return;
     kill(c->pid, SIGTERM);
     for (uint32_t ms = 0; ms < STOP_MS; ms += STOP_LOOK_MS) {
-        if (converter_reap(c, WNOHANG, false))
+        if (converter_reap(c, WNOHANG, &code))
             return;
         nanosleep(&moment, NULL);
     }
     kill(c->pid, SIGKILL);
-    converter_reap(c, 0, false);
+    converter_reap(c, 0, &code);
 }
 
 bool node_convert(struct node *n)
 {
     struct converter *c = &n->converter;
     struct wanted w = {.node = n};
+    int code;
 
-    if (c->pid != 0)
-        converter_reap(c, WNOHANG, true);
+    if (c->pid != 0 && converter_reap(c, WNOHANG, &code))
+        converter_see_end(c, code);
     node_thread_call(&n->control, look_on_control, &w);
-    if (w.pool != c->pool)
-        node_convert_stop(n);
     if (w.pool == 0)
-        c->rest_s = 0;
-    else if (c->pid == 0 && now_s() >= c->next_s)
+        node_convert_stop(n);
+    else if (c->pid == 0)
         converter_start(n, &w);
-    return w.pool != 0;
+    if (!w.is_any)
+        memset(c->rests, 0, sizeof(c->rests));
+    return w.is_any;
 }

@@ -159,13 +159,14 @@ struct volumes_loop {
 
 /* The process that converts a pool for the cluster (convert.c); main's. */
 struct converter {
-    pid_t pid;  /* 0: none runs */
-    int errors; /* … what it says */
+    pid_t pid; /* 0: none runs */
+    int tie;   /* when this is closed, it ends */
     uint32_t pool;
     char name[META_NAME_MAX];
-    uint32_t rest_s;
-    uint64_t next_s;
-    char said[3 * PROBLEM_TEXT_MAX]; /* by the last one */
+    struct converter_rest {
+        uint32_t pool, len_s;
+        uint64_t end_s;
+    } rests[64];
 };
 
 struct node {

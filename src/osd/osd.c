@@ -928,6 +928,8 @@ void osd_fail(struct osd *o, int error, const char *why)
     else
         log_info(o->name, "serves nothing any more: %s", why);
     osd_reset_all(o);
+    list_for_each (pos, &o->pgs_list) /* no tick comes any more */
+        osd_reads_tick(container_of(pos, struct osd_pg, link), UINT64_MAX);
     if (o->config.failed != NULL)
         o->config.failed(o->config.arg, o->config.id, error, why);
 }

@@ -40,7 +40,7 @@ grep -q "the block at byte 40960 holds another block's data" "$dir/bad.txt" || f
 # As the writer, it takes the image from whoever has it.
 epoch=$(cli -o json image show b2 | jq .epoch)
 refused 6 "cuts off whoever writes to b2" "$skerry" bench b2 --as-writer --dir "$(of 0 dir)"
-bench b2 --as-writer --verify --yes --ops 1000 | jq -e '.errors == 0 and .verify.bad == 0' >/dev/null || fail "--as-writer"
+bench b2 --as-writer --verify --yes --time 1 | jq -e '.near_reads > 0 and .errors == 0 and .verify.bad == 0' >/dev/null || fail "--as-writer"
 [ "$(cli -o json image show b2 | jq .epoch)" = $((epoch + 1)) ] || fail "--as-writer has not taken the pen"
 
 # Whoever is fenced is told errors, and ends.

@@ -37,29 +37,48 @@ hold 3
 cli -o json pool convert p --ec 2+1 --background | jq -e '.background and .images_moved == 0' >/dev/null ||
     fail "the conversion is not left to the cluster"
 until_true 60 is_in idle p.new || fail "an image that nobody uses does not move"
-until_true 60 grep -q "will be tried again.*busy" "$dir/demo/n$((first + 1)).log" || fail "the leader's log does not name the image in use"
-cli -o json jobs | grep -q "The leading node moves them" || fail "jobs: $(cli jobs)"
+says() { cli -o json jobs | grep -q "The cluster moves them. Last held up by.*$1"; }
+until_true 60 says "busy: client" || fail "jobs does not name the image in use: $(cli jobs)"
+snapshots() { cli meta dump | jq -c '[.snapshot[].name | select(startswith("pool-convert."))]'; }
+copied=$(snapshots)
+sleep 4 # another turn
+[ "$(snapshots)" = "$copied" ] || fail "an image in use is copied again and again"
 is_in busy p || fail "an image has moved under its client"
 
 # Without a third shard, what the leader runs waits. It ends with its node, and another leader takes over.
 third=$(((first + 2) % 3))
 node_kill $third
+kill "$holder"
 runner() { grep -ls "^PPid:.$(node_pid "$(of $first dir)")$" /proc/[0-9]*/status | cut -d/ -f3; }
-waits() { child=$(runner || true) && [ -n "$child" ] && sleep 2 && [ -d "/proc/$child" ]; }
-until_true 90 waits || fail "the leader runs nothing"
+until_true 90 says "lacks copies or shards" || fail "jobs does not say what is missing: $(cli jobs)"
+child=$(runner || true)
+[ -n "$child" ] || fail "the leader runs nothing"
 node_kill $first
 until_true 30 has_no_files "$child" || fail "the conversion outlives its node"
 node_restart $third
 another_leads() { [ "$(leader)" -ne 0 ] && [ "$(leader)" -ne $((first + 1)) ]; }
 until_true 60 another_leads || fail "nobody else leads"
 node_restart $first
-kill "$holder"
 until_true 120 has_form 2+1 || fail "the conversion does not end: $(cli jobs)"
 is_whole_with 3 || fail "the data differs with the code"
 
 hold 4
 quiet pool convert p --replicas 3 --background
 until_true 60 is_in idle p.new || fail "nothing moves the other way"
+# An error is told, and a command takes the conversion back.
+quiet image create junk 1M --pool p
+quiet image delete junk --yes
+until_true 120 says "junk in the trash" || fail "jobs does not name the trash: $(cli jobs)"
+quiet trash purge junk --yes
+refused 8 "busy" "$skerry" --admin "$(of $at admin)" pool convert p --resume
+cli -o json jobs | grep -q "only while this runs" || fail "the cluster goes on beside a command"
+
+# Runs that fail leave no more and more snapshots.
+quiet pool set p.new --quota 1M
+fails() { io busy "write -P 4 0 1M" && ! cli pool convert p --resume >"$dir/fails.out" 2>&1 && grep -q "space\|room\|quota" "$dir/fails.out"; }
+for _ in 1 2 3; do until_true 60 fails || fail "the new pool takes data beyond its quota"; done
+[ "$(snapshots | jq length)" -le 2 ] || fail "snapshots pile up: $(snapshots)"
+quiet pool set p.new --quota none
 quiet pool convert p --cancel --background
 until_true 120 has_form 2+1 || fail "the conversion is not given up: $(cli jobs)"
 kill "$holder"
