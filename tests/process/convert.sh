@@ -89,7 +89,7 @@ quiet image set big --writers many
 
 # What is refused, before anything is changed.
 convert=("${sk[@]}" pool convert p)
-refused 2 'say one of' "${convert[@]}"
+refused 2 'say exactly one of' "${convert[@]}"
 refused 2 'is no code' "${convert[@]}" --ec two
 refused 2 'at least 2 shards' "${convert[@]}" --ec 1+1
 refused 2 'skerry pool set p --replicas 2' "${convert[@]}" --replicas 2
