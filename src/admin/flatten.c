@@ -2,11 +2,13 @@
  * volume is volume:NAME, as where snapshots are taken. */
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "admin/internal.h"
 #include "admin/json.h"
 #include "base/layer.h"
+#include "base/pool.h"
 
 /* ---- Beginning, and giving up ---- */
 
@@ -42,54 +44,71 @@ void admin_image_flattens(struct admin_op *op)
 
 /* ---- What an image shares ---- */
 
-enum { LAYERS_SOME = 64 };
-
-/* Numbers of the layers from `*at` down; each is higher than those below. */
-static uint32_t next_layers(const struct map *m, uint64_t *at, uint32_t numbers[LAYERS_SOME])
+static uint64_t layer_of(const struct map_snapshot *t)
 {
-    uint32_t count = 0;
-
-    for (; *at != 0 && count < LAYERS_SOME; *at = map_layer_below(m, *at))
-        numbers[count++] = store_layer_number(*at);
-    return count;
+    return store_layer(t->root, t->layer);
 }
 
-/* The snapshot of another image that was taken of the first of these layers that has one. There may be thousands of
- * snapshots, and as many images are asked for at once. */
-static const struct map_snapshot *find_snapshot(const struct map *m, const struct map_image *i,
-                                                const uint32_t *numbers, uint32_t count)
+static int by_layer_then_age(const void *a, const void *b)
 {
-    const struct map_snapshot *best = NULL;
+    const struct map_snapshot *x = *(const struct map_snapshot *const *)a;
+    const struct map_snapshot *y = *(const struct map_snapshot *const *)b;
 
-    for (uint32_t n = 0; n < m->snapshots_count; n++) {
-        const struct map_snapshot *t = &m->snapshots[n];
-        uint32_t k = 0;
-        if (t->root != i->root || t->image == i->id)
-            continue;
-        while (k < count && numbers[k] > t->layer)
-            k++;
-        if (k == count || numbers[k] != t->layer)
-            continue;
-        best = t;
-        count = k + 1;
+    if (layer_of(x) != layer_of(y))
+        return layer_of(x) < layer_of(y) ? -1 : 1;
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+static void sort_snapshots(struct admin_origins *o)
+{
+    const size_t item_size = sizeof(const struct map_snapshot *);
+
+    o->snapshots = mem_zalloc((o->map->snapshots_count + (size_t)1) * item_size);
+    for (uint32_t n = 0; n < o->map->snapshots_count; n++)
+        o->snapshots[n] = &o->map->snapshots[n];
+    qsort(o->snapshots, o->map->snapshots_count, item_size, by_layer_then_age);
+}
+
+void admin_origins_deinit(struct admin_origins *o)
+{
+    free(o->snapshots);
+}
+
+/* The newest snapshot that was taken of this layer, and not of this image. */
+static const struct map_snapshot *find_snapshot(struct admin_origins *o, uint64_t layer,
+                                                uint64_t image)
+{
+    uint32_t low = 0, high = o->map->snapshots_count;
+
+    if (o->snapshots == NULL)
+        sort_snapshots(o);
+    while (low < high) {
+        const uint32_t mid = low + (high - low) / 2;
+        if (layer_of(o->snapshots[mid]) <= layer)
+            low = mid + 1;
+        else
+            high = mid;
     }
-    return best;
+    for (; low > 0 && layer_of(o->snapshots[low - 1]) == layer; low--)
+        if (o->snapshots[low - 1]->image != image)
+            return o->snapshots[low - 1];
+    return NULL;
 }
 
 /* The newest snapshot of another image that it lies on; or, if that was deleted, the image. */
-json_t *admin_json_clone_of(const struct map *m, const struct map_image *i)
+json_t *admin_json_clone_of(struct admin_origins *o, const struct map_image *i)
 {
+    const struct map *m = o->map;
     const struct map_snapshot *best = NULL;
-    uint64_t at = store_layer(i->root, i->head);
-    uint32_t numbers[LAYERS_SOME], count = 0;
+    bool lies_on_root = false;
 
     if (i->root == i->id)
         return json_null();
-    while (best == NULL && at != 0) {
-        count = next_layers(m, &at, numbers);
-        best = find_snapshot(m, i, numbers, count);
+    for (uint64_t at = store_layer(i->root, i->head); best == NULL && at != 0;
+         at = map_layer_below(m, at)) {
+        best = find_snapshot(o, at, i->id);
+        lies_on_root = store_layer_number(at) == 0;
     }
-    const bool lies_on_root = count > 0 && numbers[count - 1] == 0;
     const struct map_image *of = map_image(m, best != NULL ? best->image : i->root);
     if (of == NULL || (best == NULL && !lies_on_root))
         return json_null();

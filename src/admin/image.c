@@ -26,14 +26,16 @@ void admin_images(struct admin_op *op)
     const struct map *m = op->admin->map;
     if (!admin_has_usage(op))
         return;
+    struct admin_origins origins = {.map = m};
     json_t *list = json_array();
     for (uint32_t i = 0; i < m->images_count; i++) {
         if (!map_image_is_device(&m->images[i]))
             continue;
-        json_t *image = admin_json_image(m, &m->images[i], op->admin->config.nbd);
+        json_t *image = admin_json_listed_image(&origins, &m->images[i], op->admin->config.nbd);
         admin_put_image_usage(op, &m->images[i], image);
         json_array_append_new(list, image);
     }
+    admin_origins_deinit(&origins);
     admin_answer(op, 200, list);
 }
 

@@ -414,6 +414,16 @@ static void json_image_notes(const struct map *m, const struct map_image *i, jso
 
 json_t *admin_json_image(const struct map *m, const struct map_image *i, const char *nbd)
 {
+    struct admin_origins origins = {.map = m};
+    json_t *object = admin_json_listed_image(&origins, i, nbd);
+
+    admin_origins_deinit(&origins);
+    return object;
+}
+
+json_t *admin_json_listed_image(struct admin_origins *o, const struct map_image *i, const char *nbd)
+{
+    const struct map *m = o->map;
     const struct map_pool *pool = map_pool(m, i->pool);
     json_t *object = json_object();
     json_object_set_new(object, "id", json_id(i->id));
@@ -428,7 +438,7 @@ json_t *admin_json_image(const struct map *m, const struct map_image *i, const c
                                     : i->one_host   ? "one"
                                                     : "turns"));
     json_object_set_new(object, "writer", json_gateway(m, i->pen));
-    json_object_set_new(object, "clone_of", admin_json_clone_of(m, i));
+    json_object_set_new(object, "clone_of", admin_json_clone_of(o, i));
     json_object_set_new(object, "flattening",
                         json_boolean(i->head != 0 && map_image_flattens(m, i->id) != NULL));
     json_image_notes(m, i, object);

@@ -11,8 +11,15 @@
 
 json_t *admin_json_time(uint64_t seconds); /* RFC 3339; 0 is null */
 
+/* Finds what clones began with, in a map that does not change meanwhile. Begins as {.map = m}. */
+struct admin_origins {
+    const struct map *map;
+    const struct map_snapshot **snapshots; /* by layer; NULL until a clone is asked for */
+};
+void admin_origins_deinit(struct admin_origins *o);
+
 /* What a clone shares data with: IMAGE@SNAPSHOT, an image, or null (flatten.c). */
-json_t *admin_json_clone_of(const struct map *m, const struct map_image *i);
+json_t *admin_json_clone_of(struct admin_origins *o, const struct map_image *i);
 
 json_t *admin_json_status(const struct status_report *r, const struct map *m,
                           const struct raft_core_status *raft, const char *node_name);
@@ -34,6 +41,9 @@ bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *d
                           size_t dst_size);
 json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const struct admin_osds *q);
 json_t *admin_json_image(const struct map *m, const struct map_image *i, const char *nbd);
+/* The same, for one of many. */
+json_t *admin_json_listed_image(struct admin_origins *o, const struct map_image *i,
+                                const char *nbd);
 
 /* Who has an image open. `from`: its address, or the way that it came. */
 json_t *admin_json_client(const struct nbd_client *c, const char *from, uint64_t now_s);
