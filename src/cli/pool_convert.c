@@ -480,11 +480,16 @@ static int end(struct job *j, bool gives_up, struct problem *p)
 /* An image cannot go while a clone needs it. */
 static int go_on(struct job *j, struct problem *p)
 {
+    const struct map_setting *order = convert_background_of(convert_map(&j->k), &j->from);
+
+    j->flattens = j->flattens || (order != NULL && order->value[0] == CONVERT_BACKGROUND_FLATTEN);
     j->is_left_to_cluster = cli_value(j->cli, "--background") != NULL;
     if (j->is_left_to_cluster)
         return check_images(j, p) < 0 ? -1
                                       : convert_background_begin(&j->k, &j->from, j->flattens, p);
-    if (!j->k.is_unattended && is_in_background(j)) {
+    if (!j->k.is_unattended && order != NULL) {
+        if (check_images(j, p) < 0) /* the cluster keeps it then */
+            return -1;
         say(j, "The cluster leaves the conversion to this command. --background gives it back.\n");
         if (convert_background_end(&j->k, &j->from, p) < 0 ||
             image_io_rest(&j->k.io, TAKE_OVER_MS, p) < 0 || image_io_look(&j->k.io, p) < 0)

@@ -24,6 +24,7 @@ enum {
     REST_S_MIN = 2,       /* after a run that has left something; it doubles … */
     REST_S_IN_USE = 60,   /* … up to this, if only clients are in the way, */
     REST_S_FAILED = 3600, /* … and else to this: a try may make the clients of a volume wait */
+    REST_S_FROZEN = 8,    /* at most, while an image is read-only */
     STOP_MS = 2000,
     STOP_LOOK_MS = 10,
 };
@@ -73,16 +74,37 @@ static bool has_frozen_image(const struct map *m, uint32_t pool)
     return false;
 }
 
-/* The lowest goes first. UINT64_MAX: not now. */
-static uint64_t rank_of(struct converter *c, const struct map *m, uint32_t pool)
+/* When a pool may have its next run. 0: it has had none. */
+static uint64_t due_s(struct converter *c, uint32_t pool, bool is_frozen)
 {
     const struct converter_rest *rest = rest_of(c, pool, false);
 
-    if (c->pid != 0)
-        return pool == c->pool ? 0 : UINT64_MAX;
-    if (rest != NULL && now_s() < rest->end_s)
-        return UINT64_MAX;
-    return has_frozen_image(m, pool) ? 0 : 1 + (rest != NULL ? rest->end_s : 0);
+    if (rest == NULL)
+        return 0;
+    return is_frozen && rest->len_s > REST_S_FROZEN ? rest->end_s - rest->len_s + REST_S_FROZEN
+                                                    : rest->end_s;
+}
+
+const struct map_pool *node_convert_choose(struct converter *c, const struct map *m, uint64_t now)
+{
+    const struct map_pool *best = NULL;
+    uint64_t best_due_s = UINT64_MAX;
+    bool best_is_frozen = false;
+
+    for (const struct map_pool *from = m->pools; from < m->pools + m->pools_count; from++) {
+        if (convert_background_of(m, from) == NULL || (c->pid != 0 && from->id != c->pool))
+            continue;
+        if (c->pid != 0)
+            return from;
+        const bool is_frozen = has_frozen_image(m, from->id);
+        const uint64_t due = due_s(c, from->id, is_frozen);
+        if (is_frozen == best_is_frozen ? due < best_due_s : is_frozen) {
+            best = from;
+            best_due_s = due;
+            best_is_frozen = is_frozen;
+        }
+    }
+    return best_due_s <= now ? best : NULL;
 }
 
 /* Main waits meanwhile. */
@@ -90,25 +112,20 @@ static int look_on_control(void *arg)
 {
     struct wanted *w = arg;
     const struct map *m = meta_map(w->node->meta);
-    uint64_t best = UINT64_MAX;
     struct raft_core_status raft;
 
     meta_group(w->node->meta, &raft);
     if (m == NULL || raft.leader != w->node->identity.node)
         return 0;
-    for (const struct map_pool *from = m->pools; from < m->pools + m->pools_count; from++) {
-        const struct map_setting *order = convert_background_of(m, from);
-        const uint64_t rank =
-            order != NULL ? rank_of(&w->node->converter, m, from->id) : UINT64_MAX;
-        w->is_any = w->is_any || order != NULL;
-        if (rank >= best)
-            continue;
-        const struct map_pool *to = map_pool(m, from->converts_to);
-        best = rank;
-        w->pool = from->id;
-        w->flattens = order->value[0] == CONVERT_BACKGROUND_FLATTEN;
-        str_copy(w->name, sizeof(w->name), convert_goes_forward(from, to) ? from->name : to->name);
-    }
+    for (uint32_t i = 0; i < m->pools_count; i++)
+        w->is_any = w->is_any || convert_background_of(m, &m->pools[i]) != NULL;
+    const struct map_pool *from = node_convert_choose(&w->node->converter, m, now_s());
+    if (from == NULL)
+        return 0;
+    const struct map_pool *to = map_pool(m, from->converts_to);
+    w->pool = from->id;
+    w->flattens = convert_background_of(m, from)->value[0] == CONVERT_BACKGROUND_FLATTEN;
+    str_copy(w->name, sizeof(w->name), convert_goes_forward(from, to) ? from->name : to->name);
     return 0;
 }
 

@@ -280,6 +280,8 @@ void node_queries_free(struct node *n); /* all loops are halted */
 
 bool node_convert(struct node *n); /* true: there is a conversion to look after */
 void node_convert_stop(struct node *n);
+/* The pool whose conversion is to run now, or NULL. None begins while another has a read-only image. */
+const struct map_pool *node_convert_choose(struct converter *c, const struct map *m, uint64_t now);
 
 /* ---- rotate.c ---- */
 

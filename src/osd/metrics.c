@@ -11,7 +11,7 @@ static const struct metric_field fields[] = {
      .help = "1 if the OSD is full and refuses writes to new blocks."},
 
     {"osd_operation_seconds", METRIC_HISTOGRAM, OF(read_times), .label = "op", .value = "read",
-     .help = "Time from the arrival of a client's operation at the primary to its answer."},
+     .help = "Time from the arrival of a client's operation at this OSD to its answer."},
     {"osd_operation_seconds", METRIC_HISTOGRAM, OF(write_times), .label = "op", .value = "write"},
     {"osd_operation_bytes_total", METRIC_COUNTER, OF(read_bytes_total), .label = "op",
      .value = "read", .help = "Data that these operations read or wrote."},

@@ -14,7 +14,7 @@ io() { qemu-io -f raw -c "$2" "$(of $at nbd)/$1" >"$dir/io.out" 2>&1 && ! grep -
 is_in() { [ "$(cli -o json image show "$1" | jq -r .pool)" = "$2" ]; }
 has_form() { cli -o json pool show p | jq -e "(.ec // .replicas | tostring) == \"$1\" and .conversion == null"; }
 hold() {
-    stdbuf -oL qemu-io -f raw -c "write -P $1 0 1M" -c "sleep 600000" "$(of $at nbd)/busy" >"$dir/holder.out" 2>&1 &
+    stdbuf -oL qemu-io -f raw -c "write -P $1 0 1M" -c "sleep 600000" "$(of $at nbd)/${2:-busy}" >"$dir/holder.out" 2>&1 &
     holder=$!
     pids+=("$holder")
     until_true 30 grep -q "^wrote" "$dir/holder.out" || fail "the client cannot write"
@@ -66,9 +66,18 @@ hold 4
 quiet pool convert p --replicas 3 --background
 until_true 60 is_in idle p.new || fail "nothing moves the other way"
 # An error is told, and a command takes the conversion back.
-quiet image create junk 1M --pool p
-quiet image delete junk --yes
-until_true 120 says "junk in the trash" || fail "jobs does not name the trash: $(cli jobs)"
+junk_is_in_the_way() {
+    quiet image create junk 1M --pool p
+    quiet image delete junk --yes
+    [ "$(cli -o json trash list | jq -r '.[0].pool')" = p ]
+}
+until junk_is_in_the_way; do
+    echo "junk has moved before it was deleted"
+    quiet trash purge junk --yes
+done
+until_true 120 says "junk in the trash" || fail "jobs does not name the trash: $(cli -o json jobs)"
+! cli pool convert p --resume >"$dir/resume.out" 2>&1 || fail "a command goes on in spite of the trash"
+says "junk in the trash" || fail "a command that is refused takes the conversion from the cluster"
 quiet trash purge junk --yes
 refused 8 "busy" "$skerry" --admin "$(of $at admin)" pool convert p --resume
 cli -o json jobs | grep -q "only while this runs" || fail "the cluster goes on beside a command"
@@ -83,6 +92,17 @@ quiet pool convert p --cancel --background
 until_true 120 has_form 2+1 || fail "the conversion is not given up: $(cli jobs)"
 kill "$holder"
 is_whole_with 4 || fail "the data differs after it was given up"
+
+# Who takes a conversion back need not say --flatten again.
+quiet snapshot create idle@one
+quiet image clone idle@one twin
+hold 5 twin
+quiet pool convert p --replicas 3 --flatten --background
+refused 8 "twin" "$skerry" --admin "$(of $at admin)" pool convert p --resume
+kill "$holder"
+until_true 60 cli pool convert p --resume --flatten || fail "the clone does not move"
+io twin "read -P 5 0 1M" || fail "the clone has lost what it wrote"
+io twin "read -P 1 1M 3M" || fail "the clone has lost what it shared"
 no_orders() { cli meta dump | jq -e '[.setting[] | select(.name | startswith("convert."))] == []'; }
 until_true 10 no_orders || fail "a setting is left"
 demo_stop
