@@ -132,7 +132,7 @@ for i in 0 1 2; do node_restart $i; done
 until_true 60 is_whole 0 || fail "the cluster does not come back"
 for command in "pool show p" "pool list" jobs status; do
     # shellcheck disable=SC2086
-    cli $command | tr -s ' \n' ' ' | grep -q 'from pool p to pool p.new: 1 of 2 images and volumes to go.*convert p --ec 2+1' || fail "$command does not tell of it"
+    cli $command | tr -s ' \n' ' ' | grep -q 'from pool p to pool p.new: 1 of 2 images and volumes to go.*convert p --resume' || fail "$command does not tell of it"
 done
 [ "$(cli pool convert p --ec 2+1 --dry-run | grep -c '^  ')" = 1 ] || fail "--dry-run does not name what is left"
 refused 4 'skerry pool convert p --ec 2+1' "${convert[@]}" --replicas 3
