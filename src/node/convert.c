@@ -34,7 +34,6 @@ struct wanted {
     bool is_any;
     uint32_t pool; /* that images are to leave now; 0: none */
     char name[META_NAME_MAX];
-    bool flattens;
 };
 
 static uint64_t now_s(void)
@@ -91,11 +90,13 @@ const struct map_pool *node_convert_choose(struct converter *c, const struct map
     uint64_t best_due_s = UINT64_MAX;
     bool best_is_frozen = false;
 
+    if (c->pid != 0) {
+        const struct map_pool *running = map_pool(m, c->pool);
+        return running != NULL && convert_background_of(m, running) != NULL ? running : NULL;
+    }
     for (const struct map_pool *from = m->pools; from < m->pools + m->pools_count; from++) {
-        if (convert_background_of(m, from) == NULL || (c->pid != 0 && from->id != c->pool))
+        if (convert_background_of(m, from) == NULL)
             continue;
-        if (c->pid != 0)
-            return from;
         const bool is_frozen = has_frozen_image(m, from->id);
         const uint64_t due = due_s(c, from->id, is_frozen);
         if (is_frozen == best_is_frozen ? due < best_due_s : is_frozen) {
@@ -124,7 +125,6 @@ static int look_on_control(void *arg)
         return 0;
     const struct map_pool *to = map_pool(m, from->converts_to);
     w->pool = from->id;
-    w->flattens = convert_background_of(m, from)->value[0] == CONVERT_BACKGROUND_FLATTEN;
     str_copy(w->name, sizeof(w->name), convert_goes_forward(from, to) ? from->name : to->name);
     return 0;
 }
@@ -188,10 +188,8 @@ static void converter_rest(struct converter *c, uint32_t most_s)
 
 static void converter_start(struct node *n, const struct wanted *w)
 {
-    const char *const words[] = {
-        "skerry", "--dir",   n->conf.dir, "--admin",      n->conf.admin,
-        "pool",   "convert", w->name,     "--unattended", w->flattens ? "--flatten" : NULL,
-        NULL};
+    const char *const words[] = {"skerry", "--dir",   n->conf.dir, "--admin",      n->conf.admin,
+                                 "pool",   "convert", w->name,     "--unattended", NULL};
     struct converter *c = &n->converter;
     const int result = spawn_tied(words, c);
 

@@ -100,7 +100,8 @@ hold 5 twin
 quiet pool convert p --replicas 3 --flatten --background
 refused 8 "twin" "$skerry" --admin "$(of $at admin)" pool convert p --resume
 kill "$holder"
-until_true 60 cli pool convert p --resume --flatten || fail "the clone does not move"
+quiet pool convert p --resume --flatten --background
+until_true 120 has_form 3 || fail "the clone does not move: $(cli jobs)"
 io twin "read -P 5 0 1M" || fail "the clone has lost what it wrote"
 io twin "read -P 1 1M 3M" || fail "the clone has lost what it shared"
 no_orders() { cli meta dump | jq -e '[.setting[] | select(.name | startswith("convert."))] == []'; }
