@@ -400,7 +400,8 @@ uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first);
 /* One slot for a block that comes with others: if possible, the one behind that of the last call.
  * One must be free. */
 uint64_t slots_take_in_row(struct slots *sl);
-void slots_mark(struct slots *sl, uint64_t slot, bool used); /* must change it */
+void slots_mark(struct slots *sl, uint64_t slot, bool used);          /* must change it */
+void slots_mark_used(struct slots *sl, uint64_t first, uint64_t end); /* all must be free */
 bool slots_is_used(const struct slots *sl, uint64_t slot);
 void slots_return(struct slots *sl, uint64_t slot);      /* it becomes free, and that is no news */
 bool slots_take_freed(struct slots *sl, uint64_t group); /* was any slot of it? it is forgotten */

@@ -113,6 +113,31 @@ static void slots_change(struct slots *sl, uint64_t slot, bool used)
         slots_sort_group(sl, slot / SLOTS_GROUP, before, *group);
 }
 
+/* The 64 slots of one word. */
+static void slots_use_word(struct slots *sl, uint64_t first)
+{
+    uint16_t *group = &sl->groups[first / SLOTS_GROUP], before = *group;
+
+    check(sl->words[first / 64] == 0);
+    sl->words[first / 64] = UINT64_MAX;
+    sl->free -= 64;
+    *group = (uint16_t)(before - 64);
+    if (slots_rank(before) != slots_rank(*group))
+        slots_sort_group(sl, first / SLOTS_GROUP, before, *group);
+}
+
+void slots_mark_used(struct slots *sl, uint64_t first, uint64_t end)
+{
+    for (uint64_t slot = first; slot < end;) {
+        const bool is_word = slot % 64 == 0 && end - slot >= 64;
+        if (is_word)
+            slots_use_word(sl, slot);
+        else
+            slots_change(sl, slot, true);
+        slot += is_word ? 64 : 1;
+    }
+}
+
 void slots_mark(struct slots *sl, uint64_t slot, bool used)
 {
     uint64_t group = slot / SLOTS_GROUP;

@@ -66,8 +66,7 @@ void store_limits(struct store *s)
     s->slots.is_sparse = s->info.is_sparse;
     for (uint32_t i = 0; i < SUPER_COPIES; i++)
         slots_mark(&s->slots, superblock_place(sb->blocks, i), true);
-    for (uint64_t slot = 1; slot < sb->ring_first + sb->ring_blocks; slot++)
-        slots_mark(&s->slots, slot, true);
+    slots_mark_used(&s->slots, 1, sb->ring_first + sb->ring_blocks);
     turnover = s->slots.free / TURNOVER_PARTS;
     if (turnover < TURNOVER_SLOTS_MIN)
         turnover = TURNOVER_SLOTS_MIN;

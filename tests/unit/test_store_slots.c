@@ -121,6 +121,35 @@ static void every_slot_is_given_out_once(void **state)
 }
 
 /* The lowest free one of the group that gives now, and of the next one only when it has none. */
+static void a_range_is_marked_as_its_slots_are_one_by_one(void **state)
+{
+    enum { COUNT = 3 * SLOTS_GROUP + 100, GROUPS = 4 };
+    struct prng p;
+    (void)state;
+
+    prng_init(&p, 1);
+    for (uint32_t round = 0; round < 200; round++) {
+        const uint64_t first = prng_below(&p, COUNT);
+        const uint64_t end = first + prng_below(&p, COUNT - first + 1);
+        struct slots a, b;
+        slots_init(&a, COUNT);
+        slots_init(&b, COUNT);
+        slots_mark_used(&a, first, end);
+        for (uint64_t slot = first; slot < end; slot++)
+            slots_mark(&b, slot, true);
+        assert_memory_equal(a.words, b.words, (COUNT + 63) / 64 * sizeof(*a.words));
+        assert_memory_equal(a.groups, b.groups, GROUPS * sizeof(*a.groups));
+        assert_memory_equal(a.ranks, b.ranks, SLOTS_RANKS * sizeof(*a.ranks));
+        assert_memory_equal(a.ranks_count, b.ranks_count, sizeof(a.ranks_count));
+        assert_int_equal(a.crumbs[0], b.crumbs[0]);
+        assert_int_equal(a.crumbs_count, b.crumbs_count);
+        assert_int_equal(a.roomy_count, b.roomy_count);
+        assert_int_equal(a.free, b.free);
+        slots_deinit(&a);
+        slots_deinit(&b);
+    }
+}
+
 static void crumbs_are_taken_from_the_front_of_a_group(void **state)
 {
     struct slots sl;
@@ -420,6 +449,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(blocks_overwritten_at_random_leave_long_runs),
         cmocka_unit_test(every_slot_is_given_out_once),
+        cmocka_unit_test(a_range_is_marked_as_its_slots_are_one_by_one),
         cmocka_unit_test(crumbs_are_taken_from_the_front_of_a_group),
         cmocka_unit_test(blocks_that_come_together_lie_in_rows_and_leave_long_runs),
         cmocka_unit_test(rows_leave_the_last_quarter_of_the_device_to_long_runs),
