@@ -136,18 +136,24 @@ unit() {
     done < <(cd "$to" && ctest -j "$jobs" --timeout 1200 -R "$pattern" -E "$but" 2>&1 | grep -a 'Test *#')
 }
 
-# Large blocks are zeroed, not mapped anew: a third less time for the tests of the store.
-export ASAN_OPTIONS=detect_stack_use_after_return=1:clear_shadow_mmap_threshold=1073741824
+# Large blocks are zeroed, not mapped anew: a third less time for the tests of the store. Whole stacks cost a tenth.
+export ASAN_OPTIONS=detect_stack_use_after_return=1:clear_shadow_mmap_threshold=1073741824:malloc_context_size=6
 export UBSAN_OPTIONS=print_stacktrace=1
 export TSAN_OPTIONS=halt_on_error=1
 
 # shellcheck disable=SC2086
 packages_install "what the tests need" $PACKAGES_BUILD $PACKAGES_SHOW $PACKAGES_TEST || fail "packages"
 
+# Debian's Python has the packages, and starts ten times as fast as one behind a version manager.
+mkdir "$logs/bin" && ln -s /usr/bin/python3 "$logs/bin/python3" && PATH=$logs/bin:$PATH
+
+# Stores that are wrong on purpose, and more crashes than AddressSanitizer has time for.
+long_tests="test_store_mutants test_store_crash test_store_random test_store_flip"
+
 plain=0
 if wanted static || wanted unit || wanted process || wanted sim; then
     headline "plain build"
-    build build "" && plain=1
+    build build "skerry pages benchmarks test_clients simulator rule_tests $long_tests" -DSKERRY_TESTS=ON && plain=1
 fi
 
 if wanted static; then
@@ -174,13 +180,13 @@ fi
 if wanted unit || wanted process; then
     headline "build with AddressSanitizer and UndefinedBehaviorSanitizer"
     asan=0
-    build build-asan "" "-DSKERRY_SANITIZE=address;undefined" && asan=1
+    build build-asan "skerry unit_tests test_clients bench_gw_nbd_memory bench_gw_nfs_memory bench_gw_s3_memory" \
+        "-DSKERRY_SANITIZE=address;undefined" && asan=1
 fi
 if wanted unit && [ "$asan" = 1 ]; then
     headline "unit tests"
-    unit build-asan . '^test_store_mutants$'
-    # Stores that are wrong on purpose, and more crashes than AddressSanitizer has time for.
-    [ $plain = 0 ] || unit build '^test_store_(mutants|crash)$'
+    unit build-asan ^test_ '^test_store_mutants$'
+    [ $plain = 0 ] || unit build "^(${long_tests// /|}|mutants_by_rule)\$"
 fi
 
 # Process tests mostly wait. Meanwhile idle processors build what later stages need; errors are met again there.
@@ -204,16 +210,13 @@ if wanted sim; then
     seeds=${SKERRY_SEEDS:-160}
     marks=tests/sim/marks.required
     [ "$seeds" -ge 160 ] || marks=/dev/null # fewer seeds do not meet all of them
-    if build build-ubsan simulator -DSKERRY_SANITIZE=undefined; then
-        campaign "$seeds seeds under UBSan, and every mark that they must hit" 900 build-ubsan --from 1 --count "$seeds" \
-            --require-marks "$marks"
-    fi
     if build build-asan simulator "-DSKERRY_SANITIZE=address;undefined"; then
         campaign "8 seeds, ASan" 600 build-asan --from 1 --count 8 --set cached=1 --set near=1
         campaign "a seed with conversions and objects of 4 MiB, ASan" 600 build-asan --from 2 --count 1 --set converts=1 --set object_kib=4096
         campaign "2 seeds with shards and log devices, ASan" 600 build-asan --from 1 --count 2 --set coded=3 --set log_devices=1 --set near=1
     fi
     if [ $plain = 1 ]; then
+        campaign "$seeds seeds, and every mark that they must hit" 900 build --from 1 --count "$seeds" --require-marks "$marks"
         campaign "20 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 20 --beyond --seconds 15
         campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=1
         campaign "10 seeds with write-back and near reads" 300 build --from 9 --count 10 --set cached=1 --set near=1

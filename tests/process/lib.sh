@@ -84,13 +84,13 @@ while True:
         break'
 }
 
-# until_true SECONDS COMMAND...
+# until_true SECONDS COMMAND...: a long wait asks less often, since each question takes processors from other tests.
 until_true() {
-    local end=$((SECONDS + $1))
+    local end=$((SECONDS + $1)) looks=0
     shift
     until "$@" >/dev/null 2>&1; do
         [ $SECONDS -lt $end ] || return 1
-        sleep 0.1
+        if [ $((++looks)) -le 10 ]; then sleep 0.1; else sleep 0.3; fi
     done
 }
 

@@ -15,7 +15,7 @@ release_program() {
         rm -rf "$tree"
         mkdir "$tree"
         git -C "$(git -C "$build" rev-parse --show-toplevel)" archive $release | tar -x -C "$tree"
-        { cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Release -DSKERRY_TESTS=OFF &&
+        { cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE="-O1 -DNDEBUG" -DSKERRY_TESTS=OFF &&
             ninja -C "$tree/build" skerry; } >"$dir/release.log" 2>&1 || fail "$release cannot be built"
     fi
     exec 9>&-

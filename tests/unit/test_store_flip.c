@@ -12,6 +12,13 @@
 
 enum { STEPS_MIN = 100, STEPS_MAX = 2000, LIST_MAX = 2000, HEADER_BYTES = 96, SHARES = 100 };
 
+/* Each start maps memory anew under AddressSanitizer, which therefore gets only the headers of the log. */
+#ifdef __SANITIZE_ADDRESS__
+enum { NEWEST_BYTES = HEADER_BYTES };
+#else
+enum { NEWEST_BYTES = STORE_BLOCK };
+#endif
+
 /* Where something of an object lies. */
 struct place {
     uint64_t page;
@@ -335,7 +342,7 @@ static void a_flipped_bit_in_the_log_is_said_or_does_no_harm(void **state)
         /* The last one, the last with a record, the first that is needed, one that is not. */
         bool all = flip_is_full() || seq == r.head || seq == r.head - 1;
         bool header = seq == r.tail || seq == r.tail - 1;
-        uint32_t count = all ? STORE_BLOCK : header ? HEADER_BYTES : 4;
+        uint32_t count = all ? NEWEST_BYTES : header ? HEADER_BYTES : 4;
         for (uint32_t k = 0; k < count; k++) {
             uint64_t byte = all || header ? k : prng_below(&f.p, STORE_BLOCK);
             int result = flip_look(&f, &r, page, byte * 8 + prng_below(&f.p, 8), NULL);

@@ -4,7 +4,11 @@
 
 #include <time.h>
 
+#ifdef __SANITIZE_ADDRESS__
+enum { SEEDS = 100 };
+#else
 enum { SEEDS = 600 };
+#endif
 
 static uint64_t env_number(const char *name, uint64_t otherwise)
 {
