@@ -19,7 +19,8 @@ enum {
     CONNECT_MS = 10000,
     LOOK_MS = 10000,
     COMMAND_MS = 30000,
-    TICK_MS = 200, /* a signal is seen then at the latest */
+    SILENCE_MS = 8000, /* longer than a failover takes, and shorter than a look */
+    TICK_MS = 200,     /* a signal is seen then at the latest */
     PIPE_MS = 20,
     TELL_MS = 500,
     LEAVE_MS = 2000,
@@ -41,6 +42,12 @@ static void wake(struct image_io *io)
     loop_stop(io->loop);
 }
 
+static void wake_by_answer(struct image_io *io)
+{
+    io->silent_ticks = 0;
+    wake(io);
+}
+
 static void on_timer(struct loop_timer *t)
 {
     wake(container_of(t, struct image_io, timer));
@@ -52,6 +59,16 @@ static void wait_some(struct image_io *io, uint64_t ms)
     loop_timer_start(io->loop, &io->timer, loop_now(io->loop) + ms * NS_PER_MS);
     while (!io->is_woken)
         loop_run(io->loop);
+}
+
+/* Data are waited for without a limit, as a guest does. But nobody is left wondering. Ticks are counted, since the
+ * clock also runs while a slow file or Ctrl-Z holds us up. */
+static void wait_for_cluster(struct image_io *io)
+{
+    wait_some(io, TICK_MS);
+    if (++io->silent_ticks == SILENCE_MS / TICK_MS && !io->cli->json)
+        fprintf(stderr, "%swaiting: the cluster has not answered for %d s (see skerry status)\n",
+                io->told_ns != 0 ? "\n" : "", SILENCE_MS / 1000);
 }
 
 int image_io_await_file(struct image_io *io, int file, short events, struct problem *p)
@@ -151,7 +168,7 @@ static void on_look(struct client_look *l)
     struct image_io *io = container_of(l, struct image_io, look);
 
     l->done = NULL;
-    wake(io);
+    wake_by_answer(io);
 }
 
 /* What the admin API has done may not be known to this process yet. */
@@ -162,7 +179,7 @@ int image_io_look(struct image_io *io, struct problem *p)
     while (io->look.done != NULL) {
         if (image_io_interrupted(p) < 0)
             return -1;
-        wait_some(io, TICK_MS);
+        wait_for_cluster(io);
     }
     return 0;
 }
@@ -192,7 +209,7 @@ int image_io_await_size(struct image_io *io, const struct client_handle *h, uint
 
 static void on_pen(struct client_pen_take *t)
 {
-    wake(container_of(t, struct image_io, pen));
+    wake_by_answer(container_of(t, struct image_io, pen));
 }
 
 int image_io_take_pen(struct image_io *io, struct client_handle *h, struct problem *p)
@@ -200,7 +217,7 @@ int image_io_take_pen(struct image_io *io, struct client_handle *h, struct probl
     io->pen = (struct client_pen_take){.handle = h, .done = on_pen, .result = 1};
     client_pen_take(io->way.net.client, &io->pen);
     while (io->pen.result == 1) {
-        wait_some(io, TICK_MS);
+        wait_for_cluster(io);
         if (io->pen.result == 1 && image_io_interrupted(p) < 0) {
             client_pen_leave(&io->pen);
             return -1;
@@ -218,9 +235,13 @@ static int command_problem(int code, const char *message, struct problem *p)
 {
     if (code == 0)
         return 0;
-    if (code == -ETIMEDOUT)
-        return problem_set(p, PROBLEM_TIMED_OUT, "timed_out",
-                           "the cluster did not answer within %d s", COMMAND_MS / 1000);
+    if (code == -ETIMEDOUT) {
+        problem_set(p, PROBLEM_TIMED_OUT, "timed_out", "the cluster did not answer within %d s",
+                    COMMAND_MS / 1000);
+        problem_why(p, "most voters may be down, or disks that have the image");
+        problem_action(p, "see skerry status, start what is down, and say the same command again");
+        return -1;
+    }
     return problem_set(p, problem_of_errno(code), "refused", "%s",
                        message[0] != '\0' ? message : strerror(-code));
 }
@@ -228,7 +249,7 @@ static int command_problem(int code, const char *message, struct problem *p)
 static void on_command(struct meta_call *call)
 {
     call->done = NULL;
-    wake(container_of(call, struct image_io, call));
+    wake_by_answer(container_of(call, struct image_io, call));
 }
 
 int image_io_command(struct image_io *io, const struct meta_command *command, struct problem *p)
@@ -241,14 +262,14 @@ int image_io_command(struct image_io *io, const struct meta_command *command, st
                                   .done = on_command};
     meta->submit(meta, &io->call);
     while (io->call.done != NULL)
-        wait_some(io, TICK_MS);
+        wait_for_cluster(io);
     return command_problem(io->call.result.code, io->call.result.message, p);
 }
 
 static void on_fenced(struct client_fence *f)
 {
     f->done = NULL;
-    wake(container_of(f, struct image_io, fence));
+    wake_by_answer(container_of(f, struct image_io, fence));
 }
 
 int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct problem *p)
@@ -261,7 +282,7 @@ int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct p
     while (io->fence.done != NULL) {
         if (image_io_interrupted(p) < 0)
             return -1;
-        wait_some(io, TICK_MS);
+        wait_for_cluster(io);
     }
     return command_problem(io->fence.result, "somebody else has changed the image meanwhile", p);
 }
@@ -304,7 +325,7 @@ static void on_piece(struct client_op *op)
     struct image_piece *piece = container_of(op, struct image_piece, op);
 
     piece->is_busy = false;
-    wake(piece->io);
+    wake_by_answer(piece->io);
 }
 
 static int await_piece(struct image_io *io, const struct image_piece *piece, struct problem *p)
@@ -312,7 +333,7 @@ static int await_piece(struct image_io *io, const struct image_piece *piece, str
     while (piece->is_busy) {
         if (image_io_interrupted(p) < 0)
             return -1;
-        wait_some(io, TICK_MS);
+        wait_for_cluster(io);
     }
     return op_problem(&piece->op, p);
 }

@@ -37,6 +37,7 @@ struct image_io {
     uint64_t total;   /* of the image; 0: not known */
     uint64_t moved;   /* bytes of data that were read or written */
     uint64_t begun_ns, told_ns;
+    uint32_t silent_ticks; /* of waiting for the cluster, since a request has last ended */
 };
 
 /* Reaches the cluster. -1 with the problem: image_io_close() frees what there is. */

@@ -228,3 +228,15 @@ quiet snapshot rollback copy@s3 --yes
 quiet image import --diff s4.diff copy
 quiet image export copy copy.img
 same copy.img model4.img "a difference that was imported again"
+
+# ---- Without a majority it waits, and says so ----
+
+node_kill 1
+node_kill 2
+"$skerry" image export copy late.img 2>late.out >/dev/null &
+late=$!
+pids+=("$late")
+until_true 60 grep -q "waiting: the cluster has not answered" late.out || fail "an export waits in silence"
+node_restart 1
+wait "$late" || fail "an export that had to wait fails"
+same late.img model4.img "an export that had to wait"
