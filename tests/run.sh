@@ -38,13 +38,16 @@ if unshare --net ip link set lo up 2>/dev/null; then
     alone=(unshare --net sh -c 'ip link set lo up && exec "$0" "$@"')
 fi
 
+# Tests get Debian's Python: it has the packages, and starts faster than one behind a version manager.
+mkdir "$logs/bin" && ln -s /usr/bin/python3 "$logs/bin/python3"
+
 # start NAME SECONDS COMMAND...: a test beside others; they mostly wait, so there are more of them than processors.
 lanes=$((jobs + 1))
 start() {
     local name=$1 limit=$2
     shift 2
     while [ ${#name_of[@]} -ge "$lanes" ]; do reap; done
-    timeout -k 10 "$limit" "${alone[@]}" "$@" >"$(log_of "$name")" 2>&1 </dev/null &
+    PATH=$logs/bin:$PATH timeout -k 10 "$limit" "${alone[@]}" "$@" >"$(log_of "$name")" 2>&1 </dev/null &
     name_of[$!]=$name begin_of[$!]=$SECONDS
 }
 reap() {
@@ -143,9 +146,6 @@ export TSAN_OPTIONS=halt_on_error=1
 
 # shellcheck disable=SC2086
 packages_install "what the tests need" $PACKAGES_BUILD $PACKAGES_SHOW $PACKAGES_TEST || fail "packages"
-
-# Debian's Python has the packages, and starts ten times as fast as one behind a version manager.
-mkdir "$logs/bin" && ln -s /usr/bin/python3 "$logs/bin/python3" && PATH=$logs/bin:$PATH
 
 # Stores that are wrong on purpose, and more crashes than AddressSanitizer has time for.
 long_tests="test_store_mutants test_store_crash test_store_random test_store_flip"

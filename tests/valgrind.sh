@@ -7,6 +7,7 @@ set -uo pipefail
 build=$(cd "${1:?"usage: $0 BUILD_DIR [SEEDS]"}" && pwd)
 seeds=${2:-3}
 command -v valgrind >/dev/null || { echo "skipped: no valgrind"; exit 77; }
+ninja -C "$build" unit_tests simulator >/dev/null || { echo "$build cannot be built"; exit 1; }
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 passed=0 failed=0

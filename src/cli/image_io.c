@@ -67,7 +67,7 @@ static void wait_for_cluster(struct image_io *io)
 {
     wait_some(io, TICK_MS);
     if (++io->silent_ticks == SILENCE_MS / TICK_MS && !io->cli->json)
-        fprintf(stderr, "%swaiting: the cluster has not answered for %d s (see skerry status)\n",
+        fprintf(stderr, "%swaiting: a request has got no answer for %d s (see skerry status)\n",
                 io->told_ns != 0 ? "\n" : "", SILENCE_MS / 1000);
 }
 
@@ -482,4 +482,5 @@ void image_io_progress_end(struct image_io *io)
 {
     if (is_shown(io))
         tell(io, io->total, "\n");
+    io->told_ns = 0;
 }

@@ -128,6 +128,7 @@ static void slots_use_word(struct slots *sl, uint64_t first)
 
 void slots_mark_used(struct slots *sl, uint64_t first, uint64_t end)
 {
+    check(end <= sl->count);
     for (uint64_t slot = first; slot < end;) {
         const bool is_word = slot % 64 == 0 && end - slot >= 64;
         if (is_word)

@@ -236,7 +236,8 @@ node_kill 2
 "$skerry" image export copy late.img 2>late.out >/dev/null &
 late=$!
 pids+=("$late")
-until_true 60 grep -q "waiting: the cluster has not answered" late.out || fail "an export waits in silence"
+has_told_twice() { [ "$(grep -c "waiting: a request has got no answer" late.out)" = 2 ]; } # of the map, and of data
+until_true 90 has_told_twice || fail "an export waits in silence"
 node_restart 1
 wait "$late" || fail "an export that had to wait fails"
 same late.img model4.img "an export that had to wait"

@@ -342,7 +342,10 @@ static void a_flipped_bit_in_the_log_is_said_or_does_no_harm(void **state)
         /* The last one, the last with a record, the first that is needed, one that is not. */
         bool all = flip_is_full() || seq == r.head || seq == r.head - 1;
         bool header = seq == r.tail || seq == r.tail - 1;
-        uint32_t count = all ? NEWEST_BYTES : header ? HEADER_BYTES : 4;
+        uint32_t count = flip_is_full() ? STORE_BLOCK
+                         : all          ? NEWEST_BYTES
+                         : header       ? HEADER_BYTES
+                                        : 4;
         for (uint32_t k = 0; k < count; k++) {
             uint64_t byte = all || header ? k : prng_below(&f.p, STORE_BLOCK);
             int result = flip_look(&f, &r, page, byte * 8 + prng_below(&f.p, 8), NULL);

@@ -120,7 +120,6 @@ static void every_slot_is_given_out_once(void **state)
     slots_deinit(&sl);
 }
 
-/* The lowest free one of the group that gives now, and of the next one only when it has none. */
 static void a_range_is_marked_as_its_slots_are_one_by_one(void **state)
 {
     enum { COUNT = 3 * SLOTS_GROUP + 100, GROUPS = 4 };
@@ -150,6 +149,7 @@ static void a_range_is_marked_as_its_slots_are_one_by_one(void **state)
     }
 }
 
+/* The lowest free one of the group that gives now, and of the next one only when it has none. */
 static void crumbs_are_taken_from_the_front_of_a_group(void **state)
 {
     struct slots sl;
