@@ -113,7 +113,7 @@ static int rank_heir(const struct map_pg *g, const struct map_osd *o, uint64_t *
 static uint32_t find_heir(const struct map_osd *osds, uint32_t count, const struct map_pg *g,
                           uint32_t lost)
 {
-    uint64_t newest = 0, version;
+    uint64_t newest = 0, version = 0;
     uint32_t heir = 0;
     int best = HEIR_NONE;
 
