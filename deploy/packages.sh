@@ -10,7 +10,7 @@ PACKAGES_TEST="libinih-dev iptables libcmocka-dev clang-14 llvm-14 libclang-rt-1
 binutils python3 man-db fio libnbd-bin python3-libnbd
 nbdkit qemu-system-common util-linux iproute2 valgrind curl prometheus libnfs-utils nfs-common
 xz-utils qemu-system-x86 cpio kmod btrfs-progs xfsprogs awscli python3-boto3 rclone restic chromium
-libvirt-clients libvirt-daemon libvirt-daemon-driver-qemu keepalived"
+libvirt-clients libvirt-daemon libvirt-daemon-driver-qemu keepalived gojq"
 # A Node.js from elsewhere has its own, and Debian's conflicts with it.
 command -v npm >/dev/null || PACKAGES_TEST="$PACKAGES_TEST npm"
 PACKAGES_BENCH="fio gnuplot-nox strace"

@@ -28,11 +28,11 @@ snapshot() {
     cp --sparse=always "$dir/${1%@*}.raw" "$dir/$1.raw"
 }
 said() { # but for what a conversion is to change
-    cli -o json image list | jq -S 'map(del(.id, .epoch, .writer, .used_bytes, .own_bytes,
+    cli -o json image list | jq 'map(del(.id, .epoch, .writer, .used_bytes, .own_bytes,
         .object_size_bytes)) | sort_by(.name)'
-    cli -o json image show small | jq -S .allowed
-    cli -o json snapshot list | jq -S 'map(del(.own_bytes)) | sort_by(.name)'
-    cli -o json pool list | jq -S 'map({name, class, tags, domain, quota_bytes, conversion}) | sort_by(.name)'
+    cli -o json image show small | jq .allowed
+    cli -o json snapshot list | jq 'map(del(.own_bytes)) | sort_by(.name)'
+    cli -o json pool list | jq 'map({name, class, tags, domain, quota_bytes, conversion}) | sort_by(.name)'
 }
 is_as_before() { # CODE
     local file name

@@ -34,6 +34,11 @@ need() {
     done
 }
 
+# jq 1.6 takes 40 ms to start, which is a quarter of what these tests cost. And its -e is content with no input.
+if command -v gojq >/dev/null; then
+    jq() { gojq "$@"; }
+fi
+
 # The pid of a node that was started in a directory, by hand or not.
 node_pid() { cat "$1/pid" 2>/dev/null || true; }
 
