@@ -173,6 +173,20 @@ static bool any_busy(const struct work *works)
     return false;
 }
 
+/* The next server may be killed too, before it has heard all. */
+static void come_back(struct machine *m)
+{
+    uint32_t tries = 0;
+
+    do {
+        machine_hang_up(m);
+        dial(m);
+        m->may_fail = ++tries < 5;
+        machine_start(m);
+    } while (m->has_failed);
+    m->may_fail = false;
+}
+
 static void use(struct machine *m, const char *end)
 {
     static struct work works[DEPTH];
@@ -193,9 +207,7 @@ static void use(struct machine *m, const char *end)
         if (!is_lost(m))
             continue;
         losses++;
-        machine_hang_up(m);
-        dial(m);
-        machine_start(m);
+        come_back(m);
     }
     if (machine_stop_queue(m, 0) != q->avail->idx)
         fail("the server does not know where it has ended");
