@@ -65,9 +65,9 @@ show() {
     files show "$1"
     buckets show "$1"
 }
-listed() { # NODE COMMAND FIELDS
+listed() { # NODE COMMAND FIELDS: in this order, which gojq would not keep
     # shellcheck disable=SC2086
-    "$skerry" --admin "$(of "$1" admin)" -o json $2 | jq -c ".[] | select(.name // .user | startswith(\"load\") | not) | {$3}"
+    "$skerry" --admin "$(of "$1" admin)" -o json $2 | command jq -c ".[] | select(.name // .user | startswith(\"load\") | not) | {$3}"
 }
 # same NODE WHEN: it shows what was noted in $dir/shown. Only headers may have been added.
 same() {
