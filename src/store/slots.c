@@ -99,31 +99,32 @@ bool slots_is_used(const struct slots *sl, uint64_t slot)
     return (sl->words[slot / 64] >> (slot % 64) & 1) != 0;
 }
 
+static inline void slots_count_free(struct slots *sl, uint64_t group, int32_t change)
+{
+    const uint16_t before = sl->groups[group], now = (uint16_t)(before + change);
+
+    sl->free += (uint64_t)change;
+    sl->groups[group] = now;
+    if (slots_rank(before) != slots_rank(now))
+        slots_sort_group(sl, group, before, now);
+}
+
 static void slots_change(struct slots *sl, uint64_t slot, bool used)
 {
     check(slots_is_used(sl, slot) != used);
 
     sl->words[slot / 64] ^= (uint64_t)1 << (slot % 64);
-    sl->free = used ? sl->free - 1 : sl->free + 1;
-    uint16_t *group = &sl->groups[slot / SLOTS_GROUP], before = *group;
-    *group = (uint16_t)(used ? before - 1 : before + 1);
     if (!used && slot < sl->crumbs_from && slot / SLOTS_GROUP == sl->crumbs_next)
         sl->crumbs_from = slot;
-    if (slots_rank(before) != slots_rank(*group))
-        slots_sort_group(sl, slot / SLOTS_GROUP, before, *group);
+    slots_count_free(sl, slot / SLOTS_GROUP, used ? -1 : 1);
 }
 
 /* The 64 slots of one word. */
 static void slots_use_word(struct slots *sl, uint64_t first)
 {
-    uint16_t *group = &sl->groups[first / SLOTS_GROUP], before = *group;
-
     check(sl->words[first / 64] == 0);
     sl->words[first / 64] = UINT64_MAX;
-    sl->free -= 64;
-    *group = (uint16_t)(before - 64);
-    if (slots_rank(before) != slots_rank(*group))
-        slots_sort_group(sl, first / SLOTS_GROUP, before, *group);
+    slots_count_free(sl, first / SLOTS_GROUP, -64);
 }
 
 void slots_mark_used(struct slots *sl, uint64_t first, uint64_t end)
