@@ -46,7 +46,7 @@ for to in "$dir/now" "$(of 1 nbd)/kept"; do # parts of blocks, of rows and of ob
 done
 same now kept "after a snapshot"
 same "then" kept@then "after writes"
-curl -sS "$(of 0 metrics)" | grep -q '^skerry_client_shard_reads_total[^ ]* [1-9]' || fail "nothing is read from the shards themselves"
+curl -sS "$(of 0 metrics)" | has '^skerry_client_shard_reads_total[^ ]* [1-9]' || fail "nothing is read from the shards themselves"
 
 # ---- Files and objects ----
 

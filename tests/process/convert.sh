@@ -180,7 +180,7 @@ node_kill 2
 kill -CONT "$tool"
 until_true 60 grep -q 'waiting: the new pool lacks' "$dir/convert.out" || fail "it does not wait for the node"
 [ "$(cli -o json image show big | jq -r .pool)" = p ] || fail "an image has moved to a pool without parity"
-is_an_event() { cli events | grep -q 'pool p is being converted'; }
+is_an_event() { cli events | has 'pool p is being converted'; }
 until_true 30 is_an_event || fail "events say nothing of it: $(cli events)"
 node_restart 2
 wait "$tool" || fail "the conversion ended with $? when the node was back"

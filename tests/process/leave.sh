@@ -15,7 +15,7 @@ fio_start "$(of 0 nbd)/busy" 45
 
 busy() { "${ask[@]}" top | grep -q "^busy .*n1"; }
 until_true 10 busy || fail "top does not show who is busy"
-seen() { "${ask[@]}" debug ops | grep -q "write of 4.00 KiB to busy, at osd"; }
+seen() { "${ask[@]}" debug ops | has "write of 4.00 KiB to busy, at osd"; }
 until_true 10 seen || { cli debug ops; fail "no operation waits for anything"; }
 
 # ---- Drained ----
@@ -34,14 +34,15 @@ cli osd remove osd.2 >/dev/null || fail "an empty disk is not removed"
 timeout 60 "${ask[@]}" node drain n2 >/dev/null || fail "a node is not drained"
 "${ask[@]}" node list | grep -q '^n2 .* up  *yes *$' || fail "node list does not show who is drained"
 cli node remove n2 >/dev/null || fail "an empty node is not removed"
-removed() { ! kill -0 "$(node_pid "$(of 1 dir)")"; }
-until_true 10 removed || fail "a node that was removed runs on"
+until_true 10 has_no_files "$(of 1 pid)" || fail "a node that was removed runs on"
 grep -q "was removed from the cluster" "$dir/demo/n2.log" || fail "it does not say why it ends"
 until_true 30 is_whole 0 || fail "not whole after a node left"
+: >"$dir/demo/n2.log" # it may have been refused before it ended, too
 node_restart 1
-until_true 20 removed || fail "a node that was removed comes back"
-cat "$dir"/demo/n[1345].log | grep -q "handshake refused: its node was removed from the cluster.* claims=control.2 " ||
-    fail "a node that was removed is let in"
+until_true 20 has_no_files "${pids[-1]}" || fail "a node that was removed comes back"
+grep -q "handshake refused by the peer: its node was removed" "$dir/demo/n2.log" || fail "a node that was removed is let in"
+until_true 10 grep -q "handshake refused: its node was removed.* claims=[a-z]*.2 " "$dir"/demo/n[1345].log ||
+    fail "nobody says that a node that was removed has tried to come back"
 
 # ---- Dead for good ----
 

@@ -99,6 +99,9 @@ until_true() {
     done
 }
 
+# has PATTERN: for long output in a pipe. `grep -q` ends at the first match, which fails whoever still writes to it.
+has() { grep -c -- "$1" >/dev/null; }
+
 # refused EXIT_CODE TEXT COMMAND...: the command ends with that code, and says that text.
 refused() {
     local code=$1 text=$2 rc=0

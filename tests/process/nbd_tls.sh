@@ -101,7 +101,7 @@ cli image deny disk 10.9.9.0/24 --forget | grep -q Everybody || fail "the last r
 may false "$ann" || fail "an image without rules is not for everybody"
 cli image allow disk all >/dev/null
 cli image delete disk --yes --now >/dev/null
-"$skerry" --admin "$dir/n.sock" meta dump | grep -q '"allow/' && fail "rules of an image stay when it is deleted"
+"$skerry" --admin "$dir/n.sock" meta dump | has '"allow/' && fail "rules of an image stay when it is deleted"
 stop
 
 printf '[nbd]\ntls = on\nkeys = %s\n' "$dir/none" >"$dir/node.conf"

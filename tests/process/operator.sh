@@ -79,7 +79,7 @@ on 0 health | grep -q PAUSED && fail "the pause is over, health says"
 [ "$(on 1 config get health.nearfull)" = 70% ] || fail "n2 has missed the change"
 on 1 config unset log.level >/dev/null
 [ "$(on 2 config get log.level)" = info ] || fail "the default is not back"
-on 1 events | grep -q 'set health.nearfull to 70%' || fail "no event"
+on 1 events | has 'set health.nearfull to 70%' || fail "no event"
 on 0 snapshot create vol1@a >/dev/null
 on 0 volume create files >/dev/null
 on 0 export add files 127.0.0.1 >"$dir/export.out"
