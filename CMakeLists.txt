@@ -215,13 +215,13 @@ if(SKERRY_TESTS)
     target_compile_definitions(marked PRIVATE SKERRY_MARKS)
     target_link_libraries(marked PUBLIC skerry_store skerry_net skerry_sim PkgConfig::RAFT PkgConfig::UV
                           PkgConfig::SQLITE PkgConfig::MSGPACK PkgConfig::JANSSON)
-    add_executable(simulator ${simulator_sources} src/cli/pool_convert_image.c)
+    add_executable(simulator ${simulator_sources} src/cli/pool_convert_image.c src/cli/image_copy_job.c)
     target_compile_definitions(simulator PRIVATE SKERRY_MARKS)
     set_target_properties(simulator PROPERTIES OUTPUT_NAME run
                           RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/sim)
     target_link_libraries(simulator PRIVATE marked skerry_cli) # what else its gateways and commands need
     foreach(name loop_create loop_run loop_stop interrupt_catch interrupt_has_come cluster_dir cluster_open cli_api
-            cli_clients_of cli_print_json)
+            cli_clients_of cli_print_json image_io_note_is_due)
       target_link_options(simulator PRIVATE LINKER:--wrap=${name}) # tests/sim/tools.c
     endforeach()
     # The tests of single rules, with the rules that can be left out: tests/sim/by_rule.sh.

@@ -226,6 +226,7 @@ if wanted sim; then
             --set rotten_blocks=60 --set lost_writes=60 --set gap_ms=1500
         campaign "2 seeds with 3+2 and objects as large as users get" 300 build --from 1 --count 2 --set coded=3 --set object_kib=512
         campaign "6 seeds with conversions" 300 build --from 10 --count 6 --set converts=1 --require-marks tests/sim/marks.converts
+        campaign "4 seeds with copies in the background" 300 build --from 1 --count 4 --set copies=1 --require-marks tests/sim/marks.copies
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
         campaign "a failing seed is shrunk to what is needed" 300 build --self-test
@@ -250,6 +251,7 @@ if wanted process; then
         start "files of a newer version" 600 tests/process/newer.sh build-asan
         start "the store tool" 600 tests/process/store_tool.sh build-asan
         start "a conversion that is left to the cluster" 600 tests/process/convert_background.sh build-asan
+        start "a copy that is left to the cluster" 600 tests/process/copy_background.sh build-asan
         start "an image is fenced" 600 tests/process/fence.sh build-asan
         start "reads from the reader's own node" 300 tests/process/near.sh build-asan
         start "volumes and exports" 600 tests/process/volumes.sh build-asan

@@ -12,6 +12,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/convert.h"
+#include "meta/copy.h"
 
 enum { PERCENT_UNKNOWN = -1 };
 static const uint64_t never_ends = UINT64_MAX; /* nobody knows when */
@@ -24,21 +25,21 @@ struct jobs {
     json_t *list;
 };
 
-static void add_job(const struct jobs *j, const char *kind, const char *name, int percent,
-                    uint64_t eta_s, const char *fmt, ...) __attribute__((format(printf, 6, 7)));
+static json_t *add_job(const struct jobs *j, const char *kind, const char *name, int percent,
+                       uint64_t eta_s, const char *fmt, ...) __attribute__((format(printf, 6, 7)));
 
 /* Copies are made for drains and pools as well. */
 static uint64_t paused_since_ms(const struct map *m, const char *kind)
 {
-    if (strcmp(kind, "deletion") == 0 || strcmp(kind, "convert") == 0)
+    if (strcmp(kind, "deletion") == 0 || strcmp(kind, "convert") == 0 || strcmp(kind, "copy") == 0)
         return 0;
     if (strcmp(kind, "flatten") == 0)
         return map_config(m, SETTING_PAUSE_FLATTEN);
     return map_config(m, strcmp(kind, "scrub") == 0 ? SETTING_PAUSE_SCRUB : SETTING_PAUSE_RECOVERY);
 }
 
-static void add_job(const struct jobs *j, const char *kind, const char *name, int percent,
-                    uint64_t eta_s, const char *fmt, ...)
+static json_t *add_job(const struct jobs *j, const char *kind, const char *name, int percent,
+                       uint64_t eta_s, const char *fmt, ...)
 {
     uint64_t since_ms = paused_since_ms(j->map, kind);
     char text[ADMIN_CONVERSION_MAX]; /* that is the longest */
@@ -55,6 +56,7 @@ static void add_job(const struct jobs *j, const char *kind, const char *name, in
                                                              : json_integer((json_int_t)eta_s));
     json_object_set_new(job, "paused_since", admin_json_time(since_ms / 1000));
     json_array_append_new(j->list, job);
+    return job;
 }
 
 /* ---- Copies ---- */
@@ -182,6 +184,40 @@ static void add_flattens(const struct jobs *j)
         add_job(j, "flatten", "flatten", PERCENT_UNKNOWN, never_ends, "no clone is flattened");
 }
 
+/* ---- Images that are copied ---- */
+
+static void add_copy(const struct jobs *j, const struct copy_order *o, const struct map_image *to)
+{
+    const struct map_snapshot *s = map_snapshot(j->map, o->moment);
+    const struct map_image *from = s != NULL ? map_image(j->map, s->image) : NULL;
+    const struct map_pool *pool = map_pool(j->map, to->pool);
+    char source[2 * META_NAME_MAX] = "a snapshot";
+    int percent = PERCENT_UNKNOWN;
+
+    if (from != NULL && map_image_is_device(from)) {
+        snprintf(source, sizeof(source), "%s@%s", from->name, s->name);
+        percent = o->done < s->size ? (int)(100.0 * (double)o->done / (double)s->size) : 99;
+    }
+    json_t *job =
+        add_job(j, "copy", o->name, percent, never_ends, "%s %s copied to pool %s%s%s%s", source,
+                o->turn == 0 ? "waits to be" : "is", pool != NULL ? pool->name : "",
+                o->moment != o->last ? ", and later snapshots after it" : "",
+                o->trouble[0] != '\0' ? ". Last held up by this: " : "", o->trouble);
+    json_object_set_new(job, "image", json_string(to->name));
+}
+
+static void add_copies(const struct jobs *j)
+{
+    struct copy_order o;
+
+    for (uint32_t i = 0; i < j->map->settings_count; i++) {
+        const struct map_image *to =
+            copy_order_read(&j->map->settings[i], &o) ? copy_unready_image(j->map, &o) : NULL;
+        if (to != NULL)
+            add_copy(j, &o, to);
+    }
+}
+
 /* ---- Disks by themselves ---- */
 
 static void add_deletion(const struct jobs *j)
@@ -245,6 +281,7 @@ void admin_jobs(struct admin_op *op)
     add_drains(&j);
     add_pools(&j);
     add_flattens(&j);
+    add_copies(&j);
     add_deletion(&j);
     add_scrub(&j);
     admin_answer(op, 200, j.list);

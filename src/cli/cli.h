@@ -169,6 +169,7 @@ int cli_jobs(struct cli *c, struct problem *p);
 int cli_jobs_pause(struct cli *c, struct problem *p);
 int cli_jobs_resume(struct cli *c, struct problem *p);
 int cli_jobs_cancel(struct cli *c, struct problem *p);
+int cli_jobs_run(struct cli *c, struct problem *p);
 int cli_token_show(struct cli *c, struct problem *p);
 int cli_token_create(struct cli *c, struct problem *p);
 int cli_token_revoke(struct cli *c, struct problem *p);

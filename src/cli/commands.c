@@ -195,6 +195,7 @@ static const struct cli_option image_import_options[] = {
 static const struct cli_option image_copy_options[] = {
     {"--pool", "POOL", "the pool that keeps the copy (default: default)"},
     {"--snapshots", NULL, "with its snapshots, or those up to SNAPSHOT"},
+    {"--background", NULL, "return at once: the cluster copies the snapshot (see skerry jobs)"},
     {NULL, NULL, NULL},
 };
 
@@ -461,7 +462,8 @@ const struct cli_command cli_commands[] = {
      "and buckets. Times are in UTC.",
      cli_events},
     {"jobs", NULL, "", 0, 0, NULL, "show what goes on in the background",
-     "Copies that are made, disks and nodes that are emptied, clones that are flattened, deleted "
+     "Copies that are made, disks and nodes that are emptied, clones that are flattened, images "
+     "that are copied, deleted "
      "data, scrub: how far they are, "
      "and how long they take at the present rate.",
      cli_jobs},
@@ -491,9 +493,13 @@ const struct cli_command cli_commands[] = {
      "each node that answers; also if some are down. It has names and addresses, but no keys, "
      "tokens or stored data. By default it is skerry-support-TIME.tar in the current folder.",
      cli_support_bundle},
-    {"jobs", "cancel", "NAME", 1, 1, NULL, "stop emptying a disk or node, or flattening a clone",
-     "A clone keeps the copies that it has got. They take room until it is deleted.",
+    {"jobs", "cancel", "NAME", 1, 1, NULL,
+     "stop emptying a disk or node, flattening a clone, or copying an image",
+     "A clone keeps the copies that it has got. They take room until it is deleted. What there is "
+     "of a copy is deleted.",
      cli_jobs_cancel},
+    {"jobs", "run", "NAME", 1, 1, NULL,
+     "one turn of a copy that is left to the cluster; nodes run this", NULL, cli_jobs_run},
     {"token", "create", "", 0, 0, token_create_options, "make a token with which one node can join",
      "`skerry token create | ssh HOST skerry join -` passes it on without showing it. It needs no "
      "running node here.",

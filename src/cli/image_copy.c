@@ -11,7 +11,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "meta/convert.h"
+#include "meta/copy.h"
 
 struct copy {
     struct image_io io;
@@ -76,16 +76,20 @@ static int create(struct copy *k, uint64_t size, struct problem *p)
     return 0;
 }
 
+int image_copy_cannot_shrink(struct problem *p)
+{
+    problem_set(p, PROBLEM_FAILED, "smaller", "the image became smaller between two snapshots");
+    problem_why(p, "a copy can only grow from one snapshot to the next");
+    problem_action(p, "copy it without --snapshots");
+    return -1;
+}
+
 static int grow(struct copy *k, uint64_t size, struct problem *p)
 {
     if (size == k->size)
         return 0;
-    if (size < k->size) {
-        problem_set(p, PROBLEM_FAILED, "smaller", "the image became smaller between two snapshots");
-        problem_why(p, "a copy can only grow from one snapshot to the next");
-        problem_action(p, "copy it without --snapshots");
-        return -1;
-    }
+    if (size < k->size)
+        return image_copy_cannot_shrink(p);
     k->size = size;
     return image_new_grow(k->io.cli, k->new.unready, size, p) < 0
                ? -1
@@ -105,39 +109,26 @@ static int copy_moment(struct copy *k, const char *name, struct problem *p)
 
 /* ---- With snapshots ---- */
 
-/* The oldest that is not copied; false: there is none. */
-static bool next_snapshot(const struct copy *k, uint64_t image, uint32_t last,
-                          struct map_snapshot *out)
-{
-    const struct map *m = client_map(k->io.way.net.client);
-
-    out->id = 0;
-    for (uint32_t i = 0; i < m->snapshots_count; i++) {
-        const struct map_snapshot *s = &m->snapshots[i];
-        if (s->image == image && s->id > k->since && s->id <= last &&
-            !convert_owns_snapshot(s->name) && (out->id == 0 || s->id < out->id))
-            *out = *s;
-    }
-    return out->id != 0;
-}
-
 /* Up to `last`. */
 static int copy_snapshots(struct copy *k, const char *image, uint32_t last, struct problem *p)
 {
     char name[2 * META_NAME_MAX];
     struct client_handle *h;
-    struct map_snapshot s;
 
     if (image_io_find(&k->io, image, &h, p) < 0)
         return -1;
-    while (next_snapshot(k, client_handle_id(h), last, &s)) {
+    for (;;) {
+        const struct map_snapshot *next = copy_next_snapshot(client_map(k->io.way.net.client),
+                                                             client_handle_id(h), k->since, last);
+        if (next == NULL)
+            return 0;
+        const struct map_snapshot s = *next; /* maps come and go */
         snprintf(name, sizeof(name), "%s@%s", image, s.name);
         if (copy_moment(k, name, p) < 0 ||
             image_new_snapshot(k->io.cli, k->new.unready, s.name, p) < 0)
             return -1;
         k->since = s.id;
     }
-    return 0;
 }
 
 static int copy_all(struct copy *k, const char *name, struct problem *p)
@@ -180,6 +171,8 @@ int cli_image_copy(struct cli *c, struct problem *p)
 {
     static struct copy k;
 
+    if (cli_value(c, "--background") != NULL)
+        return image_copy_in_background(c, p);
     int result = copy_image(&k, c, p);
     image_io_close(&k.io);
     image_ring_close(&k.from);

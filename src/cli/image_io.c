@@ -454,6 +454,18 @@ size_t image_run(const uint8_t *data, size_t len, bool *is_zero)
 
 /* ---- Progress ---- */
 
+/* After an eighth of all so far. */
+bool image_io_note_is_due(struct image_io *io)
+{
+    const uint64_t bytes_min = 16ull << 20, bytes_max = 2ull << 30;
+    const uint64_t moved = io->moved - io->noted;
+
+    if (moved < bytes_min || (moved < io->moved / 8 && moved < bytes_max))
+        return false;
+    io->noted = io->moved;
+    return true;
+}
+
 static void tell(struct image_io *io, uint64_t done, const char *end)
 {
     const uint64_t ns = loop_now(io->loop) - io->begun_ns;

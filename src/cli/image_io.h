@@ -9,6 +9,7 @@
  *   image_export.c  export
  *   image_import.c  import
  *   image_copy.c    copy
+ *   image_copy_job.c  a copy that is left to the cluster
  *   diff.c          the form of differences
  */
 
@@ -36,6 +37,7 @@ struct image_io {
     const char *what; /* "exported" */
     uint64_t total;   /* of the image; 0: not known */
     uint64_t moved;   /* bytes of data that were read or written */
+    uint64_t noted;   /* `moved`, when a note was last due */
     uint64_t begun_ns, told_ns;
     uint32_t silent_ticks; /* of waiting for the cluster, since a request has last ended */
 };
@@ -70,6 +72,8 @@ int image_io_interrupted(struct problem *p);
  * silent meanwhile would be taken for dead. -1: interrupted. */
 int image_io_await_file(struct image_io *io, int file, short events, struct problem *p);
 
+/* Is it time to tell the state how far a copy is? A run that dies then loses little, and the state hears little. */
+bool image_io_note_is_due(struct image_io *io);
 /* So much of the image is done: a terminal shows it. */
 void image_io_progress(struct image_io *io, uint64_t done);
 /* … and the last line. */
@@ -126,6 +130,9 @@ int image_read_range(struct image_ring *r, uint64_t offset, uint64_t end, bool o
 int image_copy_piece(struct image_ring *to, const struct image_piece *piece, bool is_empty,
                      struct problem *p);
 
+/* Always -1. */
+int image_copy_cannot_shrink(struct problem *p);
+
 /* Was anything written since that snapshot? */
 int image_has_changed(struct image_io *io, struct client_handle *h, uint32_t since, bool *out,
                       struct problem *p);
@@ -146,11 +153,21 @@ struct image_new {
 /* Makes an image that has another name for now, so that nobody uses it before it is complete. */
 int image_new_create(struct image_new *n, const struct cli *c, const char *name, uint64_t size,
                      struct problem *p);
+/* The same with the names that `n` has. */
+int image_new_create_named(const struct image_new *n, const struct cli *c, uint64_t size,
+                           struct problem *p);
+int image_new_rename(const struct cli *c, const char *name, const char *to, struct problem *p);
 int image_new_grow(const struct cli *c, const char *name, uint64_t size, struct problem *p);
 int image_new_snapshot(const struct cli *c, const char *image, const char *name, struct problem *p);
 /* It is complete, and stays whatever this returns: moving it may have taken hours. */
 int image_new_finish(const struct image_new *n, const struct cli *c, struct problem *p);
-/* It will never be. If even that goes wrong, the problem says so, too. */
-void image_new_drop(const struct image_new *n, const struct cli *c, struct problem *p);
+/* It will never be. False: even that went wrong, and the problem says so, too. */
+bool image_new_drop(const struct image_new *n, const struct cli *c, struct problem *p);
+
+/* ---- Copies that are left to the cluster (image_copy_job.c) ---- */
+
+int image_copy_in_background(struct cli *c, struct problem *p);
+int image_copy_cancel(const struct cli *c, const char *name, const char *unready,
+                      struct problem *p);
 
 #endif /* CLI_IMAGE_IO_H */

@@ -32,26 +32,20 @@ static int image_patch(const struct cli *c, const char *name, json_t *change, st
     return result;
 }
 
-int image_new_create(struct image_new *n, const struct cli *c, const char *name, uint64_t size,
-                     struct problem *p)
+int image_new_create_named(const struct image_new *n, const struct cli *c, uint64_t size,
+                           struct problem *p)
 {
     const char *pool = cli_value(c, "--pool");
     json_t *reply = NULL;
 
-    if (strlen(name) + sizeof(suffix) > sizeof(n->unready))
-        return problem_set(p, PROBLEM_USAGE, "invalid_name",
-                           "\"%.80s\" is too long: at most %d characters", name,
-                           (int)(sizeof(n->unready) - sizeof(suffix)));
-    if (exists(c, name, p)) {
-        problem_set(p, PROBLEM_EXISTS, "exists", "there is an image %.80s already", name);
+    if (exists(c, n->name, p)) {
+        problem_set(p, PROBLEM_EXISTS, "exists", "there is an image %.80s already", n->name);
         problem_action(p, "choose another name, or delete the image first");
         return -1;
     }
     if (p->kind != PROBLEM_NOT_FOUND)
         return -1;
     *p = (struct problem){0};
-    snprintf(n->name, sizeof(n->name), "%s", name);
-    snprintf(n->unready, sizeof(n->unready), "%s%s", name, suffix);
     json_t *body = json_pack("{s:s, s:I}", "name", n->unready, "size_bytes", (json_int_t)size);
     if (pool != NULL)
         json_object_set_new(body, "pool", json_string(pool));
@@ -65,14 +59,31 @@ int image_new_create(struct image_new *n, const struct cli *c, const char *name,
     return result;
 }
 
+int image_new_create(struct image_new *n, const struct cli *c, const char *name, uint64_t size,
+                     struct problem *p)
+{
+    if (strlen(name) + sizeof(suffix) > sizeof(n->unready))
+        return problem_set(p, PROBLEM_USAGE, "invalid_name",
+                           "\"%.80s\" is too long: at most %d characters", name,
+                           (int)(sizeof(n->unready) - sizeof(suffix)));
+    snprintf(n->name, sizeof(n->name), "%s", name);
+    snprintf(n->unready, sizeof(n->unready), "%s%s", name, suffix);
+    return image_new_create_named(n, c, size, p);
+}
+
 int image_new_grow(const struct cli *c, const char *name, uint64_t size, struct problem *p)
 {
     return image_patch(c, name, json_pack("{s:I}", "size_bytes", (json_int_t)size), p);
 }
 
+int image_new_rename(const struct cli *c, const char *name, const char *to, struct problem *p)
+{
+    return image_patch(c, name, json_pack("{s:s}", "name", to), p);
+}
+
 int image_new_finish(const struct image_new *n, const struct cli *c, struct problem *p)
 {
-    if (image_patch(c, n->unready, json_pack("{s:s}", "name", n->name), p) == 0)
+    if (image_new_rename(c, n->unready, n->name, p) == 0)
         return 0;
     problem_why(p, "all data are there, but image %s could not get its name", n->unready);
     problem_action(p, "skerry image rename %s %s", n->unready, n->name);
@@ -111,7 +122,7 @@ static void drop_snapshots(const struct image_new *n, const struct cli *c)
     json_decref(all);
 }
 
-void image_new_drop(const struct image_new *n, const struct cli *c, struct problem *p)
+bool image_new_drop(const struct image_new *n, const struct cli *c, struct problem *p)
 {
     char path[600];
     json_t *reply = NULL;
@@ -120,9 +131,11 @@ void image_new_drop(const struct image_new *n, const struct cli *c, struct probl
     drop_snapshots(n, c);
     api_path(path, sizeof(path), "images", n->unready);
     strncat(path, "/now", sizeof(path) - strlen(path) - 1); /* nobody wants it back */
-    if (cli_api(c, "DELETE", path, NULL, &reply, &ignored) < 0) {
+    const bool is_gone = cli_api(c, "DELETE", path, NULL, &reply, &ignored) == 0;
+    if (!is_gone) {
         problem_why(p, "what there is of it is left as image %s", n->unready);
         problem_action(p, "skerry image delete %s --yes", n->unready);
     }
     json_decref(reply);
+    return is_gone;
 }

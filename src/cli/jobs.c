@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "cli/api.h"
+#include "cli/image_io.h"
 
 static void print_job(const json_t *job)
 {
@@ -121,6 +122,17 @@ static int flatten_no_more(struct cli *c, struct problem *p)
     return 0;
 }
 
+static int copy_no_more(struct cli *c, const json_t *job, struct problem *p)
+{
+    if (image_copy_cancel(c, c->args[0], cli_text_of(job, "image"), p) < 0)
+        return -1;
+    json_t *object = json_pack("{s:s}", "name", c->args[0]);
+    if (!cli_print_json(c, object))
+        printf("The copy %s is given up, and what there was of it is deleted.\n", c->args[0]);
+    json_decref(object);
+    return 0;
+}
+
 int cli_jobs_cancel(struct cli *c, struct problem *p)
 {
     json_t *jobs;
@@ -135,13 +147,16 @@ int cli_jobs_cancel(struct cli *c, struct problem *p)
         problem_action(p, "see what is going on with skerry jobs");
     } else if (strcmp(cli_text_of(job, "kind"), "flatten") == 0) {
         result = flatten_no_more(c, p);
+    } else if (strcmp(cli_text_of(job, "kind"), "copy") == 0) {
+        result = copy_no_more(c, job, p);
     } else if (strcmp(cli_text_of(job, "kind"), "convert") == 0) {
         problem_set(p, PROBLEM_USAGE, "not_possible",
                     "a conversion is given up by its own command");
         problem_action(p, "on a node: skerry pool convert %s --cancel", c->args[0]);
     } else if (strncmp(cli_text_of(job, "kind"), "drain_", 6) != 0) {
         problem_set(p, PROBLEM_USAGE, "not_possible", "%s cannot be cancelled", c->args[0]);
-        problem_why(p, "only emptying a disk or node, and flattening a clone, can be taken back");
+        problem_why(p, "only emptying a disk or node, flattening a clone and copying an image can "
+                       "be taken back");
         problem_action(p, "recovery, scrub and flatten can be paused: skerry jobs pause NAME");
     } else {
         result = undo(c, cli_text_of(job, "kind"), p);

@@ -22,7 +22,6 @@ struct convert {
     uint32_t since;       /* the snapshot that the copy has; 0: none */
     uint32_t moment;      /* … and the one that it gets; 0: the image itself */
     uint64_t size;        /* of that moment */
-    uint64_t noted_moved; /* io.moved when the state was last told how far the copy is */
     char why_left[PROBLEM_TEXT_MAX];
 };
 

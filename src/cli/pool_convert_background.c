@@ -39,12 +39,9 @@ void convert_background_tell(struct convert *k, const struct map_pool *from,
     if (order == NULL || trouble->kind == PROBLEM_INTERRUPTED)
         return;
     str_copy(was, sizeof(was), order->value);
-    snprintf(value, sizeof(value), "%c%s%.120s", was[0],
-             trouble->kind == PROBLEM_PARTIAL ? "" : "this: ",
-             trouble->kind == PROBLEM_PARTIAL ? trouble->why : trouble->message);
-    for (char *letter = value; *letter != '\0';
-         letter++) /* it may be cut anywhere, and is shown as JSON */
-        *letter = (char)(*letter >= ' ' && *letter <= '~' ? *letter : '?');
+    snprintf(value, sizeof(value), "%c%s", was[0],
+             trouble->kind == PROBLEM_PARTIAL ? "" : "this: ");
+    map_setting_append(value, trouble->kind == PROBLEM_PARTIAL ? trouble->why : trouble->message);
     if (strcmp(value, was) != 0)
         order_set(k, from, value, was, &not_told);
 }

@@ -13,9 +13,6 @@
 /* A volume is copied again while that takes longer than its clients are to wait. */
 enum { ROUND_MS = 1000, ROUND_MS_MAX = CONVERT_HOLD_S * 1000 * 2 / 3, ROUNDS_MAX = 8 };
 
-/* Bytes that are read and written between two notes of how far a copy is: an eighth of all so far. */
-static const uint64_t note_bytes_min = 16ull << 20, note_bytes_max = 2ull << 30;
-
 static int changed(struct problem *p)
 {
     return problem_set(p, PROBLEM_FAILED, "changed",
@@ -78,7 +75,6 @@ bool convert_is_in_use(const struct map *m, const struct map_image *i, const jso
 static int on_read(void *arg, struct image_piece *piece, struct problem *p)
 {
     struct convert *k = arg;
-    const uint64_t moved = k->io.moved - k->noted_moved;
     const uint64_t end = piece->op.offset + piece->op.len;
     const struct meta_command so_far = {
         .kind = META_CONVERT_COPIED,
@@ -87,10 +83,8 @@ static int on_read(void *arg, struct image_piece *piece, struct problem *p)
 
     if (image_copy_piece(&k->to, piece, k->since == 0, p) < 0)
         return -1;
-    if (k->moment == 0 || moved < note_bytes_min ||
-        (moved < k->io.moved / 8 && moved < note_bytes_max))
+    if (k->moment == 0 || !image_io_note_is_due(&k->io))
         return 0;
-    k->noted_moved = k->io.moved;
     return image_ring_drain(&k->to, p) < 0 ? -1 : tell(k, so_far, p);
 }
 

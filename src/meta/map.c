@@ -286,6 +286,15 @@ const struct map_s3_key *map_s3_key_by_access(const struct map *m, const char *a
     return NULL;
 }
 
+void map_setting_append(char value[META_NAME_MAX], const char *text)
+{
+    size_t len = strlen(value);
+
+    for (; *text != '\0' && len < META_NAME_MAX - 1; text++)
+        value[len++] = (char)(*text >= ' ' && *text <= '~' ? *text : '?');
+    value[len] = '\0';
+}
+
 const struct map_setting *map_setting(const struct map *m, const char *name)
 {
     for (uint32_t i = 0; i < m->settings_count; i++) {

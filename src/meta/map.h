@@ -374,6 +374,8 @@ const struct map_s3_key *map_s3_key(const struct map *m, uint32_t id);
 const struct map_s3_key *map_s3_key_by_access(const struct map *m, const char *access);
 /* NULL: nobody has set it. It may have ended. */
 const struct map_setting *map_setting(const struct map *m, const char *name);
+/* As much of a message as fits, in ASCII: it may be cut anywhere, and is shown as JSON. */
+void map_setting_append(char value[META_NAME_MAX], const char *text);
 /* What counts: as it is set, or as usual. `m` may be NULL: nothing is known yet. */
 uint64_t map_config(const struct map *m, enum setting_id id);
 const struct map_layer *map_layer(const struct map *m, uint32_t id);

@@ -1,32 +1,19 @@
 /*
  * Conversions of pools that were left to the cluster (`pool convert --background`). The node that leads
  * runs `skerry pool convert --unattended` for one of them at a time, again and again, until it is over.
- * What holds it up, the command itself notes in the cluster's state.
- *
- * It is a process of its own, so the node's memory and loops know nothing of it. It may die at any time,
- * or run twice (meta/apply_convert.c). So nothing is handed over when another node leads.
+ * What holds it up, the command itself notes in the cluster's state. It may die at any time,
+ * or run twice (meta/apply_convert.c).
  */
 
 #include "node/internal.h"
-
-#include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
-#include <spawn.h>
-#include <sys/wait.h>
-#include <time.h>
-#include <unistd.h>
 
 #include "base/log.h"
 #include "meta/convert.h"
 
 enum {
-    REST_S_MIN = 2,       /* after a run that has left something; it doubles … */
-    REST_S_IN_USE = 60,   /* … up to this, if only clients are in the way, */
-    REST_S_FAILED = 3600, /* … and else to this: a try may make the clients of a volume wait */
+    REST_S_IN_USE = 60,   /* at most, if only clients are in the way, */
+    REST_S_FAILED = 3600, /* … and else: a try may make the clients of a volume wait */
     REST_S_FROZEN = 8,    /* at most, while an image is read-only */
-    STOP_MS = 2000,
-    STOP_LOOK_MS = 10,
 };
 
 struct wanted {
@@ -36,31 +23,7 @@ struct wanted {
     char name[META_NAME_MAX];
 };
 
-static uint64_t now_s(void)
-{
-    struct timespec t;
-
-    clock_gettime(CLOCK_MONOTONIC, &t);
-    return (uint64_t)t.tv_sec;
-}
-
 /* ---- Which one ---- */
-
-/* If there are too many, the one that is due first is forgotten. */
-static struct converter_rest *rest_of(struct converter *c, uint32_t pool, bool makes)
-{
-    struct converter_rest *first = c->rests;
-
-    for (struct converter_rest *r = c->rests; r < c->rests + COUNT_OF(c->rests); r++) {
-        if (r->pool == pool)
-            return r;
-        first = r->end_s < first->end_s ? r : first;
-    }
-    if (!makes)
-        return NULL;
-    *first = (struct converter_rest){.pool = pool};
-    return first;
-}
 
 /* A run has died, and left an image read-only. */
 static bool has_frozen_image(const struct map *m, uint32_t pool)
@@ -74,9 +37,9 @@ static bool has_frozen_image(const struct map *m, uint32_t pool)
 }
 
 /* When a pool may have its next run. 0: it has had none. */
-static uint64_t due_s(struct converter *c, uint32_t pool, bool is_frozen)
+static uint64_t due_s(struct runner *c, uint32_t pool, bool is_frozen)
 {
-    const struct converter_rest *rest = rest_of(c, pool, false);
+    const struct runner_rest *rest = runner_rest_of(c, pool);
 
     if (rest == NULL)
         return 0;
@@ -84,14 +47,14 @@ static uint64_t due_s(struct converter *c, uint32_t pool, bool is_frozen)
                                                     : rest->end_s;
 }
 
-const struct map_pool *node_convert_choose(struct converter *c, const struct map *m, uint64_t now)
+const struct map_pool *node_convert_choose(struct runner *c, const struct map *m, uint64_t now)
 {
     const struct map_pool *best = NULL;
     uint64_t best_due_s = UINT64_MAX;
     bool best_is_frozen = false;
 
     if (c->pid != 0) {
-        const struct map_pool *running = map_pool(m, c->pool);
+        const struct map_pool *running = map_pool(m, c->subject);
         return running != NULL && convert_background_of(m, running) != NULL ? running : NULL;
     }
     for (const struct map_pool *from = m->pools; from < m->pools + m->pools_count; from++) {
@@ -112,15 +75,13 @@ const struct map_pool *node_convert_choose(struct converter *c, const struct map
 static int look_on_control(void *arg)
 {
     struct wanted *w = arg;
-    const struct map *m = meta_map(w->node->meta);
-    struct raft_core_status raft;
+    const struct map *m = runner_map_if_leading(w->node);
 
-    meta_group(w->node->meta, &raft);
-    if (m == NULL || raft.leader != w->node->identity.node)
+    if (m == NULL)
         return 0;
     for (uint32_t i = 0; i < m->pools_count; i++)
         w->is_any = w->is_any || convert_background_of(m, &m->pools[i]) != NULL;
-    const struct map_pool *from = node_convert_choose(&w->node->converter, m, now_s());
+    const struct map_pool *from = node_convert_choose(&w->node->converter, m, runner_now_s());
     if (from == NULL)
         return 0;
     const struct map_pool *to = map_pool(m, from->converts_to);
@@ -131,91 +92,21 @@ static int look_on_control(void *arg)
 
 /* ---- The process ---- */
 
-/* It gets no disk and no listener of ours, which would outlive us. */
-static int spawn(const char *const words[], int input, pid_t *out)
-{
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none;
-
-    signal(SIGCHLD, SIG_DFL); /* whoever started us may have ignored it */
-    sigemptyset(&none);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
-    posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
-    posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-    const int error = posix_spawn(out, "/proc/self/exe", &files, &attributes,
-                                  (char *const *)(uintptr_t)words, environ);
-    posix_spawn_file_actions_destroy(&files);
-    posix_spawnattr_destroy(&attributes);
-    return -error;
-}
-
-/* The kernel signals the reader of a pipe whose writer is gone: so it ends with us, also if we are killed. */
-static int spawn_tied(const char *const words[], struct converter *c)
-{
-    int ends[2];
-    pid_t pid;
-
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return -errno;
-    const int result = spawn(words, ends[0], &pid);
-    if (result == 0) {
-        fcntl(ends[0], F_SETOWN, pid);
-        fcntl(ends[0], F_SETSIG, SIGTERM);
-        fcntl(ends[0], F_SETFL, O_ASYNC);
-        c->pid = pid;
-        c->tie = ends[1];
-    } else {
-        close(ends[1]);
-    }
-    close(ends[0]);
-    return result;
-}
-
-static void converter_rest(struct converter *c, uint32_t most_s)
-{
-    struct converter_rest *r = rest_of(c, c->pool, true);
-
-    r->len_s = r->len_s == 0 ? REST_S_MIN : 2 * r->len_s;
-    r->len_s = r->len_s < most_s ? r->len_s : most_s;
-    r->end_s = now_s() + r->len_s;
-}
-
 static void converter_start(struct node *n, const struct wanted *w)
 {
     const char *const words[] = {"skerry", "--dir",   n->conf.dir, "--admin",      n->conf.admin,
                                  "pool",   "convert", w->name,     "--unattended", NULL};
-    struct converter *c = &n->converter;
-    const int result = spawn_tied(words, c);
+    struct runner *c = &n->converter;
+    const int result = runner_start(c, w->pool, w->name, words);
 
-    c->pool = w->pool;
-    str_copy(c->name, sizeof(c->name), w->name);
     if (result == 0)
         return;
     log_warn("node", "pool %s cannot be converted in the background: %s", c->name,
              strerror(-result));
-    converter_rest(c, REST_S_FAILED);
+    runner_rest(c, REST_S_FAILED);
 }
 
-/* False: it still runs. `code`: as a shell has it. */
-static bool converter_reap(struct converter *c, int how, int *code)
-{
-    int status = 0;
-
-    if (waitpid(c->pid, &status, how) == 0)
-        return false;
-    close(c->tie);
-    c->pid = 0;
-    *code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
-    return true;
-}
-
-static void converter_see_end(struct converter *c, int code)
+static void converter_see_end(struct runner *c, int code)
 {
     const bool has_failed = code != 0 && code != problem_exit_code(PROBLEM_PARTIAL);
 
@@ -224,39 +115,20 @@ static void converter_see_end(struct converter *c, int code)
                  "the conversion of pool %s has failed, and will be tried again: see skerry jobs "
                  "code=%d",
                  c->name, code);
-    converter_rest(c, has_failed ? REST_S_FAILED : REST_S_IN_USE);
-}
-
-/* It is asked first, since it may have to make an image writable again. */
-void node_convert_stop(struct node *n)
-{
-    const struct timespec moment = {.tv_nsec = STOP_LOOK_MS * 1000000L};
-    struct converter *c = &n->converter;
-    int code;
-
-    if (c->pid == 0)
-        return;
-    kill(c->pid, SIGTERM);
-    for (uint32_t ms = 0; ms < STOP_MS; ms += STOP_LOOK_MS) {
-        if (converter_reap(c, WNOHANG, &code))
-            return;
-        nanosleep(&moment, NULL);
-    }
-    kill(c->pid, SIGKILL);
-    converter_reap(c, 0, &code);
+    runner_rest(c, has_failed ? REST_S_FAILED : REST_S_IN_USE);
 }
 
 bool node_convert(struct node *n)
 {
-    struct converter *c = &n->converter;
+    struct runner *c = &n->converter;
     struct wanted w = {.node = n};
     int code;
 
-    if (c->pid != 0 && converter_reap(c, WNOHANG, &code))
+    if (runner_has_ended(c, &code))
         converter_see_end(c, code);
     node_thread_call(&n->control, look_on_control, &w);
     if (w.pool == 0)
-        node_convert_stop(n);
+        runner_stop(c);
     else if (c->pid == 0)
         converter_start(n, &w);
     if (!w.is_any)

@@ -157,14 +157,17 @@ struct volumes_loop {
     struct owners *owners;
 };
 
-/* The process that converts a pool for the cluster (convert.c); main's. */
-struct converter {
-    pid_t pid; /* 0: none runs */
-    int tie;   /* when this is closed, it ends */
-    uint32_t pool;
+/*
+ * Runs a command of this program for one job of the cluster at a time (runner.c); main's. It is a process of its own, so
+ * the node's memory and loops know nothing of it. Nothing is handed over when another node leads.
+ */
+struct runner {
+    pid_t pid;        /* 0: none runs */
+    int tie;          /* when this is closed, it ends */
+    uint32_t subject; /* the number of its job, or of the last one; not 0 */
     char name[META_NAME_MAX];
-    struct converter_rest {
-        uint32_t pool, len_s;
+    struct runner_rest {
+        uint32_t subject, len_s;
         uint64_t end_s;
     } rests[64];
 };
@@ -181,7 +184,7 @@ struct node {
     char s3_url[ADMIN_URL_MAX];  /* empty: --s3 off */
 
     struct nodedir_peers peers; /* as they were last written down; main's */
-    struct converter converter;
+    struct runner converter, copier;
 
     /* Control loop. */
     struct node_thread control;
@@ -276,12 +279,29 @@ struct net *node_osd_route(struct node *n, uint32_t id);
 void node_osds_query(void *node, struct admin_osds *q);
 void node_queries_free(struct node *n); /* all loops are halted */
 
+/* ---- runner.c, on main ---- */
+
+const struct map *runner_map_if_leading(struct node *n); /* on control; else NULL */
+int runner_start(struct runner *r, uint32_t subject, const char *name, const char *const words[]);
+bool runner_has_ended(struct runner *r, int *code); /* once. `code`: as a shell has it */
+void runner_stop(struct runner *r);
+/* The last job is not run for a while: twice as long as the last time, up to `most_s`. */
+void runner_rest(struct runner *r, uint32_t most_s);
+struct runner_rest *runner_rest_of(struct runner *r, uint32_t subject); /* NULL: it has had none */
+uint64_t runner_now_s(void);
+
+/* ---- copy.c, on main ---- */
+
+struct copy_order;
+bool node_copy(struct node *n); /* true: there is a copy to look after */
+/* False: none is to run now. */
+bool node_copy_choose(struct runner *r, const struct map *m, uint64_t now, struct copy_order *out);
+
 /* ---- convert.c, on main ---- */
 
 bool node_convert(struct node *n); /* true: there is a conversion to look after */
-void node_convert_stop(struct node *n);
 /* The pool whose conversion is to run now, or NULL. None begins while another has a read-only image. */
-const struct map_pool *node_convert_choose(struct converter *c, const struct map *m, uint64_t now);
+const struct map_pool *node_convert_choose(struct runner *c, const struct map *m, uint64_t now);
 
 /* ---- rotate.c ---- */
 

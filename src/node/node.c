@@ -274,14 +274,16 @@ static void node_wait_signal(struct node *n, const sigset_t *set)
 {
     int sig;
     do {
-        const bool converts = node_convert(n);
-        const struct timespec period = {.tv_sec = node_rotate(n) || converts ? 1 : NODE_PEERS_S};
+        const bool converts = node_convert(n), copies = node_copy(n);
+        const struct timespec period = {
+            .tv_sec = node_rotate(n) || converts || copies ? 1 : NODE_PEERS_S};
         node_remember_peers(n);
         node_demand_tls(n);
         node_measure_dir(n);
         sig = sigtimedwait(set, NULL, &period);
     } while (sig != SIGTERM && sig != SIGINT);
-    node_convert_stop(n);
+    runner_stop(&n->converter);
+    runner_stop(&n->copier);
 }
 
 /* ---- Start and stop ---- */

@@ -53,6 +53,7 @@ static const struct {
                     "clients use a pool of 0 replicas, 1 the code 2+1, 2 2+2, 3 3+2, 4 5+1"},
     [KNOB_CONVERTS] = {"converts", 0, 1,
                        "a pool is converted between copies and a code, there and back"},
+    [KNOB_COPIES] = {"copies", 0, 1, "snapshots of an image are copied in the background"},
     [KNOB_OBJECT_KIB] = {"object_kib", 128, 32768, "clients use a pool with objects of this size"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
 };

@@ -118,6 +118,7 @@ void run_until(struct run *r, uint64_t ns)
     files_step(r->files);
     converts_step(r->converts);
     converted_step(r->converted);
+    copiers_step(r->copiers);
 }
 
 static void dump_osds(const char *what, const uint32_t *osds, uint32_t count)
@@ -245,6 +246,7 @@ static bool run_setup(struct run *r)
         run_fail(r, "an image or a volume was not created");
         return false;
     }
+    copiers_setup(r->copiers);
     for (uint32_t i = 0; i < CLUSTER_FOUNDERS; i++)
         workers_start(r, i);
     return true;
@@ -519,6 +521,7 @@ static void run_beyond(struct run *r)
 static void run_deinit(struct run *r)
 {
     converts_free(r->converts);
+    copiers_free(r->copiers);
     cluster_destroy(&r->cluster);
     movers_free(r->movers);
     faults_deinit(r);
@@ -550,6 +553,8 @@ static void run_invite(struct run *r)
         r->converts = converts_create(r);
         r->converted = converted_create(r);
     }
+    if (run_knob(r, KNOB_COPIES, 0) != 0)
+        r->copiers = copiers_create(r);
     if (run_knob(r, KNOB_FILES, prng_chance(&p, 1, 4) || r->converts != NULL) != 0)
         r->files = files_create(r);
     r->disks_count = prng_chance(&p, 1, 6) ? 2 : 1;

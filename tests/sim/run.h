@@ -27,6 +27,7 @@
 #include "tests/sim/coded.h"
 #include "tests/sim/converted.h"
 #include "tests/sim/converts.h"
+#include "tests/sim/copiers.h"
 #include "tests/sim/fences.h"
 #include "tests/sim/files.h"
 #include "tests/sim/guest.h"
@@ -144,6 +145,7 @@ enum knob {
     KNOB_LOG_DEVICES,
     KNOB_CODED,
     KNOB_CONVERTS,
+    KNOB_COPIES,
     KNOB_OBJECT_KIB,
     KNOBS
 };
@@ -268,6 +270,7 @@ struct run {
     struct files *files;
     struct converts *converts;
     struct converted *converted;
+    struct copiers *copiers;
     struct reg regs[REGISTERS];
     struct worker workers[WORKERS];
     uint64_t value_last;

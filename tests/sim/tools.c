@@ -10,8 +10,9 @@
 #include "base/pool.h"
 #include "cli/image_io.h"
 #include "tests/sim/run.h"
+#include "tests/sim/tools_api.h"
 
-enum { SNAPSHOT_S = 30 };
+enum { SNAPSHOT_S = 30, NOTE_DEN = 3, PAUSE_DEN = 20, PAUSE_MS_MAX = 4000 };
 
 struct tool {
     struct run *run;
@@ -21,7 +22,7 @@ struct tool {
     struct task resume;
     pthread_t thread;
     sem_t may_run, has_run;
-    bool runs, has_ended, is_killed;
+    bool runs, has_ended, is_killed, is_restless;
 
     int (*command)(struct cli *c, struct problem *p);
     struct cli words;
@@ -92,7 +93,10 @@ int tool_clients_of(const struct cli *c, const char *image, json_t **out, struct
     INSTEAD_OF(cli_clients_of);
 bool tool_print_json(const struct cli *c, const json_t *object) INSTEAD_OF(cli_print_json);
 
-static struct tool *tools[2];
+bool tool_note_is_due(struct image_io *io) INSTEAD_OF(image_io_note_is_due);
+bool real_note_is_due(struct image_io *io) __asm__("__real_image_io_note_is_due");
+
+static struct tool *tools[5];
 
 int tool_loop_create(struct loop **out, enum loop_kind kind, uint32_t entries)
 {
@@ -200,11 +204,14 @@ int tool_api(const struct cli *c, const char *method, const char *path, json_t *
     const struct map *map = client_map(running->io->way.net.client);
 
     (void)c;
-    if (strcmp(method, "POST") == 0) {
-        check(strcmp(path, "snapshots") == 0);
-        const int result = take_snapshot(running, body, p);
+    *reply = NULL;
+    if (strncmp(path, "images", strlen("images")) == 0 ||
+        strncmp(path, "snapshots", strlen("snapshots")) == 0) {
+        const int result =
+            strcmp(method, "POST") == 0 && strcmp(path, "snapshots") == 0
+                ? take_snapshot(running, body, p)
+                : tools_api_images(running->io, running->run->pool, method, path, body, reply, p);
         json_decref(body);
-        *reply = NULL;
         return result;
     }
     *reply = json_array();
@@ -224,6 +231,15 @@ bool tool_print_json(const struct cli *c, const json_t *object)
 {
     (void)c, (void)object;
     return true;
+}
+
+bool tool_note_is_due(struct image_io *io)
+{
+    if (!running->is_restless)
+        return real_note_is_due(io);
+    if (loop_random_u64(io->loop) % PAUSE_DEN == 0)
+        tool_pause(running, loop_random_u64(io->loop) % PAUSE_MS_MAX * NS_PER_MS);
+    return loop_random_u64(io->loop) % NOTE_DEN == 0;
 }
 
 /* ---- Its life ---- */
@@ -257,6 +273,11 @@ void tool_free(struct tool *t)
     for (uint32_t i = 0; i < COUNT_OF(tools); i++)
         tools[i] = tools[i] == t ? NULL : tools[i];
     free(t);
+}
+
+void tool_set_restless(struct tool *t, bool is_restless)
+{
+    t->is_restless = is_restless;
 }
 
 void tool_start(struct tool *t, int (*command)(struct cli *c, struct problem *p),

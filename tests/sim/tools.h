@@ -17,6 +17,8 @@ struct tool;
 
 struct tool *tool_create(struct run *r, uint32_t host_number);
 void tool_free(struct tool *t); /* before the simulator goes; NULL is fine */
+/* A copy then notes how far it is after few pieces, and is paused between them: that time is too short to hit by chance. */
+void tool_set_restless(struct tool *t, bool is_restless);
 
 void tool_start(struct tool *t, int (*command)(struct cli *c, struct problem *p),
                 const struct cli *words);

@@ -379,6 +379,7 @@ void workers_stop(struct run *r)
     files_stop(r->files);
     converts_stop(r->converts);
     converted_stop(r->converted);
+    copiers_stop(r->copiers);
 }
 
 bool workers_idle(const struct run *r)
@@ -392,7 +393,7 @@ bool workers_idle(const struct run *r)
     return fences_idle(r->fences) && movers_idle(r->movers) && images_idle(r->images) &&
            snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) && files_idle(r->files) &&
            guest_idle(r->guest) && residents_idle(r->residents) && converts_idle(r->converts) &&
-           converted_idle(r->converted);
+           converted_idle(r->converted) && copiers_idle(r->copiers);
 }
 
 void workers_burst(struct run *r, bool on)

@@ -28,7 +28,7 @@ static struct map two_conversions(void)
                         .notes = &frozen};
 }
 
-static uint32_t chosen(struct converter *c, const struct map *m, uint64_t now)
+static uint32_t chosen(struct runner *c, const struct map *m, uint64_t now)
 {
     const struct map_pool *pool = node_convert_choose(c, m, now);
 
@@ -38,11 +38,11 @@ static uint32_t chosen(struct converter *c, const struct map *m, uint64_t now)
 static void pools_take_turns_and_rest(void **state)
 {
     const struct map m = two_conversions();
-    struct converter c = {.rests = {{.pool = FIRST, .len_s = 60, .end_s = NOW + 60}}};
+    struct runner c = {.rests = {{.subject = FIRST, .len_s = 60, .end_s = NOW + 60}}};
     (void)state;
 
     assert_int_equal(chosen(&c, &m, NOW), SECOND);
-    c.rests[1] = (struct converter_rest){.pool = SECOND, .len_s = 2, .end_s = NOW + 2};
+    c.rests[1] = (struct runner_rest){.subject = SECOND, .len_s = 2, .end_s = NOW + 2};
     assert_int_equal(chosen(&c, &m, NOW + 1), NONE);
     assert_int_equal(chosen(&c, &m, NOW + 100), SECOND);
     c.rests[1].end_s = NOW + 61;
@@ -52,7 +52,7 @@ static void pools_take_turns_and_rest(void **state)
 static void a_run_goes_on_until_its_conversion_is_taken_back(void **state)
 {
     struct map m = two_conversions();
-    struct converter c = {.pid = 1, .pool = SECOND};
+    struct runner c = {.pid = 1, .subject = SECOND};
     (void)state;
 
     assert_int_equal(chosen(&c, &m, NOW), SECOND);
@@ -63,7 +63,7 @@ static void a_run_goes_on_until_its_conversion_is_taken_back(void **state)
 static void an_image_that_was_left_read_only_waits_for_no_other_pool_and_no_long_rest(void **state)
 {
     struct map m = two_conversions();
-    struct converter c = {.rests = {{.pool = SECOND, .len_s = HOUR, .end_s = NOW + HOUR}}};
+    struct runner c = {.rests = {{.subject = SECOND, .len_s = HOUR, .end_s = NOW + HOUR}}};
     (void)state;
 
     assert_int_equal(chosen(&c, &m, NOW), FIRST);

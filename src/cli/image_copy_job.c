@@ -1,0 +1,342 @@
+/*
+ * image copy --background: the command makes an empty image and an order (meta/copy.h). The node that leads runs
+ * `skerry jobs run` for it until it is over (node/copy.c). Such a run may die at any time, or run beside another:
+ *
+ * J1 The job lasts while its image has the unready name. So one command of the state ends it: the image gets its name,
+ *    or is deleted. No later job has that name, and so a late run changes nothing of theirs.
+ * J2 A run takes the pen, and then begins a turn in the order. Each change of an order is a compare-and-set. So earlier
+ *    runs can neither write nor be believed.
+ * J3 Only snapshots are read. So whoever writes a part again writes what is there.
+ * J4 The order says that a snapshot is all there before the copy gets its twin, and names the next one only after that.
+ *    So a twin is right, whoever has taken it, and however late.
+ */
+
+#include "cli/image_io.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mutant.h"
+#include "base/text.h"
+#include "cli/api.h"
+#include "meta/convert.h"
+#include "meta/copy.h"
+
+struct job {
+    struct image_io io;
+    struct image_ring from, to;
+    struct image_new new;
+    struct copy_order order;
+    struct map_setting noted; /* the order, as the state has it; no value: there is none */
+};
+
+static const struct map *job_map(const struct job *j)
+{
+    return client_map(j->io.way.net.client);
+}
+
+static void job_close(struct job *j)
+{
+    image_io_close(&j->io);
+    image_ring_close(&j->from);
+    image_ring_close(&j->to);
+}
+
+/* ---- The order ---- */
+
+static bool order_load(struct job *j, const char *name)
+{
+    if (!copy_order_find(job_map(j), name, &j->order))
+        return false;
+    copy_order_write(&j->order, &j->noted);
+    str_copy(j->new.name, sizeof(j->new.name), name);
+    copy_unready_name(&j->order, j->new.unready);
+    return true;
+}
+
+/* J2. */
+static int order_store(struct job *j, struct problem *p)
+{
+    struct map_setting next;
+
+    copy_order_write(&j->order, &next);
+    const struct meta_command set = {.kind = META_SETTING_SET,
+                                     .name = next.name,
+                                     .value = next.value,
+                                     .was = j->noted.value,
+                                     .is_new = j->noted.value[0] == '\0'};
+    if (image_io_command(&j->io, &set, p) < 0)
+        return -1;
+    j->noted = next;
+    return 0;
+}
+
+static int order_delete(struct job *j, struct problem *p)
+{
+    const struct meta_command set = {
+        .kind = META_SETTING_SET, .name = j->noted.name, .value = "", .was = j->noted.value};
+
+    return image_io_command(&j->io, &set, p) < 0 && j->io.call.result.code != -ESTALE ? -1 : 0;
+}
+
+/* For `skerry jobs`. What was not noted of the progress may not be there. */
+static void order_tell(struct job *j, const struct problem *trouble)
+{
+    struct problem not_told;
+
+    if (trouble->kind == PROBLEM_INTERRUPTED || !copy_order_read(&j->noted, &j->order))
+        return;
+    snprintf(j->order.trouble, sizeof(j->order.trouble), "%.120s", trouble->message);
+    order_store(j, &not_told);
+}
+
+/* ---- A run ---- */
+
+static int snapshot_is_gone(struct problem *p)
+{
+    return problem_set(p, PROBLEM_NOT_FOUND, "no_snapshot",
+                       "a snapshot that it needs was deleted, or moved by pool convert: cancel it");
+}
+
+static int note_done(struct job *j, uint64_t done, struct problem *p)
+{
+    if (RULE(drain_before_note) && image_ring_drain(&j->to, p) < 0)
+        return -1;
+    if (done > j->order.done)
+        j->order.trouble[0] = '\0';
+    j->order.done = done;
+    return order_store(j, p);
+}
+
+static int on_read(void *arg, struct image_piece *piece, struct problem *p)
+{
+    struct job *j = arg;
+
+    if (image_copy_piece(&j->to, piece, j->order.since == 0, p) < 0)
+        return -1;
+    return image_io_note_is_due(&j->io) ? note_done(j, piece->op.offset + piece->op.len, p) : 0;
+}
+
+static int copy_moment(struct job *j, const struct map_snapshot *s, struct problem *p)
+{
+    if (s->size > client_handle_size(j->to.handle) &&
+        (image_new_grow(j->io.cli, j->new.unready, s->size, p) < 0 ||
+         image_io_await_size(&j->io, j->to.handle, s->size, p) < 0))
+        return -1;
+    if ((j->order.since != 0 && map_snapshot(job_map(j), j->order.since) == NULL) ||
+        client_moment_open(j->io.way.net.client, s->image, s->id, &j->from.handle) != 0)
+        return snapshot_is_gone(p);
+    if (image_read_from(&j->from, j->order.done, true, j->order.since, p) < 0)
+        return -1;
+    client_handle_close(j->from.handle);
+    return note_done(j, s->size, p);
+}
+
+/* J4. */
+static int take_twin(struct job *j, const struct map_snapshot *s, struct problem *p)
+{
+    uint32_t twin;
+
+    return client_snapshot_find(j->to.handle, s->name, &twin) == 0
+               ? 0
+               : image_new_snapshot(j->io.cli, j->new.unready, s->name, p);
+}
+
+static int begin_next_moment(struct job *j, uint64_t image, struct problem *p)
+{
+    const struct map_snapshot *next =
+        copy_next_snapshot(job_map(j), image, j->order.moment, j->order.last);
+
+    if (next == NULL)
+        return snapshot_is_gone(p);
+    j->order.since = j->order.moment;
+    j->order.moment = next->id;
+    j->order.done = 0;
+    return order_store(j, p);
+}
+
+static int copy_moments(struct job *j, struct problem *p)
+{
+    for (;;) {
+        const struct map_snapshot *row = map_snapshot(job_map(j), j->order.moment);
+        if (row == NULL || map_snapshot(job_map(j), j->order.last) == NULL)
+            return snapshot_is_gone(p);
+        const struct map_snapshot s = *row; /* maps come and go */
+        if (j->order.done < s.size && copy_moment(j, &s, p) < 0)
+            return -1;
+        if (j->order.with_snapshots && take_twin(j, &s, p) < 0)
+            return -1;
+        if (s.id == j->order.last)
+            return 0;
+        if (begin_next_moment(j, s.image, p) < 0)
+            return -1;
+    }
+}
+
+/* J2. The image is opened by a map in which it is unready: so the pen is refused if its user has written since. */
+static int begin_turn(struct job *j, const struct map_image *unready, struct problem *p)
+{
+    struct client_handle *to;
+
+    if (client_moment_open(j->io.way.net.client, unready->id, 0, &to) != 0)
+        return problem_set(p, PROBLEM_FAILED, "deleted", "the image was deleted meanwhile");
+    image_ring_open(&j->to, &j->io, to);
+    image_ring_open(&j->from, &j->io, NULL);
+    j->from.retire = on_read;
+    j->from.arg = j;
+    if (RULE(pen_of_copy) && image_io_take_pen(&j->io, to, p) < 0)
+        return -1;
+    j->order.turn++;
+    return order_store(j, p);
+}
+
+static int run(struct job *j, const struct cli *c, struct problem *p)
+{
+    if (image_io_open(&j->io, c, "copied", p) < 0 || image_io_look(&j->io, p) < 0)
+        return -1;
+    if (!order_load(j, c->args[0]))
+        return problem_set(p, PROBLEM_NOT_FOUND, "job_not_found",
+                           "no image \"%.100s\" is copied in the background", c->args[0]);
+    const struct map_image *unready = copy_unready_image(job_map(j), &j->order);
+    if (unready == NULL)
+        return order_delete(j, p);
+    if (begin_turn(j, unready, p) < 0)
+        return -1;
+    if (copy_moments(j, p) == 0 && image_new_finish(&j->new, c, p) == 0)
+        return order_delete(j, p);
+    order_tell(j, p);
+    return -1;
+}
+
+int cli_jobs_run(struct cli *c, struct problem *p)
+{
+    struct job j = {0};
+
+    const int result = run(&j, c, p);
+    job_close(&j);
+    if (result < 0)
+        return -1;
+    json_t *object = json_pack("{s:s}", "name", c->args[0]);
+    if (!cli_print_json(c, object))
+        printf("The job %s is over.\n", c->args[0]);
+    json_decref(object);
+    return 0;
+}
+
+/* ---- The command ---- */
+
+static int check_names(const char *from, const char *name, struct problem *p)
+{
+    if (strchr(from, '@') == NULL) {
+        problem_set(p, PROBLEM_USAGE, "usage", "only a snapshot can be copied in the background");
+        problem_why(p, "the job may begin much later, and what is written until it ends would "
+                       "make the copy a mixture");
+        problem_action(p, "skerry snapshot create %.128s@NAME, and copy that", from);
+        return -1;
+    }
+    if (strlen(name) > COPY_NAME_MAX)
+        return problem_set(p, PROBLEM_USAGE, "invalid_name",
+                           "\"%.80s\" is too long: at most %d characters", name, COPY_NAME_MAX);
+    return 0;
+}
+
+static int check_no_job(struct job *j, const char *name, struct problem *p)
+{
+    if (!order_load(j, name) || copy_unready_image(job_map(j), &j->order) == NULL)
+        return 0;
+    problem_set(p, PROBLEM_EXISTS, "exists", "a copy named %.110s is being made already", name);
+    problem_action(p, "see skerry jobs; to give it up: skerry jobs cancel %.110s", name);
+    return -1;
+}
+
+/* With which snapshot the copy begins. */
+static const struct map_snapshot *plan(const struct map *m, const struct map_snapshot *last,
+                                       bool with_snapshots, struct problem *p)
+{
+    const struct map_snapshot *first =
+        with_snapshots ? copy_next_snapshot(m, last->image, 0, last->id) : last;
+
+    for (const struct map_snapshot *s = first, *next; s != last; s = next) {
+        next = copy_next_snapshot(m, last->image, s->id, last->id);
+        if (next->size < s->size) {
+            image_copy_cannot_shrink(p);
+            return NULL;
+        }
+    }
+    return first;
+}
+
+static int leave_to_cluster(struct job *j, const struct cli *c, uint64_t *size, struct problem *p)
+{
+    const char *from = c->args[0], *name = c->args[1];
+    const bool with_snapshots = cli_value(c, "--snapshots") != NULL;
+    struct client_handle *h;
+
+    if (check_names(from, name, p) < 0 || image_io_open(&j->io, c, "copied", p) < 0 ||
+        image_io_find(&j->io, from, &h, p) < 0 || check_no_job(j, name, p) < 0)
+        return -1;
+    const struct map *m = job_map(j);
+    const struct map_snapshot *last =
+        map_snapshot_by_name(m, client_handle_id(h), strchr(from, '@') + 1);
+    if (last == NULL || convert_owns_snapshot(last->name))
+        return problem_set(p, PROBLEM_USAGE, "usage", "%.200s belongs to pool convert", from);
+    const struct map_snapshot *first = plan(m, last, with_snapshots, p);
+    if (first == NULL)
+        return -1;
+    *size = last->size;
+    j->order = (struct copy_order){.number = (uint32_t)m->image_last + 1,
+                                   .last = last->id,
+                                   .with_snapshots = with_snapshots,
+                                   .moment = first->id};
+    str_copy(j->order.name, sizeof(j->order.name), name);
+    str_copy(j->new.name, sizeof(j->new.name), name);
+    copy_unready_name(&j->order, j->new.unready);
+    if (image_new_create_named(&j->new, c, first->size, p) < 0)
+        return -1;
+    int result = order_store(j, p);
+    if (result < 0 && j->io.call.result.code == -ESTALE) { /* the order before was tidied away */
+        j->noted.value[0] = '\0';
+        result = order_store(j, p);
+    }
+    struct problem left; /* the order may be there all the same */
+    if (result < 0 && image_copy_cancel(c, name, j->new.unready, &left) < 0)
+        problem_action(p, "see skerry jobs; if it shows no job: skerry image delete %s --yes",
+                       j->new.unready);
+    return result;
+}
+
+int image_copy_in_background(struct cli *c, struct problem *p)
+{
+    struct job j = {0};
+    uint64_t size = 0;
+
+    const int result = leave_to_cluster(&j, c, &size, p);
+    job_close(&j);
+    if (result < 0)
+        return -1;
+    json_t *object = json_pack("{s:s, s:s, s:I, s:b}", "image", c->args[1], "from", c->args[0],
+                               "size_bytes", (json_int_t)size, "background", true);
+    if (!cli_print_json(c, object))
+        printf("The cluster copies %s: see skerry jobs. Until all is there, %s is called %s.\n",
+               c->args[0], c->args[1], j.new.unready);
+    json_decref(object);
+    return 0;
+}
+
+/* J1. It is renamed first: a job that went on while its snapshots are deleted would lack them. */
+int image_copy_cancel(const struct cli *c, const char *name, const char *unready, struct problem *p)
+{
+    const char *number = strrchr(unready, '.');
+    struct image_new dropped = {0};
+
+    snprintf(dropped.unready, sizeof(dropped.unready), "%.*s.dropped%.11s", COPY_NAME_MAX, name,
+             number != NULL ? number : "");
+    if (image_new_rename(c, unready, dropped.unready, p) < 0)
+        return -1;
+    problem_set(p, PROBLEM_PARTIAL, "partial", "the job has ended, but its image is not deleted");
+    if (!image_new_drop(&dropped, c, p))
+        return -1;
+    *p = (struct problem){0};
+    return 0;
+}

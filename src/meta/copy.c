@@ -1,0 +1,89 @@
+#include "meta/copy.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "meta/convert.h"
+
+/* A value is these numbers, each with a space behind it, and then the trouble. */
+enum { NUMBER, LAST, WITH_SNAPSHOTS, SINCE, MOMENT, DONE, TURN, FIELDS };
+
+/* What follows the space; NULL: there is no such number. */
+static const char *read_field(const char *text, uint64_t most, uint64_t *out)
+{
+    const size_t len = strcspn(text, " ");
+    char digits[META_NAME_MAX];
+
+    snprintf(digits, sizeof(digits), "%.*s", (int)len, text);
+    return text[len] == ' ' && str_to_u64(digits, out) && *out <= most ? text + len + 1 : NULL;
+}
+
+bool copy_order_read(const struct map_setting *t, struct copy_order *out)
+{
+    const size_t prefix_len = strlen(COPY_SETTING_PREFIX);
+    const char *text = t->value;
+    uint64_t fields[FIELDS];
+
+    if (strncmp(t->name, COPY_SETTING_PREFIX, prefix_len) != 0)
+        return false;
+    for (uint32_t i = 0; i < FIELDS; i++) {
+        text = read_field(text, i == DONE ? UINT64_MAX : UINT32_MAX, &fields[i]);
+        if (text == NULL)
+            return false;
+    }
+    *out = (struct copy_order){.number = (uint32_t)fields[NUMBER],
+                               .last = (uint32_t)fields[LAST],
+                               .with_snapshots = fields[WITH_SNAPSHOTS] != 0,
+                               .since = (uint32_t)fields[SINCE],
+                               .moment = (uint32_t)fields[MOMENT],
+                               .done = fields[DONE],
+                               .turn = (uint32_t)fields[TURN]};
+    str_copy(out->trouble, sizeof(out->trouble), text);
+    return str_copy(out->name, sizeof(out->name), t->name + prefix_len);
+}
+
+void copy_order_write(const struct copy_order *o, struct map_setting *out)
+{
+    *out = (struct map_setting){0};
+    snprintf(out->name, sizeof(out->name), COPY_SETTING_PREFIX "%s", o->name);
+    snprintf(out->value, sizeof(out->value), "%u %u %d %u %u %" PRIu64 " %u ", o->number, o->last,
+             o->with_snapshots, o->since, o->moment, o->done, o->turn);
+    map_setting_append(out->value, o->trouble);
+}
+
+bool copy_order_find(const struct map *m, const char *name, struct copy_order *out)
+{
+    char setting[2 * META_NAME_MAX];
+
+    snprintf(setting, sizeof(setting), COPY_SETTING_PREFIX "%s", name);
+    const struct map_setting *t = map_setting(m, setting);
+    return t != NULL && copy_order_read(t, out);
+}
+
+void copy_unready_name(const struct copy_order *o, char dst[META_NAME_MAX])
+{
+    snprintf(dst, META_NAME_MAX, "%s.unready.%u", o->name, o->number);
+}
+
+const struct map_image *copy_unready_image(const struct map *m, const struct copy_order *o)
+{
+    char name[META_NAME_MAX];
+
+    copy_unready_name(o, name);
+    return map_image_by_name(m, name);
+}
+
+const struct map_snapshot *copy_next_snapshot(const struct map *m, uint64_t image, uint32_t since,
+                                              uint32_t last)
+{
+    const struct map_snapshot *next = NULL;
+
+    for (const struct map_snapshot *s = m->snapshots; s < m->snapshots + m->snapshots_count; s++) {
+        if (s->image == image && s->id > since && s->id <= last &&
+            !convert_owns_snapshot(s->name) && (next == NULL || s->id < next->id))
+            next = s;
+    }
+    return next;
+}

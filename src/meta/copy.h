@@ -1,0 +1,42 @@
+/*
+ * A copy of a snapshot that was left to the cluster (`image copy --background`). The setting "copy/NAME" is its
+ * *order*: what is to be copied, and how far that has come. cli/image_copy_job.c has the rules.
+ */
+
+#ifndef META_COPY_H
+#define META_COPY_H
+
+#include "meta/map.h"
+
+#define COPY_SETTING_PREFIX "copy/"
+
+enum { COPY_NAME_MAX = META_NAME_MAX - sizeof(".unready.4294967295") }; /* without the terminator */
+
+struct copy_order {
+    char name[COPY_NAME_MAX + 1]; /* that the copy gets in the end */
+    uint32_t number;              /* no other order for this name has had it */
+    uint32_t last;                /* the snapshot to copy */
+    bool with_snapshots;          /* … after those before it, and the copy gets them, too */
+    uint32_t since;               /* the snapshot that was copied last; 0: none */
+    uint32_t moment;              /* the one that is copied now */
+    uint64_t done;                /* all of that is there up to this byte */
+    uint32_t turn;                /* how many runs have begun */
+    char trouble[META_NAME_MAX];  /* what has ended the last one; may be empty */
+};
+
+/* False: it is another kind of setting. */
+bool copy_order_read(const struct map_setting *t, struct copy_order *out);
+/* The trouble is cut to fit. */
+void copy_order_write(const struct copy_order *o, struct map_setting *out);
+bool copy_order_find(const struct map *m, const char *name, struct copy_order *out);
+
+/* What the copy is called until it is complete. */
+void copy_unready_name(const struct copy_order *o, char dst[META_NAME_MAX]);
+/* NULL: the job is over, since its image has got its name, or was deleted. */
+const struct map_image *copy_unready_image(const struct map *m, const struct copy_order *o);
+
+/* The image's oldest snapshot behind `since`, up to `last`, that a copy gets. NULL: there is none. */
+const struct map_snapshot *copy_next_snapshot(const struct map *m, uint64_t image, uint32_t since,
+                                              uint32_t last);
+
+#endif /* META_COPY_H */
