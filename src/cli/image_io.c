@@ -19,7 +19,7 @@ enum {
     CONNECT_MS = 10000,
     LOOK_MS = 10000,
     COMMAND_MS = 30000,
-    SILENCE_MS = 8000, /* longer than a failover takes, and shorter than a look */
+    SILENCE_MS = 8000, /* longer than a failover takes */
     TICK_MS = 200,     /* a signal is seen then at the latest */
     PIPE_MS = 20,
     TELL_MS = 500,
@@ -163,24 +163,26 @@ void image_io_close(struct image_io *io)
 
 /* ---- Images ---- */
 
+/* One that has failed is begun again with the next tick. */
 static void on_look(struct client_look *l)
 {
-    struct image_io *io = container_of(l, struct image_io, look);
-
     l->done = NULL;
-    wake_by_answer(io);
+    if (client_look_was_answered(l))
+        wake_by_answer(container_of(l, struct image_io, look));
 }
 
 /* What the admin API has done may not be known to this process yet. */
 int image_io_look(struct image_io *io, struct problem *p)
 {
-    io->look = (struct client_look){.done = on_look};
-    client_look_start(io->way.net.client, &io->look, loop_now(io->loop) + LOOK_MS * NS_PER_MS);
-    while (io->look.done != NULL) {
-        if (image_io_interrupted(p) < 0)
-            return -1;
-        wait_for_cluster(io);
-    }
+    do {
+        io->look = (struct client_look){.done = on_look};
+        client_look_start(io->way.net.client, &io->look, loop_now(io->loop) + LOOK_MS * NS_PER_MS);
+        while (io->look.done != NULL) {
+            if (image_io_interrupted(p) < 0)
+                return -1;
+            wait_for_cluster(io);
+        }
+    } while (!client_look_was_answered(&io->look));
     return 0;
 }
 

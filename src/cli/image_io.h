@@ -46,7 +46,7 @@ struct image_io {
 int image_io_open(struct image_io *io, const struct cli *c, const char *what, struct problem *p);
 void image_io_close(struct image_io *io);
 
-/* The map shows all that was answered anywhere before. */
+/* The map shows all that was answered anywhere before. Without a majority it waits; -1: interrupted. */
 int image_io_look(struct image_io *io, struct problem *p);
 /* io->call.result has the answer. Ctrl-C does not end it: it may be one that tidies up. */
 int image_io_command(struct image_io *io, const struct meta_command *command, struct problem *p);

@@ -229,6 +229,11 @@ void client_look_start(struct client *c, struct client_look *l, uint64_t deadlin
     c->config.meta->submit(c->config.meta, &l->call);
 }
 
+bool client_look_was_answered(const struct client_look *l)
+{
+    return l->call.result.code == 0 && l->client->map != NULL;
+}
+
 static void client_map_step(struct task *task)
 {
     struct client *c = container_of(task, struct client, map_task);

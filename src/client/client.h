@@ -65,6 +65,8 @@ struct client_look {
     struct loop_timer timer; /* while there is no map at all */
 };
 void client_look_start(struct client *c, struct client_look *l, uint64_t deadline_ns);
+/* From done() on. false: the map may be old. */
+bool client_look_was_answered(const struct client_look *l);
 
 /* A host wants an image to itself, or gives it back (meta/apply_lock.c). */
 struct client_claim {

@@ -235,9 +235,13 @@ node_kill 1
 node_kill 2
 "$skerry" image export copy late.img 2>late.out >/dev/null &
 late=$!
-pids+=("$late")
-has_told_twice() { [ "$(grep -c "waiting: a request has got no answer" late.out)" = 2 ]; } # of the map, and of data
-until_true 90 has_told_twice || fail "an export waits in silence"
+"$skerry" image export unknown unknown.img >unknown.out 2>&1 &
+unknown=$!
+pids+=("$late" "$unknown")
+until_true 90 grep -q "waiting: a request has got no answer" late.out || fail "an export waits in silence"
+sleep 4 # longer than one question to the state may take
+! grep "no image" unknown.out || fail "a map that may be old is believed"
 node_restart 1
+! wait "$unknown" || fail "an image that is not there is exported"
 wait "$late" || fail "an export that had to wait fails"
 same late.img model4.img "an export that had to wait"
