@@ -50,6 +50,7 @@ struct copiers {
     bool with_snapshots; /* of the newest job */
     bool is_doomed;      /* … whose image is written to, or is being deleted */
     char leftover[META_NAME_MAX];
+    uint64_t revision; /* of the newest map so far: nodes that start show old ones */
     uint64_t next_ns;
     bool stopping;
 };
@@ -289,8 +290,9 @@ void copiers_step(struct copiers *v)
     const struct map *m =
         v != NULL && v->user != NULL ? cluster_newest_map(&v->run->cluster) : NULL;
 
-    if (m == NULL)
+    if (m == NULL || m->revision < v->revision)
         return;
+    v->revision = m->revision;
     if (tool_runs(v->user))
         v->next_ns = sim_now(v->run->sim) + prng_below(&v->prng, GAP_MS) * NS_PER_MS;
     else if (sim_now(v->run->sim) >= v->next_ns)
@@ -312,8 +314,8 @@ bool copiers_idle(const struct copiers *v)
     const struct map *m = v != NULL ? cluster_newest_map(&v->run->cluster) : NULL;
     struct copy_order o;
 
-    return v == NULL || (m != NULL && find_copy(m) == NULL && !copy_order_find(m, COPY, &o) &&
-                         !tool_runs(v->user) && !is_any_run(v));
+    return v == NULL || (m != NULL && m->revision >= v->revision && find_copy(m) == NULL &&
+                         !copy_order_find(m, COPY, &o) && !tool_runs(v->user) && !is_any_run(v));
 }
 
 struct copiers *copiers_create(struct run *r)
