@@ -27,8 +27,12 @@ int tools_api_images(struct image_io *io, uint32_t pool, const char *method, con
         .pool = pool};
     char name[META_NAME_MAX];
 
-    if (strcmp(path, "images") == 0)
+    if (strcmp(path, "images") == 0 && strcmp(method, "POST") == 0)
         return image_io_command(io, &command, p);
+    if (strcmp(path, "images") == 0) { /* listed for their use of room, which is not known here */
+        *reply = json_array();
+        return 0;
+    }
     if (image_io_look(io, p) < 0)
         return -1;
     const struct map *m = client_map(io->way.net.client);
