@@ -74,6 +74,8 @@ struct node_osd {
     uint32_t id;
     char path[NODEDIR_PATH_MAX];
     char class[DISK_CLASS_MAX];
+    struct disk_mark
+        device; /* none: a file. Written while it starts, and so once for all its lives */
     struct node_thread thread;
     struct net *net;
     struct osd *osd; /* on its loop; NULL: it is not open */
@@ -90,7 +92,6 @@ struct node_osd {
     /* Once in each of its lives. */
     struct loop_msg msg_failed;
     int error;
-    struct disk_mark device; /* that it served; none: a file */
     struct loop_timer broken_timer;
     struct meta_call call_failed; /* tells the cluster that its device failed */
     char why[PROBLEM_TEXT_MAX];   /* of the failure */

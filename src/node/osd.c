@@ -116,7 +116,6 @@ static void osd_on_serving(void *arg, uint32_t id, uint32_t incarnation)
     char sub[24];
     snprintf(sub, sizeof(sub), "osd.%u", id);
     log_info(sub, "serving path=%s incarnation=%u", o->path, incarnation);
-    disk_mark_of(o->path, &o->device);
     atomic_store(&o->serving_incarnation, incarnation);
     if (!atomic_exchange(&o->serving_posted, true))
         loop_post(o->node->control.loop, &o->msg_serving);
@@ -176,6 +175,7 @@ static int osd_open_on_loop(void *arg)
                                 .failed = osd_on_failed,
                                 .arg = o};
     disk_class_of(o->path, o->class);
+    disk_mark_of(o->path, &o->device);
     memcpy(config.cluster, n->identity.cluster, sizeof(config.cluster));
     net_serve_again(o->net);
     return osd_open(&config, &o->osd);
