@@ -153,12 +153,23 @@ static bool is_any_run(const struct copiers *v)
     return tool_runs(v->runners[0]) || tool_runs(v->runners[1]);
 }
 
+static int await_runs(struct copiers *v, struct problem *p)
+{
+    while (is_any_run(v)) {
+        if (image_io_rest(&v->io, GAP_MS, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* A user who writes shuts late runs out. So half of them wait first for whatever those may do. */
 static int audit(struct copiers *v, const struct cli *c, struct problem *p)
 {
     char name[META_NAME_MAX];
 
     (void)c;
-    if (expect(v, COPY, MOMENTS - 1, p) < 0)
+    if ((prng_chance(&v->prng, 1, 2) && await_runs(v, p) < 0) ||
+        expect(v, COPY, MOMENTS - 1, p) < 0)
         return -1;
     for (uint32_t moment = 0; v->with_snapshots && moment < MOMENTS; moment++) {
         snprintf(name, sizeof(name), COPY "@%s", moment_names[moment]);
@@ -170,11 +181,7 @@ static int audit(struct copiers *v, const struct cli *c, struct problem *p)
     if (write_moment(v, COPY, USED, p) < 0)
         return -1;
     MARK_IF(is_any_run(v), copy_is_used_beside_a_late_run);
-    while (is_any_run(v)) {
-        if (image_io_rest(&v->io, GAP_MS, p) < 0)
-            return -1;
-    }
-    return expect(v, COPY, USED, p);
+    return await_runs(v, p) < 0 ? -1 : expect(v, COPY, USED, p);
 }
 
 static int drop(struct copiers *v, const struct cli *c, struct problem *p)
