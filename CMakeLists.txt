@@ -111,7 +111,7 @@ target_link_libraries(skerry PRIVATE skerry_node)
 file(GLOB shared_sources CONFIGURE_DEPENDS src/base/*.c src/io/*.c src/net/*.c src/client/*.c src/meta/map*.c)
 list(FILTER shared_sources EXCLUDE REGEX "src/io/disks.c")
 list(TRANSFORM shared_sources REPLACE "^${CMAKE_SOURCE_DIR}/" "")
-foreach(name calls command feeds follow pack remote reports rows settings tables)
+foreach(name calls command copy feeds follow pack remote reports rows settings tables)
   list(APPEND shared_sources src/meta/${name}.c)
 endforeach()
 list(APPEND shared_sources src/admin/problem.c src/cli/cluster.c src/cli/nodedir.c src/gw/nbd/rules.c

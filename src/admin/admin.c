@@ -310,6 +310,10 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
         admin_code_not_found(code, noun);
         problem_set(&p, kind, code, "%s", r->message);
         admin_suggest(op->admin->map, noun, op->name, &p);
+    } else if (r->code == -EINPROGRESS) {
+        problem_set(&p, PROBLEM_SAFETY, "in_use", "%s", r->message);
+        problem_action(&p, "wait until skerry jobs shows it no longer, or give it up with skerry "
+                           "jobs cancel");
     } else if (r->code == -EBUSY) {
         problem_set(&p, PROBLEM_SAFETY, "in_use", "%s", r->message);
         if (strcmp(noun, "image") == 0 || command == META_IMAGE_ROLLBACK)

@@ -132,6 +132,13 @@ const struct health_code health_codes[] = {
      "failure may cost data; without scrub, damage is found late.",
      "Somebody ran `skerry jobs pause`; `skerry events` may say who.",
      "Run `skerry jobs resume` with the name of what is paused."},
+    {"COPY_HELD_UP", STATUS_WARN,
+     "A copy of an image that was left to the cluster has met an error. It is tried again, at "
+     "least "
+     "once a minute.",
+     "Its pool is full or at its quota, disks that it needs are down, or a snapshot that it needs "
+     "was deleted.",
+     "`skerry jobs` says why. Mend that, or give the copy up: `skerry jobs cancel NAME`."},
     {"PG_MISPLACED", STATUS_WARN,
      "Placement groups have two copies on one host although other hosts have none. If that host "
      "fails, two copies are gone at once.",

@@ -192,6 +192,7 @@ static void image_change(struct admin_op *op, const json_t *body)
     } else {
         c->kind = META_IMAGE_CHANGE;
         c->image = i->id;
+        c->was = op->name; /* this map may be old */
         c->name = name != NULL ? op->subject : "";
         c->size = (uint64_t)json_integer_value(size);
         c->lost = json_is_true(json_object_get(body, "shrink"));

@@ -192,7 +192,7 @@ static void add_copy(const struct jobs *j, const struct copy_order *o, const str
     const struct map_image *from = s != NULL ? map_image(j->map, s->image) : NULL;
     const struct map_pool *pool = map_pool(j->map, to->pool);
     char source[2 * META_NAME_MAX] = "a snapshot";
-    int percent = PERCENT_UNKNOWN;
+    int percent = copy_is_complete(o) ? 100 : PERCENT_UNKNOWN;
 
     if (from != NULL && map_image_is_device(from)) {
         snprintf(source, sizeof(source), "%s@%s", from->name, s->name);
@@ -201,9 +201,11 @@ static void add_copy(const struct jobs *j, const struct copy_order *o, const str
     json_t *job =
         add_job(j, "copy", o->name, percent, never_ends, "%s %s copied to pool %s%s%s%s", source,
                 o->turn == 0 ? "waits to be" : "is", pool != NULL ? pool->name : "",
-                o->moment != o->last ? ", and later snapshots after it" : "",
+                s != NULL && s->id != o->last ? ", and later snapshots after it" : "",
                 o->trouble[0] != '\0' ? ". Last held up by this: " : "", o->trouble);
     json_object_set_new(job, "image", json_string(to->name));
+    json_object_set_new(job, "held_up_by",
+                        o->trouble[0] != '\0' ? json_string(o->trouble) : json_null());
 }
 
 static void add_copies(const struct jobs *j)

@@ -26,9 +26,9 @@ static void refuse(struct admin_op *op)
     struct problem p;
 
     problem_set(&p, PROBLEM_USAGE, "not_possible", "\"%.100s\" cannot be paused", op->name);
-    problem_why(&p, "only recovery, scrub and flatten can; recovery is all copying, also that of "
-                    "disks and nodes that are emptied");
-    problem_action(&p, "pause recovery, or stop emptying a disk or node with skerry jobs cancel");
+    problem_why(&p, "only recovery, scrub and flatten can; recovery includes disks and nodes "
+                    "that are emptied");
+    problem_action(&p, "pause one of those, or give the job up with skerry jobs cancel");
     admin_answer_problem(op, &p);
 }
 

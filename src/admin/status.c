@@ -9,6 +9,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "client/client.h"
+#include "meta/copy.h"
 #include "meta/duties.h"
 
 enum { STATUS_LIST_MAX = 180 };
@@ -448,6 +449,27 @@ static void status_check_pauses(const struct status_input *in, struct status_rep
         count == 1 ? names : "NAME, one by one");
 }
 
+static void status_check_image_copies(const struct map *m, struct status_report *r)
+{
+    char names[STATUS_LIST_MAX] = "";
+    struct copy_order o;
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < m->settings_count; i++) {
+        if (!copy_order_read(&m->settings[i], &o) || o.trouble[0] == '\0' ||
+            copy_unready_image(m, &o) == NULL)
+            continue;
+        status_list(names, o.name);
+        count++;
+    }
+    if (count == 0)
+        return;
+    struct status_check *c = status_add(r, "COPY_HELD_UP", STATUS_WARN);
+    c->count = count;
+    say(c->message, "copies of images do not go on: %s", names);
+    say(c->action, "see why with skerry jobs");
+}
+
 /* Whoever refused it has told the cluster, which forgets it after a day. */
 static void status_check_copies(const struct status_input *in, struct status_report *r)
 {
@@ -724,6 +746,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_nodes(in, out);
     status_check_clocks(in, out);
     status_check_copies(in, out);
+    status_check_image_copies(in->map, out);
     status_check_losses(in, out);
     status_check_pauses(in, out);
     status_count_voters(in, out, missing);

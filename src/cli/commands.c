@@ -496,7 +496,7 @@ const struct cli_command cli_commands[] = {
     {"jobs", "cancel", "NAME", 1, 1, NULL,
      "stop emptying a disk or node, flattening a clone, or copying an image",
      "A clone keeps the copies that it has got. They take room until it is deleted. What there is "
-     "of a copy is deleted.",
+     "of a copy is deleted. NAME is the first word of its line in `skerry jobs`.",
      cli_jobs_cancel},
     {"jobs", "run", "NAME", 1, 1, NULL,
      "one turn of a copy that is left to the cluster; nodes run this", NULL, cli_jobs_run},

@@ -9,12 +9,15 @@
  * J3 Only snapshots are read. So whoever writes a part again writes what is there.
  * J4 The order says that a snapshot is all there before the copy gets its twin, and names the next one only after that.
  *    So a twin is right, whoever has taken it, and however late.
+ * J5 Nobody else can open the image, and the state refuses every change of it that the order does not need next
+ *    (meta/apply_copy.c).
  */
 
 #include "cli/image_io.h"
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mutant.h"
@@ -148,17 +151,17 @@ static int begin_next_moment(struct job *j, uint64_t image, struct problem *p)
     const struct map_snapshot *next =
         copy_next_snapshot(job_map(j), image, j->order.moment, j->order.last);
 
-    if (next == NULL)
+    if (next == NULL && j->order.moment != j->order.last)
         return snapshot_is_gone(p);
     j->order.since = j->order.moment;
-    j->order.moment = next->id;
+    j->order.moment = next != NULL ? next->id : 0;
     j->order.done = 0;
     return order_store(j, p);
 }
 
 static int copy_moments(struct job *j, struct problem *p)
 {
-    for (;;) {
+    while (!copy_is_complete(&j->order)) {
         const struct map_snapshot *row = map_snapshot(job_map(j), j->order.moment);
         if (row == NULL || map_snapshot(job_map(j), j->order.last) == NULL)
             return snapshot_is_gone(p);
@@ -167,11 +170,10 @@ static int copy_moments(struct job *j, struct problem *p)
             return -1;
         if (j->order.with_snapshots && take_twin(j, &s, p) < 0)
             return -1;
-        if (s.id == j->order.last)
-            return 0;
         if (begin_next_moment(j, s.image, p) < 0)
             return -1;
     }
+    return 0;
 }
 
 /* J2. The image is opened by a map in which it is unready: so the pen is refused if its user has written since. */
@@ -201,9 +203,9 @@ static int run(struct job *j, const struct cli *c, struct problem *p)
     const struct map_image *unready = copy_unready_image(job_map(j), &j->order);
     if (unready == NULL)
         return order_delete(j, p);
-    if (begin_turn(j, unready, p) < 0)
-        return -1;
-    if (copy_moments(j, p) == 0 && image_new_finish(&j->new, c, p) == 0)
+    j->io.gives_up = true; /* other copies wait for this run */
+    if (begin_turn(j, unready, p) == 0 && copy_moments(j, p) == 0 &&
+        image_new_finish(&j->new, c, p) == 0)
         return order_delete(j, p);
     order_tell(j, p);
     return -1;
@@ -308,6 +310,7 @@ static int leave_to_cluster(struct job *j, const struct cli *c, uint64_t *size, 
 
 int image_copy_in_background(struct cli *c, struct problem *p)
 {
+    const char *pool = cli_value(c, "--pool");
     struct job j = {0};
     uint64_t size = 0;
 
@@ -318,8 +321,9 @@ int image_copy_in_background(struct cli *c, struct problem *p)
     json_t *object = json_pack("{s:s, s:s, s:I, s:b}", "image", c->args[1], "from", c->args[0],
                                "size_bytes", (json_int_t)size, "background", true);
     if (!cli_print_json(c, object))
-        printf("The cluster copies %s: see skerry jobs. Until all is there, %s is called %s.\n",
-               c->args[0], c->args[1], j.new.unready);
+        printf("The cluster copies %s to pool %s: see skerry jobs. Until all is there, %s is "
+               "called %s.\n",
+               c->args[0], pool != NULL ? pool : "default", c->args[1], j.new.unready);
     json_decref(object);
     return 0;
 }
@@ -328,10 +332,11 @@ int image_copy_in_background(struct cli *c, struct problem *p)
 int image_copy_cancel(const struct cli *c, const char *name, const char *unready, struct problem *p)
 {
     const char *number = strrchr(unready, '.');
+    struct copy_order o = {.number = number != NULL ? (uint32_t)strtoul(number + 1, NULL, 10) : 0};
     struct image_new dropped = {0};
 
-    snprintf(dropped.unready, sizeof(dropped.unready), "%.*s.dropped%.11s", COPY_NAME_MAX, name,
-             number != NULL ? number : "");
+    str_copy(o.name, sizeof(o.name), name);
+    copy_dropped_name(&o, dropped.unready);
     if (image_new_rename(c, unready, dropped.unready, p) < 0)
         return -1;
     problem_set(p, PROBLEM_PARTIAL, "partial", "the job has ended, but its image is not deleted");

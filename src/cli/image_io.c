@@ -20,7 +20,8 @@ enum {
     LOOK_MS = 10000,
     COMMAND_MS = 30000,
     SILENCE_MS = 8000, /* longer than a failover takes */
-    TICK_MS = 200,     /* a signal is seen then at the latest */
+    GIVE_UP_MS = 30000,
+    TICK_MS = 200, /* a signal is seen then at the latest */
     PIPE_MS = 20,
     TELL_MS = 500,
     LEAVE_MS = 2000,
@@ -69,6 +70,14 @@ static void wait_for_cluster(struct image_io *io)
     if (++io->silent_ticks == SILENCE_MS / TICK_MS && !io->cli->json)
         fprintf(stderr, "%swaiting: a request has got no answer for %d s (see skerry status)\n",
                 io->told_ns != 0 ? "\n" : "", SILENCE_MS / 1000);
+}
+
+static int may_wait(const struct image_io *io, struct problem *p)
+{
+    if (io->gives_up && io->silent_ticks >= GIVE_UP_MS / TICK_MS)
+        return problem_set(p, PROBLEM_TIMED_OUT, "timed_out",
+                           "no answer for %d s: see skerry status", GIVE_UP_MS / 1000);
+    return image_io_interrupted(p);
 }
 
 int image_io_await_file(struct image_io *io, int file, short events, struct problem *p)
@@ -171,17 +180,26 @@ static void on_look(struct client_look *l)
         wake_by_answer(container_of(l, struct image_io, look));
 }
 
+static int await_look(struct image_io *io, struct problem *p)
+{
+    while (io->look.done != NULL) {
+        if (may_wait(io, p) < 0)
+            return -1;
+        wait_for_cluster(io);
+    }
+    return 0;
+}
+
 /* What the admin API has done may not be known to this process yet. */
 int image_io_look(struct image_io *io, struct problem *p)
 {
+    if (await_look(io, p) < 0) /* the client still has one that was interrupted */
+        return -1;
     do {
         io->look = (struct client_look){.done = on_look};
         client_look_start(io->way.net.client, &io->look, loop_now(io->loop) + LOOK_MS * NS_PER_MS);
-        while (io->look.done != NULL) {
-            if (image_io_interrupted(p) < 0)
-                return -1;
-            wait_for_cluster(io);
-        }
+        if (await_look(io, p) < 0)
+            return -1;
     } while (!client_look_was_answered(&io->look));
     return 0;
 }
@@ -220,7 +238,7 @@ int image_io_take_pen(struct image_io *io, struct client_handle *h, struct probl
     client_pen_take(io->way.net.client, &io->pen);
     while (io->pen.result == 1) {
         wait_for_cluster(io);
-        if (io->pen.result == 1 && image_io_interrupted(p) < 0) {
+        if (io->pen.result == 1 && may_wait(io, p) < 0) {
             client_pen_leave(&io->pen);
             return -1;
         }
@@ -333,7 +351,7 @@ static void on_piece(struct client_op *op)
 static int await_piece(struct image_io *io, const struct image_piece *piece, struct problem *p)
 {
     while (piece->is_busy) {
-        if (image_io_interrupted(p) < 0)
+        if (may_wait(io, p) < 0)
             return -1;
         wait_for_cluster(io);
     }

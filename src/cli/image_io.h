@@ -40,6 +40,7 @@ struct image_io {
     uint64_t noted;   /* `moved`, when a note was last due */
     uint64_t begun_ns, told_ns;
     uint32_t silent_ticks; /* of waiting for the cluster, since a request has last ended */
+    bool gives_up;         /* after a long silence; else it waits without a limit */
 };
 
 /* Reaches the cluster. -1 with the problem: image_io_close() frees what there is. */

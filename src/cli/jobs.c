@@ -78,13 +78,39 @@ int cli_jobs_resume(struct cli *c, struct problem *p)
 
 /* ---- Cancelling ---- */
 
-static const json_t *find_job(const json_t *jobs, const char *name)
+static bool can_be_cancelled(const json_t *job)
 {
+    const char *kind = cli_text_of(job, "kind");
+
+    return strcmp(kind, "flatten") == 0 || strcmp(kind, "copy") == 0 ||
+           strncmp(kind, "drain_", strlen("drain_")) == 0;
+}
+
+/* Images, pools and nodes may have the same name. NULL with the problem. */
+static const json_t *find_job(const json_t *jobs, const char *name, struct problem *p)
+{
+    const json_t *found = NULL;
+
     for (size_t i = 0; i < json_array_size(jobs); i++) {
-        if (strcmp(cli_text_of(json_array_get(jobs, i), "name"), name) == 0)
-            return json_array_get(jobs, i);
+        const json_t *job = json_array_get(jobs, i);
+        const char *image = cli_text_of(job, "image");
+        if (strcmp(cli_text_of(job, "name"), name) != 0 &&
+            (image[0] == '\0' || strcmp(image, name) != 0))
+            continue;
+        if (found == NULL || !can_be_cancelled(found)) {
+            found = job;
+        } else if (can_be_cancelled(job)) {
+            problem_set(p, PROBLEM_USAGE, "ambiguous", "two jobs are named \"%.100s\"", name);
+            problem_action(p, "name a copy as skerry image list does; for the other one there is "
+                              "skerry node drain NODE --undo, or skerry osd in OSD");
+            return NULL;
+        }
     }
-    return NULL;
+    if (found == NULL) {
+        problem_set(p, PROBLEM_NOT_FOUND, "job_not_found", "there is no job \"%.100s\"", name);
+        problem_action(p, "see what is going on with skerry jobs");
+    }
+    return found;
 }
 
 static int undo(struct cli *c, const char *kind, struct problem *p)
@@ -124,11 +150,13 @@ static int flatten_no_more(struct cli *c, struct problem *p)
 
 static int copy_no_more(struct cli *c, const json_t *job, struct problem *p)
 {
-    if (image_copy_cancel(c, c->args[0], cli_text_of(job, "image"), p) < 0)
+    const char *name = cli_text_of(job, "name");
+
+    if (image_copy_cancel(c, name, cli_text_of(job, "image"), p) < 0)
         return -1;
-    json_t *object = json_pack("{s:s}", "name", c->args[0]);
+    json_t *object = json_pack("{s:s}", "name", name);
     if (!cli_print_json(c, object))
-        printf("The copy %s is given up, and what there was of it is deleted.\n", c->args[0]);
+        printf("The copy %s is given up, and what there was of it is deleted.\n", name);
     json_decref(object);
     return 0;
 }
@@ -139,13 +167,13 @@ int cli_jobs_cancel(struct cli *c, struct problem *p)
 
     if (cli_api(c, "GET", "jobs", NULL, &jobs, p) < 0)
         return -1;
-    const json_t *job = find_job(jobs, c->args[0]);
+    const json_t *job = find_job(jobs, c->args[0], p);
     int result = -1;
     if (job == NULL) {
-        problem_set(p, PROBLEM_NOT_FOUND, "job_not_found", "there is no job \"%.100s\"",
-                    c->args[0]);
-        problem_action(p, "see what is going on with skerry jobs");
-    } else if (strcmp(cli_text_of(job, "kind"), "flatten") == 0) {
+        json_decref(jobs);
+        return -1;
+    }
+    if (strcmp(cli_text_of(job, "kind"), "flatten") == 0) {
         result = flatten_no_more(c, p);
     } else if (strcmp(cli_text_of(job, "kind"), "copy") == 0) {
         result = copy_no_more(c, job, p);
@@ -153,7 +181,7 @@ int cli_jobs_cancel(struct cli *c, struct problem *p)
         problem_set(p, PROBLEM_USAGE, "not_possible",
                     "a conversion is given up by its own command");
         problem_action(p, "on a node: skerry pool convert %s --cancel", c->args[0]);
-    } else if (strncmp(cli_text_of(job, "kind"), "drain_", 6) != 0) {
+    } else if (!can_be_cancelled(job)) {
         problem_set(p, PROBLEM_USAGE, "not_possible", "%s cannot be cancelled", c->args[0]);
         problem_why(p, "only emptying a disk or node, flattening a clone and copying an image can "
                        "be taken back");

@@ -142,8 +142,6 @@ static int look(struct listing *l, uint64_t *layout, struct problem *p)
 {
     if (image_io_look(l->ring->io, p) < 0)
         return -1;
-    if (l->ring->io->look.call.result.code != 0)
-        return problem_set(p, PROBLEM_TIMED_OUT, "timed_out", "the cluster does not answer");
     const struct map_image *i = map_image(map_of(l), l->moment->image);
     if (i == NULL)
         return problem_set(p, PROBLEM_FAILED, "deleted", "the volume was deleted meanwhile");

@@ -7,6 +7,7 @@
 #include "base/prng.h"
 #include "base/state.h"
 #include "base/text.h"
+#include "meta/copy.h"
 
 /*
  * The client id under which our writes go.
@@ -497,12 +498,15 @@ static int client_snapshot_open(struct client *c, const char *name, const char *
 int client_image_open(struct client *c, const char *name, struct client_handle **out)
 {
     const char *at = strchr(name, '@');
+    struct copy_order order;
 
     if (c->map == NULL)
         return -EAGAIN;
     if (at != NULL)
         return client_snapshot_open(c, name, at, out);
-    return client_image_open_row(c, map_image_by_name(c->map, name), out);
+    const struct map_image *row = map_image_by_name(c->map, name);
+    return row != NULL && copy_order_of(c->map, row, &order) ? -ENOENT
+                                                             : client_image_open_row(c, row, out);
 }
 
 int client_tail_open(struct client *c, uint64_t image, struct client_handle **out)

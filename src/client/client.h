@@ -88,8 +88,8 @@ struct client_claim {
 /* False: we have no client id yet, and done() does not run. */
 bool client_claim_start(struct client *c, struct client_claim *claim, uint64_t deadline_ns);
 
-/* "IMAGE", or "IMAGE@SNAPSHOT", which can only be read. -ENOENT if the newest map has none; -EAGAIN
- * while there is no map yet. A handle stays valid when the image is deleted. */
+/* "IMAGE", or "IMAGE@SNAPSHOT", which can only be read. -ENOENT if the newest map has none, or it is
+ * a copy that is being made; -EAGAIN while there is no map yet. A handle stays valid when the image is deleted. */
 int client_image_open(struct client *c, const char *name, struct client_handle **out);
 /* Any image, also a volume's, by its number; as in that snapshot of it, unless that is 0. */
 int client_moment_open(struct client *c, uint64_t image, uint32_t snapshot,

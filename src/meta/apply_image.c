@@ -65,6 +65,18 @@ bool apply_image_named(struct meta_state *s, const char *name, struct map_image 
     return false;
 }
 
+bool apply_image_may_be_named(struct meta_state *s, const char *name, uint64_t image,
+                              struct meta_result *r)
+{
+    struct map_image other;
+
+    if (!name_is_valid(name))
+        meta_result_set(r, -EINVAL, "not a valid name for an image");
+    else if (state_image_by_name(s, name, &other) && other.id != image)
+        meta_result_set(r, -EEXIST, "there is an image named %.64s already", name);
+    return r->code == 0 && apply_copy_spares_name(s, name, image, r);
+}
+
 void apply_image_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_image i;
@@ -77,10 +89,8 @@ void apply_image_create(struct meta_state *s, const struct meta_command *c, stru
         meta_result_set(r, -EINVAL, "an image has 1 byte to 1 EiB");
         return;
     }
-    if (state_image_by_name(s, c->name, &i)) {
-        meta_result_set(r, -EEXIST, "there is an image named %.64s already", c->name);
+    if (!apply_image_may_be_named(s, c->name, 0, r))
         return;
-    }
     memset(&i, 0, sizeof(i));
     str_copy(i.name, sizeof(i.name), c->name);
     i.size = c->size;
@@ -127,12 +137,11 @@ bool apply_image_has_no_tail(struct meta_state *s, const struct map_image *i, st
 static void image_may_change(struct meta_state *s, const struct map_image *i,
                              const struct meta_command *c, struct meta_result *r)
 {
-    struct map_image other;
-
-    if (c->name[0] != '\0' && !name_is_valid(c->name))
-        meta_result_set(r, -EINVAL, "not a valid name for an image");
-    else if (c->name[0] != '\0' && state_image_by_name(s, c->name, &other) && other.id != i->id)
-        meta_result_set(r, -EEXIST, "there is an image named %.64s already", c->name);
+    if (c->was[0] != '\0' && strcmp(c->was, i->name) != 0)
+        meta_result_set(r, -ENOENT, "%.64s has got another name meanwhile", c->was);
+    else if ((c->name[0] != '\0' && !apply_image_may_be_named(s, c->name, i->id, r)) ||
+             !apply_copy_allows_change(s, i, c, r))
+        return;
     else if (c->size > image_size_max)
         meta_result_set(r, -EINVAL, "an image has 1 byte to 1 EiB");
     else if (c->size != 0 && c->size < i->size)
@@ -327,7 +336,7 @@ static bool image_may_be_set(struct meta_state *s, const struct meta_command *c,
                                 strcmp(c->value, META_TEXT_KEPT) != 0 || c->iops != META_KEPT ||
                                 c->rate != META_QUOTA_KEPT || c->burst != META_KEPT))
         meta_result_set(r, -EINVAL, "of a volume, only the schedule for snapshots can be set");
-    return r->code == 0;
+    return r->code == 0 && apply_copy_spares(s, i, r);
 }
 
 void apply_image_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)

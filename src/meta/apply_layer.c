@@ -149,7 +149,7 @@ static bool snapshot_may_begin(struct meta_state *s, const char *name, const str
     else if (state_snapshot_by_name(s, i->id, name, &t))
         meta_result_set(r, -EEXIST, "%.64s has a snapshot named %.64s already",
                         apply_image_title(s, i, &v), name);
-    return r->code == 0;
+    return r->code == 0 && apply_copy_allows_snapshot(s, i, name, r);
 }
 
 bool apply_image_subject(struct meta_state *s, const char *name, struct map_image *i)
@@ -269,12 +269,16 @@ void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
                            struct meta_result *r)
 {
     struct map_snapshot t;
+    struct map_image i;
 
     if (c->image > UINT32_MAX || !state_snapshot_get(s, (uint32_t)c->image, &t)) {
         meta_result_set(r, -ENOENT, "there is no snapshot with number %llu",
                         (unsigned long long)c->image);
         return;
     }
+    if (!convert_owns_snapshot(t.name) && state_image_get(s, t.image, &i) &&
+        !apply_copy_spares(s, &i, r))
+        return;
     state_snapshot_delete(s, t.id);
     apply_layers_tidy(s, t.root, t.layer);
     r->id = t.id;
@@ -289,7 +293,7 @@ static bool snapshot_named(struct meta_state *s, const struct meta_command *c,
         !state_image_get(s, t->image, i))
         meta_result_set(r, -ENOENT, "there is no snapshot with number %llu",
                         (unsigned long long)c->image);
-    return r->code == 0;
+    return r->code == 0 && apply_copy_spares(s, i, r);
 }
 
 bool apply_image_make_on(struct meta_state *s, const struct map_snapshot *t, struct map_image *i,
@@ -320,14 +324,8 @@ void apply_image_clone(struct meta_state *s, const struct meta_command *c, struc
         apply_volume_clone(s, c, &t, from.volume, r);
         return;
     }
-    if (!name_is_valid(c->name)) {
-        meta_result_set(r, -EINVAL, "not a valid name for an image");
+    if (!apply_image_may_be_named(s, c->name, 0, r))
         return;
-    }
-    if (state_image_by_name(s, c->name, &i)) {
-        meta_result_set(r, -EEXIST, "there is an image named %.64s already", c->name);
-        return;
-    }
     memset(&i, 0, sizeof(i));
     str_copy(i.name, sizeof(i.name), c->name);
     if (apply_image_make_on(s, &t, &i, r))

@@ -66,7 +66,8 @@ void apply_image_trash(struct meta_state *s, const struct meta_command *c, struc
     struct map_image i;
 
     if (!apply_image_named(s, c->name, &i, r) || !apply_image_may_go(c, &i, r) ||
-        !apply_layers_may_go(s, &i, LAYERS_TO_TRASH, r) || !apply_image_next_epoch(&i, r))
+        !apply_copy_spares(s, &i, r) || !apply_layers_may_go(s, &i, LAYERS_TO_TRASH, r) ||
+        !apply_image_next_epoch(&i, r))
         return;
     keep_few(s);
     struct map_trashed t = {.id = i.id, .deleted_ms = c->time_ms};
@@ -86,16 +87,12 @@ void apply_image_trash(struct meta_state *s, const struct meta_command *c, struc
 void apply_image_restore(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_trashed t;
-    struct map_image i, other;
+    struct map_image i;
 
     if (!trashed_find(s, c, &t, &i, r))
         return;
     const char *name = c->name[0] != '\0' ? c->name : t.name;
-    if (!name_is_valid(name))
-        meta_result_set(r, -EINVAL, "not a valid name for an image");
-    else if (state_image_by_name(s, name, &other))
-        meta_result_set(r, -EEXIST, "there is an image named %.64s already", name);
-    if (r->code != 0)
+    if (!apply_image_may_be_named(s, name, 0, r))
         return;
     memset(i.name, 0, sizeof(i.name));
     str_copy(i.name, sizeof(i.name), name);

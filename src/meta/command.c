@@ -231,6 +231,8 @@ static uint64_t later_fields(enum meta_kind kind)
         return HAS_VALUE | HAS_UNTIL;
     if (kind == META_IMAGE_DELETE)
         return HAS_IMAGE;
+    if (kind == META_IMAGE_CHANGE)
+        return HAS_WAS;
     return kind == META_IMAGE_CREATE ? HAS_MANY_WRITERS | HAS_SET : 0;
 }
 
@@ -247,7 +249,7 @@ static bool is_of_later_version(const struct meta_command *c)
            (c->set != 0 && (later & HAS_SET) != 0) ||
            (c->domain != 0 && (later & HAS_DOMAIN) != 0) ||
            (says(c->class) && (later & HAS_CLASS) != 0) ||
-           (says(c->tags) && (later & HAS_TAGS) != 0) ||
+           (says(c->tags) && (later & HAS_TAGS) != 0) || (says(c->was) && (later & HAS_WAS) != 0) ||
            (c->quota != 0 && (later & HAS_QUOTA) != 0) ||
            (c->data_shards != 0 && (later & HAS_DATA_SHARDS) != 0) ||
            (c->image != 0 && (later & HAS_IMAGE) != 0) ||

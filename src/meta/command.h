@@ -91,7 +91,8 @@ enum meta_kind {
                              image's next epoch. Whoever had it open must fence the one before */
     META_LAYER_FOLDED,    /* image: number of a layer. All it had is in the one below */
     META_IMAGE_CHANGE,    /* image: its number, name (empty: as it is), size (0: as it is): it only
-                             grows, unless `lost`: what is behind its end is not needed */
+                             grows, unless `lost`: what is behind its end is not needed.
+                             `was` is not empty: -ENOENT if that is no longer its name */
     META_IMAGE_TRASH, /* as META_IMAGE_DELETE: its clients are cut off, and its name is free. -> id */
     META_IMAGE_RESTORE, /* image: its number, name (empty: the one that it had): out of the trash */
     META_IMAGE_PURGE,   /* image: its number. It is in the trash, and goes for good */

@@ -53,11 +53,16 @@ void copy_order_write(const struct copy_order *o, struct map_setting *out)
     map_setting_append(out->value, o->trouble);
 }
 
+void copy_setting_name(const char *name, char dst[COPY_SETTING_MAX])
+{
+    snprintf(dst, COPY_SETTING_MAX, COPY_SETTING_PREFIX "%s", name);
+}
+
 bool copy_order_find(const struct map *m, const char *name, struct copy_order *out)
 {
-    char setting[2 * META_NAME_MAX];
+    char setting[COPY_SETTING_MAX];
 
-    snprintf(setting, sizeof(setting), COPY_SETTING_PREFIX "%s", name);
+    copy_setting_name(name, setting);
     const struct map_setting *t = map_setting(m, setting);
     return t != NULL && copy_order_read(t, out);
 }
@@ -65,6 +70,38 @@ bool copy_order_find(const struct map *m, const char *name, struct copy_order *o
 void copy_unready_name(const struct copy_order *o, char dst[META_NAME_MAX])
 {
     snprintf(dst, META_NAME_MAX, "%s.unready.%u", o->name, o->number);
+}
+
+void copy_dropped_name(const struct copy_order *o, char dst[META_NAME_MAX])
+{
+    snprintf(dst, META_NAME_MAX, "%s.dropped.%u", o->name, o->number);
+}
+
+bool copy_final_name(const struct map_image *i, char dst[META_NAME_MAX])
+{
+    const size_t word_len = strlen(".unready");
+    const char *number = strrchr(i->name, '.');
+    const size_t len = number != NULL ? (size_t)(number - i->name) : 0;
+
+    if (len <= word_len || strncmp(number - word_len, ".unready", word_len) != 0)
+        return false;
+    snprintf(dst, META_NAME_MAX, "%.*s", (int)(len - word_len), i->name);
+    return true;
+}
+
+bool copy_order_names(const struct copy_order *o, const struct map_image *i)
+{
+    char unready[META_NAME_MAX];
+
+    copy_unready_name(o, unready);
+    return strcmp(unready, i->name) == 0;
+}
+
+bool copy_order_of(const struct map *m, const struct map_image *i, struct copy_order *out)
+{
+    char name[META_NAME_MAX];
+
+    return copy_final_name(i, name) && copy_order_find(m, name, out) && copy_order_names(out, i);
 }
 
 const struct map_image *copy_unready_image(const struct map *m, const struct copy_order *o)

@@ -14,27 +14,30 @@ enum { REST_S_FAILED = 60 }; /* at most */
 struct wanted {
     struct node *node;
     bool is_any;
-    uint32_t number; /* of the order that is to run now; 0: none */
+    uint32_t number; /* of the setting whose order is to run now; 0: none */
     char name[META_NAME_MAX];
 };
 
 /* The one that runs; else of those that have rested longest, the oldest. */
-bool node_copy_choose(struct runner *r, const struct map *m, uint64_t now, struct copy_order *out)
+uint32_t node_copy_choose(struct runner *r, const struct map *m, uint64_t now,
+                          struct copy_order *out)
 {
     uint64_t best_due_s = UINT64_MAX;
+    uint32_t best = 0;
     struct copy_order o;
 
-    for (uint32_t i = 0; i < m->settings_count; i++) {
-        if (!copy_order_read(&m->settings[i], &o) || (r->pid != 0 && o.number != r->subject))
+    for (const struct map_setting *t = m->settings; t < m->settings + m->settings_count; t++) {
+        if (!copy_order_read(t, &o) || (r->pid != 0 && t->id != r->subject))
             continue;
-        const struct runner_rest *rest = r->pid == 0 ? runner_rest_of(r, o.number) : NULL;
+        const struct runner_rest *rest = r->pid == 0 ? runner_rest_of(r, t->id) : NULL;
         const uint64_t due_s = rest != NULL ? rest->end_s : 0;
-        if (due_s < best_due_s || (due_s == best_due_s && o.number < out->number)) {
+        if (due_s < best_due_s || (due_s == best_due_s && t->id < best)) {
             *out = o;
+            best = t->id;
             best_due_s = due_s;
         }
     }
-    return best_due_s <= now;
+    return best_due_s <= now ? best : 0;
 }
 
 /* Main waits meanwhile. */
@@ -48,9 +51,7 @@ static int look_on_control(void *arg)
         return 0;
     for (uint32_t i = 0; i < m->settings_count; i++)
         w->is_any = w->is_any || copy_order_read(&m->settings[i], &o);
-    if (!node_copy_choose(&w->node->copier, m, runner_now_s(), &o))
-        return 0;
-    w->number = o.number;
+    w->number = node_copy_choose(&w->node->copier, m, runner_now_s(), &o);
     str_copy(w->name, sizeof(w->name), o.name);
     return 0;
 }

@@ -170,7 +170,7 @@ struct runner {
     struct runner_rest {
         uint32_t subject, len_s;
         uint64_t end_s;
-    } rests[64];
+    } rests[META_SETTINGS_MAX]; /* one for each job that there can be */
 };
 
 struct node {
@@ -295,8 +295,9 @@ uint64_t runner_now_s(void);
 
 struct copy_order;
 bool node_copy(struct node *n); /* true: there is a copy to look after */
-/* False: none is to run now. */
-bool node_copy_choose(struct runner *r, const struct map *m, uint64_t now, struct copy_order *out);
+/* The number of the setting that has the order; 0: none is to run now. */
+uint32_t node_copy_choose(struct runner *r, const struct map *m, uint64_t now,
+                          struct copy_order *out);
 
 /* ---- convert.c, on main ---- */
 

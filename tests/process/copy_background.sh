@@ -1,6 +1,6 @@
 #!/bin/bash
 # A copy that is left to the cluster: from copies to a code, with its snapshots. It is held up by a quota, goes on
-# under another leader, and can be cancelled.
+# under another leader, and can be cancelled. Nobody else can change it meanwhile.
 #
 #   tests/process/copy_background.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
@@ -49,14 +49,30 @@ for name in cold unwanted; do
     until_true 60 job $name '.text | test("vm@one is copied to pool coded.*held up.*space")' || fail "jobs does not say why $name waits: $(cli jobs)"
 done
 refused 3 "cold" "${ask[@]}" image show cold
-quiet jobs cancel unwanted
+cli -o json status | jq -e '.checks[] | select(.code == "COPY_HELD_UP") | .message | test("cold")' >/dev/null ||
+    fail "the status does not say that copies are held up"
+unready=$(job cold .image | jq -r .)
+! io "$unready" "read 0 1M" || fail "an unready copy can be opened"
+refused 6 "being made" "${ask[@]}" image create cold 1M
+refused 6 "not complete" "${ask[@]}" image rename "$unready" cold
+refused 6 "not complete" "${ask[@]}" image delete "$unready" --yes
+refused 1 "not complete" "${ask[@]}" snapshot create "$unready@one"
+quiet jobs cancel "$(job unwanted .image | jq -r .)"
 [[ $(names) =~ ^ballast\ cold\.unready\.[0-9]+\ vm$ ]] || fail "a cancelled copy leaves something: $(names)"
 
-# The next leader goes on.
+# The next leader goes on. A copy whose original is out of reach lets it pass.
+quiet pool create single --replicas 1 --pgs 16
+quiet image create lone 32M --pool single
+until_true 30 io lone "write -P 5 0 32M" || fail "lone cannot be written"
+quiet snapshot create lone@one
 first=$(($(leader) - 1))
 at=$(((first + 1) % 3))
 node_kill $first
-until_true 60 cli pool set coded --quota none || fail "nobody else leads"
+until_true 60 cli pool set single --quota 1G || fail "nobody else leads"
+quiet image copy lone@one stuck --background
+until_true 120 job stuck '.held_up_by | test("no answer")' || fail "a run waits for ever: $(cli jobs)"
+quiet jobs cancel stuck
+quiet pool set coded --quota none
 node_restart $first
 until_true 120 cli image show cold || fail "the copy does not end: $(cli jobs)"
 [ "$(cli -o json image show cold | jq -r .pool)" = coded ] || fail "the copy is in another pool"

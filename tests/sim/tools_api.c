@@ -52,6 +52,7 @@ int tools_api_images(struct image_io *io, uint32_t pool, const char *method, con
     command.image = s != NULL ? s->id : i->id;
     if (strcmp(method, "PATCH") == 0) {
         command.kind = META_IMAGE_CHANGE;
+        command.was = name;
     } else {
         check(strcmp(method, "DELETE") == 0);
         command.kind = s != NULL ? META_SNAPSHOT_DELETE : META_IMAGE_DELETE;

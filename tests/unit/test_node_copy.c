@@ -13,16 +13,17 @@
 
 enum { NONE, OLDER = 7, NEWER = 9, NOW = 10000 };
 
-static struct map_setting orders[] = {{.name = "copy/a", .value = "9 3 0 0 3 0 0 "},
-                                      {.name = "convert.1.3", .value = "-"},
-                                      {.name = "copy/b", .value = "7 3 0 0 3 0 0 "}};
+/* Two that are ordered at once get the same number. */
+static struct map_setting orders[] = {{.id = NEWER, .name = "copy/a", .value = "5 3 0 0 3 0 0 "},
+                                      {.id = 1, .name = "convert.1.3", .value = "-"},
+                                      {.id = OLDER, .name = "copy/b", .value = "5 3 0 0 3 0 0 "}};
 
 static uint32_t chosen(struct runner *r, uint32_t orders_count, uint64_t now)
 {
     const struct map m = {.settings = orders, .settings_count = orders_count};
     struct copy_order o = {0};
 
-    return node_copy_choose(r, &m, now, &o) ? o.number : NONE;
+    return node_copy_choose(r, &m, now, &o);
 }
 
 static void the_oldest_is_first_and_one_that_fails_lets_others_pass(void **state)
@@ -36,6 +37,17 @@ static void the_oldest_is_first_and_one_that_fails_lets_others_pass(void **state
     r.rests[1] = (struct runner_rest){.subject = NEWER, .end_s = NOW + 4};
     assert_int_equal(chosen(&r, 3, NOW + 1), NONE);
     assert_int_equal(chosen(&r, 3, NOW + 100), OLDER);
+}
+
+static void no_rest_is_forgotten_however_many_copies_fail(void **state)
+{
+    struct runner r = {0};
+    (void)state;
+
+    for (r.subject = 1; r.subject <= META_SETTINGS_MAX; r.subject++)
+        runner_rest(&r, 60);
+    for (uint32_t subject = 1; subject <= META_SETTINGS_MAX; subject++)
+        assert_non_null(runner_rest_of(&r, subject));
 }
 
 static void a_run_goes_on_until_its_order_is_gone(void **state)
@@ -92,6 +104,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_oldest_is_first_and_one_that_fails_lets_others_pass),
+        cmocka_unit_test(no_rest_is_forgotten_however_many_copies_fail),
         cmocka_unit_test(a_run_goes_on_until_its_order_is_gone),
         cmocka_unit_test(the_longest_order_is_written_as_it_was_read),
         cmocka_unit_test(what_is_no_order_is_not_read),
