@@ -262,6 +262,28 @@ static void admin_advise(const struct meta_command *c, int code, struct problem 
         problem_action(p, "if clones keep you from deleting it, flatten these");
 }
 
+static void admin_advise_busy(const struct admin_op *op, const struct meta_call *call,
+                              struct problem *p)
+{
+    const enum meta_kind command = call->command.kind;
+    const char *noun = admin_noun(command);
+
+    if (call->result.code == -EINPROGRESS)
+        problem_action(p, "wait until skerry jobs shows it no longer, or give it up with skerry "
+                          "jobs cancel");
+    else if (strcmp(noun, "image") == 0 || command == META_IMAGE_ROLLBACK)
+        admin_say_busy_image(op, &call->command, p);
+    else if (strcmp(noun, "volume") == 0)
+        admin_say_busy_volume(op, p);
+    else if (call->command.lost)
+        problem_action(p, "if its data is to be given up, stop its node first");
+    else if (command == META_POOL_DELETE)
+        problem_action(p, "see skerry image list, volume list and trash list");
+    else
+        problem_action(p, "empty it first with `skerry osd drain`; if it will not come back, "
+                          "remove it with --lost");
+}
+
 void admin_refused(struct admin_op *op, const struct meta_call *call)
 {
     const struct meta_result *r = &call->result;
@@ -310,23 +332,9 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
         admin_code_not_found(code, noun);
         problem_set(&p, kind, code, "%s", r->message);
         admin_suggest(op->admin->map, noun, op->name, &p);
-    } else if (r->code == -EINPROGRESS) {
+    } else if (r->code == -EBUSY || r->code == -EINPROGRESS) {
         problem_set(&p, PROBLEM_SAFETY, "in_use", "%s", r->message);
-        problem_action(&p, "wait until skerry jobs shows it no longer, or give it up with skerry "
-                           "jobs cancel");
-    } else if (r->code == -EBUSY) {
-        problem_set(&p, PROBLEM_SAFETY, "in_use", "%s", r->message);
-        if (strcmp(noun, "image") == 0 || command == META_IMAGE_ROLLBACK)
-            admin_say_busy_image(op, &call->command, &p);
-        else if (strcmp(noun, "volume") == 0)
-            admin_say_busy_volume(op, &p);
-        else if (call->command.lost)
-            problem_action(&p, "if its data is to be given up, stop its node first");
-        else if (command == META_POOL_DELETE)
-            problem_action(&p, "see skerry image list, volume list and trash list");
-        else
-            problem_action(&p, "empty it first with `skerry osd drain`; if it will not come back, "
-                               "remove it with --lost");
+        admin_advise_busy(op, call, &p);
     } else {
         problem_set(&p, kind, kind == PROBLEM_USAGE ? "invalid" : "refused", "%s",
                     r->message[0] != '\0' ? r->message : strerror(-r->code));
