@@ -133,9 +133,8 @@ const struct health_code health_codes[] = {
      "Somebody ran `skerry jobs pause`; `skerry events` may say who.",
      "Run `skerry jobs resume` with the name of what is paused."},
     {"COPY_HELD_UP", STATUS_WARN,
-     "A copy of an image that was left to the cluster has met an error. It is tried again, at "
-     "least "
-     "once a minute.",
+     "A copy of an image that was left to the cluster has met an error. It is tried again within a "
+     "minute, or when the copy that runs has ended.",
      "Its pool is full or at its quota, disks that it needs are down, or a snapshot that it needs "
      "was deleted.",
      "`skerry jobs` says why. Mend that, or give the copy up: `skerry jobs cancel NAME`."},

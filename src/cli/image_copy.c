@@ -66,7 +66,7 @@ static int create(struct copy *k, uint64_t size, struct problem *p)
 {
     struct client_handle *to;
 
-    if (image_new_create(&k->new, k->io.cli, k->io.cli->args[1], size, p) < 0)
+    if (image_new_create(&k->new, &k->io, k->io.cli->args[1], size, p) < 0)
         return -1;
     k->is_new = true;
     k->size = size;

@@ -9,7 +9,7 @@
  * J3 Only snapshots are read. So whoever writes a part again writes what is there.
  * J4 The order says that a snapshot is all there before the copy gets its twin, and names the next one only after that.
  *    So a twin is right, whoever has taken it, and however late.
- * J5 Nobody else can open the image, and the state refuses every change of it that the order does not need next
+ * J5 Nobody else can open the image, and the state refuses every change of its data that the order does not need next
  *    (meta/apply_copy.c).
  */
 
@@ -204,8 +204,12 @@ static int run(struct job *j, const struct cli *c, struct problem *p)
     if (unready == NULL)
         return order_delete(j, p);
     j->io.gives_up = true; /* other copies wait for this run */
-    if (begin_turn(j, unready, p) == 0 && copy_moments(j, p) == 0 &&
-        image_new_finish(&j->new, c, p) == 0)
+    if (begin_turn(j, unready, p) < 0) {
+        if (p->kind == PROBLEM_TIMED_OUT) /* else a rival has the turn, and its order must stay */
+            order_tell(j, p);
+        return -1;
+    }
+    if (copy_moments(j, p) == 0 && image_new_finish(&j->new, c, p) == 0)
         return order_delete(j, p);
     order_tell(j, p);
     return -1;
@@ -243,15 +247,6 @@ static int check_names(const char *from, const char *name, struct problem *p)
     return 0;
 }
 
-static int check_no_job(struct job *j, const char *name, struct problem *p)
-{
-    if (!order_load(j, name) || copy_unready_image(job_map(j), &j->order) == NULL)
-        return 0;
-    problem_set(p, PROBLEM_EXISTS, "exists", "a copy named %.110s is being made already", name);
-    problem_action(p, "see skerry jobs; to give it up: skerry jobs cancel %.110s", name);
-    return -1;
-}
-
 /* With which snapshot the copy begins. */
 static const struct map_snapshot *plan(const struct map *m, const struct map_snapshot *last,
                                        bool with_snapshots, struct problem *p)
@@ -276,8 +271,9 @@ static int leave_to_cluster(struct job *j, const struct cli *c, uint64_t *size, 
     struct client_handle *h;
 
     if (check_names(from, name, p) < 0 || image_io_open(&j->io, c, "copied", p) < 0 ||
-        image_io_find(&j->io, from, &h, p) < 0 || check_no_job(j, name, p) < 0)
+        image_io_find(&j->io, from, &h, p) < 0 || image_new_check_no_job(&j->io, name, p) < 0)
         return -1;
+    order_load(j, name); /* of a job that is over: ours takes its place */
     const struct map *m = job_map(j);
     const struct map_snapshot *last =
         map_snapshot_by_name(m, client_handle_id(h), strchr(from, '@') + 1);

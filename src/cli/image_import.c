@@ -166,7 +166,7 @@ static int create(struct import *m, uint64_t size, struct problem *p)
 {
     struct client_handle *h;
 
-    if (image_new_create(&m->new, m->io.cli, m->io.cli->args[1], size, p) < 0)
+    if (image_new_create(&m->new, &m->io, m->io.cli->args[1], size, p) < 0)
         return -1;
     m->is_new = true;
     m->size = size;

@@ -14,6 +14,7 @@
 #include "cli/api.h"
 #include "cli/setup.h"
 #include "cli/interrupt.h"
+#include "meta/copy.h"
 
 enum {
     CONNECT_MS = 10000,
@@ -211,6 +212,10 @@ int image_io_find(struct image_io *io, const char *name, struct client_handle **
         return -1;
     if (client_image_open(io->way.net.client, name, out) == 0)
         return 0;
+    struct copy_order order;
+    if (copy_order_of(client_map(io->way.net.client), name, &order) &&
+        image_new_check_no_job(io, order.name, p) < 0)
+        return -1;
     problem_set(p, PROBLEM_NOT_FOUND, "no_image", "there is no %s %.140s",
                 strchr(name, '@') != NULL ? "snapshot" : "image", name);
     problem_action(p, "see skerry image list and skerry snapshot list");

@@ -151,9 +151,11 @@ struct image_new {
     char unready[META_NAME_MAX]; /* … and until then */
 };
 
+/* -1: the cluster makes a copy of this name. */
+int image_new_check_no_job(const struct image_io *io, const char *name, struct problem *p);
 /* Makes an image that has another name for now, so that nobody uses it before it is complete. */
-int image_new_create(struct image_new *n, const struct cli *c, const char *name, uint64_t size,
-                     struct problem *p);
+int image_new_create(struct image_new *n, const struct image_io *io, const char *name,
+                     uint64_t size, struct problem *p);
 /* The same with the names that `n` has. */
 int image_new_create_named(const struct image_new *n, const struct cli *c, uint64_t size,
                            struct problem *p);

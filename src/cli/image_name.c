@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "meta/convert.h"
+#include "meta/copy.h"
 
 static const char suffix[] = ".unready";
 
@@ -59,16 +60,30 @@ int image_new_create_named(const struct image_new *n, const struct cli *c, uint6
     return result;
 }
 
-int image_new_create(struct image_new *n, const struct cli *c, const char *name, uint64_t size,
-                     struct problem *p)
+int image_new_check_no_job(const struct image_io *io, const char *name, struct problem *p)
 {
+    const struct map *m = client_map(io->way.net.client);
+    struct copy_order order;
+
+    if (!copy_order_find(m, name, &order) || copy_unready_image(m, &order) == NULL)
+        return 0;
+    problem_set(p, PROBLEM_EXISTS, "exists", "a copy named %.110s is being made already", name);
+    problem_action(p, "see skerry jobs; to give it up: skerry jobs cancel %.110s", name);
+    return -1;
+}
+
+int image_new_create(struct image_new *n, const struct image_io *io, const char *name,
+                     uint64_t size, struct problem *p)
+{
+    if (image_new_check_no_job(io, name, p) < 0)
+        return -1;
     if (strlen(name) + sizeof(suffix) > sizeof(n->unready))
         return problem_set(p, PROBLEM_USAGE, "invalid_name",
                            "\"%.80s\" is too long: at most %d characters", name,
                            (int)(sizeof(n->unready) - sizeof(suffix)));
     snprintf(n->name, sizeof(n->name), "%s", name);
     snprintf(n->unready, sizeof(n->unready), "%s%s", name, suffix);
-    return image_new_create_named(n, c, size, p);
+    return image_new_create_named(n, io->cli, size, p);
 }
 
 int image_new_grow(const struct cli *c, const char *name, uint64_t size, struct problem *p)

@@ -504,9 +504,9 @@ int client_image_open(struct client *c, const char *name, struct client_handle *
         return -EAGAIN;
     if (at != NULL)
         return client_snapshot_open(c, name, at, out);
-    const struct map_image *row = map_image_by_name(c->map, name);
-    return row != NULL && copy_order_of(c->map, row, &order) ? -ENOENT
-                                                             : client_image_open_row(c, row, out);
+    if (copy_order_of(c->map, name, &order))
+        return -ENOENT;
+    return client_image_open_row(c, map_image_by_name(c->map, name), out);
 }
 
 int client_tail_open(struct client *c, uint64_t image, struct client_handle **out)

@@ -20,11 +20,11 @@ static bool order_find(struct meta_state *s, const char *name, struct copy_order
            state_setting_by_name(s, setting, &t) && copy_order_read(&t, out);
 }
 
-static bool order_of(struct meta_state *s, const struct map_image *i, struct copy_order *out)
+static bool order_of(struct meta_state *s, const char *image, struct copy_order *out)
 {
     char name[META_NAME_MAX];
 
-    return copy_final_name(i, name) && order_find(s, name, out) && copy_order_names(out, i);
+    return copy_final_name(image, name) && order_find(s, name, out) && copy_order_names(out, image);
 }
 
 static bool refuse(const struct map_image *i, struct meta_result *r)
@@ -37,7 +37,7 @@ bool apply_copy_spares(struct meta_state *s, const struct map_image *i, struct m
 {
     struct copy_order o;
 
-    return !order_of(s, i, &o) || refuse(i, r);
+    return !order_of(s, i->name, &o) || refuse(i, r);
 }
 
 bool apply_copy_spares_name(struct meta_state *s, const char *name, uint64_t image,
@@ -47,6 +47,10 @@ bool apply_copy_spares_name(struct meta_state *s, const char *name, uint64_t ima
     struct copy_order o;
     struct map_image i;
 
+    if (order_of(s, name, &o)) { /* J1: a job that is over would go on, with another image */
+        meta_result_set(r, -EINVAL, "%.64s is a name that only `image copy` gives", name);
+        return false;
+    }
     if (!order_find(s, name, &o))
         return true;
     copy_unready_name(&o, unready);
@@ -70,7 +74,7 @@ bool apply_copy_allows_change(struct meta_state *s, const struct map_image *i,
     struct map_snapshot moment;
     struct copy_order o;
 
-    if (!order_of(s, i, &o))
+    if (!order_of(s, i->name, &o))
         return true;
     if (c->name[0] != '\0' && !may_be_named(&o, c->name))
         return refuse(i, r);
@@ -85,7 +89,7 @@ bool apply_copy_allows_snapshot(struct meta_state *s, const struct map_image *i,
     struct map_snapshot moment;
     struct copy_order o;
 
-    if (!order_of(s, i, &o) || convert_owns_snapshot(name))
+    if (!order_of(s, i->name, &o) || convert_owns_snapshot(name))
         return true;
     return (o.with_snapshots && state_snapshot_get(s, o.moment, &moment) && o.done >= moment.size &&
             strcmp(name, moment.name) == 0) ||

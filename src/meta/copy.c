@@ -77,31 +77,32 @@ void copy_dropped_name(const struct copy_order *o, char dst[META_NAME_MAX])
     snprintf(dst, META_NAME_MAX, "%s.dropped.%u", o->name, o->number);
 }
 
-bool copy_final_name(const struct map_image *i, char dst[META_NAME_MAX])
+bool copy_final_name(const char *image, char dst[META_NAME_MAX])
 {
     const size_t word_len = strlen(".unready");
-    const char *number = strrchr(i->name, '.');
-    const size_t len = number != NULL ? (size_t)(number - i->name) : 0;
+    const char *number = strrchr(image, '.');
+    const size_t len = number != NULL ? (size_t)(number - image) : 0;
 
     if (len <= word_len || strncmp(number - word_len, ".unready", word_len) != 0)
         return false;
-    snprintf(dst, META_NAME_MAX, "%.*s", (int)(len - word_len), i->name);
+    snprintf(dst, META_NAME_MAX, "%.*s", (int)(len - word_len), image);
     return true;
 }
 
-bool copy_order_names(const struct copy_order *o, const struct map_image *i)
+bool copy_order_names(const struct copy_order *o, const char *image)
 {
     char unready[META_NAME_MAX];
 
     copy_unready_name(o, unready);
-    return strcmp(unready, i->name) == 0;
+    return strcmp(unready, image) == 0;
 }
 
-bool copy_order_of(const struct map *m, const struct map_image *i, struct copy_order *out)
+bool copy_order_of(const struct map *m, const char *image, struct copy_order *out)
 {
     char name[META_NAME_MAX];
 
-    return copy_final_name(i, name) && copy_order_find(m, name, out) && copy_order_names(out, i);
+    return copy_final_name(image, name) && copy_order_find(m, name, out) &&
+           copy_order_names(out, image);
 }
 
 const struct map_image *copy_unready_image(const struct map *m, const struct copy_order *o)

@@ -42,10 +42,10 @@ void copy_unready_name(const struct copy_order *o, char dst[META_NAME_MAX]);
 /* … and while it is deleted, if it was given up. */
 void copy_dropped_name(const struct copy_order *o, char dst[META_NAME_MAX]);
 /* Under which name the order for this image would be. False: it is not named as an unready copy. */
-bool copy_final_name(const struct map_image *i, char dst[META_NAME_MAX]);
-bool copy_order_names(const struct copy_order *o, const struct map_image *i);
+bool copy_final_name(const char *image, char dst[META_NAME_MAX]);
+bool copy_order_names(const struct copy_order *o, const char *image);
 /* False: the image is no unready copy. */
-bool copy_order_of(const struct map *m, const struct map_image *i, struct copy_order *out);
+bool copy_order_of(const struct map *m, const char *image, struct copy_order *out);
 /* NULL: the job is over, since its image has got its name, or was deleted. */
 const struct map_image *copy_unready_image(const struct map *m, const struct copy_order *o);
 

@@ -344,7 +344,7 @@ bool apply_image_subject(struct meta_state *s, const char *name, struct map_imag
 bool apply_image_may_go(const struct meta_command *c, const struct map_image *i,
                         struct meta_result *r);
 /* Its clients are cut off: what they have under way is over once the epoch is fenced (R11). */
-/* Copies that are being made (apply_copy.c). False: -EINPROGRESS. `image`: that would get the name, or 0. */
+/* Copies that are being made (apply_copy.c). False: refused. `image`: that would get the name, or 0. */
 bool apply_copy_spares(struct meta_state *s, const struct map_image *i, struct meta_result *r);
 bool apply_copy_spares_name(struct meta_state *s, const char *name, uint64_t image,
                             struct meta_result *r);

@@ -5,7 +5,7 @@
 #   tests/process/copy_background.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/lib.sh"
-need qemu-io jq
+need qemu-io nbdinfo jq
 
 demo_start --size 1G
 at=0
@@ -53,6 +53,9 @@ cli -o json status | jq -e '.checks[] | select(.code == "COPY_HELD_UP") | .messa
     fail "the status does not say that copies are held up"
 unready=$(job cold .image | jq -r .)
 ! io "$unready" "read 0 1M" || fail "an unready copy can be opened"
+nbdinfo --list "$(of 0 nbd)" >"$dir/list.out" 2>&1 || fail "images cannot be listed beside an unready copy"
+refused 4 "being made" "${ask[@]}" image export "$unready" -
+refused 4 "being made" "${ask[@]}" image copy vm@one cold
 refused 6 "being made" "${ask[@]}" image create cold 1M
 refused 6 "not complete" "${ask[@]}" image rename "$unready" cold
 refused 6 "not complete" "${ask[@]}" image delete "$unready" --yes

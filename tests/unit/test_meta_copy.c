@@ -87,6 +87,8 @@ static void a_copy_changes_only_as_its_order_needs(void **arg)
     assert_int_equal(change(&w, UNREADY, "b.dropped.7", 0), 0);
     assert_int_equal(command(&w, META_SNAPSHOT_DELETE, twin, NULL), 0);
     assert_int_equal(image_create(&w, "b"), 0);
+    assert_int_equal(change(&w, "b.dropped.7", UNREADY, 0), -EINVAL);
+    assert_int_equal(image_create(&w, UNREADY), -EINVAL);
     world_close(&w);
 }
 

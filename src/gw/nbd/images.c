@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "gw/nbd/nbd.h"
 #include "gw/nbd/proto.h"
+#include "meta/copy.h"
 
 /* Images by name, in order of id: the map may change between two steps of a listing. */
 
@@ -52,6 +53,14 @@ static void images_close(struct nbd_backend *b, struct client_handle *handle)
     client_handle_close(handle);
 }
 
+/* Clients that list open each one, and give up at the first that they cannot. */
+static bool is_listed(const struct map *map, const struct map_image *i)
+{
+    struct copy_order order;
+
+    return map_image_is_device(i) && !copy_order_of(map, i->name, &order);
+}
+
 static bool images_next(struct nbd_backend *b, uint64_t *cursor, struct nbd_listed *out)
 {
     const struct map *map = client_map(container_of(b, struct nbd_images_backend, base)->client);
@@ -64,7 +73,7 @@ static bool images_next(struct nbd_backend *b, uint64_t *cursor, struct nbd_list
         else
             high = mid;
     }
-    while (map != NULL && low < map->images_count && !map_image_is_device(&map->images[low]))
+    while (map != NULL && low < map->images_count && !is_listed(map, &map->images[low]))
         low++;
     if (map == NULL || low == map->images_count)
         return false;
