@@ -428,7 +428,7 @@ static const struct mutant_case cases[] = {
     CASE("no_last_copy", "V4 of conversions",
          "what is written after the last snapshot does not move", .set = {"converts=1"}, .seed = 1),
     CASE("no_pen_of_copy", "J2 of copies", "a run of a copy writes beside a later one",
-         .set = {"copies=1"}, .seed = 8),
+         .set = {"copies=1"}, .seed = 4),
     CASE("no_drain_before_note", "J2 of copies", "a run notes as copied what is still on its way",
          .set = {"copies=1"}, .seed = 1),
     CASE("no_frozen_since", "V4 of conversions", "an image moves that was thawed meanwhile",
