@@ -161,6 +161,29 @@ static int copy_no_more(struct cli *c, const json_t *job, struct problem *p)
     return 0;
 }
 
+static int cancel(struct cli *c, const json_t *job, struct problem *p)
+{
+    const char *kind = cli_text_of(job, "kind");
+
+    if (strcmp(kind, "flatten") == 0)
+        return flatten_no_more(c, p);
+    if (strcmp(kind, "copy") == 0)
+        return copy_no_more(c, job, p);
+    if (can_be_cancelled(job))
+        return undo(c, kind, p);
+    if (strcmp(kind, "convert") == 0) {
+        problem_set(p, PROBLEM_USAGE, "not_possible",
+                    "a conversion is given up by its own command");
+        problem_action(p, "on a node: skerry pool convert %s --cancel", c->args[0]);
+    } else {
+        problem_set(p, PROBLEM_USAGE, "not_possible", "%s cannot be cancelled", c->args[0]);
+        problem_why(p, "only emptying a disk or node, flattening a clone and copying an image can "
+                       "be taken back");
+        problem_action(p, "recovery, scrub and flatten can be paused: skerry jobs pause NAME");
+    }
+    return -1;
+}
+
 int cli_jobs_cancel(struct cli *c, struct problem *p)
 {
     json_t *jobs;
@@ -168,27 +191,7 @@ int cli_jobs_cancel(struct cli *c, struct problem *p)
     if (cli_api(c, "GET", "jobs", NULL, &jobs, p) < 0)
         return -1;
     const json_t *job = find_job(jobs, c->args[0], p);
-    int result = -1;
-    if (job == NULL) {
-        json_decref(jobs);
-        return -1;
-    }
-    if (strcmp(cli_text_of(job, "kind"), "flatten") == 0) {
-        result = flatten_no_more(c, p);
-    } else if (strcmp(cli_text_of(job, "kind"), "copy") == 0) {
-        result = copy_no_more(c, job, p);
-    } else if (strcmp(cli_text_of(job, "kind"), "convert") == 0) {
-        problem_set(p, PROBLEM_USAGE, "not_possible",
-                    "a conversion is given up by its own command");
-        problem_action(p, "on a node: skerry pool convert %s --cancel", c->args[0]);
-    } else if (!can_be_cancelled(job)) {
-        problem_set(p, PROBLEM_USAGE, "not_possible", "%s cannot be cancelled", c->args[0]);
-        problem_why(p, "only emptying a disk or node, flattening a clone and copying an image can "
-                       "be taken back");
-        problem_action(p, "recovery, scrub and flatten can be paused: skerry jobs pause NAME");
-    } else {
-        result = undo(c, cli_text_of(job, "kind"), p);
-    }
+    const int result = job != NULL ? cancel(c, job, p) : -1;
     json_decref(jobs);
     return result;
 }

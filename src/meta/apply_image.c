@@ -137,12 +137,14 @@ bool apply_image_has_no_tail(struct meta_state *s, const struct map_image *i, st
 static void image_may_change(struct meta_state *s, const struct map_image *i,
                              const struct meta_command *c, struct meta_result *r)
 {
-    if (c->was[0] != '\0' && strcmp(c->was, i->name) != 0)
+    if (c->was[0] != '\0' && strcmp(c->was, i->name) != 0) {
         meta_result_set(r, -ENOENT, "%.64s has got another name meanwhile", c->was);
-    else if ((c->name[0] != '\0' && !apply_image_may_be_named(s, c->name, i->id, r)) ||
-             !apply_copy_allows_change(s, i, c, r))
         return;
-    else if (c->size > image_size_max)
+    }
+    if ((c->name[0] != '\0' && !apply_image_may_be_named(s, c->name, i->id, r)) ||
+        !apply_copy_allows_change(s, i, c, r))
+        return;
+    if (c->size > image_size_max)
         meta_result_set(r, -EINVAL, "an image has 1 byte to 1 EiB");
     else if (c->size != 0 && c->size < i->size)
         image_may_shrink(i, c, r);

@@ -343,7 +343,12 @@ bool apply_image_named(struct meta_state *s, const char *name, struct map_image 
 bool apply_image_subject(struct meta_state *s, const char *name, struct map_image *i);
 bool apply_image_may_go(const struct meta_command *c, const struct map_image *i,
                         struct meta_result *r);
+/* No other image has it, or is about to get it. `image`: that would get it, or 0. */
+bool apply_image_may_be_named(struct meta_state *s, const char *name, uint64_t image,
+                              struct meta_result *r);
 /* Its clients are cut off: what they have under way is over once the epoch is fenced (R11). */
+bool apply_image_next_epoch(struct map_image *i, struct meta_result *r);
+
 /* Copies that are being made (apply_copy.c). False: refused. `image`: that would get the name, or 0. */
 bool apply_copy_spares(struct meta_state *s, const struct map_image *i, struct meta_result *r);
 bool apply_copy_spares_name(struct meta_state *s, const char *name, uint64_t image,
@@ -352,10 +357,6 @@ bool apply_copy_allows_change(struct meta_state *s, const struct map_image *i,
                               const struct meta_command *c, struct meta_result *r);
 bool apply_copy_allows_snapshot(struct meta_state *s, const struct map_image *i, const char *name,
                                 struct meta_result *r);
-/* No other image has it, or is about to get it. `image`: that would get it, or 0. */
-bool apply_image_may_be_named(struct meta_state *s, const char *name, uint64_t image,
-                              struct meta_result *r);
-bool apply_image_next_epoch(struct map_image *i, struct meta_result *r);
 
 /* Does nothing that stays need what the image has? Then it may be deleted; and what is left of its
  * snapshots and layers after that (apply_layer.c). */

@@ -74,8 +74,7 @@ struct node_osd {
     uint32_t id;
     char path[NODEDIR_PATH_MAX];
     char class[DISK_CLASS_MAX];
-    struct disk_mark
-        device; /* none: a file. Written while it starts, and so once for all its lives */
+    struct disk_mark device; /* none: a file. Written before it serves */
     struct node_thread thread;
     struct net *net;
     struct osd *osd; /* on its loop; NULL: it is not open */

@@ -63,7 +63,7 @@ refused 1 "not complete" "${ask[@]}" snapshot create "$unready@one"
 quiet jobs cancel "$(job unwanted .image | jq -r .)"
 [[ $(names) =~ ^ballast\ cold\.unready\.[0-9]+\ vm$ ]] || fail "a cancelled copy leaves something: $(names)"
 
-# The next leader goes on. A copy whose original is out of reach lets it pass.
+# The next leader goes on. A run whose original is out of reach gives up.
 quiet pool create single --replicas 1 --pgs 16
 quiet image create lone 32M --pool single
 until_true 30 io lone "write -P 5 0 32M" || fail "lone cannot be written"
