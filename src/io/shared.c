@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
 #include <string.h>
@@ -78,9 +79,9 @@ int shared_send(int socket, const void *buf, size_t len, int fd)
 
 bool shared_is_over(int socket)
 {
-    char byte;
+    struct pollfd p = {.fd = socket, .events = POLLRDHUP};
 
-    return recv(socket, &byte, 1, MSG_PEEK | MSG_DONTWAIT) == 0;
+    return poll(&p, 1, 0) == 1;
 }
 
 /* ---- Bells ---- */

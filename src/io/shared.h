@@ -27,8 +27,8 @@ int64_t shared_receive(int socket, void *buf, size_t len, int fds[SHARED_FDS_MAX
 /* A short message, whole; -1: without a descriptor. An error if the other side does not take it now. */
 int shared_send(int socket, const void *buf, size_t len, int fd);
 
-bool shared_is_over(
-    int socket); /* the other side has ended it, and all that it said was received */
+/* The other side has ended it, though not all that it said may have been received. */
+bool shared_is_over(int socket);
 
 /* ---- Bells ---- */
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/mark.h"
 #include "base/text.h"
 #include "gw/vhost/internal.h"
 
@@ -30,7 +31,14 @@ static void server_refuse(struct gw_server *base, struct loop_conn *conn)
 {
     struct vhost_server *s = server_of(base);
 
+    if (s->next != NULL && loop_conn_is_over(s->next)) {
+        MARK(machine_has_left_while_it_waited);
+        loop_conn_close(s->next);
+        s->next = NULL;
+        gw_server_conn_gone(base);
+    }
     if (s->next == NULL && s->session != NULL && is_leaving(s->session)) {
+        MARK(machine_waits_for_the_last_one);
         s->next = conn;
         return;
     }
