@@ -210,7 +210,7 @@ if(SKERRY_TESTS)
   if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET skerry_sim)
     # With marks and mutants (base/mark.h, base/mutant.h), so the folders that have some are compiled once more.
     file(GLOB marked_sources CONFIGURE_DEPENDS src/osd/*.c src/meta/*.c src/raft/*.c src/client/*.c src/volume/*.c src/volume/*/*.c
-         src/gw/nbd/*.c)
+         src/gw/nbd/*.c src/gw/vhost/*.c)
     add_library(marked OBJECT ${marked_sources})
     target_compile_definitions(marked PRIVATE SKERRY_MARKS)
     target_link_libraries(marked PUBLIC skerry_store skerry_net skerry_sim PkgConfig::RAFT PkgConfig::UV

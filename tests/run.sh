@@ -213,7 +213,7 @@ if wanted sim; then
     if build build-asan simulator "-DSKERRY_SANITIZE=address;undefined"; then
         campaign "8 seeds, ASan" 600 build-asan --from 1 --count 8 --set cached=1 --set near=1
         campaign "a seed with conversions and objects of 4 MiB, ASan" 600 build-asan --from 2 --count 1 --set converts=1 --set object_kib=4096
-        campaign "2 seeds with shards and log devices, ASan" 600 build-asan --from 1 --count 2 --set coded=3 --set log_devices=1 --set near=1
+        campaign "2 seeds with shards, log devices and vhost, ASan" 600 build-asan --from 1 --count 2 --set coded=3 --set log_devices=1 --set near=1 --set vhost=2
     fi
     if [ $plain = 1 ]; then
         campaign "$seeds seeds, and every mark that they must hit" 900 build --from 1 --count "$seeds" --require-marks "$marks"
@@ -227,6 +227,7 @@ if wanted sim; then
         campaign "2 seeds with 3+2 and objects as large as users get" 300 build --from 1 --count 2 --set coded=3 --set object_kib=512
         campaign "6 seeds with conversions" 300 build --from 10 --count 6 --set converts=1 --require-marks tests/sim/marks.converts
         campaign "4 seeds with copies in the background" 300 build --from 1 --count 4 --set copies=1 --require-marks tests/sim/marks.copies
+        campaign "3 seeds with vhost, twice" 300 build --from 1 --count 3 --set vhost=1 --twice --require-marks tests/sim/marks.vhost
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
         campaign "a failing seed is shrunk to what is needed" 300 build --self-test

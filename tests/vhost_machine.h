@@ -175,6 +175,18 @@ static inline void machine_init(struct machine *m, const char *path, uint32_t qu
     }
 }
 
+static inline void machine_deinit(struct machine *m)
+{
+    for (uint32_t i = 0; i < m->queues_count; i++) {
+        close(m->queues[i].kick);
+        close(m->queues[i].call);
+    }
+    munmap(m->memory, m->memory_size);
+    close(m->memory_fd);
+    if (m->inflight_fd >= 0)
+        close(m->inflight_fd);
+}
+
 /* ---- The connection ---- */
 
 /* False: nobody listens. */
@@ -200,28 +212,49 @@ static inline void machine_hang_up(struct machine *m)
     m->socket = m->back = -1;
 }
 
+struct machine_area {
+    uint64_t size, offset;
+    uint16_t queues, queue_size, unused[2];
+};
+
+/* Asks for one, or gives it back. */
+static inline void machine_say_inflight(struct machine *m)
+{
+    const struct machine_area area = {
+        .size = m->inflight_size, .queues = (uint16_t)m->queues_count, .queue_size = MACHINE_SLOTS};
+
+    machine_say(m, m->inflight_fd < 0 ? 31 : 32, &area, sizeof(area), m->inflight_fd, false);
+}
+
+static inline void machine_hear_inflight(struct machine *m)
+{
+    struct machine_area area = {0};
+
+    m->inflight_fd = machine_hear(m, &area, sizeof(area));
+    m->inflight_size = area.size;
+}
+
 static inline void machine_share_inflight(struct machine *m)
 {
-    struct {
-        uint64_t size, offset;
-        uint16_t queues, queue_size, unused[2];
-    } area = {.queues = (uint16_t)m->queues_count, .queue_size = MACHINE_SLOTS};
-
     if (m->inflight_fd < 0) {
-        machine_say(m, 31, &area, sizeof(area), -1, false);
-        m->inflight_fd = machine_hear(m, &area, sizeof(area));
-        m->inflight_size = area.size;
+        machine_say_inflight(m);
+        machine_hear_inflight(m);
     }
-    area.size = m->inflight_size;
-    machine_say(m, 32, &area, sizeof(area), m->inflight_fd, false);
+    machine_say_inflight(m);
+}
+
+static inline void machine_say_memory(struct machine *m, bool wants_reply)
+{
+    const uint64_t region[5] = {0, MACHINE_GUEST, m->memory_size, (uintptr_t)m->memory, 0};
+
+    machine_say(m, 37, region, sizeof(region), m->memory_fd, wants_reply);
 }
 
 static inline void machine_share_memory(struct machine *m)
 {
-    const uint64_t region[5] = {0, MACHINE_GUEST, m->memory_size, (uintptr_t)m->memory, 0};
     uint64_t answer = 1;
 
-    machine_say(m, 37, region, sizeof(region), m->memory_fd, true);
+    machine_say_memory(m, true);
     machine_hear(m, &answer, sizeof(answer));
     if (answer != 0)
         machine_fail(m, "the memory is refused");

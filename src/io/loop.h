@@ -305,7 +305,7 @@ bool loop_addr_equal(const struct loop_addr *a, const struct loop_addr *b);
  * listens there. */
 int loop_listen(struct loop *l, const struct loop_addr *addr, struct loop_listener **out,
                 struct loop_addr *bound);
-/* Listen on the path of a unix socket (not in the simulator). A socket file that a dead process
+/* Listen on the path of a unix socket. A socket file that a dead process
  * left behind is removed first. */
 int loop_listen_unix(struct loop *l, const char *path, struct loop_listener **out);
 void loop_listener_close(struct loop_listener *s); /* a pending accept ends with -ECANCELED */
@@ -342,7 +342,7 @@ uint64_t loop_conn_age_ns(const struct loop_conn *c);
  * later loop_post() tells it to. */
 void loop_conn_move(struct loop_conn *c, struct loop *to);
 
-/* ---- Descriptors of the caller (io/shared.h); not in the simulator ---- */
+/* ---- Descriptors of the caller (io/shared.h) ---- */
 
 /* An idle connection becomes a descriptor, which the caller closes. */
 int loop_conn_release(struct loop_conn *c);

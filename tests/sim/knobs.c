@@ -54,6 +54,8 @@ static const struct {
     [KNOB_CONVERTS] = {"converts", 0, 1,
                        "a pool is converted between copies and a code, there and back"},
     [KNOB_COPIES] = {"copies", 0, 1, "snapshots of an image are copied in the background"},
+    [KNOB_VHOST] = {"vhost", 0, 2,
+                    "a virtual machine has a disk over vhost-user; 2: with write-back"},
     [KNOB_OBJECT_KIB] = {"object_kib", 128, 32768, "clients use a pool with objects of this size"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
 };

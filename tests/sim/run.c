@@ -242,7 +242,8 @@ static bool run_setup(struct run *r)
     }
     const uint32_t pool_of_files = r->converts != NULL ? converts_setup(r->converts) : r->pool;
     if (!movers_setup(r->movers) || pool_of_files == 0 || !files_setup(r->files, pool_of_files) ||
-        !converted_setup(r->converted, pool_of_files) || !residents_setup(r->residents)) {
+        !converted_setup(r->converted, pool_of_files) || !residents_setup(r->residents) ||
+        !machines_setup(r->machines)) {
         run_fail(r, "an image or a volume was not created");
         return false;
     }
@@ -522,6 +523,7 @@ static void run_deinit(struct run *r)
 {
     converts_free(r->converts);
     copiers_free(r->copiers);
+    machines_free(r->machines);
     cluster_destroy(&r->cluster);
     movers_free(r->movers);
     faults_deinit(r);
@@ -564,6 +566,8 @@ static void run_invite(struct run *r)
         r->rollbacks = rollbacks_create(r);
     if (run_knob(r, KNOB_CACHED, 0) != 0)
         r->guest = guest_create(r);
+    if (run_knob(r, KNOB_VHOST, 0) != 0)
+        r->machines = machines_create(r);
     if (run_knob(r, KNOB_NEAR, 0) != 0)
         r->residents = residents_create(r);
 }

@@ -33,6 +33,7 @@
 #include "tests/sim/guest.h"
 #include "tests/sim/history.h"
 #include "tests/sim/images.h"
+#include "tests/sim/machines.h"
 #include "tests/sim/marks.h"
 #include "tests/sim/movers.h"
 #include "tests/sim/shares.h"
@@ -146,6 +147,7 @@ enum knob {
     KNOB_CODED,
     KNOB_CONVERTS,
     KNOB_COPIES,
+    KNOB_VHOST,
     KNOB_OBJECT_KIB,
     KNOBS
 };
@@ -271,6 +273,7 @@ struct run {
     struct converts *converts;
     struct converted *converted;
     struct copiers *copiers;
+    struct machines *machines;
     struct reg regs[REGISTERS];
     struct worker workers[WORKERS];
     uint64_t value_last;

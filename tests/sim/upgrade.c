@@ -13,7 +13,8 @@ void upgrade_init(struct run *r)
     struct upgrade *u = &r->upgrade;
 
     prng_init(&u->prng, mix64(r->result->seed ^ 0x75706772616465ull));
-    u->is_on = run_knob(r, KNOB_UPGRADE, prng_chance(&u->prng, 1, 4)) != 0 && r->coded.k == 0;
+    u->is_on = run_knob(r, KNOB_UPGRADE, prng_chance(&u->prng, 1, 4)) != 0 && r->coded.k == 0 &&
+               r->machines == NULL; /* level 1 has no pens */
     u->all_ns = (15 + prng_below(&u->prng, 30)) * NS_PER_S;
     u->level = u->is_on ? META_LEVEL_FIRST : META_LEVEL_LAST;
     u->regrets = nobody;

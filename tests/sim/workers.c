@@ -380,6 +380,7 @@ void workers_stop(struct run *r)
     converts_stop(r->converts);
     converted_stop(r->converted);
     copiers_stop(r->copiers);
+    machines_stop(r->machines);
 }
 
 bool workers_idle(const struct run *r)
@@ -393,7 +394,7 @@ bool workers_idle(const struct run *r)
     return fences_idle(r->fences) && movers_idle(r->movers) && images_idle(r->images) &&
            snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) && files_idle(r->files) &&
            guest_idle(r->guest) && residents_idle(r->residents) && converts_idle(r->converts) &&
-           converted_idle(r->converted) && copiers_idle(r->copiers);
+           converted_idle(r->converted) && copiers_idle(r->copiers) && machines_idle(r->machines);
 }
 
 void workers_burst(struct run *r, bool on)

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/mutant.h"
 #include "gw/vhost/internal.h"
 
 /*
@@ -165,6 +166,8 @@ static void pen_on_taken(struct client_pen_take *t)
 
 bool vhost_image_may_change(struct vhost_session *s)
 {
+    if (!RULE(pen_of_machine))
+        return true;
     if (s->pen == VHOST_PEN_NONE) {
         s->pen = VHOST_PEN_ASKED;
         s->take =

@@ -2,6 +2,8 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "gw/vhost/internal.h"
 
 /*
@@ -156,8 +158,9 @@ static int queue_start(struct vhost_queue *q)
     q->ring.size = q->size;
     q->ring.has_events = (s->features & 1ull << VIRTIO_RING_F_EVENT_IDX) != 0;
     q->ring.has_indirect = (s->features & 1ull << VIRTIO_RING_F_INDIRECT_DESC) != 0;
-    q->ring.inflight = queue_inflight(q);
+    q->ring.inflight = RULE(inflight) ? queue_inflight(q) : NULL;
     vhost_ring_open(&q->ring, q->base);
+    MARK_IF(q->ring.again_count > 0, requests_of_a_machine_are_done_again);
     if (q->call >= 0) /* the last server may have ended between an answer and its bell */
         shared_bell_ring(q->call);
     return 0;
@@ -195,8 +198,11 @@ static void queue_look(struct loop_lookout *o, bool is_last)
 
     if (!list_empty(&q->link) || !q->is_running || q->session->state != VHOST_SERVING)
         return;
-    if (!(is_last ? vhost_ring_wait(&q->ring) : vhost_ring_is_empty(&q->ring)))
-        queue_wake(q);
+    if (is_last ? vhost_ring_wait(&q->ring) || !RULE(last_look) : vhost_ring_is_empty(&q->ring))
+        return;
+    MARK_IF(!is_last, request_is_found_without_a_bell);
+    MARK_IF(is_last, request_is_found_by_the_last_look);
+    queue_wake(q);
 }
 
 /* To ring costs a guest an exit from its virtual machine, so it is asked to only when the loop sleeps.
@@ -593,6 +599,7 @@ static bool drain(struct vhost_session *s)
     struct vhost_queue *q = s->draining;
 
     q->is_running = false;
+    MARK_IF(q->requests > 0, queue_stops_after_its_requests);
     if (q->requests > 0)
         return false;
     if (q->is_open) {

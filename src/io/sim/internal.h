@@ -4,6 +4,7 @@
  *   version.c  contents of pages           fault.c  what goes wrong with disks
  *   inode.c    which contents a file has   name.c   names
  *   image.c    copies of files             net.c    connections
+ *   shared.c   descriptors and lookouts
  *
  * Determinism. Every decision is a function of the seed and of the calls made: events are ordered
  * by (time, insertion), lists are walked in order of insertion, and hash tables are only looked up.
@@ -75,14 +76,15 @@ enum sim_op_kind {
     SIM_OP_ACCEPT,
     SIM_OP_CONNECT,
     SIM_OP_RECV,
-    SIM_OP_SEND
+    SIM_OP_SEND,
+    SIM_OP_WATCH
 };
 
 /* The simulator's side of an op in flight; the caller's struct is touched only to hand it back. */
 struct sim_op {
     struct hash_link flying; /* in sim.ops_flying, keyed by the address of `op` */
     struct list in_loop;     /* in sim_loop.ops, or in sim.ops_free */
-    struct list completed;   /* in sim_loop.completed */
+    struct list completed;   /* in sim_loop.completed; a watch that waits, in sim.watches */
     struct list in_inode;    /* a write under way, in sim_inode.writes */
     struct sim_event event;
     struct sim_loop *loop;
@@ -111,6 +113,7 @@ struct sim_op {
     struct sim_listener *listener;
     struct sim_conn *conn;
     struct sim_connect *connect;
+    int fd; /* of a watch */
 };
 
 struct sim_loop {
@@ -120,9 +123,10 @@ struct sim_loop {
     uint32_t number;     /* unique in the world */
     struct list in_host; /* in sim_host.loops or sim.loops_dead */
     struct sim_event turn;
-    uint64_t busy_until; /* true time */
-    uint64_t held_until; /* by a blocking call on a disk that is stuck */
-    uint64_t debt_ns;    /* of blocking calls made in this turn */
+    struct sim_event idle; /* its lookouts look */
+    uint64_t busy_until;   /* true time */
+    uint64_t held_until;   /* by a blocking call on a disk that is stuck */
+    uint64_t debt_ns;      /* of blocking calls made in this turn */
     bool in_turn;
     bool stopped;
     bool is_client;
@@ -289,7 +293,8 @@ struct sim_conn {
     struct list in_loop;
     struct list in_backlog;
     struct sim_loop *loop;
-    struct sim_link *link; /* NULL once closed */
+    struct sim_link *link; /* NULL once closed, and of a unix socket */
+    int fd;                /* of a unix socket; else -1 */
     uint32_t end;
     struct loop_addr peer;
     uint64_t made_ns;
@@ -305,7 +310,8 @@ struct sim_listener {
     struct list in_host;
     struct sim_loop *loop;
     uint16_t port;
-    struct list backlog; /* struct sim_conn */
+    char path[SIM_PATH_MAX]; /* of a unix socket; else empty */
+    struct list backlog;     /* struct sim_conn */
     uint32_t backlog_count;
     struct list accepts; /* struct sim_op.completed, while waiting */
     uint32_t ops_count;
@@ -332,6 +338,7 @@ struct sim_host {
     struct list loops;
     struct list listeners;
     uint16_t port_last;
+    bool has_watches; /* ever: so its turns may touch what somebody watches */
     uint64_t paused_until;
     uint64_t clock_offset; /* what the clock showed at true time 0 */
     int64_t clock_ppm;
@@ -363,6 +370,7 @@ struct sim {
     struct hash cuts;
     struct list stalled;
     struct list links;
+    struct list watches; /* struct sim_op.completed */
     uint32_t link_last;
     uint32_t net_slow_num, net_slow_den;
     uint64_t net_slow_ns_max;
@@ -382,6 +390,8 @@ void sim_trace(struct sim *s, enum sim_kind kind, uint64_t who, uint64_t amount)
 void sim_at(struct sim *s, struct sim_event *e, uint64_t at); /* schedules, or moves */
 uint64_t sim_between(struct sim *s, uint64_t min, uint64_t max);
 void sim_block(struct loop *l, uint64_t ns); /* a blocking call took this long */
+uint64_t sim_turn_earliest(const struct sim_loop *l);
+bool sim_turn_has_work(const struct sim_loop *l);
 struct sim_op *sim_op_begin(struct loop *l, struct loop_op *op, enum sim_op_kind kind);
 void sim_op_complete(struct sim_op *o, int64_t result);
 struct sim_host *sim_host_find(struct sim *s, uint32_t number);
@@ -488,6 +498,8 @@ void sim_net_release(struct sim_loop *l, bool power_loss);
 void sim_net_power_loss(struct sim_host *h);
 void sim_net_free(struct sim_loop *l);
 void sim_net_deinit(struct sim *s);
+struct sim_listener *sim_net_find_unix(const struct sim_host *h, const char *path); /* or NULL */
+void sim_net_offer_unix(struct sim_listener *s, int fd); /* it waits to be accepted */
 
 int sim_net_listen(struct loop *l, const struct loop_addr *addr, struct loop_listener **out,
                    struct loop_addr *bound);
@@ -503,5 +515,13 @@ void sim_net_conn_peer(const struct loop_conn *c, struct loop_addr *out);
 bool sim_net_conn_is_over(const struct loop_conn *c);
 uint64_t sim_net_conn_age_ns(const struct loop_conn *c);
 void sim_net_conn_move(struct loop_conn *c, struct loop *to);
+int sim_net_conn_release(struct loop_conn *c);
+
+/* shared.c */
+void sim_watch(struct loop *l, struct loop_op *op, int fd);
+void sim_watch_end(struct loop *l, struct loop_op *op);
+void sim_watches_look(struct sim *s); /* somebody may have used a descriptor */
+void sim_lookouts_plan(struct sim_loop *l);
+void sim_lookouts_on_idle(struct sim_event *e);
 
 #endif /* IO_SIM_INTERNAL_H */

@@ -3,10 +3,13 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/pool.h"
+#include "base/text.h"
+#include "io/shared.h"
 
 /*
  * Connections between hosts.
@@ -23,7 +26,8 @@
  *     crash:   like close; what the dead process had sent still arrives
  *     power:   a reset overtakes whatever the host had under way
  *
- * A link is freed when both of its ends are closed.
+ * A link is freed when both of its ends are closed. A unix socket has none: it is a descriptor (shared.c),
+ * and is only accepted, and then released or closed.
  */
 
 static const uint64_t CONN_MAGIC = 0x73696d2d636f6e6eull;
@@ -238,12 +242,14 @@ static struct sim_conn *conn_new(struct sim_loop *l, struct sim_link *link, uint
     c->magic = CONN_MAGIC;
     c->loop = l;
     c->link = link;
+    c->fd = -1;
     c->end = end;
     c->made_ns = l->sim->now;
     list_init(&c->in_backlog);
     list_init(&c->in_loop);
     list_push(&l->conns, &c->in_loop);
-    link->ends[end] = c;
+    if (link != NULL)
+        link->ends[end] = c;
     return c;
 }
 
@@ -346,6 +352,9 @@ static void conn_detach(struct sim_conn *c, enum conn_end how)
     struct sim_link *link = c->link;
     uint32_t other = 1 - c->end;
 
+    if (c->fd >= 0)
+        close(c->fd);
+    c->fd = -1;
     if (link == NULL)
         return;
     bool unread = conn_in(c)->arrived > conn_in(c)->consumed;
@@ -547,6 +556,7 @@ static struct sim_op *conn_op(struct loop *l, struct loop_op *op, struct sim_con
 {
     struct sim_op *o = sim_op_begin(l, op, kind);
 
+    check(c->link != NULL);
     o->conn = c;
     c->ops_count++;
     return o;
@@ -594,6 +604,16 @@ void sim_net_conn_close(struct loop_conn *c)
         conn_free(sc);
 }
 
+int sim_net_conn_release(struct loop_conn *c)
+{
+    struct sim_conn *sc = conn_of(c);
+    const int fd = sc->fd;
+
+    check(fd >= 0);
+    conn_free(sc);
+    return fd;
+}
+
 void sim_net_conn_peer(const struct loop_conn *c, struct loop_addr *out)
 {
     *out = conn_of(c)->peer;
@@ -603,6 +623,8 @@ bool sim_net_conn_is_over(const struct loop_conn *c)
 {
     const struct sim_conn *sc = conn_of(c);
 
+    if (sc->fd >= 0)
+        return shared_is_over(sc->fd);
     return sc->link == NULL || sc->link->is_reset[sc->end] || conn_in(sc)->fin_arrived;
 }
 
@@ -633,7 +655,7 @@ static struct sim_listener *listener_find(const struct sim_host *h, uint16_t por
 {
     list_for_each (pos, &h->listeners) {
         struct sim_listener *s = container_of(pos, struct sim_listener, in_host);
-        if (s->port == port)
+        if (s->port == port && s->path[0] == '\0')
             return s;
     }
     return NULL;
@@ -647,6 +669,22 @@ static uint16_t port_pick(struct sim_host *h)
                            : (uint16_t)(h->port_last + 1);
     } while (listener_find(h, h->port_last) != NULL);
     return h->port_last;
+}
+
+static struct sim_listener *listener_new(struct sim_loop *sl)
+{
+    struct sim_listener *s = mem_zalloc(sizeof(*s));
+
+    s->base.loop = &sl->base;
+    s->magic = LISTENER_MAGIC;
+    s->loop = sl;
+    list_init(&s->backlog);
+    list_init(&s->accepts);
+    list_init(&s->in_loop);
+    list_init(&s->in_host);
+    list_push(&sl->listeners, &s->in_loop);
+    list_push(&sl->host->listeners, &s->in_host);
+    return s;
 }
 
 int sim_net_listen(struct loop *l, const struct loop_addr *addr, struct loop_listener **out,
@@ -664,17 +702,8 @@ int sim_net_listen(struct loop *l, const struct loop_addr *addr, struct loop_lis
     if (port == 0)
         port = port_pick(h);
 
-    struct sim_listener *s = mem_zalloc(sizeof(*s));
-    s->base.loop = l;
-    s->magic = LISTENER_MAGIC;
-    s->loop = sl;
+    struct sim_listener *s = listener_new(sl);
     s->port = port;
-    list_init(&s->backlog);
-    list_init(&s->accepts);
-    list_init(&s->in_loop);
-    list_init(&s->in_host);
-    list_push(&sl->listeners, &s->in_loop);
-    list_push(&h->listeners, &s->in_host);
     if (bound != NULL) {
         *bound = *addr;
         bound->port = port;
@@ -685,12 +714,29 @@ int sim_net_listen(struct loop *l, const struct loop_addr *addr, struct loop_lis
     return 0;
 }
 
+struct sim_listener *sim_net_find_unix(const struct sim_host *h, const char *path)
+{
+    check(path[0] != '\0');
+    list_for_each (pos, &h->listeners) {
+        struct sim_listener *s = container_of(pos, struct sim_listener, in_host);
+        if (strcmp(s->path, path) == 0)
+            return s;
+    }
+    return NULL;
+}
+
 int sim_net_listen_unix(struct loop *l, const char *path, struct loop_listener **out)
 {
-    (void)l;
-    (void)path;
-    (void)out;
-    return -EOPNOTSUPP;
+    struct sim_loop *sl = sim_loop_of(l);
+
+    if (strlen(path) >= SIM_PATH_MAX)
+        return -ENAMETOOLONG;
+    if (sim_net_find_unix(sl->host, path) != NULL)
+        return -EADDRINUSE;
+    struct sim_listener *s = listener_new(sl);
+    str_copy(s->path, sizeof(s->path), path);
+    *out = &s->base;
+    return 0;
 }
 
 static void listener_free(struct sim_listener *s)
@@ -736,6 +782,16 @@ static void listener_step(struct sim_listener *s)
         o->conn = listener_pop(s);
         sim_op_complete(o, 0);
     }
+}
+
+void sim_net_offer_unix(struct sim_listener *s, int fd)
+{
+    struct sim_conn *c = conn_new(s->loop, NULL, 0);
+
+    c->fd = fd;
+    list_push(&s->backlog, &c->in_backlog);
+    s->backlog_count++;
+    listener_step(s);
 }
 
 void sim_net_accept(struct loop *l, struct loop_op *op, struct loop_listener *s)

@@ -72,6 +72,7 @@ static bool sim_step(struct sim *s, uint64_t limit_ns)
 bool sim_run_until(struct sim *s, uint64_t ns)
 {
     check(!s->running);
+    sim_watches_look(s);
     s->running = true;
     while (sim_step(s, ns))
         ;
@@ -84,6 +85,7 @@ bool sim_run_until(struct sim *s, uint64_t ns)
 bool sim_run_until_true(struct sim *s, bool (*cond)(void *arg), void *arg, uint64_t limit_ns)
 {
     check(!s->running);
+    sim_watches_look(s);
     while (!cond(arg)) {
         s->running = true;
         bool more = sim_step(s, limit_ns);
@@ -196,7 +198,7 @@ static void simloop_random(struct loop *l, void *buf, size_t len)
 
 /* ---- Turns ---- */
 
-static uint64_t turn_earliest(const struct sim_loop *l)
+uint64_t sim_turn_earliest(const struct sim_loop *l)
 {
     uint64_t at = l->sim->now;
 
@@ -213,21 +215,21 @@ static void turn_schedule(struct sim_loop *l, uint64_t at)
     if (l->base.dead || l->stopped || l->in_turn)
         return;
 
-    uint64_t earliest = turn_earliest(l);
+    uint64_t earliest = sim_turn_earliest(l);
     if (at < earliest)
         at = earliest;
     if (!heap_has(&l->turn.node) || l->turn.node.key > at)
         sim_at(l->sim, &l->turn, at);
 }
 
-static bool turn_has_work(const struct sim_loop *l)
+bool sim_turn_has_work(const struct sim_loop *l)
 {
     return l->inbox_count > 0 || l->completed_count > 0 || !list_empty(&l->base.runq.ready);
 }
 
 static void turn_schedule_next(struct sim_loop *l)
 {
-    if (turn_has_work(l)) {
+    if (sim_turn_has_work(l)) {
         turn_schedule(l, 0);
         return;
     }
@@ -283,7 +285,7 @@ static void op_hand_back(struct sim_op *o)
     l->completed_count--;
     if (o->file != NULL)
         sim_disk_op_done(o);
-    else
+    else if (o->kind != SIM_OP_WATCH)
         sim_net_op_done(o);
     op_forget(o);
     op->done(op);
@@ -300,12 +302,12 @@ static void turn_run(struct sim_event *e)
     struct sim_loop *l = container_of(e, struct sim_loop, turn);
     struct sim *s = l->sim;
 
-    if (turn_earliest(l) > s->now) {
+    if (sim_turn_earliest(l) > s->now) {
         turn_schedule_next(l);
         return;
     }
     uint64_t local = clock_show(l->host, s->now);
-    if (!turn_has_work(l) && loop_timers_next(&l->base) > local) {
+    if (!sim_turn_has_work(l) && loop_timers_next(&l->base) > local) {
         turn_schedule_next(l);
         return;
     }
@@ -322,13 +324,17 @@ static void turn_run(struct sim_event *e)
         if (!runq_run_one(&l->base.runq))
             break;
     }
+    loop_lookouts_look(&l->base);
     l->in_turn = false;
     s->turning = 0;
+    if (l->host->has_watches)
+        sim_watches_look(s);
     if (l->base.dead)
         return;
     l->busy_until = s->now + sim_between(s, TURN_NS_MIN, TURN_NS_MAX) + l->debt_ns;
     l->debt_ns = 0;
     turn_schedule_next(l);
+    sim_lookouts_plan(l);
 }
 
 /* The next turn comes later by so much; the clock stands still within a turn. */
@@ -483,6 +489,7 @@ static void loop_kill(struct sim_loop *l, bool power_loss)
     struct sim *s = l->sim;
 
     heap_remove(&s->events, &l->turn.node);
+    heap_remove(&s->events, &l->idle.node);
     l->inbox_first = NULL;
     l->inbox_last = NULL;
     l->inbox_count = 0;
@@ -491,7 +498,7 @@ static void loop_kill(struct sim_loop *l, bool power_loss)
         heap_remove(&s->events, &o->event.node);
         if (o->file != NULL)
             sim_disk_op_killed(o);
-        else
+        else if (o->kind != SIM_OP_WATCH)
             sim_net_op_killed(o);
         op_forget(o);
     }
@@ -543,6 +550,7 @@ static int simloop_buffers_unregister(struct loop *l, void *base)
 static const struct loop_backend sim_backend = {
     .name = "sim",
     .is_simulated = true,
+    .has_lookouts = true,
     .run = simloop_run,
     .stop = simloop_stop,
     .halt = simloop_halt,
@@ -584,6 +592,9 @@ static const struct loop_backend sim_backend = {
     .conn_is_over = sim_net_conn_is_over,
     .conn_age_ns = sim_net_conn_age_ns,
     .conn_move = sim_net_conn_move,
+    .conn_release = sim_net_conn_release,
+    .watch = sim_watch,
+    .watch_end = sim_watch_end,
 };
 
 struct loop *sim_loop_create(struct sim_host *h)
@@ -595,6 +606,7 @@ struct loop *sim_loop_create(struct sim_host *h)
     l->sim = h->sim;
     l->number = ++h->sim->loop_last;
     l->turn.fire = turn_run;
+    l->idle.fire = sim_lookouts_on_idle;
     list_init(&l->in_host);
     list_push(&h->loops, &l->in_host);
     list_init(&l->ops);
@@ -736,6 +748,7 @@ struct sim *sim_create(const struct sim_config *config)
     list_init(&s->ops_free);
     list_init(&s->stalled);
     list_init(&s->links);
+    list_init(&s->watches);
     hash_init(&s->hosts_by_number, 64);
     hash_init(&s->ops_flying, 4096);
     hash_init(&s->cuts, 64);

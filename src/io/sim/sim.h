@@ -42,9 +42,11 @@ struct sim_config {
 struct sim *sim_create(const struct sim_config *config);
 void sim_destroy(struct sim *s); /* every loop must be dead or destroyed */
 
-/* Its address is 10.x.y.z with `number` = x.y.z, and any port. No unix sockets. */
+/* Its address is 10.x.y.z with `number` = x.y.z, and any port. */
 struct sim_host *sim_host_create(struct sim *s, uint32_t number);
 void sim_host_addr(const struct sim_host *h, uint16_t port, struct loop_addr *out);
+/* A real descriptor that does not block, for io/shared.h; or -errno. The other end can only be released or closed. */
+int sim_connect_unix(struct sim_host *h, const char *path);
 
 /* A loop of the host's process. All its loop.h calls then work in virtual time. */
 struct loop *sim_loop_create(struct sim_host *h);
