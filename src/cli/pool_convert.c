@@ -29,6 +29,8 @@ struct job {
     struct map_pool from, to; /* `to` only if it is under way */
     json_t *images;           /* as the API listed them when we began */
     uint32_t moved, left;
+    bool is_held_up; /* by more than clients; first_left says it */
+    bool lacks_room; /* for one image, although we have waited */
     char first_left[PROBLEM_TEXT_MAX];
 };
 
@@ -174,12 +176,13 @@ static int check_image(const struct job *j, const struct map_image *i, struct pr
     return -1;
 }
 
-static int check_images(const struct job *j, struct problem *p)
+/* root: only those that may share data with that image; 0: all. */
+static int check_images(const struct job *j, uint64_t root, struct problem *p)
 {
     const struct map *m = convert_map(&j->k);
 
-    for (uint32_t i = 0; i < m->images_count; i++) {
-        if (m->images[i].pool == j->from.id && check_image(j, &m->images[i], p) < 0)
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        if (i->pool == j->from.id && (root == 0 || i->root == root) && check_image(j, i, p) < 0)
             return -1;
     }
     return 0;
@@ -353,9 +356,12 @@ static int await_room(struct job *j, const char *image, bool is_volume, struct p
         json_decref(pool);
         if (fits)
             return 0;
+        if (j->lacks_room)
+            break;
         if (image_io_rest(&j->k.io, ROOM_WAIT_MS, p) < 0)
             return -1;
     }
+    j->lacks_room = true;
     problem_set(p, PROBLEM_FAILED, "no_room", "pool %s has no room for %s", j->to.name, image);
     problem_action(p, "see skerry df; make room, and say the same command again");
     return -1;
@@ -373,7 +379,8 @@ static int begin(struct job *j, struct problem *p)
         problem_action(p, "skerry pool set %s --replicas %u", j->name, j->wanted.replicas);
         return -1;
     }
-    if (make_plan(j, &plan, p) < 0 || check_room(j, &plan, need, p) < 0 || check_images(j, p) < 0)
+    if (make_plan(j, &plan, p) < 0 || check_room(j, &plan, need, p) < 0 ||
+        check_images(j, 0, p) < 0)
         return -1;
     size_to_str(plan.data, data, sizeof(data));
     form_of(j->from.data_shards, j->from.replicas, before);
@@ -434,6 +441,19 @@ static bool has_taken_room(const struct map *m, const struct map_image *image)
     return false;
 }
 
+/* Nobody is there to clear it away, and that may take days: so the cluster goes on with other images. False: we end. */
+static bool go_round(struct job *j, struct problem *p)
+{
+    if (!j->k.is_unattended || (p->kind != PROBLEM_SAFETY && strcmp(p->code, "no_room") != 0))
+        return false;
+    if (!j->is_held_up)
+        snprintf(j->first_left, sizeof(j->first_left), "this: %.260s", p->message);
+    j->is_held_up = true;
+    j->left++;
+    *p = (struct problem){0};
+    return true;
+}
+
 static int move_images(struct job *j, bool are_clones, struct problem *p)
 {
     char name[MAP_SUBJECT_MAX];
@@ -442,8 +462,12 @@ static int move_images(struct job *j, bool are_clones, struct problem *p)
     for (const struct map_image *i; (i = next_image(j, are_clones, id)) != NULL;) {
         id = i->id;
         map_subject(convert_map(&j->k), i, name);
-        if (!has_taken_room(convert_map(&j->k), i) && await_room(j, name, i->volume != 0, p) < 0)
-            return -1;
+        if (check_images(j, i->root, p) < 0 || (!has_taken_room(convert_map(&j->k), i) &&
+                                                await_room(j, name, i->volume != 0, p) < 0)) {
+            if (!go_round(j, p))
+                return -1;
+            continue;
+        }
         say(j, "Copying %s.\n", name);
         const int result = convert_image(&j->k, id, p);
         if (result < 0)
@@ -451,6 +475,7 @@ static int move_images(struct job *j, bool are_clones, struct problem *p)
         if (result > 0 && j->left++ == 0)
             snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", name, j->k.why_left);
         j->moved += result == 0;
+        j->lacks_room = j->lacks_room && result != 0;
         if (result == 0)
             say(j, "  it has moved\n");
         else
@@ -485,21 +510,23 @@ static int go_on(struct job *j, struct problem *p)
     j->flattens = j->flattens || (order != NULL && order->value[0] == CONVERT_BACKGROUND_FLATTEN);
     j->is_left_to_cluster = cli_value(j->cli, "--background") != NULL;
     if (j->is_left_to_cluster)
-        return check_images(j, p) < 0 ? -1
-                                      : convert_background_begin(&j->k, &j->from, j->flattens, p);
+        return check_images(j, 0, p) < 0
+                   ? -1
+                   : convert_background_begin(&j->k, &j->from, j->flattens, p);
     if (!j->k.is_unattended && order != NULL) {
-        if (check_images(j, p) < 0) /* the cluster keeps it then */
+        if (check_images(j, 0, p) < 0) /* the cluster keeps it then */
             return -1;
         say(j, "The cluster leaves the conversion to this command. --background gives it back.\n");
         if (convert_background_end(&j->k, &j->from, p) < 0 ||
             image_io_rest(&j->k.io, TAKE_OVER_MS, p) < 0 || image_io_look(&j->k.io, p) < 0)
             return -1;
     }
-    if (convert_thaw_all(&j->k, j->from.id, p) < 0 || check_images(j, p) < 0 ||
-        move_images(j, true, p) < 0 || move_images(j, false, p) < 0)
+    if (convert_thaw_all(&j->k, j->from.id, p) < 0 ||
+        (check_images(j, 0, p) < 0 && !go_round(j, p)) || move_images(j, true, p) < 0 ||
+        move_images(j, false, p) < 0)
         return -1;
     if (j->left == 0)
-        return check_images(j, p) < 0 ? -1 : end(j, false, p);
+        return check_images(j, 0, p) < 0 ? -1 : end(j, false, p);
     problem_set(p, PROBLEM_PARTIAL, "in_use", "images that have not moved yet: %u", j->left);
     problem_why(p, "%s", j->first_left);
     problem_action(p, "stop their clients, and say the same command again: it only copies what "

@@ -104,6 +104,38 @@ quiet pool convert p --resume --flatten --background
 until_true 120 has_form 3 || fail "the clone does not move: $(cli jobs)"
 io twin "read -P 5 0 1M" || fail "the clone has lost what it wrote"
 io twin "read -P 1 1M 3M" || fail "the clone has lost what it shared"
+
+# What has no room, or is in the trash, holds up no other image: only one that it needs.
+quiet pool create q --pgs 8
+quiet image create held 1M --pool q
+until_true 30 io held "write -P 6 0 1M" || fail "held cannot be written"
+hold 6 held
+refused 8 "held" "$skerry" --admin "$(of $at admin)" pool convert q --ec 2+1
+is_counted() { cli -o json image list | jq -e ".[] | select(.name == \"$1\") | .used_bytes >= $2 * 1048576"; }
+fill() {
+    quiet image create "$1" "$2M" --pool q
+    io "$1" "write -P 7 0 $2M" || fail "$1 cannot be written"
+}
+fill large 48
+fill parent 4
+fill small 4
+quiet snapshot create parent@one
+quiet image clone parent@one child
+until_true 60 is_counted large 48 && until_true 60 is_counted small 4 && until_true 60 is_counted child 4 ||
+    fail "nobody knows what the images take"
+quiet pool set q.new --quota 2M
+quiet pool convert q --resume --flatten --background
+until_true 60 says "has no room" || fail "jobs does not name the room: $(cli jobs)"
+quiet image delete child --yes
+quiet pool set q.new --quota 32M
+until_true 120 is_in small q.new || fail "an image waits for others: $(cli jobs)"
+is_in large q && is_in parent q || fail "an image has moved without room, or away from its clone"
+[ "$(snapshots | jq length)" = 1 ] || fail "an image that cannot move is copied: $(snapshots)"
+kill "$holder"
+quiet trash purge child --yes
+quiet pool set q.new --quota none
+until_true 60 cli pool convert q --resume || fail "the conversion does not end: $(cli jobs)"
+io small "read -P 7 0 4M" && io large "read -P 7 0 48M" || fail "the data differs"
 no_orders() { cli meta dump | jq -e '[.setting[] | select(.name | startswith("convert."))] == []'; }
 until_true 10 no_orders || fail "a setting is left"
 demo_stop
