@@ -29,13 +29,15 @@ struct vhost_part {
 
 /* It never changes: a request goes on with the table that it began with. */
 struct vhost_table {
+    struct list link; /* in session.tables */
     uint32_t refs;
     struct vhost_memory memory;
     struct vhost_part *parts[VHOST_REGIONS_MAX];
 };
 
-struct vhost_table *vhost_table_new(void);
+struct vhost_table *vhost_table_new(struct list *tables);
 void vhost_table_put(struct vhost_table *t); /* one user less; NULL: nothing */
+void vhost_tables_free(struct list *tables); /* whoever still uses them */
 /* The descriptor stays the caller's. -errno. */
 int vhost_table_add(struct vhost_table *t, const struct vhost_entry *e, int fd);
 /* What `from` has, but for `without`. */
@@ -144,6 +146,7 @@ struct vhost_session {
 
     /* Requests: request.c. */
     struct vhost_table *table;
+    struct list tables;   /* that one, and older ones that are still used */
     struct list awake;    /* struct vhost_queue */
     struct list uncut;    /* struct vhost_request, in order: waits for buffers */
     struct list finished; /* struct vhost_piece: its operation came back */

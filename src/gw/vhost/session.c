@@ -301,7 +301,7 @@ static void use_table(struct vhost_session *s, struct vhost_table *t)
 
 static int set_table(struct vhost_session *s)
 {
-    struct vhost_table *t = vhost_table_new();
+    struct vhost_table *t = vhost_table_new(&s->tables);
     int error = 0;
 
     for (uint32_t i = 0; i < s->message.table.count && error == 0; i++)
@@ -315,7 +315,7 @@ static int change_table(struct vhost_session *s)
 {
     const struct vhost_entry *e = &s->message.region.entry;
     const bool is_new = s->message.request == VHOST_ADD_MEM_REG;
-    struct vhost_table *t = vhost_table_new();
+    struct vhost_table *t = vhost_table_new(&s->tables);
 
     if (s->table != NULL)
         vhost_table_copy(t, s->table, is_new ? NULL : e);
@@ -736,6 +736,7 @@ struct vhost_session *vhost_session_start(struct vhost_server *server, int socke
     s->back = -1;
     task_init(&s->task, step);
     list_init(&s->bells);
+    list_init(&s->tables);
     list_init(&s->awake);
     list_init(&s->uncut);
     list_init(&s->finished);
@@ -762,11 +763,10 @@ void vhost_session_free(struct vhost_session *s)
     for (uint32_t i = 0; i < s->queues_count; i++) {
         loop_lookout_stop(&s->queues[i].lookout);
         shared_close(s->queues[i].call);
-        vhost_table_put(s->queues[i].table);
     }
     shared_close(s->back);
     shared_memory_unmap(&s->inflight);
-    vhost_table_put(s->table);
+    vhost_tables_free(&s->tables);
     s->server->session = NULL;
     free(s);
 }

@@ -3,11 +3,13 @@
 
 #include "gw/vhost/internal.h"
 
-struct vhost_table *vhost_table_new(void)
+struct vhost_table *vhost_table_new(struct list *tables)
 {
     struct vhost_table *t = mem_zalloc(sizeof(*t));
 
     t->refs = 1;
+    list_init(&t->link);
+    list_push(tables, &t->link);
     return t;
 }
 
@@ -19,13 +21,24 @@ static void part_put(struct vhost_part *part)
     free(part);
 }
 
-void vhost_table_put(struct vhost_table *t)
+static void table_free(struct vhost_table *t)
 {
-    if (t == NULL || --t->refs > 0)
-        return;
     for (uint32_t i = 0; i < t->memory.count; i++)
         part_put(t->parts[i]);
+    list_remove(&t->link);
     free(t);
+}
+
+void vhost_table_put(struct vhost_table *t)
+{
+    if (t != NULL && --t->refs == 0)
+        table_free(t);
+}
+
+void vhost_tables_free(struct list *tables)
+{
+    for (struct list *link; (link = list_pop(tables)) != NULL;)
+        table_free(container_of(link, struct vhost_table, link));
 }
 
 int vhost_table_add(struct vhost_table *t, const struct vhost_entry *e, int fd)
