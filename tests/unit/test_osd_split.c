@@ -123,6 +123,38 @@ static void a_tombstone_of_before_a_split_accuses_nobody(void **state)
     assert_int_equal(proposed()->set_count, 3);
 }
 
+/* OSD 3 alone has an object, in this version. We and OSD 2 have nothing at all. */
+static void activate_beside_one_object(uint64_t version)
+{
+    uint8_t stable[8], list[WIRE_LIST_HEAD] = {0};
+
+    split(SELF, 7, 2);
+    put_u64(stable, osd_version(7, 9));
+    for (uint32_t osd = 2; osd <= 3; osd++) {
+        put_u64(list + 24, osd == 3 ? version : 0);
+        put_u64(list + 32, IMAGE);
+        answer(WIRE_QUERY, osd, 0, stable, sizeof(stable));
+        answer(WIRE_LIST, osd, 0, list, sizeof(list));
+    }
+}
+
+/* Its disk was put back to before a deletion, whose tombstone the split has made the others forget. */
+static void who_alone_has_something_of_before_a_split_leaves(void **state)
+{
+    (void)state;
+    activate_beside_one_object(osd_version(6, 5));
+    assert_int_equal(proposed()->kind, META_PG_EXPEL);
+    assert_int_equal(proposed()->set[0], 3);
+}
+
+static void who_alone_has_something_since_a_split_is_believed(void **state)
+{
+    (void)state;
+    activate_beside_one_object(osd_version(7, 5));
+    assert_int_equal(proposed()->kind, META_PG_DOUBT);
+    assert_int_equal(proposed()->set[0], SELF);
+}
+
 /* We hear of many splits at once, and are registered already: what a PG lists may be another's. */
 static void nothing_is_dropped_before_all_is_in_its_place(void **state)
 {
@@ -235,6 +267,8 @@ int main(void)
         TEST(the_new_pg_waits_for_writes_to_the_old_one),
         TEST(who_does_not_know_of_the_split_is_asked_again),
         TEST(a_tombstone_of_before_a_split_accuses_nobody),
+        TEST(who_alone_has_something_of_before_a_split_leaves),
+        TEST(who_alone_has_something_since_a_split_is_believed),
         TEST(nothing_is_dropped_before_all_is_in_its_place),
         TEST(a_pg_from_the_beginning_does_not_wait_for_the_split_of_another),
         TEST(what_is_left_of_a_layer_goes_with_its_object),
