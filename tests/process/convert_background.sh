@@ -121,21 +121,23 @@ fill parent 4
 fill small 4
 quiet snapshot create parent@one
 quiet image clone parent@one child
-until_true 60 is_counted large 48 && until_true 60 is_counted small 4 && until_true 60 is_counted child 4 ||
-    fail "nobody knows what the images take"
+are_counted() { is_counted large 48 && is_counted small 4 && is_counted child 4; }
+until_true 60 are_counted || fail "nobody knows what the images take"
 quiet pool set q.new --quota 2M
 quiet pool convert q --resume --flatten --background
 until_true 60 says "has no room" || fail "jobs does not name the room: $(cli jobs)"
 quiet image delete child --yes
 quiet pool set q.new --quota 32M
 until_true 120 is_in small q.new || fail "an image waits for others: $(cli jobs)"
-is_in large q && is_in parent q || fail "an image has moved without room, or away from its clone"
+is_in large q || fail "an image has moved without room"
+is_in parent q || fail "an image has moved away from its clone"
 [ "$(snapshots | jq length)" = 1 ] || fail "an image that cannot move is copied: $(snapshots)"
 kill "$holder"
 quiet trash purge child --yes
 quiet pool set q.new --quota none
 until_true 60 cli pool convert q --resume || fail "the conversion does not end: $(cli jobs)"
-io small "read -P 7 0 4M" && io large "read -P 7 0 48M" || fail "the data differs"
+io small "read -P 7 0 4M" || fail "small differs"
+io large "read -P 7 0 48M" || fail "large differs"
 no_orders() { cli meta dump | jq -e '[.setting[] | select(.name | startswith("convert."))] == []'; }
 until_true 10 no_orders || fail "a setting is left"
 demo_stop
