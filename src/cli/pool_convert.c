@@ -441,6 +441,17 @@ static bool has_taken_room(const struct map *m, const struct map_image *image)
     return false;
 }
 
+/* A clone that has stayed needs this original. */
+static bool is_needed(const struct map *m, const struct map_image *i)
+{
+    for (const struct map_image *o = i + 1; i->root == i->id && o < m->images + m->images_count;
+         o++) {
+        if (o->root == i->id && lowest_layer(m, o) == lowest_layer(m, i))
+            return true;
+    }
+    return false;
+}
+
 /* Nobody is there to clear it away, and that may take days: so the cluster goes on with other images. False: we end. */
 static bool go_round(struct job *j, struct problem *p)
 {
@@ -461,6 +472,8 @@ static int move_images(struct job *j, bool are_clones, struct problem *p)
 
     for (const struct map_image *i; (i = next_image(j, are_clones, id)) != NULL;) {
         id = i->id;
+        if (j->k.is_unattended && j->left > 0 && is_needed(convert_map(&j->k), i))
+            continue; /* it would be frozen in vain, and its copy take the clone's room */
         map_subject(convert_map(&j->k), i, name);
         if (check_images(j, i->root, p) < 0 || (!has_taken_room(convert_map(&j->k), i) &&
                                                 await_room(j, name, i->volume != 0, p) < 0)) {

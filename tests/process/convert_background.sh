@@ -111,33 +111,26 @@ quiet image create held 1M --pool q
 until_true 30 io held "write -P 6 0 1M" || fail "held cannot be written"
 hold 6 held
 refused 8 "held" "$skerry" --admin "$(of $at admin)" pool convert q --ec 2+1
-is_counted() { cli -o json image list | jq -e ".[] | select(.name == \"$1\") | .used_bytes >= $2 * 1048576"; }
-fill() {
-    quiet image create "$1" "$2M" --pool q
-    io "$1" "write -P 7 0 $2M" || fail "$1 cannot be written"
-}
-fill large 48
-fill parent 4
-fill small 4
+is_counted() { cli -o json image list | jq -e ".[] | select(.name == \"child\") | .used_bytes >= 48 * 1048576"; }
+quiet image create parent 48M --pool q
+io parent "write -P 7 0 1M" || fail "parent cannot be written"
 quiet snapshot create parent@one
 quiet image clone parent@one child
-are_counted() { is_counted large 48 && is_counted small 4 && is_counted child 4; }
-until_true 60 are_counted || fail "nobody knows what the images take"
-quiet pool set q.new --quota 2M
-quiet pool convert q --resume --flatten --background
-until_true 60 says "has no room" || fail "jobs does not name the room: $(cli jobs)"
-quiet image delete child --yes
+io child "write -P 8 0 48M" || fail "child cannot be written"
+quiet image create small 1M --pool q
+until_true 60 is_counted || fail "nobody knows what the clone takes"
 quiet pool set q.new --quota 32M
-until_true 120 is_in small q.new || fail "an image waits for others: $(cli jobs)"
-is_in large q || fail "an image has moved without room"
-is_in parent q || fail "an image has moved away from its clone"
-[ "$(snapshots | jq length)" = 1 ] || fail "an image that cannot move is copied: $(snapshots)"
+quiet pool convert q --resume --flatten --background
+until_true 60 is_in small q.new || fail "an image waits for one without room: $(cli jobs)"
+until_true 60 says "no room for child" || fail "jobs does not name the room: $(cli jobs)"
+quiet image delete child --yes
+quiet image create late 1M --pool q
+until_true 120 is_in late q.new || fail "an image waits for the trash: $(cli jobs)"
+[ "$(snapshots | jq length)" = 1 ] || fail "an image that its clone needs is copied: $(snapshots)"
 kill "$holder"
 quiet trash purge child --yes
-quiet pool set q.new --quota none
 until_true 60 cli pool convert q --resume || fail "the conversion does not end: $(cli jobs)"
-io small "read -P 7 0 4M" || fail "small differs"
-io large "read -P 7 0 48M" || fail "large differs"
+io parent "read -P 7 0 1M" || fail "parent differs"
 no_orders() { cli meta dump | jq -e '[.setting[] | select(.name | startswith("convert."))] == []'; }
 until_true 10 no_orders || fail "a setting is left"
 demo_stop
