@@ -44,7 +44,7 @@ struct machine_server {
     struct loop_msg stopped;
     bool has_stopped, is_ending;
     uint64_t until_ns; /* DOWN, STOPPING */
-    uint64_t calm_ns;
+    uint64_t up_ns, calm_ns;
     uint64_t doom_ns;           /* it is killed then, behind a cut; 0: it is not */
     uint32_t cut_at;            /* this host … */
     uint64_t cut_ns, cut_nodes; /* … does not reach these nodes, a bit for each, until then */
@@ -120,7 +120,7 @@ static void server_serve(struct machine_server *s)
     const int error = vhost_server_create(&config, &s->vhost);
     check(error == 0);
     s->state = SERVER_SERVING;
-    s->calm_ns = sim_now(s->run->sim);
+    s->up_ns = s->calm_ns = sim_now(s->run->sim);
 }
 
 static void server_kill(struct machine_server *s)
@@ -187,6 +187,12 @@ void machine_server_upset(struct machine_server *s)
     }
 }
 
+void machine_server_lose_power(struct machine_server *s)
+{
+    server_kill(s);
+    keeper_close(&s->keeper, NULL, true);
+}
+
 /* ---- Its life ---- */
 
 void machine_server_step(struct machine_server *s)
@@ -211,6 +217,11 @@ bool machine_server_end(struct machine_server *s)
     if (s->state == SERVER_SERVING)
         server_stop(s);
     return s->state == SERVER_DOWN;
+}
+
+uint64_t machine_server_up_ns(const struct machine_server *s)
+{
+    return s->state == SERVER_SERVING ? s->up_ns : UINT64_MAX;
 }
 
 uint64_t machine_server_calm_ns(const struct machine_server *s)

@@ -12,14 +12,14 @@ enum { BLOCK = 4096, BLOCKS = 12, RANGE_MAX = 3, FIRST = CLUSTER_OBJECT - BLOCKS
 enum { REST_US_MAX = 60000, SOON_US_MAX = 1500, FAULT_DEN = 25, AT_ONCE_MS = 5 };
 
 struct block {
-    uint64_t value;
+    uint64_t value, written_ns;
     bool is_unknown; /* until it is written again */
     bool is_busy;
 };
 
 struct slot {
     bool is_busy;
-    bool is_restless; /* a write whose data change meanwhile */
+    bool is_restless; /* a write of which a byte changes meanwhile, one that is not compared */
     uint32_t type, first, count;
     uint64_t value, begun_ns;
 };
@@ -48,6 +48,8 @@ struct machines {
     bool is_fault_next, is_stopping, is_over;
     struct block blocks[BLOCKS];
     uint64_t value_last;
+    uint64_t flushed_ns; /* what was answered before is durable */
+    bool writes_back;
     uint32_t last_step; /* when it is stopping: 0 flushes, the next ones read a block each */
 
     /* The machine's process. */
@@ -57,15 +59,22 @@ struct machines {
     enum link_state state;
     struct loop_op socket;
     uint32_t halting; /* the queue */
+    bool has_more_memory;
     uint64_t dialled_ns, running_ns;
 };
 
 /* ---- Requests ---- */
 
+/* What a write of `value` leaves so many bytes behind the first block. */
+static uint64_t word_at(uint64_t value, uint32_t at)
+{
+    return value == 0 ? 0 : (uint64_t)at << 32 | value;
+}
+
 static void slot_fill(const struct slot *s, uint8_t *data)
 {
     for (uint32_t at = 0; at < s->count * BLOCK; at += 8)
-        put_u64(data + at, s->value);
+        put_u64(data + at, word_at(s->value, s->first * BLOCK + at));
 }
 
 /* No two requests have the same block at a time. False: it was not begun. */
@@ -125,13 +134,14 @@ static void slot_see_block(struct machines *all, const struct slot *s, uint32_t 
     b->is_busy = false;
     if (s->type != VIRTIO_BLK_T_IN) {
         b->value = s->value;
-        b->is_unknown = s->is_restless;
+        b->written_ns = sim_now(all->run->sim);
+        b->is_unknown = false;
         return;
     }
     for (uint32_t at = 0; at < BLOCK && !b->is_unknown; at += SECTOR) {
-        if (get_u64(data + at) != b->value)
+        if (get_u64(data + at) != word_at(b->value, i * BLOCK + at))
             run_fail(all->run, "block %u of the machine reads %llu, and was written as %llu", i,
-                     (unsigned long long)get_u64(data + at), (unsigned long long)b->value);
+                     (unsigned long long)get_u32(data + at), (unsigned long long)b->value);
     }
 }
 
@@ -151,6 +161,8 @@ static void slot_end(struct queue *q, uint32_t slot)
         run_fail(all->run, "a request of the machine of type %u has status %u", s->type, status);
     for (uint32_t i = 0; i < s->count; i++)
         slot_see_block(all, s, s->first + i, data + (size_t)i * BLOCK);
+    if (s->type == VIRTIO_BLK_T_FLUSH && s->begun_ns > all->flushed_ns)
+        all->flushed_ns = s->begun_ns;
     s->is_busy = false;
 }
 
@@ -203,13 +215,12 @@ static void link_hear_greeting(struct machines *all)
     struct machine *m = &all->m;
 
     machine_hear(m, &m->features, sizeof(m->features));
-    if (m->has_failed && machine_server_calm_ns(all->server) <= all->dialled_ns)
-        run_fail(all->run, "the machine is refused, although there is no other");
     if (m->inflight_fd < 0)
         machine_hear_inflight(m);
     machine_say_number(m, VHOST_SET_FEATURES, m->features, -1);
     machine_say_inflight(m);
     machine_say_memory(m, false);
+    all->has_more_memory = false;
     for (uint32_t i = 0; i < QUEUES; i++)
         machine_start_queue(m, i, m->queues[i].used->idx);
     link_run(all);
@@ -239,6 +250,8 @@ static void link_on_socket(struct loop_op *op)
         return;
     }
     run_note(all->run, "the machine has lost its connection", 0, 0);
+    if (machine_server_up_ns(all->server) <= all->dialled_ns)
+        run_fail(all->run, "a server that lives has refused the machine, or dropped it");
     machine_hang_up(&all->m);
     all->state = LINK_AWAY;
 }
@@ -269,6 +282,16 @@ static void link_halt(struct machines *all)
     all->halting = state[0];
     all->state = LINK_HALTING;
     machine_say(&all->m, VHOST_GET_VRING_BASE, state, sizeof(state), -1, false);
+}
+
+/* Memory is plugged in, or out, under requests. */
+static void link_change_memory(struct machines *all)
+{
+    const uint64_t region[5] = {0, 0, BLOCK, 0, 0};
+
+    all->has_more_memory = !all->has_more_memory;
+    machine_say(&all->m, all->has_more_memory ? VHOST_ADD_MEM_REG : VHOST_REM_MEM_REG, region,
+                sizeof(region), all->m.memory_fd, false);
 }
 
 /* ---- The machine's process ---- */
@@ -327,15 +350,26 @@ static void machines_work(struct machines *all)
     }
 }
 
+static void machines_lose_power(struct machines *all)
+{
+    machine_server_lose_power(all->server);
+    for (struct block *b = all->blocks; b < all->blocks + BLOCKS && all->writes_back; b++)
+        b->is_unknown = b->is_unknown || b->written_ns >= all->flushed_ns;
+}
+
 static void machines_upset(struct machines *all)
 {
-    const uint64_t what = prng_below(&all->prng, 6);
+    const uint64_t what = prng_below(&all->prng, 7);
 
     if (what == 0) {
+        if (prng_chance(&all->prng, 1, 2))
+            machines_lose_power(all);
         machine_kill(all);
         machine_boot(all);
     } else if (what == 1 && all->state == LINK_RUNNING) {
         link_halt(all);
+    } else if (what == 2 && all->state == LINK_RUNNING) {
+        link_change_memory(all);
     } else {
         machine_server_upset(all->server);
     }
@@ -381,6 +415,7 @@ struct machines *machines_create(struct run *r)
     struct machines *all = mem_zalloc(sizeof(*all));
 
     all->run = r;
+    all->writes_back = run_knob(r, KNOB_VHOST, 0) == 2;
     prng_init(&all->prng, mix64(r->result->seed ^ 0x6d616368696e65ull));
     all->host = sim_host_create(r->sim, HOST);
     all->host_loop = sim_loop_create(all->host);
@@ -404,8 +439,7 @@ bool machines_setup(struct machines *all)
                                             .tags = META_TEXT_KEPT,
                                             .value = META_TEXT_KEPT};
     if (!cluster_command(&all->run->cluster, 0, &create, &result) ||
-        (run_knob(all->run, KNOB_VHOST, 0) == 2 &&
-         !cluster_command(&all->run->cluster, 0, &write_back, &result)))
+        (all->writes_back && !cluster_command(&all->run->cluster, 0, &write_back, &result)))
         return false;
     loop_timer_start(all->host_loop, &all->timer, loop_now(all->host_loop));
     return true;

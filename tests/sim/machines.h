@@ -2,7 +2,7 @@
  * A virtual machine with a disk over vhost-user, beside its server (machine_server.h).
  * It connects again when it has lost that, stops and starts its queues, and is itself killed and started anew.
  *
- * Checked: it is never refused; each request is answered once, and without an error; a block reads as it was written last, so nothing
+ * Checked: no living server refuses or drops it; each request is answered once, and without an error; a block reads as it was written last, so nothing
  * of a dead server or machine comes late; and no bell is lost: the machine only looks when it is rung, and a
  * request that needs no cluster is answered at once.
  */

@@ -123,19 +123,23 @@ static void a_tombstone_of_before_a_split_accuses_nobody(void **state)
     assert_int_equal(proposed()->set_count, 3);
 }
 
-/* OSD 3 alone has an object, in this version. We and OSD 2 have nothing at all. */
-static void activate_beside_one_object(uint64_t version)
+/* Its only object has this version; 0: it has none, as we have. */
+static void answer_with_one_object(uint32_t osd, uint64_t version)
 {
     uint8_t stable[8], list[WIRE_LIST_HEAD] = {0};
 
-    split(SELF, 7, 2);
     put_u64(stable, osd_version(7, 9));
-    for (uint32_t osd = 2; osd <= 3; osd++) {
-        put_u64(list + 24, osd == 3 ? version : 0);
-        put_u64(list + 32, IMAGE);
-        answer(WIRE_QUERY, osd, 0, stable, sizeof(stable));
-        answer(WIRE_LIST, osd, 0, list, sizeof(list));
-    }
+    put_u64(list + 24, version);
+    put_u64(list + 32, IMAGE);
+    answer(WIRE_QUERY, osd, 0, stable, sizeof(stable));
+    answer(WIRE_LIST, osd, 0, list, sizeof(list));
+}
+
+static void activate_beside_one_object(uint64_t version)
+{
+    split(SELF, 7, 2);
+    answer_with_one_object(2, 0);
+    answer_with_one_object(3, version);
 }
 
 /* Its disk was put back to before a deletion, whose tombstone the split has made the others forget. */
@@ -143,6 +147,21 @@ static void who_alone_has_something_of_before_a_split_leaves(void **state)
 {
     (void)state;
     activate_beside_one_object(osd_version(6, 5));
+    assert_int_equal(proposed()->kind, META_PG_EXPEL);
+    assert_int_equal(proposed()->set[0], 3);
+}
+
+static void a_late_copy_is_awaited_for_what_is_older_than_a_split(void **state)
+{
+    (void)state;
+    split(SELF, 7, 2);
+    answer_with_one_object(3, osd_version(6, 5));
+    world_run(1200);
+    assert_null(world->proposal);
+    answer(WIRE_QUERY, 2, -ETIMEDOUT, NULL, 0);
+    world_run(120);
+    answer_with_one_object(3, osd_version(6, 5));
+    answer_with_one_object(2, 0);
     assert_int_equal(proposed()->kind, META_PG_EXPEL);
     assert_int_equal(proposed()->set[0], 3);
 }
@@ -268,6 +287,7 @@ int main(void)
         TEST(who_does_not_know_of_the_split_is_asked_again),
         TEST(a_tombstone_of_before_a_split_accuses_nobody),
         TEST(who_alone_has_something_of_before_a_split_leaves),
+        TEST(a_late_copy_is_awaited_for_what_is_older_than_a_split),
         TEST(who_alone_has_something_since_a_split_is_believed),
         TEST(nothing_is_dropped_before_all_is_in_its_place),
         TEST(a_pg_from_the_beginning_does_not_wait_for_the_split_of_another),

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "base/mutant.h"
 #include "base/text.h"
 #include "gw/vhost/internal.h"
 
@@ -250,8 +251,8 @@ static void request_begin(struct vhost_request *r)
     r->status = r->command.kind == VHOST_REFUSED ? r->command.refusal : VIRTIO_BLK_S_OK;
     if (r->command.kind == VHOST_ID)
         answer_id(r);
-    r->has_to_flush =
-        r->command.kind == VHOST_FLUSH && client_cache_is_there(r->queue->session->handle);
+    r->has_to_flush = r->command.kind == VHOST_FLUSH &&
+                      client_cache_is_there(r->queue->session->handle) && RULE(flush_of_machine);
     request_go_on(r);
 }
 
