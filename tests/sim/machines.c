@@ -60,6 +60,7 @@ struct machines {
     struct loop_op socket;
     uint32_t halting; /* the queue */
     bool has_more_memory;
+    bool has_pen; /* for sure: a change was answered on this connection */
     uint64_t dialled_ns, running_ns;
 };
 
@@ -136,6 +137,7 @@ static void slot_see_block(struct machines *all, const struct slot *s, uint32_t 
         b->value = s->value;
         b->written_ns = sim_now(all->run->sim);
         b->is_unknown = false;
+        all->has_pen = true;
         return;
     }
     for (uint32_t at = 0; at < BLOCK && !b->is_unknown; at += SECTOR) {
@@ -220,7 +222,7 @@ static void link_hear_greeting(struct machines *all)
     machine_say_number(m, VHOST_SET_FEATURES, m->features, -1);
     machine_say_inflight(m);
     machine_say_memory(m, false);
-    all->has_more_memory = false;
+    all->has_more_memory = all->has_pen = false;
     for (uint32_t i = 0; i < QUEUES; i++)
         machine_start_queue(m, i, m->queues[i].used->idx);
     link_run(all);
@@ -238,8 +240,9 @@ static void link_hear_halt(struct machines *all)
 static void link_on_socket(struct loop_op *op)
 {
     struct machines *all = container_of(op, struct machines, socket);
+    const bool was_greeting = all->state == LINK_GREETING;
 
-    if (all->state == LINK_GREETING)
+    if (was_greeting)
         link_hear_greeting(all);
     else if (all->state == LINK_HALTING)
         link_hear_halt(all);
@@ -250,7 +253,8 @@ static void link_on_socket(struct loop_op *op)
         return;
     }
     run_note(all->run, "the machine has lost its connection", 0, 0);
-    if (machine_server_up_ns(all->server) <= all->dialled_ns)
+    /* A dead server's request for the pen may come late, and be first. */
+    if (machine_server_up_ns(all->server) <= all->dialled_ns && (was_greeting || all->has_pen))
         run_fail(all->run, "a server that lives has refused the machine, or dropped it");
     machine_hang_up(&all->m);
     all->state = LINK_AWAY;
@@ -330,6 +334,16 @@ static void machine_kill(struct machines *all)
     }
 }
 
+/* Now and then it is killed again while it connects. */
+static void machine_restart(struct machines *all)
+{
+    do {
+        machine_kill(all);
+        machine_boot(all);
+        link_dial(all);
+    } while (prng_chance(&all->prng, 1, 2));
+}
+
 /* ---- What happens when ---- */
 
 static bool machine_is_busy(const struct machines *all)
@@ -364,8 +378,7 @@ static void machines_upset(struct machines *all)
     if (what == 0) {
         if (prng_chance(&all->prng, 1, 2))
             machines_lose_power(all);
-        machine_kill(all);
-        machine_boot(all);
+        machine_restart(all);
     } else if (what == 1 && all->state == LINK_RUNNING) {
         link_halt(all);
     } else if (what == 2 && all->state == LINK_RUNNING) {

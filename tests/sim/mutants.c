@@ -441,7 +441,7 @@ static const struct mutant_case cases[] = {
     CASE("no_pen_of_machine", "V5 of vhost", "a new server writes in the epoch of the dead one",
          .set = {"vhost=1"}, .seed = 3),
     CASE("no_flush_of_machine", "C12", "a machine's flush is answered at once", .set = {"vhost=2"},
-         .seed = 2),
+         .seed = 1),
     CASE("no_last_look", "vhost", "a loop sleeps although a request came without a bell",
          .set = {"vhost=1"}, .seed = 1),
     CASE("no_frozen_since", "V4 of conversions", "an image moves that was thawed meanwhile",
