@@ -1,11 +1,14 @@
 #include "tests/sim/machine_server.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdlib.h>
+#include <sys/socket.h>
 
 #include "base/pool.h"
 #include "client/net.h"
 #include "gw/vhost/vhost.h"
+#include "io/shared.h"
 #include "tests/sim/run.h"
 
 #define SOCKET "/run/machine.sock"
@@ -54,6 +57,20 @@ static uint64_t some_ms(struct machine_server *s, uint64_t ms_max)
 {
     return sim_now(s->run->sim) + prng_below(&s->prng, ms_max * NS_PER_MS);
 }
+
+/* ---- Descriptors are the kernel's. One thread has both ends and never waits, so a seed stays the same run ---- */
+
+static bool is_readable(int fd)
+{
+    struct pollfd p = {.fd = fd, .events = POLLIN};
+
+    while (poll(&p, 1, 0) < 0)
+        check(errno == EINTR);
+    check((p.revents & POLLNVAL) == 0); /* it was closed under its watch */
+    return p.revents != 0;
+}
+
+static const struct sim_descriptors descriptors = {is_readable, shared_is_over, shared_close};
 
 /* ---- The host's memory: there is one image, and so one name ---- */
 
@@ -231,7 +248,16 @@ uint64_t machine_server_calm_ns(const struct machine_server *s)
 
 int machine_server_dial(const struct machine_server *s)
 {
-    return sim_connect_unix(s->hosts[s->at], SOCKET);
+    int ends[2];
+    int error = socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends);
+
+    check(error == 0);
+    error = sim_connect_unix(s->hosts[s->at], SOCKET, ends[1]);
+    if (error == 0)
+        return ends[0];
+    shared_close(ends[0]);
+    shared_close(ends[1]);
+    return error;
 }
 
 struct machine_server *machine_server_create(struct run *r)
@@ -239,6 +265,7 @@ struct machine_server *machine_server_create(struct run *r)
     struct machine_server *s = mem_zalloc(sizeof(*s));
 
     s->run = r;
+    sim_use_descriptors(r->sim, &descriptors);
     for (uint32_t i = 0; i < HOSTS; i++)
         s->hosts[i] = sim_host_create(r->sim, HOST_FIRST + i);
     s->keeper = (struct keeper){keeper_open, NULL, keeper_close};

@@ -370,7 +370,8 @@ struct sim {
     struct hash cuts;
     struct list stalled;
     struct list links;
-    struct list watches; /* struct sim_op.completed */
+    const struct sim_descriptors *descriptors; /* NULL: there are none */
+    struct list watches;                       /* struct sim_op.completed */
     uint32_t link_last;
     uint32_t net_slow_num, net_slow_den;
     uint64_t net_slow_ns_max;

@@ -3,13 +3,11 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "io/shared.h"
 
 /*
  * Connections between hosts.
@@ -353,7 +351,7 @@ static void conn_detach(struct sim_conn *c, enum conn_end how)
     uint32_t other = 1 - c->end;
 
     if (c->fd >= 0)
-        close(c->fd);
+        c->loop->sim->descriptors->close(c->fd);
     c->fd = -1;
     if (link == NULL)
         return;
@@ -624,7 +622,7 @@ bool sim_net_conn_is_over(const struct loop_conn *c)
     const struct sim_conn *sc = conn_of(c);
 
     if (sc->fd >= 0)
-        return shared_is_over(sc->fd);
+        return sc->loop->sim->descriptors->is_over(sc->fd);
     return sc->link == NULL || sc->link->is_reset[sc->end] || conn_in(sc)->fin_arrived;
 }
 

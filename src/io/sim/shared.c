@@ -1,35 +1,32 @@
 #include "io/sim/internal.h"
 
 #include <errno.h>
-#include <poll.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #include "base/check.h"
 
 /*
  * What processes of one host share (io/shared.h): descriptors, and memory that a loop looks at.
- *
- * The descriptors are the real kernel's. One thread uses both ends and never waits for them, so what they
- * say follows from the calls that were made, and a seed stays the same run.
  */
+
+void sim_use_descriptors(struct sim *s, const struct sim_descriptors *d)
+{
+    s->descriptors = d;
+}
 
 /* ---- Unix sockets ---- */
 
-int sim_connect_unix(struct sim_host *h, const char *path)
+int sim_connect_unix(struct sim_host *h, const char *path, int socket)
 {
     struct sim_listener *s = sim_net_find_unix(h, path);
-    int ends[2];
 
+    check(h->sim->descriptors != NULL && socket >= 0);
     if (s == NULL)
         return -ECONNREFUSED;
     if (s->backlog_count >= SIM_BACKLOG_MAX)
         return -EAGAIN;
-    const int error = socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0, ends);
-    check(error == 0);
     sim_trace(h->sim, SIM_CONNECT, s->loop->number, 0);
-    sim_net_offer_unix(s, ends[1]);
-    return ends[0];
+    sim_net_offer_unix(s, socket);
+    return 0;
 }
 
 /* ---- Watches ---- */
@@ -38,6 +35,7 @@ void sim_watch(struct loop *l, struct loop_op *op, int fd)
 {
     struct sim_op *o = sim_op_begin(l, op, SIM_OP_WATCH);
 
+    check(o->loop->sim->descriptors != NULL);
     o->fd = fd;
     o->loop->host->has_watches = true;
     list_push(&o->loop->sim->watches, &o->completed);
@@ -57,12 +55,8 @@ void sim_watches_look(struct sim *s)
 {
     for (struct list *pos = s->watches.next, *next; pos != &s->watches; pos = next) {
         struct sim_op *o = container_of(pos, struct sim_op, completed);
-        struct pollfd p = {.fd = o->fd, .events = POLLIN};
         next = pos->next;
-        while (poll(&p, 1, 0) < 0)
-            check(errno == EINTR);
-        check((p.revents & POLLNVAL) == 0); /* it was closed under its watch */
-        if (p.revents != 0)
+        if (s->descriptors->is_readable(o->fd))
             sim_op_complete(o, 0);
     }
 }

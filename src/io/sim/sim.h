@@ -45,8 +45,17 @@ void sim_destroy(struct sim *s); /* every loop must be dead or destroyed */
 /* Its address is 10.x.y.z with `number` = x.y.z, and any port. */
 struct sim_host *sim_host_create(struct sim *s, uint32_t number);
 void sim_host_addr(const struct sim_host *h, uint16_t port, struct loop_addr *out);
-/* A real descriptor that does not block, for io/shared.h; or -errno. The other end can only be released or closed. */
-int sim_connect_unix(struct sim_host *h, const char *path);
+
+/* The simulator has no descriptors (io/shared.h). A test that needs some makes them, and answers for it
+ * that they do the same in each run. */
+struct sim_descriptors {
+    bool (*is_readable)(int fd);
+    bool (*is_over)(int socket);
+    void (*close)(int fd);
+};
+void sim_use_descriptors(struct sim *s, const struct sim_descriptors *d);
+/* Who listens at `path` gets this end of a socket, and can only release or close it. -errno: it stays the caller's. */
+int sim_connect_unix(struct sim_host *h, const char *path, int socket);
 
 /* A loop of the host's process. All its loop.h calls then work in virtual time. */
 struct loop *sim_loop_create(struct sim_host *h);
