@@ -38,7 +38,7 @@ awk -v e="$exposure" 'BEGIN { exit !(e != "" && e <= 2.5) }' || fail "the unit's
 # ---- Programs that use the library ----
 
 flags=$(PKG_CONFIG_PATH=$(dirname "$(find "$root" -name skerry.pc)") PKG_CONFIG_SYSROOT_DIR=$root pkg-config --cflags --libs skerry)
-libraries=$(sed -n 's/.*-L\([^ ]*\).*/\1/p' <<<"$flags")
+libraries=$(grep -o "\(^\| \)-L[^ ]*" <<<"$flags" | sed "s/^ *-L//")
 # shellcheck disable=SC2086
 gcc -std=c99 -D_DEFAULT_SOURCE -Wall -Wextra -Werror "$root"/usr/share/doc/skerry/examples/save.c $flags -o "$dir/save" || fail "no program in C can be made with the library"
 # shellcheck disable=SC2086
