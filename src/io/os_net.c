@@ -2,7 +2,6 @@
 
 #include <errno.h>
 #include <netinet/tcp.h>
-#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -10,6 +9,7 @@
 #include <unistd.h>
 
 #include "base/pool.h"
+#include "io/shared.h"
 
 enum {
     LISTEN_BACKLOG = 4096,
@@ -108,9 +108,7 @@ void os_conn_peer(const struct loop_conn *base, struct loop_addr *out)
 
 bool os_conn_is_over(const struct loop_conn *base)
 {
-    struct pollfd p = {.fd = ((const struct os_conn *)base)->fd, .events = POLLRDHUP};
-
-    return poll(&p, 1, 0) == 1 && (p.revents & (POLLRDHUP | POLLHUP | POLLERR)) != 0;
+    return shared_is_over(((const struct os_conn *)base)->fd);
 }
 
 /* Before anything is sent, the kernel counts the time since the last sending from the handshake. */

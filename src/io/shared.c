@@ -81,7 +81,7 @@ bool shared_is_over(int socket)
 {
     struct pollfd p = {.fd = socket, .events = POLLRDHUP};
 
-    return poll(&p, 1, 0) == 1;
+    return poll(&p, 1, 0) == 1 && (p.revents & (POLLRDHUP | POLLHUP | POLLERR)) != 0;
 }
 
 /* ---- Bells ---- */
