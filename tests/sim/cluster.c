@@ -1029,3 +1029,20 @@ int cluster_move_pgs(struct cluster *c, uint32_t index)
     meta_access(n->meta)->submit(meta_access(n->meta), &n->move_call);
     return (int)count;
 }
+
+void cluster_open_client(const struct cluster *c, struct loop *loop, uint32_t home,
+                         struct client_net *out)
+{
+    const struct net_config net = {
+        .loop = loop,
+        .identity = c->identity,
+        .self = net_endpoint_make(NET_CLIENT, loop_random_u64(loop) >> 8),
+        .data_buffers = CLUSTER_BUFFERS,
+    };
+    struct loop_addr contacts[CLUSTER_FOUNDERS];
+
+    for (uint32_t i = 0; i < CLUSTER_FOUNDERS; i++)
+        sim_host_addr(c->nodes[i].host, CLUSTER_PORT, &contacts[i]);
+    const int error = client_net_open_remote(out, &net, contacts, CLUSTER_FOUNDERS, home);
+    check(error == 0);
+}

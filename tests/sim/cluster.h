@@ -6,7 +6,7 @@
 #ifndef TESTS_SIM_CLUSTER_H
 #define TESTS_SIM_CLUSTER_H
 
-#include "client/client.h"
+#include "client/net.h"
 #include "io/sim/sim.h"
 #include "io/sim/verbs.h"
 #include "meta/meta.h"
@@ -177,6 +177,10 @@ void cluster_destroy(struct cluster *c);
 
 /* What its nets say of the node. */
 struct net_identity cluster_identity(struct cluster_node *n);
+
+/* A client in a process that is no node. `home`: the node on its machine, or 0. */
+void cluster_open_client(const struct cluster *c, struct loop *loop, uint32_t home,
+                         struct client_net *out);
 
 void cluster_start_node(struct cluster *c, uint32_t index);
 /* The node is down, and what it keeps besides its OSD's disk is lost: it is to join again, under a

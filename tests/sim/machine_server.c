@@ -102,22 +102,10 @@ static void keeper_close(struct keeper *k, struct kept *m, bool removes)
 
 static void server_start(struct machine_server *s)
 {
-    const struct cluster *cluster = &s->run->cluster;
-    struct loop_addr contacts[CLUSTER_FOUNDERS];
-
     s->at = (s->at + 1) % HOSTS;
     s->loop = sim_loop_create(s->hosts[s->at]);
     loop_busy_poll(s->loop, prng_chance(&s->prng, 1, 4) ? 0 : LOOP_BUSY_POLL_NS);
-    const struct net_config net = {
-        .loop = s->loop,
-        .identity = cluster->identity,
-        .self = net_endpoint_make(NET_CLIENT, loop_random_u64(s->loop) >> 8),
-        .data_buffers = CLUSTER_BUFFERS,
-    };
-    for (uint32_t i = 0; i < CLUSTER_FOUNDERS; i++)
-        sim_host_addr(cluster->nodes[i].host, CLUSTER_PORT, &contacts[i]);
-    const int error = client_net_open_remote(&s->net, &net, contacts, CLUSTER_FOUNDERS, s->home);
-    check(error == 0);
+    cluster_open_client(&s->run->cluster, s->loop, s->home, &s->net);
     client_cache_use(s->net.client, &s->keeper);
     s->state = SERVER_FINDING;
 }

@@ -78,8 +78,8 @@ static void slot_fill(const struct slot *s, uint8_t *data)
         put_u64(data + at, word_at(s->value, s->first * BLOCK + at));
 }
 
-/* No two requests have the same block at a time. False: it was not begun. */
-static bool slot_start(struct queue *q, uint32_t slot, uint32_t type, uint32_t first,
+/* No two requests have the same block at a time: then it is not begun. */
+static void slot_start(struct queue *q, uint32_t slot, uint32_t type, uint32_t first,
                        uint32_t count)
 {
     struct machines *all = q->all;
@@ -91,7 +91,7 @@ static bool slot_start(struct queue *q, uint32_t slot, uint32_t type, uint32_t f
 
     for (uint32_t i = first; i < first + count; i++) {
         if (all->blocks[i].is_busy)
-            return false;
+            return;
     }
     for (uint32_t i = first; i < first + count; i++)
         all->blocks[i].is_busy = true;
@@ -110,7 +110,6 @@ static bool slot_start(struct queue *q, uint32_t slot, uint32_t type, uint32_t f
     machine_submit(&all->m, q->number, slot, type, range.sector, len,
                    1 + (uint32_t)prng_below(&all->prng, 3));
     machine_kick(&all->m.queues[q->number]);
-    return true;
 }
 
 static void slot_start_any(struct queue *q, uint32_t slot)

@@ -153,21 +153,9 @@ int tool_cluster_dir(const struct cli *c, char *dst, struct problem *p)
 
 int tool_cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, struct problem *p)
 {
-    const struct cluster *cluster = &running->run->cluster;
-    const struct net_config net = {
-        .loop = loop,
-        .identity = cluster->identity,
-        .self = net_endpoint_make(NET_CLIENT, loop_random_u64(loop) >> 8),
-        .data_buffers = CLUSTER_BUFFERS,
-    };
-    struct loop_addr contacts[CLUSTER_FOUNDERS];
-
     (void)dir, (void)p;
     running->io = container_of(c, struct image_io, way);
-    for (uint32_t i = 0; i < CLUSTER_FOUNDERS; i++)
-        sim_host_addr(cluster->nodes[i].host, CLUSTER_PORT, &contacts[i]);
-    const int error = client_net_open_remote(&c->net, &net, contacts, CLUSTER_FOUNDERS, 0);
-    check(error == 0);
+    cluster_open_client(&running->run->cluster, loop, 0, &c->net);
     return 0;
 }
 
