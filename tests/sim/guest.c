@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "client/internal.h"
 #include "tests/sim/checks.h"
+#include "tests/sim/host_memory.h"
 
 enum { BLOCK = 4096, BLOCKS = 8, RANGE_MAX = 3, LANES = 4, FIRST = (128 << 10) - 4 * BLOCK };
 enum { GUEST_NODE = 0, RIVAL_NODE = 1 };
@@ -48,9 +49,7 @@ struct side {
 struct guest {
     struct run *run;
     struct prng prng;
-    struct keeper keeper;
-    void *kept; /* the host's memory */
-    char kept_name[KEPT_NAME_MAX];
+    struct host_memory memory;
     struct side own, rival;
     struct block blocks[BLOCKS];
     uint64_t value_last;
@@ -66,32 +65,6 @@ struct guest {
     struct meta_call call;
     bool is_calling;
 };
-
-/* ---- The host's memory ---- */
-
-static int keeper_open(struct keeper *k, const char *name, size_t len, bool makes, struct kept *out)
-{
-    struct guest *g = container_of(k, struct guest, keeper);
-
-    if (!makes && (g->kept == NULL || strcmp(name, g->kept_name) != 0))
-        return -ENOENT;
-    str_copy(g->kept_name, sizeof(g->kept_name), name);
-    if (g->kept == NULL)
-        g->kept = memset(mem_alloc_aligned(len, BLOCK), 0, len);
-    *out = (struct kept){.base = g->kept, .len = len};
-    return 0;
-}
-
-static void keeper_close(struct keeper *k, struct kept *m, bool removes)
-{
-    struct guest *g = container_of(k, struct guest, keeper);
-
-    (void)m;
-    if (!removes)
-        return;
-    free(g->kept);
-    g->kept = NULL;
-}
 
 /* ---- What comes back ---- */
 
@@ -386,7 +359,7 @@ void guest_step(struct guest *g)
         rival_step(g, other->client);
     if (!n->running || n->stopped || (g->own.state == CLOSED && !guest_make_image(g, n)))
         return;
-    client_cache_use(n->client, &g->keeper);
+    client_cache_use(n->client, &g->memory.keeper);
     side_step(&g->own, n->client);
     if (g->own.state == OPEN)
         guest_work(g, n->client_loop);
@@ -407,7 +380,7 @@ void guest_lost(struct guest *g, uint32_t node, bool power)
         return;
     g->has_timer = g->is_calling = false;
     if (power) {
-        keeper_close(&g->keeper, NULL, true);
+        host_memory_lose(&g->memory);
         guest_forget_unflushed(g);
     }
 }
@@ -417,7 +390,7 @@ struct guest *guest_create(struct run *r)
     struct guest *g = mem_zalloc(sizeof(*g));
 
     g->run = r;
-    g->keeper = (struct keeper){keeper_open, NULL, keeper_close};
+    host_memory_init(&g->memory);
     g->own = (struct side){.guest = g, .writes = true};
     g->rival = (struct side){.guest = g};
     g->comings = 1;
@@ -432,7 +405,7 @@ struct guest *guest_create(struct run *r)
 void guest_free(struct guest *g)
 {
     if (g != NULL)
-        free(g->kept);
+        host_memory_lose(&g->memory);
     free(g);
 }
 

@@ -9,6 +9,7 @@
 #include "client/net.h"
 #include "gw/vhost/vhost.h"
 #include "io/shared.h"
+#include "tests/sim/host_memory.h"
 #include "tests/sim/run.h"
 
 #define SOCKET "/run/machine.sock"
@@ -37,8 +38,7 @@ struct machine_server {
     struct sim_host *hosts[HOSTS];
     uint32_t at;   /* which of them has the process */
     uint32_t home; /* the node whose copies are near, or 0 */
-    struct keeper keeper;
-    void *kept; /* the host's memory */
+    struct host_memory memory;
 
     enum server_state state;
     struct loop *loop;
@@ -72,32 +72,6 @@ static bool is_readable(int fd)
 
 static const struct sim_descriptors descriptors = {is_readable, shared_is_over, shared_close};
 
-/* ---- The host's memory: there is one image, and so one name ---- */
-
-static int keeper_open(struct keeper *k, const char *name, size_t len, bool makes, struct kept *out)
-{
-    struct machine_server *s = container_of(k, struct machine_server, keeper);
-
-    (void)name;
-    if (s->kept == NULL && !makes)
-        return -ENOENT;
-    if (s->kept == NULL)
-        s->kept = memset(mem_alloc_aligned(len, STORE_BLOCK), 0, len);
-    *out = (struct kept){.base = s->kept, .len = len};
-    return 0;
-}
-
-static void keeper_close(struct keeper *k, struct kept *m, bool removes)
-{
-    struct machine_server *s = container_of(k, struct machine_server, keeper);
-
-    (void)m;
-    if (!removes)
-        return;
-    free(s->kept);
-    s->kept = NULL;
-}
-
 /* ---- The process ---- */
 
 static void server_start(struct machine_server *s)
@@ -106,7 +80,7 @@ static void server_start(struct machine_server *s)
     s->loop = sim_loop_create(s->hosts[s->at]);
     loop_busy_poll(s->loop, prng_chance(&s->prng, 1, 4) ? 0 : LOOP_BUSY_POLL_NS);
     cluster_open_client(&s->run->cluster, s->loop, s->home, &s->net);
-    client_cache_use(s->net.client, &s->keeper);
+    client_cache_use(s->net.client, &s->memory.keeper);
     s->state = SERVER_FINDING;
 }
 
@@ -195,7 +169,7 @@ void machine_server_upset(struct machine_server *s)
 void machine_server_lose_power(struct machine_server *s)
 {
     server_kill(s);
-    keeper_close(&s->keeper, NULL, true);
+    host_memory_lose(&s->memory);
 }
 
 /* ---- Its life ---- */
@@ -256,7 +230,7 @@ struct machine_server *machine_server_create(struct run *r)
     sim_use_descriptors(r->sim, &descriptors);
     for (uint32_t i = 0; i < HOSTS; i++)
         s->hosts[i] = sim_host_create(r->sim, HOST_FIRST + i);
-    s->keeper = (struct keeper){keeper_open, NULL, keeper_close};
+    host_memory_init(&s->memory);
     prng_init(&s->prng, mix64(r->result->seed ^ 0x76686f7374ull));
     s->home = (uint32_t)prng_below(&s->prng, CLUSTER_FOUNDERS + 1);
     return s;
@@ -265,6 +239,6 @@ struct machine_server *machine_server_create(struct run *r)
 void machine_server_free(struct machine_server *s)
 {
     server_kill(s);
-    free(s->kept);
+    host_memory_lose(&s->memory);
     free(s);
 }
