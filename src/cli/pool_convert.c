@@ -29,6 +29,7 @@ struct job {
     struct map_pool from, to; /* `to` only if it is under way */
     json_t *images;           /* as the API listed them when we began */
     uint32_t moved, left;
+    bool has_client; /* with a map */
     bool is_held_up; /* by more than clients; first_left says it */
     bool lacks_room; /* for one image, although we have waited */
     char first_left[PROBLEM_TEXT_MAX];
@@ -452,10 +453,35 @@ static bool is_needed(const struct map *m, const struct map_image *i)
     return false;
 }
 
+static int open_client(struct job *j, struct problem *p)
+{
+    const int result = image_io_open(&j->k.io, j->cli, "copied", p);
+
+    image_ring_open(&j->k.from, &j->k.io, NULL);
+    image_ring_open(&j->k.to, &j->k.io, NULL);
+    image_ring_open(&j->k.pages, &j->k.io, NULL);
+    j->has_client = result == 0;
+    return result;
+}
+
+static void close_client(struct job *j)
+{
+    image_io_close(&j->k.io);
+    image_ring_close(&j->k.from);
+    image_ring_close(&j->k.to);
+    image_ring_close(&j->k.pages);
+}
+
+static bool is_of_one_image(const struct problem *p)
+{
+    return p->kind == PROBLEM_SAFETY || strcmp(p->code, "no_room") == 0 ||
+           strcmp(p->code, "read_failed") == 0 || strcmp(p->code, "write_failed") == 0;
+}
+
 /* Nobody is there to clear it away, and that may take days: so the cluster goes on with other images. False: we end. */
 static bool go_round(struct job *j, struct problem *p)
 {
-    if (!j->k.is_unattended || (p->kind != PROBLEM_SAFETY && strcmp(p->code, "no_room") != 0))
+    if (!j->k.is_unattended || !is_of_one_image(p))
         return false;
     if (!j->is_held_up)
         snprintf(j->first_left, sizeof(j->first_left), "this: %.260s", p->message);
@@ -463,6 +489,20 @@ static bool go_round(struct job *j, struct problem *p)
     j->left++;
     *p = (struct problem){0};
     return true;
+}
+
+/* An error in the middle of an image leaves requests under way, which a new client does not have. */
+static bool go_round_midway(struct job *j, const char *image, struct problem *p)
+{
+    const bool is_first = !j->is_held_up;
+    const struct problem error = *p;
+
+    if (!go_round(j, p))
+        return false;
+    if (is_first)
+        snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", image, error.message);
+    close_client(j);
+    return open_client(j, p) == 0 && image_io_look(&j->k.io, p) == 0;
 }
 
 static int move_images(struct job *j, bool are_clones, struct problem *p)
@@ -483,8 +523,10 @@ static int move_images(struct job *j, bool are_clones, struct problem *p)
         }
         say(j, "Copying %s.\n", name);
         const int result = convert_image(&j->k, id, p);
-        if (result < 0)
+        if (result < 0 && !go_round_midway(j, name, p))
             return -1;
+        if (result < 0)
+            continue;
         if (result > 0 && j->left++ == 0)
             snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", name, j->k.why_left);
         j->moved += result == 0;
@@ -623,18 +665,16 @@ static int resume(struct job *j, bool is_dry, struct problem *p)
         return go_on(j, p);
     if (!is_in_background(j) || go_on(j, p) == 0)
         return 0;
-    convert_background_tell(&j->k, &j->from, p);
+    if (j->has_client)
+        convert_background_tell(&j->k, &j->from, p);
     return -1;
 }
 
 static int run(struct job *j, struct problem *p)
 {
-    if (image_io_open(&j->k.io, j->cli, "copied", p) < 0 ||
-        cli_api(j->cli, "GET", "images", NULL, &j->images, p) < 0 || find_pools(j, p) < 0)
+    if (open_client(j, p) < 0 || cli_api(j->cli, "GET", "images", NULL, &j->images, p) < 0 ||
+        find_pools(j, p) < 0)
         return -1;
-    image_ring_open(&j->k.from, &j->k.io, NULL);
-    image_ring_open(&j->k.to, &j->k.io, NULL);
-    image_ring_open(&j->k.pages, &j->k.io, NULL);
     const bool is_dry = cli_value(j->cli, "--dry-run") != NULL;
     if (j->cancels)
         return is_dry ? say_what_goes_back(j) : cancel(j, p);
@@ -663,10 +703,7 @@ static int convert(struct job *j, struct cli *c, struct problem *p)
     if (take_options(j, p) < 0)
         return -1;
     const int result = run(j, p);
-    image_io_close(&j->k.io);
-    image_ring_close(&j->k.from);
-    image_ring_close(&j->k.to);
-    image_ring_close(&j->k.pages);
+    close_client(j);
     json_decref(j->images);
     if (result < 0 && j->is_under_way && p->action[0] == '\0')
         problem_action(p, "say the same command again: it goes on where it stopped");

@@ -144,6 +144,20 @@ static int copy_from(struct convert *k, uint64_t done, struct problem *p)
     return result < 0 || clear_tail(k, p) < 0 ? -1 : image_ring_drain(&k->to, p);
 }
 
+/* Overwriting the block does not help: that is no part of the snapshot, which may be one of ours. */
+static int name_unreadable(const struct convert *k, struct problem *p)
+{
+    const struct map_snapshot *t = map_snapshot(convert_map(k), k->moment);
+
+    if (t != NULL && strcmp(p->code, "read_failed") == 0 && p->why[0] == '\0') {
+        const struct problem error = *p;
+        problem_set(p, error.kind, "read_failed", "snapshot %s: %.200s", t->name, error.message);
+        problem_action(p, "if the block is lost, overwrite it, and delete the snapshots that have "
+                          "it (skerry snapshot list); then say the same command again");
+    }
+    return -1;
+}
+
 /* The snapshot that is next. If there is none, k->moment is 0: then the image, if it is frozen. */
 static int copy_moment(struct convert *k, bool is_frozen, struct problem *p)
 {
@@ -152,7 +166,7 @@ static int copy_moment(struct convert *k, bool is_frozen, struct problem *p)
     if (aim(k, p) < 0 || open_moment(k, &done, p) < 0)
         return -1;
     if ((k->moment != 0 || (is_frozen && RULE(last_copy))) && copy_from(k, done, p) < 0)
-        return -1;
+        return name_unreadable(k, p);
     client_handle_close(k->from.handle);
     client_handle_close(k->to.handle);
     return k->moment != 0 ? tell(k, (struct meta_command){.kind = META_CONVERT_COPIED}, p) : 0;

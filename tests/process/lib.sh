@@ -168,6 +168,28 @@ is_placed() {
         jq -e '.pg | map(select((.in_sync | sort) != (.target | sort))) | length == 0'
 }
 
+# rot INDEX TEXT: a byte of the block of that node's disk that begins with the text.
+rot() {
+    python3 - "$(readlink -f "$(of "$1" dir)"/osd/*)" "$2" <<'PYTHON' || fail "the block is not on node $1"
+import os, sys
+path, text = sys.argv[1], sys.argv[2].encode()
+f = os.open(path, os.O_RDWR)
+at = 0
+while True: # data only: the file is large, and has holes
+    try:
+        at = os.lseek(f, at, os.SEEK_DATA) // 4096 * 4096
+    except OSError:
+        sys.exit(1)
+    data = os.pread(f, 1 << 20, at)
+    for k in range(0, len(data), 4096):
+        if data.startswith(text, k):
+            os.pwrite(f, b"#", at + k + 100)
+            os.fsync(f)
+            sys.exit(0)
+    at += len(data)
+PYTHON
+}
+
 # ---- Verified random writes ----
 
 # fio_start URI SECONDS [OPTION...]: in the background; 4 KiB at depth 16, read back and compared all the while.

@@ -19,28 +19,6 @@ is_mended() { [ "$(osd "$1" '.scrub.bad_blocks >= 1 and .repaired_objects >= 1')
 room_of() { du -k "$(disk "$1")" | cut -f 1; }
 has_given_back() { [ "$(room_of "$1")" -lt "$2" ]; }
 
-# rot INDEX TEXT: a byte of the block of that node's disk that begins with the text.
-rot() {
-    python3 - "$(disk "$1")" "$2" <<'PYTHON' || fail "the block is not on node $1"
-import os, sys
-path, text = sys.argv[1], sys.argv[2].encode()
-f = os.open(path, os.O_RDWR)
-at = 0
-while True: # data only: the file is large, and has holes
-    try:
-        at = os.lseek(f, at, os.SEEK_DATA) // 4096 * 4096
-    except OSError:
-        sys.exit(1)
-    data = os.pread(f, 1 << 20, at)
-    for k in range(0, len(data), 4096):
-        if data.startswith(text, k):
-            os.pwrite(f, b"#", at + k + 100)
-            os.fsync(f)
-            sys.exit(0)
-    at += len(data)
-PYTHON
-}
-
 demo_start --size 2G
 demo_stop
 rm "$dir/demo.out" # it says "ready"
