@@ -166,6 +166,29 @@ static void a_late_copy_is_awaited_for_what_is_older_than_a_split(void **state)
     assert_int_equal(proposed()->set[0], 3);
 }
 
+/* Two restored disks are a minority there, and the two that are away may have it, too. */
+static void two_of_five_copies_outvote_nobody(void **state)
+{
+    static struct map_osd osds[5] = {[3] = {.id = 4, .node = 3}, [4] = {.id = 5, .node = 3}};
+
+    (void)state;
+    memcpy(osds, world->osds, sizeof(world->osds));
+    world->map.osds = osds;
+    world->map.osds_count = world->pool.replicas = world->pg.set_count = 5;
+    world->pg.set[3] = 4;
+    world->pg.set[4] = 5;
+    split(SELF, 7, 2);
+    for (uint32_t ms = 0; ms < 20000 && world->proposal == NULL; ms += 100) {
+        for (uint32_t osd = 2; osd <= 3; osd++) {
+            if (call_to(WIRE_QUERY, osd) != NULL)
+                answer_with_one_object(osd, osd == 3 ? osd_version(6, 5) : 0);
+        }
+        world_run(100);
+    }
+    assert_int_equal(proposed()->kind, META_PG_DOUBT);
+    assert_int_equal(proposed()->set[0], SELF);
+}
+
 static void who_alone_has_something_since_a_split_is_believed(void **state)
 {
     (void)state;
@@ -288,6 +311,7 @@ int main(void)
         TEST(a_tombstone_of_before_a_split_accuses_nobody),
         TEST(who_alone_has_something_of_before_a_split_leaves),
         TEST(a_late_copy_is_awaited_for_what_is_older_than_a_split),
+        TEST(two_of_five_copies_outvote_nobody),
         TEST(who_alone_has_something_since_a_split_is_believed),
         TEST(nothing_is_dropped_before_all_is_in_its_place),
         TEST(a_pg_from_the_beginning_does_not_wait_for_the_split_of_another),
