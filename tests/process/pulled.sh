@@ -51,17 +51,15 @@ put_back
 until_true 60 state yes || fail "an idle disk is back, and not served"
 
 # The load is a number of operations, not a time: it waits for the disk, however slow this machine is.
-random_load() { skerry bench vol --pattern randrw --verify --depth 4 --yes --dir /tmp/node "$@"; }
-ops=$(random_load --time 3 | awk '/ iops, / { ops += 3 * $(NF - 3) } END { print ops + 100 }')
-under_load=0
+ops=2500 under_load=0
 for round in 1 2 3; do
-    random_load --ops "$ops" >/tmp/bench.out 2>&1 &
+    skerry bench vol --pattern randrw --verify --depth 4 --ops $ops --yes --dir /tmp/node >/tmp/bench.out 2>&1 &
     load=$!
     sleep 4
     pull_out
     until_true 30 state no || fail "the disk is gone, and nobody says so"
     [ $round = 1 ] || sleep 5
-    kill -0 $load 2>/dev/null && under_load=$((under_load + 1))
+    if kill -0 $load 2>/dev/null; then under_load=$((under_load + 1)); else ops=$((ops * 4)); fi
     put_back
     begin=$SECONDS
     until_true 60 state yes || fail "the disk is back, and not served"
@@ -69,7 +67,7 @@ for round in 1 2 3; do
     wait $load || { cat /tmp/bench.out; fail "the load ended with an error"; }
     skerry bench vol --pattern read --size 128K --verify --ops 128 --dir /tmp/node >/tmp/bench.out || { cat /tmp/bench.out; fail "the data"; }
 done
-[ $under_load -gt 0 ] || fail "each load of $ops operations had ended before the disk was pulled"
-echo "$under_load rounds under a load of $ops operations"
+[ $under_load -gt 0 ] || fail "each load had ended before the disk was pulled"
+echo "$under_load rounds under load"
 GUEST
 "$here/guest.sh" --seconds 500 --files "$dir/files" "$dir/script" || fail "the guest ended with $?"
