@@ -528,6 +528,35 @@ static void status_check_losses(const struct status_input *in, struct status_rep
                    "run skerry health mute WRITES_LOST");
 }
 
+/* Likewise. Which of the images that share data have the block, nobody knows without reading them. */
+static void status_check_unreadable(const struct status_input *in, struct status_report *r)
+{
+    const struct map *m = in->map;
+    const size_t len = strlen(META_UNREADABLE_SETTING);
+    char images[STATUS_LIST_MAX] = "", name[MAP_SUBJECT_MAX];
+    uint32_t count = 0;
+    uint64_t root;
+
+    for (const struct map_setting *t = m->settings; t < m->settings + m->settings_count; t++) {
+        if (strncmp(t->name, META_UNREADABLE_SETTING, len) != 0 || t->until_ms <= in->now_ms ||
+            !str_to_u64(t->name + len, &root))
+            continue;
+        for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+            if (i->root != root)
+                continue;
+            map_subject(m, i, name);
+            status_list(images, name);
+            count++;
+        }
+    }
+    if (count == 0)
+        return;
+    struct status_check *c = status_add(r, "DATA_UNREADABLE", STATUS_WARN);
+    c->count = count;
+    say(c->message, "no disk gave back a block, in one of these or its snapshots: %s", images);
+    say(c->action, "start what is down, or see skerry health explain DATA_UNREADABLE");
+}
+
 /* Counts them, and lists those that do not answer. */
 static void status_count_voters(const struct status_input *in, struct status_report *r,
                                 char missing[STATUS_LIST_MAX])
@@ -748,6 +777,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_copies(in, out);
     status_check_image_copies(in->map, out);
     status_check_losses(in, out);
+    status_check_unreadable(in, out);
     status_check_pauses(in, out);
     status_count_voters(in, out, missing);
     status_check_osds(in->map, out);

@@ -323,14 +323,21 @@ int image_io_rest(struct image_io *io, uint64_t ms, struct problem *p)
 static int op_problem(const struct client_op *op, struct problem *p)
 {
     const bool writes = op->kind == CLIENT_WRITE || op->kind == CLIENT_ZERO;
+    char what[40] = "the image";
 
     if (op->result == 0)
         return 0;
+    if (op->file != 0)
+        snprintf(what, sizeof(what), "file number %" PRIu64, op->file);
     problem_set(p, PROBLEM_FAILED, writes ? "write_failed" : "read_failed",
-                "the image cannot be %s at byte %" PRIu64 ": %s", writes ? "written" : "read",
+                "%s cannot be %s at byte %" PRIu64 ": %s", what, writes ? "written" : "read",
                 op->offset,
-                op->result == -EKEYREVOKED ? "its clients were cut off" : strerror(-op->result));
-    if (op->result == -ENOSPC)
+                op->result == -EKEYREVOKED ? "its clients were cut off"
+                : op->result == -ENODATA   ? "no disk gives it back"
+                                           : strerror(-op->result));
+    if (op->result == -ENODATA)
+        problem_action(p, "see skerry health explain DATA_UNREADABLE");
+    else if (op->result == -ENOSPC)
         problem_action(p, "see skerry df; delete what is not needed, or add disks");
     else if (op->result == -EREMCHG)
         problem_why(p, "another client writes to it since");
@@ -397,12 +404,41 @@ void image_ring_close(struct image_ring *r)
         free(r->pieces[i].buf);
 }
 
+/* A read has met a block that no disk has. People may overwrite what we name, so it is that block. */
+static int name_lost_block(struct image_ring *r, struct image_piece *piece, struct problem *p)
+{
+    const struct client_op read = piece->op;
+    struct problem of_block;
+
+    for (uint64_t at = read.offset; at < read.offset + read.len; at += piece->op.len) {
+        const uint64_t left = read.offset + read.len - at,
+                       in_block = IMAGE_BLOCK - at % IMAGE_BLOCK;
+        piece->op = (struct client_op){.kind = CLIENT_READ,
+                                       .handle = read.handle,
+                                       .file = read.file,
+                                       .offset = at,
+                                       .len = left < in_block ? left : in_block,
+                                       .buf = piece->buf,
+                                       .done = on_piece};
+        piece->is_busy = true;
+        client_op_start(r->io->way.net.client, &piece->op);
+        if (await_piece(r->io, piece, &of_block) < 0) {
+            *p = of_block;
+            return -1;
+        }
+    }
+    problem_why(p, "all of it could be read a moment later: no block is lost");
+    return -1;
+}
+
 static int retire(struct image_ring *r, struct image_piece *piece, struct problem *p)
 {
     if (!piece->is_used)
         return 0;
     if (await_piece(r->io, piece, p) < 0)
-        return -1;
+        return !piece->is_busy && piece->op.kind == CLIENT_READ && piece->op.result == -ENODATA
+                   ? name_lost_block(r, piece, p)
+                   : -1;
     piece->is_used = false;
     return r->retire != NULL ? r->retire(r->arg, piece, p) : 0;
 }

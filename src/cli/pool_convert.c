@@ -472,16 +472,10 @@ static void close_client(struct job *j)
     image_ring_close(&j->k.pages);
 }
 
-static bool is_of_one_image(const struct problem *p)
-{
-    return p->kind == PROBLEM_SAFETY || strcmp(p->code, "no_room") == 0 ||
-           strcmp(p->code, "read_failed") == 0 || strcmp(p->code, "write_failed") == 0;
-}
-
 /* Nobody is there to clear it away, and that may take days: so the cluster goes on with other images. False: we end. */
 static bool go_round(struct job *j, struct problem *p)
 {
-    if (!j->k.is_unattended || !is_of_one_image(p))
+    if (!j->k.is_unattended || (p->kind != PROBLEM_SAFETY && strcmp(p->code, "no_room") != 0))
         return false;
     if (!j->is_held_up)
         snprintf(j->first_left, sizeof(j->first_left), "this: %.260s", p->message);
@@ -491,18 +485,21 @@ static bool go_round(struct job *j, struct problem *p)
     return true;
 }
 
-/* An error in the middle of an image leaves requests under way, which a new client does not have. */
-static bool go_round_midway(struct job *j, const char *image, struct problem *p)
+/*
+ * The same for an image that cannot be read. Not after other errors: the next image would meet them too, and keep
+ * a snapshot. Requests are still under way, which a new client does not have.
+ */
+static bool go_round_unreadable(struct job *j, const char *image, struct problem *p)
 {
-    const bool is_first = !j->is_held_up;
-    const struct problem error = *p;
-
-    if (!go_round(j, p))
+    if (!j->k.is_unattended || strcmp(p->code, "read_failed") != 0)
         return false;
-    if (is_first)
-        snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", image, error.message);
+    snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", image, p->message);
+    j->is_held_up = true;
+    j->left++;
+    *p = (struct problem){0};
     close_client(j);
-    return open_client(j, p) == 0 && image_io_look(&j->k.io, p) == 0;
+    return open_client(j, p) == 0 && image_io_look(&j->k.io, p) == 0 &&
+           convert_thaw_all(&j->k, j->from.id, p) == 0;
 }
 
 static int move_images(struct job *j, bool are_clones, struct problem *p)
@@ -523,7 +520,7 @@ static int move_images(struct job *j, bool are_clones, struct problem *p)
         }
         say(j, "Copying %s.\n", name);
         const int result = convert_image(&j->k, id, p);
-        if (result < 0 && !go_round_midway(j, name, p))
+        if (result < 0 && !go_round_unreadable(j, name, p))
             return -1;
         if (result < 0)
             continue;

@@ -152,8 +152,8 @@ static int name_unreadable(const struct convert *k, struct problem *p)
     if (t != NULL && strcmp(p->code, "read_failed") == 0 && p->why[0] == '\0') {
         const struct problem error = *p;
         problem_set(p, error.kind, "read_failed", "snapshot %s: %.200s", t->name, error.message);
-        problem_action(p, "if the block is lost, overwrite it, and delete the snapshots that have "
-                          "it (skerry snapshot list); then say the same command again");
+        problem_action(p, "see skerry health explain DATA_UNREADABLE; also delete the image's "
+                          "snapshots " CONVERT_SNAPSHOT_PREFIX "N, and say the same command again");
     }
     return -1;
 }

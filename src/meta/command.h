@@ -284,6 +284,8 @@ uint64_t meta_token_kept_ms(uint64_t token);
 
 /* The setting that says for a day where a copy of a node's directory was started: "copied.3". */
 #define META_COPY_SETTING "copied."
+/* With the number of a root: for a day, that no disk has given back a block of its images. */
+#define META_UNREADABLE_SETTING "unreadable."
 
 const char *meta_kind_name(enum meta_kind kind);
 

@@ -69,6 +69,15 @@ enum node_osd_outcome {
     NODE_OSD_GONE,   /* it was removed from the cluster, or is another node's now */
 };
 
+/* An OSD tells the cluster of data that is lost (unreadable.c): one thing at a time. */
+struct node_unreadable {
+    atomic_bool is_busy; /* the rest is the control loop's */
+    uint64_t root;
+    struct loop_msg msg;
+    struct meta_call call;
+    char name[META_NAME_MAX], where[24];
+};
+
 struct node_osd {
     struct node *node;
     uint32_t id;
@@ -95,6 +104,8 @@ struct node_osd {
     struct meta_call call_failed; /* tells the cluster that its device failed */
     char why[PROBLEM_TEXT_MAX];   /* of the failure */
     sem_t settled;                /* the first outcome has arrived at the control loop */
+
+    struct node_unreadable unreadable;
 
     bool is_closed; /* under osds_lock: it has failed and let go of its disk */
     /* On the control loop: when it was started last, and how often it has failed in a row. */
@@ -260,6 +271,7 @@ bool node_osd_let_go(struct node_osd *o);
 
 /* The device of an OSD that serves is not there any more. */
 void node_osd_device_gone(struct node_osd *o);
+void node_osd_on_unreadable(void *osd, uint64_t layer); /* osd_config.unreadable */
 
 /* Start every disk that the node directory names. One that cannot be served is logged. */
 int node_osds_start_all(struct node *n, struct problem *p);

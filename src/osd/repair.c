@@ -182,6 +182,17 @@ static int repair_hope(struct osd_pg *pg, const struct store_id *id)
     return b != NULL && b->tries >= REPAIR_ROUNDS * others ? -ENODATA : -EAGAIN;
 }
 
+/* The same, and somebody is told if there is none. */
+static int repair_judge(struct osd_pg *pg, const struct store_id *id)
+{
+    const struct osd_config *config = &pg->osd->config;
+    const int hope = repair_hope(pg, id);
+
+    if (hope == -ENODATA && config->unreadable != NULL)
+        config->unreadable(config->arg, id->image);
+    return hope;
+}
+
 /* False: not now. */
 static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scrubbed)
 {
@@ -211,9 +222,9 @@ int osd_repair_start(struct osd_pg *pg, const struct store_id *id)
 {
     if (pg->code.k != 0) {
         bad_note_shards(pg, id);
-        return repair_hope(pg, id);
+        return repair_judge(pg, id);
     }
-    int hope = repair_hope(pg, id);
+    int hope = repair_judge(pg, id);
 
     repair_begin(pg, id, false); /* who reads it again asks again */
     return hope;
@@ -257,7 +268,10 @@ void osd_repairs_step(struct osd *o)
         }
         struct osd_pg *pg = osd_pg_find(o, r->pg);
         r->next_ns = now + REPAIR_RETRY_MS * NS_PER_MS;
-        if (rotten_may_try(pg) && repair_begin(pg, &r->id, true))
+        if (!rotten_may_try(pg))
+            continue;
+        repair_judge(pg, &r->id);
+        if (repair_begin(pg, &r->id, true))
             r->tries++;
     }
 }

@@ -138,17 +138,20 @@ quiet image create rotten 4M --pool r
 quiet image create sound 4M --pool r
 echo "this block rots on all disks" >"$dir/block"
 until_true 30 io rotten "write -P 9 0 4M" || fail "rotten cannot be written"
-io rotten "write -s $dir/block 2M 4k" || fail "rotten cannot be written"
+io rotten "write -s $dir/block 2564k 4k" || fail "rotten cannot be written"
 io sound "write -P 10 0 4M" || fail "sound cannot be written"
 for i in 0 1 2; do rot $i "this block rots"; done
 quiet pool convert r --ec 2+1 --background
 until_true 60 is_in sound r.new || fail "an image waits for one that cannot be read: $(cli jobs)"
-until_true 60 says "rotten: snapshot pool-convert.*cannot be read" || fail "jobs does not name the error: $(cli jobs)"
-io rotten "write -P 9 2M 4k" || fail "the bad block cannot be overwritten"
-for name in $(snapshots | jq -r '.[]'); do
-    cli snapshot delete "rotten@$name" >/dev/null || echo "$name was sound, and has been copied"
-done
-until_true 30 cli pool convert r --resume || fail "the conversion does not end: $(cli jobs)"
+until_true 60 says "rotten: snapshot pool-convert.*cannot be read at byte $((2564 * 1024)):" || fail "jobs does not name the error: $(cli jobs)"
+is_warned() { cli -o json status | jq -e 'any(.checks[]; .code == "DATA_UNREADABLE" and (.message | endswith(": rotten")))'; }
+until_true 30 is_warned || fail "status does not name the image: $(cli status)"
+io rotten "write -P 9 2564k 4k" || fail "the bad block cannot be overwritten"
+ends_without_the_block() {
+    for name in $(snapshots | jq -r '.[]'); do cli snapshot delete "rotten@$name" || true; done
+    cli pool convert r --resume
+}
+until_true 60 ends_without_the_block || fail "the conversion does not end: $(cli jobs)"
 is_in rotten r || fail "the new pool has not taken the name"
 io rotten "read -P 9 0 4M" || fail "rotten differs"
 io sound "read -P 10 0 4M" || fail "sound differs"

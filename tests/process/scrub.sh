@@ -35,13 +35,33 @@ for i in range(16 * 256):
 "$skerry" --admin "$(of 0 admin)" image create cold 16M >/dev/null
 qemu-img convert -n -f raw -O raw "$dir/data" "$(of 0 nbd)/cold"
 
+# Two more lose a block everywhere. Beside zeros, the parity of 2+1 is the block itself.
+cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
+cli pool create coded --ec 2+1 --pgs 8 >/dev/null
+for pool in default coded; do
+    cli image create "lost-$pool" 1M --pool $pool >/dev/null
+    echo "lost in $pool" >"$dir/block"
+    until_true 30 qemu-io -f raw -c "write -P 0x20 64k 64k" -c "write -s $dir/block 0 4k" "$(of 0 nbd)/lost-$pool" ||
+        fail "lost-$pool cannot be written"
+done
 for i in 0 1 2; do
     rot $i "block $(printf %8d $((1000 * i + 7))) "
+    rot $i "lost in default"
+    (rot $i "lost in coded") >/dev/null 2>&1 || echo "node $i has the zeros"
 done
 for i in 0 1 2; do
     until_true 150 is_mended $i || fail "node $i: $(osd $i .)"
 done
 qemu-img compare -q -f raw -F raw "$dir/data" "$(of 1 nbd)/cold" || fail "other data after scrub"
+unreadable() { cli -o json status | jq -r '.checks[] | select(.code == "DATA_UNREADABLE") | .message'; }
+names_both() { unreadable | grep lost-default | grep lost-coded; }
+until_true 150 names_both || fail "status does not name what is lost: $(unreadable)"
+[[ $(unreadable) != *cold* ]] || fail "status names what was mended: $(unreadable)"
+for pool in default coded; do
+    refused 1 "at byte 0: no disk gives it back" "$skerry" --admin "$(of 0 admin)" image export "lost-$pool" "$dir/lost"
+    cli image delete "lost-$pool" --yes --now >/dev/null
+done
+[ -z "$(unreadable)" ] || fail "status names what was deleted: $(unreadable)"
 echo "scrub: all is well"
 
 declare -a before

@@ -281,6 +281,24 @@ static void lost_writes_are_told_for_a_day_if_their_image_is_there(void **state)
     assert_null(world_judge(&w, "WRITES_LOST"));
 }
 
+static void all_that_share_an_unreadable_block_are_named(void **state)
+{
+    (void)state;
+    struct world w;
+    struct map_image images[] = {{.id = 7, .root = 6, .name = "vm1"},
+                                 {.id = 8, .root = 8, .name = "vm2"},
+                                 {.id = 9, .root = 6, .name = "vm3"}};
+    struct map_setting told = {.id = 1, .name = "unreadable.6", .value = "osd.1", .until_ms = 1001};
+    world_init(&w);
+    w.map.images = images;
+    w.map.images_count = COUNT_OF(images);
+    w.map.settings = &told;
+    w.map.settings_count = 1;
+    assert_non_null(strstr(world_judge(&w, "DATA_UNREADABLE")->message, ": vm1, vm3"));
+    told.until_ms = 1000;
+    assert_null(world_judge(&w, "DATA_UNREADABLE"));
+}
+
 static void disks_of_this_node_without_room_are_told(void **state)
 {
     (void)state;
@@ -631,6 +649,7 @@ int main(void)
         cmocka_unit_test(clocks_that_are_off_are_told_with_the_figure),
         cmocka_unit_test(a_copy_of_a_node_that_was_refused_is_told_for_a_day),
         cmocka_unit_test(lost_writes_are_told_for_a_day_if_their_image_is_there),
+        cmocka_unit_test(all_that_share_an_unreadable_block_are_named),
         cmocka_unit_test(disks_of_this_node_without_room_are_told),
         cmocka_unit_test(disks_of_other_nodes_without_room_are_told),
         cmocka_unit_test(a_log_that_fills_up_is_told),
