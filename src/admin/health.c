@@ -58,18 +58,17 @@ const struct health_code health_codes[] = {
      "Restart the guest or program that wrote them, if it still runs, and check its file system. "
      "Then hide the message with `skerry health mute WRITES_LOST`."},
     {"DATA_UNREADABLE", STATUS_WARN,
-     "Within the last day, a client or scrub met a block that no disk gave back. Who reads it gets "
-     "an "
-     "I/O error. The message names all images or volumes that share data with the damaged one.",
-     "The block is damaged in every copy, or in more shards than the code has of parity. Or the "
-     "disks "
-     "with good ones are down.",
+     "Within the last day, a client or scrub met a block that no disk gave back. Who reads it "
+     "gets an I/O error. The message names all images or volumes that share data with the "
+     "damaged one.",
+     "Every copy of the block's object is damaged, perhaps in different blocks; or more shards "
+     "are than the code has of parity. Or the disks with good ones are down.",
      "Start what is down. Otherwise `skerry image export IMAGE - >/dev/null` names the first such "
-     "block: write all of its 4 KiB anew from a backup (with a code, its whole row), and delete "
-     "the "
-     "snapshots that have it. In a volume, replace the file or object that cannot be read. Then "
-     "hide "
-     "the message with `skerry health mute DATA_UNREADABLE`."},
+     "block; with IMAGE@SNAPSHOT, that of a snapshot, which cannot be mended. Write all 4 KiB of "
+     "it anew, from a backup. With a code K+M, write the aligned K times 16 KiB around it at "
+     "once, and take from the backup only what cannot be read. In a volume, replace the file or "
+     "object. Then hide the message with `skerry health mute DATA_UNREADABLE`; that also hides "
+     "further damage to the same images."},
     {"CLOCK_SKEW", STATUS_WARN,
      "Clocks of nodes are more than a second apart. A node that is 15 minutes off refuses S3 "
      "signatures, and files get wrong times from it. Data is safe: nodes wait by other clocks.",

@@ -427,7 +427,8 @@ static int name_lost_block(struct image_ring *r, struct image_piece *piece, stru
             return -1;
         }
     }
-    problem_why(p, "all of it could be read a moment later: no block is lost");
+    problem_set(p, PROBLEM_FAILED, "read_failed", "a read has failed, and worked a moment later");
+    problem_action(p, "see skerry status, and say the same command again");
     return -1;
 }
 

@@ -149,7 +149,7 @@ static int name_unreadable(const struct convert *k, struct problem *p)
 {
     const struct map_snapshot *t = map_snapshot(convert_map(k), k->moment);
 
-    if (t != NULL && strcmp(p->code, "read_failed") == 0 && p->why[0] == '\0') {
+    if (t != NULL && strstr(p->action, "DATA_UNREADABLE") != NULL) {
         const struct problem error = *p;
         problem_set(p, error.kind, "read_failed", "snapshot %s: %.200s", t->name, error.message);
         problem_action(p, "see skerry health explain DATA_UNREADABLE; also delete the image's "

@@ -271,7 +271,7 @@ bool node_osd_let_go(struct node_osd *o);
 
 /* The device of an OSD that serves is not there any more. */
 void node_osd_device_gone(struct node_osd *o);
-void node_osd_on_unreadable(void *osd, uint64_t layer); /* osd_config.unreadable */
+bool node_osd_on_unreadable(void *osd, uint64_t layer); /* osd_config.unreadable */
 
 /* Start every disk that the node directory names. One that cannot be served is logged. */
 int node_osds_start_all(struct node *n, struct problem *p);

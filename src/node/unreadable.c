@@ -1,6 +1,6 @@
 /*
  * Data that no disk gives back: the cluster is told, so that `skerry status` shows it on every node.
- * What an OSD finds while its last report is on its way is dropped: readers and scrub meet it again.
+ * While a report of an OSD is on its way, no other is taken from it.
  */
 
 #include "node/internal.h"
@@ -49,14 +49,15 @@ static void tell_on_control(struct loop_msg *msg)
         on_told(&u->call);
 }
 
-void node_osd_on_unreadable(void *osd, uint64_t layer)
+bool node_osd_on_unreadable(void *osd, uint64_t layer)
 {
     struct node_osd *o = osd;
     struct node_unreadable *u = &o->unreadable;
 
     if (atomic_exchange(&u->is_busy, true))
-        return;
+        return false;
     u->root = store_layer_root(layer);
     u->msg.run = tell_on_control;
     loop_post(o->node->control.loop, &u->msg);
+    return true;
 }

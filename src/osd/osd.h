@@ -46,8 +46,9 @@ struct osd_config {
      * sentence; 0: it was removed from the cluster). */
     void (*serving)(void *arg, uint32_t osd, uint32_t incarnation);
     void (*failed)(void *arg, uint32_t osd, int error, const char *why);
-    /* Optional, likewise: no member gives back an object of this layer. It may be said very often. */
-    void (*unreadable)(void *arg, uint64_t layer);
+    /* Optional, likewise: no member gives back an object of this layer. It may be said very often.
+     * False: say it again later. */
+    bool (*unreadable)(void *arg, uint64_t layer);
     void *arg;
 };
 

@@ -341,6 +341,7 @@ struct osd_rotten {
     uint64_t pg;
     uint64_t next_ns;
     uint32_t tries;
+    bool is_told; /* that it is lost, since it was last found bad */
 };
 
 struct osd_lease { /* got from others (R7) */

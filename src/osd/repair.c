@@ -95,7 +95,11 @@ static void rotten_forget(struct osd *o, const struct store_id *id)
 /* What finds no room comes again with the next round of scrub. */
 void osd_repair_note(struct osd *o, const struct store_id *id, uint64_t pg)
 {
-    if (rotten_find(o, id) != NULL || o->rotten_count == OSD_ROTTEN_MAX)
+    struct osd_rotten *known = rotten_find(o, id);
+
+    if (known != NULL)
+        known->is_told = false;
+    if (known != NULL || o->rotten_count == OSD_ROTTEN_MAX)
         return;
     o->rotten[o->rotten_count++] = (struct osd_rotten){.id = *id, .pg = pg};
     loop_wake(o->loop, &o->task);
@@ -182,15 +186,9 @@ static int repair_hope(struct osd_pg *pg, const struct store_id *id)
     return b != NULL && b->tries >= REPAIR_ROUNDS * others ? -ENODATA : -EAGAIN;
 }
 
-/* The same, and somebody is told if there is none. */
-static int repair_judge(struct osd_pg *pg, const struct store_id *id)
+static bool repair_tell_loss(const struct osd *o, const struct store_id *id)
 {
-    const struct osd_config *config = &pg->osd->config;
-    const int hope = repair_hope(pg, id);
-
-    if (hope == -ENODATA && config->unreadable != NULL)
-        config->unreadable(config->arg, id->image);
-    return hope;
+    return o->config.unreadable == NULL || o->config.unreadable(o->config.arg, id->image);
 }
 
 /* False: not now. */
@@ -220,13 +218,14 @@ static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scru
 
 int osd_repair_start(struct osd_pg *pg, const struct store_id *id)
 {
-    if (pg->code.k != 0) {
+    if (pg->code.k != 0)
         bad_note_shards(pg, id);
-        return repair_judge(pg, id);
-    }
-    int hope = repair_judge(pg, id);
+    const int hope = repair_hope(pg, id);
 
-    repair_begin(pg, id, false); /* who reads it again asks again */
+    if (hope == -ENODATA)
+        repair_tell_loss(pg->osd, id);
+    if (pg->code.k == 0)
+        repair_begin(pg, id, false); /* who reads it again asks again */
     return hope;
 }
 
@@ -247,6 +246,12 @@ static bool rotten_may_try(const struct osd_pg *pg)
         return osd_pg_acting(pg);
     return osd_pg_is_sorted(pg) && osd_pg_in_set(pg, pg->osd->config.id) &&
            pg->promised <= pg->view.epoch && pg->peering == NULL;
+}
+
+/* Before the first try, what the PG remembers is of an earlier damage. */
+static bool rotten_is_lost(struct osd_pg *pg, const struct osd_rotten *r)
+{
+    return (r->tries > 0 || pg->view.set_count == 1) && repair_hope(pg, &r->id) == -ENODATA;
 }
 
 /* Some at a time; each again after a while, until it is mended, gone, or was tried often. */
@@ -270,7 +275,8 @@ void osd_repairs_step(struct osd *o)
         r->next_ns = now + REPAIR_RETRY_MS * NS_PER_MS;
         if (!rotten_may_try(pg))
             continue;
-        repair_judge(pg, &r->id);
+        if (!r->is_told && rotten_is_lost(pg, r))
+            r->is_told = repair_tell_loss(o, &r->id);
         if (repair_begin(pg, &r->id, true))
             r->tries++;
     }

@@ -59,6 +59,10 @@ until_true 150 names_both || fail "status does not name what is lost: $(unreadab
 [[ $(unreadable) != *cold* ]] || fail "status names what was mended: $(unreadable)"
 for pool in default coded; do
     refused 1 "at byte 0: no disk gives it back" "$skerry" --admin "$(of 0 admin)" image export "lost-$pool" "$dir/lost"
+    len=4k
+    [ $pool = default ] || len=32k # as the manual says
+    qemu-io -f raw -c "write -P 1 0 $len" "$(of 0 nbd)/lost-$pool" >/dev/null || fail "lost-$pool cannot be overwritten"
+    cli image export "lost-$pool" - >/dev/null || fail "lost-$pool is not mended by that"
     cli image delete "lost-$pool" --yes --now >/dev/null
 done
 [ -z "$(unreadable)" ] || fail "status names what was deleted: $(unreadable)"

@@ -50,6 +50,7 @@ static struct world {
     struct loop *loop;
     struct osd *osd;
     struct map map;
+    uint32_t losses_told, losses_to_refuse;
     struct map_node nodes[3];
     struct map_osd osds[3];
     struct map_pool pool;
@@ -459,6 +460,18 @@ static inline void world_set(enum setting_id id, uint64_t value)
     world_publish();
 }
 
+static inline bool world_on_unreadable(void *arg, uint64_t layer)
+{
+    (void)arg;
+    assert_int_equal(layer, IMAGE);
+    if (world->losses_to_refuse > 0) {
+        world->losses_to_refuse--;
+        return false;
+    }
+    world->losses_told++;
+    return true;
+}
+
 static inline void world_make_map(void)
 {
     struct world *w = world;
@@ -520,8 +533,12 @@ static inline void world_open(bool registered, uint32_t incarnation, uint32_t kn
                                               {PG_ID, 4ull << 32 | 7, 2},
                                               {PG_ID, 4ull << 32 | 8, 2},
                                               {PG_ID + 1, 2ull << 32 | 5, 1}};
-    struct osd_config config = {
-        .loop = world->loop, .meta = &world->access, .id = SELF, .node = 1, .path = "/osd"};
+    struct osd_config config = {.loop = world->loop,
+                                .meta = &world->access,
+                                .id = SELF,
+                                .node = 1,
+                                .path = "/osd",
+                                .unreadable = world_on_unreadable};
     assert_int_equal(osd_open(&config, &world->osd), 0);
     world->opening->result = 0;
     world->opening->incarnation = incarnation;

@@ -265,6 +265,41 @@ static void what_scrub_finds_is_repaired_by_a_member_too(void **state)
     assert_int_equal(world->writes_count, 1);
 }
 
+static void others_fail_too(uint32_t seconds)
+{
+    for (uint32_t i = 0; i < seconds * 10; i++) {
+        for (uint32_t osd = 2; osd <= 3; osd++) {
+            if (call_to(WIRE_FETCH, osd) != NULL)
+                answer(WIRE_FETCH, osd, -EBADMSG, NULL, 0);
+        }
+        world_run(100);
+    }
+}
+
+static void a_loss_is_told_once_each_time_it_is_found(void **state)
+{
+    (void)state;
+    world->version = osd_version(4, 7);
+    world->losses_to_refuse = 2;
+    follow_osd_2();
+    scrub_finds_a_bad_block();
+    others_fail_too(3);
+    assert_int_equal(world->losses_told, 0);
+    others_fail_too(12);
+    assert_int_equal(world->losses_told, 1);
+    scrub_finds_a_bad_block();
+    others_fail_too(70);
+    assert_int_equal(world->losses_told, 2);
+
+    /* It was overwritten, and rots here alone. */
+    scrub_finds_a_bad_block();
+    answer_fetch(call_to(WIRE_FETCH, call_to(WIRE_FETCH, 2) != NULL ? 2 : 3), osd_version(4, 7));
+    answer_store(0, 0);
+    world_run(3000);
+    assert_int_equal(repaired(), 1);
+    assert_int_equal(world->losses_told, 2);
+}
+
 static void what_scrub_found_and_is_gone_is_not_repaired(void **state)
 {
     (void)state;
@@ -358,6 +393,7 @@ int main(void)
         TEST(a_repair_takes_no_other_version_than_our_own),
         TEST(what_scrub_finds_is_repaired_by_the_primary),
         TEST(what_scrub_finds_is_repaired_by_a_member_too),
+        TEST(a_loss_is_told_once_each_time_it_is_found),
         TEST(what_scrub_found_and_is_gone_is_not_repaired),
         TEST(only_a_member_repairs),
         TEST(what_differs_is_told),
