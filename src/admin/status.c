@@ -470,18 +470,26 @@ static void status_check_image_copies(const struct map *m, struct status_report 
     say(c->action, "see why with skerry jobs");
 }
 
+/* Is this a setting of that kind, and not over yet? `id`: the number that follows in its name. */
+static bool status_is_told(const struct status_input *in, const struct map_setting *t,
+                           const char *kind, uint64_t *id)
+{
+    const size_t len = strlen(kind);
+
+    return strncmp(t->name, kind, len) == 0 && t->until_ms > in->now_ms &&
+           str_to_u64(t->name + len, id);
+}
+
 /* Whoever refused it has told the cluster, which forgets it after a day. */
 static void status_check_copies(const struct status_input *in, struct status_report *r)
 {
     char copies[STATUS_LIST_MAX] = "", text[2 * META_NAME_MAX + 8];
-    const size_t len = strlen(META_COPY_SETTING);
     uint32_t count = 0;
     uint64_t id;
 
     for (uint32_t i = 0; i < in->map->settings_count; i++) {
         const struct map_setting *t = &in->map->settings[i];
-        if (strncmp(t->name, META_COPY_SETTING, len) != 0 || t->until_ms <= in->now_ms ||
-            !str_to_u64(t->name + len, &id))
+        if (!status_is_told(in, t, META_COPY_SETTING, &id))
             continue;
         const struct map_node *n = map_node(in->map, (uint32_t)id);
         if (n == NULL)
@@ -503,14 +511,12 @@ static void status_check_copies(const struct status_input *in, struct status_rep
 static void status_check_losses(const struct status_input *in, struct status_report *r)
 {
     char images[STATUS_LIST_MAX] = "", text[STATUS_LIST_MAX];
-    const size_t len = strlen(CLIENT_LOSS_SETTING);
     uint32_t count = 0;
     uint64_t id;
 
     for (uint32_t i = 0; i < in->map->settings_count; i++) {
         const struct map_setting *t = &in->map->settings[i];
-        if (strncmp(t->name, CLIENT_LOSS_SETTING, len) != 0 || t->until_ms <= in->now_ms ||
-            !str_to_u64(t->name + len, &id))
+        if (!status_is_told(in, t, CLIENT_LOSS_SETTING, &id))
             continue;
         const struct map_image *image = map_image(in->map, id);
         if (image == NULL)
@@ -532,14 +538,12 @@ static void status_check_losses(const struct status_input *in, struct status_rep
 static void status_check_unreadable(const struct status_input *in, struct status_report *r)
 {
     const struct map *m = in->map;
-    const size_t len = strlen(META_UNREADABLE_SETTING);
     char images[STATUS_LIST_MAX] = "", name[MAP_SUBJECT_MAX];
     uint32_t count = 0;
     uint64_t root;
 
     for (const struct map_setting *t = m->settings; t < m->settings + m->settings_count; t++) {
-        if (strncmp(t->name, META_UNREADABLE_SETTING, len) != 0 || t->until_ms <= in->now_ms ||
-            !str_to_u64(t->name + len, &root))
+        if (!status_is_told(in, t, META_UNREADABLE_SETTING, &root))
             continue;
         for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
             if (i->root != root)

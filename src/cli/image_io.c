@@ -360,6 +360,13 @@ static void on_piece(struct client_op *op)
     wake_by_answer(piece->io);
 }
 
+static void start_piece(struct image_piece *piece)
+{
+    piece->op.done = on_piece;
+    piece->is_busy = true;
+    client_op_start(piece->io->way.net.client, &piece->op);
+}
+
 static int await_piece(struct image_io *io, const struct image_piece *piece, struct problem *p)
 {
     while (piece->is_busy) {
@@ -374,9 +381,8 @@ int image_io_do(struct image_io *io, struct client_op *op, struct problem *p)
 {
     struct image_piece *piece = mem_zalloc(sizeof(*piece));
 
-    *piece = (struct image_piece){.op = *op, .io = io, .is_busy = true};
-    piece->op.done = on_piece;
-    client_op_start(io->way.net.client, &piece->op);
+    *piece = (struct image_piece){.op = *op, .io = io};
+    start_piece(piece);
     if (await_piece(io, piece, p) < 0 && piece->is_busy) {
         io->single = piece; /* with its buffer, which the client may still fill */
         op->buf = NULL;
@@ -405,10 +411,9 @@ void image_ring_close(struct image_ring *r)
 }
 
 /* A read has met a block that no disk has. People may overwrite what we name, so it is that block. */
-static int name_lost_block(struct image_ring *r, struct image_piece *piece, struct problem *p)
+static int name_lost_block(struct image_piece *piece, struct problem *p)
 {
     const struct client_op read = piece->op;
-    struct problem of_block;
 
     for (uint64_t at = read.offset; at < read.offset + read.len; at += piece->op.len) {
         const uint64_t left = read.offset + read.len - at,
@@ -418,14 +423,10 @@ static int name_lost_block(struct image_ring *r, struct image_piece *piece, stru
                                        .file = read.file,
                                        .offset = at,
                                        .len = left < in_block ? left : in_block,
-                                       .buf = piece->buf,
-                                       .done = on_piece};
-        piece->is_busy = true;
-        client_op_start(r->io->way.net.client, &piece->op);
-        if (await_piece(r->io, piece, &of_block) < 0) {
-            *p = of_block;
+                                       .buf = piece->buf};
+        start_piece(piece);
+        if (await_piece(piece->io, piece, p) < 0)
             return -1;
-        }
     }
     problem_set(p, PROBLEM_FAILED, "read_failed", "a read has failed, and worked a moment later");
     problem_action(p, "see skerry status, and say the same command again");
@@ -438,7 +439,7 @@ static int retire(struct image_ring *r, struct image_piece *piece, struct proble
         return 0;
     if (await_piece(r->io, piece, p) < 0)
         return !piece->is_busy && piece->op.kind == CLIENT_READ && piece->op.result == -ENODATA
-                   ? name_lost_block(r, piece, p)
+                   ? name_lost_block(piece, p)
                    : -1;
     piece->is_used = false;
     return r->retire != NULL ? r->retire(r->arg, piece, p) : 0;
@@ -463,15 +464,13 @@ void image_ring_start(struct image_ring *r, struct image_piece *piece, enum clie
                                    .since = r->since,
                                    .offset = offset,
                                    .len = len,
-                                   .buf = piece->buf,
-                                   .done = on_piece};
+                                   .buf = piece->buf};
     piece->is_used = true;
     if (kind == 0)
         return;
     if (kind == CLIENT_READ || kind == CLIENT_WRITE)
         r->io->moved += len;
-    piece->is_busy = true;
-    client_op_start(r->io->way.net.client, &piece->op);
+    start_piece(piece);
 }
 
 int image_ring_drain(struct image_ring *r, struct problem *p)

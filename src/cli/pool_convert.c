@@ -472,6 +472,14 @@ static void close_client(struct job *j)
     image_ring_close(&j->k.pages);
 }
 
+/* The problem ends nothing: its image stays for now. */
+static void leave_behind(struct job *j, struct problem *p)
+{
+    j->is_held_up = true;
+    j->left++;
+    *p = (struct problem){0};
+}
+
 /* Nobody is there to clear it away, and that may take days: so the cluster goes on with other images. False: we end. */
 static bool go_round(struct job *j, struct problem *p)
 {
@@ -479,9 +487,7 @@ static bool go_round(struct job *j, struct problem *p)
         return false;
     if (!j->is_held_up)
         snprintf(j->first_left, sizeof(j->first_left), "this: %.260s", p->message);
-    j->is_held_up = true;
-    j->left++;
-    *p = (struct problem){0};
+    leave_behind(j, p);
     return true;
 }
 
@@ -494,9 +500,7 @@ static bool go_round_unreadable(struct job *j, const char *image, struct problem
     if (!j->k.is_unattended || strcmp(p->code, "read_failed") != 0)
         return false;
     snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", image, p->message);
-    j->is_held_up = true;
-    j->left++;
-    *p = (struct problem){0};
+    leave_behind(j, p);
     close_client(j);
     return open_client(j, p) == 0 && image_io_look(&j->k.io, p) == 0 &&
            convert_thaw_all(&j->k, j->from.id, p) == 0;

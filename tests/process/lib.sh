@@ -168,9 +168,12 @@ is_placed() {
         jq -e '.pg | map(select((.in_sync | sort) != (.target | sort))) | length == 0'
 }
 
+# disk_of INDEX: the file that is that node's disk.
+disk_of() { readlink -f "$(of "$1" dir)"/osd/*; }
+
 # rot INDEX TEXT: a byte of the block of that node's disk that begins with the text.
 rot() {
-    python3 - "$(readlink -f "$(of "$1" dir)"/osd/*)" "$2" <<'PYTHON' || fail "the block is not on node $1"
+    python3 - "$(disk_of "$1")" "$2" <<'PYTHON' || fail "the block is not on node $1"
 import os, sys
 path, text = sys.argv[1], sys.argv[2].encode()
 f = os.open(path, os.O_RDWR)

@@ -6,9 +6,6 @@
 . "$(dirname "$0")/lib.sh"
 need jq qemu-img python3
 
-# disk INDEX: the file that is that node's disk.
-disk() { readlink -f "$(of "$1" dir)"/osd/*; }
-
 # osd INDEX FILTER: of the row of that node's disk.
 osd() { "$skerry" --admin "$(of "$1" admin)" -o json osd list | jq "map(select(.scrub != null))[0] | $2"; }
 
@@ -16,7 +13,7 @@ osd() { "$skerry" --admin "$(of "$1" admin)" -o json osd list | jq "map(select(.
 is_mended() { [ "$(osd "$1" '.scrub.bad_blocks >= 1 and .repaired_objects >= 1')" = true ]; }
 
 # room_of INDEX: KiB that the file system has given to the disk.
-room_of() { du -k "$(disk "$1")" | cut -f 1; }
+room_of() { du -k "$(disk_of "$1")" | cut -f 1; }
 has_given_back() { [ "$(room_of "$1")" -lt "$2" ]; }
 
 demo_start --size 2G
