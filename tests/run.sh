@@ -228,6 +228,8 @@ if wanted sim; then
         campaign "6 seeds with conversions" 300 build --from 10 --count 6 --set converts=1 --require-marks tests/sim/marks.converts
         campaign "4 seeds with copies in the background" 300 build --from 1 --count 4 --set copies=1 --require-marks tests/sim/marks.copies
         campaign "3 seeds with vhost, twice" 300 build --from 1 --count 3 --set vhost=1 --twice --require-marks tests/sim/marks.vhost
+        campaign "3 seeds with bad blocks on every copy" 300 build --from 1 --count 3 --set salvage=1 --seconds 5 \
+            --require-marks tests/sim/marks.salvage
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
         campaign "a failing seed is shrunk to what is needed" 300 build --self-test
@@ -296,6 +298,7 @@ if wanted process; then
         start "write-back, while its process is killed" 600 tests/process/writeback.sh build
         start "a machine whose memory is shared, while all are killed" 600 tests/process/vhost.sh build
         start "an address that moves to a node that serves" 600 tests/process/floating.sh build
+        start "bad blocks on every copy" 600 tests/process/bad_blocks.sh build
         start "no room" 600 tests/process/full.sh build
         start "chaos: an image deleted with a node away" 600 tests/chaos/run.sh build --scenario delete_degraded
         start "nodes that the first release has left" 600 tests/process/upgrade.sh build kept

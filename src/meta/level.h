@@ -18,7 +18,8 @@
  *       PGs are split; snapshots and clones of images, and what has changed between them; deleted
  *       images in the trash; images that are read-only or protected, and notes about them;
  *       erasure-coded pools, and pools that are converted; objects of more than 1 MiB;
- *       disks that are their own log devices; reads from a copy that does not lead
+ *       disks that are their own log devices; reads from a copy that does not lead;
+ *       single blocks are fetched, and lost ones copied
  */
 
 #ifndef META_LEVEL_H
@@ -51,6 +52,7 @@ enum {
     META_LEVEL_RUNS = 2,
     META_LEVEL_OWN_LOGS = 2,
     META_LEVEL_NEAR = 2,
+    META_LEVEL_SALVAGE = 2,
     META_LEVEL_LAST = META_LEVEL_PENS
 };
 

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "store/lost.h"
+
 /*
  * One object's whole state, on its way from one OSD to others. One machine has five tasks:
  *
@@ -12,6 +14,8 @@
  *   mending what compare.c found   as recovery, or as repair
  *   answering a fetch              READING -> ANSWERING
  *   answering a push               REPLACING -> DONE
+ *
+ * If a repair cannot fetch, READING follows; and if that fails, or a recovery's, SALVAGING may (salvage.c).
  *
  * In a coded PG nobody has what is to be copied: READING makes the shard from the others (rebuild.c). If
  * our own index is not to be trusted, FETCHING comes before that, for the state alone.
@@ -27,8 +31,9 @@ static const uint32_t copy_moves[] = {
         TO(OSD_COPY_FETCHING) | TO(OSD_COPY_READING) | TO(OSD_COPY_REPLACING) | TO(OSD_COPY_DONE),
     [OSD_COPY_FETCHING] =
         TO(OSD_COPY_READING) | TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
-    [OSD_COPY_READING] =
-        TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) | TO(OSD_COPY_ANSWERING) | TO(OSD_COPY_DONE),
+    [OSD_COPY_READING] = TO(OSD_COPY_SALVAGING) | TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) |
+                         TO(OSD_COPY_ANSWERING) | TO(OSD_COPY_DONE),
+    [OSD_COPY_SALVAGING] = TO(OSD_COPY_REPLACING) | TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
     [OSD_COPY_REPLACING] = TO(OSD_COPY_PUSHING) | TO(OSD_COPY_DONE),
     [OSD_COPY_PUSHING] = TO(OSD_COPY_DONE),
     [OSD_COPY_ANSWERING] = 0,
@@ -166,7 +171,7 @@ static bool state_decode(struct osd_state *st, const uint8_t *p, size_t len)
     return true;
 }
 
-/* Every block of `data` against its crc. That of a row that is lost is turned round (rebuild.c). */
+/* Every block of `data` against its crc. */
 static bool state_verify(const struct osd_state *st, const uint8_t *data)
 {
     uint32_t n = 0;
@@ -174,9 +179,9 @@ static bool state_verify(const struct osd_state *st, const uint8_t *data)
     for (uint32_t block = 0; block < STORE_BLOCKS_MAX; block++) {
         if (!osd_has_block(st->present, block))
             continue;
-        const uint32_t crc = crc32c_block(st->id.image, st->id.object, block,
-                                          data + (size_t)n * STORE_BLOCK, STORE_BLOCK);
-        if (crc != st->crcs[n] && (st->shard == 0 || crc != ~st->crcs[n]))
+        const uint8_t *at = data + (size_t)n * STORE_BLOCK;
+        if (crc32c_block(st->id.image, st->id.object, block, at, STORE_BLOCK) != st->crcs[n] &&
+            !store_is_lost(at, &st->id, block, st->crcs[n]))
             return false;
         n++;
     }
@@ -221,35 +226,54 @@ static void copy_on_fetch(struct rpc_call *call)
     struct osd_copy *c = container_of(call, struct osd_copy, fetch);
 
     c->waits--;
+    c->is_fetching = false;
     c->result = call->status;
     loop_wake(c->osd->loop, &c->task);
 }
 
-static void copy_begin_fetch(struct osd_copy *c)
+/* Of all blocks, to the beginning of c->data. */
+static void copy_prepare_fetch(struct osd_copy *c, uint32_t from, uint64_t dedup_above)
 {
     struct osd *o = c->osd;
 
-    copy_move(c, OSD_COPY_FETCHING);
     c->waits = 1;
+    c->is_fetching = true;
     put_u64(c->body, c->st.id.image);
     put_u64(c->body + 8, c->st.id.object);
-    put_u64(c->body + 16, c->st.dedup_above);
+    put_u64(c->body + 16, dedup_above);
     c->fetch = (struct rpc_call){
-        .to = net_endpoint_make(NET_OSD, c->from),
+        .to = net_endpoint_make(NET_OSD, from),
         .kind = WIRE_FETCH,
         .pg = c->pg->id,
         .epoch = c->pg->view.epoch,
-        .to_incarnation = osd_incarnation_of(o, c->from),
+        .to_incarnation = osd_incarnation_of(o, from),
         .revision = c->pg->view_revision,
         .body = {c->body, WIRE_FETCH_SIZE},
         .deadline_ns = loop_now(o->loop) + 2 * NS_PER_S,
-        .body_buf = c->body + WIRE_FETCH_SIZE + 8,
+        .body_buf = c->body + WIRE_FETCH_BLOCK_SIZE,
         .body_buf_size = OSD_STATE_BYTES_MAX,
         .data_buf = c->data,
         .data_buf_size = STORE_OBJECT_MAX,
         .done = copy_on_fetch,
     };
-    rpc_call_start(o->net, &c->fetch);
+}
+
+static void copy_begin_fetch(struct osd_copy *c)
+{
+    copy_move(c, OSD_COPY_FETCHING);
+    copy_prepare_fetch(c, c->from, c->st.dedup_above);
+    rpc_call_start(c->osd->net, &c->fetch);
+}
+
+void osd_copy_fetch_block(struct osd_copy *c, uint32_t osd, uint32_t block)
+{
+    copy_prepare_fetch(c, osd, UINT64_MAX);
+    put_u64(c->body + WIRE_FETCH_SIZE, block);
+    c->fetch.body.len = WIRE_FETCH_BLOCK_SIZE;
+    c->fetch.body_buf_size = WIRE_STATE_SIZE + 8;
+    c->fetch.data_buf = c->data + (size_t)block * STORE_BLOCK;
+    c->fetch.data_buf_size = STORE_BLOCK;
+    rpc_call_start(c->osd->net, &c->fetch);
 }
 
 static int copy_take_fetched(struct osd_copy *c)
@@ -291,6 +315,7 @@ static void copy_on_read(struct store_read *sr)
 static int copy_read_blocks(struct osd_copy *c)
 {
     struct osd_state *st = &c->st;
+    const uint32_t first = c->only != 0 ? c->only - 1 : 0;
     uint32_t last = 0;
 
     for (uint32_t block = 0; block < STORE_BLOCKS_MAX; block++)
@@ -299,10 +324,10 @@ static int copy_read_blocks(struct osd_copy *c)
         return -EFBIG; /* no client of its pool wrote that */
     c->sr = (struct store_read){
         .id = st->id,
-        .offset = 0,
-        .len = (last + 1) * STORE_BLOCK,
-        .buf = c->data,
-        .crcs = st->crcs,
+        .offset = first * STORE_BLOCK,
+        .len = (last + 1 - first) * STORE_BLOCK,
+        .buf = c->data + (size_t)first * STORE_BLOCK,
+        .crcs = st->crcs + first,
         .newest = true,
         .done = copy_on_read,
     };
@@ -319,6 +344,14 @@ static void copy_await_blocks(struct osd_copy *c)
     c->waits = c->st.blocks > 0 && c->result == 0;
     if (c->waits == 0)
         loop_wake(c->osd->loop, &c->task);
+}
+
+static void state_keep_block(struct osd_state *st, uint32_t block)
+{
+    const uint64_t is_there = osd_has_block(st->present, block);
+
+    memset(st->present, 0, sizeof(st->present));
+    st->present[block / 64] = is_there << (block % 64);
 }
 
 static void copy_begin_read(struct osd_copy *c)
@@ -345,6 +378,10 @@ static void copy_begin_read(struct osd_copy *c)
         st->shard = object.shard;
         memcpy(st->present, object.present, sizeof(st->present));
     }
+    if (c->is_of_records)
+        memset(st->present, 0, sizeof(st->present));
+    if (c->only != 0)
+        state_keep_block(st, c->only - 1);
     st->dedups_count = osd_dedups_newest(o, &st->id, st->dedup_above, st->dedups, OSD_DEDUPS_MAX);
     if (c->how == WIRE_PUSH_RECOVERY && MUTANT(records_not_brought))
         st->dedups_count = 0;
@@ -366,7 +403,7 @@ static int copy_take_read(struct osd_copy *c)
         MARK(sub_write_overtakes_a_fetch);
         return -EAGAIN; /* whoever asks, asks again */
     }
-    for (uint32_t block = 0; block < c->sr.len / STORE_BLOCK; block++) {
+    for (uint32_t block = 0; n < st->blocks; block++) {
         if (!osd_has_block(st->present, block))
             continue;
         if (n != block)
@@ -400,6 +437,10 @@ static void copy_begin_replace(struct osd_copy *c)
     bool ours_wins = activation && known && object.version >= c->st.version;
     bool nothing = c->st.version == 0 && c->st.dedups_count == 0;
 
+    if (c->is_of_records && !ours_wins) { /* it would empty the object */
+        copy_finish(c, -EAGAIN);
+        return;
+    }
     MARK_IF(ours_wins, push_brings_nothing_newer);
     MARK_IF(!activation && known && object.version > c->st.version, leftover_is_replaced);
     MARK_IF(nothing && known, leftover_is_dropped);
@@ -452,7 +493,7 @@ static void copy_begin_push(struct osd_copy *c)
     c->waits = c->legs_count;
     put_u64(c->body, osd_pg_push_number(c->pg));
     put_u32(c->body + 8, c->how);
-    put_u32(c->body + 12, 0);
+    put_u32(c->body + 12, c->is_of_records);
     put_u64(c->body + 16, c->expect);
     uint32_t len = WIRE_PUSH_HEAD + state_encode(&c->st, c->body + WIRE_PUSH_HEAD);
     c->iov = (struct iovec){c->data, (size_t)c->st.blocks * STORE_BLOCK};
@@ -543,6 +584,28 @@ static void copy_have_blocks(struct osd_copy *c, int result)
     }
 }
 
+static void copy_step_fetching(struct osd_copy *c)
+{
+    if (c->salvages && osd_is_unreadable(c->result)) {
+        c->from = 0;
+        copy_begin_read(c);
+    } else {
+        copy_have_blocks(c, copy_take_fetched(c));
+    }
+}
+
+static void copy_step_reading(struct osd_copy *c)
+{
+    if (c->state == OSD_COPY_SALVAGING) {
+        c->result = osd_salvage_step(c);
+    } else if (c->salvages && osd_is_unreadable(c->result)) {
+        copy_move(c, OSD_COPY_SALVAGING);
+        c->result = osd_salvage_start(c);
+    }
+    if (c->waits == 0)
+        copy_have_blocks(c, copy_take_read(c));
+}
+
 static void copy_step_phase(struct osd_copy *c)
 {
     switch (c->state) {
@@ -553,10 +616,11 @@ static void copy_step_phase(struct osd_copy *c)
             copy_begin_read(c);
         return;
     case OSD_COPY_FETCHING:
-        copy_have_blocks(c, copy_take_fetched(c));
+        copy_step_fetching(c);
         return;
     case OSD_COPY_READING:
-        copy_have_blocks(c, copy_take_read(c));
+    case OSD_COPY_SALVAGING:
+        copy_step_reading(c);
         return;
     case OSD_COPY_REPLACING:
         if (c->result == 0 && !c->serving && c->legs_count > 0)
@@ -651,7 +715,7 @@ void osd_copies_reset(struct osd_pg *pg, bool reign_is_over)
             c->done = copy_orphaned;
             c->owner = NULL;
         }
-        if (c->state == OSD_COPY_FETCHING && c->waits > 0)
+        if (c->is_fetching)
             rpc_call_cancel(c->osd->net, &c->fetch);
         for (uint32_t i = 0; c->state == OSD_COPY_PUSHING && i < c->legs_count; i++) {
             if (c->legs[i].result == 1)
@@ -666,9 +730,11 @@ void osd_copies_reset(struct osd_pg *pg, bool reign_is_over)
 void osd_fetch_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
 {
     const uint8_t *p = req->body.base;
+    const bool is_of_block =
+        req->body.len == WIRE_FETCH_BLOCK_SIZE && get_u64(p + WIRE_FETCH_SIZE) < STORE_BLOCKS_MAX;
 
     (void)o;
-    if (req->body.len != WIRE_FETCH_SIZE) {
+    if (req->body.len != WIRE_FETCH_SIZE && !is_of_block) {
         rpc_reply_status(req, -EINVAL);
         return;
     }
@@ -680,6 +746,7 @@ void osd_fetch_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     c->req = req;
     c->st.id = (struct store_id){get_u64(p), get_u64(p + 8)};
     c->st.dedup_above = get_u64(p + 16);
+    c->only = is_of_block ? 1 + get_u32(p + WIRE_FETCH_SIZE) : 0;
     copy_begin_read(c);
 }
 
@@ -734,6 +801,7 @@ static int push_parse(struct osd_pg *pg, struct rpc_request *req, struct osd_cop
         return -EINVAL;
     if (!state_verify(&c->st, req->data))
         return -EBADMSG;
+    c->is_of_records = get_u32(p + 12) != 0;
     if (c->how == WIRE_PUSH_RECOVERY && pg->osd->copies[OSD_COPY_PUSH] > OSD_COPIES_PUSHED)
         return -EBUSY;
     if (c->how == WIRE_PUSH_MEND && !push_meets_what_it_expects(pg, c, get_u64(p + 16)))

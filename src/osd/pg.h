@@ -257,6 +257,7 @@ enum osd_copy_state {
     OSD_COPY_LOCKING,   /* its turn at the object (recovery) */
     OSD_COPY_FETCHING,  /* the state from another OSD */
     OSD_COPY_READING,   /* the blocks from the own store */
+    OSD_COPY_SALVAGING, /* … or one by one, from whoever has them */
     OSD_COPY_REPLACING, /* the own store, to hold the state */
     OSD_COPY_PUSHING,   /* every target, to hold the state */
     OSD_COPY_ANSWERING, /* the net, to be done with the answer */
@@ -279,6 +280,14 @@ struct osd_copy_leg {
     struct rpc_call call;
 };
 
+/* Of the block that is looked for (salvage.c). */
+struct osd_salvage {
+    uint32_t block, round;
+    uint32_t source; /* who was asked for it last; 0: the own store */
+    int silence;     /* the error of somebody who may still give it */
+    bool is_spared;  /* somebody may have it, in another version */
+};
+
 struct osd_copy {
     struct osd *osd;
     struct osd_pg *pg;
@@ -294,6 +303,10 @@ struct osd_copy {
     bool mend;     /* copies differ (compare.c) */
     bool scrubbed; /* … as scrub found out */
     bool refused;
+    bool is_of_records; /* activation: all have its version, so no blocks go with it */
+    bool is_fetching;
+    bool salvages; /* if no disk gives all blocks back */
+    bool gives_up; /* recovery: a block that nobody has goes to the joiner as a bad one */
     uint8_t shard; /* of a coded PG: 1 + the position that is made; 0: the state alone is copied */
     uint8_t row_tries; /* … and how often the row that it is at could not be */
     uint32_t from;     /* OSD to fetch from; 0: the own store has it */
@@ -301,6 +314,8 @@ struct osd_copy {
     uint64_t expect;   /* … MEND: digest of what it replaces */
     uint32_t epoch;    /* it was started in */
     uint32_t weight;   /* recovery: its part of osd.recovery_copies */
+    uint32_t only;     /* a fetch that is answered: 1 + the block that is asked for; 0: all */
+    struct osd_salvage salvage;
     int result;
     uint32_t waits;
     uint32_t legs_count;
@@ -333,6 +348,12 @@ struct osd_bad {
     struct store_id id;
     uint32_t tries;    /* since a repair of it went well; 0: none */
     uint64_t tried_ns; /* of shards */
+};
+
+/* An object that recoveries fail at, as it cannot be read (stuck.c). */
+struct osd_stuck {
+    struct store_id id;
+    uint64_t since_ns, last_ns;
 };
 
 /* An object that scrub found a bad block in, until it is mended (repair.c). */
@@ -432,6 +453,7 @@ struct osd_pg {
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
     struct osd_bad bad[OSD_BAD_MAX];
     uint32_t bad_next;
+    struct osd_stuck stuck;
     uint64_t shrunk_ns; /* when we last saw a member leave S, or saw it first */
     uint32_t folded[OSD_FOLDED_KEPT], folded_next; /* layers that nothing is left of (fold.c) */
     uint32_t flattened[OSD_FOLDED_KEPT], flattened_next; /* … that lack nothing (flatten.c) */
@@ -998,6 +1020,8 @@ struct osd_copy *osd_copy_get(struct osd_pg *pg, enum osd_copy_kind kind);
 void osd_copy_put(struct osd_copy *c);
 void osd_copy_start(struct osd_copy *c); /* st.id, from, replace, how, locked, legs set */
 void osd_copy_target(struct osd_copy *c, uint32_t osd);
+/* To its place in c->data. The answer is c->fetch's, and wakes the copy. */
+void osd_copy_fetch_block(struct osd_copy *c, uint32_t osd, uint32_t block);
 void osd_fetch_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
 void osd_push_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
 /* What peering or recovery started; with the reign, repairs too. */
@@ -1024,6 +1048,22 @@ int osd_repair_start(struct osd_pg *pg, const struct store_id *id);
 /* Scrub found a bad block in it: it is repaired in the background. */
 void osd_repair_note(struct osd *o, const struct store_id *id, uint64_t pg);
 void osd_repairs_step(struct osd *o);
+bool osd_repair_tell_loss(const struct osd *o, const struct store_id *id); /* false: not now */
+
+/* ---- stuck.c ---- */
+
+void osd_stuck_note(struct osd_pg *pg, const struct store_id *id,
+                    int result);                       /* of a recovery's copy */
+bool osd_stuck_is_due(const struct osd_pg *pg);        /* its copies may give blocks up … */
+bool osd_stuck_awaits_return(const struct osd_pg *pg); /* … but not yet, as an OSD is down */
+void osd_stuck_give_up(struct osd_pg *pg, const struct store_id *id); /* … and one has */
+
+/* ---- salvage.c ---- */
+
+bool osd_salvage_is_known(const struct osd_pg *pg); /* to all that it would ask */
+/* Does for c->sr what the store did not. -EINPROGRESS: the copy is woken, for the next step. */
+int osd_salvage_start(struct osd_copy *c);
+int osd_salvage_step(struct osd_copy *c);
 
 void osd_pen_handle(struct osd *o, struct rpc_request *req);
 bool osd_pen_promise(struct osd *o, const struct map_image *image); /* false: we cannot */

@@ -3,6 +3,8 @@
 #include <errno.h>
 #include <string.h>
 
+#include "store/lost.h"
+
 /*
  * The blocks of a copy (copy.c) in a coded PG: one shard of a whole object, made from k others (E11).
  *
@@ -10,7 +12,7 @@
  * itself: bad blocks of different rows do not add up.
  *
  * A row of which fewer than k blocks are left must not keep a joiner out, or the whole PG would stay
- * without its parity. So after some tries the joiner gets a bad block there. Reading it is an error, as it
+ * without its parity. So in time (stuck.c) the joiner gets a bad block there. Reading it is an error, as it
  * was before. Writing it anew ends that, and so does a repair, should the others come back.
  */
 
@@ -27,13 +29,13 @@ static void rebuild_end(struct osd_copy *c, int result)
 
 static void rebuild_give_up_row(struct osd_copy *c, uint32_t row)
 {
-    uint8_t *block = memset(c->data + (size_t)row * STORE_BLOCK, UINT8_MAX, STORE_BLOCK);
-
     MARK(row_is_lost);
     log_error(c->osd->name,
               "too few shards are left of a row: it is lost object=%llu image=%llu row=%u",
               (unsigned long long)c->st.id.object, (unsigned long long)c->st.id.image, row);
-    c->st.crcs[row] = ~crc32c_block(c->st.id.image, c->st.id.object, row, block, STORE_BLOCK);
+    osd_stuck_give_up(c->pg, &c->st.id);
+    c->st.crcs[row] = 0; /* nobody knows it */
+    store_lost_make(c->data + (size_t)row * STORE_BLOCK, &c->st.id, row, 0);
 }
 
 /* Asks for the next row that is there, or ends. */
@@ -55,7 +57,7 @@ static void rebuild_on_gathered(struct osd_stripe *s)
     struct osd_copy *c = s->owner;
     const struct code_rows rows = s->view.rows;
     const uint32_t position = c->shard - 1u;
-    const bool is_for_joiner = !c->repair && !c->mend;
+    const bool gives_up = c->gives_up && !osd_stuck_awaits_return(c->pg);
     int result = s->result == -EAGAIN && s->was_busy ? -EBUSY : s->result;
 
     if (result == 0) {
@@ -69,12 +71,12 @@ static void rebuild_on_gathered(struct osd_stripe *s)
         rebuild_go_on(c, 0);
         return;
     }
-    if (result == -EBADMSG && is_for_joiner && ++c->row_tries < ROW_TRIES) {
+    if (result == -EBADMSG && gives_up && ++c->row_tries < ROW_TRIES) {
         rebuild_go_on(c, rows.first);
         return;
     }
     c->row_tries = 0;
-    if (result == -EBADMSG && is_for_joiner) {
+    if (result == -EBADMSG && gives_up) {
         rebuild_give_up_row(c, rows.first);
         result = 0;
     }

@@ -518,6 +518,7 @@ static void recovery_on_copy(struct osd_copy *c)
     } else {
         r->failed = true;
     }
+    osd_stuck_note(r->pg, &object->by_id.id, c->result);
     if (osd_is_unreadable(c->result))
         osd_repair_start(r->pg, &object->by_id.id);
     if (c->result != -EBUSY) /* else another copy's end, or the tick */
@@ -600,6 +601,8 @@ static void recovery_copy_some(struct osd_recovery *r)
         c->how = WIRE_PUSH_RECOVERY;
         c->shard = r->pg->code.k != 0 ? (uint8_t)(r->position + 1) : 0;
         c->locked = true;
+        c->gives_up = osd_stuck_is_due(r->pg);
+        c->salvages = c->gives_up && osd_salvage_is_known(r->pg);
         c->done = recovery_on_copy;
         c->owner = r;
         osd_copy_target(c, r->member);

@@ -7,6 +7,7 @@
  * it from another member of S and writes it anew, to other slots. Clients that want to read it are
  * told to come again; or that it is lost, if all other members were asked and none gave it back. An
  * error of a device may pass, so they are asked more than once; and one that has just left is waited for.
+ * If the other copy is bad too, the object is put together from single blocks (salvage.c).
  *
  * The copy is taken only if it is of our own version: while it is under way nothing writes to the
  * object (OSD_USE_COPY), and what is not in flight is the same on every member.
@@ -111,7 +112,8 @@ static void repair_on_done(struct osd_copy *c)
 {
     struct osd *o = c->osd;
 
-    bad_note(c->pg, &c->st.id, c->result);
+    /* The one that was asked first has failed, and a bad sector may take another longer than we wait. */
+    bad_note(c->pg, &c->st.id, c->result == -ETIMEDOUT && c->from == 0 ? -EBADMSG : c->result);
     MARK_IF(c->result == -EAGAIN, repair_is_overtaken);
     if (c->result == 0) {
         MARK(repair_from_another_copy);
@@ -121,6 +123,9 @@ static void repair_on_done(struct osd_copy *c)
             log_warn(o->name, "repaired object=%llu image=%llu shard=%u",
                      (unsigned long long)c->st.id.object, (unsigned long long)c->st.id.image,
                      c->shard - 1u);
+        else if (c->from == 0)
+            log_warn(o->name, "repaired object=%llu image=%llu from=all",
+                     (unsigned long long)c->st.id.object, (unsigned long long)c->st.id.image);
         else
             log_warn(o->name, "repaired object=%llu image=%llu from=osd.%u",
                      (unsigned long long)c->st.id.object, (unsigned long long)c->st.id.image,
@@ -186,7 +191,7 @@ static int repair_hope(struct osd_pg *pg, const struct store_id *id)
     return b != NULL && b->tries >= REPAIR_ROUNDS * others ? -ENODATA : -EAGAIN;
 }
 
-static bool repair_tell_loss(const struct osd *o, const struct store_id *id)
+bool osd_repair_tell_loss(const struct osd *o, const struct store_id *id)
 {
     return o->config.unreadable == NULL || o->config.unreadable(o->config.arg, id->image);
 }
@@ -211,6 +216,7 @@ static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scru
     else
         c->from = from;
     c->locked = c->replace = c->repair = true;
+    c->salvages = osd_salvage_is_known(pg);
     c->done = repair_on_done;
     osd_copy_start(c);
     return true;
@@ -223,7 +229,7 @@ int osd_repair_start(struct osd_pg *pg, const struct store_id *id)
     const int hope = repair_hope(pg, id);
 
     if (hope == -ENODATA)
-        repair_tell_loss(pg->osd, id);
+        osd_repair_tell_loss(pg->osd, id);
     if (pg->code.k == 0)
         repair_begin(pg, id, false); /* who reads it again asks again */
     return hope;
@@ -276,7 +282,7 @@ void osd_repairs_step(struct osd *o)
         if (!rotten_may_try(pg))
             continue;
         if (!r->is_told && rotten_is_lost(pg, r))
-            r->is_told = repair_tell_loss(o, &r->id);
+            r->is_told = osd_repair_tell_loss(o, &r->id);
         if (repair_begin(pg, &r->id, true))
             r->tries++;
     }

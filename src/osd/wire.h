@@ -68,12 +68,13 @@
  *      0  u64 image
  *      8  u64 object
  *     16  u64 version above which dedups are wanted
+ *     24  u64 optional, from level 2: the only block that is wanted
  *   Answer: an object state, see below. Data: its blocks.
  *
  * PUSH        candidate or primary -> member: hold this object
  *      0  u64 number: pushes of a PG only count up
  *      8  u32 how (WIRE_PUSH_*)
- *     12  u32 0
+ *     12  u32 0; from level 2, 1: the state has no blocks, and is only for who has its version
  *     16  u64 digest of what it replaces, to mend only
  *     24  an object state. Data: its blocks.
  *
@@ -130,6 +131,7 @@ enum {
     WIRE_SHARD_READ_ITEM = 16,
     WIRE_DEDUP_SIZE = 24,
     WIRE_FETCH_SIZE = 24,
+    WIRE_FETCH_BLOCK_SIZE = 32,
     WIRE_PUSH_HEAD = 24,
     WIRE_COMPARE_HEAD = 8,
     WIRE_COMPARE_ITEM = 32,

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "base/crc32c.h"
+#include "store/lost.h"
 
 /* ---- Sets ---- */
 
@@ -188,10 +189,11 @@ bool replay_matches(const struct replay *r, const uint8_t *slots, struct replay_
         for (uint32_t k = 0; run.slot != 0 && k < run.count; k++, n++) {
             if (run.settled)
                 continue;
-            uint32_t crc = crc32c_block(h->id.image, h->id.object, run.first + k,
-                                        slots + (size_t)n * STORE_BLOCK, STORE_BLOCK);
+            const uint8_t *data = slots + (size_t)n * STORE_BLOCK;
+            uint32_t crc =
+                crc32c_block(h->id.image, h->id.object, run.first + k, data, STORE_BLOCK);
             uint32_t expected = record_crc_get(r->s->scratch, h, n);
-            if (crc == expected)
+            if (crc == expected || store_is_lost(data, &h->id, run.first + k, expected))
                 continue;
             if (out != NULL)
                 *out = (struct replay_mismatch){run.first + k, run.slot + k, expected, crc};

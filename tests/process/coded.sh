@@ -111,7 +111,7 @@ with open(sys.argv[1], "r+b") as f, mmap.mmap(f.fileno(), 0) as disk:
 PYTHON
 refused 1 "Input/output error" qemu-io -f raw -c "read 0 4k" "$(of 0 nbd)/marked"
 node_restart "$gone"
-until_true 120 is_whole 0 || { cli status; fail "a lost row keeps a shard out"; }
+until_true 180 is_whole 0 || { cli status; fail "a lost row keeps a shard out"; }
 refused 1 "Input/output error" qemu-io -f raw -c "read 0 4k" "$(of 0 nbd)/marked"
 head -c 64k "$dir/marked" >"$dir/rows"
 qemu-img convert -n -f raw -O raw "$dir/rows" "$(of 0 nbd)/marked"

@@ -657,6 +657,9 @@ void checks_step(struct run *r)
 
     look_for_full_disks(r);
     look_for_fenced_clients(r);
+    if (r->cluster.unreadable_layer != 0 && !r->exceeded)
+        run_fail(r, "a block of layer %llx is said to be lost",
+                 (unsigned long long)r->cluster.unreadable_layer);
     for (uint32_t i = 0; map != NULL && i < map->pgs_count; i++)
         check_one_serves(r, map->pgs[i].id);
     for (uint32_t i = r->checks_count % 4; map != NULL && i < ACKED_MAX; i += 4)

@@ -192,6 +192,14 @@ static void node_osd_failed(void *arg, uint32_t osd, int error, const char *why)
     node_fatal(o->node, why, error);
 }
 
+static bool node_osd_unreadable(void *arg, uint64_t layer)
+{
+    const struct cluster_osd *o = arg;
+
+    o->node->cluster->unreadable_layer = layer;
+    return true;
+}
+
 struct net_identity cluster_identity(struct cluster_node *n)
 {
     struct net_identity identity = n->cluster->identity;
@@ -284,6 +292,7 @@ void cluster_open_osd(struct cluster_osd *o)
         .path = o->path,
         .serving = node_osd_serving,
         .failed = node_osd_failed,
+        .unreadable = node_osd_unreadable,
         .arg = o,
         .lease_ms = options->lease_ms,
         .subwrite_timeout_ms = options->subwrite_ms,

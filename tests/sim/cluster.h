@@ -162,6 +162,7 @@ struct cluster_options {
 };
 
 struct cluster {
+    uint64_t unreadable_layer; /* of which an OSD has last said that no disk gives a block back */
     struct sim *sim;
     struct sim_fabric *fabric;
     struct cluster_options options;

@@ -209,6 +209,68 @@ bool disk_rot(struct cluster_osd *o, struct prng *p, struct store_id *id)
     return slot != 0 && flip(o, slot, (uint32_t)prng_below(p, 8ull * STORE_BLOCK));
 }
 
+static bool is_target(const struct map_pg *pg, uint32_t osd)
+{
+    for (uint32_t i = 0; i < pg->target_count; i++) {
+        if (pg->target[i] == osd)
+            return true;
+    }
+    return false;
+}
+
+/* S, if all of it run and have it sound in this version. None is about to leave, with what it alone has. */
+static uint32_t find_copies(struct cluster *c, const struct map_pg *pg,
+                            const struct store_object *object, struct cluster_osd **copies)
+{
+    for (uint32_t i = 0; i < pg->set_count; i++) {
+        struct store_object copy;
+        copies[i] = &c->osds[cluster_find_osd(c, pg->set[i])];
+        if (!is_target(pg, pg->set[i]) || find_settled(copies[i], &object->id) == NULL ||
+            !store_lookup(copies[i]->object->store, &object->id, &copy) ||
+            copy.version != object->version || !disk_object_is_sound(copies[i], &object->id))
+            return 0;
+    }
+    return pg->set_count;
+}
+
+/* Each block stays sound on one copy alone. */
+static bool object_rot_apart(struct cluster *c, const struct map_pg *pg,
+                             const struct store_object *object, struct prng *p)
+{
+    struct cluster_osd *copies[META_MEMBERS_MAX];
+    const uint32_t count = find_copies(c, pg, object, copies);
+    bool any = false;
+
+    for (uint32_t b = 0; b < STORE_BLOCKS_MAX && count > 1; b++) {
+        if (!osd_has_block(object->present, b) || !prng_chance(p, 1, 2))
+            continue;
+        const uint64_t sound = prng_below(p, count);
+        for (uint32_t i = 0; i < count; i++) {
+            struct layout l;
+            newest_layout(copies[i], find_settled(copies[i], &object->id), &l);
+            if (i != sound && slot_is_real(layout_slot(&l, b)))
+                any = flip(copies[i], layout_slot(&l, b), b) || any;
+        }
+    }
+    return any;
+}
+
+uint32_t disks_rot_apart(struct cluster *c, struct prng *p, uint32_t most)
+{
+    const struct map *map = cluster_newest_map(c);
+    uint32_t count = 0;
+
+    for (const struct map_pg *pg = map->pgs; pg < map->pgs + map->pgs_count; pg++) {
+        const struct cluster_osd *o = &c->osds[cluster_find_osd(c, pg->primary)];
+        struct store_cursor cursor = {.pg = pg->id};
+        struct store_object object;
+        while (count < most && osd_serves(o) && parts_of(map, pg->id) == 1 &&
+               store_list(o->object->store, pg->id, 0, &cursor, &object, 1) != 0)
+            count += object_rot_apart(c, pg, &object, p);
+    }
+    return count;
+}
+
 /* ---- What may be lost ---- */
 
 static bool osd_is_sound(const struct cluster_osd *o, uint64_t pg)

@@ -31,6 +31,9 @@ bool disk_object_is_sound(const struct cluster_osd *o, const struct store_id *id
  * it in the same version, all of it sound. *id: which. False: none has. */
 bool disk_rot(struct cluster_osd *o, struct prng *p, struct store_id *id);
 
+/* Blocks rot on all copies but one, each time another. Returns in how many objects: `most` at most. */
+uint32_t disks_rot_apart(struct cluster *c, struct prng *p, uint32_t most);
+
 /* A bit of the block rots on every device that holds it. False: on none. */
 bool disks_rot_all(struct cluster *c, uint64_t offset, uint32_t bit);
 

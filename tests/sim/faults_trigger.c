@@ -62,6 +62,17 @@ void faults_exceed(struct run *r)
     }
 }
 
+void faults_lose_blocks(struct run *r)
+{
+    struct prng *p = sim_prng(r->sim);
+
+    r->exceeded = true;
+    run_note(r, "blocks rot on every copy, and a disk comes back blank", 0, 0);
+    for (uint32_t i = 0; i < HOT + SPREAD; i += 1 + (uint32_t)prng_below(p, 4))
+        disks_rot_all(&r->cluster, r->regs[i].offset, (uint32_t)prng_below(p, 8 * 4096ull));
+    exceed_node(r, (uint32_t)prng_below(p, CLUSTER_FOUNDERS), EXCESS_BLANK);
+}
+
 /* ---- Marks that trigger ---- */
 
 /* The narrow windows: what is agreed on, and what it has just begun to mean. */

@@ -56,6 +56,8 @@ static const struct {
     [KNOB_COPIES] = {"copies", 0, 1, "snapshots of an image are copied in the background"},
     [KNOB_VHOST] = {"vhost", 0, 2,
                     "a virtual machine has a disk over vhost-user; 2: with write-back"},
+    [KNOB_SALVAGE] = {"salvage", 0, 1,
+                      "no copy of some objects is whole; in the end, blocks are lost"},
     [KNOB_OBJECT_KIB] = {"object_kib", 128, 32768, "clients use a pool with objects of this size"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
 };

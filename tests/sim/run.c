@@ -12,6 +12,7 @@
 #include "tests/sim/atlas.h"
 #include "tests/sim/checks.h"
 #include "tests/sim/core.h"
+#include "tests/sim/disks.h"
 #include "tests/sim/mutants.h"
 #include "tests/sim/services.h"
 #include "tests/sim/story.h"
@@ -21,6 +22,8 @@ enum {
     POOL_PGS = 16,
     STEP_MS = 20,
     HEAL_LIMIT_S = 60,
+    GIVE_UP_S = 50, /* for recoveries to do without a lost block */
+    ROTTEN_OBJECTS = 200,
     LEVEL_LIMIT_S = 5, /* for the feature level to rise, with all nodes there */
     QUIET_MS = 1000,
     LET_GO_MS = 3000, /* from its beginning */
@@ -517,6 +520,47 @@ static void run_beyond(struct run *r)
         audit_states(r);
 }
 
+/* Under load, no copy of some objects is whole. Nobody is to notice. */
+static void run_rot_apart(struct run *r)
+{
+    faults_heal(r);
+    run_wait_whole(r, "healing");
+    r->upgrade.has_regretted = true; /* no node goes back to the old program any more */
+    if (!upgrade_is_over(r))
+        run_upgrade(r);
+    for (uint32_t i = 0; i < 3 && !run_failed(r); i++) {
+        run_note(r, "blocks rot on all copies but one, in objects",
+                 disks_rot_apart(&r->cluster, &r->tides, ROTTEN_OBJECTS), 0);
+        r->rotten_ns = sim_now(r->sim) + 2 * NS_PER_S * CLUSTER_SCRUB_S;
+        run_for(r, 5 * NS_PER_S);
+    }
+    workers_stop(r);
+}
+
+static void run_remove_gone_disks(struct run *r)
+{
+    for (const struct cluster_osd *o = r->cluster.osds; o < r->cluster.osds + CLUSTER_OSDS; o++) {
+        for (uint32_t i = 0; i < o->gone_count; i++) {
+            struct meta_command remove = {.kind = META_OSD_REMOVE, .osd = o->gone[i], .lost = true};
+            struct meta_result result;
+            cluster_command(&r->cluster, 0, &remove, &result); /* some are removed already */
+        }
+    }
+}
+
+/* Blocks are lost on every copy, and then a disk. The cluster becomes whole all the same, and nobody reads what is wrong. */
+static void run_lose_blocks(struct run *r)
+{
+    audit_cluster(r); /* afterwards it is excused */
+    faults_lose_blocks(r);
+    run_for(r, 20 * NS_PER_S);
+    run_remove_gone_disks(r); /* or they would be awaited for an hour */
+    run_for(r, GIVE_UP_S * NS_PER_S);
+    run_wait_whole(r, "blocks and a disk were lost");
+    workers_audit(r, 0);
+    run_for(r, 5 * NS_PER_S);
+}
+
 /* ---- One seed ---- */
 
 static void run_deinit(struct run *r)
@@ -572,6 +616,35 @@ static void run_invite(struct run *r)
         r->residents = residents_create(r);
 }
 
+static void run_to_its_end(struct run *r)
+{
+    const bool is_beyond = r->options->beyond, salvages = run_knob(r, KNOB_SALVAGE, 0) != 0;
+    if (is_beyond && !run_failed(r))
+        run_beyond(r);
+    bool core = run_knob(r, KNOB_CORE, prng_chance(&r->tides, 1, 3)) != 0 && !is_beyond;
+    core = core && coded_spares_a_node(r);
+    core = core && !atlas_log_is_away(r); /* with two of three it could not serve */
+    for (uint32_t i = 0; i < CLUSTER_OSDS; i++)
+        core = core && !faults_disk_is_lost(r, i) && r->next_disk[i] == DISK_STAYS;
+    if (!run_failed(r) && core)
+        core_run(r);
+    const bool in_recovery = run_knob(r, KNOB_LAST, prng_chance(&r->tides, 1, 2)) != 0;
+    if (run_failed(r) || is_beyond)
+        return;
+    if (salvages)
+        run_rot_apart(r);
+    else if (in_recovery)
+        run_end_in_recovery(r);
+    else
+        run_end(r);
+    if (!run_failed(r))
+        run_heal(r);
+    if (!run_failed(r))
+        run_read_all(r);
+    if (!run_failed(r) && salvages)
+        run_lose_blocks(r);
+}
+
 void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out)
 {
     struct sim_config config = {.seed = seed};
@@ -605,24 +678,7 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
         faults_trigger_begin(r);
         run_under_faults(r);
         faults_trigger_end(r);
-        if (o->beyond && !run_failed(r))
-            run_beyond(r);
-        bool core = run_knob(r, KNOB_CORE, prng_chance(&r->tides, 1, 3)) != 0 && !o->beyond;
-        core = core && coded_spares_a_node(r);
-        core = core && !atlas_log_is_away(r); /* with two of three it could not serve */
-        for (uint32_t i = 0; i < CLUSTER_OSDS; i++)
-            core = core && !faults_disk_is_lost(r, i) && r->next_disk[i] == DISK_STAYS;
-        if (!run_failed(r) && core)
-            core_run(r);
-        bool in_recovery = run_knob(r, KNOB_LAST, prng_chance(&r->tides, 1, 2)) != 0;
-        if (!run_failed(r) && !in_recovery && !o->beyond)
-            run_end(r);
-        else if (!run_failed(r) && !o->beyond)
-            run_end_in_recovery(r);
-        if (!run_failed(r) && !o->beyond)
-            run_heal(r);
-        if (!run_failed(r) && !o->beyond)
-            run_read_all(r);
+        run_to_its_end(r);
         run_check(r);
     }
     out->hash = sim_trace_hash(r->sim);

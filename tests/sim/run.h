@@ -148,6 +148,7 @@ enum knob {
     KNOB_CONVERTS,
     KNOB_COPIES,
     KNOB_VHOST,
+    KNOB_SALVAGE,
     KNOB_OBJECT_KIB,
     KNOBS
 };
@@ -392,6 +393,7 @@ void faults_trigger_end(struct run *r);
 void faults_last(struct run *r);
 /* More than the cluster survives, at once. */
 void faults_exceed(struct run *r);
+void faults_lose_blocks(struct run *r); /* … and a disk, whose copies are then made without them */
 /* Of a node that there is, or will be. */
 uint32_t faults_any_disk(const struct run *r, struct prng *p);
 bool faults_disk_is_lost(const struct run *r, uint32_t place); /* of cluster.osds */

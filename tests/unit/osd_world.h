@@ -79,6 +79,7 @@ static struct world {
     uint64_t log_free; /* of 1 MiB */
     uint64_t log_reserve;
     uint64_t present;          /* blocks, while it has a version */
+    uint32_t crcs[2];          /* … of the first ones, if they matter */
     bool rotates;              /* as the store was told */
     uint64_t answers_revision; /* of the map by which others answer; 0: the newest */
     uint64_t trimmed;          /* the highest version up to which tombstones may go */
@@ -184,7 +185,7 @@ bool store_block_crc(struct store *s, const struct store_id *id, uint32_t block,
 {
     struct store_object object;
 
-    *crc = 1; /* no zeros */
+    *crc = block < 2 && world->crcs[block] != 0 ? world->crcs[block] : 1; /* no zeros */
     return store_lookup(s, id, &object) && block < 64 && (world->present >> block & 1) != 0;
 }
 
@@ -633,6 +634,17 @@ static inline void answer(uint16_t kind, uint32_t osd, int status, const void *b
     c->reply_body = (struct slice){at, len};
     c->done(c);
     world_run(1);
+}
+
+static inline void world_forget_answered_calls(void)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < world->calls_count; i++) {
+        if (world->calls[i] != NULL)
+            world->calls[count++] = world->calls[i];
+    }
+    world->calls_count = count;
 }
 
 static inline void answer_store(size_t i, int result)

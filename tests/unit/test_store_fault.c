@@ -1,6 +1,7 @@
 /* Every disk call fails once; every block of the ring rots; and a start that is cut off half-way.
  */
 
+#include "store/lost.h"
 #include "test_store_world.h"
 
 enum { OBJECTS = 6, OPS = 60 };
@@ -267,6 +268,27 @@ static void what_a_start_drops_is_named_by_its_first_version(void **state)
     world_deinit(&w);
 }
 
+/* A copy has brought it (osd/salvage.c). What stood in for another block is a torn write like any other. */
+static void a_block_that_is_known_to_be_lost_is_no_torn_write(void **state)
+{
+    (void)state;
+    for (uint32_t named = 0; named < 2; named++) {
+        struct world w;
+        uint64_t value;
+        world_init(&w, 53);
+        struct op *op = op_new(&w);
+        op_prepare_range(op, STORE_WRITE, 5, 10, 0, 2, 100);
+        store_lost_make(op->data, &op->w.id, named, op->w.crcs[0]);
+        assert_int_equal(op_run(op), 0);
+        op_free(op);
+        assert_int_equal(world_restart(&w, true), 0);
+        assert_int_equal(w.open.drops_count, named);
+        assert_int_equal(world_read(&w, 5, 0, &value), named == 0 ? -EBADMSG : -ENOENT);
+        assert_int_equal(world_read(&w, 5, 1, &value), named == 0 ? 0 : -ENOENT);
+        world_deinit(&w);
+    }
+}
+
 /* ---- S3: more drops than a start block names, and the second of two is lost ---- */
 
 enum { CROWD = 400, FIRST = 4, TWICE = 9999 };
@@ -392,6 +414,7 @@ int main(void)
         cmocka_unit_test(rot_in_any_block_that_was_durable_is_said_and_nothing_is_lost_silently),
         cmocka_unit_test(rot_in_old_data_does_not_drop_its_record_at_a_start),
         cmocka_unit_test(what_a_start_drops_is_named_by_its_first_version),
+        cmocka_unit_test(a_block_that_is_known_to_be_lost_is_no_torn_write),
         cmocka_unit_test(a_start_cut_off_between_two_blocks_of_drops_revives_nothing),
     };
 

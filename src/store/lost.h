@@ -1,0 +1,42 @@
+/*
+ * What stands in for a block that no disk gave back when its object was copied (osd/salvage.c, osd/rebuild.c).
+ *
+ * It is stored under a checksum that it does not match, so reading it is an error, as it was before. It names its place
+ * and that checksum: by this a receiver tells it from damage on the way, and a start from a write that was torn.
+ *
+ *      0  a text, padded with zeros
+ *     32  u64 image, u64 object, u32 block, u32 the checksum
+ *     56  u8 1 if it would match that otherwise; zeros follow
+ */
+
+#ifndef STORE_LOST_H
+#define STORE_LOST_H
+
+#include "base/bytes.h"
+#include "base/crc32c.h"
+#include "store/store.h"
+
+static inline void store_lost_make(uint8_t data[STORE_BLOCK], const struct store_id *id,
+                                   uint32_t block, uint32_t crc)
+{
+    static const char text[32] = "SKERRY: this block was lost";
+
+    memset(data, 0, STORE_BLOCK);
+    memcpy(data, text, sizeof(text));
+    put_u64(data + 32, id->image);
+    put_u64(data + 40, id->object);
+    put_u32(data + 48, block);
+    put_u32(data + 52, crc);
+    data[56] = crc32c_block(id->image, id->object, block, data, STORE_BLOCK) == crc;
+}
+
+static inline bool store_is_lost(const uint8_t data[STORE_BLOCK], const struct store_id *id,
+                                 uint32_t block, uint32_t crc)
+{
+    uint8_t lost[STORE_BLOCK];
+
+    store_lost_make(lost, id, block, crc);
+    return memcmp(data, lost, STORE_BLOCK) == 0;
+}
+
+#endif /* STORE_LOST_H */
