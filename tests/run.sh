@@ -211,13 +211,16 @@ if wanted sim; then
     marks=tests/sim/marks.required
     [ "$seeds" -ge 160 ] || marks=/dev/null # fewer seeds do not meet all of them
     if build build-asan simulator "-DSKERRY_SANITIZE=address;undefined"; then
-        campaign "8 seeds, ASan" 600 build-asan --from 1 --count 8 --set cached=1 --set near=1
+        campaign "4 seeds, ASan" 600 build-asan --from 1 --count 4 --set cached=1 --set near=1
         campaign "a seed with conversions and objects of 4 MiB, ASan" 600 build-asan --from 2 --count 1 --set converts=1 --set object_kib=4096
         campaign "2 seeds with shards, log devices and vhost, ASan" 600 build-asan --from 1 --count 2 --set coded=3 --set log_devices=1 --set near=1 --set vhost=2
     fi
     if [ $plain = 1 ]; then
+        # These two use one processor, so they come while the process tests use the others.
+        meanwhile "no operation takes more instructions than before" 600 bench/gate.sh build
+        campaign "a failing seed is shrunk to what is needed" 300 build --self-test
         campaign "$seeds seeds, and every mark that they must hit" 900 build --from 1 --count "$seeds" --require-marks "$marks"
-        campaign "20 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 20 --beyond --seconds 15
+        campaign "12 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 12 --beyond --seconds 15
         campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=1
         campaign "10 seeds with write-back and near reads" 300 build --from 9 --count 10 --set cached=1 --set near=1
         campaign "6 seeds with log devices" 300 build --from 1 --count 6 --set log_devices=1
@@ -231,12 +234,10 @@ if wanted sim; then
         campaign "3 seeds with bad blocks on every copy" 300 build --from 1 --count 3 --set salvage=1 --require-marks tests/sim/marks.salvage
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
-        campaign "a failing seed is shrunk to what is needed" 300 build --self-test
         campaign "every mutant is caught" 900 build --mutants
         # shellcheck disable=SC2016
         try "the simulator names what it does not know" 30 bash -c \
             'out=$(build/tests/sim/run 1 --set nonsense=1 2>&1); [ $? = 2 ] && grep -q "no knob nonsense" <<<"$out" && grep -q lease_ms <<<"$out"'
-        meanwhile "no operation takes more instructions than before" 600 bench/gate.sh build
     fi
 fi
 

@@ -1222,9 +1222,9 @@ static void a_moved_connection_works_on_its_new_loop(void **state)
 
 /* ---- Traffic at random, closed at random ---- */
 
-enum { SOUP_PAIRS = 12, SOUP_ROUNDS = 400, SOUP_BYTES = 150000 };
+enum { SOUP_PAIRS = 12, SOUP_ROUNDS = 400, SOUP_BYTES = 150000, SOUP_PERIOD = 1000003 };
 
-/* One direction of a stream: byte i of it is soup_byte(i). */
+/* One direction of a stream: from byte i on it is soup_from(i). */
 struct soup_end {
     struct loop_conn *conn; /* NULL: closed */
     struct loop_op recv, send;
@@ -1235,9 +1235,16 @@ struct soup_end {
     uint64_t *started, *returned;
 };
 
-static uint8_t soup_byte(uint64_t i)
+/* SOUP_BYTES of them. */
+static const uint8_t *soup_from(uint64_t i)
 {
-    return (uint8_t)(mix64(i >> 3) >> (8 * (i & 7)));
+    static uint8_t bytes[SOUP_PERIOD + SOUP_BYTES];
+    static bool is_made;
+
+    for (size_t k = 0; !is_made && k < sizeof(bytes); k++)
+        bytes[k] = (uint8_t)mix64(k % SOUP_PERIOD);
+    is_made = true;
+    return bytes + i % SOUP_PERIOD;
 }
 
 static void soup_on_recv(struct loop_op *op)
@@ -1251,8 +1258,7 @@ static void soup_on_recv(struct loop_op *op)
         e->has_ended = true;
         return;
     }
-    for (int64_t i = 0; i < op->result; i++)
-        assert_int_equal(e->in[i], soup_byte(e->received + (uint64_t)i));
+    assert_int_equal(memcmp(e->in, soup_from(e->received), (size_t)op->result), 0);
     e->received += (uint64_t)op->result;
 }
 
@@ -1277,8 +1283,7 @@ static void soup_send(struct contract_env *env, struct prng *p, struct soup_end 
     uint64_t len = 1 + prng_below(p, prng_chance(p, 1, 4) ? SOUP_BYTES : 500);
     uint64_t a = prng_below(p, len + 1), b = prng_below(p, len - a + 1);
 
-    for (uint64_t i = 0; i < len; i++)
-        e->out[i] = soup_byte(e->sent + i);
+    memcpy(e->out, soup_from(e->sent), len);
     e->iov[0] = (struct iovec){e->out, a};
     e->iov[1] = (struct iovec){e->out + a, b};
     e->iov[2] = (struct iovec){e->out + a + b, len - a - b};

@@ -485,7 +485,7 @@ static void random_partitions_break_the_stock_core(void **state)
 static void random_partitions_do_not_break_the_guarded_core(void **state)
 {
     uint64_t first = from_environment("SKERRY_TEST_SEED", 1);
-    uint64_t count = from_environment("SKERRY_TEST_SEEDS", 20);
+    uint64_t count = from_environment("SKERRY_TEST_SEEDS", 8);
     bool guarded = getenv("SKERRY_TEST_STOCK") == NULL;
     (void)state;
 

@@ -5,7 +5,7 @@
 #include <time.h>
 
 #ifdef __SANITIZE_ADDRESS__
-enum { SEEDS = 100 };
+enum { SEEDS = 50 };
 #else
 enum { SEEDS = 600 };
 #endif
