@@ -47,25 +47,30 @@ static uint32_t first_outgoing_port(void)
     return first;
 }
 
-/* Which port this address can be bound to: `port`, or any if that is 0. -errno: none. */
-static int try_port(const struct loop_addr *addr, uint16_t port)
+/*
+ * Which port this address can be bound to: `port`, or any if that is 0. -errno: none.
+ *
+ * The socket stays open, or another node that starts just now could choose the same port before we listen there. It gets
+ * SO_REUSEADDR only once it is bound: so it keeps out whoever chooses as we do, and lets a server in.
+ */
+static int reserve_port(const struct loop_addr *addr, uint16_t port)
 {
     struct sockaddr_in6 name = {.sin6_family = AF_INET6, .sin6_port = htons(port)};
     socklen_t len = sizeof(name);
-    int off = 0, fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    int off = 0, on = 1, fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
 
     memcpy(&name.sin6_addr, addr->ip, sizeof(addr->ip));
     bool ok = fd >= 0 && setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &off, sizeof(off)) == 0 &&
               bind(fd, (const struct sockaddr *)&name, sizeof(name)) == 0 &&
+              setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
               getsockname(fd, (struct sockaddr *)&name, &len) == 0;
     int error = errno;
-    if (fd >= 0)
+    if (!ok && fd >= 0)
         close(fd);
     return ok ? ntohs(name.sin6_port) : -error;
 }
 
-/* Below those of outgoing connections: one of these could take the port while its node is restarted. Each call goes on
- * behind the last one, so that a program gets no port twice. */
+/* Below those of outgoing connections: one of these could take the port while its node is restarted. */
 int setup_free_port(struct loop_addr *addr, struct problem *p)
 {
     static uint32_t next;
@@ -75,9 +80,9 @@ int setup_free_port(struct loop_addr *addr, struct problem *p)
     if (next == 0 && setup_random(&next, sizeof(next), p) < 0)
         return -1;
     for (uint32_t i = 0; i < count && port == -EADDRINUSE; i++)
-        port = try_port(addr, (uint16_t)(PORT_FIRST + next++ % count));
+        port = reserve_port(addr, (uint16_t)(PORT_FIRST + next++ % count));
     if (port == -EADDRINUSE)
-        port = try_port(addr, 0);
+        port = reserve_port(addr, 0);
     if (port < 0)
         return problem_set(p, PROBLEM_FAILED, "no_port", "cannot find a free port: %s",
                            strerror(-port));

@@ -70,23 +70,28 @@ finish() {
 trap finish EXIT
 trap 'exit 130' INT TERM
 
-# Below those of outgoing connections, one of which could take it while a node is restarted.
+# Never the same one twice in a test. Below those that nodes choose for themselves, and those of outgoing connections:
+# either could take it before it is used, or while its node is restarted.
 free_port() {
     python3 -c '
+import errno
+import os
 import random
 import socket
+import sys
 
-with open("/proc/sys/net/ipv4/ip_local_port_range") as f:
-    end = int(f.read().split()[0])
 while True:
-    port = random.randrange(20000, end) if end > 21000 else 0
+    port = random.randrange(13000, 20000)
     with socket.socket() as s:
         try:
             s.bind(("127.0.0.1", port))
-        except OSError:
-            continue
-        print(s.getsockname()[1])
-        break'
+            os.makedirs(f"{sys.argv[1]}/{port}")
+        except OSError as error:
+            if error.errno in (errno.EADDRINUSE, errno.EEXIST):
+                continue
+            raise
+    print(port)
+    break' "$dir/.ports"
 }
 
 # until_true SECONDS COMMAND...: a long wait asks less often, since each question takes processors from other tests.
