@@ -8,10 +8,12 @@ Three nodes with files in DIR, or in memory, as in bench/run.sh. While one is de
 until the pool is whole. The two take turns. The last line is JSON, with medians.
 """
 
+import http.client
 import json
 import os
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tempfile
@@ -33,8 +35,14 @@ def wait_until(holds: Callable[[], bool]) -> None:
         time.sleep(0.02)
 
 
-def ask(cluster: Any, *words: str) -> Any:
-    return json.loads(cluster.cli("-o", "json", *words))
+def ask(cluster: Any, route: str) -> Any:
+    """Without the command line, whose starts would take a fifth of the machine from what is measured."""
+    with socket.socket(socket.AF_UNIX) as admin:
+        admin.connect(cluster.nodes[0]["admin"])
+        admin.sendall(f"GET /api/v1/{route} HTTP/1.0\r\n\r\n".encode())
+        with http.client.HTTPResponse(admin) as response:
+            response.begin()
+            return json.load(response)
 
 
 def index_bytes(cluster: Any) -> int:
@@ -46,7 +54,7 @@ def measure(cluster: Any, pool: str) -> dict[str, float]:
     options, size = POOLS[pool]
     cluster.cli("pool", "create", pool, "--pgs", "64", *options)
     cluster.cli("image", "create", pool, size, "--pool", pool)
-    wait_until(lambda: bool(ask(cluster, "pool", "show", pool)["pgs_whole"] == 64))
+    wait_until(lambda: bool(ask(cluster, f"pools/{pool}")["pgs_whole"] == 64))
     os.kill(cluster.pids.pop(), signal.SIGKILL)
     before = index_bytes(cluster)
     cluster.bench("--fill", image=pool)
@@ -56,7 +64,7 @@ def measure(cluster: Any, pool: str) -> dict[str, float]:
         try:
             wait_until(lambda: bool(ask(cluster, "status")["osds"]["up"] == 3))
             begin = time.monotonic()
-            wait_until(lambda: bool(ask(cluster, "pool", "show", pool)["pgs_whole"] == 64))
+            wait_until(lambda: bool(ask(cluster, f"pools/{pool}")["pgs_whole"] == 64))
             return {"seconds": time.monotonic() - begin, "index_bytes": memory}
         finally:
             node.kill()
