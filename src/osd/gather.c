@@ -34,6 +34,8 @@ struct osd_stripe *osd_stripe_get(struct osd_pg *pg, uint64_t object, struct cod
         pool_put(&c->stripes, s);
         return NULL;
     }
+    for (uint32_t p = 0; p < pg->code.n; p++)
+        s->shards[p] = s->data + (size_t)p * rows.count * STORE_BLOCK;
     pg->stripe_pages += pg->code.n * rows.count;
     s->pg = pg;
     s->code = pg->code;
@@ -101,9 +103,8 @@ static void gather_record(struct osd_stripe *s, uint32_t position, int result)
 static void gather_on_own(struct store_read *r)
 {
     struct osd_stripe *s = container_of(r, struct osd_stripe, own);
-    const uint32_t position = (uint32_t)(((uint8_t *)r->buf - s->data) / stripe_bytes(s));
 
-    gather_record(s, position, osd_shard_read_end(s->pg, &s->view, position, r));
+    gather_record(s, s->own_position, osd_shard_read_end(s->pg, &s->view, s->own_position, r));
 }
 
 static int gather_verify(struct osd_stripe *s, uint32_t position, const struct rpc_call *call)
@@ -148,7 +149,8 @@ static struct slice gather_question(const struct osd_view *v, uint32_t position,
 
 static void gather_ask_self(struct osd_stripe *s, uint32_t position)
 {
-    s->own.buf = osd_stripe_at(s, position, s->view.rows.first);
+    s->own_position = position;
+    s->own.buf = s->shards[position];
     s->own.crcs = s->crcs[position];
     s->own.done = gather_on_own;
     const int result = osd_shard_read(s->pg, &s->view, position, &s->own);
@@ -178,7 +180,7 @@ static void gather_ask(struct osd_stripe *s, uint32_t position)
     leg->call.to_incarnation = osd_incarnation_of(o, osd);
     leg->call.revision = pg->view_revision;
     leg->call.body = gather_question(&s->view, position, leg->body);
-    leg->call.data_buf = osd_stripe_at(s, position, s->view.rows.first);
+    leg->call.data_buf = s->shards[position];
     leg->call.data_buf_size = stripe_bytes(s);
     leg->call.deadline_ns = loop_now(o->loop) + ANSWER_MS * NS_PER_MS;
     leg->call.done = gather_on_answer;
@@ -236,11 +238,7 @@ void osd_stripe_sum(struct osd_stripe *s, uint64_t image, uint32_t positions)
 
 void osd_stripe_restore(struct osd_stripe *s, uint64_t image, uint32_t have, uint32_t want)
 {
-    uint8_t *shards[CODE_SHARDS_MAX];
-
-    for (uint32_t p = 0; p < s->code.n; p++)
-        shards[p] = osd_stripe_at(s, p, s->view.rows.first);
-    code_restore(&s->code, have, want, shards, stripe_bytes(s));
+    code_restore(&s->code, have, want, s->shards, stripe_bytes(s));
     osd_stripe_sum(s, image, want);
 }
 
@@ -276,8 +274,7 @@ void osd_stripe_gather(struct osd_stripe *s, uint64_t image, uint32_t wanted, ui
     s->may_pass = s->was_busy = false;
     if (s->view.count == 0) { /* no layer has any of these rows */
         for (uint32_t left = wanted; left != 0; left &= left - 1)
-            memset(osd_stripe_at(s, (uint32_t)__builtin_ctz(left), s->view.rows.first), 0,
-                   stripe_bytes(s));
+            memset(s->shards[__builtin_ctz(left)], 0, stripe_bytes(s));
         osd_stripe_sum(s, image, wanted);
         s->have = wanted;
     } else if (wanted != 0) {

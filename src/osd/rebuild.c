@@ -60,11 +60,8 @@ static void rebuild_on_gathered(struct osd_stripe *s)
     const bool gives_up = c->gives_up && !osd_stuck_awaits_return(c->pg);
     int result = s->result == -EAGAIN && s->was_busy ? -EBUSY : s->result;
 
-    if (result == 0) {
-        memcpy(c->data + (size_t)rows.first * STORE_BLOCK, osd_stripe_at(s, position, rows.first),
-               (size_t)rows.count * STORE_BLOCK);
+    if (result == 0)
         memcpy(c->st.crcs + rows.first, s->crcs[position], rows.count * sizeof(c->st.crcs[0]));
-    }
     osd_stripe_put(s);
     if (result == -EBADMSG && rows.count > 1) {
         MARK(shard_is_made_row_by_row);
@@ -95,6 +92,7 @@ static int rebuild_ask(struct osd_copy *c, struct code_rows rows)
     if (s == NULL)
         return -EBUSY;
     osd_view_see(&s->view, c->st.id.image, c->st.version, c->st.present);
+    s->shards[c->shard - 1] = c->data + (size_t)rows.first * STORE_BLOCK;
     s->done = rebuild_on_gathered;
     s->owner = c;
     osd_stripe_gather(s, c->st.id.image, position, c->mend ? position : 0);

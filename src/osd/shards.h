@@ -147,6 +147,9 @@ struct osd_stripe {
 
     struct osd_view view;
     uint32_t crcs[CODE_SHARDS_MAX][CODE_ROWS_MAX];
+    /* In `data`, one behind the other. Before it gathers, the owner may put in memory of its own. */
+    uint8_t *shards[CODE_SHARDS_MAX];
+    uint32_t own_position;
     struct store_read own;
     struct osd_stripe_leg legs[CODE_SHARDS_MAX];
 };
@@ -163,9 +166,7 @@ void osd_stripe_restore(struct osd_stripe *s, uint64_t image, uint32_t have, uin
 
 static inline uint8_t *osd_stripe_at(const struct osd_stripe *s, uint32_t position, uint32_t row)
 {
-    const struct code_rows rows = s->view.rows;
-
-    return s->data + ((size_t)position * rows.count + (row - rows.first)) * STORE_BLOCK;
+    return s->shards[position] + (size_t)(row - s->view.rows.first) * STORE_BLOCK;
 }
 
 static inline uint32_t *osd_stripe_crc(struct osd_stripe *s, uint32_t position, uint32_t row)
