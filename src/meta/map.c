@@ -158,6 +158,15 @@ bool map_pg_has(const struct map_pg *g, uint32_t osd)
     return false;
 }
 
+bool map_pg_is_target(const struct map_pg *g, uint32_t osd)
+{
+    for (uint8_t i = 0; i < g->target_count; i++) {
+        if (g->target[i] == osd)
+            return true;
+    }
+    return false;
+}
+
 uint32_t map_pg_position(const struct map_pg *g, uint32_t osd)
 {
     uint32_t position = 0;
@@ -169,15 +178,11 @@ uint32_t map_pg_position(const struct map_pg *g, uint32_t osd)
 
 bool map_pg_needs(const struct map_pg *g, const struct map_pool *pool, uint32_t osd)
 {
-    for (uint8_t i = 0; i < g->target_count; i++) {
-        if (g->target[i] == osd)
-            return true;
-    }
     for (uint8_t i = 0; i < g->stale_count; i++) {
         if (g->stale[i].osd == osd && g->set_count < pool->replicas)
             return true;
     }
-    return map_pg_has(g, osd);
+    return map_pg_is_target(g, osd) || map_pg_has(g, osd);
 }
 
 const struct map_pool *map_pool(const struct map *m, uint32_t id)

@@ -340,6 +340,7 @@ bool map_osd_is_removed(const struct map *m, uint32_t id);
 uint32_t map_osd_share(const struct map_osd *o, const struct map_node *n);
 const struct map_pool *map_pool(const struct map *m, uint32_t id);
 bool map_pg_has(const struct map_pg *g, uint32_t osd); /* in S */
+bool map_pg_is_target(const struct map_pg *g, uint32_t osd);
 /* The position that it has, or had last; holders_count: none. */
 uint32_t map_pg_position(const struct map_pg *g, uint32_t osd);
 /* The OSD has a copy that counts, is to have one, or has an old one while others are missing. */

@@ -98,6 +98,14 @@ static inline bool osd_has_block(const uint64_t *present, uint32_t block)
     return (present[block / 64] >> (block % 64) & 1) != 0;
 }
 
+/* The first one that is there, from `block` on. STORE_BLOCKS_MAX: none. */
+static inline uint32_t osd_next_block(const uint64_t *present, uint32_t block)
+{
+    while (block < STORE_BLOCKS_MAX && !osd_has_block(present, block))
+        block++;
+    return block;
+}
+
 static inline uint32_t osd_count_blocks(const uint64_t present[STORE_BLOCKS_MAX / 64])
 {
     uint32_t count = 0;
@@ -1051,6 +1059,10 @@ void osd_repairs_step(struct osd *o);
 bool osd_repair_tell_loss(const struct osd *o, const struct store_id *id); /* false: not now */
 
 /* ---- stuck.c ---- */
+
+enum {
+    OSD_STUCK_TRIES = 5
+}; /* for a block, before it is given up: an error of a device may pass */
 
 void osd_stuck_note(struct osd_pg *pg, const struct store_id *id,
                     int result);                       /* of a recovery's copy */

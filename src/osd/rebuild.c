@@ -16,8 +16,6 @@
  * was before. Writing it anew ends that, and so does a repair, should the others come back.
  */
 
-enum { ROW_TRIES = 3 };
-
 static int rebuild_ask(struct osd_copy *c, struct code_rows rows);
 
 static void rebuild_end(struct osd_copy *c, int result)
@@ -41,9 +39,8 @@ static void rebuild_give_up_row(struct osd_copy *c, uint32_t row)
 /* Asks for the next row that is there, or ends. */
 static void rebuild_go_on(struct osd_copy *c, uint32_t row)
 {
-    while (row < c->sr.len / STORE_BLOCK && !osd_has_block(c->st.present, row))
-        row++;
-    if (row == c->sr.len / STORE_BLOCK) {
+    row = osd_next_block(c->st.present, row);
+    if (row == STORE_BLOCKS_MAX) {
         rebuild_end(c, 0);
         return;
     }
@@ -68,7 +65,7 @@ static void rebuild_on_gathered(struct osd_stripe *s)
         rebuild_go_on(c, 0);
         return;
     }
-    if (result == -EBADMSG && gives_up && ++c->row_tries < ROW_TRIES) {
+    if (result == -EBADMSG && gives_up && ++c->row_tries < OSD_STUCK_TRIES) {
         rebuild_go_on(c, rows.first);
         return;
     }

@@ -18,8 +18,6 @@
  * given up while one has it in another version with the same checksum: that may be the last good copy.
  */
 
-enum { ROUNDS_TO_GIVE_UP = 5 }; /* an error of a device may pass */
-
 bool osd_salvage_is_known(const struct osd_pg *pg)
 {
     return pg->code.k == 0 && pg->osd->map->level >= META_LEVEL_SALVAGE && RULE(salvage);
@@ -90,8 +88,7 @@ static bool salvage_has_block(struct osd_copy *c)
 /* Asks for the first one that is there, from `block` on. */
 static int salvage_go_on(struct osd_copy *c, uint32_t block)
 {
-    while (block < STORE_BLOCKS_MAX && !osd_has_block(c->st.present, block))
-        block++;
+    block = osd_next_block(c->st.present, block);
     if (block == STORE_BLOCKS_MAX)
         return 0;
     if (!store_block_crc(c->osd->store, &c->st.id, block, &c->st.crcs[block]))
@@ -130,7 +127,7 @@ int osd_salvage_step(struct osd_copy *c)
         return s->silence;
     if (!c->gives_up || osd_stuck_awaits_return(c->pg) || (s->is_spared && RULE(last_copy_spared)))
         return -EBADMSG;
-    if (++s->round == ROUNDS_TO_GIVE_UP)
+    if (++s->round == OSD_STUCK_TRIES)
         return salvage_give_up(c);
     salvage_read(c);
     return -EINPROGRESS;

@@ -802,15 +802,6 @@ uint32_t cluster_find_osd(const struct cluster *c, uint32_t id)
     return i;
 }
 
-static bool set_has(const struct map_pg *pg, uint32_t osd)
-{
-    for (uint32_t i = 0; i < pg->set_count; i++) {
-        if (pg->set[i] == osd)
-            return true;
-    }
-    return false;
-}
-
 static bool pg_is_home(const struct map_pg *pg)
 {
     const uint32_t members = pg->holders_count != 0 ? pg->holders_count : CLUSTER_FOUNDERS;
@@ -818,7 +809,7 @@ static bool pg_is_home(const struct map_pg *pg)
                 pg->target_count == pg->set_count;
 
     for (uint32_t i = 0; home && i < pg->target_count; i++)
-        home = set_has(pg, pg->target[i]);
+        home = map_pg_has(pg, pg->target[i]);
     return home;
 }
 
@@ -830,7 +821,7 @@ static bool pgs_are_spread(const struct cluster *c, const struct map *map)
     for (uint32_t k = c->options.osds > 1 ? 0 : CLUSTER_FOUNDERS; k < cluster_osds(c); k++) {
         uint32_t count = 0;
         for (uint32_t i = 0; i < map->pgs_count; i++)
-            count += set_has(&map->pgs[i], c->osds[k].id);
+            count += map_pg_has(&map->pgs[i], c->osds[k].id);
         if (cluster_has_node(c, k % CLUSTER_NODES) && count <= share)
             return false;
     }
@@ -895,7 +886,7 @@ static uint32_t follower_on(const struct cluster *c, const struct map_pg *pg, ui
     for (uint32_t i = node; i < CLUSTER_OSDS; i += CLUSTER_NODES) {
         if (c->osds[i].id == pg->primary && pg->primary != 0)
             return 0;
-        if (set_has(pg, c->osds[i].id))
+        if (map_pg_has(pg, c->osds[i].id))
             found = c->osds[i].id;
     }
     return found;

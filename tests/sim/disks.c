@@ -209,15 +209,6 @@ bool disk_rot(struct cluster_osd *o, struct prng *p, struct store_id *id)
     return slot != 0 && flip(o, slot, (uint32_t)prng_below(p, 8ull * STORE_BLOCK));
 }
 
-static bool is_target(const struct map_pg *pg, uint32_t osd)
-{
-    for (uint32_t i = 0; i < pg->target_count; i++) {
-        if (pg->target[i] == osd)
-            return true;
-    }
-    return false;
-}
-
 /* S, if all of it run and have it sound in this version. None is about to leave, with what it alone has. */
 static uint32_t find_copies(struct cluster *c, const struct map_pg *pg,
                             const struct store_object *object, struct cluster_osd **copies)
@@ -225,7 +216,7 @@ static uint32_t find_copies(struct cluster *c, const struct map_pg *pg,
     for (uint32_t i = 0; i < pg->set_count; i++) {
         struct store_object copy;
         copies[i] = &c->osds[cluster_find_osd(c, pg->set[i])];
-        if (!is_target(pg, pg->set[i]) || find_settled(copies[i], &object->id) == NULL ||
+        if (!map_pg_is_target(pg, pg->set[i]) || find_settled(copies[i], &object->id) == NULL ||
             !store_lookup(copies[i]->object->store, &object->id, &copy) ||
             copy.version != object->version || !disk_object_is_sound(copies[i], &object->id))
             return 0;

@@ -84,6 +84,20 @@ static void serve_fetch(struct rpc_call *c, uint32_t osd)
     answer(WIRE_FETCH, osd, result, state, result == 0 ? sizeof(state) : 0);
 }
 
+/* Its rows are as ours, so their parity is zeros. */
+static void serve_rows(struct rpc_call *c, uint32_t osd)
+{
+    const uint8_t *body = c->body.base;
+    const uint32_t first = get_u32(body + 8), count = get_u32(body + 12);
+    const int result = disk_read(osd, first, count, c->data_buf);
+    uint8_t crcs[4 * BLOCKS];
+
+    for (size_t i = 0; i < count; i++)
+        put_u32(crcs + 4 * i, world->crcs[first + i]);
+    c->reply_data_len = result == 0 ? count * STORE_BLOCK : 0;
+    answer(WIRE_SHARD_READ, osd, result, crcs, result == 0 ? 4 * count : 0);
+}
+
 /* Plays disks and members, until our store is written to or something is pushed. False: not within that time. */
 static bool is_copied_within(uint64_t seconds)
 {
@@ -97,6 +111,8 @@ static bool is_copied_within(uint64_t seconds)
         for (uint32_t osd = 2; osd <= 3; osd++) {
             if (call_to(WIRE_FETCH, osd) != NULL)
                 serve_fetch(call_to(WIRE_FETCH, osd), osd);
+            if (call_to(WIRE_SHARD_READ, osd) != NULL)
+                serve_rows(call_to(WIRE_SHARD_READ, osd), osd);
             if (call_to(WIRE_LEASE, osd) != NULL)
                 answer_lease(osd, 1);
         }
@@ -261,6 +277,52 @@ static void an_activation_gets_its_joiner_in_the_end(void **state)
     assert_true(store_is_lost(pushed(), &id, 0, world->crcs[0]));
 }
 
+/* The code is 2+1, and the joiner is to have the parity. */
+static void lose_row_0_beside_a_joiner(void)
+{
+    world->pool.data_shards = 2;
+    world->pg.holders_count = 3;
+    memcpy(world->pg.holders, world->pg.set, sizeof(world->pg.holders));
+    world_publish();
+    activate();
+    begin(0, 1, 0);
+    world->shard = 1;
+    lose_osd_3();
+}
+
+static void expect_parity_without_row_0(void)
+{
+    static const uint8_t zeros[STORE_BLOCK];
+
+    assert_true(store_is_lost(pushed(), &id, 0, 0));
+    assert_memory_equal(pushed() + STORE_BLOCK, zeros, STORE_BLOCK);
+}
+
+static void a_lost_row_keeps_a_joiner_out_for_a_minute(void **state)
+{
+    (void)state;
+    lose_row_0_beside_a_joiner();
+    assert_false(is_copied_within(59));
+    assert_true(is_copied_within(5));
+    expect_parity_without_row_0();
+}
+
+static void a_row_waits_an_hour_for_who_is_down(void **state)
+{
+    struct map_osd osds[4] = {[3] = {.id = 4, .node = 3, .incarnation = 1}};
+
+    (void)state;
+    lose_row_0_beside_a_joiner();
+    memcpy(osds, world->osds, sizeof(world->osds));
+    world->map.osds = osds;
+    world->map.osds_count = COUNT_OF(osds);
+    const bool is_early = is_copied_within(3500), is_copied = is_copied_within(200);
+    world->map.osds = world->osds;
+    world->map.osds_count = COUNT_OF(world->osds);
+    assert_true(!is_early && is_copied);
+    expect_parity_without_row_0();
+}
+
 /* The recovery would begin again, with as many copies at once. */
 static void a_busy_member_only_slows_a_recovery_down(void **state)
 {
@@ -416,6 +478,8 @@ int main(void)
         TEST(who_has_left_is_asked_before_a_block_is_given_up),
         TEST(who_is_down_is_waited_for_an_hour),
         TEST(an_activation_gets_its_joiner_in_the_end),
+        TEST(a_lost_row_keeps_a_joiner_out_for_a_minute),
+        TEST(a_row_waits_an_hour_for_who_is_down),
         TEST(a_busy_member_only_slows_a_recovery_down),
         TEST(a_silent_member_does_not_hide_a_loss),
         TEST(a_move_gives_a_block_up_only_to_empty_a_disk),
