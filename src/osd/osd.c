@@ -336,6 +336,7 @@ static void osd_on_map(struct map_feed *f, const struct map *map)
     net_kick(o->net);
     osd_look_at_self(o);
     osd_split_see_map(o);
+    osd_stuck_see_map(o);
     for (uint32_t i = 0; i < map->pgs_count && !o->failed; i++) {
         const struct map_pg *row = &map->pgs[i];
         const struct map_pool *pool = map_pool(map, (uint32_t)(row->id >> 32));

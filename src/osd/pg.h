@@ -488,6 +488,8 @@ struct osd_peer {
     struct slow_gauge slow; /* how long it takes to make a write durable; our own store too */
     uint32_t incarnation;
     struct osd_lease_call *lease_call; /* NULL: no PG of ours ever needed it */
+    uint32_t down_incarnation;         /* in which the map shows it down; 0: it is up */
+    uint64_t down_ns;                  /* … since then (stuck.c) */
 };
 
 enum osd_rejoin_state {
@@ -1064,6 +1066,7 @@ enum {
     OSD_STUCK_TRIES = 5
 }; /* for a block, before it is given up: an error of a device may pass */
 
+void osd_stuck_see_map(struct osd *o);
 void osd_stuck_note(struct osd_pg *pg, const struct store_id *id,
                     int result);                       /* of a recovery's copy */
 bool osd_stuck_is_due(const struct osd_pg *pg);        /* its copies may give blocks up … */

@@ -57,14 +57,29 @@ bool osd_stuck_is_due(const struct osd_pg *pg)
     return has_lasted(pg) && needs_joiner(pg);
 }
 
-/* Nobody keeps a list of who still has something of the PG, so any OSD may that was ever up. */
+void osd_stuck_see_map(struct osd *o)
+{
+    for (const struct map_osd *osd = o->map->osds; osd < o->map->osds + o->map->osds_count; osd++) {
+        struct osd_peer *peer = osd_peer(o, osd->id);
+        if (!osd->up && peer->down_incarnation != osd->incarnation)
+            peer->down_ns = loop_now(o->loop);
+        peer->down_incarnation = osd->up ? 0 : osd->incarnation;
+    }
+}
+
+/* Nobody keeps a list of who still has something of the PG, so any OSD may that was ever up. Each has its own hour: the PG may
+ * have been stuck for longer than that when one is restarted. */
 bool osd_stuck_awaits_return(const struct osd_pg *pg)
 {
     const struct map *map = pg->osd->map;
+    const uint64_t now = loop_now(pg->osd->loop);
 
-    for (uint32_t i = 0; i < map->osds_count; i++) {
-        if (!map->osds[i].up && map->osds[i].incarnation != 0)
-            return loop_now(pg->osd->loop) < pg->stuck.since_ns + RETURN_S * NS_PER_S;
+    for (const struct map_osd *osd = map->osds; osd < map->osds + map->osds_count; osd++) {
+        if (osd->up || osd->incarnation == 0)
+            continue;
+        if (now < pg->stuck.since_ns + RETURN_S * NS_PER_S ||
+            now < osd_peer(pg->osd, osd->id)->down_ns + RETURN_S * NS_PER_S)
+            return true;
     }
     return false;
 }

@@ -264,6 +264,23 @@ static void who_is_down_is_waited_for_an_hour(void **state)
     assert_true(store_is_lost(pushed(), &id, 0, world->crcs[0]));
 }
 
+/* A move has failed for more than an hour when the other member goes down. */
+static void the_hour_begins_when_a_disk_goes_down(void **state)
+{
+    (void)state;
+    leave_block_0_to_osd_2();
+    disks[2].results[0] = -EIO;
+    world->pg.set_count = 2;
+    world_publish();
+    assert_false(is_copied_within(3700));
+    world->osds[1].up = false;
+    world->pg.set_count = 1;
+    world->pg.epoch++;
+    world_publish();
+    assert_false(is_copied_within(3500));
+    assert_true(is_copied_within(200));
+}
+
 /* OSD 2 has died, so the PG is not active before OSD 3 has joined. */
 static void an_activation_gets_its_joiner_in_the_end(void **state)
 {
@@ -477,6 +494,7 @@ int main(void)
         TEST(what_may_be_the_last_good_copy_is_not_replaced),
         TEST(who_has_left_is_asked_before_a_block_is_given_up),
         TEST(who_is_down_is_waited_for_an_hour),
+        TEST(the_hour_begins_when_a_disk_goes_down),
         TEST(an_activation_gets_its_joiner_in_the_end),
         TEST(a_lost_row_keeps_a_joiner_out_for_a_minute),
         TEST(a_row_waits_an_hour_for_who_is_down),
