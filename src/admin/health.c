@@ -54,7 +54,8 @@ const struct health_code health_codes[] = {
      "message names the image, and the node; \"in a client\" means `skerry map`, `skerry vhost`, "
      "`skerry mount` or libskerry.",
      "While the writes were in memory, another client wrote to the image, or it was fenced, "
-     "locked, shrunk, rolled back or made read-only. Or their file in `/dev/shm` was damaged.",
+     "locked, shrunk, rolled back or made read-only. Or their file in `/dev/shm` was damaged. Or "
+     "one was to a part of a block that no disk gives back.",
      "Restart the guest or program that wrote them, if it still runs, and check its file system. "
      "Then hide the message with `skerry health mute WRITES_LOST`."},
     {"DATA_UNREADABLE", STATUS_WARN,

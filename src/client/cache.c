@@ -39,6 +39,7 @@ struct client_cache {
     struct task task;
     struct loop_timer again; /* runs while the cluster refuses */
     int refusal;             /* … with this */
+    bool has_told_refusal;
 
     struct kept memory;
     struct journal *journal;
@@ -132,7 +133,22 @@ static void cache_send_all(struct client_cache *k)
     }
 }
 
-static void send_succeed(struct client_cache *k, const struct cache_send *s)
+static void cache_tell_loss(struct client_cache *k, const char *why)
+{
+    const struct map_image *row = cache_row(k);
+
+    if (row != NULL) {
+        log_error("client",
+                  "writes that were not flushed are lost, as %s: restart whoever had the image "
+                  "here image=%s",
+                  why, row->name);
+        k->client->status.cache_losses_total++;
+        client_loss_report(k->client, row->id);
+    }
+    k->losses++;
+}
+
+static void send_remove(struct client_cache *k, const struct cache_send *s)
 {
     journal_remove(k->journal, &k->span, s->number);
     for (uint64_t number = s->number + 1; number < k->span.end; number++) {
@@ -154,11 +170,22 @@ static void send_on_done(struct client_op *op)
     s->is_sent = false;
     k->sent_count--;
     if (op->result == 0) {
-        send_succeed(k, s);
+        k->has_told_refusal = false;
+        send_remove(k, s);
+    } else if (op->result == -ENODATA) {
+        cache_tell_loss(k, "no disk gives back the rest of their block");
+        k->journal->head.has_lost = 1;
+        send_remove(k, s);
     } else if (op->result == -EPERM || op->result == -EREMCHG || op->result == -EKEYREVOKED) {
         k->state = CACHE_BROKEN;
     } else if (k->refusal == 0) {
         MARK(cached_write_is_refused);
+        if (!k->has_told_refusal)
+            log_warn("client",
+                     "writes that were not flushed stay in memory, as the cluster refuses them "
+                     "image=%llu error=%d",
+                     (unsigned long long)k->handle->id, op->result);
+        k->has_told_refusal = true;
         k->refusal = op->result;
         loop_timer_start(l, &k->again, loop_now(l) + CACHE_AGAIN_MS * NS_PER_MS);
     }
@@ -182,19 +209,9 @@ static void cache_on_again(struct loop_timer *timer)
 
 static void cache_lose(struct client_cache *k)
 {
-    const struct map_image *row = cache_row(k);
-
     MARK(cached_writes_are_lost);
-    if (row != NULL) {
-        log_error("client",
-                  "writes that were not flushed are lost, as this host may no longer make them: "
-                  "restart whoever had the image here image=%s",
-                  row->name);
-        k->client->status.cache_losses_total++;
-        client_loss_report(k->client, row->id);
-    }
+    cache_tell_loss(k, "this host may no longer make them");
     journal_lose(k->journal, &k->span);
-    k->losses++;
     k->state = CACHE_WRITING;
 }
 
@@ -363,8 +380,12 @@ static void cache_free(struct client_cache *k, bool is_wanted)
 
 void client_caches_close(struct client *c)
 {
-    while (!list_empty(&c->caches))
-        cache_free(container_of(c->caches.next, struct client_cache, link), true);
+    while (!list_empty(&c->caches)) {
+        struct client_cache *k = container_of(c->caches.next, struct client_cache, link);
+        if (!cache_is_empty(k))
+            log_warn("client", "writes that were not flushed have not reached the cluster");
+        cache_free(k, true);
+    }
 }
 
 static bool cache_has_settled(const struct client_cache *k, const struct client_handle *h)

@@ -91,6 +91,29 @@ static void what_finds_no_room_is_kept_and_flushes_say_so(void **state)
     world_deinit(&w);
 }
 
+/* It would never succeed, and would keep back the write that mends the block. */
+static void a_write_into_a_lost_block_is_lost_and_no_other(void **state)
+{
+    struct client_op part, whole, flush;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    start(&w, &part, CLIENT_WRITE, 0);
+    start(&w, &whole, CLIENT_WRITE, 0);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    world_answer(&w, 0, -ENODATA, true);
+    assert_int_equal(w.calls_count, 1);
+    world_answer(&w, 0, 0, true);
+    assert_true(is_done(&flush));
+    assert_int_equal(flush.result, -EIO);
+    assert_int_equal(w.client->status.cache_losses_total, 1);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_true(is_done(&flush));
+    assert_int_equal(flush.result, 0);
+    world_deinit(&w);
+}
+
 /* The first answer may have gone to a connection that was just ending. */
 static void a_loss_is_told_until_who_heard_it_flushes_again(void **state)
 {
@@ -323,6 +346,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_write_gives_way_to_one_that_is_under_way),
         cmocka_unit_test(what_finds_no_room_is_kept_and_flushes_say_so),
+        cmocka_unit_test(a_write_into_a_lost_block_is_lost_and_no_other),
         cmocka_unit_test(a_loss_is_told_until_who_heard_it_flushes_again),
         cmocka_unit_test(a_start_leaves_alone_what_a_living_client_has_claimed),
         cmocka_unit_test(who_had_the_pen_caches_nothing_when_all_may_write),

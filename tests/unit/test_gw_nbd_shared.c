@@ -89,6 +89,43 @@ static void a_host_has_an_image_until_its_last_connection_ends(void **state)
     rig_deinit(&r);
 }
 
+static struct task *unsettled; /* the first connection that ends has writes in the cache */
+static bool has_drained;
+
+static bool settle_slowly(struct client_handle *handle, struct task *task)
+{
+    (void)handle;
+    unsettled = unsettled != NULL ? unsettled : task;
+    return has_drained || task != unsettled;
+}
+
+static void a_host_has_an_image_until_the_writes_of_all_connections_are_made(void **state)
+{
+    struct peer *peers[2];
+    struct rig r;
+
+    (void)state;
+    rig_init_alone(&r);
+    for (uint32_t i = 0; i < 2; i++) {
+        peers[i] = peer_asks(&r, i);
+        answer(0);
+        run(&r, 100);
+    }
+    r.backend.settle = settle_slowly;
+    for (uint32_t i = 0; i < 2; i++) {
+        peer_leave(peers[i]);
+        run(&r, 200);
+    }
+    assert_int_equal(world.count, 0);
+    has_drained = true;
+    loop_wake(r.server_loop, unsettled);
+    run(&r, 200);
+    assert_true(answer(0)->ends);
+    run(&r, 200);
+    assert_int_equal(rig_status(&r).connections, 0);
+    rig_deinit(&r);
+}
+
 static void a_second_host_hears_who_has_the_image(void **state)
 {
     static const char why[] = "somebody has it";
@@ -298,6 +335,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_host_has_an_image_until_its_last_connection_ends),
+        cmocka_unit_test(a_host_has_an_image_until_the_writes_of_all_connections_are_made),
         cmocka_unit_test(a_second_host_hears_who_has_the_image),
         cmocka_unit_test(who_leaves_before_the_answer_keeps_nothing),
         cmocka_unit_test(who_comes_again_meanwhile_gives_back_both),

@@ -16,8 +16,8 @@ enum { CLAIM_MS = 5000 };
 
 static bool is_same_holder(const struct nbd_conn *c, const struct nbd_conn *other)
 {
-    return other != c && other->state != NBD_CONN_CLOSING && other->claim >= NBD_CLAIM_ASKED &&
-           other->claim <= NBD_CLAIM_HELD && other->claiming.image == c->claiming.image &&
+    return other != c && other->claim >= NBD_CLAIM_ASKED && other->claim <= NBD_CLAIM_HELD &&
+           other->claiming.image == c->claiming.image &&
            memcmp(other->address.ip, c->address.ip, sizeof(c->address.ip)) == 0;
 }
 
@@ -25,7 +25,7 @@ static const struct nbd_conn *find_same_holder(const struct nbd_conn *c)
 {
     list_for_each (pos, &c->server->conns) {
         const struct nbd_conn *other = container_of(pos, struct nbd_conn, link);
-        if (is_same_holder(c, other))
+        if (other->state != NBD_CONN_CLOSING && is_same_holder(c, other))
             return other;
     }
     return NULL;
@@ -42,7 +42,8 @@ static void claim_on_done(struct client_claim *claiming)
     loop_wake(c->server->loop, &c->task);
 }
 
-/* Has the host come again after we began to close, that is another claim. */
+/* One that is closing counts: its writes may still be on their way. Has the host come again after we began to close, that is
+ * another claim. */
 static bool is_shared(const struct nbd_conn *c)
 {
     bool is_shared = false;
