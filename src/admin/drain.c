@@ -7,10 +7,14 @@
 #include "base/pool.h"
 #include "base/text.h"
 
+struct need {
+    uint64_t room, to_move;
+};
+
 struct places {
     uint32_t left,
         before; /* failure domains with a disk that the pool takes: without those that leave, and with */
-    uint64_t room, to_move;
+    struct need need;
 };
 
 static uint64_t used_by(const struct room_table *t, uint32_t osd, uint32_t pool)
@@ -26,7 +30,7 @@ static uint64_t used_by(const struct room_table *t, uint32_t osd, uint32_t pool)
 
 /* Bytes of the pool that leave, and the room that there is for them. Who has not said it has plenty. */
 static void add_room(const struct room_table *t, const struct map_osd *o, uint32_t pool,
-                     bool is_leaving, struct places *p)
+                     bool is_leaving, struct need *p)
 {
     const struct wire_osd_room *r = t != NULL ? room_of_osd(t, o->id) : NULL;
 
@@ -44,6 +48,7 @@ static struct places find_places(const struct map *m, const struct room_table *r
     enum { SEEN_LEFT = 1, SEEN = 2 };
     uint32_t *locations = map_locations(m, pool->domain);
     uint8_t *seen = mem_zalloc(m->nodes_count + 1);
+    struct need *in_domain = mem_zalloc((m->nodes_count + 1) * sizeof(*in_domain));
     struct places p = {0};
 
     for (uint32_t i = 0; i < m->osds_count; i++) {
@@ -57,8 +62,17 @@ static struct places find_places(const struct map *m, const struct room_table *r
         p.before += *at == 0;
         p.left += !leaving[i] && (*at & SEEN_LEFT) == 0;
         *at |= leaving[i] ? SEEN : SEEN | SEEN_LEFT;
-        add_room(room, o, pool->id, leaving[i], &p);
+        add_room(room, o, pool->id, leaving[i], &p.need);
+        add_room(room, o, pool->id, leaving[i], &in_domain[locations[n - m->nodes]]);
     }
+    /* If each domain has every PG, nothing can go to another one. */
+    const bool stays =
+        pool->domain != MAP_DOMAIN_OSD && p.before == pool->replicas && p.left == p.before;
+    for (uint32_t i = 0; stays && i < m->nodes_count; i++) {
+        if (in_domain[i].to_move > in_domain[i].room)
+            p.need = in_domain[i];
+    }
+    free(in_domain);
     free(seen);
     free(locations);
     return p;
@@ -109,11 +123,11 @@ static void say_room(const struct map_pool *pool, const struct places *p, struct
 {
     char there[32], room[32];
 
-    size_to_str(p->to_move, there, sizeof(there));
-    size_to_str(p->room, room, sizeof(room));
+    size_to_str(p->need.to_move, there, sizeof(there));
+    size_to_str(p->need.room, room, sizeof(room));
     snprintf(out->why, sizeof(out->why),
-             "pool %.80s has %s there, and the other disks have room for %s", pool->name, there,
-             room);
+             "pool %.80s has %s there, and the other disks that can take it have room for %s",
+             pool->name, there, room);
     snprintf(out->action, sizeof(out->action),
              "add disks first with skerry disk add PATH, or delete images");
 }
@@ -131,8 +145,10 @@ bool drain_is_blocked(const struct map *m, const struct room_table *room, const 
     for (uint32_t i = 0; i < m->pools_count; i++) {
         const struct map_pool *pool = &m->pools[i];
         struct places p = find_places(m, room, pool, leaving);
-        bool lacks_places = p.left < pool->replicas && p.left < p.before;
-        if ((!lacks_places && p.to_move <= p.room) || !pool_needs(m, pool, leaving))
+        /* A new disk fills a gap among the shards before it takes the place of another one. */
+        bool lacks_places =
+            p.left < pool->replicas && (p.left < p.before || pool->data_shards != 0);
+        if ((!lacks_places && p.need.to_move <= p.need.room) || !pool_needs(m, pool, leaving))
             continue;
         if (lacks_places)
             say_places(pool, &p, out);

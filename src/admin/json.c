@@ -240,6 +240,15 @@ static const struct admin_osd_row *row_of_osd(const struct admin_osds *q, uint32
     return NULL;
 }
 
+static uint32_t count_others_up(const struct map *m, const struct map_pg *g, uint32_t osd)
+{
+    uint32_t up = 0;
+
+    for (uint32_t i = 0; i < g->set_count; i++)
+        up += g->set[i] != osd && status_osd_is_up(map_osd(m, g->set[i]));
+    return up;
+}
+
 json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struct admin_osds *q)
 {
     uint32_t pgs = 0, primary = 0, needed = 0, last = 0, last_shard = 0;
@@ -249,7 +258,8 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
         primary += g->primary == o->id;
         pgs += map_pg_has(g, o->id);
         last += map_pg_has(g, o->id) && g->set_count == 1;
-        last_shard += map_pg_has(g, o->id) && pool != NULL && g->set_count <= pool->data_shards;
+        last_shard += map_pg_has(g, o->id) && pool != NULL &&
+                      count_others_up(m, g, o->id) < pool->data_shards;
         needed += pool != NULL && map_pg_needs(g, pool, o->id);
     }
     char name[24];

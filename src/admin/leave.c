@@ -194,16 +194,17 @@ static void count_pgs(struct stop *s)
     for (uint32_t i = 0; i < s->map->pgs_count; i++) {
         const struct map_pg *g = &s->map->pgs[i];
         const struct map_pool *pool = map_pool(s->map, (uint32_t)(g->id >> 32));
-        uint32_t left = 0, now = 0;
+        uint32_t staying[META_MEMBERS_MAX], left = 0, now = 0;
         for (uint8_t k = 0; k < g->set_count; k++) {
             const struct map_osd *o = map_osd(s->map, g->set[k]);
             now += o != NULL && o->up;
-            left += !stop_osd(s, g->set[k]);
+            if (!stop_osd(s, g->set[k]))
+                staying[left++] = g->set[k];
         }
         if (left == now)
             continue;
         s->pgs++;
-        s->blocked += pool != NULL && left < pool->min_size;
+        s->blocked += pool != NULL && !map_are_enough(s->map, pool, g, staying, left);
         s->bare += pool != NULL && left > 0 && left == pool->data_shards;
         s->last += left < (pool != NULL ? map_pool_parts(pool) : 1);
     }

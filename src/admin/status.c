@@ -149,6 +149,18 @@ static bool status_pg_serves(const struct map *m, const struct map_pg *pg)
     return (pg->active || is_just_split) && status_osd_is_up(map_osd(m, pg->primary));
 }
 
+static bool status_pg_can_begin(const struct map *m, const struct map_pool *pool,
+                                const struct map_pg *pg)
+{
+    uint32_t up[META_MEMBERS_MAX], count = 0;
+
+    for (uint32_t i = 0; i < pg->set_count; i++) {
+        if (status_osd_is_up(map_osd(m, pg->set[i])))
+            up[count++] = pg->set[i];
+    }
+    return map_are_enough(m, pool, pg, up, count);
+}
+
 enum status_pg status_of_pg(const struct status_places *places, const struct map_pool *pool,
                             const struct map_pg *pg)
 {
@@ -158,7 +170,7 @@ enum status_pg status_of_pg(const struct status_places *places, const struct map
     if (up < pool->min_size)
         return STATUS_PG_BLOCKED;
     if (!status_pg_serves(m, pg))
-        return STATUS_PG_ACTIVATING;
+        return status_pg_can_begin(m, pool, pg) ? STATUS_PG_ACTIVATING : STATUS_PG_BLOCKED;
     if (up < pool->replicas || up < pg->set_count)
         return STATUS_PG_DEGRADED;
     if (pool->domain != MAP_DOMAIN_HOST)

@@ -128,7 +128,17 @@ static uint32_t find_heir(const struct map_osd *osds, uint32_t count, const stru
     return heir;
 }
 
-/* A pool that nobody could ever read again without the OSD: k shards of a PG would not be left. */
+static uint32_t count_others_up(struct meta_state *s, const struct map_pg *g, uint32_t osd)
+{
+    uint32_t up = 0;
+    struct map_osd o;
+
+    for (uint32_t i = 0; i < g->set_count; i++)
+        up += g->set[i] != osd && state_osd_get(s, g->set[i], &o) && o.up;
+    return up;
+}
+
+/* A pool that nobody may ever read again without the OSD: k shards of a PG would not be left. Those that are down may be lost too. */
 static bool find_ruined(struct meta_state *s, const uint64_t *pgs, uint32_t count, uint32_t osd,
                         struct map_pool *pool)
 {
@@ -137,7 +147,8 @@ static bool find_ruined(struct meta_state *s, const uint64_t *pgs, uint32_t coun
         bool found =
             state_pg_get(s, pgs[i], &g) && state_pool_get(s, (uint32_t)(pgs[i] >> 32), pool);
         check(found);
-        if (g.set_count <= pool->data_shards && map_pg_has(&g, osd))
+        if (pool->data_shards != 0 && map_pg_has(&g, osd) &&
+            count_others_up(s, &g, osd) < pool->data_shards)
             return true;
     }
     return false;
@@ -159,7 +170,7 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
                         dependent, o->id);
     else if (find_ruined(s, pgs, count, o->id, &ruined))
         meta_result_set(r, -ENODATA,
-                        "without osd.%u too few shards of pool %.64s are left: bring it back, or "
+                        "without osd.%u too few shards of pool %.64s are up: bring disks back, or "
                         "save what `store export` finds and delete the pool",
                         o->id, ruined.name);
     return r->code == 0;

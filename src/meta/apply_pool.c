@@ -307,7 +307,9 @@ void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct m
     struct placement_osd *osds = usable_osds(s, &p, &osds_count);
     uint32_t domains = placement_domains(osds, osds_count);
     free(osds);
-    if (domains < wants.replicas && (wants.replicas > p.replicas || is_narrower)) {
+    /* Copies can be fewer for a while. A shard without a domain would never be made again. */
+    const bool moves_shards = p.data_shards != 0 && p.domain != old.domain;
+    if (domains < wants.replicas && (wants.replicas > p.replicas || is_narrower || moves_shards)) {
         say_too_few(&wants, domains, r);
         return;
     }

@@ -426,6 +426,9 @@ bool map_domain_is_same(const char *location, const char *other, uint32_t domain
 /* The two OSDs are in one failure domain of the pool, which may be NULL. */
 bool map_are_neighbours(const struct map *m, const struct map_pool *pool, uint32_t osd,
                         uint32_t other);
+/* For the PG to go on with (R5, R6). */
+bool map_are_enough(const struct map *m, const struct map_pool *pool, const struct map_pg *g,
+                    const uint32_t *osds, uint32_t count);
 uint32_t map_count_domains(const struct map *m, const struct map_pool *pool, const uint32_t *osds,
                            uint32_t count);
 /* Locations as numbers, at the places of nodes[]: the place of the first node that is in the same

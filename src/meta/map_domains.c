@@ -64,6 +64,16 @@ uint32_t map_count_domains(const struct map *m, const struct map_pool *pool, con
     return domains;
 }
 
+/* An S that spans fewer domains already, because its pool was given wider ones, need not span more. */
+bool map_are_enough(const struct map *m, const struct map_pool *pool, const struct map_pg *g,
+                    const uint32_t *osds, uint32_t count)
+{
+    if (count < pool->min_size)
+        return false;
+    const uint32_t domains = map_count_domains(m, pool, osds, count);
+    return domains >= pool->min_size || domains >= map_count_domains(m, pool, g->set, g->set_count);
+}
+
 struct by_location {
     const struct map_node *nodes;
     uint32_t domain;

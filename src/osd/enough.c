@@ -15,19 +15,14 @@ bool osd_pg_are_neighbours(const struct osd_pg *pg, uint32_t osd, uint32_t other
     return map_are_neighbours(pg->osd->map, pool_of(pg), osd, other);
 }
 
-static uint32_t count_domains(const struct osd_pg *pg, const uint32_t *osds, uint32_t count)
-{
-    return map_count_domains(pg->osd->map, pool_of(pg), osds, count);
-}
-
-/* An S that spans fewer domains already, because its pool was given wider ones, need not span more. */
 bool osd_pg_are_enough(const struct osd_pg *pg, const struct osd_group *g)
 {
+    const struct map_pool *pool = pool_of(pg);
+
     if (g->count < pg->min_size)
         return false;
-    const uint32_t domains = count_domains(pg, g->osds, g->count);
     const bool are_spread =
-        domains >= pg->min_size || domains >= count_domains(pg, pg->view.set, pg->view.set_count);
+        pool == NULL || map_are_enough(pg->osd->map, pool, &pg->view, g->osds, g->count);
     MARK_IF(!are_spread, enough_copies_are_in_too_few_domains);
     return are_spread;
 }

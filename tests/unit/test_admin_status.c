@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "admin/drain.h"
 #include "admin/problem.h"
 #include "admin/status.h"
 
@@ -120,6 +121,60 @@ static void without_one_node_it_is_writable_and_survives_no_more(void **state)
     assert_non_null(strstr(w.report.survives_why, "min_size 2"));
     assert_int_equal(w.report.health, STATUS_WARN);
     assert_int_equal(w.report.pgs_degraded, 2);
+}
+
+static void two_copies_on_one_host_are_not_enough_to_begin_with(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    w.osds[1].node = 1;
+    world_lose_node(&w, 3);
+    w.pgs[0].active = w.pgs[1].active = false;
+    assert_non_null(strstr(world_judge(&w, "PG_BLOCKED")->message, "too few copies up"));
+}
+
+/* OSD 4 is beside OSD 1, which is to be emptied. */
+static void world_replace_osd_1(struct world *w)
+{
+    world_init(w);
+    w->map.osds_count = 4;
+    w->osds[3] = (struct map_osd){.id = 4, .node = 1, .incarnation = 1, .up = true};
+    w->osds[0].held_back = MAP_OSD_OUT;
+}
+
+/* The new disk would fill the gap, and the old one keep its shards. */
+static void no_shard_leaves_a_disk_while_a_host_is_missing(void **state)
+{
+    (void)state;
+    struct world w;
+    world_replace_osd_1(&w);
+    w.pool.data_shards = 2;
+    assert_null(world_judge(&w, "DRAIN_STUCK"));
+    w.osds[2].up = false;
+    w.osds[2].given_up = true;
+    assert_non_null(world_judge(&w, "DRAIN_STUCK"));
+}
+
+static void room_on_hosts_that_have_a_copy_already_does_not_count(void **state)
+{
+    (void)state;
+    struct room_of_osd rooms[5] = {{0}};
+    const struct room_table table = {rooms, COUNT_OF(rooms)};
+    const bool leaving[4] = {true};
+    struct drain_block block;
+    struct world w;
+    world_replace_osd_1(&w);
+    for (uint32_t osd = 1; osd <= 4; osd++)
+        rooms[osd] = (struct room_of_osd){.is_known = true,
+                                          .now.left = 10 << 20,
+                                          .pools_count = 1,
+                                          .pools = {{.pool = 1, .used = 3 << 20}}};
+    assert_false(drain_is_blocked(&w.map, &table, leaving, &block));
+    rooms[4].now.left = 1 << 20;
+    assert_true(drain_is_blocked(&w.map, &table, leaving, &block));
+    w.pool.replicas = 2; /* then another host can take it */
+    assert_false(drain_is_blocked(&w.map, &table, leaving, &block));
 }
 
 static void disks_that_cannot_be_emptied_are_told(void **state)
@@ -641,6 +696,9 @@ int main(void)
         cmocka_unit_test(without_a_leader_nothing_is_promised),
         cmocka_unit_test(a_new_cluster_says_how_many_disks_it_waits_for),
         cmocka_unit_test(two_copies_on_one_node_do_not_survive_its_loss),
+        cmocka_unit_test(two_copies_on_one_host_are_not_enough_to_begin_with),
+        cmocka_unit_test(no_shard_leaves_a_disk_while_a_host_is_missing),
+        cmocka_unit_test(room_on_hosts_that_have_a_copy_already_does_not_count),
         cmocka_unit_test(disks_that_cannot_be_emptied_are_told),
         cmocka_unit_test(a_check_is_muted_until_more_is_affected_or_time_is_up),
         cmocka_unit_test(who_misses_a_copy_is_told_what_to_wait_for),

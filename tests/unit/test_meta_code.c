@@ -144,6 +144,57 @@ static void no_osd_is_given_up_without_which_k_shards_are_not_left(void **unused
     world_close(&w);
 }
 
+/* The other one may never come back, and this one may. */
+static void a_member_that_is_down_does_not_count_as_a_shard_that_is_left(void **unused)
+{
+    struct world w;
+    (void)unused;
+
+    world_with_osds(&w);
+    assert_int_equal(create_coded(&w, 2, 3, 3), 0);
+    assert_int_equal(activate_all(&w), 1);
+    assert_int_equal(osd_down(&w, 1, 1, true), 0);
+    assert_int_equal(osd_down(&w, 2, 1, true), 0);
+    assert_int_equal(pg_now(&w).set_count, 3);
+    struct meta_command c = {.kind = META_OSD_REMOVE, .osd = 1, .lost = true};
+    assert_int_equal(apply(&w, &c)->code, -ENODATA);
+    assert_int_equal(osd_up(&w, 2, 2, 2), 0);
+    assert_int_equal(apply(&w, &c)->code, 0);
+    world_close(&w);
+}
+
+/* Shards that had no domain to be in would never be made again. */
+static void a_code_gets_no_wider_domains_than_it_finds_enough_of(void **unused)
+{
+    struct meta_command c = {.kind = META_POOL_CREATE,
+                             .name = "coded",
+                             .data_shards = 2,
+                             .replicas = 3,
+                             .min_size = 2,
+                             .domain = MAP_DOMAIN_OSD,
+                             .pg_count = 1,
+                             .object_size = 256 << 10};
+    struct world w;
+    (void)unused;
+
+    world_open(&w);
+    init(&w, 7);
+    const uint32_t node = add_node(&w, "a");
+    for (uint8_t osd = 1; osd <= 3; osd++) {
+        add_osd(&w, node, osd);
+        assert_int_equal(osd_up(&w, osd, node, 1), 0);
+    }
+    assert_int_equal(apply(&w, &c)->code, 0);
+    c = (struct meta_command){.kind = META_POOL_SET,
+                              .pool = (uint32_t)w.result.id,
+                              .replicas = 3,
+                              .min_size = 2,
+                              .domain = MAP_DOMAIN_HOST,
+                              .quota = META_QUOTA_KEPT};
+    assert_int_equal(apply(&w, &c)->code, -ENODEV);
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -152,6 +203,8 @@ int main(void)
         cmocka_unit_test(who_comes_back_has_the_position_that_it_had),
         cmocka_unit_test(a_row_goes_with_its_position),
         cmocka_unit_test(no_osd_is_given_up_without_which_k_shards_are_not_left),
+        cmocka_unit_test(a_member_that_is_down_does_not_count_as_a_shard_that_is_left),
+        cmocka_unit_test(a_code_gets_no_wider_domains_than_it_finds_enough_of),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
