@@ -506,8 +506,8 @@ int cli_node_remove(struct cli *c, struct problem *p)
     if (result < 0 || remove_node(c, p) < 0)
         return -1;
     if (!c->json)
-        printf("Removed %s from the cluster. Its node directory can be deleted. If that may be in "
-               "other "
+        printf("Removed %s from the cluster. Its node directory can be deleted, except files "
+               "*.logdev of disks that another node has taken over. If it may be in other "
                "hands, run skerry ca rotate.\n",
                c->args[0]);
     return 0;

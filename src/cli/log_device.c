@@ -281,6 +281,13 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
         problem_action(p, "move away the one that it has not served with last");
         return -1;
     }
+    /* A new start for it would take it from the disk of which this one may be a copy. */
+    if (is_same && strcmp(of.logdev, d->path) == 0) {
+        set_log_say(c, d->path, "");
+        if (!c->json)
+            printf("It had that before: nothing is changed.\n");
+        return 0;
+    }
     if (is_same)
         log_device_close(d);
     if (set_log_detach(c, loop, disk, has_moved ? d->path : of.logdev, &of, p) < 0)

@@ -268,10 +268,10 @@ static int disk_no_disk(struct disk_job *j, const struct stat *st)
     return -1;
 }
 
-static int disk_refuse_silent(struct disk_job *j)
+static int disk_refuse_silent(struct disk_job *j, const char *path)
 {
     struct problem *p = &j->d->problem;
-    problem_set(p, PROBLEM_TIMED_OUT, "disk_no_answer", "%.200s does not answer", j->path);
+    problem_set(p, PROBLEM_TIMED_OUT, "disk_no_answer", "%.200s does not answer", path);
     problem_why(p, "a read of it has not ended within %d s", NODE_DISK_ANSWER_S);
     problem_action(p, "if it is just starting, try again; else check the device (see dmesg), or "
                       "choose another disk");
@@ -297,7 +297,7 @@ static int disk_look(struct disk_job *j)
     if (S_ISREG(st.st_mode)) /* names like /dev/disk/by-id/… are there to stay, others less so */
         str_copy(j->link, sizeof(j->link), j->path);
     if (!disk_answers(j->path, NODE_DISK_ANSWER_S))
-        return disk_refuse_silent(j);
+        return disk_refuse_silent(j, j->path);
     disk_let_go_of(j);
     int result = loop_file_open(j->job.loop, j->path, LOOP_FILE_WRITE | LOOP_FILE_LOCK, &j->file);
     j->in_use = result == -EWOULDBLOCK || result == -EBUSY;
@@ -396,6 +396,7 @@ static int disk_look_at_log(struct disk_job *j)
 {
     struct problem *p = &j->d->problem;
     struct store_format of = {.osd = 0};
+    struct stat st;
 
     if (j->d->log[0] == '\0' || (j->adopt && j->format.logdev[0] != '\0'))
         return 0;
@@ -407,6 +408,9 @@ static int disk_look_at_log(struct disk_job *j)
     }
     if (store_logdev_is_self(j->d->log))
         return 0;
+    if (stat(j->d->log, &st) == 0 && S_ISBLK(st.st_mode) &&
+        !disk_answers(j->d->log, NODE_DISK_ANSWER_S))
+        return disk_refuse_silent(j, j->d->log);
     memcpy(of.uuid, j->uuid, sizeof(of.uuid));
     return log_device_open(&j->log, j->job.loop, j->d->log, j->file, &of,
                            p); /* --yes was said of the disk */
@@ -547,10 +551,15 @@ static int disk_wait(struct disk_job *j, struct node_osd *o)
         problem_set(p, PROBLEM_FAILED, "osd_failed", "osd.%u cannot serve", j->osd);
         problem_why(p, "%s", o->why);
         if (j->adopt)
-            problem_action(p,
-                           "if it is beyond repair: skerry osd remove osd.%u --lost, and then add "
-                           "it with --yes",
-                           j->osd);
+            problem_action(
+                p,
+                "%sif it is beyond repair: skerry osd remove osd.%u --lost, and then add "
+                "it with --yes",
+                j->format.logdev[0] != '\0' && !store_logdev_is_self(j->format.logdev)
+                    ? "if its log device has another name now, stop the node and run skerry store "
+                      "set-log DISK LOG; "
+                    : "",
+                j->osd);
         return -1;
     }
     return 0;

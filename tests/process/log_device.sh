@@ -96,6 +96,7 @@ start
 same "with other log devices"
 write_and_kill 3
 cp "$dir/d1" "$dir/copy" # what is done to a copy takes nothing from the disk
+"$skerry" store set-log "$dir/copy" "$dir/moved" | has "nothing is changed" || fail "a copy has taken the disk's log device"
 "$skerry" store set-log "$dir/copy" none >/dev/null
 "$skerry" -o json store set-log "$dir/d1" none | jq -e '.log == null' >/dev/null || fail "set-log none"
 rm "$dir/moved"
@@ -110,6 +111,7 @@ rm "$dir"/other/*
 start
 until_true 30 grep -q "log device that is not there ($dir/other" "$dir/n1.log" || fail "the node does not say what is missing"
 refused 1 "log device that is not there" "${ask[@]}" disk add "$dir/d2" --log "$dir/ssd" --yes
+grep -q "store set-log" "$dir/refused.out" || fail "disk add only says how to give the disk up"
 until_true 30 cli osd remove osd.2 --lost --yes || fail "the disk is not given up"
 cli -o json disk add "$dir/d2" --log "$dir/ssd" --yes | jq -e '.returned == false and .log != null' >/dev/null ||
     fail "the disk cannot be used anew"
