@@ -343,6 +343,21 @@ static void step_server(struct rdma_conn *c)
 
 /* ---- All goes over the pair ---- */
 
+/* Mostly its process has ended. A path that is bad shows it soon. */
+static void avoid_if_new(struct rdma_conn *c)
+{
+    if (loop_now(c->home->loop) - c->opened_ns < RDMA_STEADY_NS)
+        avoid(c);
+}
+
+/* If the other side cannot fetch, as when large packets do not come through, only its own pair fails. */
+static void pair_close(struct rdma_conn *c)
+{
+    if (c->pipe.pair != NULL && c->pipe.pieces != c->pipe.pieces_fetched)
+        avoid_if_new(c);
+    rdma_pipe_close(&c->pipe);
+}
+
 static void step_open(struct rdma_conn *c)
 {
     if (c->in_have > 0)
@@ -357,9 +372,7 @@ static void step_open(struct rdma_conn *c)
     }
     if (!rdma_pipe_step(&c->pipe) && c->error == 0) {
         c->error = -EPIPE;
-        /* Mostly its process has ended. A path that is bad shows it soon. */
-        if (loop_now(c->home->loop) - c->opened_ns < RDMA_STEADY_NS)
-            avoid(c);
+        avoid_if_new(c);
     }
     under_receive(c);
 }
@@ -428,7 +441,7 @@ static void rdma_step(struct task *task)
     if (c->state == RDMA_PLAIN || !is_at_end(c))
         return;
     loop_timer_stop(c->home->loop, &c->timer);
-    rdma_pipe_close(&c->pipe); /* nothing is written to the owner's memory from here on */
+    pair_close(c); /* nothing is written to the owner's memory from here on */
     c->error = c->error != 0 ? c->error : -EPIPE;
     end_all(c, c->is_over ? 0 : c->error, c->error);
 }
@@ -493,7 +506,7 @@ static void rdma_close(struct stage *s)
     }
     c->is_closed = true;
     loop_timer_stop(c->home->loop, &c->timer);
-    rdma_pipe_close(&c->pipe);
+    pair_close(c);
     stage_close(&c->under);
     s->rdma = NULL;
     s->tls = NULL;

@@ -121,7 +121,10 @@ static void send_step(struct rdma_pipe *p)
 {
     while (p->send != NULL && p->send_count > 0 && send_room(p) >= 2 && !p->is_broken)
         send_message(p);
-    bool has_news = p->fetched != p->fetched_told || p->taken - p->taken_told >= NEWS_LATEST;
+    const uint32_t untold = p->taken - p->taken_told;
+    /* While our owner does not read, the other side has a single place for its news, and needs that again and again. */
+    const bool has_news = p->fetched != p->fetched_told || untold >= NEWS_LATEST ||
+                          (untold > 0 && p->arrived_count + untold >= RDMA_SLOTS);
     if (has_news && send_room(p) >= 1 && !p->is_broken) {
         struct loop_op *send = p->send;
         p->send = NULL; /* nothing but the news */

@@ -16,6 +16,7 @@
 #include "io/sim/sim.h"
 #include "io/sim/verbs.h"
 #include "net/internal.h"
+#include "net/rdma_pipe.h"
 
 enum { BLOCK = 128 << 10, KIND_WRITE = 1, KIND_READ = 2 };
 
@@ -36,6 +37,7 @@ struct world {
     struct rpc_call call;
     struct iovec data;
     uint8_t *block; /* the client's, known to its net */
+    struct loop_timer timer;
     bool is_done;
 };
 
@@ -264,6 +266,109 @@ static void a_path_that_does_not_work_is_left_for_a_minute(void **state)
     world_close(w);
 }
 
+/* When the head of a request has come, and its data are still to be fetched. */
+static void end_server_connection(struct loop_timer *t)
+{
+    struct world *w = container_of(t, struct world, timer);
+
+    if (w->server.net->rdma.figures.received == 0)
+        loop_timer_start(w->server.loop, t, loop_now(w->server.loop) + 100);
+    else
+        conn_lose(container_of(w->server.net->conns.next, struct conn, link), -EPIPE, "test");
+}
+
+/* As with too small an MTU: only the server, which fetches, sees its pair fail. */
+static void a_path_over_which_nothing_is_fetched_is_left_too(void **state)
+{
+    struct world *w = world_open(true, true);
+
+    (void)state;
+    assert_transport(w, true);
+    w->server.net->rdma.figures.received = 0;
+    loop_timer_init(&w->timer, end_server_connection);
+    loop_timer_start(w->server.loop, &w->timer, loop_now(w->server.loop));
+    assert_int_not_equal(call(w, KIND_WRITE), 0);
+    sim_run_until(w->sim, sim_now(w->sim) + NS_PER_S);
+    assert_transport(w, false);
+    world_close(w);
+}
+
+/* ---- Two pipes by themselves ---- */
+
+struct end {
+    struct rdma_pipe pipe;
+    struct rdma_memory memory;
+    struct rdma_figures figures;
+    struct task task;
+    struct loop_op op;
+    uint32_t ended;
+};
+
+static void end_step(struct task *task)
+{
+    assert_true(rdma_pipe_step(&container_of(task, struct end, task)->pipe));
+}
+
+static void end_on_op(struct loop_op *op)
+{
+    container_of(op, struct end, op)->ended++;
+}
+
+static void end_open(struct end *e, const struct side *s)
+{
+    rdma_memory_init(&e->memory, s->device);
+    task_init(&e->task, end_step);
+    loop_op_init(&e->op, end_on_op);
+    assert_int_equal(rdma_pipe_open(&e->pipe, &e->memory, &e->figures, s->loop, &e->task), 0);
+}
+
+static void end_go(struct world *w, struct end *e)
+{
+    end_step(&e->task);
+    sim_run_until(w->sim, sim_now(w->sim) + 10 * NS_PER_MS);
+}
+
+/* The client has one place left there to say what it has fetched, and needs it twice. */
+static void a_server_that_reads_nothing_can_still_send(void **state)
+{
+    static struct end ends[2];
+    static uint8_t half[BLOCK / 2];
+    struct end *server = &ends[0], *client = &ends[1];
+    struct world *w = world_open(true, true);
+    const struct iovec little = {half, 1};
+    const struct iovec two[] = {{w->block, sizeof(half)}, {w->block + sizeof(half), sizeof(half)}};
+
+    (void)state;
+    end_open(server, &w->server);
+    end_open(client, &w->client);
+    for (uint32_t i = 0; i < 2; i++) {
+        struct verbs_address address;
+        verbs_pair_address(ends[i].pipe.pair, &address);
+        assert_int_equal(verbs_pair_connect(ends[1 - i].pipe.pair, &address), 0);
+    }
+    memset(w->block, 0, BLOCK);
+    rdma_memory_add(&server->memory, w->block, BLOCK);
+    for (uint32_t i = 0; i < RDMA_SLOTS - 1; i++) {
+        rdma_pipe_send(&client->pipe, &client->op, &little, 1);
+        end_go(w, client);
+    }
+    rdma_pipe_send(&server->pipe, &server->op, two, 2);
+    end_go(w, server);
+    for (int64_t got = 0; got < BLOCK; got += client->op.result) {
+        rdma_pipe_receive(&client->pipe, &client->op, half, sizeof(half));
+        end_go(w, client);
+    }
+    assert_int_equal(server->ended, 1);
+    for (uint32_t i = 0; i < 2; i++) {
+        rdma_pipe_close(&ends[i].pipe);
+        task_cancel(&ends[i].task);
+        rdma_memory_deinit(&ends[i].memory);
+    }
+    world_close(w);
+}
+
+/* ---- Memory, and bytes ---- */
+
 static void memory_is_registered_when_it_is_used(void **state)
 {
     struct world *w = world_open(true, true);
@@ -322,6 +427,8 @@ int main(void)
         cmocka_unit_test(what_may_not_be_locked_is_copied),
         cmocka_unit_test(a_device_that_fails_is_replaced_by_tcp),
         cmocka_unit_test(a_path_that_does_not_work_is_left_for_a_minute),
+        cmocka_unit_test(a_path_over_which_nothing_is_fetched_is_left_too),
+        cmocka_unit_test(a_server_that_reads_nothing_can_still_send),
         cmocka_unit_test(memory_is_registered_when_it_is_used),
         cmocka_unit_test(damaged_messages_are_refused),
     };
