@@ -306,17 +306,22 @@ static uint64_t disk_size(struct machine *m)
     return config.capacity * 512;
 }
 
-static void wait_for_size(struct machine *m, uint64_t size)
+static void wait_for_news(struct machine *m)
 {
     uint32_t head[3];
 
+    if (recv(m->back, head, sizeof(head), MSG_WAITALL) != sizeof(head) || head[0] != 2)
+        fail("another message than that the size has changed");
+}
+
+static void wait_for_size(struct machine *m, uint64_t size)
+{
     machine_start(m);
+    wait_for_news(m); /* as after a new connection, we have not asked: it may have changed */
     printf("%llu\n", (unsigned long long)disk_size(m));
     fflush(stdout);
-    while (disk_size(m) != size) {
-        if (recv(m->back, head, sizeof(head), MSG_WAITALL) != sizeof(head) || head[0] != 2)
-            fail("another message than that the size has changed");
-    }
+    while (disk_size(m) != size)
+        wait_for_news(m);
 }
 
 /* Does the server have the memory of that name? */

@@ -176,6 +176,24 @@ static void a_table_of_descriptors_is_followed_once(void **state)
     assert_int_equal(next(g), -EPROTO);
 }
 
+/* Some drivers of Windows do not heed how many we ask for. */
+static void a_request_may_have_as_many_segments_as_qemu_takes(void **state)
+{
+    struct guest *g = *state;
+    struct vring_desc *table = (void *)(g->memory + 16384);
+    const uint16_t last = VHOST_QUEUE_SIZE_MAX - 1;
+
+    g->ring.has_indirect = true;
+    ask(g, 0, VIRTIO_BLK_T_IN, 0, 512);
+    for (uint16_t i = 0; i <= last; i++) {
+        table[i] = g->desc[(i > 0) + (i == last)];
+        table[i].next = i + 1;
+    }
+    put_desc(g, 0, 16384, VHOST_QUEUE_SIZE_MAX * sizeof(*table), VRING_DESC_F_INDIRECT, 0);
+    assert_int_equal(next(g), 1);
+    assert_int_equal(g->command.kind, VHOST_READ);
+}
+
 static void what_lies_outside_the_disk_is_an_error_of_the_request(void **state)
 {
     struct guest *g = *state;
@@ -332,6 +350,7 @@ int main(void)
         TEST(a_queue_cannot_hold_more_than_it_has_places),
         TEST(a_head_that_is_not_there_is_refused),
         TEST(a_table_of_descriptors_is_followed_once),
+        TEST(a_request_may_have_as_many_segments_as_qemu_takes),
         TEST(what_lies_outside_the_disk_is_an_error_of_the_request),
         TEST(a_request_is_shorter_than_its_answer_can_say),
         TEST(a_guest_is_told_only_if_it_wants_to_be),

@@ -122,6 +122,8 @@ struct vhost_session {
     /* The image: image.c. */
     struct client_handle *handle;
     struct vhost_terms terms;
+    uint64_t size_given;    /* to the machine, when it last asked; 0: not in this session */
+    uint64_t ticks_running; /* in a row, at which a queue ran */
     struct client_look look;
     bool is_looking, has_looked;
     enum vhost_claim claim;

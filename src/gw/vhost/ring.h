@@ -18,9 +18,10 @@
 #include "gw/vhost/memory.h"
 
 enum {
-    VHOST_QUEUES_MAX = 256,   /* a queue's number has a byte in messages */
-    VHOST_SEGMENTS = 126,     /* of the data of one request, as we tell the guest */
-    VHOST_SEGMENTS_MAX = 256, /* and a few more, where the guest's memory has seams */
+    VHOST_QUEUES_MAX = 256, /* a queue's number has a byte in messages */
+    VHOST_SEGMENTS = 126,   /* of the data of one request, as we tell the guest */
+    /* Not all guests heed that. As many as QEMU takes, and a few more where the guest's memory has seams. */
+    VHOST_SEGMENTS_MAX = 1024 + 64,
 };
 
 struct vhost_ring {

@@ -331,6 +331,7 @@ static int get_config(struct vhost_session *s)
     const uint32_t offset = s->message.config.offset, size = s->message.config.size;
 
     vhost_block_config(&s->terms, &config);
+    s->size_given = s->terms.size;
     memset(s->message.config.bytes, 0, sizeof(s->message.config.bytes));
     if (offset < sizeof(config))
         memcpy(s->message.config.bytes, (uint8_t *)&config + offset,
@@ -656,12 +657,15 @@ static void step_serving(struct vhost_session *s)
 /* What is lent out comes back first. True: the session is gone. */
 static bool step_ending(struct vhost_session *s)
 {
-    bell_drop(&s->socket);
     for (uint32_t i = 0; i < s->queues_count; i++)
         bell_drop(&s->queues[i].kick);
     vhost_requests_finish(s);
     vhost_pieces_drop(s);
-    if (s->ops > 0 || !vhost_image_close(s) || !list_empty(&s->bells))
+    if (s->ops > 0)
+        return false;
+    bell_drop(
+        &s->socket); /* from now on a reset waits for nobody, and the guest may use its memory anew */
+    if (!vhost_image_close(s) || !list_empty(&s->bells))
         return false;
     struct vhost_server *server = s->server;
     vhost_session_free(s);
@@ -694,13 +698,24 @@ void vhost_session_end(struct vhost_session *s)
     loop_wake(s->server->loop, &s->task);
 }
 
-/* The machine asks for the new size itself. */
+static bool has_running_queue(const struct vhost_session *s)
+{
+    for (uint32_t i = 0; i < s->queues_count; i++) {
+        if (s->queues[i].is_running)
+            return true;
+    }
+    return false;
+}
+
+/* The machine asks for the new size itself. QEMU overhears this while the device is stopped, and does not ask when it connects again. */
 static void look_at_size(struct vhost_session *s)
 {
     uint8_t head[VHOST_HEAD_SIZE];
     const uint64_t size = client_handle_size(s->handle);
 
-    if (size == s->terms.size)
+    s->ticks_running = has_running_queue(s) ? s->ticks_running + 1 : 0;
+    const bool has_started = s->ticks_running == 2; /* not in the middle of it */
+    if (size == s->terms.size && (!has_started || size == s->size_given))
         return;
     s->terms.size = size;
     vhost_head_put(head, VHOST_BACKEND_CONFIG_CHANGE, false, 0);
@@ -711,6 +726,9 @@ static void look_at_size(struct vhost_session *s)
 
 void vhost_session_tick(struct vhost_session *s)
 {
+    /* Its socket is not read meanwhile, and a write that finds no room may never end. */
+    if (s->state == VHOST_SERVING && s->draining != NULL && shared_is_over(s->socket->fd))
+        vhost_session_end(s);
     if (s->state == VHOST_SERVING) {
         look_at_size(s);
         vhost_image_see_limits(s);
