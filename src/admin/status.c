@@ -150,12 +150,13 @@ static bool status_pg_serves(const struct map *m, const struct map_pg *pg)
 }
 
 static bool status_pg_can_begin(const struct map *m, const struct map_pool *pool,
-                                const struct map_pg *pg)
+                                const struct map_pg *pg, uint32_t without_node)
 {
     uint32_t up[META_MEMBERS_MAX], count = 0;
 
     for (uint32_t i = 0; i < pg->set_count; i++) {
-        if (status_osd_is_up(map_osd(m, pg->set[i])))
+        const struct map_osd *o = map_osd(m, pg->set[i]);
+        if (status_osd_is_up(o) && o->node != without_node)
             up[count++] = pg->set[i];
     }
     return map_are_enough(m, pool, pg, up, count);
@@ -170,7 +171,7 @@ enum status_pg status_of_pg(const struct status_places *places, const struct map
     if (up < pool->min_size)
         return STATUS_PG_BLOCKED;
     if (!status_pg_serves(m, pg))
-        return status_pg_can_begin(m, pool, pg) ? STATUS_PG_ACTIVATING : STATUS_PG_BLOCKED;
+        return status_pg_can_begin(m, pool, pg, 0) ? STATUS_PG_ACTIVATING : STATUS_PG_BLOCKED;
     if (up < pool->replicas || up < pg->set_count)
         return STATUS_PG_DEGRADED;
     if (pool->domain != MAP_DOMAIN_HOST)
@@ -184,9 +185,12 @@ enum status_pg status_of_pg(const struct status_places *places, const struct map
 static uint32_t status_pg_fatal_node(const struct map *m, const struct map_pool *pool,
                                      const struct map_pg *pg)
 {
+    const bool shares_domains = map_count_domains(m, pool, pg->set, pg->set_count) < pg->set_count;
+
     for (uint32_t i = 0; i < pg->set_count; i++) {
         const struct map_osd *o = map_osd(m, pg->set[i]);
-        if (status_osd_is_up(o) && status_members_up(m, pg, o->node) < pool->min_size)
+        if (status_osd_is_up(o) && (status_members_up(m, pg, o->node) < pool->min_size ||
+                                    (shares_domains && !status_pg_can_begin(m, pool, pg, o->node))))
             return o->node;
     }
     return 0;
@@ -528,7 +532,7 @@ static void status_check_losses(const struct status_input *in, struct status_rep
 
     for (uint32_t i = 0; i < in->map->settings_count; i++) {
         const struct map_setting *t = &in->map->settings[i];
-        if (!status_is_told(in, t, CLIENT_LOSS_SETTING, &id))
+        if (!status_is_told(in, t, META_LOSS_SETTING, &id))
             continue;
         const struct map_image *image = map_image(in->map, id);
         if (image == NULL)

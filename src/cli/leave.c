@@ -269,9 +269,9 @@ static int may_be_replaced(const json_t *old, struct problem *p)
     if (cli_number_of(old, NULL, "pgs_last_shard") > 0 &&
         !json_is_true(json_object_get(old, "up"))) {
         problem_set(p, PROBLEM_SAFETY, "last_shard",
-                    "%s is down, and too few shards are left to compute what it had",
+                    "%s is down, and too few shards are up to compute what it had",
                     cli_text_of(old, "name"));
-        problem_action(p, "bring the disk back");
+        problem_action(p, "bring it back, or other disks that are down: see skerry osd list");
         return -1;
     }
     if (last == 0 || json_is_true(json_object_get(old, "up")))

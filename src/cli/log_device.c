@@ -233,7 +233,9 @@ static void set_log_say(struct cli *c, const char *now, const char *unneeded)
             printf("%s has %s%s now.\n", c->args[0],
                    now[0] != '\0' ? "the log device " : "no log device", now);
         if (unneeded[0] != '\0' && !store_logdev_is_self(unneeded))
-            printf("This disk does not need %s any more: you may delete or wipe that.\n", unneeded);
+            printf("This disk does not need %s any more: you may delete or wipe that, unless this "
+                   "disk is a copy of one that does.\n",
+                   unneeded);
     }
     json_decref(said);
 }
@@ -282,8 +284,8 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
         return -1;
     }
     /* A new start for it would take it from the disk of which this one may be a copy. */
-    if (is_same && strcmp(of.logdev, d->path) == 0) {
-        set_log_say(c, d->path, "");
+    if (is_same && !has_moved) {
+        set_log_say(c, of.logdev, "");
         if (!c->json)
             printf("It had that before: nothing is changed.\n");
         return 0;

@@ -253,9 +253,6 @@ void client_cache_use(struct client *c, struct keeper *keeper);
  */
 void client_cache_resume(struct client *c, uint32_t share, uint32_t shares);
 
-/* The setting that says for a day where cached writes to an image were lost: "lost.7". */
-#define CLIENT_LOSS_SETTING "lost."
-
 /*
  * Ask this when a handle is opened, before its image is claimed, and again before it is given back or
  * closed. False: writes are still in memory, of an earlier process or of this handle. `task`, unless NULL, is

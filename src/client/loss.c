@@ -38,7 +38,7 @@ bool client_loss_is_shown(const struct client *c, uint64_t image)
 {
     char name[META_NAME_MAX];
 
-    snprintf(name, sizeof(name), CLIENT_LOSS_SETTING "%llu", (unsigned long long)image);
+    snprintf(name, sizeof(name), META_LOSS_SETTING "%llu", (unsigned long long)image);
     const struct map_setting *shown = map_setting(c->map, name);
     return shown != NULL && shown->until_ms > loop_wall_ms(c->loop);
 }
@@ -52,7 +52,7 @@ void client_loss_report(struct client *c, uint64_t image)
     const struct map_node *node = map_node(c->map, c->config.node);
     struct loss *l = mem_zalloc(sizeof(*l));
     l->image = image;
-    snprintf(l->name, sizeof(l->name), CLIENT_LOSS_SETTING "%llu", (unsigned long long)image);
+    snprintf(l->name, sizeof(l->name), META_LOSS_SETTING "%llu", (unsigned long long)image);
     snprintf(l->where, sizeof(l->where), "%s%.100s", node != NULL ? "on " : "in a client",
              node != NULL ? node->name : "");
     l->call = (struct meta_call){

@@ -279,10 +279,19 @@ static struct meta_command pool_wants(const struct map_pool *p, const struct met
     return w;
 }
 
+static uint32_t count_domains(struct meta_state *s, const struct map_pool *p)
+{
+    uint32_t count;
+    struct placement_osd *osds = usable_osds(s, p, &count);
+    const uint32_t domains = placement_domains(osds, count);
+
+    free(osds);
+    return domains;
+}
+
 void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_pool p, old;
-    uint32_t osds_count;
 
     if (!pool_find(s, c, &p, r))
         return;
@@ -304,11 +313,10 @@ void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct m
         meta_result_set(r, -EINVAL, "pool %.64s is being converted: see `skerry jobs`", p.name);
         return;
     }
-    struct placement_osd *osds = usable_osds(s, &p, &osds_count);
-    uint32_t domains = placement_domains(osds, osds_count);
-    free(osds);
+    const uint32_t domains = count_domains(s, &p);
     /* Copies can be fewer for a while. A shard without a domain would never be made again. */
-    const bool moves_shards = p.data_shards != 0 && p.domain != old.domain;
+    const bool moves_shards =
+        p.data_shards != 0 && p.domain != old.domain && domains < count_domains(s, &old);
     if (domains < wants.replicas && (wants.replicas > p.replicas || is_narrower || moves_shards)) {
         say_too_few(&wants, domains, r);
         return;

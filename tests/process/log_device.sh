@@ -96,7 +96,7 @@ start
 same "with other log devices"
 write_and_kill 3
 cp "$dir/d1" "$dir/copy" # what is done to a copy takes nothing from the disk
-"$skerry" store set-log "$dir/copy" "$dir/moved" | has "nothing is changed" || fail "a copy has taken the disk's log device"
+"$skerry" store set-log "$dir/copy" "$dir/./moved" | has "nothing is changed" || fail "a copy has taken the disk's log device"
 "$skerry" store set-log "$dir/copy" none >/dev/null
 "$skerry" -o json store set-log "$dir/d1" none | jq -e '.log == null' >/dev/null || fail "set-log none"
 rm "$dir/moved"

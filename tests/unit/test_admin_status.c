@@ -134,6 +134,17 @@ static void two_copies_on_one_host_are_not_enough_to_begin_with(void **state)
     assert_non_null(strstr(world_judge(&w, "PG_BLOCKED")->message, "too few copies up"));
 }
 
+static void two_nodes_of_one_host_do_not_survive_the_third(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    strcpy(w.nodes[1].location, "host1");
+    world_judge(&w, NULL);
+    assert_false(w.report.survives);
+    assert_non_null(strstr(w.report.survives_why, "node n3"));
+}
+
 /* OSD 4 is beside OSD 1, which is to be emptied. */
 static void world_replace_osd_1(struct world *w)
 {
@@ -697,6 +708,7 @@ int main(void)
         cmocka_unit_test(a_new_cluster_says_how_many_disks_it_waits_for),
         cmocka_unit_test(two_copies_on_one_node_do_not_survive_its_loss),
         cmocka_unit_test(two_copies_on_one_host_are_not_enough_to_begin_with),
+        cmocka_unit_test(two_nodes_of_one_host_do_not_survive_the_third),
         cmocka_unit_test(no_shard_leaves_a_disk_while_a_host_is_missing),
         cmocka_unit_test(room_on_hosts_that_have_a_copy_already_does_not_count),
         cmocka_unit_test(disks_that_cannot_be_emptied_are_told),
