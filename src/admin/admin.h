@@ -177,6 +177,7 @@ enum admin_say_what {
     ADMIN_SAY_METRICS,
     ADMIN_SAY_CLIENTS
 };
+enum { ADMIN_SAY_LIST_MAX = 1024 }; /* rows of a node: of all its loops together */
 enum { ADMIN_SAYS = ADMIN_SAY_CLIENTS + 1 };
 
 struct admin_say {

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "admin/admin.h"
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/text.h"
@@ -28,6 +29,24 @@ static int tell(struct convert *k, struct meta_command command, struct problem *
 }
 
 /* ---- Who uses it ---- */
+
+/* A node that may have more clients than it has named; NULL: none. The rows of each are together. */
+static const char *find_crowded_node(const json_t *clients)
+{
+    const char *last = "";
+    const json_t *row;
+    size_t n, count = 0;
+
+    json_array_foreach(clients, n, row)
+    {
+        const char *node = cli_text_of(row, "node");
+        count = strcmp(node, last) == 0 ? count + 1 : 1;
+        last = node;
+        if (count == ADMIN_SAY_LIST_MAX)
+            return node;
+    }
+    return NULL;
+}
 
 bool convert_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
                        char why[PROBLEM_TEXT_MAX])
@@ -54,7 +73,11 @@ bool convert_is_in_use(const struct map *m, const struct map_image *i, const jso
                  note->holder, i->name);
         return true;
     }
-    if (writer != NULL && !writer->fenced && writer->node == 0)
+    const char *crowded = find_crowded_node(clients);
+    if (crowded != NULL)
+        snprintf(why, PROBLEM_TEXT_MAX,
+                 "node %.128s has too many clients to tell whether one has it open", crowded);
+    else if (writer != NULL && !writer->fenced && writer->node == 0)
         snprintf(why, PROBLEM_TEXT_MAX,
                  "a program such as skerry vhost or map may write to it (if that has crashed: "
                  "skerry image fence %s)",

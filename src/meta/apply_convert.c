@@ -89,6 +89,14 @@ static void image_drop(struct meta_state *s, uint64_t id)
     apply_layers_of_deleted(s, &i);
 }
 
+void apply_convert_forget(struct meta_state *s, uint64_t image)
+{
+    struct map_note note;
+
+    if (state_note_get(s, image, &note) && note.copy != 0)
+        image_drop(s, note.copy);
+}
+
 /* ---- Snapshots and their twins ---- */
 
 static void snapshot_drop(struct meta_state *s, uint64_t id)
@@ -323,6 +331,19 @@ static bool may_switch(struct meta_state *s, const struct meta_command *c, const
     return r->code == 0 && apply_layers_may_go(s, &x->image, LAYERS_FROM_TRASH, r);
 }
 
+static void move_loss(struct meta_state *s, uint64_t from, uint64_t to)
+{
+    char name[META_NAME_MAX];
+    struct map_setting t;
+
+    snprintf(name, sizeof(name), META_LOSS_SETTING "%llu", (unsigned long long)from);
+    if (!state_setting_by_name(s, name, &t))
+        return;
+    memset(t.name, 0, sizeof(t.name));
+    snprintf(t.name, sizeof(t.name), META_LOSS_SETTING "%llu", (unsigned long long)to);
+    state_setting_put(s, &t);
+}
+
 void apply_convert_switch(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_volume volume;
@@ -332,6 +353,7 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
         return;
     name_twins(s, x.copy.id);
     state_image_move_rules(s, x.image.id, x.copy.id);
+    move_loss(s, x.image.id, x.copy.id);
     image_drop(s, x.image.id);
 
     /* All that was said of the image stays. Only where its data are is the copy's. */
@@ -450,7 +472,7 @@ void apply_convert_end(struct meta_state *s, const struct meta_command *c, struc
     } else if (state_images_of(s, from.id) > 0) {
         meta_result_set(r, -EBUSY, "pool %.64s has got another image meanwhile", from.name);
     } else {
-        drop_copies(s, to.id); /* of images that were deleted */
+        drop_copies(s, to.id);
         pool_replace(s, &from, &to);
     }
 }

@@ -90,6 +90,7 @@ void apply_volume_delete(struct meta_state *s, const struct meta_command *c, str
     for (uint32_t i = 0; i < count; i++)
         state_export_delete(s, (uint32_t)exports[i]);
     free(exports);
+    apply_convert_forget(s, v.image);
     state_image_delete(s, v.image);
     if (has_image)
         apply_layers_of_deleted(s, &data);

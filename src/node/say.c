@@ -14,6 +14,7 @@
 #include "admin/json.h"
 #include "admin/metrics_text.h"
 #include "base/pool.h"
+#include "base/text.h"
 #include "cli/mapping.h"
 #include "io/log_stderr.h"
 #include "meta/level.h"
@@ -24,7 +25,6 @@ enum {
     SAY_NODES_MAX = 64,
     SAY_IMAGES_MAX = 1024,
     SAY_CLIENTS_MAX = 1024, /* all of them fit an answer, but for very long names */
-    SAY_LIST_MAX = 1024,    /* of all loops together */
     SAY_OPS_MAX = 64,       /* of each loop */
     SAY_HERE_MS = 800,
     SAY_THERE_MS = 1000,
@@ -116,6 +116,18 @@ static json_t *gateway_traffic(void *arg)
 }
 
 /* Who has which image open. */
+/* A conversion goes by these names, to see whether an image is in use. */
+static void follow_rename(const struct map *m, struct nbd_client *c)
+{
+    const struct map_image *i = m != NULL ? map_image(m, c->number) : NULL;
+    char name[sizeof(c->image)];
+
+    if (i == NULL || map_trashed(m, i->id) != NULL)
+        return;
+    snprintf(name, sizeof(name), "%s%.128s", i->name, strchrnul(c->image, '@'));
+    str_copy(c->image, sizeof(c->image), name);
+}
+
 static json_t *gateway_clients(void *arg)
 {
     const struct gateway *g = arg;
@@ -126,8 +138,9 @@ static json_t *gateway_clients(void *arg)
     char folder[NODEDIR_PATH_MAX];
 
     for (uint32_t i = 0; i < count; i++) {
-        const struct nbd_client *c = &clients[i];
+        struct nbd_client *c = &clients[i];
         char address[LOOP_ADDR_STR];
+        follow_rename(client_map(g->client.client), c);
         loop_addr_format(&c->address, address, sizeof(address));
         json_array_append_new(array,
                               admin_json_client(c, c->address.port != 0 ? address : "unix", now_s));
@@ -325,7 +338,7 @@ static void add_named(json_t *all, const json_t *more)
         json_t *one = json_array_get(more, i), *value;
         json_t *there = json_object_get(index, json_string_value(json_object_get(one, "name")));
         const char *key;
-        if (there == NULL && json_array_size(all) < SAY_LIST_MAX)
+        if (there == NULL && json_array_size(all) < ADMIN_SAY_LIST_MAX)
             json_array_append(all, one);
         json_object_foreach(there, key, value)
         {
@@ -340,7 +353,7 @@ static void add_named(json_t *all, const json_t *more)
 /* What is too much for an answer is left out. */
 static void add_list(json_t *all, const json_t *more)
 {
-    for (size_t i = 0; i < json_array_size(more) && json_array_size(all) < SAY_LIST_MAX; i++)
+    for (size_t i = 0; i < json_array_size(more) && json_array_size(all) < ADMIN_SAY_LIST_MAX; i++)
         json_array_append(all, json_array_get(more, i));
 }
 

@@ -142,8 +142,10 @@ refused 2 'being converted' "${sk[@]}" pool delete p.new
 open_big
 for n in $(seq 300); do echo "write -P $((n % 250 + 1)) $((n * 7 % 250 * 524288 + n)) 20k"; done >"$dir/load"
 head -n 200 "$dir/load" >&7
-refused 8 'big: client .* has it open' "${convert[@]}" --ec 2+1
+cli image rename big large >/dev/null # its client knows it by the old name
+refused 8 'large: client .* has it open' "${convert[@]}" --ec 2+1
 grep -q 'going on at byte' "$dir/refused.out" || fail "it began anew"
+cli image rename large big >/dev/null
 tail -n 100 "$dir/load" >&7
 close_big
 qemu-io -f raw "$dir/big.raw" <"$dir/load" >/dev/null

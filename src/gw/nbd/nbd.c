@@ -237,7 +237,8 @@ uint32_t nbd_server_clients(const struct nbd_server *s, struct nbd_client *out, 
         if (count == max)
             break;
         struct nbd_client *k = &out[count++];
-        *k = (struct nbd_client){.address = c->address,
+        *k = (struct nbd_client){.number = c->image,
+                                 .address = c->address,
                                  .age_ns = now - c->opened_ns,
                                  .has_pen = c->pen == NBD_PEN_HELD || c->pen == NBD_PEN_DOUBTED,
                                  .counts = c->counts};

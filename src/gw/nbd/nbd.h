@@ -151,7 +151,8 @@ uint32_t nbd_server_traffic(const struct nbd_server *s, struct nbd_traffic *out,
 
 /* Somebody who has an image open. */
 struct nbd_client {
-    char image[2 * META_NAME_MAX]; /* or a snapshot */
+    char image[2 * META_NAME_MAX]; /* or a snapshot; as it was called when it was opened */
+    uint64_t number;               /* of the image */
     struct loop_addr address;
     uint64_t age_ns;
     bool has_pen;
