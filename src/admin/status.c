@@ -205,10 +205,13 @@ static void status_judge_pg(const struct map *m, const struct map_pool *pool,
     if (node == 0 || r->survives_why[0] != '\0')
         return;
     say(r->survives_why,
-        "pg %u.%x of pool \"%s\" has %u in-sync copies up; without node %s, it would have fewer "
+        "pg %u.%x of pool \"%s\" has %u in-sync copies up; without node %s, it would %s "
         "than min_size %u",
         pool->id, (unsigned)pg->id, pool->name, status_members_up(m, pg, 0),
-        n != NULL ? n->name : "?", pool->min_size);
+        n != NULL ? n->name : "?",
+        status_members_up(m, pg, node) < pool->min_size ? "have fewer"
+                                                        : "be in fewer failure domains",
+        pool->min_size);
 }
 
 static void status_count_pgs(const struct map *m, struct status_report *r)

@@ -526,6 +526,50 @@ static void another_host_that_writes_ends_the_connections_of_the_first(void **st
     rig_deinit(&r);
 }
 
+static uint64_t next_image; /* whatever it is called */
+
+static int open_next_image(struct nbd_backend *b, const char *name, struct nbd_opened *out)
+{
+    (void)name;
+    out->image = next_image;
+    return rig_open(b, "disk", out);
+}
+
+/* One host writes to image 7 as "disk", and then another one to that image under that name. */
+static bool is_succeeded_by(uint64_t image, const char *name)
+{
+    struct nbd_traffic traffic[2];
+    struct rig r;
+
+    rig_init(&r, 1, 0);
+    r.is_automatic = true;
+    r.backend.open = open_next_image;
+    next_image = 7;
+    struct peer *writer = peer_open(&r, 0);
+    say_write(writer, 1, 0, 1);
+    run(&r, 100);
+    rig_change_host(&r);
+    next_image = image;
+    struct peer *next = peer_connect(&r, 1);
+    say_be(next, 3, 4);
+    say_go(next, name);
+    say_write(next, 2, 0, 2);
+    run(&r, 200);
+    assert_int_equal(r.disk[0], 2);
+    const bool is_closed = writer->is_closed;
+    assert_int_equal(nbd_server_traffic(r.server, traffic, 2), 1);
+    assert_string_equal(traffic[0].image, name);
+    rig_deinit(&r);
+    return is_closed;
+}
+
+static void writers_meet_at_an_image_whatever_it_is_called(void **state)
+{
+    (void)state;
+    assert_true(is_succeeded_by(7, "renamed"));
+    assert_false(is_succeeded_by(8, "disk"));
+}
+
 /* ---- The pen ---- */
 
 static void rig_take_pen(struct nbd_backend *b, struct client_pen_take *t)
@@ -995,6 +1039,7 @@ int main(void)
         cmocka_unit_test(changes_of_the_same_bytes_by_two_connections_take_turns),
         cmocka_unit_test(what_was_not_read_of_a_lost_connection_is_never_begun),
         cmocka_unit_test(another_host_that_writes_ends_the_connections_of_the_first),
+        cmocka_unit_test(writers_meet_at_an_image_whatever_it_is_called),
         cmocka_unit_test(the_first_change_takes_the_pen),
         cmocka_unit_test(what_comes_late_by_an_older_connection_is_not_done),
         cmocka_unit_test(who_is_refused_the_pen_is_told_nothing),

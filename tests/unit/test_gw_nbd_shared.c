@@ -6,13 +6,13 @@
 
 static struct {
     struct client_claim *asked[PEERS];
-    uint32_t count;
+    uint32_t count, renames;
     struct gw_limits limits;
 } world;
 
 static int rig_open_alone(struct nbd_backend *b, const char *name, struct nbd_opened *out)
 {
-    out->claims = 7;
+    out->claims = 7 + world.renames;
     return rig_open(b, name, out);
 }
 
@@ -148,6 +148,23 @@ static void a_second_host_hears_who_has_the_image(void **state)
     assert_true(answer(0)->ends);
     run(&r, 200);
     assert_int_equal(rig_status(&r).connections, 0);
+    rig_deinit(&r);
+}
+
+static void a_claim_does_not_count_for_who_has_got_the_name_meanwhile(void **state)
+{
+    struct rig r;
+
+    (void)state;
+    rig_init_alone(&r);
+    const struct peer *p = peer_asks(&r, 0);
+    world.renames++;
+    answer(0);
+    run(&r, 200);
+    assert_true(p->is_closed);
+    assert_true(answer(0)->ends);
+    run(&r, 100);
+    assert_int_equal(r.opens, r.closes);
     rig_deinit(&r);
 }
 
@@ -337,6 +354,7 @@ int main(void)
         cmocka_unit_test(a_host_has_an_image_until_its_last_connection_ends),
         cmocka_unit_test(a_host_has_an_image_until_the_writes_of_all_connections_are_made),
         cmocka_unit_test(a_second_host_hears_who_has_the_image),
+        cmocka_unit_test(a_claim_does_not_count_for_who_has_got_the_name_meanwhile),
         cmocka_unit_test(who_leaves_before_the_answer_keeps_nothing),
         cmocka_unit_test(who_comes_again_meanwhile_gives_back_both),
         cmocka_unit_test(a_claim_without_an_answer_is_made_once_more),

@@ -126,6 +126,12 @@ static bool conn_answer_found(struct nbd_conn *c, struct nbd_opened *opened)
     struct nbd_server *s = c->server;
     struct nbd_negotiation *n = &c->negotiation;
 
+    if (c->claim != NBD_CLAIM_NONE && nbd_negotiation_begins(n) &&
+        c->claiming.image != (opened->claims != 0 ? opened->claims : opened->image)) {
+        s->backend->close(s->backend, opened->handle);
+        n->ask = NBD_ASK_CLOSE; /* another image has got the name since we asked for the claim */
+        return true;
+    }
     if (nbd_conn_has_to_move(c, opened->image)) {
         s->backend->close(s->backend, opened->handle);
         return false;

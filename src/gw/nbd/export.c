@@ -33,7 +33,20 @@ static struct nbd_export *export_find(struct nbd_server *s, const char *name)
 {
     list_for_each (pos, &s->exports) {
         struct nbd_export *e = container_of(pos, struct nbd_export, link);
-        if (strcmp(e->name, name) == 0)
+        if (!e->has_lost_name && strcmp(e->name, name) == 0)
+            return e;
+    }
+    return NULL;
+}
+
+/* An image may have been renamed since its last connection came. A backend without numbers has only names. */
+static struct nbd_export *export_find_image(struct nbd_server *s, uint64_t image, const char *name)
+{
+    if (image == 0)
+        return export_find(s, name);
+    list_for_each (pos, &s->exports) {
+        struct nbd_export *e = container_of(pos, struct nbd_export, link);
+        if (e->image == image && strcmp(strchrnul(e->name, '@'), strchrnul(name, '@')) == 0)
             return e;
     }
     return NULL;
@@ -100,16 +113,22 @@ void nbd_export_join(struct nbd_conn *c, const char *name)
     struct nbd_server *s = c->server;
 
     exports_sweep(s);
-    struct nbd_export *e = export_find(s, name);
+    struct nbd_export *e = export_find_image(s, c->image, name), *named = export_find(s, name);
 
+    if (named != NULL && named != e) {
+        named->has_lost_name = true;
+        c->is_back = false;
+    }
     if (e == NULL) {
         e = mem_zalloc(sizeof(*e));
-        str_copy(e->name, sizeof(e->name), name);
+        e->image = c->image;
         list_init(&e->conns);
         list_init(&e->waiting);
         list_init(&e->link);
         list_push(&s->exports, &e->link);
     }
+    str_copy(e->name, sizeof(e->name), name);
+    e->has_lost_name = false;
     c->export = e;
     list_push(&e->conns, &c->export_link);
     if (e->changes == NULL && export_has_others(e))

@@ -99,6 +99,8 @@ struct nbd_export {
     uint32_t *changes;
     struct gw_budget *budget;     /* NULL: it has no limits */
     char name[2 * META_NAME_MAX]; /* a snapshot has two */
+    uint64_t image;
+    bool has_lost_name; /* to another image */
     struct nbd_counts counts;
 };
 

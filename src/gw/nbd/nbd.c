@@ -216,6 +216,8 @@ uint32_t nbd_server_traffic(const struct nbd_server *s, struct nbd_traffic *out,
         const struct nbd_export *e = container_of(pos, struct nbd_export, link);
         if (count == max)
             break;
+        if (e->has_lost_name)
+            continue;
         struct nbd_traffic *t = &out[count++];
         *t = (struct nbd_traffic){.counts = e->counts};
         str_copy(t->image, sizeof(t->image), e->name);
