@@ -258,7 +258,7 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
         primary += g->primary == o->id;
         pgs += map_pg_has(g, o->id);
         last += map_pg_has(g, o->id) && g->set_count == 1;
-        last_shard += map_pg_has(g, o->id) && pool != NULL &&
+        last_shard += map_pg_has(g, o->id) && pool != NULL && pool->data_shards != 0 &&
                       count_others_up(m, g, o->id) < pool->data_shards;
         needed += pool != NULL && map_pg_needs(g, pool, o->id);
     }

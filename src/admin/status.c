@@ -125,16 +125,22 @@ bool status_osd_is_up(const struct map_osd *o)
     return o != NULL && o->up && !o->failed;
 }
 
+struct status_members {
+    uint32_t count, osds[META_MEMBERS_MAX];
+};
+
 /* Members of S that are up and not on node `without` (0: on any node). */
-static uint32_t status_members_up(const struct map *m, const struct map_pg *pg, uint32_t without)
+static struct status_members status_members_up(const struct map *m, const struct map_pg *pg,
+                                               uint32_t without)
 {
-    uint32_t count = 0;
+    struct status_members up = {0};
+
     for (uint32_t i = 0; i < pg->set_count; i++) {
         const struct map_osd *o = map_osd(m, pg->set[i]);
         if (status_osd_is_up(o) && (without == 0 || o->node != without))
-            count++;
+            up.osds[up.count++] = o->id;
     }
-    return count;
+    return up;
 }
 
 /*
@@ -149,30 +155,18 @@ static bool status_pg_serves(const struct map *m, const struct map_pg *pg)
     return (pg->active || is_just_split) && status_osd_is_up(map_osd(m, pg->primary));
 }
 
-static bool status_pg_can_begin(const struct map *m, const struct map_pool *pool,
-                                const struct map_pg *pg, uint32_t without_node)
-{
-    uint32_t up[META_MEMBERS_MAX], count = 0;
-
-    for (uint32_t i = 0; i < pg->set_count; i++) {
-        const struct map_osd *o = map_osd(m, pg->set[i]);
-        if (status_osd_is_up(o) && o->node != without_node)
-            up[count++] = pg->set[i];
-    }
-    return map_are_enough(m, pool, pg, up, count);
-}
-
 enum status_pg status_of_pg(const struct status_places *places, const struct map_pool *pool,
                             const struct map_pg *pg)
 {
     const struct map *m = places->map;
-    uint32_t up = status_members_up(m, pg, 0);
+    const struct status_members up = status_members_up(m, pg, 0);
 
-    if (up < pool->min_size)
+    if (up.count < pool->min_size)
         return STATUS_PG_BLOCKED;
     if (!status_pg_serves(m, pg))
-        return status_pg_can_begin(m, pool, pg, 0) ? STATUS_PG_ACTIVATING : STATUS_PG_BLOCKED;
-    if (up < pool->replicas || up < pg->set_count)
+        return map_are_enough(m, pool, pg, up.osds, up.count) ? STATUS_PG_ACTIVATING
+                                                              : STATUS_PG_BLOCKED;
+    if (up.count < pool->replicas || up.count < pg->set_count)
         return STATUS_PG_DEGRADED;
     if (pool->domain != MAP_DOMAIN_HOST)
         return STATUS_PG_WHOLE;
@@ -189,8 +183,11 @@ static uint32_t status_pg_fatal_node(const struct map *m, const struct map_pool 
 
     for (uint32_t i = 0; i < pg->set_count; i++) {
         const struct map_osd *o = map_osd(m, pg->set[i]);
-        if (status_osd_is_up(o) && (status_members_up(m, pg, o->node) < pool->min_size ||
-                                    (shares_domains && !status_pg_can_begin(m, pool, pg, o->node))))
+        if (!status_osd_is_up(o))
+            continue;
+        const struct status_members left = status_members_up(m, pg, o->node);
+        if (left.count < pool->min_size ||
+            (shares_domains && !map_are_enough(m, pool, pg, left.osds, left.count)))
             return o->node;
     }
     return 0;
@@ -199,18 +196,18 @@ static uint32_t status_pg_fatal_node(const struct map *m, const struct map_pool 
 static void status_judge_pg(const struct map *m, const struct map_pool *pool,
                             const struct map_pg *pg, struct status_report *r)
 {
-    uint32_t node = status_pg_fatal_node(m, pool, pg);
+    const uint32_t node = r->survives_why[0] == '\0' ? status_pg_fatal_node(m, pool, pg) : 0;
     const struct map_node *n = map_node(m, node);
 
-    if (node == 0 || r->survives_why[0] != '\0')
+    if (node == 0)
         return;
     say(r->survives_why,
         "pg %u.%x of pool \"%s\" has %u in-sync copies up; without node %s, it would %s "
         "than min_size %u",
-        pool->id, (unsigned)pg->id, pool->name, status_members_up(m, pg, 0),
+        pool->id, (unsigned)pg->id, pool->name, status_members_up(m, pg, 0).count,
         n != NULL ? n->name : "?",
-        status_members_up(m, pg, node) < pool->min_size ? "have fewer"
-                                                        : "be in fewer failure domains",
+        status_members_up(m, pg, node).count < pool->min_size ? "have fewer"
+                                                              : "be in fewer failure domains",
         pool->min_size);
 }
 
@@ -231,7 +228,8 @@ static void status_count_pgs(const struct map *m, struct status_report *r)
         counts[state]++;
         r->pgs++;
         r->pgs_active += pg->active;
-        r->pgs_bare += pool->data_shards != 0 && status_members_up(m, pg, 0) == pool->data_shards;
+        r->pgs_bare +=
+            pool->data_shards != 0 && status_members_up(m, pg, 0).count == pool->data_shards;
         if (state < STATUS_PG_ACTIVATING)
             status_judge_pg(m, pool, pg, r);
     }

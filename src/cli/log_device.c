@@ -290,17 +290,17 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
             printf("It had that before: nothing is changed.\n");
         return 0;
     }
-    if (is_same)
+    if (has_moved)
         log_device_close(d);
     if (set_log_detach(c, loop, disk, has_moved ? d->path : of.logdev, &of, p) < 0)
         return -1;
     struct store_format with = of;
-    if ((is_same && log_device_open(d, loop, name, disk, &of, p) < 0) ||
+    if ((has_moved && log_device_open(d, loop, name, disk, &of, p) < 0) ||
         (name != NULL && log_device_format(d, loop, &with, p) < 0))
         return -1;
     if (name != NULL && store_attach_logdev(disk, &with) < 0)
         return set_log_refuse(c->args[0], "cannot be written to", p);
-    set_log_say(c, d->path, is_same ? "" : of.logdev);
+    set_log_say(c, d->path, has_moved ? "" : of.logdev);
     return 0;
 }
 

@@ -115,7 +115,6 @@ static json_t *gateway_traffic(void *arg)
     return json_pack("{s:o, s:o}", "images", say_images(g->nbd), "protocols", say_protocols(g));
 }
 
-/* Who has which image open. */
 /* A conversion goes by these names, to see whether an image is in use. */
 static void follow_rename(const struct map *m, struct nbd_client *c)
 {
@@ -128,6 +127,7 @@ static void follow_rename(const struct map *m, struct nbd_client *c)
     str_copy(c->image, sizeof(c->image), name);
 }
 
+/* Who has which image open. */
 static json_t *gateway_clients(void *arg)
 {
     const struct gateway *g = arg;

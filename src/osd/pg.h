@@ -1062,9 +1062,8 @@ bool osd_repair_tell_loss(const struct osd *o, const struct store_id *id); /* fa
 
 /* ---- stuck.c ---- */
 
-enum {
-    OSD_STUCK_TRIES = 5
-}; /* for a block, before it is given up: an error of a device may pass */
+/* For a block, before it is given up: an error of a device may pass. */
+enum { OSD_STUCK_TRIES = 5 };
 
 void osd_stuck_see_map(struct osd *o);
 void osd_stuck_note(struct osd_pg *pg, const struct store_id *id,

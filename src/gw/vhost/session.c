@@ -663,8 +663,8 @@ static bool step_ending(struct vhost_session *s)
     vhost_pieces_drop(s);
     if (s->ops > 0)
         return false;
-    bell_drop(
-        &s->socket); /* from now on a reset waits for nobody, and the guest may use its memory anew */
+    /* From now on a reset waits for nobody, and the guest may use its memory anew. */
+    bell_drop(&s->socket);
     if (!vhost_image_close(s) || !list_empty(&s->bells))
         return false;
     struct vhost_server *server = s->server;
