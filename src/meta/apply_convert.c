@@ -89,12 +89,13 @@ static void image_drop(struct meta_state *s, uint64_t id)
     apply_layers_of_deleted(s, &i);
 }
 
-void apply_convert_forget(struct meta_state *s, uint64_t image)
+void apply_image_drop(struct meta_state *s, uint64_t id)
 {
     struct map_note note;
 
-    if (state_note_get(s, image, &note) && note.copy != 0)
+    if (state_note_get(s, id, &note) && note.copy != 0)
         image_drop(s, note.copy);
+    image_drop(s, id);
 }
 
 /* ---- Snapshots and their twins ---- */

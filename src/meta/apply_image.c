@@ -224,9 +224,7 @@ void apply_image_delete(struct meta_state *s, const struct meta_command *c, stru
     if (s->cluster.feature_level >= META_LEVEL_LAYERS &&
         !apply_layers_may_go(s, &i, LAYERS_FOR_GOOD, r))
         return;
-    apply_convert_forget(s, i.id);
-    state_image_delete(s, i.id);
-    apply_layers_of_deleted(s, &i);
+    apply_image_drop(s, i.id);
     r->id = i.id;
 }
 

@@ -27,9 +27,7 @@ static bool trashed_find(struct meta_state *s, const struct meta_command *c, str
 static void trashed_purge(struct meta_state *s, const struct map_image *i)
 {
     state_trashed_delete(s, i->id);
-    apply_convert_forget(s, i->id);
-    state_image_delete(s, i->id);
-    apply_layers_of_deleted(s, i);
+    apply_image_drop(s, i->id);
 }
 
 /* So that programs which make and delete images all the time fill neither this table nor that of

@@ -82,18 +82,14 @@ void apply_volume_delete(struct meta_state *s, const struct meta_command *c, str
 
     if (!volume_find(s, c->name, &v, r))
         return;
-    bool has_image = state_image_get(s, v.image, &data);
-    if (has_image && s->cluster.feature_level >= META_LEVEL_LAYERS &&
+    if (state_image_get(s, v.image, &data) && s->cluster.feature_level >= META_LEVEL_LAYERS &&
         !apply_layers_may_go(s, &data, LAYERS_FOR_GOOD, r))
         return;
     uint64_t *exports = state_exports_of(s, v.id, &count);
     for (uint32_t i = 0; i < count; i++)
         state_export_delete(s, (uint32_t)exports[i]);
     free(exports);
-    apply_convert_forget(s, v.image);
-    state_image_delete(s, v.image);
-    if (has_image)
-        apply_layers_of_deleted(s, &data);
+    apply_image_drop(s, v.image);
     state_volume_delete(s, v.id);
     r->id = v.id;
 }

@@ -310,7 +310,8 @@ void apply_convert_freeze(struct meta_state *s, const struct meta_command *c,
                           struct meta_result *r);
 void apply_convert_switch(struct meta_state *s, const struct meta_command *c,
                           struct meta_result *r);
-void apply_convert_forget(struct meta_state *s, uint64_t image); /* before it is deleted */
+/* Deletes an image with its snapshots, and the copy that a conversion has begun. */
+void apply_image_drop(struct meta_state *s, uint64_t id);
 void apply_convert_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_event_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_event_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
