@@ -298,7 +298,12 @@ static void write_begin(struct loop *l, struct loop_op *op, struct loop_file *f,
     check(offset <= INT64_MAX);
     check_iov(iov, iov_count);
     if (op_begin(l, op))
-        l->backend->writev(l, op, f, iov, iov_count, offset, is_durable);
+        l->backend->writev(l, op, f, iov, iov_count, offset, is_durable || f->writes_through);
+}
+
+void loop_file_write_through(struct loop_file *f)
+{
+    f->writes_through = true;
 }
 
 void loop_writev(struct loop *l, struct loop_op *op, struct loop_file *f, const struct iovec *iov,

@@ -239,6 +239,8 @@ void loop_write(struct loop *l, struct loop_op *op, struct loop_file *f, const v
  * are durable. Says nothing about other writes. */
 void loop_write_durable(struct loop *l, struct loop_op *op, struct loop_file *f, const void *buf,
                         size_t len, uint64_t offset);
+/* From now on loop_write() and loop_writev() are so too. Linux asks no more of a device without a cache. */
+void loop_file_write_through(struct loop_file *f);
 
 /*
  * Give back the space of a range that is no longer needed. Reads of it then find zeros or anything

@@ -115,6 +115,7 @@ static_assert(sizeof(struct iovec) == 2 * sizeof(uint64_t), "an iovec fits into 
 
 struct loop_file {
     struct loop *loop;
+    bool writes_through;
 };
 
 struct loop_listener {

@@ -7,7 +7,7 @@
 /*
  * The log device of a store that serves. Writes are appended as room allows. Beside that go the rounds:
  *
- *   NONE --much has come, or some has waited--> WRITING --> FLUSHING --> CHECKPOINT --> NONE
+ *   NONE --much has come, or some has waited--> WRITING --> FLUSHING --> CHECKPOINT --> OTHER_CHECKPOINT --> NONE
  *
  * An error of either device fails the store.
  */
@@ -203,6 +203,12 @@ static void round_begin_if_due(struct logdev *j)
     round_write_more(j);
 }
 
+static void round_write_checkpoint(struct logdev *j, enum logdev_round state)
+{
+    loop_write_durable(j->loop, round_await(j, state), j->file, j->checkpoint, STORE_BLOCK,
+                       logdev_encode_checkpoint(j, j->round_end));
+}
+
 static void round_step(struct logdev *j)
 {
     switch (j->round) {
@@ -213,10 +219,12 @@ static void round_step(struct logdev *j)
         round_write_more(j);
         return;
     case ROUND_FLUSHING:
-        loop_write_durable(j->loop, round_await(j, ROUND_CHECKPOINT), j->file, j->checkpoint,
-                           STORE_BLOCK, logdev_encode_checkpoint(j, j->round_end));
+        round_write_checkpoint(j, ROUND_CHECKPOINT);
         return;
     case ROUND_CHECKPOINT:
+        round_write_checkpoint(j, ROUND_OTHER_CHECKPOINT);
+        return;
+    case ROUND_OTHER_CHECKPOINT:
         logdev_end_round(j);
         j->round = ROUND_NONE;
         round_begin_if_due(j);

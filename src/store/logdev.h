@@ -22,8 +22,8 @@
  * Both end with their crc. `chain` is the crc of the header before. The nonce is in the superblock.
  *
  *   J1 One transfer to the ring is under way at a time. So what was answered is a beginning of it.
- *   J2 The tail passes blocks when the disk has flushed them, and their places are used again when a
- *      checkpoint says so.
+ *   J2 The tail passes blocks when the disk has flushed them, and their places are used again when both
+ *      checkpoints say so.
  *   J3 A start writes all from the tail on to the disk, up to the first entry that is not whole. If a later
  *      header says that this one was durable, the log device is damaged.
  *   J4 Then it begins a new chain, so that nothing behind that entry ever counts. That has the new boot
@@ -78,7 +78,13 @@ struct logdev_item {
     bool is_behind_arm;
 };
 
-enum logdev_round { ROUND_NONE, ROUND_WRITING, ROUND_FLUSHING, ROUND_CHECKPOINT };
+enum logdev_round {
+    ROUND_NONE,
+    ROUND_WRITING,
+    ROUND_FLUSHING,
+    ROUND_CHECKPOINT,
+    ROUND_OTHER_CHECKPOINT
+};
 
 struct logdev {
     struct loop *loop;

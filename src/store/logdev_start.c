@@ -134,8 +134,33 @@ static int load_checkpoint(struct logdev *j, const char **why)
     return -ENXIO;
 }
 
+static uint64_t least_of(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static bool device_is_gone(struct logdev *j)
+{
+    return read_blocks(j, j->checkpoint, 1, logdev_checkpoint_offset(j, 0)) > 0 &&
+           read_blocks(j, j->checkpoint, 1, logdev_checkpoint_offset(j, 1)) > 0;
+}
+
+/* As logdev_open_entry(). Any read may be wrong, so it takes a second one to end the chain. */
+static int open_head(struct logdev *j, uint32_t *crc)
+{
+    const int count = logdev_open_entry(j, j->head, crc);
+    const uint64_t room = least_of(j->size - j->head % j->size, j->tail + j->size - j->head);
+
+    if (count >= 0 || room == 0)
+        return count;
+    read_blocks(j, logdev_at(j, j->head), (uint32_t)least_of(room, 1 + LOGDEV_ENTRY_BLOCKS),
+                logdev_offset(j, j->head));
+    return logdev_open_entry(j, j->head, crc);
+}
+
 static int load_entries(struct logdev *j, const char **why)
 {
+    bool is_dark[LOGDEV_SIZE_MAX / READ_BLOCKS] = {false}; /* no block of that part can be read */
     uint32_t crc = 0;
     int count = 0;
 
@@ -146,11 +171,13 @@ static int load_entries(struct logdev *j, const char **why)
     *why = "has a log device that cannot be read";
     check(j->size > 0);
     for (uint32_t at = 0; at < j->size; at += READ_BLOCKS) {
-        const uint32_t blocks = j->size - at < READ_BLOCKS ? j->size - at : READ_BLOCKS;
-        if (read_blocks(j, logdev_at(j, at), blocks, logdev_offset(j, at)) == blocks && blocks > 1)
+        const uint32_t blocks = (uint32_t)least_of(j->size - at, READ_BLOCKS);
+        const uint32_t bad = read_blocks(j, logdev_at(j, at), blocks, logdev_offset(j, at));
+        is_dark[at / READ_BLOCKS] = bad == blocks && blocks > 1;
+        if (is_dark[at / READ_BLOCKS] && device_is_gone(j))
             return -ENODEV;
     }
-    while ((count = logdev_open_entry(j, j->head, &crc)) >= 0) {
+    while ((count = open_head(j, &crc)) >= 0) {
         const uint8_t *places = logdev_at(j, j->head) + LOGDEV_PLACES_AT;
         logdev_note(j, j->head++, 0);
         for (size_t i = 0; i < (size_t)count; i++)
@@ -158,6 +185,10 @@ static int load_entries(struct logdev *j, const char **why)
         j->chain = crc;
     }
     j->durable = j->head;
+    /* The next entry may be there, and all headers that would vouch for it. */
+    if (is_dark[j->head % j->size / READ_BLOCKS] ||
+        is_dark[(j->head + LOGDEV_ENTRY_BLOCKS) % j->size / READ_BLOCKS])
+        return -ENODEV;
     *why = "has a log device that is damaged: blocks that were durable are missing";
     return logdev_vouches_for(j, j->head) ? -EBADMSG : 0;
 }

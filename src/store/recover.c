@@ -242,6 +242,8 @@ static void recover_open(struct recovery *r)
     }
     loop_file_info(s->file, &s->info);
     s->sync = !s->info.is_volatile ? SYNC_NONE : s->info.has_fua ? SYNC_FUA : SYNC_FLUSH;
+    if (s->sync == SYNC_NONE && s->info.is_device)
+        loop_file_write_through(s->file); /* its cache may be switched on at any time */
     if (s->info.io_align > STORE_BLOCK) {
         recover_fail(r, -EINVAL, "has sectors of more than 4096 bytes");
         return;

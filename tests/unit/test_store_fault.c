@@ -100,6 +100,27 @@ static bool one_call_fails(enum sim_disk_op op, uint64_t n)
     return hit;
 }
 
+static void a_cache_that_is_switched_on_under_a_store_loses_nothing(void **state)
+{
+    struct world w;
+    struct history h = {0};
+    (void)state;
+
+    world_create(&w, &(struct sim_config){.seed = 1});
+    sim_disk_set_info(w.host, &(struct loop_file_info){.is_device = true});
+    world_format_store(&w);
+    assert_int_equal(world_open(&w), 0);
+    sim_disk_set_info(w.host, &(struct loop_file_info){.is_device = true, .is_volatile = true});
+    for (uint32_t i = 0; i < OBJECTS; i++)
+        history_start(&w, &h, i, 1 + i);
+    history_wait(&w, &h, 0, OBJECTS);
+    assert_int_equal(world_restart(&w, true), 0);
+    history_check(&w, &h);
+    for (uint32_t i = 0; i < OBJECTS; i++)
+        op_free(h.ops[i]);
+    world_deinit(&w);
+}
+
 static void whichever_disk_call_fails_nothing_acked_is_lost(void **state)
 {
     static const enum sim_disk_op ops[] = {SIM_DISK_READ, SIM_DISK_WRITE, SIM_DISK_FLUSH,
@@ -409,6 +430,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_device_that_grew_is_found_whenever_the_power_goes),
+        cmocka_unit_test(a_cache_that_is_switched_on_under_a_store_loses_nothing),
         cmocka_unit_test(whichever_disk_call_fails_nothing_acked_is_lost),
         cmocka_unit_test(a_read_that_ends_early_refuses_the_start_or_that_read_alone),
         cmocka_unit_test(rot_in_any_block_that_was_durable_is_said_and_nothing_is_lost_silently),

@@ -112,6 +112,70 @@ static void one_checkpoint_may_go_bad(void **state)
     }
 }
 
+/* Each moment at which the places of a round are used again. */
+static void one_checkpoint_may_go_bad_when_the_ring_is_full(void **state)
+{
+    (void)state;
+    for (uint64_t i = 0; i < 16 * LOGDEV_CHECKPOINTS; i++) {
+        struct world w;
+        begin(&w);
+        sim_disk_rotate(w.host, w.store->logdev->file);
+        for (uint64_t version = 4; version < 20 + i / LOGDEV_CHECKPOINTS; version++)
+            assert_int_equal(world_write(&w, version, version, 0, 32, version), 0);
+        assert_true(w.store->logdev->head > LOGDEV);
+        world_crash(&w, true);
+        flip_logdev(&w, i % LOGDEV_CHECKPOINTS);
+        assert_int_equal(world_open(&w), 0);
+        expect_objects(&w);
+        world_deinit(&w);
+    }
+}
+
+static void a_wrong_read_at_a_start_loses_nothing(void **state)
+{
+    static const enum sim_disk_lie lies[] = {SIM_LIE_READ_MISDIRECTED, SIM_LIE_READ_FLIPPED,
+                                             SIM_LIE_READ_SHORT};
+    (void)state;
+
+    for (uint32_t i = 0; i < COUNT_OF(lies); i++) {
+        bool has_lied = true;
+        for (uint64_t reads = 0; has_lied; reads++) {
+            struct world w;
+            begin(&w);
+            world_crash(&w, true);
+            sim_disk_lie(w.host, WORLD_LOGDEV, lies[i], reads);
+            assert_int_equal(world_open(&w), 0);
+            has_lied = !sim_disk_will_lie(w.host);
+            expect_objects(&w);
+            world_deinit(&w);
+        }
+    }
+}
+
+/* A megabyte of it, as a scratch leaves. */
+static void what_cannot_be_read_matters_only_where_entries_may_be(void **state)
+{
+    enum { PART = 256 };
+    (void)state;
+
+    for (uint64_t part = 0; part < 4; part++) {
+        struct world w;
+        world_create(&w, &(struct sim_config){.seed = 1});
+        world_format_store(&w);
+        world_attach_logdev(&w, LOGDEV_CHECKPOINTS + 4 * PART);
+        assert_int_equal(world_open(&w), 0);
+        for (uint64_t object = 1; object <= 3; object++)
+            assert_int_equal(world_write(&w, object, object, 0, 2, 10 * object), 0);
+        world_crash(&w, true);
+        sim_disk_scratch(w.host, WORLD_LOGDEV, (LOGDEV_CHECKPOINTS + part * PART) * STORE_BLOCK,
+                         (uint64_t)PART * STORE_BLOCK);
+        assert_int_equal(world_open(&w), part < 2 ? -ENODEV : 0);
+        if (part >= 2)
+            expect_objects(&w);
+        world_deinit(&w);
+    }
+}
+
 /* J4: the start has written to the disk in the belief that the entry is not there. */
 static void an_entry_that_a_start_did_not_find_never_counts(void **state)
 {
@@ -309,6 +373,9 @@ int main(void)
         cmocka_unit_test(a_disk_is_refused_without_its_logdev_and_served_when_that_is_back),
         cmocka_unit_test(damage_to_what_was_answered_is_not_taken_for_the_end),
         cmocka_unit_test(one_checkpoint_may_go_bad),
+        cmocka_unit_test(one_checkpoint_may_go_bad_when_the_ring_is_full),
+        cmocka_unit_test(a_wrong_read_at_a_start_loses_nothing),
+        cmocka_unit_test(what_cannot_be_read_matters_only_where_entries_may_be),
         cmocka_unit_test(an_entry_that_a_start_did_not_find_never_counts),
         cmocka_unit_test(an_older_copy_of_either_device_is_refused),
         cmocka_unit_test(a_start_that_is_cut_off_is_no_older_copy),

@@ -87,6 +87,16 @@ int sim_disk_flip(struct sim_host *h, const char *path, uint64_t bit)
     return 0;
 }
 
+void sim_disk_scratch(struct sim_host *h, const char *path, uint64_t offset, uint64_t len)
+{
+    const struct sim_inode *n = sim_disk_find(h, path);
+
+    check(n != NULL);
+    h->disk.scratch.inode = n->number;
+    h->disk.scratch.from = offset;
+    h->disk.scratch.to = offset + len;
+}
+
 int sim_disk_peek(struct sim_host *h, const char *path, uint64_t offset, void *buf, size_t len)
 {
     const struct sim_inode *n = sim_disk_find(h, path);
@@ -247,6 +257,9 @@ static int64_t disk_read(struct sim_host *h, const struct sim_inode *n, const st
     if (fault < 0)
         return fault;
     uint64_t len = sim_inode_readable(n, offset, c->len);
+    if (n->number == h->disk.scratch.inode && offset < h->disk.scratch.to &&
+        offset + len > h->disk.scratch.from)
+        return -EIO;
     if (fault == SIM_LIE_READ_MISDIRECTED)
         offset = disk_astray(h, n, offset, len);
     if (fault == SIM_LIE_READ_SHORT && len > 0)

@@ -232,6 +232,10 @@ struct sim_disk {
     uint64_t slow_ns_max;
     uint64_t stuck_until; /* true time */
     uint64_t lies_from;
+    struct {
+        uint32_t inode; /* its number */
+        uint64_t from, to;
+    } scratch;
     bool has_info;
     struct loop_file_info info; /* of every file, if has_info */
 };

@@ -157,6 +157,8 @@ void sim_disk_set_info(struct sim_host *h, const struct loop_file_info *info);
 void sim_disk_rotate(struct sim_host *h, const struct loop_file *fast);
 /* Flip a bit of the durable content; -ENOENT, -ERANGE. */
 int sim_disk_flip(struct sim_host *h, const char *path, uint64_t bit);
+/* From now on each read fails that touches these bytes. A disk has one such place. */
+void sim_disk_scratch(struct sim_host *h, const char *path, uint64_t offset, uint64_t len);
 /* What a read would find now: 0, -ENOENT, -ERANGE. */
 int sim_disk_peek(struct sim_host *h, const char *path, uint64_t offset, void *buf, size_t len);
 
