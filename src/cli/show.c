@@ -169,14 +169,20 @@ static void say_flush(const json_t *disk)
 {
     enum { SLOW_US = 1000 };
     const long us = cli_number_of(disk, NULL, "flush_us");
+    const bool has_log = json_is_string(json_object_get(disk, "log"));
+    const bool is_apart = has_log && !store_logdev_is_self(cli_text_of(disk, "log"));
 
-    if (store_logdev_is_self(cli_text_of(disk, "log")))
+    if (has_log && !is_apart)
         printf("Writes are answered from its first 128 MiB, and go to their places later.\n");
-    else if (json_is_string(json_object_get(disk, "log")))
+    else if (has_log)
         printf(
             "Writes are answered from its log device %s. Without that, the disk cannot be read.\n",
             cli_text_of(disk, "log"));
-    if (us >= SLOW_US && !json_is_string(json_object_get(disk, "log")))
+    if (us >= SLOW_US && is_apart)
+        printf("A durable write takes %.1f ms on that log device, which is slow for one. An SSD "
+               "with capacitors takes a tenth of a millisecond.\n",
+               (double)us / 1000);
+    else if (us >= SLOW_US && !has_log)
         printf("A durable write takes %.1f ms there, as on rotating disks and on SSDs without "
                "capacitors.\n"
                "Writes that come together share that time. For single ones, give the disk a log "
@@ -184,7 +190,8 @@ static void say_flush(const json_t *disk)
                "disk add`).\n",
                (double)us / 1000);
     else if (us > 0)
-        printf("A durable write takes %ld us on the disk itself.\n", us);
+        printf("A durable write takes %ld us on %s.\n", us,
+               is_apart ? "that log device" : "the disk itself");
 }
 
 int cli_disk_add(struct cli *c, struct problem *p)

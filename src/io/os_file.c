@@ -222,6 +222,17 @@ static bool file_can_reserve(const struct os_file *f)
     return fs.f_type != ZFS_MAGIC;
 }
 
+/* To find it out by trying would fill the file system, and ext4 keeps what a file with holes has got by then. */
+static bool file_lacks_room(const struct os_file *f, uint64_t size)
+{
+    struct statfs fs;
+    struct stat st;
+
+    if (fstat(f->fd, &st) != 0 || fstatfs(f->fd, &fs) != 0 || fs.f_blocks == 0)
+        return false;
+    return size > (uint64_t)st.st_blocks * 512 + (uint64_t)fs.f_bfree * (uint64_t)fs.f_frsize;
+}
+
 /* Where a file system cannot reserve (ext2, ext3), libc writes a byte into each block, which
  * O_DIRECT does not allow. */
 static int file_reserve(const struct os_file *f, uint64_t size)
@@ -234,6 +245,8 @@ static int file_reserve(const struct os_file *f, uint64_t size)
             log_warn("io", "ZFS reserves no room for files: keep as much free as they may take");
         return 0;
     }
+    if (file_lacks_room(f, size))
+        return -ENOSPC;
     if (f->is_direct && fcntl(f->fd, F_SETFL, 0) != 0)
         return -errno;
     do /* on some file systems, a signal ends it early, even one that stops and continues us */

@@ -439,9 +439,8 @@ static int disk_number(struct disk_job *j)
     return 0;
 }
 
-/* How long a block takes to be durable: the middle one of some tries, in a free place of the new store or its log device. 0: one
- * has failed, as the store will find out. */
-static uint64_t disk_time_flush(struct disk_job *j)
+/* How long a block takes to be durable: the middle one of some tries, in a free place of the new store or its log device. */
+static int disk_time_flush(struct disk_job *j)
 {
     enum { TRIES = 9 };
     struct loop_file *file = j->log.file != NULL ? j->log.file : j->file;
@@ -449,13 +448,13 @@ static uint64_t disk_time_flush(struct disk_job *j)
     const uint64_t slot = (j->log.file != NULL ? STORE_LOGDEV_BLOCKS : j->size / STORE_BLOCK) - 2;
     uint8_t *block = memset(mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK), 1, STORE_BLOCK);
     uint64_t sorted_ns[TRIES] = {0};
-    bool works = true;
+    int result = 0;
 
-    for (uint32_t i = 0, at; i < TRIES && works; i++) {
+    for (uint32_t i = 0, at; i < TRIES && result == 0; i++) {
         struct timespec begin, end;
         clock_gettime(CLOCK_MONOTONIC, &begin);
-        works = loop_write_now(file, block, STORE_BLOCK, slot * STORE_BLOCK) == STORE_BLOCK &&
-                loop_flush_now(file) == 0;
+        const int64_t written = loop_write_now(file, block, STORE_BLOCK, slot * STORE_BLOCK);
+        result = written < 0 ? (int)written : loop_flush_now(file);
         clock_gettime(CLOCK_MONOTONIC, &end);
         const uint64_t ns = (uint64_t)((end.tv_sec - begin.tv_sec) * (int64_t)NS_PER_S +
                                        end.tv_nsec - begin.tv_nsec);
@@ -464,7 +463,8 @@ static uint64_t disk_time_flush(struct disk_job *j)
         sorted_ns[at] = ns;
     }
     free(block);
-    return works ? sorted_ns[TRIES / 2] : 0;
+    j->d->flush_ns = sorted_ns[TRIES / 2];
+    return result;
 }
 
 static int disk_format(struct disk_job *j)
@@ -479,11 +479,14 @@ static int disk_format(struct disk_job *j)
     memcpy(format.uuid, j->uuid, sizeof(format.uuid));
     if (j->log.file != NULL && log_device_format(&j->log, j->job.loop, &format, &j->d->problem) < 0)
         return -1;
-    int result = disk_wipe(j->file);
+    int result = j->log.file != NULL ? disk_time_flush(j) : 0;
+    if (result < 0)
+        return disk_failed(j, "format_failed", "write to the log device of", result);
+    result = disk_wipe(j->file);
     if (result == 0)
         result = store_format_file(j->job.loop, j->file, &format, j->d->force);
-    if (result == 0)
-        j->d->flush_ns = disk_time_flush(j);
+    if (result == 0 && j->log.file == NULL)
+        result = disk_time_flush(j);
     if (result == -ENOSPC)
         return disk_full(j);
     return result < 0 ? disk_failed(j, "format_failed", "format", result) : 0;

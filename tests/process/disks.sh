@@ -360,6 +360,23 @@ step_hanging() {
     start
 }
 
+# A file with holes that is larger than its file system is refused, and takes none of that.
+step_too_large() {
+    local said blocks
+    truncate -s 256M "$dir/disk.small"
+    attach 96 "$dir/disk.small"
+    foreign ext4 "$(device 96)"
+    mkdir "$dir/small"
+    mount "$(device 96)" "$dir/small"
+    mounts+=("$dir/small")
+    truncate -s 1G "$dir/small/disk"
+    said=$("$skerry" disk add "$dir/small/disk" 2>&1) || true
+    blocks=$(stat -c %b "$dir/small/disk")
+    umount --lazy "$dir/small"
+    [[ $said == *"not enough space"* ]] || fail "$said"
+    [ "$blocks" = 0 ] || fail "a disk that was refused has filled its file system"
+}
+
 # A pool can ask for drives that need no flushes.
 step_write_cache() {
     local plain
