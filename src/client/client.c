@@ -54,6 +54,8 @@ static void client_on_id(struct meta_call *call)
     struct client *c = container_of(call, struct client, id_call);
 
     c->id_call_is_done = true;
+    if (c->start_revision == 0)
+        c->start_revision = call->result.revision;
     loop_wake(c->loop, &c->id_task);
 }
 
@@ -263,6 +265,14 @@ static void client_map_step(struct task *task)
 const struct map *client_map(struct client *c)
 {
     return c->map;
+}
+
+const struct map *client_map_since_start(struct client *c)
+{
+    const bool is_new =
+        c->map != NULL && c->start_revision != 0 && c->map->revision >= c->start_revision;
+
+    return is_new ? c->map : NULL;
 }
 
 /* ---- Where OSDs are ---- */
@@ -558,6 +568,15 @@ void client_handle_close(struct client_handle *h)
 uint64_t client_handle_size(const struct client_handle *h)
 {
     return h->size;
+}
+
+struct client_grain client_handle_grain(const struct client_handle *h)
+{
+    const struct map_pool *pool = map_pool(h->client->map, h->pool);
+    const uint32_t blocks =
+        pool != NULL && pool->data_shards > 0 ? pool->data_shards * CODE_CHUNK : 1;
+
+    return (struct client_grain){h->object_size, blocks * WIRE_BLOCK};
 }
 
 uint64_t client_handle_id(const struct client_handle *h)

@@ -52,6 +52,9 @@ void client_peer_lost(struct client *c, net_endpoint e, uint32_t incarnation,
                       int why); /* from the net: reports a refused OSD to the leader */
 
 const struct map *client_map(struct client *c); /* NULL before the first */
+/* NULL also while it may lack what was done before the client was opened: a node begins with the map of its last
+ * snapshot. For those who refuse somebody by what a map does not have. */
+const struct map *client_map_since_start(struct client *c);
 
 /* When done() runs, the map shows everything that anybody was answered before this was started, or
  * the deadline has passed. */
@@ -103,6 +106,11 @@ void client_handle_close(struct client_handle *h); /* no op in flight */
 void client_handle_begin_anew(struct client_handle *h);
 uint64_t client_handle_size(const struct client_handle *h); /* 0: a volume's */
 uint64_t client_handle_id(const struct client_handle *h);
+/* Zeros read nothing if they go from and to multiples of `unit` in an object, or to its end. */
+struct client_grain {
+    uint32_t object_size, unit;
+};
+struct client_grain client_handle_grain(const struct client_handle *h);
 bool client_handle_is_snapshot(const struct client_handle *h);
 /* By the newest map. NULL: there is none. */
 const struct map_note *client_handle_note(const struct client_handle *h);

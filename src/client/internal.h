@@ -201,6 +201,7 @@ struct client {
     struct loop_timer id_timer;
     struct meta_call id_call;
     bool id_call_is_done;
+    uint64_t start_revision; /* of the first answer to it; 0: none has come */
 
     struct list handles;
     struct list fences;

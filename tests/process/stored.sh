@@ -2,7 +2,7 @@
 # Images, a volume and buckets with something of everything, in a demo, and all that users see of them.
 # Sourced after lib.sh.
 
-need jq python3 nbdcopy qemu-io
+need jq curl python3 nbdcopy qemu-io
 python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
 export PYTHONDONTWRITEBYTECODE=1
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)

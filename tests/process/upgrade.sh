@@ -207,12 +207,31 @@ snapshots() {
     for i in 0 1; do replace $i "$new"; done
     until has_snapshot 0 && has_snapshot 1; do python3 "$here/entries.py" "$(of 0 admin)" 1000; done
     cli volume create home >/dev/null # behind them
+    alone_with_a_snapshot
     for i in 0 1; do replace $i "$old"; done
     cli volume show home >/dev/null || fail "the old program lacks what the new one has done"
     demo_stop
     demo_start
     cli volume show home >/dev/null || fail "the old program lacks what the new one has done"
     demo_stop
+}
+
+# A node that is back alone has the map of its snapshot, which lacks this key. Clients of S3 do not try again after 403.
+alone_with_a_snapshot() {
+    local i key
+    key=$(cli -o json s3 key create late | jq -r '.id + ":" + .secret')
+    for i in 0 1 2; do node_kill $i; done
+    node_restart 0 "$new"
+    until_true 30 cli image list || fail "the node has no map"
+    s3_says "$key" 503 || fail "a node without a quorum answers by an old map"
+    node_restart 1 "$new"
+    node_restart 2 "$old"
+    for i in 0 1 2; do until_true 60 is_whole $i || fail "not whole by node $i, after all were killed"; done
+    until_true 30 s3_says "$key" 200 || fail "a node with a quorum does not take the key"
+}
+s3_says() { # KEY STATUS
+    [ "$(curl -s -o /dev/null -w '%{http_code}' --user "$1" --aws-sigv4 aws:amz:any:s3 \
+        -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "$(of 0 s3)/")" = "$2" ]
 }
 has_snapshot() { find "$(of "$1" dir)/raft/snap" -type f | grep -q .; } # NODE
 

@@ -10,7 +10,7 @@ enum { DEADLINE_MS = 120 * 1000 };
 
 static const struct map *backend_map(struct nfs_backend *b)
 {
-    return client_map(container_of(b, struct nfs_volumes_backend, base)->client);
+    return client_map_since_start(container_of(b, struct nfs_volumes_backend, base)->client);
 }
 
 static int backend_find_export(struct nfs_backend *b, uint64_t volume,

@@ -16,7 +16,7 @@ enum {
 static int backend_find_key(struct s3_backend *base, const char *access, struct s3_key *out)
 {
     struct s3_volumes_backend *b = container_of(base, struct s3_volumes_backend, base);
-    const struct map *map = client_map(b->client);
+    const struct map *map = client_map_since_start(b->client);
     const struct map_s3_key *k =
         map != NULL && access != NULL ? map_s3_key_by_access(map, access) : NULL;
     const struct map_volume *v = map != NULL ? map_volume_of_buckets(map) : NULL;
