@@ -354,13 +354,17 @@ bool osd_has_room_to_cover(struct osd_pg *pg, const struct store_id *id,
 
 /* A trim that frees nothing now, and would only hide what a layer below has. Guests trim all of their
  * clones, and each would take as much of the log as if it was written whole. */
-static bool admit_is_costly_trim(struct osd *o, const struct wire_osd_io *io)
+static bool admit_is_costly_trim(const struct osd_pg *pg, const struct wire_osd_io *io)
 {
+    struct osd *o = pg->osd;
+
     if ((io->flags & (WIRE_OSD_TRIM | WIRE_OSD_RESERVE)) != WIRE_OSD_TRIM ||
         osd_has_room(o, OSD_ROOM_SPARE))
         return false;
     struct store_id id = osd_head_id(o, io);
-    return osd_layers_have(o, &id, io) && admit_slots_now(o, &id, io) == 0;
+    /* One shard does not know which blocks of the others have slots. */
+    return osd_layers_have(o, &id, io) &&
+           (pg->code.k != 0 ? admit_blocks_now(o, io) : admit_slots_now(o, &id, io)) == 0;
 }
 
 /* Shards keep what is overwritten until W has passed (E4), so all take of their reserve for a moment. So
@@ -389,7 +393,7 @@ static int admit_data(struct osd_pg *pg, const struct rpc_request *req,
 {
     bool reserve = (io->flags & WIRE_OSD_RESERVE) != 0;
 
-    if (req->kind == WIRE_OSD_ZERO && admit_is_costly_trim(pg->osd, io))
+    if (req->kind == WIRE_OSD_ZERO && admit_is_costly_trim(pg, io))
         return -ENOSPC;
     if (osd_pg_has_room(pg, reserve ? OSD_ROOM_RESERVE : OSD_ROOM_NEW) || MUTANT(room_not_asked))
         return 0;

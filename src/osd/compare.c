@@ -653,10 +653,12 @@ void osd_compare_step(struct osd *o)
     struct osd_compare *c = o->compare;
     uint64_t now = loop_now(o->loop);
 
+    judge_step(
+        c,
+        now); /* also without scrub: it may hold an object, and clients' reads find suspects too */
     if (o->scrub_period_s == 0)
         return;
     if (c->next_ns == 0)
         compare_begin_anywhere(c, now);
-    judge_step(c, now);
     telling_step(c, now);
 }

@@ -7,6 +7,9 @@
  * Some rows of some shards, wherever they are. Each is asked of who has it. If one of these is away, or
  * gives nothing, as many others are asked as make k, and it is computed (E8).
  *
+ * A shard gives all rows that it is asked for or none. If too few do, and the owner says what it needs of each row, these are
+ * gathered one by one: a lost block fails only those who need it.
+ *
  * Whoever gathers keeps writes away from the object, or is content with an error when one comes between.
  */
 
@@ -222,6 +225,53 @@ static void gather_ask_more(struct osd_stripe *s)
         gather_ask(s, (uint32_t)__builtin_ctz(next));
 }
 
+/* ---- Row by row ---- */
+
+static void row_on_gathered(struct osd_stripe *one);
+
+/* Asks for the next row of which something is needed, or ends. */
+static void gather_rows_from(struct osd_stripe *s, uint32_t row)
+{
+    const uint32_t end = s->view.rows.first + s->view.rows.count;
+
+    while (row < end && s->needs(s, row) == 0)
+        row++;
+    const struct code_rows rows = {row, 1};
+    struct osd_stripe *one = row < end ? osd_stripe_get(s->pg, s->view.object, rows) : NULL;
+    if (one == NULL) {
+        s->result = row < end ? -EAGAIN : 0;
+        s->done(s);
+        return;
+    }
+    one->view = s->view;
+    one->view.rows = rows;
+    for (uint32_t p = 0; p < s->code.n; p++)
+        one->shards[p] = osd_stripe_at(s, p, row);
+    one->whole = s;
+    one->owner = s->owner;
+    one->done = row_on_gathered;
+    s->waits++;
+    osd_stripe_gather(one, s->view.layers[0].image, s->needs(s, row), 0);
+}
+
+static void row_on_gathered(struct osd_stripe *one)
+{
+    struct osd_stripe *s = one->whole;
+    const uint32_t row = one->view.rows.first;
+
+    s->waits--;
+    s->result = one->result;
+    for (uint32_t left = s->result == 0 ? one->wanted : 0; left != 0; left &= left - 1) {
+        const uint32_t p = (uint32_t)__builtin_ctz(left);
+        *osd_stripe_crc(s, p, row) = *osd_stripe_crc(one, p, row);
+    }
+    osd_stripe_put(one);
+    if (s->result == 0)
+        gather_rows_from(s, row + 1);
+    else
+        s->done(s);
+}
+
 /* ---- The end ---- */
 
 void osd_stripe_sum(struct osd_stripe *s, uint64_t image, uint32_t positions)
@@ -263,7 +313,10 @@ static void gather_step(struct task *task)
         MARK(too_few_shards_answer);
         s->result = s->may_pass ? -EAGAIN : -EBADMSG;
     }
-    s->done(s);
+    if (s->result == -EBADMSG && s->needs != NULL && s->view.rows.count > 1)
+        gather_rows_from(s, s->view.rows.first);
+    else
+        s->done(s);
 }
 
 void osd_stripe_gather(struct osd_stripe *s, uint64_t image, uint32_t wanted, uint32_t avoided)

@@ -817,6 +817,9 @@ static void osd_on_tick(struct loop_timer *t)
 
     if (o->failed)
         return;
+    if (now > o->ticked_ns + o->subwrite_ns / 2)
+        o->resumed_ns = now;
+    o->ticked_ns = now;
     osd_tick_recovery(o, now);
     osd_tick_slow(o, now);
     osd_tick_device(o, now);

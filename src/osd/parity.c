@@ -118,7 +118,7 @@ static void parity_ask(struct osd_pg *pg)
         return;
     }
     p->digest = osd_digest(pg, &p->id, &version);
-    if (p->digest == STORE_DIGEST_BUSY || osd_object_find(o, &p->id) != NULL)
+    if (p->digest == STORE_DIGEST_BUSY)
         return;
     struct osd_stripe *s = osd_stripe_get(pg, p->id.object, (struct code_rows){0, 1});
     if (s == NULL)

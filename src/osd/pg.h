@@ -589,6 +589,8 @@ struct osd {
     uint64_t slow_next_ns;
     struct task task;
     struct loop_timer tick;
+    uint64_t ticked_ns,
+        resumed_ns;         /* the last tick; the last one that found that we had stood still */
     uint64_t lease_next_ns; /* then a new period begins */
     bool leases_wanted;     /* somebody is to be asked for some */
     struct osd_lease_call *lease_calls;

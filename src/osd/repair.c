@@ -24,8 +24,9 @@
  */
 
 enum {
-    REPAIR_ROUNDS = 3,  /* of all others; then it is lost */
-    REPAIR_AT_ONCE = 2, /* of what scrub found */
+    REPAIR_ROUNDS = 3,       /* of all others; then it is lost */
+    REPAIR_SHARD_ROUNDS = 6, /* … of shards, where each try asks them all */
+    REPAIR_AT_ONCE = 2,      /* of what scrub found */
     REPAIR_TRIES = 60,
     REPAIR_FORGET_S = 10,
     REPAIR_RETRY_MS = 1000,
@@ -188,7 +189,8 @@ static int repair_hope(struct osd_pg *pg, const struct store_id *id)
         others += osd_pg_in_set(pg, need[i]);
     if (others == 0)
         return -ENODATA;
-    return b != NULL && b->tries >= REPAIR_ROUNDS * others ? -ENODATA : -EAGAIN;
+    const uint32_t enough = pg->code.k != 0 ? REPAIR_SHARD_ROUNDS : REPAIR_ROUNDS * others;
+    return b != NULL && b->tries >= enough ? -ENODATA : -EAGAIN;
 }
 
 bool osd_repair_tell_loss(const struct osd *o, const struct store_id *id)

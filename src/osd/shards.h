@@ -140,6 +140,9 @@ struct osd_stripe {
     uint64_t changes_in;     /* the layer whose parity gets a change; 0: it is made anew */
     struct osd_stripe *anew; /* … whole parity, for shards that could not add it */
     uint32_t anew_tries;
+    /* The positions that the owner needs of one row; NULL: all that it wants. */
+    uint32_t (*needs)(const struct osd_stripe *s, uint32_t row);
+    struct osd_stripe *whole; /* whose row this is, if that is gathered row by row */
     /* 0; -EAGAIN; -EBADMSG: fewer than k shards give it back. */
     int result;
     void (*done)(struct osd_stripe *s);

@@ -46,6 +46,18 @@ static void read_on_gathered(struct osd_stripe *s)
     r->done(r);
 }
 
+static uint32_t read_needs(const struct osd_stripe *s, uint32_t row)
+{
+    const struct store_read *r = s->owner;
+    uint32_t positions = 0;
+
+    for (uint32_t p = 0; p < s->code.k; p++) {
+        const uint32_t at = code_block_at(&s->code, p, row) * STORE_BLOCK;
+        positions |= (uint32_t)(at >= r->offset && at < r->offset + r->len) << p;
+    }
+    return positions;
+}
+
 bool osd_stripe_read(struct osd_pg *pg, struct store_read *r)
 {
     struct code_rows of[CODE_SHARDS_MAX];
@@ -62,6 +74,7 @@ bool osd_stripe_read(struct osd_pg *pg, struct store_read *r)
     }
     for (uint32_t p = 0; p < pg->code.k; p++)
         wanted |= (uint32_t)(of[p].count > 0) << p;
+    s->needs = read_needs;
     s->done = read_on_gathered;
     s->owner = r;
     osd_stripe_gather(s, r->id.image, wanted, 0);
@@ -145,12 +158,20 @@ static uint32_t write_old_parts(const struct osd_write *w, uint32_t left)
     return count_rows(w->osd, &w->id, s->view.rows) == s->view.rows.count ? parts : 0;
 }
 
+static uint32_t write_needs(const struct osd_stripe *s, uint32_t row)
+{
+    const struct osd_write *w = s->owner;
+
+    return io_leaves(&w->io, &s->code, (struct code_rows){row, 1});
+}
+
 static void write_on_gathered(struct osd_stripe *s)
 {
     struct osd_write *w = s->owner;
 
     if (s->result == -EBADMSG && s->changes_in != 0) { /* what is lost can still be written anew */
         s->changes_in = 0;
+        s->needs = write_needs;
         osd_stripe_gather(s, w->id.image, io_leaves(&w->io, &s->code, s->view.rows), 0);
         return;
     }
@@ -185,6 +206,7 @@ int osd_stripe_open(struct osd_write *w)
         s->wanted = old_parts;
         s->changes_in = w->id.image;
     }
+    s->needs = old_parts == 0 ? write_needs : NULL;
     w->merges_left = s->wanted != 0;
     if (s->wanted != 0)
         osd_stripe_gather(s, w->id.image, s->wanted, 0);

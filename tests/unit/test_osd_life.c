@@ -244,6 +244,21 @@ static void write_slowly(uint32_t from, uint32_t count, uint32_t slow)
     }
 }
 
+static void the_time_that_we_stood_still_makes_no_member_late(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    client_write(1);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    sim_host_pause(world->host, 2 * NS_PER_S);
+    world_run(2000 + OSD_SUBWRITE_MS / 2);
+    assert_false(world->osd->proposing);
+    world_run(OSD_SUBWRITE_MS);
+    assert_int_equal(proposed()->kind, META_PG_SHRINK);
+}
+
 static void who_is_much_slower_than_the_others_leaves_and_comes_back_later(void **state)
 {
     const struct meta_pg_change *c;
@@ -321,6 +336,7 @@ int main(void)
         TEST(the_class_in_the_map_tells_the_store_whether_its_disk_rotates),
         TEST(who_was_declared_dead_and_lives_comes_back_in_another_life),
         TEST(who_is_declared_dead_again_and_again_rests_longer),
+        TEST(the_time_that_we_stood_still_makes_no_member_late),
         TEST(who_is_much_slower_than_the_others_leaves_and_comes_back_later),
         TEST(a_slow_primary_hands_over_when_the_pg_is_calm),
         TEST(who_is_slow_stays_when_too_few_would_be_left),

@@ -443,6 +443,99 @@ static void a_block_that_is_lost_is_written_anew_from_the_rest_of_its_row(void *
     assert_null(call_to(WIRE_SHARD_READ, 3));
 }
 
+/* Answers all that is asked of shards, with zeros. Those of the `bad` positions cannot give this row. */
+static void serve_rows(uint32_t row, uint32_t bad)
+{
+    for (int turn = 0; turn < 40; turn++) {
+        struct store_read *own = world->read;
+        if (own != NULL) {
+            const bool meets = row - own->offset / STORE_BLOCK < own->len / STORE_BLOCK;
+            own->bad_image = IMAGE;
+            end_read(meets && (bad & 1) != 0 ? -EBADMSG : 0);
+        }
+        for (uint32_t osd = 2; osd <= 3; osd++) {
+            struct rpc_call *c = call_to(WIRE_SHARD_READ, osd);
+            uint8_t crcs[4 * 8];
+            if (c == NULL)
+                continue;
+            const uint32_t first = get_u32((const uint8_t *)c->body.base + 8);
+            const uint32_t count = get_u32((const uint8_t *)c->body.base + 12);
+            memset(c->data_buf, 0, (size_t)count * STORE_BLOCK);
+            for (uint32_t i = 0; i < count; i++)
+                put_u32(crcs + 4 * (size_t)i,
+                        crc32c_block(IMAGE, 0, first + i, c->data_buf, STORE_BLOCK));
+            c->reply_data_len = count * STORE_BLOCK;
+            const bool fails = row - first < count && (bad >> (osd - 1) & 1) != 0;
+            answer(WIRE_SHARD_READ, osd, fails ? -EBADMSG : 0, crcs, 4 * (size_t)count);
+        }
+    }
+}
+
+static void have_rows(uint32_t count)
+{
+    activate();
+    grant_leases();
+    world->version = osd_version(4, 1);
+    world->present = (1u << count) - 1;
+    world->shard = 1;
+}
+
+/* Blocks 3 and 4 are row 3 of position 0 and row 0 of position 1. */
+static int read_beside_a_loss(uint32_t row)
+{
+    have_rows(4);
+    const struct request *r = client_io(WIRE_OSD_READ, 0, 3 * STORE_BLOCK, 2 * STORE_BLOCK);
+    serve_rows(row, 1u << 1 | 1u << 2);
+    assert_true(r->answered);
+    return r->status;
+}
+
+static void a_read_does_not_fail_for_a_row_between_its_own(void **state)
+{
+    (void)state;
+    assert_int_equal(read_beside_a_loss(1), 0);
+}
+
+static void a_read_does_not_fail_for_another_block_of_its_row(void **state)
+{
+    (void)state;
+    assert_int_equal(read_beside_a_loss(3), 0);
+}
+
+static void a_read_fails_for_a_block_of_its_own(void **state)
+{
+    (void)state;
+    assert_int_equal(read_beside_a_loss(0), -EAGAIN); /* before it is called lost */
+}
+
+/* All of rows 0 to 3, and one block of row 4. */
+static void a_write_does_not_fail_for_a_row_that_it_replaces(void **state)
+{
+    (void)state;
+    have_rows(8);
+    const struct request *r = client_io(WIRE_OSD_ZERO, 1, 0, 9 * STORE_BLOCK);
+    serve_rows(2, 1u << 1 | 1u << 2);
+    assert_false(r->answered);
+    assert_int_equal(world->writes_count, 1);
+}
+
+static void a_pause_of_scrub_leaves_no_object_locked(void **state)
+{
+    const struct store_id id = {IMAGE, 0};
+
+    (void)state;
+    have_rows(4);
+    world_set(SETTING_SCRUB_PERIOD, 3600 * NS_PER_S);
+    osd_compare_suspect(osd_pg_find(world->osd, PG_ID), &id);
+    world_run(50);
+    assert_non_null(osd_object_find(world->osd, &id));
+    world_set(SETTING_PAUSE_SCRUB, 1);
+    for (uint32_t osd = 2; osd <= 3; osd++)
+        answer(WIRE_COMPARE, osd, -ETIMEDOUT, NULL, 0);
+    world_run(50);
+    assert_null(osd_object_find(world->osd, &id));
+}
+
 static void parity_that_waits_for_whole_rows_is_not_blamed_with_who_is_late(void **state)
 {
     (void)state;
@@ -519,6 +612,11 @@ int main(void)
         CODED_TEST(no_write_begins_that_a_shard_would_refuse_for_ever),
         CODED_TEST(the_last_spare_shard_leaves_only_if_the_others_are_still_heard),
         CODED_TEST(a_block_that_is_lost_is_written_anew_from_the_rest_of_its_row),
+        CODED_TEST(a_read_does_not_fail_for_a_row_between_its_own),
+        CODED_TEST(a_read_does_not_fail_for_another_block_of_its_row),
+        CODED_TEST(a_read_fails_for_a_block_of_its_own),
+        CODED_TEST(a_write_does_not_fail_for_a_row_that_it_replaces),
+        CODED_TEST(a_pause_of_scrub_leaves_no_object_locked),
         CODED_TEST(parity_that_waits_for_whole_rows_is_not_blamed_with_who_is_late),
         CODED_TEST(a_change_whose_parity_cannot_be_made_anew_ends_the_epoch),
         CODED_TEST(an_exchange_puts_no_second_shard_on_a_host),
