@@ -124,14 +124,23 @@ static bool cut_is_blocked(const struct client *c, const struct client_op *op)
            (c->id_state != CLIENT_ID_VALID || seq_window_is_full(&c->window));
 }
 
-/* Zeros for whole blocks free them. Together with a part of a block, they would all be written. */
-static uint32_t cut_zeros(uint32_t offset, uint32_t len)
+static uint32_t cut_at_multiples(uint32_t offset, uint32_t len, uint32_t unit)
 {
-    uint32_t begun = offset % WIRE_BLOCK, rest = WIRE_BLOCK - begun;
+    uint32_t begun = offset % unit, rest = unit - begun;
 
     if (begun != 0)
         return len < rest ? len : rest;
-    return len > WIRE_BLOCK ? len - len % WIRE_BLOCK : len;
+    return len > unit ? len - len % unit : len;
+}
+
+/* Zeros for whole blocks free them, and with a code those for whole rows. Together with a part of one, they would all be written. */
+static uint32_t cut_zeros(const struct client_handle *h, uint32_t offset, uint32_t len)
+{
+    const struct client_grain grain = client_handle_grain(h);
+
+    if (offset % grain.unit != 0 || offset + len < grain.object_size)
+        len = cut_at_multiples(offset, len, grain.unit);
+    return cut_at_multiples(offset, len, WIRE_BLOCK);
 }
 
 /* The next range of `op`, up to the end of its object. */
@@ -147,7 +156,7 @@ static void cut_range(struct client_op *op, struct client_part *p)
     if (p->len > left)
         p->len = (uint32_t)left;
     if (op->kind == CLIENT_ZERO)
-        p->len = cut_zeros(p->offset, p->len);
+        p->len = cut_zeros(op->handle, p->offset, p->len);
     p->data = op->kind == CLIENT_ZERO ? NULL : (uint8_t *)op->buf + op->cut;
 
     op->cut += p->len;

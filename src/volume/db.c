@@ -303,20 +303,28 @@ static int db_transact_each(struct db *db, struct db_request *const *requests, u
 
 /* ---- Bytes that were cut off ---- */
 
+/* There is no room, or a block of which a part stays is lost. Neither is the end of the volume. */
+static bool zeros_must_wait(int result)
+{
+    return result == -ENOSPC || result == -ENODATA;
+}
+
 /* Up to *end, or less far if that takes long. Nothing lies behind the end of a file, so its last
  * block goes whole. */
 static int db_zero(struct db *db, uint64_t file, uint64_t from, uint64_t *end)
 {
     uint64_t len = (*end + VFS_BLOCK - 1) / VFS_BLOCK * VFS_BLOCK - from;
-    int result = db_disk_result(db, db->disk.zero(db->disk.arg, file, from, &len));
+    const int result = db->disk.zero(db->disk.arg, file, from, &len);
 
+    if (!zeros_must_wait(result))
+        db_disk_result(db, result);
     if (from + len < *end)
         *end = from + len;
     return result;
 }
 
-/* A piece of what was cut off becomes zeroes. *is_done: one did; else there is nothing to do, or no
- * room to do it now, and the file waits. */
+/* A piece of what was cut off becomes zeroes. *is_done: one did; else there is nothing to do, or it
+ * cannot be done now, and the file waits. */
 static int db_trim(struct db *db, bool *is_done)
 {
     struct fs_trim trim;
@@ -326,7 +334,7 @@ static int db_trim(struct db *db, bool *is_done)
     if (result < 0 || trim.file == 0)
         return result;
     result = db_zero(db, trim.file, trim.from, &trim.end);
-    if (result == -ENOSPC)
+    if (zeros_must_wait(result))
         return 0;
     *is_done = true;
     if (result == 0)
@@ -424,6 +432,15 @@ static int clean_garbage_done(struct db *db)
     return db_commit(db, result);
 }
 
+/* So far that nothing of a row is left: that would have to be read, and may be lost. */
+static uint64_t garbage_end(const struct volume_disk *disk, uint64_t size)
+{
+    const uint64_t in_object = size % disk->object_size;
+    const uint64_t whole = (in_object + disk->unit - 1) / disk->unit * disk->unit;
+
+    return size - in_object + (whole < disk->object_size ? whole : disk->object_size);
+}
+
 static int clean_garbage(struct db *db, bool *has_more)
 {
     uint64_t garbage = 0, size = 0;
@@ -438,9 +455,9 @@ static int clean_garbage(struct db *db, bool *has_more)
     if (db->garbage_at >= size)
         return clean_garbage_done(db);
 
-    uint64_t end = size;
+    uint64_t end = garbage_end(&db->disk, size);
     result = db_zero(db, db->garbage, db->garbage_at, &end);
-    if (result == -ENOSPC) {
+    if (zeros_must_wait(result)) {
         *has_more = false; /* later */
         return 0;
     }

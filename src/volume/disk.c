@@ -103,7 +103,10 @@ static int disk_zero(void *arg, uint64_t file, uint64_t offset, uint64_t *len)
 void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct loop *loop,
                        struct client *client, struct client_handle *image)
 {
-    d->disk = (struct volume_disk){disk_read, disk_write, disk_zero, d};
+    const struct client_grain grain = client_handle_grain(image);
+
+    d->disk =
+        (struct volume_disk){disk_read, disk_write, disk_zero, d, grain.object_size, grain.unit};
     d->worker = worker;
     d->loop = loop;
     d->client = client;

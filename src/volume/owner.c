@@ -44,12 +44,15 @@ enum owned_state {
 enum {
     OWNER_BATCH_MAX = 64,
     OWNER_REQUESTS_MAX = 2048,
+    OWNER_STALL_MS = 10000, /* of one job. Then only so many wait in each queue: */
+    OWNER_STALL_REQUESTS = 8,
     OWNER_TICKETS_MAX = 1 << 16, /* for one question */
     OWNER_FENCE_MS = 10000,
     OWNER_AGAIN_MS = 100,
     OWNER_DOUBLINGS_MAX = 6, /* of that, for a database that does not open */
     OWNER_CLEAN_MS = 1000,
     OWNER_CLEAN_BATCHES = 8, /* ... or after so many batches, if there is more to clean */
+    OWNER_THREAD_MS = 5000,  /* until we try again to get one */
     OWNER_ROOM_MS = 500,
     OWNER_FULL_MS = 5000,
     /* So long a WRITE may be in the way of others before its gateway is asked whether it lives; if
@@ -92,6 +95,7 @@ struct owned {
     struct worker *worker;
     struct worker_job job;
     bool has_job;
+    uint64_t job_ns;          /* when it began */
     int result;               /* of the last job */
     uint32_t failures;        /* to open the database, one after the other */
     struct db_time now;       /* for the job */
@@ -138,7 +142,8 @@ struct owners {
     struct map_feed feed;
     const struct map *map;
     struct task task;
-    struct room room; /* other loops than the first only have its table and told_ns */
+    struct loop_timer again; /* a volume has got no thread */
+    struct room room;        /* other loops than the first only have its table and told_ns */
     struct places places;
     struct news news;
     struct list volumes;
@@ -437,6 +442,7 @@ static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job)
     owned_look_at_room(v, now);
     v->is_full = owned_is_full(v, now);
     v->has_job = true;
+    v->job_ns = now;
     v->job.run = run;
     v->job.done = owned_on_job;
     worker_start(v->worker, &v->job);
@@ -590,11 +596,42 @@ static struct owner_request *owned_find_twin(struct owned *v, const struct owner
     return NULL;
 }
 
+static bool owned_is_stalled(const struct owned *v)
+{
+    return v->has_job && loop_now(v->owners->loop) >= v->job_ns + OWNER_STALL_MS * NS_PER_MS;
+}
+
+/* What waits here has a place in the net, which all volumes share; and if it is of this node, it does not end at its
+ * deadline. So it waits at its gateway instead. The first ones stay, or slow jobs could follow each other for ever. */
+static void owned_shorten(struct owned *v, struct list *queue)
+{
+    struct list *last = queue;
+
+    for (uint32_t i = 0; i < OWNER_STALL_REQUESTS && last->next != queue; i++)
+        last = last->next;
+    while (last->next != queue) {
+        struct owner_request *r = container_of(last->next, struct owner_request, link);
+        list_remove(&r->link);
+        request_answer(v, r, -EAGAIN);
+    }
+}
+
+static void owned_await_job(struct owned *v)
+{
+    if (owned_is_stalled(v)) {
+        owned_shorten(v, &v->queue);
+        owned_shorten(v, &v->long_queue);
+    } else if (!loop_timer_is_running(&v->timer)) {
+        loop_timer_start(v->owners->loop, &v->timer, v->job_ns + OWNER_STALL_MS * NS_PER_MS);
+    }
+}
+
 static void owned_enqueue(struct owned *v, struct owner_request *r)
 {
     struct list *queue = owned_queue(v, r);
-    struct owner_request *twin =
-        queue == &v->long_queue && r->db.changes ? owned_find_twin(v, r) : NULL;
+    struct owner_request *twin = queue == &v->long_queue && r->db.changes && !owned_is_stalled(v)
+                                     ? owned_find_twin(v, r)
+                                     : NULL;
 
     if (twin == NULL) {
         list_push(queue, &r->link);
@@ -668,8 +705,10 @@ static void owned_step_serving(struct owned *v)
 {
     struct loop *l = v->owners->loop;
 
-    if (v->has_job)
+    if (v->has_job) {
+        owned_await_job(v);
         return;
+    }
     bool is_due = loop_now(l) >= v->clean_at_ns || v->has_more;
     owned_answer_batch(v);
     if (v->result < 0 || !owned_is_ours(v)) {
@@ -761,7 +800,8 @@ static void owners_add(struct owners *o, uint32_t volume, enum map_volume_kind k
 
     snprintf(name, sizeof(name), "volume.%u", volume % 10000000);
     int result = worker_create(o->loop, name, &v->worker);
-    if (result < 0) { /* the next map tries again */
+    if (result < 0) {
+        loop_timer_start(o->loop, &o->again, loop_now(o->loop) + OWNER_THREAD_MS * NS_PER_MS);
         log_error("volume", "no thread for volume=%u: %s", volume, strerror(-result));
         free(v);
         return;
@@ -795,6 +835,13 @@ static void owners_step(struct task *task)
     }
     list_for_each (pos, &o->volumes)
         loop_wake(o->loop, &container_of(pos, struct owned, link)->task);
+}
+
+static void owners_on_timer(struct loop_timer *t)
+{
+    struct owners *o = container_of(t, struct owners, again);
+
+    loop_wake(o->loop, &o->task);
 }
 
 static void owners_on_map(struct map_feed *feed, const struct map *map)
@@ -1022,6 +1069,7 @@ int owners_open(const struct owners_config *config, struct owners **out)
     o->loop = config->loop;
     list_init(&o->volumes);
     task_init(&o->task, owners_step);
+    loop_timer_init(&o->again, owners_on_timer);
     room_open(&o->room, o->loop, config->net);
     if (config->index == 0)
         owners_open_first(o);

@@ -51,9 +51,10 @@ struct volume_disk {
     int (*write)(void *arg, const struct volume_write *writes, uint32_t count);
     /* Free these bytes of another file of the volume: they read as zeros when it is back. Not for
      * the database. What takes long is done in pieces: *len becomes how far it came, more than 0.
-     * -ENOSPC: not now. */
+     * -ENOSPC: not now. -ENODATA: what it leaves of a block or row cannot be read. */
     int (*zero)(void *arg, uint64_t file, uint64_t offset, uint64_t *len);
     void *arg;
+    uint32_t object_size, unit; /* as in struct client_grain */
 };
 
 /* Recovers what is there, or makes an empty database. 0; -errno of the disk; -EBADMSG: what is

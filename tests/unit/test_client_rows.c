@@ -219,10 +219,34 @@ static void who_has_the_pen_asks_one_shard_alone(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
+/* Rows that are zeroed together with a part of one are written, and become no holes. */
+static void zeros_of_whole_rows_go_apart_from_parts_of_rows(void **state)
+{
+    enum { ROWS = 2 * CODE_CHUNK * WIRE_BLOCK };
+    static const struct {
+        uint32_t offset, len;
+    } want[] = {{WIRE_BLOCK, ROWS - WIRE_BLOCK}, {ROWS, 2 * ROWS}, {3 * ROWS, WIRE_BLOCK}};
+    struct world *w = &world;
+
+    (void)state;
+    world_start(w, &op, CLIENT_ZERO, WIRE_BLOCK, 3 * (uint64_t)ROWS, NULL);
+    world_run(w);
+    assert_int_equal(w->calls_count, COUNT_OF(want));
+    for (uint32_t i = 0; i < COUNT_OF(want); i++) {
+        assert_int_equal(world_io(w->calls[i]).offset, want[i].offset);
+        assert_int_equal(world_io(w->calls[i]).len, want[i].len);
+    }
+    while (w->calls_count > 0)
+        world_answer(w, 0, 0, true);
+    world_run(w);
+    assert_int_equal(op.result, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(every_range_of_blocks_arrives_in_its_order),
+        TEST(zeros_of_whole_rows_go_apart_from_parts_of_rows),
         TEST(rows_count_only_when_the_primary_has_named_them),
         TEST(who_has_the_pen_asks_one_shard_alone),
         TEST(a_hole_is_zeros_if_the_primary_says_so_too),

@@ -27,6 +27,8 @@ static struct db_time at(int64_t seconds, int64_t ahead_s)
                             (uint64_t)((77 + seconds) * SECOND)};
 }
 
+enum { OBJECT = 256 << 10, ROWS = 48 << 10 }; /* as with three shards of data */
+
 struct world {
     struct prng p;
     struct lossy disk;
@@ -35,7 +37,8 @@ struct world {
     struct db *db;
     uint64_t id;
     uint32_t crashes, zeroed;
-    bool is_full;
+    uint64_t zeroed_end;
+    int zero_result;
 };
 
 /* As if there were something in every object. */
@@ -49,8 +52,9 @@ static int world_zero(void *arg, uint64_t file, uint64_t offset, uint64_t *len)
     assert_int_equal((offset + *len) % VFS_BLOCK, 0); /* a part of a block would be kept */
     if (*len > PIECE - offset % PIECE)
         *len = PIECE - offset % PIECE;
-    w->zeroed += !w->is_full;
-    return w->is_full ? -ENOSPC : 0;
+    w->zeroed += w->zero_result == 0;
+    w->zeroed_end = offset + *len;
+    return w->zero_result;
 }
 
 static void world_init(struct world *w, enum map_volume_kind kind, uint64_t seed)
@@ -61,7 +65,7 @@ static void world_init(struct world *w, enum map_volume_kind kind, uint64_t seed
     hash_init(&w->disk.blocks, 0);
     w->disk.p = &w->p;
     w->disk.calls_left = UINT64_MAX;
-    w->volume = (struct volume_disk){lossy_read, lossy_write, world_zero, &w->disk};
+    w->volume = (struct volume_disk){lossy_read, lossy_write, world_zero, &w->disk, OBJECT, ROWS};
 }
 
 static void world_deinit(struct world *w)
@@ -433,7 +437,7 @@ static void bytes_of_a_removed_file_are_freed_after_a_while(void **state)
     r.request = request_make(bytes, FS_CREATE, FS_ROOT, "file");
     assert_int_equal(execute_one(&w, &r), 0);
     struct fs_request written = {
-        .op = FS_WRITTEN, .file = reply_take(&r).attr.file, .len = (70 << 20) - 1000};
+        .op = FS_WRITTEN, .file = reply_take(&r).attr.file, .len = (70 << 20) - 100000};
     r = (struct db_request){.client = 1, .id = 2, .floor = 1, .changes = true};
     r.request = (struct slice){bytes, fs_request_encode(&written, bytes, sizeof(bytes))};
     assert_int_equal(execute_one(&w, &r), 0);
@@ -449,6 +453,7 @@ static void bytes_of_a_removed_file_are_freed_after_a_while(void **state)
         assert_int_equal(db_clean(w.db, at(600, 0), &has_more), 0);
     assert_false(has_more);
     assert_int_equal(w.zeroed, 3); /* in pieces, between which others are served */
+    assert_int_equal(w.zeroed_end, (70 << 20) - OBJECT + 4 * ROWS);
     world_deinit(&w);
 }
 
@@ -463,13 +468,12 @@ static struct db_request change_size(uint8_t *buf, uint64_t id, uint64_t file, u
 }
 
 /* Else nobody could make room. */
-static void without_room_for_zeros_only_the_files_that_were_cut_wait(void **state)
+static void only_the_files_that_were_cut_wait(int zero_result)
 {
     static uint8_t bytes[2][FS_REQUEST_MAX];
     struct world w;
     bool has_more;
 
-    (void)state;
     world_init(&w, MAP_VOLUME_FILES, 1);
     world_open(&w, false);
     struct db_request r = {.client = 1, .id = 1, .floor = 1, .changes = true};
@@ -480,7 +484,7 @@ static void without_room_for_zeros_only_the_files_that_were_cut_wait(void **stat
     assert_int_equal(execute_one(&w, &r), 0);
     reply_take(&r);
 
-    w.is_full = true;
+    w.zero_result = zero_result;
     r = change_size(bytes[0], 3, file, 10);
     assert_int_equal(execute_one(&w, &r), -EAGAIN);
     struct db_request other = {.client = 1, .id = 4, .floor = 1, .changes = true};
@@ -495,10 +499,22 @@ static void without_room_for_zeros_only_the_files_that_were_cut_wait(void **stat
     reply_take(&other);
     assert_int_equal(db_clean(w.db, at(600, 0), &has_more), 0);
     assert_false(has_more);
-    w.is_full = false;
+    w.zero_result = 0;
     assert_int_equal(execute_one(&w, &r), 0);
     assert_int_equal(reply_take(&r).attr.size, 10);
     world_deinit(&w);
+}
+
+static void without_room_for_zeros_only_the_files_that_were_cut_wait(void **state)
+{
+    (void)state;
+    only_the_files_that_were_cut_wait(-ENOSPC);
+}
+
+static void a_file_that_is_cut_in_a_lost_block_does_not_stop_its_volume(void **state)
+{
+    (void)state;
+    only_the_files_that_were_cut_wait(-ENODATA);
 }
 
 /* ---- buckets ---- */
@@ -787,6 +803,7 @@ int main(void)
         cmocka_unit_test(a_long_cut_holds_up_only_its_file),
         cmocka_unit_test(bytes_of_a_removed_file_are_freed_after_a_while),
         cmocka_unit_test(without_room_for_zeros_only_the_files_that_were_cut_wait),
+        cmocka_unit_test(a_file_that_is_cut_in_a_lost_block_does_not_stop_its_volume),
         cmocka_unit_test(each_request_to_buckets_is_done_once_whatever_fails),
         cmocka_unit_test(bytes_of_a_removed_object_are_freed_after_a_while),
         cmocka_unit_test(requests_that_change_very_much_do_not_go_together),

@@ -239,6 +239,35 @@ static void a_long_request_that_is_asked_again_keeps_its_place(void **state)
     world_free(w);
 }
 
+/* Each request takes a place in the net, which all volumes share. */
+static void a_volume_that_stalls_holds_few_requests(void **state)
+{
+    enum { ASKED = 200 };
+    (void)state;
+    struct world *w = world_create_of(MAP_VOLUME_BUCKETS, 3);
+    struct question *q = mem_zalloc(ASKED * sizeof(*q));
+    assert_int_equal(ask_buckets(w, BUCKET_MAKE, "").status, 0);
+    w->parties[1].is_cut = true;
+    for (uint32_t i = 0; i < ASKED; i++) {
+        struct bucket_request request = {
+            .op = i % 2 ? BUCKET_COMPLETE : BUCKET_HEAD, .bucket = {"b", 1}, .key = {"key", 3}};
+        size_t len = bucket_request_encode(&request, q[i].request, sizeof(q[i].request));
+        question_send(w, &q[i], len, true);
+    }
+    world_pass(w, 28000);
+    uint32_t held = 0;
+    list_for_each (pos, &w->parcels)
+        held++;
+    assert_in_range(held, 1, ASKED / 2); /* with those that are on their way just now */
+    w->parties[1].is_cut = false;
+    for (uint32_t i = 0; i < ASKED; i++) {
+        question_wait(w, &q[i]);
+        assert_int_equal(q[i].call.result, 0);
+    }
+    free(q);
+    world_free(w);
+}
+
 static bool answer_was_lost(void *world)
 {
     return ((struct world *)world)->lost_answers == 0;
@@ -1137,6 +1166,7 @@ int main(void)
         cmocka_unit_test(what_comes_late_undoes_nothing_newer),
         cmocka_unit_test(who_asks_for_little_does_not_wait_for_all_long_requests),
         cmocka_unit_test(a_long_request_that_is_asked_again_keeps_its_place),
+        cmocka_unit_test(a_volume_that_stalls_holds_few_requests),
         cmocka_unit_test(the_next_owner_gives_a_lost_answer_too),
         cmocka_unit_test(an_owner_with_an_old_map_answers_nothing),
         cmocka_unit_test(an_owner_whose_epoch_has_ended_begins_again),

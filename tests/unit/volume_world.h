@@ -223,6 +223,12 @@ void client_handle_close(struct client_handle *i)
     free(i);
 }
 
+struct client_grain client_handle_grain(const struct client_handle *i)
+{
+    (void)i;
+    return (struct client_grain){128 << 10, VFS_BLOCK};
+}
+
 uint64_t client_handle_id(const struct client_handle *i)
 {
     (void)i;
