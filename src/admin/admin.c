@@ -234,6 +234,11 @@ static const char *admin_noun(enum meta_kind kind)
     return kind == META_EXPORT_REMOVE ? "export" : "volume";
 }
 
+bool admin_is_of_volume(const struct admin_op *op)
+{
+    return strncmp(op->name, MAP_VOLUME_PREFIX, strlen(MAP_VOLUME_PREFIX)) == 0;
+}
+
 /* The first key of S3 comes with a volume for the buckets. */
 static bool admin_needs_pool(enum meta_kind kind)
 {
@@ -257,7 +262,8 @@ static void admin_advise(const struct meta_command *c, int code, struct problem 
         problem_action(p, "add disks on more hosts, or ask for fewer copies with --replicas");
     else if (code == -EINVAL && c->kind == META_VOLUME_CREATE &&
              c->volume_kind == MAP_VOLUME_BUCKETS)
-        problem_action(p, "see skerry volume list; to delete that one deletes all buckets");
+        problem_action(p, "see skerry volume list. skerry pool convert gives its pool a code; to "
+                          "delete it deletes all buckets");
     else if (c->kind == META_IMAGE_FLATTEN)
         problem_action(p, "if clones keep you from deleting it, flatten these");
 }
@@ -323,7 +329,7 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
             problem_action(&p, "give it another name: skerry trash restore NAME NEW-NAME");
         else
             problem_action(&p, "choose another name, or use the existing one (skerry %s list)",
-                           noun);
+                           command == META_IMAGE_CLONE && admin_is_of_volume(op) ? "volume" : noun);
     } else if (kind == PROBLEM_NOT_FOUND && strcmp(noun, "node") == 0) {
         admin_answer_not_found(op, noun); /* the state knows only its number */
         return;

@@ -236,7 +236,7 @@ void admin_snapshot_clone(struct admin_op *op)
 
 void admin_snapshot_cloned(struct admin_op *op)
 {
-    if (strncmp(op->name, MAP_VOLUME_PREFIX, strlen(MAP_VOLUME_PREFIX)) == 0)
+    if (admin_is_of_volume(op))
         admin_volume_created(op);
     else
         admin_image_created(op);

@@ -267,9 +267,9 @@ static void status_check_osds(const struct map *m, struct status_report *r)
         c->count = r->osds - r->osds_up - failed_count;
         say(c->message, "%u of %u OSDs down: %s", r->osds - r->osds_up - failed_count, r->osds,
             down);
-        say(c->action,
-            "start the node that serves it; if the disk is gone for good, run skerry osd "
-            "replace OSD PATH, or skerry osd remove OSD --lost");
+        say(c->action, "start the node that serves it, or see its own skerry status; if the disk "
+                       "is gone for good, run skerry osd "
+                       "replace OSD PATH, or skerry osd remove OSD --lost");
     }
     if (failed[0] != '\0') {
         struct status_check *c = status_add(r, "OSD_FAILED", STATUS_WARN);

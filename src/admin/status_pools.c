@@ -109,7 +109,8 @@ static void check_drains(const struct status_input *in, struct status_report *r)
         c->count = count;
         snprintf(c->message, sizeof(c->message), "osd.%u%s cannot be emptied: %.200s", first->id,
                  count > 1 ? " and others" : "", block.why);
-        snprintf(c->action, sizeof(c->action), "%.255s", block.action);
+        snprintf(c->action, sizeof(c->action), "%.200s%s", block.action,
+                 first->held_back == MAP_OSD_OUT ? "; or keep it: skerry osd in OSD" : "");
     }
     free(leaving);
 }

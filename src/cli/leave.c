@@ -302,6 +302,19 @@ static int add_in_place(struct cli *c, const json_t *old, json_t **added, struct
                        cli_text_of(*added, "path"), cli_text_of(old, "name"));
 }
 
+/* The new disk may be on another host than the old one, or too small. */
+static void say_if_stuck(struct cli *c, const char *name)
+{
+    struct problem block = {0};
+
+    if (c->json || may_drain(c, name, &block) == 0 || strcmp(block.code, "nowhere_to_go") != 0)
+        return;
+    printf("That cannot end yet: %s.\nThis command waits. Meanwhile: %s; or keep %s: skerry osd in "
+           "%s\n",
+           block.why, block.action, name, name);
+    fflush(stdout);
+}
+
 static int replace_osd(struct cli *c, const json_t *old, struct problem *p)
 {
     const char *name = cli_text_of(old, "name");
@@ -313,8 +326,10 @@ static int replace_osd(struct cli *c, const json_t *old, struct problem *p)
     if (result == 0 && added != NULL && !c->json)
         printf("%s is now %s of node %s. Copying what %s had.\n", cli_text_of(added, "path"),
                cli_text_of(added, "name"), cli_text_of(added, "node"), name);
-    if (result == 0)
+    if (result == 0) {
+        say_if_stuck(c, name);
         result = wait_until_empty(c, name, count_needed, p);
+    }
     if (result == 0)
         result = remove_osd(c, name, false, &reply, p);
     if (result == 0) {

@@ -141,7 +141,11 @@ int mapping_stop(struct cli *c, const struct mapping_record *r, struct problem *
     if (mapping_folder(c, folder, p) < 0)
         return -1;
     unit_of(r->image, unit);
-    if (c->dir == NULL)
+    mapping_word(r->image, word);
+    snprintf(path, sizeof(path), "%s/%s", OPTIONS_FOLDER, word);
+    /* A unit that serves a socket has options. */
+    const bool is_by_hand = r->is_ready && r->index == DEVICE_NONE && access(path, F_OK) != 0;
+    if (c->dir == NULL && !is_by_hand)
         unit_ctl("disable", unit, "--now");
     for (int i = 0; mapping_record_find(folder, r->image, &left) && left.pid != 0; i++) {
         if (i == 0)
@@ -151,8 +155,6 @@ int mapping_stop(struct cli *c, const struct mapping_record *r, struct problem *
                                (int)left.pid);
         pause_a_little();
     }
-    mapping_word(r->image, word);
-    snprintf(path, sizeof(path), "%s/%s", OPTIONS_FOLDER, word);
     if (c->dir == NULL)
         unlink(path);
     mapping_record_remove(folder, r->image);
@@ -232,13 +234,14 @@ int cli_map(struct cli *c, struct problem *p)
 
 int cli_vhost(struct cli *c, struct problem *p)
 {
+    char socket[NODEDIR_PATH_MAX];
     const struct mapping_wish wish = {.image = c->args[0],
-                                      .socket = c->args[1],
+                                      .socket = socket,
                                       .is_vhost = true,
                                       .is_read_only = cli_value(c, "--read-only") != NULL,
                                       .is_persistent = cli_value(c, "--persist") != NULL};
 
-    if (check_names(&wish, p) < 0)
+    if (cli_absolute_path(c->args[1], socket, sizeof(socket), p) < 0 || check_names(&wish, p) < 0)
         return -1;
     return wish.is_persistent ? run_there(c, &wish, p) : run_here(c, &wish, p);
 }

@@ -392,7 +392,7 @@ static int begin(struct job *j, struct problem *p)
         j->name);
     say(j, "That needs up to %s more on the disks.\n", need);
     if (plan.in_use > 0)
-        say(j, "In use: %u. These are copied now, and move once their clients have stopped.\n",
+        say(j, "In use: %u. These are copied now, and move once nobody may write to them.\n",
             plan.in_use);
     if (plan.volumes > 0)
         say(j, "Volumes stay in use. Their clients wait for a moment when each one moves.\n");
@@ -585,7 +585,8 @@ static int go_on(struct job *j, struct problem *p)
         return check_images(j, 0, p) < 0 ? -1 : end(j, false, p);
     problem_set(p, PROBLEM_PARTIAL, "in_use", "images that have not moved yet: %u", j->left);
     problem_why(p, "%s", j->first_left);
-    problem_action(p, "stop their clients, and say the same command again: it only copies what "
+    problem_action(p, "stop their clients, or fence as is said above. Then say the same command "
+                      "again: it only copies what "
                       "has changed");
     return -1;
 }
@@ -685,7 +686,9 @@ static int run(struct job *j, struct problem *p)
         return refuse_other(j, p);
     if (j->is_under_way && is_dry)
         return say_what_is_left(j, p);
-    if (!j->is_under_way && !is_as_wanted(j, &j->from) && begin(j, p) < 0)
+    if (!j->is_under_way && is_as_wanted(j, &j->from))
+        say(j, "There is nothing to convert.\n");
+    else if (!j->is_under_way && begin(j, p) < 0)
         return -1;
     if (j->is_under_way && go_on(j, p) < 0)
         return -1;

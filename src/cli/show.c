@@ -333,6 +333,10 @@ int cli_image_create(struct cli *c, struct problem *p)
         return -1;
     if (!cli_print_json(c, reply)) {
         printf("Created image %s.\n", cli_text_of(reply, "name"));
+        if (strchr(cli_text_of(reply, "name"), '/') != NULL && cli_value(c, "--pool") == NULL)
+            printf(
+                "It is in pool %s: the slash is a part of its name. --pool chooses another pool.\n",
+                cli_text_of(reply, "pool"));
         if (cli_text_of(reply, "warning")[0] != '\0')
             printf("Warning: %s.\n", cli_text_of(reply, "warning"));
         if (cli_text_of(reply, "nbd")[0] != '\0')

@@ -151,7 +151,7 @@ close_big
 qemu-io -f raw "$dir/big.raw" <"$dir/load" >/dev/null
 quiet pool convert p --ec 2+1
 is_as_before 2+1
-quiet pool convert p --ec 2+1
+refused 0 'nothing to convert' "${convert[@]}" --ec 2+1
 
 # It is given up after small has moved.
 open_big

@@ -14,7 +14,7 @@ socket=$dir/vm1.sock
 
 serve() { # [IMAGE [OPTION...]]
     : >"$dir/vhost.out"
-    "$skerry" --dir "$(of 1 dir)" vhost "${1:-vm1}" "$socket" "${@:2}" >"$dir/vhost.out" 2>>"$dir/vhost.log" &
+    env -C "$dir" "$skerry" --dir "$(of 1 dir)" vhost "${1:-vm1}" "${socket#"$dir/"}" "${@:2}" >"$dir/vhost.out" 2>>"$dir/vhost.log" &
     server=$!
     pids+=("$server")
     until_true 20 grep -q "served at" "$dir/vhost.out" || fail "not served"

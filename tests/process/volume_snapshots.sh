@@ -68,6 +68,7 @@ until_true 60 written $((before + 100)) || fail "nothing is written after the sn
 kill "$writer"
 
 cli volume clone files@monday back | grep -q 'Created volume back' || fail "no volume begins with the snapshot"
+refused 4 'skerry volume list' "$skerry" --admin "$(of 0 admin)" volume clone files@monday back
 cli export add back 127.0.0.1 --squash none --any-port >/dev/null
 over_nfs back "
 for number in range($before):

@@ -199,7 +199,7 @@ static void disks_that_cannot_be_emptied_are_told(void **state)
     assert_string_equal(c->message,
                         "osd.2 cannot be emptied: pool default keeps 3 copies on different "
                         "hosts, and only 2 hosts would be left");
-    assert_non_null(strstr(c->action, "--replicas 2"));
+    assert_non_null(strstr(c->action, "--replicas 2; or keep it: skerry osd in"));
     w.pool.replicas = 2;
     assert_null(world_judge(&w, "DRAIN_STUCK"));
     w.nodes[0].leaving = true;
