@@ -735,12 +735,46 @@ static bool admin_is_alone(struct admin_op *op)
            op->route->finish == admin_status;
 }
 
+/* An older one may have users that were deleted since, and names that now mean something else. */
+static const struct map *admin_map_since_start(const struct admin *a)
+{
+    return meta_map_shows_start(a->config.meta, a->map) ? a->map : NULL;
+}
+
+static void admin_hold(struct admin_op *op)
+{
+    struct loop *loop = op->admin->config.loop;
+
+    op->state = ADMIN_HELD;
+    loop_timer_start(loop, &op->timer, loop_now(loop) + ADMIN_COMMAND_MS * NS_PER_MS);
+}
+
+static void admin_held_step(struct admin_op *op)
+{
+    struct problem p;
+
+    if (admin_map_since_start(op->admin) != NULL) {
+        loop_timer_stop(op->admin->config.loop, &op->timer);
+        op->timed_out = false;
+        op->state = ADMIN_START;
+        op->route->start(op);
+    } else if (op->timed_out) {
+        problem_set(
+            &p, PROBLEM_UNREACHABLE, "no_quorum",
+            "the change was not made: this node has not heard from a leader since it started");
+        problem_why(&p, "changes need a majority of the voters");
+        problem_action(&p, "start nodes until a majority runs, and try again");
+        admin_answer_problem(op, &p);
+    }
+}
+
 /* False: it is answered. */
 static bool admin_is_allowed(struct admin_op *op)
 {
     struct admin *a = op->admin;
     struct problem p;
-    enum user_role role = gate_role(&a->gate, a->map, loop_wall_ms(a->config.loop), op->req, &p);
+    enum user_role role =
+        gate_role(&a->gate, admin_map_since_start(a), loop_wall_ms(a->config.loop), op->req, &p);
 
     if (role != ROLE_NONE && (op->route == NULL || role >= op->route->least))
         return true;
@@ -772,7 +806,10 @@ static void admin_start(struct admin_op *op)
         problem_why(&p, "it has not heard from a leader since it started");
         problem_action(&p, "wait a moment; if that does not help, start the other nodes");
     } else {
-        op->route->start(op);
+        if (strcmp(op->req->method, "GET") != 0 && admin_map_since_start(op->admin) == NULL)
+            admin_hold(op);
+        else
+            op->route->start(op);
         return;
     }
     admin_answer_problem(op, &p);
@@ -790,6 +827,9 @@ static void admin_step(struct task *task)
     switch (op->state) {
     case ADMIN_START:
         admin_start(op);
+        break;
+    case ADMIN_HELD:
+        admin_held_step(op);
         break;
     case ADMIN_NOTE:
         admin_noted(op);
@@ -829,7 +869,8 @@ bool admin_lets_read(struct admin *a, struct http_request *req)
 {
     struct problem p;
 
-    if (gate_role(&a->gate, a->map, loop_wall_ms(a->config.loop), req, &p) != ROLE_NONE)
+    if (gate_role(&a->gate, admin_map_since_start(a), loop_wall_ms(a->config.loop), req, &p) !=
+        ROLE_NONE)
         return true;
     http_reply_problem(req, gate_status(&p), &p);
     return false;
@@ -841,7 +882,7 @@ static void admin_on_map(struct map_feed *feed, const struct map *map)
     a->map = map;
     list_for_each (link, &a->ops) {
         struct admin_op *op = container_of(link, struct admin_op, link);
-        if (op->state == ADMIN_MAP)
+        if (op->state == ADMIN_MAP || op->state == ADMIN_HELD)
             loop_wake(a->config.loop, &op->task);
     }
 }

@@ -25,6 +25,7 @@
  */
 enum admin_state {
     ADMIN_START,
+    ADMIN_HELD, /* a change waits for a map that shows this start of the node */
     ADMIN_NOTE,
     ADMIN_OSDS,
     ADMIN_DISK,

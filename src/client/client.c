@@ -272,7 +272,7 @@ const struct map *client_map_since_start(struct client *c)
     const bool is_new =
         c->map != NULL && c->start_revision != 0 && c->map->revision >= c->start_revision;
 
-    return is_new ? c->map : NULL;
+    return is_new || c->config.node == 0 ? c->map : NULL; /* no node gives such a map to others */
 }
 
 /* ---- Where OSDs are ---- */

@@ -607,6 +607,13 @@ bool meta_is_registered(const struct meta *m)
     return m->own_step == META_OWN_DONE;
 }
 
+bool meta_map_shows_start(const struct meta *m, const struct map *map)
+{
+    const struct map_node *self = map != NULL ? map_node(map, m->config.node) : NULL;
+
+    return self != NULL && self->incarnation >= m->config.node_incarnation;
+}
+
 /* ---- The tick ---- */
 
 static bool is_behind(const struct meta *m)

@@ -132,6 +132,8 @@ int meta_judge(struct meta *m, const struct net_claim *claim);
 
 /* True once this start of the node is in the state; only then do its commands go out. */
 bool meta_is_registered(const struct meta *m);
+/* Then the map shows all that was done before. Until then it may be that of our last snapshot, weeks old. It may be NULL. */
+bool meta_map_shows_start(const struct meta *m, const struct map *map);
 /* The program that a node runs, as the leader last said: its version ("" if it does not say, as
  * those of release 0.1), and the highest feature level that it knows; 0: nothing is known. */
 uint32_t meta_node_program(struct meta *m, uint32_t node, const char **version);

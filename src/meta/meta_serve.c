@@ -334,7 +334,10 @@ void meta_handle(struct meta *m, struct rpc_request *req)
         rpc_reply_status(req, 0);
         break;
     case META_RPC_WATCH:
-        watch_handle(&m->watch, req);
+        if (from == NET_CLIENT && !meta_map_shows_start(m, feeds_map(&m->feeds)))
+            rpc_reply_status(req, -EAGAIN); /* it would open images by what we had long ago */
+        else
+            watch_handle(&m->watch, req);
         break;
     case META_RPC_JOIN:
         handle_join(m, req);

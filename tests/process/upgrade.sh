@@ -216,16 +216,29 @@ snapshots() {
     demo_stop
 }
 
-# A node that is back alone has the map of its snapshot, which lacks this key. Clients of S3 do not try again after 403.
+# A node that is back alone has the map of its snapshot, which lacks this key and these images. Who is refused does not
+# try again, so it lets them wait.
 alone_with_a_snapshot() {
-    local i key
+    local i key waiting=()
+    for i in late later; do cli image create $i 1M >/dev/null; done
     key=$(cli -o json s3 key create late | jq -r '.id + ":" + .secret')
     for i in 0 1 2; do node_kill $i; done
     node_restart 0 "$new"
     until_true 30 cli image list || fail "the node has no map"
     s3_says "$key" 503 || fail "a node without a quorum answers by an old map"
+    qemu-io -r -f raw -c length "$(of 0 nbd)/late" >"$dir/nbd.out" 2>&1 &
+    waiting+=($!)
+    "$new" --dir "$(of 0 dir)" image export late "$dir/late" >"$dir/export.out" 2>&1 &
+    waiting+=($!)
+    cli image fence later >"$dir/fence.out" 2>&1 &
+    waiting+=($!)
+    pids+=("${waiting[@]}")
+    sleep 3
     node_restart 1 "$new"
     node_restart 2 "$old"
+    wait "${waiting[0]}" || fail "NBD goes by an old map: $(cat "$dir/nbd.out")"
+    wait "${waiting[1]}" || fail "a program gets an old map: $(cat "$dir/export.out")"
+    wait "${waiting[2]}" || fail "a change goes by an old map: $(cat "$dir/fence.out")"
     for i in 0 1 2; do until_true 60 is_whole $i || fail "not whole by node $i, after all were killed"; done
     until_true 30 s3_says "$key" 200 || fail "a node with a quorum does not take the key"
 }

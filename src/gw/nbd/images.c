@@ -25,7 +25,7 @@ static int images_open(struct nbd_backend *b, const char *name, struct nbd_opene
 {
     struct client *client = container_of(b, struct nbd_images_backend, base)->client;
 
-    if (client_map(client) == NULL)
+    if (client_map_since_start(client) == NULL)
         return -EAGAIN;
     if (!name_is_valid(name) && !nbd_name_is_snapshot(name))
         return -ENOENT;
