@@ -99,11 +99,13 @@ void client_folds_see_map(struct client *c)
 
     if (c->fold.is_busy || c->config.node == 0 || map == NULL)
         return;
+    const bool flattens = map_config(map, SETTING_PAUSE_FLATTEN) == 0;
     for (uint32_t i = 0; i < map->layers_count; i++) { /* the next one, or the first */
         const struct map_layer *other = &map->layers[i];
         bool is_next = l == NULL || (l->id <= c->fold.layer && other->id > c->fold.layer);
-        count += other->folds || other->flattens != 0;
-        if ((other->folds || other->flattens != 0) && is_next && fold_is_ours(c, other))
+        const bool goes_on = other->flattens != 0 ? flattens : other->folds;
+        count += goes_on;
+        if (goes_on && is_next && fold_is_ours(c, other))
             l = other;
     }
     if (l == NULL)

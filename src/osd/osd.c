@@ -692,7 +692,8 @@ void osd_peer_took(struct osd *o, uint32_t osd, uint64_t ns)
 
 bool osd_is_left_out(const struct osd *o, uint32_t osd)
 {
-    return osd < o->peers_count && slow_is_out(&o->peers[osd].slow, loop_now(o->loop));
+    return osd < o->peers_count && o->slow_out_ns != 0 &&
+           slow_is_out(&o->peers[osd].slow, loop_now(o->loop));
 }
 
 /* ---- Time ---- */

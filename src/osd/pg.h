@@ -398,6 +398,12 @@ struct osd_prepareds {
     size_t first, end, capacity;
 };
 
+/* Some of S and of the target, each once. */
+struct osd_group {
+    uint32_t count;
+    uint32_t osds[2 * META_MEMBERS_MAX];
+};
+
 struct osd_pg {
     struct osd *osd;
     struct hash_link by_id;
@@ -419,13 +425,13 @@ struct osd_pg {
     uint64_t push_last; /* number of the last push applied, in this incarnation */
     uint64_t round;     /* the last one of an activation that has asked us, of a coded PG (E9) */
     struct osd_prepareds prepareds;
-    uint32_t stripe_pages;     /* that it has of the coder's */
-    bool has_lapsed_shard;     /* its last activation could not do without one (E10) */
-    uint64_t takes_changes_ns; /* of parity, from then on (change.c) */
-    uint32_t store_busy;       /* writes of this PG in the own store, whoever they are for */
-    bool foreign;              /* nothing of it belongs here any more: its objects go */
-    uint32_t joins;            /* R9: highest epoch in which somebody was bringing us up to date */
-    uint32_t purged;           /* highest epoch in which objects of it were dropped as foreign */
+    uint32_t stripe_pages;          /* that it has of the coder's */
+    struct osd_group lapsed_shards; /* in S, since its activation could not do without (E10) */
+    uint64_t takes_changes_ns;      /* of parity, from then on (change.c) */
+    uint32_t store_busy;            /* writes of this PG in the own store, whoever they are for */
+    bool foreign;                   /* nothing of it belongs here any more: its objects go */
+    uint32_t joins;  /* R9: highest epoch in which somebody was bringing us up to date */
+    uint32_t purged; /* highest epoch in which objects of it were dropped as foreign */
     /* R14 (split.c) */
     bool unsorted;           /* the store may list objects of others under its number */
     uint32_t split_place;    /* … how far it was gone through */
@@ -462,7 +468,8 @@ struct osd_pg {
     struct osd_bad bad[OSD_BAD_MAX];
     uint32_t bad_next;
     struct osd_stuck stuck;
-    uint64_t shrunk_ns; /* when we last saw a member leave S, or saw it first */
+    uint64_t unreadable_ns; /* when a client last met what S does not give back; 0: never */
+    uint64_t shrunk_ns;     /* when we last saw a member leave S, or saw it first */
     uint32_t folded[OSD_FOLDED_KEPT], folded_next; /* layers that nothing is left of (fold.c) */
     uint32_t flattened[OSD_FOLDED_KEPT], flattened_next; /* … that lack nothing (flatten.c) */
 
@@ -729,7 +736,6 @@ void osd_pg_wake_writes(struct osd_pg *pg);
 void osd_pg_store_done(struct osd_pg *pg);
 /* Ask Raft for a change; the answer is a newer view. */
 void osd_pg_propose(struct osd_pg *pg, const struct meta_pg_change *change);
-struct osd_group;
 /* `out` may be NULL: nobody leaves, and a GROW that is under way fails. */
 void osd_pg_shrink(struct osd_pg *pg, const struct osd_group *out);
 void osd_pg_change_fill(const struct osd_pg *pg, enum meta_pg_change_kind kind,
@@ -748,12 +754,6 @@ void osd_peer_took(struct osd *o, uint32_t osd, uint64_t ns);
 
 /* ---- enough.c ---- */
 
-/* Some of S and of the target, each once. */
-struct osd_group {
-    uint32_t count;
-    uint32_t osds[2 * META_MEMBERS_MAX];
-};
-
 static inline bool osd_group_has(const struct osd_group *g, uint32_t osd)
 {
     for (uint32_t i = 0; i < g->count; i++) {
@@ -769,6 +769,12 @@ static inline void osd_group_add(struct osd_group *g, uint32_t osd)
         return;
     check(g->count < COUNT_OF(g->osds));
     g->osds[g->count++] = osd;
+}
+
+/* A shard that has lapsed would refuse a version for ever, and could not be left out. */
+static inline bool osd_pg_writes_await_shard(const struct osd_pg *pg)
+{
+    return pg->lapsed_shards.count > 0 && pg->view.set_count <= pg->code.k;
 }
 
 /* `out` may be NULL: nobody. */

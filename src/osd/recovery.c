@@ -546,6 +546,16 @@ bool osd_recovery_is_copying(const struct osd_pg *pg)
     return r != NULL && r->state == RECOVERY_COPYING && (r->copies > 0 || !list_empty(&r->todo));
 }
 
+/* Not if clients wait for another member: to write at all, or for a block that only it may have. */
+static bool recovery_is_paused(const struct osd_pg *pg)
+{
+    const bool lacks_block =
+        pg->unreadable_ns != 0 && pg->view.set_count < pg->replicas &&
+        loop_now(pg->osd->loop) < pg->unreadable_ns + OSD_CATCH_UP_S * NS_PER_S;
+
+    return pg->osd->recovery_is_paused && !lacks_block && !osd_pg_writes_await_shard(pg);
+}
+
 /* As many as clients do not feel, half of them at least for those that need it most. A PG that
  * cannot be active without it waits for nobody. */
 static bool recovery_may_copy(const struct osd_recovery *r, uint32_t weight)
@@ -555,7 +565,7 @@ static bool recovery_may_copy(const struct osd_recovery *r, uint32_t weight)
 
     if (r->activating)
         return true;
-    if (o->recovery_is_paused || o->recovery_paid_ns > loop_now(o->loop) + RECOVERY_BURST_NS)
+    if (recovery_is_paused(r->pg) || o->recovery_paid_ns > loop_now(o->loop) + RECOVERY_BURST_NS)
         return false;
     if (osd_recovery_rank(r->pg) > o->worst_copying || recovery_is_move(r->pg))
         window /= 2;
@@ -786,7 +796,7 @@ void osd_recovery_step(struct osd_pg *pg)
         uint32_t member = osd_recovery_candidate(pg);
         bool is_worst = osd_recovery_rank(pg) <= o->worst_waiting;
         uint32_t most = is_move || !is_worst ? o->moves_max : o->sessions_max;
-        if (member == 0 || o->recovery_is_paused || o->sessions >= most ||
+        if (member == 0 || recovery_is_paused(pg) || o->sessions >= most ||
             loop_now(o->loop) < pg->recovery_retry_ns || (is_move && !osd_pg_is_calm(pg)))
             return;
         recovery_start(pg, member, osd_position_for(pg, member, 0), false);

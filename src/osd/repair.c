@@ -28,6 +28,7 @@ enum {
     REPAIR_SHARD_ROUNDS = 6, /* … of shards, where each try asks them all */
     REPAIR_AT_ONCE = 2,      /* of what scrub found */
     REPAIR_TRIES = 60,
+    REPAIR_SHARD_PAUSE_MS = 50,
     REPAIR_FORGET_S = 10,
     REPAIR_RETRY_MS = 1000,
 };
@@ -68,6 +69,8 @@ static void bad_note_shards(struct osd_pg *pg, const struct store_id *id)
     const uint64_t now = loop_now(pg->osd->loop);
     const struct osd_bad *b = bad_find(pg, id);
 
+    if (b != NULL && now < b->tried_ns + REPAIR_SHARD_PAUSE_MS * NS_PER_MS)
+        return; /* requests that come together are one try */
     if (b != NULL && now > b->tried_ns + REPAIR_FORGET_S * NS_PER_S)
         bad_note(pg, id, 0);
     bad_note(pg, id, -EBADMSG);
@@ -226,6 +229,8 @@ static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scru
 
 int osd_repair_start(struct osd_pg *pg, const struct store_id *id)
 {
+    pg->unreadable_ns = loop_now(pg->osd->loop);
+    osd_pg_wake(pg);
     if (pg->code.k != 0)
         bad_note_shards(pg, id);
     const int hope = repair_hope(pg, id);

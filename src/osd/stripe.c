@@ -187,8 +187,7 @@ int osd_stripe_open(struct osd_write *w)
     struct code_rows of[CODE_SHARDS_MAX];
     const struct code_rows rows = osd_stripe_rows(w->pg, &w->io, of);
 
-    /* That shard would refuse a version for ever, and could not be left out. */
-    if (w->pg->has_lapsed_shard && w->pg->view.set_count <= code->k)
+    if (osd_pg_writes_await_shard(w->pg))
         return -EAGAIN;
     struct osd_stripe *s = w->stripe = stripe_for_client(w->pg, w->id.object, rows);
     if (s == NULL)

@@ -94,9 +94,31 @@ static void what_takes_long_is_asked_about_less_often(void **state)
     world_deinit(&f.w);
 }
 
+/* Each would take its whole time, and folds would wait for their turn. */
+static void a_flatten_that_is_paused_is_not_asked_about(void **state)
+{
+    struct fold_world f;
+    (void)state;
+
+    fold_begin(&f);
+    f.layers[0].folds = false;
+    f.layers[0].flattens = OTHER_IMAGE;
+    f.w.map.config.is_set |= (uint64_t)1 << SETTING_PAUSE_FLATTEN;
+    f.w.map.config.of[SETTING_PAUSE_FLATTEN] = 1;
+    world_publish(&f.w);
+    world_pass(&f.w, 3201);
+    world_pass(&f.w, 200);
+    assert_int_equal(fold_is_asked(&f), 0);
+    f.w.map.config.of[SETTING_PAUSE_FLATTEN] = 0;
+    world_publish(&f.w);
+    assert_int_equal(fold_is_asked(&f), OTHER_LAYER);
+    world_deinit(&f.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_flatten_that_is_paused_is_not_asked_about),
         cmocka_unit_test(a_layer_is_asked_about_again_beside_those_of_other_nodes),
         cmocka_unit_test(what_takes_long_is_asked_about_less_often),
     };

@@ -285,6 +285,22 @@ static void who_is_much_slower_than_the_others_leaves_and_comes_back_later(void 
     assert_int_equal(st.slow_osd, 0);
 }
 
+static void who_is_slow_comes_back_at_once_if_none_is_to_be_left_out(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    for (uint32_t i = 0; i < 118 && world->proposal == NULL; i++)
+        write_slowly(10 + i, 1, 3);
+    answer_proposal();
+    lose_osd_3();
+    world_run(1000);
+    assert_null(call_to(WIRE_LIST, 3));
+    world_set(SETTING_DISK_SLOW_OUT, 0);
+    world_run(1000);
+    assert_non_null(call_to(WIRE_LIST, 3));
+}
+
 static void a_slow_primary_hands_over_when_the_pg_is_calm(void **state)
 {
     (void)state;
@@ -338,6 +354,7 @@ int main(void)
         TEST(who_is_declared_dead_again_and_again_rests_longer),
         TEST(the_time_that_we_stood_still_makes_no_member_late),
         TEST(who_is_much_slower_than_the_others_leaves_and_comes_back_later),
+        TEST(who_is_slow_comes_back_at_once_if_none_is_to_be_left_out),
         TEST(a_slow_primary_hands_over_when_the_pg_is_calm),
         TEST(who_is_slow_stays_when_too_few_would_be_left),
     };

@@ -142,6 +142,24 @@ static void who_has_just_left_is_waited_for_before_a_read_fails(void **state)
     assert_int_equal(read_alone(-EBADMSG), -ENODATA);
 }
 
+static void who_has_what_a_client_cannot_read_comes_back_in_a_pause_too(void **state)
+{
+    (void)state;
+    world->pool.min_size = 1;
+    activate();
+    world_set(SETTING_PAUSE_RECOVERY, 1);
+    world->pg.set_count = world->pg.stale_count = 1;
+    world->pg.target_count = 2;
+    world->pg.stale[0] = (struct map_stale){.osd = 2};
+    world->pg.epoch = 6;
+    world_publish();
+    world_run(1000);
+    assert_null(call_to(WIRE_LIST, 2));
+    assert_int_equal(read_alone(-EBADMSG), -EAGAIN);
+    world_run(100);
+    assert_non_null(call_to(WIRE_LIST, 2));
+}
+
 static void grant_leases_for(uint64_t ms)
 {
     for (uint64_t passed = 0; passed < ms; passed += 50) {
@@ -388,6 +406,7 @@ int main(void)
         TEST(what_no_member_gives_back_is_an_error_of_the_read),
         TEST(who_is_alone_loses_nothing_while_the_device_is_gone),
         TEST(who_has_just_left_is_waited_for_before_a_read_fails),
+        TEST(who_has_what_a_client_cannot_read_comes_back_in_a_pause_too),
         TEST(who_is_back_is_waited_for_longer_and_asked_before_a_read_fails),
         TEST(who_comes_in_place_of_another_is_asked_before_a_read_fails),
         TEST(a_repair_takes_no_other_version_than_our_own),

@@ -370,11 +370,10 @@ static void a_recovery_waits_for_a_write_that_our_store_does_not_list_yet(void *
 }
 
 /* Two shards are left, and that of OSD 2 is back at 4.7. */
-static void no_write_begins_that_a_shard_would_refuse_for_ever(void **state)
+static void activate_with_a_lapsed_shard(void)
 {
     uint8_t stable[8], nothing[WIRE_LIST_HEAD] = {0};
 
-    (void)state;
     world->version = osd_version(4, 8);
     world->shard = 1;
     world->pg.target_count = 2;
@@ -389,9 +388,43 @@ static void no_write_begins_that_a_shard_would_refuse_for_ever(void **state)
     world->pg.active = true;
     world->pg.activated = world->pg.epoch;
     world_publish();
-    const struct request *r = client_io(WIRE_OSD_WRITE, 1, STORE_BLOCK, STORE_BLOCK);
-    assert_true(r->answered && r->status == -EAGAIN);
+}
+
+static bool write_is_refused(uint64_t seq)
+{
+    const struct request *r = client_io(WIRE_OSD_WRITE, seq, STORE_BLOCK, STORE_BLOCK);
+
+    return r->answered && r->status == -EAGAIN;
+}
+
+static void no_write_begins_that_a_shard_would_refuse_for_ever(void **state)
+{
+    (void)state;
+    activate_with_a_lapsed_shard();
+    assert_true(write_is_refused(1));
     assert_int_equal(world->writes_count, 0);
+}
+
+static void writes_go_on_when_the_shard_that_lapsed_has_left(void **state)
+{
+    (void)state;
+    activate_with_a_lapsed_shard();
+    world->pg.epoch++;
+    world->pg.set[1] = 3;
+    world_publish();
+    osd_pg_admit(osd_pg_find(world->osd, PG_ID), 3, world->osds[2].incarnation);
+    assert_false(write_is_refused(1));
+}
+
+static void the_shard_that_writes_wait_for_is_made_in_a_pause_too(void **state)
+{
+    (void)state;
+    activate_with_a_lapsed_shard();
+    world_set(SETTING_PAUSE_RECOVERY, 1);
+    world->pg.target_count = 3;
+    world_publish();
+    world_run(1000);
+    assert_non_null(call_to(WIRE_LIST, 3));
 }
 
 /* It may be us who hear nothing any more. Then the two others must still be able to go on without us. */
@@ -443,16 +476,50 @@ static void a_block_that_is_lost_is_written_anew_from_the_rest_of_its_row(void *
     assert_null(call_to(WIRE_SHARD_READ, 3));
 }
 
-/* Answers all that is asked of shards, with zeros. Those of the `bad` positions cannot give this row. */
+/* Each byte of a block, in a code word. */
+static uint8_t byte_at(uint32_t position, uint32_t row)
+{
+    const uint8_t first = (uint8_t)(0x10 + row), second = (uint8_t)(0x40 + 2 * row);
+
+    return position == 0 ? first : position == 1 ? second : first ^ second;
+}
+
+static uint32_t fill_row(void *rows, uint32_t position, uint32_t first, uint32_t i)
+{
+    uint8_t *block = (uint8_t *)rows + (size_t)i * STORE_BLOCK;
+
+    memset(block, byte_at(position, first + i), STORE_BLOCK);
+    return crc32c_block(IMAGE, 0, first + i, block, STORE_BLOCK);
+}
+
+static bool block_is(const void *blocks, uint32_t i, uint8_t byte)
+{
+    uint8_t block[STORE_BLOCK];
+
+    memset(block, byte, sizeof(block));
+    return memcmp((const uint8_t *)blocks + (size_t)i * STORE_BLOCK, block, sizeof(block)) == 0;
+}
+
+static void serve_own_rows(uint32_t row, bool is_bad)
+{
+    struct store_read *r = world->read;
+    const uint32_t first = r->offset / STORE_BLOCK, count = r->len / STORE_BLOCK;
+
+    world->read = NULL;
+    for (uint32_t i = 0; i < count; i++)
+        r->crcs[i] = fill_row(r->buf, 0, first, i);
+    r->bad_image = IMAGE;
+    r->result = is_bad && row - first < count ? -EBADMSG : 0;
+    r->done(r);
+    world_run(1);
+}
+
+/* Answers all that is asked of shards. Those of the `bad` positions cannot give this row. */
 static void serve_rows(uint32_t row, uint32_t bad)
 {
     for (int turn = 0; turn < 40; turn++) {
-        struct store_read *own = world->read;
-        if (own != NULL) {
-            const bool meets = row - own->offset / STORE_BLOCK < own->len / STORE_BLOCK;
-            own->bad_image = IMAGE;
-            end_read(meets && (bad & 1) != 0 ? -EBADMSG : 0);
-        }
+        if (world->read != NULL)
+            serve_own_rows(row, (bad & 1) != 0);
         for (uint32_t osd = 2; osd <= 3; osd++) {
             struct rpc_call *c = call_to(WIRE_SHARD_READ, osd);
             uint8_t crcs[4 * 8];
@@ -460,10 +527,8 @@ static void serve_rows(uint32_t row, uint32_t bad)
                 continue;
             const uint32_t first = get_u32((const uint8_t *)c->body.base + 8);
             const uint32_t count = get_u32((const uint8_t *)c->body.base + 12);
-            memset(c->data_buf, 0, (size_t)count * STORE_BLOCK);
             for (uint32_t i = 0; i < count; i++)
-                put_u32(crcs + 4 * (size_t)i,
-                        crc32c_block(IMAGE, 0, first + i, c->data_buf, STORE_BLOCK));
+                put_u32(crcs + 4 * (size_t)i, fill_row(c->data_buf, osd - 1, first, i));
             c->reply_data_len = count * STORE_BLOCK;
             const bool fails = row - first < count && (bad >> (osd - 1) & 1) != 0;
             answer(WIRE_SHARD_READ, osd, fails ? -EBADMSG : 0, crcs, 4 * (size_t)count);
@@ -481,31 +546,38 @@ static void have_rows(uint32_t count)
 }
 
 /* Blocks 3 and 4 are row 3 of position 0 and row 0 of position 1. */
-static int read_beside_a_loss(uint32_t row)
+static int read_beside_a_loss(uint32_t row, uint32_t bad)
 {
     have_rows(4);
     const struct request *r = client_io(WIRE_OSD_READ, 0, 3 * STORE_BLOCK, 2 * STORE_BLOCK);
-    serve_rows(row, 1u << 1 | 1u << 2);
+    serve_rows(row, bad);
     assert_true(r->answered);
+    for (uint32_t i = 0; i < 2 && r->status == 0; i++) {
+        uint8_t block[STORE_BLOCK];
+        memset(block, i == 0 ? byte_at(0, 3) : byte_at(1, 0), sizeof(block));
+        assert_int_equal(get_u32(r->answer + 4 * (size_t)i),
+                         crc32c_block(IMAGE, 0, 3 + i, block, STORE_BLOCK));
+    }
     return r->status;
 }
 
 static void a_read_does_not_fail_for_a_row_between_its_own(void **state)
 {
     (void)state;
-    assert_int_equal(read_beside_a_loss(1), 0);
+    assert_int_equal(read_beside_a_loss(1, 1u << 0 | 1u << 1), 0);
 }
 
 static void a_read_does_not_fail_for_another_block_of_its_row(void **state)
 {
     (void)state;
-    assert_int_equal(read_beside_a_loss(3), 0);
+    assert_int_equal(read_beside_a_loss(3, 1u << 1 | 1u << 2), 0);
 }
 
 static void a_read_fails_for_a_block_of_its_own(void **state)
 {
     (void)state;
-    assert_int_equal(read_beside_a_loss(0), -EAGAIN); /* before it is called lost */
+    assert_int_equal(read_beside_a_loss(0, 1u << 1 | 1u << 2),
+                     -EAGAIN); /* before it is called lost */
 }
 
 /* All of rows 0 to 3, and one block of row 4. */
@@ -516,7 +588,10 @@ static void a_write_does_not_fail_for_a_row_that_it_replaces(void **state)
     const struct request *r = client_io(WIRE_OSD_ZERO, 1, 0, 9 * STORE_BLOCK);
     serve_rows(2, 1u << 1 | 1u << 2);
     assert_false(r->answered);
-    assert_int_equal(world->writes_count, 1);
+    const struct rpc_call *parity = call_to(WIRE_SUB_WRITE, 3);
+    assert_non_null(parity);
+    for (uint32_t row = 0; row <= 4; row++)
+        assert_true(block_is(parity->data[0].iov_base, row, row < 4 ? 0 : byte_at(1, 4)));
 }
 
 static void a_pause_of_scrub_leaves_no_object_locked(void **state)
@@ -610,6 +685,8 @@ int main(void)
         CODED_TEST(a_leftover_of_the_same_position_and_version_stays),
         CODED_TEST(a_recovery_waits_for_a_write_that_our_store_does_not_list_yet),
         CODED_TEST(no_write_begins_that_a_shard_would_refuse_for_ever),
+        CODED_TEST(writes_go_on_when_the_shard_that_lapsed_has_left),
+        CODED_TEST(the_shard_that_writes_wait_for_is_made_in_a_pause_too),
         CODED_TEST(the_last_spare_shard_leaves_only_if_the_others_are_still_heard),
         CODED_TEST(a_block_that_is_lost_is_written_anew_from_the_rest_of_its_row),
         CODED_TEST(a_read_does_not_fail_for_a_row_between_its_own),
