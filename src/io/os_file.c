@@ -230,7 +230,8 @@ static bool file_lacks_room(const struct os_file *f, uint64_t size)
 
     if (fstat(f->fd, &st) != 0 || fstatfs(f->fd, &fs) != 0 || fs.f_blocks == 0)
         return false;
-    return size > (uint64_t)st.st_blocks * 512 + (uint64_t)fs.f_bfree * (uint64_t)fs.f_frsize;
+    const uint64_t blocks = geteuid() == 0 ? fs.f_bfree : fs.f_bavail;
+    return size > (uint64_t)st.st_blocks * 512 + blocks * (uint64_t)fs.f_frsize;
 }
 
 /* Where a file system cannot reserve (ext2, ext3), libc writes a byte into each block, which

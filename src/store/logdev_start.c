@@ -8,7 +8,8 @@
 
 /* Making a log device, reading it, and emptying it into its disk. */
 
-enum { READ_BLOCKS = 256 };
+/* Each block of a part that cannot be read is tried, which may take seconds. */
+enum { READ_BLOCKS = 256, DARK_PARTS_MAX = 2 };
 
 static struct logdev *logdev_new(struct loop *loop, const struct superblock *super,
                                  const char *path)
@@ -160,8 +161,8 @@ static int open_head(struct logdev *j, uint32_t *crc)
 
 static int load_entries(struct logdev *j, const char **why)
 {
-    bool is_dark[LOGDEV_SIZE_MAX / READ_BLOCKS] = {false}; /* no block of that part can be read */
-    uint32_t crc = 0;
+    uint32_t dark[DARK_PARTS_MAX]; /* first places of the parts of which no block can be read */
+    uint32_t dark_count = 0, crc = 0;
     int count = 0;
 
     j->memory = mem_alloc_aligned((size_t)j->size * STORE_BLOCK, STORE_BLOCK);
@@ -173,9 +174,11 @@ static int load_entries(struct logdev *j, const char **why)
     for (uint32_t at = 0; at < j->size; at += READ_BLOCKS) {
         const uint32_t blocks = (uint32_t)least_of(j->size - at, READ_BLOCKS);
         const uint32_t bad = read_blocks(j, logdev_at(j, at), blocks, logdev_offset(j, at));
-        is_dark[at / READ_BLOCKS] = bad == blocks && blocks > 1;
-        if (is_dark[at / READ_BLOCKS] && device_is_gone(j))
+        if (bad < blocks || blocks == 1)
+            continue;
+        if (dark_count == DARK_PARTS_MAX || device_is_gone(j))
             return -ENODEV;
+        dark[dark_count++] = at;
     }
     while ((count = open_head(j, &crc)) >= 0) {
         const uint8_t *places = logdev_at(j, j->head) + LOGDEV_PLACES_AT;
@@ -186,9 +189,11 @@ static int load_entries(struct logdev *j, const char **why)
     }
     j->durable = j->head;
     /* The next entry may be there, and all headers that would vouch for it. */
-    if (is_dark[j->head % j->size / READ_BLOCKS] ||
-        is_dark[(j->head + LOGDEV_ENTRY_BLOCKS) % j->size / READ_BLOCKS])
-        return -ENODEV;
+    for (uint32_t i = 0; i < dark_count; i++) {
+        const uint64_t head = j->head % j->size, ahead = (dark[i] + j->size - head) % j->size;
+        if (ahead <= LOGDEV_ENTRY_BLOCKS || head / READ_BLOCKS == dark[i] / READ_BLOCKS)
+            return -ENODEV;
+    }
     *why = "has a log device that is damaged: blocks that were durable are missing";
     return logdev_vouches_for(j, j->head) ? -EBADMSG : 0;
 }

@@ -309,11 +309,20 @@ static bool zeros_must_wait(int result)
     return result == -ENOSPC || result == -ENODATA;
 }
 
+/* So far that nothing of a row is left: that would have to be read, and may be lost. */
+static uint64_t zeros_end(const struct volume_disk *disk, uint64_t size)
+{
+    const uint64_t in_object = size % disk->object_size;
+    const uint64_t whole = (in_object + disk->unit - 1) / disk->unit * disk->unit;
+
+    return size - in_object + (whole < disk->object_size ? whole : disk->object_size);
+}
+
 /* Up to *end, or less far if that takes long. Nothing lies behind the end of a file, so its last
- * block goes whole. */
+ * block or rows go whole. */
 static int db_zero(struct db *db, uint64_t file, uint64_t from, uint64_t *end)
 {
-    uint64_t len = (*end + VFS_BLOCK - 1) / VFS_BLOCK * VFS_BLOCK - from;
+    uint64_t len = zeros_end(&db->disk, *end) - from;
     const int result = db->disk.zero(db->disk.arg, file, from, &len);
 
     if (!zeros_must_wait(result))
@@ -432,15 +441,6 @@ static int clean_garbage_done(struct db *db)
     return db_commit(db, result);
 }
 
-/* So far that nothing of a row is left: that would have to be read, and may be lost. */
-static uint64_t garbage_end(const struct volume_disk *disk, uint64_t size)
-{
-    const uint64_t in_object = size % disk->object_size;
-    const uint64_t whole = (in_object + disk->unit - 1) / disk->unit * disk->unit;
-
-    return size - in_object + (whole < disk->object_size ? whole : disk->object_size);
-}
-
 static int clean_garbage(struct db *db, bool *has_more)
 {
     uint64_t garbage = 0, size = 0;
@@ -455,7 +455,7 @@ static int clean_garbage(struct db *db, bool *has_more)
     if (db->garbage_at >= size)
         return clean_garbage_done(db);
 
-    uint64_t end = garbage_end(&db->disk, size);
+    uint64_t end = size;
     result = db_zero(db, db->garbage, db->garbage_at, &end);
     if (zeros_must_wait(result)) {
         *has_more = false; /* later */

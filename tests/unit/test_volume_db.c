@@ -502,6 +502,7 @@ static void only_the_files_that_were_cut_wait(int zero_result)
     w.zero_result = 0;
     assert_int_equal(execute_one(&w, &r), 0);
     assert_int_equal(reply_take(&r).attr.size, 10);
+    assert_int_equal(w.zeroed_end, ROWS);
     world_deinit(&w);
 }
 
