@@ -20,7 +20,7 @@
  * A write that may have been executed under the old id is never sent under a new one: it could be
  * executed twice, with somebody else's write in between. It ends with -EPERM (part.c). We only ask
  * for a new id when all writes of the old one are gone. So at any time, all numbers belong to one
- * id, and one window is enough.
+ * id, and one window for each pool is enough.
  */
 static const uint32_t id_moves[] = {
     [CLIENT_ID_ASKING] = TO(CLIENT_ID_ASKING) | TO(CLIENT_ID_REFUSED) | TO(CLIENT_ID_VALID),
@@ -76,9 +76,8 @@ static void client_id_take(struct client *c)
 {
     c->id = c->id_call.result.id;
     client_id_move(c, CLIENT_ID_VALID);
-    seq_window_init(&c->window);
-    client_tell_parts_of_id(c);
-    client_cut_wake(c);
+    client_tell_parts_of_id(c); /* first: these get the first numbers */
+    client_lanes_see_id(c);
 }
 
 static void client_id_step(struct task *task)
@@ -253,13 +252,12 @@ static void client_map_step(struct task *task)
 
     list_for_each (pos, &c->parts_open)
         client_part_see_map(container_of(pos, struct client_part, link));
-    client_holes_see_map(c);
     client_fence_see_map(c);
     client_folds_see_map(c);
     client_pens_see_map(c);
     client_caches_wake(c, 0);
     client_looks_see_map(c);
-    client_cut_wake(c);
+    client_lanes_see_map(c);
 }
 
 const struct map *client_map(struct client *c)
@@ -385,15 +383,13 @@ int client_open(const struct client_config *config, struct client **out)
     list_init(&c->looks);
     list_init(&c->ops_open);
     list_init(&c->parts_open);
-    pool_init(&c->parts, parts_max + parts_max / 4, sizeof(struct client_part), 64);
+    list_init(&c->lanes);
     c->parts_of_max[CLIENT_QUEUE_READS] = parts_max - parts_max / 4;
     c->parts_of_max[CLIENT_QUEUE_WRITES] = parts_max - parts_max / 4;
     c->parts_of_max[CLIENT_QUEUE_ZEROS] = parts_max / 4;
-    client_cut_init(c);
     task_init(&c->map_task, client_map_step);
     task_init(&c->id_task, client_id_step);
     loop_timer_init(&c->id_timer, client_on_id_timer);
-    seq_window_init(&c->window);
 
     c->feed.loop = c->loop;
     c->feed.on_map = client_on_map;
@@ -420,8 +416,7 @@ void client_close(struct client *c)
     client_pens_close(c);
     client_caches_close(c);
     client_losses_free(c);
-    client_holes_free(c);
-    pool_deinit(&c->parts);
+    client_lanes_free(c);
     pool_deinit(&c->legs);
     free(c->osds);
     free(c);
@@ -440,6 +435,8 @@ struct client_handle *client_handle_copy(const struct client_handle *like)
                                 .pool = like->pool,
                                 .object_size = like->object_size,
                                 .volume = like->volume};
+    h->lane = client_lane_of(h->client, h->pool);
+    h->lane->handles_count++;
     client_handle_set_epoch(h, like->epoch);
     list_init(&h->link);
     list_init(&h->writes);
@@ -558,7 +555,8 @@ void client_handle_close(struct client_handle *h)
 {
     check(h->ops_count == 0);
 
-    client_holes_forget(h->client, h);
+    h->lane->handles_count--;
+    client_holes_forget(h->lane, h);
     client_caches_wake(h->client, h->id);
     list_remove(&h->settling_link);
     list_remove(&h->link);
@@ -646,7 +644,7 @@ void client_status(struct client *c, struct client_status *out)
     }
     *out = c->status;
     out->id = c->id_state == CLIENT_ID_VALID ? c->id : 0;
-    out->parts_in_flight = c->parts.used;
+    out->parts_in_flight = client_lanes_count_parts(c);
     c->status.stall_ns_max = 0;
 }
 

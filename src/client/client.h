@@ -37,9 +37,10 @@ struct client_config {
     struct loop *loop;
     struct net *net; /* this loop's; its resolve answers from client_resolve() */
     struct meta_access *meta;
-    uint32_t node;      /* the node it runs in; 0: a separate process */
-    uint32_t home;      /* the node on its machine; 0: there is none */
-    uint32_t parts_max; /* object requests in flight, and a quarter of that for zeros over many
+    uint32_t node; /* the node it runs in; 0: a separate process */
+    uint32_t home; /* the node on its machine; 0: there is none */
+    uint32_t
+        parts_max; /* object requests in flight to each pool, and a quarter of that for zeros over many
                            objects; the rest queue; 0: 512 */
 };
 

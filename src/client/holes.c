@@ -34,7 +34,7 @@ enum {
 };
 
 struct holes_ask {
-    struct client *client;
+    struct client_lane *lane;
     bool is_due, in_flight;
     uint8_t *answer;
     struct rpc_call call;
@@ -67,18 +67,18 @@ static bool pen_is_alone(const struct client *c, const struct client_handle *h)
            row->epoch == h->epoch && !row->many_writers && row->head == 0;
 }
 
-static bool holes_stay(const struct client *c, const struct client_op *op)
+static bool holes_stay(const struct client_lane *l, const struct client_op *op)
 {
-    const struct client_holes *h = &c->holes;
+    const struct client_holes *h = &l->holes;
 
-    return loop_now(c->loop) < h->stay_ns && op->handle->epoch == h->epoch &&
-           pen_is_alone(c, op->handle);
+    return loop_now(l->client->loop) < h->stay_ns && op->handle->epoch == h->epoch &&
+           pen_is_alone(l->client, op->handle);
 }
 
 /* Both when it starts and when it ends: an answer that came in between may not know of it. */
-void client_holes_see_write(struct client *c, const struct client_op *op)
+void client_holes_see_write(struct client_lane *l, const struct client_op *op)
 {
-    struct client_holes *h = &c->holes;
+    struct client_holes *h = &l->holes;
 
     if (h->count == 0 || op->handle->id != h->image || op->len == 0 || !RULE(own_writes_in_holes))
         return;
@@ -88,9 +88,9 @@ void client_holes_see_write(struct client *c, const struct client_op *op)
         h->written[(i - h->first) / 8] |= (uint8_t)(1u << ((i - h->first) % 8));
 }
 
-void client_holes_forget(struct client *c, const struct client_handle *handle)
+void client_holes_forget(struct client_lane *l, const struct client_handle *handle)
 {
-    struct client_holes *h = &c->holes;
+    struct client_holes *h = &l->holes;
 
     if (h->handle == handle)
         h->handle = NULL;
@@ -120,21 +120,21 @@ static void ask_take_answer(struct client_holes *h, const struct holes_ask *a)
 static void ask_on_answer(struct rpc_call *call)
 {
     struct holes_ask *a = container_of(call, struct holes_ask, call);
-    struct client_holes *h = &a->client->holes;
+    struct client_holes *h = &a->lane->holes;
 
     a->in_flight = false;
     ask_take_answer(h, a);
     if (--h->asks_left == 0)
-        client_cut_wake(a->client);
+        client_lane_wake(a->lane);
 }
 
-static void ask_start(struct client *c, struct holes_ask *a, const struct map_osd *osd)
+static void ask_start(struct client_lane *l, struct holes_ask *a, const struct map_osd *osd)
 {
-    const struct client_holes *h = &c->holes;
+    const struct client_holes *h = &l->holes;
     const struct wire_osd_holes body = {h->op->handle->id, h->first, h->op->handle->epoch,
                                         h->count};
 
-    a->client = c;
+    a->lane = l;
     if (a->answer == NULL)
         a->answer = mem_alloc_aligned(WIRE_HOLES_MAX / 8, WIRE_BLOCK);
     wire_osd_holes_put(a->body, &body);
@@ -142,21 +142,21 @@ static void ask_start(struct client *c, struct holes_ask *a, const struct map_os
     a->call.to = net_endpoint_make(NET_OSD, osd->id);
     a->call.kind = WIRE_OSD_HOLES;
     a->call.to_incarnation = osd->incarnation;
-    a->call.revision = c->map->revision;
+    a->call.revision = l->client->map->revision;
     a->call.body = (struct slice){a->body, sizeof(a->body)};
     a->call.data_buf = a->answer;
     a->call.data_buf_size = WIRE_HOLES_MAX / 8;
-    a->call.deadline_ns = loop_now(c->loop) + CLIENT_TRY_MS * NS_PER_MS;
+    a->call.deadline_ns = loop_now(l->client->loop) + CLIENT_TRY_MS * NS_PER_MS;
     a->call.done = ask_on_answer;
     a->in_flight = true;
-    rpc_call_start(c->config.net, &a->call);
+    rpc_call_start(l->client->config.net, &a->call);
 }
 
 /* One for each OSD of the map. Nobody has been asked since the last answer came. */
-static void holes_make_asks(struct client *c)
+static void holes_make_asks(struct client_lane *l)
 {
-    struct client_holes *h = &c->holes;
-    const uint32_t count = c->map->osds_count;
+    struct client_holes *h = &l->holes;
+    const uint32_t count = l->client->map->osds_count;
 
     if (count > h->asks_count) {
         h->asks = mem_realloc(h->asks, count * sizeof(*h->asks));
@@ -168,47 +168,47 @@ static void holes_make_asks(struct client *c)
 }
 
 /* Who leads none of the pool's PGs has nothing to say, and may not be reached: nobody waits for it. */
-static uint32_t holes_find_leaders(struct client *c)
+static uint32_t holes_find_leaders(struct client_lane *l)
 {
-    const struct map *map = c->map;
-    const uint32_t pool = c->holes.op->handle->pool;
+    const struct map *map = l->client->map;
+    const uint32_t pool = l->holes.op->handle->pool;
     const struct map_pg *pg = map_pg(map, (uint64_t)pool << 32);
     uint32_t count = 0;
 
     for (; pg != NULL && pg < map->pgs + map->pgs_count && pg->id >> 32 == pool; pg++) {
         const struct map_osd *osd = pg->active ? map_osd(map, pg->primary) : NULL;
-        if (osd == NULL || !osd->up || c->holes.asks[osd - map->osds].is_due)
+        if (osd == NULL || !osd->up || l->holes.asks[osd - map->osds].is_due)
             continue;
-        c->holes.asks[osd - map->osds].is_due = true;
+        l->holes.asks[osd - map->osds].is_due = true;
         count++;
     }
     return count;
 }
 
-static void holes_ask(struct client *c)
+static void holes_ask(struct client_lane *l)
 {
-    struct client_holes *h = &c->holes;
+    struct client_holes *h = &l->holes;
 
-    if (c->map->level < META_LEVEL_HOLES)
+    if (l->client->map->level < META_LEVEL_HOLES)
         return;
-    holes_make_asks(c);
-    uint32_t leaders = holes_find_leaders(c);
+    holes_make_asks(l);
+    uint32_t leaders = holes_find_leaders(l);
     if (h->count < leaders * WORTH_OBJECTS)
         return;
     h->asks_left = leaders;
-    h->asked_ns = loop_now(c->loop);
-    for (uint32_t i = 0; i < c->map->osds_count; i++) {
+    h->asked_ns = loop_now(l->client->loop);
+    for (uint32_t i = 0; i < l->client->map->osds_count; i++) {
         if (h->asks[i].is_due)
-            ask_start(c, &h->asks[i], &c->map->osds[i]);
+            ask_start(l, &h->asks[i], &l->client->map->osds[i]);
     }
 }
 
 /* ---- Turns ---- */
 
 /* The last object of `op`, or of those next in the queue that continue its range. */
-static uint64_t object_last_queued(const struct client *c, const struct client_op *op)
+static uint64_t object_last_queued(const struct client_lane *l, const struct client_op *op)
 {
-    const struct list *queue = &c->queues[CLIENT_QUEUE_ZEROS];
+    const struct list *queue = &l->queues[CLIENT_QUEUE_ZEROS];
     uint64_t last = object_last(op);
 
     for (const struct list *pos = op->link.next; pos != queue; pos = pos->next) {
@@ -221,51 +221,51 @@ static uint64_t object_last_queued(const struct client *c, const struct client_o
     return last;
 }
 
-static bool turn_is_known(const struct client *c, const struct client_op *op)
+static bool turn_is_known(const struct client_lane *l, const struct client_op *op)
 {
-    const struct client_holes *h = &c->holes;
+    const struct client_holes *h = &l->holes;
 
     return op->handle == h->handle && object_next(op) >= h->first &&
-           object_next(op) - h->first < h->known && (op->order <= h->order || holes_stay(c, op));
+           object_next(op) - h->first < h->known && (op->order <= h->order || holes_stay(l, op));
 }
 
 /* It goes on where the last one ended, and more may follow. */
-static bool op_is_next(const struct client *c, const struct client_op *op)
+static bool op_is_next(const struct client_lane *l, const struct client_op *op)
 {
-    return c->holes.last == op->handle && c->holes.last_end == op->offset + op->cut &&
-           pen_is_alone(c, op->handle);
+    return l->holes.last == op->handle && l->holes.last_end == op->offset + op->cut &&
+           pen_is_alone(l->client, op->handle);
 }
 
-static uint32_t turn_count(const struct client *c, const struct client_op *op)
+static uint32_t turn_count(const struct client_lane *l, const struct client_op *op)
 {
     const struct client_handle *h = op->handle;
     const uint64_t last =
-        op_is_next(c, op) ? (h->size - 1) / h->object_size : object_last_queued(c, op);
+        op_is_next(l, op) ? (h->size - 1) / h->object_size : object_last_queued(l, op);
     const uint64_t count = last - object_next(op) + 1;
 
     return count < WIRE_HOLES_MAX ? (uint32_t)count : WIRE_HOLES_MAX;
 }
 
-static void turn_begin(struct client *c, const struct client_op *op)
+static void turn_begin(struct client_lane *l, const struct client_op *op)
 {
-    struct client_holes *h = &c->holes;
+    struct client_holes *h = &l->holes;
 
     h->op = op;
     h->cut = 0;
-    if (turn_is_known(c, op)) {
+    if (turn_is_known(l, op)) {
         MARK_IF(op->order > h->order, holes_are_known_from_before);
         return;
     }
     h->handle = op->handle;
     h->image = op->handle->id;
     h->epoch = op->handle->epoch;
-    h->order = c->order_last;
+    h->order = l->client->order_last;
     h->first = object_next(op);
-    h->count = h->known = turn_count(c, op);
+    h->count = h->known = turn_count(l, op);
     h->stay_ns = 0;
     memset(h->holes, 0, sizeof(h->holes));
     memset(h->written, 0, sizeof(h->written));
-    holes_ask(c);
+    holes_ask(l);
 }
 
 /* The next object from `i` on that may hold something, or the end of what is known. */
@@ -300,12 +300,12 @@ static bool op_has_enough(struct client_op *op, uint32_t work)
     return true;
 }
 
-enum client_turn client_holes_pass(struct client *c, struct client_op *op)
+enum client_turn client_holes_pass(struct client_lane *l, struct client_op *op)
 {
-    struct client_holes *h = &c->holes;
+    struct client_holes *h = &l->holes;
 
     if (h->asks_left == 0 && h->op != op)
-        turn_begin(c, op);
+        turn_begin(l, op);
     if (h->asks_left > 0)
         return CLIENT_TURN_WAIT;
     turn_pass_holes(h, op);
@@ -321,31 +321,31 @@ enum client_turn client_holes_pass(struct client *c, struct client_op *op)
     return CLIENT_TURN_CUT;
 }
 
-void client_holes_leave(struct client *c, const struct client_op *op)
+void client_holes_leave(struct client_lane *l, const struct client_op *op)
 {
-    c->holes.last = op->handle;
-    c->holes.last_end = op->offset + op->cut;
-    if (c->holes.op == op)
-        c->holes.op = NULL;
+    l->holes.last = op->handle;
+    l->holes.last_end = op->offset + op->cut;
+    if (l->holes.op == op)
+        l->holes.op = NULL;
 }
 
 /* A silent host would hold everybody up until the deadline. */
-void client_holes_see_map(struct client *c)
+void client_holes_see_map(struct client_lane *l)
 {
-    struct client_holes *h = &c->holes;
+    struct client_holes *h = &l->holes;
 
     for (uint32_t i = 0; i < h->asks_count && h->asks_left > 0; i++) {
         struct holes_ask *a = &h->asks[i];
-        const struct map_osd *osd = map_osd(c->map, (uint32_t)net_endpoint_id(a->call.to));
+        const struct map_osd *osd = map_osd(l->client->map, (uint32_t)net_endpoint_id(a->call.to));
         bool is_gone = osd == NULL || !osd->up || osd->incarnation != a->call.to_incarnation;
         if (a->in_flight && is_gone)
-            rpc_call_cancel(c->config.net, &a->call);
+            rpc_call_cancel(l->client->config.net, &a->call);
     }
 }
 
-void client_holes_free(struct client *c)
+void client_holes_free(struct client_lane *l)
 {
-    for (uint32_t i = 0; i < c->holes.asks_count; i++)
-        free(c->holes.asks[i].answer);
-    free(c->holes.asks);
+    for (uint32_t i = 0; i < l->holes.asks_count; i++)
+        free(l->holes.asks[i].answer);
+    free(l->holes.asks);
 }

@@ -64,6 +64,7 @@ enum client_queue {
 /* An image that somebody has open. */
 struct client_handle {
     struct client *client;
+    struct client_lane *lane;
     struct list link;
     struct list writes;  /* client_op.handle_link, in order of start */
     struct list flushes; /* client_op.handle_link, in order of start */
@@ -164,6 +165,20 @@ struct client_holes {
     uint8_t written[WIRE_HOLES_MAX / 8]; /* … but we may have written to it since */
 };
 
+/* What the ops of one pool wait for together. So a pool that does not answer holds up no other one. */
+struct client_lane {
+    struct client *client;
+    struct list link;
+    uint32_t pool;
+    uint32_t handles_count;
+    struct list queues[CLIENT_QUEUES]; /* client_op.link */
+    struct task cut_task;
+    struct pool parts;
+    uint32_t parts_of[CLIENT_QUEUES]; /* in use by ops of each queue */
+    struct seq_window window;
+    struct client_holes holes;
+};
+
 /* Our writes to the objects that share this place (near.c). */
 struct client_writing {
     uint32_t open, begun;
@@ -195,7 +210,6 @@ struct client {
 
     enum client_id_state id_state;
     uint64_t id;
-    struct seq_window window;
     uint32_t named_count; /* parts that carry a number of `id` */
     struct task id_task;
     struct loop_timer id_timer;
@@ -238,15 +252,12 @@ struct client {
     struct loop_timer settling_timer;
     struct list looks; /* whose answer came before the map that shows it */
     struct list ops_open;
-    struct list queues[CLIENT_QUEUES]; /* client_op.link */
-    struct task cut_task;
-    struct pool parts, legs;
+    struct list lanes;
+    struct pool legs;
     uint64_t legs_paused_ns; /* until then */
     struct list parts_open;
-    uint32_t parts_of[CLIENT_QUEUES];     /* parts in use by ops of each queue */
-    uint32_t parts_of_max[CLIENT_QUEUES]; /* so that no kind can keep the others out */
-    struct client_holes holes;
-    uint64_t order_last; /* of an op */
+    uint32_t parts_of_max[CLIENT_QUEUES]; /* in a lane: no kind can keep the others out */
+    uint64_t order_last;                  /* of an op */
     struct client_near {
         uint64_t revision;   /* of the newest map by which an OSD has answered us */
         uint64_t paused_ns;  /* until then */
@@ -284,6 +295,18 @@ bool client_kept_fails_flush(const struct client_op *op); /* for the journal of 
 bool client_flush_knows_loss(const struct client_op *op, uint32_t losses);
 void client_settling_begin(struct client_handle *h, struct task *task);
 void client_settling_end(struct client_handle *h);
+
+/* lane.c */
+struct client_lane *client_lane_of(struct client *c, uint32_t pool);
+void client_lanes_see_id(struct client *c); /* a new one */
+void client_lanes_see_map(struct client *c);
+void client_lanes_free(struct client *c);
+uint32_t client_lanes_count_parts(const struct client *c);
+
+static inline void client_lane_wake(struct client_lane *l)
+{
+    loop_wake(l->client->loop, &l->cut_task);
+}
 
 /* loss.c */
 bool client_loss_is_shown(const struct client *c, uint64_t image);
@@ -333,8 +356,7 @@ static inline bool client_op_is_write(const struct client_op *op)
 
 void client_op_go(struct client_op *op);                 /* it is held no longer */
 void client_op_answer(struct client_op *op, int result); /* … and needs no OSD */
-void client_cut_init(struct client *c);
-void client_cut_wake(struct client *c);
+void client_cut_step(struct task *task);                 /* of a lane */
 /* l->call has its result: done() runs when the map shows that. */
 void client_look_until(struct client *c, struct client_look *l);
 /* `p` is done and gone. */
@@ -344,15 +366,15 @@ void client_op_part_done(struct client_op *op, int result);
 bool client_op_is_wide(const struct client_op *op); /* zeros of many objects */
 enum client_turn {
     CLIENT_TURN_CUT,  /* op.cut has passed what holds nothing */
-    CLIENT_TURN_WAIT, /* the OSDs are being asked: client_cut_wake() follows */
+    CLIENT_TURN_WAIT, /* the OSDs are being asked: client_lane_wake() follows */
     CLIENT_TURN_OVER, /* for now: others may be next */
 };
-enum client_turn client_holes_pass(struct client *c, struct client_op *op);
-void client_holes_leave(struct client *c, const struct client_op *op);     /* the queue */
-void client_holes_see_write(struct client *c, const struct client_op *op); /* data, of ours */
-void client_holes_forget(struct client *c, const struct client_handle *handle);
-void client_holes_see_map(struct client *c);
-void client_holes_free(struct client *c);
+enum client_turn client_holes_pass(struct client_lane *l, struct client_op *op);
+void client_holes_leave(struct client_lane *l, const struct client_op *op);     /* the queue */
+void client_holes_see_write(struct client_lane *l, const struct client_op *op); /* data, of ours */
+void client_holes_forget(struct client_lane *l, const struct client_handle *handle);
+void client_holes_see_map(struct client_lane *l);
+void client_holes_free(struct client_lane *l);
 
 /* objects.c */
 void client_objects_ask(struct client_part *p); /* fills in the call */

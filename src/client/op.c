@@ -12,7 +12,7 @@
  *        +--refused at once-------------+                    |
  *     FLUSHING --earlier writes of the image are done--------+
  *
- * Ops wait in queues (enum client_queue), and each queue is cut into parts in order of arrival. So a
+ * Ops wait in the queues of their pool (enum client_queue), and each queue is cut into parts in order of arrival. So a
  * write that waits for a client id or for the window does not hold up reads, and zeros of terabytes
  * hold up neither.
  */
@@ -71,7 +71,7 @@ static void op_finish(struct client_op *op)
     if (client_op_is_write(op))
         op_wake_flushes(c, h);
     if (op->kind == CLIENT_WRITE)
-        client_holes_see_write(c, op);
+        client_holes_see_write(h->lane, op);
     h->ops_count--;
     c->status.ops_in_flight--;
     if (took_ns > c->status.stall_ns_max)
@@ -93,7 +93,7 @@ static void op_step(struct task *task)
             op_finish(op);
         return;
     case CLIENT_OP_HELD:
-    case CLIENT_OP_QUEUED: /* the queue is cut in its order, by cut_step() */
+    case CLIENT_OP_QUEUED: /* the queue is cut in its order, by client_cut_step() */
         return;
     case CLIENT_OP_DONE:
         never("a finished op was woken");
@@ -113,15 +113,17 @@ void client_op_part_done(struct client_op *op, int result)
 
 /* ---- Cutting ---- */
 
-static bool cut_is_blocked(const struct client *c, const struct client_op *op)
+static bool cut_is_blocked(const struct client_lane *l, const struct client_op *op)
 {
-    if (c->parts_of[op->queue] >= c->parts_of_max[op->queue])
+    const struct client *c = l->client;
+
+    if (l->parts_of[op->queue] >= c->parts_of_max[op->queue])
         return true;
     if (op->queue != CLIENT_QUEUE_ZEROS &&
-        c->parts.used - c->parts_of[CLIENT_QUEUE_ZEROS] == c->config.parts_max)
+        l->parts.used - l->parts_of[CLIENT_QUEUE_ZEROS] == c->config.parts_max)
         return true;
     return client_op_is_write(op) &&
-           (c->id_state != CLIENT_ID_VALID || seq_window_is_full(&c->window));
+           (c->id_state != CLIENT_ID_VALID || seq_window_is_full(&l->window));
 }
 
 static uint32_t cut_at_multiples(uint32_t offset, uint32_t len, uint32_t unit)
@@ -162,9 +164,9 @@ static void cut_range(struct client_op *op, struct client_part *p)
     op->cut += p->len;
 }
 
-static void cut_part(struct client *c, struct client_op *op)
+static void cut_part(struct client_lane *l, struct client_op *op)
 {
-    struct client_part *p = pool_get(&c->parts);
+    struct client_part *p = pool_get(&l->parts);
     check(p != NULL);
 
     if (op->kind == CLIENT_EXTENTS)
@@ -172,63 +174,51 @@ static void cut_part(struct client *c, struct client_op *op)
     else
         cut_range(op, p);
     op->parts_left++;
-    c->parts_of[op->queue]++;
-    client_part_start(c, op, p);
+    l->parts_of[op->queue]++;
+    client_part_start(l->client, op, p);
 }
 
 /* False: where there is something to do for it is not known yet. */
-static bool cut_some(struct client *c, struct client_op *op)
+static bool cut_some(struct client_lane *l, struct client_op *op)
 {
     enum client_turn turn =
-        op->queue == CLIENT_QUEUE_ZEROS ? client_holes_pass(c, op) : CLIENT_TURN_CUT;
+        op->queue == CLIENT_QUEUE_ZEROS ? client_holes_pass(l, op) : CLIENT_TURN_CUT;
 
     if (turn == CLIENT_TURN_OVER) {
         list_remove(&op->link);
-        list_push(&c->queues[op->queue], &op->link);
+        list_push(&l->queues[op->queue], &op->link);
     }
     if (turn == CLIENT_TURN_CUT && op->cut < op->len)
-        cut_part(c, op);
+        cut_part(l, op);
     return turn != CLIENT_TURN_WAIT;
 }
 
 /* A failed op starts nothing more; it only waits for what it has in flight. */
-static void cut_queue(struct client *c, struct list *queue)
+static void cut_queue(struct client_lane *l, struct list *queue)
 {
     while (!list_empty(queue)) {
         struct client_op *op = container_of(queue->next, struct client_op, link);
 
         if (op->cut < op->len && op->result == 0) {
-            if (cut_is_blocked(c, op) || !cut_some(c, op))
+            if (cut_is_blocked(l, op) || !cut_some(l, op))
                 return;
             continue;
         }
         list_remove(&op->link);
         if (op->queue == CLIENT_QUEUE_ZEROS)
-            client_holes_leave(c, op);
+            client_holes_leave(l, op);
         op_move(op, CLIENT_OP_RUNNING);
         if (op->parts_left == 0)
-            loop_wake(c->loop, &op->task);
+            loop_wake(l->client->loop, &op->task);
     }
 }
 
-static void cut_step(struct task *task)
+void client_cut_step(struct task *task)
 {
-    struct client *c = container_of(task, struct client, cut_task);
+    struct client_lane *l = container_of(task, struct client_lane, cut_task);
 
     for (uint32_t q = 0; q < CLIENT_QUEUES; q++)
-        cut_queue(c, &c->queues[q]);
-}
-
-void client_cut_init(struct client *c)
-{
-    for (uint32_t q = 0; q < CLIENT_QUEUES; q++)
-        list_init(&c->queues[q]);
-    task_init(&c->cut_task, cut_step);
-}
-
-void client_cut_wake(struct client *c)
-{
-    loop_wake(c->loop, &c->cut_task);
+        cut_queue(l, &l->queues[q]);
 }
 
 /* ---- Starting ---- */
@@ -272,15 +262,15 @@ void client_op_go(struct client_op *op)
         return;
     }
     if (op->kind == CLIENT_WRITE)
-        client_holes_see_write(c, op);
+        client_holes_see_write(h->lane, op);
     op_move(op, CLIENT_OP_QUEUED);
     op->queue = op_queue(op);
     if (op->kind == CLIENT_EXTENTS && op->result == 0)
         client_extents_begin(c, op);
     if (op->queue == CLIENT_QUEUE_WRITES) /* a flush does not wait for zeros of terabytes */
         list_push(&h->writes, &op->handle_link);
-    list_push(&c->queues[op->queue], &op->link);
-    client_cut_wake(c);
+    list_push(&h->lane->queues[op->queue], &op->link);
+    client_lane_wake(h->lane);
 }
 
 void client_op_answer(struct client_op *op, int result)

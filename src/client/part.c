@@ -45,7 +45,7 @@ static void part_check(const struct client_part *p)
         check(!part_is_write(p) || p->seq != 0);
         break;
     case CLIENT_PART_SENT:
-        check(!part_is_write(p) || p->seq >= p->client->window.floor);
+        check(!part_is_write(p) || p->seq >= p->op->handle->lane->window.floor);
         check(!loop_timer_is_running(&p->timer));
         break;
     case CLIENT_PART_UNNAMED:
@@ -72,7 +72,7 @@ static void part_take_name(struct client_part *p)
     struct client *c = p->client;
 
     check(c->id_state == CLIENT_ID_VALID);
-    p->seq = seq_window_take(&c->window);
+    p->seq = seq_window_take(&p->op->handle->lane->window);
     check(p->seq != 0);
     c->named_count++;
 }
@@ -83,7 +83,7 @@ static void part_drop_name(struct client_part *p)
 
     if (p->seq == 0)
         return;
-    seq_window_answer(&c->window, p->seq);
+    seq_window_answer(&p->op->handle->lane->window, p->seq);
     p->seq = 0;
     c->named_count--;
     if (c->named_count == 0)
@@ -195,7 +195,7 @@ static void part_put_body(struct client_part *p)
     if (part_is_write(p)) {
         io.client = c->id;
         io.seq = p->seq;
-        io.floor = c->window.floor;
+        io.floor = p->op->handle->lane->window.floor;
     } else {
         io.seq = p->op->handle->snapshot;
     }
@@ -384,6 +384,7 @@ static void part_finish(struct client_part *p, int result)
 {
     struct client *c = p->client;
     struct client_op *op = p->op;
+    struct client_lane *lane = op->handle->lane;
 
     loop_timer_stop(c->loop, &p->timer);
     part_drop_name(p);
@@ -392,10 +393,10 @@ static void part_finish(struct client_part *p, int result)
     part_move(p, CLIENT_PART_DONE);
     list_remove(&p->link);
     task_cancel(&p->task);
-    c->parts_of[op->queue]--;
-    pool_put(&c->parts, p);
+    lane->parts_of[op->queue]--;
+    pool_put(&lane->parts, p);
     client_op_part_done(op, result);
-    client_cut_wake(c);
+    client_lane_wake(lane);
 }
 
 /* The id is fenced. A write that may have been executed must not be sent under another id. */

@@ -379,6 +379,52 @@ static void window_stops_writes_but_not_reads(void **state)
     world_deinit(&w);
 }
 
+/* More waits for the first pool than there are parts and numbers. */
+static void a_pool_that_is_down_holds_up_no_other(void **state)
+{
+    enum { STUCK = 600 };
+    static uint8_t buf[4096];
+    struct client_op *stuck = mem_zalloc(STUCK * sizeof(*stuck)), op;
+    struct map_pg pgs[WORLD_PGS + 1];
+    struct world w;
+
+    (void)state;
+    world_init(&w);
+    struct map_pool pools[] = {w.pool, w.pool};
+    struct map_image images[] = {w.image, w.image};
+    images[1].pool = pools[1].id = 2;
+    images[1].id = images[1].root = w.map.image_last = WORLD_IMAGE + 1;
+    w.map.images = images;
+    w.map.images_count = COUNT_OF(images);
+    pools[1].pg_count = 1;
+    memcpy(pgs, w.pgs, sizeof(w.pgs));
+    pgs[WORLD_PGS] = pgs[0];
+    pgs[WORLD_PGS].id = (uint64_t)2 << 32;
+    for (uint32_t i = 0; i < WORLD_PGS; i++)
+        pgs[i].primary = 0;
+    w.map.pools = pools;
+    w.map.pools_count = COUNT_OF(pools);
+    w.map.pgs = pgs;
+    w.map.pgs_count = COUNT_OF(pgs);
+    world_publish(&w);
+    for (uint32_t i = 0; i < STUCK; i++)
+        world_start(&w, &stuck[i], i % 2 == 0 ? CLIENT_WRITE : CLIENT_READ, 0, 4096, buf);
+    assert_int_equal(w.calls_count, 0);
+
+    assert_int_equal(client_image_open_row(w.client, &images[1], &w.disk), 0);
+    for (uint32_t i = 1; i <= 2 * WIRE_OSD_WINDOW; i++) {
+        world_start(&w, &op, CLIENT_ZERO, 0, 4096, NULL);
+        assert_int_equal(w.calls_count, 1);
+        struct wire_osd_io io;
+        wire_osd_io_get(w.calls[0]->body.base, &io);
+        assert_int_equal(io.floor, i);
+        world_answer(&w, 0, 0, true);
+        assert_int_equal(op.result, 0);
+    }
+    world_deinit(&w);
+    free(stuck);
+}
+
 static void parts_are_bounded_and_the_rest_queues(void **state)
 {
     (void)state;
@@ -623,6 +669,7 @@ int main(void)
         cmocka_unit_test(call_to_a_deposed_primary_is_given_up_at_once),
         cmocka_unit_test(inactive_pg_is_probed_once_a_second),
         cmocka_unit_test(window_stops_writes_but_not_reads),
+        cmocka_unit_test(a_pool_that_is_down_holds_up_no_other),
         cmocka_unit_test(parts_are_bounded_and_the_rest_queues),
         cmocka_unit_test(flush_waits_for_earlier_writes_of_its_image_only),
         cmocka_unit_test(bad_ranges_and_nothing_to_do_are_answered_at_once),
