@@ -17,10 +17,14 @@ void gw_buffers_init(struct gw_buffers *b, struct loop *loop, uint64_t memory_ma
 
     *b = (struct gw_buffers){.loop = loop};
     b->large_max = large_count / 4 < large.count_min ? large.count_min : large_count / 4;
-    for (uint32_t i = 0; i < GW_BUFFER_SIZES; i++)
-        list_init(&b->waiting[i]);
     pool_init(&b->pools[GW_BUFFER_SMALL], small_count, small.size, 4096);
     pool_init(&b->pools[GW_BUFFER_LARGE], large_count, large.size, 4096);
+    for (struct gw_group *g = b->groups; g < b->groups + GW_GROUPS; g++) {
+        for (uint32_t i = 0; i < GW_BUFFER_SIZES; i++) {
+            g->held_max[i] = b->pools[i].count - (g > b->groups ? b->pools[i].count / 8 : 0);
+            list_init(&g->waiting[i]);
+        }
+    }
 }
 
 void gw_buffers_tell(const struct gw_buffers *b, struct net *net)
@@ -58,8 +62,13 @@ uint64_t gw_buffers_bytes_max(const struct gw_buffers *b)
 
 void gw_share_init(struct gw_share *share, struct gw_buffers *b, struct task *task)
 {
-    *share = (struct gw_share){.buffers = b, .task = task};
+    *share = (struct gw_share){.buffers = b, .group = b->groups, .task = task};
     list_init(&share->link);
+}
+
+void gw_share_set_pool(struct gw_share *share, uint32_t pool)
+{
+    share->group = &share->buffers->groups[pool == 0 ? 0 : 1 + pool % (GW_GROUPS - 1)];
 }
 
 static bool share_is_used_up(const struct gw_share *share, enum gw_buffer_size size)
@@ -67,30 +76,49 @@ static bool share_is_used_up(const struct gw_share *share, enum gw_buffer_size s
     return size == GW_BUFFER_LARGE && share->held[size] >= share->buffers->large_max;
 }
 
-static void buffers_wake_first(struct gw_buffers *b, enum gw_buffer_size size)
+/* The first in the queue of the group that has fewest; NULL: nobody waits. */
+static struct gw_share *buffers_next(const struct gw_buffers *b, enum gw_buffer_size size)
 {
-    if (!list_empty(&b->waiting[size]))
-        loop_wake(b->loop, container_of(b->waiting[size].next, struct gw_share, link)->task);
+    const struct gw_group *next = NULL;
+
+    for (uint32_t i = 0; i < GW_GROUPS && b->waiting_count[size] > 0; i++) {
+        const struct gw_group *g = &b->groups[i];
+        if (!list_empty(&g->waiting[size]) && (next == NULL || g->held[size] < next->held[size]))
+            next = g;
+    }
+    return next != NULL ? container_of(next->waiting[size].next, struct gw_share, link) : NULL;
+}
+
+static void buffers_wake_next(struct gw_buffers *b, enum gw_buffer_size size)
+{
+    const struct gw_share *next = buffers_next(b, size);
+
+    if (next != NULL)
+        loop_wake(b->loop, next->task);
 }
 
 void *gw_buffer_get(struct gw_share *share, enum gw_buffer_size size)
 {
-    const struct list *waiting = &share->buffers->waiting[size];
-    const bool is_its_turn = list_empty(waiting) || waiting->next == &share->link;
+    struct gw_group *g = share->group;
+    const struct gw_share *next = buffers_next(share->buffers, size);
+    const bool is_its_turn =
+        next == NULL || next == share ||
+        (list_empty(&g->waiting[size]) && g->held[size] <= next->group->held[size]);
 
-    if (share_is_used_up(share, size) || !is_its_turn)
+    if (share_is_used_up(share, size) || g->held[size] == g->held_max[size] || !is_its_turn)
         return NULL;
     void *buf = pool_get(&share->buffers->pools[size]);
-    if (buf != NULL)
-        share->held[size]++;
+    share->held[size] += buf != NULL;
+    g->held[size] += buf != NULL;
     return buf;
 }
 
 void gw_buffer_put(struct gw_share *share, enum gw_buffer_size size, void *buf)
 {
     share->held[size]--;
+    share->group->held[size]--;
     pool_put(&share->buffers->pools[size], buf);
-    buffers_wake_first(share->buffers, size);
+    buffers_wake_next(share->buffers, size);
 }
 
 void gw_buffer_wait(struct gw_share *share, enum gw_buffer_size size)
@@ -98,7 +126,8 @@ void gw_buffer_wait(struct gw_share *share, enum gw_buffer_size size)
     if (share_is_used_up(share, size) || !list_empty(&share->link))
         return;
     share->wanted = size;
-    list_push(&share->buffers->waiting[size], &share->link);
+    share->buffers->waiting_count[size]++;
+    list_push(&share->group->waiting[size], &share->link);
 }
 
 void gw_buffer_stop_waiting(struct gw_share *share)
@@ -106,5 +135,6 @@ void gw_buffer_stop_waiting(struct gw_share *share)
     if (list_empty(&share->link))
         return;
     list_remove(&share->link);
-    buffers_wake_first(share->buffers, share->wanted);
+    share->buffers->waiting_count[share->wanted]--;
+    buffers_wake_next(share->buffers, share->wanted);
 }

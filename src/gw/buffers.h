@@ -6,6 +6,9 @@
  * is its own. Nothing locks up as long as no request that has a buffer waits for another one: that
  * is for each protocol to see to.
  *
+ * What waits for a pool that is down keeps its buffers. So connections may say which pool they use. Then each pool has a
+ * queue of its own, none gets the last eighth, and that with the fewest buffers is served first.
+ *
  * Threading: one loop. Memory: all of it is reserved by gw_buffers_init().
  */
 
@@ -19,19 +22,29 @@ struct net;
 
 enum gw_buffer_size { GW_BUFFER_NONE, GW_BUFFER_SMALL, GW_BUFFER_LARGE, GW_BUFFER_SIZES };
 
+enum { GW_GROUPS = 32 };
+
+/* The connections of a pool, and of the few others with the same rest of their number. */
+struct gw_group {
+    uint32_t held[GW_BUFFER_SIZES], held_max[GW_BUFFER_SIZES];
+    struct list waiting[GW_BUFFER_SIZES]; /* gw_share.link, in order of arrival */
+};
+
 struct gw_buffers {
     struct loop *loop;
-    struct pool pools[GW_BUFFER_SIZES];   /* NONE: unused */
-    struct list waiting[GW_BUFFER_SIZES]; /* gw_share.link, in order of arrival */
-    uint32_t large_max;                   /* of one connection */
+    struct pool pools[GW_BUFFER_SIZES]; /* NONE: unused */
+    struct gw_group groups[GW_GROUPS];  /* the first: of who names no pool */
+    uint32_t waiting_count[GW_BUFFER_SIZES];
+    uint32_t large_max; /* of one connection */
 };
 
 /* What a connection has of them, and its place in a queue. */
 struct gw_share {
     struct gw_buffers *buffers;
+    struct gw_group *group;
     struct task *task; /* woken when it is its turn */
     uint32_t held[GW_BUFFER_SIZES];
-    struct list link; /* in buffers.waiting[wanted] */
+    struct list link; /* in group.waiting[wanted] */
     enum gw_buffer_size wanted;
 };
 
@@ -51,6 +64,7 @@ uint64_t gw_buffers_bytes(const struct gw_buffers *b); /* in use */
 uint64_t gw_buffers_bytes_max(const struct gw_buffers *b);
 
 void gw_share_init(struct gw_share *share, struct gw_buffers *b, struct task *task);
+void gw_share_set_pool(struct gw_share *share, uint32_t pool); /* before it takes any; 0: none */
 void *gw_buffer_get(struct gw_share *share, enum gw_buffer_size size); /* NULL: none now */
 void gw_buffer_put(struct gw_share *share, enum gw_buffer_size size, void *buf);
 

@@ -24,7 +24,7 @@ struct client { /* nobody looks at its map */
     int unused;
 };
 
-const struct map *client_map(struct client *c)
+const struct map *client_map_since_start(struct client *c)
 {
     (void)c;
     return NULL;

@@ -38,6 +38,7 @@ static int images_open(struct nbd_backend *b, const char *name, struct nbd_opene
     out->terms.size = client_handle_size(out->handle);
     const struct map_image *i = map_image(client_map(client), client_handle_id(out->handle));
     const struct map_note *note = i != NULL ? map_note(client_map(client), i->id) : NULL;
+    out->pool = i != NULL ? i->pool : 0;
     out->terms.has_extents = true;
     out->terms.is_read_only = is_snapshot || (i != NULL && i->read_only);
     if (!is_snapshot && i != NULL && (i->one_host || (note != NULL && note->holder[0] != '\0')))

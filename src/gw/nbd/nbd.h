@@ -26,6 +26,7 @@
 struct nbd_opened {
     struct client_handle *handle;
     uint64_t image; /* its number, for right() */
+    uint32_t pool;  /* 0: it has none */
     struct nbd_terms terms;
     char description[NBD_DESCRIPTION_MAX]; /* for people; "" if there is none */
     uint64_t claims; /* this image is for one host at a time: claim it first. 0: it is not */

@@ -123,7 +123,7 @@ static bool conn_is_in_the_way(const struct nfs_conn *c)
 {
     const struct nfs_call *call = c->receiving;
 
-    return call != NULL && !list_empty(&c->server->buffers.waiting[call->size]) &&
+    return call != NULL && c->server->buffers.waiting_count[call->size] > 0 &&
            loop_now(c->server->loop) - call->started_ns > NFS_SLOW_MS * NS_PER_MS;
 }
 
