@@ -200,7 +200,7 @@ static uint32_t gather_open(struct osd_stripe *s)
             continue;
         if (osd_position_source(s->pg, p) != 0)
             open |= 1u << p;
-        else /* it may come back, unless S has done without it */
+        else if (!s->ignores_absent) /* it may come back, unless S has done without it */
             s->may_pass = s->may_pass || osd_pg_in_set(s->pg, s->pg->view.holders[p]);
     }
     return open;

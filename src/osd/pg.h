@@ -463,13 +463,15 @@ struct osd_pg {
     uint32_t lapsed; /* `activated` when we found that we had lost writes that are on all of S */
     struct osd_recovery *recovery;
     uint64_t recovery_retry_ns;
+    uint32_t recovery_first;         /* in the target: behind the last one with whom it failed */
     uint32_t courted, courted_epoch; /* who was last begun to be brought up to date, and when */
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
     struct osd_bad bad[OSD_BAD_MAX];
     uint32_t bad_next;
     struct osd_stuck stuck;
-    uint64_t unreadable_ns; /* when a client last met what S does not give back; 0: never */
-    uint64_t shrunk_ns;     /* when we last saw a member leave S, or saw it first */
+    uint64_t shrunk_ns; /* when we last saw a member leave S, or saw it first */
+    uint64_t
+        unreadable_ns; /* when, in a pause of recovery, S was first found to lack a block since then */
     uint32_t folded[OSD_FOLDED_KEPT], folded_next; /* layers that nothing is left of (fold.c) */
     uint32_t flattened[OSD_FOLDED_KEPT], flattened_next; /* … that lack nothing (flatten.c) */
 
@@ -771,10 +773,10 @@ static inline void osd_group_add(struct osd_group *g, uint32_t osd)
     g->osds[g->count++] = osd;
 }
 
-/* A shard that has lapsed would refuse a version for ever, and could not be left out. */
+/* A shard that has lapsed would refuse some versions for ever. After any other it would seem to have everything. */
 static inline bool osd_pg_writes_await_shard(const struct osd_pg *pg)
 {
-    return pg->lapsed_shards.count > 0 && pg->view.set_count <= pg->code.k;
+    return pg->lapsed_shards.count > 0;
 }
 
 /* `out` may be NULL: nobody. */

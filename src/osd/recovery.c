@@ -677,6 +677,8 @@ static void recovery_give_up(struct osd_recovery *r)
         return;
     }
     MARK(recovery_is_given_up);
+    for (uint32_t i = 0; i < pg->view.target_count; i++)
+        pg->recovery_first = pg->view.target[i] == r->member ? i + 1 : pg->recovery_first;
     pg->recovery_retry_ns =
         loop_now(pg->osd->loop) +
         (r->state == RECOVERY_THEIRS ? RECOVERY_ASK_AGAIN_MS : RECOVERY_RETRY_MS) * NS_PER_MS;
@@ -699,7 +701,7 @@ uint32_t osd_recovery_candidate(const struct osd_pg *pg)
         (pg->view.set_count > pg->replicas || pg->view.set_count == META_REPLICAS_MAX))
         return 0;
     for (uint32_t i = 0; i < pg->view.target_count; i++) {
-        uint32_t osd = pg->view.target[i];
+        uint32_t osd = pg->view.target[(pg->recovery_first + i) % pg->view.target_count];
         if (osd == pg->osd->config.id || osd_pg_in_set(pg, osd) || !osd_is_up(pg->osd, osd) ||
             (osd_is_left_out(pg->osd, osd) && pg->view.set_count >= pg->min_size &&
              pg->view.set_count > pg->code.k))
@@ -796,6 +798,8 @@ void osd_recovery_step(struct osd_pg *pg)
         uint32_t member = osd_recovery_candidate(pg);
         bool is_worst = osd_recovery_rank(pg) <= o->worst_waiting;
         uint32_t most = is_move || !is_worst ? o->moves_max : o->sessions_max;
+        if (o->recovery_is_paused) /* those that stand still keep their sessions */
+            most = o->sessions_max + OSD_SESSIONS_MAX;
         if (member == 0 || recovery_is_paused(pg) || o->sessions >= most ||
             loop_now(o->loop) < pg->recovery_retry_ns || (is_move && !osd_pg_is_calm(pg)))
             return;

@@ -167,7 +167,8 @@ static uint32_t repair_source(struct osd_pg *pg)
  * guest's file system. */
 static bool repair_awaits_return(const struct osd_pg *pg)
 {
-    const uint64_t away_s = (loop_now(pg->osd->loop) - pg->shrunk_ns) / NS_PER_S;
+    const uint64_t since = pg->unreadable_ns > pg->shrunk_ns ? pg->unreadable_ns : pg->shrunk_ns;
+    const uint64_t away_s = (loop_now(pg->osd->loop) - since) / NS_PER_S;
 
     for (uint32_t i = 0; i < pg->view.stale_count && pg->view.set_count < pg->replicas; i++) {
         if (away_s < (osd_is_up(pg->osd, pg->view.stale[i].osd) ? OSD_CATCH_UP_S : OSD_RETURN_S))
@@ -229,8 +230,10 @@ static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scru
 
 int osd_repair_start(struct osd_pg *pg, const struct store_id *id)
 {
-    pg->unreadable_ns = loop_now(pg->osd->loop);
-    osd_pg_wake(pg);
+    if (pg->osd->recovery_is_paused && pg->unreadable_ns <= pg->shrunk_ns) {
+        pg->unreadable_ns = loop_now(pg->osd->loop);
+        osd_pg_wake(pg);
+    }
     if (pg->code.k != 0)
         bad_note_shards(pg, id);
     const int hope = repair_hope(pg, id);

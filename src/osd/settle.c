@@ -211,6 +211,16 @@ static void settle_send(struct osd_settling *t)
     }
 }
 
+/* Somebody lacks the version who has lost nothing. So it may go back, and nobody who is away need be waited for. */
+static bool settle_was_never_answered(const struct osd_settling *t)
+{
+    for (uint32_t left = t->of.lacking; left != 0; left &= left - 1) {
+        if (osd_pg_stale_of(t->pg, t->pg->view.holders[__builtin_ctz(left)]) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* We have the newest version or the one below it: either way we know which rows the newest has. */
 static void settle_gather(struct osd_settling *t)
 {
@@ -232,6 +242,7 @@ static void settle_gather(struct osd_settling *t)
     t->stripe->view.count = 0;
     t->result = 0;
     t->tries++;
+    t->stripe->ignores_absent = settle_was_never_answered(t);
     osd_view_see(&t->stripe->view, c->id.image, c->newest.version, own.present);
     t->waits = 1;
     osd_stripe_gather(t->stripe, c->id.image, c->lacking, c->lacking);

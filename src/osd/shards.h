@@ -135,6 +135,7 @@ struct osd_stripe {
     uint32_t wanted, asked, failed, have; /* a bit for each position */
     uint32_t waits;
     bool may_pass;           /* what has failed may go well next time */
+    bool ignores_absent;     /* … but not because a member of S may come back */
     bool was_busy;           /* … somebody had too much to do */
     bool is_of_sums;         /* the one row stands for all that a shard has (parity.c) */
     uint64_t changes_in;     /* the layer whose parity gets a change; 0: it is made anew */

@@ -19,6 +19,20 @@ static void a_member_that_left_does_not_end_the_recovery_that_brings_it_back(voi
     assert_non_null(call_to(WIRE_LIST, 3));
 }
 
+static void who_cannot_be_brought_up_to_date_keeps_no_other_out(void **state)
+{
+    (void)state;
+    world->pool.min_size = 1;
+    activate();
+    world->pg.epoch = 6;
+    world->pg.set_count = 1;
+    world_publish();
+    world_run(30);
+    answer(WIRE_LIST, 2, -EIO, NULL, 0);
+    world_run(600);
+    assert_non_null(call_to(WIRE_LIST, 3));
+}
+
 /* It does not know yet that it is up. */
 static void who_has_just_come_up_is_soon_asked_again(void **state)
 {
@@ -570,6 +584,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(who_shares_a_host_leaves_first, setup, teardown),
         TEST(a_member_that_left_does_not_end_the_recovery_that_brings_it_back),
+        TEST(who_cannot_be_brought_up_to_date_keeps_no_other_out),
         TEST(who_has_just_come_up_is_soon_asked_again),
         TEST(a_member_without_what_its_row_promises_loses_its_row),
         TEST(what_is_gone_does_not_hide_that_something_is_lost),

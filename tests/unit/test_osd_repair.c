@@ -153,7 +153,7 @@ static void who_has_what_a_client_cannot_read_comes_back_in_a_pause_too(void **s
     world->pg.stale[0] = (struct map_stale){.osd = 2};
     world->pg.epoch = 6;
     world_publish();
-    world_run(1000);
+    world_run(2000ull * OSD_CATCH_UP_S);
     assert_null(call_to(WIRE_LIST, 2));
     assert_int_equal(read_alone(-EBADMSG), -EAGAIN);
     world_run(100);

@@ -416,11 +416,25 @@ static void writes_go_on_when_the_shard_that_lapsed_has_left(void **state)
     assert_false(write_is_refused(1));
 }
 
+/* After one write it would seem to have everything, and might lead. */
+static void no_write_hides_that_a_shard_has_lapsed(void **state)
+{
+    (void)state;
+    activate_with_a_lapsed_shard();
+    world->pg.epoch++;
+    world->pg.set_count = world->pg.target_count = 3;
+    world_publish();
+    osd_pg_admit(osd_pg_find(world->osd, PG_ID), 3, world->osds[2].incarnation);
+    assert_true(write_is_refused(1));
+    assert_int_equal(proposed()->kind, META_PG_ROTATE);
+}
+
 static void the_shard_that_writes_wait_for_is_made_in_a_pause_too(void **state)
 {
     (void)state;
     activate_with_a_lapsed_shard();
     world_set(SETTING_PAUSE_RECOVERY, 1);
+    world->osd->sessions += world->osd->sessions_max; /* of other PGs, which stand still */
     world->pg.target_count = 3;
     world_publish();
     world_run(1000);
@@ -686,6 +700,7 @@ int main(void)
         CODED_TEST(a_recovery_waits_for_a_write_that_our_store_does_not_list_yet),
         CODED_TEST(no_write_begins_that_a_shard_would_refuse_for_ever),
         CODED_TEST(writes_go_on_when_the_shard_that_lapsed_has_left),
+        CODED_TEST(no_write_hides_that_a_shard_has_lapsed),
         CODED_TEST(the_shard_that_writes_wait_for_is_made_in_a_pause_too),
         CODED_TEST(the_last_spare_shard_leaves_only_if_the_others_are_still_heard),
         CODED_TEST(a_block_that_is_lost_is_written_anew_from_the_rest_of_its_row),
