@@ -773,8 +773,10 @@ static bool admin_is_allowed(struct admin_op *op)
 {
     struct admin *a = op->admin;
     struct problem p;
-    enum user_role role =
-        gate_role(&a->gate, admin_map_since_start(a), loop_wall_ms(a->config.loop), op->req, &p);
+    /* Monitoring is needed most when there is no majority. */
+    const bool is_monitoring = op->route != NULL && op->route->least == ROLE_METRICS;
+    const struct map *users = is_monitoring ? a->map : admin_map_since_start(a);
+    enum user_role role = gate_role(&a->gate, users, loop_wall_ms(a->config.loop), op->req, &p);
 
     if (role != ROLE_NONE && (op->route == NULL || role >= op->route->least))
         return true;
@@ -869,8 +871,7 @@ bool admin_lets_read(struct admin *a, struct http_request *req)
 {
     struct problem p;
 
-    if (gate_role(&a->gate, admin_map_since_start(a), loop_wall_ms(a->config.loop), req, &p) !=
-        ROLE_NONE)
+    if (gate_role(&a->gate, a->map, loop_wall_ms(a->config.loop), req, &p) != ROLE_NONE)
         return true;
     http_reply_problem(req, gate_status(&p), &p);
     return false;

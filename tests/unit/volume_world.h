@@ -206,6 +206,11 @@ const struct map *client_map(struct client *c)
     return c->map.revision > 0 ? &c->map : NULL;
 }
 
+const struct map *client_map_since_start(struct client *c)
+{
+    return client_map(c);
+}
+
 int client_volume_open(struct client *c, uint32_t volume, struct client_handle **out)
 {
     if (map_volume(&c->map, volume) == NULL)
