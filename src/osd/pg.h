@@ -463,7 +463,8 @@ struct osd_pg {
     uint32_t lapsed; /* `activated` when we found that we had lost writes that are on all of S */
     struct osd_recovery *recovery;
     uint64_t recovery_retry_ns;
-    uint32_t recovery_first;         /* in the target: behind the last one with whom it failed */
+    uint32_t recoveries_failed;
+    uint32_t recovery_first; /* in the target: behind the last one with whom it failed often */
     uint32_t courted, courted_epoch; /* who was last begun to be brought up to date, and when */
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
     struct osd_bad bad[OSD_BAD_MAX];

@@ -30,6 +30,7 @@ enum { RECOVERY_LIST_PER_STEP = 256 };
 enum {
     RECOVERY_RETRY_MS = 500,
     RECOVERY_ASK_AGAIN_MS = 50,           /* who has just come up has not heard of it yet */
+    RECOVERY_TRIES = 10,                  /* then another member has its turn */
     RECOVERY_BURST_NS = 50 * 1000 * 1000, /* longer than a tick, which goes on after a wait */
 };
 
@@ -677,7 +678,8 @@ static void recovery_give_up(struct osd_recovery *r)
         return;
     }
     MARK(recovery_is_given_up);
-    for (uint32_t i = 0; i < pg->view.target_count; i++)
+    const bool had_its_tries = ++pg->recoveries_failed % RECOVERY_TRIES == 0;
+    for (uint32_t i = 0; i < pg->view.target_count && had_its_tries; i++)
         pg->recovery_first = pg->view.target[i] == r->member ? i + 1 : pg->recovery_first;
     pg->recovery_retry_ns =
         loop_now(pg->osd->loop) +

@@ -28,9 +28,12 @@ static void who_cannot_be_brought_up_to_date_keeps_no_other_out(void **state)
     world->pg.set_count = 1;
     world_publish();
     world_run(30);
-    answer(WIRE_LIST, 2, -EIO, NULL, 0);
-    world_run(600);
-    assert_non_null(call_to(WIRE_LIST, 3));
+    uint32_t tries = 0;
+    for (; tries < 20 && call_to(WIRE_LIST, 3) == NULL; tries++) {
+        answer(WIRE_LIST, 2, -EIO, NULL, 0);
+        world_run(100);
+    }
+    assert_in_range(tries, 5, 19); /* who has just come up fails at first */
 }
 
 /* It does not know yet that it is up. */

@@ -426,6 +426,12 @@ static void no_write_hides_that_a_shard_has_lapsed(void **state)
     world_publish();
     osd_pg_admit(osd_pg_find(world->osd, PG_ID), 3, world->osds[2].incarnation);
     assert_true(write_is_refused(1));
+    const struct meta_pg_change doubt = *proposed();
+    assert_true(doubt.kind == META_PG_DOUBT && doubt.set[0] == 2);
+    answer_proposal();
+    world->pg.epoch++;
+    world->pg.stale[world->pg.stale_count++] = (struct map_stale){2, doubt.version - 1};
+    world_publish();
     assert_int_equal(proposed()->kind, META_PG_ROTATE);
 }
 
