@@ -116,7 +116,7 @@ static void one_checkpoint_may_go_bad(void **state)
 static void one_checkpoint_may_go_bad_when_the_ring_is_full(void **state)
 {
     (void)state;
-    for (uint64_t i = 0; i < 16 * LOGDEV_CHECKPOINTS; i++) {
+    for (uint32_t i = 0; i < 16 * LOGDEV_CHECKPOINTS; i++) {
         struct world w;
         begin(&w);
         sim_disk_rotate(w.host, w.store->logdev->file);
