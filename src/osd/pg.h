@@ -427,11 +427,12 @@ struct osd_pg {
     struct osd_prepareds prepareds;
     uint32_t stripe_pages;          /* that it has of the coder's */
     struct osd_group lapsed_shards; /* in S, since its activation could not do without (E10) */
-    uint64_t takes_changes_ns;      /* of parity, from then on (change.c) */
-    uint32_t store_busy;            /* writes of this PG in the own store, whoever they are for */
-    bool foreign;                   /* nothing of it belongs here any more: its objects go */
-    uint32_t joins;  /* R9: highest epoch in which somebody was bringing us up to date */
-    uint32_t purged; /* highest epoch in which objects of it were dropped as foreign */
+    uint64_t lapsed_from;      /* … the lowest version that one of them may lack; at least 2 */
+    uint64_t takes_changes_ns; /* of parity, from then on (change.c) */
+    uint32_t store_busy;       /* writes of this PG in the own store, whoever they are for */
+    bool foreign;              /* nothing of it belongs here any more: its objects go */
+    uint32_t joins;            /* R9: highest epoch in which somebody was bringing us up to date */
+    uint32_t purged;           /* highest epoch in which objects of it were dropped as foreign */
     /* R14 (split.c) */
     bool unsorted;           /* the store may list objects of others under its number */
     uint32_t split_place;    /* … how far it was gone through */

@@ -428,6 +428,9 @@ static void no_write_hides_that_a_shard_has_lapsed(void **state)
     assert_true(write_is_refused(1));
     const struct meta_pg_change doubt = *proposed();
     assert_true(doubt.kind == META_PG_DOUBT && doubt.set[0] == 2);
+    assert_int_equal(doubt.version,
+                     osd_version(4, 8)); /* PGs that split off before keep their shards */
+    assert_int_equal(doubt.osd_incarnation, UINT32_MAX);
     answer_proposal();
     world->pg.epoch++;
     world->pg.stale[world->pg.stale_count++] = (struct map_stale){2, doubt.version - 1};
