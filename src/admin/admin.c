@@ -807,11 +807,11 @@ static void admin_start(struct admin_op *op)
         problem_set(&p, PROBLEM_UNREACHABLE, "starting", "this node has no cluster state yet");
         problem_why(&p, "it has not heard from a leader since it started");
         problem_action(&p, "wait a moment; if that does not help, start the other nodes");
+    } else if (strcmp(op->req->method, "GET") != 0 && admin_map_since_start(op->admin) == NULL) {
+        admin_hold(op);
+        return;
     } else {
-        if (strcmp(op->req->method, "GET") != 0 && admin_map_since_start(op->admin) == NULL)
-            admin_hold(op);
-        else
-            op->route->start(op);
+        op->route->start(op);
         return;
     }
     admin_answer_problem(op, &p);

@@ -109,8 +109,8 @@ void admin_say_busy_image(const struct admin_op *op, const struct meta_command *
                           struct problem *p);
 /* … of a volume, that cannot be deleted. */
 void admin_say_busy_volume(const struct admin_op *op, struct problem *p);
-/* The command was not carried out. */
 bool admin_is_of_volume(const struct admin_op *op); /* its name is volume:NAME */
+/* The command was not carried out. */
 void admin_refused(struct admin_op *op, const struct meta_call *call);
 /* An earlier copy of this request has made the NOUN that the op is about, and it is gone. */
 void admin_answer_deleted(struct admin_op *op, const char *noun);

@@ -39,9 +39,9 @@ struct client_config {
     struct meta_access *meta;
     uint32_t node; /* the node it runs in; 0: a separate process */
     uint32_t home; /* the node on its machine; 0: there is none */
-    uint32_t
-        parts_max; /* object requests in flight to each pool, and a quarter of that for zeros over many
-                           objects; the rest queue; 0: 512 */
+    /* Object requests in flight to each pool, and a quarter of that for zeros over many objects.
+     * The rest queue. 0: 512. */
+    uint32_t parts_max;
 };
 
 /* Registers a client id through Raft in the background; ops wait for it. */

@@ -171,7 +171,7 @@ static void holes_make_asks(struct client_lane *l)
 static uint32_t holes_find_leaders(struct client_lane *l)
 {
     const struct map *map = l->client->map;
-    const uint32_t pool = l->holes.op->handle->pool;
+    const uint32_t pool = l->pool;
     const struct map_pg *pg = map_pg(map, (uint64_t)pool << 32);
     uint32_t count = 0;
 

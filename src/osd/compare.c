@@ -653,9 +653,8 @@ void osd_compare_step(struct osd *o)
     struct osd_compare *c = o->compare;
     uint64_t now = loop_now(o->loop);
 
-    judge_step(
-        c,
-        now); /* also without scrub: it may hold an object, and clients' reads find suspects too */
+    /* Also without scrub: it may hold an object, and clients' reads find suspects too. */
+    judge_step(c, now);
     if (o->scrub_period_s == 0)
         return;
     if (c->next_ns == 0)

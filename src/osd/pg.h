@@ -472,8 +472,8 @@ struct osd_pg {
     uint32_t bad_next;
     struct osd_stuck stuck;
     uint64_t shrunk_ns; /* when we last saw a member leave S, or saw it first */
-    uint64_t
-        unreadable_ns; /* when, in a pause of recovery, S was first found to lack a block since then */
+    /* When, in a pause of recovery, S was first found to lack a block since then. */
+    uint64_t unreadable_ns;
     uint32_t folded[OSD_FOLDED_KEPT], folded_next; /* layers that nothing is left of (fold.c) */
     uint32_t flattened[OSD_FOLDED_KEPT], flattened_next; /* … that lack nothing (flatten.c) */
 
@@ -600,8 +600,8 @@ struct osd {
     uint64_t slow_next_ns;
     struct task task;
     struct loop_timer tick;
-    uint64_t ticked_ns,
-        resumed_ns;         /* the last tick; the last one that found that we had stood still */
+    uint64_t ticked_ns;     /* the last tick */
+    uint64_t resumed_ns;    /* the last one that found that we had stood still */
     uint64_t lease_next_ns; /* then a new period begins */
     bool leases_wanted;     /* somebody is to be asked for some */
     struct osd_lease_call *lease_calls;

@@ -95,11 +95,6 @@ static void append_on_written(struct loop_op *op)
     logdev_came_from_log(j, op->result);
 }
 
-static uint64_t least_of(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static void append_more(struct logdev *j)
 {
     const uint64_t begin = j->head, ring_end = begin - begin % j->size + j->size;

@@ -123,6 +123,11 @@ struct logdev {
     uint32_t runs_busy, runs_blocks;
 };
 
+static inline uint64_t least_of(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
 static inline uint8_t *logdev_at(const struct logdev *j, uint64_t number)
 {
     return j->memory + (size_t)(number % j->size) * STORE_BLOCK;

@@ -135,11 +135,6 @@ static int load_checkpoint(struct logdev *j, const char **why)
     return -ENXIO;
 }
 
-static uint64_t least_of(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static bool device_is_gone(struct logdev *j)
 {
     return read_blocks(j, j->checkpoint, 1, logdev_checkpoint_offset(j, 0)) > 0 &&

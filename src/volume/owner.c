@@ -95,10 +95,9 @@ struct owned {
     struct worker *worker;
     struct worker_job job;
     bool has_job;
-    uint64_t job_ns;          /* when it began */
     int result;               /* of the last job */
     uint32_t failures;        /* to open the database, one after the other */
-    struct db_time now;       /* for the job */
+    struct db_time now;       /* for the job: when it began */
     struct room_of_pool room; /* in its pool */
     uint64_t room_told_ns;    /* by what the disks said then */
     uint64_t room_at_ns;      /* when that is looked at again in any case */
@@ -442,7 +441,6 @@ static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job)
     owned_look_at_room(v, now);
     v->is_full = owned_is_full(v, now);
     v->has_job = true;
-    v->job_ns = now;
     v->job.run = run;
     v->job.done = owned_on_job;
     worker_start(v->worker, &v->job);
@@ -598,7 +596,7 @@ static struct owner_request *owned_find_twin(struct owned *v, const struct owner
 
 static bool owned_is_stalled(const struct owned *v)
 {
-    return v->has_job && loop_now(v->owners->loop) >= v->job_ns + OWNER_STALL_MS * NS_PER_MS;
+    return v->has_job && loop_now(v->owners->loop) >= v->now.steady_ns + OWNER_STALL_MS * NS_PER_MS;
 }
 
 /* What waits here has a place in the net, which all volumes share; and if it is of this node, it does not end at its
@@ -622,7 +620,7 @@ static void owned_await_job(struct owned *v)
         owned_shorten(v, &v->queue);
         owned_shorten(v, &v->long_queue);
     } else if (!loop_timer_is_running(&v->timer)) {
-        loop_timer_start(v->owners->loop, &v->timer, v->job_ns + OWNER_STALL_MS * NS_PER_MS);
+        loop_timer_start(v->owners->loop, &v->timer, v->now.steady_ns + OWNER_STALL_MS * NS_PER_MS);
     }
 }
 
