@@ -840,10 +840,9 @@ const struct cli_command cli_commands[] = {
     {"store", "export", "IMAGE DISK...", 2, CLI_ARGS_MAX, store_export_options,
      "read an image from the disks of a cluster that does not run",
      "Takes names and places from a node directory (--dir), and the data from the disks, without "
-     "any "
-     "node. Name the disks of all hosts that are left. Exits 8 if something is missing, and says "
-     "what. "
-     "Needs as much memory as the nodes that served these disks.",
+     "any node. Take the directory of the node that ran last, and name the disks of all hosts that "
+     "are left. Exits 8 if something may be missing, and says what. Needs as much memory as the "
+     "nodes that served these disks.",
      cli_store_export},
     {"version", NULL, "", 0, 0, NULL, "print the version", NULL, cli_version},
     {"help", NULL, "[COMMAND [VERB]]", 0, 3, help_options, "show this list, or explain one command",

@@ -152,6 +152,21 @@ static int make_file(struct export *e, struct problem *p)
     return -1;
 }
 
+/* So that a device that is too small keeps what it has. */
+static int check_device(struct export *e, struct problem *p)
+{
+    const off_t size = lseek(e->file, 0, SEEK_END);
+
+    if (size < 0 || lseek(e->file, 0, SEEK_SET) != 0)
+        return write_problem(e, p);
+    if (e->is_diff || (uint64_t)size >= e->size)
+        return 0;
+    problem_set(p, PROBLEM_USAGE, "too_small", "%.200s is smaller than the image", e->path);
+    problem_why(p, "it has %lld bytes, and the image %llu", (long long)size,
+                (unsigned long long)e->size);
+    return -1;
+}
+
 /* A file that is there is not overwritten, but a device or a named pipe may be what is meant. */
 static int open_file(struct export *e, struct problem *p)
 {
@@ -163,13 +178,27 @@ static int open_file(struct export *e, struct problem *p)
         return make_file(e, p);
     if (S_ISREG(st.st_mode))
         return exists(e->path, p);
-    e->file = open(e->path, O_WRONLY | O_CLOEXEC);
+    e->file = open(e->path, O_WRONLY | O_CLOEXEC | (S_ISBLK(st.st_mode) ? O_EXCL : 0));
+    if (e->file < 0 && errno == EBUSY) {
+        problem_set(p, PROBLEM_SAFETY, "in_use", "%.200s is in use", e->path);
+        problem_why(p, "it is mounted, or a node or another program has it");
+        return -1;
+    }
     if (e->file < 0)
         return problem_set(p, PROBLEM_FAILED, "no_file", "cannot open %.200s: %s", e->path,
                            strerror(errno));
     if (S_ISFIFO(st.st_mode))
         fcntl(e->file, F_SETFL, O_NONBLOCK);
-    return 0;
+    return S_ISBLK(st.st_mode) ? check_device(e, p) : 0;
+}
+
+/* Under another name, such as /dev/stdout: a word from us would become a part of the data. */
+static bool is_standard_output(const char *path)
+{
+    struct stat named, out;
+
+    return stat(path, &named) == 0 && fstat(STDOUT_FILENO, &out) == 0 &&
+           named.st_dev == out.st_dev && named.st_ino == out.st_ino;
 }
 
 static bool file_may_have_holes(const struct export *e)
@@ -243,10 +272,11 @@ static int export_image(struct export *e, const struct cli *c, struct problem *p
     struct client_handle *h;
 
     if (image_io_open(&e->io, c, "exported", p) < 0 ||
-        image_io_find(&e->io, c->args[0], &h, p) < 0 || find_since(e, h, p) < 0 ||
-        open_file(e, p) < 0)
+        image_io_find(&e->io, c->args[0], &h, p) < 0 || find_since(e, h, p) < 0)
         return -1;
     e->size = e->io.total = client_handle_size(h);
+    if (open_file(e, p) < 0)
+        return -1;
     e->has_holes = file_may_have_holes(e);
     image_ring_open(&e->ring, &e->io, h);
     e->ring.retire = on_retire;
@@ -269,7 +299,7 @@ int cli_image_export(struct cli *c, struct problem *p)
         unlink(e.unready);
     image_io_close(&e.io);
     image_ring_close(&e.ring);
-    if (result < 0 || e.path == NULL)
+    if (result < 0 || e.path == NULL || is_standard_output(e.path))
         return result;
     json_t *object =
         json_pack("{s:s, s:s, s:I, s:I}", "image", c->args[0], "file", e.path, "size_bytes",

@@ -461,6 +461,19 @@ static int take_snapshot(const struct import *m, struct problem *p)
                                       : image_new_snapshot(m->io.cli, image, m->diff.head.to, p);
 }
 
+/* After all else, so that the difference that was imported counts. */
+static int check_end(struct import *m, struct problem *p)
+{
+    uint8_t byte;
+
+    if (read_some(m, &byte, 1) == 0)
+        return 0;
+    problem_set(p, PROBLEM_USAGE, "more_follows", "more follows the end of this difference");
+    problem_why(p, "the first difference is imported, and nothing of what follows it");
+    problem_action(p, "import each difference by itself");
+    return -1;
+}
+
 static int import_image(struct import *m, const struct cli *c, struct problem *p)
 {
     if (image_io_open(&m->io, c, "imported", p) < 0 || open_source(m, p) < 0)
@@ -472,7 +485,9 @@ static int import_image(struct import *m, const struct cli *c, struct problem *p
     image_io_progress_end(&m->io);
     const bool was_new = m->is_new;
     m->is_new = m->is_changing = false;
-    return was_new ? image_new_finish(&m->new, c, p) : 0;
+    if (was_new && image_new_finish(&m->new, c, p) < 0)
+        return -1;
+    return cli_value(c, "--diff") != NULL ? check_end(m, p) : 0;
 }
 
 /* What is left of an import that did not come to its end? */

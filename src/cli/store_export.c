@@ -35,6 +35,8 @@ struct export
     struct store_cmd disks[EXPORT_DISKS_MAX];
     struct export_copy copies[EXPORT_DISKS_MAX];
     uint32_t disks_count;
+    uint32_t members; /* how many were in sync with the object's PG, given or not */
+    bool is_dir_old;  /* the disks have layers or images that the node directory does not know */
     const struct map *map;
     const struct map_image *image;
     uint32_t layer; /* the newest that counts: of the image, or of a snapshot */
@@ -59,15 +61,23 @@ static void on_copy(void *arg, const struct inspect_object *o)
     copy->next = *o->next;
 }
 
+/* Its log lacks records that may have been answered. */
+static bool is_damaged(const struct store_cmd *disk)
+{
+    return disk->report.verdict >= INSPECT_LOSES;
+}
+
 static void find_copies(struct export *e, const struct store_id *id)
 {
     const struct map_pg *pg = map_pg(e->map, map_pg_of(e->pool, e->image, id->object));
 
+    e->members = pg != NULL ? pg->set_count : 0;
     for (uint32_t i = 0; i < e->disks_count; i++) {
         struct export_copy *copy = &e->copies[i];
         copy->is_there = false;
         copy->version = copy->prepared = 0;
-        copy->is_in_sync = pg != NULL && map_pg_has(pg, e->disks[i].report.super.osd);
+        copy->is_in_sync =
+            pg != NULL && map_pg_has(pg, e->disks[i].report.super.osd) && !is_damaged(&e->disks[i]);
         inspect_object(e->disks[i].in, id, on_copy, copy);
     }
 }
@@ -161,12 +171,13 @@ static bool is_restorable(const struct export *e, uint64_t version)
 static uint64_t choose_version(struct export *e)
 {
     const bool has_sync = choose_copy(e)->is_in_sync;
-    uint64_t best = 0, committed = 0;
+    uint64_t best = 0, committed = 0, prepared = 0;
     uint32_t in_sync = 0;
 
     for (uint32_t i = 0; i < e->disks_count; i++) {
         const struct export_copy *copy = &e->copies[i];
         in_sync += copy->is_in_sync;
+        prepared = copy->prepared > prepared ? copy->prepared : prepared;
         if (has_sync && !copy->is_in_sync)
             continue;
         if (copy->prepared > best && is_restorable(e, copy->prepared))
@@ -176,7 +187,9 @@ static uint64_t choose_version(struct export *e)
         committed = copy->version > committed ? copy->version : committed;
     }
     const uint64_t version = best != 0 ? best : committed;
-    e->old_objects += in_sync < e->pool->data_shards || has_newer(e, version);
+    /* The members that were not given may have prepared it too, and then it was answered. */
+    const bool may_lack_one = prepared > version && in_sync < e->members;
+    e->old_objects += in_sync < e->pool->data_shards || has_newer(e, version) || may_lack_one;
     return version;
 }
 
@@ -274,6 +287,16 @@ static int export_object(struct export *e, uint64_t object)
 
 /* ---- The command ---- */
 
+static bool is_newer_than(const struct inspect_report *disk, const struct map *map)
+{
+    for (uint64_t i = 0; i < disk->images_count; i++) {
+        const uint64_t id = disk->images[i].id;
+        if (store_layer_number(id) > map->image_last || store_layer_root(id) > map->image_last)
+            return true;
+    }
+    return false;
+}
+
 static int open_disks(struct export *e, struct cli *c, struct problem *p)
 {
     for (int i = 1; i < c->args_count; i++) {
@@ -287,6 +310,7 @@ static int open_disks(struct export *e, struct cli *c, struct problem *p)
             return problem_set(p, PROBLEM_USAGE, "another_cluster",
                                "%.200s belongs to another cluster than the node directory",
                                c->args[i]);
+        e->is_dir_old |= is_newer_than(&sc->report, e->map);
     }
     return 0;
 }
@@ -346,8 +370,18 @@ static void say_export(struct cli *c, const struct export *e, const char *path)
     store_cmd_put(o, "written_bytes", e->bytes);
     store_cmd_put(o, "bad_blocks", e->bad_blocks);
     store_cmd_put(o, "old_objects", e->old_objects);
+    json_object_set_new(o, "directory_is_old", json_boolean(e->is_dir_old));
     if (!cli_print_json(c, o)) {
         printf("Wrote image %s to %s.\n", e->image->name, path);
+        for (uint32_t i = 0; i < e->disks_count; i++) {
+            if (is_damaged(&e->disks[i]))
+                printf("The log of %s is damaged: it was used only where no other disk would do.\n",
+                       c->args[i + 1]);
+        }
+        if (e->is_dir_old)
+            printf("The node directory is older than the disks: what was written after a snapshot, "
+                   "a rollback or a conversion that it does not know is missing. Take that of the "
+                   "node that ran last.\n");
         if (e->bad_blocks > 0)
             printf("%llu blocks of 4 KiB cannot be read on any of these disks: they are zeros.\n",
                    (unsigned long long)e->bad_blocks);
@@ -358,7 +392,7 @@ static void say_export(struct cli *c, const struct export *e, const char *path)
                 (unsigned long long)e->old_objects);
     }
     json_decref(o);
-    c->exit_code = e->bad_blocks + e->old_objects > 0 ? 8 : 0;
+    c->exit_code = e->bad_blocks + e->old_objects > 0 || e->is_dir_old ? 8 : 0;
 }
 
 int cli_store_export(struct cli *c, struct problem *p)

@@ -360,6 +360,23 @@ step_hanging() {
     start
 }
 
+# An image is exported to a device only if nobody has that, and if it fits.
+step_export() {
+    truncate -s 256M "$dir"/disk.{served,free}
+    truncate -s 8M "$dir/disk.short"
+    attach 97 "$dir/disk.served"
+    attach 98 "$dir/disk.short"
+    attach 99 "$dir/disk.free"
+    add "$(device 97)" >/dev/null || fail "disk add"
+    head -c 16M /dev/urandom >"$dir/random"
+    "$skerry" image import "$dir/random" vol --dir "$home" >/dev/null || fail "image import"
+    refused 6 "is in use" "$skerry" image export vol "$(device 97)" --dir "$home"
+    refused 2 "smaller than the image" "$skerry" image export vol "$(device 98)" --dir "$home"
+    cmp -n 8M /dev/zero "$(device 98)" || fail "a device that is too small was written to"
+    "$skerry" image export vol "$(device 99)" --dir "$home" >/dev/null || fail "image export to a device"
+    cmp -n 16M "$dir/random" "$(device 99)" || fail "the device has other data"
+}
+
 # A file with holes that is larger than its file system is refused, and takes none of that.
 step_too_large() {
     local said blocks

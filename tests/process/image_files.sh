@@ -67,6 +67,7 @@ until_true 30 lists "1.00 GiB in pool default;2.00 GiB in pool small" ||
 head -c 70000001 /dev/urandom >part.img # no whole block at its end, and more than one step of a pipe
 "$skerry" image import - piped <part.img >/dev/null || fail "import of standard input"
 "$skerry" image export piped - | head -c 70000001 | cmp - part.img || fail "export to a pipe"
+"$skerry" image export piped /dev/stdout | cmp - <("$skerry" image export piped -) || fail "export to /dev/stdout"
 head -c 70000001 part.img | "$skerry" image import - piped2 >/dev/null || fail "import from a pipe"
 quiet image export piped2 piped2.img
 cmp -n 70000001 piped2.img part.img || fail "import from a pipe"
@@ -203,6 +204,9 @@ diff_of_odd_size() { # diff_of_odd_size FROM TO: 1,025 bytes, as only other clus
 diff_of_odd_size "" a | quiet image import --diff - odd
 diff_of_odd_size a b | quiet image import --diff - odd
 "$skerry" image export odd - | cmp -n 1025 - <(printf '%1025s' b) || fail "a difference of an odd size"
+{ diff_of_odd_size b c; diff_of_odd_size c d; } >two.diff
+refused 2 "the first difference is imported" "$skerry" image import --diff two.diff odd
+"$skerry" image export odd@c - | cmp -n 1025 - <(printf '%1025s' c) || fail "the first of two differences"
 printf 'rbd diff v1\nt\16\0\0\0pool-convert.1s\0\4\0\0\0\0\0\0e' >taken.diff
 refused 2 "a name that is not possible here" "$skerry" image import --diff taken.diff taken
 quiet image export model@s4 s4.diff --since s3

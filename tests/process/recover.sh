@@ -15,6 +15,9 @@ qemu-img convert -n -f raw -O raw "$dir/data" "$(of 0 nbd)/kept"
 "${ask[@]}" image create spread 8M --pool single >/dev/null
 head -c 8M "$dir/data" >"$dir/start"
 qemu-img convert -n -f raw -O raw "$dir/start" "$(of 0 nbd)/spread"
+node_kill 2
+cp -a "$(of 2 dir)" "$dir/older"
+node_restart 2
 "${ask[@]}" snapshot create spread@then >/dev/null
 cp "$dir/start" "$dir/then"
 tail -c 1M "$dir/data" | dd of="$dir/start" bs=64k seek=33 conv=notrunc status=none
@@ -43,6 +46,16 @@ cmp "$dir/start" "$dir/whole" || fail "other data from all disks"
 "$skerry" store export spread@then "${disks[@]}" --dir "$home" --output "$dir/was" >"$dir/export.out" ||
     fail "store export of a snapshot"
 cmp "$dir/then" "$dir/was" || fail "other data of a snapshot"
+refused 8 "older than the disks" "$skerry" store export spread "${disks[@]}" --dir "$dir/older" --output "$dir/stale"
+
+# A block in the middle of a log is lost: what the disk says counts for nothing beside another one.
+cp --sparse=always "$(of 1 dir)/disk" "$dir/damaged"
+middle=$("$skerry" -o json store check "$dir/damaged" | jq '.log | 1 + ((.tail + .end) / 2 | floor) % .blocks')
+dd if=/dev/urandom of="$dir/damaged" bs=4k seek="$middle" count=1 conv=notrunc status=none
+refused 8 "damaged is damaged" "$skerry" store export kept "$dir/damaged" --dir "$home" --output "$dir/holes"
+"$skerry" store export kept "$dir/damaged" "$home/disk" --dir "$home" --output "$dir/mended" >"$dir/export.out" ||
+    fail "store export of a damaged disk and a sound one"
+cmp "$dir/data" "$dir/mended" || fail "other data from a damaged disk and a sound one"
 
 # ---- One node goes on ----
 
