@@ -110,8 +110,8 @@ struct request {
     struct net *net;
     struct intake *intake;
     struct conn *conn;     /* NULL: in-process, or the connection was lost */
-    struct rpc_call *call; /* in-process */
-    struct list link;      /* in conn's handling, queue or sending */
+    struct rpc_call *call; /* in-process, unless it has gone back */
+    struct list link;      /* in conn's handling, queue or sending; or in net's copied */
     struct task task;
     uint64_t id;
     uint32_t to_incarnation;
@@ -156,6 +156,8 @@ struct intake *intake_of(struct net *n, net_endpoint from);
 /* Admit a request with `pages` of memory; NULL: not now. Then its connection stands in line and is
  * woken later. If conn is NULL, the request is the first one in LINE_LOCALS. */
 struct request *intake_admit(struct intake *in, struct conn *conn, uint32_t pages);
+struct request *
+intake_pass(struct intake *in);       /* … one in LINE_LOCALS that needs no pages, out of turn */
 void intake_leave(struct conn *conn); /* no more in line */
 void intake_wake(struct intake *in);  /* something was given back, or the line moved */
 
@@ -319,6 +321,8 @@ void attempt_destroy_all(struct net *n); /* memory only */
 
 /* ---- In-process ---- */
 
+void local_init(struct net *n);
+bool local_is_copied(const struct rpc_call *c); /* its handler gets none of its memory */
 void local_lend(struct rpc_call *c, struct net *to);
 void local_serve(struct net *n); /* admit what has been handed over */
 void local_reply(struct request *r);
@@ -350,6 +354,9 @@ struct net {
     uint32_t conns_incoming;
     struct list attempts;
     struct list arrivals;
+    struct list copied; /* struct request.link: of this process, and their calls are still here */
+    struct loop_timer sweep; /* for the deadlines of these, and of lent calls that wait */
+    bool is_sweep_due;
     struct intake intakes[INTAKE_COUNT];
     struct arena replies;
     struct rdma rdma;

@@ -115,6 +115,7 @@ int net_create(const struct net_config *config, struct net **out)
     list_init(&n->conns);
     list_init(&n->attempts);
     list_init(&n->arrivals);
+    local_init(n);
     hash_init(&n->peers_by_endpoint, PEERS_EXPECTED);
     hash_init(&n->calls_by_id, CALLS_EXPECTED);
     net_init_limits(n);

@@ -101,6 +101,8 @@ static bool intake_may_pass(const struct intake *in, uint32_t pages)
     return pages == 0 && in->requests.count - in->requests.used >= 2;
 }
 
+static void request_step(struct task *task);
+
 static struct request *intake_take(struct intake *in, uint32_t pages)
 {
     void *run = NULL;
@@ -116,10 +118,22 @@ static struct request *intake_take(struct intake *in, uint32_t pages)
     check(r != NULL);
     r->run = run;
     r->run_pages = pages;
+    r->state = REQUEST_RECEIVING;
+    r->net = in->net;
+    r->intake = in;
+    r->conn = NULL;
+    r->call = NULL;
+    r->reply_run = NULL;
+    r->reply_pages = 0;
+    list_init(&r->link);
+    task_init(&r->task, request_step);
     return r;
 }
 
-static void request_step(struct task *task);
+struct request *intake_pass(struct intake *in)
+{
+    return intake_may_pass(in, 0) ? intake_take(in, 0) : NULL;
+}
 
 struct request *intake_admit(struct intake *in, struct conn *conn, uint32_t pages)
 {
@@ -138,15 +152,7 @@ struct request *intake_admit(struct intake *in, struct conn *conn, uint32_t page
         return NULL;
     }
 
-    r->state = REQUEST_RECEIVING;
-    r->net = in->net;
-    r->intake = in;
     r->conn = conn;
-    r->call = NULL;
-    r->reply_run = NULL;
-    r->reply_pages = 0;
-    list_init(&r->link);
-    task_init(&r->task, request_step);
     if (is_turn)
         in->served = line;
     if (conn != NULL) {
@@ -180,8 +186,8 @@ void *rpc_reply_buffer(struct rpc_request *req, uint32_t len)
     check(r->state == REQUEST_HANDLING && r->reply_run == NULL);
     check(len > 0 && len <= NET_DATA_MAX);
 
-    if (r->call != NULL && r->call->data_buf != NULL && r->call->data_buf_size >= len &&
-        (uintptr_t)r->call->data_buf % ARENA_PAGE == 0)
+    if (r->call != NULL && !local_is_copied(r->call) && r->call->data_buf != NULL &&
+        r->call->data_buf_size >= len && (uintptr_t)r->call->data_buf % ARENA_PAGE == 0)
         return r->call->data_buf;
     r->reply_pages = arena_pages(len);
     r->reply_run = arena_get(&r->net->replies, r->reply_pages);

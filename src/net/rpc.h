@@ -111,6 +111,8 @@ struct net_config {
     net_endpoint self;
     uint32_t incarnation;  /* sent in the hello and in every frame; clients may use 0 */
     uint32_t requests_max; /* requests that are handled at once, for all peers together; 0: 1024 */
+    bool
+        serves_others; /* a client that works for other nodes: it waits for no disk of its own node */
     uint32_t data_buffers; /* page-aligned NET_DATA_MAX is cut from these 128 KiB buffers; 0: 256 */
 
     /* Where an endpoint is now: 0, or -ENOENT if that is not known yet. Then the call waits for
@@ -266,7 +268,8 @@ struct rpc_request {
     uint32_t epoch;
     uint64_t revision;
     struct slice body;
-    void *data; /* page-aligned, contiguous; NULL if data_len is 0. In-process: as the sender has it
+    void *
+        data; /* page-aligned, contiguous; NULL if data_len is 0. From a client in this process: as it has it
                    if that is one aligned iovec */
     uint32_t data_len;
 
@@ -287,7 +290,7 @@ struct rpc_request {
 };
 
 /*
- * A page-aligned buffer of `len` bytes in which to build the answer's data. For an in-process call
+ * A page-aligned buffer of `len` bytes in which to build the answer's data. For the call of a client in this process
  * with enough room, it is the caller's own data_buf, otherwise one from the pool, which returns to
  * the net after the answer. NULL: the pool is empty; answer -EBUSY.
  */

@@ -1278,7 +1278,7 @@ static void a_frame_that_trickles_in_is_given_up_after_ten_seconds(void **state)
 /* ---- In-process ---- */
 
 /* One process with two nets: node 1's own, and a client's on the control loop. */
-static struct node *linked(struct world *w, uint64_t seed)
+static struct node *linked_as(struct world *w, uint64_t seed, enum net_kind kind)
 {
     world_init(w, seed);
     struct node *b = node_create(w, 2, NET_OSD);
@@ -1292,13 +1292,18 @@ static struct node *linked(struct world *w, uint64_t seed)
     a->loop = sim_loop_create(a->host);
     config.loop = a->loop;
     config.identity = w->identity;
-    config.self = net_endpoint_make(NET_CLIENT, 1);
+    config.self = net_endpoint_make(kind, 1);
     config.resolve = on_resolve;
     config.handle = on_request;
     config.arg = a;
     assert_int_equal(net_create(&config, &a->net), 0);
     net_link(a->net, net_endpoint_make(NET_OSD, 2), b->net);
     return a;
+}
+
+static struct node *linked(struct world *w, uint64_t seed)
+{
+    return linked_as(w, seed, NET_CLIENT);
 }
 
 static void in_process_calls_are_answered_without_a_copy_of_the_data(void **state)
@@ -1430,6 +1435,73 @@ static void an_in_process_call_over_its_deadline_waits_for_its_memory(void **sta
     world_deinit(w);
 }
 
+static void an_osd_whose_disk_hangs_keeps_no_call_of_its_neighbours(void **state)
+{
+    static const enum net_kind kinds[] = {NET_OSD, NET_VOLUMES, NET_CLIENT};
+    struct world *w = &world;
+
+    (void)state;
+    for (uint32_t i = 0; i < 6; i++) {
+        struct node *a = linked_as(w, 34, kinds[i % 3]), *b = &w->nodes[1];
+        struct spec spec = {.to = 2,
+                            .kind = KIND_ECHO,
+                            .body_len = i < 3 ? 10 : 5000,
+                            .data_len = 8192,
+                            .body_room = 5000,
+                            .data_room = 8192};
+        a->net->config.serves_others = kinds[i % 3] == NET_CLIENT;
+        assert_int_equal(call(a, spec)->status, 0);
+
+        spec.kind = KIND_HOLD;
+        spec.timeout_ns = 250 * MS;
+        const struct tcall *t = call_start_spec(a, &spec, &outcome);
+        world_run(w, 200 * MS);
+        const struct rpc_request *req = b->held[0];
+        assert_ptr_not_equal(req->data, t->data);
+        assert_ptr_not_equal(req->body.base, t->body);
+        assert_memory_equal(req->data, t->data, spec.data_len);
+        assert_memory_equal(req->body.base, t->body, spec.body_len);
+        assert_ptr_not_equal(rpc_reply_buffer(b->held[0], 4096), t->rpc.data_buf);
+        assert_int_equal(outcome.count, 0);
+        world_run(w, 200 * MS);
+        assert_int_equal(outcome.count, 1);
+        assert_int_equal(outcome.status, -ETIMEDOUT);
+        release_all(b);
+        world_finish(w, 1 * S);
+        world_deinit(w);
+    }
+}
+
+static void a_copy_that_waits_for_pages_stops_no_client(void **state)
+{
+    struct world *w = &world;
+    struct node *a = linked_as(w, 35, NET_VOLUMES), *b = &w->nodes[1];
+    const struct spec large = {
+        .to = 2, .kind = KIND_HOLD, .data_len = NET_DATA_MAX, .timeout_ns = 1000 * S};
+
+    (void)state;
+    for (int i = 0; i < 20; i++)
+        call_start_spec(a, &large, NULL);
+    world_run(w, 1 * S);
+    assert_in_range(b->held_count, 1, 19);
+
+    struct node client = *a;
+    struct net_config config = a->net->config;
+    config.self = net_endpoint_make(NET_CLIENT, 1);
+    assert_int_equal(net_create(&config, &client.net), 0);
+    net_link(client.net, net_endpoint_make(NET_OSD, 2), b->net);
+    call_start_spec(&client, &(struct spec){.to = 2, .kind = KIND_FAIL, .data_len = 4096},
+                    &outcome);
+    world_run(w, 10 * MS);
+    assert_true(outcome.count == 1 && outcome.answered);
+    while (w->calls_open > 0) {
+        release_all(b);
+        world_run(w, 10 * MS);
+    }
+    world_deinit(w);
+    net_destroy(client.net);
+}
+
 static void in_process_calls_and_connections_share_the_limits_fairly(void **state)
 {
     struct world *w = &world;
@@ -1498,14 +1570,15 @@ static void an_in_process_call_that_was_never_admitted_ends_by_its_deadline(void
     world_run(w, 1 * S);
     assert_int_equal(b->held_count, 512);
     uint32_t handled = b->handled;
+    call_start_spec(a, &spec, NULL); /* it stands in front, and has time */
     spec.timeout_ns = 100 * MS;
     call_start_spec(a, &spec, &outcome);
     world_run(w, 1 * S);
-    release(b);
-    world_run(w, 10 * MS);
     assert_int_equal(outcome.count, 1);
     assert_int_equal(outcome.status, -ETIMEDOUT);
-    assert_int_equal(b->handled, handled);
+    release(b);
+    world_run(w, 10 * MS);
+    assert_int_equal(b->handled, handled + 1);
     release_all(b);
     world_finish(w, 1 * S);
     world_deinit(w);
@@ -1818,6 +1891,8 @@ int main(void)
         cmocka_unit_test(a_wanted_peer_is_connected_to_once_it_is_not_linked_any_more),
         cmocka_unit_test(an_endpoint_whose_net_has_withdrawn_is_called_by_its_address),
         cmocka_unit_test(an_in_process_call_over_its_deadline_waits_for_its_memory),
+        cmocka_unit_test(an_osd_whose_disk_hangs_keeps_no_call_of_its_neighbours),
+        cmocka_unit_test(a_copy_that_waits_for_pages_stops_no_client),
         cmocka_unit_test(in_process_calls_and_connections_share_the_limits_fairly),
         cmocka_unit_test(an_in_process_call_that_was_never_admitted_ends_by_its_deadline),
         cmocka_unit_test(an_unwanted_connection_without_calls_is_closed_after_a_minute),
