@@ -284,6 +284,13 @@ struct discard {
     uint64_t pause_ms, busy_ms, pass_ms;
 };
 
+enum device_use { DEVICE_READS, DEVICE_WRITES /* and flushes */ };
+
+struct device_wait {
+    uint32_t ops;         /* in flight */
+    uint64_t answered_ns; /* when the last one ended, or the first of these began */
+};
+
 struct store {
     struct loop *loop;
     struct store_config config;
@@ -366,9 +373,8 @@ struct store {
     uint64_t mark_durable;
     uint64_t durable_said; /* what the last durable block says is durable */
     bool flush_running, flush_done;
-    uint32_t device_ops;  /* in flight */
-    uint64_t answered_ns; /* when the last one ended, or the first of these began */
-    uint64_t flush_head;  /* the flush covers ring blocks up to here */
+    struct device_wait for_any, for_writes;
+    uint64_t flush_head; /* the flush covers ring blocks up to here */
     struct loop_op flush_op;
 
     /* Scrub (scrub.c): carried by every ring block. */
@@ -520,10 +526,10 @@ void reads_unblock(struct store *s);
 void reads_submit_starved(struct store *s);
 
 /* transfer.c */
-struct transfer *transfer_get(struct store *s);
+struct transfer *transfer_get(struct store *s, enum device_use use);
 /* For store_unanswered_ns(): operations of the device that begin, and one that has ended. */
-void device_asked(struct store *s, uint32_t ops);
-void device_answered(struct store *s);
+void device_asked(struct store *s, enum device_use use, uint32_t ops);
+void device_answered(struct store *s, enum device_use use);
 void transfer_read_done(struct loop_op *op);
 void transfer_write_done(struct loop_op *op);
 

@@ -164,7 +164,7 @@ static void read_submit(struct store_read *r)
         while (i + run < blocks && r->slots[i + run] == r->slots[i] + run &&
                !read_from_logdev(r, i + run))
             run++;
-        struct transfer *t = transfer_get(s);
+        struct transfer *t = transfer_get(s, DEVICE_READS);
         if (t == NULL) {
             if (list_empty(&r->starved_link))
                 list_push(&s->reads_starved, &r->starved_link);

@@ -116,7 +116,7 @@ static void batch_written(struct batch *b, const struct loop_op *op)
     if (op->result < 0)
         store_fail(b->store, (int)op->result, "write of the log");
     b->ops_left--;
-    device_answered(b->store);
+    device_answered(b->store, DEVICE_WRITES);
     if (b->ops_left == 0)
         b->state = BATCH_WRITTEN;
     store_wake(b->store);
@@ -159,7 +159,7 @@ void ring_submit(struct store *s, struct batch *b)
     b->state = BATCH_WRITING;
     b->ops_left = count < b->count ? 2 : 1;
     list_push(&s->batches, &b->link);
-    device_asked(s, b->ops_left);
+    device_asked(s, DEVICE_WRITES, b->ops_left);
     s->counters.log_transfers_total += b->ops_left;
     loop_op_init(&b->ops[0], batch_on_first);
     loop_op_init(&b->ops[1], batch_on_second);
@@ -195,7 +195,7 @@ static void ring_on_flushed(struct loop_op *op)
 {
     struct store *s = container_of(op, struct store, flush_op);
 
-    device_answered(s);
+    device_answered(s, DEVICE_WRITES);
     if (op->result < 0) /* for want of room, too: what it was to save may be lost */
         store_fail(s, -EIO, "flush");
     else
@@ -237,7 +237,7 @@ void ring_flush(struct store *s)
     }
     s->flush_running = true;
     s->counters.flushes_total++;
-    device_asked(s, 1);
+    device_asked(s, DEVICE_WRITES, 1);
     loop_op_init(&s->flush_op, ring_on_flushed);
     loop_flush(s->loop, &s->flush_op, s->file);
 }

@@ -519,7 +519,7 @@ void store_set_rotating(struct store *s, bool rotates);
 void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate);
 
 /* How long the device has answered nothing although it was asked something; 0: nothing was
- * asked. */
+ * asked. If it answers reads and no write, half of that time counts. */
 uint64_t store_unanswered_ns(const struct store *s);
 
 /* Nothing of it is in flight: it may be closed although its loop runs. True in the end, once it has

@@ -7,43 +7,70 @@
  * ops wait in store.unsent or store.reads_starved.
  */
 
-void device_asked(struct store *s, uint32_t ops)
+static void wait_begin(struct device_wait *w, uint32_t ops, uint64_t now)
 {
-    if (s->device_ops == 0)
-        s->answered_ns = loop_now(s->loop);
-    s->device_ops += ops;
+    if (w->ops == 0)
+        w->answered_ns = now;
+    w->ops += ops;
 }
 
-void device_answered(struct store *s)
+static void wait_end(struct device_wait *w, uint64_t now)
 {
-    check(s->device_ops > 0);
-    s->device_ops--;
-    s->answered_ns = loop_now(s->loop);
+    check(w->ops > 0);
+    w->ops--;
+    w->answered_ns = now;
 }
 
+static uint64_t wait_ns(const struct device_wait *w, uint64_t now)
+{
+    return w->ops > 0 ? now - w->answered_ns : 0;
+}
+
+void device_asked(struct store *s, enum device_use use, uint32_t ops)
+{
+    const uint64_t now = loop_now(s->loop);
+
+    wait_begin(&s->for_any, ops, now);
+    if (use == DEVICE_WRITES)
+        wait_begin(&s->for_writes, ops, now);
+}
+
+void device_answered(struct store *s, enum device_use use)
+{
+    const uint64_t now = loop_now(s->loop);
+
+    wait_end(&s->for_any, now);
+    if (use == DEVICE_WRITES)
+        wait_end(&s->for_writes, now);
+}
+
+/* One device must not hide the other, nor reads the writes: a frozen file system, or a thin pool that is
+ * full, still reads. A busy disk may put writes off for reads, so these get twice the time. */
 uint64_t store_unanswered_ns(const struct store *s)
 {
-    const uint64_t own = s->device_ops > 0 ? loop_now(s->loop) - s->answered_ns : 0;
+    const uint64_t any = wait_ns(&s->for_any, loop_now(s->loop));
+    const uint64_t writes = wait_ns(&s->for_writes, loop_now(s->loop)) / 2;
+    const uint64_t own = any > writes ? any : writes;
     const uint64_t of_logdev = s->logdev != NULL ? logdev_unanswered_ns(s->logdev) : 0;
 
-    return own > of_logdev ? own : of_logdev; /* one device must not hide the other */
+    return own > of_logdev ? own : of_logdev;
 }
 
-struct transfer *transfer_get(struct store *s)
+struct transfer *transfer_get(struct store *s, enum device_use use)
 {
     struct transfer *t = pool_get(&s->transfers_pool);
 
     if (t != NULL) {
         t->store = s;
         t->writes_count = 0;
-        device_asked(s, 1);
+        device_asked(s, use, 1);
     }
     return t;
 }
 
-static void transfer_put(struct transfer *t)
+static void transfer_put(struct transfer *t, enum device_use use)
 {
-    device_answered(t->store);
+    device_answered(t->store, use);
     pool_put(&t->store->transfers_pool, t);
 }
 
@@ -61,7 +88,7 @@ void transfer_write_done(struct loop_op *op)
             write_data_done(w);
     }
     s->transfers_writing--;
-    transfer_put(t);
+    transfer_put(t, DEVICE_WRITES);
     store_wake(s);
 }
 
@@ -77,7 +104,7 @@ void transfer_read_done(struct loop_op *op)
         r->result = -EIO;
         r->bad_block = r->offset / STORE_BLOCK + t->first;
     }
-    transfer_put(t);
+    transfer_put(t, DEVICE_READS);
     if (r->ops_left == 0)
         loop_wake(s->loop, &r->task);
     if (!list_empty(&s->reads_starved) || !list_empty(&s->unsent))

@@ -618,7 +618,7 @@ void writes_submit(struct store *s)
     struct transfer *t;
 
     while (!list_empty(&s->unsent) && s->transfers_writing < STORE_TRANSFERS_WRITING &&
-           (t = transfer_get(s)) != NULL) {
+           (t = transfer_get(s, DEVICE_WRITES)) != NULL) {
         const struct store_write *w = container_of(s->unsent.next, struct store_write, flush_link);
         uint64_t first = slot_run_first(((const struct room *)w->room)->slots[w->slots_next]);
         uint64_t end = first;

@@ -270,7 +270,25 @@ static void a_disk_that_hangs_is_noticed_though_nobody_waits_for_it(void **state
     world_run(&w, NS_PER_S / 2);
     sim_disk_stick(w.host, 60 * NS_PER_S);
     world_run(&w, 10 * NS_PER_S);
-    assert_true(w.store->device_ops == 0 && store_unanswered_ns(w.store) > 5 * NS_PER_S);
+    assert_true(w.store->for_any.ops == 0 && store_unanswered_ns(w.store) > 5 * NS_PER_S);
+    world_deinit(&w);
+}
+
+static void reads_that_are_answered_do_not_hide_a_write_that_hangs(void **state)
+{
+    struct world w;
+    (void)state;
+
+    begin(&w);
+    world_run(&w, 30 * NS_PER_S);
+    device_asked(w.store, DEVICE_WRITES, 1);
+    for (int i = 0; i < 12; i++) {
+        device_asked(w.store, DEVICE_READS, 1);
+        world_run(&w, NS_PER_S);
+        device_answered(w.store, DEVICE_READS);
+    }
+    assert_true(store_unanswered_ns(w.store) > 5 * NS_PER_S);
+    device_answered(w.store, DEVICE_WRITES);
     world_deinit(&w);
 }
 
@@ -381,6 +399,7 @@ int main(void)
         cmocka_unit_test(a_start_that_is_cut_off_is_no_older_copy),
         cmocka_unit_test(an_error_of_either_device_fails_the_store_and_loses_nothing),
         cmocka_unit_test(a_disk_that_hangs_is_noticed_though_nobody_waits_for_it),
+        cmocka_unit_test(reads_that_are_answered_do_not_hide_a_write_that_hangs),
         cmocka_unit_test(a_logdev_leaves_its_disk_whole_wherever_that_is_cut_off),
         cmocka_unit_test(a_disk_that_is_its_own_logdev_gives_no_slot_of_that_away),
         cmocka_unit_test(a_disk_that_is_its_own_logdev_outlives_the_loss_of_its_first_blocks),
