@@ -390,6 +390,30 @@ static void activate_with_a_lapsed_shard(void)
     world_publish();
 }
 
+/* The next activation may be that of OSD 2 itself. */
+static void state_learns_of_the_lapse(void)
+{
+    const struct meta_pg_change doubt = *proposed();
+
+    assert_true(doubt.kind == META_PG_DOUBT && doubt.set[0] == 2);
+    assert_int_equal(doubt.version,
+                     osd_version(4, 8)); /* PGs that split off before keep their shards */
+    assert_int_equal(doubt.osd_incarnation, UINT32_MAX);
+    answer_proposal();
+    world->pg.epoch++;
+    world->pg.stale[world->pg.stale_count++] = (struct map_stale){2, doubt.version - 1};
+    world_publish();
+}
+
+static void nobody_reads_from_a_shard_that_has_lapsed_alone(void **state)
+{
+    (void)state;
+    activate_with_a_lapsed_shard();
+    const struct rpc_call *c = call_to(WIRE_LEASE, 2);
+    assert_non_null(c);
+    assert_int_equal(get_u32((const uint8_t *)c->body.base + WIRE_LEASE_HEAD + 12), 0);
+}
+
 static bool write_is_refused(uint64_t seq)
 {
     const struct request *r = client_io(WIRE_OSD_WRITE, seq, STORE_BLOCK, STORE_BLOCK);
@@ -421,20 +445,13 @@ static void no_write_hides_that_a_shard_has_lapsed(void **state)
 {
     (void)state;
     activate_with_a_lapsed_shard();
+    state_learns_of_the_lapse();
+    assert_false(world->osd->proposing);
     world->pg.epoch++;
     world->pg.set_count = world->pg.target_count = 3;
     world_publish();
     osd_pg_admit(osd_pg_find(world->osd, PG_ID), 3, world->osds[2].incarnation);
     assert_true(write_is_refused(1));
-    const struct meta_pg_change doubt = *proposed();
-    assert_true(doubt.kind == META_PG_DOUBT && doubt.set[0] == 2);
-    assert_int_equal(doubt.version,
-                     osd_version(4, 8)); /* PGs that split off before keep their shards */
-    assert_int_equal(doubt.osd_incarnation, UINT32_MAX);
-    answer_proposal();
-    world->pg.epoch++;
-    world->pg.stale[world->pg.stale_count++] = (struct map_stale){2, doubt.version - 1};
-    world_publish();
     assert_int_equal(proposed()->kind, META_PG_ROTATE);
 }
 
@@ -442,6 +459,7 @@ static void the_shard_that_writes_wait_for_is_made_in_a_pause_too(void **state)
 {
     (void)state;
     activate_with_a_lapsed_shard();
+    state_learns_of_the_lapse();
     world_set(SETTING_PAUSE_RECOVERY, 1);
     world->osd->sessions += world->osd->sessions_max; /* of other PGs, which stand still */
     world->pg.target_count = 3;
@@ -709,6 +727,7 @@ int main(void)
         CODED_TEST(a_recovery_waits_for_a_write_that_our_store_does_not_list_yet),
         CODED_TEST(no_write_begins_that_a_shard_would_refuse_for_ever),
         CODED_TEST(writes_go_on_when_the_shard_that_lapsed_has_left),
+        CODED_TEST(nobody_reads_from_a_shard_that_has_lapsed_alone),
         CODED_TEST(no_write_hides_that_a_shard_has_lapsed),
         CODED_TEST(the_shard_that_writes_wait_for_is_made_in_a_pause_too),
         CODED_TEST(the_last_spare_shard_leaves_only_if_the_others_are_still_heard),
