@@ -21,7 +21,7 @@
  * Everything else is driven by messages and completions.
  */
 
-enum { TICK_MS = 20, PURGE_SCAN_MAX = 256 };
+enum { TICK_MS = 20, PURGE_SCAN_MAX = 256, PURGES_AT_ONCE = 64 };
 enum { FORGET_STEP = 128 };
 /* The device is hung when it has answered nothing for so long, as seen so often: a process that was
  * paused sees the answers first. */
@@ -423,21 +423,28 @@ void osd_pg_wake_proposers(struct osd *o)
 
 /* ---- Objects of deleted images, and of PGs that moved away ---- */
 
-struct osd_purge {
+struct purge_write {
     struct store_write write;
+    struct osd_purge *purge;
+};
+
+/* In rounds, of one PG each: a round shares one flush, and between two the store has nothing of the PG,
+ * which its activation waits for. */
+struct osd_purge {
+    struct purge_write writes[PURGES_AT_ONCE];
     struct osd *osd;
     struct osd_pg *pg;
     struct store_cursor cursor;
-    bool busy;
+    uint32_t busy; /* of the writes */
 };
 
 static void purge_on_done(struct store_write *w)
 {
-    struct osd_purge *p = container_of(w, struct osd_purge, write);
+    struct osd_purge *p = container_of(w, struct purge_write, write)->purge;
 
-    p->busy = false;
     osd_pg_store_done(p->pg);
-    loop_wake(p->osd->loop, &p->osd->task);
+    if (--p->busy == 0)
+        loop_wake(p->osd->loop, &p->osd->task);
 }
 
 /* Tombstones go when the store forgets them, and the newest one of a PG has to stay. */
@@ -467,6 +474,21 @@ static void purge_next_pg(struct osd_purge *p)
         o->purge_wanted = o->purge_again; /* what came up behind the pass */
 }
 
+static void purge_start(struct osd_purge *p, const struct store_id *id)
+{
+    struct purge_write *w = &p->writes[p->busy++];
+
+    check(osd_pg_is_sorted(p->pg));
+    MARK_IF(p->pg->foreign, what_is_foreign_goes);
+    if (p->pg->foreign)
+        p->pg->purged = p->pg->view.epoch;
+    p->pg->store_busy++;
+    w->purge = p;
+    w->write = (struct store_write){
+        .kind = STORE_PURGE, .id = *id, .pg = p->pg->id, .done = purge_on_done};
+    store_write_start(p->osd->store, &w->write);
+}
+
 /*
  * An image that is gone from the state never comes back (ids are not reused), so each OSD drops its
  * objects by itself; a late write that brings one back is found by a later pass. Some objects a
@@ -477,7 +499,7 @@ static void osd_purge_step(struct osd *o)
     struct osd_purge *p = o->purge;
     struct store_object object;
 
-    if (!o->purge_wanted || p->busy || !o->registered)
+    if (!o->purge_wanted || p->busy > 0 || !o->registered)
         return;
     if (p->pg == NULL) {
         o->purge_again = false;
@@ -487,30 +509,16 @@ static void osd_purge_step(struct osd *o)
         o->purge_again = true;
         purge_next_pg(p);
     }
-    for (uint32_t i = 0; p->pg != NULL && i < PURGE_SCAN_MAX; i++) {
+    for (uint32_t i = 0; p->pg != NULL && i < PURGE_SCAN_MAX && p->busy < PURGES_AT_ONCE; i++) {
         if (store_list(o->store, p->pg->id, 0, &p->cursor, &object, 1) == 0) {
-            if (p->cursor.ended)
+            if (p->cursor.ended && p->busy == 0)
                 purge_next_pg(p);
             break; /* enough was looked at in this turn */
         }
-        if (!purge_is_due(o, p->pg, &object))
-            continue;
-        check(osd_pg_is_sorted(p->pg));
-        p->busy = true;
-        MARK_IF(p->pg->foreign, what_is_foreign_goes);
-        if (p->pg->foreign)
-            p->pg->purged = p->pg->view.epoch;
-        p->pg->store_busy++;
-        p->write = (struct store_write){
-            .kind = STORE_PURGE,
-            .id = object.id,
-            .pg = p->pg->id,
-            .done = purge_on_done,
-        };
-        store_write_start(o->store, &p->write);
-        return;
+        if (purge_is_due(o, p->pg, &object))
+            purge_start(p, &object.id);
     }
-    if (p->pg != NULL)
+    if (p->pg != NULL && p->busy == 0)
         loop_wake(o->loop, &o->task);
 }
 
