@@ -184,6 +184,12 @@ static void op_write_next(struct flatten_op *f)
 {
     uint32_t first, end;
 
+    /* A write to shards has brought whole rows (E15), and their blocks lie far apart. */
+    if (f->state == FLATTEN_WRITING && f->pg->code.k != 0 &&
+        !find_missing(f->osd, &f->to, f->missing)) {
+        op_end(f, false);
+        return;
+    }
     f->state = FLATTEN_WRITING;
     for (first = f->next; first < f->end && !block_is_copied(f, first);)
         first++;

@@ -426,6 +426,7 @@ struct osd_pg {
     uint64_t round;     /* the last one of an activation that has asked us, of a coded PG (E9) */
     struct osd_prepareds prepareds;
     uint32_t stripe_pages;          /* that it has of the coder's */
+    uint32_t rebuild_pages;         /* of these */
     struct osd_group lapsed_shards; /* in S, since its activation could not do without (E10) */
     uint64_t lapsed_from;      /* … the lowest version that one of them may lack; at least 2 */
     uint64_t takes_changes_ns; /* of parity, from then on (change.c) */

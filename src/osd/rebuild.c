@@ -59,6 +59,8 @@ static void rebuild_on_gathered(struct osd_stripe *s)
 
     if (result == 0)
         memcpy(c->st.crcs + rows.first, s->crcs[position], rows.count * sizeof(c->st.crcs[0]));
+    c->pg->rebuild_pages -= s->code.n * rows.count;
+    c->osd->coder->rebuild_pages -= s->code.n * rows.count;
     osd_stripe_put(s);
     if (result == -EBADMSG && rows.count > 1) {
         MARK(shard_is_made_row_by_row);
@@ -88,6 +90,8 @@ static int rebuild_ask(struct osd_copy *c, struct code_rows rows)
 
     if (s == NULL)
         return -EBUSY;
+    c->pg->rebuild_pages += s->code.n * rows.count;
+    c->osd->coder->rebuild_pages += s->code.n * rows.count;
     osd_view_see(&s->view, c->st.id.image, c->st.version, c->st.present);
     s->shards[c->shard - 1] = c->data + (size_t)rows.first * STORE_BLOCK;
     s->done = rebuild_on_gathered;
@@ -96,8 +100,12 @@ static int rebuild_ask(struct osd_copy *c, struct code_rows rows)
     return 0;
 }
 
+/* The window of recovery counts the shard that is made. All n are in memory meanwhile, and with a wide
+ * code that would leave clients none. */
 int osd_rebuild_start(struct osd_copy *c)
 {
+    if (c->osd->coder->rebuild_pages > OSD_STRIPE_PAGES / 4)
+        return -EBUSY;
     c->row_tries = 0;
     return rebuild_ask(c, (struct code_rows){0, c->sr.len / STORE_BLOCK});
 }

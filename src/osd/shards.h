@@ -35,6 +35,7 @@ struct osd_parity {
 struct osd_coder {
     struct osd_parity parity;
     struct arena pages;
+    uint32_t rebuild_pages; /* of them */
     struct pool stripes, shard_reads, views, changes, commits, settlings;
     struct code_seeds seeds;
 };
