@@ -128,9 +128,14 @@ static void on_zeros(struct client_op *op)
         job_end(j);
 }
 
+/* While we waited for the fence, a rollback may have brought back what lay there, or another node has
+ * done the job and the image has grown. From here on either would end the epoch of our handle. */
 static void job_open(struct cut_job *j)
 {
-    j->is_busy = client_tail_open(j->cut->client, j->image, &j->handle) == 0;
+    const struct map_note *n = map_note(client_map(j->cut->client), j->image);
+
+    j->is_busy = n != NULL && n->tail != 0 && n->cut_epoch == j->epoch &&
+                 client_tail_open(j->cut->client, j->image, &j->handle) == 0;
     if (j->is_busy)
         job_zero(j);
 }
@@ -175,7 +180,7 @@ static void job_begin(struct cut_job *j, const struct map_image *image, const st
 static void cut_on_timer(struct loop_timer *timer)
 {
     struct cut *c = container_of(timer, struct cut, timer);
-    const struct map *m = client_map(c->client);
+    const struct map *m = client_map_since_start(c->client);
     const struct map_note *n;
     struct cut_job *j;
 
