@@ -9,6 +9,7 @@
 
 enum {
     SCHEDULE_LOOK_MS = 2000,
+    SCHEDULE_NEXT_MS = 50, /* after one that went well */
     SCHEDULE_TAKE_MS = 4000,
     SCHEDULE_REST_MS = 30000,
     AHEAD_MS = 86400000
@@ -71,25 +72,35 @@ struct schedule_job schedule_next(const struct map *m, uint32_t node, uint64_t w
         const uint64_t every_ms = n->every_s * UINT64_C(1000);
         const uint64_t since_ms = wall_ms - wall_ms % every_ms;
         struct taken t = taken_of(m, image->id);
-        if (is_due(t.newest, since_ms, wall_ms))
-            return (struct schedule_job){.image = image->id, .since_ms = since_ms};
         /* A conversion that lost the snapshot which it copies begins anew: it gets more time. */
-        if (t.count > (n->copy != 0 ? 2 * (uint64_t)n->keep : n->keep))
+        const uint64_t keep = n->copy != 0 ? 2 * (uint64_t)n->keep : n->keep;
+        /* If one is due at every turn, none would ever go. */
+        if (is_due(t.newest, since_ms, wall_ms) && t.count <= keep + 1)
+            return (struct schedule_job){.image = image->id, .since_ms = since_ms};
+        if (t.count > keep)
             return (struct schedule_job){.old = t.oldest->id};
     }
     return (struct schedule_job){0};
 }
 
+static void schedule_end(struct schedule *s, int result)
+{
+    s->is_busy = false;
+    s->is_early = result == 0;
+    if (s->is_early)
+        loop_timer_start(s->loop, &s->timer, loop_now(s->loop) + SCHEDULE_NEXT_MS * NS_PER_MS);
+}
+
 static void on_deleted(struct meta_call *call)
 {
-    container_of(call, struct schedule, call)->is_busy = false;
+    schedule_end(container_of(call, struct schedule, call), call->result.code);
 }
 
 static void on_taken(struct client_snapshot *snapshot)
 {
     struct schedule *s = container_of(snapshot, struct schedule, snapshot);
 
-    s->is_busy = false;
+    schedule_end(s, snapshot->result);
     if (snapshot->result != 0)
         s->rest_ns = loop_now(s->loop) + SCHEDULE_REST_MS * NS_PER_MS;
     if (snapshot->result != 0 && snapshot->result != -EEXIST)
@@ -135,6 +146,11 @@ static void schedule_on_timer(struct loop_timer *timer)
     if (m == NULL || m->notes_count == 0 || s->is_busy || loop_now(s->loop) < s->rest_ns)
         return;
     struct schedule_job job = schedule_next(m, s->node, loop_wall_ms(s->loop), s->last);
+    const bool is_same = s->is_early && job.image == s->job.image && job.old == s->job.old;
+    s->is_early = false;
+    if (is_same) /* our map does not show yet what we have done */
+        return;
+    s->job = job;
     if (job.old != 0)
         schedule_delete(s, job.old);
     else if (job.image != 0)

@@ -33,8 +33,10 @@ struct schedule {
     uint32_t node;
     struct loop_timer timer;
     bool is_busy;
-    uint64_t last;    /* image of which one was taken, or tried */
-    uint64_t rest_ns; /* after a failure */
+    bool is_early;           /* the timer, since there may be more to do */
+    struct schedule_job job; /* the last one */
+    uint64_t last;           /* image of which one was taken, or tried */
+    uint64_t rest_ns;        /* after a failure */
     char image[MAP_SUBJECT_MAX], name[SCHEDULE_NAME_MAX];
     struct client_snapshot snapshot;
     struct meta_call call;

@@ -66,6 +66,8 @@ static void snapshots_are_taken_in_time_and_the_oldest_go(void **state)
     snapshots[4] = (struct map_snapshot){
         .id = 14, .image = IMAGE, .made_ms = 13 * HOUR_MS, .is_scheduled = true};
     assert_int_equal(schedule_next(&m, NODE, 13 * HOUR_MS, 0).old, 11);
+    assert_int_equal(schedule_next(&m, NODE, 20 * HOUR_MS, 0).old, 11); /* before yet another one */
+    note.keep = 3;
     image.volume = 1; /* a volume's data is named @1 */
     snprintf(image.name, sizeof(image.name), "@1");
     assert_int_equal(schedule_next(&m, NODE, 20 * HOUR_MS, 0).image, IMAGE);
