@@ -21,8 +21,10 @@ enum {
     DB_REPLIES_MIN = 100000,  /* … but so many always, … */
     DB_REPLIES_MAX = 1 << 21, /* … and never more: 1 GiB */
     DB_REPLIES_STEP = 1000,   /* are deleted at once */
-    DB_TRIMS = 4,       /* pieces of what is cut off are zeroed at once, the rest at leisure */
-    DB_ROWS_MAX = 8192, /* with more changed rows a transaction takes no further request */
+    DB_TRIMS = 4,            /* pieces of what is cut off are zeroed at once, the rest at leisure */
+    DB_ROWS_MAX = 8192,      /* with more changed rows a transaction takes no further request */
+    DB_CLEAN_REQUESTS = 128, /* the garbage of so many is freed at once, at most */
+    DB_CLEAN_OBJECTS = 32,   /* so many of a file are freed in the time of one */
 };
 
 static const char *const db_schema =
@@ -69,6 +71,7 @@ struct db {
     sqlite3_stmt *queries[DB_QUERIES];
     /* A removed file, or content, whose bytes are being freed. */
     uint64_t garbage, garbage_at;
+    uint32_t changes; /* requests that may have made garbage since some was last freed */
     uint8_t memory[TABLES_REPLY_MAX], reply[TABLES_REPLY_MAX];
 };
 
@@ -380,15 +383,25 @@ static int db_trim_or_hold(struct db *db, struct db_request *const *requests, ui
 
 /* ---- Requests, all together ---- */
 
+/* Who only reads makes no garbage, and shall not wait for more of it to go. */
+static void db_count_changes(struct db *db, uint32_t requests, int64_t rows)
+{
+    const uint32_t all = db->changes + (rows < requests ? (uint32_t)rows : requests);
+
+    db->changes = all < DB_CLEAN_REQUESTS ? all : DB_CLEAN_REQUESTS;
+}
+
 int db_execute(struct db *db, struct db_request *const *requests, uint32_t *count,
                struct db_time now)
 {
     const uint64_t writes = vfs_writes(db->vfs);
+    const int64_t rows = sqlite3_total_changes64(vfs_db(db->vfs));
 
     db->now = now;
     int result = db_transact(db, requests, count);
     if (result < 0 && !db_is_lost(db) && RULE(lone_refusal))
         result = db_transact_each(db, requests, *count);
+    db_count_changes(db, *count, sqlite3_total_changes64(vfs_db(db->vfs)) - rows);
     if (result == 0 && vfs_writes(db->vfs) == writes && RULE(read_from_disk))
         result = db_disk_result(db, db->disk.read(db->disk.arg, db->memory, 0, VFS_BLOCK));
     if (result == 0 && db->tables.has_trims)
@@ -431,38 +444,50 @@ static int clean_rows(struct db *db, bool *has_more)
     return db_commit(db, result);
 }
 
-static int clean_garbage_done(struct db *db)
-{
-    int result = db_begin(db);
-
-    if (result == 0)
-        result = db_error(db, tables_garbage_done(&db->tables, db->garbage));
-    db->garbage = 0;
-    return db_commit(db, result);
-}
-
-static int clean_garbage(struct db *db, bool *has_more)
+/* A piece of the oldest garbage becomes zeros; with the last it loses its row. *left: how many more may follow at once. */
+static int clean_one(struct db *db, uint64_t *left, bool *has_more)
 {
     uint64_t garbage = 0, size = 0;
     int result = db_error(db, tables_garbage_next(&db->tables, db_ages(db), &garbage, &size));
+    const uint64_t allowed = *left;
 
+    *left = 0;
     if (garbage != db->garbage)
         db->garbage_at = 0;
     db->garbage = garbage;
     *has_more = *has_more || garbage != 0;
     if (result < 0 || garbage == 0)
         return result;
-    if (db->garbage_at >= size)
-        return clean_garbage_done(db);
-
     uint64_t end = size;
-    result = db_zero(db, db->garbage, db->garbage_at, &end);
+    if (db->garbage_at < size)
+        result = db_zero(db, garbage, db->garbage_at, &end);
     if (zeros_must_wait(result)) {
         *has_more = false; /* later */
         return 0;
     }
+    if (result < 0)
+        return result;
+    const uint64_t len = end > db->garbage_at ? end - db->garbage_at : 0;
+    const uint64_t freed = len / db->disk.object_size / DB_CLEAN_OBJECTS + 1;
+    *left = freed < allowed ? allowed - freed : 0;
     db->garbage_at = end;
-    return result;
+    if (end < size)
+        return 0;
+    db->garbage = 0;
+    return db_error(db, tables_garbage_done(&db->tables, garbage));
+}
+
+/* Each takes two requests at least to make. So it goes as fast as these since the last time can have made it; but no
+ * faster, for others wait meanwhile. */
+static int clean_garbage(struct db *db, bool *has_more)
+{
+    uint64_t left = db->changes / 2 + 1;
+    int result = db_begin(db);
+
+    db->changes = 0;
+    while (result == 0 && left > 0)
+        result = clean_one(db, &left, has_more);
+    return db_commit(db, result);
 }
 
 int db_clean(struct db *db, struct db_time now, bool *has_more)

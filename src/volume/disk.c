@@ -92,11 +92,17 @@ static int disk_zero(void *arg, uint64_t file, uint64_t offset, uint64_t *len)
     struct cluster_disk *d = arg;
     struct client_op *op = &d->ops[0].op;
 
-    disk_set(d, 0, CLIENT_ZERO, file, offset, *len, NULL);
+    /* With very small objects a file can be longer than its bytes can be. */
+    const uint64_t limit = (uint64_t)d->disk.object_size << META_FILE_SHIFT;
+    if (offset >= limit)
+        return 0;
+    const uint64_t some = *len < limit - offset ? *len : limit - offset;
+    disk_set(d, 0, CLIENT_ZERO, file, offset, some, NULL);
     op->reserve = true;
     op->work_max = DISK_ZERO_OBJECTS;
     int result = disk_do(d, 1);
-    *len = op->len;
+    if (op->len < some)
+        *len = op->len;
     return result;
 }
 

@@ -107,6 +107,16 @@ over_nfs "client.cut(client.lookup(root, 'file'), 0)" || fail "cut over NFS"
 no_objects() { [ "$(objects)" = 0 ]; }
 cli volume delete build --yes >/dev/null || fail "volume delete of the last one"
 until_true 30 no_objects || fail "$(objects) objects of deleted volumes stay"
+
+# With objects so small, a file can be longer than its bytes can be.
+cli pool create tiny --object-size 4K --pgs 4 >/dev/null
+cli volume create build --pool tiny >/dev/null
+cli export add build 127.0.0.1 --squash none --any-port >/dev/null
+over_nfs "file = client.make(CREATE, root, 'long', GUARDED); client.cut(file, 2 << 40); client.cut(file, 0); client.write(file, b'x')" ||
+    fail "a long file was cut, and its volume stands still"
+cli volume delete build --yes >/dev/null
+until_true 30 no_objects || fail "$(objects) objects of a deleted volume stay"
+
 cli image create disk 16M >/dev/null
 qemu-io -f raw -c "write 0 1M" -c "write 5000k 12k" "$(of 1 nbd)/disk" >/dev/null || fail "write"
 [ "$(objects)" -ge 27 ] || fail "only $(objects) objects of what was written"

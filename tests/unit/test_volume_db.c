@@ -643,6 +643,41 @@ static void bytes_of_a_removed_object_are_freed_after_a_while(void **state)
     world_deinit(&w);
 }
 
+/* Else a steady load would fill the disks with what it has replaced. */
+static void garbage_is_freed_as_fast_as_requests_make_it(void **state)
+{
+    enum { OBJECTS = 50 };
+    static uint8_t bytes[BUCKET_REQUEST_MAX];
+    const struct bucket_request make = about_key(BUCKET_MAKE, ""),
+                                begin = about_key(BUCKET_BEGIN, "key");
+    struct world w;
+    bool has_more;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_BUCKETS, 1);
+    assert_int_equal(ask_buckets(&w, &make).status, 0);
+    for (int i = 0; i <= OBJECTS; i++) {
+        struct bucket_request put = put_content(&w, "key", 10000);
+        put.contents = put.room;
+        assert_int_equal(ask_buckets(&w, &put).status, 0);
+    }
+    w.disk.calls_left = UINT64_MAX;
+    assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0); /* their rows */
+    for (int i = 0; i < OBJECTS; i++) { /* not by the world, which may open it anew */
+        struct db_request r = {.client = 1, .id = ++w.id, .floor = w.id, .changes = true},
+                          *one = &r;
+        uint32_t count = 1;
+        r.request = (struct slice){bytes, bucket_request_encode(&begin, bytes, sizeof(bytes))};
+        assert_int_equal(db_execute(w.db, &one, &count, at(0, 0)), 0);
+        assert_ptr_equal(r.reply, r.room);
+    }
+    assert_int_equal(db_clean(w.db, at(BUCKET_GARBAGE_S + 1, 0), &has_more), 0);
+    assert_int_equal(w.zeroed, OBJECTS / 2 + 1);
+    assert_int_equal(db_clean(w.db, at(BUCKET_GARBAGE_S + 1, 0), &has_more), 0);
+    assert_int_equal(w.zeroed, OBJECTS / 2 + 2); /* a request that comes now waits for one */
+    world_deinit(&w);
+}
+
 /* A copy of an object of 10,000 small pieces writes 40 MB: several would not fit into the WAL. */
 static void requests_that_change_very_much_do_not_go_together(void **state)
 {
@@ -807,6 +842,7 @@ int main(void)
         cmocka_unit_test(a_file_that_is_cut_in_a_lost_block_does_not_stop_its_volume),
         cmocka_unit_test(each_request_to_buckets_is_done_once_whatever_fails),
         cmocka_unit_test(bytes_of_a_removed_object_are_freed_after_a_while),
+        cmocka_unit_test(garbage_is_freed_as_fast_as_requests_make_it),
         cmocka_unit_test(requests_that_change_very_much_do_not_go_together),
         cmocka_unit_test(a_clock_that_is_ahead_frees_no_bytes),
         cmocka_unit_test(a_clock_that_is_set_forward_makes_nothing_old),
