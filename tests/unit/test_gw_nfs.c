@@ -1077,6 +1077,27 @@ static void write_that_failed_is_reported_too(void **state)
     rig_deinit(&r);
 }
 
+/* A hard mount gives an error to its program, but sends again what got no answer. */
+static void write_through_a_node_whose_map_is_late_is_no_error(void **state)
+{
+    (void)state;
+    struct rig r;
+    struct peer *p = rig_init_mounted(&r);
+    uint8_t file[NFS_HANDLE_SIZE];
+
+    create(p, "a", file);
+    r.holds = true;
+    say_write(p, file, 0, 100, 'w');
+    run(&r, ENOUGH_MS);
+    release(&r);
+    refuse(&r, -EAGAIN);
+    assert_int_equal(r.held[0].meta->request.op, FS_NOT_WRITTEN);
+    release_all(&r);
+    assert_true(p->is_closed);
+    assert_int_equal(p->heard_start, p->heard_end);
+    rig_deinit(&r);
+}
+
 static void write_that_nobody_can_tell_about_ends_the_connection(void **state)
 {
     (void)state;
@@ -2067,6 +2088,7 @@ int main(void)
         cmocka_unit_test(read_shows_no_zeros_that_the_file_never_had),
         cmocka_unit_test(write_is_done_again_when_the_volume_moved_or_the_file_was_cut),
         cmocka_unit_test(write_that_failed_is_reported_too),
+        cmocka_unit_test(write_through_a_node_whose_map_is_late_is_no_error),
         cmocka_unit_test(write_that_nobody_can_tell_about_ends_the_connection),
         cmocka_unit_test(bytes_go_under_the_epoch_in_which_they_were_allowed),
         cmocka_unit_test(late_copy_changes_nothing),

@@ -247,6 +247,8 @@ static void write_take_bytes(struct nfs_call *call)
         write_report(call, FS_WRITTEN);
     else if (result == -EKEYREVOKED)
         write_again(call);
+    else if (result == -EAGAIN) /* our map is late; the client sends it again */
+        write_give_up(call);
     else if (write_is_unknown(call))
         write_drop(call);
     else if (result == -ENOENT)
