@@ -219,11 +219,14 @@ void admin_snapshot_rolled_back(struct admin_op *op)
 {
     const struct map_snapshot *t = snapshot_of_path(op);
     const struct map_image *i = t != NULL ? map_image(op->admin->map, t->image) : NULL;
+    const struct admin_fence *f = op->state == ADMIN_FENCE ? &op->u.fence : NULL;
 
-    if (op->state == ADMIN_FENCE && op->u.fence.result != -ENOENT)
-        admin_image_fenced(op);
-    else if (op->state != ADMIN_FENCE && i != NULL)
+    /* A writer or a volume's owner may begin an epoch before us. The rollback is done all the same, and
+     * must not be asked for again. */
+    if (i != NULL && (f == NULL || (f->result == -ESTALE && i->epoch > f->epoch)))
         admin_fence_image(op, i);
+    else if (f != NULL && f->result != -ENOENT)
+        admin_image_fenced(op);
     else
         admin_answer_not_found(op, "snapshot"); /* deleted meanwhile */
 }

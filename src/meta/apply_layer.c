@@ -373,10 +373,10 @@ void apply_image_rollback(struct meta_state *s, const struct meta_command *c, st
     i.pen = 0;
     i.pen_since = 0;
     state_image_put(s, &i);
-    if (state_note_get(s, i.id, &n)) {
-        n.tail = 0; /* a snapshot has nothing behind its end */
-        state_note_put(s, &n);
-    }
+    state_note_get(s, i.id, &n);
+    n.tail = 0; /* a snapshot has nothing behind its end */
+    n.rolled_epoch = i.volume != 0 ? i.epoch : 0;
+    state_note_put(s, &n);
     apply_layers_tidy(s, i.root, before);
     r->id = i.epoch;
 }

@@ -180,7 +180,8 @@ struct map_note {
     /* How large it was before it was cut: what lies behind its end becomes zeros (volume/cut.c), and
      * then this 0. */
     uint64_t tail;
-    uint32_t cut_epoch; /* the image epoch that its last cut began: no other cut has it */
+    uint32_t cut_epoch;    /* the image epoch that its last cut began: no other cut has it */
+    uint32_t rolled_epoch; /* of a volume: the one that its last rollback began */
     /* While its pool is converted (apply_convert.c): */
     uint64_t copy;                    /* the image that will take its place; 0: none yet */
     uint8_t frozen;                   /* meta/convert.h; 0: it is not */
@@ -384,6 +385,13 @@ const struct map_snapshot *map_snapshot(const struct map *m, uint32_t id);
 const struct map_snapshot *map_snapshot_by_name(const struct map *m, uint64_t image,
                                                 const char *name);
 const struct map_note *map_note(const struct map *m, uint64_t image); /* NULL: there is none */
+/* Has a volume's image gone back to a snapshot after that epoch? Epoch 0: no. */
+static inline bool map_is_rolled_back_since(const struct map *m, uint64_t image, uint64_t epoch)
+{
+    const struct map_note *n = epoch != 0 ? map_note(m, image) : NULL;
+
+    return n != NULL && n->rolled_epoch > epoch;
+}
 /* NULL: the image is not in the trash. */
 const struct map_trashed *map_trashed(const struct map *m, uint64_t image);
 /* The one of this name that was deleted last, or else of this number. NULL: there is none. */

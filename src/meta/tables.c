@@ -210,6 +210,7 @@ static const struct column note_columns[] = {
     {"copy_since", COLUMN_INTEGER, NOTE(copy_since)},
     {"copy_moment", COLUMN_INTEGER, NOTE(copy_moment)},
     {"copy_done", COLUMN_INTEGER, NOTE(copy_done)},
+    {"rolled_epoch", COLUMN_INTEGER, NOTE(rolled_epoch)},
 };
 
 #define TABLE(name, constraint)                                        \

@@ -304,8 +304,9 @@ static void handle_put(struct handle *i)
 /* The handle of the newest epoch: one that is older ends with its last op. What was allowed in
  * `epoch` (0: in any) must not be done in a later one; and waits (-EAGAIN) for its map.
  * -EBUSY: the volume moves to another pool just now. */
-static int handle_get(struct volumes *v, uint32_t volume, uint32_t epoch, struct handle **out)
+static int handle_get(struct volumes *v, const struct volume_io *io, struct handle **out)
 {
+    const uint32_t volume = (uint32_t)io->volume, epoch = io->epoch;
     const struct map *map = client_map(v->config.client);
     const struct map_volume *row = map != NULL ? map_volume(map, volume) : NULL;
     const struct map_image *now = row != NULL ? map_image(map, row->image) : NULL;
@@ -314,6 +315,8 @@ static int handle_get(struct volumes *v, uint32_t volume, uint32_t epoch, struct
         return map == NULL ? -EAGAIN : -ENOENT;
     if (epoch != 0 && epoch != now->epoch)
         return epoch < now->epoch ? -EKEYREVOKED : -EAGAIN;
+    if (map_is_rolled_back_since(map, now->id, io->named_epoch))
+        return -ESTALE;
     if (map_image_is_held(now))
         return -EBUSY;
     list_for_each (pos, &v->handles) {
@@ -376,7 +379,7 @@ static void io_try(struct io *io)
 {
     struct volume_io *pub = io->pub;
     struct loop *l = io->volumes->loop;
-    int result = handle_get(io->volumes, (uint32_t)pub->volume, pub->epoch, &io->handle);
+    int result = handle_get(io->volumes, pub, &io->handle);
 
     if (result == 0) {
         io_move(io);

@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "volume/admit.h"
+#include "volume/bucket/bucket.h"
 #include "volume/cut.h"
 #include "volume/db.h"
 #include "volume/disk.h"
@@ -52,6 +53,7 @@ enum {
     OWNER_DOUBLINGS_MAX = 6, /* of that, for a database that does not open */
     OWNER_CLEAN_MS = 1000,
     OWNER_CLEAN_BATCHES = 8, /* ... or after so many batches, if there is more to clean */
+    OWNER_CLEAN_BATCH = 16,  /* so many requests count as one more */
     OWNER_THREAD_MS = 5000,  /* until we try again to get one */
     OWNER_ROOM_MS = 500,
     OWNER_FULL_MS = 5000,
@@ -224,7 +226,8 @@ static void owned_blame(struct owned *v, const struct write *other, uint64_t now
     uint64_t blocked_ns = now - other->blocked_ns;
     if (blocked_ns >= owned_patience_ns(v, other, now))
         v->has_to_renew = true;
-    else if (blocked_ns >= OWNER_ASK_MS * NS_PER_MS)
+    /* Also one that counts as silent: only its answer ends that. */
+    if (v->has_to_renew || blocked_ns >= OWNER_ASK_MS * NS_PER_MS)
         owners_ask_gateway(v->owners, other);
 }
 
@@ -243,6 +246,15 @@ static bool owned_admits(struct owned *v, struct owner_request *r, const struct 
         return true;
     owned_blame(v, other, now);
     return false;
+}
+
+/* It names contents from before a rollback. They lack bytes, and their numbers are given out again. */
+static bool owned_has_undone(const struct owned *v, const struct owner_request *r)
+{
+    return v->kind == MAP_VOLUME_BUCKETS &&
+           map_is_rolled_back_since(client_map(v->owners->config.client),
+                                    client_handle_id(v->image),
+                                    bucket_request_begun_epoch(r->db.request));
 }
 
 /* A CREATE came back from the database, since it would cut a file that is there. True: now it may,
@@ -369,7 +381,7 @@ static void job_execute(struct worker_job *job)
     v->executed_count = v->batch_count;
     v->result = db_execute(v->db, v->batch, &v->executed_count, v->now);
     v->has_more = v->has_more || db_has_more(v->db);
-    v->batches++;
+    v->batches += 1 + v->executed_count / OWNER_CLEAN_BATCH;
 }
 
 static void job_clean(struct worker_job *job)
@@ -699,6 +711,15 @@ static void owned_step_renewing(struct owned *v)
     loop_wake(v->owners->loop, &v->task);
 }
 
+/* By a conversion or a rollback. The disks would say so only to a request that gets as far. */
+static bool owned_epoch_is_over(const struct owned *v)
+{
+    const struct map *m = v->owners->map;
+    const struct map_image *image = map_image(m, map_volume(m, v->volume)->image);
+
+    return image != NULL && image->epoch > client_handle_epoch(v->image);
+}
+
 static void owned_step_serving(struct owned *v)
 {
     struct loop *l = v->owners->loop;
@@ -711,6 +732,8 @@ static void owned_step_serving(struct owned *v)
     owned_answer_batch(v);
     if (v->result < 0 || !owned_is_ours(v)) {
         owned_give_up(v, v->result < 0 ? strerror(-v->result) : "another node owns it");
+    } else if (owned_epoch_is_over(v)) {
+        owned_give_up(v, "its epoch has ended");
     } else if (v->has_to_renew) {
         owned_renew(v);
     } else if (owned_has_requests(v) && (!is_due || v->batches < OWNER_CLEAN_BATCHES)) {
@@ -937,6 +960,10 @@ static void request_on_lent(struct loop_msg *msg)
     }
     if (r->db.request.len == 0) {
         owned_give_tickets(v, r, head.ticket);
+        return;
+    }
+    if (owned_has_undone(v, r)) {
+        request_return(r, -ECANCELED);
         return;
     }
     list_init(&r->link);

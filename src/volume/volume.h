@@ -69,6 +69,9 @@ void volume_call_start(struct volumes *v, struct volume_call *c);
 struct volume_io {
     uint64_t volume, file, offset, len;
     uint32_t epoch; /* that of the owner which allowed it; 0: the newest that is known here */
+    /* Not 0: the epoch in which an owner named the file. -ESTALE if the volume has been rolled back since:
+     * the number may be another file's by now. */
+    uint32_t named_epoch;
     void *buf;
     enum client_op_kind kind; /* CLIENT_READ, CLIENT_WRITE, CLIENT_ZERO */
     void (*done)(struct volume_io *io);

@@ -20,7 +20,7 @@
  * Any other request ends it.
  *
  * Status: 0; -EAGAIN: not now, or not here: try again, under the same id; -EPROTO: it is not a
- * request; -ECANCELED: its id is below a floor that was given before.
+ * request; -ECANCELED: its id is below a floor that was given before, or its contents were begun before a rollback.
  */
 
 #ifndef VOLUME_WIRE_H

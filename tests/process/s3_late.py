@@ -4,6 +4,7 @@
     s3_late.py ACCESS_KEY SECRET LATE_PORT LATE_PID PORT  a client goes on elsewhere while its gateway stands still
     s3_late.py ACCESS_KEY SECRET PORT silent OWNER_PID PORT  the owner of the buckets stands still
     s3_late.py ACCESS_KEY SECRET PORT withdrawn COMMAND...  a key is deleted, by that command, while uploads are under way
+    s3_late.py ACCESS_KEY SECRET PORT rolled SKERRY...  the buckets go back to a snapshot while uploads are under way
 """
 import base64
 import concurrent.futures
@@ -169,7 +170,34 @@ def withdrawn(port, command):
         assert status == 403, line
 
 
+def rolled_back(port, skerry):
+    """The snapshot knows the first upload and lacks a part of its bytes. The number of the second is given out again."""
+    part = 1 << 20
+    ask(port, "PUT", "/rolled")
+    first = send(port, "PUT", "/rolled/first", b"1" * part, LARGE)
+    time.sleep(0.5)
+    subprocess.run([*skerry, "snapshot", "create", "volume:s3@amid"], check=True, stdout=subprocess.DEVNULL)
+    first.sendall(b"1" * part)
+    undone, _ = begin_upload(port, "/rolled/parts", b"undone")
+    second = send(port, "PUT", "/rolled/second", b"2" * part, LARGE)
+    ended = send(port, "PUT", "/rolled/ended", b"3" * (LARGE - 1), LARGE)
+    time.sleep(0.5)
+    subprocess.run([*skerry, "snapshot", "rollback", "volume:s3@amid", "--yes"], check=True, stdout=subprocess.DEVNULL)
+    assert begin_upload(port, "/rolled/parts", b"again")[0] != undone
+    ask(port, "PUT", "/rolled/later", b"4" * LARGE)
+    for s, rest in (first, b"1" * part), (second, b"2" * (LARGE - part)), (ended, b"3"):
+        s.sendall(rest)
+        status, line = status_of(s)
+        assert status == 500, line
+    assert ask(port, "GET", "/rolled/later") == b"4" * LARGE
+    ask(port, "GET", "/rolled/first", status=404)
+    subprocess.run([*skerry, "snapshot", "delete", "volume:s3@amid"], check=True, stdout=subprocess.DEVNULL)
+
+
 def main():
+    if sys.argv[4] == "rolled":
+        rolled_back(sys.argv[3], sys.argv[5:])
+        return
     if sys.argv[4] == "silent":
         the_owner_falls_silent(int(sys.argv[5]), [sys.argv[3], *sys.argv[6:]])
         return

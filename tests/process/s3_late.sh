@@ -1,6 +1,7 @@
 #!/bin/bash
 # A client of S3 gives its changes up at a gateway that stands still, makes them again through another one, and then newer
-# ones. What the first gateway does when it goes on undoes nothing. And no upload ends well whose key was deleted meanwhile.
+# ones. What the first gateway does when it goes on undoes nothing. And no upload ends well whose key was deleted meanwhile,
+# or whose buckets went back to a snapshot.
 #
 #   tests/process/s3_late.sh BUILD_DIR
 . "$(dirname "$0")/lib.sh"
@@ -24,6 +25,8 @@ late "$bob" "$(jq -r .secret "$dir/bob.json")" "$(port $gateway)" withdrawn "$sk
     fail "a key that is gone"
 "$skerry" --admin "$(of $other admin)" -o json bucket list | jq -e '.[] | select(.name == "withdrawn") | .objects == 0' >/dev/null ||
     fail "an object without a key"
+
+late "$key" "$secret" "$(port $gateway)" rolled "$skerry" --admin "$(of 0 admin)" || fail "uploads across a rollback"
 
 roles
 late "$key" "$secret" "$(port $gateway)" silent "$(node_pid "$(of "$owner" dir)")" "$(port $other)" || fail "an owner that falls silent"

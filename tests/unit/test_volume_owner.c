@@ -686,6 +686,40 @@ static void a_gateway_where_nobody_listens_is_dead(void **state)
     world_free(w);
 }
 
+static void a_gateway_that_was_refused_once_lives_when_it_answers(void **state)
+{
+    (void)state;
+    struct world *w = world_create(30);
+    uint64_t file = writers_start(w);
+    writer_do(w, &one, FS_WRITE_CHECK, file);
+    w->gateways_end = -ECONNREFUSED;
+    writer_ask(w, &other, FS_WRITE_CHECK, file);
+    world_pass(w, 500);
+    w->gateways_end = 0;
+    writer_ask(w, &one, FS_WRITE_CHECK, file);
+    world_pass(w, 500);
+    const uint32_t epoch = w->epoch;
+    writer_ask(w, &other, FS_WRITE_CHECK, file);
+    world_pass(w, 500);
+    assert_int_equal(w->epoch, epoch);
+    world_free(w);
+}
+
+/* Nothing reaches the disks, which would say so. */
+static void a_write_of_an_epoch_that_a_conversion_has_ended_is_in_nobodys_way(void **state)
+{
+    (void)state;
+    struct world *w = world_create(31);
+    uint64_t file = writers_start(w);
+    writer_do(w, &one, FS_WRITE_CHECK, file);
+    w->epoch++;
+    tell_all(w);
+    writer_ask(w, &other, FS_WRITE_CHECK, file);
+    world_pass(w, 1500);
+    assert_true(other.question.is_done);
+    world_free(w);
+}
+
 static void bytes_wait_for_the_map_of_their_epoch(void **state)
 {
     (void)state;
@@ -1183,6 +1217,8 @@ int main(void)
         cmocka_unit_test(a_write_that_does_not_end_loses_its_epoch),
         cmocka_unit_test(a_dead_gateway_is_not_waited_for),
         cmocka_unit_test(a_gateway_where_nobody_listens_is_dead),
+        cmocka_unit_test(a_gateway_that_was_refused_once_lives_when_it_answers),
+        cmocka_unit_test(a_write_of_an_epoch_that_a_conversion_has_ended_is_in_nobodys_way),
         cmocka_unit_test(bytes_wait_for_the_map_of_their_epoch),
         cmocka_unit_test(bytes_are_not_cut_off_under_a_write),
         cmocka_unit_test(a_report_that_comes_twice_changes_no_time),

@@ -68,8 +68,10 @@ static bool forget_content(struct s3_request *r)
     if (r->put.content.number == 0 || r->put.is_given)
         return false;
     r->put.is_given = true;
-    r->meta.request = (struct bucket_request){
-        .op = BUCKET_FORGET, .contents = &r->put.content, .contents_count = 1};
+    r->meta.request = (struct bucket_request){.op = BUCKET_FORGET,
+                                              .contents = &r->put.content,
+                                              .contents_count = 1,
+                                              .begun_epoch = r->named_epoch};
     r->meta.changes = true;
     r->reply_is_large = false;
     atomic_fetch_add(&r->busy, 1);
@@ -460,6 +462,7 @@ static void piece_on_loop(struct loop_msg *msg)
 
     piece->io.volume = piece->request->key.volume;
     piece->io.file = piece->content;
+    piece->io.named_epoch = piece->request->named_epoch;
     piece->io.done = piece_on_io;
     loop_timer_init(&piece->timer, piece_on_timer);
     if (piece->io.kind == CLIENT_WRITE) {

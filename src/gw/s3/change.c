@@ -73,11 +73,11 @@ uint64_t s3_change_ticket(const struct s3_request *r)
 /* ---- The last look ---- */
 
 /* Also of one that has only closed its own side: nobody can tell them apart. */
-static bool client_is_gone(const struct s3_request *r)
+bool s3_client_has_closed(const struct s3_request *r)
 {
     struct pollfd p = {.fd = r->fd, .events = POLLRDHUP};
 
-    return r->is_gone || poll(&p, 1, 0) > 0;
+    return poll(&p, 1, 0) > 0;
 }
 
 static bool has_key(const struct s3_request *r)
@@ -90,7 +90,7 @@ static bool has_key(const struct s3_request *r)
 
 static int judge(const struct s3_request *r)
 {
-    if (client_is_gone(r))
+    if (r->is_gone || s3_client_has_closed(r))
         return -ECONNABORTED;
     if (!has_key(r))
         return -ENOKEY;

@@ -228,7 +228,8 @@ static enum MHD_Result answer(struct s3_request *r)
     if (r->error != S3_OK)
         s3_answer_error(r);
     check(r->response != NULL);
-    s3_reply_done(r); /* the client may take his time */
+    if (!atomic_load(&r->is_asking)) /* else a reply is still due in that room */
+        s3_reply_done(r);            /* the client may take his time */
     visit_of(r->connection)->is_cut_short = r->phase == S3_PHASE_HEAD && r->has_body;
     r->phase = S3_PHASE_ANSWER;
     enum MHD_Result result = MHD_queue_response(r->connection, r->status, r->response);

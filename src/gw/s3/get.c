@@ -317,6 +317,7 @@ enum s3_step s3_object_keep(struct s3_request *r)
     if (s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;
     r->get.object = r->meta.reply.object;
+    r->named_epoch = r->meta.owner_epoch;
     r->stored_len = r->get.object.headers.len;
     check(r->stored_len <= sizeof(r->stored));
     memcpy(r->stored, r->get.object.headers.base, r->stored_len);
@@ -364,6 +365,8 @@ const struct s3_op s3_op_head = {.kind = S3_KIND_GET, .run = get_run};
 
 /* ---- Checksums that an object does not have yet ---- */
 
+enum { SUM_BYTES_A_TURN = 1 << 20 };
+
 void s3_object_sum_begin(struct s3_request *r, enum s3_sum_kind kind)
 {
     s3_sums_deinit(&r->body.sums); /* the body is over */
@@ -376,20 +379,26 @@ void s3_object_sum_begin(struct s3_request *r, enum s3_sum_kind kind)
 enum s3_step s3_object_sum(struct s3_request *r, enum s3_sum_kind kind, uint8_t digest[S3_SUM_MAX])
 {
     char data[16 << 10];
-    ssize_t given;
+    ssize_t given = 1;
 
-    do {
+    if (s3_client_has_closed(r))
+        return s3_refuse(r, S3_CLIENT_GONE, NULL);
+    for (uint32_t i = 0; i < SUM_BYTES_A_TURN / sizeof(data) && given > 0; i++) {
         read_ahead(r);
         given = give(r, data, sizeof(data));
         if (given > 0)
             s3_sums_add(&r->body.sums, data, (size_t)given);
-    } while (given > 0);
+    }
     if (given < 0)
         return s3_refuse(r, s3_status_error(-EIO), "The object cannot be read.");
-    if (r->get.count > 0)
-        return S3_WAIT;
+    if (r->error == S3_NO_SUCH_KEY && r->get.count > 0)
+        r->error = S3_OK; /* it is asked again when the pieces are free for another object */
     if (r->error != S3_OK)
         return S3_REFUSED;
+    if (given > 0)
+        s3_wake(r); /* after the other connections of this thread */
+    if (r->get.count > 0)
+        return S3_WAIT;
     if (r->get.at < r->get.end)
         return S3_WAIT;
     s3_sums_end(&r->body.sums, kind, digest);

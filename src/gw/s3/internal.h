@@ -123,6 +123,7 @@ struct s3_request {
     bool is_gone;
     struct list waiting_link; /* in server.waiting, for room for a reply */
     uint64_t received, sent;  /* bytes of objects */
+    uint32_t named_epoch;     /* of the owner who told it the numbers of its contents */
 
     /* The question that is being asked. */
     struct s3_meta meta;
@@ -160,6 +161,7 @@ struct s3_request {
         struct bucket_content content; /* number 0: there is none */
         bool is_given;                 /* nobody else needs to free it */
         struct s3_piece *filling;
+        uint64_t begun_ms;   /* when its content was asked for */
         uint64_t filling_ms; /* when it was begun */
         bool is_fast;
         bool has_sum; /* beside the MD5; body.has_sum: the client says it, too */
@@ -273,6 +275,7 @@ void s3_change_start(struct s3_request *r, void (*send)(struct s3_request *r));
 uint64_t s3_change_ticket(const struct s3_request *r);
 /* True: the owner could not tell whether the change is late; it is asked again, wait. */
 bool s3_change_again(struct s3_request *r);
+bool s3_client_has_closed(const struct s3_request *r); /* on any thread */
 /* When the client's host last said that the connection is still there; 0: nobody knows. */
 uint64_t s3_change_probed_ms(const struct s3_request *r);
 static inline bool s3_meta_is_busy(const struct s3_meta *m)

@@ -70,12 +70,14 @@ static enum s3_step admit_data(struct s3_request *r)
     if (r->state == PUT_NEW && !is_inline(r)) {
         r->state = PUT_BEGINS;
         r->meta.request.object.size = r->put.size;
+        r->put.begun_ms = s3_clock_ms();
         return s3_ask(r, BUCKET_BEGIN);
     }
     if (r->state == PUT_BEGINS) {
         if (s3_reply_check(r) == S3_REFUSED)
             return S3_REFUSED;
         r->put.content.number = r->meta.reply.number;
+        r->named_epoch = r->meta.owner_epoch;
     }
     r->state = PUT_WRITES;
     return S3_GO_ON;
@@ -126,7 +128,8 @@ static enum s3_step take_result(struct s3_request *r, struct s3_piece *piece)
     piece->result = 0;
     if (result == 0)
         return S3_GO_ON;
-    return s3_refuse(r, s3_status_error(result == -ENOENT ? -EIO : result), NULL);
+    return s3_refuse(r, s3_status_error(result == -ENOENT || result == -ESTALE ? -EIO : result),
+                     NULL);
 }
 
 static struct s3_piece *begin_piece(struct s3_request *r)
@@ -186,7 +189,10 @@ static void end_piece(struct s3_request *r)
     r->put.filling = NULL;
     r->put.content.len += piece->len;
     piece->blocks = blocks_with_data(piece->buf, piece->len);
-    if (piece->blocks != 0) {
+    /* The owner frees its content now, and nobody would free what comes after that. */
+    if (s3_clock_ms() - r->put.begun_ms > (uint64_t)BUCKET_BEGUN_S * 1000) {
+        s3_refuse(r, S3_REQUEST_TIMEOUT, NULL);
+    } else if (piece->blocks != 0) {
         s3_piece_move(piece, CLIENT_WRITE);
         return;
     }
@@ -253,6 +259,7 @@ static void describe(struct s3_request *r)
     memcpy(q->object.etag.md5, r->body.digests[S3_MD5], sizeof(q->object.etag.md5));
     q->object.headers = (struct slice){r->stored, r->stored_len};
     q->contents = &r->put.content;
+    q->begun_epoch = r->named_epoch;
     q->contents_count = is_inline(r) ? 0 : 1;
     if (is_inline(r))
         q->bytes = (struct slice){r->bytes, r->put.size};

@@ -34,6 +34,7 @@ struct s3_meta {
      * was done. */
     int result;
     struct bucket_reply reply;
+    uint32_t owner_epoch;    /* of who gave it */
     void *asker;             /* the caller's */
     struct volume_call call; /* the backend's */
 };

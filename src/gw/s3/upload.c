@@ -128,6 +128,8 @@ static enum s3_step abort_run(struct s3_request *r)
 struct complete {
     uint32_t next; /* of the parts that the client named */
     uint64_t size;
+    uint64_t
+        id_last; /* that any part had when the first page was read; 0: an older owner does not say */
     struct s3_sums etags;   /* over the parts' MD5 */
     struct s3_sums digests; /* over their checksums, if COMPOSITE */
     bool is_read, has_sum, is_full;
@@ -152,6 +154,7 @@ static enum s3_step read_upload(struct s3_request *r, struct complete *c)
     }
     s3_sums_init(&c->etags, 1u << S3_MD5);
     s3_sums_init(&c->digests, c->has_sum && !c->is_full ? 1u << c->kind : 0);
+    c->id_last = r->meta.reply.number;
     c->is_read = true;
     return S3_GO_ON;
 }
@@ -186,6 +189,9 @@ static enum s3_step add_part(struct s3_request *r, struct complete *c, const str
     const struct s3_xml_part *named = &said->parts[c->next];
 
     if (!s3_etag_is_equal(&named->etag, &e->object.etag))
+        return s3_refuse(r, S3_INVALID_PART, NULL);
+    if (c->id_last != 0 &&
+        e->object.id > c->id_last) /* it would hide a new one on an earlier page */
         return s3_refuse(r, S3_INVALID_PART, NULL);
     if (c->next + 1 < said->count && e->object.size < PART_SIZE_MIN)
         return s3_refuse(r, S3_ENTITY_TOO_SMALL, NULL);

@@ -39,6 +39,7 @@ static void backend_on_call(struct volume_call *call)
     struct s3_meta *m = container_of(call, struct s3_meta, call);
 
     m->result = call->result == -ENOENT ? -EAGAIN : call->result;
+    m->owner_epoch = (uint32_t)call->owner_epoch;
     if (m->result == 0)
         m->result = bucket_reply_decode((struct slice){call->reply, call->reply_len}, &m->reply);
     m->done(m);

@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "base/check.h"
+#include "volume/ticket.h"
 #include "volume/bucket/internal.h"
 
 int bucket_call_keep(struct bucket_call *c, sqlite3_stmt *st, int i, size_t max, struct slice *out)
@@ -195,6 +196,7 @@ int buckets_execute(struct buckets *b, const struct bucket_request *req, struct 
         reply->status = -EINVAL;
         return 0;
     }
+    b->number_min = req->ticket_now >> TICKET_EPOCH_SHIFT << TICKET_EPOCH_SHIFT;
     int rc = b->is_full && adds_something(req) ? -ENOSPC : operations[req->op](&c);
     if (rc > 0)
         return rc;

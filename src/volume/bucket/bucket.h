@@ -110,8 +110,8 @@ enum bucket_op {
     BUCKET_UPLOAD,    /* object.headers: begins one */
     BUCKET_PART_PUT,  /* part, object.size, .etag, .headers, contents or bytes */
     BUCKET_PART_COPY, /* part, source with its range; object.etag, .headers */
-    BUCKET_PARTS,     /* after_part, count: those that are there; and UPLOAD's headers and user */
-    BUCKET_COMPLETE,  /* chosen, id, object.etag, .headers, conditions */
+    BUCKET_PARTS, /* after_part, count: those that are there; UPLOAD's headers and user; number: no id is higher */
+    BUCKET_COMPLETE, /* chosen, id, object.etag, .headers, conditions */
     BUCKET_ABORT,
     BUCKET_UPLOADS, /* prefix, delimiter, after, after_upload, count */
     /* contents: numbers that were begun and will not be given back. */
@@ -192,12 +192,16 @@ struct bucket_request {
     struct slice source_bucket, source_key;
     uint64_t source_id, source_from, source_len; /* PART_COPY: this range of it */
     bool set_headers;                            /* COPY: else those of the source */
-    uint64_t id, from;                           /* GET; id 0: whichever is there */
+    uint64_t id;                                 /* GET; 0: whichever is there */
+    union {
+        uint64_t from;        /* GET */
+        uint64_t begun_epoch; /* with contents: of the owner who gave them out; 0: unknown */
+    };
     uint64_t upload;
     uint32_t part, after_part;
     /* COMPLETE: bit n is part n. `id` is the highest object.id of these parts, as PARTS told them,
      * else -EBADMSG: a part that was put anew has a higher one, so these are the parts that the
-     * gateway has looked at, and made the etag of. */
+     * gateway has looked at, and made the etag of. It takes none that is newer than its first PARTS. */
     uint8_t chosen[BUCKET_PARTS_MAX / 8 + 1];
     /* Of the entries of the whole list, sorted by name, those whose name is higher than `after`. */
     struct slice prefix, delimiter, after;
@@ -286,7 +290,9 @@ int buckets_check(struct buckets *b, struct bucket_faults *out);
  * point into `bytes`. */
 size_t bucket_request_encode(const struct bucket_request *req, uint8_t *out, size_t size);
 int bucket_request_decode(struct slice bytes, struct bucket_request *out);
-bool bucket_request_is_long(struct slice bytes); /* it may change very many rows */
+bool bucket_request_is_long(struct slice bytes);
+uint64_t bucket_request_begun_epoch(struct slice bytes);
+/* 0 if it has no contents */ /* it may change very many rows */
 size_t bucket_reply_encode(const struct bucket_reply *reply, uint8_t *out, size_t size);
 int bucket_reply_decode(struct slice bytes, struct bucket_reply *out);
 

@@ -6,8 +6,8 @@
  *
  * request       0 u8 op, 1 u8 flags (below), 2 u16 contents, 4 u32 part, 8 u32 after_part,
  *               12 u32 count, 16 u64 size, 24 etag, 44 etag to match, 64 u64 source_id,
- *               72 u64 source_from, 80 u64 source_len, 88 u64 id, 96 u64 from, 104 u64 upload,
- *               112 u64 after_upload, 120 u16[10] bytes of each slice, 140 u8 setting,
+ *               72 u64 source_from, 80 u64 source_len, 88 u64 id, 96 u64 from or begun_epoch,
+ *               104 u64 upload, 112 u64 after_upload, 120 u16[10] bytes of each slice, 140 u8 setting,
  *               141 u8 access, 142 u8 access_mask, 143 u8 0; then
  *               the contents, each u64 number, u64 len; the slices, in the order of
  *               request_slices; of COMPLETE the bits of the parts
@@ -224,6 +224,13 @@ bool bucket_request_is_long(struct slice bytes)
 {
     const uint8_t op = bytes.len > 0 ? *(const uint8_t *)bytes.base : 0;
     return op == BUCKET_PART_COPY || op == BUCKET_COMPLETE;
+}
+
+uint64_t bucket_request_begun_epoch(struct slice bytes)
+{
+    const uint8_t *p = bytes.base;
+
+    return bytes.len >= REQUEST_HEADER && get_u16(p + 2) > 0 ? get_u64(p + 96) : 0;
 }
 
 int bucket_request_decode(struct slice bytes, struct bucket_request *out)

@@ -78,6 +78,8 @@ struct buckets {
     sqlite3_stmt *queries[BUCKET_QUERY_COUNT];
     uint64_t left; /* bytes, on the disks */
     bool is_full;
+    /* Of BUCKET_NUMBERS, by the owner's epoch: a rollback takes the counter back, and clients keep ids of uploads. */
+    uint64_t number_min;
     struct bucket_gone gone[BUCKET_GONE_SLOTS]; /* order.c */
 };
 
@@ -88,6 +90,7 @@ int bucket_run(struct buckets *b, enum bucket_query query, uint64_t number); /* 
 /* Numbers are never used again. Contents have their own: gateways write their bytes as files. */
 enum bucket_counter { BUCKET_NUMBERS, BUCKET_CONTENTS };
 int bucket_take(struct buckets *b, enum bucket_counter counter, uint64_t *number); /* -ENOSPC */
+int bucket_number_last(struct buckets *b, uint64_t *number); /* of BUCKET_NUMBERS */
 
 /* References more or less to a body or content. */
 enum bucket_counted { BUCKET_BODY, BUCKET_CONTENT };

@@ -170,6 +170,19 @@ int bucket_run(struct buckets *b, enum bucket_query query, uint64_t number)
     return query_run(bucket_query(b, query, 1, (int64_t[]){(int64_t)number}));
 }
 
+int bucket_number_last(struct buckets *b, uint64_t *number)
+{
+    sqlite3_stmt *st = b->queries[BUCKET_TOTAL_GET];
+    bool found;
+    int rc = query_row(st, &found);
+
+    if (rc != 0 || !found)
+        return rc != 0 ? rc : SQLITE_CORRUPT;
+    *number = query_column(st, BUCKET_NUMBERS);
+    sqlite3_reset(st);
+    return 0;
+}
+
 int bucket_take(struct buckets *b, enum bucket_counter counter, uint64_t *number)
 {
     sqlite3_stmt *st = b->queries[BUCKET_TOTAL_GET];
@@ -182,6 +195,8 @@ int bucket_take(struct buckets *b, enum bucket_counter counter, uint64_t *number
     sqlite3_reset(st);
     if (counter == BUCKET_CONTENTS && last[counter] >= (int64_t)VOLUME_FILES_MAX)
         return -ENOSPC;
+    if (counter == BUCKET_NUMBERS && last[counter] < (int64_t)b->number_min)
+        last[counter] = (int64_t)b->number_min;
     *number = (uint64_t)++last[counter];
     return query_run(bucket_query(b, BUCKET_TOTAL_SET, COUNT_OF(last), last));
 }

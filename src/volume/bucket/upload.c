@@ -219,6 +219,8 @@ int bucket_parts(struct bucket_call *c)
     size_t len = 0, used = 1;
     int rc = upload_open(c);
 
+    if (rc == 0)
+        rc = bucket_number_last(c->b, &c->reply->number);
     if (rc != 0)
         return rc;
     sqlite3_stmt *st = parts_after(c, c->req->after_part);
