@@ -247,8 +247,8 @@ static void fence_look_at_pgs(struct client_fence *f, const struct map *map, uin
     uint64_t now = loop_now(f->client->loop);
 
     for (uint32_t i = 0; i < f->pgs_count; i++) {
-        const struct map_pg *pg = map_pg(map, pool << 32 | i);
-        if (f->pgs[i].done || pg == NULL)
+        const struct map_pg *pg = f->pgs[i].done ? NULL : map_pg(map, pool << 32 | i);
+        if (pg == NULL)
             continue;
         /* Whoever led it may have writes on their way. */
         if (f->attempt != 0 && !pg->active && RULE(snapshot_waits_for_pgs))

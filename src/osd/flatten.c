@@ -417,7 +417,7 @@ static void flattener_walk(struct osd *o, const struct map_layer *l)
         }
     }
     if (!fr->cursor.ended)
-        loop_wake(o->loop, &o->task);
+        osd_walk_on(o);
     else if (!is_busy_in(fr, fr->pg))
         flattener_end_walk(o, l->pool);
 }

@@ -405,7 +405,7 @@ void osd_folds_step(struct osd *o)
     if (fr->pg == NULL)
         folder_end_turn(o, now);
     else if (has_free_fold(fr))
-        loop_wake(o->loop, &o->task);
+        osd_walk_on(o);
 }
 
 bool osd_pg_has_folded(const struct osd_pg *pg, uint32_t layer)

@@ -59,6 +59,16 @@ static bool are_in_turn(const struct map_pool *pool, const struct map_image *ima
            map_pg_of(pool, image, h->first + last % map_pool_period(pool));
 }
 
+/* Each is looked up in every layer. */
+static uint32_t objects_at_once(struct osd *o, uint64_t layer)
+{
+    uint32_t layers = 1;
+
+    while ((layer = osd_layer_below(o, layer)) != 0 && layers < LOOKUPS_MAX)
+        layers++;
+    return LOOKUPS_MAX / layers;
+}
+
 static uint32_t holes_find(struct osd *o, const struct wire_osd_holes *h, uint8_t *bits)
 {
     const struct map_image *image = map_image(o->map, h->image);
@@ -76,8 +86,9 @@ static uint32_t holes_find(struct osd *o, const struct wire_osd_holes *h, uint8_
         lookups += (h->count - i + pgs - 1) / pgs;
     }
     uint64_t count = h->count;
-    if (lookups > LOOKUPS_MAX && !is_empty)
-        count = count * LOOKUPS_MAX / lookups;
+    const uint32_t looks = objects_at_once(o, head);
+    if (lookups > looks && !is_empty)
+        count = count * looks / lookups;
     for (uint32_t i = 0; i < pgs; i++) {
         if ((known[i / 64] >> (i % 64) & 1) == 0)
             continue;

@@ -22,6 +22,7 @@
  */
 
 enum { TICK_MS = 20, PURGE_SCAN_MAX = 256, PURGES_AT_ONCE = 64 };
+enum { WALK_PAUSE_NS = 200000 }; /* about as long as a step takes */
 enum { FORGET_STEP = 128 };
 /* The device is hung when it has answered nothing for so long, as seen so often: a process that was
  * paused sees the answers first. */
@@ -57,6 +58,19 @@ bool osd_image_is_gone(const void *osd, uint64_t image)
         return (layer <= o->map->image_last || MUTANT(unknown_layer_is_gone)) &&
                map_layer(o->map, layer) == NULL;
     return image <= o->map->image_last && map_image(o->map, image) == NULL;
+}
+
+static void osd_on_walk(struct loop_timer *t)
+{
+    struct osd *o = container_of(t, struct osd, walk);
+
+    loop_wake(o->loop, &o->task);
+}
+
+/* A task that wakes itself would run hundreds of times before the loop looks for requests again. */
+void osd_walk_on(struct osd *o)
+{
+    loop_timer_start(o->loop, &o->walk, loop_now(o->loop) + WALK_PAUSE_NS);
 }
 
 struct osd_pg *osd_pg_find(struct osd *o, uint64_t id)
@@ -145,7 +159,7 @@ static void osd_forget_records(struct osd *o)
     if (o->forget_at == 0)
         o->forget_wanted = false;
     else
-        loop_wake(o->loop, &o->task);
+        osd_walk_on(o);
 }
 
 static void osd_forget_clients(struct osd *o)
@@ -155,6 +169,12 @@ static void osd_forget_clients(struct osd *o)
         return;
     o->client_last_seen = o->map->client_last;
     o->clients_count_seen = o->map->clients_count;
+    uint64_t ended = o->map->client_last;
+    for (uint32_t i = 0; i < o->map->clients_count; i++)
+        ended -= !o->map->clients[i].fenced;
+    if (ended == o->clients_ended_seen) /* some have come */
+        return;
+    o->clients_ended_seen = ended;
     o->forget_wanted = true;
     o->forget_at = 0;
     for (struct list *pos = o->floors_list.next, *next; pos != &o->floors_list; pos = next) {
@@ -519,7 +539,7 @@ static void osd_purge_step(struct osd *o)
             purge_start(p, &object.id);
     }
     if (p->pg != NULL && p->busy == 0)
-        loop_wake(o->loop, &o->task);
+        osd_walk_on(o);
 }
 
 /* ---- Requests ---- */
@@ -1034,6 +1054,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
     o->trims = mem_zalloc(OSD_TRIMS * sizeof(*o->trims));
     o->purge = mem_zalloc(sizeof(*o->purge));
     o->purge->osd = o;
+    loop_timer_init(&o->walk, osd_on_walk);
     osd_compare_open(o);
     osd_folds_open(o);
     osd_flattens_open(o);
@@ -1077,6 +1098,7 @@ void osd_stop(struct osd *o, struct loop *to, struct loop_msg *done_msg)
 void osd_close(struct osd *o)
 {
     loop_timer_stop(o->loop, &o->tick);
+    loop_timer_stop(o->loop, &o->walk);
     task_cancel(&o->task);
     while (!list_empty(&o->pgs_list)) {
         struct osd_pg *pg = container_of(list_pop(&o->pgs_list), struct osd_pg, link);

@@ -577,6 +577,8 @@ struct osd {
     bool forget_wanted; /* clients may have ended whose records are here */
     uint64_t forget_at;
     bool purge_wanted, purge_again;
+    uint64_t clients_ended_seen;
+    struct loop_timer walk; /* osd_walk_on() */
     struct osd_uses uses;
     uint32_t over[WIRE_ROOM_POOLS_MAX]; /* pools that have reached their quota */
     uint32_t over_count;
@@ -662,6 +664,8 @@ struct osd_pg *osd_pg_of_row(struct osd *o, const struct map_pg *row); /* made, 
 /* It was deleted: whatever there is of it is going, and nobody will ask for it again. */
 bool osd_image_is_gone(const void *osd, uint64_t image);
 void osd_want_purge(struct osd *o);
+void osd_walk_on(
+    struct osd *o); /* its task has more objects to look at: after a pause for clients */
 /* Always, but in mutants: in one that it would cover up, too. */
 bool osd_sees_lapses(void);
 /* The device is of no use any more: serve nothing, tell the node. */
