@@ -104,7 +104,9 @@ static int rebuild_ask(struct osd_copy *c, struct code_rows rows)
  * code that would leave clients none. */
 int osd_rebuild_start(struct osd_copy *c)
 {
-    if (c->osd->coder->rebuild_pages > OSD_STRIPE_PAGES / 4)
+    const bool is_awaited = c->pg->peering != NULL || c->repair || c->mend; /* by clients */
+
+    if (!is_awaited && c->osd->coder->rebuild_pages > OSD_STRIPE_PAGES / 4)
         return -EBUSY;
     c->row_tries = 0;
     return rebuild_ask(c, (struct code_rows){0, c->sr.len / STORE_BLOCK});

@@ -12,32 +12,15 @@
  * that change on it, or with none. If a row is new in its layer, all shards get it.
  */
 
-static uint32_t pg_client_pages(const struct osd_pg *pg)
-{
-    return pg->stripe_pages - pg->rebuild_pages;
-}
-
-static bool pool_has_its_share(const struct osd_pg *pg)
-{
-    uint32_t pages = 0;
-
-    if (pg->osd->coder->pages.used <= OSD_STRIPE_PAGES / 2)
-        return false;
-    list_for_each (pos, &pg->osd->pgs_list) {
-        const struct osd_pg *other = container_of(pos, struct osd_pg, link);
-        pages += other->id >> 32 == pg->id >> 32 ? pg_client_pages(other) : 0;
-    }
-    return pages > OSD_STRIPE_PAGES / 2;
-}
-
 /* Writes that wait for a member keep their rows. So no PG and no pool gets all of the memory, and clients leave some to
  * the activations and recoveries that end such a wait. */
 static struct osd_stripe *stripe_for_client(struct osd_pg *pg, uint64_t object,
                                             struct code_rows rows)
 {
-    const struct osd_coder *c = pg->osd->coder;
+    struct osd_coder *c = pg->osd->coder;
 
-    if (pg_client_pages(pg) > OSD_STRIPE_PAGES / 4 || pool_has_its_share(pg) ||
+    if (pg->stripe_pages > OSD_STRIPE_PAGES / 4 + pg->rebuild_pages ||
+        *osd_pool_pages(c, pg) > OSD_STRIPE_PAGES / 2 + c->rebuild_pages ||
         c->pages.used > OSD_STRIPE_PAGES / 4 * 3 || c->stripes.used > OSD_STRIPES_MAX / 4 * 3)
         return NULL;
     return osd_stripe_get(pg, object, rows);
