@@ -453,12 +453,30 @@ static int import_diff(struct import *m, struct problem *p)
 
 /* ---- The command ---- */
 
-static int take_snapshot(const struct import *m, struct problem *p)
+/* Only a write would notice. And the next difference trusts the snapshot. */
+static int check_still_ours(struct import *m, const char *name, struct problem *p)
+{
+    if (image_io_look(&m->io, p) < 0)
+        return -1;
+    const struct client_handle *h = m->ring.handle;
+    const struct map_image *row = map_image_by_name(client_map(m->io.way.net.client), name);
+    if (row != NULL && row->id == client_handle_id(h) &&
+        (m->is_new || row->epoch == client_handle_epoch(h)))
+        return 0;
+    return problem_set(p, PROBLEM_FAILED, "changed",
+                       "image %.64s was renamed, deleted, rolled back or written to meanwhile",
+                       name);
+}
+
+static int take_snapshot(struct import *m, struct problem *p)
 {
     const char *image = m->is_new ? m->new.unready : m->io.cli->args[1];
 
-    return m->diff.head.to[0] == '\0' ? 0
-                                      : image_new_snapshot(m->io.cli, image, m->diff.head.to, p);
+    if (m->diff.head.to[0] == '\0')
+        return 0;
+    return check_still_ours(m, image, p) < 0
+               ? -1
+               : image_new_snapshot(m->io.cli, image, m->diff.head.to, p);
 }
 
 /* After all else, so that the difference that was imported counts. */

@@ -149,6 +149,7 @@ size_t image_run(const uint8_t *data, size_t len, bool *is_zero);
 struct image_new {
     char name[META_NAME_MAX];    /* that it will have */
     char unready[META_NAME_MAX]; /* … and until then */
+    char id[24];                 /* empty: any of that name is meant */
 };
 
 /* -1: the cluster makes a copy of this name. */
@@ -157,7 +158,7 @@ int image_new_check_no_job(const struct image_io *io, const char *name, struct p
 int image_new_create(struct image_new *n, const struct image_io *io, const char *name,
                      uint64_t size, struct problem *p);
 /* The same with the names that `n` has. */
-int image_new_create_named(const struct image_new *n, const struct cli *c, uint64_t size,
+int image_new_create_named(struct image_new *n, const struct cli *c, uint64_t size,
                            struct problem *p);
 int image_new_rename(const struct cli *c, const char *name, const char *to, struct problem *p);
 int image_new_grow(const struct cli *c, const char *name, uint64_t size, struct problem *p);

@@ -10,7 +10,7 @@
 static const char suffix[] = ".unready";
 
 /* False: the problem says why; PROBLEM_NOT_FOUND: there is none. */
-static bool exists(const struct cli *c, const char *name, struct problem *p)
+static bool find_id(const struct cli *c, const char *name, char id[24], struct problem *p)
 {
     char path[600];
     json_t *reply = NULL;
@@ -18,8 +18,18 @@ static bool exists(const struct cli *c, const char *name, struct problem *p)
     api_path(path, sizeof(path), "images", name);
     if (cli_api(c, "GET", path, NULL, &reply, p) < 0)
         return false;
+    snprintf(id, 24, "%s", cli_text_of(reply, "id"));
     json_decref(reply);
     return true;
+}
+
+/* Somebody may have deleted ours, and begun anew under the same name. */
+static bool is_anothers(const struct image_new *n, const struct cli *c)
+{
+    struct problem ignored = {0};
+    char id[24];
+
+    return n->id[0] != '\0' && find_id(c, n->unready, id, &ignored) && strcmp(id, n->id) != 0;
 }
 
 static int image_patch(const struct cli *c, const char *name, json_t *change, struct problem *p)
@@ -33,13 +43,14 @@ static int image_patch(const struct cli *c, const char *name, json_t *change, st
     return result;
 }
 
-int image_new_create_named(const struct image_new *n, const struct cli *c, uint64_t size,
+int image_new_create_named(struct image_new *n, const struct cli *c, uint64_t size,
                            struct problem *p)
 {
     const char *pool = cli_value(c, "--pool");
     json_t *reply = NULL;
+    char id[24];
 
-    if (exists(c, n->name, p)) {
+    if (find_id(c, n->name, id, p)) {
         problem_set(p, PROBLEM_EXISTS, "exists", "there is an image %.80s already", n->name);
         problem_action(p, "choose another name, or delete the image first");
         return -1;
@@ -51,6 +62,8 @@ int image_new_create_named(const struct image_new *n, const struct cli *c, uint6
     if (pool != NULL)
         json_object_set_new(body, "pool", json_string(pool));
     int result = cli_api(c, "POST", "images", body, &reply, p);
+    if (result == 0)
+        snprintf(n->id, sizeof(n->id), "%s", cli_text_of(reply, "id"));
     json_decref(reply);
     if (result < 0 && p->kind == PROBLEM_EXISTS) {
         problem_why(p, "an image has this name until all of its data are there: somebody makes it "
@@ -98,6 +111,8 @@ int image_new_rename(const struct cli *c, const char *name, const char *to, stru
 
 int image_new_finish(const struct image_new *n, const struct cli *c, struct problem *p)
 {
+    if (is_anothers(n, c))
+        return problem_set(p, PROBLEM_FAILED, "deleted", "the image was deleted meanwhile");
     if (image_new_rename(c, n->unready, n->name, p) == 0)
         return 0;
     problem_why(p, "all data are there, but image %s could not get its name", n->unready);
@@ -143,6 +158,8 @@ bool image_new_drop(const struct image_new *n, const struct cli *c, struct probl
     json_t *reply = NULL;
     struct problem ignored = {0};
 
+    if (is_anothers(n, c))
+        return true;
     drop_snapshots(n, c);
     api_path(path, sizeof(path), "images", n->unready);
     strncat(path, "/now", sizeof(path) - strlen(path) - 1); /* nobody wants it back */

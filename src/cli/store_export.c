@@ -67,6 +67,16 @@ static bool is_damaged(const struct store_cmd *disk)
     return disk->report.verdict >= INSPECT_LOSES;
 }
 
+/* A member that has a row may have lost something (R8). */
+static bool is_in_sync(const struct map_pg *pg, const struct store_cmd *disk)
+{
+    for (uint32_t i = 0; i < pg->stale_count; i++) {
+        if (pg->stale[i].osd == disk->report.super.osd)
+            return false;
+    }
+    return map_pg_has(pg, disk->report.super.osd) && !is_damaged(disk);
+}
+
 static void find_copies(struct export *e, const struct store_id *id)
 {
     const struct map_pg *pg = map_pg(e->map, map_pg_of(e->pool, e->image, id->object));
@@ -76,8 +86,7 @@ static void find_copies(struct export *e, const struct store_id *id)
         struct export_copy *copy = &e->copies[i];
         copy->is_there = false;
         copy->version = copy->prepared = 0;
-        copy->is_in_sync =
-            pg != NULL && map_pg_has(pg, e->disks[i].report.super.osd) && !is_damaged(&e->disks[i]);
+        copy->is_in_sync = pg != NULL && is_in_sync(pg, &e->disks[i]);
         inspect_object(e->disks[i].in, id, on_copy, copy);
     }
 }

@@ -108,6 +108,13 @@ wait "$importer" && fail "an import has replaced an image"
 grep -q "image rename late.unready late" cut.out || fail "an import without its name says $(cat cut.out)"
 quiet image rename late.unready late2
 "$skerry" image export late2 - | cmp -n 65M - part.img || fail "an import without its name lacks data"
+import_slowly twice
+quiet image delete twice.unready --yes --now
+quiet image create twice.unready 1M
+kill -TERM "$importer"
+wait "$importer" && fail "an import that was cut off ended well"
+exec 8>&-
+quiet image delete twice.unready --yes --now # it was another's
 cut_off TERM cut
 grep -q "interrupted" cut.out || fail "an interrupted import says $(cat cut.out)"
 cut_off KILL killed
@@ -228,6 +235,17 @@ refused 6 "writes to image" "$skerry" image import --diff s4.diff copy
 kill "$guest"
 until_true 20 eval '! is_written' || fail "a writer that has gone is listed"
 refused 6 "was written to since" "$skerry" image import --diff s4.diff copy
+quiet snapshot rollback copy@s3 --yes
+"$skerry" image import --diff slow copy >cut.out 2>&1 &
+importer=$!
+pids+=("$importer")
+exec 8>slow
+head -c -1 s4.diff >&8
+sleep 1
+quiet snapshot rollback copy@s3 --yes
+printf e >&8
+exec 8>&-
+wait "$importer" && fail "a difference that was rolled back has got its snapshot"
 quiet snapshot rollback copy@s3 --yes
 quiet image import --diff s4.diff copy
 quiet image export copy copy.img
