@@ -129,12 +129,17 @@ static void on_zeros(struct client_op *op)
 }
 
 /* While we waited for the fence, a rollback may have brought back what lay there, or another node has
- * done the job and the image has grown. From here on either would end the epoch of our handle. */
+ * taken the job over. From here on either begins with the end of our handle's epoch. */
 static void job_open(struct cut_job *j)
 {
-    const struct map_note *n = map_note(client_map(j->cut->client), j->image);
+    const struct map *m = client_map(j->cut->client);
+    const struct map_note *n = map_note(m, j->image);
+    const struct map_image *image = map_image(m, j->image);
 
-    j->is_busy = n != NULL && n->tail != 0 && n->cut_epoch == j->epoch &&
+    if (n == NULL || image == NULL || n->tail == 0 || n->cut_epoch != j->epoch)
+        return;
+    job_see_reign(j, m, image->pool);
+    j->is_busy = j->is_fenced && map_pool_is_led_by(m, image->pool, j->cut->node) &&
                  client_tail_open(j->cut->client, j->image, &j->handle) == 0;
     if (j->is_busy)
         job_zero(j);
