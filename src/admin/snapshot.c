@@ -196,6 +196,11 @@ static void snapshot_command(struct admin_op *op, enum meta_kind kind)
     }
     op->u.call.command.kind = kind;
     op->u.call.command.image = t->id;
+    const struct map_image *i = map_image(op->admin->map, t->image);
+    if (kind != META_IMAGE_CLONE && i != NULL && map_image_is_device(i)) { /* this map may be old */
+        str_copy(op->subject, sizeof(op->subject), i->name);
+        op->u.call.command.was = op->subject;
+    }
     admin_submit(op);
 }
 
@@ -214,6 +219,19 @@ void admin_snapshot_rollback(struct admin_op *op)
     snapshot_command(op, META_IMAGE_ROLLBACK);
 }
 
+static void answer_unfenced(struct admin_op *op, int result)
+{
+    struct problem p;
+
+    problem_set(&p, result == -ETIMEDOUT ? PROBLEM_TIMED_OUT : PROBLEM_FAILED, "fence_unfinished",
+                "the rollback to %.128s is done, but not all disks have confirmed it", op->name);
+    problem_why(&p, "what was under way before it may still be carried out; a second rollback "
+                    "would undo all that was written since");
+    problem_action(&p, "check skerry status%s",
+                   admin_is_of_volume(op) ? "" : ", and end it with skerry image fence");
+    admin_answer_problem(op, &p);
+}
+
 /* What clients had under way is over before this is answered. */
 void admin_snapshot_rolled_back(struct admin_op *op)
 {
@@ -225,8 +243,10 @@ void admin_snapshot_rolled_back(struct admin_op *op)
      * must not be asked for again. */
     if (i != NULL && (f == NULL || (f->result == -ESTALE && i->epoch > f->epoch)))
         admin_fence_image(op, i);
-    else if (f != NULL && f->result != -ENOENT)
+    else if (f != NULL && f->result == 0)
         admin_image_fenced(op);
+    else if (f != NULL && f->result != -ENOENT)
+        answer_unfenced(op, f->result);
     else
         admin_answer_not_found(op, "snapshot"); /* deleted meanwhile */
 }

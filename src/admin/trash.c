@@ -1,8 +1,9 @@
-/* Deleted images that can be had back. In paths: the name that one had, or its number. */
+/* Deleted images that can be had back. In paths: the name that one had, or its number, also as id:NUMBER. */
 
 #include "admin/internal.h"
 
 #include "admin/json.h"
+#include "base/text.h"
 #include "meta/level.h"
 
 static json_t *json_trashed(const struct map *m, const struct map_trashed *t)
@@ -72,14 +73,24 @@ void admin_image_deleted(struct admin_op *op)
 static void trashed_command(struct admin_op *op, enum meta_kind kind)
 {
     const struct map_trashed *t = map_trashed_by_name(op->admin->map, op->name);
-
     struct problem p;
+    uint64_t number;
 
     if (t == NULL) {
         problem_set(&p, PROBLEM_NOT_FOUND, "image_not_found",
                     "there is no image %.128s in the trash", op->name);
         problem_why(&p, "it was never there, or it was purged: after a while, or for its room");
         problem_action(&p, "see what is there with skerry trash list");
+        admin_answer_problem(op, &p);
+        return;
+    }
+    if (str_to_u64(op->name, &number) && number != t->id &&
+        map_trashed(op->admin->map, number) != NULL) {
+        problem_set(&p, PROBLEM_USAGE, "ambiguous",
+                    "%.20s is the name of one image in the trash, and the number of another",
+                    op->name);
+        problem_action(&p, "say id:%llu for the first, or id:%llu for the second",
+                       (unsigned long long)t->id, (unsigned long long)number);
         admin_answer_problem(op, &p);
         return;
     }

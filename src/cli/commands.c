@@ -694,7 +694,8 @@ const struct cli_command cli_commands[] = {
     {"trash", "list", "", 0, 0, NULL, "list the deleted images that you can have back", NULL,
      cli_trash_list},
     {"trash", "restore", "NAME [NEW-NAME]", 1, 2, NULL, "have a deleted image back",
-     "Its snapshots come with it. NAME is the name that it had, or its number. If several had the "
+     "Its snapshots come with it. NAME is the name that it had, or its number (id:7 if 7 is a name "
+     "too). If several had the "
      "name, the one that was "
      "deleted last is meant. Clients have to connect again.",
      cli_trash_restore},

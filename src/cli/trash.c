@@ -129,7 +129,9 @@ static int purge_all(struct cli *c, json_t *list, struct problem *p)
     while (left > 0 && left < before) {
         before = left;
         for (size_t i = left; i > 0; i--) {
-            if (purge_one(c, cli_text_of(json_array_get(list, i - 1), "id"), p) == 0)
+            char id[32];
+            snprintf(id, sizeof(id), "id:%s", cli_text_of(json_array_get(list, i - 1), "id"));
+            if (purge_one(c, id, p) == 0)
                 json_array_remove(list, i - 1);
         }
         left = json_array_size(list);

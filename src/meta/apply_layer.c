@@ -265,6 +265,15 @@ void apply_snapshot_end(struct meta_state *s, const struct meta_command *c, stru
     free(ids);
 }
 
+/* Whoever asks may have looked the name up in an old map. */
+static bool image_has_its_name(const struct meta_command *c, const struct map_image *i,
+                               struct meta_result *r)
+{
+    if (c->was != NULL && c->was[0] != '\0' && strcmp(c->was, i->name) != 0)
+        meta_result_set(r, -ENOENT, "the image that was named %.64s has another name now", c->was);
+    return r->code == 0;
+}
+
 void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
                            struct meta_result *r)
 {
@@ -277,7 +286,7 @@ void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
         return;
     }
     if (!convert_owns_snapshot(t.name) && state_image_get(s, t.image, &i) &&
-        !apply_copy_spares(s, &i, r))
+        (!image_has_its_name(c, &i, r) || !apply_copy_spares(s, &i, r)))
         return;
     state_snapshot_delete(s, t.id);
     apply_layers_tidy(s, t.root, t.layer);
@@ -293,7 +302,7 @@ static bool snapshot_named(struct meta_state *s, const struct meta_command *c,
         !state_image_get(s, t->image, i))
         meta_result_set(r, -ENOENT, "there is no snapshot with number %llu",
                         (unsigned long long)c->image);
-    return r->code == 0 && apply_copy_spares(s, i, r);
+    return r->code == 0 && image_has_its_name(c, i, r) && apply_copy_spares(s, i, r);
 }
 
 bool apply_image_make_on(struct meta_state *s, const struct map_snapshot *t, struct map_image *i,

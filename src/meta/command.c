@@ -231,7 +231,7 @@ static uint64_t later_fields(enum meta_kind kind)
         return HAS_VALUE | HAS_UNTIL;
     if (kind == META_IMAGE_DELETE)
         return HAS_IMAGE;
-    if (kind == META_IMAGE_CHANGE)
+    if (kind == META_IMAGE_CHANGE || kind == META_IMAGE_ROLLBACK || kind == META_SNAPSHOT_DELETE)
         return HAS_WAS;
     return kind == META_IMAGE_CREATE ? HAS_MANY_WRITERS | HAS_SET : 0;
 }

@@ -85,12 +85,12 @@ enum meta_kind {
     META_SNAPSHOT_END, /* name, image (the attempt's number), by ("schedule": it took it), lost: it is
                           given up; else each image
                              of it has this snapshot. -ESTALE: it has ended */
-    META_SNAPSHOT_DELETE, /* image: number of the snapshot */
+    META_SNAPSHOT_DELETE, /* image: number of the snapshot. `was` is not empty: -ENOENT if that is no longer the name of its image */
     META_IMAGE_CLONE,     /* name, image: number of a snapshot -> id of the new image */
-    META_IMAGE_ROLLBACK,  /* image: number of a snapshot, which its image is from now on -> the
+    META_IMAGE_ROLLBACK, /* image: number of a snapshot, `was` as above. Its image is that from now on -> the
                              image's next epoch. Whoever had it open must fence the one before */
-    META_LAYER_FOLDED,    /* image: number of a layer. All it had is in the one below */
-    META_IMAGE_CHANGE,    /* image: its number, name (empty: as it is), size (0: as it is): it only
+    META_LAYER_FOLDED, /* image: number of a layer. All it had is in the one below */
+    META_IMAGE_CHANGE, /* image: its number, name (empty: as it is), size (0: as it is): it only
                              grows, unless `lost`: what is behind its end is not needed.
                              `was` is not empty: -ENOENT if that is no longer its name */
     META_IMAGE_TRASH, /* as META_IMAGE_DELETE: its clients are cut off, and its name is free. -> id */

@@ -10,6 +10,8 @@ const struct map_trashed *map_trashed_by_name(const struct map *m, const char *n
     const struct map_trashed *best = NULL;
     uint64_t number;
 
+    if (strncmp(name, "id:", 3) == 0)
+        return str_to_u64(name + 3, &number) ? map_trashed(m, number) : NULL;
     for (uint32_t i = 0; i < m->trash_count; i++) {
         if (strcmp(m->trash[i].name, name) == 0 &&
             (best == NULL || m->trash[i].deleted_ms >= best->deleted_ms))

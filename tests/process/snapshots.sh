@@ -224,4 +224,12 @@ until_true 5 nobody || fail "a deleted image has a client: $(cli client list)"
 cli trash restore back >/dev/null || fail "the image does not come back"
 wait "$client" || { cat "$dir/back.out" >&2; fail "the client does not come back"; }
 must back "read -P 7 64k 64k"
+
+# A name may be another image's number.
+number=$(cli -o json image create first 1M | jq -r .id)
+cli image create "$number" 1M >/dev/null
+for name in first "$number"; do cli image delete "$name" --yes >/dev/null; done
+refused "and the number of another" trash purge "$number" --yes
+cli trash purge "id:$number" --yes >/dev/null || fail "an image is not purged by its number"
+cli trash restore "$number" >/dev/null || fail "the image of that name is gone"
 echo "images, their snapshots and the trash hold what they should"

@@ -117,6 +117,24 @@ static void a_volume_has_a_schedule_and_nothing_else(void **arg)
     world_close(&w);
 }
 
+/* The node that asks has looked "b@one" up in an old map. */
+static void a_snapshot_of_an_image_that_has_another_name_now_is_spared(void **arg)
+{
+    struct world w;
+
+    (void)arg;
+    world_open(&w);
+    assert_int_equal(image_create(&w, "a"), 0);
+    struct meta_command c = {
+        .kind = META_IMAGE_ROLLBACK, .image = take(&w, "one", "a"), .was = "b"};
+    assert_int_equal(apply(&w, &c), -ENOENT);
+    c.kind = META_SNAPSHOT_DELETE;
+    assert_int_equal(apply(&w, &c), -ENOENT);
+    c.was = "a";
+    assert_int_equal(apply(&w, &c), 0);
+    world_close(&w);
+}
+
 static void a_protected_image_keeps_what_it_has(void **arg)
 {
     struct meta_command set = {
@@ -460,6 +478,7 @@ int main(void)
         cmocka_unit_test(an_image_keeps_what_is_not_changed),
         cmocka_unit_test(scheduled_snapshots_are_kept),
         cmocka_unit_test(a_volume_has_a_schedule_and_nothing_else),
+        cmocka_unit_test(a_snapshot_of_an_image_that_has_another_name_now_is_spared),
         cmocka_unit_test(a_protected_image_keeps_what_it_has),
         cmocka_unit_test(an_image_that_was_cut_grows_when_its_tail_is_gone),
         cmocka_unit_test(a_late_end_of_a_cut_does_not_end_the_next_one),
