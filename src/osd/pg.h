@@ -425,6 +425,7 @@ struct osd_pg {
     uint64_t push_last; /* number of the last push applied, in this incarnation */
     uint64_t round;     /* the last one of an activation that has asked us, of a coded PG (E9) */
     struct osd_prepareds prepareds;
+    struct loop_timer walk;         /* osd_pg_walk_on() */
     uint32_t stripe_pages;          /* that it has of the coder's */
     uint32_t rebuild_pages;         /* of these */
     struct osd_group lapsed_shards; /* in S, since its activation could not do without (E10) */
@@ -735,6 +736,7 @@ bool osd_pg_is_restarted(const struct osd_pg *pg, uint32_t osd);
 void osd_pg_admit(struct osd_pg *pg, uint32_t osd, uint32_t incarnation);
 bool osd_pg_is_target(const struct osd_pg *pg, uint32_t osd);
 void osd_pg_wake(struct osd_pg *pg);
+void osd_pg_walk_on(struct osd_pg *pg); /* … in the next turn of the loop */
 /* Something has ended that an activation or a recovery may wait for. */
 void osd_pg_wake_if_busy(struct osd_pg *pg);
 void osd_pg_wake_proposers(struct osd *o);

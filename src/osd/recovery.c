@@ -460,7 +460,10 @@ static void recovery_list_ours(struct osd_recovery *r)
             recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
         object->seen = true;
     }
-    osd_pg_wake(r->pg);
+    if (r->state == RECOVERY_OURS && !r->cursor.ended)
+        osd_pg_walk_on(r->pg);
+    else
+        osd_pg_wake(r->pg);
 }
 
 /* ---- Copies ---- */

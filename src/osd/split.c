@@ -201,7 +201,10 @@ void osd_split_step(struct osd *o)
         if (!pg->unsorted || (pg->store_busy > 0 && RULE(split_drain)))
             continue;
         if (!store_split(o->store, pg->id, &pg->split_place, &looks, split_pg_of, &places)) {
-            loop_wake(o->loop, &o->task);
+            if (o->registered)
+                osd_walk_on(o);
+            else /* no client is served yet */
+                loop_wake(o->loop, &o->task);
             break;
         }
         pg->unsorted = false;

@@ -180,7 +180,7 @@ static void discard_look(struct discard *d)
         return;
     }
     if (d->group * SLOTS_GROUP < s->slots.count) {
-        loop_wake(s->loop, &d->task);
+        discard_sleep(d, 0); /* woken at once, it would keep the loop from its requests */
         return;
     }
     d->group = 0;

@@ -67,6 +67,28 @@ static void the_newest_of_what_is_not_gone_is_listed(void **state)
     assert_int_equal(get_u64(chunk + WIRE_LIST_HEAD + 16), osd_version(4, 7));
 }
 
+/* OSD 3 takes 8 s for its list, and is late once. Any other candidate would have the same to do. */
+static void a_long_list_is_waited_for_while_it_grows(void **state)
+{
+    uint8_t stable[8] = {0}, last[WIRE_LIST_HEAD] = {0}, more[WIRE_LIST_HEAD] = {[4] = 1};
+
+    (void)state;
+    world->pg.epoch = 6;
+    world_publish();
+    world_run(30);
+    for (uint32_t osd = 2; osd <= 3; osd++)
+        answer(WIRE_QUERY, osd, 0, stable, sizeof(stable));
+    answer(WIRE_LIST, 2, 0, last, sizeof(last));
+    for (uint32_t i = 0; i < 16; i++) {
+        answer(WIRE_LIST, 3, i == 5 ? -ETIMEDOUT : 0, more, sizeof(more));
+        world_run(500);
+        assert_false(world->osd->proposing);
+    }
+    answer(WIRE_LIST, 3, 0, last, sizeof(last));
+    assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
+    assert_int_equal(proposed()->set_count, 3);
+}
+
 static void count_turns(struct task *task)
 {
     world->list_calls_in_turn = 0;
@@ -726,6 +748,7 @@ int main(void)
         TEST(an_activation_does_not_go_on_with_one_host),
         TEST(a_list_waits_for_what_is_on_its_way_to_the_device),
         TEST(of_many_dedup_records_the_newest_are_listed),
+        TEST(a_long_list_is_waited_for_while_it_grows),
         TEST(a_listing_without_end_leaves_the_loop_to_others),
         TEST(a_late_copy_of_an_activation_does_not_bring_back_what_was_deleted),
         TEST(nothing_is_served_before_the_activation_is_in_the_state),

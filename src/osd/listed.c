@@ -1,0 +1,92 @@
+#include "osd/listed.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/pool.h"
+#include "base/prng.h"
+#include "osd/wire.h"
+
+enum { GROUPS_MAX = 1 << 15 }; /* their sums stay in a processor's cache */
+
+bool osd_listed_next(struct slice list, size_t *at, struct osd_listed *out)
+{
+    const size_t left = list.len - *at;
+
+    if (left < WIRE_LIST_ITEM)
+        return false;
+    const uint8_t *item = (const uint8_t *)list.base + *at;
+    const size_t size = wire_list_item_size(item);
+    if (left < size || get_u32(item + 28) > (left - size) / WIRE_DEDUP_SIZE)
+        return false;
+    *out = (struct osd_listed){.item = item,
+                               .id = {get_u64(item), get_u64(item + 8)},
+                               .version = get_u64(item + 16),
+                               .is_deleted = (item[24] & WIRE_ITEM_DELETED) != 0,
+                               .dedups_count = get_u32(item + 28),
+                               .dedups = item + size};
+    *at += size + (size_t)out->dedups_count * WIRE_DEDUP_SIZE;
+    return true;
+}
+
+struct store_dedup osd_listed_dedup(const struct osd_listed *l, uint32_t i)
+{
+    const uint8_t *d = l->dedups + (size_t)i * WIRE_DEDUP_SIZE;
+
+    return (struct store_dedup){get_u64(d), get_u64(d + 8), get_u64(d + 16)};
+}
+
+/* ---- Where lists agree ---- */
+
+static uint64_t hash_on(uint64_t hash, uint64_t word)
+{
+    return mix64(hash + word + 1);
+}
+
+static uint64_t hash_of_id(const struct store_id *id)
+{
+    return hash_on(hash_on(0, id->image), id->object);
+}
+
+void osd_agreement_init(struct osd_agreement *a, size_t list_len)
+{
+    *a = (struct osd_agreement){.groups = 1};
+    while (a->groups < GROUPS_MAX && a->groups < list_len / WIRE_LIST_ITEM)
+        a->groups *= 2;
+    a->first = mem_zalloc(a->groups * sizeof(*a->first));
+    a->sums = mem_zalloc(a->groups * sizeof(*a->sums));
+    a->differs = mem_zalloc(a->groups * sizeof(*a->differs));
+}
+
+void osd_agreement_deinit(struct osd_agreement *a)
+{
+    free(a->first);
+    free(a->sums);
+    free(a->differs);
+}
+
+void osd_agreement_add(struct osd_agreement *a, struct slice list, uint64_t stable)
+{
+    uint64_t *sums = a->lists++ == 0 ? a->first : a->sums;
+    struct osd_listed l;
+
+    memset(sums, 0, a->groups * sizeof(*sums));
+    for (size_t at = 0; osd_listed_next(list, &at, &l);) {
+        const uint64_t id = hash_of_id(&l.id);
+        uint64_t *sum = &sums[id & (a->groups - 1)];
+        if (l.version > stable)
+            *sum += hash_on(hash_on(id, l.version), l.is_deleted);
+        for (uint32_t i = 0; i < l.dedups_count; i++) {
+            const struct store_dedup d = osd_listed_dedup(&l, i);
+            if (d.version > stable)
+                *sum += hash_on(hash_on(hash_on(id, d.version), d.client), d.seq);
+        }
+    }
+    for (uint32_t i = 0; i < a->groups; i++)
+        a->differs[i] = a->differs[i] || sums[i] != a->first[i];
+}
+
+bool osd_agreement_holds(const struct osd_agreement *a, const struct store_id *id)
+{
+    return !a->differs[hash_of_id(id) & (a->groups - 1)];
+}

@@ -1,0 +1,42 @@
+/*
+ * What an activation has been told by LIST: the items of one member, and where those of all members agree.
+ *
+ * W is kept in memory. After a restart of all members each lists whatever was written since the last activation,
+ * which may be millions of objects, and nearly all of it is the same everywhere. So objects are put into groups by
+ * their ids, and each member's part of a group is summed up. Only groups whose sums differ need a closer look.
+ */
+
+#ifndef OSD_LISTED_H
+#define OSD_LISTED_H
+
+#include "base/bytes.h"
+#include "store/store.h"
+
+struct osd_listed {
+    const uint8_t *item; /* as in wire.h */
+    struct store_id id;
+    uint64_t version;
+    bool is_deleted;
+    uint32_t dedups_count;
+    const uint8_t *dedups;
+};
+
+/* False: there is no whole item at *at. The list is broken unless that is its end. */
+bool osd_listed_next(struct slice list, size_t *at, struct osd_listed *out);
+struct store_dedup osd_listed_dedup(const struct osd_listed *l, uint32_t i);
+
+struct osd_agreement {
+    uint32_t groups; /* a power of two */
+    uint32_t lists;  /* that were added */
+    uint64_t *first, *sums;
+    bool *differs;
+};
+
+void osd_agreement_init(struct osd_agreement *a, size_t list_len);
+void osd_agreement_deinit(struct osd_agreement *a);
+void osd_agreement_add(struct osd_agreement *a, struct slice list, uint64_t stable);
+
+/* Do all lists say the same of this object above `stable`, its dedup records too? False may be for another of its group. */
+bool osd_agreement_holds(const struct osd_agreement *a, const struct store_id *id);
+
+#endif /* OSD_LISTED_H */
