@@ -57,8 +57,9 @@ struct admin_op {
     char class[META_CLASS_MAX], tags[META_NAME_MAX]; /* that its command sets */
     char description[META_NAME_MAX];                 /* the same */
     void *memory;                                    /* admin_memory() */
-    json_t *rows;  /* of a list that comes in pieces; or what was made */
-    uint64_t made; /* the number of a bucket */
+    json_t *rows;   /* of a list that comes in pieces; or what was made */
+    uint64_t made;  /* the number of a bucket */
+    uint64_t image; /* whose snapshot it is about: names may change meanwhile */
     struct meta_call note;
     void (*begin)(struct admin_op *op); /* once it is noted */
     struct admin_osds *osds;            /* what the disks say, if they were asked */

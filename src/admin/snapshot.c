@@ -196,6 +196,7 @@ static void snapshot_command(struct admin_op *op, enum meta_kind kind)
     }
     op->u.call.command.kind = kind;
     op->u.call.command.image = t->id;
+    op->image = t->image;
     const struct map_image *i = map_image(op->admin->map, t->image);
     if (kind != META_IMAGE_CLONE && i != NULL && map_image_is_device(i)) { /* this map may be old */
         str_copy(op->subject, sizeof(op->subject), i->name);
@@ -235,8 +236,7 @@ static void answer_unfenced(struct admin_op *op, int result)
 /* What clients had under way is over before this is answered. */
 void admin_snapshot_rolled_back(struct admin_op *op)
 {
-    const struct map_snapshot *t = snapshot_of_path(op);
-    const struct map_image *i = t != NULL ? map_image(op->admin->map, t->image) : NULL;
+    const struct map_image *i = map_image(op->admin->map, op->image);
     const struct admin_fence *f = op->state == ADMIN_FENCE ? &op->u.fence : NULL;
 
     /* A writer or a volume's owner may begin an epoch before us. The rollback is done all the same, and

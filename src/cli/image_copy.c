@@ -91,7 +91,8 @@ static int grow(struct copy *k, uint64_t size, struct problem *p)
     if (size < k->size)
         return image_copy_cannot_shrink(p);
     k->size = size;
-    return image_new_grow(k->io.cli, k->new.unready, size, p) < 0
+    return image_new_check(&k->new, k->io.cli, p) < 0 ||
+                   image_new_grow(k->io.cli, k->new.unready, size, p) < 0
                ? -1
                : image_io_await_size(&k->io, k->to.handle, size, p);
 }
@@ -124,7 +125,7 @@ static int copy_snapshots(struct copy *k, const char *image, uint32_t last, stru
             return 0;
         const struct map_snapshot s = *next; /* maps come and go */
         snprintf(name, sizeof(name), "%s@%s", image, s.name);
-        if (copy_moment(k, name, p) < 0 ||
+        if (copy_moment(k, name, p) < 0 || image_new_check(&k->new, k->io.cli, p) < 0 ||
             image_new_snapshot(k->io.cli, k->new.unready, s.name, p) < 0)
             return -1;
         k->since = s.id;

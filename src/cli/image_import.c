@@ -246,7 +246,8 @@ static int make_room(struct import *m, uint64_t at, size_t len, uint64_t size, s
     if (size != 0 || end <= m->size)
         return 0;
     m->size = end;
-    return image_new_grow(m->io.cli, m->new.unready, end, p) < 0
+    return image_new_check(&m->new, m->io.cli, p) < 0 ||
+                   image_new_grow(m->io.cli, m->new.unready, end, p) < 0
                ? -1
                : image_io_await_size(&m->io, m->ring.handle, end, p);
 }
@@ -473,7 +474,7 @@ static int take_snapshot(struct import *m, struct problem *p)
     const char *image = m->is_new ? m->new.unready : m->io.cli->args[1];
 
     if (m->diff.head.to[0] == '\0')
-        return 0;
+        return m->is_changing ? check_still_ours(m, image, p) : 0;
     return check_still_ours(m, image, p) < 0
                ? -1
                : image_new_snapshot(m->io.cli, image, m->diff.head.to, p);

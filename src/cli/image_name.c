@@ -109,10 +109,17 @@ int image_new_rename(const struct cli *c, const char *name, const char *to, stru
     return image_patch(c, name, json_pack("{s:s}", "name", to), p);
 }
 
+int image_new_check(const struct image_new *n, const struct cli *c, struct problem *p)
+{
+    return is_anothers(n, c)
+               ? problem_set(p, PROBLEM_FAILED, "deleted", "the image was deleted meanwhile")
+               : 0;
+}
+
 int image_new_finish(const struct image_new *n, const struct cli *c, struct problem *p)
 {
-    if (is_anothers(n, c))
-        return problem_set(p, PROBLEM_FAILED, "deleted", "the image was deleted meanwhile");
+    if (image_new_check(n, c, p) < 0)
+        return -1;
     if (image_new_rename(c, n->unready, n->name, p) == 0)
         return 0;
     problem_why(p, "all data are there, but image %s could not get its name", n->unready);
