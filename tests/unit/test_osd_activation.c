@@ -67,26 +67,49 @@ static void the_newest_of_what_is_not_gone_is_listed(void **state)
     assert_int_equal(get_u64(chunk + WIRE_LIST_HEAD + 16), osd_version(4, 7));
 }
 
-/* OSD 3 takes 8 s for its list, and is late once. Any other candidate would have the same to do. */
-static void a_long_list_is_waited_for_while_it_grows(void **state)
-{
-    uint8_t stable[8] = {0}, last[WIRE_LIST_HEAD] = {0}, more[WIRE_LIST_HEAD] = {[4] = 1};
+static const uint8_t last_chunk[WIRE_LIST_HEAD], early_chunk[WIRE_LIST_HEAD] = {[4] = 1};
 
-    (void)state;
+static void ask_both_for_lists(void)
+{
+    const uint8_t stable[8] = {0};
+
     world->pg.epoch = 6;
     world_publish();
     world_run(30);
     for (uint32_t osd = 2; osd <= 3; osd++)
         answer(WIRE_QUERY, osd, 0, stable, sizeof(stable));
-    answer(WIRE_LIST, 2, 0, last, sizeof(last));
+}
+
+/* They are busy at first, then take 5 s, and are late once. Any other candidate would have the same to do. */
+static void long_lists_are_waited_for_while_they_grow(void **state)
+{
+    (void)state;
+    ask_both_for_lists();
     for (uint32_t i = 0; i < 16; i++) {
-        answer(WIRE_LIST, 3, i == 5 ? -ETIMEDOUT : 0, more, sizeof(more));
+        const int status = i < 6 ? -EBUSY : i == 9 ? -ETIMEDOUT : 0;
+        for (uint32_t osd = 2; osd <= 3; osd++)
+            answer(WIRE_LIST, osd, status, early_chunk, sizeof(early_chunk));
         world_run(500);
         assert_false(world->osd->proposing);
     }
-    answer(WIRE_LIST, 3, 0, last, sizeof(last));
+    answer(WIRE_LIST, 2, 0, last_chunk, sizeof(last_chunk));
+    world_run(500);
+    answer(WIRE_LIST, 3, 0, last_chunk, sizeof(last_chunk));
     assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
     assert_int_equal(proposed()->set_count, 3);
+}
+
+static void one_slow_list_does_not_hold_up_enough_others(void **state)
+{
+    (void)state;
+    ask_both_for_lists();
+    answer(WIRE_LIST, 2, 0, last_chunk, sizeof(last_chunk));
+    for (uint32_t i = 0; i < 3; i++) {
+        answer(WIRE_LIST, 3, 0, early_chunk, sizeof(early_chunk));
+        world_run(400);
+    }
+    assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
+    assert_int_equal(proposed()->set_count, 2);
 }
 
 static void count_turns(struct task *task)
@@ -748,7 +771,8 @@ int main(void)
         TEST(an_activation_does_not_go_on_with_one_host),
         TEST(a_list_waits_for_what_is_on_its_way_to_the_device),
         TEST(of_many_dedup_records_the_newest_are_listed),
-        TEST(a_long_list_is_waited_for_while_it_grows),
+        TEST(long_lists_are_waited_for_while_they_grow),
+        TEST(one_slow_list_does_not_hold_up_enough_others),
         TEST(a_listing_without_end_leaves_the_loop_to_others),
         TEST(a_late_copy_of_an_activation_does_not_bring_back_what_was_deleted),
         TEST(nothing_is_served_before_the_activation_is_in_the_state),
