@@ -460,8 +460,9 @@ static int check_still_ours(struct import *m, const char *name, struct problem *
     if (image_io_look(&m->io, p) < 0)
         return -1;
     const struct client_handle *h = m->ring.handle;
-    const struct map_image *row = map_image_by_name(client_map(m->io.way.net.client), name);
-    if (row != NULL && row->id == client_handle_id(h) &&
+    const struct map_image *row = map_image(client_map(m->io.way.net.client), client_handle_id(h));
+    const bool needs_name = m->diff.head.to[0] != '\0';
+    if (row != NULL && (!needs_name || strcmp(row->name, name) == 0) &&
         (m->is_new || row->epoch == client_handle_epoch(h)))
         return 0;
     return problem_set(p, PROBLEM_FAILED, "changed",

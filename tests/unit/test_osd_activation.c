@@ -104,10 +104,9 @@ static void one_slow_list_does_not_hold_up_enough_others(void **state)
     (void)state;
     ask_both_for_lists();
     answer(WIRE_LIST, 2, 0, last_chunk, sizeof(last_chunk));
-    for (uint32_t i = 0; i < 3; i++) {
-        answer(WIRE_LIST, 3, 0, early_chunk, sizeof(early_chunk));
-        world_run(400);
-    }
+    world_run(800);
+    answer(WIRE_LIST, 3, 0, early_chunk, sizeof(early_chunk));
+    world_run(400);
     assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
     assert_int_equal(proposed()->set_count, 2);
 }
