@@ -112,7 +112,7 @@ until_true 30 no_objects || fail "$(objects) objects of deleted volumes stay"
 cli pool create tiny --object-size 4K --pgs 4 >/dev/null
 cli volume create build --pool tiny >/dev/null
 cli export add build 127.0.0.1 --squash none --any-port >/dev/null
-over_nfs "file = client.make(CREATE, root, 'long', GUARDED); client.cut(file, 2 << 40); client.cut(file, 0); client.write(file, b'x')" ||
+over_nfs "file = client.make(CREATE, root, 'long', GUARDED); client.cut(file, 2 << 40); client.cut(file, (1 << 40) - 8192); client.write(file, b'x')" ||
     fail "a long file was cut, and its volume stands still"
 cli volume delete build --yes >/dev/null
 until_true 30 no_objects || fail "$(objects) objects of a deleted volume stay"
