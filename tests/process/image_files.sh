@@ -147,7 +147,7 @@ changes() { # the same for the image and for the file
     for ((i = 0; i < 6; i++)); do
         len=$(($(number) % (RANDOM % 4 ? 65536 : 6000000) / 512 * 512 + 512))
         offset=$(($(number) % (size - len) / 512 * 512))
-        case $((RANDOM % 4)) in
+        case $((i == 5 ? 2 : RANDOM % 4)) in # zeros alone may change nothing
             0) echo "write -z -u $offset $len" ;;
             1) echo "write -z $offset $len" ;;
             *) echo "write -P $((RANDOM % 255 + 1)) $offset $len" ;;
