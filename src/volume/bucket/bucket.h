@@ -290,9 +290,8 @@ int buckets_check(struct buckets *b, struct bucket_faults *out);
  * point into `bytes`. */
 size_t bucket_request_encode(const struct bucket_request *req, uint8_t *out, size_t size);
 int bucket_request_decode(struct slice bytes, struct bucket_request *out);
-bool bucket_request_is_long(struct slice bytes);
-uint64_t bucket_request_begun_epoch(struct slice bytes);
-/* 0 if it has no contents */ /* it may change very many rows */
+bool bucket_request_is_long(struct slice bytes);         /* it may change very many rows */
+uint64_t bucket_request_begun_epoch(struct slice bytes); /* 0 if it has no contents */
 size_t bucket_reply_encode(const struct bucket_reply *reply, uint8_t *out, size_t size);
 int bucket_reply_decode(struct slice bytes, struct bucket_reply *out);
 

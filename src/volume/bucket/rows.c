@@ -170,7 +170,8 @@ int bucket_run(struct buckets *b, enum bucket_query query, uint64_t number)
     return query_run(bucket_query(b, query, 1, (int64_t[]){(int64_t)number}));
 }
 
-int bucket_number_last(struct buckets *b, uint64_t *number)
+/* By enum bucket_counter. */
+static int counters_get(struct buckets *b, int64_t last[2])
 {
     sqlite3_stmt *st = b->queries[BUCKET_TOTAL_GET];
     bool found;
@@ -178,21 +179,29 @@ int bucket_number_last(struct buckets *b, uint64_t *number)
 
     if (rc != 0 || !found)
         return rc != 0 ? rc : SQLITE_CORRUPT;
-    *number = query_column(st, BUCKET_NUMBERS);
+    last[0] = sqlite3_column_int64(st, 0);
+    last[1] = sqlite3_column_int64(st, 1);
     sqlite3_reset(st);
     return 0;
 }
 
+int bucket_number_last(struct buckets *b, uint64_t *number)
+{
+    int64_t last[2] = {0};
+    int rc = counters_get(b, last);
+
+    if (rc == 0)
+        *number = (uint64_t)last[BUCKET_NUMBERS];
+    return rc;
+}
+
 int bucket_take(struct buckets *b, enum bucket_counter counter, uint64_t *number)
 {
-    sqlite3_stmt *st = b->queries[BUCKET_TOTAL_GET];
-    bool found;
-    int rc = query_row(st, &found);
+    int64_t last[2] = {0};
+    int rc = counters_get(b, last);
 
-    if (rc != 0 || !found)
-        return rc != 0 ? rc : SQLITE_CORRUPT;
-    int64_t last[] = {sqlite3_column_int64(st, 0), sqlite3_column_int64(st, 1)};
-    sqlite3_reset(st);
+    if (rc != 0)
+        return rc;
     if (counter == BUCKET_CONTENTS && last[counter] >= (int64_t)VOLUME_FILES_MAX)
         return -ENOSPC;
     if (counter == BUCKET_NUMBERS && last[counter] < (int64_t)b->number_min)
