@@ -41,13 +41,19 @@ fi
 # Tests get Debian's Python: it has the packages, and starts faster than one behind a version manager.
 mkdir "$logs/bin" && ln -s /usr/bin/python3 "$logs/bin/python3"
 
+# "${counted[@]}" LOG COMMAND...: runs it, and leaves in LOG.cpu what it took of the processors.
+# shellcheck disable=SC2016
+counted=(bash -c 'trap : TERM INT; "$@"; rc=$?; times >"$0.cpu"; exit $rc')
+cpu_of() { tr ms '  ' <"$1.cpu" | awk 'END { printf "%d", ($1 + $3) * 60 + $2 + $4 }'; }
+
 # start NAME SECONDS COMMAND...: a test beside others; they mostly wait, so there are more of them than processors.
 lanes=$((jobs + 1))
 start() {
-    local name=$1 limit=$2
+    local name=$1 limit=$2 log
+    log=$(log_of "$name")
     shift 2
     while [ ${#name_of[@]} -ge "$lanes" ]; do reap; done
-    PATH=$logs/bin:$PATH timeout -k 10 "$limit" "${alone[@]}" "$@" >"$(log_of "$name")" 2>&1 </dev/null &
+    PATH=$logs/bin:$PATH timeout -k 10 "$limit" "${counted[@]}" "$log" "${alone[@]}" "$@" >"$log" 2>&1 </dev/null &
     name_of[$!]=$name begin_of[$!]=$SECONDS
 }
 reap() {
@@ -81,7 +87,7 @@ run_deferred() {
     local name log begin
     for name in "${deferred[@]}"; do
         log=$(log_of "$name") begin=$SECONDS
-        timeout -k 10 3600 bash "$log.sh" >"$log" 2>&1 </dev/null
+        timeout -k 10 3600 "${counted[@]}" "$log" bash "$log.sh" >"$log" 2>&1 </dev/null
         echo $? $((SECONDS - begin)) >"$log.rc"
     done
 }
@@ -97,7 +103,7 @@ tell_deferred() {
 result() {
     local name=$1 rc=$2 log=$3 begin=$4
     case $rc in
-    0) pass "$name ($((SECONDS - begin)) s) $(tail -n 1 "$log" | grep -a 'kills;\|ready after\|^{' || true)" ;;
+    0) pass "$name ($((SECONDS - begin)) s, CPU $(cpu_of "$log") s) $(tail -n 1 "$log" | grep -a 'kills;\|ready after\|^{' || true)" ;;
     77) printf 'not run  %s: %s\n' "$name" "$(tail -n 1 "$log")" ;;
     *)
         fail "$name (exit $rc)"
@@ -128,7 +134,7 @@ unit() {
         name=$(sed -n 's/.*Test *#[0-9]*: \([^ ]*\) .*/\1/p' <<<"$line")
         [ -n "$name" ] || continue
         case $line in
-        *Passed*) pass "$to $name" ;;
+        *Passed*) pass "$to $name ($(awk '{ printf "%d", $(NF - 1) }' <<<"$line") s)" ;;
         *Skipped*) printf 'not run  %s %s\n' "$to" "$name" ;;
         *)
             fail "$to $name"
