@@ -138,6 +138,23 @@ static bool is_in_memory(const struct loop_file *file)
     return !info.is_device && !info.is_volatile;
 }
 
+int device_must_fit(const struct loop_file *file, const char *name, struct problem *p)
+{
+    struct loop_file_info info;
+
+    loop_file_info(file, &info);
+    if (!info.is_zoned && info.io_align <= STORE_BLOCK)
+        return 0;
+    problem_set(p, PROBLEM_USAGE, "not_a_disk", "%.200s does not take single blocks of 4 KiB",
+                name);
+    if (info.is_zoned)
+        problem_why(p, "it has zones that must be written in sequence");
+    else
+        problem_why(p, "its sectors have %u bytes", info.io_align);
+    problem_action(p, "choose another device");
+    return -1;
+}
+
 int log_device_open(struct log_device *d, struct loop *loop, const char *name,
                     const struct loop_file *disk, const struct store_format *of, struct problem *p)
 {
@@ -154,6 +171,8 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
                                 &d->file);
     if (result < 0)
         return log_failed(d->path, "open", result, p);
+    if (device_must_fit(d->file, name, p) < 0)
+        return -1;
     if (disk_is_ram(d->path) || (is_in_memory(d->file) && !is_in_memory(disk))) {
         problem_set(p, PROBLEM_SAFETY, "log_device_failed",
                     "%.200s is in memory: a restart of the host would lose the disk", name);

@@ -12,6 +12,9 @@ struct log_device {
     bool is_made; /* the file goes again unless it is attached */
 };
 
+/* Of a disk, too: 0, or -1 with the problem if the device does not take blocks of 4 KiB in any order. */
+int device_must_fit(const struct loop_file *file, const char *name, struct problem *p);
+
 /* As it was typed, to an absolute path or STORE_LOGDEV_SELF. */
 int log_device_parse(const char *text, char *name, size_t size, struct problem *p);
 /* Locks it, and refuses it if it holds something that is not `of` this store. `name` is absolute. Blocks.

@@ -17,7 +17,7 @@ static int transfer_error(int error, enum disk_call call, bool is_device)
     case -ENOSPC:
     case -EDQUOT:
     case -EFBIG:
-        return call == DISK_READ || is_device ? -EIO : -ENOSPC; /* a device has shrunk */
+        return call == DISK_READ || (call == DISK_FLUSH && is_device) ? -EIO : -ENOSPC;
     default:
         return -EIO;
     }

@@ -5,7 +5,8 @@
  *   -EIO         the device or its file system has failed, whatever name the kernel has for it: a
  *                medium error is ENODATA, a lost path ENOLINK, a time-out ETIMEDOUT, and so on
  *                (blk_status_to_errno() in Linux); a device that was made read-only is EPERM
- *   -ENOSPC      a file finds no room: its file system is full, or a quota or limit is reached
+ *   -ENOSPC      a write finds no room: the file system or the thin pool below it is full, a quota or
+ *                limit is reached, or the device has shrunk
  *   -EAGAIN      nothing is wrong with the disk, the kernel was short of something for a moment: the
  *                back end tries again, and the caller never sees this
  *   -EOPNOTSUPP  of a discard: there is none here

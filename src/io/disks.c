@@ -111,25 +111,62 @@ void disk_class_of(const char *path, char dst[DISK_CLASS_MAX])
     str_copy(dst, DISK_CLASS_MAX, rotates[0] != '0' ? "hdd" : is_nvme ? "nvme" : "ssd");
 }
 
-bool disk_folder_is_ram(const char *folder)
+/* Is that so of the device with this folder in sysfs, or of one that it is made of? */
+static bool sys_any_below(const char *folder, bool (*is_so)(const char *folder))
 {
     enum { DEPTH_MAX = 8 };
-    char pattern[PATH_MAX], place[PATH_MAX];
-    bool is_ram = false, has_more = true;
+    char pattern[PATH_MAX];
+    bool is_found = false, has_more = true;
 
     str_copy(pattern, sizeof(pattern), folder);
-    for (int depth = 0; depth < DEPTH_MAX && has_more && !is_ram; depth++) {
+    for (int depth = 0; depth < DEPTH_MAX && has_more && !is_found; depth++) {
         glob_t found = {0};
         has_more = glob(pattern, 0, NULL, &found) == 0;
-        for (size_t i = 0; has_more && !is_ram && i < found.gl_pathc; i++)
-            is_ram = realpath(found.gl_pathv[i], place) != NULL &&
-                     (strstr(place, "/virtual/block/ram") != NULL ||
-                      strstr(place, "/virtual/block/zram") != NULL);
+        for (size_t i = 0; has_more && !is_found && i < found.gl_pathc; i++)
+            is_found = is_so(found.gl_pathv[i]);
         globfree(&found);
         const size_t len = strlen(pattern);
-        str_copy(pattern + len, sizeof(pattern) - len, "/slaves/*"); /* what these are made of */
+        str_copy(pattern + len, sizeof(pattern) - len, "/slaves/*");
     }
-    return is_ram;
+    return is_found;
+}
+
+static bool sys_is_ram(const char *folder)
+{
+    char place[PATH_MAX];
+
+    return realpath(folder, place) != NULL && (strstr(place, "/virtual/block/ram") != NULL ||
+                                               strstr(place, "/virtual/block/zram") != NULL);
+}
+
+bool disk_folder_is_ram(const char *folder)
+{
+    return sys_any_below(folder, sys_is_ram);
+}
+
+/* The link to a device that has gone stays, and leads nowhere. SCSI and NVMe have a state. */
+static bool sys_is_cut_off(const char *folder)
+{
+    char state[32];
+
+    sys_line(folder, "device/state", state, sizeof(state));
+    if (state[0] == '\0') /* a partition */
+        sys_line(folder, "../device/state", state, sizeof(state));
+    return access(folder, F_OK) != 0 ||
+           (state[0] != '\0' && strcmp(state, "running") != 0 && strcmp(state, "live") != 0);
+}
+
+bool disk_folder_is_cut_off(const char *folder)
+{
+    return sys_any_below(folder, sys_is_cut_off);
+}
+
+bool disk_is_cut_off(const struct disk_mark *mark)
+{
+    char folder[64];
+
+    sys_folder(mark->number, folder);
+    return !disk_is_there(mark) || disk_folder_is_cut_off(folder);
 }
 
 bool disk_is_ram(const char *path)

@@ -32,6 +32,11 @@ void disk_mark_of(const char *path, struct disk_mark *out);
 /* Is the device still there? False for no device. */
 bool disk_is_there(const struct disk_mark *mark);
 
+/* Has it gone or lost its connection, or has a device below it? A RAID or a device with several paths may work
+ * even so. */
+bool disk_is_cut_off(const struct disk_mark *mark);
+bool disk_folder_is_cut_off(const char *folder); /* the same of a device's folder in sysfs */
+
 /* What the kernel says that it is: "hdd", "ssd" or "nvme". Of a file, the device below it. Empty: it
  * does not say, as of file systems that have no single device. */
 enum { DISK_CLASS_MAX = 8 };

@@ -206,7 +206,8 @@ struct loop_file_info {
      * makes it durable. False only for devices that say "write through", and for files in memory
      * (tmpfs), which a power failure erases in any case. */
     bool is_volatile;
-    bool has_fua; /* the device can make one write durable without flushing its whole cache */
+    bool is_zoned; /* it only takes writes in sequence: host-managed SMR, ZNS */
+    bool has_fua;  /* the device can make one write durable without flushing its whole cache */
     /* A file system that cannot punch holes only says so when asked. So this is true for a file
      * until the first loop_discard() has failed with -EOPNOTSUPP. */
     bool can_discard;

@@ -94,7 +94,22 @@ void os_file_end(struct os_file *f)
     f->disk_fd = f->fd = -1;
 }
 
-/* What kind of thing it is, its size, its lock; O_DIRECT where the file system has it. */
+/* A multiple of everything that a direct transfer must be a multiple of. */
+static uint32_t file_io_align(const struct os_file *f)
+{
+    struct statx sx;
+
+    if (!f->is_direct)
+        return 1;
+    if (statx(f->fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &sx) != 0 ||
+        (sx.stx_mask & STATX_DIOALIGN) == 0 || sx.stx_dio_offset_align == 0)
+        return OS_BLOCK; /* a kernel before 6.1 */
+    return sx.stx_dio_offset_align > sx.stx_dio_mem_align ? sx.stx_dio_offset_align
+                                                          : sx.stx_dio_mem_align;
+}
+
+/* What kind of thing it is, its size, its lock; O_DIRECT where the file system has it for single
+ * blocks. ZFS has it for whole records. */
 static int file_setup(struct os_file *f, unsigned flags)
 {
     struct stat st;
@@ -116,6 +131,8 @@ static int file_setup(struct os_file *f, unsigned flags)
         return err;
 
     f->is_direct = (flags & LOOP_FILE_DIRECT) && fcntl(f->fd, F_SETFL, O_DIRECT) == 0;
+    if (!f->is_device && file_io_align(f) > OS_BLOCK)
+        f->is_direct = false;
     if (!f->is_direct && fcntl(f->fd, F_SETFL, 0) != 0)
         return -errno;
     return 0;
@@ -162,20 +179,6 @@ uint64_t os_file_size(const struct loop_file *base)
     if (f->is_device || f->fd < 0 || fstat(f->fd, &st) != 0)
         return f->size;
     return (uint64_t)st.st_size;
-}
-
-/* A multiple of everything that a direct transfer must be a multiple of. */
-static uint32_t file_io_align(const struct os_file *f)
-{
-    struct statx sx;
-
-    if (!f->is_direct)
-        return 1;
-    if (statx(f->fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &sx) != 0 ||
-        (sx.stx_mask & STATX_DIOALIGN) == 0 || sx.stx_dio_offset_align == 0)
-        return OS_BLOCK; /* a kernel before 6.1 */
-    return sx.stx_dio_offset_align > sx.stx_dio_mem_align ? sx.stx_dio_offset_align
-                                                          : sx.stx_dio_mem_align;
 }
 
 void os_file_info(const struct loop_file *base, struct loop_file_info *out)

@@ -60,12 +60,14 @@ int os_partition_disk(dev_t device)
 
 void os_device_info(const char *sysfs_dir, struct loop_file_info *out)
 {
-    char cache[32];
+    char cache[32], zoned[32];
     uint64_t block = queue_number(sysfs_dir, "logical_block_size");
     uint64_t granularity = queue_number(sysfs_dir, "discard_granularity");
 
     queue_read(sysfs_dir, "write_cache", cache, sizeof(cache));
+    queue_read(sysfs_dir, "zoned", zoned, sizeof(zoned));
     *out = (struct loop_file_info){
+        .is_zoned = strcmp(zoned, "host-managed") == 0,
         .is_volatile = strcmp(cache, "write through") != 0,
         .has_fua = queue_number(sysfs_dir, "fua") == 1,
         .can_discard = queue_number(sysfs_dir, "discard_max_bytes") > 0 && granularity > 0,

@@ -78,6 +78,8 @@ enum uring_kind {
     URING_WATCH,
 };
 
+enum uring_discard_way { URING_BY_HOLE, URING_BY_COMMAND, URING_BY_THREAD, URING_BY_NOBODY };
+
 /* What the back end keeps in loop_op.priv[0..7]. */
 struct uring_state {
     enum uring_kind kind;
@@ -99,7 +101,9 @@ struct uring_state {
         struct { /* discard */
             uint64_t discard_from;
             uint64_t discard_len;
-            bool is_discard_cmd;
+            enum uring_discard_way discard_way;
+            int discard_ended_fd, discard_result; /* of the thread */
+            pthread_t discard_thread;
         };
         struct { /* accept, connect */
             struct sockaddr_in6 addr;

@@ -3,29 +3,76 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
+#include <poll.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 #include "io/disk_error.h"
 
 /* From Linux 6.12, <linux/blkdev.h>; it has a number space of its own. */
 enum { BLOCK_CMD_DISCARD = _IO(0x12, 0) };
 
+static void *discard_main(void *arg)
+{
+    struct uring_state *s = arg;
+    const int ended_fd = s->discard_ended_fd;
+
+    s->discard_result = os_file_discard(s->file, s->discard_from, s->discard_len);
+    check(eventfd_write(ended_fd, 1) == 0);
+    return NULL;
+}
+
+/* The ring waits for the end of a thread that discards. False: there is none to be had. */
+static bool discard_by_thread(struct io_uring_sqe *sqe, struct uring_state *s)
+{
+    s->discard_ended_fd = eventfd(0, EFD_CLOEXEC);
+    if (s->discard_ended_fd < 0)
+        return false;
+    if (pthread_create(&s->discard_thread, NULL, discard_main, s) != 0) {
+        close(s->discard_ended_fd);
+        return false;
+    }
+    io_uring_prep_poll_add(sqe, s->discard_ended_fd, POLLIN);
+    return true;
+}
+
 /*
- * Both ways may block, so the kernel runs them on threads of its own. Since Linux 6.12, there is a
- * command to discard on a device. Before that, or if the command is refused, punching a hole
- * replaces it; that works on devices that can write zeros by unmapping.
+ * A file gets a hole. For a device the ring has a command since Linux 6.12. Before that it has
+ * nothing: a hole in a device is a write of zeros, which frees nothing on many.
  */
 static void discard_prepare(const struct uring_loop *l, struct io_uring_sqe *sqe,
                             struct uring_state *s)
 {
-    s->is_discard_cmd = s->file->is_device && l->has_uring_cmd && !s->file->has_no_discard_cmd;
-    if (s->is_discard_cmd) {
+    if (!s->file->is_device) {
+        s->discard_way = URING_BY_HOLE;
+        io_uring_prep_fallocate(sqe, s->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                                (off_t)s->discard_from, (off_t)s->discard_len);
+    } else if (l->has_uring_cmd && !s->file->has_no_discard_cmd) {
+        s->discard_way = URING_BY_COMMAND;
         io_uring_prep_rw(IORING_OP_URING_CMD, sqe, s->fd, NULL, 0, BLOCK_CMD_DISCARD);
         sqe->addr = s->discard_from;
         sqe->addr3 = s->discard_len;
+    } else if (discard_by_thread(sqe, s)) {
+        s->discard_way = URING_BY_THREAD;
     } else {
-        io_uring_prep_fallocate(sqe, s->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                                (off_t)s->discard_from, (off_t)s->discard_len);
+        s->discard_way = URING_BY_NOBODY;
+        io_uring_prep_nop(sqe);
     }
+}
+
+/* What the discard has come to, where its entry has ended with `res`. */
+static int discard_end(struct uring_state *s, int res)
+{
+    if (s->discard_way == URING_BY_COMMAND && res == -EOPNOTSUPP) {
+        s->file->has_no_discard_cmd = true;
+        return -EAGAIN;
+    }
+    if (s->discard_way == URING_BY_THREAD) {
+        pthread_join(s->discard_thread, NULL);
+        close(s->discard_ended_fd);
+        return s->discard_result;
+    }
+    return s->discard_way == URING_BY_NOBODY ? -EIO : res;
 }
 
 /* For registered memory, the kernel does not have to look up and hold the pages for each
@@ -93,12 +140,8 @@ void uring_file_complete(struct uring_loop *l, struct loop_op *op, int res)
 {
     struct uring_state *s = uring_state(op);
 
-    if (s->kind == URING_DISCARD && s->is_discard_cmd && res == -EOPNOTSUPP) {
-        s->file->has_no_discard_cmd = true;
-        uring_resume(l, op);
-        return;
-    }
-
+    if (s->kind == URING_DISCARD)
+        res = discard_end(s, res);
     int error = res < 0 ? file_error(s, res) : 0;
     if (error == -EAGAIN) {
         uring_resume(l, op);

@@ -178,14 +178,19 @@ static int disk_refuse_twin(struct disk_job *j, uint32_t osd)
     return -1;
 }
 
-/* The cluster may take a moment to notice that the disk was taken out of another node. */
+/* By a map that is up to date, if there is a leader. The cluster may take a moment to notice that the
+ * disk was taken out of another node. If it serves again meanwhile, it is no older copy. */
 static void disk_know(struct disk_job *j, const struct store_format *format, struct disk_known *k)
 {
     const struct timespec pause = {.tv_nsec = DISK_GOES_MS / 50 * 1000000L};
+    struct meta_result ignored;
+
+    node_command(j->job.node, &(struct meta_command){.kind = META_LOOK}, NODE_COMMAND_MS, &ignored);
     node_disk_known(j->job.node, j->path, format, k);
     for (int i = 0; i < 50 && k->is_twin && !k->is_served && !j->in_use; i++) {
         nanosleep(&pause, NULL);
         node_disk_known(j->job.node, j->path, format, k);
+        k->is_twin = k->is_twin || k->is_old;
     }
 }
 
@@ -305,6 +310,8 @@ static int disk_look(struct disk_job *j)
         result = loop_file_open(j->job.loop, j->path, 0, &j->file);
     if (result < 0)
         return disk_failed(j, "disk_failed", "open", result);
+    if (device_must_fit(j->file, j->path, &j->d->problem) < 0)
+        return -1;
     uint64_t size = loop_file_size(j->file);
     if (S_ISBLK(st.st_mode) && j->d->size > size)
         return problem_set(&j->d->problem, PROBLEM_USAGE, "invalid_size",
@@ -319,12 +326,17 @@ static int disk_look(struct disk_job *j)
 
 /* ---- Reserving ---- */
 
+static void disk_parent(const struct disk_job *j, char parent[HTTP_PATH_MAX])
+{
+    str_copy(parent, HTTP_PATH_MAX, j->path);
+    char *slash = strrchr(parent, '/');
+    slash[slash == parent ? 1 : 0] = '\0';
+}
+
 static int disk_full(struct disk_job *j)
 {
     char wanted[32], left[32], parent[HTTP_PATH_MAX];
-    str_copy(parent, sizeof(parent), j->path);
-    char *slash = strrchr(parent, '/');
-    slash[slash == parent ? 1 : 0] = '\0';
+    disk_parent(j, parent);
     int64_t bytes = loop_disk_free(j->job.loop, parent);
     size_to_str(j->size, wanted, sizeof(wanted));
     size_to_str(bytes > 0 ? (uint64_t)bytes : 0, left, sizeof(left));
@@ -339,7 +351,7 @@ static int disk_full(struct disk_job *j)
 static int disk_reserve(struct disk_job *j)
 {
     struct loop_file_info info = {0};
-    char least[32];
+    char least[32], parent[HTTP_PATH_MAX];
     size_to_str(NODE_DISK_SIZE_MIN, least, sizeof(least));
     if (j->size < NODE_DISK_SIZE_MIN || j->size >= NODE_DISK_SIZE_MAX) {
         problem_set(&j->d->problem, PROBLEM_USAGE, "invalid_size",
@@ -371,6 +383,10 @@ static int disk_reserve(struct disk_job *j)
         if (result < 0)
             return disk_failed(j, "disk_failed", "create", result);
         j->made = true;
+        disk_parent(j, parent);
+        result = loop_dir_sync(j->job.loop, parent);
+        if (result < 0)
+            return disk_failed(j, "disk_failed", "create", result);
     }
     loop_file_info(j->file, &info);
     if (info.is_device)
@@ -434,7 +450,6 @@ static int disk_number(struct disk_job *j)
                        "make sure that a majority of the voters runs, and try again");
         return -1;
     }
-    check(!j->adopt || result.id == j->osd); /* found by its id before */
     j->osd = (uint32_t)result.id;
     return 0;
 }
@@ -473,6 +488,7 @@ static int disk_format(struct disk_job *j)
                                   .size = j->size,
                                   .object_size = DISK_OBJECT_SIZE,
                                   .ring_blocks = j->d->log_blocks};
+    struct loop_file_info info;
     if (store_logdev_is_self(j->d->log))
         format.self_blocks = STORE_LOGDEV_BLOCKS;
     memcpy(format.cluster, j->job.node->identity.cluster, sizeof(format.cluster));
@@ -487,7 +503,8 @@ static int disk_format(struct disk_job *j)
         result = store_format_file(j->job.loop, j->file, &format, j->d->force);
     if (result == 0 && j->log.file == NULL)
         result = disk_time_flush(j);
-    if (result == -ENOSPC)
+    loop_file_info(j->file, &info);
+    if (result == -ENOSPC && !info.is_device)
         return disk_full(j);
     return result < 0 ? disk_failed(j, "format_failed", "format", result) : 0;
 }
@@ -592,9 +609,11 @@ static int disk_begin(struct disk_job *j, struct node_osd **out)
         node_disk_known(j->job.node, j->path, &j->format, &k);
     if (k.is_served)
         return disk_refuse_served(j, j->osd);
+    if (k.is_twin)
+        return disk_refuse_twin(j, j->osd);
     if (!j->adopt && j->job.node->osds_count == NODE_OSDS_MAX)
         return node_osd_too_many(&j->d->problem);
-    if (disk_number(j) < 0 || (!j->adopt && disk_format(j) < 0) || disk_link(j) < 0)
+    if ((!j->adopt && (disk_number(j) < 0 || disk_format(j) < 0)) || disk_link(j) < 0)
         return -1;
     j->made = false; /* from here on the next start of the node would go on with it */
     j->job.node->disk_again_path[0] = '\0';

@@ -87,7 +87,7 @@ static void osd_serves_on_control(struct loop_msg *msg)
 static void osd_on_broken(struct loop_timer *t)
 {
     struct node_osd *o = container_of(t, struct node_osd, broken_timer);
-    if (o->device.number == 0 || disk_is_there(&o->device)) {
+    if (o->device.number == 0 || !disk_is_cut_off(&o->device)) {
         osd_tell_cluster(o);
         return;
     }

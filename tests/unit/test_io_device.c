@@ -12,7 +12,9 @@
 #include <cmocka.h>
 #include <errno.h>
 #include <linux/fs.h>
+#include <stdio.h>
 #include <sys/ioctl.h>
+#include <sys/sysmacros.h>
 
 #include "base/prng.h"
 #include "io/os.h"
@@ -111,19 +113,34 @@ static void a_durable_write_to_a_device_is_read_back(void **state)
     assert_memory_equal(d->in, d->out, 3 * BLOCK);
 }
 
-/* Over io_uring by the command, and by a hole where the kernel does not know it. */
+/* As the kernel counts them. */
+static uint64_t sectors_discarded(const struct device *d)
+{
+    const dev_t number = os_file(d->file)->device;
+    unsigned long long sectors = 0;
+    char path[64];
+
+    snprintf(path, sizeof(path), "/sys/dev/block/%u:%u/stat", major(number), minor(number));
+    FILE *f = fopen(path, "re");
+    assert_non_null(f);
+    for (int field = 1; field <= 14; field++)
+        assert_int_equal(fscanf(f, "%llu", &sectors), 1);
+    fclose(f);
+    return sectors;
+}
+
+/* Over io_uring by the command, and by a thread where the kernel does not know it. Neither writes zeros. */
 static void a_discard_of_a_device_leaves_what_is_around_it(void **state)
 {
     struct device *d = device_or_skip(state);
     struct loop_file_info info;
 
     loop_file_info(d->file, &info);
-    for (uint32_t by_hole = 0; by_hole < 2; by_hole++) {
-        os_file(d->file)->has_no_discard_cmd = by_hole != 0;
-        int64_t r = discard(d, BYTES / 4, BYTES / 2);
-        assert_true(r == 0 || r == -EOPNOTSUPP);
-        if (by_hole == 0)
-            assert_true(info.can_discard == (r == 0));
+    for (uint32_t by_thread = 0; by_thread < 2; by_thread++) {
+        const uint64_t before = sectors_discarded(d);
+        os_file(d->file)->has_no_discard_cmd = by_thread != 0;
+        assert_int_equal(discard(d, BYTES / 4, BYTES / 2), info.can_discard ? 0 : -EOPNOTSUPP);
+        assert_int_equal(sectors_discarded(d) - before, info.can_discard ? BYTES / 2 / 512 : 0);
         assert_int_equal(loop_read_now(d->file, d->in, BYTES, 0), BYTES);
         assert_memory_equal(d->in, d->out, BYTES / 4);
         assert_memory_equal(d->in + BYTES * 3 / 4, d->out + BYTES * 3 / 4, BYTES / 4);
@@ -151,13 +168,13 @@ static int64_t write_block(struct device *d, uint64_t offset)
     return op.result;
 }
 
-/* Linux says "no space left" and "not permitted". */
-static void a_device_that_has_shrunk_or_is_read_only_has_failed(void **state)
+/* Beyond the end Linux says what it says of a full thin pool. Of read-only, "not permitted". */
+static void a_device_without_room_has_not_failed_but_a_read_only_one_has(void **state)
 {
     struct device *d = device_or_skip(state);
     int fd = os_file(d->file)->fd, on = 1, off = 0;
 
-    assert_int_equal(write_block(d, loop_file_size(d->file) / BLOCK * BLOCK + BLOCK), -EIO);
+    assert_int_equal(write_block(d, loop_file_size(d->file) / BLOCK * BLOCK + BLOCK), -ENOSPC);
     assert_int_equal(ioctl(fd, BLKROSET, &on), 0);
     int64_t result = write_block(d, 0);
     assert_int_equal(ioctl(fd, BLKROSET, &off), 0);
@@ -174,8 +191,8 @@ static int device_run(enum loop_kind k)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_discard_beyond_the_device_fails_and_a_later_one_does_not,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(a_device_that_has_shrunk_or_is_read_only_has_failed, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(
+            a_device_without_room_has_not_failed_but_a_read_only_one_has, setup, teardown),
     };
 
     kind = k;

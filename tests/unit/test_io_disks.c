@@ -160,6 +160,39 @@ static void a_ram_disk_is_found_below_other_devices(void **state)
     assert_true(!is_ram[0] && !is_ram[1] && is_ram[2]);
 }
 
+/* dm-0 lies on sda, which goes offline, returns, and is pulled out. */
+static void a_disk_that_is_cut_off_is_found_below_another_device(void **state)
+{
+    static const char *const folders[] = {"dm-0", "dm-0/slaves", "sda", "sda/device"};
+    static const char *const states[] = {"running\n", "offline\n", "live\n"};
+    char sys[] = "/tmp/skerry-test-sys-XXXXXX", top[64];
+    bool is_cut_off[COUNT_OF(states)];
+
+    (void)state;
+    assert_non_null(mkdtemp(sys));
+    const int at = open(sys, O_DIRECTORY | O_CLOEXEC);
+    snprintf(top, sizeof(top), "%s/dm-0", sys);
+    for (size_t i = 0; i < COUNT_OF(folders); i++)
+        assert_int_equal(mkdirat(at, folders[i], 0700), 0);
+    assert_int_equal(symlinkat("../../sda", at, "dm-0/slaves/sda"), 0);
+    for (size_t i = 0; i < COUNT_OF(states); i++) {
+        const int fd = openat(at, "sda/device/state", O_WRONLY | O_CREAT | O_TRUNC, 0600);
+        assert_int_equal(write(fd, states[i], strlen(states[i])), strlen(states[i]));
+        close(fd);
+        is_cut_off[i] = disk_folder_is_cut_off(top);
+    }
+    unlinkat(at, "sda/device/state", 0);
+    unlinkat(at, "sda/device", AT_REMOVEDIR);
+    unlinkat(at, "sda", AT_REMOVEDIR);
+    const bool is_gone = disk_folder_is_cut_off(top);
+    unlinkat(at, "dm-0/slaves/sda", 0);
+    unlinkat(at, "dm-0/slaves", AT_REMOVEDIR);
+    unlinkat(at, "dm-0", AT_REMOVEDIR);
+    close(at);
+    rmdir(sys);
+    assert_true(!is_cut_off[0] && is_cut_off[1] && !is_cut_off[2] && is_gone);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -169,6 +202,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_wiped_disk_is_empty_at_both_ends_and_stays_sparse, setup,
                                         teardown),
         cmocka_unit_test(a_ram_disk_is_found_below_other_devices),
+        cmocka_unit_test(a_disk_that_is_cut_off_is_found_below_another_device),
         cmocka_unit_test_setup_teardown(who_says_nothing_holds_up_nobody, setup, teardown),
     };
 

@@ -109,6 +109,45 @@ static void what_cannot_be_read_is_volatile_without_fua_and_without_discard(void
     assert_true(info.is_volatile && !info.has_fua && !info.can_discard);
 }
 
+static void only_a_disk_that_leaves_its_zones_to_the_host_is_zoned(void **state)
+{
+    (void)state;
+    make_file("vda/queue/zoned", "host-aware");
+    assert_false(info_of("vda").is_zoned);
+    make_file("vda/queue/zoned", "host-managed");
+    assert_true(info_of("vda").is_zoned);
+}
+
+/* In place of the C library's: what ZFS says with records of this size. */
+static uint32_t record_size;
+
+int statx(int fd, const char *path, int flags, unsigned mask, struct statx *out)
+{
+    (void)fd, (void)path, (void)flags, (void)mask;
+    *out = (struct statx){
+        .stx_mask = STATX_DIOALIGN, .stx_dio_mem_align = 4096, .stx_dio_offset_align = record_size};
+    return 0;
+}
+
+static void a_file_that_is_direct_only_in_large_records_takes_single_blocks(void **state)
+{
+    struct loop_file_info info;
+    struct loop_file *file;
+    struct loop *loop;
+    char path[160];
+
+    (void)state;
+    record_size = 128 << 10;
+    make_file("disk", "");
+    snprintf(path, sizeof(path), "%s/disk", root);
+    assert_int_equal(loop_create(&loop, LOOP_AUTO, 8), 0);
+    assert_int_equal(loop_file_open(loop, path, LOOP_FILE_WRITE | LOOP_FILE_DIRECT, &file), 0);
+    loop_file_info(file, &info);
+    assert_int_equal(info.io_align, 1);
+    loop_file_close(file);
+    loop_destroy(loop);
+}
+
 static void only_the_words_write_through_mean_that(void **state)
 {
     static const char *const others[] = {
@@ -152,6 +191,10 @@ static void numbers_that_are_none_count_for_nothing(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(only_a_disk_that_leaves_its_zones_to_the_host_is_zoned,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            a_file_that_is_direct_only_in_large_records_takes_single_blocks, setup, teardown),
         cmocka_unit_test_setup_teardown(a_device_and_its_partition_have_the_same_queue, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(
