@@ -38,6 +38,13 @@ const struct health_code health_codes[] = {
      "The machine or the node's process is down, or the network between them is cut.",
      "Start the node: `systemctl start skerry` there. Its log says why it ended: `journalctl -u "
      "skerry`. If it is gone for good, run `skerry node remove NODE --lost`."},
+    {"VOTER_STUCK", STATUS_WARN,
+     "A node that has a vote runs, but has stored no change for 10 s. It does not count for the "
+     "majority that changes need.",
+     "The disk that holds its node directory hangs.",
+     "Look at that disk (`dmesg`). Stop no other voter meanwhile. If you stop this node, another "
+     "one "
+     "takes over its vote, if there is one."},
     {"NODE_COPIED", STATUS_WARN,
      "Within the last day, a process said that it was one of the nodes, while that node ran or had "
      "been started since. It was refused, and harmed nothing. It has forgotten what the node voted "

@@ -409,6 +409,28 @@ static void status_check_nodes(const struct status_input *in, struct status_repo
     }
 }
 
+static void status_check_voters(const struct status_input *in, struct status_report *r)
+{
+    char stuck[STATUS_LIST_MAX] = "";
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < in->raft->members_count; i++) {
+        const struct raft_core_member *member = &in->raft->members[i];
+        const struct map_node *n = map_node(in->map, member->id);
+        if (n == NULL || member->role != RAFT_CORE_VOTER || !member->is_stuck ||
+            !in->node_is_up(in->arg, n->id))
+            continue;
+        status_list(stuck, n->name);
+        count++;
+    }
+    if (count == 0)
+        return;
+    struct status_check *c = status_add(r, "VOTER_STUCK", STATUS_WARN);
+    c->count = count;
+    say(c->message, "%u voters run, but store no changes: %s", count, stuck);
+    say(c->action, "look at the disk of its node directory (see dmesg)");
+}
+
 static void status_check_clocks(const struct status_input *in, struct status_report *r)
 {
     const struct map_node *middle =
@@ -590,7 +612,7 @@ static void status_count_voters(const struct status_input *in, struct status_rep
         if (member->role != RAFT_CORE_VOTER)
             continue;
         r->voters++;
-        if (in->node_is_up(in->arg, member->id)) {
+        if (in->node_is_up(in->arg, member->id) && !member->is_stuck) {
             r->voters_up++;
             continue;
         }
@@ -700,6 +722,12 @@ static void status_judge_writable(const struct status_input *in, const char *mis
 {
     if (in->raft->leader == 0) {
         status_no_quorum(in->map, missing, r);
+    } else if (status_find(r, "VOTER_STUCK") != NULL && r->voters_up <= r->voters / 2) {
+        struct status_check *c = status_add(r, "NO_QUORUM", STATUS_ERROR);
+        say(r->writable_why, "no majority of the voters stores changes");
+        say(c->message, "only %u of %u voters store changes; missing: %s", r->voters_up, r->voters,
+            missing);
+        say(c->action, "start what is down, and see VOTER_STUCK");
     } else if (r->pgs == 0) {
         status_no_pool(in->map, r);
     } else if (r->pgs_blocked > 0) {
@@ -794,6 +822,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     for (uint32_t i = 0; i < in->map->images_count; i++)
         out->images += map_image_is_device(&in->map->images[i]);
     status_check_nodes(in, out);
+    status_check_voters(in, out);
     status_check_clocks(in, out);
     status_check_copies(in, out);
     status_check_image_copies(in->map, out);

@@ -140,6 +140,7 @@ struct meta {
     uint8_t *alive;                                    /* by node id, as the leader said */
     uint64_t alive_ns;
     uint32_t voters_count, voters[RAFT_SERVERS_MAX]; /* as the leader said */
+    uint32_t voters_stuck;                           /* a bit for each of these */
     uint8_t *linked; /* by node id: we are connected; what there is to go by without a leader */
     uint64_t alive_revision; /* the leader's then */
     struct reports reports;

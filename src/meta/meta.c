@@ -844,17 +844,29 @@ bool meta_hears_leader(struct meta *m)
                                silent_ns <= META_LEADER_LOST_MS * NS_PER_MS);
 }
 
+static bool is_told_stuck(const struct meta *m, uint32_t node)
+{
+    for (uint32_t i = 0; i < m->voters_count; i++) {
+        if (m->voters[i] == node)
+            return (m->voters_stuck >> i & 1) != 0;
+    }
+    return false;
+}
+
 void meta_group(struct meta *m, struct raft_core_status *out)
 {
     raft_core_status(m->raft, out);
     if (out->leading)
         return;
     out->leader = meta_hears_leader(m) ? meta_leader(m) : 0;
-    if (is_member(m, out) || m->voters_count == 0)
-        return;
-    out->members_count = m->voters_count;
-    for (uint32_t i = 0; i < m->voters_count; i++)
-        out->members[i] = (struct raft_core_member){m->voters[i], RAFT_CORE_VOTER};
+    if (!is_member(m, out) && m->voters_count > 0) {
+        out->members_count = m->voters_count;
+        for (uint32_t i = 0; i < m->voters_count; i++)
+            out->members[i] =
+                (struct raft_core_member){.id = m->voters[i], .role = RAFT_CORE_VOTER};
+    }
+    for (uint32_t i = 0; out->leader != 0 && i < out->members_count; i++)
+        out->members[i].is_stuck = is_told_stuck(m, out->members[i].id);
 }
 
 uint32_t meta_peers(struct meta *m, struct meta_peer out[RAFT_SERVERS_MAX])

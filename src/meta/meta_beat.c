@@ -96,7 +96,7 @@ static void take_clocks(struct meta *m, struct unpack *u)
         m->clock = clocks_lead_of(m->beat_wall_ms, m->beat_took_ns / NS_PER_MS, leader_ms);
 }
 
-/* [leader, revision, [live nodes], [voters]], and perhaps programs and clocks */
+/* [leader, revision, [live nodes], [voters]], and perhaps programs, clocks, and a bit for each voter that is stuck */
 static void beat_take_answer(struct meta *m, uint64_t now)
 {
     struct unpack u;
@@ -105,7 +105,7 @@ static void beat_take_answer(struct meta *m, uint64_t now)
         return;
     m->beat_version = m->beat.reply_version;
     unpack_init(&u, m->beat.reply_body);
-    uint32_t fields = unpack_array(&u, 7);
+    uint32_t fields = unpack_array(&u, 8);
     if (fields < 4)
         return;
     uint32_t leader = unpack_u32(&u);
@@ -123,9 +123,11 @@ static void beat_take_answer(struct meta *m, uint64_t now)
     m->voters_count = unpack_array(&u, RAFT_SERVERS_MAX);
     for (uint32_t i = 0; i < m->voters_count; i++)
         m->voters[i] = unpack_u32(&u);
-    if (fields == 7) {
+    m->voters_stuck = 0;
+    if (fields == 8) {
         programs_get(&m->programs, &u);
         take_clocks(m, &u);
+        m->voters_stuck = unpack_u32(&u);
     } else if (m->beat_version == META_LEVEL_FIRST) { /* it tells of no programs */
         programs_heard(&m->programs, m->beat_to, m->beat_version, NULL);
     }
@@ -260,10 +262,11 @@ bool meta_node_is_up(struct meta *m, uint32_t node)
 
 /* ---- Receiving them, as the leader ---- */
 
-static void put_voters(struct meta *m, struct pack *p)
+/* Returns a bit for each of them that is stuck. */
+static uint32_t put_voters(struct meta *m, struct pack *p)
 {
     struct raft_core_status s;
-    uint32_t count = 0;
+    uint32_t count = 0, stuck = 0;
 
     raft_core_status(m->raft, &s);
     size_t place = pack_array_begin(p);
@@ -271,9 +274,10 @@ static void put_voters(struct meta *m, struct pack *p)
         if (s.members[i].role != RAFT_CORE_VOTER)
             continue;
         pack_u64(p, s.members[i].id);
-        count++;
+        stuck |= (uint32_t)s.members[i].is_stuck << count++;
     }
     pack_array_end(p, place, count);
+    return stuck;
 }
 
 /* `known`: the stamp of the programs that the asker has; NULL: it is not told of any. */
@@ -284,7 +288,7 @@ static void beat_answer(struct meta *m, struct rpc_request *req, int status, con
     struct pack p;
 
     pack_init_growing(&p);
-    pack_array(&p, known != NULL ? 7 : 4);
+    pack_array(&p, known != NULL ? 8 : 4);
     pack_u64(&p, meta_leader(m));
     pack_u64(&p, map == NULL ? 0 : map->revision);
     size_t place = pack_array_begin(&p);
@@ -296,11 +300,13 @@ static void beat_answer(struct meta *m, struct rpc_request *req, int status, con
         count++;
     }
     pack_array_end(&p, place, count);
-    put_voters(m, &p);
+    const uint32_t stuck = put_voters(m, &p);
     if (known != NULL) {
-        programs_put(&m->programs, *known, &p, META_BEAT_ANSWER_MAX - CLOCKS_PACKED_MAX);
+        programs_put(&m->programs, *known, &p,
+                     META_BEAT_ANSWER_MAX - CLOCKS_PACKED_MAX - 1 - sizeof(stuck));
         pack_u64(&p, loop_wall_ms(m->config.loop));
         clocks_verdict_put(&m->clocks_verdict, &p);
+        pack_u64(&p, stuck);
     }
     replies_send(&m->replies, req, status, (struct slice){p.base, p.len});
     pack_deinit(&p);

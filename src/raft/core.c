@@ -759,7 +759,8 @@ void raft_core_status(struct raft_core *r, struct raft_core_status *out)
     }
     for (unsigned i = 0; i < conf->n && i < RAFT_SERVERS_MAX; i++)
         out->members[out->members_count++] = (struct raft_core_member){
-            (uint32_t)conf->servers[i].id, core_role(conf->servers[i].role)};
+            (uint32_t)conf->servers[i].id, core_role(conf->servers[i].role),
+            raft_guard_is_stuck(&r->guard, i)};
 }
 
 void raft_core_handle(struct raft_core *r, struct rpc_request *req)

@@ -81,6 +81,8 @@ struct raft_core_alone {
     uint32_t id;
     bool is_look;
     const struct raft_core_fsm *fsm; /* apply and restore are called */
+    /* Optional: an entry that is added at the end, unless it is empty. Gets the argument of `fsm`. */
+    struct slice (*last_entry)(void *arg);
 };
 int raft_core_stand_alone(const struct raft_core_alone *how, struct raft_core_status *out);
 
@@ -143,6 +145,7 @@ void raft_core_peer_refused(struct raft_core *r, uint32_t id);
 struct raft_core_member {
     uint32_t id;
     enum raft_core_role role;
+    bool is_stuck; /* its log lacks entries, and has taken none for 10 s; only the leader knows */
 };
 
 struct raft_core_status {

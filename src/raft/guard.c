@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/mark.h"
 
-enum { GUARD_HUNG_MS = 3000 };
+enum { GUARD_HUNG_MS = 3000, GUARD_STUCK_MS = 10000, GUARD_PATIENCE_MAX = 4 };
 
 /* The guard reads the public structs of exactly this library: Debian's 0.15, soname
  * libraft.so.2. */
@@ -113,6 +113,49 @@ static int guard_elect_only_voter(struct raft_guard *g)
     return 0;
 }
 
+/* ---- G12 ---- */
+
+static void guard_vote_took(struct raft_guard *g, raft_time ms)
+{
+    struct raft *r = g->raft;
+
+    for (; r->election_timeout < 2 * ms && g->patience < GUARD_PATIENCE_MAX; g->patience++)
+        r->election_timeout *= 2;
+    g->patient_commit = r->commit_index;
+}
+
+/* At the first tick after it. The time for an election begins when the vote is stored. */
+static void guard_see_own_vote(struct raft_guard *g)
+{
+    const raft_time now = g->inner->time(g->inner);
+
+    if (g->has_voted && now - g->voted_ms > 2 * (raft_time)g->raft->heartbeat_timeout) {
+        guard_vote_took(g, now - g->voted_ms);
+        g->raft->election_timer_start = now;
+    }
+    g->has_voted = false;
+}
+
+static void guard_see_vote(struct raft_guard *g, const struct raft_request_vote_result *v)
+{
+    if (!v->vote_granted || v->pre_vote == raft_tribool_true ||
+        raft_state(g->raft) != RAFT_CANDIDATE)
+        return;
+    guard_vote_took(g, v->term < g->raft->current_term ? g->raft->election_timeout
+                                                       : g->inner->time(g->inner) - g->voted_ms);
+}
+
+static void guard_end_patience(struct raft_guard *g)
+{
+    struct raft *r = g->raft;
+
+    r->election_timeout >>= g->patience;
+    g->patience = 0;
+    if (raft_state(r) == RAFT_FOLLOWER)
+        r->follower_state.randomized_election_timeout = (unsigned)g->inner->random(
+            g->inner, (int)r->election_timeout, 2 * (int)r->election_timeout);
+}
+
 void raft_guard_poll(struct raft_guard *g)
 {
     if (g->stopped || g->closing)
@@ -121,6 +164,8 @@ void raft_guard_poll(struct raft_guard *g)
         guard_fatal(g, "the consensus core gave up", RAFT_SHUTDOWN);
         return;
     }
+    if (g->patience > 0 && g->raft->commit_index > g->patient_commit)
+        guard_end_patience(g);
     if (g->raft->configuration_uncommitted_index == 0)
         raft_rollback_note(&g->rollback, &g->raft->configuration, g->raft->configuration_index);
     if (raft_state(g->raft) == RAFT_LEADER && g->led_term != g->raft->current_term &&
@@ -229,6 +274,35 @@ static void guard_recv_vote(struct raft_guard *g, struct raft_message *m)
     own->role = role;
 }
 
+/* ---- Whose log takes nothing ---- */
+
+/* We lead, and that server has answered, or it is ourselves. Who was silent for a while begins anew. */
+static void guard_watch_log(struct raft_guard *g, raft_id id)
+{
+    struct raft *r = g->raft;
+    const raft_time now = g->inner->time(g->inner);
+
+    for (unsigned i = 0; i < r->configuration.n && i < RAFT_SERVERS_MAX; i++) {
+        struct raft_guard_log *log = &g->logs[i];
+        const raft_index stored = r->leader_state.progress[i].match_index;
+        if (r->configuration.servers[i].id != id)
+            continue;
+        if (stored == raft_last_index(r) || stored != log->stored ||
+            now - log->seen_ms > GUARD_HUNG_MS)
+            log->since_ms = now;
+        log->stored = stored;
+        log->seen_ms = now;
+    }
+}
+
+bool raft_guard_is_stuck(const struct raft_guard *g, unsigned place)
+{
+    const struct raft_guard_log *log = &g->logs[place];
+
+    return g->raft->state == RAFT_LEADER && log->seen_ms - log->since_ms > GUARD_STUCK_MS &&
+           g->inner->time(g->inner) - log->seen_ms <= GUARD_HUNG_MS;
+}
+
 /* ---- What comes in ---- */
 
 static void guard_free_message(struct raft_message *m)
@@ -264,8 +338,10 @@ static bool guard_admits(struct raft_guard *g, struct raft_message *m)
             g->dropped++;
             return false;
         }
-        if (raft_state(g->raft) == RAFT_LEADER)
+        if (raft_state(g->raft) == RAFT_LEADER) {
             guard_leave_snapshot_mode(g, m);
+            guard_watch_log(g, m->server_id);
+        }
         return true;
     case RAFT_IO_TIMEOUT_NOW:
         MARK_IF(g->appends_count > 0 || g->installs_count > 0, hand_over_meets_writes);
@@ -294,6 +370,8 @@ static void guard_recv(struct raft_io *inner, struct raft_message *m)
         g->message_index = m->install_snapshot.last_index;
         g->in_message = true;
     }
+    if (m->type == RAFT_IO_REQUEST_VOTE_RESULT)
+        guard_see_vote(g, &m->request_vote_result);
     g->truncated = 0;
     raft_rollback_lend(&g->rollback, g->raft);
     if (m->type == RAFT_IO_REQUEST_VOTE)
@@ -317,6 +395,9 @@ static void guard_tick(struct raft_io *inner)
         g->ticks_skipped++;
         return;
     }
+    guard_see_own_vote(g);
+    if (raft_state(g->raft) == RAFT_LEADER)
+        guard_watch_log(g, g->raft->id);
     g->tick(&g->io);
     raft_guard_poll(g);
 }
@@ -557,8 +638,10 @@ static int guard_set_term(struct raft_io *io, raft_term term)
 static int guard_set_vote(struct raft_io *io, raft_id id)
 {
     struct raft_guard *g = guard_of(io);
-    int rv = guard_result(g, g->inner->set_vote(g->inner, id));
 
+    g->has_voted = true;
+    g->voted_ms = g->inner->time(g->inner);
+    int rv = guard_result(g, g->inner->set_vote(g->inner, id));
     if (rv != 0)
         guard_fatal(g, "set_vote", rv);
     return rv;

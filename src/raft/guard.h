@@ -18,6 +18,7 @@
  *       snapshot takes the place of the log.
  *  G10  A server votes also if it does not know yet that it is a voter.
  *  G11  An only voter begins a new term whenever it begins to lead.
+ *  G12  Where votes are slow, elections get more time.
  *
  * Besides, followers hear at once that an entry is committed (raft_guard_tell()).
  *
@@ -76,8 +77,19 @@ struct raft_guard {
     struct raft_rollback rollback;
     raft_index truncated; /* by the message being handled, from here on; 0: nothing was */
 
-    /* What each server was last told to be committed; by its place in the configuration. */
+    /* G12 */
+    bool has_voted; /* since the last tick */
+    raft_time voted_ms;
+    unsigned patience;         /* the time for an election is doubled so often, … */
+    raft_index patient_commit; /* … until more than this is committed */
+
+    /* Of each server, by its place in the configuration: what it was last told to be committed, and
+     * since when it has stored no more although there is more. */
     raft_index told[RAFT_SERVERS_MAX];
+    struct raft_guard_log {
+        raft_index stored;
+        raft_time since_ms, seen_ms;
+    } logs[RAFT_SERVERS_MAX];
 
     uint64_t dropped, capped, commit_capped, ticks_skipped;
 };
@@ -94,6 +106,9 @@ void raft_guard_deinit(struct raft_guard *g);
  * them. So those that have the entries are told now. Call it when no entry waits to be proposed.
  */
 void raft_guard_tell(struct raft_guard *g);
+
+/* We lead, and the server at this place of the configuration answers, but has stored nothing of what it lacks for 10 s. */
+bool raft_guard_is_stuck(const struct raft_guard *g, unsigned place);
 
 /* Call it after raft_start(), and after anything else that may have changed the core's state. */
 void raft_guard_poll(struct raft_guard *g);

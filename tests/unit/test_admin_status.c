@@ -106,6 +106,20 @@ static void a_whole_cluster_is_writable_and_survives(void **state)
     assert_int_equal(w.report.size_bytes, 3ull << 30);
 }
 
+static void a_voter_that_stores_nothing_does_not_count(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    w.raft.members[1].is_stuck = true;
+    assert_non_null(strstr(world_judge(&w, "VOTER_STUCK")->message, "n2"));
+    assert_true(w.report.writable);
+    assert_false(w.report.survives);
+    world_lose_node(&w, 3);
+    assert_non_null(world_judge(&w, "NO_QUORUM"));
+    assert_false(w.report.writable);
+}
+
 static void without_one_node_it_is_writable_and_survives_no_more(void **state)
 {
     (void)state;
@@ -691,6 +705,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_whole_cluster_is_writable_and_survives),
+        cmocka_unit_test(a_voter_that_stores_nothing_does_not_count),
         cmocka_unit_test(without_one_node_it_is_writable_and_survives_no_more),
         cmocka_unit_test(a_slow_disk_is_told_once),
         cmocka_unit_test(what_recovery_will_take_goes_by_its_rate),

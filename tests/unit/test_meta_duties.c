@@ -51,7 +51,7 @@ static void world_open(struct world *w, uint32_t nodes)
                           .pgs = w->pgs,
                           .default_replicas = 3};
     w->raft.members_count = 1;
-    w->raft.members[0] = (struct raft_core_member){1, RAFT_CORE_VOTER};
+    w->raft.members[0] = (struct raft_core_member){.id = 1, .role = RAFT_CORE_VOTER};
     duties_init(&w->d, 1, DOWN_MS, DEAD_MS);
     duties_lead(&w->d, true);
 }
@@ -735,7 +735,7 @@ static void a_voter_that_reaches_who_does_not_reach_us_shall_lead(void **unused)
     world_open(&w, 4);
     w.raft.members_count = 3;
     for (uint32_t i = 0; i < 3; i++)
-        w.raft.members[i] = (struct raft_core_member){i + 1, RAFT_CORE_VOTER};
+        w.raft.members[i] = (struct raft_core_member){.id = i + 1, .role = RAFT_CORE_VOTER};
     pass_ms(&w, 6000);
     duties_strays(&w.d, 2, &three, 1); /* it went to 2 first, and reaches us as well */
     pass_ms(&w, 1000);
@@ -804,7 +804,7 @@ static uint32_t obey(struct world *w)
         if (at == r->members_count)
             r->members_count++;
         assert_true(r->members_count <= RAFT_SERVERS_MAX);
-        r->members[at] = (struct raft_core_member){step->id, step->role};
+        r->members[at] = (struct raft_core_member){.id = step->id, .role = step->role};
     }
     fail_msg("the members never settle");
     return 0;
@@ -1106,12 +1106,12 @@ static void an_even_number_of_voters_is_made_odd(void **unused)
     struct world w;
     world_open(&w, 3);
     w.raft.members_count = 2;
-    w.raft.members[1] = (struct raft_core_member){2, RAFT_CORE_VOTER};
+    w.raft.members[1] = (struct raft_core_member){.id = 2, .role = RAFT_CORE_VOTER};
     obey(&w);
     assert_int_equal(count_as(&w, RAFT_CORE_VOTER), 3);
 
     w.raft.members_count = 2;
-    w.raft.members[1] = (struct raft_core_member){2, RAFT_CORE_VOTER};
+    w.raft.members[1] = (struct raft_core_member){.id = 2, .role = RAFT_CORE_VOTER};
     kill(&w, 3); /* and the third dies before it is promoted */
     pass_ms(&w, 3000);
     obey(&w);

@@ -35,6 +35,54 @@ static void three_voters_agree_and_survive_the_loss_of_one(void **state)
     cluster_deinit(&c);
 }
 
+/* Its flushes take half a second on average. */
+static void a_leader_is_elected_with_the_vote_of_a_slow_disk(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 5; seed++) {
+        struct cluster c;
+        cluster_init(&c, seed, 3);
+        cluster_bootstrap(&c);
+        cluster_grow(&c, 3);
+        cluster_await_even(&c);
+        struct node *leader = cluster_leader(&c);
+        sim_disk_set_slow(c.nodes[leader->id % 3 + 1].host, 1, 1, NS_PER_S);
+        node_crash(leader, true);
+        cluster_await_leader(&c);
+        cluster_deinit(&c);
+    }
+}
+
+static uint32_t count_stuck(struct cluster *c, uint64_t after_s)
+{
+    struct raft_core_status status;
+    uint32_t count = 0;
+
+    sim_run_until(c->sim, sim_now(c->sim) + after_s * NS_PER_S);
+    raft_core_status(cluster_leader(c)->core, &status);
+    for (uint32_t i = 0; i < status.members_count; i++)
+        count += status.members[i].is_stuck;
+    return count;
+}
+
+static void the_leader_notices_whose_log_hangs(void **state)
+{
+    (void)state;
+    for (uint32_t voters = 1; voters <= 3; voters += 2) {
+        struct cluster c;
+        cluster_init(&c, 31, voters);
+        cluster_bootstrap(&c);
+        cluster_grow(&c, voters);
+        sim_disk_stick(c.nodes[cluster_leader(&c)->id % voters + 1].host, 40 * NS_PER_S);
+        assert_int_equal(count_stuck(&c, 15), 0); /* it lacks nothing */
+        node_propose(cluster_leader(&c), NULL);
+        assert_int_equal(count_stuck(&c, 5), 0);
+        assert_int_equal(count_stuck(&c, 10), 1);
+        assert_int_equal(count_stuck(&c, 15), 0);
+        cluster_deinit(&c);
+    }
+}
+
 /* And not with the next entry or heartbeat, for which others may wait. */
 static void followers_apply_an_entry_as_soon_as_it_is_committed(void **state)
 {
@@ -870,6 +918,8 @@ int main(void)
         cmocka_unit_test(three_voters_agree_and_survive_the_loss_of_one),
         cmocka_unit_test(followers_apply_an_entry_as_soon_as_it_is_committed),
         cmocka_unit_test(a_follower_refuses_proposals_at_once),
+        cmocka_unit_test(a_leader_is_elected_with_the_vote_of_a_slow_disk),
+        cmocka_unit_test(the_leader_notices_whose_log_hangs),
         cmocka_unit_test(members_come_change_their_role_and_go),
         cmocka_unit_test(a_leader_can_remove_itself),
         cmocka_unit_test(the_lead_can_be_handed_over),

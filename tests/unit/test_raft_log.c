@@ -548,6 +548,27 @@ static void an_unreadable_page_that_holds_nothing_does_no_harm(void **state)
     world_deinit(&w);
 }
 
+static void unreadable_slots_make_up_no_records(void **state)
+{
+    static const char first[] = "raft/log/0000000000000001";
+    struct world w;
+    (void)state;
+
+    world_init(&w, 16);
+    append(&w, 1, 100, 0);
+    settle(&w);
+    world_crash(&w, true);
+    /* all of it at once, after the two headers; and then its third page */
+    sim_disk_fail(w.host, first, SIM_DISK_READ, 2, ENODATA, true);
+    sim_disk_fail(w.host, first, SIM_DISK_READ, 5, ENODATA, true);
+    for (int start = 0; start < 2; start++) {
+        assert_int_equal(world_open(&w), 0);
+        check_intact(&w, 1);
+        world_crash(&w, true);
+    }
+    world_deinit(&w);
+}
+
 /* ---- The ends ---- */
 
 static void a_reset_log_starts_where_it_is_told(void **state)
@@ -622,6 +643,7 @@ int main(void)
         cmocka_unit_test(a_missing_segment_is_reported),
         cmocka_unit_test(an_unreadable_page_is_reported_not_taken_for_the_end),
         cmocka_unit_test(an_unreadable_page_that_holds_nothing_does_no_harm),
+        cmocka_unit_test(unreadable_slots_make_up_no_records),
         cmocka_unit_test(a_reset_log_starts_where_it_is_told),
         cmocka_unit_test(trimming_takes_whole_segments_from_the_front),
         cmocka_unit_test(a_record_can_be_read_back),
