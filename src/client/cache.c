@@ -35,6 +35,7 @@ struct cache_send {
 struct client_cache {
     struct client *client;
     struct list link; /* in client.caches */
+    struct hash_link by_image;
     enum cache_state state;
     struct task task;
     struct loop_timer again; /* runs while the cluster refuses */
@@ -312,12 +313,10 @@ static void cache_step(struct task *task);
 
 static struct client_cache *cache_find(struct client *c, uint64_t image)
 {
-    list_for_each (pos, &c->caches) {
-        struct client_cache *k = container_of(pos, struct client_cache, link);
-        if (k->handle->id == image)
-            return k;
-    }
-    return NULL;
+    struct hash_link *l =
+        c->caches_by_image.count > 0 ? hash_find(&c->caches_by_image, image) : NULL;
+
+    return l != NULL ? container_of(l, struct client_cache, by_image) : NULL;
 }
 
 /* What is under way already passes. */
@@ -357,7 +356,7 @@ static struct client_cache *cache_open(struct client_handle *h, bool makes)
     list_init(&k->passing);
     list_init(&k->link);
     list_push(&c->caches, &k->link);
-    c->caches_count++;
+    hash_insert(&c->caches_by_image, &k->by_image, h->id);
     for (uint64_t number = k->span.first; number < k->span.end; number++) {
         if (journal_find(k->journal, number) != NULL)
             send_prepare(k, number);
@@ -374,7 +373,7 @@ static void cache_free(struct client_cache *k, bool is_wanted)
     c->keeper->close(c->keeper, &k->memory,
                      !is_wanted || (cache_is_empty(k) && k->journal->head.has_lost == 0));
     list_remove(&k->link);
-    c->caches_count--;
+    hash_remove(&c->caches_by_image, &k->by_image);
     free(k);
 }
 
@@ -386,6 +385,7 @@ void client_caches_close(struct client *c)
             log_warn("client", "writes that were not flushed have not reached the cluster");
         cache_free(k, true);
     }
+    hash_deinit(&c->caches_by_image);
 }
 
 static bool cache_has_settled(const struct client_cache *k, const struct client_handle *h)
@@ -457,6 +457,7 @@ static bool cache_add(struct client_cache *k, struct client_op *op, const struct
 {
     if (k->state != CACHE_WRITING || k->refusal != 0 || k->span.first < k->found_end ||
         (!cache_is_empty(k) && k->handle->epoch != row->epoch) ||
+        !journal_has_room(k->journal, &k->span, (uint32_t)op->len) || /* then the lists are long */
         ((list_changes(&k->passing, op) || list_changes(&k->waiting, op)) && RULE(cache_gives_way)))
         return false;
     k->handle->has_pen = true;
@@ -465,8 +466,6 @@ static bool cache_add(struct client_cache *k, struct client_op *op, const struct
 
     const uint64_t number =
         journal_add(k->journal, &k->span, op->offset, op->buf, (uint32_t)op->len);
-    if (number == 0)
-        return false;
     op->handle->cached_last = number;
     k->client->status.cached_writes_total++;
     send_prepare(k, number);

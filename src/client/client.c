@@ -378,6 +378,8 @@ int client_open(const struct client_config *config, struct client **out)
     client_folds_open(c);
     list_init(&c->pens);
     list_init(&c->caches);
+    hash_init(&c->pens_by_image, 0);
+    hash_init(&c->caches_by_image, 0);
     list_init(&c->losses);
     list_init(&c->settling);
     list_init(&c->looks);
@@ -386,6 +388,7 @@ int client_open(const struct client_config *config, struct client **out)
     list_init(&c->lanes);
     c->parts_of_max[CLIENT_QUEUE_READS] = parts_max - parts_max / 4;
     c->parts_of_max[CLIENT_QUEUE_WRITES] = parts_max - parts_max / 4;
+    c->parts_of_max[CLIENT_QUEUE_EXTENTS] = (parts_max + 7) / 8;
     c->parts_of_max[CLIENT_QUEUE_ZEROS] = parts_max / 4;
     task_init(&c->map_task, client_map_step);
     task_init(&c->id_task, client_id_step);

@@ -14,6 +14,7 @@
 #ifndef CLIENT_INTERNAL_H
 #define CLIENT_INTERNAL_H
 
+#include "base/hash.h"
 #include "base/pool.h"
 #include "client/client.h"
 #include "client/window.h"
@@ -57,7 +58,8 @@ enum client_part_state {
 enum client_queue {
     CLIENT_QUEUE_READS,
     CLIENT_QUEUE_WRITES,
-    CLIENT_QUEUE_ZEROS, /* of many objects: they take turns, and nobody else waits for them */
+    CLIENT_QUEUE_ZEROS,   /* of many objects: they take turns, and nobody else waits for them */
+    CLIENT_QUEUE_EXTENTS, /* each asks every PG: reads do not wait behind that */
     CLIENT_QUEUES
 };
 
@@ -158,6 +160,7 @@ struct client_holes {
     uint64_t first;                     /* object */
     uint32_t count;                     /* so many are asked about, */
     uint32_t known;                     /* … and so many were looked at */
+    uint32_t passed;                    /* by the last turn, if it had its fill of parts; else 0 */
     uint32_t cut;                       /* parts that this turn has got */
     uint32_t asks_count, asks_left;
     struct holes_ask *asks;              /* for each OSD of the map */
@@ -232,7 +235,7 @@ struct client {
     struct list pens;
     struct keeper *keeper; /* NULL: there are no caches */
     struct list caches;
-    uint32_t caches_count;
+    struct hash pens_by_image, caches_by_image;
     struct client_awaited {
         uint64_t image, end; /* writes before this number, in the journal of another process */
         uint64_t since_ns, looked_ns;

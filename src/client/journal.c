@@ -46,16 +46,26 @@ static int64_t journal_place(const struct journal *j, const struct journal_span 
     return len <= first_at ? 0 : -1;
 }
 
+static uint32_t journal_room(uint32_t len)
+{
+    return (len + JOURNAL_BLOCK - 1) / JOURNAL_BLOCK * JOURNAL_BLOCK;
+}
+
+bool journal_has_room(const struct journal *j, const struct journal_span *s, uint32_t len)
+{
+    return s->end - s->first < JOURNAL_WRITES && journal_place(j, s, journal_room(len)) >= 0;
+}
+
 uint64_t journal_add(struct journal *j, struct journal_span *s, uint64_t offset, const void *data,
                      uint32_t len)
 {
     check(len > 0 && len <= JOURNAL_WRITE_MAX);
 
-    const uint32_t room = (len + JOURNAL_BLOCK - 1) / JOURNAL_BLOCK * JOURNAL_BLOCK;
-    const int64_t at = s->end - s->first < JOURNAL_WRITES ? journal_place(j, s, room) : -1;
-    if (at < 0)
+    if (!journal_has_room(j, s, len))
         return 0;
 
+    const uint32_t room = journal_room(len);
+    const int64_t at = journal_place(j, s, room);
     struct journal_write *w = &j->head.writes[s->end % JOURNAL_WRITES];
     memcpy(j->data + at, data, len);
     w->offset = offset;

@@ -55,6 +55,7 @@ struct journal_span {
  * until it is all gone. */
 struct journal_span journal_open(struct journal *j);
 
+bool journal_has_room(const struct journal *j, const struct journal_span *s, uint32_t len);
 /* Its number; 0: there is no room. */
 uint64_t journal_add(struct journal *j, struct journal_span *s, uint64_t offset, const void *data,
                      uint32_t len);

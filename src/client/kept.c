@@ -32,7 +32,7 @@ bool client_kept_open(struct client_handle *h, bool makes, struct kept *out)
     char name[KEPT_NAME_MAX];
 
     kept_name(h, name);
-    h->kept_error = makes && c->caches_count >= KEPT_MAX
+    h->kept_error = makes && c->caches_by_image.count >= KEPT_MAX
                         ? -EMFILE
                         : c->keeper->open(c->keeper, name, sizeof(struct journal), makes, out);
     if (h->kept_error == -EBUSY || (!makes && h->kept_error != 0 && !is_none(h->kept_error)))

@@ -245,7 +245,7 @@ static int op_validate(const struct client_op *op)
 static enum client_queue op_queue(const struct client_op *op)
 {
     if (!client_op_is_write(op))
-        return CLIENT_QUEUE_READS;
+        return op->kind == CLIENT_EXTENTS ? CLIENT_QUEUE_EXTENTS : CLIENT_QUEUE_READS;
     return client_op_is_wide(op) ? CLIENT_QUEUE_ZEROS : CLIENT_QUEUE_WRITES;
 }
 

@@ -31,6 +31,7 @@ enum pen_state { PEN_LOOKING, PEN_SHARING, PEN_TAKING, PEN_HELD };
 struct client_pen {
     struct client *client;
     struct list link; /* in client.pens */
+    struct hash_link by_image;
     uint64_t image;
     enum pen_state state;
     /* Epochs: we took the pen when `ended` ended. When `first` did, we took it from another client,
@@ -47,12 +48,9 @@ struct client_pen {
 
 static struct client_pen *pen_find(struct client *c, uint64_t image)
 {
-    list_for_each (pos, &c->pens) {
-        struct client_pen *p = container_of(pos, struct client_pen, link);
-        if (p->image == image)
-            return p;
-    }
-    return NULL;
+    struct hash_link *l = hash_find(&c->pens_by_image, image);
+
+    return l != NULL ? container_of(l, struct client_pen, by_image) : NULL;
 }
 
 static const struct map_image *pen_row(const struct client_pen *p)
@@ -356,6 +354,7 @@ static struct client_pen *pen_create(struct client *c, uint64_t image)
     list_init(&p->takes);
     list_init(&p->link);
     list_push(&c->pens, &p->link);
+    hash_insert(&c->pens_by_image, &p->by_image, image);
     return p;
 }
 
@@ -388,6 +387,7 @@ static void pen_free(struct client_pen *p)
     loop_timer_stop(p->client->loop, &p->timer);
     task_cancel(&p->task);
     list_remove(&p->link);
+    hash_remove(&p->client->pens_by_image, &p->by_image);
     free(p);
 }
 
@@ -411,4 +411,5 @@ void client_pens_close(struct client *c)
 
     while ((link = list_pop(&c->pens)) != NULL)
         free(container_of(link, struct client_pen, link));
+    hash_deinit(&c->pens_by_image);
 }

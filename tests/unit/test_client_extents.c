@@ -116,6 +116,21 @@ static void each_pg_is_asked_once(void **state)
     world_deinit(&w);
 }
 
+static void a_read_does_not_wait_behind_questions(void **state)
+{
+    static uint8_t page[WIRE_BLOCK];
+    struct client_op ops[WORLD_PARTS], read;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    for (uint32_t i = 0; i < COUNT_OF(ops); i++)
+        start(&w, &ops[i], 0, WORLD_SIZE);
+    world_start(&w, &read, CLIENT_READ, 0, sizeof(page), page);
+    assert_int_equal(w.calls[w.calls_count - 1]->kind, WIRE_OSD_READ);
+    world_deinit(&w);
+}
+
 static void any_range_may_be_asked_about(void **state)
 {
     struct world w;
@@ -186,6 +201,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_pg_is_asked_once),
+        cmocka_unit_test(a_read_does_not_wait_behind_questions),
         cmocka_unit_test(any_range_may_be_asked_about),
         cmocka_unit_test(what_is_damaged_or_refused_is_asked_again),
         cmocka_unit_test(who_may_not_know_the_question_has_data_everywhere),

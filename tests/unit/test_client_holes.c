@@ -244,6 +244,27 @@ static void zeros_may_end_when_they_had_much_to_do(void **state)
     world_deinit(&w);
 }
 
+static void where_much_is_there_less_is_asked_about(void **state)
+{
+    struct wire_osd_holes h;
+    struct client_op op;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    w.image.size = (uint64_t)WIRE_HOLES_MAX * 2 * WORLD_OBJECT;
+    world_publish(&w);
+    assert_int_equal(client_image_open(w.client, "disk", &w.disk), 0);
+    world_start(&w, &op, CLIENT_ZERO, 0, w.image.size, NULL);
+    for (uint32_t osd = 1; osd <= WORLD_OSDS; osd++)
+        world_answer(&w, call_of(&w, WIRE_OSD_HOLES, osd), -EIO, true);
+    while (count_calls(&w, WIRE_OSD_HOLES) == 0)
+        world_answer(&w, 0, 0, true);
+    wire_osd_holes_get(w.calls[call_of(&w, WIRE_OSD_HOLES, 1)]->body.base, &h);
+    assert_in_range(h.count, h.first, 5 * h.first);
+    world_deinit(&w);
+}
+
 /* Whoever begins after a question may know of a write that its answers do not tell. */
 static void only_what_had_begun_shares_a_question(void **state)
 {
@@ -528,6 +549,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(zeros_go_only_where_something_may_be),
+        cmocka_unit_test(where_much_is_there_less_is_asked_about),
         cmocka_unit_test(who_says_nothing_gets_zeros),
         cmocka_unit_test(who_looks_at_less_is_asked_again),
         cmocka_unit_test(nobody_is_asked_who_may_not_know_the_question),
