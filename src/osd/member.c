@@ -492,6 +492,10 @@ static void list_answer(struct osd_pg *pg, struct rpc_request *req)
     cursor.position[0] = get_u64(p + 8);
     cursor.position[1] = get_u64(p + 16);
     cursor.started = get_u32(p + 24) == 1;
+    if (cursor.started && o->copies[OSD_COPY_FETCH] == OSD_COPIES_FETCH) { /* it is no short one */
+        rpc_reply_status(req, -EBUSY);
+        return;
+    }
     const uint64_t due = get_u32(p + 28) == 1 ? 0 : osd_version(req->epoch, 0);
     uint32_t len =
         osd_list_encode(pg, get_u64(p), due, &cursor, o->list_scratch, OSD_LIST_CHUNK, &more);

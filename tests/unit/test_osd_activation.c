@@ -80,13 +80,13 @@ static void ask_both_for_lists(void)
         answer(WIRE_QUERY, osd, 0, stable, sizeof(stable));
 }
 
-/* They are busy at first, then take 5 s, and are late once. Any other candidate would have the same to do. */
+/* They are busy at first, then take 5 s, are late once, and a connection breaks. Any other candidate would have the same to do. */
 static void long_lists_are_waited_for_while_they_grow(void **state)
 {
     (void)state;
     ask_both_for_lists();
     for (uint32_t i = 0; i < 16; i++) {
-        const int status = i < 6 ? -EBUSY : i == 9 ? -ETIMEDOUT : 0;
+        const int status = i < 6 ? -EBUSY : i == 9 ? -ETIMEDOUT : i == 12 ? -EPIPE : 0;
         for (uint32_t osd = 2; osd <= 3; osd++)
             answer(WIRE_LIST, osd, status, early_chunk, sizeof(early_chunk));
         world_run(500);
