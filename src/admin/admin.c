@@ -338,6 +338,12 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
         admin_code_not_found(code, noun);
         problem_set(&p, kind, code, "%s", r->message);
         admin_suggest(op->admin->map, noun, op->name, &p);
+    } else if (r->code == -ENOTRECOVERABLE) {
+        problem_set(&p, PROBLEM_SAFETY, "needs_yes", "%s", r->message);
+        problem_why(
+            &p, "they go on with the newest copy that another disk has, or empty: files and images "
+                "would lose parts of what was written last, or all of it");
+        problem_action(&p, "bring the disk back if there is any way; else add --yes");
     } else if (r->code == -EBUSY || r->code == -EINPROGRESS) {
         problem_set(&p, PROBLEM_SAFETY, "in_use", "%s", r->message);
         admin_advise_busy(op, call, &p);

@@ -249,6 +249,16 @@ static uint32_t count_others_up(const struct map *m, const struct map_pg *g, uin
     return up;
 }
 
+static bool have_others_failed(const struct map *m, const struct map_pg *g, uint32_t osd)
+{
+    for (uint32_t i = 0; i < g->set_count; i++) {
+        const struct map_osd *o = map_osd(m, g->set[i]);
+        if (g->set[i] != osd && o != NULL && !o->failed)
+            return false;
+    }
+    return true;
+}
+
 json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struct admin_osds *q)
 {
     uint32_t pgs = 0, primary = 0, needed = 0, last = 0, last_shard = 0;
@@ -257,7 +267,7 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
         const struct map_pool *pool = map_pool(m, (uint32_t)(g->id >> 32));
         primary += g->primary == o->id;
         pgs += map_pg_has(g, o->id);
-        last += map_pg_has(g, o->id) && g->set_count == 1;
+        last += map_pg_has(g, o->id) && have_others_failed(m, g, o->id);
         last_shard += map_pg_has(g, o->id) && pool != NULL && pool->data_shards != 0 &&
                       count_others_up(m, g, o->id) < pool->data_shards;
         needed += pool != NULL && map_pg_needs(g, pool, o->id);

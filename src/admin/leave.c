@@ -109,10 +109,11 @@ void admin_osd_set(struct admin_op *op)
     json_decref(body);
 }
 
-static void remove_osd(struct admin_op *op, bool lost)
+static void remove_osd(struct admin_op *op, bool lost, bool may_lose)
 {
     if (take_osd(op, META_OSD_REMOVE)) {
         op->u.call.command.lost = lost;
+        op->u.call.command.may_lose = may_lose;
         admin_submit(op);
     } else {
         admin_answer_not_found(op, "osd");
@@ -121,12 +122,20 @@ static void remove_osd(struct admin_op *op, bool lost)
 
 void admin_osd_remove(struct admin_op *op)
 {
-    remove_osd(op, false);
+    remove_osd(op, false, false);
 }
 
 void admin_osd_lost(struct admin_op *op)
 {
-    remove_osd(op, true);
+    static const struct admin_key keys[] = {{"yes", JSON_TRUE, false}};
+    struct problem p;
+    json_t *body = op->req->body_len == 0 ? json_object() : admin_body(op, &p);
+
+    if (body != NULL && admin_body_fits(body, keys, COUNT_OF(keys), &p))
+        remove_osd(op, true, json_is_true(json_object_get(body, "yes")));
+    else
+        admin_answer_problem(op, &p);
+    json_decref(body);
 }
 
 void admin_osd_removed(struct admin_op *op)
@@ -239,8 +248,8 @@ static void count_voters(struct stop *s, struct admin *a)
         const struct map_node *n = map_node(s->map, raft.members[i].id);
         bool would_stop = n != NULL && s->nodes[n - s->map->nodes];
         s->voters++;
-        s->voters_left +=
-            n != NULL && !would_stop && a->config.node_is_up(a->config.arg, raft.members[i].id);
+        s->voters_left += n != NULL && !would_stop && !raft.members[i].is_stuck &&
+                          a->config.node_is_up(a->config.arg, raft.members[i].id);
     }
 }
 
@@ -374,9 +383,11 @@ void admin_node_remove(struct admin_op *op)
     struct admin *a = op->admin;
     const struct map_node *n = find_node(a->map, op->name);
     struct problem p;
+    const bool is_up = n != NULL && a->config.node_is_up(a->config.arg, n->id);
 
     take_node(op, META_NODE_REMOVE);
-    if (n != NULL && a->config.node_is_up(a->config.arg, n->id) && vote_is_needed(a, n)) {
+    op->u.call.command.keep = is_up ? a->map->nodes_count - 1 : 0;
+    if (is_up && vote_is_needed(a, n)) {
         problem_set(&p, PROBLEM_EXISTS, "has_vote", "node %.100s is up and its vote is needed",
                     op->name);
         problem_action(&p, "run skerry node drain %.100s first", op->name);

@@ -202,37 +202,21 @@ int cli_osd_drain(struct cli *c, struct problem *p)
 }
 
 /* What is lost for good asks for --yes; what others have too does not. */
-static int may_be_lost(struct cli *c, const json_t *osd, struct problem *p)
-{
-    long last = cli_number_of(osd, NULL, "pgs_last_copy");
-
-    if (last == 0 || cli_value(c, "--yes") != NULL)
-        return 0;
-    problem_set(p, PROBLEM_SAFETY, "needs_yes",
-                "the newest data of %ld placement groups is on %s alone", last,
-                cli_text_of(osd, "name"));
-    problem_why(p,
-                "they go on with the newest copy that another disk has, or empty: files and images "
-                "would lose parts of what was written last, or all of it");
-    problem_action(p, "bring the disk back if there is any way; else add --yes");
-    return -1;
-}
-
 static int remove_osd(struct cli *c, const char *name, bool lost, json_t **reply, struct problem *p)
 {
     char path[LEAVE_PATH_MAX];
-    json_t *osd;
 
-    if (get(c, "osds", name, &osd, p) < 0)
-        return -1;
-    int result = lost ? may_be_lost(c, osd, p) : 0;
-    json_decref(osd);
-    if (result < 0)
-        return -1;
     api_path(path, sizeof(path), "osds", name);
-    if (lost)
-        strncat(path, "/lost", sizeof(path) - strlen(path) - 1);
-    return cli_api(c, lost ? "POST" : "DELETE", path, NULL, reply, p);
+    if (!lost)
+        return cli_api(c, "DELETE", path, NULL, reply, p);
+    strncat(path, "/lost", sizeof(path) - strlen(path) - 1);
+    json_t *body = json_pack("{s:b}", "yes", cli_value(c, "--yes") != NULL);
+    const int result = cli_api(c, "POST", path, body, reply, p);
+    json_decref(body);
+    const long pgs = result == 0 ? cli_number_of(*reply, NULL, "pgs_lost") : 0;
+    if (pgs > 0 && !c->json)
+        printf("%ld placement groups go on without what only %s had.\n", pgs, name);
+    return result;
 }
 
 int cli_osd_remove(struct cli *c, struct problem *p)

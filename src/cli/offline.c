@@ -11,6 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/check.h"
 #include "cli/nodedir.h"
 #include "meta/pack.h"
 #include "meta/state.h"
@@ -29,15 +30,14 @@ static void refuse(void *arg, struct rpc_request *req)
     rpc_reply_status(req, -EINVAL);
 }
 
-int offline_raft(const char *raft_dir, uint32_t node, bool is_look, const struct raft_core_fsm *fsm,
-                 struct raft_core_status *was)
+/* On a loop of its own, with a net that reaches nobody. */
+static int stand_alone(struct raft_core_alone how, struct raft_core_status *was)
 {
-    struct net_config config = {.self = net_endpoint_make(NET_CONTROL, node),
+    struct net_config config = {.self = net_endpoint_make(NET_CONTROL, how.id),
                                 .resolve = nowhere,
                                 .handle = refuse,
                                 .requests_max = 16,
                                 .data_buffers = 8};
-    struct raft_core_alone how = {.dir = raft_dir, .id = node, .is_look = is_look, .fsm = fsm};
 
     int result = loop_create(&config.loop, LOOP_AUTO, 64);
     if (result < 0)
@@ -115,21 +115,36 @@ static void on_applied(void *arg, const uint8_t request_id[16], const struct met
     (void)arg, (void)request_id, (void)result;
 }
 
+struct offline_state {
+    struct meta_state *state;
+    struct raft_core_fsm fsm;
+    int fatal;
+    uint8_t entry[128];
+};
+
 static void on_fatal(void *arg, const char *what, int error)
 {
     (void)what;
-    *(int *)arg = error;
+    ((struct offline_state *)arg)->fatal = error;
 }
 
 static void on_apply(void *arg, uint64_t index, struct slice entry, void **result)
 {
     *result = NULL;
-    meta_state_apply(arg, index, entry);
+    meta_state_apply(((struct offline_state *)arg)->state, index, entry);
 }
 
 static int on_restore(void *arg, struct slice snapshot)
 {
-    return meta_state_restore(arg, snapshot);
+    return meta_state_restore(((struct offline_state *)arg)->state, snapshot);
+}
+
+static int state_open(struct offline_state *s)
+{
+    const struct meta_state_env env = {.applied = on_applied, .fatal = on_fatal, .arg = s};
+
+    *s = (struct offline_state){.fsm = {.apply = on_apply, .restore = on_restore, .arg = s}};
+    return meta_state_open(&env, &s->state);
 }
 
 static int map_of(struct meta_state *state, const struct map **out)
@@ -150,9 +165,7 @@ static int read_state(const char *node_dir, const char *copy, uint32_t node, con
 {
     char raft[NODEDIR_PATH_MAX];
     struct raft_core_status was;
-    struct meta_state *state;
-    int fatal = 0;
-    struct meta_state_env env = {.applied = on_applied, .fatal = on_fatal, .arg = &fatal};
+    struct offline_state s;
 
     nodedir_path(node_dir, "raft", raft, sizeof(raft));
     int from = open(raft, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -164,16 +177,15 @@ static int read_state(const char *node_dir, const char *copy, uint32_t node, con
         close(to);
     if (result < 0)
         return result;
-    result = meta_state_open(&env, &state);
+    result = state_open(&s);
     if (result < 0)
         return result;
-    const struct raft_core_fsm fsm = {.apply = on_apply, .restore = on_restore, .arg = state};
-    result = offline_raft(copy, node, false, &fsm, &was);
+    result = stand_alone((struct raft_core_alone){.dir = copy, .id = node, .fsm = &s.fsm}, &was);
     if (result == 0)
-        result = fatal;
+        result = s.fatal;
     if (result == 0)
-        result = map_of(state, out);
-    meta_state_close(state);
+        result = map_of(s.state, out);
+    meta_state_close(s.state);
     return result;
 }
 
@@ -193,4 +205,40 @@ int offline_map(const char *node_dir, const struct map **out, struct problem *p)
     problem_why(p, "%s", strerror(-result));
     problem_action(p, "name the directory of another node with --dir");
     return -1;
+}
+
+/* ---- Going on alone ---- */
+
+/* Nothing, if nodes of an older program may have to read it. */
+static struct slice skip_numbers(void *arg)
+{
+    struct offline_state *s = arg;
+    const struct meta_command command = {.kind = META_NUMBERS_SKIP};
+    const struct map *map;
+    struct pack p;
+
+    pack_init(&p, s->entry, sizeof(s->entry));
+    if (s->fatal == 0 && (s->fatal = map_of(s->state, &map)) == 0) {
+        if (map->level >= meta_command_level(&command)) {
+            pack_array(&p, 1);
+            meta_command_encode(&p, &command);
+        }
+        map_free(map);
+    }
+    check(!p.failed);
+    return (struct slice){p.base, p.len};
+}
+
+int offline_recover(const char *raft_dir, uint32_t node, bool is_look, struct raft_core_status *was)
+{
+    struct offline_state s;
+    const struct raft_core_alone how = {
+        .dir = raft_dir, .id = node, .is_look = is_look, .fsm = &s.fsm, .last_entry = skip_numbers};
+
+    int result = state_open(&s);
+    if (result < 0)
+        return result;
+    result = stand_alone(how, was);
+    meta_state_close(s.state);
+    return result < 0 ? result : s.fatal;
 }

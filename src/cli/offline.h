@@ -7,9 +7,9 @@
 #include "meta/map.h"
 #include "raft/core.h"
 
-/* raft_core_stand_alone() on a loop of its own, with a net that reaches nobody. */
-int offline_raft(const char *raft_dir, uint32_t node, bool is_look, const struct raft_core_fsm *fsm,
-                 struct raft_core_status *was);
+/* raft_core_stand_alone(); and the state passes over the numbers that lost entries may have given out. */
+int offline_recover(const char *raft_dir, uint32_t node, bool is_look,
+                    struct raft_core_status *was);
 
 /* All that the directory's log has, also what may never have been committed. It works on a copy. 0
  * and a map, to be freed with map_free(); -1 with the problem. */

@@ -15,7 +15,7 @@ static int stand_alone(const char *dir, const struct identity *id, bool is_look,
     char raft[NODEDIR_PATH_MAX];
 
     nodedir_path(dir, "raft", raft, sizeof(raft));
-    int result = offline_raft(raft, id->node, is_look, NULL, was);
+    int result = offline_recover(raft, id->node, is_look, was);
     if (result == 0)
         return 0;
     problem_set(p, PROBLEM_FAILED, "not_recovered", "the state in %.200s cannot be recovered", dir);

@@ -154,6 +154,24 @@ static bool find_ruined(struct meta_state *s, const uint64_t *pgs, uint32_t coun
     return false;
 }
 
+/* A device that has failed never comes up again. */
+static uint32_t count_last_copies(struct meta_state *s, const uint64_t *pgs, uint32_t count,
+                                  uint32_t osd)
+{
+    uint32_t last = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct map_pg g;
+        struct map_osd o;
+        bool found = state_pg_get(s, pgs[i], &g), is_last = map_pg_has(&g, osd);
+        check(found);
+        for (uint32_t k = 0; is_last && k < g.set_count; k++)
+            is_last = g.set[k] == osd || !state_osd_get(s, g.set[k], &o) || o.failed;
+        last += is_last;
+    }
+    return last;
+}
+
 static bool may_go(struct meta_state *s, const struct meta_command *c, const struct map_osd *o,
                    const uint64_t *pgs, uint32_t count, struct meta_result *r)
 {
@@ -162,6 +180,7 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
 
     if (dependent == 0)
         return true;
+    const uint32_t last = count_last_copies(s, pgs, count, o->id);
     if (o->up)
         meta_result_set(r, -EBUSY, "osd.%u is up and has data of %u placement groups: drain it",
                         o->id, dependent);
@@ -173,6 +192,9 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
                         "without osd.%u too few shards of pool %.64s are up: bring disks back, or "
                         "save what `store export` finds and delete the pool",
                         o->id, ruined.name);
+    else if (last > 0 && !c->may_lose)
+        meta_result_set(r, -ENOTRECOVERABLE,
+                        "the newest data of %u placement groups is on osd.%u alone", last, o->id);
     return r->code == 0;
 }
 
@@ -262,7 +284,18 @@ void apply_node_rename(struct meta_state *s, const struct meta_command *c, struc
     state_node_put(s, &n);
 }
 
-/* Whoever runs under its number is refused from then on. */
+static uint32_t count_nodes(struct meta_state *s)
+{
+    struct state_node n;
+    uint32_t count = 0;
+
+    for (uint32_t id = 1; id <= s->cluster.node_last; id++)
+        count += state_node_get(s, id, &n);
+    return count;
+}
+
+/* Whoever runs under its number is refused from then on. Who has counted the votes that are left
+ * says among how many nodes: two that leave at once must not each count on the other. */
 void apply_node_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     uint32_t osds_count, clients_count, has_osds = 0;
@@ -279,9 +312,43 @@ void apply_node_remove(struct meta_state *s, const struct meta_command *c, struc
                         has_osds);
         return;
     }
+    if (c->keep != 0 && count_nodes(s) != c->keep + 1) {
+        meta_result_set(r, -ESTALE, "another node has come or gone meanwhile: try again");
+        return;
+    }
     uint64_t *clients = state_clients_before(s, c->node, UINT32_MAX, &clients_count);
     for (uint32_t i = 0; i < clients_count; i++)
         state_client_delete(s, clients[i]);
     free(clients);
     state_node_delete(s, c->node);
+}
+
+/* ---- A majority is lost ---- */
+
+enum { SKIPPED = 1 << 20, SKIPPED_POOLS = 1 << 10 };
+
+/* Disks may have objects, versions and records of requests under numbers that only the lost voters knew of.
+ * Given again, they would show in a new image, outrank newer writes, or pass for them. */
+void apply_numbers_skip(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    uint32_t count;
+    uint64_t *pgs = state_pgs(s, &count);
+
+    (void)c, (void)r;
+    for (uint32_t i = 0; i < count; i++) {
+        struct map_pg g;
+        bool found = state_pg_get(s, pgs[i], &g);
+        check(found);
+        if (g.epoch < UINT32_MAX / 2)
+            g.epoch += SKIPPED;
+        apply_pg_give(s, &g, g.primary);
+        state_pg_put(s, &g);
+    }
+    free(pgs);
+    if (s->cluster.image_last < UINT32_MAX / 2)
+        s->cluster.image_last += SKIPPED;
+    s->cluster.client_last += SKIPPED;
+    if (s->cluster.pool_last != 0) /* else the default pool is still to come */
+        s->cluster.pool_last += SKIPPED_POOLS;
+    state_cluster_changed(s);
 }

@@ -72,7 +72,7 @@ static const struct field {
     FIELD(tags, TYPE_TEXT),         FIELD(was, TYPE_TEXT),        FIELD(quota, TYPE_U64),
     FIELD(set, TYPE_U32),           FIELD(clear, TYPE_U32),       FIELD(iops, TYPE_U32),
     FIELD(rate, TYPE_U64),          FIELD(burst, TYPE_U32),       FIELD(every, TYPE_U32),
-    FIELD(keep, TYPE_U32),          FIELD(data_shards, TYPE_U32),
+    FIELD(keep, TYPE_U32),          FIELD(data_shards, TYPE_U32), FIELD(may_lose, TYPE_BOOL),
 };
 
 /* The places of the table above, as bits. */
@@ -134,7 +134,8 @@ enum {
 #define HAS_EVERY        (UINT64_C(1) << 53)
 #define HAS_KEEP         (UINT64_C(1) << 54)
 #define HAS_DATA_SHARDS  (UINT64_C(1) << 55)
-static_assert(COUNT_OF(fields) == 56, "HAS_* name the fields by their place");
+#define HAS_MAY_LOSE     (UINT64_C(1) << 56)
+static_assert(COUNT_OF(fields) == 57, "HAS_* name the fields by their place");
 
 static const struct {
     const char *name;
@@ -175,10 +176,10 @@ static const struct {
     [META_LEVEL_RAISE] = {"level_raise", 2, HAS_LEVEL},
     [META_OSD_SET] = {"osd_set", 2, HAS_OSD | HAS_HELD_BACK | HAS_CLASS | HAS_TAGS},
     [META_OSD_GIVE_UP] = {"osd_give_up", 2, HAS_OSDS},
-    [META_OSD_REMOVE] = {"osd_remove", 2, HAS_OSD | HAS_LOST},
+    [META_OSD_REMOVE] = {"osd_remove", 2, HAS_OSD | HAS_LOST | HAS_MAY_LOSE},
     [META_NODE_DRAIN] = {"node_drain", 2, HAS_NODE | HAS_LEAVING},
     [META_NODE_RENAME] = {"node_rename", 2, HAS_NODE | HAS_NAME},
-    [META_NODE_REMOVE] = {"node_remove", 2, HAS_NODE},
+    [META_NODE_REMOVE] = {"node_remove", 2, HAS_NODE | HAS_KEEP},
     [META_POOL_SET] = {"pool_set", 2,
                        HAS_POOL | HAS_REPLICAS | HAS_MIN_SIZE | HAS_DOMAIN | HAS_CLASS | HAS_TAGS |
                            HAS_QUOTA | HAS_PG_COUNT},
@@ -215,6 +216,7 @@ static const struct {
     [META_CONVERT_SWITCH] = {"convert_switch", 2,
                              HAS_IMAGE | HAS_IMAGE_EPOCH | HAS_SIZE | HAS_LIFE},
     [META_CONVERT_END] = {"convert_end", 2, HAS_POOL | HAS_LOST},
+    [META_NUMBERS_SKIP] = {"numbers_skip", 2, 0},
 };
 static_assert(COUNT_OF(kinds) == META_KIND_LAST + 1, "every kind has its fields");
 

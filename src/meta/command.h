@@ -59,17 +59,18 @@ enum meta_kind {
     META_LEVEL_RAISE, /* level: the cluster's from now on, if it is higher */
     META_OSD_SET,     /* osd, held_back, class, tags: META_KEPT, META_TEXT_KEPT */
     META_OSD_GIVE_UP, /* osds: those that are still down get no data until they are up again */
-    META_OSD_REMOVE,  /* osd, lost -> how many PGs have lost data. -EBUSY: it is up and has data;
-                           or, without `lost`, something still depends on it */
+    /* osd, lost, may_lose -> how many PGs have lost data. -EBUSY: it is up and has data; or, without
+       `lost`, something still depends on it. -ENOTRECOVERABLE, without `may_lose`: it has the last copy */
+    META_OSD_REMOVE,
     META_NODE_DRAIN,  /* node, leaving -> the node's number */
     META_NODE_RENAME, /* node, name -> the node's number */
-    META_NODE_REMOVE, /* node: it has no OSDs any more */
+    META_NODE_REMOVE, /* node: it has no OSDs any more. keep, unless 0: so many others there must be */
     META_POOL_SET,    /* pool, replicas, min_size, domain, class, tags, quota, pg_count. 0 copies or
                            PGs, and what is META_…_KEPT, leave what is. min_size rises by
                            META_POOL_SETTLE, pg_count by META_POOL_SPLIT */
-    META_POOL_SETTLE, /* pool: its PGs have the copies that the next min_size asks for. -EAGAIN:
+    META_POOL_SETTLE,  /* pool: its PGs have the copies that the next min_size asks for. -EAGAIN:
                            not all of them */
-    META_POOL_DELETE, /* name: it has no images */
+    META_POOL_DELETE,  /* name: it has no images */
     META_REQUEST_NOTE, /* hash -> id: that of the first such command with this request_id */
     META_SETTING_SET,  /* name, value, until, is_new: an empty value sets it no longer; the result's
                            id is then 0 if it was not set. is_new: -EEXIST if it is set.
@@ -112,7 +113,8 @@ enum meta_kind {
     META_CONVERT_FREEZE, /* image, image_epoch: it is read-only -> its next epoch. lost: no longer */
     META_CONVERT_SWITCH, /* image, image_epoch, size, life: the copy takes its place -> id */
     META_CONVERT_END,    /* pool: it is empty, and the other one takes its place. lost: given up */
-    META_KIND_LAST = META_CONVERT_END
+    META_NUMBERS_SKIP, /* entries of the log may be lost: what they can have numbered is passed over */
+    META_KIND_LAST = META_NUMBERS_SKIP
 };
 
 enum meta_pg_change_kind {
@@ -220,7 +222,7 @@ struct meta_command {
     uint32_t set, clear; /* flags; the others stay as they are */
     uint32_t iops, burst, every, keep;
     uint64_t rate;
-    bool read_only, any_port, many_writers, lost, leaving, lasts, is_new;
+    bool read_only, any_port, many_writers, lost, may_lose, leaving, lasts, is_new;
     struct map_network network;
     uint64_t size, image, client, revision, hash, life;
     uint64_t quota;

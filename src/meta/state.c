@@ -284,6 +284,7 @@ static void (*const appliers[META_KIND_LAST + 1])(struct meta_state *s,
     [META_CONVERT_FREEZE] = apply_convert_freeze,
     [META_CONVERT_SWITCH] = apply_convert_switch,
     [META_CONVERT_END] = apply_convert_end,
+    [META_NUMBERS_SKIP] = apply_numbers_skip,
 };
 
 static bool is_zero(const uint8_t id[16])

@@ -12,12 +12,13 @@
 
 enum { ALONE_LIMIT_S = 60, ALONE_GUEST = 0x7fffffff };
 
-enum alone_step { ALONE_BEGIN, ALONE_ADDING, ALONE_REMOVING, ALONE_DONE };
+enum alone_step { ALONE_BEGIN, ALONE_ADDING, ALONE_REMOVING, ALONE_PROPOSING, ALONE_DONE };
 
 struct alone {
     struct loop *loop;
     struct raft_core *core;
     const struct raft_core_fsm *fsm; /* of who wants the state; NULL: nobody does */
+    struct slice (*last_entry)(void *arg);
     enum alone_step step;
     struct raft_proposal change;
     struct task task;
@@ -50,7 +51,14 @@ static void alone_step(struct task *task)
     }
     a->step++;
     a->change = (struct raft_proposal){.done = on_changed};
-    if (a->step == ALONE_ADDING)
+    if (a->step == ALONE_PROPOSING && a->last_entry != NULL) {
+        const struct slice entry = a->last_entry(a->fsm->arg);
+        a->change.entry = entry.base;
+        a->change.len = entry.len;
+    }
+    if (a->change.len > 0)
+        raft_core_propose(a->core, &a->change);
+    else if (a->step == ALONE_ADDING)
         raft_core_assign(a->core, &a->change, ALONE_GUEST, RAFT_CORE_SPARE);
     else if (a->step == ALONE_REMOVING)
         raft_core_remove(a->core, &a->change, ALONE_GUEST);
@@ -139,6 +147,7 @@ int raft_core_stand_alone(const struct raft_core_alone *how, struct raft_core_st
 
     config.is_alone = true;
     a.fsm = how->fsm;
+    a.last_entry = how->last_entry;
     result = raft_core_open(&config, &a.core);
     if (result < 0)
         return result;

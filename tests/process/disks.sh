@@ -119,6 +119,16 @@ step_foreign() {
     done
 }
 
+# Before anything is written to it. Linux has such sectors since 6.15.
+step_large_sectors() {
+    truncate -s 1G "$dir/large"
+    attach 9 "$dir/large"
+    losetup --sector-size 8192 "$(device 9)" 2>/dev/null || return 0
+    refused 2 "its sectors have 8192 bytes" "$skerry" disk add "$(device 9)"
+    refused 2 "its sectors have 8192 bytes" "$skerry" disk add "$dir/logged" --size 1G --log "$(device 9)"
+    [ "$(stat -c %b "$dir/large")" = 0 ] || fail "a disk that was refused was written to"
+}
+
 # udev looks at a disk that somebody has written to, under a lock; that is no reason to refuse it.
 step_udev() {
     local disk n

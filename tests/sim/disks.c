@@ -547,8 +547,10 @@ void disk_swap_step(struct cluster_osd *o)
         };
     }
     if (o->swap == SWAP_REMOVE) /* refused while a program is old: it stays then */
-        o->swap_call.command = (struct meta_command){
-            .kind = META_OSD_REMOVE, .osd = o->gone[o->gone_count - 1], .lost = true};
+        o->swap_call.command = (struct meta_command){.kind = META_OSD_REMOVE,
+                                                     .osd = o->gone[o->gone_count - 1],
+                                                     .lost = true,
+                                                     .may_lose = true};
     o->swap_calling = true;
     meta_access(n->meta)->submit(meta_access(n->meta), &o->swap_call);
 }

@@ -541,7 +541,8 @@ static void run_remove_gone_disks(struct run *r)
 {
     for (const struct cluster_osd *o = r->cluster.osds; o < r->cluster.osds + CLUSTER_OSDS; o++) {
         for (uint32_t i = 0; i < o->gone_count; i++) {
-            struct meta_command remove = {.kind = META_OSD_REMOVE, .osd = o->gone[i], .lost = true};
+            struct meta_command remove = {
+                .kind = META_OSD_REMOVE, .osd = o->gone[i], .lost = true, .may_lose = true};
             struct meta_result result;
             cluster_command(&r->cluster, 0, &remove, &result); /* some are removed already */
         }

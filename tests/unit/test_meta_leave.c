@@ -133,6 +133,12 @@ static int osd_remove(struct world *w, uint32_t osd, bool lost)
     return apply(w, &c);
 }
 
+static int osd_give_up_for_lost(struct world *w, uint32_t osd)
+{
+    struct meta_command c = {.kind = META_OSD_REMOVE, .osd = osd, .lost = true, .may_lose = true};
+    return apply(w, &c);
+}
+
 /* Every PG gives up the OSD as the data moves: into S without it, and no target names it. */
 static void empty_osd(struct world *w, uint32_t osd)
 {
@@ -248,6 +254,30 @@ static void of_a_lost_copy_the_others_go_on_in_a_new_epoch(void **unused)
     world_close(&w);
 }
 
+static void a_device_that_has_failed_is_no_other_copy(void **unused)
+{
+    struct map_osd o;
+    struct world w;
+    (void)unused;
+
+    world_open(&w);
+    struct map_pg g = pg_get(&w, 0);
+    g.set_count = 2;
+    g.set[2] = 0;
+    g.primary = g.set[0];
+    state_begin(w.state);
+    state_pg_put(w.state, &g);
+    state_commit(w.state);
+    assert_true(state_osd_get(w.state, g.set[1], &o));
+    struct meta_command failed = {
+        .kind = META_OSD_FAILED, .osd = o.id, .incarnation = o.incarnation};
+    assert_int_equal(apply(&w, &failed), 0);
+    osd_down(&w, g.set[0]);
+    assert_int_equal(osd_remove(&w, g.set[0], true), -ENOTRECOVERABLE);
+    assert_int_equal(osd_remove(&w, g.set[1], true), 0);
+    world_close(&w);
+}
+
 /* The last member of S is lost: of the others that which left last goes on, with what it has. */
 static void who_has_the_newest_copy_goes_on_for_a_lost_one(void **unused)
 {
@@ -272,7 +302,8 @@ static void who_has_the_newest_copy_goes_on_for_a_lost_one(void **unused)
     state_commit(w.state);
 
     osd_down(&w, last);
-    assert_int_equal(osd_remove(&w, last, true), 0);
+    assert_int_equal(osd_remove(&w, last, true), -ENOTRECOVERABLE);
+    assert_int_equal(osd_give_up_for_lost(&w, last), 0);
     assert_int_equal(w.result.id, 1);
     g = pg_get(&w, 0);
     assert_int_equal(g.set_count, 1);
@@ -329,6 +360,9 @@ static void a_node_goes_when_its_disks_have_gone(void **unused)
     assert_int_equal(apply(&w, &remove), -EBUSY);
     empty_osd(&w, 2);
     assert_int_equal(osd_remove(&w, 2, false), 0);
+    remove.keep = NODES; /* counted while there was one more */
+    assert_int_equal(apply(&w, &remove), -ESTALE);
+    remove.keep = NODES - 1;
     assert_int_equal(apply(&w, &remove), 0);
     assert_false(state_client_get(w.state, id, &c)); /* fenced */
     assert_int_equal(apply(&w, &start), -ENOENT);
@@ -599,6 +633,7 @@ int main(void)
         cmocka_unit_test(what_holds_data_stays_and_what_is_empty_goes),
         cmocka_unit_test(an_osd_that_was_removed_is_not_taken_for_one_that_is_newer_than_the_map),
         cmocka_unit_test(of_a_lost_copy_the_others_go_on_in_a_new_epoch),
+        cmocka_unit_test(a_device_that_has_failed_is_no_other_copy),
         cmocka_unit_test(who_has_the_newest_copy_goes_on_for_a_lost_one),
         cmocka_unit_test(who_is_given_up_is_wanted_again_when_it_is_back),
         cmocka_unit_test(a_node_goes_when_its_disks_have_gone),
