@@ -23,8 +23,8 @@ enum authority_step {
 struct authority_state {
     enum authority_step step;
     char print[KEYS_PRINT];
-    uint64_t
-        seconds; /* how long HTTPS clients see the old one; from USE on: until when, since 1970 */
+    /* How long HTTPS clients see the old one; from USE on: until when, since 1970. */
+    uint64_t seconds;
     const char *text; /* the setting's, in the map */
 };
 

@@ -70,11 +70,9 @@ static bool is_damaged(const struct store_cmd *disk)
 /* A member that has a row may have lost something (R8). */
 static bool is_in_sync(const struct map_pg *pg, const struct store_cmd *disk)
 {
-    for (uint32_t i = 0; i < pg->stale_count; i++) {
-        if (pg->stale[i].osd == disk->report.super.osd)
-            return false;
-    }
-    return map_pg_has(pg, disk->report.super.osd) && !is_damaged(disk);
+    const uint32_t osd = disk->report.super.osd;
+
+    return map_pg_has(pg, osd) && map_pg_stale(pg, osd) == NULL && !is_damaged(disk);
 }
 
 static void find_copies(struct export *e, const struct store_id *id)

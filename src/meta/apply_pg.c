@@ -141,15 +141,6 @@ static bool is_distinct(const uint32_t *ids, uint8_t count)
     return true;
 }
 
-static const struct map_stale *stale_find(const struct map_pg *g, uint32_t osd)
-{
-    for (uint8_t i = 0; i < g->stale_count; i++) {
-        if (g->stale[i].osd == osd)
-            return &g->stale[i];
-    }
-    return NULL;
-}
-
 static void stale_remove(struct map_pg *g, uint32_t osd)
 {
     uint8_t kept = 0;
@@ -196,7 +187,7 @@ static void stale_put(struct map_pg *g, uint32_t osd, uint64_t version)
 /* Who leaves S has everything up to `version`, unless it lacks something below. */
 static void stale_leave(struct map_pg *g, uint32_t osd, uint64_t version)
 {
-    const struct map_stale *doubt = stale_find(g, osd);
+    const struct map_stale *doubt = map_pg_stale(g, osd);
 
     MARK_IF(doubt != NULL && doubt->version < version, who_leaves_has_dropped_what_counts);
     if (doubt != NULL && doubt->version < version)
@@ -254,7 +245,7 @@ void apply_pg_forget(struct meta_state *s, struct map_pg *g, uint32_t osd, uint3
 {
     bool is_member = has(g->set, g->set_count, osd);
 
-    if (!is_member && !has(g->target, g->target_count, osd) && stale_find(g, osd) == NULL)
+    if (!is_member && !has(g->target, g->target_count, osd) && map_pg_stale(g, osd) == NULL)
         return;
     stale_remove(g, osd);
     g->target_count = list_without(g->target, g->target_count, osd);
@@ -492,7 +483,7 @@ static bool pg_expel(struct meta_state *s, struct map_pg *g, const struct meta_p
 
 static bool pg_doubt(struct meta_state *s, struct map_pg *g, const struct meta_pg_change *c)
 {
-    const struct map_stale *row = stale_find(g, c->set[0]);
+    const struct map_stale *row = map_pg_stale(g, c->set[0]);
     struct map_osd o;
 
     if (c->set_count != 1 || c->version == 0 || !state_osd_get(s, c->set[0], &o) ||

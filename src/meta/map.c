@@ -176,13 +176,19 @@ uint32_t map_pg_position(const struct map_pg *g, uint32_t osd)
     return position;
 }
 
-bool map_pg_needs(const struct map_pg *g, const struct map_pool *pool, uint32_t osd)
+const struct map_stale *map_pg_stale(const struct map_pg *g, uint32_t osd)
 {
     for (uint8_t i = 0; i < g->stale_count; i++) {
-        if (g->stale[i].osd == osd && g->set_count < pool->replicas)
-            return true;
+        if (g->stale[i].osd == osd)
+            return &g->stale[i];
     }
-    return map_pg_is_target(g, osd) || map_pg_has(g, osd);
+    return NULL;
+}
+
+bool map_pg_needs(const struct map_pg *g, const struct map_pool *pool, uint32_t osd)
+{
+    return map_pg_is_target(g, osd) || map_pg_has(g, osd) ||
+           (map_pg_stale(g, osd) != NULL && g->set_count < pool->replicas);
 }
 
 const struct map_pool *map_pool(const struct map *m, uint32_t id)

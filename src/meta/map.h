@@ -341,6 +341,8 @@ bool map_osd_is_removed(const struct map *m, uint32_t id);
 uint32_t map_osd_share(const struct map_osd *o, const struct map_node *n);
 const struct map_pool *map_pool(const struct map *m, uint32_t id);
 bool map_pg_has(const struct map_pg *g, uint32_t osd); /* in S */
+/* NULL: it has no row. */
+const struct map_stale *map_pg_stale(const struct map_pg *g, uint32_t osd);
 bool map_pg_is_target(const struct map_pg *g, uint32_t osd);
 /* The position that it has, or had last; holders_count: none. */
 uint32_t map_pg_position(const struct map_pg *g, uint32_t osd);

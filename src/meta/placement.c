@@ -43,8 +43,8 @@ struct placement {
     uint32_t rest_count;
     uint32_t *rest_in; /* how many of them, by domain */
     bool *stuck;
-    uint32_t
-        *failed_at; /* by OSD: after so many moves a search that had come by it found nothing */
+    /* By OSD: after so many moves a search that had come by it found nothing. */
+    uint32_t *failed_at;
 };
 
 static int compare_u32(const void *a, const void *b)

@@ -18,8 +18,8 @@ enum {
 
 struct report {
     struct reports *reports;
-    atomic_bool
-        busy; /* the one thing that several threads touch: who swaps it from false owns it */
+    /* The one thing that several threads touch: who swaps it from false owns it. */
+    atomic_bool busy;
     struct loop_msg msg;
     struct rpc_call rpc;
     uint32_t osd, incarnation;

@@ -156,8 +156,8 @@ struct intake *intake_of(struct net *n, net_endpoint from);
 /* Admit a request with `pages` of memory; NULL: not now. Then its connection stands in line and is
  * woken later. If conn is NULL, the request is the first one in LINE_LOCALS. */
 struct request *intake_admit(struct intake *in, struct conn *conn, uint32_t pages);
-struct request *
-intake_pass(struct intake *in);       /* … one in LINE_LOCALS that needs no pages, out of turn */
+/* … one in LINE_LOCALS that needs no pages, out of turn. */
+struct request *intake_pass(struct intake *in);
 void intake_leave(struct conn *conn); /* no more in line */
 void intake_wake(struct intake *in);  /* something was given back, or the line moved */
 

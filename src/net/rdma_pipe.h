@@ -64,8 +64,8 @@ struct rdma_pipe {
 /* `task` is woken for rdma_pipe_step(). -errno: nothing is open. */
 int rdma_pipe_open(struct rdma_pipe *p, struct rdma_memory *memory, struct rdma_figures *figures,
                    struct loop *loop, struct task *task);
-void rdma_pipe_close(
-    struct rdma_pipe *p); /* harmless when it is not open; its ops stay with the owner */
+/* Harmless when it is not open; its ops stay with the owner. */
+void rdma_pipe_close(struct rdma_pipe *p);
 
 /* One of each at a time. Followed by a step. */
 void rdma_pipe_receive(struct rdma_pipe *p, struct loop_op *op, void *buf, size_t len);

@@ -111,8 +111,8 @@ struct net_config {
     net_endpoint self;
     uint32_t incarnation;  /* sent in the hello and in every frame; clients may use 0 */
     uint32_t requests_max; /* requests that are handled at once, for all peers together; 0: 1024 */
-    bool
-        serves_others; /* a client that works for other nodes: it waits for no disk of its own node */
+    /* A client that works for other nodes: it waits for no disk of its own node. */
+    bool serves_others;
     uint32_t data_buffers; /* page-aligned NET_DATA_MAX is cut from these 128 KiB buffers; 0: 256 */
 
     /* Where an endpoint is now: 0, or -ENOENT if that is not known yet. Then the call waits for

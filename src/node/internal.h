@@ -111,8 +111,8 @@ struct node_osd {
     /* On the control loop: when it was started last, and how often it has failed in a row. */
     uint64_t started_ns;
     uint32_t failures;
-    uint32_t
-        refused; /* the incarnation that its disk came to, which is an older state; 0: is not */
+    /* The incarnation that its disk came to, which is an older state; 0: is not. */
+    uint32_t refused;
 
     struct loop_msg msg_stopped;
     sem_t stopped;

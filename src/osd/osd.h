@@ -29,8 +29,8 @@ struct osd_config {
     uint32_t node;
     uint8_t cluster[16];
     const char *path; /* of its store */
-    const char
-        *class; /* what its device is, for the map: hdd, ssd, nvme; empty or NULL: not known */
+    /* What its device is, for the map: hdd, ssd, nvme; empty or NULL: not known. */
+    const char *class;
     uint32_t lease_ms; /* L; 0: OSD_LEASE_MS. More only if every OSD has the same, always */
     uint32_t subwrite_timeout_ms; /* a member silent this long in a write is shrunk out; 0:
                                      OSD_SUBWRITE_MS */

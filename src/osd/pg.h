@@ -665,8 +665,8 @@ struct osd_pg *osd_pg_of_row(struct osd *o, const struct map_pg *row); /* made, 
 /* It was deleted: whatever there is of it is going, and nobody will ask for it again. */
 bool osd_image_is_gone(const void *osd, uint64_t image);
 void osd_want_purge(struct osd *o);
-void osd_walk_on(
-    struct osd *o); /* its task has more objects to look at: after a pause for clients */
+/* Its task has more objects to look at: after a pause for clients. */
+void osd_walk_on(struct osd *o);
 /* Always, but in mutants: in one that it would cover up, too. */
 bool osd_sees_lapses(void);
 /* The device is of no use any more: serve nothing, tell the node. */

@@ -77,8 +77,8 @@ struct object {
     uint32_t age_prev, age_next; /* store.age: by its newest full record that is composed */
     uint32_t pg : 19;            /* in store.pgs_by_index */
     uint32_t shard : 5;
-    uint32_t
-        ring_more : 8; /* while it has no work: by how many work.ring_blocks and next_blocks exceed `blocks` */
+    /* While it has no work: by how many work.ring_blocks and next_blocks exceed `blocks`. */
+    uint32_t ring_more : 8;
     uint32_t pg_place;   /* in the PG's places */
     uint32_t full_place; /* where in the ring its newest full record begins that is composed */
     uint32_t work;

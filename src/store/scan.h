@@ -31,8 +31,8 @@ struct scan {
     uint64_t mutants;     /* tests only: store_config's */
     uint64_t highest;     /* block that was seen */
     uint64_t durable;     /* the highest block that any one that was seen vouches for */
-    uint64_t
-        end; /* of the log, set by scan_end() or scan_end_from(); 0: no run of blocks is whole */
+    /* Of the log, set by scan_end() or scan_end_from(); 0: no run of blocks is whole. */
+    uint64_t end;
 };
 
 /* `super` must outlive it. Takes memory for the parts of the ring in which blocks are seen.

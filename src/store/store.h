@@ -69,10 +69,10 @@ struct store_format {
     uint32_t osd;         /* its id in the cluster */
     uint64_t size;        /* of the file or device; at least STORE_SIZE_MIN */
     uint32_t object_size; /* the largest object to expect; sizes the ring with `size` */
-    uint64_t
-        ring_blocks; /* of the log ring; 0: what fits the size. More lets more objects be smaller
-                        than `object_size` (README.md); STORE_LOG_BLOCKS_MIN to a quarter */
-    uint32_t boots;  /* only of store_probe(): how often it was started */
+    /* Of the log ring; 0: what fits the size. More lets more objects be smaller
+     * than `object_size` (README.md); STORE_LOG_BLOCKS_MIN to a quarter. */
+    uint64_t ring_blocks;
+    uint32_t boots;                     /* only of store_probe(): how often it was started */
     char logdev[STORE_LOGDEV_PATH_MAX]; /* where its log device is; empty: it has none */
     uint64_t logdev_nonce;
     uint64_t self_blocks; /* that the disk keeps for a log device of its own; 0: none */

@@ -42,8 +42,8 @@ struct room {
     uint32_t asked; /* of table.osds[] */
     bool is_asking, is_answered;
     uint32_t next; /* place in map->osds[] */
-    uint8_t
-        over[4 * WIRE_ROOM_POOLS_MAX]; /* pools that have reached their quota, as they are sent */
+    /* Pools that have reached their quota, as they are sent. */
+    uint8_t over[4 * WIRE_ROOM_POOLS_MAX];
     uint32_t over_len;
     uint64_t begun_ns, told_ns; /* when the last round began, and the last one that is over */
     struct task *on_told;       /* woken when a round is over; may be NULL */

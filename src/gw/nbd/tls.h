@@ -12,8 +12,8 @@ struct nbd_tls;
 /* `keys_file`: a line "NAME:KEY" for each client, the key in hexadecimal, as psktool writes it; read
  * again for each client. NULL: the certificate (gw/certificate.h), which is open already. 0 or -errno. */
 int nbd_tls_open(const char *keys_file, struct nbd_tls **out);
-void nbd_tls_close(
-    struct nbd_tls *t); /* its connections are gone, or their loop is dead; NULL is fine */
+/* Its connections are gone, or their loop is dead; NULL is fine. */
+void nbd_tls_close(struct nbd_tls *t);
 
 struct net_tls *nbd_tls_sessions(struct nbd_tls *t);
 

@@ -16,8 +16,8 @@ struct rpcbind;
 /* Keeps `nfs` registered from now on. What keeps it from that is logged. -errno: no thread. */
 int rpcbind_open(const struct loop_addr *nfs, struct rpcbind **out);
 void rpcbind_stop(struct rpcbind *r); /* begins to take the entries back; does not wait */
-void rpcbind_close(
-    struct rpcbind *r); /* the same, and waits: ERRAND_RUN_MS after the stop at most */
+/* The same, and waits: ERRAND_RUN_MS after the stop at most. */
+void rpcbind_close(struct rpcbind *r);
 
 /* ---- What rpcbind has; pure ---- */
 

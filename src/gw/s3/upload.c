@@ -128,8 +128,8 @@ static enum s3_step abort_run(struct s3_request *r)
 struct complete {
     uint32_t next; /* of the parts that the client named */
     uint64_t size;
-    uint64_t
-        id_last; /* that any part had when the first page was read; 0: an older owner does not say */
+    /* That any part had when the first page was read; 0: an older owner does not say. */
+    uint64_t id_last;
     struct s3_sums etags;   /* over the parts' MD5 */
     struct s3_sums digests; /* over their checksums, if COMPOSITE */
     bool is_read, has_sum, is_full;

@@ -35,8 +35,8 @@ struct vhost_ring {
     /* Private. */
     uint16_t avail_next, used_next, used_told;
     uint64_t counter;
-    uint16_t
-        again[VHOST_QUEUE_SIZE_MAX]; /* requests that were under way when the last server ended */
+    /* Requests that were under way when the last server ended. */
+    uint16_t again[VHOST_QUEUE_SIZE_MAX];
     uint32_t again_at, again_count;
 };
 

@@ -147,8 +147,8 @@ struct bucket_object {
     uint64_t size;
     struct bucket_etag etag;
     int64_t modified_ns; /* since 1970; set by the owner */
-    struct slice
-        headers; /* what the gateway wants back, in its own form: type, checksums, x-amz-meta-... */
+    /* What the gateway wants back, in its own form: type, checksums, x-amz-meta-... */
+    struct slice headers;
 };
 
 struct bucket_content {
