@@ -318,6 +318,16 @@ static void call_judge(struct calls *c, struct meta_call *call)
     call->answered = true;
 }
 
+/* Of our clock and the one in the middle, that which destroys less if it is the wrong one: an early time
+ * has an image purged, a late one has settings forgotten. */
+static uint64_t call_time_ms(struct calls *c, enum meta_kind kind)
+{
+    const int64_t ahead_ms = c->ahead_ms != NULL ? c->ahead_ms(c->arg) : 0;
+    const bool is_middle = ahead_ms < 0 ? kind == META_IMAGE_TRASH : kind == META_SETTING_SET;
+
+    return loop_wall_ms(c->loop) - (is_middle ? (uint64_t)ahead_ms : 0);
+}
+
 void calls_start(struct calls *c, struct meta_call *call, bool urgent)
 {
     struct pack p;
@@ -325,10 +335,7 @@ void calls_start(struct calls *c, struct meta_call *call, bool urgent)
     check(call->loop != NULL && call->done != NULL);
     if (is_zero(call->command.request_id))
         loop_random(c->loop, call->command.request_id, sizeof(call->command.request_id));
-    call->command.time_ms = loop_wall_ms(c->loop);
-    /* By an old clock, it would have been there for long, and be purged at once. */
-    if (call->command.kind == META_IMAGE_TRASH && c->ahead_ms != NULL)
-        call->command.time_ms -= (uint64_t)c->ahead_ms(c->arg);
+    call->command.time_ms = call_time_ms(c, call->command.kind);
     pack_init_growing(&p);
     meta_command_encode(&p, &call->command);
     buffer_new(c, call, (struct slice){p.base, p.len});

@@ -136,8 +136,10 @@ struct meta {
     struct clocks clocks;                              /* as heard while leading */
     struct clock_lead clock;                           /* ours */
     struct clocks_verdict clocks_verdict;              /* as the leader said */
-    bool clock_is_off;                                 /* and the log says so */
-    uint8_t *alive;                                    /* by node id, as the leader said */
+    int64_t wall_offset_ms;  /* while we lead: from loop_now() to the wall clock, … */
+    uint64_t wall_steady_ns; /* … and since when that has not jumped */
+    bool clock_is_off;       /* and the log says so */
+    uint8_t *alive;          /* by node id, as the leader said */
     uint64_t alive_ns;
     uint32_t voters_count, voters[RAFT_SERVERS_MAX]; /* as the leader said */
     uint32_t voters_stuck;                           /* a bit for each of these */

@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <gnutls/gnutls.h>
+#include <stdlib.h>
 
 #include "base/check.h"
 #include "base/log.h"
@@ -192,12 +193,25 @@ static void run_seal(struct meta *m, const struct map *map, uint64_t now)
     }
 }
 
-/* By the clock in the middle, if ours is ahead: what is purged does not come back. */
+/* By the clock in the middle, if ours is ahead. 0: the clocks were not compared since we lead, or since
+ * ours has jumped. */
+static uint64_t trusted_wall_ms(struct meta *m, uint64_t now)
+{
+    const int64_t ahead_ms = clocks_ahead_ms(&m->clocks_verdict, &m->clock);
+    const uint64_t wall_ms = loop_wall_ms(m->config.loop) - (ahead_ms > 0 ? (uint64_t)ahead_ms : 0);
+    const int64_t offset_ms = (int64_t)(wall_ms - now / NS_PER_MS);
+
+    if (m->clocks_verdict.middle == 0 || m->wall_steady_ns < m->duties.reign_ns ||
+        llabs(offset_ms - m->wall_offset_ms) > CLOCKS_OFF_MS)
+        m->wall_steady_ns = now;
+    m->wall_offset_ms = offset_ms;
+    return now - m->wall_steady_ns >= m->config.down_after_ms * NS_PER_MS ? wall_ms : 0;
+}
+
+/* What is purged does not come back. */
 static void run_trash(struct meta *m, const struct map *map, uint64_t now)
 {
-    int64_t ahead_ms = clocks_ahead_ms(&m->clocks_verdict, &m->clock);
-    uint64_t image =
-        trash_due(map, loop_wall_ms(m->config.loop) - (ahead_ms > 0 ? (uint64_t)ahead_ms : 0));
+    const uint64_t image = trash_due(map, trusted_wall_ms(m, now));
 
     if (image == 0 || duty_is_busy(m, &m->purge, now))
         return;

@@ -193,7 +193,7 @@ static void lead(struct node *n, const struct map *map, const struct authority_s
         !all_are_done(n, map, s))
         return;
     if (s->step == AUTHORITY_SPREAD)
-        propose(n, s, AUTHORITY_USE, s->print, now_s + s->seconds);
+        propose(n, s, AUTHORITY_USE, s->print, s->seconds != 0 ? now_s + s->seconds : 0);
     else if (s->step == AUTHORITY_ONLY || all_is_sealed(n, map))
         propose(n, s, s->step + 1, s->print, s->seconds);
 }

@@ -25,35 +25,31 @@ void schedule_name(uint64_t since_ms, char dst[SCHEDULE_NAME_MAX])
         str_copy(dst, SCHEDULE_NAME_MAX, "auto");
 }
 
-/* Of the snapshots that were taken by themselves: the newest, the oldest, and how many there are. By
- * number: clocks may have been wrong. */
+/* Of the snapshots that were taken by themselves. */
 struct taken {
-    const struct map_snapshot *newest, *oldest;
+    const struct map_snapshot *oldest; /* by number: clocks may have been wrong */
     uint32_t count;
+    bool is_due;
 };
 
-static struct taken taken_of(const struct map *m, uint64_t image)
+/* A clock that was set back a little has to come that far again. One that was a day ahead, or more,
+ * is not waited for. */
+static struct taken taken_of(const struct map *m, uint64_t image, uint64_t since_ms,
+                             uint64_t wall_ms)
 {
-    struct taken t = {0};
+    struct taken t = {.is_due = true};
 
     for (uint32_t i = 0; i < m->snapshots_count; i++) {
         const struct map_snapshot *s = &m->snapshots[i];
         if (s->image != image || !s->is_scheduled)
             continue;
         t.count++;
-        if (t.newest == NULL || s->id > t.newest->id)
-            t.newest = s;
+        if (s->made_ms >= since_ms && s->made_ms <= wall_ms + AHEAD_MS)
+            t.is_due = false;
         if (t.oldest == NULL || s->id < t.oldest->id)
             t.oldest = s;
     }
     return t;
-}
-
-/* A clock that was set back a little has to come that far again. One that was a day ahead, or more,
- * is not waited for. */
-static bool is_due(const struct map_snapshot *newest, uint64_t since_ms, uint64_t wall_ms)
-{
-    return newest == NULL || newest->made_ms < since_ms || newest->made_ms > wall_ms + AHEAD_MS;
 }
 
 struct schedule_job schedule_next(const struct map *m, uint32_t node, uint64_t wall_ms,
@@ -71,11 +67,11 @@ struct schedule_job schedule_next(const struct map *m, uint32_t node, uint64_t w
             continue;
         const uint64_t every_ms = n->every_s * UINT64_C(1000);
         const uint64_t since_ms = wall_ms - wall_ms % every_ms;
-        struct taken t = taken_of(m, image->id);
+        struct taken t = taken_of(m, image->id, since_ms, wall_ms);
         /* A conversion that lost the snapshot which it copies begins anew: it gets more time. */
         const uint64_t keep = n->copy != 0 ? 2 * (uint64_t)n->keep : n->keep;
         /* If one is due at every turn, none would ever go. */
-        if (is_due(t.newest, since_ms, wall_ms) && t.count <= keep + 1)
+        if (t.is_due && t.count <= keep + 1)
             return (struct schedule_job){.image = image->id, .since_ms = since_ms};
         if (t.count > keep)
             return (struct schedule_job){.old = t.oldest->id};

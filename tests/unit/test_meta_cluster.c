@@ -1671,25 +1671,55 @@ static void world_open_with_osds(struct world *w, uint64_t seed)
     activate_pgs(w);
 }
 
+enum { MONTH_S = 30 * 86400 };
+
+static void world_open_on_time(struct world *w, uint64_t seed)
+{
+    world_open_with_osds(w, seed);
+    for (uint32_t id = 2; id <= 3; id++)
+        sim_host_upset_clock(w->nodes[id].host, (int64_t)(loop_wall_ms(w->nodes[1].loop) -
+                                                          loop_wall_ms(w->nodes[id].loop)));
+    assert_true(within(w, 10000, no_clock_is_off, w));
+}
+
+static void trash_an_image(struct node *n)
+{
+    const struct meta_command create = {.kind = META_IMAGE_CREATE, .name = "a", .size = 4096};
+    const struct meta_command delete = {.kind = META_IMAGE_TRASH, .name = "a"};
+
+    assert_int_equal(node_command(n, &create).code, 0);
+    assert_int_equal(node_command(n, &delete).code, 0);
+}
+
 /* Else it would be purged at once, for it was there for a month. */
 static void the_trash_keeps_what_a_node_with_an_old_clock_deletes(void **unused)
 {
     (void)unused;
-    const struct meta_command create = {.kind = META_IMAGE_CREATE, .name = "a", .size = 4096};
-    const struct meta_command delete = {.kind = META_IMAGE_TRASH, .name = "a"};
     struct world w;
 
-    world_open_with_osds(&w, 41);
-    for (uint32_t id = 2; id <= 3; id++)
-        sim_host_upset_clock(w.nodes[id].host, (int64_t)(loop_wall_ms(w.nodes[1].loop) -
-                                                         loop_wall_ms(w.nodes[id].loop)));
-    assert_true(within(&w, 10000, no_clock_is_off, &w));
-    sim_host_upset_clock(w.nodes[3].host, -30ll * 86400 * 1000);
+    world_open_on_time(&w, 41);
+    sim_host_upset_clock(w.nodes[3].host, MONTH_S * -1000ll);
     assert_true(within(&w, 3000, only_third_clock_is_off, &w));
-    assert_int_equal(node_command(&w.nodes[3], &create).code, 0);
-    assert_int_equal(node_command(&w.nodes[3], &delete).code, 0);
+    trash_an_image(&w.nodes[3]);
     pass_ms(&w, 10000);
     assert_int_equal(meta_map(await_leader(&w)->meta)->trash_count, 1);
+    world_deinit(&w);
+}
+
+static void the_trash_is_purged_only_if_most_clocks_say_so(void **unused)
+{
+    (void)unused;
+    struct world w;
+
+    world_open_on_time(&w, 42);
+    struct node *leader = await_leader(&w);
+    trash_an_image(leader);
+    sim_host_upset_clock(leader->host, MONTH_S * 1000ll);
+    pass_ms(&w, 10000);
+    assert_int_equal(meta_map(leader->meta)->trash_count, 1);
+    sim_host_upset_clock(a_follower(&w)->host, MONTH_S * 1000ll);
+    pass_ms(&w, 10000);
+    assert_int_equal(meta_map(leader->meta)->trash_count, 0);
     world_deinit(&w);
 }
 
@@ -2128,6 +2158,7 @@ int main(void)
         cmocka_unit_test(a_node_that_was_down_for_long_is_sent_a_snapshot),
         cmocka_unit_test(the_level_rises_when_the_last_node_is_upgraded),
         cmocka_unit_test(a_wrong_clock_is_known_everywhere_whoever_leads),
+        cmocka_unit_test(the_trash_is_purged_only_if_most_clocks_say_so),
         cmocka_unit_test(the_trash_keeps_what_a_node_with_an_old_clock_deletes),
         cmocka_unit_test(lists_of_programs_that_differ_have_different_stamps),
         cmocka_unit_test(an_old_program_is_not_let_back_in),

@@ -544,6 +544,14 @@ static void before_and_after_belong_to_the_one_change(void **state)
     assert_int_equal(w->r.wcc[0].after.mtime_ns, w->now);
     assert_int_equal(simply(w, 0, FS_MKDIR, FS_ROOT, "two"), -EEXIST);
     assert_int_equal(w->r.wcc[0].mtime_ns, w->r.wcc[0].after.mtime_ns);
+
+    const int64_t year_ns = 365ll * 86400 * 1000000000;
+    w->now += year_ns;
+    assert_int_equal(simply(w, 0, FS_CREATE, FS_ROOT, "by a wrong clock"), 0);
+    w->now -= year_ns;
+    assert_int_equal(simply(w, 0, FS_CREATE, FS_ROOT, "by the right one"), 0);
+    assert_int_equal(w->r.wcc[0].after.mtime_ns, w->now);
+    assert_true(w->r.wcc[0].after.ctime_ns > w->r.wcc[0].ctime_ns);
     world_close(w);
 }
 

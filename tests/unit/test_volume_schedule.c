@@ -60,6 +60,10 @@ static void snapshots_are_taken_in_time_and_the_oldest_go(void **state)
     assert_int_equal(schedule_next(&m, NODE, 13 * HOUR_MS, IMAGE).image, IMAGE); /* the only one */
 
     snapshots[3].made_ms = 8760 * HOUR_MS; /* by a clock that was a year ahead */
+    const uint64_t taken_ms = snapshots[1].made_ms;
+    snapshots[1].made_ms = 13 * HOUR_MS; /* … after this hour had got its own */
+    assert_int_equal(schedule_next(&m, NODE, 13 * HOUR_MS, 0).image, 0);
+    snapshots[1].made_ms = taken_ms;
     job = schedule_next(&m, NODE, 13 * HOUR_MS, 0);
     assert_int_equal(job.image, IMAGE);
     assert_int_equal(job.since_ms, 13 * HOUR_MS);

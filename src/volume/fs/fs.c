@@ -74,10 +74,15 @@ void fs_call_found(struct fs_call *c, const struct fs_node *n)
     }
 }
 
+/* A ctime that is further ahead came of a wrong clock. An mtime that followed it would stand still for years. */
+enum { FS_BEHIND_S = 60 };
+
 int64_t fs_node_touch(struct fs_node *n, int64_t now_ns)
 {
     n->attr.ctime_ns = now_ns > n->attr.ctime_ns ? now_ns : n->attr.ctime_ns + 1;
-    return n->attr.ctime_ns;
+    if (n->attr.ctime_ns - now_ns < FS_BEHIND_S * (int64_t)NS_PER_S)
+        return n->attr.ctime_ns;
+    return now_ns + (now_ns == n->attr.mtime_ns);
 }
 
 void fs_node_modify(struct fs_node *n, int64_t now_ns)

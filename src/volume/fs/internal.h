@@ -114,7 +114,8 @@ int fs_call_open(struct fs_call *c, int which, uint64_t file);
 int fs_call_open_folder(struct fs_call *c, int which, uint64_t file); /* … that may be searched */
 void fs_call_found(struct fs_call *c, const struct fs_node *n);       /* into reply->attr */
 
-/* ctime, always later than before, so that a guard or a cached mtime never misses a change. */
+/* ctime, always later than before, so that a guard or a cached mtime never misses a change. Returns the
+ * time for an mtime. */
 int64_t fs_node_touch(struct fs_node *n, int64_t now_ns);
 /* … and mtime. */
 void fs_node_modify(struct fs_node *n, int64_t now_ns);
