@@ -183,7 +183,8 @@ bool disk_is_there(const struct disk_mark *mark)
     if (mark->size == 0) /* there is no sysfs to ask */
         return mark->number != 0;
     sys_folder(mark->number, folder);
-    return access(folder, F_OK) == 0 && sys_sequence(folder) == mark->sequence;
+    const uint64_t sequence = sys_sequence(folder); /* 0 also if no descriptor is free */
+    return access(folder, F_OK) == 0 && (sequence == 0 || sequence == mark->sequence);
 }
 
 bool disk_is_same(const char *path, const char *other)

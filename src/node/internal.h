@@ -206,6 +206,7 @@ struct node {
     struct admin *admin;
     struct metrics *metrics;          /* NULL: --http off */
     uint64_t started_ms;              /* since 1970 */
+    uint32_t connections_most;        /* of each protocol, by the descriptors that there are */
     atomic_ullong dir_size, dir_free; /* bytes of the file system of the node directory */
     uint32_t osds_count;
     struct node_osd *osds[NODE_OSDS_MAX];

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -31,14 +30,19 @@ enum {
 
 /* ---- Before anything runs ---- */
 
-static void node_raise_limits(void)
+/* Clients must not take the descriptors that disks, Raft and other nodes need. */
+static void node_share_descriptors(struct node *n)
 {
-    struct rlimit files;
-    if (getrlimit(RLIMIT_NOFILE, &files) == 0) {
-        files.rlim_cur = files.rlim_max;
-        setrlimit(RLIMIT_NOFILE, &files);
-    }
-    signal(SIGPIPE, SIG_IGN);
+    enum { RESERVE = 2048, PROTOCOLS = 3, ENOUGH = 4096 };
+    const long limit = sysconf(_SC_OPEN_MAX);
+    const long share = (limit - (limit / 2 < RESERVE ? limit / 2 : RESERVE)) / PROTOCOLS;
+
+    n->connections_most = limit > 0 && share < UINT32_MAX ? (uint32_t)share : UINT32_MAX;
+    if (n->connections_most < ENOUGH)
+        log_warn(
+            "node",
+            "only %ld files may be open (ulimit -n): NBD, NFS and S3 take %ld connections each",
+            limit, share);
 }
 
 static int node_check_space(const char *dir, struct problem *p)
@@ -413,9 +417,10 @@ int node_main(struct cli *c, struct problem *p)
         return -1;
     if (file != NULL)
         return printf("%s is right.\n", file) < 0 ? -1 : 0;
-    node_raise_limits();
+    signal(SIGPIPE, SIG_IGN);
     if (node_prepare(n, c, p) < 0)
         return -1;
+    node_share_descriptors(n);
     node_signals(&set);
     sigprocmask(SIG_BLOCK, &set, NULL); /* before the threads, which inherit it */
     signal(SIGINT, SIG_DFL); /* behind a shell's `&` it is ignored: then it would never be seen */

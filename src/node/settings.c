@@ -16,6 +16,13 @@ static void settings_on_control(struct map_feed *f, const struct map *map)
 
 /* ---- On the gateway's ---- */
 
+static uint32_t connections_max(const struct gateway *g, enum setting_id id)
+{
+    const uint32_t wanted = (uint32_t)map_config(g->map, id);
+
+    return wanted < g->node->connections_most ? wanted : g->node->connections_most;
+}
+
 static void settings_on_gateway(struct map_feed *f, const struct map *map)
 {
     struct gateway *g = container_of(f, struct gateway, settings);
@@ -29,12 +36,12 @@ static void settings_on_gateway(struct map_feed *f, const struct map *map)
     if (g->nbd != NULL && is_new)
         nbd_server_look_at_rights(g->nbd);
     if (g->nbd != NULL)
-        nbd_server_limit(g->nbd, (uint32_t)map_config(map, SETTING_NBD_CONNECTIONS_MAX));
+        nbd_server_limit(g->nbd, connections_max(g, SETTING_NBD_CONNECTIONS_MAX));
     if (g->nfs != NULL)
-        nfs_server_limit(g->nfs, (uint32_t)map_config(map, SETTING_NFS_CONNECTIONS_MAX),
+        nfs_server_limit(g->nfs, connections_max(g, SETTING_NFS_CONNECTIONS_MAX),
                          map_config(map, SETTING_NFS_IDLE));
     if (g->s3 != NULL)
-        s3_server_limit(g->s3, (uint32_t)map_config(map, SETTING_S3_CONNECTIONS_MAX));
+        s3_server_limit(g->s3, connections_max(g, SETTING_S3_CONNECTIONS_MAX));
 }
 
 /* False: the cluster's setting counts here. */

@@ -400,7 +400,8 @@ static int disk_trim(struct raft_disk *d, uint64_t index, unsigned trailing)
 /* A snapshot of our own can be written later. One that the leader sends cannot. */
 static bool disk_has_no_room(int error)
 {
-    return error == -ENOSPC || error == -EFBIG || error == -ENOMEM;
+    return error == -ENOSPC || error == -EFBIG || error == -ENOMEM || error == -EMFILE ||
+           error == -ENFILE;
 }
 
 static void disk_on_put(struct raft_snapshot_op *op)
