@@ -333,7 +333,7 @@ static uint32_t admit_slots_now(struct osd *o, const struct store_id *id,
     uint32_t first = io->offset / STORE_BLOCK, slots = 0, crc;
 
     for (uint32_t b = first; b < first + wire_pieces(io->offset, io->len); b++)
-        slots += store_block_crc(o->store, id, b, &crc) && osd_takes_slot(id, b, crc);
+        slots += store_block_crc(o->store, id, b, &crc) && osd_takes_slot(id, false, b, crc);
     return slots;
 }
 
@@ -375,9 +375,13 @@ static int admit_shards(struct osd_pg *pg, const struct rpc_request *req,
     struct osd *o = pg->osd;
     const struct store_id id = osd_head_id(o, io);
     const bool is_zeros = req->kind == WIRE_OSD_ZERO;
+    const bool is_there = admit_blocks_now(o, io) == wire_pieces(io->offset, io->len);
 
-    if (osd_pg_has_room(pg, OSD_ROOM_RESERVE) &&
-        (is_zeros || admit_blocks_now(o, io) == wire_pieces(io->offset, io->len)))
+    /* The rest of the row would be copied from below, and stay. */
+    if ((io->flags & WIRE_OSD_TRIM) != 0 && !is_there && osd_layers_have(o, &id, io) &&
+        !osd_stripe_is_of_rows(pg, io))
+        return -ENOSPC;
+    if (osd_pg_has_room(pg, OSD_ROOM_RESERVE) && (is_zeros || is_there))
         return 0;
     if (!is_zeros || osd_layers_have(o, &id, io) || !osd_stripe_only_frees(pg, &id, io))
         return -ENOSPC;

@@ -758,9 +758,9 @@ static int32_t push_growth(struct osd *o, const struct osd_state *st)
 
     for (uint32_t block = 0; block < STORE_BLOCKS_MAX; block++) {
         if (osd_has_block(st->present, block))
-            growth += osd_takes_slot(&st->id, block, st->crcs[n++]);
+            growth += osd_takes_slot(&st->id, st->shard != 0, block, st->crcs[n++]);
         if (store_block_crc(o->store, &st->id, block, &crc))
-            growth -= osd_takes_slot(&st->id, block, crc);
+            growth -= osd_takes_slot(&st->id, st->shard != 0, block, crc);
     }
     return growth;
 }

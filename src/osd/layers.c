@@ -91,11 +91,11 @@ void osd_layers_show(struct osd *o, const struct store_id *top, uint64_t *data)
     }
 }
 
-bool osd_takes_slot(const struct store_id *id, uint32_t block, uint32_t crc)
+bool osd_takes_slot(const struct store_id *id, bool is_shard, uint32_t block, uint32_t crc)
 {
     static const uint8_t zeros[STORE_BLOCK];
 
-    return store_layer_number(id->image) == 0 ||
+    return (store_layer_number(id->image) == 0 && !is_shard) ||
            crc != crc32c_block(id->image, id->object, block, zeros, STORE_BLOCK);
 }
 

@@ -906,8 +906,8 @@ int osd_find_snapshot(const struct osd *o, uint64_t number, const struct map_sna
 bool osd_layers_have(struct osd *o, const struct store_id *id, const struct wire_osd_io *io);
 /* Blocks where a read from this layer down finds data: no holes, nor zeros that hide something. */
 void osd_layers_show(struct osd *o, const struct store_id *top, uint64_t *data);
-/* Does such a block take a slot, on every member? Zeros in a layer may do without (STORE_COVER). */
-bool osd_takes_slot(const struct store_id *id, uint32_t block, uint32_t crc);
+/* Does such a block take a slot, on every member? Zeros in a layer or a shard may do without (STORE_COVER). */
+bool osd_takes_slot(const struct store_id *id, bool is_shard, uint32_t block, uint32_t crc);
 /* A snapshot is being taken: no write gets a version. It is woken by the map that ends it. */
 bool osd_snapshot_holds(struct osd *o, const struct wire_osd_io *io);
 void osd_snapshots_see_map(struct osd *o);

@@ -438,6 +438,17 @@ static void recovery_compare(struct osd_recovery *r)
     }
 }
 
+/* Deletions go first, and so does what we do not have at all: the member may need their room for the rest. */
+static void recovery_line_up(struct osd_recovery *r, struct recovery_object *object,
+                             bool is_deleted)
+{
+    list_remove(&object->link);
+    if (is_deleted)
+        list_push_front(&r->todo, &object->link);
+    else
+        list_push(&r->todo, &object->link);
+}
+
 static void recovery_list_ours(struct osd_recovery *r)
 {
     struct osd *o = r->pg->osd;
@@ -459,6 +470,8 @@ static void recovery_list_ours(struct osd_recovery *r)
                   (object->theirs > own.version && MUTANT(leftovers_stay))))
             recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
         object->seen = true;
+        if (object->state == RECOVERY_OBJECT_DIFFERS)
+            recovery_line_up(r, object, own.deleted);
     }
     if (r->state == RECOVERY_OURS && !r->cursor.ended)
         osd_pg_walk_on(r->pg);

@@ -198,6 +198,7 @@ struct code_rows osd_stripe_rows(const struct osd_pg *pg, const struct wire_osd_
 /* Zeros over this range, with nothing below, take no slot on any shard. */
 bool osd_stripe_only_frees(const struct osd_pg *pg, const struct store_id *id,
                            const struct wire_osd_io *io);
+bool osd_stripe_is_of_rows(const struct osd_pg *pg, const struct wire_osd_io *io); /* whole ones */
 /* The write has its turn. Fetches what it leaves of its rows, and then wakes it. -errno: not now. */
 int osd_stripe_open(struct osd_write *w);
 /* A snapshot has come between: what was fetched is not enough for rows in a new layer. */

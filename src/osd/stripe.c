@@ -120,13 +120,17 @@ struct code_rows osd_stripe_rows(const struct osd_pg *pg, const struct wire_osd_
     return code_rows_of(&pg->code, io->offset / STORE_BLOCK, wire_pieces(io->offset, io->len), of);
 }
 
-bool osd_stripe_only_frees(const struct osd_pg *pg, const struct store_id *id,
-                           const struct wire_osd_io *io)
+bool osd_stripe_is_of_rows(const struct osd_pg *pg, const struct wire_osd_io *io)
 {
     struct code_rows of[CODE_SHARDS_MAX];
 
-    return io_leaves(io, &pg->code, osd_stripe_rows(pg, io, of)) == 0 ||
-           io_spans_object(pg->osd, id, io);
+    return io_leaves(io, &pg->code, osd_stripe_rows(pg, io, of)) == 0;
+}
+
+bool osd_stripe_only_frees(const struct osd_pg *pg, const struct store_id *id,
+                           const struct wire_osd_io *io)
+{
+    return osd_stripe_is_of_rows(pg, io) || io_spans_object(pg->osd, id, io);
 }
 
 static uint32_t count_rows(struct osd *o, const struct store_id *id, struct code_rows rows)

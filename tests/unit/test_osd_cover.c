@@ -166,6 +166,24 @@ static void trims_that_free_nothing_leave_half_of_the_log(void **state)
     assert_int_equal(r->status, 0);
 }
 
+/* The other block of the row would be copied from the snapshot, and take of the reserve for good. */
+static void a_trim_of_half_a_row_takes_no_room_of_a_full_pool(void **state)
+{
+    (void)state;
+    world->pool.data_shards = 2;
+    world->pg.holders_count = 3;
+    memcpy(world->pg.holders, world->pg.set, sizeof(world->pg.holders));
+    world_publish();
+    begin();
+    world->osd->over[world->osd->over_count++] = world->pool.id;
+    world->pool.quota = 1;
+    struct request *r = trim(1, STORE_BLOCK);
+
+    assert_true(r->answered);
+    assert_int_equal(r->status, 0);
+    assert_int_equal(world->writes_count, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -177,6 +195,7 @@ int main(void)
         TEST(zeros_of_who_frees_room_may_use_what_is_kept),
         TEST(zeros_that_were_let_in_with_the_last_room_are_written),
         TEST(trims_that_free_nothing_leave_half_of_the_log),
+        TEST(a_trim_of_half_a_row_takes_no_room_of_a_full_pool),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -201,6 +201,19 @@ static void what_is_written_during_a_recovery_is_copied_too(void **state)
     assert_int_equal(osd_recovery_left(osd_pg_find(world->osd, PG_ID)), 2);
 }
 
+/* Object 0 is newer here, object 1 is only there. */
+static void what_gives_room_is_copied_first(void **state)
+{
+    (void)state;
+    activate();
+    world->version = osd_version(4, 7);
+    world->is_sparse = true;
+    world->present = 0;
+    come_back_to_active(2);
+    assert_int_equal(
+        get_u64((const uint8_t *)call_to(WIRE_PUSH, 3)->body.base + WIRE_PUSH_HEAD + 8), 1);
+}
+
 static void come_back(uint32_t missed)
 {
     activate();
@@ -598,6 +611,7 @@ int main(void)
         TEST(a_move_begins_only_when_it_may_end),
         TEST(who_joins_has_granted_a_lease_before),
         TEST(what_is_written_during_a_recovery_is_copied_too),
+        TEST(what_gives_room_is_copied_first),
         TEST(a_write_to_what_is_copied_goes_to_who_was_a_member_in_another_life),
         TEST(recovery_brings_dedup_records),
         TEST(dedup_records_of_who_was_not_in_the_set_go),
