@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "base/text.h"
+#include "cli/log_device.h"
 #include "cli/setup.h"
 #include "io/disks.h"
 
@@ -735,6 +736,8 @@ int cli_store_format(struct cli *c, struct problem *p)
     if (result < 0)
         return setup_no_loop(LOOP_AUTO, result, p);
     result = format_look(loop, c->args[0], force, &file, p);
+    if (result == 0 && file != NULL)
+        result = device_must_fit(file, c->args[0], p);
     if (result == 0)
         result = format_fit(c->args[0], file != NULL ? loop_file_size(file) : 0, &f, p);
     if (result == 0) {

@@ -388,7 +388,7 @@ int client_open(const struct client_config *config, struct client **out)
     list_init(&c->lanes);
     c->parts_of_max[CLIENT_QUEUE_READS] = parts_max - parts_max / 4;
     c->parts_of_max[CLIENT_QUEUE_WRITES] = parts_max - parts_max / 4;
-    c->parts_of_max[CLIENT_QUEUE_EXTENTS] = (parts_max + 7) / 8;
+    c->parts_of_max[CLIENT_QUEUE_EXTENTS] = parts_max / 4;
     c->parts_of_max[CLIENT_QUEUE_ZEROS] = parts_max / 4;
     task_init(&c->map_task, client_map_step);
     task_init(&c->id_task, client_id_step);

@@ -311,9 +311,10 @@ struct client_op {
     uint32_t parts_left;
     uint64_t cut; /* bytes already given to parts, or known to hold nothing */
     uint32_t state, queue;
-    uint32_t work;  /* of work_max; EXTENTS: parts that were cut */
-    uint32_t turn;  /* EXTENTS: from one object to the next one of its PG */
-    uint64_t order; /* of its start */
+    uint32_t work;   /* of work_max; EXTENTS: parts that were cut */
+    uint32_t turn;   /* EXTENTS: from one object to the next one of its PG */
+    uint32_t passed; /* ZERO: objects, if its last turn had its fill of parts; else 0 */
+    uint64_t order;  /* of its start */
     uint64_t started_ns;
 };
 

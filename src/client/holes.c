@@ -196,8 +196,8 @@ static void holes_ask(struct client_lane *l)
     if (h->count < leaders * WORTH_OBJECTS)
         return;
     /* Where much is there, the turn ends early, and the rest of the answer is of no use. */
-    const uint32_t enough = 4 * h->passed + leaders * WORTH_OBJECTS;
-    if (h->passed != 0 && h->count > enough)
+    const uint32_t enough = 4 * h->op->passed + leaders * WORTH_OBJECTS;
+    if (h->op->passed != 0 && h->count > enough)
         h->count = h->known = enough;
     h->asks_left = leaders;
     h->asked_ns = loop_now(l->client->loop);
@@ -316,7 +316,7 @@ enum client_turn client_holes_pass(struct client_lane *l, struct client_op *op)
     if (op->cut == op->len)
         return CLIENT_TURN_CUT;
     if (h->cut == TURN_PARTS || object_next(op) - h->first >= h->known) {
-        h->passed = h->cut == TURN_PARTS ? (uint32_t)(object_next(op) - h->first) : 0;
+        op->passed = h->cut == TURN_PARTS ? (uint32_t)(object_next(op) - h->first) : 0;
         h->op = NULL;
         h->handle = NULL; /* somebody may say more by now */
         return op_has_enough(op, TURN_WORK) ? CLIENT_TURN_CUT : CLIENT_TURN_OVER;
@@ -332,7 +332,6 @@ void client_holes_leave(struct client_lane *l, const struct client_op *op)
     l->holes.last_end = op->offset + op->cut;
     if (l->holes.op == op)
         l->holes.op = NULL;
-    l->holes.passed = 0;
 }
 
 /* A silent host would hold everybody up until the deadline. */

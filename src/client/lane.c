@@ -20,7 +20,9 @@ struct client_lane *client_lane_of(struct client *c, uint32_t pool)
     for (uint32_t q = 0; q < CLIENT_QUEUES; q++)
         list_init(&l->queues[q]);
     task_init(&l->cut_task, client_cut_step);
-    pool_init(&l->parts, c->config.parts_max + c->parts_of_max[CLIENT_QUEUE_ZEROS],
+    pool_init(&l->parts,
+              c->config.parts_max + c->parts_of_max[CLIENT_QUEUE_ZEROS] +
+                  c->parts_of_max[CLIENT_QUEUE_EXTENTS],
               sizeof(struct client_part), 64);
     seq_window_init(&l->window);
     list_init(&l->link);

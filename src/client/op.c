@@ -119,8 +119,8 @@ static bool cut_is_blocked(const struct client_lane *l, const struct client_op *
 
     if (l->parts_of[op->queue] >= c->parts_of_max[op->queue])
         return true;
-    if (op->queue != CLIENT_QUEUE_ZEROS &&
-        l->parts.used - l->parts_of[CLIENT_QUEUE_ZEROS] == c->config.parts_max)
+    if ((op->queue == CLIENT_QUEUE_READS || op->queue == CLIENT_QUEUE_WRITES) &&
+        l->parts_of[CLIENT_QUEUE_READS] + l->parts_of[CLIENT_QUEUE_WRITES] == c->config.parts_max)
         return true;
     return client_op_is_write(op) &&
            (c->id_state != CLIENT_ID_VALID || seq_window_is_full(&l->window));
@@ -293,7 +293,7 @@ void client_op_start(struct client *c, struct client_op *op)
     op->result = op_validate(op);
     op->parts_left = 0;
     op->cut = 0;
-    op->work = 0;
+    op->work = op->passed = 0;
     op->order = ++c->order_last;
     op->started_ns = loop_now(c->loop);
     task_init(&op->task, op_step);

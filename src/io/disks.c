@@ -147,13 +147,17 @@ bool disk_folder_is_ram(const char *folder)
 /* The link to a device that has gone stays, and leads nowhere. SCSI and NVMe have a state. */
 static bool sys_is_cut_off(const char *folder)
 {
+    static const char *const bad[] = {"offline", "transport-offline", "blocked",   "deleted",
+                                      "dead",    "deleting",          "resetting", "connecting"};
     char state[32];
+    bool is_bad = access(folder, F_OK) != 0;
 
     sys_line(folder, "device/state", state, sizeof(state));
     if (state[0] == '\0') /* a partition */
         sys_line(folder, "../device/state", state, sizeof(state));
-    return access(folder, F_OK) != 0 ||
-           (state[0] != '\0' && strcmp(state, "running") != 0 && strcmp(state, "live") != 0);
+    for (size_t i = 0; i < COUNT_OF(bad); i++)
+        is_bad = is_bad || strcmp(state, bad[i]) == 0;
+    return is_bad;
 }
 
 bool disk_folder_is_cut_off(const char *folder)

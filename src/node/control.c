@@ -301,6 +301,33 @@ void node_command(struct node *n, const struct meta_command *command, uint32_t m
     sem_destroy(&c.done);
 }
 
+struct control_look {
+    struct node *node;
+    struct meta_result result;
+};
+
+static int has_caught_up(void *arg)
+{
+    const struct control_look *look = arg;
+    const struct map *map = meta_map(look->node->meta);
+
+    return map != NULL && map->revision >= look->result.revision;
+}
+
+void node_catch_up(struct node *n)
+{
+    enum { LOOK_MS = 2000, PAUSE_MS = 10 };
+    const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
+    struct control_look look = {.node = n};
+
+    node_command(n, &(struct meta_command){.kind = META_LOOK}, LOOK_MS, &look.result);
+    for (int ms = 0; ms < LOOK_MS && look.result.code == 0; ms += PAUSE_MS) {
+        if (node_thread_call(&n->control, has_caught_up, &look))
+            return;
+        nanosleep(&pause, NULL);
+    }
+}
+
 /* ---- Whom the next start can ask ---- */
 
 struct control_peers {

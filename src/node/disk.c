@@ -178,14 +178,10 @@ static int disk_refuse_twin(struct disk_job *j, uint32_t osd)
     return -1;
 }
 
-/* By a map that is up to date, if there is a leader. The cluster may take a moment to notice that the
- * disk was taken out of another node. If it serves again meanwhile, it is no older copy. */
+/* The cluster may take a moment to notice that the disk was taken out of another node. If it serves again meanwhile, it is no older copy. */
 static void disk_know(struct disk_job *j, const struct store_format *format, struct disk_known *k)
 {
     const struct timespec pause = {.tv_nsec = DISK_GOES_MS / 50 * 1000000L};
-    struct meta_result ignored;
-
-    node_command(j->job.node, &(struct meta_command){.kind = META_LOOK}, NODE_COMMAND_MS, &ignored);
     node_disk_known(j->job.node, j->path, format, k);
     for (int i = 0; i < 50 && k->is_twin && !k->is_served && !j->in_use; i++) {
         nanosleep(&pause, NULL);
@@ -303,6 +299,8 @@ static int disk_look(struct disk_job *j)
         str_copy(j->link, sizeof(j->link), j->path);
     if (!disk_answers(j->path, NODE_DISK_ANSWER_S))
         return disk_refuse_silent(j, j->path);
+    node_catch_up(
+        j->job.node); /* before the disk is read, which may be served elsewhere meanwhile */
     disk_let_go_of(j);
     int result = loop_file_open(j->job.loop, j->path, LOOP_FILE_WRITE | LOOP_FILE_LOCK, &j->file);
     j->in_use = result == -EWOULDBLOCK || result == -EBUSY;

@@ -378,8 +378,7 @@ static int admit_shards(struct osd_pg *pg, const struct rpc_request *req,
     const bool is_there = admit_blocks_now(o, io) == wire_pieces(io->offset, io->len);
 
     /* The rest of the row would be copied from below, and stay. */
-    if ((io->flags & WIRE_OSD_TRIM) != 0 && !is_there && osd_layers_have(o, &id, io) &&
-        !osd_stripe_is_of_rows(pg, io))
+    if (is_zeros && !is_there && osd_layers_have(o, &id, io) && !osd_stripe_is_of_rows(pg, io))
         return -ENOSPC;
     if (osd_pg_has_room(pg, OSD_ROOM_RESERVE) && (is_zeros || is_there))
         return 0;

@@ -108,6 +108,7 @@ static void job_zero(struct cut_job *j)
                                .offset = j->offset,
                                .len = j->end - j->offset,
                                .work_max = CUT_OBJECTS,
+                               .reserve = true, /* it frees room */
                                .done = on_zeros};
     client_op_start(j->cut->client, &j->op);
 }

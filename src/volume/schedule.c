@@ -37,6 +37,7 @@ struct taken {
 static struct taken taken_of(const struct map *m, uint64_t image, uint64_t since_ms,
                              uint64_t wall_ms)
 {
+    const struct map_snapshot *newest = NULL;
     struct taken t = {.is_due = true};
 
     for (uint32_t i = 0; i < m->snapshots_count; i++) {
@@ -44,11 +45,15 @@ static struct taken taken_of(const struct map *m, uint64_t image, uint64_t since
         if (s->image != image || !s->is_scheduled)
             continue;
         t.count++;
-        if (s->made_ms >= since_ms && s->made_ms <= wall_ms + AHEAD_MS)
-            t.is_due = false;
+        if (s->made_ms >= since_ms && s->made_ms <= wall_ms)
+            t.is_due = false; /* that has its name */
+        if (newest == NULL || s->id > newest->id)
+            newest = s;
         if (t.oldest == NULL || s->id < t.oldest->id)
             t.oldest = s;
     }
+    if (newest != NULL && newest->made_ms > wall_ms && newest->made_ms <= wall_ms + AHEAD_MS)
+        t.is_due = false;
     return t;
 }
 

@@ -164,7 +164,7 @@ static void a_ram_disk_is_found_below_other_devices(void **state)
 static void a_disk_that_is_cut_off_is_found_below_another_device(void **state)
 {
     static const char *const folders[] = {"dm-0", "dm-0/slaves", "sda", "sda/device"};
-    static const char *const states[] = {"running\n", "offline\n", "live\n"};
+    static const char *const states[] = {"running\n", "offline\n", "Connected\n"};
     char sys[] = "/tmp/skerry-test-sys-XXXXXX", top[64];
     bool is_cut_off[COUNT_OF(states)];
 
