@@ -165,7 +165,7 @@ static const struct cli_option pool_convert_options[] = {
 
 static const struct cli_option pool_set_options[] = {
     POOL_OPTIONS,
-    {"--pg-count", "N", "placement groups: twice as many as there are. No data moves for that"},
+    {"--pgs", "N", "placement groups: twice as many as there are. No data moves for that"},
     {NULL, NULL, NULL},
 };
 
@@ -599,7 +599,7 @@ const struct cli_command cli_commands[] = {
      "change how many copies a pool keeps, and where",
      "Clients go on meanwhile. A higher --min-size counts once every placement group has as many "
      "copies. A pool with few placement groups for its disks doubles them by itself, and with "
-     "--pg-count at once, up to the setting pool.groups_max.",
+     "--pgs at once, up to the setting pool.groups_max.",
      cli_pool_set},
     {"pool", "convert", "NAME", 1, 1, pool_convert_options,
      "change a pool from copies to a code, back, or to another code",

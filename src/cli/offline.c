@@ -119,6 +119,7 @@ struct offline_state {
     struct meta_state *state;
     struct raft_core_fsm fsm;
     int fatal;
+    bool has_skipped;
     uint8_t entry[128];
 };
 
@@ -220,6 +221,7 @@ static struct slice skip_numbers(void *arg)
     pack_init(&p, s->entry, sizeof(s->entry));
     if (s->fatal == 0 && (s->fatal = map_of(s->state, &map)) == 0) {
         if (map->level >= meta_command_level(&command)) {
+            s->has_skipped = true;
             pack_array(&p, 1);
             meta_command_encode(&p, &command);
         }
@@ -240,5 +242,7 @@ int offline_recover(const char *raft_dir, uint32_t node, bool is_look, struct ra
         return result;
     result = stand_alone(how, was);
     meta_state_close(s.state);
-    return result < 0 ? result : s.fatal;
+    if (result == 0)
+        result = s.fatal;
+    return result < 0 ? result : s.has_skipped;
 }

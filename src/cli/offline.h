@@ -7,7 +7,8 @@
 #include "meta/map.h"
 #include "raft/core.h"
 
-/* raft_core_stand_alone(); and the state passes over the numbers that lost entries may have given out. */
+/* raft_core_stand_alone(); and the state passes over the numbers that lost entries may have given out.
+ * Returns 1; 0 if it only looks, or the cluster is of a level that cannot do that; or -errno. */
 int offline_recover(const char *raft_dir, uint32_t node, bool is_look,
                     struct raft_core_status *was);
 

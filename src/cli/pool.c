@@ -159,7 +159,7 @@ int cli_pool_set(struct cli *c, struct problem *p)
     char path[600];
 
     if (take_options(c, body, p) < 0 ||
-        take_number(c, body, "--pg-count", "pg_count", META_PGS_MAX, p) < 0 ||
+        take_number(c, body, "--pgs", "pg_count", META_PGS_MAX, p) < 0 ||
         json_object_size(body) == 0) {
         json_decref(body);
         if (p->kind == PROBLEM_NONE)

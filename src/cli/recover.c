@@ -16,8 +16,8 @@ static int stand_alone(const char *dir, const struct identity *id, bool is_look,
 
     nodedir_path(dir, "raft", raft, sizeof(raft));
     int result = offline_recover(raft, id->node, is_look, was);
-    if (result == 0)
-        return 0;
+    if (result >= 0)
+        return result;
     problem_set(p, PROBLEM_FAILED, "not_recovered", "the state in %.200s cannot be recovered", dir);
     problem_why(p, "%s", result == -EBADMSG ? "its log is damaged" : strerror(-result));
     problem_action(p, "try another node that is left; skerry store export reads images from disks");
@@ -44,8 +44,10 @@ int cli_recover(struct cli *c, struct problem *p)
     const char *dir = cli_dir(c);
     struct identity id;
 
-    if (nodedir_read_identity(dir, &id, p) < 0 || nodedir_lock(dir, p) < 0 ||
-        stand_alone(dir, &id, is_look, &was, p) < 0)
+    if (nodedir_read_identity(dir, &id, p) < 0 || nodedir_lock(dir, p) < 0)
+        return -1;
+    const int takes_disks = stand_alone(dir, &id, is_look, &was, p);
+    if (takes_disks < 0)
         return -1;
     if (!c->json)
         say_group(&was, &id);
@@ -63,7 +65,13 @@ int cli_recover(struct cli *c, struct problem *p)
     if (!c->json)
         printf("It is the only voter now. Next:\n"
                "  never start the lost nodes again; let their hosts join anew\n"
-               "  start this node, then the others that are left\n"
-               "  for each lost one  skerry node remove NODE --lost\n");
+               "  start this node\n"
+               "  %s\n"
+               "  start the others that are left\n"
+               "  for each lost one  skerry node remove NODE --lost\n",
+               takes_disks ? "if disks of lost nodes still work, add them now: later their data "
+                             "counts for nothing"
+                           : "do not add disks of lost nodes: the cluster is not upgraded yet, and "
+                             "cannot tell what only they have");
     return 0;
 }

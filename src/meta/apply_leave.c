@@ -325,7 +325,21 @@ void apply_node_remove(struct meta_state *s, const struct meta_command *c, struc
 
 /* ---- A majority is lost ---- */
 
-enum { SKIPPED = 1 << 20, SKIPPED_POOLS = 1 << 10 };
+enum { SKIPPED = 1 << 20, SKIPPED_OWNERS = 1 << 16, SKIPPED_FEW = 1 << 10 };
+
+/* The database of a volume orders changes by the epochs of its owners. */
+static void skip_owners(struct meta_state *s)
+{
+    struct map_volume v;
+    struct map_image i;
+
+    for (uint32_t id = 1; id <= s->cluster.volume_last; id++) {
+        if (!state_volume_get(s, id, &v) || !state_image_get(s, v.image, &i))
+            continue;
+        i.epoch += SKIPPED_OWNERS;
+        state_image_put(s, &i);
+    }
+}
 
 /* Disks may have objects, versions and records of requests under numbers that only the lost voters knew of.
  * Given again, they would show in a new image, outrank newer writes, or pass for them. */
@@ -349,6 +363,8 @@ void apply_numbers_skip(struct meta_state *s, const struct meta_command *c, stru
         s->cluster.image_last += SKIPPED;
     s->cluster.client_last += SKIPPED;
     if (s->cluster.pool_last != 0) /* else the default pool is still to come */
-        s->cluster.pool_last += SKIPPED_POOLS;
+        s->cluster.pool_last += SKIPPED_FEW;
+    skip_owners(s);
+    s->cluster.volume_last += SKIPPED_FEW; /* NFS clients have handles */
     state_cluster_changed(s);
 }

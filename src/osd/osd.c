@@ -327,8 +327,12 @@ static void osd_find_gone_pgs(struct osd *o)
 
     for (uint32_t place = 0; store_next_pg(o->store, &place, &id);) {
         const struct map_pg gone = {.id = id};
-        if (map_pool(o->map, (uint32_t)(id >> 32)) != NULL || osd_pg_find(o, id) != NULL)
+        if (osd_pg_find(o, id) != NULL)
             continue;
+        if (map_pool(o->map, (uint32_t)(id >> 32)) != NULL) {
+            osd_split_take_back(o, id);
+            continue;
+        }
         MARK(pool_was_deleted_before_a_start);
         osd_pg_view(osd_pg_of_row(o, &gone), &gone, &no_pool, o->map->revision);
         osd_want_purge(o);

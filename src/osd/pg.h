@@ -798,6 +798,8 @@ bool osd_pg_are_neighbours(const struct osd_pg *pg, uint32_t osd, uint32_t other
 /* ---- split.c ---- */
 
 void osd_split_see_map(struct osd *o);
+/* The state was recovered from a node that never heard of this PG: its objects return to where they were. */
+void osd_split_take_back(struct osd *o, uint64_t pg);
 void osd_split_step(struct osd *o);
 /* What the store lists under its number is all there is of it, and nothing else. Until then nobody
  * may write to it, nor be told what there is. */

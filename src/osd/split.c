@@ -176,6 +176,17 @@ static uint64_t split_pg_of(void *arg, const struct store_id *id, uint64_t pg)
     return p == NULL || p->id != pg >> 32 ? pg : map_pg_of(p, &image, id->object);
 }
 
+void osd_split_take_back(struct osd *o, uint64_t pg)
+{
+    struct split_places places = {.map = o->map};
+    uint32_t place = 0, looks;
+
+    do
+        looks = SPLIT_LOOKS;
+    while (!store_split(o->store, pg, &place, &looks, split_pg_of, &places));
+    free(places.clones);
+}
+
 static void split_end(struct osd *o)
 {
     for (uint32_t i = 0; i < o->rotten_count; i++) {

@@ -77,7 +77,7 @@ qemu-img compare -f raw -F raw "$dir/own.raw" "$(of 1 nbd)/vm@own" >/dev/null ||
 # Objects find their groups though nothing is left of the image that says where they belong.
 groups() { cli -o json pool list | jq '.[0].pg_count'; }
 many=$(($(groups) * 2))
-cli pool set default --pg-count "$many" >/dev/null || fail "the placement groups are not to be split"
+cli pool set default --pgs "$many" >/dev/null || fail "the placement groups are not to be split"
 are_split() { [ "$(groups)" = "$many" ]; }
 until_true 120 are_split || fail "the placement groups are not split"
 same vm "its placement groups were split"

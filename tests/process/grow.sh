@@ -103,7 +103,7 @@ rebuild() {
     join n3
 }
 split_groups() {
-    cli pool set vm --pg-count $((2 * pgs)) >/dev/null || fail "the groups are not to double"
+    cli pool set vm --pgs $((2 * pgs)) >/dev/null || fail "the groups are not to double"
     until_true 600 are_split || fail "the groups do not double"
 }
 are_split() { cli -o json pool show vm | jq -e --argjson n $((2 * pgs)) '.pg_count == $n and .pgs_whole == $n'; }

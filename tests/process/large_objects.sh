@@ -37,7 +37,7 @@ for pool in copies shards; do
     write -c "write -z -u 7M 700M"
     [ "$(data_of)" = "[[3,4],[1023,1]]" ] || fail "$pool: after zeros, data is said to be at $(data_of)"
     write -c "write -P 5 20M 60M"
-    cli pool set "$pool" --pg-count 6 >/dev/null
+    cli pool set "$pool" --pgs 6 >/dev/null
     is_split() { cli -o json pool show "$pool" | jq -e '.pg_count == 6 and .pgs_whole == 6'; }
     until_true 120 is_split || fail "$pool is not split"
     same "after a split"

@@ -114,7 +114,7 @@ new_program() { # COMMAND: with the new nodes
 }
 
 split_groups() {
-    until_true 30 is_upgraded && cli pool set default --pg-count 128 >/dev/null && until_true 120 are_split
+    until_true 30 is_upgraded && cli pool set default --pgs 128 >/dev/null && until_true 120 are_split
 }
 are_split() { cli -o json pool show default | jq -e '.pg_count == 128 and .pgs_whole == 128'; }
 

@@ -1,5 +1,5 @@
 /*
- * The operator doubles the placement groups of pools (`pool set --pg-count`) while everything else
+ * The operator doubles the placement groups of pools (`pool set --pgs`) while everything else
  * goes on, in a part of the seeds. The leader splits them one after the other.
  */
 
