@@ -128,6 +128,9 @@ struct client_part {
     bool call_is_done;
     bool maybe_executed; /* an attempt ended without saying that it was not */
     uint32_t tries;
+    struct client_flow *flow; /* in which it waits, or is counted while it is SENT; or NULL */
+    struct list flow_link;
+    uint64_t flies_since_ns;
     struct client_route route; /* of the last look at the map */
     struct client_leg *legs;   /* that are sent in place of `call` */
     uint32_t legs_left;
@@ -176,6 +179,8 @@ struct client_lane {
     struct list queues[CLIENT_QUEUES]; /* client_op.link */
     struct task cut_task;
     struct pool parts;
+    struct list flows;
+    struct hash flows_by_osd;
     uint32_t parts_of[CLIENT_QUEUES]; /* in use by ops of each queue */
     struct seq_window window;
     struct client_holes holes;
@@ -404,6 +409,12 @@ bool client_near_begin(struct client_part *p, const struct map_osd *osd);
 const struct map_osd *client_near_begin_copy(struct client_part *p); /* on our node; or NULL */
 uint64_t client_near_revision(const struct client_part *p);          /* that its call names */
 bool client_near_end(struct client_part *p, int status);             /* false: it is not read yet */
+
+/* flow.c */
+bool client_flow_enter(struct client_part *p); /* false: it is woken when it may be sent */
+void client_flow_leave(struct client_part *p); /* it does not wait any more */
+void client_flow_land(struct client_part *p);  /* its attempt has ended */
+void client_flows_free(struct client_lane *l);
 
 /* part.c */
 void client_part_start(struct client *c, struct client_op *op, struct client_part *p);

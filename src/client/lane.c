@@ -25,6 +25,8 @@ struct client_lane *client_lane_of(struct client *c, uint32_t pool)
                   c->parts_of_max[CLIENT_QUEUE_EXTENTS],
               sizeof(struct client_part), 64);
     seq_window_init(&l->window);
+    list_init(&l->flows);
+    hash_init(&l->flows_by_osd, 0);
     list_init(&l->link);
     list_push(&c->lanes, &l->link);
     return l;
@@ -34,6 +36,7 @@ static void lane_free(struct client_lane *l)
 {
     list_remove(&l->link);
     client_holes_free(l);
+    client_flows_free(l);
     pool_deinit(&l->parts);
     free(l);
 }

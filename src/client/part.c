@@ -387,6 +387,7 @@ static void part_finish(struct client_part *p, int result)
     struct client_lane *lane = op->handle->lane;
 
     loop_timer_stop(c->loop, &p->timer);
+    client_flow_leave(p);
     part_drop_name(p);
     if (part_is_write(p))
         client_near_write_ends(p);
@@ -408,6 +409,7 @@ static void part_lose_name(struct client_part *p)
         return;
     }
     loop_timer_stop(p->client->loop, &p->timer);
+    client_flow_leave(p);
     part_drop_name(p);
     part_move(p, CLIENT_PART_UNNAMED);
 }
@@ -433,8 +435,11 @@ static void part_try(struct client_part *p, bool waited)
         waited = false;
     }
     p->route = route;
-    if (found == 0 && (route.serves || waited) &&
-        (!route.is_read_only || client_frozen_lets_pass(p->op)))
+    const bool has_way = found == 0 && (route.serves || waited) &&
+                         (!route.is_read_only || client_frozen_lets_pass(p->op));
+    if (!has_way)
+        client_flow_leave(p);
+    if (has_way && client_flow_enter(p))
         part_send(p);
     else
         part_wait(p, CLIENT_PROBE_MS * NS_PER_MS);
@@ -510,6 +515,8 @@ static void part_step(struct task *task)
         return;
 
     case CLIENT_PART_SENT:
+        if (p->flow != NULL && (p->call_is_done || (p->legs != NULL && p->legs_left == 0)))
+            client_flow_land(p);
         if (p->call_is_done && p->near != 0)
             part_take_near(p);
         else if (p->call_is_done)
@@ -542,6 +549,7 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
     p->near = 0;
     p->has_had_shortcut = false;
     p->tries = 0;
+    p->flow = NULL;
     memset(&p->route, 0, sizeof(p->route));
     task_init(&p->task, part_step);
     loop_timer_init(&p->timer, part_on_timer);
