@@ -259,20 +259,16 @@ static void telling_send(struct osd_compare *c, struct osd_pg *pg)
 static void compare_next_pg(struct osd_compare *c)
 {
     struct osd *o = c->osd;
-    struct osd_pg *next = NULL;
+    const struct osd_pg *at = osd_pg_find(o, c->at);
+    const struct list *link = at != NULL ? at->link.next : o->pgs_list.next;
 
-    list_for_each (pos, &o->pgs_list) {
-        struct osd_pg *pg = container_of(pos, struct osd_pg, link);
-        if (next == NULL && pg->id > c->at)
-            next = pg;
-    }
-    if (next == NULL) {
+    if (link == &o->pgs_list) {
         o->counters.compare_rounds_total++;
         c->at = 0;
         return;
     }
-    c->at = next->id;
-    c->cursor = (struct store_cursor){.pg = next->id};
+    c->at = container_of(link, const struct osd_pg, link)->id;
+    c->cursor = (struct store_cursor){.pg = c->at};
 }
 
 /* A node that never runs for a whole period gets round all the same, in time. */

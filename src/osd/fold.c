@@ -315,21 +315,34 @@ static uint32_t next_layer(const struct map *map, uint32_t behind)
     return first;
 }
 
-/* The next PG that we lead and that has not done with the layer. */
+static void pg_note_folded(struct osd_pg *pg, uint32_t layer)
+{
+    pg->folded[pg->folded_next++ % OSD_FOLDED_KEPT] = layer;
+}
+
+/* The next PG that we lead and that has not done with the layer. None is gone through if it is of another
+ * pool, or if the disk has nothing of the layer. */
 static void folder_next_pg(struct osd *o)
 {
     struct osd_folder *fr = o->folder;
+    const uint64_t layer = store_layer(map_layer(o->map, fr->layer)->root, fr->layer);
+    const bool is_there = store_has_image(o->store, layer);
+    struct map_image place;
+    const bool has_place = map_layer_place(o->map, layer, &place);
     struct list *next = fr->pg == NULL ? o->pgs_list.next : fr->pg->link.next;
 
     fr->pg = NULL;
     for (; next != &o->pgs_list && fr->pg == NULL; next = next->next) {
         struct osd_pg *pg = container_of(next, struct osd_pg, link);
-        if (!osd_pg_acting(pg) || osd_pg_has_folded(pg, fr->layer))
+        if (!osd_pg_acting(pg) || (has_place && pg->id >> 32 != place.pool) ||
+            osd_pg_has_folded(pg, fr->layer))
             continue;
         if (osd_flattens_are_in(pg))
             fr->left = true;
-        else
+        else if (is_there || is_busy_in(fr, pg))
             fr->pg = pg;
+        else
+            pg_note_folded(pg, fr->layer);
     }
     fr->found = false;
     if (fr->pg != NULL)
@@ -343,7 +356,7 @@ static void folder_end_walk(struct osd *o)
 
     if (osd_pg_acting(fr->pg) &&
         ((!fr->found && !is_busy_in(fr, fr->pg)) || MUTANT(fold_ends_early)))
-        fr->pg->folded[fr->pg->folded_next++ % OSD_FOLDED_KEPT] = fr->layer;
+        pg_note_folded(fr->pg, fr->layer);
     else
         fr->left = true;
     folder_next_pg(o);

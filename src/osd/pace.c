@@ -10,7 +10,9 @@ enum {
     DRIFT_SHIFT = 6,    /* how soon a longer latency is taken for what there is */
 };
 
-static const uint64_t busy_slack_ns = 1000 * 1000;   /* … beyond this */
+static const uint64_t busy_slack_ns = 1000 * 1000;          /* … beyond this */
+static const uint64_t late_ns = 300 * 1000 * 1000;          /* of a copy */
+static const uint64_t wary_ns = 60ull * 1000 * 1000 * 1000; /* after a late one */
 static const uint64_t unknown_ns = 10 * 1000 * 1000; /* while it is not known what is usual */
 
 void pace_init(struct pace *p)
@@ -35,9 +37,11 @@ void pace_op(struct pace *p, enum pace_kind kind, uint64_t ns)
     mean_add(p->copying ? &l->busy_ns : &l->quiet_ns, ns);
 }
 
-void pace_copied(struct pace *p)
+void pace_copied(struct pace *p, uint64_t ns, bool went_well)
 {
-    p->copies++;
+    p->copies += went_well;
+    if (ns > late_ns)
+        p->is_late = true;
 }
 
 static bool latency_is_felt(const struct pace *p, const struct pace_latency *l)
@@ -55,10 +59,11 @@ static void latency_drift(struct pace_latency *l)
         l->quiet_ns += (l->busy_ns - l->quiet_ns) >> DRIFT_SHIFT;
 }
 
-static void pace_adapt(struct pace *p)
+static void pace_adapt(struct pace *p, uint64_t now)
 {
+    const bool is_wary = p->is_late || now < p->wary_until_ns;
     uint32_t ops = 0;
-    bool felt = false;
+    bool felt = p->is_late;
 
     for (uint32_t i = 0; i < PACE_KINDS; i++) {
         ops += p->of[i].ops;
@@ -66,11 +71,11 @@ static void pace_adapt(struct pace *p)
         if (p->window == PACE_WINDOW_MIN && p->of[i].ops > 0)
             latency_drift(&p->of[i]);
     }
-    if (ops == 0)
+    if (ops == 0 && !is_wary)
         p->window = p->window_max;
     else if (felt)
         p->window = p->window / 2 > PACE_WINDOW_MIN ? p->window / 2 : PACE_WINDOW_MIN;
-    else
+    else if (!is_wary || p->copies > p->copies_before)
         p->window += PACE_WINDOW_STEP;
     if (p->window > p->window_max)
         p->window = p->window_max;
@@ -93,7 +98,7 @@ void pace_step(struct pace *p, uint64_t now, bool copying)
     if (now < p->next_ns && copying == p->copying)
         return;
     if (p->copying && copying) {
-        pace_adapt(p);
+        pace_adapt(p, now);
         pace_rate(p, now - p->next_ns + step_ns);
     } else if (copying) { /* it begins */
         p->window = PACE_WINDOW_START;
@@ -105,6 +110,9 @@ void pace_step(struct pace *p, uint64_t now, bool copying)
         if (copying && !p->copying)
             p->of[i].busy_ns = 0;
     }
+    if (p->is_late)
+        p->wary_until_ns = now + wary_ns;
+    p->is_late = false;
     p->copying = copying;
     p->next_ns = now + step_ns;
 }

@@ -5,6 +5,8 @@
  * It remembers how long clients' operations take while nothing is copied, and compares that with
  * how long they take during recovery. If they take much longer (twice as long, unless it is set), half
  * as many objects are copied, otherwise a few more. If there are no clients, as many are copied as there may be.
+ * But if copies themselves take long, they wait in front of leases and writes, and would soon miss their
+ * deadlines: then there are half as many, too, and only a few more at a time for a minute.
  *
  * Threading: one loop. Memory: the owner's.
  */
@@ -27,6 +29,8 @@ struct pace {
         uint32_t ops;               /* since the last step */
     } of[PACE_KINDS];
     bool copying; /* in this step; what is measured counts as busy */
+    bool is_late; /* a copy, in this step */
+    uint64_t wary_until_ns;
     uint32_t window, window_max;
     uint32_t felt_percent; /* so much longer than usual operations may take */
     uint64_t next_ns;
@@ -39,8 +43,8 @@ void pace_init(struct pace *p);
 /* A client's operation was answered; it took so long. */
 void pace_op(struct pace *p, enum pace_kind kind, uint64_t ns);
 
-/* An object was copied. */
-void pace_copied(struct pace *p);
+/* The copy of an object has ended after so long. */
+void pace_copied(struct pace *p, uint64_t ns, bool went_well);
 
 /* From time to time: `copying`, objects are being copied, or wait for it. */
 void pace_step(struct pace *p, uint64_t now, bool copying);

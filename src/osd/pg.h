@@ -322,6 +322,7 @@ struct osd_copy {
     uint64_t expect;   /* … MEND: digest of what it replaces */
     uint32_t epoch;    /* it was started in */
     uint32_t weight;   /* recovery: its part of osd.recovery_copies */
+    uint64_t begun_ns; /* … and since when */
     uint32_t only;     /* a fetch that is answered: 1 + the block that is asked for; 0: all */
     struct osd_salvage salvage;
     int result;

@@ -525,8 +525,8 @@ static void recovery_on_copy(struct osd_copy *c)
     r->copies--;
     r->weight -= c->weight;
     r->pg->osd->recovery_copies -= c->weight;
+    pace_copied(&r->pg->osd->pace, loop_now(r->pg->osd->loop) - c->begun_ns, c->result == 0);
     if (c->result == 0) {
-        pace_copied(&r->pg->osd->pace);
         recovery_object_move(r, object, RECOVERY_OBJECT_COPIED);
         r->pg->osd->counters.recovered_objects_total++;
         r->copies_most++;
@@ -620,6 +620,7 @@ static void recovery_copy_some(struct osd_recovery *r)
         recovery_object_move(r, object, RECOVERY_OBJECT_RUNNING);
         recovery_pay(r, bytes);
         c->weight = weight;
+        c->begun_ns = loop_now(r->pg->osd->loop);
         r->copies++;
         r->weight += weight;
         r->pg->osd->recovery_copies += weight;

@@ -177,6 +177,36 @@ struct object *object_find(struct store *s, const struct store_id *id)
     return o;
 }
 
+static struct image_use *image_find(const struct store *s, uint64_t id)
+{
+    struct hash_link *l = hash_find(&s->images, id);
+
+    return l != NULL ? container_of(l, struct image_use, by_id) : NULL;
+}
+
+static void image_add_object(struct store *s, uint64_t id)
+{
+    struct image_use *image = image_find(s, id);
+
+    if (image == NULL) {
+        image = mem_zalloc(sizeof(*image));
+        image->id = id;
+        hash_insert(&s->images, &image->by_id, id);
+    }
+    image->objects++;
+}
+
+static void image_remove_object(struct store *s, uint64_t id)
+{
+    struct image_use *image = image_find(s, id);
+
+    if (--image->objects > 0)
+        return;
+    check(image->blocks == 0);
+    hash_remove(&s->images, &image->by_id);
+    free(image);
+}
+
 struct object *object_get(struct store *s, const struct store_id *id, uint64_t pg)
 {
     struct object *o = object_find(s, id);
@@ -196,6 +226,7 @@ struct object *object_get(struct store *s, const struct store_id *id, uint64_t p
     o->by_id = *bucket;
     *bucket = object_handle(s, o);
     pg_add(s, pg_get(s, pg), o);
+    image_add_object(s, id->image);
     return o;
 }
 
@@ -208,6 +239,7 @@ static void object_free(struct store *s, struct object *o)
         link = &object_at(s, *link)->by_id;
     *link = o->by_id;
     pg_remove(s, o);
+    image_remove_object(s, o->id.image);
     slab_put(&s->objects, o);
 }
 
@@ -430,30 +462,14 @@ void object_forget(struct object *o)
 
 /* ---- Their blocks ---- */
 
-static struct image_use *image_use_get(struct store *s, uint64_t id)
-{
-    struct hash_link *l = hash_find(&s->images, id);
-
-    if (l != NULL)
-        return container_of(l, struct image_use, by_id);
-    struct image_use *image = mem_zalloc(sizeof(*image));
-    image->id = id;
-    hash_insert(&s->images, &image->by_id, id);
-    return image;
-}
-
 /* Zeros that take no slot are not counted. */
 static void slots_count(struct store *s, uint64_t image_id, uint32_t before, uint32_t now)
 {
     if (before == now)
         return;
-    struct image_use *image = image_use_get(s, image_id);
+    struct image_use *image = image_find(s, image_id);
     image->blocks = image->blocks + now - before;
     s->slots_live = s->slots_live + now - before;
-    if (image->blocks == 0) {
-        hash_remove(&s->images, &image->by_id);
-        free(image);
-    }
 }
 
 uint32_t object_slots(const struct object *o)
@@ -543,6 +559,7 @@ static void object_drop(struct store *s, struct object *o)
             prepared_free(s, o);
     }
     slots_count(s, o->id.image, object_slots(o), 0);
+    image_remove_object(s, o->id.image);
     free(o->map);
 }
 
@@ -739,9 +756,14 @@ uint32_t store_list(struct store *s, uint64_t pg_id, uint64_t above, struct stor
 
 uint64_t store_image_blocks(struct store *s, uint64_t image)
 {
-    struct hash_link *l = hash_find(&s->images, image);
+    const struct image_use *use = image_find(s, image);
 
-    return l == NULL ? 0 : container_of(l, struct image_use, by_id)->blocks;
+    return use != NULL ? use->blocks : 0;
+}
+
+bool store_has_image(struct store *s, uint64_t image)
+{
+    return image_find(s, image) != NULL;
 }
 
 uint64_t store_image_blocks_where(struct store *s,

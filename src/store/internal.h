@@ -168,7 +168,7 @@ struct dedup_client {
 
 struct image_use {
     struct hash_link by_id;
-    uint64_t id, blocks;
+    uint64_t id, blocks, objects;
 };
 
 /* ---- Slots ---- */

@@ -526,6 +526,9 @@ uint64_t store_unanswered_ns(const struct store *s);
  * failed. */
 bool store_is_quiet(const struct store *s);
 
+/* Any object of it, be it deleted or only being written. */
+bool store_has_image(struct store *s, uint64_t image);
+
 /* Slots in use by one image (exact). Zeros of STORE_COVER take none. */
 uint64_t store_image_blocks(struct store *s, uint64_t image);
 /* … by all images of which `is_meant` is true. Goes through all there are. */

@@ -278,6 +278,12 @@ uint32_t store_dedup_clients(struct store *s, uint64_t *cursor, struct store_cli
     return 0;
 }
 
+bool store_has_image(struct store *s, uint64_t image)
+{
+    (void)s;
+    return world->layer == 0 || image == world->layer;
+}
+
 uint64_t store_image_blocks(struct store *s, uint64_t image)
 {
     (void)s, (void)image;

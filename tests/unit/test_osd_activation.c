@@ -189,6 +189,30 @@ static void nothing_is_served_before_the_activation_is_in_the_state(void **state
     assert_int_equal(world->writes_count, 0);
 }
 
+/* Small packets reach OSD 3, and large ones do not. */
+static void who_answers_but_takes_no_data_is_left_out(void **state)
+{
+    (void)state;
+    world->version = osd_version(4, 7);
+    world->present = 0;
+    world->pg.epoch = 6;
+    world_publish();
+    for (uint32_t round = 0; round < 2; round++) {
+        world_run(150);
+        answer_peer(2);
+        answer_peer(3);
+        answer(WIRE_PUSH, 2, 0, NULL, 0);
+        answer(WIRE_PUSH, 3, -EPIPE, NULL, 0);
+    }
+    world_run(150);
+    assert_null(call_to(WIRE_QUERY, 3));
+    answer_peer(2);
+    world_run(1000);
+    answer(WIRE_PUSH, 2, 0, NULL, 0);
+    assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
+    assert_int_equal(proposed()->set_count, 2);
+}
+
 /* This OSD's start has dropped what came after `version`. */
 static void doubt(uint32_t osd, uint64_t version)
 {
@@ -775,6 +799,7 @@ int main(void)
         TEST(a_listing_without_end_leaves_the_loop_to_others),
         TEST(a_late_copy_of_an_activation_does_not_bring_back_what_was_deleted),
         TEST(nothing_is_served_before_the_activation_is_in_the_state),
+        TEST(who_answers_but_takes_no_data_is_left_out),
         TEST(an_activation_counts_in_the_epoch_that_a_doubt_has_made_of_it),
         TEST(a_member_in_doubt_leaves_an_active_pg),
         TEST(a_member_in_doubt_stays_if_too_few_were_left),

@@ -117,6 +117,23 @@ static void nothing_is_known_of_clients_that_were_never_seen_alone(void **state)
     assert_int_equal(w.p.window, (PACE_WINDOW_START + 2 * PACE_WINDOW_STEP) / 4);
 }
 
+static void copies_that_take_long_are_fewer_also_without_clients(void **state)
+{
+    struct world w;
+    (void)state;
+
+    world_init(&w);
+    steps(&w, 2, true, PACE_WRITE, 0, 0);
+    pace_copied(&w.p, 4 * STEP, false);
+    steps(&w, 3, true, PACE_WRITE, 0, 0);
+    assert_int_equal(w.p.window, PACE_WINDOW_MAX / 2);
+    pace_copied(&w.p, STEP, true);
+    step(&w, true, PACE_WRITE, 0, 0);
+    assert_int_equal(w.p.window, PACE_WINDOW_MAX / 2 + PACE_WINDOW_STEP);
+    steps(&w, 600, true, PACE_WRITE, 0, 0);
+    assert_int_equal(w.p.window, PACE_WINDOW_MAX);
+}
+
 static void the_rest_is_estimated_from_the_rate(void **state)
 {
     struct world w;
@@ -128,7 +145,7 @@ static void the_rest_is_estimated_from_the_rate(void **state)
     step(&w, true, PACE_WRITE, 0, 0);
     for (uint32_t i = 0; i < 50; i++) {
         for (uint32_t k = 0; k < 20; k++)
-            pace_copied(&w.p);
+            pace_copied(&w.p, 1000, true);
         step(&w, true, PACE_WRITE, 0, 0);
     }
     assert_in_range(pace_eta_s(&w.p, 20000), 99, 104); /* 200 a second */
@@ -160,6 +177,7 @@ int main(void)
         cmocka_unit_test(reads_are_compared_with_reads),
         cmocka_unit_test(what_stays_long_without_recovery_becomes_usual),
         cmocka_unit_test(nothing_is_known_of_clients_that_were_never_seen_alone),
+        cmocka_unit_test(copies_that_take_long_are_fewer_also_without_clients),
         cmocka_unit_test(the_rest_is_estimated_from_the_rate),
         cmocka_unit_test(it_goes_as_far_as_it_is_set),
     };
