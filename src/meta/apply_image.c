@@ -22,6 +22,14 @@ static bool image_pool(struct meta_state *s, const struct meta_command *c, struc
     return found;
 }
 
+bool apply_has_numbers(struct meta_state *s, uint64_t count, struct meta_result *r)
+{
+    if (s->cluster.image_last + count <= UINT32_MAX)
+        return true;
+    meta_result_set(r, -ENOSPC, "the cluster has given out all numbers for images and layers");
+    return false;
+}
+
 /* Release 0.1 counted the numbers that were ever given, and its replicas may be among us. */
 static bool image_has_room(struct meta_state *s, struct meta_result *r)
 {
@@ -32,6 +40,8 @@ static bool image_has_room(struct meta_state *s, struct meta_result *r)
                         META_IMAGES_MAX);
         return false;
     }
+    if (!apply_has_numbers(s, 1, r))
+        return false;
     if (state_count(s, META_TABLE_IMAGE) < META_IMAGES_MAX)
         return true;
     meta_result_set(r, -ENOSPC, "a cluster has at most %d images and volumes", META_IMAGES_MAX);

@@ -89,10 +89,8 @@ void apply_layers_tidy(struct meta_state *s, uint64_t root, uint32_t number)
 static bool layer_begin(struct meta_state *s, struct map_image *i, uint32_t parent,
                         struct meta_result *r)
 {
-    if (s->cluster.image_last >= UINT32_MAX) {
-        meta_result_set(r, -ENOSPC, "the cluster has given out all numbers for images and layers");
+    if (!apply_has_numbers(s, 1, r))
         return false;
-    }
     struct map_layer l = {.id = (uint32_t)++s->cluster.image_last,
                           .root = i->root,
                           .parent = parent,
@@ -211,8 +209,8 @@ void apply_snapshot_begin(struct meta_state *s, const struct meta_command *c, st
         meta_result_set(r, -EINVAL, "no image is named");
     else if (state_count(s, META_TABLE_SNAPSHOT) >= META_SNAPSHOTS_MAX)
         meta_result_set(r, -ENOSPC, "a cluster has at most %d snapshots", META_SNAPSHOTS_MAX);
-    else if (s->cluster.image_last >= UINT32_MAX)
-        meta_result_set(r, -ENOSPC, "the cluster has given out all numbers for images and layers");
+    else
+        apply_has_numbers(s, 1, r);
     images_each(s, c->value, r, snapshot_admit, c);
     if (r->code != 0)
         return;
@@ -250,6 +248,8 @@ void apply_snapshot_end(struct meta_state *s, const struct meta_command *c, stru
 
     if (count == 0)
         meta_result_set(r, -ESTALE, "the snapshot was given up: try again");
+    else if (!c->lost)
+        apply_has_numbers(s, 2 * (uint64_t)count, r);
     for (uint32_t n = 0; n < count && r->code == 0 && !c->lost; n++) {
         if (state_image_get(s, ids[n], &i))
             snapshot_may_be_named(s, c->name, &i, r);

@@ -325,7 +325,12 @@ void apply_node_remove(struct meta_state *s, const struct meta_command *c, struc
 
 /* ---- A majority is lost ---- */
 
-enum { SKIPPED = 1 << 20, SKIPPED_OWNERS = 1 << 16, SKIPPED_FEW = 1 << 10 };
+enum {
+    SKIPPED_IMAGES = 1 << 24,
+    SKIPPED = 1 << 20,
+    SKIPPED_OWNERS = 1 << 16,
+    SKIPPED_FEW = 1 << 10
+};
 
 /* The database of a volume orders changes by the epochs of its owners. */
 static void skip_owners(struct meta_state *s)
@@ -359,8 +364,8 @@ void apply_numbers_skip(struct meta_state *s, const struct meta_command *c, stru
         state_pg_put(s, &g);
     }
     free(pgs);
-    if (s->cluster.image_last < UINT32_MAX / 2)
-        s->cluster.image_last += SKIPPED;
+    const uint64_t left = UINT32_MAX - s->cluster.image_last;
+    s->cluster.image_last += left / 2 < SKIPPED_IMAGES ? left / 2 : SKIPPED_IMAGES;
     s->cluster.client_last += SKIPPED;
     if (s->cluster.pool_last != 0) /* else the default pool is still to come */
         s->cluster.pool_last += SKIPPED_FEW;

@@ -114,7 +114,9 @@ void duties_heartbeat(struct duties *d, uint64_t now, const struct map *map, uin
     n->seen_ns = now;
     for (uint32_t i = 0; i < count; i++) {
         struct duty_osd *o = osd_at(d, osds[i].osd);
-        if (o != NULL && o->incarnation == osds[i].incarnation)
+        if (o != NULL && osds[i].incarnation == 0)
+            o->starting_ns = now;
+        else if (o != NULL && o->incarnation == osds[i].incarnation)
             o->seen_ns = now;
     }
 }
@@ -326,6 +328,16 @@ static void run_refusals(struct duties *d, uint64_t now, struct duties_out *out)
 
 /* ---- Placement ---- */
 
+/* A large disk reads its log for longer than we wait for one that is away. A new leader has not heard of that yet. */
+static uint64_t time_to_start(const struct duties *d, uint64_t now, const struct duty_osd *o,
+                              const struct map_osd *m)
+{
+    enum { MS_FOR_A_GIB = 120 };
+    const uint64_t heard_ns = o->starting_ns > d->reign_ns ? o->starting_ns : d->reign_ns;
+
+    return now - heard_ns < d->down_after_ns ? (m->size >> 30) * MS_FOR_A_GIB * NS_PER_MS : 0;
+}
+
 /* May hold data: it works, and was up not too long ago. */
 static bool is_usable(struct duties *d, uint64_t now, const struct map *map,
                       const struct map_osd *m)
@@ -335,7 +347,7 @@ static bool is_usable(struct duties *d, uint64_t now, const struct map *map,
 
     if (m->failed || m->given_up || m->incarnation == 0 || o == NULL)
         return false;
-    return m->up || out_ns == 0 || now - o->down_since_ns < out_ns;
+    return m->up || out_ns == 0 || now - o->down_since_ns < out_ns + time_to_start(d, now, o, m);
 }
 
 static struct placement_osd *placement_osds(struct duties *d, uint64_t now, const struct map *map)

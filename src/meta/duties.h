@@ -65,6 +65,7 @@ struct duty_node {
 struct duty_osd {
     uint32_t incarnation; /* that the times below are about */
     uint64_t seen_ns;
+    uint64_t starting_ns;          /* when its node last said that it starts */
     uint32_t refused_incarnation;  /* registered when its node first refused */
     uint32_t reported_incarnation; /* somebody was refused */
     uint64_t down_since_ns;        /* 0: up */

@@ -154,7 +154,8 @@ int meta_resolve(struct meta *m, net_endpoint e, struct loop_addr *out);
 /* Initial contacts of a node that has no state yet (from its join). */
 void meta_add_contact(struct meta *m, const struct loop_addr *addr, uint32_t node);
 
-/* The OSDs this node serves, for its heartbeat: the leader keeps them up as long as it comes. */
+/* The OSDs this node serves, for its heartbeat: the leader keeps them up as long as it comes. Incarnation 0:
+ * it is starting. */
 void meta_serve_osd(struct meta *m, uint32_t osd, uint32_t incarnation, bool serving);
 
 const struct map *meta_map(struct meta *m); /* on the control loop; valid until its next turn */

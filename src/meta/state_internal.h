@@ -252,6 +252,8 @@ void apply_osd_remove(struct meta_state *s, const struct meta_command *c, struct
 void apply_node_drain(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_node_rename(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_node_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+/* So many more for images, layers and snapshots: they have 32 bits. */
+bool apply_has_numbers(struct meta_state *s, uint64_t count, struct meta_result *r);
 void apply_numbers_skip(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_pool_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);

@@ -280,6 +280,7 @@ static int osd_begin_on_control(void *arg)
     o->started_ns = loop_now(o->node->control.loop);
     o->outcome = NODE_OSD_STARTING;
     o->incarnation = 0;
+    meta_serve_osd(o->node->meta, o->id, 0, true);
     while (sem_trywait(&o->settled) == 0)
         ; /* of an earlier life, for which nobody waited */
     return 0;

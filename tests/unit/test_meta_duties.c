@@ -1395,6 +1395,26 @@ static void who_is_down_is_given_up_in_time_whoever_leads(void **unused)
     world_close(&w);
 }
 
+static void a_large_disk_has_more_time_while_it_starts(void **unused)
+{
+    (void)unused;
+    const struct meta_osd_state starting = {.osd = 3};
+    struct world w;
+    world_open(&w, 4);
+    w.map.level = 2;
+    add_pgs(&w);
+    pass_ms(&w, 1000);
+    w.osds[2].size = 1000ull << 30;
+    take_down(&w, 3);
+    const uint64_t since = w.now;
+    while (w.out.given_up_count == 0 && w.now < since + 800 * NS_PER_S) {
+        duties_heartbeat(&w.d, w.now, &w.map, 3, w.nodes[2].incarnation, &starting, 1);
+        pass_ms(&w, 100);
+    }
+    assert_in_range(w.now - since, 720 * NS_PER_S, 722 * NS_PER_S);
+    world_close(&w);
+}
+
 static void time_in_which_all_slept_does_not_count(void **unused)
 {
     (void)unused;
@@ -1537,6 +1557,7 @@ int main(void)
         cmocka_unit_test(a_change_of_the_leader_moves_no_copy),
         cmocka_unit_test(who_was_up_in_between_is_not_down_since_before),
         cmocka_unit_test(who_is_down_is_given_up_in_time_whoever_leads),
+        cmocka_unit_test(a_large_disk_has_more_time_while_it_starts),
         cmocka_unit_test(time_in_which_all_slept_does_not_count),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -164,6 +164,24 @@ static int check_window(struct checker *k)
     return rc != 0 ? rc : each(k, sql, check_file);
 }
 
+static int window_begins(struct checker *k, sqlite3_stmt *st)
+{
+    k->first = query_column(st, 0);
+    return 0;
+}
+
+/* At the next file that there is: most numbers of an old volume are those of removed ones. */
+static int find_next_window(struct checker *k)
+{
+    char sql[128];
+
+    sqlite3_snprintf(sizeof(sql), sql,
+                     "SELECT file FROM node WHERE file >= %lld ORDER BY file LIMIT 1",
+                     (long long)(k->first + k->count));
+    k->first = UINT64_MAX;
+    return each(k, sql, window_begins);
+}
+
 /* ---- the whole ---- */
 
 static int number_never_given(struct checker *k, sqlite3_stmt *st)
@@ -189,8 +207,11 @@ static int check_all(struct checker *k, const struct fs_totals *t)
                   " UNION ALL SELECT file FROM entry"
                   " WHERE cookie < 3 OR cookie > (SELECT cookie_last FROM total)",
                   number_never_given);
-    for (k->first = FS_ROOT; rc == 0 && k->first <= t->file_last; k->first += k->count)
+    for (k->first = FS_ROOT; rc == 0 && k->first <= t->file_last;) {
         rc = check_window(k);
+        if (rc == 0)
+            rc = find_next_window(k);
+    }
     if (rc == 0 && (k->found.files != t->files || k->found.bytes != t->bytes))
         fault(k, "wrong totals", 0);
     return rc;
