@@ -511,7 +511,7 @@ static void part_step(struct task *task)
         if (part_is_write(p) && c->id_state != CLIENT_ID_VALID)
             part_lose_name(p);
         else
-            part_try(p, !loop_timer_is_running(&p->timer));
+            part_try(p, !loop_timer_is_running(&p->timer) || p->flow != NULL);
         return;
 
     case CLIENT_PART_SENT:

@@ -15,9 +15,10 @@
 #define MIB    ((uint64_t)1 << 20)
 
 const struct setting settings[SETTINGS] = {
-    [SETTING_OSD_OUT_AFTER] = {"osd.out_after", SETTING_TIME, true, 10 * MINUTE, MINUTE, 30 * DAY,
-                               "how long a disk may be down before its copies are made on others; "
-                               "with `off`, that is never done"},
+    [SETTING_OSD_OUT_AFTER] =
+        {"osd.out_after", SETTING_TIME, true, 10 * MINUTE, MINUTE, 30 * DAY,
+         "how long a disk may be down before its copies are made on others; "
+         "with `off`, that is never done. One that is starting has 2 minutes more for each TB"},
     [SETTING_RECOVERY_COPIES_MAX] = {"recovery.copies_max", SETTING_COUNT, false, 64, 4, 64,
                                      "how many objects each disk copies at once for recovery, at "
                                      "most; one of more than 32 KiB counts as several"},

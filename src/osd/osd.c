@@ -830,15 +830,15 @@ static void osd_tick_recovery(struct osd *o, uint64_t now)
     o->worst_copying = o->worst_waiting = UINT32_MAX;
     list_for_each (pos, &o->pgs_list) {
         const struct osd_pg *pg = container_of(pos, struct osd_pg, link);
-        uint32_t *worst = &o->worst_waiting, rank = osd_recovery_rank(pg);
+        uint32_t *worst = &o->worst_waiting;
         if (osd_recovery_is_copying(pg)) {
             copying = true;
             worst = &o->worst_copying;
         } else if (pg->recovery != NULL || !pg->acting || osd_recovery_candidate(pg) == 0) {
             continue;
         }
-        if (rank < *worst)
-            *worst = rank;
+        if (osd_recovery_rank(pg) < *worst)
+            *worst = osd_recovery_rank(pg);
     }
     pace_step(&o->pace, now, copying || !osd_flattens_are_quiet(o));
 }

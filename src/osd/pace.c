@@ -10,8 +10,9 @@ enum {
     DRIFT_SHIFT = 6,    /* how soon a longer latency is taken for what there is */
 };
 
-static const uint64_t busy_slack_ns = 1000 * 1000;          /* … beyond this */
-static const uint64_t late_ns = 300 * 1000 * 1000;          /* of a copy */
+static const uint64_t busy_slack_ns = 1000 * 1000; /* … beyond this */
+static const uint64_t late_ns = 300 * 1000 * 1000; /* of a copy, unless writes are slow anyway */
+static const uint64_t too_late_ns = 1000 * 1000 * 1000;
 static const uint64_t wary_ns = 60ull * 1000 * 1000 * 1000; /* after a late one */
 static const uint64_t unknown_ns = 10 * 1000 * 1000; /* while it is not known what is usual */
 
@@ -40,7 +41,7 @@ void pace_op(struct pace *p, enum pace_kind kind, uint64_t ns)
 void pace_copied(struct pace *p, uint64_t ns, bool went_well)
 {
     p->copies += went_well;
-    if (ns > late_ns)
+    if (ns > late_ns && (ns > 4 * p->of[PACE_WRITE].quiet_ns || ns > too_late_ns))
         p->is_late = true;
 }
 

@@ -176,6 +176,14 @@ static uint64_t split_pg_of(void *arg, const struct store_id *id, uint64_t pg)
     return p == NULL || p->id != pg >> 32 ? pg : map_pg_of(p, &image, id->object);
 }
 
+/* What is of images that are gone has to be in some PG, to be purged. */
+static uint64_t split_pg_before(void *arg, const struct store_id *id, uint64_t pg)
+{
+    const uint64_t before = split_pg_of(arg, id, pg);
+
+    return before != pg ? before : pg >> 32 << 32;
+}
+
 void osd_split_take_back(struct osd *o, uint64_t pg)
 {
     struct split_places places = {.map = o->map};
@@ -183,7 +191,7 @@ void osd_split_take_back(struct osd *o, uint64_t pg)
 
     do
         looks = SPLIT_LOOKS;
-    while (!store_split(o->store, pg, &place, &looks, split_pg_of, &places));
+    while (!store_split(o->store, pg, &place, &looks, split_pg_before, &places));
     free(places.clones);
 }
 

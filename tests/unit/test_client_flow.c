@@ -1,0 +1,103 @@
+/* How much is under way to one primary. OSD 1 leads the PGs 0 and 3; objects have 128 KiB here. */
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+/* cmocka wants the four above first */
+#include <cmocka.h>
+
+#include "tests/unit/client_world.h"
+
+enum { OBJECT = 128 << 10, AT_FIRST = 8, OPS = 40 };
+
+static struct client_op ops[OPS + 1];
+static uint8_t data[OBJECT];
+
+static void write_to_pg(struct world *w, struct client_op *op, uint32_t pg)
+{
+    uint64_t object = 0;
+
+    while (world_pg_number(object) != pg)
+        object++;
+    world_start(w, op, CLIENT_WRITE, object * OBJECT, OBJECT, data);
+}
+
+static void begin(struct world *w)
+{
+    world_init(w);
+    w->pool.object_size = OBJECT;
+    world_publish(w);
+    assert_int_equal(client_image_open(w->client, "disk", &w->disk), 0);
+    for (uint32_t i = 0; i < OPS; i++)
+        write_to_pg(w, &ops[i], 0);
+    assert_int_equal(w->calls_count, AT_FIRST);
+}
+
+/* All that are in flight now. */
+static void answer_round(struct world *w, int status, bool is_answered)
+{
+    struct rpc_call *round[OPS];
+    const uint32_t count = w->calls_count;
+
+    for (uint32_t i = 0; i < count; i++)
+        round[i] = w->calls[i];
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t at = 0;
+        while (w->calls[at] != round[i])
+            at++;
+        world_answer(w, at, status, is_answered);
+    }
+}
+
+static void quick_answers_double_it_and_late_ones_halve_it(void **state)
+{
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    answer_round(&w, 0, true);
+    assert_int_equal(w.calls_count, 2 * AT_FIRST);
+    for (uint32_t round = 0; round < 2; round++) {
+        world_pass(&w, 500);
+        answer_round(&w, 0, true);
+        assert_int_equal(w.calls_count, AT_FIRST);
+    }
+    answer_round(&w, 0, true);
+    assert_int_equal(w.done_count, OPS);
+    world_deinit(&w);
+}
+
+static void refusals_do_not_widen_it(void **state)
+{
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    answer_round(&w, -ECONNREFUSED, false);
+    assert_int_equal(w.calls_count, AT_FIRST);
+    world_deinit(&w);
+}
+
+static void a_pg_that_is_stuck_holds_up_no_other(void **state)
+{
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    world_pass(&w, 2000);
+    answer_round(&w, -ETIMEDOUT, false);
+    write_to_pg(&w, &ops[OPS], 3);
+    assert_int_equal((uint32_t)w.calls[w.calls_count - 1]->pg, 3);
+    world_deinit(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(quick_answers_double_it_and_late_ones_halve_it),
+        cmocka_unit_test(refusals_do_not_widen_it),
+        cmocka_unit_test(a_pg_that_is_stuck_holds_up_no_other),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
