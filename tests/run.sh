@@ -367,6 +367,7 @@ if wanted process; then
         start "what NFS promises, byte by byte" 600 tests/process/nfs_protocol.sh build
         start "a crowd of idle and slow clients" 600 tests/process/crowd.sh build
         start "a slow network" 300 tests/process/slow_link.sh build
+        start "deep queues on a slow disk" 300 tests/process/deep_queue.sh build
         start "more clients than descriptors" 120 tests/process/descriptors.sh build
         start "memory while much is written" 600 tests/process/flat.sh build
     fi

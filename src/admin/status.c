@@ -405,7 +405,8 @@ static void status_check_nodes(const struct status_input *in, struct status_repo
         struct status_check *c = status_add(r, "NODE_DOWN", STATUS_WARN);
         c->count = r->nodes - r->nodes_up;
         say(c->message, "%u of %u nodes down: %s", r->nodes - r->nodes_up, r->nodes, down);
-        say(c->action, "start it: skerry node --dir DIR");
+        say(c->action, "start it: skerry node --dir DIR; if it is lost for good, skerry node "
+                       "remove NODE --lost");
     }
 }
 

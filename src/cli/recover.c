@@ -26,7 +26,7 @@ static int stand_alone(const char *dir, const struct identity *id, bool is_look,
 
 static void say_group(const struct raft_core_status *was, const struct identity *id)
 {
-    printf("Node %s (number %u) has the cluster's changes up to term %llu, number %llu.\n",
+    printf("Node %s (number %u) has the cluster's changes up to term %llu, change %llu.\n",
            id->name, id->node, (unsigned long long)was->last_term,
            (unsigned long long)was->last_index);
     printf("The voters are the nodes with the numbers");
@@ -59,7 +59,7 @@ int cli_recover(struct cli *c, struct problem *p)
                     "added last. If a majority can start again, nothing of this is needed");
         problem_action(p,
                        "run this on each node that is left, and on the one with the highest term, "
-                       "then number, once more with --yes");
+                       "then change, once more with --yes");
         return -1;
     }
     if (!c->json)
@@ -69,8 +69,8 @@ int cli_recover(struct cli *c, struct problem *p)
                "  %s\n"
                "  start the others that are left\n"
                "  for each lost one  skerry node remove NODE --lost\n",
-               takes_disks ? "if disks of lost nodes still work, add them now: later their data "
-                             "counts for nothing"
+               takes_disks ? "if disks of lost nodes still work: let their hosts join under new "
+                             "names, and add all of them before any other disk serves"
                            : "do not add disks of lost nodes: the cluster is not upgraded yet, and "
                              "cannot tell what only they have");
     return 0;

@@ -4,22 +4,21 @@
 #include <stdlib.h>
 
 /*
- * How much data is under way to one primary, or from it. Deadlines count from when a call is queued.
- * With more in flight than a slow link carries in that time, each call would be answered too late and
+ * How much is under way to one primary, or from it. Deadlines count from when a call is queued. With
+ * more in flight than a slow link or disk gets done in that time, each call would be answered too late and
  * sent again, for ever; and primaries would blame their members for what waits in front of them.
  *
  * So the window follows how long answers take: it doubles with each round of quick ones, grows by a
- * part with each round of others, and halves once for all late ones that were in flight together. It keeps
- * 1 MiB, as a disk may be slow through no fault of ours. Small parts are not counted, for all that there may
- * be are only a few MiB.
+ * part with each round of others, and halves while they are late, down to a few parts.
  *
  * Parts for a PG that has left one unanswered have a window of their own, which may shrink to one part. So
- * a PG that is stuck holds up no other, and a link that is slower still gets less.
+ * a PG that is stuck holds up no other, and what is slower still gets less.
  */
 
 enum {
-    FLOW_SMALL = 8 << 10,
-    FLOW_WINDOW_LEAST = 1 << 20,
+    FLOW_WINDOW_START = 1 << 20,
+    FLOW_PARTS_LEAST = 4,
+    FLOW_WEIGHT_LEAST = 16 << 10, /* of a part */
     FLOW_QUICK_MS = 100,
     FLOW_LATE_MS = 400,
 };
@@ -44,11 +43,16 @@ static uint64_t pg_bit(const struct client_part *p)
     return UINT64_C(1) << p->route.pg % 64;
 }
 
+static uint64_t weight_of(const struct client_part *p)
+{
+    return p->len > FLOW_WEIGHT_LEAST ? p->len : FLOW_WEIGHT_LEAST;
+}
+
 static struct client_flows *flows_make(struct client_lane *lane, uint64_t key)
 {
     struct client_flows *both = mem_zalloc(sizeof(*both));
 
-    both->usual = both->silent = (struct client_flow){.of = both, .window = FLOW_WINDOW_LEAST};
+    both->usual = both->silent = (struct client_flow){.of = both, .window = FLOW_WINDOW_START};
     list_init(&both->usual.waiting);
     list_init(&both->silent.waiting);
     list_init(&both->link);
@@ -68,38 +72,50 @@ static struct client_flow *flow_of(const struct client_part *p)
     return (both->silent_pgs & pg_bit(p)) != 0 ? &both->silent : &both->usual;
 }
 
-/* The first one that waits, if it may go. */
-static struct client_part *flow_next(const struct client_flow *f)
+static bool flow_has_room(const struct client_flow *f, const struct client_part *p)
 {
-    if (list_empty(&f->waiting))
-        return NULL;
-    struct client_part *p = container_of(f->waiting.next, struct client_part, flow_link);
-    return f->flying == 0 || f->flying + p->len <= f->window ? p : NULL;
+    return f->flying == 0 || f->flying + weight_of(p) <= f->window;
+}
+
+static struct client_part *flow_first(const struct client_flow *f)
+{
+    return list_empty(&f->waiting) ? NULL
+                                   : container_of(f->waiting.next, struct client_part, flow_link);
 }
 
 static void flow_wake(const struct client_flow *f)
 {
-    struct client_part *p = flow_next(f);
+    struct client_part *p = flow_first(f);
 
-    if (p != NULL)
+    if (p != NULL && flow_has_room(f, p))
         loop_wake(p->client->loop, &p->task);
 }
 
-bool client_flow_enter(struct client_part *p)
+/* True: it is the first in line, and has left it. */
+static bool flow_line_up(struct client_flow *f, struct client_part *p)
 {
-    if (p->len <= FLOW_SMALL || (p->op->kind != CLIENT_READ && p->op->kind != CLIENT_WRITE))
-        return true;
-    struct client_flow *f = flow_of(p);
     if (p->flow != f) {
         client_flow_leave(p);
         p->flow = f;
         list_init(&p->flow_link);
         list_push(&f->waiting, &p->flow_link);
     }
-    if (flow_next(f) != p)
+    if (flow_first(f) != p || !flow_has_room(f, p))
         return false;
     list_remove(&p->flow_link);
-    f->flying += p->len;
+    return true;
+}
+
+bool client_flow_enter(struct client_part *p)
+{
+    if (p->op->kind != CLIENT_READ && p->op->kind != CLIENT_WRITE)
+        return true;
+    struct client_flow *f = flow_of(p);
+    const bool is_free = p->flow == NULL && list_empty(&f->waiting) && flow_has_room(f, p);
+    if (!is_free && !flow_line_up(f, p))
+        return false;
+    p->flow = f;
+    f->flying += weight_of(p);
     p->flies_since_ns = loop_now(p->client->loop);
     flow_wake(f);
     return true;
@@ -114,29 +130,32 @@ void client_flow_leave(struct client_part *p)
     p->flow = NULL;
 }
 
-static void flow_halve(struct client_flow *f, uint64_t now)
+static void flow_adapt(struct client_flow *f, uint64_t weight, uint64_t took_ns, uint64_t now)
 {
-    f->window = (f->flying < f->window ? f->flying : f->window) / 2;
-    if (f == &f->of->usual && f->window < FLOW_WINDOW_LEAST)
-        f->window = FLOW_WINDOW_LEAST;
-    f->halved_ns = now;
+    const uint64_t least = f == &f->of->usual ? FLOW_PARTS_LEAST * weight : 0;
+
+    if (took_ns < FLOW_LATE_MS * NS_PER_MS) {
+        f->window += took_ns < FLOW_QUICK_MS * NS_PER_MS ? weight : weight * weight / f->flying;
+    } else if (now - f->halved_ns >= FLOW_LATE_MS * NS_PER_MS) {
+        const uint64_t half = (f->flying < f->window ? f->flying : f->window) / 2;
+        f->window = half > least ? half : least;
+        f->halved_ns = now;
+    }
 }
 
 void client_flow_land(struct client_part *p)
 {
     struct client_flow *f = p->flow;
-    const uint64_t now = loop_now(p->client->loop), took_ms = (now - p->flies_since_ns) / NS_PER_MS;
+    const uint64_t now = loop_now(p->client->loop), took_ns = now - p->flies_since_ns;
     const bool went_well = p->call_is_done ? p->call.status == 0 : !p->has_failed_leg;
 
     if (went_well)
         f->of->silent_pgs &= ~pg_bit(p);
     else if (p->call_is_done && p->call.status == -ETIMEDOUT)
         f->of->silent_pgs |= pg_bit(p);
-    if (took_ms >= FLOW_LATE_MS && p->flies_since_ns >= f->halved_ns)
-        flow_halve(f, now);
-    else if (took_ms < FLOW_LATE_MS && went_well && !list_empty(&f->waiting))
-        f->window += took_ms < FLOW_QUICK_MS ? p->len : (uint64_t)p->len * p->len / f->flying;
-    f->flying -= p->len;
+    if (took_ns >= FLOW_LATE_MS * NS_PER_MS || (went_well && !list_empty(&f->waiting)))
+        flow_adapt(f, weight_of(p), took_ns, now);
+    f->flying -= weight_of(p);
     p->flow = NULL;
     flow_wake(f);
 }

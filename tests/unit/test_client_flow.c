@@ -9,7 +9,7 @@
 
 #include "tests/unit/client_world.h"
 
-enum { OBJECT = 128 << 10, AT_FIRST = 8, OPS = 40 };
+enum { OBJECT = 128 << 10, AT_FIRST = 8, AT_LEAST = 4, OPS = 40 };
 
 static struct client_op ops[OPS + 1];
 static uint8_t data[OBJECT];
@@ -58,10 +58,10 @@ static void quick_answers_double_it_and_late_ones_halve_it(void **state)
     begin(&w);
     answer_round(&w, 0, true);
     assert_int_equal(w.calls_count, 2 * AT_FIRST);
-    for (uint32_t round = 0; round < 2; round++) {
+    for (uint32_t round = 0; round < 3; round++) {
         world_pass(&w, 500);
         answer_round(&w, 0, true);
-        assert_int_equal(w.calls_count, AT_FIRST);
+        assert_int_equal(w.calls_count, round == 0 ? AT_FIRST : AT_LEAST);
     }
     answer_round(&w, 0, true);
     assert_int_equal(w.done_count, OPS);
