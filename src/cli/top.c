@@ -178,6 +178,8 @@ static int by_age(const void *a, const void *b)
 static void print_operation(const json_t *op)
 {
     const json_t *waits = json_object_get(op, "waits");
+    const char *waiting =
+        json_is_true(json_object_get(op, "in_line")) ? "is busy: in line for " : "silent for ";
     char age[24], bytes[32], text[700];
 
     snprintf(age, sizeof(age), "%.3f s", (double)integer_of(op, "age_ns") / 1e9);
@@ -192,7 +194,7 @@ static void print_operation(const json_t *op)
         const json_t *w = json_array_get(waits, i);
         bool is_done = json_is_true(json_object_get(w, "done"));
         len += snprintf(text + len, sizeof(text) - (size_t)len, " osd.%lld %s%lld ms,",
-                        (long long)integer_of(w, "osd"), is_done ? "" : "silent for ",
+                        (long long)integer_of(w, "osd"), is_done ? "" : waiting,
                         (long long)(integer_of(w, "ns") / 1000000));
     }
     text[len - 1] = '\0';
@@ -220,6 +222,7 @@ static bool is_told_by_disk(const json_t *nodes, const json_t *op)
     const json_t *waits = json_object_get(op, "waits");
 
     return strcmp(cli_text_of(op, "at"), "gateway") == 0 &&
+           !json_is_true(json_object_get(op, "in_line")) &&
            has_answered(nodes, integer_of(json_array_get(waits, 0), "osd"));
 }
 

@@ -382,7 +382,7 @@ struct client_wait {
     uint64_t age_ns; /* of its operation */
     uint32_t osd;    /* that it was sent to, or is to be; 0: nobody leads its PG */
     uint32_t tries;
-    bool is_sent;
+    bool is_in_line; /* behind others for that OSD, which is slow */
 };
 uint32_t client_waits(struct client *c, struct client_wait *out, uint32_t max); /* how many */
 

@@ -11,6 +11,9 @@
  * So the window follows how long answers take: it doubles with each round of quick ones, grows by a
  * part with each round of others, and halves while they are late, down to a few parts.
  *
+ * If nothing comes back at all, the parts in flight may wait for a disk that hangs, which the next ones do not
+ * need. So after a while they are written off: they count no longer, and those in line get their turn.
+ *
  * Parts for a PG that has left one unanswered have a window of their own, which may shrink to one part. So
  * a PG that is stuck holds up no other, and what is slower still gets less.
  */
@@ -21,6 +24,7 @@ enum {
     FLOW_WEIGHT_LEAST = 16 << 10, /* of a part */
     FLOW_QUICK_MS = 100,
     FLOW_LATE_MS = 400,
+    FLOW_STALL_MS = 500,
 };
 
 struct client_flow {
@@ -28,6 +32,8 @@ struct client_flow {
     struct list waiting; /* client_part.flow_link */
     uint64_t window, flying;
     uint64_t halved_ns;
+    uint64_t moved_ns; /* a part has come back, or the first one has gone */
+    uint32_t round;    /* of writing off */
 };
 
 /* Writes may wait for a PG that still answers reads, and one pool where others do not: each has its own. */
@@ -91,6 +97,32 @@ static void flow_wake(const struct client_flow *f)
         loop_wake(p->client->loop, &p->task);
 }
 
+static void flow_halve(struct client_flow *f, uint64_t weight, uint64_t now)
+{
+    const uint64_t few = FLOW_PARTS_LEAST * weight;
+    const uint64_t least = f != &f->of->usual        ? 0
+                           : few < FLOW_WINDOW_START ? few
+                                                     : FLOW_WINDOW_START;
+    const uint64_t half = (f->flying < f->window ? f->flying : f->window) / 2;
+
+    if (now - f->halved_ns < FLOW_LATE_MS * NS_PER_MS)
+        return;
+    f->window = half > least ? half : least;
+    f->halved_ns = now;
+}
+
+static void flow_write_off(struct client_flow *f, const struct client_part *first)
+{
+    const uint64_t now = loop_now(first->client->loop);
+    const uint64_t stall_ms = FLOW_STALL_MS + (f == &f->of->usual ? 0 : CLIENT_TRY_MS);
+
+    if (now - f->moved_ns < stall_ms * NS_PER_MS)
+        return;
+    flow_halve(f, weight_of(first), now);
+    f->flying = 0;
+    f->round++;
+}
+
 /* True: it is the first in line, and has left it. */
 static bool flow_line_up(struct client_flow *f, struct client_part *p)
 {
@@ -100,7 +132,11 @@ static bool flow_line_up(struct client_flow *f, struct client_part *p)
         list_init(&p->flow_link);
         list_push(&f->waiting, &p->flow_link);
     }
-    if (flow_first(f) != p || !flow_has_room(f, p))
+    if (flow_first(f) != p)
+        return false;
+    if (!flow_has_room(f, p))
+        flow_write_off(f, p);
+    if (!flow_has_room(f, p))
         return false;
     list_remove(&p->flow_link);
     return true;
@@ -115,8 +151,11 @@ bool client_flow_enter(struct client_part *p)
     if (!is_free && !flow_line_up(f, p))
         return false;
     p->flow = f;
-    f->flying += weight_of(p);
+    p->flow_round = f->round;
     p->flies_since_ns = loop_now(p->client->loop);
+    if (f->flying == 0)
+        f->moved_ns = p->flies_since_ns;
+    f->flying += weight_of(p);
     flow_wake(f);
     return true;
 }
@@ -130,33 +169,26 @@ void client_flow_leave(struct client_part *p)
     p->flow = NULL;
 }
 
-static void flow_adapt(struct client_flow *f, uint64_t weight, uint64_t took_ns, uint64_t now)
-{
-    const uint64_t least = f == &f->of->usual ? FLOW_PARTS_LEAST * weight : 0;
-
-    if (took_ns < FLOW_LATE_MS * NS_PER_MS) {
-        f->window += took_ns < FLOW_QUICK_MS * NS_PER_MS ? weight : weight * weight / f->flying;
-    } else if (now - f->halved_ns >= FLOW_LATE_MS * NS_PER_MS) {
-        const uint64_t half = (f->flying < f->window ? f->flying : f->window) / 2;
-        f->window = half > least ? half : least;
-        f->halved_ns = now;
-    }
-}
-
 void client_flow_land(struct client_part *p)
 {
     struct client_flow *f = p->flow;
     const uint64_t now = loop_now(p->client->loop), took_ns = now - p->flies_since_ns;
+    const uint64_t weight = weight_of(p);
     const bool went_well = p->call_is_done ? p->call.status == 0 : !p->has_failed_leg;
 
     if (went_well)
         f->of->silent_pgs &= ~pg_bit(p);
     else if (p->call_is_done && p->call.status == -ETIMEDOUT)
         f->of->silent_pgs |= pg_bit(p);
-    if (took_ns >= FLOW_LATE_MS * NS_PER_MS || (went_well && !list_empty(&f->waiting)))
-        flow_adapt(f, weight_of(p), took_ns, now);
-    f->flying -= weight_of(p);
     p->flow = NULL;
+    f->moved_ns = now;
+    if (p->flow_round != f->round)
+        return;
+    if (took_ns >= FLOW_LATE_MS * NS_PER_MS)
+        flow_halve(f, weight, now);
+    else if (went_well && !list_empty(&f->waiting))
+        f->window += took_ns < FLOW_QUICK_MS * NS_PER_MS ? weight : weight * weight / f->flying;
+    f->flying -= weight;
     flow_wake(f);
 }
 

@@ -23,6 +23,7 @@
 
 enum {
     CLIENT_PARTS_DEFAULT = 512,
+    CLIENT_LINE_MS = 250,        /* who waits in line looks whether that has stalled (flow.c) */
     CLIENT_TRY_MS = 2000,        /* an attempt without an answer is given up, and made again */
     CLIENT_BACKOFF_MS_MIN = 5,   /* after a refusal ... */
     CLIENT_BACKOFF_MS_MAX = 200, /* ... doubling up to this, with jitter */
@@ -131,6 +132,7 @@ struct client_part {
     struct client_flow *flow; /* in which it waits, or is counted while it is SENT; or NULL */
     struct list flow_link;
     uint64_t flies_since_ns;
+    uint32_t flow_round;
     struct client_route route; /* of the last look at the map */
     struct client_leg *legs;   /* that are sent in place of `call` */
     uint32_t legs_left;

@@ -219,19 +219,21 @@ static void part_address(struct client_part *p, const struct map_osd *near)
     call->done = part_on_answer;
 }
 
-static void part_send(struct client_part *p)
+static bool part_may_cut_short(const struct client_part *p)
+{
+    return p->op->kind == CLIENT_READ && !p->has_had_shortcut;
+}
+
+static void part_send(struct client_part *p, const struct map_osd *near)
 {
     struct client *c = p->client;
     struct rpc_call *call = &p->call;
-    const bool may_cut_short = p->op->kind == CLIENT_READ && !p->has_had_shortcut;
-    const struct map_osd *near =
-        may_cut_short && !p->route.is_coded ? client_near_begin_copy(p) : NULL;
 
     part_put_body(p);
     p->call_is_done = false;
     loop_timer_stop(c->loop, &p->timer);
     part_move(p, CLIENT_PART_SENT);
-    if (p->route.is_coded && may_cut_short && client_rows_ask(p))
+    if (p->route.is_coded && part_may_cut_short(p) && client_rows_ask(p))
         return;
     part_address(p, near);
     switch (p->op->kind) {
@@ -435,14 +437,20 @@ static void part_try(struct client_part *p, bool waited)
         waited = false;
     }
     p->route = route;
-    const bool has_way = found == 0 && (route.serves || waited) &&
-                         (!route.is_read_only || client_frozen_lets_pass(p->op));
-    if (!has_way)
+    if (found != 0 || (!route.serves && !waited) ||
+        (route.is_read_only && !client_frozen_lets_pass(p->op))) {
         client_flow_leave(p);
-    if (has_way && client_flow_enter(p))
-        part_send(p);
-    else
         part_wait(p, CLIENT_PROBE_MS * NS_PER_MS);
+        return;
+    }
+    const struct map_osd *near =
+        part_may_cut_short(p) && !route.is_coded ? client_near_begin_copy(p) : NULL;
+    if (near != NULL)
+        client_flow_leave(p);
+    if (near != NULL || client_flow_enter(p))
+        part_send(p, near);
+    else
+        part_wait(p, CLIENT_LINE_MS * NS_PER_MS);
 }
 
 static void part_take_answer(struct client_part *p)

@@ -11,14 +11,15 @@ uint32_t client_waits(struct client *c, struct client_wait *out, uint32_t max)
         const struct client_part *p = container_of(pos, struct client_part, link);
         if (count == max)
             break;
-        out[count++] = (struct client_wait){.kind = p->op->kind,
-                                            .image = client_handle_id(p->op->handle),
-                                            .object = p->object,
-                                            .len = p->len,
-                                            .age_ns = now - p->op->started_ns,
-                                            .osd = p->route.primary,
-                                            .tries = p->tries,
-                                            .is_sent = p->state == CLIENT_PART_SENT};
+        out[count++] =
+            (struct client_wait){.kind = p->op->kind,
+                                 .image = client_handle_id(p->op->handle),
+                                 .object = p->object,
+                                 .len = p->len,
+                                 .age_ns = now - p->op->started_ns,
+                                 .osd = p->route.primary,
+                                 .tries = p->tries,
+                                 .is_in_line = p->state == CLIENT_PART_WAITING && p->flow != NULL};
     }
     return count;
 }

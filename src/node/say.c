@@ -185,11 +185,12 @@ static json_t *gateway_ops(void *arg)
         const struct client_wait *w = &waits[i];
         const char *kind = w->kind < COUNT_OF(kinds) && kinds[w->kind] ? kinds[w->kind] : "other";
         json_array_append_new(
-            array, json_pack("{s:s, s:s, s:I, s:I, s:o, s:b, s:o, s:i, s:[{s:i, s:b, s:o}]}", "at",
-                             "gateway", "kind", kind, "image_id", (json_int_t)w->image, "object",
-                             (json_int_t)w->object, "bytes", json_count(w->len), "done", 0,
-                             "age_ns", json_count(w->age_ns), "tries", (int)w->tries, "waits",
-                             "osd", (int)w->osd, "done", 0, "ns", json_count(w->age_ns)));
+            array,
+            json_pack("{s:s, s:s, s:I, s:I, s:o, s:b, s:o, s:i, s:b, s:[{s:i, s:b, s:o}]}", "at",
+                      "gateway", "kind", kind, "image_id", (json_int_t)w->image, "object",
+                      (json_int_t)w->object, "bytes", json_count(w->len), "done", 0, "age_ns",
+                      json_count(w->age_ns), "tries", (int)w->tries, "in_line", w->is_in_line,
+                      "waits", "osd", (int)w->osd, "done", 0, "ns", json_count(w->age_ns)));
     }
     return json_pack("{s:o}", "operations", array);
 }

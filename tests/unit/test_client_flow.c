@@ -59,11 +59,27 @@ static void quick_answers_double_it_and_late_ones_halve_it(void **state)
     answer_round(&w, 0, true);
     assert_int_equal(w.calls_count, 2 * AT_FIRST);
     for (uint32_t round = 0; round < 3; round++) {
-        world_pass(&w, 500);
+        world_pass(&w, 450);
         answer_round(&w, 0, true);
         assert_int_equal(w.calls_count, round == 0 ? AT_FIRST : AT_LEAST);
     }
     answer_round(&w, 0, true);
+    assert_int_equal(w.done_count, OPS);
+    world_deinit(&w);
+}
+
+static void those_that_never_come_back_are_written_off(void **state)
+{
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    world_pass(&w, 400);
+    assert_int_equal(w.calls_count, AT_FIRST);
+    world_pass(&w, 300);
+    assert_int_equal(w.calls_count, AT_FIRST + AT_LEAST);
+    while (w.calls_count > 0)
+        world_answer(&w, 0, 0, true);
     assert_int_equal(w.done_count, OPS);
     world_deinit(&w);
 }
@@ -96,6 +112,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(quick_answers_double_it_and_late_ones_halve_it),
+        cmocka_unit_test(those_that_never_come_back_are_written_off),
         cmocka_unit_test(refusals_do_not_widen_it),
         cmocka_unit_test(a_pg_that_is_stuck_holds_up_no_other),
     };
