@@ -119,7 +119,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A node that votes has been down for 10 minutes, and none takes its place. Start it. If it is gone for good, join another node and run `skerry node remove NODE --lost`."
+          summary: "A node that votes has been down or has stored no change for 10 minutes, and none takes its place. Start it, or look at the disk of its directory. If it is gone for good, join another node and run `skerry node remove NODE --lost`."
 
       - alert: SkerryElectsAgain
         expr: max by (cluster) (changes(skerry_raft_term[1h])) > 6

@@ -6,7 +6,8 @@
 
 const struct health_code health_codes[] = {
     {"NO_QUORUM", STATUS_ERROR,
-     "The asked node sees no leader. Nothing can be changed: no new client can begin to write, no "
+     "The asked node sees no leader, or no majority of the voters stores changes (`VOTER_STUCK`). "
+     "Nothing can be changed: no new client can begin to write, no "
      "image can be made. Clients that write already may go on for a while. What the node shows may "
      "be out of date; one that was started alone shows no state at all.",
      "A majority of the voters is down or cannot be reached, or a leader is being elected, which "
@@ -43,8 +44,7 @@ const struct health_code health_codes[] = {
      "majority that changes need.",
      "The disk that holds its node directory hangs.",
      "Look at that disk (`dmesg`). Stop no other voter meanwhile. If you stop this node, another "
-     "one "
-     "takes over its vote, if there is one."},
+     "one takes over its vote, if there is one."},
     {"NODE_COPIED", STATUS_WARN,
      "Within the last day, a process said that it was one of the nodes, while that node ran or had "
      "been started since. It was refused, and harmed nothing. It has forgotten what the node voted "

@@ -284,16 +284,6 @@ void apply_node_rename(struct meta_state *s, const struct meta_command *c, struc
     state_node_put(s, &n);
 }
 
-static uint32_t count_nodes(struct meta_state *s)
-{
-    struct state_node n;
-    uint32_t count = 0;
-
-    for (uint32_t id = 1; id <= s->cluster.node_last; id++)
-        count += state_node_get(s, id, &n);
-    return count;
-}
-
 /* Whoever runs under its number is refused from then on. Who has counted the votes that are left
  * says among how many nodes: two that leave at once must not each count on the other. */
 void apply_node_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -312,7 +302,7 @@ void apply_node_remove(struct meta_state *s, const struct meta_command *c, struc
                         has_osds);
         return;
     }
-    if (c->keep != 0 && count_nodes(s) != c->keep + 1) {
+    if (c->keep != 0 && state_count(s, META_TABLE_NODE) != c->keep + 1) {
         meta_result_set(r, -ESTALE, "another node has come or gone meanwhile: try again");
         return;
     }

@@ -409,7 +409,7 @@ void node_volume_ask(void *node, struct admin_ask *q);
 
 /* ---- control.c: commands from plain threads ---- */
 
-/* Wait until the map has all that was committed before, or for 2 s. */
+/* Wait until the map has all that was committed before, or for some seconds. */
 void node_catch_up(struct node *n);
 
 /* Submit a command and wait for at most `ms`. What it points to must live until then. */
