@@ -84,8 +84,7 @@ static void an_error_comes_as_what_it_means(void **state)
         assert_int_equal(loop_read_now(f, page, PAGE, 0), cases[k].read);
         loop_read(w.loop[0], &call_init(&c)->op, f, page, PAGE, 0);
         assert_int_equal(wait_for(&w, &c), cases[k].read);
-        assert_int_equal(write_page(&w, f, 'a', 0),
-                         cases[k].write == -ENOSPC ? no_room : cases[k].write);
+        assert_int_equal(write_page(&w, f, 'a', 0), cases[k].write);
         assert_int_equal(flush(&w, f), cases[k].flush == -ENOSPC ? no_room : cases[k].flush);
         sim_disk_clear_faults(w.host[0]);
     }
