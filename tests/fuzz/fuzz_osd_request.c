@@ -91,6 +91,12 @@ void store_prepared_range(struct store *s, const struct store_id *id, uint32_t *
     *first = *count = 0;
 }
 
+bool store_has_image(struct store *s, uint64_t image)
+{
+    (void)s, (void)image;
+    return object_version != 0;
+}
+
 uint64_t store_image_blocks(struct store *s, uint64_t image)
 {
     (void)s, (void)image;
