@@ -51,9 +51,16 @@ static uint32_t journal_room(uint32_t len)
     return (len + JOURNAL_BLOCK - 1) / JOURNAL_BLOCK * JOURNAL_BLOCK;
 }
 
+/* -1: all numbers are in use, or the data has no place. */
+static int64_t journal_place_next(const struct journal *j, const struct journal_span *s,
+                                  uint32_t len)
+{
+    return s->end - s->first < JOURNAL_WRITES ? journal_place(j, s, journal_room(len)) : -1;
+}
+
 bool journal_has_room(const struct journal *j, const struct journal_span *s, uint32_t len)
 {
-    return s->end - s->first < JOURNAL_WRITES && journal_place(j, s, journal_room(len)) >= 0;
+    return journal_place_next(j, s, len) >= 0;
 }
 
 uint64_t journal_add(struct journal *j, struct journal_span *s, uint64_t offset, const void *data,
@@ -61,18 +68,17 @@ uint64_t journal_add(struct journal *j, struct journal_span *s, uint64_t offset,
 {
     check(len > 0 && len <= JOURNAL_WRITE_MAX);
 
-    if (!journal_has_room(j, s, len))
+    const int64_t at = journal_place_next(j, s, len);
+    if (at < 0)
         return 0;
 
-    const uint32_t room = journal_room(len);
-    const int64_t at = journal_place(j, s, room);
     struct journal_write *w = &j->head.writes[s->end % JOURNAL_WRITES];
     memcpy(j->data + at, data, len);
     w->offset = offset;
     w->len = len;
     w->at = (uint32_t)at;
     atomic_store(&w->number, s->end);
-    s->at = (uint32_t)at + room;
+    s->at = (uint32_t)at + journal_room(len);
     return s->end++;
 }
 

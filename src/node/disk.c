@@ -299,8 +299,8 @@ static int disk_look(struct disk_job *j)
         str_copy(j->link, sizeof(j->link), j->path);
     if (!disk_answers(j->path, NODE_DISK_ANSWER_S))
         return disk_refuse_silent(j, j->path);
-    node_catch_up(
-        j->job.node); /* before the disk is read, which may be served elsewhere meanwhile */
+    /* Before the disk is read, which may be served elsewhere meanwhile. */
+    node_catch_up(j->job.node);
     disk_let_go_of(j);
     int result = loop_file_open(j->job.loop, j->path, LOOP_FILE_WRITE | LOOP_FILE_LOCK, &j->file);
     j->in_use = result == -EWOULDBLOCK || result == -EBUSY;

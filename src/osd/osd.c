@@ -837,8 +837,9 @@ static void osd_tick_recovery(struct osd *o, uint64_t now)
         } else if (pg->recovery != NULL || !pg->acting || osd_recovery_candidate(pg) == 0) {
             continue;
         }
-        if (osd_recovery_rank(pg) < *worst)
-            *worst = osd_recovery_rank(pg);
+        const uint32_t rank = osd_recovery_rank(pg);
+        if (rank < *worst)
+            *worst = rank;
     }
     pace_step(&o->pace, now, copying || !osd_flattens_are_quiet(o));
 }
