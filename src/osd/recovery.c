@@ -47,7 +47,7 @@ struct recovery_object {
     struct list link; /* in todo if it differs, else in others */
     enum recovery_object_state state;
     uint64_t theirs;
-    bool seen; /* in our own list */
+    bool is_judged; /* by our own list, or by a write */
 };
 
 struct osd_recovery {
@@ -193,6 +193,8 @@ void osd_recovery_written(struct osd_pg *pg, const struct store_id *id)
         object = recovery_add(r, id);
     else if (object->state == RECOVERY_OBJECT_EQUAL)
         recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
+    if (RULE(written_differs)) /* our store may still show the version that the member has */
+        object->is_judged = true;
     if (object->state == RECOVERY_OBJECT_DIFFERS) { /* next: soon its writes are on the member */
         list_remove(&object->link);
         list_push_front(&r->todo, &object->link);
@@ -384,15 +386,15 @@ static void recovery_admit_lapse(struct osd_recovery *r)
 }
 
 /* What only they have is compared too: it may be a leftover of a write that never was. */
-static void recovery_settle_unseen(struct osd_recovery *r)
+static void recovery_judge_the_rest(struct osd_recovery *r)
 {
     for (struct list *pos = r->todo.next, *next; pos != &r->todo; pos = next) {
         struct recovery_object *object = container_of(pos, struct recovery_object, link);
         struct store_object own = {.version = 0};
         next = pos->next;
-        if (object->seen)
+        if (object->is_judged)
             continue;
-        object->seen = true;
+        object->is_judged = true;
         if ((store_lookup(r->pg->osd->store, &object->by_id.id, &own) &&
              own.version == object->theirs) ||
             MUTANT(leftovers_stay))
@@ -433,7 +435,7 @@ static void recovery_compare(struct osd_recovery *r)
         MARK(member_lacks_what_is_gone);
         recovery_forget_row(r);
     } else {
-        recovery_settle_unseen(r);
+        recovery_judge_the_rest(r);
         recovery_look_below(r);
     }
 }
@@ -465,11 +467,11 @@ static void recovery_list_ours(struct osd_recovery *r)
         struct recovery_object *object = recovery_find(r, &own.id);
         if (object == NULL)
             object = recovery_add(r, &own.id);
-        else if (!object->seen && own.version != 0 &&
+        else if (!object->is_judged && own.version != 0 &&
                  (object->theirs == own.version ||
                   (object->theirs > own.version && MUTANT(leftovers_stay))))
             recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
-        object->seen = true;
+        object->is_judged = true;
         if (object->state == RECOVERY_OBJECT_DIFFERS)
             recovery_line_up(r, object, own.deleted);
     }

@@ -459,6 +459,8 @@ static const struct mutant_case cases[] = {
          TEST(test_client_fence, a_frozen_image_is_only_read_if_it_has_not_moved)),
     CASE("no_writes_before_recovery", "E11", "a recovery misses a write that waits for room",
          TEST(test_osd_shards, a_recovery_waits_for_a_write_that_our_store_does_not_list_yet)),
+    CASE("no_written_differs", "E11", "a write that waits for room leaves its object equal",
+         TEST(test_osd_shards, a_write_that_our_store_does_not_show_yet_is_not_taken_for_equal)),
 };
 
 uint32_t mutants_count(void)

@@ -369,6 +369,26 @@ static void a_recovery_waits_for_a_write_that_our_store_does_not_list_yet(void *
     assert_int_equal(osd_pg_find(world->osd, PG_ID)->pending_add, 0);
 }
 
+static void a_write_that_our_store_does_not_show_yet_is_not_taken_for_equal(void **state)
+{
+    uint8_t list[WIRE_LIST_HEAD + WIRE_LIST_ITEM] = {1};
+
+    (void)state;
+    activate();
+    grant_leases();
+    client_write(1);
+    world->version = osd_version(4, 1); /* its PREPARE waits for room */
+    world->prepared = 0;
+    lose_osd_3();
+    world_run(30);
+    put_u64(list + WIRE_LIST_HEAD, IMAGE);
+    put_u64(list + WIRE_LIST_HEAD + 16, world->version);
+    put_u16(list + WIRE_LIST_HEAD + 26, 3);
+    answer(WIRE_LIST, 3, 0, list, sizeof(list));
+    world_run(30);
+    assert_int_equal(osd_recovery_left(osd_pg_find(world->osd, PG_ID)), 1);
+}
+
 /* Two shards are left, and that of OSD 2 is back at 4.7. */
 static void activate_with_a_lapsed_shard(void)
 {
@@ -725,6 +745,7 @@ int main(void)
         CODED_TEST(a_leftover_of_another_position_is_replaced),
         CODED_TEST(a_leftover_of_the_same_position_and_version_stays),
         CODED_TEST(a_recovery_waits_for_a_write_that_our_store_does_not_list_yet),
+        CODED_TEST(a_write_that_our_store_does_not_show_yet_is_not_taken_for_equal),
         CODED_TEST(no_write_begins_that_a_shard_would_refuse_for_ever),
         CODED_TEST(writes_go_on_when_the_shard_that_lapsed_has_left),
         CODED_TEST(nobody_reads_from_a_shard_that_has_lapsed_alone),
