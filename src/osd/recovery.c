@@ -11,7 +11,8 @@
  *   OURS     our own list of the same, some objects a turn; what differs is to be copied
  *   BELOW    if it has something newer than all that we have up to w: its list of what lies between
  *   COPYING  object by object, each write-locked while its copy is under way; from then on writes
- *            to it need the member. A write to an object that is not copied yet puts it on the list
+ *            to it need the member. So do writes to what is equal, after the first copy. A write
+ *            to any other object puts it on the list
  *   JOINING  nothing is left: the member is needed for every write, its lease is asked for, then
  *            GROW is proposed. It stays needed until the view tells what became of that
  *
@@ -36,7 +37,7 @@ enum {
 
 enum recovery_object_state {
     RECOVERY_OBJECT_DIFFERS, /* differs, as far as is known */
-    RECOVERY_OBJECT_EQUAL,   /* the same on both sides; a write makes it differ */
+    RECOVERY_OBJECT_EQUAL,   /* the same on both sides, until it is written */
     RECOVERY_OBJECT_RUNNING, /* waits for its lock, or is being copied: what was written before the
                                 lock is part of it */
     RECOVERY_OBJECT_COPIED,  /* on the member, which every write of it needs from now on */
@@ -54,6 +55,7 @@ struct osd_recovery {
     struct osd_pg *pg;
     struct list link; /* in osd.recoveries, or .recoveries_leaving */
     bool given_up, in_flight, failed;
+    bool has_copied; /* so the lists are compared, and pushes of earlier sessions refused (I6) */
     bool lapsed;     /* it is us who have lost something, and another one of S may have it */
     bool activating; /* R6e: before the PG is active, for peering.c; there is no GROW */
     enum recovery_state state;
@@ -86,7 +88,7 @@ static const uint32_t recovery_moves[] = {
 
 static const uint32_t recovery_object_moves[] = {
     [RECOVERY_OBJECT_DIFFERS] = TO(RECOVERY_OBJECT_EQUAL) | TO(RECOVERY_OBJECT_RUNNING),
-    [RECOVERY_OBJECT_EQUAL] = TO(RECOVERY_OBJECT_DIFFERS),
+    [RECOVERY_OBJECT_EQUAL] = TO(RECOVERY_OBJECT_DIFFERS) | TO(RECOVERY_OBJECT_COPIED),
     [RECOVERY_OBJECT_RUNNING] = TO(RECOVERY_OBJECT_DIFFERS) | TO(RECOVERY_OBJECT_COPIED),
     [RECOVERY_OBJECT_COPIED] = 0,
 };
@@ -179,13 +181,43 @@ bool osd_recovery_has(const struct osd_pg *pg, const struct store_id *id)
     return object != NULL && object->state == RECOVERY_OBJECT_COPIED;
 }
 
-void osd_recovery_written(struct osd_pg *pg, const struct store_id *id)
+/* Not if clients wait for another member: to write at all, or for a block that only it may have. */
+static bool recovery_is_paused(const struct osd_pg *pg)
+{
+    const bool lacks_block =
+        pg->unreadable_ns != 0 && pg->view.set_count < pg->replicas &&
+        loop_now(pg->osd->loop) < pg->unreadable_ns + OSD_CATCH_UP_S * NS_PER_S;
+
+    return pg->osd->recovery_is_paused && !lacks_block && !osd_pg_writes_await_shard(pg);
+}
+
+/*
+ * What is equal stays so if the member gets its writes: else each first write to an object would cost a copy of
+ * it, and clients could add to the list faster than it is worked off. Only copies ask whether the member has
+ * room: so all go that way while there are no copies, and new objects always do. These may also have
+ * dedup records of an earlier life, which only a copy brings.
+ */
+static bool recovery_keeps_equal(const struct osd_recovery *r, const struct recovery_object *object,
+                                 bool is_new)
+{
+    return (object == NULL || object->state == RECOVERY_OBJECT_EQUAL) && !is_new &&
+           (r->has_copied || MUTANT(equal_before_a_copy)) && !recovery_is_paused(r->pg);
+}
+
+void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool is_new)
 {
     struct osd_recovery *r = pg->recovery;
 
     if (r == NULL || r->state == RECOVERY_JOINING)
         return;
     struct recovery_object *object = recovery_find(r, id);
+    if (recovery_keeps_equal(r, object, is_new)) {
+        MARK(write_in_recovery_keeps_an_object_equal);
+        if (object == NULL)
+            recovery_object_move(r, object = recovery_add(r, id), RECOVERY_OBJECT_EQUAL);
+        recovery_object_move(r, object, RECOVERY_OBJECT_COPIED);
+        return;
+    }
     MARK_IF(object == NULL, write_in_recovery_adds_an_object);
     MARK_IF(object != NULL && object->state == RECOVERY_OBJECT_COPIED,
             write_in_recovery_needs_joiner);
@@ -532,6 +564,7 @@ static void recovery_on_copy(struct osd_copy *c)
         recovery_object_move(r, object, RECOVERY_OBJECT_COPIED);
         r->pg->osd->counters.recovered_objects_total++;
         r->copies_most++;
+        r->has_copied = true;
     } else if (c->result == -EBUSY) {
         recovery_copy_again(r, object);
     } else {
@@ -563,16 +596,6 @@ bool osd_recovery_is_copying(const struct osd_pg *pg)
     const struct osd_recovery *r = pg->recovery;
 
     return r != NULL && r->state == RECOVERY_COPYING && (r->copies > 0 || !list_empty(&r->todo));
-}
-
-/* Not if clients wait for another member: to write at all, or for a block that only it may have. */
-static bool recovery_is_paused(const struct osd_pg *pg)
-{
-    const bool lacks_block =
-        pg->unreadable_ns != 0 && pg->view.set_count < pg->replicas &&
-        loop_now(pg->osd->loop) < pg->unreadable_ns + OSD_CATCH_UP_S * NS_PER_S;
-
-    return pg->osd->recovery_is_paused && !lacks_block && !osd_pg_writes_await_shard(pg);
 }
 
 /* As many as clients do not feel, half of them at least for those that need it most. A PG that
@@ -762,7 +785,7 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
     list_for_each (pos, &pg->writes) { /* a shard that waits for room does not list it yet */
         const struct osd_write *w = container_of(pos, struct osd_write, link);
         if (w->stripe != NULL && w->version != 0 && RULE(writes_before_recovery))
-            osd_recovery_written(pg, &w->id);
+            osd_recovery_written(pg, &w->id, w->previous == 0);
     }
 }
 

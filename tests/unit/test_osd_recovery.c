@@ -201,6 +201,72 @@ static void what_is_written_during_a_recovery_is_copied_too(void **state)
     assert_int_equal(osd_recovery_left(osd_pg_find(world->osd, PG_ID)), 2);
 }
 
+/* Of two objects that differ one is copied; then object 0 is written. Whether that goes to OSD 3. */
+static bool write_behind_a_copy_is_sent_on(void)
+{
+    const struct osd_pg *pg = osd_pg_find(world->osd, PG_ID);
+
+    answer(WIRE_PUSH, 3, 0, NULL, 0);
+    assert_int_equal(osd_recovery_left(pg), 1);
+    const struct request *r = client_write(1);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    if (r->answered) {
+        assert_int_equal(osd_recovery_left(pg), 2);
+        return false;
+    }
+    answer(WIRE_SUB_WRITE, 3, 0, NULL, 0);
+    assert_true(r->answered && r->status == 0);
+    assert_int_equal(osd_recovery_left(pg), 1);
+    return true;
+}
+
+/* It lists the objects 1 and 2, and object 0 is `ours` here. */
+static void come_back_with_leftovers(uint64_t ours)
+{
+    uint8_t list[WIRE_LIST_HEAD + 2 * WIRE_LIST_ITEM] = {2};
+
+    activate();
+    world->is_sparse = true;
+    world->version = 0;
+    world->osds[2].incarnation = 2;
+    lose_osd_3();
+    world_run(30);
+    for (uint32_t i = 0; i < 2; i++) {
+        uint8_t *item = list + WIRE_LIST_HEAD + i * WIRE_LIST_ITEM;
+        put_u64(item, IMAGE);
+        put_u64(item + 8, i + 1);
+        put_u64(item + 16, osd_version(4, i + 2));
+    }
+    answer(WIRE_LIST, 3, 0, list, sizeof(list));
+    world_run(30);
+    world->version = ours; /* as one below the row, which no list has */
+}
+
+static void a_write_to_what_is_equal_goes_to_the_joiner(void **state)
+{
+    (void)state;
+    activate();
+    world->version = osd_version(4, 1);
+    world->is_sparse = true;
+    come_back_to_active(3);
+    assert_true(write_behind_a_copy_is_sent_on());
+}
+
+static void a_write_to_what_is_in_no_list_goes_to_the_joiner(void **state)
+{
+    (void)state;
+    come_back_with_leftovers(osd_version(4, 1));
+    assert_true(write_behind_a_copy_is_sent_on());
+}
+
+static void a_new_object_is_copied_since_the_joiner_may_lack_room(void **state)
+{
+    (void)state;
+    come_back_with_leftovers(0);
+    assert_false(write_behind_a_copy_is_sent_on());
+}
+
 /* Object 0 is newer here, object 1 is only there. */
 static void what_gives_room_is_copied_first(void **state)
 {
@@ -611,6 +677,9 @@ int main(void)
         TEST(a_move_begins_only_when_it_may_end),
         TEST(who_joins_has_granted_a_lease_before),
         TEST(what_is_written_during_a_recovery_is_copied_too),
+        TEST(a_write_to_what_is_equal_goes_to_the_joiner),
+        TEST(a_write_to_what_is_in_no_list_goes_to_the_joiner),
+        TEST(a_new_object_is_copied_since_the_joiner_may_lack_room),
         TEST(what_gives_room_is_copied_first),
         TEST(a_write_to_what_is_copied_goes_to_who_was_a_member_in_another_life),
         TEST(recovery_brings_dedup_records),
