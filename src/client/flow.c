@@ -15,7 +15,7 @@
  * need. So after a while they are written off: they count no longer, and those in line get their turn.
  *
  * Parts for a PG that has left one unanswered have a window of their own, which may shrink to one part. So
- * a PG that is stuck holds up no other, and what is slower still gets less.
+ * a PG that is stuck holds up no other, and what is slower still gets less. In that line PGs take turns.
  */
 
 enum {
@@ -107,7 +107,8 @@ static void flow_halve(struct client_flow *f, uint64_t weight, uint64_t now)
 
     if (now - f->halved_ns < FLOW_LATE_MS * NS_PER_MS)
         return;
-    f->window = half > least ? half : least;
+    if (f->window > least)
+        f->window = half > least ? half : least;
     f->halved_ns = now;
 }
 
@@ -123,6 +124,24 @@ static void flow_write_off(struct client_flow *f, const struct client_part *firs
     f->round++;
 }
 
+/* Before what it gets in line. The first of a silent PG passes the second of any other. */
+static struct list *flow_place_for(struct client_flow *f, const struct client_part *p)
+{
+    uint64_t before = 0;
+
+    if (f == &f->of->usual)
+        return &f->waiting;
+    list_for_each (pos, &f->waiting) {
+        const uint64_t bit = pg_bit(container_of(pos, struct client_part, flow_link));
+        if (bit == pg_bit(p))
+            break;
+        if ((before & bit) != 0)
+            return pos;
+        before |= bit;
+    }
+    return &f->waiting;
+}
+
 /* True: it is the first in line, and has left it. */
 static bool flow_line_up(struct client_flow *f, struct client_part *p)
 {
@@ -130,7 +149,7 @@ static bool flow_line_up(struct client_flow *f, struct client_part *p)
         client_flow_leave(p);
         p->flow = f;
         list_init(&p->flow_link);
-        list_push(&f->waiting, &p->flow_link);
+        list_push(flow_place_for(f, p), &p->flow_link);
     }
     if (flow_first(f) != p)
         return false;
@@ -156,7 +175,8 @@ bool client_flow_enter(struct client_part *p)
     if (f->flying == 0)
         f->moved_ns = p->flies_since_ns;
     f->flying += weight_of(p);
-    flow_wake(f);
+    if (!is_free)
+        flow_wake(f);
     return true;
 }
 
@@ -169,6 +189,17 @@ void client_flow_leave(struct client_part *p)
     p->flow = NULL;
 }
 
+static bool primary_was_silent(const struct client_part *p)
+{
+    if (p->call_is_done)
+        return p->call.status == -ETIMEDOUT;
+    for (const struct client_leg *leg = p->legs; leg != NULL; leg = leg->next) {
+        if (leg->leads && leg->call.status == -ETIMEDOUT)
+            return true;
+    }
+    return false;
+}
+
 void client_flow_land(struct client_part *p)
 {
     struct client_flow *f = p->flow;
@@ -176,9 +207,9 @@ void client_flow_land(struct client_part *p)
     const uint64_t weight = weight_of(p);
     const bool went_well = p->call_is_done ? p->call.status == 0 : !p->has_failed_leg;
 
-    if (went_well)
+    if (went_well && p->near == 0) /* a shard that is read alone says nothing of the primary */
         f->of->silent_pgs &= ~pg_bit(p);
-    else if (p->call_is_done && p->call.status == -ETIMEDOUT)
+    else if (!went_well && primary_was_silent(p))
         f->of->silent_pgs |= pg_bit(p);
     p->flow = NULL;
     f->moved_ns = now;

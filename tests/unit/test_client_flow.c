@@ -108,6 +108,57 @@ static void a_pg_that_is_stuck_holds_up_no_other(void **state)
     world_deinit(&w);
 }
 
+static bool has_call_for(const struct world *w, uint32_t pg)
+{
+    for (uint32_t i = 0; i < w->calls_count; i++) {
+        if ((uint32_t)w->calls[i]->pg == pg)
+            return true;
+    }
+    return false;
+}
+
+static void a_pg_that_was_silent_once_passes_the_line_of_one_that_is_stuck(void **state)
+{
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    for (uint32_t round = 0; round < 8; round++) {
+        if (round == 7)
+            write_to_pg(&w, &ops[OPS], 3);
+        world_pass(&w, 2000);
+        answer_round(&w, -ETIMEDOUT, false);
+    }
+    world_pass(&w, 2000);
+    assert_false(has_call_for(&w, 3));
+    for (uint32_t round = 0; !has_call_for(&w, 3); round++) {
+        assert_true(round < 2);
+        answer_round(&w, -ETIMEDOUT, false);
+        world_pass(&w, 2000);
+    }
+    world_deinit(&w);
+}
+
+static void a_large_part_that_is_late_does_not_widen_it(void **state)
+{
+    struct world w;
+
+    (void)state;
+    world_init(&w);
+    w.pool.object_size = OBJECT;
+    world_publish(&w);
+    assert_int_equal(client_image_open(w.client, "disk", &w.disk), 0);
+    for (uint32_t i = 0; i < OPS; i++) {
+        world_start(&w, &ops[i], CLIENT_WRITE, 0, i == 1 ? OBJECT : WIRE_BLOCK, data);
+        if (i < 2) {
+            world_pass(&w, 450);
+            answer_round(&w, 0, true);
+        }
+    }
+    assert_int_equal(w.calls_count, AT_LEAST);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -115,6 +166,8 @@ int main(void)
         cmocka_unit_test(those_that_never_come_back_are_written_off),
         cmocka_unit_test(refusals_do_not_widen_it),
         cmocka_unit_test(a_pg_that_is_stuck_holds_up_no_other),
+        cmocka_unit_test(a_pg_that_was_silent_once_passes_the_line_of_one_that_is_stuck),
+        cmocka_unit_test(a_large_part_that_is_late_does_not_widen_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

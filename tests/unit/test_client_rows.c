@@ -242,6 +242,20 @@ static void zeros_of_whole_rows_go_apart_from_parts_of_rows(void **state)
     assert_int_equal(op.result, 0);
 }
 
+static void reads_that_a_primary_does_not_answer_hold_up_no_other_pg(void **state)
+{
+    static struct client_op stuck[24];
+
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(stuck); i++)
+        world_start(&world, &stuck[i], CLIENT_READ, 0, OBJECT, got);
+    world_pass(&world, 400);
+    world_answer(&world, 0, -ETIMEDOUT, false);
+    world_pass(&world, 700);
+    start_read(OBJECT, WIRE_BLOCK);
+    assert_int_equal((uint32_t)world.calls[world.calls_count - 1]->pg, world_pg_number(1));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -255,6 +269,7 @@ int main(void)
         TEST(after_a_silent_shard_none_is_asked_for_a_while),
         TEST(a_shard_that_leaves_is_neither_waited_for_nor_asked),
         TEST(parts_of_blocks_go_through_the_primary),
+        TEST(reads_that_a_primary_does_not_answer_hold_up_no_other_pg),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
