@@ -319,6 +319,8 @@ struct client_op {
 };
 
 void client_op_start(struct client *c, struct client_op *op);
+/* False: by the map, it would wait for a PG that is not active. A wide one is taken to need all. */
+bool client_op_is_served(const struct client_op *op);
 
 /*
  * CLIENT_EXTENTS: what is there in a range of an image or snapshot, and what has changed `since`? No

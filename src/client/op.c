@@ -281,6 +281,26 @@ void client_op_answer(struct client_op *op, int result)
     loop_wake(op->client->loop, &op->task);
 }
 
+bool client_op_is_served(const struct client_op *op)
+{
+    const struct client_handle *h = op->handle;
+    const struct map *map = h->client->map;
+    const struct map_image *image = map_image(map, h->id);
+    const struct map_pool *pool = image != NULL ? map_pool(map, image->pool) : NULL;
+
+    if (pool == NULL) /* it fails, and does not wait */
+        return true;
+    if (client_op_is_wide(op))
+        return map_pool_is_active(map, pool->id);
+    for (uint64_t i = op->offset / h->object_size; i * h->object_size < op->offset + op->len; i++) {
+        const struct map_pg *pg =
+            map_pg(map, map_pg_of(pool, image, op->file << META_FILE_SHIFT | i));
+        if (pg == NULL || !pg->active)
+            return false;
+    }
+    return true;
+}
+
 void client_op_start(struct client *c, struct client_op *op)
 {
     struct client_handle *h = op->handle;

@@ -19,17 +19,6 @@ enum {
 
 /* ---- Which one ---- */
 
-static bool pool_serves(const struct map *m, uint32_t pool)
-{
-    const struct map_pg *pg = map_pg(m, (uint64_t)pool << 32);
-
-    for (; pg != NULL && pg < m->pgs + m->pgs_count && pg->id >> 32 == pool; pg++) {
-        if (!pg->active)
-            return false;
-    }
-    return pg != NULL;
-}
-
 /* The one that has begun with it, else one that is free. NULL: it is being cut, or all are busy. */
 static struct cut_job *job_for(struct cut *c, uint64_t image)
 {
@@ -66,7 +55,7 @@ struct cut_job *cut_next(struct cut *c, const struct map *m, const struct map_no
         const struct map_note *n = &m->notes[(first + i) % m->notes_count];
         const struct map_image *image = n->tail != 0 ? map_image(m, n->id) : NULL;
         if (image == NULL || !map_image_is_device(image) ||
-            !map_pool_is_led_by(m, image->pool, c->node) || !pool_serves(m, image->pool))
+            !map_pool_is_led_by(m, image->pool, c->node) || !map_pool_is_active(m, image->pool))
             continue;
         struct cut_job *j = job_for(c, n->id);
         if (j != NULL) {

@@ -306,10 +306,10 @@ static int db_transact_each(struct db *db, struct db_request *const *requests, u
 
 /* ---- Bytes that were cut off ---- */
 
-/* There is no room, or a block of which a part stays is lost. Neither is the end of the volume. */
+/* There is no room, nobody serves some of them, or a block of which a part stays is lost. None is the end of the volume. */
 static bool zeros_must_wait(int result)
 {
-    return result == -ENOSPC || result == -ENODATA;
+    return result == -ENOSPC || result == -EAGAIN || result == -ENODATA;
 }
 
 /* So far that nothing of a row is left: that would have to be read, and may be lost. */
@@ -356,23 +356,32 @@ static int db_trim(struct db *db, bool *is_done)
     return db_commit(db, result);
 }
 
+static int db_reply_waits(struct db *db, const struct db_request *r, bool *waits)
+{
+    *waits = false;
+    if (!r->changes || r->reply == NULL)
+        return 0;
+    return db_error(db,
+                    tables_reply_waits(&db->tables, (struct slice){r->reply, r->reply_len}, waits));
+}
+
 /* Bytes that were cut off are zeroes before who cut them hears of it. If they are many he asks
- * again, and others do not wait for it. */
+ * again, and batches without him do not wait for it. */
 static int db_trim_or_hold(struct db *db, struct db_request *const *requests, uint32_t count)
 {
-    bool goes_on = true;
+    bool goes_on = false;
     int result = 0;
 
+    for (uint32_t i = 0; result == 0 && !goes_on && i < count; i++)
+        result = db_reply_waits(db, requests[i], &goes_on);
     for (uint32_t i = 0; result == 0 && goes_on && i < DB_TRIMS; i++)
         result = db_trim(db, &goes_on);
     if (!db_is_lost(db))
         result = 0;
     for (uint32_t i = 0; i < count && result == 0 && db->tables.has_trims; i++) {
         struct db_request *r = requests[i];
-        bool waits = false;
-        if (r->changes && r->reply != NULL)
-            result = db_error(db, tables_reply_waits(
-                                      &db->tables, (struct slice){r->reply, r->reply_len}, &waits));
+        bool waits;
+        result = db_reply_waits(db, r, &waits);
         if (waits && RULE(cut_wait)) {
             reply_drop(r);
             r->status = -EAGAIN;

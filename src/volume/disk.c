@@ -20,6 +20,12 @@ static void disk_on_ask(struct worker_ask *ask)
 {
     struct cluster_disk *d = container_of(ask, struct cluster_disk, ask);
 
+    /* All requests of the volume would wait with these zeros, and none needs them now. */
+    if (d->ops[0].op.kind == CLIENT_ZERO && !client_op_is_served(&d->ops[0].op)) {
+        d->result = -EAGAIN;
+        worker_answer(&d->ask);
+        return;
+    }
     for (uint32_t i = 0; i < d->count; i++)
         client_op_start(d->client, &d->ops[i].op);
 }

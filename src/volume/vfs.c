@@ -84,11 +84,19 @@ static int vfs_fail(struct vfs *v, int error)
     return error;
 }
 
-static int disk_read(struct vfs *v, void *buf, uint64_t offset, uint32_t len)
+/* -ENODATA: one of the blocks is lost, which says nothing about the others. */
+static int disk_try(struct vfs *v, void *buf, uint64_t offset, uint32_t len)
 {
     if (v->error != 0)
         return v->error;
     int result = v->disk.read(v->disk.arg, buf, offset, len);
+    return result == 0 || result == -ENODATA ? result : vfs_fail(v, result);
+}
+
+/* What we cannot do without. */
+static int disk_read(struct vfs *v, void *buf, uint64_t offset, uint32_t len)
+{
+    int result = disk_try(v, buf, offset, len);
     return result == 0 ? 0 : vfs_fail(v, result);
 }
 
@@ -188,7 +196,7 @@ static int region_load_chunk(struct vfs_region *r, uint64_t number)
     struct vfs *v = r->vfs;
     uint64_t first = number - number % (VFS_CHUNK / VFS_BLOCK);
 
-    int result = disk_read(v, v->buf, r->begin + first * VFS_BLOCK, VFS_CHUNK);
+    int result = disk_try(v, v->buf, r->begin + first * VFS_BLOCK, VFS_CHUNK);
     if (result < 0)
         return result;
     for (uint64_t i = 0; i < VFS_CHUNK / VFS_BLOCK; i++) {
@@ -209,9 +217,10 @@ static int region_block(struct vfs_region *r, uint64_t number, bool all, struct 
     int result = 0;
     bool is_stored = number * VFS_BLOCK < r->stored;
     if (is_stored && r->keeps) {
-        result = region_load_chunk(r, number);
+        const int loaded = region_load_chunk(r, number);
         *out = block_find(r, number);
-        return result;
+        if (loaded != -ENODATA)
+            return loaded;
     }
     if (is_stored && !all)
         result = disk_read(r->vfs, r->vfs->buf, r->begin + number * VFS_BLOCK, VFS_BLOCK);
@@ -266,17 +275,18 @@ static int near_read(struct vfs_region *r, uint64_t number, const uint8_t **out)
     if (i < VFS_NEARS)
         return 0;
     v->read_last = number;
-    if (!is_near)
-        return disk_read(v, v->buf, r->begin + number * VFS_BLOCK, VFS_BLOCK);
-
-    const uint64_t count = end - first < VFS_NEAR ? end - first : VFS_NEAR;
-    i = v->near_next++ % VFS_NEARS;
-    v->nears[i] = 0;
-    int result = disk_read(v, v->near + i * VFS_NEAR * VFS_BLOCK, r->begin + first * VFS_BLOCK,
-                           (uint32_t)count * VFS_BLOCK);
-    v->nears[i] = result == 0 ? first + 1 : 0;
-    *out = v->near + (i * VFS_NEAR + number - first) * VFS_BLOCK;
-    return result;
+    if (is_near) {
+        const uint64_t count = end - first < VFS_NEAR ? end - first : VFS_NEAR;
+        i = v->near_next++ % VFS_NEARS;
+        int result = disk_try(v, v->near + i * VFS_NEAR * VFS_BLOCK, r->begin + first * VFS_BLOCK,
+                              (uint32_t)count * VFS_BLOCK);
+        v->nears[i] = result == 0 ? first + 1 : 0;
+        if (result != -ENODATA) {
+            *out = v->near + (i * VFS_NEAR + number - first) * VFS_BLOCK;
+            return result;
+        }
+    }
+    return disk_try(v, v->buf, r->begin + number * VFS_BLOCK, VFS_BLOCK);
 }
 
 static int region_read(struct vfs_region *r, uint8_t *out, uint64_t offset, uint32_t len)
@@ -314,7 +324,9 @@ static int region_write(struct vfs_region *r, const uint8_t *data, uint64_t offs
         uint32_t from = (uint32_t)(offset % VFS_BLOCK);
         uint32_t count = len < VFS_BLOCK - from ? len : VFS_BLOCK - from;
         struct vfs_block *b;
-        int result = region_block(r, offset / VFS_BLOCK, count == VFS_BLOCK, &b);
+        /* All that counts of the WAL has been read: so nothing does behind a write to any other block. */
+        const bool all = count == VFS_BLOCK || (r->keeps && from == 0);
+        int result = region_block(r, offset / VFS_BLOCK, all, &b);
         if (result < 0)
             return result;
         memcpy(b->data + from, data, count);

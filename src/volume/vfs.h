@@ -45,13 +45,13 @@ struct volume_write {
 };
 
 struct volume_disk {
-    /* Whole blocks; what was never written is zeros. 0 or -errno. */
+    /* Whole blocks; what was never written is zeros. 0 or -errno; -ENODATA: one is lost. */
     int (*read)(void *arg, void *buf, uint64_t offset, uint32_t len);
     /* All of them, in any order, none overlaps another; 0 when all are durable. */
     int (*write)(void *arg, const struct volume_write *writes, uint32_t count);
     /* Free these bytes of another file of the volume: they read as zeros when it is back. Not for
      * the database. What takes long is done in pieces: *len becomes how far it came, more than 0.
-     * -ENOSPC: not now. -ENODATA: what it leaves of a block or row cannot be read. */
+     * -ENOSPC, -EAGAIN: not now. -ENODATA: what it leaves of a block or row cannot be read. */
     int (*zero)(void *arg, uint64_t file, uint64_t offset, uint64_t *len);
     void *arg;
     uint32_t object_size, unit; /* as in struct client_grain */
@@ -73,7 +73,8 @@ uint64_t vfs_writes(const struct vfs *v);
 void vfs_forget(struct vfs *v);
 
 /* The first error of the disk; 0: none yet. Also one that no statement told of: a checkpoint
- * after a COMMIT may fail, and the COMMIT does not. */
+ * after a COMMIT may fail, and the COMMIT does not. A lost page is none: it fails the
+ * statements that need it. */
 int vfs_error(const struct vfs *v);
 
 #endif /* VOLUME_VFS_H */

@@ -327,6 +327,27 @@ static void call_to_a_deposed_primary_is_given_up_at_once(void **state)
     world_deinit(&w);
 }
 
+static void whether_zeros_would_wait_is_known_before(void **state)
+{
+    struct world w;
+
+    (void)state;
+    world_init(&w);
+    world_publish(&w);
+    assert_int_equal(client_image_open(w.client, "disk", &w.disk), 0);
+    struct client_op narrow = {.kind = CLIENT_ZERO, .handle = w.disk, .len = WORLD_OBJECT};
+    struct client_op wide = narrow;
+    wide.len = 40ull * WORLD_OBJECT;
+    assert_true(client_op_is_served(&wide));
+    w.pgs[world_pg_number(1)].active = false;
+    world_publish(&w);
+    assert_false(client_op_is_served(&wide));
+    assert_true(client_op_is_served(&narrow));
+    narrow.offset = 1;
+    assert_false(client_op_is_served(&narrow));
+    world_deinit(&w);
+}
+
 static void inactive_pg_is_probed_once_a_second(void **state)
 {
     (void)state;
@@ -668,6 +689,7 @@ int main(void)
         cmocka_unit_test(newer_map_with_another_primary_ends_the_wait),
         cmocka_unit_test(call_to_a_deposed_primary_is_given_up_at_once),
         cmocka_unit_test(inactive_pg_is_probed_once_a_second),
+        cmocka_unit_test(whether_zeros_would_wait_is_known_before),
         cmocka_unit_test(window_stops_writes_but_not_reads),
         cmocka_unit_test(a_pool_that_is_down_holds_up_no_other),
         cmocka_unit_test(parts_are_bounded_and_the_rest_queues),

@@ -410,7 +410,8 @@ static void a_long_cut_holds_up_only_its_file(void **state)
     other.request = request_make(bytes[1], FS_READ_CHECK, change.file, ""); /* what is left of it */
     assert_int_equal(execute_one(&w, &other), 0);
     assert_int_equal(reply_take(&other).attr.size, 5000);
-    db_close(w.db); /* the next owner goes on with it */
+    assert_int_equal(w.zeroed, 4); /* not for these two */
+    db_close(w.db);                /* the next owner goes on with it */
     w.db = NULL;
     world_open(&w, false);
     assert_int_equal(execute_one(&w, &r), -EAGAIN);
@@ -516,6 +517,85 @@ static void a_file_that_is_cut_in_a_lost_block_does_not_stop_its_volume(void **s
 {
     (void)state;
     only_the_files_that_were_cut_wait(-ENODATA);
+}
+
+static void a_file_that_is_cut_where_nobody_serves_does_not_stop_its_volume(void **state)
+{
+    (void)state;
+    only_the_files_that_were_cut_wait(-EAGAIN);
+}
+
+/* ---- Lost blocks ---- */
+
+enum { WAL_BEGIN = (1 << 20) / VFS_BLOCK, PAGES_BEGIN = WAL_BEGIN + (1 << 30) / VFS_BLOCK };
+
+static int on_folder(struct world *w, enum fs_op op, uint32_t number)
+{
+    static uint8_t bytes[FS_REQUEST_MAX];
+    char name[128];
+
+    snprintf(name, sizeof(name), "%0100u", number);
+    w->id++;
+    struct db_request r = {.client = 1, .id = w->id, .floor = w->id, .changes = op == FS_MKDIR};
+    r.request = request_make(bytes, op, FS_ROOT, name);
+    assert_int_equal(execute_one(w, &r), 0);
+    return reply_take(&r).status;
+}
+
+/* The next owner finds it so. */
+static int open_without(struct world *w, uint64_t block)
+{
+    if (w->db != NULL)
+        db_close(w->db);
+    w->db = NULL;
+    w->disk.lost = block;
+    return db_open(&w->volume, w->kind, at(0, 0), &w->db);
+}
+
+static void a_lost_page_fails_only_who_needs_it(void **state)
+{
+    enum { NAMES = 500 };
+    uint32_t pages_of_a_few = 0;
+    struct world w;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_FILES, 1);
+    world_open(&w, false);
+    for (uint32_t i = 0; i < NAMES; i++)
+        assert_int_equal(on_folder(&w, FS_MKDIR, i), 0);
+    world_sql(&w, "PRAGMA wal_checkpoint(TRUNCATE); UPDATE caller SET seen = seen + 1");
+    for (uint64_t page = 24; page < 40; page++) {
+        uint32_t refused = 0;
+        assert_int_equal(open_without(&w, PAGES_BEGIN + page), 0);
+        for (uint32_t i = 0; i < NAMES; i += 10) {
+            const int status = on_folder(&w, FS_LOOKUP, i);
+            assert_true(status == 0 || status == -EIO);
+            refused += status != 0;
+        }
+        pages_of_a_few += refused > 0 && refused < 15;
+    }
+    assert_true(pages_of_a_few >= 4);
+    world_deinit(&w);
+}
+
+/* Where it is needed, nobody may go on as if the log ended there. */
+static void a_lost_block_of_the_log_counts_only_before_its_end(void **state)
+{
+    struct world w;
+    uint32_t made = 0;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_FILES, 1);
+    world_open(&w, false);
+    assert_int_equal(open_without(&w, WAL_BEGIN + 3), -ENODATA);
+    assert_int_equal(open_without(&w, WAL_BEGIN + 200), 0);
+    while (w.disk.lost != 0 && made < 200)
+        assert_int_equal(on_folder(&w, FS_MKDIR, made++), 0);
+    assert_int_equal(w.disk.lost, 0);
+    assert_int_equal(open_without(&w, 0), 0);
+    for (uint32_t i = 0; i < made; i++)
+        assert_int_equal(on_folder(&w, FS_LOOKUP, i), 0);
+    world_deinit(&w);
 }
 
 /* ---- buckets ---- */
@@ -840,6 +920,9 @@ int main(void)
         cmocka_unit_test(bytes_of_a_removed_file_are_freed_after_a_while),
         cmocka_unit_test(without_room_for_zeros_only_the_files_that_were_cut_wait),
         cmocka_unit_test(a_file_that_is_cut_in_a_lost_block_does_not_stop_its_volume),
+        cmocka_unit_test(a_file_that_is_cut_where_nobody_serves_does_not_stop_its_volume),
+        cmocka_unit_test(a_lost_page_fails_only_who_needs_it),
+        cmocka_unit_test(a_lost_block_of_the_log_counts_only_before_its_end),
         cmocka_unit_test(each_request_to_buckets_is_done_once_whatever_fails),
         cmocka_unit_test(bytes_of_a_removed_object_are_freed_after_a_while),
         cmocka_unit_test(garbage_is_freed_as_fast_as_requests_make_it),

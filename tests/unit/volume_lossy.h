@@ -33,6 +33,7 @@ struct lossy {
     bool failed;         /* nobody may come again */
     int error;           /* ... because of this */
     uint64_t writes, blocks_torn;
+    uint64_t lost; /* number of a block that cannot be read until it is written; 0: none */
 };
 
 /* From the environment. */
@@ -53,16 +54,17 @@ static uint8_t *lossy_at(struct lossy *d, uint64_t number)
     return container_of(l, struct lossy_block, by_number)->data;
 }
 
-/* With each of the results that a client does not cure by trying again (client/part.c). */
+/* With each of the results that a client does not cure by trying again (client/part.c). Who
+ * reads a lost block may come again: that is `lost`. */
 static bool lossy_fails(struct lossy *d, bool writes)
 {
-    static const int errors[] = {ENODATA, ENOENT, EKEYREVOKED, EREMCHG, ECANCELED, EINVAL, ENOSPC};
+    static const int errors[] = {ENOENT, EKEYREVOKED, EREMCHG, ECANCELED, EINVAL, ENODATA, ENOSPC};
 
     assert_false(d->failed);
     d->failed = d->calls_left == 0;
     d->calls_left -= d->calls_left != UINT64_MAX;
     if (d->failed)
-        d->error = -errors[prng_below(d->p, COUNT_OF(errors) - !writes)];
+        d->error = -errors[prng_below(d->p, COUNT_OF(errors) - (writes ? 0 : 2))];
     return d->failed;
 }
 
@@ -73,6 +75,8 @@ static int lossy_read(void *arg, void *buf, uint64_t offset, uint32_t len)
     assert_int_equal(offset % VFS_BLOCK + len % VFS_BLOCK, 0);
     if (lossy_fails(d, false))
         return d->error;
+    if (d->lost != 0 && d->lost >= offset / VFS_BLOCK && d->lost < (offset + len) / VFS_BLOCK)
+        return -ENODATA;
     for (uint32_t i = 0; i < len / VFS_BLOCK; i++) {
         struct hash_link *l = hash_find(&d->blocks, offset / VFS_BLOCK + i);
         uint8_t *out = (uint8_t *)buf + (size_t)i * VFS_BLOCK;
@@ -90,6 +94,8 @@ static void lossy_write_block(struct lossy *d, uint64_t number, const uint8_t *d
     uint8_t *to = lossy_at(d, number);
     uint64_t how = prng_chance(d->p, odds, 8) ? 1 : 2 * prng_below(d->p, 2);
 
+    if (how == 1 && number == d->lost)
+        d->lost = 0;
     if (how == 1)
         memcpy(to, data, VFS_BLOCK);
     for (uint32_t i = 0; how == 2 && i < VFS_BLOCK; i += SECTOR) {

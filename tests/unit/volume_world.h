@@ -157,6 +157,12 @@ static void pending_on_timer(struct loop_timer *t)
     op->done(op);
 }
 
+bool client_op_is_served(const struct client_op *op)
+{
+    (void)op;
+    return true;
+}
+
 void client_op_start(struct client *c, struct client_op *op)
 {
     struct pending *p = mem_zalloc(sizeof(*p));
