@@ -193,14 +193,20 @@ static void send_on_done(struct client_op *op)
     loop_wake(l, &k->task);
 }
 
+/* By our map. The OSDs look at the epoch only, which goes on when all may write. */
+static bool cache_has_the_pen(const struct client_cache *k)
+{
+    const struct map_image *row = cache_row(k);
+
+    return row != NULL && !row->read_only && !row->many_writers && row->epoch == k->handle->epoch;
+}
+
 static void cache_on_again(struct loop_timer *timer)
 {
     struct client_cache *k = container_of(timer, struct client_cache, again);
-    const struct map_image *row = cache_row(k);
 
     k->refusal = 0;
-    if (k->state == CACHE_WRITING &&
-        (row == NULL || row->read_only || row->epoch != k->handle->epoch))
+    if (k->state == CACHE_WRITING && !cache_has_the_pen(k))
         k->state = CACHE_BROKEN;
     cache_send_all(k);
     loop_wake(k->client->loop, &k->task);
@@ -274,7 +280,7 @@ static bool cache_let_pass(struct client_cache *k, struct client_op *op)
 
     if (is_behind && op->kind == CLIENT_READ && k->state == CACHE_WRITING &&
         op->handle->epoch == k->handle->epoch && last->offset <= op->offset &&
-        op->offset + op->len <= last->offset + last->len) {
+        op->offset + op->len <= last->offset + last->len && cache_has_the_pen(k)) {
         memcpy(op->buf, k->journal->data + last->at + (op->offset - last->offset), op->len);
         list_remove(&op->cache_link);
         client_op_answer(op, 0);

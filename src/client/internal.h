@@ -90,7 +90,7 @@ struct client_handle {
     uint64_t cached_last;      /* number of its last write there */
     struct task *settling;     /* is woken when that is gone */
     uint32_t loss_told;        /* 1 + how many losses there were when a flush said so, … */
-    uint64_t loss_told_order;  /* … and the newest op at that time */
+    uint64_t loss_told_order;  /* … and the newest op when that flush ended */
 };
 
 /* Who serves an object, by one map. */

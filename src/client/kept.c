@@ -94,7 +94,7 @@ bool client_flush_knows_loss(const struct client_op *op, uint32_t losses)
         (h->has_pen || h->shares_pen))
         return true;
     h->loss_told = losses + 1;
-    h->loss_told_order = h->client->order_last;
+    h->loss_told_order = UINT64_MAX; /* until this one has ended */
     return false;
 }
 

@@ -132,7 +132,7 @@ int skerry_extents(struct skerry_image *image, uint64_t offset, uint64_t len, co
 
 /* ---- Snapshots ---- */
 
-/* Of several images at one moment. All writes that have ended are in it. -EAGAIN: writes could not
+/* Of several images at one moment. All writes that have ended are in it; with write-back, those that were flushed. -EAGAIN: writes could not
  * be held up for it; try again. */
 int skerry_snapshot_create(struct skerry *s, const char *const *images, int images_count,
                            const char *name, void (*done)(void *arg, int result), void *arg);

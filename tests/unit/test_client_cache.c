@@ -144,6 +144,65 @@ static void a_loss_is_told_until_who_heard_it_flushes_again(void **state)
     world_deinit(&w);
 }
 
+static void flushes_that_come_together_all_hear_of_a_loss(void **state)
+{
+    struct client_op write, flushes[2];
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    start(&w, &write, CLIENT_WRITE, 0);
+    world_answer(&w, 0, -ENODATA, true);
+    for (uint32_t i = 0; i < 2; i++) {
+        flushes[i] = (struct client_op){
+            .kind = CLIENT_FLUSH, .handle = w.disk, .may_cache = true, .done = world_on_done};
+        client_op_start(w.client, &flushes[i]);
+    }
+    world_run(&w);
+    assert_int_equal(flushes[0].result, -EIO);
+    assert_int_equal(flushes[1].result, -EIO);
+    start(&w, &flushes[0], CLIENT_FLUSH, 0);
+    assert_int_equal(flushes[0].result, 0);
+    world_deinit(&w);
+}
+
+/* That begins no epoch, and others may have written the block since. */
+static void what_was_refused_is_not_sent_again_when_all_may_write(void **state)
+{
+    struct client_op write, flush;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    start(&w, &write, CLIENT_WRITE, 0);
+    world_answer(&w, 0, -ENOSPC, true);
+    w.image.many_writers = true;
+    w.image.pen = 0;
+    world_publish(&w);
+    world_pass(&w, 1100);
+    assert_int_equal(w.calls_count, 0);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(flush.result, -EIO);
+    world_deinit(&w);
+}
+
+static void nothing_is_read_from_the_journal_when_another_has_the_pen(void **state)
+{
+    struct client_op write, read;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    start(&w, &write, CLIENT_WRITE, 0);
+    world_answer(&w, 0, -ENOSPC, true);
+    w.image.pen_since = w.image.epoch++;
+    w.image.pen = 99;
+    world_publish(&w);
+    start(&w, &read, CLIENT_READ, 0);
+    assert_false(is_done(&read));
+    world_deinit(&w);
+}
+
 static uint32_t sought;
 
 static int seek_in_vain(struct keeper *k, const char *name, size_t len, bool makes,
@@ -348,6 +407,9 @@ int main(void)
         cmocka_unit_test(what_finds_no_room_is_kept_and_flushes_say_so),
         cmocka_unit_test(a_write_into_a_lost_block_is_lost_and_no_other),
         cmocka_unit_test(a_loss_is_told_until_who_heard_it_flushes_again),
+        cmocka_unit_test(flushes_that_come_together_all_hear_of_a_loss),
+        cmocka_unit_test(what_was_refused_is_not_sent_again_when_all_may_write),
+        cmocka_unit_test(nothing_is_read_from_the_journal_when_another_has_the_pen),
         cmocka_unit_test(a_start_leaves_alone_what_a_living_client_has_claimed),
         cmocka_unit_test(who_had_the_pen_caches_nothing_when_all_may_write),
         cmocka_unit_test(what_an_image_that_is_read_only_refuses_is_lost),
