@@ -319,7 +319,7 @@ struct client_op {
 };
 
 void client_op_start(struct client *c, struct client_op *op);
-/* False: by the map, it would wait for a PG that is not active. A wide one is taken to need all. */
+/* False: by the map, it would wait for a PG that is not served. A wide one is taken to need all. */
 bool client_op_is_served(const struct client_op *op);
 
 /*

@@ -293,11 +293,11 @@ bool client_op_is_served(const struct client_op *op)
     if (pool == NULL) /* it fails, and does not wait */
         return true;
     if (client_op_is_wide(op))
-        return map_pool_is_active(map, pool->id);
+        return map_pool_is_served(map, pool->id);
     for (uint64_t i = op->offset / h->object_size; i * h->object_size < op->offset + op->len; i++) {
         const struct map_pg *pg =
             map_pg(map, map_pg_of(pool, image, op->file << META_FILE_SHIFT | i));
-        if (pg == NULL || !pg->active)
+        if (pg == NULL || !map_pg_is_served(map, pg))
             return false;
     }
     return true;

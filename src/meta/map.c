@@ -396,23 +396,34 @@ bool map_pg_parent(const struct map_pool *p, uint32_t *number, uint32_t *turn)
     return true;
 }
 
+/* One that cannot go on without a member that is down stays active. */
+bool map_pg_is_served(const struct map *m, const struct map_pg *pg)
+{
+    for (uint32_t i = 0; i < pg->set_count; i++) {
+        const struct map_osd *osd = map_osd(m, pg->set[i]);
+        if (osd == NULL || !osd->up)
+            return false;
+    }
+    return pg->active;
+}
+
+bool map_pool_is_served(const struct map *m, uint32_t pool)
+{
+    const struct map_pg *pg = map_pg(m, (uint64_t)pool << 32);
+
+    for (; pg != NULL && pg < m->pgs + m->pgs_count && pg->id >> 32 == pool; pg++) {
+        if (!map_pg_is_served(m, pg))
+            return false;
+    }
+    return pg != NULL;
+}
+
 /*
  * Most files have few objects: they are spread by their numbers.
  *
  * With twice as many PGs, an object is in the same one, or in that which was split off from it. The
  * last ones of a turn may not be there yet.
  */
-bool map_pool_is_active(const struct map *m, uint32_t pool)
-{
-    const struct map_pg *pg = map_pg(m, (uint64_t)pool << 32);
-
-    for (; pg != NULL && pg < m->pgs + m->pgs_count && pg->id >> 32 == pool; pg++) {
-        if (!pg->active)
-            return false;
-    }
-    return pg != NULL;
-}
-
 uint64_t map_pg_of(const struct map_pool *p, const struct map_image *image, uint64_t object)
 {
     static const uint64_t stride = 0x9e3779b97f4a7c15;

@@ -454,7 +454,9 @@ bool map_tags_parse(const char *text, char dst[META_NAME_MAX]);
 bool map_labels_parse(const char *text, char dst[META_NAME_MAX]);
 bool map_pool_takes(const struct map_pool *p, const struct map_osd *o);
 
-bool map_pool_is_active(const struct map *m, uint32_t pool); /* all of its PGs */
+/* False: a write would wait now. */
+bool map_pg_is_served(const struct map *m, const struct map_pg *pg);
+bool map_pool_is_served(const struct map *m, uint32_t pool); /* all of its PGs */
 
 /* DESIGN.md section 6: which PG holds object number `object` of an image. */
 uint64_t map_pg_of(const struct map_pool *p, const struct map_image *image, uint64_t object);

@@ -55,7 +55,7 @@ struct cut_job *cut_next(struct cut *c, const struct map *m, const struct map_no
         const struct map_note *n = &m->notes[(first + i) % m->notes_count];
         const struct map_image *image = n->tail != 0 ? map_image(m, n->id) : NULL;
         if (image == NULL || !map_image_is_device(image) ||
-            !map_pool_is_led_by(m, image->pool, c->node) || !map_pool_is_active(m, image->pool))
+            !map_pool_is_led_by(m, image->pool, c->node) || !map_pool_is_served(m, image->pool))
             continue;
         struct cut_job *j = job_for(c, n->id);
         if (j != NULL) {

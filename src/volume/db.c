@@ -280,14 +280,16 @@ static int db_transact(struct db *db, struct db_request *const *requests, uint32
     return result;
 }
 
-/* It cannot be done, and has changed nothing. That is its answer, also when it comes again. */
+/* It cannot be done, and has changed nothing. That is its answer, also when it comes again;
+ * but for a lost page where that would be kept. */
 static int db_refuse(struct db *db, struct db_request *r, int status)
 {
     reply_set(r, db->reply, tables_refuse(&db->tables, status, db->reply));
     if (!r->changes)
         return 0;
     int result = db_begin(db);
-    return db_commit(db, result == 0 ? done_add(db, r) : result);
+    result = db_commit(db, result == 0 ? done_add(db, r) : result);
+    return db_is_lost(db) ? result : 0;
 }
 
 /* One of them cannot be done: it is found, and the others are not refused with it. */
@@ -361,8 +363,10 @@ static int db_reply_waits(struct db *db, const struct db_request *r, bool *waits
     *waits = false;
     if (!r->changes || r->reply == NULL)
         return 0;
-    return db_error(db,
-                    tables_reply_waits(&db->tables, (struct slice){r->reply, r->reply_len}, waits));
+    const int result = db_error(
+        db, tables_reply_waits(&db->tables, (struct slice){r->reply, r->reply_len}, waits));
+    *waits = *waits || result < 0;
+    return db_is_lost(db) ? result : 0;
 }
 
 /* Bytes that were cut off are zeroes before who cut them hears of it. If they are many he asks
@@ -433,7 +437,7 @@ bool db_request_is_long(enum map_volume_kind kind, struct slice request)
 /* ---- At leisure ---- */
 
 /* *has_more: there may be more rows that nobody will ask for. */
-static int clean_rows(struct db *db, bool *has_more)
+static int clean_replies(struct db *db, bool *has_more)
 {
     const struct ages ages = db_ages(db);
     const struct ages_range callers = ages_younger(ages, DB_CLIENT_GONE_S),
@@ -446,10 +450,16 @@ static int clean_rows(struct db *db, bool *has_more)
         result = db_run(
             db, DB_DONE_GONE, 4,
             (int64_t[]){DB_REPLIES_STEP, replies.from_ns, replies.to_ns, (int64_t)db->replies_max});
-    bool has_replies = sqlite3_changes(vfs_db(db->vfs)) == DB_REPLIES_STEP;
+    *has_more = sqlite3_changes(vfs_db(db->vfs)) == DB_REPLIES_STEP;
+    return db_commit(db, result);
+}
+
+static int clean_tables(struct db *db, bool *has_more)
+{
+    int result = db_begin(db);
+
     if (result == 0)
-        result = db_error(db, tables_clean(&db->tables, ages, has_more));
-    *has_more = *has_more || has_replies;
+        result = db_error(db, tables_clean(&db->tables, db_ages(db), has_more));
     return db_commit(db, result);
 }
 
@@ -501,18 +511,21 @@ static int clean_garbage(struct db *db, bool *has_more)
 
 int db_clean(struct db *db, struct db_time now, bool *has_more)
 {
-    bool is_trimmed;
+    int (*const steps[])(struct db *, bool *) = {db_trim, clean_replies, clean_tables,
+                                                 clean_garbage};
 
     db->now = now;
-    int result = db_trim(db, &is_trimmed);
-    *has_more = true;
-    if (result == 0 && !is_trimmed)
-        result = clean_rows(db, has_more);
-    if (result == 0 && !is_trimmed)
-        result = clean_garbage(db, has_more);
-    if (result == 0 || db_is_lost(db))
-        return result;
-    *has_more = false; /* requests can be served all the same */
+    *has_more = false;
+    for (size_t i = 0; i < COUNT_OF(steps); i++) {
+        bool goes_on = false;
+        const int result = steps[i](db, &goes_on);
+        if (result < 0 && db_is_lost(db))
+            return result;
+        /* One that fails, as for a lost page, stops neither the others nor requests. */
+        *has_more = *has_more || (result == 0 && goes_on);
+        if (*has_more && steps[i] == db_trim)
+            break;
+    }
     return 0;
 }
 

@@ -345,6 +345,15 @@ static void whether_zeros_would_wait_is_known_before(void **state)
     assert_true(client_op_is_served(&narrow));
     narrow.offset = 1;
     assert_false(client_op_is_served(&narrow));
+
+    /* With too few left to go on without OSD 3, it stays active. */
+    struct map_pg *pg = &w.pgs[world_pg_number(1)];
+    pg->active = true;
+    pg->set[pg->set_count++] = 3;
+    assert_true(client_op_is_served(&narrow));
+    w.osds[2].up = false;
+    assert_false(client_op_is_served(&narrow));
+    assert_false(client_op_is_served(&wide));
     world_deinit(&w);
 }
 

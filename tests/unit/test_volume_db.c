@@ -578,6 +578,43 @@ static void a_lost_page_fails_only_who_needs_it(void **state)
     world_deinit(&w);
 }
 
+/* Those with kept replies too: a refusal cannot be kept there, and they cannot be cleaned. */
+static void no_lost_page_ends_the_volume_or_all_freeing(void **state)
+{
+    static uint8_t bytes[FS_REQUEST_MAX];
+    uint32_t frees_beside_refusals = 0;
+
+    (void)state;
+    for (uint64_t page = 1; page < 16; page++) {
+        struct world w;
+        bool has_more;
+        world_init(&w, MAP_VOLUME_FILES, 1);
+        world_open(&w, false);
+        struct db_request r = {.client = 1, .id = 1, .floor = 1, .changes = true};
+        r.request = request_make(bytes, FS_CREATE, FS_ROOT, "file");
+        assert_int_equal(execute_one(&w, &r), 0);
+        const struct fs_request written = {
+            .op = FS_WRITTEN, .file = reply_take(&r).attr.file, .len = 1};
+        r = (struct db_request){.client = 1, .id = 2, .floor = 1, .changes = true};
+        r.request = (struct slice){bytes, fs_request_encode(&written, bytes, FS_REQUEST_MAX)};
+        assert_int_equal(execute_one(&w, &r), 0);
+        reply_take(&r);
+        r = (struct db_request){.client = 1, .id = 3, .floor = 1, .changes = true};
+        r.request = request_make(bytes, FS_REMOVE, FS_ROOT, "file");
+        assert_int_equal(execute_one(&w, &r), 0);
+        reply_take(&r);
+        w.id = 3;
+        world_sql(&w, "PRAGMA wal_checkpoint(TRUNCATE); PRAGMA application_id = 1");
+        if (open_without(&w, PAGES_BEGIN + page) == 0) {
+            const int status = on_folder(&w, FS_MKDIR, 0);
+            assert_int_equal(db_clean(w.db, at(4000, 0), &has_more), 0);
+            frees_beside_refusals += status == -EIO && w.zeroed > 0;
+        }
+        world_deinit(&w);
+    }
+    assert_true(frees_beside_refusals >= 3);
+}
+
 /* Where it is needed, nobody may go on as if the log ended there. */
 static void a_lost_block_of_the_log_counts_only_before_its_end(void **state)
 {
@@ -922,6 +959,7 @@ int main(void)
         cmocka_unit_test(a_file_that_is_cut_in_a_lost_block_does_not_stop_its_volume),
         cmocka_unit_test(a_file_that_is_cut_where_nobody_serves_does_not_stop_its_volume),
         cmocka_unit_test(a_lost_page_fails_only_who_needs_it),
+        cmocka_unit_test(no_lost_page_ends_the_volume_or_all_freeing),
         cmocka_unit_test(a_lost_block_of_the_log_counts_only_before_its_end),
         cmocka_unit_test(each_request_to_buckets_is_done_once_whatever_fails),
         cmocka_unit_test(bytes_of_a_removed_object_are_freed_after_a_while),
