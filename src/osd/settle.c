@@ -7,13 +7,14 @@
  * What an activation does with a version that not all participants have (E9). There is one at most for
  * each object, as a write waits for the one before it (E5).
  *
+ *   it is a deletion    the others get the tombstone: it needs no shards, and they may have forgotten it
  *   k have it           it goes on: the others' shards are computed, and prepared
  *   fewer have it       it goes back. It was answered to nobody, or all would have it
  *   one has committed   it was on all of S: who lacks it has lost it, and is *behind* (E10)
  *
  * If k have it and cannot read it, it goes back too: in all likelihood nobody was answered.
  *
- * Nothing is committed here. The next candidate may reach others, and decide otherwise.
+ * Nothing but a deletion is committed here. The next candidate may reach others, and decide otherwise.
  */
 
 enum { GATHER_TRIES = 3 };
@@ -60,7 +61,7 @@ enum osd_verdict osd_settle_judge(const struct code *code, struct osd_case *c, u
     case_find_newest(code, c);
     if (c->newest.version <= stable || c->lacking == 0)
         return OSD_SETTLED;
-    if (c->newest.committed == c->newest.version && c->newest.is_deleted)
+    if (c->newest.is_deleted)
         return OSD_IS_DELETED;
     c->behind = (c->behind & c->lacking) | case_far_behind(code, c, stable);
     c->lacking &= ~c->behind;
@@ -110,7 +111,7 @@ static uint32_t settle_kind(const struct osd_settling *t)
 
     if (!t->goes_on)
         return WIRE_SUB_BACK;
-    return n->is_deleted ? WIRE_SUB_DELETE : n->makes_holes ? WIRE_SUB_ZERO : WIRE_SUB_DATA;
+    return n->makes_holes ? WIRE_SUB_ZERO : WIRE_SUB_DATA;
 }
 
 static void settle_encode(const struct osd_settling *t, uint8_t *head)
@@ -155,9 +156,7 @@ static void settle_self(struct osd_settling *t, uint32_t position)
                                  .version = c->newest.version,
                                  .done = settle_on_store};
     if (t->goes_on) {
-        t->sw.kind = c->newest.is_deleted    ? STORE_DELETE
-                     : c->newest.makes_holes ? STORE_ZERO
-                                             : STORE_WRITE;
+        t->sw.kind = c->newest.makes_holes ? STORE_ZERO : STORE_WRITE;
         t->sw.client = c->request.client;
         t->sw.seq = c->request.seq;
         osd_stripe_prepare(t->stripe, position, &t->sw);

@@ -216,7 +216,7 @@ static void a_checksum_follows_its_block_to_another_place(void **state)
 enum { STABLE = 10, OLD = 11, NEW = 12 };
 
 /* Of a 3+2 code, a letter for each position: `P` has prepared NEW on top of OLD, `C` has committed it, `D`
- * has committed it and it is a tombstone, `o` has OLD, `0` nothing above W, `-` takes no part. */
+ * has committed it and it is a tombstone, `d` has prepared that, `o` has OLD, `0` nothing above W, `-` takes no part. */
 static enum osd_verdict judge(const char *shards, struct osd_case *c)
 {
     *c = (struct osd_case){.parts = 0};
@@ -226,8 +226,8 @@ static enum osd_verdict judge(const char *shards, struct osd_case *c)
         if (has == '-' || has == '0')
             continue;
         c->seen[p] = (struct osd_seen){.version = has == 'o' ? OLD : NEW,
-                                       .committed = has == 'o' || has == 'P' ? OLD : NEW,
-                                       .is_deleted = has == 'D',
+                                       .committed = has == 'C' || has == 'D' ? NEW : OLD,
+                                       .is_deleted = has == 'D' || has == 'd',
                                        .was_deleted = has == 'D',
                                        .rows = {p, has == 'P'}};
     }
@@ -262,6 +262,19 @@ static void who_lacks_what_is_committed_is_behind(void **state)
     assert_int_equal(judge("Doo--", &c), OSD_IS_DELETED);
 }
 
+/* It may have been answered, and the others may have forgotten its tombstone since. */
+static void a_deletion_never_goes_back(void **state)
+{
+    struct osd_case c;
+    (void)state;
+
+    assert_int_equal(judge("dd000", &c), OSD_IS_DELETED);
+    assert_int_equal(c.behind, 0);
+    assert_int_equal(judge("ddd00", &c), OSD_IS_DELETED);
+    assert_int_equal(c.behind, 0);
+    assert_int_equal(judge("ddd--", &c), OSD_SETTLED);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -275,6 +288,7 @@ int main(void)
         cmocka_unit_test(a_checksum_follows_its_block_to_another_place),
         cmocka_unit_test(a_version_goes_on_if_k_have_it_and_else_back),
         cmocka_unit_test(who_lacks_what_is_committed_is_behind),
+        cmocka_unit_test(a_deletion_never_goes_back),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
