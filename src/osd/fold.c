@@ -51,9 +51,10 @@ struct osd_folder {
     uint32_t layer;    /* that is brought down; 0: none */
     struct osd_pg *pg; /* where it looks; NULL: in none yet */
     struct store_cursor cursor;
-    bool found; /* something, in this walk through the PG */
-    bool left;  /* … in a PG, since the layer's turn began */
-    bool moved; /* something was brought down since then */
+    uint32_t reign; /* of the PG when the walk began */
+    bool found;     /* something, in this walk through the PG */
+    bool left;      /* … in a PG, since the layer's turn began */
+    bool moved;     /* something was brought down since then */
     uint64_t next_ns;
     struct osd_fold folds[FOLDS_AT_ONCE];
 };
@@ -320,6 +321,16 @@ static void pg_note_folded(struct osd_pg *pg, uint32_t layer)
     pg->folded[pg->folded_next++ % OSD_FOLDED_KEPT] = layer;
 }
 
+/* Our store does not tell of these: a PREPARE that waits for room is not listed yet, and a deletion may be undone. */
+static bool is_written_to(const struct osd_pg *pg, uint32_t layer)
+{
+    list_for_each (pos, &pg->writes) {
+        if (store_layer_number(container_of(pos, struct osd_write, link)->id.image) == layer)
+            return RULE(fold_waits_for_writes);
+    }
+    return false;
+}
+
 /* The next PG that we lead and that has not done with the layer. None is gone through if it is of another
  * pool, or if the disk has nothing of the layer. */
 static void folder_next_pg(struct osd *o)
@@ -339,23 +350,27 @@ static void folder_next_pg(struct osd *o)
             continue;
         if (osd_flattens_are_in(pg))
             fr->left = true;
-        else if (is_there || is_busy_in(fr, pg))
+        else if (is_there || is_busy_in(fr, pg) || is_written_to(pg, fr->layer))
             fr->pg = pg;
         else
             pg_note_folded(pg, fr->layer);
     }
-    fr->found = false;
-    if (fr->pg != NULL)
-        fr->cursor = (struct store_cursor){.pg = fr->pg->id};
+    if (fr->pg == NULL)
+        return;
+    fr->found = is_written_to(fr->pg, fr->layer); /* it may come to lie behind the cursor */
+    fr->reign = fr->pg->view.activated;
+    fr->cursor = (struct store_cursor){.pg = fr->pg->id};
 }
 
 /* Whatever is under way in the PG may fail: then the layer is still there. */
 static void folder_end_walk(struct osd *o)
 {
     struct osd_folder *fr = o->folder;
+    const bool is_empty =
+        !fr->found && !is_busy_in(fr, fr->pg) && !is_written_to(fr->pg, fr->layer);
 
-    if (osd_pg_acting(fr->pg) &&
-        ((!fr->found && !is_busy_in(fr, fr->pg)) || MUTANT(fold_ends_early)))
+    if (osd_pg_acting(fr->pg) && fr->pg->view.activated == fr->reign &&
+        (is_empty || MUTANT(fold_ends_early)))
         pg_note_folded(fr->pg, fr->layer);
     else
         fr->left = true;

@@ -15,7 +15,7 @@
  * The index changes when a write is *submitted*: look-ups and listings show it at once, answered or
  * not. A write that has to wait (more than STORE_WRITES_MAX in flight, no free slot yet, or no
  * space in the ring yet) shows its version and whether it deletes; its blocks show once its turn
- * has come. A read sees submitted writes only when their data is on the device; the OSD does not
+ * has come. A PREPARE, COMMIT or ROLLBACK that waits shows nothing but its dedup record. A read sees submitted writes only when their data is on the device; the OSD does not
  * read a range with a write in flight (R7).
  *
  * Threading: one loop. Memory: ops and what they point to belong to the caller until done().

@@ -6,22 +6,27 @@ enum { BELOW = 8, HEAD = 9 };
 
 static struct map_layer layers[2];
 
-/* The primary reads an object of the head, to bring it down. */
-static struct store_read *fold_reads(uint32_t parent)
+static void make_layers(uint32_t parent, bool folds)
 {
-    activate();
-    grant_leases();
     world->layer = store_layer(IMAGE, HEAD);
     world->version = osd_version(4, 1);
     world->present = 1;
     layers[0] = (struct map_layer){.id = BELOW, .root = IMAGE};
     layers[1] = (struct map_layer){
-        .id = HEAD, .root = IMAGE, .parent = parent, .image = IMAGE, .folds = true};
+        .id = HEAD, .root = IMAGE, .parent = parent, .image = IMAGE, .folds = folds};
     world->map.layers = layers;
     world->map.layers_count = 2;
     world->map.image_last = HEAD;
     world->image.head = HEAD;
     world_publish();
+}
+
+/* The primary reads an object of the head, to bring it down. */
+static struct store_read *fold_reads(uint32_t parent)
+{
+    activate();
+    grant_leases();
+    make_layers(parent, true);
     world_run(50);
     struct store_read *r = world->read;
     assert_non_null(r);
@@ -113,6 +118,22 @@ static void a_layer_is_done_when_nothing_is_left_of_it(void **state)
     assert_true(layer_is_done());
 }
 
+/* If we fall now, the object is there again, and the next write to it goes to this layer. */
+static void a_deletion_that_only_we_have_does_not_empty_a_layer(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    make_layers(0, false);
+    client_io(WIRE_OSD_ZERO, 1, 0, STORE_BLOCK);
+    assert_int_equal(world->writes[0]->kind, STORE_DELETE);
+    world->deleted = true;
+    layers[1].folds = true;
+    world_publish();
+    world_run(50);
+    assert_false(layer_is_done());
+}
+
 /* The head has zeros, and every layer below has something there. */
 static const struct store_write *zeros_come_down(uint32_t parent)
 {
@@ -148,6 +169,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(an_object_is_brought_down_then_deleted),
         TEST(a_layer_is_done_when_nothing_is_left_of_it),
+        TEST(a_deletion_that_only_we_have_does_not_empty_a_layer),
         TEST(what_an_earlier_reign_has_read_is_not_written),
         TEST(zeros_become_holes_where_nothing_is_below_any_more),
         TEST(zeros_go_on_hiding_what_is_below),
