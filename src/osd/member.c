@@ -535,8 +535,12 @@ void osd_list_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     }
     if (get_u32(p + 28) == 1)
         osd_pg_joins(pg, req->epoch);
-    if (get_u32(p + 24) == 1)
+    if (get_u32(p + 24) == 1) {
         list_answer(pg, req);
-    else
-        drain(pg, req);
+        return;
+    }
+    const uint64_t number = RULE(fence_by_list) ? get_u64(p + 8) : 0;
+    pg->push_last = number > pg->push_last ? number : pg->push_last;
+    pg->round = number > pg->round ? number : pg->round;
+    drain(pg, req);
 }

@@ -1131,7 +1131,7 @@ void osd_recovery_step(struct osd_pg *pg);
 int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t position);
 void osd_recovery_stop(struct osd_pg *pg);
 /* A write to this object gets a version: it is to be copied, or the write needs the member. */
-void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool is_new);
+void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool grows);
 /* Is the object already on the member being recovered, so that writes need it? */
 bool osd_recovery_has(const struct osd_pg *pg, const struct store_id *id);
 uint32_t osd_recovery_member(const struct osd_pg *pg);

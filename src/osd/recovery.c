@@ -55,7 +55,7 @@ struct osd_recovery {
     struct osd_pg *pg;
     struct list link; /* in osd.recoveries, or .recoveries_leaving */
     bool given_up, in_flight, failed;
-    bool has_copied; /* so the lists are compared, and pushes of earlier sessions refused (I6) */
+    bool has_copied; /* so the lists are compared, and even a member of 0.1 keeps I6 */
     bool lapsed;     /* it is us who have lost something, and another one of S may have it */
     bool activating; /* R6e: before the PG is active, for peering.c; there is no GROW */
     enum recovery_state state;
@@ -194,24 +194,24 @@ static bool recovery_is_paused(const struct osd_pg *pg)
 /*
  * What is equal stays so if the member gets its writes: else each first write to an object would cost a copy of
  * it, and clients could add to the list faster than it is worked off. Only copies ask whether the member has
- * room: so all go that way while there are no copies, and new objects always do. These may also have
+ * room: so all go that way while there are no copies, and those that grow always do. A new one may also have
  * dedup records of an earlier life, which only a copy brings.
  */
 static bool recovery_keeps_equal(const struct osd_recovery *r, const struct recovery_object *object,
-                                 bool is_new)
+                                 bool grows)
 {
-    return (object == NULL || object->state == RECOVERY_OBJECT_EQUAL) && !is_new &&
+    return (object == NULL || object->state == RECOVERY_OBJECT_EQUAL) && !grows &&
            (r->has_copied || MUTANT(equal_before_a_copy)) && !recovery_is_paused(r->pg);
 }
 
-void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool is_new)
+void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool grows)
 {
     struct osd_recovery *r = pg->recovery;
 
     if (r == NULL || r->state == RECOVERY_JOINING)
         return;
     struct recovery_object *object = recovery_find(r, id);
-    if (recovery_keeps_equal(r, object, is_new)) {
+    if (recovery_keeps_equal(r, object, grows)) {
         MARK(write_in_recovery_keeps_an_object_equal);
         if (object == NULL)
             recovery_object_move(r, object = recovery_add(r, id), RECOVERY_OBJECT_EQUAL);
@@ -338,7 +338,7 @@ static void recovery_ask_theirs(struct osd_recovery *r)
     struct osd *o = r->pg->osd;
 
     put_u64(r->body, r->above);
-    put_u64(r->body + 8, r->cursor.position[0]);
+    put_u64(r->body + 8, r->cursor.started ? r->cursor.position[0] : osd_pg_push_number(r->pg));
     put_u64(r->body + 16, r->cursor.position[1]);
     put_u32(r->body + 24, r->cursor.started);
     put_u32(r->body + 28, 1);
@@ -771,7 +771,7 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
     r->incarnation = osd_incarnation_of(pg->osd, member);
     r->bound = r->above = osd_pg_stale_of(pg, member);
     MARK_IF(r->bound == 0, recovery_compares_everything);
-    MARK_IF(r->bound != 0, recovery_compares_what_is_newer);
+    MARK_IF(r->bound != 0, recovery_compares_what_growser);
     MARK_IF(recovery_is_move(pg), move_begins);
     pg->courted = member;
     pg->courted_epoch = pg->view.epoch;
@@ -785,7 +785,7 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
     list_for_each (pos, &pg->writes) { /* a shard that waits for room does not list it yet */
         const struct osd_write *w = container_of(pos, struct osd_write, link);
         if (w->stripe != NULL && w->version != 0 && RULE(writes_before_recovery))
-            osd_recovery_written(pg, &w->id, w->previous == 0);
+            osd_recovery_written(pg, &w->id, true);
     }
 }
 

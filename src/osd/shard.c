@@ -143,15 +143,17 @@ static uint64_t view_below(const void *view, uint64_t image)
     return 0;
 }
 
-/* -EAGAIN: the asker does not know yet that a layer is gone. */
+/* -EAGAIN: the asker does not know yet that a layer is gone, or a repair waits for room. */
 static int view_check(struct osd *o, const struct osd_view *v, uint32_t position)
 {
     for (uint32_t i = 0; i < v->count; i++) {
         const struct store_id id = {v->layers[i].image, v->object};
         struct store_object own;
-        if (!store_lookup(o->store, &id, &own) || own.waits ||
-            (osd_shard_digest(own.version, own.present) != v->layers[i].digest &&
-             RULE(version_of_shard)))
+        const bool is_there = store_lookup(o->store, &id, &own);
+        if (is_there && own.waits)
+            return -EAGAIN;
+        if (!is_there || (osd_shard_digest(own.version, own.present) != v->layers[i].digest &&
+                          RULE(version_of_shard)))
             return osd_image_is_gone(o, id.image) ? -EAGAIN : -EILSEQ;
         if (own.shard != position + 1 && RULE(position_of_shard))
             return -EILSEQ;

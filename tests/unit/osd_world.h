@@ -87,6 +87,7 @@ static struct world {
     bool is_covered;           /* its blocks are zeros without slots */
     bool is_sparse;            /* only `object` is there; else each that is looked for */
     bool deleted;
+    bool waits; /* a write of it does, for room */
     bool store_failed;
     bool reads_stay;      /* there may be more than one, and nobody answers them */
     uint32_t dedups_many; /* so many records above anything, of versions 1, 2, ... */
@@ -158,6 +159,7 @@ bool store_lookup(struct store *s, const struct store_id *id, struct store_objec
                                  .pg = PG_ID,
                                  .version = world->version,
                                  .deleted = world->deleted,
+                                 .waits = world->waits,
                                  .present = {world->present},
                                  .prepared = world->prepared,
                                  .dedups = world->dedups_many,

@@ -267,6 +267,42 @@ static void a_new_object_is_copied_since_the_joiner_may_lack_room(void **state)
     assert_false(write_behind_a_copy_is_sent_on());
 }
 
+static void a_write_into_a_hole_is_copied_since_the_joiner_may_lack_room(void **state)
+{
+    (void)state;
+    come_back_with_leftovers(osd_version(4, 1));
+    world->present = 2;
+    assert_false(write_behind_a_copy_is_sent_on());
+}
+
+/* Else it would change what the list has told. */
+static void a_copy_from_before_a_list_is_refused_behind_it(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    for (uint32_t joins = 0; joins < 2; joins++) {
+        struct request *list = request(WIRE_LIST, net_endpoint_make(NET_OSD, 2), 6);
+        put_u64(list->body + 8, osd_version(6, 3 + 2 * joins));
+        put_u32(list->body + 28, joins);
+        list->req.body.len = WIRE_LIST_SIZE;
+        osd_handle(world->osd, &list->req);
+        const struct request *late = push(6, osd_version(6, 2 + 2 * joins));
+        assert_true(late->answered && late->status == -EAGAIN);
+    }
+    push(6, osd_version(6, 6));
+    assert_int_equal(world->writes_count, 1);
+}
+
+static void a_list_is_numbered_behind_the_copies_before_it(void **state)
+{
+    (void)state;
+    activate();
+    const uint64_t before = osd_pg_push_number(osd_pg_find(world->osd, PG_ID));
+    lose_osd_3();
+    world_run(30);
+    assert_true(get_u64((const uint8_t *)call_to(WIRE_LIST, 3)->body.base + 8) > before);
+}
+
 /* Object 0 is newer here, object 1 is only there. */
 static void what_gives_room_is_copied_first(void **state)
 {
@@ -680,6 +716,9 @@ int main(void)
         TEST(a_write_to_what_is_equal_goes_to_the_joiner),
         TEST(a_write_to_what_is_in_no_list_goes_to_the_joiner),
         TEST(a_new_object_is_copied_since_the_joiner_may_lack_room),
+        TEST(a_write_into_a_hole_is_copied_since_the_joiner_may_lack_room),
+        TEST(a_copy_from_before_a_list_is_refused_behind_it),
+        TEST(a_list_is_numbered_behind_the_copies_before_it),
         TEST(what_gives_room_is_copied_first),
         TEST(a_write_to_what_is_copied_goes_to_who_was_a_member_in_another_life),
         TEST(recovery_brings_dedup_records),

@@ -93,6 +93,27 @@ static void an_earlier_round_takes_nothing_back(void **state)
     assert_int_equal(world->writes[0]->kind, STORE_ROLLBACK);
 }
 
+static void be_listed_as_joiner(uint64_t number)
+{
+    struct request *r = from_osd_2(WIRE_LIST);
+
+    put_u64(r->body + 8, number);
+    put_u32(r->body + 28, 1);
+    assert_true(ask(r, WIRE_LIST_SIZE)->answered);
+}
+
+/* We have missed the later round, and are found equal by what we list. */
+static void an_abandoned_round_takes_nothing_from_a_joiner(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    world->version = world->prepared = osd_version(5, 1);
+    be_listed_as_joiner(osd_version(6, 3));
+    const struct request *r = sub_write_of_shard(WIRE_SUB_BACK, world->version, osd_version(6, 1));
+    assert_true(r->answered && r->status == -EAGAIN);
+    assert_int_equal(world->writes_count, 0);
+}
+
 /* We have row 0 of version 5.2. Returns the status. */
 static int read_row(uint32_t position, uint64_t version)
 {
@@ -126,6 +147,14 @@ static void rows_are_given_only_of_the_version_that_is_named(void **state)
     follow_osd_2();
     assert_int_equal(read_row(0, osd_version(5, 1)), -EILSEQ);
     assert_int_equal(read_row(0, osd_version(5, 3)), -EILSEQ);
+}
+
+static void a_shard_whose_repair_waits_is_not_taken_for_wrong(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    world->waits = true;
+    assert_int_equal(read_row(0, osd_version(5, 2)), -EAGAIN);
 }
 
 /* ---- A change of parity ---- */
@@ -387,6 +416,29 @@ static void a_write_that_our_store_does_not_show_yet_is_not_taken_for_equal(void
     answer(WIRE_LIST, 3, 0, list, sizeof(list));
     world_run(30);
     assert_int_equal(osd_recovery_left(osd_pg_find(world->osd, PG_ID)), 1);
+}
+
+static void a_fold_waits_for_a_write_that_our_store_does_not_list_yet(void **state)
+{
+    enum { HEAD = 9 };
+    static struct map_layer head;
+
+    (void)state;
+    activate();
+    grant_leases();
+    head = (struct map_layer){.id = HEAD, .root = IMAGE, .image = IMAGE};
+    world->layer = store_layer(IMAGE, HEAD);
+    world->map.layers = &head;
+    world->map.layers_count = 1;
+    world->map.image_last = world->image.head = HEAD;
+    world_publish();
+    client_write(1);
+    assert_int_equal(world->writes[0]->id.image, world->layer);
+    world->version = world->prepared = 0;
+    head.folds = true;
+    world_publish();
+    world_run(50);
+    assert_false(osd_pg_has_folded(osd_pg_find(world->osd, PG_ID), HEAD));
 }
 
 /* Two shards are left, and that of OSD 2 is back at 4.7. */
@@ -746,6 +798,9 @@ int main(void)
         CODED_TEST(a_leftover_of_the_same_position_and_version_stays),
         CODED_TEST(a_recovery_waits_for_a_write_that_our_store_does_not_list_yet),
         CODED_TEST(a_write_that_our_store_does_not_show_yet_is_not_taken_for_equal),
+        CODED_TEST(a_fold_waits_for_a_write_that_our_store_does_not_list_yet),
+        CODED_TEST(an_abandoned_round_takes_nothing_from_a_joiner),
+        CODED_TEST(a_shard_whose_repair_waits_is_not_taken_for_wrong),
         CODED_TEST(no_write_begins_that_a_shard_would_refuse_for_ever),
         CODED_TEST(writes_go_on_when_the_shard_that_lapsed_has_left),
         CODED_TEST(nobody_reads_from_a_shard_that_has_lapsed_alone),
