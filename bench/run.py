@@ -8,7 +8,8 @@ the same directory (io_uring, O_DIRECT), `skerry bench` with the client in its o
 libskerry (`bench/bench_lib_load.c`), a small guest through `skerry vhost` (`bench/bench_gw_vhost_load.c`: what a
 hypervisor adds is not in it), and a small client through NBD (`bench/bench_gw_nbd_load.c`: fio's own takes 16 us of
 CPU for each request). Each is the image's writer, as a virtual machine is: so small reads stay on its node.
-`coded` is `skerry bench` again, on an image of a pool with the code 2+1. Figures are
+`far` is `skerry bench` as any other reader, whose reads go to the primaries, on all three nodes.
+`coded` is `skerry bench` again, on an image of a pool with the code 2+1, of which no node has a whole copy. Figures are
 medians of the rounds; so are ratios, each of figures of one round.
 
 CPU is all threads of a process, those that have ended too, by the kernel's process clock; of all three nodes
@@ -81,10 +82,14 @@ QUIET_US = {"write": 50, "read": 45}
 QUIET_OTHERS = 0.2
 USUAL_US = {"write": 47, "read": 39}
 IMAGE, CODED = "bench", "coded"
-WAYS = ("raw", "library", "libskerry", "nbd", "vhost", CODED)
+WAYS = ("raw", "library", "libskerry", "nbd", "vhost", "far", CODED)
 # The code 2+1 beside three replicas: the figure that is compared, and how many times theirs it is to be at most.
 CODED_AIMS = {"write-1": ("median_us", 1.5), "write-32": ("nodes_cpu_us", 1.6), "read-1": ("median_us", 1.3),
               "read-32": ("nodes_cpu_us", 1.3), "seqwrite": ("median_us", 1.0), "seqread": ("median_us", 1.3)}
+
+
+def ways_of(row):
+    return [way for way in WAYS if way != "far" or "read" in row]
 
 
 def run(argv, **options):
@@ -321,10 +326,13 @@ class Bench:
     def library(self, row):
         return self.skerry_bench(row, IMAGE)
 
-    def skerry_bench(self, row, image):
+    def far(self, row):
+        return self.skerry_bench(row, IMAGE, as_writer=False)
+
+    def skerry_bench(self, row, image, as_writer=True):
         pattern, size, depth = ROWS[row]
         r = self.cluster.bench("--pattern", pattern, "--size", str(size), "--depth", str(depth), "--time",
-                               str(self.options.seconds), "--as-writer", image=image)
+                               str(self.options.seconds), *["--as-writer"] * as_writer, image=image)
         return {
             "operations": r["operations"],
             "iops": r["iops"],
@@ -384,7 +392,8 @@ class Bench:
         noise = self.quiet()
         for row in self.options.rows:
             others = Others(self.cluster.pids, self.where == "device")
-            one = {way: self.measure(way, row) for way in WAYS[number % len(WAYS):] + WAYS[:number % len(WAYS)]}
+            ways = ways_of(row)
+            one = {way: self.measure(way, row) for way in ways[number % len(ways):] + ways[:number % len(ways)]}
             after = self.quiet()
             kind = "write" if "write" in ROWS[row][0] else "read"
             one["noise_us"] = {k: max(noise[k], after[k]) for k in noise}
@@ -430,14 +439,15 @@ def summary(samples):
     out = {"rounds": len(samples), "quiet_rounds": len(quiet), "noisy": len(quiet) < 3 and len(quiet) < len(samples),
            "others": round(median(one["others"] for one in use), 2),
            "scaled_by": round(median(one["factor"] for one in use), 2)}
-    for way in WAYS:
+    for way in (way for way in WAYS if way in use[0]):
         out[way] = {name: round(median(scaled(name, one[way][name], one["factor"]) for one in use), 2)
                     for name in use[0][way] if name not in ("operations", "mean_us")}
     for way, base in (("library", "raw"), ("nbd", "raw"), ("nbd", "library"), ("vhost", "raw"), ("vhost", "library")):
         for name in ("median_us", "iops"):
             out[way][f"{name}_per_{base}"] = round(median(one[way][name] / max(one[base][name], 0.1) for one in use), 2)
     for name in ("median_us", "nodes_cpu_us"):
-        out[CODED][f"{name}_per_library"] = round(median(one[CODED][name] / one["library"][name] for one in use), 2)
+        for base in {"library", "far"} & set(out):
+            out[CODED][f"{name}_per_{base}"] = round(median(one[CODED][name] / one[base][name] for one in use), 2)
     for way in ("nbd", "vhost"):
         out[way]["adds_us"] = round(median((one[way]["median_us"] - one["library"]["median_us"]) * one["factor"]
                                            for one in use), 1)
@@ -496,7 +506,7 @@ def table(head, rows):
 def tell_rows(where):
     lines = []
     for name, row in where["rows"].items():
-        for way in WAYS:
+        for way in ways_of(name):
             f = row[way]
             times = [f.get("median_us_per_raw", ""), f.get("iops_per_raw", "")]
             lines.append([title(name) if way == "raw" else "", way, number(f["median_us"]), number(f["p99_us"]),
@@ -567,9 +577,10 @@ def tell_coded(where):
     lines = []
     for row, (figure, aim) in CODED_AIMS.items():
         if row in where["rows"]:
-            times = where["rows"][row][CODED][f"{figure}_per_library"]
-            lines.append([title(row), figure, aim, f"{times:.2f}", "met" if times <= aim else "**missed**"])
-    return table(["work", "figure", "aim for 2+1 / replicas", "here", ""], lines)
+            for base in (way for way in ways_of(row) if way in ("library", "far")):
+                times = where["rows"][row][CODED][f"{figure}_per_{base}"]
+                lines.append([title(row), figure, base, aim, f"{times:.2f}", "met" if times <= aim else "**missed**"])
+    return table(["work", "figure", "replicas by", "aim for 2+1 / replicas", "here", ""], lines)
 
 
 def machine():
@@ -626,7 +637,7 @@ def draw(where, name, folder):
         rows = [row for row in wanted if row in where["rows"]]
         if not rows:
             continue
-        ways = [way for way in WAYS if figure in where["rows"][rows[0]][way]]
+        ways = [way for way in WAYS if way != "far" and figure in where["rows"][rows[0]][way]]
         head, lines = ways[:], []
         has_peer = name in PEER and figure == main_figure(rows[0])
         head += ["peer"] if has_peer else []
