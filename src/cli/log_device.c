@@ -1,6 +1,7 @@
 #include "cli/log_device.h"
 
 #include <errno.h>
+#include <libgen.h>
 #include <glob.h>
 #include <stdio.h>
 #include <string.h>
@@ -130,6 +131,15 @@ static int log_make_file(struct log_device *d, struct loop *loop, const char *fo
     return loop_dir_sync(loop, folder);
 }
 
+/* Whoever has made the file may not have. */
+static int log_sync_name(const struct log_device *d, struct loop *loop)
+{
+    char path[sizeof(d->path)];
+
+    memcpy(path, d->path, sizeof(path));
+    return loop_dir_sync(loop, dirname(path));
+}
+
 static bool is_in_memory(const struct loop_file *file)
 {
     struct loop_file_info info;
@@ -171,6 +181,8 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
                                 &d->file);
     if (result < 0)
         return log_failed(d->path, "open", result, p);
+    if (S_ISREG(st.st_mode) && (result = log_sync_name(d, loop)) < 0)
+        return log_failed(d->path, "use", result, p);
     if (device_must_fit(d->file, name, p) < 0)
         return -1;
     if (disk_is_ram(d->path) || (is_in_memory(d->file) && !is_in_memory(disk))) {

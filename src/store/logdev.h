@@ -17,7 +17,7 @@
  *   checkpoint   0 "SKERRYJC"   8 nonce   16 count of checkpoints   24 tail   32 chain (4)
  *                36 size (4)    40 boots of the store (4)   44 mark (4)
  *   header       0 "SKERRYJE"   8 nonce   16 its number   24 all before this number was durable
- *                32 chain (4)   36 blocks (4)   40 crc of the blocks (4)   48 their places on the disk
+ *                32 chain (4)   36 blocks (4)   40 CRC-32 (IEEE) of the blocks (4)   48 their places on the disk
  *
  * Both end with their crc. `chain` is the crc of the header before. The nonce is in the superblock.
  *

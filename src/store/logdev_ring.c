@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/crc.h"
 #include "base/crc32c.h"
 
 /* The log device in memory: which blocks it has, their headers, and the order in which they leave. Pure. */
@@ -90,9 +91,10 @@ static bool head_is_whole(const struct logdev *j, const uint8_t *block, uint64_t
            get_u32(block + CRC_AT) == crc32c(0, block, CRC_AT);
 }
 
+/* Not crc32c: that is the same for all blocks that end with their own, as the headers of earlier laps do. */
 static uint32_t entry_crc(const uint8_t *header, uint32_t count)
 {
-    return crc32c(0, header + STORE_BLOCK, (size_t)count * STORE_BLOCK);
+    return crc_ieee(0, header + STORE_BLOCK, (size_t)count * STORE_BLOCK);
 }
 
 void logdev_seal(struct logdev *j, uint32_t count)

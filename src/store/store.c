@@ -265,8 +265,10 @@ int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *p
     int result = super_find(file, &sb);
 
     *why = "holds no Skerry store";
-    if (result < 0 || sb.logdev_nonce == 0)
+    if (result < 0)
         return result;
+    if (sb.logdev_nonce == 0) /* an earlier try may have ended before its flush */
+        return loop_flush_now(file);
     result = logdev_open(loop, &sb, path, file, true, &j, why);
     if (result == 0)
         result = logdev_load(j, why);

@@ -98,6 +98,24 @@ static void damage_to_what_was_answered_is_not_taken_for_the_end(void **state)
     }
 }
 
+/* Blocks that end with their own crc32c differ so, and headers of earlier laps are among them. */
+static void a_block_with_the_same_crc32c_is_another_one(void **state)
+{
+    const uint64_t polynomial = 0x105ec76f1, first = 8ull * (LOGDEV_CHECKPOINTS + 1) * STORE_BLOCK;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    world_crash(&w, true);
+    for (uint32_t bit = 0; bit <= 32; bit++) {
+        if ((polynomial >> bit & 1) != 0)
+            assert_int_equal(sim_disk_flip(w.host, WORLD_LOGDEV, first + 800 + bit), 0);
+    }
+    assert_int_equal(world_open(&w), -EBADMSG);
+    assert_non_null(strstr(w.open.error, "log device that is damaged"));
+    world_deinit(&w);
+}
+
 static void one_checkpoint_may_go_bad(void **state)
 {
     (void)state;
@@ -391,6 +409,7 @@ int main(void)
         cmocka_unit_test(a_disk_is_refused_without_its_logdev_and_served_when_that_is_back),
         cmocka_unit_test(damage_to_what_was_answered_is_not_taken_for_the_end),
         cmocka_unit_test(one_checkpoint_may_go_bad),
+        cmocka_unit_test(a_block_with_the_same_crc32c_is_another_one),
         cmocka_unit_test(one_checkpoint_may_go_bad_when_the_ring_is_full),
         cmocka_unit_test(a_wrong_read_at_a_start_loses_nothing),
         cmocka_unit_test(what_cannot_be_read_matters_only_where_entries_may_be),
