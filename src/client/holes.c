@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/crc32c.h"
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "meta/level.h"
@@ -108,6 +109,8 @@ static void ask_take_answer(struct client_holes *h, const struct holes_ask *a)
     const uint32_t stay_ms = is_whole ? get_u32((const uint8_t *)body.base + 4) : 0;
 
     if (looked == 0 || looked > h->count || a->call.reply_data_len != (looked + 7) / 8)
+        return;
+    if (get_u32((const uint8_t *)body.base + 8) != crc32c(0, a->answer, (looked + 7) / 8))
         return;
     for (uint32_t i = 0; i < (looked + 7) / 8; i++)
         h->holes[i] |= a->answer[i];

@@ -42,6 +42,7 @@
  * The answer's body:
  *    0 u32 so many of them were looked at
  *    4 u32 ms: for so long after the question was sent, nobody else gets the pen; 0: who knows
+ *    8 u32 crc32c of the data
  * Its data has a bit for each of those, lowest first. It is set if the object's PG is served here, no
  * block of the object is there, and nobody is changing that. So whoever asks all OSDs knows of every
  * hole; of the others nothing is said.
@@ -125,7 +126,7 @@ enum {
     WIRE_FENCE_PGS_MAX = 4096, /* of one message: the answer needs no buffer */
     WIRE_HOLES_SIZE = 24,
     WIRE_HOLES_MAX = 32768, /* objects that one question is about */
-    WIRE_HOLES_ANSWER = 8,
+    WIRE_HOLES_ANSWER = 12,
     WIRE_NEAR_LEN_MAX = 64 << 10,
     WIRE_PEN_SIZE = 12,
     WIRE_PEN_STAY_MS = 50, /* what an answer promises at most */

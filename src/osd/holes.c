@@ -137,6 +137,7 @@ void osd_holes_handle(struct osd *o, struct rpc_request *req)
     uint32_t looked = holes_find(o, &h, bits);
     put_u32(body, looked);
     put_u32(body + 4, holes_promise(o, h.image));
+    put_u32(body + 8, crc32c(0, bits, (looked + 7) / 8));
     req->status = 0;
     req->reply_body = (struct slice){body, sizeof(body)}; /* so short, it is copied */
     req->reply_data = bits;

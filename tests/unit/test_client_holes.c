@@ -16,6 +16,7 @@
 enum { OBJECTS = WORLD_SIZE / WORLD_OBJECT };
 
 static uint8_t page[4096], disk[WORLD_SIZE];
+static uint8_t damage;   /* to the third byte of an answer, on its way */
 static uint32_t stay_ms; /* that OSDs promise: who serves the first object */
 
 static void begin(struct world *w)
@@ -64,6 +65,9 @@ static void answer(struct world *w, uint32_t osd, uint32_t looked, uint64_t ther
     }
     put_u32(body, looked);
     put_u32(body + 4, w->pgs[world_pg_number(0)].primary == osd ? stay_ms : 0);
+    put_u32(body + 8, crc32c(0, bits, (looked + 7) / 8));
+    if (damage != 0)
+        bits[2] ^= damage;
     c->status = 0;
     c->answered = true;
     c->reply_body = (struct slice){body, sizeof(body)};
@@ -85,6 +89,21 @@ static uint64_t answer_zeros(struct world *w)
         world_answer(w, i, 0, true);
     }
     return objects;
+}
+
+static void an_answer_that_was_damaged_on_its_way_makes_no_hole(void **state)
+{
+    struct world w;
+    struct client_op op;
+
+    (void)state;
+    begin(&w);
+    world_start(&w, &op, CLIENT_ZERO, 0, WORLD_SIZE, NULL);
+    damage = 1 << (17 - 16);
+    for (uint32_t osd = 1; osd <= WORLD_OSDS; osd++, damage = 0)
+        answer(&w, osd, OBJECTS, 1ull << 17);
+    assert_true((answer_zeros(&w) >> 17 & 1) != 0);
+    world_deinit(&w);
 }
 
 static void zeros_go_only_where_something_may_be(void **state)
@@ -549,6 +568,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(zeros_go_only_where_something_may_be),
+        cmocka_unit_test(an_answer_that_was_damaged_on_its_way_makes_no_hole),
         cmocka_unit_test(where_much_is_there_less_is_asked_about),
         cmocka_unit_test(who_says_nothing_gets_zeros),
         cmocka_unit_test(who_looks_at_less_is_asked_again),
