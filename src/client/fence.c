@@ -157,6 +157,19 @@ static void fence_begin_asking(struct client_fence *f, const struct map *map, ui
     }
 }
 
+/* A PG that is split off may have writes on their way too. It is done when it is active. */
+static void fence_see_splits(struct client_fence *f, const struct map *map, uint32_t pool)
+{
+    const uint32_t count = map_pool(map, pool)->pg_count;
+
+    if (f->attempt == 0 || f->folds || count <= f->pgs_count)
+        return;
+    f->pgs = mem_realloc(f->pgs, count * sizeof(*f->pgs));
+    memset(f->pgs + f->pgs_count, 0, (count - f->pgs_count) * sizeof(*f->pgs));
+    f->pgs_left += count - f->pgs_count;
+    f->pgs_count = count;
+}
+
 static struct fence_ask *fence_ask_of(struct client_fence *f, uint32_t osd)
 {
     uint32_t low = 0, high = f->asks_count;
@@ -282,6 +295,7 @@ static void fence_step_asking(struct client_fence *f)
     if (known || (image != NULL && MUTANT(fence_by_old_map))) {
         if (f->pgs == NULL)
             fence_begin_asking(f, map, image->pool);
+        fence_see_splits(f, map, image->pool);
         fence_look_at_pgs(f, map, image->pool);
         if (f->pgs_left == 0) {
             fence_leave(f, 0);

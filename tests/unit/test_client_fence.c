@@ -173,6 +173,33 @@ static void a_snapshot_waits_for_a_pg_that_nobody_serves(void **state)
     world_deinit(&f.w);
 }
 
+static void a_snapshot_waits_for_a_pg_that_is_split_off_meanwhile(void **state)
+{
+    (void)state;
+    struct fence_world f = {0};
+    world_init(&f.w);
+    f.w.image.pending = 8;
+    f.w.pool.pg_count = 3;
+    world_publish(&f.w);
+    f.fence = (struct client_fence){.image = WORLD_IMAGE,
+                                    .attempt = 8,
+                                    .deadline_ns = f.w.now + 5 * NS_PER_S,
+                                    .done = fence_on_done};
+    client_fence_start(f.w.client, &f.fence);
+    world_run(&f.w);
+    f.w.pool.pg_count = 4;
+    f.w.pgs[3].active = false;
+    for (uint32_t i = 0; i < 3; i++)
+        f.w.pgs[i].activated = f.w.pgs[i].epoch = 6;
+    world_publish(&f.w);
+    assert_false(f.done);
+    f.w.pgs[3].active = true;
+    f.w.pgs[3].activated = f.w.pgs[3].epoch = 6;
+    world_publish(&f.w);
+    assert_true(f.done && f.fence.result == 0);
+    world_deinit(&f.w);
+}
+
 static void snapshot_on_done(struct client_snapshot *s)
 {
     s->done = NULL;
@@ -339,6 +366,7 @@ int main(void)
         cmocka_unit_test(nobody_is_asked_before_the_map_shows_the_new_epoch),
         cmocka_unit_test(a_pg_that_nobody_serves_needs_no_answer_and_one_activated_since_neither),
         cmocka_unit_test(a_snapshot_waits_for_a_pg_that_nobody_serves),
+        cmocka_unit_test(a_snapshot_waits_for_a_pg_that_is_split_off_meanwhile),
         cmocka_unit_test(a_map_that_is_late_is_no_answer),
         cmocka_unit_test(a_snapshot_that_is_refused_at_its_end_is_given_up),
         cmocka_unit_test(who_comes_second_is_told),
