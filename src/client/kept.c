@@ -93,8 +93,9 @@ bool client_flush_knows_loss(const struct client_op *op, uint32_t losses)
     if (h->loss_told == losses + 1 && op->order > h->loss_told_order &&
         (h->has_pen || h->shares_pen))
         return true;
+    if (h->loss_told != losses + 1)
+        h->loss_told_order = UINT64_MAX; /* until this one has ended */
     h->loss_told = losses + 1;
-    h->loss_told_order = UINT64_MAX; /* until this one has ended */
     return false;
 }
 

@@ -72,7 +72,7 @@ static void op_finish(struct client_op *op)
         op_wake_flushes(c, h);
     if (op->kind == CLIENT_WRITE)
         client_holes_see_write(h->lane, op);
-    if (op->result == -EIO && op->kind == CLIENT_FLUSH)
+    if (op->result == -EIO && op->kind == CLIENT_FLUSH && h->loss_told_order == UINT64_MAX)
         h->loss_told_order = c->order_last;
     h->ops_count--;
     c->status.ops_in_flight--;

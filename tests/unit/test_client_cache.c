@@ -166,6 +166,28 @@ static void flushes_that_come_together_all_hear_of_a_loss(void **state)
     world_deinit(&w);
 }
 
+static void who_has_heard_of_a_loss_ends_it_though_flushes_overlap(void **state)
+{
+    struct client_op write, first, second, third;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    start(&w, &write, CLIENT_WRITE, 0);
+    start(&w, &first, CLIENT_FLUSH, 0);
+    start(&w, &write, CLIENT_WRITE, BLOCK);
+    start(&w, &second, CLIENT_FLUSH, 0);
+    world_answer(&w, 0, -ENODATA, true);
+    assert_int_equal(first.result, -EIO);
+    start(&w, &write, CLIENT_WRITE, 2ull * BLOCK);
+    start(&w, &third, CLIENT_FLUSH, 0);
+    world_answer(&w, 0, 0, true);
+    assert_int_equal(second.result, -EIO);
+    world_answer(&w, 0, 0, true);
+    assert_true(is_done(&third) && third.result == 0);
+    world_deinit(&w);
+}
+
 /* That begins no epoch, and others may have written the block since. */
 static void what_was_refused_is_not_sent_again_when_all_may_write(void **state)
 {
@@ -408,6 +430,7 @@ int main(void)
         cmocka_unit_test(a_write_into_a_lost_block_is_lost_and_no_other),
         cmocka_unit_test(a_loss_is_told_until_who_heard_it_flushes_again),
         cmocka_unit_test(flushes_that_come_together_all_hear_of_a_loss),
+        cmocka_unit_test(who_has_heard_of_a_loss_ends_it_though_flushes_overlap),
         cmocka_unit_test(what_was_refused_is_not_sent_again_when_all_may_write),
         cmocka_unit_test(nothing_is_read_from_the_journal_when_another_has_the_pen),
         cmocka_unit_test(a_start_leaves_alone_what_a_living_client_has_claimed),
