@@ -35,7 +35,7 @@ static int change_check(const struct osd_sub *s)
         if (!osd_has_block(own.present, w->offset / STORE_BLOCK + i))
             return -ENODATA;
     }
-    return own.shard == w->shard ? 0 : -ENODATA;
+    return 0;
 }
 
 int osd_change_start(struct osd_sub *s)

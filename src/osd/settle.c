@@ -137,7 +137,9 @@ static bool settle_fits_own(const struct osd_settling *t)
     struct store_object own = {.deleted = true};
 
     store_lookup(t->pg->osd->store, &t->of.id, &own);
-    return n->was_deleted ? own.deleted : own.version == n->committed;
+    return n->was_deleted
+               ? own.deleted
+               : own.version == n->committed && !osd_shard_is_misplaced(t->pg, &t->of.id);
 }
 
 static void settle_self(struct osd_settling *t, uint32_t position)

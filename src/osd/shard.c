@@ -75,6 +75,14 @@ void osd_spread(struct osd *o, struct store_object *shard)
         code_spread(&pg->code, shard->present);
 }
 
+bool osd_shard_is_misplaced(const struct osd_pg *pg, const struct store_id *id)
+{
+    struct store_object own;
+
+    return store_lookup(pg->osd->store, id, &own) && !own.deleted && own.shard != 0 &&
+           own.shard != 1 + map_pg_position(&pg->view, pg->osd->config.id);
+}
+
 uint64_t osd_shard_digest(uint64_t version, const uint64_t *rows)
 {
     uint64_t digest = mix64(version);

@@ -54,6 +54,8 @@ bool osd_coder_is_quiet(const struct osd *o);
 
 /* Equal on all shards of one version: they have the same rows. */
 uint64_t osd_shard_digest(uint64_t version, const uint64_t *rows);
+/* Ours is of another position: nothing may be prepared on it (E2). */
+bool osd_shard_is_misplaced(const struct osd_pg *pg, const struct store_id *id);
 
 /* The layers of an object that some rows are in, from the top. A shard that has other versions of
  * them gives nothing (E8). */

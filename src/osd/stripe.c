@@ -194,6 +194,10 @@ int osd_stripe_open(struct osd_write *w)
 
     if (osd_pg_writes_await_shard(w->pg))
         return -EAGAIN;
+    if (osd_shard_is_misplaced(w->pg, &w->id)) {
+        osd_compare_suspect(w->pg, &w->id);
+        return -EAGAIN;
+    }
     struct osd_stripe *s = w->stripe = stripe_for_client(w->pg, w->id.object, rows);
     if (s == NULL)
         return -EBUSY;

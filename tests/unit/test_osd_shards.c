@@ -157,6 +157,27 @@ static void a_shard_whose_repair_waits_is_not_taken_for_wrong(void **state)
     assert_int_equal(read_row(0, osd_version(5, 2)), -EAGAIN);
 }
 
+/* It would make all rows that are here count as those of the new position. */
+static void nothing_is_prepared_on_a_shard_of_another_position(void **state)
+{
+    struct request *r;
+
+    (void)state;
+    follow_osd_2();
+    for (uint8_t shard = 2; shard >= 1; shard--) {
+        world->version = osd_version(5, 2);
+        world->shard = shard;
+        r = from_osd_2(WIRE_SUB_WRITE);
+        put_u64(r->body, IMAGE);
+        put_u64(r->body + 16, osd_version(6, 1));
+        put_u64(r->body + 24, world->version);
+        put_u32(r->body + 80, WIRE_SUB_DATA);
+        r->body[84] = 1;
+        ask(r, WIRE_SUB_WRITE_SIZE);
+        assert_int_equal(world->writes_count, shard == 1);
+    }
+}
+
 /* ---- A change of parity ---- */
 
 enum { OLD = 0x0f, CHANGE = 0x55, CHANGED_ROWS = 2 };
@@ -245,7 +266,7 @@ static void a_change_is_not_added_to_a_hole_or_another_position(void **state)
     assert_int_equal(change_of_parity()->status, -ENODATA);
     world->present = 3;
     world->shard = 2;
-    assert_int_equal(change_of_parity()->status, -ENODATA);
+    assert_int_equal(change_of_parity()->status, -EAGAIN);
     assert_true(world->read == NULL && world->writes_count == 0);
 }
 
@@ -724,6 +745,17 @@ static void a_pause_of_scrub_leaves_no_object_locked(void **state)
     assert_null(osd_object_find(world->osd, &id));
 }
 
+static void a_primary_with_a_shard_of_another_position_has_it_mended_first(void **state)
+{
+    (void)state;
+    have_rows(4);
+    world->shard = 2;
+    const struct request *r = client_write(1);
+    assert_true(r->answered && r->status == -EAGAIN);
+    world_run(50);
+    assert_non_null(call_to(WIRE_COMPARE, 2));
+}
+
 static void parity_that_waits_for_whole_rows_is_not_blamed_with_who_is_late(void **state)
 {
     (void)state;
@@ -801,6 +833,8 @@ int main(void)
         CODED_TEST(a_fold_waits_for_a_write_that_our_store_does_not_list_yet),
         CODED_TEST(an_abandoned_round_takes_nothing_from_a_joiner),
         CODED_TEST(a_shard_whose_repair_waits_is_not_taken_for_wrong),
+        CODED_TEST(a_primary_with_a_shard_of_another_position_has_it_mended_first),
+        CODED_TEST(nothing_is_prepared_on_a_shard_of_another_position),
         CODED_TEST(no_write_begins_that_a_shard_would_refuse_for_ever),
         CODED_TEST(writes_go_on_when_the_shard_that_lapsed_has_left),
         CODED_TEST(nobody_reads_from_a_shard_that_has_lapsed_alone),
