@@ -249,6 +249,8 @@ static void read_step_stored(struct osd_read *r)
         read_finish_rows(r, result == 0 && !read_holds(r) ? -EAGAIN : result);
     } else if (read_is_near(r)) {
         read_end_near(r);
+    } else if (r->sr.below != NULL && osd_image_is_gone(r->osd, r->sr.id.image)) {
+        read_finish(r, -EAGAIN); /* if it had to wait, it began anew there, with nothing below */
     } else if (r->sr.result == 0 || r->sr.result == -ENOENT) {
         MARK_IF(!osd_pg_acting(r->pg), read_is_answered_by_who_was_deposed);
         PROBE(read_is_answered, r);

@@ -37,6 +37,32 @@ static struct request *read_object(uint64_t object, uint64_t seq)
     return r;
 }
 
+/* The store may have begun it anew from there, and found nothing below. */
+static void a_read_whose_first_layer_has_gone_meanwhile_comes_again(void **state)
+{
+    enum { MIDDLE = 8 };
+    static struct map_layer layers[2];
+
+    (void)state;
+    activate();
+    grant_leases();
+    take_snapshot();
+    layers[0] = (struct map_layer){.id = MIDDLE, .root = IMAGE};
+    layers[1] = head;
+    layers[1].parent = snapshot.layer = MIDDLE;
+    world->map.layers = layers;
+    world->map.layers_count = 2;
+    world_publish();
+    world->version = osd_version(4, 1);
+    const struct request *r = read_object(0, SNAPSHOT);
+    snapshot.layer = 0;
+    world->map.layers = &head;
+    world->map.layers_count = 1;
+    world_publish();
+    answer_read();
+    assert_true(r->answered && r->status == -EAGAIN);
+}
+
 /* As after a rollback to when it was smaller. */
 static void a_snapshot_may_be_larger_than_its_image(void **state)
 {
@@ -135,6 +161,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_snapshot_may_be_larger_than_its_image),
+        TEST(a_read_whose_first_layer_has_gone_meanwhile_comes_again),
         TEST(a_write_goes_to_the_head_of_its_turn),
         TEST(what_waits_for_its_turn_waits_for_a_snapshot),
         TEST(an_attempt_waits_for_writes_in_flight),
