@@ -526,7 +526,7 @@ static void judge_sentence(struct osd_compare *c, int right)
         log_error(c->osd->name, "our copy is another one object=%llu image=%llu right=osd.%u",
                   (unsigned long long)j->suspect.id.object, (unsigned long long)j->suspect.id.image,
                   j->legs[right].osd);
-        judge_mend(c, j->legs[right].osd, 0, 0);
+        judge_mend(c, j->legs[right].osd, 0, j->digest);
         MARK(own_copy_is_mended);
         j->failed = true; /* once more: is all well now? */
         return;
@@ -590,7 +590,8 @@ static void judge_next(struct osd_compare *c, uint64_t now)
             continue;
         c->suspects[i] = c->suspects[--c->suspects_count];
         struct osd_pg *pg = osd_pg_find(c->osd, s.pg);
-        if (pg != NULL && osd_pg_acting(pg) && !osd_image_is_gone(c->osd, s.id.image))
+        if (pg != NULL && osd_pg_acting(pg) && !osd_image_is_gone(c->osd, s.id.image) &&
+            osd_object_belongs(pg, &s.id))
             judge_begin(c, pg, &s);
         return; /* else whoever leads now finds it again */
     }

@@ -288,14 +288,14 @@ static int copy_take_fetched(struct osd_copy *c)
     return state_verify(&c->st, c->data) ? 0 : -EBADMSG;
 }
 
-/* A repair takes only what our own store should hold, and in this PG. */
+/* A repair takes only what our own store should hold, and in this PG. A mend replaces only what was judged. */
 static bool copy_is_wanted(const struct osd_copy *c)
 {
     struct store_object own;
     uint64_t version;
 
     if (!c->repair)
-        return true;
+        return !c->mend || !c->replace || osd_digest(c->pg, &c->st.id, &version) == c->expect;
     if (c->shard != 0 && store_digest(c->osd->store, &c->st.id, &version) == STORE_DIGEST_BUSY)
         return false; /* it would take the place of what is prepared, or waits to be */
     return store_lookup(c->osd->store, &c->st.id, &own) && own.version == c->st.version &&

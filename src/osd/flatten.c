@@ -350,12 +350,18 @@ static void flattener_next_pg(struct osd *o, uint32_t pool)
     fr->cursor = (struct store_cursor){.pg = fr->pg->id};
 }
 
+/* After a split, what it lists may be another PG's. */
+static bool flattener_is_in_its_reign(const struct osd_flattener *fr)
+{
+    return osd_pg_acting(fr->pg) && fr->pg->view.activated == fr->reign;
+}
+
 static void flattener_end_walk(struct osd *o, uint32_t pool)
 {
     struct osd_flattener *fr = o->flattener;
     struct osd_pg *pg = fr->pg;
 
-    if (!fr->failed && osd_pg_acting(pg) && pg->view.activated == fr->reign)
+    if (!fr->failed && flattener_is_in_its_reign(fr))
         pg->flattened[pg->flattened_next++ % OSD_FOLDED_KEPT] = fr->layer;
     else
         fr->left = true;
@@ -451,6 +457,8 @@ void osd_flattens_step(struct osd *o)
         return;
     if (fr->pg == NULL)
         flattener_next_pg(o, l->pool);
+    else if (!flattener_is_in_its_reign(fr))
+        flattener_end_walk(o, l->pool);
     if (fr->pg != NULL)
         flattener_walk(o, l);
     if (fr->pg == NULL)

@@ -802,6 +802,8 @@ void osd_split_see_map(struct osd *o);
 /* The state was recovered from a node that never heard of this PG: its objects return to where they were. */
 void osd_split_take_back(struct osd *o, uint64_t pg);
 void osd_split_step(struct osd *o);
+/* False: a split has given it to another PG. */
+bool osd_object_belongs(const struct osd_pg *pg, const struct store_id *id);
 /* What the store lists under its number is all there is of it, and nothing else. Until then nobody
  * may write to it, nor be told what there is. */
 bool osd_pg_is_sorted(const struct osd_pg *pg);

@@ -771,7 +771,7 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
     r->incarnation = osd_incarnation_of(pg->osd, member);
     r->bound = r->above = osd_pg_stale_of(pg, member);
     MARK_IF(r->bound == 0, recovery_compares_everything);
-    MARK_IF(r->bound != 0, recovery_compares_what_growser);
+    MARK_IF(r->bound != 0, recovery_compares_what_is_newer);
     MARK_IF(recovery_is_move(pg), move_begins);
     pg->courted = member;
     pg->courted_epoch = pg->view.epoch;

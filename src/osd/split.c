@@ -176,6 +176,15 @@ static uint64_t split_pg_of(void *arg, const struct store_id *id, uint64_t pg)
     return p == NULL || p->id != pg >> 32 ? pg : map_pg_of(p, &image, id->object);
 }
 
+bool osd_object_belongs(const struct osd_pg *pg, const struct store_id *id)
+{
+    struct split_places places = {.map = pg->osd->map};
+    const bool belongs = split_pg_of(&places, id, pg->id) == pg->id;
+
+    free(places.clones);
+    return belongs;
+}
+
 /* What is of images that are gone has to be in some PG, to be purged. */
 static uint64_t split_pg_before(void *arg, const struct store_id *id, uint64_t pg)
 {

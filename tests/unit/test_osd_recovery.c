@@ -275,6 +275,36 @@ static void a_write_into_a_hole_is_copied_since_the_joiner_may_lack_room(void **
     assert_false(write_behind_a_copy_is_sent_on());
 }
 
+static void answer_compare(uint32_t osd, uint64_t version)
+{
+    uint8_t body[24] = {1};
+
+    put_u64(body + 8, version);
+    put_u64(body + 16, version);
+    answer(WIRE_COMPARE, osd, 0, body, sizeof(body));
+}
+
+/* A write had its turn between the verdict and the mend. */
+static void our_own_mend_replaces_only_what_was_judged(void **state)
+{
+    const struct store_id id = {IMAGE, 0};
+    uint8_t tombstone[WIRE_STATE_SIZE] = {0};
+
+    (void)state;
+    activate();
+    world->version = osd_version(4, 1);
+    osd_compare_suspect(osd_pg_find(world->osd, PG_ID), &id);
+    world_run(50);
+    answer_compare(2, osd_version(4, 2));
+    answer_compare(3, osd_version(4, 2));
+    world->version = osd_version(6, 1);
+    put_u64(tombstone, IMAGE);
+    put_u64(tombstone + 16, osd_version(4, 2));
+    put_u32(tombstone + 24, 1);
+    answer(WIRE_FETCH, 2, 0, tombstone, sizeof(tombstone));
+    assert_int_equal(world->writes_count, 0);
+}
+
 /* Else it would change what the list has told. */
 static void a_copy_from_before_a_list_is_refused_behind_it(void **state)
 {
@@ -719,6 +749,7 @@ int main(void)
         TEST(a_write_into_a_hole_is_copied_since_the_joiner_may_lack_room),
         TEST(a_copy_from_before_a_list_is_refused_behind_it),
         TEST(a_list_is_numbered_behind_the_copies_before_it),
+        TEST(our_own_mend_replaces_only_what_was_judged),
         TEST(what_gives_room_is_copied_first),
         TEST(a_write_to_what_is_copied_goes_to_who_was_a_member_in_another_life),
         TEST(recovery_brings_dedup_records),

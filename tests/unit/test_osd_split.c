@@ -123,6 +123,107 @@ static void a_tombstone_of_before_a_split_accuses_nobody(void **state)
     assert_int_equal(proposed()->set_count, 3);
 }
 
+/* We have committed the deletion; the others still list what was below it. */
+static void a_prepared_deletion_of_before_a_split_accuses_nobody(void **state)
+{
+    uint8_t stable[8], list[WIRE_LIST_HEAD + WIRE_LIST_ITEM + WIRE_LIST_PREPARED] = {1};
+    uint8_t *item = list + WIRE_LIST_HEAD;
+    (void)state;
+
+    world->pool.data_shards = 2;
+    world->pg.holders_count = 3;
+    memcpy(world->pg.holders, world->pg.set, sizeof(world->pg.holders));
+    split(SELF, 7, 2);
+    put_u64(stable, osd_version(6, 9));
+    put_u64(item, IMAGE);
+    put_u64(item + 16, osd_version(6, 5));
+    item[24] = WIRE_ITEM_DELETED | WIRE_ITEM_PREPARED;
+    put_u64(item + WIRE_LIST_ITEM, osd_version(6, 4));
+    for (uint32_t osd = 2; osd <= 3; osd++) {
+        answer(WIRE_QUERY, osd, 0, stable, sizeof(stable));
+        answer(WIRE_LIST, osd, 0, list, sizeof(list));
+    }
+    assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
+    assert_int_equal(proposed()->set_count, 3);
+}
+
+/* That of the first two objects which goes to the new PG. */
+static uint64_t object_that_leaves(void)
+{
+    struct map_pool pool = world->pool;
+
+    pool.pg_first = 1;
+    pool.pg_count = pool.pg_turn = 2;
+    return map_pg_of(&pool, &world->image, 0) == NEW_ID ? 0 : 1;
+}
+
+static void serve_the_old_pg_again(void)
+{
+    world->version = 0;
+    world_run(20);
+    answer_peer(2);
+    answer_peer(3);
+    world_run(5);
+    answer_proposal();
+    pgs[0].active = true;
+    pgs[0].activated = 7;
+    world_publish();
+    assert_true(osd_pg_acting(osd_pg_find(world->osd, PG_ID)));
+}
+
+/* Its mend would file it under the old one. */
+static void a_suspect_that_has_left_is_not_judged(void **state)
+{
+    const struct store_id id = {IMAGE, object_that_leaves()};
+    (void)state;
+
+    activate();
+    osd_compare_suspect(osd_pg_find(world->osd, PG_ID), &id);
+    world_run(50);
+    split(SELF, 7, 2);
+    for (uint32_t osd = 2; osd <= 3; osd++)
+        answer(WIRE_COMPARE, osd, -EAGAIN, NULL, 0);
+    serve_the_old_pg_again();
+    world_run(1100);
+    assert_null(call_to(WIRE_COMPARE, 2));
+}
+
+/* A second fold of it would wait for the first, and then write under the old PG's number. */
+static void a_fold_does_not_walk_on_through_a_split(void **state)
+{
+    enum { HEAD = 9 };
+    static struct map_layer head = {.id = HEAD, .root = IMAGE, .image = IMAGE, .folds = true};
+    (void)state;
+
+    activate();
+    grant_leases();
+    world->object = object_that_leaves();
+    world->layer = store_layer(IMAGE, HEAD);
+    world->version = osd_version(4, 1);
+    world->map.layers = &head;
+    world->map.layers_count = 1;
+    world->map.image_last = world->image.head = HEAD;
+    world_publish();
+    world_run(50);
+    struct store_read *first = world->read;
+    assert_non_null(first);
+    world->read = NULL;
+    world->list_gaps = 1000000;
+    world_run(1100);
+    world->split_gaps = 1000000;
+    split(SELF, 7, 2);
+    world->list_gaps = 0;
+    world_run(25);
+    world->split_gaps = 0;
+    serve_the_old_pg_again();
+    world->list_gaps = 1000000;
+    world->version = osd_version(4, 1);
+    first->result = -EIO;
+    first->done(first);
+    world_run(1);
+    assert_null(world->read);
+}
+
 /* Its only object has this version; 0: it has none, as we have. */
 static void answer_with_one_object(uint32_t osd, uint64_t version)
 {
@@ -309,6 +410,9 @@ int main(void)
         TEST(the_new_pg_waits_for_writes_to_the_old_one),
         TEST(who_does_not_know_of_the_split_is_asked_again),
         TEST(a_tombstone_of_before_a_split_accuses_nobody),
+        TEST(a_prepared_deletion_of_before_a_split_accuses_nobody),
+        TEST(a_suspect_that_has_left_is_not_judged),
+        TEST(a_fold_does_not_walk_on_through_a_split),
         TEST(who_alone_has_something_of_before_a_split_leaves),
         TEST(a_late_copy_is_awaited_for_what_is_older_than_a_split),
         TEST(two_of_five_copies_outvote_nobody),
