@@ -380,7 +380,7 @@ static int holds_unknown(struct loop_file *f, char what[DISK_HOLDS_MAX])
         if (memcmp(block, zeros, (size_t)len) != 0) {
             holds_add(what,
                       len >= 8 && memcmp(block, "SKERRYST", 8) == 0 ? "the data of a Skerry disk"
-                      : len >= 8 && memcmp(block, "SKERRYJC", 8) == 0
+                      : len >= 8 && memcmp(block, "SKERRYLC", 8) == 0
                           ? "the newest writes of a Skerry disk"
                           : "data of an unknown kind",
                       "");

@@ -14,9 +14,9 @@
  * On the fast device, in blocks: two checkpoints, written in turn, and then the ring. Block number n
  * lies at place n mod size. The ring holds entries: a header and its blocks, never across the end.
  *
- *   checkpoint   0 "SKERRYJC"   8 nonce   16 count of checkpoints   24 tail   32 chain (4)
+ *   checkpoint   0 "SKERRYLC"   8 nonce   16 count of checkpoints   24 tail   32 chain (4)
  *                36 size (4)    40 boots of the store (4)   44 mark (4)
- *   header       0 "SKERRYJE"   8 nonce   16 its number   24 all before this number was durable
+ *   header       0 "SKERRYLE"   8 nonce   16 its number   24 all before this number was durable
  *                32 chain (4)   36 blocks (4)   40 CRC-32 (IEEE) of the blocks (4)   48 their places on the disk
  *
  * Both end with their crc. `chain` is the crc of the header before. The nonce is in the superblock.

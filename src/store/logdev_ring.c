@@ -8,8 +8,8 @@
 
 /* The log device in memory: which blocks it has, their headers, and the order in which they leave. Pure. */
 
-#define CHECKPOINT_MAGIC 0x434a595252454b53ull /* "SKERRYJC" */
-#define ENTRY_MAGIC      0x454a595252454b53ull /* "SKERRYJE" */
+#define CHECKPOINT_MAGIC 0x434c595252454b53ull /* "SKERRYLC" */
+#define ENTRY_MAGIC      0x454c595252454b53ull /* "SKERRYLE" */
 
 enum {
     CRC_AT = STORE_BLOCK - 4,

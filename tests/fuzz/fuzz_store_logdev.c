@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/crc.h"
 #include "base/crc32c.h"
 #include "io/sim/sim.h"
 #include "store/logdev.h"
@@ -36,11 +37,11 @@ static void put_heads(struct loop_file *file, const uint8_t *data, size_t size)
     for (uint64_t at = 0; at < BLOCKS && size >= TAKEN; at++, data += TAKEN, size -= TAKEN) {
         const uint32_t count = at < LOGDEV_CHECKPOINTS ? 0 : data[0] % 4;
         memset(block, 0, sizeof(block));
-        memcpy(block, at < LOGDEV_CHECKPOINTS ? "SKERRYJC\1" : "SKERRYJE\1", 10);
+        memcpy(block, at < LOGDEV_CHECKPOINTS ? "SKERRYLC\1" : "SKERRYLE\1", 10);
         put_u64(block + 16, at < LOGDEV_CHECKPOINTS ? 1 : at - LOGDEV_CHECKPOINTS);
         put_u32(block + 32, chain);
         put_u32(block + 36, at < LOGDEV_CHECKPOINTS ? LOGDEV_SIZE_MIN : count);
-        put_u32(block + 40, crc32c(0, zeros, (size_t)count * STORE_BLOCK));
+        put_u32(block + 40, crc_ieee(0, zeros, (size_t)count * STORE_BLOCK));
         for (size_t i = 1; i < TAKEN; i++)
             block[i] ^= data[i];
         put_u32(block + STORE_BLOCK - 4, crc32c(0, block, STORE_BLOCK - 4));
