@@ -23,7 +23,7 @@ static void change_on_read(struct store_read *r)
     loop_wake(s->osd->loop, &s->task);
 }
 
-/* A hole would be read as zeros, a shard of another position as ours, and what waits for room not at all. */
+/* A hole would be read as zeros, and what waits for room not at all. */
 static int change_check(const struct osd_sub *s)
 {
     const struct store_write *w = &s->sw;
@@ -111,11 +111,8 @@ void osd_changes_pause(struct osd_pg *pg)
 
 static void change_give_up(struct osd_pg *pg)
 {
-    struct meta_pg_change c;
-
     MARK(change_of_parity_is_given_up);
-    osd_pg_change_fill(pg, META_PG_ROTATE, &c);
-    osd_pg_propose(pg, &c);
+    osd_pg_rotate(pg);
 }
 
 static void change_on_gathered(struct osd_stripe *s)

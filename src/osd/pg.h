@@ -159,7 +159,8 @@ struct osd_leg {
     struct osd_write *write;
     uint32_t osd;
     bool acked, in_flight, refused;
-    bool lacks_rows; /* to add a change of parity to */
+    bool lacks_rows;   /* to add a change of parity to */
+    bool is_misplaced; /* its shard is of another position */
     uint64_t sent_ns, took_ns;
     uint64_t retry_ns; /* 0: at once */
     struct rpc_call call;
@@ -750,6 +751,8 @@ void osd_pg_store_done(struct osd_pg *pg);
 void osd_pg_propose(struct osd_pg *pg, const struct meta_pg_change *change);
 /* `out` may be NULL: nobody leaves, and a GROW that is under way fails. */
 void osd_pg_shrink(struct osd_pg *pg, const struct osd_group *out);
+/* Ask for an epoch that begins with an activation. */
+void osd_pg_rotate(struct osd_pg *pg);
 void osd_pg_change_fill(const struct osd_pg *pg, enum meta_pg_change_kind kind,
                         struct meta_pg_change *c);
 uint64_t osd_pg_push_number(struct osd_pg *pg);

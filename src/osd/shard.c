@@ -188,7 +188,7 @@ int osd_shard_read(struct osd_pg *pg, const struct osd_view *view, uint32_t posi
     return 0;
 }
 
-/* A read may have waited for data on its way, and then have met a later write. */
+/* A read may have waited for data on its way, and then have met a later write, which may have gone back since. */
 int osd_shard_read_end(struct osd_pg *pg, const struct osd_view *view, uint32_t position,
                        const struct store_read *r)
 {
@@ -196,7 +196,10 @@ int osd_shard_read_end(struct osd_pg *pg, const struct osd_view *view, uint32_t 
         osd_repair_note(pg->osd, &(struct store_id){r->bad_image, view->object}, pg->id);
     if (r->result != 0)
         return osd_is_unreadable(r->result) ? r->result : -EAGAIN;
-    return view_check(pg->osd, view, position) == 0 ? 0 : -EAGAIN;
+    if (view_check(pg->osd, view, position) != 0)
+        return -EAGAIN;
+    struct store_object own;
+    return store_lookup(pg->osd->store, &r->id, &own) && r->version <= own.version ? 0 : -EAGAIN;
 }
 
 /* ---- For another OSD ---- */

@@ -194,7 +194,8 @@ int osd_stripe_open(struct osd_write *w)
 
     if (osd_pg_writes_await_shard(w->pg))
         return -EAGAIN;
-    if (osd_shard_is_misplaced(w->pg, &w->id)) {
+    w->deletes = w->zero && !w->covers && io_spans_object(w->osd, &w->id, &w->io);
+    if (!w->deletes && osd_shard_is_misplaced(w->pg, &w->id)) {
         osd_compare_suspect(w->pg, &w->id);
         return -EAGAIN;
     }
@@ -205,7 +206,6 @@ int osd_stripe_open(struct osd_write *w)
         return -EAGAIN;
     for (uint32_t p = 0; p < code->n; p++)
         s->legs[p].rows = p < code->k ? of[p] : rows;
-    w->deletes = w->zero && !w->covers && io_spans_object(w->osd, &w->id, &w->io);
     s->done = write_on_gathered;
     s->owner = w;
     s->wanted = w->deletes ? 0 : io_leaves(&w->io, code, rows);
@@ -223,7 +223,9 @@ int osd_stripe_open(struct osd_write *w)
 
 bool osd_stripe_is_outdated(const struct osd_write *w)
 {
-    return w->stripe->changes_in != 0 && w->stripe->changes_in != w->id.image;
+    if (w->stripe->changes_in != 0)
+        return w->stripe->changes_in != w->id.image;
+    return osd_shard_is_misplaced(w->pg, &w->id); /* in the layer that it goes to now */
 }
 
 /* ---- Writes: what becomes of the rows ---- */

@@ -114,6 +114,8 @@ static void an_abandoned_round_takes_nothing_from_a_joiner(void **state)
     assert_int_equal(world->writes_count, 0);
 }
 
+static uint64_t version_read;
+
 /* We have row 0 of version 5.2. Returns the status. */
 static int read_row(uint32_t position, uint64_t version)
 {
@@ -127,8 +129,10 @@ static int read_row(uint32_t position, uint64_t version)
     put_u32(r->body + 20, 1);
     put_u64(r->body + WIRE_SHARD_READ_HEAD, IMAGE);
     put_u64(r->body + WIRE_SHARD_READ_HEAD + 8, osd_shard_digest(version, rows));
-    if (!ask(r, WIRE_SHARD_READ_HEAD + WIRE_SHARD_READ_ITEM)->answered)
+    if (!ask(r, WIRE_SHARD_READ_HEAD + WIRE_SHARD_READ_ITEM)->answered) {
+        world->read->version = version_read;
         answer_read();
+    }
     assert_true(r->answered);
     return r->status;
 }
@@ -147,6 +151,16 @@ static void rows_are_given_only_of_the_version_that_is_named(void **state)
     follow_osd_2();
     assert_int_equal(read_row(0, osd_version(5, 1)), -EILSEQ);
     assert_int_equal(read_row(0, osd_version(5, 3)), -EILSEQ);
+}
+
+/* The read has waited, met a later write, and that has gone back since. */
+static void rows_of_a_version_that_was_taken_back_are_not_given(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    version_read = osd_version(5, 3);
+    assert_int_equal(read_row(0, osd_version(5, 2)), -EAGAIN);
+    version_read = 0;
 }
 
 static void a_shard_whose_repair_waits_is_not_taken_for_wrong(void **state)
@@ -266,7 +280,7 @@ static void a_change_is_not_added_to_a_hole_or_another_position(void **state)
     assert_int_equal(change_of_parity()->status, -ENODATA);
     world->present = 3;
     world->shard = 2;
-    assert_int_equal(change_of_parity()->status, -EAGAIN);
+    assert_int_equal(change_of_parity()->status, -EILSEQ);
     assert_true(world->read == NULL && world->writes_count == 0);
 }
 
@@ -788,6 +802,20 @@ static void a_change_whose_parity_cannot_be_made_anew_ends_the_epoch(void **stat
     assert_true(osd_pg_find(world->osd, PG_ID)->takes_changes_ns > loop_now(world->loop));
 }
 
+static void a_member_with_a_shard_of_another_position_ends_the_epoch(void **state)
+{
+    (void)state;
+    world->pool.min_size = 3;
+    activate();
+    grant_leases();
+    client_write(1);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    answer(WIRE_SUB_WRITE, 3, -EILSEQ, NULL, 0);
+    world_run(1300);
+    assert_int_equal(proposed()->kind, META_PG_ROTATE);
+}
+
 /* All members are to leave. OSD 4 is on the host of OSD 3, and then on ours. */
 static void an_exchange_puts_no_second_shard_on_a_host(void **state)
 {
@@ -833,6 +861,8 @@ int main(void)
         CODED_TEST(a_fold_waits_for_a_write_that_our_store_does_not_list_yet),
         CODED_TEST(an_abandoned_round_takes_nothing_from_a_joiner),
         CODED_TEST(a_shard_whose_repair_waits_is_not_taken_for_wrong),
+        CODED_TEST(rows_of_a_version_that_was_taken_back_are_not_given),
+        CODED_TEST(a_member_with_a_shard_of_another_position_ends_the_epoch),
         CODED_TEST(a_primary_with_a_shard_of_another_position_has_it_mended_first),
         CODED_TEST(nothing_is_prepared_on_a_shard_of_another_position),
         CODED_TEST(no_write_begins_that_a_shard_would_refuse_for_ever),
