@@ -24,7 +24,7 @@ struct verbs_pair;
 
 enum {
     VERBS_RECEIVES_MAX = 32, /* posted at once to a pair */
-    VERBS_SENDS_MAX = 64,    /* under way; those whose message has been answered are not */
+    VERBS_SENDS_MAX = 64,    /* under way; not those that were answered, unless behind a read */
 };
 
 /* Where a pair is reached. */

@@ -440,6 +440,8 @@ static void rdma_step(struct task *task)
         step_by_state(c);
     if (c->state == RDMA_PLAIN || !is_at_end(c))
         return;
+    if (c->is_welcome && c->tx_busy) /* the socket has the owner's memory */
+        return;
     loop_timer_stop(c->home->loop, &c->timer);
     pair_close(c); /* nothing is written to the owner's memory from here on */
     c->error = c->error != 0 ? c->error : -EPIPE;

@@ -112,8 +112,11 @@ static void send_message(struct rdma_pipe *p)
         p->is_broken = true;
 }
 
+/* Messages behind a fetch keep their places in the device's queue until that ends, answered or not. */
 static uint32_t send_room(const struct rdma_pipe *p)
 {
+    if (p->is_fetching && p->sent - p->sent_before_fetch >= RDMA_SLOTS)
+        return 0;
     return RDMA_SLOTS - (p->sent - p->sent_taken);
 }
 
@@ -168,6 +171,7 @@ static void fetch_start(struct rdma_pipe *p, const struct rdma_message *m)
     if (p->is_spare)
         to = (struct iovec){spare(p), len < RDMA_SPARE ? len : RDMA_SPARE};
     p->is_fetching = true;
+    p->sent_before_fetch = p->sent;
     p->fetching_len = (uint32_t)to.iov_len;
     if (verbs_read(p->pair, TAG_FETCH, to, p->is_spare ? p->key.local : key.local, m->piece,
                    m->piece_key) != 0)

@@ -58,6 +58,7 @@ struct rdma_pipe {
     uint32_t arrived_first, arrived_count;
     uint32_t taken, taken_told, fetched, fetched_told;
     bool is_fetching, is_spare;
+    uint32_t sent_before_fetch;
     uint32_t fetching_len;
 };
 

@@ -328,6 +328,52 @@ static void end_go(struct world *w, struct end *e)
     sim_run_until(w->sim, sim_now(w->sim) + 10 * NS_PER_MS);
 }
 
+static void ends_connect(struct world *w, struct end ends[2])
+{
+    end_open(&ends[0], &w->server);
+    end_open(&ends[1], &w->client);
+    for (uint32_t i = 0; i < 2; i++) {
+        struct verbs_address address;
+        verbs_pair_address(ends[i].pipe.pair, &address);
+        assert_int_equal(verbs_pair_connect(ends[1 - i].pipe.pair, &address), 0);
+    }
+}
+
+static void ends_close(struct end ends[2])
+{
+    for (uint32_t i = 0; i < 2; i++) {
+        rdma_pipe_close(&ends[i].pipe);
+        task_cancel(&ends[i].task);
+        rdma_memory_deinit(&ends[i].memory);
+    }
+}
+
+/* The simulator's devices have no such limit, and end a fetch soon: so this one is only said to last. */
+static void what_is_sent_behind_a_long_fetch_fits_the_queue_of_a_device(void **state)
+{
+    static struct end ends[2];
+    struct end *server = &ends[0], *client = &ends[1];
+    struct world *w = world_open(true, true);
+    uint8_t byte = 0;
+    const struct iovec little = {&byte, 1};
+
+    (void)state;
+    ends_connect(w, ends);
+    client->pipe.is_fetching = true;
+    for (uint32_t i = 0; i < VERBS_SENDS_MAX && client->ended == i; i++) {
+        rdma_pipe_send(&client->pipe, &client->op, &little, 1);
+        end_go(w, client);
+        rdma_pipe_receive(&server->pipe, &server->op, &byte, 1);
+        end_go(w, server);
+    }
+    assert_int_equal(client->ended, RDMA_SLOTS);
+    client->pipe.is_fetching = false;
+    end_go(w, client);
+    assert_int_equal(server->ended, RDMA_SLOTS + 1);
+    ends_close(ends);
+    world_close(w);
+}
+
 /* The client has one place left there to say what it has fetched, and needs it twice. */
 static void a_server_that_reads_nothing_can_still_send(void **state)
 {
@@ -339,13 +385,7 @@ static void a_server_that_reads_nothing_can_still_send(void **state)
     const struct iovec two[] = {{w->block, sizeof(half)}, {w->block + sizeof(half), sizeof(half)}};
 
     (void)state;
-    end_open(server, &w->server);
-    end_open(client, &w->client);
-    for (uint32_t i = 0; i < 2; i++) {
-        struct verbs_address address;
-        verbs_pair_address(ends[i].pipe.pair, &address);
-        assert_int_equal(verbs_pair_connect(ends[1 - i].pipe.pair, &address), 0);
-    }
+    ends_connect(w, ends);
     memset(w->block, 0, BLOCK);
     rdma_memory_add(&server->memory, w->block, BLOCK);
     for (uint32_t i = 0; i < RDMA_SLOTS - 1; i++) {
@@ -359,11 +399,7 @@ static void a_server_that_reads_nothing_can_still_send(void **state)
         end_go(w, client);
     }
     assert_int_equal(server->ended, 1);
-    for (uint32_t i = 0; i < 2; i++) {
-        rdma_pipe_close(&ends[i].pipe);
-        task_cancel(&ends[i].task);
-        rdma_memory_deinit(&ends[i].memory);
-    }
+    ends_close(ends);
     world_close(w);
 }
 
@@ -429,6 +465,7 @@ int main(void)
         cmocka_unit_test(a_path_that_does_not_work_is_left_for_a_minute),
         cmocka_unit_test(a_path_over_which_nothing_is_fetched_is_left_too),
         cmocka_unit_test(a_server_that_reads_nothing_can_still_send),
+        cmocka_unit_test(what_is_sent_behind_a_long_fetch_fits_the_queue_of_a_device),
         cmocka_unit_test(memory_is_registered_when_it_is_used),
         cmocka_unit_test(damaged_messages_are_refused),
     };
