@@ -119,6 +119,7 @@ static struct {
     atomic_bool is_torn;
 } places[SHARED_MEMORIES_MAX];
 
+static atomic_uint tears;
 static struct sigaction sigbus_before;
 
 /* Nobody may look at a page that its file no longer has. All of the region is replaced, since pages may
@@ -131,6 +132,7 @@ static bool mend(uintptr_t at)
         if (at < start || at - start >= len)
             continue;
         atomic_store(&places[i].is_torn, true);
+        atomic_fetch_add(&tears, 1);
         return mmap((void *)start, len, PROT_READ | PROT_WRITE,
                     MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE | MAP_FIXED, -1, 0) != MAP_FAILED;
     }
@@ -232,6 +234,11 @@ void shared_memory_unmap(struct shared_memory *m)
 }
 
 /* A file is cut at its end, so the last byte tells. The kernel would only refuse to transfer data there. */
+uint32_t shared_memory_tears(void)
+{
+    return atomic_load(&tears);
+}
+
 bool shared_memory_is_torn(const struct shared_memory *m)
 {
     if (m->base == NULL)

@@ -60,5 +60,6 @@ int shared_memory_map(struct shared_memory *m, int fd, uint64_t offset, size_t l
 int shared_memory_create(struct shared_memory *m, size_t len, int *fd);
 void shared_memory_unmap(struct shared_memory *m);
 bool shared_memory_is_torn(const struct shared_memory *m);
+uint32_t shared_memory_tears(void); /* of any region, so far; this costs nothing */
 
 #endif /* IO_SHARED_H */

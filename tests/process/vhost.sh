@@ -63,6 +63,7 @@ wait $user || { cat "$dir/size.out" >&2 && fail "the new size"; }
 [ "$(grep -c "loses its disk" "$dir/vhost.log")" = 8 ] || fail "the log does not say who lost a disk"
 [ "$("$client" "$socket" look)" = "writable vm1" ] || fail "the disk cannot be used after that"
 "$client" "$socket" dawdle || fail "a guest that takes its time"
+"$client" "$socket" tear || fail "memory that is cut short under a write"
 stop
 
 # ---- As fast as it may be ----
@@ -74,6 +75,7 @@ begin=$SECONDS
 (sleep 2 && touch "$dir/end_slow") &
 answers=$("$client" "$socket" use "$dir/end_slow" | jq .answers)
 [ "$answers" -le $(((SECONDS - begin + 2) * 50)) ] || fail "$answers requests in $((SECONDS - begin)) s"
+"$client" "$socket" crowd || fail "two queues under a limit"
 cli image set vm1 --iops 0 >/dev/null
 stop
 

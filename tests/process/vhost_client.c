@@ -8,6 +8,8 @@
  *                                   FULL, writes again after an error, as QEMU does when it is resumed
  *   vhost_client SOCKET break       breaks one rule after the other; each costs the connection, and no more
  *   vhost_client SOCKET dawdle      asks for one thing at a time, about when the server falls asleep
+ *   vhost_client SOCKET crowd       keeps one queue busy; a request on another one must have its turn
+ *   vhost_client SOCKET tear        writes from memory that is gone, which must change nothing
  *   vhost_client SOCKET size BYTES  waits until it is told that the disk has so many
  *   vhost_client SOCKET look        prints whether the disk can be written, and its name
  */
@@ -414,6 +416,71 @@ static void dawdle(struct machine *m)
     }
 }
 
+/* With a limit of operations. */
+static void crowd(struct machine *m)
+{
+    struct machine_queue *busy = &m->queues[0], *other = &m->queues[1];
+
+    machine_start(m);
+    for (uint32_t slot = 0; slot < 8; slot++)
+        machine_submit(m, 0, slot, VIRTIO_BLK_T_IN, 0, 4096, 1);
+    for (uint32_t answered = 0; machine_take(other) < 0;) {
+        machine_kick(busy);
+        machine_wait(busy, 1000);
+        for (int slot; (slot = machine_take(busy)) >= 0;) {
+            machine_submit(m, 0, (uint32_t)slot, VIRTIO_BLK_T_IN, 0, 4096, 1);
+            if (++answered == 60) {
+                machine_submit(m, 1, 0, VIRTIO_BLK_T_IN, 0, 4096, 1);
+                machine_kick(other);
+            }
+        }
+        if (answered > 120)
+            fail("a queue waits for as long as another one is busy");
+    }
+}
+
+static void transfer(struct machine *m, uint32_t type)
+{
+    machine_submit(m, 0, 0, type, 0, 4096, 1);
+    machine_kick(&m->queues[0]);
+    for (uint64_t end = now_ms() + STUCK_MS; machine_take(&m->queues[0]) < 0;) {
+        if (!machine_wait(&m->queues[0], 1000) && now_ms() > end)
+            fail("no answer");
+    }
+}
+
+static void tear(struct machine *m)
+{
+    const uint64_t region[5] = {0, MACHINE_GUEST + m->memory_size, 1 << 20, 4096, 0};
+    const int fd = memfd_create("spare", MFD_CLOEXEC);
+    struct pollfd p = {.fd = m->socket, .events = POLLRDHUP};
+    struct machine next;
+    uint64_t added;
+
+    machine_start(m);
+    memset(machine_data(m, 0, 0), 7, 4096);
+    transfer(m, VIRTIO_BLK_T_OUT);
+    if (fd < 0 || ftruncate(fd, 1 << 20) != 0)
+        abort();
+    machine_say(m, 37, region, sizeof(region), fd, true);
+    machine_hear(m, &added, sizeof(added));
+    machine_submit(m, 0, 1, VIRTIO_BLK_T_OUT, 0, 4096, 1);
+    m->queues[0].slots[1].table[1].addr = region[1];
+    if (ftruncate(fd, 0) != 0)
+        abort();
+    machine_kick(&m->queues[0]);
+    if (poll(&p, 1, 10000) != 1 || machine_take(&m->queues[0]) >= 0)
+        fail("a write from memory that is gone is answered");
+    machine_hang_up(m);
+
+    machine_init(&next, m->path, 1, DATA);
+    dial(&next);
+    machine_start(&next);
+    transfer(&next, VIRTIO_BLK_T_IN);
+    if (machine_data(&next, 0, 0)[0] != 7)
+        fail("a write from memory that is gone has changed the disk");
+}
+
 int main(int argc, char **argv)
 {
     struct machine m;
@@ -431,7 +498,7 @@ int main(int argc, char **argv)
         patience_ms = WEATHER_MS;
         full_path = argv[4];
     }
-    machine_init(&m, argv[1], 1, DATA);
+    machine_init(&m, argv[1], strcmp(argv[2], "crowd") == 0 ? 2 : 1, DATA);
     dial(&m);
     if (full_path != NULL || (strcmp(argv[2], "use") == 0 && argc == 4))
         use(&m, argv[3]);
@@ -441,6 +508,10 @@ int main(int argc, char **argv)
         look(&m);
     else if (strcmp(argv[2], "dawdle") == 0)
         dawdle(&m);
+    else if (strcmp(argv[2], "crowd") == 0)
+        crowd(&m);
+    else if (strcmp(argv[2], "tear") == 0)
+        tear(&m);
     else
         return 2;
     return 0;

@@ -118,6 +118,7 @@ struct vhost_session {
     struct task task;
     bool is_stopping; /* begins nothing more */
     uint64_t started_ns;
+    uint32_t tears; /* of shared memory, before that */
 
     /* The image: image.c. */
     struct client_handle *handle;
@@ -190,6 +191,12 @@ struct vhost_session *vhost_session_start(struct vhost_server *s, int socket);
 void vhost_session_end(struct vhost_session *s);
 void vhost_session_free(struct vhost_session *s); /* over, or its loop is dead */
 void vhost_session_tick(struct vhost_session *s);
+
+/* What it has taken from the guest may be zeros (V6): nothing is begun or answered, and the tick ends it. */
+static inline bool vhost_session_is_torn(const struct vhost_session *s)
+{
+    return shared_memory_tears() != s->tears;
+}
 
 /* image.c */
 /* 0: the image is open; -EAGAIN: not yet; else it cannot be, and the log says why. */

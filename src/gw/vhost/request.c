@@ -136,7 +136,9 @@ static bool cut_piece(struct vhost_session *s, struct vhost_request *r)
     p->iov_at = r->iov_at;
     p->iov_skip = r->iov_skip;
     list_init(&p->link);
-    if (!piece_get_memory(s, r, p)) {
+    if (!piece_get_memory(s, r, p) || vhost_session_is_torn(s)) {
+        if (p->buffer != GW_BUFFER_NONE && p->op.buf != NULL)
+            gw_buffer_put(&s->share, p->buffer, p->op.buf);
         pool_put(&s->server->pieces, p);
         return false;
     }
@@ -202,7 +204,7 @@ static void request_answer(struct vhost_request *r)
     struct vhost_queue *q = r->queue;
     struct vhost_session *s = q->session;
 
-    if (s->state == VHOST_SERVING) {
+    if (s->state == VHOST_SERVING && !vhost_session_is_torn(s)) {
         *r->command.status = r->status;
         vhost_ring_use(&q->ring, r->chain.head, written_len(r));
         if (list_empty(&q->link))

@@ -239,8 +239,10 @@ static void queues_serve(struct vhost_session *s)
     }
     list_for_each (pos, &s->awake)
         queue_show(container_of(pos, struct vhost_queue, link));
+    struct vhost_queue *had_its_turn = NULL;
     for (struct list *pos = s->awake.next, *next; pos != &s->awake; pos = next) {
         struct vhost_queue *q = container_of(pos, struct vhost_queue, link);
+        const uint16_t taken = q->ring.avail_next;
         next = pos->next;
         const bool is_served = queue_serve(q);
         if (s->state != VHOST_SERVING)
@@ -248,6 +250,12 @@ static void queues_serve(struct vhost_session *s)
         queue_show(q); /* what needed nobody else */
         if (is_served)
             list_remove(&q->link);
+        else if (q->ring.avail_next != taken)
+            had_its_turn = q;
+    }
+    if (had_its_turn != NULL) { /* the next room is for another one */
+        list_remove(&had_its_turn->link);
+        list_push(&s->awake, &had_its_turn->link);
     }
 }
 
@@ -733,7 +741,7 @@ void vhost_session_tick(struct vhost_session *s)
         look_at_size(s);
         vhost_image_see_limits(s);
         vhost_pieces_submit(s, &s->full);
-        if (s->table != NULL && vhost_table_is_torn(s->table)) {
+        if (vhost_session_is_torn(s) || (s->table != NULL && vhost_table_is_torn(s->table))) {
             log_error("vhost",
                       "a virtual machine loses its disk: its memory was cut short image=%s",
                       s->server->image);
@@ -751,6 +759,7 @@ struct vhost_session *vhost_session_start(struct vhost_server *server, int socke
 
     s->server = server;
     s->started_ns = loop_now(server->loop);
+    s->tears = shared_memory_tears();
     s->back = -1;
     task_init(&s->task, step);
     list_init(&s->bells);
