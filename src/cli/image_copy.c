@@ -18,6 +18,7 @@ struct copy {
     struct image_ring from, to;
     struct image_new new;
     bool is_new;
+    uint64_t source; /* its number; 0: not known yet */
     uint64_t size;
     uint32_t since; /* the snapshot that was copied last; 0: nothing was */
 };
@@ -62,6 +63,18 @@ static int on_read(void *arg, struct image_piece *piece, struct problem *p)
     return image_copy_piece(&k->to, piece, k->since == 0, p);
 }
 
+/* A name may be another image's at any time. */
+static int find_source(struct copy *k, const char *name, struct client_handle **out,
+                       struct problem *p)
+{
+    if (image_io_find(&k->io, name, out, p) < 0)
+        return -1;
+    if (k->source != 0 && k->source != client_handle_id(*out))
+        return problem_set(p, PROBLEM_FAILED, "deleted", "%.140s was replaced meanwhile", name);
+    k->source = client_handle_id(*out);
+    return 0;
+}
+
 static int create(struct copy *k, uint64_t size, struct problem *p)
 {
     struct client_handle *to;
@@ -70,7 +83,8 @@ static int create(struct copy *k, uint64_t size, struct problem *p)
         return -1;
     k->is_new = true;
     k->size = size;
-    if (image_io_find(&k->io, k->new.unready, &to, p) < 0)
+    if (image_io_find(&k->io, k->new.unready, &to, p) < 0 ||
+        image_new_check(&k->new, k->io.cli, p) < 0)
         return -1;
     image_ring_open(&k->to, &k->io, to);
     return 0;
@@ -100,7 +114,7 @@ static int grow(struct copy *k, uint64_t size, struct problem *p)
 /* The image, or a snapshot. */
 static int copy_moment(struct copy *k, const char *name, struct problem *p)
 {
-    if (image_io_find(&k->io, name, &k->from.handle, p) < 0)
+    if (find_source(k, name, &k->from.handle, p) < 0)
         return -1;
     const uint64_t size = k->io.total = client_handle_size(k->from.handle);
     if ((k->is_new ? grow(k, size, p) : create(k, size, p)) < 0)
@@ -116,7 +130,7 @@ static int copy_snapshots(struct copy *k, const char *image, uint32_t last, stru
     char name[2 * META_NAME_MAX];
     struct client_handle *h;
 
-    if (image_io_find(&k->io, image, &h, p) < 0)
+    if (find_source(k, image, &h, p) < 0)
         return -1;
     for (;;) {
         const struct map_snapshot *next = copy_next_snapshot(client_map(k->io.way.net.client),
@@ -141,7 +155,7 @@ static int copy_all(struct copy *k, const char *name, struct problem *p)
 
     if (cli_value(k->io.cli, "--snapshots") == NULL)
         return copy_moment(k, name, p);
-    if (image_io_find(&k->io, name, &h, p) < 0 ||
+    if (find_source(k, name, &h, p) < 0 ||
         (at != NULL && client_snapshot_find(h, at + 1, &last) != 0))
         return p->kind != PROBLEM_NONE
                    ? -1

@@ -431,6 +431,16 @@ static void drop_copies(struct meta_state *s, uint32_t pool)
     free(ids);
 }
 
+void apply_convert_data_is_lost(struct meta_state *s, uint32_t pool)
+{
+    struct map_pool p;
+
+    if (!state_pool_get(s, pool, &p) || p.converts_from == 0)
+        return;
+    drop_copies(s, p.converts_from);
+    drop_copies(s, p.id);
+}
+
 /* `from` is empty. What was set under the pool's name meanwhile counts. */
 static void pool_replace(struct meta_state *s, const struct map_pool *from, struct map_pool *to)
 {

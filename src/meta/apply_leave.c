@@ -202,6 +202,8 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
 static void forget_all(struct meta_state *s, uint32_t osd, const uint64_t *pgs, uint32_t pgs_count,
                        const struct map_osd *osds, uint32_t osds_count, struct meta_result *r)
 {
+    uint32_t damaged_pool = 0;
+
     for (uint32_t i = 0; i < pgs_count; i++) {
         struct map_pg g;
         bool found = state_pg_get(s, pgs[i], &g);
@@ -209,6 +211,10 @@ static void forget_all(struct meta_state *s, uint32_t osd, const uint64_t *pgs, 
         bool is_last = g.set_count == 1 && g.set[0] == osd;
         r->id += is_last;
         apply_pg_forget(s, &g, osd, is_last ? find_heir(osds, osds_count, &g, osd) : 0);
+        if (is_last && pgs[i] >> 32 != damaged_pool) {
+            damaged_pool = (uint32_t)(pgs[i] >> 32);
+            apply_convert_data_is_lost(s, damaged_pool);
+        }
     }
 }
 

@@ -315,6 +315,8 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c,
                           struct meta_result *r);
 /* Deletes an image with its snapshots, and the copy that a conversion has begun. */
 void apply_image_drop(struct meta_state *s, uint64_t id);
+/* Of some PG of the pool. If images move there, their copies are no good, and are made anew. */
+void apply_convert_data_is_lost(struct meta_state *s, uint32_t pool);
 void apply_convert_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_event_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_event_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);

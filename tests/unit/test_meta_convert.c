@@ -123,6 +123,37 @@ static void what_would_be_lost_at_the_end_is_refused(void **arg)
     world_close(&t.w);
 }
 
+static void a_copy_that_has_lost_a_disk_is_made_anew(void **arg)
+{
+    struct story t;
+    struct map_pg g;
+    struct map_osd lost;
+
+    (void)arg;
+    story_open(&t);
+    assert_int_equal(freeze(&t), 0);
+    aim(&t);
+    const uint64_t first = t.ticket >> 32;
+    assert_true(state_pg_get(t.w.state, (uint64_t)2 << 32, &g));
+    assert_int_equal(g.set_count, 1);
+    assert_true(state_osd_get(t.w.state, g.set[0], &lost));
+    struct meta_command heir = {.kind = META_OSD_ADD, .node = 1, .uuid = {2}, .size = 1 << 30};
+    assert_int_equal(apply(&t.w, &heir), 0);
+    heir = (struct meta_command){
+        .kind = META_OSD_UP, .osd = 2, .node = 1, .incarnation = 1, .size = 1 << 30};
+    assert_int_equal(apply(&t.w, &heir), 0);
+    lost.up = false;
+    state_osd_put(t.w.state, &lost);
+    struct meta_command c = {
+        .kind = META_OSD_REMOVE, .osd = lost.id, .lost = true, .may_lose = true};
+    assert_int_equal(apply(&t.w, &c), 0);
+    assert_int_not_equal(swap(&t), 0);
+    assert_false(image(&t.w, "a").read_only);
+    aim(&t);
+    assert_int_not_equal(t.ticket >> 32, first);
+    world_close(&t.w);
+}
+
 static void no_snapshot_is_left_behind(void **arg)
 {
     struct map_snapshot twin;
@@ -319,6 +350,7 @@ int main(void)
         cmocka_unit_test(an_image_that_was_writable_for_a_moment_is_not_switched),
         cmocka_unit_test(what_would_be_lost_at_the_end_is_refused),
         cmocka_unit_test(no_snapshot_is_left_behind),
+        cmocka_unit_test(a_copy_that_has_lost_a_disk_is_made_anew),
         cmocka_unit_test(a_volume_moves_in_a_later_epoch_and_not_after_a_thaw),
         cmocka_unit_test(only_the_last_run_is_believed),
         cmocka_unit_test(a_copy_goes_back_when_a_snapshot_that_it_needs_is_deleted),
