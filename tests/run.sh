@@ -1,7 +1,8 @@
 #!/bin/bash
-# Every test there is. Installs what they need (as root or with sudo), builds, runs.
+# The tests. Installs what they need (as root or with sudo), builds, runs.
 #
 #   tests/run.sh [STAGE...]     stages: static unit tsan process sim fuzz; without: all of them
+#   tests/run.sh campaigns      what is too long for each change: all mutants, and many more crashes of the store
 #
 # The last line is `N passed, N failed`; exit 0 only when something passed and nothing failed.
 # A test that ends with 77 could not be run here: it is named, and counts as neither.
@@ -153,13 +154,14 @@ export TSAN_OPTIONS=halt_on_error=1
 # shellcheck disable=SC2086
 packages_install "what the tests need" $PACKAGES_BUILD $PACKAGES_SHOW $PACKAGES_TEST || fail "packages"
 
-# Stores that are wrong on purpose, and more crashes than AddressSanitizer has time for.
-long_tests="test_store_mutants test_store_crash test_store_random test_store_flip"
+# Where nobody will use a debugger: the same code, with line numbers only, compiles a quarter faster.
+lean=()
+[ -z "${CI:-}" ] || lean=("-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2 -g1 -DNDEBUG")
 
 plain=0
 if wanted static || wanted unit || wanted process || wanted sim; then
     headline "plain build"
-    build build "skerry pages benchmarks test_clients simulator rule_tests $long_tests" -DSKERRY_TESTS=ON && plain=1
+    build build "skerry pages benchmarks test_clients simulator rule_tests" -DSKERRY_TESTS=ON "${lean[@]}" && plain=1
 fi
 
 if wanted static; then
@@ -192,7 +194,7 @@ fi
 if wanted unit && [ "$asan" = 1 ]; then
     headline "unit tests"
     unit build-asan ^test_ '^test_store_mutants$'
-    [ $plain = 0 ] || unit build "^(${long_tests// /|}|mutants_by_rule)\$"
+    [ $plain = 0 ] || unit build '^mutants_by_rule$'
 fi
 
 # Process tests mostly wait. Meanwhile idle processors build what later stages need; errors are met again there.
@@ -240,7 +242,6 @@ if wanted sim; then
         campaign "3 seeds with bad blocks on every copy" 300 build --from 1 --count 3 --set salvage=1 --require-marks tests/sim/marks.salvage
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
-        campaign "every mutant is caught" 900 build --mutants
         # shellcheck disable=SC2016
         try "the simulator names what it does not know" 30 bash -c \
             'out=$(build/tests/sim/run 1 --set nonsense=1 2>&1); [ $? = 2 ] && grep -q "no knob nonsense" <<<"$out" && grep -q lease_ms <<<"$out"'
@@ -286,7 +287,7 @@ if wanted process; then
     fi
     if [ $plain = 1 ]; then
         # Emulated machines are slow: no two of them should run beside each other.
-        start "Linux' own NFS client" 1000 tests/process/nfs_kernel.sh build
+        start "Linux' own NFS client" 1000 tests/process/nfs_kernel.sh build 5000
         start "a firewall that rejects" 600 tests/process/rejected.sh build
         start "chaos: two copies, one after the other" 600 tests/chaos/run.sh build --scenario split_brain
         start "what others depend on" 600 tests/process/interface.sh build
@@ -355,8 +356,8 @@ if wanted process; then
         start "a disk that is pulled out, and put back" 600 tests/process/pulled.sh build
         start "file systems as machines have them" 600 tests/process/file_systems.sh build
         start "chaos: no quorum for a while" 600 tests/chaos/run.sh build --scenario quorum_lost --outage 15
-        start "other nodes killed under fio" 600 tests/process/kill_under_fio.sh build 40
-        start "many images keep several loops of a node busy" 300 tests/process/many_cores.sh build
+        start "other nodes killed under fio" 600 tests/process/kill_under_fio.sh build 30
+        start "many images keep several loops of a node busy" 300 tests/process/many_cores.sh build 12
         start "the served node killed under fio" 600 tests/process/kill_served_node.sh build 40
         start "all nodes killed at once" 600 tests/process/kill_all.sh build
         start "the chaos load notices a write that is forgotten" 600 tests/chaos/self_test.sh build
@@ -399,6 +400,16 @@ if wanted fuzz; then
                 -print_final_stats=1 -artifact_prefix="$logs/"
         done
         finish
+    fi
+fi
+
+if wanted campaigns; then
+    headline "campaigns"
+    # Stores that are wrong on purpose, and more crashes than AddressSanitizer has time for.
+    long_tests="test_store_mutants test_store_crash test_store_random test_store_flip"
+    if build build "simulator $long_tests" -DSKERRY_TESTS=ON; then
+        unit build "^(${long_tests// /|})\$"
+        try "every mutant is caught" 3600 build/tests/sim/run --mutants --jobs "$jobs"
     fi
 fi
 

@@ -3,7 +3,7 @@
  * seen of each block must be linearizable (tests/sim/history.h, as in the simulator).
  *
  *   nbd_load SOCKET EXPORT [--seconds N] [--drain N] [--threads N] [--blocks N] [--stride BYTES]
- *            [--first BYTE] [--until FILE]
+ *            [--first BYTE] [--until FILE] [--pause MS]
  *
  * SOCKET is a unix socket. It does not reconnect: between it and the cluster stands whoever does
  * (qemu-storage-daemon), whose repeating of what had no answer is thus checked as well. So every
@@ -37,7 +37,7 @@ enum { THREADS_MAX = 64, OPTION_EXPORT_NAME = 1, READ = 0, WRITE = 1, NO_SPACE =
 
 static const char *path, *export_name, *until_path;
 static uint64_t seconds = 10, drain_seconds = 120, threads_count = 8;
-static uint64_t blocks = 256, stride = 65536, first;
+static uint64_t blocks = 256, stride = 65536, first, pause_ms;
 static uint64_t run, begin_ns, end_ns;
 
 /* All that follows is under this lock. */
@@ -211,6 +211,8 @@ static void *work(void *arg)
             stamp_put(buf, run, w->block, w->op.value);
         uint32_t error = transfer(w->fd, w->op.write, first + w->block * stride, buf);
         op_end(w, error, buf);
+        if (pause_ms != 0)
+            usleep((useconds_t)pause_ms * 1000);
     }
     return NULL;
 }
@@ -261,6 +263,7 @@ static bool take_option(const char *name, const char *value)
     } options[] = {
         {"--seconds", &seconds}, {"--drain", &drain_seconds}, {"--threads", &threads_count},
         {"--blocks", &blocks},   {"--stride", &stride},       {"--first", &first},
+        {"--pause", &pause_ms},
     };
 
     if (strcmp(name, "--until") == 0) {
@@ -313,7 +316,7 @@ int main(int argc, char **argv)
     if (!parse_options(argc, argv)) {
         fprintf(stderr,
                 "usage: %s SOCKET EXPORT [--seconds N] [--drain N] [--threads 1..%d] [--blocks N] "
-                "[--stride BYTES] [--first BYTE] [--until FILE]\n",
+                "[--stride BYTES] [--first BYTE] [--until FILE] [--pause MS]\n",
                 argv[0], THREADS_MAX);
         return 2;
     }

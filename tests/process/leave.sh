@@ -17,6 +17,7 @@ busy() { "${ask[@]}" top | grep -q "^busy .*n1"; }
 until_true 10 busy || fail "top does not show who is busy"
 seen() { "${ask[@]}" debug ops | has "write of 4.00 KiB to busy, at osd"; }
 until_true 10 seen || { cli debug ops; fail "no operation waits for anything"; }
+cli image set busy --iops 400 >/dev/null
 
 # ---- Drained ----
 

@@ -96,11 +96,12 @@ while True:
 
 # until_true SECONDS COMMAND...: a long wait asks less often, since each question takes processors from other tests.
 until_true() {
-    local end=$((SECONDS + $1)) looks=0
+    local limit=$1 end=$((SECONDS + $1)) looks=0
     shift
     until "$@" >/dev/null 2>&1; do
         [ $SECONDS -lt $end ] || return 1
-        if [ $((++looks)) -le 10 ]; then sleep 0.1; else sleep 0.3; fi
+        looks=$((looks + 1))
+        if [ $looks -le 5 ]; then sleep 0.1; elif [ $looks -le 12 ] || [ "$limit" -lt 30 ]; then sleep 0.3; else sleep 0.7; fi
     done
 }
 
@@ -209,6 +210,9 @@ fio_start() {
     fio_pid=$!
     pids+=("$fio_pid")
 }
+
+# The same in bursts, for a load that only has to be there for long: it leaves the processors to other tests.
+fio_start_bursts() { fio_start "$@" --thinktime=150ms --thinktime_blocks=64; }
 
 # fio_end KILLS: it met no error, read something back, and lived through at least two kills.
 fio_end() {

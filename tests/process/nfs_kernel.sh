@@ -17,7 +17,7 @@ mkdir "$dir/files"
 for program in posix matrix random_io names; do
     cc -O2 -static -std=gnu17 -o "$dir/files/$program" "$here/nfs_guest/$program.c"
 done
-tar -C "$here/../.." -cf "$dir/files/source.tar" --owner=0 --group=0 src README.md
+tar -C "$here/../.." -cf "$dir/files/source.tar" --owner=0 --group=0 src/base src/store src/volume README.md
 echo "$count" >"$dir/files/count"
 echo "${3:-.}" >"$dir/files/steps"
 

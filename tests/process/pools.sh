@@ -17,7 +17,7 @@ refused 4 "already" "${ask[@]}" pool create one
 refused 2 "replicas" "${ask[@]}" pool create none --replicas 9
 cli image create busy 128M --pool one >/dev/null
 refused 6 "delete them first" "${ask[@]}" pool delete one
-fio_start "$(of 0 nbd)/busy" 30
+fio_start_bursts "$(of 0 nbd)/busy" 30
 
 # has_copies POOL N: each of its groups has so many, in as many places, and serves.
 has_copies() {

@@ -15,7 +15,7 @@ has_groups() { cli -o json pool show many | jq -e --argjson n "$1" '.pg_count ==
 cli pool create many --replicas 2 --pgs 64 >/dev/null
 cli image create busy 128M --pool many >/dev/null
 cli config set pool.groups_max off >/dev/null
-fio_start "$(of 0 nbd)/busy" 60
+fio_start_bursts "$(of 0 nbd)/busy" 60
 for disk in 1 2 3 4 5; do
     node=$((disk % 4))
     "$skerry" --admin "$(of $node admin)" disk add "$dir/disk$disk" --size 256M >/dev/null || fail "disk add"

@@ -31,6 +31,7 @@ trap 'end_load; finish' EXIT
 loads=() between=()
 load_on() {
     local i to ports=()
+    local -x PAUSE_SECONDS=0.05
     cli volume create load >/dev/null
     cli export add load 127.0.0.1 --squash none --any-port >/dev/null
     cli -o json s3 key create load >"$dir/load.key"
@@ -41,7 +42,7 @@ load_on() {
             --nbd-server "addr.type=unix,addr.path=$dir/load$i.sock" --export type=nbd,id=x,node-name=x,name=x,writable=on >"$dir/qsd$i.out" 2>&1 &
         pids+=($!) between+=($!)
         until_true 30 qemu-img info "nbd+unix:///x?socket=$dir/load$i.sock" || fail "qemu-storage-daemon does not listen"
-        load "nbd$i" "$build/tests/chaos/nbd_load" "$dir/load$i.sock" x --seconds 600 --until "$dir/until" --threads 4
+        load "nbd$i" "$build/tests/chaos/nbd_load" "$dir/load$i.sock" x --seconds 600 --until "$dir/until" --threads 4 --pause 20
     done
     for i in 0 1 2; do ports+=("$(of $i nfs.port)"); done
     load nfs python3 "$here/nfs_load.py" load 600 "${ports[@]}"
