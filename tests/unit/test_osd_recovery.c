@@ -233,7 +233,7 @@ static void come_back_with_leftovers(uint64_t ours)
     lose_osd_3();
     world_run(30);
     for (uint32_t i = 0; i < 2; i++) {
-        uint8_t *item = list + WIRE_LIST_HEAD + i * WIRE_LIST_ITEM;
+        uint8_t *item = list + WIRE_LIST_HEAD + (size_t)i * WIRE_LIST_ITEM;
         put_u64(item, IMAGE);
         put_u64(item + 8, i + 1);
         put_u64(item + 16, osd_version(4, i + 2));
