@@ -378,6 +378,26 @@ static void an_activation_takes_another_joiner_when_one_is_not_reached(void **st
     assert_int_equal(c->joiners[0], 3);
 }
 
+/* To fill the joiner may take hours. */
+static void an_activation_leaves_its_joiner_when_a_member_is_back(void **state)
+{
+    (void)state;
+    world->osds[1].up = false;
+    world->pg.epoch = 6;
+    world->pg.set_count = 2;
+    world_publish();
+    world_run(2000);
+    assert_non_null(call_to(WIRE_LIST, 3));
+    world->osds[1].up = true;
+    world_publish();
+    world_run(300);
+    answer_peer(2);
+    world_run(30);
+    const struct meta_pg_change *c = proposed();
+    assert_int_equal(c->kind, META_PG_ACTIVATE);
+    assert_true(c->set_count == 2 && c->joiners_count == 0);
+}
+
 /* OSDs 2 and 3 are silent for a while, and OSD 4 alone cannot stand in for both. */
 static void an_activation_needs_no_joiner_when_the_members_answer_after_all(void **state)
 {
@@ -809,6 +829,7 @@ int main(void)
         TEST(an_activation_that_is_proposed_is_not_begun_again),
         TEST(a_round_that_begins_again_ends_the_copies_of_the_last_one),
         TEST(an_activation_takes_another_joiner_when_one_is_not_reached),
+        TEST(an_activation_leaves_its_joiner_when_a_member_is_back),
         TEST(an_activation_needs_no_joiner_when_the_members_answer_after_all),
         TEST(a_participant_that_has_lost_something_leaves),
         TEST(the_newest_of_what_is_not_gone_is_listed),
