@@ -104,12 +104,18 @@ bool osd_pg_has_heard(const struct osd_pg *pg, uint32_t osd, uint64_t since_ns)
     return false;
 }
 
+/* A connection that fails at once counts too, but no faster than requests time out. */
 static void lease_note_silence(struct osd_lease_call *c)
 {
-    if (c->call.status != -ETIMEDOUT || c->call.answered) {
+    const uint64_t wait_ns = OSD_SILENT * c->osd->lease_ns / OSD_LEASE_WAITS;
+
+    if ((c->call.status != -ETIMEDOUT && c->call.status != -EPIPE) || c->call.answered) {
         memset(c->unanswered_ns, 0, sizeof(c->unanswered_ns));
         return;
     }
+    if (c->call.status == -EPIPE && c->unanswered_ns[0] != 0 &&
+        c->sent_ns < c->unanswered_ns[0] + wait_ns)
+        return;
     memmove(c->unanswered_ns + 1, c->unanswered_ns, (OSD_SILENT - 1) * sizeof(c->unanswered_ns[0]));
     c->unanswered_ns[0] = c->sent_ns;
 }

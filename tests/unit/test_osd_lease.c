@@ -429,6 +429,25 @@ static void who_is_not_reached_leaves_though_nobody_writes(void **state)
     assert_int_equal(c->set[1], 2);
 }
 
+/* A firewall rejects, or there is no route. */
+static void who_cannot_be_connected_to_leaves_though_nobody_writes(void **state)
+{
+    uint32_t ms = 0;
+
+    (void)state;
+    activate();
+    grant_leases();
+    for (; ms < 5000 && world->proposal == NULL; ms += 100) {
+        if (call_to(WIRE_LEASE, 2) != NULL)
+            answer_lease(2, 1);
+        if (call_to(WIRE_LEASE, 3) != NULL)
+            answer(WIRE_LEASE, 3, -EPIPE, NULL, 0);
+        world_run(100);
+    }
+    assert_int_equal(proposed()->kind, META_PG_SHRINK);
+    assert_true(ms > 2000); /* a connection that is made anew is no sign */
+}
+
 /* A copy moves from one disk of our host to another. It may be our host that hears nothing. */
 static void two_copies_on_one_host_are_not_enough(void **state)
 {
@@ -524,6 +543,7 @@ int main(void)
         TEST(a_lease_longer_than_what_is_waited_after_a_start_is_refused),
         TEST(a_refused_connection_is_about_the_life_at_that_address),
         TEST(who_is_not_reached_leaves_though_nobody_writes),
+        TEST(who_cannot_be_connected_to_leaves_though_nobody_writes),
         TEST(two_copies_on_one_host_are_not_enough),
         TEST(a_set_that_is_on_one_host_shrinks_as_ever),
         TEST(two_disks_are_enough_where_the_disk_is_the_domain),
