@@ -582,10 +582,27 @@ static void tombstones_stay_for_who_is_away(void **state)
     assert_int_equal(get_u64(item + 24), osd_version(5, 0));
 }
 
+/* They and their retries would take the memory that the OSD has for clients of all PGs. */
+static void writes_do_not_wait_for_ever_when_too_few_are_left(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    client_write(1);
+    answer_store(0, 0);
+    world->osds[1].up = world->osds[2].up = false;
+    world_publish();
+    world_run(3000);
+    assert_null(world->proposal);
+    world_run(8000);
+    assert_int_equal(proposed()->kind, META_PG_ROTATE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_write_is_answered_when_all_members_have_it),
+        TEST(writes_do_not_wait_for_ever_when_too_few_are_left),
         TEST(a_write_is_not_answered_before_our_own_store_has_it),
         TEST(a_member_that_refuses_connections_leaves_the_set_before_the_answer),
         TEST(a_write_in_flight_is_sent_again_under_the_new_epoch_with_its_old_version),
