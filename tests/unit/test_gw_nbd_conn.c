@@ -421,6 +421,48 @@ static void say_write(struct peer *p, uint64_t cookie, uint64_t offset, uint8_t 
     say(p, block, sizeof(block));
 }
 
+static void a_write_that_waits_goes_on_when_its_connection_is_doubted(void **state)
+{
+    (void)state;
+    struct rig r;
+
+    rig_init(&r, 1, 0);
+    struct peer *first = peer_open(&r, 0);
+    say_write(first, 1, 0, 1);
+    run(&r, 100);
+    struct peer *waiter = peer_open(&r, 1);
+    say_write(waiter, 1, 0, 2);
+    run(&r, 100);
+    say_write(peer_open(&r, 2), 1, 8192, 3);
+    run(&r, 100);
+    r.is_automatic = true;
+    while (r.pending_count > 0)
+        rig_answer(&r, 0, 0);
+    run(&r, 1000);
+    assert_int_equal(heard(waiter), NBD_REPLY_SIZE);
+    rig_deinit(&r);
+}
+
+/* It would keep buffers that others need. */
+static void who_stops_in_the_middle_of_a_write_is_dropped(void **state)
+{
+    (void)state;
+    struct rig r;
+
+    rig_init(&r, 1, 0);
+    r.is_automatic = true;
+    struct peer *p = peer_open(&r, 0);
+    say_command(p, NBD_WRITE, 1, 0, 8192);
+    for (uint32_t i = 0; i < 2; i++) {
+        say(p, "x", 1);
+        run(&r, 50000);
+        assert_false(p->is_closed);
+    }
+    run(&r, 11000);
+    assert_true(p->is_closed);
+    rig_deinit(&r);
+}
+
 static void what_a_lost_connection_had_begun_comes_first(void **state)
 {
     (void)state;
@@ -810,7 +852,9 @@ static void stop_answers_what_is_in_flight_then_drops(void **state)
     assert_true(shy->is_closed && half->is_closed);
     assert_int_equal(heard(half), 0);
     assert_false(p->is_closed || r.is_stopped);
-    say_command(p, NBD_READ, 3, 0, 4096); /* not taken any more */
+    /* Not taken any more. In one piece: what is unread at the close makes a reset, which may overtake the reply. */
+    const uint8_t read[NBD_REQUEST_SIZE] = {0x25, 0x60, 0x95, 0x13, [26] = 4096 >> 8};
+    say(p, read, sizeof(read));
     run(&r, 100);
     assert_int_equal(r.pending_count, 1);
     rig_answer(&r, 0, 0);
@@ -1036,6 +1080,8 @@ int main(void)
         cmocka_unit_test(idle_clients_that_have_asked_keep_their_places),
         cmocka_unit_test(one_address_has_three_quarters_of_the_places),
         cmocka_unit_test(what_a_lost_connection_had_begun_comes_first),
+        cmocka_unit_test(a_write_that_waits_goes_on_when_its_connection_is_doubted),
+        cmocka_unit_test(who_stops_in_the_middle_of_a_write_is_dropped),
         cmocka_unit_test(changes_of_the_same_bytes_by_two_connections_take_turns),
         cmocka_unit_test(what_was_not_read_of_a_lost_connection_is_never_begun),
         cmocka_unit_test(another_host_that_writes_ends_the_connections_of_the_first),

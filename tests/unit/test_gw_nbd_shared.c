@@ -284,6 +284,22 @@ static void requests_of_a_limited_image_take_their_time(void **state)
     rig_deinit(&r);
 }
 
+static void connections_of_a_limited_image_take_turns(void **state)
+{
+    struct rig r;
+
+    (void)state;
+    memset(&world, 0, sizeof(world));
+    world.limits = (struct gw_limits){.iops = 100};
+    rig_init(&r, 7, 0);
+    r.is_automatic = true;
+    r.backend.limits = rig_limits;
+    struct peer *first = peer_open(&r, 0), *second = peer_open(&r, 1);
+    answered(&r, first, 300, 512, 600);
+    assert_int_equal(answered(&r, second, 5, 512, 200), 5);
+    rig_deinit(&r);
+}
+
 /* Somebody forgot a letter behind the number. */
 static void a_higher_limit_counts_at_once(void **state)
 {
@@ -359,6 +375,7 @@ int main(void)
         cmocka_unit_test(who_comes_again_meanwhile_gives_back_both),
         cmocka_unit_test(a_claim_without_an_answer_is_made_once_more),
         cmocka_unit_test(requests_of_a_limited_image_take_their_time),
+        cmocka_unit_test(connections_of_a_limited_image_take_turns),
         cmocka_unit_test(a_higher_limit_counts_at_once),
         cmocka_unit_test(what_was_not_used_can_be_saved_up),
         cmocka_unit_test(a_request_that_waits_for_memory_counts_once),

@@ -324,6 +324,7 @@ static bool conn_take_data(struct nbd_conn *c)
         p->filled += gw_socket_take(&c->socket, p->buf + p->filled, p->len - p->filled);
         if (p->filled == p->len)
             continue;
+        c->awaits_data_ns = nbd_conn_now(c);
         if (p->len - p->filled > GW_RX_DIRECT)
             gw_socket_receive_to(&c->socket, p->buf + p->filled, p->len - p->filled);
         else
@@ -342,9 +343,10 @@ static bool conn_start_request(struct nbd_conn *c, const struct nbd_command *cmd
         c->terms.size = b->size(c->handle);
         fault = nbd_command_check(cmd, &c->terms);
     }
-    if (fault == NULL && !nbd_limit_admits(c))
+    if (fault == NULL && !c->is_admitted && !nbd_limit_admits(c))
         return false;
     struct nbd_request *r = nbd_request_start(c, cmd, fault);
+    c->is_admitted = r == NULL;
     if (r == NULL)
         return false;
     if (fault == NULL && c->export->budget != NULL)

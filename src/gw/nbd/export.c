@@ -149,10 +149,16 @@ static bool conn_is_paused(const struct nbd_conn *c)
     return c->state == NBD_CONN_TRANSMITTING && !c->socket.is_receiving;
 }
 
+static bool conn_awaits_data(const struct nbd_conn *c)
+{
+    return c->writing != NULL && c->socket.is_receiving;
+}
+
 /* Nothing else tells of its end, or a change waits to hear of it. */
 static bool conn_is_watched(const struct nbd_conn *c)
 {
-    return conn_is_paused(c) || (c->pen == NBD_PEN_DOUBTED && c->doubted_ns != 0);
+    return conn_is_paused(c) || conn_awaits_data(c) ||
+           (c->pen == NBD_PEN_DOUBTED && c->doubted_ns != 0);
 }
 
 static void watch_start(struct nbd_server *s)
@@ -170,8 +176,12 @@ void nbd_watch_on_timer(struct loop_timer *timer)
         if (c->state == NBD_CONN_CLOSING || !conn_is_watched(c))
             continue;
         is_needed = true;
-        c->is_over = loop_conn_is_over(c->socket.conn);
-        if (c->is_over || c->pen == NBD_PEN_DOUBTED)
+        if (conn_awaits_data(c) && loop_now(s->loop) > c->awaits_data_ns + NBD_SEND_MS * NS_PER_MS)
+            c->is_late = true;
+        /* Who receives finds the end by itself, behind what is still to be taken. */
+        if (!conn_awaits_data(c) || c->pen == NBD_PEN_DOUBTED)
+            c->is_over = loop_conn_is_over(c->socket.conn);
+        if (c->is_late || c->is_over || c->pen == NBD_PEN_DOUBTED)
             loop_wake(s->loop, &c->task);
     }
     if (is_needed)
@@ -238,6 +248,15 @@ static bool conn_is_succeeded(const struct nbd_conn *other, const struct nbd_con
     return has_pen && !c->take.is_shared && !is_same_host(&other->address, &c->address);
 }
 
+static bool conn_has_waiting_change(const struct nbd_conn *c)
+{
+    list_for_each (pos, &c->export->waiting) {
+        if (container_of(pos, struct nbd_piece, finished_link)->request->conn == c)
+            return true;
+    }
+    return false;
+}
+
 static void export_succeed(struct nbd_conn *c)
 {
     list_for_each (pos, &c->export->conns) {
@@ -247,7 +266,8 @@ static void export_succeed(struct nbd_conn *c)
             nbd_conn_drop(other);
         } else if (other != c && other->pen == NBD_PEN_HELD && other->progress_ns < c->came_ns) {
             other->pen = NBD_PEN_DOUBTED;
-            other->doubted_ns = 0;
+            other->doubted_ns = conn_has_waiting_change(other) ? nbd_conn_now(c) : 0;
+            nbd_conn_watch(other);
         }
     }
 }

@@ -26,12 +26,13 @@ enum {
     NBD_IOV_PIECE = 2, /* of one piece, or what comes before the first: a header, and what it has */
     NBD_SEND_MAX = 1 << 20, /* bytes of one send, about */
     NBD_HANDSHAKE_MS = 10 * 1000,
-    NBD_SEND_MS = 60 * 1000, /* a client that takes nothing for so long is dropped */
-    NBD_LOOKUP_MS = 20,      /* between looks for an export that is not known yet */
-    NBD_UNKNOWN_MS = 250,    /* an image may be newer than our map: look for so long */
-    NBD_REFUSE_MS = 2000,    /* for one too many, to ask and hear why not */
-    NBD_ROOM_MS = 1000,      /* in which a client has asked for something; all have as long */
-    NBD_LIST_TURN = 64,      /* images that a listing looks at before others have their turn */
+    NBD_SEND_MS =
+        60 * 1000,      /* a client that takes nothing, or no more of a WRITE comes from: dropped */
+    NBD_LOOKUP_MS = 20, /* between looks for an export that is not known yet */
+    NBD_UNKNOWN_MS = 250, /* an image may be newer than our map: look for so long */
+    NBD_REFUSE_MS = 2000, /* for one too many, to ask and hear why not */
+    NBD_ROOM_MS = 1000,   /* in which a client has asked for something; all have as long */
+    NBD_LIST_TURN = 64,   /* images that a listing looks at before others have their turn */
 };
 
 /* Bytes of one piece of a TRIM or WRITE_ZEROES: it has no data, so it goes as a whole. */
@@ -168,7 +169,9 @@ struct nbd_conn {
     uint64_t came_ns; /* when that was found out */
     enum nbd_pen pen;
     bool has_said_lost;
-    uint64_t doubted_ns; /* DOUBTED: a change has come since; 0: none */
+    bool is_admitted; /* by the limits: its next request waits for memory, and others behind it */
+    uint64_t awaits_data_ns; /* since when the socket is asked for more of a WRITE */
+    uint64_t doubted_ns;     /* DOUBTED: a change has come since; 0: none */
     struct client_pen_take take;
     enum nbd_claim claim;
     struct client_claim claiming;

@@ -31,6 +31,8 @@ void nbd_limit_count(struct nbd_conn *c, const struct nbd_command *cmd)
     const bool has_data = cmd->type == NBD_READ || cmd->type == NBD_WRITE;
 
     gw_budget_spend(c->export->budget, nbd_conn_now(c), has_data ? cmd->len : 0);
+    list_remove(&c->export_link); /* they are woken in this order: others come first */
+    list_push(&c->export->conns, &c->export_link);
 }
 
 static const struct client_handle *handle_of(const struct nbd_export *e)
