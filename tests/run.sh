@@ -155,7 +155,7 @@ export TSAN_OPTIONS=halt_on_error=1
 packages_install "what the tests need" $PACKAGES_BUILD $PACKAGES_SHOW $PACKAGES_TEST || fail "packages"
 
 # Where nobody will use a debugger: the same code, with line numbers only, compiles a quarter faster.
-lean=()
+lean=(-UCMAKE_C_FLAGS_RELWITHDEBINFO)
 [ -z "${CI:-}" ] || lean=("-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O2 -g1 -DNDEBUG")
 
 plain=0

@@ -314,8 +314,8 @@ static inline uint32_t machine_stop_queue(struct machine *m, uint32_t i)
 /* ---- Requests ---- */
 
 /* `len` bytes of the slot's data, in `segments` parts. The server hears of it with machine_kick(). */
-static inline void machine_submit(struct machine *m, uint32_t queue, uint32_t slot, uint32_t type,
-                                  uint64_t sector, uint32_t len, uint32_t segments)
+static inline void machine_describe(struct machine *m, uint32_t queue, uint32_t slot, uint32_t type,
+                                    uint64_t sector, uint32_t len, uint32_t segments)
 {
     struct machine_queue *q = &m->queues[queue];
     struct machine_slot *s = &q->slots[slot];
@@ -338,9 +338,22 @@ static inline void machine_submit(struct machine *m, uint32_t queue, uint32_t sl
     q->desc[slot] =
         (struct vring_desc){machine_guest(m, s->table), (uint32_t)(count * sizeof(s->table[0])),
                             VRING_DESC_F_INDIRECT, 0};
+}
+
+/* A server that watches the queue needs no kick after this. */
+static inline void machine_offer(struct machine_queue *q, uint32_t slot)
+{
     const uint16_t at = q->avail->idx;
+
     q->avail->ring[at % MACHINE_SLOTS] = (uint16_t)slot;
     __atomic_store_n(&q->avail->idx, (uint16_t)(at + 1), __ATOMIC_RELEASE);
+}
+
+static inline void machine_submit(struct machine *m, uint32_t queue, uint32_t slot, uint32_t type,
+                                  uint64_t sector, uint32_t len, uint32_t segments)
+{
+    machine_describe(m, queue, slot, type, sector, len, segments);
+    machine_offer(&m->queues[queue], slot);
 }
 
 static inline void machine_kick(struct machine_queue *q)

@@ -233,12 +233,12 @@ void shared_memory_unmap(struct shared_memory *m)
     *m = (struct shared_memory){0};
 }
 
-/* A file is cut at its end, so the last byte tells. The kernel would only refuse to transfer data there. */
 uint32_t shared_memory_tears(void)
 {
     return atomic_load(&tears);
 }
 
+/* A file is cut at its end, so the last byte tells. The kernel would only refuse to transfer data there. */
 bool shared_memory_is_torn(const struct shared_memory *m)
 {
     if (m->base == NULL)

@@ -63,7 +63,7 @@ gateways put
 # ---- Nodes die ----
 
 cli image create busy 128M --pool narrow >/dev/null
-fio_start_bursts "$(of 0 nbd)/busy" 20
+fio_start "$(of 0 nbd)/busy" 20
 warns() { cli -o json status | jq -e 'any(.checks[]; .code == "NO_PARITY")'; }
 for i in 3 4; do
     sleep 2

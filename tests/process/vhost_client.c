@@ -464,10 +464,11 @@ static void tear(struct machine *m)
         abort();
     machine_say(m, 37, region, sizeof(region), fd, true);
     machine_hear(m, &added, sizeof(added));
-    machine_submit(m, 0, 1, VIRTIO_BLK_T_OUT, 0, 4096, 1);
+    machine_describe(m, 0, 1, VIRTIO_BLK_T_OUT, 0, 4096, 1);
     m->queues[0].slots[1].table[1].addr = region[1];
     if (ftruncate(fd, 0) != 0)
         abort();
+    machine_offer(&m->queues[0], 1);
     machine_kick(&m->queues[0]);
     if (poll(&p, 1, 10000) != 1 || machine_take(&m->queues[0]) >= 0)
         fail("a write from memory that is gone is answered");
