@@ -396,7 +396,7 @@ bool map_pg_parent(const struct map_pool *p, uint32_t *number, uint32_t *turn)
     return true;
 }
 
-/* One that cannot go on without a member that is down stays active. */
+/* One that cannot go on without a member that is down may still be active. */
 bool map_pg_is_served(const struct map *m, const struct map_pg *pg)
 {
     for (uint32_t i = 0; i < pg->set_count; i++) {

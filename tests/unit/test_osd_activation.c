@@ -398,6 +398,22 @@ static void an_activation_leaves_its_joiner_when_a_member_is_back(void **state)
     assert_true(c->set_count == 2 && c->joiners_count == 0);
 }
 
+static void a_member_that_was_silent_is_asked_again_beside_a_joiner(void **state)
+{
+    (void)state;
+    world->pg.epoch = 6;
+    world->pg.set_count = 2;
+    world_publish();
+    world_run(2000);
+    answer(WIRE_QUERY, 2, -ETIMEDOUT, NULL, 0);
+    world_run(5000);
+    assert_true(call_to(WIRE_LIST, 3) != NULL && call_to(WIRE_QUERY, 2) == NULL);
+    world_run(1300);
+    answer_peer(2);
+    world_run(30);
+    assert_true(proposed()->kind == META_PG_ACTIVATE && proposed()->joiners_count == 0);
+}
+
 /* OSDs 2 and 3 are silent for a while, and OSD 4 alone cannot stand in for both. */
 static void an_activation_needs_no_joiner_when_the_members_answer_after_all(void **state)
 {
@@ -830,6 +846,7 @@ int main(void)
         TEST(a_round_that_begins_again_ends_the_copies_of_the_last_one),
         TEST(an_activation_takes_another_joiner_when_one_is_not_reached),
         TEST(an_activation_leaves_its_joiner_when_a_member_is_back),
+        TEST(a_member_that_was_silent_is_asked_again_beside_a_joiner),
         TEST(an_activation_needs_no_joiner_when_the_members_answer_after_all),
         TEST(a_participant_that_has_lost_something_leaves),
         TEST(the_newest_of_what_is_not_gone_is_listed),
