@@ -233,7 +233,6 @@ if(SKERRY_TESTS)
       add_executable(${name}_mutants tests/unit/${name}.c tests/unit/leave_out.c)
       add_dependencies(rule_tests ${name}_mutants)
       target_compile_definitions(${name}_mutants PRIVATE SKERRY_MARKS)
-      target_compile_options(${name}_mutants PRIVATE -O1) # it compiles in half the time so
       set_target_properties(${name}_mutants PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/sim)
       target_link_libraries(${name}_mutants PRIVATE marked_archive skerry_store skerry_net skerry_sim
                             PkgConfig::RAFT PkgConfig::UV PkgConfig::SQLITE PkgConfig::MSGPACK
