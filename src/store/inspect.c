@@ -157,7 +157,7 @@ static int inspect_supers(struct inspect *in, char *error)
     uint32_t copy;
 
     supers_read(in, in->report.device_blocks);
-    int result = scan_supers(in->chunk, sb, &copy);
+    int result = scan_supers(in->chunk, in->report.device_blocks, sb, &copy);
     if (result < 0) {
         if (supers_other_version(in->chunk, error))
             return -ENOTSUP;
@@ -642,7 +642,7 @@ static bool check_slots(struct inspect *in, uint64_t block)
             continue;
         /* What cannot be read does not match. */
         if (!run.settled && !inspect_read(in, run.slot, run.count, buf))
-            memset(buf, 0xff, (size_t)run.count * STORE_BLOCK);
+            scan_fill_unreadable(buf, run.slot, run.count);
         n += run.count;
     }
     if (replay_matches(r, in->slots, &bad))

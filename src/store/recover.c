@@ -144,7 +144,7 @@ static void recover_salvage(struct recovery *r, struct recovery_io *io)
             continue;
         log_warn("store", "a block of the disk cannot be read block=%llu",
                  (unsigned long long)(offset / STORE_BLOCK));
-        memset(io->buf + at, 0, STORE_BLOCK);
+        scan_fill_unreadable(io->buf + at, offset / STORE_BLOCK, 1);
     }
 }
 
@@ -367,7 +367,8 @@ static void recover_logdev(struct recovery *r)
 
 static void recover_supers(struct recovery *r)
 {
-    int result = scan_supers(r->buf, &r->s->super, &r->copy_found);
+    int result =
+        scan_supers(r->buf, loop_file_size(r->s->file) / STORE_BLOCK, &r->s->super, &r->copy_found);
 
     if (result < 0)
         recover_fail(r, result,

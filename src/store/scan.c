@@ -3,12 +3,27 @@
 #include <errno.h>
 #include <stdlib.h>
 
-int scan_supers(const uint8_t *blocks, struct superblock *out, uint32_t *copy)
+#include "base/prng.h"
+
+/* The middle of a device that has grown may be a slot, with whatever a client has written. */
+static bool middle_is_data(const uint8_t *blocks, uint64_t device_blocks)
+{
+    struct superblock sb;
+
+    return (superblock_decode(blocks, &sb) == 0 ||
+            superblock_decode(blocks + (size_t)(SUPER_COPIES - 1) * STORE_BLOCK, &sb) == 0) &&
+           sb.blocks < device_blocks;
+}
+
+int scan_supers(const uint8_t *blocks, uint64_t device_blocks, struct superblock *out,
+                uint32_t *copy)
 {
     struct superblock sb;
     int found = -EINVAL;
 
     for (uint32_t i = 0; i < SUPER_COPIES; i++) {
+        if (i == 1 && middle_is_data(blocks, device_blocks))
+            continue;
         int result = superblock_decode(blocks + (size_t)i * STORE_BLOCK, &sb);
         if (result == -ENOTSUP)
             return result;
@@ -20,6 +35,12 @@ int scan_supers(const uint8_t *blocks, struct superblock *out, uint32_t *copy)
         *copy = i;
     }
     return found;
+}
+
+void scan_fill_unreadable(uint8_t *buf, uint64_t first, uint32_t count)
+{
+    for (size_t at = 0; at < (size_t)count * STORE_BLOCK; at += sizeof(uint64_t))
+        put_u64(buf + at, mix64(first * STORE_BLOCK + at));
 }
 
 static uint64_t scan_chunks(const struct scan *sc)

@@ -15,7 +15,11 @@
  * places of the others hold data, which may look like anything, even like a superblock.) `copy`:
  * where it was found. -EINVAL: there is none; -ENOTSUP: one is of a newer version.
  */
-int scan_supers(const uint8_t *blocks, struct superblock *out, uint32_t *copy);
+int scan_supers(const uint8_t *blocks, uint64_t device_blocks, struct superblock *out,
+                uint32_t *copy);
+
+/* In place of blocks that cannot be read: nothing that anybody has written there, as zeros may be. */
+void scan_fill_unreadable(uint8_t *buf, uint64_t first, uint32_t count);
 
 /* What is kept of each block of the ring, by its place; seq 0: no block. */
 struct seen {

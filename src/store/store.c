@@ -95,7 +95,7 @@ static int super_find(struct loop_file *file, struct superblock *out)
         if (got != STORE_BLOCK)
             memset(block, 0, STORE_BLOCK);
     }
-    int result = scan_supers(copies, out, &copy);
+    int result = scan_supers(copies, blocks, out, &copy);
     free(copies);
     return result == -EINVAL && error != 0 ? error : result;
 }

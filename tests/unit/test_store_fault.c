@@ -251,6 +251,26 @@ static void rot_first_slot(struct world *w, uint64_t object, uint32_t block)
                      0);
 }
 
+static void a_torn_block_that_cannot_be_read_is_not_taken_for_zeros(void **state)
+{
+    struct world w;
+    struct layout l;
+    uint64_t value;
+    (void)state;
+
+    world_init(&w, 52);
+    assert_int_equal(world_write(&w, 5, 10, 0, 1, 100), 0);
+    world_settle(&w);
+    assert_int_equal(world_write(&w, 5, 20, 0, 1, COVERED), 0);
+    object_read(object_find(w.store, &(struct store_id){1, 5}), &l);
+    sim_disk_scratch(w.host, WORLD_PATH, layout_slot(&l, 0) * STORE_BLOCK, STORE_BLOCK);
+    assert_int_equal(world_restart(&w, true), 0);
+    assert_int_equal(w.open.drops_count, 1);
+    assert_int_equal(world_read(&w, 5, 0, &value), 0);
+    assert_int_equal(value, 100);
+    world_deinit(&w);
+}
+
 /* Answered a moment ago, so that no block says that its data was there: a start cannot tell it from
  * a write that was torn, and says what it lacks. */
 static void what_a_start_drops_is_named_by_its_first_version(void **state)
@@ -436,6 +456,7 @@ int main(void)
         cmocka_unit_test(rot_in_any_block_that_was_durable_is_said_and_nothing_is_lost_silently),
         cmocka_unit_test(rot_in_old_data_does_not_drop_its_record_at_a_start),
         cmocka_unit_test(what_a_start_drops_is_named_by_its_first_version),
+        cmocka_unit_test(a_torn_block_that_cannot_be_read_is_not_taken_for_zeros),
         cmocka_unit_test(a_block_that_is_known_to_be_lost_is_no_torn_write),
         cmocka_unit_test(a_start_cut_off_between_two_blocks_of_drops_revives_nothing),
     };

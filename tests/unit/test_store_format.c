@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/crc32c.h"
 #include "store/format.h"
+#include "store/scan.h"
 
 /* ---- Superblock ---- */
 
@@ -93,6 +94,22 @@ static int super_with(uint32_t at, uint64_t value, bool wide)
         put_u32(block + at, (uint32_t)value);
     super_seal(block);
     return superblock_decode(block, &out);
+}
+
+static void data_in_the_middle_of_a_device_that_has_grown_is_no_newer_superblock(void **state)
+{
+    const struct superblock sb = any_super();
+    struct superblock out;
+    uint8_t blocks[SUPER_COPIES][STORE_BLOCK] = {{0}};
+    uint32_t copy;
+
+    (void)state;
+    superblock_encode(&sb, blocks[0]);
+    superblock_encode(&sb, blocks[1]);
+    put_u32(blocks[1] + 8, 99);
+    super_seal(blocks[1]);
+    assert_int_equal(scan_supers((uint8_t *)blocks, sb.blocks, &out, &copy), -ENOTSUP);
+    assert_int_equal(scan_supers((uint8_t *)blocks, sb.blocks * 3 / 2, &out, &copy), 0);
 }
 
 /* Of the largest device. */
@@ -585,6 +602,7 @@ int main(void)
         cmocka_unit_test(room_for_a_log_device_takes_version_4_and_ends_before_the_middle),
         cmocka_unit_test(a_ring_block_lies_there_byte_by_byte),
         cmocka_unit_test(a_ring_block_keeps_every_rule),
+        cmocka_unit_test(data_in_the_middle_of_a_device_that_has_grown_is_no_newer_superblock),
         cmocka_unit_test(pieces_come_back_in_order_and_know_their_place),
         cmocka_unit_test(a_piece_keeps_every_rule),
         cmocka_unit_test(a_record_lies_there_byte_by_byte),
