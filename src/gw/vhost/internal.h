@@ -117,8 +117,8 @@ struct vhost_session {
     enum vhost_session_state state;
     struct task task;
     bool is_stopping; /* begins nothing more */
+    uint32_t tears;   /* of shared memory, before it started */
     uint64_t started_ns;
-    uint32_t tears; /* of shared memory, before that */
 
     /* The image: image.c. */
     struct client_handle *handle;
