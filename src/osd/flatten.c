@@ -350,18 +350,12 @@ static void flattener_next_pg(struct osd *o, uint32_t pool)
     fr->cursor = (struct store_cursor){.pg = fr->pg->id};
 }
 
-/* After a split, what it lists may be another PG's. */
-static bool flattener_is_in_its_reign(const struct osd_flattener *fr)
-{
-    return osd_pg_acting(fr->pg) && fr->pg->view.activated == fr->reign;
-}
-
 static void flattener_end_walk(struct osd *o, uint32_t pool)
 {
     struct osd_flattener *fr = o->flattener;
     struct osd_pg *pg = fr->pg;
 
-    if (!fr->failed && flattener_is_in_its_reign(fr))
+    if (!fr->failed && osd_pg_is_in_reign(fr->pg, fr->reign))
         pg->flattened[pg->flattened_next++ % OSD_FOLDED_KEPT] = fr->layer;
     else
         fr->left = true;
@@ -457,7 +451,7 @@ void osd_flattens_step(struct osd *o)
         return;
     if (fr->pg == NULL)
         flattener_next_pg(o, l->pool);
-    else if (!flattener_is_in_its_reign(fr))
+    else if (!osd_pg_is_in_reign(fr->pg, fr->reign)) /* it may have been split */
         flattener_end_walk(o, l->pool);
     if (fr->pg != NULL)
         flattener_walk(o, l);

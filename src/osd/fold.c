@@ -362,12 +362,6 @@ static void folder_next_pg(struct osd *o)
     fr->cursor = (struct store_cursor){.pg = fr->pg->id};
 }
 
-/* After a split, what it lists may be another PG's. */
-static bool folder_is_in_its_reign(const struct osd_folder *fr)
-{
-    return osd_pg_acting(fr->pg) && fr->pg->view.activated == fr->reign;
-}
-
 /* Whatever is under way in the PG may fail: then the layer is still there. */
 static void folder_end_walk(struct osd *o)
 {
@@ -375,7 +369,7 @@ static void folder_end_walk(struct osd *o)
     const bool is_empty =
         !fr->found && !is_busy_in(fr, fr->pg) && !is_written_to(fr->pg, fr->layer);
 
-    if (folder_is_in_its_reign(fr) && (is_empty || MUTANT(fold_ends_early)))
+    if (osd_pg_is_in_reign(fr->pg, fr->reign) && (is_empty || MUTANT(fold_ends_early)))
         pg_note_folded(fr->pg, fr->layer);
     else
         fr->left = true;
@@ -423,7 +417,7 @@ void osd_folds_step(struct osd *o)
         return;
     if (fr->pg == NULL)
         folder_next_pg(o);
-    else if (!folder_is_in_its_reign(fr))
+    else if (!osd_pg_is_in_reign(fr->pg, fr->reign)) /* it may have been split */
         folder_end_walk(o);
     for (uint32_t i = 0; fr->pg != NULL && i < SCAN_MAX && has_free_fold(fr); i++) {
         if (store_list(o->store, fr->pg->id, 0, &fr->cursor, &object, 1) == 0) {

@@ -193,8 +193,8 @@ static int sub_judge(struct osd_sub *s, uint64_t previous)
     bool begins = known && object.deleted && (previous == 0 || MUTANT(any_write_after_deletion));
     const bool is_of_another_position = known && !object.deleted && object.shard != 0 &&
                                         object.shard != ((const uint8_t *)s->req->body.base)[84];
-    if (is_of_another_position &&
-        w->kind != STORE_DELETE) /* all its rows would get the new one (E2) */
+    /* All its rows would get the new one (E2). */
+    if (is_of_another_position && w->kind != STORE_DELETE)
         return -EILSEQ;
     if (have == previous || begins || MUTANT(order_unchecked))
         return 1;

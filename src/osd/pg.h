@@ -712,6 +712,8 @@ void osd_pg_view(struct osd_pg *pg, const struct map_pg *view, const struct map_
 bool osd_pg_promise(struct osd_pg *pg, uint32_t epoch);
 /* We are primary, activated, and nothing newer was promised. */
 bool osd_pg_acting(const struct osd_pg *pg);
+/* Acting, without a break since it was activated in this epoch. */
+bool osd_pg_is_in_reign(const struct osd_pg *pg, uint32_t activated);
 /* The highest version known to be stable: W (R8). */
 uint64_t osd_pg_known(const struct osd_pg *pg);
 /* W as the primary knows it. */

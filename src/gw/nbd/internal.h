@@ -26,13 +26,12 @@ enum {
     NBD_IOV_PIECE = 2, /* of one piece, or what comes before the first: a header, and what it has */
     NBD_SEND_MAX = 1 << 20, /* bytes of one send, about */
     NBD_HANDSHAKE_MS = 10 * 1000,
-    NBD_SEND_MS =
-        60 * 1000,      /* a client that takes nothing, or no more of a WRITE comes from: dropped */
-    NBD_LOOKUP_MS = 20, /* between looks for an export that is not known yet */
-    NBD_UNKNOWN_MS = 250, /* an image may be newer than our map: look for so long */
-    NBD_REFUSE_MS = 2000, /* for one too many, to ask and hear why not */
-    NBD_ROOM_MS = 1000,   /* in which a client has asked for something; all have as long */
-    NBD_LIST_TURN = 64,   /* images that a listing looks at before others have their turn */
+    NBD_SEND_MS = 60 * 1000, /* without taking a reply, or going on with a WRITE */
+    NBD_LOOKUP_MS = 20,      /* between looks for an export that is not known yet */
+    NBD_UNKNOWN_MS = 250,    /* an image may be newer than our map: look for so long */
+    NBD_REFUSE_MS = 2000,    /* for one too many, to ask and hear why not */
+    NBD_ROOM_MS = 1000,      /* in which a client has asked for something; all have as long */
+    NBD_LIST_TURN = 64,      /* images that a listing looks at before others have their turn */
 };
 
 /* Bytes of one piece of a TRIM or WRITE_ZEROES: it has no data, so it goes as a whole. */
