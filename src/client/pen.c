@@ -227,6 +227,8 @@ static void pen_step_looking(struct client_pen *p)
     struct client *c = p->client;
     const struct map_image *row = pen_row(p);
 
+    if (pen_is_ours(p, row)) /* its fence came to no end */
+        pen_renew(p);
     if (row != NULL || (c->map != NULL && p->image <= c->map->image_last))
         pen_refuse_some(p, row);
     if (list_empty(&p->takes))
@@ -397,10 +399,11 @@ void client_pens_see_map(struct client *c)
     for (struct list *pos = c->pens.next, *next; pos != &c->pens; pos = next) {
         struct client_pen *p = container_of(pos, struct client_pen, link);
         next = pos->next;
-        if (!list_empty(&p->takes))
+        const bool is_ours = pen_is_ours(p, pen_row(p));
+        if (!list_empty(&p->takes) || (is_ours && p->state == PEN_LOOKING))
             loop_wake(c->loop, &p->task);
         else if (p->state != PEN_TAKING && p->state != PEN_SHARING && !p->stay.is_asking &&
-                 !pen_is_ours(p, pen_row(p)))
+                 !is_ours)
             pen_free(p);
     }
 }

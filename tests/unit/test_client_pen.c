@@ -226,6 +226,28 @@ static void handles_that_write_go_on_when_another_comes(void **state)
     world_deinit(&w);
 }
 
+static void who_writes_goes_on_if_another_has_come_and_left(void **state)
+{
+    (void)state;
+    struct client_pen_take t, next;
+    struct client_handle *second;
+    struct world w;
+    world_init(&w);
+    assert_int_equal(client_image_open(w.client, "disk", &second), 0);
+    ask(&w, &t, w.disk);
+    answer_command(&w, 0);
+    answer_fence(&w);
+
+    next = (struct client_pen_take){.handle = second, .has_come = true, .done = on_taken};
+    client_pen_take(w.client, &next);
+    world_run(&w);
+    answer_command(&w, 0);
+    client_pen_leave(&next);
+    world_pass(&w, 10100); /* no OSD confirms the fence */
+    assert_int_equal(client_handle_epoch(w.disk), 3);
+    world_deinit(&w);
+}
+
 static void a_fence_is_no_change_of_writers(void **state)
 {
     (void)state;
@@ -382,6 +404,7 @@ int main(void)
         cmocka_unit_test(another_handle_gets_it_for_nothing),
         cmocka_unit_test(a_handle_that_is_older_than_the_pen_is_refused),
         cmocka_unit_test(handles_that_write_go_on_when_another_comes),
+        cmocka_unit_test(who_writes_goes_on_if_another_has_come_and_left),
         cmocka_unit_test(a_fence_is_no_change_of_writers),
         cmocka_unit_test(an_image_with_many_writers_has_no_pen),
         cmocka_unit_test(the_second_writer_waits_for_what_the_pen_was_promised),
