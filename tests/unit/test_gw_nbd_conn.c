@@ -565,6 +565,30 @@ static void another_host_that_writes_ends_the_connections_of_the_first(void **st
     assert_true(writer->is_closed);
     assert_false(reader->is_closed);
     assert_int_equal(r.disk[0], 2);
+    say_write(reader, 1, 0, 3); /* it may have been held up in the network */
+    run(&r, 100);
+    assert_true(reader->is_closed);
+    assert_false(next->is_closed);
+    assert_int_equal(r.disk[0], 2);
+    rig_deinit(&r);
+}
+
+static void another_host_writes_when_nothing_of_the_first_is_under_way(void **state)
+{
+    (void)state;
+    struct rig r;
+
+    rig_init(&r, 1, 0);
+    say_write(peer_open(&r, 0), 1, 0, 1);
+    run(&r, 100);
+    rig_change_host(&r);
+    say_write(peer_open(&r, 1), 1, 65536, 2);
+    run(&r, 100);
+    assert_int_equal(r.pending_count, 1);
+    rig_answer(&r, 0, 0);
+    run(&r, 100);
+    rig_answer(&r, 0, 0);
+    assert_int_equal(r.disk[65536], 2);
     rig_deinit(&r);
 }
 
@@ -758,6 +782,26 @@ static void who_is_refused_the_pen_is_told_nothing(void **state)
     run(&r, 200);
     assert_null(r.take);
     assert_int_equal(rig_status(&r).connections, 0);
+    rig_deinit(&r);
+}
+
+static void who_is_fenced_does_not_end_the_writer(void **state)
+{
+    (void)state;
+    struct rig r;
+
+    rig_init_with_pen(&r);
+    r.is_automatic = true;
+    struct peer *fenced = peer_open(&r, 0);
+    rig_change_host(&r);
+    struct peer *writer = peer_open(&r, 1);
+    say_write(writer, 1, 0, 1);
+    run(&r, 100);
+    rig_give_pen(&r, 0);
+    say_write(fenced, 1, 4096, 2);
+    run(&r, 100);
+    rig_give_pen(&r, -EKEYREVOKED);
+    assert_false(writer->is_closed);
     rig_deinit(&r);
 }
 
@@ -1089,6 +1133,8 @@ int main(void)
         cmocka_unit_test(the_first_change_takes_the_pen),
         cmocka_unit_test(what_comes_late_by_an_older_connection_is_not_done),
         cmocka_unit_test(who_is_refused_the_pen_is_told_nothing),
+        cmocka_unit_test(who_is_fenced_does_not_end_the_writer),
+        cmocka_unit_test(another_host_writes_when_nothing_of_the_first_is_under_way),
         cmocka_unit_test(who_has_lost_the_pen_is_told_nothing),
         cmocka_unit_test(who_has_left_gets_no_pen),
         cmocka_unit_test(a_long_change_has_its_turn),

@@ -245,7 +245,8 @@ static bool conn_is_succeeded(const struct nbd_conn *other, const struct nbd_con
     if (conn_is_paused(other) && loop_conn_is_over(other->socket.conn))
         return true;
     bool has_pen = other->pen == NBD_PEN_HELD || other->pen == NBD_PEN_DOUBTED;
-    return has_pen && !c->take.is_shared && !is_same_host(&other->address, &c->address);
+    return has_pen && other->take.result == 0 && !c->take.is_shared &&
+           !is_same_host(&other->address, &c->address);
 }
 
 static bool conn_has_waiting_change(const struct nbd_conn *c)
@@ -257,8 +258,40 @@ static bool conn_has_waiting_change(const struct nbd_conn *c)
     return false;
 }
 
+static void conn_outlive(struct nbd_conn *c)
+{
+    list_for_each (at, &c->requests) {
+        const struct nbd_request *r = container_of(at, struct nbd_request, link);
+        list_for_each (pos, &r->pieces) {
+            struct nbd_piece *p = container_of(pos, struct nbd_piece, link);
+            if (nbd_request_changes(r) && p->state == NBD_PIECE_BUSY && !p->is_outlived) {
+                p->is_outlived = true;
+                c->export->outlived++;
+            }
+        }
+    }
+}
+
+/* Our hosts share one pen, so no OSD refuses what the last one has begun, or sends later. */
+static void export_set_writer(struct nbd_export *e, const struct loop_addr *writer)
+{
+    const bool is_another = e->has_writer && !is_same_host(&e->writer, writer);
+
+    list_for_each (pos, &e->conns) {
+        struct nbd_conn *c = container_of(pos, struct nbd_conn, export_link);
+        if (is_another && is_same_host(&c->address, &e->writer)) {
+            c->is_outlived = true;
+            conn_outlive(c);
+        }
+    }
+    e->writer = *writer;
+    e->has_writer = true;
+}
+
 static void export_succeed(struct nbd_conn *c)
 {
+    if (!c->take.is_shared)
+        export_set_writer(c->export, &c->address);
     list_for_each (pos, &c->export->conns) {
         struct nbd_conn *other = container_of(pos, struct nbd_conn, export_link);
         if (other != c && conn_is_succeeded(other, c)) {
@@ -322,13 +355,16 @@ bool nbd_pen_look(struct nbd_conn *c)
 {
     if (c->pen != NBD_PEN_TAKEN)
         return pen_look_at_doubt(c);
+    if (c->take.result == 0 && c->is_outlived && !c->take.is_shared)
+        c->take.result = -EREMCHG;
     if (c->take.result == -EREMCHG)
         nbd_pen_say_lost(c);
     if (c->take.result == -EREMCHG ||
         (c->state == NBD_CONN_TRANSMITTING && loop_conn_is_over(c->socket.conn)))
         return false;      /* for its client has gone on elsewhere */
     c->pen = NBD_PEN_HELD; /* where the image is fenced or deleted, the write will say so */
-    export_succeed(c);
+    if (c->take.result == 0)
+        export_succeed(c);
     changes_retry(c->export, NULL);
     return true;
 }
@@ -417,7 +453,8 @@ static bool change_has_to_wait(const struct nbd_piece *p, const struct list *end
 {
     const struct nbd_conn *c = p->request->conn;
 
-    return c->pen != NBD_PEN_HELD || waiting_overlap(p, end) || busy_overlap(c, &p->op);
+    return c->pen != NBD_PEN_HELD || c->export->outlived > 0 || waiting_overlap(p, end) ||
+           busy_overlap(c, &p->op);
 }
 
 static void change_begin(struct nbd_piece *p)
@@ -461,7 +498,9 @@ void nbd_change_end(struct nbd_piece *p)
     struct nbd_export *e = p->request->conn->export;
 
     regions_count(e, &p->op, -1);
-    changes_retry(e, &p->op);
+    const bool was_last = p->is_outlived && --e->outlived == 0;
+    p->is_outlived = false;
+    changes_retry(e, was_last ? NULL : &p->op);
 }
 
 /* ---- A connection that is closed ---- */

@@ -53,7 +53,8 @@ struct nbd_piece {
                                   in export.waiting */
     struct nbd_request *request;
     enum nbd_piece_state state;
-    uint8_t *buf; /* NULL: a TRIM has no data, for instance */
+    bool is_outlived; /* a change in flight, of a host that has lost the pen since */
+    uint8_t *buf;     /* NULL: a TRIM has no data, for instance */
     uint32_t len, filled;
     uint8_t header[NBD_HEADER_MAX]; /* of its chunk of a structured reply */
 };
@@ -94,12 +95,15 @@ struct nbd_export {
     struct list waiting; /* nbd_piece.finished_link, in order of arrival */
     uint64_t left_ns;    /* a connection that had the pen ended last, and whose; 0: none has */
     struct loop_addr left_by;
+    struct loop_addr writer; /* who took the pen last */
+    uint32_t outlived;       /* pieces: all other changes wait for them */
     /* Changes in flight, by block of the image modulo NBD_REGIONS; NULL as long as there is only
      * one connection. */
     uint32_t *changes;
     struct gw_budget *budget;     /* NULL: it has no limits */
     char name[2 * META_NAME_MAX]; /* a snapshot has two */
     uint64_t image;
+    bool has_writer;
     bool has_lost_name; /* to another image */
     struct nbd_counts counts;
 };
@@ -168,6 +172,7 @@ struct nbd_conn {
     uint64_t came_ns; /* when that was found out */
     enum nbd_pen pen;
     bool has_said_lost;
+    bool is_outlived; /* its host has lost the pen since it was opened */
     bool is_admitted; /* by the limits: its next request waits for memory, and others behind it */
     uint64_t awaits_data_ns; /* since when the socket is asked for more of a WRITE */
     uint64_t doubted_ns;     /* DOUBTED: a change has come since; 0: none */
