@@ -371,7 +371,7 @@ static void a_ticket_of_the_last_owner_does_not_make_a_change_older(void **state
     newer.ticket_now = ticket_of(NEXT, 2);
     assert_int_equal(ask(w, &newer), 0);
     late.ticket_now = ticket_of(NEXT, 3);
-    assert_int_equal(ask(w, &late), 0);
+    assert_int_equal(ask(w, &late), -EBUSY);
     assert_object(w, "newer");
     /* Nor does what was deleted come back. */
     newer.key = removed.key = late.key = text("other");
@@ -419,7 +419,7 @@ static void a_ticket_from_before_does_where_nothing_was_changed_since(void **sta
     assert_object(w, "second");
     at_least.ticket_now = ticket_of(NOW, 6);
     assert_int_equal(ask(w, &at_least), -EBUSY);
-    assert_int_equal(put(w, "late", 4), 0); /* the second was done when 5 was the newest */
+    assert_int_equal(put(w, "late", 4), -EBUSY); /* the second was done when 5 was the newest */
     assert_object(w, "second");
     world_close(w);
 }
@@ -437,7 +437,7 @@ static void without_a_ticket_a_change_is_the_newest(void **state)
     req.ticket_now = ticket_of(NOW, 4);
     assert_int_equal(ask(w, &req), 0);
     assert_object(w, "of an older gateway");
-    assert_int_equal(put(w, "late", 3), 0);
+    assert_int_equal(put(w, "late", 3), -EBUSY);
     assert_object(w, "of an older gateway");
     world_close(w);
 }
@@ -471,6 +471,31 @@ static void tables_of_older_programs_are_opened_as_they_are(void **state)
     world_close(w);
 }
 
+static void what_the_last_owner_held_up_does_not_drop_a_newer_upload(void **state)
+{
+    (void)state;
+    for (uint32_t removes = 0; removes < 2; removes++) {
+        struct world *w = world_with_bucket();
+        struct bucket_request late = removes ? about(BUCKET_REMOVE, 3) : put_of("late", 3);
+        struct bucket_request again = about(BUCKET_REMOVE, 0), newer = put_of("newer", 0);
+
+        assert_int_equal(put(w, "old", 2), 0);
+        next_owner(w);
+        again.ticket = again.ticket_now = ticket_of(NEXT, 1);
+        if (removes)
+            assert_int_equal(ask(w, &again), 0);
+        newer.ticket = ticket_of(NEXT, 2);
+        late.ticket_now = ticket_of(NEXT, 3);
+        assert_int_equal(ask(w, &late), 0);
+        newer.ticket_now = ticket_of(NEXT, 4);
+        assert_int_equal(ask(w, &newer), -EBUSY);
+        newer.ticket = newer.ticket_now = ticket_of(NEXT, 5);
+        assert_int_equal(ask(w, &newer), 0);
+        assert_object(w, "newer");
+        world_close(w);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -493,6 +518,7 @@ int main(void)
         cmocka_unit_test(a_ticket_from_before_does_where_nothing_was_changed_since),
         cmocka_unit_test(without_a_ticket_a_change_is_the_newest),
         cmocka_unit_test(tables_of_older_programs_are_opened_as_they_are),
+        cmocka_unit_test(what_the_last_owner_held_up_does_not_drop_a_newer_upload),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,7 +3,8 @@
  * gateway, and then newer ones, and only now the first ones arrive (README.md, B6 to B9).
  *
  * Objects and parts keep the ticket of the change that created them; it is below 0 if the change
- * depended on what was there before. Removed keys have no row. Instead, keys share slots in memory,
+ * depended on what was there before, or if the ticket is not its own.
+ * Removed keys have no row. Instead, keys share slots in memory,
  * and each slot has the highest ticket that removed one of its keys. The database has the highest
  * of all, for the slots of the next owner. So a slot may say "perhaps" although nothing was
  * removed, but never the opposite.
@@ -37,10 +38,16 @@ static uint64_t ticket_to_keep(const struct bucket_request *req)
     return ticket_is_of_same_owner(req->ticket, req->ticket_now) ? req->ticket : req->ticket_now;
 }
 
+/* A ticket in place of its own says only that it began no later: nothing is dropped for that (B7). */
+static bool is_vague(const struct bucket_request *req)
+{
+    return depends(req) || !ticket_is_of_same_owner(req->ticket, req->ticket_now);
+}
+
 int64_t bucket_order_ticket(const struct bucket_request *req)
 {
     int64_t ticket = (int64_t)ticket_to_keep(req);
-    return depends(req) ? -ticket : ticket;
+    return is_vague(req) ? -ticket : ticket;
 }
 
 static bool is_next(const struct bucket_request *req, uint64_t there)
@@ -108,7 +115,7 @@ int bucket_order_set_gone(struct bucket_call *c, struct slice key)
 {
     struct bucket_gone *slot = slot_of(c, key), mine = gone_of(c, key);
 
-    if (key.len == 0 || depends(c->req))
+    if (key.len == 0 || is_vague(c->req))
         mine.bucket = 0; /* nobody's: see judge_older() */
     if (slot->ticket < mine.ticket)
         *slot = mine;
