@@ -23,7 +23,7 @@ static void pass_begin(struct follow *f, bool whole)
 
     f->whole = whole || base == NULL;
     f->since = f->whole ? 0 : base->revision;
-    f->first = 0;
+    f->first = f->newest = 0;
     f->table = 0;
     f->key = 0;
     f->rows.len = 0;
@@ -93,10 +93,13 @@ static bool pass_end(struct follow *f, uint64_t revision)
 /* What an answer says; false: nothing to be used, ask somebody else. */
 static bool take_answer(struct follow *f)
 {
+    const struct map *base = f->base(f->arg);
     struct unpack u;
 
     if (f->rpc.status != 0)
         return false;
+    if (base != NULL && f->rpc.reply_version < base->level)
+        return false; /* its rows lack what it does not know */
     unpack_init(&u, f->rpc.reply_body);
     unpack_array_exact(&u, 6);
     uint32_t leader = unpack_u32(&u);
@@ -114,8 +117,9 @@ static bool take_answer(struct follow *f)
         pass_begin(f, true);
         return !again;
     }
-    if (revision == 0 || revision < f->since || revision < f->first)
+    if (revision == 0 || revision < f->since || revision < f->newest)
         return false; /* it knows less than we do */
+    f->newest = revision;
     if (f->rows.len + unpack_left(&u) > rows_max)
         return false;
     pack_raw(&f->rows, u.at, unpack_left(&u));
@@ -174,7 +178,7 @@ void follow_run(struct follow *f, bool run)
     if (run == f->running)
         return;
     f->running = run;
-    if (run && !f->sent)
+    if (run && f->rpc.done == NULL) /* else an answer goes on with the pass */
         pass_begin(f, false);
     loop_wake(f->loop, &f->task);
 }

@@ -32,6 +32,7 @@ struct follow {
     bool whole;       /* the pass replaces everything */
     uint64_t since;   /* of this pass */
     uint64_t first;   /* revision of its first chunk; 0: none came yet */
+    uint64_t newest;  /* revision of any row that was gathered */
     uint32_t table;
     uint64_t key;
     struct pack rows; /* gathered */

@@ -1,0 +1,149 @@
+/* Following the state by passes of several answers (M15). The test plays whoever is asked. */
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <cmocka.h>
+
+#include "io/sim/sim.h"
+#include "meta/follow.h"
+#include "meta/level.h"
+
+static struct sim *sim;
+static struct follow follow;
+static const struct map *map;
+static struct rpc_call *asked;
+
+void rpc_call_start(struct net *n, struct rpc_call *c)
+{
+    (void)n;
+    asked = c;
+}
+
+static bool upstream(void *arg, uint32_t place, net_endpoint *out)
+{
+    (void)arg;
+    *out = net_endpoint_make(NET_CONTROL, 1 + place);
+    return true;
+}
+
+static const struct map *base(void *arg)
+{
+    (void)arg;
+    return map;
+}
+
+static void on_map(void *arg, const struct map *next, struct slice rows, bool whole)
+{
+    (void)arg, (void)rows, (void)whole;
+    map_free(map);
+    map = next;
+}
+
+static void on_leader(void *arg, uint32_t leader)
+{
+    (void)arg, (void)leader;
+}
+
+static void run(void)
+{
+    sim_run_until(sim, sim_now(sim) + NS_PER_S);
+}
+
+/* A chunk without rows. The follower has not looked at it yet. */
+static void deliver(uint64_t revision, bool more, uint16_t version)
+{
+    struct pack p;
+
+    pack_init(&p, asked->body_buf, asked->body_buf_size);
+    pack_array(&p, 6);
+    pack_u64(&p, 1);
+    pack_u64(&p, revision);
+    pack_bool(&p, false);
+    pack_bool(&p, more);
+    pack_u64(&p, 1);
+    pack_u64(&p, 1);
+    asked->reply_body = (struct slice){p.base, p.len};
+    asked->reply_version = version;
+    asked->done(asked);
+}
+
+static void answer(uint64_t revision, bool more)
+{
+    deliver(revision, more, 2);
+    run();
+}
+
+static int setup(void **state)
+{
+    struct map *first;
+
+    (void)state;
+    sim = sim_create(&(struct sim_config){.seed = 1});
+    assert_int_equal(map_build(NULL, (struct slice){0}, 5, &first), 0);
+    first->level = 2;
+    map = first;
+    follow = (struct follow){.loop = sim_loop_create(sim_host_create(sim, 1)),
+                             .upstream = upstream,
+                             .base = base,
+                             .on_map = on_map,
+                             .leader = on_leader};
+    follow_init(&follow);
+    follow_run(&follow, true);
+    run();
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    loop_destroy(follow.loop);
+    sim_destroy(sim);
+    follow_deinit(&follow);
+    map_free(map);
+    return 0;
+}
+
+static void a_pass_ends_no_earlier_than_its_newest_row(void **state)
+{
+    (void)state;
+    answer(10, true);
+    answer(20, false);
+    answer(15, false); /* by another node */
+    assert_int_equal(map->revision, 5);
+    answer(20, false);
+    assert_int_equal(map->revision, 20);
+}
+
+static void a_chunk_that_waits_is_not_taken_for_the_first(void **state)
+{
+    (void)state;
+    answer(10, true);
+    follow_run(&follow, false);
+    deliver(20, false, 2);
+    follow_run(&follow, true);
+    run();
+    assert_int_equal(map->revision, 5); /* what changed since 10 is still to be asked for */
+}
+
+static void a_program_below_the_level_is_not_followed(void **state)
+{
+    (void)state;
+    deliver(10, false, 1);
+    run();
+    assert_int_equal(map->revision, 5);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(a_pass_ends_no_earlier_than_its_newest_row, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_chunk_that_waits_is_not_taken_for_the_first, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_program_below_the_level_is_not_followed, setup, teardown),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
