@@ -14,13 +14,12 @@
 
 enum {
     SNAPSHOT_MS = 4000, /* writes wait meanwhile, and the cluster gives up after 5 s */
-    SNAPSHOT_IMAGES_MAX = 64,
 };
 
 /* What a request for snapshots is about, in the op's memory. */
 struct snapshot_request {
     char name[META_NAME_MAX];
-    char images[SNAPSHOT_IMAGES_MAX * MAP_SUBJECT_MAX]; /* one a line */
+    char images[META_SNAPSHOT_IMAGES_MAX * MAP_SUBJECT_MAX]; /* one a line */
 };
 
 const struct map_image *admin_image_of_subject(const struct map *m, const char *name)
@@ -101,7 +100,7 @@ static bool take_images(const json_t *images, struct snapshot_request *q, struct
 {
     size_t count = json_array_size(images), len = 0;
 
-    for (size_t i = 0; i < count && i < SNAPSHOT_IMAGES_MAX; i++) {
+    for (size_t i = 0; i < count && i < META_SNAPSHOT_IMAGES_MAX; i++) {
         const char *name = json_string_value(json_array_get(images, i));
         if (name == NULL || !subject_is_valid(name)) {
             problem_set(p, PROBLEM_USAGE, "invalid_name", "not the name of an image: \"%.128s\"",
@@ -111,10 +110,10 @@ static bool take_images(const json_t *images, struct snapshot_request *q, struct
         len += (size_t)snprintf(q->images + len, sizeof(q->images) - len, "%s%s", i > 0 ? "\n" : "",
                                 name);
     }
-    if (count > 0 && count <= SNAPSHOT_IMAGES_MAX)
+    if (count > 0 && count <= META_SNAPSHOT_IMAGES_MAX)
         return true;
     problem_set(p, PROBLEM_USAGE, "invalid_images", "name 1 to %d images or volumes",
-                SNAPSHOT_IMAGES_MAX);
+                META_SNAPSHOT_IMAGES_MAX);
     return false;
 }
 

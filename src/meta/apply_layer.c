@@ -310,6 +310,8 @@ bool apply_image_make_on(struct meta_state *s, const struct map_snapshot *t, str
 {
     struct map_image from = {0};
 
+    if (!apply_has_numbers(s, 2, r)) /* the image, and its layer */
+        return false;
     state_image_get(s, t->image, &from);
     i->size = t->size;
     if (!apply_image_make(s, &(struct meta_command){.pool = from.pool}, i, r))
@@ -371,7 +373,8 @@ void apply_image_rollback(struct meta_state *s, const struct meta_command *c, st
     struct map_image i = {0};
     struct map_note n;
 
-    if (!snapshot_named(s, c, &t, &i, r) || !image_may_roll_back(s, &i, r))
+    if (!snapshot_named(s, c, &t, &i, r) || !image_may_roll_back(s, &i, r) ||
+        !apply_has_numbers(s, 1, r))
         return;
     uint32_t before = i.head;
     layer_freeze(s, before);

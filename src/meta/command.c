@@ -418,11 +418,11 @@ static void *arena_take(struct meta_arena *a, struct unpack *u, size_t len)
     return at;
 }
 
-static void decode_text(struct unpack *u, struct meta_arena *a, const char **out)
+static void decode_text(struct unpack *u, struct meta_arena *a, bool is_list, const char **out)
 {
-    char text[META_NAME_MAX];
+    char text[META_SNAPSHOT_IMAGES_MAX * MAP_SUBJECT_MAX];
 
-    unpack_text(u, text, sizeof(text));
+    unpack_text(u, text, is_list ? sizeof(text) : META_NAME_MAX);
     size_t size = strlen(text) + 1;
     char *copy = arena_take(a, u, size);
     if (copy != NULL)
@@ -523,7 +523,7 @@ static void decode_field(struct unpack *u, struct meta_arena *a, const struct fi
         unpack_bin_exact(u, at, 16);
         break;
     case TYPE_TEXT:
-        decode_text(u, a, (const char **)at);
+        decode_text(u, a, out->kind == META_SNAPSHOT_BEGIN && at == &out->value, (const char **)at);
         break;
     case TYPE_ADDR:
         unpack_array_exact(u, 2);

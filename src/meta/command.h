@@ -185,6 +185,7 @@ struct meta_pg_target {
 
 enum {
     META_LIST_MAX = 1024,
+    META_SNAPSHOT_IMAGES_MAX = 64,  /* of one moment */
     META_COMMAND_MAX = 192 << 10,   /* bytes of one encoded command; fits one entry */
     META_COMMAND_ARENA = 304 << 10, /* room for what the largest decoded command points to */
     META_RESULT_MAX = 256,          /* bytes of an encoded result */

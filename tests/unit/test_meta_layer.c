@@ -256,6 +256,40 @@ static void volumes_have_snapshots(void **state)
     world_close(&w);
 }
 
+static void one_snapshot_has_many_images_of_long_names(void **state)
+{
+    static char list[META_SNAPSHOT_IMAGES_MAX * META_NAME_MAX];
+    char name[META_NAME_MAX];
+    size_t len = 0;
+    struct world w;
+
+    (void)state;
+    world_open(&w);
+    for (uint32_t i = 0; i < META_SNAPSHOT_IMAGES_MAX; i++) {
+        snprintf(name, sizeof(name), "disk-%0100u", i);
+        assert_int_equal(image_create(&w, name), 0);
+        len += (size_t)snprintf(list + len, sizeof(list) - len, "%s%s", i > 0 ? "\n" : "", name);
+    }
+    take(&w, "all", list);
+    assert_int_equal(state_count(w.state, META_TABLE_SNAPSHOT), META_SNAPSHOT_IMAGES_MAX);
+    world_close(&w);
+}
+
+static void without_numbers_a_clone_or_a_rollback_changes_nothing(void **state)
+{
+    struct world w;
+
+    (void)state;
+    world_open(&w);
+    assert_int_equal(image_create(&w, "last"), 0);
+    const uint32_t snapshot = take(&w, "one", "last");
+    w.state->cluster.image_last = UINT32_MAX - 1;
+    assert_int_equal(command(&w, META_IMAGE_CLONE, snapshot, "clone"), -ENOSPC);
+    w.state->cluster.image_last = UINT32_MAX;
+    assert_int_equal(command(&w, META_IMAGE_ROLLBACK, snapshot, NULL), -ENOSPC);
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -266,6 +300,8 @@ int main(void)
         cmocka_unit_test(an_image_grows_and_gets_another_name),
         cmocka_unit_test(names_go_in_any_order),
         cmocka_unit_test(volumes_have_snapshots),
+        cmocka_unit_test(one_snapshot_has_many_images_of_long_names),
+        cmocka_unit_test(without_numbers_a_clone_or_a_rollback_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
