@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "admin/status.h"
 #include "base/pool.h"
@@ -15,28 +16,45 @@ struct places {
     uint32_t left,
         before; /* failure domains with a disk that the pool takes: without those that leave, and with */
     struct need need;
+    bool is_held; /* a disk that leaves is up: it stays in S until that has a member too many */
 };
 
-static uint64_t used_by(const struct room_table *t, uint32_t osd, uint32_t pool)
+static bool is_picky(const struct map_pool *pool)
 {
+    return pool->class[0] != '\0' || pool->tags[0] != '\0';
+}
+
+/* `other` can go nowhere that `pool` cannot. `stays`: and it is bound to its domains no less. */
+static bool competes(const struct map_pool *other, const struct map_pool *pool, bool stays)
+{
+    if (stays && (other->domain != pool->domain || other->replicas < pool->replicas))
+        return false;
+    return !is_picky(pool) ||
+           (strcmp(other->class, pool->class) == 0 && strcmp(other->tags, pool->tags) == 0);
+}
+
+/* Bytes on a disk of the pool, and of those that need the same room. */
+static uint64_t used_by(const struct map *m, const struct room_table *t, uint32_t osd,
+                        const struct map_pool *pool, bool stays)
+{
+    uint64_t used = 0;
+
     if (t == NULL || osd >= t->count || !t->osds[osd].is_known)
         return 0;
     for (uint32_t i = 0; i < t->osds[osd].pools_count; i++) {
-        if (t->osds[osd].pools[i].pool == pool)
-            return t->osds[osd].pools[i].used;
+        const struct map_pool *other = map_pool(m, t->osds[osd].pools[i].pool);
+        if (other != NULL && competes(other, pool, stays))
+            used += t->osds[osd].pools[i].used;
     }
-    return 0;
+    return used;
 }
 
-/* Bytes of the pool that leave, and the room that there is for them. Who has not said it has plenty. */
-static void add_room(const struct room_table *t, const struct map_osd *o, uint32_t pool,
-                     bool is_leaving, struct need *p)
+/* Who has not said it has plenty. */
+static void add_room(const struct room_table *t, const struct map_osd *o, struct need *p)
 {
     const struct wire_osd_room *r = t != NULL ? room_of_osd(t, o->id) : NULL;
 
-    if (is_leaving)
-        p->to_move += used_by(t, o->id, pool);
-    else if (r == NULL)
+    if (r == NULL)
         p->room = UINT64_MAX;
     else if (p->room != UINT64_MAX)
         p->room += r->left;
@@ -54,7 +72,15 @@ static struct places find_places(const struct map *m, const struct room_table *r
     for (uint32_t i = 0; i < m->osds_count; i++) {
         const struct map_osd *o = &m->osds[i];
         const struct map_node *n = map_node(m, o->node);
-        if (n == NULL || !map_pool_takes(pool, o) || (!leaving[i] && !status_osd_may_hold(m, o)))
+        if (n == NULL)
+            continue;
+        struct need *here = &in_domain[locations[n - m->nodes]];
+        if (leaving[i]) {
+            p.is_held = p.is_held || o->up;
+            p.need.to_move += used_by(m, room, o->id, pool, false);
+            here->to_move += used_by(m, room, o->id, pool, true);
+        }
+        if (!map_pool_takes(pool, o) || (!leaving[i] && !status_osd_may_hold(m, o)))
             continue;
         uint8_t *at = &seen[locations[n - m->nodes]];
         if (pool->domain == MAP_DOMAIN_OSD)
@@ -62,8 +88,10 @@ static struct places find_places(const struct map *m, const struct room_table *r
         p.before += *at == 0;
         p.left += !leaving[i] && (*at & SEEN_LEFT) == 0;
         *at |= leaving[i] ? SEEN : SEEN | SEEN_LEFT;
-        add_room(room, o, pool->id, leaving[i], &p.need);
-        add_room(room, o, pool->id, leaving[i], &in_domain[locations[n - m->nodes]]);
+        if (!leaving[i]) {
+            add_room(room, o, &p.need);
+            add_room(room, o, here);
+        }
     }
     /* If each domain has every PG, nothing can go to another one. */
     const bool stays =
@@ -95,7 +123,6 @@ static void say_places(const struct map_pool *pool, const struct places *p, stru
     const char *what = pool->domain == MAP_DOMAIN_OSD    ? "disk"
                        : pool->domain == MAP_DOMAIN_HOST ? "host"
                                                          : "failure domain";
-    bool is_picky = pool->class[0] != '\0' || pool->tags[0] != '\0';
 
     snprintf(out->why, sizeof(out->why),
              "pool %.80s keeps %u %s on different %ss, and %s%u %s%s would be left%s", pool->name,
@@ -104,7 +131,7 @@ static void say_places(const struct map_pool *pool, const struct places *p, stru
              : pool->replicas == 1  ? "copy"
                                     : "copies",
              what, p->left > 0 ? "only " : "", p->left, what, p->left == 1 ? "" : "s",
-             is_picky ? " with disks that it takes" : "");
+             is_picky(pool) ? " with disks that it takes" : "");
     if (pool->replicas == 1)
         snprintf(out->why, sizeof(out->why), "pool %.80s has no other disk to be on", pool->name);
     if (pool->data_shards != 0)
@@ -116,18 +143,20 @@ static void say_places(const struct map_pool *pool, const struct places *p, stru
                  what, pool->name, p->left);
     else
         snprintf(out->action, sizeof(out->action), "add another disk first: skerry disk add PATH%s",
-                 is_picky ? ", of the class and with the tags that the pool asks for" : "");
+                 is_picky(pool) ? ", of the class and with the tags that the pool asks for" : "");
 }
 
-static void say_room(const struct map_pool *pool, const struct places *p, struct drain_block *out)
+static void say_room(const struct map *m, const struct map_pool *pool, const struct places *p,
+                     struct drain_block *out)
 {
     char there[32], room[32];
 
     size_to_str(p->need.to_move, there, sizeof(there));
     size_to_str(p->need.room, room, sizeof(room));
     snprintf(out->why, sizeof(out->why),
-             "pool %.80s has %s there, and the other disks that can take it have room for %s",
-             pool->name, there, room);
+             "pool %.80s has %s there%s, and the other disks that can take it have room for %s",
+             pool->name, there, m->pools_count > 1 ? " (with pools that need the same room)" : "",
+             room);
     snprintf(out->action, sizeof(out->action),
              "add disks first with skerry disk add PATH, or delete images");
 }
@@ -147,13 +176,13 @@ bool drain_is_blocked(const struct map *m, const struct room_table *room, const 
         struct places p = find_places(m, room, pool, leaving);
         /* A new disk fills a gap among the shards before it takes the place of another one. */
         bool lacks_places =
-            p.left < pool->replicas && (p.left < p.before || pool->data_shards != 0);
+            p.left < pool->replicas && (p.left < p.before || p.is_held || pool->data_shards != 0);
         if ((!lacks_places && p.need.to_move <= p.need.room) || !pool_needs(m, pool, leaving))
             continue;
         if (lacks_places)
             say_places(pool, &p, out);
         else
-            say_room(pool, &p, out);
+            say_room(m, pool, &p, out);
         return true;
     }
     return false;

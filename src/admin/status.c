@@ -168,6 +168,9 @@ enum status_pg status_of_pg(const struct status_places *places, const struct map
                                                               : STATUS_PG_BLOCKED;
     if (up.count < pool->replicas || up.count < pg->set_count)
         return STATUS_PG_DEGRADED;
+    if (pool->data_shards != 0 &&
+        map_count_domains(m, pool, pg->set, pg->set_count) < pg->set_count)
+        return STATUS_PG_MISPLACED;
     if (pool->domain != MAP_DOMAIN_HOST)
         return STATUS_PG_WHOLE;
     uint32_t locations = status_locations(places, pg);
@@ -755,10 +758,11 @@ static void status_judge_writable(const struct status_input *in, const char *mis
     if (r->pgs_misplaced > 0) {
         struct status_check *c = status_add(r, "PG_MISPLACED", STATUS_WARN);
         say(c->message,
-            "%u of %u placement groups have two copies on one host although other hosts have none",
+            "%u of %u placement groups have two copies on one host although other hosts have none, "
+            "or two shards in one failure domain",
             r->pgs_misplaced, r->pgs);
-        say(c->action,
-            "wait: copies are being moved; until then, losing that host costs two copies");
+        say(c->action, "wait: copies are being moved; until then, losing that host costs two "
+                       "copies. Shards move only if there is a domain for each");
     }
 }
 

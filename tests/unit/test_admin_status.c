@@ -173,12 +173,14 @@ static void no_shard_leaves_a_disk_while_a_host_is_missing(void **state)
 {
     (void)state;
     struct world w;
-    world_replace_osd_1(&w);
-    w.pool.data_shards = 2;
-    assert_null(world_judge(&w, "DRAIN_STUCK"));
-    w.osds[2].up = false;
-    w.osds[2].given_up = true;
-    assert_non_null(world_judge(&w, "DRAIN_STUCK"));
+    for (uint32_t shards = 0; shards <= 2; shards += 2) { /* nor does a copy */
+        world_replace_osd_1(&w);
+        w.pool.data_shards = shards;
+        assert_null(world_judge(&w, "DRAIN_STUCK"));
+        w.osds[2].up = false;
+        w.osds[2].given_up = true;
+        assert_non_null(world_judge(&w, "DRAIN_STUCK"));
+    }
 }
 
 static void room_on_hosts_that_have_a_copy_already_does_not_count(void **state)
@@ -701,6 +703,45 @@ static void a_problem_that_quotes_strange_bytes_is_still_told(void **state)
     assert_string_equal(read.message, "there is no image \"caf?\"");
 }
 
+static void pools_are_not_promised_the_same_room(void **state)
+{
+    (void)state;
+    struct room_of_osd rooms[5] = {{0}};
+    const struct room_table table = {rooms, COUNT_OF(rooms)};
+    const bool leaving[4] = {true};
+    struct drain_block block;
+    struct world w;
+    world_replace_osd_1(&w);
+    struct map_pool pools[2] = {w.pool, w.pool};
+    pools[1].id = 2;
+    w.map.pools = pools;
+    w.map.pools_count = 2;
+    for (uint32_t osd = 1; osd <= 4; osd++)
+        rooms[osd] = (struct room_of_osd){
+            .is_known = true,
+            .now.left = 10 << 20,
+            .pools_count = 2,
+            .pools = {{.pool = 1, .used = 6 << 20}, {.pool = 2, .used = 6 << 20}}};
+    assert_true(drain_is_blocked(&w.map, &table, leaving, &block));
+    pools[1].replicas = 2; /* that one can go to other hosts */
+    assert_false(drain_is_blocked(&w.map, &table, leaving, &block));
+}
+
+static void two_shards_in_one_rack_are_told(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    w.pool.data_shards = 2;
+    w.pool.domain = MAP_DOMAIN_PARTS;
+    strcpy(w.nodes[0].location, "r1/a");
+    strcpy(w.nodes[1].location, "r2/b");
+    strcpy(w.nodes[2].location, "r3/c");
+    assert_null(world_judge(&w, "PG_MISPLACED"));
+    strcpy(w.nodes[1].location, "r1/b");
+    assert_non_null(world_judge(&w, "PG_MISPLACED"));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -740,6 +781,8 @@ int main(void)
         cmocka_unit_test(a_log_that_fills_up_is_told),
         cmocka_unit_test(long_names_and_many_disks_are_cut_not_spilled),
         cmocka_unit_test(a_problem_that_quotes_strange_bytes_is_still_told),
+        cmocka_unit_test(pools_are_not_promised_the_same_room),
+        cmocka_unit_test(two_shards_in_one_rack_are_told),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
