@@ -409,10 +409,23 @@ static void peer_step_connecting(struct peer *p)
     }
 }
 
+/* It is in our process, or serves there again. */
+static void peer_lend_waiting(struct peer *p)
+{
+    struct net *other;
+
+    while (!list_empty(&p->waiting) && (other = peer_local(p)) != NULL) {
+        struct rpc_call *c = container_of(p->waiting.next, struct rpc_call, link);
+        list_remove(&c->link);
+        local_lend(c, other);
+    }
+}
+
 static void peer_step(struct task *task)
 {
     struct peer *p = container_of(task, struct peer, task);
 
+    peer_lend_waiting(p);
     if (p->state == PEER_UP && p->conn == NULL) {
         int why = p->lost;
         p->lost = 0;
@@ -505,11 +518,7 @@ void net_link(struct net *n, net_endpoint peer, struct net *other)
     struct peer *p = peer_get(n, peer);
 
     p->linked = other;
-    while (peer_local(p) != NULL && !list_empty(&p->waiting)) {
-        struct rpc_call *c = container_of(p->waiting.next, struct rpc_call, link);
-        list_remove(&c->link);
-        local_lend(c, other);
-    }
+    peer_lend_waiting(p);
     loop_wake(net_loop(n), &p->task);
 }
 

@@ -1857,6 +1857,26 @@ static int use_rdma(void **state)
     return 0;
 }
 
+static void a_call_that_waits_for_a_connection_goes_to_who_serves_again(void **state)
+{
+    struct world *w = &world;
+    struct node *a = linked(w, 36), *b = &w->nodes[1];
+    const struct spec spec = {.to = 2, .kind = KIND_ECHO};
+
+    (void)state;
+    net_withdraw(b->net);
+    net_acceptor_close_listener(b->acceptor);
+    world_run(w, 10 * MS);
+    assert_int_equal(call(a, spec)->status, -ECONNREFUSED);
+    call_start_spec(a, &spec, &outcome);
+    world_run(w, 1000);
+    net_serve_again(b->net);
+    world_run(w, 500 * MS);
+    assert_int_equal(outcome.count, 1);
+    assert_int_equal(outcome.status, 0);
+    world_deinit(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1901,6 +1921,7 @@ int main(void)
         cmocka_unit_test(a_loop_that_hangs_does_not_take_the_ports_slots_from_others),
         cmocka_unit_test(every_call_ends_exactly_once_whatever_the_network_does),
         cmocka_unit_test(a_seed_gives_the_same_run_twice),
+        cmocka_unit_test(a_call_that_waits_for_a_connection_goes_to_who_serves_again),
     };
 
     /* What does not send bytes of its own. */
