@@ -78,6 +78,12 @@ struct node_unreadable {
     char name[META_NAME_MAX], where[24];
 };
 
+struct node_net_link {
+    struct loop_msg msg;
+    struct net *from, *to;
+    net_endpoint peer;
+};
+
 struct node_osd {
     struct node *node;
     uint32_t id;
@@ -114,7 +120,9 @@ struct node_osd {
     /* The incarnation that its disk came to, which is an older state; 0: is not. */
     uint32_t refused;
 
-    struct loop_msg msg_stopped;
+    struct node_net_link links[NODE_OSDS_MAX]; /* to us, of the OSDs that were there before */
+
+    struct loop_msg msg_stop, msg_stopped;
     sem_t stopped;
 };
 

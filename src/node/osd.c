@@ -182,11 +182,6 @@ static int osd_open_on_loop(void *arg)
     return osd_open(&config, &o->osd);
 }
 
-struct node_net_link {
-    struct net *from, *to;
-    net_endpoint peer;
-};
-
 static int link_on_loop(void *arg)
 {
     struct node_net_link *l = arg;
@@ -200,7 +195,13 @@ void node_link(struct node_thread *thread, struct net *from, net_endpoint peer, 
     node_thread_call(thread, link_on_loop, &l);
 }
 
-/* All nets of the process know each other, so a request to a neighbour needs no socket. */
+static void link_on_msg(struct loop_msg *msg)
+{
+    link_on_loop(container_of(msg, struct node_net_link, msg));
+}
+
+/* All nets of the process know each other, so a request to a neighbour needs no socket. Nobody waits
+ * for the loop of another OSD: that may be opening a device that hangs. */
 static void osd_link_all(struct node_osd *o)
 {
     struct node *n = o->node;
@@ -214,7 +215,9 @@ static void osd_link_all(struct node_osd *o)
         struct node_osd *other = n->osds[i];
         if (other == o)
             continue;
-        node_link(&other->thread, other->net, self, o->net);
+        o->links[i] = (struct node_net_link){
+            .msg.run = link_on_msg, .from = other->net, .to = o->net, .peer = self};
+        loop_post(other->thread.loop, &o->links[i].msg);
         node_link(&o->thread, o->net, net_endpoint_make(NET_OSD, other->id), other->net);
     }
 }
@@ -376,15 +379,14 @@ static void osd_stopped_on_control(struct loop_msg *msg)
     sem_post(&o->stopped);
 }
 
-static int osd_stop_on_loop(void *arg)
+static void osd_stop_on_loop(struct loop_msg *msg)
 {
-    struct node_osd *o = arg;
+    struct node_osd *o = container_of(msg, struct node_osd, msg_stop);
     o->msg_stopped.run = osd_stopped_on_control;
     if (o->osd != NULL)
         osd_stop(o->osd, o->node->control.loop, &o->msg_stopped);
     else
         loop_post(o->node->control.loop, &o->msg_stopped);
-    return 0;
 }
 
 static int osd_unserve_on_control(void *arg)
@@ -412,10 +414,13 @@ static void osds_tell_down(struct node *n)
 void node_osds_stop(struct node *n, uint32_t ms)
 {
     bool all = true;
-    for (uint32_t i = 0; i < n->osds_count; i++)
-        node_thread_call(&n->osds[i]->thread, osd_stop_on_loop, n->osds[i]);
     for (uint32_t i = 0; i < n->osds_count; i++) {
-        all = node_sem_wait(&n->osds[i]->stopped, ms) && all;
+        n->osds[i]->msg_stop.run = osd_stop_on_loop;
+        loop_post(n->osds[i]->thread.loop, &n->osds[i]->msg_stop);
+    }
+    for (uint32_t i = 0; i < n->osds_count; i++) {
+        all =
+            all && node_sem_wait(&n->osds[i]->stopped, ms); /* the others have had that time too */
         node_thread_call(&n->control, osd_unserve_on_control, n->osds[i]);
     }
     if (all)
