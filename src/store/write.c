@@ -663,10 +663,10 @@ void write_data_done(struct store_write *w)
  * restart may find below it. */
 static void write_count_dedups(const struct store_write *w, struct work *x)
 {
-    if (w->kind == STORE_REPLACE || w->kind == STORE_PURGE)
-        x->next_dedups = dedups_applied(x);
-    else
+    if (w->kind != STORE_REPLACE && w->kind != STORE_PURGE)
         x->next_dedups += write_dedups(w);
+    else if (x->next_dedups < dedups_applied(x)) /* it falls when the record is composed */
+        x->next_dedups = dedups_applied(x);
     if (x->ring_dedups < x->next_dedups)
         x->ring_dedups = x->next_dedups;
 }

@@ -1074,6 +1074,41 @@ static void a_boot_number_that_cannot_be_written_is_told(void **state)
     world_deinit(&w);
 }
 
+static bool all_is_composed(void *store)
+{
+    return ((struct store *)store)->queued_count == 0;
+}
+
+static void dedup_records_count_until_what_drops_them_is_durable(void **state)
+{
+    static struct store_dedup list[1000];
+    struct world w;
+    (void)state;
+
+    world_init(&w, 8);
+    struct op *ops[] = {op_new(&w), op_new(&w), op_new(&w)};
+    for (uint32_t i = 0; i < COUNT_OF(list); i++)
+        list[i] = (struct store_dedup){9, i, 10};
+    op_prepare(ops[0], STORE_DEDUP, 5, 0);
+    ops[0]->w.dedups = list;
+    ops[0]->w.dedups_count = COUNT_OF(list);
+    op_prepare(ops[1], STORE_DELETE, 6, 1);
+    op_prepare(ops[2], STORE_PURGE, 5, 0);
+    for (uint32_t i = 0; i < STORE_BATCHES; i++) { /* then the purge finds no batch */
+        store_write_start(w.store, &ops[i]->w);
+        assert_true(sim_run_until_true(w.sim, all_is_composed, w.store, sim_now(w.sim) + NS_PER_S));
+    }
+    assert_false(ops[0]->done);
+    store_write_start(w.store, &ops[2]->w);
+    assert_true(world_wait(&w, &ops[0]->done, NS_PER_S));
+    assert_false(ops[2]->done);
+    assert_true(w.store->ring_bytes >= COUNT_OF(list) * RECORD_DEDUP);
+    world_settle(&w);
+    world_deinit(&w);
+    for (uint32_t i = 0; i < COUNT_OF(ops); i++)
+        op_free(ops[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1114,6 +1149,7 @@ int main(void)
         cmocka_unit_test(an_open_store_gets_another_boot_number),
         cmocka_unit_test(a_power_loss_while_the_boot_number_rises_costs_nothing),
         cmocka_unit_test(a_boot_number_that_cannot_be_written_is_told),
+        cmocka_unit_test(dedup_records_count_until_what_drops_them_is_durable),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
