@@ -240,6 +240,8 @@ static int admit_once(struct osd_pg *pg, struct rpc_request *req, const struct w
         return admit_answers(req);
     if (admit_is_outside_the_window(pg, io))
         return -ECANCELED;
+    if (osd_was_refused(pg->osd, pg->id, io->client, io->seq))
+        return -ENOSPC;
     return admit_was_nothing(pg, req, io) ? admit_answers(req) : 0;
 }
 
@@ -422,7 +424,10 @@ static bool admit_fits_its_record(struct osd *o, const struct wire_osd_io *io)
     struct store_id id = osd_head_id(o, io);
     struct store_object object;
 
-    return !osd_look(o, &id, &object) || object.dedups < OSD_DEDUPS_LIMIT;
+    if (!osd_look(o, &id, &object) || object.dedups < OSD_DEDUPS_LIMIT)
+        return true;
+    /* No record of its client goes before this write is done. */
+    return io->seq == io->floor && object.dedups + o->writes_pool.used < OSD_DEDUPS_MAX;
 }
 
 static int admit_room(struct osd_pg *pg, const struct rpc_request *req,
@@ -477,5 +482,7 @@ int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_
         result = admit_room(pg, req, io);
     if (result == -ENOSPC && admit_drops_trim(pg, req, io))
         result = admit_answers(req);
+    if (result == -ENOSPC)
+        osd_note_refusal(pg->osd, pg->id, io->client, io->seq);
     return result;
 }

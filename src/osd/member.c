@@ -16,6 +16,7 @@
  *   version <= W                      durable on all members, long ago: acknowledge, change nothing
  *   version <= the object's           we have it: acknowledge, once it is durable
  *   previous == the object's version  apply it
+ *   previous < the object's version   the primary may have lost ours: refuse, and say so
  *   otherwise                         an earlier one is missing: refuse, it will be sent again
  *
  * A shard only prepares the version. It does so for an activation too, or takes one back (settle.c), unless
@@ -56,6 +57,7 @@ static void sub_on_store(struct store_write *sw)
 {
     struct osd_sub *s = container_of(sw, struct osd_sub, sw);
 
+    osd_purge_see_write(s->pg, sw);
     osd_pg_store_done(s->pg);
     loop_wake(s->osd->loop, &s->task);
 }
@@ -198,6 +200,8 @@ static int sub_judge(struct osd_sub *s, uint64_t previous)
         return -EILSEQ;
     if (have == previous || begins || MUTANT(order_unchecked))
         return 1;
+    if (have > previous)
+        return -EEXIST;
     MARK(sub_write_lacks_its_predecessor);
     return -EAGAIN;
 }
@@ -217,7 +221,7 @@ static int sub_judge_shard(struct osd_sub *s, const uint8_t *head)
     if (w->kind == STORE_ROLLBACK)
         return 1;
     const int result = sub_judge(s, get_u64(head + 24));
-    if (result == -EAGAIN && activates)
+    if ((result == -EAGAIN || result == -EEXIST) && activates)
         return -EILSEQ; /* nobody will send what it goes on top of */
     if (result == 1)
         osd_write_as_shard(w, head[84]);
@@ -544,6 +548,8 @@ void osd_list_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
         list_answer(pg, req);
         return;
     }
+    if (get_u32(p + 28) == 1) /* a sub-write of an earlier session may still come */
+        osd_pg_hear(pg, get_u64(p + 16), 0);
     const uint64_t number = RULE(fence_by_list) ? get_u64(p + 8) : 0;
     pg->push_last = number > pg->push_last ? number : pg->push_last;
     pg->round = number > pg->round ? number : pg->round;

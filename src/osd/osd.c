@@ -102,16 +102,18 @@ static struct osd_floor *osd_floor_of(struct osd *o, uint64_t pg, uint64_t clien
 }
 
 /* What lies below the new floor may not be taken for later ones that have the same bits. */
-static void floor_forget_nothings(struct osd_floor *f, uint64_t floor)
+static void floor_forget_bits(struct osd_floor *f, uint64_t floor)
 {
     if (floor - f->floor >= WIRE_OSD_WINDOW) {
         memset(f->nothings, 0, sizeof(f->nothings));
+        memset(f->refusals, 0, sizeof(f->refusals));
         return;
     }
     for (uint64_t seq = f->floor, next; seq < floor; seq = next) {
         next = (seq | 63) + 1 < floor ? (seq | 63) + 1 : floor;
         uint64_t bits = UINT64_MAX >> (64 - (next - seq)) << (seq % 64);
         f->nothings[seq % WIRE_OSD_WINDOW / 64] &= ~bits;
+        f->refusals[seq % WIRE_OSD_WINDOW / 64] &= ~bits;
     }
 }
 
@@ -122,7 +124,7 @@ uint64_t osd_floor(struct osd *o, uint64_t pg, uint64_t client, uint64_t floor)
     if (floor <= f->floor)
         return f->floor;
     if (RULE(end_of_nothings))
-        floor_forget_nothings(f, floor);
+        floor_forget_bits(f, floor);
     f->floor = floor;
     store_dedup_floor(o->store, pg, client, floor);
     return floor;
@@ -138,6 +140,21 @@ bool osd_was_nothing(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
     const struct osd_floor *f = osd_floor_of(o, pg, client);
 
     return (f->nothings[seq % WIRE_OSD_WINDOW / 64] >> (seq % 64) & 1) != 0;
+}
+
+void osd_note_refusal(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
+{
+    o->has_refused = true;
+    osd_floor_of(o, pg, client)->refusals[seq % WIRE_OSD_WINDOW / 64] |= 1ull << (seq % 64);
+}
+
+bool osd_was_refused(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
+{
+    if (!o->has_refused)
+        return false;
+    const struct osd_floor *f = osd_floor_of(o, pg, client);
+
+    return (f->refusals[seq % WIRE_OSD_WINDOW / 64] >> (seq % 64) & 1) != 0;
 }
 
 /*
@@ -298,6 +315,12 @@ void osd_want_purge(struct osd *o)
 {
     o->purge_wanted = true;
     o->purge_again = true;
+}
+
+void osd_purge_see_write(struct osd_pg *pg, const struct store_write *w)
+{
+    if (w->kind == STORE_PREPARE && (pg->foreign || osd_image_is_gone(pg->osd, w->id.image)))
+        osd_want_purge(pg->osd);
 }
 
 static const struct map_pool no_pool = {.replicas = 1, .min_size = 1};
@@ -895,7 +918,7 @@ static void osd_leave(struct osd *o)
 {
     struct loop_msg *msg = o->stop_msg;
 
-    if (msg == NULL || !osd_is_idle(o))
+    if (msg == NULL || (!o->failed && !osd_is_idle(o)))
         return;
     o->stop_msg = NULL;
     loop_post(o->stop_to, msg);
@@ -970,6 +993,7 @@ void osd_fail(struct osd *o, int error, const char *why)
         osd_reads_tick(container_of(pos, struct osd_pg, link), UINT64_MAX);
     if (o->config.failed != NULL)
         o->config.failed(o->config.arg, o->config.id, error, why);
+    osd_leave(o);
 }
 
 void osd_device_gone(struct osd *o)

@@ -161,6 +161,7 @@ struct osd_leg {
     bool acked, in_flight, refused;
     bool lacks_rows;   /* to add a change of parity to */
     bool is_misplaced; /* its shard is of another position */
+    bool has_newer;    /* than what the write goes on top of */
     uint64_t sent_ns, took_ns;
     uint64_t retry_ns; /* 0: at once */
     struct rpc_call call;
@@ -494,6 +495,7 @@ struct osd_floor {
     struct list link;
     uint64_t pg, client, floor;
     uint64_t nothings[WIRE_OSD_WINDOW / 64]; /* bit seq % WIRE_OSD_WINDOW, from the floor on */
+    uint64_t refusals[WIRE_OSD_WINDOW / 64]; /* the same, of what found no room */
 };
 
 static_assert(WIRE_OSD_WINDOW % 64 == 0, "a bit for each seq");
@@ -567,6 +569,7 @@ struct osd {
     uint32_t incarnation;
     uint64_t life; /* random: tells us from another process that came to the same incarnation */
     bool opened, registering, registered, failed, stopping;
+    bool has_refused;                   /* any write, for lack of room */
     uint64_t register_next_ns;          /* not before */
     uint64_t drops_told, drops_telling; /* of opening.drops (doubt.c) */
     struct osd_rejoin rejoin;
@@ -667,6 +670,8 @@ struct osd_pg *osd_pg_of_row(struct osd *o, const struct map_pg *row); /* made, 
 /* It was deleted: whatever there is of it is going, and nobody will ask for it again. */
 bool osd_image_is_gone(const void *osd, uint64_t image);
 void osd_want_purge(struct osd *o);
+/* `w` is done. A PREPARE does not show while it waits for room, so a purge may have gone past it. */
+void osd_purge_see_write(struct osd_pg *pg, const struct store_write *w);
 /* Its task has more objects to look at: after a pause for clients. */
 void osd_walk_on(struct osd *o);
 /* Always, but in mutants: in one that it would cover up, too. */
@@ -685,6 +690,9 @@ uint64_t osd_floor(struct osd *o, uint64_t pg, uint64_t client, uint64_t floor);
  * any request that may come twice (I7). Not of a seq beyond the window. */
 void osd_note_nothing(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq);
 bool osd_was_nothing(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq);
+/* The same of -ENOSPC, which is final: an earlier try may still be on its way. */
+void osd_note_refusal(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq);
+bool osd_was_refused(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq);
 
 /* ---- room.c ---- */
 
@@ -1069,6 +1077,7 @@ void osd_copies_reset(struct osd_pg *pg, bool reign_is_over);
 void osd_peering_start(struct osd_pg *pg);
 void osd_peering_step(struct osd_pg *pg);
 void osd_peering_stop(struct osd_pg *pg);
+bool osd_peering_tell_lapse(struct osd_pg *pg, uint64_t newest);
 /* Its participants are the members of the reign that begins. */
 void osd_peering_admit(struct osd_peering *p);
 /* It takes part in this round; in which life. */

@@ -336,10 +336,11 @@ static void recovery_on_list(struct rpc_call *call)
 static void recovery_ask_theirs(struct osd_recovery *r)
 {
     struct osd *o = r->pg->osd;
+    const uint64_t stable = r->activating ? 0 : osd_pg_stable(r->pg);
 
     put_u64(r->body, r->above);
     put_u64(r->body + 8, r->cursor.started ? r->cursor.position[0] : osd_pg_push_number(r->pg));
-    put_u64(r->body + 16, r->cursor.position[1]);
+    put_u64(r->body + 16, r->cursor.started ? r->cursor.position[1] : stable);
     put_u32(r->body + 24, r->cursor.started);
     put_u32(r->body + 28, 1);
     r->in_flight = true;

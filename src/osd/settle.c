@@ -101,6 +101,7 @@ static void settle_on_store(struct store_write *sw)
 {
     struct osd_settling *t = container_of(sw, struct osd_settling, sw);
 
+    osd_purge_see_write(t->pg, sw);
     osd_pg_store_done(t->pg);
     settle_record(t, sw->result);
 }

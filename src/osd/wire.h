@@ -52,7 +52,7 @@
  * LIST        candidate or primary -> member: what have you above this version?
  *      0  u64 version
  *      8  u64 position[2], from the last answer. Without one: a number as of a PUSH, or 0. Pushes and
- *         rounds before it are refused from now on, so that what is listed stays true
+ *         rounds before it are refused from now on, so that what is listed stays true. Then W, or 0
  *     24  u32 started: there was an answer
  *     28  u32 joins (1: to bring the member up to date)
  *   Answer:

@@ -190,9 +190,8 @@ static void nothing_is_served_before_the_activation_is_in_the_state(void **state
 }
 
 /* Small packets reach OSD 3, and large ones do not. */
-static void who_answers_but_takes_no_data_is_left_out(void **state)
+static void who_fails_pushes_is_left_out(int status)
 {
-    (void)state;
     world->version = osd_version(4, 7);
     world->present = 0;
     world->pg.epoch = 6;
@@ -202,7 +201,7 @@ static void who_answers_but_takes_no_data_is_left_out(void **state)
         answer_peer(2);
         answer_peer(3);
         answer(WIRE_PUSH, 2, 0, NULL, 0);
-        answer(WIRE_PUSH, 3, -EPIPE, NULL, 0);
+        answer(WIRE_PUSH, 3, status, NULL, 0);
     }
     world_run(150);
     assert_null(call_to(WIRE_QUERY, 3));
@@ -211,6 +210,12 @@ static void who_answers_but_takes_no_data_is_left_out(void **state)
     answer(WIRE_PUSH, 2, 0, NULL, 0);
     assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
     assert_int_equal(proposed()->set_count, 2);
+}
+
+static void who_answers_but_takes_no_data_is_left_out(void **state)
+{
+    (void)state;
+    who_fails_pushes_is_left_out(-EPIPE);
 }
 
 /* This OSD's start has dropped what came after `version`. */
@@ -822,6 +827,90 @@ static void an_activation_does_not_go_on_with_one_host(void **state)
     assert_int_equal(proposed()->kind, META_PG_ROTATE);
 }
 
+static void a_primary_that_writes_on_an_old_version_hands_over(void **state)
+{
+    (void)state;
+    activate();
+    world->version = osd_version(4, 1);
+    struct request *r = client_write(1);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, -EEXIST, NULL, 0);
+    assert_null(world->proposal);
+    answer(WIRE_SUB_WRITE, 3, -EEXIST, NULL, 0);
+    state_learns_of_our_lapse();
+    expect_proposal(META_PG_SWITCH, 2);
+    assert_false(r->answered);
+}
+
+static void a_member_tells_that_it_has_what_the_primary_lacks(void **state)
+{
+    (void)state;
+    world->version = osd_version(4, 2);
+    follow_osd_2();
+    assert_int_equal(sub_write(2, 6, osd_version(6, 1), osd_version(4, 1))->status, -EEXIST);
+    assert_int_equal(world->writes_count, 0);
+}
+
+static void who_has_no_room_for_an_activation_is_left_out(void **state)
+{
+    (void)state;
+    who_fails_pushes_is_left_out(-ENOSPC);
+}
+
+static void who_answers_but_gives_no_data_is_left_out(void **state)
+{
+    const uint8_t stable[8] = {0};
+
+    (void)state;
+    world->pg.epoch = 6;
+    world_publish();
+    for (uint32_t round = 0; round < 2; round++) {
+        world_run(150);
+        for (uint32_t osd = 2; osd <= 3; osd++) {
+            answer(WIRE_QUERY, osd, 0, stable, sizeof(stable));
+            answer_list(osd, 1);
+        }
+        answer(WIRE_FETCH, 3, -ETIMEDOUT, NULL, 0);
+    }
+    world_run(150);
+    assert_null(call_to(WIRE_QUERY, 3));
+    answer(WIRE_QUERY, 2, 0, stable, sizeof(stable));
+    answer_list(2, 1);
+    world_run(1000);
+    assert_non_null(call_to(WIRE_FETCH, 2));
+}
+
+static void who_reaches_neither_member_nor_joiner_lets_another_lead(void **state)
+{
+    (void)state;
+    world->pg.set_count = 2;
+    world->pg.epoch = 6;
+    world_publish();
+    for (uint32_t round = 0; round < 8 && world->proposal == NULL; round++) {
+        world_run(2000);
+        answer(WIRE_LIST, 3, -ETIMEDOUT, NULL, 0);
+    }
+    expect_proposal(META_PG_ROTATE, 0);
+}
+
+static void an_activation_whose_joiner_was_removed_ends(void **state)
+{
+    (void)state;
+    world->pool.min_size = 3;
+    world->pg.set_count = 1;
+    world->pg.epoch = 6;
+    world_publish();
+    world_run(2000);
+    answer_list(2, 0);
+    world->osds[1] = world->osds[2];
+    world->map.osds_count = 2;
+    world->map.osd_last = 3;
+    world_publish();
+    world_run(30);
+    answer_list(3, 0);
+    expect_proposal(META_PG_ROTATE, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -871,6 +960,12 @@ int main(void)
         TEST(a_candidate_alone_that_has_dropped_what_counts_waits),
         TEST(what_the_only_copy_has_dropped_is_lost),
         TEST(a_candidate_in_doubt_waits_a_while_for_another),
+        TEST(a_primary_that_writes_on_an_old_version_hands_over),
+        TEST(a_member_tells_that_it_has_what_the_primary_lacks),
+        TEST(who_has_no_room_for_an_activation_is_left_out),
+        TEST(who_answers_but_gives_no_data_is_left_out),
+        TEST(who_reaches_neither_member_nor_joiner_lets_another_lead),
+        TEST(an_activation_whose_joiner_was_removed_ends),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

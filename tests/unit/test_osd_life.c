@@ -334,6 +334,29 @@ static void who_is_slow_stays_when_too_few_would_be_left(void **state)
     assert_null(world->proposal);
 }
 
+static bool has_stopped;
+
+static void on_stopped(struct loop_msg *msg)
+{
+    (void)msg;
+    has_stopped = true;
+}
+
+static void an_osd_that_fails_while_it_stops_has_stopped(void **state)
+{
+    static struct loop_msg stopped = {.run = on_stopped};
+
+    (void)state;
+    activate();
+    client_write(1);
+    osd_stop(world->osd, world->loop, &stopped);
+    world_run(30);
+    assert_false(has_stopped);
+    osd_device_gone(world->osd);
+    world_run(30);
+    assert_true(has_stopped);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -357,6 +380,7 @@ int main(void)
         TEST(who_is_slow_comes_back_at_once_if_none_is_to_be_left_out),
         TEST(a_slow_primary_hands_over_when_the_pg_is_calm),
         TEST(who_is_slow_stays_when_too_few_would_be_left),
+        TEST(an_osd_that_fails_while_it_stops_has_stopped),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -838,6 +838,46 @@ static void an_exchange_puts_no_second_shard_on_a_host(void **state)
     world->map.osds_count = COUNT_OF(world->osds);
 }
 
+static void what_waited_for_room_while_its_image_went_is_purged(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    sub_write_of_shard(WIRE_SUB_DATA, osd_version(6, 1), 0);
+    world->version = 0; /* it waits, and does not show */
+    world->map.images_count = 0;
+    world_publish();
+    world_run(100);
+    assert_int_equal(world->writes_count, 1);
+    world->version = osd_version(6, 1);
+    answer_store(0, 0);
+    world_run(100);
+    assert_int_equal(world->writes_count, 2);
+    assert_int_equal(world->writes[1]->kind, STORE_PURGE);
+}
+
+static void a_move_within_a_host_waits_for_another_that_is_away(void **state)
+{
+    struct map_osd osds[4] = {[3] = {.id = 4, .node = 2, .incarnation = 1, .up = true}};
+
+    (void)state;
+    activate();
+    for (uint32_t i = 0; i < COUNT_OF(world->nodes); i++)
+        world->nodes[i].location[0] = (char)('a' + i);
+    memcpy(osds, world->osds, sizeof(world->osds));
+    world->map.osds = osds;
+    world->map.osds_count = COUNT_OF(osds);
+    struct osd_pg *pg = osd_pg_find(world->osd, PG_ID);
+    pg->view.set_count = 2;
+    pg->view.target[1] = 4;
+    osds[2].up = false;
+    assert_int_equal(osd_position_for(pg, 4, 0), pg->code.n);
+    osds[2].failed = true;
+    assert_int_equal(osd_position_for(pg, 4, 0), 2);
+    pg->view.set_count = 3;
+    world->map.osds = world->osds;
+    world->map.osds_count = COUNT_OF(world->osds);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -880,6 +920,8 @@ int main(void)
         CODED_TEST(parity_that_waits_for_whole_rows_is_not_blamed_with_who_is_late),
         CODED_TEST(a_change_whose_parity_cannot_be_made_anew_ends_the_epoch),
         CODED_TEST(an_exchange_puts_no_second_shard_on_a_host),
+        CODED_TEST(what_waited_for_room_while_its_image_went_is_purged),
+        CODED_TEST(a_move_within_a_host_waits_for_another_that_is_away),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

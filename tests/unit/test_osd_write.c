@@ -218,12 +218,15 @@ static void an_object_with_many_dedup_records_lets_writes_wait(void **state)
     (void)state;
     activate();
     world->version = osd_version(4, 7);
-    world->dedups_many = OSD_DEDUPS_LIMIT;
+    world->dedups_many = OSD_DEDUPS_MAX;
     assert_int_equal(client_write(1)->status, -EBUSY); /* before it has a version */
+    world->dedups_many = OSD_DEDUPS_LIMIT;
+    assert_int_equal(client_write(2)->status, -EBUSY);
     assert_int_equal(world->writes_count, 0);
-    world->dedups_many--; /* a floor has passed one */
-    assert_false(client_write(1)->answered);
-    assert_int_equal(world->writes_count, 1);
+    assert_false(client_write(1)->answered); /* its client's floor waits for it */
+    world->dedups_many--;                    /* a floor has passed one */
+    assert_false(client_write(2)->answered);
+    assert_int_equal(world->writes_count, 2);
 }
 
 /* ---- Zeros and deletions ---- */
@@ -598,6 +601,42 @@ static void writes_do_not_wait_for_ever_when_too_few_are_left(void **state)
     assert_int_equal(proposed()->kind, META_PG_ROTATE);
 }
 
+static void a_late_sub_write_brings_nothing_back_on_a_joiner(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    struct request *list = request(WIRE_LIST, net_endpoint_make(NET_OSD, 2), 6);
+    put_u64(list->body + 16, osd_version(6, 2));
+    put_u32(list->body + 28, 1);
+    list->req.body.len = WIRE_LIST_SIZE;
+    osd_handle(world->osd, &list->req);
+    assert_true(sub_write(2, 6, osd_version(6, 1), 0)->answered);
+    assert_int_equal(world->writes_count, 0);
+}
+
+static void a_joiner_is_told_what_is_stable(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    lose_osd_3();
+    world_run(30);
+    const uint8_t *body = call_to(WIRE_LIST, 3)->body.base;
+    assert_true(get_u64(body + 16) >= osd_version(5, 0));
+}
+
+static void what_found_no_room_is_never_executed(void **state)
+{
+    (void)state;
+    activate();
+    world->log_free = (1 << 20) / 8;
+    assert_int_equal(client_write(1)->status, -ENOSPC);
+    world->log_free = 1 << 20;
+    assert_int_equal(client_write(1)->status, -ENOSPC); /* the try that was held up */
+    assert_int_equal(world->writes_count, 0);
+    assert_false(client_write(2)->answered);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -635,6 +674,9 @@ int main(void)
         TEST(a_deposed_primary_says_what_was_stable),
         TEST(a_primary_forgets_tombstones_too),
         TEST(tombstones_stay_for_who_is_away),
+        TEST(a_late_sub_write_brings_nothing_back_on_a_joiner),
+        TEST(a_joiner_is_told_what_is_stable),
+        TEST(what_found_no_room_is_never_executed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
