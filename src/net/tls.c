@@ -308,7 +308,11 @@ static void tls_read(struct tls_conn *c)
     ssize_t result = 0;
 
     while (have < c->receive_len) {
+        const size_t before = c->in_end - c->in_begin;
         result = gnutls_record_recv(c->session, c->receive_buf + have, c->receive_len - have);
+        const size_t left = c->in_end - c->in_begin;
+        if (is_again(result) && left > 0 && left < before)
+            continue; /* it says so after a message of the protocol itself too, such as a new key */
         if (result <= 0)
             break;
         have += (size_t)result;

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include <cmocka.h>
+#include <gnutls/gnutls.h>
 
 #include "base/check.h"
 #include "io/sim/sim.h"
@@ -385,6 +386,32 @@ static void an_authority_is_made_from_the_secret(void **state)
     authority_free(&a);
 }
 
+static bool changes_keys;
+
+/* GnuTLS changes the key by itself after 2^24 records. */
+ssize_t gnutls_record_send(gnutls_session_t session, const void *data, size_t data_size)
+{
+    if (changes_keys)
+        assert_int_equal(gnutls_session_key_update(session, 0), 0);
+    return gnutls_record_send2(session, data, data_size, 0, 0);
+}
+
+static void a_record_behind_a_new_key_is_read_at_once(void **state)
+{
+    struct world *w = world_open(true, true, 1);
+
+    (void)state;
+    net_tls_demand(w->client.identity.tls);
+    assert_int_equal(call(w), 0);
+    const uint64_t begin = sim_now(w->sim);
+    changes_keys = true;
+    const int status = call(w);
+    changes_keys = false;
+    assert_int_equal(status, 0);
+    assert_in_range(sim_now(w->sim) - begin, 0, 50 * NS_PER_MS);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -398,6 +425,7 @@ int main(void)
         cmocka_unit_test(certificates_are_replaced_while_calls_go_on),
         cmocka_unit_test(a_node_that_was_removed_is_shut_out),
         cmocka_unit_test(an_authority_is_made_from_the_secret),
+        cmocka_unit_test(a_record_behind_a_new_key_is_read_at_once),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
