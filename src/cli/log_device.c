@@ -165,6 +165,18 @@ int device_must_fit(const struct loop_file *file, const char *name, struct probl
     return -1;
 }
 
+int device_must_be_the_store(struct loop_file *file, const char *name, const struct store_format *of, struct problem *p)
+{
+    char what[DISK_HOLDS_MAX];
+
+    if (loop_file_size(file) / STORE_BLOCK <= of->size / STORE_BLOCK || disk_signatures(file, what) < 0 || what[0] == '\0')
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "disk_is_around", "%.200s is around the disk of osd.%u", name, of->osd);
+    problem_why(p, "it is larger than that, and holds %s", what);
+    problem_action(p, "name the partition or the array; if that is of no use any more, run wipefs -a on this device");
+    return -1;
+}
+
 int log_device_open(struct log_device *d, struct loop *loop, const char *name,
                     const struct loop_file *disk, const struct store_format *of, struct problem *p)
 {
@@ -302,6 +314,8 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
 
     if (store_probe(disk, &of) < 0)
         return set_log_refuse(c->args[0], "holds no Skerry store that this version reads", p);
+    if (device_must_be_the_store(disk, c->args[0], &of, p) < 0)
+        return -1;
     if (name != NULL && store_logdev_is_self(name))
         return set_log_to_self(c, loop, disk, &of, p);
     if (name != NULL && log_device_open(d, loop, name, disk, &of, p) < 0)

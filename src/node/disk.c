@@ -202,6 +202,8 @@ static int disk_probe_ours(struct disk_job *j, const struct store_format *format
     if (k.is_twin)
         return j->in_use ? disk_refuse_in_use(j) : disk_refuse_twin(j, format->osd);
     if (k.is_known && !k.has_failed && !k.is_old && !k.is_served) {
+        if (device_must_be_the_store(j->file, j->path, format, p) < 0)
+            return -1;
         j->adopt = true;
         j->in_use = j->in_use && !k.is_down; /* by us: it is let go */
         j->osd = format->osd;

@@ -175,6 +175,29 @@ step_udev() {
     start
 }
 
+# The last superblock of a partition can be the last block of its drive.
+step_whole_drive() {
+    local drive part number sum
+    truncate -s 256M "$dir/drive"
+    attach 16 "$dir/drive"
+    drive=$(device 16) part=$(device 16)p1
+    python3 -c 'import struct, sys
+with open(sys.argv[1], "r+b") as drive:
+    drive.write(bytes(446) + struct.pack("<4xB3xII48x", 0x83, 2048, 522240) + b"\x55\xaa")' "$drive"
+    addpart "$drive" 1 2048 522240
+    number=$(cat "/sys/class/block/${part#/dev/}/dev")
+    mknod "$part" b "${number%:*}" "${number#*:}"
+    "$skerry" disk add "$part" >/dev/null || fail "disk add of a partition"
+    stop
+    rm "$part" "$home"/osd/*
+    delpart "$drive" 1
+    sum=$(cksum <"$dir/drive")
+    refused 6 "is around" "$skerry" store set-log "$drive" "$dir"
+    start
+    refused 6 "is around" "$skerry" disk add --yes "$drive"
+    [ "$(cksum <"$dir/drive")" = "$sum" ] || fail "the drive was written to"
+}
+
 # ---- A disk is what is on it, never its name ----
 
 up() { # ID...: of all OSDs, these are up
