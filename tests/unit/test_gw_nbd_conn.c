@@ -1103,6 +1103,26 @@ static void long_list_of_what_is_hidden_takes_many_turns(void **state)
     rig_deinit(&r);
 }
 
+static void a_host_that_came_earlier_does_not_write_over_who_began_since(void **state)
+{
+    (void)state;
+    struct rig r;
+
+    rig_init(&r, 1, 0);
+    r.is_automatic = true;
+    struct peer *earlier = peer_open(&r, 0);
+    rig_change_host(&r);
+    struct peer *writer = peer_open(&r, 1);
+    say_write(writer, 1, 0, 2);
+    run(&r, 100);
+    say_write(earlier, 1, 0, 1);
+    run(&r, 100);
+    assert_true(earlier->is_closed);
+    assert_false(writer->is_closed);
+    assert_int_equal(r.disk[0], 2);
+    rig_deinit(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1145,6 +1165,7 @@ int main(void)
         cmocka_unit_test(random_requests_do_what_they_say),
         cmocka_unit_test(rule_counts_for_who_is_just_coming),
         cmocka_unit_test(long_list_of_what_is_hidden_takes_many_turns),
+        cmocka_unit_test(a_host_that_came_earlier_does_not_write_over_who_began_since),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -275,11 +275,11 @@ static void conn_outlive(struct nbd_conn *c)
 /* Our hosts share one pen, so no OSD refuses what the last one has begun, or sends later. */
 static void export_set_writer(struct nbd_export *e, const struct loop_addr *writer)
 {
-    const bool is_another = e->has_writer && !is_same_host(&e->writer, writer);
+    const bool is_another = !e->has_writer || !is_same_host(&e->writer, writer);
 
     list_for_each (pos, &e->conns) {
         struct nbd_conn *c = container_of(pos, struct nbd_conn, export_link);
-        if (is_another && is_same_host(&c->address, &e->writer)) {
+        if (is_another && !is_same_host(&c->address, writer)) {
             c->is_outlived = true;
             conn_outlive(c);
         }
