@@ -1,5 +1,6 @@
 /* BLOCK_STATUS: what is there of an image, and what has changed since a snapshot. */
 
+#include "gw/nbd/internal.h"
 #include "tests/unit/nbd_world.h"
 
 enum { LIST_CONTEXTS = 9, SET_CONTEXTS = 10, REQ_ONE = NBD_REQ_ONE };
@@ -234,6 +235,23 @@ static void who_may_not_open_an_image_learns_nothing_of_its_snapshots(void **sta
     rig_deinit(&r);
 }
 
+static size_t size_with_small_objects(const struct client_handle *image, uint64_t offset,
+                                      uint64_t len)
+{
+    (void)image, (void)offset;
+    return len / 8192;
+}
+
+static void an_answer_that_is_cut_short_ends_with_a_block(void **state)
+{
+    static struct nbd_backend backend = {.extents_size = size_with_small_objects};
+    static struct nbd_server server = {.backend = &backend};
+    static struct nbd_conn conn = {.server = &server};
+
+    (void)state;
+    assert_int_equal(nbd_status_len(&conn, &(struct nbd_command){.len = 1000000000}), 499998720);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -242,6 +260,7 @@ int main(void)
         cmocka_unit_test(status_is_what_the_blocks_are),
         cmocka_unit_test(answer_is_bounded),
         cmocka_unit_test(who_may_not_open_an_image_learns_nothing_of_its_snapshots),
+        cmocka_unit_test(an_answer_that_is_cut_short_ends_with_a_block),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

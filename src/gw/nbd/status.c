@@ -32,7 +32,7 @@ uint32_t nbd_status_len(struct nbd_conn *c, const struct nbd_command *cmd)
     if (len > cmd->len)
         len = cmd->len;
     while (b->extents_size(c->handle, cmd->offset, len) > ROOM)
-        len /= 2;
+        len = len / 2 / NBD_BLOCK_PREFERRED * NBD_BLOCK_PREFERRED;
     return (uint32_t)len;
 }
 
