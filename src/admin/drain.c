@@ -97,7 +97,7 @@ static struct places find_places(const struct map *m, const struct room_table *r
     const bool stays =
         pool->domain != MAP_DOMAIN_OSD && p.before == pool->replicas && p.left == p.before;
     for (uint32_t i = 0; stays && i < m->nodes_count; i++) {
-        if (in_domain[i].to_move > in_domain[i].room)
+        if (seen[i] != 0 && in_domain[i].to_move > in_domain[i].room)
             p.need = in_domain[i];
     }
     free(in_domain);

@@ -742,6 +742,31 @@ static void two_shards_in_one_rack_are_told(void **state)
     assert_non_null(world_judge(&w, "PG_MISPLACED"));
 }
 
+static void a_host_that_the_pool_takes_no_more_is_emptied_to_the_others(void **state)
+{
+    (void)state;
+    struct room_of_osd rooms[5] = {{0}};
+    const struct room_table table = {rooms, COUNT_OF(rooms)};
+    const bool leaving[4] = {[3] = true};
+    struct drain_block block;
+    struct world w;
+    world_init(&w);
+    w.map.nodes_count = w.map.osds_count = 4;
+    strcpy(w.nodes[3].location, "host4");
+    strcpy(w.pool.class, "ssd");
+    for (uint32_t i = 0; i < 3; i++)
+        strcpy(w.osds[i].class, "ssd");
+    w.pgs[0].set[2] = 4;
+    for (uint32_t osd = 1; osd <= 4; osd++)
+        rooms[osd] = (struct room_of_osd){.is_known = true,
+                                          .now.left = 10 << 20,
+                                          .pools_count = 1,
+                                          .pools = {{.pool = 1, .used = 6 << 20}}};
+    assert_false(drain_is_blocked(&w.map, &table, leaving, &block));
+    rooms[4].pools[0].used = 60 << 20;
+    assert_true(drain_is_blocked(&w.map, &table, leaving, &block));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -783,6 +808,7 @@ int main(void)
         cmocka_unit_test(a_problem_that_quotes_strange_bytes_is_still_told),
         cmocka_unit_test(pools_are_not_promised_the_same_room),
         cmocka_unit_test(two_shards_in_one_rack_are_told),
+        cmocka_unit_test(a_host_that_the_pool_takes_no_more_is_emptied_to_the_others),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
