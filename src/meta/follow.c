@@ -98,7 +98,7 @@ static bool take_answer(struct follow *f)
 
     if (f->rpc.status != 0)
         return false;
-    if (base != NULL && f->rpc.reply_version < base->level)
+    if (base != NULL && f->rpc.reply_version < base->level && f->rpc.reply_version < NET_VERSION)
         return false; /* its rows lack what it does not know */
     unpack_init(&u, f->rpc.reply_body);
     unpack_array_exact(&u, 6);

@@ -8,7 +8,6 @@
 
 #include "io/sim/sim.h"
 #include "meta/follow.h"
-#include "meta/level.h"
 
 static struct sim *sim;
 static struct follow follow;
@@ -71,7 +70,7 @@ static void deliver(uint64_t revision, bool more, uint16_t version)
 
 static void answer(uint64_t revision, bool more)
 {
-    deliver(revision, more, 2);
+    deliver(revision, more, NET_VERSION);
     run();
 }
 
@@ -82,7 +81,7 @@ static int setup(void **state)
     (void)state;
     sim = sim_create(&(struct sim_config){.seed = 1});
     assert_int_equal(map_build(NULL, (struct slice){0}, 5, &first), 0);
-    first->level = 2;
+    first->level = NET_VERSION;
     map = first;
     follow = (struct follow){.loop = sim_loop_create(sim_host_create(sim, 1)),
                              .upstream = upstream,
@@ -121,7 +120,7 @@ static void a_chunk_that_waits_is_not_taken_for_the_first(void **state)
     (void)state;
     answer(10, true);
     follow_run(&follow, false);
-    deliver(20, false, 2);
+    deliver(20, false, NET_VERSION);
     follow_run(&follow, true);
     run();
     assert_int_equal(map->revision, 5); /* what changed since 10 is still to be asked for */
@@ -130,19 +129,32 @@ static void a_chunk_that_waits_is_not_taken_for_the_first(void **state)
 static void a_program_below_the_level_is_not_followed(void **state)
 {
     (void)state;
-    deliver(10, false, 1);
+    deliver(10, false, NET_VERSION - 1);
     run();
     assert_int_equal(map->revision, 5);
 }
 
+static void a_level_above_ours_is_followed(void **state)
+{
+    struct map *later;
+
+    (void)state;
+    assert_int_equal(map_build(map, (struct slice){0}, 5, &later), 0);
+    later->level = NET_VERSION + 1;
+    on_map(NULL, later, (struct slice){0}, false);
+    answer(10, false);
+    assert_int_equal(map->revision, 10);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_pass_ends_no_earlier_than_its_newest_row, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_chunk_that_waits_is_not_taken_for_the_first, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_program_below_the_level_is_not_followed, setup, teardown),
+        TEST(a_pass_ends_no_earlier_than_its_newest_row),
+        TEST(a_chunk_that_waits_is_not_taken_for_the_first),
+        TEST(a_program_below_the_level_is_not_followed),
+        TEST(a_level_above_ours_is_followed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
