@@ -434,15 +434,16 @@ static void owned_look_at_room(struct owned *v, uint64_t now)
         .small_left = UINT64_MAX};
 }
 
-/* After a write that took of the reserve, for a while, or until the disks have said that there is room
- * again. */
+/* After a write that took of the reserve, until the disks have said that there is room again; if they say
+ * nothing, for a while. */
 static bool owned_is_full(const struct owned *v, uint64_t now)
 {
     const uint64_t full_ns = v->disk.full_ns;
 
-    if (full_ns == 0 || now >= full_ns + OWNER_FULL_MS * NS_PER_MS)
+    if (full_ns == 0)
         return false;
-    return v->owners->room.told_ns <= full_ns || v->room.left == 0;
+    return v->room.left == 0 ||
+           (now < full_ns + OWNER_FULL_MS * NS_PER_MS && v->owners->room.told_ns <= full_ns);
 }
 
 static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job))

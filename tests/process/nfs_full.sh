@@ -13,6 +13,7 @@ cli export add home 127.0.0.1 --squash none --any-port >/dev/null
 
 PYTHONPATH=$here PYTHONDONTWRITEBYTECODE=1 timeout 300 python3 - "$(of 1 nfs.port)" <<'PY' || fail "a full volume"
 import sys
+import time
 from nfs_load import Client, CREATE, GUARDED
 
 NOSPC = "status 28 "
@@ -48,7 +49,14 @@ def name(i):
         raise
 
 
+def later_name(i):
+    name(f"later{i}")
+
+
 files, names = until_refused(file, 1000), until_refused(name, 100000)
+time.sleep(6)
+if until_refused(later_name, 100000) != 0:
+    sys.exit("after a while there is room for names again, of the reserve")
 for one in made:
     client.remove(root, one)
 if client.names(root):
