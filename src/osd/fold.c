@@ -100,13 +100,29 @@ static void fold_on_read(struct store_read *r)
     loop_wake(f->osd->loop, &f->task);
 }
 
+/* What only hides gives room back when it folds. Removed files leave that, and may have filled the log with it. */
+static bool fold_has_room(struct osd_fold *f, const struct store_object *object)
+{
+    uint32_t crc;
+
+    if (osd_pg_has_room(f->pg, OSD_ROOM_RESERVE))
+        return true;
+    for (uint32_t b = 0; b < STORE_BLOCKS_MAX; b++) {
+        if (osd_has_block(object->present, b) &&
+            (f->pg->code.k != 0 || !store_block_crc(f->osd->store, &f->from, b, &crc) ||
+             osd_takes_slot(&f->from, false, b, crc)))
+            return false;
+    }
+    return osd_has_room(f->osd, OSD_ROOM_FREES);
+}
+
 /* Nobody else writes to the object from now on. */
 static void fold_read(struct osd_fold *f)
 {
     struct store_object object;
 
     if (!osd_look(f->osd, &f->from, &object) || object.deleted || object.waits ||
-        !osd_pg_has_room(f->pg, OSD_ROOM_RESERVE)) {
+        !fold_has_room(f, &object)) {
         fold_end(f); /* there is nothing, or another walk will find it */
         return;
     }
@@ -200,6 +216,10 @@ static void fold_write_next(struct osd_fold *f)
     for (end = first; end < f->end && block_fate(f, end) == fate; end++)
         ;
     f->next = end;
+    if (first < end && fate != BLOCK_ZEROED && !osd_pg_has_room(f->pg, OSD_ROOM_RESERVE)) {
+        fold_end(f);
+        return;
+    }
     if (first < end) {
         fold_write(f, &f->to, first, end, fate);
         return;

@@ -164,6 +164,25 @@ static void zeros_go_on_hiding_what_is_below(void **state)
     assert_int_equal(w->kind, STORE_COVER);
 }
 
+static void a_full_log_folds_what_only_hides(void **state)
+{
+    static const uint8_t zeros[STORE_BLOCK];
+
+    (void)state;
+    activate();
+    grant_leases();
+    world->log_free = 1 << 15;
+    make_layers(0, true);
+    world_run(50);
+    assert_null(world->read);
+    world->crcs[0] = crc32c_block(IMAGE, 0, 0, zeros, STORE_BLOCK);
+    world_run(3000);
+    assert_non_null(world->read);
+    read_ends(world->read, 0);
+    assert_int_equal(world->writes_count, 1);
+    assert_int_equal(world->writes[0]->kind, STORE_DELETE);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -173,6 +192,7 @@ int main(void)
         TEST(what_an_earlier_reign_has_read_is_not_written),
         TEST(zeros_become_holes_where_nothing_is_below_any_more),
         TEST(zeros_go_on_hiding_what_is_below),
+        TEST(a_full_log_folds_what_only_hides),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
