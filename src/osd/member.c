@@ -17,6 +17,7 @@
  *   version <= the object's           we have it: acknowledge, once it is durable
  *   previous == the object's version  apply it
  *   previous < the object's version   the primary may have lost ours: refuse, and say so
+ *   previous <= W, and no object      it may have lost a deletion: the same
  *   otherwise                         an earlier one is missing: refuse, it will be sent again
  *
  * A shard only prepares the version. It does so for an activation too, or takes one back (settle.c), unless
@@ -202,6 +203,8 @@ static int sub_judge(struct osd_sub *s, uint64_t previous)
         return 1;
     if (have > previous)
         return -EEXIST;
+    if (!known && previous <= s->pg->stable)
+        return -ENOENT;
     MARK(sub_write_lacks_its_predecessor);
     return -EAGAIN;
 }
@@ -221,7 +224,7 @@ static int sub_judge_shard(struct osd_sub *s, const uint8_t *head)
     if (w->kind == STORE_ROLLBACK)
         return 1;
     const int result = sub_judge(s, get_u64(head + 24));
-    if ((result == -EAGAIN || result == -EEXIST) && activates)
+    if ((result == -EAGAIN || result == -EEXIST || result == -ENOENT) && activates)
         return -EILSEQ; /* nobody will send what it goes on top of */
     if (result == 1)
         osd_write_as_shard(w, head[84]);

@@ -162,6 +162,7 @@ struct osd_leg {
     bool lacks_rows;   /* to add a change of parity to */
     bool is_misplaced; /* its shard is of another position */
     bool has_newer;    /* than what the write goes on top of */
+    bool has_nothing;  /* although that is not above W */
     uint64_t sent_ns, took_ns;
     uint64_t retry_ns; /* 0: at once */
     struct rpc_call call;
@@ -794,6 +795,12 @@ static inline void osd_group_add(struct osd_group *g, uint32_t osd)
         return;
     check(g->count < COUNT_OF(g->osds));
     g->osds[g->count++] = osd;
+}
+
+/* We have found that we lack something, and no activation has mended that since. */
+static inline bool osd_pg_has_lapsed(const struct osd_pg *pg)
+{
+    return pg->lapsed != 0 && pg->lapsed == pg->view.activated;
 }
 
 /* A shard that has lapsed would refuse some versions for ever. After any other it would seem to have everything. */

@@ -911,6 +911,75 @@ static void an_activation_whose_joiner_was_removed_ends(void **state)
     expect_proposal(META_PG_ROTATE, 0);
 }
 
+static void a_primary_that_has_lost_a_deletion_says_so_until_it_is_known(void **state)
+{
+    (void)state;
+    activate();
+    world->version = osd_version(4, 1);
+    client_write(1);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, -ENOENT, NULL, 0);
+    answer(WIRE_SUB_WRITE, 3, -ENOENT, NULL, 0);
+    expect_proposal(META_PG_DOUBT, SELF);
+    assert_int_equal(proposed()->version,
+                     osd_version(world->pg.activated, 0)); /* not of PGs split off */
+    world_run(10);
+    answer(WIRE_SUB_WRITE, 3, 0, NULL, 0); /* so the write accuses us no more */
+    struct meta_call *call = world->proposal;
+    world->proposal = NULL;
+    call->result.code = -ETIMEDOUT;
+    call->done(call);
+    world_run(100);
+    expect_proposal(META_PG_DOUBT, SELF);
+}
+
+static void a_primary_that_has_lost_a_write_holds_no_request_for_who_is_gone(void **state)
+{
+    (void)state;
+    activate();
+    world->version = osd_version(4, 1);
+    client_write(1);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, -EEXIST, NULL, 0);
+    answer(WIRE_SUB_WRITE, 3, -EEXIST, NULL, 0);
+    world->osds[1].up = world->osds[2].up = false;
+    state_learns_of_our_lapse();
+    world_run(1500);
+    expect_proposal(META_PG_ROTATE, 0);
+}
+
+static void a_member_tells_that_it_has_nothing_of_what_is_stable(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    osd_pg_hear(osd_pg_find(world->osd, PG_ID), osd_version(4, 1), 0);
+    assert_int_equal(sub_write(2, 6, osd_version(6, 1), osd_version(4, 1))->status, -ENOENT);
+    assert_int_equal(sub_write(2, 6, osd_version(6, 3), osd_version(6, 2))->status, -EAGAIN);
+}
+
+static void a_candidate_that_gets_no_data_lets_another_lead(void **state)
+{
+    const uint8_t stable[8] = {0};
+
+    (void)state;
+    world->pg.epoch = 6;
+    world_publish();
+    for (uint32_t step = 0; step < 100 && world->proposal == NULL; step++) {
+        world_run(150);
+        for (uint32_t osd = 2; osd <= 3; osd++) {
+            if (call_to(WIRE_QUERY, osd) == NULL)
+                continue;
+            answer(WIRE_QUERY, osd, 0, stable, sizeof(stable));
+            answer_list(osd, 1);
+        }
+        for (uint32_t osd = 2; osd <= 3; osd++) {
+            if (call_to(WIRE_FETCH, osd) != NULL)
+                answer(WIRE_FETCH, osd, -ETIMEDOUT, NULL, 0);
+        }
+    }
+    expect_proposal(META_PG_ROTATE, 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -966,6 +1035,10 @@ int main(void)
         TEST(who_answers_but_gives_no_data_is_left_out),
         TEST(who_reaches_neither_member_nor_joiner_lets_another_lead),
         TEST(an_activation_whose_joiner_was_removed_ends),
+        TEST(a_primary_that_has_lost_a_deletion_says_so_until_it_is_known),
+        TEST(a_primary_that_has_lost_a_write_holds_no_request_for_who_is_gone),
+        TEST(a_member_tells_that_it_has_nothing_of_what_is_stable),
+        TEST(a_candidate_that_gets_no_data_lets_another_lead),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
