@@ -165,15 +165,19 @@ int device_must_fit(const struct loop_file *file, const char *name, struct probl
     return -1;
 }
 
-int device_must_be_the_store(struct loop_file *file, const char *name, const struct store_format *of, struct problem *p)
+int device_must_be_the_store(struct loop_file *file, const char *name,
+                             const struct store_format *of, struct problem *p)
 {
     char what[DISK_HOLDS_MAX];
 
-    if (loop_file_size(file) / STORE_BLOCK <= of->size / STORE_BLOCK || disk_signatures(file, what) < 0 || what[0] == '\0')
+    if (loop_file_size(file) / STORE_BLOCK <= of->size / STORE_BLOCK ||
+        disk_signatures(file, what) < 0 || what[0] == '\0')
         return 0;
-    problem_set(p, PROBLEM_SAFETY, "disk_is_around", "%.200s is around the disk of osd.%u", name, of->osd);
+    problem_set(p, PROBLEM_SAFETY, "disk_is_around", "%.200s is around the disk of osd.%u", name,
+                of->osd);
     problem_why(p, "it is larger than that, and holds %s", what);
-    problem_action(p, "name the partition or the array; if that is of no use any more, run wipefs -a on this device");
+    problem_action(p, "name the partition or the array; if that is of no use any more, run wipefs "
+                      "-a on this device");
     return -1;
 }
 

@@ -17,7 +17,8 @@ int device_must_fit(const struct loop_file *file, const char *name, struct probl
 
 /* The drive of a partition, or the member of an array, shows superblocks of the store `of` that is in it. -1 with the
  * problem if `file` is such a one. */
-int device_must_be_the_store(struct loop_file *file, const char *name, const struct store_format *of, struct problem *p);
+int device_must_be_the_store(struct loop_file *file, const char *name,
+                             const struct store_format *of, struct problem *p);
 
 /* As it was typed, to an absolute path or STORE_LOGDEV_SELF. */
 int log_device_parse(const char *text, char *name, size_t size, struct problem *p);
