@@ -1110,6 +1110,9 @@ static void a_host_that_came_earlier_does_not_write_over_who_began_since(void **
 
     rig_init(&r, 1, 0);
     r.is_automatic = true;
+    say_write(peer_open(&r, 2), 1, 0, 3); /* the host that writes again below */
+    run(&r, 100);
+    rig_change_host(&r);
     struct peer *earlier = peer_open(&r, 0);
     rig_change_host(&r);
     struct peer *writer = peer_open(&r, 1);

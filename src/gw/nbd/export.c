@@ -258,8 +258,10 @@ static bool conn_has_waiting_change(const struct nbd_conn *c)
     return false;
 }
 
+/* Our hosts share one pen, so no OSD refuses what an earlier one has begun, or sends later. */
 static void conn_outlive(struct nbd_conn *c)
 {
+    c->is_outlived = true;
     list_for_each (at, &c->requests) {
         const struct nbd_request *r = container_of(at, struct nbd_request, link);
         list_for_each (pos, &r->pieces) {
@@ -272,28 +274,12 @@ static void conn_outlive(struct nbd_conn *c)
     }
 }
 
-/* Our hosts share one pen, so no OSD refuses what the last one has begun, or sends later. */
-static void export_set_writer(struct nbd_export *e, const struct loop_addr *writer)
-{
-    const bool is_another = !e->has_writer || !is_same_host(&e->writer, writer);
-
-    list_for_each (pos, &e->conns) {
-        struct nbd_conn *c = container_of(pos, struct nbd_conn, export_link);
-        if (is_another && !is_same_host(&c->address, writer)) {
-            c->is_outlived = true;
-            conn_outlive(c);
-        }
-    }
-    e->writer = *writer;
-    e->has_writer = true;
-}
-
 static void export_succeed(struct nbd_conn *c)
 {
-    if (!c->take.is_shared)
-        export_set_writer(c->export, &c->address);
     list_for_each (pos, &c->export->conns) {
         struct nbd_conn *other = container_of(pos, struct nbd_conn, export_link);
+        if (!c->take.is_shared && !is_same_host(&other->address, &c->address))
+            conn_outlive(other);
         if (other != c && conn_is_succeeded(other, c)) {
             nbd_pen_say_lost(other);
             nbd_conn_drop(other);

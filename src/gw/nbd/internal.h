@@ -95,15 +95,13 @@ struct nbd_export {
     struct list waiting; /* nbd_piece.finished_link, in order of arrival */
     uint64_t left_ns;    /* a connection that had the pen ended last, and whose; 0: none has */
     struct loop_addr left_by;
-    struct loop_addr writer; /* who took the pen last */
-    uint32_t outlived;       /* pieces: all other changes wait for them */
+    uint32_t outlived; /* pieces: all other changes wait for them */
     /* Changes in flight, by block of the image modulo NBD_REGIONS; NULL as long as there is only
      * one connection. */
     uint32_t *changes;
     struct gw_budget *budget;     /* NULL: it has no limits */
     char name[2 * META_NAME_MAX]; /* a snapshot has two */
     uint64_t image;
-    bool has_writer;
     bool has_lost_name; /* to another image */
     struct nbd_counts counts;
 };
