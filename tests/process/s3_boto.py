@@ -123,6 +123,19 @@ def buckets_as_hosts():
     s3.delete_bucket(Bucket="my.dots")
 
 
+def small_end_behind_many_parts():
+    """Its bytes are in a row of the database, and come with a second list of segments."""
+    s3 = client(config=Config(read_timeout=10, retries={"total_max_attempts": 1}))
+    where = {"Bucket": "boto", "Key": "many"}
+    upload = {**where, "UploadId": s3.create_multipart_upload(**where)["UploadId"]}
+    source = {"CopySource": f"boto/{LARGE}", "CopySourceRange": f"bytes=0-{(5 << 20) - 1}"}
+    tags = [s3.upload_part_copy(**upload, **source, PartNumber=n)["CopyPartResult"]["ETag"] for n in range(1, 385)]
+    tags.append(s3.upload_part(**upload, PartNumber=385, Body=b"end")["ETag"])
+    s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": [{"PartNumber": n, "ETag": t} for n, t in enumerate(tags, 1)]})
+    expect(get(s3, "many", Range="bytes=-4096") == content(LARGE)[(5 << 20) - 4093:5 << 20] + b"end", "the end of many parts")
+    s3.delete_object(**where)
+
+
 def main():
     s3 = client()
     names = sorted(name for name in os.listdir(folder) if name.isdigit())
@@ -149,6 +162,7 @@ def main():
     presigned(s3, "&Signature=")
     presigned(client(config=Config(signature_version="s3v4")), "X-Amz-Signature=")
     buckets_as_hosts()
+    small_end_behind_many_parts()
 
     upload = s3.create_multipart_upload(Bucket="boto", Key="parts")["UploadId"]
     s3.abort_multipart_upload(Bucket="boto", Key="parts", UploadId=upload)

@@ -283,6 +283,35 @@ static void the_clock_goes_on_while_the_host_is_suspended(void **state)
     assert_in_range(passed_ms, 600 * 1000, 700 * 1000);
 }
 
+static void read_slowly(struct s3_backend *b, struct volume_io *io)
+{
+    (void)b;
+    suspended_s += (time_t)io->len;
+    io->result = 0;
+    io->done(io);
+}
+
+static void a_read_that_outlasts_garbage_is_not_believed(void **state)
+{
+    static struct s3_backend backend = {.submit = read_slowly};
+    static struct s3_server server = {.backend = &backend};
+    static struct s3_request request = {.server = &server, .busy = 1};
+    struct s3_piece *piece = &request.pieces[0];
+    struct world *w = world_create();
+
+    (void)state;
+    server.loop = w->backend.loop;
+    piece->request = &request;
+    piece->named_ms = s3_clock_ms();
+    piece->len = BUCKET_GARBAGE_S / 2; /* seconds */
+    for (uint32_t i = 0; i < 2; i++) {
+        s3_piece_move(piece, CLIENT_READ);
+        sim_run_until(w->sim, sim_now(w->sim) + NS_PER_MS);
+        assert_int_equal(piece->result, i == 0 ? 0 : -ESTALE);
+    }
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -295,6 +324,7 @@ int main(void)
         cmocka_unit_test(a_ticket_that_came_late_does_not_say_when_the_client_asked),
         cmocka_unit_test(who_was_silent_for_long_gets_no_new_ticket),
         cmocka_unit_test(the_clock_goes_on_while_the_host_is_suspended),
+        cmocka_unit_test(a_read_that_outlasts_garbage_is_not_believed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

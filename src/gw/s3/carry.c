@@ -449,6 +449,9 @@ static void piece_on_io(struct volume_io *io)
         return;
     }
     piece->result = io->result;
+    if (io->kind == CLIENT_READ &&
+        s3_clock_ms() - piece->named_ms >= (uint64_t)BUCKET_GARBAGE_S * 1000)
+        piece->result = -ESTALE; /* it may have been freed meanwhile, and read as zeros */
     if (io->kind == CLIENT_WRITE && piece->result == 0 && piece->blocks != 0)
         piece_write_next(piece);
     else

@@ -118,7 +118,6 @@ static void keep_segments(struct s3_request *r)
     r->get.segments_len = len;
     r->get.next = 0;
     r->get.segment = (struct bucket_segment){0};
-    r->get.segments_ms = s3_clock_ms();
     s3_reply_done(r);
 }
 
@@ -127,6 +126,7 @@ static enum s3_step ask_segments(struct s3_request *r)
     r->meta.request.id = r->get.object.id;
     r->meta.request.from = r->get.at;
     r->get.is_asking = true;
+    r->get.segments_ms = s3_clock_ms();
     return s3_ask(r, BUCKET_GET);
 }
 
@@ -170,6 +170,7 @@ static void begin_piece(struct s3_request *r, struct s3_piece *piece)
         memcpy(piece->buf, (const uint8_t *)s->bytes.base + skip, len);
     } else {
         piece->content = s->number;
+        piece->named_ms = r->get.segments_ms;
         piece->offset = s->offset + skip;
         uint64_t to_border = S3_BUFFER_SIZE - piece->offset % S3_BUFFER_SIZE;
         uint64_t room = piece->room < to_border ? piece->room : to_border;
@@ -227,6 +228,8 @@ static ssize_t on_read(void *arg, uint64_t pos, char *out, size_t max)
         r->get.depth *= 4; /* he waits for us */
     if (given >= 0)
         read_ahead(r);
+    if (given == 0)
+        given = give(r, out, max); /* bytes from a row are here at once, and wake nobody */
     if (given < 0 || (given == 0 && r->error != S3_OK))
         return MHD_CONTENT_READER_END_WITH_ERROR;
     if (given == 0)
@@ -309,6 +312,7 @@ enum s3_step s3_object_ask(struct s3_request *r)
 {
     r->meta.request.id = 0;
     r->meta.request.from = 0;
+    r->get.segments_ms = s3_clock_ms();
     return s3_ask(r, BUCKET_GET);
 }
 

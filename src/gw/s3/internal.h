@@ -81,6 +81,7 @@ struct s3_piece {
     uint8_t *buf;             /* NULL: there is no such piece now */
     _Atomic bool is_moving;   /* it is the loop's */
     uint64_t content, offset; /* where the backend has it */
+    uint64_t named_ms;        /* reads: when the owner was asked where that is */
     uint32_t room, len, at;   /* bytes of buf; in it; that were sent */
     uint64_t blocks;          /* writes: bit n: the n-th 4 KiB are to be written */
     int result;
