@@ -81,9 +81,12 @@ const struct write *admit_request(struct writes *w, const struct volumes_head *h
     return NULL;
 }
 
+/* The highest of either means "never", however long a connection has lasted. */
 static uint32_t in_ms(uint64_t ns)
 {
-    return ns / NS_PER_MS < UINT32_MAX ? (uint32_t)(ns / NS_PER_MS) : UINT32_MAX;
+    if (ns == UINT64_MAX)
+        return UINT32_MAX;
+    return ns / NS_PER_MS < UINT32_MAX ? (uint32_t)(ns / NS_PER_MS) : UINT32_MAX - 1;
 }
 
 void admit_answer(struct writes *w, const struct admit *a, int status, struct slice reply,

@@ -176,12 +176,12 @@ static void what_comes_late_undoes_nothing_newer(void **state)
     /* An older gateway has no ticket, and is behind nothing. */
     assert_int_equal(put_with_ticket(w, 0, "333"), 0);
     assert_size(w, 3);
-    assert_int_equal(put_with_ticket(w, others + 1, "22"), 0);
+    assert_int_equal(put_with_ticket(w, others + 1, "22"), -EBUSY);
     assert_size(w, 3);
     node_kill(w, 1);
     w->owner = 2;
     tell_all(w);
-    assert_int_equal(put_with_ticket(w, late, "1"), 0);
+    assert_int_equal(put_with_ticket(w, late, "1"), -EBUSY);
     assert_size(w, 3);
     const uint64_t next = draw(w, 1);
     assert_false(ticket_is_of_same_owner(late, next));
@@ -1191,6 +1191,20 @@ static void each_call_is_done_once_whoever_owns_the_volume(void **state)
     assert_true(owners > 5 * SEEDS);
 }
 
+static void a_copy_is_known_also_by_a_connection_of_fifty_days(void **state)
+{
+    (void)state;
+    struct world *w = world_create(19);
+    uint64_t file = writers_start(w);
+    world_pass(w, 130000);
+    other.conn_ns = gateway_now(w) - 50ull * 86400 * NS_PER_S;
+    writer_do(w, &other, FS_WRITE_CHECK, file);
+    writer_do(w, &other, FS_WRITTEN, file);
+    writer_do(w, &one, FS_WRITE_CHECK, file);
+    assert_int_equal(one.question.call.copy_ms, UINT32_MAX - 1);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1234,6 +1248,7 @@ int main(void)
         cmocka_unit_test(a_large_write_comes_to_its_turn),
         cmocka_unit_test(a_disk_that_hangs_does_not_stop_the_volume),
         cmocka_unit_test(each_call_is_done_once_whoever_owns_the_volume),
+        cmocka_unit_test(a_copy_is_known_also_by_a_connection_of_fifty_days),
     };
     int failed = cmocka_run_group_tests_name("one loop", tests, NULL, NULL);
 
