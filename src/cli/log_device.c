@@ -176,8 +176,10 @@ int device_must_be_the_store(struct loop_file *file, const char *name,
     problem_set(p, PROBLEM_SAFETY, "disk_is_around", "%.200s is around the disk of osd.%u", name,
                 of->osd);
     problem_why(p, "it is larger than that, and holds %s", what);
-    problem_action(p, "name the partition or the array; if that is of no use any more, run wipefs "
-                      "-a on this device");
+    problem_action(p,
+                   "name the partition or the array; if that is of no use any more: skerry osd "
+                   "remove osd.%u --lost, and then add this with --yes",
+                   of->osd);
     return -1;
 }
 
