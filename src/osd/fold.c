@@ -40,6 +40,7 @@ struct osd_fold {
     struct osd_use use;
     struct store_read read;
     bool is_read, refused, writing;
+    bool may_grow;      /* there was room when it began: its end gives back what it takes */
     int result;         /* of the write that has ended */
     uint32_t next, end; /* blocks */
     uint64_t present[STORE_BLOCKS_MAX / 64];
@@ -105,7 +106,8 @@ static bool fold_has_room(struct osd_fold *f, const struct store_object *object)
 {
     uint32_t crc;
 
-    if (osd_pg_has_room(f->pg, OSD_ROOM_RESERVE))
+    f->may_grow = osd_pg_has_room(f->pg, OSD_ROOM_RESERVE);
+    if (f->may_grow)
         return true;
     for (uint32_t b = 0; b < STORE_BLOCKS_MAX; b++) {
         if (osd_has_block(object->present, b) &&
@@ -216,7 +218,7 @@ static void fold_write_next(struct osd_fold *f)
     for (end = first; end < f->end && block_fate(f, end) == fate; end++)
         ;
     f->next = end;
-    if (first < end && fate != BLOCK_ZEROED && !osd_pg_has_room(f->pg, OSD_ROOM_RESERVE)) {
+    if (first < end && fate != BLOCK_ZEROED && !f->may_grow) {
         fold_end(f);
         return;
     }

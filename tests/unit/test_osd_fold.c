@@ -183,6 +183,15 @@ static void a_full_log_folds_what_only_hides(void **state)
     assert_int_equal(world->writes[0]->kind, STORE_DELETE);
 }
 
+static void a_fold_that_has_begun_goes_on_without_room(void **state)
+{
+    (void)state;
+    struct store_read *r = fold_reads(0);
+    world->log_free = 1 << 15;
+    read_ends(r, 5);
+    assert_int_equal(world->writes_count, 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -193,6 +202,7 @@ int main(void)
         TEST(zeros_become_holes_where_nothing_is_below_any_more),
         TEST(zeros_go_on_hiding_what_is_below),
         TEST(a_full_log_folds_what_only_hides),
+        TEST(a_fold_that_has_begun_goes_on_without_room),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
