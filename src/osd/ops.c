@@ -5,10 +5,19 @@
 
 #include "osd/pg.h"
 
+/* Of a wide code, the longest. */
 static void add_wait(struct osd_op *out, uint32_t osd, bool done, uint64_t ns)
 {
-    if (out->waits_count < OSD_OP_WAITS_MAX)
+    struct osd_op_wait *shortest = out->waits;
+
+    if (out->waits_count < OSD_OP_WAITS_MAX) {
         out->waits[out->waits_count++] = (struct osd_op_wait){osd, done, ns};
+        return;
+    }
+    for (uint32_t i = 1; i < OSD_OP_WAITS_MAX; i++)
+        shortest = out->waits[i].ns < shortest->ns ? &out->waits[i] : shortest;
+    if (shortest->ns < ns)
+        *shortest = (struct osd_op_wait){osd, done, ns};
 }
 
 static void show_write(const struct osd_write *w, uint64_t now, struct osd_op *out)

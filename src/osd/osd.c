@@ -179,6 +179,23 @@ static void osd_forget_records(struct osd *o)
         osd_walk_on(o);
 }
 
+/* Programs that were killed count as living, so there can be millions. Who stays goes to the end of the list. */
+static void osd_forget_floors(struct osd *o)
+{
+    for (uint32_t i = 0; i < FORGET_STEP && o->floors_unseen > 0; i++, o->floors_unseen--) {
+        struct osd_floor *f = container_of(list_pop(&o->floors_list), struct osd_floor, link);
+        if (!map_client_is_fenced(o->map, f->client)) {
+            list_push(&o->floors_list, &f->link);
+            continue;
+        }
+        store_dedup_floor(o->store, f->pg, f->client, UINT64_MAX);
+        hash_remove(&o->floors, &f->by_key);
+        free(f);
+    }
+    if (o->floors_unseen > 0)
+        osd_walk_on(o);
+}
+
 static void osd_forget_clients(struct osd *o)
 {
     if (o->map->client_last == o->client_last_seen &&
@@ -194,16 +211,8 @@ static void osd_forget_clients(struct osd *o)
     o->clients_ended_seen = ended;
     o->forget_wanted = true;
     o->forget_at = 0;
-    for (struct list *pos = o->floors_list.next, *next; pos != &o->floors_list; pos = next) {
-        struct osd_floor *f = container_of(pos, struct osd_floor, link);
-        next = pos->next;
-        if (!map_client_is_fenced(o->map, f->client))
-            continue;
-        store_dedup_floor(o->store, f->pg, f->client, UINT64_MAX);
-        list_remove(&f->link);
-        hash_remove(&o->floors, &f->by_key);
-        free(f);
-    }
+    o->floors_unseen = o->floors.count;
+    osd_forget_floors(o);
 }
 
 /* ---- Registration ---- */
@@ -961,6 +970,7 @@ static void osd_step(struct task *task)
         osd_leases_request(o);
     osd_propose(o);
     osd_purge_step(o);
+    osd_forget_floors(o);
     osd_forget_records(o);
     if (o->registered) {
         osd_repairs_step(o);

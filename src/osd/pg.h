@@ -583,6 +583,7 @@ struct osd {
     uint64_t client_last_seen, clients_count_seen;
     bool forget_wanted; /* clients may have ended whose records are here */
     uint64_t forget_at;
+    size_t floors_unseen; /* at the head of floors_list, since a client has ended */
     bool purge_wanted, purge_again;
     uint64_t clients_ended_seen;
     struct loop_timer walk; /* osd_walk_on() */

@@ -65,7 +65,7 @@ uint32_t slow_judge(struct slow_gauge *const gauges[], uint32_t count, uint64_t 
         says[i] = gauge_take(gauges[i]);
     for (uint32_t i = 0; i < count && i < SLOW_COMPARED; i++) {
         struct slow_gauge *g = gauges[i];
-        uint64_t usual = usual_of_others(gauges, count, i);
+        uint64_t usual = g->mean_ns > SLOW_MIN_NS ? usual_of_others(gauges, count, i) : 0;
         if (g->mean_ns == 0)
             g->periods = 0;
         else if (says[i])

@@ -20,10 +20,10 @@
 enum {
     SLOW_TIMES = 4,
     SLOW_PERIODS = 10,
-    SLOW_SAMPLES = 8,   /* say something; fewer are kept for the next period … */
-    SLOW_AGE = 10,      /* … for so many at most */
-    SLOW_OTHERS = 2,    /* to be compared with, at least */
-    SLOW_COMPARED = 64, /* OSDs at most */
+    SLOW_SAMPLES = 8,     /* say something; fewer are kept for the next period … */
+    SLOW_AGE = 10,        /* … for so many at most */
+    SLOW_OTHERS = 2,      /* to be compared with, at least */
+    SLOW_COMPARED = 1024, /* OSDs at most */
     SLOW_DOUBLINGS = 5,
 };
 static const uint64_t SLOW_MIN_NS = 50ull * 1000 * 1000;

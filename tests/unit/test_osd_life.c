@@ -357,6 +357,33 @@ static void an_osd_that_fails_while_it_stops_has_stopped(void **state)
     assert_true(has_stopped);
 }
 
+static void the_last_of_many_disks_is_found_slow_too(void **state)
+{
+    (void)state;
+    activate();
+    for (uint32_t step = 0; step < 200 && !osd_is_left_out(world->osd, 110); step++) {
+        for (uint32_t osd = 4; osd <= 110; osd++)
+            osd_peer_took(world->osd, osd, (osd == 110 ? 500 : 1) * NS_PER_MS);
+        world_run(100);
+    }
+    assert_true(osd_is_left_out(world->osd, 110));
+}
+
+static void floors_of_clients_that_have_ended_go_some_at_a_time(void **state)
+{
+    (void)state;
+    activate();
+    for (uint64_t pg = 0; pg < 1000; pg++) {
+        osd_floor(world->osd, pg, CLIENT, 1);
+        osd_floor(world->osd, pg, CLIENT + 1, 1);
+    }
+    world->map.client_last = CLIENT + 1;
+    world_publish();
+    assert_true(world->osd->floors.count > 1000);
+    world_run(1000);
+    assert_int_equal(world->osd->floors.count, 1000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -381,6 +408,8 @@ int main(void)
         TEST(a_slow_primary_hands_over_when_the_pg_is_calm),
         TEST(who_is_slow_stays_when_too_few_would_be_left),
         TEST(an_osd_that_fails_while_it_stops_has_stopped),
+        TEST(the_last_of_many_disks_is_found_slow_too),
+        TEST(floors_of_clients_that_have_ended_go_some_at_a_time),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
