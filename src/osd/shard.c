@@ -151,8 +151,10 @@ static uint64_t view_below(const void *view, uint64_t image)
     return 0;
 }
 
-/* -EAGAIN: the asker does not know yet that a layer is gone, or a repair waits for room. */
-static int view_check(struct osd *o, const struct osd_view *v, uint32_t position)
+/* -EAGAIN: the asker does not know yet that a layer is gone, or a repair waits for room; or what was read
+ * of the top layer is of a version that has gone back. */
+static int view_check(struct osd *o, const struct osd_view *v, uint32_t position,
+                      uint64_t version_read)
 {
     for (uint32_t i = 0; i < v->count; i++) {
         const struct store_id id = {v->layers[i].image, v->object};
@@ -165,6 +167,8 @@ static int view_check(struct osd *o, const struct osd_view *v, uint32_t position
             return osd_image_is_gone(o, id.image) ? -EAGAIN : -EILSEQ;
         if (own.shard != position + 1 && RULE(position_of_shard))
             return -EILSEQ;
+        if (i == 0 && own.version < version_read)
+            return -EAGAIN;
     }
     return 0;
 }
@@ -172,7 +176,7 @@ static int view_check(struct osd *o, const struct osd_view *v, uint32_t position
 int osd_shard_read(struct osd_pg *pg, const struct osd_view *view, uint32_t position,
                    struct store_read *r)
 {
-    const int result = view_check(pg->osd, view, position);
+    const int result = view_check(pg->osd, view, position, 0);
 
     MARK_IF(result == -EILSEQ, shard_is_another_than_asked_for);
     if (result != 0)
@@ -196,10 +200,7 @@ int osd_shard_read_end(struct osd_pg *pg, const struct osd_view *view, uint32_t 
         osd_repair_note(pg->osd, &(struct store_id){r->bad_image, view->object}, pg->id);
     if (r->result != 0)
         return osd_is_unreadable(r->result) ? r->result : -EAGAIN;
-    if (view_check(pg->osd, view, position) != 0)
-        return -EAGAIN;
-    struct store_object own;
-    return store_lookup(pg->osd->store, &r->id, &own) && r->version <= own.version ? 0 : -EAGAIN;
+    return view_check(pg->osd, view, position, r->version) == 0 ? 0 : -EAGAIN;
 }
 
 /* ---- For another OSD ---- */
