@@ -118,6 +118,7 @@ static void keep_segments(struct s3_request *r)
     r->get.segments_len = len;
     r->get.next = 0;
     r->get.segment = (struct bucket_segment){0};
+    r->get.segments_ms = r->get.asked_ms;
     s3_reply_done(r);
 }
 
@@ -126,7 +127,7 @@ static enum s3_step ask_segments(struct s3_request *r)
     r->meta.request.id = r->get.object.id;
     r->meta.request.from = r->get.at;
     r->get.is_asking = true;
-    r->get.segments_ms = s3_clock_ms();
+    r->get.asked_ms = s3_clock_ms();
     return s3_ask(r, BUCKET_GET);
 }
 
@@ -312,7 +313,7 @@ enum s3_step s3_object_ask(struct s3_request *r)
 {
     r->meta.request.id = 0;
     r->meta.request.from = 0;
-    r->get.segments_ms = s3_clock_ms();
+    r->get.asked_ms = s3_clock_ms();
     return s3_ask(r, BUCKET_GET);
 }
 

@@ -176,6 +176,7 @@ struct s3_request {
         struct bucket_segment segment; /* that we are in */
         size_t segments_len, next;     /* in `segments` */
         uint64_t segments_ms;          /* when they were asked for */
+        uint64_t asked_ms;             /* … and the next ones, which may not come */
         bool is_asking, is_fresh;
         uint32_t first, count, depth; /* pieces in use, in order; at most */
     } get;
