@@ -5,7 +5,7 @@
  * believes to be up, and what its own OSDs say. No clock, no I/O.
  *
  *   whole      active, and its in-sync set S is as large as the pool wants; all members are up, and
- *              if there are enough locations, no two are at the same one
+ *              if there are enough locations, no two are at the same one; no two shards share a failure domain
  *   misplaced  all that except the last
  *   degraded   active, but a copy is missing or being made
  *   blocked    does not serve writes: fewer than min_size members of S are up; or enough are, and

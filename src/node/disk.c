@@ -174,7 +174,7 @@ static int disk_refuse_twin(struct disk_job *j, uint32_t osd)
                 "osd.%u is up, and %.200s looks like its disk", osd, j->path);
     problem_why(p, "it may be the same disk, through another path or from another host");
     problem_action(p, "stop the node that serves it first; if this is a copy that you do not need, "
-                      "fill it with zeros (blkdiscard -z)");
+                      "restart that node, and then add this with --yes");
     return -1;
 }
 

@@ -130,31 +130,35 @@ uint64_t osd_floor(struct osd *o, uint64_t pg, uint64_t client, uint64_t floor)
     return floor;
 }
 
+static void window_set(uint64_t *bits, uint64_t seq)
+{
+    bits[seq % WIRE_OSD_WINDOW / 64] |= 1ull << (seq % 64);
+}
+
+static bool window_has(const uint64_t *bits, uint64_t seq)
+{
+    return (bits[seq % WIRE_OSD_WINDOW / 64] >> (seq % 64) & 1) != 0;
+}
+
 void osd_note_nothing(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
 {
-    osd_floor_of(o, pg, client)->nothings[seq % WIRE_OSD_WINDOW / 64] |= 1ull << (seq % 64);
+    window_set(osd_floor_of(o, pg, client)->nothings, seq);
 }
 
 bool osd_was_nothing(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
 {
-    const struct osd_floor *f = osd_floor_of(o, pg, client);
-
-    return (f->nothings[seq % WIRE_OSD_WINDOW / 64] >> (seq % 64) & 1) != 0;
+    return window_has(osd_floor_of(o, pg, client)->nothings, seq);
 }
 
 void osd_note_refusal(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
 {
     o->has_refused = true;
-    osd_floor_of(o, pg, client)->refusals[seq % WIRE_OSD_WINDOW / 64] |= 1ull << (seq % 64);
+    window_set(osd_floor_of(o, pg, client)->refusals, seq);
 }
 
 bool osd_was_refused(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
 {
-    if (!o->has_refused)
-        return false;
-    const struct osd_floor *f = osd_floor_of(o, pg, client);
-
-    return (f->refusals[seq % WIRE_OSD_WINDOW / 64] >> (seq % 64) & 1) != 0;
+    return o->has_refused && window_has(osd_floor_of(o, pg, client)->refusals, seq);
 }
 
 /*
