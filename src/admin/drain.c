@@ -171,8 +171,11 @@ bool drain_is_wanted(const struct map *m, const struct map_osd *o)
 bool drain_is_blocked(const struct map *m, const struct room_table *room, const bool *leaving,
                       struct drain_block *out)
 {
-    for (uint32_t i = 0; i < m->pools_count; i++) {
-        const struct map_pool *pool = &m->pools[i];
+    /* Codes first: while one of them is in the way, nobody is advised to keep fewer copies. */
+    for (uint32_t i = 0; i < 2 * m->pools_count; i++) {
+        const struct map_pool *pool = &m->pools[i % m->pools_count];
+        if ((pool->data_shards != 0) != (i < m->pools_count))
+            continue;
         struct places p = find_places(m, room, pool, leaving);
         /* A new disk fills a gap among the shards before it takes the place of another one. */
         bool lacks_places =

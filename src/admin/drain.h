@@ -17,7 +17,7 @@ struct drain_block {
 bool drain_is_wanted(const struct map *m, const struct map_osd *o);
 
 /* Is there a pool that still needs the disks of `leaving` (a flag for each of the map's) and finds no other place?
- * It says the first one. `room` may be NULL. */
+ * It says one of them. `room` may be NULL. */
 bool drain_is_blocked(const struct map *m, const struct room_table *room, const bool *leaving,
                       struct drain_block *out);
 

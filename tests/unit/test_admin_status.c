@@ -767,6 +767,23 @@ static void a_host_that_the_pool_takes_no_more_is_emptied_to_the_others(void **s
     assert_true(drain_is_blocked(&w.map, &table, leaving, &block));
 }
 
+static void nobody_is_told_to_keep_fewer_copies_in_vain(void **state)
+{
+    (void)state;
+    const bool leaving[3] = {true};
+    struct drain_block block;
+    struct world w;
+    world_init(&w);
+    struct map_pool pools[2] = {w.pool, w.pool};
+    pools[1].id = 2;
+    pools[1].data_shards = 2;
+    w.map.pools = pools;
+    w.map.pools_count = 2;
+    w.pgs[1].id = 2ull << 32;
+    assert_true(drain_is_blocked(&w.map, NULL, leaving, &block));
+    assert_string_equal(block.action, "add a disk on another host first");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -809,6 +826,7 @@ int main(void)
         cmocka_unit_test(pools_are_not_promised_the_same_room),
         cmocka_unit_test(two_shards_in_one_rack_are_told),
         cmocka_unit_test(a_host_that_the_pool_takes_no_more_is_emptied_to_the_others),
+        cmocka_unit_test(nobody_is_told_to_keep_fewer_copies_in_vain),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
