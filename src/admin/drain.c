@@ -168,13 +168,12 @@ bool drain_is_wanted(const struct map *m, const struct map_osd *o)
     return o->held_back == MAP_OSD_OUT || (n != NULL && n->leaving);
 }
 
-bool drain_is_blocked(const struct map *m, const struct room_table *room, const bool *leaving,
-                      struct drain_block *out)
+static bool pools_block(const struct map *m, const struct room_table *room, const bool *leaving,
+                        bool are_coded, struct drain_block *out)
 {
-    /* Codes first: while one of them is in the way, nobody is advised to keep fewer copies. */
-    for (uint32_t i = 0; i < 2 * m->pools_count; i++) {
-        const struct map_pool *pool = &m->pools[i % m->pools_count];
-        if ((pool->data_shards != 0) != (i < m->pools_count))
+    for (uint32_t i = 0; i < m->pools_count; i++) {
+        const struct map_pool *pool = &m->pools[i];
+        if ((pool->data_shards != 0) != are_coded)
             continue;
         struct places p = find_places(m, room, pool, leaving);
         /* A new disk fills a gap among the shards before it takes the place of another one. */
@@ -189,4 +188,11 @@ bool drain_is_blocked(const struct map *m, const struct room_table *room, const 
         return true;
     }
     return false;
+}
+
+/* Codes first: while one of them is in the way, nobody is advised to keep fewer copies. */
+bool drain_is_blocked(const struct map *m, const struct room_table *room, const bool *leaving,
+                      struct drain_block *out)
+{
+    return pools_block(m, room, leaving, true, out) || pools_block(m, room, leaving, false, out);
 }
