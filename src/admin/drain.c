@@ -19,17 +19,12 @@ struct places {
     bool is_held; /* a disk that leaves is up: it stays in S until that has a member too many */
 };
 
-static bool is_picky(const struct map_pool *pool)
-{
-    return pool->class[0] != '\0' || pool->tags[0] != '\0';
-}
-
 /* `other` can go nowhere that `pool` cannot. `stays`: and it is bound to its domains no less. */
 static bool competes(const struct map_pool *other, const struct map_pool *pool, bool stays)
 {
     if (stays && (other->domain != pool->domain || other->replicas < pool->replicas))
         return false;
-    return !is_picky(pool) ||
+    return !map_pool_is_picky(pool) ||
            (strcmp(other->class, pool->class) == 0 && strcmp(other->tags, pool->tags) == 0);
 }
 
@@ -131,7 +126,7 @@ static void say_places(const struct map_pool *pool, const struct places *p, stru
              : pool->replicas == 1  ? "copy"
                                     : "copies",
              what, p->left > 0 ? "only " : "", p->left, what, p->left == 1 ? "" : "s",
-             is_picky(pool) ? " with disks that it takes" : "");
+             map_pool_is_picky(pool) ? " with disks that it takes" : "");
     if (pool->replicas == 1)
         snprintf(out->why, sizeof(out->why), "pool %.80s has no other disk to be on", pool->name);
     if (pool->data_shards != 0)
@@ -143,7 +138,8 @@ static void say_places(const struct map_pool *pool, const struct places *p, stru
                  what, pool->name, p->left);
     else
         snprintf(out->action, sizeof(out->action), "add another disk first: skerry disk add PATH%s",
-                 is_picky(pool) ? ", of the class and with the tags that the pool asks for" : "");
+                 map_pool_is_picky(pool) ? ", of the class and with the tags that the pool asks for"
+                                         : "");
 }
 
 static void say_room(const struct map *m, const struct map_pool *pool, const struct places *p,

@@ -160,8 +160,7 @@ const struct health_code health_codes[] = {
      "`skerry jobs` says why. Mend that, or give the copy up: `skerry jobs cancel NAME`."},
     {"PG_MISPLACED", STATUS_WARN,
      "Placement groups have two copies on one host although other hosts have none, or two shards "
-     "in one failure domain. If that "
-     "fails, two are gone at once.",
+     "in one failure domain. If that fails, two are gone at once.",
      "A host was added or came back a short while ago, or a code has lost one of its hosts.",
      "Wait until a copy has moved. A code needs a failure domain for each shard."},
     {0},

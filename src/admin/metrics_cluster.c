@@ -42,8 +42,7 @@ static const struct metric_field pgs_fields[] = {
     {PGS(STATUS_PG_WHOLE, "whole"),
      .help = "Placement groups. whole: all copies exist; misplaced: all copies exist, but two are "
              "on one host, or two shards in one failure domain; degraded: a copy is missing or "
-             "being made; activating: no OSD serves it "
-             "yet; blocked: too few copies are up."},
+             "being made; activating: no OSD serves it yet; blocked: too few copies are up."},
     {PGS(STATUS_PG_MISPLACED, "misplaced")},
     {PGS(STATUS_PG_DEGRADED, "degraded")},
     {PGS(STATUS_PG_ACTIVATING, "activating")},

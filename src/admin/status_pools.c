@@ -42,7 +42,7 @@ static void check_class(const struct map *m, const struct map_pool *p, struct st
 {
     uint32_t places = places_for(m, p);
 
-    if ((p->class[0] == '\0' && p->tags[0] == '\0') || places >= p->replicas)
+    if (!map_pool_is_picky(p) || places >= p->replicas)
         return;
     struct status_check *c = status_find(r, "POOL_UNPLACED");
     if (c != NULL) {

@@ -452,6 +452,8 @@ bool map_class_is_valid(const char *name);
 bool map_tags_parse(const char *text, char dst[META_NAME_MAX]);
 /* The same for labels, which may be longer, and have = in them. */
 bool map_labels_parse(const char *text, char dst[META_NAME_MAX]);
+/* It takes only disks of a class, or with tags. */
+bool map_pool_is_picky(const struct map_pool *p);
 bool map_pool_takes(const struct map_pool *p, const struct map_osd *o);
 
 /* False: a write would wait now. */

@@ -81,6 +81,11 @@ static bool has_tag(const char *tags, const char *tag, size_t len)
     return false;
 }
 
+bool map_pool_is_picky(const struct map_pool *p)
+{
+    return p->class[0] != '\0' || p->tags[0] != '\0';
+}
+
 bool map_pool_takes(const struct map_pool *p, const struct map_osd *o)
 {
     if (p->class[0] != '\0' && strcmp(p->class, o->class) != 0)

@@ -419,8 +419,8 @@ void node_osds_stop(struct node *n, uint32_t ms)
         loop_post(n->osds[i]->thread.loop, &n->osds[i]->msg_stop);
     }
     for (uint32_t i = 0; i < n->osds_count; i++) {
-        all =
-            all && node_sem_wait(&n->osds[i]->stopped, ms); /* the others have had that time too */
+        /* Once one is late, the others have had that time too. */
+        all = all && node_sem_wait(&n->osds[i]->stopped, ms);
         node_thread_call(&n->control, osd_unserve_on_control, n->osds[i]);
     }
     if (all)
