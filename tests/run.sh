@@ -382,7 +382,7 @@ if wanted tsan; then
     # The other tests run in one thread.
     if build_tsan; then
         unit build-tsan "^(${tsan_tests// /|})\$"
-        start "a cluster by hand, under ThreadSanitizer" 600 tests/process/by_hand.sh build-tsan
+        start "a cluster by hand, under ThreadSanitizer" 600 tests/process/by_hand.sh build-tsan 60
         start "a node that refuses connections, under ThreadSanitizer" 600 tests/process/refused.sh build-tsan
         start "connections that move between loops, under ThreadSanitizer" 600 tests/process/many_cores.sh build-tsan 8
         start "S3, under ThreadSanitizer" 600 tests/process/s3_memory.sh build-tsan raw page

@@ -21,7 +21,11 @@
 enum {
     NODE_FREE_MIN = 50 << 20,
     NODE_PEERS_S = 5, /* how often it is looked who is there */
+#ifdef __SANITIZE_THREAD__
+    NODE_STOP_S = 60, /* its free() walks all of each pool, used or not: seconds of CPU */
+#else
     NODE_STOP_S = 10,
+#endif
     NODE_STOP_GATEWAY_MS = 2500,
     NODE_STOP_VOLUMES_MS = 1000,
     NODE_STOP_OSD_MS = 2500,

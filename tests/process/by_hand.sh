@@ -2,9 +2,10 @@
 # A cluster by hand, without the demo: init, join, disk add, on loopback; then one node after the
 # other is stopped in order and started again, with its ports remembered.
 #
-#   tests/process/by_hand.sh BUILD_DIR
+#   tests/process/by_hand.sh BUILD_DIR [SECONDS_FOR_A_STOP]
 . "$(dirname "$0")/lib.sh"
 need jq qemu-img python3
+stop_s=${2:-10}
 
 start() { # K [OPTION...]
     local k=$1
@@ -81,7 +82,7 @@ cli 2 -o json image show a/b-1 | jq -e '.name == "a/b-1"' >/dev/null || fail "a 
 head -c 32M /dev/urandom >"$dir/data"
 qemu-img convert -n -f raw -O raw "$dir/data" "nbd://$(nbd 1)/a/b-1"
 
-# One after the other: an orderly stop within 10 s, a start with what it remembers, all whole again.
+# One after the other: an orderly stop in time, a start with what it remembers, all whole again.
 for k in 1 2 3; do
     ports=$(cat "$dir/n$k/ports")
     begin=$SECONDS
@@ -89,7 +90,7 @@ for k in 1 2 3; do
     rc=0
     wait "${node[k]}" || rc=$?
     [ $rc = 0 ] || fail "node $k ended with $rc"
-    [ $((SECONDS - begin)) -le 10 ] || fail "node $k took $((SECONDS - begin)) s to stop"
+    [ $((SECONDS - begin)) -le "$stop_s" ] || fail "node $k took $((SECONDS - begin)) s to stop"
     [ ! -e "$dir/n$k/pid" ] && [ ! -e "$dir/n$k.sock" ] || fail "node $k left its pid or socket"
     qemu-img compare -q -f raw -F raw "$dir/data" "nbd://$(nbd $((k % 3 + 1)))/a/b-1" || fail "other data without node $k"
     start $k
