@@ -257,19 +257,14 @@ static bool load_was_durable(const struct load *ld, uint64_t slot)
     return slot < ld->slots_used || (!ld->is_last && slot < ld->count_expected);
 }
 
-static bool load_slot_is_unread(const uint8_t *p)
-{
-    return p[0] == 0xff && memcmp(p, p + 1, RAFT_LOG_HEADER - 1) == 0;
-}
-
-/* Slots that could not be read prove no record where there are only zeros: they were empty. */
-static void load_empty_unread_slots(struct load *ld, uint32_t from)
+/* Damaged slots prove no record where there are only zeros: they were empty. */
+static void load_empty_damaged_slots(struct load *ld, uint32_t from)
 {
     if (from >= ld->slots_used || ld->page == 0)
         return;
     for (uint32_t slot = from; slot < ld->slots_used; slot++) {
-        const uint8_t *p = load_slot_at(ld, slot);
-        if (!load_slot_is_empty(p) && !load_slot_is_unread(p))
+        struct log_header copy;
+        if (load_slot(ld, slot, &copy) == LOAD_SLOT_GOOD || ld->error != 0)
             return;
     }
     if (!log_is_zero(ld->bytes + (size_t)ld->page * RAFT_LOG_PAGE,
@@ -297,7 +292,7 @@ static bool load_walk_one(struct load *ld, uint64_t slot)
         }
         return true;
     }
-    load_empty_unread_slots(ld, (uint32_t)slot);
+    load_empty_damaged_slots(ld, (uint32_t)slot);
     if (!load_was_durable(ld, slot))
         return false;
     log_error("raft", "a record of the log is corrupt index=%llu segment=%llx copy=%s",

@@ -626,6 +626,24 @@ static void a_record_can_be_read_back(void **state)
     world_deinit(&w);
 }
 
+static void garbage_in_an_unused_slot_makes_up_no_records(void **state)
+{
+    static const char first[] = "raft/log/0000000000000001";
+    const uint64_t slot = 2 * RAFT_LOG_PAGE + 5 * RAFT_LOG_HEADER;
+    struct world w;
+    (void)state;
+
+    world_init(&w, 17);
+    append(&w, 1, 100, 0);
+    settle(&w);
+    world_crash(&w, true);
+    for (uint64_t i = 0; i < 16; i++)
+        assert_int_equal(sim_disk_flip(w.host, first, slot * 8 + 7 * i), 0);
+    assert_int_equal(world_open(&w), 0);
+    check_intact(&w, 1);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -647,6 +665,7 @@ int main(void)
         cmocka_unit_test(a_reset_log_starts_where_it_is_told),
         cmocka_unit_test(trimming_takes_whole_segments_from_the_front),
         cmocka_unit_test(a_record_can_be_read_back),
+        cmocka_unit_test(garbage_in_an_unused_slot_makes_up_no_records),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
