@@ -253,6 +253,8 @@ static int core_restore(struct raft_fsm *fsm, struct raft_buffer *buf)
     int rv = r->config.fsm.restore(r->config.fsm.arg, (struct slice){buf->base, buf->len});
     if (rv != 0) {
         log_error("raft", "a snapshot is not understood error=%d", rv);
+        if (r->started) /* it is on our disk, and the log before it is gone */
+            core_fatal(r, "cannot take in the leader's snapshot", rv);
         return RAFT_MALFORMED;
     }
     raft_free(buf->base);

@@ -213,7 +213,7 @@ static bool repair_is_nobodys(const struct raft_repair *r)
             without_above++;
     }
     uint32_t majority = r->voters_count / 2 + 1;
-    return others > 0 && (without == others || r->voters_count - without_above < majority);
+    return others > 0 && (without == others || without_above >= majority);
 }
 
 /* From the bad record on, is there a change of members, or a record that may be one? Then it is not

@@ -40,6 +40,7 @@ struct node {
     uint64_t count; /* applied */
     int fatal;
     int open_result;
+    int restore_error; /* what becomes of a snapshot */
     bool leading;
 };
 
@@ -116,6 +117,8 @@ static inline int machine_restore(void *arg, struct slice s)
     struct node *n = arg;
     uint64_t count = get_u64(s.base);
 
+    if (n->restore_error != 0)
+        return n->restore_error;
     assert_int_equal(s.len, 8 * (count + 1));
     assert_true(count <= n->cluster->history_count);
     for (uint64_t i = 0; i < count; i++)

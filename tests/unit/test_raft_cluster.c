@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "raft/log.h"
 #include "raft/message.h"
+#include "raft/term.h"
 
 static void three_voters_agree_and_survive_the_loss_of_one(void **state)
 {
@@ -912,6 +913,68 @@ static void a_seed_gives_the_same_run_twice(void **state)
     assert_int_equal(random_run(1000, 60), random_run(1000, 60));
 }
 
+static void a_member_that_cannot_take_a_snapshot_in_stops(void **state)
+{
+    struct cluster c;
+    (void)state;
+
+    cluster_init(&c, 6, 3);
+    c.snapshot_entries = 40;
+    c.trailing_entries = 10;
+    cluster_bootstrap(&c);
+    cluster_grow(&c, 3);
+    struct node *n = a_follower(&c);
+    node_crash(n, false);
+    propose_and_wait(&c, 200);
+    assert_int_equal(node_start(n), 0);
+    n->restore_error = -ENOMEM;
+    sim_run_until(c.sim, sim_now(c.sim) + 10 * NS_PER_S);
+    assert_int_equal(n->fatal, -ENOMEM);
+    cluster_deinit(&c);
+}
+
+static void raise_term(struct node *n)
+{
+    struct loop *l = sim_loop_create(n->host);
+    struct raft_term_file t;
+
+    assert_int_equal(raft_term_open(&t, l, "raft"), 0);
+    assert_int_equal(raft_term_set(&t, t.term + 1), 0);
+    sim_host_crash(n->host, false);
+    raft_term_close(&t);
+    loop_destroy(l);
+}
+
+/* A leader that has removed one of the four commits with one other, who may not know of that. */
+static void two_of_four_do_not_prove_that_an_entry_is_nobodys(void **state)
+{
+    struct cluster c;
+    (void)state;
+
+    cluster_init(&c, 63, 4);
+    cluster_bootstrap(&c);
+    cluster_grow(&c, 4);
+    hand_over(&c, 1);
+    propose_and_wait(&c, 5);
+    cluster_await_even(&c);
+    for (uint32_t id = 3; id <= 4; id++)
+        node_crash(&c.nodes[id], true);
+    node_propose(&c.nodes[1], NULL);
+    sim_run_until(c.sim, sim_now(c.sim) + 100 * NS_PER_MS);
+    const uint64_t index = last_index(&c.nodes[2]);
+    for (uint32_t id = 1; id <= 2; id++)
+        node_crash(&c.nodes[id], true);
+    damage(&c.nodes[2], index, false);
+    for (uint32_t id = 3; id <= 4; id++)
+        raise_term(&c.nodes[id]);
+    for (uint32_t id = 2; id <= 4; id++)
+        assert_int_equal(node_start(&c.nodes[id]), 0);
+    assert_false(sim_run_until_true(c.sim, is_up, &c.nodes[2], sim_now(c.sim) + 20 * NS_PER_S));
+    assert_int_equal(node_start(&c.nodes[1]), 0);
+    assert_true(sim_run_until_true(c.sim, is_up, &c.nodes[2], sim_now(c.sim) + 30 * NS_PER_S));
+    cluster_deinit(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -942,6 +1005,8 @@ int main(void)
         cmocka_unit_test(a_single_server_with_a_corrupt_log_does_not_start),
         cmocka_unit_test(whatever_happens_histories_are_one_and_the_acknowledged_is_in_it),
         cmocka_unit_test(a_seed_gives_the_same_run_twice),
+        cmocka_unit_test(a_member_that_cannot_take_a_snapshot_in_stops),
+        cmocka_unit_test(two_of_four_do_not_prove_that_an_entry_is_nobodys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
