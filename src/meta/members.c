@@ -193,8 +193,7 @@ void members_next(struct members_node *nodes, uint32_t count, uint32_t self, boo
     else if ((n = find_leaver(nodes, count, self)) != NULL)
         *out = step_to(MEMBERS_REMOVE, n, RAFT_CORE_SPARE);
     else if (settled && (n = find(nodes, count, EXTRA_VOTER)) != NULL)
-        *out = standbys < MEMBERS_STANDBYS_MAX ? step_to(MEMBERS_ASSIGN, n, RAFT_CORE_STANDBY)
-                                               : step_to(MEMBERS_REMOVE, n, RAFT_CORE_SPARE);
+        *out = step_to(MEMBERS_REMOVE, n, RAFT_CORE_SPARE);
     else if ((other = find(nodes, count, NEW_STANDBY)) == NULL)
         return;
     else if (standbys < MEMBERS_STANDBYS_MAX)

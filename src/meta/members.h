@@ -20,7 +20,9 @@
  *   2. who is wanted becomes a voter, when it has caught up
  *   3. who is gone from the cluster, or is being drained and not wanted, goes, unless that would
  *      stop the group; the leader, when another leads
- *   4. a live voter that is not wanted becomes a standby: others have been promoted before
+ *   4. a live voter that is not wanted goes: others have been promoted before. It does not become
+ *      a standby in one step: if only it got that entry, it would neither stand for election nor
+ *      vote for those with a shorter log
  *   5. standbys
  */
 

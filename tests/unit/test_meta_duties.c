@@ -801,6 +801,8 @@ static uint32_t obey(struct world *w)
             r->members[at] = r->members[--r->members_count];
             continue;
         }
+        /* If only it got that entry, it would neither stand for election nor vote for another. */
+        assert_false(at < r->members_count && r->members[at].role == RAFT_CORE_VOTER);
         if (at == r->members_count)
             r->members_count++;
         assert_true(r->members_count <= RAFT_SERVERS_MAX);
