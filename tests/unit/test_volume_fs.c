@@ -1018,6 +1018,54 @@ static void half_a_message_is_none(void **state)
     world_close(w);
 }
 
+static void a_write_that_failed_in_part_shows_as_a_change(void **state)
+{
+    struct world *w = world_open();
+    (void)state;
+
+    const uint64_t file = make(w, FS_CREATE, FS_ROOT, "file", 04777);
+    assert_int_equal(written(w, 0, file, 0, 8192, 0), 0);
+    const struct fs_attr before = *look(w, file);
+    struct fs_request req = by(ANN, FS_NOT_WRITTEN, file, "");
+    req.offset = 4096;
+    req.len = 8192;
+    assert_int_equal(ask(w, &req), 0);
+    const struct fs_attr *after = look(w, file);
+    assert_true(after->ctime_ns > before.ctime_ns);
+    assert_int_equal(after->mode, 0777);
+    assert_int_equal(after->size, 8192);
+    world_close(w);
+}
+
+static void rename_there_and_back(struct world *w, uint64_t folder, uint32_t page)
+{
+    assert_true(page < STAYING);
+    for (uint32_t i = 0; i < STAYING; i++) {
+        char text[16];
+        snprintf(text, sizeof(text), "stay%u", i);
+        assert_int_equal(rename_by(w, 0, folder, text, folder, "other"), 0);
+        assert_int_equal(rename_by(w, 0, folder, "other", folder, text), 0);
+    }
+}
+
+static void a_listing_ends_although_its_reader_renames_everything(void **state)
+{
+    struct world *w = world_open();
+    uint32_t seen[STAYING] = {0};
+    (void)state;
+
+    const uint64_t folder = make(w, FS_MKDIR, FS_ROOT, "folder", 0755);
+    for (uint32_t i = 0; i < STAYING; i++) {
+        char text[16];
+        snprintf(text, sizeof(text), "stay%u", i);
+        make(w, FS_CREATE, folder, text, 0644);
+    }
+    list(w, folder, true, seen, rename_there_and_back);
+    for (uint32_t i = 0; i < STAYING; i++)
+        assert_int_equal(seen[i], 1);
+    world_close(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1057,6 +1105,8 @@ int main(void)
         cmocka_unit_test(check_finds_what_is_wrong),
         cmocka_unit_test(a_database_of_another_version_is_refused),
         cmocka_unit_test(half_a_message_is_none),
+        cmocka_unit_test(a_write_that_failed_in_part_shows_as_a_change),
+        cmocka_unit_test(a_listing_ends_although_its_reader_renames_everything),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

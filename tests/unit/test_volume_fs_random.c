@@ -351,15 +351,19 @@ static void do_move(struct model *m, const struct fs_request *r, struct file *f,
 
     memcpy(name, r->name.base, r->name.len);
     memcpy(to_name, r->to_name.base, r->to_name.len);
-    drop_name(m, entry_of(m, r->file, name));
-    from->a.links -= f->a.type == FS_FOLDER;
+    struct entry *e = entry_of(m, r->file, name);
     if (old != NULL) {
+        drop_name(m, e);
         entry_of(m, r->to_folder, to_name)->file = f->a.file;
         lose_name(old, r->now_ns);
+    } else if (from == to) {
+        memcpy(e->name, to_name, sizeof(to_name));
     } else {
+        drop_name(m, e);
         add_name(m, r->to_folder, r->to_name, f->a.file);
-        to->a.links += f->a.type == FS_FOLDER;
     }
+    from->a.links -= f->a.type == FS_FOLDER;
+    to->a.links += old == NULL && f->a.type == FS_FOLDER;
     f->parent = r->to_folder;
     change(f, r->now_ns, false);
     change(from, r->now_ns, true);
@@ -418,7 +422,14 @@ static int do_not_written(struct file *f, const struct fs_request *r)
     const uint64_t end = r->offset + r->len, from = r->offset > f->a.size ? r->offset : f->a.size;
     const bool cut = is_cut(f);
 
-    if (f->a.type != FS_FILE || end <= f->a.size)
+    if (f->a.type != FS_FILE)
+        return 0;
+    if (r->len > 0 && r->offset < f->a.size) {
+        if (r->cred.uid != 0)
+            lose_setuid(f);
+        change(f, r->now_ns, false);
+    }
+    if (end <= f->a.size)
         return 0;
     f->trim_end = end > f->trim_end ? end : f->trim_end;
     if (!cut)

@@ -355,7 +355,17 @@ static int note_leftovers(struct fs *fs, struct fs_node *n, uint64_t from, uint6
     return fs_node_set(fs, n);
 }
 
-/* Nobody sees the bytes, but they take room. */
+/* Bytes of the file may be others now. Caches and backups go by its ctime. */
+static int note_change(struct fs_call *c, struct fs_node *n)
+{
+    fs_node_touch(n, c->req->now_ns);
+    if (c->req->cred.uid != 0)
+        drop_setuid(&n->attr);
+    fs_call_found(c, n);
+    return fs_node_set(c->fs, n);
+}
+
+/* Behind the end of the file nobody sees the bytes, but they take room. */
 int fs_not_written(struct fs_call *c)
 {
     const struct fs_request *req = c->req;
@@ -368,7 +378,12 @@ int fs_not_written(struct fs_call *c)
         return fs_garbage_add(c->fs, req->file, end, req->stamp_ns);
     if (rc != 0)
         return rc;
-    if (c->at[0]->attr.type != FS_FILE || end <= c->at[0]->attr.size)
+    struct fs_node *n = c->at[0];
+    if (n->attr.type != FS_FILE)
         return 0;
-    return note_leftovers(c->fs, c->at[0], req->offset, end);
+    if (req->len > 0 && req->offset < n->attr.size)
+        rc = note_change(c, n);
+    if (rc == 0 && end > n->attr.size)
+        rc = note_leftovers(c->fs, n, req->offset, end);
+    return rc;
 }

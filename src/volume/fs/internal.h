@@ -37,6 +37,7 @@ enum fs_query {
     FS_ENTRY_GET,
     FS_ENTRY_ADD,
     FS_ENTRY_SET,
+    FS_ENTRY_RENAME,
     FS_ENTRY_DROP,
     FS_ENTRY_ANY,
     FS_ENTRY_LIST,
@@ -84,6 +85,7 @@ int fs_node_drop(struct fs *fs, uint64_t file);
 int fs_entry_get(struct fs *fs, uint64_t folder, struct slice name, uint64_t *file); /* -ENOENT */
 int fs_entry_add(struct fs *fs, uint64_t folder, struct slice name, uint64_t file, uint64_t cookie);
 int fs_entry_set(struct fs *fs, uint64_t folder, struct slice name, uint64_t file);
+int fs_entry_rename(struct fs *fs, uint64_t folder, struct slice name, struct slice to_name);
 int fs_entry_drop(struct fs *fs, uint64_t folder, struct slice name);
 int fs_entry_any(struct fs *fs, uint64_t folder, bool *any);
 

@@ -249,8 +249,10 @@ static int may_rename(struct fs_call *c, const struct move *m)
 static int move_entry(struct fs_call *c, struct move *m)
 {
     const struct fs_request *req = c->req;
-    int rc = fs_entry_drop(c->fs, req->file, req->name);
 
+    if (!m->replaces && req->file == req->to_folder)
+        return fs_entry_rename(c->fs, req->file, req->name, req->to_name); /* F5 */
+    int rc = fs_entry_drop(c->fs, req->file, req->name);
     if (rc != 0)
         return rc;
     if (!m->replaces)

@@ -51,6 +51,7 @@ static const char *const queries[FS_QUERY_COUNT] = {
     [FS_ENTRY_GET] = "SELECT file FROM entry WHERE folder = ?1 AND name = ?2",
     [FS_ENTRY_ADD] = "INSERT INTO entry (folder, file, cookie, name) VALUES (?1, ?2, ?3, ?4)",
     [FS_ENTRY_SET] = "UPDATE entry SET file = ?2 WHERE folder = ?1 AND name = ?3",
+    [FS_ENTRY_RENAME] = "UPDATE entry SET name = ?3 WHERE folder = ?1 AND name = ?2",
     [FS_ENTRY_DROP] = "DELETE FROM entry WHERE folder = ?1 AND name = ?2",
     [FS_ENTRY_ANY] = "SELECT 1 FROM entry WHERE folder = ?1 LIMIT 1",
     [FS_ENTRY_LIST] = "SELECT file, cookie, name FROM entry WHERE folder = ?1 AND cookie > ?2"
@@ -185,6 +186,16 @@ int fs_entry_set(struct fs *fs, uint64_t folder, struct slice name, uint64_t fil
     sqlite3_stmt *st = fs_query(fs, FS_ENTRY_SET, COUNT_OF(values), values);
     int rc = query_bind_bytes(st, 3, name);
 
+    return rc != SQLITE_OK ? rc : query_run(st);
+}
+
+int fs_entry_rename(struct fs *fs, uint64_t folder, struct slice name, struct slice to_name)
+{
+    sqlite3_stmt *st = fs_query(fs, FS_ENTRY_RENAME, 1, (int64_t[]){(int64_t)folder});
+    int rc = query_bind_bytes(st, 2, name);
+
+    if (rc == SQLITE_OK)
+        rc = query_bind_bytes(st, 3, to_name);
     return rc != SQLITE_OK ? rc : query_run(st);
 }
 
