@@ -60,6 +60,9 @@ struct os_file {
     dev_t device;            /* its number */
     uint64_t size;           /* of a device */
     uint32_t ops_count;
+    /* Over libuv: its ops in the pool, and the struct loop_op that wait, in order of start. */
+    uint32_t works_busy;
+    struct list waiting;
 };
 
 struct os_listener {

@@ -155,6 +155,7 @@ int os_file_open(struct loop *l, const char *path, unsigned flags, struct loop_f
         free(f);
         return err;
     }
+    list_init(&f->waiting);
     list_push(&os_loop(l)->files, &f->link);
     *out = &f->base;
     return 0;

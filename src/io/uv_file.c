@@ -11,11 +11,13 @@
  * A thread of the pool does one whole op by blocking calls.
  *
  * The pool belongs to the process: all loops share its threads. A disk that hangs blocks as many
- * threads as its loop has ops in the pool. So a loop may use at most 1/POOL_SHARE of the threads,
- * and its ops only wait behind those of others when POOL_SHARE loops use their full share.
+ * threads as it has ops in the pool. So a file may use at most 1/POOL_SHARE of the threads. Its loop
+ * may use a quarter more: a log device does not wait behind the queue of its rotating disk.
  */
-enum { POOL_THREADS = 64, POOL_THREADS_MAX = 1024 /* libuv's own limit */, POOL_SHARE = 4 };
+enum { POOL_THREADS = 64, POOL_SHARE = 4 };
+enum { POOL_THREADS_LIBUV = 4, POOL_THREADS_MAX = 1024 }; /* libuv's own default and limit */
 
+static pthread_once_t pool_once = PTHREAD_ONCE_INIT;
 static uint32_t pool_threads;
 
 /* Keeps a number that was set from outside: libuv reads the same variable. */
@@ -34,22 +36,31 @@ static void pool_configure(void)
     pool_threads = POOL_THREADS;
 }
 
+static void pool_leave_as_it_is(void)
+{
+    pool_threads = POOL_THREADS_LIBUV;
+}
+
 void luv_pool_configure(void)
 {
-    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    check(pthread_once(&pool_once, pool_configure) == 0);
+}
 
-    check(pthread_once(&once, pool_configure) == 0);
+void loop_keep_environment(void)
+{
+    check(pthread_once(&pool_once, pool_leave_as_it_is) == 0);
 }
 
 void luv_works_init(struct luv_loop *l, uint32_t entries)
 {
     uint32_t share = pool_threads / POOL_SHARE > 0 ? pool_threads / POOL_SHARE : 1;
-    uint32_t count = entries < share ? entries : share;
+    uint32_t most = share + (share + 3) / 4;
+    uint32_t count = entries < most ? entries : most;
 
-    list_init(&l->waiting);
+    l->file_share = share;
     list_init(&l->works_free);
+    list_init(&l->works_given);
     l->works = mem_zalloc(count * sizeof(*l->works));
-    l->works_count = count;
     for (uint32_t i = 0; i < count; i++) {
         list_init(&l->works[i].link);
         list_push(&l->works_free, &l->works[i].link);
@@ -76,35 +87,53 @@ static void work_done(uv_work_t *req, int status)
 {
     struct luv_work *w = (struct luv_work *)req;
     struct luv_loop *l = container_of(req->loop, struct luv_loop, uv);
+    struct os_file *f = luv_state(w->op)->file;
 
     check(status == 0 || status == UV_ECANCELED);
+    f->works_busy--;
     if (status == 0) {
-        luv_state(w->op)->file->ops_count--;
+        f->ops_count--;
         os_finish(&l->os, w->op, w->result);
     } else {
-        list_push_front(&l->waiting, &w->op->link); /* it had not begun */
+        list_push_front(&f->waiting, &w->op->link); /* it had not begun */
     }
     l->works_busy--;
+    list_remove(&w->link);
     list_push(&l->works_free, &w->link);
 }
 
 void luv_works_drain(struct luv_loop *l)
 {
-    for (uint32_t i = l->works_count; i > 0; i--) {
-        struct luv_work *w = &l->works[i - 1];
-        if (list_empty(&w->link))
-            uv_cancel((uv_req_t *)&w->req);
-    }
+    list_for_each (pos, &l->works_given)
+        uv_cancel((uv_req_t *)&container_of(pos, struct luv_work, link)->req);
     while (l->works_busy > 0)
         uv_run(&l->uv, UV_RUN_ONCE);
 }
 
+/* Of those with an op that waits, the one with the fewest in the pool. NULL: none may have more. */
+static struct os_file *file_next(struct luv_loop *l)
+{
+    struct os_file *next = NULL;
+
+    list_for_each (pos, &l->os.files) {
+        struct os_file *f = container_of(pos, struct os_file, link);
+        if (!list_empty(&f->waiting) &&
+            f->works_busy < (next != NULL ? next->works_busy : l->file_share))
+            next = f;
+    }
+    return next;
+}
+
 void luv_works_submit(struct luv_loop *l)
 {
-    while (!list_empty(&l->waiting) && !list_empty(&l->works_free)) {
+    struct os_file *f;
+
+    while (!list_empty(&l->works_free) && (f = file_next(l)) != NULL) {
         struct luv_work *w = container_of(list_pop(&l->works_free), struct luv_work, link);
-        w->op = container_of(list_pop(&l->waiting), struct loop_op, link);
+        w->op = container_of(list_pop(&f->waiting), struct loop_op, link);
+        f->works_busy++;
         l->works_busy++;
+        list_push_front(&l->works_given, &w->link);
         check(uv_queue_work(&l->uv, &w->req, work_run, work_done) == 0);
     }
 }
@@ -118,7 +147,7 @@ static void file_start(struct loop *base, struct loop_op *op, struct loop_file *
     s->kind = kind;
     s->file = os_file(f);
     s->file->ops_count++;
-    list_push(&l->waiting, &op->link);
+    list_push(&s->file->waiting, &op->link);
     luv_works_submit(l);
 }
 

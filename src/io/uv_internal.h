@@ -43,9 +43,10 @@ struct luv_loop {
 
     struct luv_work *works;
     struct list works_free;
-    uint32_t works_count;
+    struct list
+        works_given; /* to the pool, the newest first: taken back, they wait in their order */
     uint32_t works_busy;
-    struct list waiting; /* struct loop_op on files, in order of start */
+    uint32_t file_share; /* of the works */
     struct list watches; /* on descriptors of the caller */
 };
 

@@ -197,6 +197,7 @@ static int start_thread(struct skerry *s)
 {
     sigset_t all, before;
 
+    loop_keep_environment();
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
     int error = node_thread_start(&s->thread, LOOP_AUTO, ENTRIES, LOOP_BUSY_POLL_NS, "skerry");

@@ -331,6 +331,7 @@ int main(int argc, char **argv)
         fprintf(stderr, "%s\n", skerry_error());
         return 1;
     }
+    MUST(getenv("UV_THREADPOOL_SIZE") == NULL); /* the environment is the program's */
     if (strcmp(argv[1], "crowd") == 0) {
         open_together(s, argv[3]);
         printf("closed\n");

@@ -10,7 +10,9 @@ cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 cli image create disk 64M >/dev/null
 cli snapshot create disk@before >/dev/null
 library=$build/tests/process/library
+unset UV_THREADPOOL_SIZE
 "$library" all "$(of 0 dir)" disk
+python3 "$(dirname "$0")/no_io_uring.py" "$library" try "$(of 0 dir)" disk || [ $? = 77 ] || fail "without io_uring"
 
 # What an image allows this host: its rules, who has it, and how much may be done in a second.
 # tries CODE: what opening the image and writing to it ends with.

@@ -224,6 +224,35 @@ static void a_loop_stops_and_ends_while_the_disks_of_others_hang(void **state)
     hung_end(&h);
 }
 
+/* A log device beside its rotating disk. */
+static void a_file_does_not_wait_behind_the_queue_of_another(void **state)
+{
+    struct hung h = {0};
+    struct loop *l;
+    struct flagged slow[HELD_UP] = {0}, fast = {0};
+    uint32_t ended = 0;
+
+    (void)state;
+    hung_start(&h, POOL_THREADS);
+    assert_int_equal(loop_create(&l, LOOP_UV, 256), 0);
+    struct loop_file *disk = pool_file(l), *log = pool_file(l);
+    for (uint32_t i = 0; i < HELD_UP; i++) {
+        loop_op_init(&slow[i].op, on_done_stop);
+        loop_write(l, &slow[i].op, disk, "x", 1, i);
+    }
+    loop_op_init(&fast.op, on_done_stop);
+    loop_write(l, &fast.op, log, "x", 1, 0);
+    assert_int_equal(luv_loop(l)->works_busy, POOL_SHARE + 1);
+    hung_end(&h);
+    while (ended < HELD_UP + 1) {
+        loop_run(l);
+        ended = (uint32_t)fast.count;
+        for (uint32_t i = 0; i < HELD_UP; i++)
+            ended += (uint32_t)slow[i].count;
+    }
+    loop_destroy(l);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -231,6 +260,7 @@ int main(void)
         cmocka_unit_test(a_loop_takes_its_share_of_the_pool_and_no_more),
         cmocka_unit_test(three_hung_disks_leave_room_for_a_fourth_loop),
         cmocka_unit_test(a_loop_stops_and_ends_while_the_disks_of_others_hang),
+        cmocka_unit_test(a_file_does_not_wait_behind_the_queue_of_another),
     };
 
     setenv("UV_THREADPOOL_SIZE", "12", 1); /* POOL_THREADS */
