@@ -74,8 +74,9 @@ static void say_too_old(const struct meta *m, char *dst, size_t size)
 /*
  * A node that keeps the log stops at the entry that raised the level. One that only follows would
  * go on, and write without pens. So its start is not registered; this result ends every program.
+ * One that was cut off while the level rose changes nothing either, and its disks stay down.
  */
-static void refuse_to_register(struct meta *m, struct rpc_request *req)
+static void refuse_old_node(struct meta *m, struct rpc_request *req)
 {
     struct meta_result r = {.code = -EINVAL};
     uint8_t body[META_RESULT_MAX];
@@ -132,8 +133,8 @@ static void handle_submit(struct meta *m, struct rpc_request *req)
         rpc_reply_status(req, error);
         return;
     }
-    if (command.kind == META_NODE_SET && is_too_old(m, req)) {
-        refuse_to_register(m, req);
+    if ((from_node || command.kind == META_NODE_SET) && is_too_old(m, req)) {
+        refuse_old_node(m, req);
         return;
     }
     struct served *s =

@@ -141,6 +141,12 @@ static void serve(struct watch *w, const struct watcher *asker)
     struct chunk c = {.level = asker->req->version};
     bool reset = false;
 
+    /* A node would pass on a map without the newer tables, in which layers look deleted. */
+    if (net_endpoint_kind(asker->req->from) == NET_CONTROL && w->map != NULL &&
+        c.level < w->map->level) {
+        rpc_reply_status(asker->req, -EAGAIN);
+        return;
+    }
     pack_init_growing(&c.rows);
     if (has_news(w, asker)) {
         if (asker->all)

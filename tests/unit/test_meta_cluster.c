@@ -2136,6 +2136,46 @@ static void in_random_histories_each_command_is_carried_out_once_and_all_agree(v
         random_run(strtoull(wanted, NULL, 10));
 }
 
+static bool first_level_has_risen(void *arg)
+{
+    return meta_state_level(((struct world *)arg)->nodes[1].meta->state) == META_LEVEL_LAST;
+}
+
+/* It has registered long ago. What it is told lacks the new tables, and it would pass that on. */
+static void an_old_program_that_was_cut_off_gets_and_changes_nothing(void **unused)
+{
+    (void)unused;
+    struct world w;
+    struct node *old = &w.nodes[8];
+
+    world_init(&w, 14, 8);
+    w.nodes[1].level = old->level = META_LEVEL_FIRST;
+    world_found(&w);
+    for (uint32_t id = 2; id <= 7; id++)
+        world_join(&w, id);
+    assert_true(within(&w, 60000, is_level, &w));
+    pass_ms(&w, 20000);
+    world_join(&w, 8);
+    assert_true(within(&w, 20000, is_registered, old));
+    for (uint32_t id = 1; id <= 7; id++)
+        cut_both(&w, 8, id);
+    node_crash(&w.nodes[1], false);
+    w.nodes[1].level = 0;
+    node_start(&w.nodes[1]);
+    pass_ms(&w, 20000);
+    for (uint32_t id = 1; id <= 7; id++)
+        w.nodes[id].meta->duties.nodes[8].seen_ns -= DUTIES_LEVEL_S * NS_PER_S;
+    assert_true(within(&w, 60000, first_level_has_risen, &w));
+    const uint64_t revision = meta_map(old->meta)->revision;
+
+    sim_net_heal_all(w.sim);
+    assert_int_equal(node_command(old, &(struct meta_command){.kind = META_CLIENT_ADD}).code,
+                     -EINVAL);
+    pass_ms(&w, 10000);
+    assert_int_equal(meta_map(old->meta)->revision, revision);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -2182,6 +2222,7 @@ int main(void)
         cmocka_unit_test(a_new_leader_notices_at_once_that_a_node_outside_raft_was_killed),
         cmocka_unit_test(a_client_can_neither_speak_for_a_node_nor_stop_the_cluster),
         cmocka_unit_test(in_random_histories_each_command_is_carried_out_once_and_all_agree),
+        cmocka_unit_test(an_old_program_that_was_cut_off_gets_and_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
