@@ -9,7 +9,7 @@
  * OSD_ADD. If this is interrupted between OSD_ADD and the link, the disk is just not there. Until
  * the node ends, adding the same path again uses the same uuid, for which the cluster gives the
  * same number. After the link, the next start of the node continues. A disk of this cluster comes
- * back under its own number.
+ * back under its own number; one of another node that has not served here yet has to be added again.
  */
 
 #include "node/internal.h"

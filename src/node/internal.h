@@ -94,6 +94,12 @@ struct node_osd {
     struct net *net;
     struct osd *osd; /* on its loop; NULL: it is not open */
 
+    /* Before its store is opened, the control loop finds out whose it is, and tells the OSD's. */
+    struct meta_call call_look;
+    struct loop_timer look_timer;
+    struct loop_msg msg_proceed;
+    bool is_ours;
+
     /* On the control loop, told by the OSD's. */
     enum node_osd_outcome outcome;
     uint32_t incarnation;
@@ -266,8 +272,10 @@ static inline struct gateway *node_s3_gateway(struct node *n)
 void node_link(struct node_thread *thread, struct net *from, net_endpoint peer, struct net *to);
 
 /* Start serving the store at `path` as OSD `id`, with a thread, a net, and links to the other nets
- * of the process; or start it again, after node_osd_let_go(). The store opens in the background. */
-int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_osd **out,
+ * of the process; or start it again, after node_osd_let_go(). The store opens in the background,
+ * once the cluster has said that the disk is of this node. Only `disk add` takes it from another:
+ * it gives `added`, and gets the OSD there. */
+int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_osd **added,
                    struct problem *p);
 
 int node_osd_too_many(struct problem *p);

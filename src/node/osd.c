@@ -14,6 +14,7 @@
 
 enum {
     OSD_GOES_MS = 1000,    /* a device that is pulled out is gone so soon after an error */
+    OSD_MAP_MS = 5,        /* between two looks for a map that is on its way */
     OSD_QUIET_S = 600,     /* an OSD that has served for so long begins anew … */
     OSD_FAILURES_MAX = 10, /* … to count its failures, up to that */
 };
@@ -138,6 +139,55 @@ static void osd_on_failed(void *arg, uint32_t id, int error, const char *why)
     loop_post(o->node->control.loop, &o->msg_failed);
 }
 
+/* ---- Whose it is ----
+ *
+ * Opening a store writes to it. On shared storage another node may serve it by now, and our map may
+ * be as old as our last run: so we wait for one that shows all that the cluster has agreed to.
+ */
+
+static void osd_proceed_on_loop(struct loop_msg *msg)
+{
+    struct node_osd *o = container_of(msg, struct node_osd, msg_proceed);
+    osd_proceed(o->osd, o->is_ours);
+}
+
+static void osd_on_looked(struct meta_call *c)
+{
+    struct node_osd *o = container_of(c, struct node_osd, call_look);
+    uint64_t pause_ns = c->result.code != 0 ? NS_PER_S : 0;
+
+    loop_timer_start(c->loop, &o->look_timer, loop_now(c->loop) + pause_ns);
+}
+
+static int osd_look_on_control(void *arg)
+{
+    struct node_osd *o = arg;
+    struct meta_access *access = meta_access(o->node->meta);
+
+    o->call_look = (struct meta_call){
+        .loop = o->node->control.loop, .command = {.kind = META_LOOK}, .done = osd_on_looked};
+    access->submit(access, &o->call_look);
+    return 0;
+}
+
+static void osd_on_look_timer(struct loop_timer *t)
+{
+    struct node_osd *o = container_of(t, struct node_osd, look_timer);
+    struct loop *l = o->node->control.loop;
+    const struct map *map = meta_map(o->node->meta);
+
+    if (o->call_look.result.code != 0) {
+        osd_look_on_control(o);
+    } else if (map == NULL || map->revision < o->call_look.result.revision) {
+        loop_timer_start(l, t, loop_now(l) + OSD_MAP_MS * NS_PER_MS);
+    } else {
+        const struct map_osd *row = map_osd(map, o->id);
+        o->is_ours = row == NULL || row->node == o->node->identity.node;
+        o->msg_proceed.run = osd_proceed_on_loop;
+        loop_post(o->thread.loop, &o->msg_proceed);
+    }
+}
+
 /* ---- Starting ---- */
 
 static int osd_make_net_on_loop(void *arg)
@@ -171,6 +221,7 @@ static int osd_open_on_loop(void *arg)
                                 .scrub_by_cluster = !n->conf.scrub_period_given,
                                 .scrub_rate = n->conf.scrub_rate,
                                 .discard = n->conf.discard,
+                                .waits = !o->is_ours,
                                 .serving = osd_on_serving,
                                 .failed = osd_on_failed,
                                 .unreadable = node_osd_on_unreadable,
@@ -266,6 +317,7 @@ static int osd_create(struct node *n, uint32_t id, struct node_osd **out, struct
     o->msg_serving.run = osd_serves_on_control;
     o->msg_failed.run = osd_failed_on_control;
     loop_timer_init(&o->broken_timer, osd_on_broken);
+    loop_timer_init(&o->look_timer, osd_on_look_timer);
     sem_init(&o->settled, 0, 0);
     sem_init(&o->stopped, 0, 0);
     result = node_thread_call(&o->thread, osd_make_net_on_loop, o);
@@ -289,7 +341,7 @@ static int osd_begin_on_control(void *arg)
     return 0;
 }
 
-int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_osd **out,
+int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_osd **added,
                    struct problem *p)
 {
     struct node_osd *o = node_osd_find(n, id);
@@ -297,12 +349,15 @@ int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_os
         return -1;
     check(o->is_closed);
     o->is_closed = false;
+    o->is_ours = added != NULL;
     str_copy(o->path, sizeof(o->path), path);
     node_thread_call(&n->control, osd_begin_on_control, o);
     int result = node_thread_call(&o->thread, osd_open_on_loop, o);
     check(result == 0);
-    if (out != NULL)
-        *out = o;
+    if (added != NULL)
+        *added = o;
+    else
+        node_thread_call(&n->control, osd_look_on_control, o);
     return 0;
 }
 

@@ -1119,9 +1119,21 @@ int osd_open(const struct osd_config *config, struct osd **out)
         .done = osd_on_opened,
     };
     memcpy(o->opening.config.cluster, config->cluster, sizeof(config->cluster));
-    store_open_start(&o->opening);
+    if (!config->waits)
+        store_open_start(&o->opening);
     *out = o;
     return 0;
+}
+
+void osd_proceed(struct osd *o, bool is_ours)
+{
+    check(o->config.waits && !o->opened);
+    if (o->stopping)
+        return;
+    if (is_ours)
+        store_open_start(&o->opening);
+    else
+        osd_fail(o, 0, "its disk has moved to another node");
 }
 
 void osd_stop(struct osd *o, struct loop *to, struct loop_msg *done_msg)

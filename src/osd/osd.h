@@ -42,8 +42,9 @@ struct osd_config {
     bool scrub_by_cluster;   /* the cluster's setting says how long the period is */
     uint64_t scrub_rate;     /* 0: the cluster's setting */
     enum store_discard discard;
+    bool waits; /* with the store, for osd_proceed() */
     /* Optional, on the osd's loop: it serves (registered), or it failed for good (error, a
-     * sentence; 0: it was removed from the cluster). */
+     * sentence; 0: it was removed from the cluster, or is of another node). */
     void (*serving)(void *arg, uint32_t osd, uint32_t incarnation);
     void (*failed)(void *arg, uint32_t osd, int error, const char *why);
     /* Optional, likewise: no member gives back an object of this layer. It may be said very often.
@@ -54,6 +55,8 @@ struct osd_config {
 
 /* Open the store, register its incarnation, then serve: all in the background. Call on its loop. */
 int osd_open(const struct osd_config *config, struct osd **out);
+/* Once, if it `waits`. Not `is_ours`: it fails, and has not touched its store. */
+void osd_proceed(struct osd *o, bool is_ours);
 /* Its loop has stopped or is dead, or osd_is_over(). */
 void osd_close(struct osd *o);
 
