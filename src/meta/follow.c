@@ -110,8 +110,9 @@ static bool take_answer(struct follow *f)
     if (u.failed)
         return false;
     f->leader(f->arg, leader);
-    if (leader == 0)
-        f->place++; /* it may be cut off from the others, and hear of nothing */
+    /* It may hear of nothing: it is cut off from the others, or too old for them. */
+    if (leader == 0 || (f->rpc.reply_version < NET_VERSION && revision == f->since))
+        f->place++;
     if (reset) {
         bool again = f->whole;
         pass_begin(f, true);

@@ -74,9 +74,8 @@ static void say_too_old(const struct meta *m, char *dst, size_t size)
 /*
  * A node that keeps the log stops at the entry that raised the level. One that only follows would
  * go on, and write without pens. So its start is not registered; this result ends every program.
- * One that was cut off while the level rose changes nothing either, and its disks stay down.
  */
-static void refuse_old_node(struct meta *m, struct rpc_request *req)
+static void refuse_to_register(struct meta *m, struct rpc_request *req)
 {
     struct meta_result r = {.code = -EINVAL};
     uint8_t body[META_RESULT_MAX];
@@ -133,8 +132,13 @@ static void handle_submit(struct meta *m, struct rpc_request *req)
         rpc_reply_status(req, error);
         return;
     }
-    if ((from_node || command.kind == META_NODE_SET) && is_too_old(m, req)) {
-        refuse_old_node(m, req);
+    if (command.kind == META_NODE_SET && is_too_old(m, req)) {
+        refuse_to_register(m, req);
+        return;
+    }
+    /* It was cut off while the level rose. Whom it speaks for tries another node in the end. */
+    if (from_node && is_too_old(m, req)) {
+        rpc_reply_status(req, -EAGAIN);
         return;
     }
     struct served *s =
@@ -251,6 +255,9 @@ static bool is_refused_to_join(struct meta *m, struct rpc_request *req,
 
     if (token != 0 && net_token_until(token) < loop_wall_ms(m->config.loop) / 1000) {
         meta_refuse_to_join(m, req, -EACCES, "the time of this token is over");
+    } else if (token == 0 && keys_were_replaced(&m->keys)) { /* it would not get the new ones */
+        meta_refuse_to_join(m, req, -EACCES,
+                            "this token is from before skerry ca rotate: use skerry token create");
     } else if (is_too_old(m, req)) {
         say_too_old(m, r.message, sizeof(r.message));
         meta_refuse_to_join(m, req, -ENOTSUP, r.message);

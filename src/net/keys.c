@@ -22,6 +22,13 @@ bool keys_are_equal(const struct keys *a, const struct keys *b)
            a->overlap_s == b->overlap_s;
 }
 
+bool keys_were_replaced(const struct keys *k)
+{
+    static const uint8_t none[sizeof(k->before)];
+
+    return memcmp(k->before, none, sizeof(none)) != 0;
+}
+
 void keys_print(const uint8_t secret[32], char dst[KEYS_PRINT])
 {
     static const char label[] = "skerry fingerprint";

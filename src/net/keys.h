@@ -36,6 +36,8 @@ void keys_init(struct keys *k, const uint8_t secret[32]);
 
 bool keys_are_equal(const struct keys *a, const struct keys *b);
 
+bool keys_were_replaced(const struct keys *k);
+
 void keys_print(const uint8_t secret[32], char dst[KEYS_PRINT]);
 
 /* What is shown; what else is accepted, or NULL. */

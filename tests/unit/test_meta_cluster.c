@@ -21,7 +21,7 @@
 #include "net/tls.h"
 #include "net/token.h"
 
-enum { NODES_MAX = 8, CLIENT_HOST = 100, PORT = 7400, PENDING = 1 };
+enum { NODES_MAX = 9, CLIENT_HOST = 100, PORT = 7400, PENDING = 1 };
 
 struct world;
 
@@ -2146,9 +2146,9 @@ static void an_old_program_that_was_cut_off_gets_and_changes_nothing(void **unus
 {
     (void)unused;
     struct world w;
-    struct node *old = &w.nodes[8];
+    struct node *old = &w.nodes[8], *follower = &w.nodes[9];
 
-    world_init(&w, 14, 8);
+    world_init(&w, 14, 9);
     w.nodes[1].level = old->level = META_LEVEL_FIRST;
     world_found(&w);
     for (uint32_t id = 2; id <= 7; id++)
@@ -2157,22 +2157,30 @@ static void an_old_program_that_was_cut_off_gets_and_changes_nothing(void **unus
     pass_ms(&w, 20000);
     world_join(&w, 8);
     assert_true(within(&w, 20000, is_registered, old));
-    for (uint32_t id = 1; id <= 7; id++)
+    world_join(&w, 9);
+    assert_true(within(&w, 20000, is_registered, follower));
+    for (uint32_t id = 1; id <= 7; id++) {
         cut_both(&w, 8, id);
+        cut_both(&w, 9, id);
+    }
     node_crash(&w.nodes[1], false);
     w.nodes[1].level = 0;
     node_start(&w.nodes[1]);
     pass_ms(&w, 20000);
-    for (uint32_t id = 1; id <= 7; id++)
+    for (uint32_t id = 1; id <= 7; id++) {
         w.nodes[id].meta->duties.nodes[8].seen_ns -= DUTIES_LEVEL_S * NS_PER_S;
+        w.nodes[id].meta->duties.nodes[9].seen_ns -= DUTIES_LEVEL_S * NS_PER_S;
+    }
     assert_true(within(&w, 60000, first_level_has_risen, &w));
     const uint64_t revision = meta_map(old->meta)->revision;
 
     sim_net_heal_all(w.sim);
     assert_int_equal(node_command(old, &(struct meta_command){.kind = META_CLIENT_ADD}).code,
-                     -EINVAL);
+                     -ETIMEDOUT);
     pass_ms(&w, 10000);
     assert_int_equal(meta_map(old->meta)->revision, revision);
+    /* Who follows it does not stay behind with it. */
+    assert_int_equal(meta_map(follower->meta)->level, META_LEVEL_LAST);
     world_deinit(&w);
 }
 
