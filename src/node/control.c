@@ -314,18 +314,19 @@ static int has_caught_up(void *arg)
     return map != NULL && map->revision >= look->result.revision;
 }
 
-void node_catch_up(struct node *n)
+bool node_catch_up(struct node *n)
 {
-    enum { LOOK_MS = 2000, PAUSE_MS = 10 };
+    enum { PAUSE_MS = 10 };
     const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
     struct control_look look = {.node = n};
 
-    node_command(n, &(struct meta_command){.kind = META_LOOK}, LOOK_MS, &look.result);
-    for (int ms = 0; ms < LOOK_MS && look.result.code == 0; ms += PAUSE_MS) {
+    node_command(n, &(struct meta_command){.kind = META_LOOK}, NODE_COMMAND_MS, &look.result);
+    for (int ms = 0; ms < NODE_COMMAND_MS && look.result.code == 0; ms += PAUSE_MS) {
         if (node_thread_call(&n->control, has_caught_up, &look))
-            return;
+            return true;
         nanosleep(&pause, NULL);
     }
+    return false;
 }
 
 /* ---- Whom the next start can ask ---- */

@@ -54,6 +54,16 @@ struct disk_job {
     uint32_t osd;
 };
 
+static int disk_refuse_unasked(struct disk_job *j)
+{
+    struct problem *p = &j->d->problem;
+    problem_set(p, PROBLEM_UNREACHABLE, "no_quorum", "cannot ask the cluster about %.200s",
+                j->path);
+    problem_why(p, "only the cluster knows whether a disk is in use");
+    problem_action(p, "make sure that a majority of the voters runs, and try again");
+    return -1;
+}
+
 static int disk_failed(struct disk_job *j, const char *code, const char *what, int error)
 {
     struct problem *p = &j->d->problem;
@@ -302,7 +312,8 @@ static int disk_look(struct disk_job *j)
     if (!disk_answers(j->path, NODE_DISK_ANSWER_S))
         return disk_refuse_silent(j, j->path);
     /* Before the disk is read, which may be served elsewhere meanwhile. */
-    node_catch_up(j->job.node);
+    if (!node_catch_up(j->job.node))
+        return disk_refuse_unasked(j);
     disk_let_go_of(j);
     int result = loop_file_open(j->job.loop, j->path, LOOP_FILE_WRITE | LOOP_FILE_LOCK, &j->file);
     j->in_use = result == -EWOULDBLOCK || result == -EBUSY;
@@ -564,7 +575,8 @@ static int disk_wait(struct disk_job *j, struct node_osd *o)
         problem_set(p, PROBLEM_TIMED_OUT, "timed_out", "osd.%u is not serving yet", j->osd);
         problem_why(p, "it was added, but could not register with the cluster within %d s",
                     NODE_OSD_START_MS / 1000);
-        problem_action(p, "nothing to do: it keeps trying; skerry osd list shows its state");
+        problem_action(p, "nothing to do: it keeps trying; skerry osd list shows its state%s",
+                       j->adopt ? ". If this node restarts before it is up, add it again" : "");
         return -1;
     }
     if (o->outcome >= NODE_OSD_FAILED) {

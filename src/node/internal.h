@@ -425,8 +425,8 @@ void node_volume_ask(void *node, struct admin_ask *q);
 
 /* ---- control.c: commands from plain threads ---- */
 
-/* Wait until the map has all that was committed before, or for some seconds. */
-void node_catch_up(struct node *n);
+/* Wait until the map has all that was committed before. False: not within some seconds. */
+bool node_catch_up(struct node *n);
 
 /* Submit a command and wait for at most `ms`. What it points to must live until then. */
 void node_command(struct node *n, const struct meta_command *command, uint32_t ms,

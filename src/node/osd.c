@@ -182,7 +182,7 @@ static void osd_on_look_timer(struct loop_timer *t)
         loop_timer_start(l, t, loop_now(l) + OSD_MAP_MS * NS_PER_MS);
     } else {
         const struct map_osd *row = map_osd(map, o->id);
-        o->is_ours = row == NULL || row->node == o->node->identity.node;
+        o->is_ours = row != NULL && row->node == o->node->identity.node;
         o->msg_proceed.run = osd_proceed_on_loop;
         loop_post(o->thread.loop, &o->msg_proceed);
     }
@@ -354,10 +354,12 @@ int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_os
     node_thread_call(&n->control, osd_begin_on_control, o);
     int result = node_thread_call(&o->thread, osd_open_on_loop, o);
     check(result == 0);
-    if (added != NULL)
+    if (added != NULL) {
         *added = o;
-    else
-        node_thread_call(&n->control, osd_look_on_control, o);
+        return 0;
+    }
+    log_info("node", "asking the cluster whether osd.%u is still of this node", id);
+    node_thread_call(&n->control, osd_look_on_control, o);
     return 0;
 }
 

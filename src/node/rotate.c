@@ -207,7 +207,8 @@ static bool refuse_to_join(struct node *n, struct rpc_request *req)
     if (!authority_get(meta_map(n->meta), &s) || s.step == AUTHORITY_SETTLED)
         return false;
     meta_refuse_to_join(n->meta, req, -EBUSY,
-                        "its certificates are being replaced; join when that is done");
+                        "its certificates are being replaced; join when that is done, and if that "
+                        "waits for this node, remove it");
     return true;
 }
 
