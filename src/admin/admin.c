@@ -71,6 +71,12 @@ static bool admin_look_again(struct admin_op *op)
     return true;
 }
 
+bool admin_look_first(struct admin_op *op)
+{
+    op->must_look = !op->has_looked;
+    return admin_look_again(op);
+}
+
 void admin_answer_problem(struct admin_op *op, const struct problem *p)
 {
     if (p->kind == PROBLEM_NOT_FOUND && admin_look_again(op))
@@ -194,11 +200,11 @@ static void admin_send_command(struct admin_op *op)
 {
     struct meta_access *access = meta_access(op->admin->config.meta);
     struct meta_call *c = &op->u.call;
-    uint64_t ms = op->looks ? ADMIN_LOOK_MS : ADMIN_COMMAND_MS;
+    uint64_t ms = op->looks && !op->must_look ? ADMIN_LOOK_MS : ADMIN_COMMAND_MS;
     c->loop = op->admin->config.loop;
     c->deadline_ns = loop_now(c->loop) + ms * NS_PER_MS;
     c->done = admin_on_call;
-    if (!op->looks)
+    if (!op->looks && !op->has_request_id)
         admin_request_id(op, c->command.request_id);
 
     op->state = ADMIN_COMMAND;
@@ -375,7 +381,7 @@ static void admin_finish(struct admin_op *op)
     }
     loop_timer_stop(op->admin->config.loop, &op->timer);
     memset(&op->u, 0, sizeof(op->u));
-    op->looks = op->starts_again = op->timed_out = false;
+    op->looks = op->must_look = op->starts_again = op->timed_out = false;
     op->state = ADMIN_START;
     op->route->start(op);
 }
@@ -383,7 +389,9 @@ static void admin_finish(struct admin_op *op)
 static void admin_command_step(struct admin_op *op)
 {
     struct admin *a = op->admin;
-    if (op->u.call.result.code != 0 && op->looks) {
+    if (op->must_look && op->timed_out && !admin_shows_result(op))
+        op->u.call.result.code = -ETIMEDOUT;
+    if (op->u.call.result.code != 0 && op->looks && !op->must_look) {
         admin_finish(op);
         return;
     }

@@ -58,10 +58,12 @@ void admin_authority(struct admin_op *op)
         if (!a->config.node_is_up(a->config.arg, m->nodes[i].id))
             json_array_append_new(waits, json_string(m->nodes[i].name));
     }
+    enum authority_step step = is_known ? s.step : AUTHORITY_SETTLED;
+    if (!op->looks && !admin_shows_result(op))
+        step = AUTHORITY_WANTED; /* this map is from before it began */
     admin_answer(op, 200,
-                 json_pack("{s:s, s:o, s:o}", "state", is_known ? states[s.step] : "settled",
-                           "until", admin_json_time(is_overlap ? s.seconds : 0), "waits_for",
-                           waits));
+                 json_pack("{s:s, s:o, s:o}", "state", states[step], "until",
+                           admin_json_time(is_overlap ? s.seconds : 0), "waits_for", waits));
 }
 
 static bool take_overlap(struct admin_op *op, uint64_t *seconds, struct problem *p)

@@ -329,8 +329,10 @@ void admin_image_lock(struct admin_op *op)
     struct meta_command *c = &op->u.call.command;
     struct map_network host;
     struct problem p;
-    json_t *body = admin_body(op, &p);
 
+    if (admin_look_first(op))
+        return;
+    json_t *body = admin_body(op, &p);
     if (body == NULL || !admin_body_fits(body, keys, COUNT_OF(keys), &p)) {
         admin_answer_problem(op, &p);
     } else if (i == NULL) {
@@ -354,6 +356,8 @@ void admin_image_unlock(struct admin_op *op)
 {
     const struct map_image *i = map_image_by_name(op->admin->map, op->name);
 
+    if (admin_look_first(op))
+        return;
     op->u.call.command.kind = META_IMAGE_UNLOCK;
     op->u.call.command.image = i != NULL ? i->id : 0;
     if (i != NULL)
@@ -384,13 +388,20 @@ static void fence_send(struct admin_op *op)
 
 void admin_fence_image(struct admin_op *op, const struct map_image *i)
 {
+    char purpose[24];
+
     fence_set(op, i);
+    snprintf(purpose, sizeof(purpose), "fence %u", op->fences++);
+    admin_request_id_for(op, purpose, op->u.fence.request_id);
     fence_send(op);
 }
 
 void admin_image_fence(struct admin_op *op)
 {
     const struct map_image *i = map_image_by_name(op->admin->map, op->name);
+
+    if (admin_look_first(op))
+        return;
     if (i == NULL) {
         admin_answer_not_found(op, "image");
         return;

@@ -48,6 +48,9 @@ struct admin_op {
     enum admin_state state;
     bool looks;                    /* its command changes nothing */
     bool has_looked, starts_again; /* admin_look_again() */
+    bool must_look;                /* admin_look_first() */
+    bool has_request_id;           /* its command has one that is not the key's */
+    uint32_t fences;               /* that were begun after a rollback */
     bool busy;                     /* something below belongs to somebody else */
     struct task task;
     struct list link;
@@ -137,6 +140,8 @@ bool admin_take_path(struct admin_op *op);
 
 /* The id under which its result is kept. Zeros: it has no Idempotency-Key. */
 void admin_request_id(const struct admin_op *op, uint8_t id[16]);
+/* Another id that follows from the key, which cannot be found from it. Zeros if there is no key. */
+void admin_request_id_for(const struct admin_op *op, const char *purpose, uint8_t id[16]);
 
 /* ---- Waits ---- */
 
@@ -149,6 +154,9 @@ void admin_noted(struct admin_op *op);
 void admin_submit(struct admin_op *op);
 /* finish() runs with a map that shows everything that was answered anywhere before. */
 void admin_catch_up(struct admin_op *op);
+/* For a change whose command has no name that the state could compare: the name may be another's
+ * by now. True: start() is called again with a map that shows all before, or the request is refused. */
+bool admin_look_first(struct admin_op *op);
 /* The state of the cluster as status.h has it, with what the disks say. */
 void admin_report(struct admin *a, const struct admin_osds *osds, const struct map *map,
                   struct raft_core_status *raft, struct status_report *out);

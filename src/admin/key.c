@@ -38,6 +38,15 @@ void admin_request_id(const struct admin_op *op, uint8_t id[16])
     memcpy(id, digest, 16);
 }
 
+void admin_request_id_for(const struct admin_op *op, const char *purpose, uint8_t id[16])
+{
+    uint8_t digest[KEY_DIGEST] = {0};
+
+    if (op->req->key[0] != '\0')
+        key_digest((const char *[]){purpose, op->req->key}, 2, digest);
+    memcpy(id, digest, 16);
+}
+
 /* The same keys and values in a body are the same, however they were written. */
 static uint64_t key_asked(const struct http_request *req)
 {
@@ -62,7 +71,6 @@ static void key_on_noted(struct meta_call *c)
 void admin_begin(struct admin_op *op, void (*begin)(struct admin_op *op))
 {
     struct meta_access *access = meta_access(op->admin->config.meta);
-    uint8_t digest[KEY_DIGEST];
 
     if (op->req->key[0] == '\0' || op->admin->map->level < META_LEVEL_KEYS) {
         begin(op);
@@ -74,8 +82,7 @@ void admin_begin(struct admin_op *op, void (*begin)(struct admin_op *op))
                            .command = {.kind = META_REQUEST_NOTE, .hash = key_asked(op->req)},
                            .done = key_on_noted};
     op->note.deadline_ns = loop_now(op->note.loop) + ADMIN_COMMAND_MS * NS_PER_MS;
-    key_digest((const char *[]){"note", op->req->key}, 2, digest);
-    memcpy(op->note.command.request_id, digest, sizeof(op->note.command.request_id));
+    admin_request_id_for(op, "note", op->note.command.request_id);
     op->state = ADMIN_NOTE;
     op->busy = true;
     access->submit(access, &op->note);

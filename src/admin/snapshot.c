@@ -239,8 +239,10 @@ void admin_snapshot_rolled_back(struct admin_op *op)
     const struct admin_fence *f = op->state == ADMIN_FENCE ? &op->u.fence : NULL;
 
     /* A writer or a volume's owner may begin an epoch before us. The rollback is done all the same, and
-     * must not be asked for again. */
-    if (i != NULL && (f == NULL || (f->result == -ESTALE && i->epoch > f->epoch)))
+     * must not be asked for again. Under the same key, the same fences get the same results. */
+    enum { FENCES_REPEATED = 4 };
+    if (i != NULL && (f == NULL || (f->result == -ESTALE &&
+                                    (i->epoch > f->epoch || op->fences < FENCES_REPEATED))))
         admin_fence_image(op, i);
     else if (f != NULL && f->result == 0)
         admin_image_fenced(op);

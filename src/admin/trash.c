@@ -101,7 +101,8 @@ static void trashed_command(struct admin_op *op, enum meta_kind kind)
 
 void admin_trash_purge(struct admin_op *op)
 {
-    trashed_command(op, META_IMAGE_PURGE);
+    if (!admin_look_first(op))
+        trashed_command(op, META_IMAGE_PURGE);
 }
 
 void admin_trash_purged(struct admin_op *op)
@@ -111,7 +112,7 @@ void admin_trash_purged(struct admin_op *op)
 
 void admin_trash_restore(struct admin_op *op)
 {
-    if (admin_take_new_name(op, false))
+    if (!admin_look_first(op) && admin_take_new_name(op, false))
         trashed_command(op, META_IMAGE_RESTORE);
 }
 

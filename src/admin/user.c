@@ -81,7 +81,7 @@ void admin_users(struct admin_op *op)
 
 /*
  * A request that is sent again under its Idempotency-Key gets the same token. So it follows from the key and from
- * a secret of the nodes, and is not kept anywhere.
+ * a secret of the nodes, and is not kept anywhere. Nor is the key: a node directory would give the token away.
  */
 static void token_make(struct admin_op *op, const char *name, char dst[TOKEN_TEXT])
 {
@@ -168,6 +168,8 @@ void admin_user_create(struct admin_op *op)
                                                .value = u->value,
                                                .until = until_ms,
                                                .is_new = true};
+    admin_request_id_for(op, "user", op->u.call.command.request_id);
+    op->has_request_id = true;
     admin_submit(op);
 }
 

@@ -97,6 +97,28 @@ for key in 6ba7b810-9dad-11d1-80b4-00c04fd430c8 7 "$(printf 'k%.0s' $(seq 255))"
 done
 expect "400 invalid_idempotency_key" 0 "$(printf 'k%.0s' $(seq 256))" POST images '{"name":"text","size_bytes":4096}'
 
+# A rollback that comes again does not fence who has begun to write since.
+cli snapshot create kept@then >/dev/null
+expect 200 0 "roll back" POST snapshots/kept@then/rollback
+epoch=$(jq .epoch "$dir/answer")
+expect 200 1 "roll back" POST snapshots/kept@then/rollback
+[ "$(jq .epoch "$dir/answer")" = "$epoch" ] || fail "a rollback that comes again fences again"
+
+# A node that has not heard of two renames fences the image that has the name now.
+cli image create next 1M >/dev/null
+lagging=$(node_pid "$(of 2 dir)")
+until_true 5 "$skerry" --admin "$(of 2 admin)" image show next || fail "no image"
+kill -STOP "$lagging"
+until_true 30 cli image rename kept former || fail "rename"
+cli image rename next kept >/dev/null
+epoch=$(cli -o json image show former | jq .epoch)
+expect 200 2 "lagging" POST images/kept/fence &
+asking=$!
+sleep 0.3
+kill -CONT "$lagging"
+wait "$asking"
+[ "$(cli -o json image show former | jq .epoch)" = "$epoch" ] || fail "another image was fenced"
+
 # What is removed for good: a disk, and then its node.
 node_kill 2
 is_down() { "$skerry" --admin "$(of "$1" admin)" -o json "$2" list | jq -e 'map(select(.up | not)) | length == 1'; }
