@@ -26,6 +26,23 @@ static int encrypt(struct cluster_way *c, struct problem *p)
     return 0;
 }
 
+/* Follow the node when the cluster's certificates are replaced. Reads a small file. */
+static void on_follow(struct loop_timer *timer)
+{
+    struct cluster_way *c = container_of(timer, struct cluster_way, follow);
+    struct keys keys;
+    struct problem p;
+
+    loop_timer_start(c->loop, timer, loop_now(c->loop) + NS_PER_S);
+    if (nodedir_read_keys(c->dir, &c->id, &keys, &p) < 0 || keys_are_equal(&keys, &c->keys))
+        return;
+    int error = net_tls_set_keys(c->tls, c->id.cluster, &keys);
+    if (error != 0)
+        log_warn("client", "cannot make a certificate: %s", strerror(-error));
+    else
+        c->keys = keys;
+}
+
 /* Wherever a node has been seen: one that lives is enough. */
 static uint32_t find_contacts(const struct cluster_way *c,
                               struct loop_addr out[2 + 2 * IDENTITY_CONTACTS_MAX])
@@ -60,6 +77,9 @@ int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, stru
     str_copy(c->dir, sizeof(c->dir), dir);
     if (nodedir_read_identity(dir, &c->id, p) < 0 || encrypt(c, p) < 0)
         return -1;
+    c->loop = loop;
+    loop_timer_init(&c->follow, on_follow);
+    loop_timer_start(loop, &c->follow, loop_now(loop) + NS_PER_S);
     memcpy(net.identity.cluster, c->id.cluster, sizeof(c->id.cluster));
     memcpy(net.identity.secret, c->id.secret, sizeof(c->id.secret));
     net.identity.tls = c->tls;
@@ -68,20 +88,6 @@ int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, stru
     return error == 0 ? 0
                       : problem_set(p, PROBLEM_FAILED, "client_failed",
                                     "cannot create a client: %s", strerror(-error));
-}
-
-void cluster_follow(struct cluster_way *c)
-{
-    struct keys keys;
-    struct problem p;
-
-    if (nodedir_read_keys(c->dir, &c->id, &keys, &p) < 0 || keys_are_equal(&keys, &c->keys))
-        return;
-    int error = net_tls_set_keys(c->tls, c->id.cluster, &keys);
-    if (error != 0)
-        log_warn("client", "cannot make a certificate: %s", strerror(-error));
-    else
-        c->keys = keys;
 }
 
 static const struct map_node *host_node(const struct cluster_way *c)
@@ -125,6 +131,9 @@ bool cluster_leave(struct cluster_way *c, struct meta_call *call)
 
 void cluster_close(struct cluster_way *c)
 {
+    if (c->loop != NULL)
+        loop_timer_stop(c->loop, &c->follow);
+    c->loop = NULL;
     client_net_close(&c->net);
     net_tls_destroy(c->tls);
     c->tls = NULL;

@@ -12,6 +12,8 @@ struct cluster_way {
     struct client_net net;
 
     /* Private. */
+    struct loop *loop;
+    struct loop_timer follow;
     struct net_tls *tls;
     char dir[NODEDIR_PATH_MAX];
     struct identity id;
@@ -24,10 +26,6 @@ int cluster_dir(const struct cli *c, char dst[NODEDIR_PATH_MAX], struct problem 
 
 /* On the loop's thread. -1 with the problem: cluster_close() frees what there is. */
 int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, struct problem *p);
-
-/* For processes that live long: follow the node when the cluster's certificates are replaced. Reads
- * a small file. */
-void cluster_follow(struct cluster_way *c);
 
 /* How rules and locks of images know this host: by the address of its node. Has the cluster removed
  * that node, it is an address that no host has: only rules for all mean it. */

@@ -113,6 +113,35 @@ static int await_map(struct image_io *io, struct problem *p)
     return 0;
 }
 
+/* Commands ask the admin socket, and move data by the node directory. One that does not answer is
+ * met again where it is needed. */
+static int check_one_cluster(const struct cli *c, const char *dir, struct problem *p)
+{
+    const char *admin = c->admin != NULL ? c->admin : getenv("SKERRY_ADMIN");
+    char ours[33], theirs[33] = "";
+    struct identity id;
+    struct problem ignored;
+    json_t *status;
+
+    if (admin == NULL || nodedir_read_identity(dir, &id, &ignored) < 0 ||
+        api_call(admin, "GET", "status", NULL, LOOK_MS / 1000, &status, &ignored) < 0)
+        return 0;
+    size_t len = 0;
+    for (const char *at = cli_text_of(status, "cluster"); *at != '\0' && len < 32; at++) {
+        if (*at != '-')
+            theirs[len++] = *at;
+    }
+    json_decref(status);
+    hex_encode(id.cluster, sizeof(id.cluster), ours, sizeof(ours));
+    if (strspn(theirs, "0") == len ||
+        strcmp(ours, theirs) == 0) /* a node without a map names none */
+        return 0;
+    problem_set(p, PROBLEM_USAGE, "two_clusters", "%.100s and %.100s are of different clusters",
+                admin, dir);
+    problem_action(p, "name the directory of that socket's node with --dir DIR");
+    return -1;
+}
+
 int image_io_open(struct image_io *io, const struct cli *c, const char *what, struct problem *p)
 {
     char dir[NODEDIR_PATH_MAX];
@@ -125,7 +154,7 @@ int image_io_open(struct image_io *io, const struct cli *c, const char *what, st
         problem_action(p, "run it there, without --connect, and take the data over ssh");
         return -1;
     }
-    if (cluster_dir(c, dir, p) < 0)
+    if (cluster_dir(c, dir, p) < 0 || check_one_cluster(c, dir, p) < 0)
         return -1;
     int error = loop_create(&io->loop, LOOP_AUTO, 512);
     if (error != 0)

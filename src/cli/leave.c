@@ -212,7 +212,6 @@ static int remove_osd(struct cli *c, const char *name, bool lost, json_t **reply
     strncat(path, "/lost", sizeof(path) - strlen(path) - 1);
     json_t *body = json_pack("{s:b}", "yes", cli_value(c, "--yes") != NULL);
     const int result = cli_api(c, "POST", path, body, reply, p);
-    json_decref(body);
     const long pgs = result == 0 ? cli_number_of(*reply, NULL, "pgs_lost") : 0;
     if (pgs > 0 && !c->json)
         printf("%ld placement groups go on without what only %s had.\n", pgs, name);
@@ -274,11 +273,17 @@ static int may_be_replaced(const json_t *old, struct problem *p)
 static int add_in_place(struct cli *c, const json_t *old, json_t **added, struct problem *p)
 {
     *added = NULL;
-    if (cli_add_disk(c, c->args[1], added, p) < 0)
-        return strcmp(p->code, "disk_in_use_here") == 0 &&
-                       cli_number_of(old, NULL, "share_percent") == 0
-                   ? 0
-                   : -1;
+    if (cli_add_disk(c, c->args[1], added, p) < 0) {
+        if (strcmp(p->code, "disk_in_use_here") != 0)
+            return -1;
+        if (cli_number_of(old, NULL, "share_percent") == 0)
+            return 0;
+        problem_action(p,
+                       "if it was added in place of %s, go on with skerry osd drain %s, and "
+                       "skerry osd remove",
+                       cli_text_of(old, "name"), cli_text_of(old, "name"));
+        return -1;
+    }
     if (strcmp(cli_text_of(*added, "name"), cli_text_of(old, "name")) != 0)
         return take_place(c, old, *added, p);
     return problem_set(p, PROBLEM_EXISTS, "is_back",
@@ -485,24 +490,34 @@ static int remove_node(struct cli *c, struct problem *p)
     return result;
 }
 
+/* A refusal does not bring back the disks that went before it. */
+static void say_removed(const json_t *osds, size_t count, struct problem *p)
+{
+    for (size_t i = 0; i < count; i++) {
+        size_t len = strlen(p->message);
+        snprintf(p->message + len, sizeof(p->message) - len, "%s%s",
+                 i == 0 ? "; removed already: " : ", ", json_string_value(json_array_get(osds, i)));
+    }
+}
+
 int cli_node_remove(struct cli *c, struct problem *p)
 {
-    json_t *osds, *osd, *reply;
-    int result = 0;
-    size_t index;
+    const bool lost = cli_value(c, "--lost") != NULL;
+    json_t *osds, *reply;
+    size_t removed = 0;
 
     if (osds_of(c, c->args[0], &osds, p) < 0)
         return -1;
-    json_array_foreach(osds, index, osd)
-    {
-        if (result == 0)
-            result =
-                remove_osd(c, json_string_value(osd), cli_value(c, "--lost") != NULL, &reply, p);
-        if (result == 0)
-            json_decref(reply);
+    while (removed < json_array_size(osds) &&
+           remove_osd(c, json_string_value(json_array_get(osds, removed)), lost, &reply, p) == 0) {
+        json_decref(reply);
+        removed++;
     }
+    const bool is_removed = removed == json_array_size(osds) && remove_node(c, p) == 0;
+    if (!is_removed)
+        say_removed(osds, removed, p);
     json_decref(osds);
-    if (result < 0 || remove_node(c, p) < 0)
+    if (!is_removed)
         return -1;
     if (!c->json)
         printf("Removed %s from the cluster. Its node directory can be deleted, except files "

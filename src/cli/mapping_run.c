@@ -411,7 +411,6 @@ static void step_serving(struct mapping *m, uint64_t now)
     atomic_store(&m->connections, status.connections);
     atomic_store(&m->size, client_handle_size(m->handle));
     if (now >= m->say_ns) {
-        cluster_follow(&m->way);
         look_at_rights(m);
         say_clients(m);
         m->say_ns = now + NS_PER_S;

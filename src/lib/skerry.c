@@ -165,7 +165,6 @@ static void on_follow(struct loop_timer *timer)
     struct skerry *s = container_of(timer, struct skerry, follow);
     struct loop *l = s->thread.loop;
 
-    cluster_follow(&s->way);
     pthread_mutex_lock(&s->lock);
     list_for_each (pos, &s->images)
         lib_terms_look(container_of(pos, struct skerry_image, link));

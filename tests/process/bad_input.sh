@@ -68,6 +68,7 @@ demo_start --size 1G
 admin=$(of 0 admin)
 listen=$(jq -r .listen "$(of 0 dir)/ports")
 nbd_port=$(of 0 nbd | sed 's/.*://')
+refused 3 'osd.99' "$skerry" --admin "$admin" osd remove osd.99 --lost
 
 # A second demo in the same directory, and one where other things lie: both leave all as it is.
 refused 4 'already runs' "$skerry" demo --dir "$dir/demo" --size 1G

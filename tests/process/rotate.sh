@@ -77,6 +77,14 @@ write() { # until the file is there: 4 KiB, and how long the slowest took in ms
 write >"$dir/slowest" &
 writer=$!
 pids+=("$writer")
+# An export that goes on only afterwards. It has more to read than it reads ahead.
+qemu-io -f raw -c 'write -P 7 0 64M' "nbd://$nbd/vm" >/dev/null
+mkfifo "$dir/export"
+timeout 150 "$skerry" --dir "$dir/n2" image export vm - >"$dir/export" 2>"$dir/export.err" &
+exporter=$!
+pids+=("$exporter")
+exec {exported}<"$dir/export"
+head -c 1 <&"$exported" >/dev/null
 begin=$(date +%s)
 timeout 90 "$skerry" --admin "$dir/n2.sock" ca rotate >"$dir/rotate.out" || { cat "$dir/rotate.out"; fail "ca rotate"; }
 took=$(($(date +%s) - begin))
@@ -85,6 +93,8 @@ touch "$dir/until"
 wait "$writer"
 read -r slowest count <"$dir/slowest"
 [ "$slowest" != failed ] || { tail -3 "$dir/write.out"; fail "a write failed while certificates were replaced"; }
+timeout 40 cat <&"$exported" >/dev/null || fail "an export hangs after certificates were replaced"
+wait "$exporter" || { cat "$dir/export.err"; fail "an export fails after certificates were replaced"; }
 
 ca n1 >"$dir/new.pem"
 key n1 >"$dir/new.key"

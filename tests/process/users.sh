@@ -34,6 +34,16 @@ for role in metrics viewer operator admin; do
     grep -rqF "$(cat "$dir/$role")" "$dir/n" && fail "the token of $role is stored"
 done
 
+# A token follows from its request's key, and from what every node has.
+key=$(printf 'a key, 16 bytes!' | od -An -tx1 | tr -d ' \n')
+curl -fsS --unix-socket "$dir/n.sock" -H "Idempotency-Key: $key" -d '{"name":"keyed","role":"admin"}' http://x/api/v1/users >/dev/null
+grep -rqF 'a key, 16 bytes!' "$dir/n" && fail "the key from which a token follows is stored"
+cli user delete keyed >/dev/null
+
+# Data of one cluster are not moved by what another says.
+"$skerry" init --dir "$dir/other" --name other --listen 127.0.0.1:0 >/dev/null 2>&1 || fail "init"
+refused 2 'different clusters' "$skerry" --dir "$dir/other" --admin "$dir/n.sock" image export vm "$dir/vm.raw"
+
 # ---- Every route, with every role and without one ----
 
 # The program's table says what each takes at least. Names that do not exist and bodies that say nothing: whoever is let
@@ -107,3 +117,10 @@ for _ in {1..9}; do ask -H "Authorization: Bearer skerry_0" "$url/api/v1/status"
 [ "$(ask -H "Authorization: Bearer skerry_0" "$url/api/v1/status")" = 429 ] || fail "guessing goes on"
 [ "$(ask -H "Authorization: Bearer $(cat "$dir/admin")" "$url/api/v1/status")" = 200 ] || fail "who guesses locks out the users behind his address"
 cli status >/dev/null || fail "the node's own socket is refused, too"
+
+# Over loopback nothing is encrypted, so no certificate keeps the cluster's first secret out.
+"$skerry" token show --dir "$dir/n" >"$dir/permanent" 2>/dev/null || fail "token show"
+timeout 60 "$skerry" --admin "$dir/n.sock" ca rotate >/dev/null || fail "ca rotate"
+"$skerry" join - --dir "$dir/late" --name late --listen 127.0.0.1:0 <"$dir/permanent" >"$dir/late.out" 2>&1 &&
+    fail "the permanent token joins after a rotation"
+grep -q 'before skerry ca rotate' "$dir/late.out" || { cat "$dir/late.out"; fail "the permanent token is refused in other words"; }
