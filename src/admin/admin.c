@@ -386,12 +386,26 @@ static void admin_finish(struct admin_op *op)
     op->route->start(op);
 }
 
+static void admin_answer_behind(struct admin_op *op)
+{
+    struct problem p;
+
+    problem_set(&p, PROBLEM_UNREACHABLE, "no_quorum",
+                "the change was not made: this node may lack the newest state");
+    problem_why(&p, "it does not reach a majority of the voters, or is far behind them");
+    problem_action(&p, "start nodes until a majority runs, or ask another node");
+    admin_answer_problem(op, &p);
+}
+
 static void admin_command_step(struct admin_op *op)
 {
     struct admin *a = op->admin;
-    if (op->must_look && op->timed_out && !admin_shows_result(op))
-        op->u.call.result.code = -ETIMEDOUT;
-    if (op->u.call.result.code != 0 && op->looks && !op->must_look) {
+    if (op->must_look &&
+        (op->u.call.result.code != 0 || (op->timed_out && !admin_shows_result(op)))) {
+        admin_answer_behind(op);
+        return;
+    }
+    if (op->u.call.result.code != 0 && op->looks) {
         admin_finish(op);
         return;
     }

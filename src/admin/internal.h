@@ -140,7 +140,7 @@ bool admin_take_path(struct admin_op *op);
 
 /* The id under which its result is kept. Zeros: it has no Idempotency-Key. */
 void admin_request_id(const struct admin_op *op, uint8_t id[16]);
-/* Another id that follows from the key, which cannot be found from it. Zeros if there is no key. */
+/* Another id that follows from the key, which cannot be found from it if it is random. Zeros if there is no key. */
 void admin_request_id_for(const struct admin_op *op, const char *purpose, uint8_t id[16]);
 
 /* ---- Waits ---- */

@@ -232,17 +232,27 @@ static void answer_unfenced(struct admin_op *op, int result)
     admin_answer_problem(op, &p);
 }
 
+/*
+ * A writer or a volume's owner may begin an epoch before us. The rollback is done all the same, and
+ * must not be asked for again. If we knew of that epoch already, the result is a recorded one: under
+ * the same key, the same fences get the same results.
+ */
+static bool is_overtaken(const struct admin_op *op, const struct map_image *i,
+                         const struct admin_fence *f)
+{
+    enum { FENCES_MAX = 100 };
+
+    return f->result == -ESTALE && op->fences < FENCES_MAX &&
+           (i->epoch > f->epoch || op->admin->map->revision >= f->revision);
+}
+
 /* What clients had under way is over before this is answered. */
 void admin_snapshot_rolled_back(struct admin_op *op)
 {
     const struct map_image *i = map_image(op->admin->map, op->image);
     const struct admin_fence *f = op->state == ADMIN_FENCE ? &op->u.fence : NULL;
 
-    /* A writer or a volume's owner may begin an epoch before us. The rollback is done all the same, and
-     * must not be asked for again. Under the same key, the same fences get the same results. */
-    enum { FENCES_REPEATED = 4 };
-    if (i != NULL && (f == NULL || (f->result == -ESTALE &&
-                                    (i->epoch > f->epoch || op->fences < FENCES_REPEATED))))
+    if (i != NULL && (f == NULL || is_overtaken(op, i, f)))
         admin_fence_image(op, i);
     else if (f != NULL && f->result == 0)
         admin_image_fenced(op);
