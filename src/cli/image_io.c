@@ -117,13 +117,15 @@ static int await_map(struct image_io *io, struct problem *p)
  * met again where it is needed. */
 static int check_one_cluster(const struct cli *c, const char *dir, struct problem *p)
 {
-    const char *admin = c->admin != NULL ? c->admin : getenv("SKERRY_ADMIN");
-    char ours[33], theirs[33] = "";
+    char admin[NODEDIR_PATH_MAX], own[NODEDIR_PATH_MAX], ours[33], theirs[33] = "";
     struct identity id;
     struct problem ignored;
     json_t *status;
 
-    if (admin == NULL || nodedir_read_identity(dir, &id, &ignored) < 0 ||
+    if ((c->dir != NULL && c->admin == NULL) ||
+        cli_admin_path(c, admin, sizeof(admin), &ignored) < 0 ||
+        (nodedir_admin_path(dir, own, sizeof(own)) == 0 && strcmp(own, admin) == 0) ||
+        nodedir_read_identity(dir, &id, &ignored) < 0 ||
         api_call(admin, "GET", "status", NULL, LOOK_MS / 1000, &status, &ignored) < 0)
         return 0;
     size_t len = 0;
