@@ -12,6 +12,7 @@ enum {
     DEADLINE_MS = WATCH_WAIT_MS + 1500,
     PAUSE_MS_MIN = 20,
     PAUSE_MS_MAX = 1000,
+    IDLE_MAX = 10,
 };
 
 static const size_t rows_max = 1ull << 30; /* of one state in the making */
@@ -111,8 +112,11 @@ static bool take_answer(struct follow *f)
         return false;
     f->leader(f->arg, leader);
     /* It may hear of nothing: it is cut off from the others, or too old for them. */
-    if (leader == 0 || (f->rpc.reply_version < NET_VERSION && revision == f->since))
+    f->idle = f->rpc.reply_version < NET_VERSION && revision == f->since ? f->idle + 1 : 0;
+    if (leader == 0 || f->idle == IDLE_MAX) {
+        f->idle = 0;
         f->place++;
+    }
     if (reset) {
         bool again = f->whole;
         pass_begin(f, true);

@@ -28,6 +28,7 @@ struct follow {
     /* Private. */
     bool running, sent, failed;
     uint32_t attempt; /* failures in a row */
+    uint32_t idle;    /* answers of an older program in a row that had no news */
     uint32_t place;   /* of whom we ask, for as long as that is of use */
     bool whole;       /* the pass replaces everything */
     uint64_t since;   /* of this pass */

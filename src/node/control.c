@@ -316,12 +316,12 @@ static int has_caught_up(void *arg)
 
 bool node_catch_up(struct node *n)
 {
-    enum { PAUSE_MS = 10 };
+    enum { LOOK_MS = 4000, MAP_MS = 2000, PAUSE_MS = 10 }; /* a stop waits for both */
     const struct timespec pause = {.tv_nsec = PAUSE_MS * 1000000L};
     struct control_look look = {.node = n};
 
-    node_command(n, &(struct meta_command){.kind = META_LOOK}, NODE_COMMAND_MS, &look.result);
-    for (int ms = 0; ms < NODE_COMMAND_MS && look.result.code == 0; ms += PAUSE_MS) {
+    node_command(n, &(struct meta_command){.kind = META_LOOK}, LOOK_MS, &look.result);
+    for (int ms = 0; ms < MAP_MS && look.result.code == 0; ms += PAUSE_MS) {
         if (node_thread_call(&n->control, has_caught_up, &look))
             return true;
         nanosleep(&pause, NULL);

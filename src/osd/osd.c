@@ -1133,7 +1133,7 @@ void osd_proceed(struct osd *o, bool is_ours)
     if (is_ours)
         store_open_start(&o->opening);
     else
-        osd_fail(o, 0, "it was removed from the cluster, or has moved to another node");
+        osd_fail(o, 0, "the cluster does not list it as a disk of this node");
 }
 
 void osd_stop(struct osd *o, struct loop *to, struct loop_msg *done_msg)
