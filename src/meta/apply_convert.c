@@ -282,6 +282,16 @@ static void thaw(struct map_image *i, struct map_note *n)
     n->frozen = 0;
 }
 
+void apply_convert_thaw(struct meta_state *s, struct map_image *i)
+{
+    struct map_note n;
+
+    if (!state_note_get(s, i->id, &n) || n.frozen == 0)
+        return;
+    thaw(i, &n);
+    state_note_put(s, &n);
+}
+
 static bool freeze(struct meta_state *s, const struct meta_command *c, struct pair *x,
                    struct meta_result *r)
 {

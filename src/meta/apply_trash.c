@@ -76,6 +76,7 @@ void apply_image_trash(struct meta_state *s, const struct meta_command *c, struc
     i.pen = 0;
     i.pen_since = 0;
     i.pending = 0; /* a snapshot that is being taken is one of the others */
+    apply_convert_thaw(s, &i);
     state_image_put(s, &i);
     state_trashed_put(s, &t);
     apply_flatten_end(s, &i);

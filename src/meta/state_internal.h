@@ -315,6 +315,8 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c,
                           struct meta_result *r);
 /* Deletes an image with its snapshots, and the copy that a conversion has begun. */
 void apply_image_drop(struct meta_state *s, uint64_t id);
+/* Of an image that the conversion will not come back to. The caller stores it. */
+void apply_convert_thaw(struct meta_state *s, struct map_image *i);
 /* Of some PG of the pool. If images move there, their copies are no good, and are made anew. */
 void apply_convert_data_is_lost(struct meta_state *s, uint32_t pool);
 void apply_convert_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
@@ -360,6 +362,8 @@ bool apply_image_next_epoch(struct map_image *i, struct meta_result *r);
 bool apply_copy_spares(struct meta_state *s, const struct map_image *i, struct meta_result *r);
 bool apply_copy_spares_name(struct meta_state *s, const char *name, uint64_t image,
                             struct meta_result *r);
+bool apply_copy_allows_setting(struct meta_state *s, const struct meta_command *c,
+                               struct meta_result *r);
 bool apply_copy_allows_change(struct meta_state *s, const struct map_image *i,
                               const struct meta_command *c, struct meta_result *r);
 bool apply_copy_allows_snapshot(struct meta_state *s, const struct map_image *i, const char *name,

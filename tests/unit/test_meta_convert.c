@@ -344,6 +344,24 @@ static void an_image_whose_writer_may_have_a_cache_is_not_frozen(void **arg)
     world_close(&t.w);
 }
 
+static void an_image_that_was_deleted_while_frozen_comes_back_writable(void **arg)
+{
+    struct story t;
+
+    (void)arg;
+    story_open(&t);
+    assert_int_equal(freeze(&t), 0);
+    aim(&t);
+    assert_int_equal(command(&t.w, META_IMAGE_TRASH, 0, "a"), 0);
+    struct map_note n;
+    state_note_get(t.w.state, t.id, &n);
+    assert_int_equal(n.frozen, 0);
+    assert_int_equal(command(&t.w, META_IMAGE_RESTORE, t.id, "a"), 0);
+    assert_false(image(&t.w, "a").read_only);
+    assert_int_equal(swap(&t), -ESTALE);
+    world_close(&t.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -359,6 +377,7 @@ int main(void)
         cmocka_unit_test(a_loss_of_cached_writes_is_still_told_after_a_move),
         cmocka_unit_test(a_late_snapshot_of_a_conversion_is_not_taken),
         cmocka_unit_test(an_image_whose_writer_may_have_a_cache_is_not_frozen),
+        cmocka_unit_test(an_image_that_was_deleted_while_frozen_comes_back_writable),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
