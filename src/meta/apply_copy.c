@@ -5,6 +5,7 @@
 
 #include <errno.h>
 
+#include "base/text.h"
 #include "meta/convert.h"
 #include "meta/copy.h"
 #include "meta/level.h"
@@ -57,6 +58,23 @@ bool apply_copy_spares_name(struct meta_state *s, const char *name, uint64_t ima
     if (!state_image_by_name(s, unready, &i) || i.id == image)
         return true;
     meta_result_set(r, -EINPROGRESS, "a copy named %.64s is being made", name);
+    return false;
+}
+
+/* Nothing keeps the name free between the making of the image and of its order. */
+bool apply_copy_allows_setting(struct meta_state *s, const struct meta_command *c,
+                               struct meta_result *r)
+{
+    struct map_setting t = {0};
+    struct copy_order o, before;
+    struct map_image i;
+
+    str_copy(t.name, sizeof(t.name), c->name);
+    str_copy(t.value, sizeof(t.value), c->value);
+    if (!copy_order_read(&t, &o) || (order_find(s, o.name, &before) && before.number == o.number) ||
+        !state_image_by_name(s, o.name, &i))
+        return true;
+    meta_result_set(r, -EEXIST, "there is an image named %.64s already", o.name);
     return false;
 }
 

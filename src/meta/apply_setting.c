@@ -70,7 +70,7 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
         meta_result_set(r, -EEXIST, "%.100s exists already", c->name);
     else if (c->was[0] != '\0' && (!is_there || strcmp(t.value, c->was) != 0))
         meta_result_set(r, -ESTALE, "%.100s has changed meanwhile", c->name);
-    if (r->code != 0)
+    if (r->code != 0 || !apply_copy_allows_setting(s, c, r))
         return;
     if (c->value[0] == '\0') {
         r->id = is_there ? t.id : 0;

@@ -18,17 +18,20 @@ static int change(struct world *w, const char *was, const char *name, uint64_t s
                                            .lost = true});
 }
 
-static void order(struct world *w, uint32_t moment, uint64_t done)
+static int try_order(struct world *w, uint32_t moment, uint64_t done)
 {
     const struct copy_order o = {
         .name = "b", .number = 7, .with_snapshots = true, .moment = moment, .done = done};
     struct map_setting t;
 
     copy_order_write(&o, &t);
-    assert_int_equal(
-        apply(w,
-              &(struct meta_command){.kind = META_SETTING_SET, .name = t.name, .value = t.value}),
-        0);
+    return apply(
+        w, &(struct meta_command){.kind = META_SETTING_SET, .name = t.name, .value = t.value});
+}
+
+static void order(struct world *w, uint32_t moment, uint64_t done)
+{
+    assert_int_equal(try_order(w, moment, done), 0);
 }
 
 /* Returns the snapshot that is copied. */
@@ -121,6 +124,20 @@ static void a_late_cancel_spares_the_complete_copy(void **arg)
     world_close(&w);
 }
 
+static void no_copy_begins_for_a_name_that_was_taken_meanwhile(void **arg)
+{
+    struct world w;
+
+    (void)arg;
+    world_open(&w);
+    assert_int_equal(image_create(&w, "a"), 0);
+    const uint32_t moment = take(&w, "one", "a");
+    assert_int_equal(image_create(&w, UNREADY), 0);
+    assert_int_equal(image_create(&w, "b"), 0);
+    assert_int_equal(try_order(&w, moment, 0), -EEXIST);
+    world_close(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -128,6 +145,7 @@ int main(void)
         cmocka_unit_test(a_copy_changes_only_as_its_order_needs),
         cmocka_unit_test(an_image_that_only_has_such_a_name_is_as_any_other),
         cmocka_unit_test(a_late_cancel_spares_the_complete_copy),
+        cmocka_unit_test(no_copy_begins_for_a_name_that_was_taken_meanwhile),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
