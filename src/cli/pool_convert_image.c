@@ -401,7 +401,9 @@ int convert_image(struct convert *k, uint64_t image, struct problem *p)
         result = freeze_if_unused(k, p);
     if (result != 0)
         return result;
+    k->io.gives_up = true; /* or it stays read-only for as long as the new pool is down */
     result = switch_frozen(k, (uint32_t)k->io.call.result.id, p);
+    k->io.gives_up = false;
     if (result != 0 && was_thawed(k)) {
         MARK(volume_was_thawed_before_it_moved);
         if (result < 0)
