@@ -96,13 +96,18 @@ static void admin_code_not_found(char code[PROBLEM_CODE_MAX], const char *noun)
         *c = '_';
 }
 
+void admin_say_not_found(const struct admin_op *op, const char *noun, struct problem *p)
+{
+    char code[PROBLEM_CODE_MAX];
+    admin_code_not_found(code, noun);
+    problem_set(p, PROBLEM_NOT_FOUND, code, "there is no %s \"%s\"", noun, op->name);
+    admin_suggest(op->admin->map, noun, op->name, p);
+}
+
 void admin_answer_not_found(struct admin_op *op, const char *noun)
 {
     struct problem p;
-    char code[PROBLEM_CODE_MAX];
-    admin_code_not_found(code, noun);
-    problem_set(&p, PROBLEM_NOT_FOUND, code, "there is no %s \"%s\"", noun, op->name);
-    admin_suggest(op->admin->map, noun, op->name, &p);
+    admin_say_not_found(op, noun, &p);
     admin_answer_problem(op, &p);
 }
 
@@ -407,6 +412,10 @@ static void admin_command_step(struct admin_op *op)
     }
     if (op->u.call.result.code != 0 && op->looks) {
         admin_finish(op);
+        return;
+    }
+    if (op->u.call.result.code == -ENOENT && op->missing != NULL) {
+        admin_answer_problem(op, op->missing);
         return;
     }
     if (op->u.call.result.code != 0) {

@@ -100,7 +100,6 @@ struct admin_fence {
     /* Valid in done(): as of struct client_fence. */
     int result;
     uint32_t epoch_next, pgs_left;
-    uint64_t revision;
 };
 
 /* A snapshot (client.h), taken on the loop of the node's client. */

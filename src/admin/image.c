@@ -184,13 +184,14 @@ static void image_change(struct admin_op *op, const json_t *body)
     struct meta_command *c = &op->u.call.command;
     struct problem p;
 
+    c->kind = META_IMAGE_CHANGE;
     if (i == NULL) {
-        admin_answer_not_found(op, "image");
+        admin_say_not_found(op, "image", &p);
+        admin_submit_missing(op, &p);
     } else if ((name != NULL && !admin_take_name(op, json_string_value(name), &p)) ||
                (size != NULL && !image_size(json_integer_value(size), &p))) {
         admin_answer_problem(op, &p);
     } else {
-        c->kind = META_IMAGE_CHANGE;
         c->image = i->id;
         c->was = op->name; /* this map may be old */
         c->name = name != NULL ? op->subject : "";

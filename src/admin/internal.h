@@ -60,9 +60,10 @@ struct admin_op {
     char class[META_CLASS_MAX], tags[META_NAME_MAX]; /* that its command sets */
     char description[META_NAME_MAX];                 /* the same */
     void *memory;                                    /* admin_memory() */
-    json_t *rows;   /* of a list that comes in pieces; or what was made */
-    uint64_t made;  /* the number of a bucket */
-    uint64_t image; /* whose snapshot it is about: names may change meanwhile */
+    json_t *rows;                  /* of a list that comes in pieces; or what was made */
+    uint64_t made;                 /* the number of a bucket */
+    uint64_t image;                /* whose snapshot it is about: names may change meanwhile */
+    const struct problem *missing; /* admin_submit_missing() */
     struct meta_call note;
     void (*begin)(struct admin_op *op); /* once it is noted */
     struct admin_osds *osds;            /* what the disks say, if they were asked */
@@ -106,6 +107,7 @@ void admin_answer(struct admin_op *op, unsigned status, json_t *body); /* takes 
 void admin_answer_problem(struct admin_op *op, const struct problem *p);
 /* There is no NOUN of the path's name. */
 void admin_answer_not_found(struct admin_op *op, const char *noun);
+void admin_say_not_found(const struct admin_op *op, const char *noun, struct problem *p);
 /* What to do about a name that does not exist. */
 void admin_suggest(const struct map *m, const char *noun, const char *name, struct problem *p);
 /* The command that helps, where an image is protected, locked, or needed by others. */
@@ -152,6 +154,9 @@ void admin_noted(struct admin_op *op);
 /* Proposes u.call.command. The route's finish() runs when the command is carried out and this
  * node's map shows it. A refusal is answered. */
 void admin_submit(struct admin_op *op);
+/* The command has no number, as what the path names is not there. It may be gone by this very request, which comes
+ * again: then the state has the result. Else `p` is the answer. */
+void admin_submit_missing(struct admin_op *op, const struct problem *p);
 /* finish() runs with a map that shows everything that was answered anywhere before. */
 void admin_catch_up(struct admin_op *op);
 /* For a change whose command has no name that the state could compare: the name may be another's

@@ -108,6 +108,16 @@ void admin_noted(struct admin_op *op)
     admin_answer_problem(op, &p);
 }
 
+void admin_submit_missing(struct admin_op *op, const struct problem *p)
+{
+    if (!op->has_looked || op->req->key[0] == '\0' || op->admin->map->level < META_LEVEL_KEYS) {
+        admin_answer_problem(op, p);
+        return;
+    }
+    op->missing = memcpy(admin_memory(op, sizeof(*p)), p, sizeof(*p));
+    admin_submit(op);
+}
+
 void admin_answer_deleted(struct admin_op *op, const char *noun)
 {
     struct problem p;

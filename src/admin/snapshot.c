@@ -174,9 +174,13 @@ void admin_snapshot_created(struct admin_op *op)
         admin_answer(op, 201, json_pack("{s:s, s:b}", "snapshot", s->name, "taken", true));
         return;
     }
-    problem_set(&p, problem_of_errno(s->result), "snapshot_failed", "no snapshot was taken: %s",
+    problem_set(&p, problem_of_errno(s->result), "snapshot_failed", "%s: %s",
+                s->result == -ETIMEDOUT ? "the snapshot may or may not have been taken"
+                                        : "no snapshot was taken",
                 s->message[0] != '\0' ? s->message : strerror(-s->result));
-    if (s->result == -EAGAIN || s->result == -ETIMEDOUT)
+    if (s->result == -ETIMEDOUT)
+        problem_action(&p, "see `skerry status` and `skerry snapshot list`, and try again");
+    else if (s->result == -EAGAIN)
         problem_action(&p, "see `skerry status`, and try again");
     else if (s->result == -EBUSY)
         problem_action(&p, "try again in a moment");
@@ -188,12 +192,14 @@ void admin_snapshot_created(struct admin_op *op)
 static void snapshot_command(struct admin_op *op, enum meta_kind kind)
 {
     const struct map_snapshot *t = snapshot_of_path(op);
+    struct problem p;
 
+    op->u.call.command.kind = kind;
     if (t == NULL) {
-        admin_answer_not_found(op, "snapshot");
+        admin_say_not_found(op, "snapshot", &p);
+        admin_submit_missing(op, &p);
         return;
     }
-    op->u.call.command.kind = kind;
     op->u.call.command.image = t->id;
     op->image = t->image;
     const struct map_image *i = map_image(op->admin->map, t->image);
@@ -234,16 +240,14 @@ static void answer_unfenced(struct admin_op *op, int result)
 
 /*
  * A writer or a volume's owner may begin an epoch before us. The rollback is done all the same, and
- * must not be asked for again. If we knew of that epoch already, the result is a recorded one: under
- * the same key, the same fences get the same results.
+ * must not be asked for again. It may take some fences until our map has that epoch; and under the
+ * same key, the same fences get the same results.
  */
-static bool is_overtaken(const struct admin_op *op, const struct map_image *i,
-                         const struct admin_fence *f)
+static bool is_overtaken(const struct admin_op *op, const struct admin_fence *f)
 {
     enum { FENCES_MAX = 100 };
 
-    return f->result == -ESTALE && op->fences < FENCES_MAX &&
-           (i->epoch > f->epoch || op->admin->map->revision >= f->revision);
+    return f->result == -ESTALE && op->fences < FENCES_MAX;
 }
 
 /* What clients had under way is over before this is answered. */
@@ -252,7 +256,7 @@ void admin_snapshot_rolled_back(struct admin_op *op)
     const struct map_image *i = map_image(op->admin->map, op->image);
     const struct admin_fence *f = op->state == ADMIN_FENCE ? &op->u.fence : NULL;
 
-    if (i != NULL && (f == NULL || is_overtaken(op, i, f)))
+    if (i != NULL && (f == NULL || is_overtaken(op, f)))
         admin_fence_image(op, i);
     else if (f != NULL && f->result == 0)
         admin_image_fenced(op);

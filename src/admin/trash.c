@@ -76,12 +76,13 @@ static void trashed_command(struct admin_op *op, enum meta_kind kind)
     struct problem p;
     uint64_t number;
 
+    op->u.call.command.kind = kind;
     if (t == NULL) {
         problem_set(&p, PROBLEM_NOT_FOUND, "image_not_found",
                     "there is no image %.128s in the trash", op->name);
         problem_why(&p, "it was never there, or it was purged: after a while, or for its room");
         problem_action(&p, "see what is there with skerry trash list");
-        admin_answer_problem(op, &p);
+        admin_submit_missing(op, &p);
         return;
     }
     if (str_to_u64(op->name, &number) && number != t->id &&
@@ -94,7 +95,6 @@ static void trashed_command(struct admin_op *op, enum meta_kind kind)
         admin_answer_problem(op, &p);
         return;
     }
-    op->u.call.command.kind = kind;
     op->u.call.command.image = t->id;
     admin_submit(op);
 }

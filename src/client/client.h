@@ -164,12 +164,6 @@ struct client_fence {
     struct fence_ask *asks;
 };
 
-/* In done(), after -ESTALE: a map of this revision shows why. */
-static inline uint64_t client_fence_revision(const struct client_fence *f)
-{
-    return f->call.result.revision;
-}
-
 void client_fence_start(struct client *c, struct client_fence *f);
 
 /*

@@ -22,7 +22,6 @@ static void fence_on_control(struct loop_msg *msg)
 
     f->result = j->fence.result;
     f->epoch_next = j->fence.epoch_next;
-    f->revision = client_fence_revision(&j->fence);
     f->pgs_left = j->fence.pgs_left;
     free(j);
     f->done(f);

@@ -29,6 +29,7 @@ gone="404 deleted_since"
 
 # Each request that changes something: once, again, and then another one of its route under its key.
 cli image create kept 1M >/dev/null
+cli snapshot create kept@first >/dev/null
 cli volume create files >/dev/null
 cli s3 key create ann >/dev/null
 number=0
@@ -64,10 +65,24 @@ done <<'REQUESTS'
 200|DELETE buckets/photos|DELETE buckets/letters
 200|DELETE exports/v:10.0.0.0%2F8|DELETE volumes/files
 200|DELETE volumes/v|DELETE volumes/files
+200|PATCH images/a {"name":"b"}|PATCH images/kept {"name":"b"}
+201|POST snapshots/kept@first/clone {"name":"c"}|POST snapshots/kept@first/clone {"name":"d"}
+200|DELETE images/c/now|DELETE images/kept/now
+200|DELETE snapshots/kept@first|DELETE snapshots/kept@none
+200|DELETE images/b|DELETE images/kept
+200|POST trash/b/restore {"name":"a"}|POST trash/b/restore {"name":"e"}
 200|DELETE images/a|DELETE images/kept
+200|DELETE trash/a|DELETE trash/b
 REQUESTS
 [ "$(cli -o json image list | jq -c 'map([.name, .writers])')" = '[["kept","turns"]]' ] || fail "a request that was refused was done"
 [ "$(cli -o json volume list | jq -c 'map(.name) | sort')" = '["files","s3"]' ] || fail "a volume is gone, or was made"
+
+# What was never there.
+expect "404 image_not_found" 0 "no image" PATCH images/kepd '{"name":"b"}'
+grep -q 'no image \\"kepd\\".*kept' "$dir/answer" || fail "no name, or no suggestion: $(cat "$dir/answer")"
+expect "404 snapshot_not_found" 0 "no snapshot" DELETE snapshots/kept@none
+expect "404 snapshot_not_found" 0 "no moment" POST snapshots/kept@none/rollback
+expect "404 image_not_found" 0 "no trash" DELETE trash/none
 
 # Made, deleted by somebody, and then the first request comes again.
 for noun in images pools volumes exports s3-keys buckets; do
