@@ -359,9 +359,8 @@ static int disk_full(struct disk_job *j)
     return -1;
 }
 
-static int disk_reserve(struct disk_job *j)
+static int disk_make(struct disk_job *j)
 {
-    struct loop_file_info info = {0};
     char least[32], parent[HTTP_PATH_MAX];
     size_to_str(NODE_DISK_SIZE_MIN, least, sizeof(least));
     if (j->size < NODE_DISK_SIZE_MIN || j->size >= NODE_DISK_SIZE_MAX) {
@@ -399,6 +398,12 @@ static int disk_reserve(struct disk_job *j)
         if (result < 0)
             return disk_failed(j, "disk_failed", "create", result);
     }
+    return 0;
+}
+
+static int disk_reserve(struct disk_job *j)
+{
+    struct loop_file_info info = {0};
     loop_file_info(j->file, &info);
     if (info.is_device)
         return 0;
@@ -643,9 +648,9 @@ static int disk_add(struct disk_job *j)
     struct node_osd *o = NULL;
     if (disk_look(j) < 0)
         return -1;
-    if (!j->adopt && (disk_reserve(j) < 0 || disk_make_uuid(j) < 0))
+    if (!j->adopt && (disk_make(j) < 0 || disk_make_uuid(j) < 0))
         return -1;
-    if (disk_look_at_log(j) < 0)
+    if (disk_look_at_log(j) < 0 || (!j->adopt && disk_reserve(j) < 0))
         return -1;
     pthread_mutex_lock(&j->job.node->osds_lock);
     int result = disk_begin(j, &o);

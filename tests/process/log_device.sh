@@ -38,6 +38,9 @@ until_true 20 cli status || fail "no node"
 echo letter >"$dir/letter"
 refused 1 "cannot use the log device" "${ask[@]}" disk add "$dir/d1" --size 512M --log "$dir/nowhere"
 refused 6 "is not empty" "${ask[@]}" disk add "$dir/d1" --size 512M --log "$dir/letter" --yes
+echo mine >"$dir/small"
+refused 6 "is not empty" "${ask[@]}" disk add "$dir/small" --size 512M --log "$dir/letter" --yes
+[ "$(stat -c %s "$dir/small")" = 5 ] || fail "a file that was not added has another size"
 { [ "$(cat "$dir/letter")" = letter ] && [ ! -e "$dir/d1" ]; } || fail "a refusal has changed something"
 until_true 20 cli disk add "$dir/d1" --size 512M --log "$dir/ssd" || fail "disk add"
 log1=$(echo "$dir"/ssd/*)
