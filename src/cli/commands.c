@@ -582,9 +582,8 @@ const struct cli_command cli_commands[] = {
      "put a new disk in the place of a dead or leaving one",
      "Run it on the node that has the new disk. Adds that as `disk add` does, with the class and "
      "tags "
-     "of the old one, waits until it has the data, then removes the old OSD. If you interrupt it, "
-     "the cluster goes on copying: run it "
-     "again, or remove the old OSD later.",
+     "of the old one, waits until it has the data, then removes the old OSD. If you interrupt it "
+     "once it copies, the cluster goes on: run it again, or remove the old OSD later.",
      cli_osd_replace},
     {"osd", "remove", "OSD", 1, 1, lost_options, "take an OSD out of the cluster",
      "Drain it first, or say --lost if the disk is dead and will not come back. The contents of "

@@ -18,15 +18,23 @@ enum {
     LEAVE_NAMES_MAX = 400
 };
 
-/* One request about NOUN/NAME, of which only the answer's success counts. */
+/* One request about NOUN/NAME. */
+static int ask(struct cli *c, const char *method, const char *noun, const char *name, json_t *body,
+               json_t **reply, struct problem *p)
+{
+    char path[LEAVE_PATH_MAX];
+
+    api_path(path, sizeof(path), noun, name);
+    return cli_api(c, method, path, body, reply, p);
+}
+
+/* … of which only the answer's success counts. */
 static int change(struct cli *c, const char *method, const char *noun, const char *name,
                   json_t *body, struct problem *p)
 {
-    char path[LEAVE_PATH_MAX];
     json_t *reply;
 
-    api_path(path, sizeof(path), noun, name);
-    if (cli_api(c, method, path, body, &reply, p) < 0)
+    if (ask(c, method, noun, name, body, &reply, p) < 0)
         return -1;
     json_decref(reply);
     return 0;
@@ -34,10 +42,7 @@ static int change(struct cli *c, const char *method, const char *noun, const cha
 
 static int get(struct cli *c, const char *noun, const char *name, json_t **reply, struct problem *p)
 {
-    char path[LEAVE_PATH_MAX];
-
-    api_path(path, sizeof(path), noun, name);
-    return cli_api(c, "GET", path, NULL, reply, p);
+    return ask(c, "GET", noun, name, NULL, reply, p);
 }
 
 /* ---- OSDs ---- */
@@ -451,41 +456,49 @@ static int wait_until_missed(struct cli *c, const char *node, struct problem *p)
 int cli_node_drain(struct cli *c, struct problem *p)
 {
     bool undo = cli_value(c, "--undo") != NULL;
+    json_t *node;
 
     if ((!undo && begin_drain(c, p) < 0) ||
-        change(c, "PATCH", "nodes", c->args[0], json_pack("{s:b}", "leaving", !undo), p) < 0 ||
-        (!undo && (wait_until_empty(c, c->args[0], count_left, p) < 0 ||
-                   wait_until_missed(c, c->args[0], p) < 0)))
+        ask(c, "PATCH", "nodes", c->args[0], json_pack("{s:b}", "leaving", !undo), &node, p) < 0)
         return -1;
-    if (!c->json && undo)
+    if (!undo && (wait_until_empty(c, c->args[0], count_left, p) < 0 ||
+                  wait_until_missed(c, c->args[0], p) < 0)) {
+        json_decref(node);
+        return -1;
+    }
+    if (!cli_print_json(c, node) && undo)
         printf("%s is used again.\n", c->args[0]);
     else if (!c->json)
         printf("%s has no data and no volumes any more, and the others go on without it. Next: "
                "skerry node remove %s\n",
                c->args[0], c->args[0]);
+    json_decref(node);
     return 0;
 }
 
 int cli_node_rename(struct cli *c, struct problem *p)
 {
-    if (change(c, "PATCH", "nodes", c->args[0], json_pack("{s:s}", "name", c->args[1]), p) < 0)
+    json_t *node;
+
+    if (ask(c, "PATCH", "nodes", c->args[0], json_pack("{s:s}", "name", c->args[1]), &node, p) < 0)
         return -1;
-    if (!c->json)
+    if (!cli_print_json(c, node))
         printf("%s is now called %s.\n", c->args[0], c->args[1]);
+    json_decref(node);
     return 0;
 }
 
 /* A node that has just died counts as up for some seconds. */
-static int remove_node(struct cli *c, struct problem *p)
+static int remove_node(struct cli *c, json_t **reply, struct problem *p)
 {
     const struct timespec pause = {.tv_sec = LEAVE_POLL_S};
-    int result = change(c, "DELETE", "nodes", c->args[0], NULL, p);
+    int result = ask(c, "DELETE", "nodes", c->args[0], NULL, reply, p);
 
     for (int i = 0; i < LEAVE_DEAD_S && result < 0 && cli_value(c, "--lost") != NULL &&
                     strcmp(p->code, "has_vote") == 0;
          i++) {
         nanosleep(&pause, NULL);
-        result = change(c, "DELETE", "nodes", c->args[0], NULL, p);
+        result = ask(c, "DELETE", "nodes", c->args[0], NULL, reply, p);
     }
     return result;
 }
@@ -513,16 +526,17 @@ int cli_node_remove(struct cli *c, struct problem *p)
         json_decref(reply);
         removed++;
     }
-    const bool is_removed = removed == json_array_size(osds) && remove_node(c, p) == 0;
+    const bool is_removed = removed == json_array_size(osds) && remove_node(c, &reply, p) == 0;
     if (!is_removed)
         say_removed(osds, removed, p);
     json_decref(osds);
     if (!is_removed)
         return -1;
-    if (!c->json)
+    if (!cli_print_json(c, reply))
         printf("Removed %s from the cluster. Its node directory can be deleted, except files "
                "*.logdev of disks that another node has taken over. If it may be in other "
                "hands, run skerry ca rotate.\n",
                c->args[0]);
+    json_decref(reply);
     return 0;
 }

@@ -34,7 +34,8 @@ timeout 60 "${ask[@]}" osd drain osd.2 >/dev/null || fail "a disk is not drained
 cli osd remove osd.2 >/dev/null || fail "an empty disk is not removed"
 timeout 60 "${ask[@]}" node drain n2 >/dev/null || fail "a node is not drained"
 "${ask[@]}" node list | grep -q '^n2 .* up  *yes *$' || fail "node list does not show who is drained"
-cli node remove n2 >/dev/null || fail "an empty node is not removed"
+cli -o json node drain n2 | jq -e '.name == "n2" and .leaving' >/dev/null || fail "node drain prints no JSON"
+cli -o json node remove n2 | jq -e '.name == "n2" and .removed' >/dev/null || fail "an empty node is not removed"
 until_true 10 has_no_files "$(of 1 pid)" || fail "a node that was removed runs on"
 grep -q "was removed from the cluster" "$dir/demo/n2.log" || fail "it does not say why it ends"
 until_true 30 is_whole 0 || fail "not whole after a node left"
@@ -145,7 +146,7 @@ until_true 60 is_whole 0 || { cli status; fail "not whole with a disk that was r
 refused 4 "named n1 already" "${ask[@]}" node rename n2 n1
 refused 3 "nobody" "${ask[@]}" node rename nobody two
 osd=$(osd_of n2)
-cli node rename n2 two >/dev/null || fail "a node is not renamed"
+cli -o json node rename n2 two | jq -e '.name == "two"' >/dev/null || fail "a node is not renamed"
 is_at() { # LOCATION
     cli -o json node list | jq -e --arg at "$1" 'any(.name == "two" and .location == $at and .up) and all(.name != "n2")'
 }
