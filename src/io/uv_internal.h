@@ -43,8 +43,8 @@ struct luv_loop {
 
     struct luv_work *works;
     struct list works_free;
-    struct list
-        works_given; /* to the pool, the newest first: taken back, they wait in their order */
+    /* To the pool, the newest first: taken back, they wait in their order. */
+    struct list works_given;
     uint32_t works_busy;
     uint32_t file_share; /* of the works */
     struct list watches; /* on descriptors of the caller */

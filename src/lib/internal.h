@@ -21,7 +21,7 @@
 struct skerry {
     struct node_thread thread;
     struct cluster_way way;
-    struct loop_timer follow;
+    struct loop_timer terms_timer;
     int fd; /* eventfd: there is something in `ready` */
 
     pthread_mutex_t lock;

@@ -12,7 +12,7 @@
 
 enum {
     ENTRIES = 8, /* of the kernel's queue for files, which are not used */
-    FOLLOW_MS = 1000,
+    TERMS_MS = 1000,
     LEAVE_MS = 500,
     LOOK_MS = 5000,
 };
@@ -160,16 +160,16 @@ static int refuse(int error, const struct problem *p)
     return error;
 }
 
-static void on_follow(struct loop_timer *timer)
+static void on_terms_timer(struct loop_timer *timer)
 {
-    struct skerry *s = container_of(timer, struct skerry, follow);
+    struct skerry *s = container_of(timer, struct skerry, terms_timer);
     struct loop *l = s->thread.loop;
 
     pthread_mutex_lock(&s->lock);
     list_for_each (pos, &s->images)
         lib_terms_look(container_of(pos, struct skerry_image, link));
     pthread_mutex_unlock(&s->lock);
-    loop_timer_start(l, timer, loop_now(l) + FOLLOW_MS * NS_PER_MS);
+    loop_timer_start(l, timer, loop_now(l) + TERMS_MS * NS_PER_MS);
 }
 
 struct opening {
@@ -186,8 +186,8 @@ static int open_on_loop(void *arg)
     if (cluster_open(&s->way, s->thread.loop, o->dir, o->problem) < 0)
         return -1;
     client_cache_use(s->way.net.client, &keeper_of_process);
-    loop_timer_init(&s->follow, on_follow);
-    on_follow(&s->follow);
+    loop_timer_init(&s->terms_timer, on_terms_timer);
+    on_terms_timer(&s->terms_timer);
     return 0;
 }
 
