@@ -329,6 +329,7 @@ if wanted process; then
         start "the package, and the commands of the tutorial" 600 tests/process/package.sh build
         start "a majority is lost for good" 600 tests/process/recover.sh build
         start "the node that goes on alone is behind the disks" 300 tests/process/recover_behind.sh build
+        start "the node that goes on alone has joined later" 300 tests/process/recover_joined.sh build
         start "a node from a backup" 600 tests/process/outdated.sh build
         start "users of the admin API over HTTPS" 300 tests/process/users.sh build
         start "certificates are replaced, and thieves are shut out" 300 tests/process/rotate.sh build

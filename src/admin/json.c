@@ -30,10 +30,8 @@ static json_t *json_addr(const struct loop_addr *addr)
 
 static json_t *json_uuid(const uint8_t uuid[16])
 {
-    char hex[33], text[37];
-    hex_encode(uuid, 16, hex, sizeof(hex));
-    snprintf(text, sizeof(text), "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16,
-             hex + 20);
+    char text[UUID_TEXT];
+    uuid_encode(uuid, text);
     return json_string(text);
 }
 

@@ -265,6 +265,15 @@ void hex_encode(const void *data, size_t len, char *dst, size_t dst_size)
     dst[2 * len] = '\0';
 }
 
+void uuid_encode(const uint8_t uuid[16], char dst[UUID_TEXT])
+{
+    char hex[33];
+
+    hex_encode(uuid, 16, hex, sizeof(hex));
+    snprintf(dst, UUID_TEXT, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16,
+             hex + 20);
+}
+
 static int hex_value(char c)
 {
     if (is_digit(c))

@@ -41,4 +41,7 @@ const char *shell_word(const char *src, char *dst, size_t dst_size);
 void hex_encode(const void *data, size_t len, char *dst, size_t dst_size);
 bool hex_decode(const char *s, void *data, size_t len); /* exactly 2 * len digits */
 
+enum { UUID_TEXT = 37 };
+void uuid_encode(const uint8_t uuid[16], char dst[UUID_TEXT]);
+
 #endif /* BASE_TEXT_H */

@@ -43,31 +43,10 @@ static void on_follow(struct loop_timer *timer)
         c->keys = keys;
 }
 
-/* Wherever a node has been seen: one that lives is enough. */
-static uint32_t find_contacts(const struct cluster_way *c,
-                              struct loop_addr out[2 + 2 * IDENTITY_CONTACTS_MAX])
-{
-    struct nodedir_peers peers;
-    json_t *ports = nodedir_read_ports(c->dir);
-    const char *advertise = json_string_value(json_object_get(ports, "advertise"));
-    uint32_t count = 0;
-
-    if (advertise != NULL && loop_addr_parse(advertise, &out[count]) && out[count].port != 0)
-        count++;
-    json_decref(ports);
-    if (c->id.listen.port != 0)
-        out[count++] = c->id.listen;
-    nodedir_read_peers(c->dir, &peers);
-    for (uint32_t i = 0; i < peers.count; i++)
-        out[count++] = peers.list[i].addr;
-    for (uint32_t i = 0; i < c->id.contacts_count; i++)
-        out[count++] = c->id.contacts[i].addr;
-    return count;
-}
-
 int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, struct problem *p)
 {
-    struct loop_addr contacts[2 + 2 * IDENTITY_CONTACTS_MAX];
+    struct loop_addr contacts[NODEDIR_CONTACTS_MAX];
+    struct nodedir_contacts seen;
     struct net_config net = {
         .loop = loop,
         .self = net_endpoint_make(NET_CLIENT, loop_random_u64(loop) >> 8),
@@ -83,8 +62,10 @@ int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, stru
     memcpy(net.identity.cluster, c->id.cluster, sizeof(c->id.cluster));
     memcpy(net.identity.secret, c->id.secret, sizeof(c->id.secret));
     net.identity.tls = c->tls;
-    int error =
-        client_net_open_remote(&c->net, &net, contacts, find_contacts(c, contacts), c->id.node);
+    nodedir_read_contacts(dir, &c->id, &seen);
+    for (uint32_t i = 0; i < seen.count; i++)
+        contacts[i] = seen.list[i].addr;
+    int error = client_net_open_remote(&c->net, &net, contacts, seen.count, c->id.node);
     return error == 0 ? 0
                       : problem_set(p, PROBLEM_FAILED, "client_failed",
                                     "cannot create a client: %s", strerror(-error));

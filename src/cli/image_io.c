@@ -117,26 +117,24 @@ static int await_map(struct image_io *io, struct problem *p)
  * met again where it is needed. */
 static int check_one_cluster(const struct cli *c, const char *dir, struct problem *p)
 {
-    char admin[NODEDIR_PATH_MAX], own[NODEDIR_PATH_MAX], ours[33], theirs[33] = "";
+    char admin[NODEDIR_PATH_MAX], own[NODEDIR_PATH_MAX], ours[UUID_TEXT];
     struct identity id;
     struct problem ignored;
     json_t *status;
 
     if ((c->dir != NULL && c->admin == NULL) ||
         cli_admin_path(c, admin, sizeof(admin), &ignored) < 0 ||
-        (nodedir_admin_path(dir, own, sizeof(own)) == 0 && strcmp(own, admin) == 0) ||
+        (nodedir_running(dir) > 0 && nodedir_admin_path(dir, own, sizeof(own)) == 0 &&
+         strcmp(own, admin) == 0) ||
         nodedir_read_identity(dir, &id, &ignored) < 0 ||
         api_call(admin, "GET", "status", NULL, LOOK_MS / 1000, &status, &ignored) < 0)
         return 0;
-    size_t len = 0;
-    for (const char *at = cli_text_of(status, "cluster"); *at != '\0' && len < 32; at++) {
-        if (*at != '-')
-            theirs[len++] = *at;
-    }
+    const char *theirs = cli_text_of(status, "cluster");
+    uuid_encode(id.cluster, ours);
+    const bool is_one = strcmp(ours, theirs) == 0 ||
+                        theirs[strspn(theirs, "0-")] == '\0'; /* a node without a map names none */
     json_decref(status);
-    hex_encode(id.cluster, sizeof(id.cluster), ours, sizeof(ours));
-    if (strspn(theirs, "0") == len ||
-        strcmp(ours, theirs) == 0) /* a node without a map names none */
+    if (is_one)
         return 0;
     problem_set(p, PROBLEM_USAGE, "two_clusters", "%.100s and %.100s are of different clusters",
                 admin, dir);

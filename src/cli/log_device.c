@@ -73,7 +73,7 @@ static int name_file(struct loop *loop, const char *folder, const struct store_f
     if (had != NULL && (size_t)snprintf(path, size, "%s%s", folder, had) < size &&
         lstat(path, &st) == 0 && S_ISREG(st.st_mode) && log_device_is_at(loop, path, of))
         return 0;
-    setup_format_uuid(of->uuid, uuid);
+    uuid_encode(of->uuid, uuid);
     for (uint32_t number = 1;; number++) {
         if ((size_t)snprintf(path, size, "%s/%s.%u.logdev", folder, uuid, number) >= size)
             return -ENAMETOOLONG;

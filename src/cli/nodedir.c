@@ -419,6 +419,35 @@ int nodedir_write_peers(const char *dir, const struct nodedir_peers *peers, stru
     return nodedir_write_file(dir, "peers", text, p);
 }
 
+static void contacts_add(struct nodedir_contacts *c, uint32_t node, const struct loop_addr *addr)
+{
+    for (uint32_t i = 0; i < c->count; i++) {
+        if (loop_addr_equal(&c->list[i].addr, addr))
+            return;
+    }
+    if (addr->port != 0)
+        c->list[c->count++] = (struct identity_contact){node, *addr};
+}
+
+void nodedir_read_contacts(const char *dir, const struct identity *id, struct nodedir_contacts *out)
+{
+    json_t *ports = nodedir_read_ports(dir);
+    const char *advertise = json_string_value(json_object_get(ports, "advertise"));
+    struct nodedir_peers peers;
+    struct loop_addr own;
+
+    out->count = 0;
+    if (advertise != NULL && loop_addr_parse(advertise, &own))
+        contacts_add(out, id->node, &own);
+    json_decref(ports);
+    contacts_add(out, id->node, &id->listen);
+    nodedir_read_peers(dir, &peers);
+    for (uint32_t i = 0; i < peers.count; i++)
+        contacts_add(out, peers.list[i].node, &peers.list[i].addr);
+    for (uint32_t i = 0; i < id->contacts_count; i++)
+        contacts_add(out, id->contacts[i].node, &id->contacts[i].addr);
+}
+
 /* ---- Lock, pid, incarnation ---- */
 
 /* A record lock rather than flock(): the kernel says who holds it, without an attempt to take

@@ -74,6 +74,15 @@ struct nodedir_peers {
 void nodedir_read_peers(const char *dir, struct nodedir_peers *out);
 int nodedir_write_peers(const char *dir, const struct nodedir_peers *peers, struct problem *p);
 
+/* Wherever a node of the cluster has been seen: this one first, then the recent ones. */
+enum { NODEDIR_CONTACTS_MAX = 2 + 2 * IDENTITY_CONTACTS_MAX };
+struct nodedir_contacts {
+    uint32_t count;
+    struct identity_contact list[NODEDIR_CONTACTS_MAX];
+};
+void nodedir_read_contacts(const char *dir, const struct identity *id,
+                           struct nodedir_contacts *out);
+
 /* The join_id of this directory: `id`, or the one of an earlier attempt that the cluster may have
  * heard. It is kept until the identity is written; then call nodedir_joined(). */
 int nodedir_join_id(const char *dir, uint8_t id[16], struct problem *p);

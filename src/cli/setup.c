@@ -255,13 +255,6 @@ int setup_join(const char *dir, const char *token, const char *name, const char 
 
 /* ---- The commands ---- */
 
-void setup_format_uuid(const uint8_t uuid[16], char dst[37])
-{
-    char hex[33];
-    hex_encode(uuid, 16, hex, sizeof(hex));
-    snprintf(dst, 37, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16, hex + 20);
-}
-
 /* What may not be what was wanted. */
 static void setup_report_again(const struct identity *id, const char *dir, const char *listen)
 {
@@ -282,7 +275,7 @@ static void setup_report(struct cli *c, const struct identity *id, bool joined)
     char token[TOKEN_TEXT_MAX], cluster[37], listen[LOOP_ADDR_STR], word[NODEDIR_PATH_MAX];
     const char *dir = cli_dir(c);
     token_make(id, token, sizeof(token));
-    setup_format_uuid(id->cluster, cluster);
+    uuid_encode(id->cluster, cluster);
     loop_addr_format(&id->listen, listen, sizeof(listen));
     json_t *object =
         json_pack("{s:s, s:s, s:i, s:s, s:s, s:s}", "cluster", cluster, "name", id->name, "node",
@@ -415,6 +408,19 @@ int cli_join(struct cli *c, struct problem *p)
     return service_start(c, p);
 }
 
+void setup_token(const char *dir, const struct identity *id, char dst[TOKEN_TEXT_MAX])
+{
+    struct identity now = *id;
+    struct nodedir_contacts seen;
+
+    nodedir_read_contacts(dir, id, &seen);
+    if (seen.count > 0) {
+        now.contacts_count = seen.count < TOKEN_CONTACTS_MAX ? seen.count : TOKEN_CONTACTS_MAX;
+        memcpy(now.contacts, seen.list, now.contacts_count * sizeof(now.contacts[0]));
+    }
+    token_make(&now, dst, TOKEN_TEXT_MAX);
+}
+
 int cli_token_show(struct cli *c, struct problem *p)
 {
     struct identity id;
@@ -428,7 +434,7 @@ int cli_token_show(struct cli *c, struct problem *p)
         problem_action(p, "use skerry token create");
         return -1;
     }
-    token_make(&id, token, sizeof(token));
+    setup_token(cli_dir(c), &id, token);
     json_t *object = json_pack("{s:s}", "token", token);
     if (!cli_print_json(c, object))
         printf("%s\n", token);

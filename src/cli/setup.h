@@ -6,6 +6,7 @@
 
 #include "cli/cli.h"
 #include "cli/nodedir.h"
+#include "cli/token.h"
 
 /* name NULL: the host name. listen NULL: 127.0.0.1:7400; port 0: a free one, which is kept. */
 int setup_init(const char *dir, const char *name, const char *listen, uint32_t replicas,
@@ -24,7 +25,8 @@ void setup_warn_open(const char *what, const struct loop_addr *addr);
 /* From the kernel. */
 int setup_random(void *buf, size_t len, struct problem *p);
 
-void setup_format_uuid(const uint8_t uuid[16], char dst[37]);
+/* With the addresses that the node in `dir` knows now. */
+void setup_token(const char *dir, const struct identity *id, char dst[TOKEN_TEXT_MAX]);
 
 /* Why a loop of this kind could not be made. */
 int setup_no_loop(enum loop_kind kind, int error, struct problem *p);

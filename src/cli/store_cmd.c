@@ -156,8 +156,8 @@ json_t *store_cmd_super(const struct inspect_super *copy, uint32_t number)
     store_cmd_put(o, "byte", copy->place * STORE_BLOCK);
     if (!copy->is_whole)
         return o;
-    setup_format_uuid(sb->cluster, cluster);
-    setup_format_uuid(sb->uuid, uuid);
+    uuid_encode(sb->cluster, cluster);
+    uuid_encode(sb->uuid, uuid);
     json_object_set_new(o, "cluster", json_string(cluster));
     json_object_set_new(o, "uuid", json_string(uuid));
     store_cmd_put(o, "osd", sb->osd);
@@ -279,8 +279,8 @@ static void print_head(const struct store_cmd *sc)
 
     for (uint32_t i = 0; i < SUPER_COPIES; i++)
         whole += rep->supers[i].is_whole;
-    setup_format_uuid(sb->cluster, cluster);
-    setup_format_uuid(sb->uuid, uuid);
+    uuid_encode(sb->cluster, cluster);
+    uuid_encode(sb->uuid, uuid);
     size_to_str(sb->blocks * STORE_BLOCK, size, sizeof(size));
     size_to_str(sb->object_size, object, sizeof(object));
     printf("store        osd.%u of cluster %s, uuid %s\n", sb->osd, cluster, uuid);
@@ -685,8 +685,8 @@ static int format_say(struct cli *c, const struct store_format *f)
     char cluster[37], uuid[37], size[32];
     json_t *o = json_object();
 
-    setup_format_uuid(f->cluster, cluster);
-    setup_format_uuid(f->uuid, uuid);
+    uuid_encode(f->cluster, cluster);
+    uuid_encode(f->uuid, uuid);
     json_object_set_new(o, "path", json_string(c->args[0]));
     json_object_set_new(o, "cluster", json_string(cluster));
     json_object_set_new(o, "uuid", json_string(uuid));

@@ -50,8 +50,8 @@ static void dump_super(const struct dump *d, uint32_t i)
         return;
     }
     char cluster[37], uuid[37];
-    setup_format_uuid(sb->cluster, cluster);
-    setup_format_uuid(sb->uuid, uuid);
+    uuid_encode(sb->cluster, cluster);
+    uuid_encode(sb->uuid, uuid);
     printf(" boot %u, osd.%u\n  cluster %s  uuid %s\n  blocks %" PRIu64
            "  object size %u  log %" PRIu64 " blocks from %" PRIu64 "  nonce %016" PRIx64 "\n",
            sb->boot, sb->osd, cluster, uuid, sb->blocks, sb->object_size, sb->ring_blocks,

@@ -43,7 +43,7 @@ int cli_token_create(struct cli *c, struct problem *p)
     time_t end = time(NULL) + (time_t)seconds;
     id.token = net_token_make((uint32_t)end, random);
     net_token_secret(id.token, keys_shown(&keys), id.secret);
-    token_make(&id, token, sizeof(token));
+    setup_token(cli_dir(c), &id, token);
     strftime(until, sizeof(until), "%Y-%m-%dT%H:%M:%SZ", gmtime(&end));
     json_t *object = json_pack("{s:s, s:s}", "token", token, "until", until);
     if (!cli_print_json(c, object))

@@ -43,6 +43,8 @@ cli user delete keyed >/dev/null
 # Data of one cluster are not moved by what another says.
 "$skerry" init --dir "$dir/other" --name other --listen 127.0.0.1:0 >/dev/null 2>&1 || fail "init"
 refused 2 'different clusters' "$skerry" --dir "$dir/other" --admin "$dir/n.sock" image export vm "$dir/vm.raw"
+cp "$dir/n/ports" "$dir/other/ports" # as if its node had once run on that socket
+refused 2 'different clusters' "$skerry" --dir "$dir/other" --admin "$dir/n.sock" image export vm "$dir/vm.raw"
 
 # ---- Every route, with every role and without one ----
 
