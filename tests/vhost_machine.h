@@ -217,11 +217,12 @@ struct machine_area {
     uint16_t queues, queue_size, unused[2];
 };
 
-/* Asks for one, or gives it back. */
+/* Asks for one, or gives it back. It names smaller queues than the guest takes, as QEMU does with virtio-mmio. */
 static inline void machine_say_inflight(struct machine *m)
 {
-    const struct machine_area area = {
-        .size = m->inflight_size, .queues = (uint16_t)m->queues_count, .queue_size = MACHINE_SLOTS};
+    const struct machine_area area = {.size = m->inflight_size,
+                                      .queues = (uint16_t)m->queues_count,
+                                      .queue_size = MACHINE_SLOTS / 2};
 
     machine_say(m, m->inflight_fd < 0 ? 31 : 32, &area, sizeof(area), m->inflight_fd, false);
 }

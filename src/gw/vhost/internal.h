@@ -145,7 +145,7 @@ struct vhost_session {
     int back;                     /* for messages of ours; -1: none */
     uint64_t features, protocol_features;
     struct shared_memory inflight;
-    uint16_t inflight_queues, inflight_size;
+    uint16_t inflight_queues;
 
     /* Requests: request.c. */
     struct vhost_table *table;

@@ -133,9 +133,9 @@ static struct vhost_inflight *queue_inflight(const struct vhost_queue *q)
 {
     const struct vhost_session *s = q->session;
     const uint32_t index = (uint32_t)(q - s->queues);
-    const size_t size = vhost_inflight_size(s->inflight_size);
+    const size_t size = vhost_inflight_size(VHOST_QUEUE_SIZE_MAX);
 
-    if (s->inflight.base == NULL || index >= s->inflight_queues || q->size > s->inflight_size)
+    if (s->inflight.base == NULL || index >= s->inflight_queues)
         return NULL;
     return (struct vhost_inflight *)(s->inflight.base + index * size);
 }
@@ -347,13 +347,12 @@ static int get_config(struct vhost_session *s)
     return reply(s, s->message.payload, s->message.size, -1);
 }
 
-/* Each queue has room for its requests, and nobody else can cut it short. */
+/* Each queue has room for the largest, since a guest may take a larger one than is named here (virtio-mmio). Nobody else can cut it short. */
 static int get_inflight(struct vhost_session *s)
 {
     struct shared_memory m;
     int fd;
-    const size_t size =
-        s->message.inflight.queues * vhost_inflight_size(s->message.inflight.queue_size);
+    const size_t size = s->message.inflight.queues * vhost_inflight_size(VHOST_QUEUE_SIZE_MAX);
 
     if (size == 0 || s->message.inflight.queues > VHOST_QUEUES_MAX ||
         s->message.inflight.queue_size > VHOST_QUEUE_SIZE_MAX)
@@ -375,13 +374,12 @@ static int set_inflight(struct vhost_session *s)
 
     if (s->requests > 0 || queues > VHOST_QUEUES_MAX || size > VHOST_QUEUE_SIZE_MAX ||
         s->message.inflight.offset % 8 != 0 ||
-        s->message.inflight.size < queues * vhost_inflight_size(size))
+        s->message.inflight.size < queues * vhost_inflight_size(VHOST_QUEUE_SIZE_MAX))
         return -EPROTO;
     for (uint32_t i = 0; i < s->queues_count; i++)
         s->queues[i].ring.inflight = NULL;
     shared_memory_unmap(&s->inflight);
     s->inflight_queues = queues;
-    s->inflight_size = size;
     return shared_memory_map(&s->inflight, s->fds[0], s->message.inflight.offset,
                              s->message.inflight.size);
 }
