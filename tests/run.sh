@@ -330,6 +330,7 @@ if wanted process; then
         start "a majority is lost for good" 600 tests/process/recover.sh build
         start "the node that goes on alone is behind the disks" 300 tests/process/recover_behind.sh build
         start "the node that goes on alone has joined later" 300 tests/process/recover_joined.sh build
+        start "a node that knew more follows the one that goes on alone" 300 tests/process/recover_survivor.sh build
         start "a node from a backup" 600 tests/process/outdated.sh build
         start "users of the admin API over HTTPS" 300 tests/process/users.sh build
         start "certificates are replaced, and thieves are shut out" 300 tests/process/rotate.sh build

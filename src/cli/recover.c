@@ -37,6 +37,20 @@ static void say_group(const struct raft_core_status *was, const struct identity 
     printf(".\n");
 }
 
+static json_t *json_group(const struct raft_core_status *was, const struct identity *id,
+                          bool takes_disks)
+{
+    json_t *voters = json_array();
+
+    for (uint32_t i = 0; i < was->members_count; i++) {
+        if (was->members[i].role == RAFT_CORE_VOTER)
+            json_array_append_new(voters, json_integer(was->members[i].id));
+    }
+    return json_pack("{s:s, s:I, s:I, s:I, s:o, s:b}", "name", id->name, "node",
+                     (json_int_t)id->node, "term", (json_int_t)was->last_term, "change",
+                     (json_int_t)was->last_index, "voters", voters, "takes_disks", takes_disks);
+}
+
 int cli_recover(struct cli *c, struct problem *p)
 {
     bool is_look = cli_value(c, "--yes") == NULL;
@@ -54,15 +68,18 @@ int cli_recover(struct cli *c, struct problem *p)
     if (is_look) {
         problem_set(p, PROBLEM_SAFETY, "needs_yes",
                     "this would make the node the only voter, and the others strangers");
-        problem_why(p,
-                    "changes that only the others know are lost: images, files and disks that were "
-                    "added last. If a majority can start again, nothing of this is needed");
+        problem_why(
+            p,
+            "what came after term %llu, change %llu is lost: images, files and disks that were "
+            "added last. If a majority can start again, nothing of this is needed",
+            (unsigned long long)was.last_term, (unsigned long long)was.last_index);
         problem_action(p,
                        "run this on each node that is left, and on the one with the highest term, "
                        "then change, once more with --yes");
         return -1;
     }
-    if (!c->json)
+    json_t *object = json_group(&was, &id, takes_disks != 0);
+    if (!cli_print_json(c, object))
         printf("It is the only voter now. Next:\n"
                "  never start the lost nodes again; let their hosts join anew\n"
                "  start this node\n"
@@ -73,5 +90,6 @@ int cli_recover(struct cli *c, struct problem *p)
                              "names, and add all of them before any other disk serves"
                            : "do not add disks of lost nodes: the cluster is not upgraded yet, and "
                              "cannot tell what only they have");
+    json_decref(object);
     return 0;
 }

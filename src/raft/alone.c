@@ -135,6 +135,7 @@ int raft_core_stand_alone(const struct raft_core_alone *how, struct raft_core_st
     task_init(&a.task, alone_step);
     loop_timer_init(&a.timer, on_limit);
     say_config(how, &a, &config);
+    config.is_look = true;
     int result = raft_core_open(&config, &a.core);
     if (result < 0)
         return result;
@@ -145,6 +146,7 @@ int raft_core_stand_alone(const struct raft_core_alone *how, struct raft_core_st
     if (result < 0 || how->is_look)
         return result;
 
+    config.is_look = false;
     config.is_alone = true;
     a.fsm = how->fsm;
     a.last_entry = how->last_entry;

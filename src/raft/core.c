@@ -910,9 +910,13 @@ static void core_mark_uncommitted(struct raft_core *r)
     r->raft.configuration_uncommitted_index = index;
 }
 
-/* The next change of members that is committed writes this down. */
+/*
+ * The next change of members that is committed writes this down. The others may have had terms that we never heard of: one
+ * of them that comes back would take entries of ours for his own, if they had the same.
+ */
 static int core_leave_others(struct raft_core *r)
 {
+    enum { TERMS_SKIPPED = 1 << 20 };
     struct raft_configuration *conf = &r->raft.configuration;
     char address[RAFT_ADDRESS_SIZE];
 
@@ -920,12 +924,17 @@ static int core_leave_others(struct raft_core *r)
     raft_configuration_close(conf);
     raft_configuration_init(conf);
     r->raft.configuration_uncommitted_index = 0;
+    r->raft.current_term += TERMS_SKIPPED;
     return raft_configuration_add(conf, r->config.id, address, RAFT_VOTER) == 0 ? 0 : -ENOMEM;
 }
 
 static int core_start(struct raft_core *r)
 {
+    /* An only voter would lead at once: it writes then, and counts on its members staying. */
+    if (r->config.is_look || r->config.is_alone)
+        r->raft.id = (raft_id)UINT32_MAX + 1; /* no member's */
     int rv = raft_start(&r->raft);
+    r->raft.id = r->config.id;
 
     if (rv != 0) {
         log_error("raft", "the consensus core did not start why=\"%s\"", raft_errmsg(&r->raft));

@@ -59,6 +59,7 @@ struct raft_core_config {
                   int error); /* storage failed or the log is corrupt: the node must stop. Called
                                  once, with fsm.arg; nothing is answered after it */
     uint64_t segment_size;    /* of the log's files, when dir is made; 0: 8 MiB */
+    bool is_look;  /* it is closed again before its loop runs, and writes no term and no entry */
     bool is_alone; /* the other members are lost for good, and not asked any more (raft/alone.c) */
 };
 
