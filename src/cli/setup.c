@@ -270,11 +270,14 @@ static void setup_report_again(const struct identity *id, const char *dir, const
         printf("  for fewer than %u hosts       with --replicas N\n", id->replicas);
 }
 
-static void setup_report(struct cli *c, const struct identity *id, bool joined)
+/* Who has shown a token for one join is not shown the one that never ends. */
+static void setup_report(struct cli *c, const struct identity *id, bool joined, bool shows_token)
 {
-    char token[TOKEN_TEXT_MAX], cluster[37], listen[LOOP_ADDR_STR], word[NODEDIR_PATH_MAX];
+    char token[TOKEN_TEXT_MAX] = "", cluster[UUID_TEXT], listen[LOOP_ADDR_STR],
+         word[NODEDIR_PATH_MAX];
     const char *dir = cli_dir(c);
-    token_make(id, token, sizeof(token));
+    if (shows_token)
+        token_make(id, token, sizeof(token));
     uuid_encode(id->cluster, cluster);
     loop_addr_format(&id->listen, listen, sizeof(listen));
     json_t *object =
@@ -327,7 +330,7 @@ int cli_init(struct cli *c, struct problem *p)
         setup_init(cli_dir(c), cli_value(c, "--name"), cli_value(c, "--listen"), (uint32_t)replicas,
                    &id, p) < 0)
         return -1;
-    setup_report(c, &id, false);
+    setup_report(c, &id, false, true);
     return service_start(c, p);
 }
 
@@ -396,6 +399,14 @@ static const char *setup_take_token(struct cli *c, char buf[TOKEN_TEXT_MAX], str
     return setup_read_token(path, buf, p) < 0 ? NULL : buf;
 }
 
+static bool setup_is_permanent(const char *token)
+{
+    char found[TOKEN_TEXT_MAX];
+    struct identity id;
+
+    return token_find(token, strlen(token), found) && token_parse(found, &id) && id.token == 0;
+}
+
 int cli_join(struct cli *c, struct problem *p)
 {
     struct identity id;
@@ -404,7 +415,7 @@ int cli_join(struct cli *c, struct problem *p)
     if (token == NULL || service_check(c, p) < 0 ||
         setup_join(cli_dir(c), token, cli_value(c, "--name"), cli_value(c, "--listen"), &id, p) < 0)
         return -1;
-    setup_report(c, &id, true);
+    setup_report(c, &id, true, setup_is_permanent(token));
     return service_start(c, p);
 }
 
