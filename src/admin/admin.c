@@ -313,10 +313,11 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
     const char *noun = admin_noun(command);
     if (kind == PROBLEM_NOT_FOUND && admin_needs_pool(command)) {
         char when[sizeof(p.why)];
-        status_say_default_pool(op->admin->map, when, sizeof(when));
+        const bool has_hosts = status_say_default_pool(op->admin->map, when, sizeof(when));
         problem_set(&p, kind, "pool_not_found", "there is no pool \"default\" yet");
         problem_why(&p, "%s", when);
-        problem_action(&p, "run skerry disk add PATH on hosts that have no disk yet");
+        problem_action(&p, has_hosts ? STATUS_DEFAULT_POOL_ACTION
+                                     : "run skerry disk add PATH on hosts that have no disk yet");
     } else if (kind == PROBLEM_TIMED_OUT && raft.leader == 0) {
         problem_set(&p, PROBLEM_UNREACHABLE, "no_quorum",
                     "the change may not have been made: this node sees no leader");

@@ -455,11 +455,14 @@ static void say_more(const struct admin_op *op, const json_t *answer, char *dst,
     const char *key = strcmp(op->route->action, "clone") == 0 ? "name" : "value";
     const char *value = json_string_value(json_object_get(answer, key));
     const json_t *bytes = json_object_get(answer, "size_bytes");
+    const long long pgs_lost = json_integer_value(json_object_get(answer, "pgs_lost"));
     char text[24];
 
     dst[0] = '\0';
     if (value != NULL) {
         snprintf(dst, size, " to %.40s", value);
+    } else if (pgs_lost > 0) {
+        snprintf(dst, size, ": %lld placement groups lost data", pgs_lost);
     } else if (json_object_get(answer, "taken") != NULL) {
         say_images(op->u.snapshot.images, dst, size);
     } else if (strcmp(op->route->noun, "images") == 0 && json_is_integer(bytes)) {

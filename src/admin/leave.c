@@ -394,6 +394,13 @@ void admin_node_remove(struct admin_op *op)
         admin_answer_problem(op, &p);
         return;
     }
+    if (n != NULL && n->id == a->config.node) { /* it would end before it answers */
+        problem_set(&p, PROBLEM_EXISTS, "is_this_node", "node %.100s cannot remove itself",
+                    op->name);
+        problem_action(&p, "run skerry node remove %.100s on another node", op->name);
+        admin_answer_problem(op, &p);
+        return;
+    }
     admin_submit(op);
 }
 

@@ -103,7 +103,7 @@ static uint32_t status_locations(const struct status_places *p, const struct map
     return count;
 }
 
-void status_say_default_pool(const struct map *m, char *dst, size_t dst_size)
+bool status_say_default_pool(const struct map *m, char *dst, size_t dst_size)
 {
     struct status_places places;
     uint32_t wanted = m->default_replicas;
@@ -115,7 +115,9 @@ void status_say_default_pool(const struct map *m, char *dst, size_t dst_size)
         snprintf(now, sizeof(now), "%u %s", places.up, places.up == 1 ? "has" : "have");
     snprintf(dst, dst_size, "pool \"default\" is created once %u %s a disk that is up; now %s one",
              wanted, wanted == 1 ? "host has" : "hosts have", now);
+    const bool has_hosts = places.up >= wanted;
     status_places_deinit(&places);
+    return has_hosts;
 }
 
 /* ---- Placement groups ---- */
@@ -640,7 +642,10 @@ static void status_no_quorum(const struct map *m, const char *missing, struct st
     }
     say(c->message, "this node sees no leader; %u of %u voters do not answer it: %s",
         r->voters - r->voters_up, r->voters, missing);
-    say(c->action, "start nodes until a majority of the %u voters runs; %s", r->voters,
+    say(c->action,
+        "start nodes until a majority of the %u voters runs (if they are lost for good: skerry "
+        "help recover); %s",
+        r->voters,
         m->revision == 0 ? "until then, this one shows no nodes, disks and images"
                          : "until then, what this one shows may be out of date");
 }
@@ -650,10 +655,13 @@ static void status_no_pool(const struct map *m, struct status_report *r)
     struct status_check *c = status_add(r, "NO_POOL", STATUS_WARN);
     char when[STATUS_TEXT_MAX];
 
-    status_say_default_pool(m, when, sizeof(when));
+    const bool has_hosts = status_say_default_pool(m, when, sizeof(when));
     say(c->message, "there is no pool yet: %.200s", when);
-    say(c->action, "run skerry disk add PATH [--size SIZE], on %u %s in total", m->default_replicas,
-        m->default_replicas == 1 ? "host" : "hosts");
+    if (has_hosts)
+        say(c->action, STATUS_DEFAULT_POOL_ACTION);
+    else
+        say(c->action, "run skerry disk add PATH [--size SIZE], on %u %s in total",
+            m->default_replicas, m->default_replicas == 1 ? "host" : "hosts");
     say(r->writable_why, "there is no pool yet");
 }
 

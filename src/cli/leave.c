@@ -518,11 +518,13 @@ int cli_node_remove(struct cli *c, struct problem *p)
     const bool lost = cli_value(c, "--lost") != NULL;
     json_t *osds, *reply;
     size_t removed = 0;
+    long pgs_lost = 0;
 
     if (osds_of(c, c->args[0], &osds, p) < 0)
         return -1;
     while (removed < json_array_size(osds) &&
            remove_osd(c, json_string_value(json_array_get(osds, removed)), lost, &reply, p) == 0) {
+        pgs_lost += cli_number_of(reply, NULL, "pgs_lost");
         json_decref(reply);
         removed++;
     }
@@ -532,6 +534,7 @@ int cli_node_remove(struct cli *c, struct problem *p)
     json_decref(osds);
     if (!is_removed)
         return -1;
+    json_object_set_new(reply, "pgs_lost", json_integer(pgs_lost));
     if (!cli_print_json(c, reply))
         printf("Removed %s from the cluster. Its node directory can be deleted, except files "
                "*.logdev of disks that another node has taken over. If it may be in other "

@@ -154,11 +154,18 @@ static bool find_ruined(struct meta_state *s, const uint64_t *pgs, uint32_t coun
     return false;
 }
 
+/* PGs whose newest data one OSD has alone. */
+struct last_copies {
+    uint32_t count;
+    struct map_pool pool; /* of the first */
+    bool has_other_pools;
+};
+
 /* A device that has failed never comes up again. */
-static uint32_t count_last_copies(struct meta_state *s, const uint64_t *pgs, uint32_t count,
-                                  uint32_t osd)
+static struct last_copies find_last_copies(struct meta_state *s, const uint64_t *pgs,
+                                           uint32_t count, uint32_t osd)
 {
-    uint32_t last = 0;
+    struct last_copies last = {0};
 
     for (uint32_t i = 0; i < count; i++) {
         struct map_pg g;
@@ -167,7 +174,9 @@ static uint32_t count_last_copies(struct meta_state *s, const uint64_t *pgs, uin
         check(found);
         for (uint32_t k = 0; is_last && k < g.set_count; k++)
             is_last = g.set[k] == osd || !state_osd_get(s, g.set[k], &o) || o.failed;
-        last += is_last;
+        if (is_last && last.count++ == 0)
+            state_pool_get(s, (uint32_t)(pgs[i] >> 32), &last.pool);
+        last.has_other_pools |= is_last && pgs[i] >> 32 != last.pool.id;
     }
     return last;
 }
@@ -180,7 +189,7 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
 
     if (dependent == 0)
         return true;
-    const uint32_t last = count_last_copies(s, pgs, count, o->id);
+    const struct last_copies last = find_last_copies(s, pgs, count, o->id);
     if (o->up)
         meta_result_set(r, -EBUSY, "osd.%u is up and has data of %u placement groups: drain it",
                         o->id, dependent);
@@ -192,9 +201,11 @@ static bool may_go(struct meta_state *s, const struct meta_command *c, const str
                         "without osd.%u too few shards of pool %.64s are up: bring disks back, or "
                         "save what `store export` finds and delete the pool",
                         o->id, ruined.name);
-    else if (last > 0 && !c->may_lose)
-        meta_result_set(r, -ENOTRECOVERABLE,
-                        "the newest data of %u placement groups is on osd.%u alone", last, o->id);
+    else if (last.count > 0 && !c->may_lose)
+        meta_result_set(
+            r, -ENOTRECOVERABLE,
+            "the newest data of %u placement groups is on osd.%u alone, in pool %.40s%s",
+            last.count, o->id, last.pool.name, last.has_other_pools ? " and others" : "");
     return r->code == 0;
 }
 

@@ -136,6 +136,7 @@ void node_osds_query(void *node, struct admin_osds *q)
     s->q = q;
     s->left = 1;
     list_init(&s->link);
+    const struct map *map = meta_map(n->meta);
     list_push(&n->queries, &s->link);
     q->count = 0;
     q->room = (struct room_table){0};
@@ -144,7 +145,8 @@ void node_osds_query(void *node, struct admin_osds *q)
     loop_timer_start(n->control.loop, &s->timer, loop_now(n->control.loop) + NS_PER_S);
     for (uint32_t i = 0; i < n->osds_count; i++) {
         struct osd_query_row *r = &s->rows[i];
-        if (n->osds[i]->outcome == NODE_OSD_GONE)
+        if (n->osds[i]->outcome == NODE_OSD_GONE ||
+            (map != NULL && map_osd_is_removed(map, n->osds[i]->id)))
             continue;
         s->left++;
         r->query = s;

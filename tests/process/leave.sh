@@ -32,9 +32,15 @@ cli jobs cancel osd.4 >/dev/null || fail "a disk is emptied all the same"
 refused 2 "cannot be cancelled" "${ask[@]}" jobs cancel scrub
 timeout 60 "${ask[@]}" osd drain osd.2 >/dev/null || fail "a disk is not drained"
 cli osd remove osd.2 >/dev/null || fail "an empty disk is not removed"
+for _ in 1 2 3 4 5; do
+    "$skerry" --admin "$(of 1 admin)" status | has DISK_REFUSED && fail "a disk that was removed counts as refused"
+    sleep 0.1
+done
 timeout 60 "${ask[@]}" node drain n2 >/dev/null || fail "a node is not drained"
 "${ask[@]}" node list | grep -q '^n2 .* up  *yes *$' || fail "node list does not show who is drained"
 cli -o json node drain n2 | jq -e '.name == "n2" and .leaving' >/dev/null || fail "node drain prints no JSON"
+refuses_itself() { { "$skerry" --admin "$(of 1 admin)" node remove n2 2>&1 || true; } | has "on another node"; }
+until_true 10 refuses_itself || fail "a node does not say that it cannot remove itself"
 cli -o json node remove n2 | jq -e '.name == "n2" and .removed' >/dev/null || fail "an empty node is not removed"
 until_true 10 has_no_files "$(of 1 pid)" || fail "a node that was removed runs on"
 grep -q "was removed from the cluster" "$dir/demo/n2.log" || fail "it does not say why it ends"
@@ -117,8 +123,10 @@ node_restart 3
 until_true 60 sh -c "'$skerry' --admin '$(of 0 admin)' status | grep -q PG_BLOCKED" || fail "nothing is blocked"
 osd_of() { cli -o json osd list | jq -r ".[] | select(.node == \"$1\") | .name"; }
 cli osd remove "$(osd_of n2)" --lost --yes >/dev/null || fail "a lost disk is not removed"
-refused 6 "the newest data of .* placement groups is on .* alone" "${ask[@]}" osd remove "$(osd_of n3)" --lost
-cli osd remove "$(osd_of n3)" --lost --yes | grep -q Removed || fail "the other lost disk is not removed"
+refused 6 "the newest data of .* placement groups is on .* alone, in pool default$" "${ask[@]}" osd remove "$(osd_of n3)" --lost
+cli -o json node remove n3 --lost --yes | jq -e '.pgs_lost > 0' >/dev/null || fail "the other lost disk is not removed"
+is_told() { cli -o json events --last 500 | has "removed for good osd.*placement groups lost data"; }
+until_true 10 is_told || { cli events; fail "events do not say that data was given up"; }
 writable() { "$skerry" --admin "$(of 0 admin)" -o json status | jq -e .writable; }
 until_true 60 writable || { cli status; fail "what is left does not go on"; }
 timeout 60 qemu-img convert -f raw -O raw "$nbd" "$dir/left" || fail "what is left cannot be read"
