@@ -63,7 +63,16 @@ static void copy_damage(struct run *r, uint32_t place, const struct map_pg *pg,
     free(data);
 }
 
-/* The n-th object that is there, of all PGs. */
+static bool is_moving(const struct map_pg *pg)
+{
+    for (uint32_t k = 0; k < pg->target_count; k++) {
+        if (!map_pg_has(pg, pg->target[k]))
+            return true;
+    }
+    return false;
+}
+
+/* The n-th object that is there, of all PGs that stay where they are. */
 static const struct map_pg *pick_object(struct run *r, uint32_t place, uint64_t n,
                                         struct store_object *out)
 {
@@ -75,7 +84,7 @@ static const struct map_pg *pick_object(struct run *r, uint32_t place, uint64_t 
         bool is_member = false;
         for (uint32_t k = 0; k < pg->set_count; k++)
             is_member = is_member || pg->set[k] == r->cluster.osds[place].id;
-        while (is_member && pg->set_count >= 3 && !cursor.ended) {
+        while (is_member && pg->set_count >= 3 && !is_moving(pg) && !cursor.ended) {
             if (store_list(store_at(r, place), pg->id, 0, &cursor, out, 1) == 0)
                 continue;
             if (!out->deleted && out->version != 0 && n-- == 0)
