@@ -110,10 +110,12 @@ void admin_noted(struct admin_op *op)
 
 void admin_submit_missing(struct admin_op *op, const struct problem *p)
 {
-    if (!op->has_looked || op->req->key[0] == '\0' || op->admin->map->level < META_LEVEL_KEYS) {
+    if (op->req->key[0] == '\0' || op->admin->map->level < META_LEVEL_KEYS) {
         admin_answer_problem(op, p);
         return;
     }
+    if (admin_look_first(op)) /* or a refusal of what is there would be kept under the key */
+        return;
     op->missing = memcpy(admin_memory(op, sizeof(*p)), p, sizeof(*p));
     admin_submit(op);
 }

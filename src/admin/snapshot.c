@@ -230,7 +230,8 @@ static void answer_unfenced(struct admin_op *op, int result)
     struct problem p;
 
     problem_set(&p, result == -ETIMEDOUT ? PROBLEM_TIMED_OUT : PROBLEM_FAILED, "fence_unfinished",
-                "the rollback to %.128s is done, but not all disks have confirmed it", op->name);
+                "the rollback to %.128s is done, but not all disks may have confirmed it",
+                op->name);
     problem_why(&p, "what was under way before it may still be carried out; a second rollback "
                     "would undo all that was written since");
     problem_action(&p, "check skerry status%s",
@@ -262,6 +263,9 @@ void admin_snapshot_rolled_back(struct admin_op *op)
         admin_image_fenced(op);
     else if (f != NULL && f->result != -ENOENT)
         answer_unfenced(op, f->result);
+    else if (op->missing !=
+             NULL) /* done by an earlier copy of this request, to an image that we cannot name */
+        answer_unfenced(op, -ENOENT);
     else
         admin_answer_not_found(op, "snapshot"); /* deleted meanwhile */
 }

@@ -117,7 +117,8 @@ static int set_rule(struct cli *c, const char *access, struct problem *p)
         return 0;
     }
     if (json_array_size(rules) > 0)
-        printf("Only these clients can open image %s now:\n", c->args[0]);
+        printf("Image %s has these rules now. Clients that match none cannot open it:\n",
+               c->args[0]);
     else
         printf("Everybody can open image %s now.\n", c->args[0]);
     cli_print_rules(rules);

@@ -186,8 +186,8 @@ static const struct cli_option image_export_options[] = {
 
 static const struct cli_option image_import_options[] = {
     {"--diff", NULL, "what --since, --diff or rbd export-diff have written"},
-    {"--size", "SIZE", "make the image larger than its data"},
-    {"--pool", "POOL", "the pool that keeps its data (default: default)"},
+    {"--size", "SIZE", "make the image larger than its data; not for differences"},
+    {"--pool", "POOL", "the pool that keeps the data of a new image (default: default)"},
     {"--raw", NULL, "take a file as it is, though it looks like QCOW2 or compressed"},
     {NULL, NULL, NULL},
 };
@@ -229,7 +229,7 @@ static const struct cli_option image_set_options[] = {
     {"--iops", "N", "requests a second that clients may make; none: any"},
     {"--bandwidth", "SIZE", "bytes a second that clients may read and write; none: any"},
     {"--burst", "TIME",
-     "what they may save up of these limits while they do less, such as 10s (default: nothing)"},
+     "what they may save up of these limits while they do less, such as 10s (default: none)"},
     {NULL, NULL, NULL},
 };
 
@@ -650,8 +650,8 @@ const struct cli_command cli_commands[] = {
      "or cut it off, before you fence its images and start their work elsewhere.",
      cli_image_fence},
     {"image", "resize", "NAME SIZE", 2, 2, image_resize_options, "change the size of an image",
-     "Clients see the new size when they connect again. With --shrink, what is behind the new end "
-     "is "
+     "NBD clients see the new size when they connect again; mapped devices and vhost, at once. "
+     "With --shrink, what is behind the new end is "
      "lost, and clients that write are cut off: make the file system in it smaller first.",
      cli_image_resize},
     {"image", "rename", "NAME NEW-NAME", 2, 2, NULL, "give an image another name",
@@ -681,7 +681,8 @@ const struct cli_command cli_commands[] = {
     {"image", "copy", "IMAGE[@SNAPSHOT] NAME", 2, 2, image_copy_options,
      "copy an image, also to another pool",
      "Unlike a clone, a copy shares nothing with the original. Copy a snapshot: an image that is "
-     "written to meanwhile is a mixture. Runs on a node.",
+     "written to meanwhile is a mixture. Rules, limits and other settings are not copied: "
+     "everybody can open the copy. Runs on a node.",
      cli_image_copy},
     {"image", "delete", "NAME", 1, 1, image_delete_options, "delete an image and its data",
      "Its clients are cut off, and its name is free at once. The image and its snapshots stay in "

@@ -196,7 +196,7 @@ int cli_image_resize(struct cli *c, struct problem *p)
                      &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))
-        printf("Changed the size of image %s: clients have to connect again to see it.\n%s",
+        printf("Changed the size of image %s: NBD clients have to connect again to see it.\n%s",
                c->args[0],
                cli_value(c, "--shrink") != NULL ? "What was behind its new end is deleted.\n" : "");
     json_decref(reply);

@@ -912,7 +912,8 @@ static void core_mark_uncommitted(struct raft_core *r)
 
 /*
  * The next change of members that is committed writes this down. The others may have had terms that we never heard of: one
- * of them that comes back would take entries of ours for his own, if they had the same.
+ * of them that comes back would take entries of ours for his own, if they had the same. And another
+ * server may go on alone from this term, too.
  */
 static int core_leave_others(struct raft_core *r)
 {
@@ -924,7 +925,7 @@ static int core_leave_others(struct raft_core *r)
     raft_configuration_close(conf);
     raft_configuration_init(conf);
     r->raft.configuration_uncommitted_index = 0;
-    r->raft.current_term += TERMS_SKIPPED;
+    r->raft.current_term += (raft_term)r->config.id * TERMS_SKIPPED;
     return raft_configuration_add(conf, r->config.id, address, RAFT_VOTER) == 0 ? 0 : -ENOMEM;
 }
 

@@ -118,6 +118,8 @@ expect 200 0 "roll back" POST snapshots/kept@then/rollback
 epoch=$(jq .epoch "$dir/answer")
 expect 200 1 "roll back" POST snapshots/kept@then/rollback
 [ "$(jq .epoch "$dir/answer")" = "$epoch" ] || fail "a rollback that comes again fences again"
+cli snapshot delete kept@then >/dev/null
+expect "500 fence_unfinished" 2 "roll back" POST snapshots/kept@then/rollback
 
 # A node that has not heard of two renames fences the image that has the name now.
 cli image create next 1M >/dev/null

@@ -223,6 +223,12 @@ head -c 100 s4.diff >bad.diff
 quiet snapshot delete copy@s4
 refused 6 "was written to since its snapshot" "$skerry" image import --diff s4.diff copy
 quiet snapshot rollback copy@s3 --yes
+quiet image lock copy 10.0.0.5
+refused 6 "10.0.0.5 has image copy" "$skerry" image import --diff s4.diff copy
+quiet image unlock copy
+quiet image set copy --access read
+refused 6 "copy is read-only" "$skerry" image import --diff s4.diff copy
+quiet image set copy --access write
 refused 2 "this difference cannot be used" "$skerry" image import --diff bad.diff copy
 grep -q "ends in the middle" refused.out || fail "a difference that was cut off: $(cat refused.out)"
 grep -q "has a part of the difference now" refused.out || fail "nothing is said of what was imported"

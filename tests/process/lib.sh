@@ -168,6 +168,9 @@ is_whole() {
         jq -e '.pgs.total > 0 and .pgs.whole == .pgs.total and .osds.up == .osds.total and .writable'
 }
 
+# has_voters INDEX COUNT: by that node's word.
+has_voters() { "$skerry" --admin "$(of "$1" admin)" -o json status | jq -e ".raft.voters == $2"; }
+
 # is_placed INDEX: every PG is on the disks where it is to be.
 is_placed() {
     "$skerry" --admin "$(of "$1" admin)" meta dump |

@@ -113,6 +113,10 @@ says() {
     on 0 "$@" >"$dir/says.out"
     grep -q -- "$text" "$dir/says.out" || fail "no '$text' from $*: $(cat "$dir/says.out")"
 }
+on 0 image create bursts 1M >/dev/null
+on 0 image set bursts --burst 10s >/dev/null
+says '10/s, after up to 100 at once' image set bursts --iops 10
+on 0 image delete bursts --now --yes >/dev/null
 says '5.00 MiB/s, after up to 50.00 MiB at once' image set vol2 --bandwidth 5MB/s --burst 10s
 says '100/s, after up to 1000 at once' image set vol2 --iops 100/s
 says 'A snapshot every hour; the last 24 are kept' snapshot schedule vol2 --every 1h --keep 24

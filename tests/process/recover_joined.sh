@@ -18,6 +18,7 @@ until_true 20 is_upgraded || fail "the cluster stays at an earlier feature level
 "${ask[@]}" image create spread 8M --pool single >/dev/null
 qemu-io -f raw -c "write -P 7 0 8M" "$(of 2 nbd)/spread" >/dev/null
 
+until_true 30 has_voters 2 3 || fail "no three voters"
 node_kill 0
 is_down() { "${ask[@]}" -o json osd list | jq -e 'any(.up | not)'; }
 until_true 30 is_down || fail "the others do not go on"

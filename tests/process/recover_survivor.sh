@@ -1,5 +1,5 @@
 #!/bin/bash
-# A node that knew more than the one that goes on alone is started again: it forgets that, and both have the same state.
+# A node that knew some changes more than the one that goes on alone is started again: it forgets that, and both have the same state.
 #
 #   tests/process/recover_survivor.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
@@ -8,6 +8,7 @@ need jq
 
 demo_start --size 512M
 at() { "$skerry" --admin "$(of "$1" admin)" "${@:2}"; }
+until_true 30 has_voters 0 3 || fail "no three voters"
 until_true 20 at 0 image create first 1M || fail "no image"
 alone=$(at 0 -o json node list | jq '.[] | select(.leader) | .id - 1')
 survivor=$(((alone + 1) % 3))

@@ -341,7 +341,8 @@ static void say_error(struct vhost_session *s, int result)
 {
     if (!s->has_said_error)
         log_error("vhost", "a virtual machine gets I/O errors: %s image=%s",
-                  result == -EKEYREVOKED ? "its image was fenced or deleted" : strerror(-result),
+                  result == -EKEYREVOKED ? "its image was fenced, rolled back or deleted"
+                                         : strerror(-result),
                   s->server->image);
     s->has_said_error = true;
 }
