@@ -317,7 +317,8 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
         problem_set(&p, kind, "pool_not_found", "there is no pool \"default\" yet");
         problem_why(&p, "%s", when);
         problem_action(&p, has_hosts ? STATUS_DEFAULT_POOL_ACTION
-                                     : "run skerry disk add PATH on hosts that have no disk yet");
+                                     : "run skerry disk add PATH on hosts that have no disk yet; "
+                                       "with fewer hosts, skerry pool create default --replicas N");
     } else if (kind == PROBLEM_TIMED_OUT && raft.leader == 0) {
         problem_set(&p, PROBLEM_UNREACHABLE, "no_quorum",
                     "the change may not have been made: this node sees no leader");

@@ -379,7 +379,7 @@ static void say_export(struct cli *c, const struct export *e, const char *path)
     store_cmd_put(o, "old_objects", e->old_objects);
     json_object_set_new(o, "directory_is_old", json_boolean(e->is_dir_old));
     if (!cli_print_json(c, o)) {
-        printf("Wrote image %s to %s.\n", e->image->name, path);
+        printf("Wrote image %s to %s.\n", c->args[0], path);
         for (uint32_t i = 0; i < e->disks_count; i++) {
             if (is_damaged(&e->disks[i]))
                 printf("The log of %s is damaged: it was used only where no other disk would do.\n",
