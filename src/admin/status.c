@@ -696,7 +696,7 @@ static void status_blocked(const struct map *m, struct status_report *r)
             status_lacks_hosts(m, r)
                 ? "run skerry disk add on more hosts, or accept writes with fewer copies: skerry "
                   "pool set POOL --min-size N"
-                : "bring back the nodes and disks that are down; skerry osd list shows whose "
+                : "start the nodes that are down, or bring disks back; skerry osd list shows whose "
                   "copies are missing");
     }
     say(c->message, "%.200s", r->writable_why);
