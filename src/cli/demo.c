@@ -544,12 +544,10 @@ static json_t *demo_node_json(const struct demo_node *n)
 static int demo_write_json(const struct demo *d, struct problem *p)
 {
     struct identity id;
-    char cluster[37], hex[33];
+    char cluster[UUID_TEXT];
     if (nodedir_read_identity(d->nodes[0].dir, &id, p) < 0)
         return -1;
-    hex_encode(id.cluster, 16, hex, sizeof(hex));
-    snprintf(cluster, sizeof(cluster), "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12,
-             hex + 16, hex + 20);
+    uuid_encode(id.cluster, cluster);
 
     json_t *nodes = json_array();
     for (int i = 0; i < d->count; i++)

@@ -68,7 +68,7 @@ static int name_file(struct loop *loop, const char *folder, const struct store_f
 {
     const char *had = strrchr(of->logdev, '/');
     struct stat st;
-    char uuid[37];
+    char uuid[UUID_TEXT];
 
     if (had != NULL && (size_t)snprintf(path, size, "%s%s", folder, had) < size &&
         lstat(path, &st) == 0 && S_ISREG(st.st_mode) && log_device_is_at(loop, path, of))

@@ -149,7 +149,7 @@ void store_cmd_close(struct store_cmd *sc)
 json_t *store_cmd_super(const struct inspect_super *copy, uint32_t number)
 {
     const struct superblock *sb = &copy->super;
-    char cluster[37], uuid[37];
+    char cluster[UUID_TEXT], uuid[UUID_TEXT];
     json_t *o = json_pack("{s:i, s:b}", "copy", (int)number, "whole", copy->is_whole);
 
     store_cmd_put(o, "block", copy->place);
@@ -274,7 +274,7 @@ static void print_head(const struct store_cmd *sc)
 {
     const struct inspect_report *rep = &sc->report;
     const struct superblock *sb = &rep->super;
-    char cluster[37], uuid[37], size[32], object[32];
+    char cluster[UUID_TEXT], uuid[UUID_TEXT], size[32], object[32];
     uint32_t whole = 0;
 
     for (uint32_t i = 0; i < SUPER_COPIES; i++)
@@ -682,7 +682,7 @@ static int format_failed(const char *path, int result, struct problem *p)
 
 static int format_say(struct cli *c, const struct store_format *f)
 {
-    char cluster[37], uuid[37], size[32];
+    char cluster[UUID_TEXT], uuid[UUID_TEXT], size[32];
     json_t *o = json_object();
 
     uuid_encode(f->cluster, cluster);

@@ -49,7 +49,7 @@ static void dump_super(const struct dump *d, uint32_t i)
         printf(" not whole\n");
         return;
     }
-    char cluster[37], uuid[37];
+    char cluster[UUID_TEXT], uuid[UUID_TEXT];
     uuid_encode(sb->cluster, cluster);
     uuid_encode(sb->uuid, uuid);
     printf(" boot %u, osd.%u\n  cluster %s  uuid %s\n  blocks %" PRIu64
