@@ -263,8 +263,7 @@ void admin_snapshot_rolled_back(struct admin_op *op)
         admin_image_fenced(op);
     else if (f != NULL && f->result != -ENOENT)
         answer_unfenced(op, f->result);
-    else if (op->missing !=
-             NULL) /* done by an earlier copy of this request, to an image that we cannot name */
+    else if (op->missing != NULL) /* done before, to an image that we cannot name */
         answer_unfenced(op, -ENOENT);
     else
         admin_answer_not_found(op, "snapshot"); /* deleted meanwhile */
