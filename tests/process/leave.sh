@@ -122,7 +122,7 @@ kill -KILL "$pid2" "$pid3"
 node_restart 3
 until_true 60 sh -c "'$skerry' --admin '$(of 0 admin)' status | grep -q PG_BLOCKED" || fail "nothing is blocked"
 osd_of() { cli -o json osd list | jq -r ".[] | select(.node == \"$1\") | .name"; }
-cli osd remove "$(osd_of n2)" --lost --yes >/dev/null || fail "a lost disk is not removed"
+cli osd remove "$(osd_of n2)" --lost --yes | has Removed || fail "a lost disk is not removed"
 refused 6 "the newest data of .* placement groups is on .* alone" "${ask[@]}" osd remove "$(osd_of n3)" --lost
 grep -q "in pool default$" "$dir/refused.out" || fail "the pool that would lose data is not named"
 cli -o json node remove n3 --lost --yes | jq -e '.pgs_lost > 0' >/dev/null || fail "the other lost disk is not removed"
