@@ -34,8 +34,9 @@
  *    0 u64 image    8 u32 image epoch
  * Status 0: nobody else gets the pen for WIRE_PEN_STAY_MS after the question was sent.
  *
- * The body of OSD_ROOM (feature level 2) names the pools that have reached their quota, a u32 each. An
- * OSD believes its own node. The answer's body is struct wire_osd_room, a u64 each.
+ * The body of OSD_ROOM (feature level 2) has for each pool that has reached its quota
+ *    0 u32 pool    4 u64 bytes that it holds
+ * An OSD believes its own node. The answer's body is struct wire_osd_room, a u64 each.
  *
  * Body of OSD_HOLES (feature level 2): which of these objects hold nothing?
  *    0 u64 image    8 u64 first object   16 u32 image epoch   20 u32 count (of one file's)
@@ -121,6 +122,7 @@ enum {
     WIRE_FENCE_FLATTENS = 1 << 30,
     WIRE_ROOM_SIZE = 104, /* and for each pool */
     WIRE_ROOM_POOL_SIZE = 12,
+    WIRE_ROOM_OVER_SIZE = 12,
     WIRE_ROOM_USED_BITS = 36,  /* of its u64: blocks. The others: MiB in the trash */
     WIRE_ROOM_POOLS_MAX = 32,  /* those with a quota first */
     WIRE_FENCE_PGS_MAX = 4096, /* of one message: the answer needs no buffer */

@@ -435,7 +435,7 @@ static int admit_room(struct osd_pg *pg, const struct rpc_request *req,
 {
     int result = admit_data(pg, req, io);
 
-    if (result == -ENOSPC && osd_pg_room_is_unknown(pg))
+    if (result == -ENOSPC && osd_pg_room_is_unknown(pg, req->revision))
         return -EBUSY;
     if (result == 0 && (!admit_fits_its_record(pg->osd, io) || !osd_pg_has_versions(pg)))
         result = -EBUSY;

@@ -588,7 +588,10 @@ struct osd {
     uint64_t clients_ended_seen;
     struct loop_timer walk; /* osd_walk_on() */
     struct osd_uses uses;
-    uint32_t over[WIRE_ROOM_POOLS_MAX]; /* pools that have reached their quota */
+    struct osd_over {
+        uint32_t pool;
+        uint64_t stored;
+    } over[WIRE_ROOM_POOLS_MAX]; /* pools that had reached their quota, which may be more by now */
     uint32_t over_count;
     uint64_t queued_bytes; /* of writes that were let in and are not in the store yet */
     bool writes_held;      /* some wait until a snapshot was taken */
@@ -737,8 +740,9 @@ bool osd_pg_in_set(const struct osd_pg *pg, uint32_t osd);
 uint64_t osd_pg_stale_of(const struct osd_pg *pg, uint32_t osd); /* 0: no row */
 /* Room for a write on every needed member, as far as their last lease answers say. */
 bool osd_pg_has_room(const struct osd_pg *pg, enum osd_room what); /* NEW or RESERVE: everywhere */
-/* We have room, and what a member has said of its own is older than a lease. */
-bool osd_pg_room_is_unknown(const struct osd_pg *pg);
+/* We have room, and what a member has said of its own is older than a lease. Or a quota is in the
+ * way, which the writer's newer map may have raised. */
+bool osd_pg_room_is_unknown(const struct osd_pg *pg, uint64_t writer_revision);
 /* A version for each write that may be let in; else a new epoch is on its way. */
 bool osd_pg_has_versions(const struct osd_pg *pg);
 /* Somebody brings us up to date in this epoch: what we have counts again. */

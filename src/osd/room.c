@@ -131,11 +131,13 @@ static uint32_t put_pools(struct osd *o, uint8_t *at)
 /* Other nodes know the same, or knew it a moment ago. */
 static void take_quotas(struct osd *o, const struct rpc_request *req)
 {
-    if (req->from_node != o->config.node || req->body.len > (size_t)4 * WIRE_ROOM_POOLS_MAX)
+    if (req->from_node != o->config.node || req->body.len / WIRE_ROOM_OVER_SIZE > COUNT_OF(o->over))
         return;
-    o->over_count = (uint32_t)(req->body.len / 4);
-    for (uint32_t i = 0; i < o->over_count; i++)
-        o->over[i] = get_u32(req->body.base + (size_t)i * 4);
+    o->over_count = (uint32_t)(req->body.len / WIRE_ROOM_OVER_SIZE);
+    for (uint32_t i = 0; i < o->over_count; i++) {
+        const uint8_t *p = req->body.base + (size_t)i * WIRE_ROOM_OVER_SIZE;
+        o->over[i] = (struct osd_over){.pool = get_u32(p), .stored = get_u64(p + 4)};
+    }
 }
 
 /* For everybody who says how much room there is: what holds for the next write. */

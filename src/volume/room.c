@@ -84,7 +84,8 @@ static void room_look_at_quotas(struct room *r)
             room.stored < p->quota)
             continue;
         put_u32(r->over + r->over_len, p->id);
-        r->over_len += 4;
+        put_u64(r->over + r->over_len + 4, room.stored);
+        r->over_len += WIRE_ROOM_OVER_SIZE;
     }
 }
 

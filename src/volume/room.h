@@ -43,7 +43,7 @@ struct room {
     bool is_asking, is_answered;
     uint32_t next; /* place in map->osds[] */
     /* Pools that have reached their quota, as they are sent. */
-    uint8_t over[4 * WIRE_ROOM_POOLS_MAX];
+    uint8_t over[WIRE_ROOM_OVER_SIZE * WIRE_ROOM_POOLS_MAX];
     uint32_t over_len;
     uint64_t begun_ns, told_ns; /* when the last round began, and the last one that is over */
     struct task *on_told;       /* woken when a round is over; may be NULL */

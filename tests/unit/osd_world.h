@@ -81,6 +81,7 @@ static struct world {
     uint64_t present;          /* blocks, while it has a version */
     uint32_t crcs[2];          /* … of the first ones, if they matter */
     bool rotates;              /* as the store was told */
+    uint64_t client_revision;  /* of the map by which the client asks */
     uint64_t answers_revision; /* of the map by which others answer; 0: the newest */
     uint64_t trimmed;          /* the highest version up to which tombstones may go */
     uint64_t gone;             /* version of what the store has of an image that is gone */
@@ -778,6 +779,7 @@ static inline struct request *client_io(uint16_t kind, uint64_t seq, uint32_t of
     }
     wire_osd_io_put(r->body, &io);
     r->req.body.len = WIRE_OSD_IO_SIZE;
+    r->req.revision = world->client_revision;
     if (kind == WIRE_OSD_WRITE) {
         assert_int_equal(pieces, 1);
         put_u32(r->body + WIRE_OSD_IO_SIZE,

@@ -171,12 +171,12 @@ static void a_trim_of_half_a_row_takes_no_room_of_a_full_pool(void **state)
 {
     (void)state;
     world->pool.data_shards = 2;
+    world->pool.quota = 1;
     world->pg.holders_count = 3;
     memcpy(world->pg.holders, world->pg.set, sizeof(world->pg.holders));
     world_publish();
     begin();
-    world->osd->over[world->osd->over_count++] = world->pool.id;
-    world->pool.quota = 1;
+    world->osd->over[world->osd->over_count++] = (struct osd_over){world->pool.id, 1};
     struct request *r = trim(1, STORE_BLOCK);
 
     assert_true(r->answered);

@@ -407,25 +407,59 @@ static void what_is_said_to_be_left_is_what_writes_find(void **state)
     }
 }
 
+enum { STORED = 8 << 20 };
+
+static void set_quota(uint64_t bytes)
+{
+    world->pool.quota = bytes;
+    world_publish();
+}
+
+static void say_that_the_quota_is_reached(uint32_t node)
+{
+    uint8_t pools[2 * WIRE_ROOM_OVER_SIZE] = {0};
+    struct request *r = request(WIRE_OSD_ROOM, net_endpoint_make(NET_VOLUMES, node), 0);
+
+    put_u32(pools, 7);
+    put_u32(pools + WIRE_ROOM_OVER_SIZE, PG_ID >> 32);
+    put_u64(pools + WIRE_ROOM_OVER_SIZE + 4, STORED);
+    r->req.from_node = node;
+    r->req.body = (struct slice){pools, sizeof(pools)};
+    osd_handle(world->osd, &r->req);
+    assert_int_equal(r->status, 0);
+}
+
+static struct request *write_new_block(uint32_t seq)
+{
+    return client_io(WIRE_OSD_WRITE, seq, seq * STORE_BLOCK, STORE_BLOCK);
+}
+
+static void a_quota_that_is_raised_refuses_nothing_more(void **state)
+{
+    (void)state;
+    set_quota(STORED / 2);
+    activate();
+    say_that_the_quota_is_reached(1);
+    set_quota(STORED);
+    assert_int_equal(write_new_block(1)->status, -ENOSPC);
+    world->client_revision = world->map.revision + 1; /* it has heard of the change first */
+    assert_int_equal(write_new_block(2)->status, -EBUSY);
+    set_quota(STORED + 1);
+    assert_false(write_new_block(2)->answered);
+    set_quota(0);
+    assert_false(write_new_block(3)->answered);
+}
+
 /* Its own node tells it which pools have reached theirs. */
 static void a_pool_over_its_quota_takes_what_takes_no_room(void **state)
 {
-    uint8_t pools[8];
-
     (void)state;
+    set_quota(STORED);
     activate();
-    put_u32(pools, 7);
-    put_u32(pools + 4, PG_ID >> 32);
-    for (uint32_t node = 2; node >= 1; node--) {
-        struct request *r = request(WIRE_OSD_ROOM, net_endpoint_make(NET_VOLUMES, node), 0);
-        r->req.from_node = node;
-        r->req.body = (struct slice){pools, sizeof(pools)};
-        osd_handle(world->osd, &r->req);
-        assert_int_equal(r->status, 0);
-        r = client_io(WIRE_OSD_WRITE, 3 - node, (3 - node) * STORE_BLOCK, STORE_BLOCK);
-        assert_int_equal(r->answered, node == 1);
-        assert_int_equal(r->status, node == 1 ? -ENOSPC : 0);
-    }
+    say_that_the_quota_is_reached(2);
+    assert_false(write_new_block(1)->answered);
+    say_that_the_quota_is_reached(1);
+    assert_int_equal(write_new_block(2)->status, -ENOSPC);
     world->io_flags = WIRE_OSD_RESERVE; /* a volume's database, which may be about to delete */
     assert_false(client_io(WIRE_OSD_WRITE, 3, 3 * STORE_BLOCK, STORE_BLOCK)->answered);
 }
@@ -665,6 +699,7 @@ int main(void)
         TEST(a_full_log_takes_only_what_is_there),
         TEST(what_is_said_to_be_left_is_what_writes_find),
         TEST(a_pool_over_its_quota_takes_what_takes_no_room),
+        TEST(a_quota_that_is_raised_refuses_nothing_more),
         TEST(a_full_log_takes_zeros_that_pay_for_their_record),
         TEST(zeros_where_nothing_is_need_no_room),
         TEST(what_a_member_lacks_is_not_stable),
