@@ -312,13 +312,11 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
     enum problem_kind kind = problem_of_errno(r->code);
     const char *noun = admin_noun(command);
     if (kind == PROBLEM_NOT_FOUND && admin_needs_pool(command)) {
-        char when[sizeof(p.why)];
-        const bool has_hosts = status_say_default_pool(op->admin->map, when, sizeof(when));
+        struct status_no_pool no_pool;
+        status_say_no_pool(op->admin->map, &no_pool);
         problem_set(&p, kind, "pool_not_found", "there is no pool \"default\" yet");
-        problem_why(&p, "%s", when);
-        problem_action(&p, has_hosts ? STATUS_DEFAULT_POOL_ACTION
-                                     : "run skerry disk add PATH on hosts that have no disk yet; "
-                                       "with fewer hosts, skerry pool create default --replicas N");
+        problem_why(&p, "%s", no_pool.why);
+        problem_action(&p, "%s", no_pool.action);
     } else if (kind == PROBLEM_TIMED_OUT && raft.leader == 0) {
         problem_set(&p, PROBLEM_UNREACHABLE, "no_quorum",
                     "the change may not have been made: this node sees no leader");
@@ -343,9 +341,6 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
         else
             problem_action(&p, "choose another name, or use the existing one (skerry %s list)",
                            command == META_IMAGE_CLONE && admin_is_of_volume(op) ? "volume" : noun);
-    } else if (kind == PROBLEM_NOT_FOUND && strcmp(noun, "node") == 0) {
-        admin_answer_not_found(op, noun); /* the state knows only its number */
-        return;
     } else if (kind == PROBLEM_NOT_FOUND) {
         char code[PROBLEM_CODE_MAX];
         admin_code_not_found(code, noun);

@@ -47,12 +47,19 @@ static bool take_osd(struct admin_op *op, enum meta_kind kind)
     return op->u.call.command.osd != 0;
 }
 
-static void take_node(struct admin_op *op, enum meta_kind kind)
+static void submit_for_node(struct admin_op *op, enum meta_kind kind)
 {
     const struct map_node *n = find_node(op->admin->map, op->name);
+    struct problem p;
 
     op->u.call.command.kind = kind;
-    op->u.call.command.node = n != NULL ? n->id : 0;
+    if (n == NULL) {
+        admin_say_not_found(op, "node", &p);
+        admin_submit_missing(op, &p);
+        return;
+    }
+    op->u.call.command.node = n->id;
+    admin_submit(op);
 }
 
 /* ---- OSDs ---- */
@@ -165,9 +172,8 @@ void admin_node_set(struct admin_op *op)
         (name != NULL && !admin_take_name(op, json_string_value(name), &p))) {
         admin_answer_problem(op, &p);
     } else {
-        take_node(op, name != NULL ? META_NODE_RENAME : META_NODE_DRAIN);
         op->u.call.command.leaving = json_is_true(leaving);
-        admin_submit(op);
+        submit_for_node(op, name != NULL ? META_NODE_RENAME : META_NODE_DRAIN);
     }
     json_decref(body);
 }
@@ -385,7 +391,6 @@ void admin_node_remove(struct admin_op *op)
     struct problem p;
     const bool is_up = n != NULL && a->config.node_is_up(a->config.arg, n->id);
 
-    take_node(op, META_NODE_REMOVE);
     op->u.call.command.keep = is_up ? a->map->nodes_count - 1 : 0;
     if (is_up && vote_is_needed(a, n)) {
         problem_set(&p, PROBLEM_EXISTS, "has_vote", "node %.100s is up and its vote is needed",
@@ -401,7 +406,7 @@ void admin_node_remove(struct admin_op *op)
         admin_answer_problem(op, &p);
         return;
     }
-    admin_submit(op);
+    submit_for_node(op, META_NODE_REMOVE);
 }
 
 void admin_node_removed(struct admin_op *op)

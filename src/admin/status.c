@@ -103,7 +103,7 @@ static uint32_t status_locations(const struct status_places *p, const struct map
     return count;
 }
 
-bool status_say_default_pool(const struct map *m, char *dst, size_t dst_size)
+void status_say_no_pool(const struct map *m, struct status_no_pool *out)
 {
     struct status_places places;
     uint32_t wanted = m->default_replicas;
@@ -113,11 +113,14 @@ bool status_say_default_pool(const struct map *m, char *dst, size_t dst_size)
     status_places_init(&places, m);
     if (places.up > 0)
         snprintf(now, sizeof(now), "%u %s", places.up, places.up == 1 ? "has" : "have");
-    snprintf(dst, dst_size, "pool \"default\" is created once %u %s a disk that is up; now %s one",
-             wanted, wanted == 1 ? "host has" : "hosts have", now);
-    const bool has_hosts = places.up >= wanted;
+    snprintf(out->why, sizeof(out->why),
+             "pool \"default\" is created once %u %s a disk that is up; now %s one", wanted,
+             wanted == 1 ? "host has" : "hosts have", now);
+    out->action = places.up >= wanted
+                      ? "wait a moment; if it was deleted, run skerry pool create default"
+                      : "run skerry disk add PATH [--size SIZE] on hosts that have no disk yet; "
+                        "with fewer hosts, skerry pool create default --replicas N";
     status_places_deinit(&places);
-    return has_hosts;
 }
 
 /* ---- Placement groups ---- */
@@ -653,15 +656,11 @@ static void status_no_quorum(const struct map *m, const char *missing, struct st
 static void status_no_pool(const struct map *m, struct status_report *r)
 {
     struct status_check *c = status_add(r, "NO_POOL", STATUS_WARN);
-    char when[STATUS_TEXT_MAX];
+    struct status_no_pool no_pool;
 
-    const bool has_hosts = status_say_default_pool(m, when, sizeof(when));
-    say(c->message, "there is no pool yet: %.200s", when);
-    if (has_hosts)
-        say(c->action, STATUS_DEFAULT_POOL_ACTION);
-    else
-        say(c->action, "run skerry disk add PATH [--size SIZE], on %u %s in total",
-            m->default_replicas, m->default_replicas == 1 ? "host" : "hosts");
+    status_say_no_pool(m, &no_pool);
+    say(c->message, "there is no pool yet: %s", no_pool.why);
+    say(c->action, "%s", no_pool.action);
     say(r->writable_why, "there is no pool yet");
 }
 

@@ -110,10 +110,12 @@ bool status_osd_is_up(const struct map_osd *o);
 /* New data: it is there, or is expected back. */
 bool status_osd_may_hold(const struct map *m, const struct map_osd *o);
 
-/* "pool "default" is made when 3 hosts have a disk; now 2 have one". True: there are enough, and this is what to do. */
-bool status_say_default_pool(const struct map *m, char *dst, size_t dst_size);
-#define STATUS_DEFAULT_POOL_ACTION \
-    "wait a moment; if it was deleted, run skerry pool create default"
+/* Why there is no pool "default", and what to do. */
+struct status_no_pool {
+    char why[128];
+    const char *action;
+};
+void status_say_no_pool(const struct map *m, struct status_no_pool *out);
 
 /* Where the OSDs of a map are. */
 struct status_places {
