@@ -55,6 +55,7 @@ enum {
     OWNER_CLEAN_BATCHES = 8, /* ... or after so many batches, if there is more to clean */
     OWNER_CLEAN_BATCH = 16,  /* so many requests count as one more */
     OWNER_THREAD_MS = 5000,  /* until we try again to get one */
+    OWNER_ROOM_MS = 500,
     OWNER_FULL_MS = 5000,
     /* So long a WRITE may be in the way of others before its gateway is asked whether it lives; if
      * it does not answer; and if it does. */
@@ -101,7 +102,8 @@ struct owned {
     struct db_time now;       /* for the job: when it began */
     struct room_of_pool room; /* in its pool */
     uint64_t room_told_ns;    /* by what the disks said then */
-    uint64_t room_revision;   /* … and by which map */
+    uint64_t room_at_ns;      /* when that is looked at again in any case */
+    uint64_t quota;           /* that the pool had then */
     bool is_full;
     uint64_t answered_total;
     bool has_more;    /* to clean */
@@ -411,19 +413,23 @@ static void owned_on_job(struct worker_job *job)
 
 /* What the disks say. Until they have: what those that are up can hold, as if nothing but this
  * volume were there. */
-static void owned_look_at_room(struct owned *v)
+static void owned_look_at_room(struct owned *v, uint64_t now)
 {
     const struct map *map = v->owners->map;
     uint64_t bytes = 0, told_ns = v->owners->room.told_ns;
-
-    if (map->revision == v->room_revision && told_ns == v->room_told_ns)
-        return;
-    v->room_told_ns = told_ns;
-    v->room_revision = map->revision;
     const struct map_volume *row = map_volume(map, v->volume);
     const struct map_image *image = row != NULL ? map_image(map, row->image) : NULL;
     const struct map_pool *pool = image != NULL ? map_pool(map, image->pool) : NULL;
-    if (pool == NULL || room_of_pool(&v->owners->room.table, map, pool->id, &v->room))
+
+    if (pool == NULL ||
+        (now < v->room_at_ns && told_ns == v->room_told_ns && pool->quota == v->quota))
+        return;
+    if (pool->quota != v->quota) /* what was refused under the old one says nothing */
+        v->disk.full_ns = 0;
+    v->quota = pool->quota;
+    v->room_told_ns = told_ns;
+    v->room_at_ns = now + OWNER_ROOM_MS * NS_PER_MS;
+    if (room_of_pool(&v->owners->room.table, map, pool->id, &v->room))
         return;
     for (uint32_t i = 0; i < map->osds_count; i++)
         bytes += map->osds[i].up ? map->osds[i].size : 0;
@@ -447,12 +453,10 @@ static bool owned_is_full(const struct owned *v, uint64_t now)
 
 static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job))
 {
-    const uint64_t now = loop_now(v->owners->loop), total = v->room.total;
+    uint64_t now = loop_now(v->owners->loop);
 
     v->now = (struct db_time){(int64_t)(loop_wall_ms(v->owners->loop) * NS_PER_MS), now};
-    owned_look_at_room(v);
-    if (v->room.total > total && total != 0) /* a higher quota: what was refused says nothing */
-        v->disk.full_ns = 0;
+    owned_look_at_room(v, now);
     v->is_full = owned_is_full(v, now);
     v->has_job = true;
     v->job.run = run;

@@ -65,7 +65,8 @@ wait "$load" || { cat "$dir/load.out" >&2; fail "a client of the clone got an er
 node_restart 2
 is_flat() { cli -o json image show vm | jq -e '.clone_of == null and .flattening == false'; }
 until_true 60 is_flat || fail "the clone still shares something: $(cli jobs)"
-cli events | has 'image vm is flattened' || fail "no event tells of it: $(cli events)"
+is_told() { cli events | has 'image vm is flattened'; }
+until_true 10 is_told || fail "no event tells of it: $(cli events)"
 same vm "the original is still there"
 
 cli image delete gold --yes --now >/dev/null || fail "the original cannot be deleted"

@@ -56,6 +56,8 @@ until_true 10 grep -q "handshake refused: its node was removed.* claims=[a-z]*.2
 
 node_kill 2
 until_true 10 sh -c "'$skerry' --admin '$(of 0 admin)' status | grep -q OSD_DOWN" || fail "nobody notices a dead node"
+is_writable() { cli -o json status | jq -e .writable; }
+until_true 10 is_writable || fail "what a dead node led gets no other primary"
 refused 1 "^WARNING .*OSD_DOWN" "${ask[@]}" status --check
 [ "$(wc -l <"$dir/refused.out")" = 1 ] || fail "status --check prints more than a line"
 cli health mute OSD_DOWN --for 1h >/dev/null || fail "a check is not muted"

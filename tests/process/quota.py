@@ -24,8 +24,8 @@ NODE = DEMO["nodes"][0]
 CLIENT = Client([int(NODE["nfs"]["port"])])
 
 
-def cli(*arguments):
-    text = subprocess.run([SKERRY, "--admin", NODE["admin"], "-o", "json", *arguments], check=True,
+def cli(*arguments, node=NODE):
+    text = subprocess.run([SKERRY, "--admin", node["admin"], "-o", "json", *arguments], check=True,
                           capture_output=True).stdout
     return json.loads(text)
 
@@ -99,6 +99,8 @@ assert nbd("write -P 8 0 4M") is None and nfs(kept, b"6" * MIB) == 0  # what is 
 # Who gives more may write at once.
 for more, place in (("10G", "512M"), ("none", "520M")):
     cli("pool", "set", "default", "--quota", more)
+    for other in DEMO["nodes"]:  # who answers this has heard of it
+        cli("pool", "show", "default", node=other)
     answers = (nfs(kept, b"4" * MIB, next(places) * MIB), s3("PUT", f"/bucket/{next(places)}", b"5" * MIB),
                nbd(f"write -P 9 {place} 8M"))
     assert answers == (0, 200, None), f"with a quota of {more}: {answers}"

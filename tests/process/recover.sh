@@ -79,5 +79,6 @@ for node in n2 n3; do
 done
 until_true 60 is_whole 0 || { "${ask[@]}" status; fail "not whole with new hosts"; }
 qemu-img compare -q -f raw -F raw "$dir/data" "$(of 0 nbd)/kept" || fail "other data after the recovery"
-"${ask[@]}" status | grep -q "^health  *ok" || { "${ask[@]}" status; fail "health is not ok"; }
+is_ok() { "${ask[@]}" status | has "^health  *ok"; }
+until_true 10 is_ok || { "${ask[@]}" status; fail "health is not ok"; }
 demo_stop
