@@ -826,15 +826,16 @@ static void run_primaries(struct duties *d, uint64_t now, const struct map *map,
     if (unrest != d->unrest || d->quiet_ns == 0) {
         d->unrest = unrest;
         d->quiet_ns = now;
+        d->in_haste = false;
     }
     if (now - d->quiet_ns < ns_quiet_lopsided || now - d->switched_ns < ns_switch_pause ||
         d->changes_busy || !is_all_complete(map) || (d->cut_ns != 0 && now - d->cut_ns < ns_cut))
         return;
-    const bool in_haste = is_lopsided(d, map);
-    const uint32_t most = in_haste ? DUTIES_CHANGES_MAX - out->changes_count : DUTIES_SWITCHES;
-    if (!in_haste && now - d->quiet_ns < ns_quiet)
+    d->in_haste = d->in_haste || is_lopsided(d, map);
+    const uint32_t most = d->in_haste ? DUTIES_CHANGES_MAX - out->changes_count : DUTIES_SWITCHES;
+    if (!d->in_haste && now - d->quiet_ns < ns_quiet)
         return;
-    MARK_IF(in_haste, primaries_are_evened_out_at_once);
+    MARK_IF(d->in_haste, primaries_are_evened_out_at_once);
     for (int whom = SWITCH_HOME; whom <= SWITCH_LAST; whom++) {
         if (list_switches(d, now, map, (enum switch_to)whom, most, out) == 0)
             continue;
@@ -842,6 +843,7 @@ static void run_primaries(struct duties *d, uint64_t now, const struct map *map,
         d->switched_ns = now;
         return;
     }
+    d->in_haste = false;
 }
 
 /* ---- More PGs ---- */

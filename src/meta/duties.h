@@ -101,6 +101,7 @@ struct duties {
     uint64_t scanned_revision, scanned_ns;
     uint64_t unrest;   /* of what must not have changed lately when primaries are handed over */
     uint64_t quiet_ns; /* since when it has been so */
+    bool in_haste;     /* primaries were lopsided since, and are not even yet */
     uint64_t switched_ns;
     uint64_t handed_ns; /* when the lead was last offered to who reaches more */
     uint64_t cut_ns;    /* when nodes last did not reach each other; 0: never */

@@ -560,7 +560,7 @@ static uint32_t switch_primaries(struct world *w, uint64_t ms)
         pass_ms(w, 100);
         for (uint32_t k = 0; k < w->out.changes_count; k++) {
             const struct meta_pg_change *c = &w->out.changes[k];
-            struct map_pg *g = &w->pgs[(uint32_t)c->pg];
+            struct map_pg *g = (struct map_pg *)&w->map.pgs[(uint32_t)c->pg];
             assert_int_equal(c->kind, META_PG_SWITCH);
             assert_true(c->set[0] == g->set[0] || c->set[0] == g->set[1] || c->set[0] == g->set[2]);
             g->primary = c->set[0];
@@ -614,6 +614,27 @@ static void an_osd_that_leads_far_too_many_hands_them_over_at_once(void **unused
     assert_int_equal(switch_primaries(&w, 900), 0);
     assert_int_equal(switch_primaries(&w, 400), PGS - 2);
     assert_int_equal(switch_primaries(&w, 30000), 0);
+    world_close(&w);
+}
+
+static void what_was_begun_in_haste_is_ended_so(void **unused)
+{
+    (void)unused;
+    struct map_pg pgs[2 * DUTIES_CHANGES_MAX + 1];
+    struct world w;
+    world_open(&w, 3);
+    add_pgs(&w);
+    for (uint32_t k = 0; k < COUNT_OF(pgs); k++) {
+        pgs[k] = w.pgs[k % 3];
+        pgs[k].id = 1ull << 32 | k;
+        pgs[k].primary = 1;
+    }
+    w.map.pgs = pgs;
+    w.map.pgs_count = w.pool.pg_count = COUNT_OF(pgs);
+    assert_int_equal(switch_primaries(&w, 4000), COUNT_OF(pgs) / 3 * 2);
+    for (uint32_t k = 0; k < 30; k += 3) /* a little uneven: there is time for that */
+        pgs[k].primary = 2;
+    assert_int_equal(switch_primaries(&w, 5000), 0);
     world_close(&w);
 }
 
@@ -1525,6 +1546,7 @@ int main(void)
         cmocka_unit_test(primaries_go_home_slowly_and_only_when_all_is_whole),
         cmocka_unit_test(primaries_stay_until_ten_seconds_after_the_last_change),
         cmocka_unit_test(an_osd_that_leads_far_too_many_hands_them_over_at_once),
+        cmocka_unit_test(what_was_begun_in_haste_is_ended_so),
         cmocka_unit_test(primaries_become_even_by_detours_too),
         cmocka_unit_test(a_switch_that_makes_nothing_more_even_is_not_made),
         cmocka_unit_test(who_reaches_more_nodes_leads),
