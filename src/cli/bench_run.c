@@ -29,6 +29,7 @@ enum {
     TICK_MS = 200, /* a signal is seen then at the latest */
     WARM_READS = 64,
     WARM_MS = 5000,
+    SILENCE_MS = 30000, /* without an answer before the run has begun */
     DRAIN_MS = 10000,
     CHECK_MS = 24 * 3600 * 1000,
     LEAVE_MS = 2000,
@@ -68,6 +69,7 @@ struct bench {
     struct loop_timer timer;
     enum bench_state state;
     uint64_t until_ns;
+    uint64_t heard_ns; /* when the state began, or got its last answer */
     struct meta_call leave;
     bool has_left, has_failed;
 
@@ -122,7 +124,7 @@ static void on_op(struct client_op *op)
 {
     struct bench_slot *s = container_of(op, struct bench_slot, op);
 
-    s->ended_ns = loop_now(s->bench->loop);
+    s->ended_ns = s->bench->heard_ns = loop_now(s->bench->loop);
     list_push(&s->bench->answered, &s->link);
     wake(s->bench);
 }
@@ -262,6 +264,7 @@ static void tick(struct bench *b, uint64_t ms)
 static void enter(struct bench *b, enum bench_state state, uint64_t ns)
 {
     b->state = state;
+    b->heard_ns = loop_now(b->loop);
     b->until_ns = ns != 0 ? loop_now(b->loop) + ns : UINT64_MAX;
     wake(b);
 }
@@ -301,6 +304,8 @@ static int image_open(struct bench *b, const struct map_image *from)
         return problem_set(b->problem, PROBLEM_NOT_FOUND, "no_image", "%.150s cannot be opened: %s",
                            from->name, strerror(-error));
     b->images_count++;
+    if (bench_writes(config) && cluster_may_write(&b->way, i->handle, from->name, b->problem) < 0)
+        return -1;
     str_copy(i->name, sizeof(i->name), from->name);
     i->id = from->id;
     i->size = client_handle_size(i->handle);
@@ -358,6 +363,8 @@ static void step_connecting(struct bench *b, uint64_t now)
         fail(b);
     } else if (m != NULL && now >= missing_until) {
         problem_set(b->problem, PROBLEM_NOT_FOUND, "no_image", "there is no image %.150s", missing);
+        if (strchr(missing, '@') != NULL)
+            problem_why(b->problem, "snapshots are not measured; a clone of one can be");
         problem_action(b->problem, "choose one that skerry image list shows, or create one: skerry "
                                    "image create NAME SIZE");
         fail(b);
@@ -379,17 +386,32 @@ static void on_pen(struct client_pen_take *t)
     struct bench *b = container_of(t, struct bench, take);
 
     b->is_taking = false;
+    b->heard_ns = loop_now(b->loop);
     b->turn++;
     wake(b);
 }
 
-static void step_taking(struct bench *b)
+/* While there are no figures yet. True: it has failed. */
+static bool gives_up(struct bench *b, uint64_t now)
 {
     if (interrupt_has_come()) {
         problem_set(b->problem, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
-        fail(b);
-        return;
+    } else if (now >= b->heard_ns + SILENCE_MS * NS_PER_MS) {
+        problem_set(b->problem, PROBLEM_UNREACHABLE, "unreachable",
+                    "nothing was measured: there was no answer for %d s", SILENCE_MS / 1000);
+        problem_why(b->problem, "too many nodes or disks may be down");
+        problem_action(b->problem, "see skerry status");
+    } else {
+        return false;
     }
+    fail(b);
+    return true;
+}
+
+static void step_taking(struct bench *b, uint64_t now)
+{
+    if (gives_up(b, now))
+        return;
     if (!b->config->takes_pens || b->turn == b->images_count) {
         enter(b, BENCH_WARMING, WARM_MS * NS_PER_MS);
         return;
@@ -420,11 +442,8 @@ static void step_warming(struct bench *b, uint64_t now)
         if (!bench_check_is_busy(i, block))
             op_start(b, i, block, false);
     }
-    if (b->busy_count > 0 && interrupt_has_come()) {
-        problem_set(b->problem, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
-        fail(b);
+    if (b->busy_count > 0 && gives_up(b, now))
         return;
-    }
     if (b->busy_count > 0) { /* also beyond until_ns */
         loop_timer_start(b->loop, &b->timer, now + TICK_MS * NS_PER_MS);
         return;
@@ -511,7 +530,7 @@ static void step(struct task *task)
         step_connecting(b, now);
         return;
     case BENCH_TAKING:
-        step_taking(b);
+        step_taking(b, now);
         return;
     case BENCH_WARMING:
         step_warming(b, now);

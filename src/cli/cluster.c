@@ -97,6 +97,29 @@ void cluster_host_name(const struct cluster_way *c, char dst[META_NAME_MAX])
     map_network_format(&host, dst, META_NAME_MAX);
 }
 
+int cluster_may_write(const struct cluster_way *c, const struct client_handle *h, const char *name,
+                      struct problem *p)
+{
+    const struct map *map = client_map(c->net.client);
+    const struct map_image *row = map_image(map, client_handle_id(h));
+    const struct map_note *note = map_note(map, client_handle_id(h));
+    char host[META_NAME_MAX];
+
+    if (row != NULL && row->read_only) {
+        problem_set(p, PROBLEM_SAFETY, "read_only", "image %.80s is read-only", name);
+        problem_action(p, "skerry image set %.80s --access write", name);
+        return -1;
+    }
+    cluster_host_name(c, host);
+    if (note == NULL || note->holder[0] == '\0' ||
+        (note->claims_count == 0 && strcmp(note->holder, host) == 0))
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "in_use", "%.50s has image %.80s for itself", note->holder,
+                name);
+    problem_action(p, "close it there, or run skerry image unlock %.80s", name);
+    return -1;
+}
+
 bool cluster_leave(struct cluster_way *c, struct meta_call *call)
 {
     struct meta_access *meta = meta_remote_access(c->net.remote);

@@ -32,6 +32,9 @@ int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, stru
 struct loop_addr cluster_host(const struct cluster_way *c);
 /* The same as text, for a claim of an image; empty: the node is removed. */
 void cluster_host_name(const struct cluster_way *c, char dst[META_NAME_MAX]);
+/* -1, with the problem: the image is read-only, or somebody has it for itself. */
+int cluster_may_write(const struct cluster_way *c, const struct client_handle *h, const char *name,
+                      struct problem *p);
 
 /* Gives the client's number back: else the cluster remembers what it wrote until it finds out that it
  * is gone. The caller has set the loop, deadline and done() of `call`. False: there is no number. */

@@ -357,30 +357,6 @@ static int check_no_program(const struct import *m, const char *name, const stru
     return -1;
 }
 
-/* Before anything is changed. */
-static int check_may_write(const struct import *m, const char *name, const struct client_handle *h,
-                           struct problem *p)
-{
-    const struct map *map = client_map(m->io.way.net.client);
-    const struct map_image *row = map_image(map, client_handle_id(h));
-    const struct map_note *note = map_note(map, client_handle_id(h));
-    char host[META_NAME_MAX];
-
-    if (row != NULL && row->read_only) {
-        problem_set(p, PROBLEM_SAFETY, "read_only", "image %.80s is read-only", name);
-        problem_action(p, "skerry image set %.80s --access write", name);
-        return -1;
-    }
-    cluster_host_name(&m->io.way, host);
-    if (note == NULL || note->holder[0] == '\0' ||
-        (note->claims_count == 0 && strcmp(note->holder, host) == 0))
-        return 0;
-    problem_set(p, PROBLEM_SAFETY, "in_use", "%.50s has image %.80s for itself", note->holder,
-                name);
-    problem_action(p, "close it there, or run skerry image unlock %.80s", name);
-    return -1;
-}
-
 static int open_existing(struct import *m, const char *name, struct problem *p)
 {
     const struct diff_head *head = &m->diff.head;
@@ -397,7 +373,7 @@ static int open_existing(struct import *m, const char *name, struct problem *p)
         return -1;
     }
     if (cli_check_unwritten(m->io.cli, name, p) < 0 || check_no_program(m, name, h, p) < 0 ||
-        check_may_write(m, name, h, p) < 0 || image_io_take_pen(&m->io, h, p) < 0 ||
+        cluster_may_write(&m->io.way, h, name, p) < 0 || image_io_take_pen(&m->io, h, p) < 0 ||
         check_unchanged(m, name, h, since, p) < 0)
         return -1;
     m->is_changing = true;

@@ -86,6 +86,11 @@ refused 6 "overwrites" "$skerry" bench b1 --pattern write --dir "$(of 0 dir)"
 refused 3 "no image other" "$skerry" bench other --dir "$(of 0 dir)"
 refused 3 "there is no node in" "$skerry" bench b1 --dir "$dir"
 refused 2 "multiple of 4096" "$skerry" bench b1 --verify --size 512 --dir "$(of 0 dir)"
+cli image lock b1 10.9.9.9 >/dev/null
+refused 6 "10.9.9.9 has image b1 for itself" "$skerry" bench b1 --fill --yes --dir "$(of 0 dir)"
+bench b1 --ops 10 >/dev/null || fail "a locked image cannot be read"
+cli image unlock b1 >/dev/null
+refused 3 "snapshots are not measured" "$skerry" bench b1@one --dir "$(of 0 dir)"
 cli image create vast 1000P >/dev/null
 refused 2 "too large for --verify" "$skerry" bench vast --pattern write --verify --yes --dir "$(of 0 dir)"
 
@@ -93,11 +98,16 @@ refused 2 "too large for --verify" "$skerry" bench vast --pattern write --verify
 timeout 60 "$skerry" bench --dir "$(of 1 dir)" -o json b1 --time 2 >"$dir/alone.json" &
 pid=$!
 pids+=($pid)
+node_kill 2
+refused 7 "no answer for 30 s" timeout 60 "$skerry" bench away --time 2 --dir "$(of 1 dir)" &
+never_begins=$!
+pids+=("$never_begins")
 sleep 1
-for i in 0 1 2; do node_kill $i; done
+for i in 0 1; do node_kill $i; done
 rc=0
 wait $pid || rc=$?
 [ $rc = 1 ] && jq -e '.unanswered == 1 and .client_cpu_us * .operations < 5e6' "$dir/alone.json" >/dev/null ||
     { cat "$dir/alone.json" >&2; fail "a bench that was left alone ended with $rc"; }
+wait "$never_begins" || fail "a bench whose first reads get no answer does not end"
 demo_stop
 refused 7 "no node of the cluster answers" "$skerry" bench b1 --dir "$dir/demo/n1"
