@@ -125,6 +125,7 @@ struct skerry_extent {
  * Which parts of a range have data, and have changed since a snapshot of the image ("SNAPSHOT";
  * NULL: since it was made)? No data is read. The result is how many of `out` were filled. They
  * follow each other from `offset` on, and may end before the range does: ask again from there.
+ * In a pool with a code, the other blocks of a row that was written to may be named, too.
  */
 int skerry_extents(struct skerry_image *image, uint64_t offset, uint64_t len, const char *since,
                    struct skerry_extent *out, int out_max, void (*done)(void *arg, int result),
