@@ -29,6 +29,7 @@ struct job {
     struct map_pool from, to; /* `to` only if it is under way */
     json_t *images;           /* as the API listed them when we began */
     uint32_t moved, left;
+    uint64_t needs;  /* on the disks, at most; 0 unless we have planned it */
     bool has_client; /* with a map */
     bool is_held_up; /* by more than clients; first_left says it */
     bool lacks_room; /* for one image, although we have waited */
@@ -308,19 +309,19 @@ static uint64_t room_for(const struct job *j, const json_t *osds, uint64_t share
     return room;
 }
 
-static int check_room(const struct job *j, const struct plan *plan, char need[32],
-                      struct problem *p)
+static int check_room(struct job *j, const struct plan *plan, struct problem *p)
 {
     const uint64_t share = plan->twice / (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1);
     uint32_t domains;
-    char there[32];
+    char need[32], there[32];
     json_t *osds;
 
     if (cli_api(j->cli, "GET", "osds", NULL, &osds, p) < 0)
         return -1;
     const uint64_t room = room_for(j, osds, share, &domains);
     json_decref(osds);
-    size_to_str(share * j->wanted.replicas, need, 32);
+    j->needs = share * j->wanted.replicas;
+    size_to_str(j->needs, need, sizeof(need));
     size_to_str(room, there, sizeof(there));
     if (domains < j->wanted.replicas) {
         problem_set(p, PROBLEM_FAILED, "too_few_hosts",
@@ -330,7 +331,7 @@ static int check_room(const struct job *j, const struct plan *plan, char need[32
                           "shards or copies");
         return -1;
     }
-    if (room >= share * j->wanted.replicas)
+    if (room >= j->needs)
         return 0;
     problem_set(p, PROBLEM_FAILED, "no_room",
                 "the conversion needs %s on the pool's disks, and they can take %s", need, there);
@@ -380,10 +381,10 @@ static int begin(struct job *j, struct problem *p)
         problem_action(p, "skerry pool set %s --replicas %u", j->name, j->wanted.replicas);
         return -1;
     }
-    if (make_plan(j, &plan, p) < 0 || check_room(j, &plan, need, p) < 0 ||
-        check_images(j, 0, p) < 0)
+    if (make_plan(j, &plan, p) < 0 || check_room(j, &plan, p) < 0 || check_images(j, 0, p) < 0)
         return -1;
     size_to_str(plan.data, data, sizeof(data));
+    size_to_str(j->needs, need, sizeof(need));
     form_of(j->from.data_shards, j->from.replicas, before);
     form_of(j->wanted.data_shards, j->wanted.replicas, after);
     say(j, "Pool %s goes from %s to %s. Images: %u, volumes: %u, with %s of data.\n", j->name,
@@ -713,12 +714,14 @@ static int convert(struct job *j, struct cli *c, struct problem *p)
         problem_action(p, "say the same command again: it goes on where it stopped");
     if (result < 0)
         return -1;
-    json_t *object = json_pack("{s:s, s:i, s:b}", "pool", j->name, "images_moved", (int)j->moved,
-                               "background", j->is_left_to_cluster);
+    const bool is_dry = cli_value(c, "--dry-run") != NULL;
+    json_t *object = json_pack("{s:s, s:i, s:b, s:b, s:I}", "pool", j->name, "images_moved",
+                               (int)j->moved, "background", j->is_left_to_cluster, "dry_run",
+                               is_dry, "needs_bytes", (json_int_t)j->needs);
     cli_print_json(c, object);
     json_decref(object);
     form_of(j->from.data_shards, j->from.replicas, form);
-    if (cli_value(c, "--dry-run") != NULL)
+    if (is_dry)
         say(j, "Nothing was changed.\n");
     else if (j->is_left_to_cluster)
         say(j, "The cluster goes on with it. skerry jobs shows how far it is.\n");

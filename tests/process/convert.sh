@@ -103,6 +103,8 @@ quiet trash purge child --yes
 said >"$dir/said"
 grep -q '127.0.0.0/8' "$dir/said" || fail "rules are not compared"
 refused 0 'needs up to .* MiB' "${convert[@]}" --ec 2+1 --dry-run
+"${convert[@]}" --ec 2+1 --dry-run -o json | jq -e '.dry_run and .needs_bytes > 1048576' >/dev/null ||
+    fail "--dry-run does not tell a program what is needed"
 is_as_before 3
 
 # It runs in short steps until a part of a snapshot of big is copied. If it is past that, it is given up, and tried again.
