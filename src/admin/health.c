@@ -24,7 +24,8 @@ const struct health_code health_codes[] = {
      "are being activated, wait. If disks are lost for good, run `skerry osd remove OSD --lost`, "
      "which says what that would cost."},
     {"FULL", STATUS_ERROR,
-     "Disks refuse new data, and clients see \"no space left on device\". Reads, overwrites and "
+     "Disks refuse new data, and clients see \"no space left on device\". Reads, overwrites in "
+     "place and "
      "deletes still work, so `writable` stays yes.",
      "More was written than the disks can hold, or disks are down and the others hold their "
      "copies.",
@@ -125,7 +126,7 @@ const struct health_code health_codes[] = {
     {"POOL_QUOTA", STATUS_WARN,
      "A pool holds at least 85 % of what its quota allows. When it is reached, clients see \"no "
      "space "
-     "left on device\" for new data; reads, overwrites and deletes still work.",
+     "left on device\" for new data; reads, overwrites in place and deletes still work.",
      "More was written to the pool, or its quota was lowered.",
      "Delete images, files or objects in the pool, or raise its quota: `skerry pool set POOL "
      "--quota "

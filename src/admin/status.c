@@ -379,17 +379,20 @@ static void status_check_room(const struct status_input *in, struct status_repor
     if (full[0] != '\0') {
         struct status_check *c = status_add(r, "FULL", STATUS_ERROR);
         c->count = r->osds_full;
-        say(c->message, "disks are full: %s; new data is refused there, overwrites still work",
-            full);
-        say(c->action, "%sdelete images, or add disks with skerry disk add PATH",
-            in->map->trash_count > 0 ? "empty the trash (skerry trash purge --all), " : "");
+        say(c->message,
+            "disks are full: %s; new data is refused there, overwrites in place still work", full);
+        say(c->action, "%sdelete images%s, or add disks with skerry disk add PATH",
+            in->map->trash_count > 0 ? "empty the trash (skerry trash purge --all), " : "",
+            in->map->volumes_count > 0
+                ? ", files or objects (their room takes minutes to come back)"
+                : "");
     }
     if (nearly[0] != '\0') {
         struct status_check *c = status_add(r, "NEARFULL", STATUS_WARN);
         say(c->message, "at least %d %% full: %s",
             (int)map_config(in->map, SETTING_HEALTH_NEARFULL), nearly);
         say(c->action,
-            "add disks with skerry disk add PATH, or delete images, before they are full");
+            "add disks with skerry disk add PATH, or delete something, before they are full");
     }
 }
 
