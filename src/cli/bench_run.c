@@ -304,7 +304,8 @@ static int image_open(struct bench *b, const struct map_image *from)
         return problem_set(b->problem, PROBLEM_NOT_FOUND, "no_image", "%.150s cannot be opened: %s",
                            from->name, strerror(-error));
     b->images_count++;
-    if (bench_writes(config) && cluster_may_write(&b->way, i->handle, from->name, b->problem) < 0)
+    if ((bench_writes(config) || config->takes_pens) &&
+        cluster_may_write(&b->way, i->handle, from->name, b->problem) < 0)
         return -1;
     str_copy(i->name, sizeof(i->name), from->name);
     i->id = from->id;

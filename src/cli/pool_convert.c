@@ -29,7 +29,8 @@ struct job {
     struct map_pool from, to; /* `to` only if it is under way */
     json_t *images;           /* as the API listed them when we began */
     uint32_t moved, left;
-    uint64_t needs;  /* on the disks, at most; 0 unless we have planned it */
+    bool is_planned; /* by us */
+    uint64_t needs;  /* … and so much more room on the disks, at most */
     bool has_client; /* with a map */
     bool is_held_up; /* by more than clients; first_left says it */
     bool lacks_room; /* for one image, although we have waited */
@@ -320,6 +321,7 @@ static int check_room(struct job *j, const struct plan *plan, struct problem *p)
         return -1;
     const uint64_t room = room_for(j, osds, share, &domains);
     json_decref(osds);
+    j->is_planned = true;
     j->needs = share * j->wanted.replicas;
     size_to_str(j->needs, need, sizeof(need));
     size_to_str(room, there, sizeof(there));
@@ -715,9 +717,10 @@ static int convert(struct job *j, struct cli *c, struct problem *p)
     if (result < 0)
         return -1;
     const bool is_dry = cli_value(c, "--dry-run") != NULL;
-    json_t *object = json_pack("{s:s, s:i, s:b, s:b, s:I}", "pool", j->name, "images_moved",
-                               (int)j->moved, "background", j->is_left_to_cluster, "dry_run",
-                               is_dry, "needs_bytes", (json_int_t)j->needs);
+    json_t *object =
+        json_pack("{s:s, s:i, s:b, s:b, s:o}", "pool", j->name, "images_moved", (int)j->moved,
+                  "background", j->is_left_to_cluster, "dry_run", is_dry, "needs_bytes",
+                  j->is_planned ? json_integer((json_int_t)j->needs) : json_null());
     cli_print_json(c, object);
     json_decref(object);
     form_of(j->from.data_shards, j->from.replicas, form);

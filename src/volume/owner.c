@@ -424,8 +424,8 @@ static void owned_look_at_room(struct owned *v, uint64_t now)
     if (pool == NULL ||
         (now < v->room_at_ns && told_ns == v->room_told_ns && pool->quota == v->quota))
         return;
-    if (pool->quota != v->quota) /* what was refused under the old one says nothing */
-        v->disk.full_ns = 0;
+    if (v->quota != 0 && (pool->quota == 0 || pool->quota > v->quota))
+        v->disk.full_ns = 0; /* what was refused under a lower one says nothing */
     v->quota = pool->quota;
     v->room_told_ns = told_ns;
     v->room_at_ns = now + OWNER_ROOM_MS * NS_PER_MS;

@@ -88,6 +88,7 @@ refused 3 "there is no node in" "$skerry" bench b1 --dir "$dir"
 refused 2 "multiple of 4096" "$skerry" bench b1 --verify --size 512 --dir "$(of 0 dir)"
 cli image lock b1 10.9.9.9 >/dev/null
 refused 6 "10.9.9.9 has image b1 for itself" "$skerry" bench b1 --fill --yes --dir "$(of 0 dir)"
+refused 6 "10.9.9.9 has image b1 for itself" "$skerry" bench b1 --as-writer --yes --dir "$(of 0 dir)"
 bench b1 --ops 10 >/dev/null || fail "a locked image cannot be read"
 cli image unlock b1 >/dev/null
 refused 3 "snapshots are not measured" "$skerry" bench b1@one --dir "$(of 0 dir)"
@@ -95,13 +96,15 @@ cli image create vast 1000P >/dev/null
 refused 2 "too large for --verify" "$skerry" bench vast --pattern write --verify --yes --dir "$(of 0 dir)"
 
 # Where nobody answers any more it ends all the same, and waits without using the processor.
-timeout 60 "$skerry" bench --dir "$(of 1 dir)" -o json b1 --time 2 >"$dir/alone.json" &
-pid=$!
-pids+=($pid)
 node_kill 2
+bench b1 --ops 500 >/dev/null || fail "two nodes do not serve"
 refused 7 "no answer for 30 s" timeout 60 "$skerry" bench away --time 2 --dir "$(of 1 dir)" &
 never_begins=$!
 pids+=("$never_begins")
+sleep 2
+timeout 60 "$skerry" bench --dir "$(of 1 dir)" -o json b1 --time 2 >"$dir/alone.json" &
+pid=$!
+pids+=($pid)
 sleep 1
 for i in 0 1; do node_kill $i; done
 rc=0

@@ -93,8 +93,15 @@ assert why is not None and "No space left" in why and written >= QUOTA - 8
 until("df has nothing left", lambda: pool()["free_bytes"] == 0)
 # The disks hear of it one after the other. What was taken meanwhile can be overwritten, so each try has a new place.
 places = itertools.count(8)
-until("NFS has no space", lambda: nfs(kept, b"4" * MIB, next(places) * MIB) == 28, 10)
-until("S3 has no space", lambda: s3("PUT", f"/bucket/{next(places)}", b"5" * MIB) == 507, 10)
+
+
+def until_all_refuse():
+    until("NBD has no space", lambda: nbd(f"write -P 9 {600 + next(places)}M 4k") is not None, 10)
+    until("NFS has no space", lambda: nfs(kept, b"4" * MIB, next(places) * MIB) == 28, 10)
+    until("S3 has no space", lambda: s3("PUT", f"/bucket/{next(places)}", b"5" * MIB) == 507, 10)
+
+
+until_all_refuse()
 assert nbd("write -P 8 0 4M") is None and nfs(kept, b"6" * MIB) == 0  # what is there can be overwritten
 # Who gives more may write at once.
 for more, place in (("10G", "512M"), ("none", "520M")):
@@ -105,7 +112,7 @@ for more, place in (("10G", "512M"), ("none", "520M")):
                nbd(f"write -P 9 {place} 8M"))
     assert answers == (0, 200, None), f"with a quota of {more}: {answers}"
     cli("pool", "set", "default", "--quota", f"{QUOTA}M")
-    until("the quota holds again", lambda: nbd(f"write -P 9 {600 + next(places)}M 4k") is not None, 10)
+    until_all_refuse()
 CLIENT.remove(root, "removed")
 assert s3("DELETE", "/bucket/object") == 204
 cli("image", "delete", "filler", "--yes", "--now")
