@@ -274,6 +274,15 @@ static void guard_recv_vote(struct raft_guard *g, struct raft_message *m)
     own->role = role;
 }
 
+/* ---- G13 ---- */
+
+/* While it hands over, the core grants its heir a vote that it has given to somebody else. */
+static bool guard_would_vote_twice(const struct raft *r, const struct raft_request_vote *v)
+{
+    return r->transfer != NULL && !v->pre_vote && v->term == r->current_term && r->voted_for != 0 &&
+           r->voted_for != v->candidate_id;
+}
+
 /* ---- Whose log takes nothing ---- */
 
 /* We lead, and that server has answered, or it is ourselves. Who was silent for a while begins anew. */
@@ -343,6 +352,8 @@ static bool guard_admits(struct raft_guard *g, struct raft_message *m)
             guard_watch_log(g, m->server_id);
         }
         return true;
+    case RAFT_IO_REQUEST_VOTE:
+        return !guard_would_vote_twice(g->raft, &m->request_vote);
     case RAFT_IO_TIMEOUT_NOW:
         MARK_IF(g->appends_count > 0 || g->installs_count > 0, hand_over_meets_writes);
         return g->appends_count == 0 && g->installs_count == 0;

@@ -19,6 +19,7 @@
  *  G10  A server votes also if it does not know yet that it is a voter.
  *  G11  An only voter begins a new term whenever it begins to lead.
  *  G12  Where votes are slow, elections get more time.
+ *  G13  A server votes once in a term, also while it hands the lead over.
  *
  * Besides, followers hear at once that an entry is committed (raft_guard_tell()).
  *

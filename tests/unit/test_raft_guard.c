@@ -815,6 +815,35 @@ static void g7_a_candidate_that_is_behind_is_told_the_term(void **state)
     assert_int_equal(answers_vote(&b, raft_tribool_false, false, 3), 3);
 }
 
+static bool core_is_asked(struct bench *b, raft_id by, raft_term term, bool pre_vote)
+{
+    struct raft_message m = {.type = RAFT_IO_REQUEST_VOTE, .server_id = by};
+    const uint32_t before = b->received;
+
+    m.request_vote =
+        (struct raft_request_vote){.term = term, .candidate_id = by, .pre_vote = pre_vote};
+    b->recv(&b->inner, &m);
+    return b->received > before;
+}
+
+/* Our term is 5. We have led, and offered the lead to server 2. */
+static void g13_who_was_offered_the_lead_gets_no_second_vote(void **state)
+{
+    struct raft_transfer offer = {.id = 2};
+    struct bench b;
+    (void)state;
+
+    bench_init(&b, RAFT_FOLLOWER);
+    b.raft.transfer = &offer;
+    assert_true(core_is_asked(&b, 2, 5, false));
+    b.raft.voted_for = 2;
+    assert_true(core_is_asked(&b, 2, 5, false));
+    b.raft.voted_for = 3;
+    assert_false(core_is_asked(&b, 2, 5, false));
+    assert_true(core_is_asked(&b, 2, 5, true));
+    assert_true(core_is_asked(&b, 2, 6, false));
+}
+
 static void a_peer_that_claims_our_own_term_is_not_heard(void **state)
 {
     struct bench b;
@@ -836,6 +865,7 @@ int main(void)
         cmocka_unit_test(g8_a_leader_whose_disk_hangs_is_mute),
         cmocka_unit_test(g5_a_failure_stops_the_node_before_the_core_sees_it),
         cmocka_unit_test(g7_a_candidate_that_is_behind_is_told_the_term),
+        cmocka_unit_test(g13_who_was_offered_the_lead_gets_no_second_vote),
         cmocka_unit_test(a_peer_that_claims_our_own_term_is_not_heard),
         cmocka_unit_test(an_old_entry_on_a_majority_is_not_committed),
         cmocka_unit_test(a_tail_the_leader_never_saw_is_not_acknowledged),
