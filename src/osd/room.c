@@ -131,7 +131,7 @@ static uint32_t put_pools(struct osd *o, uint8_t *at)
 /* Other nodes know the same, or knew it a moment ago. */
 static void take_quotas(struct osd *o, const struct rpc_request *req)
 {
-    if (req->from_node != o->config.node || req->body.len / WIRE_ROOM_OVER_SIZE > COUNT_OF(o->over))
+    if (req->from_node != o->config.node || req->body.len > WIRE_ROOM_OVER_SIZE * COUNT_OF(o->over))
         return;
     o->over_count = (uint32_t)(req->body.len / WIRE_ROOM_OVER_SIZE);
     for (uint32_t i = 0; i < o->over_count; i++) {
