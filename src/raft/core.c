@@ -474,7 +474,7 @@ static void change_barrier(struct raft_core *r, enum core_change_state next)
     c->reported = false;
     c->barrier.data = r;
     int rv = raft_barrier(&r->raft, &c->barrier, change_on_barrier);
-    if (rv == RAFT_NOTLEADER)
+    if (rv == RAFT_NOTLEADER && next == CORE_CHANGE_BARRIER)
         change_finish(r, 0); /* the change is committed; it took the lead from us */
     else if (rv != 0)
         change_finish(r, core_error(rv));

@@ -71,6 +71,7 @@ static void guard_on_barrier(struct raft_barrier *req, int status)
 static void guard_propose_barrier(struct raft_guard *g)
 {
     MARK(leader_begins_with_a_barrier);
+    PROBE(term_is_led, g->raft);
     g->led_term = g->raft->current_term;
     g->barrier_term = g->led_term;
     g->barrier.data = g;
@@ -156,6 +157,43 @@ static void guard_end_patience(struct raft_guard *g)
             g->inner, (int)r->election_timeout, 2 * (int)r->election_timeout);
 }
 
+/* ---- G13 ---- */
+
+/* The core would wait until it hears from its heir, and refuse every proposal if it is elected again. */
+static void guard_end_hand_over(struct raft *r)
+{
+    struct raft_transfer *offer = r->transfer;
+
+    if (offer == NULL || raft_state(r) == RAFT_LEADER)
+        return;
+    r->transfer = NULL;
+    if (offer->cb != NULL)
+        offer->cb(offer);
+}
+
+/* While it hands over, the core grants its heir a vote that it has given to somebody else. */
+static bool guard_would_vote_twice(const struct raft *r, const struct raft_request_vote *v)
+{
+    return !v->pre_vote && v->term == r->current_term && r->voted_for != 0 &&
+           r->voted_for != v->candidate_id;
+}
+
+/* ---- G14 ---- */
+
+/* Before a tick, in which the core would begin the next term without asking anybody. */
+static void guard_ask_before_next_term(struct raft_guard *g)
+{
+    struct raft *r = g->raft;
+
+    if (raft_state(r) != RAFT_CANDIDATE || g->inner->time(g->inner) - r->election_timer_start <
+                                               r->candidate_state.randomized_election_timeout)
+        return;
+    r->candidate_state.in_pre_vote = r->pre_vote;
+    r->candidate_state.disrupt_leader = false;
+}
+
+/* ---- After each step of the core ---- */
+
 void raft_guard_poll(struct raft_guard *g)
 {
     if (g->stopped || g->closing)
@@ -164,6 +202,7 @@ void raft_guard_poll(struct raft_guard *g)
         guard_fatal(g, "the consensus core gave up", RAFT_SHUTDOWN);
         return;
     }
+    guard_end_hand_over(g->raft);
     if (g->patience > 0 && g->raft->commit_index > g->patient_commit)
         guard_end_patience(g);
     if (g->raft->configuration_uncommitted_index == 0)
@@ -274,15 +313,6 @@ static void guard_recv_vote(struct raft_guard *g, struct raft_message *m)
     own->role = role;
 }
 
-/* ---- G13 ---- */
-
-/* While it hands over, the core grants its heir a vote that it has given to somebody else. */
-static bool guard_would_vote_twice(const struct raft *r, const struct raft_request_vote *v)
-{
-    return r->transfer != NULL && !v->pre_vote && v->term == r->current_term && r->voted_for != 0 &&
-           r->voted_for != v->candidate_id;
-}
-
 /* ---- Whose log takes nothing ---- */
 
 /* We lead, and that server has answered, or it is ourselves. Who was silent for a while begins anew. */
@@ -331,6 +361,16 @@ static void guard_free_message(struct raft_message *m)
     }
 }
 
+/* G15. Nothing but entries of a newer term cuts the log. Without them, the message is a heartbeat. */
+static void guard_hold_back_entries(struct raft_guard *g, struct raft_message *m)
+{
+    if (g->appends_count == 0 || m->append_entries.term <= g->append_term)
+        return;
+    guard_free_message(m);
+    m->append_entries.entries = NULL;
+    m->append_entries.n_entries = 0;
+}
+
 /* A term has one leader. A peer that claims our own term is broken, and the core would consider it
  * impossible. */
 static bool guard_is_impossible(const struct raft_guard *g, raft_term term)
@@ -375,8 +415,10 @@ static void guard_recv(struct raft_io *inner, struct raft_message *m)
         return;
     }
     if (m->type == RAFT_IO_APPEND_ENTRIES) {
+        guard_hold_back_entries(g, m);
         guard_cap_commit(g, &m->append_entries);
-        g->in_message = true;
+        /* The core's refusal of an old term looks like a success if the message begins the log. */
+        g->in_message = m->append_entries.term >= g->raft->current_term;
     } else if (m->type == RAFT_IO_INSTALL_SNAPSHOT) {
         g->message_index = m->install_snapshot.last_index;
         g->in_message = true;
@@ -407,6 +449,7 @@ static void guard_tick(struct raft_io *inner)
         return;
     }
     guard_see_own_vote(g);
+    guard_ask_before_next_term(g);
     if (raft_state(g->raft) == RAFT_LEADER)
         guard_watch_log(g, g->raft->id);
     g->tick(&g->io);
@@ -558,6 +601,7 @@ static int guard_append(struct raft_io *io, struct raft_io_append *req,
     *a = (struct guard_append){.outer = req, .cb = cb, .guard = g};
     a->inner.data = a;
 
+    g->append_term = g->raft->current_term;
     if (g->appends_count++ == 0)
         g->append_ms = g->inner->time(g->inner);
     int rv = guard_result(g, g->inner->append(g->inner, &a->inner, entries, n, guard_on_append));

@@ -14,12 +14,14 @@
  *   G6  A follower that was sent a snapshot it does not need is asked for its log again.
  *   G7  A candidate that asks for too low a term is told the term.
  *   G8  A leader whose log has taken nothing for 3 s sends no heartbeats.
- *   G9  A change of members is taken back also if the one before is in no log any more, or if a
- *       snapshot takes the place of the log.
+ *   G9  A change of members is taken back to the one before, also if that is not applied yet or in
+ *       no log any more, or if a snapshot takes the place of the log.
  *  G10  A server votes also if it does not know yet that it is a voter.
  *  G11  An only voter begins a new term whenever it begins to lead.
  *  G12  Where votes are slow, elections get more time.
- *  G13  A server votes once in a term, also while it hands the lead over.
+ *  G13  A server votes once in a term, and a hand-over ends with the lead.
+ *  G14  After an election that has failed, a candidate asks before it begins the next term.
+ *  G15  The log is not cut while entries are being written.
  *
  * Besides, followers hear at once that an entry is committed (raft_guard_tell()).
  *
@@ -72,6 +74,7 @@ struct raft_guard {
     /* G4 */
     uint32_t appends_count;
     raft_time append_ms; /* G8: when the last append ended, or the first of those in flight began */
+    raft_term append_term; /* G15: ours, when the last append began */
     uint32_t installs_count;
 
     /* G9 */

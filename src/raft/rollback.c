@@ -24,8 +24,23 @@ void raft_rollback_note(struct raft_rollback *b, const struct raft_configuration
     b->index = raft_conf_copy(members, &b->members) == 0 ? index : 0;
 }
 
+/* The core would go back to the last change that it has applied. But every change before the last
+ * one in a log is committed, applied or not: no leader makes a change while another one is open. */
+static void rollback_find_change_before(struct raft *r)
+{
+    const struct raft_log *log = &r->log;
+
+    for (raft_index i = r->configuration_uncommitted_index;
+         i-- > log->offset + 1 && i > r->configuration_index;) {
+        if (log->entries[(log->front + i - log->offset - 1) % log->size].type == RAFT_CHANGE)
+            r->configuration_index = i;
+    }
+}
+
 void raft_rollback_lend(struct raft_rollback *b, struct raft *r)
 {
+    rollback_find_change_before(r);
+
     bool is_in_log = r->configuration_index > r->log.offset;
 
     b->change = 0;

@@ -1,8 +1,8 @@
 /*
  * Taking back an uncommitted change of members, for the guard (G9).
  *
- * If a leader takes such a change back, the core looks in its log for the change before, to read
- * the members from it. It crashes if that is not there any more: snapshots have replaced it, if
+ * If a leader takes such a change back, the core reads the members from an earlier change in its
+ * log. It is told which one that must be. And it crashes if that is not there any more: snapshots have replaced it, if
  * more entries than are kept behind them have passed since. So a copy of the members by the last
  * committed change is kept here, and the core is made to find the uncommitted one instead; what it
  * has read is put right behind it.

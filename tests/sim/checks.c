@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <malloc.h>
+#include <raft.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -398,6 +399,17 @@ static struct store_id layer_that_has(const struct osd_retry *a)
     return a->id;
 }
 
+/* Nobody begins to lead in a term twice, either. */
+static void check_one_leader(struct run *r, const struct raft *raft)
+{
+    struct reign *known = &r->reigns[raft->current_term % REIGNS_MAX];
+
+    if (known->term == raft->current_term)
+        run_fail(r, "node.%u and node.%u lead Raft in term %llu", known->leader, (uint32_t)raft->id,
+                 (unsigned long long)known->term);
+    *known = (struct reign){raft->current_term, (uint32_t)raft->id};
+}
+
 static void checks_on_probe(void *arg, const char *point, const void *object)
 {
     struct run *r = arg;
@@ -410,6 +422,8 @@ static void checks_on_probe(void *arg, const char *point, const void *object)
         struct osd_retry a = *(const struct osd_retry *)object;
         a.id = layer_that_has(&a);
         check_answer(r, &a, true);
+    } else if (strcmp(point, "term_is_led") == 0) {
+        check_one_leader(r, object);
     } else if (strcmp(point, "copies_differ") == 0) {
         check_copies(r, object);
     } else {

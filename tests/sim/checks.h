@@ -6,6 +6,7 @@
  *                a world of its own, and looked at
  *   one serves   of each PG at most one OSD acts and holds the leases it needs: looked at when it
  *                answers, and at every step
+ *   one leads    a term of Raft has one leader
  *   limits       no pool, queue or list is longer than it may be, and memory stays within bounds;
  *                in a quiet cluster they are empty
  *   no op waits without a reason: older than OP_AGE_S, and nothing has been wrong all the while

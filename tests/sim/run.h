@@ -257,6 +257,13 @@ struct fault {
     uint64_t over_ns; /* a while after its end */
 };
 
+enum { REIGNS_MAX = 256 };
+
+struct reign {
+    uint64_t term;
+    uint32_t leader;
+};
+
 struct run {
     struct sim *sim;
     struct cluster cluster;
@@ -297,8 +304,9 @@ struct run {
     uint32_t checks_count;
     const void *memory_end; /* of the heap, when it was last measured */
     struct acked acked[ACKED_MAX];
-    uint64_t loss_ns; /* when power loss is tried next */
-    uint64_t calm_ns; /* until then there was a reason to wait: */
+    struct reign reigns[REIGNS_MAX]; /* the latest, by term */
+    uint64_t loss_ns;                /* when power loss is tried next */
+    uint64_t calm_ns;                /* until then there was a reason to wait: */
     const char *reason;
     uint64_t full_seen_ns;             /* when a disk was full last */
     uint64_t fenced_ns[CLUSTER_NODES]; /* when its client was, last, by its own clock */

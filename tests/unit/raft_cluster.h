@@ -378,14 +378,43 @@ static inline struct node *cluster_leader(struct cluster *c)
     return NULL;
 }
 
+static inline bool node_is_up(void *arg)
+{
+    struct node *n = arg;
+    struct raft_core_status s;
+    raft_core_status(n->core, &s);
+    return s.state != RAFT_CORE_DOWN;
+}
+
 static inline bool cluster_has_leader(void *arg)
 {
     return cluster_leader(arg) != NULL;
 }
 
+/* Fails, and shows how each server stands. */
+static inline void cluster_fail(struct cluster *c, const char *why)
+{
+    for (uint32_t id = 1; id <= c->nodes_count; id++) {
+        struct raft_core_status s = {0};
+        if (c->nodes[id].core != NULL)
+            raft_core_status(c->nodes[id].core, &s);
+        print_message(
+            "node %u: state %d term %llu last %llu of term %llu commit %llu snapshot %llu "
+            "count %llu, id:role",
+            id, s.state, (unsigned long long)s.term, (unsigned long long)s.last_index,
+            (unsigned long long)s.last_term, (unsigned long long)s.commit_index,
+            (unsigned long long)s.snapshot_index, (unsigned long long)c->nodes[id].count);
+        for (uint32_t i = 0; i < s.members_count; i++)
+            print_message(" %u:%d", s.members[i].id, s.members[i].role);
+        print_message("\n");
+    }
+    fail_msg("%s", why);
+}
+
 static inline struct node *cluster_await_leader(struct cluster *c)
 {
-    assert_true(sim_run_until_true(c->sim, cluster_has_leader, c, sim_now(c->sim) + 60 * NS_PER_S));
+    if (!sim_run_until_true(c->sim, cluster_has_leader, c, sim_now(c->sim) + 60 * NS_PER_S))
+        cluster_fail(c, "nobody is elected");
     return cluster_leader(c);
 }
 
@@ -403,19 +432,8 @@ static inline bool cluster_is_even(void *arg)
 /* All that live have applied all. */
 static inline void cluster_await_even(struct cluster *c)
 {
-    if (sim_run_until_true(c->sim, cluster_is_even, c, sim_now(c->sim) + 60 * NS_PER_S))
-        return;
-    for (uint32_t id = 1; id <= c->nodes_count; id++) {
-        struct raft_core_status s = {0};
-        if (c->nodes[id].core != NULL)
-            raft_core_status(c->nodes[id].core, &s);
-        print_message(
-            "node %u: state %d term %llu last %llu commit %llu snapshot %llu count %llu\n", id,
-            s.state, (unsigned long long)s.term, (unsigned long long)s.last_index,
-            (unsigned long long)s.commit_index, (unsigned long long)s.snapshot_index,
-            (unsigned long long)c->nodes[id].count);
-    }
-    fail_msg("the nodes did not come level");
+    if (!sim_run_until_true(c->sim, cluster_is_even, c, sim_now(c->sim) + 60 * NS_PER_S))
+        cluster_fail(c, "the nodes did not come level");
 }
 
 static inline void cluster_grow(struct cluster *c, uint32_t voters)

@@ -1,4 +1,4 @@
-/* Several servers in the simulator: membership, failover, snapshots, faults, and random runs. */
+/* Several servers in the simulator: membership, failover, snapshots and faults. */
 
 #include "tests/unit/raft_cluster.h"
 
@@ -503,6 +503,161 @@ static void who_does_not_know_yet_that_it_is_a_voter_votes(void **state)
     cluster_deinit(&c);
 }
 
+/* ---- Elections that go wrong ---- */
+
+/* Only these reach each other: a bit for each id. */
+static void keep_together(struct cluster *c, uint32_t ids)
+{
+    for (uint32_t a = 1; a <= c->nodes_count; a++) {
+        for (uint32_t b = 1; b <= c->nodes_count; b++)
+            sim_net_cut(c->sim, a, b, a != b && (ids >> a & ids >> b & 1) == 0);
+    }
+}
+
+static struct raft_core_status status_of(struct cluster *c, uint32_t id)
+{
+    struct raft_core_status s;
+
+    raft_core_status(c->nodes[id].core, &s);
+    return s;
+}
+
+struct election {
+    struct cluster *cluster;
+    uint64_t term_before;
+    uint32_t winner;
+};
+
+static bool is_won(void *arg)
+{
+    struct election *e = arg;
+
+    for (uint32_t id = 1; id <= e->cluster->nodes_count; id++) {
+        const struct raft_core_status s = status_of(e->cluster, id);
+        if (s.state == RAFT_CORE_LEADER && s.term > e->term_before)
+            e->winner = id;
+    }
+    return e->winner != 0;
+}
+
+/* Returns at the moment when one of them has won, before anybody has heard of it. */
+static uint32_t elect_among(struct cluster *c, uint32_t ids, uint64_t term_before)
+{
+    struct election e = {c, term_before, 0};
+
+    keep_together(c, ids);
+    assert_true(sim_run_until_true(c->sim, is_won, &e, sim_now(c->sim) + 20 * NS_PER_S));
+    return e.winner;
+}
+
+/* Of one who has just won. Its voters lose power, and with it what was on its way to them. */
+static void reach_only_node_3(struct cluster *c, uint32_t leader, uint32_t voters)
+{
+    keep_together(c, 1U << leader | 1 << 3);
+    for (uint32_t id = 1; id <= c->nodes_count; id++) {
+        if ((voters >> id & 1) != 0)
+            node_crash(&c->nodes[id], true);
+    }
+    sim_run_until(c->sim, sim_now(c->sim) + 280 * NS_PER_MS);
+    assert_int_equal(status_of(c, 3).leader, leader);
+    for (uint32_t id = 1; id <= c->nodes_count; id++) {
+        if (c->nodes[id].loop == NULL)
+            assert_int_equal(node_start(&c->nodes[id]), 0);
+    }
+}
+
+static void five_voters_under_the_first(struct cluster *c, uint64_t seed)
+{
+    cluster_init(c, seed, 5);
+    cluster_bootstrap(c);
+    cluster_grow(c, 5);
+    hand_over(c, 1);
+    propose_and_wait(c, 3);
+    cluster_await_even(c);
+}
+
+/* While node 3 writes an entry, a second leader replaces it, and a third brings it back. */
+static void an_entry_that_comes_back_while_it_is_written_counts_once(void **state)
+{
+    struct cluster c;
+    (void)state;
+
+    five_voters_under_the_first(&c, 80);
+    keep_together(&c, 1 << 1 | 1 << 3);
+    sim_disk_set_slow(c.nodes[3].host, 1, 1, 60 * NS_PER_S);
+    node_propose(&c.nodes[1], NULL);
+    sim_run_until(c.sim, sim_now(c.sim) + 20 * NS_PER_MS);
+    sim_disk_clear_faults(c.nodes[3].host);
+
+    const uint32_t others = 1 << 2 | 1 << 4 | 1 << 5;
+    const uint32_t second = elect_among(&c, others, status_of(&c, 1).term);
+    const uint32_t voters = others & ~(1U << second);
+    reach_only_node_3(&c, second, voters);
+    assert_int_equal(elect_among(&c, voters | 1 << 1 | 1 << 3, status_of(&c, second).term), 1);
+    propose_and_wait(&c, 1);
+    assert_true(c.nodes[3].count < c.history_count); /* it still writes */
+
+    sim_net_heal_all(c.sim);
+    cluster_await_even(&c);
+    hand_over(&c, 3);
+    propose_and_wait(&c, 3);
+    cluster_await_even(&c);
+    cluster_deinit(&c);
+}
+
+/* Node 3 gets several changes at once, from a leader that does not know yet what is committed. */
+static void only_the_last_of_several_changes_is_taken_back(void **state)
+{
+    struct cluster c;
+    (void)state;
+
+    cluster_init(&c, 82, 5);
+    cluster_bootstrap(&c);
+    cluster_grow(&c, 3);
+    hand_over(&c, 1);
+    propose_and_wait(&c, 3);
+    node_crash(&c.nodes[3], false);
+    for (uint32_t id = 4; id <= 5; id++) {
+        assert_int_equal(node_start(&c.nodes[id]), 0);
+        assert_int_equal(node_assign(&c.nodes[1], id, RAFT_CORE_VOTER), 0);
+    }
+    propose_and_wait(&c, 1);
+    sim_run_until(c.sim, sim_now(c.sim) + NS_PER_S);
+    keep_together(&c, 0);
+    raft_core_remove(c.nodes[1].core, &proposal_new(&c.nodes[1], NULL)->raft, 2);
+    sim_run_until(c.sim, sim_now(c.sim) + 100 * NS_PER_MS);
+    node_crash(&c.nodes[1], true);
+    assert_int_equal(node_start(&c.nodes[1]), 0);
+    assert_int_equal(node_start(&c.nodes[3]), 0);
+
+    assert_int_equal(elect_among(&c, 1 << 1 | 1 << 4 | 1 << 5, status_of(&c, 1).term), 1);
+    reach_only_node_3(&c, 1, 1 << 4 | 1 << 5);
+    assert_int_equal(status_of(&c, 3).members_count, 4);
+    elect_among(&c, 1 << 2 | 1 << 4 | 1 << 5, status_of(&c, 1).term);
+    propose_and_wait(&c, 1);
+    sim_net_heal_all(c.sim);
+    cluster_await_even(&c);
+    assert_int_equal(status_of(&c, 3).members_count, 5);
+    cluster_deinit(&c);
+}
+
+/* Node 3 takes its leader for dead, and never hears an answer. What it sends arrives. */
+static void a_candidate_that_hears_nobody_deposes_one_leader_at_most(void **state)
+{
+    struct cluster c;
+    (void)state;
+
+    five_voters_under_the_first(&c, 81);
+    const uint64_t term = status_of(&c, 1).term;
+    for (uint32_t id = 1; id <= 5; id++)
+        sim_net_cut(c.sim, id, 3, id != 3);
+    raft_core_peer_refused(c.nodes[3].core, 1);
+    sim_run_until(c.sim, sim_now(c.sim) + 20 * NS_PER_S);
+    assert_int_equal(status_of(&c, 3).term, term + 1);
+    assert_in_range(status_of(&c, cluster_await_leader(&c)->id).term, term + 1, term + 3);
+    cluster_deinit(&c);
+}
+
 /* ---- A damaged log ---- */
 
 /* A dead node's log, looked at. */
@@ -543,14 +698,6 @@ static uint64_t last_index(struct node *n)
     struct raft_core_status s;
     raft_core_status(n->core, &s);
     return s.last_index;
-}
-
-static bool is_up(void *arg)
-{
-    struct node *n = arg;
-    struct raft_core_status s;
-    raft_core_status(n->core, &s);
-    return s.state != RAFT_CORE_DOWN;
 }
 
 static bool has_heard_of_a_term(void *arg)
@@ -637,7 +784,7 @@ static void a_corrupt_entry_is_fetched_from_a_peer(void **state)
             assert_int_equal(node_start(n), 0);
             raft_core_status(n->core, &s);
             assert_int_equal(s.state, RAFT_CORE_DOWN); /* it does not vote */
-            assert_true(sim_run_until_true(c.sim, is_up, n, sim_now(c.sim) + 20 * NS_PER_S));
+            assert_true(sim_run_until_true(c.sim, node_is_up, n, sim_now(c.sim) + 20 * NS_PER_S));
             cluster_await_even(&c);
             node_crash(n, true);
             assert_int_equal(node_start(n), 0);
@@ -670,7 +817,7 @@ static void a_corrupt_entry_is_covered_by_a_peers_snapshot(void **state)
     propose_and_wait(&c, 150);
     damage(n, index, false);
     assert_int_equal(node_start(n), 0);
-    assert_true(sim_run_until_true(c.sim, is_up, n, sim_now(c.sim) + 20 * NS_PER_S));
+    assert_true(sim_run_until_true(c.sim, node_is_up, n, sim_now(c.sim) + 20 * NS_PER_S));
     assert_true(n->count > 100);
     cluster_await_even(&c);
     cluster_check_acked(&c);
@@ -702,7 +849,7 @@ static void a_corrupt_entry_that_no_majority_holds_is_cut_away(void **state)
     damage(old, index, false);
     propose_and_wait(&c, 1);
     assert_int_equal(node_start(old), 0);
-    assert_true(sim_run_until_true(c.sim, is_up, old, sim_now(c.sim) + 20 * NS_PER_S));
+    assert_true(sim_run_until_true(c.sim, node_is_up, old, sim_now(c.sim) + 20 * NS_PER_S));
     propose_and_wait(&c, 3);
     cluster_await_even(&c);
     cluster_check_acked(&c);
@@ -732,10 +879,10 @@ static void a_server_with_a_corrupt_log_waits_for_those_who_know(void **state)
     damage(n, index, false);
     assert_int_equal(node_start(n), 0);
     assert_int_equal(node_start(third), 0);
-    assert_false(sim_run_until_true(c.sim, is_up, n, sim_now(c.sim) + 30 * NS_PER_S));
+    assert_false(sim_run_until_true(c.sim, node_is_up, n, sim_now(c.sim) + 30 * NS_PER_S));
     assert_null(cluster_leader(&c));
     assert_int_equal(node_start(leader), 0);
-    assert_true(sim_run_until_true(c.sim, is_up, n, sim_now(c.sim) + 30 * NS_PER_S));
+    assert_true(sim_run_until_true(c.sim, node_is_up, n, sim_now(c.sim) + 30 * NS_PER_S));
     cluster_await_even(&c);
     cluster_check_acked(&c);
     cluster_deinit(&c);
@@ -755,169 +902,6 @@ static void a_single_server_with_a_corrupt_log_does_not_start(void **state)
     damage(n, 4, false);
     assert_int_equal(node_start(n), -EBADMSG);
     cluster_deinit(&c);
-}
-
-/* ---- Random runs ---- */
-
-static void random_cut(struct cluster *c)
-{
-    struct prng *p = sim_prng(c->sim);
-    uint32_t a = 1 + (uint32_t)prng_below(p, c->nodes_count);
-    uint32_t b = 1 + (uint32_t)prng_below(p, c->nodes_count);
-
-    if (prng_chance(p, 1, 3)) {
-        for (uint32_t id = 1; id <= c->nodes_count; id++) {
-            sim_net_cut(c->sim, a, id, id != a);
-            sim_net_cut(c->sim, id, a, id != a);
-        }
-    } else if (a != b) {
-        sim_net_cut(c->sim, a, b, true);
-        if (prng_chance(p, 1, 2))
-            sim_net_cut(c->sim, b, a, true);
-    }
-}
-
-static void pick_name(void *arg, const char *name)
-{
-    char *picked = arg;
-    if (strlen(name) == 16 && strcmp(name, picked) > 0)
-        snprintf(picked, 17, "%s", name);
-}
-
-/* A bit of the newest segment of a dead node's log; one node at a time, or nobody may know. */
-static void random_flip(struct cluster *c, struct node *n)
-{
-    struct prng *p = sim_prng(c->sim);
-    char name[17] = "", path[64];
-    struct loop *l;
-
-    for (uint32_t id = 1; id <= c->nodes_count; id++) {
-        if (c->damaged[id] && c->nodes[id].core != NULL && is_up(&c->nodes[id]))
-            c->damaged[id] = false;
-        if (c->damaged[id])
-            return;
-    }
-    l = sim_loop_create(n->host);
-    assert_int_equal(loop_dir_list(l, "raft/log", pick_name, name), 0);
-    sim_host_crash(n->host, false);
-    loop_destroy(l);
-    if (name[0] == '\0')
-        return;
-    snprintf(path, sizeof(path), "raft/log/%s", name);
-    uint64_t pages = prng_chance(p, 1, 2) ? 100 : 10;
-    assert_int_equal(sim_disk_flip(n->host, path, prng_below(p, pages * 4096 * 8)), 0);
-    c->damaged[n->id] = true;
-}
-
-static void random_start(struct node *n)
-{
-    if (node_start(n) != 0)
-        fail_msg("node %u does not start: %d", n->id, n->open_result);
-}
-
-static void random_event(struct cluster *c)
-{
-    struct prng *p = sim_prng(c->sim);
-    struct node *n = &c->nodes[1 + prng_below(p, c->nodes_count)];
-
-    switch (prng_below(p, 10)) {
-    case 0:
-        random_cut(c);
-        break;
-    case 1:
-    case 2:
-        sim_net_heal_all(c->sim);
-        break;
-    case 3:
-        if (n->loop == NULL)
-            break;
-        node_crash(n, prng_chance(p, 2, 3));
-        if (prng_chance(p, 1, 3))
-            random_flip(c, n);
-        break;
-    case 4:
-        if (n->loop != NULL)
-            sim_host_pause(n->host, prng_below(p, NS_PER_S));
-        break;
-    case 5:
-    case 6:
-        for (uint32_t id = 1; id <= c->nodes_count; id++) {
-            if (c->nodes[id].loop == NULL && prng_chance(p, 2, 3))
-                random_start(&c->nodes[id]);
-        }
-        break;
-    default:
-        for (uint32_t id = 1; id <= c->nodes_count; id++) {
-            for (uint64_t k = prng_below(p, 4); c->nodes[id].leading && k > 0; k--)
-                node_propose(&c->nodes[id], NULL);
-        }
-        break;
-    }
-    sim_run_until(c->sim, sim_now(c->sim) + 1 +
-                              prng_below(p, prng_chance(p, 1, 4) ? 2 * NS_PER_S : 50 * NS_PER_MS));
-    for (uint32_t id = 1; id <= c->nodes_count; id++)
-        assert_int_equal(c->nodes[id].fatal, 0);
-}
-
-static uint64_t random_run(uint64_t seed, int events)
-{
-    struct cluster c;
-    int result;
-
-    cluster_init(&c, seed, seed % 5 == 0 ? 5 : 3);
-    c.snapshot_entries = seed % 2 == 0 ? 30 : 0;
-    c.trailing_entries = seed % 2 == 0 ? 8 : 0;
-    cluster_bootstrap(&c);
-    cluster_grow(&c, c.nodes_count);
-    sim_net_set_slow(c.sim, 1, 20, 100 * NS_PER_MS);
-    for (uint32_t id = 1; id <= c.nodes_count; id++)
-        sim_disk_set_slow(c.nodes[id].host, 1, 20, 50 * NS_PER_MS);
-    for (int i = 0; i < events; i++)
-        random_event(&c);
-
-    sim_net_heal_all(c.sim);
-    for (uint32_t id = 1; id <= c.nodes_count; id++) {
-        if (c.nodes[id].loop == NULL)
-            random_start(&c.nodes[id]);
-    }
-    sim_run_until(c.sim, sim_now(c.sim) + 5 * NS_PER_S);
-    do {
-        node_propose(cluster_await_leader(&c), &result);
-    } while (cluster_wait(&c, &result, 20) != 0);
-    cluster_await_even(&c);
-    cluster_check_acked(&c);
-    uint64_t hash = sim_trace_hash(c.sim);
-    cluster_deinit(&c);
-    return hash;
-}
-
-static uint32_t seeds_first(void)
-{
-    const char *s = getenv("SKERRY_TEST_SEED");
-    return s != NULL ? (uint32_t)strtoul(s, NULL, 10) : 1;
-}
-
-static uint32_t seeds_count(uint32_t usual)
-{
-    const char *s = getenv("SKERRY_TEST_SEEDS");
-    return s != NULL ? (uint32_t)strtoul(s, NULL, 10) : usual;
-}
-
-static void whatever_happens_histories_are_one_and_the_acknowledged_is_in_it(void **state)
-{
-    uint32_t first = seeds_first(), count = seeds_count(12);
-    (void)state;
-
-    for (uint32_t seed = first; seed < first + count; seed++) {
-        fprintf(stderr, "seed %u\n", seed);
-        random_run(seed, 150);
-    }
-}
-
-static void a_seed_gives_the_same_run_twice(void **state)
-{
-    (void)state;
-    assert_int_equal(random_run(1000, 60), random_run(1000, 60));
 }
 
 static void a_member_that_cannot_take_a_snapshot_in_stops(void **state)
@@ -977,9 +961,10 @@ static void two_of_four_do_not_prove_that_an_entry_is_nobodys(void **state)
         raise_term(&c.nodes[id]);
     for (uint32_t id = 2; id <= 4; id++)
         assert_int_equal(node_start(&c.nodes[id]), 0);
-    assert_false(sim_run_until_true(c.sim, is_up, &c.nodes[2], sim_now(c.sim) + 20 * NS_PER_S));
+    assert_false(
+        sim_run_until_true(c.sim, node_is_up, &c.nodes[2], sim_now(c.sim) + 20 * NS_PER_S));
     assert_int_equal(node_start(&c.nodes[1]), 0);
-    assert_true(sim_run_until_true(c.sim, is_up, &c.nodes[2], sim_now(c.sim) + 30 * NS_PER_S));
+    assert_true(sim_run_until_true(c.sim, node_is_up, &c.nodes[2], sim_now(c.sim) + 30 * NS_PER_S));
     cluster_deinit(&c);
 }
 
@@ -1004,6 +989,9 @@ int main(void)
         cmocka_unit_test(a_change_is_taken_back_long_after_the_one_before),
         cmocka_unit_test(a_snapshot_of_the_leader_takes_a_change_back),
         cmocka_unit_test(who_does_not_know_yet_that_it_is_a_voter_votes),
+        cmocka_unit_test(an_entry_that_comes_back_while_it_is_written_counts_once),
+        cmocka_unit_test(only_the_last_of_several_changes_is_taken_back),
+        cmocka_unit_test(a_candidate_that_hears_nobody_deposes_one_leader_at_most),
         cmocka_unit_test(the_term_of_the_last_entry_is_not_the_term_of_the_server),
         cmocka_unit_test(a_single_voter_that_loses_power_is_followed_by_its_standby),
         cmocka_unit_test(a_corrupt_entry_is_fetched_from_a_peer),
@@ -1011,8 +999,6 @@ int main(void)
         cmocka_unit_test(a_corrupt_entry_that_no_majority_holds_is_cut_away),
         cmocka_unit_test(a_server_with_a_corrupt_log_waits_for_those_who_know),
         cmocka_unit_test(a_single_server_with_a_corrupt_log_does_not_start),
-        cmocka_unit_test(whatever_happens_histories_are_one_and_the_acknowledged_is_in_it),
-        cmocka_unit_test(a_seed_gives_the_same_run_twice),
         cmocka_unit_test(a_member_that_cannot_take_a_snapshot_in_stops),
         cmocka_unit_test(two_of_four_do_not_prove_that_an_entry_is_nobodys),
     };

@@ -692,6 +692,10 @@ static void g2_an_acknowledgement_ends_where_the_leader_has_looked(void **state)
     core_answers(&b, 9);
     assert_int_equal(b.sent.append_entries_result.last_log_index, 0);
     b.append_cb(b.append, 0);
+    b.appends = false;
+    b.acknowledge = 9;
+    bench_append_entries(&b, 0, 4, 0); /* of term 5: it is refused "at index 0" */
+    assert_int_equal(b.sent.append_entries_result.last_log_index, 0);
 }
 
 static void g3_a_commit_index_ends_there_too(void **state)
@@ -836,6 +840,7 @@ static void g13_who_was_offered_the_lead_gets_no_second_vote(void **state)
     bench_init(&b, RAFT_FOLLOWER);
     b.raft.transfer = &offer;
     assert_true(core_is_asked(&b, 2, 5, false));
+    assert_null(b.raft.transfer);
     b.raft.voted_for = 2;
     assert_true(core_is_asked(&b, 2, 5, false));
     b.raft.voted_for = 3;
