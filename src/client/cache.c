@@ -147,6 +147,11 @@ static void cache_tell_loss(struct client_cache *k, const char *why)
         client_loss_report(k->client, row->id);
     }
     k->losses++;
+    list_for_each (pos, &k->client->handles) {
+        struct client_handle *h = container_of(pos, struct client_handle, link);
+        if (h->id == k->handle->id && h->epoch <= k->journal->head.held.epoch)
+            h->is_owed_loss = true;
+    }
 }
 
 static void send_remove(struct client_cache *k, const struct cache_send *s)
@@ -263,8 +268,13 @@ static void cache_judge(struct client_cache *k)
 
 static int cache_flush_result(struct client_cache *k, const struct client_op *op)
 {
-    if (!op->may_cache || k->journal->head.has_lost == 0 || MUTANT(loss_is_not_told))
+    const bool is_owed = op->handle->is_owed_loss;
+
+    if (!op->may_cache || MUTANT(loss_is_not_told))
         return 0;
+    op->handle->is_owed_loss = false;
+    if (k->journal->head.has_lost == 0)
+        return is_owed ? -EIO : 0;
     if (!client_flush_knows_loss(op, k->losses))
         return -EIO;
     k->journal->head.has_lost = 0;

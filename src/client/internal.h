@@ -89,6 +89,7 @@ struct client_handle {
     struct list settling_link; /* in client.settling */
     uint64_t cached_last;      /* number of its last write there */
     struct task *settling;     /* is woken when that is gone */
+    bool is_owed_loss;         /* its writes may be among the lost, and no flush has said so */
     uint32_t loss_told;        /* 1 + how many losses there were when a flush said so, … */
     uint64_t loss_told_order;  /* … and the newest op when that flush ended */
 };

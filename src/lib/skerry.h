@@ -104,8 +104,9 @@ int skerry_discard(struct skerry_image *image, uint64_t offset, uint64_t len,
 int skerry_write_zeroes(struct skerry_image *image, uint64_t offset, uint64_t len,
                         void (*done)(void *arg, int result), void *arg);
 
-/* Ends when the writes that were begun before it are durable. -EIO: with write-back, some are lost, as the
- * image was fenced or another client has begun to write. */
+/* Ends when the writes that were begun before it are durable. It may not wait for zeroes or discards of more
+ * than a few MiB: these are durable when they end. -EIO: with write-back, some writes are lost, as the image
+ * was fenced or another client has begun to write. */
 int skerry_flush(struct skerry_image *image, void (*done)(void *arg, int result), void *arg);
 
 /* ---- What is there ---- */

@@ -144,6 +144,32 @@ static void a_loss_is_told_until_who_heard_it_flushes_again(void **state)
     world_deinit(&w);
 }
 
+static void who_has_lost_writes_hears_of_it_though_its_successor_has_ended_the_error(void **state)
+{
+    struct client_op write, flush;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    struct client_handle *former = w.disk;
+    start(&w, &write, CLIENT_WRITE, 0);
+    w.image.pen_since = w.image.epoch++;
+    w.image.pen = 99;
+    world_publish(&w);
+    world_answer(&w, 0, -EKEYREVOKED, true);
+
+    assert_int_equal(client_image_open(w.client, "disk", &w.disk), 0);
+    w.disk->has_pen = true;
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(flush.result, -EIO);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(flush.result, 0);
+    w.disk = former;
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(flush.result, -EIO);
+    world_deinit(&w);
+}
+
 static void flushes_that_come_together_all_hear_of_a_loss(void **state)
 {
     struct client_op write, flushes[2];
@@ -429,6 +455,7 @@ int main(void)
         cmocka_unit_test(what_finds_no_room_is_kept_and_flushes_say_so),
         cmocka_unit_test(a_write_into_a_lost_block_is_lost_and_no_other),
         cmocka_unit_test(a_loss_is_told_until_who_heard_it_flushes_again),
+        cmocka_unit_test(who_has_lost_writes_hears_of_it_though_its_successor_has_ended_the_error),
         cmocka_unit_test(flushes_that_come_together_all_hear_of_a_loss),
         cmocka_unit_test(who_has_heard_of_a_loss_ends_it_though_flushes_overlap),
         cmocka_unit_test(what_was_refused_is_not_sent_again_when_all_may_write),
