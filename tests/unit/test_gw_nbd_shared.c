@@ -321,6 +321,50 @@ static void a_higher_limit_counts_at_once(void **state)
     rig_deinit(&r);
 }
 
+static void who_connects_again_finds_its_debt(void **state)
+{
+    struct rig r;
+
+    (void)state;
+    memset(&world, 0, sizeof(world));
+    world.limits = (struct gw_limits){.rate = 16};
+    rig_init(&r, 7, 0);
+    r.is_automatic = true;
+    r.backend.limits = rig_limits;
+    struct peer *p = peer_open(&r, 0);
+    assert_int_equal(answered(&r, p, 1, 512, 100), 1); /* it takes 32 s */
+    peer_leave(p);
+    run(&r, 20000);
+    p = peer_open(&r, 1);
+    assert_int_equal(answered(&r, p, 1, 512, 5000), 0);
+    run(&r, 8000);
+    assert_int_equal(heard(p), NBD_REPLY_SIZE + 512);
+    peer_leave(p);
+    run(&r, 100);
+    rig_deinit(&r);
+}
+
+static void zeros_count_as_bytes_if_they_take_room(void **state)
+{
+    (void)state;
+    for (uint32_t takes_room = 0; takes_room < 2; takes_room++) {
+        struct rig r;
+        memset(&world, 0, sizeof(world));
+        world.limits = (struct gw_limits){.rate = 512};
+        rig_init(&r, 7, 0);
+        r.is_automatic = true;
+        r.backend.limits = rig_limits;
+        struct peer *p = peer_open(&r, 0);
+        for (uint32_t i = 0; i < 2; i++)
+            say_command_with(p, NBD_WRITE_ZEROES, takes_room ? NBD_NO_HOLE : 0, i, 0, 4096);
+        run(&r, 1000);
+        assert_int_equal(heard(p) / NBD_REPLY_SIZE, takes_room ? 1 : 2);
+        peer_leave(p);
+        run(&r, 100);
+        rig_deinit(&r);
+    }
+}
+
 static void what_was_not_used_can_be_saved_up(void **state)
 {
     struct rig r;
@@ -377,6 +421,8 @@ int main(void)
         cmocka_unit_test(requests_of_a_limited_image_take_their_time),
         cmocka_unit_test(connections_of_a_limited_image_take_turns),
         cmocka_unit_test(a_higher_limit_counts_at_once),
+        cmocka_unit_test(who_connects_again_finds_its_debt),
+        cmocka_unit_test(zeros_count_as_bytes_if_they_take_room),
         cmocka_unit_test(what_was_not_used_can_be_saved_up),
         cmocka_unit_test(a_request_that_waits_for_memory_counts_once),
     };

@@ -94,7 +94,7 @@ void nbd_export_free(struct nbd_export *e)
     free(e);
 }
 
-/* Those that nobody has open are kept for a moment. */
+/* Those that nobody has open are kept for a moment, and until their limits allow a request. */
 static void exports_sweep(struct nbd_server *s)
 {
     uint64_t now = loop_now(s->loop);
@@ -102,7 +102,8 @@ static void exports_sweep(struct nbd_server *s)
     for (struct list *pos = s->exports.next, *next; pos != &s->exports; pos = next) {
         struct nbd_export *e = container_of(pos, struct nbd_export, link);
         next = pos->next;
-        if (!list_empty(&e->conns) || export_was_left_now(e, now))
+        if (!list_empty(&e->conns) || export_was_left_now(e, now) ||
+            (e->budget != NULL && gw_budget_free_ns(e->budget) > now))
             continue;
         nbd_export_free(e);
     }

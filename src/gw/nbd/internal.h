@@ -276,6 +276,12 @@ void nbd_pace_on_timer(struct loop_timer *timer);
 
 /* request.c */
 
+/* The range is to have room: it is written, with zeros of our own. */
+static inline bool nbd_command_makes_zeros(const struct nbd_command *cmd)
+{
+    return cmd->type == NBD_WRITE_ZEROES && (cmd->flags & NBD_NO_HOLE) != 0;
+}
+
 /* NULL: no memory now; the connection is woken when there may be. */
 struct nbd_request *nbd_request_start(struct nbd_conn *c, const struct nbd_command *cmd,
                                       const struct nbd_fault *fault);

@@ -28,7 +28,8 @@ bool nbd_limit_admits(struct nbd_conn *c)
 
 void nbd_limit_count(struct nbd_conn *c, const struct nbd_command *cmd)
 {
-    const bool has_data = cmd->type == NBD_READ || cmd->type == NBD_WRITE;
+    const bool has_data =
+        cmd->type == NBD_READ || cmd->type == NBD_WRITE || nbd_command_makes_zeros(cmd);
 
     gw_budget_spend(c->export->budget, nbd_conn_now(c), has_data ? cmd->len : 0);
     list_remove(&c->export_link); /* they are woken in this order: others come first */
@@ -50,8 +51,9 @@ static void export_see_limits(const struct nbd_server *s, struct nbd_export *e)
     const struct client_handle *handle = handle_of(e);
     struct gw_limits now = {0};
 
-    if (handle != NULL)
-        s->backend->limits(handle, &now);
+    if (handle == NULL) /* who comes back finds its debt */
+        return;
+    s->backend->limits(handle, &now);
     if (now.iops == 0 && now.rate == 0) {
         free(e->budget);
         e->budget = NULL;

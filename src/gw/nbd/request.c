@@ -9,16 +9,10 @@
  * when the backend answers and its client takes the reply: nothing can lock up.
  */
 
-/* The range is to have room: it is written, with zeros of our own. */
-static bool request_makes_zeros(const struct nbd_request *r)
-{
-    return r->cmd.type == NBD_WRITE_ZEROES && (r->cmd.flags & NBD_NO_HOLE) != 0;
-}
-
 static bool request_has_data(const struct nbd_request *r)
 {
-    return r->cmd.type == NBD_READ || r->cmd.type == NBD_WRITE || request_makes_zeros(r) ||
-           r->cmd.type == NBD_BLOCK_STATUS;
+    return r->cmd.type == NBD_READ || r->cmd.type == NBD_WRITE ||
+           nbd_command_makes_zeros(&r->cmd) || r->cmd.type == NBD_BLOCK_STATUS;
 }
 
 /* Its buffers are kept until they have been sent. */
@@ -80,7 +74,7 @@ static bool request_add_piece(struct nbd_request *r)
         buf = gw_buffer_get(&c->share, r->buffers);
         if (buf == NULL)
             return false;
-        if (request_makes_zeros(r))
+        if (nbd_command_makes_zeros(&r->cmd))
             memset(buf, 0, r->buffers == GW_BUFFER_SMALL ? NBD_SMALL_SIZE : NBD_LARGE_SIZE);
     }
     struct nbd_piece *p = pool_get(&c->server->pieces_pool);
@@ -140,7 +134,7 @@ static enum client_op_kind request_op_kind(const struct nbd_request *r)
     case NBD_BLOCK_STATUS:
         return CLIENT_EXTENTS;
     default:
-        return request_makes_zeros(r) ? CLIENT_WRITE : CLIENT_ZERO;
+        return nbd_command_makes_zeros(&r->cmd) ? CLIENT_WRITE : CLIENT_ZERO;
     }
 }
 
