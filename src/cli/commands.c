@@ -640,9 +640,9 @@ const struct cli_command cli_commands[] = {
      "unlocked by themselves.",
      cli_image_lock},
     {"image", "unlock", "NAME", 1, 1, image_unlock_options, "let other hosts open an image again",
-     "Refused while a host has it open. With --force, that one is cut off, and nothing it wrote "
-     "is "
-     "under way when the command ends. It may connect again: stop its host first.",
+     "With --writers one, it is refused while a host has the image open. With --force, whoever "
+     "has it open is cut off, and nothing it wrote is under way when the command ends. It may "
+     "connect again: stop its host first.",
      cli_image_unlock},
     {"image", "fence", "NAME", 1, 1, NULL, "cut off all clients that have an image open",
      "Every client that has the image open gets errors from then on, and when the command ends, "

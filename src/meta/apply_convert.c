@@ -385,7 +385,7 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
     x.note.copy = 0;
     state_note_put(s, &x.note);
     if (x.note.claims_count > 0) /* their gateways know it by its old number */
-        apply_lock_end(s, &x.note);
+        apply_claims_end(s, &x.note);
     r->id = i.id;
 }
 

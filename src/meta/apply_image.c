@@ -368,10 +368,9 @@ void apply_image_set(struct meta_state *s, const struct meta_command *c, struct 
     const bool was_for_one_host = i.one_host;
     if ((changed & META_IMAGE_MANY_WRITERS) != 0 && !image_set_writers(&i, c->set, r))
         return;
-    /* Claims would keep other hosts out for as long as their connections last. What an operator has
-     * locked has none, and stays so. */
+    /* Claims would keep other hosts out for as long as their connections last. */
     if (was_for_one_host && !i.one_host && n.claims_count > 0)
-        apply_lock_end(s, &n);
+        apply_claims_end(s, &n);
     if ((changed & META_IMAGE_READ_ONLY) != 0) {
         i.read_only = (c->set & META_IMAGE_READ_ONLY) != 0;
         n.frozen = 0; /* a conversion can no longer count on it (apply_convert.c, V4) */

@@ -7,6 +7,8 @@
  * claimed ends with its client id, so a gateway that dies leaves nothing behind. Who writes is decided
  * by the pen (R15), not here: a claim only lets the second host hear, before it begins, that there is
  * a first one.
+ *
+ * An operator may reserve any image for a host. That outlasts all claims.
  */
 
 #include <errno.h>
@@ -73,12 +75,6 @@ static void claims_end(struct map_note *n, const struct map_claim *over)
     claims_cut(n, kept);
 }
 
-static void claims_clear(struct map_note *n)
-{
-    memset(n->claims, 0, sizeof(n->claims));
-    n->claims_count = 0;
-}
-
 static bool claims_have(const struct map_note *n, const struct map_claim *claim)
 {
     bool is_there = false;
@@ -121,14 +117,13 @@ static bool lock_is_free(struct meta_state *s, const struct meta_command *c, str
                          struct map_note *n, struct meta_result *r)
 {
     char node[META_NAME_MAX] = "";
-    const bool is_for_good = n->holder[0] != '\0' && n->claims_count == 0;
 
     if (n->holder[0] == '\0' || strcmp(n->holder, c->value) == 0)
         return true;
     claims_drop_dead(s, n);
-    if (!is_for_good && n->claims_count == 0)
+    if (!n->is_reserved && n->claims_count == 0)
         return lock_take_over(s, i, n, r);
-    if (!is_for_good)
+    if (n->claims_count > 0)
         claim_lives(s, &n->claims[0], node);
     say_holder(i, n, node, r);
     return false;
@@ -167,13 +162,10 @@ void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct
         return;
     }
     state_note_get(s, i.id, &n);
-    const bool is_for_good = n.holder[0] != '\0' && n.claims_count == 0;
     if (!lock_is_free(s, c, &i, &n, r))
         return;
     r->id = i.id;
-    if (is_for_good) /* it stays when its connections end */
-        return;
-    if (c->client != 0 && !i.one_host && n.holder[0] == '\0') /* asked for by an older map */
+    if (c->client != 0 && !i.one_host) /* it is only reserved, or the gateway's map is old */
         return;
     const bool is_new = c->client != 0 && !claims_have(&n, &claim);
     if (is_new && n.claims_count == META_CLAIMS_MAX && !claims_make_room(s, &i, &n, r))
@@ -187,17 +179,19 @@ void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct
     memset(n.holder, 0, sizeof(n.holder));
     str_copy(n.holder, sizeof(n.holder), c->value);
     if (c->client == 0)
-        claims_clear(&n);
+        n.is_reserved = true;
     else if (is_new)
         n.claims[n.claims_count++] = claim;
     state_note_put(s, &n);
 }
 
-void apply_lock_end(struct meta_state *s, struct map_note *n)
+void apply_claims_end(struct meta_state *s, struct map_note *n)
 {
-    memset(n->holder, 0, sizeof(n->holder));
-    claims_clear(n);
-    n->held_ms = 0;
+    claims_cut(n, 0);
+    if (!n->is_reserved) {
+        memset(n->holder, 0, sizeof(n->holder));
+        n->held_ms = 0;
+    }
     state_note_put(s, n);
 }
 
@@ -213,8 +207,10 @@ void apply_image_unlock(struct meta_state *s, const struct meta_command *c, stru
     if (!state_note_get(s, i.id, &n) || (c->client != 0 && !claims_have(&n, &claim)))
         return;
     claims_end(&n, &claim);
+    if (c->client == 0)
+        n.is_reserved = false;
     if (c->client == 0 || n.claims_count == 0)
-        apply_lock_end(s, &n);
+        apply_claims_end(s, &n);
     else
         state_note_put(s, &n);
 }

@@ -57,7 +57,7 @@ static void end_claim(struct meta_state *s, uint64_t image)
     struct map_note n;
 
     if (state_note_get(s, image, &n) && n.claims_count > 0)
-        apply_lock_end(s, &n);
+        apply_claims_end(s, &n);
 }
 
 void apply_image_trash(struct meta_state *s, const struct meta_command *c, struct meta_result *r)

@@ -168,7 +168,8 @@ struct map_note {
     char description[META_NAME_MAX];
     /* The host that has the image to itself (apply_lock.c); empty: none has. */
     char holder[META_NAME_MAX];
-    uint8_t claims_count; /* 0: an operator has said so */
+    bool is_reserved; /* an operator has said so: it stays when the claims are over */
+    uint8_t claims_count;
     struct map_claim claims[META_CLAIMS_MAX];
     uint64_t held_ms; /* since when; since 1970 */
     uint32_t iops;    /* requests a second of its clients; 0: any */

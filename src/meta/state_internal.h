@@ -294,7 +294,7 @@ bool apply_image_has_no_tail(struct meta_state *s, const struct map_image *i,
 void apply_image_cut(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 /* Whoever writes connects again, as if the pen had been taken (apply_image.c). */
 bool apply_image_begin_anew(struct map_image *i, struct meta_result *r);
-void apply_lock_end(struct meta_state *s, struct map_note *n);
+void apply_claims_end(struct meta_state *s, struct map_note *n);
 void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_image_unlock(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_image_purge(struct meta_state *s, const struct meta_command *c, struct meta_result *r);

@@ -211,6 +211,7 @@ static const struct column note_columns[] = {
     {"copy_moment", COLUMN_INTEGER, NOTE(copy_moment)},
     {"copy_done", COLUMN_INTEGER, NOTE(copy_done)},
     {"rolled_epoch", COLUMN_INTEGER, NOTE(rolled_epoch)},
+    {"reserved", COLUMN_BOOL, NOTE(is_reserved)},
 };
 
 #define TABLE(name, constraint)                                        \

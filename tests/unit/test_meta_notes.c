@@ -412,7 +412,14 @@ static void what_an_operator_locks_stays_locked(void **arg)
     assert_int_equal(lock(&w, "10.0.0.5", 0, 0, 1000), 0);
     assert_int_equal(lock(&w, "10.0.0.6", one, 1, 2000), -EBUSY);
     assert_int_equal(lock(&w, "10.0.0.5", one, 1, 2000), 0);
+    assert_int_equal(lock(&w, "10.0.0.5", 0, 0, 2000), 0);
+    assert_int_equal(note(&w, "a").claims_count, 1); /* `image unlock` sees that it is open */
     assert_int_equal(unlock(&w, one, 1), 0);
+    assert_int_equal(note(&w, "a").claims_count, 0);
+    assert_int_equal(lock(&w, "10.0.0.6", one, 1, 2000), -EBUSY);
+    struct meta_command gone = {.kind = META_CLIENT_REMOVE, .client = client(&w)};
+    assert_int_equal(lock(&w, "10.0.0.5", gone.client, 1, 2000), 0);
+    assert_int_equal(apply(&w, &gone), 0);
     assert_int_equal(lock(&w, "10.0.0.6", one, 1, 2000), -EBUSY);
     assert_int_equal(unlock(&w, 0, 0), 0);
     assert_int_equal(lock(&w, "10.0.0.6", one, 1, 2000), 0);
