@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "base/text.h"
 
-static const char byte_order_mark[] = "\xef\xbb\xbf";
 static const char hard_space[] = "\xc2\xa0"; /* what web pages have */
 
 void ini_init(struct ini *i, char *text, size_t len)
@@ -17,8 +17,8 @@ void ini_init(struct ini *i, char *text, size_t len)
     *i = (struct ini){.section = "", .next = text};
     if (is_wide || strlen(text) != len)
         i->why = "it is not plain text, but UTF-16 or binary data: save it as UTF-8";
-    else if (strncmp(text, byte_order_mark, strlen(byte_order_mark)) == 0)
-        i->next += strlen(byte_order_mark);
+    else
+        i->next = str_skip_mark(text);
 }
 
 /* ---- White space ---- */

@@ -51,6 +51,13 @@ static const char *number_parse(const char *s, uint64_t *out)
     return s;
 }
 
+char *str_skip_mark(char *text)
+{
+    static const char mark[] = "\xef\xbb\xbf";
+
+    return strncmp(text, mark, strlen(mark)) == 0 ? text + strlen(mark) : text;
+}
+
 bool str_to_u64(const char *s, uint64_t *out)
 {
     uint64_t value;

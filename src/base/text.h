@@ -11,6 +11,9 @@
 /* Copy with a terminator; false (and an empty dst) if it does not fit. */
 bool str_copy(char *dst, size_t dst_size, const char *src);
 
+/* The text behind the byte order mark with which some editors begin UTF-8, if there is one. */
+char *str_skip_mark(char *text);
+
 /* The whole text must be one decimal number that fits. */
 bool str_to_u64(const char *s, uint64_t *out);
 

@@ -85,15 +85,16 @@ static int api_read_token(const char *path, struct problem *p)
     int error = file != NULL ? 0 : errno;
     if (file != NULL)
         fclose(file);
-    text[strcspn(text, " \t\r\n")] = '\0';
-    if (text[0] == '\0') {
+    char *token = str_skip_mark(text);
+    token[strcspn(token, " \t\r\n")] = '\0';
+    if (token[0] == '\0') {
         problem_set(p, PROBLEM_USAGE, "bad_token_file", "there is no token in %.200s", path);
         if (error != 0)
             problem_why(p, "%s", strerror(error));
         problem_action(p, "write there what `skerry user create` printed");
         return -1;
     }
-    snprintf(login.header, sizeof(login.header), "Authorization: Bearer %s", text);
+    snprintf(login.header, sizeof(login.header), "Authorization: Bearer %s", token);
     return 0;
 }
 
@@ -128,9 +129,13 @@ static int api_unreachable(CURL *curl, CURLcode code, const char *admin_path, st
     } else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE) {
         problem_set(p, PROBLEM_NOT_PERMITTED, "not_trusted",
                     "the certificate of %.100s is not trusted", admin_path);
-        problem_why(p, "%s", curl_easy_strerror(code));
+        problem_why(p, "%s",
+                    code == CURLE_SSL_CACERT_BADFILE ? "the file of --ca cannot be read"
+                                                     : curl_easy_strerror(code));
         problem_action(
-            p, "save what `skerry ca show` prints on a node, and name that file with --ca FILE");
+            p,
+            "give --ca a file with what `skerry ca show` prints on a node. A name or address that "
+            "is not the machine's own has to be in `names` of [tls] in the node file");
     } else if (api_is_url(admin_path)) {
         problem_set(p, PROBLEM_UNREACHABLE, "unreachable", "no node answers at %.100s", admin_path);
         problem_why(p, "%s", os_error != 0 ? strerror((int)os_error) : curl_easy_strerror(code));

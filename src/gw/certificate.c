@@ -47,10 +47,12 @@ static time_t now_s(void)
     return own.config.time != NULL ? own.config.time(NULL) : time(NULL);
 }
 
+/* In place of the one before. */
 static void show(struct shown *s)
 {
+    s->before = own.now;
     own.now = s;
-    atomic_store(&own.end_s, s != NULL ? s->end_s : 0);
+    atomic_store(&own.end_s, s->end_s);
 }
 
 static void shown_free(struct shown *s)
@@ -74,29 +76,25 @@ static int read_end(struct shown *s)
     return 0;
 }
 
-/* Takes the place of the one before. 0, or an error of GnuTLS. */
-static int take(const gnutls_datum_t *certificate, const gnutls_datum_t *key)
+/* These two: 0, or an error of GnuTLS. */
+static int read_chain(struct shown *s, const gnutls_datum_t *text)
 {
-    struct shown *s = mem_zalloc(sizeof(*s));
     unsigned count = CHAIN_MAX;
-    int error =
-        gnutls_pcert_list_import_x509_raw(s->chain, &count, certificate, GNUTLS_X509_FMT_PEM, 0);
+    const int error =
+        gnutls_pcert_list_import_x509_raw(s->chain, &count, text, GNUTLS_X509_FMT_PEM, 0);
 
-    if (error >= 0) {
-        s->count = count;
-        error = read_end(s);
-    }
-    if (error >= 0)
-        error = gnutls_privkey_init(&s->key);
-    if (error >= 0)
-        error = gnutls_privkey_import_x509_raw(s->key, key, GNUTLS_X509_FMT_PEM, NULL, 0);
-    if (error < 0) {
-        shown_free(s);
+    if (error < 0)
         return error;
-    }
-    s->before = own.now;
-    show(s);
-    return 0;
+    s->count = count;
+    return read_end(s);
+}
+
+static int read_key(struct shown *s, const gnutls_datum_t *text)
+{
+    const int error = gnutls_privkey_init(&s->key);
+
+    return error < 0 ? error
+                     : gnutls_privkey_import_x509_raw(s->key, text, GNUTLS_X509_FMT_PEM, NULL, 0);
 }
 
 /* Do the two belong together? */
@@ -118,32 +116,78 @@ static bool is_pair(const struct shown *s)
 
 /* ---- An operator's ---- */
 
+/* `wanted`: what `read` looks for, in words. */
+static bool read_file(struct shown *s, const char *path,
+                      int (*read)(struct shown *, const gnutls_datum_t *), const char *wanted,
+                      char *why, size_t why_size)
+{
+    gnutls_datum_t text = {NULL, 0};
+
+    if (gnutls_load_file(path, &text) != 0) {
+        snprintf(why, why_size, "%.200s cannot be read", path);
+        return false;
+    }
+    const int error = read(s, &text);
+    gnutls_memset(text.data, 0, text.size);
+    gnutls_free(text.data);
+    if (error < 0)
+        snprintf(why, why_size, "%.200s has no %s (%s)", path, wanted, gnutls_strerror(error));
+    return error >= 0;
+}
+
+/* NULL: they cannot be used. */
+static struct shown *read_files(const char *file, const char *key_file, char *why, size_t why_size)
+{
+    struct shown *s = mem_zalloc(sizeof(*s));
+
+    if (read_file(s, file, read_chain, "whole certificate in PEM", why, why_size) &&
+        read_file(s, key_file, read_key, "private key in PEM without a passphrase", why,
+                  why_size)) {
+        if (is_pair(s))
+            return s;
+        snprintf(why, why_size, "%.100s is not the key of %s%.100s", key_file,
+                 s->count > 1 ? "the first certificate in " : "", file);
+    }
+    shown_free(s);
+    return NULL;
+}
+
+static bool has_ended(const struct shown *s, const char *file, char *why, size_t why_size)
+{
+    if (s->end_s >= (uint64_t)now_s())
+        return false;
+    snprintf(why, why_size, "the certificate in %.200s has expired", file);
+    return true;
+}
+
+/* One that has expired is better than none: the node has disks to serve, too. */
 static int take_files(char *why, size_t why_size)
 {
     const struct certificate_config *c = &own.config;
-    gnutls_datum_t certificate = {NULL, 0}, key = {NULL, 0};
-    struct shown *was = own.now;
-    int error = gnutls_load_file(c->file, &certificate);
+    struct shown *s = read_files(c->file, c->key_file, why, why_size);
 
-    if (error != 0)
-        snprintf(why, why_size, "%.200s cannot be read", c->file);
-    else if ((error = gnutls_load_file(c->key_file, &key)) != 0)
-        snprintf(why, why_size, "%.200s cannot be read", c->key_file);
-    else if ((error = take(&certificate, &key)) != 0)
-        snprintf(why, why_size, "%s (both files have to be PEM)", gnutls_strerror(error));
-    gnutls_free(certificate.data);
-    if (key.data != NULL)
-        gnutls_memset(key.data, 0, key.size);
-    gnutls_free(key.data);
-    if (error != 0)
+    if (s == NULL)
         return -1;
-    if (is_pair(own.now))
-        return 0;
-    struct shown *wrong = own.now;
-    show(was);
-    shown_free(wrong);
-    snprintf(why, why_size, "%.100s is not the key of %.100s", c->key_file, c->file);
-    return -1;
+    if (has_ended(s, c->file, why, why_size)) {
+        if (own.now != NULL) {
+            shown_free(s);
+            return -1;
+        }
+        log_error("gw", "clients will refuse this node: %s", why);
+    }
+    show(s);
+    return 0;
+}
+
+int certificate_check(const char *file, const char *key_file, char *why, size_t why_size)
+{
+    struct shown *s = read_files(file, key_file, why, why_size);
+
+    if (s == NULL)
+        return -1;
+    const bool is_good = !has_ended(s, file, why, why_size);
+    shown_free(s);
+    return is_good ? 0 : -1;
 }
 
 static bool files_changed(void)
@@ -173,6 +217,19 @@ static uint32_t split_hosts(char *text, const char *hosts[HOSTS_MAX])
     return count;
 }
 
+static int take_texts(char *certificate, char *key)
+{
+    struct shown *s = mem_zalloc(sizeof(*s));
+
+    if (read_chain(s, &(gnutls_datum_t){(void *)certificate, (unsigned)strlen(certificate)}) < 0 ||
+        read_key(s, &(gnutls_datum_t){(void *)key, (unsigned)strlen(key)}) < 0) {
+        shown_free(s);
+        return -1;
+    }
+    show(s);
+    return 0;
+}
+
 static int write_own(time_t now)
 {
     const char *hosts[HOSTS_MAX];
@@ -189,9 +246,7 @@ static int write_own(time_t now)
         result = authority_write(&authority, &what, &leaf);
     char *text = result == 0 ? authority_text(&leaf) : NULL;
     char *key = result == 0 ? authority_key_text(&leaf) : NULL;
-    if (text == NULL || key == NULL ||
-        take(&(gnutls_datum_t){(void *)text, (unsigned)strlen(text)},
-             &(gnutls_datum_t){(void *)key, (unsigned)strlen(key)}) != 0)
+    if (text == NULL || key == NULL || take_texts(text, key) < 0)
         result = -1;
     if (key != NULL)
         gnutls_memset(key, 0, strlen(key));

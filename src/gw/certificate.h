@@ -25,6 +25,8 @@ struct certificate_config {
 
 /* -1, and why it cannot be used. What `config` points to must stay. */
 int certificate_open(const struct certificate_config *config, char *why, size_t why_size);
+/* Would clients accept these files, as far as can be told? It changes nothing. */
+int certificate_check(const char *file, const char *key_file, char *why, size_t why_size);
 /* Of the authority: from now on, this one's certificate is shown. On any thread. */
 void certificate_set_secret(const uint8_t secret[32]);
 void certificate_close(void); /* no server is left */

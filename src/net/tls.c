@@ -646,6 +646,13 @@ int net_tls_create_joiner(uint64_t token, const uint8_t token_secret[32], struct
     return -ENOMEM;
 }
 
+void *net_tls_server_arg(gnutls_session_t session)
+{
+    const struct tls_conn *c = gnutls_session_get_ptr(session);
+
+    return c->tls->prepare_arg;
+}
+
 struct net_tls *net_tls_create_server(int (*prepare)(void *arg, gnutls_session_t session),
                                       void *arg)
 {

@@ -28,6 +28,7 @@ int net_tls_create_joiner(uint64_t token, const uint8_t token_secret[32], struct
 /* For a server of others than members: `prepare` says what a session shows and accepts. 0, or an error of GnuTLS. */
 struct net_tls *net_tls_create_server(int (*prepare)(void *arg, struct gnutls_session_int *session),
                                       void *arg);
+void *net_tls_server_arg(struct gnutls_session_int *session); /* for callbacks of such a session */
 
 /* Another secret of the authority is coming, or has come (net/keys.h). Connections made from now on go by it. Once
  * only one is accepted, those from before are made again. On any one thread. 0 or -errno: all is as it was. */

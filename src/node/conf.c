@@ -471,11 +471,9 @@ static int conf_read_file(const char *path, bool must_exist, struct node_conf *c
     return -1;
 }
 
-int node_conf_check(const char *path, struct problem *p)
+int node_conf_check(const char *path, struct node_conf *out, struct problem *p)
 {
-    static struct node_conf conf;
-
-    return conf_read_file(path, true, &conf, p);
+    return conf_read_file(path, true, out, p);
 }
 
 /* Behind the files and the options. */

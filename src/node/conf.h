@@ -60,7 +60,7 @@ struct node_conf {
 };
 
 /* Is this file right? */
-int node_conf_check(const char *path, struct problem *p);
+int node_conf_check(const char *path, struct node_conf *out, struct problem *p);
 
 /* Everything but what the node directory remembers. */
 int node_conf_read(const struct cli *c, struct node_conf *out, struct problem *p);

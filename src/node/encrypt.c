@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "gw/certificate.h"
+#include "gw/nbd/keys.h"
 #include "meta/level.h"
 #include "net/tls.h"
 #include "node/internal.h"
@@ -110,6 +111,66 @@ static void list_hosts(const struct node_conf *conf, char *hosts, size_t size)
     add_addresses(hosts, size);
 }
 
+static bool needs_certificate(const struct node_conf *conf)
+{
+    return conf->s3_tls || conf->http_tls ||
+           (conf->nbd_tls != NBD_TLS_OFF && conf->nbd_keys[0] == '\0');
+}
+
+static const char *key_file_of(const struct node_conf *conf)
+{
+    return conf->certificate_key[0] != '\0' ? conf->certificate_key : conf->certificate;
+}
+
+static int no_certificate(const char *why, struct problem *p)
+{
+    problem_set(p, PROBLEM_FAILED, "bad_certificate", "there is no certificate for clients");
+    problem_why(p, "%s", why);
+    problem_action(
+        p, "check [tls] in the node file; without it, the cluster's own authority writes one");
+    return -1;
+}
+
+/* A wrong line shuts out one client: that does not keep a node from starting. */
+static int check_nbd_keys(const struct node_conf *conf, bool is_start, struct problem *p)
+{
+    struct nbd_key none;
+    char why[512] = "[nbd] has `keys`, but `tls` is off: nobody would be asked for one";
+
+    if (conf->nbd_keys[0] == '\0')
+        return 0;
+    const int result = conf->nbd_tls == NBD_TLS_OFF
+                           ? -ENOTSUP
+                           : nbd_keys_read(conf->nbd_keys, NULL, &none, why, sizeof(why));
+    if (result == -EINVAL && is_start)
+        log_warn("node", "%s", why);
+    if (result == 0 || (result == -EINVAL && is_start))
+        return 0;
+    problem_set(p, PROBLEM_FAILED, "nbd_tls_failed", "NBD clients cannot be served with TLS");
+    problem_why(p, "%s", why);
+    problem_action(
+        p,
+        "check `tls` and `keys` of [nbd] in the node file: the node's user has to read that file");
+    return -1;
+}
+
+static int check_keys(const struct node_conf *conf, bool is_start, struct problem *p)
+{
+    if (needs_certificate(conf) && conf->certificate[0] == '\0' && conf->certificate_key[0] != '\0')
+        return no_certificate("[tls] has `key`, but no `certificate`", p);
+    return check_nbd_keys(conf, is_start, p);
+}
+
+int node_encrypt_check(const struct node_conf *conf, struct problem *p)
+{
+    char why[512];
+
+    if (needs_certificate(conf) && conf->certificate[0] != '\0' &&
+        certificate_check(conf->certificate, key_file_of(conf), why, sizeof(why)) < 0)
+        return no_certificate(why, p);
+    return check_keys(conf, false, p);
+}
+
 int node_certificate_open(struct node *n, struct problem *p)
 {
     static char hosts[8192];
@@ -120,20 +181,14 @@ int node_certificate_open(struct node *n, struct problem *p)
         .hosts = hosts};
     char why[512];
 
-    const bool is_for_nbd = conf->nbd_tls != NBD_TLS_OFF && conf->nbd_keys[0] == '\0';
-    if (!conf->s3_tls && !conf->http_tls && !is_for_nbd)
+    if (check_keys(conf, true, p) < 0)
+        return -1;
+    if (!needs_certificate(conf))
         return 0;
     if (conf->certificate[0] != '\0') {
         config.file = conf->certificate;
-        config.key_file =
-            conf->certificate_key[0] != '\0' ? conf->certificate_key : conf->certificate;
+        config.key_file = key_file_of(conf);
     }
     list_hosts(conf, hosts, sizeof(hosts));
-    if (certificate_open(&config, why, sizeof(why)) == 0)
-        return 0;
-    problem_set(p, PROBLEM_FAILED, "bad_certificate", "there is no certificate for clients");
-    problem_why(p, "%s", why);
-    problem_action(
-        p, "check [tls] in the node file; without it, the cluster's own authority writes one");
-    return -1;
+    return certificate_open(&config, why, sizeof(why)) == 0 ? 0 : no_certificate(why, p);
 }

@@ -223,14 +223,8 @@ static int gateway_open_nbd_tls(struct node *n, struct problem *p)
 
     if (result == 0)
         return 0;
-    problem_set(p, PROBLEM_FAILED, "nbd_tls_failed", "NBD clients cannot be served with TLS");
-    if (result == -ENOENT)
-        problem_why(p, "%s cannot be read", keys);
-    else
-        problem_why(p, "%s", strerror(-result));
-    problem_action(p,
-                   "check `keys` of [nbd] in the node file: the node's user has to read that file");
-    return -1;
+    return problem_set(p, PROBLEM_FAILED, "nbd_tls_failed",
+                       "NBD clients cannot be served with TLS: %s", strerror(-result));
 }
 
 static int gateway_start_clients(struct node *n, struct problem *p)

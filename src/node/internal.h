@@ -439,6 +439,8 @@ void node_remember_peers(struct node *n);
 
 int node_encrypt_open(struct node *n, struct problem *p);     /* for the connections of all nets */
 int node_certificate_open(struct node *n, struct problem *p); /* before any HTTPS server */
+int node_encrypt_check(const struct node_conf *conf,
+                       struct problem *p); /* the files that it names */
 /* The device that the node file names; without it, all goes over TCP. */
 void node_rdma_open(struct node *n);
 void node_rdma_close(struct node *n); /* all nets are destroyed */

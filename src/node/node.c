@@ -417,7 +417,8 @@ int node_main(struct cli *c, struct problem *p)
     sigset_t set;
 
     const char *file = cli_value(c, "--check");
-    if (file != NULL && node_conf_check(file, p) < 0)
+    if (file != NULL &&
+        (node_conf_check(file, &n->conf, p) < 0 || node_encrypt_check(&n->conf, p) < 0))
         return -1;
     if (file != NULL)
         return printf("%s is right.\n", file) < 0 ? -1 : 0;

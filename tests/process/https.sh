@@ -68,10 +68,23 @@ grep -q 'cert.pem cannot be read' "$dir/refused.out" || fail "nobody says which 
 cp "$dir/first.pem" "$dir/cert.pem"
 cp "$dir/second.key" "$dir/cert.key"
 refused 1 'is not the key of' "$skerry" node --dir "$dir/n" --config "$dir/node.conf" --admin "$dir/n.sock"
+refused 1 'is not the key of' "$skerry" node --check "$dir/node.conf"
+openssl pkey -in "$dir/first.key" -aes128 -passout pass:secret -out "$dir/cert.key"
+refused 1 'cert.key has no private key in PEM without a passphrase' "$skerry" node --check "$dir/node.conf"
 cp "$dir/first.key" "$dir/cert.key"
+openssl x509 -in "$dir/first.pem" -outform DER -out "$dir/cert.pem"
+refused 1 'cert.pem has no whole certificate in PEM' "$skerry" node --check "$dir/node.conf"
+openssl x509 -in "$dir/first.pem" -key "$dir/first.key" -days -1 -out "$dir/expired.pem"
+cp "$dir/expired.pem" "$dir/cert.pem"
+refused 1 'has expired' "$skerry" node --check "$dir/node.conf"
+cp "$dir/first.pem" "$dir/cert.pem"
+"$skerry" node --check "$dir/node.conf" >/dev/null || fail "a good certificate is refused"
 start
 shows() { openssl s_client -connect "$http" </dev/null 2>/dev/null | openssl x509 -noout -subject | grep -q "CN = $1"; }
 shows first || fail "another certificate than the operator's"
+cp "$dir/expired.pem" "$dir/cert.pem"
+keeps_the_old() { curl -fsS --cacert "$dir/first.pem" "https://$http/readyz" && grep -q 'old one stays.*has expired' "$dir/n.log"; }
+until_true 25 keeps_the_old || fail "an expired certificate takes the place of a good one"
 cp "$dir/second.key" "$dir/cert.key"
 cp "$dir/second.pem" "$dir/cert.pem"
 until_true 25 shows second || fail "the new certificate is not shown"

@@ -64,7 +64,13 @@ keys = $dir/keys"
 is_encrypted "nbds://ann@$far?tls-psk-file=$dir/ann/keys.psk" || fail "no TLS with a key"
 refused 1 "gnutls_handshake" nbdinfo "nbds://ben@$far?tls-psk-file=$dir/ben/keys.psk"
 refused 1 "gnutls_handshake" nbdinfo "nbds://$far?tls-certificates=$dir/pki"
-cat "$dir/ben/keys.psk" >>"$dir/keys"
+echo 'ben=00' >>"$dir/keys"
+refused 1 "gnutls_handshake" nbdinfo "nbds://ben@$far?tls-psk-file=$dir/ben/keys.psk"
+until_true 5 grep -q 'line 2 of .*keys is not NAME:KEY' "$dir/n.log" || fail "the log does not name a wrong line"
+refused 1 "line 2 of" "$skerry" node --check "$dir/node.conf"
+is_encrypted "nbds://ann@$far?tls-psk-file=$dir/ann/keys.psk" || fail "a wrong line shuts out others"
+printf '\xef\xbb\xbf%s\r\n\r\n# new\r\n%s \r\n' "$(cat "$dir/ann/keys.psk")" "$(sed 's/:/: /' "$dir/ben/keys.psk")" >"$dir/keys"
+"$skerry" node --check "$dir/node.conf" >/dev/null || fail "keys as an editor saves them are refused"
 is_encrypted "nbds://ben@$far?tls-psk-file=$dir/ben/keys.psk" || fail "no TLS with a new key"
 timeout 60 qemu-img compare -q --object "tls-creds-psk,id=t,endpoint=client,dir=$dir/ann,username=ann" --image-opts \
     "driver=file,filename=$dir/data" "$qemu" || fail "QEMU reads other data with a key"
@@ -106,5 +112,11 @@ stop
 
 printf '[nbd]\ntls = on\nkeys = %s\n' "$dir/none" >"$dir/node.conf"
 refused 1 "$dir/none cannot be read" "$skerry" node --dir "$dir/n" --config "$dir/node.conf" --admin "$dir/n.sock" \
+    --nbd 127.0.0.1:0 --nfs off --s3 off --http off
+refused 1 "$dir/none cannot be read" "$skerry" node --check "$dir/node.conf"
+iconv -t UTF-16 "$dir/ann/keys.psk" >"$dir/none"
+refused 1 "save it as UTF-8" "$skerry" node --check "$dir/node.conf"
+printf '[nbd]\nkeys = %s\n' "$dir/keys" >"$dir/node.conf"
+refused 1 "nobody would be asked" "$skerry" node --dir "$dir/n" --config "$dir/node.conf" --admin "$dir/n.sock" \
     --nbd 127.0.0.1:0 --nfs off --s3 off --http off
 echo "NBD clients encrypt, with certificates and keys"

@@ -2,9 +2,12 @@
 
 #include <errno.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "base/log.h"
 #include "base/pool.h"
 #include "gw/certificate.h"
+#include "gw/nbd/keys.h"
 #include "net/tls.h"
 
 /* A key goes with a hash of 256 bits, and so only with these ciphers. */
@@ -16,9 +19,28 @@
 struct nbd_tls {
     struct net_tls *sessions;
     gnutls_priority_t priority;
+    const char *keys_file;
     gnutls_psk_server_credentials_t keys; /* NULL: … */
     gnutls_certificate_credentials_t certificate;
 };
+
+/* 1: there is no such client. GnuTLS then goes on with a random key, so that nobody learns of names. */
+static int find_key(gnutls_session_t session, const char *name, gnutls_datum_t *out)
+{
+    const struct nbd_tls *t = net_tls_server_arg(session);
+    struct nbd_key key;
+    char why[512];
+
+    if (nbd_keys_read(t->keys_file, name, &key, why, sizeof(why)) < 0 && key.len == 0)
+        log_warn("nbd", "there is no key for a client: %s", why);
+    if (key.len == 0)
+        return 1;
+    *out = (gnutls_datum_t){gnutls_malloc(key.len), (unsigned)key.len};
+    if (out->data != NULL)
+        memcpy(out->data, key.bytes, key.len);
+    explicit_bzero(&key, sizeof(key));
+    return out->data != NULL ? 0 : -1;
+}
 
 static int prepare(void *arg, gnutls_session_t session)
 {
@@ -45,7 +67,9 @@ static int tls_init(struct nbd_tls *t, const char *keys_file)
     }
     if (gnutls_psk_allocate_server_credentials(&t->keys) != 0)
         return -ENOMEM;
-    return gnutls_psk_set_server_credentials_file(t->keys, keys_file) == 0 ? 0 : -ENOENT;
+    t->keys_file = keys_file;
+    gnutls_psk_set_server_credentials_function(t->keys, find_key);
+    return 0;
 }
 
 int nbd_tls_open(const char *keys_file, struct nbd_tls **out)

@@ -9,8 +9,8 @@
 struct net_tls;
 struct nbd_tls;
 
-/* `keys_file`: a line "NAME:KEY" for each client, the key in hexadecimal, as psktool writes it; read
- * again for each client. NULL: the certificate (gw/certificate.h), which is open already. 0 or -errno. */
+/* `keys_file` (keys.h) is read again for each client; the path must stay.
+ * NULL: the certificate (gw/certificate.h), which is open already. 0 or -errno. */
 int nbd_tls_open(const char *keys_file, struct nbd_tls **out);
 /* Its connections are gone, or their loop is dead; NULL is fine. */
 void nbd_tls_close(struct nbd_tls *t);
