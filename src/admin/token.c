@@ -1,12 +1,14 @@
 /* Tokens for one join are made without asking the cluster; it only keeps which ones are no good any more. */
 
 #include <stdio.h>
+#include <string.h>
 
 #include "admin/internal.h"
 #include "net/token.h"
 
 struct revoked {
     char name[META_NAME_MAX];
+    bool was_used;
 };
 
 void admin_token_revoke(struct admin_op *op)
@@ -20,8 +22,12 @@ void admin_token_revoke(struct admin_op *op)
         admin_answer_problem(op, &p);
         return;
     }
+    if (admin_look_first(op))
+        return;
     struct revoked *r = admin_memory(op, sizeof(*r));
     meta_token_setting(op->name, r->name);
+    const struct map_setting *before = map_setting(op->admin->map, r->name);
+    r->was_used = before != NULL && strcmp(before->value, "revoked") != 0;
     op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
                                                .name = r->name,
                                                .value = "revoked",
@@ -31,5 +37,7 @@ void admin_token_revoke(struct admin_op *op)
 
 void admin_token_revoked(struct admin_op *op)
 {
-    admin_answer(op, 200, json_pack("{s:s}", "token", op->name));
+    const struct revoked *r = op->memory;
+
+    admin_answer(op, 200, json_pack("{s:s, s:b}", "token", op->name, "was_used", r->was_used));
 }

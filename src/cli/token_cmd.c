@@ -76,6 +76,10 @@ int cli_token_revoke(struct cli *c, struct problem *p)
         return -1;
     if (!cli_print_json(c, reply))
         printf("Nobody can join with this token any more.\n");
+    if (json_is_true(json_object_get(reply, "was_used")))
+        fprintf(stderr,
+                "warning: a host has joined with it already, and knows the cluster's secret: "
+                "remove a stranger that `skerry node list` shows, and run `skerry ca rotate`\n");
     json_decref(reply);
     return 0;
 }

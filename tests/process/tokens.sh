@@ -28,9 +28,10 @@ token=$(create)
 join n2 <<<"$token" >/dev/null || fail "join"
 cmp <(grep '^secret' "$dir/n1/identity") <(grep '^secret' "$dir/n2/identity") || fail "who joined does not know the secret"
 refuses "$token" 'used or revoked' used
+cli token revoke "$token" 2>&1 | has 'has joined with it already' || fail "who revokes a token is not told that it was used"
 
 token=$(create --for 2h)
-cli token revoke "$token" >/dev/null || fail "token revoke"
+cli token revoke "$token" -o json | jq -e '.was_used == false' >/dev/null || fail "token revoke"
 refuses "$token" 'used or revoked' revoked
 refused 2 'cannot be revoked' "$skerry" --admin "$dir/n1.sock" token revoke "$("$skerry" token show --dir "$dir/n1")"
 refused 2 'not a time' "$skerry" token create --dir "$dir/n1" --for 3s
