@@ -18,8 +18,10 @@ enum { TERMS_MAX = 1 << 14 };
 struct run {
     struct cluster c;
     uint32_t leaders[TERMS_MAX];
+    uint32_t winner; /* has just been elected; 0: nobody */
 };
 
+/* True: somebody has just won. */
 static bool see_leaders(void *arg)
 {
     struct run *r = arg;
@@ -35,9 +37,11 @@ static bool see_leaders(void *arg)
         if (r->leaders[s.term] != 0 && r->leaders[s.term] != id)
             fail_msg("%u and %u lead in term %llu", r->leaders[s.term], id,
                      (unsigned long long)s.term);
+        if (r->leaders[s.term] == 0)
+            r->winner = id;
         r->leaders[s.term] = id;
     }
-    return false;
+    return r->winner != 0;
 }
 
 static bool has_applied_all(const struct raft_core_status *s)
@@ -69,8 +73,10 @@ static void check_members(struct cluster *c)
     }
 }
 
+/* Or until somebody wins an election: that is the moment for the next event. */
 static void run_for(struct run *r, uint64_t ns)
 {
+    r->winner = 0;
     sim_run_until_true(r->c.sim, see_leaders, r, sim_now(r->c.sim) + ns);
     for (uint32_t id = 1; id <= r->c.nodes_count; id++)
         assert_int_equal(r->c.nodes[id].fatal, 0);
@@ -164,7 +170,7 @@ static void random_weather(struct cluster *c, bool with_rot)
         if (n->loop != NULL)
             sim_host_pause(n->host, prng_below(p, NS_PER_S));
         break;
-    case 10: /* writes of the log stay in flight for several terms */
+    case 10:
         sim_disk_set_slow(n->host, 1, 8, prng_chance(p, 1, 3) ? 2 * NS_PER_S : SLOW_DISK_NS);
         break;
     case 5:
@@ -221,6 +227,29 @@ static void random_change(struct cluster *c)
     }
 }
 
+/* What a new leader sends reaches one other at most. */
+static void random_ambush(struct cluster *c, uint32_t winner)
+{
+    const uint32_t spared = random_node(c)->id;
+
+    sim_net_heal_all(c->sim);
+    for (uint32_t id = 1; id <= c->nodes_count; id++)
+        sim_net_cut(c->sim, winner, id, id != spared && id != winner);
+}
+
+/* One write of the log stays in flight for several terms, while votes are stored as usual. */
+static void random_hang(struct run *r)
+{
+    struct node *n = random_node(&r->c), *leader = cluster_leader(&r->c);
+
+    if (leader == NULL)
+        return;
+    sim_disk_set_slow(n->host, 1, 1, 5 * NS_PER_S);
+    node_propose(leader, NULL);
+    run_for(r, 2 * NS_PER_MS);
+    sim_disk_set_slow(n->host, 1, 20, SLOW_DISK_NS);
+}
+
 /* ---- A run ---- */
 
 /* Rot only comes where members stay: an only voter has nobody to ask for what it lost. */
@@ -231,7 +260,11 @@ static void random_event(struct run *r, enum plot plot)
     struct prng *p = sim_prng(r->c.sim);
     const uint64_t longest_ns = plot == PLOT_WEATHER ? 2 * NS_PER_S : 600 * NS_PER_MS;
 
-    if (plot == PLOT_MEMBERS && prng_chance(p, 1, 4))
+    if (plot != PLOT_WEATHER && r->winner != 0 && prng_chance(p, 1, 3))
+        random_ambush(&r->c, r->winner);
+    else if (prng_chance(p, 1, 20))
+        random_hang(r);
+    else if (plot == PLOT_MEMBERS && prng_chance(p, 1, 4))
         random_change(&r->c);
     else if (plot != PLOT_WEATHER && prng_chance(p, 1, 2))
         random_intrigue(&r->c);
@@ -274,8 +307,10 @@ static uint64_t random_run(uint64_t seed, enum plot plot, int events)
     struct cluster *c = &r->c;
 
     cluster_init(c, seed, seed % 5 == 0 || plot == PLOT_MEMBERS ? 5 : 3);
-    c->snapshot_entries = seed % 2 == 0 ? 30 : 0;
-    c->trailing_entries = seed % 2 == 0 ? 8 : 0;
+    if (seed % 2 == 0) {
+        c->snapshot_entries = seed % 4 == 0 ? 30 : 4;
+        c->trailing_entries = seed % 4 == 0 ? 8 : 1;
+    }
     cluster_bootstrap(c);
     cluster_grow(c, c->nodes_count);
     sim_net_set_slow(c->sim, 1, plot == PLOT_WEATHER ? 20 : 5, 100 * NS_PER_MS);
@@ -317,13 +352,13 @@ static void whatever_happens_histories_are_one_and_the_acknowledged_is_in_it(voi
 static void so_it_is_while_the_lead_is_handed_over_and_contested(void **state)
 {
     (void)state;
-    campaign(PLOT_ELECTIONS, 400);
+    campaign(PLOT_ELECTIONS, 600);
 }
 
 static void so_it_is_while_members_change(void **state)
 {
     (void)state;
-    campaign(PLOT_MEMBERS, 400);
+    campaign(PLOT_MEMBERS, 600);
 }
 
 static void a_seed_gives_the_same_run_twice(void **state)
