@@ -223,8 +223,9 @@ static int core_snapshot(struct raft_fsm *fsm, struct raft_buffer *bufs[], unsig
     void *buf = NULL;
     size_t len = 0;
 
-    /* The core would put the members of an uncommitted change into the snapshot. */
-    if (r->raft.configuration_uncommitted_index != 0)
+    /* The core would put the members of a change into the snapshot that is not part of it. */
+    if (r->raft.configuration_uncommitted_index != 0 ||
+        r->raft.configuration_index > raft_last_applied(&r->raft))
         return RAFT_BUSY;
     /* A snapshot that failed because the disk was full is not tried again with every entry. */
     uint64_t applied = raft_last_applied(&r->raft);

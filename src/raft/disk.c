@@ -25,12 +25,6 @@ struct disk_truncate {
     struct raft_log_op op;
 };
 
-struct disk_send {
-    struct raft_io_send req;
-    struct raft_io_send *outer;
-    raft_io_send_cb cb;
-};
-
 struct disk_snapshot {
     struct list link;
     struct raft_disk *disk;
@@ -501,20 +495,6 @@ static int disk_random(struct raft_io *io, int min, int max)
 }
 
 /*
- * A failed send of entries is just a lost message. If the core were told, it would consider the
- * follower empty and send it a snapshot. But it must know about a failed snapshot, to send it
- * again.
- */
-static void disk_send_lost(struct raft_io_send *req, int status)
-{
-    struct disk_send *s = container_of(req, struct disk_send, req);
-
-    (void)status;
-    s->cb(s->outer, 0);
-    free(s);
-}
-
-/*
  * The core sends a follower everything that it lacks, however much that is. We send the first part.
  * The core continues from the follower's answer, which says how far it has come, or from its
  * refusal of what the core sends next.
@@ -523,17 +503,11 @@ static int disk_send(struct raft_io *io, struct raft_io_send *req, const struct 
                      raft_io_send_cb cb)
 {
     struct raft_disk *d = disk_of(io);
-
-    if (m->type != RAFT_IO_APPEND_ENTRIES) {
-        raft_transport_send(&d->transport, req, m, cb);
-        return 0;
-    }
     struct raft_message part = *m;
-    part.append_entries.n_entries = raft_message_fit(&m->append_entries);
-    struct disk_send *s = mem_zalloc(sizeof(*s));
-    s->outer = req;
-    s->cb = cb;
-    raft_transport_send(&d->transport, &s->req, &part, disk_send_lost);
+
+    if (m->type == RAFT_IO_APPEND_ENTRIES)
+        part.append_entries.n_entries = raft_message_fit(&m->append_entries);
+    raft_transport_send(&d->transport, req, &part, cb);
     return 0;
 }
 

@@ -361,14 +361,41 @@ static void guard_free_message(struct raft_message *m)
     }
 }
 
-/* G15. Nothing but entries of a newer term cuts the log. Without them, the message is a heartbeat. */
-static void guard_hold_back_entries(struct raft_guard *g, struct raft_message *m)
+static void guard_make_heartbeat(struct raft_message *m)
 {
-    if (g->appends_count == 0 || m->append_entries.term <= g->append_term)
-        return;
     guard_free_message(m);
     m->append_entries.entries = NULL;
     m->append_entries.n_entries = 0;
+}
+
+/* G15. Nothing but entries of a newer term cuts the log. */
+static void guard_hold_back_entries(const struct raft_guard *g, struct raft_message *m)
+{
+    if (g->appends_count > 0 && m->append_entries.term > g->append_term)
+        guard_make_heartbeat(m);
+}
+
+/* G16. What our snapshot covers is committed, so the leader has it, too. */
+static void guard_skip_to_snapshot(const struct raft_log *log, struct raft_message *m)
+{
+    struct raft_append_entries *a = &m->append_entries;
+
+    if (log->offset == 0 || a->prev_log_index > log->offset ||
+        a->prev_log_index == log->snapshot.last_index)
+        return;
+    guard_make_heartbeat(m);
+    a->prev_log_index = log->snapshot.last_index;
+    a->prev_log_term = log->snapshot.last_term;
+}
+
+/* G17. The core is shown a term that makes it install; guard_snapshot_put() puts that right. */
+static void guard_insist_on_snapshot(struct raft_guard *g, struct raft_install_snapshot *s)
+{
+    const struct raft_entry *own = raft_entry_at(&g->raft->log, s->last_index);
+
+    g->snapshot_term = s->last_term;
+    if (own != NULL && own->term > s->last_term)
+        s->last_term = own->term + 1;
 }
 
 /* A term has one leader. A peer that claims our own term is broken, and the core would consider it
@@ -416,10 +443,12 @@ static void guard_recv(struct raft_io *inner, struct raft_message *m)
     }
     if (m->type == RAFT_IO_APPEND_ENTRIES) {
         guard_hold_back_entries(g, m);
+        guard_skip_to_snapshot(&g->raft->log, m);
         guard_cap_commit(g, &m->append_entries);
         /* The core's refusal of an old term looks like a success if the message begins the log. */
         g->in_message = m->append_entries.term >= g->raft->current_term;
     } else if (m->type == RAFT_IO_INSTALL_SNAPSHOT) {
+        guard_insist_on_snapshot(g, &m->install_snapshot);
         g->message_index = m->install_snapshot.last_index;
         g->in_message = true;
     }
@@ -518,56 +547,81 @@ static void guard_note_told(struct raft_guard *g, const struct raft_message *m)
  * terms or more behind never hears of it. It is refused for its term, and if its log is the
  * longest, it refuses everybody else for theirs, for ever.
  */
-static bool guard_tells_term(const struct raft_guard *g, struct raft_message *m)
+static void guard_tell_term(const struct raft_guard *g, struct raft_request_vote_result *v)
 {
-    struct raft_request_vote_result *v = &m->request_vote_result;
-
-    if (m->type != RAFT_IO_REQUEST_VOTE_RESULT || v->pre_vote != raft_tribool_true ||
-        v->vote_granted || v->term >= g->raft->current_term)
-        return false;
+    if (v->pre_vote != raft_tribool_true || v->vote_granted || v->term >= g->raft->current_term)
+        return;
     MARK(candidate_is_told_the_term);
     v->term = g->raft->current_term;
-    return true;
 }
 
-/* ---- G8 ---- */
-
-/* Its log takes nothing any more. */
+/* G8. Its log takes nothing any more. */
 static bool guard_is_hung(struct raft_guard *g)
 {
     return g->appends_count > 0 && g->inner->time(g->inner) - g->append_ms > GUARD_HUNG_MS;
+}
+
+static bool is_voter_in(const struct raft_configuration *conf, raft_id id)
+{
+    for (unsigned i = 0; i < conf->n; i++) {
+        if (conf->servers[i].id == id)
+            return conf->servers[i].role == RAFT_VOTER;
+    }
+    return false;
+}
+
+/* G18. By a change that is not committed yet. */
+static bool guard_loses_its_vote(const struct raft_guard *g, raft_id id)
+{
+    return is_voter_in(&g->rollback.members, id) && !is_voter_in(&g->raft->configuration, id);
+}
+
+static void guard_change_entries(struct raft_guard *g, struct raft_message *m)
+{
+    guard_note_told(g, m);
+    if (guard_loses_its_vote(g, m->server_id))
+        m->append_entries.n_entries = 0;
+    if (guard_is_hung(g)) {
+        MARK(leader_with_a_hung_disk_is_mute);
+        m->server_id = 0; /* nobody: a message that is lost */
+    }
+}
+
+/* G2 */
+static void guard_cap_answer(struct raft_guard *g, struct raft_append_entries_result *a)
+{
+    if (a->rejected != 0)
+        return;
+    /* A success that is answered while a message is handled is about that message. */
+    if (g->in_message)
+        guard_verified(g, g->message_index);
+    guard_match_term(g);
+
+    const raft_index stored = g->raft->last_stored;
+    const raft_index most = g->match_index < stored ? g->match_index : stored;
+    if (a->last_log_index > most) {
+        MARK(answer_is_capped);
+        a->last_log_index = most;
+        g->capped++;
+    }
 }
 
 static int guard_send(struct raft_io *io, struct raft_io_send *req, const struct raft_message *m,
                       raft_io_send_cb cb)
 {
     struct raft_guard *g = guard_of(io);
-
     struct raft_message changed = *m;
+
     if (m->type == RAFT_IO_APPEND_ENTRIES)
-        guard_note_told(g, m);
-    if (m->type == RAFT_IO_APPEND_ENTRIES && guard_is_hung(g)) {
-        MARK(leader_with_a_hung_disk_is_mute);
-        changed.server_id = 0; /* nobody: a message that is lost */
-        return guard_result(g, g->inner->send(g->inner, req, &changed, cb));
-    }
-    if (guard_tells_term(g, &changed))
-        return guard_result(g, g->inner->send(g->inner, req, &changed, cb));
-    if (m->type != RAFT_IO_APPEND_ENTRIES_RESULT || m->append_entries_result.rejected != 0)
-        return guard_result(g, g->inner->send(g->inner, req, m, cb));
-
-    /* A success that is answered while a message is handled is about that message. */
-    if (g->in_message)
-        guard_verified(g, g->message_index);
-    guard_match_term(g);
-
-    if (changed.append_entries_result.last_log_index > g->match_index) {
-        changed.append_entries_result.last_log_index = g->match_index;
-        MARK(answer_is_capped);
-        g->capped++;
-    }
+        guard_change_entries(g, &changed);
+    else if (m->type == RAFT_IO_APPEND_ENTRIES_RESULT)
+        guard_cap_answer(g, &changed.append_entries_result);
+    else if (m->type == RAFT_IO_REQUEST_VOTE_RESULT)
+        guard_tell_term(g, &changed.request_vote_result);
     return guard_result(g, g->inner->send(g->inner, req, &changed, cb));
 }
+
+/* ---- What is written ---- */
 
 static void guard_on_append(struct raft_io_append *req, int status)
 {
@@ -649,6 +703,8 @@ static int guard_snapshot_put(struct raft_io *io, unsigned trailing,
     if (p->install) {
         MARK(snapshot_is_installed);
         g->installs_count++;
+        ((struct raft_snapshot *)(uintptr_t)snapshot)->term = g->snapshot_term;
+        g->raft->log.snapshot.last_term = g->snapshot_term;
         if (g->in_message)
             guard_verified(g, snapshot->index);
     }

@@ -5,7 +5,8 @@
  *
  *   G1  After an election, the leader proposes a barrier at once. No append result counts before
  *       that barrier is on our own disk, so nothing of an old term is ever committed by counting.
- *   G2  A follower never acknowledges more than the leader of this term has verified.
+ *   G2  A follower never acknowledges more than the leader of this term has verified, nor
+ *       more than it has stored.
  *   G3  A follower's commit index never goes beyond that, either.
  *   G4  No candidacy and no TimeoutNow while appends or the installation of a snapshot are in
  *       flight.
@@ -21,7 +22,10 @@
  *  G12  Where votes are slow, elections get more time.
  *  G13  A server votes once in a term, and a hand-over ends with the lead.
  *  G14  After an election that has failed, a candidate asks before it begins the next term.
- *  G15  The log is not cut while entries are being written.
+ *  G15  The log is not cut while entries are being written or sent.
+ *  G16  Entries that begin before our log are answered with the end of our snapshot.
+ *  G17  A snapshot replaces a log that has another entry at its end.
+ *  G18  Who loses its vote gets no entries until that is committed.
  *
  * Besides, followers hear at once that an entry is committed (raft_guard_tell()).
  *
@@ -76,6 +80,8 @@ struct raft_guard {
     raft_time append_ms; /* G8: when the last append ended, or the first of those in flight began */
     raft_term append_term; /* G15: ours, when the last append began */
     uint32_t installs_count;
+
+    raft_term snapshot_term; /* G17: of the last entry that the message being handled covers */
 
     /* G9 */
     struct raft_rollback rollback;

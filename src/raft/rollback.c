@@ -24,16 +24,26 @@ void raft_rollback_note(struct raft_rollback *b, const struct raft_configuration
     b->index = raft_conf_copy(members, &b->members) == 0 ? index : 0;
 }
 
+const struct raft_entry *raft_entry_at(const struct raft_log *log, raft_index index)
+{
+    const size_t count =
+        log->back >= log->front ? log->back - log->front : log->size - log->front + log->back;
+
+    if (index <= log->offset || index - log->offset > count)
+        return NULL;
+    return &log->entries[(log->front + index - log->offset - 1) % log->size];
+}
+
 /* The core would go back to the last change that it has applied. But every change before the last
  * one in a log is committed, applied or not: no leader makes a change while another one is open. */
 static void rollback_find_change_before(struct raft *r)
 {
-    const struct raft_log *log = &r->log;
-
-    for (raft_index i = r->configuration_uncommitted_index;
-         i-- > log->offset + 1 && i > r->configuration_index;) {
-        if (log->entries[(log->front + i - log->offset - 1) % log->size].type == RAFT_CHANGE)
-            r->configuration_index = i;
+    for (raft_index i = r->configuration_uncommitted_index; i > r->configuration_index + 1; i--) {
+        const struct raft_entry *before = raft_entry_at(&r->log, i - 1);
+        if (before == NULL)
+            return;
+        if (before->type == RAFT_CHANGE)
+            r->configuration_index = i - 1;
     }
 }
 

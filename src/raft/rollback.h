@@ -20,6 +20,9 @@ struct raft_rollback {
     raft_index change;                 /* the uncommitted one that is lent to the core; 0: none */
 };
 
+/* Of the core's log in memory; NULL: it is not there. */
+const struct raft_entry *raft_entry_at(const struct raft_log *log, raft_index index);
+
 void raft_rollback_init(struct raft_rollback *b);
 void raft_rollback_deinit(struct raft_rollback *b);
 

@@ -164,6 +164,10 @@ void raft_transport_send(struct raft_transport *t, struct raft_io_send *req,
     bool admitted = p != NULL && len > 0 && transport_has_room(p, len);
     struct transport_send *s = transport_send_new(req, m, cb, admitted ? len : 0);
 
+    if (m->type == RAFT_IO_APPEND_ENTRIES) {
+        transport_end(t, transport_send_new(req, m, cb, 0), 0);
+        s->cb = NULL;
+    }
     if (!admitted) {
         if (len == 0)
             log_error("raft", "a message to a peer is too large type=%u", m->type);
@@ -295,7 +299,7 @@ static void transport_run_ended(struct raft_transport *t)
 
     while ((link = list_pop(&t->ended)) != NULL) {
         struct transport_send *s = container_of(link, struct transport_send, link);
-        if (s->cb != NULL) /* nobody waits for a TimeoutNow */
+        if (s->cb != NULL) /* nobody waits for entries, or for a TimeoutNow */
             s->cb(s->req, s->status);
         raft_free(s);
     }
@@ -315,6 +319,7 @@ static void transport_run_inbox(struct raft_transport *t)
         in->message.server_address = address;
         t->received(t->arg, &in->message);
         free(in);
+        transport_run_ended(t);
     }
 }
 

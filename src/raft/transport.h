@@ -13,6 +13,9 @@
  * fragment that does not continue its message ends the message, and Raft sends it again. A send
  * that cannot be made ends with RAFT_NOCONNECTION, and so do those that wait behind it.
  *
+ * But a send of entries ends well, before the next message is received. The core must not hear that
+ * it has failed (G6), nor hold entries for it while they may be cut (G15).
+ *
  * Threading: the control loop. A send copies the message before it returns; its callback comes
  * later, never from within the send.
  */

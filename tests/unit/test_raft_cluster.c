@@ -6,6 +6,7 @@
 #include "raft/log.h"
 #include "raft/message.h"
 #include "raft/term.h"
+#include "raft/transport.h"
 
 #ifdef __SANITIZE_ADDRESS__
 #include <sanitizer/lsan_interface.h>
@@ -605,6 +606,39 @@ static void an_entry_that_comes_back_while_it_is_written_counts_once(void **stat
     cluster_deinit(&c);
 }
 
+static void on_sent(struct raft_io_send *req, int status)
+{
+    *(int *)req->data = status;
+}
+
+/* Or they could be cut and come back while the send holds them (G15). */
+static void entries_are_given_back_before_they_are_sent(void **state)
+{
+    const struct raft_message entries = {.type = RAFT_IO_APPEND_ENTRIES, .server_id = 2},
+                              vote = {.type = RAFT_IO_REQUEST_VOTE, .server_id = 2};
+    int results[2] = {-1, -1};
+    struct raft_io_send sends[2] = {{.data = &results[0]}, {.data = &results[1]}};
+    struct raft_transport t;
+    struct cluster c;
+    (void)state;
+
+    cluster_init(&c, 84, 2);
+    cluster_bootstrap(&c);
+    propose_and_wait(&c, 1);
+    keep_together(&c, 0);
+    raft_transport_init(&t, c.nodes[1].loop, c.nodes[1].net);
+    raft_transport_send(&t, &sends[0], &entries, on_sent);
+    raft_transport_send(&t, &sends[1], &vote, on_sent);
+    assert_int_equal(results[0], -1);
+    sim_run_until(c.sim, sim_now(c.sim) + NS_PER_MS);
+    assert_int_equal(results[0], 0);
+    assert_int_equal(results[1], -1);
+    sim_run_until(c.sim, sim_now(c.sim) + 5 * NS_PER_S);
+    assert_int_equal(results[1], RAFT_NOCONNECTION);
+    raft_transport_deinit(&t);
+    cluster_deinit(&c);
+}
+
 /* Node 3 gets several changes at once, from a leader that does not know yet what is committed. */
 static void only_the_last_of_several_changes_is_taken_back(void **state)
 {
@@ -638,6 +672,75 @@ static void only_the_last_of_several_changes_is_taken_back(void **state)
     sim_net_heal_all(c.sim);
     cluster_await_even(&c);
     assert_int_equal(status_of(&c, 3).members_count, 5);
+    cluster_deinit(&c);
+}
+
+static bool installs(void *arg)
+{
+    const struct node *n = arg;
+    const struct raft_core_status s = status_of(n->cluster, n->id);
+
+    return s.last_index > 300 && s.snapshot_index == 0;
+}
+
+/* While it installs, node 3 tells the next leader that it has nothing. That one has an older snapshot, or none. */
+static void who_installs_while_the_lead_changes_catches_up(void **state)
+{
+    (void)state;
+    for (uint32_t entries_of_2 = 0; entries_of_2 <= 250; entries_of_2 += 250) {
+        struct cluster c;
+        cluster_init(&c, 83, 3);
+        c.snapshot_entries = 320;
+        c.trailing_entries = 2;
+        cluster_bootstrap(&c);
+        cluster_grow(&c, 3);
+        c.snapshot_entries = entries_of_2;
+        c.trailing_entries = 200;
+        node_crash(&c.nodes[2], false);
+        assert_int_equal(node_start(&c.nodes[2]), 0);
+        node_crash(&c.nodes[3], false);
+        propose_and_wait(&c, 350);
+        hand_over(&c, 1);
+
+        assert_int_equal(node_start(&c.nodes[3]), 0);
+        assert_true(
+            sim_run_until_true(c.sim, installs, &c.nodes[3], sim_now(c.sim) + 5 * NS_PER_S));
+        sim_disk_set_slow(c.nodes[3].host, 1, 1, 2 * NS_PER_S);
+        sim_run_until(c.sim, sim_now(c.sim) + 10 * NS_PER_MS);
+        sim_disk_clear_faults(c.nodes[3].host);
+        hand_over(&c, 2);
+        sim_run_until(c.sim, sim_now(c.sim) + 60 * NS_PER_MS);
+        assert_true(installs(&c.nodes[3]));
+        /* A snapshot that comes during the installation is dropped, and sent again after 10 s. */
+        if (!sim_run_until_true(c.sim, cluster_is_even, &c, sim_now(c.sim) + 12 * NS_PER_S))
+            cluster_fail(&c, "node 3 does not catch up");
+        cluster_deinit(&c);
+    }
+}
+
+/* With that change, node 2 would neither run nor vote for node 1, which has lost it. */
+static void who_loses_its_vote_hears_of_it_when_that_is_committed(void **state)
+{
+    struct cluster c;
+    (void)state;
+
+    cluster_init(&c, 85, 2);
+    cluster_bootstrap(&c);
+    cluster_grow(&c, 2);
+    hand_over(&c, 1);
+    propose_and_wait(&c, 1);
+    sim_disk_stick(c.nodes[1].host, NS_PER_S);
+    raft_core_assign(c.nodes[1].core, &proposal_new(&c.nodes[1], NULL)->raft, 2, RAFT_CORE_STANDBY);
+    sim_run_until(c.sim, sim_now(c.sim) + 100 * NS_PER_MS);
+    node_crash(&c.nodes[1], true);
+    assert_int_equal(node_start(&c.nodes[1]), 0);
+    propose_and_wait(&c, 1);
+
+    hand_over(&c, 1);
+    assert_int_equal(node_assign(&c.nodes[1], 2, RAFT_CORE_STANDBY), 0);
+    propose_and_wait(&c, 1);
+    cluster_await_even(&c);
+    assert_int_equal(status_of(&c, 2).members[1].role, RAFT_CORE_STANDBY);
     cluster_deinit(&c);
 }
 
@@ -990,7 +1093,10 @@ int main(void)
         cmocka_unit_test(a_snapshot_of_the_leader_takes_a_change_back),
         cmocka_unit_test(who_does_not_know_yet_that_it_is_a_voter_votes),
         cmocka_unit_test(an_entry_that_comes_back_while_it_is_written_counts_once),
+        cmocka_unit_test(entries_are_given_back_before_they_are_sent),
         cmocka_unit_test(only_the_last_of_several_changes_is_taken_back),
+        cmocka_unit_test(who_installs_while_the_lead_changes_catches_up),
+        cmocka_unit_test(who_loses_its_vote_hears_of_it_when_that_is_committed),
         cmocka_unit_test(a_candidate_that_hears_nobody_deposes_one_leader_at_most),
         cmocka_unit_test(the_term_of_the_last_entry_is_not_the_term_of_the_server),
         cmocka_unit_test(a_single_voter_that_loses_power_is_followed_by_its_standby),

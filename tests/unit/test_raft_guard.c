@@ -678,6 +678,7 @@ static void g2_an_acknowledgement_ends_where_the_leader_has_looked(void **state)
     (void)state;
 
     bench_init(&b, RAFT_FOLLOWER);
+    b.raft.last_stored = 9;
     core_answers(&b, 9); /* of a write begun in an older term */
     assert_int_equal(b.sent.append_entries_result.last_log_index, 0);
     b.acknowledge = 9;
@@ -688,6 +689,9 @@ static void g2_an_acknowledgement_ends_where_the_leader_has_looked(void **state)
     bench_append_entries(&b, 6, 2, 0);
     core_answers(&b, 9);
     assert_int_equal(b.sent.append_entries_result.last_log_index, 8);
+    b.raft.last_stored = 7; /* some answers of the core name the end of its log in memory */
+    core_answers(&b, 9);
+    assert_int_equal(b.sent.append_entries_result.last_log_index, 7);
     b.raft.current_term = 6;
     core_answers(&b, 9);
     assert_int_equal(b.sent.append_entries_result.last_log_index, 0);
@@ -849,6 +853,51 @@ static void g13_who_was_offered_the_lead_gets_no_second_vote(void **state)
     assert_true(core_is_asked(&b, 2, 6, false));
 }
 
+/* The core has dropped its log for a snapshot at 3, and still knows of a change at 9. */
+static void g9_an_empty_log_is_not_searched(void **state)
+{
+    struct bench b;
+    (void)state;
+
+    bench_init(&b, RAFT_FOLLOWER);
+    b.raft.log.offset = b.raft.log.snapshot.last_index = 3;
+    b.raft.configuration_index = 1;
+    b.raft.configuration_uncommitted_index = 9;
+    bench_append_entries(&b, 3, 0, 0);
+    assert_int_equal(b.received, 1);
+    assert_int_equal(b.raft.configuration_index, 1);
+}
+
+static int inner_puts(struct raft_io *io, unsigned trailing, struct raft_io_snapshot_put *req,
+                      const struct raft_snapshot *snapshot, raft_io_snapshot_put_cb cb)
+{
+    (void)io, (void)trailing, (void)req, (void)cb;
+    assert_int_equal(snapshot->term, 2);
+    return RAFT_IOERR; /* so that nothing stays under way */
+}
+
+/* Our entry 8 is of term 3, and the snapshot ends with another one, of term 2. */
+static void g17_a_snapshot_replaces_an_entry_of_a_later_term(void **state)
+{
+    struct raft_entry entries[2] = {{.term = 3}};
+    struct raft_message m = {.type = RAFT_IO_INSTALL_SNAPSHOT,
+                             .install_snapshot = {.term = 5, .last_index = 8, .last_term = 2}};
+    struct raft_io_snapshot_put req;
+    struct bench b;
+    (void)state;
+
+    bench_init(&b, RAFT_FOLLOWER);
+    b.inner.snapshot_put = inner_puts;
+    b.raft.log = (struct raft_log){.entries = entries, .size = 2, .back = 1, .offset = 7};
+    b.recv(&b.inner, &m);
+    assert_true(b.last.install_snapshot.last_term > 3); /* or the core would keep its entry */
+
+    struct raft_snapshot snapshot = {.index = 8, .term = b.last.install_snapshot.last_term};
+    b.raft.log.snapshot.last_term = snapshot.term;
+    assert_int_equal(b.guard.io.snapshot_put(&b.guard.io, 0, &req, &snapshot, NULL), RAFT_IOERR);
+    assert_int_equal(b.raft.log.snapshot.last_term, 2);
+}
+
 static void a_peer_that_claims_our_own_term_is_not_heard(void **state)
 {
     struct bench b;
@@ -871,6 +920,8 @@ int main(void)
         cmocka_unit_test(g5_a_failure_stops_the_node_before_the_core_sees_it),
         cmocka_unit_test(g7_a_candidate_that_is_behind_is_told_the_term),
         cmocka_unit_test(g13_who_was_offered_the_lead_gets_no_second_vote),
+        cmocka_unit_test(g9_an_empty_log_is_not_searched),
+        cmocka_unit_test(g17_a_snapshot_replaces_an_entry_of_a_later_term),
         cmocka_unit_test(a_peer_that_claims_our_own_term_is_not_heard),
         cmocka_unit_test(an_old_entry_on_a_majority_is_not_committed),
         cmocka_unit_test(a_tail_the_leader_never_saw_is_not_acknowledged),

@@ -140,8 +140,14 @@ static void random_flip(struct cluster *c, struct node *n)
     c->damaged[n->id] = true;
 }
 
+/* Servers take their snapshots at different times, and some take none. */
 static void random_start(struct node *n)
 {
+    static const uint32_t entries[] = {0, 4, 30}, trailing[] = {1, 8, 100};
+    struct cluster *c = n->cluster;
+
+    c->snapshot_entries = entries[prng_below(sim_prng(c->sim), COUNT_OF(entries))];
+    c->trailing_entries = trailing[prng_below(sim_prng(c->sim), COUNT_OF(trailing))];
     if (node_start(n) != 0)
         fail_msg("node %u does not start: %d", n->id, n->open_result);
 }
