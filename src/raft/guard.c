@@ -5,8 +5,9 @@
 
 #include "base/check.h"
 #include "base/mark.h"
+#include "raft/election.h"
 
-enum { GUARD_HUNG_MS = 3000, GUARD_STUCK_MS = 10000, GUARD_PATIENCE_MAX = 4 };
+enum { GUARD_HUNG_MS = 3000, GUARD_STUCK_MS = 10000 };
 
 /* The guard reads the public structs of exactly this library: Debian's 0.15, soname
  * libraft.so.2. */
@@ -85,113 +86,6 @@ static void guard_propose_barrier(struct raft_guard *g)
     }
 }
 
-/* ---- G11 ---- */
-
-static unsigned guard_count_voters(const struct raft *r)
-{
-    unsigned count = 0;
-
-    for (unsigned i = 0; i < r->configuration.n; i++)
-        count += r->configuration.servers[i].role == RAFT_VOTER;
-    return count;
-}
-
-/* The core makes the only voter a leader without an election. Nothing was written or sent yet under
- * the term that is over, so it is not too late for one. */
-static int guard_elect_only_voter(struct raft_guard *g)
-{
-    struct raft *r = g->raft;
-
-    if (guard_count_voters(r) != 1)
-        return 0;
-    int rv = g->io.set_term(&g->io, r->current_term + 1);
-    if (rv == 0)
-        rv = g->io.set_vote(&g->io, r->id);
-    if (rv != 0)
-        return rv;
-    r->current_term++;
-    r->voted_for = r->id;
-    return 0;
-}
-
-/* ---- G12 ---- */
-
-static void guard_vote_took(struct raft_guard *g, raft_time ms)
-{
-    struct raft *r = g->raft;
-
-    for (; r->election_timeout < 2 * ms && g->patience < GUARD_PATIENCE_MAX; g->patience++)
-        r->election_timeout *= 2;
-    g->patient_commit = r->commit_index;
-}
-
-/* At the first tick after it. The time for an election begins when the vote is stored. */
-static void guard_see_own_vote(struct raft_guard *g)
-{
-    const raft_time now = g->inner->time(g->inner);
-
-    if (g->has_voted && now - g->voted_ms > 2 * (raft_time)g->raft->heartbeat_timeout) {
-        guard_vote_took(g, now - g->voted_ms);
-        g->raft->election_timer_start = now;
-    }
-    g->has_voted = false;
-}
-
-static void guard_see_vote(struct raft_guard *g, const struct raft_request_vote_result *v)
-{
-    if (!v->vote_granted || v->pre_vote == raft_tribool_true ||
-        raft_state(g->raft) != RAFT_CANDIDATE)
-        return;
-    guard_vote_took(g, v->term < g->raft->current_term ? g->raft->election_timeout
-                                                       : g->inner->time(g->inner) - g->voted_ms);
-}
-
-static void guard_end_patience(struct raft_guard *g)
-{
-    struct raft *r = g->raft;
-
-    r->election_timeout >>= g->patience;
-    g->patience = 0;
-    if (raft_state(r) == RAFT_FOLLOWER)
-        r->follower_state.randomized_election_timeout = (unsigned)g->inner->random(
-            g->inner, (int)r->election_timeout, 2 * (int)r->election_timeout);
-}
-
-/* ---- G13 ---- */
-
-/* The core would wait until it hears from its heir, and refuse every proposal if it is elected again. */
-static void guard_end_hand_over(struct raft *r)
-{
-    struct raft_transfer *offer = r->transfer;
-
-    if (offer == NULL || raft_state(r) == RAFT_LEADER)
-        return;
-    r->transfer = NULL;
-    if (offer->cb != NULL)
-        offer->cb(offer);
-}
-
-/* While it hands over, the core grants its heir a vote that it has given to somebody else. */
-static bool guard_would_vote_twice(const struct raft *r, const struct raft_request_vote *v)
-{
-    return !v->pre_vote && v->term == r->current_term && r->voted_for != 0 &&
-           r->voted_for != v->candidate_id;
-}
-
-/* ---- G14 ---- */
-
-/* Before a tick, in which the core would begin the next term without asking anybody. */
-static void guard_ask_before_next_term(struct raft_guard *g)
-{
-    struct raft *r = g->raft;
-
-    if (raft_state(r) != RAFT_CANDIDATE || g->inner->time(g->inner) - r->election_timer_start <
-                                               r->candidate_state.randomized_election_timeout)
-        return;
-    r->candidate_state.in_pre_vote = r->pre_vote;
-    r->candidate_state.disrupt_leader = false;
-}
-
 /* ---- After each step of the core ---- */
 
 void raft_guard_poll(struct raft_guard *g)
@@ -202,13 +96,13 @@ void raft_guard_poll(struct raft_guard *g)
         guard_fatal(g, "the consensus core gave up", RAFT_SHUTDOWN);
         return;
     }
-    guard_end_hand_over(g->raft);
+    raft_election_end_hand_over(g->raft);
     if (g->patience > 0 && g->raft->commit_index > g->patient_commit)
-        guard_end_patience(g);
+        raft_election_end_patience(g);
     if (g->raft->configuration_uncommitted_index == 0)
         raft_rollback_note(&g->rollback, &g->raft->configuration, g->raft->configuration_index);
     if (raft_state(g->raft) == RAFT_LEADER && g->led_term != g->raft->current_term &&
-        !g->barrier_busy && guard_elect_only_voter(g) == 0)
+        !g->barrier_busy && raft_election_of_only_voter(g) == 0)
         guard_propose_barrier(g);
     if (g->polled != NULL)
         g->polled(g->arg);
@@ -279,38 +173,6 @@ static void guard_leave_snapshot_mode(struct raft_guard *g, const struct raft_me
         p->next_index = raft_last_index(r) + 1;
         p->snapshot_index = 0;
     }
-}
-
-/* ---- G10 ---- */
-
-static struct raft_server *guard_own_row(const struct raft_guard *g)
-{
-    const struct raft_configuration *conf = &g->raft->configuration;
-
-    for (unsigned i = 0; i < conf->n; i++) {
-        if (conf->servers[i].id == g->raft->id)
-            return &conf->servers[i];
-    }
-    return NULL;
-}
-
-/* The core only votes if its own log says that it may. And who may not never forgets a leader. */
-static void guard_recv_vote(struct raft_guard *g, struct raft_message *m)
-{
-    struct raft_server *own = guard_own_row(g);
-    const int role = own != NULL ? own->role : RAFT_VOTER;
-
-    if (role == RAFT_VOTER) {
-        g->recv(&g->io, m);
-        return;
-    }
-    raft_time silent_ms = g->inner->time(g->inner) - g->raft->election_timer_start;
-    if (silent_ms >= g->raft->election_timeout)
-        m->request_vote.disrupt_leader = true;
-    MARK(who_is_no_voter_yet_is_asked_for_its_vote);
-    own->role = RAFT_VOTER;
-    g->recv(&g->io, m);
-    own->role = role;
 }
 
 /* ---- Whose log takes nothing ---- */
@@ -420,7 +282,7 @@ static bool guard_admits(struct raft_guard *g, struct raft_message *m)
         }
         return true;
     case RAFT_IO_REQUEST_VOTE:
-        return !guard_would_vote_twice(g->raft, &m->request_vote);
+        return !raft_election_would_vote_twice(g->raft, &m->request_vote);
     case RAFT_IO_TIMEOUT_NOW:
         MARK_IF(g->appends_count > 0 || g->installs_count > 0, hand_over_meets_writes);
         return g->appends_count == 0 && g->installs_count == 0;
@@ -453,11 +315,11 @@ static void guard_recv(struct raft_io *inner, struct raft_message *m)
         g->in_message = true;
     }
     if (m->type == RAFT_IO_REQUEST_VOTE_RESULT)
-        guard_see_vote(g, &m->request_vote_result);
+        raft_election_see_vote(g, &m->request_vote_result);
     g->truncated = 0;
     raft_rollback_lend(&g->rollback, g->raft);
     if (m->type == RAFT_IO_REQUEST_VOTE)
-        guard_recv_vote(g, m);
+        raft_election_recv_vote(g, m);
     else
         g->recv(&g->io, m);
     if (raft_rollback_end(&g->rollback, g->raft, g->truncated) != 0)
@@ -477,8 +339,8 @@ static void guard_tick(struct raft_io *inner)
         g->ticks_skipped++;
         return;
     }
-    guard_see_own_vote(g);
-    guard_ask_before_next_term(g);
+    raft_election_see_own_vote(g);
+    raft_election_ask_before_next_term(g);
     if (raft_state(g->raft) == RAFT_LEADER)
         guard_watch_log(g, g->raft->id);
     g->tick(&g->io);
@@ -540,19 +402,6 @@ static void guard_note_told(struct raft_guard *g, const struct raft_message *m)
         if (conf->servers[i].id == m->server_id)
             g->told[i] = m->append_entries.leader_commit;
     }
-}
-
-/*
- * G7. The core answers a pre-vote with the term that it was asked for. So a candidate that is two
- * terms or more behind never hears of it. It is refused for its term, and if its log is the
- * longest, it refuses everybody else for theirs, for ever.
- */
-static void guard_tell_term(const struct raft_guard *g, struct raft_request_vote_result *v)
-{
-    if (v->pre_vote != raft_tribool_true || v->vote_granted || v->term >= g->raft->current_term)
-        return;
-    MARK(candidate_is_told_the_term);
-    v->term = g->raft->current_term;
 }
 
 /* G8. Its log takes nothing any more. */
@@ -617,7 +466,7 @@ static int guard_send(struct raft_io *io, struct raft_io_send *req, const struct
     else if (m->type == RAFT_IO_APPEND_ENTRIES_RESULT)
         guard_cap_answer(g, &changed.append_entries_result);
     else if (m->type == RAFT_IO_REQUEST_VOTE_RESULT)
-        guard_tell_term(g, &changed.request_vote_result);
+        raft_election_tell_term(g, &changed.request_vote_result);
     return guard_result(g, g->inner->send(g->inner, req, &changed, cb));
 }
 
