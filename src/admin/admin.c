@@ -352,6 +352,9 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
             &p, "they go on with the newest copy that another disk has, or empty: files and images "
                 "would lose parts of what was written last, or all of it");
         problem_action(&p, "bring the disk back if there is any way; else add --yes");
+    } else if (r->code == -ENOTSUP && op->admin->map != NULL &&
+               meta_command_level(&call->command) > op->admin->map->level) {
+        problem_before_upgrade(&p);
     } else if (r->code == -EBUSY || r->code == -EINPROGRESS) {
         problem_set(&p, PROBLEM_SAFETY, "in_use", "%s", r->message);
         admin_advise_busy(op, call, &p);
@@ -521,15 +524,18 @@ static json_t *admin_upgrade(struct admin *a, const struct map *map)
 {
     if (map->level == 0 || map->level >= META_LEVEL_LAST)
         return json_null();
-    json_t *waits = json_array();
+    json_t *waits = json_array(), *unknown = json_array();
     for (uint32_t i = 0; i < map->nodes_count; i++) {
         const struct map_node *n = &map->nodes[i];
         uint32_t level = admin_program_of(a, n->id).level; /* 0: not heard yet */
         bool is_old = level != 0 && level < META_LEVEL_LAST;
         if (n->incarnation > 0 && (is_old || !a->config.node_is_up(a->config.arg, n->id)))
             json_array_append_new(waits, json_string(n->name));
+        else if (n->incarnation > 0 && level == 0)
+            json_array_append_new(unknown, json_string(n->name));
     }
-    return json_pack("{s:i, s:o}", "level", META_LEVEL_LAST, "waits_for", waits);
+    return json_pack("{s:i, s:o, s:o}", "level", META_LEVEL_LAST, "waits_for", waits, "unknown",
+                     unknown);
 }
 
 void admin_report(struct admin *a, const struct admin_osds *osds, const struct map *map,

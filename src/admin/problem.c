@@ -55,6 +55,14 @@ void problem_action(struct problem *p, const char *fmt, ...)
     va_end(args);
 }
 
+int problem_before_upgrade(struct problem *p)
+{
+    problem_set(p, PROBLEM_FAILED, "refused", "not every node of the cluster can do this yet");
+    problem_why(p, "the cluster uses nothing new before its last node runs the new program");
+    problem_action(p, "finish the upgrade: skerry status names the nodes that it waits for");
+    return -1;
+}
+
 unsigned problem_http_status(enum problem_kind kind)
 {
     check(kind < PROBLEM_KIND_COUNT);

@@ -45,6 +45,9 @@ int problem_set(struct problem *p, enum problem_kind kind, const char *code, con
 void problem_why(struct problem *p, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 void problem_action(struct problem *p, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
+/* The cluster's feature level is too low for it. Returns -1. */
+int problem_before_upgrade(struct problem *p);
+
 unsigned problem_http_status(enum problem_kind kind);
 int problem_exit_code(enum problem_kind kind);
 

@@ -260,6 +260,17 @@ static bool api_node_is_older(const struct problem *p, bool has_body)
            (has_body && strcmp(p->code, "invalid_body") == 0);
 }
 
+int cli_needs_level(const struct cli *c, uint32_t level, struct problem *p)
+{
+    json_t *status;
+
+    if (cli_api(c, "GET", "status", NULL, &status, p) < 0)
+        return -1;
+    const bool is_there = cli_number_of(status, NULL, "level") >= level;
+    json_decref(status);
+    return is_there ? 0 : problem_before_upgrade(p);
+}
+
 int cli_api(const struct cli *c, const char *method, const char *path, json_t *body, json_t **reply,
             struct problem *p)
 {

@@ -21,6 +21,9 @@ int api_login(const char *url, const char *token_file, const char *ca, struct pr
 int cli_api(const struct cli *c, const char *method, const char *path, json_t *body, json_t **reply,
             struct problem *p);
 
+/* For a command of several steps, whose last one would be refused before an upgrade has ended. */
+int cli_needs_level(const struct cli *c, uint32_t level, struct problem *p);
+
 /* Shows the objects of a list that fit `arg`; fits NULL: all. */
 int cli_show_list(struct cli *c, const char *path, const struct cli_column *columns,
                   int columns_count, bool (*fits)(const json_t *row, const char *arg),

@@ -41,7 +41,7 @@ int cli_df(struct cli *c, struct problem *p)
         return -1;
     }
     json_t *all =
-        json_pack("{s:o, s:O}", "pools", pools, "disks", json_object_get(status, "disks"));
+        json_pack("{s:o, s:O?}", "pools", pools, "disks", json_object_get(status, "disks"));
     if (!cli_print_json(c, all)) {
         cli_print_table(pools, columns, COUNT_OF(columns));
         print_disks(json_object_get(status, "disks"));

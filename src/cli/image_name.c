@@ -1,5 +1,6 @@
 #include "cli/api.h"
 #include "cli/image_io.h"
+#include "meta/level.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -96,6 +97,8 @@ int image_new_create(struct image_new *n, const struct image_io *io, const char 
                            (int)(sizeof(n->unready) - sizeof(suffix)));
     snprintf(n->name, sizeof(n->name), "%s", name);
     snprintf(n->unready, sizeof(n->unready), "%s%s", name, suffix);
+    if (cli_needs_level(io->cli, META_LEVEL_NOTES, p) < 0) /* to rename it */
+        return -1;
     return image_new_create_named(n, io->cli, size, p);
 }
 

@@ -1,6 +1,7 @@
 /* Commands about OSDs and nodes that get less data, stop for a while, or leave the cluster. */
 
 #include "cli/api.h"
+#include "meta/level.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -314,7 +315,7 @@ static int replace_osd(struct cli *c, const json_t *old, struct problem *p)
     const char *name = cli_text_of(old, "name");
     json_t *added, *reply;
 
-    if (may_be_replaced(old, p) < 0)
+    if (may_be_replaced(old, p) < 0 || cli_needs_level(c, META_LEVEL_LEAVING, p) < 0)
         return -1;
     int result = add_in_place(c, old, &added, p);
     if (result == 0 && added != NULL && !c->json)

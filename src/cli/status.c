@@ -113,21 +113,29 @@ static void print_recovery(const json_t *s)
                    objects, cli_text_of(s, "node"), bytes, end);
 }
 
+/* Nothing, if there are none. */
+static void say_names(const char *before, const json_t *names, char *dst, size_t dst_size)
+{
+    dst[0] = '\0';
+    for (size_t i = 0; i < json_array_size(names); i++) {
+        const size_t len = strlen(dst);
+        snprintf(dst + len, dst_size - len, "%s %s", i == 0 ? before : "",
+                 json_string_value(json_array_get(names, i)));
+    }
+}
+
 static void print_upgrade(const json_t *s)
 {
-    json_t *upgrade = json_object_get(s, "upgrade"), *name;
-    char names[600] = "";
-    size_t index;
+    const json_t *upgrade = json_object_get(s, "upgrade");
+    char old[400], unknown[400];
 
     if (!json_is_object(upgrade))
         return;
-    json_array_foreach(json_object_get(upgrade, "waits_for"), index, name)
-    {
-        size_t len = strlen(names);
-        snprintf(names + len, sizeof(names) - len, " %s", json_string_value(name));
-    }
-    cli_print_line("upgrade", STATUS_INDENT,
-                   "under way, and any node can still go back; it waits for:%s", names);
+    say_names("; it waits for:", json_object_get(upgrade, "waits_for"), old, sizeof(old));
+    say_names("; the version is not known of:", json_object_get(upgrade, "unknown"), unknown,
+              sizeof(unknown));
+    cli_print_line("upgrade", STATUS_INDENT, "under way, and any node can still go back%s%s", old,
+                   unknown);
 }
 
 static void print_conversions(const json_t *s)

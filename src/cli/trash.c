@@ -66,6 +66,8 @@ int cli_image_delete(struct cli *c, struct problem *p)
                    cli_text_of(trashed, "until"), c->args[0]);
         if (json_is_object(trashed))
             say_room(c, trashed);
+        else if (cli_value(c, "--now") == NULL)
+            printf("It is not in the trash, and cannot be had back.\n");
     }
     json_decref(clients);
     json_decref(reply);

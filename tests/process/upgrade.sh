@@ -161,16 +161,23 @@ rolling() {
     demo_stop
 }
 # waits_for NODE OLD...: a new node names old ones that the upgrade waits for, and does nothing that they do not know.
-# While an old node leads, it knows of that one only.
+# While an old node leads, it knows of that one only, and says so of the others.
 waits_for() {
     until_true 10 names_old "$@" || fail "status of node $1 names others than ${*:2}, or none"
-    refused 1 'not every node' "$new" --admin "$(of "$1" admin)" image set fenced --writers many
     refused 1 'when all nodes are upgraded' "$new" --admin "$(of "$1" admin)" disk add "$dir/own" --size 1G --log self
+    refused 1 'not every node' "$new" --admin "$(of "$1" admin)" image set fenced --writers many
+    grep -q 'skerry status' "$dir/refused.out" || fail "a refusal does not lead to the upgrade"
+    local ask=("$new" --admin "$(of "$1" admin)")
+    refused 1 'not every node' "${ask[@]}" osd replace "$("${ask[@]}" -o json osd list | jq -r --arg n "n$(($1 + 1))" 'map(select(.node == $n))[0].name')" "$dir/next" --size 1G
+    refused 1 'not every node' "${ask[@]}" image import "$0" script
+    if [ -e "$dir/next" ] || "${ask[@]}" image list | has unready; then fail "a refused command has left something"; fi
+    "$new" --admin "$(of $((${2#n} - 1)) admin)" -o json df | jq -e '.pools | length > 0' >/dev/null || fail "df by an old node"
     buckets early "$1" || fail "node $1 makes something public that old nodes do not know"
 }
 names_old() {
     "$new" --admin "$(of "$1" admin)" -o json status |
-        jq -e '.upgrade.waits_for | length > 0 and . - $ARGS.positional == []' --args "${@:2}"
+        jq -e '(.upgrade.waits_for | length > 0 and . - $ARGS.positional == []) and
+               $ARGS.positional - .upgrade.waits_for - .upgrade.unknown == []' --args "${@:2}"
 }
 # What the first release does not know.
 writes_take_the_pen() {
