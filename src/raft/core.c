@@ -510,6 +510,9 @@ static void change_begin(struct raft_core *r)
         change_finish(r, -EAGAIN);
     else if (c->role < 0 && member == NULL)
         change_finish(r, -ENOENT);
+    else if (member != NULL && member->role == RAFT_VOTER && c->role != RAFT_VOTER &&
+             (c->role >= 0 || c->id == r->config.id))
+        change_finish(r, -EINVAL);
     else if (c->role < 0)
         change_call(r, CORE_CHANGE_REMOVING);
     else if (member == NULL && r->raft.configuration.n >= RAFT_SERVERS_MAX)

@@ -127,7 +127,8 @@ void raft_core_propose(struct raft_core *r, struct raft_proposal *p);
 void raft_core_barrier(struct raft_core *r, struct raft_proposal *p);
 
 /* Change one member. done() comes when the change and a barrier behind it are committed. -EBUSY
- * while another change is under way. Only on the leader. */
+ * while another change is under way. Only on the leader. -EINVAL: a voter gets no lower role, and the
+ * leader is not removed (README.md). */
 void raft_core_assign(struct raft_core *r, struct raft_proposal *p, uint32_t id,
                       enum raft_core_role role); /* adds the server if it is not a member */
 void raft_core_remove(struct raft_core *r, struct raft_proposal *p, uint32_t id);

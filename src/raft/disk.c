@@ -230,6 +230,11 @@ static int disk_load(struct raft_io *io, raft_term *term, raft_id *voted_for,
     struct raft_disk *d = disk_of(io);
     check(raft_disk_bad_index(d) == 0);
 
+    /* A peer's snapshot that repair has taken may be of a term that we have not heard of. */
+    const int rv = d->snapshot_term > d->term.term ? raft_term_set(&d->term, d->snapshot_term) : 0;
+    if (rv != 0)
+        return disk_error(io, rv);
+
     uint64_t first = disk_first_loaded(d);
     size_t count = raft_log_last_index(&d->log) + 1 - first;
     *entries = count > 0 ? raft_calloc(count, sizeof(**entries)) : NULL;

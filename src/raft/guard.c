@@ -410,26 +410,9 @@ static bool guard_is_hung(struct raft_guard *g)
     return g->appends_count > 0 && g->inner->time(g->inner) - g->append_ms > GUARD_HUNG_MS;
 }
 
-static bool is_voter_in(const struct raft_configuration *conf, raft_id id)
-{
-    for (unsigned i = 0; i < conf->n; i++) {
-        if (conf->servers[i].id == id)
-            return conf->servers[i].role == RAFT_VOTER;
-    }
-    return false;
-}
-
-/* G18. By a change that is not committed yet. */
-static bool guard_loses_its_vote(const struct raft_guard *g, raft_id id)
-{
-    return is_voter_in(&g->rollback.members, id) && !is_voter_in(&g->raft->configuration, id);
-}
-
 static void guard_change_entries(struct raft_guard *g, struct raft_message *m)
 {
     guard_note_told(g, m);
-    if (guard_loses_its_vote(g, m->server_id))
-        m->append_entries.n_entries = 0;
     if (guard_is_hung(g)) {
         MARK(leader_with_a_hung_disk_is_mute);
         m->server_id = 0; /* nobody: a message that is lost */

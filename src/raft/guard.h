@@ -25,7 +25,6 @@
  *  G15  The log is not cut while entries are being written or sent.
  *  G16  Entries that begin before our log are answered with the end of our snapshot.
  *  G17  A snapshot replaces a log that has another entry at its end.
- *  G18  Who loses its vote gets no entries until that is committed.
  *
  * Besides, followers hear at once that an entry is committed (raft_guard_tell()).
  *

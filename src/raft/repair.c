@@ -106,6 +106,29 @@ static void repair_add_peers(struct raft_repair *r, const struct raft_configurat
     }
 }
 
+static void repair_forget_peers(struct raft_repair *r)
+{
+    for (uint32_t i = 0; i < r->peers_count; i++)
+        free(r->peers[i].answer);
+    free(r->peers);
+    r->peers = r->source = NULL;
+    r->peers_count = r->voters_count = 0;
+}
+
+/* What was mended may have been a change of members. -EBADMSG: there is nobody to ask. */
+static int repair_find_peers(struct raft_repair *r)
+{
+    struct raft_configuration conf;
+
+    repair_forget_peers(r);
+    raft_configuration_init(&conf);
+    const int rv = repair_members(r->disk, &conf);
+    if (rv == 0)
+        repair_add_peers(r, &conf);
+    raft_configuration_close(&conf);
+    return rv == 0 && r->peers_count == 0 ? -EBADMSG : rv;
+}
+
 /* ---- Asking ---- */
 
 static void repair_on_look(struct rpc_call *call)
@@ -213,7 +236,8 @@ static bool repair_is_nobodys(const struct raft_repair *r)
             without_above++;
     }
     uint32_t majority = r->voters_count / 2 + 1;
-    return others > 0 && (without == others || without_above >= majority);
+    const uint32_t fewest = r->voters_count > others ? 2 : 1; /* if we are one, we may have led */
+    return others >= fewest && (without == others || without_above >= majority);
 }
 
 /* From the bad record on, is there a change of members, or a record that may be one? Then it is not
@@ -353,8 +377,10 @@ static void repair_pause(struct raft_repair *r)
 static void repair_begin(struct raft_repair *r)
 {
     r->index = raft_disk_bad_index(r->disk);
-    if (r->index == 0)
-        repair_finish(r, 0);
+
+    const int rv = r->index != 0 ? repair_find_peers(r) : 0;
+    if (r->index == 0 || rv != 0)
+        repair_finish(r, rv);
     else
         repair_ask(r);
 }
@@ -418,20 +444,14 @@ int raft_repair_start(struct raft_disk *disk, void (*done)(void *arg, int result
                       struct raft_repair **out)
 {
     struct raft_repair *r = mem_zalloc(sizeof(*r));
-    struct raft_configuration conf;
 
     r->disk = disk;
     r->done = done;
     r->arg = arg;
     task_init(&r->task, repair_step);
     loop_timer_init(&r->timer, repair_on_timer);
-    raft_configuration_init(&conf);
-    int rv = repair_members(disk, &conf);
-    if (rv == 0)
-        repair_add_peers(r, &conf);
-    raft_configuration_close(&conf);
-    if (rv == 0 && (r->peers_count == 0 || disk->config.net == NULL))
-        rv = -EBADMSG;
+
+    const int rv = disk->config.net != NULL ? repair_find_peers(r) : -EBADMSG;
     if (rv != 0) {
         raft_repair_free(r);
         return rv;
@@ -447,9 +467,7 @@ void raft_repair_free(struct raft_repair *r)
     loop_timer_stop(r->disk->config.loop, &r->timer);
     if (r->file != NULL)
         loop_file_close(r->file);
-    for (uint32_t i = 0; i < r->peers_count; i++)
-        free(r->peers[i].answer);
-    free(r->peers);
+    repair_forget_peers(r);
     free(r->chunk);
     free(r);
 }

@@ -162,7 +162,7 @@ static void members_come_change_their_role_and_go(void **state)
     cluster_deinit(&c);
 }
 
-static void a_leader_can_remove_itself(void **state)
+static void a_voter_is_only_removed_and_only_by_another(void **state)
 {
     struct cluster c;
     int result;
@@ -173,10 +173,9 @@ static void a_leader_can_remove_itself(void **state)
     cluster_grow(&c, 3);
     struct node *leader = cluster_leader(&c);
     raft_core_remove(leader->core, &proposal_new(leader, &result)->raft, leader->id);
-    assert_int_equal(cluster_wait(&c, &result, 5), 0);
-    node_crash(leader, false);
-    node_propose(cluster_await_leader(&c), &result);
-    assert_int_equal(cluster_wait(&c, &result, 5), 0);
+    assert_int_equal(cluster_wait(&c, &result, 5), -EINVAL);
+    for (uint32_t id = 1; id <= 3; id++)
+        assert_int_equal(node_assign(leader, id, RAFT_CORE_STANDBY), -EINVAL);
     cluster_deinit(&c);
 }
 
@@ -718,32 +717,6 @@ static void who_installs_while_the_lead_changes_catches_up(void **state)
     }
 }
 
-/* With that change, node 2 would neither run nor vote for node 1, which has lost it. */
-static void who_loses_its_vote_hears_of_it_when_that_is_committed(void **state)
-{
-    struct cluster c;
-    (void)state;
-
-    cluster_init(&c, 85, 2);
-    cluster_bootstrap(&c);
-    cluster_grow(&c, 2);
-    hand_over(&c, 1);
-    propose_and_wait(&c, 1);
-    sim_disk_stick(c.nodes[1].host, NS_PER_S);
-    raft_core_assign(c.nodes[1].core, &proposal_new(&c.nodes[1], NULL)->raft, 2, RAFT_CORE_STANDBY);
-    sim_run_until(c.sim, sim_now(c.sim) + 100 * NS_PER_MS);
-    node_crash(&c.nodes[1], true);
-    assert_int_equal(node_start(&c.nodes[1]), 0);
-    propose_and_wait(&c, 1);
-
-    hand_over(&c, 1);
-    assert_int_equal(node_assign(&c.nodes[1], 2, RAFT_CORE_STANDBY), 0);
-    propose_and_wait(&c, 1);
-    cluster_await_even(&c);
-    assert_int_equal(status_of(&c, 2).members[1].role, RAFT_CORE_STANDBY);
-    cluster_deinit(&c);
-}
-
 /* Node 3 takes its leader for dead, and never hears an answer. What it sends arrives. */
 static void a_candidate_that_hears_nobody_deposes_one_leader_at_most(void **state)
 {
@@ -917,10 +890,12 @@ static void a_corrupt_entry_is_covered_by_a_peers_snapshot(void **state)
     struct node *n = a_follower(&c);
     uint64_t index = last_index(n) - 1;
     node_crash(n, true);
+    hand_over(&c, 6 - n->id - cluster_leader(&c)->id);
     propose_and_wait(&c, 150);
     damage(n, index, false);
     assert_int_equal(node_start(n), 0);
     assert_true(sim_run_until_true(c.sim, node_is_up, n, sim_now(c.sim) + 20 * NS_PER_S));
+    assert_true(status_of(&c, n->id).term >= status_of(&c, n->id).last_term);
     assert_true(n->count > 100);
     cluster_await_even(&c);
     cluster_check_acked(&c);
@@ -1071,6 +1046,71 @@ static void two_of_four_do_not_prove_that_an_entry_is_nobodys(void **state)
     cluster_deinit(&c);
 }
 
+/* Node 1 may have committed it with node 3, whom it was making a voter when it lost power. */
+static void the_other_of_two_voters_does_not_prove_that_an_entry_is_nobodys(void **state)
+{
+    struct cluster c;
+    (void)state;
+
+    cluster_init(&c, 64, 3);
+    cluster_bootstrap(&c);
+    cluster_grow(&c, 2);
+    hand_over(&c, 1);
+    assert_int_equal(node_start(&c.nodes[3]), 0);
+    assert_int_equal(node_assign(&c.nodes[1], 3, RAFT_CORE_STANDBY), 0);
+    node_crash(&c.nodes[2], true);
+    node_propose(&c.nodes[1], NULL);
+    sim_run_until(c.sim, sim_now(c.sim) + 100 * NS_PER_MS);
+    const uint64_t index = last_index(&c.nodes[1]);
+    node_crash(&c.nodes[1], true);
+    node_crash(&c.nodes[3], true);
+    damage(&c.nodes[1], index, false);
+    for (uint32_t id = 1; id <= 2; id++)
+        assert_int_equal(node_start(&c.nodes[id]), 0);
+    assert_false(
+        sim_run_until_true(c.sim, node_is_up, &c.nodes[1], sim_now(c.sim) + 20 * NS_PER_S));
+    assert_int_equal(node_start(&c.nodes[3]), 0);
+    assert_true(sim_run_until_true(c.sim, node_is_up, &c.nodes[1], sim_now(c.sim) + 20 * NS_PER_S));
+    assert_true(last_index(&c.nodes[1]) >= index);
+    cluster_deinit(&c);
+}
+
+/* The changes that put node 4 in the place of 2 are corrupt on node 3, and so is an entry that 4 has committed with 3. */
+static void a_mended_change_says_who_is_asked_next(void **state)
+{
+    struct cluster c;
+    (void)state;
+
+    cluster_init(&c, 65, 4);
+    cluster_bootstrap(&c);
+    cluster_grow(&c, 3);
+    hand_over(&c, 1);
+    const uint64_t before = last_index(&c.nodes[1]);
+    assert_int_equal(node_start(&c.nodes[4]), 0);
+    assert_int_equal(node_assign(&c.nodes[1], 4, RAFT_CORE_VOTER), 0);
+    raft_core_remove(c.nodes[1].core, &proposal_new(&c.nodes[1], NULL)->raft, 2);
+    sim_run_until(c.sim, sim_now(c.sim) + 100 * NS_PER_MS);
+    const uint64_t changed = last_index(&c.nodes[1]);
+    hand_over(&c, 4);
+    node_crash(&c.nodes[1], true);
+    node_crash(&c.nodes[2], true);
+    propose_and_wait(&c, 1);
+    const uint64_t index = last_index(&c.nodes[4]);
+    node_crash(&c.nodes[3], true);
+    node_crash(&c.nodes[4], true);
+    for (uint64_t i = before + 1; i <= changed; i++)
+        damage(&c.nodes[3], i, false);
+    damage(&c.nodes[3], index, false);
+    for (uint32_t id = 1; id <= 3; id++)
+        assert_int_equal(node_start(&c.nodes[id]), 0);
+    assert_false(
+        sim_run_until_true(c.sim, node_is_up, &c.nodes[3], sim_now(c.sim) + 20 * NS_PER_S));
+    assert_int_equal(node_start(&c.nodes[4]), 0);
+    assert_true(sim_run_until_true(c.sim, node_is_up, &c.nodes[3], sim_now(c.sim) + 20 * NS_PER_S));
+    assert_true(last_index(&c.nodes[3]) >= index);
+    cluster_deinit(&c);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1080,7 +1120,7 @@ int main(void)
         cmocka_unit_test(a_leader_is_elected_with_the_vote_of_a_slow_disk),
         cmocka_unit_test(the_leader_notices_whose_log_hangs),
         cmocka_unit_test(members_come_change_their_role_and_go),
-        cmocka_unit_test(a_leader_can_remove_itself),
+        cmocka_unit_test(a_voter_is_only_removed_and_only_by_another),
         cmocka_unit_test(the_lead_can_be_handed_over),
         cmocka_unit_test(the_lead_goes_to_a_voter_that_has_stored_everything),
         cmocka_unit_test(a_new_member_is_brought_up_by_a_snapshot),
@@ -1096,7 +1136,6 @@ int main(void)
         cmocka_unit_test(entries_are_given_back_before_they_are_sent),
         cmocka_unit_test(only_the_last_of_several_changes_is_taken_back),
         cmocka_unit_test(who_installs_while_the_lead_changes_catches_up),
-        cmocka_unit_test(who_loses_its_vote_hears_of_it_when_that_is_committed),
         cmocka_unit_test(a_candidate_that_hears_nobody_deposes_one_leader_at_most),
         cmocka_unit_test(the_term_of_the_last_entry_is_not_the_term_of_the_server),
         cmocka_unit_test(a_single_voter_that_loses_power_is_followed_by_its_standby),
@@ -1106,6 +1145,8 @@ int main(void)
         cmocka_unit_test(a_server_with_a_corrupt_log_waits_for_those_who_know),
         cmocka_unit_test(a_single_server_with_a_corrupt_log_does_not_start),
         cmocka_unit_test(a_member_that_cannot_take_a_snapshot_in_stops),
+        cmocka_unit_test(the_other_of_two_voters_does_not_prove_that_an_entry_is_nobodys),
+        cmocka_unit_test(a_mended_change_says_who_is_asked_next),
         cmocka_unit_test(two_of_four_do_not_prove_that_an_entry_is_nobodys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -213,7 +213,6 @@ static void random_intrigue(struct cluster *c)
     }
 }
 
-/* As in a cluster, a leader does not take its own vote away: it would hand over first. */
 static void random_change(struct cluster *c)
 {
     static const enum raft_core_role roles[] = {RAFT_CORE_VOTER, RAFT_CORE_VOTER, RAFT_CORE_VOTER,
@@ -223,10 +222,10 @@ static void random_change(struct cluster *c)
     for (uint32_t id = 1; id <= c->nodes_count; id++) {
         struct node *n = &c->nodes[id];
         const uint32_t whom = random_node(c)->id;
-        if (!n->leading || whom == id)
+        if (!n->leading)
             continue;
         struct raft_proposal *change = &proposal_new(n, NULL)->raft;
-        if (prng_chance(p, 1, 6))
+        if (prng_chance(p, 1, 3))
             raft_core_remove(n->core, change, whom);
         else
             raft_core_assign(n->core, change, whom, roles[prng_below(p, COUNT_OF(roles))]);
