@@ -30,7 +30,7 @@ void admin_token_revoke(struct admin_op *op)
     r->was_used = before != NULL && strcmp(before->value, "revoked") != 0;
     op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
                                                .name = r->name,
-                                               .value = "revoked",
+                                               .value = r->was_used ? "used" : "revoked",
                                                .until = meta_token_kept_ms(token)};
     admin_submit(op);
 }

@@ -163,7 +163,7 @@ static int join_failed(const struct join *j, struct problem *p)
     } else if (j->answer.code == -EEXIST) {
         problem_set(p, PROBLEM_EXISTS, "name_taken", "%.150s", j->answer.message);
         problem_action(p, "choose another name with --name NAME");
-    } else if (j->answer.code == -ENOTSUP) {
+    } else if (j->answer.code == -ENOTSUP && strstr(j->answer.message, "not every node") != NULL) {
         problem_before_upgrade(p);
         problem_action(
             p, "until then, join with what skerry token show prints on a node of the cluster");

@@ -137,6 +137,7 @@ static void cache_send_all(struct client_cache *k)
 static void cache_tell_loss(struct client_cache *k, const char *why)
 {
     const struct map_image *row = cache_row(k);
+    const struct journal_head *head = &k->journal->head;
 
     if (row != NULL) {
         log_error("client",
@@ -149,7 +150,8 @@ static void cache_tell_loss(struct client_cache *k, const char *why)
     k->losses++;
     list_for_each (pos, &k->client->handles) {
         struct client_handle *h = container_of(pos, struct client_handle, link);
-        if (h->id == k->handle->id && h->epoch <= k->journal->head.held.epoch)
+        if (h->id == k->handle->id &&
+            (h->epoch <= head->held.epoch || h->epoch <= head->asked.epoch))
             h->is_owed_loss = true;
     }
 }

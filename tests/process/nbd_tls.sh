@@ -9,7 +9,7 @@ if [ -z "${SKERRY_OWN_NETWORK:-}" ]; then
 fi
 . "$(dirname "$0")/lib.sh"
 PATH=$PATH:/usr/sbin:/sbin
-need jq ip nbdinfo nbdcopy qemu-img openssl
+need jq ip nbdinfo nbdcopy qemu-img openssl python3
 ip link set lo up
 ip address add 10.9.9.1/32 dev lo
 
@@ -64,6 +64,9 @@ keys = $dir/keys"
 is_encrypted "nbds://ann@$far?tls-psk-file=$dir/ann/keys.psk" || fail "no TLS with a key"
 refused 1 "gnutls_handshake" nbdinfo "nbds://ben@$far?tls-psk-file=$dir/ben/keys.psk"
 refused 1 "gnutls_handshake" nbdinfo "nbds://$far?tls-certificates=$dir/pki"
+shake() { timeout 20 python3 -B "$(dirname "$0")/nbd_key_name.py" 10.9.9.1 10809 "$1" "$(cut -d : -f 2 "$dir/ann/keys.psk")"; }
+shake 616e6e || fail "ann is refused"
+! shake 616e6e0078 || fail "ann's key is taken under a name that no rule for her fits"
 echo 'ben=00' >>"$dir/keys"
 refused 1 "gnutls_handshake" nbdinfo "nbds://ben@$far?tls-psk-file=$dir/ben/keys.psk"
 until_true 5 grep -q 'line 2 of .*keys is not NAME:KEY' "$dir/n.log" || fail "the log does not name a wrong line"

@@ -28,7 +28,9 @@ token=$(create)
 join n2 <<<"$token" >/dev/null || fail "join"
 cmp <(grep '^secret' "$dir/n1/identity") <(grep '^secret' "$dir/n2/identity") || fail "who joined does not know the secret"
 refuses "$token" 'used or revoked' used
-cli token revoke "$token" 2>&1 | has 'has joined with it already' || fail "who revokes a token is not told that it was used"
+for time in first second; do
+    cli token revoke "$token" 2>&1 | has 'has joined with it already' || fail "who revokes a token for the $time time is not told that it was used"
+done
 
 token=$(create --for 2h)
 cli token revoke "$token" -o json | jq -e '.was_used == false' >/dev/null || fail "token revoke"

@@ -144,15 +144,18 @@ static void a_loss_is_told_until_who_heard_it_flushes_again(void **state)
     world_deinit(&w);
 }
 
-static void who_has_lost_writes_hears_of_it_though_its_successor_has_ended_the_error(void **state)
+static void lose_writes_to_a_successor(bool was_renewed)
 {
     struct client_op write, flush;
     struct world w;
 
-    (void)state;
     begin(&w);
     struct client_handle *former = w.disk;
     start(&w, &write, CLIENT_WRITE, 0);
+    if (was_renewed) { /* as when another handle of this client takes the pen */
+        client_cache_see_taking(w.client, &w.image);
+        client_handle_set_epoch(former, ++w.image.epoch);
+    }
     w.image.pen_since = w.image.epoch++;
     w.image.pen = 99;
     world_publish(&w);
@@ -168,6 +171,13 @@ static void who_has_lost_writes_hears_of_it_though_its_successor_has_ended_the_e
     start(&w, &flush, CLIENT_FLUSH, 0);
     assert_int_equal(flush.result, -EIO);
     world_deinit(&w);
+}
+
+static void who_has_lost_writes_hears_of_it_though_its_successor_has_ended_the_error(void **state)
+{
+    (void)state;
+    lose_writes_to_a_successor(false);
+    lose_writes_to_a_successor(true);
 }
 
 static void flushes_that_come_together_all_hear_of_a_loss(void **state)

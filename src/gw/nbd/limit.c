@@ -30,8 +30,10 @@ void nbd_limit_count(struct nbd_conn *c, const struct nbd_command *cmd)
 {
     const bool has_data =
         cmd->type == NBD_READ || cmd->type == NBD_WRITE || nbd_command_makes_zeros(cmd);
+    /* Zeros may be gigabytes, and nothing else would be answered while their time lasts. */
+    const uint64_t bytes = cmd->len < NBD_LEN_MAX ? cmd->len : NBD_LEN_MAX;
 
-    gw_budget_spend(c->export->budget, nbd_conn_now(c), has_data ? cmd->len : 0);
+    gw_budget_spend(c->export->budget, nbd_conn_now(c), has_data ? bytes : 0);
     list_remove(&c->export_link); /* they are woken in this order: others come first */
     list_push(&c->export->conns, &c->export_link);
 }

@@ -25,12 +25,18 @@ struct nbd_tls {
 };
 
 /* 1: there is no such client. GnuTLS then goes on with a random key, so that nobody learns of names. */
-static int find_key(gnutls_session_t session, const char *name, gnutls_datum_t *out)
+static int find_key(gnutls_session_t session, const gnutls_datum_t *shown, gnutls_datum_t *out)
 {
     const struct nbd_tls *t = net_tls_server_arg(session);
     struct nbd_key key;
-    char why[512];
+    char name[256], why[512];
 
+    /* With a zero in it, the name would find a key here, and no rule about that key later. */
+    if (shown->size == 0 || shown->size >= sizeof(name) ||
+        memchr(shown->data, 0, shown->size) != NULL)
+        return 1;
+    memcpy(name, shown->data, shown->size);
+    name[shown->size] = '\0';
     if (nbd_keys_read(t->keys_file, name, &key, why, sizeof(why)) < 0 && key.len == 0)
         log_warn("nbd", "there is no key for a client: %s", why);
     if (key.len == 0)
@@ -68,7 +74,7 @@ static int tls_init(struct nbd_tls *t, const char *keys_file)
     if (gnutls_psk_allocate_server_credentials(&t->keys) != 0)
         return -ENOMEM;
     t->keys_file = keys_file;
-    gnutls_psk_set_server_credentials_function(t->keys, find_key);
+    gnutls_psk_set_server_credentials_function2(t->keys, find_key);
     return 0;
 }
 
