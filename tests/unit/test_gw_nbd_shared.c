@@ -344,21 +344,24 @@ static void who_connects_again_finds_its_debt(void **state)
     rig_deinit(&r);
 }
 
+/* But not as more than the largest write. */
 static void zeros_count_as_bytes_if_they_take_room(void **state)
 {
     (void)state;
     for (uint32_t takes_room = 0; takes_room < 2; takes_room++) {
         struct rig r;
         memset(&world, 0, sizeof(world));
-        world.limits = (struct gw_limits){.rate = 512};
+        world.limits = (struct gw_limits){.rate = NBD_LEN_MAX / 4};
         rig_init(&r, 7, 0);
         r.is_automatic = true;
         r.backend.limits = rig_limits;
         struct peer *p = peer_open(&r, 0);
         for (uint32_t i = 0; i < 2; i++)
-            say_command_with(p, NBD_WRITE_ZEROES, takes_room ? NBD_NO_HOLE : 0, i, 0, 4096);
+            say_command_with(p, NBD_WRITE_ZEROES, takes_room ? NBD_NO_HOLE : 0, i, 0, SIZE);
         run(&r, 1000);
         assert_int_equal(heard(p) / NBD_REPLY_SIZE, takes_room ? 1 : 2);
+        run(&r, 4000);
+        assert_int_equal(heard(p) / NBD_REPLY_SIZE, 2);
         peer_leave(p);
         run(&r, 100);
         rig_deinit(&r);
