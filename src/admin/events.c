@@ -415,8 +415,11 @@ static void say_key(const char *key, const json_t *value, char *dst, size_t size
 /* Requests whose words do not say what is different now. None of them has a secret in its body. */
 static bool tells_its_body(const struct admin_route *r)
 {
-    return (strcmp(r->method, "PATCH") == 0 && strcmp(r->noun, "settings") != 0) ||
-           strcmp(r->action, "allow") == 0;
+    const bool gives_rights = strcmp(r->action, "allow") == 0 || strcmp(r->noun, "exports") == 0 ||
+                              strcmp(r->noun, "users") == 0;
+
+    return strcmp(r->method, "PATCH") == 0 ? strcmp(r->noun, "settings") != 0
+                                           : gives_rights && strcmp(r->method, "POST") == 0;
 }
 
 /* ": replicas=2, domain=osd". What does not fit ends with "...", between two characters. */
@@ -428,6 +431,10 @@ static void say_body(const struct admin_op *op, char *dst, size_t size)
 
     check(size > sizeof("..."));
     dst[0] = '\0';
+    if (op->name[0] == '\0') { /* then the event begins with one of these */
+        json_object_del(body, "name");
+        json_object_del(body, "volume");
+    }
     json_object_foreach(body, key, value)
     {
         char said[META_NAME_MAX];

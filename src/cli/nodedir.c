@@ -492,7 +492,11 @@ int nodedir_lock(const char *dir, struct problem *p)
     if (error != EAGAIN && error != EACCES)
         return dir_failed(p, "lock", dir);
     problem_set(p, PROBLEM_EXISTS, "node_running", "a node already runs in %.200s", dir);
-    problem_why(p, "process %d holds its lock", (int)pid);
+    if (pid > 0)
+        problem_why(p, "process %d holds its lock", (int)pid);
+    else
+        problem_why(
+            p, "a process that cannot be seen from here holds its lock, as in another container");
     problem_action(p, "stop that node first, or choose another --dir");
     return -1;
 }

@@ -563,8 +563,9 @@ static void say_mount(const json_t *export)
 
 static void say_how_to_mount(const json_t *export)
 {
-    printf("%s can now mount volume %s.\n", cli_text_of(export, "network"),
-           cli_text_of(export, "volume"));
+    printf("%s can now mount volume %s%s.\n", cli_text_of(export, "network"),
+           cli_text_of(export, "volume"),
+           json_is_true(json_object_get(export, "read_only")) ? ", read-only" : "");
     if (strcmp(cli_text_of(export, "squash"), "none") != 0)
         printf(
             "Note: root of a client counts as nobody there: it cannot write to a new volume, and "

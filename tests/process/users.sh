@@ -105,6 +105,8 @@ refused 5 'ca show' "$skerry" --connect "$url" --token-file "$dir/admin" status
 refused 5 'needs a user' "$skerry" --connect "$url" --ca "$dir/ca.pem" status
 refused 2 '--connect must be https://HOST:PORT' "$skerry" --connect "${url#https://}" --token-file "$dir/admin" status
 far admin health mute NO_POOL >/dev/null || fail "a change from elsewhere"
+gave() { cli -o json events | jq -e 'any(.text | startswith("created user") and contains("role=admin"))' >/dev/null; }
+until_true 5 gave || fail "events do not name the role of a new user: $(cli -o json events)"
 by() { cli -o json events | jq -e --arg text "$1" --arg by "$2" 'any(.text == $text and .by == $by)' >/dev/null; }
 until_true 5 by "muted NO_POOL" "a-admin at one" || fail "events do not name who it was: $(cli -o json events)"
 

@@ -51,7 +51,9 @@ cli -o json export list home | jq -e '. == [
     {"volume": "home", "network": "10.0.0.0/8", "squash": "root", "read_only": false, "any_port": false},
     {"volume": "home", "network": "fd00::/8", "squash": "all", "read_only": true, "any_port": true}]' >/dev/null || fail "export list"
 other export list | grep -q "^build *127.0.0.1 *none *no *no" || fail "export list as a table"
-other export add home 10.0.0.0/8 --read-only >/dev/null || fail "an export is changed"
+other export add home 10.0.0.0/8 --read-only | has 'home, read-only' || fail "an export is changed"
+is_told() { other -o json events | has 'exported volume home: network=10.0.0.0/8, read_only=yes'; }
+until_true 5 is_told || fail "events do not say what was exported: $(other events)"
 cli -o json volume show home | jq -e '.exports | length == 2 and .[0].read_only' >/dev/null || fail "an export that was changed"
 refused 2 'use 10.0.0.0/8' "$skerry" --admin "$(of 0 admin)" export add home 10.0.0.1/8
 refused 2 'not a valid network' "$skerry" --admin "$(of 0 admin)" export add home example.org
