@@ -518,11 +518,12 @@ static void copy_begin_push(struct osd_copy *c)
     }
 }
 
+/* That another one's device has failed must not look as if the object could not be read. */
 static int copy_push_result(const struct osd_copy *c)
 {
     for (uint32_t i = 0; i < c->legs_count; i++) {
         if (c->legs[i].result != 0)
-            return c->legs[i].result;
+            return c->legs[i].result == -EIO ? -EAGAIN : c->legs[i].result;
     }
     return 0;
 }
