@@ -29,8 +29,8 @@ static int judge_next(struct lives_node *n, const struct net_claim *claim, uint6
     return now - n->next_since_ns >= LIVES_PROOF_MS * NS_PER_MS ? -ESTALE : -EAGAIN;
 }
 
-int lives_judge(struct lives *l, const struct net_claim *claim, uint32_t starts, bool is_heard,
-                uint64_t now)
+int lives_judge(struct lives *l, const struct net_claim *claim, uint32_t starts,
+                enum lives_sign sign, uint64_t now)
 {
     struct lives_node *n = &l->nodes[claim->node];
 
@@ -40,9 +40,9 @@ int lives_judge(struct lives *l, const struct net_claim *claim, uint32_t starts,
     if (claim->starts == n->starts && n->life != 0 && claim->life != n->life)
         return -ESTALE;
     bool is_next = claim->starts > n->starts && claim->starts > starts;
-    if (is_next && is_heard) {
+    if (is_next && sign != LIVES_SILENT) {
         MARK(node_seems_to_live_twice);
-        return judge_next(n, claim, now);
+        return sign == LIVES_CONNECTED ? judge_next(n, claim, now) : -EAGAIN;
     }
     n->starts = claim->starts;
     n->life = claim->life;

@@ -26,6 +26,13 @@ enum {
     LIVES_AGAIN_MS = 3000, /* it tries more often than that */
 };
 
+/* Of somebody who is taken for a node. */
+enum lives_sign {
+    LIVES_SILENT,
+    LIVES_TOLD, /* the leader has just heard it: that may be the new life, so it proves nothing */
+    LIVES_CONNECTED,
+};
+
 struct lives_node {
     uint32_t starts;
     uint64_t life;                              /* 0: nobody was heard yet */
@@ -40,11 +47,10 @@ void lives_init(struct lives *l);
 void lives_deinit(struct lives *l);
 
 /*
- * `starts`: the last start that is in the cluster's state; `is_heard`: somebody who is taken for
- * that node is connected, or was heard of by the leader just now. 0: it is who it says. -ESTALE: it
- * runs from a copy. -EAGAIN: that is not known yet.
+ * `starts`: the last start that is in the cluster's state. 0: it is who it says. -ESTALE: it runs
+ * from a copy. -EAGAIN: that is not known yet.
  */
-int lives_judge(struct lives *l, const struct net_claim *claim, uint32_t starts, bool is_heard,
-                uint64_t now);
+int lives_judge(struct lives *l, const struct net_claim *claim, uint32_t starts,
+                enum lives_sign sign, uint64_t now);
 
 #endif /* META_LIVES_H */

@@ -41,14 +41,15 @@ static void tell(struct meta *m, const struct net_claim *claim, uint64_t now)
     calls_start(&m->calls, &m->copied, false);
 }
 
-/* Does the life before go on? We are connected, or the leader has just heard it. */
-static bool is_heard(struct meta *m, uint32_t node, uint64_t now)
+/* Does the life before go on? */
+static enum lives_sign sign_of(struct meta *m, uint32_t node, uint64_t now)
 {
     bool is_told = !meta_leading(m) && m->alive_ns != 0 &&
                    now - m->alive_ns <= m->config.heartbeat_ms * NS_PER_MS * 2;
 
-    return (is_told && m->alive[node] != 0) ||
-           net_is_connected(m->config.net, net_endpoint_make(NET_CONTROL, node));
+    if (net_is_connected(m->config.net, net_endpoint_make(NET_CONTROL, node)))
+        return LIVES_CONNECTED;
+    return is_told && m->alive[node] != 0 ? LIVES_TOLD : LIVES_SILENT;
 }
 
 int meta_judge(struct meta *m, const struct net_claim *claim)
@@ -64,7 +65,7 @@ int meta_judge(struct meta *m, const struct net_claim *claim)
         result = claim->life == m->config.node_life ? 0 : -ESTALE; /* we are */
     else
         result = lives_judge(&m->lives, claim, n != NULL ? n->incarnation : 0,
-                             is_heard(m, claim->node, now), now);
+                             sign_of(m, claim->node, now), now);
     if (result == -ESTALE)
         tell(m, claim, now);
     return result;
