@@ -21,7 +21,8 @@ int api_login(const char *url, const char *token_file, const char *ca, struct pr
 int cli_api(const struct cli *c, const char *method, const char *path, json_t *body, json_t **reply,
             struct problem *p);
 
-/* For a command of several steps, whose last one would be refused before an upgrade has ended. */
+/* -1: the cluster's feature level is lower, or no node says it. A command of several steps asks first, if its
+ * last one would be refused. */
 int cli_needs_level(const struct cli *c, uint32_t level, struct problem *p);
 
 /* Shows the objects of a list that fit `arg`; fits NULL: all. */

@@ -1,12 +1,12 @@
 #include "cli/api.h"
 #include "cli/image_io.h"
-#include "meta/level.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "meta/convert.h"
 #include "meta/copy.h"
+#include "meta/level.h"
 
 static const char suffix[] = ".unready";
 

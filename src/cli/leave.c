@@ -1,7 +1,6 @@
 /* Commands about OSDs and nodes that get less data, stop for a while, or leave the cluster. */
 
 #include "cli/api.h"
-#include "meta/level.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "meta/level.h"
 
 enum {
     LEAVE_PATH_MAX = 600,

@@ -395,13 +395,10 @@ int cli_image_fence(struct cli *c, struct problem *p)
 static bool trash_keeps(const struct cli *c, char *dst, size_t dst_size)
 {
     struct problem ignored;
-    json_t *status, *setting;
+    json_t *setting;
 
-    if (cli_api(c, "GET", "status", NULL, &status, &ignored) < 0)
-        return false;
-    const bool has_trash = cli_number_of(status, NULL, "level") >= META_LEVEL_TRASH;
-    json_decref(status);
-    if (!has_trash || cli_api(c, "GET", "settings/trash.keep", NULL, &setting, &ignored) < 0)
+    if (cli_needs_level(c, META_LEVEL_TRASH, &ignored) < 0 ||
+        cli_api(c, "GET", "settings/trash.keep", NULL, &setting, &ignored) < 0)
         return false;
     const char *value = cli_text_of(setting, "value");
     uint64_t ns = 0;

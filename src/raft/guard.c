@@ -410,13 +410,12 @@ static bool guard_is_hung(struct raft_guard *g)
     return g->appends_count > 0 && g->inner->time(g->inner) - g->append_ms > GUARD_HUNG_MS;
 }
 
-static void guard_change_entries(struct raft_guard *g, struct raft_message *m)
+static void guard_mute_if_hung(struct raft_guard *g, struct raft_message *m)
 {
-    guard_note_told(g, m);
-    if (guard_is_hung(g)) {
-        MARK(leader_with_a_hung_disk_is_mute);
-        m->server_id = 0; /* nobody: a message that is lost */
-    }
+    if (!guard_is_hung(g))
+        return;
+    MARK(leader_with_a_hung_disk_is_mute);
+    m->server_id = 0; /* nobody: a message that is lost */
 }
 
 /* G2 */
@@ -444,12 +443,14 @@ static int guard_send(struct raft_io *io, struct raft_io_send *req, const struct
     struct raft_guard *g = guard_of(io);
     struct raft_message changed = *m;
 
-    if (m->type == RAFT_IO_APPEND_ENTRIES)
-        guard_change_entries(g, &changed);
-    else if (m->type == RAFT_IO_APPEND_ENTRIES_RESULT)
+    if (m->type == RAFT_IO_APPEND_ENTRIES) {
+        guard_note_told(g, m);
+        guard_mute_if_hung(g, &changed);
+    } else if (m->type == RAFT_IO_APPEND_ENTRIES_RESULT) {
         guard_cap_answer(g, &changed.append_entries_result);
-    else if (m->type == RAFT_IO_REQUEST_VOTE_RESULT)
+    } else if (m->type == RAFT_IO_REQUEST_VOTE_RESULT) {
         raft_election_tell_term(g, &changed.request_vote_result);
+    }
     return guard_result(g, g->inner->send(g->inner, req, &changed, cb));
 }
 
