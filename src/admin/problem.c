@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "meta/level.h"
 
 static const struct {
     unsigned http_status;
@@ -57,7 +58,7 @@ void problem_action(struct problem *p, const char *fmt, ...)
 
 int problem_before_upgrade(struct problem *p)
 {
-    problem_set(p, PROBLEM_FAILED, "refused", "not every node of the cluster can do this yet");
+    problem_set(p, PROBLEM_FAILED, "refused", META_LEVEL_REFUSAL);
     problem_why(p, "the cluster uses nothing new before its last node runs the new program");
     problem_action(p, "finish the upgrade: skerry status names the nodes that it waits for");
     return -1;

@@ -97,15 +97,6 @@ void cluster_host_name(const struct cluster_way *c, char dst[META_NAME_MAX])
     map_network_format(&host, dst, META_NAME_MAX);
 }
 
-static bool is_claimed(const struct map *map, const struct map_note *note)
-{
-    for (uint32_t i = 0; i < note->claims_count; i++) {
-        if (!map_client_is_fenced(map, note->claims[i].client))
-            return true;
-    }
-    return false;
-}
-
 int cluster_may_write(const struct cluster_way *c, const struct client_handle *h, const char *name,
                       struct problem *p)
 {
@@ -121,7 +112,7 @@ int cluster_may_write(const struct cluster_way *c, const struct client_handle *h
     }
     cluster_host_name(c, host);
     if (note == NULL || note->holder[0] == '\0' ||
-        (note->is_reserved && strcmp(note->holder, host) == 0 && !is_claimed(map, note)))
+        (note->is_reserved && strcmp(note->holder, host) == 0 && !map_is_claimed(map, note)))
         return 0;
     problem_set(p, PROBLEM_SAFETY, "in_use", "%.50s has image %.80s for itself", note->holder,
                 name);

@@ -12,6 +12,7 @@
 
 #include "base/text.h"
 #include "cli/setup.h"
+#include "meta/level.h"
 #include "meta/meta_join.h"
 #include "net/tls.h"
 #include "net/token.h"
@@ -163,7 +164,7 @@ static int join_failed(const struct join *j, struct problem *p)
     } else if (j->answer.code == -EEXIST) {
         problem_set(p, PROBLEM_EXISTS, "name_taken", "%.150s", j->answer.message);
         problem_action(p, "choose another name with --name NAME");
-    } else if (j->answer.code == -ENOTSUP && strstr(j->answer.message, "not every node") != NULL) {
+    } else if (j->answer.code == -ENOTSUP && strcmp(j->answer.message, META_LEVEL_REFUSAL) == 0) {
         problem_before_upgrade(p);
         problem_action(
             p, "until then, join with what skerry token show prints on a node of the cluster");

@@ -65,9 +65,7 @@ bool convert_is_in_use(const struct map *m, const struct map_image *i, const jso
         snprintf(why, PROBLEM_TEXT_MAX, "client %.100s has it open", cli_text_of(row, "client"));
         return true;
     }
-    for (uint32_t k = 0; note != NULL && k < note->claims_count; k++) {
-        if (map_client_is_fenced(m, note->claims[k].client))
-            continue;
+    if (map_is_claimed(m, note)) {
         snprintf(why, PROBLEM_TEXT_MAX,
                  "host %.80s has it open (if that has crashed: skerry image unlock %s)",
                  note->holder, i->name);

@@ -7,6 +7,7 @@
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "base/state.h"
+#include "meta/level.h"
 #include "meta/pack.h"
 
 enum state { STATE_WAITING, STATE_QUEUED, STATE_PROPOSED, STATE_SENT, STATE_DONE };
@@ -181,7 +182,7 @@ static bool call_take_reply(struct calls *c, struct meta_call *call)
         return false;
     memset(&call->result, 0, sizeof(call->result));
     meta_result_set(&call->result, rpc->status, "%s",
-                    rpc->status == -ENOTSUP ? "not every node of the cluster can do this yet"
+                    rpc->status == -ENOTSUP ? META_LEVEL_REFUSAL
                                             : "the leader does not understand this command");
     return true;
 }
@@ -206,7 +207,7 @@ static void call_try(struct calls *c, struct meta_call *call)
     enum calls_route route = c->route(c->arg, call->attempts, &to);
 
     if (route == CALLS_HERE && call->level > c->level(c->arg) && !MUTANT(level_not_asked)) {
-        call_fail(c, call, -ENOTSUP, "not every node of the cluster can do this yet");
+        call_fail(c, call, -ENOTSUP, META_LEVEL_REFUSAL);
     } else if (route == CALLS_HERE) {
         list_push(&c->queue, &call->queued);
         call_move(call, STATE_QUEUED);

@@ -58,4 +58,7 @@ enum {
 
 static_assert((int)META_LEVEL_LAST == (int)NET_VERSION, "the handshake tells the level");
 
+/* With -ENOTSUP, for what needs a higher level than the cluster has. */
+#define META_LEVEL_REFUSAL "not every node of the cluster can do this yet"
+
 #endif /* META_LEVEL_H */

@@ -254,6 +254,15 @@ bool map_client_is_fenced(const struct map *m, uint64_t id)
     return c != NULL ? c->fenced : id <= m->client_last;
 }
 
+bool map_is_claimed(const struct map *m, const struct map_note *note)
+{
+    for (uint32_t i = 0; note != NULL && i < note->claims_count; i++) {
+        if (!map_client_is_fenced(m, note->claims[i].client))
+            return true;
+    }
+    return false;
+}
+
 const struct map_volume *map_volume(const struct map *m, uint32_t id)
 {
     return find(META_TABLE_VOLUME, m->volumes, m->volumes_count, id);

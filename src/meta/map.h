@@ -367,6 +367,8 @@ static inline bool map_image_is_held(const struct map_image *i)
 const struct map_image *map_image_by_name(const struct map *m, const char *name);
 const struct map_client *map_client(const struct map *m, uint64_t id);
 bool map_client_is_fenced(const struct map *m, uint64_t id);
+/* Has a client that is not fenced the image open for its host? The note may be NULL. */
+bool map_is_claimed(const struct map *m, const struct map_note *note);
 const struct map_volume *map_volume(const struct map *m, uint32_t id);
 const struct map_volume *map_volume_by_name(const struct map *m, const char *name);
 /* An image as commands name it: IMAGE, or volume:NAME. NULL has an empty name. */

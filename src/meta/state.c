@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/pool.h"
+#include "meta/level.h"
 #include "meta/state_internal.h"
 #include "meta/tables.h"
 
@@ -308,7 +309,7 @@ static void apply_command(struct meta_state *s, const struct meta_command *c, st
     if (is_zero(s->cluster.uuid) && c->kind != META_CLUSTER_INIT && c->kind != META_STATE_HASH)
         meta_result_set(r, -EAGAIN, "the cluster is not initialised yet");
     else if (meta_command_level(c) > s->cluster.feature_level && c->kind != META_LEVEL_RAISE)
-        meta_result_set(r, -ENOTSUP, "not every node of the cluster can do this yet");
+        meta_result_set(r, -ENOTSUP, META_LEVEL_REFUSAL);
     else
         appliers[c->kind](s, c, r);
     check(r->code == 0 || !s->touched); /* a refused command changes nothing */

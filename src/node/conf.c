@@ -9,6 +9,7 @@
 #include "base/ini.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "io/whole_file.h"
 #include "cli/setup.h"
 #include "gw/s3/s3.h"
 #include "osd/osd.h"
@@ -420,37 +421,20 @@ static bool conf_take(struct node_conf *conf, const struct ini *i, struct proble
     return false;
 }
 
-/* The file's contents, with a terminator. NULL with errno; EFBIG: it is no node file. */
-static char *conf_load(const char *path, size_t *len)
-{
-    FILE *file = fopen(path, "re");
-    char *text = file != NULL ? mem_zalloc(CONF_FILE_MAX + 1) : NULL;
-
-    if (file == NULL)
-        return NULL;
-    *len = fread(text, 1, CONF_FILE_MAX + 1, file);
-    int error = ferror(file) != 0 ? errno : *len > CONF_FILE_MAX ? EFBIG : 0;
-    fclose(file);
-    if (error == 0)
-        return text;
-    free(text);
-    errno = error;
-    return NULL;
-}
-
 static int conf_read_file(const char *path, bool must_exist, struct node_conf *conf,
                           struct problem *p)
 {
     size_t len;
-    char *text = conf_load(path, &len);
+    char *text;
+    const int error = whole_file_read(path, CONF_FILE_MAX, &text, &len);
     enum ini_step step = INI_END;
     struct ini i;
 
-    if (text == NULL && !must_exist && (errno == ENOENT || errno == ENOTDIR))
+    if (!must_exist && (error == -ENOENT || error == -ENOTDIR))
         return 0;
-    if (text == NULL) {
+    if (error < 0) {
         problem_set(p, PROBLEM_USAGE, "bad_config", "cannot read %.200s", path);
-        problem_why(p, "%s", strerror(errno));
+        problem_why(p, "%s", strerror(-error));
         return -1;
     }
     ini_init(&i, text, len);

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/pool.h"
 #include "base/text.h"
+#include "io/whole_file.h"
 
 static char *trimmed(char *s)
 {
@@ -60,41 +60,29 @@ uint32_t nbd_keys_parse(char *text, const char *name, struct nbd_key *out)
     return wrong;
 }
 
-/* Its length, or -errno. `text` has room for NBD_KEYS_FILE_MAX + 1 bytes. */
-static long keys_load(const char *path, char *text)
-{
-    FILE *file = fopen(path, "re");
-
-    if (file == NULL)
-        return -errno;
-    const size_t len = fread(text, 1, NBD_KEYS_FILE_MAX + 1, file);
-    const int error = ferror(file) != 0 ? errno : len > NBD_KEYS_FILE_MAX ? EFBIG : 0;
-    fclose(file);
-    if (error != 0)
-        return -error;
-    text[len] = '\0';
-    return (long)len;
-}
-
 int nbd_keys_read(const char *path, const char *name, struct nbd_key *out, char *why,
                   size_t why_size)
 {
-    char *text = mem_zalloc(NBD_KEYS_FILE_MAX + 1);
-    const long len = keys_load(path, text);
-    int result = len < 0 ? (int)len : strlen(text) != (size_t)len ? -EILSEQ : 0;
+    char *text;
+    size_t len;
+    int result = whole_file_read(path, NBD_KEYS_FILE_MAX, &text, &len);
 
     out->len = 0;
-    const uint32_t wrong = result == 0 ? nbd_keys_parse(text, name, out) : 0;
-    if (len < 0) {
+    if (result < 0) {
         snprintf(why, why_size, "%.200s cannot be read: %s", path, strerror(-result));
-    } else if (result < 0) {
+        return result;
+    }
+    const bool is_text = strlen(text) == len;
+    const uint32_t wrong = is_text ? nbd_keys_parse(text, name, out) : 0;
+    if (!is_text) {
         snprintf(why, why_size, "%.200s is UTF-16 or binary data: save it as UTF-8", path);
+        result = -EILSEQ;
     } else if (wrong != 0) {
         snprintf(why, why_size, "line %u of %.200s is not NAME:KEY, with the key in hexadecimal",
                  wrong, path);
         result = -EINVAL;
     }
-    explicit_bzero(text, len > 0 ? (size_t)len : 0);
+    explicit_bzero(text, len);
     free(text);
     return result;
 }

@@ -1,0 +1,11 @@
+/* Small files that people write, read at once. It blocks, and is not simulated. */
+
+#ifndef IO_WHOLE_FILE_H
+#define IO_WHOLE_FILE_H
+
+#include <stddef.h>
+
+/* 0, or -errno; -EFBIG: it has more than `len_max` bytes. The text has a terminator, and is the caller's to free(). */
+int whole_file_read(const char *path, size_t len_max, char **text, size_t *len);
+
+#endif /* IO_WHOLE_FILE_H */
