@@ -11,6 +11,7 @@
 #include "admin/body.h"
 #include "admin/json.h"
 #include "admin/room.h"
+#include "gw/certificate.h"
 #include "meta/level.h"
 
 enum {
@@ -551,6 +552,7 @@ void admin_report(struct admin *a, const struct admin_osds *osds, const struct m
                               .arg = a->config.arg,
                               .clocks = &clocks,
                               .room = &osds->room,
+                              .certificate_end_s = certificate_end_s(),
                               .now_ms = loop_wall_ms(a->config.loop)};
     struct status_use *uses = mem_zalloc((ADMIN_OSDS_MAX + map->osds_count) * sizeof(*uses));
     for (uint32_t i = 0; i < osds->count; i++) {

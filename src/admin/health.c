@@ -113,6 +113,15 @@ const struct health_code health_codes[] = {
      "The disk is about to fail, something else uses it, or the network to its node is slow.",
      "Look at the disk with `smartctl -a` and `iostat -x 1`. If it stays slow, put another "
      "one in its place: `skerry osd replace OSD PATH`."},
+    {"CERTIFICATE_EXPIRED", STATUS_WARN,
+     "The certificate that the asked node shows to HTTPS and NBD clients has expired, so they "
+     "refuse "
+     "to connect. Only this node says it.",
+     "It was not renewed, the new files cannot be used (the node's log says why), or the node's "
+     "clock is ahead.",
+     "Replace the files that `[tls]` in the node file names, and try them with `skerry node "
+     "--check "
+     "FILE`. The node takes them when the next client connects."},
     {"NEARFULL", STATUS_WARN,
      "Disks are at least 85 % full. \"its log\": of single blocks, which the log of a disk holds.",
      "More was written, or disks are down and the others hold their copies.",

@@ -343,6 +343,15 @@ static void status_check_slow(const struct status_input *in, struct status_repor
                    "is fast enough");
 }
 
+static void status_check_certificate(const struct status_input *in, struct status_report *r)
+{
+    if (in->certificate_end_s == 0 || in->certificate_end_s >= in->now_ms / 1000)
+        return;
+    struct status_check *c = status_add(r, "CERTIFICATE_EXPIRED", STATUS_WARN);
+    say(c->message, "the certificate that this node shows has expired: clients refuse it");
+    say(c->action, "replace the files that [tls] in its node file names; it needs no restart");
+}
+
 static void status_count_local(const struct status_use *u, struct status_report *r)
 {
     r->local_osds++;
@@ -633,6 +642,15 @@ static void status_count_voters(const struct status_input *in, struct status_rep
     }
 }
 
+bool status_is_cut_off(const struct status_input *in)
+{
+    struct status_report r = {0};
+    char missing[STATUS_LIST_MAX];
+
+    status_count_voters(in, &r, missing);
+    return in->raft->leader == 0 && r.voters_up <= r.voters / 2;
+}
+
 /* ---- The two questions ---- */
 
 static void status_no_quorum(const struct map *m, const char *missing, struct status_report *r)
@@ -849,6 +867,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_osds(in->map, out);
     status_check_refused(in, out);
     status_check_slow(in, out);
+    status_check_certificate(in, out);
     status_check_room(in, out);
     status_check_pools(in, out);
     status_count_pgs(in->map, out);

@@ -66,6 +66,7 @@ struct status_input {
     const struct status_use *uses;  /* and their room */
     uint32_t uses_count;
     uint64_t now_ms;                     /* since 1970 */
+    uint64_t certificate_end_s;          /* of the one that this node shows to clients; 0: none */
     const struct clocks_verdict *clocks; /* NULL: not known */
     const struct room_table *room;       /* the same */
 };
@@ -104,6 +105,8 @@ enum { STATUS_MUTE_MAX = 64 };
 void status_mute_name(const char *code, char dst[STATUS_MUTE_MAX]);
 
 void status_make(const struct status_input *in, struct status_report *out);
+/* The node sees no leader, and too few voters to elect one. Takes only `map`, `raft` and `node_is_up`. */
+bool status_is_cut_off(const struct status_input *in);
 
 const char *status_severity_name(enum status_severity severity);
 bool status_osd_is_up(const struct map_osd *o);

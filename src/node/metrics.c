@@ -179,6 +179,7 @@ static void control_read(void *arg, struct list *rows)
                               .node_is_up = node_is_up,
                               .arg = n,
                               .clocks = &clocks,
+                              .certificate_end_s = certificate_end_s(),
                               .now_ms = loop_wall_ms(n->control.loop)};
     metrics_cluster(rows, &in);
 }
@@ -268,9 +269,16 @@ static bool metrics_is_ready(void *arg, char *why, size_t why_size)
 {
     struct node *n = arg;
     const struct map *map = meta_map(n->meta);
+    struct raft_core_status raft;
 
     if (map == NULL || !meta_is_registered(n->meta)) {
         snprintf(why, why_size, "this node has not heard from a leader since it started");
+        return false;
+    }
+    meta_group(n->meta, &raft);
+    if (status_is_cut_off(&(struct status_input){
+            .map = map, .raft = &raft, .node_is_up = node_is_up, .arg = n})) {
+        snprintf(why, why_size, "this node reaches no leader, and no majority of the voters");
         return false;
     }
     for (uint32_t i = 0; i < n->osds_count; i++) {

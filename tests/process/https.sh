@@ -77,10 +77,15 @@ refused 1 'cert.pem has no whole certificate in PEM' "$skerry" node --check "$di
 openssl x509 -in "$dir/first.pem" -key "$dir/first.key" -days -1 -out "$dir/expired.pem"
 cp "$dir/expired.pem" "$dir/cert.pem"
 refused 1 'has expired' "$skerry" node --check "$dir/node.conf"
+start
+"$skerry" --admin "$dir/n.sock" health | has CERTIFICATE_EXPIRED || fail "health says nothing of an expired certificate"
+kill "${pids[-1]}"
+wait "${pids[-1]}" || fail "the node does not stop"
 cp "$dir/first.pem" "$dir/cert.pem"
 "$skerry" node --check "$dir/node.conf" >/dev/null || fail "a good certificate is refused"
 start
 shows() { openssl s_client -connect "$http" </dev/null 2>/dev/null | openssl x509 -noout -subject | grep -q "CN = $1"; }
+"$skerry" --admin "$dir/n.sock" health | has CERTIFICATE_EXPIRED && fail "a good certificate counts as expired"
 shows first || fail "another certificate than the operator's"
 cp "$dir/expired.pem" "$dir/cert.pem"
 keeps_the_old() { curl -fsS --cacert "$dir/first.pem" "https://$http/readyz" && grep -q 'old one stays.*has expired' "$dir/n.log"; }

@@ -153,5 +153,12 @@ list() {
 list 1 | grep -q ListAllMyBuckets || fail "a node whose clock is right takes no signature: $(list 1)"
 list 2 | grep -q RequestTimeTooSkewed || fail "a node whose clock is wrong takes signatures: $(list 2)"
 until_true 10 says 'count(skerry_meta_clock_off_seconds > 34559000)' 1 || fail "Prometheus has no wrong clock"
+
+# A node that has lost the others is not ready: an address that moves must leave it.
+[ "$(code "$base/readyz")" = 200 ] || fail "readyz: $(cat "$dir/answer")"
+node_kill 1
+node_kill 2
+is_cut_off() { [ "$(code "$base/readyz")" = 503 ] && grep -q 'no majority' "$dir/answer"; }
+until_true 20 is_cut_off || fail "a node that is alone says: $(cat "$dir/answer")"
 demo_stop
 echo "$(grep -c '^skerry_' "$dir/metrics.0") samples of a node, $(stat -c %s "$dir/metrics.0") bytes"

@@ -99,6 +99,8 @@ grep -q '^skerry_' "$dir/answer" || fail "metrics are none"
 
 far() { "$skerry" --connect "$url" --ca "$dir/ca.pem" --token-file "$dir/$1" "${@:2}"; }
 far viewer status >/dev/null || fail "status from elsewhere"
+printf '\xef\xbb\xbf%s\r\n' "$(cat "$dir/viewer")" >"$dir/notepad"
+far notepad status >/dev/null || fail "a token file with a byte order mark is not read"
 refused 5 'the user .* may not do this' "$skerry" --connect "$url" --ca "$dir/ca.pem" --token-file "$dir/operator" user create eve --role admin
 grep -q 'needs the role admin' "$dir/refused.out" || fail "nobody says which role it needs"
 refused 5 'ca show' "$skerry" --connect "$url" --token-file "$dir/admin" status

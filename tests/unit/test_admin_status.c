@@ -441,6 +441,22 @@ static void a_log_that_fills_up_is_told(void **state)
     assert_non_null(strstr(world_judge(&w, "NEARFULL")->message, "osd.1 (its log)"));
 }
 
+static void an_election_cuts_no_node_off(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    const struct status_input in = {
+        .map = &w.map, .raft = &w.raft, .node_is_up = world_node_is_up, .arg = &w};
+    w.raft.leader = 0;
+    world_lose_node(&w, 3);
+    assert_false(status_is_cut_off(&in));
+    world_lose_node(&w, 2);
+    assert_true(status_is_cut_off(&in));
+    w.raft.leader = 2;
+    assert_false(status_is_cut_off(&in));
+}
+
 static void a_slow_disk_is_told_once(void **state)
 {
     (void)state;
@@ -790,6 +806,7 @@ int main(void)
         cmocka_unit_test(a_whole_cluster_is_writable_and_survives),
         cmocka_unit_test(a_voter_that_stores_nothing_does_not_count),
         cmocka_unit_test(without_one_node_it_is_writable_and_survives_no_more),
+        cmocka_unit_test(an_election_cuts_no_node_off),
         cmocka_unit_test(a_slow_disk_is_told_once),
         cmocka_unit_test(what_recovery_will_take_goes_by_its_rate),
         cmocka_unit_test(a_member_that_is_still_in_s_but_down_leaves_the_pg_degraded),
