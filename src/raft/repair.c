@@ -70,6 +70,7 @@ struct raft_repair {
     uint32_t voters_count; /* with us, if we are one */
 
     struct repair_peer *source; /* of a snapshot */
+    uint32_t sources_tried;
     struct loop_file *file;
     uint64_t fetched, file_size;
     void *chunk;
@@ -209,11 +210,16 @@ static int repair_try_mend(struct raft_repair *r)
     return -EAGAIN;
 }
 
+/* Another one each time: a peer's snapshot may be damaged too. Our log is checked against the snapshot at its
+ * last entry, so that one must be known. */
 static struct repair_peer *repair_covering(struct raft_repair *r)
 {
     for (uint32_t i = 0; i < r->peers_count; i++) {
-        struct repair_peer *p = &r->peers[i];
-        if (p->verdict == REPAIR_COVERED && p->snapshot_index >= r->index)
+        struct repair_peer *p = &r->peers[r->sources_tried++ % r->peers_count];
+        if (p->verdict == REPAIR_SILENT || p->snapshot_index < r->index)
+            continue;
+        const struct raft_log_record *last = raft_log_get(&r->disk->log, p->snapshot_index);
+        if (last == NULL || !last->is_unknown)
             return p;
     }
     return NULL;
@@ -256,12 +262,23 @@ static bool repair_members_may_change(const struct raft_repair *r)
 
 static int repair_cut(struct raft_repair *r)
 {
+    struct raft_log_disk *log = &r->disk->log;
+    int rv = 0;
+
     if (repair_members_may_change(r) || !repair_is_nobodys(r))
         return -EAGAIN;
     MARK(log_is_cut_before_a_corrupt_record);
     log_warn("raft", "no majority holds a corrupt record: the log is cut before it index=%llu",
              (unsigned long long)r->index);
-    return raft_log_truncate_now(&r->disk->log, r->index);
+    /* Each bad record goes alone. Else a crash may leave it without its copy, and before another one: unknown. */
+    for (uint64_t i = raft_log_last_index(log); i >= r->index && rv == 0; i--) {
+        if (!raft_log_get(log, i)->is_bad)
+            continue;
+        rv = raft_log_truncate_now(log, i + 1);
+        if (rv == 0)
+            rv = raft_log_truncate_now(log, i);
+    }
+    return rv;
 }
 
 /* ---- A peer's snapshot ---- */

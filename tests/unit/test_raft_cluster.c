@@ -902,6 +902,120 @@ static void a_corrupt_entry_is_covered_by_a_peers_snapshot(void **state)
     cluster_deinit(&c);
 }
 
+static void begin_with_three(struct cluster *c)
+{
+    cluster_bootstrap(c);
+    cluster_grow(c, 3);
+    hand_over(c, 1);
+    propose_and_wait(c, 5);
+    cluster_await_even(c);
+}
+
+static void end_when_mended(struct cluster *c, struct node *n)
+{
+    assert_int_equal(node_start(n), 0);
+    assert_true(sim_run_until_true(c->sim, node_is_up, n, sim_now(c->sim) + 20 * NS_PER_S));
+    propose_and_wait(c, 1);
+    cluster_await_even(c);
+    cluster_check_acked(c);
+    cluster_deinit(c);
+}
+
+static void a_damaged_snapshot_of_one_peer_leaves_that_of_the_other(void **state)
+{
+    (void)state;
+    for (uint32_t bad = 1; bad <= 3; bad += 2) {
+        struct cluster c;
+        char path[64];
+        cluster_init(&c, 60, 3);
+        c.value_bytes = 60000;
+        c.snapshot_entries = 20;
+        c.trailing_entries = 2;
+        begin_with_three(&c);
+        struct node *n = &c.nodes[2];
+        const uint64_t index = last_index(n) - 1;
+        node_crash(n, true);
+        propose_and_wait(&c, 150);
+        sim_run_until(c.sim, sim_now(c.sim) + NS_PER_S);
+        damage(n, index, false);
+        snprintf(path, sizeof(path), "raft/snap/%016llx",
+                 (unsigned long long)status_of(&c, bad).snapshot_index);
+        assert_int_equal(sim_disk_flip(c.nodes[bad].host, path, (2 * RAFT_LOG_PAGE + 20) * 8), 0);
+        assert_int_equal(node_start(n), 0);
+        assert_true(sim_run_until_true(c.sim, node_is_up, n, sim_now(c.sim) + 20 * NS_PER_S));
+        cluster_deinit(&c);
+    }
+}
+
+/* Nothing is left to check a peer's entry against. */
+static void a_snapshot_covers_an_unknown_entry_that_peers_still_have(void **state)
+{
+    struct cluster c;
+    (void)state;
+
+    cluster_init(&c, 5, 3);
+    c.snapshot_entries = 40;
+    begin_with_three(&c);
+    struct node *n = &c.nodes[2];
+    const uint64_t index = last_index(n);
+    node_crash(n, true);
+    damage(n, index, true);
+    propose_and_wait(&c, 100);
+    end_when_mended(&c, n);
+}
+
+struct first_flush {
+    struct sim_host *host;
+    struct sim_image *image; /* of the first segment, before it */
+};
+
+static const char first_segment[] = "raft/log/0000000000000001";
+
+static void on_disk_op(void *arg, enum sim_disk_op op)
+{
+    struct first_flush *f = arg;
+
+    if (op == SIM_DISK_FLUSH && f->image == NULL)
+        f->image = sim_image_take(f->host, first_segment);
+}
+
+/* Of the copies that the cut wipes, only those in the first two sectors are gone. */
+static void power_may_be_lost_while_a_corrupt_entry_is_cut_away(void **state)
+{
+    struct sim_page_choice choices[16] = {0};
+    struct cluster c;
+    (void)state;
+
+    cluster_init(&c, 1, 3);
+    begin_with_three(&c);
+    struct node *old = &c.nodes[1];
+    struct first_flush flush = {.host = old->host};
+    const uint64_t index = last_index(old) + 1;
+    keep_together(&c, 1 << 2 | 1 << 3);
+    for (int i = 0; i < 70; i++)
+        node_propose(old, NULL);
+    sim_run_until(c.sim, sim_now(c.sim) + NS_PER_S);
+    node_crash(old, true);
+    sim_net_heal_all(c.sim);
+    damage(old, index, false);
+    propose_and_wait(&c, 1);
+    assert_int_equal(node_start(old), 0);
+    sim_disk_watch(old->host, on_disk_op, &flush);
+    assert_true(sim_run_until_true(c.sim, node_is_up, old, sim_now(c.sim) + 20 * NS_PER_S));
+    sim_disk_watch(old->host, NULL, NULL);
+    node_crash(old, true);
+
+    const uint32_t pages = sim_image_open_pages(flush.image);
+    assert_in_range(pages, 2, COUNT_OF(choices));
+    for (uint32_t i = 0; i < pages; i++) {
+        if (sim_image_page(flush.image, i) == 2)
+            memset(choices[i].sectors, (int)sim_image_contents(flush.image, i) - 1, 2);
+    }
+    assert_int_equal(sim_image_put(old->host, first_segment, flush.image, choices, true), 0);
+    sim_image_free(flush.image);
+    end_when_mended(&c, old);
+}
+
 /* A leader's own entry, which it could give to nobody, goes bad; the others have gone on. */
 static void a_corrupt_entry_that_no_majority_holds_is_cut_away(void **state)
 {
@@ -1141,6 +1255,9 @@ int main(void)
         cmocka_unit_test(a_single_voter_that_loses_power_is_followed_by_its_standby),
         cmocka_unit_test(a_corrupt_entry_is_fetched_from_a_peer),
         cmocka_unit_test(a_corrupt_entry_is_covered_by_a_peers_snapshot),
+        cmocka_unit_test(a_damaged_snapshot_of_one_peer_leaves_that_of_the_other),
+        cmocka_unit_test(a_snapshot_covers_an_unknown_entry_that_peers_still_have),
+        cmocka_unit_test(power_may_be_lost_while_a_corrupt_entry_is_cut_away),
         cmocka_unit_test(a_corrupt_entry_that_no_majority_holds_is_cut_away),
         cmocka_unit_test(a_server_with_a_corrupt_log_waits_for_those_who_know),
         cmocka_unit_test(a_single_server_with_a_corrupt_log_does_not_start),
