@@ -235,7 +235,7 @@ int offline_recover(const char *raft_dir, uint32_t node, bool is_look, struct ra
 {
     struct offline_state s;
     const struct raft_core_alone how = {
-        .dir = raft_dir, .id = node, .is_look = is_look, .fsm = &s.fsm, .last_entry = skip_numbers};
+        .dir = raft_dir, .id = node, .is_look = is_look, .fsm = &s.fsm, .entry = skip_numbers};
 
     int result = state_open(&s);
     if (result < 0)

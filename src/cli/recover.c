@@ -20,7 +20,12 @@ static int stand_alone(const char *dir, const struct identity *id, bool is_look,
         return result;
     problem_set(p, PROBLEM_FAILED, "not_recovered", "the state in %.200s cannot be recovered", dir);
     problem_why(p, "%s", result == -EBADMSG ? "its log is damaged" : strerror(-result));
-    problem_action(p, "try another node that is left; skerry store export reads images from disks");
+    if (is_look || result == -EBADMSG)
+        problem_action(
+            p, "try another node that is left; skerry store export reads images from disks");
+    else
+        problem_action(p, "mend that and repeat the command. If you take another node instead, "
+                          "never start this node again: it may lead alone");
     return -1;
 }
 

@@ -1,7 +1,8 @@
 /*
  * The group has lost a majority for good, and one server goes on alone. It is elected by itself,
  * which commits what its log has; then the group without the others is written into the log. Only a
- * change of members does that, so somebody who does not exist comes and goes.
+ * change of members does that, so somebody who does not exist comes and goes. From the first of these
+ * two the server may lead alone, even if it gets no further: so the caller's entry comes before them.
  */
 
 #include <errno.h>
@@ -12,13 +13,13 @@
 
 enum { ALONE_LIMIT_S = 60, ALONE_GUEST = 0x7fffffff };
 
-enum alone_step { ALONE_BEGIN, ALONE_ADDING, ALONE_REMOVING, ALONE_PROPOSING, ALONE_DONE };
+enum alone_step { ALONE_BEGIN, ALONE_PROPOSING, ALONE_ADDING, ALONE_REMOVING, ALONE_DONE };
 
 struct alone {
     struct loop *loop;
     struct raft_core *core;
     const struct raft_core_fsm *fsm; /* of who wants the state; NULL: nobody does */
-    struct slice (*last_entry)(void *arg);
+    struct slice (*entry)(void *arg);
     enum alone_step step;
     struct raft_proposal change;
     struct task task;
@@ -51,12 +52,13 @@ static void alone_step(struct task *task)
     }
     a->step++;
     a->change = (struct raft_proposal){.done = on_changed};
-    if (a->step == ALONE_PROPOSING && a->last_entry != NULL) {
-        const struct slice entry = a->last_entry(a->fsm->arg);
+    if (a->step == ALONE_PROPOSING) {
+        const struct slice entry = a->entry != NULL ? a->entry(a->fsm->arg) : (struct slice){0};
         a->change.entry = entry.base;
         a->change.len = entry.len;
+        a->step += entry.len == 0;
     }
-    if (a->change.len > 0)
+    if (a->step == ALONE_PROPOSING)
         raft_core_propose(a->core, &a->change);
     else if (a->step == ALONE_ADDING)
         raft_core_assign(a->core, &a->change, ALONE_GUEST, RAFT_CORE_SPARE);
@@ -149,13 +151,15 @@ int raft_core_stand_alone(const struct raft_core_alone *how, struct raft_core_st
     config.is_look = false;
     config.is_alone = true;
     a.fsm = how->fsm;
-    a.last_entry = how->last_entry;
+    a.entry = how->entry;
     result = raft_core_open(&config, &a.core);
     if (result < 0)
         return result;
     loop_timer_start(how->loop, &a.timer, loop_now(how->loop) + ALONE_LIMIT_S * NS_PER_S);
     loop_run(how->loop);
     loop_timer_stop(how->loop, &a.timer);
+    loop_halt(
+        how->loop); /* after a failure, its tasks and the disk's requests point into `a` and the core */
     raft_core_close(a.core);
     return a.result;
 }

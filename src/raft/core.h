@@ -73,6 +73,7 @@ int raft_core_bootstrap_sized(struct loop *loop, const char *dir, uint32_t id,
  * After the loss of a majority: makes server `id` the only member, whatever the others had agreed
  * to without it. Blocks; no node may run there. *out: the group as it was, and how far this server's
  * log goes. With `is_look` it only looks. `fsm`, if it is not NULL, gets the whole state.
+ * The loop is of no use afterwards.
  */
 struct raft_core_status;
 struct raft_core_alone {
@@ -82,8 +83,8 @@ struct raft_core_alone {
     uint32_t id;
     bool is_look;
     const struct raft_core_fsm *fsm; /* apply and restore are called */
-    /* Optional: an entry that is added at the end, unless it is empty. Gets the argument of `fsm`. */
-    struct slice (*last_entry)(void *arg);
+    /* Optional: an entry that is added to that state, unless it is empty. Gets the argument of `fsm`. */
+    struct slice (*entry)(void *arg);
 };
 int raft_core_stand_alone(const struct raft_core_alone *how, struct raft_core_status *out);
 

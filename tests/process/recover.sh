@@ -62,6 +62,28 @@ cmp "$dir/data" "$dir/mended" || fail "other data from a damaged disk and a soun
 refused 6 "only voter" "$skerry" recover --dir "$home"
 look() { { "$skerry" recover --dir "$home" 2>/dev/null || true; } | grep -q "$1"; }
 look "numbers\( [123]\)\{3\}\." || fail "it does not name the voters"
+
+# A recovery that fails half way. Two entries come before the node is the only voter: its election, and what skips numbers.
+# recovers_within PAGES: on a copy, which cannot be written behind these.
+recovers_within() {
+    local rc=0
+    rm -rf "$dir/cut" && mkdir "$dir/cut" && cp -a "$home/raft" "$home/identity" "$dir/cut"
+    (trap '' XFSZ && ulimit -f $(($1 * 4)) && exec "$skerry" recover --dir "$dir/cut" --yes) >"$dir/cut.out" 2>&1 || rc=$?
+    [ $rc -le 1 ] || fail "a recovery that cannot write ends with $rc"
+    return $rc
+}
+cut_has() { { "$skerry" recover --dir "$dir/cut" 2>/dev/null || true; } | sed -n "s/.*$1 \([0-9 ]*\)\.$/\1/p"; }
+low=0 high=4096
+while [ $((high - low)) -gt 1 ]; do
+    if recovers_within $(((low + high) / 2)); then high=$(((low + high) / 2)); else low=$(((low + high) / 2)); fi
+done
+recovers_within $high || fail "no recovery at all: $(cat "$dir/cut.out")"
+while [[ $(cut_has numbers) != *" "* ]]; do
+    recovers_within $((low--)) && fail "a recovery that cannot write succeeds"
+    grep -q 'never start this node' "$dir/cut.out" || fail "nobody warns of a node that may lead alone: $(cat "$dir/cut.out")"
+done
+look "change $(($(cut_has change) - 2))\." || fail "an only voter may have skipped no numbers"
+
 "$skerry" recover --dir "$home" --yes >"$dir/recover.out" || fail "recover"
 look "numbers 1\." || fail "the others are still voters"
 node_restart 0
