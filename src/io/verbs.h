@@ -75,7 +75,8 @@ struct verbs_pair {
 
 /*
  * Open the device of this name; NULL: the one that has the address `near`. -ENOSYS: there is no libibverbs, or this
- * program was built without it; -ENODEV: there is no such device, or it has no port that is up and speaks RoCE v2.
+ * program was built without it; -ENODEV: there is no such device, or it has no port that is up and speaks RoCE v2;
+ * -EACCES: this process may not open it.
  */
 int verbs_open(const char *name, const struct loop_addr *near, struct verbs **out);
 

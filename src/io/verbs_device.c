@@ -471,7 +471,7 @@ static const struct verbs_ops device_ops = {
 };
 
 static struct device *device_try(struct ibv_device *found, const char *name,
-                                 const struct loop_addr *near)
+                                 const struct loop_addr *near, int *error)
 {
     if (name != NULL && strcmp(name, found->name) != 0)
         return NULL;
@@ -479,6 +479,8 @@ static struct device *device_try(struct ibv_device *found, const char *name,
     d->base.ops = &device_ops;
     str_copy(d->base.name, sizeof(d->base.name), found->name);
     d->context = lib.open_device(found);
+    if (d->context == NULL && (errno == EACCES || errno == EPERM))
+        *error = -EACCES;
     if (d->context != NULL && device_choose_gid(d, near, name == NULL) && device_is_up(d))
         d->pd = lib.alloc_pd(d->context);
     if (d->pd != NULL)
@@ -490,7 +492,7 @@ static struct device *device_try(struct ibv_device *found, const char *name,
 int verbs_open(const char *name, const struct loop_addr *near, struct verbs **out)
 {
     struct device *d = NULL;
-    int count = 0;
+    int count = 0, error = -ENODEV;
 
     if (!lib_load())
         return -ENOSYS;
@@ -498,10 +500,10 @@ int verbs_open(const char *name, const struct loop_addr *near, struct verbs **ou
     if (list == NULL)
         return -ENODEV;
     for (int i = 0; i < count && d == NULL; i++)
-        d = device_try(list[i], name, near);
+        d = device_try(list[i], name, near, &error);
     lib.free_device_list(list);
     *out = d != NULL ? &d->base : NULL;
-    return d != NULL ? 0 : -ENODEV;
+    return d != NULL ? 0 : error;
 }
 
 #else

@@ -350,10 +350,11 @@ static void avoid_if_new(struct rdma_conn *c)
         avoid(c);
 }
 
-/* If the other side cannot fetch, as when large packets do not come through, only its own pair fails. */
+/* If large packets do not come through, it may be only the other side's pair that fails: it cannot fetch, or
+ * not answer. */
 static void pair_close(struct rdma_conn *c)
 {
-    if (c->pipe.pair != NULL && c->pipe.pieces != c->pipe.pieces_fetched)
+    if (c->pipe.pair != NULL && c->state == RDMA_OPEN)
         avoid_if_new(c);
     rdma_pipe_close(&c->pipe);
 }

@@ -8,6 +8,8 @@
 
 static const char *why_not(int error)
 {
+    if (error == -EACCES)
+        return "this process may not open the device in /dev/infiniband";
     return error == -ENOSYS
                ? "libibverbs (Debian: libibverbs1, ibverbs-providers) is not installed, "
                  "or this program was built without it"

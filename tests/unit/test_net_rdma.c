@@ -18,7 +18,7 @@
 #include "net/internal.h"
 #include "net/rdma_pipe.h"
 
-enum { BLOCK = 128 << 10, KIND_WRITE = 1, KIND_READ = 2 };
+enum { BLOCK = 128 << 10, KIND_WRITE = 1, KIND_READ = 2, KIND_READ_PAGE = 3 };
 
 struct side {
     struct sim_host *host;
@@ -57,6 +57,9 @@ static void on_request(void *arg, struct rpc_request *req)
         memset(data, 0x77, BLOCK);
         req->reply_data = data;
         req->reply_data_len = BLOCK;
+    } else if (req->kind == KIND_READ_PAGE) {
+        req->reply_data = memset(rpc_reply_buffer(req, 4096), 0, 4096);
+        req->reply_data_len = 4096;
     } else if (req->data_len > 0) {
         assert_int_equal(req->data_len, BLOCK);
         assert_int_equal(((uint8_t *)req->data)[BLOCK - 1], 0x55);
@@ -145,7 +148,7 @@ static int call(struct world *w, uint16_t kind)
         memset(w->block, 0x55, BLOCK);
         w->call.data = &w->data;
         w->call.data_count = 1;
-    } else if (kind == KIND_READ) {
+    } else if (kind == KIND_READ || kind == KIND_READ_PAGE) {
         memset(w->block, 0, BLOCK);
         w->call.data_buf = w->block;
         w->call.data_buf_size = BLOCK;
@@ -288,6 +291,19 @@ static void a_path_over_which_nothing_is_fetched_is_left_too(void **state)
     loop_timer_init(&w->timer, end_server_connection);
     loop_timer_start(w->server.loop, &w->timer, loop_now(w->server.loop));
     assert_int_not_equal(call(w, KIND_WRITE), 0);
+    sim_run_until(w->sim, sim_now(w->sim) + NS_PER_S);
+    assert_transport(w, false);
+    world_close(w);
+}
+
+/* The client has nothing under way, and sees only that the server hangs up. */
+static void a_path_that_loses_answers_of_a_page_is_left_too(void **state)
+{
+    struct world *w = world_open(true, true);
+
+    (void)state;
+    sim_fabric_narrow(w->fabric, 1024);
+    assert_int_not_equal(call(w, KIND_READ_PAGE), 0);
     sim_run_until(w->sim, sim_now(w->sim) + NS_PER_S);
     assert_transport(w, false);
     world_close(w);
@@ -464,6 +480,7 @@ int main(void)
         cmocka_unit_test(a_device_that_fails_is_replaced_by_tcp),
         cmocka_unit_test(a_path_that_does_not_work_is_left_for_a_minute),
         cmocka_unit_test(a_path_over_which_nothing_is_fetched_is_left_too),
+        cmocka_unit_test(a_path_that_loses_answers_of_a_page_is_left_too),
         cmocka_unit_test(a_server_that_reads_nothing_can_still_send),
         cmocka_unit_test(what_is_sent_behind_a_long_fetch_fits_the_queue_of_a_device),
         cmocka_unit_test(memory_is_registered_when_it_is_used),

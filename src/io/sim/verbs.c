@@ -74,6 +74,7 @@ struct sim_fabric {
     struct list pairs, jobs;
     uint32_t number_last, key_last;
     bool is_cut;
+    uint32_t len_max;
 };
 
 static struct sim_verbs *device_of(struct verbs *v)
@@ -192,7 +193,9 @@ static bool is_cut(const struct sim_pair *a, const struct sim_pair *b)
 static bool job_must_wait(const struct sim_job *j, const struct sim_pair *from,
                           const struct sim_pair *to)
 {
-    return is_cut(from, to) || (!j->is_back && j->turn != from->arrived);
+    const bool is_too_long = j->fabric->len_max != 0 && j->len > j->fabric->len_max;
+
+    return is_too_long || is_cut(from, to) || (!j->is_back && j->turn != from->arrived);
 }
 
 static void job_fire(struct sim_event *e)
@@ -408,6 +411,11 @@ void sim_fabric_destroy(struct sim_fabric *f)
 void sim_fabric_cut(struct sim_fabric *f, bool cut)
 {
     f->is_cut = cut;
+}
+
+void sim_fabric_narrow(struct sim_fabric *f, uint32_t len)
+{
+    f->len_max = len;
 }
 
 struct verbs *sim_verbs_create(struct sim_fabric *f, struct sim_host *h)

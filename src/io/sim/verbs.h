@@ -20,6 +20,8 @@ void sim_fabric_destroy(struct sim_fabric *f); /* its devices are closed */
 
 /* Devices reach nobody, though their hosts do. */
 void sim_fabric_cut(struct sim_fabric *f, bool cut);
+/* Only what has at most `len` bytes comes through, as with too small an MTU. 0: all does. */
+void sim_fabric_narrow(struct sim_fabric *f, uint32_t len);
 
 /* A device for a process of the host; verbs_close() frees it. */
 struct verbs *sim_verbs_create(struct sim_fabric *f, struct sim_host *h);
