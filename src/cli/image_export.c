@@ -19,6 +19,7 @@
 #include "base/check.h"
 #include "base/text.h"
 #include "cli/diff.h"
+#include "cli/nodedir.h"
 
 struct export
 {
@@ -219,8 +220,10 @@ static int name_file(struct export *e, struct problem *p)
     if (result != 0 && errno == EINVAL) /* NFS, for one, knows no such flag */
         result = access(e->path, F_OK) == 0 ? (errno = EEXIST, -1) : rename(e->unready, e->path);
     e->is_made = false;
-    if (result == 0)
-        return 0;
+    if (result == 0) {
+        errno = -nodedir_sync_name(e->path);
+        return errno == 0 ? 0 : write_problem(e, p);
+    }
     problem_set(p, errno == EEXIST ? PROBLEM_EXISTS : PROBLEM_FAILED, "not_named",
                 "the export cannot be named %.200s: %s", e->path, strerror(errno));
     problem_why(p, "all data are there, in %.200s", e->unready);

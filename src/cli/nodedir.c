@@ -3,6 +3,8 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -60,6 +62,15 @@ static int dir_sync(const char *dir)
     int result = fsync(fd);
     close(fd);
     return result;
+}
+
+int nodedir_sync_name(const char *path)
+{
+    char copy[PATH_MAX];
+
+    str_copy(copy, sizeof(copy), path);
+    /* One may write to a folder that one cannot read, and some file systems know no such call. */
+    return dir_sync(dirname(copy)) == 0 || errno == EACCES || errno == EINVAL ? 0 : -errno;
 }
 
 int nodedir_write_file(const char *dir, const char *name, const char *text, struct problem *p)

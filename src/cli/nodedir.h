@@ -123,4 +123,7 @@ int nodedir_admin_path(const char *dir, char *dst, size_t dst_size);
 /* "DIR/NAME". False when it does not fit. */
 bool nodedir_path(const char *dir, const char *name, char *dst, size_t dst_size);
 
+/* Makes the name of a new file durable, wherever it is. 0, or -errno. */
+int nodedir_sync_name(const char *path);
+
 #endif /* CLI_NODEDIR_H */

@@ -14,6 +14,7 @@
 
 #include "base/text.h"
 #include "cli/log_device.h"
+#include "cli/nodedir.h"
 #include "cli/setup.h"
 #include "io/disks.h"
 
@@ -717,6 +718,8 @@ static int format_write(struct loop *loop, const char *path, struct loop_file *f
         result = store_format_file(loop, file != NULL ? file : made, f, force);
     if (made != NULL) {
         loop_file_close(made);
+        if (result == 0)
+            result = nodedir_sync_name(path);
         if (result < 0)
             unlink(path);
     }

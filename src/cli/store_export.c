@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/pool.h"
+#include "cli/nodedir.h"
 #include "cli/offline.h"
 #include "osd/code.h"
 
@@ -360,6 +361,8 @@ static int export_all(struct export *e, const char *path, struct problem *p)
         result = export_object(e, i);
     if (result == 0 && fsync(e->file) < 0)
         result = -errno;
+    if (result == 0)
+        result = nodedir_sync_name(path);
     if (e->file >= 0)
         close(e->file);
     if (result == 0)
