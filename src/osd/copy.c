@@ -518,12 +518,13 @@ static void copy_begin_push(struct osd_copy *c)
     }
 }
 
-/* That another one's device has failed must not look as if the object could not be read. */
+/* That another one's device has failed, or the push was damaged on its way, must not look as if the object could not
+ * be read. */
 static int copy_push_result(const struct osd_copy *c)
 {
     for (uint32_t i = 0; i < c->legs_count; i++) {
         if (c->legs[i].result != 0)
-            return c->legs[i].result == -EIO ? -EAGAIN : c->legs[i].result;
+            return osd_is_unreadable(c->legs[i].result) ? -EAGAIN : c->legs[i].result;
     }
     return 0;
 }
