@@ -23,13 +23,14 @@
 
 enum {
     LIVES_PROOF_MS = 5000, /* longer than a dead connection lasts (net/internal.h) */
+    LIVES_HEARD_MS = 3000, /* over one that lives, something comes more often */
     LIVES_AGAIN_MS = 3000, /* it tries more often than that */
 };
 
 /* Of somebody who is taken for a node. */
 enum lives_sign {
     LIVES_SILENT,
-    LIVES_TOLD, /* the leader has just heard it: that may be the new life, so it proves nothing */
+    LIVES_TOLD, /* no proof: its connection is silent, or the leader has just heard it, perhaps the new life */
     LIVES_CONNECTED,
 };
 

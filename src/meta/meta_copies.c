@@ -46,9 +46,10 @@ static enum lives_sign sign_of(struct meta *m, uint32_t node, uint64_t now)
 {
     bool is_told = !meta_leading(m) && m->alive_ns != 0 &&
                    now - m->alive_ns <= m->config.heartbeat_ms * NS_PER_MS * 2;
+    const uint64_t silent = net_silent_ns(m->config.net, net_endpoint_make(NET_CONTROL, node));
 
-    if (net_is_connected(m->config.net, net_endpoint_make(NET_CONTROL, node)))
-        return LIVES_CONNECTED;
+    if (silent != UINT64_MAX) /* a dead connection lasts longer if our loop has stood still */
+        return silent < LIVES_HEARD_MS * NS_PER_MS ? LIVES_CONNECTED : LIVES_TOLD;
     return is_told && m->alive[node] != 0 ? LIVES_TOLD : LIVES_SILENT;
 }
 

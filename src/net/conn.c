@@ -513,7 +513,7 @@ static void conn_received(struct conn *c)
     c->recv_came = false;
     c->recv_busy = false;
     if (result > 0) {
-        c->heard_ns = loop_now(conn_loop(c));
+        c->heard_ns = c->received_ns = loop_now(conn_loop(c));
         c->net->received[c->stage.rdma != NULL] += (uint64_t)result;
         if (c->recv_direct) {
             check(result <= (int64_t)c->rx_left);
@@ -707,7 +707,7 @@ struct conn *conn_create(struct net *n, const struct stage *stage, const struct 
     c->remote_node = h->node;
     c->remote_advertise = h->advertise;
     c->version = h->version;
-    c->opened_ns = c->heard_ns = c->sent_ns = c->used_ns = now;
+    c->opened_ns = c->received_ns = c->heard_ns = c->sent_ns = c->used_ns = now;
     list_init(&c->link);
     list_init(&c->intake_link);
     list_init(&c->queue);

@@ -196,7 +196,8 @@ struct conn {
     struct loop_timer timer;
     bool tick;
     uint64_t tick_due_ns;
-    uint64_t opened_ns, heard_ns, sent_ns, used_ns;
+    uint64_t opened_ns, sent_ns, used_ns;
+    uint64_t received_ns, heard_ns;      /* the second also moves when we did not listen */
     uint64_t rx_since_ns, send_since_ns; /* of what is under way */
 
     struct loop_op recv;

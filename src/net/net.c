@@ -214,14 +214,17 @@ const struct metric_table net_metrics = {"Connections between nodes", "loop",
                                          sizeof(struct net_figures), net_fields,
                                          COUNT_OF(net_fields)};
 
-bool net_is_connected(const struct net *n, net_endpoint peer)
+uint64_t net_silent_ns(const struct net *n, net_endpoint peer)
 {
+    uint64_t least = UINT64_MAX;
+
     list_for_each (pos, &n->conns) {
         const struct conn *c = container_of(pos, struct conn, link);
-        if (c->remote == peer && c->state == CONN_OPEN)
-            return true;
+        const uint64_t silent = loop_now(n->config.loop) - c->received_ns;
+        if (c->remote == peer && c->state == CONN_OPEN && silent < least)
+            least = silent;
     }
-    return false;
+    return least;
 }
 
 void net_kick(struct net *n)

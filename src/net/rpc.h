@@ -183,8 +183,8 @@ void net_figures(const struct net *n, struct net_figures *out);
 
 extern const struct metric_table net_metrics; /* of struct net_figures */
 
-/* Is there a connection with it, whoever began it? */
-bool net_is_connected(const struct net *n, net_endpoint peer);
+/* For how long nothing has come from it, whoever began the connection. UINT64_MAX: there is none. */
+uint64_t net_silent_ns(const struct net *n, net_endpoint peer);
 
 /* ---- Calls ---- */
 

@@ -57,10 +57,10 @@ void net_shut_out(struct net *n, uint32_t node)
     (void)n, (void)node;
 }
 
-bool net_is_connected(const struct net *n, net_endpoint peer)
+uint64_t net_silent_ns(const struct net *n, net_endpoint peer)
 {
     (void)n, (void)peer;
-    return false;
+    return UINT64_MAX;
 }
 
 void rpc_reply(struct rpc_request *req)

@@ -779,6 +779,25 @@ static void a_paused_process_does_not_take_its_own_pause_for_silence(void **stat
     world_deinit(w);
 }
 
+static void a_pause_does_not_count_as_having_heard_somebody(void **state)
+{
+    const net_endpoint other = net_endpoint_make(NET_OSD, 2);
+    struct world *w = &world;
+    struct node *a = two_nodes(w, 14);
+
+    (void)state;
+    net_want(a->net, other, true);
+    world_run(w, 5 * S);
+    assert_in_range(net_silent_ns(a->net, other), 0, 2 * S);
+    sim_net_cut(w->sim, 2, 1, true);
+    sim_net_cut(w->sim, 1, 2, true);
+    sim_host_pause(a->host, 2500 * MS);
+    world_run(w, 4 * S);
+    assert_true(net_silent_ns(a->net, other) >=
+                3 * S); /* over TCP, the connection is still there */
+    world_deinit(w);
+}
+
 static void calls_started_in_a_partition_end_by_their_deadline(void **state)
 {
     struct world *w = &world;
@@ -1892,6 +1911,7 @@ int main(void)
         cmocka_unit_test(a_crashed_peer_is_lost_at_once_and_refused_after),
         cmocka_unit_test(a_silent_partition_ends_calls_within_four_seconds),
         cmocka_unit_test(a_paused_process_does_not_take_its_own_pause_for_silence),
+        cmocka_unit_test(a_pause_does_not_count_as_having_heard_somebody),
         cmocka_unit_test(calls_started_in_a_partition_end_by_their_deadline),
         cmocka_unit_test(a_message_without_answer_is_done_when_sent),
         cmocka_unit_test(another_incarnation_is_told_so_without_being_handled),
@@ -1938,6 +1958,7 @@ int main(void)
         cmocka_unit_test(a_crashed_peer_is_lost_at_once_and_refused_after),
         cmocka_unit_test(a_silent_partition_ends_calls_within_four_seconds),
         cmocka_unit_test(a_paused_process_does_not_take_its_own_pause_for_silence),
+        cmocka_unit_test(a_pause_does_not_count_as_having_heard_somebody),
         cmocka_unit_test(calls_started_in_a_partition_end_by_their_deadline),
         cmocka_unit_test(a_message_without_answer_is_done_when_sent),
         cmocka_unit_test(another_incarnation_is_told_so_without_being_handled),
