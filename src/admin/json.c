@@ -423,6 +423,7 @@ static void json_image_notes(const struct map *m, const struct map_image *i, jso
     json_object_set_new(object, "host",
                         n->holder[0] != '\0' ? json_string(n->holder) : json_null());
     json_object_set_new(object, "host_node", json_host_node(m, n));
+    json_object_set_new(object, "host_has_it_open", json_boolean(map_is_claimed(m, n)));
     json_object_set_new(object, "host_since", admin_json_time(n->held_ms / 1000));
     json_object_set_new(object, "iops", json_unless_0(n->iops));
     json_object_set_new(object, "bytes_per_second", json_unless_0(n->rate));

@@ -87,14 +87,7 @@ struct loop_addr cluster_host(const struct cluster_way *c)
 
 void cluster_host_name(const struct cluster_way *c, char dst[META_NAME_MAX])
 {
-    const struct map_node *node = host_node(c);
-    struct map_network host = {.bits = 128};
-
-    dst[0] = '\0';
-    if (node == NULL)
-        return;
-    memcpy(host.ip, node->addr.ip, sizeof(host.ip));
-    map_network_format(&host, dst, META_NAME_MAX);
+    map_host_name(client_map(c->net.client), c->id.node, dst);
 }
 
 int cluster_may_write(const struct cluster_way *c, const struct client_handle *h, const char *name,

@@ -236,7 +236,7 @@ int cli_image_unlock(struct cli *c, struct problem *p)
     } else {
         if (cli_api(c, "GET", path, NULL, &reply, p) < 0)
             return -1;
-        bool is_open = json_is_string(json_object_get(reply, "host_node"));
+        bool is_open = json_is_true(json_object_get(reply, "host_has_it_open"));
         if (is_open) {
             problem_set(p, PROBLEM_SAFETY, "in_use", "%s has image %s open since %s",
                         cli_text_of(reply, "host"), c->args[0], cli_text_of(reply, "host_since"));
@@ -278,7 +278,7 @@ static void print_notes(const json_t *image)
     }
     if (json_is_string(json_object_get(image, "host")))
         printf("%-14s %s, since %s\n",
-               json_is_string(json_object_get(image, "host_node")) ? "used by" : "locked for",
+               json_is_true(json_object_get(image, "host_has_it_open")) ? "used by" : "locked for",
                cli_text_of(image, "host"), cli_text_of(image, "host_since"));
     print_limits(image);
     cli_print_snapshots(image);

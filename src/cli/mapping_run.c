@@ -62,13 +62,14 @@ struct mapping {
     struct task task;
     struct loop_timer timer;
     struct loop_msg stopped;
-    struct meta_call leave;
-    uint64_t map_ns;              /* since when there is a map; 0: there is none */
+    struct meta_call leave, forget; /* our client id; that of a process that was killed */
+    uint64_t map_ns;                /* since when there is a map; 0: there is none */
     uint64_t say_ns;              /* when it is time for the next line, look at the keys, or end */
     struct client_handle *handle; /* for its size */
     struct mapping_record record;
     int record_fd;
     bool is_announced, has_failed;
+    bool is_forgetting;
     bool has_clients; /* as the record says */
 
     /* The second thread. */
@@ -86,11 +87,16 @@ struct mapping {
 
 /* ---- The only export ---- */
 
+/* A device keeps its image, whichever has the name by now. */
 static int open_only(struct nbd_backend *b, const char *name, struct nbd_opened *out)
 {
     struct mapping *m = container_of(b, struct mapping, backend.base);
+    const int error = strcmp(name, m->config->image) == 0 ? m->images.open(b, name, out) : -ENOENT;
 
-    return strcmp(name, m->config->image) == 0 ? m->images.open(b, name, out) : -ENOENT;
+    if (error != 0 || m->record.image_id == 0 || m->record.image_id == out->image)
+        return error;
+    b->close(b, out->handle);
+    return -ENOENT;
 }
 
 static bool next_only(struct nbd_backend *b, uint64_t *cursor, struct nbd_listed *out)
@@ -108,15 +114,6 @@ static enum nbd_right right_of_host(struct nbd_backend *b, uint64_t image,
     const struct nbd_visitor host = {cluster_host(&m->way), v != NULL ? v->key : NULL};
 
     return nbd_rules_right(client_map(m->way.net.client), image, &host);
-}
-
-static bool claim_for_host(struct nbd_backend *b, struct client_claim *claim, uint64_t deadline_ns)
-{
-    const struct mapping *m = container_of(b, struct mapping, backend.base);
-
-    if (claim->host[0] == '\0')
-        cluster_host_name(&m->way, claim->host);
-    return m->images.claim(b, claim, deadline_ns);
 }
 
 /* ---- The kernel, on a thread of its own ---- */
@@ -226,9 +223,10 @@ static int say_not_served(struct mapping *m, int error)
     return -1;
 }
 
-static enum vhost_right vhost_right_of_host(struct mapping *m)
+static enum vhost_right vhost_right_of_host(void *arg, uint64_t image)
 {
-    const enum nbd_right right = right_of_host(&m->backend.base, client_handle_id(m->handle), NULL);
+    struct mapping *m = arg;
+    const enum nbd_right right = right_of_host(&m->backend.base, image, NULL);
 
     return right == NBD_RIGHT_WRITE  ? VHOST_MAY_WRITE
            : right == NBD_RIGHT_READ ? VHOST_MAY_READ
@@ -237,15 +235,13 @@ static enum vhost_right vhost_right_of_host(struct mapping *m)
 
 static int serve_vhost(struct mapping *m)
 {
-    char host[META_NAME_MAX];
-
-    cluster_host_name(&m->way, host);
     const struct vhost_server_config server = {.loop = m->loop,
                                                .client = m->way.net.client,
                                                .image = m->record.image,
                                                .unix_path = m->record.socket,
-                                               .host = host,
-                                               .right = vhost_right_of_host(m),
+                                               .host = "",
+                                               .right = vhost_right_of_host,
+                                               .arg = m,
                                                .is_read_only = m->config->is_read_only};
     int error = vhost_server_create(&server, &m->vhost);
 
@@ -281,15 +277,33 @@ static void refuse(struct mapping *m)
     fail(m);
 }
 
+static void say_missing(struct mapping *m)
+{
+    if (m->record.image_id != 0) {
+        problem_set(m->problem, PROBLEM_NOT_FOUND, "no_image",
+                    "the image of /dev/nbd%u is no longer called %.200s", m->record.index,
+                    m->config->image);
+        problem_action(m->problem, "give it that name again, or run skerry unmap %.200s",
+                       m->config->image);
+    } else {
+        problem_set(m->problem, PROBLEM_NOT_FOUND, "no_image", "there is no image %.200s",
+                    m->config->image);
+        problem_action(m->problem, "choose one that skerry image list shows, or create one: skerry "
+                                   "image create NAME SIZE");
+    }
+    fail(m);
+}
+
 static void step_finding(struct mapping *m, uint64_t now)
 {
     struct nbd_opened opened = {0};
-    int found = m->images.open(&m->backend.base, m->config->image, &opened);
+    int found = open_only(&m->backend.base, m->config->image, &opened);
 
     if (found != -EAGAIN && m->map_ns == 0)
         m->map_ns = now;
     if (found == 0) {
         m->handle = opened.handle;
+        m->record.image_id = m->config->socket == NULL ? opened.image : 0;
         atomic_store(&m->size, opened.terms.size);
         m->state = MAPPING_SERVING;
         m->say_ns = now;
@@ -298,11 +312,7 @@ static void step_finding(struct mapping *m, uint64_t now)
         else if ((m->config->is_vhost ? serve_vhost(m) : serve_nbd(m)) < 0)
             fail(m);
     } else if (found == -ENOENT && now >= m->map_ns + MISSING_MS * NS_PER_MS) {
-        problem_set(m->problem, PROBLEM_NOT_FOUND, "no_image", "there is no image %.200s",
-                    m->config->image);
-        problem_action(m->problem, "choose one that skerry image list shows, or create one: skerry "
-                                   "image create NAME SIZE");
-        fail(m);
+        say_missing(m);
     } else if (now >= m->say_ns) {
         log_warn("map", "waits for a node of the cluster to answer");
         m->say_ns = now + SAY_MS * NS_PER_MS;
@@ -393,10 +403,38 @@ static void say_clients(struct mapping *m)
     m->record.clients = NULL;
 }
 
+static void on_forgotten(struct meta_call *call)
+{
+    container_of(call, struct mapping, forget)->is_forgetting = false;
+}
+
+/* Nobody else knows that the process before us is dead, and what it has claimed would stay for ever. */
+static void keep_client(struct mapping *m)
+{
+    const struct map_client *before = map_client(client_map(m->way.net.client), m->record.client);
+    struct meta_access *meta = meta_remote_access(m->way.net.remote);
+    struct client_status st;
+    struct problem ignored;
+
+    client_status(m->way.net.client, &st);
+    if (st.id == 0 || st.id == m->record.client || m->is_forgetting)
+        return;
+    if (before == NULL || before->node != 0) {
+        m->record.client = st.id;
+        mapping_record_write(m->record_fd, &m->record, &ignored);
+        return;
+    }
+    m->is_forgetting = true;
+    m->forget = (struct meta_call){.loop = m->loop,
+                                   .command = {.kind = META_CLIENT_REMOVE, .client = before->id},
+                                   .done = on_forgotten};
+    meta->submit(meta, &m->forget);
+}
+
 static void look_at_rights(struct mapping *m)
 {
     if (m->vhost != NULL)
-        vhost_server_allow(m->vhost, vhost_right_of_host(m));
+        vhost_server_look_at_rights(m->vhost);
     else
         nbd_server_look_at_rights(m->server);
 }
@@ -410,6 +448,7 @@ static void step_serving(struct mapping *m, uint64_t now)
         nbd_server_status(m->server, &status);
     atomic_store(&m->connections, status.connections);
     atomic_store(&m->size, client_handle_size(m->handle));
+    keep_client(m);
     if (now >= m->say_ns) {
         look_at_rights(m);
         say_clients(m);
@@ -471,6 +510,8 @@ static int name_record(struct mapping *m)
     if (config->socket != NULL && device_is_there(r->index))
         return problem_set(m->problem, PROBLEM_EXISTS, "mapped", "%.200s is still /dev/nbd%u",
                            config->image, r->index);
+    if (!device_is_there(r->index))
+        r->image_id = 0;
     m->device.index = r->index;
     m->device.is_read_only = config->is_read_only;
     mapping_word(config->image, word);
@@ -507,7 +548,6 @@ static int mapping_open(struct mapping *m)
     m->backend.base.open = open_only;
     m->backend.base.next = next_only;
     m->backend.base.right = right_of_host;
-    m->backend.base.claim = claim_for_host;
     m->stopped.run = on_stopped;
     m->say_ns = loop_now(m->loop) + SAY_MS * NS_PER_MS;
     task_init(&m->task, step);

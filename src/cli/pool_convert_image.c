@@ -67,7 +67,7 @@ bool convert_is_in_use(const struct map *m, const struct map_image *i, const jso
     }
     if (map_is_claimed(m, note)) {
         snprintf(why, PROBLEM_TEXT_MAX,
-                 "host %.80s has it open (if that has crashed: skerry image unlock %s)",
+                 "host %.80s has it open (if that has crashed: skerry image unlock %s --force)",
                  note->holder, i->name);
         return true;
     }

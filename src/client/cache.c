@@ -244,6 +244,16 @@ static void cache_on_pen(struct client_pen_take *t)
     loop_wake(k->client->loop, &k->task);
 }
 
+/* Only this host's clients write to its memory. */
+static bool is_locked_out(const struct client_cache *k)
+{
+    const struct map_note *note = client_handle_note(k->handle);
+    char host[META_NAME_MAX];
+
+    map_host_name(k->client->map, k->client->config.home, host);
+    return note != NULL && note->is_reserved && strcmp(note->holder, host) != 0;
+}
+
 /* A new epoch ends what the earlier process or id had under way. */
 static void cache_judge(struct client_cache *k)
 {
@@ -253,7 +263,7 @@ static void cache_judge(struct client_cache *k)
         k->state = CACHE_WRITING;
     } else if (row != NULL && row->epoch < k->journal->head.held.epoch) {
         return; /* our map is older than the writes */
-    } else if (row == NULL || row->read_only ||
+    } else if (row == NULL || row->read_only || is_locked_out(k) ||
                (!journal_knows_pen(&k->journal->head, pen_of(row)) && RULE(pen_of_cache))) {
         cache_lose(k);
     } else {

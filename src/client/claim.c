@@ -29,10 +29,10 @@ bool client_claim_start(struct client *c, struct client_claim *claim, uint64_t d
 
     if (c->id_state != CLIENT_ID_VALID)
         return false;
-    const struct map_node *node = c->map != NULL ? map_node(c->map, c->config.node) : NULL;
     if (claim->host[0] == '\0')
-        snprintf(claim->host, sizeof(claim->host), "a program on %.100s",
-                 node != NULL ? node->name : "a node");
+        map_host_name(c->map, c->config.home, claim->host);
+    if (claim->host[0] == '\0') /* its node was removed */
+        snprintf(claim->host, sizeof(claim->host), "a program of node %u", c->config.home);
     claim->client = c;
     claim->call = (struct meta_call){
         .loop = c->loop,

@@ -77,7 +77,7 @@ struct client_claim {
     uint64_t image;
     uint64_t number; /* not 0. What `ends` is the claim of the same number */
     bool ends;
-    char host[META_NAME_MAX]; /* "": a program on this node */
+    char host[META_NAME_MAX]; /* "": the host that we run on */
     void (*done)(struct client_claim *claim);
 
     /* In done(), call.result is the answer. 0: the map shows it, so handles that are opened now, or

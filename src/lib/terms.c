@@ -97,7 +97,6 @@ void lib_claim(struct skerry_image *image, struct ask *opening)
         image->claim.number = ++s->claims;
     lib_image_enter(image); /* others that are opened meanwhile have to find the number */
     image->claim.done = on_claimed;
-    cluster_host_name(&s->way, image->claim.host);
     image->claim_until_ns = loop_now(s->thread.loop) + CLAIM_MS * NS_PER_MS;
     loop_timer_init(&image->claim_timer, claim_on_timer);
     claim_begin(image);

@@ -254,6 +254,18 @@ bool map_client_is_fenced(const struct map *m, uint64_t id)
     return c != NULL ? c->fenced : id <= m->client_last;
 }
 
+void map_host_name(const struct map *m, uint32_t node, char dst[META_NAME_MAX])
+{
+    const struct map_node *row = m != NULL ? map_node(m, node) : NULL;
+    struct map_network host = {.bits = 128};
+
+    dst[0] = '\0';
+    if (row == NULL)
+        return;
+    memcpy(host.ip, row->addr.ip, sizeof(host.ip));
+    map_network_format(&host, dst, META_NAME_MAX);
+}
+
 bool map_is_claimed(const struct map *m, const struct map_note *note)
 {
     for (uint32_t i = 0; note != NULL && i < note->claims_count; i++) {

@@ -367,6 +367,8 @@ static inline bool map_image_is_held(const struct map_image *i)
 const struct map_image *map_image_by_name(const struct map *m, const char *name);
 const struct map_client *map_client(const struct map *m, uint64_t id);
 bool map_client_is_fenced(const struct map *m, uint64_t id);
+/* What the host of this node is called in locks: its address. "" if there is no such node. */
+void map_host_name(const struct map *m, uint32_t node, char dst[META_NAME_MAX]);
 /* Has a client that is not fenced the image open for its host? The note may be NULL. */
 bool map_is_claimed(const struct map *m, const struct map_note *note);
 const struct map_volume *map_volume(const struct map *m, uint32_t id);

@@ -117,6 +117,19 @@ is_counted() { curl -sf "$(of 0 metrics)" | grep -x 'skerry_client_cache_losses_
 until_true 20 is_counted || fail "the metrics do not say it"
 until_true 20 is_shm_empty || fail "memory is kept after the loss was told"
 
+# ---- … or the image is locked for another host, which may have read it ----
+
+cli image create kept 16M >/dev/null
+cli image set kept --cache writeback >/dev/null
+die_with_writes kept
+until_true 30 "$skerry" --admin "$(of 1 admin)" image lock kept 10.9.9.1 || fail "the image cannot be locked"
+come_back
+epoch=$(cli -o json image show kept | jq .epoch)
+! nbd 0 kept "" 2>/dev/null || fail "a host opens an image that is locked for another one"
+[ "$(cli -o json image show kept | jq .epoch)" = "$epoch" ] || fail "a host that is locked out writes what it has cached"
+until_true 60 says_lost "kept (on n1)" || fail "status does not say what the lock has cost"
+rm /dev/shm/skerry-*
+
 # ---- Who does not end with this machine has no cache; nor has anybody without the setting ----
 
 cli image set moved --writers turns >/dev/null

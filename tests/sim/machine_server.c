@@ -91,8 +91,7 @@ static void server_serve(struct machine_server *s)
                                                .client = s->net.client,
                                                .image = MACHINE_IMAGE,
                                                .unix_path = SOCKET,
-                                               .host = "host",
-                                               .right = VHOST_MAY_WRITE};
+                                               .host = "host"};
 
     if (map == NULL || map_image_by_name(map, MACHINE_IMAGE) == NULL)
         return;

@@ -70,13 +70,12 @@ static bool claim_ask(struct nbd_conn *c, bool ends)
 
 static void claim_name(struct nbd_conn *c, uint64_t image)
 {
-    static const struct loop_addr local; /* it came by the unix socket */
     struct map_network host = {.bits = 128};
 
     memcpy(host.ip, c->address.ip, sizeof(host.ip));
     c->claiming.image = image;
     c->claiming.host[0] = '\0';
-    if (memcmp(host.ip, local.ip, sizeof(host.ip)) != 0)
+    if (!c->is_local) /* each host is 127.0.0.1 to its own node */
         map_network_format(&host, c->claiming.host, sizeof(c->claiming.host));
     const struct nbd_conn *other = find_same_holder(c);
     c->claiming.number = other != NULL ? other->claiming.number : ++c->server->claims;

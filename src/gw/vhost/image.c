@@ -94,6 +94,14 @@ static bool is_for_one_host(struct client *client, const struct map_image *i)
     return i->one_host || (note != NULL && note->holder[0] != '\0');
 }
 
+enum vhost_right vhost_image_right(const struct vhost_session *s)
+{
+    const struct vhost_server *server = s->server;
+
+    return server->right != NULL ? server->right(server->arg, client_handle_id(s->handle))
+                                 : VHOST_MAY_WRITE;
+}
+
 int vhost_image_open(struct vhost_session *s)
 {
     struct client *client = s->server->client;
@@ -110,15 +118,16 @@ int vhost_image_open(struct vhost_session *s)
     }
     const struct map_image *i = map_image(client_map(client), client_handle_id(s->handle));
     const bool is_snapshot = client_handle_is_snapshot(s->handle);
+    const enum vhost_right right = vhost_image_right(s);
     s->terms.size = client_handle_size(s->handle);
-    if (s->server->right == VHOST_MAY_NOTHING) {
+    if (right == VHOST_MAY_NOTHING) {
         log_warn(
             "vhost",
             "a virtual machine is refused: this host may not use the image (skerry image allow)");
         return -EACCES;
     }
-    s->terms.is_read_only = s->server->is_read_only || s->server->right != VHOST_MAY_WRITE ||
-                            is_snapshot || (i != NULL && i->read_only);
+    s->terms.is_read_only = s->server->is_read_only || right != VHOST_MAY_WRITE || is_snapshot ||
+                            (i != NULL && i->read_only);
     if (s->claim == VHOST_CLAIM_NONE && !client_cache_settle(s->handle, &s->task))
         return -EAGAIN;
     return !is_snapshot && i != NULL && is_for_one_host(client, i) ? claim_look(s, i->id) : 0;

@@ -20,6 +20,13 @@ size_t vhost_inflight_size(uint32_t queue_size)
     return (size + 63) / 64 * 64;
 }
 
+bool vhost_inflight_bind(struct vhost_inflight *f, uint64_t image)
+{
+    if (GET(f->image) == 0)
+        PUT(f->image, image);
+    return GET(f->image) == image;
+}
+
 /* Requests that the used index covers are no longer under way, though we may not have come to say so. */
 static void end_batch(struct vhost_inflight *f, uint16_t size, uint16_t count)
 {

@@ -6,9 +6,11 @@
  * The format and the order of its changes are of QEMU's specification ("Inflight I/O tracking"), for
  * split queues. Each change is one store, and they are made in the order in which they are written here.
  *
- *   0 u64 features, 0     8 u16 version, 1 (0: nobody has used it)   10 u16 size of the queue
+ *   0 u64 the image       8 u16 version, 1 (0: nobody has used it)   10 u16 size of the queue
  *  12 u16 head of the last batch of used requests                    14 u16 used index
  *  16 for each descriptor: u8 is under way, 5 unused, u16 next of its batch, u64 counter
+ *
+ * The first field, there for features of which none exist, is the number of the image that the guest has; 0: none yet.
  *
  * Pure, and fuzzed: the memory may hold anything.
  */
@@ -30,13 +32,16 @@ struct vhost_inflight_entry {
 };
 
 struct vhost_inflight {
-    uint64_t features;
+    uint64_t image;
     uint16_t version, size;
     uint16_t batch, used;
     struct vhost_inflight_entry entries[];
 };
 
 size_t vhost_inflight_size(uint32_t queue_size); /* of one queue */
+
+/* From now on it is of this image. False: it is of another one. */
+bool vhost_inflight_bind(struct vhost_inflight *f, uint64_t image);
 
 /* Make it one for this queue, or find what is under way. `used`: the queue's used index. How many
  * there are, in order of their begin in `heads`, which has room for the queue's size. */

@@ -168,7 +168,8 @@ struct vhost_server {
     struct client *client;
     char *image;
     char host[META_NAME_MAX];
-    enum vhost_right right;
+    enum vhost_right (*right)(void *arg, uint64_t image);
+    void *arg;
     bool is_read_only;
     uint64_t claims; /* numbers given to them */
     struct vhost_session *session;
@@ -201,6 +202,7 @@ static inline bool vhost_session_is_torn(const struct vhost_session *s)
 /* image.c */
 /* 0: the image is open; -EAGAIN: not yet; else it cannot be, and the log says why. */
 int vhost_image_open(struct vhost_session *s);
+enum vhost_right vhost_image_right(const struct vhost_session *s); /* it has a handle */
 bool vhost_image_close(struct vhost_session *s); /* no operation is under way. False: not yet */
 void vhost_image_see_limits(struct vhost_session *s);
 bool vhost_image_may_change(struct vhost_session *s); /* else session.waiting is taken up later */

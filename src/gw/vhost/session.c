@@ -380,8 +380,15 @@ static int set_inflight(struct vhost_session *s)
         s->queues[i].ring.inflight = NULL;
     shared_memory_unmap(&s->inflight);
     s->inflight_queues = queues;
-    return shared_memory_map(&s->inflight, s->fds[0], s->message.inflight.offset,
-                             s->message.inflight.size);
+    const int error = shared_memory_map(&s->inflight, s->fds[0], s->message.inflight.offset,
+                                        s->message.inflight.size);
+    struct vhost_inflight *first = error == 0 ? queue_inflight(&s->queues[0]) : NULL;
+    if (first == NULL || vhost_inflight_bind(first, client_handle_id(s->handle)))
+        return error;
+    log_warn("vhost",
+             "a virtual machine is refused: another image has got the name since it began image=%s",
+             s->server->image);
+    return -ESTALE;
 }
 
 static int set_kick(struct vhost_session *s, struct vhost_queue *q)

@@ -109,6 +109,7 @@ int vhost_server_create(const struct vhost_server_config *config, struct vhost_s
     }
     s->image = mem_strdup(config->image);
     s->right = config->right;
+    s->arg = config->arg;
     str_copy(s->host, sizeof(s->host), config->host);
     gw_buffers_init(&s->buffers, s->loop, VHOST_MEMORY,
                     (struct gw_buffer_kind){VHOST_SMALL_SIZE, VHOST_REQUESTS_MAX},
@@ -122,13 +123,11 @@ int vhost_server_create(const struct vhost_server_config *config, struct vhost_s
     return 0;
 }
 
-void vhost_server_allow(struct vhost_server *s, enum vhost_right right)
+void vhost_server_look_at_rights(struct vhost_server *s)
 {
-    const bool is_less = right < s->right;
-
-    s->right = right;
-    if (!is_less || s->session == NULL || s->session->state != VHOST_SERVING ||
-        (right == VHOST_MAY_READ && s->session->terms.is_read_only))
+    if (s->session == NULL || s->session->state != VHOST_SERVING ||
+        vhost_image_right(s->session) >=
+            (s->session->terms.is_read_only ? VHOST_MAY_READ : VHOST_MAY_WRITE))
         return;
     log_info("vhost",
              "a virtual machine is disconnected, as it may do less with its image now image=%s",

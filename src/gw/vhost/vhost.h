@@ -24,8 +24,10 @@ struct vhost_server_config {
     struct client *client;
     const char *image;     /* or IMAGE@SNAPSHOT */
     const char *unix_path; /* of the socket */
-    const char *host;      /* its name, for images that one host has at a time */
-    enum vhost_right right;
+    const char
+        *host; /* its name, for images that one host has at a time; "": as the client has it */
+    enum vhost_right (*right)(void *arg, uint64_t image); /* NULL: it may write */
+    void *arg;
     bool is_read_only;
 };
 
@@ -33,7 +35,7 @@ struct vhost_server_config {
 int vhost_server_create(const struct vhost_server_config *config, struct vhost_server **out);
 
 /* The rules may have changed. Whoever may do less than before is disconnected. */
-void vhost_server_allow(struct vhost_server *s, enum vhost_right right);
+void vhost_server_look_at_rights(struct vhost_server *s);
 
 /* Accept nobody, begin nothing, answer what is under way; then `done_msg` is posted to `to`. It takes as
  * long as the cluster needs: the caller may close without it. */
