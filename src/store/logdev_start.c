@@ -82,8 +82,10 @@ int logdev_format(struct loop *loop, const struct superblock *super, const char 
 
 /* ---- Reading ---- */
 
-/* A block that was being written may be unreadable: it counts as none. Returns how many are. */
-static uint32_t read_blocks(struct logdev *j, uint8_t *buf, uint32_t count, uint64_t offset)
+/* A block that was being written may be unreadable: it counts as none. Returns how many are; `is_bad`, unless it
+ * is NULL, says which. */
+static uint32_t read_blocks(struct logdev *j, uint8_t *buf, uint32_t count, uint64_t offset,
+                            bool *is_bad)
 {
     const size_t len = (size_t)count * STORE_BLOCK;
 
@@ -95,6 +97,8 @@ static uint32_t read_blocks(struct logdev *j, uint8_t *buf, uint32_t count, uint
             continue;
         memset(buf + at, 0, STORE_BLOCK);
         bad++;
+        if (is_bad != NULL)
+            is_bad[at / STORE_BLOCK] = true;
     }
     return bad;
 }
@@ -108,7 +112,7 @@ static int load_checkpoint(struct logdev *j, const char **why)
 
     for (uint64_t i = 0; i < LOGDEV_CHECKPOINTS; i++) {
         const uint64_t offset = logdev_checkpoint_offset(j, i);
-        const uint32_t bad = read_blocks(j, j->checkpoint, 1, offset);
+        const uint32_t bad = read_blocks(j, j->checkpoint, 1, offset, NULL);
         unreadable += offset < loop_file_size(j->file) ? bad : 0; /* a short file is another one */
         const int64_t newer = logdev_take_checkpoint(j, j->checkpoint);
         boots = newer >= 0 ? newer : boots;
@@ -137,8 +141,8 @@ static int load_checkpoint(struct logdev *j, const char **why)
 
 static bool device_is_gone(struct logdev *j)
 {
-    return read_blocks(j, j->checkpoint, 1, logdev_checkpoint_offset(j, 0)) > 0 &&
-           read_blocks(j, j->checkpoint, 1, logdev_checkpoint_offset(j, 1)) > 0;
+    return read_blocks(j, j->checkpoint, 1, logdev_checkpoint_offset(j, 0), NULL) > 0 &&
+           read_blocks(j, j->checkpoint, 1, logdev_checkpoint_offset(j, 1), NULL) > 0;
 }
 
 /* As logdev_open_entry(). Any read may be wrong, so it takes a second one to end the chain. */
@@ -150,31 +154,42 @@ static int open_head(struct logdev *j, uint32_t *crc)
     if (count >= 0 || room == 0)
         return count;
     read_blocks(j, logdev_at(j, j->head), (uint32_t)least_of(room, 1 + LOGDEV_ENTRY_BLOCKS),
-                logdev_offset(j, j->head));
+                logdev_offset(j, j->head), NULL);
     return logdev_open_entry(j, j->head, crc);
 }
 
-static int load_entries(struct logdev *j, const char **why)
+/* False: too much of it cannot be read. */
+static bool read_ring(struct logdev *j, bool *is_bad)
 {
-    uint32_t dark[DARK_PARTS_MAX]; /* first places of the parts of which no block can be read */
-    uint32_t dark_count = 0, crc = 0;
-    int count = 0;
+    uint32_t dark_parts = 0;
 
-    j->memory = mem_alloc_aligned((size_t)j->size * STORE_BLOCK, STORE_BLOCK);
-    j->blocks = mem_zalloc(j->size * sizeof(*j->blocks));
-    j->items = mem_zalloc(j->size * sizeof(*j->items));
-    hash_init(&j->by_slot, j->size);
-    *why = "has a log device that cannot be read";
-    check(j->size > 0);
     for (uint32_t at = 0; at < j->size; at += READ_BLOCKS) {
         const uint32_t blocks = (uint32_t)least_of(j->size - at, READ_BLOCKS);
-        const uint32_t bad = read_blocks(j, logdev_at(j, at), blocks, logdev_offset(j, at));
-        if (bad < blocks || blocks == 1)
-            continue;
-        if (dark_count == DARK_PARTS_MAX || device_is_gone(j))
-            return -ENODEV;
-        dark[dark_count++] = at;
+        const uint32_t bad =
+            read_blocks(j, logdev_at(j, at), blocks, logdev_offset(j, at), is_bad + at);
+        if (bad == blocks && blocks > 1 && (++dark_parts > DARK_PARTS_MAX || device_is_gone(j)))
+            return false;
     }
+    return true;
+}
+
+/* Does as much as a part that cannot be read reach into where the next entry would be? It may be there, and all
+ * headers that would vouch for it. */
+static bool is_dark_at_head(const struct logdev *j, const bool *is_bad)
+{
+    const uint64_t len = least_of(READ_BLOCKS, j->size), head = j->head % j->size + j->size;
+    uint64_t run = 0;
+
+    for (uint64_t n = head + 1 - len; n < head + LOGDEV_ENTRY_BLOCKS + len && run < len; n++)
+        run = is_bad[n % j->size] ? run + 1 : 0;
+    return run == len;
+}
+
+static void follow_chain(struct logdev *j)
+{
+    uint32_t crc = 0;
+    int count = 0;
+
     while ((count = open_head(j, &crc)) >= 0) {
         const uint8_t *places = logdev_at(j, j->head) + LOGDEV_PLACES_AT;
         logdev_note(j, j->head++, 0);
@@ -183,12 +198,26 @@ static int load_entries(struct logdev *j, const char **why)
         j->chain = crc;
     }
     j->durable = j->head;
-    /* The next entry may be there, and all headers that would vouch for it. */
-    for (uint32_t i = 0; i < dark_count; i++) {
-        const uint64_t head = j->head % j->size, ahead = (dark[i] + j->size - head) % j->size;
-        if (ahead <= LOGDEV_ENTRY_BLOCKS || head / READ_BLOCKS == dark[i] / READ_BLOCKS)
-            return -ENODEV;
+}
+
+static int load_entries(struct logdev *j, const char **why)
+{
+    check(j->size > 0);
+    bool *is_bad = mem_zalloc(j->size * sizeof(*is_bad));
+
+    j->memory = mem_alloc_aligned((size_t)j->size * STORE_BLOCK, STORE_BLOCK);
+    j->blocks = mem_zalloc(j->size * sizeof(*j->blocks));
+    j->items = mem_zalloc(j->size * sizeof(*j->items));
+    hash_init(&j->by_slot, j->size);
+    bool is_read = read_ring(j, is_bad);
+    if (is_read) {
+        follow_chain(j);
+        is_read = !is_dark_at_head(j, is_bad);
     }
+    free(is_bad);
+    *why = "has a log device that cannot be read";
+    if (!is_read)
+        return -ENODEV;
     *why = "has a log device that is damaged: blocks that were durable are missing";
     return logdev_vouches_for(j, j->head) ? -EBADMSG : 0;
 }

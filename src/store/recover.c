@@ -353,7 +353,8 @@ static void recover_logdev(struct recovery *r)
         why = "cannot be brought up to date from its log device";
         result = logdev_replay(s->logdev, s->file);
     }
-    s->super.logdev_mark = s->super.boot + 1;
+    /* The log device has the higher one, if the last start was cut off. */
+    s->super.logdev_mark = (s->logdev->mark > s->super.boot ? s->logdev->mark : s->super.boot) + 1;
     if (result == 0) {
         why = "has a log device that cannot be written to";
         result = logdev_begin(s->logdev, s->logdev->boot);

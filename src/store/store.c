@@ -433,6 +433,8 @@ void store_renewed(struct store *s, struct store_renew *n, int result)
     recovery_free(s);
     if (result == 0 && s->logdev != NULL)
         s->logdev->boot = s->super.boot;
+    else if (s->logdev != NULL) /* a flush that has failed may have lost blocks of a round (J2) */
+        s->logdev->has_failed = true;
     n->result = result;
     n->incarnation = s->super.boot;
     n->done(n);

@@ -170,13 +170,14 @@ static void a_wrong_read_at_a_start_loses_nothing(void **state)
     }
 }
 
-/* A megabyte of it, as a scratch leaves. */
+/* A megabyte of it, as a scratch leaves: where a start begins to read one, and a block later. */
 static void what_cannot_be_read_matters_only_where_entries_may_be(void **state)
 {
     enum { PART = 256 };
     (void)state;
 
-    for (uint64_t part = 0; part < 4; part++) {
+    for (uint64_t i = 0; i < 6; i++) {
+        const uint64_t first = i % 4 * PART + i / 4;
         struct world w;
         world_create(&w, &(struct sim_config){.seed = 1});
         world_format_store(&w);
@@ -185,10 +186,10 @@ static void what_cannot_be_read_matters_only_where_entries_may_be(void **state)
         for (uint64_t object = 1; object <= 3; object++)
             assert_int_equal(world_write(&w, object, object, 0, 2, 10 * object), 0);
         world_crash(&w, true);
-        sim_disk_scratch(w.host, WORLD_LOGDEV, (LOGDEV_CHECKPOINTS + part * PART) * STORE_BLOCK,
+        sim_disk_scratch(w.host, WORLD_LOGDEV, (LOGDEV_CHECKPOINTS + first) * STORE_BLOCK,
                          (uint64_t)PART * STORE_BLOCK);
-        assert_int_equal(world_open(&w), part < 2 ? -ENODEV : 0);
-        if (part >= 2)
+        assert_int_equal(world_open(&w), i % 4 < 2 ? -ENODEV : 0);
+        if (i % 4 >= 2)
             expect_objects(&w);
         world_deinit(&w);
     }
@@ -233,6 +234,30 @@ static void an_older_copy_of_either_device_is_refused(void **state)
         sim_image_free(older);
         world_deinit(&w);
     }
+}
+
+static void a_copy_of_the_logdev_from_after_a_start_that_was_cut_off_is_refused(void **state)
+{
+    struct world w;
+    (void)state;
+
+    begin(&w);
+    world_crash(&w, true);
+    assert_int_equal(world_open(&w), 0);
+    sim_run_until(w.sim, sim_now(w.sim) +
+                             5 * NS_PER_S); /* the next write to the disk is of the superblock */
+    world_crash(&w, true);
+    sim_disk_fail(w.host, WORLD_PATH, SIM_DISK_WRITE, 0, -ENODEV, false);
+    assert_int_not_equal(world_open(&w), 0);
+    world_crash(&w, true);
+    sim_disk_clear_faults(w.host);
+    struct sim_image *older = sim_image_take(w.host, WORLD_LOGDEV);
+    assert_int_equal(world_open(&w), 0);
+    world_crash(&w, true);
+    assert_int_equal(sim_image_put(w.host, WORLD_LOGDEV, older, NULL, true), 0);
+    assert_int_equal(world_open(&w), -ENXIO);
+    sim_image_free(older);
+    world_deinit(&w);
 }
 
 /* Each write or flush is the last one in turn, of two starts after each other. */
@@ -415,6 +440,7 @@ int main(void)
         cmocka_unit_test(what_cannot_be_read_matters_only_where_entries_may_be),
         cmocka_unit_test(an_entry_that_a_start_did_not_find_never_counts),
         cmocka_unit_test(an_older_copy_of_either_device_is_refused),
+        cmocka_unit_test(a_copy_of_the_logdev_from_after_a_start_that_was_cut_off_is_refused),
         cmocka_unit_test(a_start_that_is_cut_off_is_no_older_copy),
         cmocka_unit_test(an_error_of_either_device_fails_the_store_and_loses_nothing),
         cmocka_unit_test(a_disk_that_hangs_is_noticed_though_nobody_waits_for_it),
