@@ -21,7 +21,7 @@ def messages(text):
 
 def main():
     root = Path(sys.argv[1])
-    source = "".join(path.read_text() for path in sorted(root.glob("src/**/*.c")))
+    source = "".join(path.read_text() for path in sorted(root.glob("src/**/*.[ch]")))
     source = re.sub(r'"\s*"', "", source).replace('\\"', '"')
     tests = "".join(path.read_text() for path in sorted(root.glob("tests/process/*.sh")))
     faults = count = 0

@@ -83,8 +83,7 @@ static int create(struct copy *k, uint64_t size, struct problem *p)
         return -1;
     k->is_new = true;
     k->size = size;
-    if (image_io_find(&k->io, k->new.unready, &to, p) < 0 ||
-        image_new_check(&k->new, k->io.cli, p) < 0)
+    if (image_new_open(&k->new, &k->io, &to, p) < 0)
         return -1;
     image_ring_open(&k->to, &k->io, to);
     return 0;
@@ -111,11 +110,16 @@ static int grow(struct copy *k, uint64_t size, struct problem *p)
                : image_io_await_size(&k->io, k->to.handle, size, p);
 }
 
-/* The image, or a snapshot. */
-static int copy_moment(struct copy *k, const char *name, struct problem *p)
+/* The image, or a snapshot. `snapshot`: the number that this must have; 0: any. */
+static int copy_moment(struct copy *k, const char *name, uint32_t snapshot, struct problem *p)
 {
+    uint32_t found = 0;
+
     if (find_source(k, name, &k->from.handle, p) < 0)
         return -1;
+    if (snapshot != 0 &&
+        (client_snapshot_find(k->from.handle, name, &found) != 0 || found != snapshot))
+        return problem_set(p, PROBLEM_FAILED, "deleted", "%.140s was replaced meanwhile", name);
     const uint64_t size = k->io.total = client_handle_size(k->from.handle);
     if ((k->is_new ? grow(k, size, p) : create(k, size, p)) < 0)
         return -1;
@@ -139,7 +143,7 @@ static int copy_snapshots(struct copy *k, const char *image, uint32_t last, stru
             return 0;
         const struct map_snapshot s = *next; /* maps come and go */
         snprintf(name, sizeof(name), "%s@%s", image, s.name);
-        if (copy_moment(k, name, p) < 0 || image_new_check(&k->new, k->io.cli, p) < 0 ||
+        if (copy_moment(k, name, s.id, p) < 0 || image_new_check(&k->new, k->io.cli, p) < 0 ||
             image_new_snapshot(k->io.cli, k->new.unready, s.name, p) < 0)
             return -1;
         k->since = s.id;
@@ -154,7 +158,7 @@ static int copy_all(struct copy *k, const char *name, struct problem *p)
     uint32_t last = UINT32_MAX;
 
     if (cli_value(k->io.cli, "--snapshots") == NULL)
-        return copy_moment(k, name, p);
+        return copy_moment(k, name, 0, p);
     if (find_source(k, name, &h, p) < 0 ||
         (at != NULL && client_snapshot_find(h, at + 1, &last) != 0))
         return p->kind != PROBLEM_NONE
@@ -163,7 +167,7 @@ static int copy_all(struct copy *k, const char *name, struct problem *p)
     snprintf(image, sizeof(image), "%.*s", (int)strcspn(name, "@"), name);
     if (copy_snapshots(k, image, last, p) < 0)
         return -1;
-    return k->since == last ? 0 : copy_moment(k, name, p);
+    return k->since == last ? 0 : copy_moment(k, name, at != NULL ? last : 0, p);
 }
 
 /* ---- The command ---- */

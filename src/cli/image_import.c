@@ -170,7 +170,7 @@ static int create(struct import *m, uint64_t size, struct problem *p)
         return -1;
     m->is_new = true;
     m->size = size;
-    if (image_io_find(&m->io, m->new.unready, &h, p) < 0)
+    if (image_new_open(&m->new, &m->io, &h, p) < 0)
         return -1;
     image_ring_open(&m->ring, &m->io, h);
     return 0;
@@ -325,9 +325,10 @@ static int check_snapshots(const struct import *m, const char *name, const struc
 static int check_unchanged(struct import *m, const char *name, struct client_handle *h,
                            uint32_t since, struct problem *p)
 {
-    bool has_changed;
+    const struct map_snapshot *base = map_snapshot(client_map(m->io.way.net.client), since);
+    bool has_changed = base == NULL || m->size < base->size; /* nobody looks behind its end */
 
-    if (image_has_changed(&m->io, h, since, &has_changed, p) < 0)
+    if (!has_changed && image_has_changed(&m->io, h, since, &has_changed, p) < 0)
         return -1;
     if (!has_changed)
         return 0;
@@ -357,6 +358,21 @@ static int check_no_program(const struct import *m, const char *name, const stru
     return -1;
 }
 
+/* Only a write would notice. And the next difference trusts the snapshot. */
+static int check_still_ours(struct import *m, const char *name, bool needs_name, struct problem *p)
+{
+    if (image_io_look(&m->io, p) < 0)
+        return -1;
+    const struct client_handle *h = m->ring.handle;
+    const struct map_image *row = map_image(client_map(m->io.way.net.client), client_handle_id(h));
+    if (row != NULL && (!needs_name || strcmp(row->name, name) == 0) &&
+        (m->is_new || row->epoch == client_handle_epoch(h)))
+        return 0;
+    return problem_set(p, PROBLEM_FAILED, "changed",
+                       "image %.64s was renamed, deleted, rolled back or written to meanwhile",
+                       name);
+}
+
 static int open_existing(struct import *m, const char *name, struct problem *p)
 {
     const struct diff_head *head = &m->diff.head;
@@ -376,8 +392,10 @@ static int open_existing(struct import *m, const char *name, struct problem *p)
         cluster_may_write(&m->io.way, h, name, p) < 0 || image_io_take_pen(&m->io, h, p) < 0 ||
         check_unchanged(m, name, h, since, p) < 0)
         return -1;
-    m->is_changing = true;
     image_ring_open(&m->ring, &m->io, h);
+    if (check_still_ours(m, name, true, p) < 0) /* that took long, and it grows by its name */
+        return -1;
+    m->is_changing = true;
     if (!head->has_size || head->size == m->size)
         return 0;
     m->size = head->size;
@@ -455,29 +473,13 @@ static int import_diff(struct import *m, struct problem *p)
 
 /* ---- The command ---- */
 
-/* Only a write would notice. And the next difference trusts the snapshot. */
-static int check_still_ours(struct import *m, const char *name, struct problem *p)
-{
-    if (image_io_look(&m->io, p) < 0)
-        return -1;
-    const struct client_handle *h = m->ring.handle;
-    const struct map_image *row = map_image(client_map(m->io.way.net.client), client_handle_id(h));
-    const bool needs_name = m->diff.head.to[0] != '\0';
-    if (row != NULL && (!needs_name || strcmp(row->name, name) == 0) &&
-        (m->is_new || row->epoch == client_handle_epoch(h)))
-        return 0;
-    return problem_set(p, PROBLEM_FAILED, "changed",
-                       "image %.64s was renamed, deleted, rolled back or written to meanwhile",
-                       name);
-}
-
 static int take_snapshot(struct import *m, struct problem *p)
 {
     const char *image = m->is_new ? m->new.unready : m->io.cli->args[1];
 
     if (m->diff.head.to[0] == '\0')
-        return m->is_changing ? check_still_ours(m, image, p) : 0;
-    return check_still_ours(m, image, p) < 0
+        return m->is_changing ? check_still_ours(m, image, false, p) : 0;
+    return check_still_ours(m, image, true, p) < 0
                ? -1
                : image_new_snapshot(m->io.cli, image, m->diff.head.to, p);
 }
@@ -511,30 +513,43 @@ static int import_image(struct import *m, const struct cli *c, struct problem *p
     return cli_value(c, "--diff") != NULL ? check_end(m, p) : 0;
 }
 
+/* Of the image that is changed, which may have been renamed; "": there is none. */
+static void name_changed(const struct import *m, char name[META_NAME_MAX])
+{
+    const struct map_image *row = m->is_changing ? map_image(client_map(m->io.way.net.client),
+                                                             client_handle_id(m->ring.handle))
+                                                 : NULL;
+
+    str_copy(name, META_NAME_MAX, row != NULL ? row->name : "");
+}
+
 /* What is left of an import that did not come to its end? */
-static void give_up(const struct import *m, const struct cli *c, struct problem *p)
+static void give_up(const struct import *m, const struct cli *c, const char *name,
+                    struct problem *p)
 {
     if (m->is_new) {
         image_new_drop(&m->new, c, p);
-    } else if (m->is_changing) {
-        problem_why(p, "image %.64s has a part of the difference now", c->args[1]);
+    } else if (name[0] != '\0') {
+        problem_why(p, "image %.64s has a part of the difference now", name);
         problem_action(p,
                        "go back: skerry snapshot rollback %.64s@%.64s --yes, and import it again",
-                       c->args[1], m->diff.head.from);
+                       name, m->diff.head.from);
     }
 }
 
 int cli_image_import(struct cli *c, struct problem *p)
 {
     static struct import m;
+    char changed[META_NAME_MAX];
 
     m.path = strcmp(c->args[0], "-") != 0 ? c->args[0] : NULL;
     int result = import_image(&m, c, p);
+    name_changed(&m, changed);
     image_io_close(&m.io);
     image_ring_close(&m.ring);
     free(m.buf);
     if (result < 0) {
-        give_up(&m, c, p);
+        give_up(&m, c, changed, p);
         return -1;
     }
     json_t *object = json_pack("{s:s, s:I, s:I, s:s?}", "image", c->args[1], "size_bytes",

@@ -160,6 +160,9 @@ int image_new_create(struct image_new *n, const struct image_io *io, const char 
 /* The same with the names that `n` has. */
 int image_new_create_named(struct image_new *n, const struct cli *c, uint64_t size,
                            struct problem *p);
+/* With its pen: so `pool convert` sees that it is in use. */
+int image_new_open(const struct image_new *n, struct image_io *io, struct client_handle **out,
+                   struct problem *p);
 /* -1: its name is another image's by now. */
 int image_new_check(const struct image_new *n, const struct cli *c, struct problem *p);
 int image_new_rename(const struct cli *c, const char *name, const char *to, struct problem *p);

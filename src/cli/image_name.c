@@ -119,6 +119,14 @@ int image_new_check(const struct image_new *n, const struct cli *c, struct probl
                : 0;
 }
 
+int image_new_open(const struct image_new *n, struct image_io *io, struct client_handle **out,
+                   struct problem *p)
+{
+    return image_io_find(io, n->unready, out, p) < 0 || image_new_check(n, io->cli, p) < 0
+               ? -1
+               : image_io_take_pen(io, *out, p);
+}
+
 int image_new_finish(const struct image_new *n, const struct cli *c, struct problem *p)
 {
     if (image_new_check(n, c, p) < 0)

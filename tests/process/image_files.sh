@@ -214,6 +214,14 @@ diff_of_odd_size a b | quiet image import --diff - odd
 { diff_of_odd_size b c; diff_of_odd_size c d; } >two.diff
 refused 2 "the first difference is imported" "$skerry" image import --diff two.diff odd
 "$skerry" image export odd@c - | cmp -n 1025 - <(printf '%1025s' c) || fail "the first of two differences"
+quiet image create shrunk 8M
+qemu-io -f raw -c "write 7M 4k" "$(of 0 nbd)/shrunk" >/dev/null || fail "qemu-io"
+quiet snapshot create shrunk@a
+quiet image resize shrunk 4M --shrink
+printf 'rbd diff v1\nf\1\0\0\0at\1\0\0\0bs\0\0\200\0\0\0\0\0e' >shrunk.diff
+refused 6 "since its snapshot" "$skerry" image import --diff shrunk.diff shrunk
+until_true 30 "$skerry" image resize shrunk 8M || fail "the image does not grow again"
+refused 6 "since its snapshot" "$skerry" image import --diff shrunk.diff shrunk
 printf 'rbd diff v1\nt\16\0\0\0pool-convert.1s\0\4\0\0\0\0\0\0e' >taken.diff
 refused 2 "a name that is not possible here" "$skerry" image import --diff taken.diff taken
 quiet image export model@s4 s4.diff --since s3
