@@ -344,12 +344,9 @@ void admin_image_lock(struct admin_op *op)
         problem_action(&p, "use the address that its clients come from, as in skerry client list");
         admin_answer_problem(op, &p);
     } else {
-        struct loop_addr addr = {0};
-        memcpy(addr.ip, host.ip, sizeof(addr.ip));
-        if (loop_addr_is_loopback(&addr))
+        map_network_format(&host, op->description, sizeof(op->description));
+        if (strcmp(op->description, "127.0.0.1") == 0 || strcmp(op->description, "::1") == 0)
             map_host_name(op->admin->map, op->admin->config.node, op->description);
-        else
-            map_network_format(&host, op->description, sizeof(op->description));
         c->kind = META_IMAGE_LOCK;
         c->image = i->id;
         c->value = op->description;

@@ -25,7 +25,7 @@ struct mapping_record {
     char image[MAPPING_NAME_MAX]; /* or IMAGE@SNAPSHOT */
     char socket[MAPPING_SOCKET_MAX];
     uint32_t index;    /* /dev/nbdN; DEVICE_NONE: it has only the socket */
-    uint64_t image_id; /* that the device has; 0: there is none */
+    uint64_t identity; /* of the image that the device has; 0: there is none */
     uint64_t
         client; /* the id of that process, or of one before it that the cluster still counts on */
     bool is_read_only;

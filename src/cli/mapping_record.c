@@ -89,7 +89,7 @@ static bool record_read(int fd, struct mapping_record *out)
                    (device == NULL || (strncmp(device, "/dev/nbd", 8) == 0 &&
                                        str_to_u64(device + 8, &index) && index < DEVICE_NONE));
     out->index = (uint32_t)index;
-    out->image_id = (uint64_t)json_integer_value(json_object_get(o, "image_id"));
+    out->identity = (uint64_t)json_integer_value(json_object_get(o, "identity"));
     out->client = (uint64_t)json_integer_value(json_object_get(o, "client"));
     json_decref(o);
     return is_good;
@@ -124,7 +124,7 @@ int mapping_record_take(const char *folder, const char *image, int *out,
 int mapping_record_write(int fd, const struct mapping_record *r, struct problem *p)
 {
     json_t *o = mapping_record_json(r);
-    json_object_set_new(o, "image_id", json_integer((json_int_t)r->image_id));
+    json_object_set_new(o, "identity", json_integer((json_int_t)r->identity));
     json_object_set_new(o, "client", json_integer((json_int_t)r->client));
     if (r->clients != NULL)
         json_object_set(o, "clients", r->clients);

@@ -70,7 +70,8 @@ struct mapping {
     int record_fd;
     bool is_announced, has_failed;
     bool is_forgetting;
-    bool has_clients; /* as the record says */
+    bool has_own_client; /* the record has */
+    bool has_clients;    /* as the record says */
 
     /* The second thread. */
     pthread_t thread;
@@ -93,7 +94,8 @@ static int open_only(struct nbd_backend *b, const char *name, struct nbd_opened 
     struct mapping *m = container_of(b, struct mapping, backend.base);
     const int error = strcmp(name, m->config->image) == 0 ? m->images.open(b, name, out) : -ENOENT;
 
-    if (error != 0 || m->record.image_id == 0 || m->record.image_id == out->image)
+    if (error != 0 || m->record.identity == 0 ||
+        m->record.identity == client_handle_identity(out->handle))
         return error;
     b->close(b, out->handle);
     return -ENOENT;
@@ -279,7 +281,7 @@ static void refuse(struct mapping *m)
 
 static void say_missing(struct mapping *m)
 {
-    if (m->record.image_id != 0) {
+    if (m->record.identity != 0) {
         problem_set(m->problem, PROBLEM_NOT_FOUND, "no_image",
                     "the image of /dev/nbd%u is no longer called %.200s", m->record.index,
                     m->config->image);
@@ -303,7 +305,7 @@ static void step_finding(struct mapping *m, uint64_t now)
         m->map_ns = now;
     if (found == 0) {
         m->handle = opened.handle;
-        m->record.image_id = m->config->socket == NULL ? opened.image : 0;
+        m->record.identity = m->config->socket == NULL ? client_handle_identity(opened.handle) : 0;
         atomic_store(&m->size, opened.terms.size);
         m->state = MAPPING_SERVING;
         m->say_ns = now;
@@ -421,6 +423,7 @@ static void keep_client(struct mapping *m)
         return;
     if (before == NULL || before->node != 0) {
         m->record.client = st.id;
+        m->has_own_client = true;
         mapping_record_write(m->record_fd, &m->record, &ignored);
         return;
     }
@@ -511,7 +514,7 @@ static int name_record(struct mapping *m)
         return problem_set(m->problem, PROBLEM_EXISTS, "mapped", "%.200s is still /dev/nbd%u",
                            config->image, r->index);
     if (!device_is_there(r->index))
-        r->image_id = 0;
+        r->identity = 0;
     m->device.index = r->index;
     m->device.is_read_only = config->is_read_only;
     mapping_word(config->image, word);
@@ -592,7 +595,9 @@ int mapping_run(const struct mapping_config *config, struct problem *p)
         *p = m.device_problem;
         result = -1;
     }
-    if (m.record_fd >= 0 && !device_is_there(m.device.index)) /* else it waits for the next one */
+    /* Else it waits for the next one, who has a device to serve or a client to remove. */
+    if (m.record_fd >= 0 && !device_is_there(m.device.index) &&
+        (m.has_own_client || m.record.client == 0))
         mapping_record_remove(config->folder, config->image);
     return result;
 }

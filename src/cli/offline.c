@@ -211,7 +211,7 @@ int offline_map(const char *node_dir, const struct map **out, struct problem *p)
 /* ---- Going on alone ---- */
 
 /* Nothing, if nodes of an older program may have to read it. */
-static struct slice skip_numbers(void *arg)
+static int skip_numbers(void *arg, struct slice *out)
 {
     struct offline_state *s = arg;
     const struct meta_command command = {.kind = META_NUMBERS_SKIP};
@@ -228,7 +228,8 @@ static struct slice skip_numbers(void *arg)
         map_free(map);
     }
     check(!p.failed);
-    return (struct slice){p.base, p.len};
+    *out = (struct slice){p.base, p.len};
+    return s->fatal;
 }
 
 int offline_recover(const char *raft_dir, uint32_t node, bool is_look, struct raft_core_status *was)

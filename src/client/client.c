@@ -585,6 +585,15 @@ uint64_t client_handle_id(const struct client_handle *h)
     return h->id;
 }
 
+uint64_t client_handle_identity(const struct client_handle *h)
+{
+    const struct map_note *note = map_note(h->client->map, h->id);
+    const struct map_snapshot *t = map_snapshot(h->client->map, h->snapshot);
+
+    return (note != NULL && note->first_id != 0 ? note->first_id : h->id) ^
+           (t != NULL ? t->made_ms << 20 : 0);
+}
+
 const struct map_note *client_handle_note(const struct client_handle *h)
 {
     return h->client->map != NULL ? map_note(h->client->map, h->id) : NULL;

@@ -113,6 +113,9 @@ struct client_grain {
 };
 struct client_grain client_handle_grain(const struct client_handle *h);
 bool client_handle_is_snapshot(const struct client_handle *h);
+/* Of one that was just opened. Not 0, and the same after a rename or a conversion; another for an image or snapshot
+ * that only has the same name. */
+uint64_t client_handle_identity(const struct client_handle *h);
 /* By the newest map. NULL: there is none. */
 const struct map_note *client_handle_note(const struct client_handle *h);
 /* The image epoch in which the handle was opened, or first used for writing. All its ops go under

@@ -381,6 +381,7 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
         state_volume_put(s, &volume);
     }
     state_image_put(s, &i);
+    x.note.first_id = x.note.first_id != 0 ? x.note.first_id : x.image.id;
     x.note.id = i.id;
     x.note.copy = 0;
     state_note_put(s, &x.note);

@@ -183,6 +183,7 @@ struct map_note {
     uint64_t tail;
     uint32_t cut_epoch;    /* the image epoch that its last cut began: no other cut has it */
     uint32_t rolled_epoch; /* of a volume: the one that its last rollback began */
+    uint64_t first_id;     /* that it had before its pool was ever converted; 0: it still has it */
     /* While its pool is converted (apply_convert.c): */
     uint64_t copy;                    /* the image that will take its place; 0: none yet */
     uint8_t frozen;                   /* meta/convert.h; 0: it is not */

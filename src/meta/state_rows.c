@@ -689,7 +689,7 @@ void state_note_put(struct meta_state *s, const struct map_note *n)
     if (n->labels[0] != '\0' || n->description[0] != '\0' || n->holder[0] != '\0' || n->iops != 0 ||
         n->rate != 0 || n->burst_s != 0 || n->every_s != 0 || n->tail != 0 || n->writes_back ||
         n->copy != 0 || n->frozen != 0 || n->copy_since != 0 || n->copy_moment != 0 ||
-        n->rolled_epoch != 0)
+        n->rolled_epoch != 0 || n->first_id != 0)
         row_put(s, META_TABLE_NOTE, n);
     else if (state_note_get(s, n->id, &before))
         row_delete(s, META_TABLE_NOTE, n->id);

@@ -212,6 +212,7 @@ static const struct column note_columns[] = {
     {"copy_done", COLUMN_INTEGER, NOTE(copy_done)},
     {"rolled_epoch", COLUMN_INTEGER, NOTE(rolled_epoch)},
     {"reserved", COLUMN_BOOL, NOTE(is_reserved)},
+    {"first_id", COLUMN_INTEGER, NOTE(first_id)},
 };
 
 #define TABLE(name, constraint)                                        \

@@ -19,7 +19,7 @@ struct alone {
     struct loop *loop;
     struct raft_core *core;
     const struct raft_core_fsm *fsm; /* of who wants the state; NULL: nobody does */
-    struct slice (*entry)(void *arg);
+    int (*entry)(void *arg, struct slice *out);
     enum alone_step step;
     struct raft_proposal change;
     struct task task;
@@ -53,7 +53,12 @@ static void alone_step(struct task *task)
     a->step++;
     a->change = (struct raft_proposal){.done = on_changed};
     if (a->step == ALONE_PROPOSING) {
-        const struct slice entry = a->entry != NULL ? a->entry(a->fsm->arg) : (struct slice){0};
+        struct slice entry = {0};
+        const int result = a->entry != NULL ? a->entry(a->fsm->arg, &entry) : 0;
+        if (result != 0) {
+            alone_end(a, result);
+            return;
+        }
         a->change.entry = entry.base;
         a->change.len = entry.len;
         a->step += entry.len == 0;

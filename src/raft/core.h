@@ -83,8 +83,9 @@ struct raft_core_alone {
     uint32_t id;
     bool is_look;
     const struct raft_core_fsm *fsm; /* apply and restore are called */
-    /* Optional: an entry that is added to that state, unless it is empty. Gets the argument of `fsm`. */
-    struct slice (*entry)(void *arg);
+    /* Optional: an entry that is added to that state, unless it is empty. Gets the argument of `fsm`. An error
+     * leaves the members as they are. */
+    int (*entry)(void *arg, struct slice *out);
 };
 int raft_core_stand_alone(const struct raft_core_alone *how, struct raft_core_status *out);
 

@@ -216,7 +216,8 @@ static struct repair_peer *repair_covering(struct raft_repair *r)
 {
     for (uint32_t i = 0; i < r->peers_count; i++) {
         struct repair_peer *p = &r->peers[r->sources_tried++ % r->peers_count];
-        if (p->verdict == REPAIR_SILENT || p->snapshot_index < r->index)
+        if ((p->verdict != REPAIR_COVERED && p->verdict != REPAIR_HELD) ||
+            p->snapshot_index < r->index)
             continue;
         const struct raft_log_record *last = raft_log_get(&r->disk->log, p->snapshot_index);
         if (last == NULL || !last->is_unknown)

@@ -55,6 +55,9 @@ start_guest
 refused 6 "force" "$skerry" --admin "$dir/n.sock" image unlock vm
 kill_server
 kill "$guest"
+cli image rename vm away >/dev/null
+refused 3 "no image vm" "$skerry" --dir "$dir/n" vhost vm "$dir/vm.sock"
+cli image rename away vm >/dev/null
 serve
 until_true 20 shows '.host_has_it_open | not' || fail "a server that was killed keeps the image"
 

@@ -88,4 +88,19 @@ cli snapshot create vm1@monday >/dev/null
 serve vm1@monday
 [ "$("$client" "$socket" look)" = "read-only vm1@monday" ] || fail "a snapshot"
 stop
+
+# ---- A guest waits while its image moves to another pool ----
+
+cli snapshot delete vm1@monday >/dev/null
+serve
+"$client" "$socket" endure "$dir/end_moved" "$dir/never" >"$dir/use.out" 2>&1 &
+user=$!
+pids+=("$user")
+until_true 10 is_listed || fail "the machine is not among the clients"
+stop
+until_true 60 cli --dir "$(of 1 dir)" pool convert default --ec 2+1 || fail "pool convert"
+serve
+touch "$dir/end_moved"
+wait $user || { cat "$dir/use.out" >&2 && fail "a guest has lost its image by a conversion"; }
+stop
 demo_stop

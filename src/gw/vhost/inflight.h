@@ -10,7 +10,7 @@
  *  12 u16 head of the last batch of used requests                    14 u16 used index
  *  16 for each descriptor: u8 is under way, 5 unused, u16 next of its batch, u64 counter
  *
- * The first field, there for features of which none exist, is the number of the image that the guest has; 0: none yet.
+ * The first field, there for features of which none exist, is the identity of the image that the guest has; 0: none yet.
  *
  * Pure, and fuzzed: the memory may hold anything.
  */

@@ -144,6 +144,7 @@ struct vhost_session {
     struct vhost_queue *draining; /* the answer to GET_VRING_BASE waits for its requests */
     int back;                     /* for messages of ours; -1: none */
     uint64_t features, protocol_features;
+    uint64_t identity; /* of its image */
     struct shared_memory inflight;
     uint16_t inflight_queues;
 

@@ -383,7 +383,7 @@ static int set_inflight(struct vhost_session *s)
     const int error = shared_memory_map(&s->inflight, s->fds[0], s->message.inflight.offset,
                                         s->message.inflight.size);
     struct vhost_inflight *first = error == 0 ? queue_inflight(&s->queues[0]) : NULL;
-    if (first == NULL || vhost_inflight_bind(first, client_handle_id(s->handle)))
+    if (first == NULL || vhost_inflight_bind(first, s->identity))
         return error;
     log_warn("vhost",
              "a virtual machine is refused: another image has got the name since it began image=%s",
