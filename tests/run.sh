@@ -305,6 +305,7 @@ if wanted process; then
         start "write-back, while its process is killed" 600 tests/process/writeback.sh build
         start "a machine whose memory is shared, while all are killed" 600 tests/process/vhost.sh build
         start "which host has an image, and which image a guest" 600 tests/process/hosts.sh build
+        start "commands that would fill disks, or lose several pools" 600 tests/process/warnings.sh build
         start "an address that moves to a node that serves" 600 tests/process/floating.sh build
         start "bad blocks on every copy" 600 tests/process/bad_blocks.sh build
         start "no room" 600 tests/process/full.sh build

@@ -164,31 +164,34 @@ bool drain_is_wanted(const struct map *m, const struct map_osd *o)
     return o->held_back == MAP_OSD_OUT || (n != NULL && n->leaving);
 }
 
-static bool pools_block(const struct map *m, const struct room_table *room, const bool *leaving,
-                        bool are_coded, struct drain_block *out)
+/* In the order in which they are told. Room first, as that drain does harm. While a code is in the way, nobody is
+ * advised to keep fewer copies. */
+enum obstacle { LACKS_ROOM, CODE_LACKS_PLACES, COPIES_LACK_PLACES, NO_OBSTACLE };
+
+static enum obstacle find_obstacle(const struct map_pool *pool, const struct places *p)
 {
-    for (uint32_t i = 0; i < m->pools_count; i++) {
-        const struct map_pool *pool = &m->pools[i];
-        if ((pool->data_shards != 0) != are_coded)
-            continue;
-        struct places p = find_places(m, room, pool, leaving);
-        /* A new disk fills a gap among the shards before it takes the place of another one. */
-        bool lacks_places =
-            p.left < pool->replicas && (p.left < p.before || p.is_held || pool->data_shards != 0);
-        if ((!lacks_places && p.need.to_move <= p.need.room) || !pool_needs(m, pool, leaving))
-            continue;
-        if (lacks_places)
-            say_places(pool, &p, out);
-        else
-            say_room(m, pool, &p, out);
-        return true;
-    }
-    return false;
+    /* A new disk fills a gap among the shards before it takes the place of another one. */
+    if (p->left < pool->replicas && (p->left < p->before || p->is_held || pool->data_shards != 0))
+        return pool->data_shards != 0 ? CODE_LACKS_PLACES : COPIES_LACK_PLACES;
+    return p->need.to_move > p->need.room ? LACKS_ROOM : NO_OBSTACLE;
 }
 
-/* Codes first: while one of them is in the way, nobody is advised to keep fewer copies. */
 bool drain_is_blocked(const struct map *m, const struct room_table *room, const bool *leaving,
                       struct drain_block *out)
 {
-    return pools_block(m, room, leaving, true, out) || pools_block(m, room, leaving, false, out);
+    enum obstacle told = NO_OBSTACLE;
+
+    for (const struct map_pool *pool = m->pools; pool < m->pools + m->pools_count; pool++) {
+        const struct places p = find_places(m, room, pool, leaving);
+        const enum obstacle found = find_obstacle(pool, &p);
+        if (found >= told || !pool_needs(m, pool, leaving))
+            continue;
+        told = found;
+        out->lacks_room = found == LACKS_ROOM;
+        if (out->lacks_room)
+            say_room(m, pool, &p, out);
+        else
+            say_places(pool, &p, out);
+    }
+    return told != NO_OBSTACLE;
 }

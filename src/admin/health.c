@@ -142,7 +142,9 @@ const struct health_code health_codes[] = {
      "SIZE`."},
     {"DRAIN_STUCK", STATUS_WARN,
      "Disks are to be emptied (`skerry osd drain`, `skerry osd out`, `skerry node drain`), and "
-     "there is no other place for what they have. It stays there, and clients go on.",
+     "there is no other place for what they have. It stays there, and clients go on. But if room "
+     "is what "
+     "lacks, the other disks fill up first.",
      "Too few other hosts have a disk that the pool takes, or these have no room.",
      "Add disks, let the pool keep fewer copies, or use them again: `skerry osd in OSD`, `skerry "
      "node drain NODE --undo`."},

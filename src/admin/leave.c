@@ -225,11 +225,41 @@ static void count_pgs(struct stop *s)
     }
 }
 
-/* Marks what one of the names means. False: there is no such thing. */
+static bool would_lose(const struct stop *s, const struct map_pg *g)
+{
+    bool is_hit = false;
+
+    for (uint32_t k = 0; k < g->set_count; k++) {
+        const struct map_osd *o = map_osd(s->map, g->set[k]);
+        if (o != NULL && s->osds[o - s->map->osds])
+            is_hit = true;
+        else if (map_member_is_sound(s->map, g, g->set[k]))
+            return false;
+    }
+    return is_hit;
+}
+
+/* The names of the pools of whose data they have the last copy. */
+static json_t *list_last_copies(const struct stop *s)
+{
+    json_t *names = json_array();
+    uint32_t listed = 0;
+
+    for (const struct map_pg *g = s->map->pgs; g < s->map->pgs + s->map->pgs_count; g++) {
+        const struct map_pool *pool = map_pool(s->map, (uint32_t)(g->id >> 32));
+        if (pool == NULL || pool->id == listed || !would_lose(s, g))
+            continue;
+        json_array_append_new(names, json_string(pool->name));
+        listed = pool->id;
+    }
+    return names;
+}
+
+/* Marks what one of the names means: "3" may be an OSD and a node. False: there is no such thing. */
 static bool stop_name(const struct stop *s, const char *name)
 {
     const struct map_osd *o = map_osd(s->map, osd_number(name));
-    const struct map_node *n = o == NULL ? find_node(s->map, name) : NULL;
+    const struct map_node *n = find_node(s->map, name);
 
     if (o != NULL)
         s->osds[o - s->map->osds] = true;
@@ -295,8 +325,10 @@ void admin_ok_to_stop(struct admin_op *op)
     struct stop s = {.map = a->map};
     char why[160];
     bool found = stop_names(&s, op->name);
+    json_t *pools = NULL;
 
     if (found) {
+        pools = list_last_copies(&s);
         count_pgs(&s);
         count_voters(&s, a);
     }
@@ -309,9 +341,9 @@ void admin_ok_to_stop(struct admin_op *op)
     say_stop(&s, why, sizeof(why));
     bool ok = s.blocked == 0 && 2 * s.voters_left > s.voters;
     admin_answer(op, 200,
-                 json_pack("{s:b, s:s, s:I, s:I, s:I}", "ok", ok, "why", why, "pgs",
+                 json_pack("{s:b, s:s, s:I, s:I, s:I, s:o}", "ok", ok, "why", why, "pgs",
                            (json_int_t)s.pgs, "pgs_blocked", (json_int_t)s.blocked,
-                           "pgs_without_copy", (json_int_t)s.last));
+                           "pgs_without_copy", (json_int_t)s.last, "pools_last_copy", pools));
 }
 
 /* ---- Where would the data go? ---- */
@@ -333,7 +365,7 @@ static bool others_are_left(const struct stop *s)
 void admin_ok_to_drain(struct admin_op *op)
 {
     struct stop s = {.map = op->admin->map};
-    struct drain_block block = {"", ""};
+    struct drain_block block = {0};
 
     if (!admin_has_osds(op))
         return;
@@ -350,8 +382,8 @@ void admin_ok_to_drain(struct admin_op *op)
     free(s.nodes);
     if (found)
         admin_answer(op, 200,
-                     json_pack("{s:b, s:s, s:s}", "ok", !is_blocked, "why", block.why, "action",
-                               block.action));
+                     json_pack("{s:b, s:s, s:s, s:b}", "ok", !is_blocked, "why", block.why,
+                               "action", block.action, "lacks_room", block.lacks_room));
     else
         admin_answer_not_found(op, "osd");
 }

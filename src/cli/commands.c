@@ -305,6 +305,11 @@ static const struct cli_option osd_drain_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option osd_out_options[] = {
+    {"--yes", NULL, "also if that fills the other disks"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option node_drain_options[] = {
     {"--undo", NULL, "use the node again"},
     {"--yes", NULL, "begin although there is no other place for its data yet"},
@@ -568,8 +573,8 @@ const struct cli_command cli_commands[] = {
     {"osd", "drain", "OSD", 1, 1, osd_drain_options,
      "move all data of an OSD to other disks, and wait",
      "If you interrupt it, the cluster goes on.", cli_osd_drain},
-    {"osd", "out", "OSD", 1, 1, NULL, "move all data of an OSD to other disks, in the background",
-     NULL, cli_osd_out},
+    {"osd", "out", "OSD", 1, 1, osd_out_options,
+     "move all data of an OSD to other disks, in the background", NULL, cli_osd_out},
     {"osd", "in", "OSD", 1, 1, NULL, "give an OSD the data for its size again", NULL, cli_osd_in},
     {"osd", "reweight", "OSD PERCENT", 2, 2, NULL, "give an OSD less data than its size asks for",
      NULL, cli_osd_reweight},

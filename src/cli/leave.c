@@ -66,20 +66,36 @@ static int say_osd(struct cli *c, const char *words, struct problem *p)
     return 0;
 }
 
+/* "ok-to-drain" or "ok-to-stop", of an OSD or a node. */
+static int ask_if(struct cli *c, const char *name, const char *question, json_t **reply,
+                  struct problem *p)
+{
+    char path[LEAVE_PATH_MAX];
+
+    api_path(path, sizeof(path), "osds", name);
+    snprintf(path + strlen(path), sizeof(path) - strlen(path), "/%s", question);
+    return cli_api(c, "GET", path, NULL, reply, p);
+}
+
+static bool has_no_place(const struct problem *p)
+{
+    return strcmp(p->code, "nowhere_to_go") == 0 || strcmp(p->code, "no_room_to_go") == 0;
+}
+
 /* Has the data of an OSD or a node another place to go to? -1 with the problem, which says why not. */
 static int may_drain(struct cli *c, const char *name, struct problem *p)
 {
-    char path[LEAVE_PATH_MAX];
     json_t *reply;
 
-    api_path(path, sizeof(path), "osds", name);
-    strncat(path, "/ok-to-drain", sizeof(path) - strlen(path) - 1);
-    if (cli_api(c, "GET", path, NULL, &reply, p) < 0)
+    if (ask_if(c, name, "ok-to-drain", &reply, p) < 0)
         return -1;
-    bool ok = json_is_true(json_object_get(reply, "ok"));
+    const bool ok = json_is_true(json_object_get(reply, "ok"));
+    const bool lacks_room = json_is_true(json_object_get(reply, "lacks_room"));
     if (!ok) {
-        problem_set(p, PROBLEM_SAFETY, "nowhere_to_go", "%s cannot be emptied now", name);
-        problem_why(p, "%s", cli_text_of(reply, "why"));
+        problem_set(p, PROBLEM_SAFETY, lacks_room ? "no_room_to_go" : "nowhere_to_go",
+                    "%s cannot be emptied now", name);
+        problem_why(p, "%s%s", cli_text_of(reply, "why"),
+                    lacks_room ? "; moving it fills them, and clients get no more room" : "");
         problem_action(p, "%.300s", cli_text_of(reply, "action"));
     }
     json_decref(reply);
@@ -88,11 +104,11 @@ static int may_drain(struct cli *c, const char *name, struct problem *p)
 
 int cli_osd_out(struct cli *c, struct problem *p)
 {
-    bool has_place = may_drain(c, c->args[0], p) == 0;
+    const bool has_place = may_drain(c, c->args[0], p) == 0;
+    const bool lacks_room = !has_place && strcmp(p->code, "no_room_to_go") == 0;
+    const struct problem block = *p;
 
-    struct problem block = *p;
-
-    if ((!has_place && strcmp(p->code, "nowhere_to_go") != 0) ||
+    if ((!has_place && !has_no_place(p)) || (lacks_room && cli_value(c, "--yes") == NULL) ||
         set_share(c, c->args[0], 0, p) < 0 ||
         say_osd(c,
                 has_place ? "is out: its data moves to other disks, and it gets no new data"
@@ -100,7 +116,8 @@ int cli_osd_out(struct cli *c, struct problem *p)
                 p) < 0)
         return -1;
     if (!has_place && !c->json)
-        printf("What it has stays there for now: %s.\nNext: %s\n", block.why, block.action);
+        printf("%s stays there for now: %s.\nNext: %s\n",
+               lacks_room ? "Some of its data" : "What it has", block.why, block.action);
     return 0;
 }
 
@@ -170,7 +187,7 @@ static int begin_drain(struct cli *c, struct problem *p)
 {
     int result = may_drain(c, c->args[0], p);
 
-    if (result == 0 || strcmp(p->code, "nowhere_to_go") != 0)
+    if (result == 0 || !has_no_place(p))
         return result;
     if (cli_value(c, "--yes") == NULL)
         return -1;
@@ -224,12 +241,38 @@ static int remove_osd(struct cli *c, const char *name, bool lost, json_t **reply
     return result;
 }
 
+/* The refusal names one disk, and one of its pools. --yes counts for all. */
+static void say_all_pools(struct cli *c, struct problem *p)
+{
+    char names[200] = "";
+    struct problem ignored;
+    json_t *reply, *name;
+    size_t i;
+
+    if (strcmp(p->code, "needs_yes") != 0 ||
+        ask_if(c, c->args[0], "ok-to-stop", &reply, &ignored) < 0)
+        return;
+    json_array_foreach(json_object_get(reply, "pools_last_copy"), i, name)
+    {
+        const size_t len = strlen(names);
+        snprintf(names + len, sizeof(names) - len, "%s%s", i > 0 ? ", " : "",
+                 json_string_value(name));
+    }
+    if (i > 1)
+        problem_action(
+            p, "bring it back if there is any way; else add --yes, and %zu pools lose data: %s", i,
+            names);
+    json_decref(reply);
+}
+
 int cli_osd_remove(struct cli *c, struct problem *p)
 {
     json_t *reply;
 
-    if (remove_osd(c, c->args[0], cli_value(c, "--lost") != NULL, &reply, p) < 0)
+    if (remove_osd(c, c->args[0], cli_value(c, "--lost") != NULL, &reply, p) < 0) {
+        say_all_pools(c, p);
         return -1;
+    }
     if (!cli_print_json(c, reply))
         printf("Removed %s from the cluster.\n", c->args[0]);
     json_decref(reply);
@@ -302,7 +345,7 @@ static void say_if_stuck(struct cli *c, const char *name)
 {
     struct problem block = {0};
 
-    if (c->json || may_drain(c, name, &block) == 0 || strcmp(block.code, "nowhere_to_go") != 0)
+    if (c->json || may_drain(c, name, &block) == 0 || !has_no_place(&block))
         return;
     printf("That cannot end yet: %s.\nThis command waits. Meanwhile: %s; or keep %s: skerry osd in "
            "%s\n",
@@ -530,8 +573,10 @@ int cli_node_remove(struct cli *c, struct problem *p)
         removed++;
     }
     const bool is_removed = removed == json_array_size(osds) && remove_node(c, &reply, p) == 0;
-    if (!is_removed)
+    if (!is_removed) {
+        say_all_pools(c, p);
         say_removed(osds, removed, p);
+    }
     json_decref(osds);
     if (!is_removed)
         return -1;

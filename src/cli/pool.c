@@ -153,6 +153,22 @@ int cli_pool_create(struct cli *c, struct problem *p)
     return send_pool(c, "POST", "pools", body, p);
 }
 
+/* False also if that is not known. */
+static bool copies_overflow(struct cli *c, const char *path, long copies)
+{
+    struct problem ignored;
+    json_t *pool;
+
+    if (copies == 0 || cli_api(c, "GET", path, NULL, &pool, &ignored) < 0)
+        return false;
+    const long now = cli_number_of(pool, NULL, "replicas");
+    const bool overflows = cli_number_of(pool, NULL, "quota_bytes") == 0 &&
+                           cli_number_of(pool, NULL, "stored_bytes") * (copies - now) >
+                               cli_number_of(pool, NULL, "free_bytes") * now;
+    json_decref(pool);
+    return overflows;
+}
+
 int cli_pool_set(struct cli *c, struct problem *p)
 {
     json_t *body = json_object();
@@ -168,7 +184,16 @@ int cli_pool_set(struct cli *c, struct problem *p)
         return -1;
     }
     api_path(path, sizeof(path), "pools", c->args[0]);
-    return send_pool(c, "PATCH", path, body, p);
+    const bool overflows = copies_overflow(c, path, cli_number_of(body, NULL, "replicas"));
+    if (send_pool(c, "PATCH", path, body, p) < 0)
+        return -1;
+    if (overflows)
+        fprintf(
+            stderr,
+            "warning: the disks have no room for so many copies of pool %s. They will be full,\n"
+            "  and no client gets more room. Add disks now, or set --replicas back.\n",
+            c->args[0]);
+    return 0;
 }
 
 int cli_pool_delete(struct cli *c, struct problem *p)

@@ -161,7 +161,7 @@ struct last_copies {
     bool has_other_pools;
 };
 
-/* A device that has failed never comes up again. */
+/* A device that has failed never comes up again, and a member with a row may have lost writes. */
 static struct last_copies find_last_copies(struct meta_state *s, const uint64_t *pgs,
                                            uint32_t count, uint32_t osd)
 {
@@ -173,7 +173,8 @@ static struct last_copies find_last_copies(struct meta_state *s, const uint64_t 
         bool found = state_pg_get(s, pgs[i], &g), is_last = map_pg_has(&g, osd);
         check(found);
         for (uint32_t k = 0; is_last && k < g.set_count; k++)
-            is_last = g.set[k] == osd || !state_osd_get(s, g.set[k], &o) || o.failed;
+            is_last = g.set[k] == osd || !state_osd_get(s, g.set[k], &o) || o.failed ||
+                      map_pg_stale(&g, g.set[k]) != NULL;
         if (is_last && last.count++ == 0)
             state_pool_get(s, (uint32_t)(pgs[i] >> 32), &last.pool);
         last.has_other_pools |= is_last && pgs[i] >> 32 != last.pool.id;

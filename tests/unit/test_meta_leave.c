@@ -278,6 +278,26 @@ static void a_device_that_has_failed_is_no_other_copy(void **unused)
     world_close(&w);
 }
 
+static void a_member_that_may_have_lost_writes_is_no_other_copy(void **unused)
+{
+    struct world w;
+    (void)unused;
+
+    world_open(&w);
+    struct map_pg g = pg_get(&w, 0);
+    g.set_count = 2;
+    g.set[2] = 0;
+    g.primary = g.set[0];
+    g.stale_count = 1;
+    g.stale[0] = (struct map_stale){g.set[1], UINT64_C(3) << 32};
+    state_begin(w.state);
+    state_pg_put(w.state, &g);
+    state_commit(w.state);
+    osd_down(&w, g.set[0]);
+    assert_int_equal(osd_remove(&w, g.set[0], true), -ENOTRECOVERABLE);
+    world_close(&w);
+}
+
 /* The last member of S is lost: of the others that which left last goes on, with what it has. */
 static void who_has_the_newest_copy_goes_on_for_a_lost_one(void **unused)
 {
@@ -634,6 +654,7 @@ int main(void)
         cmocka_unit_test(an_osd_that_was_removed_is_not_taken_for_one_that_is_newer_than_the_map),
         cmocka_unit_test(of_a_lost_copy_the_others_go_on_in_a_new_epoch),
         cmocka_unit_test(a_device_that_has_failed_is_no_other_copy),
+        cmocka_unit_test(a_member_that_may_have_lost_writes_is_no_other_copy),
         cmocka_unit_test(who_has_the_newest_copy_goes_on_for_a_lost_one),
         cmocka_unit_test(who_is_given_up_is_wanted_again_when_it_is_back),
         cmocka_unit_test(a_node_goes_when_its_disks_have_gone),
