@@ -28,9 +28,9 @@ static bool competes(const struct map_pool *other, const struct map_pool *pool, 
            (strcmp(other->class, pool->class) == 0 && strcmp(other->tags, pool->tags) == 0);
 }
 
-/* Bytes on a disk of the pool, and of those that need the same room. */
+/* Bytes on a disk of the pool, and of those that need the same room. `is_stuck`: these pools of the map do not move. */
 static uint64_t used_by(const struct map *m, const struct room_table *t, uint32_t osd,
-                        const struct map_pool *pool, bool stays)
+                        const struct map_pool *pool, bool stays, const bool *is_stuck)
 {
     uint64_t used = 0;
 
@@ -38,7 +38,7 @@ static uint64_t used_by(const struct map *m, const struct room_table *t, uint32_
         return 0;
     for (uint32_t i = 0; i < t->osds[osd].pools_count; i++) {
         const struct map_pool *other = map_pool(m, t->osds[osd].pools[i].pool);
-        if (other != NULL && competes(other, pool, stays))
+        if (other != NULL && !is_stuck[other - m->pools] && competes(other, pool, stays))
             used += t->osds[osd].pools[i].used;
     }
     return used;
@@ -56,7 +56,8 @@ static void add_room(const struct room_table *t, const struct map_osd *o, struct
 }
 
 static struct places find_places(const struct map *m, const struct room_table *room,
-                                 const struct map_pool *pool, const bool *leaving)
+                                 const struct map_pool *pool, const bool *leaving,
+                                 const bool *is_stuck)
 {
     enum { SEEN_LEFT = 1, SEEN = 2 };
     uint32_t *locations = map_locations(m, pool->domain);
@@ -72,8 +73,8 @@ static struct places find_places(const struct map *m, const struct room_table *r
         struct need *here = &in_domain[locations[n - m->nodes]];
         if (leaving[i]) {
             p.is_held = p.is_held || o->up;
-            p.need.to_move += used_by(m, room, o->id, pool, false);
-            here->to_move += used_by(m, room, o->id, pool, true);
+            p.need.to_move += used_by(m, room, o->id, pool, false, is_stuck);
+            here->to_move += used_by(m, room, o->id, pool, true, is_stuck);
         }
         if (!map_pool_takes(pool, o) || (!leaving[i] && !status_osd_may_hold(m, o)))
             continue;
@@ -180,9 +181,14 @@ bool drain_is_blocked(const struct map *m, const struct room_table *room, const 
                       struct drain_block *out)
 {
     enum obstacle told = NO_OBSTACLE;
+    bool *is_stuck = mem_zalloc(m->pools_count + 1);
 
+    for (uint32_t i = 0; i < m->pools_count; i++) { /* without a table, nothing lacks room */
+        const struct places p = find_places(m, NULL, &m->pools[i], leaving, is_stuck);
+        is_stuck[i] = find_obstacle(&m->pools[i], &p) != NO_OBSTACLE;
+    }
     for (const struct map_pool *pool = m->pools; pool < m->pools + m->pools_count; pool++) {
-        const struct places p = find_places(m, room, pool, leaving);
+        const struct places p = find_places(m, room, pool, leaving, is_stuck);
         const enum obstacle found = find_obstacle(pool, &p);
         if (found >= told || !pool_needs(m, pool, leaving))
             continue;
@@ -193,5 +199,6 @@ bool drain_is_blocked(const struct map *m, const struct room_table *room, const 
         else
             say_places(pool, &p, out);
     }
+    free(is_stuck);
     return told != NO_OBSTACLE;
 }

@@ -250,7 +250,8 @@ static uint32_t count_others_up(const struct map *m, const struct map_pg *g, uin
 static bool have_others_failed(const struct map *m, const struct map_pg *g, uint32_t osd)
 {
     for (uint32_t i = 0; i < g->set_count; i++) {
-        if (g->set[i] != osd && map_member_is_sound(m, g, g->set[i]))
+        const struct map_osd *o = map_osd(m, g->set[i]);
+        if (g->set[i] != osd && o != NULL && !o->failed)
             return false;
     }
     return true;

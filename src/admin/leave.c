@@ -225,18 +225,20 @@ static void count_pgs(struct stop *s)
     }
 }
 
-static bool would_lose(const struct stop *s, const struct map_pg *g)
+/* As the state judges a removal (meta/apply_leave.c). */
+static bool would_lose(const struct stop *s, const struct map_pool *pool, const struct map_pg *g)
 {
+    uint32_t sound = 0;
     bool is_hit = false;
 
     for (uint32_t k = 0; k < g->set_count; k++) {
         const struct map_osd *o = map_osd(s->map, g->set[k]);
         if (o != NULL && s->osds[o - s->map->osds])
             is_hit = true;
-        else if (map_member_is_sound(s->map, g, g->set[k]))
-            return false;
+        else
+            sound += o != NULL && !o->failed && map_pg_stale(g, o->id) == NULL;
     }
-    return is_hit;
+    return is_hit && sound < map_pool_parts(pool);
 }
 
 /* The names of the pools of whose data they have the last copy. */
@@ -247,7 +249,7 @@ static json_t *list_last_copies(const struct stop *s)
 
     for (const struct map_pg *g = s->map->pgs; g < s->map->pgs + s->map->pgs_count; g++) {
         const struct map_pool *pool = map_pool(s->map, (uint32_t)(g->id >> 32));
-        if (pool == NULL || pool->id == listed || !would_lose(s, g))
+        if (pool == NULL || pool->id == listed || !would_lose(s, pool, g))
             continue;
         json_array_append_new(names, json_string(pool->name));
         listed = pool->id;

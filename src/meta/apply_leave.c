@@ -161,7 +161,22 @@ struct last_copies {
     bool has_other_pools;
 };
 
-/* A device that has failed never comes up again, and a member with a row may have lost writes. */
+/* Do too few others have the newest data? A device that has failed never comes up again, and a member with a row
+ * may have lost writes. */
+static bool is_last_copy(struct meta_state *s, const struct map_pg *g, uint32_t osd)
+{
+    uint32_t sound = 0;
+    struct map_pool pool;
+    struct map_osd o;
+
+    if (!map_pg_has(g, osd) || !state_pool_get(s, (uint32_t)(g->id >> 32), &pool))
+        return false;
+    for (uint32_t k = 0; k < g->set_count; k++)
+        sound += g->set[k] != osd && state_osd_get(s, g->set[k], &o) && !o.failed &&
+                 map_pg_stale(g, o.id) == NULL;
+    return sound < map_pool_parts(&pool);
+}
+
 static struct last_copies find_last_copies(struct meta_state *s, const uint64_t *pgs,
                                            uint32_t count, uint32_t osd)
 {
@@ -169,12 +184,9 @@ static struct last_copies find_last_copies(struct meta_state *s, const uint64_t 
 
     for (uint32_t i = 0; i < count; i++) {
         struct map_pg g;
-        struct map_osd o;
-        bool found = state_pg_get(s, pgs[i], &g), is_last = map_pg_has(&g, osd);
+        bool found = state_pg_get(s, pgs[i], &g);
         check(found);
-        for (uint32_t k = 0; is_last && k < g.set_count; k++)
-            is_last = g.set[k] == osd || !state_osd_get(s, g.set[k], &o) || o.failed ||
-                      map_pg_stale(&g, g.set[k]) != NULL;
+        const bool is_last = is_last_copy(s, &g, osd);
         if (is_last && last.count++ == 0)
             state_pool_get(s, (uint32_t)(pgs[i] >> 32), &last.pool);
         last.has_other_pools |= is_last && pgs[i] >> 32 != last.pool.id;
@@ -220,9 +232,9 @@ static void forget_all(struct meta_state *s, uint32_t osd, const uint64_t *pgs, 
         struct map_pg g;
         bool found = state_pg_get(s, pgs[i], &g);
         check(found);
-        bool is_last = g.set_count == 1 && g.set[0] == osd;
+        const bool is_last = is_last_copy(s, &g, osd), is_alone = is_last && g.set_count == 1;
         r->id += is_last;
-        apply_pg_forget(s, &g, osd, is_last ? find_heir(osds, osds_count, &g, osd) : 0);
+        apply_pg_forget(s, &g, osd, is_alone ? find_heir(osds, osds_count, &g, osd) : 0);
         if (is_last && pgs[i] >> 32 != damaged_pool) {
             damaged_pool = (uint32_t)(pgs[i] >> 32);
             apply_convert_data_is_lost(s, damaged_pool);

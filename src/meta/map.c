@@ -185,13 +185,6 @@ const struct map_stale *map_pg_stale(const struct map_pg *g, uint32_t osd)
     return NULL;
 }
 
-bool map_member_is_sound(const struct map *m, const struct map_pg *g, uint32_t osd)
-{
-    const struct map_osd *o = map_osd(m, osd);
-
-    return o != NULL && !o->failed && map_pg_stale(g, osd) == NULL;
-}
-
 bool map_pg_needs(const struct map_pg *g, const struct map_pool *pool, uint32_t osd)
 {
     return map_pg_is_target(g, osd) || map_pg_has(g, osd) ||

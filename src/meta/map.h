@@ -366,8 +366,6 @@ static inline bool map_image_is_held(const struct map_image *i)
 }
 /* Block devices only. */
 const struct map_image *map_image_by_name(const struct map *m, const char *name);
-/* Of one of S: it has not failed, and nothing says that it may have lost writes. */
-bool map_member_is_sound(const struct map *m, const struct map_pg *g, uint32_t osd);
 const struct map_client *map_client(const struct map *m, uint64_t id);
 bool map_client_is_fenced(const struct map *m, uint64_t id);
 /* What the host of this node is called in locks: its address. "" if there is no such node. */

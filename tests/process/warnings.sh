@@ -13,10 +13,16 @@ cli() { "${ask[@]}" "$@"; }
 # ---- No room ----
 
 cli pool create single --replicas 1 --pgs 64 >/dev/null
+cli image create fixed 160M >/dev/null
+until_true 20 qemu-io -f raw -c "write -P 1 0 160M" "$(of 0 nbd)/fixed" || fail "no write"
+stores() { cli -o json pool show "$1" | jq -e ".stored_bytes $2 * 1048576"; }
+until_true 20 stores default ">= 160" || fail "what is written is not counted"
+refused 6 "only 2 hosts would be left" "${ask[@]}" osd drain osd.3 # what cannot move needs no room
+cli image delete fixed --yes --now >/dev/null
+until_true 60 stores default "< 1" || fail "the room does not come back"
 cli image create big 512M --pool single >/dev/null
 until_true 20 qemu-io -f raw -c "write -P 1 0 500M" "$(of 0 nbd)/big" || fail "no write"
-is_counted() { cli -o json pool show single | jq -e '.stored_bytes >= 500 * 1048576'; }
-until_true 20 is_counted || fail "what is written is not counted"
+until_true 20 stores single ">= 500" || fail "what is written is not counted"
 refused 6 "fills them" "${ask[@]}" osd out osd.3
 cli jobs pause recovery >/dev/null
 cli pool set single --replicas 2 2>&1 | has "no room for so many copies" || fail "more copies than fit are made without a word"

@@ -295,6 +295,8 @@ static void a_member_that_may_have_lost_writes_is_no_other_copy(void **unused)
     state_commit(w.state);
     osd_down(&w, g.set[0]);
     assert_int_equal(osd_remove(&w, g.set[0], true), -ENOTRECOVERABLE);
+    assert_int_equal(osd_give_up_for_lost(&w, g.set[0]), 0);
+    assert_int_equal(w.result.id, 1);
     world_close(&w);
 }
 
