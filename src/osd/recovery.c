@@ -66,6 +66,7 @@ struct osd_recovery {
     uint64_t newest;   /* version that it has, of anything */
     uint64_t there;    /* highest not above w, tombstones too, of an image that is not gone ... */
     uint64_t there_image; /* ... and whose that is */
+    bool has_later;       /* it has something above w, of an image that is not gone */
     uint64_t ours;        /* newest version above w that we have, of anything */
     uint64_t left;
     uint32_t copies, weight;    /* under way */
@@ -265,6 +266,8 @@ static void recovery_note_theirs(struct osd_recovery *r, const struct store_id *
         r->newest = version;
     if (version <= r->bound)
         recovery_note_there(r, version, id->image);
+    else if (!osd_image_is_gone(r->pg->osd, id->image))
+        r->has_later = true;
 }
 
 /* What we have written since is known already. */
@@ -386,6 +389,19 @@ static bool recovery_we_have_lapsed(const struct osd_recovery *r)
     return r->bound > 0 && r->ours < r->there && r->cursor.below < r->there && osd_sees_lapses();
 }
 
+/*
+ * A write above w may have overwritten all that would show that. But w was given to a write, and we have nothing as new.
+ * That proves nothing, as its image may be gone: so it only counts while another one of S may be asked.
+ */
+static bool recovery_we_may_have_lapsed(const struct osd_recovery *r)
+{
+    const struct osd_pg *pg = r->pg;
+    const bool is_of_a_write = (uint32_t)r->bound != 0 && r->bound >= osd_pg_graves(pg);
+
+    return r->activating && pg->code.k == 0 && pg->view.set_count > 1 && r->has_later &&
+           is_of_a_write && r->ours == 0 && r->cursor.below < r->bound && RULE(row_is_a_write);
+}
+
 /* The row goes first: what is copied from here on would hide what is missing. */
 static void recovery_forget_row(struct osd_recovery *r)
 {
@@ -464,6 +480,9 @@ static void recovery_compare(struct osd_recovery *r)
         recovery_mend_lapse(r, r->member);
     } else if (recovery_we_have_lapsed(r)) {
         recovery_admit_lapse(r);
+    } else if (recovery_we_may_have_lapsed(r)) {
+        MARK(candidate_lacks_the_write_of_a_row);
+        r->lapsed = true;
     } else if (recovery_member_may_have_lapsed(r)) {
         MARK(member_lacks_what_is_gone);
         recovery_forget_row(r);

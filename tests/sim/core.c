@@ -124,7 +124,26 @@ static bool core_lacks_shards(struct run *r, uint32_t rest)
     return r->coded.k != 0 && !node_can_be_spared(&r->cluster, rest);
 }
 
-/* False: it cannot be, for lack of shards. */
+/* Some PGs are not active, and each of them has, beside the rest, only a disk that was put back. */
+static bool core_lacks_sound_copies(struct run *r, uint32_t rest)
+{
+    struct cluster *c = &r->cluster;
+    const struct map *map = cluster_newest_map(c);
+    uint32_t waiting = 0;
+
+    for (uint32_t i = 0; map != NULL && i < map->pgs_count; i++) {
+        const struct map_pg *pg = &map->pgs[i];
+        for (uint32_t k = 0; !pg->active && k < pg->set_count; k++) {
+            const uint32_t place = cluster_find_osd(c, pg->set[k]);
+            if (c->osds[place].node != &c->nodes[rest] && !r->disk_lies[place])
+                return false;
+        }
+        waiting += !pg->active;
+    }
+    return waiting > 0;
+}
+
+/* False: it cannot be, for lack of shards or sound copies. */
 static bool core_is_active(struct run *r, uint32_t rest)
 {
     uint64_t limit = sim_now(r->sim) + ACTIVE_LIMIT_S * NS_PER_S;
@@ -133,7 +152,7 @@ static bool core_is_active(struct run *r, uint32_t rest)
         core_step(r);
     if (r->result->why[0] != 0 || checks_all_active(r))
         return true;
-    if (core_lacks_shards(r, rest))
+    if (core_lacks_shards(r, rest) || core_lacks_sound_copies(r, rest))
         return false;
     run_fail(r, "a PG was not active %d s after a core was healed", ACTIVE_LIMIT_S);
     return true;

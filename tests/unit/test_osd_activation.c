@@ -729,6 +729,56 @@ static void a_candidate_that_lacks_something_waits_while_nobody_else_can_lead(vo
     expect_proposal(META_PG_ROTATE, 0);
 }
 
+/* As join_who_has_more(), but all that OSD 2 has is one object that was written above its row. */
+static void join_who_has_overwritten(uint64_t ours, uint64_t row, uint8_t set_count)
+{
+    uint8_t list[WIRE_LIST_HEAD + WIRE_LIST_ITEM] = {1};
+
+    world->version = ours;
+    world->pg.set_count = set_count;
+    world->pg.set[1] = 3;
+    world->pg.stale_count = 1;
+    world->pg.stale[0] = (struct map_stale){2, row};
+    world->pg.epoch++;
+    world_publish();
+    world_run(2000);
+    put_u64(list + WIRE_LIST_HEAD, IMAGE);
+    put_u64(list + WIRE_LIST_HEAD + 16, row + 1);
+    answer(WIRE_LIST, 2, 0, list, sizeof(list));
+    world_run(30);
+}
+
+static void a_candidate_that_has_nothing_as_new_as_a_row_overwrites_no_joiner(void **state)
+{
+    (void)state;
+    join_who_has_overwritten(osd_version(5, 7), osd_version(5, 9), 2);
+    assert_null(world->read); /* for a copy */
+    state_learns_of_our_lapse();
+    world_run(2600);
+    expect_proposal(META_PG_ROTATE, 0);
+}
+
+static void a_candidate_that_has_the_write_of_a_row_replaces_what_is_above(void **state)
+{
+    (void)state;
+    join_who_has_overwritten(osd_version(5, 9), osd_version(5, 9), 2);
+    assert_non_null(world->read);
+}
+
+static void a_row_of_an_epoch_without_writes_asks_for_none(void **state)
+{
+    (void)state;
+    join_who_has_overwritten(osd_version(4, 7), osd_version(5, 0), 2);
+    assert_non_null(world->read);
+}
+
+static void the_only_member_is_not_in_doubt_for_the_write_of_a_row(void **state)
+{
+    (void)state;
+    join_who_has_overwritten(osd_version(5, 7), osd_version(5, 9), 1);
+    assert_non_null(world->read);
+}
+
 /* Nobody is left who has it: the PG goes on with what there is, and all copies are made the same.
  */
 static void what_all_of_the_set_has_lost_is_lost(void **state)
@@ -1021,6 +1071,10 @@ int main(void)
         TEST(a_candidate_that_has_lost_something_remembers_it),
         TEST(what_is_of_a_deleted_image_is_nothing_to_lose),
         TEST(a_candidate_that_lacks_what_a_joiner_has_lets_another_lead),
+        TEST(a_candidate_that_has_nothing_as_new_as_a_row_overwrites_no_joiner),
+        TEST(a_candidate_that_has_the_write_of_a_row_replaces_what_is_above),
+        TEST(a_row_of_an_epoch_without_writes_asks_for_none),
+        TEST(the_only_member_is_not_in_doubt_for_the_write_of_a_row),
         TEST(a_candidate_that_lacks_something_waits_while_nobody_else_can_lead),
         TEST(what_all_of_the_set_has_lost_is_lost),
         TEST(who_has_dropped_what_was_acknowledged_leaves),
