@@ -393,7 +393,7 @@ int cli_osd_replace(struct cli *c, struct problem *p)
 
 int cli_osd_ok_to_stop(struct cli *c, struct problem *p)
 {
-    char names[LEAVE_NAMES_MAX] = "", path[LEAVE_PATH_MAX];
+    char names[LEAVE_NAMES_MAX] = "";
     json_t *reply;
 
     for (int i = 0; i < c->args_count; i++) {
@@ -402,9 +402,7 @@ int cli_osd_ok_to_stop(struct cli *c, struct problem *p)
                              c->args[i]) >= sizeof(names) - len)
             return problem_set(p, PROBLEM_USAGE, "too_many", "these are too many names");
     }
-    api_path(path, sizeof(path), "osds", names);
-    strncat(path, "/ok-to-stop", sizeof(path) - strlen(path) - 1);
-    if (cli_api(c, "GET", path, NULL, &reply, p) < 0)
+    if (ask_if(c, names, "ok-to-stop", &reply, p) < 0)
         return -1;
     bool ok = json_is_true(json_object_get(reply, "ok"));
     c->exit_code = ok ? 0 : 1;
@@ -461,13 +459,10 @@ static long count_left(struct cli *c, const char *node, struct problem *p)
  * problem. */
 static int can_be_missed(struct cli *c, const char *node, struct problem *p)
 {
-    char path[LEAVE_PATH_MAX];
     json_t *reply, *nodes, *one;
     size_t index;
 
-    api_path(path, sizeof(path), "osds", node);
-    strncat(path, "/ok-to-stop", sizeof(path) - strlen(path) - 1);
-    if (cli_api(c, "GET", path, NULL, &reply, p) < 0)
+    if (ask_if(c, node, "ok-to-stop", &reply, p) < 0)
         return -1;
     bool can = json_is_true(json_object_get(reply, "ok"));
     json_decref(reply);

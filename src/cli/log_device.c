@@ -1,7 +1,6 @@
 #include "cli/log_device.h"
 
 #include <errno.h>
-#include <libgen.h>
 #include <glob.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,6 +9,7 @@
 
 #include "base/text.h"
 #include "cli/cli.h"
+#include "cli/nodedir.h"
 #include "cli/setup.h"
 #include "io/disks.h"
 
@@ -131,15 +131,6 @@ static int log_make_file(struct log_device *d, struct loop *loop, const char *fo
     return loop_dir_sync(loop, folder);
 }
 
-/* Whoever has made the file may not have. */
-static int log_sync_name(const struct log_device *d, struct loop *loop)
-{
-    char path[sizeof(d->path)];
-
-    memcpy(path, d->path, sizeof(path));
-    return loop_dir_sync(loop, dirname(path));
-}
-
 static bool is_in_memory(const struct loop_file *file)
 {
     struct loop_file_info info;
@@ -199,7 +190,8 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
                                 &d->file);
     if (result < 0)
         return log_failed(d->path, "open", result, p);
-    if (S_ISREG(st.st_mode) && (result = log_sync_name(d, loop)) < 0)
+    /* Whoever has made the file may not have made its name durable. */
+    if (S_ISREG(st.st_mode) && (result = nodedir_sync_name(d->path)) < 0)
         return log_failed(d->path, "use", result, p);
     if (device_must_fit(d->file, name, p) < 0)
         return -1;
