@@ -20,6 +20,7 @@ enum {
     CLEAN_FILL_HASTE = 950,  /* from here on without regard to the head */
     CLEAN_PLAY_LIVE = 3,     /* the play is not more than so many times what lives … */
     CLEAN_PLAY_MIN = 524288, /* … or so many blocks */
+    CLEAN_STALE_WEIGHT = 2,  /* it grows faster than the log does, so paying begins sooner */
     CLEAN_PACE = 8,          /* bytes of copies for one of the head's when the play is used up */
 };
 
@@ -55,6 +56,20 @@ static uint64_t clean_fill(const struct store *s, uint64_t play_max)
 }
 
 /*
+ * What was deleted or zeroed counts in ring_bytes until its object is copied, and there is a limit to that, too
+ * (ring_has_room()). Returns how much of the way there is gone, in thousandths.
+ */
+static uint64_t clean_stale(const struct store *s)
+{
+    const uint64_t least = clean_reserve(s->live_bytes), reserve = clean_reserve(s->ring_bytes);
+    const uint64_t limit = ring_half(s->super.ring_blocks);
+
+    if (reserve <= least)
+        return 0;
+    return reserve >= limit ? 1000 : (reserve - least) * 1000 / (limit - least);
+}
+
+/*
  * Ordinary records pay for copies: the fuller the ring, the more bytes of copies each of their
  * bytes buys. So the tail keeps pace with the head, and no write ever waits for a big cleaning.
  * Since a start reads all blocks that are used, they are kept to a few times the live records.
@@ -68,7 +83,10 @@ void clean_pay(struct store *s, uint64_t bytes)
 {
     uint64_t play = CLEAN_PLAY_LIVE * clean_reserve(s->live_bytes);
     uint64_t fill = clean_fill(s, play > CLEAN_PLAY_MIN ? play : CLEAN_PLAY_MIN);
+    const uint64_t stale = CLEAN_STALE_WEIGHT * clean_stale(s);
 
+    if (stale > fill)
+        fill = stale < 1000 ? stale : 1000;
     if (fill <= CLEAN_FILL_BEGIN)
         s->clean_credit = 0;
     else

@@ -1,4 +1,4 @@
-/* A small store that is nearly full is overwritten at random for a long time: it never stops. */
+/* Stores that are nearly full are written for a long time: they never stop. */
 
 #include "test_store_world.h"
 
@@ -123,10 +123,88 @@ static void overwriting_a_nearly_full_store_never_stops(void **state)
     world_deinit(&x.w);
 }
 
+/* ---- Objects come and go beside others that stay ---- */
+
+enum { CHURN_MIB = 2048, CHURN_COLD = 1400, CHURN_HOT = 200, CHURN_DEPTH = 16 };
+
+struct churn {
+    struct world w;
+    uint64_t version, made, deleted, made_most;
+    uint64_t head_then, gap; /* blocks of the log: at the last answer, and most between two */
+    uint32_t running;
+    bool is_idle;
+};
+
+static void churn_next(struct churn *x, struct op *op);
+
+static void churn_on_done(struct store_write *w)
+{
+    struct op *op = container_of(w, struct op, w);
+    struct churn *x = container_of(op->world, struct churn, w);
+    const uint64_t gap = x->w.store->head - x->head_then;
+
+    assert_int_equal(w->result, 0);
+    x->gap = gap > x->gap ? gap : x->gap;
+    x->head_then = x->w.store->head;
+    if (x->made < x->made_most)
+        churn_next(x, op);
+    else
+        x->is_idle = --x->running == 0;
+}
+
+/* Zeros that are there cost the log as much as data does. */
+static void churn_next(struct churn *x, struct op *op)
+{
+    if (x->made > CHURN_COLD + CHURN_HOT + x->deleted)
+        op_prepare(op, STORE_DELETE, CHURN_COLD + ++x->deleted, ++x->version);
+    else
+        op_prepare_range(op, STORE_COVER, ++x->made, ++x->version, 0, (1 << 20) / STORE_BLOCK, 0);
+    op->w.done = churn_on_done;
+    store_write_start(x->w.store, &op->w);
+}
+
+static void churn_until(struct churn *x, uint64_t made)
+{
+    struct op *ops[CHURN_DEPTH];
+
+    x->made_most = made;
+    x->head_then = x->w.store->head;
+    x->running = CHURN_DEPTH;
+    x->is_idle = false;
+    for (uint32_t i = 0; i < CHURN_DEPTH; i++)
+        churn_next(x, ops[i] = op_new(&x->w));
+    assert_true(world_wait(&x->w, &x->is_idle, 3600 * NS_PER_S));
+    for (uint32_t i = 0; i < CHURN_DEPTH; i++)
+        op_free(ops[i]);
+}
+
+/* What is deleted counts until it is cleaned, and by more than its records take of the log. */
+static void what_was_deleted_is_cleaned_before_writes_must_wait_for_that(void **state)
+{
+    struct churn x = {0};
+    struct store_format f = world_format();
+    (void)state;
+
+    f.size = (uint64_t)CHURN_MIB << 20;
+    world_create(&x.w, &(struct sim_config){.seed = 71});
+    assert_int_equal(store_format(x.w.loop, WORLD_PATH, &f, false), 0);
+    assert_int_equal(world_open(&x.w), 0);
+    churn_until(&x, CHURN_COLD);
+    world_settle(&x.w);
+    assert_int_equal(world_restart(&x.w, false), 0);
+    churn_until(&x, 8 * (uint64_t)CHURN_MIB);
+    printf("%llu copies, %llu blocks of the log at most without an answer\n",
+           (unsigned long long)world_status(&x.w).cleaned_total, (unsigned long long)x.gap);
+    assert_true(world_status(&x.w).cleaned_total > CHURN_COLD);
+    assert_true(x.gap < 100);
+    world_deinit(&x.w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(overwriting_a_nearly_full_store_never_stops),
+        cmocka_unit_test(what_was_deleted_is_cleaned_before_writes_must_wait_for_that),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
