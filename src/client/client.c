@@ -209,7 +209,7 @@ void client_look_until(struct client *c, struct client_look *l)
         return;
     }
     list_push(&c->looks, &l->link);
-    if (c->map == NULL)
+    if (c->map == NULL || l->is_impatient)
         loop_timer_start(c->loop, &l->timer, l->call.deadline_ns);
 }
 
@@ -233,7 +233,9 @@ void client_look_start(struct client *c, struct client_look *l, uint64_t deadlin
 
 bool client_look_was_answered(const struct client_look *l)
 {
-    return l->call.result.code == 0 && l->client->map != NULL;
+    const struct map *map = l->client->map;
+
+    return l->call.result.code == 0 && map != NULL && map->revision >= l->call.result.revision;
 }
 
 static void client_map_step(struct task *task)

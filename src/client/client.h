@@ -58,15 +58,16 @@ const struct map *client_map(struct client *c); /* NULL before the first */
 const struct map *client_map_since_start(struct client *c);
 
 /* When done() runs, the map shows everything that anybody was answered before this was started, or
- * the deadline has passed. */
+ * the leader has not answered by the deadline. */
 struct client_look {
     void (*done)(struct client_look *l);
+    bool is_impatient; /* the map must have come by then, too */
 
     /* Private. */
     struct list link;
     struct client *client;
     struct meta_call call;
-    struct loop_timer timer; /* while there is no map at all */
+    struct loop_timer timer;
 };
 void client_look_start(struct client *c, struct client_look *l, uint64_t deadline_ns);
 /* From done() on. false: the map may be old. */

@@ -35,6 +35,8 @@ static void open_on_map(struct ask *a)
     struct skerry_image *image = i->image;
     int error = client_image_open(a->request.s->way.net.client, i->name, &image->handle);
 
+    if (error == -ENOENT && !client_look_was_answered(&a->look)) /* it may be newer than the map */
+        error = -ETIMEDOUT;
     if (error == 0) {
         lib_terms_look(image);
         error = image->right == NBD_RIGHT_NONE ? -EACCES : 0;

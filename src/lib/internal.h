@@ -103,5 +103,7 @@ void lib_terms_look(struct skerry_image *image);
 void lib_claim(struct skerry_image *image, struct ask *opening);
 /* True: `released` is posted when the cluster knows that we do not have it any more. */
 bool lib_release(struct skerry_image *image, sem_t *released);
+/* Of the images that are still open when the library is closed. Nobody waits. */
+void lib_release_all(struct skerry *s);
 
 #endif /* LIB_INTERNAL_H */

@@ -71,18 +71,19 @@ int skerry_run(struct skerry *s)
     pthread_mutex_lock(&s->lock);
     if (!list_empty(&s->ready))
         eventfd_read(s->fd, &value);
-    while ((link = list_pop(&s->ready)) != NULL) {
-        struct request *r = container_of(link, struct request, link);
-        if (r->image != NULL)
-            r->image->requests_count--;
+    while ((link = list_pop(&s->ready)) != NULL)
         list_push(&ready, link);
-    }
     pthread_mutex_unlock(&s->lock);
     while ((link = list_pop(&ready)) != NULL) {
         struct request *r = container_of(link, struct request, link);
         void (*done)(void *arg, int result) = r->done;
         void *arg = r->arg;
         int result = r->result;
+        if (r->image != NULL) { /* only now: an earlier done function may try to close it */
+            pthread_mutex_lock(&s->lock);
+            r->image->requests_count--;
+            pthread_mutex_unlock(&s->lock);
+        }
         request_free(r);
         done(arg, result);
         count++;
@@ -119,6 +120,7 @@ static void ask_on_loop(struct loop_msg *msg)
     uint64_t ms = a->timeout_ms != 0 ? a->timeout_ms : LOOK_MS;
 
     a->look.done = ask_on_look;
+    a->look.is_impatient = true;
     client_look_start(s->way.net.client, &a->look, loop_now(s->thread.loop) + ms * NS_PER_MS);
 }
 
@@ -191,17 +193,36 @@ static int open_on_loop(void *arg)
     return 0;
 }
 
-/* Signals are for the program's own threads. */
+struct start {
+    struct skerry *s;
+    int error;
+};
+
+static void *start_main(void *arg)
+{
+    struct start *t = arg;
+
+    t->error = node_thread_start(&t->s->thread, LOOP_AUTO, ENTRIES, LOOP_BUSY_POLL_NS, "skerry");
+    return NULL;
+}
+
+/* Signals are for the program's own threads. And none of these makes the loop: when an io_uring ends, the kernel
+ * interrupts whatever its maker waits for. */
 static int start_thread(struct skerry *s)
 {
+    struct start t = {.s = s};
     sigset_t all, before;
+    pthread_t maker;
 
     loop_keep_environment();
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, &before);
-    int error = node_thread_start(&s->thread, LOOP_AUTO, ENTRIES, LOOP_BUSY_POLL_NS, "skerry");
+    int error = -pthread_create(&maker, NULL, start_main, &t);
     pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return error;
+    if (error != 0)
+        return error;
+    pthread_join(maker, NULL);
+    return t.error;
 }
 
 static void on_first_map(struct ask *a)
@@ -277,6 +298,7 @@ static void leave(struct ask *a)
 {
     struct skerry *s = a->request.s;
 
+    lib_release_all(s);
     a->u.call = (struct meta_call){
         .loop = s->thread.loop,
         .deadline_ns = loop_now(s->thread.loop) + LEAVE_MS * NS_PER_MS,

@@ -76,7 +76,7 @@ int skerry_run(struct skerry *s);
 /* ---- Images ---- */
 
 /* "IMAGE", or "IMAGE@SNAPSHOT", which can only be read. Waits for the cluster's leader, for up to
- * 5 s. -EBUSY: another host has the image to itself. */
+ * 5 s, and 12 s if the image is for one host. -EBUSY: another host has the image to itself. */
 int skerry_image_open(struct skerry *s, const char *name, struct skerry_image **out);
 
 /* Flushes first, and says how that ended; the image is closed in any case. But -EBUSY: operations are in

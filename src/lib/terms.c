@@ -104,7 +104,10 @@ void lib_claim(struct skerry_image *image, struct ask *opening)
 
 static void on_released(struct client_claim *claim)
 {
-    sem_post(container_of(claim, struct skerry_image, claim)->released);
+    sem_t *released = container_of(claim, struct skerry_image, claim)->released;
+
+    if (released != NULL)
+        sem_post(released);
 }
 
 bool lib_release(struct skerry_image *image, sem_t *released)
@@ -118,4 +121,15 @@ bool lib_release(struct skerry_image *image, sem_t *released)
     image->claim.done = on_released;
     return client_claim_start(s->way.net.client, &image->claim,
                               loop_now(s->thread.loop) + RELEASE_MS * NS_PER_MS);
+}
+
+/* The last of the handles that share a number gives it back. One with requests in flight keeps it, so that another host
+ * begins with a new epoch. */
+void lib_release_all(struct skerry *s)
+{
+    list_for_each (pos, &s->images) {
+        struct skerry_image *image = container_of(pos, struct skerry_image, link);
+        if (image->requests_count == 0 && !lib_release(image, NULL))
+            image->claim.ends = true;
+    }
 }

@@ -4,6 +4,7 @@
  *     library all DIR IMAGE        everything, one after the other
  *     library write DIR IMAGE N    N writes, 16 at a time, or fewer after SIGUSR1: then the longest one, in ms
  *     library last DIR IMAGE       writes 200 blocks of 'l', and closes the image without a flush
+ *     library leave DIR IMAGE      writes a block, and closes the library without closing the image
  *     library try DIR IMAGE        opens it and writes a block: exits with the number of the error
  *     library crowd DIR IMAGE      threads open it together, and close it; then it stays until it is killed
  */
@@ -196,6 +197,34 @@ static void check_flush(struct skerry *s, struct skerry_image *i)
     MUST(count == DEPTH);
 }
 
+struct closer {
+    struct skerry_image *image;
+    int left;
+};
+
+static void on_done_close(void *arg, int result)
+{
+    struct closer *c = arg;
+
+    MUST(result == 0);
+    MUST(skerry_image_close(c->image) == (--c->left > 0 ? -EBUSY : 0));
+}
+
+/* An image is busy until its last done function is called, also if all are ready at once. */
+static void check_close(struct skerry *s, const char *image)
+{
+    static char data[BLOCK];
+    const struct iovec iov = {.iov_base = data, .iov_len = sizeof(data)};
+    struct closer c = {.left = 3};
+
+    MUST(skerry_image_open(s, image, &c.image) == 0);
+    for (int k = 0; k < c.left; k++)
+        MUST(skerry_readv(c.image, &iov, 1, 0, on_done_close, &c) == 0);
+    poll(NULL, 0, 300);
+    while (c.left > 0)
+        wait_ready(s);
+}
+
 static void check_end(struct skerry_image *i)
 {
     static char data[MIB];
@@ -220,6 +249,7 @@ static void check_all(const char *dir, struct skerry *s, struct skerry_image *i,
     check_extents(s, i);
     check_snapshots(s, i, image);
     check_writers(dir, s, i, image);
+    check_close(s, image);
     check_end(i);
 }
 
@@ -346,7 +376,9 @@ int main(int argc, char **argv)
         return -error;
     }
     MUST(error == 0);
-    if (strcmp(argv[1], "last") == 0)
+    if (strcmp(argv[1], "leave") == 0) /* with two handles open */
+        MUST(write_at(s, i, 0, BLOCK, 't') == 0 && skerry_image_open(s, argv[3], &i) == 0);
+    else if (strcmp(argv[1], "last") == 0)
         write_last(s, i);
     else if (argc == 5)
         write_many(s, i, atoi(argv[4]));

@@ -36,6 +36,8 @@ cli image unlock shut >/dev/null
 cli image set shut --writers one --iops 200 >/dev/null
 tries 0
 cli -o json image show shut | jq -e '.host == null' >/dev/null || fail "a program does not give its image back"
+"$library" leave "$(of 0 dir)" shut
+cli -o json image show shut | jq -e '.host == null' >/dev/null || fail "skerry_close() does not give images back"
 "$library" crowd "$(of 0 dir)" shut >"$dir/crowd" &
 crowd=$!
 pids+=("$crowd")
