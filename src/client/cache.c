@@ -137,15 +137,16 @@ static void cache_send_all(struct client_cache *k)
 static void cache_tell_loss(struct client_cache *k, const char *why)
 {
     const struct map_image *row = cache_row(k);
+    const struct map_trashed *trashed = map_trashed(k->client->map, k->handle->id);
     const struct journal_head *head = &k->journal->head;
 
-    if (row != NULL) {
+    if (row != NULL || trashed != NULL) { /* it may be restored */
         log_error("client",
                   "writes that were not flushed are lost, as %s: restart whoever had the image "
                   "here image=%s",
-                  why, row->name);
+                  why, row != NULL ? row->name : trashed->name);
         k->client->status.cache_losses_total++;
-        client_loss_report(k->client, row->id);
+        client_loss_report(k->client, k->handle->id);
     }
     k->losses++;
     list_for_each (pos, &k->client->handles) {

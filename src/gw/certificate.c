@@ -39,6 +39,7 @@ static struct {
     struct shown *now;
     time_t looked_s, written_s;
     struct timespec file_time, key_time;
+    bool has_failed;     /* to take the files of these times */
     atomic_ullong end_s; /* of now, for those who cannot wait for the lock */
 } own = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -261,10 +262,20 @@ static int write_own(time_t now)
 
 /* ---- All of them ---- */
 
+/* What has failed is tried again, as the files may only have had the wrong owner; but it is told once. */
+static int look_at_files(char *why, size_t why_size)
+{
+    const bool is_new = files_changed() || own.now == NULL;
+
+    if (is_new || own.has_failed)
+        own.has_failed = take_files(why, why_size) < 0;
+    return is_new && own.has_failed ? -1 : 0;
+}
+
 static int look(time_t now, char *why, size_t why_size)
 {
     if (own.config.file != NULL)
-        return files_changed() || own.now == NULL ? take_files(why, why_size) : 0;
+        return look_at_files(why, why_size);
     if (own.now != NULL && now - own.written_s < (time_t)RENEW_DAYS * DAY_S && now >= own.written_s)
         return 0;
     snprintf(why, why_size, "GnuTLS cannot write one");

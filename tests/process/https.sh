@@ -90,8 +90,11 @@ shows first || fail "another certificate than the operator's"
 cp "$dir/expired.pem" "$dir/cert.pem"
 keeps_the_old() { curl -fsS --cacert "$dir/first.pem" "https://$http/readyz" && grep -q 'old one stays.*has expired' "$dir/n.log"; }
 until_true 25 keeps_the_old || fail "an expired certificate takes the place of a good one"
-cp "$dir/second.key" "$dir/cert.key"
-cp "$dir/second.pem" "$dir/cert.pem"
+# With the times of those that failed, as when only a file's owner is mended.
+touch -r "$dir/cert.pem" "$dir/second.pem"
+touch -r "$dir/cert.key" "$dir/second.key"
+cp -p "$dir/second.key" "$dir/cert.key"
+cp -p "$dir/second.pem" "$dir/cert.pem"
 until_true 25 shows second || fail "the new certificate is not shown"
 curl -fsS --cacert "$dir/second.pem" "https://$http/readyz" >/dev/null || fail "not ready with the new certificate"
 ends=$(date -d "$(openssl x509 -noout -enddate -in "$dir/second.pem" | cut -d = -f 2)" +%s)

@@ -114,6 +114,26 @@ static void a_write_into_a_lost_block_is_lost_and_no_other(void **state)
     world_deinit(&w);
 }
 
+static void what_is_lost_of_an_image_in_the_trash_is_counted(void **state)
+{
+    struct client_op write, flush;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    struct map_trashed trashed = {.id = w.image.id, .name = "disk"};
+    start(&w, &write, CLIENT_WRITE, 0);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    w.map.images_count = 0;
+    w.map.trash = &trashed;
+    w.map.trash_count = 1;
+    world_publish(&w);
+    world_pass(&w, 2000);
+    assert_true(is_done(&flush));
+    assert_int_equal(w.client->status.cache_losses_total, 1);
+    world_deinit(&w);
+}
+
 /* The first answer may have gone to a connection that was just ending. */
 static void a_loss_is_told_until_who_heard_it_flushes_again(void **state)
 {
@@ -464,6 +484,7 @@ int main(void)
         cmocka_unit_test(a_write_gives_way_to_one_that_is_under_way),
         cmocka_unit_test(what_finds_no_room_is_kept_and_flushes_say_so),
         cmocka_unit_test(a_write_into_a_lost_block_is_lost_and_no_other),
+        cmocka_unit_test(what_is_lost_of_an_image_in_the_trash_is_counted),
         cmocka_unit_test(a_loss_is_told_until_who_heard_it_flushes_again),
         cmocka_unit_test(who_has_lost_writes_hears_of_it_though_its_successor_has_ended_the_error),
         cmocka_unit_test(flushes_that_come_together_all_hear_of_a_loss),

@@ -138,6 +138,10 @@ static void minio_s_client_is_understood(void **state)
     write_chunks_before_trailer();
     add(TRAILER "\n\r\n" TRAILER_SIGNATURE "\r\n");
     assert_int_equal(decode(S3_EXAMPLE_CHUNKS_TRAILER, 100), S3_OK);
+    body.len = 0;
+    add("b\r\nhello world\r\n0\r\nx-amz-checksum-crc32:DUoRhQ==\n\r\n\r\n");
+    for (size_t piece = 1; piece <= body.len; piece++)
+        assert_int_equal(decode(S3_EXAMPLE_UNSIGNED_TRAILER, piece), S3_OK);
 }
 
 /* As botocore 1.43.11 sends it over TLS. */
@@ -203,7 +207,7 @@ static void errors_have_their_codes(void **state)
         {"b\r\nhello world\r\n0\r\nx-amz-meta-a:1\r\n", S3_MALFORMED_TRAILER},
         {"b\r\nhello world\r\n0\r\nx-amz-checksum-crc32:a\r\nx-amz-checksum-crc32:a\r\n",
          S3_MALFORMED_TRAILER},
-        {"b\r\nhello world\r\n0\r\nx-amz-checksum-crc32:a\r\n\r\n\r\n", S3_INVALID_REQUEST},
+        {"b\r\nhello world\r\n0\r\nx-amz-checksum-crc32:a\r\n\r\n\r\n\r\n", S3_INVALID_REQUEST},
     };
 
     (void)state;

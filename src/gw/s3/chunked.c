@@ -183,8 +183,12 @@ static enum s3_error chunked_on_line(struct s3_chunked *c)
         return chunked_on_data_end(c, line);
     case S3_CHUNK_TRAILER:
         return chunked_on_trailer(c, line);
+    case S3_CHUNK_DONE: /* MinIO's client ends a trailer without a signature twice */
+        if (line.len > 0 || c->payload != S3_PAYLOAD_UNSIGNED_TRAILER || c->has_ended_twice)
+            break;
+        c->has_ended_twice = true;
+        return S3_OK;
     case S3_CHUNK_DATA:
-    case S3_CHUNK_DONE:
         break;
     }
     return S3_INVALID_REQUEST; /* something behind the end */

@@ -39,7 +39,7 @@ struct s3_chunked {
     gnutls_hash_hd_t sha256; /* of the chunk under way, or the trailer; NULL without signatures */
     uint64_t given, left;
     char signature[64]; /* that the chunk under way claims */
-    bool is_trailer_signed;
+    bool is_trailer_signed, has_ended_twice;
     uint32_t line_len;
     char line[S3_LINE_MAX];
     uint32_t trailers_count; /* those that x-amz-trailer announces */
