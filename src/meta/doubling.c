@@ -1,5 +1,8 @@
 #include "meta/doubling.h"
 
+#include <stdlib.h>
+
+#include "base/pool.h"
 #include "meta/level.h"
 
 enum {
@@ -48,6 +51,14 @@ const struct map_pool *doubling_next(const struct map *map)
     return NULL;
 }
 
+static bool gets_data(const struct map *map, const struct map_pool *p, const struct map_osd *o)
+{
+    const struct map_node *n = map_node(map, o->node);
+
+    return !o->failed && !o->given_up && n != NULL && map_osd_share(o, n) > 0 &&
+           map_pool_takes(p, o);
+}
+
 /* OSDs that get data of the pool, and what they hold together. */
 static uint32_t count_osds(const struct map *map, const struct map_pool *p, uint64_t *bytes)
 {
@@ -55,38 +66,63 @@ static uint32_t count_osds(const struct map *map, const struct map_pool *p, uint
 
     *bytes = 0;
     for (uint32_t i = 0; i < map->osds_count; i++) {
-        const struct map_osd *o = &map->osds[i];
-        const struct map_node *n = map_node(map, o->node);
-        if (o->failed || o->given_up || n == NULL || map_osd_share(o, n) == 0 ||
-            !map_pool_takes(p, o))
+        if (!gets_data(map, p, &map->osds[i]))
             continue;
         count++;
-        *bytes += o->size;
+        *bytes += map->osds[i].size;
     }
     return count;
+}
+
+/* By OSD: how many copies of PGs it has, of all pools, if these are spread evenly. free() them. */
+static double *count_loads(const struct map *map)
+{
+    double *loads = mem_zalloc((map->osds_count + 1) * sizeof(*loads));
+    uint64_t bytes;
+
+    for (const struct map_pool *p = map->pools; p < map->pools + map->pools_count; p++) {
+        const uint32_t osds = count_osds(map, p, &bytes);
+        for (uint32_t i = 0; i < map->osds_count; i++) {
+            if (gets_data(map, p, &map->osds[i]))
+                loads[i] += (double)p->pg_count * p->replicas / osds;
+        }
+    }
+    return loads;
+}
+
+static bool has_too_few(const struct map *map, const struct map_pool *p, const double *loads)
+{
+    const uint64_t copies = (uint64_t)p->pg_count * p->replicas;
+    uint64_t bytes;
+    const uint64_t osds = count_osds(map, p, &bytes);
+    double there = 0.5; /* it is rounded */
+
+    for (uint32_t i = 0; i < map->osds_count; i++)
+        there += gets_data(map, p, &map->osds[i]) ? loads[i] : 0;
+    return (copies < osds * COPIES_MIN || bytes / copies > bytes_max) &&
+           (uint64_t)there + copies <= osds * COPIES_MAX;
 }
 
 const struct map_pool *doubling_wanted(const struct map *map)
 {
     const uint64_t most = map_config(map, SETTING_POOL_GROUPS_MAX);
-    uint64_t bytes, all = 0, promised = 0;
+    const struct map_pool *wanted = NULL;
+    uint64_t promised = 0;
 
     if (map->level < META_LEVEL_SPLIT)
         return NULL;
     for (uint32_t i = 0; i < map->pools_count; i++) {
         if (is_doubling(&map->pools[i]))
             return NULL;
-        all += (uint64_t)map_pool_turn(&map->pools[i]) * map->pools[i].replicas;
-        promised += map_pool_turn(&map->pools[i]);
+        promised += map->pools[i].pg_count;
     }
-    for (uint32_t i = 0; i < map->pools_count; i++) {
+    double *loads = count_loads(map);
+    for (uint32_t i = 0; i < map->pools_count && wanted == NULL; i++) {
         const struct map_pool *p = &map->pools[i];
-        const uint64_t copies = (uint64_t)p->pg_count * p->replicas;
-        const uint32_t osds = count_osds(map, p, &bytes);
-        bool has_few = copies < (uint64_t)osds * COPIES_MIN || bytes / copies > bytes_max;
-        if (has_few && p->pg_count >= PGS_MIN && 2ull * p->pg_count <= most &&
-            all + copies <= (uint64_t)osds * COPIES_MAX && promised + p->pg_count <= META_PGS_MAX)
-            return p;
+        if (p->pg_count >= PGS_MIN && 2ull * p->pg_count <= most &&
+            promised + p->pg_count <= META_PGS_MAX && has_too_few(map, p, loads))
+            wanted = p;
     }
-    return NULL;
+    free(loads);
+    return wanted;
 }

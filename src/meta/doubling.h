@@ -15,7 +15,7 @@ const struct map_pool *doubling_next(const struct map *map);
  * The pool that should begin one; NULL: none, or one is under way. It has fewer than 16 copies of PGs for each OSD, or so
  * few that one stands for more than 256 GiB of disk. A doubling makes that 32 copies or 128 GiB at
  * most, and nothing is ever merged again, so it does not go back and forth. Not below 64 PGs, for
- * somebody chose that; nor beyond the setting pool.groups_max, 256 copies for each OSD, or
+ * somebody chose that; nor beyond the setting pool.groups_max, 256 copies for each of its OSDs, or
  * META_PGS_MAX in all pools.
  */
 const struct map_pool *doubling_wanted(const struct map *map);

@@ -436,13 +436,9 @@ static void place_pool(const struct placement_osd *osds, const struct map *map,
                        const struct map_pg *pgs, uint32_t count)
 {
     struct placement_pg *work = mem_zalloc((count + 1) * sizeof(*work));
-
-    for (uint32_t i = 0; i < count; i++) {
-        work[i].id = pgs[i].id;
-        work[i].count = pgs[i].target_count;
-        memcpy(work[i].osds, pgs[i].target, sizeof(work[i].osds));
-    }
     struct placement_osd *own = osds_for(osds, map, pool);
+
+    placement_start(map, own, pgs, work, count, (uint8_t)pool->replicas);
     placement_run(own, map->osds_count, work, count, (uint8_t)pool->replicas);
     free(own);
     for (uint32_t i = 0; i < count; i++) {

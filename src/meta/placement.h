@@ -25,6 +25,11 @@ struct placement_pg {
     uint32_t osds[META_MEMBERS_MAX];
 };
 
+/* Fills pgs[] for a pool that has data, from its `rows`. osds[] are those of the map, in its order. */
+void placement_start(const struct map *map, const struct placement_osd *osds,
+                     const struct map_pg *rows, struct placement_pg *pgs, uint32_t count,
+                     uint8_t replicas);
+
 /*
  * Changes pgs[] in place. With fewer domains than replicas, PGs keep members of weight 0 in the
  * places that nothing else can fill, and else get as many as there are domains.

@@ -1332,6 +1332,96 @@ static void take_down(struct world *w, uint32_t osd)
     w->map.revision++;
 }
 
+static void take_targets(struct world *w)
+{
+    const uint32_t count = targets_soon(w);
+
+    for (const struct meta_pg_target *t = w->out.targets; t < w->out.targets + count; t++) {
+        memcpy(w->pgs[(uint32_t)t->pg].target, t->osds, sizeof(w->pgs[0].target));
+        w->pgs[(uint32_t)t->pg].target_count = t->count;
+    }
+    w->map.revision++;
+}
+
+/* Over nine of ten OSDs, and all is copied. */
+static void spread_pgs(struct world *w)
+{
+    world_open(w, NODES);
+    add_pgs(w);
+    w->osds[NODES - 1].held_back = MAP_OSD_OUT;
+    take_targets(w);
+    for (uint32_t i = 0; i < PGS; i++) {
+        memcpy(w->pgs[i].set, w->pgs[i].target, sizeof(w->pgs[i].set));
+        w->pgs[i].primary = w->pgs[i].set[0];
+    }
+}
+
+/* That would have to be made; who has a row has most of it. */
+static uint32_t count_copies_wanted(const struct world *w)
+{
+    uint32_t count = 0;
+
+    for (const struct map_pg *g = w->pgs; g < w->pgs + PGS; g++) {
+        for (uint8_t i = 0; i < g->target_count; i++)
+            count += !map_pg_has(g, g->target[i]) && map_pg_stale(g, g->target[i]) == NULL;
+    }
+    return count;
+}
+
+static void what_was_not_copied_yet_stays_if_the_reason_to_move_is_gone(void **unused)
+{
+    (void)unused;
+    struct world w;
+    spread_pgs(&w);
+    for (uint32_t i = 0; i < NODES; i++) { /* the last one comes, and goes */
+        for (uint32_t turn = 0; turn < 2; turn++) {
+            w.osds[i].held_back = w.osds[i].held_back == 0 ? MAP_OSD_OUT : 0;
+            take_targets(&w);
+            assert_int_equal(count_copies_wanted(&w) > 0, turn == 0);
+        }
+    }
+    world_close(&w);
+}
+
+static void who_was_given_up_and_returns_gets_what_it_still_has(void **unused)
+{
+    (void)unused;
+    struct world w;
+    spread_pgs(&w);
+    for (struct map_pg *g = w.pgs; g < w.pgs + PGS; g++) {
+        if (g->set[1] != 5 && g->set[2] != 5)
+            continue;
+        g->set[1] = g->set[1] == 5 ? g->set[2] : g->set[1];
+        g->set_count = 2;
+        g->stale[g->stale_count++] = (struct map_stale){5, 1};
+    }
+    w.osds[4].held_back = MAP_OSD_OUT;
+    take_targets(&w);
+    assert_true(count_copies_wanted(&w) > 0);
+    w.osds[4].held_back = 0;
+    take_targets(&w);
+    assert_int_equal(count_copies_wanted(&w), 0);
+    world_close(&w);
+}
+
+static void with_fewer_copies_those_stay_that_are_there(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 3);
+    add_pgs(&w);
+    for (uint32_t i = 0; i < PGS; i++) { /* each lacks the one that it wants first */
+        memcpy(w.pgs[i].set, w.pgs[i].target + 1, 2 * sizeof(uint32_t));
+        w.pgs[i].set_count = 2;
+        w.pgs[i].primary = w.pgs[i].set[0];
+    }
+    w.pool.replicas = 2;
+    take_targets(&w);
+    assert_int_equal(w.pgs[0].target_count, 2);
+    assert_int_equal(count_copies_wanted(&w), 0);
+    world_close(&w);
+}
+
 static void a_change_of_the_leader_moves_no_copy(void **unused)
 {
     (void)unused;
@@ -1579,6 +1669,9 @@ int main(void)
         cmocka_unit_test(data_moves_to_disks_that_the_pool_takes),
         cmocka_unit_test(a_doubling_begins_by_itself_when_all_is_there_and_nothing_moves),
         cmocka_unit_test(a_change_of_the_leader_moves_no_copy),
+        cmocka_unit_test(what_was_not_copied_yet_stays_if_the_reason_to_move_is_gone),
+        cmocka_unit_test(who_was_given_up_and_returns_gets_what_it_still_has),
+        cmocka_unit_test(with_fewer_copies_those_stay_that_are_there),
         cmocka_unit_test(who_was_up_in_between_is_not_down_since_before),
         cmocka_unit_test(who_is_down_is_given_up_in_time_whoever_leads),
         cmocka_unit_test(a_large_disk_has_more_time_while_it_starts),

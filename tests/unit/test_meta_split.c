@@ -383,6 +383,22 @@ static void a_pool_with_few_pgs_for_its_disks_doubles_them(void **unused)
     assert_null(doubling_wanted(&m));
 }
 
+static void pools_on_other_disks_keep_none_from_doubling(void **unused)
+{
+    static struct map_osd osds[200];
+    struct map_pool pools[2] = {{.id = 1, .replicas = 3, .pg_count = 64, .class = "ssd"},
+                                {.id = 2, .replicas = 3, .pg_count = 8192, .class = "hdd"}};
+    struct map m = {.level = META_LEVEL_SPLIT, .pools = pools, .pools_count = 2};
+    (void)unused;
+
+    make_map(&m, osds, COUNT_OF(osds), 1ull << 40);
+    for (uint32_t i = 0; i < COUNT_OF(osds); i++)
+        memcpy(osds[i].class, i < 20 ? "ssd" : "hdd", sizeof("ssd"));
+    assert_ptr_equal(doubling_wanted(&m), &pools[0]);
+    memcpy(pools[1].class, "ssd", sizeof("ssd"));
+    assert_null(doubling_wanted(&m));
+}
+
 static void no_pool_wants_more_pgs_than_there_may_be(void **unused)
 {
     static struct map_osd osds[3000];
@@ -448,6 +464,7 @@ int main(void)
         cmocka_unit_test(a_pool_with_few_pgs_for_its_disks_doubles_them),
         cmocka_unit_test(no_pool_wants_more_pgs_than_there_may_be),
         cmocka_unit_test(one_pool_doubles_at_a_time),
+        cmocka_unit_test(pools_on_other_disks_keep_none_from_doubling),
         cmocka_unit_test(the_next_one_is_split_when_the_last_two_serve),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
