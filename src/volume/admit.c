@@ -24,6 +24,7 @@ static void take_part(struct admit *a, const struct volumes_head *head,
     a->number = head->write;
     a->call = req->cookie;
     a->has_written = req->op == FS_WRITTEN;
+    a->has_failed = req->op == FS_NOT_WRITTEN;
 }
 
 static const struct write *begin_cut(struct writes *w, struct write cut, uint64_t now_ns,
@@ -100,6 +101,9 @@ void admit_answer(struct writes *w, const struct admit *a, int status, struct sl
         return;
     if (status == 0)
         check(fs_reply_decode(reply, &answer) == 0);
+    /* Its client goes on with other calls, so an older copy must not be done either. */
+    if (status == 0 && (a->has_failed || (a->part == ADMIT_BEGINS && answer.status != 0)))
+        writes_done(w, a->call, a->gateway, 0, a->conn_ns, now_ns);
     if (a->part == ADMIT_BEGINS) {
         writes_answer(w, &a->write, answer.status == 0);
         ms[0] = in_ms(writes_copy_ago(w, a->call, now_ns));

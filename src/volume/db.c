@@ -67,6 +67,7 @@ struct db {
     struct tables tables;
     struct db_time opened, now;
     uint64_t replies_max;
+    bool is_full;
     int disk_error; /* the first, of what does not go through vfs; 0: none */
     sqlite3_stmt *queries[DB_QUERIES];
     /* A removed file, or content, whose bytes are being freed. */
@@ -516,6 +517,12 @@ int db_clean(struct db *db, struct db_time now, bool *has_more)
 
     db->now = now;
     *has_more = false;
+    if (db->is_full) { /* the other steps may need room */
+        const int result = clean_garbage(db, has_more);
+        if (result < 0 && db_is_lost(db))
+            return result;
+        *has_more = false;
+    }
     for (size_t i = 0; i < COUNT_OF(steps); i++) {
         bool goes_on = false;
         const int result = steps[i](db, &goes_on);
@@ -541,6 +548,7 @@ void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full)
     db->replies_max = replies > DB_REPLIES_MAX   ? DB_REPLIES_MAX
                       : replies < DB_REPLIES_MIN ? DB_REPLIES_MIN
                                                  : replies;
+    db->is_full = is_full;
     tables_set_room(&db->tables, room, is_full);
 }
 
@@ -580,6 +588,11 @@ int db_open(const struct volume_disk *disk, enum map_volume_kind kind, struct db
     else
         db_close(db);
     return result;
+}
+
+void db_keep_ages(struct db *db, struct db_time opened)
+{
+    db->opened = opened;
 }
 
 void db_close(struct db *db)

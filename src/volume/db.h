@@ -55,6 +55,9 @@ int db_open(const struct volume_disk *disk, enum map_volume_kind kind, struct db
             struct db **out);
 void db_close(struct db *db);
 
+/* Nobody else has had the volume since it was `opened` before: ages go on. */
+void db_keep_ages(struct db *db, struct db_time opened);
+
 /* Executes the first *count of them, at least one: the others are for the next call. */
 int db_execute(struct db *db, struct db_request *const *requests, uint32_t *count,
                struct db_time now);

@@ -106,8 +106,9 @@ struct owned {
     uint64_t quota;           /* that the pool had then */
     bool is_full;
     uint64_t answered_total;
-    bool has_more;    /* to clean */
-    uint32_t batches; /* since it was last cleaned */
+    bool has_more;         /* to clean */
+    uint32_t batches;      /* since it was last cleaned */
+    struct db_time opened; /* first, since another node has had it; 0: not yet */
     uint64_t clean_at_ns;
 
     uint64_t ticket_last; /* that was given out */
@@ -370,8 +371,12 @@ static void job_open(struct worker_job *job)
     struct owned *v = container_of(job, struct owned, job);
 
     v->result = db_open(&v->disk.disk, v->kind, v->now, &v->db);
-    if (v->result == 0)
-        db_set_room(v->db, &v->room, v->is_full);
+    if (v->result != 0)
+        return;
+    if (v->opened.steady_ns == 0)
+        v->opened = v->now;
+    db_keep_ages(v->db, v->opened);
+    db_set_room(v->db, &v->room, v->is_full);
 }
 
 static void job_execute(struct worker_job *job)
@@ -550,8 +555,10 @@ static bool owned_take_epoch(struct owned *v)
     }
     v->image = image;
     writes_end_all(&v->writes);
-    if (v->fence.epoch != v->epoch_last)
+    if (v->fence.epoch != v->epoch_last) {
         writes_forget(&v->writes, loop_now(v->owners->loop));
+        v->opened = (struct db_time){0};
+    }
     v->epoch_last = v->fence.epoch_next;
     v->has_to_renew = false;
     return true;
@@ -736,6 +743,10 @@ static void owned_step_serving(struct owned *v)
     }
     bool is_due = loop_now(l) >= v->clean_at_ns || v->has_more;
     owned_answer_batch(v);
+    if (v->result == -ENOSPC) { /* the next batch would end the same way: cleaning comes first */
+        v->has_more = true;
+        v->batches = OWNER_CLEAN_BATCHES;
+    }
     if (v->result < 0 || !owned_is_ours(v)) {
         owned_give_up(v, v->result < 0 ? strerror(-v->result) : "another node owns it");
     } else if (owned_epoch_is_over(v)) {

@@ -161,13 +161,18 @@ static void trash_on_timer(struct loop_timer *timer)
     const uint64_t now = loop_now(t->room->loop);
 
     loop_timer_start(t->room->loop, &t->timer, now + TRASH_LOOK_MS * NS_PER_MS);
-    for (uint32_t i = 0; map != NULL && i < map->pools_count && i < META_POOLS_MAX; i++) {
-        const uint32_t pool = map->pools[i].id;
+    if (map == NULL)
+        return;
+    const uint32_t count = map->pools_count < META_POOLS_MAX ? map->pools_count : META_POOLS_MAX;
+    for (uint32_t first = t->turn, n = 0; n < count; n++) {
+        const uint32_t i = (first + n) % count, pool = map->pools[i].id;
         bool is_wanted = map->trash_count > 0 && map_pool_is_led_by(map, pool, t->node) &&
                          trash_is_wanted(&t->room->table, map, pool);
         if (trash_want_lasts(&t->wants[i], pool, is_wanted, now) && !t->is_busy &&
-            now >= t->rest_ns)
+            now >= t->rest_ns) {
+            t->turn = i + 1;
             trash_ask(t, pool);
+        }
     }
 }
 

@@ -39,6 +39,7 @@ struct trash {
     char event[META_NAME_MAX];
     bool is_busy;
     uint64_t rest_ns;
+    uint32_t turn; /* place of the pool that is asked first: one may have nothing to give */
 };
 
 /* Does the pool want room that images in its trash may have? Pure. */

@@ -86,7 +86,7 @@ void writes_end(struct writes *w, uint64_t gateway, uint32_t number);
 void writes_end_all(struct writes *w); /* their epoch is over */
 
 /* `call` identifies the client's call, whichever gateway it reaches. It came by a connection that
- * has existed since `conn_ns`. */
+ * has existed since `conn_ns`. `number` 0: it was refused, or has failed. */
 void writes_done(struct writes *w, uint64_t call, uint64_t gateway, uint32_t number,
                  uint64_t conn_ns, uint64_t now_ns);
 /* This very WRITE, not a copy of it. */

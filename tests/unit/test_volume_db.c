@@ -867,6 +867,33 @@ static void a_clock_that_is_ahead_frees_no_bytes(void **state)
     world_deinit(&w);
 }
 
+/* A volume without room is given up and opened again and again. */
+static void garbage_gets_old_while_one_owner_opens_the_volume_anew(void **state)
+{
+    const struct bucket_request make = about_key(BUCKET_MAKE, ""),
+                                remove = about_key(BUCKET_REMOVE, "key");
+    struct world w;
+    bool has_more;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_BUCKETS, 1);
+    assert_int_equal(ask_buckets(&w, &make).status, 0);
+    struct bucket_request put = put_content(&w, "key", 5000);
+    put.contents = put.room;
+    assert_int_equal(ask_buckets(&w, &put).status, 0);
+    assert_int_equal(ask_buckets(&w, &remove).status, 0);
+    world_open(&w, false);
+    w.disk.calls_left = UINT64_MAX;
+    assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0); /* its rows */
+    db_close(w.db);
+    assert_int_equal(db_open(&w.volume, w.kind, at(BUCKET_GARBAGE_S, 0), &w.db), 0);
+    db_keep_ages(w.db, at(0, 0));
+    db_set_room(w.db, &(struct room_of_pool){0}, true);
+    assert_int_equal(db_clean(w.db, at(BUCKET_GARBAGE_S + 1, 0), &has_more), 0);
+    assert_int_equal(w.zeroed, 1);
+    world_deinit(&w);
+}
+
 /* By NTP, or because somebody sets it: nothing has become older by that. */
 static void a_clock_that_is_set_forward_makes_nothing_old(void **state)
 {
@@ -967,6 +994,7 @@ int main(void)
         cmocka_unit_test(requests_that_change_very_much_do_not_go_together),
         cmocka_unit_test(a_clock_that_is_ahead_frees_no_bytes),
         cmocka_unit_test(a_clock_that_is_set_forward_makes_nothing_old),
+        cmocka_unit_test(garbage_gets_old_while_one_owner_opens_the_volume_anew),
         cmocka_unit_test(a_clock_that_is_set_forward_forgets_no_replies),
         cmocka_unit_test(what_an_owner_with_a_clock_ahead_removed_is_freed),
     };

@@ -573,6 +573,11 @@ static void what_was_cut_off_is_to_be_zeroed_before_it_can_be_seen(void **state)
     assert_int_equal(fs_trim_next(w->fs, &trim), 0);
     assert_int_equal(trim.file, file);
 
+    assert_int_equal(link_to(w, file, FS_ROOT, "other"), 0); /* names do not wait for it */
+    assert_int_equal(w->r.trim_file, 0);
+    assert_int_equal(rename_by(w, 0, FS_ROOT, "other", FS_ROOT, "third"), 0);
+    assert_int_equal(w->r.trim_file, 0);
+
     assert_int_equal(set_size(w, 0, file, 8000), 0); /* grows over it */
     assert_int_equal(w->r.trim_file, file);
     assert_int_equal(set_size(w, 0, file, 100), 0);

@@ -819,6 +819,27 @@ static void a_copy_is_known_and_by_which_connection_it_came(void **state)
     world_free(w);
 }
 
+static void a_copy_that_has_failed_or_was_refused_is_known_too(void **state)
+{
+    (void)state;
+    struct world *w = world_create(19);
+    uint64_t file = writers_start(w);
+    writer_do(w, &other, FS_WRITE_CHECK, file);
+    writer_do(w, &other, FS_NOT_WRITTEN, file);
+    writer_do(w, &one, FS_WRITE_CHECK, file);
+    is_since(w, one.question.call.copy_ms, other.conn_ns);
+    writer_do(w, &one, FS_GETATTR, file);
+
+    one.call = ++other.call;
+    one.number = ++other.number;
+    writer_ask(w, &other, FS_WRITE_CHECK, file + 1);
+    question_wait(w, &other.question);
+    assert_int_not_equal(other.question.reply.status, 0);
+    writer_do(w, &one, FS_WRITE_CHECK, file);
+    is_since(w, one.question.call.copy_ms, other.conn_ns);
+    world_free(w);
+}
+
 /* It has not heard of the other one, whose WRITEs it cannot know. */
 static void who_owns_it_again_has_forgotten_all(void **state)
 {
@@ -1237,6 +1258,7 @@ int main(void)
         cmocka_unit_test(bytes_are_not_cut_off_under_a_write),
         cmocka_unit_test(a_report_that_comes_twice_changes_no_time),
         cmocka_unit_test(a_copy_is_known_and_by_which_connection_it_came),
+        cmocka_unit_test(a_copy_that_has_failed_or_was_refused_is_known_too),
         cmocka_unit_test(who_owns_it_again_has_forgotten_all),
         cmocka_unit_test(who_cuts_a_file_comes_to_its_turn),
         cmocka_unit_test(slow_writes_to_the_same_bytes_are_done_one_day),

@@ -6,6 +6,13 @@
 
 #include "base/check.h"
 
+/* A new name waits for no bytes that were cut off: its answer might be forgotten meanwhile. */
+static void answer_with(struct fs_call *c, const struct fs_node *n)
+{
+    fs_call_found(c, n);
+    c->reply->trim_file = c->reply->trim_from = c->reply->trim_end = 0;
+}
+
 int fs_name_check(struct slice name)
 {
     if (name.len > FS_NAME_MAX)
@@ -176,7 +183,7 @@ int fs_link(struct fs_call *c)
     n->attr.links++;
     fs_node_touch(n, req->now_ns);
     fs_node_modify(c->at[1], req->now_ns);
-    fs_call_found(c, n);
+    answer_with(c, n);
     rc = add_entry(c, n->attr.file);
     if (rc == 0)
         rc = fs_node_set(c->fs, n);
@@ -303,13 +310,13 @@ int fs_rename(struct fs_call *c)
         return -EINVAL;
     m.replaces = rc == 0;
     if (m.replaces && m.old.attr.file == m.n.attr.file) {
-        fs_call_found(c, &m.n);
+        answer_with(c, &m.n);
         return 0; /* two names of one file: both stay */
     }
     rc = may_rename(c, &m);
     if (rc == 0)
         rc = move(c, &m);
     if (rc == 0)
-        fs_call_found(c, &m.n);
+        answer_with(c, &m.n);
     return rc;
 }
