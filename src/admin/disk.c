@@ -64,10 +64,10 @@ static bool admin_disk_is_known_to_all(const struct admin_op *op, struct problem
 {
     const struct map *map = op->admin->map;
 
-    if (strcmp(op->u.disk.log, "self") != 0 || (map != NULL && map->level >= META_LEVEL_OWN_LOGS))
+    if (op->u.disk.log[0] == '\0' || (map != NULL && map->level >= META_LEVEL_OWN_LOGS))
         return true;
     problem_set(p, PROBLEM_FAILED, "refused",
-                "a disk can only be its own log device when all nodes are upgraded");
+                "a disk can only have a log device when all nodes are upgraded");
     problem_action(p, "see which are not in skerry status");
     return false;
 }

@@ -165,6 +165,7 @@ rolling() {
 waits_for() {
     until_true 10 names_old "$@" || fail "status of node $1 names others than ${*:2}, or none"
     refused 1 'when all nodes are upgraded' "$new" --admin "$(of "$1" admin)" disk add "$dir/own" --size 1G --log self
+    refused 1 'when all nodes are upgraded' "$new" --admin "$(of "$1" admin)" disk add "$dir/own" --size 1G --log "$dir/fast"
     refused 1 'not every node of the cluster can do this yet' "$new" --admin "$(of "$1" admin)" image set fenced --writers many
     grep -q 'skerry status' "$dir/refused.out" || fail "a refusal does not lead to the upgrade"
     local ask=("$new" --admin "$(of "$1" admin)")
