@@ -467,6 +467,8 @@ struct osd_pg {
     struct osd_member members[OSD_MEMBERS_MAX]; /* in which lives S was found to be complete */
     uint32_t pending_add; /* OSD that has everything and is needed from now on; 0: none (R9) */
     struct osd_peering *peering;
+    uint64_t tried_ns;    /* when we first tried to activate it … */
+    uint32_t tried_since; /* … after this activation */
     uint32_t lapsed; /* `activated` when we found that we had lost writes that are on all of S */
     struct osd_recovery *recovery;
     uint64_t recovery_retry_ns;
@@ -1097,7 +1099,11 @@ bool osd_peering_has(const struct osd_pg *pg, uint32_t osd);
 uint32_t osd_peering_incarnation(const struct osd_pg *pg, uint32_t osd);
 /* This round is under way; and one of its objects has gone on, or back (settle.c). */
 bool osd_peering_is_in(const struct osd_pg *pg, uint64_t round);
-void osd_peering_settled(struct osd_pg *pg, int result, uint32_t behind);
+void osd_peering_settled(struct osd_pg *pg, int result, uint32_t behind, uint32_t deaf);
+/* Who ends a call so answers, but takes no data. */
+bool osd_is_deaf_by(int result);
+bool osd_peering_is_alone(const struct osd_pg *pg);   /* no other member takes part */
+bool osd_peering_has_waited(const struct osd_pg *pg); /* long enough for members that are away */
 void osd_peerings_free(struct osd *o); /* the loop is dead: those whose calls will not come back */
 void osd_recoveries_free(struct osd *o);
 
@@ -1155,7 +1161,7 @@ void osd_rejoin_step(struct osd *o);
 void osd_recovery_step(struct osd_pg *pg);
 /* R6e: bring `member` fully up to date before the activation that includes it. 1: it is; 0: under
  * way, call again; -EAGAIN: it failed; -ESTALE: it shows that we have lost something, which another
- * one of S may have. */
+ * one of S may have; -EUCLEAN: that may be so. */
 int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t position);
 void osd_recovery_stop(struct osd_pg *pg);
 /* A write to this object gets a version: it is to be copied, or the write needs the member. */

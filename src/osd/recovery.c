@@ -56,7 +56,7 @@ struct osd_recovery {
     struct list link; /* in osd.recoveries, or .recoveries_leaving */
     bool given_up, in_flight, failed;
     bool has_copied; /* so the lists are compared, and even a member of 0.1 keeps I6 */
-    bool lapsed;     /* it is us who have lost something, and another one of S may have it */
+    int lapse;       /* not 0: we may have lost something that another one of S has */
     bool activating; /* R6e: before the PG is active, for peering.c; there is no GROW */
     enum recovery_state state;
     uint32_t member, incarnation;
@@ -391,15 +391,19 @@ static bool recovery_we_have_lapsed(const struct osd_recovery *r)
 
 /*
  * A write above w may have overwritten all that would show that. But w was given to a write, and we have nothing as new.
- * That proves nothing, as its image may be gone: so it only counts while another one of S may be asked.
+ * That proves nothing, as its image may be gone: so it only counts while another one of S may be asked, and nobody has
+ * looked at our copy since we started.
  */
 static bool recovery_we_may_have_lapsed(const struct osd_recovery *r)
 {
     const struct osd_pg *pg = r->pg;
     const bool is_of_a_write = (uint32_t)r->bound != 0 && r->bound >= osd_pg_graves(pg);
 
-    return r->activating && pg->code.k == 0 && pg->view.set_count > 1 && r->has_later &&
-           is_of_a_write && r->ours == 0 && r->cursor.below < r->bound && RULE(row_is_a_write);
+    if (!r->activating || pg->view.set_count == 1 || !osd_peering_is_alone(pg) ||
+        pg->complete != 0 || pg->version_last != 0)
+        return false;
+    return r->has_later && is_of_a_write && r->ours == 0 && r->cursor.below < r->bound &&
+           RULE(row_is_a_write);
 }
 
 /* The row goes first: what is copied from here on would hide what is missing. */
@@ -429,7 +433,7 @@ static void recovery_admit_lapse(struct osd_recovery *r)
 {
     MARK(primary_has_lost_what_a_row_promises);
     if (r->activating && r->pg->view.set_count > 1)
-        r->lapsed = true;
+        r->lapse = -ESTALE;
     else
         recovery_mend_lapse(r, r->pg->osd->config.id);
 }
@@ -482,7 +486,7 @@ static void recovery_compare(struct osd_recovery *r)
         recovery_admit_lapse(r);
     } else if (recovery_we_may_have_lapsed(r)) {
         MARK(candidate_lacks_the_write_of_a_row);
-        r->lapsed = true;
+        r->lapse = -EUCLEAN;
     } else if (recovery_member_may_have_lapsed(r)) {
         MARK(member_lacks_what_is_gone);
         recovery_forget_row(r);
@@ -845,11 +849,12 @@ int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t pos
         osd_recovery_stop(pg);
         return -EAGAIN;
     }
-    bool done = recovery_advance(r), lapsed = r->lapsed;
-    if (!done && !lapsed)
+    const bool done = recovery_advance(r);
+    const int lapse = r->lapse;
+    if (!done && lapse == 0)
         return 0;
     osd_recovery_stop(pg);
-    return lapsed ? -ESTALE : 1;
+    return lapse != 0 ? lapse : 1;
 }
 
 void osd_recovery_step(struct osd_pg *pg)

@@ -94,6 +94,7 @@ static void settle_on_answer(struct rpc_call *call)
     struct osd_settling *t = leg->stripe->owner;
 
     t->behind |= (uint32_t)(call->status == -EILSEQ) << (leg - leg->stripe->legs);
+    t->deaf |= (uint32_t)osd_is_deaf_by(call->status) << (leg - leg->stripe->legs);
     settle_record(t, call->status);
 }
 
@@ -244,7 +245,7 @@ static void settle_gather(struct osd_settling *t)
     t->stripe->view.count = 0;
     t->result = 0;
     t->tries++;
-    t->stripe->ignores_absent = settle_was_never_answered(t);
+    t->stripe->ignores_absent = settle_was_never_answered(t) || osd_peering_has_waited(t->pg);
     osd_view_see(&t->stripe->view, c->id.image, c->newest.version, own.present);
     t->waits = 1;
     osd_stripe_gather(t->stripe, c->id.image, c->lacking, c->lacking);
@@ -273,7 +274,7 @@ static void settle_step(struct task *task)
         return;
     }
     if (counts)
-        osd_peering_settled(pg, t->result, t->behind);
+        osd_peering_settled(pg, t->result, t->behind, t->deaf);
     osd_stripe_put(t->stripe);
     task_cancel(&t->task);
     pool_put(&pg->osd->coder->settlings, t);

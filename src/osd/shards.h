@@ -247,6 +247,7 @@ struct osd_settling {
     bool goes_on, is_sent;
     uint32_t tries;  /* to make the shards */
     uint32_t behind; /* positions that lack what it goes on top of */
+    uint32_t deaf;   /* … that have not taken it: osd_is_deaf_by() */
     uint32_t waits;
     int result;
     struct osd_stripe *stripe;

@@ -525,6 +525,38 @@ static void a_participant_that_has_lost_something_leaves(void **state)
     expect_proposal(META_PG_EXPEL, 3);
 }
 
+/* Nobody knows a W. All have object 0, OSD 2 as new as we, and OSD 3 has object 7 besides. */
+static void activate_with_a_stray_object(uint64_t newest_of_3)
+{
+    uint8_t list[WIRE_LIST_HEAD + 2 * WIRE_LIST_ITEM] = {2}, known[8] = {0};
+    uint8_t *item = list + WIRE_LIST_HEAD;
+
+    activate_with(osd_version(4, 20));
+    answer_peer_who_knows(2, 0, osd_version(4, 20), false);
+    put_u64(item, IMAGE);
+    put_u64(item + 16, newest_of_3);
+    put_u64(item + WIRE_LIST_ITEM, IMAGE);
+    put_u64(item + WIRE_LIST_ITEM + 8, 7);
+    put_u64(item + WIRE_LIST_ITEM + 16, osd_version(4, 3));
+    answer(WIRE_QUERY, 3, 0, known, sizeof(known));
+    answer(WIRE_LIST, 3, 0, list, sizeof(list));
+}
+
+static void who_alone_has_an_object_and_nothing_as_new_as_the_others_leaves(void **state)
+{
+    (void)state;
+    activate_with_a_stray_object(osd_version(4, 5));
+    expect_proposal(META_PG_EXPEL, 3);
+}
+
+static void what_one_alone_has_beside_the_newest_is_copied(void **state)
+{
+    (void)state;
+    activate_with_a_stray_object(osd_version(4, 20));
+    assert_null(world->proposal);
+    assert_non_null(call_to(WIRE_FETCH, 3));
+}
+
 /* It was deleted while they were asked: whoever lists next may have dropped it. */
 static void an_image_that_goes_meanwhile_accuses_nobody(void **state)
 {
@@ -753,8 +785,6 @@ static void a_candidate_that_has_nothing_as_new_as_a_row_overwrites_no_joiner(vo
     (void)state;
     join_who_has_overwritten(osd_version(5, 7), osd_version(5, 9), 2);
     assert_null(world->read); /* for a copy */
-    state_learns_of_our_lapse();
-    world_run(2600);
     expect_proposal(META_PG_ROTATE, 0);
 }
 
@@ -762,6 +792,14 @@ static void a_candidate_that_has_the_write_of_a_row_replaces_what_is_above(void 
 {
     (void)state;
     join_who_has_overwritten(osd_version(5, 9), osd_version(5, 9), 2);
+    assert_non_null(world->read);
+}
+
+static void a_candidate_whose_copy_was_checked_in_this_life_is_not_in_doubt(void **state)
+{
+    (void)state;
+    osd_pg_find(world->osd, PG_ID)->complete = 5;
+    join_who_has_overwritten(osd_version(5, 7), osd_version(5, 9), 2);
     assert_non_null(world->read);
 }
 
@@ -1075,6 +1113,9 @@ int main(void)
         TEST(a_candidate_that_has_the_write_of_a_row_replaces_what_is_above),
         TEST(a_row_of_an_epoch_without_writes_asks_for_none),
         TEST(the_only_member_is_not_in_doubt_for_the_write_of_a_row),
+        TEST(a_candidate_whose_copy_was_checked_in_this_life_is_not_in_doubt),
+        TEST(who_alone_has_an_object_and_nothing_as_new_as_the_others_leaves),
+        TEST(what_one_alone_has_beside_the_newest_is_copied),
         TEST(a_candidate_that_lacks_something_waits_while_nobody_else_can_lead),
         TEST(what_all_of_the_set_has_lost_is_lost),
         TEST(who_has_dropped_what_was_acknowledged_leaves),

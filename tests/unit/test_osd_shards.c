@@ -693,6 +693,64 @@ static void have_rows(uint32_t count)
     world->shard = 1;
 }
 
+/* It knows no W. Of `object` it has `committed`, and above that `prepared`, if not 0, of row 0. */
+static void answer_shard(uint32_t osd, uint64_t object, uint64_t committed, uint64_t prepared)
+{
+    uint8_t list[WIRE_LIST_HEAD + WIRE_LIST_ITEM + WIRE_LIST_PREPARED] = {committed != 0};
+    uint8_t *item = list + WIRE_LIST_HEAD, known[8] = {0};
+
+    put_u64(item, IMAGE);
+    put_u64(item + 8, object);
+    put_u64(item + 16, prepared != 0 ? prepared : committed);
+    item[24] = prepared != 0 ? WIRE_ITEM_PREPARED : 0;
+    put_u16(item + 26, (uint16_t)osd);
+    put_u64(item + WIRE_LIST_ITEM, committed);
+    put_u32(item + WIRE_LIST_ITEM + 12, 1);
+    answer(WIRE_QUERY, osd, 0, known, sizeof(known));
+    answer(WIRE_LIST, osd, 0, list,
+           WIRE_LIST_HEAD + (committed != 0 ? wire_list_item_size(item) : 0));
+}
+
+/* They have deleted it, and nothing of that is left. */
+static void two_shards_that_have_nothing_outvote_one_that_was_put_back(void **state)
+{
+    (void)state;
+    world->pg.epoch = 6;
+    world_publish();
+    answer_shard(2, 0, 0, 0);
+    answer_shard(3, 7, osd_version(4, 3), 0);
+    expect_proposal(META_PG_EXPEL, 3);
+}
+
+/* We and OSD 2 have 4.9 prepared, and OSD 3 lacks it. */
+static void activate_with_a_version_in_flight(void)
+{
+    world->version = world->prepared = osd_version(4, 9);
+    world->committed = osd_version(4, 8);
+    world->present = 1;
+    world->shard = 1;
+    world->pg.epoch++;
+    world_publish();
+}
+
+static void a_shard_without_room_holds_up_no_activation(void **state)
+{
+    (void)state;
+    activate_with_a_version_in_flight();
+    for (int turn = 0; turn < 100 && world->proposal == NULL; turn++) {
+        for (uint32_t osd = 2; osd <= 3; osd++) {
+            if (call_to(WIRE_QUERY, osd) != NULL)
+                answer_shard(osd, 0, world->committed, osd == 2 ? world->prepared : 0);
+        }
+        serve_rows(0, 0);
+        if (call_to(WIRE_SUB_WRITE, 3) != NULL)
+            answer(WIRE_SUB_WRITE, 3, -ENOSPC, NULL, 0);
+        world_run(100);
+    }
+    assert_int_equal(proposed()->kind, META_PG_ACTIVATE);
+    assert_int_equal(proposed()->set_count, 2);
+}
+
 /* Blocks 3 and 4 are row 3 of position 0 and row 0 of position 1. */
 static int read_beside_a_loss(uint32_t row, uint32_t bad)
 {
@@ -884,6 +942,8 @@ int main(void)
         CODED_TEST(a_version_is_committed_when_W_has_passed_it),
         CODED_TEST(what_an_activation_brings_is_committed_when_that_is_in_force),
         CODED_TEST(an_earlier_round_takes_nothing_back),
+        CODED_TEST(two_shards_that_have_nothing_outvote_one_that_was_put_back),
+        CODED_TEST(a_shard_without_room_holds_up_no_activation),
         CODED_TEST(rows_are_given_only_for_their_position),
         CODED_TEST(rows_are_given_only_of_the_version_that_is_named),
         CODED_TEST(a_change_is_added_once_however_often_it_comes),
