@@ -178,9 +178,9 @@ enum status_pg status_of_pg(const struct status_places *places, const struct map
         return STATUS_PG_MISPLACED;
     if (pool->domain != MAP_DOMAIN_HOST)
         return STATUS_PG_WHOLE;
-    uint32_t locations = status_locations(places, pg);
-    return locations < pg->set_count && locations < places->up ? STATUS_PG_MISPLACED
-                                                               : STATUS_PG_WHOLE;
+    uint32_t locations = status_locations(places, pg); /* S has one more while it moves */
+    return locations < pool->replicas && locations < places->up ? STATUS_PG_MISPLACED
+                                                                : STATUS_PG_WHOLE;
 }
 
 /* The node whose loss would block this PG, 0 if there is none. */
@@ -685,14 +685,36 @@ static void status_no_pool(const struct map *m, struct status_report *r)
     say(r->writable_why, "there is no pool yet");
 }
 
+static bool has_domain_for_each_copy(const struct map *m, const struct map_pool *pool)
+{
+    uint32_t osds[META_MEMBERS_MAX], count = 0;
+
+    for (uint32_t i = 0; i < m->osds_count && count < pool->replicas; i++) {
+        const struct map_osd *o = &m->osds[i];
+        const struct map_node *n = map_node(m, o->node);
+        if (!status_osd_is_up(o) || n == NULL || map_osd_share(o, n) == 0 ||
+            !map_pool_takes(pool, o))
+            continue;
+        osds[count] = o->id;
+        count = map_count_domains(m, pool, osds, count + 1);
+    }
+    return count == pool->replicas;
+}
+
 /* There are fewer hosts with disks than copies, and nobody is waited for any more. */
 static bool status_lacks_hosts(const struct map *m, struct status_report *r)
 {
+    uint32_t judged = 0;
+
     for (uint32_t i = 0; i < m->pgs_count; i++) {
         const struct map_pg *g = &m->pgs[i];
         const struct map_pool *pool = map_pool(m, (uint32_t)(g->id >> 32));
-        if (pool != NULL && g->target_count > 0 && g->target_count < pool->replicas)
+        if (pool == NULL || pool->id == judged || g->target_count == 0 ||
+            g->target_count >= pool->replicas)
+            continue;
+        if (!has_domain_for_each_copy(m, pool)) /* else placement is still to come */
             return status_find(r, "OSD_DOWN") == NULL;
+        judged = pool->id;
     }
     return false;
 }
@@ -786,9 +808,7 @@ static void status_judge_writable(const struct status_input *in, const char *mis
     }
     if (r->pgs_misplaced > 0) {
         struct status_check *c = status_add(r, "PG_MISPLACED", STATUS_WARN);
-        say(c->message,
-            "%u of %u placement groups have two copies on one host although other hosts have none, "
-            "or two shards in one failure domain",
+        say(c->message, "%u of %u placement groups have two copies or shards in one failure domain",
             r->pgs_misplaced, r->pgs);
         say(c->action, "wait: copies are being moved; until then, losing that host costs two "
                        "copies. Shards move only if there is a domain for each");

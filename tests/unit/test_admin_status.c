@@ -287,6 +287,8 @@ static void who_has_too_few_hosts_is_not_told_to_wait(void **state)
         w.pgs[i].set_count = 2;
         w.pgs[i].target_count = 2;
     }
+    assert_non_null(strstr(world_judge(&w, "PG_DEGRADED")->action, "wait")); /* for placement */
+    w.map.osds_count = 2;
     assert_non_null(strstr(world_judge(&w, "PG_DEGRADED")->action, "disk add on more hosts"));
     for (uint32_t i = 0; i < 2; i++) {
         w.pgs[i].set_count = 1;
@@ -624,6 +626,18 @@ static void copies_on_one_host_are_misplaced_if_there_are_more_hosts(void **stat
     assert_int_equal(w.report.pgs_degraded, 1);
 }
 
+static void a_move_to_another_disk_of_a_host_misplaces_nothing(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    w.pool.replicas = 2;
+    w.map.osds_count = 4;
+    w.osds[3] = (struct map_osd){.id = 4, .node = 2, .incarnation = 1, .up = true};
+    w.pgs[0].set[2] = 4;
+    assert_null(world_judge(&w, "PG_MISPLACED"));
+}
+
 static void two_voters_of_three_survive_no_loss(void **state)
 {
     (void)state;
@@ -819,6 +833,7 @@ int main(void)
         cmocka_unit_test(copies_on_one_host_are_misplaced_if_there_are_more_hosts),
         cmocka_unit_test(a_node_that_was_started_alone_names_the_voters_by_number),
         cmocka_unit_test(two_voters_of_three_survive_no_loss),
+        cmocka_unit_test(a_move_to_another_disk_of_a_host_misplaces_nothing),
         cmocka_unit_test(without_a_leader_nothing_is_promised),
         cmocka_unit_test(a_new_cluster_says_how_many_disks_it_waits_for),
         cmocka_unit_test(two_copies_on_one_node_do_not_survive_its_loss),
