@@ -14,7 +14,7 @@
 struct start {
     const struct map *map;
     const struct placement_osd *osds;
-    bool *is_wanted; /* by any PG of the pool */
+    bool *is_back; /* no PG of the pool wants it, though its share is one at least */
 };
 
 /* NULL: it is to hold nothing. */
@@ -59,7 +59,7 @@ static void offer(const struct start *s, const struct map_pg *row, struct placem
 
     if (o == NULL || has(g, id))
         return;
-    const int place = s->is_wanted[o - s->osds] ? -1 : place_for(s, row, g, o);
+    const int place = s->is_back[o - s->osds] ? place_for(s, row, g, o) : -1;
     if (place >= 0)
         g->osds[place] = id;
     else if (g->count < META_MEMBERS_MAX)
@@ -78,19 +78,31 @@ static void put_members_first(const struct map_pg *row, struct placement_pg *g)
     }
 }
 
+static void find_who_is_back(const struct start *s, const struct map_pg *rows, uint32_t count,
+                             uint8_t replicas)
+{
+    uint64_t weights = 0;
+
+    for (uint32_t i = 0; i < s->map->osds_count; i++)
+        weights += s->osds[i].weight;
+    for (uint32_t i = 0; i < s->map->osds_count; i++)
+        s->is_back[i] = (uint64_t)s->osds[i].weight * count * replicas >= weights;
+    for (const struct map_pg *row = rows; row < rows + count; row++) {
+        for (uint8_t i = 0; i < row->target_count; i++) {
+            const struct placement_osd *o = usable(s, row->target[i]);
+            if (o != NULL)
+                s->is_back[o - s->osds] = false;
+        }
+    }
+}
+
 void placement_start(const struct map *map, const struct placement_osd *osds,
                      const struct map_pg *rows, struct placement_pg *pgs, uint32_t count,
                      uint8_t replicas)
 {
     const struct start s = {map, osds, mem_zalloc(map->osds_count + 1)};
 
-    for (const struct map_pg *row = rows; row < rows + count; row++) {
-        for (uint8_t i = 0; i < row->target_count; i++) {
-            const struct placement_osd *o = usable(&s, row->target[i]);
-            if (o != NULL)
-                s.is_wanted[o - osds] = true;
-        }
-    }
+    find_who_is_back(&s, rows, count, replicas);
     for (uint32_t k = 0; k < count; k++) {
         const struct map_pg *row = &rows[k];
         struct placement_pg *g = &pgs[k];
@@ -103,5 +115,5 @@ void placement_start(const struct map *map, const struct placement_osd *osds,
         for (uint32_t i = 0; i < row->stale_count; i++)
             offer(&s, row, g, row->stale[i].osd);
     }
-    free(s.is_wanted);
+    free(s.is_back);
 }

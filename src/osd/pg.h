@@ -467,8 +467,8 @@ struct osd_pg {
     struct osd_member members[OSD_MEMBERS_MAX]; /* in which lives S was found to be complete */
     uint32_t pending_add; /* OSD that has everything and is needed from now on; 0: none (R9) */
     struct osd_peering *peering;
-    uint64_t tried_ns;    /* when we first tried to activate it … */
-    uint32_t tried_since; /* … after this activation */
+    uint64_t missed_ns;    /* when a shard that is away was first needed to settle a version … */
+    uint32_t missed_since; /* … after this activation */
     uint32_t lapsed; /* `activated` when we found that we had lost writes that are on all of S */
     struct osd_recovery *recovery;
     uint64_t recovery_retry_ns;
@@ -1102,8 +1102,7 @@ bool osd_peering_is_in(const struct osd_pg *pg, uint64_t round);
 void osd_peering_settled(struct osd_pg *pg, int result, uint32_t behind, uint32_t deaf);
 /* Who ends a call so answers, but takes no data. */
 bool osd_is_deaf_by(int result);
-bool osd_peering_is_alone(const struct osd_pg *pg);   /* no other member takes part */
-bool osd_peering_has_waited(const struct osd_pg *pg); /* long enough for members that are away */
+bool osd_peering_is_alone(const struct osd_pg *pg); /* no other member takes part */
 void osd_peerings_free(struct osd *o); /* the loop is dead: those whose calls will not come back */
 void osd_recoveries_free(struct osd *o);
 

@@ -17,7 +17,7 @@
  * Nothing but a deletion is committed here. The next candidate may reach others, and decide otherwise.
  */
 
-enum { GATHER_TRIES = 3 };
+enum { GATHER_TRIES = 3, ABSENT_WAIT_S = 10 };
 
 /* ---- The verdict ---- */
 
@@ -224,6 +224,20 @@ static bool settle_was_never_answered(const struct osd_settling *t)
     return false;
 }
 
+/* Over epochs, as candidates take turns meanwhile. */
+static void settle_note_miss(struct osd_pg *pg)
+{
+    if (pg->missed_ns == 0 || pg->missed_since != pg->view.activated)
+        pg->missed_ns = loop_now(pg->osd->loop);
+    pg->missed_since = pg->view.activated;
+}
+
+static bool settle_has_waited(const struct osd_pg *pg)
+{
+    return pg->missed_ns != 0 && pg->missed_since == pg->view.activated &&
+           loop_now(pg->osd->loop) >= pg->missed_ns + ABSENT_WAIT_S * NS_PER_S;
+}
+
 /* We have the newest version or the one below it: either way we know which rows the newest has. */
 static void settle_gather(struct osd_settling *t)
 {
@@ -245,7 +259,7 @@ static void settle_gather(struct osd_settling *t)
     t->stripe->view.count = 0;
     t->result = 0;
     t->tries++;
-    t->stripe->ignores_absent = settle_was_never_answered(t) || osd_peering_has_waited(t->pg);
+    t->stripe->ignores_absent = settle_was_never_answered(t) || settle_has_waited(t->pg);
     osd_view_see(&t->stripe->view, c->id.image, c->newest.version, own.present);
     t->waits = 1;
     osd_stripe_gather(t->stripe, c->id.image, c->lacking, c->lacking);
@@ -259,6 +273,8 @@ static void settle_step(struct task *task)
     if (t->waits > 0)
         return;
     const bool counts = osd_peering_is_in(pg, t->round);
+    if (counts && t->result == -EAGAIN && !t->is_sent)
+        settle_note_miss(pg);
     if (counts && t->result == -EBADMSG && !t->is_sent) {
         if (t->tries < GATHER_TRIES) {
             settle_gather(t);

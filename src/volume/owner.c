@@ -53,6 +53,7 @@ enum {
     OWNER_DOUBLINGS_MAX = 6, /* of that, for a database that does not open */
     OWNER_CLEAN_MS = 1000,
     OWNER_CLEAN_BATCHES = 8, /* ... or after so many batches, if there is more to clean */
+    OWNER_CLEAN_FULL_S = 30, /* ... but only after so long, if it has found no room */
     OWNER_CLEAN_BATCH = 16,  /* so many requests count as one more */
     OWNER_THREAD_MS = 5000,  /* until we try again to get one */
     OWNER_ROOM_MS = 500,
@@ -599,7 +600,8 @@ static void owned_step_opening(struct owned *v)
     v->ticket_last = ticket_of_epoch(client_handle_epoch(v->image));
     log_debug("volume", "taken over volume=%u epoch=%u", v->volume, client_handle_epoch(v->image));
     v->state = OWNED_SERVING;
-    v->clean_at_ns = loop_now(o->loop) + OWNER_CLEAN_MS * NS_PER_MS;
+    if (v->clean_at_ns < loop_now(o->loop) + OWNER_CLEAN_MS * NS_PER_MS)
+        v->clean_at_ns = loop_now(o->loop) + OWNER_CLEAN_MS * NS_PER_MS;
     loop_wake(o->loop, &v->task);
 }
 
@@ -733,6 +735,17 @@ static bool owned_epoch_is_over(const struct owned *v)
     return image != NULL && image->epoch > client_handle_epoch(v->image);
 }
 
+/* Opened again, the same job would end the same way. So the other one comes first: cleaning may make room, and requests
+ * that only read need none. */
+static void owned_plan_without_room(struct owned *v)
+{
+    v->has_more = v->job.run == job_execute;
+    if (v->has_more)
+        v->batches = OWNER_CLEAN_BATCHES;
+    else
+        v->clean_at_ns = loop_now(v->owners->loop) + OWNER_CLEAN_FULL_S * NS_PER_S;
+}
+
 static void owned_step_serving(struct owned *v)
 {
     struct loop *l = v->owners->loop;
@@ -743,10 +756,8 @@ static void owned_step_serving(struct owned *v)
     }
     bool is_due = loop_now(l) >= v->clean_at_ns || v->has_more;
     owned_answer_batch(v);
-    if (v->result == -ENOSPC) { /* the next batch would end the same way: cleaning comes first */
-        v->has_more = true;
-        v->batches = OWNER_CLEAN_BATCHES;
-    }
+    if (v->result == -ENOSPC)
+        owned_plan_without_room(v);
     if (v->result < 0 || !owned_is_ours(v)) {
         owned_give_up(v, v->result < 0 ? strerror(-v->result) : "another node owns it");
     } else if (owned_epoch_is_over(v)) {

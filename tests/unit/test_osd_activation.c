@@ -549,6 +549,30 @@ static void who_alone_has_an_object_and_nothing_as_new_as_the_others_leaves(void
     expect_proposal(META_PG_EXPEL, 3);
 }
 
+/* We and OSD 2 have object 0, and OSD 3 has only a newer object 7. */
+static void one_copy_accuses_no_two_of_having_what_was_deleted(void **state)
+{
+    uint8_t list[WIRE_LIST_HEAD + WIRE_LIST_ITEM] = {1}, known[8] = {0};
+
+    (void)state;
+    activate_with(osd_version(4, 10));
+    answer_peer_who_knows(2, 0, osd_version(4, 10), false);
+    put_u64(list + WIRE_LIST_HEAD, IMAGE);
+    put_u64(list + WIRE_LIST_HEAD + 8, 7);
+    put_u64(list + WIRE_LIST_HEAD + 16, osd_version(4, 11));
+    answer(WIRE_QUERY, 3, 0, known, sizeof(known));
+    answer(WIRE_LIST, 3, 0, list, sizeof(list));
+    assert_null(world->proposal);
+}
+
+static void nothing_above_a_known_W_was_trimmed(void **state)
+{
+    (void)state;
+    osd_pg_find(world->osd, PG_ID)->stable = osd_version(4, 2);
+    activate_with_a_stray_object(osd_version(4, 5));
+    assert_null(world->proposal);
+}
+
 static void what_one_alone_has_beside_the_newest_is_copied(void **state)
 {
     (void)state;
@@ -1116,6 +1140,8 @@ int main(void)
         TEST(a_candidate_whose_copy_was_checked_in_this_life_is_not_in_doubt),
         TEST(who_alone_has_an_object_and_nothing_as_new_as_the_others_leaves),
         TEST(what_one_alone_has_beside_the_newest_is_copied),
+        TEST(one_copy_accuses_no_two_of_having_what_was_deleted),
+        TEST(nothing_above_a_known_W_was_trimmed),
         TEST(a_candidate_that_lacks_something_waits_while_nobody_else_can_lead),
         TEST(what_all_of_the_set_has_lost_is_lost),
         TEST(who_has_dropped_what_was_acknowledged_leaves),

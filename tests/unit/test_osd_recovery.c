@@ -568,6 +568,30 @@ static void a_primary_that_is_not_wanted_hands_over(void **state)
     assert_int_equal(proposed()->set[0], 3);
 }
 
+/* S has no place for an eighth. */
+static void of_seven_copies_one_leaves_before_the_next_comes(void **state)
+{
+    static struct map_osd osds[META_REPLICAS_MAX + 1];
+
+    (void)state;
+    activate();
+    for (uint32_t i = 0; i < COUNT_OF(osds); i++) {
+        osds[i] = world->osds[i < 3 ? i : 1];
+        osds[i].id = osds[i].node = world->pg.set[i] = world->pg.target[i] = i + 1;
+    }
+    world->map.osds = osds;
+    world->map.osds_count = COUNT_OF(osds);
+    world->pool.replicas = world->pg.set_count = world->pg.target_count = META_REPLICAS_MAX;
+    world_publish();
+    world_run(30);
+    assert_null(world->proposal);
+    world->pg.target[META_REPLICAS_MAX - 1] = META_REPLICAS_MAX + 1;
+    world_publish();
+    world_run(30);
+    assert_int_equal(proposed()->kind, META_PG_SHRINK);
+    assert_int_equal(proposed()->set_count, META_REPLICAS_MAX - 1);
+}
+
 static void who_is_not_wanted_any_more_is_not_brought_up_to_date(void **state)
 {
     (void)state;
@@ -765,6 +789,7 @@ int main(void)
         TEST(recovery_leaves_room_for_copies_of_an_activation),
         TEST(a_move_leaves_sessions_to_who_lacks_a_copy),
         TEST(a_primary_that_is_not_wanted_hands_over),
+        TEST(of_seven_copies_one_leaves_before_the_next_comes),
         TEST(who_is_not_wanted_any_more_is_not_brought_up_to_date),
         TEST(what_moved_away_is_dropped),
         TEST(what_moved_away_is_kept_while_it_is_read),

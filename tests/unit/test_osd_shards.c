@@ -751,6 +751,30 @@ static void a_shard_without_room_holds_up_no_activation(void **state)
     assert_int_equal(proposed()->set_count, 2);
 }
 
+/* Of 2+2, OSD 4 is gone, OSD 3 has dropped the version, and OSD 2 cannot read it. */
+static void a_version_that_too_few_can_read_waits_ten_seconds_for_who_is_away(void **state)
+{
+    const uint64_t begun = loop_now(world->loop);
+
+    (void)state;
+    world->pool.replicas = world->pg.set_count = world->pg.holders_count = 4;
+    world->pg.set[3] = world->pg.holders[3] = 4;
+    world->pg.stale[world->pg.stale_count++] = (struct map_stale){3, osd_version(4, 8)};
+    activate_with_a_version_in_flight();
+    for (int turn = 0; turn < 200 && call_to(WIRE_SUB_WRITE, 2) == NULL; turn++) {
+        world_run(100);
+        for (uint32_t osd = 2; osd <= 3; osd++) {
+            if (call_to(WIRE_QUERY, osd) != NULL)
+                answer_shard(osd, 0, world->committed, osd == 2 ? world->prepared : 0);
+        }
+        serve_rows(0, 2);
+        if (world->proposal != NULL) /* that another one shall try */
+            answer_proposal();
+    }
+    assert_non_null(call_to(WIRE_SUB_WRITE, 2));
+    assert_in_range((loop_now(world->loop) - begun) / NS_PER_S, 10, 12);
+}
+
 /* Blocks 3 and 4 are row 3 of position 0 and row 0 of position 1. */
 static int read_beside_a_loss(uint32_t row, uint32_t bad)
 {
@@ -944,6 +968,7 @@ int main(void)
         CODED_TEST(an_earlier_round_takes_nothing_back),
         CODED_TEST(two_shards_that_have_nothing_outvote_one_that_was_put_back),
         CODED_TEST(a_shard_without_room_holds_up_no_activation),
+        CODED_TEST(a_version_that_too_few_can_read_waits_ten_seconds_for_who_is_away),
         CODED_TEST(rows_are_given_only_for_their_position),
         CODED_TEST(rows_are_given_only_of_the_version_that_is_named),
         CODED_TEST(a_change_is_added_once_however_often_it_comes),

@@ -351,6 +351,21 @@ static void an_owner_that_reaches_no_osd_answers_nothing(void **state)
     world_free(w);
 }
 
+/* A reply is to be deleted after ten minutes, and that fails again and again. */
+static void a_volume_without_room_to_clean_is_read_all_the_same(void **state)
+{
+    (void)state;
+    struct world *w = world_create(5);
+    assert_int_equal(make_folder(w, "one"), 0);
+    w->has_no_room = true;
+    for (int minute = 0; minute < 14; minute++) {
+        world_pass(w, 60000);
+        assert_int_equal(root_links(w), 3);
+    }
+    assert_in_range(w->epoch, 3, 15);
+    world_free(w);
+}
+
 /* Its host lost power: the net hears of that later than the map, or not before the call's time is
  * over. */
 static void nobody_waits_for_who_is_no_more_the_owner(void **state)
@@ -1240,6 +1255,7 @@ int main(void)
         cmocka_unit_test(an_owner_with_an_old_map_answers_nothing),
         cmocka_unit_test(an_owner_whose_epoch_has_ended_begins_again),
         cmocka_unit_test(an_owner_that_reaches_no_osd_answers_nothing),
+        cmocka_unit_test(a_volume_without_room_to_clean_is_read_all_the_same),
         cmocka_unit_test(nobody_waits_for_who_is_no_more_the_owner),
         cmocka_unit_test(a_database_that_is_broken_is_not_opened_all_the_time),
         cmocka_unit_test(who_is_not_the_owner_says_so),

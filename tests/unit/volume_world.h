@@ -97,7 +97,7 @@ struct world {
     bool gateway_lost_its_disk;
     int gateways_end; /* how it ends to ask whether they live; 0: they answer */
     bool disk_hangs;  /* in the middle of a WRITE: no fence ends */
-    bool is_deleted;
+    bool is_deleted, has_no_room;
     uint32_t lost_answers; /* so many to come are lost; the requests are not */
     bool ends_next_epoch;  /* somebody else fences the image at once behind the next fence */
     struct list parcels;
@@ -150,6 +150,8 @@ static void pending_on_timer(struct loop_timer *t)
         return;
     }
     op->result = op->handle->epoch == c->world->epoch ? 0 : -EKEYREVOKED;
+    if (op->result == 0 && op->kind == CLIENT_WRITE && c->world->has_no_room)
+        op->result = -ENOSPC;
     if (op->result == 0)
         world_do(c->world, op);
     list_remove(&p->link);
