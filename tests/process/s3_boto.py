@@ -136,6 +136,22 @@ def small_end_behind_many_parts():
     s3.delete_object(**where)
 
 
+def complete_again():
+    """It succeeds if it was done, and not if another upload of the same bytes was."""
+    s3 = client()
+    for is_aborted in (False, True):
+        upload = {"Bucket": "boto", "Key": "again"}
+        upload["UploadId"] = s3.create_multipart_upload(**upload)["UploadId"]
+        parts = {"Parts": [{"PartNumber": 1, "ETag": s3.upload_part(**upload, PartNumber=1, Body=b"same")["ETag"]}]}
+        if is_aborted:
+            s3.abort_multipart_upload(**upload)
+            refused("NoSuchUpload", s3.complete_multipart_upload, **upload, MultipartUpload=parts)
+        else:
+            s3.complete_multipart_upload(**upload, MultipartUpload=parts)
+            s3.complete_multipart_upload(**upload, MultipartUpload=parts)
+    s3.delete_object(Bucket="boto", Key="again")
+
+
 def main():
     s3 = client()
     names = sorted(name for name in os.listdir(folder) if name.isdigit())
@@ -163,6 +179,7 @@ def main():
     presigned(client(config=Config(signature_version="s3v4")), "X-Amz-Signature=")
     buckets_as_hosts()
     small_end_behind_many_parts()
+    complete_again()
 
     upload = s3.create_multipart_upload(Bucket="boto", Key="parts")["UploadId"]
     s3.abort_multipart_upload(Bucket="boto", Key="parts", UploadId=upload)

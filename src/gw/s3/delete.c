@@ -46,7 +46,8 @@ static void prepare(struct s3_request *r, struct delete_many *d, uint32_t number
                                          .user = s3_slice(r->key.user),
                                          .bucket = r->target.bucket,
                                          .key = k->key,
-                                         .if_match = k->has_etag,
+                                         .if_match = k->has_etag && !k->is_any,
+                                         .if_match_any = k->is_any,
                                          .match = k->etag};
 }
 

@@ -122,8 +122,11 @@ static void keep_segments(struct s3_request *r)
     s3_reply_done(r);
 }
 
+/* The answer takes one of few rooms until we look at it. So only when nothing is left that a slow client could keep us with. */
 static enum s3_step ask_segments(struct s3_request *r)
 {
+    if (r->get.count > 0 || r->get.has_given)
+        return S3_WAIT;
     r->meta.request.id = r->get.object.id;
     r->meta.request.from = r->get.at;
     r->get.is_asking = true;
@@ -227,6 +230,7 @@ static ssize_t on_read(void *arg, uint64_t pos, char *out, size_t max)
     ssize_t given = atomic_load(&r->server->is_closing) ? -EIO : give(r, out, max);
     if (given == 0 && r->get.depth < S3_DEPTH_MAX)
         r->get.depth *= 4; /* he waits for us */
+    r->get.has_given = given > 0;
     if (given >= 0)
         read_ahead(r);
     if (given == 0)

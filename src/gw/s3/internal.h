@@ -178,6 +178,7 @@ struct s3_request {
         uint64_t segments_ms;          /* when they were asked for */
         uint64_t asked_ms;             /* … and the next ones, which may not come */
         bool is_asking, is_fresh;
+        bool has_given;               /* bytes to the client, in this turn */
         uint32_t first, count, depth; /* pieces in use, in order; at most */
     } get;
     struct s3_cors *cors; /* if a browser asks for a page of another origin */

@@ -350,6 +350,7 @@ static enum s3_step answer_whether_it_was(struct s3_request *r)
 {
     if (r->meta.result == 0 &&
         (r->meta.reply.status != 0 ||
+         r->meta.reply.object.id < r->meta.request.upload || /* older */
          !s3_etag_is_equal(&r->meta.reply.object.etag, &r->meta.request.object.etag)))
         return s3_refuse(r, S3_NO_SUCH_UPLOAD, NULL);
     return s3_object_keep(r) == S3_REFUSED ? S3_REFUSED : answer_complete(r);

@@ -55,6 +55,7 @@ struct s3_xml_key {
     struct slice key;     /* 1 to BUCKET_KEY_MAX bytes */
     struct slice version; /* base NULL: none given */
     bool has_etag;        /* delete only this one */
+    bool is_any;          /* … which is "*" */
     struct bucket_etag etag;
 };
 

@@ -92,6 +92,7 @@ static enum s3_error key_set(struct s3_xml_in *in, const char *name)
         return xml_keep_text(in, &key->version) ? S3_OK : S3_MALFORMED_XML;
     if (strcmp(name, "ETag") == 0) {
         key->has_etag = true;
+        key->is_any = s3_slice_is(xml_text(in), "*");
         if (!s3_etag_parse(xml_text(in), &key->etag))
             key->etag = s3_etag_of_nothing;
         return S3_OK;
