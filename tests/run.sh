@@ -343,6 +343,7 @@ if wanted process; then
         start "a pool that is down stops no other" 600 tests/process/pool_down.sh build
         start "a shard that has lapsed is made anew" 600 tests/process/coded_lapse.sh build
         start "a disk that was put back brings nothing back" 300 tests/process/put_back.sh build
+        start "the trash of each pool gives way" 300 tests/process/trash_room.sh build
         start "a rollback overtakes a shrink" 300 tests/process/shrink_rollback.sh build
         start "a disk hangs where the buckets are owned" 300 tests/process/hung_disk.sh build
         start "erasure-coded pools" 600 tests/process/coded.sh build

@@ -495,7 +495,10 @@ struct osd_purge {
     struct osd *osd;
     struct osd_pg *pg;
     struct store_cursor cursor;
-    uint32_t busy; /* of the writes */
+    uint32_t busy;   /* of the writes */
+    uint64_t newest; /* version that was met in the PG … */
+    struct store_id
+        last; /* … and its object, if that is to go: it waits for the end. Image 0: none */
 };
 
 static void purge_on_done(struct store_write *w)
@@ -528,13 +531,15 @@ static void purge_next_pg(struct osd_purge *p)
     struct list *next = p->pg == NULL ? o->pgs_list.next : p->pg->link.next;
 
     p->pg = next == &o->pgs_list ? NULL : container_of(next, struct osd_pg, link);
+    p->newest = p->last.image = 0;
     if (p->pg != NULL)
         p->cursor = (struct store_cursor){.pg = p->pg->id};
     else
         o->purge_wanted = o->purge_again; /* what came up behind the pass */
 }
 
-static void purge_start(struct osd_purge *p, const struct store_id *id)
+/* `grave`: not 0: a tombstone of this version stays. */
+static void purge_start(struct osd_purge *p, const struct store_id *id, uint64_t grave)
 {
     struct purge_write *w = &p->writes[p->busy++];
 
@@ -544,9 +549,52 @@ static void purge_start(struct osd_purge *p, const struct store_id *id)
         p->pg->purged = p->pg->view.epoch;
     p->pg->store_busy++;
     w->purge = p;
-    w->write = (struct store_write){
-        .kind = STORE_PURGE, .id = *id, .pg = p->pg->id, .done = purge_on_done};
+    w->write = (struct store_write){.kind = grave != 0 ? STORE_REPLACE : STORE_PURGE,
+                                    .id = *id,
+                                    .pg = p->pg->id,
+                                    .version = grave,
+                                    .deleted = grave != 0,
+                                    .done = purge_on_done};
     store_write_start(p->osd->store, &w->write);
+}
+
+/*
+ * The newest thing of a PG leaves a tombstone. It may be all that shows how much we have seen: older tombstones were trimmed
+ * for its sake, and another disk's start brings them back.
+ */
+static bool purge_leaves_grave(const struct osd_purge *p)
+{
+    return !p->pg->foreign && map_pg(p->osd->map, p->pg->id) != NULL && RULE(grave_of_the_newest);
+}
+
+static void purge_last(struct osd_purge *p, bool is_newest)
+{
+    const struct store_id id = p->last;
+    struct store_object object;
+
+    p->last.image = 0;
+    if (id.image == 0 || !store_lookup(p->osd->store, &id, &object))
+        return;
+    const bool stays = is_newest && purge_leaves_grave(p);
+    if (object.pg != p->pg->id) /* it was split meanwhile */
+        p->osd->purge_again = true;
+    else if (purge_is_due(p->osd, p->pg, &object))
+        purge_start(p, &id, stays ? object.version : 0);
+}
+
+/* One write at most. */
+static void purge_meet(struct osd_purge *p, const struct store_object *object)
+{
+    const bool is_due = purge_is_due(p->osd, p->pg, object);
+
+    if (object->version > p->newest && purge_leaves_grave(p)) {
+        purge_last(p, false);
+        p->newest = object->version;
+        if (is_due)
+            p->last = object->id;
+    } else if (is_due) {
+        purge_start(p, &object->id, 0);
+    }
 }
 
 /*
@@ -571,12 +619,13 @@ static void osd_purge_step(struct osd *o)
     }
     for (uint32_t i = 0; p->pg != NULL && i < PURGE_SCAN_MAX && p->busy < PURGES_AT_ONCE; i++) {
         if (store_list(o->store, p->pg->id, 0, &p->cursor, &object, 1) == 0) {
+            if (p->cursor.ended)
+                purge_last(p, true);
             if (p->cursor.ended && p->busy == 0)
                 purge_next_pg(p);
             break; /* enough was looked at in this turn */
         }
-        if (purge_is_due(o, p->pg, &object))
-            purge_start(p, &object.id);
+        purge_meet(p, &object);
     }
     if (p->pg != NULL && p->busy == 0)
         osd_walk_on(o);
@@ -948,6 +997,25 @@ static void osd_forget_tombstones(struct osd *o)
     }
 }
 
+/* A start brings back the tombstones that were trimmed and not cleaned yet. If they take the log's room, they go at each
+ * tick, and also where no primary tells us to. */
+static void osd_trim_in_haste(struct osd *o, uint64_t now)
+{
+    struct store_status st;
+
+    if (now < o->trim_next_ns)
+        return;
+    o->trim_next_ns = now + TICK_MS * NS_PER_MS;
+    store_status(o->store, &st);
+    if (st.log_free_bytes > st.log_bytes / 4 || st.tombstones <= 2 * o->pgs.count)
+        return;
+    list_for_each (pos, &o->pgs_list) {
+        struct osd_pg *pg = container_of(pos, struct osd_pg, link);
+        if (osd_pg_is_sorted(pg))
+            store_trim(o->store, pg->id, osd_pg_known_floor(pg));
+    }
+}
+
 static void osd_step(struct task *task)
 {
     struct osd *o = container_of(task, struct osd, task);
@@ -977,6 +1045,7 @@ static void osd_step(struct task *task)
     osd_forget_floors(o);
     osd_forget_records(o);
     if (o->registered) {
+        osd_trim_in_haste(o, now);
         osd_repairs_step(o);
         osd_compare_step(o);
         osd_parity_step(o);

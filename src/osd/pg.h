@@ -426,6 +426,7 @@ struct osd_pg {
     uint32_t promised;                       /* R3: nothing of a lower epoch is started or acked */
     uint64_t stable;                         /* W as heard; osd_pg_known() adds what Raft says */
     uint32_t complete;  /* the epoch in which the primary has said that our copy is (C17) */
+    uint64_t floor;     /* of tombstones, as the primary has said last */
     uint64_t push_last; /* number of the last push applied, in this incarnation */
     uint64_t round;     /* the last one of an activation that has asked us, of a coded PG (E9) */
     struct osd_prepareds prepareds;
@@ -616,8 +617,9 @@ struct osd {
     uint64_t slow_next_ns;
     struct task task;
     struct loop_timer tick;
-    uint64_t ticked_ns;     /* the last tick */
-    uint64_t resumed_ns;    /* the last one that found that we had stood still */
+    uint64_t ticked_ns;  /* the last tick */
+    uint64_t resumed_ns; /* the last one that found that we had stood still */
+    uint64_t trim_next_ns;
     uint64_t lease_next_ns; /* then a new period begins */
     bool leases_wanted;     /* somebody is to be asked for some */
     struct osd_lease_call *lease_calls;
@@ -734,6 +736,7 @@ uint64_t osd_pg_known(const struct osd_pg *pg);
 /* W as the primary knows it. */
 uint64_t osd_pg_stable(const struct osd_pg *pg);
 uint64_t osd_pg_tombstone_floor(const struct osd_pg *pg);
+uint64_t osd_pg_known_floor(const struct osd_pg *pg); /* the same, also where we do not lead */
 void osd_pg_hear(struct osd_pg *pg, uint64_t stable, uint64_t floor);
 /* Members that writes to this object need (id NULL: that leases need), without ourselves. */
 uint32_t osd_pg_need(const struct osd_pg *pg, const struct store_id *id,

@@ -373,13 +373,22 @@ static bool recovery_member_has_lapsed(const struct osd_recovery *r)
     return r->bound > 0 && r->newest < r->cursor.there && osd_sees_lapses();
 }
 
+/* w was given to a write of this PG. So all of S had something as new, though its image may be gone by now. */
+static bool recovery_row_is_of_a_write(const struct osd_recovery *r)
+{
+    return (uint32_t)r->bound != 0 && r->bound >= osd_pg_graves(r->pg) && osd_sees_lapses() &&
+           RULE(row_is_a_write);
+}
+
 /*
  * The same, by what is left of an image or layer that is gone. The member may only have dropped that
  * sooner, or never got it. But the last tombstone of a fold lets the one before it go, and nothing
- * else may show that the member still has what the fold has deleted.
+ * else may show that the member still has what the fold has deleted. Or by the write of its row, if we have overwritten that.
  */
 static bool recovery_member_may_have_lapsed(const struct osd_recovery *r)
 {
+    if (r->newest < r->bound && recovery_row_is_of_a_write(r))
+        return true;
     return r->bound > 0 && r->newest < r->cursor.below && osd_sees_lapses();
 }
 
@@ -397,13 +406,12 @@ static bool recovery_we_have_lapsed(const struct osd_recovery *r)
 static bool recovery_we_may_have_lapsed(const struct osd_recovery *r)
 {
     const struct osd_pg *pg = r->pg;
-    const bool is_of_a_write = (uint32_t)r->bound != 0 && r->bound >= osd_pg_graves(pg);
 
     if (!r->activating || pg->view.set_count == 1 || !osd_peering_is_alone(pg) ||
         pg->complete != 0 || pg->version_last != 0)
         return false;
-    return r->has_later && is_of_a_write && r->ours == 0 && r->cursor.below < r->bound &&
-           RULE(row_is_a_write);
+    return r->has_later && r->ours == 0 && r->cursor.below < r->bound &&
+           recovery_row_is_of_a_write(r);
 }
 
 /* The row goes first: what is copied from here on would hide what is missing. */

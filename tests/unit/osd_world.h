@@ -84,9 +84,10 @@ static struct world {
     uint64_t client_revision;  /* of the map by which the client asks */
     uint64_t answers_revision; /* of the map by which others answer; 0: the newest */
     uint64_t trimmed;          /* the highest version up to which tombstones may go */
-    uint64_t gone;             /* version of what the store has of an image that is gone */
-    bool is_covered;           /* its blocks are zeros without slots */
-    bool is_sparse;            /* only `object` is there; else each that is looked for */
+    uint64_t tombstones;
+    uint64_t gone;   /* version of what the store has of an image that is gone */
+    bool is_covered; /* its blocks are zeros without slots */
+    bool is_sparse;  /* only `object` is there; else each that is looked for */
     bool deleted;
     bool waits; /* a write of it does, for room */
     bool store_failed;
@@ -356,6 +357,7 @@ void store_status(struct store *s, struct store_status *out)
                                  .log_bytes = 1ull << 20,
                                  .log_free_bytes = world->log_free,
                                  .log_small_bytes = 64,
+                                 .tombstones = world->tombstones,
                                  .log_reserve_bytes = world->log_free + world->log_reserve};
 }
 

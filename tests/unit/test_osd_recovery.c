@@ -81,6 +81,13 @@ static void what_is_gone_does_not_hide_that_something_is_lost(void **state)
     find_who_lacks_what_its_row_promises(osd_version(5, 8), osd_version(5, 9));
 }
 
+/* We have overwritten the write of its row since, and have nothing else. */
+static void a_member_that_has_nothing_as_new_as_its_row_is_compared_too(void **state)
+{
+    (void)state;
+    find_who_lacks_what_its_row_promises(osd_version(5, 10), 0);
+}
+
 /* A fold has deleted an object, and then the one above it. Only the last tombstone is kept. */
 static void a_member_that_lacks_only_what_is_gone_is_compared_too(void **state)
 {
@@ -143,7 +150,7 @@ static void who_joins_has_granted_a_lease_before(void **state)
     expect_proposal(META_PG_GROW, 3);
 }
 
-/* Its row says 5.9. All that we have is object 0, written since. It has object 1 at 5.8. */
+/* Its row says 6.0. All that we have is object 0, written since. It has object 1 at 5.8. */
 static void a_leftover_below_the_row_is_removed(void **state)
 {
     uint8_t list[WIRE_LIST_HEAD + WIRE_LIST_ITEM] = {0};
@@ -157,7 +164,7 @@ static void a_leftover_below_the_row_is_removed(void **state)
     world->pg.set[1] = 3;
     world->pg.epoch = 6;
     world->pg.stale_count = 1;
-    world->pg.stale[0] = (struct map_stale){2, osd_version(5, 9)};
+    world->pg.stale[0] = (struct map_stale){2, osd_version(6, 0)};
     world_publish();
     put_u64(list + 24, osd_version(5, 8));
     put_u64(list + 32, IMAGE);
@@ -736,6 +743,35 @@ static void a_tombstone_outlives_its_image(void **state)
     assert_int_equal(world->writes_count, 0);
 }
 
+static void the_newest_object_of_an_image_that_goes_leaves_a_tombstone(void **state)
+{
+    (void)state;
+    world->version = osd_version(4, 7);
+    world->map.images_count = 0;
+    follow_osd_2();
+    world_run(100);
+    assert_int_equal(world->writes_count, 1);
+    assert_true(world->writes[0]->kind == STORE_REPLACE && world->writes[0]->deleted);
+    assert_int_equal(world->writes[0]->version, osd_version(4, 7));
+}
+
+/* Else recovery would find no room in it, and no primary tells us to before that is done. */
+static void who_is_not_in_the_set_trims_up_to_the_rows_if_its_log_is_full(void **state)
+{
+    (void)state;
+    move_away(6);
+    world->pg.stale_count = 2;
+    world->pg.stale[0] = (struct map_stale){SELF, osd_version(4, 7)};
+    world->pg.stale[1] = (struct map_stale){4, osd_version(4, 5)};
+    world->tombstones = 1000;
+    world_publish();
+    world_run(100);
+    assert_int_equal(world->trimmed, 0);
+    world->log_free = 1000;
+    world_run(100);
+    assert_int_equal(world->trimmed, osd_version(4, 5));
+}
+
 /* One copy is too many, and OSDs 2 and 3 are not wanted. */
 static void who_shares_a_host_leaves_first(void **state)
 {
@@ -797,6 +833,9 @@ int main(void)
         TEST(nothing_is_dropped_while_somebody_brings_us_up_to_date),
         TEST(who_dropped_something_is_brought_up_to_date_with_all_of_it),
         TEST(a_tombstone_outlives_its_image),
+        TEST(a_member_that_has_nothing_as_new_as_its_row_is_compared_too),
+        TEST(the_newest_object_of_an_image_that_goes_leaves_a_tombstone),
+        TEST(who_is_not_in_the_set_trims_up_to_the_rows_if_its_log_is_full),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -934,7 +934,7 @@ static void what_waited_for_room_while_its_image_went_is_purged(void **state)
     answer_store(0, 0);
     world_run(100);
     assert_int_equal(world->writes_count, 2);
-    assert_int_equal(world->writes[1]->kind, STORE_PURGE);
+    assert_true(world->writes[1]->kind == STORE_REPLACE && world->writes[1]->deleted);
 }
 
 static void a_move_within_a_host_waits_for_another_that_is_away(void **state)

@@ -152,7 +152,7 @@ static void a_write_of_an_image_that_is_gone_comes_to_its_end(void **state)
     follow_osd_2();
     world_run(100);
     assert_int_equal(world->writes_count, 1);
-    assert_int_equal(world->writes[0]->kind, STORE_PURGE);
+    assert_true(world->writes[0]->deleted);
     answer_store(0, 0);
     struct request *r = sub_write(2, 6, osd_version(6, 1), osd_version(4, 7));
     assert_true(r->answered);
