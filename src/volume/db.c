@@ -24,6 +24,7 @@ enum {
     DB_TRIMS = 4,            /* pieces of what is cut off are zeroed at once, the rest at leisure */
     DB_ROWS_MAX = 8192,      /* with more changed rows a transaction takes no further request */
     DB_CLEAN_REQUESTS = 128, /* the garbage of so many is freed at once, at most */
+    DB_CLEAN_FULL = 1024,    /* … and so many files when there is no room */
     DB_CLEAN_OBJECTS = 32,   /* so many of a file are freed in the time of one */
 };
 
@@ -497,17 +498,23 @@ static int clean_one(struct db *db, uint64_t *left, bool *has_more)
     return db_error(db, tables_garbage_done(&db->tables, garbage));
 }
 
+static int clean_some(struct db *db, uint64_t left, bool *has_more)
+{
+    int result = db_begin(db);
+
+    while (result == 0 && left > 0)
+        result = clean_one(db, &left, has_more);
+    return db_commit(db, result);
+}
+
 /* Each takes two requests at least to make. So it goes as fast as these since the last time can have made it; but no
  * faster, for others wait meanwhile. */
 static int clean_garbage(struct db *db, bool *has_more)
 {
-    uint64_t left = db->changes / 2 + 1;
-    int result = db_begin(db);
+    const uint64_t most = db->changes / 2 + 1;
 
     db->changes = 0;
-    while (result == 0 && left > 0)
-        result = clean_one(db, &left, has_more);
-    return db_commit(db, result);
+    return clean_some(db, most, has_more);
 }
 
 int db_clean(struct db *db, struct db_time now, bool *has_more)
@@ -517,8 +524,8 @@ int db_clean(struct db *db, struct db_time now, bool *has_more)
 
     db->now = now;
     *has_more = false;
-    if (db->is_full) { /* the other steps may need room */
-        const int result = clean_garbage(db, has_more);
+    if (db->is_full) { /* each commit needs room, and a few small files give too little */
+        const int result = clean_some(db, DB_CLEAN_FULL, has_more);
         if (result < 0 && db_is_lost(db))
             return result;
         *has_more = false;

@@ -878,19 +878,22 @@ static void garbage_gets_old_while_one_owner_opens_the_volume_anew(void **state)
     (void)state;
     world_init(&w, MAP_VOLUME_BUCKETS, 1);
     assert_int_equal(ask_buckets(&w, &make).status, 0);
-    struct bucket_request put = put_content(&w, "key", 5000);
-    put.contents = put.room;
-    assert_int_equal(ask_buckets(&w, &put).status, 0);
-    assert_int_equal(ask_buckets(&w, &remove).status, 0);
+    for (int i = 0; i < 5; i++) {
+        struct bucket_request put = put_content(&w, "key", 5000);
+        put.contents = put.room;
+        assert_int_equal(ask_buckets(&w, &put).status, 0);
+        assert_int_equal(ask_buckets(&w, &remove).status, 0);
+    }
     world_open(&w, false);
     w.disk.calls_left = UINT64_MAX;
-    assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0); /* its rows */
+    for (int i = 0; i < 5; i++)
+        assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0); /* their rows */
     db_close(w.db);
     assert_int_equal(db_open(&w.volume, w.kind, at(BUCKET_GARBAGE_S, 0), &w.db), 0);
     db_keep_ages(w.db, at(0, 0));
     db_set_room(w.db, &(struct room_of_pool){0}, true);
     assert_int_equal(db_clean(w.db, at(BUCKET_GARBAGE_S + 1, 0), &has_more), 0);
-    assert_int_equal(w.zeroed, 1);
+    assert_int_equal(w.zeroed, 5); /* all at once */
     world_deinit(&w);
 }
 

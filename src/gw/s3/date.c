@@ -83,5 +83,5 @@ void s3_date_iso(int64_t ns, char out[S3_DATE_ISO_SIZE])
     char date[20];
 
     check(strftime(date, sizeof(date), "%Y-%m-%dT%H:%M:%S", &tm) > 0);
-    snprintf(out, S3_DATE_ISO_SIZE, "%s.%03dZ", date, (int)(rest / 1000000));
+    snprintf(out, S3_DATE_ISO_SIZE, "%s.%03uZ", date, (unsigned)(rest / 1000000) % 1000);
 }
