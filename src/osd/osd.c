@@ -21,7 +21,7 @@
  * Everything else is driven by messages and completions.
  */
 
-enum { TICK_MS = 20, PURGE_SCAN_MAX = 256, PURGES_AT_ONCE = 64 };
+enum { TICK_MS = 20, PURGE_SCAN_MAX = 256, PURGES_AT_ONCE = 64, TRIM_IN_VAIN_S = 120 };
 enum { WALK_PAUSE_NS = 200000 }; /* about as long as a step takes */
 enum { FORGET_STEP = 128 };
 /* The device is hung when it has answered nothing for so long, as seen so often: a process that was
@@ -1007,7 +1007,12 @@ static void osd_trim_in_haste(struct osd *o, uint64_t now)
         return;
     o->trim_next_ns = now + TICK_MS * NS_PER_MS;
     store_status(o->store, &st);
-    if (st.log_free_bytes > st.log_bytes / 4 || st.tombstones <= 2 * o->pgs.count)
+    const bool is_needed =
+        st.log_free_bytes <= st.log_bytes / 4 && st.tombstones > 2 * o->pgs.count;
+    if (!is_needed || st.tombstones < o->tombstones || o->trim_until_ns == 0)
+        o->trim_until_ns = now + TRIM_IN_VAIN_S * NS_PER_S;
+    o->tombstones = st.tombstones;
+    if (!is_needed || now >= o->trim_until_ns) /* a row holds them */
         return;
     list_for_each (pos, &o->pgs_list) {
         struct osd_pg *pg = container_of(pos, struct osd_pg, link);
@@ -1183,6 +1188,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
                 .scrub_period_s = o->scrub_period_s,
                 .scrub_rate = config->scrub_rate,
                 .scrub_bad = osd_on_scrub_bad,
+                .is_gone = osd_image_is_gone,
                 .discard = config->discard,
             },
         .done = osd_on_opened,

@@ -619,9 +619,9 @@ struct osd {
     struct loop_timer tick;
     uint64_t ticked_ns;  /* the last tick */
     uint64_t resumed_ns; /* the last one that found that we had stood still */
-    uint64_t trim_next_ns;
-    uint64_t lease_next_ns; /* then a new period begins */
-    bool leases_wanted;     /* somebody is to be asked for some */
+    uint64_t trim_next_ns, trim_until_ns, tombstones; /* osd_trim_in_haste() */
+    uint64_t lease_next_ns;                           /* then a new period begins */
+    bool leases_wanted;                               /* somebody is to be asked for some */
     struct osd_lease_call *lease_calls;
     struct list releases;
     struct list peerings_leaving;

@@ -852,7 +852,7 @@ uint32_t store_count(struct store *s, uint64_t pg_id)
  * is accounted for.
  *
  * The newest tombstone stays. It says how much this store has seen, in case another store still has
- * what was deleted.
+ * what was deleted. So does the newest of an image that is not gone: only that says what others must have seen.
  */
 void store_trim(struct store *s, uint64_t pg_id, uint64_t floor)
 {
@@ -864,9 +864,13 @@ void store_trim(struct store *s, uint64_t pg_id, uint64_t floor)
         struct object *o = pg_object(s, pg, pg->trim_place++);
         if (o == NULL || !object_is_trimmable(s, o, floor))
             continue;
-        if (o->version > pg->trim_newest)
-            pg->trim_newest = o->version;
-        if (o->version >= pg->trim_below)
+        const bool is_gone =
+            s->config.is_gone != NULL && s->config.is_gone(s->config.arg, o->id.image);
+        for (size_t i = is_gone; i < COUNT_OF(pg->trim_newest); i++) {
+            if (o->version > pg->trim_newest[i])
+                pg->trim_newest[i] = o->version;
+        }
+        if (o->version >= pg->trim_below[is_gone])
             continue;
         object_work_make(s, o);
         o->trimmed = true;
@@ -877,6 +881,6 @@ void store_trim(struct store *s, uint64_t pg_id, uint64_t floor)
     if (pg->trim_place < pg->places_count)
         return;
     pg->trim_place = 0;
-    pg->trim_below = pg->trim_newest;
-    pg->trim_newest = 0;
+    memcpy(pg->trim_below, pg->trim_newest, sizeof(pg->trim_below));
+    memset(pg->trim_newest, 0, sizeof(pg->trim_newest));
 }

@@ -146,8 +146,9 @@ struct pg {
     uint32_t places_count, places_capacity, places_free;
     uint32_t objects;
     uint32_t trim_place;
-    uint64_t trim_newest; /* tombstone that may go, of those met in this round of trims ... */
-    uint64_t trim_below;  /* ... and in the last one: that stays */
+    /* [0]: of images that are there; [1]: of all. */
+    uint64_t trim_newest[2]; /* tombstone that may go, of those met in this round of trims ... */
+    uint64_t trim_below[2];  /* ... and in the last one: that stays */
 };
 
 struct dedup {

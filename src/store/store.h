@@ -122,6 +122,7 @@ struct store_config {
     /* Optional. Called once per round for each block that does not match its checksum (-EBADMSG) or
      * cannot be read (-EIO). The store continues; the caller has to mend the block. */
     void (*scrub_bad)(void *arg, const struct store_id *id, uint64_t pg, uint32_t block, int error);
+    bool (*is_gone)(const void *arg, uint64_t image); /* for store_trim(); NULL: none is */
     enum store_discard discard;
     uint64_t mutants; /* tests only: rules to leave out (1 << enum store_mutant); 0 in production */
 };

@@ -387,7 +387,8 @@ static void job_execute(struct worker_job *job)
     db_set_room(v->db, &v->room, v->is_full);
     v->executed_count = v->batch_count;
     v->result = db_execute(v->db, v->batch, &v->executed_count, v->now);
-    v->has_more = v->has_more || db_has_more(v->db);
+    if (v->clean_at_ns <= v->now.steady_ns + OWNER_CLEAN_MS * NS_PER_MS) /* else it has no room */
+        v->has_more = v->has_more || db_has_more(v->db);
     v->batches += 1 + v->executed_count / OWNER_CLEAN_BATCH;
 }
 

@@ -772,6 +772,18 @@ static void who_is_not_in_the_set_trims_up_to_the_rows_if_its_log_is_full(void *
     assert_int_equal(world->trimmed, osd_version(4, 5));
 }
 
+/* Our map may lack the row of somebody who has left since. */
+static void a_member_trims_in_haste_up_to_the_activation_or_what_it_has_heard(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    struct osd_pg *pg = osd_pg_find(world->osd, PG_ID);
+    osd_pg_hear(pg, osd_version(7, 9), 0);
+    assert_int_equal(osd_pg_known_floor(pg), osd_version(world->pg.activated, 0));
+    osd_pg_hear(pg, osd_version(7, 9), osd_version(7, 3));
+    assert_int_equal(osd_pg_known_floor(pg), osd_version(7, 3));
+}
+
 /* One copy is too many, and OSDs 2 and 3 are not wanted. */
 static void who_shares_a_host_leaves_first(void **state)
 {
@@ -833,6 +845,7 @@ int main(void)
         TEST(nothing_is_dropped_while_somebody_brings_us_up_to_date),
         TEST(who_dropped_something_is_brought_up_to_date_with_all_of_it),
         TEST(a_tombstone_outlives_its_image),
+        TEST(a_member_trims_in_haste_up_to_the_activation_or_what_it_has_heard),
         TEST(a_member_that_has_nothing_as_new_as_its_row_is_compared_too),
         TEST(the_newest_object_of_an_image_that_goes_leaves_a_tombstone),
         TEST(who_is_not_in_the_set_trims_up_to_the_rows_if_its_log_is_full),

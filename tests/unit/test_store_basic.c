@@ -137,6 +137,36 @@ static void the_newest_tombstone_says_what_was_seen(void **state)
     world_deinit(&w);
 }
 
+static bool is_second_image(const void *arg, uint64_t image)
+{
+    (void)arg;
+    return image == 2;
+}
+
+static void a_tombstone_of_what_is_gone_displaces_no_other(void **state)
+{
+    struct world w;
+    struct store_object out;
+    (void)state;
+
+    world_init(&w, 3);
+    w.store->config.is_gone = is_second_image;
+    struct op *op = op_new(&w);
+    for (uint64_t i = 0; i < 4; i++) {
+        op_prepare(op, STORE_DELETE, 2 * i, 20 + i);
+        op->w.id.image = 1 + i / 2;
+        store_write_start(w.store, &op->w);
+        assert_true(world_wait(&w, &op->done, NS_PER_S));
+    }
+    world_settle(&w);
+    trim(&w, 30);
+    assert_int_equal(world_status(&w).tombstones, 2);
+    assert_true(store_lookup(w.store, &(struct store_id){1, 2}, &out));
+    assert_true(store_lookup(w.store, &(struct store_id){2, 6}, &out));
+    op_free(op);
+    world_deinit(&w);
+}
+
 enum { CROWD = 900 }; /* more than cleaning copies at once */
 
 static void create_crowd(struct world *w)
@@ -1116,6 +1146,7 @@ int main(void)
         cmocka_unit_test(zero_makes_holes_and_gives_their_slots_back),
         cmocka_unit_test(a_deleted_object_is_a_tombstone_until_it_is_trimmed),
         cmocka_unit_test(the_newest_tombstone_says_what_was_seen),
+        cmocka_unit_test(a_tombstone_of_what_is_gone_displaces_no_other),
         cmocka_unit_test(a_trimmed_tombstone_does_not_leave_deltas_without_a_full_record),
         cmocka_unit_test(replace_makes_the_object_exactly_this),
         cmocka_unit_test(purge_forgets_everything),

@@ -360,7 +360,8 @@ static void a_volume_without_room_to_clean_is_read_all_the_same(void **state)
     w->has_no_room = true;
     for (int minute = 0; minute < 14; minute++) {
         world_pass(w, 60000);
-        assert_int_equal(root_links(w), 3);
+        for (int i = 0; i < 10; i++)
+            assert_int_equal(root_links(w), 3);
     }
     assert_in_range(w->epoch, 3, 15);
     world_free(w);

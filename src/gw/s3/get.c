@@ -359,7 +359,7 @@ static enum s3_step get_run(struct s3_request *r)
         r->get.depth = 1;
     }
     read_ahead(r);
-    if (r->error == S3_NO_SUCH_KEY && r->get.count == 0) {
+    if (r->error == S3_NO_SUCH_KEY) {
         r->error = S3_OK; /* it was there: another one may have taken its place */
         return get_begin(r);
     }
@@ -400,8 +400,6 @@ enum s3_step s3_object_sum(struct s3_request *r, enum s3_sum_kind kind, uint8_t 
     }
     if (given < 0)
         return s3_refuse(r, s3_status_error(-EIO), "The object cannot be read.");
-    if (r->error == S3_NO_SUCH_KEY && r->get.count > 0)
-        r->error = S3_OK; /* it is asked again when the pieces are free for another object */
     if (r->error != S3_OK)
         return S3_REFUSED;
     if (given > 0)
