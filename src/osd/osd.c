@@ -1012,8 +1012,10 @@ static void osd_trim_in_haste(struct osd *o, uint64_t now)
     if (!is_needed || st.tombstones < o->tombstones || o->trim_until_ns == 0)
         o->trim_until_ns = now + TRIM_IN_VAIN_S * NS_PER_S;
     o->tombstones = st.tombstones;
-    if (!is_needed || now >= o->trim_until_ns) /* a row holds them */
+    if (!is_needed)
         return;
+    if (now >= o->trim_until_ns) /* a row may hold them for an hour */
+        o->trim_next_ns = now + NS_PER_S;
     list_for_each (pos, &o->pgs_list) {
         struct osd_pg *pg = container_of(pos, struct osd_pg, link);
         if (osd_pg_is_sorted(pg))

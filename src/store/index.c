@@ -852,7 +852,7 @@ uint32_t store_count(struct store *s, uint64_t pg_id)
  * is accounted for.
  *
  * The newest tombstone stays. It says how much this store has seen, in case another store still has
- * what was deleted. So does the newest of an image that is not gone: only that says what others must have seen.
+ * what was deleted. One of an image that is gone already displaces no other: it does not say what others must have seen.
  */
 void store_trim(struct store *s, uint64_t pg_id, uint64_t floor)
 {

@@ -479,7 +479,7 @@ struct store_client {
 uint32_t store_dedup_clients(struct store *s, uint64_t *cursor, struct store_client *out,
                              uint32_t out_max);
 
-/* R8: tombstones of `pg` with version <= floor may be forgotten. The newest of them stays, so that
+/* R8: tombstones of `pg` with version <= floor may be forgotten. The newest of them stays (and of images that are not gone), so that
  * store_list() tells how much this store has seen. Each call does a limited amount of work; repeat
  * it now and then. */
 void store_trim(struct store *s, uint64_t pg, uint64_t floor);

@@ -24,8 +24,8 @@ enum {
     DB_TRIMS = 4,            /* pieces of what is cut off are zeroed at once, the rest at leisure */
     DB_ROWS_MAX = 8192,      /* with more changed rows a transaction takes no further request */
     DB_CLEAN_REQUESTS = 128, /* the garbage of so many is freed at once, at most */
-    DB_CLEAN_FULL = 1024,    /* … and so many files when there is no room */
     DB_CLEAN_OBJECTS = 32,   /* so many of a file are freed in the time of one */
+    DB_ROOM_PIECES = 1024,   /* of garbage are freed before a commit that needs their room */
 };
 
 static const char *const db_schema =
@@ -68,7 +68,6 @@ struct db {
     struct tables tables;
     struct db_time opened, now;
     uint64_t replies_max;
-    bool is_full;
     int disk_error; /* the first, of what does not go through vfs; 0: none */
     sqlite3_stmt *queries[DB_QUERIES];
     /* A removed file, or content, whose bytes are being freed. */
@@ -498,23 +497,31 @@ static int clean_one(struct db *db, uint64_t *left, bool *has_more)
     return db_error(db, tables_garbage_done(&db->tables, garbage));
 }
 
-static int clean_some(struct db *db, uint64_t left, bool *has_more)
+/* Each takes two requests at least to make. So it goes as fast as these since the last time can have made it; but no
+ * faster, for others wait meanwhile. */
+static int clean_garbage(struct db *db, bool *has_more)
 {
+    uint64_t left = db->changes / 2 + 1;
     int result = db_begin(db);
 
+    db->changes = 0;
     while (result == 0 && left > 0)
         result = clean_one(db, &left, has_more);
     return db_commit(db, result);
 }
 
-/* Each takes two requests at least to make. So it goes as fast as these since the last time can have made it; but no
- * faster, for others wait meanwhile. */
-static int clean_garbage(struct db *db, bool *has_more)
+int db_make_room(struct db *db, struct db_time now)
 {
-    const uint64_t most = db->changes / 2 + 1;
+    bool has_more = true;
 
-    db->changes = 0;
-    return clean_some(db, most, has_more);
+    db->now = now;
+    int result = db_begin(db);
+    for (uint32_t i = 0; result == 0 && has_more && i < DB_ROOM_PIECES; i++) {
+        has_more = false;
+        result = clean_one(db, &(uint64_t){1}, &has_more);
+    }
+    result = db_commit(db, result);
+    return db_is_lost(db) ? result : 0;
 }
 
 int db_clean(struct db *db, struct db_time now, bool *has_more)
@@ -524,12 +531,6 @@ int db_clean(struct db *db, struct db_time now, bool *has_more)
 
     db->now = now;
     *has_more = false;
-    if (db->is_full) { /* each commit needs room, and a few small files give too little */
-        const int result = clean_some(db, DB_CLEAN_FULL, has_more);
-        if (result < 0 && db_is_lost(db))
-            return result;
-        *has_more = false;
-    }
     for (size_t i = 0; i < COUNT_OF(steps); i++) {
         bool goes_on = false;
         const int result = steps[i](db, &goes_on);
@@ -555,7 +556,6 @@ void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full)
     db->replies_max = replies > DB_REPLIES_MAX   ? DB_REPLIES_MAX
                       : replies < DB_REPLIES_MIN ? DB_REPLIES_MIN
                                                  : replies;
-    db->is_full = is_full;
     tables_set_room(&db->tables, room, is_full);
 }
 

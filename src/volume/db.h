@@ -73,6 +73,9 @@ bool db_request_is_long(enum map_volume_kind kind, struct slice request);
 int db_clean(struct db *db, struct db_time now, bool *has_more);
 bool db_has_more(const struct db *db); /* the same, after db_execute() */
 
+/* After a commit has found no room: much garbage at once, for a few small files give too little for the next one. */
+int db_make_room(struct db *db, struct db_time now);
+
 /* As the disks are now: what STATFS shows, and whether new things are refused. */
 void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full);
 

@@ -109,6 +109,7 @@ struct owned {
     uint64_t answered_total;
     bool has_more;         /* to clean */
     uint32_t batches;      /* since it was last cleaned */
+    bool lacks_room;       /* a commit has failed for that since */
     struct db_time opened; /* first, since another node has had it; 0: not yet */
     uint64_t clean_at_ns;
 
@@ -397,7 +398,10 @@ static void job_clean(struct worker_job *job)
     struct owned *v = container_of(job, struct owned, job);
 
     db_set_room(v->db, &v->room, v->is_full);
-    v->result = db_clean(v->db, v->now, &v->has_more);
+    v->result = v->lacks_room ? db_make_room(v->db, v->now) : 0;
+    v->lacks_room = v->has_more = false;
+    if (v->result == 0)
+        v->result = db_clean(v->db, v->now, &v->has_more);
     v->batches = 0;
 }
 
@@ -740,6 +744,7 @@ static bool owned_epoch_is_over(const struct owned *v)
  * that only read need none. */
 static void owned_plan_without_room(struct owned *v)
 {
+    v->lacks_room = true;
     v->has_more = v->job.run == job_execute;
     if (v->has_more)
         v->batches = OWNER_CLEAN_BATCHES;

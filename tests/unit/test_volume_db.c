@@ -891,8 +891,7 @@ static void garbage_gets_old_while_one_owner_opens_the_volume_anew(void **state)
     db_close(w.db);
     assert_int_equal(db_open(&w.volume, w.kind, at(BUCKET_GARBAGE_S, 0), &w.db), 0);
     db_keep_ages(w.db, at(0, 0));
-    db_set_room(w.db, &(struct room_of_pool){0}, true);
-    assert_int_equal(db_clean(w.db, at(BUCKET_GARBAGE_S + 1, 0), &has_more), 0);
+    assert_int_equal(db_make_room(w.db, at(BUCKET_GARBAGE_S + 1, 0)), 0);
     assert_int_equal(w.zeroed, 5); /* all at once */
     world_deinit(&w);
 }
