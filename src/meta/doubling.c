@@ -97,10 +97,11 @@ static bool has_too_few(const struct map *map, const struct map_pool *p, const d
     const uint64_t osds = count_osds(map, p, &bytes);
     double there = 0.5; /* it is rounded */
 
+    if (copies >= osds * COPIES_MIN && bytes / copies <= bytes_max)
+        return false;
     for (uint32_t i = 0; i < map->osds_count; i++)
         there += gets_data(map, p, &map->osds[i]) ? loads[i] : 0;
-    return (copies < osds * COPIES_MIN || bytes / copies > bytes_max) &&
-           (uint64_t)there + copies <= osds * COPIES_MAX;
+    return (uint64_t)there + copies <= osds * COPIES_MAX;
 }
 
 const struct map_pool *doubling_wanted(const struct map *map)

@@ -495,10 +495,10 @@ struct osd_purge {
     struct osd *osd;
     struct osd_pg *pg;
     struct store_cursor cursor;
-    uint32_t busy;   /* of the writes */
-    uint64_t newest; /* version that was met in the PG … */
-    struct store_id
-        last; /* … and its object, if that is to go: it waits for the end. Image 0: none */
+    uint32_t busy; /* of the writes */
+    /* The newest version met in the PG, and its object if that is to go: it waits for the end. Image 0: none. */
+    uint64_t newest;
+    struct store_id last;
 };
 
 static void purge_on_done(struct store_write *w)

@@ -19,7 +19,8 @@ struct admit {
     struct write write;   /* what it begins */
     uint64_t gateway, call, conn_ns;
     uint32_t number;
-    bool has_written, has_failed; /* it ends well, if its report is taken */
+    bool has_written; /* it ends well, if its report is taken */
+    bool has_failed;
     uint8_t look[ADMIT_LOOK_SIZE];
 };
 
