@@ -76,8 +76,8 @@ struct raft_log_record {
     uint32_t crc;
     uint32_t crc_before;
     uint16_t type;
-    bool is_bad;     /* unreadable here; term, len and crcs are its copy's */
-    bool is_unknown; /* is_bad, and the copy is bad too: not even its term is known */
+    bool is_bad;     /* unreadable here; term, len and crcs are its copy's, or its header's */
+    bool is_unknown; /* is_bad, and so are header and copy: not even its term is known */
 };
 
 struct raft_log_segment {

@@ -39,7 +39,8 @@ struct load {
     uint64_t count_expected; /* of a segment that is not the last */
     bool crc_known;          /* of the record before the next one */
     uint32_t crc_before;
-    uint32_t page; /* of the next record; 0: unknown */
+    uint32_t page;         /* of the next record; 0: unknown */
+    uint32_t unknown_page; /* then the last record begins here, or later */
     bool slots_changed;
     int error;
 };
@@ -203,7 +204,8 @@ static enum load_slot load_slot(struct load *ld, uint64_t slot, struct log_heade
     return LOAD_SLOT_GOOD;
 }
 
-static bool load_record(struct load *ld, uint64_t index, uint32_t page, struct log_header *h)
+static bool load_record_header(const struct load *ld, uint64_t index, uint32_t page,
+                               struct log_header *h)
 {
     const uint8_t *p = ld->bytes + (size_t)page * RAFT_LOG_PAGE;
 
@@ -212,9 +214,22 @@ static bool load_record(struct load *ld, uint64_t index, uint32_t page, struct l
     if (h->index != index || h->segment != ld->segment->number || h->page != page ||
         !load_page_is_possible(ld, page, h->len))
         return false;
-    if (ld->crc_known && h->crc_before != ld->crc_before)
-        return false;
-    return crc32c(0, p + RAFT_LOG_HEADER, h->len) == h->data_crc;
+    return !ld->crc_known || h->crc_before == ld->crc_before;
+}
+
+/* Of a record that has no copy. Behind an unknown one it is looked for: a header names its index and its page.
+ * 0: it is nowhere. */
+static uint32_t load_find_page(const struct load *ld, uint64_t index)
+{
+    struct log_header h;
+
+    if (ld->page != 0)
+        return ld->page;
+    for (uint32_t page = ld->unknown_page + 1; page < ld->pages; page++) {
+        if (load_record_header(ld, index, page, &h))
+            return page;
+    }
+    return 0;
 }
 
 static void load_add(struct load *ld, const struct log_header *h, const uint8_t *data)
@@ -247,6 +262,7 @@ static void load_add_unknown(struct load *ld)
     *r = (struct raft_log_record){
         .segment = ld->segment->number, .is_bad = true, .is_unknown = true};
     ld->crc_known = false;
+    ld->unknown_page = ld->page != 0 ? ld->page : ld->unknown_page + 1;
     ld->page = 0;
 }
 
@@ -281,10 +297,12 @@ static bool load_walk_one(struct load *ld, uint64_t slot)
     uint64_t index = ld->segment->first_index + slot;
     struct log_header copy, h;
     enum load_slot state = load_slot(ld, slot, &copy);
-    uint32_t page = state == LOAD_SLOT_GOOD ? copy.page : ld->page;
+    uint32_t page = state == LOAD_SLOT_GOOD ? copy.page : load_find_page(ld, index);
+    const uint8_t *p = ld->bytes + (size_t)page * RAFT_LOG_PAGE;
+    const bool has_header =
+        load_record_header(ld, index, page, &h) && (state != LOAD_SLOT_GOOD || h.crc == copy.crc);
 
-    if (load_record(ld, index, page, &h) && (state != LOAD_SLOT_GOOD || h.crc == copy.crc)) {
-        const uint8_t *p = ld->bytes + (size_t)page * RAFT_LOG_PAGE;
+    if (has_header && crc32c(0, p + RAFT_LOG_HEADER, h.len) == h.data_crc) {
         load_add(ld, &h, p + RAFT_LOG_HEADER);
         if (state != LOAD_SLOT_GOOD) {
             memcpy(load_slot_at(ld, slot), p, RAFT_LOG_HEADER);
@@ -300,6 +318,8 @@ static bool load_walk_one(struct load *ld, uint64_t slot)
               state == LOAD_SLOT_GOOD ? "good" : "bad");
     if (state == LOAD_SLOT_GOOD)
         load_add(ld, &copy, NULL);
+    else if (has_header)
+        load_add(ld, &h, NULL);
     else
         load_add_unknown(ld);
     return true;

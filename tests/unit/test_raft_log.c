@@ -502,6 +502,48 @@ static void a_record_and_its_copy_both_bad_are_not_taken_for_a_torn_tail(void **
     }
 }
 
+/* A crash has let the later copies of an append through, and not these. */
+static void empty_slots(struct world *w, const char *path, uint64_t from, uint64_t to)
+{
+    for (uint64_t at = from * RAFT_LOG_HEADER; at < to * RAFT_LOG_HEADER; at++) {
+        const uint64_t offset = 2 * (uint64_t)RAFT_LOG_PAGE + at;
+        uint8_t byte;
+        assert_int_equal(sim_disk_peek(w->host, path, offset, &byte, 1), 0);
+        for (; byte != 0; byte &= byte - 1)
+            sim_disk_flip(w->host, path, 8 * offset + (uint64_t)__builtin_ctz(byte));
+    }
+}
+
+static void a_bad_record_among_others_without_copies_hides_none_of_them(void **state)
+{
+    (void)state;
+    for (uint64_t i = 0; i < 12; i++) {
+        const uint64_t index = 3 + i / 2;
+        const bool is_in_header = i % 2 == 0;
+        struct world w;
+        char path[64];
+        world_init(&w, 12);
+        for (uint32_t n = 0; n < 10; n++)
+            append(&w, 1, 8 + 5000 * (n % 2), 0);
+        settle(&w);
+        const uint64_t at = (uint64_t)raft_log_get(&w.log, index)->page * RAFT_LOG_PAGE;
+        segment_path(path, sizeof(path), 1);
+        world_crash(&w, true);
+        empty_slots(&w, path, 2, 8);
+        sim_disk_flip(w.host, path, 8 * (at + (is_in_header ? 9 : RAFT_LOG_HEADER)));
+        assert_int_equal(world_open(&w), 0);
+        assert_int_equal(raft_log_bad_first(&w.log, 1), index);
+        assert_int_equal(raft_log_bad_first(&w.log, index + 1), 0);
+        assert_int_equal(raft_log_get(&w.log, index)->is_unknown, is_in_header);
+
+        assert_int_equal(raft_log_mend_now(&w.log, index, &w.entries[index]->raft), 0);
+        world_crash(&w, true);
+        assert_int_equal(world_open(&w), 0);
+        check_intact(&w, 10);
+        world_deinit(&w);
+    }
+}
+
 static void a_missing_segment_is_reported(void **state)
 {
     struct world w;
@@ -658,6 +700,7 @@ int main(void)
         cmocka_unit_test(a_flipped_bit_anywhere_is_mended_or_reported),
         cmocka_unit_test(a_corrupt_record_keeps_its_name_and_can_be_mended),
         cmocka_unit_test(a_record_and_its_copy_both_bad_are_not_taken_for_a_torn_tail),
+        cmocka_unit_test(a_bad_record_among_others_without_copies_hides_none_of_them),
         cmocka_unit_test(a_missing_segment_is_reported),
         cmocka_unit_test(an_unreadable_page_is_reported_not_taken_for_the_end),
         cmocka_unit_test(an_unreadable_page_that_holds_nothing_does_no_harm),
