@@ -141,6 +141,8 @@ static const struct mutant_case cases[] = {
     CASE("no_revival_check", "R8, E10",
          "what a disk brings back counts against those that deleted it",
          TEST(test_osd_shards, two_shards_that_have_nothing_outvote_one_that_was_put_back)),
+    CASE("no_spoiled_witness", "R8", "a bad block and a disk that was put back outvote who is away",
+         TEST(test_osd_activation, who_has_spoiled_the_newest_stays_while_another_may_come)),
     CASE("no_grave_of_the_newest", "R8",
          "a deleted image takes along what shows how much a disk has seen",
          TEST(test_osd_recovery, the_newest_object_of_an_image_that_goes_leaves_a_tombstone)),

@@ -603,6 +603,37 @@ static void who_has_something_newer_has_lost_nothing(void **state)
     assert_non_null(call_to(WIRE_FETCH, 3));
 }
 
+/* OSD 3 alone has 4.10, and cannot read it. How many ms pass until it is to leave? */
+static uint32_t spoil_the_newest(bool is_osd_2_up)
+{
+    uint32_t ms = 0;
+
+    world->osds[1].up = is_osd_2_up;
+    activate_with(osd_version(4, 8));
+    for (; world->proposal == NULL && ms < 20000; ms += 120) {
+        if (is_osd_2_up)
+            answer_peer_of(2, osd_version(4, 8));
+        answer_peer_of(3, osd_version(4, 10));
+        answer(WIRE_FETCH, 3, -EBADMSG, NULL, 0);
+        world_run(120);
+    }
+    expect_proposal(META_PG_EXPEL, 3);
+    return ms;
+}
+
+static void who_has_spoiled_what_nobody_else_has_leaves(void **state)
+{
+    (void)state;
+    assert_in_range(spoil_the_newest(true), 300, 500);
+}
+
+/* Our disk may have been put back: then it was acknowledged, and OSD 2 has it. */
+static void who_has_spoiled_the_newest_stays_while_another_may_come(void **state)
+{
+    (void)state;
+    assert_in_range(spoil_the_newest(false), 9900, 11000);
+}
+
 /* Its newest up to W is `there`, of object `object`; it lists that if it is asked to. It has
  * object 0 above W, as we have. */
 static void answer_peer_with(uint32_t osd, uint64_t there, uint64_t object, uint32_t flags)
@@ -1122,6 +1153,8 @@ int main(void)
         TEST(the_newest_of_what_is_not_gone_is_listed),
         TEST(an_image_that_goes_meanwhile_accuses_nobody),
         TEST(who_has_something_newer_has_lost_nothing),
+        TEST(who_has_spoiled_what_nobody_else_has_leaves),
+        TEST(who_has_spoiled_the_newest_stays_while_another_may_come),
         TEST(who_answers_by_a_newer_map_accuses_nobody),
         TEST(a_candidate_whose_map_has_caught_up_goes_on),
         TEST(a_candidate_whose_map_stays_behind_lets_another_lead),
