@@ -64,13 +64,25 @@ static int dir_sync(const char *dir)
     return result;
 }
 
+static int file_system_sync(const char *path)
+{
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0)
+        return -errno;
+    int result = syncfs(fd) == 0 ? 0 : -errno;
+    close(fd);
+    return result;
+}
+
 int nodedir_sync_name(const char *path)
 {
     char copy[PATH_MAX];
 
     str_copy(copy, sizeof(copy), path);
-    /* One may write to a folder that one cannot read, and some file systems know no such call. */
-    return dir_sync(dirname(copy)) == 0 || errno == EACCES || errno == EINVAL ? 0 : -errno;
+    if (dir_sync(dirname(copy)) == 0)
+        return 0;
+    /* One may write to a folder that one cannot read, and some file systems sync no folders. */
+    return errno == EACCES || errno == EINVAL ? file_system_sync(path) : -errno;
 }
 
 int nodedir_write_file(const char *dir, const char *name, const char *text, struct problem *p)
