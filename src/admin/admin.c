@@ -634,6 +634,7 @@ static const struct admin_route admin_routes[] = {
     {"GET", "events", false, "", ROLE_VIEWER, admin_catch_up, admin_events},
     {"GET", "traffic", false, "", ROLE_VIEWER, admin_traffic, admin_said},
     {"GET", "clients", false, "", ROLE_VIEWER, admin_clients, admin_clients_said},
+    {"GET", "possible-clients", false, "", ROLE_VIEWER, admin_clients, admin_possible_clients_said},
     {"GET", "operations", false, "", ROLE_VIEWER, admin_operations, admin_said},
     {"GET", "log", false, "", ROLE_ADMIN, admin_log, admin_said},
     {"GET", "metrics", false, "", ROLE_VIEWER, admin_figures, admin_said},

@@ -210,6 +210,7 @@ void admin_setting_was_set(struct admin_op *op);
 void admin_traffic(struct admin_op *op);
 void admin_clients(struct admin_op *op);
 void admin_clients_said(struct admin_op *op);
+void admin_possible_clients_said(struct admin_op *op);
 void admin_operations(struct admin_op *op);
 void admin_log(struct admin_op *op);
 void admin_figures(struct admin_op *op);

@@ -1,15 +1,11 @@
 /*
  * Monitoring over HTTP, for everybody who can reach the port:
  *
- *   GET /metrics   metrics for Prometheus; base/metric.h says where they come from
+ *   GET /metrics   metrics for Prometheus; metrics_survey.h says where they come from
  *   GET /healthz   200 as long as the control loop answers
  *   GET /readyz    200 if the node does its part in the cluster, otherwise 503 and a sentence
  *
  * With `has_api`, the admin API is served here, too (admin.h), and at / a page that shows it (dashboard.h). Then /metrics needs a user's token.
- *
- * Metrics belong to loops. Each loop is asked by a message, and hands out copies. A loop that has
- * not answered within a second is left out and counted, so a loop that hangs hides nothing but
- * itself.
  *
  * Threading: the control loop. Memory: one allocation per answer, for at most METRICS_ASKED_MAX of
  * them; beyond that, the answer is 503.
@@ -18,17 +14,10 @@
 #ifndef ADMIN_METRICS_H
 #define ADMIN_METRICS_H
 
-#include "base/metric.h"
 #include "admin/admin.h"
+#include "admin/metrics_survey.h"
 
-enum { METRICS_SOURCES_MAX = 72, METRICS_ASKED_MAX = 16, METRICS_WAIT_MS = 1000 };
-
-/* A loop that has figures. */
-struct metrics_source {
-    struct loop *loop;
-    void (*read)(void *arg, struct list *rows); /* there: adds to `rows` (metric_row_add()) */
-    void *arg;
-};
+enum { METRICS_ASKED_MAX = 16, METRICS_WAIT_MS = 1000 };
 
 struct metrics_config {
     struct loop *loop; /* the control loop */
@@ -45,8 +34,6 @@ struct metrics_config {
 };
 
 struct metrics;
-
-extern const struct metric_table metrics_metrics; /* of the collection itself */
 
 /* As http_open(). */
 int metrics_open(const struct metrics_config *config, struct metrics **out);

@@ -169,7 +169,7 @@ void metrics_reference(FILE *out, const struct metric_table *const tables[])
         fprintf(out, "\n## %s\n\n", t->about);
         if (t->labels != NULL)
             fprintf(out, "Labels: %s.\n\n", t->labels);
-        fprintf(out, "| metric | type | by `op` or `pg_state` | |\n|---|---|---|---|\n");
+        fprintf(out, "| metric | type | by | |\n|---|---|---|---|\n");
         for (uint32_t first = 0, width; first < t->fields_count; first += width) {
             width = metric_width(t, first);
             reference_metric(out, t, first, width);

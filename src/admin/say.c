@@ -48,13 +48,28 @@ void admin_clients(struct admin_op *op)
     admin_say(op, ADMIN_SAY_CLIENTS);
 }
 
-static bool have_all_said(const struct map *m, const json_t *nodes)
+/* The names of those whose answer is whole, as keys. */
+static json_t *find_who_has_said(const json_t *nodes)
+{
+    json_t *names = json_object();
+    const json_t *node;
+    size_t i;
+
+    json_array_foreach(nodes, i, node)
+    {
+        if (json_object_get(node, "partial") == NULL)
+            json_object_set(names, json_string_value(json_object_get(node, "node")), json_true());
+    }
+    return names;
+}
+
+static bool have_all_said(const struct map *m, const json_t *names)
 {
     uint32_t count = 0;
 
     for (uint32_t i = 0; i < m->nodes_count; i++)
         count += m->nodes[i].incarnation != 0;
-    return json_array_size(nodes) >= count;
+    return json_object_size(names) >= count;
 }
 
 static bool has_writer(const json_t *list, const char *image)
@@ -71,29 +86,42 @@ static bool has_writer(const json_t *list, const char *image)
     return false;
 }
 
-/* Processes that need no node, as those of virtual machines, are told of by the node of their host. If
- * one does not answer, the state still says who has the pen of an image. */
-static void add_silent_writers(const struct map *m, json_t *list)
+static void add_writer(json_t *list, const char *client, const char *image, const char *node)
+{
+    json_array_append_new(list,
+                          json_pack("{s:s, s:s, s:b, s:n, s:n, s:n, s:n, s:n, s:s?}", "client",
+                                    client, "image", image, "writer", true, "reads", "writes",
+                                    "read_bytes", "written_bytes", "since", "node", node));
+}
+
+/*
+ * Processes that need no node, as those of virtual machines, are told of by the node of their host. If
+ * one does not answer, the state still says who has the pen of an image.
+ * So it does of a node's own clients, but these may have gone long ago: `with_nodes` is for who must be sure.
+ */
+static void add_silent_writers(const struct map *m, const json_t *said, bool with_nodes,
+                               json_t *list)
 {
     for (uint32_t i = 0; i < m->images_count; i++) {
         const struct map_image *image = &m->images[i];
         const struct map_client *c = image->pen != 0 ? map_client(m, image->pen) : NULL;
-        const struct map_note *n = c != NULL ? map_note(m, image->id) : NULL;
-        if (c == NULL || c->fenced || c->node != 0 || !map_image_is_device(image) ||
-            has_writer(list, image->name))
+        if (c == NULL || c->fenced || !map_image_is_device(image) || has_writer(list, image->name))
             continue;
-        json_array_append_new(list,
-                              json_pack("{s:s, s:s, s:b, s:n, s:n, s:n, s:n, s:n, s:n}", "client",
-                                        n != NULL && n->holder[0] != '\0' ? n->holder : "program",
-                                        "image", image->name, "writer", true, "reads", "writes",
-                                        "read_bytes", "written_bytes", "since", "node"));
+        const struct map_note *n = map_note(m, image->id);
+        const struct map_node *node = with_nodes ? map_node(m, c->node) : NULL;
+        if (c->node == 0)
+            add_writer(list, n != NULL && n->holder[0] != '\0' ? n->holder : "program", image->name,
+                       NULL);
+        else if (node != NULL && json_object_get(said, node->name) == NULL)
+            add_writer(list, "unknown", image->name, node->name);
     }
 }
 
 /* Of all nodes, in one list. */
-void admin_clients_said(struct admin_op *op)
+static void answer_clients(struct admin_op *op, bool with_possible)
 {
     json_t *nodes = op->rows, *node, *client, *list = json_array();
+    json_t *said = find_who_has_said(nodes);
     size_t i, k;
 
     op->rows = NULL;
@@ -109,10 +137,21 @@ void admin_clients_said(struct admin_op *op)
             json_array_append(list, client);
         }
     }
-    if (op->admin->map != NULL && !have_all_said(op->admin->map, nodes))
-        add_silent_writers(op->admin->map, list);
+    if (op->admin->map != NULL && !have_all_said(op->admin->map, said))
+        add_silent_writers(op->admin->map, said, with_possible, list);
+    json_decref(said);
     json_decref(nodes);
     admin_answer(op, 200, list);
+}
+
+void admin_clients_said(struct admin_op *op)
+{
+    answer_clients(op, false);
+}
+
+void admin_possible_clients_said(struct admin_op *op)
+{
+    answer_clients(op, true);
 }
 
 /* Disks know images by their numbers. A volume's has the name of the volume. */

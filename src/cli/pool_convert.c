@@ -249,7 +249,7 @@ static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
     uint64_t largest = 0, of_volumes = 0;
     json_t *clients;
 
-    if (cli_clients_of(j->cli, NULL, &clients, p) < 0)
+    if (convert_ask_clients(j->cli, &clients, p) < 0)
         return -1;
     for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
         plan->volumes += i->pool == j->from.id && i->volume != 0;
@@ -625,7 +625,7 @@ static int say_what_is_left(struct job *j, struct problem *p)
     char name[MAP_SUBJECT_MAX], why[PROBLEM_TEXT_MAX];
     json_t *clients;
 
-    if (cli_clients_of(j->cli, NULL, &clients, p) < 0)
+    if (convert_ask_clients(j->cli, &clients, p) < 0)
         return -1;
     const struct map *m = convert_map(&j->k);
     if (convert_is_unsafe(m, j->from.id))

@@ -30,7 +30,9 @@ static inline const struct map *convert_map(const struct convert *k)
     return client_map(k->io.way.net.client);
 }
 
-/* True: `why` says who has the image, or a snapshot of it, open. clients: cli_clients_of() all. */
+/* Who has, or may have, which image open. */
+int convert_ask_clients(const struct cli *c, json_t **clients, struct problem *p);
+/* True: `why` says which of them has the image open, or a snapshot of it. */
 bool convert_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
                        char why[PROBLEM_TEXT_MAX]);
 

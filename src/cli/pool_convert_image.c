@@ -8,6 +8,7 @@
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/text.h"
+#include "cli/api.h"
 #include "cli/volume_read.h"
 #include "meta/convert.h"
 
@@ -29,6 +30,11 @@ static int tell(struct convert *k, struct meta_command command, struct problem *
 }
 
 /* ---- Who uses it ---- */
+
+int convert_ask_clients(const struct cli *c, json_t **clients, struct problem *p)
+{
+    return cli_api(c, "GET", "possible-clients", NULL, clients, p);
+}
 
 /* A node that may have more clients than it has named; NULL: none. The rows of each are together. */
 static const char *find_crowded_node(const json_t *clients)
@@ -62,7 +68,14 @@ bool convert_is_in_use(const struct map *m, const struct map_image *i, const jso
         const char *open = cli_text_of(row, "image");
         if (strncmp(open, i->name, len) != 0 || (open[len] != '\0' && open[len] != '@'))
             continue;
-        snprintf(why, PROBLEM_TEXT_MAX, "client %.100s has it open", cli_text_of(row, "client"));
+        if (strcmp(cli_text_of(row, "client"), "unknown") == 0)
+            snprintf(why, PROBLEM_TEXT_MAX,
+                     "node %.60s does not answer, and its client wrote last (if that has ended: "
+                     "skerry image fence %s)",
+                     cli_text_of(row, "node"), i->name);
+        else
+            snprintf(why, PROBLEM_TEXT_MAX, "client %.100s has it open",
+                     cli_text_of(row, "client"));
         return true;
     }
     if (map_is_claimed(m, note)) {
@@ -322,7 +335,7 @@ static int ask_if_in_use(struct convert *k, struct problem *p)
 {
     json_t *clients;
 
-    if (image_io_look(&k->io, p) < 0 || cli_clients_of(k->io.cli, NULL, &clients, p) < 0)
+    if (image_io_look(&k->io, p) < 0 || convert_ask_clients(k->io.cli, &clients, p) < 0)
         return -1;
     const struct map_image *i = map_image(convert_map(k), k->image);
     const bool is_in_use = i != NULL && convert_is_in_use(convert_map(k), i, clients, k->why_left);

@@ -225,8 +225,8 @@ struct node {
     uint32_t osds_count;
     struct node_osd *osds[NODE_OSDS_MAX];
     struct rotation rotation;
-    struct list queries;        /* struct osds_query of query.c */
-    struct list says, says_all; /* of say.c */
+    struct list surveys;  /* of the control loop: io/survey.h */
+    struct list says_all; /* of say.c */
     pthread_mutex_t osds_lock;
     struct finder *finder;
     struct map_feed control_settings;
@@ -306,7 +306,6 @@ struct net *node_osd_route(struct node *n, uint32_t id);
 
 /* admin's osds: on the control loop, asks the loops of the OSDs. */
 void node_osds_query(void *node, struct admin_osds *q);
-void node_queries_free(struct node *n); /* all loops are halted */
 
 /* ---- runner.c, on main ---- */
 

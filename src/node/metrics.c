@@ -85,11 +85,13 @@ void node_measure_dir(struct node *n)
     atomic_store(&n->dir_free, (uint64_t)s.f_bavail * s.f_frsize);
 }
 
-static uint64_t process_files(void)
+static uint64_t process_files(uint64_t limit)
 {
     uint64_t count = 0;
     DIR *dir = opendir("/proc/self/fd");
 
+    if (dir == NULL && errno == EMFILE)
+        return limit;
     while (dir != NULL && readdir(dir) != NULL)
         count++;
     if (dir != NULL)
@@ -107,7 +109,7 @@ static void process_read(struct node *n, struct list *rows)
                                 .cpu_us = timeval_us(&usage.ru_utime) + timeval_us(&usage.ru_stime),
                                 .resident_bytes = process_resident(),
                                 .started_ms = n->started_ms,
-                                .files = process_files(),
+                                .files = process_files(limit.rlim_cur),
                                 .files_max = limit.rlim_cur,
                                 .dir_size = atomic_load(&n->dir_size),
                                 .dir_free = atomic_load(&n->dir_free),
@@ -133,7 +135,8 @@ void node_metrics_reference(void)
     printf("# Metrics\n\nPrinted by `skerry help --metrics` from the tables that the program "
            "counts with.\n\nEvery node shows these at `http://ADDR/metrics` ([how to watch a "
            "cluster](../how-to/watch-a-cluster.md)).\nNames end with their unit. A metric that "
-           "ends with `_total` only goes up, and starts at 0 whenever the node starts.\nA "
+           "ends with `_total` only goes up, and starts at 0 whenever the node starts, or the disk "
+           "or volume that it is about.\nA "
            "histogram has `_bucket`, `_sum` and `_count`; its buckets end at 16 us, 32 us and so "
            "on, up to 16.8 s.\n");
     metrics_reference(stdout, node_metric_tables);

@@ -192,8 +192,7 @@ static int node_prepare(struct node *n, const struct cli *c, struct problem *p)
     if (node_identify(n, p) < 0 || nodedir_count_start(n->conf.dir, &n->incarnation, p) < 0)
         return -1;
     nodedir_read_peers(n->conf.dir, &n->peers);
-    list_init(&n->queries);
-    list_init(&n->says);
+    list_init(&n->surveys);
     list_init(&n->says_all);
     list_init(&n->fences);
     list_init(&n->snapshots);
@@ -381,7 +380,7 @@ static void node_free(struct node *n)
     node_volumes_end_threads(n);
     node_thread_stop(&n->control);
     node_osds_free(n);
-    node_queries_free(n);
+    surveys_release(&n->surveys);
     node_says_free(n);
     node_volumes_free(n); /* first: their workers may still read what the gateways have lent */
     node_gateway_free(n);

@@ -6,71 +6,52 @@
 
 #include "base/pool.h"
 #include "base/text.h"
+#include "io/survey.h"
 
-/*
- * Asks the loops of all OSDs, and that of the volumes how much room all disks of the cluster have.
- * One message goes to each, and comes back with what it knows, or a second passes. A message that
- * comes back too late frees itself: the query counts who still holds it.
- */
+enum { QUERY_MS = 1000 };
+
+/* Asks the loops of all OSDs, and that of the volumes how much room all disks of the cluster have. */
 struct osds_query {
+    struct survey survey;
     struct node *node;
-    struct list link;     /* in node->queries */
-    struct admin_osds *q; /* NULL once answered */
-    struct loop_timer timer;
-    struct task task;
-    uint32_t left; /* messages on their way */
-    bool time_up;
-    struct loop_msg room_msg;
+    struct admin_osds *q;
+    struct survey_question room_question;
     struct room_table room;
+    uint32_t rows_count;
     struct osd_query_row {
-        struct osds_query *query;
+        struct survey_question question;
         struct node_osd *osd;
-        struct loop_msg msg;
         struct admin_osd_row row;
     } rows[];
 };
 
-static void query_free(struct osds_query *s)
+static void query_release(struct survey *survey)
 {
+    struct osds_query *s = container_of(survey, struct osds_query, survey);
+
     room_table_free(&s->room);
     free(s);
 }
 
-static void query_step(struct task *task)
+static void query_done(struct survey *survey)
 {
-    struct osds_query *s = container_of(task, struct osds_query, task);
-    if (s->q != NULL && (s->left == 0 || s->time_up)) {
-        struct admin_osds *q = s->q;
-        s->q = NULL;
-        loop_timer_stop(s->node->control.loop, &s->timer);
-        q->done(q);
+    struct osds_query *s = container_of(survey, struct osds_query, survey);
+    struct admin_osds *q = s->q;
+
+    for (uint32_t i = 0; i < s->rows_count; i++) {
+        if (s->rows[i].question.is_back)
+            q->rows[q->count++] = s->rows[i].row;
     }
-    if (s->q == NULL && s->left == 0) {
-        list_remove(&s->link);
-        query_free(s);
+    if (s->room_question.is_back) {
+        q->room = s->room;
+        s->room = (struct room_table){0};
     }
+    q->done(q);
 }
 
-static void query_on_timer(struct loop_timer *t)
+static void query_on_osd(struct survey_question *question)
 {
-    struct osds_query *s = container_of(t, struct osds_query, timer);
-    s->time_up = true;
-    loop_wake(s->node->control.loop, &s->task);
-}
-
-static void query_on_row(struct loop_msg *msg)
-{
-    struct osd_query_row *r = container_of(msg, struct osd_query_row, msg);
-    struct osds_query *s = r->query;
-    if (s->q != NULL)
-        s->q->rows[s->q->count++] = r->row;
-    s->left--;
-    loop_wake(s->node->control.loop, &s->task);
-}
-
-static void query_on_osd(struct loop_msg *msg)
-{
-    struct osd_query_row *r = container_of(msg, struct osd_query_row, msg);
+    struct osd_query_row *r = container_of(question, struct osd_query_row, question);
     struct osd_status status = {.failed = true};
     if (r->osd->osd != NULL)
         osd_status(r->osd->osd, &status);
@@ -105,63 +86,34 @@ static void query_on_osd(struct loop_msg *msg)
                                     .discarded_bytes = status.store.discarded_bytes_total};
     if (status.store.logdev != NULL)
         str_copy(r->row.log, sizeof(r->row.log), status.store.logdev);
-    msg->run = query_on_row;
-    loop_post(r->query->node->control.loop, msg);
 }
 
-static void query_on_room(struct loop_msg *msg)
+static void query_on_volumes(struct survey_question *question)
 {
-    struct osds_query *s = container_of(msg, struct osds_query, room_msg);
-    if (s->q != NULL) {
-        s->q->room = s->room;
-        s->room = (struct room_table){0};
-    }
-    s->left--;
-    loop_wake(s->node->control.loop, &s->task);
-}
+    struct osds_query *s = container_of(question, struct osds_query, room_question);
 
-static void query_on_volumes(struct loop_msg *msg)
-{
-    struct osds_query *s = container_of(msg, struct osds_query, room_msg);
     room_table_copy(&s->room, &owners_room(s->node->volumes[0].owners)->table);
-    msg->run = query_on_room;
-    loop_post(s->node->control.loop, msg);
 }
 
 void node_osds_query(void *node, struct admin_osds *q)
 {
     struct node *n = node;
+    const struct map *map = meta_map(n->meta);
     struct osds_query *s = mem_zalloc(sizeof(*s) + n->osds_count * sizeof(s->rows[0]));
+
+    s->survey = (struct survey){.done = query_done, .release = query_release};
     s->node = n;
     s->q = q;
-    s->left = 1;
-    list_init(&s->link);
-    const struct map *map = meta_map(n->meta);
-    list_push(&n->queries, &s->link);
     q->count = 0;
     q->room = (struct room_table){0};
-    task_init(&s->task, query_step);
-    loop_timer_init(&s->timer, query_on_timer);
-    loop_timer_start(n->control.loop, &s->timer, loop_now(n->control.loop) + NS_PER_S);
+    survey_start(&s->survey, n->control.loop, &n->surveys, QUERY_MS);
     for (uint32_t i = 0; i < n->osds_count; i++) {
-        struct osd_query_row *r = &s->rows[i];
         if (n->osds[i]->outcome == NODE_OSD_GONE ||
             (map != NULL && map_osd_is_removed(map, n->osds[i]->id)))
             continue;
-        s->left++;
-        r->query = s;
+        struct osd_query_row *r = &s->rows[s->rows_count++];
         r->osd = n->osds[i];
-        r->msg.run = query_on_osd;
-        loop_post(n->osds[i]->thread.loop, &r->msg);
+        survey_ask(&s->survey, &r->question, r->osd->thread.loop, query_on_osd);
     }
-    s->room_msg.run = query_on_volumes;
-    loop_post(n->volumes[0].thread.loop, &s->room_msg);
-}
-
-void node_queries_free(struct node *n)
-{
-    struct list *link;
-
-    while ((link = list_pop(&n->queries)) != NULL)
-        query_free(container_of(link, struct osds_query, link));
+    survey_ask(&s->survey, &s->room_question, n->volumes[0].thread.loop, query_on_volumes);
 }

@@ -1,7 +1,6 @@
 /*
  * What all nodes know of what they do just now: each asks its own loops, and the node that wants to
- * know asks the others. As in query.c, whoever does not answer within a second is left out, and the
- * memory of a question lives until all messages are back.
+ * know asks the others. Whoever does not answer within a second is left out.
  */
 
 #include "node/internal.h"
@@ -12,7 +11,6 @@
 #include <string.h>
 
 #include "admin/json.h"
-#include "admin/metrics_text.h"
 #include "base/pool.h"
 #include "base/text.h"
 #include "cli/mapping.h"
@@ -21,8 +19,7 @@
 
 enum {
     SAY_KIND = 150, /* of the control endpoint; its body is one byte, enum admin_say_what */
-    SAY_SIZE_MAX = NET_BODY_MAX, /* metrics of 40 disks */
-    SAY_NODES_MAX = 64,
+    SAY_SIZE_MAX = NET_BODY_MAX,
     SAY_IMAGES_MAX = 1024,
     SAY_CLIENTS_MAX = 1024, /* all of them fit an answer, but for very long names */
     SAY_OPS_MAX = 64,       /* of each loop */
@@ -241,26 +238,6 @@ static json_t *say_log(void *gateway)
     return json_pack("{s:[o]}", "log", log);
 }
 
-/* On any loop that has figures. */
-static json_t *say_metrics(void *arg)
-{
-    const struct metrics_source *source = arg;
-    struct list rows;
-    char *text = NULL;
-    size_t len = 0;
-    FILE *out = open_memstream(&text, &len);
-
-    check(out != NULL);
-    list_init(&rows);
-    source->read(source->arg, &rows);
-    metrics_text(out, node_metric_tables, &rows);
-    metric_rows_free(&rows);
-    check(fclose(out) == 0);
-    json_t *figures = json_string(text);
-    free(text);
-    return json_pack("{s:[o]}", "metrics", figures);
-}
-
 static const struct {
     json_t *(*gateway)(void *gateway); /* NULL: every loop is asked for its metrics */
     json_t *(*osd)(void *node_osd);    /* NULL: they have nothing to say */
@@ -276,54 +253,29 @@ static const struct {
 /* ---- This node ---- */
 
 struct say_here {
-    struct node *node;
-    struct list link; /* in node->says */
+    struct survey survey;
     void (*done)(struct say_here *s, json_t *object);
     void *arg;
     json_t *object;
-    struct loop_timer timer;
-    struct task task;
-    uint32_t parts_count, left; /* … whose messages are on their way */
-    bool time_up, is_done;
+    struct metrics_answers metrics;
+    uint32_t parts_count;
     struct say_part {
-        struct say_here *here;
+        struct survey_question question;
         json_t *(*say)(void *arg);
         void *arg;
         json_t *part;
-        struct metrics_source source; /* of its metrics */
-        struct loop_msg msg;
-    } parts[];
+    } parts[NODE_GATEWAYS_MAX + NODE_OSDS_MAX];
 };
 
-static void here_free(struct say_here *s)
+static void here_release(struct survey *survey)
 {
+    struct say_here *s = container_of(survey, struct say_here, survey);
+
     for (uint32_t i = 0; i < s->parts_count; i++)
         json_decref(s->parts[i].part);
+    metrics_survey_release(&s->metrics);
     json_decref(s->object);
     free(s);
-}
-
-static void here_step(struct task *task)
-{
-    struct say_here *s = container_of(task, struct say_here, task);
-
-    if (!s->is_done && (s->left == 0 || s->time_up)) {
-        s->is_done = true;
-        loop_timer_stop(s->node->control.loop, &s->timer);
-        s->done(s, s->object);
-    }
-    if (s->is_done && s->left == 0) {
-        list_remove(&s->link);
-        here_free(s);
-    }
-}
-
-static void here_on_timer(struct loop_timer *timer)
-{
-    struct say_here *s = container_of(timer, struct say_here, timer);
-
-    s->time_up = true;
-    loop_wake(s->node->control.loop, &s->task);
 }
 
 /* Several loops have a part of a protocol; and of an image, if it was made anew. */
@@ -376,74 +328,63 @@ static void here_take(struct say_here *s, const json_t *part)
     }
 }
 
-static void here_on_part(struct loop_msg *msg)
+static void here_done(struct survey *survey)
 {
-    struct say_part *p = container_of(msg, struct say_part, msg);
-    struct say_here *s = p->here;
+    struct say_here *s = container_of(survey, struct say_here, survey);
 
-    if (!s->is_done)
-        here_take(s, p->part);
-    s->left--;
-    loop_wake(s->node->control.loop, &s->task);
+    for (uint32_t i = 0; i < s->parts_count; i++) {
+        if (s->parts[i].question.is_back)
+            here_take(s, s->parts[i].part);
+    }
+    if (s->metrics.count > 0) {
+        char *text = metrics_survey_text(&s->metrics, node_metric_tables);
+        json_object_set_new(s->object, "metrics", json_pack("[s]", text));
+        free(text);
+    }
+    if (survey->silent > 0)
+        json_object_set_new(s->object, "partial", json_true());
+    s->done(s, s->object);
 }
 
-static void part_on_loop(struct loop_msg *msg)
+static void part_answer(struct survey_question *question)
 {
-    struct say_part *p = container_of(msg, struct say_part, msg);
+    struct say_part *p = container_of(question, struct say_part, question);
 
     p->part = p->say(p->arg);
-    msg->run = here_on_part;
-    loop_post(p->here->node->control.loop, msg);
 }
 
-static void part_ask(struct say_here *s, struct loop *loop, json_t *(*say)(void *arg), void *arg,
-                     const struct metrics_source *source)
+static void part_ask(struct say_here *s, struct loop *loop, json_t *(*say)(void *arg), void *arg)
 {
     struct say_part *p = &s->parts[s->parts_count++];
 
-    *p = (struct say_part){.here = s, .say = say, .arg = arg, .msg.run = part_on_loop};
-    if (source != NULL)
-        p->source = *source;
-    s->left++;
-    loop_post(loop, &p->msg);
-}
-
-static void here_ask_sources(struct say_here *s)
-{
-    struct metrics_source sources[METRICS_SOURCES_MAX];
-    uint32_t count = node_metrics_sources(s->node, sources);
-
-    for (uint32_t i = 0; i < count; i++) {
-        struct metrics_source *source = &s->parts[i].source;
-        part_ask(s, sources[i].loop, say_metrics, source, &sources[i]);
-    }
+    *p = (struct say_part){.say = say, .arg = arg};
+    survey_ask(&s->survey, &p->question, loop, part_answer);
 }
 
 static void here_start(struct node *n, enum admin_say_what what, void *arg,
                        void (*done)(struct say_here *s, json_t *object))
 {
-    struct say_here *s = mem_zalloc(sizeof(*s) + METRICS_SOURCES_MAX * sizeof(s->parts[0]));
+    const struct map *m = meta_map(n->meta);
+    const struct map_node *self =
+        m != NULL ? map_node(m, n->identity.node) : NULL; /* it may be renamed */
+    struct say_here *s = mem_zalloc(sizeof(*s));
 
-    s->node = n;
+    s->survey = (struct survey){.done = here_done, .release = here_release};
     s->done = done;
     s->arg = arg;
-    s->object = json_pack("{s:s, s:I}", "node", n->conf.name, "at_ns",
+    s->object = json_pack("{s:s, s:I}", "node", self != NULL ? self->name : n->conf.name, "at_ns",
                           (json_int_t)loop_now(n->control.loop));
-    list_init(&s->link);
-    list_push(&n->says, &s->link);
-    task_init(&s->task, here_step);
-    loop_timer_init(&s->timer, here_on_timer);
-    loop_timer_start(n->control.loop, &s->timer,
-                     loop_now(n->control.loop) + SAY_HERE_MS * NS_PER_MS);
+    survey_start(&s->survey, n->control.loop, &n->surveys, SAY_HERE_MS);
     if (says[what].gateway == NULL) {
-        here_ask_sources(s);
+        struct metrics_source sources[METRICS_SOURCES_MAX];
+        metrics_survey_ask(&s->survey, &s->metrics, sources, node_metrics_sources(n, sources));
         return;
     }
     const uint32_t gateways = says[what].is_of_node ? 1 : n->gateways_count;
     for (uint32_t i = 0; i < gateways; i++)
-        part_ask(s, n->gateways[i].thread.loop, says[what].gateway, &n->gateways[i], NULL);
+        part_ask(s, n->gateways[i].thread.loop, says[what].gateway, &n->gateways[i]);
     for (uint32_t i = 0; i < n->osds_count && says[what].osd != NULL; i++)
-        part_ask(s, n->osds[i]->thread.loop, says[what].osd, n->osds[i], NULL);
+        part_ask(s, n->osds[i]->thread.loop, says[what].osd, n->osds[i]);
 }
 
 /* ---- Other nodes ask ---- */
@@ -490,7 +431,7 @@ struct say_all {
     struct node *node;
     struct list link; /* in node->says_all */
     struct admin_say *q;
-    uint32_t left;
+    uint32_t calls_count, left;
     uint8_t what;
     struct say_call {
         struct say_all *all;
@@ -532,7 +473,7 @@ static void all_on_here(struct say_here *here, json_t *object)
 
 static void all_call(struct say_all *s, uint32_t node)
 {
-    struct say_call *c = &s->calls[s->left++];
+    struct say_call *c = &s->calls[s->calls_count++];
     struct loop *loop = s->node->control.loop;
 
     c->all = s;
@@ -552,18 +493,19 @@ void node_say(void *node, struct admin_say *q)
 {
     struct node *n = node;
     const struct map *m = meta_map(n->meta);
-    struct say_all *s = mem_zalloc(sizeof(*s) + SAY_NODES_MAX * sizeof(s->calls[0]));
+    const uint32_t nodes = m != NULL && m->level >= META_LEVEL_SETTINGS ? m->nodes_count : 0;
+    struct say_all *s = mem_zalloc(sizeof(*s) + nodes * sizeof(s->calls[0]));
 
     *s = (struct say_all){.node = n, .q = q, .what = (uint8_t)q->what};
     q->nodes = json_array();
     list_init(&s->link);
     list_push(&n->says_all, &s->link);
-    for (uint32_t i = 0; m != NULL && m->level >= META_LEVEL_SETTINGS && i < m->nodes_count; i++) {
+    for (uint32_t i = 0; i < nodes; i++) {
         uint32_t id = m->nodes[i].id;
-        if (id != n->identity.node && node_is_up(n, id) && s->left < SAY_NODES_MAX)
+        if (id != n->identity.node && node_is_up(n, id))
             all_call(s, id);
     }
-    s->left++;
+    s->left = s->calls_count + 1;
     here_start(n, q->what, s, all_on_here);
 }
 
@@ -571,11 +513,9 @@ void node_says_free(struct node *n)
 {
     struct list *link;
 
-    while ((link = list_pop(&n->says)) != NULL)
-        here_free(container_of(link, struct say_here, link));
     while ((link = list_pop(&n->says_all)) != NULL) {
         struct say_all *s = container_of(link, struct say_all, link);
-        for (uint32_t i = 0; i < SAY_NODES_MAX; i++)
+        for (uint32_t i = 0; i < s->calls_count; i++)
             free(s->calls[i].buf);
         free(s);
     }

@@ -148,6 +148,10 @@ cli image rename big large >/dev/null # its client knows it by the old name
 refused 8 'large: client .* has it open' "${convert[@]}" --ec 2+1
 grep -q 'going on at byte' "$dir/refused.out" || fail "it began anew"
 cli image rename large big >/dev/null
+writers_node=$(node_pid "$(of 1 dir)")
+kill -STOP "$writers_node"
+refused 8 'big: node n2 does not answer, and its client wrote last' "${convert[@]}" --ec 2+1
+kill -CONT "$writers_node"
 tail -n 100 "$dir/load" >&7
 close_big
 qemu-io -f raw "$dir/big.raw" <"$dir/load" >/dev/null

@@ -162,6 +162,8 @@ is_at() { # LOCATION
     cli -o json node list | jq -e --arg at "$1" 'any(.name == "two" and .location == $at and .up) and all(.name != "n2")'
 }
 until_true 30 is_at two || { cli node list; fail "a node has not its new name"; }
+says_its_name() { cli -o json config get scrub.period | jq -e '.nodes | any(.node == "two" and .value != null)'; }
+until_true 10 says_its_name || fail "a renamed node is taken for silent"
 [ "$(osd_of two)" = "$osd" ] || fail "a renamed node has not its disk"
 restart_with() { # the text of its node file
     pid2=$(node_pid "$dir/n2")

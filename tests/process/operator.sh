@@ -205,6 +205,7 @@ bundle whole || fail "$(cat "$dir/whole.out")"
 for i in 1 2 3; do
     grep -q 'msg="ready"' "$dir/whole/node-n$i.log" || fail "there is no log of n$i"
     grep -q "skerry_node_info{node=\"n$i\"" "$dir/whole/node-n$i.metrics" || fail "no metrics of n$i"
+    [ -z "$(grep '^# HELP' "$dir/whole/node-n$i.metrics" | sort | uniq -d)" ] || fail "metrics of n$i are there twice"
 done
 jq -e '.pg | length > 0' "$dir/whole/placement.json" >/dev/null || fail "no placement groups"
 jq -e --argjson all "$("$skerry" -o json config explain | jq length)" 'length == $all and $all >= 18' "$dir/whole/settings.json" >/dev/null || fail "no settings"

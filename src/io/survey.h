@@ -1,0 +1,53 @@
+/*
+ * One loop asks others of its process what they know, and goes on without those that do not answer in time.
+ *
+ * A message cannot be taken back, so a survey lives until its last one has come home. A loop that owes
+ * a late answer is not asked again: however long it hangs, it holds only the surveys of its first moments.
+ *
+ * Threading: the loop that asks, but for a question's answer().
+ */
+
+#ifndef IO_SURVEY_H
+#define IO_SURVEY_H
+
+#include "base/list.h"
+#include "io/loop.h"
+
+struct survey {
+    /* Set by the caller. */
+    void (*done)(
+        struct survey *s); /* once, from the top of the stack: see which questions are back */
+    void (*release)(
+        struct survey *s); /* later: its memory, and that of its questions, is the caller's again */
+
+    uint32_t silent; /* questions that are not back */
+
+    /* Private. */
+    struct loop *loop;
+    struct list *all, link;
+    struct list away; /* struct survey_question */
+    struct loop_timer timer;
+    struct task task;
+    bool is_time_up, is_done;
+};
+
+struct survey_question {
+    bool is_back; /* else what answer() writes must not be looked at */
+
+    /* Private. */
+    struct survey *survey;
+    struct loop *whom;
+    void (*answer)(struct survey_question *q);
+    struct list link;
+    struct loop_msg msg;
+};
+
+/* `all` is a list of the surveys of `loop`. Questions are asked in the same turn. */
+void survey_start(struct survey *s, struct loop *loop, struct list *all, uint32_t wait_ms);
+/* answer() is called on `whom`, if ever. */
+void survey_ask(struct survey *s, struct survey_question *q, struct loop *whom,
+                void (*answer)(struct survey_question *q));
+/* All loops are halted: release() is called of each, and done() is not. */
+void surveys_release(struct list *all);
+
+#endif /* IO_SURVEY_H */
