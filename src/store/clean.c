@@ -114,7 +114,7 @@ static uint64_t clean_want(struct store *s, uint64_t limit)
 void clean_gather(struct store *s)
 {
     s->cleaning = s->queue_blocked || s->deferred_blocked || s->copies_blocked ||
-                  clean_fill(s, UINT32_MAX) >= CLEAN_FILL_HASTE;
+                  s->tail_durable <= s->clean_past || clean_fill(s, UINT32_MAX) >= CLEAN_FILL_HASTE;
     if (!list_empty(&s->wanted))
         return;
     if (s->cleaning) {

@@ -323,6 +323,7 @@ struct store {
     struct list wanted;
     uint64_t maps_bytes, places_bytes;
     uint64_t clean_credit; /* bytes that may be copied without haste */
+    uint64_t clean_past;   /* a bad block of the ring, which the tail is to pass; 0: none */
     bool cleaning;         /* in haste */
     bool copies_blocked;   /* a copy found no room in the ring */
     bool queue_blocked;    /* a record found no room in the ring */
@@ -383,6 +384,7 @@ struct store {
     uint32_t scrub_since; /* when this round began: seconds since 1970; 0: there was none */
     uint64_t scrub_want;  /* a block of this number is wanted, to carry them */
     struct scrub *scrub;  /* NULL: off */
+    struct log_scrub *log_scrub;
 
     struct discard *discard; /* NULL: off */
 
@@ -589,6 +591,10 @@ uint64_t write_log_limit(const struct store *s);
 void scrub_start(struct store *s);
 void scrub_free(struct store *s);
 void scrub_status(const struct store *s, struct store_status *out);
+
+/* scrub_log.c */
+void log_scrub_pace(struct store *s, uint64_t round_ms); /* it begins, or goes on so */
+void log_scrub_free(struct store *s);
 
 /* discard.c: once it is open */
 void discard_start(struct store *s);

@@ -473,6 +473,7 @@ static void scrub_set_pace(struct scrub *sc)
     sc->round_ms =
         c->scrub_period_s < period_ms_max / 1000 ? c->scrub_period_s * 1000 : period_ms_max;
     sc->round_ms -= sc->round_ms / 16;
+    log_scrub_pace(sc->s, sc->round_ms);
 }
 
 void scrub_start(struct store *s)

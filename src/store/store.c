@@ -451,6 +451,7 @@ void store_close(struct store *s)
 {
     recovery_free(s);
     scrub_free(s);
+    log_scrub_free(s);
     discard_free(s);
     loop_timer_stop(s->loop, &s->idle_timer);
     task_cancel(&s->task);

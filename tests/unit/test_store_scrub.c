@@ -174,6 +174,7 @@ static void what_the_device_does_not_give_back_is_told_too(void **state)
     (void)state;
 
     scrub_world(&w, 7, HOUR, 0);
+    log_scrub_free(w.store); /* reads are counted */
     fill(&w, 1, 4);
     run_round(&w);
     for (uint32_t i = 0; i < 5; i++) /* all four, and each; the device itself answers in between */
@@ -190,6 +191,51 @@ static void what_the_device_does_not_give_back_is_told_too(void **state)
     assert_int_equal(bads.count, 4);
     assert_int_equal(w.failed_count, 0);
     world_deinit(&w);
+}
+
+static uint64_t log_offset(const struct world *w, uint64_t block)
+{
+    return (w->store->super.ring_first + block % w->store->super.ring_blocks) * STORE_BLOCK;
+}
+
+/* Wherever in a log that has gone round it lies; flipped or unreadable; with or without a log device. */
+static void a_bad_block_of_the_log_is_gone_before_a_start_meets_it(void **state)
+{
+    (void)state;
+    for (uint64_t i = 0; i < 16; i++) {
+        const uint64_t objects = i % 4 == 3 ? 0 : 40;
+        struct world w;
+        uint64_t value;
+
+        scrub_world(&w, i, HOUR, 0);
+        if (i >= 8) {
+            world_crash(&w, false);
+            world_attach_logdev(&w, 128);
+            assert_int_equal(world_open(&w), 0);
+        }
+        fill(&w, objects, 2);
+        for (uint64_t k = 0; objects > 0 && k < w.store->super.ring_blocks; k++)
+            assert_int_equal(world_write(&w, 1, 100 + k, 1, 1, k), 0);
+        run_s(&w, 2ull * HOUR);
+        assert_int_equal(world_status(&w).scrub_bad_total, 0);
+
+        const uint64_t tail = w.store->tail_durable;
+        const uint64_t at = log_offset(&w, tail + (w.store->head - tail) * (i % 4) / 2 %
+                                                      (w.store->head - tail + 1));
+        if (i / 4 % 2 == 0)
+            sim_disk_flip(w.host, WORLD_PATH, 8 * at + 999);
+        else
+            sim_disk_scratch(w.host, WORLD_PATH, at, 512);
+        run_s(&w, HOUR);
+        assert_int_equal(world_status(&w).scrub_bad_total, 1);
+        assert_false(w.store->cleaning);
+        assert_int_equal(world_restart(&w, true), 0);
+        for (uint64_t object = 1; object <= objects; object++) {
+            assert_int_equal(world_read(&w, object, 0, &value), 0);
+            assert_int_equal(value, 1000 * object);
+        }
+        world_deinit(&w);
+    }
 }
 
 static void a_prepared_version_is_read_too(void **state)
@@ -556,6 +602,7 @@ int main(void)
         cmocka_unit_test(reads_are_spread_over_the_round),
         cmocka_unit_test(each_rotten_block_is_told_once_a_round_by_name),
         cmocka_unit_test(what_the_device_does_not_give_back_is_told_too),
+        cmocka_unit_test(a_bad_block_of_the_log_is_gone_before_a_start_meets_it),
         cmocka_unit_test(a_prepared_version_is_read_too),
         cmocka_unit_test(a_restart_goes_on_where_it_was),
         cmocka_unit_test(whatever_comes_and_goes_what_stays_is_read),
