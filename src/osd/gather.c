@@ -81,10 +81,11 @@ static bool gather_meets_a_write(const struct osd_stripe *s)
     return false;
 }
 
-/* A shard has another version than we name: one of us is wrong, and is to be mended. */
+/* A shard has another version than we name: one of us is wrong, and is to be mended. Only a primary
+ * knows that no write has come between. */
 static int gather_doubt(const struct osd_stripe *s)
 {
-    if (s->is_of_sums || gather_meets_a_write(s))
+    if (s->is_of_sums || !s->pg->mine || gather_meets_a_write(s))
         return -EAGAIN;
     for (uint32_t i = 0; i < s->view.count && osd_pg_acting(s->pg); i++)
         osd_compare_suspect(s->pg, &(struct store_id){s->view.layers[i].image, s->view.object});

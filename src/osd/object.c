@@ -53,6 +53,19 @@ struct osd_object *osd_object_find(struct osd *o, const struct store_id *id)
     return entry != NULL ? container_of(entry, struct osd_object, by_id) : NULL;
 }
 
+bool osd_object_may_change(struct osd *o, const struct store_id *id)
+{
+    const struct osd_object *object = osd_object_find(o, id);
+
+    if (object == NULL)
+        return false;
+    list_for_each (pos, &object->active) {
+        if (container_of(pos, struct osd_use, link)->kind != OSD_USE_READ)
+            return true;
+    }
+    return !list_empty(&object->waiting); /* reads alone keep nobody waiting */
+}
+
 static struct osd_object *object_get(struct osd_pg *pg, const struct store_id *id)
 {
     struct osd *o = pg->osd;

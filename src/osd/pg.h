@@ -358,8 +358,9 @@ struct osd_grant { /* given to others (R6a) */
 /* An object that no copy of S gave back so far (repair.c). */
 struct osd_bad {
     struct store_id id;
-    uint32_t tries;    /* since a repair of it went well; 0: none */
-    uint64_t tried_ns; /* of shards */
+    uint32_t tries;             /* since a repair of it went well; 0: none */
+    bool is_said;               /* that it is lost */
+    uint64_t tried_ns, version; /* of the last one */
 };
 
 /* An object that recoveries fail at, as it cannot be read (stuck.c). */
@@ -478,7 +479,6 @@ struct osd_pg {
     uint32_t courted, courted_epoch; /* who was last begun to be brought up to date, and when */
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
     struct osd_bad bad[OSD_BAD_MAX];
-    uint32_t bad_next;
     struct osd_stuck stuck;
     uint64_t shrunk_ns; /* when we last saw a member leave S, or saw it first */
     /* When, in a pause of recovery, S was first found to lack a block since then. */
@@ -876,6 +876,8 @@ void osd_use_end(struct osd_use *u);
 void osd_uses_refuse(struct osd_pg *pg, int status);
 /* Is anybody using it, or waiting to? */
 struct osd_object *osd_object_find(struct osd *o, const struct store_id *id);
+/* Something other than a read is under way, or waits. */
+bool osd_object_may_change(struct osd *o, const struct store_id *id);
 
 /* ---- What whole copies and shards (shards.h) do in different ways ---- */
 

@@ -38,14 +38,58 @@ bool osd_is_unreadable(int result)
     return result == -EBADMSG || result == -EIO;
 }
 
+static uint32_t repair_others(const struct osd_pg *pg)
+{
+    uint32_t need[OSD_MEMBERS_MAX], others = 0;
+
+    for (uint32_t i = 0, count = osd_pg_need(pg, NULL, need); i < count; i++)
+        others += osd_pg_in_set(pg, need[i]);
+    return others;
+}
+
+static uint32_t bad_tries_enough(const struct osd_pg *pg)
+{
+    return pg->code.k != 0 ? REPAIR_SHARD_ROUNDS : REPAIR_ROUNDS * repair_others(pg);
+}
+
+static uint64_t bad_version(const struct osd_pg *pg, const struct store_id *id)
+{
+    struct store_object own;
+
+    return store_lookup(pg->osd->store, id, &own) ? own.version : 0;
+}
+
+static bool bad_is_old(const struct osd_pg *pg, const struct osd_bad *b)
+{
+    return loop_now(pg->osd->loop) > b->tried_ns + REPAIR_FORGET_S * NS_PER_S;
+}
+
+/* No repair says that an object was overwritten, or that shards can be read again: that is forgotten in time. */
 static struct osd_bad *bad_find(struct osd_pg *pg, const struct store_id *id)
 {
-    for (uint32_t i = 0; i < OSD_BAD_MAX; i++) {
-        struct osd_bad *b = &pg->bad[i];
-        if (b->tries > 0 && osd_same_id(&b->id, id))
+    for (struct osd_bad *b = pg->bad; b < pg->bad + OSD_BAD_MAX; b++) {
+        if (b->tries == 0 || !osd_same_id(&b->id, id))
+            continue;
+        if (!bad_is_old(pg, b) || (pg->code.k == 0 && b->version == bad_version(pg, id)))
             return b;
+        b->tries = 0;
     }
     return NULL;
+}
+
+/* One that still counts stays: else many objects that are tried in turn would never come to an end. NULL: all do. */
+static struct osd_bad *bad_find_room(struct osd_pg *pg)
+{
+    struct osd_bad *room = NULL;
+
+    for (struct osd_bad *b = pg->bad; b < pg->bad + OSD_BAD_MAX; b++) {
+        if (b->tries == 0)
+            return b;
+        const bool is_over = b->is_said || b->tries > bad_tries_enough(pg) || bad_is_old(pg, b);
+        if (is_over && (room == NULL || b->tried_ns < room->tried_ns))
+            room = b;
+    }
+    return room;
 }
 
 /* What another member said when it was asked for the object. */
@@ -53,28 +97,26 @@ static void bad_note(struct osd_pg *pg, const struct store_id *id, int result)
 {
     struct osd_bad *b = bad_find(pg, id);
 
-    if (b != NULL && result == 0) {
+    if (b != NULL && result == 0)
         b->tries = 0;
-    } else if (b != NULL && osd_is_unreadable(result)) {
-        b->tries++;
-    } else if (osd_is_unreadable(result)) {
-        b = &pg->bad[pg->bad_next++ % OSD_BAD_MAX];
-        *b = (struct osd_bad){.id = *id, .tries = 1};
-    }
+    if (!osd_is_unreadable(result))
+        return;
+    if (b == NULL && (b = bad_find_room(pg)) != NULL)
+        *b = (struct osd_bad){.id = *id};
+    if (b == NULL)
+        return;
+    b->tries++;
+    b->tried_ns = loop_now(pg->osd->loop);
+    b->version = bad_version(pg, id);
 }
 
-/* All shards were asked in vain. No repair will say when that is over, so it is forgotten in time. */
+/* All shards were asked in vain. Requests that come together are one try. */
 static void bad_note_shards(struct osd_pg *pg, const struct store_id *id)
 {
-    const uint64_t now = loop_now(pg->osd->loop);
     const struct osd_bad *b = bad_find(pg, id);
 
-    if (b != NULL && now < b->tried_ns + REPAIR_SHARD_PAUSE_MS * NS_PER_MS)
-        return; /* requests that come together are one try */
-    if (b != NULL && now > b->tried_ns + REPAIR_FORGET_S * NS_PER_S)
-        bad_note(pg, id, 0);
-    bad_note(pg, id, -EBADMSG);
-    bad_find(pg, id)->tried_ns = now;
+    if (b == NULL || loop_now(pg->osd->loop) >= b->tried_ns + REPAIR_SHARD_PAUSE_MS * NS_PER_MS)
+        bad_note(pg, id, -EBADMSG);
 }
 
 /* ---- What scrub found ---- */
@@ -119,6 +161,9 @@ static void repair_on_done(struct osd_copy *c)
     /* The one that was asked first has failed, and a bad sector may take another longer than we wait. */
     bad_note(c->pg, &c->st.id, c->result == -ETIMEDOUT && c->from == 0 ? -EBADMSG : c->result);
     MARK_IF(c->result == -EAGAIN, repair_is_overtaken);
+    if (c->result == -EAGAIN &&
+        osd_pg_acting(c->pg)) /* no write overtakes a primary: versions may differ */
+        osd_compare_suspect(c->pg, &c->st.id);
     if (c->result == 0) {
         MARK(repair_from_another_copy);
         rotten_forget(o, &c->st.id);
@@ -179,8 +224,7 @@ static bool repair_awaits_return(const struct osd_pg *pg)
 
 static int repair_hope(struct osd_pg *pg, const struct store_id *id)
 {
-    const struct osd_bad *b = bad_find(pg, id);
-    uint32_t need[OSD_MEMBERS_MAX], others = 0;
+    struct osd_bad *b = bad_find(pg, id);
     struct store_status st;
 
     store_status(pg->osd->store, &st);
@@ -189,12 +233,12 @@ static int repair_hope(struct osd_pg *pg, const struct store_id *id)
         return -EAGAIN;
     if (repair_awaits_return(pg))
         return -EAGAIN;
-    for (uint32_t i = 0, count = osd_pg_need(pg, NULL, need); i < count; i++)
-        others += osd_pg_in_set(pg, need[i]);
-    if (others == 0)
+    if (repair_others(pg) == 0)
         return -ENODATA;
-    const uint32_t enough = pg->code.k != 0 ? REPAIR_SHARD_ROUNDS : REPAIR_ROUNDS * others;
-    return b != NULL && b->tries >= enough ? -ENODATA : -EAGAIN;
+    if (b == NULL || b->tries < bad_tries_enough(pg))
+        return -EAGAIN;
+    b->is_said = true;
+    return -ENODATA;
 }
 
 bool osd_repair_tell_loss(const struct osd *o, const struct store_id *id)
@@ -293,7 +337,8 @@ void osd_repairs_step(struct osd *o)
             continue;
         if (!r->is_told && rotten_is_lost(pg, r))
             r->is_told = osd_repair_tell_loss(o, &r->id);
-        if (repair_begin(pg, &r->id, true))
+        if (repair_begin(pg, &r->id, true) ||
+            pg->replicas == 1) /* there, waiting brings no source */
             r->tries++;
     }
 }

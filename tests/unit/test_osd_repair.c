@@ -101,10 +101,58 @@ static int read_alone(int error)
     return r->status;
 }
 
-/* Then its node ends the OSD, and the client waits until the disk is back, however long that takes. */
-static void who_is_alone_loses_nothing_while_the_device_is_gone(void **state)
+static void fail_all_fetches(void)
 {
+    for (uint32_t i = 0; i < 16; i++) {
+        if (call_to(WIRE_FETCH, 2 + i % 2) != NULL)
+            answer(WIRE_FETCH, 2 + i % 2, -EBADMSG, NULL, 0);
+    }
+    world_run(1);
+}
+
+static void of_many_lost_objects_that_are_read_in_turn_each_is_an_error(void **state)
+{
+    const uint32_t count = 3 * OSD_BAD_MAX;
+    uint32_t ended = 0;
+
     (void)state;
+    activate();
+    world->version = osd_version(4, 7);
+    for (uint32_t i = 0; i < 30 * count; i++) {
+        const struct store_id id = {IMAGE, i % count};
+        if ((ended >> id.object & 1) == 0 &&
+            osd_repair_start(osd_pg_find(world->osd, PG_ID), &id) == -ENODATA)
+            ended |= 1u << id.object;
+        world_run(1);
+        fail_all_fetches();
+    }
+    assert_int_equal(ended, (1u << count) - 1);
+}
+
+static void what_was_lost_and_is_overwritten_is_not_lost_when_it_rots_here(void **state)
+{
+    const struct store_id id = {IMAGE, 0};
+
+    (void)state;
+    activate();
+    struct osd_pg *pg = osd_pg_find(world->osd, PG_ID);
+    world->version = osd_version(4, 7);
+    for (uint32_t i = 0; i < 6; i++) {
+        assert_int_equal(osd_repair_start(pg, &id), -EAGAIN);
+        world_run(1);
+        fail_all_fetches();
+    }
+    world_run(11000);
+    assert_int_equal(osd_repair_start(pg, &id), -ENODATA);
+    world_run(1);
+    fail_all_fetches();
+    world->version++;
+    world_run(11000);
+    assert_int_equal(osd_repair_start(pg, &id), -EAGAIN);
+}
+
+static void activate_alone(void)
+{
     world->pool.replicas = world->pool.min_size = 1;
     world->pg.set_count = world->pg.target_count = 1;
     world->pg.epoch = 6;
@@ -116,6 +164,13 @@ static void who_is_alone_loses_nothing_while_the_device_is_gone(void **state)
     world->pg.activated = world->pg.epoch;
     world_publish();
     world_run(30);
+}
+
+/* Then its node ends the OSD, and the client waits until the disk is back, however long that takes. */
+static void who_is_alone_loses_nothing_while_the_device_is_gone(void **state)
+{
+    (void)state;
+    activate_alone();
     assert_int_equal(read_alone(-EBADMSG), -ENODATA);
     assert_int_equal(read_alone(-EIO), -ENODATA);
     world->store_failed = true;
@@ -219,6 +274,8 @@ static void a_repair_takes_no_other_version_than_our_own(void **state)
     (void)state;
     answer_fetch(read_what_is_rotten(), osd_version(4, 8));
     assert_int_equal(world->writes_count, 0);
+    world_run(30);
+    assert_non_null(call_to(WIRE_COMPARE, 2)); /* one of us has lost a write */
 }
 
 /* ---- What scrub finds ---- */
@@ -318,6 +375,17 @@ static void a_loss_is_told_once_each_time_it_is_found(void **state)
     assert_int_equal(world->losses_told, 2);
 }
 
+static void what_has_no_other_copy_leaves_room_for_other_repairs(void **state)
+{
+    (void)state;
+    activate_alone();
+    world->version = osd_version(6, 1);
+    scrub_finds_a_bad_block();
+    world_run(70000);
+    assert_int_equal(world->losses_told, 1);
+    assert_int_equal(world->osd->rotten_count, 0);
+}
+
 static void what_scrub_found_and_is_gone_is_not_repaired(void **state)
 {
     (void)state;
@@ -383,6 +451,30 @@ static void what_differs_is_told(void **state)
     assert_int_equal(compared(77), 1);
 }
 
+static void use_has_begun(struct osd_use *u)
+{
+    (void)u;
+}
+
+static void what_is_only_being_read_is_compared(void **state)
+{
+    struct osd_use use = {.kind = OSD_USE_READ, .len = STORE_BLOCK, .begin = use_has_begun};
+
+    (void)state;
+    world->pg.primary = 2;
+    world->pg.epoch = world->pg.activated = 6;
+    world->pg.active = true;
+    world_publish();
+    world->version = osd_version(4, 7);
+    osd_use_start(osd_pg_find(world->osd, PG_ID), &(struct store_id){IMAGE, 0}, &use);
+    assert_int_equal(compared(77), 1);
+    osd_use_end(&use);
+    use.kind = OSD_USE_COPY;
+    osd_use_start(osd_pg_find(world->osd, PG_ID), &(struct store_id){IMAGE, 0}, &use);
+    assert_int_equal(compared(77), 0);
+    osd_use_end(&use);
+}
+
 /* A push that mends names what it replaces. */
 static void a_mending_push_that_comes_late_changes_nothing(void **state)
 {
@@ -404,6 +496,8 @@ int main(void)
         TEST(what_our_device_does_not_give_back_comes_from_another_member),
         TEST(a_recovery_that_fails_for_bit_rot_does_not_end_the_repair),
         TEST(what_no_member_gives_back_is_an_error_of_the_read),
+        TEST(of_many_lost_objects_that_are_read_in_turn_each_is_an_error),
+        TEST(what_was_lost_and_is_overwritten_is_not_lost_when_it_rots_here),
         TEST(who_is_alone_loses_nothing_while_the_device_is_gone),
         TEST(who_has_just_left_is_waited_for_before_a_read_fails),
         TEST(who_has_what_a_client_cannot_read_comes_back_in_a_pause_too),
@@ -413,9 +507,11 @@ int main(void)
         TEST(what_scrub_finds_is_repaired_by_the_primary),
         TEST(what_scrub_finds_is_repaired_by_a_member_too),
         TEST(a_loss_is_told_once_each_time_it_is_found),
+        TEST(what_has_no_other_copy_leaves_room_for_other_repairs),
         TEST(what_scrub_found_and_is_gone_is_not_repaired),
         TEST(only_a_member_repairs),
         TEST(what_differs_is_told),
+        TEST(what_is_only_being_read_is_compared),
         TEST(a_mending_push_that_comes_late_changes_nothing),
     };
 
