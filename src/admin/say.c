@@ -86,34 +86,34 @@ static bool has_writer(const json_t *list, const char *image)
     return false;
 }
 
-static void add_writer(json_t *list, const char *client, const char *image, const char *node)
-{
-    json_array_append_new(list,
-                          json_pack("{s:s, s:s, s:b, s:n, s:n, s:n, s:n, s:n, s:s?}", "client",
-                                    client, "image", image, "writer", true, "reads", "writes",
-                                    "read_bytes", "written_bytes", "since", "node", node));
-}
-
-/*
- * Processes that need no node, as those of virtual machines, are told of by the node of their host. If
- * one does not answer, the state still says who has the pen of an image.
- * So it does of a node's own clients, but these may have gone long ago: `with_nodes` is for who must be sure.
- */
-static void add_silent_writers(const struct map *m, const json_t *said, bool with_nodes,
-                               json_t *list)
+/* Processes that need no node, as those of virtual machines, are told of by the node of their host. If
+ * one does not answer, the state still says who has the pen of an image. */
+static void add_silent_writers(const struct map *m, json_t *list)
 {
     for (uint32_t i = 0; i < m->images_count; i++) {
         const struct map_image *image = &m->images[i];
         const struct map_client *c = image->pen != 0 ? map_client(m, image->pen) : NULL;
-        if (c == NULL || c->fenced || !map_image_is_device(image) || has_writer(list, image->name))
+        const struct map_note *n = c != NULL ? map_note(m, image->id) : NULL;
+        if (c == NULL || c->fenced || c->node != 0 || !map_image_is_device(image) ||
+            has_writer(list, image->name))
             continue;
-        const struct map_note *n = map_note(m, image->id);
-        const struct map_node *node = with_nodes ? map_node(m, c->node) : NULL;
-        if (c->node == 0)
-            add_writer(list, n != NULL && n->holder[0] != '\0' ? n->holder : "program", image->name,
-                       NULL);
-        else if (node != NULL && json_object_get(said, node->name) == NULL)
-            add_writer(list, "unknown", image->name, node->name);
+        json_array_append_new(list,
+                              json_pack("{s:s, s:s, s:b, s:n, s:n, s:n, s:n, s:n, s:n}", "client",
+                                        n != NULL && n->holder[0] != '\0' ? n->holder : "program",
+                                        "image", image->name, "writer", true, "reads", "writes",
+                                        "read_bytes", "written_bytes", "since", "node"));
+    }
+}
+
+/* A node that is not known to have died may have any image open. */
+static void add_silent_nodes(const struct map *m, json_t *said, json_t *list)
+{
+    for (const struct map_client *c = m->clients; c < m->clients + m->clients_count; c++) {
+        const struct map_node *node = c->node != 0 && !c->fenced ? map_node(m, c->node) : NULL;
+        if (node == NULL || json_object_get(said, node->name) != NULL)
+            continue;
+        json_object_set(said, node->name, json_true());
+        json_array_append_new(list, json_pack("{s:s, s:s}", "image", "*", "node", node->name));
     }
 }
 
@@ -138,7 +138,9 @@ static void answer_clients(struct admin_op *op, bool with_possible)
         }
     }
     if (op->admin->map != NULL && !have_all_said(op->admin->map, said))
-        add_silent_writers(op->admin->map, said, with_possible, list);
+        add_silent_writers(op->admin->map, list);
+    if (op->admin->map != NULL && with_possible)
+        add_silent_nodes(op->admin->map, said, list);
     json_decref(said);
     json_decref(nodes);
     admin_answer(op, 200, list);

@@ -66,16 +66,14 @@ bool convert_is_in_use(const struct map *m, const struct map_image *i, const jso
     json_array_foreach(clients, n, row)
     {
         const char *open = cli_text_of(row, "image");
-        if (strncmp(open, i->name, len) != 0 || (open[len] != '\0' && open[len] != '@'))
-            continue;
-        if (strcmp(cli_text_of(row, "client"), "unknown") == 0)
-            snprintf(why, PROBLEM_TEXT_MAX,
-                     "node %.60s does not answer, and its client wrote last (if that has ended: "
-                     "skerry image fence %s)",
-                     cli_text_of(row, "node"), i->name);
-        else
+        if (strcmp(open, "*") == 0)
+            snprintf(why, PROBLEM_TEXT_MAX, "node %.128s does not say whether a client has it open",
+                     cli_text_of(row, "node"));
+        else if (strncmp(open, i->name, len) == 0 && (open[len] == '\0' || open[len] == '@'))
             snprintf(why, PROBLEM_TEXT_MAX, "client %.100s has it open",
                      cli_text_of(row, "client"));
+        else
+            continue;
         return true;
     }
     if (map_is_claimed(m, note)) {
