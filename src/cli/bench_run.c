@@ -276,6 +276,13 @@ static void fail(struct bench *b)
     loop_stop(b->loop);
 }
 
+/* The cluster answers, so it gets our number back. */
+static void fail_and_leave(struct bench *b)
+{
+    b->has_failed = true;
+    enter(b, BENCH_LEAVING, 2 * LEAVE_MS * NS_PER_MS);
+}
+
 static bool image_is_wanted(const struct bench_config *config, const struct map_image *image, int i)
 {
     return map_image_is_device(image) && fnmatch(config->names[i], image->name, 0) == 0;
@@ -355,7 +362,7 @@ static void step_connecting(struct bench *b, uint64_t now)
 
     if (m != NULL && missing == NULL) {
         if (images_open(b, m) < 0) {
-            fail(b);
+            fail_and_leave(b);
             return;
         }
         enter(b, BENCH_TAKING, 0);
@@ -368,7 +375,7 @@ static void step_connecting(struct bench *b, uint64_t now)
             problem_why(b->problem, "snapshots are not measured; a clone of one can be");
         problem_action(b->problem, "choose one that skerry image list shows, or create one: skerry "
                                    "image create NAME SIZE");
-        fail(b);
+        fail_and_leave(b);
     } else if (now >= b->until_ns) {
         problem_set(b->problem, PROBLEM_UNREACHABLE, "unreachable",
                     "no node of the cluster answers");
@@ -510,14 +517,13 @@ static void step_leaving(struct bench *b, uint64_t now)
         loop_stop(b->loop);
         return;
     }
-    tick(b, 2 * LEAVE_MS);
+    tick(b, LOOK_MS);
     if (b->leave.done != NULL)
         return;
-    b->leave.loop = b->loop;
-    b->leave.deadline_ns = now + LEAVE_MS * NS_PER_MS;
-    b->leave.done = on_left;
+    b->leave = (struct meta_call){
+        .loop = b->loop, .deadline_ns = now + LEAVE_MS * NS_PER_MS, .done = on_left};
     if (!cluster_leave(&b->way, &b->leave))
-        on_left(&b->leave);
+        b->leave.done = NULL; /* the number is still on its way */
 }
 
 static void step(struct task *task)

@@ -208,7 +208,10 @@ void apply_snapshot_begin(struct meta_state *s, const struct meta_command *c, st
     else if (c->value[0] == '\0')
         meta_result_set(r, -EINVAL, "no image is named");
     else if (state_count(s, META_TABLE_SNAPSHOT) >= META_SNAPSHOTS_MAX)
-        meta_result_set(r, -ENOSPC, "a cluster has at most %d snapshots", META_SNAPSHOTS_MAX);
+        meta_result_set(
+            r, -ENOSPC,
+            "a cluster has at most %d snapshots, with those in the trash (skerry trash purge)",
+            META_SNAPSHOTS_MAX);
     else
         apply_has_numbers(s, 1, r);
     images_each(s, c->value, r, snapshot_admit, c);

@@ -19,14 +19,31 @@ static void forget_ended(struct meta_state *s, uint64_t time_ms)
     free(ids);
 }
 
+static bool is_rule(const char *name)
+{
+    return strncmp(name, "allow/", strlen("allow/")) == 0;
+}
+
 /* Rows of one kind ("user/ann", "mute.PAUSED") leave room for the others. What has ended goes with the next change. */
-static bool has_room(struct meta_state *s, const struct meta_command *c)
+static bool has_room(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     char kind[META_NAME_MAX];
 
     snprintf(kind, sizeof(kind), "%.*s", (int)strcspn(c->name, "./") + 1, c->name);
-    uint32_t most = strcmp(kind, "token/") == 0 ? META_TOKENS_MAX : META_SETTINGS_MAX;
-    return state_settings_like(s, kind, c->time_ms) < most;
+    const uint32_t most = is_rule(kind)                 ? META_RULES_MAX
+                          : strcmp(kind, "token/") == 0 ? META_TOKENS_MAX
+                                                        : META_SETTINGS_MAX;
+    if (state_settings_like(s, kind, c->time_ms) < most)
+        return true;
+    if (is_rule(kind))
+        meta_result_set(
+            r, -ENOSPC,
+            "images have at most %u rules together, with those in the trash (skerry trash purge)",
+            most);
+    else
+        meta_result_set(r, -ENOSPC, "there are as many settings like %.60s as there can be",
+                        c->name);
+    return false;
 }
 
 uint32_t apply_setting_put(struct meta_state *s, const struct meta_command *c)
@@ -50,8 +67,7 @@ static bool is_rule_of_nothing(struct meta_state *s, const char *name)
 {
     struct map_image i;
 
-    return strncmp(name, "allow/", strlen("allow/")) == 0 &&
-           !state_image_get(s, strtoull(name + strlen("allow/"), NULL, 10), &i);
+    return is_rule(name) && !state_image_get(s, strtoull(name + strlen("allow/"), NULL, 10), &i);
 }
 
 void apply_setting_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -63,9 +79,8 @@ void apply_setting_set(struct meta_state *s, const struct meta_command *c, struc
         meta_result_set(r, -EINVAL, "not a valid name for a setting");
     else if (!is_there && is_rule_of_nothing(s, c->name))
         meta_result_set(r, -ENOENT, "the image was deleted or has moved meanwhile");
-    else if (!is_there && c->value[0] != '\0' && !has_room(s, c))
-        meta_result_set(r, -ENOSPC, "there are as many settings like %.60s as there can be",
-                        c->name);
+    else if (!is_there && c->value[0] != '\0' && !has_room(s, c, r))
+        return;
     else if (c->is_new && is_there && (t.until_ms == 0 || t.until_ms > c->time_ms))
         meta_result_set(r, -EEXIST, "%.100s exists already", c->name);
     else if (c->was[0] != '\0' && (!is_there || strcmp(t.value, c->was) != 0))

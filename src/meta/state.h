@@ -35,10 +35,11 @@ enum {
     META_EXPORTS_MAX = 4096,
     META_S3_KEYS_MAX = 1000,
     META_SETTINGS_MAX = 1000, /* of each kind: users, mutes, ... */
+    META_RULES_MAX = 8192,    /* of who may use images */
     META_TOKENS_MAX = 8192,   /* that are revoked; a join is never refused for their number */
     META_SNAPSHOTS_MAX = 1 << 14,
     META_TRASH_MAX = 4096,  /* images; then the first one goes for a new one */
-    META_EVENTS_KEPT = 500, /* and as many named META_EVENT_EVERYDAY */
+    META_EVENTS_KEPT = 500, /* that have ended, and as many named META_EVENT_EVERYDAY */
 };
 
 struct meta_state_env {

@@ -19,6 +19,12 @@ static const char put_cluster[] = "INSERT OR REPLACE INTO cluster"
                                   " VALUES(1, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
 static const char new_node_by_join[] = "SELECT * FROM node WHERE join_id = ? AND incarnation = 0"
                                        " ORDER BY id LIMIT 1";
+/* Who wrote an image last is likely to live, and to have a guest: all others go first. */
+static const char client_oldest[] =
+    "SELECT COALESCE((SELECT id FROM client WHERE node = 0 AND id NOT IN (SELECT pen FROM image) "
+    "ORDER BY id LIMIT 1),"
+    " (SELECT id FROM client WHERE node = 0 ORDER BY id LIMIT 1), 0)";
+
 static const char clients_before[] = "SELECT id FROM client WHERE node = ? AND node_incarnation < ?"
                                      " ORDER BY id";
 
@@ -45,7 +51,7 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_S3_KEY_BY_ACCESS] = "SELECT * FROM s3_key WHERE access = ?",
     [Q_CLIENT_BY_JOIN] = "SELECT * FROM client WHERE join_id = ? ORDER BY id LIMIT 1",
     [Q_CLIENT_BEFORE] = clients_before,
-    [Q_CLIENT_OLDEST] = "SELECT id FROM client WHERE node = 0 ORDER BY id LIMIT 1",
+    [Q_CLIENT_OLDEST] = client_oldest,
     [Q_REQUEST_GET] = "SELECT code, revision, result, message FROM request WHERE id = ?",
     [Q_REQUEST_PUT] = "INSERT INTO request VALUES(?, ?, ?, ?, ?, ?)",
     [Q_REQUEST_PRUNE] = "DELETE FROM request WHERE n <= ?",
@@ -61,7 +67,8 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_SETTING_BETWEEN] = "SELECT id FROM setting WHERE name > ? AND name < ? ORDER BY id",
     [Q_EVENT_OPEN] = "SELECT * FROM event WHERE name = ? AND ended_ms = 0 ORDER BY id LIMIT 1",
     [Q_EVENT_LAST] = "SELECT IFNULL(MAX(id), 0) FROM event",
-    [Q_EVENT_OLD] = "SELECT id FROM event WHERE (name = ?) = ? ORDER BY id DESC LIMIT -1 OFFSET ?",
+    [Q_EVENT_OLD] = "SELECT id FROM event WHERE (name = ?) = ? AND ended_ms != 0 ORDER BY id DESC "
+                    "LIMIT -1 OFFSET ?",
     [Q_LAYER_OF] = "SELECT id FROM layer WHERE root = ? ORDER BY id",
     [Q_LAYER_ON] = "SELECT id FROM layer WHERE root = ? AND parent = ? ORDER BY id",
     [Q_SNAPSHOT_BY_NAME] = "SELECT * FROM snapshot WHERE image = ? AND name = ?",

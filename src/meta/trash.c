@@ -20,24 +20,51 @@ const struct map_trashed *map_trashed_by_name(const struct map *m, const char *n
     return best == NULL && str_to_u64(name, &number) ? map_trashed(m, number) : best;
 }
 
-const struct map_trashed *map_trash_oldest(const struct map *m, uint32_t pool)
+static bool is_older(const struct map_trashed *a, const struct map_trashed *b)
+{
+    return a->deleted_ms != b->deleted_ms ? a->deleted_ms < b->deleted_ms : a->id < b->id;
+}
+
+/* The next by age behind `after`, which may be NULL. */
+static const struct map_trashed *trash_next(const struct map *m, uint32_t pool,
+                                            const struct map_trashed *after)
 {
     const struct map_trashed *best = NULL;
 
-    for (uint32_t i = 0; i < m->trash_count; i++) {
-        const struct map_trashed *t = &m->trash[i];
+    for (const struct map_trashed *t = m->trash; t < m->trash + m->trash_count; t++) {
+        if ((after != NULL && !is_older(after, t)) || (best != NULL && !is_older(t, best)))
+            continue;
         const struct map_image *image = map_image(m, t->id);
-        if (image != NULL && (pool == 0 || image->pool == pool) &&
-            (best == NULL || t->deleted_ms < best->deleted_ms) && map_clone_of(m, t->id) == NULL)
+        if (image != NULL && (pool == 0 || image->pool == pool))
             best = t;
     }
     return best;
 }
 
+/* To look for clones takes all layers, so only who would go is asked. */
+static const struct map_trashed *trash_oldest_until(const struct map *m, uint32_t pool,
+                                                    uint64_t until_ms)
+{
+    const struct map_trashed *t = NULL;
+
+    while (m->trash_count > 0 && (t = trash_next(m, pool, t)) != NULL &&
+           t->deleted_ms <= until_ms) {
+        if (map_clone_of(m, t->id) == NULL)
+            return t;
+    }
+    return NULL;
+}
+
+const struct map_trashed *map_trash_oldest(const struct map *m, uint32_t pool)
+{
+    return trash_oldest_until(m, pool, UINT64_MAX);
+}
+
 uint64_t trash_due(const struct map *m, uint64_t wall_ms)
 {
-    const struct map_trashed *t = m->trash_count > 0 ? map_trash_oldest(m, 0) : NULL;
-    uint64_t keep_ms = map_config(m, SETTING_TRASH_KEEP) / NS_PER_MS;
+    const uint64_t keep_ms = map_config(m, SETTING_TRASH_KEEP) / NS_PER_MS;
+    const struct map_trashed *t =
+        wall_ms >= keep_ms ? trash_oldest_until(m, 0, wall_ms - keep_ms) : NULL;
 
-    return t != NULL && wall_ms >= t->deleted_ms && wall_ms - t->deleted_ms >= keep_ms ? t->id : 0;
+    return t != NULL ? t->id : 0;
 }

@@ -354,6 +354,28 @@ static void the_oldest_tool_makes_room_for_a_new_client_and_no_node_does(void **
     world_close(&w);
 }
 
+static void a_tool_that_writes_to_an_image_makes_room_last(void **unused)
+{
+    (void)unused;
+    struct world w;
+    struct state_client client;
+    struct meta_command create = {
+        .kind = META_IMAGE_CREATE, .name = "vm", .pool = 1, .size = 1 << 20};
+    world_with_pg(&w);
+    add_clients(&w, 0, META_CLIENTS_MAX);
+    const uint64_t image = apply(&w, &create)->id;
+    struct meta_command take = {
+        .kind = META_IMAGE_PEN, .image = image, .image_epoch = 1, .client = 1};
+    assert_int_equal(apply(&w, &take)->code, 0);
+
+    for (uint32_t id = 2; id <= 3; id++) {
+        add_clients(&w, 0, 1);
+        assert_true(state_client_get(w.state, 1, &client));
+        assert_false(state_client_get(w.state, id, &client));
+    }
+    world_close(&w);
+}
+
 /* ---- OSDs ---- */
 
 static void an_incarnation_is_registered_once(void **unused)
@@ -1790,15 +1812,16 @@ static void what_lasts_is_noted_once_and_old_events_are_forgotten(void **unused)
     for (uint32_t i = 0; i < META_EVENTS_KEPT + 10; i++)
         assert_int_equal(apply(&w, &other)->id, 3 + i);
     m = map_now(&w);
-    assert_int_equal(m->events_count, META_EVENTS_KEPT);
-    assert_int_equal(m->events[0].id, 13);
+    assert_int_equal(m->events_count, 1 + META_EVENTS_KEPT);
+    assert_int_equal(m->events[0].id, 2); /* it still lasts */
+    assert_int_equal(m->events[1].id, 13);
     map_free(m);
     other.name = META_EVENT_EVERYDAY; /* these have room of their own */
     for (uint32_t i = 0; i < META_EVENTS_KEPT + 10; i++)
         assert_int_equal(apply(&w, &other)->code, 0);
     m = map_now(&w);
-    assert_int_equal(m->events_count, 2 * META_EVENTS_KEPT);
-    assert_int_equal(m->events[0].id, 13);
+    assert_int_equal(m->events_count, 1 + 2 * META_EVENTS_KEPT);
+    assert_int_equal(m->events[1].id, 13);
     map_free(m);
     world_close(&w);
 }
@@ -2176,6 +2199,7 @@ int main(void)
         cmocka_unit_test(clients_of_an_older_life_of_a_node_are_fenced),
         cmocka_unit_test(a_client_that_asks_twice_gets_one_id),
         cmocka_unit_test(the_oldest_tool_makes_room_for_a_new_client_and_no_node_does),
+        cmocka_unit_test(a_tool_that_writes_to_an_image_makes_room_last),
         cmocka_unit_test(an_incarnation_is_registered_once),
         cmocka_unit_test(a_life_taken_for_down_may_go_on_and_one_known_dead_may_not),
         cmocka_unit_test(the_same_store_is_added_once),
