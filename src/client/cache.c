@@ -178,6 +178,8 @@ static void send_on_done(struct client_op *op)
 
     s->is_sent = false;
     k->sent_count--;
+    if (cache_row(k) != NULL && cache_row(k)->many_writers) /* no OSD would refuse the next ones */
+        k->state = CACHE_BROKEN;
     if (op->result == 0) {
         k->has_told_refusal = false;
         send_remove(k, s);

@@ -297,6 +297,8 @@ void client_caches_wake(struct client *c,
 void client_caches_close(struct client *c);
 
 /* kept.c */
+/* Removes what dead processes have left of images that are gone: nobody will open these. */
+void client_kept_sweep(struct client *c);
 bool client_kept_open(struct client_handle *h, bool makes, struct kept *out);
 /* After that has failed: there may be writes of an earlier process all the same. */
 bool client_kept_has_to_wait(struct client_handle *h);

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "base/log.h"
+#include "base/text.h"
 #include "client/journal.h"
 
 /*
@@ -13,12 +14,35 @@
 
 enum { KEPT_MAX = 256, KEPT_AGAIN_MS = 20 };
 
-static void kept_name(const struct client_handle *h, char name[KEPT_NAME_MAX])
+static void kept_name(const struct client *c, uint64_t image, char name[KEPT_NAME_MAX])
 {
-    const uint8_t *cluster = h->client->map->cluster;
+    const uint8_t *cluster = c->map->cluster;
 
     snprintf(name, KEPT_NAME_MAX, "%016llx%016llx-%llu", (unsigned long long)get_u64(cluster),
-             (unsigned long long)get_u64(cluster + 8), (unsigned long long)h->id);
+             (unsigned long long)get_u64(cluster + 8), (unsigned long long)image);
+}
+
+static void kept_remove_if_gone(void *client, const char *name)
+{
+    const struct client *c = client;
+    const char *dash = strchr(name, '-');
+    char ours[KEPT_NAME_MAX];
+    struct kept memory;
+    uint64_t image;
+
+    if (dash == NULL || !str_to_u64(dash + 1, &image) || image > c->map->image_last ||
+        map_image(c->map, image) != NULL || map_trashed(c->map, image) != NULL)
+        return;
+    kept_name(c, image, ours);
+    if (strcmp(name, ours) == 0 &&
+        c->keeper->open(c->keeper, name, sizeof(struct journal), false, &memory) == 0)
+        c->keeper->close(c->keeper, &memory, true);
+}
+
+void client_kept_sweep(struct client *c)
+{
+    if (c->keeper->each != NULL)
+        c->keeper->each(c->keeper, kept_remove_if_gone, c);
 }
 
 static bool is_none(int error)
@@ -31,7 +55,9 @@ bool client_kept_open(struct client_handle *h, bool makes, struct kept *out)
     struct client *c = h->client;
     char name[KEPT_NAME_MAX];
 
-    kept_name(h, name);
+    if (makes)
+        client_kept_sweep(c);
+    kept_name(c, h->id, name);
     h->kept_error = makes && c->caches_by_image.count >= KEPT_MAX
                         ? -EMFILE
                         : c->keeper->open(c->keeper, name, sizeof(struct journal), makes, out);
@@ -52,7 +78,7 @@ static int kept_peek(const struct client_handle *h, struct journal_head *out)
     struct keeper *keeper = h->client->keeper;
     char name[KEPT_NAME_MAX];
 
-    kept_name(h, name);
+    kept_name(h->client, h->id, name);
     return keeper->peek(keeper, name, out, sizeof(*out));
 }
 

@@ -44,6 +44,8 @@ static void resume_on_look(struct client_look *look)
                          loop_now(c->loop) + RESUME_AGAIN_MS * NS_PER_MS);
         return;
     }
+    if (c->resume.share == 0)
+        client_kept_sweep(c);
     for (uint32_t i = 0; i < c->map->images_count; i++) {
         const struct map_image *row = &c->map->images[i];
         if (row->id % c->resume.shares == c->resume.share && map_image_is_device(row) &&

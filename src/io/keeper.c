@@ -1,5 +1,6 @@
 #include "io/keeper.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -9,12 +10,17 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+static void machine_path(const char *name, char path[KEPT_NAME_MAX])
+{
+    snprintf(path, KEPT_NAME_MAX, "/skerry-%u-%s", (unsigned)geteuid(), name);
+}
+
 /* Everybody may make names there. */
 static int machine_find(const char *name, int flags, char path[KEPT_NAME_MAX])
 {
     struct stat st;
 
-    snprintf(path, KEPT_NAME_MAX, "/skerry-%u-%s", (unsigned)geteuid(), name);
+    machine_path(name, path);
     int fd = shm_open(path, flags | O_NONBLOCK, 0600);
     if (fd < 0) {
         const bool may_pass = errno == EMFILE || errno == ENFILE || errno == ENOMEM;
@@ -84,7 +90,24 @@ static void machine_close(struct keeper *k, struct kept *m, bool removes)
     close(m->fd);
 }
 
-struct keeper keeper_of_machine = {machine_open, machine_peek, machine_close};
+static void machine_each(struct keeper *k, void (*see)(void *arg, const char *name), void *arg)
+{
+    char path[KEPT_NAME_MAX];
+    DIR *dir = opendir("/dev/shm");
+
+    (void)k;
+    if (dir == NULL)
+        return;
+    machine_path("", path);
+    const size_t len = strlen(path + 1);
+    for (const struct dirent *e = readdir(dir); e != NULL; e = readdir(dir)) {
+        if (strncmp(e->d_name, path + 1, len) == 0)
+            see(arg, e->d_name + len);
+    }
+    closedir(dir);
+}
+
+struct keeper keeper_of_machine = {machine_open, machine_peek, machine_close, machine_each};
 
 static int process_open(struct keeper *k, const char *name, size_t len, bool makes,
                         struct kept *out)
@@ -103,4 +126,4 @@ static void process_close(struct keeper *k, struct kept *m, bool removes)
     munmap(m->base, m->len);
 }
 
-struct keeper keeper_of_process = {process_open, NULL, process_close};
+struct keeper keeper_of_process = {process_open, NULL, process_close, NULL};

@@ -29,6 +29,8 @@ struct keeper {
     /* A copy of its first bytes, although somebody else has it. NULL: nobody ever has. */
     int (*peek)(struct keeper *k, const char *name, void *dst, size_t len);
     void (*close)(struct keeper *k, struct kept *m, bool removes);
+    /* The names that there are. NULL: there are none but of this process. */
+    void (*each)(struct keeper *k, void (*see)(void *arg, const char *name), void *arg);
 };
 
 extern struct keeper keeper_of_machine; /* in /dev/shm */

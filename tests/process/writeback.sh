@@ -93,6 +93,15 @@ nbd 0 vm "assert h.pread(4096, 0) == block('c') and flush_error() is None" || fa
 until_true 20 is_shm_empty || fail "memory is kept for an image that nobody has open"
 ! says_lost "" || fail "status warns although nothing is lost"
 
+cli image create gone 16M >/dev/null
+cli image set gone --cache writeback >/dev/null
+die_with_writes gone
+come_back
+cli image delete gone --now --yes >/dev/null
+! is_shm_empty || fail "nothing was left behind"
+nbd 0 vm "h.pwrite(block('c'), 0); h.pwrite(block('c'), 0)"
+until_true 20 is_shm_empty || fail "memory is kept for an image that is deleted"
+
 # ---- … and another host writes meanwhile ----
 
 cli image create moved 16M --writers one >/dev/null

@@ -264,6 +264,25 @@ static void what_was_refused_is_not_sent_again_when_all_may_write(void **state)
     world_deinit(&w);
 }
 
+static void what_waits_for_its_turn_is_not_sent_when_all_may_write(void **state)
+{
+    struct client_op first, second, flush;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    start(&w, &first, CLIENT_WRITE, 0);
+    start(&w, &second, CLIENT_WRITE, 0);
+    w.image.many_writers = true;
+    w.image.pen = 0;
+    world_publish(&w);
+    world_answer(&w, 0, 0, true);
+    assert_int_equal(w.calls_count, 0);
+    start(&w, &flush, CLIENT_FLUSH, 0);
+    assert_int_equal(flush.result, -EIO);
+    world_deinit(&w);
+}
+
 static void nothing_is_read_from_the_journal_when_another_has_the_pen(void **state)
 {
     struct client_op write, read;
@@ -385,7 +404,7 @@ static void on_settled(struct task *task)
 
 static void what_another_process_does_again_is_waited_for_and_its_loss_told(void **state)
 {
-    struct keeper busy = {busy_open, busy_peek, NULL};
+    struct keeper busy = {.open = busy_open, .peek = busy_peek};
     struct client_op flush;
     struct task task;
     struct world w;
@@ -482,6 +501,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_write_gives_way_to_one_that_is_under_way),
+        cmocka_unit_test(what_waits_for_its_turn_is_not_sent_when_all_may_write),
         cmocka_unit_test(what_finds_no_room_is_kept_and_flushes_say_so),
         cmocka_unit_test(a_write_into_a_lost_block_is_lost_and_no_other),
         cmocka_unit_test(what_is_lost_of_an_image_in_the_trash_is_counted),
