@@ -19,12 +19,6 @@ static const char put_cluster[] = "INSERT OR REPLACE INTO cluster"
                                   " VALUES(1, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
 static const char new_node_by_join[] = "SELECT * FROM node WHERE join_id = ? AND incarnation = 0"
                                        " ORDER BY id LIMIT 1";
-/* Who wrote an image last is likely to live, and to have a guest: all others go first. */
-static const char client_oldest[] =
-    "SELECT COALESCE((SELECT id FROM client WHERE node = 0 AND id NOT IN (SELECT pen FROM image) "
-    "ORDER BY id LIMIT 1),"
-    " (SELECT id FROM client WHERE node = 0 ORDER BY id LIMIT 1), 0)";
-
 static const char clients_before[] = "SELECT id FROM client WHERE node = ? AND node_incarnation < ?"
                                      " ORDER BY id";
 
@@ -51,7 +45,7 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_S3_KEY_BY_ACCESS] = "SELECT * FROM s3_key WHERE access = ?",
     [Q_CLIENT_BY_JOIN] = "SELECT * FROM client WHERE join_id = ? ORDER BY id LIMIT 1",
     [Q_CLIENT_BEFORE] = clients_before,
-    [Q_CLIENT_OLDEST] = client_oldest,
+    [Q_CLIENT_OLDEST] = "SELECT id FROM client WHERE node = 0 ORDER BY id LIMIT 1",
     [Q_REQUEST_GET] = "SELECT code, revision, result, message FROM request WHERE id = ?",
     [Q_REQUEST_PUT] = "INSERT INTO request VALUES(?, ?, ?, ?, ?, ?)",
     [Q_REQUEST_PRUNE] = "DELETE FROM request WHERE n <= ?",

@@ -135,7 +135,7 @@ static uint64_t settled_digest(struct osd_pg *pg, const struct store_id *id, uin
     uint64_t digest = osd_digest(pg, id, version);
     uint64_t stable = osd_pg_acting(pg) ? osd_pg_stable(pg) : osd_pg_known(pg);
 
-    if (osd_image_is_gone(o, id->image) || osd_object_may_change(o, id) || *version > stable)
+    if (osd_image_is_gone(o, id->image) || osd_object_is_written(o, id) || *version > stable)
         return STORE_DIGEST_BUSY;
     return digest;
 }

@@ -67,19 +67,6 @@ static void extents_add(const struct extents *e, uint64_t object, uint64_t top, 
     }
 }
 
-static bool is_being_written(struct osd *o, const struct store_id *id)
-{
-    const struct osd_object *object = o->objects.count > 0 ? osd_object_find(o, id) : NULL;
-
-    if (object == NULL || MUTANT(extents_in_use))
-        return false;
-    list_for_each (pos, &object->active) {
-        if (container_of(pos, struct osd_use, link)->kind != OSD_USE_READ)
-            return true;
-    }
-    return false;
-}
-
 static void put_blocks(uint8_t *out, const uint64_t *blocks, uint32_t bitmap)
 {
     uint8_t all[STORE_BLOCKS_MAX / 8];
@@ -98,8 +85,8 @@ static void extents_describe(const struct extents *e, const struct wire_osd_io *
     uint64_t blocks[STORE_BLOCKS_MAX / 64] = {0};
     bool is_known = map_pg_of(e->pool, e->image, object) == e->pg->id;
 
-    if (is_known && io->seq == 0 &&
-        is_being_written(e->pg->osd, &(struct store_id){e->shown, object})) {
+    if (is_known && io->seq == 0 && !MUTANT(extents_in_use) &&
+        osd_object_is_written(e->pg->osd, &(struct store_id){e->shown, object})) {
         MARK(extents_of_what_is_written);
         is_known = false;
     }

@@ -53,9 +53,9 @@ struct osd_object *osd_object_find(struct osd *o, const struct store_id *id)
     return entry != NULL ? container_of(entry, struct osd_object, by_id) : NULL;
 }
 
-bool osd_object_may_change(struct osd *o, const struct store_id *id)
+bool osd_object_is_written(struct osd *o, const struct store_id *id)
 {
-    const struct osd_object *object = osd_object_find(o, id);
+    const struct osd_object *object = o->objects.count > 0 ? osd_object_find(o, id) : NULL;
 
     if (object == NULL)
         return false;
@@ -63,7 +63,7 @@ bool osd_object_may_change(struct osd *o, const struct store_id *id)
         if (container_of(pos, struct osd_use, link)->kind != OSD_USE_READ)
             return true;
     }
-    return !list_empty(&object->waiting); /* reads alone keep nobody waiting */
+    return false;
 }
 
 static struct osd_object *object_get(struct osd_pg *pg, const struct store_id *id)

@@ -172,8 +172,7 @@ static bool parity_takes_turn(struct osd *o)
     return true;
 }
 
-/* The first one is any, so that a node that never runs for a whole period gets round all the same. So is the
- * first object, whenever a PG was not seen to its end. */
+/* The first one is any, so that a node that never runs for a whole period gets round all the same. So is its first object. */
 static void parity_next_pg(struct osd *o)
 {
     struct osd_parity *p = &o->coder->parity;
@@ -187,8 +186,8 @@ static void parity_next_pg(struct osd *o)
         if (p->pg == 0 ? loop_random_u64(o->loop) % ++seen == 0 : next == 0 && pg->id > p->pg)
             next = pg->id;
     }
+    const uint64_t count = p->pg == 0 && next != 0 ? store_count(o->store, next) : 0;
     p->pg = next != 0 ? next : first;
-    const uint64_t count = p->cursor.ended || p->pg == 0 ? 0 : store_count(o->store, p->pg);
     p->cursor = (struct store_cursor){.pg = p->pg, .started = true};
     p->cursor.position[0] = count > 0 ? loop_random_u64(o->loop) % count : 0;
     p->looks_left = 0;

@@ -876,8 +876,8 @@ void osd_use_end(struct osd_use *u);
 void osd_uses_refuse(struct osd_pg *pg, int status);
 /* Is anybody using it, or waiting to? */
 struct osd_object *osd_object_find(struct osd *o, const struct store_id *id);
-/* Something other than a read is under way, or waits. */
-bool osd_object_may_change(struct osd *o, const struct store_id *id);
+/* Something other than a read is under way. */
+bool osd_object_is_written(struct osd *o, const struct store_id *id);
 
 /* ---- What whole copies and shards (shards.h) do in different ways ---- */
 

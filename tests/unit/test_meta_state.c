@@ -354,28 +354,6 @@ static void the_oldest_tool_makes_room_for_a_new_client_and_no_node_does(void **
     world_close(&w);
 }
 
-static void a_tool_that_writes_to_an_image_makes_room_last(void **unused)
-{
-    (void)unused;
-    struct world w;
-    struct state_client client;
-    struct meta_command create = {
-        .kind = META_IMAGE_CREATE, .name = "vm", .pool = 1, .size = 1 << 20};
-    world_with_pg(&w);
-    add_clients(&w, 0, META_CLIENTS_MAX);
-    const uint64_t image = apply(&w, &create)->id;
-    struct meta_command take = {
-        .kind = META_IMAGE_PEN, .image = image, .image_epoch = 1, .client = 1};
-    assert_int_equal(apply(&w, &take)->code, 0);
-
-    for (uint32_t id = 2; id <= 3; id++) {
-        add_clients(&w, 0, 1);
-        assert_true(state_client_get(w.state, 1, &client));
-        assert_false(state_client_get(w.state, id, &client));
-    }
-    world_close(&w);
-}
-
 /* ---- OSDs ---- */
 
 static void an_incarnation_is_registered_once(void **unused)
@@ -2199,7 +2177,6 @@ int main(void)
         cmocka_unit_test(clients_of_an_older_life_of_a_node_are_fenced),
         cmocka_unit_test(a_client_that_asks_twice_gets_one_id),
         cmocka_unit_test(the_oldest_tool_makes_room_for_a_new_client_and_no_node_does),
-        cmocka_unit_test(a_tool_that_writes_to_an_image_makes_room_last),
         cmocka_unit_test(an_incarnation_is_registered_once),
         cmocka_unit_test(a_life_taken_for_down_may_go_on_and_one_known_dead_may_not),
         cmocka_unit_test(the_same_store_is_added_once),
