@@ -58,6 +58,7 @@ static void send_request(struct follow *f, net_endpoint to)
         .body_buf_size = ANSWER_MAX,
         .done = on_reply,
     };
+    f->owed = f->exists;
     f->sent = true;
     rpc_call_start(f->net, &f->rpc);
 }
@@ -111,12 +112,6 @@ static bool take_answer(struct follow *f)
     if (u.failed)
         return false;
     f->leader(f->arg, leader);
-    /* It may hear of nothing: it is cut off from the others, or too old for them. */
-    f->idle = f->rpc.reply_version < NET_VERSION && revision == f->since ? f->idle + 1 : 0;
-    if (leader == 0 || f->idle == IDLE_MAX) {
-        f->idle = 0;
-        f->place++;
-    }
     if (reset) {
         bool again = f->whole;
         pass_begin(f, true);
@@ -124,6 +119,12 @@ static bool take_answer(struct follow *f)
     }
     if (revision == 0 || revision < f->since || revision < f->newest)
         return false; /* it knows less than we do */
+    /* It may hear of nothing: it is cut off from the others, too old for them, or follows us. */
+    f->idle = f->rpc.reply_version < NET_VERSION && revision == f->since ? f->idle + 1 : 0;
+    if (leader == 0 || f->idle == IDLE_MAX || (revision == f->since && revision < f->owed)) {
+        f->idle = 0;
+        f->place++;
+    }
     f->newest = revision;
     if (f->rows.len + unpack_left(&u) > rows_max)
         return false;

@@ -24,12 +24,15 @@ struct follow {
     void (*on_map)(void *arg, const struct map *map, struct slice rows, bool whole);
     void (*leader)(void *arg, uint32_t leader);
     void *arg;
+    uint64_t
+        exists; /* a revision that the leader has named: who has no news below it is left. 0: unknown */
 
     /* Private. */
     bool running, sent, failed;
     uint32_t attempt; /* failures in a row */
     uint32_t idle;    /* answers of an older program in a row that had no news */
     uint32_t place;   /* of whom we ask, for as long as that is of use */
+    uint64_t owed;    /* `exists`, when the request went out */
     bool whole;       /* the pass replaces everything */
     uint64_t since;   /* of this pass */
     uint64_t first;   /* revision of its first chunk; 0: none came yet */

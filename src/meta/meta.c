@@ -642,10 +642,12 @@ static void look_at_raft(struct meta *m, uint64_t now)
         m->leader_ns = now;
     if (s.leader == m->config.node || meta_state_revision(m->state) >= m->alive_revision)
         m->level_ns = now;
+    m->follow.exists = m->alive_revision;
     follow_run(&m->follow, /* also when we hear of nobody who would tell us what is new */
                !is_member(m, &s) || now - m->leader_ns > META_LEADER_LOST_MS * NS_PER_MS);
     leader = meta_leader(m);
-    watch_set_leader(&m->watch, leader);
+    watch_set_leader(&m->watch,
+                     meta_hears_leader(m) ? leader : 0); /* else who follows us looks for another */
     if (leader == m->leader)
         return;
     m->leader = leader;

@@ -1487,6 +1487,51 @@ static void a_standby_that_the_leader_cannot_reach_follows_another_node(void **u
     world_deinit(&w);
 }
 
+/* While all others are away, each finds nobody but the other one to follow. */
+static void two_nodes_outside_raft_do_not_follow_each_other_for_ever(void **unused)
+{
+    (void)unused;
+    struct world w;
+    struct raft_core_status s;
+    world_open(&w, 19, 9);
+    pass_ms(&w, 5000); /* standbys too */
+    meta_raft_status(await_leader(&w)->meta, &s);
+    assert_int_equal(s.members_count, 7);
+    for (uint32_t i = 0; i < s.members_count; i++)
+        node_crash(&w.nodes[s.members[i].id], false);
+    pass_ms(&w, 30000);
+    for (uint32_t i = 0; i < s.members_count; i++)
+        node_start(&w.nodes[s.members[i].id]);
+    struct node *leader = await_leader(&w);
+    add_client(leader);
+    pass_ms(&w, 10000);
+    for (uint32_t id = 1; id <= 9; id++)
+        assert_int_equal(w.nodes[id].viewer.revision, leader->viewer.revision);
+    world_deinit(&w);
+}
+
+/* Its Raft remembers the last leader for ever. */
+static void a_client_leaves_a_standby_that_is_cut_off_from_the_others(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 18, 4);
+    assert_true(within(&w, 20000, has_standby, await_leader(&w)));
+    client_open(&w);
+    assert_true(within(&w, 10000, client_is_level, &w));
+    for (uint32_t id = 1; id <= 3; id++)
+        cut_both(&w, id, CLIENT_HOST);
+    add_client(await_leader(&w));
+    assert_true(within(&w, 30000, client_is_level, &w)); /* by node 4 */
+    sim_net_heal_all(w.sim);
+    for (uint32_t id = 1; id <= 3; id++)
+        cut_both(&w, id, 4);
+    pass_ms(&w, 3000);
+    add_client(&w.nodes[2]);
+    assert_true(within(&w, 5000, client_is_level, &w));
+    world_deinit(&w);
+}
+
 struct handed {
     struct world *w;
     struct node *to, *hears;
@@ -2217,6 +2262,8 @@ int main(void)
         cmocka_unit_test(a_client_stays_with_a_node_that_answers),
         cmocka_unit_test(a_client_leaves_a_node_that_is_cut_off_from_the_others),
         cmocka_unit_test(a_client_that_was_cut_off_catches_up_from_whoever_is_there),
+        cmocka_unit_test(two_nodes_outside_raft_do_not_follow_each_other_for_ever),
+        cmocka_unit_test(a_client_leaves_a_standby_that_is_cut_off_from_the_others),
         cmocka_unit_test(who_reaches_all_leads),
         cmocka_unit_test(the_first_node_starts_while_it_does_not_reach_the_leader),
         cmocka_unit_test(a_standby_that_the_leader_cannot_reach_follows_another_node),
