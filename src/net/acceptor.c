@@ -18,7 +18,7 @@
 #include "base/state.h"
 #include "net/internal.h"
 
-enum { HANDSHAKES_DEFAULT = 64, REFUSALS = 16 };
+enum { HANDSHAKES_DEFAULT = 64, REFUSALS = 16, LENT_MS = 100 };
 
 enum slot_state {
     SLOT_FREE,    /* a connection */
@@ -35,6 +35,8 @@ struct slot {
     struct task task;
     struct loop_timer timer;
     bool overdue, returned;
+    bool awaits_turn; /* to be lent */
+    uint64_t lent_ns;
     struct shake shake;
     struct arrival arrival;
 };
@@ -109,15 +111,23 @@ static void slot_on_returned(struct loop_msg *msg)
     loop_wake(acceptor_loop(s->acceptor), &s->task);
 }
 
-/* A loop that hangs takes no connections, and must not occupy the slots that the other loops
- * need. */
-static bool acceptor_may_lend(const struct net_acceptor *a, const struct net *to)
-{
-    uint32_t lent = 0;
+enum lending { LEND_NOW, LEND_SOON, LEND_NOT };
 
-    for (uint32_t i = 0; i < a->slots_count; i++)
-        lent += a->slots[i].state == SLOT_LENT && a->slots[i].arrival.net == to;
-    return lent == 0 || lent < a->slots_count / 4;
+/* A loop that hangs takes no connections, and must not occupy the slots that the other loops
+ * need. One that has only got many at once gives them back in a moment. */
+static enum lending acceptor_lending(const struct net_acceptor *a, const struct net *to)
+{
+    const uint64_t now = loop_now(acceptor_loop(a));
+    uint32_t lent = 0;
+    bool hangs = false;
+
+    for (const struct slot *s = a->slots; s < a->slots + a->slots_count; s++) {
+        if (s->state != SLOT_LENT || s->arrival.net != to)
+            continue;
+        lent++;
+        hangs = hangs || now - s->lent_ns > LENT_MS * NS_PER_MS;
+    }
+    return lent == 0 || lent < a->slots_count / 4 ? LEND_NOW : hangs ? LEND_NOT : LEND_SOON;
 }
 
 /* Nobody is another one than his token says, and whoever has none is no joiner of a token. With a
@@ -162,18 +172,25 @@ static void slot_route(struct slot *s)
     struct net_acceptor *a = s->acceptor;
     struct net *n = a->config.route(a->config.arg, s->shake.hello.target);
     bool is_bare = stage_is_bare(&s->shake.stage, a->config.identity.tls);
+    const enum lending lending = acceptor_lending(a, n);
     enum hello_verdict verdict = is_bare                           ? HELLO_NEEDS_TLS
                                  : slot_encrypts_alone(s)          ? HELLO_NO_TLS
                                  : n == NULL || !slot_is_honest(s) ? HELLO_BAD_ENDPOINT
-                                 : !acceptor_may_lend(a, n)        ? HELLO_BUSY
+                                 : lending == LEND_NOT             ? HELLO_BUSY
                                                                    : slot_judge(s);
 
+    s->awaits_turn = false;
     if (verdict != HELLO_OK) {
         hello_decide(&s->shake.hello, verdict, 0, 0);
         loop_wake(acceptor_loop(a), &s->task);
         return;
     }
+    if (lending == LEND_SOON) {
+        s->awaits_turn = true;
+        return;
+    }
     loop_timer_stop(acceptor_loop(a), &s->timer);
+    s->lent_ns = loop_now(acceptor_loop(a));
     stage_move(&s->shake.stage, net_loop(n));
     slot_move(s, SLOT_LENT);
     s->arrival = (struct arrival){
@@ -209,9 +226,18 @@ static void slot_step_shaking(struct slot *s)
     }
 }
 
+static void acceptor_wake_waiting(struct net_acceptor *a)
+{
+    for (struct slot *s = a->slots; s < a->slots + a->slots_count; s++) {
+        if (s->state == SLOT_SHAKING && s->awaits_turn)
+            loop_wake(acceptor_loop(a), &s->task);
+    }
+}
+
 static void slot_step_returned(struct slot *s)
 {
     s->returned = false;
+    acceptor_wake_waiting(s->acceptor);
     if (!s->arrival.refused) {
         slot_free(s);
         return;

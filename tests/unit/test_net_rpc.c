@@ -1722,6 +1722,28 @@ static void a_loop_that_hangs_does_not_take_the_ports_slots_from_others(void **s
     world_deinit(w);
 }
 
+static void many_that_come_at_once_wait_for_a_loop_that_is_busy(void **state)
+{
+    struct outcome outcomes[2];
+    struct world *w = &world;
+
+    (void)state;
+    world_init(w, 44);
+    struct node *b = node_create(w, 2, NET_OSD);
+    struct net_acceptor *old = few_slots(b);
+    sim_loop_hold(b->loop, 50 * NS_PER_MS);
+    for (uint32_t i = 0; i < COUNT_OF(outcomes); i++)
+        call_start_spec(node_create(w, 3 + i, NET_CLIENT),
+                        &(struct spec){.to = 2, .kind = KIND_ECHO}, &outcomes[i]);
+    world_finish(w, S);
+    for (uint32_t i = 0; i < COUNT_OF(outcomes); i++)
+        assert_int_equal(outcomes[i].status, 0);
+    loop_halt(b->control);
+    loop_halt(b->loop);
+    net_acceptor_destroy(old);
+    world_deinit(w);
+}
+
 /* ---- Everything at once ---- */
 
 /* Room for the answer to the byte, so that one byte too many is seen; now and then too little. */
@@ -1939,6 +1961,7 @@ int main(void)
         cmocka_unit_test(requests_of_a_lost_connection_get_their_replied_too),
         cmocka_unit_test(handshakes_that_stall_free_their_slots),
         cmocka_unit_test(a_loop_that_hangs_does_not_take_the_ports_slots_from_others),
+        cmocka_unit_test(many_that_come_at_once_wait_for_a_loop_that_is_busy),
         cmocka_unit_test(every_call_ends_exactly_once_whatever_the_network_does),
         cmocka_unit_test(a_seed_gives_the_same_run_twice),
         cmocka_unit_test(a_call_that_waits_for_a_connection_goes_to_who_serves_again),
@@ -1973,6 +1996,7 @@ int main(void)
         cmocka_unit_test(an_endpoint_whose_net_has_withdrawn_is_called_by_its_address),
         cmocka_unit_test(requests_of_a_lost_connection_get_their_replied_too),
         cmocka_unit_test(a_loop_that_hangs_does_not_take_the_ports_slots_from_others),
+        cmocka_unit_test(many_that_come_at_once_wait_for_a_loop_that_is_busy),
         cmocka_unit_test(every_call_ends_exactly_once_whatever_the_network_does),
     };
 
