@@ -246,7 +246,7 @@ struct client {
     struct client_awaited {
         uint64_t image, end; /* writes before this number, in the journal of another process */
         uint64_t since_ns, looked_ns;
-    } awaited[16];      /* by image */
+    } awaited[16];
     struct list losses; /* that are being reported */
     struct client_resume {
         struct client_look look;

@@ -82,19 +82,35 @@ static int kept_peek(const struct client_handle *h, struct journal_head *out)
     return keeper->peek(keeper, name, out, sizeof(*out));
 }
 
+/* NULL: too many images are waited for; its turn comes when one of them is over. */
+static struct client_awaited *awaited_of(struct client *c, uint64_t image, uint64_t now)
+{
+    struct client_awaited *room = NULL;
+
+    for (struct client_awaited *a = c->awaited; a < c->awaited + COUNT_OF(c->awaited); a++) {
+        if (a->image == 0 || now - a->looked_ns > NS_PER_S)
+            room = a;
+        else if (a->image == image)
+            return a;
+    }
+    if (room != NULL)
+        *room = (struct client_awaited){.image = image, .since_ns = now};
+    return room;
+}
+
 /* Only for what was there at the first look: that process may go on writing. Handles come and go meanwhile. */
 bool client_kept_has_to_wait(struct client_handle *h)
 {
     struct client *c = h->client;
-    struct client_awaited *a = &c->awaited[h->id % COUNT_OF(c->awaited)];
     const uint64_t now = loop_now(c->loop);
     struct journal_head head;
 
     if (h->kept_error == 0 || is_none(h->kept_error))
         return false;
     const bool is_read = h->kept_error == -EBUSY && kept_peek(h, &head) == 0;
-    if (a->image != h->id || now - a->looked_ns > NS_PER_S)
-        *a = (struct client_awaited){.image = h->id, .since_ns = now};
+    struct client_awaited *a = awaited_of(c, h->id, now);
+    if (a == NULL)
+        return !is_read || journal_has_before(&head, UINT64_MAX);
     if (a->end == 0 && is_read)
         a->end = journal_end(&head);
     if (a->looked_ns < a->since_ns + NS_PER_S && now >= a->since_ns + NS_PER_S)

@@ -929,6 +929,18 @@ static void osd_tick_recovery(struct osd *o, uint64_t now)
     pace_step(&o->pace, now, copying || !osd_flattens_are_quiet(o));
 }
 
+/* Who is woken first gets a free session. That goes round, or PGs that fail again and again would have them all. */
+static void osd_wake_next_recoveries(struct osd *o)
+{
+    if (o->worst_waiting == UINT32_MAX)
+        return;
+    list_for_each (pos, &o->pgs_list) {
+        struct osd_pg *pg = container_of(pos, struct osd_pg, link);
+        if (pg->id > o->session_last && osd_pg_waits_for_time(pg))
+            osd_pg_wake(pg);
+    }
+}
+
 static void osd_on_tick(struct loop_timer *t)
 {
     struct osd *o = container_of(t, struct osd, tick);
@@ -942,6 +954,7 @@ static void osd_on_tick(struct loop_timer *t)
     osd_tick_recovery(o, now);
     osd_tick_slow(o, now);
     osd_tick_device(o, now);
+    osd_wake_next_recoveries(o);
     list_for_each (pos, &o->pgs_list)
         osd_tick_pg(container_of(pos, struct osd_pg, link), now);
     loop_wake(o->loop, &o->task);

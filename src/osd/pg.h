@@ -610,6 +610,7 @@ struct osd {
     uint32_t copies[OSD_COPY_KINDS];       /* in use */
     uint32_t sessions, joinings;           /* recoveries: of active PGs, and before an activation */
     struct pace pace;                      /* of recovery behind clients */
+    uint64_t session_last;                 /* the PG that got one last */
     uint32_t recovery_copies;              /* under way, for sessions, in PACE_BYTES each */
     uint32_t worst_copying, worst_waiting; /* osd_recovery_rank() of those that need it most */
     struct osd_peer *peers;                /* by OSD id */

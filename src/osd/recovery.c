@@ -659,6 +659,12 @@ static void recovery_pay(const struct osd_recovery *r, uint32_t bytes)
     o->recovery_paid_ns += (bytes + STORE_BLOCK) * NS_PER_S / o->recovery_rate;
 }
 
+/* To fill a joiner may take hours. Meanwhile repairs and activations need copies, and clients wait for these. */
+static bool recovery_leaves_copies(const struct osd *o)
+{
+    return o->copies[OSD_COPY_OWN] < OSD_COPIES_OWN / 4 * 3;
+}
+
 static void recovery_copy_some(struct osd_recovery *r)
 {
     enum osd_copy_kind kind = recovery_is_of_small(r->pg) ? OSD_COPY_RECOVERY : OSD_COPY_OWN;
@@ -669,7 +675,8 @@ static void recovery_copy_some(struct osd_recovery *r)
     while (!list_empty(&r->todo) && r->copies < most) {
         struct recovery_object *object = container_of(r->todo.next, struct recovery_object, link);
         uint32_t bytes, weight = recovery_weight(r->pg, &object->by_id.id, &bytes);
-        if (!recovery_may_copy(r, weight))
+        if (!recovery_may_copy(r, weight) ||
+            (kind == OSD_COPY_OWN && !recovery_leaves_copies(r->pg->osd)))
             return;
         struct osd_copy *c = osd_copy_get(r->pg, kind);
         if (c == NULL)
@@ -881,6 +888,7 @@ void osd_recovery_step(struct osd_pg *pg)
             loop_now(o->loop) < pg->recovery_retry_ns || (is_move && !osd_pg_is_calm(pg)))
             return;
         recovery_start(pg, member, osd_position_for(pg, member, 0), false);
+        o->session_last = pg->id;
         r = pg->recovery;
     }
     bool is_silent = pg->pending_add != 0 && osd_pg_unanswered(pg, r->member) == OSD_SILENT;

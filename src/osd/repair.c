@@ -333,12 +333,11 @@ void osd_repairs_step(struct osd *o)
         }
         struct osd_pg *pg = osd_pg_find(o, r->pg);
         r->next_ns = now + REPAIR_RETRY_MS * NS_PER_MS;
-        if (!rotten_may_try(pg))
-            continue;
-        if (!r->is_told && rotten_is_lost(pg, r))
+        const bool may_try = rotten_may_try(pg);
+        if (may_try && !r->is_told && rotten_is_lost(pg, r))
             r->is_told = osd_repair_tell_loss(o, &r->id);
-        if (repair_begin(pg, &r->id, true) ||
-            pg->replicas == 1) /* there, waiting brings no source */
+        /* What waits for a source must not keep out what has one. */
+        if ((may_try && repair_begin(pg, &r->id, true)) || o->rotten_count > OSD_ROTTEN_MAX / 2)
             r->tries++;
     }
 }

@@ -380,10 +380,11 @@ static void what_has_no_other_copy_leaves_room_for_other_repairs(void **state)
     (void)state;
     activate_alone();
     world->version = osd_version(6, 1);
-    scrub_finds_a_bad_block();
+    for (uint64_t object = 0; object < OSD_ROTTEN_MAX; object++)
+        osd_repair_note(world->osd, &(struct store_id){IMAGE, object}, PG_ID);
     world_run(70000);
-    assert_int_equal(world->losses_told, 1);
-    assert_int_equal(world->osd->rotten_count, 0);
+    assert_int_equal(world->losses_told, OSD_ROTTEN_MAX);
+    assert_true(world->osd->rotten_count <= OSD_ROTTEN_MAX / 2);
 }
 
 static void what_scrub_found_and_is_gone_is_not_repaired(void **state)
