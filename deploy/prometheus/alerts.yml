@@ -16,6 +16,14 @@ groups:
         annotations:
           summary: "Clients cannot write to some or all of their data. Run `skerry status`, and do what it says."
 
+      # Also what has no alert of its own: lost writes, unreadable data, late snapshots, a forgotten pause.
+      - alert: SkerryUnhealthy
+        expr: max by (cluster) (skerry_cluster_health) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The cluster has had a warning for an hour. Run `skerry status`, and do what it says."
+
       - alert: SkerryNbdClientsHang
         expr: >-
           sum by (cluster, instance) (skerry_nbd_requests_in_flight) > 0

@@ -44,14 +44,14 @@ static uint64_t used_by(const struct map *m, const struct room_table *t, uint32_
     return used;
 }
 
-/* Who has not said it has plenty. */
+/* Who has not said it yet has plenty. Who is down will not say it, and takes nothing. */
 static void add_room(const struct room_table *t, const struct map_osd *o, struct need *p)
 {
     const struct wire_osd_room *r = t != NULL ? room_of_osd(t, o->id) : NULL;
 
-    if (r == NULL)
+    if (r == NULL && (t == NULL || o->up))
         p->room = UINT64_MAX;
-    else if (p->room != UINT64_MAX)
+    else if (r != NULL && p->room != UINT64_MAX)
         p->room += r->left;
 }
 

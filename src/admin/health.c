@@ -170,6 +170,13 @@ const struct health_code health_codes[] = {
      "Its pool is full or at its quota, disks that it needs are down, or a snapshot that it needs "
      "was deleted.",
      "`skerry jobs` says why. Mend that, or give the copy up: `skerry jobs cancel NAME`."},
+    {"SNAPSHOTS_LATE", STATUS_WARN,
+     "An image or volume has a schedule, and its next snapshot is overdue by a quarter of the "
+     "period, or by five minutes if that is more.",
+     "The cluster has as many snapshots as it can have, disks that the image needs are down, or it "
+     "is being made smaller.",
+     "Take one by hand: the error says why. `skerry trash purge` frees the snapshots of deleted "
+     "images."},
     {"PG_MISPLACED", STATUS_WARN,
      "Placement groups have two copies on one host although other hosts have none, or two shards "
      "in one failure domain. If that fails, two are gone at once.",

@@ -12,8 +12,6 @@
 #include "meta/copy.h"
 #include "meta/duties.h"
 
-enum { STATUS_LIST_MAX = 180 };
-
 static void say(char *dst, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
 static void say(char *dst, const char *fmt, ...)
@@ -49,9 +47,7 @@ struct status_check *status_find(struct status_report *r, const char *code)
     return NULL;
 }
 
-/* Adds a name to a list of at most STATUS_LIST_MAX bytes. If it does not fit, the list ends with
- * "...". */
-static void status_list(char *list, const char *name)
+void status_list(char *list, const char *name)
 {
     size_t len = strlen(list);
 
@@ -880,6 +876,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_clocks(in, out);
     status_check_copies(in, out);
     status_check_image_copies(in->map, out);
+    status_check_schedules(in, out);
     status_check_losses(in, out);
     status_check_unreadable(in, out);
     status_check_pauses(in, out);

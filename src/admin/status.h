@@ -32,7 +32,7 @@
 #include "meta/meta.h"
 #include "volume/room.h"
 
-enum { STATUS_CHECKS_MAX = 24, STATUS_TEXT_MAX = 256 };
+enum { STATUS_CHECKS_MAX = 32, STATUS_TEXT_MAX = 256, STATUS_LIST_MAX = 180 };
 
 struct status_check {
     const char *code; /* of health_codes[] */
@@ -97,6 +97,10 @@ struct status_report {
 struct status_check *status_add(struct status_report *r, const char *code,
                                 enum status_severity severity);
 struct status_check *status_find(struct status_report *r, const char *code); /* NULL: none yet */
+/* Adds a name to a list of at most STATUS_LIST_MAX bytes. If it does not fit, the list ends with "...". */
+void status_list(char *list, const char *name);
+void status_check_schedules(const struct status_input *in,
+                            struct status_report *r); /* status_schedules.c */
 void status_check_pools(const struct status_input *in,
                         struct status_report *r); /* status_pools.c */
 

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 #include "base/log.h"
@@ -12,7 +13,6 @@ enum {
     SCHEDULE_NEXT_MS = 50, /* after one that went well */
     SCHEDULE_TAKE_MS = 4000,
     SCHEDULE_REST_MS = 30000,
-    AHEAD_MS = 86400000
 };
 
 void schedule_name(uint64_t since_ms, char dst[SCHEDULE_NAME_MAX])
@@ -32,28 +32,25 @@ struct taken {
     bool is_due;
 };
 
-/* A clock that was set back a little has to come that far again. One that was a day ahead, or more,
- * is not waited for. */
+/* A copy of an image may have come with a snapshot of the name that is due. */
 static struct taken taken_of(const struct map *m, uint64_t image, uint64_t since_ms,
                              uint64_t wall_ms)
 {
-    const struct map_snapshot *newest = NULL;
     struct taken t = {.is_due = true};
+    char name[SCHEDULE_NAME_MAX];
 
+    schedule_name(since_ms, name);
     for (uint32_t i = 0; i < m->snapshots_count; i++) {
         const struct map_snapshot *s = &m->snapshots[i];
-        if (s->image != image || !s->is_scheduled)
+        if (s->image != image)
             continue;
-        t.count++;
-        if (s->made_ms >= since_ms && s->made_ms <= wall_ms)
-            t.is_due = false; /* that has its name */
-        if (newest == NULL || s->id > newest->id)
-            newest = s;
-        if (t.oldest == NULL || s->id < t.oldest->id)
+        if (strcmp(s->name, name) == 0 ||
+            (s->is_scheduled && s->made_ms >= since_ms && s->made_ms <= wall_ms))
+            t.is_due = false;
+        t.count += s->is_scheduled;
+        if (s->is_scheduled && (t.oldest == NULL || s->id < t.oldest->id))
             t.oldest = s;
     }
-    if (newest != NULL && newest->made_ms > wall_ms && newest->made_ms <= wall_ms + AHEAD_MS)
-        t.is_due = false;
     return t;
 }
 
@@ -144,12 +141,14 @@ static void schedule_on_timer(struct loop_timer *timer)
     const struct map *m = client_map_since_start(s->client);
 
     loop_timer_start(s->loop, &s->timer, loop_now(s->loop) + SCHEDULE_LOOK_MS * NS_PER_MS);
-    if (m == NULL || m->notes_count == 0 || s->is_busy || loop_now(s->loop) < s->rest_ns)
+    if (m == NULL || m->notes_count == 0 || s->is_busy)
         return;
     struct schedule_job job = schedule_next(m, s->node, loop_wall_ms(s->loop), s->last);
     const bool is_same = s->is_early && job.image == s->job.image && job.old == s->job.old;
     s->is_early = false;
     if (is_same) /* our map does not show yet what we have done */
+        return;
+    if (job.image != 0 && job.image <= s->last && loop_now(s->loop) < s->rest_ns)
         return;
     s->job = job;
     if (job.old != 0)

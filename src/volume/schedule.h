@@ -36,7 +36,7 @@ struct schedule {
     bool is_early;           /* the timer, since there may be more to do */
     struct schedule_job job; /* the last one */
     uint64_t last;           /* image of which one was taken, or tried */
-    uint64_t rest_ns;        /* after a failure */
+    uint64_t rest_ns;        /* after a failure, no new round of the images begins before */
     char image[MAP_SUBJECT_MAX], name[SCHEDULE_NAME_MAX];
     struct client_snapshot snapshot;
     struct meta_call call;

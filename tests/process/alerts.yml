@@ -448,6 +448,16 @@ tests:
       - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryDiskFull"}', value: 1}]}
       - {expr: *fires, eval_time: 115m}
 
+  - name: a warning stays
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health{instance="n1"}', values: 0x9 1x70 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 65m}
+      - {expr: *fires, eval_time: 75m, exp_samples: [{labels: '{alertname="SkerryUnhealthy"}', value: 1}]}
+      - {expr: *fires, eval_time: 90m}
+
   - name: a disk rots
     interval: 1m
     input_series:

@@ -17,6 +17,7 @@
 
 /* Three nodes with a disk each, one pool of three copies, two PGs, three voters. */
 struct world {
+    uint64_t passed_ms;
     struct map map;
     struct map_node nodes[4];
     struct map_osd osds[4];
@@ -82,7 +83,7 @@ static const struct status_check *world_judge(struct world *w, const char *code)
                               .uses = w->uses,
                               .uses_count = w->uses_count,
                               .clocks = w->clocks,
-                              .now_ms = 1000};
+                              .now_ms = 1000 + w->passed_ms};
     status_make(&in, &w->report);
     for (uint32_t i = 0; i < w->report.checks_count; i++)
         assert_non_null(health_code_find(w->report.checks[i].code));
@@ -200,6 +201,11 @@ static void room_on_hosts_that_have_a_copy_already_does_not_count(void **state)
     assert_false(drain_is_blocked(&w.map, &table, leaving, &block));
     rooms[4].now.left = 1 << 20;
     assert_true(drain_is_blocked(&w.map, &table, leaving, &block));
+    rooms[4].is_known = false; /* it is about to say it */
+    assert_false(drain_is_blocked(&w.map, &table, leaving, &block));
+    w.osds[3].up = false;
+    assert_true(drain_is_blocked(&w.map, &table, leaving, &block) && block.lacks_room);
+    w.osds[3].up = rooms[4].is_known = true;
     w.pool.replicas = 2; /* then another host can take it */
     assert_false(drain_is_blocked(&w.map, &table, leaving, &block));
 }
@@ -363,6 +369,34 @@ static void lost_writes_are_told_for_a_day_if_their_image_is_there(void **state)
     assert_int_equal(w.report.health, STATUS_WARN);
     losses[1].until_ms = 1000;
     assert_null(world_judge(&w, "WRITES_LOST"));
+}
+
+static void a_schedule_whose_snapshot_is_overdue_is_told(void **state)
+{
+    (void)state;
+    const uint64_t minute_ms = 60000;
+    struct world w;
+    struct map_image image = {.id = 7, .name = "vm1"};
+    struct map_note note = {.id = 7, .every_s = 3600, .keep = 2};
+    struct map_snapshot snapshots[] = {
+        {.id = 8, .image = 7, .made_ms = 1000, .is_scheduled = true},
+        {.id = 9, .image = 7, .made_ms = 70 * minute_ms},
+        {.id = 10, .image = 7, .made_ms = 900 * minute_ms, .is_scheduled = true}};
+    world_init(&w);
+    w.map.images = &image;
+    w.map.notes = &note;
+    w.map.images_count = w.map.notes_count = 1;
+    w.map.snapshots = snapshots;
+    w.passed_ms = 76 * minute_ms;
+    assert_null(world_judge(&w, "SNAPSHOTS_LATE")); /* it has just been set */
+    w.map.snapshots_count = 3;
+    assert_string_equal(world_judge(&w, "SNAPSHOTS_LATE")->message,
+                        "scheduled snapshots are not taken: vm1");
+    w.passed_ms = 74 * minute_ms;
+    assert_null(world_judge(&w, "SNAPSHOTS_LATE"));
+    w.passed_ms = 76 * minute_ms;
+    note.every_s = 0;
+    assert_null(world_judge(&w, "SNAPSHOTS_LATE"));
 }
 
 static void all_that_share_an_unreadable_block_are_named(void **state)
@@ -848,6 +882,7 @@ int main(void)
         cmocka_unit_test(a_pause_is_told_until_it_ends),
         cmocka_unit_test(clocks_that_are_off_are_told_with_the_figure),
         cmocka_unit_test(a_copy_of_a_node_that_was_refused_is_told_for_a_day),
+        cmocka_unit_test(a_schedule_whose_snapshot_is_overdue_is_told),
         cmocka_unit_test(lost_writes_are_told_for_a_day_if_their_image_is_there),
         cmocka_unit_test(all_that_share_an_unreadable_block_are_named),
         cmocka_unit_test(disks_of_this_node_without_room_are_told),

@@ -48,8 +48,10 @@ static void snapshots_are_taken_in_time_and_the_oldest_go(void **state)
 
     m.snapshots_count = 3;
     assert_int_equal(schedule_next(&m, NODE, 12 * HOUR_MS - 1, 0).image, 0);
-    assert_int_equal(schedule_next(&m, NODE, 9 * HOUR_MS, 0).image,
-                     0); /* a clock that was set back */
+    /* Those were taken by a clock that was ahead. */
+    assert_int_equal(schedule_next(&m, NODE, 9 * HOUR_MS, 0).image, IMAGE);
+    schedule_name(9 * HOUR_MS, snapshots[0].name); /* it came with a copy */
+    assert_int_equal(schedule_next(&m, NODE, 9 * HOUR_MS, 0).image, 0);
     assert_int_equal(schedule_next(&m, NODE, 12 * HOUR_MS, 0).image, IMAGE);
     assert_int_equal(schedule_next(&m, NODE, 12 * HOUR_MS - 1, 0).old, 0);
 
