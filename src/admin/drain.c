@@ -44,7 +44,7 @@ static uint64_t used_by(const struct map *m, const struct room_table *t, uint32_
     return used;
 }
 
-/* Who has not said it yet has plenty. Who is down will not say it, and takes nothing. */
+/* Who has not said it yet has plenty. Who is down will not say it: it has what it said last, or none. */
 static void add_room(const struct room_table *t, const struct map_osd *o, struct need *p)
 {
     const struct wire_osd_room *r = t != NULL ? room_of_osd(t, o->id) : NULL;

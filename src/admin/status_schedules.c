@@ -33,7 +33,7 @@ static bool is_late(const struct map *m, const struct map_note *n, uint64_t newe
 
     if (newest_ms == 0)
         return m->snapshots_count >= META_SNAPSHOTS_MAX;
-    return now_ms > newest_ms + every_ms + patience_ms;
+    return now_ms > newest_ms - newest_ms % every_ms + every_ms + patience_ms;
 }
 
 void status_check_schedules(const struct status_input *in, struct status_report *r)

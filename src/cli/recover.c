@@ -87,6 +87,7 @@ int cli_recover(struct cli *c, struct problem *p)
     if (!cli_print_json(c, object))
         printf("It is the only voter now. Next:\n"
                "  never start the lost nodes again; let their hosts join anew\n"
+               "  stop all others that are left, also those that do not vote\n"
                "  start this node\n"
                "  %s\n"
                "  start the others that are left\n"

@@ -69,7 +69,8 @@ static void pause_then_retry(struct follow *f)
     uint64_t ms = (uint64_t)PAUSE_MS_MIN << shift;
 
     f->attempt++;
-    f->place++;
+    f->place = f->has_way_back ? f->way_back : ++f->place_last;
+    f->has_way_back = false;
     if (ms > PAUSE_MS_MAX)
         ms = PAUSE_MS_MAX;
     loop_timer_start(f->loop, &f->timer, loop_now(f->loop) + ms * NS_PER_MS);
@@ -90,6 +91,22 @@ static bool pass_end(struct follow *f, uint64_t revision)
     }
     pass_begin(f, false);
     return true;
+}
+
+/* It has no news, and may hear of none: it is cut off from the others, too old for them, or follows us. */
+static bool is_idle_in_vain(struct follow *f, uint32_t leader)
+{
+    f->idle = f->rpc.reply_version < NET_VERSION ? f->idle + 1 : 0;
+    return leader == 0 || f->idle == IDLE_MAX || f->since < f->owed;
+}
+
+/* It may be the only one that we reach: a search among many that do not answer would take minutes. */
+static void try_another(struct follow *f)
+{
+    f->idle = 0;
+    f->way_back = f->place;
+    f->has_way_back = true;
+    f->place = ++f->place_last;
 }
 
 /* What an answer says; false: nothing to be used, ask somebody else. */
@@ -119,12 +136,11 @@ static bool take_answer(struct follow *f)
     }
     if (revision == 0 || revision < f->since || revision < f->newest)
         return false; /* it knows less than we do */
-    /* It may hear of nothing: it is cut off from the others, too old for them, or follows us. */
-    f->idle = f->rpc.reply_version < NET_VERSION && revision == f->since ? f->idle + 1 : 0;
-    if (leader == 0 || f->idle == IDLE_MAX || (revision == f->since && revision < f->owed)) {
+    f->has_way_back = false;
+    if (revision != f->since)
         f->idle = 0;
-        f->place++;
-    }
+    else if (is_idle_in_vain(f, leader))
+        try_another(f);
     f->newest = revision;
     if (f->rows.len + unpack_left(&u) > rows_max)
         return false;

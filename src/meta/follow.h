@@ -29,14 +29,17 @@ struct follow {
 
     /* Private. */
     bool running, sent, failed;
-    uint32_t attempt; /* failures in a row */
-    uint32_t idle;    /* answers of an older program in a row that had no news */
-    uint32_t place;   /* of whom we ask, for as long as that is of use */
-    uint64_t owed;    /* `exists`, when the request went out */
-    bool whole;       /* the pass replaces everything */
-    uint64_t since;   /* of this pass */
-    uint64_t first;   /* revision of its first chunk; 0: none came yet */
-    uint64_t newest;  /* revision of any row that was gathered */
+    uint32_t attempt;    /* failures in a row */
+    uint32_t idle;       /* answers of an older program in a row that had no news */
+    uint32_t place;      /* of whom we ask, for as long as that is of use */
+    uint32_t place_last; /* the furthest that was tried */
+    uint32_t way_back;   /* of one that answers, while another is tried */
+    bool has_way_back;
+    uint64_t owed;   /* `exists`, when the request went out */
+    bool whole;      /* the pass replaces everything */
+    uint64_t since;  /* of this pass */
+    uint64_t first;  /* revision of its first chunk; 0: none came yet */
+    uint64_t newest; /* revision of any row that was gathered */
     uint32_t table;
     uint64_t key;
     struct pack rows; /* gathered */

@@ -48,6 +48,7 @@ struct net_acceptor {
     struct loop_op accept;
     bool accepting, accept_came;
     struct loop_timer pause; /* after an accept that failed */
+    struct loop_timer turn;  /* for slots that await theirs, in case no slot comes back */
     struct list free;
     uint32_t slots_count;
     struct slot *slots;
@@ -187,6 +188,9 @@ static void slot_route(struct slot *s)
     }
     if (lending == LEND_SOON) {
         s->awaits_turn = true;
+        if (!loop_timer_is_running(&a->turn))
+            loop_timer_start(acceptor_loop(a), &a->turn,
+                             loop_now(acceptor_loop(a)) + LENT_MS * NS_PER_MS);
         return;
     }
     loop_timer_stop(acceptor_loop(a), &s->timer);
@@ -232,6 +236,11 @@ static void acceptor_wake_waiting(struct net_acceptor *a)
         if (s->state == SLOT_SHAKING && s->awaits_turn)
             loop_wake(acceptor_loop(a), &s->task);
     }
+}
+
+static void acceptor_on_turn(struct loop_timer *timer)
+{
+    acceptor_wake_waiting(container_of(timer, struct net_acceptor, turn));
 }
 
 static void slot_step_returned(struct slot *s)
@@ -293,7 +302,7 @@ static void slot_start(struct slot *s, struct loop_conn *conn)
     };
 
     loop_random(acceptor_loop(a), h.nonce, sizeof(h.nonce));
-    s->overdue = false;
+    s->overdue = s->awaits_turn = false;
     s->returned = false;
     shake_init(&s->shake, acceptor_loop(a), conn, a->config.identity.tls, &s->task);
     hello_server_init(&s->shake.hello, &h);
@@ -361,6 +370,7 @@ int net_acceptor_create(const struct net_acceptor_config *config, struct loop_ad
     task_init(&a->task, acceptor_step);
     loop_op_init(&a->accept, acceptor_on_accepted);
     loop_timer_init(&a->pause, acceptor_on_pause_over);
+    loop_timer_init(&a->turn, acceptor_on_turn);
     list_init(&a->free);
     a->slots_count = config->handshakes_max > 0 ? config->handshakes_max : HANDSHAKES_DEFAULT;
     a->slots = mem_zalloc(a->slots_count * sizeof(*a->slots));

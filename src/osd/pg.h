@@ -374,8 +374,8 @@ struct osd_rotten {
     struct store_id id;
     uint64_t pg;
     uint64_t next_ns;
-    uint32_t tries;
-    bool is_told; /* that it is lost, since it was last found bad */
+    uint32_t tries, waits; /* turns in which a repair began, and in which none could */
+    bool is_told;          /* that it is lost, since it was last found bad */
 };
 
 struct osd_lease { /* got from others (R7) */

@@ -323,8 +323,11 @@ void osd_repairs_step(struct osd *o)
         struct osd_rotten *r = &o->rotten[i];
         if (now < r->next_ns)
             continue;
-        if (r->tries == REPAIR_TRIES || !rotten_is_here(o, r)) {
-            if (r->tries == REPAIR_TRIES)
+        /* What waits for a source must not keep out what has one. */
+        const bool is_given_up = r->tries == REPAIR_TRIES ||
+                                 (r->waits >= REPAIR_TRIES && o->rotten_count > OSD_ROTTEN_MAX / 2);
+        if (is_given_up || !rotten_is_here(o, r)) {
+            if (is_given_up)
                 log_warn(o->name, "cannot repair object=%llu image=%llu until scrub finds it again",
                          (unsigned long long)r->id.object, (unsigned long long)r->id.image);
             *r = o->rotten[--o->rotten_count];
@@ -336,8 +339,9 @@ void osd_repairs_step(struct osd *o)
         const bool may_try = rotten_may_try(pg);
         if (may_try && !r->is_told && rotten_is_lost(pg, r))
             r->is_told = osd_repair_tell_loss(o, &r->id);
-        /* What waits for a source must not keep out what has one. */
-        if ((may_try && repair_begin(pg, &r->id, true)) || o->rotten_count > OSD_ROTTEN_MAX / 2)
+        if (may_try && repair_begin(pg, &r->id, true))
             r->tries++;
+        else
+            r->waits++;
     }
 }

@@ -13,6 +13,7 @@ static struct sim *sim;
 static struct follow follow;
 static const struct map *map;
 static struct rpc_call *asked;
+static uint32_t leader_named;
 
 void rpc_call_start(struct net *n, struct rpc_call *c)
 {
@@ -57,7 +58,7 @@ static void deliver(uint64_t revision, bool more, uint16_t version)
 
     pack_init(&p, asked->body_buf, asked->body_buf_size);
     pack_array(&p, 6);
-    pack_u64(&p, 1);
+    pack_u64(&p, leader_named);
     pack_u64(&p, revision);
     pack_bool(&p, false);
     pack_bool(&p, more);
@@ -79,6 +80,7 @@ static int setup(void **state)
     struct map *first;
 
     (void)state;
+    leader_named = 1;
     sim = sim_create(&(struct sim_config){.seed = 1});
     assert_int_equal(map_build(NULL, (struct slice){0}, 5, &first), 0);
     first->level = NET_VERSION;
@@ -126,6 +128,33 @@ static void a_chunk_that_waits_is_not_taken_for_the_first(void **state)
     assert_int_equal(map->revision, 5); /* what changed since 10 is still to be asked for */
 }
 
+static void expect_asked(uint32_t node)
+{
+    assert_int_equal(net_endpoint_id(asked->to), node);
+}
+
+static void who_hears_no_leader_is_left_only_for_one_that_answers(void **state)
+{
+    (void)state;
+    leader_named = 0;
+    answer(6, true);
+    expect_asked(1);
+    answer(6, false);
+    assert_int_equal(map->revision, 6);
+    for (uint32_t other = 2; other <= 4; other++) {
+        expect_asked(1);
+        answer(6, false);
+        expect_asked(other);
+        asked->status = -1;
+        asked->done(asked);
+        run();
+    }
+    answer(6, false);
+    leader_named = 1;
+    answer(6, false);
+    expect_asked(5);
+}
+
 static void a_program_below_the_level_is_not_followed(void **state)
 {
     (void)state;
@@ -153,6 +182,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_pass_ends_no_earlier_than_its_newest_row),
         TEST(a_chunk_that_waits_is_not_taken_for_the_first),
+        TEST(who_hears_no_leader_is_left_only_for_one_that_answers),
         TEST(a_program_below_the_level_is_not_followed),
         TEST(a_level_above_ours_is_followed),
     };

@@ -384,7 +384,7 @@ static void what_has_no_other_copy_leaves_room_for_other_repairs(void **state)
         osd_repair_note(world->osd, &(struct store_id){IMAGE, object}, PG_ID);
     world_run(70000);
     assert_int_equal(world->losses_told, OSD_ROTTEN_MAX);
-    assert_true(world->osd->rotten_count <= OSD_ROTTEN_MAX / 2);
+    assert_int_equal(world->osd->rotten_count, OSD_ROTTEN_MAX / 2);
 }
 
 static void what_scrub_found_and_is_gone_is_not_repaired(void **state)
