@@ -657,7 +657,8 @@ static void status_no_quorum(const struct map *m, const char *missing, struct st
     if (r->voters_up > r->voters / 2) {
         say(c->message, "this node sees no leader, with %u of %u voters in reach", r->voters_up,
             r->voters);
-        say(c->action, "wait a moment: a leader is being elected");
+        say(c->action,
+            "wait a moment: a leader is being elected. If this lasts, start the other nodes");
         return;
     }
     say(c->message, "this node sees no leader; %u of %u voters do not answer it: %s",

@@ -156,6 +156,14 @@ void duties_peer_up(struct duties *d, uint32_t node)
     n->gone = false;
 }
 
+void duties_promotion_failed(struct duties *d, uint64_t now, uint32_t node)
+{
+    struct duty_node *n = node_at(d, node);
+
+    if (n != NULL)
+        n->slow_until_ns = now + 2 * d->voter_dead_ns;
+}
+
 void duties_peer_lost(struct duties *d, uint64_t now, uint32_t node, int why)
 {
     struct duty_node *n = node_at(d, node);
@@ -1008,6 +1016,7 @@ static uint32_t note_members(struct duties *d, uint64_t now, const struct map *m
         struct members_node *m = &d->members[i];
         const struct duty_node *n = node_at(d, m->id);
         m->alive = m->id == d->self || duties_node_is_alive(d, m->id, now);
+        m->is_slow = n != NULL && now < n->slow_until_ns;
         m->dead = !m->alive && n != NULL && n->seen_ns != 0 && now - n->seen_ns > d->voter_dead_ns;
     }
     free(locations);

@@ -51,10 +51,11 @@ struct duty_node {
     bool alive;     /* a heartbeat came in this reign */
     uint32_t level; /* the highest that its program knows, in this incarnation of the node: */
     uint32_t incarnation;
-    uint64_t seen_ns;    /* the last one; or when we began to wait for one */
-    uint64_t refused_ns; /* the first refusal in a row; 0: none */
-    bool refused_now;    /* not yet taken note of by duties_run() */
-    bool gone;           /* refused twice */
+    uint64_t seen_ns;       /* the last one; or when we began to wait for one */
+    uint64_t refused_ns;    /* the first refusal in a row; 0: none */
+    bool refused_now;       /* not yet taken note of by duties_run() */
+    uint64_t slow_until_ns; /* it has not caught up in time to become a voter */
+    bool gone;              /* refused twice */
     /* The last client id there was when it first refused, and when an OSD of it was found dead:
      * those of its clients up to there were of a process that is no more. */
     uint64_t refused_client, dead_client;
@@ -163,6 +164,7 @@ void duties_level(struct duties *d, uint32_t node, uint32_t level);
 /* … and which nodes it does not reach; which others reach it, and not the leader. */
 void duties_missed(struct duties *d, uint32_t node, const uint32_t *missed, uint32_t count);
 void duties_strays(struct duties *d, uint32_t node, const uint32_t *strays, uint32_t count);
+void duties_promotion_failed(struct duties *d, uint64_t now, uint32_t node);
 void duties_peer_up(struct duties *d, uint32_t node);
 void duties_peer_lost(struct duties *d, uint64_t now, uint32_t node, int why);
 void duties_report(struct duties *d, uint32_t osd, uint32_t incarnation, bool refused);

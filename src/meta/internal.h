@@ -44,7 +44,7 @@ enum {
     META_BEAT_ANSWER_MAX = 256 << 10,
     META_TICK_MS = 100,
     META_STEP_DOWN_MS = 1000, /* then it is given up, and this node leads on */
-    META_CALL_HOME_MS = 500,  /* between calls to nodes that are there and do not report */
+    META_CALL_HOME_MS = 500, /* between rounds of calls to nodes that are there and do not report */
     /* After an attempt to reach a node has failed; the next one takes less. */
     META_MISSED_MS = 6000,
     META_STRAY_MS = 3000,       /* after a node turned to us and not to the leader */
@@ -164,16 +164,18 @@ struct meta {
     struct raft_proposal member;
     bool member_busy;
     struct rpc_call home;
-    bool home_busy;
-    uint32_t home_last; /* the node that was called last */
-    uint64_t home_ns;   /* when the next may be */
+    uint32_t home_last;       /* the node that is being called; 0: no round is under way */
+    uint64_t home_ns;         /* when the next round may begin */
+    uint32_t member_promoted; /* by the change of members under way; 0: none is */
+    uint64_t called_ns;       /* when a leader last said itself that it leads */
 };
 
 /* meta.c */
 void meta_fatal(struct meta *m, const char *what, int error);
 bool meta_leading(struct meta *m);
-uint32_t meta_leader(struct meta *m); /* 0: none known */
-void meta_set_hint(struct meta *m, uint32_t leader);
+uint32_t meta_leader(struct meta *m);                /* 0: none known */
+void meta_set_hint(struct meta *m, uint32_t leader); /* as somebody has said */
+void meta_leader_has_called(struct meta *m, uint32_t leader);
 void meta_heard(struct meta *m, uint32_t node, uint32_t incarnation, const struct loop_addr *addr);
 
 /* To `node`; 0: to whoever can. */

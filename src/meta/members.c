@@ -63,6 +63,8 @@ static int rank_of(const struct members_node *nodes, uint32_t count, const struc
     int rank = is_location_taken(nodes, count, n->location) ? 1 : 10;
     if (n->member)
         rank += n->role == RAFT_CORE_VOTER ? 4 : n->role == RAFT_CORE_STANDBY ? 2 : 0;
+    if (n->is_slow && !is_voter(n))
+        rank = 0;
     if (n->id == self)
         rank = 50;
     return n->draining ? rank : 100 + rank;
@@ -92,7 +94,15 @@ static void choose(struct members_node *nodes, uint32_t count, uint32_t self)
 
 /* ---- The next step ---- */
 
-enum who { DEAD_VOTER, NEW_VOTER, EXTRA_VOTER, DEAD_STANDBY, NEW_STANDBY, PLACE_HOLDER };
+enum who {
+    DEAD_VOTER,
+    NEW_VOTER,
+    EXTRA_VOTER,
+    DEAD_STANDBY,
+    NEW_STANDBY,
+    PLACE_HOLDER,
+    LEFT_SPARE
+};
 
 static bool is_one(const struct members_node *n, enum who who)
 {
@@ -111,6 +121,8 @@ static bool is_one(const struct members_node *n, enum who who)
         return n->alive && !n->wanted && !n->draining && (!n->member || n->role == RAFT_CORE_SPARE);
     case PLACE_HOLDER:
         return n->member && n->role != RAFT_CORE_VOTER && !n->wanted;
+    case LEFT_SPARE: /* a leader has added it, and gone before it got a role */
+        return n->member && n->role == RAFT_CORE_SPARE && !n->wanted;
     }
     return false;
 }
@@ -164,11 +176,12 @@ static struct members_step step_in(const struct members_node *nodes, uint32_t co
                                    const struct members_node *n, enum raft_core_role role,
                                    uint32_t members)
 {
-    const struct members_node *holder = find(nodes, count, PLACE_HOLDER);
+    const struct members_node *holder =
+        find(nodes, count, role == RAFT_CORE_VOTER ? PLACE_HOLDER : LEFT_SPARE);
 
     if (n->member || members < RAFT_SERVERS_MAX)
         return step_to(MEMBERS_ASSIGN, n, role);
-    if (role == RAFT_CORE_VOTER && holder != NULL)
+    if (holder != NULL)
         return step_to(MEMBERS_REMOVE, holder, RAFT_CORE_SPARE);
     return (struct members_step){MEMBERS_NONE, 0, RAFT_CORE_SPARE};
 }

@@ -41,6 +41,7 @@ struct members_node {
     uint32_t location; /* equal numbers share a failure domain */
     bool alive;        /* heard from just now */
     bool dead;         /* silent for so long that nobody waits for it */
+    bool is_slow;      /* it was to become a voter lately, and did not catch up: others go first */
     bool draining;     /* on its way out of the cluster: a member only while it is wanted */
     bool leaving;      /* gone from the cluster: it shall not be a member */
     bool member;       /* of the Raft group, as: */

@@ -203,7 +203,7 @@ uint32_t meta_leader(struct meta *m)
     return s.leader != 0 ? s.leader : m->hint;
 }
 
-void meta_set_hint(struct meta *m, uint32_t leader)
+static void take_hint(struct meta *m, uint32_t leader)
 {
     if (leader == 0 || leader == m->config.node || leader == m->hint)
         return;
@@ -211,20 +211,32 @@ void meta_set_hint(struct meta *m, uint32_t leader)
     loop_wake(m->config.loop, &m->tick);
 }
 
+void meta_leader_has_called(struct meta *m, uint32_t leader)
+{
+    m->called_ns = loop_now(m->config.loop);
+    take_hint(m, leader);
+}
+
+/* Others may go on naming the last one for a while. */
+void meta_set_hint(struct meta *m, uint32_t leader)
+{
+    if (m->called_ns == 0 ||
+        loop_now(m->config.loop) - m->called_ns > META_LEADER_LOST_MS * NS_PER_MS)
+        take_hint(m, leader);
+}
+
 static void on_leader(void *arg, uint32_t leader)
 {
     meta_set_hint(arg, leader);
 }
 
-/* The place-th of all nodes we could ask: contacts first, they are the only ones at the start, with
- * those who have spoken to us. */
+/* The place-th of all nodes we could ask: contacts, those of the map, and those who have spoken to us:
+ * all that we knew may be gone. */
 static bool any_node(struct meta *m, uint32_t place, net_endpoint *out)
 {
     const struct map *map = feeds_map(&m->feeds);
     uint32_t nodes = map == NULL ? 0 : map->nodes_count;
-    uint32_t heard = map != NULL                      ? 0
-                     : m->heard_next < META_HEARD_MAX ? m->heard_next
-                                                      : META_HEARD_MAX;
+    uint32_t heard = m->heard_next < META_HEARD_MAX ? m->heard_next : META_HEARD_MAX;
     uint32_t count = m->contacts_count + nodes + heard;
 
     for (uint32_t i = 0; i < count; i++) {
@@ -243,7 +255,7 @@ static bool any_node(struct meta *m, uint32_t place, net_endpoint *out)
 }
 
 /* Whom Raft knows, if a leader has answered lately. Else by turns that one, whom others named, and
- * anybody (0): a standby's Raft remembers the last leader it heard of for ever. */
+ * anybody (0). */
 static uint32_t leader_to_try(const struct meta *m, uint32_t known, uint32_t attempts)
 {
     uint64_t silent_ns = loop_now(m->config.loop) - m->alive_ns;
@@ -273,9 +285,17 @@ static enum calls_route route(void *arg, uint32_t attempts, net_endpoint *to)
     return any_node(m, m->config.node + attempts, to) ? CALLS_THERE : CALLS_NOWHERE;
 }
 
+/* Who hears the leader reaches a voter, and so has the news at first hand: no chain, and no circle that shows only when there are some. */
 static bool follow_upstream(void *arg, uint32_t place, net_endpoint *out)
 {
     struct meta *m = arg;
+
+    for (uint32_t i = 0; i < m->voters_count && meta_hears_leader(m); i++) {
+        const uint32_t id = m->voters[(m->config.node + place + i) % m->voters_count];
+        *out = net_endpoint_make(NET_CONTROL, id);
+        if (id != m->config.node)
+            return true;
+    }
     return any_node(m, m->config.node + place, out);
 }
 
@@ -644,7 +664,8 @@ static void look_at_raft(struct meta *m, uint64_t now)
         m->level_ns = now;
     m->follow.exists = m->alive_revision;
     follow_run(&m->follow, /* also when we hear of nobody who would tell us what is new */
-               !is_member(m, &s) || now - m->leader_ns > META_LEADER_LOST_MS * NS_PER_MS);
+               !is_member(m, &s) || s.leader == 0 ||
+                   now - m->leader_ns > META_LEADER_LOST_MS * NS_PER_MS);
     leader = meta_leader(m);
     watch_set_leader(&m->watch,
                      meta_hears_leader(m) ? leader : 0); /* else who follows us looks for another */

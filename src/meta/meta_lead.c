@@ -228,6 +228,8 @@ static void on_member(struct raft_proposal *p)
     struct meta *m = container_of(p, struct meta, member);
 
     m->member_busy = false;
+    if (p->result == -ETIMEDOUT && m->member_promoted != 0)
+        duties_promotion_failed(&m->duties, loop_now(m->config.loop), m->member_promoted);
     if (p->result == 0)
         loop_wake(m->config.loop, &m->tick);
     else /* the next tick tries again: at once, Raft would refuse it for the same reason */
@@ -243,6 +245,7 @@ static void run_member(struct meta *m)
         return;
     m->member_busy = true;
     m->member = (struct raft_proposal){.done = on_member};
+    m->member_promoted = step->change == MEMBERS_ASSIGN ? step->id : 0;
     if (step->change == MEMBERS_ASSIGN) {
         log_info("meta", "node.%u becomes a %s", step->id, roles[step->role]);
         raft_core_assign(m->raft, &m->member, step->id, step->role);
@@ -267,47 +270,49 @@ void meta_lead_want_peers(struct meta *m)
 }
 
 /*
- * A node that was away may know nobody's address: it began the cluster, or all have moved. Raft
- * calls its members, and nobody else would call it when it was taken out of them meanwhile. So the
- * leader, which is connected to it, says who leads and where.
+ * A node that was away may know nobody's address: it began the cluster, or all have moved. And after an election, those
+ * outside Raft would hear of it only from each other, later than their disks are marked down. So the
+ * leader, which is connected to them, says who leads and where.
  */
-static void home_on_sent(struct rpc_call *call)
-{
-    container_of(call, struct meta, home)->home_busy = false;
-}
+static void home_on_sent(struct rpc_call *call);
 
-/* The next node, by turns, that we reach and that does not report. 0: none. */
+/* The next node of this round that we reach and that does not report. 0: none. */
 static uint32_t next_stray(const struct meta *m, const struct map *map, uint64_t now)
 {
-    uint32_t first = 0;
-
     for (uint32_t i = 0; i < map->nodes_count; i++) {
-        uint32_t id = map->nodes[i].id;
-        if (id == m->config.node || id > META_NODES_MAX || !m->linked[id] ||
-            duties_node_is_alive(&m->duties, id, now))
-            continue;
-        if (id > m->home_last)
+        const uint32_t id = map->nodes[i].id;
+        if (id > m->home_last && id != m->config.node && id <= META_NODES_MAX && m->linked[id] &&
+            !duties_node_is_alive(&m->duties, id, now))
             return id;
-        if (first == 0)
-            first = id;
     }
-    return first;
+    return 0;
 }
 
-static void call_home(struct meta *m, const struct map *map, uint64_t now)
+static void home_call_next(struct meta *m)
 {
-    if (m->home_busy || now < m->home_ns)
-        return;
-    m->home_ns = now + META_CALL_HOME_MS * NS_PER_MS;
-    m->home_last = next_stray(m, map, now);
+    const uint64_t now = loop_now(m->config.loop);
+
+    m->home_last = m->duties.leading && !m->stopped ? next_stray(m, meta_map(m), now) : 0;
     if (m->home_last == 0)
         return;
     m->home = (struct rpc_call){.to = net_endpoint_make(NET_CONTROL, m->home_last),
                                 .kind = META_RPC_LEADER,
-                                .deadline_ns = now + NS_PER_S,
+                                .deadline_ns = now + META_TICK_MS * NS_PER_MS,
                                 .done = home_on_sent};
-    m->home_busy = true;
     rpc_send_start(m->config.net, &m->home);
+}
+
+static void home_on_sent(struct rpc_call *call)
+{
+    home_call_next(container_of(call, struct meta, home));
+}
+
+static void call_home(struct meta *m, uint64_t now)
+{
+    if (m->home_last != 0 || now < m->home_ns)
+        return;
+    m->home_ns = now + META_CALL_HOME_MS * NS_PER_MS;
+    home_call_next(m);
 }
 
 void meta_lead_run(struct meta *m, uint64_t now, uint64_t *next_ns)
@@ -359,7 +364,7 @@ void meta_lead_run(struct meta *m, uint64_t now, uint64_t *next_ns)
     run_hash(m, now);
     run_seal(m, map, now);
     run_trash(m, map, now);
-    call_home(m, map, now);
+    call_home(m, now);
 }
 
 void meta_lead_open(struct meta *m)

@@ -338,7 +338,7 @@ void meta_handle(struct meta *m, struct rpc_request *req)
         meta_report_handle(m, req);
         break;
     case META_RPC_LEADER:
-        meta_set_hint(m, (uint32_t)net_endpoint_id(req->from));
+        meta_leader_has_called(m, (uint32_t)net_endpoint_id(req->from));
         rpc_reply_status(req, 0);
         break;
     case META_RPC_WATCH:

@@ -739,6 +739,15 @@ static enum raft_core_role core_role(int role)
                                   : RAFT_CORE_SPARE;
 }
 
+/* Who is no voter never stands for election, so libraft would name the last leader that it has heard for ever. */
+static bool core_has_lost_leader(struct raft_core *r)
+{
+    const raft_time silent_ms = r->guard.inner->time(r->guard.inner) - r->raft.election_timer_start;
+
+    return raft_state(&r->raft) == RAFT_FOLLOWER &&
+           silent_ms > 2 * (raft_time)r->raft.election_timeout;
+}
+
 void raft_core_status(struct raft_core *r, struct raft_core_status *out)
 {
     const struct raft_configuration *conf = &r->raft.configuration;
@@ -759,7 +768,7 @@ void raft_core_status(struct raft_core *r, struct raft_core_status *out)
     };
     if (r->started) {
         raft_leader(&r->raft, &leader, &address);
-        out->leader = (uint32_t)leader;
+        out->leader = core_has_lost_leader(r) ? 0 : (uint32_t)leader;
         out->last_index = raft_last_index(&r->raft);
         out->last_term = core_term_of(r, out->last_index);
     }

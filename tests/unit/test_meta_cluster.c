@@ -21,7 +21,7 @@
 #include "net/tls.h"
 #include "net/token.h"
 
-enum { NODES_MAX = 9, CLIENT_HOST = 100, PORT = 7400, PENDING = 1 };
+enum { NODES_MAX = 24, CLIENT_HOST = 100, PORT = 7400, PENDING = 1 };
 
 struct world;
 
@@ -1532,6 +1532,83 @@ static void a_client_leaves_a_standby_that_is_cut_off_from_the_others(void **unu
     world_deinit(&w);
 }
 
+static struct node *a_standby(struct world *w)
+{
+    struct raft_core_status s;
+
+    meta_raft_status(await_leader(w)->meta, &s);
+    for (uint32_t i = 0; i < s.members_count; i++) {
+        if (s.members[i].role == RAFT_CORE_STANDBY)
+            return &w->nodes[s.members[i].id];
+    }
+    never("there is a standby");
+}
+
+/* Its Raft never hears that it was taken out, nor of another leader. */
+static void a_standby_that_was_replaced_finds_the_next_leader(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 20, 9);
+    pass_ms(&w, 5000);
+    struct node *standby = a_standby(&w);
+    sim_host_pause(standby->host, 40 * NS_PER_S);
+    pass_ms(&w, 45000);
+    node_crash(await_leader(&w), false);
+    pass_ms(&w, 5000);
+    struct node *leader = await_leader(&w);
+    for (uint32_t i = 0; i < 40; i++) {
+        pass_ms(&w, 500);
+        assert_ptr_equal(world_leader(&w), leader);
+        assert_true(meta_node_is_up(leader->meta, standby->id));
+    }
+    world_deinit(&w);
+}
+
+/* After 2.5 s their disks would be down. */
+static void all_of_many_nodes_find_a_new_leader_in_time(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 21, NODES_MAX);
+    pass_ms(&w, 5000);
+    struct node *old = await_leader(&w), *leader = NULL;
+    sim_host_pause(old->host, 20 * NS_PER_S);
+    for (uint32_t ms = 0; leader == NULL && ms < 10000; ms += 50) {
+        pass_ms(&w, 50);
+        for (struct node *n = &w.nodes[1]; n <= &w.nodes[NODES_MAX]; n++)
+            leader = n != old && meta_leading(n->meta) ? n : leader;
+    }
+    assert_non_null(leader);
+    pass_ms(&w, 1500);
+    for (uint32_t id = 1; id <= NODES_MAX; id++)
+        assert_true(id == old->id || meta_hears_leader(w.nodes[id].meta));
+    world_deinit(&w);
+}
+
+static void a_node_that_knows_only_nodes_which_are_gone_follows_who_calls_it(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_init(&w, 22, 11);
+    world_found(&w);
+    for (uint32_t id = 2; id <= 3; id++)
+        world_join(&w, id);
+    assert_true(within(&w, 60000, voters_are_three, &w));
+    sim_host_pause(w.nodes[3].host, 200 * NS_PER_S);
+    const uint64_t back_ns = sim_now(w.sim) + 200 * NS_PER_S;
+    pass_ms(&w, 20000);
+    for (uint32_t id = 4; id <= 11; id++)
+        world_join(&w, id);
+    for (uint32_t id = 1; id <= 2; id++) {
+        pass_ms(&w, 40000);
+        node_crash(&w.nodes[id], false);
+    }
+    pass_ms(&w, (back_ns - sim_now(w.sim)) / NS_PER_MS + 30000);
+    assert_int_equal(w.nodes[3].viewer.revision, await_leader(&w)->viewer.revision);
+    world_deinit(&w);
+}
+
 struct handed {
     struct world *w;
     struct node *to, *hears;
@@ -2181,6 +2258,89 @@ static void in_random_histories_each_command_is_carried_out_once_and_all_agree(v
         random_run(strtoull(wanted, NULL, 10));
 }
 
+/* ---- At random, with nodes outside Raft ---- */
+
+enum { MANY = 11, MANY_PAUSE_S = 45 };
+
+/* Of one node or of many, and long enough for members to be replaced. */
+static void many_fault(struct world *w)
+{
+    struct prng *p = sim_prng(w->sim);
+    const uint64_t kind = prng_below(p, 7), count = prng_chance(p, 1, 3) ? MANY : 1;
+
+    if (kind == 0)
+        sim_net_heal_all(w->sim);
+    for (uint64_t i = 0; i < count; i++) {
+        struct node *n = &w->nodes[1 + prng_below(p, MANY)];
+        if (kind <= 1 && n->loop == NULL)
+            node_start(n);
+        else if (kind == 2)
+            node_crash(n, prng_chance(p, 1, 2));
+        else if (kind == 3)
+            sim_host_pause(n->host, prng_below(p, MANY_PAUSE_S * NS_PER_S));
+        else if (kind == 4)
+            cut_both(w, n->id, 1 + (uint32_t)prng_below(p, MANY));
+        else if (kind == 5 && world_leader(w) != NULL && i == 0)
+            node_crash(world_leader(w), true);
+        for (uint32_t id = 1; kind == 6 && i == 0 && id <= MANY; id++)
+            cut_both(w, n->id, id);
+    }
+}
+
+/* One leads and goes on leading, hears all, has a whole group, and everybody gets the news. */
+static void expect_calm(struct world *w)
+{
+    struct node *leader = await_leader(w);
+
+    for (uint32_t i = 0; i < 20; i++) {
+        add_client(&w->nodes[1 + i % MANY]);
+        pass_ms(w, 500);
+        assert_ptr_equal(world_leader(w), leader);
+        assert_true(client_is_level(w));
+        for (uint32_t id = 1; id <= MANY; id++) {
+            assert_true(meta_node_is_up(leader->meta, id));
+            assert_int_equal(w->nodes[id].viewer.revision, leader->viewer.revision);
+        }
+    }
+    assert_int_equal(members_as(leader, RAFT_CORE_VOTER), 5);
+    assert_int_equal(members_as(leader, RAFT_CORE_STANDBY), 2);
+}
+
+static void many_run(uint64_t seed)
+{
+    struct world w;
+
+    print_message("seed %llu\n", (unsigned long long)seed);
+    world_open(&w, seed, MANY);
+    client_open(&w);
+    for (uint32_t round = 0; round < 3; round++) {
+        for (uint32_t i = 0; i < 8; i++) {
+            many_fault(&w);
+            pass_ms(&w,
+                    prng_below(sim_prng(w.sim), prng_chance(sim_prng(w.sim), 1, 4) ? 40000 : 3000));
+        }
+        sim_net_heal_all(w.sim);
+        for (uint32_t id = 1; id <= MANY; id++) {
+            if (w.nodes[id].loop == NULL)
+                node_start(&w.nodes[id]);
+        }
+        pass_ms(&w, (MANY_PAUSE_S + 30) * 1000ull);
+        expect_calm(&w);
+    }
+    world_deinit(&w);
+}
+
+static void after_random_faults_a_large_cluster_calms_down_by_itself(void **unused)
+{
+    (void)unused;
+    const char *wanted = getenv("SKERRY_TEST_SEED");
+
+    for (uint64_t seed = 1; seed <= 4 && wanted == NULL; seed++)
+        many_run(seed);
+    if (wanted != NULL)
+        many_run(strtoull(wanted, NULL, 10));
+}
+
 static bool first_level_has_risen(void *arg)
 {
     return meta_state_level(((struct world *)arg)->nodes[1].meta->state) == META_LEVEL_LAST;
@@ -2264,6 +2424,9 @@ int main(void)
         cmocka_unit_test(a_client_that_was_cut_off_catches_up_from_whoever_is_there),
         cmocka_unit_test(two_nodes_outside_raft_do_not_follow_each_other_for_ever),
         cmocka_unit_test(a_client_leaves_a_standby_that_is_cut_off_from_the_others),
+        cmocka_unit_test(a_standby_that_was_replaced_finds_the_next_leader),
+        cmocka_unit_test(all_of_many_nodes_find_a_new_leader_in_time),
+        cmocka_unit_test(a_node_that_knows_only_nodes_which_are_gone_follows_who_calls_it),
         cmocka_unit_test(who_reaches_all_leads),
         cmocka_unit_test(the_first_node_starts_while_it_does_not_reach_the_leader),
         cmocka_unit_test(a_standby_that_the_leader_cannot_reach_follows_another_node),
@@ -2277,6 +2440,7 @@ int main(void)
         cmocka_unit_test(a_new_leader_notices_at_once_that_a_node_outside_raft_was_killed),
         cmocka_unit_test(a_client_can_neither_speak_for_a_node_nor_stop_the_cluster),
         cmocka_unit_test(in_random_histories_each_command_is_carried_out_once_and_all_agree),
+        cmocka_unit_test(after_random_faults_a_large_cluster_calms_down_by_itself),
         cmocka_unit_test(an_old_program_that_was_cut_off_gets_and_changes_nothing),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

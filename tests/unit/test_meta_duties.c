@@ -1183,6 +1183,45 @@ static void a_voter_moves_to_a_location_that_has_none(void **unused)
     world_close(&w);
 }
 
+static void who_did_not_catch_up_lets_another_become_a_voter(void **unused)
+{
+    struct members_node nodes[4];
+    struct members_step step;
+
+    (void)unused;
+    for (uint32_t i = 0; i < 4; i++)
+        nodes[i] = (struct members_node){.id = i + 1,
+                                         .location = i,
+                                         .alive = true,
+                                         .member = i < 3,
+                                         .role = i < 2 ? RAFT_CORE_VOTER : RAFT_CORE_STANDBY};
+    members_next(nodes, 4, 1, true, &step);
+    assert_int_equal(step.id, 3);
+    nodes[2].is_slow = true;
+    members_next(nodes, 4, 1, true, &step);
+    assert_int_equal(step.id, 4);
+    assert_int_equal(step.role, RAFT_CORE_VOTER);
+}
+
+static void a_spare_that_was_left_makes_room_for_a_standby(void **unused)
+{
+    struct members_node nodes[8];
+    struct members_step step;
+
+    (void)unused;
+    for (uint32_t i = 0; i < 8; i++)
+        nodes[i] = (struct members_node){.id = i + 1,
+                                         .location = i,
+                                         .alive = i != 6,
+                                         .member = i < 7,
+                                         .role = i < 5    ? RAFT_CORE_VOTER
+                                                 : i == 5 ? RAFT_CORE_STANDBY
+                                                          : RAFT_CORE_SPARE};
+    members_next(nodes, 8, 1, true, &step);
+    assert_int_equal(step.change, MEMBERS_REMOVE);
+    assert_int_equal(step.id, 7);
+}
+
 static void a_full_group_makes_room_for_a_voter(void **unused)
 {
     (void)unused;
@@ -1659,6 +1698,8 @@ int main(void)
         cmocka_unit_test(an_even_number_of_voters_is_made_odd),
         cmocka_unit_test(voters_are_spread_over_locations),
         cmocka_unit_test(a_voter_moves_to_a_location_that_has_none),
+        cmocka_unit_test(who_did_not_catch_up_lets_another_become_a_voter),
+        cmocka_unit_test(a_spare_that_was_left_makes_room_for_a_standby),
         cmocka_unit_test(a_full_group_makes_room_for_a_voter),
         cmocka_unit_test(the_level_rises_when_every_node_knows_the_next),
         cmocka_unit_test(what_a_node_said_before_the_last_one_was_upgraded_does_not_count),
