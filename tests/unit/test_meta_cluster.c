@@ -34,6 +34,8 @@ struct viewer {
 };
 
 struct node {
+    struct meta_peer peers[RAFT_SERVERS_MAX]; /* as a node keeps them in a file */
+    uint32_t peers_count;
     struct world *world;
     uint32_t id, starts;
     uint16_t level; /* that its program knows; 0: all there are */
@@ -189,6 +191,8 @@ static void node_start(struct node *n)
     config.net = n->net;
     sim_host_addr(n->host, PORT, &config.advertise);
     assert_int_equal(meta_open(&config, &n->meta), 0);
+    for (uint32_t i = 0; i < n->peers_count; i++)
+        meta_add_contact(n->meta, &n->peers[i].addr, n->peers[i].node);
     sim_host_addr(w->nodes[1].host, PORT, &first);
     if (n->id == 1)
         meta_init_cluster(n->meta, w->identity.cluster, 3);
@@ -2262,6 +2266,14 @@ static void in_random_histories_each_command_is_carried_out_once_and_all_agree(v
 
 enum { MANY = 11, MANY_PAUSE_S = 45 };
 
+static void keep_peers(struct world *w)
+{
+    for (struct node *n = &w->nodes[1]; n <= &w->nodes[MANY]; n++) {
+        const uint32_t count = n->loop != NULL ? meta_peers(n->meta, n->peers) : 0;
+        n->peers_count = count > 0 ? count : n->peers_count;
+    }
+}
+
 /* Of one node or of many, and long enough for members to be replaced. */
 static void many_fault(struct world *w)
 {
@@ -2315,6 +2327,7 @@ static void many_run(uint64_t seed)
     client_open(&w);
     for (uint32_t round = 0; round < 3; round++) {
         for (uint32_t i = 0; i < 8; i++) {
+            keep_peers(&w);
             many_fault(&w);
             pass_ms(&w,
                     prng_below(sim_prng(w.sim), prng_chance(sim_prng(w.sim), 1, 4) ? 40000 : 3000));
