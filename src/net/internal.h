@@ -37,6 +37,7 @@
 #define NET_IDLE_NS         (60 * NS_PER_S) /* an unwanted connection without calls is closed */
 #define NET_CONNECT_NS      (2 * NS_PER_S)
 #define NET_SHAKE_NS        (2 * NS_PER_S) /* client: connected to welcomed */
+#define NET_SHAKE_DOUBLINGS 2              /* of that, while an OSD is too late */
 #define NET_SHAKE_SERVER_NS (5 * NS_PER_S)
 #define NET_BACKOFF_MIN_NS  (10 * NS_PER_MS)
 #define NET_BACKOFF_MAX_NS  (1 * NS_PER_S)
@@ -306,6 +307,7 @@ struct peer {
     struct attempt *attempt;
     uint32_t attempts; /* in the kernel, abandoned ones too */
     struct loop_timer timer;
+    uint32_t shakes_late; /* handshakes in a row that took too long */
     uint64_t backoff_ns;
     uint64_t not_before_ns;
     struct refusal refusal;

@@ -156,7 +156,8 @@ static void attempt_shake(struct attempt *a)
         a->shake.error = stage_tls_start(&a->shake.stage, n->config.identity.tls, false);
     hello_client_init(&a->shake.hello, &h);
     a->shaking = true;
-    loop_timer_start(net_loop(n), &a->timer, loop_now(net_loop(n)) + NET_SHAKE_NS);
+    loop_timer_start(net_loop(n), &a->timer,
+                     loop_now(net_loop(n)) + (NET_SHAKE_NS << a->peer->shakes_late));
 }
 
 bool refusal_is_news(struct refusal *last, const struct hello *h, uint64_t now)
@@ -344,6 +345,7 @@ static void peer_come_up(struct peer *p, struct attempt *a)
     const struct net_config *config = &p->net->config;
 
     p->incarnation = a->shake.hello.incarnation;
+    p->shakes_late = 0;
     if (a->shake.hello.features & HELLO_RDMA)
         stage_rdma_start(&a->shake.stage, &p->net->rdma, false, &p->no_rdma_until_ns);
     p->conn = conn_create(p->net, &a->shake.stage, &a->shake.hello, p);
@@ -376,6 +378,12 @@ static void peer_attempt_failed(struct peer *p, struct attempt *a)
 {
     int error = a->error;
 
+    /* A node that returns gets a connection from every OSD to each of its own. If all gave up before their turn, it would
+     * shake hands for ever with nobody. */
+    if (!a->overdue || !a->shaking || net_endpoint_kind(p->endpoint) != NET_OSD)
+        p->shakes_late = 0;
+    else if (p->shakes_late < NET_SHAKE_DOUBLINGS)
+        p->shakes_late++;
     p->attempt = NULL;
     attempt_abandon(a);
     peer_back_off(p);

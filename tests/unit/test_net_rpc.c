@@ -1744,6 +1744,18 @@ static void many_that_come_at_once_wait_for_a_loop_that_is_busy(void **state)
     world_deinit(w);
 }
 
+static void an_osd_whose_handshake_was_too_late_gets_more_time(void **state)
+{
+    struct world *w = &world;
+
+    (void)state;
+    struct node *from = two_nodes(w, 45);
+    sim_loop_hold(w->nodes[1].control, 5500 * NS_PER_MS);
+    assert_int_equal(call(from, (struct spec){.to = 2, .kind = KIND_ECHO})->status, -EPIPE);
+    assert_int_equal(call(from, (struct spec){.to = 2, .kind = KIND_ECHO})->status, 0);
+    world_deinit(w);
+}
+
 /* ---- Everything at once ---- */
 
 /* Room for the answer to the byte, so that one byte too many is seen; now and then too little. */
@@ -1962,6 +1974,7 @@ int main(void)
         cmocka_unit_test(handshakes_that_stall_free_their_slots),
         cmocka_unit_test(a_loop_that_hangs_does_not_take_the_ports_slots_from_others),
         cmocka_unit_test(many_that_come_at_once_wait_for_a_loop_that_is_busy),
+        cmocka_unit_test(an_osd_whose_handshake_was_too_late_gets_more_time),
         cmocka_unit_test(every_call_ends_exactly_once_whatever_the_network_does),
         cmocka_unit_test(a_seed_gives_the_same_run_twice),
         cmocka_unit_test(a_call_that_waits_for_a_connection_goes_to_who_serves_again),
@@ -1997,6 +2010,7 @@ int main(void)
         cmocka_unit_test(requests_of_a_lost_connection_get_their_replied_too),
         cmocka_unit_test(a_loop_that_hangs_does_not_take_the_ports_slots_from_others),
         cmocka_unit_test(many_that_come_at_once_wait_for_a_loop_that_is_busy),
+        cmocka_unit_test(an_osd_whose_handshake_was_too_late_gets_more_time),
         cmocka_unit_test(every_call_ends_exactly_once_whatever_the_network_does),
     };
 
