@@ -38,7 +38,7 @@ static void on_reply(struct rpc_call *rpc)
     loop_wake(f->loop, &f->task);
 }
 
-static void send_request(struct follow *f, net_endpoint to)
+static void send_request(struct follow *f)
 {
     struct pack p;
 
@@ -50,7 +50,7 @@ static void send_request(struct follow *f, net_endpoint to)
     pack_u64(&p, f->key);
     check(!p.failed);
     f->rpc = (struct rpc_call){
-        .to = to,
+        .to = f->to,
         .kind = META_RPC_WATCH,
         .body = {p.base, p.len},
         .deadline_ns = loop_now(f->loop) + DEADLINE_MS * NS_PER_MS,
@@ -69,8 +69,8 @@ static void pause_then_retry(struct follow *f)
     uint64_t ms = (uint64_t)PAUSE_MS_MIN << shift;
 
     f->attempt++;
-    f->place = f->has_way_back ? f->way_back : ++f->place_last;
-    f->has_way_back = false;
+    f->to = f->way_back;
+    f->way_back = 0;
     if (ms > PAUSE_MS_MAX)
         ms = PAUSE_MS_MAX;
     loop_timer_start(f->loop, &f->timer, loop_now(f->loop) + ms * NS_PER_MS);
@@ -97,16 +97,16 @@ static bool pass_end(struct follow *f, uint64_t revision)
 static bool is_idle_in_vain(struct follow *f, uint32_t leader)
 {
     f->idle = f->rpc.reply_version < NET_VERSION ? f->idle + 1 : 0;
-    return leader == 0 || f->idle == IDLE_MAX || f->since < f->owed;
+    return leader == 0 || f->idle == IDLE_MAX || f->since < f->owed ||
+           (f->is_second_best != NULL && f->is_second_best(f->arg, f->to));
 }
 
 /* It may be the only one that we reach: a search among many that do not answer would take minutes. */
 static void try_another(struct follow *f)
 {
     f->idle = 0;
-    f->way_back = f->place;
-    f->has_way_back = true;
-    f->place = ++f->place_last;
+    f->way_back = f->to;
+    f->to = 0;
 }
 
 /* What an answer says; false: nothing to be used, ask somebody else. */
@@ -136,7 +136,7 @@ static bool take_answer(struct follow *f)
     }
     if (revision == 0 || revision < f->since || revision < f->newest)
         return false; /* it knows less than we do */
-    f->has_way_back = false;
+    f->way_back = 0;
     if (revision != f->since)
         f->idle = 0;
     else if (is_idle_in_vain(f, leader))
@@ -165,7 +165,6 @@ static bool take_answer(struct follow *f)
 static void follow_step(struct task *task)
 {
     struct follow *f = container_of(task, struct follow, task);
-    net_endpoint to;
 
     if (f->sent || loop_timer_is_running(&f->timer))
         return;
@@ -182,11 +181,11 @@ static void follow_step(struct task *task)
     }
     if (!f->running)
         return;
-    if (!f->upstream(f->arg, f->place, &to)) {
+    if (f->to == 0 && !f->upstream(f->arg, f->place++, &f->to)) {
         pause_then_retry(f);
         return;
     }
-    send_request(f, to);
+    send_request(f);
 }
 
 static void on_timer(struct loop_timer *t)

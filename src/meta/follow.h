@@ -20,7 +20,9 @@ struct follow {
     struct net *net;
     /* Whom to ask: any number is somebody, the next one usually somebody else. False: nobody. */
     bool (*upstream)(void *arg, uint32_t place, net_endpoint *out);
-    const struct map *(*base)(void *arg); /* what we have, or NULL */
+    bool (*is_second_best)(void *arg,
+                           net_endpoint e); /* then others are tried at leisure; may be NULL */
+    const struct map *(*base)(void *arg);   /* what we have, or NULL */
     void (*on_map)(void *arg, const struct map *map, struct slice rows, bool whole);
     void (*leader)(void *arg, uint32_t leader);
     void *arg;
@@ -29,17 +31,16 @@ struct follow {
 
     /* Private. */
     bool running, sent, failed;
-    uint32_t attempt;    /* failures in a row */
-    uint32_t idle;       /* answers of an older program in a row that had no news */
-    uint32_t place;      /* of whom we ask, for as long as that is of use */
-    uint32_t place_last; /* the furthest that was tried */
-    uint32_t way_back;   /* of one that answers, while another is tried */
-    bool has_way_back;
-    uint64_t owed;   /* `exists`, when the request went out */
-    bool whole;      /* the pass replaces everything */
-    uint64_t since;  /* of this pass */
-    uint64_t first;  /* revision of its first chunk; 0: none came yet */
-    uint64_t newest; /* revision of any row that was gathered */
+    uint32_t attempt;      /* failures in a row */
+    uint32_t idle;         /* answers of an older program in a row that had no news */
+    uint32_t place;        /* of the next one to be tried */
+    net_endpoint to;       /* whom we ask, for as long as that is of use; 0: nobody yet */
+    net_endpoint way_back; /* one that answers, while another is tried; 0: none */
+    uint64_t owed;         /* `exists`, when the request went out */
+    bool whole;            /* the pass replaces everything */
+    uint64_t since;        /* of this pass */
+    uint64_t first;        /* revision of its first chunk; 0: none came yet */
+    uint64_t newest;       /* revision of any row that was gathered */
     uint32_t table;
     uint64_t key;
     struct pack rows; /* gathered */

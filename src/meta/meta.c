@@ -247,9 +247,10 @@ static bool any_node(struct meta *m, uint32_t place, net_endpoint *out)
             id = map->nodes[at - m->contacts_count].id;
         else
             id = m->heard[at - m->contacts_count - nodes].node;
+        if (id == m->config.node)
+            continue;
         *out = id != 0 ? net_endpoint_make(NET_CONTROL, id) : meta_contact_endpoint(at);
-        if (id != m->config.node)
-            return true;
+        return true;
     }
     return false;
 }
@@ -285,18 +286,35 @@ static enum calls_route route(void *arg, uint32_t attempts, net_endpoint *to)
     return any_node(m, m->config.node + attempts, to) ? CALLS_THERE : CALLS_NOWHERE;
 }
 
-/* Who hears the leader reaches a voter, and so has the news at first hand: no chain, and no circle that shows only when there are some. */
+static int resolve_control(struct meta *m, uint64_t id, struct loop_addr *out);
+
+/*
+ * Who hears the leader takes the news from a voter: that makes no chains, and no circles that show only when there are news.
+ * After a failure it is the leader, which is known to answer.
+ */
 static bool follow_upstream(void *arg, uint32_t place, net_endpoint *out)
 {
     struct meta *m = arg;
+    struct loop_addr addr;
 
-    for (uint32_t i = 0; i < m->voters_count && meta_hears_leader(m); i++) {
-        const uint32_t id = m->voters[(m->config.node + place + i) % m->voters_count];
-        *out = net_endpoint_make(NET_CONTROL, id);
-        if (id != m->config.node)
-            return true;
+    if (!meta_hears_leader(m) || m->voters_count == 0 || meta_leading(m))
+        return any_node(m, m->config.node + place, out);
+    const uint32_t voter = m->voters[(m->config.node + place) % m->voters_count];
+    const bool will_do = m->follow.attempt % 2 == 0 && voter != m->config.node &&
+                         resolve_control(m, voter, &addr) == 0;
+    *out = net_endpoint_make(NET_CONTROL, will_do ? voter : meta_leader(m));
+    return true;
+}
+
+static bool follow_is_second_best(void *arg, net_endpoint e)
+{
+    struct meta *m = arg;
+
+    for (uint32_t i = 0; i < m->voters_count; i++) {
+        if (m->voters[i] == net_endpoint_id(e))
+            return false;
     }
-    return any_node(m, m->config.node + place, out);
+    return meta_hears_leader(m);
 }
 
 /* Of nodes that were started since the map was made, or are not in it: they may be elsewhere now,
@@ -754,6 +772,7 @@ static void open_parts(struct meta *m)
     m->follow = (struct follow){.loop = l,
                                 .net = m->config.net,
                                 .upstream = follow_upstream,
+                                .is_second_best = follow_is_second_best,
                                 .base = current_map,
                                 .on_map = follow_on_map,
                                 .leader = on_leader,

@@ -113,6 +113,8 @@ static void beat_take_answer(struct meta *m, uint64_t now)
     uint32_t count = unpack_array(&u, META_NODES_MAX);
     if (u.failed)
         return;
+    if (m->beat.status != 0 && m->beat_to == m->hint)
+        m->called_ns = 0; /* its call is out of date */
     meta_set_hint(m, leader);
     if (m->beat.status != 0)
         return;

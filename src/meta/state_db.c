@@ -19,6 +19,8 @@ static const char put_cluster[] = "INSERT OR REPLACE INTO cluster"
                                   " VALUES(1, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)";
 static const char new_node_by_join[] = "SELECT * FROM node WHERE join_id = ? AND incarnation = 0"
                                        " ORDER BY id LIMIT 1";
+static const char events_old[] = "SELECT id FROM event WHERE (name = ?) = ? AND ended_ms != 0 "
+                                 "ORDER BY id DESC LIMIT -1 OFFSET ?";
 static const char clients_before[] = "SELECT id FROM client WHERE node = ? AND node_incarnation < ?"
                                      " ORDER BY id";
 
@@ -61,8 +63,7 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_SETTING_BETWEEN] = "SELECT id FROM setting WHERE name > ? AND name < ? ORDER BY id",
     [Q_EVENT_OPEN] = "SELECT * FROM event WHERE name = ? AND ended_ms = 0 ORDER BY id LIMIT 1",
     [Q_EVENT_LAST] = "SELECT IFNULL(MAX(id), 0) FROM event",
-    [Q_EVENT_OLD] = "SELECT id FROM event WHERE (name = ?) = ? AND ended_ms != 0 ORDER BY id DESC "
-                    "LIMIT -1 OFFSET ?",
+    [Q_EVENT_OLD] = events_old,
     [Q_LAYER_OF] = "SELECT id FROM layer WHERE root = ? ORDER BY id",
     [Q_LAYER_ON] = "SELECT id FROM layer WHERE root = ? AND parent = ? ORDER BY id",
     [Q_SNAPSHOT_BY_NAME] = "SELECT * FROM snapshot WHERE image = ? AND name = ?",

@@ -461,7 +461,7 @@ static void osd_on_proposed(struct meta_call *c)
 
 static void osd_propose(struct osd *o)
 {
-    if (o->proposing || o->failed)
+    if (o->proposing || o->failed || !o->has_proposals)
         return;
     o->changes_count = 0;
     list_for_each (pos, &o->pgs_list) {
@@ -472,6 +472,7 @@ static void osd_propose(struct osd *o)
         pg->change_sent = true;
         o->changes[o->changes_count++] = pg->change;
     }
+    o->has_proposals = o->changes_count == META_LIST_MAX;
     if (o->changes_count > 0)
         osd_send_changes(o, osd_on_proposed);
 }

@@ -374,7 +374,7 @@ struct osd_rotten {
     struct store_id id;
     uint64_t pg;
     uint64_t next_ns;
-    uint32_t tries, waits; /* turns in which a repair began, and in which none could */
+    uint32_t tries, waits; /* turns in which a repair began; the last ones, in which none could */
     bool is_told;          /* that it is lost, since it was last found bad */
 };
 
@@ -610,6 +610,7 @@ struct osd {
     uint32_t copies[OSD_COPY_KINDS];       /* in use */
     uint32_t sessions, joinings;           /* recoveries: of active PGs, and before an activation */
     struct pace pace;                      /* of recovery behind clients */
+    bool has_proposals;                    /* false: no PG has change_wanted */
     uint64_t session_last;                 /* the PG that got one last */
     uint32_t recovery_copies;              /* under way, for sessions, in PACE_BYTES each */
     uint32_t worst_copying, worst_waiting; /* osd_recovery_rank() of those that need it most */

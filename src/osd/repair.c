@@ -339,9 +339,8 @@ void osd_repairs_step(struct osd *o)
         const bool may_try = rotten_may_try(pg);
         if (may_try && !r->is_told && rotten_is_lost(pg, r))
             r->is_told = osd_repair_tell_loss(o, &r->id);
-        if (may_try && repair_begin(pg, &r->id, true))
-            r->tries++;
-        else
-            r->waits++;
+        const bool has_begun = may_try && repair_begin(pg, &r->id, true);
+        r->tries += has_begun;
+        r->waits = has_begun ? 0 : r->waits + 1;
     }
 }
