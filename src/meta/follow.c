@@ -181,7 +181,7 @@ static void follow_step(struct task *task)
     }
     if (!f->running)
         return;
-    if (f->to == 0 && !f->upstream(f->arg, f->place++, &f->to)) {
+    if (f->to == 0 && !f->upstream(f->arg, f->place++, f->attempt, &f->to)) {
         pause_then_retry(f);
         return;
     }
@@ -199,8 +199,11 @@ void follow_run(struct follow *f, bool run)
     if (run == f->running)
         return;
     f->running = run;
-    if (run && f->rpc.done == NULL) /* else an answer goes on with the pass */
+    if (run && f->rpc.done == NULL) { /* else an answer goes on with the pass */
         pass_begin(f, false);
+        f->to = f->way_back = 0; /* they may have left long ago */
+        f->attempt = 0;
+    }
     loop_wake(f->loop, &f->task);
 }
 

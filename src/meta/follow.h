@@ -1,12 +1,12 @@
 /*
  * Following the state from afar: rows from another node (meta/watch.h), put together to maps.
  *
- * Promise: on_rows() comes with whole states only, each as of one revision, never older than the
+ * Promise: on_map() comes with whole states only, each as of one revision, never older than the
  * last. How: rows of a pass over several chunks may mix revisions; they are kept aside, and another
  * pass from the first chunk's revision on follows, until a pass sees one revision only.
  *
- * Threading: the control loop. Every wait ends: the request has a deadline, then another node is
- * asked.
+ * Threading: the control loop. Every wait ends: the request has a deadline, then `upstream` is
+ * asked for a node.
  */
 
 #ifndef META_FOLLOW_H
@@ -19,7 +19,7 @@ struct follow {
     struct loop *loop;
     struct net *net;
     /* Whom to ask: any number is somebody, the next one usually somebody else. False: nobody. */
-    bool (*upstream)(void *arg, uint32_t place, net_endpoint *out);
+    bool (*upstream)(void *arg, uint32_t place, uint32_t failures, net_endpoint *out);
     bool (*is_second_best)(void *arg,
                            net_endpoint e); /* then others are tried at leisure; may be NULL */
     const struct map *(*base)(void *arg);   /* what we have, or NULL */
@@ -30,7 +30,7 @@ struct follow {
         exists; /* a revision that the leader has named: who has no news below it is left. 0: unknown */
 
     /* Private. */
-    bool running, sent, failed;
+    bool running, sent;
     uint32_t attempt;      /* failures in a row */
     uint32_t idle;         /* answers of an older program in a row that had no news */
     uint32_t place;        /* of the next one to be tried */

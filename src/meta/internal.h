@@ -45,7 +45,7 @@ enum {
     META_TICK_MS = 100,
     META_STEP_DOWN_MS = 1000, /* then it is given up, and this node leads on */
     META_CALL_HOME_MS = 500, /* between rounds of calls to nodes that are there and do not report */
-    /* After an attempt to reach a node has failed; the next one takes less. */
+    /* After an attempt to reach a node has failed; the next one takes less, unless the node is only overloaded. */
     META_MISSED_MS = 6000,
     META_STRAY_MS = 3000,       /* after a node turned to us and not to the leader */
     META_LEADER_LOST_MS = 2000, /* a member that no leader answers for so long asks around */

@@ -8,7 +8,7 @@
  * not heard now, and nobody for shrinking before he is dead; in between all stays as it is.
  *
  * Who: the leader; then whoever is in a location that has no voter yet; then who is a voter
- * already, then who is a standby, then the lowest id. Who is being drained comes after all others
+ * already, then who is a standby, then the lowest id; who has failed to catch up comes after these. Who is being drained comes after all others
  * that live, the leader too: it votes only while there would not be three without it.
  *
  * In which order:

@@ -289,20 +289,24 @@ static enum calls_route route(void *arg, uint32_t attempts, net_endpoint *to)
 static int resolve_control(struct meta *m, uint64_t id, struct loop_addr *out);
 
 /*
- * Who hears the leader takes the news from a voter: that makes no chains, and no circles that show only when there are news.
- * After a failure it is the leader, which is known to answer.
+ * Who hears the leader chooses a voter: a circle of followers would show only when there are news.
+ * After every third failure it is the leader itself, for that may be the only one in reach.
  */
-static bool follow_upstream(void *arg, uint32_t place, net_endpoint *out)
+static bool follow_upstream(void *arg, uint32_t place, uint32_t failures, net_endpoint *out)
 {
     struct meta *m = arg;
     struct loop_addr addr;
 
     if (!meta_hears_leader(m) || m->voters_count == 0 || meta_leading(m))
         return any_node(m, m->config.node + place, out);
-    const uint32_t voter = m->voters[(m->config.node + place) % m->voters_count];
-    const bool will_do = m->follow.attempt % 2 == 0 && voter != m->config.node &&
-                         resolve_control(m, voter, &addr) == 0;
-    *out = net_endpoint_make(NET_CONTROL, will_do ? voter : meta_leader(m));
+    *out = net_endpoint_make(NET_CONTROL, meta_leader(m));
+    for (uint32_t i = 0; i < m->voters_count && failures % 3 != 2; i++) {
+        const uint32_t id = m->voters[(m->config.node + place + i) % m->voters_count];
+        if (id != m->config.node && meta_node_is_up(m, id) && resolve_control(m, id, &addr) == 0) {
+            *out = net_endpoint_make(NET_CONTROL, id);
+            break;
+        }
+    }
     return true;
 }
 

@@ -48,8 +48,9 @@ static bool any_node(struct meta_remote *m, uint32_t place, net_endpoint *out)
     return true;
 }
 
-static bool follow_upstream(void *arg, uint32_t place, net_endpoint *out)
+static bool follow_upstream(void *arg, uint32_t place, uint32_t failures, net_endpoint *out)
 {
+    (void)failures;
     return any_node(arg, place, out);
 }
 

@@ -380,9 +380,9 @@ static void peer_attempt_failed(struct peer *p, struct attempt *a)
 
     /* A node that returns gets a connection from every OSD to each of its own. If all gave up before their turn, it would
      * shake hands for ever with nobody. */
-    if (!a->overdue || !a->shaking || net_endpoint_kind(p->endpoint) != NET_OSD)
+    if (!a->shaking || net_endpoint_kind(p->endpoint) != NET_OSD)
         p->shakes_late = 0;
-    else if (p->shakes_late < NET_SHAKE_DOUBLINGS)
+    else if (a->overdue && p->shakes_late < NET_SHAKE_DOUBLINGS)
         p->shakes_late++;
     p->attempt = NULL;
     attempt_abandon(a);

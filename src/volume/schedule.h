@@ -19,7 +19,7 @@ struct schedule_job {
 };
 
 /* What this node has to do next. Images behind `last` have their turn first, so one whose snapshots
- * fail holds up no others. Pure. */
+ * fail does not keep others from theirs. Pure. */
 struct schedule_job schedule_next(const struct map *m, uint32_t node, uint64_t wall_ms,
                                   uint64_t last);
 

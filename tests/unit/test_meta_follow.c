@@ -21,9 +21,9 @@ void rpc_call_start(struct net *n, struct rpc_call *c)
     asked = c;
 }
 
-static bool upstream(void *arg, uint32_t place, net_endpoint *out)
+static bool upstream(void *arg, uint32_t place, uint32_t failures, net_endpoint *out)
 {
-    (void)arg;
+    (void)arg, (void)failures;
     *out = net_endpoint_make(NET_CONTROL, 1 + place);
     return true;
 }
@@ -155,6 +155,24 @@ static void who_hears_no_leader_is_left_only_for_one_that_answers(void **state)
     expect_asked(5);
 }
 
+static bool is_the_first(void *arg, net_endpoint e)
+{
+    (void)arg;
+    return net_endpoint_id(e) == 1;
+}
+
+static void who_is_second_best_is_left_when_it_has_no_news(void **state)
+{
+    (void)state;
+    follow.is_second_best = is_the_first;
+    answer(6, false);
+    expect_asked(1);
+    for (uint32_t i = 0; i < 2; i++) {
+        answer(6, false);
+        expect_asked(2);
+    }
+}
+
 static void a_program_below_the_level_is_not_followed(void **state)
 {
     (void)state;
@@ -183,6 +201,7 @@ int main(void)
         TEST(a_pass_ends_no_earlier_than_its_newest_row),
         TEST(a_chunk_that_waits_is_not_taken_for_the_first),
         TEST(who_hears_no_leader_is_left_only_for_one_that_answers),
+        TEST(who_is_second_best_is_left_when_it_has_no_news),
         TEST(a_program_below_the_level_is_not_followed),
         TEST(a_level_above_ours_is_followed),
     };
