@@ -175,10 +175,11 @@ static void send_on_done(struct client_op *op)
     struct cache_send *s = container_of(op, struct cache_send, op);
     struct client_cache *k = s->cache;
     struct loop *l = k->client->loop;
+    const struct map_image *row = cache_row(k);
 
     s->is_sent = false;
     k->sent_count--;
-    if (cache_row(k) != NULL && cache_row(k)->many_writers) /* no OSD would refuse the next ones */
+    if (row != NULL && row->many_writers) /* no OSD would refuse the next ones */
         k->state = CACHE_BROKEN;
     if (op->result == 0) {
         k->has_told_refusal = false;

@@ -15,10 +15,10 @@
 
 struct survey {
     /* Set by the caller. */
-    void (*done)(
-        struct survey *s); /* once, from the top of the stack: see which questions are back */
-    void (*release)(
-        struct survey *s); /* later: its memory, and that of its questions, is the caller's again */
+    /* Once, from the top of the stack: see which questions are back. */
+    void (*done)(struct survey *s);
+    /* Later: its memory, and that of its questions, is the caller's again. */
+    void (*release)(struct survey *s);
 
     uint32_t silent; /* questions that are not back */
 

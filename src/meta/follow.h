@@ -20,14 +20,14 @@ struct follow {
     struct net *net;
     /* Whom to ask: any number is somebody, the next one usually somebody else. False: nobody. */
     bool (*upstream)(void *arg, uint32_t place, uint32_t failures, net_endpoint *out);
-    bool (*is_second_best)(void *arg,
-                           net_endpoint e); /* then others are tried at leisure; may be NULL */
-    const struct map *(*base)(void *arg);   /* what we have, or NULL */
+    /* True: others are tried at leisure. May be NULL. */
+    bool (*is_second_best)(void *arg, net_endpoint e);
+    const struct map *(*base)(void *arg); /* what we have, or NULL */
     void (*on_map)(void *arg, const struct map *map, struct slice rows, bool whole);
     void (*leader)(void *arg, uint32_t leader);
     void *arg;
-    uint64_t
-        exists; /* a revision that the leader has named: who has no news below it is left. 0: unknown */
+    /* A revision that the leader has named: who has no news below it is left. 0: unknown. */
+    uint64_t exists;
 
     /* Private. */
     bool running, sent;

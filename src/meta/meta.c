@@ -286,8 +286,6 @@ static enum calls_route route(void *arg, uint32_t attempts, net_endpoint *to)
     return any_node(m, m->config.node + attempts, to) ? CALLS_THERE : CALLS_NOWHERE;
 }
 
-static int resolve_control(struct meta *m, uint64_t id, struct loop_addr *out);
-
 /*
  * Who hears the leader chooses a voter: a circle of followers would show only when there are news.
  * After every third failure it is the leader itself, for that may be the only one in reach.
@@ -302,8 +300,9 @@ static bool follow_upstream(void *arg, uint32_t place, uint32_t failures, net_en
     *out = net_endpoint_make(NET_CONTROL, meta_leader(m));
     for (uint32_t i = 0; i < m->voters_count && failures % 3 != 2; i++) {
         const uint32_t id = m->voters[(m->config.node + place + i) % m->voters_count];
-        if (id != m->config.node && meta_node_is_up(m, id) && resolve_control(m, id, &addr) == 0) {
-            *out = net_endpoint_make(NET_CONTROL, id);
+        const net_endpoint voter = net_endpoint_make(NET_CONTROL, id);
+        if (id != m->config.node && meta_node_is_up(m, id) && meta_resolve(m, voter, &addr) == 0) {
+            *out = voter;
             break;
         }
     }
@@ -689,8 +688,8 @@ static void look_at_raft(struct meta *m, uint64_t now)
                !is_member(m, &s) || s.leader == 0 ||
                    now - m->leader_ns > META_LEADER_LOST_MS * NS_PER_MS);
     leader = meta_leader(m);
-    watch_set_leader(&m->watch,
-                     meta_hears_leader(m) ? leader : 0); /* else who follows us looks for another */
+    /* Who follows us looks for another node if we name none. */
+    watch_set_leader(&m->watch, meta_hears_leader(m) ? leader : 0);
     if (leader == m->leader)
         return;
     m->leader = leader;

@@ -84,19 +84,19 @@ static int control_judge(void *arg, const struct net_claim *claim)
 
 static int control_start_meta(struct node *n)
 {
-    struct net_config net = {
-        .loop = n->control.loop,
-        .identity = n->net_identity,
-        .self = net_endpoint_make(NET_CONTROL, n->identity.node),
-        .incarnation = n->incarnation,
-        .requests_max =
-            4 * WATCHERS_MAX, /* half are for clients, and each that waits for news has one */
-        .resolve = control_resolve,
-        .handle = control_handle,
-        .peer_up = control_peer_up,
-        .peer_lost = control_peer_lost,
-        .judge = control_judge,
-        .arg = n};
+    /* Half are for clients, and each that waits for news has one. */
+    const uint32_t requests_max = 4 * WATCHERS_MAX;
+    struct net_config net = {.loop = n->control.loop,
+                             .identity = n->net_identity,
+                             .self = net_endpoint_make(NET_CONTROL, n->identity.node),
+                             .incarnation = n->incarnation,
+                             .requests_max = requests_max,
+                             .resolve = control_resolve,
+                             .handle = control_handle,
+                             .peer_up = control_peer_up,
+                             .peer_lost = control_peer_lost,
+                             .judge = control_judge,
+                             .arg = n};
     int result = net_create(&net, &n->control_net);
     if (result < 0)
         return result;

@@ -161,8 +161,8 @@ static void repair_on_done(struct osd_copy *c)
     /* The one that was asked first has failed, and a bad sector may take another longer than we wait. */
     bad_note(c->pg, &c->st.id, c->result == -ETIMEDOUT && c->from == 0 ? -EBADMSG : c->result);
     MARK_IF(c->result == -EAGAIN, repair_is_overtaken);
-    if (c->result == -EAGAIN &&
-        osd_pg_acting(c->pg)) /* no write overtakes a primary: versions may differ */
+    /* No write overtakes a primary: the versions may differ. */
+    if (c->result == -EAGAIN && osd_pg_acting(c->pg))
         osd_compare_suspect(c->pg, &c->st.id);
     if (c->result == 0) {
         MARK(repair_from_another_copy);
