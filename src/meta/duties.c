@@ -878,7 +878,8 @@ static void run_doubling(const struct duties *d, uint64_t now, const struct map 
 
 /* ---- Stale rows ---- */
 
-/* Whoever is not to be recovered holds up the removal of tombstones for nothing. */
+/* Whoever is not to be recovered holds up the removal of tombstones for nothing, once its place is taken. Until then
+ * it may have the last good copy of a block. */
 static bool is_forgettable(struct duties *d, uint64_t now, const struct map *map,
                            const struct map_pg *g, uint32_t osd)
 {
@@ -889,7 +890,7 @@ static bool is_forgettable(struct duties *d, uint64_t now, const struct map *map
         return true;
     if (!m->up)
         return now - o->down_since_ns >= ns_forget;
-    return !has(g->target, g->target_count, osd);
+    return !has(g->target, g->target_count, osd) && g->set_count >= g->target_count;
 }
 
 static void list_forgets(struct duties *d, uint64_t now, const struct map *map,

@@ -41,6 +41,15 @@ static void salvage_read(struct osd_copy *c)
     store_read_start(c->osd->store, &c->sr);
 }
 
+/* Who has left S keeps its copy while one is missing. */
+static bool salvage_asks(const struct osd_copy *c, uint32_t osd)
+{
+    const struct osd_pg *pg = c->pg;
+
+    return c->gives_up || osd_pg_in_set(pg, osd) ||
+           (pg->view.set_count < pg->replicas && map_pg_stale(&pg->view, osd) != NULL);
+}
+
 static bool salvage_fetch_next(struct osd_copy *c)
 {
     struct osd_salvage *s = &c->salvage;
@@ -48,7 +57,7 @@ static bool salvage_fetch_next(struct osd_copy *c)
 
     for (const struct map_osd *osd = map->osds; osd < map->osds + map->osds_count; osd++) {
         if (osd->id > s->source && osd->id != c->osd->config.id && osd->up &&
-            (c->gives_up || osd_pg_in_set(c->pg, osd->id))) {
+            salvage_asks(c, osd->id)) {
             s->source = osd->id;
             osd_copy_fetch_block(c, osd->id, s->block);
             return true;

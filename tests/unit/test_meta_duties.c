@@ -800,6 +800,24 @@ static void rows_of_who_will_not_come_back_are_forgotten(void **unused)
     world_close(&w);
 }
 
+static void who_has_left_is_remembered_until_its_place_is_taken(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 4);
+    add_pgs(&w);
+    w.pgs[3].set_count = 2;
+    w.pgs[3].stale_count = 1;
+    w.pgs[3].stale[0] = (struct map_stale){4, 77};
+    pass_ms(&w, 600);
+    assert_int_equal(w.out.changes_count, 0);
+    w.pgs[3].target_count = 2; /* nobody is there to take it */
+    w.map.revision++;
+    pass_ms(&w, 600);
+    assert_int_equal(w.out.changes_count, 1);
+    world_close(&w);
+}
+
 /* ---- Members ---- */
 
 /* Do what is asked, as Raft would; the number of steps. At each the group must be one that no
@@ -1684,6 +1702,7 @@ int main(void)
         cmocka_unit_test(who_is_silent_to_the_leader_too_is_no_side),
         cmocka_unit_test(a_voter_that_reaches_who_does_not_reach_us_shall_lead),
         cmocka_unit_test(rows_of_who_will_not_come_back_are_forgotten),
+        cmocka_unit_test(who_has_left_is_remembered_until_its_place_is_taken),
         cmocka_unit_test(voters_are_one_three_or_five_and_two_stand_by),
         cmocka_unit_test(nodes_that_never_started_are_no_members_and_make_no_size),
         cmocka_unit_test(a_voter_that_is_silent_for_long_is_replaced),
