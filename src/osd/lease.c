@@ -39,7 +39,7 @@ struct osd_lease_call {
     uint32_t to;
     uint64_t *queue; /* PGs, the next one last: those that began just now go first */
     uint32_t queue_count, queue_size;
-    bool is_behind; /* a period has begun, and there is more than a message of the last one */
+    bool is_behind; /* a period has begun, and messages had no room for all of the last one */
     bool busy;
     uint64_t sent_ns;
     uint64_t unanswered_ns[OSD_SILENT]; /* when the last ones in a row were sent; 0: answered */
@@ -236,7 +236,7 @@ void osd_lease_want(const struct osd_pg *pg)
 void osd_leases_renew(struct osd *o)
 {
     for (struct osd_lease_call *c = o->lease_calls; c != NULL; c = c->next)
-        c->is_behind = c->queue_count >= LEASE_ITEMS_MAX;
+        c->is_behind = c->queue_count >= (c->count == LEASE_ITEMS_MAX ? 1 : LEASE_ITEMS_MAX);
     list_for_each (pos, &o->pgs_list) {
         const struct osd_pg *pg = container_of(pos, struct osd_pg, link);
         if (osd_pg_acting(pg))

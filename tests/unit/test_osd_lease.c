@@ -159,6 +159,22 @@ static void each_pg_gets_its_leases_however_many_we_lead(void **state)
     free(pgs);
 }
 
+static void what_a_period_leaves_over_is_not_buried_by_the_next(void **state)
+{
+    (void)state;
+    struct map_pg *pgs = lead_many(MESSAGE_PGS + 50);
+
+    world_run(500);
+    for (int period = 0; period < 16; period++) {
+        world_run(500);
+        grant_next(2);
+        grant_next(3);
+    }
+    for (uint32_t i = 0; i < MESSAGE_PGS + 50; i++)
+        assert_true(osd_leased(osd_pg_find(world->osd, 2ull << 32 | i)));
+    free(pgs);
+}
+
 /* There is always one of another epoch in the queue when a period begins. */
 static void who_changes_all_the_time_costs_the_others_no_lease(void **state)
 {
@@ -524,6 +540,7 @@ int main(void)
         TEST(a_lease_of_an_earlier_reign_does_not_count),
         TEST(a_lease_that_is_on_its_way_is_given_back_too),
         TEST(each_pg_gets_its_leases_however_many_we_lead),
+        TEST(what_a_period_leaves_over_is_not_buried_by_the_next),
         TEST(who_changes_all_the_time_costs_the_others_no_lease),
         TEST(a_pg_that_begins_while_others_ask_has_its_leases_at_once),
         TEST(who_refuses_is_not_asked_again_at_once),
