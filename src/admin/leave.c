@@ -401,9 +401,9 @@ static bool has_vote(const struct raft_core_status *raft, uint32_t node)
     return false;
 }
 
-/* Who is drained may keep its vote to the end: it goes when it does not lead, and the others are a
- * majority without it. */
-static bool vote_is_needed(struct admin *a, const struct map_node *n)
+/* Who is drained or down may keep its vote to the end: it goes when it does not lead, and the others are a
+ * majority without it. Else one that is down could come back just in time to vote for its own end. */
+static bool vote_is_needed(struct admin *a, const struct map_node *n, bool is_up)
 {
     struct raft_core_status raft;
     struct stop s = {.map = a->map};
@@ -415,7 +415,21 @@ static bool vote_is_needed(struct admin *a, const struct map_node *n)
     s.nodes[n - s.map->nodes] = true;
     count_voters(&s, a);
     free(s.nodes);
-    return !n->leaving || raft.leader == n->id || 2 * s.voters_left <= s.voters;
+    return (is_up && (!n->leaving || raft.leader == n->id)) || 2 * s.voters_left <= s.voters;
+}
+
+static void say_vote_is_needed(const char *node, bool is_up, struct problem *p)
+{
+    if (is_up) {
+        problem_set(p, PROBLEM_EXISTS, "has_vote", "node %.100s is up and its vote is needed",
+                    node);
+        problem_action(p, "run skerry node drain %.100s first", node);
+    } else {
+        problem_set(p, PROBLEM_EXISTS, "has_vote", "node %.100s is down and its vote is needed",
+                    node);
+        problem_action(p, "start the voters that are down; if they are lost, see skerry help "
+                          "recover");
+    }
 }
 
 void admin_node_remove(struct admin_op *op)
@@ -426,10 +440,8 @@ void admin_node_remove(struct admin_op *op)
     const bool is_up = n != NULL && a->config.node_is_up(a->config.arg, n->id);
 
     op->u.call.command.keep = is_up ? a->map->nodes_count - 1 : 0;
-    if (is_up && vote_is_needed(a, n)) {
-        problem_set(&p, PROBLEM_EXISTS, "has_vote", "node %.100s is up and its vote is needed",
-                    op->name);
-        problem_action(&p, "run skerry node drain %.100s first", op->name);
+    if (n != NULL && vote_is_needed(a, n, is_up)) {
+        say_vote_is_needed(op->name, is_up, &p);
         admin_answer_problem(op, &p);
         return;
     }

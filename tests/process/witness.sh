@@ -100,6 +100,10 @@ stop 2
 ask volume create later >/dev/null || fail "nothing can be changed when a node dies while another is drained"
 expect 10 '.nodes.up == 2' "nobody notices a dead node"
 refused 4 "its vote is needed" "$skerry" --admin "$dir/n1.sock" node remove n3
+stop 3
+expect 10 '.nodes.up == 1' "nobody notices a second dead node"
+refused 4 "is down and its vote is needed" "$skerry" --admin "$dir/n1.sock" node remove n3
+start 3
 start 2
 expect 30 "$whole" "not whole after a node was away during a drain"
 ask node remove n3 >/dev/null || fail "a drained node is not removed"
