@@ -16,6 +16,7 @@ void gw_buffers_init(struct gw_buffers *b, struct loop *loop, uint64_t memory_ma
     const uint32_t large_count = buffers_count(memory_max / 4 * 3, large);
 
     *b = (struct gw_buffers){.loop = loop};
+    list_init(&b->sated);
     b->large_max = large_count / 4 < large.count_min ? large.count_min : large_count / 4;
     pool_init(&b->pools[GW_BUFFER_SMALL], small_count, small.size, 4096);
     pool_init(&b->pools[GW_BUFFER_LARGE], large_count, large.size, 4096);
@@ -58,12 +59,21 @@ uint64_t gw_buffers_bytes_max(const struct gw_buffers *b)
     return small->count * small->item_size + large->count * large->item_size;
 }
 
+bool gw_buffers_are_awaited(const struct gw_buffers *b, enum gw_buffer_size size)
+{
+    const bool are_all_taken = b->pools[size].used == b->pools[size].count;
+
+    return b->waiting_count[size] > 0 ||
+           (size == GW_BUFFER_LARGE && are_all_taken && !list_empty(&b->sated));
+}
+
 /* ---- Those who take and wait ---- */
 
 void gw_share_init(struct gw_share *share, struct gw_buffers *b, struct task *task)
 {
     *share = (struct gw_share){.buffers = b, .group = b->groups, .task = task};
     list_init(&share->link);
+    list_init(&share->sated_link);
 }
 
 void gw_share_set_pool(struct gw_share *share, uint32_t pool)
@@ -73,7 +83,13 @@ void gw_share_set_pool(struct gw_share *share, uint32_t pool)
 
 static bool share_is_used_up(const struct gw_share *share, enum gw_buffer_size size)
 {
-    return size == GW_BUFFER_LARGE && share->held[size] >= share->buffers->large_max;
+    const uint32_t held = share->held[size];
+
+    if (size != GW_BUFFER_LARGE || held == 0)
+        return false;
+    const struct pool *all = &share->buffers->pools[size];
+    return held >= share->buffers->large_max || held >= 2 * (all->count - all->used) ||
+           held >= 2 * (share->group->held_max[size] - share->group->held[size]);
 }
 
 /* The first in the queue of the group that has fewest; NULL: nobody waits. */
@@ -119,11 +135,20 @@ void gw_buffer_put(struct gw_share *share, enum gw_buffer_size size, void *buf)
     share->group->held[size]--;
     pool_put(&share->buffers->pools[size], buf);
     buffers_wake_next(share->buffers, size);
+
+    struct list *sated = size == GW_BUFFER_LARGE ? list_pop(&share->buffers->sated) : NULL;
+    if (sated != NULL)
+        loop_wake(share->buffers->loop, container_of(sated, struct gw_share, sated_link)->task);
 }
 
 void gw_buffer_wait(struct gw_share *share, enum gw_buffer_size size)
 {
-    if (share_is_used_up(share, size) || !list_empty(&share->link))
+    if (share_is_used_up(share, size)) {
+        gw_buffer_stop_waiting(share); /* its share may have shrunk while it queued */
+        list_push(&share->buffers->sated, &share->sated_link);
+        return;
+    }
+    if (!list_empty(&share->link))
         return;
     share->wanted = size;
     share->buffers->waiting_count[size]++;
@@ -132,6 +157,7 @@ void gw_buffer_wait(struct gw_share *share, enum gw_buffer_size size)
 
 void gw_buffer_stop_waiting(struct gw_share *share)
 {
+    list_remove(&share->sated_link);
     if (list_empty(&share->link))
         return;
     list_remove(&share->link);

@@ -3,7 +3,7 @@
  *
  * Whoever finds none queues, and is served before anybody who comes later. One connection never has
  * more than its share of the large ones; when it has that it does not queue, for what it waits for
- * is its own. Nothing locks up as long as no request that has a buffer waits for another one: that
+ * is its own. The share is at most twice of what is free, so that those who are slow to give back leave some to others. Nothing locks up as long as no request that has a buffer waits for another one: that
  * is for each protocol to see to.
  *
  * What waits for a pool that is down keeps its buffers. So connections may say which pool they use. Then each pool has a
@@ -36,6 +36,7 @@ struct gw_buffers {
     struct gw_group groups[GW_GROUPS];  /* the first: of who names no pool */
     uint32_t waiting_count[GW_BUFFER_SIZES];
     uint32_t large_max; /* of one connection */
+    struct list sated;  /* gw_share.sated_link: who has its share, and wants more if that grows */
 };
 
 /* What a connection has of them, and its place in a queue. */
@@ -45,6 +46,7 @@ struct gw_share {
     struct task *task; /* woken when it is its turn */
     uint32_t held[GW_BUFFER_SIZES];
     struct list link; /* in group.waiting[wanted] */
+    struct list sated_link;
     enum gw_buffer_size wanted;
 };
 
@@ -62,6 +64,7 @@ void gw_buffers_deinit(struct gw_buffers *b);
 uint32_t gw_buffers_count(const struct gw_buffers *b); /* of both sizes, free or not */
 uint64_t gw_buffers_bytes(const struct gw_buffers *b); /* in use */
 uint64_t gw_buffers_bytes_max(const struct gw_buffers *b);
+bool gw_buffers_are_awaited(const struct gw_buffers *b, enum gw_buffer_size size);
 
 void gw_share_init(struct gw_share *share, struct gw_buffers *b, struct task *task);
 void gw_share_set_pool(struct gw_share *share, uint32_t pool); /* before it takes any; 0: none */

@@ -70,6 +70,7 @@ static void socket_receive(struct gw_socket *s, void *buf, size_t len, bool is_d
 
     s->is_receiving = true;
     s->is_direct = is_direct;
+    s->receive_len = len;
     stage_recv(&s->stage, &s->receive, buf, len);
 }
 

@@ -32,6 +32,7 @@ struct gw_socket {
     bool is_direct;            /* the last receive did not go into rx */
     uint32_t rx_start, rx_end; /* what of rx is not used yet */
     uint32_t rx_size;
+    size_t receive_len; /* that was asked for last */
     uint8_t *rx;
 };
 

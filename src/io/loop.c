@@ -546,6 +546,11 @@ bool loop_conn_is_over(const struct loop_conn *c)
     return !c->loop->dead && c->loop->backend->conn_is_over(c);
 }
 
+uint32_t loop_conn_unread(const struct loop_conn *c)
+{
+    return c->loop->dead ? 0 : c->loop->backend->conn_unread(c);
+}
+
 uint64_t loop_conn_age_ns(const struct loop_conn *c)
 {
     return c->loop->backend->conn_age_ns(c);

@@ -239,6 +239,7 @@ int os_listen(struct loop *l, const struct loop_addr *addr, struct loop_listener
 int os_listen_unix(struct loop *l, const char *path, struct loop_listener **out);
 void os_conn_peer(const struct loop_conn *c, struct loop_addr *out);
 bool os_conn_is_over(const struct loop_conn *c);
+uint32_t os_conn_unread(const struct loop_conn *c);
 uint64_t os_conn_age_ns(const struct loop_conn *c);
 void os_conn_move(struct loop_conn *c, struct loop *to);
 int os_conn_release(struct loop_conn *c);
@@ -260,6 +261,6 @@ void os_socket_end(int fd);
     .dir_sync = os_dir_sync, .dir_list = os_dir_list, .rename = os_rename, .unlink = os_unlink,    \
     .disk_free = os_disk_free, .listen = os_listen, .listen_unix = os_listen_unix,                 \
     .conn_peer = os_conn_peer, .conn_is_over = os_conn_is_over, .conn_age_ns = os_conn_age_ns,     \
-    .conn_release = os_conn_release
+    .conn_unread = os_conn_unread, .conn_release = os_conn_release
 
 #endif /* IO_OS_H */

@@ -4,6 +4,7 @@
 #include <netinet/tcp.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -109,6 +110,13 @@ void os_conn_peer(const struct loop_conn *base, struct loop_addr *out)
 bool os_conn_is_over(const struct loop_conn *base)
 {
     return shared_is_over(((const struct os_conn *)base)->fd);
+}
+
+uint32_t os_conn_unread(const struct loop_conn *base)
+{
+    int bytes = 0;
+
+    return ioctl(((const struct os_conn *)base)->fd, FIONREAD, &bytes) == 0 ? (uint32_t)bytes : 0;
 }
 
 /* Before anything is sent, the kernel counts the time since the last sending from the handshake. */

@@ -986,6 +986,27 @@ static void who_is_accepted_late_is_as_old_as_it_is(void **state)
     contract_pair_close(&p);
 }
 
+static void what_is_not_read_yet_is_counted(void **state)
+{
+    struct contract_env *env = *state;
+    struct contract_pair p;
+    struct contract_op sent, received;
+    char text[] = "hello", first[2];
+    const struct iovec iov = {text, 5};
+
+    contract_pair_open(env, &p);
+    assert_int_equal(loop_conn_unread(p.server), 0);
+    contract_op_init(&sent);
+    contract_op_init(&received);
+    loop_send(env->loop, &sent.op, p.client, &iov, 1);
+    assert_int_equal(contract_wait(env, &sent), 5);
+    contract_rest(env, 100 * NS_PER_MS);
+    loop_recv(env->loop, &received.op, p.server, first, sizeof(first));
+    const int64_t len = contract_wait(env, &received);
+    assert_int_equal(loop_conn_unread(p.server), 5 - len);
+    contract_pair_close(&p);
+}
+
 static void a_receive_gets_what_there_is_and_then_the_end(void **state)
 {
     struct contract_env *env = *state;
@@ -1462,6 +1483,7 @@ static void a_halted_loop_calls_nobody_and_lets_nothing_through(void **state)
         CONTRACT_TEST(connecting_where_nobody_listens_is_refused, s, t),                         \
         CONTRACT_TEST(a_port_is_taken_while_it_is_listened_on_and_free_after, s, t),             \
         CONTRACT_TEST(each_side_knows_its_peer, s, t),                                           \
+        CONTRACT_TEST(what_is_not_read_yet_is_counted, s, t),                                    \
         CONTRACT_TEST(who_is_accepted_late_is_as_old_as_it_is, s, t),                            \
         CONTRACT_TEST(a_receive_gets_what_there_is_and_then_the_end, s, t),                      \
         CONTRACT_TEST(a_big_send_arrives_whole_through_small_receives, s, t),                    \

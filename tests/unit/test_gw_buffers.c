@@ -24,6 +24,7 @@ static struct {
     struct sim *sim;
     struct loop *loop;
     struct gw_buffers buffers;
+    enum gw_buffer_size size; /* that all want */
     struct user users[USERS];
 } world;
 
@@ -32,9 +33,9 @@ static void user_step(struct task *task)
     struct user *u = container_of(task, struct user, task);
 
     for (; u->wants > 0; u->wants--) {
-        u->bufs[u->has] = gw_buffer_get(&u->share, GW_BUFFER_SMALL);
+        u->bufs[u->has] = gw_buffer_get(&u->share, world.size);
         if (u->bufs[u->has] == NULL) {
-            gw_buffer_wait(&u->share, GW_BUFFER_SMALL);
+            gw_buffer_wait(&u->share, world.size);
             return;
         }
         u->has++;
@@ -55,7 +56,7 @@ static void want(struct user *u, uint32_t count)
 
 static void give_back(struct user *u)
 {
-    gw_buffer_put(&u->share, GW_BUFFER_SMALL, u->bufs[--u->has]);
+    gw_buffer_put(&u->share, world.size, u->bufs[--u->has]);
 }
 
 /* User i is of pool 1 + i % POOLS. */
@@ -64,6 +65,7 @@ static int setup(void **state)
     const struct gw_buffer_kind kind = {4096, COUNT};
 
     (void)state;
+    world.size = GW_BUFFER_SMALL;
     world.sim = sim_create(&(struct sim_config){.seed = 1});
     world.loop = sim_loop_create(sim_host_create(world.sim, 1));
     gw_buffers_init(&world.buffers, world.loop, 0, kind, kind);
@@ -139,6 +141,68 @@ static void nobody_waits_for_a_buffer_that_it_may_have(void **state)
     }
 }
 
+static void who_keeps_large_ones_leaves_some_to_others(void **state)
+{
+    struct user *well = &world.users[0];
+
+    (void)state;
+    world.size = GW_BUFFER_LARGE;
+    for (struct user *stuck = well + 1; stuck < world.users + USERS; stuck++)
+        gw_share_set_pool(&stuck->share, 1);
+    for (uint32_t turn = 0; turn < COUNT; turn++) { /* at the same time */
+        for (struct user *stuck = well + 1; stuck < world.users + USERS; stuck++)
+            want(stuck, 1);
+        run();
+    }
+    want(well, 1);
+    run();
+    assert_int_equal(well->has, 1);
+}
+
+static void a_share_grows_when_others_give_back(void **state)
+{
+    struct user *first = &world.users[0], *second = first + POOLS;
+
+    (void)state;
+    world.size = GW_BUFFER_LARGE;
+    want(first, COUNT - 1);
+    run();
+    want(second, COUNT / 2);
+    run();
+    assert_true(second->has > 0 && second->wants > 0);
+    first->wants = 0;
+    while (first->has > 0)
+        give_back(first);
+    run();
+    assert_int_equal(second->wants, 0);
+}
+
+static void who_has_no_large_one_gets_any_that_is_free(void **state)
+{
+    struct prng p;
+
+    (void)state;
+    world.size = GW_BUFFER_LARGE;
+    prng_init(&p, 1);
+    for (uint32_t turn = 0; turn < 200000; turn++) {
+        struct user *u = &world.users[prng_below(&p, USERS)];
+        if (u->has > 0 && prng_chance(&p, 1, turn % 2000 < 1000 ? 2 : 1)) {
+            give_back(u);
+            want(u, 0);
+        } else if (u->has + u->wants < COUNT - 4) {
+            want(u, 1 + (uint32_t)prng_below(&p, 3));
+        }
+        if (prng_chance(&p, 3, 4))
+            continue;
+        run();
+        for (u = world.users; u < world.users + USERS; u++) {
+            assert_true(u->wants == 0 || u->has > 0 ||
+                        world.buffers.pools[GW_BUFFER_LARGE].used == COUNT ||
+                        u->share.group->held[GW_BUFFER_LARGE] == COUNT - COUNT / 8);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -147,6 +211,11 @@ int main(void)
         cmocka_unit_test_setup_teardown(in_one_pool_the_first_to_wait_is_the_first_to_be_served,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(nobody_waits_for_a_buffer_that_it_may_have, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(who_keeps_large_ones_leaves_some_to_others, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_share_grows_when_others_give_back, setup, teardown),
+        cmocka_unit_test_setup_teardown(who_has_no_large_one_gets_any_that_is_free, setup,
                                         teardown),
     };
 

@@ -30,7 +30,7 @@ struct peer {
     struct iovec iov;
     uint8_t *heard;
     size_t heard_start, heard_end; /* heard_start: what the test has taken */
-    bool is_sending, is_closed;
+    bool is_sending, is_closed, is_deaf;
 };
 
 struct rig {
@@ -145,7 +145,7 @@ static void release_all(struct rig *r)
 
 static void peer_receive(struct peer *p)
 {
-    if (!p->is_closed)
+    if (!p->is_closed && !p->is_deaf)
         loop_recv(p->rig->client_loop, &p->recv, p->conn, p->heard + p->heard_end,
                   BYTES_MAX - p->heard_end);
 }
@@ -1335,6 +1335,78 @@ static void write_that_is_too_old_is_not_done(void **state)
     rig_deinit(&r);
 }
 
+/* Some fifty of these fill what is read at once. */
+static void say_long_name(struct peer *p, enum nfs_procedure procedure)
+{
+    char name[201] = {0};
+
+    memset(name, 'n', sizeof(name) - 1);
+    arg_handle(p->rig, p->rig->root);
+    arg_text(p->rig, name);
+    say_call(p, procedure);
+}
+
+/* Its client may have gone on elsewhere, and made a file of that name again. */
+static void change_that_lay_in_the_socket_for_minutes_is_not_done(void **state)
+{
+    (void)state;
+    struct rig r;
+    struct peer *p = rig_init_mounted(&r);
+
+    r.holds = true;
+    for (uint32_t i = 0; i < 600; i++)
+        say_long_name(p, NFS_LOOKUP);
+    say_long_name(p, NFS_REMOVE);
+    run(&r, ENOUGH_MS);
+    for (uint32_t i = 0; i < 600; i++) /* two minutes; old questions do no harm */
+        release(&r);
+    assert_int_equal(r.held_count, 0);
+    assert_true(p->is_closed);
+    rig_deinit(&r);
+}
+
+static void write_that_was_read_and_found_no_memory_is_not_done_minutes_later(void **state)
+{
+    (void)state;
+    struct rig r;
+    struct peer *p = rig_init_mounted(&r);
+    uint8_t file[NFS_HANDLE_SIZE];
+
+    create(p, "a", file);
+    r.holds = true;
+    for (uint32_t i = 0; i < 64; i++) {
+        arg_handle(&r, r.root);
+        say_call(p, NFS_GETATTR);
+    }
+    say_write(p, file, 0, 100, 'w');
+    run(&r, 120 * 1000);
+    release(&r);
+    assert_true(p->is_closed);
+    assert_int_equal(r.held_count, 63);
+    release_all(&r);
+    rig_deinit(&r);
+}
+
+/* One call comes for each that is answered, and there are always more than one read takes. */
+static void backlog_that_moves_is_not_old(void **state)
+{
+    (void)state;
+    struct rig r;
+    struct peer *p = rig_init_mounted(&r);
+
+    r.holds = true;
+    for (uint32_t i = 0; i < 1500; i++) { /* five minutes */
+        say_long_name(p, NFS_REMOVE);
+        if (i == 200)
+            run(&r, ENOUGH_MS);
+        if (i >= 200)
+            release(&r);
+    }
+    assert_false(p->is_closed);
+    release_all(&r);
+    rig_deinit(&r);
+}
+
 /* What came meanwhile may be of clients that have gone on elsewhere long ago. */
 static void gateway_that_stood_still_does_no_old_writes(void **state)
 {
@@ -1949,6 +2021,42 @@ static void who_sends_slowly_makes_way_when_others_wait(void **state)
 }
 
 /* Else anybody could keep it from those who may use it, by a WRITE that never comes in whole. */
+static void who_takes_no_replies_makes_way_when_others_wait(void **state)
+{
+    (void)state;
+    struct rig r;
+    struct peer *p = rig_init_mounted(&r);
+    uint8_t file[NFS_HANDLE_SIZE];
+
+    create(p, "a", file);
+    say_write(p, file, 0, 1 << 20, 'x');
+    run(&r, 2000);
+    hear_written(p, 1 << 20);
+    for (uint32_t k = 1; k < PEERS - 1; k++) {
+        struct peer *deaf = peer_connect(&r, k);
+        deaf->is_deaf = true;
+        for (uint32_t i = 0; i < 20; i++) {
+            arg_handle(&r, file);
+            arg_words(&r, 3, 0u, 0u, 1u << 20);
+            say_call(deaf, NFS_READ);
+        }
+        arg_handle(&r, file);
+        ask(p, NFS_GETATTR, NFS_OK);
+        run(&r, 500);
+    }
+    for (uint32_t i = 0; i < 10; i++) { /* who is idle makes room for the next */
+        arg_handle(&r, file);
+        ask(p, NFS_GETATTR, NFS_OK);
+        run(&r, 1000);
+    }
+    say_write(p, file, 0, 100000, 'y');
+    run(&r, 5 * 1000);
+    assert_int_equal(p->heard_end, p->heard_start);
+    run(&r, 20 * 1000);
+    hear_written(p, 100000);
+    rig_deinit(&r);
+}
+
 static void who_has_no_export_gets_no_memory_for_data(void **state)
 {
     (void)state;
@@ -2097,6 +2205,9 @@ int main(void)
         cmocka_unit_test(end_of_a_write_is_told_without_its_client),
         cmocka_unit_test(write_that_is_refused_later_is_reported_too),
         cmocka_unit_test(write_that_is_too_old_is_not_done),
+        cmocka_unit_test(change_that_lay_in_the_socket_for_minutes_is_not_done),
+        cmocka_unit_test(write_that_was_read_and_found_no_memory_is_not_done_minutes_later),
+        cmocka_unit_test(backlog_that_moves_is_not_old),
         cmocka_unit_test(gateway_that_stood_still_does_no_old_writes),
         cmocka_unit_test(bytes_that_do_not_fit_their_write_are_garbage),
         cmocka_unit_test(call_that_is_sent_again_is_executed_once),
@@ -2113,6 +2224,7 @@ int main(void)
         cmocka_unit_test(depth_and_memory_are_bounded),
         cmocka_unit_test(who_sends_little_holds_no_memory),
         cmocka_unit_test(who_sends_slowly_makes_way_when_others_wait),
+        cmocka_unit_test(who_takes_no_replies_makes_way_when_others_wait),
         cmocka_unit_test(who_has_no_export_gets_no_memory_for_data),
         cmocka_unit_test(client_that_vanishes_gives_everything_back),
         cmocka_unit_test(idle_client_is_kept_for_minutes_and_a_stuck_one_is_not),

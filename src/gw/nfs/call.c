@@ -536,6 +536,13 @@ static void call_take_head(struct nfs_call *call)
     memcpy(call->buf, in->at, call->filled);
 }
 
+/* Its client may have sent it elsewhere meanwhile, and the owner forgotten that. Else it comes again. */
+static bool call_is_late(const struct nfs_conn *c, const struct onc_call *rpc)
+{
+    return loop_now(c->server->loop) - c->came_ns > NFS_LATE_MS * NS_PER_MS &&
+           rpc->program == ONC_NFS && nfs_changes((enum nfs_procedure)rpc->procedure);
+}
+
 struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
 {
     uint8_t refusal[64];
@@ -545,7 +552,7 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
     bool is_good = true, is_welcome = true;
 
     enum onc_verdict verdict = onc_call_parse(head, &rpc, &reply);
-    if (verdict == ONC_BROKEN) {
+    if (verdict == ONC_BROKEN || (verdict == ONC_FINE && call_is_late(c, &rpc))) {
         c->must_end = true;
         return NULL;
     }

@@ -69,14 +69,24 @@ static void conn_receive_body(struct nfs_conn *c, uint32_t len)
         gw_socket_receive_to(&c->socket, c->receiving->buf + c->receiving->filled, len);
 }
 
-/* What was received, and waits in the socket already when we ask for it, has come since we last
- * read; what comes while we wait, since the loop turned last. That may be long ago: it may stand
- * still. */
+/* What comes while we wait for it has come since the loop turned last. That may be long ago: it may stand
+ * still. What is in the socket already when we ask has come since we last read, unless we left it there. */
 static void conn_note_age(struct nfs_conn *c)
 {
-    const uint64_t turned_ns = c->server->tock_ns;
+    const uint64_t turned_ns = c->server->tock_ns, now = loop_now(c->server->loop);
+    const uint32_t len = (uint32_t)c->socket.receive.result;
+    struct nfs_backlog *b = &c->backlog;
 
-    c->came_ns = c->receive_since < turned_ns ? turned_ns : c->received_ns;
+    if (c->receive_since < turned_ns && b->len == 0)
+        b->noted_ns = turned_ns;
+    c->came_ns = b->len > 0 ? b->came_ns : b->noted_ns;
+    if (len < b->len) {
+        b->len -= len;
+        return;
+    }
+    *b = (struct nfs_backlog){.came_ns = b->noted_ns, .noted_ns = now};
+    if (len == c->socket.receive_len)
+        b->len = loop_conn_unread(c->socket.conn);
 }
 
 static void conn_note_quiet(struct nfs_conn *c)
@@ -92,11 +102,12 @@ static bool conn_take_received(struct nfs_conn *c)
 {
     if (!gw_socket_has_received(&c->socket))
         return true;
+    if (c->socket.receive.result <= 0)
+        return false;
     conn_note_age(c);
     conn_note_quiet(c);
     c->received_ns = loop_now(c->server->loop);
-    bool stood_still = c->received_ns > c->watch_ns + NFS_STILL_MS * NS_PER_MS;
-    if (c->socket.receive.result <= 0 || stood_still)
+    if (c->received_ns > c->watch_ns + NFS_STILL_MS * NS_PER_MS)
         return false;
     if (c->socket.is_direct) {
         c->receiving->filled += (uint32_t)c->socket.receive.result;
@@ -118,13 +129,18 @@ uint64_t nfs_conn_idle_ns(const struct nfs_conn *c)
     return is_idle ? loop_now(c->server->loop) - c->receive_since : 0;
 }
 
-/* A record that comes too slowly, while others wait for the memory that it takes. */
+/* A record that comes too slowly, or a reply that is not taken, while others wait for memory that it holds. */
 static bool conn_is_in_the_way(const struct nfs_conn *c)
 {
     const struct nfs_call *call = c->receiving;
+    const struct gw_buffers *b = &c->server->buffers;
+    const uint64_t now = loop_now(c->server->loop), slow_ns = NFS_SLOW_MS * NS_PER_MS;
 
-    return call != NULL && c->server->buffers.waiting_count[call->size] > 0 &&
-           loop_now(c->server->loop) - call->started_ns > NFS_SLOW_MS * NS_PER_MS;
+    if (c->socket.is_sending && now - c->send_since > slow_ns &&
+        c->share.held[GW_BUFFER_LARGE] > 0 && gw_buffers_are_awaited(b, GW_BUFFER_LARGE))
+        return true;
+    return call != NULL && gw_buffers_are_awaited(b, call->size) &&
+           now - call->started_ns > slow_ns;
 }
 
 static void conn_start_watch(struct nfs_conn *c)
@@ -400,7 +416,7 @@ void nfs_conn_start(struct nfs_server *s, struct loop_conn *socket)
     c->client_id = nfs_client_id(s, &c->address);
     c->host_id = nfs_client_id(s, &host);
     c->began_ns = loop_now(s->loop) - loop_conn_age_ns(socket);
-    c->received_ns = c->began_ns;
+    c->received_ns = c->backlog.noted_ns = c->began_ns;
     task_init(&c->task, conn_step);
     list_init(&c->link);
     list_init(&c->calls);

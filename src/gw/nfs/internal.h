@@ -20,10 +20,13 @@ enum {
     NFS_SEND_MAX = 1 << 20, /* bytes of one send, about */
     NFS_TRIES_MAX = 10,     /* of a call whose volume moved, or whose file was cut, meanwhile */
     NFS_WATCH_MS = 10 * 1000,
-    NFS_STUCK_MS = 60 * 1000,  /* in the middle of a record, or of a reply, for so long: dropped */
-    NFS_SLOW_MS = 20 * 1000,   /* a record may take so long while others wait for its memory */
+    NFS_STUCK_MS = 60 * 1000, /* in the middle of a record, or of a reply, for so long: dropped */
+    NFS_SLOW_MS =
+        20 * 1000, /* a record or a reply may take so long while others wait for its memory */
     NFS_WRITE_MS = 60 * 1000,  /* a WRITE is allowed so long after it came, or never */
     NFS_UNREAD_MS = 30 * 1000, /* what may have been in a socket for longer is not read */
+    /* After it has reached this machine, a change is let in for so long, and a WRITE allowed. */
+    NFS_LATE_MS = NFS_UNREAD_MS + NFS_WRITE_MS,
     NFS_MOVE_MS = 2000, /* no client goes on elsewhere, is answered there and writes more sooner */
     NFS_TICK_MS = 250,
     NFS_STILL_MS = 20 * 1000, /* a timer is so late: we stood still */
@@ -74,6 +77,12 @@ enum nfs_call_state {
  * time since. */
 struct nfs_quiet {
     uint64_t from_ns, to_ns;
+};
+
+/* What a read has left in the socket. */
+struct nfs_backlog {
+    uint32_t len;               /* bytes of it that are still there */
+    uint64_t came_ns, noted_ns; /* not before which they came; nor what is behind them */
 };
 
 struct nfs_call {
@@ -135,9 +144,10 @@ struct nfs_conn {
     uint64_t receive_since, send_since; /* ns */
     uint64_t received_ns;               /* the last time that something was read */
     uint64_t came_ns;                   /* … and had not reached this machine before */
-    struct nfs_quiet quiet;             /* the last one */
-    struct loop_timer watch;            /* looks at them now and then */
-    uint64_t watch_ns;                  /* when it is due */
+    struct nfs_backlog backlog;
+    struct nfs_quiet quiet;  /* the last one */
+    struct loop_timer watch; /* looks at them now and then */
+    uint64_t watch_ns;       /* when it is due */
     bool watch_is_due;
 
     enum nfs_input input;

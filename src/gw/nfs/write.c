@@ -23,7 +23,7 @@
  *     an answer, and a client that is still there sends the WRITE again by a new one.
  *
  * The owner remembers copies for two minutes. What has been here or in the socket for so long that
- * they may be over ends the connection too (NFS_WRITE_MS, NFS_UNREAD_MS, NFS_STILL_MS).
+ * they may be over ends the connection too (NFS_LATE_MS, NFS_STILL_MS).
  */
 
 /* ---- Those to the same bytes, one after the other, as they came ---- */
@@ -200,7 +200,8 @@ static bool write_may_be_late(const struct nfs_call *call)
     const uint64_t now = loop_now(call->conn->server->loop);
     const uint64_t ago_ns = call->meta.copy_ms * NS_PER_MS;
 
-    if (now - call->started_ns > NFS_WRITE_MS * NS_PER_MS)
+    if (now - call->started_ns > NFS_WRITE_MS * NS_PER_MS ||
+        now - call->came_ns > NFS_LATE_MS * NS_PER_MS)
         return true;
     if (call->meta.known_ms != UINT32_MAX && write_may_have_been_done_before(call, now))
         return true;

@@ -518,6 +518,7 @@ void sim_net_send(struct loop *l, struct loop_op *op, struct loop_conn *c, const
 void sim_net_conn_close(struct loop_conn *c);
 void sim_net_conn_peer(const struct loop_conn *c, struct loop_addr *out);
 bool sim_net_conn_is_over(const struct loop_conn *c);
+uint32_t sim_net_conn_unread(const struct loop_conn *c);
 uint64_t sim_net_conn_age_ns(const struct loop_conn *c);
 void sim_net_conn_move(struct loop_conn *c, struct loop *to);
 int sim_net_conn_release(struct loop_conn *c);

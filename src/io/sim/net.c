@@ -626,6 +626,14 @@ bool sim_net_conn_is_over(const struct loop_conn *c)
     return sc->link == NULL || sc->link->is_reset[sc->end] || conn_in(sc)->fin_arrived;
 }
 
+uint32_t sim_net_conn_unread(const struct loop_conn *c)
+{
+    const struct sim_conn *sc = conn_of(c);
+
+    check(sc->fd < 0);
+    return sc->link != NULL ? (uint32_t)(conn_in(sc)->arrived - conn_in(sc)->consumed) : 0;
+}
+
 uint64_t sim_net_conn_age_ns(const struct loop_conn *c)
 {
     const struct sim_conn *sc = conn_of(c);

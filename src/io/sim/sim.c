@@ -590,6 +590,7 @@ static const struct loop_backend sim_backend = {
     .conn_close = sim_net_conn_close,
     .conn_peer = sim_net_conn_peer,
     .conn_is_over = sim_net_conn_is_over,
+    .conn_unread = sim_net_conn_unread,
     .conn_age_ns = sim_net_conn_age_ns,
     .conn_move = sim_net_conn_move,
     .conn_release = sim_net_conn_release,
