@@ -27,6 +27,16 @@ until grep -q half "$dir/upload"; do kill -0 $client 2>/dev/null || break; sleep
 kill -9 "$(of "$owner" pid)"
 wait $client || fail "an upload while the owner of the buckets was killed"
 raw "$other" download || fail "another node gives other data"
+
+url=$(of "$other" s3)
+python3 -B "$(dirname "$0")/s3_raw.py" "${url#http://}" "$key" "$secret" slow_downloads >"$dir/slow" &
+client=$!
+pids+=("$client")
+holds_little() { curl -s "$(of "$other" metrics)" | awk '/^skerry_s3_memory_bytes/ { print; is_little = $2 < 16 * 2^20 } END { exit !is_little }'; }
+until_true 20 grep -q reading "$dir/slow" || fail "slow downloads do not begin"
+until_true 15 holds_little || fail "slow downloads keep the buffers: $(holds_little)"
+kill "$client" || fail "a slow download was cut"
+
 curl -s "$(of "$one" metrics)" >"$dir/metrics" # whole: grep -q would end before curl, which fails then
 grep -q '^skerry_s3_requests_total{op="put",result="done"} [1-9]' "$dir/metrics" || fail "no metrics"
 demo_stop

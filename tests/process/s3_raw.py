@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """What S3 clients do not show: refusals, conditions, broken and slow connections, byte by byte.
 
-    tests/process/s3_raw.py ADDR:PORT ACCESS_KEY SECRET [holes | waiting | slow | unread | upload | download | full]
+    tests/process/s3_raw.py ADDR:PORT ACCESS_KEY SECRET [holes | waiting | slow | unread | upload | download | slow_downloads | full]
 """
 
 import base64
@@ -648,6 +648,19 @@ def download():
     assert expect(ask("GET", "/raw/survives"), 200).body == pattern()
 
 
+def slow_downloads():
+    """Of what upload() has stored, at 200 kB a second. Says when they have gone on for a while."""
+    readers = [connect() for _ in range(20)]
+    for s in readers:
+        s.sendall(head_of("GET", "/raw/survives", signed("GET", "/raw/survives", {})))
+    for turn in range(600):
+        for s in readers:
+            assert s.recv(20000)
+        if turn == 20:
+            print("reading", flush=True)
+        time.sleep(0.1)
+
+
 def full():
     """Uploads until there is no room; the answer is none after which clients try again."""
     expect(ask("PUT", "/raw"), 200)
@@ -664,7 +677,7 @@ def full():
 def main():
     if ONLY:
         return {"holes": holes, "waiting": waiting, "slow": slow, "unread": unread, "upload": upload, "download": download,
-                "full": full}[ONLY[0]]()
+                "slow_downloads": slow_downloads, "full": full}[ONLY[0]]()
     expect(ask("PUT", "/raw"), 200)
     expect(ask("PUT", "/raw-list"), 200)
     for test in (nobody_is_served_without_a_signature, what_is_refused_is_refused_before_its_body,

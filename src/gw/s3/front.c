@@ -329,6 +329,14 @@ static void probe_clients(int fd)
     setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &yes, sizeof(yes));
 }
 
+/* A socket has room again when a third of its megabytes have left. Who reads slowly would count as silent before. */
+static void limit_unsent(int fd)
+{
+    const int bytes = 512 << 10;
+
+    setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &bytes, sizeof(bytes));
+}
+
 int s3_front_open(struct s3_server *s, int fd)
 {
     const struct s3_server_config *c = &s->config;
@@ -346,6 +354,7 @@ int s3_front_open(struct s3_server *s, int fd)
     }
 
     probe_clients(fd);
+    limit_unsent(fd);
     s->daemon = MHD_start_daemon(
         MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | (c->is_https ? MHD_USE_TLS : 0),
         0, NULL, NULL, on_request, s, MHD_OPTION_ARRAY, certificate_options(c->is_https),

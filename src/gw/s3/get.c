@@ -1,17 +1,20 @@
 #include <errno.h>
+#include <linux/sockios.h>
 #include <stdio.h>
+#include <sys/ioctl.h>
 
 #include "gw/s3/internal.h"
 
 /*
  * GET and HEAD. The owner says what an object is made of, then it is read ahead of the client:
- * little at first, through the request's own memory, and more with each time that he has to wait
- * for us. So one who is slow holds nothing that others need. The answer begins when the first bytes
+ * little at first, through the request's own memory, more with each time that he has to wait
+ * for us, and less again if he does not. So one who is slow holds nothing that others need. The answer begins when the first bytes
  * are here: what is wrong until then is still an error of HTTP.
  */
 
 enum {
     ANSWER_BLOCK = 128 << 10, /* bytes that libmicrohttpd takes at a time */
+    DEPTH_KEPT_MS = 1000,
     SEGMENTS_MS_MAX =
         BUCKET_GARBAGE_S / 2 * 1000, /* then it is asked whether they are still there */
 };
@@ -221,6 +224,29 @@ static ssize_t give(struct s3_request *r, char *out, size_t max)
     return (ssize_t)given;
 }
 
+/* The kernel takes the first bytes whether he does or not. He has waited if it has sent them all meanwhile. */
+static bool has_waited(const struct s3_request *r)
+{
+    int unsent = 0;
+
+    return !r->get.has_given && (r->get.depth == 1 || r->sent >= S3_BUFFER_SIZE) &&
+           ioctl(r->fd, SIOCOUTQNSD, &unsent) == 0 && unsent == 0;
+}
+
+/* Before he is given more. */
+static void adapt_depth(struct s3_request *r)
+{
+    const uint64_t now_ms = s3_clock_ms();
+
+    if (has_waited(r))
+        r->get.depth *= r->get.depth < S3_DEPTH_MAX ? 4 : 1;
+    else if (now_ms - r->get.depth_ms > DEPTH_KEPT_MS)
+        r->get.depth /= r->get.depth > 1 ? 4 : 1;
+    else
+        return;
+    r->get.depth_ms = now_ms;
+}
+
 static ssize_t on_read(void *arg, uint64_t pos, char *out, size_t max)
 {
     struct s3_request *r = arg;
@@ -228,8 +254,8 @@ static ssize_t on_read(void *arg, uint64_t pos, char *out, size_t max)
 
     r->events_seen = atomic_load(&r->events);
     ssize_t given = atomic_load(&r->server->is_closing) ? -EIO : give(r, out, max);
-    if (given == 0 && r->get.depth < S3_DEPTH_MAX)
-        r->get.depth *= 4; /* he waits for us */
+    if (given > 0 && r->get.at < r->get.end)
+        adapt_depth(r);
     r->get.has_given = given > 0;
     if (given >= 0)
         read_ahead(r);
@@ -317,6 +343,7 @@ enum s3_step s3_object_ask(struct s3_request *r)
 {
     r->meta.request.id = 0;
     r->meta.request.from = 0;
+    r->meta.request.count = r->is_head ? 1 : S3_SEGMENTS_MAX;
     r->get.asked_ms = s3_clock_ms();
     return s3_ask(r, BUCKET_GET);
 }

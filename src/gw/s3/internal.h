@@ -26,6 +26,7 @@ enum {
      * data. So it goes on when all buffers are taken, only slower. */
     S3_OWN_SIZE = 32 << 10,
     S3_REPLY_SIZE = BUCKET_REQUEST_MAX + BUCKET_REPLY_MAX, /* lists, the segments of an object */
+    S3_SEGMENTS_MAX = 384,                                 /* that are asked for at once */
     S3_SEGMENTS_SIZE = 12 << 10,
     S3_ID_SIZE = 17,
 };
@@ -180,6 +181,7 @@ struct s3_request {
         bool is_asking, is_fresh;
         bool has_given;               /* bytes to the client, in this turn */
         uint32_t first, count, depth; /* pieces in use, in order; at most */
+        uint64_t depth_ms;            /* when it was last judged */
     } get;
     struct s3_cors *cors; /* if a browser asks for a page of another origin */
     void *more;           /* what else an operation needs */

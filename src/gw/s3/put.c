@@ -9,7 +9,7 @@
  *
  * The first bytes go through the request's own memory. A client that fills it quickly gets
  * buffers, of which many are written at a time, and keeps them as long as it fills them. So one that
- * is slow, or stops, holds nothing that others need.
+ * is slow holds nothing that others need, and one that stops a single buffer.
  */
 
 static const uint64_t SIZE_MAX_OF_PUT = (uint64_t)5 << 30;
