@@ -14,6 +14,10 @@
  * known to refuse connections within a round trip. Then the pause doubles from 10 ms to 1 s; half
  * of it is random.
  *
+ * A node that starts gets a connection from every OSD to each of its own, and one thread does all these handshakes.
+ * With TLS that takes longer than anybody waits. So our attempts for the OSDs of one node take turns: the next begins
+ * when the node has answered the one before. If it does not answer in time, all have failed.
+ *
  * The kernel cannot be told to take back a connect. An attempt that is given up is abandoned: it
  * closes what it gets, and frees itself. A peer has at most NET_ATTEMPTS_MAX of them.
  */
@@ -43,6 +47,7 @@ struct attempt {
     struct loop_timer timer;
     struct loop_addr addr;
     struct loop_op connect;
+    bool takes_turns, has_turn; /* until the node has answered */
     bool connecting, overdue;
     bool shaking;
     bool finished; /* peer_step() takes it */
@@ -98,6 +103,42 @@ static void attempt_on_deadline(struct loop_timer *t)
     loop_wake(net_loop(a->net), &a->task);
 }
 
+static void attempt_connect(struct attempt *a)
+{
+    struct loop *l = net_loop(a->net);
+
+    a->has_turn = a->takes_turns;
+    a->connecting = true;
+    loop_timer_start(l, &a->timer, loop_now(l) + NET_CONNECT_NS);
+    loop_connect(l, &a->connect, &a->addr);
+}
+
+/* The oldest other one that has or awaits a turn at the same node. */
+static struct attempt *attempt_in_line(const struct attempt *a)
+{
+    list_for_each (pos, &a->net->attempts) {
+        struct attempt *other = container_of(pos, struct attempt, link);
+        if (other != a && other->takes_turns && loop_addr_equal(&other->addr, &a->addr))
+            return other;
+    }
+    return NULL;
+}
+
+static void attempt_leave_line(struct attempt *a)
+{
+    struct attempt *next;
+
+    while (a->has_turn && (next = attempt_in_line(a)) != NULL) {
+        if (!a->overdue) {
+            attempt_connect(next);
+            break;
+        }
+        next->takes_turns = false;
+        attempt_on_deadline(&next->timer);
+    }
+    a->takes_turns = a->has_turn = false;
+}
+
 static void attempt_free(struct attempt *a)
 {
     loop_timer_stop(net_loop(a->net), &a->timer);
@@ -112,6 +153,7 @@ static void attempt_finish(struct attempt *a, int error)
 {
     a->error = error;
     a->finished = true;
+    attempt_leave_line(a);
     loop_timer_stop(net_loop(a->net), &a->timer);
     loop_wake(net_loop(a->net), &a->peer->task);
 }
@@ -119,6 +161,7 @@ static void attempt_finish(struct attempt *a, int error)
 static void attempt_abandon(struct attempt *a)
 {
     a->peer = NULL;
+    attempt_leave_line(a);
     loop_timer_stop(net_loop(a->net), &a->timer);
     loop_wake(net_loop(a->net), &a->task);
 }
@@ -226,7 +269,7 @@ static void attempt_step(struct task *task)
         attempt_finish(a, -ETIMEDOUT);
         return;
     }
-    if (a->connecting)
+    if (a->connecting || (a->takes_turns && !a->has_turn))
         return;
     if (!a->shaking) {
         if (a->connect.result < 0) {
@@ -237,6 +280,8 @@ static void attempt_step(struct task *task)
     }
     if (!a->shake.busy && shake_step(&a->shake))
         attempt_judge(a);
+    else if (a->shake.hello.state == HELLO_AWAIT_WELCOME) /* which may take a loop that hangs */
+        attempt_leave_line(a);
 }
 
 static struct attempt *attempt_start(struct peer *p, const struct loop_addr *addr)
@@ -249,15 +294,17 @@ static struct attempt *attempt_start(struct peer *p, const struct loop_addr *add
     a->counted_in = p;
     a->endpoint = p->endpoint;
     a->addr = *addr;
-    a->connecting = true;
+    a->takes_turns =
+        net_endpoint_kind(p->endpoint) == NET_OSD && net_tls_is_due(n->config.identity.tls, addr);
     list_init(&a->link);
     list_push(&n->attempts, &a->link);
     task_init(&a->task, attempt_step);
     loop_timer_init(&a->timer, attempt_on_deadline);
-    loop_timer_start(net_loop(n), &a->timer, loop_now(net_loop(n)) + NET_CONNECT_NS);
     loop_op_init(&a->connect, attempt_on_connected);
+    a->connect.result = -ECANCELED; /* nothing is there to close */
     p->attempts++;
-    loop_connect(net_loop(n), &a->connect, &a->addr);
+    if (!a->takes_turns || attempt_in_line(a) == NULL)
+        attempt_connect(a);
     return a;
 }
 
@@ -378,8 +425,7 @@ static void peer_attempt_failed(struct peer *p, struct attempt *a)
 {
     int error = a->error;
 
-    /* A node that returns gets a connection from every OSD to each of its own. If all gave up before their turn, it would
-     * shake hands for ever with nobody. */
+    /* If all gave up before a busy node came to them, it would shake hands for ever with nobody. */
     if (!a->shaking || net_endpoint_kind(p->endpoint) != NET_OSD)
         p->shakes_late = 0;
     else if (a->overdue && p->shakes_late < NET_SHAKE_DOUBLINGS)

@@ -361,6 +361,70 @@ static void a_node_that_was_removed_is_shut_out(void **state)
     world_close(w);
 }
 
+enum { OSDS = 12 };
+
+static void on_one_of_many(struct rpc_call *c)
+{
+    (void)c;
+}
+
+static void call_all(struct world *w, struct rpc_call calls[OSDS])
+{
+    net_tls_demand(w->client.identity.tls);
+    for (uint32_t i = 0; i < OSDS; i++) {
+        calls[i] = (struct rpc_call){.to = net_endpoint_make(NET_OSD, 10 + i),
+                                     .kind = 1,
+                                     .deadline_ns = loop_now(w->client.loop) + 60 * NS_PER_S,
+                                     .done = on_one_of_many};
+        rpc_call_start(w->client.net, &calls[i]);
+    }
+}
+
+static void each_osd_of_a_node_gets_its_turn(void **state)
+{
+    struct world *w = world_open(true, true, 1);
+    struct rpc_call calls[OSDS];
+
+    (void)state;
+    call_all(w, calls);
+    sim_run_until(w->sim, sim_now(w->sim) + NS_PER_S);
+    for (uint32_t i = 0; i < OSDS; i++)
+        assert_true(calls[i].answered);
+    world_close(w);
+}
+
+static void on_accepted(struct loop_op *op)
+{
+    if (op->result == 0)
+        op->result = 1;
+}
+
+static void a_node_that_does_not_answer_gets_one_handshake(void **state)
+{
+    struct world *w = world_open(true, true, 1);
+    struct rpc_call calls[OSDS];
+    struct loop_listener *silent;
+    struct loop_op accepted;
+    struct loop_addr addr;
+
+    (void)state;
+    sim_host_addr(w->server.host, 7401, &addr);
+    assert_int_equal(loop_listen(w->server.loop, &addr, &silent, &w->addr), 0);
+    call_all(w, calls);
+    for (int64_t is_there = 1; is_there >= 0; is_there--) {
+        loop_op_init(&accepted, on_accepted);
+        accepted.result = 0;
+        loop_accept(w->server.loop, &accepted, silent);
+        sim_run_until(w->sim, sim_now(w->sim) + NS_PER_S / 4);
+        assert_int_equal(accepted.result, is_there);
+    }
+    sim_run_until(w->sim, sim_now(w->sim) + NET_SHAKE_NS);
+    for (uint32_t i = 0; i < OSDS; i++)
+        assert_int_equal(calls[i].status, -EPIPE);
+    assert_int_equal(w->lost, -ETIMEDOUT);
+    world_close(w);
+}
+
 /* All nodes make the same authority, and other secrets make others. */
 static void an_authority_is_made_from_the_secret(void **state)
 {
@@ -424,6 +488,8 @@ int main(void)
         cmocka_unit_test(a_token_whose_time_is_over_opens_nothing),
         cmocka_unit_test(certificates_are_replaced_while_calls_go_on),
         cmocka_unit_test(a_node_that_was_removed_is_shut_out),
+        cmocka_unit_test(each_osd_of_a_node_gets_its_turn),
+        cmocka_unit_test(a_node_that_does_not_answer_gets_one_handshake),
         cmocka_unit_test(an_authority_is_made_from_the_secret),
         cmocka_unit_test(a_record_behind_a_new_key_is_read_at_once),
     };
