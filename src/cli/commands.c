@@ -342,6 +342,7 @@ static const struct cli_option map_options[] = {
     {"--socket", "PATH", "serve it at this unix socket, for QEMU, instead of as a device"},
     {"--vhost", NULL, "at the socket, serve a virtual machine, as `skerry vhost` does"},
     {"--foreground", NULL, "serve it until this command is stopped, without systemd"},
+    {"--saved", NULL, "for the service: with --foreground, use the options that `map` has saved"},
     {NULL, NULL, NULL},
 };
 

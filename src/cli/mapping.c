@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <time.h>
@@ -25,6 +26,63 @@ static void pause_a_little(void)
     nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL);
 }
 
+/* ---- The options of a service: there is no place for them in its name ---- */
+
+static void options_path(const char *image, char dst[NODEDIR_PATH_MAX])
+{
+    char word[MAPPING_WORD_MAX];
+
+    mapping_word(image, word);
+    snprintf(dst, NODEDIR_PATH_MAX, "%s/%s.json", OPTIONS_FOLDER, word);
+}
+
+static int options_write(const struct mapping_wish *wish, struct problem *p)
+{
+    char path[NODEDIR_PATH_MAX];
+    json_t *o = json_pack("{s:s*, s:b, s:b}", "socket", wish->socket, "vhost", wish->is_vhost,
+                          "read_only", wish->is_read_only);
+    char *text = json_dumps(o, 0);
+
+    options_path(wish->image, path);
+    const int error = mkdir(OPTIONS_FOLDER, 0700) == 0 ? nodedir_sync_name(OPTIONS_FOLDER) : 0;
+    const int result = error == 0
+                           ? nodedir_write_file(OPTIONS_FOLDER, strrchr(path, '/') + 1, text, p)
+                           : problem_set(p, PROBLEM_FAILED, "directory_failed",
+                                         "cannot make %s: %s", OPTIONS_FOLDER, strerror(-error));
+    free(text);
+    json_decref(o);
+    return result;
+}
+
+/* There is no default: it would be a device that can be written to, whatever was asked for. */
+static int options_read(struct mapping_wish *wish, char socket[NODEDIR_PATH_MAX], struct problem *p)
+{
+    char path[NODEDIR_PATH_MAX];
+    const char *saved = NULL;
+    int is_vhost = 0, is_read_only = 0;
+    json_error_t error;
+
+    options_path(wish->image, path);
+    json_t *o = json_load_file(path, 0, &error);
+    const bool is_good =
+        o != NULL && json_unpack_ex(o, &error, 0, "{s?s, s:b, s:b}", "socket", &saved, "vhost",
+                                    &is_vhost, "read_only", &is_read_only) == 0;
+    if (saved != NULL) {
+        str_copy(socket, NODEDIR_PATH_MAX, saved);
+        wish->socket = socket;
+    }
+    wish->is_vhost |= is_vhost != 0;
+    wish->is_read_only |= is_read_only != 0;
+    json_decref(o);
+    if (is_good)
+        return 0;
+    problem_set(p, PROBLEM_NOT_FOUND, "no_options", "no options are saved for %.200s", wish->image);
+    problem_why(p, "%s", error.text);
+    problem_action(p, "run skerry map %.200s, which saves them and starts the service",
+                   wish->image);
+    return -1;
+}
+
 /* ---- systemd ---- */
 
 static void unit_of(const char *image, char dst[MAPPING_WORD_MAX + 32])
@@ -40,27 +98,6 @@ static int unit_ctl(const char *verb, const char *unit, const char *option)
     const char *const words[] = {"systemctl", "--quiet", verb, unit, option, NULL};
 
     return service_run(words);
-}
-
-/* Options that the unit reads: there is no other place for them in its name. */
-static int options_write(const struct mapping_wish *wish, struct problem *p)
-{
-    char word[MAPPING_WORD_MAX], path[NODEDIR_PATH_MAX];
-
-    mapping_word(wish->image, word);
-    snprintf(path, sizeof(path), "%s/%s", OPTIONS_FOLDER, word);
-    if (wish->socket == NULL && !wish->is_read_only && (unlink(path) == 0 || errno == ENOENT))
-        return 0;
-    mkdir(OPTIONS_FOLDER, 0700);
-    FILE *file = fopen(path, "we");
-    if (file != NULL)
-        fprintf(file, "OPTIONS=\"%s%s%s%s\"\n", wish->is_read_only ? "--read-only " : "",
-                wish->is_vhost ? "--vhost " : "", wish->socket != NULL ? "--socket " : "",
-                wish->socket != NULL ? wish->socket : "");
-    if (file != NULL && fclose(file) == 0)
-        return 0;
-    return problem_set(p, PROBLEM_FAILED, "directory_failed", "cannot write %.200s: %s", path,
-                       strerror(errno));
 }
 
 static int wait_until_served(const char *folder, const char *image, const char *unit,
@@ -92,17 +129,21 @@ static int check_service(const struct cli *c, const char *unit, struct problem *
     return -1;
 }
 
-int mapping_persist(const struct cli *c, const char *image, struct problem *p)
+static int unit_enable(const char *unit, struct problem *p)
+{
+    if (unit_ctl("enable", unit, NULL) == 0)
+        return 0;
+    return problem_set(p, PROBLEM_FAILED, "not_enabled", "systemd does not enable %.200s", unit);
+}
+
+int mapping_persist(const struct cli *c, const struct mapping_wish *wish, struct problem *p)
 {
     char unit[MAPPING_WORD_MAX + 32];
 
-    unit_of(image, unit);
-    if (check_service(c, unit, p) < 0)
+    unit_of(wish->image, unit);
+    if (check_service(c, unit, p) < 0 || options_write(wish, p) < 0)
         return -1;
-    return unit_ctl("enable", unit, NULL) == 0
-               ? 0
-               : problem_set(p, PROBLEM_FAILED, "not_enabled", "systemd does not enable %.200s",
-                             unit);
+    return unit_enable(unit, p);
 }
 
 int mapping_start(struct cli *c, const struct mapping_wish *wish, struct mapping_record *out,
@@ -126,7 +167,7 @@ int mapping_start(struct cli *c, const struct mapping_wish *wish, struct mapping
     unit_of(image, unit);
     if (check_service(c, unit, p) < 0 || options_write(wish, p) < 0)
         return -1;
-    if (wish->is_persistent && mapping_persist(c, image, p) < 0)
+    if (wish->is_persistent && unit_enable(unit, p) < 0)
         return -1;
     unit_ctl("start", unit, "--no-block");
     return wait_until_served(folder, image, unit, out, p);
@@ -134,15 +175,13 @@ int mapping_start(struct cli *c, const struct mapping_wish *wish, struct mapping
 
 int mapping_stop(struct cli *c, const struct mapping_record *r, struct problem *p)
 {
-    char folder[NODEDIR_PATH_MAX], unit[MAPPING_WORD_MAX + 32], word[MAPPING_WORD_MAX],
-        path[NODEDIR_PATH_MAX];
+    char folder[NODEDIR_PATH_MAX], unit[MAPPING_WORD_MAX + 32], path[NODEDIR_PATH_MAX];
     struct mapping_record left;
 
     if (mapping_folder(c, folder, p) < 0)
         return -1;
     unit_of(r->image, unit);
-    mapping_word(r->image, word);
-    snprintf(path, sizeof(path), "%s/%s", OPTIONS_FOLDER, word);
+    options_path(r->image, path);
     /* A unit that serves a socket has options. */
     const bool is_by_hand = r->is_ready && r->index == DEVICE_NONE && access(path, F_OK) != 0;
     if (c->dir == NULL && !is_by_hand)
@@ -214,13 +253,18 @@ static int check_names(const struct mapping_wish *wish, struct problem *p)
 
 int cli_map(struct cli *c, struct problem *p)
 {
-    const struct mapping_wish wish = {.image = c->args[0],
-                                      .socket = cli_value(c, "--socket"),
-                                      .is_vhost = cli_value(c, "--vhost") != NULL,
-                                      .is_read_only = cli_value(c, "--read-only") != NULL,
-                                      .is_persistent = cli_value(c, "--persist") != NULL};
+    const bool is_here = cli_value(c, "--foreground") != NULL,
+               is_saved = cli_value(c, "--saved") != NULL;
+    static char socket[NODEDIR_PATH_MAX];
+    struct mapping_wish wish = {.image = c->args[0],
+                                .socket = cli_value(c, "--socket"),
+                                .is_vhost = cli_value(c, "--vhost") != NULL,
+                                .is_read_only = cli_value(c, "--read-only") != NULL,
+                                .is_persistent = cli_value(c, "--persist") != NULL};
 
-    if (check_names(&wish, p) < 0)
+    if (is_saved && !is_here)
+        return problem_set(p, PROBLEM_USAGE, "usage", "--saved needs --foreground");
+    if ((is_saved && options_read(&wish, socket, p) < 0) || check_names(&wish, p) < 0)
         return -1;
     if (wish.is_vhost && wish.socket == NULL)
         return problem_set(p, PROBLEM_USAGE, "usage", "--vhost needs --socket");
@@ -229,7 +273,7 @@ int cli_map(struct cli *c, struct problem *p)
         problem_action(p, "map a snapshot, IMAGE@SNAPSHOT, or let QEMU open it with read-only=on");
         return -1;
     }
-    return cli_value(c, "--foreground") != NULL ? run_here(c, &wish, p) : run_there(c, &wish, p);
+    return is_here ? run_here(c, &wish, p) : run_there(c, &wish, p);
 }
 
 int cli_vhost(struct cli *c, struct problem *p)

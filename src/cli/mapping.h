@@ -88,7 +88,7 @@ struct mapping_wish {
 int mapping_start(struct cli *c, const struct mapping_wish *wish, struct mapping_record *out,
                   struct problem *p);
 /* Have it mapped again whenever this machine starts. */
-int mapping_persist(const struct cli *c, const char *image, struct problem *p);
+int mapping_persist(const struct cli *c, const struct mapping_wish *wish, struct problem *p);
 /* Take the device from the kernel, unless somebody uses it; then end the process. */
 int mapping_detach(const struct mapping_record *r, struct problem *p);
 int mapping_stop(struct cli *c, const struct mapping_record *r, struct problem *p);

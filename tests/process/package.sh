@@ -91,18 +91,7 @@ mkdir -p "$dir/bin"
 cat >"$dir/bin/systemctl" <<EOF
 #!/bin/sh
 [ "\$1" = cat ] && exec cat "$unit"
-case "\$*" in
-*"start skerry-map@vm1.service --no-block")
-    . /var/lib/skerry/maps/vm1
-    eval "set -- \$(sed -n 's/^ExecStart=//p' "$map_unit" | sed 's/%I/vm1/')"
-    NOTIFY_SOCKET= setsid $root/"\$@" >>"$dir/map.log" 2>&1 &
-    echo \$! >>"$dir/started"
-    exit ;;
-*is-failed*) exit 1 ;;
-*"enable skerry-map@vm1.service" | *"disable skerry-map@vm1.service"*)
-    exec $(command -v systemctl) --quiet --root="$root" "\$2" skerry-map@vm1.service ;;
-*skerry-map@vm1.service*) exit 0 ;;
-esac
+case "\$*" in *skerry-map@*) shift && exec "$dir/bin/map-service" "\$@" ;; esac
 [ "\$*" = "enable --now skerry.service" ] || exit 1
 set -e
 said() { sed -n "s/^\$1=//p" "$unit"; }
@@ -119,7 +108,28 @@ env -i setsid setpriv --reuid "\$user" --regid "\$group" --init-groups --no-new-
     --ambient-caps "\$(caps AmbientCapabilities)" $root/\$(said ExecStart) >>"$dir/\$(hostname).log" 2>&1 &
 echo \$! >>"$dir/started"
 EOF
-chmod +x "$dir/bin/systemctl"
+# VERB UNIT [OPTION]. As long as there is map.wanted, systemd would start the process again.
+cat >"$dir/bin/map-service" <<EOF
+#!/bin/sh
+case "\$1 \$3" in "stop " | "disable --now") rm -f "$dir/map.wanted" ;; esac
+case \$1 in
+start)
+    rm -f "$dir/map.exit"
+    touch "$dir/map.wanted"
+    image=\$(systemd-escape --unescape --instance "\$2")
+    eval "set -- \$(sed -n 's/^ExecStart=//p' "$map_unit" | sed "s|%I|\$image|")"
+    {
+        NOTIFY_SOCKET= setsid $root/"\$@" &
+        echo \$! >>"$dir/started"
+        wait \$!
+        echo \$? >"$dir/map.exit"
+    } >>"$dir/map.log" 2>&1 &
+    ;;
+is-failed) grep -qsx '[23]' "$dir/map.exit" ;;
+enable | disable | is-enabled) exec $(command -v systemctl) --quiet --root="$root" "\$1" "\$2" ;;
+esac
+EOF
+chmod +x "$dir/bin/systemctl" "$dir/bin/map-service"
 : >"$dir/started"
 end_services() {
     local pid
@@ -216,21 +226,24 @@ stop() {
 
 # ---- An image for a guest on host one, without its node ----
 
-on 1 skerry image create vm1 64M >/dev/null
-on 1 skerry map vm1 --persist --socket /run/skerry-map/vm1.sock || { cat "$dir/map.log"; fail "map"; }
-wanted=$root/etc/systemd/system/multi-user.target.wants/skerry-map@vm1.service
+# systemd escapes the dash of its name.
+on 1 skerry image create vm-1 64M >/dev/null
+on 1 skerry map vm-1 --persist --socket /run/skerry-map/vm-1.sock || { cat "$dir/map.log"; fail "map"; }
+wanted=$root/etc/systemd/system/multi-user.target.wants/'skerry-map@vm\x2d1.service'
 [ -L "$wanted" ] || fail "the image is not mapped again after a restart"
 stop 1
-on 1 qemu-io -f raw -c "write -P 7 0 1M" -c "read -P 7 0 1M" "nbd+unix:///vm1?socket=/run/skerry-map/vm1.sock" >/dev/null ||
+on 1 qemu-io -f raw -c "write -P 7 0 1M" -c "read -P 7 0 1M" "nbd+unix:///vm-1?socket=/run/skerry-map/vm-1.sock" >/dev/null ||
     fail "the image does not outlive the node"
-on 2 env LD_LIBRARY_PATH="$libraries" "$dir/library" vm1 || fail "C++"
-on 2 env LD_LIBRARY_PATH="$libraries" "$dir/save" vm1 "$dir/saved" || fail "save"
+on 2 env LD_LIBRARY_PATH="$libraries" "$dir/library" vm-1 || fail "C++"
+on 2 env LD_LIBRARY_PATH="$libraries" "$dir/save" vm-1 "$dir/saved" || fail "save"
 cmp <({ head -c 1M /dev/zero | tr '\0' '\7'; head -c 1M /dev/zero | tr '\0' +; head -c 62M /dev/zero; }) "$dir/saved" || fail "the saved image"
 [ "$(stat -c %b "$dir/saved")" -le 4160 ] || fail "the saved image has no holes"
-on 1 skerry maps | grep -q '^vm1 .*yes *$' || fail "maps"
-on 1 skerry unmap vm1 || fail "unmap"
+on 1 skerry maps | grep -q '^vm-1 .*yes *$' || fail "maps"
+on 1 skerry unmap vm-1 || fail "unmap"
 [ ! -L "$wanted" ] || fail "it is mapped again after a restart"
 [ "$(on 1 skerry -o json maps)" = "[]" ] || fail "it is still mapped"
+said=$(on 1 timeout 20 skerry map vm-1 --foreground --saved 2>&1) && fail "it is served without its options"
+grep -q 'no options are saved' <<<"$said" || fail "without its options: $said"
 
 # ---- What root leaves in a node's directory ----
 
