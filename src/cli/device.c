@@ -11,6 +11,7 @@
 #include <spawn.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/utsname.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -22,6 +23,8 @@ enum {
      * still the one it has, and sends it again if not. */
     AGAIN_MS = 5000,
 };
+
+#define BACKEND_FORM "skerry %s"
 
 extern char **environ;
 
@@ -94,7 +97,7 @@ static void put_name(struct nl_msg *msg, const struct device *d)
 {
     char name[sizeof(d->image) + 8];
 
-    snprintf(name, sizeof(name), "skerry %s", d->image);
+    snprintf(name, sizeof(name), BACKEND_FORM, d->image);
     nla_put_string(msg, NBD_ATTR_BACKEND_IDENTIFIER, name);
     if (d->index != DEVICE_NONE)
         nla_put_u32(msg, NBD_ATTR_INDEX, d->index);
@@ -166,12 +169,35 @@ void device_close(struct device *d)
 
 /* ---- The device ---- */
 
-bool device_is_there(uint32_t index)
+static bool kernel_tells_backends(void)
+{
+    struct utsname system;
+
+    return uname(&system) == 0 && strverscmp(system.release, "5.14") >= 0;
+}
+
+/* A device that was attached by ioctl, as qemu-nbd does it, has no such file on any kernel. */
+static bool has_backend(uint32_t index, const char *image)
+{
+    char path[64], ours[DEVICE_IMAGE_MAX + 16], told[sizeof(ours)];
+    const int len = snprintf(ours, sizeof(ours), BACKEND_FORM "\n", image);
+
+    snprintf(path, sizeof(path), "/sys/block/nbd%u/backend", index);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno != ENOENT || !kernel_tells_backends();
+    const bool is_ours =
+        read(fd, told, sizeof(told)) == len && memcmp(told, ours, (size_t)len) == 0;
+    close(fd);
+    return is_ours;
+}
+
+bool device_is_there(uint32_t index, const char *image)
 {
     char path[64];
 
     snprintf(path, sizeof(path), "/sys/block/nbd%u/pid", index);
-    return index != DEVICE_NONE && access(path, F_OK) == 0;
+    return index != DEVICE_NONE && access(path, F_OK) == 0 && has_backend(index, image);
 }
 
 static void set_again(const struct device *d)
@@ -197,7 +223,7 @@ int device_attach(struct device *d)
     int result = device_hello(d, &fd, &size, &flags);
     if (result != 0)
         return result;
-    bool is_new = !device_is_there(d->index);
+    bool is_new = !device_is_there(d->index, d->image);
     if (is_new)
         d->index = DEVICE_NONE;
     struct nl_msg *msg = message(d, is_new ? NBD_CMD_CONNECT : NBD_CMD_RECONFIGURE);

@@ -18,12 +18,13 @@
 
 struct nl_sock;
 
-enum { DEVICE_WAIT_S = 600 };
+enum { DEVICE_WAIT_S = 600, DEVICE_IMAGE_MAX = 260 };
 
 #define DEVICE_NONE UINT32_MAX
 
 struct device {
-    char image[260]; /* "IMAGE@SNAPSHOT"; the kernel refuses to go on with another one */
+    char image
+        [DEVICE_IMAGE_MAX]; /* "IMAGE@SNAPSHOT"; the kernel refuses to go on with another one */
     char socket[108];
     bool is_read_only;
     uint32_t index; /* /dev/nbdN; DEVICE_NONE: not yet */
@@ -44,8 +45,9 @@ void device_close(struct device *d);
  * device that is free. -errno; -ENOENT: the server has no such image; -EACCES: it refuses us. */
 int device_attach(struct device *d);
 
-/* Is there still a device? Not if somebody has detached it. */
-bool device_is_there(uint32_t index);
+/* Is it still this image's device? Not if somebody has detached it, whoever has it by now. Linux
+ * before 5.14 only tells whether it is attached. */
+bool device_is_there(uint32_t index, const char *image);
 
 int device_resize(struct device *d, uint64_t size);
 int device_detach(struct device *d);

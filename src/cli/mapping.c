@@ -307,7 +307,7 @@ int mapping_detach(const struct mapping_record *r, struct problem *p)
     struct device d = {.index = r->index};
     char path[32];
 
-    if (!device_is_there(r->index))
+    if (!device_is_there(r->index, r->image))
         return 0;
     snprintf(path, sizeof(path), "/dev/nbd%u", r->index);
     int fd = open(path, O_RDONLY | O_EXCL | O_CLOEXEC);

@@ -60,8 +60,8 @@ json_t *mapping_record_json(const struct mapping_record *r)
     snprintf(device, sizeof(device), "/dev/nbd%u", r->index);
     return json_pack("{s:s, s:s?, s:s?, s:b, s:b}", "image", r->image, "device",
                      r->index != DEVICE_NONE ? device : NULL, "socket",
-                     r->index == DEVICE_NONE ? r->socket : NULL, "read_only", r->is_read_only,
-                     "served", r->pid != 0 && r->is_ready);
+                     r->index == DEVICE_NONE && r->socket[0] != '\0' ? r->socket : NULL,
+                     "read_only", r->is_read_only, "served", r->pid != 0 && r->is_ready);
 }
 
 /* What follows it is of a longer one, which is just being replaced. */
@@ -73,7 +73,7 @@ static json_t *record_text(int fd)
     return len > 0 ? json_loadb(text, (size_t)len, JSON_DISABLE_EOF_CHECK, NULL) : NULL;
 }
 
-/* False: nobody has finished writing it. */
+/* False: nobody has finished writing it. A device that is no longer the image's is left out. */
 static bool record_read(int fd, struct mapping_record *out)
 {
     json_t *o = record_text(fd);
@@ -88,7 +88,8 @@ static bool record_read(int fd, struct mapping_record *out)
                    (path == NULL || str_copy(out->socket, sizeof(out->socket), path)) &&
                    (device == NULL || (strncmp(device, "/dev/nbd", 8) == 0 &&
                                        str_to_u64(device + 8, &index) && index < DEVICE_NONE));
-    out->index = (uint32_t)index;
+    out->index = device_is_there((uint32_t)index, out->image) ? (uint32_t)index : DEVICE_NONE;
+    out->is_ready &= out->index == index;
     out->identity = (uint64_t)json_integer_value(json_object_get(o, "identity"));
     out->client = (uint64_t)json_integer_value(json_object_get(o, "client"));
     json_decref(o);

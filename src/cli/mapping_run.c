@@ -147,7 +147,7 @@ static void keep_attached(struct mapping *m)
 
     if (atomic_load(&m->is_stopping))
         return;
-    if (!device_is_there(d->index)) {
+    if (!device_is_there(d->index, d->image)) {
         atomic_store(&m->is_over, true);
         return;
     }
@@ -510,10 +510,10 @@ static int name_record(struct mapping *m)
 
     if (mapping_record_take(config->folder, config->image, &m->record_fd, r, m->problem) < 0)
         return -1;
-    if (config->socket != NULL && device_is_there(r->index))
+    if (config->socket != NULL && r->index != DEVICE_NONE)
         return problem_set(m->problem, PROBLEM_EXISTS, "mapped", "%.200s is still /dev/nbd%u",
                            config->image, r->index);
-    if (!device_is_there(r->index))
+    if (r->index == DEVICE_NONE)
         r->identity = 0;
     m->device.index = r->index;
     m->device.is_read_only = config->is_read_only;
@@ -596,7 +596,7 @@ int mapping_run(const struct mapping_config *config, struct problem *p)
         result = -1;
     }
     /* Else it waits for the next one, who has a device to serve or a client to remove. */
-    if (m.record_fd >= 0 && !device_is_there(m.device.index) &&
+    if (m.record_fd >= 0 && !device_is_there(m.device.index, config->image) &&
         (m.has_own_client || m.record.client == 0))
         mapping_record_remove(config->folder, config->image);
     return result;

@@ -133,6 +133,22 @@ skerry unmap vol || fail "unmap"
 wait $server || fail "the process ended with $?"
 cat /tmp/map.log
 
+# ---- A device that has gone to another image ----
+
+taken_over() {
+    serve
+    kill -KILL $server
+    nbd-client -d /dev/nbd0
+    until_true 20 test ! -e /sys/block/nbd0/pid || fail "nbd-client leaves the device"
+    serve other
+    [ "$(skerry maps | grep -c nbd0)" = 1 ] || fail "two images have one device: $(skerry maps)"
+    skerry unmap vol || fail "unmap of an image that has lost its device"
+    [ "$(blockdev --getsize64 /dev/nbd0)" = $((32 << 20)) ] || fail "unmap has detached another image"
+    skerry unmap /dev/nbd0 || fail "unmap by the device"
+    wait $server || fail "the other process ended with $?"
+}
+taken_over
+
 # ---- `skerry unmount` unmaps, too ----
 
 # There is no systemd here, by which `skerry mount` would begin the process.
