@@ -519,6 +519,8 @@ static int name_record(struct mapping *m)
     m->device.is_read_only = config->is_read_only;
     mapping_word(config->image, word);
     snprintf(name, sizeof(name), "%s.sock", word);
+    if (strlen(config->folder) + 1 + strlen(name) >= sizeof(r->socket))
+        snprintf(name, sizeof(name), "_%d.sock", (int)getpid()); /* no image's name begins so */
     r->is_read_only = config->is_read_only || strchr(config->image, '@') != NULL;
     if (nodedir_path(config->folder, name, path, sizeof(path)) &&
         str_copy(r->image, sizeof(r->image), config->image) &&

@@ -19,6 +19,7 @@ for k in 1 2 3; do disk $k; done
 until_true 60 is_whole 1 || fail "not whole"
 cli 1 image create vol 320M >/dev/null # mkfs.xfs wants 300 MB
 cli 1 image create other 32M >/dev/null
+cli 1 image create "long-$(printf '%0123d' 0)" 32M >/dev/null
 
 mkdir -p "$dir"/files/{lib,bin,node}
 cp "$skerry" "$(command -v mkfs.xfs)" "$dir/files/bin"

@@ -140,7 +140,7 @@ taken_over() {
     kill -KILL $server
     nbd-client -d /dev/nbd0
     until_true 20 test ! -e /sys/block/nbd0/pid || fail "nbd-client leaves the device"
-    serve other
+    serve "long-$(printf '%0123d' 0)" # too long for the name of a socket
     [ "$(skerry maps | grep -c nbd0)" = 1 ] || fail "two images have one device: $(skerry maps)"
     skerry unmap vol || fail "unmap of an image that has lost its device"
     [ "$(blockdev --getsize64 /dev/nbd0)" = $((32 << 20)) ] || fail "unmap has detached another image"
