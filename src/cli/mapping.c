@@ -100,17 +100,29 @@ static int unit_ctl(const char *verb, const char *unit, const char *option)
     return service_run(words);
 }
 
-static int wait_until_served(const char *folder, const char *image, const char *unit,
-                             struct mapping_record *out, struct problem *p)
+/* The services are for this machine's own node, and SKERRY_ADMIN may name another one. */
+static bool has_services(const char *folder)
 {
-    for (int i = 0; i < START_S * 10; i++) {
-        if (mapping_record_find(folder, image, out) && out->pid != 0 && out->is_ready)
-            return 0;
-        if (unit_ctl("is-failed", unit, NULL) == 0) {
-            unit_ctl("disable", unit, NULL);
-            break;
-        }
-        pause_a_little();
+    return strcmp(folder, MAPPING_OWN_FOLDER) == 0;
+}
+
+/* It neither runs nor starts again. False: it has no options, or systemd refuses. */
+static bool unit_forget(const char *image)
+{
+    char unit[MAPPING_WORD_MAX + 32], path[NODEDIR_PATH_MAX];
+
+    unit_of(image, unit);
+    options_path(image, path);
+    return access(path, F_OK) == 0 && unit_ctl("disable", unit, "--now") == 0 && unlink(path) == 0;
+}
+
+/* Only a unit that is to persist goes on trying. */
+static int give_up(const char *image, const char *unit, bool has_failed, struct problem *p)
+{
+    if ((has_failed || unit_ctl("is-enabled", unit, NULL) != 0) && unit_forget(image)) {
+        problem_set(p, PROBLEM_FAILED, "not_mapped", "%.200s cannot be served", image);
+        problem_action(p, "see why: journalctl -u '%.200s'", unit);
+        return -1;
     }
     problem_set(p, PROBLEM_FAILED, "not_mapped", "%.200s is not served yet", image);
     problem_action(p, "see why: journalctl -u '%.200s'; skerry unmap %.100s ends the attempt", unit,
@@ -118,13 +130,27 @@ static int wait_until_served(const char *folder, const char *image, const char *
     return -1;
 }
 
-static int check_service(const struct cli *c, const char *unit, struct problem *p)
+static int wait_until_served(const char *folder, const char *image, const char *unit,
+                             struct mapping_record *out, struct problem *p)
 {
-    if (c->dir == NULL && unit_ctl("cat", unit, NULL) == 0)
+    bool has_failed = false;
+
+    for (int i = 0; i < START_S * 10 && !has_failed; i++) {
+        if (mapping_record_find(folder, image, out) && out->pid != 0 && out->is_ready)
+            return 0;
+        has_failed = unit_ctl("is-failed", unit, NULL) == 0;
+        pause_a_little();
+    }
+    return give_up(image, unit, has_failed, p);
+}
+
+static int check_service(const char *folder, const char *unit, struct problem *p)
+{
+    if (has_services(folder) && unit_ctl("cat", unit, NULL) == 0)
         return 0;
     problem_set(p, PROBLEM_FAILED, "no_service",
-                c->dir != NULL ? "the service is for the node in /var/lib/skerry"
-                               : "systemd knows no skerry-map@.service here");
+                has_services(folder) ? "systemd knows no skerry-map@.service here"
+                                     : "the service is for the node in /var/lib/skerry");
     problem_action(p, "add --foreground, and keep the command running");
     return -1;
 }
@@ -136,12 +162,12 @@ static int unit_enable(const char *unit, struct problem *p)
     return problem_set(p, PROBLEM_FAILED, "not_enabled", "systemd does not enable %.200s", unit);
 }
 
-int mapping_persist(const struct cli *c, const struct mapping_wish *wish, struct problem *p)
+int mapping_persist(const char *folder, const struct mapping_wish *wish, struct problem *p)
 {
     char unit[MAPPING_WORD_MAX + 32];
 
     unit_of(wish->image, unit);
-    if (check_service(c, unit, p) < 0 || options_write(wish, p) < 0)
+    if (check_service(folder, unit, p) < 0 || options_write(wish, p) < 0)
         return -1;
     return unit_enable(unit, p);
 }
@@ -165,7 +191,7 @@ int mapping_start(struct cli *c, const struct mapping_wish *wish, struct mapping
     if (result < 0)
         return -1;
     unit_of(image, unit);
-    if (check_service(c, unit, p) < 0 || options_write(wish, p) < 0)
+    if (check_service(folder, unit, p) < 0 || options_write(wish, p) < 0)
         return -1;
     if (wish->is_persistent && unit_enable(unit, p) < 0)
         return -1;
@@ -184,7 +210,7 @@ int mapping_stop(struct cli *c, const struct mapping_record *r, struct problem *
     options_path(r->image, path);
     /* A unit that serves a socket has options. */
     const bool is_by_hand = r->is_ready && r->index == DEVICE_NONE && access(path, F_OK) != 0;
-    if (c->dir == NULL && !is_by_hand)
+    if (has_services(folder) && !is_by_hand)
         unit_ctl("disable", unit, "--now");
     for (int i = 0; mapping_record_find(folder, r->image, &left) && left.pid != 0; i++) {
         if (i == 0)
@@ -194,7 +220,7 @@ int mapping_stop(struct cli *c, const struct mapping_record *r, struct problem *
                                (int)left.pid);
         pause_a_little();
     }
-    if (c->dir == NULL)
+    if (has_services(folder))
         unlink(path);
     mapping_record_remove(folder, r->image);
     return 0;
@@ -330,20 +356,25 @@ int mapping_detach(const struct mapping_record *r, struct problem *p)
 
 int cli_unmap(struct cli *c, struct problem *p)
 {
+    const char *name = c->args[0];
     char folder[NODEDIR_PATH_MAX];
     struct mapping_record r;
 
     if (mapping_folder(c, folder, p) < 0)
         return -1;
-    if (!mapping_record_find(folder, c->args[0], &r)) {
-        problem_set(p, PROBLEM_NOT_FOUND, "not_mapped", "%.200s is not mapped here", c->args[0]);
+    /* A service that is refused has no record between its attempts, and one may succeed meanwhile. */
+    const bool was_trying =
+        !mapping_record_find(folder, name, &r) && has_services(folder) && unit_forget(name);
+    const bool has_record = mapping_record_find(folder, name, &r);
+    if (!has_record && !was_trying) {
+        problem_set(p, PROBLEM_NOT_FOUND, "not_mapped", "%.200s is not mapped here", name);
         problem_action(p, "see what is with skerry maps");
         return -1;
     }
-    if (mapping_detach(&r, p) < 0 || mapping_stop(c, &r, p) < 0)
+    if (has_record && (mapping_detach(&r, p) < 0 || mapping_stop(c, &r, p) < 0))
         return -1;
     if (!c->json)
-        printf("%s is not mapped any more.\n", r.image);
+        printf("%s is not mapped any more.\n", has_record ? r.image : name);
     return 0;
 }
 

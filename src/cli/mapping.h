@@ -19,6 +19,8 @@
 #include "cli/cluster.h"
 #include "cli/device.h"
 
+#define MAPPING_OWN_FOLDER "/run/skerry-map"
+
 enum { MAPPING_NAME_MAX = 260, MAPPING_SOCKET_MAX = 108, MAPPING_WORD_MAX = 4 * MAPPING_NAME_MAX };
 
 struct mapping_record {
@@ -88,7 +90,7 @@ struct mapping_wish {
 int mapping_start(struct cli *c, const struct mapping_wish *wish, struct mapping_record *out,
                   struct problem *p);
 /* Have it mapped again whenever this machine starts. */
-int mapping_persist(const struct cli *c, const struct mapping_wish *wish, struct problem *p);
+int mapping_persist(const char *folder, const struct mapping_wish *wish, struct problem *p);
 /* Take the device from the kernel, unless somebody uses it; then end the process. */
 int mapping_detach(const struct mapping_record *r, struct problem *p);
 int mapping_stop(struct cli *c, const struct mapping_record *r, struct problem *p);

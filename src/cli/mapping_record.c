@@ -15,7 +15,7 @@
 bool mapping_folder_of(const char *dir, char dst[NODEDIR_PATH_MAX])
 {
     if (strcmp(dir, "/var/lib/skerry") == 0)
-        return str_copy(dst, NODEDIR_PATH_MAX, "/run/skerry-map");
+        return str_copy(dst, NODEDIR_PATH_MAX, MAPPING_OWN_FOLDER);
     return nodedir_path(dir, "maps", dst, NODEDIR_PATH_MAX);
 }
 

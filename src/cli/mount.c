@@ -81,7 +81,7 @@ int cli_mount(struct cli *c, struct problem *p)
     if (!is_mapped && mapping_start(c, &wish, &r, p) < 0)
         return -1;
     const struct mapping_wish as_mapped = {.image = image, .is_read_only = r.is_read_only};
-    if (is_mapped && wish.is_persistent && mapping_persist(c, &as_mapped, p) < 0)
+    if (is_mapped && wish.is_persistent && mapping_persist(folder, &as_mapped, p) < 0)
         return -1;
     snprintf(path, sizeof(path), "/dev/nbd%u", r.index);
     if (type != NULL && make_file_system(type, path, p) < 0)

@@ -125,7 +125,10 @@ start)
         echo \$? >"$dir/map.exit"
     } >>"$dir/map.log" 2>&1 &
     ;;
-is-failed) grep -qsx '[23]' "$dir/map.exit" ;;
+is-failed)
+    ! grep -qsx 5 "$dir/map.exit" || kill \$PPID # as Ctrl-C does: skerry map would wait for a minute
+    grep -qsx '[23]' "$dir/map.exit"
+    ;;
 enable | disable | is-enabled) exec $(command -v systemctl) --quiet --root="$root" "\$1" "\$2" ;;
 esac
 EOF
@@ -244,6 +247,17 @@ on 1 skerry unmap vm-1 || fail "unmap"
 [ "$(on 1 skerry -o json maps)" = "[]" ] || fail "it is still mapped"
 said=$(on 1 timeout 20 skerry map vm-1 --foreground --saved 2>&1) && fail "it is served without its options"
 grep -q 'no options are saved' <<<"$said" || fail "without its options: $said"
+
+# ---- A service that does not get to serve its image ----
+
+is_given_up() { [ ! -e "$dir/map.wanted" ] && [ -z "$(ls "$dir/host2/lib/skerry/maps")" ]; }
+on 2 skerry map none --socket /run/none.sock 2>/dev/null && fail "an image that is not there is mapped"
+is_given_up || fail "map has given up, and its service has not"
+on 2 skerry image allow vm-1 192.0.2.1 >/dev/null
+on 2 skerry map vm-1 --persist --socket /run/vm-1.sock && fail "mapped against its rules"
+grep -qx 5 "$dir/map.exit" || fail "the service is not refused"
+on 2 skerry unmap vm-1 || fail "unmap of what is refused"
+{ is_given_up && [ ! -L "$wanted" ]; } || fail "unmap does not end the attempt"
 
 # ---- What root leaves in a node's directory ----
 
