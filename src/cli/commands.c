@@ -182,6 +182,7 @@ static const struct cli_option image_create_options[] = {
 static const struct cli_option image_export_options[] = {
     {"--since", "SNAPSHOT", "only what has changed since then, as rbd export-diff writes it"},
     {"--diff", NULL, "the same of all that there is: for the first of a row of differences"},
+    {"--yes", NULL, "overwrite the data on a device"},
     {NULL, NULL, NULL},
 };
 

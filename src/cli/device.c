@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "cli/setup.h"
 
 enum {
     SECTOR = 512, /* as disks of virtual machines have it, so that partition tables stay right */
@@ -286,4 +287,25 @@ bool device_wait(struct device *d, int stop_fd, int ms)
     nl_socket_modify_cb(d->news, NL_CB_VALID, NL_CB_CUSTOM, on_message, &a);
     nl_recvmsgs_default(d->news);
     return a.index == d->index;
+}
+
+/* ---- Any device ---- */
+
+int device_holds(const char *path, char what[DISK_HOLDS_MAX], struct problem *p)
+{
+    struct loop *loop;
+    struct loop_file *file;
+
+    int error = loop_create(&loop, LOOP_AUTO, 8);
+    if (error != 0)
+        return setup_no_loop(LOOP_AUTO, error, p);
+    error = loop_file_open(loop, path, 0, &file);
+    if (error == 0) {
+        error = disk_holds(file, what);
+        loop_file_close(file);
+    }
+    loop_destroy(loop);
+    return error == 0 ? 0
+                      : problem_set(p, PROBLEM_FAILED, "unreadable", "cannot read %s: %s", path,
+                                    strerror(-error));
 }

@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "admin/problem.h"
+#include "io/disks.h"
 
 struct nl_sock;
 
@@ -55,6 +56,11 @@ int device_detach(struct device *d);
 /* Wait until the kernel says that it has lost the connection, or `stop_fd` can be read (both true),
  * or for `ms` (false). */
 bool device_wait(struct device *d, int stop_fd, int ms);
+
+/* ---- Any device ---- */
+
+/* As disk_holds(). -1 with the problem. */
+int device_holds(const char *path, char what[DISK_HOLDS_MAX], struct problem *p);
 
 /* ---- The other end ---- */
 

@@ -18,6 +18,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "cli/device.h"
 #include "cli/diff.h"
 #include "cli/nodedir.h"
 
@@ -153,6 +154,20 @@ static int make_file(struct export *e, struct problem *p)
     return -1;
 }
 
+static int check_empty(const struct export *e, struct problem *p)
+{
+    char what[DISK_HOLDS_MAX];
+
+    if (device_holds(e->path, what, p) < 0)
+        return -1;
+    if (what[0] == '\0')
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "not_empty", "%.200s is not empty", e->path);
+    problem_why(p, "it holds %s, which would be overwritten", what);
+    problem_action(p, "choose another device, or use --yes to overwrite the data");
+    return -1;
+}
+
 /* So that a device that is too small keeps what it has. */
 static int check_device(struct export *e, struct problem *p)
 {
@@ -161,7 +176,7 @@ static int check_device(struct export *e, struct problem *p)
     if (size < 0 || lseek(e->file, 0, SEEK_SET) != 0)
         return write_problem(e, p);
     if (e->is_diff || (uint64_t)size >= e->size)
-        return 0;
+        return cli_value(e->io.cli, "--yes") != NULL ? 0 : check_empty(e, p);
     problem_set(p, PROBLEM_USAGE, "too_small", "%.200s is smaller than the image", e->path);
     problem_why(p, "it has %lld bytes, and the image %llu", (long long)size,
                 (unsigned long long)e->size);

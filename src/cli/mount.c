@@ -9,27 +9,6 @@
 
 #include "cli/mapping.h"
 #include "cli/service.h"
-#include "cli/setup.h"
-#include "io/disks.h"
-
-static int device_holds(const char *path, char what[DISK_HOLDS_MAX], struct problem *p)
-{
-    struct loop *loop;
-    struct loop_file *file;
-
-    int error = loop_create(&loop, LOOP_AUTO, 8);
-    if (error != 0)
-        return setup_no_loop(LOOP_AUTO, error, p);
-    error = loop_file_open(loop, path, 0, &file);
-    if (error == 0) {
-        error = disk_holds(file, what);
-        loop_file_close(file);
-    }
-    loop_destroy(loop);
-    return error == 0 ? 0
-                      : problem_set(p, PROBLEM_FAILED, "unreadable", "cannot read %s: %s", path,
-                                    strerror(-error));
-}
 
 /* Only on an image that holds nothing, so that the command can be given again. */
 static int make_file_system(const char *type, const char *path, struct problem *p)

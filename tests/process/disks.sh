@@ -408,6 +408,11 @@ step_export() {
     cmp -n 8M /dev/zero "$(device 98)" || fail "a device that is too small was written to"
     "$skerry" image export vol "$(device 99)" --dir "$home" >/dev/null || fail "image export to a device"
     cmp -n 16M "$dir/random" "$(device 99)" || fail "the device has other data"
+    foreign ext4 "$(device 99)"
+    refused 6 "holds ext4" "$skerry" image export vol "$(device 99)" --dir "$home"
+    blkid -p "$(device 99)" >/dev/null || fail "a file system was overwritten without --yes"
+    "$skerry" image export vol "$(device 99)" --dir "$home" --yes >/dev/null || fail "image export --yes"
+    cmp -n 16M "$dir/random" "$(device 99)" || fail "the device has other data after --yes"
 }
 
 # A file with holes that is larger than its file system is refused, and takes none of that.
