@@ -1,25 +1,84 @@
 /* skerry mount: an image as a file system of this machine, by one command. */
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include "cli/image_io.h"
 #include "cli/mapping.h"
 #include "cli/service.h"
 
-/* Only on an image that holds nothing, so that the command can be given again. */
-static int make_file_system(const char *type, const char *path, struct problem *p)
+/* What the kernel still has for the image counts, too. */
+static int flush_device(const char *path, struct problem *p)
 {
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int error = fd >= 0 && fsync(fd) == 0 ? 0 : errno;
+
+    if (fd >= 0)
+        close(fd);
+    return error == 0 ? 0
+                      : problem_set(p, PROBLEM_FAILED, "not_written", "cannot flush %s: %s", path,
+                                    strerror(error));
+}
+
+static int ask_for_data(struct image_io *io, const struct mapping_record *r, bool *has_data,
+                        struct problem *p)
+{
+    struct client_handle *h;
+
+    io->gives_up = true;
+    if (image_io_find(io, r->image, &h, p) < 0)
+        return -1;
+    if (client_handle_identity(h) != r->identity)
+        return problem_set(p, PROBLEM_NOT_FOUND, "no_image",
+                           "the image of /dev/nbd%u is no longer called %.200s", r->index,
+                           r->image);
+    return image_has_changed(io, h, 0, has_data, p);
+}
+
+/* Zeros at its start say nothing of the rest. */
+static int check_no_data(const struct cli *c, const struct mapping_record *r, const char *path,
+                         struct problem *p)
+{
+    static struct image_io io;
+    bool has_data = false;
+
+    if (flush_device(path, p) < 0)
+        return -1;
+    int result = image_io_open(&io, c, "read", p) < 0 ? -1 : ask_for_data(&io, r, &has_data, p);
+    image_io_close(&io);
+    if (result < 0 || image_io_interrupted(p) < 0)
+        return -1;
+    if (!has_data)
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "not_empty", "%.200s is not empty", r->image);
+    problem_why(p, "it has data, though no file system is found at its start");
+    problem_action(
+        p, "if nothing needs that data, run mkfs on %s yourself; skerry unmap %.100s detaches it",
+        path, r->image);
+    return -1;
+}
+
+/* Only on an image that holds nothing, so that the command can be given again. */
+static int make_file_system(const struct cli *c, const struct mapping_record *r, const char *path,
+                            struct problem *p)
+{
+    const char *type = cli_value(c, "--mkfs");
     char what[DISK_HOLDS_MAX] = "", program[16];
     const char *const words[] = {program, "-q", path, NULL};
 
     if (device_holds(path, what, p) < 0)
         return -1;
+    if (what[0] != '\0')
+        return 0;
+    if (check_no_data(c, r, path, p) < 0)
+        return -1;
     snprintf(program, sizeof(program), "mkfs.%s", type);
-    int result = what[0] == '\0' ? service_run(words) : 0;
+    int result = service_run(words);
     if (result == 0)
         return 0;
     problem_set(p, PROBLEM_FAILED, "no_file_system", "%s makes no file system on %s", program,
@@ -63,7 +122,7 @@ int cli_mount(struct cli *c, struct problem *p)
     if (is_mapped && wish.is_persistent && mapping_persist(folder, &as_mapped, p) < 0)
         return -1;
     snprintf(path, sizeof(path), "/dev/nbd%u", r.index);
-    if (type != NULL && make_file_system(type, path, p) < 0)
+    if (type != NULL && make_file_system(c, &r, path, p) < 0)
         return -1;
     const bool is_read_only = r.is_read_only || cli_value(c, "--read-only") != NULL;
     const char *const words[] = {"mount", "-o", is_read_only ? "ro" : "rw", path, c->args[1], NULL};

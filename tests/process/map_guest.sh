@@ -122,6 +122,8 @@ host grow 400M
 has_grown() { [ "$(blockdev --getsize64 /dev/nbd0)" = $((400 << 20)) ]; }
 until_true 10 has_grown || fail "the kernel knows no new size"
 dd if=/tmp/file of=/dev/nbd0 bs=64k seek=6000 count=1 oflag=direct 2>/tmp/dd || fail "no write to what is new"
+skerry mount vol /mnt --mkfs ext4 >/tmp/out 2>&1 && fail "an image with data behind zeros is formatted"
+grep -q 'vol is not empty' /tmp/out || fail "it does not say that the image has data"
 ! dmesg | grep -i 'I/O error' || fail "I/O errors"
 
 host fence
@@ -154,6 +156,10 @@ taken_over
 # There is no systemd here, by which `skerry mount` would begin the process.
 mount_and_unmount() {
     serve other
+    dd if=/tmp/file of=/dev/nbd0 bs=64k seek=200 count=1 2>/tmp/dd
+    skerry mount other /mnt --mkfs ext4 >/tmp/out 2>&1 && fail "formatted while the kernel has data for it"
+    grep -q 'other is not empty' /tmp/out || fail "data in the kernel is called something else"
+    blkdiscard /dev/nbd0
     skerry mount other /mnt --mkfs ext4 || fail "mount of another image"
     cp /tmp/file /mnt/file
     (cd /mnt && skerry unmount /mnt) >/tmp/out 2>&1 && fail "unmounted while it is in use"
