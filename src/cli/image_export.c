@@ -9,18 +9,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <limits.h>
 #include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "base/check.h"
 #include "base/text.h"
 #include "cli/device.h"
 #include "cli/diff.h"
-#include "cli/nodedir.h"
+#include "cli/unready.h"
 
 struct export
 {
@@ -30,8 +28,7 @@ struct export
     int file;
     bool is_diff;
     bool has_holes; /* of the file: zeros are passed over */
-    bool is_made;   /* `unready` is ours to remove */
-    char unready[PATH_MAX];
+    struct unready unready;
     uint64_t size;
     uint32_t since; /* snapshot */
 };
@@ -131,29 +128,6 @@ static int open_standard_output(struct export *e, struct problem *p)
     return -1;
 }
 
-static int exists(const char *path, struct problem *p)
-{
-    problem_set(p, PROBLEM_EXISTS, "exists", "%.200s is there already", path);
-    problem_action(p, "remove it, or name another file");
-    return -1;
-}
-
-/* Until all is there, it has another name, so that nobody takes a part for a backup. */
-static int make_file(struct export *e, struct problem *p)
-{
-    snprintf(e->unready, sizeof(e->unready), "%s.unready", e->path);
-    e->file = open(e->unready, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    e->is_made = e->file >= 0;
-    if (e->is_made)
-        return 0;
-    if (errno != EEXIST)
-        return problem_set(p, PROBLEM_FAILED, "no_file", "cannot create %.200s: %s", e->unready,
-                           strerror(errno));
-    exists(e->unready, p);
-    problem_why(p, "an export to %.200s is under way, or was cut off", e->path);
-    return -1;
-}
-
 static int check_empty(const struct export *e, struct problem *p)
 {
     char what[DISK_HOLDS_MAX];
@@ -190,10 +164,10 @@ static int open_file(struct export *e, struct problem *p)
 
     if (e->path == NULL)
         return open_standard_output(e, p);
-    if (stat(e->path, &st) != 0)
-        return make_file(e, p);
-    if (S_ISREG(st.st_mode))
-        return exists(e->path, p);
+    if (stat(e->path, &st) != 0 || S_ISREG(st.st_mode)) {
+        e->file = unready_create(&e->unready, e->path, p);
+        return e->file < 0 ? -1 : 0;
+    }
     e->file = open(e->path, O_WRONLY | O_CLOEXEC | (S_ISBLK(st.st_mode) ? O_EXCL : 0));
     if (e->file < 0 && errno == EBUSY) {
         problem_set(p, PROBLEM_SAFETY, "in_use", "%.200s is in use", e->path);
@@ -226,26 +200,6 @@ static bool file_may_have_holes(const struct export *e)
            (flags & O_APPEND) == 0;
 }
 
-/* Not over a file that has come meanwhile. Then ours stays too: it may have taken hours. */
-static int name_file(struct export *e, struct problem *p)
-{
-    check(e->path != NULL);
-    int result = renameat2(AT_FDCWD, e->unready, AT_FDCWD, e->path, RENAME_NOREPLACE);
-
-    if (result != 0 && errno == EINVAL) /* NFS, for one, knows no such flag */
-        result = access(e->path, F_OK) == 0 ? (errno = EEXIST, -1) : rename(e->unready, e->path);
-    e->is_made = false;
-    if (result == 0) {
-        errno = -nodedir_sync_name(e->path);
-        return errno == 0 ? 0 : write_problem(e, p);
-    }
-    problem_set(p, errno == EEXIST ? PROBLEM_EXISTS : PROBLEM_FAILED, "not_named",
-                "the export cannot be named %.200s: %s", e->path, strerror(errno));
-    problem_why(p, "all data are there, in %.200s", e->unready);
-    problem_action(p, "name it yourself, with mv");
-    return -1;
-}
-
 static int close_file(struct export *e, struct problem *p)
 {
     if (e->has_holes && ftruncate(e->file, (off_t)e->size) != 0)
@@ -254,7 +208,7 @@ static int close_file(struct export *e, struct problem *p)
         return write_problem(e, p);
     if (e->path != NULL && close(e->file) != 0)
         return write_problem(e, p);
-    return e->is_made ? name_file(e, p) : 0;
+    return e->unready.is_made ? unready_finish(&e->unready, p) : 0;
 }
 
 /* ---- The command ---- */
@@ -313,8 +267,7 @@ int cli_image_export(struct cli *c, struct problem *p)
     e.path = strcmp(c->args[1], "-") != 0 ? c->args[1] : NULL;
     e.is_diff = cli_value(c, "--diff") != NULL || cli_value(c, "--since") != NULL;
     int result = export_image(&e, c, p);
-    if (result < 0 && e.is_made)
-        unlink(e.unready);
+    unready_drop(&e.unready);
     image_io_close(&e.io);
     image_ring_close(&e.ring);
     if (result < 0 || e.path == NULL || is_standard_output(e.path))
