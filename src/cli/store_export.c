@@ -8,15 +8,14 @@
 #include "cli/store_cmd.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/pool.h"
-#include "cli/nodedir.h"
 #include "cli/offline.h"
+#include "cli/unready.h"
 #include "osd/code.h"
 
 enum { EXPORT_DISKS_MAX = CLI_ARGS_MAX };
@@ -133,7 +132,13 @@ static int put_block(struct export *e, uint64_t object, uint32_t block, const ui
     const uint64_t len = e->size - at < STORE_BLOCK ? e->size - at : STORE_BLOCK;
 
     e->bytes += len;
-    return pwrite(e->file, data, len, (off_t)at) == (ssize_t)len ? 0 : -errno;
+    for (uint64_t done = 0; done < len;) {
+        const ssize_t n = pwrite(e->file, data + done, len - done, (off_t)(at + done));
+        if (n <= 0)
+            return n < 0 ? -errno : -EIO;
+        done += (uint64_t)n;
+    }
+    return 0;
 }
 
 /* Is it a block of the image that no newer layer has? Then this one has it. */
@@ -352,21 +357,20 @@ static int find_image(struct export *e, const char *name, struct problem *p)
 static int export_all(struct export *e, const char *path, struct problem *p)
 {
     uint64_t objects = (e->size + e->pool->object_size - 1) / e->pool->object_size;
-    int result = 0;
+    struct unready unready;
 
-    e->file = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (e->file < 0 || ftruncate(e->file, (off_t)e->size) < 0)
-        result = -errno;
+    e->file = unready_create(&unready, path, p);
+    if (e->file < 0)
+        return -1;
+    int result = ftruncate(e->file, (off_t)e->size) == 0 ? 0 : -errno;
     for (uint64_t i = 0; i < objects && result == 0; i++)
         result = export_object(e, i);
     if (result == 0 && fsync(e->file) < 0)
         result = -errno;
+    close(e->file);
     if (result == 0)
-        result = nodedir_sync_name(path);
-    if (e->file >= 0)
-        close(e->file);
-    if (result == 0)
-        return 0;
+        return unready_finish(&unready, p);
+    unready_drop(&unready);
     problem_set(p, PROBLEM_FAILED, "cannot_write", "cannot write %.200s", path);
     problem_why(p, "%s", strerror(-result));
     return -1;

@@ -35,9 +35,13 @@ node_kill 0
 
 refused 2 "is missing" "$skerry" store export kept "$home/disk" --dir "$home"
 refused 3 "the images are kept" "$skerry" store export none "$home/disk" --dir "$home" --output "$dir/none"
+to_copy=("$skerry" store export kept "$home/disk" --dir "$home" --output "$dir/copy")
+refused 1 "cannot write $dir/copy" bash -c 'ulimit -f 32768 && exec "$@"' - "${to_copy[@]}"
+! compgen -G "$dir/copy*" || fail "an export that failed has left a file"
 "$skerry" store export kept "$(of 2 dir)/disk" "$(of 1 dir)/disk" --dir "$home" --output "$dir/copy" >"$dir/export.out" ||
     fail "store export"
 cmp "$dir/data" "$dir/copy" || fail "other data from the disks"
+refused 4 "copy is there already" "${to_copy[@]}"
 disks=("$home/disk" "$(of 1 dir)/disk" "$(of 2 dir)/disk")
 refused 8 "or missing" "$skerry" store export spread "${disks[0]}" --dir "$home" --output "$dir/part"
 "$skerry" store export spread "${disks[@]}" --dir "$home" --output "$dir/whole" >"$dir/export.out" ||
