@@ -497,6 +497,17 @@ static int cli_check_text(int argc, char **argv, struct problem *p)
                             "valid UTF-8");
 }
 
+/* Of an earlier write that failed, the stream keeps no reason. */
+static int cli_check_output(struct problem *p)
+{
+    const bool is_flushed = fflush(stdout) == 0;
+
+    if (is_flushed && ferror(stdout) == 0)
+        return 0;
+    return problem_set(p, PROBLEM_FAILED, "output_failed", "cannot write the output: %s",
+                       is_flushed ? "a part of it is lost" : strerror(errno));
+}
+
 int cli_main(int argc, char **argv, const struct cli_hooks *hooks)
 {
     bool help = false, of_environment;
@@ -510,18 +521,12 @@ int cli_main(int argc, char **argv, const struct cli_hooks *hooks)
         result = cli_check_form(form, of_environment, &p);
     if (result == 0)
         result = cli_parse(&c, argc, argv, &help, &p);
-    if (result == 0 && help) {
-        if (c.command != NULL)
-            cli_help_command(c.command->noun, c.command->verb);
-        return 0;
-    }
-    if (result == 0)
+    if (result == 0 && help && c.command != NULL)
+        cli_help_command(c.command->noun, c.command->verb);
+    if (result == 0 && !help)
         result = c.command->run(&c, &p);
-    if (result == 0 && fflush(stdout) == 0)
+    if (result == 0 && cli_check_output(&p) == 0)
         return c.exit_code;
-    if (result == 0)
-        problem_set(&p, PROBLEM_FAILED, "output_failed", "cannot write the output: %s",
-                    strerror(errno));
     cli_print_problem(&c, &p);
     fflush(stdout);
     return problem_exit_code(p.kind);

@@ -33,6 +33,9 @@ refused 2 'not an address' "$skerry" init --dir "$dir/bad" --listen elsewhere
 [ ! -e "$dir/bad/identity" ] || fail "a refused init left an identity"
 # A limit on the size of files is like a full disk: Linux would end the program by a signal.
 refused 1 'No space left' bash -c 'ulimit -f 1024 && exec "$@"' - "$skerry" init --dir "$dir/limited"
+refused 1 'cannot write the output' bash -c 'exec "$@" >/dev/full' - "$skerry" status --help
+# By lines, as to a terminal: nothing is left for the last flush.
+ASAN_OPTIONS=verify_asan_link_order=0 refused 1 'cannot write the output' bash -c 'exec stdbuf -oL "$@" >/dev/full' - "$skerry" version
 rc=0
 out=$("$skerry" -o json --admin "$dir/none.sock" status) || rc=$?
 [ $rc = 7 ] && jq -e '.error.code == "unreachable" and .error.message and .error.why and .error.action' <<<"$out" >/dev/null ||
