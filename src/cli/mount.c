@@ -163,9 +163,12 @@ int cli_unmount(struct cli *c, struct problem *p)
 
     if (mapping_folder(c, folder, p) < 0)
         return -1;
-    if (!device_at(c->args[0], path) || !mapping_record_find(folder, path, &r))
-        return problem_set(p, PROBLEM_NOT_FOUND, "not_mounted", "no image is mounted at %.200s",
-                           c->args[0]);
+    if (!device_at(c->args[0], path) || !mapping_record_find(folder, path, &r)) {
+        problem_set(p, PROBLEM_NOT_FOUND, "not_mounted", "no image is mounted at %.200s",
+                    c->args[0]);
+        problem_action(p, "if skerry maps still lists the image, run skerry unmap IMAGE");
+        return -1;
+    }
     if (service_run(words) != 0)
         return problem_set(p, PROBLEM_FAILED, "in_use", "%.200s cannot be unmounted", c->args[0]);
     if (mapping_detach(&r, p) < 0 || mapping_stop(c, &r, p) < 0)

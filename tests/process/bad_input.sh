@@ -67,6 +67,11 @@ older 405 method_not_allowed image set disk --writers many
 older 400 invalid_body image create disk 1G --writers many
 older 404 no_such_route image list
 
+# A demo that was interrupted before it was ready can be run again. The signal waits for it.
+refused 130 interrupted python3 -c 'import os, signal, sys
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGTERM])
+os.kill(os.getpid(), signal.SIGTERM)
+os.execv(sys.argv[1], sys.argv[1:])' "$skerry" demo --dir "$dir/demo" --keep-data --size 1G
 demo_start --size 1G
 admin=$(of 0 admin)
 listen=$(jq -r .listen "$(of 0 dir)/ports")

@@ -171,6 +171,7 @@ mount_and_unmount() {
     wait $server || fail "after unmount, the process ended with $?"
     skerry unmount /mnt >/tmp/out 2>&1 && fail "unmounted twice"
     grep -q 'no image is mounted' /tmp/out || fail "it does not say that nothing is mounted"
+    grep -q 'skerry unmap' /tmp/out || fail "it does not say how to end a mapping that is left"
     serve other
     skerry mount other /mnt --read-only || fail "mount after unmount"
     cmp /tmp/file /mnt/file || fail "unmount has lost what was written"
