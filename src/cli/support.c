@@ -303,17 +303,26 @@ static void collect(struct bundle *b)
     add_journal(b);
 }
 
+/* Closes it in any case. 0, or -errno. */
+static int close_durably(FILE *out, const char *path)
+{
+    int error = fflush(out) != 0 || fsync(fileno(out)) != 0 ? -errno : ferror(out) != 0 ? -EIO : 0;
+
+    if (fclose(out) != 0 && error == 0)
+        error = -errno;
+    return error != 0 ? error : nodedir_sync_name(path);
+}
+
 static int finish(struct bundle *b, const char *path, struct problem *p)
 {
     check(fclose(b->about) == 0);
     tar_add(b->out, "README.txt", b->now_s, b->readme, b->readme_len);
     tar_end(b->out);
-    bool is_written = ferror(b->out) == 0;
-    is_written &= fclose(b->out) == 0;
-    if (is_written)
+    const int error = close_durably(b->out, path);
+    if (error == 0)
         return 0;
     problem_set(p, PROBLEM_FAILED, "cannot_write", "cannot write %.200s", path);
-    problem_why(p, "%s", strerror(errno));
+    problem_why(p, "%s", strerror(-error));
     problem_action(p, "name a file where there is room: skerry support-bundle FILE");
     unlink(path);
     return -1;

@@ -40,6 +40,11 @@ rc=0
 out=$("$skerry" -o json --admin "$dir/none.sock" status) || rc=$?
 [ $rc = 7 ] && jq -e '.error.code == "unreachable" and .error.message and .error.why and .error.action' <<<"$out" >/dev/null ||
     fail "an error with -o json: $out"
+if strace -o /dev/null true 2>/dev/null; then
+    ASAN_OPTIONS=detect_leaks=0 refused 1 'Input/output error' strace -o /dev/null -e inject=fsync:error=EIO \
+        "$skerry" --dir "$dir/none" support-bundle "$dir/unsynced.tar"
+    [ ! -e "$dir/unsynced.tar" ] || fail "a bundle that is not on the disk is left"
+fi
 
 # A node of an older release does not know all that the tool asks for.
 older() { # STATUS CODE COMMAND...
