@@ -22,6 +22,7 @@ void osd_commit_note(struct osd_pg *pg, const struct store_id *id, uint64_t vers
         q->items = mem_realloc(q->items, q->capacity * sizeof(*q->items));
     }
     q->items[q->end++] = (struct osd_prepared){*id, version, due};
+    osd_ours_note(pg);
 }
 
 uint64_t osd_commit_due_at_activation(uint32_t epoch)

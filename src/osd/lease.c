@@ -173,8 +173,8 @@ static void lease_on_answer(struct rpc_call *call)
     c->busy = false;
     lease_note_silence(c);
     if (c->unanswered_ns[OSD_SILENT - 1] != 0) {
-        list_for_each (pos, &o->pgs_list)
-            osd_pg_wake(container_of(pos, struct osd_pg, link));
+        list_for_each (pos, &o->ours)
+            osd_pg_wake(container_of(pos, struct osd_pg, ours_link));
     }
     if (call->status != 0 || call->reply_body.len != (c->count + 3) / 4) {
         c->queue_count = 0; /* the next period asks anew */
@@ -237,8 +237,8 @@ void osd_leases_renew(struct osd *o)
 {
     for (struct osd_lease_call *c = o->lease_calls; c != NULL; c = c->next)
         c->is_behind = c->queue_count >= (c->count == LEASE_ITEMS_MAX ? 1 : LEASE_ITEMS_MAX);
-    list_for_each (pos, &o->pgs_list) {
-        const struct osd_pg *pg = container_of(pos, struct osd_pg, link);
+    list_for_each (pos, &o->ours) {
+        const struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
         if (osd_pg_acting(pg))
             lease_queue_pg(pg, true);
     }

@@ -389,6 +389,7 @@ static void osd_look_at_pools(struct osd *o)
 static void osd_on_map(struct map_feed *f, const struct map *map)
 {
     struct osd *o = container_of(f, struct osd, feed);
+    const struct map *before = o->map;
     const bool was_registered = o->registered;
 
     o->map = map;
@@ -397,19 +398,7 @@ static void osd_on_map(struct map_feed *f, const struct map *map)
     osd_look_at_self(o);
     osd_split_see_map(o);
     osd_stuck_see_map(o);
-    for (uint32_t i = 0; i < map->pgs_count && !o->failed; i++) {
-        const struct map_pg *row = &map->pgs[i];
-        const struct map_pool *pool = map_pool(map, (uint32_t)(row->id >> 32));
-        if (pool == NULL)
-            continue;
-        if (pool->data_shards != 0)
-            osd_coder_open(o);
-        struct osd_pg *pg = osd_pg_of_row(o, row);
-        bool was_foreign = pg->foreign;
-        osd_pg_view(pg, row, pool, map->revision);
-        if (pg->foreign && !was_foreign)
-            osd_want_purge(o);
-    }
+    osd_see_rows(o, was_registered && before != map ? before : NULL);
     osd_look_at_pools(o);
     if (o->registered && !was_registered) /* the map is newer than all that we have */
         osd_find_gone_pgs(o);
@@ -914,8 +903,8 @@ static void osd_tick_recovery(struct osd *o, uint64_t now)
     bool copying = false;
 
     o->worst_copying = o->worst_waiting = UINT32_MAX;
-    list_for_each (pos, &o->pgs_list) {
-        const struct osd_pg *pg = container_of(pos, struct osd_pg, link);
+    list_for_each (pos, &o->ours) {
+        const struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
         uint32_t *worst = &o->worst_waiting;
         if (osd_recovery_is_copying(pg)) {
             copying = true;
@@ -935,8 +924,8 @@ static void osd_wake_next_recoveries(struct osd *o)
 {
     if (o->worst_waiting == UINT32_MAX)
         return;
-    list_for_each (pos, &o->pgs_list) {
-        struct osd_pg *pg = container_of(pos, struct osd_pg, link);
+    list_for_each (pos, &o->ours) {
+        struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
         if (pg->id > o->session_last && osd_pg_waits_for_time(pg))
             osd_pg_wake(pg);
     }
@@ -956,8 +945,8 @@ static void osd_on_tick(struct loop_timer *t)
     osd_tick_slow(o, now);
     osd_tick_device(o, now);
     osd_wake_next_recoveries(o);
-    list_for_each (pos, &o->pgs_list)
-        osd_tick_pg(container_of(pos, struct osd_pg, link), now);
+    list_for_each (pos, &o->ours)
+        osd_tick_pg(container_of(pos, struct osd_pg, ours_link), now);
     loop_wake(o->loop, &o->task);
     loop_timer_start(o->loop, &o->tick, now + TICK_MS * NS_PER_MS);
 }
@@ -1004,8 +993,8 @@ static void osd_leave(struct osd *o)
  * own store, and for who leads after us. */
 static void osd_forget_tombstones(struct osd *o)
 {
-    list_for_each (pos, &o->pgs_list) {
-        struct osd_pg *pg = container_of(pos, struct osd_pg, link);
+    list_for_each (pos, &o->ours) {
+        struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
         if (osd_pg_acting(pg))
             osd_pg_hear(pg, osd_pg_stable(pg), osd_pg_tombstone_floor(pg));
     }
@@ -1058,6 +1047,7 @@ static void osd_step(struct task *task)
         o->lease_next_ns = now + o->lease_ns / OSD_LEASE_RENEWALS;
         osd_leases_renew(o);
         osd_forget_tombstones(o);
+        osd_ours_prune(o);
     }
     if (o->registered && o->leases_wanted)
         osd_leases_request(o);
@@ -1156,6 +1146,7 @@ static void osd_init_pools(struct osd *o)
     hash_init(&o->objects, OSD_OBJECTS_MAX);
     hash_init(&o->floors, 1024);
     list_init(&o->pgs_list);
+    list_init(&o->ours);
     list_init(&o->floors_list);
     list_init(&o->releases);
     list_init(&o->peerings_leaving);

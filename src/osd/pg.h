@@ -412,7 +412,8 @@ struct osd_group {
 struct osd_pg {
     struct osd *osd;
     struct hash_link by_id;
-    struct list link; /* in osd.pgs_list, by id */
+    struct list link;      /* in osd.pgs_list, by id */
+    struct list ours_link; /* … and perhaps in osd.ours */
     uint64_t id;
     struct task task;
 
@@ -601,7 +602,7 @@ struct osd {
     struct osd_rotten rotten[OSD_ROTTEN_MAX];
     uint32_t rotten_count, repairs; /* … of them, under way */
     struct hash pgs;
-    struct list pgs_list;
+    struct list pgs_list, ours;
     struct hash objects;
     struct hash floors;
     struct list floors_list;
@@ -677,6 +678,10 @@ void osd_note_slow_read(const struct osd_read *r);
 uint32_t osd_incarnation_of(const struct osd *o, uint32_t osd); /* by the map; 0: not up */
 bool osd_is_up(const struct osd *o, uint32_t osd);
 struct osd_pg *osd_pg_find(struct osd *o, uint64_t id);
+/* ours.c. `before`: the map that all PGs have seen last, or NULL. */
+void osd_see_rows(struct osd *o, const struct map *before);
+void osd_ours_note(struct osd_pg *pg); /* it may have become ours */
+void osd_ours_prune(struct osd *o);
 struct osd_pg *osd_pg_of_row(struct osd *o, const struct map_pg *row); /* made, if it is new */
 /* It was deleted: whatever there is of it is going, and nobody will ask for it again. */
 bool osd_image_is_gone(const void *osd, uint64_t image);
