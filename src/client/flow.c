@@ -215,7 +215,10 @@ void client_flow_land(struct client_part *p)
     f->moved_ns = now;
     if (p->flow_round != f->round)
         return;
-    if (took_ns >= FLOW_LATE_MS * NS_PER_MS)
+    /* The OSD has no memory for more answers to us. */
+    const bool is_refused =
+        p->op->kind == CLIENT_READ && p->call_is_done && p->call.status == -EBUSY;
+    if (took_ns >= FLOW_LATE_MS * NS_PER_MS || is_refused)
         flow_halve(f, weight, now);
     else if (went_well && !list_empty(&f->waiting))
         f->window += took_ns < FLOW_QUICK_MS * NS_PER_MS ? weight : weight * weight / f->flying;

@@ -192,7 +192,8 @@ struct conn {
     uint32_t remote_node;
     struct loop_addr remote_advertise;
     uint16_t version;
-    uint32_t requests; /* server role: admitted and not freed */
+    uint32_t requests;    /* server role: admitted and not freed */
+    uint32_t reply_pages; /* that these have */
 
     struct loop_timer timer;
     bool tick;

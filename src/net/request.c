@@ -179,6 +179,15 @@ void request_handle(struct request *r)
     n->config.handle(n->config.arg, &r->pub);
 }
 
+/* M5. Answers keep their pages until they have left, which over a slow link takes long. */
+static bool reply_is_beyond_share(const struct request *r, uint32_t pages)
+{
+    const struct arena *a = &r->net->replies;
+    const uint32_t taken = a->used + pages, left = taken < a->pages ? a->pages - taken : 0;
+
+    return r->conn != NULL && left < a->pages / 4 && r->conn->reply_pages > left / 2;
+}
+
 void *rpc_reply_buffer(struct rpc_request *req, uint32_t len)
 {
     struct request *r = container_of(req, struct request, pub);
@@ -189,8 +198,11 @@ void *rpc_reply_buffer(struct rpc_request *req, uint32_t len)
     if (r->call != NULL && !local_is_copied(r->call) && r->call->data_buf != NULL &&
         r->call->data_buf_size >= len && (uintptr_t)r->call->data_buf % ARENA_PAGE == 0)
         return r->call->data_buf;
-    r->reply_pages = arena_pages(len);
-    r->reply_run = arena_get(&r->net->replies, r->reply_pages);
+    const uint32_t pages = arena_pages(len);
+    r->reply_run = reply_is_beyond_share(r, pages) ? NULL : arena_get(&r->net->replies, pages);
+    r->reply_pages = r->reply_run != NULL ? pages : 0;
+    if (r->conn != NULL)
+        r->conn->reply_pages += r->reply_pages;
     return r->reply_run;
 }
 
@@ -240,6 +252,7 @@ void request_leave_conn(struct request *r)
     if (r->conn == NULL)
         return;
     r->conn->requests--;
+    r->conn->reply_pages -= r->reply_pages;
     loop_wake(net_loop(r->net), &r->conn->task);
     r->conn = NULL;
 }

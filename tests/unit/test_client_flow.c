@@ -14,24 +14,35 @@ enum { OBJECT = 128 << 10, AT_FIRST = 8, AT_LEAST = 4, OPS = 40 };
 static struct client_op ops[OPS + 1];
 static uint8_t data[OBJECT];
 
-static void write_to_pg(struct world *w, struct client_op *op, uint32_t pg)
+static void start_in_pg(struct world *w, struct client_op *op, enum client_op_kind kind,
+                        uint32_t pg)
 {
     uint64_t object = 0;
 
     while (world_pg_number(object) != pg)
         object++;
-    world_start(w, op, CLIENT_WRITE, object * OBJECT, OBJECT, data);
+    world_start(w, op, kind, object * OBJECT, OBJECT, data);
 }
 
-static void begin(struct world *w)
+static void write_to_pg(struct world *w, struct client_op *op, uint32_t pg)
+{
+    start_in_pg(w, op, CLIENT_WRITE, pg);
+}
+
+static void begin_with(struct world *w, enum client_op_kind kind)
 {
     world_init(w);
     w->pool.object_size = OBJECT;
     world_publish(w);
     assert_int_equal(client_image_open(w->client, "disk", &w->disk), 0);
     for (uint32_t i = 0; i < OPS; i++)
-        write_to_pg(w, &ops[i], 0);
+        start_in_pg(w, &ops[i], kind, 0);
     assert_int_equal(w->calls_count, AT_FIRST);
+}
+
+static void begin(struct world *w)
+{
+    begin_with(w, CLIENT_WRITE);
 }
 
 /* All that are in flight now. */
@@ -92,6 +103,18 @@ static void refusals_do_not_widen_it(void **state)
     begin(&w);
     answer_round(&w, -ECONNREFUSED, false);
     assert_int_equal(w.calls_count, AT_FIRST);
+    world_deinit(&w);
+}
+
+static void reads_for_which_there_is_no_memory_narrow_it(void **state)
+{
+    struct world w;
+
+    (void)state;
+    begin_with(&w, CLIENT_READ);
+    answer_round(&w, -EBUSY, true);
+    world_pass(&w, 50);
+    assert_int_equal(w.calls_count, AT_LEAST);
     world_deinit(&w);
 }
 
@@ -165,6 +188,7 @@ int main(void)
         cmocka_unit_test(quick_answers_double_it_and_late_ones_halve_it),
         cmocka_unit_test(those_that_never_come_back_are_written_off),
         cmocka_unit_test(refusals_do_not_widen_it),
+        cmocka_unit_test(reads_for_which_there_is_no_memory_narrow_it),
         cmocka_unit_test(a_pg_that_is_stuck_holds_up_no_other),
         cmocka_unit_test(a_pg_that_was_silent_once_passes_the_line_of_one_that_is_stuck),
         cmocka_unit_test(a_large_part_that_is_late_does_not_widen_it),

@@ -983,6 +983,30 @@ static void clients_that_fill_everything_do_not_stop_nodes(void **state)
     world_deinit(w);
 }
 
+static void who_holds_many_answers_leaves_memory_to_others(void **state)
+{
+    struct world *w = &world;
+    uint32_t given = 0;
+
+    (void)state;
+    world_init(w, 24);
+    struct node *b = node_create(w, 2, NET_OSD);
+    struct node *deep = node_create(w, 1, NET_CLIENT), *other = node_create(w, 3, NET_CLIENT);
+    const struct spec spec = {.to = 2, .kind = KIND_HOLD, .timeout_ns = 300 * S};
+    for (uint32_t i = 0; i < 10; i++)
+        call_start_spec(deep, &spec, NULL);
+    world_run(w, 1 * S);
+    for (uint32_t i = 0; i < 10; i++)
+        given += rpc_reply_buffer(b->held[i], 1 << 20) != NULL;
+    assert_int_equal(given, 6);
+    call_start_spec(other, &spec, NULL);
+    world_run(w, 1 * S);
+    assert_non_null(rpc_reply_buffer(b->held[10], 1 << 20));
+    release_all(b);
+    world_finish(w, 1 * S);
+    world_deinit(w);
+}
+
 static void one_client_waiting_for_memory_does_not_stop_anothers_small_requests(void **state)
 {
     struct world *w = &world;
@@ -2004,6 +2028,7 @@ int main(void)
         cmocka_unit_test(requests_beyond_the_limit_wait_in_the_socket),
         cmocka_unit_test(clients_that_fill_everything_do_not_stop_nodes),
         cmocka_unit_test(one_client_waiting_for_memory_does_not_stop_anothers_small_requests),
+        cmocka_unit_test(who_holds_many_answers_leaves_memory_to_others),
         cmocka_unit_test(small_requests_leave_the_last_place_to_a_large_one),
         cmocka_unit_test(a_client_that_does_not_read_its_answers_is_cut_off),
         cmocka_unit_test(an_endpoint_whose_net_has_withdrawn_is_called_by_its_address),
