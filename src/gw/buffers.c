@@ -119,7 +119,7 @@ void *gw_buffer_get(struct gw_share *share, enum gw_buffer_size size)
     const struct gw_share *next = buffers_next(share->buffers, size);
     const bool is_its_turn =
         next == NULL || next == share ||
-        (list_empty(&g->waiting[size]) && g->held[size] <= next->group->held[size]);
+        (list_empty(&g->waiting[size]) && g->held[size] <= next->queued_in->held[size]);
 
     if (share_is_used_up(share, size) || g->held[size] == g->held_max[size] || !is_its_turn)
         return NULL;
@@ -148,9 +148,11 @@ void gw_buffer_wait(struct gw_share *share, enum gw_buffer_size size)
         list_push(&share->buffers->sated, &share->sated_link);
         return;
     }
-    if (!list_empty(&share->link))
+    if (!list_empty(&share->link) && share->wanted == size && share->queued_in == share->group)
         return;
+    gw_buffer_stop_waiting(share);
     share->wanted = size;
+    share->queued_in = share->group;
     share->buffers->waiting_count[size]++;
     list_push(&share->group->waiting[size], &share->link);
 }

@@ -42,10 +42,10 @@ struct gw_buffers {
 /* What a connection has of them, and its place in a queue. */
 struct gw_share {
     struct gw_buffers *buffers;
-    struct gw_group *group;
+    struct gw_group *group, *queued_in;
     struct task *task; /* woken when it is its turn */
     uint32_t held[GW_BUFFER_SIZES];
-    struct list link; /* in group.waiting[wanted] */
+    struct list link; /* in queued_in.waiting[wanted] */
     struct list sated_link;
     enum gw_buffer_size wanted;
 };
@@ -67,11 +67,12 @@ uint64_t gw_buffers_bytes_max(const struct gw_buffers *b);
 bool gw_buffers_are_awaited(const struct gw_buffers *b, enum gw_buffer_size size);
 
 void gw_share_init(struct gw_share *share, struct gw_buffers *b, struct task *task);
-void gw_share_set_pool(struct gw_share *share, uint32_t pool); /* before it takes any; 0: none */
+/* For what it takes and gives back from now on; 0: none. */
+void gw_share_set_pool(struct gw_share *share, uint32_t pool);
 void *gw_buffer_get(struct gw_share *share, enum gw_buffer_size size); /* NULL: none now */
 void gw_buffer_put(struct gw_share *share, enum gw_buffer_size size, void *buf);
 
-/* There was none: the task is woken when there may be. Does nothing for who waits already. */
+/* There was none: the task is woken when there may be. Who waits for that already keeps its place. */
 void gw_buffer_wait(struct gw_share *share, enum gw_buffer_size size);
 void gw_buffer_stop_waiting(struct gw_share *share); /* it has one, or wants none any more */
 

@@ -44,6 +44,7 @@ struct rig {
     struct nfs_memory_job held[HELD_MAX];
     uint32_t held_count;
     int export_result;
+    uint32_t pool; /* of all volumes */
     struct peer peers[PEERS];
     uint32_t xid, uid, fragment; /* bytes of a fragment; 0: a record is one */
     uint8_t *arg_bytes;
@@ -61,6 +62,7 @@ static int rig_find_export(struct nfs_backend *b, uint64_t volume, const struct 
     struct rig *r = (struct rig *)b;
     int found = r->memory->backend.find_export(&r->memory->backend, volume, client, out);
 
+    out->pool = r->pool;
     return r->export_result != 0 ? r->export_result : found;
 }
 
@@ -1955,6 +1957,33 @@ static void depth_and_memory_are_bounded(void **state)
     rig_deinit(&r);
 }
 
+static void calls_that_wait_for_one_pool_leave_memory_to_others(void **state)
+{
+    (void)state;
+    struct rig r;
+    struct peer *p = rig_init_mounted(&r);
+
+    r.holds = true;
+    r.pool = 2;
+    for (uint32_t k = 1; k < 3; k++) {
+        struct peer *stuck = peer_connect(&r, k);
+        for (uint32_t i = 0; i < 60; i++) {
+            arg_handle(&r, r.root);
+            say_call(stuck, NFS_GETATTR);
+        }
+    }
+    run(&r, ENOUGH_MS);
+    assert_in_range(r.held_count, 60, 119); /* the others have no buffer */
+    r.holds = false;
+    r.pool = 1;
+    arg_handle(&r, r.root);
+    ask(p, NFS_GETATTR, NFS_OK);
+    release_all(&r);
+    run(&r, ENOUGH_MS);
+    assert_int_equal(rig_status(&r).memory_bytes, 0);
+    rig_deinit(&r);
+}
+
 /* All of a WRITE of 100,000 bytes but the last `later`: peer_go_on() sends them. */
 static void begin_write(struct peer *p, const uint8_t *file, uint64_t offset, uint32_t later)
 {
@@ -2222,6 +2251,7 @@ int main(void)
         cmocka_unit_test(who_wants_a_lock_hears_at_once_that_there_are_none),
         cmocka_unit_test(datagrams_are_answered_and_never_with_a_long_list),
         cmocka_unit_test(depth_and_memory_are_bounded),
+        cmocka_unit_test(calls_that_wait_for_one_pool_leave_memory_to_others),
         cmocka_unit_test(who_sends_little_holds_no_memory),
         cmocka_unit_test(who_sends_slowly_makes_way_when_others_wait),
         cmocka_unit_test(who_takes_no_replies_makes_way_when_others_wait),

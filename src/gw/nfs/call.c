@@ -503,9 +503,22 @@ static enum gw_buffer_size call_size(const struct onc_call *rpc, const struct nf
                                                                  : GW_BUFFER_SMALL;
 }
 
-/* NULL: there is no buffer; the connection is woken when there may be one. */
-static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size)
+/* That it will wait for, by its first handle; 0: none. The handle is checked later, and a forged one waits for nothing. */
+static uint32_t call_pool(const struct nfs_conn *c, const struct onc_call *rpc)
 {
+    struct xdr_in in = rpc->args;
+    const struct slice handle = xdr_get_opaque(&in, NFS_HANDLE_SIZE);
+    struct nfs_export export;
+
+    if (rpc->program != ONC_NFS || handle.len != NFS_HANDLE_SIZE)
+        return 0;
+    return nfs_export_find(c, get_u64(handle.base), &export) == 0 ? export.pool : 0;
+}
+
+/* NULL: there is no buffer; the connection is woken when there may be one. */
+static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size, uint32_t pool)
+{
+    gw_share_set_pool(&c->share, pool);
     void *buf = gw_buffer_get(&c->share, size);
 
     if (buf == NULL) {
@@ -518,6 +531,7 @@ static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size)
     memset(call, 0, offsetof(struct nfs_call, reply_bytes));
     call->conn = c;
     call->size = size;
+    call->pool = pool;
     call->buf = buf;
     return call;
 }
@@ -556,6 +570,7 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
         c->must_end = true;
         return NULL;
     }
+    const uint32_t pool = verdict == ONC_FINE ? call_pool(c, &rpc) : 0;
     if (verdict == ONC_FINE && rpc.program == ONC_NFS && call_may_be_large(&rpc)) {
         struct xdr_in in = rpc.args;
         is_good = nfs_args_parse((enum nfs_procedure)rpc.procedure, &in, &args);
@@ -563,7 +578,8 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
             rpc.args = in; /* what follows are the data */
         is_welcome = is_good && call_is_welcome(c, &args);
     }
-    struct nfs_call *call = call_new(c, is_welcome ? call_size(&rpc, &args) : GW_BUFFER_SMALL);
+    struct nfs_call *call =
+        call_new(c, is_welcome ? call_size(&rpc, &args) : GW_BUFFER_SMALL, pool);
     if (call == NULL)
         return NULL;
     call->rpc = rpc;
@@ -601,6 +617,7 @@ void nfs_call_free(struct nfs_call *call)
     list_remove(&call->reply_link);
     c->calls_count--;
     c->server->status.calls_in_flight--;
+    gw_share_set_pool(&c->share, call->pool);
     gw_buffer_put(&c->share, call->size, call->buf);
     pool_put(&c->server->calls_pool, call);
 }

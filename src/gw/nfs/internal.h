@@ -93,6 +93,7 @@ struct nfs_call {
     struct list reply_link;    /* in conn.replies */
     enum nfs_call_state state;
     struct onc_call rpc;
+    uint32_t pool; /* for which its buffer counts */
     enum gw_buffer_size size;
     uint8_t *buf;
     uint32_t filled, need; /* bytes of its record in buf; at most */

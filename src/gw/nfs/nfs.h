@@ -28,6 +28,7 @@ struct nfs_export {
     enum nfs_squash squash;
     bool read_only;
     bool any_port; /* else only from ports below 1024, which are root's */
+    uint32_t pool; /* of the volume */
 };
 
 /* A request to the owner of a volume. The caller's until done(). */

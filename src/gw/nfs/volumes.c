@@ -29,7 +29,9 @@ static int backend_find_export(struct nfs_backend *b, uint64_t volume,
     const struct map_export *e = map_export_for(map, v->id, client);
     if (e == NULL)
         return -EACCES;
-    *out = (struct nfs_export){squashes[e->squash], e->read_only, e->any_port};
+    const struct map_image *image = map_image(map, v->image);
+    *out = (struct nfs_export){squashes[e->squash], e->read_only, e->any_port,
+                               image != NULL ? image->pool : 0};
     return 0;
 }
 
