@@ -8,6 +8,7 @@
 #include "admin/internal.h"
 #include "admin/json.h"
 #include "base/text.h"
+#include "meta/level.h"
 
 enum {
     POOL_PGS_MIN = 64,
@@ -193,6 +194,9 @@ void admin_pool_create(struct admin_op *op)
                     admin_take_name(op, json_string_value(json_object_get(body, "name")), &p) &&
                     take_copies(op, body, &p) && admin_take_class(op, body, &p) &&
                     take_quota(op, body, &p) && take_code(c, body, &p);
+    /* Release 0.1 would go along, but the pool could neither be changed nor deleted. */
+    if (is_right && m->level < META_LEVEL_CLASSES)
+        is_right = problem_before_upgrade(&p) == 0;
     if (is_right && c->min_size == 0)
         c->min_size = map_usual_min_size(c->replicas);
     if (is_right)

@@ -11,6 +11,7 @@
 #include "admin/json.h"
 #include "base/text.h"
 #include "meta/convert.h"
+#include "meta/level.h"
 
 enum {
     SNAPSHOT_MS = 4000, /* writes wait meanwhile, and the cluster gives up after 5 s */
@@ -178,7 +179,9 @@ void admin_snapshot_created(struct admin_op *op)
                 s->result == -ETIMEDOUT ? "the snapshot may or may not have been taken"
                                         : "no snapshot was taken",
                 s->message[0] != '\0' ? s->message : strerror(-s->result));
-    if (s->result == -ETIMEDOUT)
+    if (strcmp(s->message, META_LEVEL_REFUSAL) == 0)
+        problem_before_upgrade(&p);
+    else if (s->result == -ETIMEDOUT)
         problem_action(&p, "see `skerry status` and `skerry snapshot list`, and try again");
     else if (s->result == -EAGAIN)
         problem_action(&p, "see `skerry status`, and try again");

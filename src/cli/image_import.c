@@ -378,8 +378,12 @@ static int open_existing(struct import *m, const char *name, struct problem *p)
     const struct diff_head *head = &m->diff.head;
     struct client_handle *h;
     uint32_t since;
+    const int found = image_io_find(&m->io, name, &h, p);
 
-    if (image_io_find(&m->io, name, &h, p) < 0 || check_snapshots(m, name, h, &since, p) < 0)
+    if (found < 0 && p->kind == PROBLEM_NOT_FOUND)
+        problem_why(p, "the file has only what changed since snapshot %.64s: import that first",
+                    head->from);
+    if (found < 0 || check_snapshots(m, name, h, &since, p) < 0)
         return -1;
     m->size = client_handle_size(h);
     if (head->has_size && head->size < m->size) {

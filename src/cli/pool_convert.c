@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "cli/api.h"
 #include "meta/convert.h"
+#include "meta/level.h"
 
 enum {
     FORM_MAX = 32,
@@ -588,9 +589,8 @@ static int go_on(struct job *j, struct problem *p)
         return check_images(j, 0, p) < 0 ? -1 : end(j, false, p);
     problem_set(p, PROBLEM_PARTIAL, "in_use", "images that have not moved yet: %u", j->left);
     problem_why(p, "%s", j->first_left);
-    problem_action(p, "stop their clients, or fence as is said above. Then say the same command "
-                      "again: it only copies what "
-                      "has changed");
+    problem_action(p, "stop their clients, or fence those that have not ended well. Then say the "
+                      "same command again: it only copies what has changed");
     return -1;
 }
 
@@ -680,6 +680,8 @@ static int run(struct job *j, struct problem *p)
     if (open_client(j, p) < 0 || cli_api(j->cli, "GET", "images", NULL, &j->images, p) < 0 ||
         find_pools(j, p) < 0)
         return -1;
+    if (convert_map(&j->k)->level < META_LEVEL_CODES)
+        return problem_before_upgrade(p);
     const bool is_dry = cli_value(j->cli, "--dry-run") != NULL;
     if (j->cancels)
         return is_dry ? say_what_goes_back(j) : cancel(j, p);

@@ -171,6 +171,9 @@ waits_for() {
     local ask=("$new" --admin "$(of "$1" admin)")
     refused 1 'not every node' "${ask[@]}" osd replace "$("${ask[@]}" -o json osd list | jq -r --arg n "n$(($1 + 1))" 'map(select(.node == $n))[0].name')" "$dir/next" --size 1G
     refused 1 'not every node' "${ask[@]}" image import "$0" script
+    refused 1 'finish the upgrade' "${ask[@]}" pool create early
+    refused 1 'finish the upgrade' "${ask[@]}" pool convert default --ec 2+1 --dry-run
+    refused 1 'finish the upgrade' "${ask[@]}" snapshot create fenced@early
     if [ -e "$dir/next" ] || "${ask[@]}" image list | has unready; then fail "a refused command has left something"; fi
     "$new" --admin "$(of $((${2#n} - 1)) admin)" -o json df | jq -e '.pools | length > 0' >/dev/null || fail "df by an old node"
     buckets early "$1" || fail "node $1 makes something public that old nodes do not know"
