@@ -59,12 +59,29 @@ uint64_t gw_buffers_bytes_max(const struct gw_buffers *b)
     return small->count * small->item_size + large->count * large->item_size;
 }
 
-bool gw_buffers_are_awaited(const struct gw_buffers *b, enum gw_buffer_size size)
+static uint32_t group_of(uint32_t pool)
 {
-    const bool are_all_taken = b->pools[size].used == b->pools[size].count;
+    return pool == 0 ? 0 : 1 + pool % (GW_GROUPS - 1);
+}
 
-    return b->waiting_count[size] > 0 ||
-           (size == GW_BUFFER_LARGE && are_all_taken && !list_empty(&b->sated));
+static uint32_t buffers_left(const struct gw_buffers *b, const struct gw_group *g,
+                             enum gw_buffer_size size)
+{
+    const uint32_t of_all = b->pools[size].count - b->pools[size].used;
+    const uint32_t of_group = g->held_max[size] - g->held[size];
+
+    return of_all < of_group ? of_all : of_group;
+}
+
+bool gw_buffers_are_awaited(const struct gw_buffers *b, enum gw_buffer_size size, uint32_t pool)
+{
+    const struct gw_group *own = &b->groups[group_of(pool)];
+
+    for (const struct gw_group *g = b->groups; g < b->groups + GW_GROUPS; g++) {
+        if (!list_empty(&g->waiting[size]) && (g == own || g->held[size] < g->held_max[size]))
+            return true;
+    }
+    return size == GW_BUFFER_LARGE && buffers_left(b, own, size) == 0 && !list_empty(&b->sated);
 }
 
 /* ---- Those who take and wait ---- */
@@ -78,7 +95,7 @@ void gw_share_init(struct gw_share *share, struct gw_buffers *b, struct task *ta
 
 void gw_share_set_pool(struct gw_share *share, uint32_t pool)
 {
-    share->group = &share->buffers->groups[pool == 0 ? 0 : 1 + pool % (GW_GROUPS - 1)];
+    share->group = &share->buffers->groups[group_of(pool)];
 }
 
 static bool share_is_used_up(const struct gw_share *share, enum gw_buffer_size size)
@@ -87,9 +104,8 @@ static bool share_is_used_up(const struct gw_share *share, enum gw_buffer_size s
 
     if (size != GW_BUFFER_LARGE || held == 0)
         return false;
-    const struct pool *all = &share->buffers->pools[size];
-    return held >= share->buffers->large_max || held >= 2 * (all->count - all->used) ||
-           held >= 2 * (share->group->held_max[size] - share->group->held[size]);
+    return held >= share->buffers->large_max ||
+           held >= 2 * buffers_left(share->buffers, share->group, size);
 }
 
 /* The first in the queue of the group that has fewest; NULL: nobody waits. */

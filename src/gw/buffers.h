@@ -64,7 +64,8 @@ void gw_buffers_deinit(struct gw_buffers *b);
 uint32_t gw_buffers_count(const struct gw_buffers *b); /* of both sizes, free or not */
 uint64_t gw_buffers_bytes(const struct gw_buffers *b); /* in use */
 uint64_t gw_buffers_bytes_max(const struct gw_buffers *b);
-bool gw_buffers_are_awaited(const struct gw_buffers *b, enum gw_buffer_size size);
+/* Does anybody wait who could have one that is held for this pool? */
+bool gw_buffers_are_awaited(const struct gw_buffers *b, enum gw_buffer_size size, uint32_t pool);
 
 void gw_share_init(struct gw_share *share, struct gw_buffers *b, struct task *task);
 /* For what it takes and gives back from now on; 0: none. */

@@ -50,7 +50,8 @@ struct attempt {
     bool takes_turns, has_turn; /* until the node has answered */
     bool connecting, overdue;
     bool shaking;
-    bool finished; /* peer_step() takes it */
+    bool is_reached; /* its node has taken a connection: this one, or that whose turn it was */
+    bool finished;   /* peer_step() takes it */
     int error;
     struct shake shake;
     struct peer *counted_in;
@@ -134,6 +135,7 @@ static void attempt_leave_line(struct attempt *a)
             break;
         }
         next->takes_turns = false;
+        next->is_reached = a->is_reached;
         attempt_on_deadline(&next->timer);
     }
     a->takes_turns = a->has_turn = false;
@@ -198,7 +200,7 @@ static void attempt_shake(struct attempt *a)
     if (net_tls_is_due(n->config.identity.tls, &a->addr))
         a->shake.error = stage_tls_start(&a->shake.stage, n->config.identity.tls, false);
     hello_client_init(&a->shake.hello, &h);
-    a->shaking = true;
+    a->shaking = a->is_reached = true;
     loop_timer_start(net_loop(n), &a->timer,
                      loop_now(net_loop(n)) + (NET_SHAKE_NS << a->peer->shakes_late));
 }
@@ -426,7 +428,7 @@ static void peer_attempt_failed(struct peer *p, struct attempt *a)
     int error = a->error;
 
     /* If all gave up before a busy node came to them, it would shake hands for ever with nobody. */
-    if (!a->shaking || net_endpoint_kind(p->endpoint) != NET_OSD)
+    if (!a->is_reached || net_endpoint_kind(p->endpoint) != NET_OSD)
         p->shakes_late = 0;
     else if (a->overdue && p->shakes_late < NET_SHAKE_DOUBLINGS)
         p->shakes_late++;

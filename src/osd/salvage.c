@@ -128,8 +128,11 @@ int osd_salvage_step(struct osd_copy *c)
     store_status(c->osd->store, &st);
     if (st.failed || c->sr.version != c->st.version) /* neither is the block's fault */
         return -EAGAIN;
+    const int silence = s->silence;
     if (salvage_has_block(c))
         return salvage_go_on(c, s->block + 1);
+    if (!c->gives_up && !osd_pg_in_set(c->pg, s->source) && s->source != 0)
+        s->silence = silence; /* how long to wait for who has left is for repair.c to say */
     if (salvage_fetch_next(c))
         return -EINPROGRESS;
     if (s->silence != 0)

@@ -96,6 +96,8 @@ static void a_pool_that_gives_nothing_back_stops_no_other(void **state)
     want(stuck, COUNT - 1);
     want(stuck + POOLS, COUNT - 1);
     run();
+    assert_true(gw_buffers_are_awaited(&world.buffers, GW_BUFFER_SMALL, 1));
+    assert_false(gw_buffers_are_awaited(&world.buffers, GW_BUFFER_SMALL, 2));
     for (uint32_t i = 0; i < 100; i++) {
         want(well, 1);
         run();

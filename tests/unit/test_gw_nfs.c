@@ -456,6 +456,7 @@ static void rig_init(struct rig *r, uint64_t seed)
 
     memset(r, 0, sizeof(*r));
     r->backend = (struct nfs_backend){rig_find_export, rig_next, rig_ask, rig_submit};
+    r->pool = 1;
     r->sim = sim_create(&config);
     struct sim_host *server = sim_host_create(r->sim, 1), *client = sim_host_create(r->sim, 2);
     r->server_loop = sim_loop_create(server);
@@ -1389,6 +1390,23 @@ static void write_that_was_read_and_found_no_memory_is_not_done_minutes_later(vo
     rig_deinit(&r);
 }
 
+static void write_that_waits_for_memory_keeps_its_connection(void **state)
+{
+    (void)state;
+    struct rig r;
+    struct peer *p = rig_init_mounted(&r);
+    uint8_t file[NFS_HANDLE_SIZE];
+
+    create(p, "a", file);
+    r.holds = true;
+    for (uint32_t i = 0; i < 3; i++)
+        say_write(p, file, (uint64_t)i * 100000, 100000, 'x');
+    run(&r, 200 * 1000);
+    assert_false(p->is_closed);
+    release_all(&r);
+    rig_deinit(&r);
+}
+
 /* One call comes for each that is answered, and there are always more than one read takes. */
 static void backlog_that_moves_is_not_old(void **state)
 {
@@ -2237,6 +2255,7 @@ int main(void)
         cmocka_unit_test(change_that_lay_in_the_socket_for_minutes_is_not_done),
         cmocka_unit_test(write_that_was_read_and_found_no_memory_is_not_done_minutes_later),
         cmocka_unit_test(backlog_that_moves_is_not_old),
+        cmocka_unit_test(write_that_waits_for_memory_keeps_its_connection),
         cmocka_unit_test(gateway_that_stood_still_does_no_old_writes),
         cmocka_unit_test(bytes_that_do_not_fit_their_write_are_garbage),
         cmocka_unit_test(call_that_is_sent_again_is_executed_once),

@@ -422,6 +422,7 @@ static void a_node_that_does_not_answer_gets_one_handshake(void **state)
     for (uint32_t i = 0; i < OSDS; i++)
         assert_int_equal(calls[i].status, -EPIPE);
     assert_int_equal(w->lost, -ETIMEDOUT);
+    assert_int_equal(peer_get(w->client.net, calls[OSDS - 1].to)->shakes_late, 1);
     world_close(w);
 }
 

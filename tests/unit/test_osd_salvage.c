@@ -172,9 +172,8 @@ static void a_block_of_another_version_is_not_taken(void **state)
     assert_false(is_copied_within(10));
 }
 
-static void a_repair_asks_who_has_left_while_a_copy_is_missing(void **state)
+static void leave_block_0_to_who_has_left(void)
 {
-    (void)state;
     activate();
     begin(1, 1, 0);
     world->pg.target_count = 2;
@@ -182,10 +181,27 @@ static void a_repair_asks_who_has_left_while_a_copy_is_missing(void **state)
     world->pg.stale_count = 1;
     world->pg.stale[0] = (struct map_stale){3, world->version};
     world_publish();
+}
+
+static void a_repair_asks_who_has_left_while_a_copy_is_missing(void **state)
+{
+    (void)state;
+    leave_block_0_to_who_has_left();
     scrub_finds_it();
     assert_true(is_copied_within(5));
     expect_block(world->writes[0]->data, 0);
     answer_store(0, 0);
+}
+
+static void who_has_left_and_is_not_reached_hides_no_loss(void **state)
+{
+    (void)state;
+    leave_block_0_to_who_has_left();
+    disks[3].results[0] = -EPIPE;
+    assert_false(is_copied_within(OSD_CATCH_UP_S));
+    scrub_finds_it();
+    assert_false(is_copied_within(20));
+    assert_int_equal(world->losses_told, 1);
 }
 
 /* What is on our disk stays: the device may give it back one day. */
@@ -505,6 +521,7 @@ int main(void)
         TEST(bad_blocks_in_different_places_do_not_add_up),
         TEST(a_block_of_another_version_is_not_taken),
         TEST(a_repair_gives_no_block_up),
+        TEST(who_has_left_and_is_not_reached_hides_no_loss),
         TEST(a_repair_asks_who_has_left_while_a_copy_is_missing),
         TEST(programs_of_the_first_release_are_not_asked_for_blocks),
         TEST(a_lost_block_keeps_a_joiner_out_for_a_minute),

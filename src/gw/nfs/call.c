@@ -566,7 +566,7 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
     bool is_good = true, is_welcome = true;
 
     enum onc_verdict verdict = onc_call_parse(head, &rpc, &reply);
-    if (verdict == ONC_BROKEN || (verdict == ONC_FINE && call_is_late(c, &rpc))) {
+    if (verdict == ONC_BROKEN) {
         c->must_end = true;
         return NULL;
     }
@@ -596,6 +596,12 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
     list_push(&c->calls, &call->link);
     c->calls_count++;
     c->server->status.calls_in_flight++;
+    /* Only now: while it waits for a pool, each new connection would take another share of the buffers. */
+    if (verdict == ONC_FINE && call_is_late(c, &rpc)) {
+        c->must_end = true;
+        nfs_call_free(call);
+        return NULL;
+    }
     if (verdict == ONC_ANSWER) {
         xdr_put_fixed(&call->reply, refusal, reply.len);
         nfs_call_answer(call);

@@ -129,18 +129,22 @@ uint64_t nfs_conn_idle_ns(const struct nfs_conn *c)
     return is_idle ? loop_now(c->server->loop) - c->receive_since : 0;
 }
 
-/* A record that comes too slowly, or a reply that is not taken, while others wait for memory that it holds. */
+static bool call_is_in_the_way(const struct nfs_call *call, uint64_t since_ns)
+{
+    const struct nfs_server *s = call->conn->server;
+
+    return loop_now(s->loop) - since_ns > NFS_SLOW_MS * NS_PER_MS &&
+           gw_buffers_are_awaited(&s->buffers, call->size, call->pool);
+}
+
+/* A record that comes too slowly, or a reply that is not taken, while others wait for its memory. */
 static bool conn_is_in_the_way(const struct nfs_conn *c)
 {
-    const struct nfs_call *call = c->receiving;
-    const struct gw_buffers *b = &c->server->buffers;
-    const uint64_t now = loop_now(c->server->loop), slow_ns = NFS_SLOW_MS * NS_PER_MS;
-
-    if (c->socket.is_sending && now - c->send_since > slow_ns &&
-        c->share.held[GW_BUFFER_LARGE] > 0 && gw_buffers_are_awaited(b, GW_BUFFER_LARGE))
+    if (c->socket.is_sending &&
+        call_is_in_the_way(container_of(c->replies.next, struct nfs_call, reply_link),
+                           c->send_since))
         return true;
-    return call != NULL && gw_buffers_are_awaited(b, call->size) &&
-           now - call->started_ns > slow_ns;
+    return c->receiving != NULL && call_is_in_the_way(c->receiving, c->receiving->started_ns);
 }
 
 static void conn_start_watch(struct nfs_conn *c)
