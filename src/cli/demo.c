@@ -1,10 +1,9 @@
 /*
  * skerry demo: a whole cluster on this machine, without root.
  *
- *   DIR/demo.json     where everything is; complete before `ready` is printed
- *   DIR/demo.unready  there until the first demo.json is: the next demo begins anew
- *   DIR/lock          held by the demo: another one leaves everything here alone
- *   DIR/nK/           the node directories; DIR/nK/disk its sparse disk; DIR/nK.log its stderr
+ *   DIR/demo.json   where everything is; complete before `ready` is printed
+ *   DIR/lock        held by the demo: another one leaves everything here alone
+ *   DIR/nK/         the node directories; DIR/nK/disk its sparse disk; DIR/nK.log its stderr
  *
  * The nodes are children in process groups of their own. So Ctrl-C only reaches the demo, which
  * then stops the nodes. The locks of the node directories say which nodes run, so a node that was
@@ -31,8 +30,6 @@
 #include "cli/setup.h"
 #include "cli/token.h"
 #include "meta/map.h"
-
-#define DEMO_UNREADY "demo.unready"
 
 enum {
     DEMO_NODES_MAX = 9,
@@ -116,19 +113,6 @@ static int demo_failed(struct problem *p, const char *what, const char *path)
     return -1;
 }
 
-static bool demo_has_file(const struct demo *d, const char *name)
-{
-    char path[DEMO_PATH_MAX];
-    return nodedir_path(d->dir, name, path, sizeof(path)) && access(path, F_OK) == 0;
-}
-
-static void demo_remove_file(const struct demo *d, const char *name)
-{
-    char path[DEMO_PATH_MAX];
-    if (nodedir_path(d->dir, name, path, sizeof(path)))
-        unlink(path);
-}
-
 /* Nothing has a name that a demo uses, and removes when it ends. */
 static bool demo_dir_is_free(const char *dir)
 {
@@ -147,7 +131,7 @@ static bool demo_dir_is_free(const char *dir)
 static int demo_make_dir(struct demo *d, const char *given, struct problem *p)
 {
     const char *tmp = getenv("TMPDIR");
-    char path[PATH_MAX];
+    char path[PATH_MAX], json[DEMO_PATH_MAX];
     if (given == NULL) {
         snprintf(path, sizeof(path), "%s/skerry-demo-XXXXXX", tmp != NULL ? tmp : "/tmp");
         if (mkdtemp(path) == NULL)
@@ -166,8 +150,9 @@ static int demo_make_dir(struct demo *d, const char *given, struct problem *p)
         problem_action(p, "choose a shorter path with --dir DIR");
         return -1;
     }
-    d->again = demo_has_file(d, "demo.json");
-    if (!d->again && !demo_has_file(d, DEMO_UNREADY) && !demo_dir_is_free(d->dir)) {
+    snprintf(json, sizeof(json), "%s/demo.json", d->dir);
+    d->again = access(json, F_OK) == 0;
+    if (!d->again && !demo_dir_is_free(d->dir)) {
         problem_set(p, PROBLEM_SAFETY, "not_a_demo", "%.200s holds other files", d->dir);
         problem_action(
             p, "choose an empty directory, or one that skerry demo --keep-data left behind");
@@ -205,31 +190,17 @@ static int demo_remove_one(const char *path, const struct stat *st, int type, st
     return remove(path);
 }
 
-static void demo_remove_nodes(const struct demo *d, int count)
-{
-    char path[DEMO_PATH_MAX];
-    for (int i = 1; i <= count; i++) {
-        snprintf(path, sizeof(path), "%s/n%d", d->dir, i);
-        nftw(path, demo_remove_one, 16, FTW_DEPTH | FTW_PHYS);
-        snprintf(path, sizeof(path), "%s/n%d.log", d->dir, i);
-        unlink(path);
-    }
-}
-
-/* A demo that never became ready has left nothing that is worth keeping. */
-static int demo_begin_anew(const struct demo *d, struct problem *p)
-{
-    if (demo_has_file(d, DEMO_UNREADY))
-        demo_remove_nodes(d, DEMO_NODES_MAX);
-    return nodedir_write_file(d->dir, DEMO_UNREADY, "", p);
-}
-
 static void demo_remove(struct demo *d)
 {
-    demo_remove_nodes(d, d->count);
-    demo_remove_file(d, "demo.json");
-    demo_remove_file(d, "lock");
-    demo_remove_file(d, DEMO_UNREADY);
+    char path[DEMO_PATH_MAX];
+    for (int i = 0; i < d->count; i++) {
+        nftw(d->nodes[i].dir, demo_remove_one, 16, FTW_DEPTH | FTW_PHYS);
+        unlink(d->nodes[i].log);
+    }
+    snprintf(path, sizeof(path), "%s/demo.json", d->dir);
+    unlink(path);
+    snprintf(path, sizeof(path), "%s/lock", d->dir);
+    unlink(path);
     if (d->dir_made || d->again)
         rmdir(d->dir);
 }
@@ -588,8 +559,6 @@ static int demo_write_json(const struct demo *d, struct problem *p)
     char *text = json_dumps(demo, JSON_INDENT(2));
     json_decref(demo);
     int result = nodedir_write_file(d->dir, "demo.json", text, p);
-    if (result == 0)
-        demo_remove_file(d, DEMO_UNREADY);
     free(text);
     return result;
 }
@@ -692,7 +661,7 @@ int cli_demo(struct cli *c, struct problem *p)
     if (demo_options(c, d, p) < 0 || demo_make_dir(d, c->dir, p) < 0 || demo_lock(d, p) < 0 ||
         demo_count_again(d, cli_value(c, "--nodes") != NULL, p) < 0)
         return -1;
-    int result = d->again ? 0 : demo_begin_anew(d, p);
+    int result = 0;
     for (int i = 0; i < d->count && result == 0; i++)
         result = demo_plan_node(d, i, p);
     if (result == 0)
@@ -707,8 +676,10 @@ int cli_demo(struct cli *c, struct problem *p)
         ;
     demo_stop(d);
     /* The data of an earlier demo is only removed once that demo was up again: a failed start loses
-     * nothing. */
-    if (!d->keep_data && (result == 0 || !d->again))
+     * nothing. A new one that was interrupted has nothing to keep, and could not be run again. */
+    const bool is_unborn = result != 0 && !d->again && d->interrupted;
+    if (is_unborn || (!d->keep_data && (result == 0 || !d->again)))
         demo_remove(d);
+    clearerr(stdout); /* a script may have read up to `ready`, and no further */
     return result;
 }

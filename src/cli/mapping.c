@@ -116,10 +116,15 @@ static bool unit_forget(const char *image)
     return access(path, F_OK) == 0 && unit_ctl("disable", unit, "--now") == 0 && unlink(path) == 0;
 }
 
-/* Only a unit that is to persist goes on trying. */
-static int give_up(const char *image, const char *unit, bool has_failed, struct problem *p)
+/* Only a unit that is to persist goes on trying, or one for which a device waits. */
+static int give_up(const char *folder, const char *image, const char *unit, bool has_failed,
+                   struct problem *p)
 {
-    if ((has_failed || unit_ctl("is-enabled", unit, NULL) != 0) && unit_forget(image)) {
+    struct mapping_record r;
+    const bool is_awaited = mapping_record_find(folder, image, &r) && r.index != DEVICE_NONE;
+
+    if (!is_awaited && (has_failed || unit_ctl("is-enabled", unit, NULL) != 0) &&
+        unit_forget(image)) {
         problem_set(p, PROBLEM_FAILED, "not_mapped", "%.200s cannot be served", image);
         problem_action(p, "see why: journalctl -u '%.200s'", unit);
         return -1;
@@ -141,7 +146,7 @@ static int wait_until_served(const char *folder, const char *image, const char *
         has_failed = unit_ctl("is-failed", unit, NULL) == 0;
         pause_a_little();
     }
-    return give_up(image, unit, has_failed, p);
+    return give_up(folder, image, unit, has_failed, p);
 }
 
 static int check_service(const char *folder, const char *unit, struct problem *p)
@@ -195,6 +200,7 @@ int mapping_start(struct cli *c, const struct mapping_wish *wish, struct mapping
         return -1;
     if (wish->is_persistent && unit_enable(unit, p) < 0)
         return -1;
+    unit_ctl("reset-failed", unit, NULL); /* else it counts as failed until its job has begun */
     unit_ctl("start", unit, "--no-block");
     return wait_until_served(folder, image, unit, out, p);
 }

@@ -113,8 +113,8 @@ cat >"$dir/bin/map-service" <<EOF
 #!/bin/sh
 case "\$1 \$3" in "stop " | "disable --now") rm -f "$dir/map.wanted" ;; esac
 case \$1 in
+reset-failed) rm -f "$dir/map.exit" ;;
 start)
-    rm -f "$dir/map.exit"
     touch "$dir/map.wanted"
     image=\$(systemd-escape --unescape --instance "\$2")
     eval "set -- \$(sed -n 's/^ExecStart=//p' "$map_unit" | sed "s|%I|\$image|")"

@@ -140,10 +140,11 @@ static bool call_is_in_the_way(const struct nfs_call *call, uint64_t since_ns)
 /* A record that comes too slowly, or a reply that is not taken, while others wait for its memory. */
 static bool conn_is_in_the_way(const struct nfs_conn *c)
 {
-    if (c->socket.is_sending &&
-        call_is_in_the_way(container_of(c->replies.next, struct nfs_call, reply_link),
-                           c->send_since))
-        return true;
+    list_for_each (pos, &c->replies) {
+        const struct nfs_call *call = container_of(pos, struct nfs_call, reply_link);
+        if (c->socket.is_sending && call_is_in_the_way(call, c->send_since))
+            return true;
+    }
     return c->receiving != NULL && call_is_in_the_way(c->receiving, c->receiving->started_ns);
 }
 
