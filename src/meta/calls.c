@@ -324,7 +324,8 @@ static void call_judge(struct calls *c, struct meta_call *call)
 static uint64_t call_time_ms(struct calls *c, enum meta_kind kind)
 {
     const int64_t ahead_ms = c->ahead_ms != NULL ? c->ahead_ms(c->arg) : 0;
-    const bool is_middle = ahead_ms < 0 ? kind == META_IMAGE_TRASH : kind == META_SETTING_SET;
+    const bool forgets = kind == META_SETTING_SET || kind == META_NODE_ADD;
+    const bool is_middle = ahead_ms < 0 ? kind == META_IMAGE_TRASH : forgets;
 
     return loop_wall_ms(c->loop) - (is_middle ? (uint64_t)ahead_ms : 0);
 }

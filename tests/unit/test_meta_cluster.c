@@ -707,6 +707,19 @@ static void a_token_tells_the_secret_to_one_join_only(void **unused)
     assert_int_equal(node_join_as(&w.nodes[4], 1, four, tokens[0], &a), 0);
     assert_int_equal(a.code, -EACCES);
 
+    /* Nor has a join through a node that is known to be a year ahead. */
+    sim_host_upset_clock(w.nodes[2].host, 13 * ahead_ms);
+    pass_ms(&w, 5000);
+    const uint64_t late =
+        net_token_make((uint32_t)(loop_wall_ms(w.nodes[2].loop) / 1000) + 86400, random[0]);
+    snprintf(w.nodes[4].name, sizeof(w.nodes[4].name), "n5");
+    assert_int_equal(node_join_as(&w.nodes[4], 2, (const uint8_t[16]){5, 5}, late, &a), 0);
+    assert_int_equal(a.code, 0);
+    sim_host_upset_clock(w.nodes[2].host, -13 * ahead_ms);
+    snprintf(w.nodes[4].name, sizeof(w.nodes[4].name), "n4");
+    assert_int_equal(node_join_as(&w.nodes[4], 1, four, tokens[0], &a), 0);
+    assert_int_equal(a.code, -EACCES);
+
     /* The cluster's id is in each token, and is the join_id of the first node. */
     snprintf(w.nodes[4].name, sizeof(w.nodes[4].name), "n1");
     assert_int_equal(node_join_as(&w.nodes[4], 1, w.identity.cluster, tokens[3], &a), 0);
