@@ -704,6 +704,18 @@ static struct block *names_build(const struct map *m)
     return b;
 }
 
+/* Most changes of images are of pens and snapshots. */
+static bool names_are_same(const struct map *a, const struct map *b)
+{
+    if (a->images_count != b->images_count)
+        return false;
+    for (uint32_t i = 0; i < a->images_count && a->images != b->images; i++) {
+        if (a->images[i].id != b->images[i].id || strcmp(a->images[i].name, b->images[i].name) != 0)
+            return false;
+    }
+    return true;
+}
+
 static void map_take_cluster(struct map *m, const struct meta_row *row)
 {
     struct meta_row_cluster gone = {0};
@@ -748,7 +760,7 @@ int map_build(const struct map *old, struct slice rows, uint64_t revision, struc
     }
     f->blocks[BLOCK_NAMES] = &empty; /* until the images are in place */
     map_point(f);
-    if (o != NULL && o->blocks[META_TABLE_IMAGE] == f->blocks[META_TABLE_IMAGE]) {
+    if (o != NULL && names_are_same(old, &f->map)) {
         f->blocks[BLOCK_NAMES] = o->blocks[BLOCK_NAMES];
         f->blocks[BLOCK_NAMES]->refs++;
     } else {

@@ -487,9 +487,9 @@ void osd_flattens_tell(const struct osd *o, struct wire_osd_room *room)
     const uint32_t layer = o->map->layers_count > 0 ? o->flattener->layer : 0;
 
     room->flattens = layer;
-    list_for_each (pos, &o->pgs_list)
+    list_for_each (pos, &o->ours)
         room->flattened_pgs +=
-            layer != 0 && osd_pg_has_flattened(container_of(pos, struct osd_pg, link), layer);
+            layer != 0 && osd_pg_has_flattened(container_of(pos, struct osd_pg, ours_link), layer);
 }
 
 void osd_flattens_open(struct osd *o)

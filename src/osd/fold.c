@@ -57,6 +57,7 @@ struct osd_folder {
     bool left;      /* … in a PG, since the layer's turn began */
     bool moved;     /* something was brought down since then */
     uint64_t next_ns;
+    uint64_t revision; /* of the map that was last looked through for one */
     struct osd_fold folds[FOLDS_AT_ONCE];
 };
 
@@ -428,7 +429,10 @@ void osd_folds_step(struct osd *o)
     if (o->map == NULL || !o->registered || o->map->layers_count == 0)
         return;
     const struct map_layer *l = map_layer(o->map, fr->layer);
+    if (fr->layer == 0 && fr->revision == o->map->revision)
+        return;
     if (l == NULL || !l->folds) {
+        fr->revision = o->map->revision;
         fr->layer = next_layer(o->map, 0);
         fr->pg = NULL;
         fr->next_ns = 0;

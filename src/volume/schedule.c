@@ -2,10 +2,12 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/log.h"
+#include "base/pool.h"
 #include "base/text.h"
 
 enum {
@@ -30,55 +32,78 @@ struct taken {
     const struct map_snapshot *oldest; /* by number: clocks may have been wrong */
     uint32_t count;
     bool is_due;
+    uint64_t since_ms;
+    char name[SCHEDULE_NAME_MAX]; /* of this time; empty: the image is not ours to look after */
 };
 
-/* A copy of an image may have come with a snapshot of the name that is due. */
-static struct taken taken_of(const struct map *m, uint64_t image, uint64_t since_ms,
-                             uint64_t wall_ms)
+static void taken_begin(struct taken *t, const struct map *m, const struct map_note *n,
+                        uint32_t node, uint64_t wall_ms)
 {
-    struct taken t = {.is_due = true};
-    char name[SCHEDULE_NAME_MAX];
+    const struct map_image *image = n->every_s != 0 ? map_image(m, n->id) : NULL;
 
-    schedule_name(since_ms, name);
-    for (uint32_t i = 0; i < m->snapshots_count; i++) {
-        const struct map_snapshot *s = &m->snapshots[i];
-        if (s->image != image)
-            continue;
-        if (strcmp(s->name, name) == 0 ||
-            (s->is_scheduled && s->made_ms >= since_ms && s->made_ms <= wall_ms))
-            t.is_due = false;
-        t.count += s->is_scheduled;
-        if (s->is_scheduled && (t.oldest == NULL || s->id < t.oldest->id))
-            t.oldest = s;
+    if (image == NULL || !map_pool_is_led_by(m, image->pool, node) ||
+        map_trashed(m, image->id) != NULL || image->pending != 0)
+        return;
+    t->is_due = true;
+    t->since_ms = wall_ms - wall_ms % (n->every_s * UINT64_C(1000));
+    schedule_name(t->since_ms, t->name);
+}
+
+/* A copy of an image may have come with a snapshot of the name that is due. */
+static void taken_add(struct taken *t, const struct map_snapshot *s, uint64_t wall_ms)
+{
+    if (strcmp(s->name, t->name) == 0 ||
+        (s->is_scheduled && s->made_ms >= t->since_ms && s->made_ms <= wall_ms))
+        t->is_due = false;
+    t->count += s->is_scheduled;
+    if (s->is_scheduled && (t->oldest == NULL || s->id < t->oldest->id))
+        t->oldest = s;
+}
+
+/* One for each note. The caller frees them. */
+static struct taken *taken_of_all(const struct map *m, uint32_t node, uint64_t wall_ms)
+{
+    struct taken *all = mem_zalloc((m->notes_count + 1) * sizeof(*all));
+    bool is_any_ours = false;
+
+    for (uint32_t i = 0; i < m->notes_count; i++) {
+        taken_begin(&all[i], m, &m->notes[i], node, wall_ms);
+        is_any_ours = is_any_ours || all[i].is_due;
     }
-    return t;
+    for (uint32_t i = 0; i < m->snapshots_count && is_any_ours; i++) {
+        const struct map_note *n = map_note(m, m->snapshots[i].image);
+        if (n != NULL && all[n - m->notes].name[0] != '\0')
+            taken_add(&all[n - m->notes], &m->snapshots[i], wall_ms);
+    }
+    return all;
+}
+
+static struct schedule_job job_of(const struct map_note *n, const struct taken *t)
+{
+    /* A conversion that lost the snapshot which it copies begins anew: it gets more time. */
+    const uint64_t keep = n->copy != 0 ? 2 * (uint64_t)n->keep : n->keep;
+
+    /* If one is due at every turn, none would ever go. */
+    if (t->is_due && t->count <= keep + 1)
+        return (struct schedule_job){.image = n->id, .since_ms = t->since_ms};
+    return (struct schedule_job){.old = t->count > keep ? t->oldest->id : 0};
 }
 
 struct schedule_job schedule_next(const struct map *m, uint32_t node, uint64_t wall_ms,
                                   uint64_t last)
 {
+    struct taken *all = taken_of_all(m, node, wall_ms);
+    struct schedule_job job = {0};
     uint32_t first = 0;
 
     while (first < m->notes_count && m->notes[first].id <= last)
         first++;
-    for (uint32_t i = 0; i < m->notes_count; i++) {
-        const struct map_note *n = &m->notes[(first + i) % m->notes_count];
-        const struct map_image *image = n->every_s != 0 ? map_image(m, n->id) : NULL;
-        if (image == NULL || map_trashed(m, image->id) != NULL || image->pending != 0 ||
-            !map_pool_is_led_by(m, image->pool, node))
-            continue;
-        const uint64_t every_ms = n->every_s * UINT64_C(1000);
-        const uint64_t since_ms = wall_ms - wall_ms % every_ms;
-        struct taken t = taken_of(m, image->id, since_ms, wall_ms);
-        /* A conversion that lost the snapshot which it copies begins anew: it gets more time. */
-        const uint64_t keep = n->copy != 0 ? 2 * (uint64_t)n->keep : n->keep;
-        /* If one is due at every turn, none would ever go. */
-        if (t.is_due && t.count <= keep + 1)
-            return (struct schedule_job){.image = image->id, .since_ms = since_ms};
-        if (t.count > keep)
-            return (struct schedule_job){.old = t.oldest->id};
+    for (uint32_t i = 0; i < m->notes_count && job.image == 0 && job.old == 0; i++) {
+        const uint32_t at = (first + i) % m->notes_count;
+        job = job_of(&m->notes[at], &all[at]);
     }
-    return (struct schedule_job){0};
+    free(all);
+    return job;
 }
 
 static void schedule_end(struct schedule *s, int result)
