@@ -787,15 +787,18 @@ bool store_images_walk(struct store *s, struct store_images *w, uint64_t buckets
 {
     uint64_t size = s->images.mask + 1;
 
-    if (w->size != size)
-        *w = (struct store_images){0, size};
-    for (; w->at < size && buckets > 0; w->at++, buckets--) {
-        for (const struct hash_link *l = s->images.buckets[w->at]; l != NULL; l = l->next) {
-            const struct image_use *image = container_of(l, struct image_use, by_id);
-            each(arg, image->id, image->blocks);
+    if (w->size == 0)
+        w->size = size;
+    for (; w->at < w->size && buckets > 0; w->at++, buckets--) {
+        /* If the table has grown since, the bucket has become several. */
+        for (uint64_t i = w->at; i < size; i += w->size) {
+            for (const struct hash_link *l = s->images.buckets[i]; l != NULL; l = l->next) {
+                const struct image_use *image = container_of(l, struct image_use, by_id);
+                each(arg, image->id, image->blocks);
+            }
         }
     }
-    if (w->at < size)
+    if (w->at < w->size)
         return true;
     *w = (struct store_images){0};
     return false;

@@ -537,8 +537,8 @@ uint64_t store_image_blocks_where(struct store *s,
                                   bool (*is_meant)(const void *arg, uint64_t image),
                                   const void *arg);
 
-/* All images, at most `buckets` of the index at a time. False: it was gone through to the end, or
- * has grown; the next call begins anew. */
+/* All images, each once, `buckets` of the index at a time. False: it was gone through to the end;
+ * the next call begins anew. */
 struct store_images {
     uint64_t at, size; /* zeros: from the beginning */
 };

@@ -76,6 +76,41 @@ static void zero_makes_holes_and_gives_their_slots_back(void **state)
     world_deinit(&w);
 }
 
+static void write_to_images(struct world *w, uint64_t first, uint64_t end)
+{
+    for (uint64_t image = first; image < end; image++) {
+        struct op *op = op_new(w);
+        op_prepare_range(op, STORE_WRITE, 0, image, 0, 1, 100);
+        op->w.id.image = image;
+        op->crcs[0] = crc32c_block(image, 0, 0, op->data, STORE_BLOCK);
+        assert_int_equal(op_run(op), 0);
+        op_free(op);
+    }
+}
+
+static void count_image(void *counts, uint64_t image, uint64_t blocks)
+{
+    ((uint64_t *)counts)[image] += blocks;
+}
+
+static void a_walk_meets_each_image_once_although_more_come(void **state)
+{
+    uint64_t counts[100] = {0};
+    struct store_images walk = {0};
+    struct world w;
+    (void)state;
+
+    world_init(&w, 1);
+    write_to_images(&w, 1, 60);
+    assert_true(store_images_walk(w.store, &walk, 32, count_image, counts));
+    write_to_images(&w, 60, COUNT_OF(counts));
+    while (store_images_walk(w.store, &walk, 8, count_image, counts)) {
+    }
+    for (uint64_t image = 1; image < 60; image++)
+        assert_int_equal(counts[image], 1);
+    world_deinit(&w);
+}
+
 /* Two rounds: the first one finds which tombstone is the newest. */
 static void trim(struct world *w, uint64_t floor)
 {
@@ -1145,6 +1180,7 @@ int main(void)
         cmocka_unit_test(what_was_written_is_read_and_the_rest_is_holes),
         cmocka_unit_test(zero_makes_holes_and_gives_their_slots_back),
         cmocka_unit_test(a_deleted_object_is_a_tombstone_until_it_is_trimmed),
+        cmocka_unit_test(a_walk_meets_each_image_once_although_more_come),
         cmocka_unit_test(the_newest_tombstone_says_what_was_seen),
         cmocka_unit_test(a_tombstone_of_what_is_gone_displaces_no_other),
         cmocka_unit_test(a_trimmed_tombstone_does_not_leave_deltas_without_a_full_record),
