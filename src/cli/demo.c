@@ -680,6 +680,5 @@ int cli_demo(struct cli *c, struct problem *p)
     const bool is_unborn = result != 0 && !d->again && d->interrupted;
     if (is_unborn || (!d->keep_data && (result == 0 || !d->again)))
         demo_remove(d);
-    clearerr(stdout); /* a script may have read up to `ready`, and no further */
     return result;
 }

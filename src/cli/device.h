@@ -24,8 +24,8 @@ enum { DEVICE_WAIT_S = 600, DEVICE_IMAGE_MAX = 260 };
 #define DEVICE_NONE UINT32_MAX
 
 struct device {
-    char image
-        [DEVICE_IMAGE_MAX]; /* "IMAGE@SNAPSHOT"; the kernel refuses to go on with another one */
+    /* "IMAGE@SNAPSHOT"; the kernel refuses to go on with another one. */
+    char image[DEVICE_IMAGE_MAX];
     char socket[108];
     bool is_read_only;
     uint32_t index; /* /dev/nbdN; DEVICE_NONE: not yet */

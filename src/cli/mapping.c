@@ -122,9 +122,11 @@ static int give_up(const char *folder, const char *image, const char *unit, bool
 {
     struct mapping_record r;
     const bool is_awaited = mapping_record_find(folder, image, &r) && r.index != DEVICE_NONE;
+    const bool is_forgotten = !is_awaited &&
+                              (has_failed || unit_ctl("is-enabled", unit, NULL) != 0) &&
+                              unit_forget(image);
 
-    if (!is_awaited && (has_failed || unit_ctl("is-enabled", unit, NULL) != 0) &&
-        unit_forget(image)) {
+    if (is_forgotten || has_failed) {
         problem_set(p, PROBLEM_FAILED, "not_mapped", "%.200s cannot be served", image);
         problem_action(p, "see why: journalctl -u '%.200s'", unit);
         return -1;
@@ -186,7 +188,8 @@ int mapping_start(struct cli *c, const struct mapping_wish *wish, struct mapping
 
     if (mapping_folder(c, folder, p) < 0)
         return -1;
-    if (mapping_record_find(folder, image, out) && out->pid != 0) {
+    if (mapping_record_find(folder, image, out) &&
+        (out->pid != 0 || (out->index != DEVICE_NONE && wish->socket != NULL))) {
         problem_set(p, PROBLEM_EXISTS, "mapped", "%.200s is mapped already", image);
         problem_action(p, "see where with skerry maps");
         return -1;
@@ -200,7 +203,8 @@ int mapping_start(struct cli *c, const struct mapping_wish *wish, struct mapping
         return -1;
     if (wish->is_persistent && unit_enable(unit, p) < 0)
         return -1;
-    unit_ctl("reset-failed", unit, NULL); /* else it counts as failed until its job has begun */
+    if (unit_ctl("is-failed", unit, NULL) == 0) /* else it counts as that until its job has begun */
+        unit_ctl("reset-failed", unit, NULL);
     unit_ctl("start", unit, "--no-block");
     return wait_until_served(folder, image, unit, out, p);
 }

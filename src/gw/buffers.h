@@ -3,7 +3,8 @@
  *
  * Whoever finds none queues, and is served before anybody who comes later. One connection never has
  * more than its share of the large ones; when it has that it does not queue, for what it waits for
- * is its own. The share is at most twice of what is free, so that those who are slow to give back leave some to others. Nothing locks up as long as no request that has a buffer waits for another one: that
+ * is its own. The share is at most twice of what is free, so that those who are slow to give back
+ * leave some to others. Nothing locks up as long as no request that has a buffer waits for another one: that
  * is for each protocol to see to.
  *
  * What waits for a pool that is down keeps its buffers. So connections may say which pool they use. Then each pool has a

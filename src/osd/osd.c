@@ -1285,8 +1285,8 @@ void osd_status(struct osd *o, struct osd_status *out)
     if (!osd_is_left_out(o, out->slow_osd))
         out->slow_osd = 0;
     out->full = o->store != NULL && !osd_has_room(o, OSD_ROOM_NEW);
-    list_for_each (pos, &o->pgs_list) {
-        struct osd_pg *pg = container_of(pos, struct osd_pg, link);
+    list_for_each (pos, &o->ours) {
+        struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
         out->pgs_primary += pg->mine;
         out->pgs_active += osd_pg_acting(pg);
         out->pgs_recovering += pg->recovery != NULL;

@@ -533,8 +533,6 @@ struct osd_rejoin {
 struct osd_uses {
     struct store_images walk;
     struct needs needs; /* while there is a trash */
-    uint64_t freeing;   /* bytes of images that are gone */
-    uint64_t next_ns;   /* nothing is counted before */
     uint32_t count, told_count;
     struct wire_room_pool now[WIRE_ROOM_POOLS_MAX], told[WIRE_ROOM_POOLS_MAX];
 };

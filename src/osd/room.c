@@ -9,8 +9,6 @@
 enum {
     WRITE_RECORD_BYTES = 512, /* of the log, that a write takes at most */
     BUCKETS_AT_ONCE = 8192,
-    IMAGES_A_REST = 1000,
-    REST_MS = 50,
 };
 
 /*
@@ -113,19 +111,11 @@ static void add_image(void *osd, uint64_t id, uint64_t blocks)
         u->now[i].trashed += blocks * STORE_BLOCK;
 }
 
-/* A part of all images at a time, so that clients do not wait for it. All nodes ask, so with many images not each time. */
-static void count_uses(struct osd *o)
+/* A part of all images at a time, so that clients do not wait for it. */
+static uint32_t put_pools(struct osd *o, uint8_t *at)
 {
     struct osd_uses *u = &o->uses;
-    const uint64_t now = loop_now(o->loop);
 
-    if (now < u->next_ns)
-        return;
-    u->next_ns =
-        now + (o->map->images_count + o->map->layers_count) / IMAGES_A_REST * REST_MS * NS_PER_MS;
-    u->freeing = o->purge_wanted
-                     ? store_image_blocks_where(o->store, osd_image_is_gone, o) * STORE_BLOCK
-                     : 0;
     if (o->map->trash_count > 0)
         needs_look(&u->needs, o->map);
     if (!store_images_walk(o->store, &u->walk, BUCKETS_AT_ONCE, add_image, o)) {
@@ -133,10 +123,6 @@ static void count_uses(struct osd *o)
         u->told_count = u->count;
         u->count = 0;
     }
-}
-
-static uint32_t put_pools(const struct osd_uses *u, uint8_t *at)
-{
     for (uint32_t i = 0; i < u->told_count; i++)
         wire_room_pool_put(at + (size_t)i * WIRE_ROOM_POOL_SIZE, &u->told[i]);
     return u->told_count;
@@ -176,11 +162,11 @@ void osd_room_handle(struct osd *o, struct rpc_request *req)
     }
     list_for_each (pos, &o->ours)
         room.recovery_left += osd_recovery_left(container_of(pos, struct osd_pg, ours_link));
-    count_uses(o);
-    room.freeing = o->purge_wanted ? o->uses.freeing : 0;
+    if (o->purge_wanted)
+        room.freeing = store_image_blocks_where(o->store, osd_image_is_gone, o) * STORE_BLOCK;
     osd_flattens_tell(o, &room);
     wire_osd_room_put(body, &room);
-    uint32_t pools = put_pools(&o->uses, body + WIRE_ROOM_SIZE);
+    uint32_t pools = put_pools(o, body + WIRE_ROOM_SIZE);
     req->status = 0;
     static_assert((int)sizeof(body) <= (int)NET_BODY_INLINE, "it is copied");
     req->reply_body = (struct slice){body, WIRE_ROOM_SIZE + pools * WIRE_ROOM_POOL_SIZE};
