@@ -1,6 +1,7 @@
 #include "cli/cli.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -497,12 +498,20 @@ static int cli_check_text(int argc, char **argv, struct problem *p)
                             "valid UTF-8");
 }
 
+/* As `head` and `grep -q` do, when they have what they want. */
+static bool cli_reader_has_left(void)
+{
+    struct pollfd out = {.fd = STDOUT_FILENO};
+
+    return poll(&out, 1, 0) == 1 && (out.revents & POLLERR) != 0;
+}
+
 /* Of an earlier write that failed, the stream keeps no reason. */
 static int cli_check_output(struct problem *p)
 {
     const bool is_flushed = fflush(stdout) == 0;
 
-    if (is_flushed && ferror(stdout) == 0)
+    if (is_flushed && (ferror(stdout) == 0 || cli_reader_has_left()))
         return 0;
     return problem_set(p, PROBLEM_FAILED, "output_failed", "cannot write the output: %s",
                        is_flushed ? "a part of it is lost" : strerror(errno));

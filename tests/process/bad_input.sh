@@ -36,6 +36,8 @@ refused 1 'No space left' bash -c 'ulimit -f 1024 && exec "$@"' - "$skerry" init
 refused 1 'cannot write the output' bash -c 'exec "$@" >/dev/full' - "$skerry" status --help
 # By lines, as to a terminal: nothing is left for the last flush.
 ASAN_OPTIONS=verify_asan_link_order=0 refused 1 'cannot write the output' bash -c 'exec stdbuf -oL "$@" >/dev/full' - "$skerry" version
+ASAN_OPTIONS=verify_asan_link_order=0 bash -o pipefail -c 'trap "" PIPE; { sleep 0.3; exec stdbuf -oL "$@"; } | true' - "$skerry" version ||
+    fail "a reader that has enough is an error"
 rc=0
 out=$("$skerry" -o json --admin "$dir/none.sock" status) || rc=$?
 [ $rc = 7 ] && jq -e '.error.code == "unreachable" and .error.message and .error.why and .error.action' <<<"$out" >/dev/null ||
