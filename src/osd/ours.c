@@ -61,8 +61,9 @@ static bool row_is_as_before(const struct map *map, const struct map *before, ui
 {
     if (before == NULL || before->pools != map->pools || before->pgs_count != map->pgs_count)
         return false;
-    return before->pgs == map->pgs ||
-           memcmp(&before->pgs[i], &map->pgs[i], sizeof(map->pgs[i])) == 0;
+    /* As bytes: padding can only make a row seem new. */
+    const void *was = &before->pgs[i], *is = &map->pgs[i];
+    return was == is || memcmp(was, is, sizeof(map->pgs[i])) == 0;
 }
 
 void osd_see_rows(struct osd *o, const struct map *before)
