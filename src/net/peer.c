@@ -48,6 +48,7 @@ struct attempt {
     struct loop_addr addr;
     struct loop_op connect;
     bool takes_turns, has_turn; /* until the node has answered */
+    bool is_resolved_again;
     bool connecting, overdue;
     bool shaking;
     bool is_reached; /* its node has taken a connection: this one, or that whose turn it was */
@@ -426,6 +427,9 @@ static int peer_lost_why(int error)
 static void peer_attempt_failed(struct peer *p, struct attempt *a)
 {
     int error = a->error;
+    /* A refusal says that the life is over which was resolved last. The OSD may have begun that one since it refused. */
+    const bool is_of_another_life =
+        error == -ECONNREFUSED && a->is_resolved_again && net_endpoint_kind(p->endpoint) == NET_OSD;
 
     /* If all gave up before a busy node came to them, it would shake hands for ever with nobody. */
     if (!a->is_reached || net_endpoint_kind(p->endpoint) != NET_OSD)
@@ -437,7 +441,7 @@ static void peer_attempt_failed(struct peer *p, struct attempt *a)
     peer_back_off(p);
     peer_move(p, PEER_IDLE);
     peer_end_waiting(p, peer_call_status(error));
-    peer_tell_lost(p, peer_lost_why(error));
+    peer_tell_lost(p, is_of_another_life ? -EPIPE : peer_lost_why(error));
 }
 
 /* Has the address changed while we wait for an answer from the old one? */
@@ -446,6 +450,7 @@ static bool peer_attempt_is_stale(const struct peer *p)
     const struct net_config *config = &p->net->config;
     struct loop_addr addr;
 
+    p->attempt->is_resolved_again = true;
     return config->resolve(config->arg, p->endpoint, &addr) == 0 &&
            !loop_addr_equal(&addr, &p->attempt->addr);
 }

@@ -124,7 +124,8 @@ struct net_config {
 
     /*
      * Optional. Our connection to `peer` came up; or it was lost (why: -EPIPE, or -ETIMEDOUT after
-     * 3 s of silence), or an attempt to connect failed (-ECONNREFUSED: nobody listens; -ETIMEDOUT:
+     * 3 s of silence), or an attempt to connect failed (-ECONNREFUSED: nobody listens, which for an OSD was so after resolve() was
+     * last asked for it; -ETIMEDOUT:
      * its host is not reached; -EPIPE, -EACCES or -EPROTONOSUPPORT: the handshake failed; -ESTALE or -ENOENT:
      * the peer says that another process is this node, or that this node was removed).
      * `incarnation` is the last one heard from that endpoint, 0 if none. They record and wake.

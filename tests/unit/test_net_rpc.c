@@ -703,6 +703,26 @@ static void nobody_listening_is_refused_not_lost(void **state)
     world_deinit(w);
 }
 
+/* Else a life that has begun meanwhile would be taken for dead, and its leases not waited for. */
+static void a_refusal_from_before_a_newer_map_proves_nothing(void **state)
+{
+    struct world *w = &world;
+    struct node *a = two_nodes(w, 8);
+
+    (void)state;
+    net_acceptor_close_listener(w->nodes[1].acceptor);
+    world_run(w, 10 * MS);
+    call_start_spec(a, &(struct spec){.to = 2, .kind = KIND_ECHO}, &outcome);
+    while (a->lost == 0) {
+        net_kick(a->net);
+        world_run(w, MS / 100);
+    }
+    assert_int_equal(a->lost_why, -EPIPE);
+    assert_int_equal(call(a, (struct spec){.to = 2, .kind = KIND_ECHO})->status, -ECONNREFUSED);
+    assert_int_equal(a->lost_why, -ECONNREFUSED);
+    world_deinit(w);
+}
+
 static void a_crashed_peer_is_lost_at_once_and_refused_after(void **state)
 {
     struct world *w = &world;
@@ -2015,6 +2035,7 @@ int main(void)
         cmocka_unit_test(a_call_to_an_unknown_address_waits_for_a_kick),
         cmocka_unit_test(an_address_may_be_forgotten_while_its_peer_is_left_alone),
         cmocka_unit_test(nobody_listening_is_refused_not_lost),
+        cmocka_unit_test(a_refusal_from_before_a_newer_map_proves_nothing),
         cmocka_unit_test(a_crashed_peer_is_lost_at_once_and_refused_after),
         cmocka_unit_test(a_silent_partition_ends_calls_within_four_seconds),
         cmocka_unit_test(a_paused_process_does_not_take_its_own_pause_for_silence),
