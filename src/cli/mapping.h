@@ -21,7 +21,11 @@
 
 #define MAPPING_OWN_FOLDER "/run/skerry-map"
 
-enum { MAPPING_NAME_MAX = 260, MAPPING_SOCKET_MAX = 108, MAPPING_WORD_MAX = 4 * MAPPING_NAME_MAX };
+enum {
+    MAPPING_NAME_MAX = DEVICE_IMAGE_MAX,
+    MAPPING_SOCKET_MAX = 108,
+    MAPPING_WORD_MAX = 4 * MAPPING_NAME_MAX
+};
 
 struct mapping_record {
     char image[MAPPING_NAME_MAX]; /* or IMAGE@SNAPSHOT */

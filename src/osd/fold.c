@@ -428,9 +428,9 @@ void osd_folds_step(struct osd *o)
 
     if (o->map == NULL || !o->registered || o->map->layers_count == 0)
         return;
-    const struct map_layer *l = map_layer(o->map, fr->layer);
     if (fr->layer == 0 && fr->revision == o->map->revision)
         return;
+    const struct map_layer *l = map_layer(o->map, fr->layer);
     if (l == NULL || !l->folds) {
         fr->revision = o->map->revision;
         fr->layer = next_layer(o->map, 0);

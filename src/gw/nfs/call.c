@@ -487,32 +487,29 @@ static bool call_may_be_large(const struct onc_call *rpc)
            (rpc->program == ONC_NFS && (rpc->procedure == NFS_READ || rpc->procedure == NFS_WRITE));
 }
 
-/* call_check() says the same, and why. */
-static bool call_is_welcome(const struct nfs_conn *c, const struct nfs_args *args)
+/* By its first handle, which is not checked here: a forged one is answered at once, and so waits for no pool. */
+static bool call_find_export(const struct nfs_conn *c, const struct onc_call *rpc,
+                             struct nfs_export *out)
 {
-    struct nfs_export export;
+    struct xdr_in in = rpc->args;
+    const struct slice handle = xdr_get_opaque(&in, NFS_HANDLE_SIZE);
+
+    return rpc->program == ONC_NFS && handle.len == NFS_HANDLE_SIZE &&
+           nfs_export_find(c, get_u64(handle.base), out) == 0;
+}
+
+/* call_check() says the same, and why. */
+static bool call_has_genuine_handle(const struct nfs_conn *c, const struct nfs_args *args)
+{
     uint64_t volume, file;
 
-    return nfs_handle_get(c->server, args->handle, &volume, &file) &&
-           nfs_export_find(c, volume, &export) == 0;
+    return nfs_handle_get(c->server, args->handle, &volume, &file);
 }
 
 static enum gw_buffer_size call_size(const struct onc_call *rpc, const struct nfs_args *args)
 {
     return call_is_list(rpc) || args->request.len > NFS_CALL_MAX ? GW_BUFFER_LARGE
                                                                  : GW_BUFFER_SMALL;
-}
-
-/* That it will wait for, by its first handle; 0: none. The handle is checked later, and a forged one waits for nothing. */
-static uint32_t call_pool(const struct nfs_conn *c, const struct onc_call *rpc)
-{
-    struct xdr_in in = rpc->args;
-    const struct slice handle = xdr_get_opaque(&in, NFS_HANDLE_SIZE);
-    struct nfs_export export;
-
-    if (rpc->program != ONC_NFS || handle.len != NFS_HANDLE_SIZE)
-        return 0;
-    return nfs_export_find(c, get_u64(handle.base), &export) == 0 ? export.pool : 0;
 }
 
 /* NULL: there is no buffer; the connection is woken when there may be one. */
@@ -570,13 +567,15 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
         c->must_end = true;
         return NULL;
     }
-    const uint32_t pool = verdict == ONC_FINE ? call_pool(c, &rpc) : 0;
+    struct nfs_export export;
+    const bool is_exported = verdict == ONC_FINE && call_find_export(c, &rpc, &export);
+    const uint32_t pool = is_exported ? export.pool : 0;
     if (verdict == ONC_FINE && rpc.program == ONC_NFS && call_may_be_large(&rpc)) {
         struct xdr_in in = rpc.args;
         is_good = nfs_args_parse((enum nfs_procedure)rpc.procedure, &in, &args);
         if (rpc.procedure == NFS_WRITE)
             rpc.args = in; /* what follows are the data */
-        is_welcome = is_good && call_is_welcome(c, &args);
+        is_welcome = is_good && is_exported && call_has_genuine_handle(c, &args);
     }
     struct nfs_call *call =
         call_new(c, is_welcome ? call_size(&rpc, &args) : GW_BUFFER_SMALL, pool);

@@ -21,8 +21,8 @@ enum {
     NFS_TRIES_MAX = 10,     /* of a call whose volume moved, or whose file was cut, meanwhile */
     NFS_WATCH_MS = 10 * 1000,
     NFS_STUCK_MS = 60 * 1000, /* in the middle of a record, or of a reply, for so long: dropped */
-    NFS_SLOW_MS =
-        20 * 1000, /* a record or a reply may take so long while others wait for its memory */
+    /* A record or a reply may take so long while others wait for its memory. */
+    NFS_SLOW_MS = 20 * 1000,
     NFS_WRITE_MS = 60 * 1000,  /* a WRITE is allowed so long after it came, or never */
     NFS_UNREAD_MS = 30 * 1000, /* what may have been in a socket for longer is not read */
     /* After it has reached this machine, a change is let in for so long, and a WRITE allowed. */

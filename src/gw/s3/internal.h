@@ -27,7 +27,7 @@ enum {
     S3_OWN_SIZE = 32 << 10,
     S3_REPLY_SIZE = BUCKET_REQUEST_MAX + BUCKET_REPLY_MAX, /* lists, the segments of an object */
     S3_SEGMENTS_MAX = 384,                                 /* that are asked for at once */
-    S3_SEGMENTS_SIZE = 12 << 10,
+    S3_SEGMENTS_SIZE = S3_SEGMENTS_MAX * 32,
     S3_ID_SIZE = 17,
 };
 
