@@ -55,10 +55,9 @@ struct compare_leg {
 /* Telling: some objects of one PG, to one or all. */
 struct telling {
     uint64_t pg;
-    uint32_t count, waits, legs_count;
-    struct store_id ids[WIRE_COMPARE_MAX];
+    uint32_t waits, legs_count;
     struct compare_leg legs[META_MEMBERS_MAX];
-    uint8_t body[WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * WIRE_COMPARE_MAX];
+    struct osd_told told;
 };
 
 /* Judging: one object, locked. */
@@ -102,23 +101,35 @@ static void judge_move(struct judging *j, enum judge_state next)
 
 /* ---- Suspects ---- */
 
-static void suspect_add(struct osd_compare *c, uint64_t pg, const struct store_id *id)
+static bool suspect_add(struct osd_compare *c, uint64_t pg, const struct store_id *id)
 {
     for (uint32_t i = 0; i < c->suspects_count; i++) {
         if (osd_same_id(&c->suspects[i].id, id))
-            return;
+            return true;
     }
     if (c->judging.state != JUDGE_IDLE && osd_same_id(&c->judging.suspect.id, id))
-        return;
-    if (c->suspects_count == SUSPECTS_MAX)
-        return;
+        return true;
+    if (c->suspects_count + (c->judging.state != JUDGE_IDLE) == SUSPECTS_MAX)
+        return false; /* the one that is being judged may come back */
     c->suspects[c->suspects_count++] = (struct suspect){.id = *id, .pg = pg};
     loop_wake(c->osd->loop, &c->osd->task);
+    return true;
 }
 
-void osd_compare_suspect(struct osd_pg *pg, const struct store_id *id)
+bool osd_compare_suspect(struct osd_pg *pg, const struct store_id *id)
 {
-    suspect_add(pg->osd->compare, pg->id, id);
+    return suspect_add(pg->osd->compare, pg->id, id);
+}
+
+bool osd_compare_has_suspects(const struct osd_pg *pg)
+{
+    const struct osd_compare *c = pg->osd->compare;
+
+    for (uint32_t i = 0; i < c->suspects_count; i++) {
+        if (c->suspects[i].pg == pg->id)
+            return true;
+    }
+    return c->judging.state != JUDGE_IDLE && c->judging.suspect.pg == pg->id;
 }
 
 void osd_compare_forget(struct osd *o)
@@ -206,22 +217,20 @@ static void telling_on_answer(struct rpc_call *call)
 
     leg_take_answer(leg, false);
     t->waits--;
-    for (uint32_t i = 0; leg->status == 0 && pg != NULL && pg->mine && i < t->count; i++) {
+    for (uint32_t i = 0; leg->status == 0 && pg != NULL && pg->mine && i < t->told.count; i++) {
         if ((leg->differs >> i & 1) != 0)
-            suspect_add(c, t->pg, &t->ids[i]);
+            suspect_add(c, t->pg, &t->told.ids[i]);
     }
     loop_wake(c->osd->loop, &c->osd->task);
 }
 
-static void telling_fill(struct osd_compare *c, struct osd_pg *pg)
+void osd_told_fill(struct osd_told *t, struct osd_pg *pg, struct store_cursor *cursor)
 {
-    struct telling *t = &c->telling;
     struct store_object object;
 
-    t->pg = pg->id;
     t->count = 0;
     for (uint32_t i = 0; i < WIRE_COMPARE_MAX; i++) {
-        if (store_list(c->osd->store, pg->id, 0, &c->cursor, &object, 1) == 0)
+        if (store_list(pg->osd->store, pg->id, 0, cursor, &object, 1) == 0)
             break;
         uint64_t version, digest = settled_digest(pg, &object.id, &version);
         if (digest == STORE_DIGEST_BUSY)
@@ -230,16 +239,21 @@ static void telling_fill(struct osd_compare *c, struct osd_pg *pg)
                  version, digest);
         t->ids[t->count++] = object.id;
     }
-    c->osd->counters.compared_objects_total += t->count;
+    pg->osd->counters.compared_objects_total += t->count;
     put_u32(t->body, t->count);
     put_u32(t->body + 4, 0);
+}
+
+struct slice osd_told_body(const struct osd_told *t)
+{
+    return (struct slice){t->body, WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * (size_t)t->count};
 }
 
 static void telling_send(struct osd_compare *c, struct osd_pg *pg)
 {
     struct telling *t = &c->telling;
-    struct slice body = {t->body, WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * (size_t)t->count};
 
+    t->pg = pg->id;
     t->legs_count = 0;
     for (uint32_t i = 0; i < pg->view.set_count; i++) {
         uint32_t osd = pg->view.set[i];
@@ -252,7 +266,7 @@ static void telling_send(struct osd_compare *c, struct osd_pg *pg)
         t->waits++;
     }
     for (uint32_t i = 0; i < t->legs_count; i++)
-        leg_send(&t->legs[i], pg, body, telling_on_answer);
+        leg_send(&t->legs[i], pg, osd_told_body(&t->told), telling_on_answer);
 }
 
 /* The next PG by id; from the last one to the first: a round is over. */
@@ -310,8 +324,8 @@ static void telling_step(struct osd_compare *c, uint64_t now)
         compare_next_pg(c);
         return;
     }
-    telling_fill(c, pg);
-    if (c->telling.count > 0)
+    osd_told_fill(&c->telling.told, pg, &c->cursor);
+    if (c->telling.told.count > 0)
         telling_send(c, pg);
 }
 
@@ -464,8 +478,9 @@ static void judge_end(struct osd_compare *c, bool settled)
     if (j->use.object != NULL)
         osd_use_end(&j->use);
     judge_move(j, JUDGE_IDLE);
-    if (settled || ++s.tries == SUSPECT_TRIES || c->suspects_count == SUSPECTS_MAX)
+    if (settled || ++s.tries == SUSPECT_TRIES)
         return;
+    check(c->suspects_count < SUSPECTS_MAX);
     s.next_ns = loop_now(c->osd->loop) + SUSPECT_RETRY_MS * NS_PER_MS;
     c->suspects[c->suspects_count++] = s;
 }

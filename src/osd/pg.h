@@ -1152,10 +1152,23 @@ void osd_pen_see_reign(struct osd_pg *pg);                          /* that begi
 /* For now, nobody may hear from this PG that an epoch of the image is over. */
 bool osd_pen_stays(const struct osd_pg *pg, const struct map_image *image);
 
+/* Some of our objects, as WIRE_COMPARE tells of them. */
+struct osd_told {
+    uint32_t count;
+    struct store_id ids[WIRE_COMPARE_MAX];
+    uint8_t body[WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * WIRE_COMPARE_MAX];
+};
+
+/* With the next ones that are not being changed. There may be none although the cursor has not ended. */
+void osd_told_fill(struct osd_told *t, struct osd_pg *pg, struct store_cursor *cursor);
+struct slice osd_told_body(const struct osd_told *t);
+
 void osd_compare_open(struct osd *o);
 void osd_compare_close(struct osd *o); /* the loop is dead */
 void osd_compare_step(struct osd *o);
-void osd_compare_suspect(struct osd_pg *pg, const struct store_id *id); /* before its turn */
+/* It is compared before its turn. False: too many wait. */
+bool osd_compare_suspect(struct osd_pg *pg, const struct store_id *id);
+bool osd_compare_has_suspects(const struct osd_pg *pg);
 void osd_compare_forget(struct osd *o); /* what was found to differ: it may be of another PG now */
 bool osd_compare_is_quiet(const struct osd *o); /* it waits for nobody */
 void osd_compare_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);

@@ -4,9 +4,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "osd/vet.h"
+
 /*
  * Bringing one member back into S while clients write (R8, R9):
  *
+ *   VETTING  of a move only: our copy is compared with another one of S (vet.h)
  *   THEIRS   its list of what lies above w, the stable version at which it left S (0: everything)
  *   OURS     our own list of the same, some objects a turn; what differs is to be copied
  *   BELOW    if it has something newer than all that we have up to w: its list of what lies between
@@ -20,6 +23,7 @@
  */
 
 enum recovery_state {
+    RECOVERY_VETTING,
     RECOVERY_THEIRS,
     RECOVERY_OURS,
     RECOVERY_BELOW,
@@ -72,6 +76,7 @@ struct osd_recovery {
     uint32_t copies, weight;    /* under way */
     uint32_t copies_most;       /* that the member takes at once, as far as we know */
     struct store_cursor cursor; /* theirs, then ours */
+    struct osd_vet vet;
     struct rpc_call call;
     struct hash objects;
     struct list todo, others;
@@ -80,6 +85,7 @@ struct osd_recovery {
 };
 
 static const uint32_t recovery_moves[] = {
+    [RECOVERY_VETTING] = TO(RECOVERY_THEIRS),
     [RECOVERY_THEIRS] = TO(RECOVERY_OURS),
     [RECOVERY_OURS] = TO(RECOVERY_BELOW) | TO(RECOVERY_COPYING),
     [RECOVERY_BELOW] = TO(RECOVERY_COPYING),
@@ -319,7 +325,13 @@ static bool recovery_take_theirs(struct osd_recovery *r, struct slice chunk)
     return true;
 }
 
-static void recovery_on_list(struct rpc_call *call)
+static bool recovery_take(struct osd_recovery *r, struct slice answer)
+{
+    return r->state == RECOVERY_VETTING ? osd_vet_take(&r->vet, answer)
+                                        : recovery_take_theirs(r, answer);
+}
+
+static void recovery_on_answer(struct rpc_call *call)
 {
     struct osd_recovery *r = container_of(call, struct osd_recovery, call);
 
@@ -331,14 +343,34 @@ static void recovery_on_list(struct rpc_call *call)
     }
     if (call->status == -EBUSY || (call->status == 0 && !osd_pg_knows_split(r->pg, call)))
         return; /* the tick asks again */
-    if (call->status != 0 || !recovery_take_theirs(r, call->reply_body))
+    if (call->status != 0 || !recovery_take(r, call->reply_body))
         r->failed = true;
     osd_pg_wake(r->pg);
 }
 
-static void recovery_ask_theirs(struct osd_recovery *r)
+static void recovery_ask(struct osd_recovery *r, uint32_t osd, uint16_t kind, struct slice body)
 {
     struct osd *o = r->pg->osd;
+
+    r->in_flight = true;
+    r->call = (struct rpc_call){
+        .to = net_endpoint_make(NET_OSD, osd),
+        .kind = kind,
+        .pg = r->pg->id,
+        .epoch = r->pg->view.epoch,
+        .to_incarnation = osd_incarnation_of(o, osd),
+        .revision = r->pg->view_revision,
+        .body = body,
+        .deadline_ns = loop_now(o->loop) + 2 * NS_PER_S,
+        .body_buf = r->answer,
+        .body_buf_size = sizeof(r->answer),
+        .done = recovery_on_answer,
+    };
+    rpc_call_start(o->net, &r->call);
+}
+
+static void recovery_ask_theirs(struct osd_recovery *r)
+{
     const uint64_t stable = r->activating ? 0 : osd_pg_stable(r->pg);
 
     put_u64(r->body, r->above);
@@ -346,21 +378,27 @@ static void recovery_ask_theirs(struct osd_recovery *r)
     put_u64(r->body + 16, r->cursor.started ? r->cursor.position[1] : stable);
     put_u32(r->body + 24, r->cursor.started);
     put_u32(r->body + 28, 1);
-    r->in_flight = true;
-    r->call = (struct rpc_call){
-        .to = net_endpoint_make(NET_OSD, r->member),
-        .kind = WIRE_LIST,
-        .pg = r->pg->id,
-        .epoch = r->pg->view.epoch,
-        .to_incarnation = r->incarnation,
-        .revision = r->pg->view_revision,
-        .body = {r->body, WIRE_LIST_SIZE},
-        .deadline_ns = loop_now(o->loop) + 2 * NS_PER_S,
-        .body_buf = r->answer,
-        .body_buf_size = sizeof(r->answer),
-        .done = recovery_on_list,
-    };
-    rpc_call_start(o->net, &r->call);
+    recovery_ask(r, r->member, WIRE_LIST, (struct slice){r->body, WIRE_LIST_SIZE});
+}
+
+static void recovery_vet(struct osd_recovery *r)
+{
+    struct osd_vet_question q;
+
+    switch (osd_vet_step(&r->vet, r->pg, &q)) {
+    case OSD_VET_ASK:
+        recovery_ask(r, r->vet.witness, q.kind, q.body);
+        return;
+    case OSD_VET_WAIT:
+        return;
+    case OSD_VET_DONE:
+        recovery_move(r, RECOVERY_THEIRS);
+        recovery_ask_theirs(r);
+        return;
+    case OSD_VET_FAILED:
+        r->failed = true;
+        return;
+    }
 }
 
 /*
@@ -804,6 +842,9 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
     pg->recovery = r;
     *(activating ? &pg->osd->joinings : &pg->osd->sessions) += 1;
     r->pg = pg;
+    r->state = RECOVERY_THEIRS;
+    if (!activating && recovery_is_move(pg) && RULE(vetting) && osd_vet_init(&r->vet, pg))
+        r->state = RECOVERY_VETTING;
     r->activating = activating;
     r->member = member;
     r->position = position;
@@ -832,6 +873,10 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
 static bool recovery_advance(struct osd_recovery *r)
 {
     switch (r->state) {
+    case RECOVERY_VETTING:
+        if (!r->in_flight)
+            recovery_vet(r);
+        return false;
     case RECOVERY_THEIRS:
     case RECOVERY_BELOW:
         if (!r->in_flight)

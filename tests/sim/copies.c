@@ -111,7 +111,7 @@ static bool copies_are_equal(struct run *r, uint64_t pg_id, const struct store_i
     return true;
 }
 
-void copies_damage_one(struct run *r)
+static void damage_and_wait(struct run *r, bool moves)
 {
     struct prng *p = sim_prng(r->sim);
     uint32_t place = faults_any_disk(r, p);
@@ -123,8 +123,16 @@ void copies_damage_one(struct run *r)
     if (row == NULL)
         return;
     const uint64_t pg = row->id;
+    const uint32_t other = row->set[row->set[0] == row->primary];
+    if (moves) {
+        const struct store_id id = object.id;
+        place = cluster_find_osd(&r->cluster, row->primary);
+        store_lookup(store_at(r, place), &id, &object);
+    }
     r->damaging = true;
     copy_damage(r, place, row, &object, (enum damage)prng_below(p, DAMAGE_KINDS));
+    if (moves)
+        shares_take_out(r, other);
     for (uint64_t i = 0; i < 4 * r->cluster.options.scrub_s; i++) {
         if (r->result->why[0] != 0 || copies_are_equal(r, pg, &object.id))
             return;
@@ -133,4 +141,14 @@ void copies_damage_one(struct run *r)
     }
     run_fail(r, "a copy that is another one was not mended: object %llu",
              (unsigned long long)object.id.object);
+}
+
+void copies_damage_one(struct run *r)
+{
+    damage_and_wait(r, false);
+}
+
+void copies_damage_and_move(struct run *r)
+{
+    damage_and_wait(r, true);
 }

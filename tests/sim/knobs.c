@@ -58,6 +58,9 @@ static const struct {
                     "a virtual machine has a disk over vhost-user; 2: with write-back"},
     [KNOB_SALVAGE] = {"salvage", 0, 1,
                       "no copy of some objects is whole; in the end, blocks are lost"},
+    [KNOB_WRONG_MOVE] =
+        {"wrong_move", 0, 1,
+         "in the end the copy of a primary is made wrong, and its PG moves at once"},
     [KNOB_OBJECT_KIB] = {"object_kib", 128, 32768, "clients use a pool with objects of this size"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
 };

@@ -133,6 +133,7 @@ static const struct mutant_case cases[] = {
          TEST(test_osd_write, tombstones_stay_for_who_is_away)),
     CASE("no_lapse_check", "R8", "what a copy has lost is not looked for",
          .set = {"disks_put_back=40"}, .seed = 1),
+    CASE("no_vetting", "R9", "a move spreads a wrong copy", .set = {"wrong_move=1"}, .seed = 1),
     CASE("no_list_below_row", "R8", "a leftover that came back with a disk stays",
          TEST(test_osd_recovery, a_leftover_below_the_row_is_removed)),
     CASE("no_row_is_a_write", "R8", "a candidate that was put back overwrites its joiner",

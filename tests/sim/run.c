@@ -407,8 +407,13 @@ static void run_heal(struct run *r)
     run_until(r, sim_now(r->sim) + QUIET_MS * NS_PER_MS);
     if (!run_failed(r))
         audit_rot(r);
-    if (!run_failed(r) && prng_chance(sim_prng(r->sim), 1, 2))
+    if (!run_failed(r) && run_knob(r, KNOB_WRONG_MOVE, 0) != 0) {
+        copies_damage_and_move(r);
+        run_until(r, sim_now(r->sim) + QUIET_MS * NS_PER_MS);
+        run_wait_whole(r, "a move");
+    } else if (!run_failed(r) && prng_chance(sim_prng(r->sim), 1, 2)) {
         copies_damage_one(r);
+    }
 }
 
 /* Whoever was taking one may be gone, and the leader gives it up. */

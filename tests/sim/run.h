@@ -149,6 +149,7 @@ enum knob {
     KNOB_COPIES,
     KNOB_VHOST,
     KNOB_SALVAGE,
+    KNOB_WRONG_MOVE,
     KNOB_OBJECT_KIB,
     KNOBS
 };
@@ -413,6 +414,8 @@ void faults_deinit(struct run *r);
 void audit_rot(struct run *r); /* mended without a reader */
 /* One is made another one; its members find out. */
 void copies_damage_one(struct run *r);
+/* The same to a primary, whose PG is then to leave another member. */
+void copies_damage_and_move(struct run *r);
 void audit_states(struct run *r);
 void audit_cluster(struct run *r);
 

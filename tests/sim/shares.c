@@ -56,6 +56,18 @@ static const struct map_osd *choose_osd(struct shares *s, const struct map *map)
 typedef bool operator_next(struct run *r, struct shares *s, const struct map *map,
                            struct meta_command *out);
 
+static struct meta_command share_command(struct run *r, const struct map_osd *osd,
+                                         uint32_t held_back)
+{
+    MARK_IF(held_back == MAP_OSD_OUT, osd_is_taken_out);
+    run_note(r, "the share of an osd is changed: osd, held back", osd->id, held_back);
+    return (struct meta_command){.kind = META_OSD_SET,
+                                 .osd = osd->id,
+                                 .held_back = held_back,
+                                 .class = osd->class,
+                                 .tags = osd->tags};
+}
+
 static bool next_share(struct run *r, struct shares *s, const struct map *map,
                        struct meta_command *out)
 {
@@ -65,13 +77,7 @@ static bool next_share(struct run *r, struct shares *s, const struct map *map,
     if (osd == NULL)
         return false;
     uint32_t held_back = s->is_over ? 0 : choices[prng_below(&s->prng, COUNT_OF(choices))];
-    *out = (struct meta_command){.kind = META_OSD_SET,
-                                 .osd = osd->id,
-                                 .held_back = held_back,
-                                 .class = osd->class,
-                                 .tags = osd->tags};
-    MARK_IF(held_back == MAP_OSD_OUT, osd_is_taken_out);
-    run_note(r, "the share of an osd is changed: osd, held back", osd->id, held_back);
+    *out = share_command(r, osd, held_back);
     return true;
 }
 
@@ -190,6 +196,20 @@ static void operator_step(struct run *r, struct shares *s, operator_next *next)
         .done = on_done,
     };
     meta_access(n->meta)->submit(meta_access(n->meta), &s->call);
+}
+
+static bool next_victim(struct run *r, struct shares *s, const struct map *map,
+                        struct meta_command *out)
+{
+    *out = share_command(r, map_osd(map, s->victim), MAP_OSD_OUT);
+    return true;
+}
+
+void shares_take_out(struct run *r, uint32_t osd)
+{
+    r->shares.is_on = true;
+    r->shares.victim = osd;
+    operator_step(r, &r->shares, next_victim);
 }
 
 void shares_step(struct run *r)

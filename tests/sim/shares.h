@@ -16,7 +16,8 @@ struct shares {
     bool is_on, is_over;
     struct prng prng;
     uint64_t next_ns;
-    bool calling; /* at the node with this index, in this life of it: */
+    uint32_t victim; /* of shares_take_out() */
+    bool calling;    /* at the node with this index, in this life of it: */
     uint32_t node, starts;
     struct meta_call call;
 };
@@ -26,6 +27,9 @@ void shares_init(struct run *r);
 void shares_step(struct run *r);
 /* From now on only what makes the cluster whole. */
 void shares_heal(struct run *r);
+
+/* `osd out`, until the next shares_step(). */
+void shares_take_out(struct run *r, uint32_t osd);
 
 /* No node is drained any more, and none is left that is gone. */
 bool shares_nodes_are_settled(struct run *r);

@@ -136,6 +136,7 @@ static void a_move_begins_only_when_it_may_end(void **state)
     world_run(1500);
     assert_int_equal(world->osd->sessions, 0);
     world_run(9000);
+    answer_list(2, 0);
     assert_non_null(call_to(WIRE_LIST, 3));
 }
 
@@ -289,6 +290,53 @@ static void answer_compare(uint32_t osd, uint64_t version)
     put_u64(body + 8, version);
     put_u64(body + 16, version);
     answer(WIRE_COMPARE, osd, 0, body, sizeof(body));
+}
+
+/* From OSDs 1 and 2 to OSD 3. */
+static void begin_a_move(uint64_t ours)
+{
+    activate();
+    world->version = ours;
+    world->pool.replicas = 2;
+    lose_osd_3();
+    world_run(30);
+}
+
+static void a_move_waits_until_our_older_copy_is_mended(void **state)
+{
+    (void)state;
+    begin_a_move(osd_version(4, 1));
+    answer_compare(2, osd_version(4, 2));
+    answer_list(2, 0);
+    world_run(50);
+    answer_compare(2, osd_version(4, 2));
+    world_run(50);
+    assert_non_null(call_to(WIRE_FETCH, 2));
+    assert_null(call_to(WIRE_LIST, 3));
+}
+
+/* Of two copies, nobody can tell which is right. */
+static void a_move_goes_on_when_what_we_lack_is_judged(void **state)
+{
+    (void)state;
+    begin_a_move(0);
+    answer_list(2, 1);
+    world_run(50);
+    assert_null(call_to(WIRE_LIST, 3));
+    answer_compare(2, osd_version(4, 1));
+    world_run(50);
+    assert_int_equal(world->osd->counters.undecided_objects_total, 1);
+    assert_non_null(call_to(WIRE_LIST, 3));
+}
+
+static void a_busy_witness_is_told_the_same_again(void **state)
+{
+    (void)state;
+    begin_a_move(osd_version(4, 1));
+    answer(WIRE_COMPARE, 2, -EBUSY, NULL, 0);
+    world_run(50);
+    assert_non_null(call_to(WIRE_COMPARE, 2));
+    assert_null(call_to(WIRE_LIST, 2));
 }
 
 /* A write had its turn between the verdict and the mend. */
@@ -553,6 +601,7 @@ static void a_move_leaves_sessions_to_who_lacks_a_copy(void **state)
     world->pool.replicas = 2;
     lose_osd_3();
     world_run(100);
+    assert_null(call_to(WIRE_LIST, 2));
     assert_null(call_to(WIRE_LIST, 3));
     world->pool.replicas = 3;
     world_publish();
@@ -606,6 +655,7 @@ static void who_is_not_wanted_any_more_is_not_brought_up_to_date(void **state)
     world->pool.replicas = 2;
     lose_osd_3();
     world_run(30);
+    answer_list(2, 0);
     assert_non_null(call_to(WIRE_LIST, 3));
     world->pg.target_count = 2;
     world_publish();
@@ -822,6 +872,9 @@ int main(void)
         TEST(a_copy_from_before_a_list_is_refused_behind_it),
         TEST(a_list_is_numbered_behind_the_copies_before_it),
         TEST(our_own_mend_replaces_only_what_was_judged),
+        TEST(a_move_waits_until_our_older_copy_is_mended),
+        TEST(a_move_goes_on_when_what_we_lack_is_judged),
+        TEST(a_busy_witness_is_told_the_same_again),
         TEST(what_gives_room_is_copied_first),
         TEST(a_write_to_what_is_copied_goes_to_who_was_a_member_in_another_life),
         TEST(recovery_brings_dedup_records),

@@ -1,0 +1,114 @@
+#include "osd/vet.h"
+
+#include "osd/listed.h"
+
+enum { JUDGING_S = 30 }; /* a copy that cannot be mended may be why the PG has to move */
+
+/* One that stays, if possible: the disk that is to leave may be a bad one. */
+bool osd_vet_init(struct osd_vet *v, const struct osd_pg *pg)
+{
+    *v = (struct osd_vet){.cursor = {.pg = pg->id}};
+    for (uint32_t i = 0; i < pg->view.set_count; i++) {
+        const uint32_t osd = pg->view.set[i];
+        if (osd != pg->osd->config.id && osd_is_up(pg->osd, osd) &&
+            (v->witness == 0 || osd_pg_is_target(pg, osd)))
+            v->witness = osd;
+    }
+    return v->witness != 0;
+}
+
+bool osd_vet_take(struct osd_vet *v, struct slice answer)
+{
+    const uint8_t *p = answer.base;
+
+    if (answer.len < (v->state == OSD_VET_OURS ? sizeof(v->differs) : WIRE_LIST_HEAD))
+        return false;
+    if (v->state == OSD_VET_OURS) {
+        v->has_question = false;
+        v->differs = get_u64(p) & UINT64_MAX >> (64 - v->told.count);
+        return true;
+    }
+    v->cursor.ended = get_u32(p + 4) == 0;
+    v->cursor.position[0] = get_u64(p + 8);
+    v->cursor.position[1] = get_u64(p + 16);
+    v->list = (struct slice){p + WIRE_LIST_HEAD, answer.len - WIRE_LIST_HEAD};
+    return true;
+}
+
+static bool vet_lacks(struct osd_pg *pg, const struct osd_listed *theirs)
+{
+    struct store_object own;
+
+    if (theirs->is_deleted || theirs->version == 0 || theirs->version > osd_pg_stable(pg) ||
+        osd_image_is_gone(pg->osd, theirs->id.image))
+        return false;
+    return !store_lookup(pg->osd->store, &theirs->id, &own);
+}
+
+/* What the last answer has shown. False: compare.c has no room for all of it yet. */
+static bool vet_hand_over(struct osd_vet *v, struct osd_pg *pg)
+{
+    struct osd_listed theirs;
+
+    for (; v->differs != 0; v->differs &= v->differs - 1) {
+        if (!osd_compare_suspect(pg, &v->told.ids[__builtin_ctzll(v->differs)]))
+            return false;
+    }
+    for (size_t size = 0; osd_listed_next(v->list, &size, &theirs); size = 0) {
+        if (vet_lacks(pg, &theirs) && !osd_compare_suspect(pg, &theirs.id))
+            return false;
+        v->list = (struct slice){(const uint8_t *)v->list.base + size, v->list.len - size};
+    }
+    return true;
+}
+
+/* Also the first chunk is asked for as a later one: so the witness fences nothing, and waits for no write. */
+static struct osd_vet_question vet_ask_for_list(struct osd_vet *v)
+{
+    put_u64(v->body + 8, v->cursor.position[0]);
+    put_u64(v->body + 16, v->cursor.position[1]);
+    put_u32(v->body + 24, 1);
+    return (struct osd_vet_question){WIRE_LIST, {v->body, sizeof(v->body)}};
+}
+
+static enum osd_vet_next vet_tell(struct osd_vet *v, struct osd_pg *pg,
+                                  struct osd_vet_question *out)
+{
+    if (!v->has_question)
+        osd_told_fill(&v->told, pg, &v->cursor);
+    v->has_question = v->told.count > 0;
+    if (!v->has_question) {
+        osd_pg_walk_on(pg);
+        return OSD_VET_WAIT;
+    }
+    *out = (struct osd_vet_question){WIRE_COMPARE, osd_told_body(&v->told)};
+    return OSD_VET_ASK;
+}
+
+enum osd_vet_next osd_vet_step(struct osd_vet *v, struct osd_pg *pg, struct osd_vet_question *out)
+{
+    const uint64_t now = loop_now(pg->osd->loop);
+
+    if (!vet_hand_over(v, pg))
+        return OSD_VET_WAIT;
+    /* A shard commits what it has listed (commit.c), so only one that was checked in this life is asked. */
+    if (v->list.len != 0 || !osd_pg_in_set(pg, v->witness) || !osd_is_up(pg->osd, v->witness) ||
+        osd_pg_is_restarted(pg, v->witness))
+        return OSD_VET_FAILED;
+    if (v->state == OSD_VET_OURS) {
+        if (v->has_question || !v->cursor.ended)
+            return vet_tell(v, pg, out);
+        v->state = OSD_VET_THEIRS;
+        v->cursor = (struct store_cursor){.pg = pg->id};
+    }
+    if (v->state == OSD_VET_THEIRS) {
+        if (!v->cursor.ended) {
+            *out = vet_ask_for_list(v);
+            return OSD_VET_ASK;
+        }
+        v->state = OSD_VET_JUDGING;
+        v->end_ns = now + JUDGING_S * NS_PER_S;
+    }
+    MARK_IF(osd_compare_has_suspects(pg), move_waits_for_a_mend);
+    return osd_compare_has_suspects(pg) && now < v->end_ns ? OSD_VET_WAIT : OSD_VET_DONE;
+}
