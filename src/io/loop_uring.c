@@ -234,6 +234,21 @@ static bool ring_has_news(const struct uring_loop *l)
            io_uring_cq_ready(&l->ring) > 0;
 }
 
+/* A send ends as soon as it is handed over. That says nothing of when the next event will come. */
+static bool ring_has_only_sent(struct uring_loop *l)
+{
+    struct io_uring_cqe *cqes[REAP_BATCH];
+    const unsigned count =
+        io_uring_cq_ready(&l->ring) > 0 ? io_uring_peek_batch_cqe(&l->ring, cqes, REAP_BATCH) : 0;
+
+    for (unsigned i = 0; i < count; i++) {
+        if (cqes[i]->user_data <= ENTRY_WAKE ||
+            uring_state(io_uring_cqe_get_data(cqes[i]))->kind != URING_SEND)
+            return false;
+    }
+    return count > 0;
+}
+
 /* Looks for events before sleeping, if that is due. Returns when the loop became idle, or 0 if it is
  * not idle or never looks. */
 static uint64_t ring_busy_poll(struct uring_loop *l)
@@ -285,7 +300,7 @@ static void loop_turn(struct uring_loop *l)
         ring_wait(l);
     else
         ring_poll(l);
-    if (idle_since != 0)
+    if (idle_since != 0 && !ring_has_only_sent(l))
         busy_poll_has_event(&l->os.base.busy_poll, idle_since, os_now(&l->os.base));
     ring_reap(l);
 }

@@ -138,6 +138,62 @@ static void a_region_that_is_refused_is_memory_like_any_other(void **state)
     munmap(at, huge / 2);
 }
 
+/* A loop that sends a byte after a long sleep. */
+static struct {
+    struct loop *loop;
+    struct flagged connect;
+    struct loop_op send;
+    struct loop_lookout lookout;
+    uint32_t looks;
+} sleeper;
+
+static void sleeper_on_look(struct loop_lookout *o, bool is_last)
+{
+    (void)o;
+    sleeper.looks++;
+    if (is_last)
+        loop_stop(sleeper.loop);
+}
+
+static void sleeper_on_sent(struct loop_op *op)
+{
+    assert_int_equal(op->result, 1);
+    assert_true(loop_lookout_start(sleeper.loop, &sleeper.lookout));
+}
+
+static void sleeper_on_timer(struct loop_timer *t)
+{
+    static char byte;
+    static const struct iovec iov = {&byte, 1};
+
+    (void)t;
+    loop_op_init(&sleeper.send, sleeper_on_sent);
+    loop_send(sleeper.loop, &sleeper.send, sleeper.connect.op.conn, &iov, 1);
+}
+
+static void the_end_of_its_own_send_keeps_no_loop_awake(void **state)
+{
+    struct loop_addr addr = {.ip = {[10] = 0xff, 0xff, 127, 0, 0, 1}};
+    struct loop_listener *listener;
+    struct loop_timer timer;
+
+    (void)state;
+    assert_int_equal(loop_create(&sleeper.loop, LOOP_URING, 32), 0);
+    assert_int_equal(loop_listen(sleeper.loop, &addr, &listener, &addr), 0);
+    loop_op_init(&sleeper.connect.op, on_done_stop);
+    loop_connect(sleeper.loop, &sleeper.connect.op, &addr);
+    loop_run(sleeper.loop);
+    assert_int_equal(sleeper.connect.op.result, 0);
+
+    loop_busy_poll(sleeper.loop, NS_PER_MS);
+    loop_lookout_init(&sleeper.lookout, sleeper_on_look);
+    loop_timer_init(&timer, sleeper_on_timer);
+    loop_timer_start(sleeper.loop, &timer, loop_now(sleeper.loop) + 200 * NS_PER_MS);
+    loop_run(sleeper.loop);
+    assert_int_equal(sleeper.looks, 2); /* that of the turn, and the last one */
+    loop_destroy(sleeper.loop);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -145,8 +201,9 @@ int main(void)
         cmocka_unit_test(a_region_registered_before_another_thread_runs_the_loop_works_there),
         cmocka_unit_test(memory_that_comes_in_the_place_of_an_unregistered_region_is_itself),
         cmocka_unit_test(a_region_that_is_refused_is_memory_like_any_other),
+        cmocka_unit_test(the_end_of_its_own_send_keeps_no_loop_awake),
     };
     int failed = real_run(LOOP_URING, 0) + real_run(LOOP_URING, BUSY_POLL_NS);
 
-    return failed + cmocka_run_group_tests_name("buffers", tests, NULL, NULL);
+    return failed + cmocka_run_group_tests_name("ring", tests, NULL, NULL);
 }
