@@ -1,7 +1,10 @@
 /*
  * When a loop that has nothing to do looks for events instead of sleeping (loop_busy_poll()). Pure.
  *
- * It does so while events follow each other closely, and while processors are idle. Between two looks
+ * It does so if it expects a short wait. The last wait alone is a bad guide: under a light load, a long one for a
+ * request and a short one for its answer take turns. So the loop remembers what has followed each pattern of four waits.
+ *
+ * And it does so only while processors are idle. Between two looks
  * it yields. If another thread then keeps the processor for long, looking has cost what it was to save:
  * a sleeper that is woken runs at once, but one that has yielded waits for the end of the other's time
  * slice. So the loop sleeps for a hundred times as long as it has lost, before it tries again.
@@ -15,6 +18,8 @@
 
 enum {
     BUSY_POLL_YIELD_NS_MAX = 500000, /* turns of our other loops are shorter, time slices longer */
+    BUSY_POLL_HISTORIES = 1 << 4,
+    BUSY_POLL_TRUST_MAX = 3,
     BUSY_POLL_REST_TIMES = 100,
     BUSY_POLL_REST_NS_MAX = 1000000000, /* the whole process may have stood still */
 };
@@ -22,13 +27,15 @@ enum {
 struct busy_poll {
     uint64_t most_ns; /* 0: never */
     uint64_t rest_until_ns;
-    bool was_short; /* the last wait */
+    uint8_t history;                    /* a bit for each of the last waits: it was short */
+    uint8_t trust[BUSY_POLL_HISTORIES]; /* that a short one follows */
 };
 
 static inline bool busy_poll_is_due(const struct busy_poll *p, uint64_t idle_since_ns,
                                     uint64_t now_ns)
 {
-    return p->was_short && now_ns >= p->rest_until_ns && now_ns - idle_since_ns < p->most_ns;
+    return p->trust[p->history] > BUSY_POLL_TRUST_MAX / 2 && now_ns >= p->rest_until_ns &&
+           now_ns - idle_since_ns < p->most_ns;
 }
 
 static inline void busy_poll_has_yielded(struct busy_poll *p, uint64_t before_ns, uint64_t now_ns)
@@ -43,7 +50,14 @@ static inline void busy_poll_has_yielded(struct busy_poll *p, uint64_t before_ns
 /* Whether it was found by looking, or has ended a sleep. */
 static inline void busy_poll_has_event(struct busy_poll *p, uint64_t idle_since_ns, uint64_t now_ns)
 {
-    p->was_short = now_ns - idle_since_ns < p->most_ns;
+    const bool was_short = now_ns - idle_since_ns < p->most_ns;
+    uint8_t *trust = &p->trust[p->history];
+
+    if (was_short && *trust < BUSY_POLL_TRUST_MAX)
+        ++*trust;
+    else if (!was_short && *trust > 0)
+        --*trust;
+    p->history = (uint8_t)((2 * p->history + was_short) % BUSY_POLL_HISTORIES);
 }
 
 #endif /* IO_BUSY_POLL_H */

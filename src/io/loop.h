@@ -61,7 +61,7 @@ void loop_run(struct loop *l);
 void loop_stop(struct loop *l);
 
 /*
- * How long the loop may look for new events before it sleeps. It only does so while events arrive
+ * How long the loop may look for new events before it sleeps. It only does so if it expects one
  * within that time, and while nobody else wants the processor (io/busy_poll.h). This avoids waking an
  * idle processor, and costs the time of one. With 0, the default, the loop sleeps at once; over libuv
  * it always does.

@@ -4,6 +4,8 @@
 
 #include <sys/mman.h>
 
+#include "io/loop_internal.h"
+
 enum { BLOCK = 4096, BUSY_POLL_NS = 200000 };
 
 static struct loop_file *direct_file(struct loop *l)
@@ -191,6 +193,7 @@ static void the_end_of_its_own_send_keeps_no_loop_awake(void **state)
     loop_timer_start(sleeper.loop, &timer, loop_now(sleeper.loop) + 200 * NS_PER_MS);
     loop_run(sleeper.loop);
     assert_int_equal(sleeper.looks, 2); /* that of the turn, and the last one */
+    assert_int_equal(sleeper.loop->busy_poll.history, 0);
     loop_destroy(sleeper.loop);
 }
 
