@@ -179,15 +179,14 @@ static void read_start_store(struct osd_read *r)
         read_finish(r, result);
         return;
     }
-    r->sr = (struct store_read){
-        .id = id,
-        .offset = first,
-        .len = wire_pieces(r->io.offset, r->io.len) * STORE_BLOCK,
-        .crcs = r->crcs,
-        .below = store_layer_number(id.image) != 0 ? osd_layer_below : NULL,
-        .below_arg = r->osd,
-        .done = read_on_store,
-    };
+    memset(&r->sr, 0, offsetof(struct store_read, slots)); /* the rest is 3 KiB, and the store's */
+    r->sr.id = id;
+    r->sr.offset = first;
+    r->sr.len = wire_pieces(r->io.offset, r->io.len) * STORE_BLOCK;
+    r->sr.crcs = r->crcs;
+    r->sr.below = store_layer_number(id.image) != 0 ? osd_layer_below : NULL;
+    r->sr.below_arg = r->osd;
+    r->sr.done = read_on_store;
     if (r->req->kind == WIRE_OSD_ROWS) {
         read_start_rows(r);
         return;
