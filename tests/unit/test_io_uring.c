@@ -160,6 +160,7 @@ static void sleeper_on_look(struct loop_lookout *o, bool is_last)
 static void sleeper_on_sent(struct loop_op *op)
 {
     assert_int_equal(op->result, 1);
+    assert_int_equal(sleeper.loop->busy_poll.history, 0);
     assert_true(loop_lookout_start(sleeper.loop, &sleeper.lookout));
 }
 
@@ -193,7 +194,6 @@ static void the_end_of_its_own_send_keeps_no_loop_awake(void **state)
     loop_timer_start(sleeper.loop, &timer, loop_now(sleeper.loop) + 200 * NS_PER_MS);
     loop_run(sleeper.loop);
     assert_int_equal(sleeper.looks, 2); /* that of the turn, and the last one */
-    assert_int_equal(sleeper.loop->busy_poll.history, 0);
     loop_destroy(sleeper.loop);
 }
 
