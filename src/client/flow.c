@@ -114,7 +114,7 @@ static void flow_halve(struct client_flow *f, uint64_t weight, uint64_t now)
 
 static void flow_write_off(struct client_flow *f, const struct client_part *first)
 {
-    const uint64_t now = loop_now(first->client->loop);
+    const uint64_t now = loop_turn_ns(first->client->loop);
     const uint64_t stall_ms = FLOW_STALL_MS + (f == &f->of->usual ? 0 : CLIENT_TRY_MS);
 
     if (now - f->moved_ns < stall_ms * NS_PER_MS)
@@ -171,7 +171,7 @@ bool client_flow_enter(struct client_part *p)
         return false;
     p->flow = f;
     p->flow_round = f->round;
-    p->flies_since_ns = loop_now(p->client->loop);
+    p->flies_since_ns = loop_turn_ns(p->client->loop);
     if (f->flying == 0)
         f->moved_ns = p->flies_since_ns;
     f->flying += weight_of(p);
@@ -203,7 +203,7 @@ static bool primary_was_silent(const struct client_part *p)
 void client_flow_land(struct client_part *p)
 {
     struct client_flow *f = p->flow;
-    const uint64_t now = loop_now(p->client->loop), took_ns = now - p->flies_since_ns;
+    const uint64_t now = loop_turn_ns(p->client->loop), took_ns = now - p->flies_since_ns;
     const uint64_t weight = weight_of(p);
     const bool went_well = p->call_is_done ? p->call.status == 0 : !p->has_failed_leg;
 

@@ -126,7 +126,7 @@ static bool near_may_help(const struct client_part *p)
 
     return h->volume == 0 && h->snapshot == 0 && p->route.serves &&
            c->map->level >= META_LEVEL_NEAR && map_config(c->map, SETTING_READ_NEAR_MAX) != 0 &&
-           loop_now(c->loop) >= c->near.paused_ns;
+           loop_turn_ns(c->loop) >= c->near.paused_ns;
 }
 
 bool client_near_begin(struct client_part *p, const struct map_osd *osd)

@@ -317,7 +317,7 @@ void client_op_start(struct client *c, struct client_op *op)
     op->cut = 0;
     op->work = op->passed = 0;
     op->order = ++c->order_last;
-    op->started_ns = loop_now(c->loop);
+    op->started_ns = loop_turn_ns(c->loop);
     task_init(&op->task, op_step);
     list_init(&op->link);
     list_init(&op->open_link);

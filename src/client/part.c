@@ -215,7 +215,7 @@ static void part_address(struct client_part *p, const struct map_osd *near)
     call->to_incarnation = near != NULL ? near->incarnation : p->route.incarnation;
     call->revision = client_near_revision(p);
     call->body = (struct slice){p->body, WIRE_OSD_IO_SIZE};
-    call->deadline_ns = loop_now(c->loop) + CLIENT_TRY_MS * NS_PER_MS;
+    call->deadline_ns = loop_turn_ns(c->loop) + CLIENT_TRY_MS * NS_PER_MS;
     call->done = part_on_answer;
 }
 

@@ -88,7 +88,8 @@ static void leg_send(struct client_part *p, const struct plan *plan, uint32_t po
     call->body = (struct slice){leg->body, sizeof(leg->body)};
     call->data_buf = plan->rows[position] > 0 ? block_at(p, plan->at[position]) : NULL;
     call->data_buf_size = plan->rows[position] * WIRE_BLOCK;
-    call->deadline_ns = loop_now(c->loop) + (leads ? CLIENT_TRY_MS : SHARD_ANSWER_MS) * NS_PER_MS;
+    call->deadline_ns =
+        loop_turn_ns(c->loop) + (leads ? CLIENT_TRY_MS : SHARD_ANSWER_MS) * NS_PER_MS;
     call->done = leg_on_answer;
     rpc_call_start(c->config.net, call);
 }
@@ -122,7 +123,7 @@ bool client_rows_ask(struct client_part *p)
     const struct map_osd *osds[META_MEMBERS_MAX] = {NULL};
     struct plan plan;
 
-    if ((p->offset | p->len) % WIRE_BLOCK != 0 || loop_now(c->loop) < c->legs_paused_ns)
+    if ((p->offset | p->len) % WIRE_BLOCK != 0 || loop_turn_ns(c->loop) < c->legs_paused_ns)
         return false;
     if (c->legs.count == 0) /* most clients never need them */
         pool_init(&c->legs, 2 * c->config.parts_max, sizeof(struct client_leg), 64);
@@ -241,7 +242,7 @@ bool client_rows_take(struct client_part *p)
     while (p->legs != NULL) {
         struct client_leg *leg = p->legs;
         if (leg->call.status == -ETIMEDOUT && !leg->leads)
-            c->legs_paused_ns = loop_now(c->loop) + PAUSE_MS * NS_PER_MS;
+            c->legs_paused_ns = loop_turn_ns(c->loop) + PAUSE_MS * NS_PER_MS;
         p->legs = leg->next;
         pool_put(&c->legs, leg);
     }

@@ -145,6 +145,11 @@ uint64_t loop_now(struct loop *l)
     return l->backend->now(l);
 }
 
+uint64_t loop_turn_ns(struct loop *l)
+{
+    return l->turn_ns != 0 ? l->turn_ns : loop_now(l);
+}
+
 uint64_t loop_wall_ms(struct loop *l)
 {
     return l->backend->wall_ms(l);

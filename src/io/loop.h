@@ -113,6 +113,10 @@ void loop_wake(struct loop *l, struct task *task);
  * clock anew. Its rate is off by less than 1 %. */
 uint64_t loop_now(struct loop *l);
 
+/* The same clock as it was when this turn began, which costs no reading; on the loop's own thread. It may be earlier than
+ * what loop_now() has said, by any time. So it is for patience and figures, never for whether a lease still holds. */
+uint64_t loop_turn_ns(struct loop *l);
+
 /* Milliseconds since 1970, UTC. May step. For people to read, never for decisions. */
 uint64_t loop_wall_ms(struct loop *l);
 

@@ -82,7 +82,8 @@ struct loop {
     struct busy_poll busy_poll;
     struct list lookouts;
     uint64_t turns;
-    bool dead; /* calls nobody any more; loop.c lets no call through to the back end */
+    uint64_t turn_ns; /* 0: between turns, or simulated */
+    bool dead;        /* calls nobody any more; loop.c lets no call through to the back end */
 };
 
 /* What loop_create() chooses from. */

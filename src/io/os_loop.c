@@ -144,11 +144,12 @@ static void tasks_run(struct os_loop *l)
 void os_turn(struct os_loop *l)
 {
     l->base.turns++;
+    l->base.turn_ns = os_now(&l->base);
     inbox_run(l);
-    if (l->base.timers.count > 0)
-        loop_timers_fire(&l->base, os_now(&l->base));
+    loop_timers_fire(&l->base, l->base.turn_ns);
     deliver(l);
     tasks_run(l);
+    l->base.turn_ns = 0;
 }
 
 bool os_is_idle(const struct os_loop *l)

@@ -247,7 +247,7 @@ static void local_serve_class(struct net *n, struct intake *in)
 
     while (!list_empty(line)) {
         struct rpc_call *c = container_of(line->next, struct rpc_call, link);
-        if (c->deadline_ns <= loop_now(net_loop(n))) {
+        if (c->deadline_ns <= loop_turn_ns(net_loop(n))) {
             list_remove(&c->link);
             local_return(c, -ETIMEDOUT, false);
             intake_wake(in);

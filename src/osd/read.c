@@ -288,7 +288,7 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
     r->req = req;
     r->io = io;
     r->revision = o->map->revision;
-    r->started_ns = loop_now(o->loop);
+    r->started_ns = loop_turn_ns(o->loop);
     task_init(&r->task, read_step);
     list_init(&r->link);
     list_push(&pg->reads, &r->link);

@@ -28,7 +28,7 @@ static uint64_t wait_ns(const struct device_wait *w, uint64_t now)
 
 void device_asked(struct store *s, enum device_use use, uint32_t ops)
 {
-    const uint64_t now = loop_now(s->loop);
+    const uint64_t now = loop_turn_ns(s->loop);
 
     wait_begin(&s->for_any, ops, now);
     if (use == DEVICE_WRITES)
@@ -37,7 +37,7 @@ void device_asked(struct store *s, enum device_use use, uint32_t ops)
 
 void device_answered(struct store *s, enum device_use use)
 {
-    const uint64_t now = loop_now(s->loop);
+    const uint64_t now = loop_turn_ns(s->loop);
 
     wait_end(&s->for_any, now);
     if (use == DEVICE_WRITES)

@@ -226,7 +226,8 @@ static void contract_on_fire(struct loop_timer *timer)
     struct contract_timer *t = (struct contract_timer *)timer;
 
     t->fires++;
-    t->fired_ns = loop_now(t->loop);
+    t->fired_ns = loop_turn_ns(t->loop);
+    assert_true(t->fired_ns <= loop_now(t->loop));
     if (t->order_last != NULL)
         t->order = ++*t->order_last;
     if (t->again)
@@ -387,6 +388,8 @@ static void clocks_go_forward_and_random_numbers_differ(void **state)
 
     contract_rest(env, NS_PER_MS);
     assert_true(loop_now(env->loop) > before);
+    before = loop_now(env->loop);
+    assert_true(loop_turn_ns(env->loop) >= before); /* between turns */
     assert_true(loop_wall_ms(env->loop) > 0);
     for (uint32_t i = 0; i < COUNT_OF(x); i++)
         x[i] = loop_random_u64(env->loop);
