@@ -106,6 +106,17 @@ endif()
 add_executable(skerry src/main.c)
 target_link_libraries(skerry PRIVATE skerry_node)
 
+# In the program, the folders that each request passes are optimised as one. Their objects hold plain code too, so that
+# hundreds of tests need not wait for that.
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND NOT SKERRY_SANITIZE AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug"
+   AND NOT CMAKE_INTERPROCEDURAL_OPTIMIZATION AND NOT CMAKE_C_FLAGS MATCHES "-flto")
+  foreach(folder base io net store osd client)
+    target_compile_options(skerry_${folder} PRIVATE -flto -ffat-lto-objects -fno-plt)
+  endforeach()
+  target_link_options(skerry PRIVATE -flto=auto)
+  add_link_options(-fno-lto)
+endif()
+
 # libskerry.so, for other programs: `ninja libskerry`, or what installs it. What it needs of the folders is compiled once
 # more for it, with -fPIC. If a symbol is missing, another file is needed.
 file(GLOB shared_sources CONFIGURE_DEPENDS src/base/*.c src/io/*.c src/net/*.c src/client/*.c src/meta/map*.c)

@@ -35,7 +35,8 @@ for folder in $pure; do
     library=$build/libskerry_$folder.a
     [ -e "$library" ] || continue
     count=$((count + 1))
-    found=$(nm --undefined-only --print-file-name "$library" |
+    # The plain code: what is kept for link-time optimisation does not name functions that the compiler knows.
+    found=$(nm --target=elf64-little --undefined-only --print-file-name "$library" |
         awk -v forbidden="^($forbidden)$" -v output="^($output)$" '
             {
                 object = $1; sub(/:$/, "", object); sub(/.*:/, "", object)
