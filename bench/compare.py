@@ -4,7 +4,8 @@
     bench/compare.py BUILD_DIR OTHER_SKERRY [--rounds N] [--seconds N] [WAY:ROW ...]
 
 Each program gets a cluster as in bench/run.sh, with files in memory, and a client of BUILD_DIR. The two clients take turns of
-20 ms, so both meet the same machine. One cluster may be luckier than another, so each round has new ones.
+20 ms, so both meet the same machine. One cluster may be luckier than another, so each round has new ones. Only the clients
+are stopped: work that a cluster puts off slows its rival, and shows only in its own CPU time.
 
 WAY is nbd, vhost, or coded (NBD, with the code 2+1); ROW is one of bench/run.sh. Figures are medians of the rounds, first of
 OTHER_SKERRY, then of BUILD_DIR. Ratios are of one round each: the median, and the range.
@@ -94,6 +95,8 @@ def main() -> None:
     options = parser.parse_intermixed_args()
     for load in set(options.loads) - {f"{way}:{row}" for way in ("nbd", "vhost", "coded") for row in bench.ROWS}:
         parser.error(f"{load} is no WAY:ROW; rows are {', '.join(bench.ROWS)}")
+    if min(options.rounds, options.seconds) < 1:
+        parser.error("--rounds and --seconds are at least 1")
     programs = [os.path.abspath(options.other), os.path.abspath(os.path.join(options.build, "skerry"))]
     figures: dict[str, list[list[Figures]]] = {load: [] for load in options.loads}
     for number in range(options.rounds):

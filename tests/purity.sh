@@ -36,7 +36,9 @@ for folder in $pure; do
     [ -e "$library" ] || continue
     count=$((count + 1))
     # The plain code: what is kept for link-time optimisation does not name functions that the compiler knows.
-    found=$(nm --target=elf64-little --undefined-only --print-file-name "$library" |
+    wanted=$(nm --target=elf64-little --undefined-only --print-file-name "$library")
+    [ -n "$wanted" ] || { echo "$folder: its library has no plain code"; exit 1; }
+    found=$(echo "$wanted" |
         awk -v forbidden="^($forbidden)$" -v output="^($output)$" '
             {
                 object = $1; sub(/:$/, "", object); sub(/.*:/, "", object)
