@@ -240,7 +240,7 @@ if wanted sim; then
         campaign "4 seeds with copies in the background" 300 build --from 1 --count 4 --set copies=1 --require-marks tests/sim/marks.copies
         campaign "3 seeds with vhost, twice" 300 build --from 1 --count 3 --set vhost=1 --twice --require-marks tests/sim/marks.vhost
         campaign "3 seeds with bad blocks on every copy" 300 build --from 1 --count 3 --set salvage=1 --require-marks tests/sim/marks.salvage
-        campaign "3 seeds with a wrong copy before a move" 300 build --from 1 --count 3 --set wrong_move=1
+        campaign "3 seeds with a wrong copy before a move" 300 build --from 1 --count 3 --set wrong_move=1 --require-marks tests/sim/marks.moves
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
         # shellcheck disable=SC2016

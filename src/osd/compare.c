@@ -478,6 +478,7 @@ static void judge_end(struct osd_compare *c, bool settled)
     if (j->use.object != NULL)
         osd_use_end(&j->use);
     judge_move(j, JUDGE_IDLE);
+    loop_wake(c->osd->loop, &c->osd->task); /* for the next one */
     if (settled || ++s.tries == SUSPECT_TRIES)
         return;
     check(c->suspects_count < SUSPECTS_MAX);

@@ -478,6 +478,7 @@ struct osd_pg {
     uint32_t recoveries_failed;
     uint32_t recovery_first; /* in the target: behind the last one with whom it failed often */
     uint32_t courted, courted_epoch; /* who was last begun to be brought up to date, and when */
+    uint32_t vetted_epoch;           /* in which our copy was compared for a move (vet.h) */
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
     struct osd_bad bad[OSD_BAD_MAX];
     struct osd_stuck stuck;

@@ -153,6 +153,12 @@ static void recovery_object_move(struct osd_recovery *r, struct recovery_object 
     list_push(state == RECOVERY_OBJECT_DIFFERS ? &r->todo : &r->others, &object->link);
 }
 
+/* Nothing is missing where the PG is now: others go first. */
+static bool recovery_is_move(const struct osd_pg *pg)
+{
+    return pg->view.set_count >= pg->replicas;
+}
+
 /* ---- What others ask ---- */
 
 uint32_t osd_recovery_member(const struct osd_pg *pg)
@@ -341,7 +347,8 @@ static void recovery_on_answer(struct rpc_call *call)
         recovery_free(r);
         return;
     }
-    if (call->status == -EBUSY || (call->status == 0 && !osd_pg_knows_split(r->pg, call)))
+    const bool may_pass = call->status == -EBUSY || r->state == RECOVERY_VETTING;
+    if (call->status != 0 ? may_pass : !osd_pg_knows_split(r->pg, call))
         return; /* the tick asks again */
     if (call->status != 0 || !recovery_take(r, call->reply_body))
         r->failed = true;
@@ -385,13 +392,15 @@ static void recovery_vet(struct osd_recovery *r)
 {
     struct osd_vet_question q;
 
-    switch (osd_vet_step(&r->vet, r->pg, &q)) {
+    /* If a copy has been lost meanwhile, it is made at once. */
+    switch (recovery_is_move(r->pg) ? osd_vet_step(&r->vet, r->pg, &q) : OSD_VET_DONE) {
     case OSD_VET_ASK:
         recovery_ask(r, r->vet.witness, q.kind, q.body);
         return;
     case OSD_VET_WAIT:
         return;
     case OSD_VET_DONE:
+        r->pg->vetted_epoch = r->pg->view.epoch;
         recovery_move(r, RECOVERY_THEIRS);
         recovery_ask_theirs(r);
         return;
@@ -650,12 +659,6 @@ static void recovery_on_copy(struct osd_copy *c)
     osd_copy_put(c);
 }
 
-/* Nothing is missing where the PG is now: others go first. */
-static bool recovery_is_move(const struct osd_pg *pg)
-{
-    return pg->view.set_count >= pg->replicas;
-}
-
 uint32_t osd_recovery_rank(const struct osd_pg *pg)
 {
     return pg->view.set_count <= pg->min_size ? 0 : pg->view.set_count - pg->min_size;
@@ -843,7 +846,8 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
     *(activating ? &pg->osd->joinings : &pg->osd->sessions) += 1;
     r->pg = pg;
     r->state = RECOVERY_THEIRS;
-    if (!activating && recovery_is_move(pg) && RULE(vetting) && osd_vet_init(&r->vet, pg))
+    if (!activating && recovery_is_move(pg) && pg->vetted_epoch != pg->view.epoch &&
+        RULE(vetting) && osd_vet_init(&r->vet, pg))
         r->state = RECOVERY_VETTING;
     r->activating = activating;
     r->member = member;

@@ -2,7 +2,7 @@
 
 #include "osd/listed.h"
 
-enum { JUDGING_S = 30 }; /* a copy that cannot be mended may be why the PG has to move */
+enum { PATIENCE_S = 15 }; /* a copy that cannot be mended may be why the PG has to move */
 
 /* One that stays, if possible: the disk that is to leave may be a bad one. */
 bool osd_vet_init(struct osd_vet *v, const struct osd_pg *pg)
@@ -21,9 +21,10 @@ bool osd_vet_take(struct osd_vet *v, struct slice answer)
 {
     const uint8_t *p = answer.base;
 
-    if (answer.len < (v->state == OSD_VET_OURS ? sizeof(v->differs) : WIRE_LIST_HEAD))
+    if (answer.len < (v->has_told_all ? WIRE_LIST_HEAD : sizeof(v->differs)))
         return false;
-    if (v->state == OSD_VET_OURS) {
+    v->waits_since_ns = 0;
+    if (!v->has_told_all) {
         v->has_question = false;
         v->differs = get_u64(p) & UINT64_MAX >> (64 - v->told.count);
         return true;
@@ -85,30 +86,45 @@ static enum osd_vet_next vet_tell(struct osd_vet *v, struct osd_pg *pg,
     return OSD_VET_ASK;
 }
 
+/* Time counts that has brought no answer, since the last mend. */
+static bool vet_is_stuck(struct osd_vet *v, const struct osd *o)
+{
+    const uint64_t now = loop_now(o->loop);
+
+    v->waited_ns += v->waits_since_ns != 0 ? now - v->waits_since_ns : 0;
+    v->waits_since_ns = now;
+    if (v->mended != o->counters.mended_objects_total)
+        v->waited_ns = 0;
+    v->mended = o->counters.mended_objects_total;
+    return v->waited_ns >= PATIENCE_S * NS_PER_S;
+}
+
 enum osd_vet_next osd_vet_step(struct osd_vet *v, struct osd_pg *pg, struct osd_vet_question *out)
 {
-    const uint64_t now = loop_now(pg->osd->loop);
-
-    if (!vet_hand_over(v, pg))
-        return OSD_VET_WAIT;
     /* A shard commits what it has listed (commit.c), so only one that was checked in this life is asked. */
-    if (v->list.len != 0 || !osd_pg_in_set(pg, v->witness) || !osd_is_up(pg->osd, v->witness) ||
+    if (!osd_pg_in_set(pg, v->witness) || !osd_is_up(pg->osd, v->witness) ||
         osd_pg_is_restarted(pg, v->witness))
         return OSD_VET_FAILED;
-    if (v->state == OSD_VET_OURS) {
+    if (vet_is_stuck(v, pg->osd)) {
+        log_warn(pg->osd->name,
+                 "pg %u.%x moves, though its copies could not all be compared and mended",
+                 (uint32_t)(pg->id >> 32), (uint32_t)pg->id);
+        return OSD_VET_DONE;
+    }
+    if (!vet_hand_over(v, pg))
+        return OSD_VET_WAIT;
+    if (v->list.len != 0)
+        return OSD_VET_FAILED;
+    if (!v->has_told_all) {
         if (v->has_question || !v->cursor.ended)
             return vet_tell(v, pg, out);
-        v->state = OSD_VET_THEIRS;
+        v->has_told_all = true;
         v->cursor = (struct store_cursor){.pg = pg->id};
     }
-    if (v->state == OSD_VET_THEIRS) {
-        if (!v->cursor.ended) {
-            *out = vet_ask_for_list(v);
-            return OSD_VET_ASK;
-        }
-        v->state = OSD_VET_JUDGING;
-        v->end_ns = now + JUDGING_S * NS_PER_S;
+    if (!v->cursor.ended) {
+        *out = vet_ask_for_list(v);
+        return OSD_VET_ASK;
     }
     MARK_IF(osd_compare_has_suspects(pg), move_waits_for_a_mend);
-    return osd_compare_has_suspects(pg) && now < v->end_ns ? OSD_VET_WAIT : OSD_VET_DONE;
+    return osd_compare_has_suspects(pg) ? OSD_VET_WAIT : OSD_VET_DONE;
 }

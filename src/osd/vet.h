@@ -2,9 +2,9 @@
  * Before a PG moves, the primary compares its copy with that of another member, the witness. The newcomer is filled from the
  * primary. If that copy were wrong, the two would outvote the right one that stays (compare.c).
  *
- *   OURS     we tell the witness versions and digests of our objects, and hear which differ
- *   THEIRS   its list shows what we lack altogether
- *   JUDGING  compare.c decides what was found, among all of S, and mends it
+ *   1. We tell the witness versions and digests of our objects, and hear which differ.
+ *   2. Its list shows what we lack altogether.
+ *   3. compare.c decides what was found, among all of S, and mends it.
  *
  * No data is read. What is being written is left out, as by scrub.
  */
@@ -15,14 +15,15 @@
 #include "osd/pg.h"
 
 struct osd_vet {
-    enum { OSD_VET_OURS, OSD_VET_THEIRS, OSD_VET_JUDGING } state;
+    bool has_told_all;
     uint32_t witness;
     struct store_cursor cursor; /* ours, then theirs */
     bool has_question;          /* `told` is not answered yet */
     struct osd_told told;
     uint64_t differs;  /* of `told`, and not yet handed to compare.c */
     struct slice list; /* the same of their last chunk */
-    uint64_t end_ns;   /* of JUDGING */
+    uint64_t waited_ns, waits_since_ns;
+    uint64_t mended; /* by this OSD, at the last step */
     uint8_t body[WIRE_LIST_SIZE];
 };
 

@@ -283,13 +283,28 @@ static void a_write_into_a_hole_is_copied_since_the_joiner_may_lack_room(void **
     assert_false(write_behind_a_copy_is_sent_on());
 }
 
-static void answer_compare(uint32_t osd, uint64_t version)
+static void answer_digest(uint32_t osd, uint64_t version, uint64_t digest)
 {
     uint8_t body[24] = {1};
 
     put_u64(body + 8, version);
-    put_u64(body + 16, version);
+    put_u64(body + 16, digest);
     answer(WIRE_COMPARE, osd, 0, body, sizeof(body));
+}
+
+static void answer_compare(uint32_t osd, uint64_t version)
+{
+    answer_digest(osd, version, version);
+}
+
+static void answer_fetch_with_a_tombstone(uint64_t version)
+{
+    uint8_t tombstone[WIRE_STATE_SIZE] = {0};
+
+    put_u64(tombstone, IMAGE);
+    put_u64(tombstone + 16, version);
+    put_u32(tombstone + 24, 1);
+    answer(WIRE_FETCH, 2, 0, tombstone, sizeof(tombstone));
 }
 
 /* From OSDs 1 and 2 to OSD 3. */
@@ -311,8 +326,55 @@ static void a_move_waits_until_our_older_copy_is_mended(void **state)
     world_run(50);
     answer_compare(2, osd_version(4, 2));
     world_run(50);
-    assert_non_null(call_to(WIRE_FETCH, 2));
     assert_null(call_to(WIRE_LIST, 3));
+    answer_fetch_with_a_tombstone(osd_version(4, 2));
+    answer_store(0, 0);
+    world->version = osd_version(4, 2);
+    keep_leases(1100);
+    answer_digest(2, world->version, world->version + STORE_DIGEST_MIN);
+    world_run(50);
+    assert_non_null(call_to(WIRE_LIST, 3));
+}
+
+static void a_move_does_not_wait_for_ever_for_a_verdict(void **state)
+{
+    (void)state;
+    begin_a_move(0);
+    for (uint64_t i = 1;
+         osd_compare_suspect(osd_pg_find(world->osd, PG_ID), &(struct store_id){IMAGE, i}); i++)
+        ;
+    answer_list(2, 1);
+    world_run(14000);
+    assert_null(call_to(WIRE_LIST, 3));
+    world_run(1500);
+    assert_non_null(call_to(WIRE_LIST, 3));
+}
+
+static void a_copy_that_is_missing_waits_for_no_comparison(void **state)
+{
+    (void)state;
+    begin_a_move(0);
+    answer_list(2, 1);
+    world->pool.replicas = 3;
+    world_publish();
+    world_run(50);
+    assert_non_null(call_to(WIRE_LIST, 3));
+}
+
+static void all_chunks_of_the_witness_are_read_once(void **state)
+{
+    const uint8_t more[WIRE_LIST_HEAD] = {[4] = 1, [8] = 77};
+
+    (void)state;
+    begin_a_move(0);
+    answer(WIRE_LIST, 2, 0, more, sizeof(more));
+    answer(WIRE_LIST, 2, -ETIMEDOUT, NULL, 0);
+    world_run(50);
+    assert_int_equal(get_u64((const uint8_t *)call_to(WIRE_LIST, 2)->body.base + 8), 77);
+    answer_list(2, 0);
+    answer(WIRE_LIST, 3, -EAGAIN, NULL, 0);
+    world_run(100);
+    assert_non_null(call_to(WIRE_LIST, 3));
 }
 
 /* Of two copies, nobody can tell which is right. */
@@ -343,7 +405,6 @@ static void a_busy_witness_is_told_the_same_again(void **state)
 static void our_own_mend_replaces_only_what_was_judged(void **state)
 {
     const struct store_id id = {IMAGE, 0};
-    uint8_t tombstone[WIRE_STATE_SIZE] = {0};
 
     (void)state;
     activate();
@@ -353,10 +414,7 @@ static void our_own_mend_replaces_only_what_was_judged(void **state)
     answer_compare(2, osd_version(4, 2));
     answer_compare(3, osd_version(4, 2));
     world->version = osd_version(6, 1);
-    put_u64(tombstone, IMAGE);
-    put_u64(tombstone + 16, osd_version(4, 2));
-    put_u32(tombstone + 24, 1);
-    answer(WIRE_FETCH, 2, 0, tombstone, sizeof(tombstone));
+    answer_fetch_with_a_tombstone(osd_version(4, 2));
     assert_int_equal(world->writes_count, 0);
 }
 
@@ -875,6 +933,9 @@ int main(void)
         TEST(a_move_waits_until_our_older_copy_is_mended),
         TEST(a_move_goes_on_when_what_we_lack_is_judged),
         TEST(a_busy_witness_is_told_the_same_again),
+        TEST(a_move_does_not_wait_for_ever_for_a_verdict),
+        TEST(a_copy_that_is_missing_waits_for_no_comparison),
+        TEST(all_chunks_of_the_witness_are_read_once),
         TEST(what_gives_room_is_copied_first),
         TEST(a_write_to_what_is_copied_goes_to_who_was_a_member_in_another_life),
         TEST(recovery_brings_dedup_records),
