@@ -116,6 +116,10 @@ static bool is_copied_within(uint64_t seconds)
             if (call_to(WIRE_LEASE, osd) != NULL)
                 answer_lease(osd, 1);
         }
+        if (call_to(WIRE_COMPARE, 2) != NULL) /* before a move: the checksums are the same */
+            answer(WIRE_COMPARE, 2, 0, (uint8_t[24]){0}, 24);
+        if (call_to(WIRE_LIST, 2) != NULL)
+            answer_list(2, 0);
         if (call_to(WIRE_LIST, JOINER) != NULL) {
             answer_list(JOINER, 0);
             lists++;
