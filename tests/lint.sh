@@ -23,10 +23,11 @@ headers=$(files h | paste -sd '|')
 lint sh shellcheck
 lint py flake8
 (cd tests/process && mypy --strict --allow-untyped-calls --follow-imports=silent --cache-dir=/dev/null --no-error-summary interface) || status=1
-# Many files are compiled two or three times, and clang-tidy would look at each.
+# Many files are compiled two or three times, and clang-tidy would look at each. One option is gcc's alone.
 once=$(mktemp -d)
 trap 'rm -rf "$once"' EXIT
-jq 'unique_by(.file)' "$build/compile_commands.json" >"$once/compile_commands.json"
+jq 'unique_by(.file) | map(.command |= sub(" -ffat-lto-objects"; ""))' \
+    "$build/compile_commands.json" >"$once/compile_commands.json"
 # Paths of a function: a tenth of the usual number; the time goes with it.
 lint c -P "$(nproc)" -n 1 clang-tidy-14 -p "$once" --quiet --header-filter="/(${headers:-none})\$" \
     --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=22500} \
