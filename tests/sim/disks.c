@@ -288,7 +288,7 @@ static bool others_are_sound(const struct cluster_osd *o, const struct map_pg *p
             continue; /* or its copy is lost already */
         if (!osd_is_sound(other, pg->id))
             return false;
-        sound++;
+        sound += map_pg_stale(pg, other->id) == NULL; /* else it is in doubt */
     }
     return sound >= parts_of(o->object->map, pg->id);
 }
