@@ -180,7 +180,8 @@ bool client_near_end(struct client_part *p, int status)
     }
     c->status.near_reads_in_vain_total++;
     const uint64_t ms = status == 0 ? 0 : status == -ETIMEDOUT ? NEAR_SLOW_MS : NEAR_REFUSED_MS;
-    if (loop_now(c->loop) + ms * NS_PER_MS > c->near.paused_ns)
-        c->near.paused_ns = loop_now(c->loop) + ms * NS_PER_MS;
+    const uint64_t until_ns = loop_turn_ns(c->loop) + ms * NS_PER_MS;
+    if (until_ns > c->near.paused_ns)
+        c->near.paused_ns = until_ns;
     return false;
 }
