@@ -179,7 +179,7 @@ static void read_start_store(struct osd_read *r)
         read_finish(r, result);
         return;
     }
-    memset(&r->sr, 0, offsetof(struct store_read, slots)); /* the rest is 3 KiB, and the store's */
+    store_read_clear(&r->sr);
     r->sr.id = id;
     r->sr.offset = first;
     r->sr.len = wire_pieces(r->io.offset, r->io.len) * STORE_BLOCK;

@@ -373,6 +373,12 @@ struct store_read {
     void *priv;
 };
 
+/* Before the caller sets its fields. The private ones take 3 KiB, and need not be cleared. */
+static inline void store_read_clear(struct store_read *r)
+{
+    memset(r, 0, offsetof(struct store_read, slots));
+}
+
 void store_read_start(struct store *s, struct store_read *r);
 
 /* ---- Looking at the index: immediate ---- */
