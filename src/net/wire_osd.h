@@ -88,6 +88,8 @@
 #ifndef NET_WIRE_OSD_H
 #define NET_WIRE_OSD_H
 
+#include <stdbool.h>
+
 #include "base/bytes.h"
 #include "base/crc32c.h"
 

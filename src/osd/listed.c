@@ -5,9 +5,73 @@
 
 #include "base/pool.h"
 #include "base/prng.h"
-#include "osd/wire.h"
 
 enum { GROUPS_MAX = 1 << 15 }; /* their sums stay in a processor's cache */
+
+struct osd_list_question osd_list_question_at(const struct store_cursor *cursor, uint64_t above)
+{
+    return (struct osd_list_question){.above = above,
+                                      .goes_on = cursor->started,
+                                      .position = {cursor->position[0], cursor->position[1]}};
+}
+
+struct slice osd_list_question_encode(const struct osd_list_question *q,
+                                      uint8_t out[WIRE_LIST_SIZE])
+{
+    put_u64(out, q->above);
+    put_u64(out + 8, q->goes_on ? q->position[0] : q->number);
+    put_u64(out + 16, q->goes_on ? q->position[1] : q->stable);
+    put_u32(out + 24, q->goes_on);
+    put_u32(out + 28, q->joins);
+    return (struct slice){out, WIRE_LIST_SIZE};
+}
+
+bool osd_list_question_decode(struct slice body, struct osd_list_question *out)
+{
+    const uint8_t *p = body.base;
+
+    if (body.len != WIRE_LIST_SIZE || get_u32(p + 24) > 1 || get_u32(p + 28) > 1)
+        return false;
+    *out = (struct osd_list_question){
+        .above = get_u64(p), .goes_on = get_u32(p + 24), .joins = get_u32(p + 28)};
+    if (out->goes_on) {
+        out->position[0] = get_u64(p + 8);
+        out->position[1] = get_u64(p + 16);
+    } else {
+        out->number = get_u64(p + 8);
+        out->stable = get_u64(p + 16);
+    }
+    return true;
+}
+
+static bool list_has_items(struct slice list, uint32_t count)
+{
+    struct osd_listed l;
+    size_t at = 0;
+
+    while (count > 0 && osd_listed_next(list, &at, &l))
+        count--;
+    return count == 0 && at == list.len;
+}
+
+bool osd_list_chunk_decode(struct slice answer, struct store_cursor *cursor,
+                           struct osd_list_chunk *out)
+{
+    const uint8_t *p = answer.base;
+
+    if (answer.len < WIRE_LIST_HEAD)
+        return false;
+    *out = (struct osd_list_chunk){.has_more = get_u32(p + 4) != 0,
+                                   .below = get_u64(p + 24),
+                                   .below_image = get_u64(p + 32),
+                                   .items = {p + WIRE_LIST_HEAD, answer.len - WIRE_LIST_HEAD}};
+    if (!list_has_items(out->items, get_u32(p)))
+        return false;
+    cursor->started = true;
+    cursor->position[0] = get_u64(p + 8);
+    cursor->position[1] = get_u64(p + 16);
+    return true;
+}
 
 bool osd_listed_next(struct slice list, size_t *at, struct osd_listed *out)
 {

@@ -1,5 +1,5 @@
 /*
- * What an activation has been told by LIST: the items of one member, and where those of all members agree.
+ * LIST (wire.h): its question, the chunks and items of one member's answer, and where those of all members agree.
  *
  * W is kept in memory. After a restart of all members each lists whatever was written since the last activation,
  * which may be millions of objects, and nearly all of it is the same everywhere. So objects are put into groups by
@@ -10,7 +10,31 @@
 #define OSD_LISTED_H
 
 #include "base/bytes.h"
+#include "osd/wire.h"
 #include "store/store.h"
+
+struct osd_list_question {
+    uint64_t above;
+    bool joins;
+    bool goes_on; /* at `position`. Else it is the first, which has `number` and `stable` */
+    uint64_t position[2];
+    uint64_t number, stable;
+};
+
+struct osd_list_chunk {
+    bool has_more;
+    uint64_t below, below_image;
+    struct slice items; /* whole ones */
+};
+
+struct osd_list_question osd_list_question_at(const struct store_cursor *cursor, uint64_t above);
+struct slice osd_list_question_encode(const struct osd_list_question *q,
+                                      uint8_t out[WIRE_LIST_SIZE]);
+/* False: it is malformed. */
+bool osd_list_question_decode(struct slice body, struct osd_list_question *out);
+/* Moves the cursor behind the chunk. False: it is malformed, and the cursor stays. */
+bool osd_list_chunk_decode(struct slice answer, struct store_cursor *cursor,
+                           struct osd_list_chunk *out);
 
 struct osd_listed {
     const uint8_t *item; /* as in wire.h */

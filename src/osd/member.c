@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "osd/listed.h"
+
 /*
  * What a member does for a primary, or for a candidate. Every handler here begins with the promise
  * (R3), and a write to the store is acknowledged only if the promise has not moved on meanwhile: a
@@ -496,21 +498,22 @@ static void list_on_replied(struct rpc_request *req, void *arg)
  * of each PG at the same time. */
 static void list_answer(struct osd_pg *pg, struct rpc_request *req)
 {
-    const uint8_t *p = req->body.base;
     struct osd *o = pg->osd;
     struct store_cursor cursor = osd_pg_cursor(pg);
+    struct osd_list_question q;
     bool more;
 
-    cursor.position[0] = get_u64(p + 8);
-    cursor.position[1] = get_u64(p + 16);
-    cursor.started = get_u32(p + 24) == 1;
+    const bool is_sound = osd_list_question_decode(req->body, &q);
+    check(is_sound);
+    memcpy(cursor.position, q.position, sizeof(cursor.position));
+    cursor.started = q.goes_on;
     if (cursor.started && o->copies[OSD_COPY_FETCH] == OSD_COPIES_FETCH) { /* it is no short one */
         rpc_reply_status(req, -EBUSY);
         return;
     }
-    const uint64_t due = get_u32(p + 28) == 1 ? 0 : osd_version(req->epoch, 0);
+    const uint64_t due = q.joins ? 0 : osd_version(req->epoch, 0);
     uint32_t len =
-        osd_list_encode(pg, get_u64(p), due, &cursor, o->list_scratch, OSD_LIST_CHUNK, &more);
+        osd_list_encode(pg, q.above, due, &cursor, o->list_scratch, OSD_LIST_CHUNK, &more);
     req->status = 0;
     req->reply_body = (struct slice){o->list_scratch, len};
     if (len > NET_BODY_INLINE) {
@@ -532,28 +535,28 @@ static void list_answer(struct osd_pg *pg, struct rpc_request *req)
  * its own doing. */
 void osd_list_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
 {
-    const uint8_t *p = req->body.base;
+    struct osd_list_question q;
 
     (void)o;
-    if (req->body.len != WIRE_LIST_SIZE || get_u32(p + 24) > 1 || get_u32(p + 28) > 1) {
+    if (!osd_list_question_decode(req->body, &q)) {
         rpc_reply_status(req, -EINVAL);
         return;
     }
     /* We may have dropped what the asker, whose map is old, takes us to have. */
-    if (get_u32(p + 28) == 1 && get_u64(p) > 0 && req->epoch <= pg->purged && RULE(purge_memory)) {
+    if (q.joins && q.above > 0 && req->epoch <= pg->purged && RULE(purge_memory)) {
         MARK(recovery_by_a_row_meets_a_purge);
         rpc_reply_status(req, -EAGAIN);
         return;
     }
-    if (get_u32(p + 28) == 1)
+    if (q.joins)
         osd_pg_joins(pg, req->epoch);
-    if (get_u32(p + 24) == 1) {
+    if (q.goes_on) {
         list_answer(pg, req);
         return;
     }
-    if (get_u32(p + 28) == 1) /* a sub-write of an earlier session may still come */
-        osd_pg_hear(pg, get_u64(p + 16), 0);
-    const uint64_t number = RULE(fence_by_list) ? get_u64(p + 8) : 0;
+    if (q.joins) /* a sub-write of an earlier session may still come */
+        osd_pg_hear(pg, q.stable, 0);
+    const uint64_t number = RULE(fence_by_list) ? q.number : 0;
     pg->push_last = number > pg->push_last ? number : pg->push_last;
     pg->round = number > pg->round ? number : pg->round;
     drain(pg, req);

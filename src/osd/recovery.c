@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "osd/listed.h"
 #include "osd/vet.h"
 
 /*
@@ -257,13 +258,13 @@ static void recovery_note_there(struct osd_recovery *r, uint64_t version, uint64
 }
 
 /* A shard of another position is equal to nothing, whatever its version (E2). */
-static uint64_t recovery_counted(const struct osd_recovery *r, const uint8_t *item)
+static uint64_t recovery_counted(const struct osd_recovery *r, const struct osd_listed *l)
 {
-    const bool fits = r->pg->code.k == 0 || (item[24] & WIRE_ITEM_DELETED) != 0 ||
-                      get_u16(item + 26) == r->position + 1 || !RULE(position_of_leftover);
+    const bool fits = r->pg->code.k == 0 || l->is_deleted ||
+                      get_u16(l->item + 26) == r->position + 1 || !RULE(position_of_leftover);
 
     MARK_IF(!fits, leftover_is_of_another_position);
-    return fits ? get_u64(item + 16) : UINT64_MAX;
+    return fits ? l->version : UINT64_MAX;
 }
 
 static void recovery_note_theirs(struct osd_recovery *r, const struct store_id *id,
@@ -295,36 +296,27 @@ static void recovery_note_below(struct osd_recovery *r, const struct store_id *i
     recovery_add(r, id);
 }
 
-static bool recovery_take_theirs(struct osd_recovery *r, struct slice chunk)
+static bool recovery_take_theirs(struct osd_recovery *r, struct slice answer)
 {
-    const uint8_t *p = chunk.base;
+    struct osd_list_chunk chunk;
+    struct osd_listed l;
 
-    if (chunk.len < WIRE_LIST_HEAD)
+    if (!osd_list_chunk_decode(answer, &r->cursor, &chunk))
         return false;
-    size_t at = WIRE_LIST_HEAD;
-    if (get_u64(p + 24) > r->newest)
-        r->newest = get_u64(p + 24);
-    recovery_note_there(r, get_u64(p + 24), get_u64(p + 32));
-    for (uint32_t i = 0, count = get_u32(p); i < count; i++) {
-        if (chunk.len - at < WIRE_LIST_ITEM || chunk.len - at < wire_list_item_size(p + at))
-            return false;
-        struct store_id id = {get_u64(p + at), get_u64(p + at + 8)};
-        uint32_t dedups = get_u32(p + at + 28);
+    if (chunk.below > r->newest)
+        r->newest = chunk.below;
+    recovery_note_there(r, chunk.below, chunk.below_image);
+    for (size_t at = 0; osd_listed_next(chunk.items, &at, &l);) {
         if (r->state == RECOVERY_BELOW)
-            recovery_note_below(r, &id, recovery_counted(r, p + at));
+            recovery_note_below(r, &l.id, recovery_counted(r, &l));
         else
-            recovery_note_theirs(r, &id, get_u64(p + at + 16), recovery_counted(r, p + at));
-        at += wire_list_item_size(p + at);
-        if (dedups > (chunk.len - at) / WIRE_DEDUP_SIZE)
-            return false;
-        at += (size_t)dedups * WIRE_DEDUP_SIZE;
+            recovery_note_theirs(r, &l.id, l.version, recovery_counted(r, &l));
     }
-    r->cursor.started = true;
-    r->cursor.position[0] = get_u64(p + 8);
-    r->cursor.position[1] = get_u64(p + 16);
-    if (get_u32(p + 4) == 0 && r->state == RECOVERY_BELOW) {
+    if (chunk.has_more)
+        return true;
+    if (r->state == RECOVERY_BELOW) {
         recovery_move(r, RECOVERY_COPYING);
-    } else if (get_u32(p + 4) == 0) {
+    } else {
         recovery_move(r, RECOVERY_OURS);
         r->cursor = osd_pg_cursor(r->pg);
     }
@@ -378,14 +370,14 @@ static void recovery_ask(struct osd_recovery *r, uint32_t osd, uint16_t kind, st
 
 static void recovery_ask_theirs(struct osd_recovery *r)
 {
-    const uint64_t stable = r->activating ? 0 : osd_pg_stable(r->pg);
+    struct osd_list_question q = osd_list_question_at(&r->cursor, r->above);
 
-    put_u64(r->body, r->above);
-    put_u64(r->body + 8, r->cursor.started ? r->cursor.position[0] : osd_pg_push_number(r->pg));
-    put_u64(r->body + 16, r->cursor.started ? r->cursor.position[1] : stable);
-    put_u32(r->body + 24, r->cursor.started);
-    put_u32(r->body + 28, 1);
-    recovery_ask(r, r->member, WIRE_LIST, (struct slice){r->body, WIRE_LIST_SIZE});
+    q.joins = true;
+    if (!q.goes_on) {
+        q.number = osd_pg_push_number(r->pg);
+        q.stable = r->activating ? 0 : osd_pg_stable(r->pg);
+    }
+    recovery_ask(r, r->member, WIRE_LIST, osd_list_question_encode(&q, r->body));
 }
 
 static void recovery_vet(struct osd_recovery *r)

@@ -17,23 +17,30 @@ bool osd_vet_init(struct osd_vet *v, const struct osd_pg *pg)
     return v->witness != 0;
 }
 
+static bool vet_take_verdicts(struct osd_vet *v, struct slice answer)
+{
+    if (answer.len < sizeof(v->differs))
+        return false;
+    v->has_question = false;
+    v->differs = get_u64(answer.base) & UINT64_MAX >> (64 - v->told.count);
+    return true;
+}
+
+static bool vet_take_list(struct osd_vet *v, struct slice answer)
+{
+    struct osd_list_chunk chunk;
+
+    if (!osd_list_chunk_decode(answer, &v->cursor, &chunk))
+        return false;
+    v->cursor.ended = !chunk.has_more;
+    v->list = chunk.items;
+    return true;
+}
+
 bool osd_vet_take(struct osd_vet *v, struct slice answer)
 {
-    const uint8_t *p = answer.base;
-
-    if (answer.len < (v->has_told_all ? WIRE_LIST_HEAD : sizeof(v->differs)))
-        return false;
     v->waits_since_ns = 0;
-    if (!v->has_told_all) {
-        v->has_question = false;
-        v->differs = get_u64(p) & UINT64_MAX >> (64 - v->told.count);
-        return true;
-    }
-    v->cursor.ended = get_u32(p + 4) == 0;
-    v->cursor.position[0] = get_u64(p + 8);
-    v->cursor.position[1] = get_u64(p + 16);
-    v->list = (struct slice){p + WIRE_LIST_HEAD, answer.len - WIRE_LIST_HEAD};
-    return true;
+    return v->has_told_all ? vet_take_list(v, answer) : vet_take_verdicts(v, answer);
 }
 
 static bool vet_lacks(struct osd_pg *pg, const struct osd_listed *theirs)
@@ -66,10 +73,10 @@ static bool vet_hand_over(struct osd_vet *v, struct osd_pg *pg)
 /* Also the first chunk is asked for as a later one: so the witness fences nothing, and waits for no write. */
 static struct osd_vet_question vet_ask_for_list(struct osd_vet *v)
 {
-    put_u64(v->body + 8, v->cursor.position[0]);
-    put_u64(v->body + 16, v->cursor.position[1]);
-    put_u32(v->body + 24, 1);
-    return (struct osd_vet_question){WIRE_LIST, {v->body, sizeof(v->body)}};
+    struct osd_list_question q = osd_list_question_at(&v->cursor, 0);
+
+    q.goes_on = true;
+    return (struct osd_vet_question){WIRE_LIST, osd_list_question_encode(&q, v->body)};
 }
 
 static enum osd_vet_next vet_tell(struct osd_vet *v, struct osd_pg *pg,
@@ -113,8 +120,6 @@ enum osd_vet_next osd_vet_step(struct osd_vet *v, struct osd_pg *pg, struct osd_
     }
     if (!vet_hand_over(v, pg))
         return OSD_VET_WAIT;
-    if (v->list.len != 0)
-        return OSD_VET_FAILED;
     if (!v->has_told_all) {
         if (v->has_question || !v->cursor.ended)
             return vet_tell(v, pg, out);

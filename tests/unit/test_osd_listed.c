@@ -82,10 +82,27 @@ static void a_list_that_is_cut_off_ends_before_its_last_item(void **state)
     }
 }
 
+static void a_chunk_has_as_many_items_as_it_says(void **state)
+{
+    static uint8_t answer[WIRE_LIST_HEAD + OBJECTS * ITEM] = {[0] = 2, [8] = 77};
+    struct osd_list_chunk chunk;
+
+    (void)state;
+    make_list(answer + WIRE_LIST_HEAD, 0, 0, SAME);
+    for (size_t len = 0; len <= WIRE_LIST_HEAD + (size_t)3 * ITEM; len++) {
+        const bool is_sound = len == WIRE_LIST_HEAD + (size_t)2 * ITEM;
+        struct store_cursor cursor = {0};
+        assert_int_equal(osd_list_chunk_decode((struct slice){answer, len}, &cursor, &chunk),
+                         is_sound);
+        assert_int_equal(cursor.position[0], is_sound ? 77 : 0);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_any_member_has_otherwise_is_found),
+        cmocka_unit_test(a_chunk_has_as_many_items_as_it_says),
         cmocka_unit_test(a_list_that_is_cut_off_ends_before_its_last_item)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
