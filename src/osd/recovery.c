@@ -384,6 +384,10 @@ static void recovery_vet(struct osd_recovery *r)
 {
     struct osd_vet_question q;
 
+    if (recovery_is_paused(r->pg)) {
+        osd_vet_pause(&r->vet);
+        return;
+    }
     /* If a copy has been lost meanwhile, it is made at once. */
     switch (recovery_is_move(r->pg) ? osd_vet_step(&r->vet, r->pg, &q) : OSD_VET_DONE) {
     case OSD_VET_ASK:

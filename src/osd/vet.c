@@ -93,7 +93,12 @@ static enum osd_vet_next vet_tell(struct osd_vet *v, struct osd_pg *pg,
     return OSD_VET_ASK;
 }
 
-/* Time counts that has brought no answer, since the last mend. */
+void osd_vet_pause(struct osd_vet *v)
+{
+    v->waits_since_ns = 0;
+}
+
+/* Time counts that has brought no answer, since the last mend. That may be of any PG: all wait in one line (compare.c). */
 static bool vet_is_stuck(struct osd_vet *v, const struct osd *o)
 {
     const uint64_t now = loop_now(o->loop);

@@ -43,6 +43,8 @@ struct osd_vet_question {
 bool osd_vet_init(struct osd_vet *v, const struct osd_pg *pg);
 /* A question that was not answered is asked again. */
 enum osd_vet_next osd_vet_step(struct osd_vet *v, struct osd_pg *pg, struct osd_vet_question *out);
+/* The time until the next step does not count as waiting. */
+void osd_vet_pause(struct osd_vet *v);
 /* The answer must stay until the next question. False: it is malformed. */
 bool osd_vet_take(struct osd_vet *v, struct slice answer);
 

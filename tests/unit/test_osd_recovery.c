@@ -350,6 +350,32 @@ static void a_move_does_not_wait_for_ever_for_a_verdict(void **state)
     assert_non_null(call_to(WIRE_LIST, 3));
 }
 
+static void a_pause_holds_the_comparison_and_its_patience(void **state)
+{
+    (void)state;
+    begin_a_move(osd_version(4, 1));
+    world_set(SETTING_PAUSE_RECOVERY, 1);
+    answer(WIRE_COMPARE, 2, -EBUSY, NULL, 0);
+    world_run(16000);
+    assert_null(call_to(WIRE_COMPARE, 2));
+    world_set(SETTING_PAUSE_RECOVERY, 0);
+    world_run(50);
+    assert_non_null(call_to(WIRE_COMPARE, 2));
+    assert_null(call_to(WIRE_LIST, 3));
+}
+
+static void a_witness_that_has_restarted_is_asked_no_more(void **state)
+{
+    (void)state;
+    begin_a_move(osd_version(4, 1));
+    world->osds[1].incarnation++;
+    world_publish();
+    answer_compare(2, osd_version(4, 1));
+    world_run(50);
+    assert_int_equal(osd_recovery_member(osd_pg_find(world->osd, PG_ID)), 0);
+    assert_null(call_to(WIRE_LIST, 3));
+}
+
 static void a_copy_that_is_missing_waits_for_no_comparison(void **state)
 {
     (void)state;
@@ -933,6 +959,8 @@ int main(void)
         TEST(a_move_waits_until_our_older_copy_is_mended),
         TEST(a_move_goes_on_when_what_we_lack_is_judged),
         TEST(a_busy_witness_is_told_the_same_again),
+        TEST(a_pause_holds_the_comparison_and_its_patience),
+        TEST(a_witness_that_has_restarted_is_asked_no_more),
         TEST(a_move_does_not_wait_for_ever_for_a_verdict),
         TEST(a_copy_that_is_missing_waits_for_no_comparison),
         TEST(all_chunks_of_the_witness_are_read_once),
