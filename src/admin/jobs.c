@@ -20,7 +20,6 @@ static const uint64_t never_ends = UINT64_MAX; /* nobody knows when */
 struct jobs {
     const struct map *map;
     const struct room_table *room;
-    const struct status_report *report;
     uint64_t now_s;
     json_t *list;
 };
@@ -61,12 +60,25 @@ static json_t *add_job(const struct jobs *j, const char *kind, const char *name,
 
 /* ---- Copies ---- */
 
+/* A disk that is up is to get it. One that moves is whole all the while. */
+static bool is_to_be_copied(const struct map *m, const struct map_pg *pg)
+{
+    for (uint32_t i = 0; i < pg->target_count; i++) {
+        if (!map_pg_has(pg, pg->target[i]) && status_osd_is_up(map_osd(m, pg->target[i])))
+            return true;
+    }
+    return false;
+}
+
 /* Each disk copies what it leads, at its own rate: the slowest one ends last. */
 static void add_recovery(const struct jobs *j)
 {
-    const struct status_report *r = j->report;
+    const uint32_t pgs = j->map->pgs_count;
+    uint32_t pgs_left = 0;
     uint64_t left = 0, eta_s = 0;
 
+    for (uint32_t i = 0; i < pgs; i++)
+        pgs_left += is_to_be_copied(j->map, &j->map->pgs[i]);
     for (uint32_t i = 0; i < j->map->osds_count; i++) {
         const struct wire_osd_room *o = room_of_osd(j->room, j->map->osds[i].id);
         if (o == NULL || o->recovery_left == 0 || !status_osd_is_up(&j->map->osds[i]))
@@ -77,10 +89,11 @@ static void add_recovery(const struct jobs *j)
         else if (o->recovery_left * 1000 / o->recovery_rate_milli >= eta_s)
             eta_s = o->recovery_left * 1000 / o->recovery_rate_milli + 1;
     }
-    if (left > 0 && r->pgs > 0)
-        add_job(j, "recovery", "recovery", (int)(r->pgs_whole * 100ull / r->pgs), eta_s,
-                "copies are made or compared: %llu objects to go, %u of %u placement groups whole",
-                (unsigned long long)left, r->pgs_whole, r->pgs);
+    if (pgs_left > 0)
+        add_job(j, "recovery", "recovery", (int)((pgs - pgs_left) * 100ull / pgs),
+                left > 0 ? eta_s : never_ends,
+                "copies are made or compared: %llu objects to go, in %u of %u placement groups",
+                (unsigned long long)left, pgs_left, pgs);
     else if (map_config(j->map, SETTING_PAUSE_RECOVERY) != 0)
         add_job(j, "recovery", "recovery", PERCENT_UNKNOWN, never_ends,
                 "no copies are made on other disks");
@@ -270,13 +283,8 @@ static void add_scrub(const struct jobs *j)
 void admin_jobs(struct admin_op *op)
 {
     struct admin *a = op->admin;
-    struct raft_core_status raft;
-    struct status_report report;
-
-    admin_report(a, op->osds, a->map, &raft, &report);
     const struct jobs j = {.map = a->map,
                            .room = &op->osds->room,
-                           .report = &report,
                            .now_s = loop_wall_ms(a->config.loop) / 1000,
                            .list = json_array()};
     add_recovery(&j);

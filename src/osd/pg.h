@@ -1198,6 +1198,7 @@ uint32_t osd_recovery_position(const struct osd_pg *pg);
 uint32_t osd_recovery_incarnation(const struct osd_pg *pg); /* of the member; 0: none */
 uint64_t
 osd_recovery_bound(const struct osd_pg *pg); /* for the tombstone floor; UINT64_MAX: none */
+/* Objects, also for newcomers that wait for their turn. */
 uint64_t osd_recovery_left(const struct osd_pg *pg);
 /* How badly a PG needs a further copy: the lower, the more. */
 uint32_t osd_recovery_rank(const struct osd_pg *pg);

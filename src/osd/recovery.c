@@ -182,9 +182,34 @@ uint64_t osd_recovery_bound(const struct osd_pg *pg)
     return pg->recovery != NULL ? pg->recovery->bound : UINT64_MAX;
 }
 
+static bool recovery_wants(const struct osd_pg *pg, uint32_t osd)
+{
+    return osd != pg->osd->config.id && !osd_pg_in_set(pg, osd) && osd_is_up(pg->osd, osd) &&
+           !(osd_is_left_out(pg->osd, osd) && pg->view.set_count >= pg->min_size &&
+             pg->view.set_count > pg->code.k);
+}
+
+/* Until the lists are compared, a newcomer is taken to lack everything. Of one that comes back nothing is known. */
+static uint64_t recovery_left_for(const struct osd_pg *pg, uint32_t osd)
+{
+    const struct osd_recovery *r = pg->recovery;
+
+    if (r != NULL && r->member == osd && (r->bound != 0 || r->state > RECOVERY_OURS))
+        return r->left;
+    if (pg->mine && recovery_wants(pg, osd) && osd_pg_stale_of(pg, osd) == 0)
+        return store_count(pg->osd->store, pg->id);
+    return 0;
+}
+
 uint64_t osd_recovery_left(const struct osd_pg *pg)
 {
-    return pg->recovery != NULL ? pg->recovery->left : 0;
+    uint64_t left = 0;
+
+    if (pg->recovery != NULL && !osd_pg_is_target(pg, pg->recovery->member))
+        left = pg->recovery->left;
+    for (uint32_t i = 0; i < pg->view.target_count; i++)
+        left += recovery_left_for(pg, pg->view.target[i]);
+    return left;
 }
 
 bool osd_recovery_has(const struct osd_pg *pg, const struct store_id *id)
@@ -822,9 +847,7 @@ uint32_t osd_recovery_candidate(const struct osd_pg *pg)
         return 0;
     for (uint32_t i = 0; i < pg->view.target_count; i++) {
         uint32_t osd = pg->view.target[(pg->recovery_first + i) % pg->view.target_count];
-        if (osd == pg->osd->config.id || osd_pg_in_set(pg, osd) || !osd_is_up(pg->osd, osd) ||
-            (osd_is_left_out(pg->osd, osd) && pg->view.set_count >= pg->min_size &&
-             pg->view.set_count > pg->code.k))
+        if (!recovery_wants(pg, osd))
             continue;
         if (pg->code.k == 0 || map_pg_position(&pg->view, osd) < pg->code.n)
             return osd; /* before anybody who might take its position */

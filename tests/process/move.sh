@@ -20,7 +20,15 @@ qemu-img convert -n -f raw -O raw "$dir/data" "$(of 0 nbd)/kept"
 fio_pid=$!
 pids+=("$fio_pid")
 sleep 1
+cli jobs pause recovery >/dev/null
 "$skerry" --admin "$(of 1 admin)" disk add "$dir/extra" --size 2G >/dev/null || fail "disk add"
+# About half of the groups move, with half of 2,048 objects and more.
+knows_what_waits() {
+    cli -o json jobs | jq -e '.[] | select(.kind == "recovery") |
+        .percent < 70 and (.text | capture("(?<n>[0-9]+) objects").n | tonumber > 600)'
+}
+until_true 30 knows_what_waits || fail "jobs does not say how much is to move: $(cli jobs)"
+cli jobs resume recovery >/dev/null
 
 until_true 60 is_placed 0 || { cli meta dump | jq -c '.pg[0:4]'; fail "placement groups do not move to the new disk"; }
 echo "moved after $SECONDS s"

@@ -45,6 +45,7 @@ struct request {
 };
 
 static struct world {
+    uint32_t objects_counted; /* by store_count() */
     struct sim *sim;
     struct sim_host *host;
     struct loop *loop;
@@ -321,7 +322,7 @@ uint32_t store_count(struct store *s, uint64_t pg)
 {
     (void)s;
     (void)pg;
-    return 0;
+    return world->objects_counted;
 }
 
 void store_trim(struct store *s, uint64_t pg, uint64_t floor)

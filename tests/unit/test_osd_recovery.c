@@ -350,6 +350,24 @@ static void a_move_does_not_wait_for_ever_for_a_verdict(void **state)
     assert_non_null(call_to(WIRE_LIST, 3));
 }
 
+static void what_waits_for_its_turn_is_left_to_do(void **state)
+{
+    (void)state;
+    activate();
+    const struct osd_pg *pg = osd_pg_find(world->osd, PG_ID);
+    world->objects_counted = 700;
+    assert_int_equal(osd_recovery_left(pg), 0);
+    world_set(SETTING_PAUSE_RECOVERY, 1);
+    lose_osd_3();
+    assert_int_equal(osd_recovery_left(pg), 700);
+    world_set(SETTING_PAUSE_RECOVERY, 0);
+    world_run(30);
+    assert_int_equal(osd_recovery_left(pg), 700);
+    answer_list(3, 5);
+    world_run(30);
+    assert_int_equal(osd_recovery_left(pg), 5);
+}
+
 static void a_pause_holds_the_comparison_and_its_patience(void **state)
 {
     (void)state;
@@ -959,6 +977,7 @@ int main(void)
         TEST(a_move_waits_until_our_older_copy_is_mended),
         TEST(a_move_goes_on_when_what_we_lack_is_judged),
         TEST(a_busy_witness_is_told_the_same_again),
+        TEST(what_waits_for_its_turn_is_left_to_do),
         TEST(a_pause_holds_the_comparison_and_its_patience),
         TEST(a_witness_that_has_restarted_is_asked_no_more),
         TEST(a_move_does_not_wait_for_ever_for_a_verdict),
