@@ -70,12 +70,13 @@ static bool is_to_be_copied(const struct map *m, const struct map_pg *pg)
     return false;
 }
 
-/* Each disk copies what it leads, at its own rate: the slowest one ends last. */
+/* Each disk copies what it leads, at its own rate: the slowest one ends last. One that copies nothing just now is
+ * taken to be as fast as the others. */
 static void add_recovery(const struct jobs *j)
 {
     const uint32_t pgs = j->map->pgs_count;
     uint32_t pgs_left = 0;
-    uint64_t left = 0, eta_s = 0;
+    uint64_t left = 0, eta_s = 0, most_waiting = 0, rates = 0, copying = 0;
 
     for (uint32_t i = 0; i < pgs; i++)
         pgs_left += is_to_be_copied(j->map, &j->map->pgs[i]);
@@ -84,16 +85,20 @@ static void add_recovery(const struct jobs *j)
         if (o == NULL || o->recovery_left == 0 || !status_osd_is_up(&j->map->osds[i]))
             continue;
         left += o->recovery_left;
+        rates += o->recovery_rate_milli;
+        copying += o->recovery_rate_milli != 0;
         if (o->recovery_rate_milli == 0)
-            eta_s = never_ends;
+            most_waiting = o->recovery_left > most_waiting ? o->recovery_left : most_waiting;
         else if (o->recovery_left * 1000 / o->recovery_rate_milli >= eta_s)
             eta_s = o->recovery_left * 1000 / o->recovery_rate_milli + 1;
     }
+    if (rates > 0 && most_waiting * 1000 * copying / rates > eta_s)
+        eta_s = most_waiting * 1000 * copying / rates;
     if (pgs_left > 0)
         add_job(j, "recovery", "recovery", (int)((pgs - pgs_left) * 100ull / pgs),
-                left > 0 ? eta_s : never_ends,
-                "copies are made or compared: %llu objects to go, in %u of %u placement groups",
-                (unsigned long long)left, pgs_left, pgs);
+                rates > 0 ? eta_s : never_ends,
+                "copies are %s or compared: %llu objects to go, in %u of %u placement groups",
+                rates > 0 ? "made" : "to be made", (unsigned long long)left, pgs_left, pgs);
     else if (map_config(j->map, SETTING_PAUSE_RECOVERY) != 0)
         add_job(j, "recovery", "recovery", PERCENT_UNKNOWN, never_ends,
                 "no copies are made on other disks");
