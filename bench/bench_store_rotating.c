@@ -1,12 +1,13 @@
 /*
  * The store on a simulated rotating disk (src/io/sim/arm.c), beside that disk alone.
  *
- *   bench_store_rotating new|aged|full|large [log|self]
+ *   bench_store_rotating new|aged|full|large [log|self] [rested]
  *
  * A store of 4 GiB is half filled. For `aged`, three times as many blocks are then overwritten, at
  * random. `full` is the same with four fifths. `large` is a new store whose pool has objects of
  * 4 MiB: it gets each as four of 1 MiB. With `log` it has a log device, which takes 20 to 300 us for
- * a write; with `self` the disk is its own.
+ * a write; with `self` the disk is its own. `rested`: before it is measured, it is left alone until it has
+ * joined what is scattered.
  *
  * Each kind of work writes three times what the log device holds, or for 20 s of simulated time. No
  * object is written in sequence twice, which would find its free space joined. A full log device
@@ -34,6 +35,7 @@ enum {
     RUN_BLOCKS = 3 * STORE_LOGDEV_BLOCKS,
     PAUSE_NS = 20000000,
     AGES = 3,
+    DEFRAG_PERCENT = 10,
 };
 
 #define SIZE ((uint64_t)4 << 30)
@@ -82,6 +84,7 @@ static struct {
     uint64_t objects, version, begun, most, end_ns, longest_ns;
     uint64_t in_sequence[2]; /* writes so far: to the store, and to the disk alone */
     struct store_read read;
+    uint64_t reads;
     bool wants_reads;
 } bench;
 
@@ -156,6 +159,7 @@ static void reader_go_on(struct store_read *r)
 {
     check(r->result == 0);
     r->id = (struct store_id){1, prng_below(sim_prng(bench.sim), bench.objects)};
+    bench.reads += bench.wants_reads;
     if (bench.wants_reads)
         store_read_start(bench.store, r);
 }
@@ -252,8 +256,47 @@ static void compare(const struct work *work, struct loop_file *raw)
            (double)bench.longest_ns / NS_PER_MS);
 }
 
+static bool is_joined(void *arg)
+{
+    struct store_status *status = arg;
+
+    store_status(bench.store, status);
+    return !status->is_defragmenting;
+}
+
+static void tell_reads(const char *when)
+{
+    const uint64_t before = bench.reads;
+
+    bench.wants_reads = true;
+    reader_go_on(&bench.read);
+    sim_run_until(bench.sim, sim_now(bench.sim) + SECONDS * NS_PER_S);
+    bench.wants_reads = false;
+    sim_run_until(bench.sim, sim_now(bench.sim) + NS_PER_S);
+    printf("%s: one reader gets %.1f objects a second\n", when,
+           (double)(bench.reads - before) / SECONDS);
+}
+
+static void leave_alone(void)
+{
+    struct store_status status;
+
+    tell_reads("before");
+    const uint64_t begin = sim_now(bench.sim);
+    store_defrag_set(bench.store, 0);
+    store_defrag_set(bench.store, DEFRAG_PERCENT);
+    sim_run_until(bench.sim, begin + NS_PER_S);
+    sim_run_until_true(bench.sim, is_joined, &status, UINT64_MAX / 2);
+    printf("%llu MiB were moved in %llu minutes\n",
+           (unsigned long long)(status.defrag_bytes_total >> 20),
+           (unsigned long long)((sim_now(bench.sim) - begin) / NS_PER_S / 60));
+    tell_reads("after");
+}
+
 int main(int argc, char **argv)
 {
+    const bool rests = argc > 2 && strcmp(argv[argc - 1], "rested") == 0;
+    argc -= rests;
     const bool has_log = argc == 3 && strcmp(argv[2], "log") == 0;
     const bool is_own_log = argc == 3 && store_logdev_is_self(argv[2]);
     const char *kind = argc == 2 + has_log + is_own_log ? argv[1] : "";
@@ -261,7 +304,7 @@ int main(int argc, char **argv)
     const bool is_aged = is_full || strcmp(kind, "aged") == 0;
 
     if (!is_aged && !is_large && strcmp(kind, "new") != 0) {
-        fprintf(stderr, "usage: bench_store_rotating new|aged|full|large [log|self]\n");
+        fprintf(stderr, "usage: bench_store_rotating new|aged|full|large [log|self] [rested]\n");
         return 2;
     }
     bench.object_blocks = is_large ? LARGE_BLOCKS : OBJECT_BLOCKS;
@@ -283,11 +326,13 @@ int main(int argc, char **argv)
         .buf = mem_alloc_aligned((size_t)OBJECT_BLOCKS * STORE_BLOCK, STORE_BLOCK),
         .done = reader_go_on};
     bench.objects = SIZE / STORE_BLOCK / bench.object_blocks * (is_full ? 8 : 5) / 10;
-    printf("| writes a second | the disk alone | the store | times | its longest write, ms "
-           "|\n|---|---|---|---|---|\n");
     run(bench.object_blocks, 32, bench.objects, 0);
     if (is_aged)
         run(1, DEPTH_MAX, AGES * bench.objects * bench.object_blocks, 0);
+    if (rests)
+        leave_alone();
+    printf("| writes a second | the disk alone | the store | times | its longest write, ms "
+           "|\n|---|---|---|---|---|\n");
     for (uint32_t i = 0; i < (is_large ? COUNT_OF(large_works) : COUNT_OF(works)); i++)
         compare(is_large ? &large_works[i] : &works[i], raw);
     return 0;

@@ -232,6 +232,7 @@ if wanted sim; then
         campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=1
         campaign "10 seeds with write-back and near reads" 300 build --from 9 --count 10 --set cached=1 --set near=1
         campaign "6 seeds with log devices" 300 build --from 1 --count 6 --set log_devices=1
+        campaign "4 seeds with disks that defragment" 300 build --from 1 --count 4 --set defrag=1
         campaign "4 seeds with disks that are their own log devices" 300 build --from 7 --count 4 --set log_devices=2
         campaign "4 seeds with 2+1 on disks that rot and lie" 300 build --from 1 --count 4 --set coded=1 --set near=1 --set only=1 \
             --set rotten_blocks=60 --set lost_writes=60 --set gap_ms=1500
@@ -353,6 +354,7 @@ if wanted process; then
         start "files and buckets move to another pool under load" 600 tests/process/convert_volumes.sh build
         start "objects of 4 MiB" 300 tests/process/large_objects.sh build
         start "disks with a log device" 300 tests/process/log_device.sh build
+        start "a disk joins scattered data" 600 tests/process/defrag.sh build
         start "a pool gets more placement groups by itself" 300 tests/process/split.sh build
         start "two hosts and a witness" 300 tests/process/witness.sh build
         start "settings" 120 tests/process/operator.sh build

@@ -1108,6 +1108,23 @@ static void osd_on_scrub_bad(void *arg, const struct store_id *id, uint64_t pg, 
     osd_repair_note(arg, id, pg);
 }
 
+/* Any write may go astray. So data is not moved while fewer copies could mend it, nor while some is to leave. */
+static bool osd_may_defrag(void *arg)
+{
+    struct osd *o = arg;
+
+    if (!o->registered || o->failed || o->stopping)
+        return false;
+    list_for_each (pos, &o->ours) {
+        const struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
+        if (osd_pg_in_set(pg, o->config.id) &&
+            (!pg->view.active || pg->view.set_count < pg->replicas ||
+             !osd_pg_is_target(pg, o->config.id)))
+            return false;
+    }
+    return true;
+}
+
 static void osd_on_opened(struct store_open *open)
 {
     struct osd *o = container_of(open, struct osd, opening);
@@ -1196,6 +1213,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
                 .scrub_rate = config->scrub_rate,
                 .scrub_bad = osd_on_scrub_bad,
                 .is_gone = osd_image_is_gone,
+                .may_defrag = osd_may_defrag,
                 .discard = config->discard,
             },
         .done = osd_on_opened,

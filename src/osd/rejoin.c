@@ -94,12 +94,20 @@ static void rejoin_begin_life(struct osd *o)
     loop_wake(o->loop, &o->task);
 }
 
+static bool rejoin_awaits_move(struct osd *o)
+{
+    struct store_status status;
+
+    store_status(o->store, &status);
+    return status.is_moving;
+}
+
 void osd_rejoin_step(struct osd *o)
 {
     struct osd_rejoin *j = &o->rejoin;
 
     if (j->state == OSD_REJOIN_ENDING) {
-        if (loop_now(o->loop) < j->next_ns || !osd_is_quiet(o))
+        if (loop_now(o->loop) < j->next_ns || !osd_is_quiet(o) || rejoin_awaits_move(o))
             return;
         rejoin_move(j, OSD_REJOIN_RENEWING);
         j->renewed = false;

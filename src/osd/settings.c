@@ -58,4 +58,6 @@ void osd_take_settings(struct osd *o)
     take_recovery(o);
     take_scrub(o);
     take_class(o);
+    if (o->opened && o->map != NULL)
+        store_defrag_set(o->store, (uint32_t)map_config(o->map, SETTING_DISK_DEFRAG));
 }

@@ -350,6 +350,13 @@ static bool work_is_idle(const struct work *x)
     return list_empty(&x->waiting) && list_empty(&x->records) && x->deferred == 0;
 }
 
+bool object_is_at_rest(const struct store *s, const struct object *o)
+{
+    const struct work *x = object_work(s, o);
+
+    return x == NULL || (work_is_idle(x) && x->prepared == NULL);
+}
+
 static void work_free(struct store *s, struct object *o, struct work *x)
 {
     check(list_empty(&x->writing) && !heap_has(&x->held));
@@ -656,11 +663,10 @@ bool store_lookup(struct store *s, const struct store_id *id, struct store_objec
 uint64_t store_digest(struct store *s, const struct store_id *id, uint64_t *version)
 {
     const struct object *o = object_find(s, id);
-    const struct work *x = o == NULL ? NULL : object_work(s, o);
     struct layout l;
 
     *version = 0;
-    if (x != NULL && (!work_is_idle(x) || x->prepared != NULL))
+    if (o != NULL && !object_is_at_rest(s, o))
         return STORE_DIGEST_BUSY;
     if (o == NULL || object_is_hidden(s, o))
         return STORE_DIGEST_NOTHING;

@@ -388,6 +388,11 @@ struct store {
 
     struct discard *discard; /* NULL: off */
 
+    struct defrag *defrag; /* NULL: it has never been on */
+    uint32_t defrag_percent;
+    bool has_defrag_percent;
+    uint64_t own_reads; /* of counters.reads_total: by scrub and defrag */
+
     struct store_status counters;
 };
 
@@ -434,6 +439,8 @@ struct work *object_work_make(struct store *s, struct object *o);
 /* Give the work back if nothing is left of it; the object too, if it is gone. */
 void object_rest(struct store *s, struct object *o);
 bool object_is_hidden(const struct store *s, const struct object *o);
+/* No write of it is under way, and no version prepared. */
+bool object_is_at_rest(const struct store *s, const struct object *o);
 /* Keep counters and accounts right after any change of `o`, which has work. */
 void object_account(struct store *s, struct object *o);
 uint32_t object_bytes(const struct store *s, const struct object *o);
@@ -517,6 +524,10 @@ void dedup_free_clients(struct store *s);
 
 /* write.c */
 uint32_t write_dedups(const struct store_write *w); /* records it brings */
+/* An object at rest gets these slots, which are taken and have its data (S13). Of `w` the caller sets only done(), and then wakes the store. False:
+ * it would have to wait, and nothing has changed. */
+bool write_relocate(struct store *s, struct store_write *w, struct object *o,
+                    const struct layout *to);
 void writes_run_deferred(struct store *s);
 void writes_submit(struct store *s);
 void write_data_done(struct store_write *w);
@@ -589,12 +600,18 @@ uint64_t write_log_limit(const struct store *s);
 
 /* scrub.c: once it is open; off unless configured */
 void scrub_start(struct store *s);
+void scrub_tell_bad(struct store *s, const struct store_id *id, uint64_t pg, uint32_t block,
+                    int error);
 void scrub_free(struct store *s);
 void scrub_status(const struct store *s, struct store_status *out);
 
 /* scrub_log.c */
 void log_scrub_pace(struct store *s, uint64_t round_ms); /* it begins, or goes on so */
 void log_scrub_free(struct store *s);
+
+/* defrag.c */
+void defrag_free(struct store *s);
+void defrag_status(const struct store *s, struct store_status *out);
 
 /* discard.c: once it is open */
 void discard_start(struct store *s);

@@ -19,7 +19,8 @@ enum {
     ROUND_AFTER_MS = 1000, /* … or after so long */
 };
 
-static_assert((int)LOGDEV_WRITES_MAX >= STORE_TRANSFERS_MAX + 2 * STORE_BATCHES, "all may wait");
+static_assert((int)LOGDEV_WRITES_MAX >= STORE_TRANSFERS_MAX + 2 * STORE_BATCHES + STORE_BLOCKS_MAX,
+              "all may wait, and the runs of a move");
 
 static void logdev_came(struct logdev *j, int64_t result, const char *what)
 {

@@ -287,19 +287,19 @@ static void scrub_read(struct scrub *sc)
         .prepared = sc->prepared,
         .done = scrub_on_read,
     };
+    s->own_reads++;
     store_read_start(s, &sc->read);
 }
 
-static void scrub_bad(struct scrub *sc, uint32_t block, int error)
+void scrub_tell_bad(struct store *s, const struct store_id *id, uint64_t pg, uint32_t block,
+                    int error)
 {
-    struct store *s = sc->s;
-
     s->counters.scrub_bad_total++;
     log_warn("store", "scrub: bad block osd=%u image=%llu object=%llu block=%u error=%d",
-             s->super.osd, (unsigned long long)sc->last.image, (unsigned long long)sc->last.object,
-             block, error);
+             s->super.osd, (unsigned long long)id->image, (unsigned long long)id->object, block,
+             error);
     if (s->config.scrub_bad != NULL)
-        s->config.scrub_bad(s->config.arg, &sc->last, sc->pg, block, error);
+        s->config.scrub_bad(s->config.arg, id, pg, block, error);
 }
 
 /* Blocks first .. first + count - 1 need not be read any more. */
@@ -321,13 +321,13 @@ static void scrub_take_read(struct scrub *sc)
     if (r->result == -EBADMSG) {
         scrub_done_with(sc, first, r->bad_block - first + 1);
         sc->single = true;
-        scrub_bad(sc, r->bad_block, -EBADMSG);
+        scrub_tell_bad(sc->s, &sc->last, sc->pg, r->bad_block, -EBADMSG);
     } else if (r->result == -EIO && count > 1) {
         sc->single = true;
     } else {
         scrub_done_with(sc, first, count);
         if (r->result == -EIO)
-            scrub_bad(sc, first, -EIO);
+            scrub_tell_bad(sc->s, &sc->last, sc->pg, first, -EIO);
     }
 }
 

@@ -453,6 +453,7 @@ void store_close(struct store *s)
     scrub_free(s);
     log_scrub_free(s);
     discard_free(s);
+    defrag_free(s);
     loop_timer_stop(s->loop, &s->idle_timer);
     task_cancel(&s->task);
     index_deinit(s);
@@ -498,5 +499,6 @@ void store_status(struct store *s, struct store_status *out)
                        s->places_bytes + (s->buckets_mask + 1) * sizeof(*s->buckets) +
                        s->dedups_count * sizeof(struct dedup);
     scrub_status(s, out);
+    defrag_status(s, out);
     out->failed = s->failed != 0;
 }

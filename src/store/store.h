@@ -123,7 +123,10 @@ struct store_config {
      * cannot be read (-EIO). The store continues; the caller has to mend the block. */
     void (*scrub_bad)(void *arg, const struct store_id *id, uint64_t pg, uint32_t block, int error);
     bool (*is_gone)(const void *arg, uint64_t image); /* for store_trim(); NULL: none is */
+    /* Optional. While it says no, defragmentation begins nothing on the device. */
+    bool (*may_defrag)(void *arg);
     enum store_discard discard;
+    bool defrags_all; /* tests only: every object is moved, again and again, on any disk */
     uint64_t mutants; /* tests only: rules to leave out (1 << enum store_mutant); 0 in production */
 };
 
@@ -194,6 +197,9 @@ enum store_mutant {
     STORE_MUTANT_COVER_CLEARS, /* they are holes */
     STORE_MUTANT_COVER_KEEPS,  /* … and the slots below them do not return */
     STORE_MUTANT_ZEROS_UNSAID, /* the version of a block does not say that they are in it */
+    /* S13 */
+    STORE_MUTANT_MOVE_CHANGED,   /* an object is moved though it was written meanwhile */
+    STORE_MUTANT_MOVE_UNFLUSHED, /* the data of a move counts as durable at once */
     STORE_MUTANT_COUNT
 };
 
@@ -233,6 +239,7 @@ void store_open_start(struct store_open *o);
 /*
  * Raise the boot number of an open store, as if it had been closed and opened again. So its owner
  * can begin another life without reading the log again. Ops in flight continue. Only one at a time.
+ * If its flush fails, they may be lost unnoticed: so no write should be under way, and no defragmentation.
  */
 struct store_renew {
     void (*done)(struct store_renew *n);
@@ -513,7 +520,10 @@ struct store_status {
     bool scrub_late;           /* this round should have ended; it goes on */
     uint64_t scrub_rounds_total, scrub_blocks_total, scrub_bad_total;
     uint64_t discarded_bytes_total;
-    const char *logdev; /* where its log device is, while the store is open; NULL: it has none */
+    uint64_t defrag_bytes_total;
+    bool is_defragmenting; /* not while it rests, or waits for may_defrag() */
+    bool is_moving;        /* it has something on its way to or from the device */
+    const char *logdev;    /* where its log device is, while the store is open; NULL: it has none */
     bool failed;
 };
 void store_status(struct store *s, struct store_status *out);
@@ -521,6 +531,10 @@ void store_status(struct store *s, struct store_status *out);
 /* From now on data goes where it suits such a disk, or one without an arm. At first, a disk is taken to rotate if it
  * has a log device. */
 void store_set_rotating(struct store *s, bool rotates);
+
+/* If it is taken to rotate by now, it joins scattered objects and free space: while others use it, in at most so much of its time.
+ * 0, as at first: never. It begins an hour after the first call, or at once when a later one changes the share. */
+void store_defrag_set(struct store *s, uint32_t percent);
 
 /* From now on: as in the configuration. A round goes on where it was, also after a time without. */
 void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate);

@@ -671,7 +671,9 @@ static void write_count_dedups(const struct store_write *w, struct work *x)
         x->ring_dedups = x->next_dedups;
 }
 
-static void write_apply(struct store *s, struct store_write *w, struct object *o, struct work *x)
+/* Before the index changes … */
+static inline void write_enter(struct store *s, struct store_write *w, const struct object *o,
+                               const struct work *x)
 {
     list_push(&s->writes, &w->link);
     s->writes_count++;
@@ -679,8 +681,12 @@ static void write_apply(struct store *s, struct store_write *w, struct object *o
     w->room = pool_get(&s->rooms_pool);
     w->queued_bytes = write_record_bytes(s, w, o, x);
     s->queued_bytes += w->queued_bytes;
-    write_take_slots(s, w);
-    write_change_object(s, w, o, x);
+}
+
+/* … and after. */
+static inline void write_queue(struct store *s, struct store_write *w, struct object *o,
+                               struct work *x)
+{
     write_count_dedups(w, x);
     object_account(s, o);
     list_push(&x->waiting, &w->object_link);
@@ -695,6 +701,14 @@ static void write_apply(struct store *s, struct store_write *w, struct object *o
         w->data_durable = true;
     }
     write_move(w, WRITE_APPLIED);
+}
+
+static void write_apply(struct store *s, struct store_write *w, struct object *o, struct work *x)
+{
+    write_enter(s, w, o, x);
+    write_take_slots(s, w);
+    write_change_object(s, w, o, x);
+    write_queue(s, w, o, x);
 }
 
 /* ---- Starting ---- */
@@ -819,6 +833,33 @@ void store_write_start(struct store *s, struct store_write *w)
         write_defer(s, w, o, x);
     else
         write_apply(s, w, o, x);
+}
+
+/* To the log it is a copy, whose data is written and waits for a flush. */
+bool write_relocate(struct store *s, struct store_write *w, struct object *o,
+                    const struct layout *to)
+{
+    struct work *x = object_work_make(s, o);
+    struct layout from;
+
+    check(object_is_at_rest(s, o));
+    *w = (struct store_write){.kind = STORE_REPLACE, .id = o->id, .done = w->done};
+    write_init(s, w);
+    if (write_must_wait(s, w, o, x)) {
+        object_rest(s, o);
+        return false;
+    }
+    w->object = o;
+    write_enter(s, w, o, x);
+    object_read(o, &from);
+    write_clear(s, w, &from, 0, STORE_BLOCKS_MAX);
+    object_write(s, o, to);
+    o->full_needed = true;
+    write_queue(s, w, o, x);
+    w->fua = store_mutated(s, STORE_MUTANT_MOVE_UNFLUSHED);
+    w->data_durable = false;
+    write_data_done(w);
+    return true;
 }
 
 /* Its turn has come. */

@@ -19,6 +19,7 @@ enum {
     /* Of the whole world, by malloc(): pools, 256 a node; disks that are written all over, 64 a
      * node; what is not flushed, and disks that were put aside. */
     MEMORY_MIB_MAX = 416, /* for each OSD */
+    DEFRAG_MIB = 128,     /* moves write all over the simulated disk, and its old images stay */
     CODER_MIB = 112,      /* … and with a coded pool, for what osd_coder_open() reserves */
     LIST_MAX = 4096,      /* of things on their way out: releases, activations given up */
     QUEUED_BYTES_MAX = OSD_WRITES_MAX * STORE_OBJECT_MAX,
@@ -475,8 +476,9 @@ static void check_memory(struct run *r)
         used > spare ? (used - spare) >> 20 : 0; /* a sanitizer's malloc() counts nothing */
     if (mib > r->result->memory_mib_max)
         r->result->memory_mib_max = mib;
-    if (mib > (MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0u)) * r->nodes_count *
-                  r->cluster.options.osds)
+    if (mib >
+        (MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0u) + (r->has_defrag ? DEFRAG_MIB : 0u)) *
+            r->nodes_count * r->cluster.options.osds)
         run_fail(r, "the world takes %llu MiB", (unsigned long long)mib);
 }
 

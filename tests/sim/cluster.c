@@ -308,6 +308,7 @@ void cluster_open_osd(struct cluster_osd *o)
     memcpy(osd.cluster, n->cluster->identity.cluster, sizeof(osd.cluster));
     check(osd_open(&osd, &o->object) == 0);
     o->object->opening.store->config.mutants = options->store_mutants;
+    o->object->opening.store->config.defrags_all = options->defrags_all;
 }
 
 /* What `skerry init` and `skerry join` leave behind, durably. */

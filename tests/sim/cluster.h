@@ -155,6 +155,7 @@ struct cluster_options {
     void (*services_close)(struct cluster_node *n);
     bool volumes, gateways; /* of which these */
     bool log_devices, own_log_devices;
+    bool defrags_all;
     bool rdma; /* nodes have RDMA devices, and use them */
     bool
         keeps_lost; /* lost OSDs are not removed: if they had the last copy, that would give its data up */

@@ -262,6 +262,21 @@ uint32_t disks_rot_apart(struct cluster *c, struct prng *p, uint32_t most)
     return count;
 }
 
+uint64_t disks_end_defrag(struct cluster *c)
+{
+    uint64_t moved = 0;
+
+    c->options.defrags_all = false;
+    for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
+        if (!osd_serves(&c->osds[i]))
+            continue;
+        struct store *s = c->osds[i].object->store;
+        s->config.defrags_all = false;
+        moved += s->counters.defrag_bytes_total;
+    }
+    return moved;
+}
+
 /* ---- What may be lost ---- */
 
 static bool osd_is_sound(const struct cluster_osd *o, uint64_t pg)

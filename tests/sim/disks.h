@@ -33,6 +33,8 @@ bool disk_rot(struct cluster_osd *o, struct prng *p, struct store_id *id);
 
 /* Blocks rot on all copies but one, each time another. Returns in how many objects: `most` at most. */
 uint32_t disks_rot_apart(struct cluster *c, struct prng *p, uint32_t most);
+/* Returns the bytes that were moved in the present lives of the disks. */
+uint64_t disks_end_defrag(struct cluster *c);
 
 /* A bit of the block rots on every device that holds it. False: on none. */
 bool disks_rot_all(struct cluster *c, uint64_t offset, uint32_t bit);

@@ -197,6 +197,7 @@ static bool run_setup(struct run *r)
         .object_size = (uint32_t)run_knob(r, KNOB_OBJECT_KIB, CLUSTER_OBJECT >> 10) << 10,
     };
     uint64_t snapshot = prng_chance(&r->tides, 1, 3) ? 64 + prng_below(&r->tides, 400) : 0;
+    r->has_defrag = run_knob(r, KNOB_DEFRAG, 0) != 0;
     struct cluster_options options = {
         .store_mutants = mutants_of_store(r->options->mutant),
         .lease_ms = (uint32_t)run_knob(r, KNOB_LEASE_MS, 0),
@@ -212,6 +213,7 @@ static bool run_setup(struct run *r)
         .rdma = run_knob(r, KNOB_RDMA, 0) != 0,
         .log_devices = run_knob(r, KNOB_LOG_DEVICES, 0) == 1,
         .own_log_devices = run_knob(r, KNOB_LOG_DEVICES, 0) == 2,
+        .defrags_all = r->has_defrag,
         .nodes = r->nodes_count,
         .osds = (uint32_t)run_knob(r, KNOB_DISKS, r->disks_count),
         .level = r->upgrade.is_on ? META_LEVEL_FIRST : 0,
@@ -386,6 +388,14 @@ static void run_upgrade(struct run *r)
         run_fail(r, "the feature level has not risen %d s after an upgrade", LEVEL_LIMIT_S);
 }
 
+/* The audits want disks at rest. */
+static void run_end_defrag(struct run *r)
+{
+    run_until(r, sim_now(r->sim) + QUIET_MS * NS_PER_MS);
+    if (disks_end_defrag(&r->cluster) == 0 && !run_failed(r))
+        run_fail(r, "no disk has moved an object");
+}
+
 /* After healing every operation ends, and the cluster is whole, both in bounded time. */
 static void run_heal(struct run *r)
 {
@@ -401,6 +411,8 @@ static void run_heal(struct run *r)
     r->result->active_ms = (sim_now(r->sim) - begin) / NS_PER_MS;
     run_wait_whole(r, "healing");
     r->result->whole_ms = (sim_now(r->sim) - begin) / NS_PER_MS;
+    if (r->has_defrag)
+        run_end_defrag(r);
     run_wait_idle(r, "an operation");
     if (!upgrade_is_over(r))
         run_upgrade(r);

@@ -144,6 +144,7 @@ enum knob {
     KNOB_CACHED,
     KNOB_NEAR,
     KNOB_LOG_DEVICES,
+    KNOB_DEFRAG,
     KNOB_CODED,
     KNOB_CONVERTS,
     KNOB_COPIES,
@@ -304,6 +305,7 @@ struct run {
     /* checks.c */
     uint32_t checks_count;
     const void *memory_end; /* of the heap, when it was last measured */
+    bool has_defrag;
     struct acked acked[ACKED_MAX];
     struct reign reigns[REIGNS_MAX]; /* the latest, by term */
     uint64_t loss_ns;                /* when power loss is tried next */

@@ -45,7 +45,6 @@ struct request {
 };
 
 static struct world {
-    uint32_t objects_counted; /* by store_count() */
     struct sim *sim;
     struct sim_host *host;
     struct loop *loop;
@@ -92,8 +91,10 @@ static struct world {
     bool deleted;
     bool waits; /* a write of it does, for room */
     bool store_failed;
-    bool reads_stay;      /* there may be more than one, and nobody answers them */
-    uint32_t dedups_many; /* so many records above anything, of versions 1, 2, ... */
+    bool store_moves;
+    uint32_t objects_counted; /* by store_count() */
+    bool reads_stay;          /* there may be more than one, and nobody answers them */
+    uint32_t dedups_many;     /* so many records above anything, of versions 1, 2, ... */
     uint32_t reported_incarnation;
     uint32_t image_epoch; /* that clients go by */
     uint32_t io_flags;
@@ -344,6 +345,11 @@ void store_set_rotating(struct store *s, bool rotates)
     world->rotates = rotates;
 }
 
+void store_defrag_set(struct store *s, uint32_t percent)
+{
+    (void)s, (void)percent;
+}
+
 void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate)
 {
     (void)s, (void)period_s, (void)rate;
@@ -353,6 +359,7 @@ void store_status(struct store *s, struct store_status *out)
 {
     (void)s;
     *out = (struct store_status){.failed = world->store_failed,
+                                 .is_moving = world->store_moves,
                                  .data_bytes = 1ull << 30,
                                  .free_bytes = 1ull << 30,
                                  .log_bytes = 1ull << 20,

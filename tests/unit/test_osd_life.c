@@ -205,6 +205,43 @@ static void who_was_declared_dead_and_lives_comes_back_in_another_life(void **st
 }
 
 /* A firewall that goes on refusing must not make epochs without end. */
+static bool may_defrag(void)
+{
+    return world->osd->opening.config.may_defrag(world->osd);
+}
+
+static void another_life_waits_for_data_that_is_being_moved(void **state)
+{
+    (void)state;
+    activate();
+    assert_true(may_defrag());
+    world->store_moves = true;
+    declare_dead();
+    lose_all_calls();
+    assert_false(may_defrag());
+    world_run(2000);
+    assert_null(world->renewing);
+    world->store_moves = false;
+    world_run(25);
+    renew_store(2);
+}
+
+static void no_data_is_moved_while_a_copy_is_missing(void **state)
+{
+    (void)state;
+    activate();
+    lose_osd_3();
+    assert_false(may_defrag());
+}
+
+static void who_has_failed_moves_no_data(void **state)
+{
+    (void)state;
+    activate();
+    osd_fail(world->osd, 0, "another node serves this disk");
+    assert_false(may_defrag());
+}
+
 static void who_is_declared_dead_again_and_again_rests_longer(void **state)
 {
     uint64_t rest_ms = 500;
@@ -401,6 +438,9 @@ int main(void)
         TEST(a_member_that_is_back_before_it_was_missed_leaves),
         TEST(the_class_in_the_map_tells_the_store_whether_its_disk_rotates),
         TEST(who_was_declared_dead_and_lives_comes_back_in_another_life),
+        TEST(another_life_waits_for_data_that_is_being_moved),
+        TEST(no_data_is_moved_while_a_copy_is_missing),
+        TEST(who_has_failed_moves_no_data),
         TEST(who_is_declared_dead_again_and_again_rests_longer),
         TEST(the_time_that_we_stood_still_makes_no_member_late),
         TEST(who_is_much_slower_than_the_others_leaves_and_comes_back_later),

@@ -79,9 +79,10 @@ struct life {
     uint32_t big_chance; /* per cent of lists that are long */
     uint32_t list_max;
     bool flood; /* most writes are long records that replace each other, all around */
+    bool moves; /* all objects are defragmented all the time */
     uint32_t turn;
     struct {
-        uint64_t writes, reads, cleaned, laps, dropped, discarded;
+        uint64_t writes, reads, cleaned, laps, dropped, discarded, moved;
     } total;
     char error[200];
 };
@@ -777,6 +778,7 @@ static inline void life_settle(struct life *l)
 {
     while (life_busy_count(l) > 0 && l->error[0] == 0)
         life_run(l);
+    store_defrag_set(l->w.store, 0);
     world_settle(&l->w);
     struct store_status st = world_status(&l->w);
     uint64_t live = model_live_blocks(l);
@@ -872,6 +874,8 @@ static inline bool life_open(struct life *l)
         store_set_rotating(w->store, !w->store->slots.has_arm);
     life_squeeze(l);
     life_discard(l);
+    w->store->config.defrags_all = l->moves;
+    store_defrag_set(w->store, l->moves ? 100 : 0);
     for (uint32_t i = 0; i < OBJECTS; i++)
         life_check_object(l, i);
     return l->error[0] == 0;
@@ -944,6 +948,7 @@ static inline void life_crash(struct life *l)
     if (s != NULL && l->w.opened) {
         l->total.cleaned += s->counters.cleaned_total;
         l->total.discarded += s->counters.discarded_bytes_total;
+        l->total.moved += s->counters.defrag_bytes_total;
         l->total.laps = s->head / l->ring;
     }
     world_crash(&l->w, prng_chance(l->p, 2, 3));
@@ -968,15 +973,16 @@ static inline void life_choose_disk(struct life *l, uint64_t seed)
 }
 
 enum { LIVES_WITH_LOGDEV = 1 << 30 }; /* from this seed on, the store has a log device */
+enum { LIVES_WITH_MOVES = 1 << 29 };  /* a bit of the seed */
 
 static inline void life_init(struct life *l, uint64_t seed, uint64_t mutants)
 {
-    *l = (struct life){0};
+    *l = (struct life){.moves = (seed & LIVES_WITH_MOVES) != 0};
     bool lame = seed % 2 == 0; /* a disk on which much is in flight at once */
     world_create(&l->w, &(struct sim_config){.seed = seed,
                                              .disk_ns_min = lame ? 100 * 1000 : 0,
                                              .disk_ns_max = lame ? 4 * NS_PER_MS : 0});
-    l->w.mutants = mutants;
+    l->w.mutants |= mutants;
     l->w.discards = seed / 4 % 2 == 0;
     life_choose_disk(l, seed);
     l->p = sim_prng(l->w.sim);

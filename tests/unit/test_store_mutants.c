@@ -143,6 +143,8 @@ static const struct mutant {
     MUTANT(COVER_CLEARS, "zeros"),
     MUTANT(COVER_KEEPS, "zeros"),
     MUTANT(ZEROS_UNSAID, "zeros"),
+    MUTANT_BY(MOVE_CHANGED, "S13", "test_store_defrag"),
+    MUTANT_BY(MOVE_UNFLUSHED, "S13", "test_store_defrag"),
 };
 
 static_assert(COUNT_OF(mutants) == STORE_MUTANT_COUNT, "each of them");

@@ -1,0 +1,470 @@
+#include <stdlib.h>
+
+#include "store/defrag_plan.h"
+
+/*
+ * Nothing is overwritten in place, so small writes scatter objects and free space. A rotating disk joins both again in
+ * the time that others leave, one object after the other (defrag_plan.h says which).
+ *
+ *     RESTING --> PLANNING --> LOOKING --> READING --> WRITING
+ *        ^          |  ^        |   ^                     |
+ *        +-no gain--+  +--end---+   +---it is logged------+
+ *
+ * S13: the index names the new slots only when their data is written, and only if the object is still what was read. So no
+ * read waits for a move, and a write makes it void. From then on it is a copy of the same version, under S1 to S4.
+ */
+enum {
+    DEFRAG_REST_S = 3600, /* at least, and so many times what looking through the index takes: */
+    DEFRAG_REST_LOOKS = 16,
+    DEFRAG_HELD_MS = 1000,
+    DEFRAG_BAD_MAX =
+        16, /* objects with bad blocks: then the disk is left alone until its next start */
+    DEFRAG_SETTLE_MS = 1000, /* after a pass, for its last slots to return */
+    DEFRAG_LOOK = 512,       /* buckets and objects that one step looks at */
+    DEFRAG_LOOK_MS = 5,
+    DEFRAG_RUNS = 4,  /* that are read at once: others wait for no more seeks */
+    DEFRAG_NEAR = 16, /* slots */
+    DEFRAG_BUSY_MS = 20,
+    DEFRAG_ALONE_MS = 1000, /* without others: then it does not keep to its share */
+    DEFRAG_FREE_PARTS = 16, /* one part of the disk must be free */
+};
+
+enum defrag_state {
+    DEFRAG_RESTING,
+    DEFRAG_PLANNING,
+    DEFRAG_LOOKING,
+    DEFRAG_READING,
+    DEFRAG_WRITING,
+};
+
+struct defrag_run {
+    struct defrag *d;
+    struct loop_op op;
+};
+
+struct defrag {
+    struct store *s;
+    struct task task;
+    struct loop_timer timer;
+    enum defrag_state state;
+    bool is_held;     /* by may_defrag(), at the last step */
+    uint32_t awaited; /* reads and writes of ours */
+
+    uint64_t asked_ns, took_ns; /* when these began; what they took since the last pause */
+    uint64_t others, others_ns; /* operations so far, and when that last changed */
+
+    struct defrag_plan plan;
+    uint32_t passes;       /* since the last rest */
+    uint64_t writes_then;  /* of others, when that ended */
+    uint64_t bucket;       /* of the index */
+    uint32_t bucket_looks; /* objects of it that had their turn */
+
+    struct store_id bad[DEFRAG_BAD_MAX]; /* a drive may take seconds for each try */
+    uint32_t bad_count;
+
+    /* The object at work. */
+    struct store_id id;
+    uint64_t version;
+    struct layout from, to;
+    uint32_t block; /* all before it are read */
+    uint32_t taken; /* slots of `to`, while the index does not have them */
+    uint8_t *buf;
+    struct store_read read;
+    struct defrag_run runs[STORE_BLOCKS_MAX];
+    struct store_write write;
+};
+
+/* A sparse file would grow, and its slots say nothing of where the arm goes. */
+static bool defrag_suits(const struct store *s)
+{
+    return s->defrag_percent != 0 &&
+           (s->config.defrags_all || (s->slots.has_arm && !s->slots.is_sparse));
+}
+
+static bool defrag_may_go_on(const struct store *s)
+{
+    return defrag_suits(s) && s->defrag->bad_count < DEFRAG_BAD_MAX &&
+           (s->config.defrags_all || s->slots.free > s->slots.count / DEFRAG_FREE_PARTS);
+}
+
+/* ---- Pace ---- */
+
+static void defrag_sleep(struct defrag *d, enum defrag_state next, uint64_t ns)
+{
+    struct store *s = d->s;
+
+    d->state = next;
+    loop_timer_start(s->loop, &d->timer,
+                     loop_now(s->loop) +
+                         (s->config.defrags_all ? least_of(ns, 2 * NS_PER_MS) : ns));
+}
+
+static void defrag_rest(struct defrag *d)
+{
+    const uint64_t looks = (d->s->buckets_mask + d->s->objects_count) / DEFRAG_LOOK;
+    const uint64_t rest_s = looks * DEFRAG_LOOK_MS * DEFRAG_REST_LOOKS / 1000;
+
+    defrag_sleep(d, DEFRAG_RESTING, (rest_s > DEFRAG_REST_S ? rest_s : DEFRAG_REST_S) * NS_PER_S);
+}
+
+/* What is left is done after the rest, also if nobody writes. */
+static void defrag_break_off(struct defrag *d)
+{
+    d->writes_then = UINT64_MAX;
+    defrag_rest(d);
+}
+
+static void defrag_await(struct defrag *d)
+{
+    if (d->awaited++ == 0)
+        d->asked_ns = loop_now(d->s->loop);
+}
+
+static void defrag_came(struct defrag *d)
+{
+    if (--d->awaited > 0)
+        return;
+    d->took_ns += loop_now(d->s->loop) - d->asked_ns;
+    loop_wake(d->s->loop, &d->task);
+}
+
+/* Before the disk is asked for more. */
+static uint64_t defrag_take_pause_ns(struct defrag *d)
+{
+    const struct store *s = d->s;
+    const uint64_t others = s->counters.writes_total + s->counters.reads_total - s->own_reads;
+    const uint64_t now = loop_now(s->loop), took_ns = least_of(d->took_ns, NS_PER_S);
+
+    if (others != d->others)
+        d->others_ns = now;
+    d->others = others;
+    d->took_ns = 0;
+    if (took_ns > 0 && s->defrag_percent < 100 && now - d->others_ns < DEFRAG_ALONE_MS * NS_PER_MS)
+        return took_ns * (100 - s->defrag_percent) / s->defrag_percent;
+    const bool is_busy = s->for_any.ops > 0 || (s->logdev != NULL && !logdev_is_quiet(s->logdev));
+    return (is_busy && !s->config.defrags_all) || !list_empty(&s->deferred)
+               ? DEFRAG_BUSY_MS * NS_PER_MS
+               : 0;
+}
+
+/* ---- One object ---- */
+
+/* NULL: it has changed, or is about to. */
+static struct object *defrag_find_unchanged(const struct defrag *d)
+{
+    struct object *o = object_find(d->s, &d->id);
+    struct layout now;
+
+    if (o == NULL || !object_is_at_rest(d->s, o))
+        return NULL;
+    if (store_mutated(d->s, STORE_MUTANT_MOVE_CHANGED))
+        return o;
+    object_read(o, &now);
+    bool is_same = o->version == d->version && now.count == d->from.count;
+    for (uint32_t b = 0; b < now.count && is_same; b++)
+        is_same = now.slots[b] == d->from.slots[b] &&
+                  (now.slots[b] == 0 || now.crcs[b] == d->from.crcs[b]);
+    return is_same ? o : NULL;
+}
+
+static void defrag_on_logged(struct store_write *w)
+{
+    defrag_came(container_of(w, struct defrag, write));
+}
+
+static void defrag_log(struct defrag *d)
+{
+    struct store *s = d->s;
+    struct object *o = defrag_find_unchanged(d);
+
+    d->write.done = defrag_on_logged;
+    if (o != NULL && !d->is_held && write_relocate(s, &d->write, o, &d->to)) {
+        s->counters.defrag_bytes_total += (uint64_t)d->taken * STORE_BLOCK;
+        d->state = DEFRAG_LOOKING;
+        defrag_await(d);
+    } else {
+        for (uint32_t b = 0; b < d->to.count; b++) {
+            if (slot_is_real(d->to.slots[b]))
+                slots_mark(&s->slots, d->to.slots[b], false);
+        }
+        defrag_sleep(d, DEFRAG_LOOKING, 0);
+    }
+    d->taken = 0;
+    store_wake(s);
+}
+
+static void defrag_on_written(struct loop_op *op)
+{
+    struct defrag *d = container_of(op, struct defrag_run, op)->d;
+
+    device_answered(d->s, DEVICE_WRITES);
+    if (op->result < 0)
+        store_fail(d->s, (int)op->result, "write of data");
+    defrag_came(d);
+}
+
+static void defrag_write_run(struct defrag *d, uint32_t first, uint32_t count)
+{
+    const struct iovec iov = {d->buf + (size_t)first * STORE_BLOCK, (size_t)count * STORE_BLOCK};
+    struct defrag_run *run = &d->runs[first];
+    struct store *s = d->s;
+
+    run->d = d;
+    d->taken += count;
+    defrag_await(d);
+    device_asked(s, DEVICE_WRITES, 1);
+    loop_op_init(&run->op, defrag_on_written);
+    if (s->logdev != NULL)
+        logdev_write(s->logdev, &run->op, &iov, 1, d->to.slots[first]);
+    else
+        loop_write(s->loop, &run->op, s->file, iov.iov_base, iov.iov_len,
+                   d->to.slots[first] * STORE_BLOCK);
+}
+
+static void defrag_write(struct defrag *d)
+{
+    d->to = d->from;
+    if (!defrag_plan_place(&d->plan, &d->s->slots, &d->to)) {
+        defrag_break_off(d);
+        return;
+    }
+    d->state = DEFRAG_WRITING;
+    for (uint32_t b = 0, count; b < d->to.count; b += count) {
+        count = d->to.slots[b] == 0 ? 1 : layout_run(&d->to, b);
+        if (slot_is_real(d->to.slots[b]))
+            defrag_write_run(d, b, count);
+    }
+}
+
+static void defrag_on_read(struct store_read *r)
+{
+    defrag_came(container_of(r, struct defrag, read));
+}
+
+/* Runs that lie close behind each other take no seek, and count as one. */
+static uint32_t defrag_read_end(const struct layout *l, uint32_t first)
+{
+    uint64_t last = 0;
+    uint32_t runs = 0;
+
+    for (uint32_t b = first; b < l->count; b++) {
+        if (!slot_is_real(l->slots[b]))
+            continue;
+        if ((last == 0 || l->slots[b] - last > DEFRAG_NEAR) && ++runs > DEFRAG_RUNS)
+            return b;
+        last = l->slots[b];
+    }
+    return l->count;
+}
+
+static void defrag_read(struct defrag *d)
+{
+    const uint32_t first = d->block;
+
+    d->block = defrag_read_end(&d->from, first);
+    d->read = (struct store_read){.id = d->id,
+                                  .offset = first * STORE_BLOCK,
+                                  .len = (d->block - first) * STORE_BLOCK,
+                                  .buf = d->buf + (size_t)first * STORE_BLOCK,
+                                  .done = defrag_on_read};
+    d->s->own_reads++;
+    defrag_await(d);
+    store_read_start(d->s, &d->read);
+}
+
+/* An object with a bad block stays where it is, and is mended as if scrub had found it. */
+static void defrag_note_bad(struct defrag *d, const struct object *o)
+{
+    d->bad[d->bad_count++] = d->id;
+    scrub_tell_bad(d->s, &d->id, object_pg(d->s, o), d->read.bad_block, d->read.result);
+}
+
+static void defrag_step_reading(struct defrag *d)
+{
+    const struct object *o = defrag_find_unchanged(d);
+
+    if (o == NULL || d->read.result != 0) {
+        defrag_sleep(d, DEFRAG_LOOKING, 0);
+        if (o != NULL)
+            defrag_note_bad(d, o);
+        return;
+    }
+    const uint64_t pause_ns = defrag_take_pause_ns(d);
+    if (pause_ns > 0)
+        defrag_sleep(d, DEFRAG_READING, pause_ns);
+    else if (d->block < d->from.count)
+        defrag_read(d);
+    else
+        defrag_write(d);
+}
+
+/* ---- Passes ---- */
+
+/* NULL: a bucket has ended. One that is missed because its bucket has changed is for the next pass. */
+static const struct object *defrag_next_object(struct defrag *d)
+{
+    const struct store *s = d->s;
+    const struct object *o = object_at(s, s->buckets[d->bucket]);
+
+    for (uint32_t i = 0; i < d->bucket_looks && o != NULL; i++)
+        o = object_at(s, o->by_id);
+    d->bucket_looks = o != NULL ? d->bucket_looks + 1 : 0;
+    d->bucket += o == NULL;
+    return o;
+}
+
+static bool defrag_wants(const struct defrag *d, const struct object *o)
+{
+    const struct store *s = d->s;
+
+    for (uint32_t i = 0; i < d->bad_count; i++) {
+        if (d->bad[i].image == o->id.image && d->bad[i].object == o->id.object)
+            return false;
+    }
+    return object_is_at_rest(s, o) &&
+           (s->config.defrags_all ? object_slots(o) > 0
+                                  : defrag_plan_wants(&d->plan, &s->slots, o));
+}
+
+static void defrag_look(struct defrag *d)
+{
+    for (uint32_t looks = 0; looks < DEFRAG_LOOK; looks++) {
+        if (d->bucket > d->s->buckets_mask) {
+            defrag_sleep(d, DEFRAG_PLANNING, DEFRAG_SETTLE_MS * NS_PER_MS);
+            return;
+        }
+        const struct object *o = defrag_next_object(d);
+        if (o == NULL || !defrag_wants(d, o))
+            continue;
+        d->id = o->id;
+        d->version = o->version;
+        object_read(o, &d->from);
+        d->block = 0;
+        d->read.result = 0;
+        defrag_sleep(d, DEFRAG_READING, 0);
+        return;
+    }
+    defrag_sleep(d, DEFRAG_LOOKING, DEFRAG_LOOK_MS * NS_PER_MS);
+}
+
+/* The first pass may use up empty groups for what it joins. Each later one must add some, so they come to an end. */
+static void defrag_begin_pass(struct defrag *d)
+{
+    const uint64_t empty_before = d->plan.empty_groups;
+
+    defrag_plan_pass(&d->plan, &d->s->slots);
+    const bool has_window = d->plan.window < d->plan.window_end;
+    if ((d->passes > 0 && !has_window) || (d->passes > 1 && d->plan.empty_groups <= empty_before)) {
+        defrag_rest(d);
+        return;
+    }
+    d->passes++;
+    d->bucket = d->bucket_looks = 0;
+    defrag_look(d);
+}
+
+static void defrag_end_rest(struct defrag *d)
+{
+    if (d->writes_then == d->s->counters.writes_total) {
+        defrag_rest(d);
+        return;
+    }
+    d->writes_then = d->s->counters.writes_total;
+    d->passes = 0;
+    defrag_begin_pass(d);
+}
+
+static void defrag_step(struct task *task)
+{
+    struct defrag *d = container_of(task, struct defrag, task);
+
+    check(d->awaited == 0 && (d->taken > 0) == (d->state == DEFRAG_WRITING));
+    if (d->s->failed != 0)
+        return;
+    d->is_held = d->s->config.may_defrag != NULL && !d->s->config.may_defrag(d->s->config.arg);
+    if (d->state != DEFRAG_WRITING && !defrag_may_go_on(d->s)) {
+        defrag_break_off(d);
+        return;
+    }
+    if (d->state != DEFRAG_WRITING && d->is_held) {
+        defrag_sleep(d, d->state, DEFRAG_HELD_MS * NS_PER_MS);
+        return;
+    }
+    switch (d->state) {
+    case DEFRAG_RESTING:
+        defrag_end_rest(d);
+        return;
+    case DEFRAG_PLANNING:
+        defrag_begin_pass(d);
+        return;
+    case DEFRAG_LOOKING:
+        defrag_look(d);
+        return;
+    case DEFRAG_READING:
+        defrag_step_reading(d);
+        return;
+    case DEFRAG_WRITING:
+        defrag_log(d);
+        return;
+    }
+}
+
+static void defrag_on_timer(struct loop_timer *t)
+{
+    struct defrag *d = container_of(t, struct defrag, timer);
+
+    loop_wake(d->s->loop, &d->task);
+}
+
+/* ---- Begin and end ---- */
+
+static struct defrag *defrag_new(struct store *s)
+{
+    struct defrag *d = mem_zalloc(sizeof(*d));
+
+    d->s = s;
+    d->buf = mem_alloc_aligned(STORE_OBJECT_MAX, STORE_BLOCK);
+    task_init(&d->task, defrag_step);
+    loop_timer_init(&d->timer, defrag_on_timer);
+    defrag_break_off(d);
+    return d;
+}
+
+void store_defrag_set(struct store *s, uint32_t percent)
+{
+    const bool is_change = s->has_defrag_percent && s->defrag_percent != percent;
+
+    check(percent <= 100);
+    s->has_defrag_percent = true;
+    s->defrag_percent = percent;
+    if (!defrag_suits(s))
+        return;
+    if (s->defrag == NULL)
+        s->defrag = defrag_new(s);
+    if (is_change && loop_timer_is_running(&s->defrag->timer))
+        defrag_sleep(s->defrag, s->defrag->state, 0);
+}
+
+void defrag_free(struct store *s)
+{
+    struct defrag *d = s->defrag;
+
+    if (d == NULL)
+        return;
+    s->defrag = NULL;
+    loop_timer_stop(s->loop, &d->timer);
+    task_cancel(&d->task);
+    free(d->buf);
+    free(d);
+}
+
+void defrag_status(const struct store *s, struct store_status *out)
+{
+    const struct defrag *d = s->defrag;
+
+    if (d == NULL)
+        return;
+    out->is_defragmenting = d->state != DEFRAG_RESTING && s->failed == 0 && !d->is_held;
+    out->is_moving = d->awaited > 0;
+    out->used_bytes -= (uint64_t)d->taken * STORE_BLOCK;
+}

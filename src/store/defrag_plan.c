@@ -1,0 +1,141 @@
+#include "store/defrag_plan.h"
+
+enum {
+    WINDOWS_MIN = 16,
+    WINDOWS_MAX = 256,
+    WINDOW_GROUPS_MIN = 16,
+    HOLES_MIN = SLOTS_GROUP / 8,          /* free slots that are worth emptying a group */
+    EMPTY_MIN = SLOTS_GROUP - SLOTS_RANK, /* free slots of one that counts as empty */
+    GROUPS_FINE = 2,                      /* that any object may lie in: it is put into no more */
+    BLOCKS_A_GROUP = 32, /* … and one more for so many blocks, as a larger one costs more to move */
+};
+
+static uint64_t groups_of(const struct slots *sl)
+{
+    return (sl->count + SLOTS_GROUP - 1) / SLOTS_GROUP;
+}
+
+static bool plan_has_in_window(const struct defrag_plan *p, uint64_t group)
+{
+    return group >= p->window && group < p->window_end;
+}
+
+static uint64_t holes_between(const struct slots *sl, uint64_t first, uint64_t end)
+{
+    uint64_t holes = 0;
+
+    for (uint64_t g = first; g < end; g++)
+        holes += sl->groups[g] >= HOLES_MIN && sl->groups[g] < EMPTY_MIN ? sl->groups[g] : 0;
+    return holes;
+}
+
+/* What the empty groups cannot take is cut into pieces by the holes of others. So a window is small while there are few. */
+static uint64_t plan_window_width(const struct defrag_plan *p, uint64_t groups)
+{
+    const uint64_t least = WINDOW_GROUPS_MIN + groups / WINDOWS_MAX;
+
+    return least_of(p->empty_groups > least ? p->empty_groups : least,
+                    (groups + WINDOWS_MIN - 1) / WINDOWS_MIN);
+}
+
+static void plan_choose_window(struct defrag_plan *p, const struct slots *sl)
+{
+    const uint64_t groups = groups_of(sl), width = plan_window_width(p, groups);
+    uint64_t most = SLOTS_GROUP; /* fewer do not make an empty group */
+
+    for (uint64_t first = 0; first < groups; first += width) {
+        const uint64_t end = least_of(first + width, groups), holes = holes_between(sl, first, end);
+        if (holes > most) {
+            most = holes;
+            p->window = first;
+            p->window_end = end;
+        }
+    }
+}
+
+void defrag_plan_pass(struct defrag_plan *p, const struct slots *sl)
+{
+    p->window = p->window_end = p->empty_groups = 0;
+    for (uint64_t g = 0; g < groups_of(sl); g++)
+        p->empty_groups += sl->groups[g] >= EMPTY_MIN;
+    if (p->empty_groups * SLOTS_GROUP < sl->free / 2)
+        plan_choose_window(p, sl);
+    if (plan_has_in_window(p, p->next / SLOTS_GROUP))
+        p->end = p->next;
+}
+
+static bool plan_empties(const struct defrag_plan *p, const struct slots *sl, uint64_t group)
+{
+    return plan_has_in_window(p, group) && sl->groups[group] >= HOLES_MIN;
+}
+
+bool defrag_plan_wants(const struct defrag_plan *p, const struct slots *sl, const struct object *o)
+{
+    const uint32_t fine = GROUPS_FINE + (uint32_t)o->blocks / BLOCKS_A_GROUP;
+    uint64_t seen[GROUPS_FINE + STORE_BLOCKS_MAX / BLOCKS_A_GROUP + 1];
+    uint32_t seen_count = 0;
+
+    for (uint32_t i = 0; i < o->runs && seen_count <= fine; i++) {
+        const struct map_run run = map_run(o->map, i);
+        const uint64_t group = run.slot / SLOTS_GROUP;
+        if (!slot_is_real(run.slot))
+            continue;
+        if (plan_empties(p, sl, group) ||
+            plan_empties(p, sl, (run.slot + run.count - 1) / SLOTS_GROUP))
+            return true;
+        uint32_t k = 0;
+        while (k < seen_count && seen[k] != group)
+            k++;
+        if (k == seen_count)
+            seen[seen_count++] = group;
+    }
+    return seen_count > fine;
+}
+
+static uint32_t plan_room(const struct defrag_plan *p, const struct slots *sl, uint32_t most)
+{
+    uint32_t room = 0;
+
+    for (uint64_t slot = p->next; slot < p->end && room < most; slot++)
+        room += !slots_is_used(sl, slot);
+    return room;
+}
+
+/* Of equal ones the first: disks are faster there. False: none has so many free slots. */
+static bool plan_find_emptiest(const struct defrag_plan *p, const struct slots *sl, uint32_t least,
+                               uint64_t *out)
+{
+    uint32_t most = 0;
+
+    for (uint64_t g = 0; g < groups_of(sl) && most < SLOTS_GROUP; g++) {
+        if (sl->groups[g] > most && !plan_has_in_window(p, g)) {
+            most = sl->groups[g];
+            *out = g;
+        }
+    }
+    return most >= least;
+}
+
+bool defrag_plan_place(struct defrag_plan *p, struct slots *sl, struct layout *l)
+{
+    uint64_t further = 0;
+    uint32_t count = 0;
+
+    for (uint32_t b = 0; b < l->count; b++)
+        count += slot_is_real(l->slots[b]);
+    if (plan_room(p, sl, count) < count && !plan_find_emptiest(p, sl, count, &further))
+        return false;
+    for (uint32_t b = 0; b < l->count; b++) {
+        if (!slot_is_real(l->slots[b]))
+            continue;
+        if (plan_room(p, sl, 1) == 0) {
+            p->next = further * SLOTS_GROUP;
+            p->end = least_of(p->next + SLOTS_GROUP, sl->count);
+        }
+        while (slots_is_used(sl, p->next))
+            p->next++;
+        slots_mark(sl, p->next, true);
+        l->slots[b] = p->next++;
+    }
+    return true;
+}
