@@ -94,11 +94,14 @@ static void add_recovery(const struct jobs *j)
     }
     if (rates > 0 && most_waiting * 1000 * copying / rates > eta_s)
         eta_s = most_waiting * 1000 * copying / rates;
+    char objects[48] = ""; /* disks may not have counted yet */
+    if (left > 0)
+        snprintf(objects, sizeof(objects), "%llu objects in ", (unsigned long long)left);
     if (pgs_left > 0)
         add_job(j, "recovery", "recovery", (int)((pgs - pgs_left) * 100ull / pgs),
                 rates > 0 ? eta_s : never_ends,
-                "copies are %s or compared: %llu objects to go, in %u of %u placement groups",
-                rates > 0 ? "made" : "to be made", (unsigned long long)left, pgs_left, pgs);
+                "copies are %s or compared: %s%u of %u placement groups to go",
+                rates > 0 ? "made" : "to be made", objects, pgs_left, pgs);
     else if (map_config(j->map, SETTING_PAUSE_RECOVERY) != 0)
         add_job(j, "recovery", "recovery", PERCENT_UNKNOWN, never_ends,
                 "no copies are made on other disks");
