@@ -1108,7 +1108,7 @@ static void osd_on_scrub_bad(void *arg, const struct store_id *id, uint64_t pg, 
     osd_repair_note(arg, id, pg);
 }
 
-/* Any write may go astray. So data is not moved while fewer copies could mend it, nor while some is to leave. */
+/* Any write may go astray. So data is not moved while fewer copies could mend it, nor while some is to come or leave. */
 static bool osd_may_defrag(void *arg)
 {
     struct osd *o = arg;
@@ -1117,9 +1117,9 @@ static bool osd_may_defrag(void *arg)
         return false;
     list_for_each (pos, &o->ours) {
         const struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
-        if (osd_pg_in_set(pg, o->config.id) &&
-            (!pg->view.active || pg->view.set_count < pg->replicas ||
-             !osd_pg_is_target(pg, o->config.id)))
+        const bool is_member = osd_pg_in_set(pg, o->config.id);
+        if (is_member != osd_pg_is_target(pg, o->config.id) ||
+            (is_member && (!pg->view.active || pg->view.set_count < pg->replicas)))
             return false;
     }
     return true;

@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "base/log.h"
 #include "store/defrag_plan.h"
 
 /*
@@ -56,6 +57,7 @@ struct defrag {
     struct defrag_plan plan;
     uint32_t passes;       /* since the last rest */
     uint64_t writes_then;  /* of others, when that ended */
+    uint64_t bytes_told;   /* to the log */
     uint64_t bucket;       /* of the index */
     uint32_t bucket_looks; /* objects of it that had their turn */
 
@@ -103,7 +105,12 @@ static void defrag_rest(struct defrag *d)
 {
     const uint64_t looks = (d->s->buckets_mask + d->s->objects_count) / DEFRAG_LOOK;
     const uint64_t rest_s = looks * DEFRAG_LOOK_MS * DEFRAG_REST_LOOKS / 1000;
+    const uint64_t moved = d->s->counters.defrag_bytes_total - d->bytes_told;
 
+    if (moved > 0 && !d->s->config.defrags_all)
+        log_info("store", "has defragmented data osd=%u bytes=%llu", d->s->super.osd,
+                 (unsigned long long)moved);
+    d->bytes_told += moved;
     defrag_sleep(d, DEFRAG_RESTING, (rest_s > DEFRAG_REST_S ? rest_s : DEFRAG_REST_S) * NS_PER_S);
 }
 
@@ -426,7 +433,8 @@ static struct defrag *defrag_new(struct store *s)
     d->buf = mem_alloc_aligned(STORE_OBJECT_MAX, STORE_BLOCK);
     task_init(&d->task, defrag_step);
     loop_timer_init(&d->timer, defrag_on_timer);
-    defrag_break_off(d);
+    d->writes_then = UINT64_MAX;
+    defrag_sleep(d, DEFRAG_RESTING, DEFRAG_REST_S * NS_PER_S);
     return d;
 }
 
@@ -441,7 +449,10 @@ void store_defrag_set(struct store *s, uint32_t percent)
         return;
     if (s->defrag == NULL)
         s->defrag = defrag_new(s);
-    if (is_change && loop_timer_is_running(&s->defrag->timer))
+    if (!is_change)
+        return;
+    s->defrag->writes_then = UINT64_MAX;
+    if (loop_timer_is_running(&s->defrag->timer))
         defrag_sleep(s->defrag, s->defrag->state, 0);
 }
 

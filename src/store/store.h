@@ -532,7 +532,7 @@ void store_status(struct store *s, struct store_status *out);
  * has a log device. */
 void store_set_rotating(struct store *s, bool rotates);
 
-/* If it is taken to rotate by now, it joins scattered objects and free space: while others use it, in at most so much of its time.
+/* If it is taken to rotate by now, it joins scattered objects and free space: while others use it, in about so much of its time.
  * 0, as at first: never. It begins an hour after the first call, or at once when a later one changes the share. */
 void store_defrag_set(struct store *s, uint32_t percent);
 

@@ -39,6 +39,7 @@ start
 until_true 60 is_served || fail "not served after the kill"
 cli config set disk.defrag 100% >/dev/null
 until_true 200 has_ended || fail "it does not end: $(metric defragmented_bytes_total) bytes"
+grep -q "has defragmented" "$dir/n.log" || fail "the log does not say it"
 qemu-img compare -q -f raw -F raw "$dir/data" "nbd://$nbd/v" || fail "other data than before"
 echo "$(($(metric defragmented_bytes_total) >> 20)) MiB were moved after the kill"
 kill "$node"

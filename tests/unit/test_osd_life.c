@@ -234,6 +234,17 @@ static void no_data_is_moved_while_a_copy_is_missing(void **state)
     assert_false(may_defrag());
 }
 
+static void who_is_the_missing_copy_moves_no_data(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    world->pg.epoch++;
+    world->pg.set[0] = world->pg.set[--world->pg.set_count];
+    world_publish();
+    world_run(2000);
+    assert_false(map_pg_has(&world->pg, SELF) || may_defrag());
+}
+
 static void who_has_failed_moves_no_data(void **state)
 {
     (void)state;
@@ -440,6 +451,7 @@ int main(void)
         TEST(who_was_declared_dead_and_lives_comes_back_in_another_life),
         TEST(another_life_waits_for_data_that_is_being_moved),
         TEST(no_data_is_moved_while_a_copy_is_missing),
+        TEST(who_is_the_missing_copy_moves_no_data),
         TEST(who_has_failed_moves_no_data),
         TEST(who_is_declared_dead_again_and_again_rests_longer),
         TEST(the_time_that_we_stood_still_makes_no_member_late),
