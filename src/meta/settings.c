@@ -46,8 +46,8 @@ const struct setting settings[SETTINGS] = {
                                 "how much is read from each disk in a second for that"},
     [SETTING_DISK_DEFRAG] = {"disk.defrag", SETTING_PERCENT, true, 10, 1, 100,
                              "about how much of its time a rotating disk that is in use may take "
-                             "to join scattered data; an "
-                             "idle one takes what it needs; with `off`, none does"},
+                             "to join scattered data; an idle one takes what it needs; with "
+                             "`off`, none does"},
     [SETTING_DISK_RESERVE] = {"disk.reserve", SETTING_PERCENT, false, 5, 5, 50,
                               "the part of each disk that clients cannot fill: it is kept for "
                               "recovery"},

@@ -18,8 +18,7 @@ enum {
     DEFRAG_REST_S = 3600, /* at least, and so many times what looking through the index takes: */
     DEFRAG_REST_LOOKS = 16,
     DEFRAG_HELD_MS = 1000,
-    DEFRAG_BAD_MAX =
-        16, /* objects with bad blocks: then the disk is left alone until its next start */
+    DEFRAG_BAD_MAX = 16,     /* objects with bad blocks: then it ends until the next start */
     DEFRAG_SETTLE_MS = 1000, /* after a pass, for its last slots to return */
     DEFRAG_LOOK = 512,       /* buckets and objects that one step looks at */
     DEFRAG_LOOK_MS = 5,
@@ -221,11 +220,7 @@ static void defrag_write_run(struct defrag *d, uint32_t first, uint32_t count)
     defrag_await(d);
     device_asked(s, DEVICE_WRITES, 1);
     loop_op_init(&run->op, defrag_on_written);
-    if (s->logdev != NULL)
-        logdev_write(s->logdev, &run->op, &iov, 1, d->to.slots[first]);
-    else
-        loop_write(s->loop, &run->op, s->file, iov.iov_base, iov.iov_len,
-                   d->to.slots[first] * STORE_BLOCK);
+    device_write(s, &run->op, &iov, 1, d->to.slots[first], false);
 }
 
 static void defrag_write(struct defrag *d)

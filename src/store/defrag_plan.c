@@ -10,11 +10,6 @@ enum {
     BLOCKS_A_GROUP = 32, /* … and one more for so many blocks, as a larger one costs more to move */
 };
 
-static uint64_t groups_of(const struct slots *sl)
-{
-    return (sl->count + SLOTS_GROUP - 1) / SLOTS_GROUP;
-}
-
 static bool plan_has_in_window(const struct defrag_plan *p, uint64_t group)
 {
     return group >= p->window && group < p->window_end;
@@ -40,7 +35,7 @@ static uint64_t plan_window_width(const struct defrag_plan *p, uint64_t groups)
 
 static void plan_choose_window(struct defrag_plan *p, const struct slots *sl)
 {
-    const uint64_t groups = groups_of(sl), width = plan_window_width(p, groups);
+    const uint64_t groups = slots_groups_count(sl), width = plan_window_width(p, groups);
     uint64_t most = SLOTS_GROUP; /* fewer do not make an empty group */
 
     for (uint64_t first = 0; first < groups; first += width) {
@@ -56,7 +51,7 @@ static void plan_choose_window(struct defrag_plan *p, const struct slots *sl)
 void defrag_plan_pass(struct defrag_plan *p, const struct slots *sl)
 {
     p->window = p->window_end = p->empty_groups = 0;
-    for (uint64_t g = 0; g < groups_of(sl); g++)
+    for (uint64_t g = 0; g < slots_groups_count(sl); g++)
         p->empty_groups += sl->groups[g] >= EMPTY_MIN;
     if (p->empty_groups * SLOTS_GROUP < sl->free / 2)
         plan_choose_window(p, sl);
@@ -96,8 +91,11 @@ static uint32_t plan_room(const struct defrag_plan *p, const struct slots *sl, u
 {
     uint32_t room = 0;
 
-    for (uint64_t slot = p->next; slot < p->end && room < most; slot++)
-        room += !slots_is_used(sl, slot);
+    for (uint64_t slot = p->next; room < most; slot++, room++) {
+        slot = slots_next_free(sl, slot, p->end, 1);
+        if (slot == p->end)
+            break;
+    }
     return room;
 }
 
@@ -107,7 +105,7 @@ static bool plan_find_emptiest(const struct defrag_plan *p, const struct slots *
 {
     uint32_t most = 0;
 
-    for (uint64_t g = 0; g < groups_of(sl) && most < SLOTS_GROUP; g++) {
+    for (uint64_t g = 0; g < slots_groups_count(sl) && most < SLOTS_GROUP; g++) {
         if (sl->groups[g] > most && !plan_has_in_window(p, g)) {
             most = sl->groups[g];
             *out = g;
@@ -128,12 +126,12 @@ bool defrag_plan_place(struct defrag_plan *p, struct slots *sl, struct layout *l
     for (uint32_t b = 0; b < l->count; b++) {
         if (!slot_is_real(l->slots[b]))
             continue;
-        if (plan_room(p, sl, 1) == 0) {
-            p->next = further * SLOTS_GROUP;
-            p->end = least_of(p->next + SLOTS_GROUP, sl->count);
+        p->next = slots_next_free(sl, p->next, p->end, 1);
+        if (p->next == p->end) {
+            p->end = least_of((further + 1) * SLOTS_GROUP, sl->count);
+            p->next = slots_next_free(sl, further * SLOTS_GROUP, p->end, 1);
         }
-        while (slots_is_used(sl, p->next))
-            p->next++;
+        check(p->next < p->end);
         slots_mark(sl, p->next, true);
         l->slots[b] = p->next++;
     }

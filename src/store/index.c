@@ -834,7 +834,7 @@ static bool object_is_trimmable(const struct store *s, const struct object *o, u
 
     if (o->gone || o->trimmed || !o->deleted || o->version > floor)
         return false;
-    return x == NULL || (work_is_idle(x) && x->dedups_count == 0 && x->prepared == NULL);
+    return object_is_at_rest(s, o) && (x == NULL || x->dedups_count == 0);
 }
 
 bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg_id)

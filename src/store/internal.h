@@ -417,6 +417,9 @@ uint64_t slots_take_in_row(struct slots *sl);
 void slots_mark(struct slots *sl, uint64_t slot, bool used);          /* must change it */
 void slots_mark_used(struct slots *sl, uint64_t first, uint64_t end); /* all must be free */
 bool slots_is_used(const struct slots *sl, uint64_t slot);
+uint64_t slots_groups_count(const struct slots *sl);
+/* First free slot from `from` on and before `end`, of a group that has at least so many; or `end`. */
+uint64_t slots_next_free(const struct slots *sl, uint64_t from, uint64_t end, uint32_t least);
 void slots_return(struct slots *sl, uint64_t slot);      /* it becomes free, and that is no news */
 bool slots_take_freed(struct slots *sl, uint64_t group); /* was any slot of it? it is forgotten */
 void freed_push(struct freed_queue *q, const struct freed *f);
@@ -544,6 +547,9 @@ struct transfer *transfer_get(struct store *s, enum device_use use);
 /* For store_unanswered_ns(): operations of the device that begin, and one that has ended. */
 void device_asked(struct store *s, enum device_use use, uint32_t ops);
 void device_answered(struct store *s, enum device_use use);
+/* By way of the log device, if there is one. A single part is copied, several stay the caller's. `fua` is for a single one. */
+void device_write(struct store *s, struct loop_op *op, const struct iovec *parts,
+                  uint32_t parts_count, uint64_t slot, bool fua);
 void transfer_read_done(struct loop_op *op);
 void transfer_write_done(struct loop_op *op);
 

@@ -135,15 +135,9 @@ static void batch_on_second(struct loop_op *op)
 static void batch_write(struct batch *b, struct loop_op *op, uint32_t from, uint32_t count,
                         uint64_t slot)
 {
-    struct store *s = b->store;
     const struct iovec iov = {b->buf + (size_t)from * STORE_BLOCK, (size_t)count * STORE_BLOCK};
 
-    if (s->logdev != NULL)
-        logdev_write(s->logdev, op, &iov, 1, slot);
-    else if (b->fua)
-        loop_write_durable(s->loop, op, s->file, iov.iov_base, iov.iov_len, slot * STORE_BLOCK);
-    else
-        loop_write(s->loop, op, s->file, iov.iov_base, iov.iov_len, slot * STORE_BLOCK);
+    device_write(b->store, op, &iov, 1, slot, b->fua);
 }
 
 /* In two writes where the ring's end lies between. */

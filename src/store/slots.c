@@ -35,10 +35,15 @@ static uint32_t slots_rank(uint32_t free)
     return free == 0 ? 0 : free / SLOTS_RANK + 1;
 }
 
+uint64_t slots_groups_count(const struct slots *sl)
+{
+    return (sl->count + SLOTS_GROUP - 1) / SLOTS_GROUP;
+}
+
 /* Of a bitmap with a bit per group. */
 static uint64_t slots_group_words(const struct slots *sl)
 {
-    return ((sl->count + SLOTS_GROUP - 1) / SLOTS_GROUP + 63) / 64;
+    return (slots_groups_count(sl) + 63) / 64;
 }
 
 /* Full groups are not listed. */
@@ -66,9 +71,9 @@ static void slots_sort_group(struct slots *sl, uint64_t group, uint32_t before, 
 
 void slots_init(struct slots *sl, uint64_t count)
 {
-    uint64_t groups = (count + SLOTS_GROUP - 1) / SLOTS_GROUP;
-
     *sl = (struct slots){.count = count, .free = count};
+    const uint64_t groups = slots_groups_count(sl);
+
     sl->words = mem_zalloc(groups * (SLOTS_GROUP / 64) * sizeof(uint64_t));
     sl->groups = mem_zalloc(groups * sizeof(uint16_t));
     sl->freed = mem_zalloc((groups + 63) / 64 * sizeof(uint64_t));
@@ -163,8 +168,7 @@ bool slots_take_freed(struct slots *sl, uint64_t group)
     return freed;
 }
 
-/* First free slot from `from` on and before `end`, of a group that has at least so many; or `end`. */
-static uint64_t slots_next_free(const struct slots *sl, uint64_t from, uint64_t end, uint32_t least)
+uint64_t slots_next_free(const struct slots *sl, uint64_t from, uint64_t end, uint32_t least)
 {
     uint64_t at = from;
 

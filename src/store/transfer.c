@@ -35,6 +35,22 @@ void device_asked(struct store *s, enum device_use use, uint32_t ops)
         wait_begin(&s->for_writes, ops, now);
 }
 
+void device_write(struct store *s, struct loop_op *op, const struct iovec *parts,
+                  uint32_t parts_count, uint64_t slot, bool fua)
+{
+    const uint64_t offset = slot * STORE_BLOCK;
+
+    check(parts_count == 1 || !fua);
+    if (s->logdev != NULL)
+        logdev_write(s->logdev, op, parts, (int)parts_count, slot);
+    else if (parts_count > 1)
+        loop_writev(s->loop, op, s->file, parts, (int)parts_count, offset);
+    else if (fua)
+        loop_write_durable(s->loop, op, s->file, parts->iov_base, parts->iov_len, offset);
+    else
+        loop_write(s->loop, op, s->file, parts->iov_base, parts->iov_len, offset);
+}
+
 void device_answered(struct store *s, enum device_use use)
 {
     const uint64_t now = loop_turn_ns(s->loop);

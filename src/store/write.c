@@ -629,14 +629,7 @@ void writes_submit(struct store *s)
         s->transfers_writing++;
         s->counters.data_transfers_total++;
         loop_op_init(&t->op, transfer_write_done);
-        if (s->logdev != NULL)
-            logdev_write(s->logdev, &t->op, t->parts, (int)t->writes_count, first);
-        else if (w->fua)
-            loop_write_durable(s->loop, &t->op, s->file, t->parts[0].iov_base, t->parts[0].iov_len,
-                               first * STORE_BLOCK);
-        else
-            loop_writev(s->loop, &t->op, s->file, t->parts, (int)t->writes_count,
-                        first * STORE_BLOCK);
+        device_write(s, &t->op, t->parts, t->writes_count, first, w->fua);
     }
 }
 
