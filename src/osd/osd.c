@@ -1108,6 +1108,13 @@ static void osd_on_scrub_bad(void *arg, const struct store_id *id, uint64_t pg, 
     osd_repair_note(arg, id, pg);
 }
 
+/* The map of a node that is cut off stays as it was, but its leases end. */
+static bool osd_pg_is_known_whole(const struct osd_pg *pg)
+{
+    return pg->view.active && pg->view.set_count >= pg->replicas &&
+           (pg->mine ? osd_leased(pg) : osd_grants_end(pg) > loop_turn_ns(pg->osd->loop));
+}
+
 /* Any write may go astray. So data is not moved while fewer copies could mend it, nor while some is to come or leave. */
 static bool osd_may_defrag(void *arg)
 {
@@ -1119,7 +1126,7 @@ static bool osd_may_defrag(void *arg)
         const struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
         const bool is_member = osd_pg_in_set(pg, o->config.id);
         if (is_member != osd_pg_is_target(pg, o->config.id) ||
-            (is_member && (!pg->view.active || pg->view.set_count < pg->replicas)))
+            (is_member && !osd_pg_is_known_whole(pg)))
             return false;
     }
     return true;

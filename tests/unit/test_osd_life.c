@@ -214,6 +214,7 @@ static void another_life_waits_for_data_that_is_being_moved(void **state)
 {
     (void)state;
     activate();
+    grant_leases();
     assert_true(may_defrag());
     world->store_moves = true;
     declare_dead();
@@ -230,7 +231,9 @@ static void no_data_is_moved_while_a_copy_is_missing(void **state)
 {
     (void)state;
     activate();
+    grant_leases();
     lose_osd_3();
+    assert_true(osd_leased(osd_pg_find(world->osd, world->pg.id)));
     assert_false(may_defrag());
 }
 
@@ -245,10 +248,32 @@ static void who_is_the_missing_copy_moves_no_data(void **state)
     assert_false(map_pg_has(&world->pg, SELF) || may_defrag());
 }
 
+static void a_primary_that_is_cut_off_moves_no_data(void **state)
+{
+    (void)state;
+    activate();
+    keep_leases(2 * OSD_LEASE_MS);
+    assert_true(may_defrag());
+    world_run(OSD_LEASE_MS);
+    assert_false(may_defrag());
+}
+
+static void a_member_that_is_cut_off_moves_no_data(void **state)
+{
+    (void)state;
+    world->pg.active = true;
+    follow_osd_2();
+    world_run(2 * OSD_LEASE_MS);
+    assert_false(may_defrag());
+    ask_for_lease(OSD_LEASE_MS, 0);
+    assert_true(may_defrag());
+}
+
 static void who_has_failed_moves_no_data(void **state)
 {
     (void)state;
     activate();
+    grant_leases();
     osd_fail(world->osd, 0, "another node serves this disk");
     assert_false(may_defrag());
 }
@@ -453,6 +478,8 @@ int main(void)
         TEST(no_data_is_moved_while_a_copy_is_missing),
         TEST(who_is_the_missing_copy_moves_no_data),
         TEST(who_has_failed_moves_no_data),
+        TEST(a_primary_that_is_cut_off_moves_no_data),
+        TEST(a_member_that_is_cut_off_moves_no_data),
         TEST(who_is_declared_dead_again_and_again_rests_longer),
         TEST(the_time_that_we_stood_still_makes_no_member_late),
         TEST(who_is_much_slower_than_the_others_leaves_and_comes_back_later),
