@@ -16,10 +16,8 @@ enum {
     OP_AGE_S = 30,
     LOSS_GAP_S = 20, /* between two looks at what power loss would leave */
     FULL_FOR_S = 10, /* after a disk was full, clients may still hear of it */
-    /* Of the whole world, by malloc(): pools, 256 a node; disks that are written all over, 64 a
-     * node; what is not flushed, and disks that were put aside. */
-    MEMORY_MIB_MAX = 416, /* for each OSD */
-    DEFRAG_MIB = 128,     /* moves write all over the simulated disk, and its old images stay */
+    /* Of the whole world, by malloc(), but for what its disks hold. Pools take 256 a node. */
+    MEMORY_MIB_MAX = 352, /* for each OSD */
     CODER_MIB = 112,      /* … and with a coded pool, for what osd_coder_open() reserves */
     LIST_MAX = 4096,      /* of things on their way out: releases, activations given up */
     QUEUED_BYTES_MAX = OSD_WRITES_MAX * STORE_OBJECT_MAX,
@@ -471,14 +469,13 @@ static void check_memory(struct run *r)
     if (end == r->memory_end && r->checks_count % 500 != 0)
         return;
     r->memory_end = end;
-    uint64_t used = mallinfo2().uordblks, spare = sim_spare_bytes();
+    uint64_t used = mallinfo2().uordblks, disks = sim_contents_bytes();
     uint64_t mib =
-        used > spare ? (used - spare) >> 20 : 0; /* a sanitizer's malloc() counts nothing */
+        used > disks ? (used - disks) >> 20 : 0; /* a sanitizer's malloc() counts nothing */
     if (mib > r->result->memory_mib_max)
         r->result->memory_mib_max = mib;
-    if (mib >
-        (MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0u) + (r->has_defrag ? DEFRAG_MIB : 0u)) *
-            r->nodes_count * r->cluster.options.osds)
+    if (mib > (MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0u)) * r->nodes_count *
+                  r->cluster.options.osds)
         run_fail(r, "the world takes %llu MiB", (unsigned long long)mib);
 }
 

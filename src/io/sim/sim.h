@@ -197,8 +197,8 @@ struct sim_page_choice {
 int sim_image_put(struct sim_host *h, const char *path, const struct sim_image *i,
                   const struct sim_page_choice *choices, bool power_loss);
 
-/* What this process has from malloc() for disks of worlds to come. */
-uint64_t sim_spare_bytes(void);
+/* What this process has from malloc() for the contents of disks. */
+uint64_t sim_contents_bytes(void);
 
 /* A running hash over every event: (time, kind, who, how much). sim_trace_note() adds what a test
  * observes. */

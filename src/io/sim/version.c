@@ -26,7 +26,7 @@ struct free_page {
 static struct {
     struct free_page *pages;
     struct sim_version *versions;
-    uint64_t pages_count;       /* of the free ones */
+    uint64_t chunks_count;
     uint8_t *fresh, *fresh_end; /* of the last chunk */
 } memory;
 
@@ -36,12 +36,12 @@ static uint8_t *page_take(void)
 
     if (page != NULL) {
         memory.pages = page->next;
-        memory.pages_count--;
         return (uint8_t *)page;
     }
     if (memory.fresh == memory.fresh_end) {
         memory.fresh = mem_alloc_aligned(CHUNK_BYTES, CHUNK_ALIGN);
         memory.fresh_end = memory.fresh + CHUNK_BYTES;
+        memory.chunks_count++;
         madvise(memory.fresh, CHUNK_BYTES, MADV_HUGEPAGE); /* if it can */
     }
     memory.fresh += SIM_PAGE_BYTES;
@@ -54,12 +54,11 @@ static void page_give(uint8_t *bytes)
 
     page->next = memory.pages;
     memory.pages = page;
-    memory.pages_count++;
 }
 
-uint64_t sim_spare_bytes(void)
+uint64_t sim_contents_bytes(void)
 {
-    return memory.pages_count * SIM_PAGE_BYTES + (uint64_t)(memory.fresh_end - memory.fresh);
+    return memory.chunks_count * CHUNK_BYTES;
 }
 
 struct sim_version *sim_version_new(const uint8_t *content)
