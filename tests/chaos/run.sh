@@ -8,6 +8,7 @@
 #
 # With --logs DIR what everybody said is kept there. With --ec the images of weather are erasure-coded.
 # With --ssd each disk has a log device, in a folder that is made in DIR. With --log self each disk of weather is its own.
+# The kind `defrag` comes only if --kinds names it, and makes all disks rotating ones.
 #
 # Two loads go on meanwhile: one by our client library, one through NBD by qemu-storage-daemon, which
 # reconnects to the same node. What either saw of each block must be linearizable: the checker is
@@ -26,6 +27,7 @@ fi
 . "$here/cluster.sh"
 . "$here/load.sh"
 . "$here/scenarios.sh"
+. "$here/defrag.sh"
 . "$here/weather.sh"
 shift
 minutes=1 seed=$$ scenario=weather outage=600 ec="" ssd="" weather_disk=256M

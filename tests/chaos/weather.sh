@@ -4,7 +4,6 @@
 faults=0
 pool=default
 declare -A by_kind
-pick() { echo $((1 + RANDOM % nodes)); }
 
 # Twenty blocks of what was ever written to the data area of its disk.
 damage() { # K: its node was just killed, and may still have the disk for a moment
@@ -45,7 +44,7 @@ fill_up() {
 
 one() { # KIND
     local kind=$1 a b k s
-    a=$(pick)
+    a=$((1 + RANDOM % nodes))
     b=$(((a - 1 + 1 + RANDOM % (nodes - 1)) % nodes + 1)) # another one
     say "$kind: node $a, node $b"
     case $kind in
@@ -89,6 +88,7 @@ one() { # KIND
         back "$a"
         ;;
     full) fill_up ;;
+    defrag) hit_a_move "$a" "$b" ;;
     servers) # half of the time with writes that cannot end, so that a cache has some
         [ $((RANDOM % 2)) = 0 ] || { cut_both c "$a"; sleep 1; }
         for s in "${!server_of[@]}"; do
@@ -124,10 +124,11 @@ scenario_weather() {
         until_true 20 cli 1 image create "$k" 8M --pool "$pool" || fail "no image"
         cli 1 image set "$k" --iops 500 >/dev/null # or they take all processors
     done
+    [[ $kinds != *defrag* ]] || disks_rotate
     load_machine machine
     load_machine_with_cache cached
     load_client vol
-    load_nbd "$(pick)" served
+    load_nbd $((1 + RANDOM % nodes)) served
     end=$((SECONDS + minutes * 60))
     while [ $SECONDS -lt $end ]; do
         sleep $((1 + RANDOM % 4))
@@ -136,6 +137,7 @@ scenario_weather() {
     done
     heal
     load_off
+    [[ $kinds != *defrag* ]] || judge_moves
     ! grep "are lost" "$dir/cached-server.log" >&2 || fail "the cache has lost writes"
     for kind in "${!by_kind[@]}"; do line="$line${line:+, }\"$kind\": ${by_kind[$kind]}"; done
     note seed "$seed"
