@@ -235,6 +235,7 @@ if(SKERRY_TESTS)
             cli_clients_of cli_print_json image_io_note_is_due)
       target_link_options(simulator PRIVATE LINKER:--wrap=${name}) # tests/sim/tools.c
     endforeach()
+    target_link_options(simulator PRIVATE LINKER:--wrap=code_takes_changes) # tests/sim/coded.c
     # The tests of single rules, with the rules that can be left out: tests/sim/by_rule.sh.
     add_library(marked_archive STATIC $<TARGET_OBJECTS:marked>)
     add_custom_target(rule_tests)

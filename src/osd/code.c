@@ -10,6 +10,13 @@ enum { TABLE_BYTES = 32 }; /* of ISA-L, for each factor */
 
 /* ---- Rows ---- */
 
+bool code_takes_changes(const struct code *c)
+{
+    const uint32_t parities = c->n - c->k;
+
+    return parities == 1 || c->k >= parities + 3;
+}
+
 void code_rows_add(struct code_rows *rows, struct code_rows other)
 {
     if (rows->count == 0 || other.count == 0) {

@@ -38,12 +38,7 @@ static inline uint32_t code_parity_positions(const struct code *c)
 
 /* Is parity changed (E7)? Then scrub cannot make a shard of data anew (parity.c). With one parity it cannot anyway, and
  * to a wide code it is worth that. */
-static inline bool code_takes_changes(const struct code *c)
-{
-    const uint32_t parities = c->n - c->k;
-
-    return parities == 1 || c->k >= parities + 3;
-}
+bool code_takes_changes(const struct code *c);
 
 /* Widens `rows` so that it has `other`, and all between. */
 void code_rows_add(struct code_rows *rows, struct code_rows other);

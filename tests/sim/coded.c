@@ -6,13 +6,25 @@
 #include "tests/sim/disks.h"
 #include "tests/sim/run.h"
 
+static bool is_as_if_wide;
+
+bool real_takes_changes(const struct code *c) __asm__("__real_code_takes_changes");
+bool coded_takes_changes(const struct code *c) __asm__("__wrap_code_takes_changes");
+
+bool coded_takes_changes(const struct code *c)
+{
+    return is_as_if_wide || real_takes_changes(c);
+}
+
 void coded_init(struct run *r)
 {
-    static const struct coded kinds[CODED_KINDS] = {{0, 0}, {2, 1}, {2, 2}, {3, 2}, {5, 1}};
+    static const struct coded kinds[CODED_KINDS] = {{0, 0}, {2, 1}, {2, 2}, {3, 2}, {5, 1}, {3, 2}};
     const uint64_t seed = r->result->seed;
-    const uint64_t usual = seed % 10 == 9 ? 1 + seed / 10 % (CODED_KINDS - 1) : 0;
+    const uint64_t usual = seed % 10 == 9 ? 1 + seed / 10 % CODED_KINDS_USUAL : 0;
+    const uint64_t kind = run_knob(r, KNOB_CODED, usual);
 
-    r->coded = kinds[run_knob(r, KNOB_CODED, usual)];
+    is_as_if_wide = kind == CODED_AS_IF_WIDE;
+    r->coded = kinds[kind];
     if (r->converts != NULL && r->coded.k == 0)
         r->coded = kinds[1 + seed % 2];
     if (r->coded.k + r->coded.m > CLUSTER_FOUNDERS)

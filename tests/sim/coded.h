@@ -5,6 +5,8 @@
  *   2+2   on two disks of each node, with min_size k+1: all faults, as for three replicas
  *   3+2   the same, and the last rows of an object are filled up
  *   5+1   most small writes change the parity, in place of making it anew
+ *
+ * Only by the knob: 3+2 that changes its parities as 8+3 does. There are too few disks for such a code.
  */
 
 #ifndef TESTS_SIM_CODED_H
@@ -13,7 +15,7 @@
 #include "meta/command.h"
 #include "store/store.h"
 
-enum { CODED_KINDS = 5 };
+enum { CODED_KINDS_USUAL = 4, CODED_AS_IF_WIDE, CODED_KINDS };
 
 struct run;
 

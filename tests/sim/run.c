@@ -299,7 +299,9 @@ static void run_under_faults(struct run *r)
         checks_step(r);
         fences_step(r->fences);
         faults_step(r);
+        fabric_step(r);
     }
+    fabric_end(r);
     r->result->weak = !run_counts(r) || sim_now(r->sim) - begin < RUN_S_MIN * NS_PER_S;
     r->result->simulated_ms = (sim_now(r->sim) - begin) / NS_PER_MS;
 }
@@ -686,6 +688,7 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
     workers_init(r);
     run_invite(r);
     coded_init(r);
+    fabric_begin(r);
     upgrade_init(r);
     shares_init(r);
     splits_init(r);

@@ -25,6 +25,7 @@
 
 #include "tests/sim/cluster.h"
 #include "tests/sim/coded.h"
+#include "tests/sim/fabric.h"
 #include "tests/sim/converted.h"
 #include "tests/sim/converts.h"
 #include "tests/sim/copiers.h"
@@ -292,6 +293,7 @@ struct run {
         auditor; /* index of the node whose first worker reads everything; else CLUSTER_FOUNDERS */
     uint32_t audit_next;
 
+    struct fabric fabric;
     struct coded coded;
     uint32_t pool;        /* of all but the images of the workers and the fences */
     uint32_t disks_count; /* of each node */
