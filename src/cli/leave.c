@@ -279,6 +279,29 @@ int cli_osd_remove(struct cli *c, struct problem *p)
     return 0;
 }
 
+/* Pools choose by class and tags, and the class `hdd` also decides how data is laid out. */
+static void say_if_other_kind(struct cli *c, const json_t *old, const char *name)
+{
+    struct problem ignored;
+    json_t *found;
+
+    if (get(c, "osds", name, &found, &ignored) < 0)
+        return;
+    const char *class = cli_text_of(found, "class"), *old_class = cli_text_of(old, "class");
+    if (class[0] != '\0' && (strcmp(class, "hdd") == 0) != (strcmp(old_class, "hdd") == 0))
+        fprintf(stderr,
+                "note: %s seems to be of the class %s, but gets that of the old disk, to serve its "
+                "pools. To change it: skerry osd set %s --class %s\n",
+                name, class, name, class);
+    if (strstr(cli_text_of(old, "tags"), "write-through") != NULL &&
+        strstr(cli_text_of(found, "tags"), "write-through") == NULL)
+        fprintf(stderr,
+                "note: %s gets the tag write-through of the old disk, but needs flushes: writes "
+                "are as safe, and may be slower\n",
+                name);
+    json_decref(found);
+}
+
 /* The new disk gets the data that the old one had for its size, in the same pools. */
 static int take_place(struct cli *c, const json_t *old, const json_t *added, struct problem *p)
 {
@@ -286,6 +309,7 @@ static int take_place(struct cli *c, const json_t *old, const json_t *added, str
     json_t *body = json_pack("{s:s, s:s}", "class", cli_text_of(old, "class"), "tags",
                              cli_text_of(old, "tags"));
 
+    say_if_other_kind(c, old, cli_text_of(added, "name"));
     if (share > 0 && share < 100)
         json_object_set_new(body, "share_percent", json_integer(share));
     if (change(c, "PATCH", "osds", cli_text_of(added, "name"), body, p) < 0)

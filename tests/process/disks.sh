@@ -439,10 +439,13 @@ step_write_cache() {
     attach 93 "$dir/disk.cached"
     attach 94 "$dir/disk.plain"
     echo "write through" >"/sys/class/block/loop$((first + 94))/queue/write_cache"
+    echo 1 >"/sys/class/block/loop$((first + 93))/queue/rotational"
+    echo 0 >"/sys/class/block/loop$((first + 94))/queue/rotational"
     add "$(device 93)" >/dev/null || fail "disk add"
     plain=$(add "$(device 94)") || fail "disk add"
     [ "$("$skerry" -o json osd list | jq -c 'map(select(.tags == "write-through").id)')" = "[$plain]" ] ||
         fail "not that disk alone has the tag"
+    [ "$("$skerry" -o json osd list | jq -c 'map(.class)')" = '["hdd","ssd"]' ] || fail "classes are not found"
     "$skerry" pool create safe --replicas 1 --tag write-through >/dev/null || fail "no pool of such disks"
 }
 
@@ -452,19 +455,21 @@ step_replaced() {
     truncate -s 256M "$dir"/disk.{sound,new}
     fragile 91
     attach 92 "$dir/disk.new"
+    echo 1 >"/sys/class/block/loop$((first + 92))/queue/rotational"
     a=$(add "$dir/disk.sound") || fail "disk add"
     b=$(add "$(device 91)") || fail "disk add"
     "$skerry" pool set default --replicas 2 --min-size 1 --domain osd >/dev/null || fail "pool set"
     "$skerry" osd reweight "osd.$b" 80 >/dev/null || fail "osd reweight"
-    "$skerry" osd set "osd.$b" --class loop --tag old >/dev/null || fail "osd set"
+    "$skerry" osd set "osd.$b" --class loop --tag old,write-through >/dev/null || fail "osd set"
     until_true 60 is_well || fail "there are no two copies"
     "$skerry" image create vol 32M >/dev/null || fail "image create"
     break_it 91
     "$skerry" --dir "$home" bench --fill --verify --yes vol >/dev/null || fail "writes fail though one disk is left"
     until_true 10 has_failed "$b" || fail "nobody knows that its device failed"
-    c=$(timeout 60 "$skerry" -o json osd replace "osd.$b" "$(device 92)" | jq -r .replaced_by) || fail "osd replace"
+    c=$(timeout 60 "$skerry" -o json osd replace "osd.$b" "$(device 92)" 2>"$dir/replace.out" | jq -r .replaced_by) || fail "osd replace"
+    [[ $(cat "$dir/replace.out") == *"class hdd"*"needs flushes"* ]] || fail "it is not said that this is another kind of drive"
     up "$a" "${c#osd.}" || fail "other disks than the two that work"
-    "$skerry" -o json osd list | jq -e ".[] | select(.name == \"$c\") | [.share_percent, .class, .tags] == [80, \"loop\", \"old\"]" >/dev/null ||
+    "$skerry" -o json osd list | jq -e ".[] | select(.name == \"$c\") | [.share_percent, .class, .tags] == [80, \"loop\", \"old,write-through\"]" >/dev/null ||
         fail "it has another share, class or tag"
     until_true 10 is_well || fail "not well with a new disk"
     "$skerry" --dir "$home" bench --pattern read --size 128K --verify --ops 256 vol >/dev/null || fail "other data"
