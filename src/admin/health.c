@@ -78,6 +78,16 @@ const struct health_code health_codes[] = {
      "once, and take from the backup only what cannot be read. In a volume, replace the file or "
      "object. Then hide the message with `skerry health mute DATA_UNREADABLE`; that also hides "
      "further damage to the same images."},
+    {"DATA_DIFFERS", STATUS_WARN,
+     "Within the last day, scrub found an object whose copies or shards do not agree, and could "
+     "not tell for sure which are right. Who reads it may get wrong data without an error. The "
+     "message names all images or volumes that share data with the damaged one.",
+     "A block was wrong before it got its checksum, as by faulty memory; or one of only two disks "
+     "has lost a write.",
+     "The log of a node names the object (\"copies differ\" or \"not fit\"), and the disk if it "
+     "can: test that host's memory. In an image, object N begins at N times the object size of "
+     "`skerry pool show`. Write all of it anew, from a backup. In a volume, compare the files or "
+     "objects with a backup. Then hide the message with `skerry health mute DATA_DIFFERS`."},
     {"CLOCK_SKEW", STATUS_WARN,
      "Clocks of nodes are more than a second apart. A node that is 15 minutes off refuses S3 "
      "signatures, and files get wrong times from it. Data is safe: nodes wait by other clocks.",

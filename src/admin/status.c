@@ -215,6 +215,19 @@ static void status_judge_pg(const struct map *m, const struct map_pool *pool,
         pool->min_size);
 }
 
+/* E12, of one more coded PG. */
+static void status_count_shards(const struct map_pool *pool, uint32_t up, struct status_report *r)
+{
+    const int above_k = (int)up - (int)pool->data_shards, above_min = (int)up - (int)pool->min_size;
+
+    if (r->pgs_coded == 0 || above_k < r->shards_above_k)
+        r->shards_above_k = above_k;
+    if (r->pgs_coded == 0 || above_min < r->shards_above_min_size)
+        r->shards_above_min_size = above_min;
+    r->pgs_coded++;
+    r->pgs_bare += above_k == 0;
+}
+
 static void status_count_pgs(const struct map *m, struct status_report *r)
 {
     struct status_places places;
@@ -232,8 +245,8 @@ static void status_count_pgs(const struct map *m, struct status_report *r)
         counts[state]++;
         r->pgs++;
         r->pgs_active += pg->active;
-        r->pgs_bare +=
-            pool->data_shards != 0 && status_members_up(m, pg, 0).count == pool->data_shards;
+        if (pool->data_shards != 0)
+            status_count_shards(pool, status_members_up(m, pg, 0).count, r);
         if (state < STATUS_PG_ACTIVATING)
             status_judge_pg(m, pool, pg, r);
     }
@@ -591,15 +604,16 @@ static void status_check_losses(const struct status_input *in, struct status_rep
 }
 
 /* Likewise. Which of the images that share data have the block, nobody knows without reading them. */
-static void status_check_unreadable(const struct status_input *in, struct status_report *r)
+static uint32_t status_list_damaged(const struct status_input *in, const char *prefix,
+                                    char images[STATUS_LIST_MAX])
 {
     const struct map *m = in->map;
-    char images[STATUS_LIST_MAX] = "", name[MAP_SUBJECT_MAX];
+    char name[MAP_SUBJECT_MAX];
     uint32_t count = 0;
     uint64_t root;
 
     for (const struct map_setting *t = m->settings; t < m->settings + m->settings_count; t++) {
-        if (!status_is_told(in, t, META_UNREADABLE_SETTING, &root))
+        if (!status_is_told(in, t, prefix, &root))
             continue;
         for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
             if (i->root != root)
@@ -609,6 +623,27 @@ static void status_check_unreadable(const struct status_input *in, struct status
             count++;
         }
     }
+    return count;
+}
+
+static void status_check_differing(const struct status_input *in, struct status_report *r)
+{
+    char images[STATUS_LIST_MAX] = "";
+    const uint32_t count = status_list_damaged(in, META_DIFFERS_SETTING, images);
+
+    if (count == 0)
+        return;
+    struct status_check *c = status_add(r, "DATA_DIFFERS", STATUS_WARN);
+    c->count = count;
+    say(c->message, "disks disagree about data, in one of these or its snapshots: %s", images);
+    say(c->action, "compare it with a backup; see skerry health explain DATA_DIFFERS");
+}
+
+static void status_check_unreadable(const struct status_input *in, struct status_report *r)
+{
+    char images[STATUS_LIST_MAX] = "";
+    const uint32_t count = status_list_damaged(in, META_UNREADABLE_SETTING, images);
+
     if (count == 0)
         return;
     struct status_check *c = status_add(r, "DATA_UNREADABLE", STATUS_WARN);
@@ -880,6 +915,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_schedules(in, out);
     status_check_losses(in, out);
     status_check_unreadable(in, out);
+    status_check_differing(in, out);
     status_check_pauses(in, out);
     status_count_voters(in, out, missing);
     status_check_osds(in->map, out);

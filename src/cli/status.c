@@ -149,6 +149,24 @@ static void print_conversions(const json_t *s)
     }
 }
 
+static void print_spare_shards(const json_t *s)
+{
+    const long data = cli_number_of(s, "spare_shards", "for_data");
+    const long writes = cli_number_of(s, "spare_shards", "for_writes");
+
+    if (!json_is_object(json_object_get(s, "spare_shards")))
+        return;
+    if (data < 0)
+        cli_print_line("shards", STATUS_INDENT, "some data lacks %ld to be computed", -data);
+    else if (writes < 0)
+        cli_print_line("shards", STATUS_INDENT,
+                       "%ld more may fail without loss; some writes wait for %ld to come back",
+                       data, -writes);
+    else
+        cli_print_line("shards", STATUS_INDENT,
+                       "%ld more may fail without loss, %ld while writes go on", data, writes);
+}
+
 static void print_status(const json_t *s)
 {
     bool writable = json_is_true(json_object_get(s, "writable"));
@@ -165,6 +183,7 @@ static void print_status(const json_t *s)
     print_disks(s);
     print_room(s);
     print_data(s);
+    print_spare_shards(s);
     print_recovery(s);
     print_conversions(s);
     print_upgrade(s);

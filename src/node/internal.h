@@ -69,9 +69,10 @@ enum node_osd_outcome {
     NODE_OSD_GONE,   /* it was removed from the cluster, or is another node's now */
 };
 
-/* An OSD tells the cluster of data that is lost (unreadable.c): one thing at a time. */
-struct node_unreadable {
+/* An OSD tells the cluster of data that it cannot mend (damage.c): one thing at a time. */
+struct node_damage {
     atomic_bool is_busy; /* the rest is the control loop's */
+    const char *prefix;  /* of the setting's name */
     uint64_t root;
     struct loop_msg msg;
     struct meta_call call;
@@ -117,7 +118,7 @@ struct node_osd {
     char why[PROBLEM_TEXT_MAX];   /* of the failure */
     sem_t settled;                /* the first outcome has arrived at the control loop */
 
-    struct node_unreadable unreadable;
+    struct node_damage damage;
 
     bool is_closed; /* under osds_lock: it has failed and let go of its disk */
     /* On the control loop: when it was started last, and how often it has failed in a row. */
@@ -289,6 +290,7 @@ bool node_osd_let_go(struct node_osd *o);
 /* The device of an OSD that serves is not there any more. */
 void node_osd_device_gone(struct node_osd *o);
 bool node_osd_on_unreadable(void *osd, uint64_t layer); /* osd_config.unreadable */
+bool node_osd_on_differs(void *osd, uint64_t layer);    /* osd_config.differs */
 
 /* Start every disk that the node directory names. One that cannot be served is logged. */
 int node_osds_start_all(struct node *n, struct problem *p);

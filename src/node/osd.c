@@ -225,6 +225,7 @@ static int osd_open_on_loop(void *arg)
                                 .serving = osd_on_serving,
                                 .failed = osd_on_failed,
                                 .unreadable = node_osd_on_unreadable,
+                                .differs = node_osd_on_differs,
                                 .arg = o};
     disk_class_of(o->path, o->class);
     disk_mark_of(o->path, &o->device);

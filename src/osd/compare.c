@@ -82,6 +82,7 @@ struct osd_compare {
     struct store_cursor cursor;
     struct telling telling;
     struct judging judging;
+    uint64_t untold; /* the layer of the last undecided object, until the cluster is told; or 0 */
     uint32_t suspects_count;
     struct suspect suspects[SUSPECTS_MAX];
 };
@@ -561,6 +562,21 @@ static void judge_sentence(struct osd_compare *c, int right)
     c->osd->counters.differing_objects_total += wrong > 0;
 }
 
+static void compare_tell_cluster(struct osd_compare *c)
+{
+    const struct osd_config *config = &c->osd->config;
+
+    if (c->untold != 0 && (config->differs == NULL || config->differs(config->arg, c->untold)))
+        c->untold = 0;
+}
+
+void osd_compare_tell_undecided(struct osd *o, const struct store_id *id)
+{
+    o->counters.undecided_objects_total++;
+    o->compare->untold = id->image;
+    compare_tell_cluster(o->compare);
+}
+
 static void judge_answers(struct osd_compare *c)
 {
     struct judging *j = &c->judging;
@@ -568,7 +584,7 @@ static void judge_answers(struct osd_compare *c)
 
     if (right == -ENODATA) {
         PROBE(copies_differ, &j->suspect.id);
-        c->osd->counters.undecided_objects_total++;
+        osd_compare_tell_undecided(c->osd, &j->suspect.id);
         log_error(c->osd->name,
                   "copies differ, and nobody can tell which is right object=%llu image=%llu",
                   (unsigned long long)j->suspect.id.object,
@@ -668,6 +684,7 @@ void osd_compare_step(struct osd *o)
 
     /* Also without scrub: it may hold an object, and clients' reads find suspects too. */
     judge_step(c, now);
+    compare_tell_cluster(c);
     if (o->scrub_period_s == 0)
         return;
     if (c->next_ns == 0)

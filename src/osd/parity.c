@@ -72,15 +72,15 @@ static bool parity_judge(struct osd_pg *pg, int wrong)
     if (wrong == CODE_FITS)
         return false;
     PROBE(copies_differ, &p->id);
+    if (wrong == CODE_NOBODY_KNOWS || is_doubtful)
+        osd_compare_tell_undecided(o, &p->id);
     if (wrong == CODE_NOBODY_KNOWS) {
-        o->counters.undecided_objects_total++;
         log_error(
             o->name,
             "shards do not fit together, and nobody can tell which is wrong object=%llu image=%llu",
             object, image);
         return false;
     }
-    o->counters.undecided_objects_total += is_doubtful;
     o->counters.differing_objects_total += !is_doubtful;
     log_error(o->name, "the shard of osd.%u does not fit the others%s object=%llu image=%llu",
               pg->view.holders[wrong], is_doubtful ? ", and is left as it is" : "", object, image);

@@ -1172,6 +1172,8 @@ bool osd_compare_suspect(struct osd_pg *pg, const struct store_id *id);
 bool osd_compare_has_suspects(const struct osd_pg *pg);
 void osd_compare_forget(struct osd *o); /* what was found to differ: it may be of another PG now */
 bool osd_compare_is_quiet(const struct osd *o); /* it waits for nobody */
+/* For the operator, who alone can mend it. */
+void osd_compare_tell_undecided(struct osd *o, const struct store_id *id);
 void osd_compare_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
 
 void osd_parity_step(struct osd *o);

@@ -27,6 +27,9 @@ refused 2 "keeps the number of shards" "${ask[@]}" pool set wide --replicas 4
 refused 2 "pool convert wide" "${ask[@]}" pool set wide --replicas 3
 cli -o json pool show wide | jq -e '.ec == "3+2" and .min_size == 4' >/dev/null || fail "pool show"
 
+says_spare() { cli status | has "^shards  *$1 more may fail without loss, $2 while"; }
+until_true 30 says_spare 1 1 || fail "status does not say how many shards are spare"
+
 # ---- An image, its snapshot, and their room ----
 
 head -c 48M /dev/urandom >"$dir/then"
@@ -70,6 +73,7 @@ for i in 3 4; do
     node_kill $i
     same now kept "without node $i"
     until_true 30 warns || fail "health does not say that 2+1 has no parity left"
+    says_spare 0 0 || fail "status counts a dead node's shards as spare"
     node_restart $i
     until_true 120 is_whole 0 || { cli status; fail "not whole after node $i is back"; }
 done

@@ -413,8 +413,30 @@ static void all_that_share_an_unreadable_block_are_named(void **state)
     w.map.settings = &told;
     w.map.settings_count = 1;
     assert_non_null(strstr(world_judge(&w, "DATA_UNREADABLE")->message, ": vm1, vm3"));
+    assert_null(world_judge(&w, "DATA_DIFFERS"));
     told.until_ms = 1000;
     assert_null(world_judge(&w, "DATA_UNREADABLE"));
+    told = (struct map_setting){.id = 1, .name = "differs.8", .value = "osd.1", .until_ms = 1001};
+    assert_non_null(strstr(world_judge(&w, "DATA_DIFFERS")->message, ": vm2"));
+}
+
+static void the_poorest_group_says_how_many_shards_are_spare(void **state)
+{
+    (void)state;
+    struct world w;
+    world_init(&w);
+    world_judge(&w, NULL);
+    assert_int_equal(w.report.pgs_coded, 0);
+    w.pool.data_shards = 2;
+    w.pool.min_size = 3;
+    world_judge(&w, NULL);
+    assert_true(w.report.shards_above_k == 1 && w.report.shards_above_min_size == 0);
+    w.pgs[0].set_count = 2;
+    world_judge(&w, NULL);
+    assert_true(w.report.shards_above_k == 0 && w.report.shards_above_min_size == -1);
+    world_lose_node(&w, 1);
+    world_judge(&w, NULL);
+    assert_true(w.report.shards_above_k == -1 && w.report.shards_above_min_size == -2);
 }
 
 static void disks_of_this_node_without_room_are_told(void **state)
@@ -885,6 +907,7 @@ int main(void)
         cmocka_unit_test(a_schedule_whose_snapshot_is_overdue_is_told),
         cmocka_unit_test(lost_writes_are_told_for_a_day_if_their_image_is_there),
         cmocka_unit_test(all_that_share_an_unreadable_block_are_named),
+        cmocka_unit_test(the_poorest_group_says_how_many_shards_are_spare),
         cmocka_unit_test(disks_of_this_node_without_room_are_told),
         cmocka_unit_test(disks_of_other_nodes_without_room_are_told),
         cmocka_unit_test(a_log_that_fills_up_is_told),

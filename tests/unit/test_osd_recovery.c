@@ -435,6 +435,15 @@ static void a_move_goes_on_when_what_we_lack_is_judged(void **state)
     assert_non_null(call_to(WIRE_LIST, 3));
 }
 
+static void the_cluster_is_told_of_copies_that_stay_different(void **state)
+{
+    world->osd->config.differs = world_on_unreadable;
+    world->losses_to_refuse = 2;
+    a_move_goes_on_when_what_we_lack_is_judged(state);
+    world_run(200);
+    assert_int_equal(world->losses_told, 1);
+}
+
 static void a_busy_witness_is_told_the_same_again(void **state)
 {
     (void)state;
@@ -976,6 +985,7 @@ int main(void)
         TEST(our_own_mend_replaces_only_what_was_judged),
         TEST(a_move_waits_until_our_older_copy_is_mended),
         TEST(a_move_goes_on_when_what_we_lack_is_judged),
+        TEST(the_cluster_is_told_of_copies_that_stay_different),
         TEST(a_busy_witness_is_told_the_same_again),
         TEST(what_waits_for_its_turn_is_left_to_do),
         TEST(a_pause_holds_the_comparison_and_its_patience),
