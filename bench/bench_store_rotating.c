@@ -13,7 +13,8 @@
  * object is written in sequence twice, which would find its free space joined. A full log device
  * takes writes in bursts, so they are counted from the end of the second pause, when rounds have
  * their size, to that of the last. The figures are the same on every machine. A write comes up to
- * 300 us after the answer to the one before, as over a network. Prints a table.
+ * 300 us after the answer to the one before, as over a network. Prints a table, and fails if a new store with
+ * a log device misses an aim.
  */
 
 #include <stdio.h>
@@ -44,20 +45,21 @@ static const struct work {
     const char *name;
     uint32_t blocks, depth;
     bool has_reader; /* of one whole object after the other, at random */
+    double aim;      /* times the disk alone, for a new store with a log device */
 } works[] = {
-    {"128 KiB in sequence, depth 4", OBJECT_BLOCKS, 4, false},
-    {"128 KiB in sequence, depth 32", OBJECT_BLOCKS, 32, false},
-    {"128 KiB in sequence, depth 128", OBJECT_BLOCKS, 128, false},
-    {"the same beside a reader", OBJECT_BLOCKS, 128, true},
-    {"4 KiB at random, depth 1", 1, 1, false},
-    {"4 KiB at random, depth 8", 1, 8, false},
-    {"4 KiB at random, depth 32", 1, 32, false},
-    {"4 KiB at random, depth 128", 1, 128, false},
+    {"128 KiB in sequence, depth 4", OBJECT_BLOCKS, 4, false, 0.9},
+    {"128 KiB in sequence, depth 32", OBJECT_BLOCKS, 32, false, 0.9},
+    {"128 KiB in sequence, depth 128", OBJECT_BLOCKS, 128, false, 0.9},
+    {"the same beside a reader", OBJECT_BLOCKS, 128, true, 0},
+    {"4 KiB at random, depth 1", 1, 1, false, 0},
+    {"4 KiB at random, depth 8", 1, 8, false, 0},
+    {"4 KiB at random, depth 32", 1, 32, false, 10},
+    {"4 KiB at random, depth 128", 1, 128, false, 0},
 };
 
 static const struct work large_works[] = {
-    {"1 MiB in sequence, depth 4", LARGE_BLOCKS, 4, false},
-    {"1 MiB in sequence, depth 16", LARGE_BLOCKS, 16, false},
+    {"1 MiB in sequence, depth 4", LARGE_BLOCKS, 4, false, 0.9},
+    {"1 MiB in sequence, depth 16", LARGE_BLOCKS, 16, false, 0.9},
 };
 
 struct writer {
@@ -238,7 +240,8 @@ static void open_store(struct loop_file *log, bool is_own_log)
     sim_run_until_true(bench.sim, is_over, NULL, UINT64_MAX / 2);
 }
 
-static void compare(const struct work *work, struct loop_file *raw)
+/* True: it has reached its aim. */
+static bool compare(const struct work *work, struct loop_file *raw)
 {
     const uint64_t writes = RUN_BLOCKS / work->blocks;
 
@@ -254,6 +257,7 @@ static void compare(const struct work *work, struct loop_file *raw)
     bench.raw = NULL;
     printf("| %s | %.0f | %.0f | %.2f | %.0f |\n", work->name, alone, stored, stored / alone,
            (double)bench.longest_ns / NS_PER_MS);
+    return stored >= work->aim * alone;
 }
 
 static bool is_joined(void *arg)
@@ -333,7 +337,8 @@ int main(int argc, char **argv)
         leave_alone();
     printf("| writes a second | the disk alone | the store | times | its longest write, ms "
            "|\n|---|---|---|---|---|\n");
+    uint32_t misses = 0;
     for (uint32_t i = 0; i < (is_large ? COUNT_OF(large_works) : COUNT_OF(works)); i++)
-        compare(is_large ? &large_works[i] : &works[i], raw);
-    return 0;
+        misses += !compare(is_large ? &large_works[i] : &works[i], raw);
+    return misses > 0 && has_log && !is_aged;
 }

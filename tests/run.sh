@@ -224,12 +224,13 @@ if wanted sim; then
         campaign "2 seeds with shards, log devices and vhost, ASan" 600 build-asan --from 1 --count 2 --set coded=3 --set log_devices=1 --set near=1 --set vhost=2
     fi
     if [ $plain = 1 ]; then
-        # These two use one processor, so they come while the process tests use the others.
+        # These three use one processor, so they come while the process tests use the others.
         meanwhile "no operation takes more instructions than before" 600 bench/gate.sh build
+        meanwhile "a log device makes a rotating disk fast" 300 build/bench/bench_store_rotating new log
         campaign "a failing seed is shrunk to what is needed" 300 build --self-test
         campaign "$seeds seeds, and every mark that they must hit" 900 build --from 1 --count "$seeds" --require-marks "$marks"
         campaign "12 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 12 --beyond --seconds 15
-        campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=1
+        campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=2 --require-marks tests/sim/marks.rdma
         campaign "10 seeds with write-back and near reads" 300 build --from 9 --count 10 --set cached=1 --set near=1
         campaign "6 seeds with log devices" 300 build --from 1 --count 6 --set log_devices=1
         campaign "4 seeds with disks that defragment" 300 build --from 1 --count 4 --set defrag=1
@@ -237,6 +238,7 @@ if wanted sim; then
         campaign "4 seeds with 2+1 on disks that rot and lie" 300 build --from 1 --count 4 --set coded=1 --set near=1 --set only=1 \
             --set rotten_blocks=60 --set lost_writes=60 --set gap_ms=1500
         campaign "2 seeds with 3+2 and objects as large as users get" 300 build --from 1 --count 2 --set coded=3 --set object_kib=512
+        campaign "3 seeds with two parities that are changed" 300 build --from 1 --count 3 --set coded=5 --require-marks tests/sim/marks.changes
         campaign "6 seeds with conversions" 300 build --from 10 --count 6 --set converts=1 --require-marks tests/sim/marks.converts
         campaign "4 seeds with copies in the background" 300 build --from 1 --count 4 --set copies=1 --require-marks tests/sim/marks.copies
         campaign "3 seeds with vhost, twice" 300 build --from 1 --count 3 --set vhost=1 --twice --require-marks tests/sim/marks.vhost
@@ -340,6 +342,7 @@ if wanted process; then
         start "certificates are replaced, and thieves are shut out" 300 tests/process/rotate.sh build
         start "the cluster in a browser" 300 tests/process/dashboard.sh build
         start "virtual machines, as the manual starts them" 600 tests/process/vm.sh build
+        start "fio in a virtual machine, while its server and nodes are killed" 600 tests/process/vm_fio.sh build
         start "tokens for one join" 600 tests/process/tokens.sh build
         start "pools change" 600 tests/process/pools.sh build
         start "a pool that is down stops no other" 600 tests/process/pool_down.sh build

@@ -2,13 +2,14 @@
 # A small Linux guest, emulated in software, for what only a kernel of its own can test: it boots, runs a script as root
 # and prints what that prints; then all of it is gone.
 #
-#   tests/process/guest.sh [--seconds N] [--files DIR] [--host BASE] SCRIPT
+#   tests/process/guest.sh [--seconds N] [--files DIR] [--host BASE] [--qemu WORDS] SCRIPT
 #   tests/process/guest.sh --prepare
 #
 #   --seconds N   it is ended after that (default 300)
 #   --files DIR   what is in DIR is in /x there
 #   --host BASE   lines that the guest writes to /dev/host come out of the FIFO BASE.out; what is written into BASE.in
 #                 it can read there
+#   --qemu WORDS  more options for QEMU; its memory is 1 GiB
 #   --prepare     only make what is kept between runs: kernel and root file system, from Debian's packages, in
 #                 $SKERRY_GUEST_DIR (default /var/tmp/skerry-guest-UID)
 #
@@ -37,12 +38,13 @@ skip() {
     exit 77
 }
 
-seconds=300 files="" host="" script=""
+seconds=300 files="" host="" script="" more=()
 while [ $# -gt 0 ]; do
     case $1 in
     --seconds) seconds=$2 && shift ;;
     --files) files=$2 && shift ;;
     --host) host=$2 && shift ;;
+    --qemu) read -r -a more <<<"$2" && shift ;;
     --prepare) script=- ;;
     *) script=$1 ;;
     esac
@@ -190,7 +192,7 @@ qemu-system-x86_64 -M q35,usb=off,sata=off,smbus=off -accel tcg,thread=multi,tb-
     -append "console=ttyS0 quiet loglevel=5 panic=-1 no_timer_check mitigations=off audit=0 nokaslr tsc=unstable net.ifnames=0" \
     -serial "file:$dir/console" -drive "file=$kept/root.img,format=raw,if=virtio,readonly=on,file.locking=off" \
     -netdev user,id=net,ipv6=off -device virtio-net-pci,netdev=net,romfile= -device virtio-rng-pci \
-    -device virtio-serial-pci "${ports[@]}" </dev/null 2>"$dir/errors" &
+    -device virtio-serial-pci "${ports[@]}" "${more[@]}" </dev/null 2>"$dir/errors" &
 qemu=$!
 for _ in $(seq $((seconds * 5))); do
     kill -0 $qemu 2>/dev/null || break

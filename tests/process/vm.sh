@@ -16,7 +16,7 @@ kept=${SKERRY_GUEST_DIR:-/var/tmp/skerry-guest-$(id -u)}
 demo_start --size 1G
 cli() { "$skerry" --admin "$(of 1 admin)" "$@"; }
 address=$(of 0 nbd)
-for name in drive served proxmox libvirt device short fast; do cli image create "$name" 64M >/dev/null; done
+for name in drive served proxmox libvirt device short fast shared; do cli image create "$name" 64M >/dev/null; done
 
 # lines SED NAME [HOST]: what that makes of the page, for an image of this demo.
 lines() {
@@ -38,12 +38,12 @@ serve() {
     until_true 20 grep -q "served at" "$dir/$1.out" || fail "$1 is not served"
 }
 
-serve_fast() {
-    : >"$dir/fast.out"
-    "$skerry" --dir "$(of 1 dir)" vhost fast "$dir/vm/fast.sock" >"$dir/fast.out" 2>>"$dir/fast.log" &
-    server[fast]=$!
+serve_fast() { # IMAGE
+    : >"$dir/$1.out"
+    setpriv --regid nogroup --clear-groups "$skerry" --dir "$(of 1 dir)" vhost "$1" "$dir/vm/$1.sock" >"$dir/$1.out" 2>>"$dir/$1.log" &
+    server[$1]=$!
     pids+=($!)
-    until_true 20 grep -q "served at" "$dir/fast.out" || fail "fast is not served"
+    until_true 20 grep -q "served at" "$dir/$1.out" || fail "$1 is not served"
 }
 
 # ---- A small guest, in whose disk all is at stake ----
@@ -78,7 +78,8 @@ pids+=($!)
 
 # ---- QEMU with a disk that is no NBD client ----
 
-serve_fast
+serve_fast fast
+serve_fast shared
 fast=$(sed -n "s/^qemu-system-x86_64 … -m 4G //p" "$faster" |
     sed "s/size=4G/size=256M/; s,/run/skerry-map/vm1,$dir/vm/fast,")
 [ -n "$fast" ] || fail "the page has no line for QEMU"
@@ -118,11 +119,10 @@ $(lines "s/^<domain type='kvm'/<domain type='qemu'/p" "$1")
 </domain>
 DOMAIN
 }
-domain libvirt "" "$(lines '/<qemu:commandline>/,/<\/qemu:commandline>/p' libvirt)"
+domain libvirt "$(page=$faster lines '/<disk type/,/<\/disk>/p' shared)" \
+    "$(page=$faster lines '/<memoryBacking>/,/<\/memoryBacking>/p' shared
+        lines '/<qemu:commandline>/,/<\/qemu:commandline>/p' libvirt | sed s/bootindex=1/bootindex=2/)"
 virt-xml-validate "$dir/vm/libvirt.xml" domain >"$dir/validate.out" 2>&1 || fail "libvirt's schema knows no such domain"
-sed -n "/^<domain/,/^<.domain/p" "$faster" |
-    sed "s,^  …,<name>fast</name><memory>1</memory><os><type>hvm</type></os>," >"$dir/vm/faster.xml"
-virt-xml-validate "$dir/vm/faster.xml" domain >"$dir/validate.out" 2>&1 || fail "libvirt's schema knows no such disk"
 domain newer "$(lines '/<disk type/,/<\/disk>/p' newer)" ""
 until_true 60 virsh_ version || fail "libvirt does not start"
 virsh_ create "$dir/vm/libvirt.xml" || fail "libvirt does not take the page's lines"
@@ -131,7 +131,7 @@ virsh_ define "$dir/vm/newer.xml" || fail "libvirt does not take the page's disk
 # ---- Their node is away for a while ----
 
 says() { grep -aq "^$2" "$dir/vm/$1.log"; }
-for name in "qemu /dev/vda" "qemu /dev/vdb" "qemu /dev/vdc" "libvirt /dev/vda" "device /mnt/file" "fast /dev/vda"; do
+for name in "qemu /dev/vda" "qemu /dev/vdb" "qemu /dev/vdc" "libvirt /dev/vda" "libvirt /dev/vdb" "device /mnt/file" "fast /dev/vda"; do
     until_true 200 says "${name% *}" "wrote 3 ${name#* }" || fail "$name: the guest does not write"
 done
 used() { cli -o json osd list | jq 'map(.used_bytes // 0) | add'; }
@@ -142,7 +142,8 @@ sleep 7
 node_restart 0
 serve served
 serve libvirt
-serve_fast
+serve_fast fast
+serve_fast shared
 for name in qemu libvirt device fast; do
     until_true 200 says "$name" over || { cat "$dir/vm/$name.log" >&2; fail "$name: the guest does not go on"; }
     ! says "$name" error || { cat "$dir/vm/$name.log" >&2; fail "$name: the guest has seen errors"; }
@@ -150,4 +151,4 @@ done
 is_free() { [ "$(used)" -lt 500000 ]; }
 until_true 30 is_free || fail "$(used) bytes of what the guests have discarded are still in use"
 demo_stop
-echo "6 images were written on when what served them was back"
+echo "8 images were written on when what served them was back"
