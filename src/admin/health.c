@@ -79,15 +79,17 @@ const struct health_code health_codes[] = {
      "object. Then hide the message with `skerry health mute DATA_UNREADABLE`; that also hides "
      "further damage to the same images."},
     {"DATA_DIFFERS", STATUS_WARN,
-     "Within the last day, scrub found an object whose copies or shards do not agree, and could "
-     "not tell for sure which are right. Who reads it may get wrong data without an error. The "
-     "message names all images or volumes that share data with the damaged one.",
+     "Within the last 15 days, scrub found an object whose copies or shards did not agree, and "
+     "could not tell for sure which were right. Who reads it may get wrong data without an error. "
+     "The message names all images or volumes that share data with the damaged one.",
      "A block was wrong before it got its checksum, as by faulty memory; or one of only two disks "
-     "has lost a write.",
-     "The log of a node names the object (\"copies differ\" or \"not fit\"), and the disk if it "
-     "can: test that host's memory. In an image, object N begins at N times the object size of "
-     "`skerry pool show`. Write all of it anew, from a backup. In a volume, compare the files or "
-     "objects with a backup. Then hide the message with `skerry health mute DATA_DIFFERS`."},
+     "has lost a write. The nodes' logs have an error for each such object, with the disk if it is "
+     "known.",
+     "Check the data, and that of its snapshots, against a backup or checksums of your own. "
+     "Restore it into a new image or volume: the message goes when the old ones are gone. Do so "
+     "before `skerry pool convert` or `skerry image copy`, whose copies keep wrong data and not "
+     "the warning. Test the hosts' memory. `skerry health mute DATA_DIFFERS --for 15d` hides the "
+     "message, and further damage to the same images."},
     {"CLOCK_SKEW", STATUS_WARN,
      "Clocks of nodes are more than a second apart. A node that is 15 minutes off refuses S3 "
      "signatures, and files get wrong times from it. Data is safe: nodes wait by other clocks.",

@@ -220,11 +220,11 @@ static void status_count_shards(const struct map_pool *pool, uint32_t up, struct
 {
     const int above_k = (int)up - (int)pool->data_shards, above_min = (int)up - (int)pool->min_size;
 
-    if (r->pgs_coded == 0 || above_k < r->shards_above_k)
+    if (!r->knows_shards || above_k < r->shards_above_k)
         r->shards_above_k = above_k;
-    if (r->pgs_coded == 0 || above_min < r->shards_above_min_size)
+    if (!r->knows_shards || above_min < r->shards_above_min_size)
         r->shards_above_min_size = above_min;
-    r->pgs_coded++;
+    r->knows_shards = true;
     r->pgs_bare += above_k == 0;
 }
 
@@ -824,6 +824,7 @@ static void status_judge_writable(const struct status_input *in, const char *mis
         say(r->writable_why, "every placement group is active%s",
             r->osds_full > 0 ? ", but full disks only accept overwrites" : "");
     }
+    r->knows_shards = r->knows_shards && status_find(r, "NO_QUORUM") == NULL;
     status_check_parity(r);
     if (r->pgs_degraded > 0) {
         struct status_check *c = status_add(r, "PG_DEGRADED", STATUS_WARN);

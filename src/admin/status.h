@@ -82,7 +82,7 @@ struct status_report {
     uint32_t nodes_new, osds_new; /* never started; counted nowhere else */
     uint32_t blocked_pool;        /* that has all PGs with too few copies; 0: none, or several */
     uint32_t pgs, pgs_active, pgs_whole, pgs_misplaced, pgs_degraded, pgs_blocked;
-    uint32_t pgs_coded;
+    bool knows_shards; /* there are coded PGs, and a quorum that tells which disks are up */
     int shards_above_k, shards_above_min_size; /* that are up: the least of these PGs */
     uint32_t pgs_bare;       /* coded ones that have just enough shards up to be read */
     uint32_t pgs_activating; /* those of the blocked that have enough copies up */

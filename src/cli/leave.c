@@ -288,10 +288,11 @@ static void say_if_other_kind(struct cli *c, const json_t *old, const char *name
     if (get(c, "osds", name, &found, &ignored) < 0)
         return;
     const char *class = cli_text_of(found, "class"), *old_class = cli_text_of(old, "class");
-    if (class[0] != '\0' && (strcmp(class, "hdd") == 0) != (strcmp(old_class, "hdd") == 0))
+    if (class[0] != '\0' && old_class[0] != '\0' &&
+        (strcmp(class, "hdd") == 0) != (strcmp(old_class, "hdd") == 0))
         fprintf(stderr,
-                "note: %s seems to be of the class %s, but gets that of the old disk, to serve its "
-                "pools. To change it: skerry osd set %s --class %s\n",
+                "note: %s seems to be of the class %s, but gets that of the old disk. If no pool "
+                "asks for that: skerry osd set %s --class %s\n",
                 name, class, name, class);
     if (strstr(cli_text_of(old, "tags"), "write-through") != NULL &&
         strstr(cli_text_of(found, "tags"), "write-through") == NULL)

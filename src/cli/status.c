@@ -2,6 +2,7 @@
  * cron. */
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <time.h>
 #include <unistd.h>
@@ -151,20 +152,14 @@ static void print_conversions(const json_t *s)
 
 static void print_spare_shards(const json_t *s)
 {
-    const long data = cli_number_of(s, "spare_shards", "for_data");
-    const long writes = cli_number_of(s, "spare_shards", "for_writes");
+    const long above_k = cli_number_of(s, "spare_shards", "above_k");
+    const long above_min = cli_number_of(s, "spare_shards", "above_min_size");
 
     if (!json_is_object(json_object_get(s, "spare_shards")))
         return;
-    if (data < 0)
-        cli_print_line("shards", STATUS_INDENT, "some data lacks %ld to be computed", -data);
-    else if (writes < 0)
-        cli_print_line("shards", STATUS_INDENT,
-                       "%ld more may fail without loss; some writes wait for %ld to come back",
-                       data, -writes);
-    else
-        cli_print_line("shards", STATUS_INDENT,
-                       "%ld more may fail without loss, %ld while writes go on", data, writes);
+    cli_print_line("shards", STATUS_INDENT, "at worst, %ld %s; %ld %s min_size", labs(above_k),
+                   above_k < 0 ? "too few are up to read the data" : "more may fail without loss",
+                   labs(above_min), above_min < 0 ? "below" : "above");
 }
 
 static void print_status(const json_t *s)

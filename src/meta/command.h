@@ -289,7 +289,7 @@ uint64_t meta_token_kept_ms(uint64_t token);
 #define META_COPY_SETTING "copied."
 /* With the number of a root: for a day, that no disk has given back a block of its images. */
 #define META_UNREADABLE_SETTING "unreadable."
-/* … that copies or shards of one do not agree. */
+/* … for 15 days, that copies or shards of one do not agree. */
 #define META_DIFFERS_SETTING "differs."
 /* With the number of an image: for a day, where cached writes to it were lost. */
 #define META_LOSS_SETTING "lost."

@@ -11,19 +11,20 @@
 #include "base/layer.h"
 #include "meta/level.h"
 
-enum { SHOWN_MS = 24 * 3600 * 1000, RENEWED_MS = 3600 * 1000 };
+enum { DAY_MS = 24 * 3600 * 1000, RENEWED_MS = 3600 * 1000 };
+enum { DIFFERS_DAYS = 15 }; /* only scrub finds it again, usually within 14 */
 
 static void on_told(struct meta_call *call)
 {
     atomic_store(&container_of(call, struct node_damage, call)->is_busy, false);
 }
 
-static bool is_news(const struct map *m, const char *name, uint64_t now_ms)
+static bool is_news(const struct map *m, const char *name, uint64_t until_ms)
 {
     if (m == NULL || m->level < META_LEVEL_SETTINGS)
         return false;
     const struct map_setting *shown = map_setting(m, name);
-    return shown == NULL || shown->until_ms + RENEWED_MS < now_ms + SHOWN_MS;
+    return shown == NULL || shown->until_ms + RENEWED_MS < until_ms;
 }
 
 static void tell_on_control(struct loop_msg *msg)
@@ -31,7 +32,7 @@ static void tell_on_control(struct loop_msg *msg)
     struct node_osd *o = container_of(msg, struct node_osd, damage.msg);
     struct node_damage *d = &o->damage;
     struct meta_access *access = meta_access(o->node->meta);
-    const uint64_t now_ms = loop_wall_ms(o->node->control.loop);
+    const uint64_t until_ms = loop_wall_ms(o->node->control.loop) + d->shown_days * DAY_MS;
 
     snprintf(d->name, sizeof(d->name), "%s%" PRIu64, d->prefix, d->root);
     snprintf(d->where, sizeof(d->where), "osd.%u", o->id);
@@ -40,22 +41,23 @@ static void tell_on_control(struct loop_msg *msg)
         .command = {.kind = META_SETTING_SET,
                     .name = d->name,
                     .value = d->where,
-                    .until = now_ms + SHOWN_MS},
+                    .until = until_ms},
         .done = on_told,
     };
-    if (is_news(meta_map(o->node->meta), d->name, now_ms))
+    if (is_news(meta_map(o->node->meta), d->name, until_ms))
         access->submit(access, &d->call);
     else
         on_told(&d->call);
 }
 
-static bool damage_tell(struct node_osd *o, const char *prefix, uint64_t layer)
+static bool damage_tell(struct node_osd *o, const char *prefix, uint64_t shown_days, uint64_t layer)
 {
     struct node_damage *d = &o->damage;
 
     if (atomic_exchange(&d->is_busy, true))
         return false;
     d->prefix = prefix;
+    d->shown_days = shown_days;
     d->root = store_layer_root(layer);
     d->msg.run = tell_on_control;
     loop_post(o->node->control.loop, &d->msg);
@@ -64,10 +66,10 @@ static bool damage_tell(struct node_osd *o, const char *prefix, uint64_t layer)
 
 bool node_osd_on_unreadable(void *osd, uint64_t layer)
 {
-    return damage_tell(osd, META_UNREADABLE_SETTING, layer);
+    return damage_tell(osd, META_UNREADABLE_SETTING, 1, layer);
 }
 
 bool node_osd_on_differs(void *osd, uint64_t layer)
 {
-    return damage_tell(osd, META_DIFFERS_SETTING, layer);
+    return damage_tell(osd, META_DIFFERS_SETTING, DIFFERS_DAYS, layer);
 }

@@ -73,7 +73,7 @@ enum node_osd_outcome {
 struct node_damage {
     atomic_bool is_busy; /* the rest is the control loop's */
     const char *prefix;  /* of the setting's name */
-    uint64_t root;
+    uint64_t root, shown_days;
     struct loop_msg msg;
     struct meta_call call;
     char name[META_NAME_MAX], where[24];

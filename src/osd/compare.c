@@ -577,6 +577,21 @@ void osd_compare_tell_undecided(struct osd *o, const struct store_id *id)
     compare_tell_cluster(o->compare);
 }
 
+/* As many have something else under the same version. They are made equal all the same, or reads would differ. */
+static bool judge_is_tied(const struct judging *j, int right)
+{
+    const bool is_ours = right == (int)j->legs_count;
+    const uint64_t version = is_ours ? j->version : j->legs[right].version;
+    const uint64_t digest = is_ours ? j->digest : j->legs[right].digest;
+
+    for (const struct compare_leg *leg = j->legs; leg < j->legs + j->legs_count; leg++) {
+        if (leg->version == version && leg->digest != digest &&
+            judge_votes(j, leg->digest) == judge_votes(j, digest))
+            return true;
+    }
+    return false;
+}
+
 static void judge_answers(struct osd_compare *c)
 {
     struct judging *j = &c->judging;
@@ -593,6 +608,8 @@ static void judge_answers(struct osd_compare *c)
     } else if (right < 0) {
         judge_end(c, false);
     } else {
+        if (judge_is_tied(j, right))
+            osd_compare_tell_undecided(c->osd, &j->suspect.id);
         judge_sentence(c, right);
     }
 }

@@ -50,7 +50,7 @@ struct osd_config {
     /* Optional, likewise: no member gives back an object of this layer. It may be said very often.
      * False: say it again later. */
     bool (*unreadable)(void *arg, uint64_t layer);
-    /* The same, if copies or shards of an object do not agree and are left as they are. */
+    /* The same, if copies or shards of an object do not agree, and it is not sure which are right. */
     bool (*differs)(void *arg, uint64_t layer);
     void *arg;
 };

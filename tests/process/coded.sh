@@ -22,13 +22,12 @@ refused 2 "min_size is 3 to 5" "${ask[@]}" pool create none --ec 3+2 --min-size 
 refused 1 "see classes and tags" "${ask[@]}" pool create none --ec 2+1 --class hhd
 refused 1 "6 are needed for as many shards" "${ask[@]}" pool create none --ec 4+2
 cli pool create wide --ec 3+2 --pgs 16 | grep -q "Nothing is lost with any 2" || fail "it is not said what 3+2 survives"
+says_spare() { cli status | has "^shards  *at worst, $1 more may fail without loss; $2 above min_size"; }
+until_true 60 says_spare 2 1 || fail "status does not say how many shards are spare"
 cli pool create narrow --ec 2+1 --pgs 16 | grep -q "one more bad disk" || fail "2+1 comes without a warning"
 refused 2 "keeps the number of shards" "${ask[@]}" pool set wide --replicas 4
 refused 2 "pool convert wide" "${ask[@]}" pool set wide --replicas 3
 cli -o json pool show wide | jq -e '.ec == "3+2" and .min_size == 4' >/dev/null || fail "pool show"
-
-says_spare() { cli status | has "^shards  *$1 more may fail without loss, $2 while"; }
-until_true 30 says_spare 1 1 || fail "status does not say how many shards are spare"
 
 # ---- An image, its snapshot, and their room ----
 

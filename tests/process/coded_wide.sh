@@ -37,7 +37,7 @@ same "from the shards that were made anew"
 node_restart 3
 until_true 120 is_whole 0 || { cli status; fail "not whole after node 3 is back"; }
 
-# ---- A disk with a log device takes the place of one, and another is emptied ----
+# ---- A disk with a log device takes the place of one, and is emptied. Each disk has a shard of the wide code ----
 
 cli pool create narrow --ec 4+2 --domain osd --pgs 1 >/dev/null
 cli image create w 8M --pool narrow >/dev/null
@@ -47,11 +47,13 @@ mkdir "$dir/ssd"
 timeout 200 "$skerry" --admin "$(of 0 admin)" osd replace osd.6 "$(of 0 dir)/disk-e" --size 256M --log "$dir/ssd" >/dev/null ||
     fail "osd replace"
 cli -o json osd list | jq -e '.[-1].log != null and all(.[]; .id != 6)' >/dev/null || fail "the new disk has no log device"
-same "after a disk was replaced"
 cli disk add "$(of 0 dir)/disk-f" --size 256M >/dev/null
 timeout 200 "$skerry" --admin "$(of 0 admin)" osd drain osd.21 >/dev/null || fail "osd drain"
 until_true 60 cli osd remove osd.21 || fail "the disk is not empty"
-same "after a disk was emptied"
+node_kill 4
+same "after shards have moved, without four others"
+node_restart 4
+until_true 120 is_whole 0 || fail "not whole after shards have moved"
 
 # ---- Shards are wrong, beside other writes: to add the polynomial of a crc does not change that ----
 

@@ -426,7 +426,7 @@ static void the_poorest_group_says_how_many_shards_are_spare(void **state)
     struct world w;
     world_init(&w);
     world_judge(&w, NULL);
-    assert_int_equal(w.report.pgs_coded, 0);
+    assert_false(w.report.knows_shards);
     w.pool.data_shards = 2;
     w.pool.min_size = 3;
     world_judge(&w, NULL);
@@ -437,6 +437,10 @@ static void the_poorest_group_says_how_many_shards_are_spare(void **state)
     world_lose_node(&w, 1);
     world_judge(&w, NULL);
     assert_true(w.report.shards_above_k == -1 && w.report.shards_above_min_size == -2);
+    assert_true(w.report.knows_shards);
+    w.raft.leader = 0;
+    world_judge(&w, NULL);
+    assert_false(w.report.knows_shards);
 }
 
 static void disks_of_this_node_without_room_are_told(void **state)

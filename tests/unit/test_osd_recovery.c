@@ -444,6 +444,29 @@ static void the_cluster_is_told_of_copies_that_stay_different(void **state)
     assert_int_equal(world->losses_told, 1);
 }
 
+static uint64_t undecided_if_the_other_has(uint64_t version)
+{
+    begin_a_move(osd_version(4, 2));
+    for (int told_then_judged = 0; told_then_judged < 2; told_then_judged++) {
+        answer_digest(2, version, 77);
+        world_run(50);
+    }
+    assert_int_equal(world->osd->counters.differing_objects_total, 1);
+    return world->osd->counters.undecided_objects_total;
+}
+
+static void a_tie_of_two_copies_is_told(void **state)
+{
+    (void)state;
+    assert_int_equal(undecided_if_the_other_has(osd_version(4, 2)), 1);
+}
+
+static void an_older_copy_is_no_tie(void **state)
+{
+    (void)state;
+    assert_int_equal(undecided_if_the_other_has(osd_version(4, 1)), 0);
+}
+
 static void a_busy_witness_is_told_the_same_again(void **state)
 {
     (void)state;
@@ -985,6 +1008,8 @@ int main(void)
         TEST(our_own_mend_replaces_only_what_was_judged),
         TEST(a_move_waits_until_our_older_copy_is_mended),
         TEST(a_move_goes_on_when_what_we_lack_is_judged),
+        TEST(a_tie_of_two_copies_is_told),
+        TEST(an_older_copy_is_no_tie),
         TEST(the_cluster_is_told_of_copies_that_stay_different),
         TEST(a_busy_witness_is_told_the_same_again),
         TEST(what_waits_for_its_turn_is_left_to_do),
