@@ -337,8 +337,13 @@ int main(int argc, char **argv)
         leave_alone();
     printf("| writes a second | the disk alone | the store | times | its longest write, ms "
            "|\n|---|---|---|---|---|\n");
-    uint32_t misses = 0;
-    for (uint32_t i = 0; i < (is_large ? COUNT_OF(large_works) : COUNT_OF(works)); i++)
-        misses += !compare(is_large ? &large_works[i] : &works[i], raw);
-    return misses > 0 && has_log && !is_aged;
+    bool has_missed = false;
+    for (uint32_t i = 0; i < (is_large ? COUNT_OF(large_works) : COUNT_OF(works)); i++) {
+        const struct work *work = is_large ? &large_works[i] : &works[i];
+        if (compare(work, raw) || !has_log || is_aged)
+            continue;
+        fprintf(stderr, "FAILED: %s: less than %.1f times the disk alone\n", work->name, work->aim);
+        has_missed = true;
+    }
+    return has_missed;
 }

@@ -1,6 +1,6 @@
 #!/bin/bash
 # QEMU's guest runs fio with verification on two queues of a disk of `skerry vhost`. The server and nodes are killed while
-# its writes are in flight. Then the disk grows.
+# its requests are in flight. Then the disk grows.
 #
 #   tests/process/vm_fio.sh BUILD_DIR [KILLS]
 # shellcheck source=tests/process/lib.sh
@@ -11,7 +11,10 @@ here=$(dirname "$0") kills=${2:-2}
 
 demo_start --size 1G
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
-cli image create vm 32M >/dev/null
+# With one copy, some requests wait for a dead node while later ones are answered. Only the inflight buffer then tells the
+# next server which: of answers in order, the ring itself tells.
+cli pool create single --replicas 1 --pgs 16 >/dev/null
+cli image create vm 32M --pool single >/dev/null
 serve() {
     : >"$dir/server.out"
     "$skerry" --dir "$(of 0 dir)" vhost vm "$dir/vm.sock" >"$dir/server.out" 2>>"$dir/server.log" &
@@ -26,6 +29,7 @@ cp "$(command -v fio)" "$dir/x"
 ldd "$dir/x/fio" | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | xargs cp -L -t "$dir/x/lib"
 machine=(-smp 2 -object "memory-backend-memfd,id=memory,size=1G,share=on" -machine memory-backend=memory
     -chardev "socket,id=vm,path=$dir/vm.sock,reconnect=1" -device "vhost-user-blk-pci,chardev=vm,addr=0x10")
+: >"$dir/guest.log"
 "$here/guest.sh" --seconds $((300 + 100 * kills)) --files "$dir/x" --qemu "${machine[*]}" "$here/vm_guest/fio.sh" >"$dir/guest.log" 2>&1 &
 guest=$!
 pids+=("$guest")
@@ -40,18 +44,14 @@ says() {
     done
 }
 
-# With a limit, writes wait in the server. So it has taken some that it has not answered when it dies.
 for ((kill = 0; kill < kills; kill++)); do
     says "^verified"
-    cli image set vm --iops 100 >/dev/null
-    says "^writes in flight: [4-6][0-9]"
     node_kill $((1 + kill % 2))
+    says "^requests wait"
     kill -KILL "$server"
     wait "$server" 2>/dev/null || true
     serve
     node_restart $((1 + kill % 2))
-    until_true 60 cli image set vm --iops none || fail "the limit stays"
-    until_true 120 is_whole 0 || fail "not whole after a kill"
 done
 cli image resize vm 64M >/dev/null
 wait "$guest" || fail "the guest has seen an error, or hangs"

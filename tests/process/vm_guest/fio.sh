@@ -7,11 +7,19 @@ disk=/dev/vdb
 
 # Each block says where it belongs, and of which round it is: a write that is lost leaves that of the last one.
 load() { # ROUND OPTION...
-    /x/fio --name=load --thread --filename=$disk --ioengine=libaio --direct=1 --iodepth=32 --rw=randwrite --bs=16k \
+    /x/fio --name=load --thread --filename=$disk --ioengine=libaio --direct=1 --iodepth=32 --rw=randwrite --bs=64k \
         --numjobs=2 --cpus_allowed=0,1 --cpus_allowed_policy=split --size=16M --offset_increment=16M --clocksource=clock_gettime \
         --verify=pattern --verify_pattern="%o\"round$1\"" --verify_fatal=1 --output=/tmp/fio.out "${@:2}" || { cat /tmp/fio.out && exit 1; }
 }
-while sleep 0.5; do awk '{ print "writes in flight: " $2 }' /sys/block/vdb/inflight; done &
+tell_waits() {
+    local stat answers=0
+    while sleep 1; do
+        read -r -a stat </sys/block/vdb/stat
+        [ $((stat[0] + stat[4])) != "$answers" ] || [ "${stat[8]}" = 0 ] || echo "requests wait: ${stat[8]}"
+        answers=$((stat[0] + stat[4]))
+    done
+}
+tell_waits &
 watcher=$!
 trap 'kill $watcher' EXIT
 round=0
