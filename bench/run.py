@@ -17,8 +17,7 @@ together, for each operation. Context switches are those of threads that live at
 
 A round of a row was quiet if fio took up to 50 us a write and 45 us a read (means) of a file in memory at depth 1
 just before and after it, and if other processes, or other machines on the same host, took less than 0.2
-processors. If three rounds were quiet only those count; else all do, and latencies and throughput are scaled to
-47 and 39 us where fio took longer, and the report says so. CPU and what was measured on disk are never scaled.
+processors. If three rounds were quiet only those count; else all do, and the report says so.
 
 On disk the raw file is flushed (fdatasync) after every write at depth 1, and after as many writes as are in
 flight at other depths; its latency is that of write and flush together. It was written whole before, and so were the
@@ -75,12 +74,12 @@ PEER = {
     "memory": {"write-1": 219, "write-32": 23200, "write-128": 45400, "read-1": 56, "read-32": 93200, "read-128": 192000,
                "seqwrite": 414, "seqread": 1658},
     "device": {"write-1": 238, "write-32": 17400, "read-1": 64, "read-32": 71800},
+    "disk": {"read-32": 61600},
 }
 PEER_AIMS = {"library": None, "vhost": 1.3, "nbd": 1.0}
 MORE_IS_BETTER = ("iops", "mb_per_s")
 QUIET_US = {"write": 50, "read": 45}
 QUIET_OTHERS = 0.2
-USUAL_US = {"write": 47, "read": 39}
 IMAGE, CODED = "bench", "coded"
 WAYS = ("raw", "library", "libskerry", "nbd", "vhost", "far", CODED)
 # The code 2+1 beside three replicas: the figure that is compared, and how many times theirs it is to be at most.
@@ -395,11 +394,9 @@ class Bench:
             ways = ways_of(row)
             one = {way: self.measure(way, row) for way in ways[number % len(ways):] + ways[:number % len(ways)]}
             after = self.quiet()
-            kind = "write" if "write" in ROWS[row][0] else "read"
             one["noise_us"] = {k: max(noise[k], after[k]) for k in noise}
             one["others"] = others.cores()
             one["quiet"] = one["others"] < QUIET_OTHERS and all(one["noise_us"][k] <= QUIET_US[k] for k in noise)
-            one["factor"] = 1 if one["quiet"] or self.where == "disk" else min(1, 2 * USUAL_US[kind] / (noise[kind] + after[kind]))
             samples.setdefault(row, []).append(one)
             noise = after
             print(f"{self.where}, round {number + 1}, {row}: raw {one['raw']['median_us']:.0f} us, library "
@@ -426,21 +423,15 @@ def make_file(path, size):
         os.fsync(f.fileno())
 
 
-def scaled(name, value, factor):
-    if name in MORE_IS_BETTER:
-        return value / factor
-    return value * factor if name in ("median_us", "p99_us") else value
-
-
 def summary(samples):
     """The medians of a row's rounds."""
     quiet = [one for one in samples if one["quiet"]]
     use = quiet if len(quiet) >= 3 else samples
     out = {"rounds": len(samples), "quiet_rounds": len(quiet), "noisy": len(quiet) < 3 and len(quiet) < len(samples),
            "others": round(median(one["others"] for one in use), 2),
-           "scaled_by": round(median(one["factor"] for one in use), 2)}
+           "scaled_by": 1}  # for readers of the first release's reports
     for way in (way for way in WAYS if way in use[0]):
-        out[way] = {name: round(median(scaled(name, one[way][name], one["factor"]) for one in use), 2)
+        out[way] = {name: round(median(one[way][name] for one in use), 2)
                     for name in use[0][way] if name not in ("operations", "mean_us")}
     for way, base in (("library", "raw"), ("nbd", "raw"), ("nbd", "library"), ("vhost", "raw"), ("vhost", "library")):
         for name in ("median_us", "iops"):
@@ -449,8 +440,7 @@ def summary(samples):
         for base in {"library", "far"} & set(out):
             out[CODED][f"{name}_per_{base}"] = round(median(one[CODED][name] / one[base][name] for one in use), 2)
     for way in ("nbd", "vhost"):
-        out[way]["adds_us"] = round(median((one[way]["median_us"] - one["library"]["median_us"]) * one["factor"]
-                                           for one in use), 1)
+        out[way]["adds_us"] = round(median(one[way]["median_us"] - one["library"]["median_us"] for one in use), 1)
     return out
 
 
@@ -548,9 +538,8 @@ def tell_bars(where, name):
         for row, bars in BARS.items():
             for figure, bar, aim in bars if row in where["rows"] else []:
                 value = where["rows"][row]["library"][figure]
-                scaled_too = where["rows"][row]["noisy"] and figure != "nodes_cpu_us"
                 lines.append([title(row), figure, number(bar), number(aim), number(value),
-                              verdict(figure, value, bar, aim) + (" (scaled)" if scaled_too else "")])
+                              verdict(figure, value, bar, aim)])
         lines.append(["a node's memory", "rss_mb", "90", "60", number(where["rss_mb"]),
                       verdict("rss_mb", where["rss_mb"], 90, 60)])
     elif name == "disk":
@@ -593,12 +582,12 @@ def machine():
 
 def tell_noise(where):
     rows = where["rows"].items()
-    noisy = [[title(name), f"{row['quiet_rounds']} of {row['rounds']}", row["others"], row["scaled_by"]]
+    noisy = [[title(name), f"{row['quiet_rounds']} of {row['rounds']}", row["others"]]
              for name, row in rows if row["noisy"]]
     if not noisy:
         return "The machine was quiet.\n"
     return ("**The machine was not quiet**: what is below is worse than it would be alone.\n\n" +
-            table(["work", "quiet rounds", "processors that others took", "latencies scaled by"], noisy))
+            table(["work", "quiet rounds", "processors that others took"], noisy))
 
 
 def report(result):
@@ -606,7 +595,7 @@ def report(result):
     parts = [f"# Benchmarks\n\nMade by `bench/run.sh`; {result['rounds']} rounds of {result['seconds']} s for each "
              f"figure. [Where the time goes](profile.md), and what was tried. "
              f"[What it costs with more PGs, OSDs, images and objects](scaling.md). "
-             "[What snapshots cost](snapshots.md). "
+             "[On a slower machine](machine.md). [What snapshots cost](snapshots.md). "
              f"[How soon an OSD that was away is back](recovery.md). "
              f"[The store alone](store.md). [How evenly data is placed](placement.md).\n\n"
              f"Machine: {m['cpu']}, {m['cores']} cores, {m['memory_gib']} GiB, Linux {m['kernel']}. "
@@ -614,8 +603,7 @@ def report(result):
     for name, where in result["where"].items():
         parts.append(f"## {WHERES[name]}\n\n{tell_noise(where)}")
         parts += [f"![{chart}]({name}-{chart}.svg)\n" for chart in result.get("charts", {}).get(name, [])]
-        parts += [tell_peer(where, name)] if name in PEER else []
-        parts += [tell_bars(where, name), tell_coded(where), tell_rows(where)]
+        parts += [tell_peer(where, name), tell_bars(where, name), tell_coded(where), tell_rows(where)]
     parts.append("## Method\n\n" + __doc__.split("\n\n", 1)[1].replace("Method. ", "", 1) +
                  f"\nThree replicas, checksums, durable writes; the default pool of 64 PGs; an image of "
                  f"{result['image_bytes'] >> 20} MiB on OSDs of {result['disk_bytes'] >> 20} MiB.\n")
@@ -639,7 +627,7 @@ def draw(where, name, folder):
             continue
         ways = [way for way in WAYS if way != "far" and figure in where["rows"][rows[0]][way]]
         head, lines = ways[:], []
-        has_peer = name in PEER and figure == main_figure(rows[0])
+        has_peer = any(row in PEER[name] for row in rows) and figure == main_figure(rows[0])
         head += ["peer"] if has_peer else []
         for row in rows:
             values = [str(where["rows"][row][way][figure]) for way in ways]
