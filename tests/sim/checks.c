@@ -11,6 +11,7 @@
 #include "client/internal.h"
 #include "osd/shards.h"
 #include "tests/sim/atlas.h"
+#include "tests/sim/stripes.h"
 
 enum {
     OP_AGE_S = 30,
@@ -430,6 +431,61 @@ static void checks_on_probe(void *arg, const char *point, const void *object)
     }
 }
 
+/* ---- Shards ---- */
+
+/* NULL: it is not there to be asked, or need not have everything. */
+static const struct cluster_osd *sure_holder(struct run *r, const struct osd_pg *pg, uint32_t osd)
+{
+    if (!osd_pg_in_set(pg, osd))
+        return NULL;
+    const uint32_t place = cluster_find_osd(&r->cluster, osd);
+    const struct osd *o = osd_at(r, place);
+    const bool is_sure = o != NULL && o->config.id == osd && !r->disk_lies[place] &&
+                         o->incarnation == osd_incarnation_of(pg->osd, osd) &&
+                         !is_in_doubt(&pg->view, osd, UINT64_MAX);
+    return is_sure ? &r->cluster.osds[place] : NULL;
+}
+
+static bool has_new_set(struct run *r, const struct osd_pg *pg)
+{
+    uint64_t *last =
+        &r->sets_checked[((pg->id >> 32) * 64 + (uint32_t)pg->id) % COUNT_OF(r->sets_checked)];
+    uint64_t set = mix64(pg->id) + pg->view.epoch;
+
+    for (uint32_t i = 0; i < pg->view.set_count; i++)
+        set = mix64(set) + pg->view.set[i];
+    const bool is_new = *last != set;
+    *last = set;
+    return is_new;
+}
+
+static void check_new_set(struct run *r, const struct osd_pg *pg)
+{
+    const struct cluster_osd *holders[CODE_SHARDS_MAX];
+    struct store_cursor cursor = {.pg = pg->id};
+    struct store_object own;
+
+    for (uint32_t p = 0; p < pg->code.n; p++)
+        holders[p] = sure_holder(r, pg, pg->view.holders[p]);
+    while (!cursor.ended) {
+        if (store_list(pg->osd->store, pg->id, 0, &cursor, &own, 1) == 1 && !own.deleted &&
+            own.version != 0 && !image_is_gone(r, own.id.image))
+            stripes_check(r, pg, holders, &own);
+    }
+}
+
+static void check_shards(struct run *r, struct osd *o)
+{
+    if (r->coded.k == 0 || r->exceeded || r->damaging)
+        return;
+    list_for_each (pos, &o->ours) {
+        const struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
+        if (pg->code.k != 0 && osd_pg_acting(pg) && !epoch_is_old(r, pg) &&
+            sure_holder(r, pg, o->config.id) != NULL && has_new_set(r, pg))
+            check_new_set(r, pg);
+    }
+}
+
 /* ---- Limits ---- */
 
 static uint32_t list_length(const struct list *head)
@@ -679,8 +735,10 @@ void checks_step(struct run *r)
         check_holders(r, map, &r->acked[i]);
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
         struct osd *o = osd_at(r, i);
-        if (o != NULL)
-            check_limits(r, o);
+        if (o == NULL)
+            continue;
+        check_limits(r, o);
+        check_shards(r, o);
     }
     if (r->checks_count % 50 == 0)
         check_memory(r);

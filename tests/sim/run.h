@@ -308,6 +308,7 @@ struct run {
     uint32_t checks_count;
     const void *memory_end; /* of the heap, when it was last measured */
     bool has_defrag;
+    uint64_t sets_checked[256]; /* of coded PGs: a hash of the last, at a hash of its id */
     struct acked acked[ACKED_MAX];
     struct reign reigns[REIGNS_MAX]; /* the latest, by term */
     uint64_t loss_ns;                /* when power loss is tried next */
