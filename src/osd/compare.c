@@ -597,21 +597,18 @@ static void judge_answers(struct osd_compare *c)
     struct judging *j = &c->judging;
     int right = judge_decide(j);
 
-    if (right == -ENODATA) {
+    if (right == -ENODATA || (right >= 0 && judge_is_tied(j, right))) {
         PROBE(copies_differ, &j->suspect.id);
         osd_compare_tell_undecided(c->osd, &j->suspect.id);
         log_error(c->osd->name,
                   "copies differ, and nobody can tell which is right object=%llu image=%llu",
                   (unsigned long long)j->suspect.id.object,
                   (unsigned long long)j->suspect.id.image);
-        judge_end(c, true);
-    } else if (right < 0) {
-        judge_end(c, false);
-    } else {
-        if (judge_is_tied(j, right))
-            osd_compare_tell_undecided(c->osd, &j->suspect.id);
-        judge_sentence(c, right);
     }
+    if (right < 0)
+        judge_end(c, right == -ENODATA);
+    else
+        judge_sentence(c, right);
 }
 
 static void judge_begin(struct osd_compare *c, struct osd_pg *pg, const struct suspect *s)

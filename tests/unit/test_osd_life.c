@@ -263,7 +263,7 @@ static void a_member_that_is_cut_off_moves_no_data(void **state)
     (void)state;
     world->pg.active = true;
     follow_osd_2();
-    world_run(2 * OSD_LEASE_MS);
+    world_run(2ull * OSD_LEASE_MS);
     assert_false(may_defrag());
     ask_for_lease(OSD_LEASE_MS, 0);
     assert_true(may_defrag());
