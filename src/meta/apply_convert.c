@@ -342,17 +342,20 @@ static bool may_switch(struct meta_state *s, const struct meta_command *c, const
     return r->code == 0 && apply_layers_may_go(s, &x->image, LAYERS_FROM_TRASH, r);
 }
 
-static void move_loss(struct meta_state *s, uint64_t from, uint64_t to)
+/* The copy has the same damage. The old warning stays until its time is over, for clones that have not moved. */
+static void copy_warning(struct meta_state *s, const char *kind, uint64_t from, uint64_t to)
 {
     char name[META_NAME_MAX];
-    struct map_setting t;
+    struct map_setting t, own;
 
-    snprintf(name, sizeof(name), META_LOSS_SETTING "%llu", (unsigned long long)from);
+    snprintf(name, sizeof(name), "%s%llu", kind, (unsigned long long)from);
     if (!state_setting_by_name(s, name, &t))
         return;
-    memset(t.name, 0, sizeof(t.name));
-    snprintf(t.name, sizeof(t.name), META_LOSS_SETTING "%llu", (unsigned long long)to);
-    state_setting_put(s, &t);
+    snprintf(name, sizeof(name), "%s%llu", kind, (unsigned long long)to);
+    if (state_setting_by_name(s, name, &own) && own.until_ms > t.until_ms)
+        return;
+    apply_setting_put(s,
+                      &(struct meta_command){.name = name, .value = t.value, .until = t.until_ms});
 }
 
 void apply_convert_switch(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -364,7 +367,8 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
         return;
     name_twins(s, x.copy.id);
     state_image_move_rules(s, x.image.id, x.copy.id);
-    move_loss(s, x.image.id, x.copy.id);
+    copy_warning(s, META_LOSS_SETTING, x.image.id, x.copy.id);
+    copy_warning(s, META_DIFFERS_SETTING, x.image.root, x.copy.root);
     image_drop(s, x.image.id);
 
     /* All that was said of the image stays. Only where its data are is the copy's. */

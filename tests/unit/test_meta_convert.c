@@ -286,24 +286,30 @@ static void a_copy_goes_with_its_image(void **arg)
     world_close(&t.w);
 }
 
-static void a_loss_of_cached_writes_is_still_told_after_a_move(void **arg)
+static void expect_told_after_a_move(const char *kind)
 {
     struct map_setting setting;
     struct story t;
     char name[32];
 
-    (void)arg;
     story_open(&t);
-    snprintf(name, sizeof(name), "lost.%llu", (unsigned long long)t.id);
+    snprintf(name, sizeof(name), "%s.%llu", kind, (unsigned long long)t.id);
     assert_int_equal(
         tell(&t, (struct meta_command){.kind = META_SETTING_SET, .name = name, .value = "on n1"}),
         0);
     aim(&t);
     assert_int_equal(freeze(&t), 0);
     assert_int_equal(swap(&t), 0);
-    snprintf(name, sizeof(name), "lost.%llu", (unsigned long long)image(&t.w, "a").id);
+    snprintf(name, sizeof(name), "%s.%llu", kind, (unsigned long long)image(&t.w, "a").id);
     assert_true(state_setting_by_name(t.w.state, name, &setting));
     world_close(&t.w);
+}
+
+static void damage_is_still_told_after_a_move(void **arg)
+{
+    (void)arg;
+    expect_told_after_a_move("lost");
+    expect_told_after_a_move("differs");
 }
 
 /* A second run was slower: the next conversion would take its snapshot for a user's. */
@@ -374,7 +380,7 @@ int main(void)
         cmocka_unit_test(a_copy_goes_back_when_a_snapshot_that_it_needs_is_deleted),
         cmocka_unit_test(a_conversion_that_is_given_up_leaves_nothing),
         cmocka_unit_test(a_copy_goes_with_its_image),
-        cmocka_unit_test(a_loss_of_cached_writes_is_still_told_after_a_move),
+        cmocka_unit_test(damage_is_still_told_after_a_move),
         cmocka_unit_test(a_late_snapshot_of_a_conversion_is_not_taken),
         cmocka_unit_test(an_image_whose_writer_may_have_a_cache_is_not_frozen),
         cmocka_unit_test(an_image_that_was_deleted_while_frozen_comes_back_writable),
