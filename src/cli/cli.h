@@ -136,6 +136,9 @@ bool cli_print_checks(const json_t *status);
 const char *cli_text_of(const json_t *object, const char *key);
 long cli_number_of(const json_t *object, const char *group, const char *key);
 
+/* Before anything is computed from shards, or for them. */
+int cli_check_coding(struct problem *p);
+
 /* ---- Help ---- */
 
 void cli_help_all(void);

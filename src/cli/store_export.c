@@ -418,8 +418,8 @@ int cli_store_export(struct cli *c, struct problem *p)
     e->block = mem_alloc_aligned((size_t)CODE_SHARDS_MAX * STORE_BLOCK, STORE_BLOCK);
     if (path == NULL)
         problem_set(p, PROBLEM_USAGE, "usage", "--output FILE is missing");
-    else if (offline_map(cli_dir(c), &e->map, p) == 0 && find_image(e, c->args[0], p) == 0 &&
-             open_disks(e, c, p) == 0)
+    else if (cli_check_coding(p) == 0 && offline_map(cli_dir(c), &e->map, p) == 0 &&
+             find_image(e, c->args[0], p) == 0 && open_disks(e, c, p) == 0)
         result = export_all(e, path, p);
     if (result == 0)
         say_export(c, e, path);

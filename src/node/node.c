@@ -422,7 +422,7 @@ int node_main(struct cli *c, struct problem *p)
     if (file != NULL)
         return printf("%s is right.\n", file) < 0 ? -1 : 0;
     signal(SIGPIPE, SIG_IGN);
-    if (node_prepare(n, c, p) < 0)
+    if (cli_check_coding(p) < 0 || node_prepare(n, c, p) < 0)
         return -1;
     node_share_descriptors(n);
     node_signals(&set);

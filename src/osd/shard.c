@@ -26,8 +26,6 @@ void osd_coder_open(struct osd *o)
 {
     if (o->coder != NULL)
         return;
-    if (!code_is_sound())
-        osd_fail(o, -EIO, "the library for erasure coding computes wrongly on this processor");
     struct osd_coder *c = o->coder = mem_zalloc(sizeof(*c));
     arena_init(&c->pages, OSD_STRIPE_PAGES);
     pool_init(&c->stripes, OSD_STRIPES_MAX, sizeof(struct osd_stripe), 64);
