@@ -240,8 +240,9 @@ static int admit_once(struct osd_pg *pg, struct rpc_request *req, const struct w
         return admit_answers(req);
     if (admit_is_outside_the_window(pg, io))
         return -ECANCELED;
-    if (osd_was_refused(pg->osd, pg->id, io->client, io->seq))
-        return -ENOSPC;
+    const int refusal = osd_refusal_of(pg->osd, pg->id, io);
+    if (refusal != 0)
+        return refusal;
     return admit_was_nothing(pg, req, io) ? admit_answers(req) : 0;
 }
 
@@ -483,6 +484,6 @@ int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_
     if (result == -ENOSPC && admit_drops_trim(pg, req, io))
         result = admit_answers(req);
     if (result == -ENOSPC)
-        osd_note_refusal(pg->osd, pg->id, io->client, io->seq);
+        osd_note_refusal(pg->osd, pg->id, io, result);
     return result;
 }

@@ -56,6 +56,7 @@ static bool commit_start(struct osd_pg *pg, const struct osd_prepared *p)
                               .version = p->version,
                               .done = commit_on_done,
                               .priv = pg};
+    PROBE(version_is_committed, w);
     pg->store_busy++;
     store_write_start(o->store, w);
     return true;

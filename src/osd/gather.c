@@ -252,9 +252,10 @@ static void gather_rows_from(struct osd_stripe *s, uint32_t row)
         one->shards[p] = osd_stripe_at(s, p, row);
     one->whole = s;
     one->owner = s->owner;
+    one->ignores_absent = s->ignores_absent;
     one->done = row_on_gathered;
     s->waits++;
-    osd_stripe_gather(one, s->view.layers[0].image, s->needs(s, row), 0);
+    osd_stripe_gather(one, s->view.layers[0].image, s->needs(s, row), s->avoided);
 }
 
 static void row_on_gathered(struct osd_stripe *one)
@@ -325,7 +326,7 @@ static void gather_step(struct task *task)
 void osd_stripe_gather(struct osd_stripe *s, uint64_t image, uint32_t wanted, uint32_t avoided)
 {
     s->wanted = wanted;
-    s->failed = avoided;
+    s->failed = s->avoided = avoided;
     s->asked = s->have = 0;
     s->may_pass = s->was_busy = false;
     if (s->view.count == 0) { /* no layer has any of these rows */

@@ -107,6 +107,7 @@ static void floor_forget_bits(struct osd_floor *f, uint64_t floor)
     if (floor - f->floor >= WIRE_OSD_WINDOW) {
         memset(f->nothings, 0, sizeof(f->nothings));
         memset(f->refusals, 0, sizeof(f->refusals));
+        memset(f->losses, 0, sizeof(f->losses));
         return;
     }
     for (uint64_t seq = f->floor, next; seq < floor; seq = next) {
@@ -114,6 +115,7 @@ static void floor_forget_bits(struct osd_floor *f, uint64_t floor)
         uint64_t bits = UINT64_MAX >> (64 - (next - seq)) << (seq % 64);
         f->nothings[seq % WIRE_OSD_WINDOW / 64] &= ~bits;
         f->refusals[seq % WIRE_OSD_WINDOW / 64] &= ~bits;
+        f->losses[seq % WIRE_OSD_WINDOW / 64] &= ~bits;
     }
 }
 
@@ -150,15 +152,23 @@ bool osd_was_nothing(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
     return window_has(osd_floor_of(o, pg, client)->nothings, seq);
 }
 
-void osd_note_refusal(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
+void osd_note_refusal(struct osd *o, uint64_t pg, const struct wire_osd_io *io, int error)
 {
+    struct osd_floor *f = osd_floor_of(o, pg, io->client);
+
     o->has_refused = true;
-    window_set(osd_floor_of(o, pg, client)->refusals, seq);
+    if (io->seq >= f->floor) /* else its bit is a later one's by now */
+        window_set(error == -ENOSPC ? f->refusals : f->losses, io->seq);
 }
 
-bool osd_was_refused(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq)
+int osd_refusal_of(struct osd *o, uint64_t pg, const struct wire_osd_io *io)
 {
-    return o->has_refused && window_has(osd_floor_of(o, pg, client)->refusals, seq);
+    if (!o->has_refused)
+        return 0;
+    const struct osd_floor *f = osd_floor_of(o, pg, io->client);
+    if (window_has(f->losses, io->seq) && RULE(memory_of_lost_block))
+        return -ENODATA;
+    return window_has(f->refusals, io->seq) ? -ENOSPC : 0;
 }
 
 /*

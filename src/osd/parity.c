@@ -13,7 +13,7 @@
  * Nothing is locked for the question: shards are asked by their version, and one that has another gives nothing.
  */
 
-enum { LOOKS_MAX = 4, PAUSE_MS_MIN = 2, AGAIN_MS = 500, CATCH_UP_MS = 200 };
+enum { LOOKS_MAX = 4, PAUSE_MS_MIN = 2, AGAIN_MS = 500, CATCH_UP_MS = 200, PATIENCE_PERCENT = 1 };
 
 /* ---- Mending ---- */
 
@@ -193,6 +193,26 @@ static void parity_next_pg(struct osd *o)
     p->looks_left = 0;
 }
 
+static bool parity_is_through(const struct osd_parity *p)
+{
+    return p->looks_left == 0 && p->cursor.ended;
+}
+
+/* A member that restarts must not cost the rest of the PG its turn in this period. */
+static bool parity_waits_for(struct osd *o, const struct osd_pg *pg)
+{
+    struct osd_parity *p = &o->coder->parity;
+    const uint64_t now = loop_now(o->loop);
+
+    if (pg == NULL || pg_is_ours(pg) || parity_is_through(p)) {
+        p->patient_ns = 0;
+        return false;
+    }
+    if (p->patient_ns == 0)
+        p->patient_ns = now + o->scrub_period_s * (NS_PER_S / 100) * PATIENCE_PERCENT;
+    return now < p->patient_ns;
+}
+
 void osd_parity_step(struct osd *o)
 {
     struct store_object object;
@@ -202,7 +222,9 @@ void osd_parity_step(struct osd *o)
         return;
     struct osd_parity *p = &o->coder->parity;
     struct osd_pg *pg = osd_pg_find(o, p->pg);
-    if (!pg_is_ours(pg) || (p->looks_left == 0 && p->cursor.ended)) {
+    if (parity_waits_for(o, pg))
+        return;
+    if (!pg_is_ours(pg) || parity_is_through(p)) {
         parity_next_pg(o);
         return;
     }

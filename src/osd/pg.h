@@ -501,7 +501,8 @@ struct osd_floor {
     struct list link;
     uint64_t pg, client, floor;
     uint64_t nothings[WIRE_OSD_WINDOW / 64]; /* bit seq % WIRE_OSD_WINDOW, from the floor on */
-    uint64_t refusals[WIRE_OSD_WINDOW / 64]; /* the same, of what found no room */
+    uint64_t refusals[WIRE_OSD_WINDOW / 64]; /* the same, of what found no room, */
+    uint64_t losses[WIRE_OSD_WINDOW / 64];   /* … and of what needed a block that is lost */
 };
 
 static_assert(WIRE_OSD_WINDOW % 64 == 0, "a bit for each seq");
@@ -707,9 +708,10 @@ uint64_t osd_floor(struct osd *o, uint64_t pg, uint64_t client, uint64_t floor);
  * any request that may come twice (I7). Not of a seq beyond the window. */
 void osd_note_nothing(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq);
 bool osd_was_nothing(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq);
-/* The same of -ENOSPC, which is final: an earlier try may still be on its way. */
-void osd_note_refusal(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq);
-bool osd_was_refused(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq);
+/* The same of -ENOSPC and -ENODATA, which are final: an earlier try may still be on its way. */
+void osd_note_refusal(struct osd *o, uint64_t pg, const struct wire_osd_io *io, int error);
+int osd_refusal_of(struct osd *o, uint64_t pg,
+                   const struct wire_osd_io *io); /* 0: there was none */
 
 /* ---- room.c ---- */
 

@@ -85,7 +85,18 @@ static void settle_record(struct osd_settling *t, int result)
 
 static void settle_on_gathered(struct osd_stripe *s)
 {
+    if (MUTANT(settled_shard_is_wrong) && s->result == 0) {
+        s->shards[__builtin_ctz(s->wanted)][0] ^= 1;
+        osd_stripe_sum(s, s->view.layers[0].image, s->wanted);
+    }
     settle_record(s->owner, s->result);
+}
+
+/* With this, bad blocks of different rows do not add up. */
+static uint32_t settle_needs(const struct osd_stripe *s, uint32_t row)
+{
+    (void)row;
+    return s->wanted;
 }
 
 static void settle_on_answer(struct rpc_call *call)
@@ -126,7 +137,7 @@ static void settle_encode(const struct osd_settling *t, uint8_t *head)
     put_u64(head + 16, c->newest.version);
     put_u64(head + 24, c->newest.was_deleted ? 0 : c->newest.committed);
     put_u64(head + 40, t->round);
-    put_u64(head + 48, t->goes_on ? c->request.client : 0);
+    put_u64(head + 48, t->goes_on && RULE(record_for_settled_shard) ? c->request.client : 0);
     put_u64(head + 56, c->request.seq);
     put_u32(head + 80, settle_kind(t));
     head[85] = 1;
@@ -316,6 +327,7 @@ bool osd_settle_start(struct osd_pg *pg, const struct osd_case *c, enum osd_verd
     MARK_IF(goes_on, version_in_flight_goes_on);
     MARK_IF(!goes_on, version_in_flight_goes_back);
     t->stripe->owner = t;
+    t->stripe->needs = settle_needs;
     t->stripe->done = settle_on_gathered;
     task_init(&t->task, settle_step);
     if (has_data)

@@ -30,6 +30,7 @@ struct osd_parity {
     uint32_t epoch;      /* of the PG, when its shards were asked */
     uint32_t looks_left; /* at this object */
     uint64_t looked_ns, pause_ns, paced_ns;
+    uint64_t patient_ns; /* until then we stay at a PG that cannot be looked at */
 };
 
 struct osd_coder {
@@ -141,7 +142,7 @@ struct osd_stripe {
     struct code code;
     struct task task;
     uint8_t *data;
-    uint32_t wanted, asked, failed, have; /* a bit for each position */
+    uint32_t wanted, avoided, asked, failed, have; /* a bit for each position */
     uint32_t waits;
     bool may_pass;           /* what has failed may go well next time */
     bool ignores_absent;     /* … but not because a member of S may come back */

@@ -422,6 +422,8 @@ static void checks_on_probe(void *arg, const char *point, const void *object)
         struct osd_retry a = *(const struct osd_retry *)object;
         a.id = layer_that_has(&a);
         check_answer(r, &a, true);
+    } else if (strcmp(point, "version_is_committed") == 0) {
+        stripes_see_commit(r, object);
     } else if (strcmp(point, "term_is_led") == 0) {
         check_one_leader(r, object);
     } else if (strcmp(point, "copies_differ") == 0) {
@@ -459,18 +461,32 @@ static bool has_new_set(struct run *r, const struct osd_pg *pg)
     return is_new;
 }
 
+/* Of a member, only those that the primary does not have. */
+static void check_objects_of(struct run *r, const struct osd_pg *pg,
+                             const struct cluster_osd *const *holders, const struct osd *o)
+{
+    struct store_cursor cursor = {.pg = pg->id};
+    struct store_object object, own;
+
+    while (!cursor.ended) {
+        if (store_list(o->store, pg->id, 0, &cursor, &object, 1) == 0 || object.deleted ||
+            image_is_gone(r, object.id.image))
+            continue;
+        if (o == pg->osd || (osd_object_belongs(pg, &object.id) &&
+                             (!store_lookup(pg->osd->store, &object.id, &own) || own.deleted)))
+            stripes_check(r, pg, holders, &object.id);
+    }
+}
+
 static void check_new_set(struct run *r, const struct osd_pg *pg)
 {
-    const struct cluster_osd *holders[CODE_SHARDS_MAX];
-    struct store_cursor cursor = {.pg = pg->id};
-    struct store_object own;
+    const struct cluster_osd *holders[CODE_SHARDS_MAX] = {NULL};
 
     for (uint32_t p = 0; p < pg->code.n; p++)
         holders[p] = sure_holder(r, pg, pg->view.holders[p]);
-    while (!cursor.ended) {
-        if (store_list(pg->osd->store, pg->id, 0, &cursor, &own, 1) == 1 && !own.deleted &&
-            own.version != 0 && !image_is_gone(r, own.id.image))
-            stripes_check(r, pg, holders, &own);
+    for (uint32_t p = 0; p < pg->code.n; p++) {
+        if (holders[p] != NULL)
+            check_objects_of(r, pg, holders, holders[p]->object);
     }
 }
 

@@ -104,7 +104,7 @@ static bool flip(const struct cluster_osd *o, uint64_t slot, uint32_t bit)
            sim_disk_flip(o->node->host, o->path, 8ull * STORE_BLOCK * slot + bit) == 0;
 }
 
-void disk_peek_block(const struct cluster_osd *o, const struct store_id *id, uint32_t block,
+bool disk_peek_block(const struct cluster_osd *o, const struct store_id *id, uint32_t block,
                      uint8_t *out)
 {
     struct layout l;
@@ -114,6 +114,8 @@ void disk_peek_block(const struct cluster_osd *o, const struct store_id *id, uin
     memset(out, 0, STORE_BLOCK);
     if (slot_is_real(slot))
         disk_peek_slot(o, slot, out);
+    return slot != 0 &&
+           l.crcs[block] == crc32c_block(id->image, id->object, block, out, STORE_BLOCK);
 }
 
 static bool layout_is_sound(const struct cluster_osd *o, const struct store_id *id,

@@ -19,8 +19,8 @@ bool node_can_be_spared(struct cluster *c, uint32_t index);
 
 /* As it lies on the disk, or in its log device. The store is open. */
 void disk_peek_slot(const struct cluster_osd *o, uint64_t slot, uint8_t *out);
-/* As it lies on the device; zeros if it takes no slot. The object is there. */
-void disk_peek_block(const struct cluster_osd *o, const struct store_id *id, uint32_t block,
+/* As it lies on the device; zeros if it takes no slot. The object is there. False: it does not fit its checksum. */
+bool disk_peek_block(const struct cluster_osd *o, const struct store_id *id, uint32_t block,
                      uint8_t *out);
 /* Does the device hold the blocks of its object as they were written? */
 bool disk_object_is_sound(const struct cluster_osd *o, const struct store_id *id);

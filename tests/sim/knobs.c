@@ -17,6 +17,8 @@ static const struct {
     [KNOB_SNAPSHOT] = {"snapshot_entries", 16, 1000000, "entries of Raft between snapshots"},
     [KNOB_JOIN_S] = {"join_s", 0, 3600, "when the fourth node joins; 0: never"},
     [KNOB_BURST_DEN] = {"burst_den", 1, 100000, "a burst begins in one of so many steps of 20 ms"},
+    [KNOB_STREAMS] = {"streams", 0, 1,
+                      "in a coded pool, writers start writes to neighbouring blocks at once"},
     [KNOB_WIDE_DEN] = {"wide_den", 1, 100000,
                        "one of so many operations of writers zeroes many objects"},
     [KNOB_CORE] = {"core", 0, 1, "heal a core first, and require liveness of it"},

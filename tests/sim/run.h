@@ -51,6 +51,7 @@ enum {
     RUN_HITS_MIN = 5,
 
     SPAN_MAX = 4,
+    STREAM_MAX = 8,  /* writes of a block each that a worker starts at once */
     ZEROED_MAX = 16, /* registers that zeros may cover at once */
     WORKERS_PER_NODE = 4,
     WORKERS = WORKERS_PER_NODE * CLUSTER_FOUNDERS,
@@ -118,6 +119,7 @@ enum knob {
     KNOB_SNAPSHOT,
     KNOB_JOIN_S,
     KNOB_BURST_DEN,
+    KNOB_STREAMS,
     KNOB_WIDE_DEN,
     KNOB_CORE,
     KNOB_REST,
@@ -223,7 +225,12 @@ struct worker {
     uint64_t call_ns;
     bool has_trimmed;          /* what it zeroes now */
     uint64_t answered_call_ns; /* when the last one that was answered was called */
-    uint8_t *buf;              /* SPAN_MAX blocks, page-aligned */
+    uint8_t *buf;              /* STREAM_MAX blocks, page-aligned */
+    struct worker_piece {
+        struct worker *worker; /* NULL: it is not under way */
+        struct client_op op;
+    } pieces[STREAM_MAX]; /* in place of `op` */
+    uint32_t pieces_left;
 };
 
 /* A mark that something is done about at once: to the node that was at it, or to another one. */
@@ -308,6 +315,10 @@ struct run {
     uint32_t checks_count;
     const void *memory_end; /* of the heap, when it was last measured */
     bool has_defrag;
+    struct run_commit {
+        struct store_id id;
+        uint64_t version;
+    } commits[4096];            /* of coded objects: the highest, at a hash of the id */
     uint64_t sets_checked[256]; /* of coded PGs: a hash of the last, at a hash of its id */
     struct acked acked[ACKED_MAX];
     struct reign reigns[REIGNS_MAX]; /* the latest, by term */

@@ -662,25 +662,30 @@ static void serve_own_rows(uint32_t row, bool is_bad)
     world_run(1);
 }
 
+static void serve_rows_of(uint32_t osd, uint32_t row, bool is_bad)
+{
+    struct rpc_call *c = call_to(WIRE_SHARD_READ, osd);
+    uint8_t crcs[4 * 8];
+
+    if (c == NULL)
+        return;
+    const uint32_t first = get_u32((const uint8_t *)c->body.base + 8);
+    const uint32_t count = get_u32((const uint8_t *)c->body.base + 12);
+    for (uint32_t i = 0; i < count; i++)
+        put_u32(crcs + 4 * (size_t)i, fill_row(c->data_buf, osd - 1, first, i));
+    c->reply_data_len = count * STORE_BLOCK;
+    answer(WIRE_SHARD_READ, osd, is_bad && row - first < count ? -EBADMSG : 0, crcs,
+           4 * (size_t)count);
+}
+
 /* Answers all that is asked of shards. Those of the `bad` positions cannot give this row. */
 static void serve_rows(uint32_t row, uint32_t bad)
 {
     for (int turn = 0; turn < 40; turn++) {
         if (world->read != NULL)
             serve_own_rows(row, (bad & 1) != 0);
-        for (uint32_t osd = 2; osd <= 3; osd++) {
-            struct rpc_call *c = call_to(WIRE_SHARD_READ, osd);
-            uint8_t crcs[4 * 8];
-            if (c == NULL)
-                continue;
-            const uint32_t first = get_u32((const uint8_t *)c->body.base + 8);
-            const uint32_t count = get_u32((const uint8_t *)c->body.base + 12);
-            for (uint32_t i = 0; i < count; i++)
-                put_u32(crcs + 4 * (size_t)i, fill_row(c->data_buf, osd - 1, first, i));
-            c->reply_data_len = count * STORE_BLOCK;
-            const bool fails = row - first < count && (bad >> (osd - 1) & 1) != 0;
-            answer(WIRE_SHARD_READ, osd, fails ? -EBADMSG : 0, crcs, 4 * (size_t)count);
-        }
+        for (uint32_t osd = 2; osd <= 3; osd++)
+            serve_rows_of(osd, row, (bad >> (osd - 1) & 1) != 0);
     }
 }
 
@@ -693,7 +698,7 @@ static void have_rows(uint32_t count)
     world->shard = 1;
 }
 
-/* It knows no W. Of `object` it has `committed`, and above that `prepared`, if not 0, of row 0. */
+/* It knows no W. Of `object` it has `committed`, and above that `prepared`, if not 0, of the rows that we have. */
 static void answer_shard(uint32_t osd, uint64_t object, uint64_t committed, uint64_t prepared)
 {
     uint8_t list[WIRE_LIST_HEAD + WIRE_LIST_ITEM + WIRE_LIST_PREPARED] = {committed != 0};
@@ -705,7 +710,7 @@ static void answer_shard(uint32_t osd, uint64_t object, uint64_t committed, uint
     item[24] = prepared != 0 ? WIRE_ITEM_PREPARED : 0;
     put_u16(item + 26, (uint16_t)osd);
     put_u64(item + WIRE_LIST_ITEM, committed);
-    put_u32(item + WIRE_LIST_ITEM + 12, 1);
+    put_u32(item + WIRE_LIST_ITEM + 12, (uint32_t)__builtin_popcountll(world->present));
     answer(WIRE_QUERY, osd, 0, known, sizeof(known));
     answer(WIRE_LIST, osd, 0, list,
            WIRE_LIST_HEAD + (committed != 0 ? wire_list_item_size(item) : 0));
@@ -775,6 +780,60 @@ static void a_version_that_too_few_can_read_waits_ten_seconds_for_who_is_away(vo
     assert_in_range((loop_now(world->loop) - begun) / NS_PER_S, 10, 12);
 }
 
+/* Of 2+2, OSD 4 has dropped the version. We cannot read its first row, and OSD 2 its second. */
+static void bad_blocks_of_different_rows_take_no_version_back(void **state)
+{
+    static struct map_osd osds[4];
+
+    (void)state;
+    memcpy(osds, world->osds, sizeof(world->osds));
+    osds[3] = (struct map_osd){.id = 4, .node = 4, .incarnation = 1, .up = true};
+    world->map.osds = osds;
+    world->map.osds_count = world->pool.replicas = world->pg.set_count = world->pg.holders_count =
+        4;
+    world->pg.set[3] = world->pg.holders[3] = 4;
+    activate_with_a_version_in_flight();
+    world->present = 3;
+    for (int turn = 0; turn < 40 && call_to(WIRE_SUB_WRITE, 4) == NULL; turn++) {
+        for (uint32_t osd = 2; osd <= 4; osd++) {
+            if (call_to(WIRE_QUERY, osd) != NULL)
+                answer_shard(osd, 0, world->committed, osd < 4 ? world->prepared : 0);
+        }
+        if (world->read != NULL)
+            serve_own_rows(0, true);
+        serve_rows_of(2, 1, true);
+        serve_rows_of(3, 0, false);
+        assert_null(call_to(WIRE_SUB_WRITE, 2));
+    }
+    const struct rpc_call *made = call_to(WIRE_SUB_WRITE, 4);
+    assert_non_null(made);
+    for (uint32_t row = 0; row < 2; row++)
+        assert_true(block_is(made->data[0].iov_base, row,
+                             (uint8_t)(byte_at(0, row) ^ 2 * byte_at(1, row))));
+}
+
+static void scrub_keeps_its_place_while_a_shard_is_away_for_a_moment(void **state)
+{
+    const uint64_t period_s = 100;
+
+    (void)state;
+    have_rows(4);
+    struct osd_parity *p = &world->osd->coder->parity;
+    world->objects_counted = 100000;
+    world->osd->config.scrub_by_cluster = true;
+    world->list_gaps = UINT32_MAX; /* the list does not end */
+    world_set(SETTING_SCRUB_PERIOD, period_s * NS_PER_S);
+    world_run(500);
+    assert_int_equal(p->pg, PG_ID);
+    world->pg.set_count = 2;
+    world->pg.epoch++;
+    world_publish();
+    world_run(500);
+    assert_int_equal(p->pg, PG_ID);
+    world_run(2 * period_s * 1000);
+    assert_int_equal(p->pg, 0);
+}
+
 /* Blocks 3 and 4 are row 3 of position 0 and row 0 of position 1. */
 static int read_beside_a_loss(uint32_t row, uint32_t bad)
 {
@@ -822,6 +881,26 @@ static void a_write_does_not_fail_for_a_row_that_it_replaces(void **state)
     assert_non_null(parity);
     for (uint32_t row = 0; row <= 4; row++)
         assert_true(block_is(parity->data[0].iov_base, row, row < 4 ? 0 : byte_at(1, 4)));
+}
+
+/* Its client may have sent the data again under other names (C18). */
+static void a_write_that_was_refused_for_a_lost_row_stays_refused(void **state)
+{
+    int status = -EAGAIN;
+
+    (void)state;
+    have_rows(4);
+    for (int turn = 0; turn < 8 && status == -EAGAIN; turn++) {
+        const struct request *r = client_io(WIRE_OSD_WRITE, 1, 0, 512);
+        serve_rows(0, 7);
+        status = r->status;
+        world_run(50);
+    }
+    assert_int_equal(status, -ENODATA);
+    const struct request *late = client_io(WIRE_OSD_WRITE, 1, 0, 512);
+    serve_rows(0, 0);
+    assert_true(late->answered && late->status == -ENODATA);
+    assert_false(client_io(WIRE_OSD_WRITE, 2, 0, 512)->answered);
 }
 
 static void a_pause_of_scrub_leaves_no_object_locked(void **state)
@@ -969,6 +1048,8 @@ int main(void)
         CODED_TEST(two_shards_that_have_nothing_outvote_one_that_was_put_back),
         CODED_TEST(a_shard_without_room_holds_up_no_activation),
         CODED_TEST(a_version_that_too_few_can_read_waits_ten_seconds_for_who_is_away),
+        CODED_TEST(bad_blocks_of_different_rows_take_no_version_back),
+        CODED_TEST(scrub_keeps_its_place_while_a_shard_is_away_for_a_moment),
         CODED_TEST(rows_are_given_only_for_their_position),
         CODED_TEST(rows_are_given_only_of_the_version_that_is_named),
         CODED_TEST(a_change_is_added_once_however_often_it_comes),
@@ -1001,6 +1082,7 @@ int main(void)
         CODED_TEST(a_read_does_not_fail_for_another_block_of_its_row),
         CODED_TEST(a_read_fails_for_a_block_of_its_own),
         CODED_TEST(a_write_does_not_fail_for_a_row_that_it_replaces),
+        CODED_TEST(a_write_that_was_refused_for_a_lost_row_stays_refused),
         CODED_TEST(a_pause_of_scrub_leaves_no_object_locked),
         CODED_TEST(parity_that_waits_for_whole_rows_is_not_blamed_with_who_is_late),
         CODED_TEST(a_change_whose_parity_cannot_be_made_anew_ends_the_epoch),
