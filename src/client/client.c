@@ -680,6 +680,9 @@ static const struct metric_field client_fields[] = {
              "metric."},
     {"client_crc_errors_total", METRIC_COUNTER, OF(crc_errors_total),
      .help = "Answers that did not match their checksums and were requested again."},
+    {"client_joined_writes_total", METRIC_COUNTER, OF(joined_writes_total),
+     .help =
+         "Writes to erasure-coded objects that went in one request with the write before them."},
     {"client_shard_reads_total", METRIC_COUNTER, OF(shard_reads_total),
      .help = "Reads of erasure-coded objects that the shards answered themselves."},
     {"client_shard_reads_in_vain_total", METRIC_COUNTER, OF(shard_reads_in_vain_total),

@@ -370,7 +370,7 @@ int client_snapshot_find(const struct client_handle *h, const char *name, uint32
 
 struct client_status {
     uint64_t id;
-    uint64_t ops_total, parts_total, retries_total;
+    uint64_t ops_total, parts_total, retries_total, joined_writes_total;
     uint64_t stall_ns_max; /* longest op since the last call */
     uint32_t ops_in_flight, parts_in_flight;
     uint64_t crc_errors_total; /* answers to reads that did not match their checksums */

@@ -8,7 +8,7 @@
  * and two for image epochs: fence.c ends one, and pen.c says who writes in it. holes.c finds out
  * where zeros have nothing to do, and extents.c what is there and what has changed. cache.c answers
  * writes before they are done. rows.c reads from the shards of a coded object, and near.c from the
- * copy on our own node.
+ * copy on our own node. join.c makes one request of small writes to a coded object.
  */
 
 #ifndef CLIENT_INTERNAL_H
@@ -29,6 +29,8 @@ enum {
     CLIENT_BACKOFF_MS_MAX = 200, /* ... doubling up to this, with jitter */
     CLIENT_PROBE_MS = 1000,      /* where the map shows nobody who serves */
     CLIENT_ID_RETRY_MS = 500,
+    CLIENT_JOINED_MAX = NET_IOVS_MAX, /* writes in one request */
+    CLIENT_STREAMS = 256,
     CLIENT_TRIES_LOGGED = 16,
     CLIENT_TRIES_REVOKED = 32, /* about five seconds */
 };
@@ -53,6 +55,7 @@ enum client_part_state {
     CLIENT_PART_WAITING, /* a newer map, or its timer */
     CLIENT_PART_SENT,    /* the answer to its call */
     CLIENT_PART_UNNAMED, /* a client id: the one it had was fenced before the write was executed */
+    CLIENT_PART_CARRIED, /* the end of the request that it has joined */
     CLIENT_PART_DONE
 };
 
@@ -113,6 +116,20 @@ struct client_leg {
     struct rpc_call call;
 };
 
+/* Our writes to the coded objects that share this place (join.c). */
+struct client_stream {
+    struct client_part *last; /* the newest request, while it lasts */
+    uint32_t requests;
+};
+
+struct client_joint {
+    struct list carried; /* client_joint.link */
+    struct list link;
+    uint32_t count;     /* of writes, with its own */
+    uint64_t spare_seq; /* for its own write alone */
+    bool is_gathering;  /* it has not been sent, and waits for more */
+};
+
 struct client_part {
     struct client *client;
     struct client_op *op;
@@ -141,11 +158,17 @@ struct client_part {
     bool has_had_shortcut; /* legs, or the near copy */
     uint32_t near;         /* the OSD that is asked in place of the primary; 0: none */
     uint32_t writes_begun; /* … and client_writing.begun at that moment */
+    struct client_stream
+        *stream; /* of a write to a coded object; else NULL, and `joint` is not set */
     struct code code;
     struct rpc_call call;
     struct iovec iov;
     uint8_t body[WIRE_OSD_IO_SIZE + 4 * WIRE_OSD_PIECES_MAX];
-    uint8_t crcs[4 * WIRE_OSD_PIECES_MAX]; /* of a read's answer */
+    struct client_joint joint;
+    union {
+        uint8_t crcs[4 * WIRE_OSD_PIECES_MAX]; /* of a read's answer */
+        struct iovec iovs[CLIENT_JOINED_MAX];  /* of a write that carries others */
+    };
 };
 
 /* The incarnation of an OSD in the map that its address was last taken from (client_peer_lost). */
@@ -187,6 +210,7 @@ struct client_lane {
     uint32_t parts_of[CLIENT_QUEUES]; /* in use by ops of each queue */
     struct seq_window window;
     struct client_holes holes;
+    struct client_stream streams[CLIENT_STREAMS];
 };
 
 /* Our writes to the objects that share this place (near.c). */
@@ -421,7 +445,24 @@ void client_flow_leave(struct client_part *p); /* it does not wait any more */
 void client_flow_land(struct client_part *p);  /* its attempt has ended */
 void client_flows_free(struct client_lane *l);
 
+/* join.c */
+enum client_join {
+    CLIENT_JOIN_GOES,
+    CLIENT_JOIN_GATHERS, /* it is woken when a write before it has ended */
+    CLIENT_JOIN_IS_CARRIED,
+};
+enum client_join client_join_enter(struct client_part *p); /* before each attempt */
+/* One of those that it carries. It may not be sent again before all are out. */
+struct client_part *client_join_unload(struct client_part *carrier);
+void client_join_leave(struct client_part *p);
+
+static inline bool client_part_carries(const struct client_part *p)
+{
+    return p->stream != NULL && p->joint.count > 1;
+}
+
 /* part.c */
+uint64_t client_part_new_seq(const struct client_part *p);
 void client_part_start(struct client *c, struct client_op *op, struct client_part *p);
 void client_part_see_map(struct client_part *p);
 void client_part_see_id(struct client_part *p);

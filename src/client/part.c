@@ -22,14 +22,18 @@
  * A part keeps its number (seq) on every attempt. So if an attempt was executed without our hearing
  * of it, the next one finds it (R10). `maybe_executed` records what attempts that ended in another
  * way may have done.
+ *
+ * A write that another one takes along goes from WAITING to CARRIED. It ends with that one, or waits again (C18).
  */
 
 static const uint32_t part_moves[] = {
     [CLIENT_PART_WAITING] = TO(CLIENT_PART_WAITING) | TO(CLIENT_PART_SENT) |
-                            TO(CLIENT_PART_UNNAMED) | TO(CLIENT_PART_DONE),
+                            TO(CLIENT_PART_UNNAMED) | TO(CLIENT_PART_CARRIED) |
+                            TO(CLIENT_PART_DONE),
     [CLIENT_PART_SENT] = TO(CLIENT_PART_WAITING) | TO(CLIENT_PART_SENT) | TO(CLIENT_PART_UNNAMED) |
                          TO(CLIENT_PART_DONE),
     [CLIENT_PART_UNNAMED] = TO(CLIENT_PART_WAITING) | TO(CLIENT_PART_SENT) | TO(CLIENT_PART_DONE),
+    [CLIENT_PART_CARRIED] = TO(CLIENT_PART_WAITING) | TO(CLIENT_PART_DONE),
     [CLIENT_PART_DONE] = 0,
 };
 
@@ -42,6 +46,7 @@ static void part_check(const struct client_part *p)
 {
     switch (p->state) {
     case CLIENT_PART_WAITING:
+    case CLIENT_PART_CARRIED:
         check(!part_is_write(p) || p->seq != 0);
         break;
     case CLIENT_PART_SENT:
@@ -67,14 +72,15 @@ static void part_move(struct client_part *p, enum client_part_state next)
 
 /* ---- Names: client id and seq ---- */
 
-static void part_take_name(struct client_part *p)
+uint64_t client_part_new_seq(const struct client_part *p)
 {
     struct client *c = p->client;
 
     check(c->id_state == CLIENT_ID_VALID);
-    p->seq = seq_window_take(&p->op->handle->lane->window);
-    check(p->seq != 0);
+    const uint64_t seq = seq_window_take(&p->op->handle->lane->window);
+    check(seq != 0);
     c->named_count++;
+    return seq;
 }
 
 static void part_drop_name(struct client_part *p)
@@ -241,8 +247,8 @@ static void part_send(struct client_part *p, const struct map_osd *near)
         call->kind = WIRE_OSD_WRITE;
         call->body.len += part_crcs_size(p);
         p->iov = (struct iovec){p->data, p->len};
-        call->data = &p->iov;
-        call->data_count = 1;
+        call->data = client_part_carries(p) ? p->iovs : &p->iov;
+        call->data_count = client_part_carries(p) ? (int)p->joint.count : 1;
         break;
     case CLIENT_READ:
         call->kind = WIRE_OSD_READ;
@@ -382,7 +388,7 @@ static void part_back_off(struct client_part *p, int status)
 }
 
 /* `p` is gone after. */
-static void part_finish(struct client_part *p, int result)
+static void part_end(struct client_part *p, int result)
 {
     struct client *c = p->client;
     struct client_op *op = p->op;
@@ -402,6 +408,40 @@ static void part_finish(struct client_part *p, int result)
     client_lane_wake(lane);
 }
 
+static void part_take_spare_name(struct client_part *p)
+{
+    part_drop_name(p);
+    p->seq = p->joint.spare_seq;
+}
+
+/* With those that it carries. */
+static void part_finish(struct client_part *p, int result)
+{
+    if (client_part_carries(p))
+        part_take_spare_name(p);
+    while (client_part_carries(p)) {
+        struct client_part *carried = client_join_unload(p);
+        client_join_leave(carried);
+        part_end(carried, result);
+    }
+    if (p->stream != NULL)
+        client_join_leave(p);
+    part_end(p, result);
+}
+
+/* The request was not executed, and never will be. Each of its writes goes on by itself. */
+static void part_take_apart(struct client_part *p)
+{
+    MARK(joined_writes_are_taken_apart);
+    part_take_spare_name(p);
+    p->maybe_executed = false;
+    while (client_part_carries(p)) {
+        struct client_part *carried = client_join_unload(p);
+        part_move(carried, CLIENT_PART_WAITING);
+        loop_wake(p->client->loop, &carried->task);
+    }
+}
+
 /* The id is fenced. A write that may have been executed must not be sent under another id. */
 static void part_lose_name(struct client_part *p)
 {
@@ -410,6 +450,8 @@ static void part_lose_name(struct client_part *p)
         part_finish(p, -EPERM);
         return;
     }
+    if (client_part_carries(p))
+        part_take_apart(p);
     loop_timer_stop(p->client->loop, &p->timer);
     client_flow_leave(p);
     part_drop_name(p);
@@ -417,6 +459,20 @@ static void part_lose_name(struct client_part *p)
 }
 
 /* ---- The machine ---- */
+
+/* Of a write to a coded object. True: it is not sent now. */
+static bool part_waits_to_join(struct client_part *p)
+{
+    const enum client_join join = client_join_enter(p);
+
+    if (join == CLIENT_JOIN_GATHERS)
+        part_wait(p, CLIENT_LINE_MS * NS_PER_MS);
+    if (join == CLIENT_JOIN_IS_CARRIED) {
+        loop_timer_stop(p->client->loop, &p->timer);
+        part_move(p, CLIENT_PART_CARRIED);
+    }
+    return join != CLIENT_JOIN_GOES;
+}
 
 /*
  * Send the part if somebody serves its PG. If the map shows nobody, wait for the next map. But a
@@ -443,6 +499,8 @@ static void part_try(struct client_part *p, bool waited)
         part_wait(p, CLIENT_PROBE_MS * NS_PER_MS);
         return;
     }
+    if (route.is_coded && p->op->kind == CLIENT_WRITE && part_waits_to_join(p))
+        return;
     const struct map_osd *near =
         part_may_cut_short(p) && !route.is_coded ? client_near_begin_copy(p) : NULL;
     if (near != NULL)
@@ -457,6 +515,12 @@ static void part_take_answer(struct client_part *p)
 {
     int status = part_judge_answer(p);
 
+    /* These may be about some of the blocks only (C18). */
+    if ((status == -ENOSPC || status == -ENODATA) && client_part_carries(p)) {
+        part_take_apart(p);
+        part_wait(p, 0);
+        return;
+    }
     if (part_is_final(status)) {
         part_finish(p, status);
         return;
@@ -536,12 +600,13 @@ static void part_step(struct task *task)
     case CLIENT_PART_UNNAMED: /* woken before anybody else may take a number of the new id */
         if (c->id_state != CLIENT_ID_VALID)
             return;
-        part_take_name(p);
+        p->seq = client_part_new_seq(p);
         part_try(p, false);
         return;
 
+    case CLIENT_PART_CARRIED:
     case CLIENT_PART_DONE:
-        never("a finished part was woken");
+        never("a part that is carried or finished was woken");
     }
 }
 
@@ -558,6 +623,7 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
     p->has_had_shortcut = false;
     p->tries = 0;
     p->flow = NULL;
+    p->stream = NULL;
     memset(&p->route, 0, sizeof(p->route));
     task_init(&p->task, part_step);
     loop_timer_init(&p->timer, part_on_timer);
@@ -567,7 +633,7 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
 
     check(wire_pieces(p->offset, p->len) <= WIRE_OSD_PIECES_MAX);
     if (part_is_write(p)) {
-        part_take_name(p);
+        p->seq = client_part_new_seq(p);
         client_near_write_begins(p);
     }
     if (op->kind == CLIENT_WRITE)

@@ -11,6 +11,8 @@ uint32_t client_waits(struct client *c, struct client_wait *out, uint32_t max)
         const struct client_part *p = container_of(pos, struct client_part, link);
         if (count == max)
             break;
+        if (p->state == CLIENT_PART_CARRIED)
+            continue;
         out[count++] =
             (struct client_wait){.kind = p->op->kind,
                                  .image = client_handle_id(p->op->handle),

@@ -44,7 +44,6 @@
 #define NET_STEADY_NS       (1 * NS_PER_S) /* a connection that lived this long ends the back-off */
 
 enum {
-    NET_IOVS_MAX = 64,      /* iovecs of a call's data */
     NET_CALLS_MAX = 4096,   /* to one peer */
     NET_CONNS_MAX = 4096,   /* incoming, per net */
     NET_ATTEMPTS_MAX = 16,  /* connects to one peer that the kernel has not ended yet */

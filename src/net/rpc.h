@@ -46,6 +46,7 @@
 enum {
     NET_BODY_MAX = 512 << 10, /* bytes of a frame's body */
     NET_DATA_MAX = 1 << 20,   /* bytes of a frame's data; a multiple of 4 KiB is not required */
+    NET_IOVS_MAX = 64,        /* iovecs of a call's data */
     NET_BODY_INLINE = 512,    /* the body of an answer up to this size needs no buffer of the
                                * caller */
     /* Of the protocols: what calls and answers may say. Connections use the highest that both sides
@@ -199,7 +200,7 @@ struct rpc_call {
                                * -ESTALE */
     uint64_t revision;        /* of the cluster state this was decided at */
     struct slice body;        /* NET_BODY_MAX at most */
-    const struct iovec *data; /* at most 64 iovecs, NET_DATA_MAX in all */
+    const struct iovec *data; /* NET_IOVS_MAX at most, NET_DATA_MAX in all */
     int data_count;
     uint64_t deadline_ns; /* loop_now() based; always set */
     void *body_buf;       /* room for the answer's body; NULL: inline_body serves */

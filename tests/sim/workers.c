@@ -59,23 +59,26 @@ static bool worker_writes(const struct worker *w)
     return w->op.kind != CLIENT_READ;
 }
 
+static void worker_record_one(struct worker *w, uint32_t i, bool known)
+{
+    struct history_op op = {
+        .write = worker_writes(w),
+        .worker = w->number,
+        .value = w->values[i],
+        .call_ns = w->call_ns,
+        .answer_ns = known ? sim_now(w->run->sim) : HISTORY_NEVER,
+    };
+
+    if (op.write || known)
+        history_add(&w->run->regs[w->first + i].history, &op);
+}
+
 /* A trim may have zeroed it before the zeros that followed: that is one more write of them. */
 static void worker_record(struct worker *w, bool known)
 {
-    struct run *r = w->run;
-
     for (uint32_t k = 0; k < w->span * (w->has_trimmed ? 2 : 1); k++) {
-        const uint32_t i = k % w->span;
-        struct reg *g = &r->regs[w->first + i];
-        struct history_op op = {
-            .write = worker_writes(w),
-            .worker = w->number,
-            .value = w->values[i],
-            .call_ns = w->call_ns,
-            .answer_ns = known ? sim_now(r->sim) : HISTORY_NEVER,
-        };
-        if (op.write || known)
-            history_add(&g->history, &op);
+        if (w->pieces_left == 0 || w->pieces[k].worker != NULL)
+            worker_record_one(w, k % w->span, known);
     }
 }
 
@@ -100,6 +103,25 @@ static void worker_go_on(struct worker *w)
         worker_plan(w, worker_pause_ns(w));
 }
 
+static void worker_count(const struct worker *w, const struct client_op *op)
+{
+    struct run *r = w->run;
+
+    if (op->result == 0) {
+        r->result->ops++;
+        r->result->contended += w->first < CONTENDED && r->auditor == CLUSTER_FOUNDERS;
+    } else {
+        r->result->errors++;
+        checks_see_error(r, op->result, op, "a worker");
+        run_note(r, "an operation ended with an error of register", w->first,
+                 (uint64_t)-op->result);
+    }
+    if (sim_now(r->sim) - w->call_ns > 300 * NS_PER_MS)
+        run_note(r, "an operation took so many ms, of register",
+                 (sim_now(r->sim) - w->call_ns) / NS_PER_MS, w->first);
+    sim_trace_note(r->sim, w->values[0] ^ (uint64_t)op->result);
+}
+
 static void worker_on_done(struct client_op *op)
 {
     struct worker *w = container_of(op, struct worker, op);
@@ -116,23 +138,48 @@ static void worker_on_done(struct client_op *op)
     if (known && op->kind == CLIENT_READ)
         worker_take_values(w);
     worker_record(w, known);
-    if (known) {
-        r->result->ops++;
-        r->result->contended += w->first < CONTENDED && r->auditor == CLUSTER_FOUNDERS;
-    } else {
-        r->result->errors++;
-        checks_see_error(r, op->result, op, "a worker");
-        run_note(r, "an operation ended with an error of register", w->first,
-                 (uint64_t)-op->result);
-    }
-    if (sim_now(r->sim) - w->call_ns > 300 * NS_PER_MS)
-        run_note(r, "an operation took so many ms, of register",
-                 (sim_now(r->sim) - w->call_ns) / NS_PER_MS, w->first);
-    sim_trace_note(r->sim, w->values[0] ^ (uint64_t)op->result);
+    worker_count(w, op);
     worker_go_on(w);
 }
 
+/* ---- Streams: each block is a write of its own, and the client may join them (C18) ---- */
+
+static void piece_on_done(struct client_op *op)
+{
+    struct worker_piece *piece = container_of(op, struct worker_piece, op);
+    struct worker *w = piece->worker;
+
+    piece->worker = NULL;
+    worker_record_one(w, (uint32_t)(piece - w->pieces), op->result == 0);
+    worker_count(w, op);
+    if (--w->pieces_left > 0)
+        return;
+    w->busy = false;
+    w->answered_call_ns = w->call_ns;
+    worker_go_on(w);
+}
+
+static void worker_start_pieces(struct worker *w, struct client *client)
+{
+    for (uint32_t i = 0; i < w->span; i++) {
+        struct worker_piece *piece = &w->pieces[i];
+        *piece = (struct worker_piece){w, w->op};
+        piece->op.offset += (uint64_t)i * BLOCK;
+        piece->op.len = BLOCK;
+        piece->op.buf = w->buf + (size_t)i * BLOCK;
+        piece->op.done = piece_on_done;
+        client_op_start(client, &piece->op);
+    }
+}
+
 /* ---- What to do next ---- */
+
+static void choose_stream(struct worker *w, struct prng *p)
+{
+    w->span = w->pieces_left = STREAM_MAX - (uint32_t)prng_below(p, STREAM_MAX / 2);
+    w->first = (uint32_t)prng_below(p, HOT - w->span + 1);
+    w->op.kind = CLIENT_WRITE;
+}
 
 static void choose_contended(struct worker *w, struct prng *p)
 {
@@ -229,6 +276,7 @@ static void worker_choose(struct worker *w)
 
     memset(&w->op, 0, sizeof(w->op));
     w->has_trimmed = false;
+    w->pieces_left = 0;
     if (r->auditor == w->node) {
         w->first = r->audit_next++;
         w->span = 1;
@@ -243,6 +291,9 @@ static void worker_choose(struct worker *w)
         choose_wide_zeros(w, p);
     } else if (!worker_is_reader(w) && prng_chance(p, 1, 16)) {
         choose_trims(w, p);
+    } else if (!worker_is_reader(w) && r->coded.k != 0 &&
+               run_knob(r, KNOB_STREAMS, r->result->seed % 3 == 0) != 0 && prng_chance(p, 1, 6)) {
+        choose_stream(w, p);
     } else {
         choose_contended(w, p);
     }
@@ -279,7 +330,10 @@ static void worker_on_timer(struct loop_timer *t)
     worker_choose(w);
     w->busy = true;
     w->call_ns = sim_now(r->sim);
-    client_op_start(n->client, &w->op);
+    if (w->pieces_left > 0)
+        worker_start_pieces(w, n->client);
+    else
+        client_op_start(n->client, &w->op);
 }
 
 /* ---- All of them ---- */
@@ -312,7 +366,7 @@ void workers_init(struct run *r)
         w->number = i;
         prng_init(&w->prng, mix64(r->result->seed ^ 0x776f726bull) + i);
         w->node = i / WORKERS_PER_NODE;
-        w->buf = mem_alloc_aligned(SPAN_MAX * BLOCK, BLOCK);
+        w->buf = mem_alloc_aligned(STREAM_MAX * BLOCK, BLOCK);
         loop_timer_init(&w->timer, worker_on_timer);
     }
     r->auditor = CLUSTER_FOUNDERS;

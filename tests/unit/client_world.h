@@ -437,14 +437,26 @@ static inline void world_answer_read(struct world *w, uint32_t i, const uint8_t 
     world_run(w);
 }
 
+/* The data of a call, in one piece until the next time. */
+static inline const uint8_t *world_data(const struct rpc_call *c)
+{
+    static uint8_t data[WORLD_SIZE];
+    size_t len = 0;
+
+    for (int i = 0; i < c->data_count; len += c->data[i++].iov_len)
+        memcpy(data + len, c->data[i].iov_base, c->data[i].iov_len);
+    check(len == (c->kind == WIRE_OSD_WRITE ? world_io(c).len : 0));
+    return data;
+}
+
 /* The crcs that came with a WRITE fit its data. */
 static inline void world_check_write(const struct rpc_call *c)
 {
     struct wire_osd_io io = world_io(c);
     uint8_t crcs[4 * WIRE_OSD_PIECES_MAX];
 
-    check(c->kind == WIRE_OSD_WRITE && c->data_count == 1 && c->data[0].iov_len == io.len);
-    uint32_t count = world_crcs(&io, c->data[0].iov_base, crcs);
+    check(c->kind == WIRE_OSD_WRITE);
+    uint32_t count = world_crcs(&io, world_data(c), crcs);
     check(c->body.len == WIRE_OSD_IO_SIZE + 4 * (size_t)count);
     check(memcmp((const uint8_t *)c->body.base + WIRE_OSD_IO_SIZE, crcs, 4 * (size_t)count) == 0);
 }

@@ -1,0 +1,113 @@
+#include "client/internal.h"
+
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/prng.h"
+
+/*
+ * A coded object takes one write at a time (E5), and less than a row has to be read first. So small writes that follow each
+ * other would be no faster at any depth than one by one. Here those that would wait at the primary wait with us, and go as one
+ * request (C18).
+ *
+ * The first of them carries the others. These keep their names, which no OSD hears of unless the request is taken apart again.
+ * The carrier has a spare name for that, as the primary remembers what it has refused.
+ */
+
+enum {
+    JOIN_AHEAD =
+        2, /* writes that go at once: the primary has the next one when it is done with one */
+    JOIN_LEN_MAX = 256 << 10,
+};
+
+static struct client_stream *stream_of(const struct client_part *p)
+{
+    const struct client_handle *h = p->op->handle;
+
+    return &h->lane->streams[mix64(mix64(h->id) + p->object) % CLIENT_STREAMS];
+}
+
+/* They share no block, so their checksums stay as they are. */
+static bool continues(const struct client_part *p, const struct client_part *before)
+{
+    return before != NULL && p->op->handle == before->op->handle && p->object == before->object &&
+           p->offset == before->offset + before->len && p->offset % WIRE_BLOCK == 0 &&
+           p->op->reserve == before->op->reserve && p->state == CLIENT_PART_WAITING;
+}
+
+/* The lowest name is the one that is sent: a primary may take nothing but the write at our floor. */
+static bool has_room_for(const struct client_part *carrier, const struct client_part *p)
+{
+    return carrier->joint.is_gathering && carrier->state == CLIENT_PART_WAITING &&
+           carrier->seq < p->seq && carrier->joint.count < CLIENT_JOINED_MAX &&
+           carrier->len + p->len <= JOIN_LEN_MAX &&
+           !seq_window_is_full(&p->op->handle->lane->window);
+}
+
+static void carry(struct client_part *carrier, struct client_part *p)
+{
+    struct client_joint *j = &carrier->joint;
+
+    MARK(writes_are_joined);
+    if (j->count == 1) {
+        carrier->iovs[0] = (struct iovec){carrier->data, carrier->len};
+        j->spare_seq = client_part_new_seq(carrier);
+    }
+    carrier->iovs[j->count++] = (struct iovec){p->data, p->len};
+    memcpy(carrier->body + WIRE_OSD_IO_SIZE +
+               4 * (size_t)wire_pieces(carrier->offset, carrier->len),
+           p->body + WIRE_OSD_IO_SIZE, 4 * (size_t)wire_pieces(p->offset, p->len));
+    carrier->len += p->len;
+    list_push(&j->carried, &p->joint.link);
+    p->client->status.joined_writes_total++;
+}
+
+static void stream_wake(const struct client_stream *s)
+{
+    if (s->last != NULL && s->last->joint.is_gathering)
+        loop_wake(s->last->client->loop, &s->last->task);
+}
+
+enum client_join client_join_enter(struct client_part *p)
+{
+    if (p->stream != NULL) {
+        p->joint.is_gathering = MUTANT(write_joins_what_was_sent);
+        return CLIENT_JOIN_GOES;
+    }
+    struct client_stream *s = p->stream = stream_of(p);
+    const bool follows = continues(p, s->last);
+
+    p->joint = (struct client_joint){.count = 1};
+    list_init(&p->joint.carried);
+    list_init(&p->joint.link);
+    if (follows && has_room_for(s->last, p)) {
+        carry(s->last, p);
+        return CLIENT_JOIN_IS_CARRIED;
+    }
+    stream_wake(s);
+    p->joint.is_gathering = follows && s->requests >= JOIN_AHEAD && p->len <= JOIN_LEN_MAX / 2;
+    s->last = p;
+    s->requests++;
+    return p->joint.is_gathering ? CLIENT_JOIN_GATHERS : CLIENT_JOIN_GOES;
+}
+
+struct client_part *client_join_unload(struct client_part *carrier)
+{
+    struct client_part *p =
+        container_of(list_pop(&carrier->joint.carried), struct client_part, joint.link);
+
+    carrier->joint.count--;
+    carrier->len -= p->len;
+    p->stream->requests++;
+    return p;
+}
+
+void client_join_leave(struct client_part *p)
+{
+    struct client_stream *s = p->stream;
+
+    check(!client_part_carries(p));
+    s->requests--;
+    if (s->last == p)
+        s->last = NULL;
+    stream_wake(s);
+}
