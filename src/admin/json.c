@@ -114,8 +114,9 @@ json_t *admin_json_status(const struct status_report *r, const struct map *m,
     json_object_set_new(object, "survives_another_failure_why", json_string(r->survives_why));
     json_object_set_new(object, "spare_shards",
                         !r->knows_shards ? json_null()
-                                         : json_pack("{s:i, s:i}", "above_k", r->shards_above_k,
-                                                     "above_min_size", r->shards_above_min_size));
+                                         : json_pack("{s:s, s:i, s:i}", "pool", r->shards_pool,
+                                                     "above_k", r->shards_above_k, "above_min_size",
+                                                     r->shards_above_min_size));
     json_object_set_new(object, "checks", status_checks(r));
     json_object_set_new(object, "nodes",
                         json_pack("{s:i, s:i, s:i}", "total", (int)r->nodes, "up", (int)r->nodes_up,

@@ -220,8 +220,10 @@ static void status_count_shards(const struct map_pool *pool, uint32_t up, struct
 {
     const int above_k = (int)up - (int)pool->data_shards, above_min = (int)up - (int)pool->min_size;
 
-    if (!r->knows_shards || above_k < r->shards_above_k)
+    if (!r->knows_shards || above_k < r->shards_above_k) {
         r->shards_above_k = above_k;
+        str_copy(r->shards_pool, sizeof(r->shards_pool), pool->name);
+    }
     if (!r->knows_shards || above_min < r->shards_above_min_size)
         r->shards_above_min_size = above_min;
     r->knows_shards = true;
@@ -626,30 +628,27 @@ static uint32_t status_list_damaged(const struct status_input *in, const char *p
     return count;
 }
 
-static void status_check_differing(const struct status_input *in, struct status_report *r)
+static void status_check_damage(const struct status_input *in, struct status_report *r)
 {
-    char images[STATUS_LIST_MAX] = "";
-    const uint32_t count = status_list_damaged(in, META_DIFFERS_SETTING, images);
+    static const struct {
+        const char *setting, *code, *what, *action;
+    } kinds[] = {
+        {META_UNREADABLE_SETTING, "DATA_UNREADABLE", "no disk gave back a block",
+         "start what is down, or"},
+        {META_DIFFERS_SETTING, "DATA_DIFFERS", "disks disagree about data",
+         "compare it with a backup;"},
+    };
 
-    if (count == 0)
-        return;
-    struct status_check *c = status_add(r, "DATA_DIFFERS", STATUS_WARN);
-    c->count = count;
-    say(c->message, "disks disagree about data, in one of these or its snapshots: %s", images);
-    say(c->action, "compare it with a backup; see skerry health explain DATA_DIFFERS");
-}
-
-static void status_check_unreadable(const struct status_input *in, struct status_report *r)
-{
-    char images[STATUS_LIST_MAX] = "";
-    const uint32_t count = status_list_damaged(in, META_UNREADABLE_SETTING, images);
-
-    if (count == 0)
-        return;
-    struct status_check *c = status_add(r, "DATA_UNREADABLE", STATUS_WARN);
-    c->count = count;
-    say(c->message, "no disk gave back a block, in one of these or its snapshots: %s", images);
-    say(c->action, "start what is down, or see skerry health explain DATA_UNREADABLE");
+    for (size_t i = 0; i < COUNT_OF(kinds); i++) {
+        char images[STATUS_LIST_MAX] = "";
+        const uint32_t count = status_list_damaged(in, kinds[i].setting, images);
+        if (count == 0)
+            continue;
+        struct status_check *c = status_add(r, kinds[i].code, STATUS_WARN);
+        c->count = count;
+        say(c->message, "%s, in one of these or its snapshots: %s", kinds[i].what, images);
+        say(c->action, "%s see skerry health explain %s", kinds[i].action, kinds[i].code);
+    }
 }
 
 /* Counts them, and lists those that do not answer. */
@@ -796,11 +795,12 @@ static void status_check_parity(struct status_report *r)
 {
     if (r->pgs_bare == 0)
         return;
+    const bool knows_pool = r->shards_above_k == 0;
     struct status_check *c = status_add(r, "NO_PARITY", STATUS_WARN);
     say(c->message,
         "%u erasure-coded placement groups have no shard to spare: one more bad disk or block "
-        "loses data",
-        r->pgs_bare);
+        "loses data%s%s",
+        r->pgs_bare, knows_pool ? ", as in pool " : "", knows_pool ? r->shards_pool : "");
     say(c->action, "start what is down, or replace it; stop nothing else meanwhile");
 }
 
@@ -915,8 +915,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_check_image_copies(in->map, out);
     status_check_schedules(in, out);
     status_check_losses(in, out);
-    status_check_unreadable(in, out);
-    status_check_differing(in, out);
+    status_check_damage(in, out);
     status_check_pauses(in, out);
     status_count_voters(in, out, missing);
     status_check_osds(in->map, out);

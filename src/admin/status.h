@@ -84,6 +84,7 @@ struct status_report {
     uint32_t pgs, pgs_active, pgs_whole, pgs_misplaced, pgs_degraded, pgs_blocked;
     bool knows_shards; /* there are coded PGs, and a quorum that tells which disks are up */
     int shards_above_k, shards_above_min_size; /* that are up: the least of these PGs */
+    char shards_pool[META_NAME_MAX];           /* one that has so few above k */
     uint32_t pgs_bare;       /* coded ones that have just enough shards up to be read */
     uint32_t pgs_activating; /* those of the blocked that have enough copies up */
     uint64_t size_bytes, recovery_objects_left, recovery_bytes_left;

@@ -157,9 +157,11 @@ static void print_spare_shards(const json_t *s)
 
     if (!json_is_object(json_object_get(s, "spare_shards")))
         return;
-    cli_print_line("shards", STATUS_INDENT, "at worst, %ld %s; %ld %s min_size", labs(above_k),
+    cli_print_line("shards", STATUS_INDENT, "at worst, %ld %s (pool %s); %ld %s min_size",
+                   labs(above_k),
                    above_k < 0 ? "too few are up to read the data" : "more may fail without loss",
-                   labs(above_min), above_min < 0 ? "below" : "above");
+                   cli_text_of(json_object_get(s, "spare_shards"), "pool"), labs(above_min),
+                   above_min < 0 ? "below" : "above");
 }
 
 static void print_status(const json_t *s)

@@ -12,6 +12,13 @@ ask=("$skerry" --admin "$(of 0 admin)")
 cli() { "${ask[@]}" "$@"; }
 same() { qemu-img compare -q -f raw -F raw "$dir/$1" "$(of 0 nbd)/$2" || fail "$2 is not what was written: $3"; }
 
+# ---- A library that computes wrongly ----
+
+cc -shared -fPIC -o "$dir/wrong.so" "$(dirname "$0")/wrong_coding.c" -lisal
+wrong=(env LD_PRELOAD="$dir/wrong.so" ASAN_OPTIONS=verify_asan_link_order=0 "$skerry" --dir "$(of 0 dir)")
+refused 1 "computes wrongly" "${wrong[@]}" node
+refused 1 "computes wrongly" "${wrong[@]}" store export none "$dir/none" --output "$dir/export"
+
 # ---- Pools ----
 
 refused 2 "is no code" "${ask[@]}" pool create none --ec 4
@@ -22,8 +29,8 @@ refused 2 "min_size is 3 to 5" "${ask[@]}" pool create none --ec 3+2 --min-size 
 refused 1 "see classes and tags" "${ask[@]}" pool create none --ec 2+1 --class hhd
 refused 1 "6 are needed for as many shards" "${ask[@]}" pool create none --ec 4+2
 cli pool create wide --ec 3+2 --pgs 16 | grep -q "Nothing is lost with any 2" || fail "it is not said what 3+2 survives"
-says_spare() { cli status | has "^shards  *at worst, $1 more may fail without loss; $2 above min_size"; }
-until_true 60 says_spare 2 1 || fail "status does not say how many shards are spare"
+says_spare() { cli status | tr -s '\n ' ' ' | has "shards at worst, $1 more may fail without loss (pool ${3:-[a-z]*}); $2 above min_size"; }
+until_true 60 says_spare 2 1 wide || fail "status does not say how many shards are spare"
 cli pool create narrow --ec 2+1 --pgs 16 | grep -q "one more bad disk" || fail "2+1 comes without a warning"
 refused 2 "keeps the number of shards" "${ask[@]}" pool set wide --replicas 4
 refused 2 "pool convert wide" "${ask[@]}" pool set wide --replicas 3
@@ -66,7 +73,7 @@ gateways put
 
 cli image create busy 128M --pool narrow >/dev/null
 fio_start "$(of 0 nbd)/busy" 20
-warns() { cli -o json status | jq -e 'any(.checks[]; .code == "NO_PARITY")'; }
+warns() { cli -o json status | jq -e 'any(.checks[]; .code == "NO_PARITY" and (.message | endswith("pool narrow")))'; }
 for i in 3 4; do
     sleep 2
     node_kill $i
@@ -77,6 +84,14 @@ for i in 3 4; do
     until_true 120 is_whole 0 || { cli status; fail "not whole after node $i is back"; }
 done
 fio_end 2
+
+# ---- Small writes that follow each other go together ----
+
+for size in 4k 6k; do
+    fio --name=stream --thread --ioengine=nbd --uri="$(of 0 nbd)/busy" --rw=write --bs=$size --iodepth=64 --size=6M \
+        --verify=crc32c --verify_state_save=0 >"$dir/stream.log" 2>&1 || fail "writes of $size in sequence"
+done
+curl -sS "$(of 0 metrics)" | has '^skerry_client_joined_writes_total.* [1-9][0-9][0-9]' || fail "hardly any writes were joined"
 
 # ---- Two disks are lost for good, one after the other ----
 
