@@ -44,7 +44,7 @@
 #include "client/net.h"
 #include "net/tls.h"
 #include "tests/chaos/stamp.h"
-#include "tests/sim/history.c"
+#include "tests/sim/checks/history.c"
 
 enum {
     BLOCK = STAMP_SIZE,

@@ -38,7 +38,7 @@
 
 #include "base/pool.h"
 #include "client/net.h"
-#include "tests/sim/cluster.c"
+#include "tests/sim/cluster/cluster.c"
 
 /* Then callgrind can be started with --instr-atstart=no: it does not slow down what comes before.
  */

@@ -22,7 +22,7 @@ from statistics import median
 
 import run as bench
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "process"))
+sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "process", "common"))
 import nfs_load as nfs  # noqa: E402
 
 VOLUMES, ROUNDS, SECONDS = 12, int(os.environ.get("ROUNDS", 3)), 2

@@ -84,7 +84,7 @@ def texts_of_source(root: Path) -> str:
 def texts_of_tests(root: Path) -> set[str]:
     """What tests wait for when they provoke an error: refused CODE 'TEXT' COMMAND."""
     found: set[str] = set()
-    for path in root.glob("tests/process/*.sh"):
+    for path in root.glob("tests/process/*/*.sh"):
         for _, text in re.findall(r"""\brefused (?:\d|"\$\(.*?\)") (['"])(.*?)\1 """, path.read_text(encoding="utf-8")):
             plain = re.sub(r"(?<=line )\d+|\.\*", "…", text).lower()
             found.update(part for part in plain.split("\\|") if len(part) >= 9)

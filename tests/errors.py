@@ -23,7 +23,7 @@ def main():
     root = Path(sys.argv[1])
     source = "".join(path.read_text() for path in sorted(root.glob("src/**/*.[ch]")))
     source = re.sub(r'"\s*"', "", source).replace('\\"', '"')
-    tests = "".join(path.read_text() for path in sorted(root.glob("tests/process/*.sh")))
+    tests = "".join(path.read_text() for path in sorted(root.glob("tests/process/*/*.sh")))
     faults = count = 0
     for message, words in messages((root / "docs/reference/errors.md").read_text()):
         count += 1

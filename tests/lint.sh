@@ -22,7 +22,7 @@ status=0
 headers=$(files h | paste -sd '|')
 lint sh shellcheck
 lint py flake8
-(cd tests/process && mypy --strict --allow-untyped-calls --follow-imports=silent --cache-dir=/dev/null --no-error-summary interface) || status=1
+(cd tests/process/upgrade && MYPYPATH=../common:../storms mypy --strict --allow-untyped-calls --follow-imports=silent --cache-dir=/dev/null --no-error-summary interface) || status=1
 # Many files are compiled two or three times, and clang-tidy would look at each. One option is gcc's alone.
 once=$(mktemp -d)
 trap 'rm -rf "$once"' EXIT

@@ -216,7 +216,7 @@ if wanted sim; then
     # campaign NAME SECONDS BUILD_DIR OPTION...: many seeds, one test; its last line is its figures.
     campaign() { meanwhile "$1" "$2" "$3/tests/sim/run" "${@:4}" --jobs "$jobs"; }
     seeds=${SKERRY_SEEDS:-160}
-    marks=tests/sim/marks.required
+    marks=tests/sim/marks/marks.required
     [ "$seeds" -ge 160 ] || marks=/dev/null # fewer seeds do not meet all of them
     if build build-asan simulator "-DSKERRY_SANITIZE=address;undefined"; then
         campaign "4 seeds, ASan" 600 build-asan --from 1 --count 4 --set cached=1 --set near=1
@@ -230,7 +230,7 @@ if wanted sim; then
         campaign "a failing seed is shrunk to what is needed" 300 build --self-test
         campaign "$seeds seeds, and every mark that they must hit" 900 build --from 1 --count "$seeds" --require-marks "$marks"
         campaign "12 seeds beyond tolerance: nobody lies" 300 build --from 1 --count 12 --beyond --seconds 15
-        campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=2 --require-marks tests/sim/marks.rdma
+        campaign "10 seeds over RDMA" 300 build --from 1 --count 10 --set rdma=2 --require-marks tests/sim/marks/marks.rdma
         campaign "10 seeds with write-back and near reads" 300 build --from 9 --count 10 --set cached=1 --set near=1
         campaign "6 seeds with log devices" 300 build --from 1 --count 6 --set log_devices=1
         campaign "4 seeds with disks that defragment" 300 build --from 1 --count 4 --set defrag=1
@@ -238,12 +238,12 @@ if wanted sim; then
         campaign "4 seeds with 2+1 on disks that rot and lie" 300 build --from 1 --count 4 --set coded=1 --set near=1 --set only=1 \
             --set rotten_blocks=60 --set lost_writes=60 --set gap_ms=1500
         campaign "2 seeds with 3+2 and objects as large as users get" 300 build --from 1 --count 2 --set coded=3 --set object_kib=512
-        campaign "3 seeds with two parities that are changed" 300 build --from 1 --count 3 --set coded=5 --require-marks tests/sim/marks.changes
-        campaign "6 seeds with conversions" 300 build --from 10 --count 6 --set converts=1 --require-marks tests/sim/marks.converts
-        campaign "4 seeds with copies in the background" 300 build --from 1 --count 4 --set copies=1 --require-marks tests/sim/marks.copies
-        campaign "3 seeds with vhost, twice" 300 build --from 1 --count 3 --set vhost=1 --twice --require-marks tests/sim/marks.vhost
-        campaign "3 seeds with bad blocks on every copy" 300 build --from 1 --count 3 --set salvage=1 --require-marks tests/sim/marks.salvage
-        campaign "3 seeds with a wrong copy before a move" 300 build --from 1 --count 3 --set wrong_move=1 --require-marks tests/sim/marks.moves
+        campaign "3 seeds with two parities that are changed" 300 build --from 1 --count 3 --set coded=5 --require-marks tests/sim/marks/marks.changes
+        campaign "6 seeds with conversions" 300 build --from 10 --count 6 --set converts=1 --require-marks tests/sim/marks/marks.converts
+        campaign "4 seeds with copies in the background" 300 build --from 1 --count 4 --set copies=1 --require-marks tests/sim/marks/marks.copies
+        campaign "3 seeds with vhost, twice" 300 build --from 1 --count 3 --set vhost=1 --twice --require-marks tests/sim/marks/marks.vhost
+        campaign "3 seeds with bad blocks on every copy" 300 build --from 1 --count 3 --set salvage=1 --require-marks tests/sim/marks/marks.salvage
+        campaign "3 seeds with a wrong copy before a move" 300 build --from 1 --count 3 --set wrong_move=1 --require-marks tests/sim/marks/marks.moves
         campaign "5 seeds twice: the same trace" 300 build --from 1 --count 5 --twice
         campaign "seeds that found a bug" 300 build --regress tests/sim/regress
         # shellcheck disable=SC2016
@@ -258,131 +258,131 @@ if wanted process; then
     ahead=$!
     tests/process/guest.sh --prepare || true # while there is a network; tests that need it say what is missing
     if [ "$asan" = 1 ]; then
-        tests/process/s3_memory.sh build-asan --prepare || true
-        start "scrub and discard" 600 tests/process/scrub.sh build-asan
-        start "a cluster by hand" 600 tests/process/by_hand.sh build-asan
-        start "bad input" 600 tests/process/bad_input.sh build-asan
-        start "files of a newer version" 600 tests/process/newer.sh build-asan
-        start "the store tool" 600 tests/process/store_tool.sh build-asan
-        start "a conversion that is left to the cluster" 600 tests/process/convert_background.sh build-asan
-        start "a copy that is left to the cluster" 600 tests/process/copy_background.sh build-asan
-        start "an image is fenced" 600 tests/process/fence.sh build-asan
-        start "reads from the reader's own node" 300 tests/process/near.sh build-asan
-        start "volumes and exports" 600 tests/process/volumes.sh build-asan
-        start "keys and buckets" 600 tests/process/s3_admin.sh build-asan
-        start "S3 through a cluster" 600 tests/process/s3.sh build-asan
-        start "S3 without a key" 600 tests/process/s3_public.sh build-asan
-        start "S3 changes that come late" 600 tests/process/s3_late.sh build-asan
-        start "a node that refuses connections and lives" 600 tests/process/refused.sh build-asan
-        start "skerry bench" 600 tests/process/bench.sh build-asan
-        start "without io_uring" 600 tests/process/without_uring.sh build-asan
+        tests/process/s3/s3_memory.sh build-asan --prepare || true
+        start "scrub and discard" 600 tests/process/disks/scrub.sh build-asan
+        start "a cluster by hand" 600 tests/process/cluster/by_hand.sh build-asan
+        start "bad input" 600 tests/process/admin/bad_input.sh build-asan
+        start "files of a newer version" 600 tests/process/upgrade/newer.sh build-asan
+        start "the store tool" 600 tests/process/disks/store_tool.sh build-asan
+        start "a conversion that is left to the cluster" 600 tests/process/ec/convert_background.sh build-asan
+        start "a copy that is left to the cluster" 600 tests/process/images/copy_background.sh build-asan
+        start "an image is fenced" 600 tests/process/images/fence.sh build-asan
+        start "reads from the reader's own node" 300 tests/process/nbd/near.sh build-asan
+        start "volumes and exports" 600 tests/process/nfs/volumes.sh build-asan
+        start "keys and buckets" 600 tests/process/s3/s3_admin.sh build-asan
+        start "S3 through a cluster" 600 tests/process/s3/s3.sh build-asan
+        start "S3 without a key" 600 tests/process/s3/s3_public.sh build-asan
+        start "S3 changes that come late" 600 tests/process/s3/s3_late.sh build-asan
+        start "a node that refuses connections and lives" 600 tests/process/failover/refused.sh build-asan
+        start "skerry bench" 600 tests/process/admin/bench.sh build-asan
+        start "without io_uring" 600 tests/process/cluster/without_uring.sh build-asan
         [ ! -e build-asan/bench/bench_gw_nbd_memory ] ||
-            start "real NBD clients" 600 tests/process/nbd_memory.sh build-asan
+            start "real NBD clients" 600 tests/process/nbd/nbd_memory.sh build-asan
         [ ! -e build-asan/bench/bench_gw_nbd_memory ] ||
-            start "a storm of NBD requests" 600 tests/process/storm_nbd.sh build-asan --seconds 15
+            start "a storm of NBD requests" 600 tests/process/storms/storm_nbd.sh build-asan --seconds 15
         [ ! -e build-asan/bench/bench_gw_nfs_memory ] ||
-            start "real NFS clients" 600 tests/process/nfs_memory.sh build-asan
+            start "real NFS clients" 600 tests/process/nfs/nfs_memory.sh build-asan
         [ ! -e build-asan/bench/bench_gw_nfs_memory ] ||
-            start "a storm of NFS calls" 600 tests/process/storm_nfs.sh build-asan --seconds 15
+            start "a storm of NFS calls" 600 tests/process/storms/storm_nfs.sh build-asan --seconds 15
         [ ! -e build-asan/bench/bench_gw_s3_memory ] ||
-            start "real S3 clients" 900 tests/process/s3_memory.sh build-asan
+            start "real S3 clients" 900 tests/process/s3/s3_memory.sh build-asan
         [ ! -e build-asan/bench/bench_gw_s3_memory ] ||
-            start "storms of HTTP requests at the limits" 600 tests/process/storm_s3.sh build-asan --seconds 30
+            start "storms of HTTP requests at the limits" 600 tests/process/storms/storm_s3.sh build-asan --seconds 30
     fi
     if [ $plain = 1 ]; then
         # Emulated machines are slow: no two of them should run beside each other.
-        start "Linux' own NFS client" 1000 tests/process/nfs_kernel.sh build 5000
-        start "a firewall that rejects" 600 tests/process/rejected.sh build
+        start "Linux' own NFS client" 1000 tests/process/nfs/nfs_kernel.sh build 5000
+        start "a firewall that rejects" 600 tests/process/failover/rejected.sh build
         start "chaos: two copies, one after the other" 600 tests/chaos/run.sh build --scenario split_brain
-        start "what others depend on" 600 tests/process/interface.sh build
-        start "commands of the first release, and its nodes" 600 tests/process/interface.sh build --mixed
-        start "a real Prometheus" 600 tests/process/metrics.sh build
-        start "the demo as an ordinary user" 600 tests/process/demo_user.sh build
-        start "NFS while nodes die" 600 tests/process/nfs.sh build
-        start "NFS writes that come late" 600 tests/process/late_nfs.sh build
-        start "NFS clients that are given no port" 600 tests/process/nfs_ports.sh build
-        start "NFS clients that ask the host's rpcbind" 600 tests/process/nfs_rpcbind.sh build
-        start "the room of a disk with two volumes" 600 tests/process/nfs_room.sh build
-        start "what everybody says of the room of three disks" 1000 tests/process/room.sh build
-        start "a full volume" 600 tests/process/nfs_full.sh build
-        start "programs that use libskerry" 600 tests/process/library.sh build
-        start "write-back, while its process is killed" 600 tests/process/writeback.sh build
-        start "a machine whose memory is shared, while all are killed" 600 tests/process/vhost.sh build
-        start "which host has an image, and which image a guest" 600 tests/process/hosts.sh build
-        start "commands that would fill disks, or lose several pools" 600 tests/process/warnings.sh build
-        start "an address that moves to a node that serves" 600 tests/process/floating.sh build
-        start "bad blocks on every copy" 600 tests/process/bad_blocks.sh build
-        start "no room" 600 tests/process/full.sh build
+        start "what others depend on" 600 tests/process/upgrade/interface.sh build
+        start "commands of the first release, and its nodes" 600 tests/process/upgrade/interface.sh build --mixed
+        start "a real Prometheus" 600 tests/process/admin/metrics.sh build
+        start "the demo as an ordinary user" 600 tests/process/install/demo_user.sh build
+        start "NFS while nodes die" 600 tests/process/nfs/nfs.sh build
+        start "NFS writes that come late" 600 tests/process/nfs/late_nfs.sh build
+        start "NFS clients that are given no port" 600 tests/process/nfs/nfs_ports.sh build
+        start "NFS clients that ask the host's rpcbind" 600 tests/process/nfs/nfs_rpcbind.sh build
+        start "the room of a disk with two volumes" 600 tests/process/nfs/nfs_room.sh build
+        start "what everybody says of the room of three disks" 1000 tests/process/pools/room.sh build
+        start "a full volume" 600 tests/process/nfs/nfs_full.sh build
+        start "programs that use libskerry" 600 tests/process/attach/library.sh build
+        start "write-back, while its process is killed" 600 tests/process/attach/writeback.sh build
+        start "a machine whose memory is shared, while all are killed" 600 tests/process/attach/vhost.sh build
+        start "which host has an image, and which image a guest" 600 tests/process/attach/hosts.sh build
+        start "commands that would fill disks, or lose several pools" 600 tests/process/admin/warnings.sh build
+        start "an address that moves to a node that serves" 600 tests/process/failover/floating.sh build
+        start "bad blocks on every copy" 600 tests/process/disks/bad_blocks.sh build
+        start "no room" 600 tests/process/pools/full.sh build
         start "chaos: an image deleted with a node away" 600 tests/chaos/run.sh build --scenario delete_degraded
-        start "nodes that the first release has left" 600 tests/process/upgrade.sh build kept
-        start "upgrade of the first release, all nodes at once" 600 tests/process/upgrade.sh build offline
-        start "upgrade of the first release, node by node" 600 tests/process/upgrade.sh build rolling
-        start "upgrade of the first release, and back" 600 tests/process/upgrade.sh build back
-        start "upgrade of the first release, snapshots, and back" 600 tests/process/upgrade.sh build snapshots
-        start "a disk is added" 600 tests/process/move.sh build
-        start "an image as a device of Linux, while a node dies" 1000 tests/process/map.sh build
-        start "requests that come again" 600 tests/process/again.sh build
-        start "snapshots, clones and rollbacks" 600 tests/process/snapshots.sh build
-        start "a snapshot of several images under load is a cut" 300 tests/process/group_cut.sh build
-        start "a clone that outlives its original" 300 tests/process/flatten.sh build
-        start "images as files, pipes and differences" 300 tests/process/image_files.sh build
-        start "snapshots of files and buckets" 300 tests/process/volume_snapshots.sh build
-        start "what NBD clients ask for with a flag" 600 tests/process/nbd_flags.sh build
-        start "NBD clients that encrypt" 300 tests/process/nbd_tls.sh build
-        start "S3 and metrics over HTTPS" 600 tests/process/https.sh build
-        start "what nodes say to each other cannot be read" 600 tests/process/encrypted.sh build
-        start "a cluster of the first release is taken over to TLS" 600 tests/process/encrypted.sh build takeover
-        start "the package, and the commands of the tutorial" 600 tests/process/package.sh build
-        start "a majority is lost for good" 600 tests/process/recover.sh build
-        start "the node that goes on alone is behind the disks" 300 tests/process/recover_behind.sh build
-        start "the node that goes on alone has joined later" 300 tests/process/recover_joined.sh build
-        start "a node that knew more follows the one that goes on alone" 300 tests/process/recover_survivor.sh build
-        start "a node from a backup" 600 tests/process/outdated.sh build
-        start "users of the admin API over HTTPS" 300 tests/process/users.sh build
-        start "certificates are replaced, and thieves are shut out" 300 tests/process/rotate.sh build
-        start "the cluster in a browser" 300 tests/process/dashboard.sh build
-        start "virtual machines, as the manual starts them" 600 tests/process/vm.sh build
-        start "fio in a virtual machine, while its server and nodes are killed" 600 tests/process/vm_fio.sh build
-        start "tokens for one join" 600 tests/process/tokens.sh build
-        start "pools change" 600 tests/process/pools.sh build
-        start "a pool that is down stops no other" 600 tests/process/pool_down.sh build
-        start "a shard that has lapsed is made anew" 600 tests/process/coded_lapse.sh build
-        start "a disk that was put back brings nothing back" 300 tests/process/put_back.sh build
-        start "the trash of each pool gives way" 300 tests/process/trash_room.sh build
-        start "a rollback overtakes a shrink" 300 tests/process/shrink_rollback.sh build
-        start "a disk hangs where the buckets are owned" 300 tests/process/hung_disk.sh build
-        start "erasure-coded pools" 600 tests/process/coded.sh build
-        start "the widest code, and shards that do not fit" 600 tests/process/coded_wide.sh build
-        start "a pool that is converted" 300 tests/process/convert.sh build
-        start "files and buckets move to another pool under load" 600 tests/process/convert_volumes.sh build
-        start "objects of 4 MiB" 300 tests/process/large_objects.sh build
-        start "disks with a log device" 300 tests/process/log_device.sh build
-        start "a disk joins scattered data" 600 tests/process/defrag.sh build
-        start "a pool gets more placement groups by itself" 300 tests/process/split.sh build
-        start "two hosts and a witness" 300 tests/process/witness.sh build
-        start "settings" 120 tests/process/operator.sh build
-        start "errors that operators meet" 120 tests/process/errors.sh build
-        start "disks and nodes leave" 600 tests/process/leave.sh build
-        start "a cluster grows and shrinks, and each node is restarted" 600 tests/process/grow.sh build
-        start "disks as machines have them" 600 tests/process/disks.sh build
-        start "a disk that is pulled out, and put back" 600 tests/process/pulled.sh build
-        start "file systems as machines have them" 600 tests/process/file_systems.sh build
+        start "nodes that the first release has left" 600 tests/process/upgrade/upgrade.sh build kept
+        start "upgrade of the first release, all nodes at once" 600 tests/process/upgrade/upgrade.sh build offline
+        start "upgrade of the first release, node by node" 600 tests/process/upgrade/upgrade.sh build rolling
+        start "upgrade of the first release, and back" 600 tests/process/upgrade/upgrade.sh build back
+        start "upgrade of the first release, snapshots, and back" 600 tests/process/upgrade/upgrade.sh build snapshots
+        start "a disk is added" 600 tests/process/cluster/move.sh build
+        start "an image as a device of Linux, while a node dies" 1000 tests/process/attach/map.sh build
+        start "requests that come again" 600 tests/process/admin/again.sh build
+        start "snapshots, clones and rollbacks" 600 tests/process/images/snapshots.sh build
+        start "a snapshot of several images under load is a cut" 300 tests/process/images/group_cut.sh build
+        start "a clone that outlives its original" 300 tests/process/images/flatten.sh build
+        start "images as files, pipes and differences" 300 tests/process/images/image_files.sh build
+        start "snapshots of files and buckets" 300 tests/process/nfs/volume_snapshots.sh build
+        start "what NBD clients ask for with a flag" 600 tests/process/nbd/nbd_flags.sh build
+        start "NBD clients that encrypt" 300 tests/process/nbd/nbd_tls.sh build
+        start "S3 and metrics over HTTPS" 600 tests/process/security/https.sh build
+        start "what nodes say to each other cannot be read" 600 tests/process/security/encrypted.sh build
+        start "a cluster of the first release is taken over to TLS" 600 tests/process/security/encrypted.sh build takeover
+        start "the package, and the commands of the tutorial" 600 tests/process/install/package.sh build
+        start "a majority is lost for good" 600 tests/process/cluster/recover.sh build
+        start "the node that goes on alone is behind the disks" 300 tests/process/cluster/recover_behind.sh build
+        start "the node that goes on alone has joined later" 300 tests/process/cluster/recover_joined.sh build
+        start "a node that knew more follows the one that goes on alone" 300 tests/process/cluster/recover_survivor.sh build
+        start "a node from a backup" 600 tests/process/cluster/outdated.sh build
+        start "users of the admin API over HTTPS" 300 tests/process/security/users.sh build
+        start "certificates are replaced, and thieves are shut out" 300 tests/process/security/rotate.sh build
+        start "the cluster in a browser" 300 tests/process/admin/dashboard.sh build
+        start "virtual machines, as the manual starts them" 600 tests/process/attach/vm.sh build
+        start "fio in a virtual machine, while its server and nodes are killed" 600 tests/process/attach/vm_fio.sh build
+        start "tokens for one join" 600 tests/process/security/tokens.sh build
+        start "pools change" 600 tests/process/pools/pools.sh build
+        start "a pool that is down stops no other" 600 tests/process/pools/pool_down.sh build
+        start "a shard that has lapsed is made anew" 600 tests/process/ec/coded_lapse.sh build
+        start "a disk that was put back brings nothing back" 300 tests/process/disks/put_back.sh build
+        start "the trash of each pool gives way" 300 tests/process/pools/trash_room.sh build
+        start "a rollback overtakes a shrink" 300 tests/process/images/shrink_rollback.sh build
+        start "a disk hangs where the buckets are owned" 300 tests/process/disks/hung_disk.sh build
+        start "erasure-coded pools" 600 tests/process/ec/coded.sh build
+        start "the widest code, and shards that do not fit" 600 tests/process/ec/coded_wide.sh build
+        start "a pool that is converted" 300 tests/process/ec/convert.sh build
+        start "files and buckets move to another pool under load" 600 tests/process/ec/convert_volumes.sh build
+        start "objects of 4 MiB" 300 tests/process/pools/large_objects.sh build
+        start "disks with a log device" 300 tests/process/disks/log_device.sh build
+        start "a disk joins scattered data" 600 tests/process/disks/defrag.sh build
+        start "a pool gets more placement groups by itself" 300 tests/process/pools/split.sh build
+        start "two hosts and a witness" 300 tests/process/failover/witness.sh build
+        start "settings" 120 tests/process/admin/operator.sh build
+        start "errors that operators meet" 120 tests/process/admin/errors.sh build
+        start "disks and nodes leave" 600 tests/process/cluster/leave.sh build
+        start "a cluster grows and shrinks, and each node is restarted" 600 tests/process/cluster/grow.sh build
+        start "disks as machines have them" 600 tests/process/disks/disks.sh build
+        start "a disk that is pulled out, and put back" 600 tests/process/disks/pulled.sh build
+        start "file systems as machines have them" 600 tests/process/disks/file_systems.sh build
         start "chaos: no quorum for a while" 600 tests/chaos/run.sh build --scenario quorum_lost --outage 15
-        start "other nodes killed under fio" 600 tests/process/kill_under_fio.sh build 30
-        start "many images keep several loops of a node busy" 300 tests/process/many_cores.sh build 12
-        start "the served node killed under fio" 600 tests/process/kill_served_node.sh build 40
-        start "all nodes killed at once" 600 tests/process/kill_all.sh build
+        start "other nodes killed under fio" 600 tests/process/failover/kill_under_fio.sh build 30
+        start "many images keep several loops of a node busy" 300 tests/process/nbd/many_cores.sh build 12
+        start "the served node killed under fio" 600 tests/process/failover/kill_served_node.sh build 40
+        start "all nodes killed at once" 600 tests/process/failover/kill_all.sh build
         start "the chaos load notices a write that is forgotten" 600 tests/chaos/self_test.sh build
         start "chaos at random" 600 tests/chaos/run.sh build --minutes 1
-        start "a web page of another origin uploads" 300 tests/process/s3_browser.sh build
-        start "backups through S3" 300 tests/process/s3_tools.sh build
-        start "S3 while nodes die" 600 tests/process/s3_kills.sh build
-        start "what NFS promises, byte by byte" 600 tests/process/nfs_protocol.sh build
-        start "a crowd of idle and slow clients" 600 tests/process/crowd.sh build
-        start "a slow network" 300 tests/process/slow_link.sh build
-        start "deep queues on a slow disk" 300 tests/process/deep_queue.sh build
-        start "more clients than descriptors" 120 tests/process/descriptors.sh build
-        start "memory while much is written" 600 tests/process/flat.sh build
+        start "a web page of another origin uploads" 300 tests/process/s3/s3_browser.sh build
+        start "backups through S3" 300 tests/process/s3/s3_tools.sh build
+        start "S3 while nodes die" 600 tests/process/s3/s3_kills.sh build
+        start "what NFS promises, byte by byte" 600 tests/process/nfs/nfs_protocol.sh build
+        start "a crowd of idle and slow clients" 600 tests/process/overload/crowd.sh build
+        start "a slow network" 300 tests/process/overload/slow_link.sh build
+        start "deep queues on a slow disk" 300 tests/process/overload/deep_queue.sh build
+        start "more clients than descriptors" 120 tests/process/overload/descriptors.sh build
+        start "memory while much is written" 600 tests/process/overload/flat.sh build
     fi
     finish
     wait $ahead
@@ -394,11 +394,11 @@ if wanted tsan; then
     # The other tests run in one thread.
     if build_tsan; then
         unit build-tsan "^(${tsan_tests// /|})\$"
-        start "a cluster by hand, under ThreadSanitizer" 600 tests/process/by_hand.sh build-tsan 60
-        start "a node that refuses connections, under ThreadSanitizer" 600 tests/process/refused.sh build-tsan
-        start "connections that move between loops, under ThreadSanitizer" 600 tests/process/many_cores.sh build-tsan 8
-        start "S3, under ThreadSanitizer" 600 tests/process/s3_memory.sh build-tsan raw page
-        start "storms of HTTP requests, under ThreadSanitizer" 600 tests/process/storm_s3.sh build-tsan --seconds 20
+        start "a cluster by hand, under ThreadSanitizer" 600 tests/process/cluster/by_hand.sh build-tsan 60
+        start "a node that refuses connections, under ThreadSanitizer" 600 tests/process/failover/refused.sh build-tsan
+        start "connections that move between loops, under ThreadSanitizer" 600 tests/process/nbd/many_cores.sh build-tsan 8
+        start "S3, under ThreadSanitizer" 600 tests/process/s3/s3_memory.sh build-tsan raw page
+        start "storms of HTTP requests, under ThreadSanitizer" 600 tests/process/storms/storm_s3.sh build-tsan --seconds 20
         finish
     fi
 fi

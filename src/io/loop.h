@@ -1,7 +1,7 @@
 /*
  * The event loop, and the only door to clock, disk, network and randomness.
  *
- * Three back ends fulfil one contract (tests/unit/io_contract.h runs against each):
+ * Three back ends fulfil one contract (tests/unit/io/io_contract.h runs against each):
  *   loop_uring.c  io_uring; one loop is one thread
  *   loop_uv.c     libuv, for machines that refuse io_uring
  *   sim/sim.c     virtual time, simulated devices and connections, from a seed (sim/sim.h)

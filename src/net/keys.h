@@ -11,7 +11,7 @@
  *     ONLY      all show the next: who hears of this accepts no other, and makes its connections again
  *
  * A step begins when every node has said that it has done the one before. So whatever each has heard, any two
- * nodes accept each other (tests/unit/test_net_keys.c plays all orders).
+ * nodes accept each other (tests/unit/net/test_net_keys.c plays all orders).
  */
 
 #ifndef NET_KEYS_H

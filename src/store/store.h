@@ -130,7 +130,7 @@ struct store_config {
     uint64_t mutants; /* tests only: rules to leave out (1 << enum store_mutant); 0 in production */
 };
 
-/* README.md has the rules; tests/unit/test_store_mutants.c says who notices when one is left
+/* README.md has the rules; tests/unit/store/test_store_mutants.c says who notices when one is left
  * out. */
 enum store_mutant {
     /* S1: when a replaced slot is free again */

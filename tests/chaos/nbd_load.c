@@ -1,6 +1,6 @@
 /*
  * Reads and writes through NBD, of few blocks, so that they overlap in time; in the end what was
- * seen of each block must be linearizable (tests/sim/history.h, as in the simulator).
+ * seen of each block must be linearizable (tests/sim/checks/history.h, as in the simulator).
  *
  *   nbd_load SOCKET EXPORT [--seconds N] [--drain N] [--threads N] [--blocks N] [--stride BYTES]
  *            [--first BYTE] [--until FILE] [--pause MS]
@@ -30,7 +30,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "tests/chaos/stamp.h"
-#include "tests/sim/history.h"
+#include "tests/sim/checks/history.h"
 
 enum { THREADS_MAX = 64, OPTION_EXPORT_NAME = 1, READ = 0, WRITE = 1, NO_SPACE = 28 };
 #define NS_PER_MS 1000000ull

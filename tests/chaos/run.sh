@@ -12,7 +12,7 @@
 #
 # Two loads go on meanwhile: one by our client library, one through NBD by qemu-storage-daemon, which
 # reconnects to the same node. What either saw of each block must be linearizable: the checker is
-# the simulator's (tests/sim/history.c). In the end all is healed, and every placement group must be
+# the simulator's (tests/sim/checks/history.c). In the end all is healed, and every placement group must be
 # whole, by every node's word. Weather also has two virtual machines with disks of `skerry vhost`, one
 # with write-back. The last line on standard output is JSON.
 #

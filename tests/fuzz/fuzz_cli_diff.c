@@ -7,7 +7,7 @@
 
 #include "base/check.h"
 #include "cli/diff.h"
-#include "tests/unit/diff_input.h"
+#include "tests/unit/cli/diff_input.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -10,6 +10,8 @@ build=$(cd "${1:?"usage: $0 BUILD_DIR"}" && pwd)
 # shellcheck disable=SC2034
 skerry=$build/skerry
 unset SKERRY_ADMIN SKERRY_OUTPUT SKERRY_LOG
+PYTHONPATH=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/common
+export PYTHONPATH
 
 dir=$(mktemp -d "${TMPDIR:-/tmp}/skerry-XXXXXX")
 pids=()

@@ -9,12 +9,12 @@
 #include "base/log.h"
 #include "base/pool.h"
 #include "osd/pg.h"
-#include "tests/sim/atlas.h"
-#include "tests/sim/checks.h"
-#include "tests/sim/core.h"
-#include "tests/sim/disks.h"
+#include "tests/sim/faults/atlas.h"
+#include "tests/sim/checks/checks.h"
+#include "tests/sim/checks/core.h"
+#include "tests/sim/cluster/disks.h"
 #include "tests/sim/mutants.h"
-#include "tests/sim/services.h"
+#include "tests/sim/cluster/services.h"
 #include "tests/sim/story.h"
 
 enum {

@@ -8,7 +8,7 @@
 #include "base/pool.h"
 #include "osd/pg.h"
 #include "store/internal.h"
-#include "tests/sim/disks.h"
+#include "tests/sim/cluster/disks.h"
 
 enum {
     PGS_MAX = 1024,

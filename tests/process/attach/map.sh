@@ -1,0 +1,50 @@
+#!/bin/bash
+# `skerry map`: an image as a device of a real kernel, in an emulated machine beside three nodes. File systems, trims,
+# direct writes while each node in turn is killed, the process behind the device killed, and an image that grows.
+#
+#   tests/process/attach/map.sh BUILD_DIR [all]
+#
+# Without `all`, there are no file systems, and only one node is killed: the emulated machine is slow.
+. "$(dirname "$0")/../lib.sh"
+here=$(cd "$(dirname "$0")" && pwd)
+PATH=$PATH:/usr/sbin:/sbin
+# shellcheck source=tests/chaos/cluster.sh
+. "$here/../../chaos/cluster.sh"
+need mkfs.xfs qemu-system-x86_64
+"$here/../guest.sh" --prepare || exit
+
+cluster_net 3
+cluster_start --replicas 3
+for k in 1 2 3; do disk $k; done
+until_true 60 is_whole 1 || fail "not whole"
+cli 1 image create vol 320M >/dev/null # mkfs.xfs wants 300 MB
+cli 1 image create other 32M >/dev/null
+cli 1 image create "long-$(printf '%0123d' 0)" 32M >/dev/null
+
+mkdir -p "$dir"/files/{lib,bin,node}
+cp "$skerry" "$(command -v mkfs.xfs)" "$dir/files/bin"
+ldd "$dir"/files/bin/* | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | sort -u | xargs cp -L -t "$dir/files/lib"
+cp -L /lib64/ld-linux-x86-64.so.2 "$dir/files/ld.so"
+cp "$dir"/n1/{identity,ports} "$dir/files/node"
+[ "${2:-}" != all ] || touch "$dir/files/all"
+
+mkdir "$dir/fifo"
+mkfifo "$dir"/fifo/host.{in,out}
+spawn c "$here/../guest.sh" --seconds 500 --files "$dir/files" --host "$dir/fifo/host" "$here/map_guest.sh"
+guest=$pid
+exec 3<>"$dir/fifo/host.out" 4<>"$dir/fifo/host.in"
+
+# What the guest asks for.
+{ tail --pid="$guest" -f /dev/null && echo end >&3; } &
+while read -r what argument <&3 && [ "$what" != end ]; do
+    answer="done"
+    case $what in
+    kill) kill_node "$argument" ;;
+    back) back "$argument" && until_true 60 is_whole 1 || answer="not whole" ;;
+    fence) cli 1 image fence vol >/dev/null || answer="not fenced" ;;
+    grow) cli 1 image resize vol "$argument" >/dev/null || answer="not resized" ;;
+    *) answer="what?" ;;
+    esac
+    echo "$answer" >&4
+done
+wait "$guest" || fail "the guest ended with $?"

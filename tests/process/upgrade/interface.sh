@@ -1,0 +1,55 @@
+#!/bin/bash
+# What programs and people depend on is still there: commands, options, exit codes, JSON, routes, metrics, files, protocols.
+#
+#   tests/process/upgrade/interface.sh BUILD_DIR                  compares with each tests/fixtures/interface-COMMIT.txt
+#   tests/process/upgrade/interface.sh BUILD_DIR --mixed          the same, with commands of each program on nodes of the other
+#   tests/process/upgrade/interface.sh BUILD_DIR --write FILE     writes such a file, for a new release
+#
+# More is fine. What was changed because it was wrong is in tests/fixtures/interface.excused, each with its reason.
+. "$(dirname "$0")/../lib.sh"
+. "$(dirname "$0")/release.sh"
+need python3
+what=${2:-}
+[ "$what" != --write ] || to=$(realpath "${3:?"to which file?"}")
+cd "$(dirname "$0")/../../.."
+export PYTHONPATH=$PYTHONPATH:tests/process/upgrade:tests/process/storms PYTHONDONTWRITEBYTECODE=1
+
+# record FILE COMMANDS [NODES]: of one program, or of commands of one on nodes of another.
+record() {
+    local file=$1
+    shift
+    mkdir "$dir/clusters"
+    python3 -m interface record "$1" "$dir/clusters" "${@:2}" >"$file" 2>"$dir/record.log" &
+    pids+=($!)
+    wait $! || fail "the program cannot be recorded"
+    rm -r "$dir/clusters"
+}
+
+# check COMMANDS [NODES]; $excuses: files of lines that need not hold
+excuses=(tests/fixtures/interface.excused)
+compare() {
+    local golden
+    for golden in tests/fixtures/interface-*.txt; do
+        python3 -m interface compare "$golden" "$dir/recording" "${excuses[@]}" || return
+    done
+}
+check() {
+    record "$dir/recording" "$@"
+    compare && return
+    # A recording may catch a passing state, such as a recovery whose end is not known yet. What is gone is in neither.
+    record "$dir/second" "$@"
+    cat "$dir/second" >>"$dir/recording"
+    compare || fail "others depend on these lines"
+}
+
+case $what in
+--write) record "$to" "$skerry" ;;
+--mixed)
+    release_program
+    check "$skerry" "$old"
+    excuses+=(tests/fixtures/interface.mixed)
+    check "$old" "$skerry"
+    ;;
+'') check "$skerry" ;;
+*) fail "not understood: $what" ;;
+esac

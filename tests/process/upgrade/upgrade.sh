@@ -1,0 +1,315 @@
+#!/bin/bash
+# A cluster of the first release is upgraded. What it holds is the same through the new program, in every byte, name
+# and attribute, and can be changed.
+#
+#   tests/process/upgrade/upgrade.sh BUILD_DIR [offline|rolling|back|snapshots|kept]
+#
+#   offline    all nodes stop, and start with the new program
+#   rolling    one node after the other gets the new program, while clients write and check what they read
+#   back       so do two of three, and then return to the old one
+#   snapshots  also back, when the new nodes have taken snapshots of the cluster's state
+#   kept       copies of nodes that the release has left in tests/fixtures: this needs no old program
+#
+# SKERRY_OLD=PATH: the old program, else it is built from git.
+. "$(dirname "$0")/../lib.sh"
+. "$(dirname "$0")/stored.sh"
+. "$(dirname "$0")/release.sh"
+form=${2:-offline}
+new=$skerry
+
+# ---- Load ----
+
+end_load() { # a client of a server that is gone does not end by itself
+    local rc=$?
+    set +e
+    [ ${#between[@]} = 0 ] || kill -KILL "${between[@]}" 2>/dev/null
+    return $rc
+}
+trap 'end_load; finish' EXIT
+
+# An image is written and read back through each node, a volume and a bucket through all of them, until load_off.
+loads=() between=()
+load_on() {
+    local i to ports=()
+    local -x PAUSE_SECONDS=0.05
+    cli volume create load >/dev/null
+    cli export add load 127.0.0.1 --squash none --any-port >/dev/null
+    cli -o json s3 key create load >"$dir/load.key"
+    for i in 0 1 2; do
+        cli image create load$i 32M >/dev/null
+        to=$(of $i nbd)
+        qemu-storage-daemon --blockdev "driver=nbd,node-name=x,server.type=inet,server.host=127.0.0.1,server.port=${to##*:},export=load$i,reconnect-delay=120" \
+            --nbd-server "addr.type=unix,addr.path=$dir/load$i.sock" --export type=nbd,id=x,node-name=x,name=x,writable=on >"$dir/qsd$i.out" 2>&1 &
+        pids+=($!) between+=($!)
+        until_true 30 qemu-img info "nbd+unix:///x?socket=$dir/load$i.sock" || fail "qemu-storage-daemon does not listen"
+        load "nbd$i" "$build/tests/chaos/nbd_load" "$dir/load$i.sock" x --seconds 600 --until "$dir/until" --threads 4 --pause 20
+    done
+    for i in 0 1 2; do ports+=("$(of $i nfs.port)"); done
+    load nfs python3 "$here/../common/nfs_load.py" load 600 "${ports[@]}"
+    for i in 0 1 2; do ports[i]=$(of $i s3 | sed 's/.*://'); done
+    load s3 python3 "$here/../common/s3_load.py" "$(jq -r .id "$dir/load.key")" "$(jq -r .secret "$dir/load.key")" load 600 "${ports[@]}"
+}
+load() { # NAME COMMAND...
+    "${@:2}" >"$dir/$1.json" 2>"$dir/$1.out" &
+    pids+=($!) loads+=("$1:$!")
+}
+load_off() {
+    local load bad=""
+    touch "$dir/until"
+    for load in "${loads[@]}"; do
+        [[ $load = nbd* ]] || kill -TERM "${load#*:}" 2>/dev/null || true
+    done
+    for load in "${loads[@]}"; do
+        wait "${load#*:}" || { bad="$bad ${load%:*}"; cat "$dir/${load%:*}".{out,json} >&2; }
+    done
+    [ -z "$bad" ] || fail "not as promised, by the load of:$bad"
+    jq -cn --arg form "$form" --slurpfile nbd <(cat "$dir"/nbd?.json) --slurpfile nfs "$dir/nfs.json" --slurpfile s3 "$dir/s3.json" \
+        '{upgrade: $form, violations: ($nbd | map(.violations + .bad_blocks + .errors) | add),
+          answers: (($nbd | map(.answers) | add) + $nfs[0].calls + $s3[0].calls),
+          longest_stall_ms: {nbd: ($nbd | map(.gap_max_ms) | max | floor), nfs: $nfs[0].longest_ms, s3: $s3[0].longest_ms}}' >"$dir/figures"
+}
+
+# ---- Nodes ----
+
+# replace INDEX PROGRAM: that node stops in order, and starts with this program. Then all is whole, by every node's word.
+replace() {
+    local pid i
+    pid=$(node_pid "$(of "$1" dir)")
+    kill -TERM "$pid"
+    until_true 20 test ! -e "/proc/$pid/fd/0" || fail "node $1 does not stop"
+    node_restart "$1" "$2"
+    for i in 0 1 2; do
+        until_true 60 is_whole $i || fail "not whole by node $i, 60 s after node $1 was replaced"
+    done
+    sleep 2 # under load
+}
+leader() { cli -o json status | jq '.raft.leader - 1'; }
+
+offline() {
+    fill
+    note
+    demo_stop
+    new_program late
+    refused 1 'written by a newer version' "$old" store check "$dir/demo/n1/disk"
+    refused 2 'its format is 4' "$old" store check "$dir/own"
+}
+new_program() { # COMMAND: with the new nodes
+    skerry=$new
+    demo_start
+    same 0 "after the upgrade"
+    if [ "$1" = late ]; then
+        split_groups || fail "the placement groups of the first release are not split"
+        sed -i 's/"pg_count":64,/"pg_count":128,/' "$dir/shown"
+        same 2 "after they were split"
+        cli disk add "$dir/own" --size 1G --log self >/dev/null
+    fi
+    checked
+    more
+    "$1" || fail "what only new nodes know"
+    note
+    demo_stop
+    demo_start
+    same 1 "after it was changed"
+    checked
+    demo_stop
+}
+
+split_groups() {
+    until_true 30 is_upgraded && cli pool set default --pgs 128 >/dev/null && until_true 120 are_split
+}
+are_split() { cli -o json pool show default | jq -e '.pg_count == 128 and .pgs_whole == 128'; }
+
+early() { buckets early 1; }
+late() { until_true 30 is_upgraded && buckets late 1 && until_true 10 are_sealed && hide; }
+hide() { # what a snapshot has: zeros that take no room are in the disks' logs from then on
+    io 0 plain "write -P 12 8M 1M"
+    nbdcopy "$(of 0 nbd)/plain" "$dir/before"
+    cli snapshot create plain@before >/dev/null
+    io 1 plain "discard 8M 1M" "read -P 0 8M 1M"
+    nbdcopy "$(of 2 nbd)/plain@before" - | cmp - "$dir/before" || fail "a snapshot has changed"
+}
+are_sealed() { # the secrets of keys that the first release has made
+    "$new" --admin "$(of 1 admin)" meta dump | jq -e '.s3_key | length > 0 and all(.is_sealed)'
+}
+is_upgraded() {
+    local i
+    for i in 0 1 2; do
+        "$new" --admin "$(of $i admin)" -o json status | jq -e '.upgrade == null' || return 1
+    done
+}
+
+# The leader first, so that an old one leads a new node, and a new one old nodes.
+rolling() {
+    local first second third
+    fill little
+    note
+    load_on
+    first=$(leader) second=$(((first + 1) % 3)) third=$(((first + 2) % 3))
+    replace "$first" "$new"
+    waits_for "$first" "n$((second + 1))" "n$((third + 1))"
+    replace "$second" "$new"
+    waits_for "$second" "n$((third + 1))"
+    replace "$third" "$new"
+    skerry=$new
+    until_true 30 writes_take_the_pen || fail "all nodes are new, and do not do what only new ones can"
+    load_off
+    same 2 "after the upgrade"
+    checked
+    more
+    late || fail "what only new nodes know"
+    checked
+    demo_stop
+}
+# waits_for NODE OLD...: a new node names old ones that the upgrade waits for, and does nothing that they do not know.
+# While an old node leads, it knows of that one only, and says so of the others.
+waits_for() {
+    until_true 10 names_old "$@" || fail "status of node $1 names others than ${*:2}, or none"
+    refused 1 'when all nodes are upgraded' "$new" --admin "$(of "$1" admin)" disk add "$dir/own" --size 1G --log self
+    refused 1 'when all nodes are upgraded' "$new" --admin "$(of "$1" admin)" disk add "$dir/own" --size 1G --log "$dir/fast"
+    refused 1 'not every node of the cluster can do this yet' "$new" --admin "$(of "$1" admin)" image set fenced --writers many
+    grep -q 'skerry status' "$dir/refused.out" || fail "a refusal does not lead to the upgrade"
+    local ask=("$new" --admin "$(of "$1" admin)")
+    refused 1 'not every node' "${ask[@]}" osd replace "$("${ask[@]}" -o json osd list | jq -r --arg n "n$(($1 + 1))" 'map(select(.node == $n))[0].name')" "$dir/next" --size 1G
+    refused 1 'not every node' "${ask[@]}" image import "$0" script
+    refused 1 'finish the upgrade' "${ask[@]}" pool create early
+    refused 1 'finish the upgrade' "${ask[@]}" pool convert default --ec 2+1 --dry-run
+    refused 1 'finish the upgrade' "${ask[@]}" snapshot create fenced@early
+    if [ -e "$dir/next" ] || "${ask[@]}" image list | has unready; then fail "a refused command has left something"; fi
+    "$new" --admin "$(of $((${2#n} - 1)) admin)" -o json df | jq -e '.pools | length > 0' >/dev/null || fail "df by an old node"
+    buckets early "$1" || fail "node $1 makes something public that old nodes do not know"
+}
+names_old() {
+    "$new" --admin "$(of "$1" admin)" -o json status |
+        jq -e '(.upgrade.waits_for | length > 0 and . - $ARGS.positional == []) and
+               $ARGS.positional - .upgrade.waits_for - .upgrade.unknown == []' --args "${@:2}"
+}
+# What the first release does not know.
+writes_take_the_pen() {
+    io 0 fenced "write -P 7 32k 64k" # what is there already
+    cli meta dump | jq -e '.image[] | select(.name == "fenced") | .pen != "0" and .pen != 0'
+}
+
+back() {
+    local first second third
+    fill little
+    note
+    load_on
+    first=$(leader) second=$(((first + 1) % 3)) third=$(((first + 2) % 3))
+    replace "$first" "$new"
+    replace "$second" "$new"
+    # A new owner adds to the tables of the buckets. An old one must go on with them.
+    [ "$(owner)" != "n$((third + 1))" ] || replace "$third" "$old"
+    [ "$(owner)" != "n$((third + 1))" ] || fail "no new node owns the buckets"
+    replace "$first" "$old"
+    replace "$second" "$old"
+    load_off
+    same 2 "after all went back"
+    checked
+    demo_stop
+    demo_start # what new nodes have written, read anew by old ones
+    same 0 "after all went back, and started again"
+    checked
+    demo_stop
+}
+owner() { cli -o json volume show s3 | jq -r .owner; }
+
+# A member takes one after some 20,000 entries.
+snapshots() {
+    local i
+    for i in 0 1; do replace $i "$new"; done
+    until has_snapshot 0 && has_snapshot 1; do python3 "$here/entries.py" "$(of 0 admin)" 1000; done
+    cli volume create home >/dev/null # behind them
+    alone_with_a_snapshot
+    for i in 0 1; do replace $i "$old"; done
+    cli volume show home >/dev/null || fail "the old program lacks what the new one has done"
+    demo_stop
+    demo_start
+    cli volume show home >/dev/null || fail "the old program lacks what the new one has done"
+    demo_stop
+}
+
+# A node that is back alone has the map of its snapshot, which lacks this key and these images. Who is refused does not
+# try again, so it lets them wait.
+alone_with_a_snapshot() {
+    local i key waiting=()
+    for i in late later; do cli image create $i 1M >/dev/null; done
+    key=$(cli -o json s3 key create late | jq -r '.id + ":" + .secret')
+    for i in 0 1 2; do node_kill $i; done
+    node_restart 0 "$new"
+    until_true 30 cli image list || fail "the node has no map"
+    s3_says "$key" 503 || fail "a node without a quorum answers by an old map"
+    qemu-io -r -f raw -c length "$(of 0 nbd)/late" >"$dir/nbd.out" 2>&1 &
+    waiting+=($!)
+    "$new" --dir "$(of 0 dir)" image export late "$dir/late" >"$dir/export.out" 2>&1 &
+    waiting+=($!)
+    cli image fence later >"$dir/fence.out" 2>&1 &
+    waiting+=($!)
+    pids+=("${waiting[@]}")
+    sleep 3
+    node_restart 1 "$new"
+    node_restart 2 "$old"
+    wait "${waiting[0]}" || fail "NBD goes by an old map: $(cat "$dir/nbd.out")"
+    wait "${waiting[1]}" || fail "a program gets an old map: $(cat "$dir/export.out")"
+    wait "${waiting[2]}" || fail "a change goes by an old map: $(cat "$dir/fence.out")"
+    for i in 0 1 2; do until_true 60 is_whole $i || fail "not whole by node $i, after all were killed"; done
+    until_true 30 s3_says "$key" 200 || fail "a node with a quorum does not take the key"
+}
+s3_says() { # KEY STATUS
+    [ "$(curl -s -o /dev/null -w '%{http_code}' --user "$1" --aws-sigv4 aws:amz:any:s3 \
+        -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "$(of 0 s3)/")" = "$2" ]
+}
+has_snapshot() { find "$(of "$1" dir)/raft/snap" -type f | grep -q .; } # NODE
+
+kept() {
+    mkdir "$dir/demo"
+    tar -C "$dir/demo" -xJf "$here/../../fixtures/$release/nodes.tar.xz"
+    xz -dc "$here/../../fixtures/$release/shown.xz" >"$dir/shown"
+    for i in 1 2 3; do ln -sfn "$dir/demo/n$i/disk" "$dir/demo/n$i/osd/"*; done
+    other_ports "$dir"/demo/n?/{ports,peers}
+    new_program early # they wait for a node that has left
+}
+# Those that were free when the nodes were made may be taken now.
+other_ports() { # FILE...
+    python3 - "$@" <<'PY'
+import re
+import socket
+import sys
+
+taken = {}
+
+
+def other(match):
+    if match[0] not in taken:
+        taken[match[0]] = socket.create_server(("127.0.0.1", 0))
+    return b"127.0.0.1:%d" % taken[match[0]].getsockname()[1]
+
+
+for path in sys.argv[1:]:
+    with open(path, "r+b") as file:
+        text = re.sub(rb"127\.0\.0\.1:\d+", other, file.read())
+        file.seek(0)
+        file.write(text)
+        file.truncate()
+PY
+}
+
+# from_release FORM: a cluster of the old program.
+from_release() {
+    release_program
+    skerry=$old
+    demo_start --size 2G
+    "$1"
+}
+case $form in
+offline | snapshots) from_release "$form" ;;
+rolling | back)
+    need qemu-storage-daemon
+    from_release "$form"
+    ;;
+kept)
+    need xz
+    kept
+    ;;
+*) fail "no form $form" ;;
+esac
+[ ! -e "$dir/figures" ] || cat "$dir/figures"

@@ -1,0 +1,147 @@
+#include "tests/sim/cluster/services.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/pool.h"
+#include "gw/nbd/nbd.h"
+#include "volume/owner.h"
+#include "volume/volume.h"
+
+static int volumes_resolve(void *arg, net_endpoint e, struct loop_addr *out)
+{
+    struct cluster_node *n = arg;
+
+    return n->volumes_client != NULL ? client_resolve(n->volumes_client, e, out) : -ENOENT;
+}
+
+static void volumes_handle(void *arg, struct rpc_request *req)
+{
+    struct cluster_node *n = arg;
+
+    if (n->owners != NULL)
+        owners_handle(n->owners, req);
+    else
+        rpc_reply_status(req, -EAGAIN);
+}
+
+static void volumes_peer_lost(void *arg, net_endpoint e, uint32_t incarnation, int why)
+{
+    struct cluster_node *n = arg;
+
+    if (n->volumes_client != NULL)
+        client_peer_lost(n->volumes_client, e, incarnation, why);
+}
+
+static void volumes_make_net(struct cluster_node *n)
+{
+    struct net_config config = {
+        .loop = n->volumes_loop,
+        .identity = cluster_identity(n),
+        .self = net_endpoint_make(NET_VOLUMES, n->id),
+        .incarnation = n->starts,
+        .data_buffers = CLUSTER_BUFFERS,
+        .resolve = volumes_resolve,
+        .handle = volumes_handle,
+        .peer_lost = volumes_peer_lost,
+        .arg = n,
+    };
+
+    check(net_create(&config, &n->volumes_net) == 0);
+    net_link(n->client_net, config.self, n->volumes_net);
+}
+
+/* ---- Volumes ---- */
+
+static void volumes_start(struct cluster_node *n)
+{
+    n->volumes_loop = sim_loop_create(n->host);
+    sim_loop_set_client(n->volumes_loop);
+    volumes_make_net(n);
+
+    struct client_config client = {
+        .loop = n->volumes_loop,
+        .net = n->volumes_net,
+        .meta = meta_access(n->meta),
+        .node = n->id,
+    };
+    check(client_open(&client, &n->volumes_client) == 0);
+
+    struct owners_config owners = {
+        .loop = n->volumes_loop,
+        .client = n->volumes_client,
+        .meta = client.meta,
+        .node = n->id,
+        .net = n->volumes_net,
+    };
+    check(owners_open(&owners, &n->owners) == 0);
+
+    struct volumes_config volumes = {
+        .loop = n->client_loop,
+        .net = n->client_net,
+        .client = n->client,
+        .meta = client.meta,
+    };
+    check(volumes_open(&volumes, &n->volumes) == 0);
+}
+
+static void volumes_end(struct cluster_node *n)
+{
+    if (n->volumes_loop == NULL)
+        return;
+    client_close(n->volumes_client); /* first: it lets go of fences, whose memory is the owners' */
+    owners_close(n->owners);
+    volumes_close(n->volumes);
+    net_destroy(n->volumes_net);
+    loop_destroy(n->volumes_loop);
+    n->owners = NULL;
+    n->volumes_client = NULL;
+    n->volumes = NULL;
+    n->volumes_net = NULL;
+    n->volumes_loop = NULL;
+}
+
+/* ---- Block devices ---- */
+
+static void gateway_start(struct cluster_node *n)
+{
+    struct nbd_images_backend *backend = mem_zalloc(sizeof(*backend));
+    struct nbd_server_config config = {
+        .loop = n->client_loop,
+        .backend = &backend->base,
+        .connections_max = 32,
+        .memory_max = 1 << 20,
+    };
+    struct loop_addr bound;
+
+    nbd_images_backend_init(backend, n->client);
+    sim_host_addr(n->host, SERVICES_NBD_PORT, &config.listen);
+    check(nbd_server_create(&config, &n->nbd, &bound) == 0);
+    n->nbd_backend = backend;
+}
+
+static void gateway_end(struct cluster_node *n)
+{
+    if (n->nbd == NULL)
+        return;
+    nbd_server_close(n->nbd);
+    free(n->nbd_backend);
+    n->nbd = NULL;
+    n->nbd_backend = NULL;
+}
+
+/* ---- All of them ---- */
+
+void services_open(struct cluster_node *n)
+{
+    if (n->cluster->options.volumes)
+        volumes_start(n);
+    if (n->cluster->options.gateways)
+        gateway_start(n);
+}
+
+void services_close(struct cluster_node *n)
+{
+    gateway_end(n);
+    volumes_end(n);
+}

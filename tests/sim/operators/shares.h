@@ -1,0 +1,40 @@
+/*
+ * The operator changes how much data OSDs get (`osd out`, `osd in`, `osd reweight`) while everything
+ * else goes on, in a part of the seeds. At the end all of them get their share again. Another one
+ * changes the classes of OSDs, and which a pool takes. A third one drains nodes, takes them back, and
+ * removes those that are gone.
+ */
+
+#ifndef TESTS_SIM_SHARES_H
+#define TESTS_SIM_SHARES_H
+
+#include "tests/sim/cluster/cluster.h"
+
+struct run;
+
+struct shares {
+    bool is_on, is_over;
+    struct prng prng;
+    uint64_t next_ns;
+    uint32_t victim; /* of shares_take_out() */
+    bool calling;    /* at the node with this index, in this life of it: */
+    uint32_t node, starts;
+    struct meta_call call;
+};
+
+void shares_init(struct run *r);
+/* What the operator does; call it now and then. */
+void shares_step(struct run *r);
+/* From now on only what makes the cluster whole. */
+void shares_heal(struct run *r);
+
+/* `osd out`, until the next shares_step(). */
+void shares_take_out(struct run *r, uint32_t osd);
+
+/* No node is drained any more, and none is left that is gone. */
+bool shares_nodes_are_settled(struct run *r);
+
+/* No process runs under its number any more, nor will, and no OSD is its. */
+bool shares_node_is_gone(const struct run *r, const struct map *map, const struct map_node *node);
+
+#endif /* TESTS_SIM_SHARES_H */

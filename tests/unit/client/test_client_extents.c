@@ -1,0 +1,211 @@
+/*
+ * What is there, and what has changed, in a world that is answered by hand: who is asked, and how
+ * the answers become runs. The image "disk" has 64 objects of 4 blocks in 4 PGs.
+ */
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+/* cmocka wants the four above first */
+#include <cmocka.h>
+
+#include "meta/level.h"
+#include "tests/unit/client/client_world.h"
+
+enum { OBJECTS = WORLD_SIZE / WORLD_OBJECT, BLOCKS = WORLD_SIZE / WIRE_BLOCK, SNAPSHOT = 3 };
+
+static uint8_t buf[2 * (OBJECTS + 1)];
+static bool data[BLOCKS], changed[BLOCKS];
+
+static void begin(struct world *w)
+{
+    world_init(w);
+    w->map.level = META_LEVEL_EXTENTS;
+    world_publish(w);
+    memset(buf, 0x55, sizeof(buf));
+    for (uint32_t i = 0; i < BLOCKS; i++) {
+        data[i] = i % 64 < 32 && i % 7 != 0;
+        changed[i] = i % 16 == 5 || i > 200;
+    }
+}
+
+/* The first call, as an OSD would that looks at `count` objects at most. */
+static void answer(struct world *w, uint32_t count, bool is_damaged)
+{
+    struct rpc_call *c = world_take_call(w, 0);
+    struct wire_osd_extents q;
+    uint8_t body[WIRE_EXTENTS_ANSWER], *out = c->data_buf;
+
+    assert_int_equal(c->kind, WIRE_OSD_EXTENTS);
+    assert_int_equal(c->body.len, WIRE_EXTENTS_SIZE);
+    wire_osd_extents_get(c->body.base, &q);
+    assert_int_equal(q.io.image, WORLD_IMAGE);
+    assert_int_equal(q.io.client, 0);
+    assert_int_equal(q.since, SNAPSHOT);
+    count = count < q.count ? count : q.count;
+    assert_true(c->data_buf_size >= 2 * count);
+    for (size_t i = 0; i < count; i++) {
+        const uint64_t object = q.io.object + i * q.stride;
+        assert_int_equal((uint64_t)1 << 32 | world_pg_number(object), c->pg);
+        out[2 * i] = out[2 * i + 1] = 0;
+        for (uint32_t b = 0; b < 4; b++) {
+            out[2 * i] |= (uint8_t)(data[object * 4 + b] << b);
+            out[2 * i + 1] |= (uint8_t)(changed[object * 4 + b] << b);
+        }
+    }
+    put_u32(body, count);
+    put_u32(body + 4, crc32c(0, out, 2 * (size_t)count) + is_damaged);
+    c->status = 0;
+    c->answered = true;
+    c->reply_body = (struct slice){body, sizeof(body)};
+    c->reply_data_len = 2 * count;
+    c->done(c);
+    world_run(w);
+}
+
+static void start(struct world *w, struct client_op *op, uint64_t offset, uint64_t len)
+{
+    *op = (struct client_op){.kind = CLIENT_EXTENTS,
+                             .handle = w->disk,
+                             .offset = offset,
+                             .len = len,
+                             .since = SNAPSHOT,
+                             .buf = buf,
+                             .done = world_on_done};
+    assert_true(client_extents_size(w->disk, offset, len) <= sizeof(buf));
+    client_op_start(w->client, op);
+    world_run(w);
+}
+
+/* The runs cover the range, are as long as they can be, and say what is so. */
+static void check_runs(const struct client_op *op)
+{
+    const uint64_t end = op->offset + op->len;
+    struct client_extent before = {0};
+
+    assert_int_equal(op->result, 0);
+    for (uint64_t at = op->offset; at < end; at += before.len) {
+        const struct client_extent e = client_extents_next(op, at);
+        assert_int_equal(e.offset, at);
+        assert_true(e.len > 0 && at + e.len <= end);
+        assert_true(at == op->offset || e.has_data != before.has_data ||
+                    e.has_changed != before.has_changed);
+        for (uint64_t b = at / WIRE_BLOCK; b <= (at + e.len - 1) / WIRE_BLOCK; b++) {
+            assert_int_equal(e.has_data, data[b]);
+            assert_int_equal(e.has_changed, changed[b]);
+        }
+        before = e;
+    }
+}
+
+static void each_pg_is_asked_once(void **state)
+{
+    struct world w;
+    struct client_op op;
+
+    (void)state;
+    begin(&w);
+    start(&w, &op, 0, WORLD_SIZE);
+    assert_int_equal(w.calls_count, WORLD_PGS);
+    while (w.calls_count > 0)
+        answer(&w, OBJECTS, false);
+    assert_int_equal(w.done_count, 1);
+    assert_int_equal(w.calls_total, WORLD_PGS);
+    check_runs(&op);
+    world_deinit(&w);
+}
+
+static void a_read_does_not_wait_behind_questions(void **state)
+{
+    static uint8_t page[WIRE_BLOCK];
+    struct client_op ops[WORLD_PARTS], read;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    for (uint32_t i = 0; i < COUNT_OF(ops); i++)
+        start(&w, &ops[i], 0, WORLD_SIZE);
+    world_start(&w, &read, CLIENT_READ, 0, sizeof(page), page);
+    assert_int_equal(w.calls[w.calls_count - 1]->kind, WIRE_OSD_READ);
+    world_deinit(&w);
+}
+
+static void any_range_may_be_asked_about(void **state)
+{
+    struct world w;
+    struct client_op op;
+    uint32_t count = 0;
+
+    (void)state;
+    begin(&w);
+    for (uint64_t offset = 0; offset < WORLD_SIZE; offset += 50021) {
+        for (uint64_t len = 1; len <= WORLD_SIZE - offset; len = len * 3 + 1000) {
+            start(&w, &op, offset, len);
+            while (w.calls_count > 0)
+                answer(&w, 3, false); /* and goes on with the rest */
+            assert_int_equal(w.done_count, ++count);
+            check_runs(&op);
+        }
+    }
+    start(&w, &op, 5, 0);
+    assert_int_equal(w.done_count, count + 1);
+    start(&w, &op, 1, WORLD_SIZE);
+    assert_int_equal(op.result, -EINVAL);
+    world_deinit(&w);
+}
+
+static void what_is_damaged_or_refused_is_asked_again(void **state)
+{
+    struct world w;
+    struct client_op op;
+
+    (void)state;
+    begin(&w);
+    start(&w, &op, 0, WORLD_SIZE);
+    answer(&w, OBJECTS, true);
+    world_answer(&w, 0, -EAGAIN, true);
+    world_answer(&w, 0, 0, true); /* without a body */
+    answer(&w, OBJECTS, false);
+    assert_int_equal(w.done_count, 0);
+    assert_int_equal(w.calls_count, 0);
+    world_pass(&w, 20);
+    assert_int_equal(w.calls_count, 3);
+    while (w.calls_count > 0)
+        answer(&w, OBJECTS, false);
+    assert_int_equal(w.done_count, 1);
+    check_runs(&op);
+    world_deinit(&w);
+}
+
+static void who_may_not_know_the_question_has_data_everywhere(void **state)
+{
+    struct world w;
+    struct client_op op;
+
+    (void)state;
+    begin(&w);
+    w.map.level = META_LEVEL_EXTENTS - 1;
+    world_publish(&w);
+    start(&w, &op, 100, WORLD_SIZE - 200);
+    assert_int_equal(w.calls_count, 0);
+    assert_int_equal(w.done_count, 1);
+    assert_int_equal(op.result, 0);
+    const struct client_extent e = client_extents_next(&op, 100);
+    assert_true(e.has_data && e.has_changed);
+    assert_int_equal(e.len, WORLD_SIZE - 200);
+    world_deinit(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_pg_is_asked_once),
+        cmocka_unit_test(a_read_does_not_wait_behind_questions),
+        cmocka_unit_test(any_range_may_be_asked_about),
+        cmocka_unit_test(what_is_damaged_or_refused_is_asked_again),
+        cmocka_unit_test(who_may_not_know_the_question_has_data_everywhere),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

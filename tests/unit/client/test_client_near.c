@@ -1,0 +1,294 @@
+/* Who has the pen reads from the copy on its own node (C17). We are on node 1. */
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "meta/level.h"
+#include "tests/unit/client/client_world.h"
+
+enum { NEAR = 1, PRIMARY = 2 };
+
+static uint8_t disk[WORLD_SIZE], buf[WORLD_SIZE];
+static struct client_op reading, writing;
+
+/* OSD 2 leads all PGs. */
+static void begin_without_pen(struct world *w)
+{
+    world_init(w);
+    w->client->config.home = 1;
+    w->map.level = META_LEVEL_NEAR;
+    for (uint32_t i = 0; i < WORLD_PGS; i++) {
+        w->pgs[i].primary = PRIMARY;
+        for (w->pgs[i].set_count = 0; w->pgs[i].set_count < WORLD_OSDS; w->pgs[i].set_count++)
+            w->pgs[i].set[w->pgs[i].set_count] = w->pgs[i].set_count + 1u;
+    }
+    world_publish(w);
+}
+
+static uint32_t place_of(const struct world *w, uint16_t kind)
+{
+    for (uint32_t i = w->calls_count; i-- > 0;) {
+        if (w->calls[i]->kind == kind)
+            return i;
+    }
+    return WORLD_CALLS;
+}
+
+static const struct rpc_call *last(const struct world *w, uint16_t kind)
+{
+    assert_int_not_equal(place_of(w, kind), WORLD_CALLS);
+    return w->calls[place_of(w, kind)];
+}
+
+/* Who has the read that was sent last. */
+static uint32_t asked(const struct world *w)
+{
+    const struct rpc_call *c = last(w, WIRE_OSD_READ);
+    const uint32_t osd = (uint32_t)net_endpoint_id(c->to);
+
+    assert_int_equal((world_io(c).flags & WIRE_OSD_NEAR) != 0, osd != PRIMARY);
+    return osd;
+}
+
+static uint32_t start_read(struct world *w)
+{
+    world_start(w, &reading, CLIENT_READ, 0, WIRE_BLOCK, buf);
+    return asked(w);
+}
+
+static void answer_read(struct world *w)
+{
+    world_answer_read(w, place_of(w, WIRE_OSD_READ), disk, 0);
+}
+
+/* A whole read. Who has answered it? */
+static uint32_t read_block(struct world *w)
+{
+    const uint32_t osd = start_read(w);
+
+    answer_read(w);
+    assert_int_equal(reading.result, 0);
+    assert_int_equal(reading.state, CLIENT_OP_DONE);
+    return osd;
+}
+
+static void get_promise(struct world *w)
+{
+    assert_int_equal(read_block(w), PRIMARY);
+    assert_int_equal(net_endpoint_id(last(w, WIRE_OSD_PEN)->to), PRIMARY);
+    world_answer(w, place_of(w, WIRE_OSD_PEN), 0, true);
+}
+
+static void begin(struct world *w)
+{
+    begin_without_pen(w);
+    world_take_pen(w, 0);
+    get_promise(w);
+}
+
+static void who_has_no_pen_reads_from_the_primary(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_without_pen(&w);
+    assert_int_equal(read_block(&w), PRIMARY);
+    assert_int_equal(w.calls_count, 0);
+    world_deinit(&w);
+}
+
+static void the_near_copy_is_read_while_the_pen_stays(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    assert_int_equal(read_block(&w), NEAR);
+    assert_int_equal(w.calls_count, 0);
+    world_pass(&w, WIRE_PEN_STAY_MS / 2);
+    assert_int_equal(read_block(&w), NEAR);
+    last(&w, WIRE_OSD_PEN);
+    world_pass(&w, WIRE_PEN_STAY_MS / 2);
+    assert_int_equal(read_block(&w), PRIMARY);
+    world_answer(&w, place_of(&w, WIRE_OSD_PEN), 0, true);
+    assert_int_equal(read_block(&w), NEAR);
+    world_pass(&w, WIRE_PEN_STAY_MS / 2); /* it counts from the question */
+    assert_int_equal(read_block(&w), PRIMARY);
+    world_answer(&w, place_of(&w, WIRE_OSD_PEN), -EAGAIN, true);
+    assert_int_equal(read_block(&w), PRIMARY);
+    world_deinit(&w);
+}
+
+static void a_promise_ends_with_its_epoch(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    world_take_pen(&w, 0);
+    assert_int_equal(read_block(&w), PRIMARY);
+    world_pass(&w, WIRE_PEN_STAY_MS / 2);
+    assert_int_equal(read_block(&w), PRIMARY);
+    w.image.epoch++; /* while the next one is asked for */
+    w.image.pen++;
+    world_publish(&w);
+    world_answer(&w, place_of(&w, WIRE_OSD_PEN), 0, true);
+    assert_int_equal(read_block(&w), PRIMARY);
+    world_deinit(&w);
+}
+
+static void what_we_are_writing_is_read_from_the_primary(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    world_start(&w, &writing, CLIENT_WRITE, 0, WIRE_BLOCK, disk);
+    assert_int_equal(read_block(&w), PRIMARY);
+    world_answer(&w, place_of(&w, WIRE_OSD_WRITE), 0, true);
+    world_start(&w, &writing, CLIENT_ZERO, WORLD_OBJECT, WIRE_BLOCK, NULL);
+    assert_int_equal(read_block(&w), NEAR);
+    world_deinit(&w);
+}
+
+/* The copy may have had the write alone. */
+static void a_read_that_a_write_has_overtaken_is_repeated(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    assert_int_equal(start_read(&w), NEAR);
+    world_start(&w, &writing, CLIENT_WRITE, 0, WIRE_BLOCK, disk);
+    answer_read(&w);
+    assert_int_equal(asked(&w), PRIMARY);
+    world_deinit(&w);
+}
+
+static void the_copy_has_to_know_the_map_of_our_last_write(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    world_start(&w, &writing, CLIENT_WRITE, 0, WIRE_BLOCK, disk);
+    w.map.revision += 5; /* the OSD's */
+    struct rpc_call *c = world_take_call(&w, place_of(&w, WIRE_OSD_WRITE));
+    *c = (struct rpc_call){.answered = true, .reply_revision = w.map.revision, .done = c->done};
+    w.map.revision -= 5;
+    c->done(c);
+    world_run(&w);
+    assert_int_equal(start_read(&w), NEAR);
+    assert_int_equal(last(&w, WIRE_OSD_READ)->revision, w.map.revision + 5);
+    world_deinit(&w);
+}
+
+/* Who had the pen before may have written without the copy. */
+static void the_copy_has_to_know_the_map_of_the_fence(void **state)
+{
+    (void)state;
+    struct world w;
+    begin_without_pen(&w);
+    world_take_pen(&w, 5);
+    get_promise(&w);
+    assert_int_equal(start_read(&w), NEAR);
+    assert_int_equal(last(&w, WIRE_OSD_READ)->revision, w.map.revision + 5);
+    world_deinit(&w);
+}
+
+static void whatever_goes_wrong_the_primary_is_asked_at_once(void **state)
+{
+    (void)state;
+    static const int errors[] = {-EAGAIN, -EBUSY, -ENOENT, -EINVAL, -EKEYREVOKED, 0};
+
+    for (size_t i = 0; i < COUNT_OF(errors); i++) {
+        struct world w;
+        begin(&w);
+        assert_int_equal(start_read(&w), NEAR);
+        if (errors[i] != 0)
+            world_answer(&w, place_of(&w, WIRE_OSD_READ), errors[i], true);
+        else
+            world_answer_read(&w, place_of(&w, WIRE_OSD_READ), disk, 7); /* a bit is wrong */
+        assert_int_equal(asked(&w), PRIMARY);
+        answer_read(&w);
+        assert_int_equal(reading.result, 0);
+        assert_int_equal(read_block(&w), PRIMARY); /* it is left alone for a while */
+        world_pass(&w, WIRE_PEN_STAY_MS / 2 - 1);
+        assert_int_equal(read_block(&w), NEAR);
+        world_deinit(&w);
+    }
+}
+
+static void a_slow_copy_is_left_alone_whatever_it_says_afterwards(void **state)
+{
+    (void)state;
+    struct client_op second;
+    struct world w;
+    begin(&w);
+    assert_int_equal(start_read(&w), NEAR);
+    world_start(&w, &second, CLIENT_READ, WIRE_BLOCK, WIRE_BLOCK, buf + WIRE_BLOCK);
+    world_answer(&w, 0, -ETIMEDOUT, true);
+    world_answer(&w, 0, -EAGAIN, true);
+    answer_read(&w);
+    answer_read(&w);
+    world_pass(&w, WIRE_PEN_STAY_MS / 2 - 1);
+    assert_int_equal(read_block(&w), PRIMARY);
+    world_pass(&w, 10000);
+    get_promise(&w);
+    assert_int_equal(read_block(&w), NEAR);
+    world_deinit(&w);
+}
+
+static void a_copy_that_leaves_is_not_waited_for(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    assert_int_equal(start_read(&w), NEAR);
+    struct map_pg *pg = &w.pgs[world_pg_number(0)];
+    pg->epoch++;
+    pg->set[0] = pg->set[--pg->set_count];
+    world_publish(&w);
+    assert_int_equal(asked(&w), PRIMARY);
+    world_deinit(&w);
+}
+
+static void long_reads_many_reads_and_rotating_disks_are_spread(void **state)
+{
+    (void)state;
+    struct client_op second;
+    struct world w;
+    begin(&w);
+    world_start(&w, &reading, CLIENT_READ, 0, 128 << 10, buf);
+    while (w.calls_count > 0) {
+        assert_int_equal(asked(&w), PRIMARY);
+        answer_read(&w);
+    }
+    strcpy(w.osds[NEAR - 1].class, "hdd");
+    assert_int_equal(read_block(&w), PRIMARY);
+    strcpy(w.osds[NEAR - 1].class, "ssd");
+    w.map.config.is_set = UINT64_C(1) << SETTING_READ_NEAR_MAX;
+    assert_int_equal(read_block(&w), PRIMARY); /* off */
+    w.map.config.of[SETTING_READ_NEAR_MAX] = 1;
+    assert_int_equal(start_read(&w), NEAR);
+    world_start(&w, &second, CLIENT_READ, WIRE_BLOCK, WIRE_BLOCK, buf + WIRE_BLOCK);
+    assert_int_equal(asked(&w), PRIMARY);
+    world_deinit(&w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(who_has_no_pen_reads_from_the_primary),
+        cmocka_unit_test(the_near_copy_is_read_while_the_pen_stays),
+        cmocka_unit_test(a_promise_ends_with_its_epoch),
+        cmocka_unit_test(what_we_are_writing_is_read_from_the_primary),
+        cmocka_unit_test(a_read_that_a_write_has_overtaken_is_repeated),
+        cmocka_unit_test(the_copy_has_to_know_the_map_of_our_last_write),
+        cmocka_unit_test(the_copy_has_to_know_the_map_of_the_fence),
+        cmocka_unit_test(whatever_goes_wrong_the_primary_is_asked_at_once),
+        cmocka_unit_test(a_slow_copy_is_left_alone_whatever_it_says_afterwards),
+        cmocka_unit_test(a_copy_that_leaves_is_not_waited_for),
+        cmocka_unit_test(long_reads_many_reads_and_rotating_disks_are_spread),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

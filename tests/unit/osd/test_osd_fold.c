@@ -1,0 +1,208 @@
+/* Layers that fold, while others come to lead: what was read in one reign is not written in another. */
+
+#include "tests/unit/osd/osd_world.h"
+
+enum { BELOW = 8, HEAD = 9 };
+
+static struct map_layer layers[2];
+
+static void make_layers(uint32_t parent, bool folds)
+{
+    world->layer = store_layer(IMAGE, HEAD);
+    world->version = osd_version(4, 1);
+    world->present = 1;
+    layers[0] = (struct map_layer){.id = BELOW, .root = IMAGE};
+    layers[1] = (struct map_layer){
+        .id = HEAD, .root = IMAGE, .parent = parent, .image = IMAGE, .folds = folds};
+    world->map.layers = layers;
+    world->map.layers_count = 2;
+    world->map.image_last = HEAD;
+    world->image.head = HEAD;
+    world_publish();
+}
+
+/* The primary reads an object of the head, to bring it down. */
+static struct store_read *fold_reads(uint32_t parent)
+{
+    activate();
+    grant_leases();
+    make_layers(parent, true);
+    world_run(50);
+    struct store_read *r = world->read;
+    assert_non_null(r);
+    assert_int_equal(store_layer_number(r->id.image), HEAD);
+    world->read = NULL;
+    return r;
+}
+
+static void read_ends(struct store_read *r, int byte)
+{
+    memset(r->buf, byte, r->len);
+    for (uint32_t i = 0; i < r->len / STORE_BLOCK; i++)
+        r->crcs[i] = crc32c_block(IMAGE, r->id.object, i,
+                                  (uint8_t *)r->buf + (size_t)i * STORE_BLOCK, STORE_BLOCK);
+    r->result = 0;
+    r->done(r);
+    world_run(1);
+}
+
+static void an_object_is_brought_down_then_deleted(void **state)
+{
+    (void)state;
+    struct store_read *r = fold_reads(0);
+    size_t before = world->writes_count;
+
+    read_ends(r, 5);
+    assert_int_equal(world->writes_count, before + 1);
+    const struct store_write *w = world->writes[before];
+    assert_int_equal(w->kind, STORE_WRITE);
+    assert_int_equal(w->id.image, IMAGE);
+    assert_int_equal(w->id.object, r->id.object);
+}
+
+/* Another OSD led in between, and clients may have written to the object there. */
+static void what_an_earlier_reign_has_read_is_not_written(void **state)
+{
+    (void)state;
+    struct store_read *r = fold_reads(0);
+    uint64_t version = osd_version(6, 1);
+
+    world->pg.primary = 2;
+    world->pg.epoch = world->pg.activated = 6;
+    world_publish();
+    world->pg.primary = SELF;
+    world->pg.epoch = 7;
+    world->pg.active = false;
+    world->version = 0; /* the listings are of no interest here */
+    world_publish();
+    world_run(20);
+    answer_peer(2);
+    answer_peer(3);
+    world_run(5);
+    answer_proposal();
+    world->pg.active = true;
+    world->pg.activated = 7;
+    world->version = version;
+    world_publish();
+    assert_true(osd_pg_acting(osd_pg_find(world->osd, PG_ID)));
+    size_t before = world->writes_count;
+    read_ends(r, 5);
+    assert_int_equal(world->writes_count, before);
+}
+
+/* Is nothing left of the layer? */
+static bool layer_is_done(void)
+{
+    struct request *r = request(WIRE_OSD_FENCE, net_endpoint_make(NET_CLIENT, CLIENT), 0);
+    struct wire_osd_fence f = {.image = IMAGE, .image_epoch = 1, .count = 1, .attempt = HEAD};
+
+    wire_osd_fence_put(r->body, &f);
+    r->req.body.len = WIRE_FENCE_SIZE;
+    osd_handle(world->osd, &r->req);
+    assert_true(r->answered);
+    assert_int_equal(r->status, 0);
+    return r->answer[0] == 1;
+}
+
+static void a_layer_is_done_when_nothing_is_left_of_it(void **state)
+{
+    (void)state;
+    struct store_read *r = fold_reads(0);
+
+    world_run(3000);
+    assert_false(layer_is_done());
+    world->version = 0; /* what an object had is where it belongs */
+    r->result = -EIO;
+    r->done(r);
+    world_run(3000);
+    assert_true(layer_is_done());
+}
+
+/* If we fall now, the object is there again, and the next write to it goes to this layer. */
+static void a_deletion_that_only_we_have_does_not_empty_a_layer(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    make_layers(0, false);
+    client_io(WIRE_OSD_ZERO, 1, 0, STORE_BLOCK);
+    assert_int_equal(world->writes[0]->kind, STORE_DELETE);
+    world->deleted = true;
+    layers[1].folds = true;
+    world_publish();
+    world_run(50);
+    assert_false(layer_is_done());
+}
+
+/* The head has zeros, and every layer below has something there. */
+static const struct store_write *zeros_come_down(uint32_t parent)
+{
+    struct store_read *r = fold_reads(parent);
+    size_t before = world->writes_count;
+
+    world->layer = 0;
+    read_ends(r, 0);
+    assert_int_equal(world->writes_count, before + 1);
+    return world->writes[before];
+}
+
+static void zeros_become_holes_where_nothing_is_below_any_more(void **state)
+{
+    (void)state;
+    const struct store_write *w = zeros_come_down(0);
+
+    assert_int_equal(w->id.image, IMAGE);
+    assert_int_equal(w->kind, STORE_DELETE); /* it was the only block */
+}
+
+static void zeros_go_on_hiding_what_is_below(void **state)
+{
+    (void)state;
+    const struct store_write *w = zeros_come_down(BELOW);
+
+    assert_int_equal(w->id.image, store_layer(IMAGE, BELOW));
+    assert_int_equal(w->kind, STORE_COVER);
+}
+
+static void a_full_log_folds_what_only_hides(void **state)
+{
+    static const uint8_t zeros[STORE_BLOCK];
+
+    (void)state;
+    activate();
+    grant_leases();
+    world->log_free = 1 << 15;
+    make_layers(0, true);
+    world_run(50);
+    assert_null(world->read);
+    world->crcs[0] = crc32c_block(IMAGE, 0, 0, zeros, STORE_BLOCK);
+    world_run(3000);
+    assert_non_null(world->read);
+    read_ends(world->read, 0);
+    assert_int_equal(world->writes_count, 1);
+    assert_int_equal(world->writes[0]->kind, STORE_DELETE);
+}
+
+static void a_fold_that_has_begun_goes_on_without_room(void **state)
+{
+    (void)state;
+    struct store_read *r = fold_reads(0);
+    world->log_free = 1 << 15;
+    read_ends(r, 5);
+    assert_int_equal(world->writes_count, 1);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(an_object_is_brought_down_then_deleted),
+        TEST(a_layer_is_done_when_nothing_is_left_of_it),
+        TEST(a_deletion_that_only_we_have_does_not_empty_a_layer),
+        TEST(what_an_earlier_reign_has_read_is_not_written),
+        TEST(zeros_become_holes_where_nothing_is_below_any_more),
+        TEST(zeros_go_on_hiding_what_is_below),
+        TEST(a_full_log_folds_what_only_hides),
+        TEST(a_fold_that_has_begun_goes_on_without_room),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
