@@ -119,10 +119,10 @@ endif()
 
 # libskerry.so, for other programs: `ninja libskerry`, or what installs it. What it needs of the folders is compiled once
 # more for it, with -fPIC. If a symbol is missing, another file is needed.
-file(GLOB shared_sources CONFIGURE_DEPENDS src/base/*.c src/io/*.c src/net/*.c src/client/*.c src/meta/map*.c)
+file(GLOB shared_sources CONFIGURE_DEPENDS src/base/*.c src/io/*.c src/net/*.c src/client/*.c src/meta/map/map*.c)
 list(FILTER shared_sources EXCLUDE REGEX "src/io/disks.c")
 list(TRANSFORM shared_sources REPLACE "^${CMAKE_SOURCE_DIR}/" "")
-foreach(name calls command copy feeds follow pack remote reports rows settings tables)
+foreach(name calls command copy map/feeds map/follow map/rows pack remote reports settings state/tables)
   list(APPEND shared_sources src/meta/${name}.c)
 endforeach()
 list(APPEND shared_sources src/admin/problem.c src/cli/cluster.c src/cli/nodedir.c src/gw/nbd/rules.c

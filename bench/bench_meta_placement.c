@@ -17,7 +17,7 @@
 
 #include "base/pool.h"
 #include "base/prng.h"
-#include "meta/placement.h"
+#include "meta/leader/placement.h"
 
 enum { OSDS_MAX = 13500, REPLICAS = 3, PGS_OF_OSD = 64 };
 

@@ -33,6 +33,7 @@ BELOW = {
     "": "cli node",  # main.c
 }
 PRIVATE = ("io/loop_internal.h", "io/os.h", "io/uring.h", "io/uv_internal.h", "io/sim/sim.h")  # of io/ and of tests
+ONE_MODULE = ("osd", "meta", "admin")  # their subfolders are chapters, which may include each other
 FUNCTION_LINES_MAX = 70
 
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"')
@@ -69,7 +70,7 @@ def check_includes(path, lines):
         other = os.path.dirname(target)
         if target in PRIVATE and part != "io":
             yield f'{where}: "{target}" is private to io/ and to tests'
-        inside = f"{folder}/".startswith(f"{other}/")
+        inside = f"{folder}/".startswith(f"{other}/") or (part in ONE_MODULE and other.split("/")[0] == part)
         if target.endswith("internal.h") and not inside:
             yield f'{where}: "{target}" is private to {other}/'
         if other.split("/")[0] == part and not inside and not other.startswith(f"{folder}/"):
@@ -84,7 +85,7 @@ def check_own_header(root, path, lines):
     if not path.endswith(".c") or not os.path.exists(os.path.join(root, header)):
         return
     first = next((target for _, target in includes(lines)), "")
-    if os.path.dirname(first) != os.path.dirname(header[len("src/"):]):
+    if not header.startswith(f"src/{os.path.dirname(first)}/"):
         yield f"{path}: its own header comes first"
 
 

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "admin/api/room.h"
+#include "admin/body.h"
+#include "admin/json.h"
 #include "base/log.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "admin/body.h"
-#include "admin/json.h"
-#include "admin/room.h"
 #include "gw/certificate.h"
 #include "meta/level.h"
 

@@ -1,5 +1,5 @@
 /*
- * A page for browsers that shows what the admin API says: GET / beside it (admin/metrics.h). It changes nothing,
+ * A page for browsers that shows what the admin API says: GET / beside it (admin/metrics/metrics.h). It changes nothing,
  * and has no secrets: whoever looks enters a user's token, or follows a link that ends with #TOKEN.
  */
 

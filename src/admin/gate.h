@@ -1,6 +1,6 @@
 /*
  * Who may do what over HTTPS: a request shows a token (`Authorization: Bearer`), which makes it a user's
- * (admin/user.h). Requests on the unix socket were let in by the kernel, and may do everything.
+ * (admin/api/user.h). Requests on the unix socket were let in by the kernel, and may do everything.
  *
  * After 10 wrong tokens from an address within a minute, its wrong ones get another answer for the rest of it. Right
  * ones are taken all the time: users may share an address, and a token is far too long to be guessed.
@@ -9,8 +9,8 @@
 #ifndef ADMIN_GATE_H
 #define ADMIN_GATE_H
 
+#include "admin/api/user.h"
 #include "admin/http.h"
-#include "admin/user.h"
 
 enum { GATE_WRONG_MAX = 10, GATE_WRONG_MS = 60000, GATE_ADDRESSES = 64 };
 

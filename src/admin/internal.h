@@ -5,9 +5,9 @@
 #define ADMIN_INTERNAL_H
 
 #include "admin/admin.h"
-#include "admin/events.h"
 #include "admin/gate.h"
-#include "admin/status.h"
+#include "admin/health/events.h"
+#include "admin/health/status.h"
 
 /*
  * A request under way.
@@ -205,7 +205,7 @@ void admin_setting_set(struct admin_op *op);
 void admin_setting_unset(struct admin_op *op);
 void admin_setting_was_set(struct admin_op *op);
 
-/* ---- Routes of say.c ---- */
+/* ---- Routes of activity.c ---- */
 
 void admin_traffic(struct admin_op *op);
 void admin_clients(struct admin_op *op);

@@ -5,7 +5,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "admin/room.h"
+#include "admin/api/room.h"
 #include "base/text.h"
 #include "meta/convert.h"
 

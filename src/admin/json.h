@@ -5,7 +5,7 @@
 #define ADMIN_JSON_H
 
 #include "admin/admin.h"
-#include "admin/status.h"
+#include "admin/health/status.h"
 #include "gw/nbd/nbd.h"
 #include "volume/bucket/bucket.h"
 

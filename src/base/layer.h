@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 /*
- * What was written to an image between two snapshots is a layer (osd/layers.c), and to the store an
+ * What was written to an image between two snapshots is a layer (osd/layers/layers.c), and to the store an
  * image of its own. Its number stands above that of the *root*: the image that the first layer,
  * which has number 0, was made for.
  */

@@ -1,6 +1,6 @@
 /*
  * Metrics. Each part of the program counts in a plain struct, and a constant table beside the
- * struct says what each member is called and means. Code that shows metrics (admin/metrics.h) reads
+ * struct says what each member is called and means. Code that shows metrics (admin/metrics/metrics.h) reads
  * only the tables, and includes nothing of the parts that count.
  *
  * A struct belongs to one loop, which counts with plain additions. Nobody else reads the struct:

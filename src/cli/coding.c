@@ -1,6 +1,6 @@
 #include "cli/cli.h"
 
-#include "osd/code.h"
+#include "osd/ec/code.h"
 
 int cli_check_coding(struct problem *p)
 {

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "admin/settings.h"
+#include "admin/api/settings.h"
 #include "base/check.h"
 #include "cli/api.h"
 

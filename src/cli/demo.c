@@ -29,7 +29,7 @@
 #include "cli/api.h"
 #include "cli/setup.h"
 #include "cli/token.h"
-#include "meta/map.h"
+#include "meta/map/map.h"
 
 enum {
     DEMO_NODES_MAX = 9,

@@ -20,7 +20,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "meta/map.h"
+#include "meta/map/map.h"
 
 enum { DIFF_HEAD_MAX = 12 + 2 * (5 + META_NAME_MAX) + 9, DIFF_RECORD = 17 };
 

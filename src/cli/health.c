@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/health.h"
+#include "admin/health/health.h"
 #include "base/text.h"
 #include "cli/api.h"
 

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "admin/health.h"
+#include "admin/health/health.h"
 
 static void help_name(const struct cli_command *cmd, char *dst, size_t dst_size)
 {

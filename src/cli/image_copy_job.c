@@ -10,7 +10,7 @@
  * J4 The order says that a snapshot is all there before the copy gets its twin, and names the next one only after that.
  *    So a twin is right, whoever has taken it, and however late.
  * J5 Nobody else can open the image, and the state refuses every change of its data that the order does not need next
- *    (meta/apply_copy.c).
+ *    (meta/apply/apply_copy.c).
  */
 
 #include "cli/image_io.h"

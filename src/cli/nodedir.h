@@ -29,7 +29,7 @@
 
 #include "admin/problem.h"
 #include "io/loop.h"
-#include "meta/map.h"
+#include "meta/map/map.h"
 #include "net/keys.h"
 
 enum { IDENTITY_CONTACTS_MAX = 8, NODEDIR_PATH_MAX = 4096 };

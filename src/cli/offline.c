@@ -14,7 +14,7 @@
 #include "base/check.h"
 #include "cli/nodedir.h"
 #include "meta/pack.h"
-#include "meta/state.h"
+#include "meta/state/state.h"
 
 /* ---- Raft without the others ---- */
 

@@ -4,7 +4,7 @@
 #define CLI_OFFLINE_H
 
 #include "admin/problem.h"
-#include "meta/map.h"
+#include "meta/map/map.h"
 #include "raft/core.h"
 
 /* raft_core_stand_alone(); and the state passes over the numbers that lost entries may have given out.

@@ -1,5 +1,5 @@
 /*
- * pool convert. The rules, and all that is remembered, are the state's (meta/apply_convert.c).
+ * pool convert. The rules, and all that is remembered, are the state's (meta/apply/apply_convert.c).
  *
  *   pool_convert.c        the command: what it refuses, what it says, and which image is next
  *   pool_convert_image.c  one image or volume: its copy is filled, and takes its place

@@ -2,7 +2,7 @@
 
 #include "cli/pool_convert.h"
 
-#include "admin/status.h"
+#include "admin/health/status.h"
 
 /* Of the weakest PGs of a pool. */
 struct safety {

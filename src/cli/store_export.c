@@ -16,7 +16,7 @@
 #include "base/pool.h"
 #include "cli/offline.h"
 #include "cli/unready.h"
-#include "osd/code.h"
+#include "osd/ec/code.h"
 
 enum { EXPORT_DISKS_MAX = CLI_ARGS_MAX };
 

@@ -73,7 +73,7 @@ void client_look_start(struct client *c, struct client_look *l, uint64_t deadlin
 /* From done() on. false: the map may be old. */
 bool client_look_was_answered(const struct client_look *l);
 
-/* A host wants an image to itself, or gives it back (meta/apply_lock.c). */
+/* A host wants an image to itself, or gives it back (meta/apply/apply_lock.c). */
 struct client_claim {
     uint64_t image;
     uint64_t number; /* not 0. What `ends` is the claim of the same number */

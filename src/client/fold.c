@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 /*
- * Layers that fold (osd/fold.c) are gone from the state when nothing is left of them in any PG. Those
- * that are flattened (osd/flatten.c) are cut off when they lack nothing in any PG. One node asks for
+ * Layers that fold (osd/layers/fold.c) are gone from the state when nothing is left of them in any PG. Those
+ * that are flattened (osd/layers/flatten.c) are cut off when they lack nothing in any PG. One node asks for
  * that: the one that leads the first PG of the image's pool. If two do, no harm is done.
  */
 

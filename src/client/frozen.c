@@ -4,7 +4,7 @@
 #include "base/mutant.h"
 
 /*
- * C16. A conversion freezes an image, and then puts a copy in its place (meta/apply_convert.c). No
+ * C16. A conversion freezes an image, and then puts a copy in its place (meta/apply/apply_convert.c). No
  * fence ends the epoch in which it is frozen, so an OSD whose map is late serves it while others write
  * to the copy. Hence a read of a frozen image waits for a look that began after it. If the image is
  * still there then, it was the image at some moment of the read.

@@ -18,7 +18,7 @@
 #include "base/pool.h"
 #include "client/client.h"
 #include "client/window.h"
-#include "meta/layout.h"
+#include "meta/map/layout.h"
 #include "net/wire_osd.h"
 
 enum {

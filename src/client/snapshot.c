@@ -7,7 +7,7 @@
 #include "base/text.h"
 
 /*
- * Taking a snapshot (osd/layers.c).
+ * Taking a snapshot (osd/layers/layers.c).
  *
  *   begun in the state --> every OSD has ended what was under way --> taken in the state
  *

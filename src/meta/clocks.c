@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "base/pool.h"
-#include "meta/state.h"
+#include "meta/state/state.h"
 
 /* Far beyond what a clock can show. So sums do not overflow, whatever others send. */
 static const int64_t AHEAD_MAX_MS = 1ll << 50;

@@ -1,6 +1,6 @@
 /*
  * Commands: the only way the replicated state changes. A command is data; apply
- * (meta/state.c) is a deterministic function of state and command. On the wire and in the log it is
+ * (meta/state/state.c) is a deterministic function of state and command. On the wire and in the log it is
  * a msgpack map {kind, version, args}; ids, times and random values are in it, never made by apply
  * (except ids counted up from the state). A refused command is a result, not an error of Raft.
  */
@@ -8,7 +8,7 @@
 #ifndef META_COMMAND_H
 #define META_COMMAND_H
 
-#include "meta/map.h"
+#include "meta/map/map.h"
 
 enum meta_kind {
     META_CLUSTER_INIT = 1, /* cluster, replicas: first command of a cluster */

@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "meta/map.h"
+#include "meta/map/map.h"
 
 /* Behind the name of a pool: that of the new one, until it takes the old one's. */
 #define CONVERT_POOL_SUFFIX ".new"

@@ -6,7 +6,7 @@
 #ifndef META_COPY_H
 #define META_COPY_H
 
-#include "meta/map.h"
+#include "meta/map/map.h"
 
 #define COPY_SETTING_PREFIX "copy/"
 

@@ -13,17 +13,17 @@
 
 #include "meta/calls.h"
 #include "meta/clocks.h"
-#include "meta/duties.h"
-#include "meta/feeds.h"
-#include "meta/follow.h"
-#include "meta/lives.h"
+#include "meta/leader/duties.h"
+#include "meta/leader/lives.h"
+#include "meta/map/feeds.h"
+#include "meta/map/follow.h"
+#include "meta/map/watch.h"
 #include "meta/meta.h"
 #include "meta/programs.h"
 #include "meta/reach.h"
 #include "meta/replies.h"
 #include "meta/reports.h"
-#include "meta/state.h"
-#include "meta/watch.h"
+#include "meta/state/state.h"
 #include "net/keys.h"
 
 enum {

@@ -5,7 +5,7 @@
 #include "base/pool.h"
 #include "base/prng.h"
 #include "base/text.h"
-#include "meta/state.h"
+#include "meta/state/state.h"
 
 void programs_init(struct programs *p, uint64_t stamp)
 {

@@ -10,8 +10,8 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "meta/calls.h"
-#include "meta/feeds.h"
-#include "meta/follow.h"
+#include "meta/map/feeds.h"
+#include "meta/map/follow.h"
 #include "meta/meta.h"
 #include "meta/reports.h"
 

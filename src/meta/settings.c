@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "meta/map.h"
+#include "meta/map/map.h"
 
 #define MINUTE (60 * NS_PER_S)
 #define HOUR   (60 * MINUTE)

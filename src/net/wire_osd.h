@@ -147,7 +147,7 @@ struct wire_osd_io {
     uint64_t image, object;
     uint32_t image_epoch, flags, offset, len;
     uint64_t client, seq, floor;
-    /* Not on the wire. What the OSD's map says of the image (osd/layers.c): */
+    /* Not on the wire. What the OSD's map says of the image (osd/layers/layers.c): */
     uint64_t head;     /* the layer that is written to */
     bool is_held;      /* a snapshot is being taken */
     bool is_read_only; /* the image is */

@@ -8,7 +8,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "meta/watch.h"
+#include "meta/map/watch.h"
 
 /* ---- The control net: on its loop ---- */
 

@@ -2,7 +2,7 @@
  * Conversions of pools that were left to the cluster (`pool convert --background`). The node that leads
  * runs `skerry pool convert --unattended` for one of them at a time, again and again, until it is over.
  * What holds it up, the command itself notes in the cluster's state. It may die at any time,
- * or run twice (meta/apply_convert.c).
+ * or run twice (meta/apply/apply_convert.c).
  */
 
 #include "node/internal.h"

@@ -30,15 +30,15 @@
 
 #include <stdatomic.h>
 
-#include "client/net.h"
 #include "admin/admin.h"
-#include "admin/metrics.h"
+#include "admin/metrics/metrics.h"
+#include "client/net.h"
 #include "gw/nbd/nbd.h"
 #include "gw/nbd/tls.h"
 #include "gw/nfs/nfs.h"
 #include "gw/s3/s3.h"
 #include "io/disks.h"
-#include "meta/state.h"
+#include "meta/state/state.h"
 #include "net/removed.h"
 #include "node/conf.h"
 #include "node/thread.h"
@@ -227,7 +227,7 @@ struct node {
     struct node_osd *osds[NODE_OSDS_MAX];
     struct rotation rotation;
     struct list surveys;  /* of the control loop: io/survey.h */
-    struct list says_all; /* of say.c */
+    struct list says_all; /* of activity.c */
     pthread_mutex_t osds_lock;
     struct finder *finder;
     struct map_feed control_settings;
@@ -342,7 +342,7 @@ bool node_rotate(struct node *n);
 /* On the control loop. False: it is another kind of request. */
 bool node_rotate_handle(struct node *n, struct rpc_request *req);
 
-/* ---- say.c: on the control loop ---- */
+/* ---- activity.c: on the control loop ---- */
 
 /* admin's say: asks all nodes. */
 void node_say(void *node, struct admin_say *q);

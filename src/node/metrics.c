@@ -9,8 +9,8 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "admin/metrics_cluster.h"
-#include "admin/metrics_text.h"
+#include "admin/metrics/metrics_cluster.h"
+#include "admin/metrics/metrics_text.h"
 #include "gw/certificate.h"
 #include "node/node.h"
 

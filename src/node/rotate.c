@@ -16,7 +16,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "admin/authority.h"
+#include "admin/api/authority.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "gw/certificate.h"
@@ -164,7 +164,7 @@ static void make_secret(struct node *n, const struct authority_state *s)
     r->is_offered = true;
 }
 
-/* What only the secret before opens must not outlive it. The leader seals it anew (meta/meta_lead.c). */
+/* What only the secret before opens must not outlive it. The leader seals it anew (meta/leader/meta_lead.c). */
 static bool all_is_sealed(const struct node *n, const struct map *map)
 {
     struct seal_id id;

@@ -1,6 +1,9 @@
-#include "osd/shards.h"
+#include "osd/ec/shards.h"
 
 #include <errno.h>
+
+#include "osd/ec/ec.h"
+#include "osd/layers/layers.h"
 
 /*
  * Which requests of clients come in. All that can be judged before a request waits for anything is

@@ -2,6 +2,8 @@
 
 #include <errno.h>
 
+#include "osd/layers/layers.h"
+
 /*
  * R11: what was begun under an older epoch of an image is refused.
  *

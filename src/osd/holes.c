@@ -2,6 +2,8 @@
 
 #include <errno.h>
 
+#include "osd/layers/layers.h"
+
 /*
  * Which objects of an image hold nothing? Whoever zeroes terabytes asks this, and then only sends
  * zeros to the others (client/holes.c).

@@ -1,10 +1,12 @@
-#include "osd/shards.h"
+#include "osd/ec/shards.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "osd/ec/ec.h"
 #include "osd/listed.h"
+#include "osd/recovery/recovery.h"
 
 /*
  * What a member does for a primary, or for a candidate. Every handler here begins with the promise

@@ -2,6 +2,9 @@
 
 #include <errno.h>
 
+#include "osd/layers/layers.h"
+#include "osd/recovery/recovery.h"
+
 /*
  * Which uses of one object may be under way together:
  *

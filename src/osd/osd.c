@@ -1,4 +1,4 @@
-#include "osd/shards.h"
+#include "osd/ec/shards.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -6,6 +6,10 @@
 #include <string.h>
 
 #include "meta/level.h"
+#include "osd/ec/ec.h"
+#include "osd/layers/layers.h"
+#include "osd/recovery/recovery.h"
+#include "osd/scrub/scrub.h"
 
 /*
  * The OSD as a whole. Its life:

@@ -1,6 +1,6 @@
 /*
  * Inside the OSD: the structs that its files share, and what each file does for the others. The
- * README has a row for each file, with what is decided there.
+ * README has a row for each file, with what is decided there. Each subfolder has a header like this one.
  *
  * Everything here runs on the OSD's loop.
  */
@@ -15,11 +15,11 @@
 #include "base/pool.h"
 #include "base/prng.h"
 #include "base/state.h"
-#include "meta/needs.h"
+#include "meta/map/needs.h"
 #include "net/wire_osd.h"
-#include "osd/code.h"
+#include "osd/ec/code.h"
 #include "osd/osd.h"
-#include "osd/pace.h"
+#include "osd/recovery/pace.h"
 #include "osd/slow.h"
 #include "osd/wire.h"
 
@@ -249,31 +249,7 @@ struct osd_sub {
     uint32_t crcs[STORE_BLOCKS_MAX];
 };
 
-/* ---- An object's whole state, on its way ---- */
-
-struct osd_state {
-    struct store_id id;
-    uint64_t version;
-    bool deleted;
-    uint8_t shard; /* 1 + position; 0: a whole copy */
-    uint32_t blocks;
-    uint32_t dedups_count;
-    uint64_t dedup_above;
-    uint64_t present[STORE_BLOCKS_MAX / 64];
-    uint32_t crcs[STORE_BLOCKS_MAX];
-    struct store_dedup dedups[OSD_DEDUPS_MAX];
-};
-
-enum osd_copy_state {
-    OSD_COPY_LOCKING,   /* its turn at the object (recovery) */
-    OSD_COPY_FETCHING,  /* the state from another OSD */
-    OSD_COPY_READING,   /* the blocks from the own store */
-    OSD_COPY_SALVAGING, /* … or one by one, from whoever has them */
-    OSD_COPY_REPLACING, /* the own store, to hold the state */
-    OSD_COPY_PUSHING,   /* every target, to hold the state */
-    OSD_COPY_ANSWERING, /* the net, to be done with the answer */
-    OSD_COPY_DONE,
-};
+/* ---- Copies of objects (recovery/recovery.h) ---- */
 
 /* Each kind has a limit of its own, so that none has to wait for another. */
 enum osd_copy_kind {
@@ -282,69 +258,6 @@ enum osd_copy_kind {
     OSD_COPY_FETCH,    /* answered */
     OSD_COPY_PUSH,     /* answered; its data is the request's */
     OSD_COPY_KINDS,
-};
-
-struct osd_copy_leg {
-    struct osd_copy *copy;
-    uint32_t osd;
-    int result; /* 1 while in flight */
-    struct rpc_call call;
-};
-
-/* Of the block that is looked for (salvage.c). */
-struct osd_salvage {
-    uint32_t block, round;
-    uint32_t source; /* who was asked for it last; 0: the own store */
-    int silence;     /* the error of somebody who may still give it */
-    bool is_spared;  /* somebody may have it, in another version */
-};
-
-struct osd_copy {
-    struct osd *osd;
-    struct osd_pg *pg;
-    struct task task;
-    struct osd_use use;
-    struct list link; /* in pg.copies */
-    enum osd_copy_state state;
-    enum osd_copy_kind kind;
-    bool serving;  /* for another OSD (a fetch or a push); else for our own peering or recovery */
-    bool locked;   /* uses the object alone */
-    bool replace;  /* the own store lacks it */
-    bool repair;   /* the own store cannot read it (repair.c) */
-    bool mend;     /* copies differ (compare.c) */
-    bool scrubbed; /* … as scrub found out */
-    bool refused;
-    bool is_of_records; /* activation: all have its version, so no blocks go with it */
-    bool is_fetching;
-    bool salvages; /* if no disk gives all blocks back */
-    bool gives_up; /* recovery: a block that nobody has goes to the joiner as a bad one */
-    uint8_t shard; /* of a coded PG: 1 + the position that is made; 0: the state alone is copied */
-    uint8_t row_tries; /* … and how often the row that it is at could not be */
-    uint32_t from;     /* OSD to fetch from; 0: the own store has it */
-    uint32_t how;      /* WIRE_PUSH_* */
-    uint64_t expect;   /* … MEND: digest of what it replaces */
-    uint32_t epoch;    /* it was started in */
-    uint32_t weight;   /* recovery: its part of osd.recovery_copies */
-    uint64_t begun_ns; /* … and since when */
-    uint32_t only;     /* a fetch that is answered: 1 + the block that is asked for; 0: all */
-    struct osd_salvage salvage;
-    int result;
-    uint32_t waits;
-    uint32_t legs_count;
-    struct osd_copy_leg legs[OSD_MEMBERS_MAX];
-    struct rpc_request *req;
-    struct rpc_call fetch;
-    struct store_read sr;
-    struct store_write sw;
-    struct iovec iov;
-    void (*done)(struct osd_copy *c); /* wakes; the copy is the owner's to osd_copy_put() */
-    void *owner;
-    const struct store_dedup *add; /* dedup records that the state must have too (activation) */
-    uint32_t add_count;
-    struct osd_state st;
-    uint8_t *data;
-    uint32_t data_size;
-    uint8_t *body; /* room for any state of an object that fits `data` */
 };
 
 /* ---- Leases ---- */
@@ -478,7 +391,7 @@ struct osd_pg {
     uint32_t recoveries_failed;
     uint32_t recovery_first; /* in the target: behind the last one with whom it failed often */
     uint32_t courted, courted_epoch; /* who was last begun to be brought up to date, and when */
-    uint32_t vetted_epoch;           /* in which our copy was compared for a move (vet.h) */
+    uint32_t vetted_epoch;           /* in which our copy was compared for a move (move_check.h) */
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
     struct osd_bad bad[OSD_BAD_MAX];
     struct osd_stuck stuck;
@@ -680,7 +593,7 @@ void osd_note_slow_read(const struct osd_read *r);
 uint32_t osd_incarnation_of(const struct osd *o, uint32_t osd); /* by the map; 0: not up */
 bool osd_is_up(const struct osd *o, uint32_t osd);
 struct osd_pg *osd_pg_find(struct osd *o, uint64_t id);
-/* ours.c. `before`: the map that all PGs have seen last, or NULL. */
+/* local_pgs.c. `before`: the map that all PGs have seen last, or NULL. */
 void osd_see_rows(struct osd *o, const struct map *before);
 void osd_ours_note(struct osd_pg *pg); /* it may have become ours */
 void osd_ours_prune(struct osd *o);
@@ -798,7 +711,7 @@ struct osd_peer *osd_peer(struct osd *o, uint32_t id); /* until another one is a
 /* It has made a write durable, in so long a time. */
 void osd_peer_took(struct osd *o, uint32_t osd, uint64_t ns);
 
-/* ---- enough.c ---- */
+/* ---- min_size.c ---- */
 
 static inline bool osd_group_has(const struct osd_group *g, uint32_t osd)
 {
@@ -889,107 +802,6 @@ struct osd_object *osd_object_find(struct osd *o, const struct store_id *id);
 /* Something other than a read is under way. */
 bool osd_object_is_written(struct osd *o, const struct store_id *id);
 
-/* ---- What whole copies and shards (shards.h) do in different ways ---- */
-
-void osd_spread(struct osd *o, struct store_object *shard);
-/* As store_lookup(), with the blocks that the whole object has. */
-static inline bool osd_look(struct osd *o, const struct store_id *id, struct store_object *out)
-{
-    if (!store_lookup(o->store, id, out))
-        return false;
-    if (out->shard != 0)
-        osd_spread(o, out);
-    return true;
-}
-
-/* As store_digest(), equal on all members. */
-uint64_t osd_digest(const struct osd_pg *pg, const struct store_id *id, uint64_t *version);
-
-/* From all shards. Another result: -EAGAIN. */
-bool osd_stripe_read(struct osd_pg *pg, struct store_read *r);
-/* As store_read_start(), of the whole object. False: too much is under way. */
-static inline bool osd_read_blocks(struct osd_pg *pg, struct store_read *r)
-{
-    if (pg->code.k != 0)
-        return osd_stripe_read(pg, r);
-    store_read_start(pg->osd->store, r);
-    return true;
-}
-
-/* What a whole copy would write, a shard prepares. */
-static inline void osd_write_as_shard(struct store_write *w, uint32_t shard)
-{
-    w->deleted = w->kind == STORE_DELETE;
-    w->zero = w->kind == STORE_ZERO;
-    w->covers = w->kind == STORE_WRITE;
-    w->shard = (uint8_t)shard;
-    w->kind = STORE_PREPARE;
-}
-
-/* ---- layers.c ---- */
-
-/* For store_read: the layer below `image`; 0: there is none. */
-uint64_t osd_layer_below(const void *osd, uint64_t image);
-static inline void osd_see_layers(struct wire_osd_io *io, const struct map_image *image)
-{
-    io->head = store_layer(image->root, image->head);
-    io->is_held = image->pending != 0;
-    io->is_read_only = image->read_only;
-}
-/* Where a write of the image goes now: to its head, unless that folds. */
-struct store_id osd_layer_to_write(const struct osd *o, const struct wire_osd_io *io);
-static inline struct store_id osd_head_id(const struct osd *o, const struct wire_osd_io *io)
-{
-    if (store_layer_number(io->head) == 0)
-        return (struct store_id){io->head, io->object};
-    return osd_layer_to_write(o, io);
-}
-/* Where a read begins: of the image, or of the snapshot that it names. -EAGAIN: not known here yet;
- * -ENOENT: deleted. */
-int osd_read_id(const struct osd *o, const struct wire_osd_io *io, struct store_id *out);
-/* -EAGAIN, -ENOENT: as above. */
-int osd_find_snapshot(const struct osd *o, uint64_t number, const struct map_snapshot **out);
-/* Does a layer below `id` have blocks of this range? */
-bool osd_layers_have(struct osd *o, const struct store_id *id, const struct wire_osd_io *io);
-/* Blocks where a read from this layer down finds data: no holes, nor zeros that hide something. */
-void osd_layers_show(struct osd *o, const struct store_id *top, uint64_t *data);
-/* Does such a block take a slot, on every member? Zeros in a layer or a shard may do without (STORE_COVER). */
-bool osd_takes_slot(const struct store_id *id, bool is_shard, uint32_t block, uint32_t crc);
-/* A snapshot is being taken: no write gets a version. It is woken by the map that ends it. */
-bool osd_snapshot_holds(struct osd *o, const struct wire_osd_io *io);
-void osd_snapshots_see_map(struct osd *o);
-
-/* ---- fold.c ---- */
-
-void osd_folds_open(struct osd *o);
-void osd_folds_close(struct osd *o);
-void osd_folds_step(struct osd *o);
-/* Those that wait for their turn at an object of this PG. */
-void osd_folds_refuse(struct osd_pg *pg, void (*refuse)(struct osd_object *object, int status),
-                      int status);
-bool osd_folds_are_quiet(const struct osd *o);
-/* Nothing of the layer is left here, nor will be: it is known to fold. */
-bool osd_pg_has_folded(const struct osd_pg *pg, uint32_t layer);
-
-/* Something is brought down in this PG, or looked for. */
-bool osd_folds_are_in(const struct osd_pg *pg);
-
-/* ---- flatten.c ---- */
-
-void osd_flattens_open(struct osd *o);
-void osd_flattens_close(struct osd *o);
-void osd_flattens_step(struct osd *o);
-/* Those that wait for their turn at an object of this PG. */
-void osd_flattens_refuse(struct osd_pg *pg, void (*refuse)(struct osd_object *object, int status),
-                         int status);
-bool osd_flattens_are_quiet(const struct osd *o);
-/* The PG is gone through for a layer that gets what it lacks: nothing may move between its layers. */
-bool osd_flattens_are_in(const struct osd_pg *pg);
-/* The layer has all that is below it, and will keep that. */
-bool osd_pg_has_flattened(const struct osd_pg *pg, uint32_t layer);
-/* The first layer that the map knows of, and in how many of the PGs that we lead it has all. */
-void osd_flattens_tell(const struct osd *o, struct wire_osd_room *room);
-
 /* ---- admit.c ---- */
 
 /* A member that does not lead may answer this read by its present map (C17). */
@@ -1020,7 +832,7 @@ bool osd_trim_note(struct osd_pg *pg, struct wire_osd_io *io);
 /* It is written. */
 void osd_trim_end(struct osd_pg *pg, const struct wire_osd_io *io);
 
-/* ---- write.c, read.c, member.c, lease.c, copy.c, peering.c, recovery.c ---- */
+/* ---- write.c, read.c, member.c, lease.c, fence.c, holes.c, pen.c ---- */
 
 void osd_write_handle(struct osd_pg *pg, struct rpc_request *req);
 /* Whole blocks, or zeros (`data` NULL), written by ourselves. Whoever asks has the object's turn.
@@ -1050,10 +862,6 @@ int osd_fence_check(const struct osd *o, const struct wire_osd_io *io);
 int osd_fence_check_again(const struct osd *o, struct wire_osd_io *io, uint64_t *revision);
 void osd_fence_handle(struct osd *o, struct rpc_request *req);
 void osd_holes_handle(struct osd *o, struct rpc_request *req);
-
-/* extents.c */
-void osd_extents_handle(struct osd_pg *pg, struct rpc_request *req);
-void osd_objects_handle(struct osd_pg *pg, struct rpc_request *req);
 
 void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
 void osd_query_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
@@ -1091,123 +899,10 @@ uint64_t osd_grants_end(const struct osd_pg *pg);
 /* There is a new view. */
 void osd_grants_settle(struct osd_pg *pg);
 
-/* NULL: all of the kind are in use. */
-struct osd_copy *osd_copy_get(struct osd_pg *pg, enum osd_copy_kind kind);
-void osd_copy_put(struct osd_copy *c);
-void osd_copy_start(struct osd_copy *c); /* st.id, from, replace, how, locked, legs set */
-void osd_copy_target(struct osd_copy *c, uint32_t osd);
-/* To its place in c->data. The answer is c->fetch's, and wakes the copy. */
-void osd_copy_fetch_block(struct osd_copy *c, uint32_t osd, uint32_t block);
-void osd_fetch_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
-void osd_push_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
-/* What peering or recovery started; with the reign, repairs too. */
-void osd_copies_reset(struct osd_pg *pg, bool reign_is_over);
-
-void osd_peering_start(struct osd_pg *pg);
-void osd_peering_step(struct osd_pg *pg);
-void osd_peering_stop(struct osd_pg *pg);
-bool osd_peering_tell_lapse(struct osd_pg *pg, uint64_t newest);
-/* Its participants are the members of the reign that begins. */
-void osd_peering_admit(struct osd_peering *p);
-/* It takes part in this round; in which life. */
-bool osd_peering_has(const struct osd_pg *pg, uint32_t osd);
-uint32_t osd_peering_incarnation(const struct osd_pg *pg, uint32_t osd);
-/* This round is under way; and one of its objects has gone on, or back (settle.c). */
-bool osd_peering_is_in(const struct osd_pg *pg, uint64_t round);
-void osd_peering_settled(struct osd_pg *pg, int result, uint32_t behind, uint32_t deaf);
-/* Who ends a call so answers, but takes no data. */
-bool osd_is_deaf_by(int result);
-bool osd_peering_is_alone(const struct osd_pg *pg); /* no other member takes part */
-void osd_peerings_free(struct osd *o); /* the loop is dead: those whose calls will not come back */
-void osd_recoveries_free(struct osd *o);
-
-bool osd_is_unreadable(int result);
-/* Begin one, or go on with it. -EAGAIN: whoever wanted the object shall come again; -ENODATA: it is
- * bad on every member. */
-int osd_repair_start(struct osd_pg *pg, const struct store_id *id);
-/* Scrub found a bad block in it: it is repaired in the background. */
-void osd_repair_note(struct osd *o, const struct store_id *id, uint64_t pg);
-void osd_repairs_step(struct osd *o);
-bool osd_repair_tell_loss(const struct osd *o, const struct store_id *id); /* false: not now */
-
-/* ---- stuck.c ---- */
-
-/* For a block, before it is given up: an error of a device may pass. */
-enum { OSD_STUCK_TRIES = 5 };
-
-void osd_stuck_see_map(struct osd *o);
-void osd_stuck_note(struct osd_pg *pg, const struct store_id *id,
-                    int result);                       /* of a recovery's copy */
-bool osd_stuck_is_due(const struct osd_pg *pg);        /* its copies may give blocks up … */
-bool osd_stuck_awaits_return(const struct osd_pg *pg); /* … but not yet, as an OSD is down */
-void osd_stuck_give_up(struct osd_pg *pg, const struct store_id *id); /* … and one has */
-
-/* ---- salvage.c ---- */
-
-bool osd_salvage_is_known(const struct osd_pg *pg); /* to all that it would ask */
-/* Does for c->sr what the store did not. -EINPROGRESS: the copy is woken, for the next step. */
-int osd_salvage_start(struct osd_copy *c);
-int osd_salvage_step(struct osd_copy *c);
-
 void osd_pen_handle(struct osd *o, struct rpc_request *req);
 bool osd_pen_promise(struct osd *o, const struct map_image *image); /* false: we cannot */
 void osd_pen_see_reign(struct osd_pg *pg);                          /* that begins */
 /* For now, nobody may hear from this PG that an epoch of the image is over. */
 bool osd_pen_stays(const struct osd_pg *pg, const struct map_image *image);
-
-/* Some of our objects, as WIRE_COMPARE tells of them. */
-struct osd_told {
-    uint32_t count;
-    struct store_id ids[WIRE_COMPARE_MAX];
-    uint8_t body[WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * WIRE_COMPARE_MAX];
-};
-
-/* With the next ones that are not being changed. There may be none although the cursor has not ended. */
-void osd_told_fill(struct osd_told *t, struct osd_pg *pg, struct store_cursor *cursor);
-struct slice osd_told_body(const struct osd_told *t);
-
-void osd_compare_open(struct osd *o);
-void osd_compare_close(struct osd *o); /* the loop is dead */
-void osd_compare_step(struct osd *o);
-/* It is compared before its turn. False: too many wait. */
-bool osd_compare_suspect(struct osd_pg *pg, const struct store_id *id);
-bool osd_compare_has_suspects(const struct osd_pg *pg);
-void osd_compare_forget(struct osd *o); /* what was found to differ: it may be of another PG now */
-bool osd_compare_is_quiet(const struct osd *o); /* it waits for nobody */
-/* For the operator, who alone can mend it. */
-void osd_compare_tell_undecided(struct osd *o, const struct store_id *id);
-void osd_compare_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
-
-void osd_parity_step(struct osd *o);
-
-/* Before this incarnation is registered. False: call it again, when osd.task is woken. */
-bool osd_doubts_are_told(struct osd *o);
-
-/* The cluster took this incarnation for dead: it ends, and the OSD comes back as the next. */
-void osd_rejoin_start(struct osd *o);
-void osd_rejoin_step(struct osd *o);
-
-void osd_recovery_step(struct osd_pg *pg);
-/* R6e: bring `member` fully up to date before the activation that includes it. 1: it is; 0: under
- * way, call again; -EAGAIN: it failed; -ESTALE: it shows that we have lost something, which another
- * one of S may have; -EUCLEAN: that may be so. */
-int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t position);
-void osd_recovery_stop(struct osd_pg *pg);
-/* A write to this object gets a version: it is to be copied, or the write needs the member. */
-void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool grows);
-/* Is the object already on the member being recovered, so that writes need it? */
-bool osd_recovery_has(const struct osd_pg *pg, const struct store_id *id);
-uint32_t osd_recovery_member(const struct osd_pg *pg);
-uint32_t osd_recovery_position(const struct osd_pg *pg);
-uint32_t osd_recovery_incarnation(const struct osd_pg *pg); /* of the member; 0: none */
-uint64_t
-osd_recovery_bound(const struct osd_pg *pg); /* for the tombstone floor; UINT64_MAX: none */
-/* Objects, also for newcomers that wait for their turn. */
-uint64_t osd_recovery_left(const struct osd_pg *pg);
-/* How badly a PG needs a further copy: the lower, the more. */
-uint32_t osd_recovery_rank(const struct osd_pg *pg);
-/* Is a session waiting for a copy to be made, or making one? For a move of what is whole, too. */
-bool osd_recovery_is_copying(const struct osd_pg *pg);
-uint32_t osd_recovery_candidate(const struct osd_pg *pg); /* who is to join; 0: nobody */
 
 #endif /* OSD_PG_H */

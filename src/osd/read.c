@@ -1,7 +1,11 @@
-#include "osd/shards.h"
+#include "osd/ec/shards.h"
 
 #include <errno.h>
 #include <string.h>
+
+#include "osd/ec/ec.h"
+#include "osd/layers/layers.h"
+#include "osd/scrub/scrub.h"
 
 /*
  * A client's read at the primary (R7). First it waits for its turn at the object, so that no write

@@ -5,6 +5,8 @@
 #include <errno.h>
 
 #include "net/wire_osd.h"
+#include "osd/layers/layers.h"
+#include "osd/recovery/recovery.h"
 
 enum {
     WRITE_RECORD_BYTES = 512, /* of the log, that a write takes at most */

@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "osd/scrub/scrub.h"
+
 /*
  * A PG was split (R14): some of its objects are in another one from now on. Where each belongs
  * follows from its number (map_pg_of()), so nothing is written. But the store lists objects by PG,

@@ -1,5 +1,5 @@
 /*
- * What stands in for a block that no disk gave back when its object was copied (osd/salvage.c, osd/rebuild.c).
+ * What stands in for a block that no disk gave back when its object was copied (osd/scrub/salvage.c, osd/ec/rebuild.c).
  *
  * It is stored under a checksum that it does not match, so reading it is an error, as it was before. It names its place
  * and that checksum: by this a receiver tells it from damage on the way, and a start from a write that was torn.

@@ -21,7 +21,7 @@
 #ifndef VOLUME_DB_H
 #define VOLUME_DB_H
 
-#include "meta/map.h"
+#include "meta/map/map.h"
 #include "volume/room.h"
 #include "volume/vfs.h"
 

@@ -9,7 +9,7 @@
 #ifndef VOLUME_PLACES_H
 #define VOLUME_PLACES_H
 
-#include "meta/map.h"
+#include "meta/map/map.h"
 
 enum { PLACES_LOOPS_MAX = 3, PLACES_NONE = PLACES_LOOPS_MAX };
 

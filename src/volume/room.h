@@ -15,7 +15,7 @@
 #ifndef VOLUME_ROOM_H
 #define VOLUME_ROOM_H
 
-#include "meta/map.h"
+#include "meta/map/map.h"
 #include "net/rpc.h"
 #include "net/wire_osd.h"
 

@@ -4,7 +4,7 @@
 #ifndef VOLUME_TABLES_H
 #define VOLUME_TABLES_H
 
-#include "meta/map.h"
+#include "meta/map/map.h"
 #include "volume/bucket/bucket.h"
 #include "volume/fs/fs.h"
 

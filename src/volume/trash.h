@@ -10,9 +10,9 @@
 #define VOLUME_TRASH_H
 
 #include "client/client.h"
+#include "meta/map/needs.h"
 #include "meta/meta.h"
-#include "meta/needs.h"
-#include "meta/state.h"
+#include "meta/state/state.h"
 #include "volume/room.h"
 
 enum { TRASH_WANT_MS = 300000 };

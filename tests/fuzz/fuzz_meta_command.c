@@ -15,7 +15,7 @@
 #include "base/check.h"
 #include "meta/convert.h"
 #include "meta/level.h"
-#include "meta/state_internal.h"
+#include "meta/state/state_internal.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

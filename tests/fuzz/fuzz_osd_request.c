@@ -13,7 +13,7 @@
 #include <string.h>
 
 #include "io/sim/sim.h"
-#include "osd/shards.h"
+#include "osd/ec/shards.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size);
 

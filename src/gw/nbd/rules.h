@@ -10,7 +10,7 @@
 #ifndef GW_NBD_RULES_H
 #define GW_NBD_RULES_H
 
-#include "meta/map.h"
+#include "meta/map/map.h"
 
 enum nbd_right { NBD_RIGHT_NONE, NBD_RIGHT_READ, NBD_RIGHT_WRITE };
 

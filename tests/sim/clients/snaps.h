@@ -5,7 +5,7 @@
  * Checked: a snapshot is a read of all registers at one moment between its call and its answer, so
  * it has whatever was answered before, and is a cut; and it never changes. What is said to be empty, or
  * not to have changed since a snapshot, is so, also of the image itself at that moment. Some are deleted: then the
- * layers behind them become one with others (osd/fold.c), which is over in the end.
+ * layers behind them become one with others (osd/layers/fold.c), which is over in the end.
  */
 
 #ifndef TESTS_SIM_SNAPS_H

@@ -2,7 +2,7 @@
  * A copy that is not what it should be though its device gives back what it holds: an object is
  * missing on one member of S, or an older one, or another one of the same version (a shard: of another
  * position). Nobody reads or
- * writes; the members find out by comparing (osd/compare.c), and put it right.
+ * writes; the members find out by comparing (osd/scrub/compare.c), and put it right.
  */
 
 #include <stdlib.h>
@@ -10,6 +10,7 @@
 
 #include "base/crc32c.h"
 #include "base/pool.h"
+#include "osd/ec/ec.h"
 #include "osd/pg.h"
 #include "tests/sim/run.h"
 

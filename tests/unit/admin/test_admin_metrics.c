@@ -10,8 +10,8 @@
 
 #include <cmocka.h>
 
-#include "admin/metrics_sum.h"
-#include "admin/metrics_text.h"
+#include "admin/metrics/metrics_sum.h"
+#include "admin/metrics/metrics_text.h"
 
 struct figures {
     bool is_on;

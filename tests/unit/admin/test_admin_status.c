@@ -11,9 +11,9 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "admin/drain.h"
+#include "admin/api/drain.h"
 #include "admin/problem.h"
-#include "admin/status.h"
+#include "admin/health/status.h"
 
 /* Three nodes with a disk each, one pool of three copies, two PGs, three voters. */
 struct world {

@@ -12,7 +12,7 @@
 
 #include "base/check.h"
 #include "meta/level.h"
-#include "meta/state_internal.h"
+#include "meta/state/state_internal.h"
 
 struct world {
     struct meta_state *state;

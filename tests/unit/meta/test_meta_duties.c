@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "meta/duties.h"
+#include "meta/leader/duties.h"
 #include "meta/level.h"
 
 enum { NODES = 10, PGS = 12, DOWN_MS = 2500, DEAD_MS = 30000 };

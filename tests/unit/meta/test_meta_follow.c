@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "io/sim/sim.h"
-#include "meta/follow.h"
+#include "meta/map/follow.h"
 
 static struct sim *sim;
 static struct follow follow;

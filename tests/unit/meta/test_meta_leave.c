@@ -10,7 +10,7 @@
 
 #include "base/check.h"
 #include "meta/level.h"
-#include "meta/state_internal.h"
+#include "meta/state/state_internal.h"
 
 enum { NODES = 4, PGS = 16 };
 

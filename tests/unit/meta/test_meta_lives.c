@@ -7,7 +7,7 @@
 #include <stdint.h>
 #include <cmocka.h>
 
-#include "meta/lives.h"
+#include "meta/leader/lives.h"
 
 enum { NODE = 3 };
 

@@ -1,6 +1,6 @@
 /* Networks as people write them, and who is in them. */
 
-#include "meta/map.h"
+#include "meta/map/map.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -15,7 +15,7 @@
 #include <cmocka.h>
 
 #include "base/prng.h"
-#include "meta/state_internal.h"
+#include "meta/state/state_internal.h"
 
 enum { OSDS = 5, STEPS = 2000, SEEDS = 20 };
 

@@ -10,7 +10,7 @@
 
 #include "base/pool.h"
 #include "base/prng.h"
-#include "meta/placement.h"
+#include "meta/leader/placement.h"
 
 enum { OSDS_MAX = 128, PGS_MAX = 4096 };
 

@@ -12,7 +12,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "meta/map.h"
+#include "meta/map/map.h"
 
 static bool takes(enum setting_id id, const char *text, uint64_t value)
 {

@@ -8,9 +8,9 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "meta/doubling.h"
+#include "meta/leader/doubling.h"
 #include "meta/level.h"
-#include "meta/state_internal.h"
+#include "meta/state/state_internal.h"
 
 enum { PGS = 3, POOL = 1 };
 

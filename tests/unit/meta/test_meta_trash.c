@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/layer.h"
-#include "meta/needs.h"
-#include "meta/trash.h"
+#include "meta/map/needs.h"
+#include "meta/leader/trash.h"
 
 static int trash(struct world *w, const char *name, uint64_t time_ms)
 {

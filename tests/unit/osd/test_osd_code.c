@@ -10,7 +10,7 @@
 
 #include "base/crc32c.h"
 #include "base/prng.h"
-#include "osd/shards.h"
+#include "osd/ec/shards.h"
 
 enum { LEN = 64 };
 

@@ -1,4 +1,4 @@
-/* Zeros over what a layer below has: they hide it, and take no slot (osd/layers.c). */
+/* Zeros over what a layer below has: they hide it, and take no slot (osd/layers/layers.c). */
 
 #include "tests/unit/osd/osd_world.h"
 

@@ -7,7 +7,7 @@
 /* cmocka wants the four above first */
 #include <cmocka.h>
 
-#include "osd/pace.h"
+#include "osd/recovery/pace.h"
 
 enum { MS = 1000 * 1000, STEP = 100 * MS };
 

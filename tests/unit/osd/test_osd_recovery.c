@@ -2,6 +2,9 @@
 
 #include "tests/unit/osd/osd_world.h"
 
+#include "osd/recovery/recovery.h"
+#include "osd/scrub/scrub.h"
+
 /* ---- Whether, and when ---- */
 
 static void a_member_that_left_does_not_end_the_recovery_that_brings_it_back(void **state)

@@ -2,6 +2,8 @@
 
 #include "tests/unit/osd/osd_world.h"
 
+#include "osd/scrub/scrub.h"
+
 /* ---- What a client reads ---- */
 
 /* Another member's copy of the object: one block, of this version. */

@@ -2,7 +2,10 @@
 
 #include "tests/unit/osd/osd_world.h"
 
-#include "osd/shards.h"
+#include "osd/ec/shards.h"
+#include "osd/layers/layers.h"
+#include "osd/recovery/recovery.h"
+#include "osd/scrub/scrub.h"
 
 #define CODED_TEST(f) cmocka_unit_test_setup_teardown(f, setup_coded, teardown)
 

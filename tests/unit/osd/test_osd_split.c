@@ -2,6 +2,8 @@
 
 #include "tests/unit/osd/osd_world.h"
 
+#include "osd/scrub/scrub.h"
+
 #define NEW_ID (PG_ID + 1)
 
 static struct map_pg pgs[2];

@@ -309,7 +309,7 @@ static void what_a_start_drops_is_named_by_its_first_version(void **state)
     world_deinit(&w);
 }
 
-/* A copy has brought it (osd/salvage.c). What stood in for another block is a torn write like any other. */
+/* A copy has brought it (osd/scrub/salvage.c). What stood in for another block is a torn write like any other. */
 static void a_block_that_is_known_to_be_lost_is_no_torn_write(void **state)
 {
     (void)state;

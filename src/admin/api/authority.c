@@ -1,0 +1,118 @@
+#include "admin/api/authority.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "admin/body.h"
+#include "admin/internal.h"
+#include "admin/json.h"
+#include "base/check.h"
+#include "base/text.h"
+
+enum { OVERLAP_MAX_S = 366 * 86400 };
+
+static const char *const words[AUTHORITY_STEPS] = {"wanted", "spread", "use", "only", "settled"};
+
+bool authority_get(const struct map *map, struct authority_state *out)
+{
+    const struct map_setting *t = map != NULL ? map_setting(map, AUTHORITY_SETTING) : NULL;
+    char word[16], number[24];
+
+    if (t == NULL || sscanf(t->value, "%15s %32s %23s", word, out->print, number) != 3 ||
+        !str_to_u64(number, &out->seconds))
+        return false;
+    out->text = t->value;
+    for (int step = 0; step < AUTHORITY_STEPS; step++) {
+        if (strcmp(words[step], word) == 0) {
+            out->step = (enum authority_step)step;
+            return true;
+        }
+    }
+    return false;
+}
+
+void authority_put(enum authority_step step, const char *print, uint64_t seconds,
+                   char dst[META_NAME_MAX])
+{
+    check(step < AUTHORITY_STEPS);
+    snprintf(dst, META_NAME_MAX, "%s %s %llu", words[step], print, (unsigned long long)seconds);
+}
+
+/* ---- Routes ---- */
+
+/* A node that is down, or was never started, keeps the cluster at its step: it would be shut out. */
+void admin_authority(struct admin_op *op)
+{
+    static const char *const states[AUTHORITY_STEPS] = {"preparing", "preparing", "both_accepted",
+                                                        "finishing", "settled"};
+    struct admin *a = op->admin;
+    const struct map *m = a->map;
+    struct authority_state s;
+    bool is_known = authority_get(m, &s);
+    bool is_overlap =
+        is_known && s.step >= AUTHORITY_USE && s.seconds > loop_wall_ms(a->config.loop) / 1000;
+    json_t *waits = json_array();
+
+    for (uint32_t i = 0; is_known && s.step != AUTHORITY_SETTLED && i < m->nodes_count; i++) {
+        if (!a->config.node_is_up(a->config.arg, m->nodes[i].id))
+            json_array_append_new(waits, json_string(m->nodes[i].name));
+    }
+    enum authority_step step = is_known ? s.step : AUTHORITY_SETTLED;
+    if (!op->looks && !admin_shows_result(op))
+        step = AUTHORITY_WANTED; /* this map is from before it began */
+    admin_answer(op, 200,
+                 json_pack("{s:s, s:o, s:o}", "state", states[step], "until",
+                           admin_json_time(is_overlap ? s.seconds : 0), "waits_for", waits));
+}
+
+static bool take_overlap(struct admin_op *op, uint64_t *seconds, struct problem *p)
+{
+    static const struct admin_key keys[] = {{"overlap_seconds", JSON_INTEGER, false}};
+    json_t *body = op->req->body != NULL ? admin_body(op, p) : json_object();
+    bool fits = body != NULL && admin_body_fits(body, keys, COUNT_OF(keys), p);
+    json_int_t s = json_integer_value(json_object_get(body, "overlap_seconds"));
+
+    json_decref(body);
+    if (!fits)
+        return false;
+    *seconds = (uint64_t)s;
+    if (s >= 0 && s <= OVERLAP_MAX_S)
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_time",
+                "HTTPS clients can see the old one for at most 366 days");
+    return false;
+}
+
+struct authority_change {
+    char value[META_NAME_MAX], was[META_NAME_MAX];
+};
+
+void admin_authority_rotate(struct admin_op *op)
+{
+    struct authority_change *c = admin_memory(op, sizeof(*c));
+    struct authority_state s;
+    struct problem p;
+    uint64_t seconds;
+
+    if (!take_overlap(op, &seconds, &p)) {
+        admin_answer_problem(op, &p);
+        return;
+    }
+    bool is_known = authority_get(op->admin->map, &s);
+    if (is_known && (s.step == AUTHORITY_USE || s.step == AUTHORITY_ONLY)) {
+        problem_set(&p, PROBLEM_EXISTS, "under_way", "the certificates are being replaced already");
+        problem_action(&p, "wait until that is done");
+        admin_answer_problem(op, &p);
+        return;
+    }
+    if (is_known)
+        str_copy(c->was, sizeof(c->was), s.text);
+    authority_put(AUTHORITY_WANTED, "-", seconds, c->value);
+    op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
+                                               .name = AUTHORITY_SETTING,
+                                               .value = c->value,
+                                               .was = c->was,
+                                               .is_new = !is_known};
+    admin_submit(op);
+}

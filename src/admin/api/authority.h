@@ -1,0 +1,41 @@
+/*
+ * How far the cluster is with replacing its certificates (net/keys.h): a setting of the state, "STEP FINGERPRINT
+ * SECONDS". Somebody asks for it here; the leader goes on (node/rotate.c).
+ */
+
+#ifndef ADMIN_API_AUTHORITY_H
+#define ADMIN_API_AUTHORITY_H
+
+#include "meta/map/map.h"
+#include "net/keys.h"
+
+#define AUTHORITY_SETTING "authority"
+
+enum authority_step {
+    AUTHORITY_WANTED,
+    AUTHORITY_SPREAD,
+    AUTHORITY_USE,
+    AUTHORITY_ONLY,
+    AUTHORITY_SETTLED, /* all nodes have done it */
+    AUTHORITY_STEPS
+};
+
+struct authority_state {
+    enum authority_step step;
+    char print[KEYS_PRINT];
+    /* How long HTTPS clients see the old one; from USE on: until when, since 1970. */
+    uint64_t seconds;
+    const char *text; /* the setting's, in the map */
+};
+
+/* False: they have never been replaced. `map` may be NULL. */
+bool authority_get(const struct map *map, struct authority_state *out);
+void authority_put(enum authority_step step, const char *print, uint64_t seconds,
+                   char dst[META_NAME_MAX]);
+
+static inline enum keys_step authority_keys_step(enum authority_step step)
+{
+    return step < AUTHORITY_ONLY ? (enum keys_step)step : KEYS_ONLY;
+}
+
+#endif /* ADMIN_API_AUTHORITY_H */

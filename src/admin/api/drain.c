@@ -1,0 +1,204 @@
+#include "admin/api/drain.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/health/status.h"
+#include "base/pool.h"
+#include "base/text.h"
+
+struct need {
+    uint64_t room, to_move;
+};
+
+struct places {
+    uint32_t left,
+        before; /* failure domains with a disk that the pool takes: without those that leave, and with */
+    struct need need;
+    bool is_held; /* a disk that leaves is up: it stays in S until that has a member too many */
+};
+
+/* `other` can go nowhere that `pool` cannot. `stays`: and it is bound to its domains no less. */
+static bool competes(const struct map_pool *other, const struct map_pool *pool, bool stays)
+{
+    if (stays && (other->domain != pool->domain || other->replicas < pool->replicas))
+        return false;
+    return !map_pool_is_picky(pool) ||
+           (strcmp(other->class, pool->class) == 0 && strcmp(other->tags, pool->tags) == 0);
+}
+
+/* Bytes on a disk of the pool, and of those that need the same room. `is_stuck`: these pools of the map do not move. */
+static uint64_t used_by(const struct map *m, const struct room_table *t, uint32_t osd,
+                        const struct map_pool *pool, bool stays, const bool *is_stuck)
+{
+    uint64_t used = 0;
+
+    if (t == NULL || osd >= t->count || !t->osds[osd].is_known)
+        return 0;
+    for (uint32_t i = 0; i < t->osds[osd].pools_count; i++) {
+        const struct map_pool *other = map_pool(m, t->osds[osd].pools[i].pool);
+        if (other != NULL && !is_stuck[other - m->pools] && competes(other, pool, stays))
+            used += t->osds[osd].pools[i].used;
+    }
+    return used;
+}
+
+/* Who has not said it yet has plenty. Who is down will not say it: it has what it said last, or none. */
+static void add_room(const struct room_table *t, const struct map_osd *o, struct need *p)
+{
+    const struct wire_osd_room *r = t != NULL ? room_of_osd(t, o->id) : NULL;
+
+    if (r == NULL && (t == NULL || o->up))
+        p->room = UINT64_MAX;
+    else if (r != NULL && p->room != UINT64_MAX)
+        p->room += r->left;
+}
+
+static struct places find_places(const struct map *m, const struct room_table *room,
+                                 const struct map_pool *pool, const bool *leaving,
+                                 const bool *is_stuck)
+{
+    enum { SEEN_LEFT = 1, SEEN = 2 };
+    uint32_t *locations = map_locations(m, pool->domain);
+    uint8_t *seen = mem_zalloc(m->nodes_count + 1);
+    struct need *in_domain = mem_zalloc((m->nodes_count + 1) * sizeof(*in_domain));
+    struct places p = {0};
+
+    for (uint32_t i = 0; i < m->osds_count; i++) {
+        const struct map_osd *o = &m->osds[i];
+        const struct map_node *n = map_node(m, o->node);
+        if (n == NULL)
+            continue;
+        struct need *here = &in_domain[locations[n - m->nodes]];
+        if (leaving[i]) {
+            p.is_held = p.is_held || o->up;
+            p.need.to_move += used_by(m, room, o->id, pool, false, is_stuck);
+            here->to_move += used_by(m, room, o->id, pool, true, is_stuck);
+        }
+        if (!map_pool_takes(pool, o) || (!leaving[i] && !status_osd_may_hold(m, o)))
+            continue;
+        uint8_t *at = &seen[locations[n - m->nodes]];
+        if (pool->domain == MAP_DOMAIN_OSD)
+            *at = 0;
+        p.before += *at == 0;
+        p.left += !leaving[i] && (*at & SEEN_LEFT) == 0;
+        *at |= leaving[i] ? SEEN : SEEN | SEEN_LEFT;
+        if (!leaving[i]) {
+            add_room(room, o, &p.need);
+            add_room(room, o, here);
+        }
+    }
+    /* If each domain has every PG, nothing can go to another one. */
+    const bool stays =
+        pool->domain != MAP_DOMAIN_OSD && p.before == pool->replicas && p.left == p.before;
+    for (uint32_t i = 0; stays && i < m->nodes_count; i++) {
+        if (seen[i] != 0 && in_domain[i].to_move > in_domain[i].room)
+            p.need = in_domain[i];
+    }
+    free(in_domain);
+    free(seen);
+    free(locations);
+    return p;
+}
+
+/* Has a PG of the pool one of them still to leave? */
+static bool pool_needs(const struct map *m, const struct map_pool *pool, const bool *leaving)
+{
+    for (uint32_t i = 0; i < m->osds_count; i++) {
+        for (uint32_t k = 0; leaving[i] && k < m->pgs_count; k++) {
+            if (m->pgs[k].id >> 32 == pool->id && map_pg_needs(&m->pgs[k], pool, m->osds[i].id))
+                return true;
+        }
+    }
+    return false;
+}
+
+static void say_places(const struct map_pool *pool, const struct places *p, struct drain_block *out)
+{
+    const char *what = pool->domain == MAP_DOMAIN_OSD    ? "disk"
+                       : pool->domain == MAP_DOMAIN_HOST ? "host"
+                                                         : "failure domain";
+
+    snprintf(out->why, sizeof(out->why),
+             "pool %.80s keeps %u %s on different %ss, and %s%u %s%s would be left%s", pool->name,
+             pool->replicas,
+             pool->data_shards != 0 ? "shards"
+             : pool->replicas == 1  ? "copy"
+                                    : "copies",
+             what, p->left > 0 ? "only " : "", p->left, what, p->left == 1 ? "" : "s",
+             map_pool_is_picky(pool) ? " with disks that it takes" : "");
+    if (pool->replicas == 1)
+        snprintf(out->why, sizeof(out->why), "pool %.80s has no other disk to be on", pool->name);
+    if (pool->data_shards != 0)
+        snprintf(out->action, sizeof(out->action), "add a disk on another %s first", what);
+    else if (p->left > 0)
+        snprintf(out->action, sizeof(out->action),
+                 "add a disk on another %s first, or keep fewer copies: skerry pool set %.80s "
+                 "--replicas %u",
+                 what, pool->name, p->left);
+    else
+        snprintf(out->action, sizeof(out->action), "add another disk first: skerry disk add PATH%s",
+                 map_pool_is_picky(pool) ? ", of the class and with the tags that the pool asks for"
+                                         : "");
+}
+
+static void say_room(const struct map *m, const struct map_pool *pool, const struct places *p,
+                     struct drain_block *out)
+{
+    char there[32], room[32];
+
+    size_to_str(p->need.to_move, there, sizeof(there));
+    size_to_str(p->need.room, room, sizeof(room));
+    snprintf(out->why, sizeof(out->why),
+             "pool %.80s has %s there%s, and the other disks that can take it have room for %s",
+             pool->name, there, m->pools_count > 1 ? " (with pools that need the same room)" : "",
+             room);
+    snprintf(out->action, sizeof(out->action),
+             "add disks first with skerry disk add PATH, or delete images");
+}
+
+bool drain_is_wanted(const struct map *m, const struct map_osd *o)
+{
+    const struct map_node *n = map_node(m, o->node);
+
+    return o->held_back == MAP_OSD_OUT || (n != NULL && n->leaving);
+}
+
+/* In the order in which they are told. Room first, as that drain does harm. While a code is in the way, nobody is
+ * advised to keep fewer copies. */
+enum obstacle { LACKS_ROOM, CODE_LACKS_PLACES, COPIES_LACK_PLACES, NO_OBSTACLE };
+
+static enum obstacle find_obstacle(const struct map_pool *pool, const struct places *p)
+{
+    /* A new disk fills a gap among the shards before it takes the place of another one. */
+    if (p->left < pool->replicas && (p->left < p->before || p->is_held || pool->data_shards != 0))
+        return pool->data_shards != 0 ? CODE_LACKS_PLACES : COPIES_LACK_PLACES;
+    return p->need.to_move > p->need.room ? LACKS_ROOM : NO_OBSTACLE;
+}
+
+bool drain_is_blocked(const struct map *m, const struct room_table *room, const bool *leaving,
+                      struct drain_block *out)
+{
+    enum obstacle told = NO_OBSTACLE;
+    bool *is_stuck = mem_zalloc(m->pools_count + 1);
+
+    for (uint32_t i = 0; i < m->pools_count; i++) { /* without a table, nothing lacks room */
+        const struct places p = find_places(m, NULL, &m->pools[i], leaving, is_stuck);
+        is_stuck[i] = find_obstacle(&m->pools[i], &p) != NO_OBSTACLE;
+    }
+    for (const struct map_pool *pool = m->pools; pool < m->pools + m->pools_count; pool++) {
+        const struct places p = find_places(m, room, pool, leaving, is_stuck);
+        const enum obstacle found = find_obstacle(pool, &p);
+        if (found >= told || !pool_needs(m, pool, leaving))
+            continue;
+        told = found;
+        out->lacks_room = found == LACKS_ROOM;
+        if (out->lacks_room)
+            say_room(m, pool, &p, out);
+        else
+            say_places(pool, &p, out);
+    }
+    free(is_stuck);
+    return told != NO_OBSTACLE;
+}

@@ -1,0 +1,25 @@
+/*
+ * Where does the data go if disks are emptied? Copies stay where they are while no other place takes them: too few
+ * failure domains have a disk that the pool takes, or the others have no room. Pure.
+ */
+
+#ifndef ADMIN_API_DRAIN_H
+#define ADMIN_API_DRAIN_H
+
+#include "meta/map/map.h"
+#include "volume/room.h"
+
+struct drain_block {
+    char why[256], action[256];
+    bool lacks_room; /* then data moves until the other disks are full */
+};
+
+/* Is it out, or does its node leave? */
+bool drain_is_wanted(const struct map *m, const struct map_osd *o);
+
+/* Is there a pool that still needs the disks of `leaving` (a flag for each of the map's) and finds no other place?
+ * It says one of them. `room` may be NULL. */
+bool drain_is_blocked(const struct map *m, const struct room_table *room, const bool *leaving,
+                      struct drain_block *out);
+
+#endif /* ADMIN_API_DRAIN_H */

@@ -1,0 +1,153 @@
+/* Clones that are cut loose from the images that they began with (meta/apply/apply_flatten.c). In paths a
+ * volume is volume:NAME, as where snapshots are taken. */
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/internal.h"
+#include "admin/json.h"
+#include "base/layer.h"
+#include "base/pool.h"
+
+/* ---- Beginning, and giving up ---- */
+
+static void flatten_command(struct admin_op *op, bool gives_up)
+{
+    const struct map_image *i = admin_image_of_subject(op->admin->map, op->name);
+
+    if (i == NULL) {
+        admin_answer_not_found(op, "image");
+        return;
+    }
+    op->u.call.command.kind = META_IMAGE_FLATTEN;
+    op->u.call.command.image = i->id;
+    op->u.call.command.lost = gives_up;
+    admin_submit(op);
+}
+
+void admin_image_flatten(struct admin_op *op)
+{
+    flatten_command(op, false);
+}
+
+void admin_image_flatten_end(struct admin_op *op)
+{
+    flatten_command(op, true);
+}
+
+void admin_image_flattens(struct admin_op *op)
+{
+    admin_answer(op, 200,
+                 json_pack("{s:s, s:b}", "name", op->name, "flattening", !op->u.call.command.lost));
+}
+
+/* ---- What an image shares ---- */
+
+static uint64_t layer_of(const struct map_snapshot *t)
+{
+    return store_layer(t->root, t->layer);
+}
+
+static int by_layer_then_age(const void *a, const void *b)
+{
+    const struct map_snapshot *x = *(const struct map_snapshot *const *)a;
+    const struct map_snapshot *y = *(const struct map_snapshot *const *)b;
+
+    if (layer_of(x) != layer_of(y))
+        return layer_of(x) < layer_of(y) ? -1 : 1;
+    return (x->id > y->id) - (x->id < y->id);
+}
+
+static void sort_snapshots(struct admin_origins *o)
+{
+    const size_t item_size = sizeof(const struct map_snapshot *);
+
+    o->snapshots = mem_zalloc((o->map->snapshots_count + (size_t)1) * item_size);
+    for (uint32_t n = 0; n < o->map->snapshots_count; n++)
+        o->snapshots[n] = &o->map->snapshots[n];
+    qsort(o->snapshots, o->map->snapshots_count, item_size, by_layer_then_age);
+}
+
+void admin_origins_deinit(struct admin_origins *o)
+{
+    free(o->snapshots);
+}
+
+/* The newest snapshot that was taken of this layer, and not of this image. */
+static const struct map_snapshot *find_snapshot(struct admin_origins *o, uint64_t layer,
+                                                uint64_t image)
+{
+    uint32_t low = 0, high = o->map->snapshots_count;
+
+    if (o->snapshots == NULL)
+        sort_snapshots(o);
+    while (low < high) {
+        const uint32_t mid = low + (high - low) / 2;
+        if (layer_of(o->snapshots[mid]) <= layer)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    for (; low > 0 && layer_of(o->snapshots[low - 1]) == layer; low--)
+        if (o->snapshots[low - 1]->image != image)
+            return o->snapshots[low - 1];
+    return NULL;
+}
+
+/* The newest snapshot of another image that it lies on; or, if that was deleted, the image. */
+json_t *admin_json_clone_of(struct admin_origins *o, const struct map_image *i)
+{
+    const struct map *m = o->map;
+    const struct map_snapshot *best = NULL;
+    bool lies_on_root = false;
+
+    if (i->root == i->id)
+        return json_null();
+    for (uint64_t at = store_layer(i->root, i->head); best == NULL && at != 0;
+         at = map_layer_below(m, at)) {
+        best = find_snapshot(o, at, i->id);
+        lies_on_root = store_layer_number(at) == 0;
+    }
+    const struct map_image *of = map_image(m, best != NULL ? best->image : i->root);
+    if (of == NULL || (best == NULL && !lies_on_root))
+        return json_null();
+    const struct map_trashed *t = map_trashed(m, of->id);
+    const struct map_volume *v = of->volume != 0 ? map_volume(m, of->volume) : NULL;
+    const char *name = t != NULL ? t->name : v != NULL ? v->name : of->name;
+    return best != NULL ? json_sprintf("%s@%s", name, best->name) : json_string(name);
+}
+
+/* ---- How far it is ---- */
+
+/* PGs in which the layer has everything, as their disks say. */
+static uint64_t count_done(const struct map *m, const struct room_table *room, uint32_t layer)
+{
+    uint64_t done = 0;
+
+    for (uint32_t i = 0; i < m->osds_count; i++) {
+        const struct wire_osd_room *o = room_of_osd(room, m->osds[i].id);
+        done += o != NULL && o->flattens == layer ? o->flattened_pgs : 0;
+    }
+    return done;
+}
+
+bool admin_flatten_job(const struct map *m, const struct room_table *room,
+                       const struct map_layer *l, uint64_t now_ms, struct flatten_job *job)
+{
+    const struct map_image *i = map_image(m, l->flattens);
+    const struct map_pool *pool = map_pool(m, l->pool);
+    struct room_of_pool left;
+
+    if (i == NULL || pool == NULL)
+        return false;
+    map_subject(m, i, job->name);
+    const uint64_t done = count_done(m, room, l->id), all = pool->pg_count;
+    const uint64_t took_ms = now_ms > l->flattens_ms ? now_ms - l->flattens_ms : 0;
+    job->percent = done < all ? (int)(done * 100 / all) : 99; /* the state has yet to hear of it */
+    job->eta_s = UINT64_MAX;
+    if (done > 0 && done <= all)
+        job->eta_s = took_ms * (all - done) / done / 1000 + 1;
+    job->is_full = room_of_pool(room, m, pool->id, &left) && left.left == 0;
+    return true;
+}

@@ -1,0 +1,461 @@
+/*
+ * Routes that give OSDs less data, and take OSDs and nodes out of the cluster; and the question that
+ * comes before: what would stop if they did?
+ */
+
+#include "admin/internal.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/api/drain.h"
+#include "admin/body.h"
+#include "admin/json.h"
+#include "base/pool.h"
+
+/* ---- Names ---- */
+
+/* "osd.3", or "3". 0: no OSD is called so. */
+static uint32_t osd_number(const char *name)
+{
+    const char *digits = strncmp(name, "osd.", 4) == 0 ? name + 4 : name;
+    char *end;
+
+    if (*digits < '0' || *digits > '9')
+        return 0;
+    unsigned long id = strtoul(digits, &end, 10);
+    return *end == '\0' && id <= UINT32_MAX ? (uint32_t)id : 0;
+}
+
+static const struct map_node *find_node(const struct map *m, const char *name)
+{
+    for (uint32_t i = 0; i < m->nodes_count; i++) {
+        if (strcmp(m->nodes[i].name, name) == 0)
+            return &m->nodes[i];
+    }
+    return NULL;
+}
+
+/* What is not there may be gone, or renamed, by this very request, which comes again. The state has
+ * its result then, and refuses it otherwise. */
+
+static bool take_osd(struct admin_op *op, enum meta_kind kind)
+{
+    op->u.call.command.kind = kind;
+    op->u.call.command.osd = osd_number(op->name);
+    return op->u.call.command.osd != 0;
+}
+
+static void submit_for_node(struct admin_op *op, enum meta_kind kind)
+{
+    const struct map_node *n = find_node(op->admin->map, op->name);
+    struct problem p;
+
+    op->u.call.command.kind = kind;
+    if (n == NULL) {
+        admin_say_not_found(op, "node", &p);
+        admin_submit_missing(op, &p);
+        return;
+    }
+    op->u.call.command.node = n->id;
+    admin_submit(op);
+}
+
+/* ---- OSDs ---- */
+
+void admin_osd_show(struct admin_op *op)
+{
+    const struct map_osd *o = map_osd(op->admin->map, osd_number(op->name));
+
+    if (o == NULL)
+        admin_answer_not_found(op, "osd");
+    else if (admin_has_osds(op))
+        admin_answer(op, 200, admin_json_osd(op->admin->map, o, op->osds));
+}
+
+static bool take_share(struct admin_op *op, const json_t *body, struct problem *p)
+{
+    const json_t *value = json_object_get(body, "share_percent");
+    json_int_t percent = json_integer_value(value);
+
+    if (value == NULL)
+        return true;
+    if (percent < 0 || percent > 100) {
+        problem_set(
+            p, PROBLEM_USAGE, "invalid_share",
+            "share_percent is 0 to 100, the part of the data for its size that an OSD gets");
+        return false;
+    }
+    op->u.call.command.held_back = (uint32_t)(100 - percent) * (MAP_OSD_OUT / 100);
+    return true;
+}
+
+/* What the body does not say stays as it is. */
+void admin_osd_set(struct admin_op *op)
+{
+    static const struct admin_key keys[] = {{"share_percent", JSON_INTEGER, false},
+                                            {"class", JSON_STRING, false},
+                                            {"tags", JSON_STRING, false}};
+    struct meta_command *c = &op->u.call.command;
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+
+    if (!take_osd(op, META_OSD_SET)) {
+        admin_answer_not_found(op, "osd");
+        json_decref(body);
+        return;
+    }
+    c->held_back = META_KEPT;
+    admin_keep_class(op, META_TEXT_KEPT, META_TEXT_KEPT);
+    if (body != NULL && admin_body_fits(body, keys, COUNT_OF(keys), &p) &&
+        take_share(op, body, &p) && admin_take_class(op, body, &p))
+        admin_submit(op);
+    else
+        admin_answer_problem(op, &p);
+    json_decref(body);
+}
+
+static void remove_osd(struct admin_op *op, bool lost, bool may_lose)
+{
+    if (take_osd(op, META_OSD_REMOVE)) {
+        op->u.call.command.lost = lost;
+        op->u.call.command.may_lose = may_lose;
+        admin_submit(op);
+    } else {
+        admin_answer_not_found(op, "osd");
+    }
+}
+
+void admin_osd_remove(struct admin_op *op)
+{
+    remove_osd(op, false, false);
+}
+
+void admin_osd_lost(struct admin_op *op)
+{
+    static const struct admin_key keys[] = {{"yes", JSON_TRUE, false}};
+    struct problem p;
+    json_t *body = op->req->body_len == 0 ? json_object() : admin_body(op, &p);
+
+    if (body != NULL && admin_body_fits(body, keys, COUNT_OF(keys), &p))
+        remove_osd(op, true, json_is_true(json_object_get(body, "yes")));
+    else
+        admin_answer_problem(op, &p);
+    json_decref(body);
+}
+
+void admin_osd_removed(struct admin_op *op)
+{
+    admin_answer(op, 200,
+                 json_pack("{s:s, s:b, s:I}", "name", op->name, "removed", true, "pgs_lost",
+                           (json_int_t)op->u.call.result.id));
+}
+
+/* ---- Nodes ---- */
+
+void admin_node_set(struct admin_op *op)
+{
+    static const struct admin_key keys[] = {{"name", JSON_STRING, false},
+                                            {"leaving", JSON_TRUE, false}};
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+    const json_t *name = json_object_get(body, "name"), *leaving = json_object_get(body, "leaving");
+
+    if (body != NULL && admin_body_fits(body, keys, COUNT_OF(keys), &p) &&
+        (name == NULL) == (leaving == NULL)) {
+        problem_set(&p, PROBLEM_USAGE, "invalid_body", "either name or leaving is to be set");
+        json_decref(body);
+        body = NULL;
+    }
+    if (body == NULL || !admin_body_fits(body, keys, COUNT_OF(keys), &p) ||
+        (name != NULL && !admin_take_name(op, json_string_value(name), &p))) {
+        admin_answer_problem(op, &p);
+    } else {
+        op->u.call.command.leaving = json_is_true(leaving);
+        submit_for_node(op, name != NULL ? META_NODE_RENAME : META_NODE_DRAIN);
+    }
+    json_decref(body);
+}
+
+void admin_node_was_set(struct admin_op *op)
+{
+    const struct map_node *n = map_node(op->admin->map, (uint32_t)op->u.call.result.id);
+
+    if (n == NULL)
+        admin_answer_not_found(op, "node");
+    else
+        admin_answer(op, 200,
+                     json_pack("{s:I, s:s, s:s, s:b}", "id", (json_int_t)n->id, "name", n->name,
+                               "location", n->location, "leaving", n->leaving));
+}
+
+/* ---- What would stop? ---- */
+
+struct stop {
+    const struct map *map;
+    bool *osds, *nodes; /* would stop, at the place of the map's */
+    uint32_t pgs, blocked, bare, last, voters, voters_left;
+};
+
+static bool stop_osd(const struct stop *s, uint32_t id)
+{
+    const struct map_osd *o = map_osd(s->map, id);
+    return o == NULL || !o->up || s->osds[o - s->map->osds];
+}
+
+static void count_pgs(struct stop *s)
+{
+    for (uint32_t i = 0; i < s->map->pgs_count; i++) {
+        const struct map_pg *g = &s->map->pgs[i];
+        const struct map_pool *pool = map_pool(s->map, (uint32_t)(g->id >> 32));
+        uint32_t staying[META_MEMBERS_MAX], left = 0, now = 0;
+        for (uint8_t k = 0; k < g->set_count; k++) {
+            const struct map_osd *o = map_osd(s->map, g->set[k]);
+            now += o != NULL && o->up;
+            if (!stop_osd(s, g->set[k]))
+                staying[left++] = g->set[k];
+        }
+        if (left == now)
+            continue;
+        s->pgs++;
+        s->blocked += pool != NULL && !map_are_enough(s->map, pool, g, staying, left);
+        s->bare += pool != NULL && left > 0 && left == pool->data_shards;
+        s->last += left < (pool != NULL ? map_pool_parts(pool) : 1);
+    }
+}
+
+/* As the state judges a removal (meta/apply/apply_leave.c). */
+static bool would_lose(const struct stop *s, const struct map_pool *pool, const struct map_pg *g)
+{
+    uint32_t sound = 0;
+    bool is_hit = false;
+
+    for (uint32_t k = 0; k < g->set_count; k++) {
+        const struct map_osd *o = map_osd(s->map, g->set[k]);
+        if (o != NULL && s->osds[o - s->map->osds])
+            is_hit = true;
+        else
+            sound += o != NULL && !o->failed && map_pg_stale(g, o->id) == NULL;
+    }
+    return is_hit && sound < map_pool_parts(pool);
+}
+
+/* The names of the pools of whose data they have the last copy. */
+static json_t *list_last_copies(const struct stop *s)
+{
+    json_t *names = json_array();
+    uint32_t listed = 0;
+
+    for (const struct map_pg *g = s->map->pgs; g < s->map->pgs + s->map->pgs_count; g++) {
+        const struct map_pool *pool = map_pool(s->map, (uint32_t)(g->id >> 32));
+        if (pool == NULL || pool->id == listed || !would_lose(s, pool, g))
+            continue;
+        json_array_append_new(names, json_string(pool->name));
+        listed = pool->id;
+    }
+    return names;
+}
+
+/* Marks what one of the names means: "3" may be an OSD and a node. False: there is no such thing. */
+static bool stop_name(const struct stop *s, const char *name)
+{
+    const struct map_osd *o = map_osd(s->map, osd_number(name));
+    const struct map_node *n = find_node(s->map, name);
+
+    if (o != NULL)
+        s->osds[o - s->map->osds] = true;
+    for (uint32_t i = 0; n != NULL && i < s->map->osds_count; i++) {
+        if (s->map->osds[i].node == n->id)
+            s->osds[i] = true;
+    }
+    if (n != NULL)
+        s->nodes[n - s->map->nodes] = true;
+    return o != NULL || n != NULL;
+}
+
+/* A voter that was removed from the cluster ends, if it has not yet. */
+static void count_voters(struct stop *s, struct admin *a)
+{
+    struct raft_core_status raft;
+
+    meta_group(a->config.meta, &raft);
+    for (uint32_t i = 0; i < raft.members_count; i++) {
+        if (raft.members[i].role != RAFT_CORE_VOTER)
+            continue;
+        const struct map_node *n = map_node(s->map, raft.members[i].id);
+        bool would_stop = n != NULL && s->nodes[n - s->map->nodes];
+        s->voters++;
+        s->voters_left += n != NULL && !would_stop && !raft.members[i].is_stuck &&
+                          a->config.node_is_up(a->config.arg, raft.members[i].id);
+    }
+}
+
+static void say_stop(const struct stop *s, char *why, size_t size)
+{
+    if (2 * s->voters_left <= s->voters)
+        snprintf(why, size, "%u of %u voters would be left: no changes could be made",
+                 s->voters_left, s->voters);
+    else if (s->blocked > 0)
+        snprintf(why, size, "%u placement groups would accept no writes", s->blocked);
+    else if (s->bare > 0)
+        snprintf(why, size, "%u placement groups would go on, %u of them without any parity",
+                 s->pgs, s->bare);
+    else
+        snprintf(why, size, "%u placement groups would have a copy less, and go on", s->pgs);
+}
+
+/* The path names OSDs and nodes, separated by commas. False: the name that is left there is none's. */
+static bool stop_names(struct stop *s, char *path)
+{
+    char *rest = path;
+
+    s->osds = mem_zalloc((s->map->osds_count + 1) * sizeof(*s->osds));
+    s->nodes = mem_zalloc((s->map->nodes_count + 1) * sizeof(*s->nodes));
+    for (char *name; (name = strsep(&rest, ",")) != NULL;) {
+        if (!stop_name(s, name)) {
+            memmove(path, name, strlen(name) + 1);
+            return false;
+        }
+    }
+    return true;
+}
+
+void admin_ok_to_stop(struct admin_op *op)
+{
+    struct admin *a = op->admin;
+    struct stop s = {.map = a->map};
+    char why[160];
+    bool found = stop_names(&s, op->name);
+    json_t *pools = NULL;
+
+    if (found) {
+        pools = list_last_copies(&s);
+        count_pgs(&s);
+        count_voters(&s, a);
+    }
+    free(s.osds);
+    free(s.nodes);
+    if (!found) {
+        admin_answer_not_found(op, "osd");
+        return;
+    }
+    say_stop(&s, why, sizeof(why));
+    bool ok = s.blocked == 0 && 2 * s.voters_left > s.voters;
+    admin_answer(op, 200,
+                 json_pack("{s:b, s:s, s:I, s:I, s:I, s:o}", "ok", ok, "why", why, "pgs",
+                           (json_int_t)s.pgs, "pgs_blocked", (json_int_t)s.blocked,
+                           "pgs_without_copy", (json_int_t)s.last, "pools_last_copy", pools));
+}
+
+/* ---- Where would the data go? ---- */
+
+/* Who is to have the votes and volumes of these nodes? */
+static bool others_are_left(const struct stop *s)
+{
+    bool is_asked = false;
+
+    for (uint32_t i = 0; i < s->map->nodes_count; i++) {
+        const struct map_node *n = &s->map->nodes[i];
+        is_asked = is_asked || s->nodes[i];
+        if (!s->nodes[i] && !n->leaving && n->incarnation > 0)
+            return true;
+    }
+    return !is_asked;
+}
+
+void admin_ok_to_drain(struct admin_op *op)
+{
+    struct stop s = {.map = op->admin->map};
+    struct drain_block block = {0};
+
+    if (!admin_has_osds(op))
+        return;
+    bool found = stop_names(&s, op->name), is_blocked = false;
+    if (found && !others_are_left(&s)) {
+        is_blocked = true;
+        snprintf(block.why, sizeof(block.why), "no other node would be left");
+        snprintf(block.action, sizeof(block.action),
+                 "let another host join first: skerry token create");
+    } else if (found) {
+        is_blocked = drain_is_blocked(s.map, &op->osds->room, s.osds, &block);
+    }
+    free(s.osds);
+    free(s.nodes);
+    if (found)
+        admin_answer(op, 200,
+                     json_pack("{s:b, s:s, s:s, s:b}", "ok", !is_blocked, "why", block.why,
+                               "action", block.action, "lacks_room", block.lacks_room));
+    else
+        admin_answer_not_found(op, "osd");
+}
+
+/* ---- A node goes ---- */
+
+static bool has_vote(const struct raft_core_status *raft, uint32_t node)
+{
+    for (uint32_t i = 0; i < raft->members_count; i++) {
+        if (raft->members[i].id == node && raft->members[i].role == RAFT_CORE_VOTER)
+            return true;
+    }
+    return false;
+}
+
+/* Who is drained or down may keep its vote to the end: it goes when it does not lead, and the others are a
+ * majority without it. Else one that is down could come back just in time to vote for its own end. */
+static bool vote_is_needed(struct admin *a, const struct map_node *n, bool is_up)
+{
+    struct raft_core_status raft;
+    struct stop s = {.map = a->map};
+
+    meta_group(a->config.meta, &raft);
+    if (!has_vote(&raft, n->id))
+        return false;
+    s.nodes = mem_zalloc(s.map->nodes_count * sizeof(*s.nodes));
+    s.nodes[n - s.map->nodes] = true;
+    count_voters(&s, a);
+    free(s.nodes);
+    return (is_up && (!n->leaving || raft.leader == n->id)) || 2 * s.voters_left <= s.voters;
+}
+
+static void say_vote_is_needed(const char *node, bool is_up, struct problem *p)
+{
+    if (is_up) {
+        problem_set(p, PROBLEM_EXISTS, "has_vote", "node %.100s is up and its vote is needed",
+                    node);
+        problem_action(p, "run skerry node drain %.100s first", node);
+    } else {
+        problem_set(p, PROBLEM_EXISTS, "has_vote", "node %.100s is down and its vote is needed",
+                    node);
+        problem_action(p, "start the voters that are down; if they are lost, see skerry help "
+                          "recover");
+    }
+}
+
+void admin_node_remove(struct admin_op *op)
+{
+    struct admin *a = op->admin;
+    const struct map_node *n = find_node(a->map, op->name);
+    struct problem p;
+    const bool is_up = n != NULL && a->config.node_is_up(a->config.arg, n->id);
+
+    op->u.call.command.keep = is_up ? a->map->nodes_count - 1 : 0;
+    if (n != NULL && vote_is_needed(a, n, is_up)) {
+        say_vote_is_needed(op->name, is_up, &p);
+        admin_answer_problem(op, &p);
+        return;
+    }
+    if (n != NULL && n->id == a->config.node) { /* it would end before it answers */
+        problem_set(&p, PROBLEM_EXISTS, "is_this_node", "node %.100s cannot remove itself",
+                    op->name);
+        problem_action(&p, "run skerry node remove %.100s on another node", op->name);
+        admin_answer_problem(op, &p);
+        return;
+    }
+    submit_for_node(op, META_NODE_REMOVE);
+}
+
+void admin_node_removed(struct admin_op *op)
+{
+    admin_answer(op, 200, json_pack("{s:s, s:b}", "name", op->name, "removed", true));
+}

@@ -1,0 +1,368 @@
+/* The keys of S3's users, and their buckets. */
+
+#include "admin/internal.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "admin/body.h"
+#include "admin/json.h"
+#include "base/text.h"
+#include "gw/s3/http.h"
+#include "meta/level.h"
+#include "net/seal.h"
+
+enum {
+    /* As long as Amazon's: there are clients that look. */
+    S3_ACCESS_LEN = 20,
+    S3_SECRET_LEN = 40,
+    S3_ASK_MS = 20000,
+    S3_ASK_SIZE = BUCKET_REQUEST_MAX + BUCKET_REPLY_MAX,
+};
+
+/* ---- Keys ---- */
+
+void admin_s3_keys(struct admin_op *op)
+{
+    const struct map *m = op->admin->map;
+    json_t *list = json_array();
+
+    for (uint32_t i = 0; i < m->s3_keys_count; i++)
+        json_array_append_new(list, admin_json_s3_key(&m->s3_keys[i]));
+    admin_answer(op, 200, list);
+}
+
+/* The alphabet has 32 or 64 letters, so each is as likely as the others. */
+static void random_text(struct loop *l, char *dst, size_t len, const char *alphabet)
+{
+    size_t letters = strlen(alphabet);
+
+    check(letters == 32 || letters == 64);
+    loop_random(l, dst, len);
+    for (size_t i = 0; i < len; i++)
+        dst[i] = alphabet[(uint8_t)dst[i] % letters];
+    dst[len] = '\0';
+}
+
+/* While nodes of release 0.1 are there, the leader does this later. */
+static void key_seal(struct admin *a, const char *access, char secret[SEAL_TEXT])
+{
+    uint8_t nonce[SEAL_NONCE];
+    char sealed[SEAL_TEXT];
+
+    if (a->map->level < META_LEVEL_SEALED)
+        return;
+    loop_random(a->config.loop, nonce, sizeof(nonce));
+    check(seal_close(keys_shown(a->config.keys), access, nonce, secret, sealed));
+    memcpy(secret, sealed, sizeof(sealed));
+}
+
+static void key_make(struct admin_op *op)
+{
+    static const char access_letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
+    static const char secret_letters[] =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    struct loop *l = op->admin->config.loop;
+    struct meta_command *c = &op->u.call.command;
+    char *access = admin_memory(op, S3_ACCESS_LEN + 1 + SEAL_TEXT);
+    char *secret = access + S3_ACCESS_LEN + 1;
+
+    random_text(l, access, S3_ACCESS_LEN, access_letters);
+    random_text(l, secret, S3_SECRET_LEN, secret_letters);
+    key_seal(op->admin, access, secret);
+    c->kind = META_S3_KEY_CREATE;
+    c->access = access;
+    c->secret = secret;
+}
+
+void admin_s3_key_create(struct admin_op *op)
+{
+    static const struct admin_key keys[] = {{"user", JSON_STRING, true}};
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+
+    if (body == NULL || !admin_body_fits(body, keys, COUNT_OF(keys), &p) ||
+        !admin_take_name(op, json_string_value(json_object_get(body, "user")), &p)) {
+        admin_answer_problem(op, &p);
+    } else {
+        key_make(op);
+        admin_submit(op);
+    }
+    json_decref(body);
+}
+
+/* The answer comes from the map. A repeated request gets the result of the first one, and so the
+ * key of that one, not the one that was generated now. */
+void admin_s3_key_created(struct admin_op *op)
+{
+    const struct map_s3_key *k = map_s3_key(op->admin->map, (uint32_t)op->u.call.result.id);
+    const char *url = op->admin->config.s3;
+    char secret[SEAL_TEXT];
+    struct problem p;
+
+    if (k == NULL && admin_shows_result(op)) {
+        admin_answer_deleted(op, "a key for");
+        return;
+    }
+    if (k != NULL &&
+        !seal_open(op->admin->config.keys, k->access, k->secret, secret, sizeof(secret))) {
+        problem_set(&p, PROBLEM_FAILED, "key_not_readable",
+                    "the secret of the key %s cannot be read", k->access);
+        problem_why(&p, "it is encrypted with another secret than this cluster's");
+        problem_action(&p, "delete the key, and create another one");
+        admin_answer_problem(op, &p);
+        return;
+    }
+    if (k == NULL) {
+        problem_set(&p, PROBLEM_TIMED_OUT, "key_not_seen",
+                    "a key was created for %.128s, but this node cannot show it", op->subject);
+        problem_why(&p, "this node has not heard of the change yet");
+        problem_action(&p,
+                       "if skerry s3 key list shows the key, delete it; then create another one");
+        admin_answer_problem(op, &p);
+        return;
+    }
+    json_t *object = admin_json_s3_key(k);
+    json_object_set_new(object, "secret", json_string(secret));
+    json_object_set_new(object, "s3", url != NULL ? json_string(url) : json_null());
+    admin_answer(op, 201, object);
+}
+
+void admin_s3_key_delete(struct admin_op *op)
+{
+    op->u.call.command.kind = META_S3_KEY_DELETE;
+    op->u.call.command.access = op->subject;
+    if (name_is_valid(op->name) && str_copy(op->subject, META_S3_ACCESS_MAX, op->name))
+        admin_submit(op);
+    else
+        admin_answer_not_found(op, "s3 key");
+}
+
+void admin_s3_key_deleted(struct admin_op *op)
+{
+    admin_answer(op, 200, json_pack("{s:s, s:b}", "id", op->subject, "deleted", true));
+}
+
+/* ---- Buckets: asked of their owner, once the map is up to date ---- */
+
+static void bucket_ask(struct admin_op *op, const struct map_volume *v,
+                       const struct bucket_request *request, enum admin_ask_how how)
+{
+    size_t len = bucket_request_encode(request, admin_memory(op, S3_ASK_SIZE), S3_ASK_SIZE);
+
+    admin_ask(op, v->id, len, S3_ASK_SIZE, how, S3_ASK_MS);
+}
+
+static int bucket_reply(const struct admin_op *op, struct bucket_reply *out)
+{
+    const struct volume_call *call = &op->u.ask.call;
+    int result = call->result;
+
+    if (result == 0)
+        result = bucket_reply_decode((struct slice){call->reply, call->reply_len}, out);
+    return result < 0 ? result : out->status;
+}
+
+static void bucket_answer_refusal(struct admin_op *op, const char *name, int error)
+{
+    struct problem p;
+
+    if (error == -EEXIST) {
+        problem_set(&p, PROBLEM_EXISTS, "exists", "bucket %.64s exists already", name);
+        problem_why(&p, "names are unique in the whole cluster");
+        problem_action(&p,
+                       "choose another name; skerry bucket list shows who owns the existing one");
+    } else if (error == -ENOTEMPTY) {
+        problem_set(&p, PROBLEM_EXISTS, "bucket_not_empty", "bucket %.64s is not empty", name);
+        problem_why(&p, "a bucket can only be deleted once it has no objects");
+        problem_action(
+            &p,
+            "delete its objects with an S3 client, for example: aws s3 rm --recursive s3://%.64s",
+            name);
+    } else if (error == -ENOSPC || error == -EDQUOT) {
+        problem_set(&p, PROBLEM_FAILED, "no_room", "no other bucket can be created");
+        problem_why(&p, "disks are full, or the limit of %d buckets is reached",
+                    BUCKET_BUCKETS_MAX);
+        problem_action(&p, "check skerry status, and delete what is no longer needed");
+    } else {
+        problem_set(&p, problem_of_errno(error), "buckets_unreachable",
+                    "the node that owns the buckets does not answer: %s", strerror(-error));
+        problem_action(&p, "check skerry status, and try again");
+    }
+    admin_answer_problem(op, &p);
+}
+
+/* Adds them to op->rows. The last name is the subject then. */
+static void bucket_list_take(struct admin_op *op, struct slice entries)
+{
+    struct bucket_entry e;
+
+    for (size_t at = 0; bucket_entry_next(entries, &at, &e);) {
+        json_array_append_new(op->rows, admin_json_bucket(&e));
+        check(e.name.len < sizeof(op->subject));
+        memcpy(op->subject, e.name.base, e.name.len);
+        op->subject[e.name.len] = '\0';
+    }
+}
+
+/* As many buckets as fit in a reply; then those behind them. */
+void admin_buckets(struct admin_op *op)
+{
+    const struct map_volume *v = map_volume_of_buckets(op->admin->map);
+    struct bucket_reply r = {.more = v != NULL};
+
+    if (op->rows == NULL)
+        op->rows = json_array();
+    if (op->state == ADMIN_ASK) {
+        int result = bucket_reply(op, &r);
+        if (result < 0) {
+            bucket_answer_refusal(op, "", result);
+            return;
+        }
+        bucket_list_take(op, r.entries);
+    }
+    if (!r.more || v == NULL) {
+        admin_answer(op, 200, json_incref(op->rows));
+        return;
+    }
+    struct bucket_request request = {.op = BUCKET_ALL, .after = {op->subject, strlen(op->subject)}};
+    bucket_ask(op, v, &request, ADMIN_ASK_READ);
+}
+
+/* Who is named, or the only user there is; NULL with the problem. */
+static const char *bucket_user(const struct map *m, const char *name, struct problem *p)
+{
+    const char *any = NULL;
+    bool are_several = false;
+
+    for (uint32_t i = 0; i < m->s3_keys_count; i++) {
+        const char *user = m->s3_keys[i].user;
+        if (name != NULL && strcmp(user, name) == 0)
+            return user;
+        are_several |= any != NULL && strcmp(user, any) != 0;
+        any = user;
+    }
+    if (name != NULL) {
+        problem_set(p, PROBLEM_NOT_FOUND, "user_not_found", "there is no S3 user \"%.100s\"", name);
+        problem_why(p, "a user exists as long as it has a key");
+        problem_action(
+            p, "create one with skerry s3 key create, or choose one that skerry s3 key list shows");
+    } else if (any == NULL) {
+        problem_set(p, PROBLEM_NOT_FOUND, "user_not_found", "there is no S3 user yet");
+        problem_why(p, "every bucket belongs to a user, and a user exists as long as it has a key");
+        problem_action(p, "create one: skerry s3 key create USER");
+    } else if (are_several) {
+        problem_set(p, PROBLEM_USAGE, "user_missing", "it is not clear who should own the bucket");
+        problem_why(p, "there are several S3 users");
+        problem_action(p, "name one that skerry s3 key list shows with --user USER");
+    }
+    return name == NULL && !are_several ? any : NULL;
+}
+
+static bool bucket_name(const char *name, struct slice *out, struct problem *p)
+{
+    *out = (struct slice){name, strlen(name)};
+    if (s3_bucket_name_is_valid(*out))
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_name", "\"%.100s\" is not a valid bucket name", name);
+    problem_why(p,
+                "a bucket name has 3 to %d of a-z 0-9 - and single dots, has a letter or digit at "
+                "both ends and on both sides of each dot, and is not an IP address",
+                BUCKET_NAME_MAX);
+    problem_action(p, "choose another name");
+    return false;
+}
+
+static bool bucket_parse(struct admin_op *op, json_t *body, struct bucket_request *out,
+                         struct problem *p)
+{
+    static const struct admin_key keys[] = {{"name", JSON_STRING, true},
+                                            {"user", JSON_STRING, false}};
+
+    if (!admin_body_fits(body, keys, COUNT_OF(keys), p) ||
+        !bucket_name(json_string_value(json_object_get(body, "name")), &out->bucket, p))
+        return false;
+    const char *user =
+        bucket_user(op->admin->map, json_string_value(json_object_get(body, "user")), p);
+    out->user = (struct slice){user, user != NULL ? strlen(user) : 0};
+    return user != NULL;
+}
+
+static void bucket_begin(struct admin_op *op)
+{
+    const struct map_volume *v = map_volume_of_buckets(op->admin->map);
+    struct bucket_request request = {.op = BUCKET_MAKE};
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+    bool is_good = body != NULL && bucket_parse(op, body, &request, &p);
+
+    if (is_good && v == NULL) {
+        problem_set(&p, PROBLEM_NOT_FOUND, "volume_not_found",
+                    "there is no volume for buckets any more");
+        problem_why(&p, "somebody has deleted it, together with all buckets");
+        problem_action(&p, "create another one: skerry volume create NAME --buckets");
+    }
+    if (is_good && v != NULL)
+        bucket_ask(op, v, &request, ADMIN_ASK_CHANGE);
+    else
+        admin_answer_problem(op, &p);
+    json_decref(body);
+}
+
+/* What the owner says may be the reply to an earlier copy of this request: is its bucket there? */
+static void bucket_look(struct admin_op *op, const struct bucket_request *made, uint64_t number)
+{
+    const struct map_volume *v = map_volume_of_buckets(op->admin->map);
+    struct bucket_request request = {.op = BUCKET_HEAD,
+                                     .bucket = {op->subject, strlen(op->subject)}};
+
+    op->made = number;
+    op->rows = json_pack("{s:s, s:s%}", "name", op->subject, "user", (const char *)made->user.base,
+                         made->user.len);
+    if (v != NULL)
+        bucket_ask(op, v, &request, ADMIN_ASK_READ);
+    else
+        admin_answer_deleted(op, "bucket");
+}
+
+void admin_bucket_create(struct admin_op *op)
+{
+    struct bucket_request asked;
+    struct bucket_reply r;
+
+    if (op->state != ADMIN_ASK) {
+        bucket_begin(op);
+        return;
+    }
+    int result = bucket_reply(op, &r),
+        error = bucket_request_decode(op->u.ask.call.request, &asked);
+    check(error == 0); /* it is ours */
+    snprintf(op->subject, sizeof(op->subject), "%.*s", (int)asked.bucket.len,
+             (const char *)asked.bucket.base);
+    if (asked.op == BUCKET_MAKE && result < 0)
+        bucket_answer_refusal(op, op->subject, result);
+    else if (asked.op == BUCKET_MAKE)
+        bucket_look(op, &asked, r.number);
+    else if (result == -ENXIO || (result == 0 && op->made != 0 && r.object.id != op->made))
+        admin_answer_deleted(op, "bucket");
+    else
+        admin_answer(op, 201, json_incref(op->rows));
+}
+
+void admin_bucket_delete(struct admin_op *op)
+{
+    const struct map_volume *v = map_volume_of_buckets(op->admin->map);
+    struct bucket_request request = {.op = BUCKET_DROP, .bucket = {op->name, strlen(op->name)}};
+    struct bucket_reply r;
+    int result = op->state == ADMIN_ASK ? bucket_reply(op, &r) : 0;
+
+    if (v == NULL || !s3_bucket_name_is_valid(request.bucket) || result == -ENXIO)
+        admin_answer_not_found(op, "bucket");
+    else if (result < 0)
+        bucket_answer_refusal(op, op->name, result);
+    else if (op->state == ADMIN_ASK)
+        admin_answer(op, 200, json_pack("{s:s, s:b}", "name", op->name, "deleted", true));
+    else
+        bucket_ask(op, v, &request, ADMIN_ASK_CHANGE);
+}

@@ -1,0 +1,212 @@
+#include "admin/api/user.h"
+
+#include <gnutls/crypto.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "admin/body.h"
+#include "admin/internal.h"
+#include "admin/json.h"
+#include "base/text.h"
+
+enum { TOKEN_RANDOM = 32, TOKEN_TEXT = 72, TOKEN_MIN_S = 60, TOKEN_MAX_S = 10 * 366 * 86400 };
+
+#define USER_PREFIX "user/"
+
+static const char *const role_names[ROLE_COUNT] = {"none", "metrics", "viewer", "operator",
+                                                   "admin"};
+
+const char *user_role_name(enum user_role role)
+{
+    check(role < ROLE_COUNT);
+    return role_names[role];
+}
+
+enum user_role user_role_of(const char *name)
+{
+    for (int role = ROLE_METRICS; role < ROLE_COUNT; role++) {
+        if (strcmp(role_names[role], name) == 0)
+            return (enum user_role)role;
+    }
+    return ROLE_NONE;
+}
+
+bool user_of_setting(const struct map_setting *t, struct user *out)
+{
+    char role[16];
+
+    if (strncmp(t->name, USER_PREFIX, strlen(USER_PREFIX)) != 0 ||
+        sscanf(t->value, "%15s %64s", role, out->hash) != 2)
+        return false;
+    out->name = t->name + strlen(USER_PREFIX);
+    out->role = user_role_of(role);
+    out->until_ms = t->until_ms;
+    return out->role != ROLE_NONE && strlen(out->hash) == USER_HASH_TEXT - 1;
+}
+
+void user_hash(const char *token, char dst[USER_HASH_TEXT])
+{
+    uint8_t digest[32];
+
+    check(gnutls_hash_fast(GNUTLS_DIG_SHA256, token, strlen(token), digest) == 0);
+    hex_encode(digest, sizeof(digest), dst, USER_HASH_TEXT);
+}
+
+/* ---- Routes ---- */
+
+struct user_new {
+    char setting[META_NAME_MAX], value[META_NAME_MAX], token[TOKEN_TEXT];
+    char name[USER_NAME_MAX];
+};
+
+static json_t *user_json(const struct user *u)
+{
+    return json_pack("{s:s, s:s, s:o}", "name", u->name, "role", user_role_name(u->role), "until",
+                     admin_json_time(u->until_ms / 1000));
+}
+
+void admin_users(struct admin_op *op)
+{
+    const struct map *m = op->admin->map;
+    uint64_t now_ms = loop_wall_ms(op->admin->config.loop);
+    json_t *list = json_array();
+    struct user u;
+
+    for (uint32_t i = 0; i < m->settings_count; i++) {
+        if (user_of_setting(&m->settings[i], &u) && (u.until_ms == 0 || u.until_ms > now_ms))
+            json_array_append_new(list, user_json(&u));
+    }
+    admin_answer(op, 200, list);
+}
+
+/*
+ * A request that is sent again under its Idempotency-Key gets the same token. So it follows from the key and from
+ * a secret of the nodes, and is not kept anywhere. Nor is the key: a node directory would give the token away.
+ */
+static void token_make(struct admin_op *op, const char *name, char dst[TOKEN_TEXT])
+{
+    uint8_t id[16], digest[TOKEN_RANDOM];
+    char hex[2 * sizeof(id) + 1], text[128], digits[2 * TOKEN_RANDOM + 1];
+
+    admin_request_id(op, id);
+    if (op->req->key[0] == '\0')
+        loop_random(op->admin->config.loop, id, sizeof(id));
+    hex_encode(id, sizeof(id), hex, sizeof(hex));
+    int len = snprintf(text, sizeof(text), "skerry user %s %s", hex, name);
+    check(len > 0 && (size_t)len < sizeof(text));
+    check(gnutls_hmac_fast(GNUTLS_MAC_SHA256, keys_shown(op->admin->config.keys), 32, text,
+                           (size_t)len, digest) == 0);
+    hex_encode(digest, sizeof(digest), digits, sizeof(digits));
+    snprintf(dst, TOKEN_TEXT, "skerry_%s", digits);
+    gnutls_memset(digest, 0, sizeof(digest));
+}
+
+static bool take_role(const json_t *body, enum user_role *role, struct problem *p)
+{
+    const char *name = json_string_value(json_object_get(body, "role"));
+
+    *role = user_role_of(name);
+    if (*role != ROLE_NONE)
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_role", "there is no role \"%.60s\"", name);
+    problem_action(p, "use metrics, viewer, operator or admin");
+    return false;
+}
+
+static bool take_end(struct admin_op *op, const json_t *body, uint64_t *until_ms, struct problem *p)
+{
+    const json_t *seconds = json_object_get(body, "seconds");
+    json_int_t s = json_integer_value(seconds);
+
+    *until_ms = 0;
+    if (seconds == NULL)
+        return true;
+    if (s < TOKEN_MIN_S || s > TOKEN_MAX_S) {
+        problem_set(p, PROBLEM_USAGE, "invalid_time", "a token can last for a minute to 10 years");
+        return false;
+    }
+    *until_ms = loop_wall_ms(op->admin->config.loop) + (uint64_t)s * 1000;
+    return true;
+}
+
+static bool take_user(struct admin_op *op, const char *name, struct user_new *u, struct problem *p)
+{
+    if (!admin_take_name(op, name, p))
+        return false;
+    if (str_copy(u->name, sizeof(u->name), name))
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_name", "the name of a user has at most %d characters",
+                USER_NAME_MAX - 1);
+    return false;
+}
+
+void admin_user_create(struct admin_op *op)
+{
+    static const struct admin_key keys[] = {
+        {"name", JSON_STRING, true}, {"role", JSON_STRING, true}, {"seconds", JSON_INTEGER, false}};
+    struct user_new *u = admin_memory(op, sizeof(*u));
+    struct problem p;
+    enum user_role role;
+    uint64_t until_ms;
+    char hash[USER_HASH_TEXT];
+    json_t *body = admin_body(op, &p);
+
+    if (body == NULL || !admin_body_fits(body, keys, COUNT_OF(keys), &p) ||
+        !take_user(op, json_string_value(json_object_get(body, "name")), u, &p) ||
+        !take_role(body, &role, &p) || !take_end(op, body, &until_ms, &p)) {
+        admin_answer_problem(op, &p);
+        json_decref(body);
+        return;
+    }
+    json_decref(body);
+    token_make(op, u->name, u->token);
+    user_hash(u->token, hash);
+    snprintf(u->setting, sizeof(u->setting), USER_PREFIX "%s", u->name);
+    snprintf(u->value, sizeof(u->value), "%s %s", user_role_name(role), hash);
+    op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
+                                               .name = u->setting,
+                                               .value = u->value,
+                                               .until = until_ms,
+                                               .is_new = true};
+    admin_request_id_for(op, "user", op->u.call.command.request_id);
+    op->has_request_id = true;
+    admin_submit(op);
+}
+
+void admin_user_created(struct admin_op *op)
+{
+    const struct user_new *u = op->memory;
+    const struct map_setting *t = map_setting(op->admin->map, u->setting);
+    struct user now;
+    char hash[USER_HASH_TEXT];
+
+    user_hash(u->token, hash);
+    if (t == NULL || !user_of_setting(t, &now) || strcmp(now.hash, hash) != 0) {
+        admin_answer_deleted(op, "the user");
+        return;
+    }
+    json_t *object = user_json(&now);
+    json_object_set_new(object, "token", json_string(u->token));
+    admin_answer(op, 201, object);
+}
+
+void admin_user_delete(struct admin_op *op)
+{
+    struct user_new *u = admin_memory(op, sizeof(*u));
+
+    snprintf(u->setting, sizeof(u->setting), USER_PREFIX "%.100s", op->name);
+    op->u.call.command =
+        (struct meta_command){.kind = META_SETTING_SET, .name = u->setting, .value = ""};
+    if (strlen(op->name) < USER_NAME_MAX && name_is_valid(op->name))
+        admin_submit(op);
+    else
+        admin_answer_not_found(op, "user");
+}
+
+void admin_user_deleted(struct admin_op *op)
+{
+    if (op->u.call.result.id == 0)
+        admin_answer_not_found(op, "user");
+    else
+        admin_answer(op, 200, json_pack("{s:s, s:b}", "name", op->name, "deleted", true));
+}

@@ -1,0 +1,393 @@
+/* Volumes, and who may mount them. */
+
+#include "admin/internal.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "admin/body.h"
+#include "admin/json.h"
+#include "base/text.h"
+#include "meta/level.h"
+#include "volume/bucket/bucket.h"
+#include "volume/fs/fs.h"
+
+enum {
+    VOLUME_USE_MS = 1500,
+    VOLUME_CHECK_MS = 180000,
+    VOLUME_ASK_SIZE = FS_REQUEST_MAX + (16 << 10), /* the reply is a few numbers, or faults */
+};
+
+/* ---- Volumes ---- */
+
+void admin_volumes(struct admin_op *op)
+{
+    const struct map *m = op->admin->map;
+    json_t *list = json_array();
+
+    for (uint32_t i = 0; i < m->volumes_count; i++)
+        json_array_append_new(list, admin_json_volume(m, &m->volumes[i]));
+    admin_answer(op, 200, list);
+}
+
+/* What the owner of a volume says of it. */
+struct volume_facts {
+    uint64_t files, bytes; /* or objects; bytes: not of a check */
+    json_t *faults;        /* of a check: a line for each */
+};
+
+static size_t volume_request(uint8_t kind, bool check, uint8_t *out)
+{
+    const struct fs_request files = {.op = check ? FS_CHECK : FS_STATFS, .file = FS_ROOT};
+    const struct bucket_request buckets = {.op = check ? BUCKET_CHECK : BUCKET_TOTALS};
+
+    return kind == MAP_VOLUME_BUCKETS ? bucket_request_encode(&buckets, out, VOLUME_ASK_SIZE)
+                                      : fs_request_encode(&files, out, VOLUME_ASK_SIZE);
+}
+
+static void volume_ask(struct admin_op *op, bool check, uint64_t timeout_ms)
+{
+    const struct map_volume *v = map_volume_by_name(op->admin->map, op->name);
+
+    if (v == NULL) {
+        admin_answer_not_found(op, "volume");
+        return;
+    }
+    size_t len = volume_request(v->kind, check, admin_memory(op, VOLUME_ASK_SIZE));
+    admin_ask(op, v->id, len, VOLUME_ASK_SIZE, check ? ADMIN_ASK_SLOW : ADMIN_ASK_READ, timeout_ms);
+}
+
+/* An owner of release 0.1 says what is free as if nothing but its volume were there. */
+static int facts_of_files(struct slice reply, bool says_used, struct volume_facts *out)
+{
+    struct fs_reply r;
+    int result = fs_reply_decode(reply, &r);
+
+    if (result < 0 || r.status < 0)
+        return result < 0 ? result : r.status;
+    out->files = r.files_total - r.files_free;
+    out->bytes = says_used ? r.bytes_used : r.bytes_total - r.bytes_free;
+    const char *at = r.text.base, *end = at + r.text.len;
+    for (const char *stop; (stop = memchr(at, '\n', (size_t)(end - at))) != NULL; at = stop + 1)
+        json_array_append_new(out->faults, json_stringn(at, (size_t)(stop - at)));
+    return 0;
+}
+
+static int facts_of_buckets(struct slice reply, struct volume_facts *out)
+{
+    struct bucket_reply r;
+    struct bucket_entry e;
+    int result = bucket_reply_decode(reply, &r);
+
+    if (result < 0 || r.status < 0)
+        return result < 0 ? result : r.status;
+    out->files = r.number;
+    out->bytes = r.object.size;
+    for (size_t at = 0; bucket_entry_next(r.entries, &at, &e);)
+        json_array_append_new(out->faults, json_stringn(e.name.base, e.name.len));
+    return 0;
+}
+
+/* -ENOENT: the volume does not exist (any more); -EFBIG: it has too many files for a check;
+ * -ETIMEDOUT: it has no owner that answers. In any case, the faults belong to the caller. */
+static int volume_facts(const struct admin_op *op, struct volume_facts *out)
+{
+    const struct volume_call *call = &op->u.ask.call;
+    const struct map_volume *v = map_volume(op->admin->map, (uint32_t)call->volume);
+    struct slice reply = {call->reply, call->reply_len};
+    bool is_at_level = op->admin->map->level >= META_LEVEL_ROOM;
+
+    *out = (struct volume_facts){.faults = json_array()};
+    if (call->result < 0 || v == NULL)
+        return call->result < 0 ? call->result : -ENOENT;
+    return v->kind == MAP_VOLUME_BUCKETS ? facts_of_buckets(reply, out)
+                                         : facts_of_files(reply, is_at_level, out);
+}
+
+/* The map is up to date. The owner of the volume is asked how much it holds, but does not have to
+ * answer. */
+void admin_volume(struct admin_op *op)
+{
+    const struct map_volume *v = map_volume_by_name(op->admin->map, op->name);
+    struct volume_facts f;
+
+    if (op->state != ADMIN_ASK) {
+        volume_ask(op, false, VOLUME_USE_MS);
+    } else if (v == NULL) {
+        admin_answer_not_found(op, "volume");
+    } else {
+        json_t *object = admin_json_volume(op->admin->map, v);
+        bool known = volume_facts(op, &f) == 0;
+        json_object_set_new(object, "files",
+                            known ? json_integer((json_int_t)f.files) : json_null());
+        json_object_set_new(object, "used_bytes",
+                            known ? json_integer((json_int_t)f.bytes) : json_null());
+        json_decref(f.faults);
+        admin_answer(op, 200, object);
+    }
+}
+
+/* Its schedule for snapshots. The rest is of images only. */
+void admin_volume_set(struct admin_op *op)
+{
+    static const struct admin_key keys[] = {{"snapshot_every_seconds", JSON_INTEGER, true},
+                                            {"snapshots_kept", JSON_INTEGER, false}};
+    const struct map_volume *v = map_volume_by_name(op->admin->map, op->name);
+    const size_t size = MAP_SUBJECT_MAX;
+    struct meta_command *c = &op->u.call.command;
+    char *name = admin_memory(op, size);
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+
+    if (body == NULL || !admin_body_fits(body, keys, COUNT_OF(keys), &p) ||
+        !admin_image_numbers(c, body, &p)) {
+        admin_answer_problem(op, &p);
+    } else if (v == NULL) {
+        admin_answer_not_found(op, "volume");
+    } else {
+        snprintf(name, size, "%s%s", MAP_VOLUME_PREFIX, v->name);
+        c->kind = META_IMAGE_SET;
+        c->name = name;
+        c->tags = c->value = META_TEXT_KEPT;
+        admin_submit(op);
+    }
+    json_decref(body);
+}
+
+void admin_volume_was_set(struct admin_op *op)
+{
+    const struct map_volume *v = map_volume_by_name(op->admin->map, op->name);
+
+    if (v == NULL)
+        admin_answer_not_found(op, "volume");
+    else
+        admin_answer(op, 200, admin_json_volume(op->admin->map, v));
+}
+
+void admin_volume_check(struct admin_op *op)
+{
+    volume_ask(op, true, VOLUME_CHECK_MS);
+}
+
+static void volume_check_failed(struct admin_op *op, int error)
+{
+    struct problem p;
+
+    if (error == -EFBIG) {
+        problem_set(&p, PROBLEM_FAILED, "too_many_files",
+                    "volume %.128s has too many files for a check", op->name);
+        problem_why(
+            &p, "clients of the volume have to wait during a check, so its duration is limited");
+    } else {
+        problem_set(&p, problem_of_errno(error), "check_unfinished",
+                    "volume %.128s was not checked: %s", op->name, strerror(-error));
+        problem_why(&p, "the node that owns it did not answer");
+        problem_action(&p, "check skerry status, and try again");
+    }
+    admin_answer_problem(op, &p);
+}
+
+void admin_volume_checked(struct admin_op *op)
+{
+    struct volume_facts f;
+    int result = volume_facts(op, &f);
+
+    if (result == 0)
+        admin_answer(op, 200,
+                     json_pack("{s:s, s:I, s:b, s:O}", "name", op->name, "files",
+                               (json_int_t)f.files, "sound", json_array_size(f.faults) == 0,
+                               "faults", f.faults));
+    else if (result == -ENOENT)
+        admin_answer_not_found(op, "volume");
+    else
+        volume_check_failed(op, result);
+    json_decref(f.faults);
+}
+
+static bool volume_parse(struct admin_op *op, json_t *body, struct problem *p)
+{
+    static const struct admin_key keys[] = {
+        {"name", JSON_STRING, true}, {"pool", JSON_STRING, false}, {"buckets", JSON_TRUE, false}};
+
+    op->u.call.command.kind = META_VOLUME_CREATE;
+    op->u.call.command.volume_kind =
+        json_is_true(json_object_get(body, "buckets")) ? MAP_VOLUME_BUCKETS : MAP_VOLUME_FILES;
+    return admin_body_fits(body, keys, COUNT_OF(keys), p) &&
+           admin_take_name(op, json_string_value(json_object_get(body, "name")), p) &&
+           admin_take_pool(op, json_string_value(json_object_get(body, "pool")), p);
+}
+
+void admin_volume_create(struct admin_op *op)
+{
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+
+    if (body == NULL || !volume_parse(op, body, &p))
+        admin_answer_problem(op, &p);
+    else
+        admin_submit(op);
+    json_decref(body);
+}
+
+void admin_volume_created(struct admin_op *op)
+{
+    uint32_t id = (uint32_t)op->u.call.result.id;
+    const struct map_volume *v = map_volume(op->admin->map, id);
+
+    if (v == NULL && admin_shows_result(op)) {
+        admin_answer_deleted(op, "volume");
+        return;
+    }
+    admin_answer(op, 201,
+                 v != NULL ? admin_json_volume(op->admin->map, v)
+                           : json_pack("{s:i, s:s}", "id", (int)id, "name", op->subject));
+}
+
+void admin_volume_delete(struct admin_op *op)
+{
+    op->u.call.command.kind = META_VOLUME_DELETE;
+    if (admin_take_path(op))
+        admin_submit(op);
+    else
+        admin_answer_not_found(op, "volume");
+}
+
+void admin_volume_deleted(struct admin_op *op)
+{
+    admin_answer(op, 200, json_pack("{s:s, s:b}", "name", op->subject, "deleted", true));
+}
+
+/* ---- Exports ---- */
+
+void admin_exports(struct admin_op *op)
+{
+    const struct map *m = op->admin->map;
+    json_t *list = json_array();
+
+    for (uint32_t i = 0; i < m->volumes_count; i++)
+        admin_json_exports(m, &m->volumes[i], list);
+    admin_answer(op, 200, list);
+}
+
+static bool export_network(struct admin_op *op, const char *text, struct problem *p)
+{
+    struct map_network *n = &op->u.call.command.network;
+    const char *why = map_network_parse(text, n);
+    char meant[MAP_NETWORK_STR];
+
+    if (why == NULL)
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_network", "\"%.100s\" is not a valid network", text);
+    problem_why(p, "%s", why);
+    map_network_format(n, meant, sizeof(meant));
+    if (n->bits != 0)
+        problem_action(p, "use %s", meant);
+    else
+        problem_action(p, "use a network such as 10.0.0.0/8 or fd00::/8, or a single address");
+    return false;
+}
+
+static bool export_squash(struct admin_op *op, const char *text, struct problem *p)
+{
+    uint32_t *squash = &op->u.call.command.squash;
+
+    *squash = MAP_SQUASH_ROOT;
+    if (text == NULL)
+        return true;
+    for (*squash = MAP_SQUASH_NONE; *squash <= MAP_SQUASH_ALL; (*squash)++)
+        if (strcmp(text, admin_squash_name(*squash)) == 0)
+            return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_squash",
+                "squash must be none, root or all, not \"%.100s\"", text);
+    problem_why(p, "it says which users are treated as nobody: none, only root, or all");
+    problem_action(p, "use one of the three, or leave it out for root");
+    return false;
+}
+
+static bool export_parse(struct admin_op *op, json_t *body, struct problem *p)
+{
+    static const struct admin_key keys[] = {{"volume", JSON_STRING, true},
+                                            {"network", JSON_STRING, true},
+                                            {"squash", JSON_STRING, false},
+                                            {"read_only", JSON_TRUE, false},
+                                            {"any_port", JSON_TRUE, false}};
+    struct meta_command *c = &op->u.call.command;
+
+    c->kind = META_EXPORT_SET;
+    c->read_only = json_is_true(json_object_get(body, "read_only"));
+    c->any_port = json_is_true(json_object_get(body, "any_port"));
+    return admin_body_fits(body, keys, COUNT_OF(keys), p) &&
+           admin_take_name(op, json_string_value(json_object_get(body, "volume")), p) &&
+           export_network(op, json_string_value(json_object_get(body, "network")), p) &&
+           export_squash(op, json_string_value(json_object_get(body, "squash")), p);
+}
+
+void admin_export_add(struct admin_op *op)
+{
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+
+    if (body == NULL || !export_parse(op, body, &p))
+        admin_answer_problem(op, &p);
+    else
+        admin_submit(op);
+    json_decref(body);
+}
+
+/* … and where this node serves it. */
+static json_t *json_new_export(const struct admin_op *op, const struct map_export *e)
+{
+    const struct loop_addr *nfs = &op->admin->config.nfs;
+    json_t *object = admin_json_export(op->subject, e);
+    char addr[LOOP_ADDR_STR];
+
+    loop_addr_format(nfs, addr, sizeof(addr));
+    json_object_set_new(object, "nfs", nfs->port != 0 ? json_string(addr) : json_null());
+    return object;
+}
+
+void admin_export_added(struct admin_op *op)
+{
+    const struct meta_command *c = &op->u.call.command;
+    const struct map_export asked = {.network = c->network,
+                                     .squash = (uint8_t)c->squash,
+                                     .read_only = c->read_only,
+                                     .any_port = c->any_port};
+    const struct map_export *e = map_export(op->admin->map, (uint32_t)op->u.call.result.id);
+
+    if (e == NULL && admin_shows_result(op))
+        admin_answer_deleted(op, "an export of volume");
+    else
+        admin_answer(op, 201, json_new_export(op, e != NULL ? e : &asked));
+}
+
+/* Its name in a path is VOLUME:NETWORK; a volume's name has no colon. */
+void admin_export_remove(struct admin_op *op)
+{
+    char *colon = strchr(op->name, ':');
+    struct problem p;
+
+    op->u.call.command.kind = META_EXPORT_REMOVE;
+    if (colon == NULL) {
+        admin_answer_not_found(op, "export");
+        return;
+    }
+    *colon = '\0';
+    if (!admin_take_path(op))
+        admin_answer_not_found(op, "volume");
+    else if (!export_network(op, colon + 1, &p))
+        admin_answer_problem(op, &p);
+    else
+        admin_submit(op);
+}
+
+void admin_export_removed(struct admin_op *op)
+{
+    char network[MAP_NETWORK_STR];
+
+    map_network_format(&op->u.call.command.network, network, sizeof(network));
+    admin_answer(
+        op, 200,
+        json_pack("{s:s, s:s, s:b}", "volume", op->subject, "network", network, "deleted", true));
+}

@@ -1,0 +1,151 @@
+/*
+ * The state of the cluster in words: may clients write, and would it survive another failure?
+ *
+ * This is a pure function of what one node knows: its map, its view of Raft, which nodes it
+ * believes to be up, and what its own OSDs say. No clock, no I/O.
+ *
+ *   whole      active, and its in-sync set S is as large as the pool wants; all members are up, and
+ *              if there are enough locations, no two are at the same one; no two shards share a failure domain
+ *   misplaced  all that except the last
+ *   degraded   active, but a copy is missing or being made
+ *   blocked    does not serve writes: fewer than min_size members of S are up; or enough are, and
+ *              no primary is active yet, which passes by itself
+ *
+ * Nodes and OSDs that have a number but never started do not count.
+ *
+ * A check is muted by the setting "mute.CODE" of the cluster, whose value is the highest `count`
+ * that it hides; 0: any. It does not count for `health`.
+ *
+ * Writable: Raft has a leader, there is a PG, and none is blocked. A full OSD still takes
+ * overwrites; it has a check of its own.
+ *
+ * Survives another failure: the cluster is writable, and whichever node fails next, every PG keeps
+ * min_size members of S, and Raft a majority of its voters.
+ */
+
+#ifndef ADMIN_HEALTH_STATUS_H
+#define ADMIN_HEALTH_STATUS_H
+
+#include <jansson.h>
+
+#include "admin/health/health.h"
+#include "meta/meta.h"
+#include "volume/room.h"
+
+enum { STATUS_CHECKS_MAX = 32, STATUS_TEXT_MAX = 256, STATUS_LIST_MAX = 180 };
+
+struct status_check {
+    const char *code; /* of health_codes[] */
+    enum status_severity severity;
+    uint32_t count;          /* disks or nodes that it is about; at least 1 */
+    uint64_t muted_until_ms; /* 0: it is not muted */
+    char message[STATUS_TEXT_MAX];
+    char action[STATUS_TEXT_MAX];
+};
+
+/* How full an OSD is. One of another node has only that. */
+struct status_use {
+    uint32_t osd;
+    bool is_remote;
+    bool full; /* it refuses what is new */
+    uint64_t data_bytes, free_bytes;
+    uint64_t small_total, small_left; /* objects of one block that its log can take; 0: not known */
+    uint32_t slow_osd; /* that this one leaves out for now, because it is slow; 0: none */
+    uint64_t slow_ns, usual_ns;
+    const char *refused; /* why this node does not serve it; then the rest says nothing */
+};
+
+struct status_input {
+    const struct map *map; /* an empty one: this node has not heard of a leader since it started */
+    const struct raft_core_status *raft; /* of meta_group() */
+    bool (*node_is_up)(void *arg, uint32_t node);
+    void *arg;
+    uint64_t recovery_objects_left; /* of the OSDs of this node */
+    uint64_t recovery_bytes_left;   /* … by what an object has on average */
+    uint64_t recovery_rate_milli;   /* thousandths of an object a second */
+    const struct status_use *uses;  /* and their room */
+    uint32_t uses_count;
+    uint64_t now_ms;                     /* since 1970 */
+    uint64_t certificate_end_s;          /* of the one that this node shows to clients; 0: none */
+    const struct clocks_verdict *clocks; /* NULL: not known */
+    const struct room_table *room;       /* the same */
+};
+
+struct status_report {
+    enum status_severity health;
+    bool writable;
+    char writable_why[STATUS_TEXT_MAX];
+    bool survives;
+    char survives_why[STATUS_TEXT_MAX];
+    uint32_t nodes, nodes_up, osds, osds_up, voters, voters_up;
+    uint32_t images, volumes;     /* images: block devices only */
+    uint32_t nodes_new, osds_new; /* never started; counted nowhere else */
+    uint32_t blocked_pool;        /* that has all PGs with too few copies; 0: none, or several */
+    uint32_t pgs, pgs_active, pgs_whole, pgs_misplaced, pgs_degraded, pgs_blocked;
+    bool knows_shards; /* there are coded PGs, and a quorum that tells which disks are up */
+    int shards_above_k, shards_above_min_size; /* that are up: the least of these PGs */
+    char shards_pool[META_NAME_MAX];           /* one that has so few above k */
+    uint32_t pgs_bare;       /* coded ones that have just enough shards up to be read */
+    uint32_t pgs_activating; /* those of the blocked that have enough copies up */
+    uint64_t size_bytes, recovery_objects_left, recovery_bytes_left;
+    uint64_t recovery_eta_s;         /* at the present rate; UINT64_MAX: not known */
+    uint32_t osds_full;              /* without room */
+    uint32_t local_osds, local_full; /* OSDs of this node; those of them without room */
+    uint64_t local_size_bytes, local_used_bytes;
+    uint32_t checks_count;
+    struct status_check checks[STATUS_CHECKS_MAX];
+};
+
+/* For what adds checks. */
+struct status_check *status_add(struct status_report *r, const char *code,
+                                enum status_severity severity);
+struct status_check *status_find(struct status_report *r, const char *code); /* NULL: none yet */
+/* Adds a name to a list of at most STATUS_LIST_MAX bytes. If it does not fit, the list ends with "...". */
+void status_list(char *list, const char *name);
+void status_check_schedules(const struct status_input *in,
+                            struct status_report *r); /* status_schedules.c */
+void status_check_pools(const struct status_input *in,
+                        struct status_report *r); /* status_pools.c */
+
+/* "mute.OSD_DOWN" */
+enum { STATUS_MUTE_MAX = 64 };
+void status_mute_name(const char *code, char dst[STATUS_MUTE_MAX]);
+
+void status_make(const struct status_input *in, struct status_report *out);
+/* The node sees no leader, and too few voters to elect one. Takes only `map`, `raft` and `node_is_up`. */
+bool status_is_cut_off(const struct status_input *in);
+
+const char *status_severity_name(enum status_severity severity);
+bool status_osd_is_up(const struct map_osd *o);
+/* New data: it is there, or is expected back. */
+bool status_osd_may_hold(const struct map *m, const struct map_osd *o);
+
+/* Why there is no pool "default", and what to do. */
+struct status_no_pool {
+    char why[128];
+    const char *action;
+};
+void status_say_no_pool(const struct map *m, struct status_no_pool *out);
+
+/* Where the OSDs of a map are. */
+struct status_places {
+    const struct map *map;
+    uint32_t *of_osd; /* locations as numbers, at the places of the map's osds[] */
+    uint32_t up;      /* locations that have an OSD that is up */
+};
+
+void status_places_init(struct status_places *p, const struct map *m);
+void status_places_deinit(struct status_places *p);
+
+enum status_pg {
+    STATUS_PG_WHOLE,
+    STATUS_PG_MISPLACED,
+    STATUS_PG_DEGRADED,
+    STATUS_PG_ACTIVATING,
+    STATUS_PG_BLOCKED,
+    STATUS_PG_LAST = STATUS_PG_BLOCKED
+};
+enum status_pg status_of_pg(const struct status_places *places, const struct map_pool *pool,
+                            const struct map_pg *pg);
+
+#endif /* ADMIN_HEALTH_STATUS_H */

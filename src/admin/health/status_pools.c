@@ -1,0 +1,127 @@
+/* What `skerry status` says of single pools. */
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/api/drain.h"
+#include "admin/health/status.h"
+#include "base/pool.h"
+#include "base/text.h"
+
+enum { QUOTA_WARN_PERCENT = 85 };
+
+bool status_osd_may_hold(const struct map *m, const struct map_osd *o)
+{
+    const struct map_node *n = map_node(m, o->node);
+
+    return n != NULL && o->incarnation != 0 && !o->failed && !o->given_up &&
+           map_osd_share(o, n) > 0;
+}
+
+/* In how many failure domains are OSDs that the pool takes? */
+static uint32_t places_for(const struct map *m, const struct map_pool *p)
+{
+    uint32_t *locations = map_locations(m, p->domain), count = 0;
+    bool *seen = mem_zalloc(m->nodes_count + 1);
+
+    for (uint32_t i = 0; i < m->osds_count; i++) {
+        const struct map_osd *o = &m->osds[i];
+        if (!map_pool_takes(p, o) || !status_osd_may_hold(m, o))
+            continue;
+        uint32_t at = locations[map_node(m, o->node) - m->nodes];
+        count += p->domain == MAP_DOMAIN_OSD || !seen[at];
+        seen[at] = true;
+    }
+    free(seen);
+    free(locations);
+    return count;
+}
+
+static void check_class(const struct map *m, const struct map_pool *p, struct status_report *r)
+{
+    uint32_t places = places_for(m, p);
+
+    if (!map_pool_is_picky(p) || places >= p->replicas)
+        return;
+    struct status_check *c = status_find(r, "POOL_UNPLACED");
+    if (c != NULL) {
+        c->count++;
+        return;
+    }
+    c = status_add(r, "POOL_UNPLACED", STATUS_WARN);
+    snprintf(c->message, sizeof(c->message),
+             "pool %.40s keeps %u %s on disks%s%s%s%.60s, but only %u %s such a disk", p->name,
+             p->replicas, p->data_shards != 0 ? "shards" : "copies",
+             p->class[0] != '\0' ? " of class " : "", p->class,
+             p->tags[0] != '\0' ? " tagged " : "", p->tags, places,
+             p->domain == MAP_DOMAIN_OSD ? "is"
+             : places == 1               ? "host has"
+                                         : "hosts have");
+    snprintf(c->action, sizeof(c->action),
+             "add such disks, make others so (skerry osd set), or let the pool use all: skerry "
+             "pool set %.80s "
+             "--class none --tag none",
+             p->name);
+}
+
+static void check_quota(const struct map *m, const struct map_pool *p, const struct room_table *t,
+                        struct status_report *r)
+{
+    struct room_of_pool room;
+    char used[32], quota[32];
+
+    if (p->quota == 0 || !room_of_pool(t, m, p->id, &room) ||
+        room.stored < p->quota / 100 * QUOTA_WARN_PERCENT)
+        return;
+    struct status_check *c = status_find(r, "POOL_QUOTA");
+    if (c != NULL) {
+        c->count++;
+        return;
+    }
+    size_to_str(room.stored, used, sizeof(used));
+    size_to_str(p->quota, quota, sizeof(quota));
+    c = status_add(r, "POOL_QUOTA", STATUS_WARN);
+    snprintf(c->message, sizeof(c->message), "pool %.100s holds %s of its quota of %s%s", p->name,
+             used, quota,
+             room.stored >= p->quota ? "; new data is refused there, overwrites in place still work"
+                                     : "");
+    snprintf(c->action, sizeof(c->action),
+             "delete something in it%s, or raise its quota: skerry pool set %.100s --quota SIZE",
+             map_trash_oldest(m, p->id) != NULL ? " (skerry trash purge gives room at once)" : "",
+             p->name);
+}
+
+static void check_drains(const struct status_input *in, struct status_report *r)
+{
+    const struct map *m = in->map;
+    bool *leaving = mem_zalloc((m->osds_count + 1) * sizeof(*leaving));
+    const struct map_osd *first = NULL;
+    struct drain_block block;
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < m->osds_count; i++) {
+        leaving[i] = drain_is_wanted(m, &m->osds[i]);
+        first = leaving[i] && first == NULL ? &m->osds[i] : first;
+        count += leaving[i];
+    }
+    if (first != NULL && drain_is_blocked(m, in->room, leaving, &block)) {
+        struct status_check *c = status_add(r, "DRAIN_STUCK", STATUS_WARN);
+        c->count = count;
+        snprintf(c->message, sizeof(c->message), "osd.%u%s cannot be emptied: %.200s", first->id,
+                 count > 1 ? " and others" : "", block.why);
+        snprintf(c->action, sizeof(c->action), "%.200s%s", block.action,
+                 first->held_back == MAP_OSD_OUT ? "; or keep it: skerry osd in OSD" : "");
+    }
+    free(leaving);
+}
+
+void status_check_pools(const struct status_input *in, struct status_report *r)
+{
+    check_drains(in, r);
+    for (uint32_t i = 0; i < in->map->pools_count; i++) {
+        check_class(in->map, &in->map->pools[i], r);
+        if (in->room != NULL)
+            check_quota(in->map, &in->map->pools[i], in->room, r);
+    }
+}

@@ -1,0 +1,110 @@
+#include "admin/metrics/metrics_cluster.h"
+
+#include <stdlib.h>
+
+#include "base/pool.h"
+
+#define OF(member) METRIC_OF(struct status_report, member)
+
+static const struct metric_field fields[] = {
+    {"cluster_health", METRIC_GAUGE, OF(health), .help = "0: ok, 1: warning, 2: error."},
+    {"cluster_writable", METRIC_GAUGE, OF(writable),
+     .help = "1 if clients can write to all placement groups."},
+    {"cluster_survives", METRIC_GAUGE, OF(survives),
+     .help =
+         "1 if clients could still write to all placement groups after the loss of any one node."},
+    {"cluster_nodes", METRIC_GAUGE, OF(nodes), .help = "Nodes of the cluster."},
+    {"cluster_up_nodes", METRIC_GAUGE, OF(nodes_up), .help = "Nodes that are up."},
+    {"cluster_osds", METRIC_GAUGE, OF(osds), .help = "OSDs of the cluster."},
+    {"cluster_up_osds", METRIC_GAUGE, OF(osds_up), .help = "OSDs that are up."},
+    {"cluster_voters", METRIC_GAUGE, OF(voters), .help = "Nodes that vote in Raft."},
+    {"cluster_up_voters", METRIC_GAUGE, OF(voters_up),
+     .help = "Voters that are up and store changes."},
+    {"cluster_images", METRIC_GAUGE, OF(images), .help = "Images (block devices)."},
+    {"cluster_volumes", METRIC_GAUGE, OF(volumes),
+     .help = "Volumes: file systems, and one that holds all buckets."},
+    {"cluster_size_bytes", METRIC_GAUGE, OF(size_bytes), .help = "Size of all OSDs together."},
+};
+
+const struct metric_table cluster_metrics = {
+    "The cluster, as this node sees it (nearly the same on every node)", NULL,
+    sizeof(struct status_report), fields, COUNT_OF(fields)};
+
+struct pgs_figures {
+    uint32_t counts[STATUS_PG_LAST + 1];
+};
+
+#define PGS(state, name)                                                       \
+    "cluster_pgs", METRIC_GAUGE, METRIC_OF(struct pgs_figures, counts[state]), \
+        .label = "pg_state", .value = name
+
+static const struct metric_field pgs_fields[] = {
+    {PGS(STATUS_PG_WHOLE, "whole"),
+     .help = "Placement groups. whole: all copies exist; misplaced: all copies exist, but two are "
+             "on one host, or two shards in one failure domain; degraded: a copy is missing or "
+             "being made; activating: no OSD serves it yet; blocked: too few copies are up."},
+    {PGS(STATUS_PG_MISPLACED, "misplaced")},
+    {PGS(STATUS_PG_DEGRADED, "degraded")},
+    {PGS(STATUS_PG_ACTIVATING, "activating")},
+    {PGS(STATUS_PG_BLOCKED, "blocked")},
+};
+
+const struct metric_table pgs_metrics = {"Placement groups, as this node sees them", "pool",
+                                         sizeof(struct pgs_figures), pgs_fields,
+                                         COUNT_OF(pgs_fields)};
+
+static void metrics_pgs(struct list *rows, const struct map *m)
+{
+    struct pgs_figures *pools = mem_zalloc((m->pools_count + 1) * sizeof(*pools));
+    struct status_places places;
+
+    status_places_init(&places, m);
+    for (uint32_t i = 0; i < m->pgs_count; i++) {
+        const struct map_pool *pool = map_pool(m, (uint32_t)(m->pgs[i].id >> 32));
+        if (pool != NULL)
+            pools[pool - m->pools].counts[status_of_pg(&places, pool, &m->pgs[i])]++;
+    }
+    status_places_deinit(&places);
+    for (uint32_t i = 0; i < m->pools_count; i++)
+        metric_row_label(metric_row_add(rows, &pgs_metrics, &pools[i]), "pool", m->pools[i].name);
+    free(pools);
+}
+
+#undef OF
+#define OF(member) METRIC_OF(struct room_of_pool, member)
+
+static const struct metric_field room_fields[] = {
+    {"cluster_pool_size_bytes", METRIC_GAUGE, OF(total),
+     .help = "Data that clients can store in a pool in all; copies are not counted."},
+    {"cluster_pool_free_bytes", METRIC_GAUGE, OF(left),
+     .help = "Data that clients can still write; at 0 they get \"no space left on device\"."},
+    {"cluster_pool_freeing_bytes", METRIC_GAUGE, OF(freeing),
+     .help = "Data that they can write besides when deleted images are gone."},
+    {"cluster_pool_stored_bytes", METRIC_GAUGE, OF(stored),
+     .help = "Data that is stored in a pool; copies are not counted."},
+    {"cluster_pool_used_bytes", METRIC_GAUGE, OF(used),
+     .help = "What it takes on all disks that are up, with its copies."},
+};
+
+const struct metric_table room_metrics = {"Room, as this node sees it", "pool",
+                                          sizeof(struct room_of_pool), room_fields,
+                                          COUNT_OF(room_fields)};
+
+void metrics_room(struct list *rows, const struct room_table *t, const struct map *m)
+{
+    struct room_of_pool room;
+
+    for (uint32_t i = 0; i < m->pools_count; i++) {
+        if (room_of_pool(t, m, m->pools[i].id, &room))
+            metric_row_label(metric_row_add(rows, &room_metrics, &room), "pool", m->pools[i].name);
+    }
+}
+
+void metrics_cluster(struct list *rows, const struct status_input *in)
+{
+    struct status_report report;
+
+    status_make(in, &report);
+    metric_row_add(rows, &cluster_metrics, &report);
+    metrics_pgs(rows, in->map);
+}

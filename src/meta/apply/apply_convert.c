@@ -1,0 +1,504 @@
+/*
+ * A pool is converted between copies and a code: its images move to a second pool, one by one, and
+ * that takes its name in the end. A tool moves the data (cli/pool_convert.c). All that it has
+ * achieved is noted here, so it may die at any time, or run twice.
+ *
+ * Each image gets a *copy* that nobody else can open. That is filled *moment* by moment: each
+ * snapshot in its turn, as what has changed since the one before, and at last the image itself.
+ *
+ *     AIM --> COPIED (so far) ... --> COPIED (all of a snapshot) --> AIM ...
+ *     FREEZE --> AIM (no snapshot is left) --> SWITCH
+ *
+ * V1 A snapshot of a copy has the number of its original as its name, and the same content. All
+ *    older snapshots of the image have such a twin, too.
+ * V2 The head of a copy is its snapshot `copy_since`, and a part of the way from there to
+ *    `copy_moment`. If either of them is no longer what is next, AIM drops that head.
+ * V3 AIM begins an epoch of the copy. The tool fences it before it writes, and names its own epoch
+ *    in all that it says: an earlier run can neither write nor be believed.
+ * V4 FREEZE makes the image read-only in a new epoch, which the tool fences before it reads. SWITCH
+ *    is refused unless the image has been so ever since. So the copy has every write that was
+ *    answered, and until SWITCH the image itself has.
+ * V5 A volume moves while it is in use. Whoever knows an epoch in which it is frozen neither reads nor
+ *    writes, and all earlier epochs are fenced. So once the copy is the volume, nobody reads the image.
+ *    The leader thaws it if that takes too long (duties.c), and its epochs go on rising.
+ *    A frozen block device can be read, but each read asks first whether it has moved (C16).
+ */
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/mutant.h"
+#include "base/text.h"
+#include "meta/convert.h"
+#include "meta/state/state_internal.h"
+
+enum { NUMBERS_A_STEP = 4 }; /* of images, layers and snapshots that a command takes at most */
+
+/* An image, and its copy if it has one. */
+struct pair {
+    struct map_image image, copy;
+    struct map_note note, copy_note;
+    uint32_t to; /* the pool */
+};
+
+static bool pair_find(struct meta_state *s, const struct meta_command *c, struct pair *x,
+                      struct meta_result *r)
+{
+    struct map_pool from;
+
+    memset(x, 0, sizeof(*x));
+    if (!state_image_get(s, c->image, &x->image) || !convert_moves(&x->image))
+        meta_result_set(r, -ENOENT, "the image was deleted meanwhile");
+    else if (!state_pool_get(s, x->image.pool, &from) || from.converts_to == 0)
+        meta_result_set(r, -ENOENT, "the pool of %.64s is not being converted", x->image.name);
+    else if (s->cluster.image_last >= UINT32_MAX - NUMBERS_A_STEP)
+        meta_result_set(r, -ENOSPC, "the cluster has given out all numbers for images and layers");
+    else
+        x->to = from.converts_to;
+    if (r->code != 0)
+        return false;
+    state_note_get(s, x->image.id, &x->note);
+    if (x->note.copy != 0) {
+        const bool is_there = state_image_get(s, x->note.copy, &x->copy);
+        check(is_there && x->copy.pool == x->to);
+        state_note_get(s, x->copy.id, &x->copy_note);
+    }
+    return true;
+}
+
+/* V3. */
+static bool pair_of_ticket(struct meta_state *s, const struct meta_command *c, struct pair *x,
+                           struct meta_result *r)
+{
+    if (pair_find(s, c, x, r) &&
+        (x->copy.id == 0 || c->life != convert_ticket(x->copy.id, x->copy.epoch)))
+        meta_result_set(r, -ECANCELED, "another command converts %.64s now", x->image.name);
+    return r->code == 0;
+}
+
+/* With its snapshots. */
+static void image_drop(struct meta_state *s, uint64_t id)
+{
+    struct map_image i;
+
+    if (!state_image_get(s, id, &i))
+        return;
+    state_image_delete(s, id);
+    apply_layers_of_deleted(s, &i);
+}
+
+void apply_image_drop(struct meta_state *s, uint64_t id)
+{
+    struct map_note note;
+
+    if (state_note_get(s, id, &note) && note.copy != 0)
+        image_drop(s, note.copy);
+    image_drop(s, id);
+}
+
+/* ---- Snapshots and their twins ---- */
+
+static void snapshot_drop(struct meta_state *s, uint64_t id)
+{
+    struct meta_result r = {0};
+
+    apply_snapshot_delete(s, &(struct meta_command){.image = id}, &r);
+    check(r.code == 0);
+}
+
+/* Of a snapshot of a copy. False: it was deleted. */
+static bool original_of(struct meta_state *s, uint64_t twin, struct map_snapshot *out)
+{
+    uint64_t number;
+
+    return state_snapshot_get(s, (uint32_t)twin, out) && str_to_u64(out->name, &number) &&
+           state_snapshot_get(s, (uint32_t)number, out);
+}
+
+/* The newest snapshot of the copy whose original is still there, and that; 0: there is none. */
+static uint64_t newest_twin(struct meta_state *s, uint64_t copy, uint32_t *original)
+{
+    uint32_t count;
+    uint64_t *ids = state_snapshots_list(s, copy, &count);
+    struct map_snapshot t;
+
+    while (count > 0 && !original_of(s, ids[count - 1], &t))
+        count--;
+    const uint64_t twin = count > 0 ? ids[count - 1] : 0;
+    *original = count > 0 ? t.id : 0;
+    free(ids);
+    return twin;
+}
+
+/* The image's oldest one after `since`. False: there is none. */
+static bool next_snapshot(struct meta_state *s, uint64_t image, uint32_t since,
+                          struct map_snapshot *out)
+{
+    uint32_t count, n = 0;
+    uint64_t *ids = state_snapshots_list(s, image, &count);
+
+    while (n < count && ids[n] <= since)
+        n++;
+    const bool is_found = n < count && state_snapshot_get(s, (uint32_t)ids[n], out);
+    free(ids);
+    return is_found;
+}
+
+/* Those that the conversion has taken, older than `before`. */
+static void drop_own_snapshots(struct meta_state *s, uint64_t image, uint32_t before)
+{
+    uint32_t count;
+    uint64_t *ids = state_snapshots_list(s, image, &count);
+    struct map_snapshot t;
+
+    for (uint32_t n = 0; n < count && ids[n] < before; n++) {
+        if (state_snapshot_get(s, (uint32_t)ids[n], &t) && convert_owns_snapshot(t.name))
+            snapshot_drop(s, t.id);
+    }
+    free(ids);
+}
+
+static void drop_lone_twins(struct meta_state *s, uint64_t copy)
+{
+    uint32_t count;
+    uint64_t *ids = state_snapshots_list(s, copy, &count);
+    struct map_snapshot t;
+
+    for (uint32_t n = 0; n < count; n++) {
+        if (!original_of(s, ids[n], &t))
+            snapshot_drop(s, ids[n]);
+    }
+    free(ids);
+}
+
+/* They become what their originals are. */
+static void name_twins(struct meta_state *s, uint64_t copy)
+{
+    uint32_t count;
+    uint64_t *ids = state_snapshots_list(s, copy, &count);
+    struct map_snapshot t, twin;
+
+    for (uint32_t n = 0; n < count; n++) {
+        if (!original_of(s, ids[n], &t) || convert_owns_snapshot(t.name)) {
+            snapshot_drop(s, ids[n]);
+        } else if (state_snapshot_get(s, (uint32_t)ids[n], &twin)) {
+            memcpy(twin.name, t.name, sizeof(twin.name));
+            twin.made_ms = t.made_ms;
+            twin.is_scheduled = t.is_scheduled;
+            state_snapshot_put(s, &twin);
+        }
+    }
+    free(ids);
+}
+
+/* ---- Filling a copy ---- */
+
+static bool copy_make(struct meta_state *s, struct pair *x, struct meta_result *r)
+{
+    image_drop(s, x->copy.id); /* then there is room for another */
+    x->copy = (struct map_image){.volume = x->image.volume};
+    snprintf(x->copy.name, sizeof(x->copy.name), CONVERT_COPY_PREFIX "%llu",
+             (unsigned long long)x->image.id);
+    if (!apply_image_make(s, &(struct meta_command){.pool = x->to}, &x->copy, r))
+        return false;
+    x->note.copy = x->copy.id;
+    state_note_put(s, &x->note);
+    return true;
+}
+
+/* V2: it is that snapshot of its own again, or empty. */
+static bool copy_reset(struct meta_state *s, struct pair *x, uint64_t twin, struct meta_result *r)
+{
+    if (twin == 0)
+        return copy_make(s, x, r);
+    apply_image_rollback(s, &(struct meta_command){.image = twin}, r);
+    return r->code == 0 && state_image_get(s, x->copy.id, &x->copy);
+}
+
+void apply_convert_aim(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_snapshot next;
+    struct pair x;
+    uint32_t since;
+
+    if (!pair_find(s, c, &x, r))
+        return;
+    const uint64_t twin = newest_twin(s, x.copy.id, &since);
+    if (!next_snapshot(s, x.image.id, since, &next))
+        next = (struct map_snapshot){.size = x.image.size};
+    const bool goes_on =
+        next.id != 0 && next.id == x.copy_note.copy_moment && since == x.copy_note.copy_since;
+    if (goes_on ? !apply_image_next_epoch(&x.copy, r) : !copy_reset(s, &x, twin, r))
+        return;
+    /* If the image has shrunk, the tool clears what is behind its end. */
+    x.copy.size = x.copy.size > next.size ? x.copy.size : next.size;
+    state_image_put(s, &x.copy);
+    state_note_put(s, &(struct map_note){.id = x.copy.id,
+                                         .copy_since = since,
+                                         .copy_moment = next.id,
+                                         .copy_done = goes_on ? x.copy_note.copy_done : 0});
+    r->id = convert_ticket(x.copy.id, x.copy.epoch);
+}
+
+/* The snapshot needs no attempt: the only writer has had all its answers, and its epoch ends. */
+void apply_convert_copied(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_snapshot t = {0};
+    struct pair x;
+    char name[16];
+
+    if (!pair_of_ticket(s, c, &x, r))
+        return;
+    if (!state_snapshot_get(s, x.copy_note.copy_moment, &t))
+        meta_result_set(r, -ENOENT, "a snapshot of %.64s was deleted meanwhile", x.image.name);
+    else if (!c->lasts && state_count(s, META_TABLE_SNAPSHOT) >= META_SNAPSHOTS_MAX)
+        meta_result_set(r, -ENOSPC, "a cluster has at most %d snapshots", META_SNAPSHOTS_MAX);
+    if (r->code != 0)
+        return;
+    if (c->lasts) {
+        x.copy_note.copy_done = c->size < t.size || x.image.volume != 0 ? c->size : t.size;
+        state_note_put(s, &x.copy_note);
+        return;
+    }
+    if (!apply_image_next_epoch(&x.copy, r))
+        return;
+    snprintf(name, sizeof(name), "%u", t.id);
+    x.copy.size = t.size;
+    apply_snapshot_take(s, &(struct meta_command){.name = name, .by = ""}, &x.copy, r);
+    state_image_put(s, &x.copy);
+    state_note_put(s, &(struct map_note){.id = x.copy.id, .copy_since = t.id});
+    drop_own_snapshots(s, x.image.id, t.id);
+    drop_lone_twins(s, x.copy.id);
+}
+
+/* ---- The switch ---- */
+
+static void thaw(struct map_image *i, struct map_note *n)
+{
+    if (n->frozen == CONVERT_WAS_WRITABLE)
+        i->read_only = false;
+    n->frozen = 0;
+}
+
+void apply_convert_thaw(struct meta_state *s, struct map_image *i)
+{
+    struct map_note n;
+
+    if (!state_note_get(s, i->id, &n) || n.frozen == 0)
+        return;
+    thaw(i, &n);
+    state_note_put(s, &n);
+}
+
+static bool freeze(struct meta_state *s, const struct meta_command *c, struct pair *x,
+                   struct meta_result *r)
+{
+    if (x->image.epoch != c->image_epoch)
+        meta_result_set(r, -ESTALE, "a client has begun to write to it");
+    else if (x->note.writes_back && x->image.pen != 0)
+        meta_result_set(r, -EBUSY, "a host may have writes to it in memory");
+    if (r->code != 0 || !apply_image_has_no_tail(s, &x->image, r) ||
+        !apply_image_next_epoch(&x->image, r))
+        return false;
+    if (x->note.frozen == 0)
+        x->note.frozen = x->image.read_only ? CONVERT_WAS_READ_ONLY : CONVERT_WAS_WRITABLE;
+    x->image.read_only = true;
+    x->image.pen = 0;
+    x->image.pen_since = 0;
+    return true;
+}
+
+void apply_convert_freeze(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct pair x;
+
+    if (!pair_find(s, c, &x, r))
+        return;
+    if (c->lost)
+        thaw(&x.image, &x.note);
+    else if (!freeze(s, c, &x, r))
+        return;
+    state_image_put(s, &x.image);
+    state_note_put(s, &x.note);
+    r->id = x.image.epoch;
+}
+
+/* V4. */
+static bool may_switch(struct meta_state *s, const struct meta_command *c, const struct pair *x,
+                       struct meta_result *r)
+{
+    struct map_snapshot t;
+
+    if ((x->note.frozen == 0 || x->image.epoch != c->image_epoch || x->image.size != c->size) &&
+        RULE(frozen_since))
+        meta_result_set(r, -ESTALE, "it was changed meanwhile");
+    else if (x->copy_note.copy_moment != 0 || x->image.pending != 0 ||
+             next_snapshot(s, x->image.id, x->copy_note.copy_since, &t))
+        meta_result_set(r, -ESTALE, "a snapshot of it was taken meanwhile");
+    else if (x->image.epoch == UINT32_MAX || x->copy.epoch == UINT32_MAX)
+        meta_result_set(r, -ENOSPC, "the image has had all of its epochs");
+    return r->code == 0 && apply_layers_may_go(s, &x->image, LAYERS_FROM_TRASH, r);
+}
+
+/* The copy has the same damage. The old warning stays until its time is over, for clones that have not moved. */
+static void copy_warning(struct meta_state *s, const char *kind, uint64_t from, uint64_t to)
+{
+    char name[META_NAME_MAX];
+    struct map_setting t, own;
+
+    snprintf(name, sizeof(name), "%s%llu", kind, (unsigned long long)from);
+    if (!state_setting_by_name(s, name, &t))
+        return;
+    snprintf(name, sizeof(name), "%s%llu", kind, (unsigned long long)to);
+    if (state_setting_by_name(s, name, &own) && own.until_ms > t.until_ms)
+        return;
+    apply_setting_put(s,
+                      &(struct meta_command){.name = name, .value = t.value, .until = t.until_ms});
+}
+
+void apply_convert_switch(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_volume volume;
+    struct pair x;
+
+    if (!pair_of_ticket(s, c, &x, r) || !may_switch(s, c, &x, r))
+        return;
+    name_twins(s, x.copy.id);
+    state_image_move_rules(s, x.image.id, x.copy.id);
+    copy_warning(s, META_LOSS_SETTING, x.image.id, x.copy.id);
+    copy_warning(s, META_DIFFERS_SETTING, x.image.root, x.copy.root);
+    image_drop(s, x.image.id);
+
+    /* All that was said of the image stays. Only where its data are is the copy's. */
+    struct map_image i = x.image;
+    thaw(&i, &x.note);
+    i.id = x.copy.id;
+    i.root = x.copy.root;
+    i.pool = x.copy.pool;
+    i.head = x.copy.head;
+    i.epoch = x.copy.epoch;
+    if (state_volume_get(s, i.volume, &volume)) {
+        i.epoch = 1 + (x.image.epoch > i.epoch ? x.image.epoch : i.epoch);
+        volume.image = i.id;
+        state_volume_put(s, &volume);
+    }
+    state_image_put(s, &i);
+    x.note.first_id = x.note.first_id != 0 ? x.note.first_id : x.image.id;
+    x.note.id = i.id;
+    x.note.copy = 0;
+    state_note_put(s, &x.note);
+    if (x.note.claims_count > 0) /* their gateways know it by its old number */
+        apply_claims_end(s, &x.note);
+    r->id = i.id;
+}
+
+/* ---- Pools ---- */
+
+void apply_convert_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    char name[META_NAME_MAX + sizeof(CONVERT_POOL_SUFFIX)];
+    struct meta_command create = *c;
+    struct map_pool from = {0}, to = {0};
+
+    if (!state_pool_get(s, c->pool, &from))
+        meta_result_set(r, -ENOENT, "there is no pool with number %u", c->pool);
+    else if (from.converts_to != 0 || from.converts_from != 0)
+        meta_result_set(r, -EBUSY, "pool %.64s is being converted already", from.name);
+    if (r->code != 0)
+        return;
+    snprintf(name, sizeof(name), "%s" CONVERT_POOL_SUFFIX, from.name);
+    create.name = name;
+    create.domain = from.domain;
+    create.class = from.class;
+    create.tags = from.tags;
+    apply_pool_create(s, &create, r);
+    if (r->code != 0 || !state_pool_get(s, (uint32_t)r->id, &to))
+        return;
+    from.converts_to = to.id;
+    to.converts_from = from.id;
+    state_pool_put(s, &from);
+    state_pool_put(s, &to);
+}
+
+/* Copies go, and images are as if none had been made. */
+static void drop_copies(struct meta_state *s, uint32_t pool)
+{
+    uint32_t count;
+    uint64_t *ids = state_images_in(s, pool, &count);
+    struct map_image i;
+    struct map_note note;
+
+    for (uint32_t n = 0; n < count; n++) {
+        if (state_image_get(s, ids[n], &i) && convert_is_copy(&i)) {
+            image_drop(s, i.id);
+            continue;
+        }
+        if (state_note_get(s, ids[n], &note) && (note.copy != 0 || note.frozen != 0)) {
+            thaw(&i, &note);
+            note.copy = 0;
+            state_image_put(s, &i);
+            state_note_put(s, &note);
+        }
+        drop_own_snapshots(s, ids[n], UINT32_MAX);
+    }
+    free(ids);
+}
+
+void apply_convert_data_is_lost(struct meta_state *s, uint32_t pool)
+{
+    struct map_pool p;
+
+    if (!state_pool_get(s, pool, &p) || p.converts_from == 0)
+        return;
+    drop_copies(s, p.converts_from);
+    drop_copies(s, p.id);
+}
+
+/* `from` is empty. What was set under the pool's name meanwhile counts. */
+static void pool_replace(struct meta_state *s, const struct map_pool *from, struct map_pool *to)
+{
+    if (convert_goes_forward(from, to)) {
+        memcpy(to->name, from->name, sizeof(to->name));
+        memcpy(to->class, from->class, sizeof(to->class));
+        memcpy(to->tags, from->tags, sizeof(to->tags));
+        to->domain = from->domain;
+        to->quota = from->quota;
+    }
+    to->converts_to = to->converts_from = 0;
+    apply_pool_drop(s, from);
+    state_pool_put(s, to);
+}
+
+/* What has moved already has to move back: the pools change their parts. */
+static void give_up(struct meta_state *s, struct map_pool *from, struct map_pool *to)
+{
+    drop_copies(s, from->id);
+    drop_copies(s, to->id);
+    if (state_images_of(s, to->id) == 0) {
+        pool_replace(s, to, from);
+        return;
+    }
+    from->converts_to = to->converts_from = 0;
+    from->converts_from = to->id;
+    to->converts_to = from->id;
+    state_pool_put(s, from);
+    state_pool_put(s, to);
+}
+
+void apply_convert_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_pool from = {0}, to = {0};
+
+    if (!state_pool_get(s, c->pool, &from) || !state_pool_get(s, from.converts_to, &to)) {
+        meta_result_set(r, -ENOENT, "the conversion has ended, or was given up");
+    } else if (c->lost && convert_goes_forward(&from, &to)) {
+        give_up(s, &from, &to);
+    } else if (state_images_of(s, from.id) > 0) {
+        meta_result_set(r, -EBUSY, "pool %.64s has got another image meanwhile", from.name);
+    } else {
+        drop_copies(s, to.id);
+        pool_replace(s, &from, &to);
+    }
+}

@@ -1,0 +1,115 @@
+/*
+ * The image of a copy that is left to the cluster (meta/copy.h) belongs to its job until it is complete: the state allows
+ * what the order needs next, and nothing else. So nothing that was changed from outside gets the name, which is kept free.
+ */
+
+#include <errno.h>
+
+#include "base/text.h"
+#include "meta/convert.h"
+#include "meta/copy.h"
+#include "meta/level.h"
+#include "meta/state/state_internal.h"
+
+static bool order_find(struct meta_state *s, const char *name, struct copy_order *out)
+{
+    char setting[COPY_SETTING_MAX];
+    struct map_setting t;
+
+    copy_setting_name(name, setting);
+    return s->cluster.feature_level >= META_LEVEL_SETTINGS &&
+           state_setting_by_name(s, setting, &t) && copy_order_read(&t, out);
+}
+
+static bool order_of(struct meta_state *s, const char *image, struct copy_order *out)
+{
+    char name[META_NAME_MAX];
+
+    return copy_final_name(image, name) && order_find(s, name, out) && copy_order_names(out, image);
+}
+
+static bool refuse(const struct map_image *i, struct meta_result *r)
+{
+    meta_result_set(r, -EINPROGRESS, "%.64s is a copy that is not complete yet", i->name);
+    return false;
+}
+
+bool apply_copy_spares(struct meta_state *s, const struct map_image *i, struct meta_result *r)
+{
+    struct copy_order o;
+
+    return !order_of(s, i->name, &o) || refuse(i, r);
+}
+
+bool apply_copy_spares_name(struct meta_state *s, const char *name, uint64_t image,
+                            struct meta_result *r)
+{
+    char unready[META_NAME_MAX];
+    struct copy_order o;
+    struct map_image i;
+
+    if (order_of(s, name, &o)) { /* J1: a job that is over would go on, with another image */
+        meta_result_set(r, -EINVAL, "%.64s is a name that only `image copy` gives", name);
+        return false;
+    }
+    if (!order_find(s, name, &o))
+        return true;
+    copy_unready_name(&o, unready);
+    if (!state_image_by_name(s, unready, &i) || i.id == image)
+        return true;
+    meta_result_set(r, -EINPROGRESS, "a copy named %.64s is being made", name);
+    return false;
+}
+
+/* Nothing keeps the name free between the making of the image and of its order. */
+bool apply_copy_allows_setting(struct meta_state *s, const struct meta_command *c,
+                               struct meta_result *r)
+{
+    struct map_setting t = {0};
+    struct copy_order o, before;
+    struct map_image i;
+
+    str_copy(t.name, sizeof(t.name), c->name);
+    str_copy(t.value, sizeof(t.value), c->value);
+    if (!copy_order_read(&t, &o) || (order_find(s, o.name, &before) && before.number == o.number) ||
+        !state_image_by_name(s, o.name, &i))
+        return true;
+    meta_result_set(r, -EEXIST, "there is an image named %.64s already", o.name);
+    return false;
+}
+
+static bool may_be_named(const struct copy_order *o, const char *name)
+{
+    char dropped[META_NAME_MAX];
+
+    copy_dropped_name(o, dropped);
+    return strcmp(name, dropped) == 0 || (copy_is_complete(o) && strcmp(name, o->name) == 0);
+}
+
+bool apply_copy_allows_change(struct meta_state *s, const struct map_image *i,
+                              const struct meta_command *c, struct meta_result *r)
+{
+    struct map_snapshot moment;
+    struct copy_order o;
+
+    if (!order_of(s, i->name, &o))
+        return true;
+    if (c->name[0] != '\0' && !may_be_named(&o, c->name))
+        return refuse(i, r);
+    return c->size == 0 || (state_snapshot_get(s, o.moment, &moment) && c->size == moment.size) ||
+           refuse(i, r);
+}
+
+/* J4. The pool of the copy may be converted meanwhile. */
+bool apply_copy_allows_snapshot(struct meta_state *s, const struct map_image *i, const char *name,
+                                struct meta_result *r)
+{
+    struct map_snapshot moment;
+    struct copy_order o;
+
+    if (!order_of(s, i->name, &o) || convert_owns_snapshot(name))
+        return true;
+    return (o.with_snapshots && state_snapshot_get(s, o.moment, &moment) && o.done >= moment.size &&
+            strcmp(name, moment.name) == 0) ||
+           refuse(i, r);
+}

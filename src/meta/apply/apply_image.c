@@ -1,0 +1,385 @@
+/* Commands about images: block devices, and the data of volumes. */
+
+#include <errno.h>
+
+#include "base/text.h"
+#include "meta/level.h"
+#include "meta/state/state_internal.h"
+
+static const uint64_t image_size_max = 1ull << 60;
+
+static bool image_pool(struct meta_state *s, const struct meta_command *c, struct map_pool *p,
+                       struct meta_result *r)
+{
+    bool found = c->pool == 0 ? state_pool_by_name(s, "default", p) : state_pool_get(s, c->pool, p);
+
+    if (!found && c->pool == 0)
+        meta_result_set(r, -ENOENT,
+                        "there is no pool named default yet: name another, or see why "
+                        "with `skerry status`");
+    else if (!found)
+        meta_result_set(r, -ENOENT, "there is no pool with number %u", c->pool);
+    return found;
+}
+
+bool apply_has_numbers(struct meta_state *s, uint64_t count, struct meta_result *r)
+{
+    if (s->cluster.image_last + count <= UINT32_MAX)
+        return true;
+    meta_result_set(r, -ENOSPC, "the cluster has given out all numbers for images and layers");
+    return false;
+}
+
+/* Release 0.1 counted the numbers that were ever given, and its replicas may be among us. */
+static bool image_has_room(struct meta_state *s, struct meta_result *r)
+{
+    if (s->cluster.image_last < META_IMAGES_MAX)
+        return true;
+    if (s->cluster.feature_level < META_LEVEL_PENS) {
+        meta_result_set(r, -ENOSPC, "a cluster gives out at most %d image numbers",
+                        META_IMAGES_MAX);
+        return false;
+    }
+    if (!apply_has_numbers(s, 1, r))
+        return false;
+    if (state_count(s, META_TABLE_IMAGE) < META_IMAGES_MAX)
+        return true;
+    meta_result_set(r, -ENOSPC, "a cluster has at most %d images and volumes", META_IMAGES_MAX);
+    return false;
+}
+
+bool apply_image_make(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                      struct meta_result *r)
+{
+    struct map_pool p;
+
+    if (!image_pool(s, c, &p, r))
+        return false;
+    if (!image_has_room(s, r))
+        return false;
+    i->id = ++s->cluster.image_last;
+    i->root = i->id;
+    i->pool = p.id;
+    i->epoch = 1;
+    state_image_put(s, i);
+    state_cluster_changed(s);
+    return true;
+}
+
+bool apply_image_named(struct meta_state *s, const char *name, struct map_image *i,
+                       struct meta_result *r)
+{
+    if (state_image_by_name(s, name, i) && map_image_is_device(i))
+        return true;
+    meta_result_set(r, -ENOENT, "there is no image named %.64s", name);
+    return false;
+}
+
+bool apply_image_may_be_named(struct meta_state *s, const char *name, uint64_t image,
+                              struct meta_result *r)
+{
+    struct map_image other;
+
+    if (!name_is_valid(name))
+        meta_result_set(r, -EINVAL, "not a valid name for an image");
+    else if (state_image_by_name(s, name, &other) && other.id != image)
+        meta_result_set(r, -EEXIST, "there is an image named %.64s already", name);
+    return r->code == 0 && apply_copy_spares_name(s, name, image, r);
+}
+
+void apply_image_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_image i;
+
+    if (!name_is_valid(c->name)) {
+        meta_result_set(r, -EINVAL, "not a valid name for an image");
+        return;
+    }
+    if (c->size == 0 || c->size > image_size_max) {
+        meta_result_set(r, -EINVAL, "an image has 1 byte to 1 EiB");
+        return;
+    }
+    if (!apply_image_may_be_named(s, c->name, 0, r))
+        return;
+    memset(&i, 0, sizeof(i));
+    str_copy(i.name, sizeof(i.name), c->name);
+    i.size = c->size;
+    i.many_writers = c->many_writers;
+    i.one_host = (c->set & META_IMAGE_ONE_HOST) != 0;
+    if (apply_image_make(s, c, &i, r))
+        r->id = i.id;
+}
+
+bool apply_image_begin_anew(struct map_image *i, struct meta_result *r)
+{
+    if (i->pen_since == 0)
+        i->pen_since = i->epoch;
+    i->pen = 0;
+    return apply_image_next_epoch(i, r);
+}
+
+static void image_may_shrink(const struct map_image *i, const struct meta_command *c,
+                             struct meta_result *r)
+{
+    if (i->is_protected)
+        meta_result_set(r, -EBUSY, "%.64s is protected", i->name);
+    else if (!c->lost)
+        meta_result_set(r, -EINVAL,
+                        "%.64s has %llu bytes: with --shrink, those behind %llu are lost", i->name,
+                        (unsigned long long)i->size, (unsigned long long)c->size);
+    else if (i->many_writers)
+        meta_result_set(r, -EINVAL, "%.64s has many writers: change that first", i->name);
+    else if (i->read_only || i->pending != 0)
+        meta_result_set(r, -EBUSY, "%.64s %s", i->name,
+                        i->read_only ? "is read-only" : "has a snapshot taken now");
+}
+
+bool apply_image_has_no_tail(struct meta_state *s, const struct map_image *i, struct meta_result *r)
+{
+    struct map_note n;
+
+    if (state_note_get(s, i->id, &n) && n.tail != 0)
+        meta_result_set(r, -EBUSY, "%.64s was cut, and what it lost is still being deleted",
+                        i->name);
+    return r->code == 0;
+}
+
+static void image_may_change(struct meta_state *s, const struct map_image *i,
+                             const struct meta_command *c, struct meta_result *r)
+{
+    if (c->was[0] != '\0' && strcmp(c->was, i->name) != 0) {
+        meta_result_set(r, -ENOENT, "%.64s has got another name meanwhile", c->was);
+        return;
+    }
+    if ((c->name[0] != '\0' && !apply_image_may_be_named(s, c->name, i->id, r)) ||
+        !apply_copy_allows_change(s, i, c, r))
+        return;
+    if (c->size > image_size_max)
+        meta_result_set(r, -EINVAL, "an image has 1 byte to 1 EiB");
+    else if (c->size != 0 && c->size < i->size)
+        image_may_shrink(i, c, r);
+    else if (c->size == i->size)
+        meta_result_set(r, -EINVAL, "%.64s has this size already", i->name);
+    else if (c->size != 0)
+        apply_image_has_no_tail(s, i, r);
+}
+
+/* Its clients see the new size when they connect again. If it is smaller, those that write have to:
+ * nobody writes behind the end from then on. */
+void apply_image_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_image i;
+    struct map_note n;
+
+    if (!state_image_get(s, c->image, &i) || !map_image_is_device(&i)) {
+        meta_result_set(r, -ENOENT, "there is no image with number %llu",
+                        (unsigned long long)c->image);
+        return;
+    }
+    image_may_change(s, &i, c, r);
+    if (r->code != 0)
+        return;
+    if (c->name[0] != '\0') {
+        memset(i.name, 0, sizeof(i.name));
+        str_copy(i.name, sizeof(i.name), c->name);
+    }
+    if (c->size != 0 && c->size < i.size) {
+        if (!apply_image_begin_anew(&i, r))
+            return;
+        state_note_get(s, i.id, &n);
+        n.tail = n.tail > i.size ? n.tail : i.size;
+        n.cut_epoch = i.epoch;
+        state_note_put(s, &n);
+    }
+    i.size = c->size != 0 ? c->size : i.size;
+    state_image_put(s, &i);
+    r->id = i.id;
+}
+
+void apply_image_cut(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_note n;
+
+    if (!state_note_get(s, c->image, &n) || n.tail == 0 || n.cut_epoch != c->image_epoch) {
+        meta_result_set(r, -ESTALE, "image %llu was not cut in its epoch %u, or that is done",
+                        (unsigned long long)c->image, c->image_epoch);
+        return;
+    }
+    n.tail = 0;
+    n.cut_epoch = 0;
+    state_note_put(s, &n);
+    r->id = n.id;
+}
+
+/* It is the one that somebody asked for: a late command spares a new image of that name. */
+bool apply_image_may_go(const struct meta_command *c, const struct map_image *i,
+                        struct meta_result *r)
+{
+    if (i->is_protected)
+        meta_result_set(r, -EBUSY, "%.64s is protected", i->name);
+    if (c->image != 0 && c->image != i->id)
+        meta_result_set(r, -ENOENT, "the image named %.64s was deleted, and there is a new one",
+                        c->name);
+    return r->code == 0;
+}
+
+void apply_image_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_image i;
+
+    if (!apply_image_named(s, c->name, &i, r))
+        return;
+    if (!apply_image_may_go(c, &i, r))
+        return;
+    if (s->cluster.feature_level >= META_LEVEL_LAYERS &&
+        !apply_layers_may_go(s, &i, LAYERS_FOR_GOOD, r))
+        return;
+    apply_image_drop(s, i.id);
+    r->id = i.id;
+}
+
+/* ---- Image epochs (R11) ---- */
+
+/* By compare-and-set: of two who want to follow the same owner, one does. */
+static bool image_in_epoch(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                           struct meta_result *r)
+{
+    if (!state_image_get(s, c->image, i))
+        meta_result_set(r, -ENOENT, "there is no image with number %llu",
+                        (unsigned long long)c->image);
+    else if (i->epoch != c->image_epoch)
+        meta_result_set(r, -ESTALE, "the image's epoch is %u, not %u", i->epoch, c->image_epoch);
+    return r->code == 0;
+}
+
+bool apply_image_next_epoch(struct map_image *i, struct meta_result *r)
+{
+    if (i->epoch == UINT32_MAX) {
+        meta_result_set(r, -ENOSPC, "the image has had all of its epochs");
+        return false;
+    }
+    i->epoch++;
+    return true;
+}
+
+void apply_image_fence(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_image i;
+
+    if (!image_in_epoch(s, c, &i, r) || !apply_image_next_epoch(&i, r))
+        return;
+    i.pen = 0;
+    i.pen_since = 0;
+    state_image_put(s, &i);
+    r->id = i.epoch;
+}
+
+/* R15. */
+void apply_image_pen(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct state_client client;
+    struct map_image i;
+
+    if (!image_in_epoch(s, c, &i, r))
+        return;
+    if (i.volume != 0 || i.many_writers) {
+        meta_result_set(r, -EINVAL, "the image has no pen");
+        return;
+    }
+    if (!state_client_get(s, c->client, &client)) {
+        meta_result_set(r, -EPERM, "there is no client %llu", (unsigned long long)c->client);
+        return;
+    }
+    if (i.pen_since == 0)
+        i.pen_since = i.epoch;
+    if (!apply_image_next_epoch(&i, r))
+        return;
+    i.pen = c->client;
+    state_image_put(s, &i);
+    r->id = i.epoch;
+}
+
+/* One writer again, or one host: whoever has written meanwhile begins anew, as if the pen had been
+ * taken. */
+static bool image_set_writers(struct map_image *i, uint32_t set, struct meta_result *r)
+{
+    bool many = (set & META_IMAGE_MANY_WRITERS) != 0, one_host = (set & META_IMAGE_ONE_HOST) != 0;
+
+    if (i->many_writers == many && i->one_host == one_host)
+        return true;
+    if ((i->many_writers || one_host) && !apply_image_begin_anew(i, r))
+        return false;
+    if (many)
+        i->pen = 0;
+    i->many_writers = many;
+    i->one_host = one_host;
+    return true;
+}
+
+static bool image_set_note(const struct meta_command *c, struct map_note *n, struct meta_result *r)
+{
+    if (strcmp(c->tags, META_TEXT_KEPT) != 0)
+        memset(n->labels, 0, sizeof(n->labels));
+    if (strcmp(c->value, META_TEXT_KEPT) != 0)
+        memset(n->description, 0, sizeof(n->description));
+    if (strcmp(c->tags, META_TEXT_KEPT) != 0 && !map_labels_parse(c->tags, n->labels))
+        meta_result_set(r, -EINVAL, "labels are words like team=web, with commas between them");
+    else if (strcmp(c->value, META_TEXT_KEPT) != 0 &&
+             !str_copy(n->description, sizeof(n->description), c->value))
+        meta_result_set(r, -EINVAL, "a description has at most %d bytes", META_NAME_MAX - 1);
+    n->iops = c->iops != META_KEPT ? c->iops : n->iops;
+    n->rate = c->rate != META_QUOTA_KEPT ? c->rate : n->rate;
+    n->burst_s = c->burst != META_KEPT ? c->burst : n->burst_s;
+    n->every_s = c->every != META_KEPT ? c->every : n->every_s;
+    n->keep = c->keep != META_KEPT ? c->keep : n->keep;
+    if (n->every_s != 0 && n->keep == 0)
+        meta_result_set(r, -EINVAL, "of snapshots that are taken by themselves, keep at least one");
+    return r->code == 0;
+}
+
+/* Of a volume's data, only the schedule for snapshots can be set. */
+static bool image_may_be_set(struct meta_state *s, const struct meta_command *c,
+                             struct map_image *i, struct meta_result *r)
+{
+    if (!apply_image_subject(s, c->name, i))
+        meta_result_set(r, -ENOENT, "there is no image named %.80s", c->name);
+    else if (i->volume != 0 && ((c->set | c->clear) != 0 || strcmp(c->tags, META_TEXT_KEPT) != 0 ||
+                                strcmp(c->value, META_TEXT_KEPT) != 0 || c->iops != META_KEPT ||
+                                c->rate != META_QUOTA_KEPT || c->burst != META_KEPT))
+        meta_result_set(r, -EINVAL, "of a volume, only the schedule for snapshots can be set");
+    return r->code == 0 && apply_copy_spares(s, i, r);
+}
+
+void apply_image_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const uint32_t changed = c->set | c->clear;
+    struct map_image i;
+    struct map_note n;
+
+    if (!image_may_be_set(s, c, &i, r))
+        return;
+    /* Deleting a tail takes the pen, and writes (volume/cut.c). */
+    if ((c->set & (META_IMAGE_READ_ONLY | META_IMAGE_MANY_WRITERS)) != 0 &&
+        !apply_image_has_no_tail(s, &i, r))
+        return;
+    state_note_get(s, i.id, &n);
+    if (!image_set_note(c, &n, r))
+        return;
+    const bool was_for_one_host = i.one_host;
+    if ((changed & META_IMAGE_MANY_WRITERS) != 0 && !image_set_writers(&i, c->set, r))
+        return;
+    /* Claims would keep other hosts out for as long as their connections last. */
+    if (was_for_one_host && !i.one_host && n.claims_count > 0)
+        apply_claims_end(s, &n);
+    if ((changed & META_IMAGE_READ_ONLY) != 0) {
+        i.read_only = (c->set & META_IMAGE_READ_ONLY) != 0;
+        n.frozen = 0; /* a conversion can no longer count on it (apply_convert.c, V4) */
+    }
+    if ((changed & META_IMAGE_PROTECTED) != 0)
+        i.is_protected = (c->set & META_IMAGE_PROTECTED) != 0;
+    if ((changed & META_IMAGE_WRITES_BACK) != 0)
+        n.writes_back = (c->set & META_IMAGE_WRITES_BACK) != 0;
+    r->id = i.id;
+    state_image_put(s, &i);
+    state_note_put(s, &n);
+}

@@ -1,0 +1,507 @@
+/*
+ * Commands about snapshots, clones, and the layers behind them (osd/layers/layers.c).
+ *
+ * A snapshot freezes the image's newest layer, its *head*, and puts an empty one on top. A clone is
+ * an image whose head lies on a snapshot's layer. So all layers of a root are a tree.
+ *
+ * A layer that no snapshot names and no image writes to has no reason of its own to be there. With no
+ * layer on top it goes; with one, the two become one (it *folds*: osd/layers/fold.c); with more it stays.
+ * apply_layers_tidy() decides this after each change, so snapshots and images may go in any order.
+ */
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/mutant.h"
+#include "base/text.h"
+#include "meta/convert.h"
+#include "meta/state/state_internal.h"
+
+/* ---- The tree of one root ---- */
+
+bool apply_layer_is_named(struct meta_state *s, uint64_t root, uint32_t number)
+{
+    struct map_image i;
+
+    if (state_snapshots_of(s, root, number) > 0)
+        return true;
+    if (number == 0)
+        return state_image_get(s, root, &i) && i.head == 0;
+    struct map_layer l;
+    return state_layer_get(s, number, &l) && l.image != 0;
+}
+
+/* Of a fold, below or on top. */
+static bool layer_is_folding(struct meta_state *s, uint64_t root, uint32_t number)
+{
+    struct map_layer l;
+    uint32_t count;
+
+    if (number != 0 && state_layer_get(s, number, &l) && l.folds)
+        return true;
+    uint64_t *above = state_layers_on(s, root, number, &count);
+    bool folds = false;
+    for (uint32_t i = 0; i < count && !folds; i++)
+        folds = state_layer_get(s, (uint32_t)above[i], &l) && l.folds;
+    free(above);
+    return folds;
+}
+
+/* True: it is gone, and its parent may have nothing to do any more. A child that gets what it lacks
+ * (apply_flatten.c) will not need this one. */
+static bool layer_tidy(struct meta_state *s, uint64_t root, uint32_t number)
+{
+    struct map_layer child;
+    uint32_t count;
+
+    if (apply_layer_is_named(s, root, number))
+        return false;
+    uint64_t *above = state_layers_on(s, root, number, &count);
+    bool is_over = count == 0 && number != 0;
+    if (is_over) {
+        state_layer_delete(s, number);
+    } else if ((count == 1 || (count > 1 && MUTANT(fold_of_two))) &&
+               state_layer_get(s, (uint32_t)above[0], &child) && child.flattens == 0 &&
+               ((!layer_is_folding(s, root, number) && !layer_is_folding(s, root, child.id)) ||
+                MUTANT(folds_meet))) {
+        child.folds = true;
+        state_layer_put(s, &child);
+    }
+    free(above);
+    return is_over;
+}
+
+/* One of them has changed. What that means for others goes downwards: a layer is needed by those
+ * above. */
+void apply_layers_tidy(struct meta_state *s, uint64_t root, uint32_t number)
+{
+    struct map_layer l = {0};
+
+    for (bool more = true; more; number = l.parent) {
+        l.parent = 0;
+        if (number != 0 && !state_layer_get(s, number, &l))
+            return;
+        more = layer_tidy(s, root, number);
+    }
+}
+
+/* A new, empty head on top of a layer. */
+static bool layer_begin(struct meta_state *s, struct map_image *i, uint32_t parent,
+                        struct meta_result *r)
+{
+    if (!apply_has_numbers(s, 1, r))
+        return false;
+    struct map_layer l = {.id = (uint32_t)++s->cluster.image_last,
+                          .root = i->root,
+                          .parent = parent,
+                          .image = i->id,
+                          .pool = i->pool,
+                          .is_volume = i->volume != 0};
+    state_cluster_changed(s);
+    state_layer_put(s, &l);
+    i->head = l.id;
+    return true;
+}
+
+/* Nobody writes to it any more. */
+static void layer_freeze(struct meta_state *s, uint32_t number)
+{
+    struct map_layer l;
+
+    if (number != 0 && state_layer_get(s, number, &l)) {
+        l.image = 0;
+        state_layer_put(s, &l);
+    }
+}
+
+/* ---- Snapshots ---- */
+
+const char *apply_image_title(struct meta_state *s, const struct map_image *i, struct map_volume *v)
+{
+    return i->volume != 0 && state_volume_get(s, i->volume, v) ? v->name : i->name;
+}
+
+/* A conversion deletes all that are named as its own. So only it has such, and none comes too late for that. */
+static bool snapshot_may_be_named(struct meta_state *s, const char *name, const struct map_image *i,
+                                  struct meta_result *r)
+{
+    struct map_pool pool;
+
+    if (convert_owns_snapshot(name) &&
+        (!state_pool_get(s, i->pool, &pool) || pool.converts_to == 0))
+        meta_result_set(r, -EINVAL, "%.64s is a name that only `pool convert` gives", name);
+    return r->code == 0;
+}
+
+static bool snapshot_may_begin(struct meta_state *s, const char *name, const struct map_image *i,
+                               struct meta_result *r)
+{
+    struct map_snapshot t;
+    struct map_volume v;
+
+    if (i->pending != 0)
+        meta_result_set(r, -EBUSY, "a snapshot of %.64s is being taken already",
+                        apply_image_title(s, i, &v));
+    else if (!apply_image_has_no_tail(s, i, r) || !snapshot_may_be_named(s, name, i, r))
+        return false;
+    else if (state_snapshot_by_name(s, i->id, name, &t))
+        meta_result_set(r, -EEXIST, "%.64s has a snapshot named %.64s already",
+                        apply_image_title(s, i, &v), name);
+    return r->code == 0 && apply_copy_allows_snapshot(s, i, name, r);
+}
+
+bool apply_image_subject(struct meta_state *s, const char *name, struct map_image *i)
+{
+    const size_t prefix = strlen(MAP_VOLUME_PREFIX);
+    struct map_volume v;
+
+    if (strncmp(name, MAP_VOLUME_PREFIX, prefix) == 0)
+        return state_volume_by_name(s, name + prefix, &v) && state_image_get(s, v.image, i);
+    return state_image_by_name(s, name, i) && map_image_is_device(i);
+}
+
+/* The images that `list` names, one a line: each to `each`, until that says no. */
+static void images_each(struct meta_state *s, const char *list, struct meta_result *r,
+                        void (*each)(struct meta_state *s, const struct meta_command *c,
+                                     struct map_image *i, struct meta_result *r),
+                        const struct meta_command *c)
+{
+    char name[MAP_SUBJECT_MAX];
+    struct map_image i;
+
+    while (*list != '\0' && r->code == 0) {
+        size_t len = strcspn(list, "\n");
+        if (len >= sizeof(name)) {
+            meta_result_set(r, -EINVAL, "not a valid name for an image");
+            return;
+        }
+        memcpy(name, list, len);
+        name[len] = '\0';
+        list += len + (list[len] == '\n');
+        if (!apply_image_subject(s, name, &i))
+            meta_result_set(r, -ENOENT, "there is no image named %.80s", name);
+        else
+            each(s, c, &i, r);
+    }
+}
+
+static void snapshot_admit(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                           struct meta_result *r)
+{
+    snapshot_may_begin(s, c->name, i, r);
+}
+
+static void snapshot_set_pending(struct meta_state *s, const struct meta_command *c,
+                                 struct map_image *i, struct meta_result *r)
+{
+    (void)c;
+    (void)r;
+    i->pending = (uint32_t)s->cluster.image_last;
+    state_image_put(s, i);
+}
+
+/* Its number is the attempt's (L2): what is answered to an earlier one counts for nothing. */
+void apply_snapshot_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    if (!name_is_valid(c->name))
+        meta_result_set(r, -EINVAL, "not a valid name for a snapshot");
+    else if (c->value[0] == '\0')
+        meta_result_set(r, -EINVAL, "no image is named");
+    else if (state_count(s, META_TABLE_SNAPSHOT) >= META_SNAPSHOTS_MAX)
+        meta_result_set(
+            r, -ENOSPC,
+            "a cluster has at most %d snapshots, with those in the trash (skerry trash purge)",
+            META_SNAPSHOTS_MAX);
+    else
+        apply_has_numbers(s, 1, r);
+    images_each(s, c->value, r, snapshot_admit, c);
+    if (r->code != 0)
+        return;
+    r->id = ++s->cluster.image_last;
+    state_cluster_changed(s);
+    images_each(s, c->value, r, snapshot_set_pending, c);
+}
+
+bool apply_snapshot_take(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                         struct meta_result *r)
+{
+    struct map_snapshot t = {.id = (uint32_t)++s->cluster.image_last,
+                             .image = i->id,
+                             .root = i->root,
+                             .layer = i->head,
+                             .size = i->size,
+                             .made_ms = c->time_ms,
+                             .is_scheduled = c->by[0] != '\0'};
+
+    str_copy(t.name, sizeof(t.name), c->name);
+    layer_freeze(s, i->head);
+    if (!layer_begin(s, i, i->head, r))
+        return false;
+    state_snapshot_put(s, &t);
+    return true;
+}
+
+/* Of all images of the attempt, or of none (L2). */
+void apply_snapshot_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    uint32_t count;
+    uint64_t attempt = MUTANT(any_attempt_ends) ? s->cluster.image_last : c->image;
+    uint64_t *ids = state_images_pending(s, attempt, &count);
+    struct map_image i;
+
+    if (count == 0)
+        meta_result_set(r, -ESTALE, "the snapshot was given up: try again");
+    else if (!c->lost)
+        apply_has_numbers(s, 2 * (uint64_t)count, r);
+    for (uint32_t n = 0; n < count && r->code == 0 && !c->lost; n++) {
+        if (state_image_get(s, ids[n], &i))
+            snapshot_may_be_named(s, c->name, &i, r);
+    }
+    for (uint32_t n = 0; n < count && r->code == 0; n++) {
+        if (!state_image_get(s, ids[n], &i))
+            continue;
+        if (!c->lost && !apply_snapshot_take(s, c, &i, r))
+            break;
+        i.pending = 0;
+        state_image_put(s, &i);
+    }
+    free(ids);
+}
+
+/* Whoever asks may have looked the name up in an old map. */
+static bool image_has_its_name(const struct meta_command *c, const struct map_image *i,
+                               struct meta_result *r)
+{
+    if (c->was != NULL && c->was[0] != '\0' && strcmp(c->was, i->name) != 0)
+        meta_result_set(r, -ENOENT, "the image that was named %.64s has another name now", c->was);
+    return r->code == 0;
+}
+
+void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
+                           struct meta_result *r)
+{
+    struct map_snapshot t;
+    struct map_image i;
+
+    if (c->image > UINT32_MAX || !state_snapshot_get(s, (uint32_t)c->image, &t)) {
+        meta_result_set(r, -ENOENT, "there is no snapshot with number %llu",
+                        (unsigned long long)c->image);
+        return;
+    }
+    if (!convert_owns_snapshot(t.name) && state_image_get(s, t.image, &i) &&
+        (!image_has_its_name(c, &i, r) || !apply_copy_spares(s, &i, r)))
+        return;
+    state_snapshot_delete(s, t.id);
+    apply_layers_tidy(s, t.root, t.layer);
+    r->id = t.id;
+}
+
+/* ---- Images on snapshots ---- */
+
+static bool snapshot_named(struct meta_state *s, const struct meta_command *c,
+                           struct map_snapshot *t, struct map_image *i, struct meta_result *r)
+{
+    if (c->image > UINT32_MAX || !state_snapshot_get(s, (uint32_t)c->image, t) ||
+        !state_image_get(s, t->image, i))
+        meta_result_set(r, -ENOENT, "there is no snapshot with number %llu",
+                        (unsigned long long)c->image);
+    return r->code == 0 && image_has_its_name(c, i, r) && apply_copy_spares(s, i, r);
+}
+
+bool apply_image_make_on(struct meta_state *s, const struct map_snapshot *t, struct map_image *i,
+                         struct meta_result *r)
+{
+    struct map_image from = {0};
+
+    if (!apply_has_numbers(s, 2, r)) /* the image, and its layer */
+        return false;
+    state_image_get(s, t->image, &from);
+    i->size = t->size;
+    if (!apply_image_make(s, &(struct meta_command){.pool = from.pool}, i, r))
+        return false;
+    i->root = t->root;
+    if (!layer_begin(s, i, t->layer, r))
+        return false;
+    state_image_put(s, i);
+    return true;
+}
+
+/* A volume, if the snapshot is of one. */
+void apply_image_clone(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_snapshot t = {0};
+    struct map_image from = {0}, i = {0};
+
+    if (!snapshot_named(s, c, &t, &from, r))
+        return;
+    if (from.volume != 0) {
+        apply_volume_clone(s, c, &t, from.volume, r);
+        return;
+    }
+    if (!apply_image_may_be_named(s, c->name, 0, r))
+        return;
+    memset(&i, 0, sizeof(i));
+    str_copy(i.name, sizeof(i.name), c->name);
+    if (apply_image_make_on(s, &t, &i, r))
+        r->id = i.id;
+}
+
+/* Clients of files keep numbers of files that began later, and these would be given out again. */
+static bool image_may_roll_back(struct meta_state *s, const struct map_image *i,
+                                struct meta_result *r)
+{
+    struct map_volume v;
+
+    if (i->is_protected)
+        meta_result_set(r, -EBUSY, "%.64s is protected", i->name);
+    else if (i->pending != 0)
+        meta_result_set(r, -EBUSY, "a snapshot of %.64s is being taken",
+                        apply_image_title(s, i, &v));
+    else if (i->read_only)
+        meta_result_set(r, -EBUSY, "%.64s is read-only", i->name);
+    else if (i->epoch == UINT32_MAX)
+        meta_result_set(r, -ENOSPC, "the image has had all of its epochs");
+    else if (state_volume_get(s, i->volume, &v) && v.image == i->id && v.kind == MAP_VOLUME_FILES)
+        meta_result_set(r, -EINVAL,
+                        "clients may have files of %.64s open that began later: clone the snapshot "
+                        "to a new volume instead",
+                        v.name);
+    return r->code == 0;
+}
+
+/* Whoever asks then fences the epoch that begins: what was under way before is over after that (L4). */
+void apply_image_rollback(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_snapshot t = {0};
+    struct map_image i = {0};
+    struct map_note n;
+
+    if (!snapshot_named(s, c, &t, &i, r) || !image_may_roll_back(s, &i, r) ||
+        !apply_has_numbers(s, 1, r))
+        return;
+    uint32_t before = i.head;
+    layer_freeze(s, before);
+    if (!layer_begin(s, &i, t.layer, r))
+        return;
+    i.size = t.size;
+    i.epoch += RULE(rollback_epoch);
+    i.pen = 0;
+    i.pen_since = 0;
+    state_image_put(s, &i);
+    state_note_get(s, i.id, &n);
+    n.tail = 0; /* a snapshot has nothing behind its end */
+    n.rolled_epoch = i.volume != 0 ? i.epoch : 0;
+    state_note_put(s, &n);
+    apply_layers_tidy(s, i.root, before);
+    r->id = i.epoch;
+}
+
+/* ---- Folds ---- */
+
+/* All of it is in the layer below now, which takes its place. */
+void apply_layer_folded(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_layer l = {0}, other;
+    struct map_snapshot t;
+    struct map_image i;
+    uint32_t count;
+
+    if (c->image > UINT32_MAX || !state_layer_get(s, (uint32_t)c->image, &l) || !l.folds) {
+        meta_result_set(r, -ESTALE, "layer %llu does not fold", (unsigned long long)c->image);
+        return;
+    }
+    uint64_t *above = state_layers_on(s, l.root, l.id, &count);
+    for (uint32_t n = 0; n < count; n++) {
+        if (state_layer_get(s, (uint32_t)above[n], &other)) {
+            other.parent = l.parent;
+            state_layer_put(s, &other);
+        }
+    }
+    free(above);
+    if (state_snapshot_by_layer(s, l.id, &t)) {
+        t.layer = l.parent;
+        state_snapshot_put(s, &t);
+    }
+    if (l.image != 0 && state_image_get(s, l.image, &i)) {
+        i.head = l.parent;
+        state_image_put(s, &i);
+        if (l.parent != 0 && state_layer_get(s, l.parent, &other)) {
+            other.image = l.image;
+            state_layer_put(s, &other);
+        }
+    }
+    state_layer_delete(s, l.id);
+    apply_layers_tidy(s, l.root, l.parent);
+    /* Those next to it have waited for the end of this fold. */
+    if (l.parent != 0 && state_layer_get(s, l.parent, &other))
+        apply_layers_tidy(s, l.root, other.parent);
+}
+
+/* ---- Images that go ---- */
+
+/* Down to the first one, which goes with the image that it was made for. */
+static bool layer_needs_first(struct meta_state *s, struct map_layer l)
+{
+    while (l.parent != 0 && l.parent != MAP_NO_LAYER && state_layer_get(s, l.parent, &l))
+        ;
+    return l.parent == 0;
+}
+
+/* An image that is still there, or in the trash, lies on what this one has. */
+static void say_clone(struct meta_state *s, const struct map_image *clone, const char *name,
+                      enum apply_layers_go where, struct meta_result *r)
+{
+    struct map_trashed t;
+    struct map_volume v;
+
+    if (!state_trashed_get(s, clone->id, &t))
+        meta_result_set(r, -EBUSY, "%.64s began as a clone of %.64s, and is still there",
+                        apply_image_title(s, clone, &v), name);
+    else if (where != LAYERS_TO_TRASH)
+        meta_result_set(r, -EBUSY, "%.64s, in the trash, began as a clone of %.64s: purge it first",
+                        t.name, name);
+}
+
+bool apply_layers_may_go(struct meta_state *s, const struct map_image *i,
+                         enum apply_layers_go where, struct meta_result *r)
+{
+    uint32_t count;
+    uint64_t *ids = state_layers_of(s, i->id, &count);
+    struct map_volume own;
+    struct map_image clone;
+    struct map_layer l;
+
+    if (where == LAYERS_FOR_GOOD && state_snapshots_of_image(s, i->id) > 0)
+        meta_result_set(r, -EBUSY, "%.64s has snapshots: delete them first",
+                        apply_image_title(s, i, &own));
+    for (uint32_t n = 0; n < count && r->code == 0; n++) {
+        if (state_layer_get(s, (uint32_t)ids[n], &l) && l.image != 0 && l.image != i->id &&
+            layer_needs_first(s, l) && state_image_get(s, l.image, &clone))
+            say_clone(s, &clone, apply_image_title(s, i, &own), where, r);
+    }
+    free(ids);
+    return r->code == 0;
+}
+
+/* What only the image had goes with it: also the layers of its snapshots, which may be on other
+ * branches than its head since a rollback. */
+void apply_layers_of_deleted(struct meta_state *s, const struct map_image *i)
+{
+    uint32_t count;
+
+    if (i->head == 0) /* it never had a snapshot */
+        return;
+    uint64_t *ids = state_snapshots_list(s, i->id, &count);
+    for (uint32_t n = 0; n < count; n++) {
+        struct map_snapshot t = {0};
+        state_snapshot_get(s, (uint32_t)ids[n], &t);
+        state_snapshot_delete(s, t.id);
+        ids[n] = t.layer;
+    }
+    apply_flatten_end(s, i);
+    layer_freeze(s, i->head);
+    apply_layers_tidy(s, i->root, i->head);
+    for (uint32_t n = count; n > 0; n--)
+        apply_layers_tidy(s, i->root, (uint32_t)ids[n - 1]);
+    free(ids);
+}

@@ -1,0 +1,395 @@
+/*
+ * Commands about who gets less data, and who leaves the cluster: OSDs, and nodes without any.
+ *
+ * An OSD leaves when nothing depends on it: no PG is on it, is to be on it, or lacks a copy for
+ * which it might have to stand in. One that is lost leaves at any rate. Where another member of S is
+ * left, that has every acknowledged write. Where none is, the PG goes on with an older copy or with
+ * nothing, and somebody has been told what that costs.
+ */
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/text.h"
+#include "meta/state/state_internal.h"
+
+static bool osd_find(struct meta_state *s, uint32_t osd, struct map_osd *o, struct meta_result *r)
+{
+    if (state_osd_get(s, osd, o))
+        return true;
+    meta_result_set(r, -ENOENT, "there is no osd.%u", osd);
+    return false;
+}
+
+static bool node_find(struct meta_state *s, uint32_t node, struct state_node *n,
+                      struct meta_result *r)
+{
+    if (state_node_get(s, node, n))
+        return true;
+    meta_result_set(r, -ENOENT, "there is no node.%u", node);
+    return false;
+}
+
+/* ---- Less data, and what kind of disk it is ---- */
+
+void apply_osd_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_osd o, old;
+
+    if (!osd_find(s, c->osd, &o, r))
+        return;
+    if (c->held_back > MAP_OSD_OUT && c->held_back != META_KEPT) {
+        meta_result_set(r, -EINVAL, "an OSD gets 0 to 100 %% of the data for its size");
+        return;
+    }
+    old = o;
+    if (c->held_back != META_KEPT)
+        o.held_back = (uint16_t)c->held_back;
+    if (!apply_class(c, o.class, o.tags, r))
+        return;
+    if (o.held_back != old.held_back || strcmp(o.class, old.class) != 0 ||
+        strcmp(o.tags, old.tags) != 0)
+        state_osd_put(s, &o);
+}
+
+/* What has come up again since is left as it is. */
+void apply_osd_give_up(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_osd o;
+
+    for (uint32_t i = 0; i < c->list_count; i++) {
+        if (!state_osd_get(s, c->osds[i].osd, &o) || o.incarnation != c->osds[i].incarnation ||
+            o.up || o.given_up)
+            continue;
+        o.given_up = true;
+        state_osd_put(s, &o);
+        r->id++;
+    }
+}
+
+/* ---- OSDs that leave ---- */
+
+static uint32_t count_dependent(struct meta_state *s, const uint64_t *pgs, uint32_t count,
+                                uint32_t osd)
+{
+    uint32_t dependent = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct map_pool pool;
+        struct map_pg g;
+        bool found =
+            state_pg_get(s, pgs[i], &g) && state_pool_get(s, (uint32_t)(pgs[i] >> 32), &pool);
+        check(found);
+        dependent += map_pg_needs(&g, &pool, osd);
+    }
+    return dependent;
+}
+
+enum { HEIR_NONE, HEIR_UP, HEIR_WANTED, HEIR_WITH_COPY };
+
+/* How well the OSD would do, and up to which version it has everything. */
+static int rank_heir(const struct map_pg *g, const struct map_osd *o, uint64_t *version)
+{
+    *version = 0;
+    for (uint8_t i = 0; i < g->stale_count; i++) {
+        if (g->stale[i].osd != o->id || o->failed)
+            continue;
+        *version = g->stale[i].version;
+        return HEIR_WITH_COPY;
+    }
+    for (uint8_t i = 0; i < g->target_count; i++) {
+        if (g->target[i] == o->id && o->up)
+            return HEIR_WANTED;
+    }
+    return o->up ? HEIR_UP : HEIR_NONE;
+}
+
+/*
+ * Who goes on with a PG of which the last copy that counts is lost: the newest one there is, also
+ * when it is down, for then only who removes it too gives up what it has. If there is none, somebody
+ * who is up begins with nothing.
+ */
+static uint32_t find_heir(const struct map_osd *osds, uint32_t count, const struct map_pg *g,
+                          uint32_t lost)
+{
+    uint64_t newest = 0, version = 0;
+    uint32_t heir = 0;
+    int best = HEIR_NONE;
+
+    for (uint32_t i = 0; i < count; i++) {
+        int rank = osds[i].id == lost ? HEIR_NONE : rank_heir(g, &osds[i], &version);
+        if (rank < best || (rank == best && (heir != 0 && version <= newest)) || rank == HEIR_NONE)
+            continue;
+        heir = osds[i].id;
+        best = rank;
+        newest = version;
+    }
+    return heir;
+}
+
+static uint32_t count_others_up(struct meta_state *s, const struct map_pg *g, uint32_t osd)
+{
+    uint32_t up = 0;
+    struct map_osd o;
+
+    for (uint32_t i = 0; i < g->set_count; i++)
+        up += g->set[i] != osd && state_osd_get(s, g->set[i], &o) && o.up;
+    return up;
+}
+
+/* A pool that nobody may ever read again without the OSD: k shards of a PG would not be left. Those that are down may be lost too. */
+static bool find_ruined(struct meta_state *s, const uint64_t *pgs, uint32_t count, uint32_t osd,
+                        struct map_pool *pool)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        struct map_pg g;
+        bool found =
+            state_pg_get(s, pgs[i], &g) && state_pool_get(s, (uint32_t)(pgs[i] >> 32), pool);
+        check(found);
+        if (pool->data_shards != 0 && map_pg_has(&g, osd) &&
+            count_others_up(s, &g, osd) < pool->data_shards)
+            return true;
+    }
+    return false;
+}
+
+/* PGs whose newest data one OSD has alone. */
+struct last_copies {
+    uint32_t count;
+    struct map_pool pool; /* of the first */
+    bool has_other_pools;
+};
+
+/* Do too few others have the newest data? A device that has failed never comes up again, and a member with a row
+ * may have lost writes. */
+static bool is_last_copy(struct meta_state *s, const struct map_pg *g, uint32_t osd)
+{
+    uint32_t sound = 0;
+    struct map_pool pool;
+    struct map_osd o;
+
+    if (!map_pg_has(g, osd) || !state_pool_get(s, (uint32_t)(g->id >> 32), &pool))
+        return false;
+    for (uint32_t k = 0; k < g->set_count; k++)
+        sound += g->set[k] != osd && state_osd_get(s, g->set[k], &o) && !o.failed &&
+                 map_pg_stale(g, o.id) == NULL;
+    return sound < map_pool_parts(&pool);
+}
+
+static struct last_copies find_last_copies(struct meta_state *s, const uint64_t *pgs,
+                                           uint32_t count, uint32_t osd)
+{
+    struct last_copies last = {0};
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct map_pg g;
+        bool found = state_pg_get(s, pgs[i], &g);
+        check(found);
+        const bool is_last = is_last_copy(s, &g, osd);
+        if (is_last && last.count++ == 0)
+            state_pool_get(s, (uint32_t)(pgs[i] >> 32), &last.pool);
+        last.has_other_pools |= is_last && pgs[i] >> 32 != last.pool.id;
+    }
+    return last;
+}
+
+static bool may_go(struct meta_state *s, const struct meta_command *c, const struct map_osd *o,
+                   const uint64_t *pgs, uint32_t count, struct meta_result *r)
+{
+    uint32_t dependent = count_dependent(s, pgs, count, o->id);
+    struct map_pool ruined;
+
+    if (dependent == 0)
+        return true;
+    const struct last_copies last = find_last_copies(s, pgs, count, o->id);
+    if (o->up)
+        meta_result_set(r, -EBUSY, "osd.%u is up and has data of %u placement groups: drain it",
+                        o->id, dependent);
+    else if (!c->lost)
+        meta_result_set(r, -EBUSY, "%u placement groups may still need what is on osd.%u",
+                        dependent, o->id);
+    else if (find_ruined(s, pgs, count, o->id, &ruined))
+        meta_result_set(r, -ENODATA,
+                        "without osd.%u too few shards of pool %.64s are up: bring disks back, or "
+                        "save what `store export` finds and delete the pool",
+                        o->id, ruined.name);
+    else if (last.count > 0 && !c->may_lose)
+        meta_result_set(
+            r, -ENOTRECOVERABLE,
+            "the newest data of %u placement groups is on osd.%u alone, in pool %.40s%s",
+            last.count, o->id, last.pool.name, last.has_other_pools ? " and others" : "");
+    return r->code == 0;
+}
+
+/* Every PG that names the OSD forgets it. Where it is all of S, `osds` have the heir. */
+static void forget_all(struct meta_state *s, uint32_t osd, const uint64_t *pgs, uint32_t pgs_count,
+                       const struct map_osd *osds, uint32_t osds_count, struct meta_result *r)
+{
+    uint32_t damaged_pool = 0;
+
+    for (uint32_t i = 0; i < pgs_count; i++) {
+        struct map_pg g;
+        bool found = state_pg_get(s, pgs[i], &g);
+        check(found);
+        const bool is_last = is_last_copy(s, &g, osd), is_alone = is_last && g.set_count == 1;
+        r->id += is_last;
+        apply_pg_forget(s, &g, osd, is_alone ? find_heir(osds, osds_count, &g, osd) : 0);
+        if (is_last && pgs[i] >> 32 != damaged_pool) {
+            damaged_pool = (uint32_t)(pgs[i] >> 32);
+            apply_convert_data_is_lost(s, damaged_pool);
+        }
+    }
+}
+
+static bool is_any_up(const struct map_osd *osds, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (osds[i].up)
+            return true;
+    }
+    return false;
+}
+
+void apply_osd_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    uint32_t pgs_count, osds_count;
+    struct map_osd o;
+
+    if (!osd_find(s, c->osd, &o, r))
+        return;
+    uint64_t *pgs = state_pgs(s, &pgs_count);
+    struct map_osd *osds = state_osds(s, &osds_count);
+
+    if (may_go(s, c, &o, pgs, pgs_count, r)) {
+        if (pgs_count > 0 && !is_any_up(osds, osds_count)) {
+            meta_result_set(r, -ENODEV, "no disk is up that could go on without osd.%u", o.id);
+        } else {
+            forget_all(s, o.id, pgs, pgs_count, osds, osds_count, r);
+            state_osd_delete(s, o.id);
+        }
+    }
+    free(osds);
+    free(pgs);
+}
+
+/* ---- Nodes ---- */
+
+void apply_node_drain(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct state_node n;
+
+    if (!node_find(s, c->node, &n, r))
+        return;
+    r->id = c->node;
+    if (n.map.leaving == c->leaving)
+        return;
+    n.map.leaving = c->leaving;
+    state_node_put(s, &n);
+}
+
+/* Its location is its name unless somebody chose another. */
+void apply_node_rename(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct state_node n, other;
+
+    if (!node_find(s, c->node, &n, r))
+        return;
+    if (!name_is_valid(c->name)) {
+        meta_result_set(r, -EINVAL, "not a valid name for a node");
+        return;
+    }
+    r->id = c->node;
+    if (state_node_by_name(s, c->name, &other)) {
+        if (other.map.id != c->node)
+            meta_result_set(r, -EEXIST, "there is a node named %.64s already", c->name);
+        return;
+    }
+    if (strcmp(n.map.location, n.map.name) == 0) {
+        memset(n.map.location, 0, sizeof(n.map.location));
+        str_copy(n.map.location, sizeof(n.map.location), c->name);
+    }
+    memset(n.map.name, 0, sizeof(n.map.name));
+    str_copy(n.map.name, sizeof(n.map.name), c->name);
+    state_node_put(s, &n);
+}
+
+/* Whoever runs under its number is refused from then on. Who has counted the votes that are left
+ * says among how many nodes: two that leave at once must not each count on the other. */
+void apply_node_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    uint32_t osds_count, clients_count, has_osds = 0;
+    struct state_node n;
+
+    if (!node_find(s, c->node, &n, r))
+        return;
+    struct map_osd *osds = state_osds(s, &osds_count);
+    for (uint32_t i = 0; i < osds_count; i++)
+        has_osds += osds[i].node == c->node;
+    free(osds);
+    if (has_osds > 0) {
+        meta_result_set(r, -EBUSY, "%.64s still has %u disks: remove them first", n.map.name,
+                        has_osds);
+        return;
+    }
+    if (c->keep != 0 && state_count(s, META_TABLE_NODE) != c->keep + 1) {
+        meta_result_set(r, -ESTALE, "another node has come or gone meanwhile: try again");
+        return;
+    }
+    uint64_t *clients = state_clients_before(s, c->node, UINT32_MAX, &clients_count);
+    for (uint32_t i = 0; i < clients_count; i++)
+        state_client_delete(s, clients[i]);
+    free(clients);
+    state_node_delete(s, c->node);
+}
+
+/* ---- A majority is lost ---- */
+
+enum {
+    SKIPPED_IMAGES = 1 << 24,
+    SKIPPED = 1 << 20,
+    SKIPPED_OWNERS = 1 << 16,
+    SKIPPED_FEW = 1 << 10
+};
+
+/* The database of a volume orders changes by the epochs of its owners. */
+static void skip_owners(struct meta_state *s)
+{
+    struct map_volume v;
+    struct map_image i;
+
+    for (uint32_t id = 1; id <= s->cluster.volume_last; id++) {
+        if (!state_volume_get(s, id, &v) || !state_image_get(s, v.image, &i))
+            continue;
+        i.epoch += SKIPPED_OWNERS;
+        state_image_put(s, &i);
+    }
+}
+
+/* Disks may have objects, versions and records of requests under numbers that only the lost voters knew of.
+ * Given again, they would show in a new image, outrank newer writes, or pass for them. */
+void apply_numbers_skip(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    uint32_t count;
+    uint64_t *pgs = state_pgs(s, &count);
+
+    (void)c, (void)r;
+    for (uint32_t i = 0; i < count; i++) {
+        struct map_pg g;
+        bool found = state_pg_get(s, pgs[i], &g);
+        check(found);
+        if (g.epoch < UINT32_MAX / 2)
+            g.epoch += SKIPPED;
+        apply_pg_give(s, &g, g.primary);
+        state_pg_put(s, &g);
+    }
+    free(pgs);
+    const uint64_t left = UINT32_MAX - s->cluster.image_last;
+    s->cluster.image_last += left / 2 < SKIPPED_IMAGES ? left / 2 : SKIPPED_IMAGES;
+    s->cluster.client_last += SKIPPED;
+    if (s->cluster.pool_last != 0) /* else the default pool is still to come */
+        s->cluster.pool_last += SKIPPED_FEW;
+    skip_owners(s);
+    s->cluster.volume_last += SKIPPED_FEW; /* NFS clients have handles */
+    state_cluster_changed(s);
+}

@@ -1,0 +1,216 @@
+/*
+ * Commands about images that one host has to itself.
+ *
+ * A gateway claims such an image for the host that opens it, and gives it back when the last
+ * connection of that host is gone. The same host may have it through several gateways, and by
+ * programs that need none: the image is free when all their claims are over. What a gateway has
+ * claimed ends with its client id, so a gateway that dies leaves nothing behind. Who writes is decided
+ * by the pen (R15), not here: a claim only lets the second host hear, before it begins, that there is
+ * a first one.
+ *
+ * An operator may reserve any image for a host. That outlasts all claims.
+ */
+
+#include <errno.h>
+#include <stdio.h>
+#include <time.h>
+
+#include "base/text.h"
+#include "meta/state/state_internal.h"
+
+static bool image_of_lock(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                          struct meta_result *r)
+{
+    if (state_image_get(s, c->image, i) && map_image_is_device(i))
+        return true;
+    meta_result_set(r, -ENOENT, "there is no image with number %llu", (unsigned long long)c->image);
+    return false;
+}
+
+/* `node`: that the gateway is on, or "". */
+static bool claim_lives(struct meta_state *s, const struct map_claim *claim,
+                        char node[META_NAME_MAX])
+{
+    struct state_client client;
+    struct state_node row;
+
+    node[0] = '\0';
+    if (!state_client_get(s, claim->client, &client) || client.map.fenced)
+        return false;
+    if (state_node_get(s, client.map.node, &row))
+        str_copy(node, META_NAME_MAX, row.map.name);
+    return true;
+}
+
+static void claims_cut(struct map_note *n, uint8_t kept)
+{
+    memset(&n->claims[kept], 0, (size_t)(META_CLAIMS_MAX - kept) * sizeof(n->claims[0]));
+    n->claims_count = kept;
+}
+
+/* Without those whose gateway is gone. It may live on all the same, so the caller sees to what it
+ * writes: lock_take_over(). */
+static void claims_drop_dead(struct meta_state *s, struct map_note *n)
+{
+    char node[META_NAME_MAX];
+    uint8_t kept = 0;
+
+    for (uint8_t i = 0; i < n->claims_count; i++) {
+        const struct map_claim claim = n->claims[i];
+        if (claim_lives(s, &claim, node))
+            n->claims[kept++] = claim;
+    }
+    claims_cut(n, kept);
+}
+
+static void claims_end(struct map_note *n, const struct map_claim *over)
+{
+    uint8_t kept = 0;
+
+    for (uint8_t i = 0; i < n->claims_count; i++) {
+        const struct map_claim claim = n->claims[i];
+        if (claim.client != over->client || claim.number != over->number)
+            n->claims[kept++] = claim;
+    }
+    claims_cut(n, kept);
+}
+
+static bool claims_have(const struct map_note *n, const struct map_claim *claim)
+{
+    bool is_there = false;
+
+    for (uint8_t i = 0; i < n->claims_count; i++)
+        is_there |= n->claims[i].client == claim->client && n->claims[i].number == claim->number;
+    return is_there;
+}
+
+static void say_holder(const struct map_image *i, const struct map_note *n, const char *node,
+                       struct meta_result *r)
+{
+    time_t since = (time_t)(n->held_ms / 1000);
+    char text[32] = "?";
+    struct tm tm;
+
+    if (gmtime_r(&since, &tm) != NULL)
+        strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
+    meta_result_set(r, -EBUSY, "%.40s has %.30s since %s%s%.20s", n->holder, i->name, text,
+                    node[0] != '\0' ? ", through " : "", node);
+}
+
+/* The host that had it is gone with its gateways. One of these may live on without the others
+ * hearing of it, and let that host write: whoever writes next has to come again, and claim. */
+static bool lock_take_over(struct meta_state *s, struct map_image *i, struct map_note *n,
+                           struct meta_result *r)
+{
+    if (!i->many_writers) {
+        if (!apply_image_begin_anew(i, r))
+            return false;
+        state_image_put(s, i);
+    }
+    memset(n->holder, 0, sizeof(n->holder));
+    n->held_ms = 0;
+    return true;
+}
+
+/* False: another host has it. */
+static bool lock_is_free(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                         struct map_note *n, struct meta_result *r)
+{
+    char node[META_NAME_MAX] = "";
+
+    if (n->holder[0] == '\0' || strcmp(n->holder, c->value) == 0)
+        return true;
+    claims_drop_dead(s, n);
+    if (!n->is_reserved && n->claims_count == 0)
+        return lock_take_over(s, i, n, r);
+    if (n->claims_count > 0)
+        claim_lives(s, &n->claims[0], node);
+    say_holder(i, n, node, r);
+    return false;
+}
+
+/* The list is full. One claim of a gateway that is gone has to stay, so that another host begins with a
+ * new epoch. If it is the only one, the epoch ends now. */
+static bool claims_make_room(struct meta_state *s, struct map_image *i, struct map_note *n,
+                             struct meta_result *r)
+{
+    char node[META_NAME_MAX];
+    uint8_t at = 0;
+
+    while (at < n->claims_count && claim_lives(s, &n->claims[at], node))
+        at++;
+    if (at == n->claims_count)
+        return true;
+    const struct map_claim dead = n->claims[at];
+    claims_drop_dead(s, n);
+    if (n->claims_count == META_CLAIMS_MAX - 1)
+        return lock_take_over(s, i, n, r);
+    n->claims[n->claims_count++] = dead;
+    return true;
+}
+
+void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct map_claim claim = {c->client, c->life};
+    struct map_image i;
+    struct map_note n;
+
+    if (!image_of_lock(s, c, &i, r))
+        return;
+    if (c->value[0] == '\0' || strlen(c->value) >= sizeof(n.holder)) {
+        meta_result_set(r, -EINVAL, "a host has a name of 1 to %d bytes", META_NAME_MAX - 1);
+        return;
+    }
+    state_note_get(s, i.id, &n);
+    if (!lock_is_free(s, c, &i, &n, r))
+        return;
+    r->id = i.id;
+    if (c->client != 0 && !i.one_host) /* it is only reserved, or the gateway's map is old */
+        return;
+    const bool is_new = c->client != 0 && !claims_have(&n, &claim);
+    if (is_new && n.claims_count == META_CLAIMS_MAX && !claims_make_room(s, &i, &n, r))
+        return;
+    if (is_new && n.claims_count == META_CLAIMS_MAX) {
+        meta_result_set(r, -EBUSY, "%.40s has %.30s open in %d programs, which is the most",
+                        n.holder, i.name, META_CLAIMS_MAX);
+        return;
+    }
+    n.held_ms = n.held_ms != 0 ? n.held_ms : c->time_ms;
+    memset(n.holder, 0, sizeof(n.holder));
+    str_copy(n.holder, sizeof(n.holder), c->value);
+    if (c->client == 0)
+        n.is_reserved = true;
+    else if (is_new)
+        n.claims[n.claims_count++] = claim;
+    state_note_put(s, &n);
+}
+
+void apply_claims_end(struct meta_state *s, struct map_note *n)
+{
+    claims_cut(n, 0);
+    if (!n->is_reserved) {
+        memset(n->holder, 0, sizeof(n->holder));
+        n->held_ms = 0;
+    }
+    state_note_put(s, n);
+}
+
+void apply_image_unlock(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const struct map_claim claim = {c->client, c->life};
+    struct map_image i;
+    struct map_note n;
+
+    if (!image_of_lock(s, c, &i, r))
+        return;
+    r->id = i.id;
+    if (!state_note_get(s, i.id, &n) || (c->client != 0 && !claims_have(&n, &claim)))
+        return;
+    claims_end(&n, &claim);
+    if (c->client == 0)
+        n.is_reserved = false;
+    if (c->client == 0 || n.claims_count == 0)
+        apply_claims_end(s, &n);
+    else
+        state_note_put(s, &n);
+}

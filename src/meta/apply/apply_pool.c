@@ -1,0 +1,376 @@
+/* Commands about pools. */
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/pool.h"
+#include "base/text.h"
+#include "meta/leader/placement.h"
+#include "meta/level.h"
+#include "meta/state/state_internal.h"
+
+enum { CODED_OBJECT_SIZE_MIN = 128 << 10, CHUNK_SIZE = 16 << 10 };
+enum { OBJECT_SIZE_MIN = 4096, DEFAULT_PG_COUNT = 64, DEFAULT_OBJECT_SIZE = 128 << 10 };
+
+static bool copies_are_valid(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->data_shards != 0 &&
+        (c->data_shards < 2 || c->data_shards > META_DATA_SHARDS_MAX ||
+         c->replicas <= c->data_shards || c->replicas > c->data_shards + META_PARITIES_MAX))
+        meta_result_set(r, -EINVAL, "a code has 2 to %d shards of data, and 1 to %d of parity",
+                        META_DATA_SHARDS_MAX, META_PARITIES_MAX);
+    else if (c->data_shards != 0 && (c->min_size < c->data_shards || c->min_size > c->replicas))
+        meta_result_set(r, -EINVAL, "min_size is %u to %u for this code", c->data_shards,
+                        c->replicas);
+    else if (c->data_shards == 0 && (c->replicas < 1 || c->replicas > META_REPLICAS_MAX))
+        meta_result_set(r, -EINVAL, "a pool has 1 to %d replicas", META_REPLICAS_MAX);
+    else if (c->min_size < 1 || c->min_size > c->replicas)
+        meta_result_set(r, -EINVAL, "min_size is 1 to the number of replicas");
+    else if (c->quota > INT64_MAX)
+        meta_result_set(r, -EINVAL, "the quota is too large");
+    else if (c->domain > MAP_DOMAIN_LAST)
+        meta_result_set(r, -EINVAL, "there is no such failure domain");
+    return r->code == 0;
+}
+
+/* Rows are compared as bytes. */
+static bool apply_tags(const char *text, char tags[META_NAME_MAX])
+{
+    if (strcmp(text, META_TEXT_KEPT) == 0)
+        return true;
+    memset(tags, 0, META_NAME_MAX);
+    return map_tags_parse(text, tags);
+}
+
+bool apply_class(const struct meta_command *c, char class[META_CLASS_MAX], char tags[META_NAME_MAX],
+                 struct meta_result *r)
+{
+    bool is_kept = strcmp(c->class, META_TEXT_KEPT) == 0;
+
+    if (!is_kept && c->class[0] != '\0' && !map_class_is_valid(c->class))
+        meta_result_set(r, -EINVAL, "not a valid class");
+    else if (!apply_tags(c->tags, tags))
+        meta_result_set(r, -EINVAL, "not valid tags");
+    if (r->code != 0 || is_kept)
+        return r->code == 0;
+    memset(class, 0, META_CLASS_MAX);
+    str_copy(class, META_CLASS_MAX, c->class);
+    return true;
+}
+
+static bool pool_is_valid(const struct meta_state *s, const struct meta_command *c,
+                          struct meta_result *r)
+{
+    const bool has_runs = s->cluster.feature_level >= META_LEVEL_RUNS;
+    const uint32_t size_max = (uint32_t)META_OBJECT_SIZE_MAX << (has_runs ? META_RUN_SHIFT_MAX : 0);
+
+    if (!name_is_valid(c->name))
+        meta_result_set(r, -EINVAL, "not a valid name for a pool");
+    else if (!copies_are_valid(c, r))
+        return false;
+    else if (c->pg_count < 1 || c->pg_count > META_PGS_NEW_MAX)
+        meta_result_set(r, -EINVAL, "a pool has 1 to %d PGs", META_PGS_NEW_MAX);
+    else if (c->object_size < OBJECT_SIZE_MIN || c->object_size > size_max ||
+             (c->object_size & (c->object_size - 1)) != 0)
+        meta_result_set(r, -EINVAL, "the object size is a power of two, 4 KiB to %u MiB",
+                        size_max >> 20);
+    else if (c->data_shards != 0 && (c->object_size < CODED_OBJECT_SIZE_MIN ||
+                                     c->object_size < c->data_shards * CHUNK_SIZE))
+        meta_result_set(
+            r, -EINVAL,
+            "objects of a coded pool have at least 128 KiB, and 16 KiB for each shard of data");
+    return r->code == 0;
+}
+
+/* The OSDs that are up, and that the pool takes. The first one of a failure domain gives it its
+ * number. */
+static struct placement_osd *usable_osds(struct meta_state *s, const struct map_pool *p,
+                                         uint32_t *count)
+{
+    uint32_t osds_count;
+    struct map_osd *osds = state_osds(s, &osds_count);
+    struct placement_osd *usable = mem_zalloc((osds_count + 1) * sizeof(*usable));
+    struct state_node *nodes = mem_zalloc((osds_count + 1) * sizeof(*nodes));
+
+    *count = 0;
+    for (uint32_t i = 0; i < osds_count; i++) {
+        if (!osds[i].up || !map_pool_takes(p, &osds[i]) ||
+            !state_node_get(s, osds[i].node, &nodes[*count]))
+            continue;
+        const struct map_node *n = &nodes[*count].map;
+        usable[*count] = (struct placement_osd){osds[i].id, *count, map_osd_share(&osds[i], n)};
+        for (uint32_t k = 0; k < *count && p->domain != MAP_DOMAIN_OSD; k++) {
+            if (map_domain_is_same(nodes[k].map.location, n->location, p->domain)) {
+                usable[*count].domain = usable[k].domain;
+                break;
+            }
+        }
+        ++*count;
+    }
+    free(nodes);
+    free(osds);
+    return usable;
+}
+
+static void create_pgs(struct meta_state *s, const struct map_pool *p,
+                       const struct placement_osd *osds, uint32_t osds_count)
+{
+    struct placement_pg *pgs = mem_zalloc(p->pg_count * sizeof(*pgs));
+
+    for (uint32_t i = 0; i < p->pg_count; i++)
+        pgs[i].id = (uint64_t)p->id << 32 | i;
+    placement_run(osds, osds_count, pgs, p->pg_count, (uint8_t)p->replicas);
+    for (uint32_t i = 0; i < p->pg_count; i++) {
+        struct map_pg g = {.id = pgs[i].id, .epoch = 1, .primary = pgs[i].osds[0]};
+        check(pgs[i].count == p->replicas);
+        g.target_count = g.set_count = pgs[i].count;
+        memcpy(g.target, pgs[i].osds, sizeof(g.target));
+        if (p->data_shards != 0) {
+            g.holders_count = g.target_count;
+            memcpy(g.holders, g.target, sizeof(g.holders));
+        }
+        for (uint8_t k = 0; k < g.set_count; k++) { /* S is kept by id */
+            uint8_t at = k;
+            for (; at > 0 && g.set[at - 1] > g.target[k]; at--)
+                g.set[at] = g.set[at - 1];
+            g.set[at] = g.target[k];
+        }
+        state_pg_put(s, &g);
+    }
+    free(pgs);
+}
+
+/* If there are OSDs on hosts enough: p->id is set, and the PGs are made. On how many there are. */
+static uint32_t make_pool(struct meta_state *s, struct map_pool *p)
+{
+    uint32_t osds_count;
+    struct placement_osd *osds = usable_osds(s, p, &osds_count);
+    uint32_t domains = placement_domains(osds, osds_count);
+
+    if (domains >= p->replicas) {
+        p->id = ++s->cluster.pool_last;
+        state_pool_put(s, p);
+        create_pgs(s, p, osds, osds_count);
+    }
+    free(osds);
+    return domains;
+}
+
+static void say_too_few(const struct meta_command *c, uint32_t domains, struct meta_result *r)
+{
+    meta_result_set(
+        r, -ENODEV, "%s%s that %s up: %u %s, and there are %u",
+        c->domain == MAP_DOMAIN_OSD ? "OSDs" : "hosts that have an OSD",
+        c->class[0] != '\0' || c->tags[0] != '\0' ? " of this class and with these tags" : "",
+        c->domain == MAP_DOMAIN_OSD ? "are" : "is", c->replicas,
+        c->data_shards != 0 ? "are needed for as many shards" : "are needed for as many copies",
+        domains);
+}
+
+void apply_pool_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_pool same;
+    struct map_pool p = {.replicas = c->replicas,
+                         .min_size = c->min_size,
+                         .pg_count = c->pg_count,
+                         .object_size = c->object_size,
+                         .domain = (uint8_t)c->domain,
+                         .quota = c->quota,
+                         .data_shards = c->data_shards};
+    const uint32_t pgs_max =
+        s->cluster.feature_level >= META_LEVEL_SPLIT ? META_PGS_MAX : META_PGS_NEW_MAX;
+
+    if (!pool_is_valid(s, c, r) || !apply_class(c, p.class, p.tags, r))
+        return;
+    for (; p.object_size > META_OBJECT_SIZE_MAX; p.object_size /= 2)
+        p.run_shift++;
+    str_copy(p.name, sizeof(p.name), c->name);
+    if (state_pool_by_name(s, c->name, &same)) {
+        meta_result_set(r, -EEXIST, "there is a pool named %.64s already", c->name);
+        return;
+    }
+    if (state_count(s, META_TABLE_POOL) >= META_POOLS_MAX ||
+        state_pgs_promised(s) + c->pg_count > pgs_max) {
+        meta_result_set(r, -ENOSPC, "a cluster has at most %d pools and %u PGs", META_POOLS_MAX,
+                        pgs_max);
+        return;
+    }
+    uint32_t domains = make_pool(s, &p);
+    if (domains < c->replicas)
+        say_too_few(c, domains, r);
+    else
+        r->id = p.id;
+}
+
+/*
+ * The first pool of a cluster is there as soon as it can be: with the OSD on the last host that it
+ * needs. So whoever is told that the OSD serves may make an image at once.
+ */
+void apply_default_pool(struct meta_state *s)
+{
+    uint32_t replicas = s->cluster.default_replicas;
+    struct map_pool p = {.name = "default",
+                         .replicas = replicas,
+                         .min_size = map_usual_min_size(replicas),
+                         .pg_count = DEFAULT_PG_COUNT,
+                         .object_size = DEFAULT_OBJECT_SIZE};
+
+    if (s->cluster.pool_last == 0)
+        make_pool(s, &p);
+}
+
+/* ---- Changes ---- */
+
+static bool pool_find(struct meta_state *s, const struct meta_command *c, struct map_pool *p,
+                      struct meta_result *r)
+{
+    if (state_pool_get(s, c->pool, p))
+        return true;
+    meta_result_set(r, -ENOENT, "there is no pool with number %u", c->pool);
+    return false;
+}
+
+/* Every PG of the pool is active with this many copies. */
+static bool has_copies(struct meta_state *s, const struct map_pool *p, uint32_t copies)
+{
+    for (uint32_t i = 0; i < p->pg_count; i++) {
+        struct map_pg g;
+        bool found = state_pg_get(s, (uint64_t)p->id << 32 | i, &g);
+        check(found);
+        if (!g.active || g.set_count < copies)
+            return false;
+    }
+    return true;
+}
+
+/*
+ * Fewer copies, and a lower min_size, count at once. A higher min_size would stop writes to PGs that
+ * do not have as many copies yet, and would surprise who is just activating one: so it waits until
+ * all are active and have them.
+ */
+static void set_min_size(struct meta_state *s, struct map_pool *p, uint32_t min_size)
+{
+    bool rises = min_size > p->min_size && !has_copies(s, p, min_size);
+
+    p->min_size_wanted = rises ? min_size : 0;
+    if (!rises)
+        p->min_size = min_size;
+}
+
+/* What the command leaves out is as the pool has it now: somebody else may have changed it while
+ * this one was on its way. A min_size that is usual stays so. */
+static struct meta_command pool_wants(const struct map_pool *p, const struct meta_command *c)
+{
+    const uint32_t min_size = p->min_size_wanted != 0 ? p->min_size_wanted : p->min_size;
+    struct meta_command w = *c;
+
+    if (w.replicas == 0)
+        w.replicas = p->replicas;
+    if (w.domain == META_KEPT)
+        w.domain = p->domain;
+    if (w.quota == META_QUOTA_KEPT)
+        w.quota = p->quota;
+    w.data_shards = p->data_shards;
+    if (w.min_size == 0 && p->data_shards == 0 && min_size == map_usual_min_size(p->replicas))
+        w.min_size = map_usual_min_size(w.replicas);
+    else if (w.min_size == 0)
+        w.min_size = min_size < w.replicas ? min_size : w.replicas;
+    return w;
+}
+
+static uint32_t count_domains(struct meta_state *s, const struct map_pool *p)
+{
+    uint32_t count;
+    struct placement_osd *osds = usable_osds(s, p, &count);
+    const uint32_t domains = placement_domains(osds, count);
+
+    free(osds);
+    return domains;
+}
+
+void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_pool p, old;
+
+    if (!pool_find(s, c, &p, r))
+        return;
+    const struct meta_command wants = pool_wants(&p, c);
+    if (p.data_shards != 0 && wants.replicas != p.replicas) {
+        meta_result_set(r, -EINVAL,
+                        "a coded pool keeps the number of shards that it was made with, unless "
+                        "skerry pool convert changes them");
+        return;
+    }
+    if (!copies_are_valid(&wants, r))
+        return;
+    old = p;
+    p.domain = (uint8_t)wants.domain;
+    if (!apply_class(c, p.class, p.tags, r))
+        return;
+    bool is_narrower = strcmp(p.class, old.class) != 0 || strcmp(p.tags, old.tags) != 0;
+    if ((p.converts_to != 0 || p.converts_from != 0) && (is_narrower || p.domain != old.domain)) {
+        meta_result_set(r, -EINVAL, "pool %.64s is being converted: see `skerry jobs`", p.name);
+        return;
+    }
+    const uint32_t domains = count_domains(s, &p);
+    /* Copies can be fewer for a while. A shard without a domain would never be made again. */
+    const bool moves_shards =
+        p.data_shards != 0 && p.domain != old.domain && domains < count_domains(s, &old);
+    if (domains < wants.replicas && (wants.replicas > p.replicas || is_narrower || moves_shards)) {
+        say_too_few(&wants, domains, r);
+        return;
+    }
+    if (!apply_pg_count(s, &p, c->pg_count, r))
+        return;
+    p.replicas = wants.replicas;
+    p.quota = wants.quota;
+    set_min_size(s, &p, wants.min_size);
+    r->id = p.id;
+    if (memcmp(&p, &old, sizeof(p)) != 0)
+        state_pool_put(s, &p);
+}
+
+void apply_pool_settle(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_pool p;
+
+    if (!pool_find(s, c, &p, r) || p.min_size_wanted == 0)
+        return;
+    if (!has_copies(s, &p, p.min_size_wanted)) {
+        meta_result_set(r, -EAGAIN, "not every placement group has %u copies", p.min_size_wanted);
+        return;
+    }
+    p.min_size = p.min_size_wanted;
+    p.min_size_wanted = 0;
+    state_pool_put(s, &p);
+}
+
+void apply_pool_drop(struct meta_state *s, const struct map_pool *p)
+{
+    for (uint32_t i = 0; i < p->pg_count; i++)
+        state_pg_delete(s, (uint64_t)p->id << 32 | i);
+    state_pool_delete(s, p->id);
+}
+
+void apply_pool_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_pool p;
+
+    if (!state_pool_by_name(s, c->name, &p)) {
+        meta_result_set(r, -ENOENT, "there is no pool named %.64s", c->name);
+        return;
+    }
+    if (p.converts_to != 0 || p.converts_from != 0) {
+        meta_result_set(r, -EINVAL, "pool %.64s is being converted: see `skerry jobs`", c->name);
+        return;
+    }
+    uint32_t images = state_images_of(s, p.id);
+    if (images > 0) {
+        meta_result_set(r, -EBUSY, "pool %.64s has %u images and volumes: delete them first",
+                        c->name, images);
+        return;
+    }
+    apply_pool_drop(s, &p);
+    r->id = p.id;
+}

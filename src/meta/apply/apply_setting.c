@@ -1,0 +1,140 @@
+/* Commands about settings that hold for the whole cluster, and about what happened lately. */
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/text.h"
+#include "meta/state/state_internal.h"
+
+/* ---- Settings ---- */
+
+static void forget_ended(struct meta_state *s, uint64_t time_ms)
+{
+    uint32_t count;
+    uint64_t *ids = state_settings_ended(s, time_ms, &count);
+
+    for (uint32_t i = 0; i < count; i++)
+        state_setting_delete(s, (uint32_t)ids[i]);
+    free(ids);
+}
+
+static bool is_rule(const char *name)
+{
+    return strncmp(name, "allow/", strlen("allow/")) == 0;
+}
+
+/* Rows of one kind ("user/ann", "mute.PAUSED") leave room for the others. What has ended goes with the next change. */
+static bool has_room(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    char kind[META_NAME_MAX];
+
+    snprintf(kind, sizeof(kind), "%.*s", (int)strcspn(c->name, "./") + 1, c->name);
+    const uint32_t most = is_rule(kind)                 ? META_RULES_MAX
+                          : strcmp(kind, "token/") == 0 ? META_TOKENS_MAX
+                                                        : META_SETTINGS_MAX;
+    if (state_settings_like(s, kind, c->time_ms) < most)
+        return true;
+    if (is_rule(kind))
+        meta_result_set(
+            r, -ENOSPC,
+            "images have at most %u rules together, with those in the trash (skerry trash purge)",
+            most);
+    else
+        meta_result_set(r, -ENOSPC, "there are as many settings like %.60s as there can be",
+                        c->name);
+    return false;
+}
+
+uint32_t apply_setting_put(struct meta_state *s, const struct meta_command *c)
+{
+    struct map_setting t;
+
+    if (!state_setting_by_name(s, c->name, &t))
+        t.id = state_setting_last(s) + 1;
+    memset(t.name, 0, sizeof(t.name));
+    memset(t.value, 0, sizeof(t.value));
+    str_copy(t.name, sizeof(t.name), c->name);
+    str_copy(t.value, sizeof(t.value), c->value);
+    t.until_ms = c->until;
+    state_setting_put(s, &t);
+    forget_ended(s, c->time_ms);
+    return t.id;
+}
+
+/* "allow/ID/WHO", of an image that is deleted, or has another number since it was converted. */
+static bool is_rule_of_nothing(struct meta_state *s, const char *name)
+{
+    struct map_image i;
+
+    return is_rule(name) && !state_image_get(s, strtoull(name + strlen("allow/"), NULL, 10), &i);
+}
+
+void apply_setting_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_setting t;
+    bool is_there = state_setting_by_name(s, c->name, &t);
+
+    if (!name_is_valid(c->name))
+        meta_result_set(r, -EINVAL, "not a valid name for a setting");
+    else if (!is_there && is_rule_of_nothing(s, c->name))
+        meta_result_set(r, -ENOENT, "the image was deleted or has moved meanwhile");
+    else if (!is_there && c->value[0] != '\0' && !has_room(s, c, r))
+        return;
+    else if (c->is_new && is_there && (t.until_ms == 0 || t.until_ms > c->time_ms))
+        meta_result_set(r, -EEXIST, "%.100s exists already", c->name);
+    else if (c->was[0] != '\0' && (!is_there || strcmp(t.value, c->was) != 0))
+        meta_result_set(r, -ESTALE, "%.100s has changed meanwhile", c->name);
+    if (r->code != 0 || !apply_copy_allows_setting(s, c, r))
+        return;
+    if (c->value[0] == '\0') {
+        r->id = is_there ? t.id : 0;
+        if (is_there)
+            state_setting_delete(s, t.id);
+        forget_ended(s, c->time_ms);
+    } else {
+        r->id = apply_setting_put(s, c);
+    }
+}
+
+/* ---- Events ---- */
+
+static void forget_old(struct meta_state *s, bool is_everyday)
+{
+    uint32_t count;
+    uint64_t *ids = state_events_old(s, is_everyday, META_EVENTS_KEPT, &count);
+
+    for (uint32_t i = 0; i < count; i++)
+        state_event_delete(s, (uint32_t)ids[i]);
+    free(ids);
+}
+
+/* Two leaders, one after the other, may both say that something has begun. */
+void apply_event_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_event e;
+
+    if (c->lasts && state_event_open(s, c->name, &e)) {
+        r->id = e.id;
+        return;
+    }
+    e = (struct map_event){.id = state_event_last(s) + 1, .begun_ms = c->time_ms};
+    e.ended_ms = c->lasts ? 0 : c->time_ms;
+    str_copy(e.name, sizeof(e.name), c->name);
+    str_copy(e.text, sizeof(e.text), c->value);
+    str_copy(e.by, sizeof(e.by), c->by);
+    state_event_put(s, &e);
+    forget_old(s, strcmp(e.name, META_EVENT_EVERYDAY) == 0);
+    r->id = e.id;
+}
+
+void apply_event_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_event e;
+
+    if (!state_event_open(s, c->name, &e))
+        return;
+    e.ended_ms = c->time_ms > e.begun_ms ? c->time_ms : e.begun_ms + 1;
+    state_event_put(s, &e);
+    r->id = e.id;
+}

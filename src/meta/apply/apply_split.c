@@ -1,0 +1,150 @@
+/*
+ * Splitting PGs (R14). A pool doubles its PGs one after the other: number n + i is split off from
+ * number i, until there are 2n. An object is in the one or in the other by its number alone
+ * (map_pg_of()), so nothing moves, and only the PG that is split does not serve for a moment.
+ *
+ * Both begin a new epoch, not active, with the same S and the same rows: whatever an OSD had of the
+ * one up to some version, it has of both. What either may serve is decided by an activation, as
+ * after any change of primary.
+ */
+
+#include <errno.h>
+
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "meta/state/state_internal.h"
+
+/* ---- How many there are to be ---- */
+
+static bool is_doubling(const struct map_pool *p)
+{
+    return p->pg_count < map_pool_turn(p);
+}
+
+/* False: it could not end, for there would be too many. */
+static bool begin_doubling(struct meta_state *s, struct map_pool *p, struct meta_result *r)
+{
+    const uint32_t promised = state_pgs_promised(s);
+
+    if (promised + p->pg_count > META_PGS_MAX) {
+        meta_result_set(r, -ENOSPC,
+                        "a cluster has at most %d placement groups, and its pools have or are to "
+                        "get %u already",
+                        META_PGS_MAX, promised);
+        return false;
+    }
+    if (p->pg_turn == 0)
+        p->pg_first = p->pg_count;
+    p->pg_turn = 2 * p->pg_count;
+    return true;
+}
+
+bool apply_pg_count(struct meta_state *s, struct map_pool *p, uint32_t pg_count,
+                    struct meta_result *r)
+{
+    const uint32_t next = is_doubling(p) ? p->pg_turn : 2 * p->pg_count;
+
+    if (pg_count == 0 || pg_count == map_pool_turn(p))
+        return true;
+    if (pg_count != next) {
+        meta_result_set(r, -EINVAL,
+                        "pool %.64s has %u placement groups%s: their number can only be doubled, "
+                        "to %u",
+                        p->name, p->pg_count, is_doubling(p) ? " and is getting more" : "", next);
+        return false;
+    }
+    return begin_doubling(s, p, r);
+}
+
+/* ---- One PG ---- */
+
+/* Whoever has a copy is there to split it. */
+static bool is_whole(struct meta_state *s, const struct map_pool *p, const struct map_pg *g)
+{
+    for (uint8_t i = 0; i < g->set_count; i++) {
+        struct map_osd o;
+        if (!state_osd_get(s, g->set[i], &o) || !o.up)
+            return false;
+    }
+    return g->active && g->set_count >= p->replicas;
+}
+
+static void split(struct meta_state *s, struct map_pg *g, uint64_t id)
+{
+    struct map_pg other = *g;
+
+    other.id = id;
+    other.primary = 0; /* of nobody's PGs yet */
+    apply_pg_give(s, &other, g->primary);
+    other.split = other.epoch;
+    if (RULE(split_epoch))
+        apply_pg_give(s, g, g->primary);
+    g->split = g->epoch;
+    state_pg_put(s, g);
+    state_pg_put(s, &other);
+}
+
+void apply_pool_split(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_pool p;
+    struct map_pg g;
+
+    if (!state_pool_get(s, c->pool, &p)) {
+        meta_result_set(r, -ENOENT, "there is no pool with number %u", c->pool);
+        return;
+    }
+    if (c->pg_count != p.pg_count) {
+        meta_result_set(r, -ESTALE, "the pool has %u placement groups", p.pg_count);
+        return;
+    }
+    if (!is_doubling(&p) && !begin_doubling(s, &p, r))
+        return;
+    const uint64_t pool = (uint64_t)p.id << 32;
+    bool found = state_pg_get(s, pool | (p.pg_count - p.pg_turn / 2), &g);
+    check(found);
+    if (!is_whole(s, &p, &g)) {
+        meta_result_set(r, -EAGAIN, "placement group %u.%x does not serve with all its copies",
+                        p.id, (uint32_t)g.id);
+        return;
+    }
+    MARK(pg_is_split);
+    MARK_IF(g.stale_count > 0, pg_is_split_with_rows);
+    split(s, &g, pool | p.pg_count);
+    p.pg_count++;
+    state_pool_put(s, &p);
+    r->id = p.pg_count;
+}
+
+/* ---- What an OSD has dropped ---- */
+
+static bool is_from(const struct map_pool *p, uint32_t number, uint32_t parent)
+{
+    uint32_t turn = p->pg_turn;
+
+    while (map_pg_parent(p, &number, &turn)) {
+        if (number == parent)
+            return true;
+    }
+    return false;
+}
+
+void apply_doubts_of_split(struct meta_state *s, const struct meta_pg_change *c,
+                           bool (*doubt)(struct meta_state *s, struct map_pg *g,
+                                         const struct meta_pg_change *c))
+{
+    const uint32_t number = (uint32_t)c->pg;
+    struct map_pool p;
+
+    if (!state_pool_get(s, (uint32_t)(c->pg >> 32), &p) || p.pg_turn == 0 || !RULE(split_doubts))
+        return;
+    for (uint32_t i = number + 1; i < p.pg_count; i++) {
+        struct map_pg g;
+        if (!is_from(&p, i, number) || !state_pg_get(s, (uint64_t)p.id << 32 | i, &g) ||
+            g.split <= c->version >> 32)
+            continue;
+        MARK(doubt_is_older_than_a_split);
+        if (doubt(s, &g, c))
+            state_pg_put(s, &g);
+    }
+}

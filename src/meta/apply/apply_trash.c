@@ -1,0 +1,116 @@
+/*
+ * Commands about the trash: images that were deleted and can be had back.
+ *
+ * Such an image keeps its number, its data and its snapshots, which nobody sees meanwhile. It has a name that nobody can ask for, so its own is
+ * free, and a new epoch, so clients that had it open are refused. The leader purges it when it has
+ * been there for SETTING_TRASH_KEEP (trash.c), or a node does when its pool gets full
+ * (volume/trash.c). Both say which one it is: apply reads no clock.
+ */
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/text.h"
+#include "meta/state/state_internal.h"
+
+static bool trashed_find(struct meta_state *s, const struct meta_command *c, struct map_trashed *t,
+                         struct map_image *i, struct meta_result *r)
+{
+    if (state_trashed_get(s, c->image, t) && state_image_get(s, c->image, i))
+        return true;
+    meta_result_set(r, -ENOENT, "there is no image with number %llu in the trash",
+                    (unsigned long long)c->image);
+    return false;
+}
+
+static void trashed_purge(struct meta_state *s, const struct map_image *i)
+{
+    state_trashed_delete(s, i->id);
+    apply_image_drop(s, i->id);
+}
+
+/* So that programs which make and delete images all the time fill neither this table nor that of
+ * images. What has clones stays. */
+static void keep_few(struct meta_state *s)
+{
+    bool is_purged = state_count(s, META_TABLE_TRASH) < META_TRASH_MAX;
+    struct map_image i;
+    uint32_t count;
+
+    if (is_purged)
+        return;
+    uint64_t *ids = state_trashed_oldest(s, &count);
+    for (uint32_t n = 0; n < count && !is_purged; n++) {
+        struct meta_result r = {0};
+        is_purged =
+            state_image_get(s, ids[n], &i) && apply_layers_may_go(s, &i, LAYERS_FROM_TRASH, &r);
+        if (is_purged)
+            trashed_purge(s, &i);
+    }
+    free(ids);
+}
+
+/* Gateways give back what is there for clients only. What an operator has locked stays so. */
+static void end_claim(struct meta_state *s, uint64_t image)
+{
+    struct map_note n;
+
+    if (state_note_get(s, image, &n) && n.claims_count > 0)
+        apply_claims_end(s, &n);
+}
+
+void apply_image_trash(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_image i;
+
+    if (!apply_image_named(s, c->name, &i, r) || !apply_image_may_go(c, &i, r) ||
+        !apply_copy_spares(s, &i, r) || !apply_layers_may_go(s, &i, LAYERS_TO_TRASH, r) ||
+        !apply_image_next_epoch(&i, r))
+        return;
+    keep_few(s);
+    struct map_trashed t = {.id = i.id, .deleted_ms = c->time_ms};
+    str_copy(t.name, sizeof(t.name), i.name);
+    memset(i.name, 0, sizeof(i.name));
+    snprintf(i.name, sizeof(i.name), META_TRASH_PREFIX "%llu", (unsigned long long)i.id);
+    i.pen = 0;
+    i.pen_since = 0;
+    i.pending = 0; /* a snapshot that is being taken is one of the others */
+    apply_convert_thaw(s, &i);
+    state_image_put(s, &i);
+    state_trashed_put(s, &t);
+    apply_flatten_end(s, &i);
+    end_claim(s, i.id);
+    r->id = i.id;
+}
+
+void apply_image_restore(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_trashed t;
+    struct map_image i;
+
+    if (!trashed_find(s, c, &t, &i, r))
+        return;
+    const char *name = c->name[0] != '\0' ? c->name : t.name;
+    if (!apply_image_may_be_named(s, name, 0, r))
+        return;
+    memset(i.name, 0, sizeof(i.name));
+    str_copy(i.name, sizeof(i.name), name);
+    state_trashed_delete(s, i.id);
+    state_image_put(s, &i);
+    r->id = i.id;
+}
+
+void apply_image_purge(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_trashed t;
+    struct map_image i;
+
+    if (!trashed_find(s, c, &t, &i, r))
+        return;
+    str_copy(i.name, sizeof(i.name), t.name); /* for the sentence that refuses it */
+    if (!apply_layers_may_go(s, &i, LAYERS_FROM_TRASH, r))
+        return;
+    trashed_purge(s, &i);
+    r->id = i.id;
+}

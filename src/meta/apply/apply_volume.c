@@ -1,0 +1,170 @@
+/* Commands about volumes and who may mount them. */
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/text.h"
+#include "meta/level.h"
+#include "meta/state/state_internal.h"
+
+/* ---- Volumes ---- */
+
+static bool volume_find(struct meta_state *s, const char *name, struct map_volume *out,
+                        struct meta_result *r)
+{
+    bool found = state_volume_by_name(s, name, out);
+
+    if (!found)
+        meta_result_set(r, -ENOENT, "there is no volume named %.64s", name);
+    return found;
+}
+
+static bool volume_is_valid(struct meta_state *s, const struct meta_command *c,
+                            struct meta_result *r)
+{
+    struct map_volume same;
+
+    if (!name_is_valid(c->name))
+        meta_result_set(r, -EINVAL, "not a valid name for a volume");
+    else if (c->volume_kind != MAP_VOLUME_FILES && c->volume_kind != MAP_VOLUME_BUCKETS)
+        meta_result_set(r, -EINVAL, "a volume holds files or buckets");
+    else if (state_volume_by_name(s, c->name, &same))
+        meta_result_set(r, -EEXIST, "there is a volume named %.64s already", c->name);
+    else if (c->volume_kind == MAP_VOLUME_BUCKETS && state_volumes_have_buckets(s))
+        meta_result_set(r, -EINVAL, "a cluster has one volume for buckets, and there is one");
+    else if (state_count(s, META_TABLE_VOLUME) >= META_VOLUMES_MAX)
+        meta_result_set(r, -ENOSPC, "a cluster has at most %d volumes", META_VOLUMES_MAX);
+    return r->code == 0;
+}
+
+/* The image's name is one that no block device can have, and nobody asks for. t: the snapshot that it
+ * begins with, or NULL. */
+static void volume_make(struct meta_state *s, const struct meta_command *c,
+                        const struct map_snapshot *t, struct meta_result *r)
+{
+    struct map_volume v = {.id = s->cluster.volume_last + 1, .kind = (uint8_t)c->volume_kind};
+    struct map_image i = {.volume = v.id};
+
+    if (!volume_is_valid(s, c, r))
+        return;
+    snprintf(i.name, sizeof(i.name), "@%u", v.id);
+    if (t != NULL ? !apply_image_make_on(s, t, &i, r) : !apply_image_make(s, c, &i, r))
+        return;
+    s->cluster.volume_last = v.id;
+    str_copy(v.name, sizeof(v.name), c->name);
+    v.image = i.id;
+    state_volume_put(s, &v);
+    r->id = v.id;
+}
+
+void apply_volume_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    volume_make(s, c, NULL, r);
+}
+
+void apply_volume_clone(struct meta_state *s, const struct meta_command *c,
+                        const struct map_snapshot *t, uint32_t from, struct meta_result *r)
+{
+    struct meta_command of_its_kind = *c;
+    struct map_volume v = {0};
+
+    state_volume_get(s, from, &v);
+    of_its_kind.volume_kind = v.kind;
+    volume_make(s, &of_its_kind, t, r);
+}
+
+void apply_volume_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_volume v;
+    struct map_image data;
+    uint32_t count;
+
+    if (!volume_find(s, c->name, &v, r))
+        return;
+    if (state_image_get(s, v.image, &data) && s->cluster.feature_level >= META_LEVEL_LAYERS &&
+        !apply_layers_may_go(s, &data, LAYERS_FOR_GOOD, r))
+        return;
+    uint64_t *exports = state_exports_of(s, v.id, &count);
+    for (uint32_t i = 0; i < count; i++)
+        state_export_delete(s, (uint32_t)exports[i]);
+    free(exports);
+    apply_image_drop(s, v.image);
+    state_volume_delete(s, v.id);
+    r->id = v.id;
+}
+
+/* By compare-and-set: a leader that decided on an old map takes a volume from nobody. */
+void apply_volume_own(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct state_node node;
+    struct map_volume v;
+
+    if (!state_volume_get(s, c->volume, &v)) {
+        meta_result_set(r, -ENOENT, "there is no volume with number %u", c->volume);
+        return;
+    }
+    if (v.owner != c->owner) {
+        meta_result_set(r, -ESTALE, "the volume's owner is node.%u, not node.%u", v.owner,
+                        c->owner);
+        return;
+    }
+    if (!state_node_get(s, c->node, &node)) {
+        meta_result_set(r, -ENOENT, "there is no node with number %u", c->node);
+        return;
+    }
+    v.owner = c->node;
+    state_volume_put(s, &v);
+}
+
+/* ---- Exports ---- */
+
+void apply_export_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_volume v;
+    struct map_export e;
+
+    if (!volume_find(s, c->name, &v, r))
+        return;
+    if (v.kind != MAP_VOLUME_FILES) {
+        meta_result_set(r, -EINVAL, "volume %.64s holds buckets: it cannot be mounted", c->name);
+        return;
+    }
+    if (!map_network_is_valid(&c->network)) {
+        meta_result_set(r, -EINVAL, "not a network: bits behind its length are set");
+        return;
+    }
+    if (c->squash < MAP_SQUASH_NONE || c->squash > MAP_SQUASH_ALL) {
+        meta_result_set(r, -EINVAL, "squash is none, root or all");
+        return;
+    }
+    if (!state_export_find(s, v.id, &c->network, &e)) {
+        if (state_count(s, META_TABLE_EXPORT) >= META_EXPORTS_MAX) {
+            meta_result_set(r, -ENOSPC, "a cluster has at most %d exports", META_EXPORTS_MAX);
+            return;
+        }
+        e.id = ++s->cluster.export_last;
+        e.volume = v.id;
+        e.network = c->network;
+    }
+    e.squash = (uint8_t)c->squash;
+    e.read_only = c->read_only;
+    e.any_port = c->any_port;
+    state_export_put(s, &e);
+    r->id = e.id;
+}
+
+void apply_export_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_volume v;
+    struct map_export e;
+
+    if (!volume_find(s, c->name, &v, r))
+        return;
+    if (!state_export_find(s, v.id, &c->network, &e)) {
+        meta_result_set(r, -ENOENT, "volume %.64s is not exported to this network", c->name);
+        return;
+    }
+    state_export_delete(s, e.id);
+    r->id = e.id;
+}

@@ -1,0 +1,216 @@
+#include "meta/leader/members.h"
+
+#include <string.h>
+
+#include "base/check.h"
+
+static bool is_voter(const struct members_node *n)
+{
+    return n->member && n->role == RAFT_CORE_VOTER;
+}
+
+/* May be a voter: it is heard now, or it is one and not given up yet. */
+static bool is_eligible(const struct members_node *n)
+{
+    return !n->leaving && (n->alive || (is_voter(n) && !n->dead));
+}
+
+/* Those that are being drained make three, but not five. */
+static uint32_t size_for(uint32_t staying, uint32_t draining)
+{
+    if (staying >= 5)
+        return 5;
+    return staying + draining >= 3 ? 3 : 1;
+}
+
+static uint32_t voters_wanted(const struct members_node *nodes, uint32_t count)
+{
+    uint32_t voters = 0, eligible[2] = {0}, present[2] = {0}; /* [1]: being drained */
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (nodes[i].leaving)
+            continue;
+        voters += is_voter(&nodes[i]);
+        eligible[nodes[i].draining] += is_eligible(&nodes[i]);
+        present[nodes[i].draining] += !nodes[i].dead;
+    }
+    uint32_t least = size_for(eligible[0], eligible[1]), most = size_for(present[0], present[1]);
+    if (most < 3 && voters >= 3)
+        most = 3;
+    if (voters < least)
+        return least;
+    return voters > most ? most : voters;
+}
+
+/* ---- Who ---- */
+
+static bool is_location_taken(const struct members_node *nodes, uint32_t count, uint32_t location)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (nodes[i].wanted && nodes[i].location == location)
+            return true;
+    }
+    return false;
+}
+
+static int rank_of(const struct members_node *nodes, uint32_t count, const struct members_node *n,
+                   uint32_t self)
+{
+    if (n->leaving)
+        return -1;
+    if (!is_eligible(n))
+        return is_voter(n) ? 0 : -1; /* a dead voter, when there is nobody else */
+    int rank = is_location_taken(nodes, count, n->location) ? 1 : 10;
+    if (n->member)
+        rank += n->role == RAFT_CORE_VOTER ? 4 : n->role == RAFT_CORE_STANDBY ? 2 : 0;
+    if (n->is_slow && !is_voter(n))
+        rank = 0;
+    if (n->id == self)
+        rank = 50;
+    return n->draining ? rank : 100 + rank;
+}
+
+static void choose(struct members_node *nodes, uint32_t count, uint32_t self)
+{
+    uint32_t wanted = voters_wanted(nodes, count);
+
+    for (uint32_t i = 0; i < count; i++)
+        nodes[i].wanted = false;
+    for (; wanted > 0; wanted--) {
+        struct members_node *best = NULL;
+        int best_rank = -1;
+        for (uint32_t i = 0; i < count; i++) {
+            int rank = nodes[i].wanted ? -1 : rank_of(nodes, count, &nodes[i], self);
+            if (rank > best_rank) {
+                best = &nodes[i];
+                best_rank = rank;
+            }
+        }
+        if (best == NULL)
+            return;
+        best->wanted = true;
+    }
+}
+
+/* ---- The next step ---- */
+
+enum who {
+    DEAD_VOTER,
+    NEW_VOTER,
+    EXTRA_VOTER,
+    DEAD_STANDBY,
+    NEW_STANDBY,
+    PLACE_HOLDER,
+    LEFT_SPARE
+};
+
+static bool is_one(const struct members_node *n, enum who who)
+{
+    if (n->leaving)
+        return false;
+    switch (who) {
+    case DEAD_VOTER:
+        return is_voter(n) && !n->wanted && !is_eligible(n);
+    case NEW_VOTER:
+        return !is_voter(n) && n->wanted;
+    case EXTRA_VOTER:
+        return is_voter(n) && !n->wanted && !n->draining;
+    case DEAD_STANDBY:
+        return n->member && n->role == RAFT_CORE_STANDBY && n->dead;
+    case NEW_STANDBY:
+        return n->alive && !n->wanted && !n->draining && (!n->member || n->role == RAFT_CORE_SPARE);
+    case PLACE_HOLDER:
+        return n->member && n->role != RAFT_CORE_VOTER && !n->wanted;
+    case LEFT_SPARE: /* a leader has added it, and gone before it got a role */
+        return n->member && n->role == RAFT_CORE_SPARE && !n->wanted;
+    }
+    return false;
+}
+
+static const struct members_node *find(const struct members_node *nodes, uint32_t count,
+                                       enum who who)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_one(&nodes[i], who))
+            return &nodes[i];
+    }
+    return NULL;
+}
+
+/* A majority of the voters that are left would be alive. Who is gone from the cluster ends soon. */
+static bool can_go(const struct members_node *nodes, uint32_t count, const struct members_node *n)
+{
+    uint32_t voters = 0, alive = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (&nodes[i] == n || !is_voter(&nodes[i]))
+            continue;
+        voters++;
+        alive += nodes[i].alive && !nodes[i].leaving;
+    }
+    return !is_voter(n) || 2 * alive > voters;
+}
+
+/* Not the leader: it leaves when another leads. */
+static const struct members_node *find_leaver(const struct members_node *nodes, uint32_t count,
+                                              uint32_t self)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        const struct members_node *n = &nodes[i];
+        if ((n->leaving || (n->draining && !n->wanted)) && n->member && n->id != self &&
+            can_go(nodes, count, n))
+            return n;
+    }
+    return NULL;
+}
+
+static struct members_step step_to(enum members_change change, const struct members_node *n,
+                                   enum raft_core_role role)
+{
+    return (struct members_step){change, n->id, role};
+}
+
+/* A member, or a new one when there is a place for it; else somebody who only stands by goes
+ * first. */
+static struct members_step step_in(const struct members_node *nodes, uint32_t count,
+                                   const struct members_node *n, enum raft_core_role role,
+                                   uint32_t members)
+{
+    const struct members_node *holder =
+        find(nodes, count, role == RAFT_CORE_VOTER ? PLACE_HOLDER : LEFT_SPARE);
+
+    if (n->member || members < RAFT_SERVERS_MAX)
+        return step_to(MEMBERS_ASSIGN, n, role);
+    if (holder != NULL)
+        return step_to(MEMBERS_REMOVE, holder, RAFT_CORE_SPARE);
+    return (struct members_step){MEMBERS_NONE, 0, RAFT_CORE_SPARE};
+}
+
+void members_next(struct members_node *nodes, uint32_t count, uint32_t self, bool settled,
+                  struct members_step *out)
+{
+    const struct members_node *n, *other;
+    uint32_t members = 0, standbys = 0;
+
+    memset(out, 0, sizeof(*out));
+    choose(nodes, count, self);
+    for (uint32_t i = 0; i < count; i++) {
+        members += nodes[i].member;
+        standbys += nodes[i].member && nodes[i].role == RAFT_CORE_STANDBY;
+    }
+    check(members <= RAFT_SERVERS_MAX);
+    if ((n = find(nodes, count, DEAD_VOTER)) != NULL)
+        *out = step_to(MEMBERS_REMOVE, n, RAFT_CORE_SPARE);
+    else if ((n = find(nodes, count, NEW_VOTER)) != NULL)
+        *out = step_in(nodes, count, n, RAFT_CORE_VOTER, members);
+    else if ((n = find_leaver(nodes, count, self)) != NULL)
+        *out = step_to(MEMBERS_REMOVE, n, RAFT_CORE_SPARE);
+    else if (settled && (n = find(nodes, count, EXTRA_VOTER)) != NULL)
+        *out = step_to(MEMBERS_REMOVE, n, RAFT_CORE_SPARE);
+    else if ((other = find(nodes, count, NEW_STANDBY)) == NULL)
+        return;
+    else if (standbys < MEMBERS_STANDBYS_MAX)
+        *out = step_in(nodes, count, other, RAFT_CORE_STANDBY, members);
+    else if ((n = find(nodes, count, DEAD_STANDBY)) != NULL)
+        *out = step_to(MEMBERS_REMOVE, n, RAFT_CORE_SPARE);
+}

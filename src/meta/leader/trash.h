@@ -1,0 +1,11 @@
+/* Which deleted image has been in the trash for long enough. Pure: the leader asks (meta_lead.c). */
+
+#ifndef META_LEADER_TRASH_H
+#define META_LEADER_TRASH_H
+
+#include "meta/map/map.h"
+
+/* The number of an image that is to be purged at this time, in ms since 1970. 0: none is. */
+uint64_t trash_due(const struct map *m, uint64_t wall_ms);
+
+#endif /* META_LEADER_TRASH_H */

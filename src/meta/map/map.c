@@ -1,0 +1,788 @@
+#include "meta/map/map.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/pool.h"
+#include "base/prng.h"
+#include "meta/map/rows.h"
+
+/*
+ * Each table of a map is a block with a count of the maps that share it. References are counted
+ * without atomics: only the control loop makes, shares and drops maps; other loops read what was
+ * posted to them and hand it back (meta/map/feeds.c).
+ */
+struct block {
+    uint32_t refs;
+    uint32_t count;
+    _Alignas(16) uint8_t items[];
+};
+
+enum { BLOCK_NAMES = 0 }; /* the blocks array: images by name here, then each table at its number */
+
+struct map_full {
+    struct map map; /* First: a map pointer is a map_full pointer. */
+    struct block *blocks[META_TABLE_LAST + 1];
+};
+
+/* Where a table's items lie in a row, and how they are keyed. */
+static const struct table {
+    size_t size;
+    size_t row_offset;
+    bool key64;
+} tables[META_TABLE_LAST + 1] = {
+    [META_TABLE_NODE] = {sizeof(struct map_node), offsetof(struct meta_row, node), false},
+    [META_TABLE_OSD] = {sizeof(struct map_osd), offsetof(struct meta_row, osd), false},
+    [META_TABLE_POOL] = {sizeof(struct map_pool), offsetof(struct meta_row, pool), false},
+    [META_TABLE_PG] = {sizeof(struct map_pg), offsetof(struct meta_row, pg), true},
+    [META_TABLE_IMAGE] = {sizeof(struct map_image), offsetof(struct meta_row, image), true},
+    [META_TABLE_CLIENT] = {sizeof(struct map_client), offsetof(struct meta_row, client), true},
+    [META_TABLE_VOLUME] = {sizeof(struct map_volume), offsetof(struct meta_row, volume), false},
+    [META_TABLE_EXPORT] = {sizeof(struct map_export), offsetof(struct meta_row, export), false},
+    [META_TABLE_S3_KEY] = {sizeof(struct map_s3_key), offsetof(struct meta_row, s3_key), false},
+    [META_TABLE_SETTING] = {sizeof(struct map_setting), offsetof(struct meta_row, setting), false},
+    [META_TABLE_EVENT] = {sizeof(struct map_event), offsetof(struct meta_row, event), false},
+    [META_TABLE_LAYER] = {sizeof(struct map_layer), offsetof(struct meta_row, layer), false},
+    [META_TABLE_SNAPSHOT] = {sizeof(struct map_snapshot), offsetof(struct meta_row, snapshot),
+                             false},
+    [META_TABLE_TRASH] = {sizeof(struct map_trashed), offsetof(struct meta_row, trashed), true},
+    [META_TABLE_NOTE] = {sizeof(struct map_note), offsetof(struct meta_row, note), true},
+};
+
+static_assert(offsetof(struct map_node, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_osd, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_pool, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_pg, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_image, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_client, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_volume, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_export, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_s3_key, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_trashed, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_note, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_setting, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_event, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_layer, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_snapshot, id) == 0, "items begin with their key");
+
+static uint64_t item_key(const struct table *t, const void *item)
+{
+    uint64_t wide;
+    uint32_t narrow;
+
+    if (t->key64) {
+        memcpy(&wide, item, sizeof(wide));
+        return wide;
+    }
+    memcpy(&narrow, item, sizeof(narrow));
+    return narrow;
+}
+
+/* ---- Look-ups ---- */
+
+/* The place of `key` among the items, or where it would be. */
+static uint32_t find_place(const struct table *t, const void *items, uint32_t count, uint64_t key)
+{
+    uint32_t low = 0, high = count;
+
+    while (low < high) {
+        uint32_t mid = low + (high - low) / 2;
+        if (item_key(t, (const char *)items + mid * t->size) < key)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+/* Keys are given one after another, PGs in each pool. So where nothing was deleted an item is as
+ * far from the first one as its key, or from the last one. */
+static uint32_t guess_place(const struct table *t, const void *items, uint32_t count, uint64_t key)
+{
+    uint64_t place = key - item_key(t, items);
+
+    if (place < count)
+        return (uint32_t)place;
+    place = count - 1 - (item_key(t, (const char *)items + (count - 1) * t->size) - key);
+    return place < count ? (uint32_t)place : 0;
+}
+
+static const void *find(enum meta_table table, const void *items, uint32_t count, uint64_t key)
+{
+    const struct table *t = &tables[table];
+
+    if (count == 0)
+        return NULL;
+    uint32_t place = guess_place(t, items, count, key);
+    if (item_key(t, (const char *)items + place * t->size) != key)
+        place = find_place(t, items, count, key);
+
+    if (place == count)
+        return NULL;
+    const void *item = (const char *)items + place * t->size;
+    return item_key(t, item) == key ? item : NULL;
+}
+
+const struct map_node *map_node(const struct map *m, uint32_t id)
+{
+    return find(META_TABLE_NODE, m->nodes, m->nodes_count, id);
+}
+
+const struct map_osd *map_osd(const struct map *m, uint32_t id)
+{
+    return find(META_TABLE_OSD, m->osds, m->osds_count, id);
+}
+
+bool map_osd_is_removed(const struct map *m, uint32_t id)
+{
+    return id <= m->osd_last && map_osd(m, id) == NULL;
+}
+
+uint32_t map_osd_share(const struct map_osd *o, const struct map_node *n)
+{
+    uint64_t share = (uint64_t)o->weight * (MAP_OSD_OUT - o->held_back) / MAP_OSD_OUT;
+
+    if (o->held_back == MAP_OSD_OUT || n->leaving)
+        return 0;
+    return share > 0 ? (uint32_t)share : 1;
+}
+
+bool map_pg_has(const struct map_pg *g, uint32_t osd)
+{
+    for (uint8_t i = 0; i < g->set_count; i++) {
+        if (g->set[i] == osd)
+            return true;
+    }
+    return false;
+}
+
+bool map_pg_is_target(const struct map_pg *g, uint32_t osd)
+{
+    for (uint8_t i = 0; i < g->target_count; i++) {
+        if (g->target[i] == osd)
+            return true;
+    }
+    return false;
+}
+
+uint32_t map_pg_position(const struct map_pg *g, uint32_t osd)
+{
+    uint32_t position = 0;
+
+    while (position < g->holders_count && g->holders[position] != osd)
+        position++;
+    return position;
+}
+
+const struct map_stale *map_pg_stale(const struct map_pg *g, uint32_t osd)
+{
+    for (uint8_t i = 0; i < g->stale_count; i++) {
+        if (g->stale[i].osd == osd)
+            return &g->stale[i];
+    }
+    return NULL;
+}
+
+bool map_pg_needs(const struct map_pg *g, const struct map_pool *pool, uint32_t osd)
+{
+    return map_pg_is_target(g, osd) || map_pg_has(g, osd) ||
+           (map_pg_stale(g, osd) != NULL && g->set_count < pool->replicas);
+}
+
+const struct map_pool *map_pool(const struct map *m, uint32_t id)
+{
+    return find(META_TABLE_POOL, m->pools, m->pools_count, id);
+}
+
+const struct map_pg *map_pg(const struct map *m, uint64_t id)
+{
+    return find(META_TABLE_PG, m->pgs, m->pgs_count, id);
+}
+
+const struct map_image *map_image(const struct map *m, uint64_t id)
+{
+    return find(META_TABLE_IMAGE, m->images, m->images_count, id);
+}
+
+/* The place of `name` among images_by_name, or where it would be. */
+static uint32_t find_name(const struct map *m, const uint64_t *ids, uint32_t count,
+                          const char *name)
+{
+    uint32_t low = 0, high = count;
+
+    while (low < high) {
+        uint32_t mid = low + (high - low) / 2;
+        const struct map_image *image = map_image(m, ids[mid]);
+        check(image != NULL);
+        if (strcmp(image->name, name) < 0)
+            low = mid + 1;
+        else
+            high = mid;
+    }
+    return low;
+}
+
+bool map_pool_is_led_by(const struct map *m, uint32_t pool, uint32_t node)
+{
+    const struct map_pg *pg = map_pg(m, (uint64_t)pool << 32);
+    const struct map_osd *osd = pg != NULL ? map_osd(m, pg->primary) : NULL;
+
+    return osd != NULL && osd->node == node;
+}
+
+const struct map_image *map_image_by_name(const struct map *m, const char *name)
+{
+    uint32_t place = find_name(m, m->images_by_name, m->images_count, name);
+
+    if (place == m->images_count)
+        return NULL;
+    const struct map_image *image = map_image(m, m->images_by_name[place]);
+    return map_image_is_device(image) && strcmp(image->name, name) == 0 ? image : NULL;
+}
+
+const struct map_client *map_client(const struct map *m, uint64_t id)
+{
+    return find(META_TABLE_CLIENT, m->clients, m->clients_count, id);
+}
+
+bool map_client_is_fenced(const struct map *m, uint64_t id)
+{
+    const struct map_client *c = map_client(m, id);
+
+    return c != NULL ? c->fenced : id <= m->client_last;
+}
+
+void map_host_name(const struct map *m, uint32_t node, char dst[META_NAME_MAX])
+{
+    const struct map_node *row = m != NULL ? map_node(m, node) : NULL;
+    struct map_network host = {.bits = 128};
+
+    dst[0] = '\0';
+    if (row == NULL)
+        return;
+    memcpy(host.ip, row->addr.ip, sizeof(host.ip));
+    map_network_format(&host, dst, META_NAME_MAX);
+}
+
+bool map_is_claimed(const struct map *m, const struct map_note *note)
+{
+    for (uint32_t i = 0; note != NULL && i < note->claims_count; i++) {
+        if (!map_client_is_fenced(m, note->claims[i].client))
+            return true;
+    }
+    return false;
+}
+
+const struct map_volume *map_volume(const struct map *m, uint32_t id)
+{
+    return find(META_TABLE_VOLUME, m->volumes, m->volumes_count, id);
+}
+
+void map_subject(const struct map *m, const struct map_image *i, char dst[MAP_SUBJECT_MAX])
+{
+    const struct map_volume *v = i != NULL ? map_volume(m, i->volume) : NULL;
+
+    if (v != NULL)
+        snprintf(dst, MAP_SUBJECT_MAX, MAP_VOLUME_PREFIX "%s", v->name);
+    else
+        snprintf(dst, MAP_SUBJECT_MAX, "%s", i != NULL ? i->name : "");
+}
+
+const struct map_volume *map_volume_by_name(const struct map *m, const char *name)
+{
+    for (uint32_t i = 0; i < m->volumes_count; i++) {
+        if (strcmp(m->volumes[i].name, name) == 0)
+            return &m->volumes[i];
+    }
+    return NULL;
+}
+
+const struct map_export *map_export(const struct map *m, uint32_t id)
+{
+    return find(META_TABLE_EXPORT, m->exports, m->exports_count, id);
+}
+
+const struct map_s3_key *map_s3_key(const struct map *m, uint32_t id)
+{
+    return find(META_TABLE_S3_KEY, m->s3_keys, m->s3_keys_count, id);
+}
+
+const struct map_s3_key *map_s3_key_by_access(const struct map *m, const char *access)
+{
+    for (uint32_t i = 0; i < m->s3_keys_count; i++) {
+        if (strcmp(m->s3_keys[i].access, access) == 0)
+            return &m->s3_keys[i];
+    }
+    return NULL;
+}
+
+void map_setting_append(char value[META_NAME_MAX], const char *text)
+{
+    size_t len = strlen(value);
+
+    for (; *text != '\0' && len < META_NAME_MAX - 1; text++)
+        value[len++] = (char)(*text >= ' ' && *text <= '~' ? *text : '?');
+    value[len] = '\0';
+}
+
+const struct map_setting *map_setting(const struct map *m, const char *name)
+{
+    for (uint32_t i = 0; i < m->settings_count; i++) {
+        if (strcmp(m->settings[i].name, name) == 0)
+            return &m->settings[i];
+    }
+    return NULL;
+}
+
+uint64_t map_config(const struct map *m, enum setting_id id)
+{
+    if (m != NULL && (m->config.is_set >> id & 1) != 0)
+        return m->config.of[id];
+    return (uint32_t)id < SETTINGS ? settings[id].usual : 0;
+}
+
+const struct map_trashed *map_trashed(const struct map *m, uint64_t image)
+{
+    return find(META_TABLE_TRASH, m->trash, m->trash_count, image);
+}
+
+const struct map_note *map_note(const struct map *m, uint64_t image)
+{
+    return find(META_TABLE_NOTE, m->notes, m->notes_count, image);
+}
+
+const struct map_layer *map_layer(const struct map *m, uint32_t id)
+{
+    return find(META_TABLE_LAYER, m->layers, m->layers_count, id);
+}
+
+const struct map_snapshot *map_snapshot(const struct map *m, uint32_t id)
+{
+    return find(META_TABLE_SNAPSHOT, m->snapshots, m->snapshots_count, id);
+}
+
+const struct map_snapshot *map_snapshot_by_name(const struct map *m, uint64_t image,
+                                                const char *name)
+{
+    for (uint32_t i = 0; i < m->snapshots_count; i++) {
+        if (m->snapshots[i].image == image && strcmp(m->snapshots[i].name, name) == 0)
+            return &m->snapshots[i];
+    }
+    return NULL;
+}
+
+const struct map_volume *map_volume_of_buckets(const struct map *m)
+{
+    for (uint32_t i = 0; i < m->volumes_count; i++) {
+        if (m->volumes[i].kind == MAP_VOLUME_BUCKETS)
+            return &m->volumes[i];
+    }
+    return NULL;
+}
+
+const struct map_export *map_export_for(const struct map *m, uint32_t volume,
+                                        const struct loop_addr *addr)
+{
+    const struct map_export *best = NULL;
+
+    for (uint32_t i = 0; i < m->exports_count; i++) {
+        const struct map_export *e = &m->exports[i];
+        if (e->volume == volume && map_network_has(&e->network, addr) &&
+            (best == NULL || e->network.bits > best->network.bits))
+            best = e;
+    }
+    return best;
+}
+
+uint32_t map_pool_turn(const struct map_pool *p)
+{
+    return p->pg_turn != 0 ? p->pg_turn : p->pg_count;
+}
+
+uint32_t map_pool_period(const struct map_pool *p)
+{
+    return map_pool_turn(p) << p->run_shift;
+}
+
+bool map_pg_parent(const struct map_pool *p, uint32_t *number, uint32_t *turn)
+{
+    while (*turn > p->pg_first && *number < *turn / 2)
+        *turn /= 2;
+    if (*turn <= p->pg_first)
+        return false;
+    *turn /= 2;
+    *number -= *turn;
+    return true;
+}
+
+/* One that cannot go on without a member that is down may still be active. */
+bool map_pg_is_served(const struct map *m, const struct map_pg *pg)
+{
+    for (uint32_t i = 0; i < pg->set_count; i++) {
+        const struct map_osd *osd = map_osd(m, pg->set[i]);
+        if (osd == NULL || !osd->up)
+            return false;
+    }
+    return pg->active;
+}
+
+bool map_pool_is_served(const struct map *m, uint32_t pool)
+{
+    const struct map_pg *pg = map_pg(m, (uint64_t)pool << 32);
+
+    for (; pg != NULL && pg < m->pgs + m->pgs_count && pg->id >> 32 == pool; pg++) {
+        if (!map_pg_is_served(m, pg))
+            return false;
+    }
+    return pg != NULL;
+}
+
+/*
+ * Most files have few objects: they are spread by their numbers.
+ *
+ * With twice as many PGs, an object is in the same one, or in that which was split off from it. The
+ * last ones of a turn may not be there yet.
+ */
+uint64_t map_pg_of(const struct map_pool *p, const struct map_image *image, uint64_t object)
+{
+    static const uint64_t stride = 0x9e3779b97f4a7c15;
+    uint64_t place = mix64(image->root) + (object >> p->run_shift);
+
+    if (image->volume != 0)
+        place += (object >> META_FILE_SHIFT) * stride;
+    const uint32_t turn = map_pool_turn(p);
+    uint64_t number = place % turn;
+    if (number >= p->pg_count)
+        number -= turn / 2;
+    return (uint64_t)p->id << 32 | number;
+}
+
+/* ---- Blocks ---- */
+
+static struct block *block_new(uint32_t capacity, size_t item_size)
+{
+    struct block *b = mem_zalloc(sizeof(*b) + (size_t)capacity * item_size);
+    b->refs = 1;
+    return b;
+}
+
+static void block_unref(struct block *b)
+{
+    check(b->refs > 0);
+    if (--b->refs == 0)
+        free(b);
+}
+
+/* Let the public pointers and counts follow the blocks. */
+static void map_point(struct map_full *f)
+{
+    struct map *m = &f->map;
+
+    m->nodes = (void *)f->blocks[META_TABLE_NODE]->items;
+    m->nodes_count = f->blocks[META_TABLE_NODE]->count;
+    m->osds = (void *)f->blocks[META_TABLE_OSD]->items;
+    m->osds_count = f->blocks[META_TABLE_OSD]->count;
+    m->pools = (void *)f->blocks[META_TABLE_POOL]->items;
+    m->pools_count = f->blocks[META_TABLE_POOL]->count;
+    m->pgs = (void *)f->blocks[META_TABLE_PG]->items;
+    m->pgs_count = f->blocks[META_TABLE_PG]->count;
+    m->images = (void *)f->blocks[META_TABLE_IMAGE]->items;
+    m->images_count = f->blocks[META_TABLE_IMAGE]->count;
+    m->clients = (void *)f->blocks[META_TABLE_CLIENT]->items;
+    m->clients_count = f->blocks[META_TABLE_CLIENT]->count;
+    m->volumes = (void *)f->blocks[META_TABLE_VOLUME]->items;
+    m->volumes_count = f->blocks[META_TABLE_VOLUME]->count;
+    m->exports = (void *)f->blocks[META_TABLE_EXPORT]->items;
+    m->exports_count = f->blocks[META_TABLE_EXPORT]->count;
+    m->s3_keys = (void *)f->blocks[META_TABLE_S3_KEY]->items;
+    m->s3_keys_count = f->blocks[META_TABLE_S3_KEY]->count;
+    m->settings = (void *)f->blocks[META_TABLE_SETTING]->items;
+    m->settings_count = f->blocks[META_TABLE_SETTING]->count;
+    m->events = (void *)f->blocks[META_TABLE_EVENT]->items;
+    m->events_count = f->blocks[META_TABLE_EVENT]->count;
+    m->layers = (void *)f->blocks[META_TABLE_LAYER]->items;
+    m->layers_count = f->blocks[META_TABLE_LAYER]->count;
+    m->snapshots = (void *)f->blocks[META_TABLE_SNAPSHOT]->items;
+    m->snapshots_count = f->blocks[META_TABLE_SNAPSHOT]->count;
+    m->trash = (void *)f->blocks[META_TABLE_TRASH]->items;
+    m->trash_count = f->blocks[META_TABLE_TRASH]->count;
+    m->notes = (void *)f->blocks[META_TABLE_NOTE]->items;
+    m->notes_count = f->blocks[META_TABLE_NOTE]->count;
+    m->images_by_name = (const void *)f->blocks[BLOCK_NAMES]->items;
+}
+
+/* ---- Rows ---- */
+
+static const struct block *block_of(const struct map *m, enum meta_table table)
+{
+    return ((const struct map_full *)m)->blocks[table];
+}
+
+uint32_t map_rows_count(const struct map *m, enum meta_table table)
+{
+    return table == META_TABLE_CLUSTER ? 1 : block_of(m, table)->count;
+}
+
+uint64_t map_row_key(const struct map *m, enum meta_table table, uint32_t place)
+{
+    const struct table *t = &tables[table];
+
+    return table == META_TABLE_CLUSTER ? 0
+                                       : item_key(t, block_of(m, table)->items + place * t->size);
+}
+
+static struct meta_row_cluster row_of_cluster(const struct map *m)
+{
+    struct meta_row_cluster c = {.default_replicas = m->default_replicas,
+                                 .client_last = m->client_last,
+                                 .image_last = m->image_last,
+                                 .level = m->level,
+                                 .osd_last = m->osd_last,
+                                 .node_last = m->node_last};
+
+    memcpy(c.cluster, m->cluster, sizeof(c.cluster));
+    return c;
+}
+
+void map_row_get(const struct map *m, enum meta_table table, uint64_t key, struct meta_row *row)
+{
+    memset(row, 0, sizeof(*row));
+    row->table = table;
+    row->key = key;
+    row->present = true;
+    if (table == META_TABLE_CLUSTER) {
+        row->cluster = row_of_cluster(m);
+        return;
+    }
+    const struct block *b = block_of(m, table);
+    const void *item = find(table, b->items, b->count, key);
+    row->present = item != NULL;
+    if (item != NULL)
+        memcpy((char *)row + tables[table].row_offset, item, tables[table].size);
+}
+
+/* ---- Building ---- */
+
+/* Touched rows of all tables, in the order (table, key), each key once. */
+struct touched {
+    struct meta_row *rows;
+    uint32_t count;
+    uint32_t first[META_TABLE_LAST + 2]; /* of each table; the next table's is its end */
+};
+
+struct order {
+    uint32_t row;
+    uint32_t table;
+    uint64_t key;
+};
+
+static int order_compare(const void *a, const void *b)
+{
+    const struct order *x = a, *y = b;
+
+    if (x->table != y->table)
+        return x->table < y->table ? -1 : 1;
+    if (x->key != y->key)
+        return x->key < y->key ? -1 : 1;
+    return x->row < y->row ? -1 : 1;
+}
+
+/* All rows as they come, or -EPROTO. */
+static int touched_read(struct slice bytes, struct meta_row **rows, uint32_t *count)
+{
+    struct unpack u;
+    uint32_t capacity = 0;
+
+    *rows = NULL;
+    *count = 0;
+    unpack_init(&u, bytes);
+    while (unpack_left(&u) > 0) {
+        if (*count == capacity) {
+            capacity = capacity == 0 ? 16 : 2 * capacity;
+            *rows = mem_realloc(*rows, capacity * sizeof(**rows));
+        }
+        if (meta_row_get(&u, &(*rows)[*count]) < 0) {
+            free(*rows);
+            *rows = NULL;
+            return -EPROTO;
+        }
+        ++*count;
+    }
+    return 0;
+}
+
+static int touched_init(struct touched *t, struct slice bytes)
+{
+    struct meta_row *rows;
+    uint32_t count;
+
+    memset(t, 0, sizeof(*t));
+    if (touched_read(bytes, &rows, &count) < 0)
+        return -EPROTO;
+    if (count == 0)
+        return 0;
+
+    struct order *order = mem_zalloc(count * sizeof(*order));
+    for (uint32_t i = 0; i < count; i++)
+        order[i] = (struct order){i, (uint32_t)rows[i].table, rows[i].key};
+    qsort(order, count, sizeof(*order), order_compare);
+
+    t->rows = mem_zalloc(count * sizeof(*t->rows));
+    for (uint32_t i = 0; i < count; i++) {
+        if (i + 1 < count && order[i].table == order[i + 1].table &&
+            order[i].key == order[i + 1].key)
+            continue; /* a later row of the same key counts */
+        t->rows[t->count++] = rows[order[i].row];
+    }
+    free(order);
+    free(rows);
+
+    uint32_t at = 0;
+    for (uint32_t table = 0; table <= META_TABLE_LAST + 1; table++) {
+        while (at < t->count && (uint32_t)t->rows[at].table < table)
+            at++;
+        t->first[table] = at;
+    }
+    return 0;
+}
+
+static void block_add(struct block *b, const struct table *t, const void *items, uint32_t count)
+{
+    if (count > 0)
+        memcpy(b->items + b->count * t->size, items, count * t->size);
+    b->count += count;
+}
+
+/* The old items with the touched ones put in, replaced or left out. */
+static struct block *block_merge(const struct block *old, enum meta_table table,
+                                 const struct meta_row *rows, uint32_t count)
+{
+    const struct table *t = &tables[table];
+    struct block *b = block_new(old->count + count, t->size);
+    uint32_t at = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const uint8_t *rest = old->items + at * t->size;
+        uint32_t before = find_place(t, rest, old->count - at, rows[i].key);
+
+        block_add(b, t, rest, before);
+        at += before;
+        if (at < old->count && item_key(t, old->items + at * t->size) == rows[i].key)
+            at++;
+        if (rows[i].present)
+            block_add(b, t, (const char *)&rows[i] + t->row_offset, 1);
+    }
+    block_add(b, t, old->items + at * t->size, old->count - at);
+    return b;
+}
+
+static int name_compare(const void *a, const void *b)
+{
+    const struct map_image *const *x = a, *const *y = b;
+    int order = strcmp((*x)->name, (*y)->name);
+
+    if (order != 0)
+        return order;
+    return (*x)->id < (*y)->id ? -1 : (*x)->id > (*y)->id;
+}
+
+static struct block *names_build(const struct map *m)
+{
+    struct block *b = block_new(m->images_count, sizeof(uint64_t));
+    const struct map_image **images = mem_zalloc((m->images_count + 1) * sizeof(*images));
+    uint64_t *ids = (void *)b->items;
+
+    for (uint32_t i = 0; i < m->images_count; i++)
+        images[i] = &m->images[i];
+    qsort(images, m->images_count, sizeof(*images), name_compare);
+    for (uint32_t i = 0; i < m->images_count; i++)
+        ids[i] = images[i]->id;
+    b->count = m->images_count;
+    free(images);
+    return b;
+}
+
+/* Most changes of images are of pens and snapshots. */
+static bool names_are_same(const struct map *a, const struct map *b)
+{
+    if (a->images_count != b->images_count)
+        return false;
+    for (uint32_t i = 0; i < a->images_count && a->images != b->images; i++) {
+        if (a->images[i].id != b->images[i].id || strcmp(a->images[i].name, b->images[i].name) != 0)
+            return false;
+    }
+    return true;
+}
+
+static void map_take_cluster(struct map *m, const struct meta_row *row)
+{
+    struct meta_row_cluster gone = {0};
+    const struct meta_row_cluster *c = row->present ? &row->cluster : &gone;
+
+    memcpy(m->cluster, c->cluster, sizeof(m->cluster));
+    m->default_replicas = c->default_replicas;
+    m->client_last = c->client_last;
+    m->image_last = c->image_last;
+    m->level = c->level;
+    m->osd_last = c->osd_last;
+    m->node_last = c->node_last;
+}
+
+int map_build(const struct map *old, struct slice rows, uint64_t revision, struct map **out)
+{
+    const struct map_full *o = (const void *)old;
+    struct touched t;
+
+    if (touched_init(&t, rows) < 0)
+        return -EPROTO;
+
+    struct map_full *f = mem_zalloc(sizeof(*f));
+    if (old != NULL)
+        f->map = *old;
+    f->map.revision = revision;
+    if (t.first[META_TABLE_CLUSTER] < t.first[META_TABLE_CLUSTER + 1])
+        map_take_cluster(&f->map, &t.rows[t.first[META_TABLE_CLUSTER]]);
+
+    struct block empty = {.refs = 1};
+    for (uint32_t table = META_TABLE_NODE; table <= META_TABLE_LAST; table++) {
+        struct block *before = o != NULL ? o->blocks[table] : NULL;
+        uint32_t first = t.first[table], count = t.first[table + 1] - first;
+
+        if (before != NULL && count == 0) {
+            before->refs++;
+            f->blocks[table] = before;
+        } else {
+            f->blocks[table] = block_merge(before != NULL ? before : &empty, (enum meta_table)table,
+                                           count > 0 ? t.rows + first : NULL, count);
+        }
+    }
+    f->blocks[BLOCK_NAMES] = &empty; /* until the images are in place */
+    map_point(f);
+    if (o != NULL && names_are_same(old, &f->map)) {
+        f->blocks[BLOCK_NAMES] = o->blocks[BLOCK_NAMES];
+        f->blocks[BLOCK_NAMES]->refs++;
+    } else {
+        f->blocks[BLOCK_NAMES] = names_build(&f->map);
+    }
+    map_point(f);
+    if (o == NULL || o->blocks[META_TABLE_SETTING] != f->blocks[META_TABLE_SETTING])
+        settings_read(&f->map.config, f->map.settings, f->map.settings_count);
+    free(t.rows);
+    *out = &f->map;
+    return 0;
+}
+
+void map_free(const struct map *m)
+{
+    struct map_full *f = (struct map_full *)(uintptr_t)m;
+
+    if (m == NULL)
+        return;
+    for (uint32_t i = 0; i <= META_TABLE_LAST; i++) {
+        if (f->blocks[i] != NULL)
+            block_unref(f->blocks[i]);
+    }
+    free(f);
+}

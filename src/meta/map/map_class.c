@@ -1,0 +1,102 @@
+/* Classes and tags: which OSDs a pool takes. */
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "meta/map/map.h"
+
+enum { TAGS_MAX = 32, LABEL_MAX = 64 };
+
+static bool is_word(const char *s, size_t len, const char *marks)
+{
+    for (size_t i = 0; i < len; i++) {
+        bool is_letter = (s[i] >= 'a' && s[i] <= 'z') || (s[i] >= 'A' && s[i] <= 'Z');
+        bool is_digit = s[i] >= '0' && s[i] <= '9';
+        if (!is_letter && !is_digit && (i == 0 || strchr(marks, s[i]) == NULL))
+            return false;
+    }
+    return len > 0;
+}
+
+bool map_class_is_valid(const char *name)
+{
+    return strlen(name) < META_CLASS_MAX && is_word(name, strlen(name), "._-");
+}
+
+static int by_text(const void *a, const void *b)
+{
+    return strcmp(a, b);
+}
+
+static bool words_parse(const char *text, size_t max, const char *marks, char dst[META_NAME_MAX])
+{
+    char words[TAGS_MAX][LABEL_MAX] = {0};
+    size_t count = 0, used = 0;
+
+    dst[0] = '\0';
+    for (const char *at = text; *text != '\0'; at++) {
+        size_t len = strcspn(at, ",");
+        if (len >= max || !is_word(at, len, marks) || count == TAGS_MAX)
+            return false;
+        memcpy(words[count++], at, len);
+        at += len;
+        if (*at == '\0')
+            break;
+    }
+    qsort(words, count, sizeof(words[0]), by_text);
+    for (size_t i = 0; i < count; i++) {
+        size_t len = strlen(words[i]);
+        if (i > 0 && strcmp(words[i], words[i - 1]) == 0)
+            continue;
+        if (used + len + 2 > META_NAME_MAX)
+            return false;
+        if (used > 0)
+            dst[used++] = ',';
+        memcpy(dst + used, words[i], len + 1);
+        used += len;
+    }
+    return true;
+}
+
+bool map_tags_parse(const char *text, char dst[META_NAME_MAX])
+{
+    return words_parse(text, META_CLASS_MAX, "._-", dst);
+}
+
+bool map_labels_parse(const char *text, char dst[META_NAME_MAX])
+{
+    return words_parse(text, LABEL_MAX, "._-=/:", dst);
+}
+
+static bool has_tag(const char *tags, const char *tag, size_t len)
+{
+    for (const char *at = tags; *at != '\0'; at++) {
+        size_t own = strcspn(at, ",");
+        if (own == len && memcmp(at, tag, len) == 0)
+            return true;
+        at += own;
+        if (*at == '\0')
+            break;
+    }
+    return false;
+}
+
+bool map_pool_is_picky(const struct map_pool *p)
+{
+    return p->class[0] != '\0' || p->tags[0] != '\0';
+}
+
+bool map_pool_takes(const struct map_pool *p, const struct map_osd *o)
+{
+    if (p->class[0] != '\0' && strcmp(p->class, o->class) != 0)
+        return false;
+    for (const char *at = p->tags; *at != '\0'; at++) {
+        size_t len = strcspn(at, ",");
+        if (!has_tag(o->tags, at, len))
+            return false;
+        at += len;
+        if (*at == '\0')
+            break;
+    }
+    return true;
+}

@@ -1,0 +1,288 @@
+/* The state as JSON, for people and for tests: the rows of the newest map, table by table. */
+
+#include <jansson.h>
+#include <stdio.h>
+
+#include "base/check.h"
+#include "base/text.h"
+#include "meta/internal.h"
+#include "meta/state/tables.h"
+#include "net/seal.h"
+
+static json_t *id_text(uint64_t id)
+{
+    return json_sprintf("%llu", (unsigned long long)id);
+}
+
+static json_t *bin_text(const uint8_t bytes[16])
+{
+    char text[33];
+
+    hex_encode(bytes, 16, text, sizeof(text));
+    return json_string(text);
+}
+
+static json_t *ids_array(const uint32_t *ids, uint8_t count)
+{
+    json_t *array = json_array();
+
+    for (uint8_t i = 0; i < count; i++)
+        json_array_append_new(array, json_integer(ids[i]));
+    return array;
+}
+
+static json_t *cluster_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    json_array_append_new(array,
+                          json_pack("{s:o, s:o, s:i, s:o, s:o, s:i, s:i}", "uuid",
+                                    bin_text(m->cluster), "revision", id_text(m->revision),
+                                    "default_replicas", (int)m->default_replicas, "client_last",
+                                    id_text(m->client_last), "image_last", id_text(m->image_last),
+                                    "osd_last", (int)m->osd_last, "node_last", (int)m->node_last));
+    return array;
+}
+
+static json_t *node_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < m->nodes_count; i++) {
+        const struct map_node *n = &m->nodes[i];
+        char addr[LOOP_ADDR_STR];
+        loop_addr_format(&n->addr, addr, sizeof(addr));
+        json_array_append_new(array, json_pack("{s:I, s:s, s:s, s:s, s:I}", "id", (json_int_t)n->id,
+                                               "name", n->name, "location", n->location, "addr",
+                                               addr, "incarnation", (json_int_t)n->incarnation));
+    }
+    return array;
+}
+
+static json_t *osd_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < m->osds_count; i++) {
+        const struct map_osd *o = &m->osds[i];
+        json_array_append_new(array, json_pack("{s:I, s:I, s:I, s:I, s:b, s:b, s:I, s:I, s:o}",
+                                               "id", (json_int_t)o->id, "node", (json_int_t)o->node,
+                                               "incarnation", (json_int_t)o->incarnation,
+                                               "dead_incarnation", (json_int_t)o->dead_incarnation,
+                                               "up", o->up, "failed", o->failed, "size_bytes",
+                                               (json_int_t)o->size, "weight", (json_int_t)o->weight,
+                                               "uuid", bin_text(o->uuid)));
+    }
+    return array;
+}
+
+static json_t *pool_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < m->pools_count; i++) {
+        const struct map_pool *p = &m->pools[i];
+        json_array_append_new(
+            array, json_pack("{s:I, s:s, s:I, s:I, s:I, s:I, s:I}", "id", (json_int_t)p->id, "name",
+                             p->name, "replicas", (json_int_t)p->replicas, "min_size",
+                             (json_int_t)p->min_size, "pg_count", (json_int_t)p->pg_count,
+                             "object_size_bytes", (json_int_t)map_pool_run_size(p), "data_shards",
+                             (json_int_t)p->data_shards));
+    }
+    return array;
+}
+
+static json_t *stale_array(const struct map_pg *g)
+{
+    json_t *array = json_array();
+
+    for (uint8_t i = 0; i < g->stale_count; i++)
+        json_array_append_new(array, json_pack("{s:I, s:o}", "osd", (json_int_t)g->stale[i].osd,
+                                               "version", id_text(g->stale[i].version)));
+    return array;
+}
+
+static json_t *pg_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < m->pgs_count; i++) {
+        const struct map_pg *g = &m->pgs[i];
+        json_array_append_new(
+            array, json_pack("{s:o, s:I, s:I, s:I, s:b, s:o, s:o, s:o, s:o}", "id",
+                             json_sprintf("%u.%x", (unsigned)(g->id >> 32), (unsigned)g->id),
+                             "epoch", (json_int_t)g->epoch, "primary", (json_int_t)g->primary,
+                             "activated", (json_int_t)g->activated, "active", g->active, "in_sync",
+                             ids_array(g->set, g->set_count), "target",
+                             ids_array(g->target, g->target_count), "stale", stale_array(g),
+                             "holders", ids_array(g->holders, g->holders_count)));
+    }
+    return array;
+}
+
+static json_t *image_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < m->images_count; i++) {
+        const struct map_image *g = &m->images[i];
+        json_array_append_new(
+            array,
+            json_pack("{s:o, s:o, s:s, s:I, s:I, s:I, s:I, s:o, s:I, s:b}", "id", id_text(g->id),
+                      "root", id_text(g->root), "name", g->name, "size_bytes", (json_int_t)g->size,
+                      "pool", (json_int_t)g->pool, "epoch", (json_int_t)g->epoch, "volume",
+                      (json_int_t)g->volume, "pen", id_text(g->pen), "pen_since",
+                      (json_int_t)g->pen_since, "many_writers", g->many_writers));
+    }
+    return array;
+}
+
+static json_t *volume_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < m->volumes_count; i++) {
+        const struct map_volume *v = &m->volumes[i];
+        json_array_append_new(array, json_pack("{s:I, s:s, s:i, s:o, s:I}", "id", (json_int_t)v->id,
+                                               "name", v->name, "kind", (int)v->kind, "image",
+                                               id_text(v->image), "owner", (json_int_t)v->owner));
+    }
+    return array;
+}
+
+static json_t *export_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < m->exports_count; i++) {
+        const struct map_export *e = &m->exports[i];
+        json_array_append_new(array, json_pack("{s:I, s:I, s:o, s:i, s:i, s:b, s:b}", "id",
+                                               (json_int_t)e->id, "volume", (json_int_t)e->volume,
+                                               "ip", bin_text(e->network.ip), "bits",
+                                               (int)e->network.bits, "squash", (int)e->squash,
+                                               "read_only", e->read_only, "any_port", e->any_port));
+    }
+    return array;
+}
+
+/* Not the secrets: what is dumped gets around. */
+static json_t *s3_key_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < m->s3_keys_count; i++) {
+        const struct map_s3_key *k = &m->s3_keys[i];
+        json_array_append_new(array, json_pack("{s:I, s:s, s:s, s:b}", "id", (json_int_t)k->id,
+                                               "access", k->access, "user", k->user, "is_sealed",
+                                               seal_is_text(k->secret)));
+    }
+    return array;
+}
+
+static json_t *setting_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < m->settings_count; i++) {
+        const struct map_setting *t = &m->settings[i];
+        json_array_append_new(array, json_pack("{s:I, s:s, s:s, s:I}", "id", (json_int_t)t->id,
+                                               "name", t->name, "value", t->value, "until_ms",
+                                               (json_int_t)t->until_ms));
+    }
+    return array;
+}
+
+static json_t *event_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < m->events_count; i++) {
+        const struct map_event *e = &m->events[i];
+        json_array_append_new(array, json_pack("{s:I, s:s, s:s, s:s, s:I, s:I}", "id",
+                                               (json_int_t)e->id, "name", e->name, "text", e->text,
+                                               "by", e->by, "begun_ms", (json_int_t)e->begun_ms,
+                                               "ended_ms", (json_int_t)e->ended_ms));
+    }
+    return array;
+}
+
+static json_t *client_table(const struct map *m)
+{
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < m->clients_count; i++) {
+        const struct map_client *c = &m->clients[i];
+        json_array_append_new(array, json_pack("{s:o, s:I, s:b}", "id", id_text(c->id), "node",
+                                               (json_int_t)c->node, "fenced", c->fenced));
+    }
+    return array;
+}
+
+/* Lists only say how long they are. */
+static json_t *column_value(const struct column *c, const uint8_t *row)
+{
+    switch (c->type) {
+    case COLUMN_INTEGER:
+        return c->size == 8 ? id_text(column_integer(c, row))
+                            : json_integer((json_int_t)column_integer(c, row));
+    case COLUMN_BOOL:
+        return json_boolean(column_integer(c, row));
+    case COLUMN_TEXT:
+        return json_string((const char *)row + c->offset);
+    case COLUMN_BYTES:
+        return bin_text(row + c->offset);
+    case COLUMN_OSDS:
+    case COLUMN_STALE:
+    case COLUMN_CLAIMS:
+        return json_integer(row[c->count]);
+    }
+    never("a column of no type");
+}
+
+/* All columns of a table, under their own names. */
+static json_t *plain_table(enum meta_table number, const void *rows, uint32_t count, size_t size)
+{
+    const struct table *t = &meta_tables[number];
+    json_t *array = json_array();
+
+    for (uint32_t i = 0; i < count; i++) {
+        const uint8_t *row = (const uint8_t *)rows + i * size;
+        json_t *object = json_object();
+        for (uint32_t k = 0; k < t->count; k++)
+            json_object_set_new(object, t->columns[k].name, column_value(&t->columns[k], row));
+        json_array_append_new(array, object);
+    }
+    return array;
+}
+
+#define PLAIN_TABLE(number, rows, count) \
+    plain_table(META_TABLE_##number, rows, count, sizeof(*(rows)))
+
+char *meta_dump_json(struct meta *m)
+{
+    const struct map *map = meta_map(m);
+    struct map *none = NULL;
+
+    if (map == NULL) {
+        int error = map_build(NULL, (struct slice){NULL, 0}, 0, &none);
+        check(error == 0);
+        map = none;
+    }
+    json_t *all = json_pack("{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "cluster",
+                            cluster_table(map), "node", node_table(map), "osd", osd_table(map),
+                            "pool", pool_table(map), "pg", pg_table(map), "image", image_table(map),
+                            "client", client_table(map), "volume", volume_table(map), "export",
+                            export_table(map), "s3_key", s3_key_table(map));
+    json_object_set_new(all, "setting", setting_table(map));
+    json_object_set_new(all, "event", event_table(map));
+    json_object_set_new(all, "layer", PLAIN_TABLE(LAYER, map->layers, map->layers_count));
+    json_object_set_new(all, "snapshot",
+                        PLAIN_TABLE(SNAPSHOT, map->snapshots, map->snapshots_count));
+    json_object_set_new(all, "trash", PLAIN_TABLE(TRASH, map->trash, map->trash_count));
+    json_object_set_new(all, "note", PLAIN_TABLE(NOTE, map->notes, map->notes_count));
+    check(all != NULL);
+    char *text = json_dumps(all, JSON_INDENT(2));
+    json_decref(all);
+    map_free(none);
+    return text;
+}

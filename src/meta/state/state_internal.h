@@ -1,0 +1,420 @@
+/*
+ * Inside the state machine: rows of each table as structs, for the apply functions. Getting
+ * returns false when there is no such row; putting replaces the row and writes the change log.
+ */
+
+#ifndef META_STATE_STATE_INTERNAL_H
+#define META_STATE_STATE_INTERNAL_H
+
+#include <sqlite3.h>
+
+#include "meta/state/state.h"
+
+/* The one row of table `cluster`; here while the state is open. */
+struct state_cluster {
+    uint8_t uuid[16]; /* all zero: CLUSTER_INIT has not been applied */
+    uint32_t default_replicas;
+    uint32_t feature_level;
+    uint64_t revision, applied_index, entries;
+    uint32_t node_last, osd_last, pool_last, volume_last, export_last, s3_key_last;
+    uint64_t image_last, client_last, request_last;
+    uint64_t change_last, change_floor; /* rows of the change log; deltas reach back to this
+                                           revision */
+};
+
+struct state_node {
+    struct map_node map;
+    uint8_t join_id[16];
+    uint64_t life; /* random, of the start that `incarnation` counts; 0: not known */
+};
+
+struct state_client {
+    struct map_client map;
+    uint32_t node_incarnation;
+    uint8_t join_id[16];
+};
+
+/* What choosing a primary needs of each OSD; loaded when a command first asks, dropped at its end.
+ */
+struct state_candidate {
+    uint32_t weight;
+    uint32_t primaries; /* PGs it is primary of */
+    bool up;
+};
+
+struct state_candidates {
+    struct state_candidate *items; /* at the OSD's id; NULL: not loaded */
+    uint32_t count;
+};
+
+/* A row of a PG that was read or written lately. */
+struct state_pg {
+    struct map_pg row; /* id 0: none */
+    bool is_newer;     /* than the table's, which has the same primary */
+};
+
+/* A row of the change log. */
+struct state_change {
+    uint64_t revision, key;
+    enum meta_table table;
+};
+
+struct state_hash_mark {
+    uint64_t index, hash;
+};
+
+enum { STATE_HASH_MARKS = 8, STATE_QUERIES_MAX = 144, STATE_PGS_KEPT = 1024 };
+
+struct meta_state {
+    struct meta_state_env env;
+    sqlite3 *db;
+    sqlite3_stmt *queries[STATE_QUERIES_MAX];
+    struct state_cluster cluster;
+    bool cluster_changed; /* a column that maps show */
+    bool touched;         /* the command being applied changed a row: it gets a revision */
+    bool stopped;         /* fatal() was called: nothing is applied any more */
+    struct state_candidates candidates;
+    struct state_hash_mark marks[STATE_HASH_MARKS]; /* what this replica held when */
+    uint32_t marks_next;
+    uint8_t *arena;
+    struct state_pg *pgs_kept;    /* STATE_PGS_KEPT places */
+    struct state_change *changes; /* the last META_CHANGES_KEPT, by number */
+    uint64_t changes_written;     /* the table has them up to here */
+};
+
+uint32_t state_count(struct meta_state *s, enum meta_table table); /* looks at all of its rows */
+
+bool state_node_get(struct meta_state *s, uint32_t id, struct state_node *out);
+bool state_node_by_name(struct meta_state *s, const char *name, struct state_node *out);
+/* One that has never started. */
+bool state_node_new_by_join(struct meta_state *s, const uint8_t join_id[16],
+                            struct state_node *out);
+bool state_node_by_join(struct meta_state *s, const uint8_t join_id[16], struct state_node *out);
+void state_node_put(struct meta_state *s, const struct state_node *n);
+void state_node_delete(struct meta_state *s, uint32_t id);
+
+bool state_osd_get(struct meta_state *s, uint32_t id, struct map_osd *out);
+bool state_osd_by_uuid(struct meta_state *s, const uint8_t uuid[16], struct map_osd *out);
+void state_osd_put(struct meta_state *s, const struct map_osd *o);
+void state_osd_delete(struct meta_state *s, uint32_t id);
+/* All OSDs by id; free() it. */
+struct map_osd *state_osds(struct meta_state *s, uint32_t *count);
+
+bool state_pool_get(struct meta_state *s, uint32_t id, struct map_pool *out);
+bool state_pool_by_name(struct meta_state *s, const char *name, struct map_pool *out);
+void state_pool_put(struct meta_state *s, const struct map_pool *p);
+void state_pool_delete(struct meta_state *s, uint32_t id);
+uint32_t state_pgs_promised(struct meta_state *s); /* that all pools have, or are to get */
+
+bool state_pg_get(struct meta_state *s, uint64_t id, struct map_pg *out);
+void state_pg_put(struct meta_state *s, const struct map_pg *g);
+void state_pg_delete(struct meta_state *s, uint64_t id);
+/* Ids, ascending, of the PGs whose primary is `osd` (0: that have none); free() them. */
+uint64_t *state_pgs_of_primary(struct meta_state *s, uint32_t osd, uint32_t *count);
+uint64_t *state_pgs(struct meta_state *s, uint32_t *count); /* of all, the same way */
+struct state_candidate *state_candidates_load(struct meta_state *s, uint32_t *count);
+
+bool state_image_get(struct meta_state *s, uint64_t id, struct map_image *out);
+bool state_image_by_name(struct meta_state *s, const char *name, struct map_image *out);
+uint32_t state_images_of(struct meta_state *s, uint32_t pool); /* how many; volumes' too */
+/* Their ids, ascending; free() them. */
+uint64_t *state_images_in(struct meta_state *s, uint32_t pool, uint32_t *count);
+/* Who may open one image may open the other instead. */
+void state_image_move_rules(struct meta_state *s, uint64_t from, uint64_t to);
+void state_image_put(struct meta_state *s, const struct map_image *i);
+void state_image_delete(struct meta_state *s, uint64_t id);
+
+bool state_volume_get(struct meta_state *s, uint32_t id, struct map_volume *out);
+bool state_volume_by_name(struct meta_state *s, const char *name, struct map_volume *out);
+void state_volume_put(struct meta_state *s, const struct map_volume *v);
+void state_volume_delete(struct meta_state *s, uint32_t id);
+bool state_volumes_have_buckets(struct meta_state *s); /* one of them does */
+
+bool state_export_get(struct meta_state *s, uint32_t id, struct map_export *out);
+bool state_export_find(struct meta_state *s, uint32_t volume, const struct map_network *network,
+                       struct map_export *out);
+void state_export_put(struct meta_state *s, const struct map_export *e);
+void state_export_delete(struct meta_state *s, uint32_t id);
+/* Ids, ascending; free() them. */
+uint64_t *state_exports_of(struct meta_state *s, uint32_t volume, uint32_t *count);
+
+bool state_s3_key_get(struct meta_state *s, uint32_t id, struct map_s3_key *out);
+bool state_s3_key_by_access(struct meta_state *s, const char *access, struct map_s3_key *out);
+void state_s3_key_put(struct meta_state *s, const struct map_s3_key *k);
+void state_s3_key_delete(struct meta_state *s, uint32_t id);
+
+bool state_setting_by_name(struct meta_state *s, const char *name, struct map_setting *out);
+uint32_t state_setting_last(struct meta_state *s); /* the highest id */
+/* How many names begin so, of those that have not ended. */
+uint32_t state_settings_like(struct meta_state *s, const char *prefix, uint64_t time_ms);
+void state_setting_put(struct meta_state *s, const struct map_setting *t);
+void state_setting_delete(struct meta_state *s, uint32_t id);
+/* Ids of those that have ended by then; free() them. */
+uint64_t *state_settings_ended(struct meta_state *s, uint64_t time_ms, uint32_t *count);
+
+/* The one of this name that lasts. */
+bool state_event_open(struct meta_state *s, const char *name, struct map_event *out);
+uint32_t state_event_last(struct meta_state *s);
+void state_event_put(struct meta_state *s, const struct map_event *e);
+void state_event_delete(struct meta_state *s, uint32_t id);
+/* Ids of all but the newest `kept` of those that are everyday, or are not; free() them. */
+uint64_t *state_events_old(struct meta_state *s, bool is_everyday, uint32_t kept, uint32_t *count);
+
+bool state_layer_get(struct meta_state *s, uint32_t id, struct map_layer *out);
+void state_layer_put(struct meta_state *s, const struct map_layer *l);
+void state_layer_delete(struct meta_state *s, uint32_t id);
+/* Numbers, ascending, of all layers but the first one; free() them. */
+uint64_t *state_layers_of(struct meta_state *s, uint64_t root, uint32_t *count);
+
+/* … of those right above this one. */
+uint64_t *state_layers_on(struct meta_state *s, uint64_t root, uint32_t parent, uint32_t *count);
+
+bool state_snapshot_get(struct meta_state *s, uint32_t id, struct map_snapshot *out);
+bool state_snapshot_by_name(struct meta_state *s, uint64_t image, const char *name,
+                            struct map_snapshot *out);
+/* Of a layer that is not a first one. */
+bool state_snapshot_by_layer(struct meta_state *s, uint32_t layer, struct map_snapshot *out);
+uint32_t state_snapshots_of(struct meta_state *s, uint64_t root, uint32_t layer);
+uint32_t state_snapshots_of_image(struct meta_state *s, uint64_t image);
+/* Their numbers, ascending; free() them. */
+uint64_t *state_snapshots_list(struct meta_state *s, uint64_t image, uint32_t *count);
+void state_snapshot_put(struct meta_state *s, const struct map_snapshot *t);
+void state_snapshot_delete(struct meta_state *s, uint32_t id);
+/* False: nothing is said of this image, and *out is all zero but for its number. */
+bool state_note_get(struct meta_state *s, uint64_t image, struct map_note *out);
+void state_note_put(struct meta_state *s, const struct map_note *n);
+/* By the number of the image. */
+bool state_trashed_get(struct meta_state *s, uint64_t image, struct map_trashed *out);
+uint64_t *state_trashed_oldest(struct meta_state *s, uint32_t *count); /* first; free() them */
+void state_trashed_put(struct meta_state *s, const struct map_trashed *t);
+void state_trashed_delete(struct meta_state *s, uint64_t image);
+/* Ids, ascending, of images that this attempt is about; free() them. */
+uint64_t *state_images_pending(struct meta_state *s, uint64_t attempt, uint32_t *count);
+
+bool state_client_get(struct meta_state *s, uint64_t id, struct state_client *out);
+bool state_client_by_join(struct meta_state *s, const uint8_t join_id[16],
+                          struct state_client *out);
+void state_client_put(struct meta_state *s, const struct state_client *c);
+void state_client_delete(struct meta_state *s, uint64_t id);
+/* The oldest client that belongs to no node; 0: there is none. */
+uint64_t state_client_oldest_tool(struct meta_state *s);
+/* Ids, ascending, of clients of a node registered under an incarnation below this; free() them. */
+uint64_t *state_clients_before(struct meta_state *s, uint32_t node, uint32_t incarnation,
+                               uint32_t *count);
+
+bool state_request_get(struct meta_state *s, const uint8_t id[16], struct meta_result *out);
+void state_request_put(struct meta_state *s, const uint8_t id[16], const struct meta_result *r);
+
+/* Reads one row for the change log's readers; row->present tells if it is there. */
+void state_row_read(struct meta_state *s, enum meta_table table, uint64_t key,
+                    struct meta_row *row);
+
+/* ---- state_schema.c: the tables of the state's feature level ---- */
+
+int state_schema_create(struct meta_state *s);
+void state_schema_raise(struct meta_state *s, uint32_t level);
+/* -ENOTSUP: a later program made it. -EINVAL: it is none of ours. */
+int state_schema_check(struct meta_state *s, uint32_t level_max);
+
+void state_queries_close(struct meta_state *s);
+void state_begin(struct meta_state *s);
+void state_commit(struct meta_state *s);
+void state_cluster_read(struct meta_state *s);
+void state_change_put(struct meta_state *s, enum meta_table table, uint64_t key);
+void state_cluster_changed(struct meta_state *s); /* into the change log, with this command */
+void state_read_changes(struct meta_state *s);
+uint64_t state_hash_tables(struct meta_state *s);
+
+/* What is kept beside the tables goes into them, before anybody reads them as they are: all but the
+ * change log, or that. */
+void state_write_rows(struct meta_state *s);
+void state_write_changes(struct meta_state *s);
+
+/* Every key of every table, or the keys touched after `since`, in the order (table, key). */
+typedef void state_visit(struct meta_state *s, enum meta_table table, uint64_t key, void *arg);
+void state_keys_all(struct meta_state *s, state_visit *each, void *arg);
+void state_keys_since(struct meta_state *s, uint64_t since, state_visit *each, void *arg);
+
+/* ---- Apply functions, one for each kind (apply_*.c) ---- */
+
+void apply_cluster_init(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_node_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_node_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_client_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_client_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_osd_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_osd_up(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_osd_down(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_osd_failed(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_osd_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_osd_give_up(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_osd_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_node_drain(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_node_rename(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_node_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+/* So many more for images, layers and snapshots: they have 32 bits. */
+bool apply_has_numbers(struct meta_state *s, uint64_t count, struct meta_result *r);
+void apply_numbers_skip(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_pool_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_pool_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_pool_settle(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_pool_split(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_pool_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_pg_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_pg_target(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_fence(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_pen(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+
+void apply_volume_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_volume_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_volume_own(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_export_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_export_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_s3_key_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_s3_key_seal(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_s3_key_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+
+void apply_setting_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+/* Without a look at how many there are; its id. */
+uint32_t apply_setting_put(struct meta_state *s, const struct meta_command *c);
+void apply_snapshot_begin(struct meta_state *s, const struct meta_command *c,
+                          struct meta_result *r);
+void apply_snapshot_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
+                           struct meta_result *r);
+void apply_image_trash(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_restore(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+/* False: r says that it may still have data behind its end. */
+bool apply_image_has_no_tail(struct meta_state *s, const struct map_image *i,
+                             struct meta_result *r);
+void apply_image_cut(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+/* Whoever writes connects again, as if the pen had been taken (apply_image.c). */
+bool apply_image_begin_anew(struct map_image *i, struct meta_result *r);
+void apply_claims_end(struct meta_state *s, struct map_note *n);
+void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_unlock(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_purge(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_clone(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_rollback(struct meta_state *s, const struct meta_command *c,
+                          struct meta_result *r);
+void apply_layer_folded(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_flatten(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_layer_flattened(struct meta_state *s, const struct meta_command *c,
+                           struct meta_result *r);
+void apply_convert_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_convert_aim(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_convert_copied(struct meta_state *s, const struct meta_command *c,
+                          struct meta_result *r);
+void apply_convert_freeze(struct meta_state *s, const struct meta_command *c,
+                          struct meta_result *r);
+void apply_convert_switch(struct meta_state *s, const struct meta_command *c,
+                          struct meta_result *r);
+/* Deletes an image with its snapshots, and the copy that a conversion has begun. */
+void apply_image_drop(struct meta_state *s, uint64_t id);
+/* Of an image that the conversion will not come back to. The caller stores it. */
+void apply_convert_thaw(struct meta_state *s, struct map_image *i);
+/* Of some PG of the pool. If images move there, their copies are no good, and are made anew. */
+void apply_convert_data_is_lost(struct meta_state *s, uint32_t pool);
+void apply_convert_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_event_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_event_end(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+
+/* A new epoch of `g` under this primary, who has to activate it (0: nobody). S stays (apply_pg.c). */
+void apply_pg_give(struct meta_state *s, struct map_pg *g, uint32_t primary);
+/* `p` is to get so many PGs (0: as it is); false: that is not possible (apply_split.c). */
+bool apply_pg_count(struct meta_state *s, struct map_pool *p, uint32_t pg_count,
+                    struct meta_result *r);
+/* What was written before a PG was split may be in those that were split off: `doubt` is for them
+ * too (apply_split.c). */
+void apply_doubts_of_split(struct meta_state *s, const struct meta_pg_change *c,
+                           bool (*doubt)(struct meta_state *s, struct map_pg *g,
+                                         const struct meta_pg_change *c));
+
+/* Gives `i` a number, epoch 1 and the pool that the command names, and puts it (apply_pool.c). */
+bool apply_image_make(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                      struct meta_result *r);
+
+/* The same for one that begins with a snapshot: apply_layer.c. */
+bool apply_image_make_on(struct meta_state *s, const struct map_snapshot *t, struct map_image *i,
+                         struct meta_result *r);
+/* `from`: the volume that the snapshot is of. */
+void apply_volume_clone(struct meta_state *s, const struct meta_command *c,
+                        const struct map_snapshot *t, uint32_t from, struct meta_result *r);
+/* The block device that clients find under this name: no volume's image, and not in the trash.
+ * False: r says that there is none (apply_image.c). */
+bool apply_image_named(struct meta_state *s, const char *name, struct map_image *i,
+                       struct meta_result *r);
+/* The same, or a volume's data: MAP_VOLUME_PREFIX (apply_layer.c). */
+bool apply_image_subject(struct meta_state *s, const char *name, struct map_image *i);
+bool apply_image_may_go(const struct meta_command *c, const struct map_image *i,
+                        struct meta_result *r);
+/* No other image has it, or is about to get it. `image`: that would get it, or 0. */
+bool apply_image_may_be_named(struct meta_state *s, const char *name, uint64_t image,
+                              struct meta_result *r);
+/* Its clients are cut off: what they have under way is over once the epoch is fenced (R11). */
+bool apply_image_next_epoch(struct map_image *i, struct meta_result *r);
+
+/* Copies that are being made (apply_copy.c). False: refused. `image`: that would get the name, or 0. */
+bool apply_copy_spares(struct meta_state *s, const struct map_image *i, struct meta_result *r);
+bool apply_copy_spares_name(struct meta_state *s, const char *name, uint64_t image,
+                            struct meta_result *r);
+bool apply_copy_allows_setting(struct meta_state *s, const struct meta_command *c,
+                               struct meta_result *r);
+bool apply_copy_allows_change(struct meta_state *s, const struct map_image *i,
+                              const struct meta_command *c, struct meta_result *r);
+bool apply_copy_allows_snapshot(struct meta_state *s, const struct map_image *i, const char *name,
+                                struct meta_result *r);
+
+/* Does nothing that stays need what the image has? Then it may be deleted; and what is left of its
+ * snapshots and layers after that (apply_layer.c). */
+enum apply_layers_go {
+    LAYERS_TO_TRASH,   /* its snapshots go with it, and come back with it */
+    LAYERS_FROM_TRASH, /* … and are deleted with it */
+    LAYERS_FOR_GOOD,   /* somebody has to delete them first */
+};
+bool apply_layers_may_go(struct meta_state *s, const struct map_image *i,
+                         enum apply_layers_go where, struct meta_result *r);
+void apply_layers_of_deleted(struct meta_state *s, const struct map_image *i);
+
+/* A snapshot begins there, or an image writes to it: it has a reason of its own to be there. */
+bool apply_layer_is_named(struct meta_state *s, uint64_t root, uint32_t number);
+/* This layer has changed: it goes, or becomes one with another, if nothing needs it any more. */
+void apply_layers_tidy(struct meta_state *s, uint64_t root, uint32_t number);
+/* The image goes: it needs no layer to itself any more (apply_flatten.c). */
+void apply_flatten_end(struct meta_state *s, const struct map_image *i);
+/* As people know the image; `v` is for a volume's. */
+const char *apply_image_title(struct meta_state *s, const struct map_image *i,
+                              struct map_volume *v);
+
+/* The OSD is gone as a primary: its PGs get another (apply_pg.c). */
+void apply_primary_lost(struct meta_state *s, uint32_t osd);
+/* The OSD came up: PGs it led get a new epoch (R4), PGs without a primary that it may lead get one.
+ */
+void apply_primary_found(struct meta_state *s, uint32_t osd);
+
+/*
+ * Nothing in the PG names the OSD any more, which is down or has no data of it. If it was the last
+ * one of S, `heir` is S alone, with what it has (apply_pg.c).
+ */
+void apply_pg_forget(struct meta_state *s, struct map_pg *g, uint32_t osd, uint32_t heir);
+
+/* The class and the tags that the command names, empty ones too. False: they are not valid
+ * (apply_pool.c). */
+bool apply_class(const struct meta_command *c, char class[META_CLASS_MAX], char tags[META_NAME_MAX],
+                 struct meta_result *r);
+
+/* It has no images, and goes with its PGs (apply_pool.c). */
+void apply_pool_drop(struct meta_state *s, const struct map_pool *p);
+/* Of the head as it is, named as the command says. The caller puts `i` (apply_layer.c). */
+bool apply_snapshot_take(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                         struct meta_result *r);
+
+/* Makes the pool `default`, unless there was a pool or too few hosts have an OSD that is up
+ * (apply_pool.c). */
+void apply_default_pool(struct meta_state *s);
+
+#endif /* META_STATE_STATE_INTERNAL_H */

@@ -1,0 +1,306 @@
+#include "meta/state/tables.h"
+
+#include "base/check.h"
+#include "meta/state/state_internal.h"
+
+/* A member `m` of the row's struct. */
+#define MEMBER(type, m) .offset = offsetof(type, m), .size = sizeof(((type *)0)->m)
+#define ID(type)                               \
+    {                                          \
+        "id", COLUMN_INTEGER, MEMBER(type, id) \
+    }
+
+#define NODE(m)    MEMBER(struct state_node, m)
+#define OSD(m)     MEMBER(struct map_osd, m)
+#define POOL(m)    MEMBER(struct map_pool, m)
+#define PG(m)      MEMBER(struct map_pg, m)
+#define IMAGE(m)   MEMBER(struct map_image, m)
+#define CLIENT(m)  MEMBER(struct state_client, m)
+#define VOLUME(m)  MEMBER(struct map_volume, m)
+#define EXPORT(m)  MEMBER(struct map_export, m)
+#define KEY(m)     MEMBER(struct map_s3_key, m)
+#define SETTING(m) MEMBER(struct map_setting, m)
+#define EVENT(m)   MEMBER(struct map_event, m)
+#define LAYER(m)   MEMBER(struct map_layer, m)
+#define SNAP(m)    MEMBER(struct map_snapshot, m)
+#define TRASHED(m) MEMBER(struct map_trashed, m)
+#define NOTE(m)    MEMBER(struct map_note, m)
+
+static const struct column node_columns[] = {
+    ID(struct map_node),
+    {"name", COLUMN_TEXT, NODE(map.name), .is_unique = true},
+    {"location", COLUMN_TEXT, NODE(map.location)},
+    {"ip", COLUMN_BYTES, NODE(map.addr.ip)},
+    {"port", COLUMN_INTEGER, NODE(map.addr.port)},
+    {"incarnation", COLUMN_INTEGER, NODE(map.incarnation)},
+    {"join_id", COLUMN_BYTES, NODE(join_id), .is_inner = true},
+    {"leaving", COLUMN_BOOL, NODE(map.leaving), .level = META_LEVEL_LEAVING},
+    {"life", COLUMN_INTEGER, NODE(life), .is_inner = true, .level = META_LEVEL_LIFE},
+};
+
+static const struct column osd_columns[] = {
+    ID(struct map_osd),
+    {"node", COLUMN_INTEGER, OSD(node)},
+    {"incarnation", COLUMN_INTEGER, OSD(incarnation)},
+    {"dead_incarnation", COLUMN_INTEGER, OSD(dead_incarnation)},
+    {"up", COLUMN_BOOL, OSD(up)},
+    {"failed", COLUMN_BOOL, OSD(failed)},
+    {"size", COLUMN_INTEGER, OSD(size)},
+    {"weight", COLUMN_INTEGER, OSD(weight)},
+    {"uuid", COLUMN_BYTES, OSD(uuid), .is_unique = true},
+    {"life", COLUMN_INTEGER, OSD(life)},
+    {"held_back", COLUMN_INTEGER, OSD(held_back), .max = MAP_OSD_OUT, .level = META_LEVEL_LEAVING},
+    {"given_up", COLUMN_BOOL, OSD(given_up), .level = META_LEVEL_LEAVING},
+    {"down_since_ms", COLUMN_INTEGER, OSD(down_since_ms), .level = META_LEVEL_LEAVING},
+    {"class", COLUMN_TEXT, OSD(class), .level = META_LEVEL_CLASSES},
+    {"tags", COLUMN_TEXT, OSD(tags), .level = META_LEVEL_CLASSES},
+};
+
+static const struct column pool_columns[] = {
+    ID(struct map_pool),
+    {"name", COLUMN_TEXT, POOL(name), .is_unique = true},
+    {"replicas", COLUMN_INTEGER, POOL(replicas), .min = 1, .max = META_MEMBERS_MAX},
+    {"min_size", COLUMN_INTEGER, POOL(min_size), .min = 1, .max = META_MEMBERS_MAX},
+    {"pg_count", COLUMN_INTEGER, POOL(pg_count), .min = 1, .max = META_PGS_MAX},
+    {"object_size", COLUMN_INTEGER, POOL(object_size), .min = 1, .max = META_OBJECT_SIZE_MAX},
+    {"min_size_wanted", COLUMN_INTEGER, POOL(min_size_wanted), .max = META_MEMBERS_MAX,
+     .level = META_LEVEL_LEAVING},
+    {"domain", COLUMN_INTEGER, POOL(domain), .max = MAP_DOMAIN_LAST, .level = META_LEVEL_LEAVING},
+    {"class", COLUMN_TEXT, POOL(class), .level = META_LEVEL_CLASSES},
+    {"tags", COLUMN_TEXT, POOL(tags), .level = META_LEVEL_CLASSES},
+    {"quota", COLUMN_INTEGER, POOL(quota), .max = INT64_MAX, .level = META_LEVEL_QUOTAS},
+    {"pg_turn", COLUMN_INTEGER, POOL(pg_turn), .max = META_PGS_MAX, .level = META_LEVEL_SPLIT},
+    {"pg_first", COLUMN_INTEGER, POOL(pg_first), .max = META_PGS_MAX, .level = META_LEVEL_SPLIT},
+    {"data_shards", COLUMN_INTEGER, POOL(data_shards), .max = META_DATA_SHARDS_MAX,
+     .level = META_LEVEL_CODES},
+    {"converts_to", COLUMN_INTEGER, POOL(converts_to), .level = META_LEVEL_CODES},
+    {"converts_from", COLUMN_INTEGER, POOL(converts_from), .level = META_LEVEL_CODES},
+    {"run_shift", COLUMN_INTEGER, POOL(run_shift), .max = META_RUN_SHIFT_MAX,
+     .level = META_LEVEL_RUNS},
+};
+
+static const struct column pg_columns[] = {
+    ID(struct map_pg),
+    {"epoch", COLUMN_INTEGER, PG(epoch)},
+    {"prim", COLUMN_INTEGER, PG(primary)},
+    {"activated", COLUMN_INTEGER, PG(activated)},
+    {"active", COLUMN_BOOL, PG(active)},
+    {"members", COLUMN_OSDS, PG(set), .count = offsetof(struct map_pg, set_count)},
+    {"target", COLUMN_OSDS, PG(target), .count = offsetof(struct map_pg, target_count)},
+    {"stale", COLUMN_STALE, PG(stale), .count = offsetof(struct map_pg, stale_count)},
+    {"split", COLUMN_INTEGER, PG(split), .level = META_LEVEL_SPLIT},
+    {"holders", COLUMN_OSDS, PG(holders), .count = offsetof(struct map_pg, holders_count),
+     .level = META_LEVEL_CODES},
+};
+
+static const struct column image_columns[] = {
+    ID(struct map_image),
+    {"root", COLUMN_INTEGER, IMAGE(root)},
+    {"name", COLUMN_TEXT, IMAGE(name), .is_unique = true},
+    {"size", COLUMN_INTEGER, IMAGE(size)},
+    {"pool", COLUMN_INTEGER, IMAGE(pool)},
+    {"epoch", COLUMN_INTEGER, IMAGE(epoch)},
+    {"volume", COLUMN_INTEGER, IMAGE(volume)},
+    {"pen", COLUMN_INTEGER, IMAGE(pen), .level = META_LEVEL_PENS},
+    {"pen_since", COLUMN_INTEGER, IMAGE(pen_since), .level = META_LEVEL_PENS},
+    {"many_writers", COLUMN_BOOL, IMAGE(many_writers), .level = META_LEVEL_PENS},
+    {"head", COLUMN_INTEGER, IMAGE(head), .level = META_LEVEL_LAYERS},
+    {"pending", COLUMN_INTEGER, IMAGE(pending), .level = META_LEVEL_LAYERS},
+    {"read_only", COLUMN_BOOL, IMAGE(read_only), .level = META_LEVEL_NOTES},
+    {"is_protected", COLUMN_BOOL, IMAGE(is_protected), .level = META_LEVEL_NOTES},
+    {"one_host", COLUMN_BOOL, IMAGE(one_host), .level = META_LEVEL_NOTES},
+};
+
+static const struct column client_columns[] = {
+    ID(struct map_client),
+    {"node", COLUMN_INTEGER, CLIENT(map.node)},
+    {"node_incarnation", COLUMN_INTEGER, CLIENT(node_incarnation), .is_inner = true},
+    {"fenced", COLUMN_BOOL, CLIENT(map.fenced)},
+    {"join_id", COLUMN_BYTES, CLIENT(join_id), .is_inner = true},
+};
+
+static const struct column volume_columns[] = {
+    ID(struct map_volume),
+    {"name", COLUMN_TEXT, VOLUME(name), .is_unique = true},
+    {"kind", COLUMN_INTEGER, VOLUME(kind), .min = 1, .max = MAP_VOLUME_BUCKETS},
+    {"image", COLUMN_INTEGER, VOLUME(image)},
+    {"owner", COLUMN_INTEGER, VOLUME(owner)},
+};
+
+static const struct column export_columns[] = {
+    ID(struct map_export),
+    {"volume", COLUMN_INTEGER, EXPORT(volume)},
+    {"ip", COLUMN_BYTES, EXPORT(network.ip)},
+    {"bits", COLUMN_INTEGER, EXPORT(network.bits), .max = 128},
+    {"squash", COLUMN_INTEGER, EXPORT(squash), .min = 1, .max = MAP_SQUASH_ALL},
+    {"read_only", COLUMN_BOOL, EXPORT(read_only)},
+    {"any_port", COLUMN_BOOL, EXPORT(any_port)},
+};
+
+static const struct column s3_key_columns[] = {
+    ID(struct map_s3_key),
+    {"access", COLUMN_TEXT, KEY(access), .is_unique = true},
+    {"secret", COLUMN_TEXT, KEY(secret)},
+    {"user", COLUMN_TEXT, KEY(user)},
+    {"made_ms", COLUMN_INTEGER, KEY(made_ms)},
+};
+
+static const struct column setting_columns[] = {
+    ID(struct map_setting),
+    {"name", COLUMN_TEXT, SETTING(name), .is_unique = true},
+    {"value", COLUMN_TEXT, SETTING(value)},
+    {"until_ms", COLUMN_INTEGER, SETTING(until_ms)},
+};
+
+static const struct column event_columns[] = {
+    ID(struct map_event),
+    {"name", COLUMN_TEXT, EVENT(name)},
+    {"text", COLUMN_TEXT, EVENT(text)},
+    {"done_by", COLUMN_TEXT, EVENT(by)},
+    {"begun_ms", COLUMN_INTEGER, EVENT(begun_ms)},
+    {"ended_ms", COLUMN_INTEGER, EVENT(ended_ms)},
+};
+
+static const struct column layer_columns[] = {
+    ID(struct map_layer),
+    {"root", COLUMN_INTEGER, LAYER(root)},
+    {"parent", COLUMN_INTEGER, LAYER(parent)},
+    {"image", COLUMN_INTEGER, LAYER(image)},
+    {"folds", COLUMN_BOOL, LAYER(folds)},
+    {"flattens", COLUMN_INTEGER, LAYER(flattens)},
+    {"flattens_ms", COLUMN_INTEGER, LAYER(flattens_ms)},
+    {"pool", COLUMN_INTEGER, LAYER(pool)},
+    {"is_volume", COLUMN_BOOL, LAYER(is_volume)},
+};
+
+static const struct column snapshot_columns[] = {
+    ID(struct map_snapshot),
+    {"image", COLUMN_INTEGER, SNAP(image)},
+    {"name", COLUMN_TEXT, SNAP(name)},
+    {"root", COLUMN_INTEGER, SNAP(root)},
+    {"layer", COLUMN_INTEGER, SNAP(layer)},
+    {"size", COLUMN_INTEGER, SNAP(size)},
+    {"made_ms", COLUMN_INTEGER, SNAP(made_ms)},
+    {"is_scheduled", COLUMN_BOOL, SNAP(is_scheduled)},
+};
+
+static const struct column trash_columns[] = {
+    ID(struct map_trashed),
+    {"name", COLUMN_TEXT, TRASHED(name)},
+    {"deleted_ms", COLUMN_INTEGER, TRASHED(deleted_ms)},
+};
+
+static const struct column note_columns[] = {
+    ID(struct map_note),
+    {"labels", COLUMN_TEXT, NOTE(labels)},
+    {"description", COLUMN_TEXT, NOTE(description)},
+    {"holder", COLUMN_TEXT, NOTE(holder)},
+    {"claims", COLUMN_CLAIMS, NOTE(claims), .count = offsetof(struct map_note, claims_count)},
+    {"held_ms", COLUMN_INTEGER, NOTE(held_ms)},
+    {"iops", COLUMN_INTEGER, NOTE(iops)},
+    {"rate", COLUMN_INTEGER, NOTE(rate)},
+    {"burst_s", COLUMN_INTEGER, NOTE(burst_s)},
+    {"every_s", COLUMN_INTEGER, NOTE(every_s)},
+    {"keep", COLUMN_INTEGER, NOTE(keep)},
+    {"tail", COLUMN_INTEGER, NOTE(tail)},
+    {"cut_epoch", COLUMN_INTEGER, NOTE(cut_epoch)},
+    {"writes_back", COLUMN_BOOL, NOTE(writes_back)},
+    {"copy", COLUMN_INTEGER, NOTE(copy)},
+    {"frozen", COLUMN_INTEGER, NOTE(frozen)},
+    {"copy_since", COLUMN_INTEGER, NOTE(copy_since)},
+    {"copy_moment", COLUMN_INTEGER, NOTE(copy_moment)},
+    {"copy_done", COLUMN_INTEGER, NOTE(copy_done)},
+    {"rolled_epoch", COLUMN_INTEGER, NOTE(rolled_epoch)},
+    {"reserved", COLUMN_BOOL, NOTE(is_reserved)},
+    {"first_id", COLUMN_INTEGER, NOTE(first_id)},
+};
+
+#define TABLE(name, constraint)                                        \
+    {                                                                  \
+#name, name##_columns, constraint, COUNT_OF(name##_columns), 0 \
+    }
+
+#define LATER_TABLE(name, level)                                     \
+    {                                                                \
+#name, name##_columns, NULL, COUNT_OF(name##_columns), level \
+    }
+
+const struct table meta_tables[META_TABLE_LAST + 1] = {
+    [META_TABLE_NODE] = TABLE(node, NULL),
+    [META_TABLE_OSD] = TABLE(osd, NULL),
+    [META_TABLE_POOL] = TABLE(pool, NULL),
+    [META_TABLE_PG] = TABLE(pg, NULL),
+    [META_TABLE_IMAGE] = TABLE(image, NULL),
+    [META_TABLE_CLIENT] = TABLE(client, NULL),
+    [META_TABLE_VOLUME] = TABLE(volume, NULL),
+    [META_TABLE_EXPORT] = TABLE(export, ", UNIQUE(volume, ip, bits)"),
+    [META_TABLE_S3_KEY] = TABLE(s3_key, NULL),
+    [META_TABLE_SETTING] = LATER_TABLE(setting, META_LEVEL_SETTINGS),
+    [META_TABLE_EVENT] = LATER_TABLE(event, META_LEVEL_SETTINGS),
+    [META_TABLE_LAYER] = LATER_TABLE(layer, META_LEVEL_LAYERS),
+    [META_TABLE_SNAPSHOT] = LATER_TABLE(snapshot, META_LEVEL_LAYERS),
+    [META_TABLE_TRASH] = LATER_TABLE(trash, META_LEVEL_TRASH),
+    [META_TABLE_NOTE] = LATER_TABLE(note, META_LEVEL_NOTES),
+};
+
+static_assert(offsetof(struct state_node, map) == 0,
+              "rows that travel are read as struct map_node");
+static_assert(offsetof(struct state_client, map) == 0,
+              "rows that travel are read as struct map_client");
+
+uint32_t table_columns(const struct table *t, uint32_t level)
+{
+    uint32_t count = 0;
+
+    if (table_level(t) > level)
+        return 0;
+    while (count < t->count && column_level(&t->columns[count]) <= level)
+        count++;
+    return count;
+}
+
+uint64_t column_integer(const struct column *c, const void *row)
+{
+    const uint8_t *at = (const uint8_t *)row + c->offset;
+
+    switch (c->size) {
+    case 1:
+        return *at;
+    case 2:
+        return *(const uint16_t *)(const void *)at;
+    case 4:
+        return *(const uint32_t *)(const void *)at;
+    case 8:
+        return *(const uint64_t *)(const void *)at;
+    default:
+        never("a member of another size");
+    }
+}
+
+void column_set_integer(const struct column *c, void *row, uint64_t value)
+{
+    uint8_t *at = (uint8_t *)row + c->offset;
+
+    check(value <= column_max(c));
+    switch (c->size) {
+    case 1:
+        *at = (uint8_t)value;
+        return;
+    case 2:
+        *(uint16_t *)(void *)at = (uint16_t)value;
+        return;
+    case 4:
+        *(uint32_t *)(void *)at = (uint32_t)value;
+        return;
+    case 8:
+        *(uint64_t *)(void *)at = value;
+        return;
+    default:
+        never("a member of another size");
+    }
+}
+
+uint64_t column_max(const struct column *c)
+{
+    return c->max != 0 ? c->max : UINT64_MAX >> (64 - 8 * c->size);
+}

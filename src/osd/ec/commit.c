@@ -1,0 +1,80 @@
+#include "osd/ec/shards.h"
+
+/*
+ * W commits (E4). Until a version is known to be on all of S, a store keeps the one before beside it.
+ * Nobody is told of single versions: each OSD remembers what it has prepared, and commits what W has
+ * passed, in the block of its log that the PG's next write takes anyway.
+ *
+ * What a start finds prepared may have gone back on the others meanwhile, though it is below W. So it
+ * is remembered only when it is listed for an activation or a recovery, which decides it.
+ */
+
+void osd_commit_note(struct osd_pg *pg, const struct store_id *id, uint64_t version, uint64_t due)
+{
+    struct osd_prepareds *q = &pg->prepareds;
+
+    if (q->end == q->capacity && q->first > q->capacity / 2) {
+        memmove(q->items, q->items + q->first, (q->end - q->first) * sizeof(*q->items));
+        q->end -= q->first;
+        q->first = 0;
+    } else if (q->end == q->capacity) {
+        q->capacity = q->capacity == 0 ? 16 : 2 * q->capacity;
+        q->items = mem_realloc(q->items, q->capacity * sizeof(*q->items));
+    }
+    q->items[q->end++] = (struct osd_prepared){*id, version, due};
+    osd_ours_note(pg);
+}
+
+uint64_t osd_commit_due_at_activation(uint32_t epoch)
+{
+    return MUTANT(commit_before_activation) ? 0 : osd_version(epoch, 0);
+}
+
+static void commit_on_done(struct store_write *w)
+{
+    struct osd_pg *pg = w->priv;
+
+    pool_put(&pg->osd->coder->commits, w);
+    osd_pg_store_done(pg);
+    osd_commits_step(pg);
+}
+
+/* False: too many are under way. After a split, this W says nothing of what is another PG's. */
+static bool commit_start(struct osd_pg *pg, const struct osd_prepared *p)
+{
+    struct osd *o = pg->osd;
+    struct store_object own;
+
+    if (!store_lookup(o->store, &p->id, &own) || own.prepared != p->version || own.pg != pg->id)
+        return true;
+    struct store_write *w = pool_get(&o->coder->commits);
+    if (w == NULL)
+        return false;
+    *w = (struct store_write){.kind = STORE_COMMIT,
+                              .id = p->id,
+                              .pg = pg->id,
+                              .version = p->version,
+                              .done = commit_on_done,
+                              .priv = pg};
+    PROBE(version_is_committed, w);
+    pg->store_busy++;
+    store_write_start(o->store, w);
+    return true;
+}
+
+void osd_commits_step(struct osd_pg *pg)
+{
+    struct osd_prepareds *q = &pg->prepareds;
+    const struct osd *o = pg->osd;
+
+    if (q->first == q->end || !o->registered || o->failed || o->stopping || o->unsorted > 0)
+        return;
+    const uint64_t stable = osd_pg_acting(pg) ? osd_pg_stable(pg) : pg->stable;
+    if (stable >> 32 > pg->view.epoch) /* we may not know of a split */
+        return;
+    while (q->first < q->end && (q->items[q->first].due <= stable || MUTANT(commit_at_once)) &&
+           commit_start(pg, &q->items[q->first]))
+        q->first++;
+    if (q->first == q->end)
+        q->first = q->end = 0;
+}

@@ -1,0 +1,78 @@
+#include "osd/ec/shards.h"
+
+#include "osd/recovery/recovery.h"
+
+/*
+ * Positions (E2). Placement only says which OSDs are to have a coded PG. Which shard a newcomer gets is
+ * decided here, by the primary that makes it, and counts from the GROW or ACTIVATE that names it.
+ */
+
+uint32_t osd_position_of(const struct osd_pg *pg, uint32_t osd)
+{
+    return osd_pg_in_set(pg, osd) ? map_pg_position(&pg->view, osd) : osd_recovery_position(pg);
+}
+
+/* The higher, the better. 0: this position is not to be had. */
+static uint32_t position_rank(const struct osd_pg *pg, uint32_t holder)
+{
+    const bool is_wanted = osd_pg_is_target(pg, holder);
+
+    if (!osd_pg_in_set(pg, holder))
+        return !is_wanted ? 4 : !osd_is_up(pg->osd, holder) ? 3 : 2;
+    if (pg->peering != NULL)
+        return osd_peering_has(pg, holder) ? 0 : is_wanted ? 1 : 4;
+    return !is_wanted && holder != pg->osd->config.id;
+}
+
+/* The position of a member that is to leave, in the failure domain of `osd`; code.n: there is none. */
+static uint32_t position_of_neighbour(const struct osd_pg *pg, uint32_t osd)
+{
+    for (uint32_t i = 0; i < pg->view.set_count; i++) {
+        const uint32_t member = pg->view.set[i];
+        if (!osd_pg_is_target(pg, member) && osd_pg_are_neighbours(pg, member, osd))
+            return map_pg_position(&pg->view, member);
+    }
+    return pg->code.n;
+}
+
+/* The gap at `position` is that of an OSD which is only away, and writes go on without it. */
+static bool position_awaits_return(const struct osd_pg *pg, uint32_t position)
+{
+    const uint32_t holder = pg->view.holders[position];
+    const struct map_osd *o = map_osd(pg->osd->map, holder);
+
+    return o != NULL && osd_pg_is_target(pg, holder) && !o->failed && !o->given_up &&
+           !osd_pg_writes_await_shard(pg);
+}
+
+/* Who has had a position keeps it: its row counts for that. Others fill a gap before they take the place
+ * of a member, and leave alone what an OSD may come back to. A move puts no second shard into a failure domain. */
+uint32_t osd_position_for(const struct osd_pg *pg, uint32_t osd, uint32_t taken)
+{
+    uint32_t best = map_pg_position(&pg->view, osd), best_rank = 0;
+
+    if (best < pg->code.n)
+        return (taken >> best & 1) == 0 ? best : pg->code.n;
+    for (uint32_t p = 0; p < pg->code.n; p++) {
+        const uint32_t rank = (taken >> p & 1) == 0 ? position_rank(pg, pg->view.holders[p]) : 0;
+        if (rank > best_rank) {
+            best = p;
+            best_rank = rank;
+        }
+    }
+    const uint32_t neighbour = position_of_neighbour(pg, osd);
+    if (pg->peering != NULL || best_rank == 0 || neighbour == pg->code.n)
+        return best;
+    if (best_rank != 1)
+        return position_awaits_return(pg, best) ? pg->code.n : best;
+    return pg->view.holders[neighbour] != pg->osd->config.id ? neighbour : pg->code.n;
+}
+
+uint32_t osd_position_source(const struct osd_pg *pg, uint32_t position)
+{
+    const uint32_t osd = pg->view.holders[position];
+
+    if (!osd_pg_in_set(pg, osd) || !osd_is_up(pg->osd, osd))
+        return 0;
+    return pg->peering == NULL || osd_peering_has(pg, osd) ? osd : 0;
+}

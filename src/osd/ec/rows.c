@@ -1,0 +1,81 @@
+#include "osd/ec/shards.h"
+
+#include <errno.h>
+
+/*
+ * A client reads the rows of our shard itself (E17), and those of the other shards from their OSDs.
+ *
+ * We promise nothing but the name of what we give: a digest of the layers and versions that show in
+ * these rows. The primary names them too, at the read's turn and under leases. The client takes only
+ * what has the primary's name.
+ */
+
+static uint32_t rows_position(const struct osd_read *r)
+{
+    return get_u32((const uint8_t *)r->req->body.base + WIRE_OSD_IO_SIZE);
+}
+
+static uint64_t view_name(const struct osd_view *v)
+{
+    uint64_t name = 0;
+
+    for (uint32_t i = 0; i < v->count; i++)
+        name = mix64(mix64(name ^ v->layers[i].image) ^ v->layers[i].digest);
+    return name + (name == WIRE_ROWS_HOLE && v->count > 0);
+}
+
+/* All OSDs name the same rows, those of the whole range, though each gives only its own. */
+static int rows_look(struct osd_read *r, struct osd_view *v)
+{
+    const uint32_t position = rows_position(r);
+    struct code_rows of[CODE_SHARDS_MAX];
+
+    v->object = r->io.object;
+    v->rows = osd_stripe_rows(r->pg, &r->io, of);
+    v->count = 0;
+    if (v->rows.first + v->rows.count > CODE_ROWS_MAX || position >= r->pg->code.n)
+        return -EINVAL;
+    if (!osd_view_see_own(r->osd, v, &r->sr.id, r->sr.below != NULL))
+        return -EBUSY;
+    put_u64(r->body, view_name(v));
+    put_u32(r->body + 8, 0);
+    v->rows = of[position];
+    r->sr.len = v->count > 0 ? v->rows.count * STORE_BLOCK : 0;
+    return 0;
+}
+
+static int rows_read(struct osd_read *r, const struct osd_view *v)
+{
+    r->sr.buf = r->buf = rpc_reply_buffer(r->req, r->sr.len);
+    return r->buf != NULL ? osd_shard_read(r->pg, v, rows_position(r), &r->sr) : -EBUSY;
+}
+
+int osd_rows_start(struct osd_read *r)
+{
+    struct pool *views = &r->osd->coder->views;
+    struct osd_view *v = pool_get(views);
+
+    if (v == NULL)
+        return -EBUSY;
+    int result = rows_look(r, v);
+    if (result == 0 && r->sr.len > 0)
+        result = rows_read(r, v);
+    if (result == 0 && r->sr.len > 0)
+        r->view = v;
+    else
+        pool_put(views, v);
+    return result;
+}
+
+int osd_rows_end(struct osd_read *r)
+{
+    const int result = osd_shard_read_end(r->pg, r->view, rows_position(r), &r->sr);
+    uint32_t sum = 0;
+
+    for (uint32_t i = 0; result == 0 && i < r->view->rows.count; i++)
+        sum = wire_rows_sum(sum, r->crcs[i]);
+    put_u32(r->body + 8, sum);
+    pool_put(&r->osd->coder->views, r->view);
+    r->view = NULL;
+    return result;
+}

@@ -1,0 +1,340 @@
+#include "osd/ec/shards.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "osd/recovery/recovery.h"
+
+/*
+ * What an activation does with a version that not all participants have (E9). There is one at most for
+ * each object, as a write waits for the one before it (E5).
+ *
+ *   it is a deletion    the others get the tombstone: it needs no shards, and they may have forgotten it
+ *   k have it           it goes on: the others' shards are computed, and prepared
+ *   fewer have it       it goes back. It was answered to nobody, or all would have it
+ *   one has committed   it was on all of S: who lacks it has lost it, and is *behind* (E10)
+ *
+ * If k have it and cannot read it, it goes back too: in all likelihood nobody was answered.
+ *
+ * Nothing but a deletion is committed here. The next candidate may reach others, and decide otherwise.
+ */
+
+enum { GATHER_TRIES = 3, ABSENT_WAIT_S = 10 };
+
+/* ---- The verdict ---- */
+
+static void case_find_newest(const struct code *code, struct osd_case *c)
+{
+    c->newest = (struct osd_seen){.version = 0};
+    c->having = 0;
+    for (uint32_t p = 0; p < code->n; p++) {
+        const struct osd_seen *seen = &c->seen[p];
+        if ((c->parts >> p & 1) == 0 || seen->version < c->newest.version)
+            continue;
+        if (seen->version > c->newest.version) {
+            c->newest = *seen;
+            c->having = 0;
+        }
+        c->having |= 1u << p;
+        code_rows_add(&c->newest.rows, seen->rows);
+        c->newest.makes_holes = c->newest.makes_holes || seen->makes_holes;
+        if (seen->committed > c->newest.committed) {
+            c->newest.committed = seen->committed;
+            c->newest.was_deleted = seen->was_deleted;
+        }
+    }
+    c->lacking = c->parts & ~c->having;
+}
+
+/* Who lacks the newest version that is committed. A tombstone may have been forgotten. */
+static uint32_t case_far_behind(const struct code *code, const struct osd_case *c, uint64_t stable)
+{
+    uint32_t behind = 0;
+
+    if (c->newest.committed <= stable || c->newest.was_deleted || MUTANT(two_behind_gets_one))
+        return 0;
+    for (uint32_t p = 0; p < code->n; p++)
+        behind |= (uint32_t)(c->seen[p].version != c->newest.committed) << p;
+    return behind & c->lacking;
+}
+
+enum osd_verdict osd_settle_judge(const struct code *code, struct osd_case *c, uint64_t stable)
+{
+    case_find_newest(code, c);
+    if (c->newest.version <= stable || c->lacking == 0)
+        return OSD_SETTLED;
+    if (c->newest.is_deleted)
+        return OSD_IS_DELETED;
+    c->behind = (c->behind & c->lacking) | case_far_behind(code, c, stable);
+    c->lacking &= ~c->behind;
+    if (c->newest.committed == c->newest.version)
+        return OSD_SETTLED;
+    const bool is_readable = (uint32_t)__builtin_popcount(c->having) >= code->k;
+    if ((!is_readable && !MUTANT(newest_of_anybody)) || MUTANT(only_what_all_have))
+        return OSD_GOES_BACK;
+    return c->lacking != 0 ? OSD_GOES_ON : OSD_SETTLED;
+}
+
+/* ---- Carrying it out ---- */
+
+static void settle_record(struct osd_settling *t, int result)
+{
+    if (t->result == 0)
+        t->result = result;
+    t->waits--;
+    loop_wake(t->pg->osd->loop, &t->task);
+}
+
+static void settle_on_gathered(struct osd_stripe *s)
+{
+    if (MUTANT(settled_shard_is_wrong) && s->result == 0) {
+        s->shards[__builtin_ctz(s->wanted)][0] ^= 1;
+        osd_stripe_sum(s, s->view.layers[0].image, s->wanted);
+    }
+    settle_record(s->owner, s->result);
+}
+
+/* With this, bad blocks of different rows do not add up. */
+static uint32_t settle_needs(const struct osd_stripe *s, uint32_t row)
+{
+    (void)row;
+    return s->wanted;
+}
+
+static void settle_on_answer(struct rpc_call *call)
+{
+    const struct osd_stripe_leg *leg = container_of(call, struct osd_stripe_leg, call);
+    struct osd_settling *t = leg->stripe->owner;
+
+    t->behind |= (uint32_t)(call->status == -EILSEQ) << (leg - leg->stripe->legs);
+    t->deaf |= (uint32_t)osd_is_deaf_by(call->status) << (leg - leg->stripe->legs);
+    settle_record(t, call->status);
+}
+
+static void settle_on_store(struct store_write *sw)
+{
+    struct osd_settling *t = container_of(sw, struct osd_settling, sw);
+
+    osd_purge_see_write(t->pg, sw);
+    osd_pg_store_done(t->pg);
+    settle_record(t, sw->result);
+}
+
+static uint32_t settle_kind(const struct osd_settling *t)
+{
+    const struct osd_seen *n = &t->of.newest;
+
+    if (!t->goes_on)
+        return WIRE_SUB_BACK;
+    return n->makes_holes ? WIRE_SUB_ZERO : WIRE_SUB_DATA;
+}
+
+static void settle_encode(const struct osd_settling *t, uint8_t *head)
+{
+    const struct osd_case *c = &t->of;
+
+    memset(head, 0, WIRE_SUB_WRITE_SIZE);
+    put_u64(head, c->id.image);
+    put_u64(head + 8, c->id.object);
+    put_u64(head + 16, c->newest.version);
+    put_u64(head + 24, c->newest.was_deleted ? 0 : c->newest.committed);
+    put_u64(head + 40, t->round);
+    put_u64(head + 48, t->goes_on && RULE(record_for_settled_shard) ? c->request.client : 0);
+    put_u64(head + 56, c->request.seq);
+    put_u32(head + 80, settle_kind(t));
+    head[85] = 1;
+}
+
+/* As a member asks itself (member.c). */
+static bool settle_fits_own(const struct osd_settling *t)
+{
+    const struct osd_seen *n = &t->of.newest;
+    struct store_object own = {.deleted = true};
+
+    store_lookup(t->pg->osd->store, &t->of.id, &own);
+    return n->was_deleted
+               ? own.deleted
+               : own.version == n->committed && !osd_shard_is_misplaced(t->pg, &t->of.id);
+}
+
+static void settle_self(struct osd_settling *t, uint32_t position)
+{
+    struct osd_pg *pg = t->pg;
+    const struct osd_case *c = &t->of;
+
+    if (t->goes_on && !settle_fits_own(t)) {
+        t->behind |= 1u << position;
+        settle_record(t, -EILSEQ);
+        return;
+    }
+    t->sw = (struct store_write){.kind = STORE_ROLLBACK,
+                                 .id = c->id,
+                                 .pg = pg->id,
+                                 .version = c->newest.version,
+                                 .done = settle_on_store};
+    if (t->goes_on) {
+        t->sw.kind = c->newest.makes_holes ? STORE_ZERO : STORE_WRITE;
+        t->sw.client = c->request.client;
+        t->sw.seq = c->request.seq;
+        osd_stripe_prepare(t->stripe, position, &t->sw);
+        osd_commit_note(pg, &c->id, c->newest.version,
+                        osd_commit_due_at_activation(pg->view.epoch));
+    }
+    pg->store_busy++;
+    store_write_start(pg->osd->store, &t->sw);
+}
+
+static void settle_other(struct osd_settling *t, uint32_t position)
+{
+    struct osd_stripe_leg *leg = &t->stripe->legs[position];
+    const struct osd_pg *pg = t->pg;
+    const uint32_t osd = pg->view.holders[position];
+
+    leg->stripe = t->stripe;
+    leg->call = (struct rpc_call){
+        .to = net_endpoint_make(NET_OSD, osd),
+        .kind = WIRE_SUB_WRITE,
+        .pg = pg->id,
+        .epoch = pg->view.epoch,
+        .to_incarnation = osd_peering_incarnation(pg, osd),
+        .revision = pg->view_revision,
+        .body = {leg->body, leg->body_len},
+        .data = &leg->iov,
+        .data_count = leg->iov.iov_len > 0,
+        .deadline_ns = loop_now(pg->osd->loop) + 2 * NS_PER_S,
+        .done = settle_on_answer,
+    };
+    rpc_call_start(pg->osd->net, &leg->call);
+}
+
+static void settle_send(struct osd_settling *t)
+{
+    const uint32_t positions = t->goes_on ? t->of.lacking : t->of.having;
+    uint8_t head[WIRE_SUB_WRITE_SIZE];
+
+    settle_encode(t, head);
+    t->is_sent = true;
+    t->waits = (uint32_t)__builtin_popcount(positions);
+    for (uint32_t p = 0; p < t->stripe->code.n; p++) {
+        if ((positions >> p & 1) == 0)
+            continue;
+        t->stripe->legs[p].rows = t->goes_on ? t->of.newest.rows : (struct code_rows){0, 0};
+        osd_stripe_address(t->stripe, p, head);
+        if (t->pg->view.holders[p] == t->pg->osd->config.id)
+            settle_self(t, p);
+        else
+            settle_other(t, p);
+    }
+}
+
+/* Somebody lacks the version who has lost nothing. So it may go back, and nobody who is away need be waited for. */
+static bool settle_was_never_answered(const struct osd_settling *t)
+{
+    for (uint32_t left = t->of.lacking; left != 0; left &= left - 1) {
+        if (osd_pg_stale_of(t->pg, t->pg->view.holders[__builtin_ctz(left)]) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Over epochs, as candidates take turns meanwhile. */
+static void settle_note_miss(struct osd_pg *pg)
+{
+    if (pg->missed_ns == 0 || pg->missed_since != pg->view.activated)
+        pg->missed_ns = loop_now(pg->osd->loop);
+    pg->missed_since = pg->view.activated;
+}
+
+static bool settle_has_waited(const struct osd_pg *pg)
+{
+    return pg->missed_ns != 0 && pg->missed_since == pg->view.activated &&
+           loop_now(pg->osd->loop) >= pg->missed_ns + ABSENT_WAIT_S * NS_PER_S;
+}
+
+/* We have the newest version or the one below it: either way we know which rows the newest has. */
+static void settle_gather(struct osd_settling *t)
+{
+    const struct osd_case *c = &t->of;
+    const uint32_t self = map_pg_position(&t->pg->view, t->pg->osd->config.id);
+    struct store_object own = {.version = 0};
+
+    if ((c->having >> self & 1) == 0 && !settle_fits_own(t)) {
+        t->behind = 1u << self;
+        t->waits = 1;
+        settle_record(t, -EILSEQ);
+        return;
+    }
+    store_lookup(t->pg->osd->store, &c->id, &own);
+    for (uint32_t i = 0; i < c->newest.rows.count; i++) {
+        const uint32_t row = c->newest.rows.first + i;
+        own.present[row / 64] |= 1ull << (row % 64);
+    }
+    t->stripe->view.count = 0;
+    t->result = 0;
+    t->tries++;
+    t->stripe->ignores_absent = settle_was_never_answered(t) || settle_has_waited(t->pg);
+    osd_view_see(&t->stripe->view, c->id.image, c->newest.version, own.present);
+    t->waits = 1;
+    osd_stripe_gather(t->stripe, c->id.image, c->lacking, c->lacking);
+}
+
+static void settle_step(struct task *task)
+{
+    struct osd_settling *t = container_of(task, struct osd_settling, task);
+    struct osd_pg *pg = t->pg;
+
+    if (t->waits > 0)
+        return;
+    const bool counts = osd_peering_is_in(pg, t->round);
+    if (counts && t->result == -EAGAIN && !t->is_sent)
+        settle_note_miss(pg);
+    if (counts && t->result == -EBADMSG && !t->is_sent) {
+        if (t->tries < GATHER_TRIES) {
+            settle_gather(t);
+            return;
+        }
+        MARK(version_that_nobody_reads_goes_back);
+        osd_changes_pause(t->pg);
+        t->goes_on = false;
+        t->result = 0;
+    }
+    if (counts && t->result == 0 && !t->is_sent) {
+        settle_send(t);
+        return;
+    }
+    if (counts)
+        osd_peering_settled(pg, t->result, t->behind, t->deaf);
+    osd_stripe_put(t->stripe);
+    task_cancel(&t->task);
+    pool_put(&pg->osd->coder->settlings, t);
+}
+
+bool osd_settle_start(struct osd_pg *pg, const struct osd_case *c, enum osd_verdict verdict,
+                      uint64_t round)
+{
+    struct osd_coder *coder = pg->osd->coder;
+    const bool goes_on = verdict == OSD_GOES_ON;
+    const bool has_data = goes_on && !c->newest.makes_holes && c->newest.rows.count > 0;
+    struct osd_settling *t = pool_get(&coder->settlings);
+
+    if (t == NULL)
+        return false;
+    *t = (struct osd_settling){.pg = pg, .round = round, .of = *c, .goes_on = goes_on};
+    t->stripe =
+        osd_stripe_get(pg, c->id.object, has_data ? c->newest.rows : (struct code_rows){0, 1});
+    if (t->stripe == NULL) {
+        pool_put(&coder->settlings, t);
+        return false;
+    }
+    MARK_IF(goes_on, version_in_flight_goes_on);
+    MARK_IF(!goes_on, version_in_flight_goes_back);
+    t->stripe->owner = t;
+    t->stripe->needs = settle_needs;
+    t->stripe->done = settle_on_gathered;
+    task_init(&t->task, settle_step);
+    if (has_data)
+        settle_gather(t);
+    else
+        loop_wake(pg->osd->loop, &t->task);
+    return true;
+}

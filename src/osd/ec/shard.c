@@ -1,0 +1,308 @@
+#include "osd/ec/shards.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "osd/ec/ec.h"
+#include "osd/layers/layers.h"
+#include "osd/scrub/scrub.h"
+
+/*
+ * Our own shard of a coded object: what it tells of the object, and whom it gives its rows.
+ *
+ * A row is there on all shards or on none, be it as zeros that take no slot. So one shard's index says
+ * which blocks the whole object has, and each layer is a code word by itself.
+ *
+ * Rows are given only to who names the position that they were written for, and the version. Versions
+ * are never given twice, so shards that answer fit together, whoever asks and whenever (E8).
+ */
+
+struct osd_shard_read {
+    struct osd_pg *pg;
+    struct rpc_request *req;
+    struct store_read sr;
+    uint32_t crcs[CODE_ROWS_MAX];
+    struct osd_view view;
+};
+
+void osd_coder_open(struct osd *o)
+{
+    if (o->coder != NULL)
+        return;
+    struct osd_coder *c = o->coder = mem_zalloc(sizeof(*c));
+    arena_init(&c->pages, OSD_STRIPE_PAGES);
+    pool_init(&c->stripes, OSD_STRIPES_MAX, sizeof(struct osd_stripe), 64);
+    pool_init(&c->shard_reads, OSD_SHARD_READS_MAX, sizeof(struct osd_shard_read), 64);
+    pool_init(&c->views, OSD_VIEWS_MAX, sizeof(struct osd_view), 64);
+    pool_init(&c->changes, OSD_CHANGES_MAX, sizeof(struct osd_change), 64);
+    pool_init(&c->commits, OSD_COMMITS_MAX, sizeof(struct store_write), 64);
+    pool_init(&c->settlings, OSD_SETTLINGS_MAX, sizeof(struct osd_settling), 64);
+    code_seeds_init(&c->seeds);
+}
+
+void osd_coder_close(struct osd *o)
+{
+    struct osd_coder *c = o->coder;
+
+    if (c == NULL)
+        return;
+    arena_deinit(&c->pages);
+    pool_deinit(&c->stripes);
+    pool_deinit(&c->shard_reads);
+    pool_deinit(&c->views);
+    pool_deinit(&c->changes);
+    pool_deinit(&c->commits);
+    pool_deinit(&c->settlings);
+    free(c);
+}
+
+bool osd_coder_is_quiet(const struct osd *o)
+{
+    const struct osd_coder *c = o->coder;
+
+    return c == NULL ||
+           (!c->parity.is_busy && c->stripes.used + c->shard_reads.used + c->views.used +
+                                          c->changes.used + c->commits.used + c->settlings.used ==
+                                      0);
+}
+
+/* ---- What it tells ---- */
+
+void osd_spread(struct osd *o, struct store_object *shard)
+{
+    const struct osd_pg *pg = osd_pg_find(o, shard->pg);
+
+    if (pg != NULL && pg->code.k != 0)
+        code_spread(&pg->code, shard->present);
+}
+
+bool osd_shard_is_misplaced(const struct osd_pg *pg, const struct store_id *id)
+{
+    struct store_object own;
+
+    return store_lookup(pg->osd->store, id, &own) && !own.deleted && own.shard != 0 &&
+           own.shard != 1 + map_pg_position(&pg->view, pg->osd->config.id);
+}
+
+uint64_t osd_shard_digest(uint64_t version, const uint64_t *rows)
+{
+    uint64_t digest = mix64(version);
+
+    for (uint32_t i = 0; i < CODE_ROWS_MAX / 64; i++)
+        digest = mix64(digest ^ rows[i]);
+    return digest < STORE_DIGEST_MIN ? STORE_DIGEST_MIN : digest;
+}
+
+uint64_t osd_digest(const struct osd_pg *pg, const struct store_id *id, uint64_t *version)
+{
+    const uint64_t digest = store_digest(pg->osd->store, id, version);
+    struct store_object own;
+
+    if (pg->code.k == 0 || digest < STORE_DIGEST_MIN || !store_lookup(pg->osd->store, id, &own))
+        return digest;
+    const bool is_ours = own.shard == 1 + map_pg_position(&pg->view, pg->osd->config.id);
+    return is_ours ? osd_shard_digest(own.version, own.present) : digest;
+}
+
+/* ---- Which versions ---- */
+
+void osd_view_see(struct osd_view *v, uint64_t image, uint64_t version, const uint64_t *rows)
+{
+    v->layers[v->count].image = image;
+    v->layers[v->count++].digest = osd_shard_digest(version, rows);
+}
+
+bool osd_view_see_own(struct osd *o, struct osd_view *v, const struct store_id *top,
+                      bool looks_below)
+{
+    const struct code_rows rows = v->rows;
+    uint64_t found[CODE_ROWS_MAX / 64] = {0};
+    uint32_t left = rows.count;
+    struct store_object own;
+
+    for (struct store_id id = *top; id.image != 0 && left > 0;
+         id.image = looks_below ? osd_layer_below(o, id.image) : 0) {
+        const uint32_t before = left;
+        if (!store_lookup(o->store, &id, &own))
+            continue;
+        if (own.waits)
+            return false;
+        for (uint32_t row = rows.first; row < rows.first + rows.count; row++) {
+            if (!osd_has_block(own.present, row) || osd_has_block(found, row))
+                continue;
+            found[row / 64] |= 1ull << (row % 64);
+            left--;
+        }
+        if (left < before)
+            osd_view_see(v, id.image, own.version, own.present);
+    }
+    return true;
+}
+
+/* ---- Reading it ---- */
+
+static uint64_t view_below(const void *view, uint64_t image)
+{
+    const struct osd_view *v = view;
+
+    for (uint32_t i = 0; i + 1 < v->count; i++) {
+        if (v->layers[i].image == image)
+            return v->layers[i + 1].image;
+    }
+    return 0;
+}
+
+/* -EAGAIN: the asker does not know yet that a layer is gone, or a repair waits for room; or what was read
+ * of the top layer is of a version that has gone back. */
+static int view_check(struct osd *o, const struct osd_view *v, uint32_t position,
+                      uint64_t version_read)
+{
+    for (uint32_t i = 0; i < v->count; i++) {
+        const struct store_id id = {v->layers[i].image, v->object};
+        struct store_object own;
+        const bool is_there = store_lookup(o->store, &id, &own);
+        if (is_there && own.waits)
+            return -EAGAIN;
+        if (!is_there || (osd_shard_digest(own.version, own.present) != v->layers[i].digest &&
+                          RULE(version_of_shard)))
+            return osd_image_is_gone(o, id.image) ? -EAGAIN : -EILSEQ;
+        if (own.shard != position + 1 && RULE(position_of_shard))
+            return -EILSEQ;
+        if (i == 0 && own.version < version_read)
+            return -EAGAIN;
+    }
+    return 0;
+}
+
+int osd_shard_read(struct osd_pg *pg, const struct osd_view *view, uint32_t position,
+                   struct store_read *r)
+{
+    const int result = view_check(pg->osd, view, position, 0);
+
+    MARK_IF(result == -EILSEQ, shard_is_another_than_asked_for);
+    if (result != 0)
+        return result;
+    r->id = (struct store_id){view->layers[0].image, view->object};
+    r->offset = view->rows.first * STORE_BLOCK;
+    r->len = view->rows.count * STORE_BLOCK;
+    r->prepared = false;
+    r->newest = RULE(prepared_shown);
+    r->below = view->count > 1 ? view_below : NULL;
+    r->below_arg = view;
+    store_read_start(pg->osd->store, r);
+    return 0;
+}
+
+/* A read may have waited for data on its way, and then have met a later write, which may have gone back since. */
+int osd_shard_read_end(struct osd_pg *pg, const struct osd_view *view, uint32_t position,
+                       const struct store_read *r)
+{
+    if (osd_is_unreadable(r->result))
+        osd_repair_note(pg->osd, &(struct store_id){r->bad_image, view->object}, pg->id);
+    if (r->result != 0)
+        return osd_is_unreadable(r->result) ? r->result : -EAGAIN;
+    return view_check(pg->osd, view, position, r->version) == 0 ? 0 : -EAGAIN;
+}
+
+/* ---- For another OSD ---- */
+
+static bool view_parse(const struct osd_pg *pg, struct slice body, struct osd_view *v)
+{
+    const uint8_t *p = body.base;
+
+    if (body.len < WIRE_SHARD_READ_HEAD)
+        return false;
+    v->object = get_u64(p);
+    v->rows = (struct code_rows){get_u32(p + 8), get_u32(p + 12)};
+    v->count = get_u32(p + 20);
+    if (v->count == 0 || v->count > CODE_ROWS_MAX || get_u32(p + 16) >= pg->code.n ||
+        body.len != WIRE_SHARD_READ_HEAD + (size_t)WIRE_SHARD_READ_ITEM * v->count)
+        return false;
+    for (uint32_t i = 0; i < v->count; i++) {
+        const uint8_t *item = p + WIRE_SHARD_READ_HEAD + (size_t)WIRE_SHARD_READ_ITEM * i;
+        v->layers[i].image = get_u64(item);
+        v->layers[i].digest = get_u64(item + 8);
+        if (i > 0 && v->layers[i].image >= v->layers[i - 1].image)
+            return false;
+    }
+    return v->rows.count > 0 && v->rows.count <= CODE_ROWS_MAX &&
+           v->rows.first <= CODE_ROWS_MAX - v->rows.count;
+}
+
+static void served_end(struct osd_shard_read *r, int result)
+{
+    struct rpc_request *req = r->req;
+    uint8_t body[4 * CODE_ROWS_MAX];
+
+    static_assert((int)sizeof(body) <= (int)NET_BODY_INLINE, "it is copied");
+    if (result == 0) {
+        for (uint32_t i = 0; i < r->view.rows.count; i++)
+            put_u32(body + 4 * (size_t)i, r->crcs[i]);
+        req->reply_body = (struct slice){body, 4 * (size_t)r->view.rows.count};
+        req->reply_data = r->sr.buf;
+        req->reply_data_len = r->sr.len;
+    }
+    pool_put(&r->pg->osd->coder->shard_reads, r);
+    rpc_reply_status(req, result);
+}
+
+static uint32_t served_position(const struct osd_shard_read *r)
+{
+    return get_u32((const uint8_t *)r->req->body.base + 16);
+}
+
+/* Up to the last row that we have: all shards of that version have the same. */
+static void served_take_all_rows(struct osd_shard_read *r)
+{
+    struct store_object own = {.version = 0};
+
+    store_lookup(r->pg->osd->store, &(struct store_id){r->view.layers[0].image, r->view.object},
+                 &own);
+    r->view.rows = (struct code_rows){0, CODE_ROWS_MAX};
+    while (r->view.rows.count > 1 && !osd_has_block(own.present, r->view.rows.count - 1))
+        r->view.rows.count--;
+}
+
+static void served_sum(struct osd_shard_read *r)
+{
+    code_sum_rows(r->sr.buf, r->view.rows.count);
+    r->view.rows.count = 1;
+    r->sr.len = STORE_BLOCK;
+    r->crcs[0] = crc32c_block(r->sr.id.image, r->sr.id.object, 0, r->sr.buf, STORE_BLOCK);
+}
+
+static void served_on_read(struct store_read *sr)
+{
+    struct osd_shard_read *r = container_of(sr, struct osd_shard_read, sr);
+    const int result = osd_shard_read_end(r->pg, &r->view, served_position(r), sr);
+
+    if (result == 0 && r->req->kind == WIRE_SHARD_SUM)
+        served_sum(r);
+    served_end(r, result);
+}
+
+void osd_shard_read_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
+{
+    struct osd_shard_read *r = pg->code.k != 0 ? pool_get(&o->coder->shard_reads) : NULL;
+
+    if (r == NULL) {
+        rpc_reply_status(req, pg->code.k != 0 ? -EBUSY : -EINVAL);
+        return;
+    }
+    r->pg = pg;
+    r->req = req;
+    if (!view_parse(pg, req->body, &r->view)) {
+        served_end(r, -EINVAL);
+        return;
+    }
+    if (req->kind == WIRE_SHARD_SUM)
+        served_take_all_rows(r);
+    r->sr.buf = rpc_reply_buffer(req, r->view.rows.count * STORE_BLOCK);
+    r->sr.crcs = r->crcs;
+    r->sr.done = served_on_read;
+    const int result =
+        r->sr.buf != NULL ? osd_shard_read(pg, &r->view, served_position(r), &r->sr) : -EBUSY;
+    if (result != 0)
+        served_end(r, result);
+}

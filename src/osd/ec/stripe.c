@@ -1,0 +1,389 @@
+#include "osd/ec/shards.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "osd/ec/ec.h"
+#include "osd/layers/layers.h"
+#include "osd/scrub/scrub.h"
+
+/*
+ * Blocks of an object, as clients know them, to rows of shards and back (E1).
+ *
+ * A write makes the parity of its rows anew. What it leaves of these rows is gathered first (E6); for
+ * whole rows and new ones that is nothing. Or a small write gathers its old data instead,
+ * and the shards of parity get what that changes (E7). Every shard then prepares the new version (E3): with the rows
+ * that change on it, or with none. If a row is new in its layer, all shards get it.
+ */
+
+/* Writes that wait for a member keep their rows. So no PG and no pool gets all of the memory, and clients leave some to
+ * the activations and recoveries that end such a wait. */
+static struct osd_stripe *stripe_for_client(struct osd_pg *pg, uint64_t object,
+                                            struct code_rows rows)
+{
+    struct osd_coder *c = pg->osd->coder;
+
+    if (pg->stripe_pages > OSD_STRIPE_PAGES / 4 + pg->rebuild_pages ||
+        *osd_pool_pages(c, pg) > OSD_STRIPE_PAGES / 2 + c->rebuild_pages ||
+        c->pages.used > OSD_STRIPE_PAGES / 4 * 3 || c->stripes.used > OSD_STRIPES_MAX / 4 * 3)
+        return NULL;
+    return osd_stripe_get(pg, object, rows);
+}
+
+/* ---- Reads ---- */
+
+static void read_on_gathered(struct osd_stripe *s)
+{
+    struct store_read *r = s->owner;
+    const uint32_t first = r->offset / STORE_BLOCK;
+
+    for (uint32_t i = 0; s->result == 0 && i < r->len / STORE_BLOCK; i++) {
+        const uint32_t position = code_position_of(&s->code, first + i);
+        const uint32_t row = code_row_of(&s->code, first + i);
+        memcpy((uint8_t *)r->buf + (size_t)i * STORE_BLOCK, osd_stripe_at(s, position, row),
+               STORE_BLOCK);
+        r->crcs[i] = code_reseed(&s->pg->osd->coder->seeds, &r->id,
+                                 *osd_stripe_crc(s, position, row), row, first + i);
+    }
+    r->result = s->result;
+    r->bad_image = r->id.image;
+    osd_stripe_put(s);
+    r->done(r);
+}
+
+static uint32_t read_needs(const struct osd_stripe *s, uint32_t row)
+{
+    const struct store_read *r = s->owner;
+    uint32_t positions = 0;
+
+    for (uint32_t p = 0; p < s->code.k; p++) {
+        const uint32_t at = code_block_at(&s->code, p, row) * STORE_BLOCK;
+        positions |= (uint32_t)(at >= r->offset && at < r->offset + r->len) << p;
+    }
+    return positions;
+}
+
+bool osd_stripe_read(struct osd_pg *pg, struct store_read *r)
+{
+    struct code_rows of[CODE_SHARDS_MAX];
+    const struct code_rows rows =
+        code_rows_of(&pg->code, r->offset / STORE_BLOCK, r->len / STORE_BLOCK, of);
+    struct osd_stripe *s = stripe_for_client(pg, r->id.object, rows);
+    uint32_t wanted = 0;
+
+    if (s == NULL)
+        return false;
+    if (!osd_view_see_own(s->pg->osd, &s->view, &r->id, r->below != NULL)) {
+        osd_stripe_put(s);
+        return false;
+    }
+    for (uint32_t p = 0; p < pg->code.k; p++)
+        wanted |= (uint32_t)(of[p].count > 0) << p;
+    s->needs = read_needs;
+    s->done = read_on_gathered;
+    s->owner = r;
+    osd_stripe_gather(s, r->id.image, wanted, 0);
+    return true;
+}
+
+/* ---- Writes: what is needed ---- */
+
+/* Nothing of the block stays as it is, or it is none of the object's. */
+static bool io_replaces(const struct wire_osd_io *io, const struct code *code, uint32_t block)
+{
+    return block >= code->blocks ||
+           (block * STORE_BLOCK >= io->offset && (block + 1) * STORE_BLOCK <= io->offset + io->len);
+}
+
+/* Data positions of which it leaves something, in its rows. */
+static uint32_t io_leaves(const struct wire_osd_io *io, const struct code *code,
+                          struct code_rows rows)
+{
+    uint32_t positions = 0;
+
+    for (uint32_t p = 0; p < code->k; p++) {
+        for (uint32_t row = rows.first; row < rows.first + rows.count; row++)
+            positions |= (uint32_t)!io_replaces(io, code, code_block_at(code, p, row)) << p;
+    }
+    return positions;
+}
+
+/* It is over all that the object has. */
+static bool io_spans_object(struct osd *o, const struct store_id *id, const struct wire_osd_io *io)
+{
+    struct store_object object;
+
+    return !osd_io_is_partial(io) &&
+           (!osd_look(o, id, &object) ||
+            osd_count_blocks(object.present) == osd_blocks_there(&object, io));
+}
+
+struct code_rows osd_stripe_rows(const struct osd_pg *pg, const struct wire_osd_io *io,
+                                 struct code_rows of[CODE_SHARDS_MAX])
+{
+    return code_rows_of(&pg->code, io->offset / STORE_BLOCK, wire_pieces(io->offset, io->len), of);
+}
+
+bool osd_stripe_is_of_rows(const struct osd_pg *pg, const struct wire_osd_io *io)
+{
+    struct code_rows of[CODE_SHARDS_MAX];
+
+    return io_leaves(io, &pg->code, osd_stripe_rows(pg, io, of)) == 0;
+}
+
+bool osd_stripe_only_frees(const struct osd_pg *pg, const struct store_id *id,
+                           const struct wire_osd_io *io)
+{
+    return osd_stripe_is_of_rows(pg, io) || io_spans_object(pg->osd, id, io);
+}
+
+static uint32_t count_rows(struct osd *o, const struct store_id *id, struct code_rows rows)
+{
+    struct store_object own;
+    uint32_t count = 0;
+
+    if (!store_lookup(o->store, id, &own))
+        return 0;
+    for (uint32_t row = rows.first; row < rows.first + rows.count; row++)
+        count += osd_has_block(own.present, row);
+    return count;
+}
+
+/* The positions that it writes to, if fewer other OSDs have their old data than what it leaves of its rows; else 0. Zeros
+ * may empty a row, and a row that is new in its layer goes to all shards: these need all of it. */
+static uint32_t write_old_parts(const struct osd_write *w, uint32_t left)
+{
+    const struct osd_stripe *s = w->stripe;
+    const uint32_t own = map_pg_position(&w->pg->view, w->osd->config.id), others = ~(1u << own);
+    uint32_t parts = 0;
+
+    check(s->code.k <= META_DATA_SHARDS_MAX);
+    for (uint32_t p = 0; p < s->code.k; p++)
+        parts |= (uint32_t)(s->legs[p].rows.count > 0) << p;
+    if (w->zero || !code_takes_changes(&s->code) || w->pg->view.set_count <= s->code.k ||
+        loop_now(w->osd->loop) < w->pg->takes_changes_ns || own >= s->code.k ||
+        __builtin_popcount(parts & others) >= __builtin_popcount(left & others))
+        return 0;
+    return count_rows(w->osd, &w->id, s->view.rows) == s->view.rows.count ? parts : 0;
+}
+
+static uint32_t write_needs(const struct osd_stripe *s, uint32_t row)
+{
+    const struct osd_write *w = s->owner;
+
+    return io_leaves(&w->io, &s->code, (struct code_rows){row, 1});
+}
+
+static void write_on_gathered(struct osd_stripe *s)
+{
+    struct osd_write *w = s->owner;
+
+    if (s->result == -EBADMSG && s->changes_in != 0) { /* what is lost can still be written anew */
+        s->changes_in = 0;
+        s->needs = write_needs;
+        osd_stripe_gather(s, w->id.image, io_leaves(&w->io, &s->code, s->view.rows), 0);
+        return;
+    }
+    w->merge_result = s->result;
+    w->merge_bad = w->id.image;
+    w->merges_left = 0;
+    loop_wake(w->osd->loop, &w->task);
+}
+
+int osd_stripe_open(struct osd_write *w)
+{
+    const struct code *code = &w->pg->code;
+    struct code_rows of[CODE_SHARDS_MAX];
+    const struct code_rows rows = osd_stripe_rows(w->pg, &w->io, of);
+
+    if (osd_pg_writes_await_shard(w->pg))
+        return -EAGAIN;
+    w->deletes = w->zero && !w->covers && io_spans_object(w->osd, &w->id, &w->io);
+    if (!w->deletes && osd_shard_is_misplaced(w->pg, &w->id)) {
+        osd_compare_suspect(w->pg, &w->id);
+        return -EAGAIN;
+    }
+    struct osd_stripe *s = w->stripe = stripe_for_client(w->pg, w->id.object, rows);
+    if (s == NULL)
+        return -EBUSY;
+    if (!osd_view_see_own(s->pg->osd, &s->view, &w->id, store_layer_number(w->id.image) != 0))
+        return -EAGAIN;
+    for (uint32_t p = 0; p < code->n; p++)
+        s->legs[p].rows = p < code->k ? of[p] : rows;
+    s->done = write_on_gathered;
+    s->owner = w;
+    s->wanted = w->deletes ? 0 : io_leaves(&w->io, code, rows);
+    const uint32_t old_parts = write_old_parts(w, s->wanted);
+    if (old_parts != 0) {
+        s->wanted = old_parts;
+        s->changes_in = w->id.image;
+    }
+    s->needs = old_parts == 0 ? write_needs : NULL;
+    w->merges_left = s->wanted != 0;
+    if (s->wanted != 0)
+        osd_stripe_gather(s, w->id.image, s->wanted, 0);
+    return 0;
+}
+
+bool osd_stripe_is_outdated(const struct osd_write *w)
+{
+    if (w->stripe->changes_in != 0)
+        return w->stripe->changes_in != w->id.image;
+    return osd_shard_is_misplaced(w->pg, &w->id); /* in the layer that it goes to now */
+}
+
+/* ---- Writes: what becomes of the rows ---- */
+
+static void write_block(struct osd_write *w, uint32_t block)
+{
+    struct osd_stripe *s = w->stripe;
+    const uint32_t position = code_position_of(&s->code, block), row = code_row_of(&s->code, block);
+    const uint32_t begin = block * STORE_BLOCK, io_end = w->io.offset + w->io.len;
+    const uint32_t from = begin > w->io.offset ? begin : w->io.offset;
+    const uint32_t len = (begin + STORE_BLOCK < io_end ? begin + STORE_BLOCK : io_end) - from;
+    uint8_t *at = osd_stripe_at(s, position, row);
+    uint32_t *crc = osd_stripe_crc(s, position, row);
+
+    if (w->zero)
+        memset(at + (from - begin), 0, len);
+    else
+        memcpy(at + (from - begin), w->data + (from - w->io.offset), len);
+    if (w->zero || len < STORE_BLOCK)
+        *crc = crc32c_block(w->id.image, w->id.object, row, at, STORE_BLOCK);
+    else
+        *crc = code_reseed(&w->osd->coder->seeds, &w->id,
+                           w->crcs[block - w->block_offset / STORE_BLOCK], block, row);
+}
+
+static void write_add_to_parity(struct osd_stripe *s, uint32_t block)
+{
+    const uint32_t position = code_position_of(&s->code, block), row = code_row_of(&s->code, block);
+    uint8_t *parities[META_PARITIES_MAX];
+
+    for (uint32_t p = s->code.k; p < s->code.n; p++)
+        parities[p - s->code.k] = osd_stripe_at(s, p, row);
+    code_add_to_parity(&s->code, position, osd_stripe_at(s, position, row), parities, STORE_BLOCK);
+}
+
+static void write_change_parity(struct osd_write *w)
+{
+    struct osd_stripe *s = w->stripe;
+    const uint32_t first = w->block_offset / STORE_BLOCK;
+
+    MARK(parity_is_changed);
+    memset(osd_stripe_at(s, s->code.k, s->view.rows.first), 0,
+           (size_t)(s->code.n - s->code.k) * s->view.rows.count * STORE_BLOCK);
+    for (uint32_t block = first; block < first + w->block_len / STORE_BLOCK; block++) {
+        write_add_to_parity(s, block);
+        write_block(w, block);
+        write_add_to_parity(s, block);
+    }
+    osd_stripe_sum(s, w->id.image, code_parity_positions(&s->code));
+}
+
+/* The last rows of an object may have more room than it has blocks. */
+static void write_fill(struct osd_write *w)
+{
+    struct osd_stripe *s = w->stripe;
+    const struct code_rows rows = s->view.rows;
+
+    for (uint32_t p = 0; p < s->code.k; p++) {
+        for (uint32_t row = rows.first + rows.count;
+             row-- > rows.first && code_block_at(&s->code, p, row) >= s->code.blocks;) {
+            uint8_t *at = memset(osd_stripe_at(s, p, row), 0, STORE_BLOCK);
+            *osd_stripe_crc(s, p, row) =
+                crc32c_block(w->id.image, w->id.object, row, at, STORE_BLOCK);
+        }
+    }
+}
+
+/* Zeros have left nothing but zeros in the rows, and these hide nothing. */
+static bool write_empties_rows(const struct osd_write *w)
+{
+    const struct osd_stripe *s = w->stripe;
+    const size_t len = (size_t)s->code.k * s->view.rows.count * STORE_BLOCK;
+
+    if (!w->zero || s->data[0] != 0 || memcmp(s->data, s->data + 1, len - 1) != 0)
+        return false;
+    for (struct store_id id = w->id; (id.image = osd_layer_below(w->osd, id.image)) != 0;) {
+        if (count_rows(w->osd, &id, s->view.rows) > 0 && RULE(zeros_hide))
+            return false;
+    }
+    return true;
+}
+
+static void write_make_holes(struct osd_write *w)
+{
+    struct osd_stripe *s = w->stripe;
+    const uint32_t all = count_rows(w->osd, &w->id, (struct code_rows){0, CODE_ROWS_MAX});
+
+    w->deletes = w->deletes || all == count_rows(w->osd, &w->id, s->view.rows);
+    w->covers = false;
+    for (uint32_t p = 0; p < s->code.n; p++)
+        s->legs[p].rows = w->deletes ? (struct code_rows){0, 0} : s->view.rows;
+}
+
+void osd_stripe_change(struct osd_write *w)
+{
+    struct osd_stripe *s = w->stripe;
+    const uint32_t first = w->block_offset / STORE_BLOCK;
+
+    if (w->deletes || (w->zero && !w->partial && !w->covers && s->wanted == 0)) {
+        write_make_holes(w);
+        return;
+    }
+    if (s->changes_in != 0) {
+        write_change_parity(w);
+        return;
+    }
+    for (uint32_t block = first; block < first + w->block_len / STORE_BLOCK; block++)
+        write_block(w, block);
+    write_fill(w);
+    if (write_empties_rows(w)) {
+        MARK(zeros_empty_rows);
+        write_make_holes(w);
+        return;
+    }
+    osd_stripe_restore(s, w->id.image, code_data_positions(&s->code),
+                       code_parity_positions(&s->code));
+    w->zero = w->covers = false;
+    if (count_rows(w->osd, &w->id, s->view.rows) == s->view.rows.count || !RULE(rows_on_all))
+        return;
+    for (uint32_t p = 0; p < s->code.k; p++)
+        s->legs[p].rows = s->view.rows;
+}
+
+/* ---- To the shards ---- */
+
+void osd_stripe_address(struct osd_stripe *s, uint32_t position, const uint8_t *head)
+{
+    struct osd_stripe_leg *leg = &s->legs[position];
+    const struct code_rows rows = leg->rows;
+    const bool has_data = get_u32(head + 80) == WIRE_SUB_DATA && rows.count > 0;
+
+    memcpy(leg->body, head, WIRE_SUB_WRITE_SIZE);
+    put_u32(leg->body + 72, rows.first * STORE_BLOCK);
+    put_u32(leg->body + 76, rows.count * STORE_BLOCK);
+    if (s->changes_in != 0 && position >= s->code.k)
+        put_u32(leg->body + 80, WIRE_SUB_CHANGE);
+    leg->body[84] = (uint8_t)(position + 1);
+    leg->body_len = WIRE_SUB_WRITE_SIZE;
+    leg->iov = (struct iovec){NULL, 0};
+    if (!has_data)
+        return;
+    leg->iov =
+        (struct iovec){osd_stripe_at(s, position, rows.first), (size_t)rows.count * STORE_BLOCK};
+    for (uint32_t row = rows.first; row < rows.first + rows.count; row++, leg->body_len += 4)
+        put_u32(leg->body + leg->body_len, *osd_stripe_crc(s, position, row));
+}
+
+void osd_stripe_prepare(struct osd_stripe *s, uint32_t position, struct store_write *sw)
+{
+    const struct osd_stripe_leg *leg = &s->legs[position];
+
+    sw->offset = leg->rows.first * STORE_BLOCK;
+    sw->len = leg->rows.count * STORE_BLOCK;
+    sw->data = leg->iov.iov_base;
+    sw->crcs = sw->data != NULL ? osd_stripe_crc(s, position, leg->rows.first) : NULL;
+    osd_write_as_shard(sw, position + 1);
+}

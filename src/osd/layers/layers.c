@@ -1,0 +1,120 @@
+#include "osd/layers/layers.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "osd/ec/ec.h"
+
+/*
+ * An image with snapshots lies in layers: each has what was written between two snapshots, and the
+ * newest, the *head*, is written to. What a layer lacks shows through from below. The primary alone
+ * knows this (meta/apply/apply_layer.c has the rules by which layers come and go): clients name the image,
+ * and members do as they are told. All layers of an object are in one PG, and have one turn
+ * (object.c).
+ *
+ * The layer of a write is chosen with its version. While a snapshot is being taken, no write of the
+ * image gets one. So whatever the snapshot has was over before the first write outside it began, on
+ * all OSDs.
+ *
+ * Zeros must not let through what is below. Where something is there, they stay in the object, like
+ * data, but take no slot (STORE_COVER). A copy of the object may find a slot for them or not.
+ */
+
+uint64_t osd_layer_below(const void *osd, uint64_t image)
+{
+    return map_layer_below(((const struct osd *)osd)->map, image);
+}
+
+/* Nothing new is made in a layer that folds. */
+struct store_id osd_layer_to_write(const struct osd *o, const struct wire_osd_io *io)
+{
+    struct store_id id = {io->head, io->object};
+    const struct map_layer *l = map_layer(o->map, store_layer_number(io->head));
+    struct store_object object;
+
+    if (l != NULL && l->folds && RULE(nothing_new_in_folds) &&
+        (!store_lookup(o->store, &id, &object) || object.deleted))
+        id.image = store_layer(l->root, l->parent);
+    return id;
+}
+
+int osd_find_snapshot(const struct osd *o, uint64_t number, const struct map_snapshot **out)
+{
+    *out = number <= UINT32_MAX ? map_snapshot(o->map, (uint32_t)number) : NULL;
+    if (*out != NULL)
+        return 0;
+    return number > o->map->image_last ? -EAGAIN : -ENOENT;
+}
+
+int osd_read_id(const struct osd *o, const struct wire_osd_io *io, struct store_id *out)
+{
+    const struct map_snapshot *t;
+
+    if (io->seq == 0) {
+        *out = osd_head_id(o, io);
+        return 0;
+    }
+    int result = osd_find_snapshot(o, io->seq, &t);
+    if (result != 0)
+        return result;
+    *out = (struct store_id){store_layer(t->root, t->layer), io->object};
+    return t->image == io->image ? 0 : -EINVAL;
+}
+
+bool osd_layers_have(struct osd *o, const struct store_id *id, const struct wire_osd_io *io)
+{
+    struct store_id below = *id;
+    struct store_object object;
+
+    while (RULE(zeros_hide) && (below.image = osd_layer_below(o, below.image)) != 0) {
+        if (osd_look(o, &below, &object) && osd_blocks_there(&object, io) > 0)
+            return true;
+    }
+    return false;
+}
+
+void osd_layers_show(struct osd *o, const struct store_id *top, uint64_t *data)
+{
+    uint64_t hidden[STORE_BLOCKS_MAX / 64] = {0}, zeros[STORE_BLOCKS_MAX / 64] = {0};
+    struct store_object there;
+
+    memset(data, 0, sizeof(hidden));
+    for (struct store_id id = *top; id.image != 0; id.image = osd_layer_below(o, id.image)) {
+        if (!osd_look(o, &id, &there))
+            continue;
+        if (store_layer_number(id.image) != 0 && there.shard == 0) /* other shards may have data */
+            store_zeros(o->store, &id, zeros);
+        else
+            memset(zeros, 0, sizeof(zeros));
+        for (uint32_t i = 0; i < COUNT_OF(hidden); i++) {
+            data[i] |= there.present[i] & ~zeros[i] & ~hidden[i];
+            hidden[i] |= there.present[i];
+        }
+    }
+}
+
+bool osd_takes_slot(const struct store_id *id, bool is_shard, uint32_t block, uint32_t crc)
+{
+    static const uint8_t zeros[STORE_BLOCK];
+
+    return (store_layer_number(id->image) == 0 && !is_shard) ||
+           crc != crc32c_block(id->image, id->object, block, zeros, STORE_BLOCK);
+}
+
+bool osd_snapshot_holds(struct osd *o, const struct wire_osd_io *io)
+{
+    if (!io->is_held || !RULE(snapshot_holds_writes))
+        return false;
+    MARK(write_waits_for_a_snapshot);
+    o->writes_held = true;
+    return true;
+}
+
+void osd_snapshots_see_map(struct osd *o)
+{
+    if (!o->writes_held)
+        return;
+    o->writes_held = false;
+    list_for_each (pos, &o->pgs_list)
+        osd_pg_wake_writes(container_of(pos, struct osd_pg, link));
+}

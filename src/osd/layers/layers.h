@@ -1,0 +1,77 @@
+/* Inside the OSD: the layers behind snapshots and clones. */
+
+#ifndef OSD_LAYERS_LAYERS_H
+#define OSD_LAYERS_LAYERS_H
+
+#include "osd/pg.h"
+
+/* ---- layers.c ---- */
+
+/* For store_read: the layer below `image`; 0: there is none. */
+uint64_t osd_layer_below(const void *osd, uint64_t image);
+static inline void osd_see_layers(struct wire_osd_io *io, const struct map_image *image)
+{
+    io->head = store_layer(image->root, image->head);
+    io->is_held = image->pending != 0;
+    io->is_read_only = image->read_only;
+}
+/* Where a write of the image goes now: to its head, unless that folds. */
+struct store_id osd_layer_to_write(const struct osd *o, const struct wire_osd_io *io);
+static inline struct store_id osd_head_id(const struct osd *o, const struct wire_osd_io *io)
+{
+    if (store_layer_number(io->head) == 0)
+        return (struct store_id){io->head, io->object};
+    return osd_layer_to_write(o, io);
+}
+/* Where a read begins: of the image, or of the snapshot that it names. -EAGAIN: not known here yet;
+ * -ENOENT: deleted. */
+int osd_read_id(const struct osd *o, const struct wire_osd_io *io, struct store_id *out);
+/* -EAGAIN, -ENOENT: as above. */
+int osd_find_snapshot(const struct osd *o, uint64_t number, const struct map_snapshot **out);
+/* Does a layer below `id` have blocks of this range? */
+bool osd_layers_have(struct osd *o, const struct store_id *id, const struct wire_osd_io *io);
+/* Blocks where a read from this layer down finds data: no holes, nor zeros that hide something. */
+void osd_layers_show(struct osd *o, const struct store_id *top, uint64_t *data);
+/* Does such a block take a slot, on every member? Zeros in a layer or a shard may do without (STORE_COVER). */
+bool osd_takes_slot(const struct store_id *id, bool is_shard, uint32_t block, uint32_t crc);
+/* A snapshot is being taken: no write gets a version. It is woken by the map that ends it. */
+bool osd_snapshot_holds(struct osd *o, const struct wire_osd_io *io);
+void osd_snapshots_see_map(struct osd *o);
+
+/* ---- fold.c ---- */
+
+void osd_folds_open(struct osd *o);
+void osd_folds_close(struct osd *o);
+void osd_folds_step(struct osd *o);
+/* Those that wait for their turn at an object of this PG. */
+void osd_folds_refuse(struct osd_pg *pg, void (*refuse)(struct osd_object *object, int status),
+                      int status);
+bool osd_folds_are_quiet(const struct osd *o);
+/* Nothing of the layer is left here, nor will be: it is known to fold. */
+bool osd_pg_has_folded(const struct osd_pg *pg, uint32_t layer);
+
+/* Something is brought down in this PG, or looked for. */
+bool osd_folds_are_in(const struct osd_pg *pg);
+
+/* ---- flatten.c ---- */
+
+void osd_flattens_open(struct osd *o);
+void osd_flattens_close(struct osd *o);
+void osd_flattens_step(struct osd *o);
+/* Those that wait for their turn at an object of this PG. */
+void osd_flattens_refuse(struct osd_pg *pg, void (*refuse)(struct osd_object *object, int status),
+                         int status);
+bool osd_flattens_are_quiet(const struct osd *o);
+/* The PG is gone through for a layer that gets what it lacks: nothing may move between its layers. */
+bool osd_flattens_are_in(const struct osd_pg *pg);
+/* The layer has all that is below it, and will keep that. */
+bool osd_pg_has_flattened(const struct osd_pg *pg, uint32_t layer);
+/* The first layer that the map knows of, and in how many of the PGs that we lead it has all. */
+void osd_flattens_tell(const struct osd *o, struct wire_osd_room *room);
+
+/* ---- extents.c ---- */
+
+void osd_extents_handle(struct osd_pg *pg, struct rpc_request *req);
+void osd_objects_handle(struct osd_pg *pg, struct rpc_request *req);
+
+#endif /* OSD_LAYERS_LAYERS_H */

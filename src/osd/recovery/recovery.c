@@ -1,0 +1,1006 @@
+#include "osd/ec/shards.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "osd/listed.h"
+#include "osd/recovery/recovery.h"
+#include "osd/scrub/move_check.h"
+#include "osd/scrub/scrub.h"
+
+/*
+ * Bringing one member back into S while clients write (R8, R9):
+ *
+ *   VETTING  of a move only: our copy is compared with another one of S (move_check.h)
+ *   THEIRS   its list of what lies above w, the stable version at which it left S (0: everything)
+ *   OURS     our own list of the same, some objects a turn; what differs is to be copied
+ *   BELOW    if it has something newer than all that we have up to w: its list of what lies between
+ *   COPYING  object by object, each write-locked while its copy is under way; from then on writes
+ *            to it need the member. So do writes to what is equal, after the first copy. A write
+ *            to any other object puts it on the list
+ *   JOINING  nothing is left: the member is needed for every write, its lease is asked for, then
+ *            GROW is proposed. It stays needed until the view tells what became of that
+ *
+ * An OSD outside S counts for nothing: our state replaces what differs, newer or older.
+ */
+
+enum recovery_state {
+    RECOVERY_VETTING,
+    RECOVERY_THEIRS,
+    RECOVERY_OURS,
+    RECOVERY_BELOW,
+    RECOVERY_COPYING,
+    RECOVERY_JOINING,
+};
+
+enum { RECOVERY_LIST_PER_STEP = 256 };
+enum {
+    RECOVERY_RETRY_MS = 500,
+    RECOVERY_ASK_AGAIN_MS = 50,           /* who has just come up has not heard of it yet */
+    RECOVERY_TRIES = 10,                  /* then another member has its turn */
+    RECOVERY_BURST_NS = 50 * 1000 * 1000, /* longer than a tick, which goes on after a wait */
+};
+
+enum recovery_object_state {
+    RECOVERY_OBJECT_DIFFERS, /* differs, as far as is known */
+    RECOVERY_OBJECT_EQUAL,   /* the same on both sides, until it is written */
+    RECOVERY_OBJECT_RUNNING, /* waits for its lock, or is being copied: what was written before the
+                                lock is part of it */
+    RECOVERY_OBJECT_COPIED,  /* on the member, which every write of it needs from now on */
+};
+
+struct recovery_object {
+    struct osd_by_id by_id;
+    struct list link; /* in todo if it differs, else in others */
+    enum recovery_object_state state;
+    uint64_t theirs;
+    bool is_judged; /* by our own list, or by a write */
+};
+
+struct osd_recovery {
+    struct osd_pg *pg;
+    struct list link; /* in osd.recoveries, or .recoveries_leaving */
+    bool given_up, in_flight, failed;
+    bool has_copied; /* so the lists are compared, and even a member of 0.1 keeps I6 */
+    int lapse;       /* not 0: we may have lost something that another one of S has */
+    bool activating; /* R6e: before the PG is active, for peering.c; there is no GROW */
+    enum recovery_state state;
+    uint32_t member, incarnation;
+    uint32_t position; /* that it gets, of a coded PG */
+    uint64_t bound;    /* w */
+    uint64_t above;    /* what it is asked to list: w, or less in BELOW */
+    uint64_t newest;   /* version that it has, of anything */
+    uint64_t there;    /* highest not above w, tombstones too, of an image that is not gone ... */
+    uint64_t there_image; /* ... and whose that is */
+    bool has_later;       /* it has something above w, of an image that is not gone */
+    uint64_t ours;        /* newest version above w that we have, of anything */
+    uint64_t left;
+    uint32_t copies, weight;    /* under way */
+    uint32_t copies_most;       /* that the member takes at once, as far as we know */
+    struct store_cursor cursor; /* theirs, then ours */
+    struct osd_vet vet;
+    struct rpc_call call;
+    struct hash objects;
+    struct list todo, others;
+    uint8_t body[WIRE_LIST_SIZE];
+    uint8_t answer[OSD_LIST_CHUNK];
+};
+
+static const uint32_t recovery_moves[] = {
+    [RECOVERY_VETTING] = TO(RECOVERY_THEIRS),
+    [RECOVERY_THEIRS] = TO(RECOVERY_OURS),
+    [RECOVERY_OURS] = TO(RECOVERY_BELOW) | TO(RECOVERY_COPYING),
+    [RECOVERY_BELOW] = TO(RECOVERY_COPYING),
+    [RECOVERY_COPYING] = TO(RECOVERY_JOINING),
+    [RECOVERY_JOINING] = 0,
+};
+
+static const uint32_t recovery_object_moves[] = {
+    [RECOVERY_OBJECT_DIFFERS] = TO(RECOVERY_OBJECT_EQUAL) | TO(RECOVERY_OBJECT_RUNNING),
+    [RECOVERY_OBJECT_EQUAL] = TO(RECOVERY_OBJECT_DIFFERS) | TO(RECOVERY_OBJECT_COPIED),
+    [RECOVERY_OBJECT_RUNNING] = TO(RECOVERY_OBJECT_DIFFERS) | TO(RECOVERY_OBJECT_COPIED),
+    [RECOVERY_OBJECT_COPIED] = 0,
+};
+
+static void recovery_move(struct osd_recovery *r, enum recovery_state next)
+{
+    check(state_may_move(recovery_moves, r->state, next));
+    r->state = next;
+}
+
+static void recovery_free(struct osd_recovery *r)
+{
+    struct list *heads[] = {&r->todo, &r->others};
+
+    if (r->in_flight)
+        return;
+    for (size_t i = 0; i < COUNT_OF(heads); i++) {
+        for (struct list *l = list_pop(heads[i]); l != NULL; l = list_pop(heads[i]))
+            free(container_of(l, struct recovery_object, link));
+    }
+    list_remove(&r->link);
+    hash_deinit(&r->objects);
+    free(r);
+}
+
+static struct recovery_object *recovery_find(const struct osd_recovery *r,
+                                             const struct store_id *id)
+{
+    struct osd_by_id *entry = osd_by_id_find(&r->objects, id);
+
+    return entry != NULL ? container_of(entry, struct recovery_object, by_id) : NULL;
+}
+
+static struct recovery_object *recovery_add(struct osd_recovery *r, const struct store_id *id)
+{
+    struct recovery_object *object = mem_zalloc(sizeof(*object));
+
+    list_init(&object->link);
+    list_push(&r->todo, &object->link);
+    osd_by_id_add(&r->objects, &object->by_id, id);
+    r->left++;
+    return object;
+}
+
+static void recovery_object_move(struct osd_recovery *r, struct recovery_object *object,
+                                 enum recovery_object_state state)
+{
+    bool was_left = object->state != RECOVERY_OBJECT_EQUAL;
+    bool is_left = state == RECOVERY_OBJECT_DIFFERS || state == RECOVERY_OBJECT_RUNNING;
+
+    check(state_may_move(recovery_object_moves, object->state, state));
+    r->left = r->left - was_left + is_left;
+    object->state = state;
+    list_remove(&object->link);
+    list_push(state == RECOVERY_OBJECT_DIFFERS ? &r->todo : &r->others, &object->link);
+}
+
+/* Nothing is missing where the PG is now: others go first. */
+static bool recovery_is_move(const struct osd_pg *pg)
+{
+    return pg->view.set_count >= pg->replicas;
+}
+
+/* ---- What others ask ---- */
+
+uint32_t osd_recovery_member(const struct osd_pg *pg)
+{
+    return pg->recovery != NULL ? pg->recovery->member : 0;
+}
+
+uint32_t osd_recovery_position(const struct osd_pg *pg)
+{
+    return pg->recovery->position;
+}
+
+uint32_t osd_recovery_incarnation(const struct osd_pg *pg)
+{
+    return pg->recovery != NULL ? pg->recovery->incarnation : 0;
+}
+
+uint64_t osd_recovery_bound(const struct osd_pg *pg)
+{
+    return pg->recovery != NULL ? pg->recovery->bound : UINT64_MAX;
+}
+
+static bool recovery_wants(const struct osd_pg *pg, uint32_t osd)
+{
+    return osd != pg->osd->config.id && !osd_pg_in_set(pg, osd) && osd_is_up(pg->osd, osd) &&
+           !(osd_is_left_out(pg->osd, osd) && pg->view.set_count >= pg->min_size &&
+             pg->view.set_count > pg->code.k);
+}
+
+/* Until the lists are compared, a newcomer is taken to lack everything. Of one that comes back nothing is known. */
+static uint64_t recovery_left_for(const struct osd_pg *pg, uint32_t osd)
+{
+    const struct osd_recovery *r = pg->recovery;
+
+    if (r != NULL && r->member == osd && (r->bound != 0 || r->state > RECOVERY_OURS))
+        return r->left;
+    if (pg->mine && recovery_wants(pg, osd) && osd_pg_stale_of(pg, osd) == 0)
+        return store_count(pg->osd->store, pg->id);
+    return 0;
+}
+
+uint64_t osd_recovery_left(const struct osd_pg *pg)
+{
+    uint64_t left = 0;
+
+    if (pg->recovery != NULL && !osd_pg_is_target(pg, pg->recovery->member))
+        left = pg->recovery->left;
+    for (uint32_t i = 0; i < pg->view.target_count; i++)
+        left += recovery_left_for(pg, pg->view.target[i]);
+    return left;
+}
+
+bool osd_recovery_has(const struct osd_pg *pg, const struct store_id *id)
+{
+    if (pg->recovery == NULL)
+        return false;
+    const struct recovery_object *object = recovery_find(pg->recovery, id);
+    return object != NULL && object->state == RECOVERY_OBJECT_COPIED;
+}
+
+/* Not if clients wait for another member: to write at all, or for a block that only it may have. */
+static bool recovery_is_paused(const struct osd_pg *pg)
+{
+    const bool lacks_block =
+        pg->unreadable_ns != 0 && pg->view.set_count < pg->replicas &&
+        loop_now(pg->osd->loop) < pg->unreadable_ns + OSD_CATCH_UP_S * NS_PER_S;
+
+    return pg->osd->recovery_is_paused && !lacks_block && !osd_pg_writes_await_shard(pg);
+}
+
+/*
+ * What is equal stays so if the member gets its writes: else each first write to an object would cost a copy of
+ * it, and clients could add to the list faster than it is worked off. Only copies ask whether the member has
+ * room: so all go that way while there are no copies, and those that grow always do. A new one may also have
+ * dedup records of an earlier life, which only a copy brings.
+ */
+static bool recovery_keeps_equal(const struct osd_recovery *r, const struct recovery_object *object,
+                                 bool grows)
+{
+    return (object == NULL || object->state == RECOVERY_OBJECT_EQUAL) && !grows &&
+           (r->has_copied || MUTANT(equal_before_a_copy)) && !recovery_is_paused(r->pg);
+}
+
+void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool grows)
+{
+    struct osd_recovery *r = pg->recovery;
+
+    if (r == NULL || r->state == RECOVERY_JOINING)
+        return;
+    struct recovery_object *object = recovery_find(r, id);
+    if (recovery_keeps_equal(r, object, grows)) {
+        MARK(write_in_recovery_keeps_an_object_equal);
+        if (object == NULL)
+            recovery_object_move(r, object = recovery_add(r, id), RECOVERY_OBJECT_EQUAL);
+        recovery_object_move(r, object, RECOVERY_OBJECT_COPIED);
+        return;
+    }
+    MARK_IF(object == NULL, write_in_recovery_adds_an_object);
+    MARK_IF(object != NULL && object->state == RECOVERY_OBJECT_COPIED,
+            write_in_recovery_needs_joiner);
+    if (object == NULL)
+        object = recovery_add(r, id);
+    else if (object->state == RECOVERY_OBJECT_EQUAL)
+        recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
+    if (RULE(written_differs)) /* our store may still show the version that the member has */
+        object->is_judged = true;
+    if (object->state == RECOVERY_OBJECT_DIFFERS) { /* next: soon its writes are on the member */
+        list_remove(&object->link);
+        list_push_front(&r->todo, &object->link);
+    }
+}
+
+/* ---- Lists ---- */
+
+static void recovery_note_there(struct osd_recovery *r, uint64_t version, uint64_t image)
+{
+    if (version <= r->there || osd_image_is_gone(r->pg->osd, image))
+        return;
+    r->there = version;
+    r->there_image = image;
+}
+
+/* A shard of another position is equal to nothing, whatever its version (E2). */
+static uint64_t recovery_counted(const struct osd_recovery *r, const struct osd_listed *l)
+{
+    const bool fits = r->pg->code.k == 0 || l->is_deleted ||
+                      get_u16(l->item + 26) == r->position + 1 || !RULE(position_of_leftover);
+
+    MARK_IF(!fits, leftover_is_of_another_position);
+    return fits ? l->version : UINT64_MAX;
+}
+
+static void recovery_note_theirs(struct osd_recovery *r, const struct store_id *id,
+                                 uint64_t version, uint64_t counted)
+{
+    struct recovery_object *object = recovery_find(r, id);
+
+    if (object == NULL)
+        object = recovery_add(r, id);
+    object->theirs = counted;
+    if (version > r->newest)
+        r->newest = version;
+    if (version <= r->bound)
+        recovery_note_there(r, version, id->image);
+    else if (!osd_image_is_gone(r->pg->osd, id->image))
+        r->has_later = true;
+}
+
+/* What we have written since is known already. */
+static void recovery_note_below(struct osd_recovery *r, const struct store_id *id, uint64_t version)
+{
+    const struct osd *o = r->pg->osd;
+    struct store_object own;
+
+    if (recovery_find(r, id) != NULL || osd_image_is_gone(o, id->image) ||
+        (store_lookup(o->store, id, &own) && own.version == version))
+        return;
+    MARK(leftover_is_below_the_row);
+    recovery_add(r, id);
+}
+
+static bool recovery_take_theirs(struct osd_recovery *r, struct slice answer)
+{
+    struct osd_list_chunk chunk;
+    struct osd_listed l;
+
+    if (!osd_list_chunk_decode(answer, &r->cursor, &chunk))
+        return false;
+    if (chunk.below > r->newest)
+        r->newest = chunk.below;
+    recovery_note_there(r, chunk.below, chunk.below_image);
+    for (size_t at = 0; osd_listed_next(chunk.items, &at, &l);) {
+        if (r->state == RECOVERY_BELOW)
+            recovery_note_below(r, &l.id, recovery_counted(r, &l));
+        else
+            recovery_note_theirs(r, &l.id, l.version, recovery_counted(r, &l));
+    }
+    if (chunk.has_more)
+        return true;
+    if (r->state == RECOVERY_BELOW) {
+        recovery_move(r, RECOVERY_COPYING);
+    } else {
+        recovery_move(r, RECOVERY_OURS);
+        r->cursor = osd_pg_cursor(r->pg);
+    }
+    return true;
+}
+
+static bool recovery_take(struct osd_recovery *r, struct slice answer)
+{
+    return r->state == RECOVERY_VETTING ? osd_vet_take(&r->vet, answer)
+                                        : recovery_take_theirs(r, answer);
+}
+
+static void recovery_on_answer(struct rpc_call *call)
+{
+    struct osd_recovery *r = container_of(call, struct osd_recovery, call);
+
+    r->in_flight = false;
+    if (r->given_up) {
+        MARK(answer_to_a_recovery_given_up);
+        recovery_free(r);
+        return;
+    }
+    const bool may_pass = call->status == -EBUSY || r->state == RECOVERY_VETTING;
+    if (call->status != 0 ? may_pass : !osd_pg_knows_split(r->pg, call))
+        return; /* the tick asks again */
+    if (call->status != 0 || !recovery_take(r, call->reply_body))
+        r->failed = true;
+    osd_pg_wake(r->pg);
+}
+
+static void recovery_ask(struct osd_recovery *r, uint32_t osd, uint16_t kind, struct slice body)
+{
+    struct osd *o = r->pg->osd;
+
+    r->in_flight = true;
+    r->call = (struct rpc_call){
+        .to = net_endpoint_make(NET_OSD, osd),
+        .kind = kind,
+        .pg = r->pg->id,
+        .epoch = r->pg->view.epoch,
+        .to_incarnation = osd_incarnation_of(o, osd),
+        .revision = r->pg->view_revision,
+        .body = body,
+        .deadline_ns = loop_now(o->loop) + 2 * NS_PER_S,
+        .body_buf = r->answer,
+        .body_buf_size = sizeof(r->answer),
+        .done = recovery_on_answer,
+    };
+    rpc_call_start(o->net, &r->call);
+}
+
+static void recovery_ask_theirs(struct osd_recovery *r)
+{
+    struct osd_list_question q = osd_list_question_at(&r->cursor, r->above);
+
+    q.joins = true;
+    if (!q.goes_on) {
+        q.number = osd_pg_push_number(r->pg);
+        q.stable = r->activating ? 0 : osd_pg_stable(r->pg);
+    }
+    recovery_ask(r, r->member, WIRE_LIST, osd_list_question_encode(&q, r->body));
+}
+
+static void recovery_vet(struct osd_recovery *r)
+{
+    struct osd_vet_question q;
+
+    if (recovery_is_paused(r->pg)) {
+        osd_vet_pause(&r->vet);
+        return;
+    }
+    /* If a copy has been lost meanwhile, it is made at once. */
+    switch (recovery_is_move(r->pg) ? osd_vet_step(&r->vet, r->pg, &q) : OSD_VET_DONE) {
+    case OSD_VET_ASK:
+        recovery_ask(r, r->vet.witness, q.kind, q.body);
+        return;
+    case OSD_VET_WAIT:
+        return;
+    case OSD_VET_DONE:
+        r->pg->vetted_epoch = r->pg->view.epoch;
+        recovery_move(r, RECOVERY_THEIRS);
+        recovery_ask_theirs(r);
+        return;
+    case OSD_VET_FAILED:
+        r->failed = true;
+        return;
+    }
+}
+
+/*
+ * Its row says that it has everything up to w. Then the newest thing that it has is no older than
+ * anything that we have and that is not newer than w: else its device has lost the end of what it
+ * had, as one that was put back to an earlier state has, and everything is to be compared.
+ */
+static bool recovery_member_has_lapsed(const struct osd_recovery *r)
+{
+    return r->bound > 0 && r->newest < r->cursor.there && osd_sees_lapses();
+}
+
+/* w was given to a write of this PG. So all of S had something as new, though its image may be gone by now. */
+static bool recovery_row_is_of_a_write(const struct osd_recovery *r)
+{
+    return (uint32_t)r->bound != 0 && r->bound >= osd_pg_graves(r->pg) && osd_sees_lapses() &&
+           RULE(row_is_a_write);
+}
+
+/*
+ * The same, by what is left of an image or layer that is gone. The member may only have dropped that
+ * sooner, or never got it. But the last tombstone of a fold lets the one before it go, and nothing
+ * else may show that the member still has what the fold has deleted. Or by the write of its row, if we have overwritten that.
+ */
+static bool recovery_member_may_have_lapsed(const struct osd_recovery *r)
+{
+    if (r->newest < r->bound && recovery_row_is_of_a_write(r))
+        return true;
+    return r->bound > 0 && r->newest < r->cursor.below && osd_sees_lapses();
+}
+
+/* And the other way round: what it has up to w was on all of S, so on us. */
+static bool recovery_we_have_lapsed(const struct osd_recovery *r)
+{
+    return r->bound > 0 && r->ours < r->there && r->cursor.below < r->there && osd_sees_lapses();
+}
+
+/*
+ * A write above w may have overwritten all that would show that. But w was given to a write, and we have nothing as new.
+ * That proves nothing, as its image may be gone: so it only counts while another one of S may be asked, and nobody has
+ * looked at our copy since we started.
+ */
+static bool recovery_we_may_have_lapsed(const struct osd_recovery *r)
+{
+    const struct osd_pg *pg = r->pg;
+
+    if (!r->activating || pg->view.set_count == 1 || !osd_peering_is_alone(pg) ||
+        pg->complete != 0 || pg->version_last != 0)
+        return false;
+    return r->has_later && r->ours == 0 && r->cursor.below < r->bound &&
+           recovery_row_is_of_a_write(r);
+}
+
+/* The row goes first: what is copied from here on would hide what is missing. */
+static void recovery_forget_row(struct osd_recovery *r)
+{
+    struct meta_pg_change c;
+
+    osd_pg_change_fill(r->pg, META_PG_FORGET_STALE, &c);
+    c.set_count = 1;
+    c.set[0] = r->member;
+    osd_pg_propose(r->pg, &c);
+    r->failed = true;
+}
+
+static void recovery_mend_lapse(struct osd_recovery *r, uint32_t lapsed)
+{
+    log_warn(r->pg->osd->name, "osd.%u has lost writes of pg %u.%x: all of it is compared", lapsed,
+             (uint32_t)(r->pg->id >> 32), (uint32_t)r->pg->id);
+    recovery_forget_row(r);
+}
+
+/*
+ * Before the PG is active, another one of S may have everything: it is to lead. Else there is none:
+ * an activation has compared all of S, so what we lack is lost to S, and copies are to be the same.
+ */
+static void recovery_admit_lapse(struct osd_recovery *r)
+{
+    MARK(primary_has_lost_what_a_row_promises);
+    if (r->activating && r->pg->view.set_count > 1)
+        r->lapse = -ESTALE;
+    else
+        recovery_mend_lapse(r, r->pg->osd->config.id);
+}
+
+/* What only they have is compared too: it may be a leftover of a write that never was. */
+static void recovery_judge_the_rest(struct osd_recovery *r)
+{
+    for (struct list *pos = r->todo.next, *next; pos != &r->todo; pos = next) {
+        struct recovery_object *object = container_of(pos, struct recovery_object, link);
+        struct store_object own = {.version = 0};
+        next = pos->next;
+        if (object->is_judged)
+            continue;
+        object->is_judged = true;
+        if ((store_lookup(r->pg->osd->store, &object->by_id.id, &own) &&
+             own.version == object->theirs) ||
+            MUTANT(leftovers_stay))
+            recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
+    }
+}
+
+/*
+ * What it has between our newest version up to w, and w, we have overwritten since; or we never had
+ * it. A disk that was put back may bring a leftover back that an earlier recovery had removed, and if
+ * all that it lacks was overwritten, nothing else shows that.
+ */
+static void recovery_look_below(struct osd_recovery *r)
+{
+    if (r->bound == 0 || r->there <= r->cursor.there || !RULE(list_below_row)) {
+        recovery_move(r, RECOVERY_COPYING);
+        return;
+    }
+    r->above = r->cursor.there;
+    r->cursor = (struct store_cursor){.pg = r->pg->id};
+    recovery_move(r, RECOVERY_BELOW);
+}
+
+/* Both lists are complete. */
+static void recovery_compare(struct osd_recovery *r)
+{
+    const struct osd *o = r->pg->osd;
+
+    if ((r->there != 0 && osd_image_is_gone(o, r->there_image)) ||
+        (r->cursor.there != 0 && osd_image_is_gone(o, r->cursor.there_id.image))) {
+        r->failed = true; /* since it was listed: what else there is counts */
+    } else if (recovery_member_has_lapsed(r)) {
+        MARK(member_has_lost_what_its_row_promises);
+        recovery_mend_lapse(r, r->member);
+    } else if (recovery_we_have_lapsed(r)) {
+        recovery_admit_lapse(r);
+    } else if (recovery_we_may_have_lapsed(r)) {
+        MARK(candidate_lacks_the_write_of_a_row);
+        r->lapse = -EUCLEAN;
+    } else if (recovery_member_may_have_lapsed(r)) {
+        MARK(member_lacks_what_is_gone);
+        recovery_forget_row(r);
+    } else {
+        recovery_judge_the_rest(r);
+        recovery_look_below(r);
+    }
+}
+
+/* Deletions go first, and so does what we do not have at all: the member may need their room for the rest. */
+static void recovery_line_up(struct osd_recovery *r, struct recovery_object *object,
+                             bool is_deleted)
+{
+    list_remove(&object->link);
+    if (is_deleted)
+        list_push_front(&r->todo, &object->link);
+    else
+        list_push(&r->todo, &object->link);
+}
+
+static void recovery_list_ours(struct osd_recovery *r)
+{
+    struct osd *o = r->pg->osd;
+    struct store_object own;
+
+    for (uint32_t i = 0; i < RECOVERY_LIST_PER_STEP; i++) {
+        if (store_list(o->store, r->pg->id, r->bound, &r->cursor, &own, 1) == 0) {
+            if (r->cursor.ended)
+                recovery_compare(r);
+            break;
+        }
+        if (own.version > r->ours)
+            r->ours = own.version;
+        struct recovery_object *object = recovery_find(r, &own.id);
+        if (object == NULL)
+            object = recovery_add(r, &own.id);
+        else if (!object->is_judged && own.version != 0 &&
+                 (object->theirs == own.version ||
+                  (object->theirs > own.version && MUTANT(leftovers_stay))))
+            recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
+        object->is_judged = true;
+        if (object->state == RECOVERY_OBJECT_DIFFERS)
+            recovery_line_up(r, object, own.deleted);
+    }
+    if (r->state == RECOVERY_OURS && !r->cursor.ended)
+        osd_pg_walk_on(r->pg);
+    else
+        osd_pg_wake(r->pg);
+}
+
+/* ---- Copies ---- */
+
+static bool recovery_is_of_small(const struct osd_pg *pg)
+{
+    if (pg->code.k != 0)
+        return (code_row_of(&pg->code, pg->code.blocks - 1) + 1) * STORE_BLOCK <= OSD_SMALL_MAX;
+    return pg->object_size <= OSD_SMALL_MAX;
+}
+
+/* What a copy counts: an object with much in it is several at once, so that bytes are limited too.
+ * Where objects may be large, others need the few copies that have room for them. */
+static uint32_t recovery_weight(const struct osd_pg *pg, const struct store_id *id, uint32_t *bytes)
+{
+    uint32_t least = recovery_is_of_small(pg) ? 1 : 2 * PACE_WINDOW_MAX / OSD_COPIES_OWN;
+    struct store_object own = {.version = 0};
+
+    store_lookup(pg->osd->store, id, &own);
+    *bytes = osd_count_blocks(own.present) * STORE_BLOCK;
+    uint32_t weight = *bytes / PACE_BYTES;
+    return weight > least ? weight : least;
+}
+
+/* The member has its hands full, and has done nothing: fewer at once, and this one again. */
+static void recovery_copy_again(struct osd_recovery *r, struct recovery_object *object)
+{
+    MARK(joiner_has_its_hands_full);
+    recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
+    r->copies_most = r->copies / 2 > 0 ? r->copies / 2 : 1;
+}
+
+/* What this one leaves of the window is for others. */
+static void recovery_wake_others(const struct osd_recovery *r)
+{
+    list_for_each (pos, &r->pg->osd->recoveries)
+        osd_pg_wake(container_of(pos, struct osd_recovery, link)->pg);
+}
+
+static void recovery_on_copy(struct osd_copy *c)
+{
+    struct osd_recovery *r = c->owner;
+    struct recovery_object *object = recovery_find(r, &c->st.id);
+
+    check(object != NULL);
+    r->copies--;
+    r->weight -= c->weight;
+    r->pg->osd->recovery_copies -= c->weight;
+    pace_copied(&r->pg->osd->pace, loop_now(r->pg->osd->loop) - c->begun_ns, c->result == 0);
+    if (c->result == 0) {
+        recovery_object_move(r, object, RECOVERY_OBJECT_COPIED);
+        r->pg->osd->counters.recovered_objects_total++;
+        r->copies_most++;
+        r->has_copied = true;
+    } else if (c->result == -EBUSY) {
+        recovery_copy_again(r, object);
+    } else {
+        r->failed = true;
+    }
+    osd_stuck_note(r->pg, &object->by_id.id, c->result);
+    if (osd_is_unreadable(c->result))
+        osd_repair_start(r->pg, &object->by_id.id);
+    if (c->result != -EBUSY) /* else another copy's end, or the tick */
+        osd_pg_wake(r->pg);
+    if (list_empty(&r->todo))
+        recovery_wake_others(r);
+    osd_copy_put(c);
+}
+
+uint32_t osd_recovery_rank(const struct osd_pg *pg)
+{
+    return pg->view.set_count <= pg->min_size ? 0 : pg->view.set_count - pg->min_size;
+}
+
+bool osd_recovery_is_copying(const struct osd_pg *pg)
+{
+    const struct osd_recovery *r = pg->recovery;
+
+    return r != NULL && r->state == RECOVERY_COPYING && (r->copies > 0 || !list_empty(&r->todo));
+}
+
+/* As many as clients do not feel, half of them at least for those that need it most. A PG that
+ * cannot be active without it waits for nobody. */
+static bool recovery_may_copy(const struct osd_recovery *r, uint32_t weight)
+{
+    const struct osd *o = r->pg->osd;
+    uint32_t window = o->pace.window;
+
+    if (r->activating)
+        return true;
+    if (recovery_is_paused(r->pg) || o->recovery_paid_ns > loop_now(o->loop) + RECOVERY_BURST_NS)
+        return false;
+    if (osd_recovery_rank(r->pg) > o->worst_copying || recovery_is_move(r->pg))
+        window /= 2;
+    return o->recovery_copies + weight <= window || o->recovery_copies == 0;
+}
+
+/* Of the bytes that there may be in a second. What was not used in time is gone. */
+static void recovery_pay(const struct osd_recovery *r, uint32_t bytes)
+{
+    struct osd *o = r->pg->osd;
+    uint64_t now = loop_now(o->loop);
+
+    if (r->activating || o->recovery_rate == 0)
+        return;
+    if (o->recovery_paid_ns < now)
+        o->recovery_paid_ns = now;
+    o->recovery_paid_ns += (bytes + STORE_BLOCK) * NS_PER_S / o->recovery_rate;
+}
+
+/* To fill a joiner may take hours. Meanwhile repairs and activations need copies, and clients wait for these. */
+static bool recovery_leaves_copies(const struct osd *o)
+{
+    return o->copies[OSD_COPY_OWN] < OSD_COPIES_OWN / 4 * 3;
+}
+
+static void recovery_copy_some(struct osd_recovery *r)
+{
+    enum osd_copy_kind kind = recovery_is_of_small(r->pg) ? OSD_COPY_RECOVERY : OSD_COPY_OWN;
+    uint32_t most = kind == OSD_COPY_OWN ? OSD_COPIES_PER_PG : OSD_COPIES_RECOVERY;
+
+    if (most > r->copies_most)
+        most = r->copies_most;
+    while (!list_empty(&r->todo) && r->copies < most) {
+        struct recovery_object *object = container_of(r->todo.next, struct recovery_object, link);
+        uint32_t bytes, weight = recovery_weight(r->pg, &object->by_id.id, &bytes);
+        if (!recovery_may_copy(r, weight) ||
+            (kind == OSD_COPY_OWN && !recovery_leaves_copies(r->pg->osd)))
+            return;
+        struct osd_copy *c = osd_copy_get(r->pg, kind);
+        if (c == NULL)
+            return; /* the tick tries again */
+        recovery_object_move(r, object, RECOVERY_OBJECT_RUNNING);
+        recovery_pay(r, bytes);
+        c->weight = weight;
+        c->begun_ns = loop_now(r->pg->osd->loop);
+        r->copies++;
+        r->weight += weight;
+        r->pg->osd->recovery_copies += weight;
+        c->st.id = object->by_id.id;
+        c->st.dedup_above = r->bound;
+        c->how = WIRE_PUSH_RECOVERY;
+        c->shard = r->pg->code.k != 0 ? (uint8_t)(r->position + 1) : 0;
+        c->locked = true;
+        c->gives_up = osd_stuck_is_due(r->pg);
+        c->salvages = c->gives_up && osd_salvage_is_known(r->pg);
+        c->done = recovery_on_copy;
+        c->owner = r;
+        osd_copy_target(c, r->member);
+        osd_copy_start(c);
+    }
+}
+
+/* ---- Joining ---- */
+
+static bool recovery_member_leased(const struct osd_recovery *r)
+{
+    for (uint32_t i = 0; i < r->pg->leases_count; i++) {
+        const struct osd_lease *l = &r->pg->leases[i];
+        if (l->osd == r->member && l->sent_ns != 0 &&
+            loop_now(r->pg->osd->loop) < l->sent_ns + r->pg->osd->lease_ns)
+            return true;
+    }
+    return false;
+}
+
+static void recovery_join(struct osd_recovery *r)
+{
+    struct osd_pg *pg = r->pg;
+    struct meta_pg_change c;
+
+    if (pg->pending_add == 0) {
+        MARK(joiner_has_everything);
+        pg->pending_add = r->member;
+        pg->asking_ns = loop_now(pg->osd->loop);
+        /* A lease of an earlier membership says nothing now. */
+        for (uint32_t i = 0; i < pg->leases_count; i++) {
+            if (pg->leases[i].osd == r->member)
+                pg->leases[i].sent_ns = 0;
+        }
+        osd_lease_want(pg);
+        osd_pg_wake_writes(pg);
+    }
+    if (!recovery_member_leased(r) && RULE(lease_before_grow))
+        return;
+    osd_pg_change_fill(pg, META_PG_GROW, &c);
+    c.set_count = 1;
+    c.set[0] = r->member;
+    c.osd_incarnation = r->incarnation;
+    if (pg->code.k != 0)
+        c.positions[c.positions_count++] = r->position;
+    osd_pg_propose(pg, &c);
+}
+
+/*
+ * The member is lost. Once it is needed (a GROW may be on its way), the way out is an epoch of the
+ * same S, which kills a late GROW (R9); before that it is enough to stop.
+ */
+static void recovery_give_up(struct osd_recovery *r)
+{
+    struct osd_pg *pg = r->pg;
+
+    if (MUTANT(grow_not_killed))
+        pg->pending_add = 0;
+    if (pg->pending_add != 0) {
+        MARK(grow_of_unknown_outcome_is_killed);
+        osd_pg_shrink(pg, NULL);
+        return;
+    }
+    MARK(recovery_is_given_up);
+    const bool had_its_tries = ++pg->recoveries_failed % RECOVERY_TRIES == 0;
+    for (uint32_t i = 0; i < pg->view.target_count && had_its_tries; i++)
+        pg->recovery_first = pg->view.target[i] == r->member ? i + 1 : pg->recovery_first;
+    pg->recovery_retry_ns =
+        loop_now(pg->osd->loop) +
+        (r->state == RECOVERY_THEIRS ? RECOVERY_ASK_AGAIN_MS : RECOVERY_RETRY_MS) * NS_PER_MS;
+    osd_recovery_stop(pg);
+    osd_pg_wake_writes(pg);
+}
+
+/* ---- The machine ---- */
+
+/*
+ * Where placement wants the PG, is up, and is not in S. A full S takes one more than it needs: the
+ * member whose place that is leaves when the newcomer has everything (pg.c), so that a move never
+ * costs redundancy.
+ */
+uint32_t osd_recovery_candidate(const struct osd_pg *pg)
+{
+    uint32_t newcomer = 0;
+
+    if (pg->code.k == 0 &&
+        (pg->view.set_count > pg->replicas || pg->view.set_count == META_REPLICAS_MAX))
+        return 0;
+    for (uint32_t i = 0; i < pg->view.target_count; i++) {
+        uint32_t osd = pg->view.target[(pg->recovery_first + i) % pg->view.target_count];
+        if (!recovery_wants(pg, osd))
+            continue;
+        if (pg->code.k == 0 || map_pg_position(&pg->view, osd) < pg->code.n)
+            return osd; /* before anybody who might take its position */
+        if (newcomer == 0 && osd_position_for(pg, osd, 0) < pg->code.n)
+            newcomer = osd;
+    }
+    return newcomer;
+}
+
+static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position, bool activating)
+{
+    struct osd_recovery *r = mem_zalloc(sizeof(*r));
+
+    pg->recovery = r;
+    *(activating ? &pg->osd->joinings : &pg->osd->sessions) += 1;
+    r->pg = pg;
+    r->state = RECOVERY_THEIRS;
+    if (!activating && recovery_is_move(pg) && pg->vetted_epoch != pg->view.epoch &&
+        RULE(vetting) && osd_vet_init(&r->vet, pg))
+        r->state = RECOVERY_VETTING;
+    r->activating = activating;
+    r->member = member;
+    r->position = position;
+    r->incarnation = osd_incarnation_of(pg->osd, member);
+    r->bound = r->above = osd_pg_stale_of(pg, member);
+    MARK_IF(r->bound == 0, recovery_compares_everything);
+    MARK_IF(r->bound != 0, recovery_compares_what_is_newer);
+    MARK_IF(recovery_is_move(pg), move_begins);
+    pg->courted = member;
+    pg->courted_epoch = pg->view.epoch;
+    r->cursor = (struct store_cursor){.pg = pg->id};
+    r->copies_most = OSD_COPIES_RECOVERY;
+    list_init(&r->link);
+    list_push(&pg->osd->recoveries, &r->link);
+    list_init(&r->todo);
+    list_init(&r->others);
+    hash_init(&r->objects, 64);
+    list_for_each (pos, &pg->writes) { /* a shard that waits for room does not list it yet */
+        const struct osd_write *w = container_of(pos, struct osd_write, link);
+        if (w->stripe != NULL && w->version != 0 && RULE(writes_before_recovery))
+            osd_recovery_written(pg, &w->id, true);
+    }
+}
+
+/* True when the member has everything and nothing is under way. */
+static bool recovery_advance(struct osd_recovery *r)
+{
+    switch (r->state) {
+    case RECOVERY_VETTING:
+        if (!r->in_flight)
+            recovery_vet(r);
+        return false;
+    case RECOVERY_THEIRS:
+    case RECOVERY_BELOW:
+        if (!r->in_flight)
+            recovery_ask_theirs(r);
+        return false;
+    case RECOVERY_OURS:
+        recovery_list_ours(r);
+        return false;
+    case RECOVERY_COPYING:
+        if (r->activating && MUTANT(joiner_gets_nothing))
+            return true;
+        recovery_copy_some(r);
+        return r->copies == 0 && list_empty(&r->todo);
+    case RECOVERY_JOINING:
+        return true;
+    }
+    return false;
+}
+
+int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t position)
+{
+    if (pg->recovery == NULL && pg->osd->joinings == OSD_SESSIONS_MAX) {
+        MARK(joiner_waits_for_a_session);
+        return 0;
+    }
+    if (pg->recovery == NULL)
+        recovery_start(pg, member, position, true);
+    struct osd_recovery *r = pg->recovery;
+    if (r->failed || osd_incarnation_of(pg->osd, member) != r->incarnation) {
+        osd_recovery_stop(pg);
+        return -EAGAIN;
+    }
+    const bool done = recovery_advance(r);
+    const int lapse = r->lapse;
+    if (!done && lapse == 0)
+        return 0;
+    osd_recovery_stop(pg);
+    return lapse != 0 ? lapse : 1;
+}
+
+void osd_recovery_step(struct osd_pg *pg)
+{
+    struct osd *o = pg->osd;
+    struct osd_recovery *r = pg->recovery;
+    bool is_move = recovery_is_move(pg);
+
+    if (r == NULL) {
+        uint32_t member = osd_recovery_candidate(pg);
+        bool is_worst = osd_recovery_rank(pg) <= o->worst_waiting;
+        uint32_t most = is_move || !is_worst ? o->moves_max : o->sessions_max;
+        if (o->recovery_is_paused) /* those that stand still keep their sessions */
+            most = o->sessions_max + OSD_SESSIONS_MAX;
+        if (member == 0 || recovery_is_paused(pg) || o->sessions >= most ||
+            loop_now(o->loop) < pg->recovery_retry_ns || (is_move && !osd_pg_is_calm(pg)))
+            return;
+        recovery_start(pg, member, osd_position_for(pg, member, 0), false);
+        o->session_last = pg->id;
+        r = pg->recovery;
+    }
+    bool is_silent = pg->pending_add != 0 && osd_pg_unanswered(pg, r->member) == OSD_SILENT;
+    MARK_IF(is_silent, joiner_is_not_reached);
+    if (r->failed || is_silent || osd_incarnation_of(o, r->member) != r->incarnation ||
+        !osd_pg_is_target(pg, r->member)) {
+        recovery_give_up(r);
+    } else if (recovery_advance(r)) {
+        if (r->state == RECOVERY_COPYING && !osd_pg_is_calm(pg)) {
+            MARK(grow_waits_for_calm);
+            return;
+        }
+        if (r->state == RECOVERY_COPYING)
+            recovery_move(r, RECOVERY_JOINING);
+        recovery_join(r);
+    }
+}
+
+void osd_recovery_stop(struct osd_pg *pg)
+{
+    struct osd_recovery *r = pg->recovery;
+
+    if (r == NULL)
+        return;
+    pg->recovery = NULL;
+    *(r->activating ? &pg->osd->joinings : &pg->osd->sessions) -= 1;
+    pg->osd->recovery_copies -= r->weight; /* nobody hears of them any more */
+    r->given_up = true;
+    osd_copies_reset(pg, false);
+    list_remove(&r->link);
+    list_push(&pg->osd->recoveries_leaving, &r->link);
+    if (r->in_flight)
+        rpc_call_cancel(pg->osd->net, &r->call);
+    recovery_free(r);
+}
+
+void osd_recoveries_free(struct osd *o)
+{
+    for (struct list *l = list_pop(&o->recoveries_leaving); l != NULL;
+         l = list_pop(&o->recoveries_leaving)) {
+        struct osd_recovery *r = container_of(l, struct osd_recovery, link);
+        r->in_flight = false;
+        recovery_free(r);
+    }
+}

@@ -1,0 +1,177 @@
+/* Inside the OSD: activating a PG, and bringing its members up to date. */
+
+#ifndef OSD_RECOVERY_RECOVERY_H
+#define OSD_RECOVERY_RECOVERY_H
+
+#include "osd/pg.h"
+
+/* ---- An object's whole state, on its way ---- */
+
+struct osd_state {
+    struct store_id id;
+    uint64_t version;
+    bool deleted;
+    uint8_t shard; /* 1 + position; 0: a whole copy */
+    uint32_t blocks;
+    uint32_t dedups_count;
+    uint64_t dedup_above;
+    uint64_t present[STORE_BLOCKS_MAX / 64];
+    uint32_t crcs[STORE_BLOCKS_MAX];
+    struct store_dedup dedups[OSD_DEDUPS_MAX];
+};
+
+enum osd_copy_state {
+    OSD_COPY_LOCKING,   /* its turn at the object (recovery) */
+    OSD_COPY_FETCHING,  /* the state from another OSD */
+    OSD_COPY_READING,   /* the blocks from the own store */
+    OSD_COPY_SALVAGING, /* … or one by one, from whoever has them */
+    OSD_COPY_REPLACING, /* the own store, to hold the state */
+    OSD_COPY_PUSHING,   /* every target, to hold the state */
+    OSD_COPY_ANSWERING, /* the net, to be done with the answer */
+    OSD_COPY_DONE,
+};
+
+struct osd_copy_leg {
+    struct osd_copy *copy;
+    uint32_t osd;
+    int result; /* 1 while in flight */
+    struct rpc_call call;
+};
+
+/* Of the block that is looked for (salvage.c). */
+struct osd_salvage {
+    uint32_t block, round;
+    uint32_t source; /* who was asked for it last; 0: the own store */
+    int silence;     /* the error of somebody who may still give it */
+    bool is_spared;  /* somebody may have it, in another version */
+};
+
+struct osd_copy {
+    struct osd *osd;
+    struct osd_pg *pg;
+    struct task task;
+    struct osd_use use;
+    struct list link; /* in pg.copies */
+    enum osd_copy_state state;
+    enum osd_copy_kind kind;
+    bool serving;  /* for another OSD (a fetch or a push); else for our own peering or recovery */
+    bool locked;   /* uses the object alone */
+    bool replace;  /* the own store lacks it */
+    bool repair;   /* the own store cannot read it (repair.c) */
+    bool mend;     /* copies differ (compare.c) */
+    bool scrubbed; /* … as scrub found out */
+    bool refused;
+    bool is_of_records; /* activation: all have its version, so no blocks go with it */
+    bool is_fetching;
+    bool salvages; /* if no disk gives all blocks back */
+    bool gives_up; /* recovery: a block that nobody has goes to the joiner as a bad one */
+    uint8_t shard; /* of a coded PG: 1 + the position that is made; 0: the state alone is copied */
+    uint8_t row_tries; /* … and how often the row that it is at could not be */
+    uint32_t from;     /* OSD to fetch from; 0: the own store has it */
+    uint32_t how;      /* WIRE_PUSH_* */
+    uint64_t expect;   /* … MEND: digest of what it replaces */
+    uint32_t epoch;    /* it was started in */
+    uint32_t weight;   /* recovery: its part of osd.recovery_copies */
+    uint64_t begun_ns; /* … and since when */
+    uint32_t only;     /* a fetch that is answered: 1 + the block that is asked for; 0: all */
+    struct osd_salvage salvage;
+    int result;
+    uint32_t waits;
+    uint32_t legs_count;
+    struct osd_copy_leg legs[OSD_MEMBERS_MAX];
+    struct rpc_request *req;
+    struct rpc_call fetch;
+    struct store_read sr;
+    struct store_write sw;
+    struct iovec iov;
+    void (*done)(struct osd_copy *c); /* wakes; the copy is the owner's to osd_copy_put() */
+    void *owner;
+    const struct store_dedup *add; /* dedup records that the state must have too (activation) */
+    uint32_t add_count;
+    struct osd_state st;
+    uint8_t *data;
+    uint32_t data_size;
+    uint8_t *body; /* room for any state of an object that fits `data` */
+};
+
+/* ---- copy.c ---- */
+
+/* NULL: all of the kind are in use. */
+struct osd_copy *osd_copy_get(struct osd_pg *pg, enum osd_copy_kind kind);
+void osd_copy_put(struct osd_copy *c);
+void osd_copy_start(struct osd_copy *c); /* st.id, from, replace, how, locked, legs set */
+void osd_copy_target(struct osd_copy *c, uint32_t osd);
+/* To its place in c->data. The answer is c->fetch's, and wakes the copy. */
+void osd_copy_fetch_block(struct osd_copy *c, uint32_t osd, uint32_t block);
+void osd_fetch_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
+void osd_push_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
+/* What peering or recovery started; with the reign, repairs too. */
+void osd_copies_reset(struct osd_pg *pg, bool reign_is_over);
+
+/* ---- peering.c ---- */
+
+void osd_peering_start(struct osd_pg *pg);
+void osd_peering_step(struct osd_pg *pg);
+void osd_peering_stop(struct osd_pg *pg);
+bool osd_peering_tell_lapse(struct osd_pg *pg, uint64_t newest);
+/* Its participants are the members of the reign that begins. */
+void osd_peering_admit(struct osd_peering *p);
+/* It takes part in this round; in which life. */
+bool osd_peering_has(const struct osd_pg *pg, uint32_t osd);
+uint32_t osd_peering_incarnation(const struct osd_pg *pg, uint32_t osd);
+/* This round is under way; and one of its objects has gone on, or back (settle.c). */
+bool osd_peering_is_in(const struct osd_pg *pg, uint64_t round);
+void osd_peering_settled(struct osd_pg *pg, int result, uint32_t behind, uint32_t deaf);
+/* Who ends a call so answers, but takes no data. */
+bool osd_is_deaf_by(int result);
+bool osd_peering_is_alone(const struct osd_pg *pg); /* no other member takes part */
+void osd_peerings_free(struct osd *o); /* the loop is dead: those whose calls will not come back */
+void osd_recoveries_free(struct osd *o);
+
+/* ---- recovery.c ---- */
+
+void osd_recovery_step(struct osd_pg *pg);
+/* R6e: bring `member` fully up to date before the activation that includes it. 1: it is; 0: under
+ * way, call again; -EAGAIN: it failed; -ESTALE: it shows that we have lost something, which another
+ * one of S may have; -EUCLEAN: that may be so. */
+int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t position);
+void osd_recovery_stop(struct osd_pg *pg);
+/* A write to this object gets a version: it is to be copied, or the write needs the member. */
+void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool grows);
+/* Is the object already on the member being recovered, so that writes need it? */
+bool osd_recovery_has(const struct osd_pg *pg, const struct store_id *id);
+uint32_t osd_recovery_member(const struct osd_pg *pg);
+uint32_t osd_recovery_position(const struct osd_pg *pg);
+uint32_t osd_recovery_incarnation(const struct osd_pg *pg); /* of the member; 0: none */
+uint64_t
+osd_recovery_bound(const struct osd_pg *pg); /* for the tombstone floor; UINT64_MAX: none */
+/* Objects, also for newcomers that wait for their turn. */
+uint64_t osd_recovery_left(const struct osd_pg *pg);
+/* How badly a PG needs a further copy: the lower, the more. */
+uint32_t osd_recovery_rank(const struct osd_pg *pg);
+/* Is a session waiting for a copy to be made, or making one? For a move of what is whole, too. */
+bool osd_recovery_is_copying(const struct osd_pg *pg);
+uint32_t osd_recovery_candidate(const struct osd_pg *pg); /* who is to join; 0: nobody */
+
+/* ---- stuck.c ---- */
+
+/* For a block, before it is given up: an error of a device may pass. */
+enum { OSD_STUCK_TRIES = 5 };
+
+void osd_stuck_see_map(struct osd *o);
+void osd_stuck_note(struct osd_pg *pg, const struct store_id *id,
+                    int result);                       /* of a recovery's copy */
+bool osd_stuck_is_due(const struct osd_pg *pg);        /* its copies may give blocks up … */
+bool osd_stuck_awaits_return(const struct osd_pg *pg); /* … but not yet, as an OSD is down */
+void osd_stuck_give_up(struct osd_pg *pg, const struct store_id *id); /* … and one has */
+
+/* ---- doubt.c, rejoin.c ---- */
+
+/* Before this incarnation is registered. False: call it again, when osd.task is woken. */
+bool osd_doubts_are_told(struct osd *o);
+
+/* The cluster took this incarnation for dead: it ends, and the OSD comes back as the next. */
+void osd_rejoin_start(struct osd *o);
+void osd_rejoin_step(struct osd *o);
+
+#endif /* OSD_RECOVERY_RECOVERY_H */

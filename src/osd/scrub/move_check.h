@@ -1,0 +1,51 @@
+/*
+ * Before a PG moves, the primary compares its copy with that of another member, the witness. The newcomer is filled from the
+ * primary. If that copy were wrong, the two would outvote the right one that stays (compare.c).
+ *
+ *   1. We tell the witness versions and digests of our objects, and hear which differ.
+ *   2. Its list shows what we lack altogether.
+ *   3. compare.c decides what was found, among all of S, and mends it.
+ *
+ * No data is read. What is being written is left out, as by scrub.
+ */
+
+#ifndef OSD_SCRUB_MOVE_CHECK_H
+#define OSD_SCRUB_MOVE_CHECK_H
+
+#include "osd/scrub/scrub.h"
+
+struct osd_vet {
+    bool has_told_all;
+    uint32_t witness;
+    struct store_cursor cursor; /* ours, then theirs */
+    bool has_question;          /* `told` is not answered yet */
+    struct osd_told told;
+    uint64_t differs;  /* of `told`, and not yet handed to compare.c */
+    struct slice list; /* the same of their last chunk */
+    uint64_t waited_ns, waits_since_ns;
+    uint64_t mended; /* by this OSD, at the last step */
+    uint8_t body[WIRE_LIST_SIZE];
+};
+
+enum osd_vet_next {
+    OSD_VET_ASK, /* the caller sends the question to the witness */
+    OSD_VET_WAIT,
+    OSD_VET_DONE,
+    OSD_VET_FAILED,
+};
+
+struct osd_vet_question {
+    uint16_t kind;
+    struct slice body;
+};
+
+/* False: there is no other member. */
+bool osd_vet_init(struct osd_vet *v, const struct osd_pg *pg);
+/* A question that was not answered is asked again. */
+enum osd_vet_next osd_vet_step(struct osd_vet *v, struct osd_pg *pg, struct osd_vet_question *out);
+/* The time until the next step does not count as waiting. */
+void osd_vet_pause(struct osd_vet *v);
+/* The answer must stay until the next question. False: it is malformed. */
+bool osd_vet_take(struct osd_vet *v, struct slice answer);
+
+#endif /* OSD_SCRUB_MOVE_CHECK_H */

@@ -1,0 +1,152 @@
+#include "osd/scrub/scrub.h"
+
+#include <errno.h>
+
+#include "base/crc32c.h"
+#include "meta/level.h"
+#include "osd/recovery/recovery.h"
+#include "store/lost.h"
+
+/*
+ * The blocks of a copy (copy.c) when no disk gives all of them back: each by itself, from our own store or from
+ * whoever has it. So bad blocks in different places of the copies do not add up.
+ *
+ * A block counts only if it is of our version of the object. The same checksum is not enough: all blocks that end with
+ * their own crc have the same one.
+ *
+ * When the time has come to give blocks up (stuck.c), the joiner gets a bad one for each that nobody has (store/lost.h).
+ * But once S is complete, all others drop what they have of the PG. So before that every OSD is asked, and a block is not
+ * given up while one has it in another version with the same checksum: that may be the last good copy.
+ */
+
+bool osd_salvage_is_known(const struct osd_pg *pg)
+{
+    return pg->code.k == 0 && pg->osd->map->level >= META_LEVEL_SALVAGE && RULE(salvage);
+}
+
+/* ---- Asking for one block ---- */
+
+static uint8_t *salvage_place(const struct osd_copy *c)
+{
+    return c->data + (size_t)c->salvage.block * STORE_BLOCK;
+}
+
+static void salvage_read(struct osd_copy *c)
+{
+    c->salvage.source = 0;
+    c->waits = 1;
+    c->sr.offset = c->salvage.block * STORE_BLOCK;
+    c->sr.len = STORE_BLOCK;
+    c->sr.buf = salvage_place(c);
+    c->sr.crcs = NULL;
+    store_read_start(c->osd->store, &c->sr);
+}
+
+/* Who has left S keeps its copy while one is missing. */
+static bool salvage_asks(const struct osd_copy *c, uint32_t osd)
+{
+    const struct osd_pg *pg = c->pg;
+
+    return c->gives_up || osd_pg_in_set(pg, osd) ||
+           (pg->view.set_count < pg->replicas && map_pg_stale(&pg->view, osd) != NULL);
+}
+
+static bool salvage_fetch_next(struct osd_copy *c)
+{
+    struct osd_salvage *s = &c->salvage;
+    const struct map *map = c->osd->map;
+
+    for (const struct map_osd *osd = map->osds; osd < map->osds + map->osds_count; osd++) {
+        if (osd->id > s->source && osd->id != c->osd->config.id && osd->up &&
+            salvage_asks(c, osd->id)) {
+            s->source = osd->id;
+            osd_copy_fetch_block(c, osd->id, s->block);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Of the answer to either. */
+static bool salvage_has_block(struct osd_copy *c)
+{
+    struct osd_salvage *s = &c->salvage;
+    const struct slice state = c->fetch.reply_body;
+
+    if (c->result != 0 && !osd_is_unreadable(c->result))
+        s->silence = c->result;
+    if (c->result != 0 || s->source == 0)
+        return c->result == 0;
+    const bool is_our_version =
+        state.len >= WIRE_STATE_SIZE && get_u64((const uint8_t *)state.base + 16) == c->st.version;
+    if (!is_our_version && !c->pg->mine) /* only the primary keeps writes away */
+        s->silence = -EAGAIN;
+    if (c->fetch.reply_data_len != STORE_BLOCK)
+        return false;
+    if (crc32c_block(c->st.id.image, c->st.id.object, s->block, salvage_place(c), STORE_BLOCK) !=
+        c->st.crcs[s->block]) {
+        s->silence = is_our_version ? -EAGAIN : s->silence; /* damage on the way */
+        return false;
+    }
+    s->is_spared = s->is_spared || !is_our_version;
+    MARK_IF(is_our_version, block_is_salvaged);
+    return is_our_version || !RULE(version_of_block);
+}
+
+/* ---- One after the other ---- */
+
+/* Asks for the first one that is there, from `block` on. */
+static int salvage_go_on(struct osd_copy *c, uint32_t block)
+{
+    block = osd_next_block(c->st.present, block);
+    if (block == STORE_BLOCKS_MAX)
+        return 0;
+    if (!store_block_crc(c->osd->store, &c->st.id, block, &c->st.crcs[block]))
+        return -EAGAIN;
+    c->salvage = (struct osd_salvage){.block = block};
+    salvage_read(c);
+    return -EINPROGRESS;
+}
+
+static int salvage_give_up(struct osd_copy *c)
+{
+    const uint32_t block = c->salvage.block;
+
+    MARK(block_is_lost);
+    log_error(c->osd->name,
+              "no disk gives a block back: it is lost object=%llu image=%llu block=%u",
+              (unsigned long long)c->st.id.object, (unsigned long long)c->st.id.image, block);
+    osd_stuck_give_up(c->pg, &c->st.id);
+    store_lost_make(salvage_place(c), &c->st.id, block, c->st.crcs[block]);
+    return salvage_go_on(c, block + 1);
+}
+
+int osd_salvage_step(struct osd_copy *c)
+{
+    struct osd_salvage *s = &c->salvage;
+    struct store_status st;
+
+    store_status(c->osd->store, &st);
+    if (st.failed || c->sr.version != c->st.version) /* neither is the block's fault */
+        return -EAGAIN;
+    const int silence = s->silence;
+    if (salvage_has_block(c))
+        return salvage_go_on(c, s->block + 1);
+    if (!c->gives_up && !osd_pg_in_set(c->pg, s->source) && s->source != 0)
+        s->silence = silence; /* how long to wait for who has left is for repair.c to say */
+    if (salvage_fetch_next(c))
+        return -EINPROGRESS;
+    if (s->silence != 0)
+        return s->silence;
+    if (!c->gives_up || osd_stuck_awaits_return(c->pg) || (s->is_spared && RULE(last_copy_spared)))
+        return -EBADMSG;
+    if (++s->round == OSD_STUCK_TRIES)
+        return salvage_give_up(c);
+    salvage_read(c);
+    return -EINPROGRESS;
+}
+
+int osd_salvage_start(struct osd_copy *c)
+{
+    return salvage_go_on(c, 0);
+}

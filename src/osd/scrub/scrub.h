@@ -1,0 +1,53 @@
+/* Inside the OSD: finding and repairing replicas that are unreadable, or differ. */
+
+#ifndef OSD_SCRUB_SCRUB_H
+#define OSD_SCRUB_SCRUB_H
+
+#include "osd/pg.h"
+
+struct osd_copy;
+
+/* ---- repair.c ---- */
+
+bool osd_is_unreadable(int result);
+/* Begin one, or go on with it. -EAGAIN: whoever wanted the object shall come again; -ENODATA: it is
+ * bad on every member. */
+int osd_repair_start(struct osd_pg *pg, const struct store_id *id);
+/* Scrub found a bad block in it: it is repaired in the background. */
+void osd_repair_note(struct osd *o, const struct store_id *id, uint64_t pg);
+void osd_repairs_step(struct osd *o);
+bool osd_repair_tell_loss(const struct osd *o, const struct store_id *id); /* false: not now */
+
+/* ---- salvage.c ---- */
+
+bool osd_salvage_is_known(const struct osd_pg *pg); /* to all that it would ask */
+/* Does for c->sr what the store did not. -EINPROGRESS: the copy is woken, for the next step. */
+int osd_salvage_start(struct osd_copy *c);
+int osd_salvage_step(struct osd_copy *c);
+
+/* ---- compare.c ---- */
+
+/* Some of our objects, as WIRE_COMPARE tells of them. */
+struct osd_told {
+    uint32_t count;
+    struct store_id ids[WIRE_COMPARE_MAX];
+    uint8_t body[WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * WIRE_COMPARE_MAX];
+};
+
+/* With the next ones that are not being changed. There may be none although the cursor has not ended. */
+void osd_told_fill(struct osd_told *t, struct osd_pg *pg, struct store_cursor *cursor);
+struct slice osd_told_body(const struct osd_told *t);
+
+void osd_compare_open(struct osd *o);
+void osd_compare_close(struct osd *o); /* the loop is dead */
+void osd_compare_step(struct osd *o);
+/* It is compared before its turn. False: too many wait. */
+bool osd_compare_suspect(struct osd_pg *pg, const struct store_id *id);
+bool osd_compare_has_suspects(const struct osd_pg *pg);
+void osd_compare_forget(struct osd *o); /* what was found to differ: it may be of another PG now */
+bool osd_compare_is_quiet(const struct osd *o); /* it waits for nobody */
+/* For the operator, who alone can mend it. */
+void osd_compare_tell_undecided(struct osd *o, const struct store_id *id);
+void osd_compare_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
+
+#endif /* OSD_SCRUB_SCRUB_H */
