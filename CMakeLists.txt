@@ -93,9 +93,12 @@ skerry_library(client skerry_meta)
 skerry_library(volume skerry_client PkgConfig::SQLITE)
 skerry_library(gw skerry_volume skerry_client PkgConfig::MHD PkgConfig::JANSSON PkgConfig::EXPAT)
 skerry_library(admin skerry_gw)
-skerry_library(cli skerry_admin skerry_osd PkgConfig::CURL PkgConfig::JANSSON PkgConfig::NL)
-skerry_library(node skerry_cli)
+skerry_library(host skerry_admin skerry_osd PkgConfig::CURL)
+skerry_library(transfer skerry_host)
+skerry_library(attach skerry_transfer PkgConfig::NL)
+skerry_library(node skerry_attach)
 skerry_library(lib skerry_node)
+skerry_library(cli skerry_node)
 
 file(GLOB sim_sources CONFIGURE_DEPENDS src/io/sim/*.c)
 if(sim_sources)
@@ -104,7 +107,7 @@ if(sim_sources)
 endif()
 
 add_executable(skerry src/main.c)
-target_link_libraries(skerry PRIVATE skerry_node)
+target_link_libraries(skerry PRIVATE skerry_cli)
 
 # In the program, the folders that each request passes are optimised as one. Their objects hold plain code too, so that
 # hundreds of tests need not wait for that.
@@ -125,7 +128,7 @@ list(TRANSFORM shared_sources REPLACE "^${CMAKE_SOURCE_DIR}/" "")
 foreach(name calls command copy map/feeds map/follow map/rows pack remote reports settings state/tables)
   list(APPEND shared_sources src/meta/${name}.c)
 endforeach()
-list(APPEND shared_sources src/admin/problem.c src/cli/cluster.c src/cli/nodedir.c src/gw/nbd/rules.c
+list(APPEND shared_sources src/admin/problem.c src/host/cluster.c src/host/nodedir.c src/gw/nbd/rules.c
      src/node/thread.c)
 add_library(skerry_shared STATIC EXCLUDE_FROM_ALL ${shared_sources})
 file(GLOB lib_sources CONFIGURE_DEPENDS src/lib/*.c)

@@ -2,7 +2,6 @@
 #include <sys/resource.h>
 
 #include "cli/cli.h"
-#include "node/node.h"
 
 /* A command that serves an image has a connection to each disk. */
 static void allow_all_descriptors(void)
@@ -17,9 +16,7 @@ static void allow_all_descriptors(void)
 
 int main(int argc, char **argv)
 {
-    const struct cli_hooks hooks = {.node = node_main, .metrics_reference = node_metrics_reference};
-
     signal(SIGXFSZ, SIG_IGN); /* a limit of files (ulimit -f) is an error like a full disk */
     allow_all_descriptors();
-    return cli_main(argc, argv, &hooks);
+    return cli_main(argc, argv);
 }

@@ -27,10 +27,13 @@ BELOW = {
     "volume": "base io net raft meta client",
     "gw": "base io net raft meta client volume",
     "admin": "base io net raft meta client volume gw",
-    "cli": "base io net raft meta store osd client volume gw admin",
-    "node": "base io net raft meta store osd client volume gw admin cli",
-    "lib": "base io net raft meta store osd client volume gw admin cli node",
-    "": "cli node",  # main.c
+    "host": "base io net raft meta store osd client volume gw admin",
+    "transfer": "base io net raft meta store osd client volume gw admin host",
+    "attach": "base io net raft meta store osd client volume gw admin host transfer",
+    "node": "base io net raft meta store osd client volume gw admin host transfer attach",
+    "lib": "base io net raft meta store osd client volume gw admin host node",
+    "cli": "base io net raft meta store osd client volume gw admin host transfer attach node",
+    "": "cli",  # main.c
 }
 PRIVATE = ("io/loop_internal.h", "io/os.h", "io/uring.h", "io/uv_internal.h", "io/sim/sim.h")  # of io/ and of tests
 ONE_MODULE = ("osd", "meta", "admin")  # their subfolders are chapters, which may include each other

@@ -67,19 +67,19 @@ endif()
 file(GLOB simulator_sources CONFIGURE_DEPENDS tests/sim/*.c tests/sim/*/*.c)
 if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET skerry_sim)
   # With marks and mutants (base/mark.h, base/mutant.h), so the folders that have some are compiled once more.
-  file(GLOB marked_sources CONFIGURE_DEPENDS src/osd/*.c src/meta/*.c src/raft/*.c src/client/*.c src/volume/*.c src/volume/*/*.c
+  file(GLOB_RECURSE marked_sources CONFIGURE_DEPENDS src/osd/*.c src/meta/*.c src/raft/*.c src/client/*.c src/volume/*.c
        src/gw/nbd/*.c src/gw/vhost/*.c)
   add_library(marked OBJECT ${marked_sources})
   target_compile_definitions(marked PRIVATE SKERRY_MARKS)
   target_link_libraries(marked PUBLIC skerry_store skerry_net skerry_sim PkgConfig::RAFT PkgConfig::UV
                         PkgConfig::SQLITE PkgConfig::MSGPACK PkgConfig::JANSSON)
-  add_executable(simulator ${simulator_sources} src/cli/pool_convert_image.c src/cli/image_copy_job.c)
+  add_executable(simulator ${simulator_sources} src/transfer/pool_convert_image.c src/transfer/image_copy_job.c)
   target_compile_definitions(simulator PRIVATE SKERRY_MARKS)
   set_target_properties(simulator PROPERTIES OUTPUT_NAME run
                         RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/sim)
   target_link_libraries(simulator PRIVATE marked skerry_cli) # what else its gateways and commands need
-  foreach(name loop_create loop_run loop_stop interrupt_catch interrupt_has_come cluster_dir cluster_open cli_api
-          cli_clients_of cli_print_json image_io_note_is_due)
+  foreach(name loop_create loop_run loop_stop interrupt_catch interrupt_has_come cluster_dir cluster_open api_request
+          api_clients_of cli_print_json image_io_note_is_due)
     target_link_options(simulator PRIVATE LINKER:--wrap=${name}) # tests/sim/cluster/tools.c
   endforeach()
   target_link_options(simulator PRIVATE LINKER:--wrap=code_takes_changes) # tests/sim/checks/coded.c

@@ -6,10 +6,10 @@
 #include <time.h>
 
 #include "base/text.h"
-#include "cli/api.h"
-#include "cli/cluster.h"
-#include "cli/nodedir.h"
-#include "cli/setup.h"
+#include "cli/cli.h"
+#include "host/cluster.h"
+#include "host/nodedir.h"
+#include "host/setup.h"
 #include "net/authority.h"
 
 static int add_certificate(const struct identity *id, const uint8_t secret[32], char *dst,
@@ -36,7 +36,7 @@ int cli_ca_show(struct cli *c, struct problem *p)
     struct keys keys;
     char text[4096] = "", dir[NODEDIR_PATH_MAX];
 
-    if (cluster_dir(c, dir, p) < 0 || nodedir_read_identity(dir, &id, p) < 0 ||
+    if (cluster_dir(&c->target, dir, p) < 0 || nodedir_read_identity(dir, &id, p) < 0 ||
         nodedir_read_keys(dir, &id, &keys, p) < 0)
         return -1;
     const uint8_t *shown = keys_for_clients(&keys, (uint64_t)time(NULL));

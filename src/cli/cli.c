@@ -10,8 +10,6 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "cli/api.h"
-#include "cli/nodedir.h"
 #include "io/log_stderr.h"
 
 /* ---- Parsing ---- */
@@ -110,15 +108,15 @@ static int cli_set_global(struct cli *c, const struct cli_option *o, const char 
                           struct problem *p)
 {
     if (strcmp(o->name, "--connect") == 0) {
-        c->connect = value;
+        c->target.connect = value;
     } else if (strcmp(o->name, "--token-file") == 0) {
-        c->token_file = value;
+        c->target.token_file = value;
     } else if (strcmp(o->name, "--ca") == 0) {
-        c->ca = value;
+        c->target.ca = value;
     } else if (strcmp(o->name, "--admin") == 0) {
-        c->admin = value;
+        c->target.admin = value;
     } else if (strcmp(o->name, "--dir") == 0) {
-        c->dir = value;
+        c->target.dir = value;
     } else if (strcmp(o->name, "-o") == 0) {
         c->json = strcmp(value, "json") == 0;
         if (!c->json && strcmp(value, "table") != 0) {
@@ -347,86 +345,6 @@ int cli_parse_count(const char *text, const char *what, uint64_t min, uint64_t m
                        (unsigned long long)min, (unsigned long long)max);
 }
 
-const char *cli_dir(const struct cli *c)
-{
-    return c->dir != NULL ? c->dir : "/var/lib/skerry";
-}
-
-int cli_identity(const struct cli *c, struct identity *out, struct problem *p)
-{
-    const char *admin = c->admin != NULL ? c->admin : getenv("SKERRY_ADMIN");
-    const bool names_a_node = c->connect != NULL || (admin != NULL && admin[0] != '\0');
-
-    if (nodedir_read_identity(cli_dir(c), out, p) == 0)
-        return 0;
-    if (c->dir == NULL && names_a_node && strcmp(p->code, "no_node") == 0)
-        problem_why(p, "this command needs a node's own files; its admin %s is not enough",
-                    c->connect != NULL ? "API" : "socket");
-    return -1;
-}
-
-int cli_admin_default(char *dst, size_t dst_size, struct problem *p)
-{
-    const char *runtime = getenv("XDG_RUNTIME_DIR");
-    if (geteuid() == 0) {
-        snprintf(dst, dst_size, "/run/skerry/admin.sock");
-    } else if (runtime != NULL && runtime[0] == '/') {
-        snprintf(dst, dst_size, "%s/skerry/admin.sock", runtime);
-    } else {
-        problem_set(p, PROBLEM_USAGE, "no_admin_path", "no admin socket is given");
-        problem_why(p, "XDG_RUNTIME_DIR is not set, so there is no default for this user");
-        problem_action(p, "use --admin PATH, or set SKERRY_ADMIN");
-        return -1;
-    }
-    return 0;
-}
-
-/* Only the socket of the node in this directory: a command for this node must not reach another one
- * that happens to answer elsewhere. */
-static int cli_admin_of_dir(const char *dir, char *dst, size_t dst_size, struct problem *p)
-{
-    struct identity id;
-    char word[PROBLEM_WORD_MAX];
-    if (nodedir_read_identity(dir, &id, p) < 0)
-        return -1;
-    bool runs = nodedir_running(dir) > 0;
-    if (runs && nodedir_admin_path(dir, dst, dst_size) == 0)
-        return 0;
-    problem_set(p, PROBLEM_UNREACHABLE, runs ? "starting" : "not_running",
-                runs ? "the node in %.200s is starting" : "the node in %.200s is not running", dir);
-    problem_why(p, "%s",
-                runs ? "it has not published its admin socket yet"
-                     : "no process holds its lock, and --dir never asks another node");
-    if (runs)
-        problem_action(p, "try again in a moment");
-    else
-        problem_action(p, "start it (skerry node --dir %s), or leave out --dir to ask another node",
-                       shell_word(dir, word, sizeof(word)));
-    return -1;
-}
-
-int cli_admin_path(const struct cli *c, char *dst, size_t dst_size, struct problem *p)
-{
-    if (c->connect != NULL) {
-        if (!str_copy(dst, dst_size, c->connect))
-            return problem_set(p, PROBLEM_USAGE, "usage", "--connect is too long");
-        return api_login(c->connect, c->token_file, c->ca, p);
-    }
-    const char *path = c->admin != NULL || c->dir != NULL ? c->admin : getenv("SKERRY_ADMIN");
-    if (path != NULL && path[0] != '\0')
-        snprintf(dst, dst_size, "%s", path);
-    else if (c->dir != NULL)
-        return cli_admin_of_dir(c->dir, dst, dst_size, p);
-    else
-        return cli_admin_default(dst, dst_size, p);
-    return 0;
-}
-
-int cli_node(struct cli *c, struct problem *p)
-{
-    return c->hooks->node(c, p);
-}
-
 int cli_version(struct cli *c, struct problem *p)
 {
     (void)p;
@@ -517,11 +435,11 @@ static int cli_check_output(struct problem *p)
                        is_flushed ? "a part of it is lost" : strerror(errno));
 }
 
-int cli_main(int argc, char **argv, const struct cli_hooks *hooks)
+int cli_main(int argc, char **argv)
 {
     bool help = false, of_environment;
     const char *form = cli_form(argc, argv, &of_environment);
-    struct cli c = {.hooks = hooks, .json = strcmp(form, "json") == 0};
+    struct cli c = {.json = strcmp(form, "json") == 0};
     struct problem p = {0};
 
     log_set_journal(log_stderr_is_journal());

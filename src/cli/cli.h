@@ -15,6 +15,7 @@
 #include <stdint.h>
 
 #include "admin/problem.h"
+#include "host/api.h"
 
 enum { CLI_ARGS_MAX = 64, CLI_NAMES_MAX = 16, CLI_OPTIONS_MAX = 16 };
 
@@ -37,14 +38,7 @@ struct cli_command {
     int (*run)(struct cli *c, struct problem *p);
 };
 
-/* What main.c passes in, so that src/cli/ does not depend on the node. */
-struct cli_hooks {
-    int (*node)(struct cli *c, struct problem *p);
-    void (*metrics_reference)(void);
-};
-
 struct cli {
-    const struct cli_hooks *hooks;
     const struct cli_command *command;
     const char *args[CLI_ARGS_MAX];
     int args_count;
@@ -53,13 +47,11 @@ struct cli {
     } given[CLI_OPTIONS_MAX];
     int given_count;
     bool json;
-    const char *admin;                     /* --admin, or NULL */
-    const char *dir;                       /* --dir, or NULL */
-    const char *connect, *token_file, *ca; /* --connect: a node elsewhere; or NULL */
+    struct target target;
     int exit_code; /* of a handler that returns 0, but has bad news, and has told them */
 };
 
-int cli_main(int argc, char **argv, const struct cli_hooks *hooks);
+int cli_main(int argc, char **argv);
 
 extern const struct cli_command cli_commands[];
 extern const struct cli_option cli_globals[];
@@ -73,18 +65,6 @@ int cli_parse_size(const char *text, const char *what, uint64_t *out, struct pro
 int cli_parse_count(const char *text, const char *what, uint64_t min, uint64_t max, uint64_t *out,
                     struct problem *p);
 
-/* The node directory: --dir, else /var/lib/skerry. */
-const char *cli_dir(const struct cli *c);
-
-/* The identity in that directory, for commands that one might expect to ask a node. */
-struct identity;
-int cli_identity(const struct cli *c, struct identity *out, struct problem *p);
-
-/* The path of the admin socket to use, or the URL of --connect: --admin; or that of the node in --dir, which must run; or
- * SKERRY_ADMIN; or the default, if this user has one. -1 with the problem. */
-int cli_admin_path(const struct cli *c, char *dst, size_t dst_size, struct problem *p);
-int cli_admin_default(char *dst, size_t dst_size, struct problem *p);
-
 /* "did you mean …? Otherwise, ", or "" if nothing is near (guess.c). */
 enum { CLI_GUESS_MAX = 120 };
 void cli_guess_command(const char *const *words, int count, char dst[CLI_GUESS_MAX]);
@@ -92,6 +72,29 @@ void cli_guess_option(const struct cli_command *cmd, const char *name, char dst[
 
 /* --yes is there, for what deletes the NOUN that the first argument names. */
 bool cli_said_yes(const struct cli *c, const char *noun, struct problem *p);
+
+/* ---- The node that the command line names: shorthands for host/target.h and host/api.h ---- */
+
+static inline const char *cli_dir(const struct cli *c)
+{
+    return target_dir(&c->target);
+}
+
+static inline int cli_api(const struct cli *c, const char *method, const char *path, json_t *body,
+                          json_t **reply, struct problem *p)
+{
+    return api_request(&c->target, method, path, body, reply, p);
+}
+
+static inline const char *cli_text_of(const json_t *object, const char *key)
+{
+    return api_text_of(object, key);
+}
+
+static inline long cli_number_of(const json_t *object, const char *group, const char *key)
+{
+    return api_number_of(object, group, key);
+}
 
 /* ---- Output ---- */
 
@@ -132,12 +135,17 @@ void cli_print_snapshots(const json_t *image);
 /* What is wrong by `skerry status`, the worst first, and what to do. False: nothing is. */
 bool cli_print_checks(const json_t *status);
 
-/* What an answer says; "" and 0: nothing. `group` is the object in it that has the key, or NULL. */
-const char *cli_text_of(const json_t *object, const char *key);
-long cli_number_of(const json_t *object, const char *group, const char *key);
-
-/* Before anything is computed from shards, or for them. */
-int cli_check_coding(struct problem *p);
+/* Shows the objects of a list that fit `arg`; fits NULL: all. */
+int cli_show_list(struct cli *c, const char *path, const struct cli_column *columns,
+                  int columns_count, bool (*fits)(const json_t *row, const char *arg),
+                  const char *arg, struct problem *p);
+/* Asks the node to make this path a data disk, with the options of `disk add`. Takes minutes. */
+int cli_add_disk(struct cli *c, const char *name, json_t **reply, struct problem *p);
+/* Nothing if nobody has it open. */
+void cli_print_clients_of(struct cli *c, const char *image);
+void cli_print_rules(const json_t *rules); /* of an image, if there are any */
+/* What an erasure-coded pool survives, in words (pool.c). */
+void cli_pool_say_code(const json_t *pool);
 
 /* ---- Help ---- */
 
@@ -197,8 +205,6 @@ int cli_image_allow(struct cli *c, struct problem *p);
 int cli_image_deny(struct cli *c, struct problem *p);
 int cli_image_flatten(struct cli *c, struct problem *p);
 int cli_image_fence(struct cli *c, struct problem *p);
-/* Who has the image open (NULL: any image), as the API says it. */
-int cli_clients_of(const struct cli *c, const char *image, json_t **out, struct problem *p);
 int cli_client_list(struct cli *c, struct problem *p);
 int cli_image_clone(struct cli *c, struct problem *p);
 int cli_volume_clone(struct cli *c, struct problem *p);
@@ -253,7 +259,6 @@ int cli_maps(struct cli *c, struct problem *p);
 int cli_mount(struct cli *c, struct problem *p);
 int cli_unmount(struct cli *c, struct problem *p);
 int cli_meta_dump(struct cli *c, struct problem *p);
-int cli_absolute_path(const char *path, char *dst, size_t dst_size, struct problem *p);
 int cli_store_format(struct cli *c, struct problem *p);
 int cli_store_set_log(struct cli *c, struct problem *p);
 int cli_store_check(struct cli *c, struct problem *p);

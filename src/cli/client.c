@@ -5,24 +5,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "cli/api.h"
-
-int cli_clients_of(const struct cli *c, const char *image, json_t **out, struct problem *p)
-{
-    json_t *all, *row;
-    size_t i;
-
-    if (cli_api(c, "GET", "clients", NULL, &all, p) < 0)
-        return -1;
-    *out = json_array();
-    json_array_foreach(all, i, row)
-    {
-        if (image == NULL || strcmp(cli_text_of(row, "image"), image) == 0)
-            json_array_append(*out, row);
-    }
-    json_decref(all);
-    return 0;
-}
+#include "cli/cli.h"
 
 static void print_clients(const json_t *clients)
 {
@@ -43,7 +26,7 @@ int cli_client_list(struct cli *c, struct problem *p)
 {
     json_t *clients;
 
-    if (cli_clients_of(c, c->args_count > 0 ? c->args[0] : NULL, &clients, p) < 0)
+    if (api_clients_of(&c->target, c->args_count > 0 ? c->args[0] : NULL, &clients, p) < 0)
         return -1;
     if (!cli_print_json(c, clients))
         print_clients(clients);
@@ -51,34 +34,12 @@ int cli_client_list(struct cli *c, struct problem *p)
     return 0;
 }
 
-int cli_check_unwritten(const struct cli *c, const char *image, struct problem *p)
-{
-    json_t *clients, *row;
-    int result = 0;
-    size_t i;
-
-    if (cli_clients_of(c, image, &clients, p) < 0)
-        return -1;
-    json_array_foreach(clients, i, row)
-    {
-        if (!json_is_true(json_object_get(row, "writer")))
-            continue;
-        result = problem_set(p, PROBLEM_SAFETY, "in_use", "client %.100s writes to image %.80s",
-                             cli_text_of(row, "client"), image);
-        problem_why(p, "it has the image open through node %.80s, and would lose it",
-                    cli_text_of(row, "node"));
-        problem_action(p, "stop it first: see skerry client list %.80s", image);
-    }
-    json_decref(clients);
-    return result;
-}
-
 void cli_print_clients_of(struct cli *c, const char *image)
 {
     struct problem ignored;
     json_t *clients;
 
-    if (cli_clients_of(c, image, &clients, &ignored) < 0)
+    if (api_clients_of(&c->target, image, &clients, &ignored) < 0)
         return;
     if (json_array_size(clients) > 0) {
         printf("\n");

@@ -6,7 +6,7 @@
 
 #include "admin/api/settings.h"
 #include "base/check.h"
-#include "cli/api.h"
+#include "cli/cli.h"
 
 enum { FOLLOW_MS = 1000, FOLLOW_STEP_MS = 50 };
 

@@ -26,9 +26,9 @@
 #include <unistd.h>
 
 #include "base/text.h"
-#include "cli/api.h"
-#include "cli/setup.h"
-#include "cli/token.h"
+#include "cli/cli.h"
+#include "host/setup.h"
+#include "host/token.h"
 #include "meta/map/map.h"
 
 enum {
@@ -658,8 +658,8 @@ int cli_demo(struct cli *c, struct problem *p)
     signal(SIGTERM, SIG_DFL);
     signal(SIGPIPE, SIG_IGN);
 
-    if (demo_options(c, d, p) < 0 || demo_make_dir(d, c->dir, p) < 0 || demo_lock(d, p) < 0 ||
-        demo_count_again(d, cli_value(c, "--nodes") != NULL, p) < 0)
+    if (demo_options(c, d, p) < 0 || demo_make_dir(d, c->target.dir, p) < 0 ||
+        demo_lock(d, p) < 0 || demo_count_again(d, cli_value(c, "--nodes") != NULL, p) < 0)
         return -1;
     int result = 0;
     for (int i = 0; i < d->count && result == 0; i++)

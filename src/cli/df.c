@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "cli/api.h"
+#include "cli/cli.h"
 
 static void print_disks(const json_t *disks)
 {

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "cli/api.h"
+#include "cli/cli.h"
 
 enum { EVENTS_SHOWN = 30, EVENTS_MAX = 1000, EVENTS_INDENT = 22 };
 

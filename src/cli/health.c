@@ -5,7 +5,7 @@
 
 #include "admin/health/health.h"
 #include "base/text.h"
-#include "cli/api.h"
+#include "cli/cli.h"
 
 enum { HEALTH_INDENT = 6, HEALTH_TEXT_MAX = 1024 };
 

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "admin/health/health.h"
+#include "node/node.h"
 
 static void help_name(const struct cli_command *cmd, char *dst, size_t dst_size)
 {
@@ -145,7 +146,7 @@ int cli_help(struct cli *c, struct problem *p)
     else if (cli_value(c, "--completion") != NULL)
         cli_print_completion();
     else if (cli_value(c, "--metrics") != NULL)
-        c->hooks->metrics_reference();
+        node_metrics_reference();
     else if (c->args_count == 0)
         cli_help_all();
     else if (!cli_help_command(c->args[0], c->args_count > 1 ? verb : NULL))

@@ -8,7 +8,6 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "cli/api.h"
 #include "io/loop.h"
 
 /* One of two words, which mean true and false. 0 if the option is not there, or is one of them. */

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/api.h"
-#include "cli/image_io.h"
+#include "cli/cli.h"
+#include "transfer/transfer.h"
 
 static void print_job(const json_t *job)
 {
@@ -152,7 +152,8 @@ static int copy_no_more(struct cli *c, const json_t *job, struct problem *p)
 {
     const char *name = cli_text_of(job, "name");
 
-    if (image_copy_cancel(c, name, cli_text_of(job, "image"), p) < 0)
+    if (image_copy_cancel(&(struct transfer){.target = c->target}, name, cli_text_of(job, "image"),
+                          p) < 0)
         return -1;
     json_t *object = json_pack("{s:s}", "name", name);
     if (!cli_print_json(c, object))

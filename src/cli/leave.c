@@ -1,6 +1,6 @@
 /* Commands about OSDs and nodes that get less data, stop for a while, or leave the cluster. */
 
-#include "cli/api.h"
+#include "cli/cli.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -383,7 +383,7 @@ static int replace_osd(struct cli *c, const json_t *old, struct problem *p)
     const char *name = cli_text_of(old, "name");
     json_t *added, *reply;
 
-    if (may_be_replaced(old, p) < 0 || cli_needs_level(c, META_LEVEL_LEAVING, p) < 0)
+    if (may_be_replaced(old, p) < 0 || api_needs_level(&c->target, META_LEVEL_LEAVING, p) < 0)
         return -1;
     int result = add_in_place(c, old, &added, p);
     if (result == 0 && added != NULL && !c->json)

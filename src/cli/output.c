@@ -11,18 +11,6 @@
 
 enum { CELL_MAX = 160, LINE_MAX = 80 };
 
-const char *cli_text_of(const json_t *object, const char *key)
-{
-    const char *text = json_string_value(json_object_get(object, key));
-    return text != NULL ? text : "";
-}
-
-long cli_number_of(const json_t *object, const char *group, const char *key)
-{
-    const json_t *from = group != NULL ? json_object_get(object, group) : object;
-    return (long)json_integer_value(json_object_get(from, key));
-}
-
 bool cli_print_json(const struct cli *c, const json_t *object)
 {
     if (!c->json)

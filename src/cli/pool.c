@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "cli/api.h"
+#include "cli/cli.h"
 #include "meta/map/map.h"
 
 static int take_number(struct cli *c, json_t *body, const char *option, const char *key,

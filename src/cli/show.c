@@ -1,6 +1,6 @@
 /* The commands that ask a node and print what it says. */
 
-#include "cli/api.h"
+#include "cli/cli.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -12,7 +12,8 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "cli/log_device.h"
+#include "host/log_device.h"
+#include "host/path.h"
 #include "io/loop.h"
 #include "meta/level.h"
 
@@ -119,17 +120,6 @@ int cli_disk_list(struct cli *c, struct problem *p)
     return show_table(c, "disks", columns, COUNT_OF(columns), p);
 }
 
-/* The node opens the path, and its working directory is not ours. */
-int cli_absolute_path(const char *path, char *dst, size_t dst_size, struct problem *p)
-{
-    char here[PATH_MAX];
-    if (path[0] == '/' ? (size_t)snprintf(dst, dst_size, "%s", path) >= dst_size
-                       : getcwd(here, sizeof(here)) == NULL ||
-                             (size_t)snprintf(dst, dst_size, "%s/%s", here, path) >= dst_size)
-        return problem_set(p, PROBLEM_USAGE, "invalid_path", "the path is too long");
-    return 0;
-}
-
 /* Without a pool more hosts need a disk. */
 static bool there_is_a_pool(const struct cli *c)
 {
@@ -150,12 +140,12 @@ int cli_add_disk(struct cli *c, const char *name, json_t **reply, struct problem
     const char *device = cli_value(c, "--log");
     if (device != NULL && strcmp(device, "none") == 0)
         device = NULL;
-    if (cli_absolute_path(name, path, sizeof(path), p) < 0 ||
+    if (path_make_absolute(name, path, sizeof(path), p) < 0 ||
         (device != NULL && log_device_parse(device, device_path, sizeof(device_path), p) < 0) ||
         (log_text != NULL &&
          cli_parse_count(log_text, "--log-blocks", 1, UINT32_MAX, &log, p) < 0) ||
         (size_text != NULL && cli_parse_size(size_text, "--size", &size, p) < 0) ||
-        cli_admin_path(c, admin, sizeof(admin), p) < 0)
+        target_admin_path(&c->target, admin, sizeof(admin), p) < 0)
         return -1;
 
     json_t *body = json_pack("{s:s, s:I, s:I, s:b}", "path", path, "size_bytes", (json_int_t)size,
@@ -397,7 +387,7 @@ static bool trash_keeps(const struct cli *c, char *dst, size_t dst_size)
     struct problem ignored;
     json_t *setting;
 
-    if (cli_needs_level(c, META_LEVEL_TRASH, &ignored) < 0 ||
+    if (api_needs_level(&c->target, META_LEVEL_TRASH, &ignored) < 0 ||
         cli_api(c, "GET", "settings/trash.keep", NULL, &setting, &ignored) < 0)
         return false;
     const char *value = cli_text_of(setting, "value");
@@ -506,7 +496,7 @@ int cli_volume_check(struct cli *c, struct problem *p)
     json_t *reply, *line;
     api_path(path, sizeof(path), "volumes", c->args[0]);
     strncat(path, "/check", sizeof(path) - strlen(path) - 1);
-    if (cli_admin_path(c, admin, sizeof(admin), p) < 0 ||
+    if (target_admin_path(&c->target, admin, sizeof(admin), p) < 0 ||
         api_call(admin, "POST", path, NULL, 240, &reply, p) < 0)
         return -1;
     bool sound = json_is_true(json_object_get(reply, "sound"));

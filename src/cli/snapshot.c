@@ -7,7 +7,6 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "cli/api.h"
 
 /* "snapshots/IMAGE@SNAPSHOT/ACTION" */
 static void snapshot_path(char *path, size_t size, const char *name, const char *action)

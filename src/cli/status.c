@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
-#include "cli/api.h"
+#include "cli/cli.h"
 
 enum { STATUS_INDENT = 11, STATUS_WATCH_S = 2, STATUS_POOLS_MAX = 4 };
 

@@ -22,9 +22,9 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "cli/api.h"
-#include "cli/nodedir.h"
+#include "cli/cli.h"
 #include "cli/tar.h"
+#include "host/nodedir.h"
 
 enum {
     PART_MAX = 8 << 20,     /* bytes of a file; longer ones are cut */
@@ -294,7 +294,7 @@ static void collect(struct bundle *b)
 {
     struct problem ignored;
 
-    b->has_admin = cli_admin_path(b->cli, b->admin, sizeof(b->admin), &ignored) == 0;
+    b->has_admin = target_admin_path(&b->cli->target, b->admin, sizeof(b->admin), &ignored) == 0;
     add_cluster(b);
     add_placement(b);
     add_nodes(b, "log", "log", "log", "the last lines that this node logged");

@@ -5,9 +5,9 @@
 #include <time.h>
 
 #include "base/text.h"
-#include "cli/api.h"
-#include "cli/setup.h"
-#include "cli/token.h"
+#include "cli/cli.h"
+#include "host/setup.h"
+#include "host/token.h"
 #include "net/token.h"
 
 enum { TOKEN_S = 86400, TOKEN_MIN_S = 60, TOKEN_MAX_S = 366 * 86400 };
@@ -36,7 +36,7 @@ int cli_token_create(struct cli *c, struct problem *p)
     uint64_t seconds;
     struct keys keys;
 
-    if (take_seconds(c, &seconds, p) < 0 || cli_identity(c, &id, p) < 0 ||
+    if (take_seconds(c, &seconds, p) < 0 || target_identity(&c->target, &id, p) < 0 ||
         nodedir_read_keys(cli_dir(c), &id, &keys, p) < 0 ||
         setup_random(random, sizeof(random), p) < 0)
         return -1;

@@ -9,7 +9,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "cli/api.h"
+#include "cli/cli.h"
 
 enum { TOP_S = 2, TOP_ROWS = 10, OPS_SHOWN = 20 };
 

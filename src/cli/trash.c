@@ -6,7 +6,6 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/api.h"
 
 static void say_cut_off(const json_t *clients)
 {
@@ -51,7 +50,7 @@ int cli_image_delete(struct cli *c, struct problem *p)
         strncat(path, "/now", sizeof(path) - strlen(path) - 1);
     if (!cli_said_yes(c, "image", p))
         return -1;
-    if (cli_clients_of(c, c->args[0], &clients, p) < 0)
+    if (api_clients_of(&c->target, c->args[0], &clients, p) < 0)
         clients = NULL; /* it is deleted all the same */
     if (cli_api(c, "DELETE", path, NULL, &reply, p) < 0) {
         json_decref(clients);

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "cli/api.h"
+#include "cli/cli.h"
 #include "io/loop.h"
 
 static int take_time(const char *text, json_t *body, struct problem *p)

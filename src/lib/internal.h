@@ -12,9 +12,9 @@
 
 #include <semaphore.h>
 
-#include "cli/cluster.h"
 #include "gw/budget.h"
 #include "gw/nbd/rules.h"
+#include "host/cluster.h"
 #include "lib/skerry.h"
 #include "node/thread.h"
 

@@ -1,6 +1,6 @@
 /*
  * What the state and `skerry pool convert` agree on. apply_convert.c has the rules of a conversion,
- * and cli/pool_convert.c moves the data.
+ * and transfer/pool_convert.c moves the data.
  */
 
 #ifndef META_CONVERT_H

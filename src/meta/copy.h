@@ -1,6 +1,6 @@
 /*
  * A copy of a snapshot that was left to the cluster (`image copy --background`). The setting "copy/NAME" is its
- * *order*: what is to be copied, and how far that has come. cli/image_copy_job.c has the rules.
+ * *order*: what is to be copied, and how far that has come. transfer/image_copy_job.c has the rules.
  */
 
 #ifndef META_COPY_H

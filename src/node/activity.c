@@ -11,9 +11,9 @@
 #include <string.h>
 
 #include "admin/json.h"
+#include "attach/mapping.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "cli/mapping.h"
 #include "io/log_stderr.h"
 #include "meta/level.h"
 

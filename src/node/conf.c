@@ -9,9 +9,9 @@
 #include "base/ini.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "io/whole_file.h"
-#include "cli/setup.h"
 #include "gw/s3/s3.h"
+#include "host/setup.h"
+#include "io/whole_file.h"
 #include "osd/osd.h"
 
 enum {
@@ -461,22 +461,23 @@ int node_conf_check(const char *path, struct node_conf *out, struct problem *p)
 }
 
 /* Behind the files and the options. */
-static void conf_note_ports(struct node_conf *conf, const struct cli *c)
+static void conf_note_ports(struct node_conf *conf, const struct node_options *c)
 {
     const bool given[CONF_PORTS] = {conf->listen_given, conf->nbd_given, conf->nfs_given,
                                     conf->s3_given, conf->http_given};
-    static const char *const options[CONF_PORTS] = {"--listen", "--nbd", "--nfs", "--s3", "--http"};
+    const char *const options[CONF_PORTS] = {c->listen, c->nbd, c->nfs, c->s3, c->http};
 
     for (size_t i = 0; i < CONF_PORTS; i++)
-        conf->from_file[i] = given[i] && cli_value(c, options[i]) == NULL;
+        conf->from_file[i] = given[i] && options[i] == NULL;
 }
 
-static int conf_read_options(const struct cli *c, struct node_conf *conf, struct problem *p)
+static int conf_read_options(const struct node_options *c, struct node_conf *conf,
+                             struct problem *p)
 {
-    const char *listen = cli_value(c, "--listen"), *nbd = cli_value(c, "--nbd");
-    const char *log = cli_value(c, "--log"), *io = cli_value(c, "--io");
-    const char *nfs = cli_value(c, "--nfs"), *http = cli_value(c, "--http");
-    const char *s3 = cli_value(c, "--s3");
+    const char *listen = c->listen, *nbd = c->nbd;
+    const char *log = c->log, *io = c->io;
+    const char *nfs = c->nfs, *http = c->http;
+    const char *s3 = c->s3;
     if (listen != NULL) {
         conf->listen_given = true;
         if (setup_parse_addr(listen, "--listen", &conf->listen, p) < 0)
@@ -506,14 +507,14 @@ static int conf_read_options(const struct cli *c, struct node_conf *conf, struct
     return 0;
 }
 
-int node_conf_read(const struct cli *c, struct node_conf *out, struct problem *p)
+int node_conf_read(const struct node_options *c, struct node_conf *out, struct problem *p)
 {
     char own[NODEDIR_PATH_MAX];
-    const char *file = cli_value(c, "--config");
-    const char *admin = c->admin != NULL ? c->admin : getenv("SKERRY_ADMIN");
+    const char *file = c->config;
+    const char *admin = c->target.admin != NULL ? c->target.admin : getenv("SKERRY_ADMIN");
 
     memset(out, 0, sizeof(*out));
-    out->admin_of_env = c->admin == NULL && admin != NULL && admin[0] != '\0';
+    out->admin_of_env = c->target.admin == NULL && admin != NULL && admin[0] != '\0';
     out->log_level = (enum log_level)map_config(NULL, SETTING_LOG_LEVEL);
     out->busy_poll_ns = LOOP_BUSY_POLL_NS;
     out->scrub_period_s = map_config(NULL, SETTING_SCRUB_PERIOD) / NS_PER_S;
@@ -521,12 +522,12 @@ int node_conf_read(const struct cli *c, struct node_conf *out, struct problem *p
     loop_addr_parse("127.0.0.1:2049", &out->nfs);
     loop_addr_parse("127.0.0.1:9000", &out->s3);
     loop_addr_parse("127.0.0.1:7480", &out->http);
-    if (c->dir != NULL && !str_copy(out->dir, sizeof(out->dir), c->dir))
+    if (c->target.dir != NULL && !str_copy(out->dir, sizeof(out->dir), c->target.dir))
         return problem_set(p, PROBLEM_USAGE, "usage", "--dir is too long");
     if (conf_read_file(file != NULL ? file : "/etc/skerry/node.conf", file != NULL, out, p) < 0)
         return -1;
     if (out->dir[0] == '\0')
-        str_copy(out->dir, sizeof(out->dir), cli_dir(c));
+        str_copy(out->dir, sizeof(out->dir), target_dir(&c->target));
     if (!nodedir_path(out->dir, "node.conf", own, sizeof(own)))
         return problem_set(p, PROBLEM_USAGE, "usage", "--dir is too long");
     if ((file == NULL && conf_read_file(own, false, out, p) < 0) ||
@@ -534,7 +535,7 @@ int node_conf_read(const struct cli *c, struct node_conf *out, struct problem *p
         return -1;
     conf_note_ports(out, c);
     if (admin == NULL || admin[0] == '\0')
-        return cli_admin_default(out->admin, sizeof(out->admin), p);
+        return target_admin_default(out->admin, sizeof(out->admin), p);
     if (!str_copy(out->admin, sizeof(out->admin), admin))
         return problem_set(p, PROBLEM_USAGE, "path_too_long", "--admin is too long");
     return 0;

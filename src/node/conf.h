@@ -5,9 +5,9 @@
 #define NODE_CONF_H
 
 #include "base/log.h"
-#include "cli/cli.h"
-#include "cli/nodedir.h"
 #include "gw/nbd/proto.h"
+#include "host/nodedir.h"
+#include "node/node.h"
 #include "store/store.h"
 
 enum {
@@ -63,7 +63,7 @@ struct node_conf {
 int node_conf_check(const char *path, struct node_conf *out, struct problem *p);
 
 /* Everything but what the node directory remembers. */
-int node_conf_read(const struct cli *c, struct node_conf *out, struct problem *p);
+int node_conf_read(const struct node_options *c, struct node_conf *out, struct problem *p);
 
 extern const char *const conf_port_names[CONF_PORTS];
 

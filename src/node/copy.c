@@ -1,6 +1,6 @@
 /*
  * Copies of images that were left to the cluster (`image copy --background`). The node that leads runs
- * `skerry jobs run` for one of them at a time, again and again, until it is over (cli/image_copy_job.c).
+ * `skerry jobs run` for one of them at a time, again and again, until it is over (transfer/image_copy_job.c).
  */
 
 #include "node/internal.h"

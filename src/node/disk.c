@@ -26,8 +26,8 @@
 #include "base/log.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "cli/log_device.h"
-#include "cli/setup.h"
+#include "host/log_device.h"
+#include "host/setup.h"
 #include "io/disks.h"
 #include "store/store.h"
 

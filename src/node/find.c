@@ -32,7 +32,7 @@
 #include "base/log.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "cli/setup.h"
+#include "host/setup.h"
 #include "store/store.h"
 
 enum {

@@ -11,10 +11,11 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "cli/service.h"
-#include "cli/setup.h"
-#include "io/log_stderr.h"
 #include "gw/certificate.h"
+#include "host/coding.h"
+#include "host/service.h"
+#include "host/setup.h"
+#include "io/log_stderr.h"
 #include "net/tls.h"
 #include "node/internal.h"
 
@@ -88,7 +89,8 @@ static void node_make_admin_dir(const char *admin)
     char dir[512];
     struct problem ignored;
     char fallback[512];
-    if (cli_admin_default(fallback, sizeof(fallback), &ignored) < 0 || strcmp(fallback, admin) != 0)
+    if (target_admin_default(fallback, sizeof(fallback), &ignored) < 0 ||
+        strcmp(fallback, admin) != 0)
         return;
     str_copy(dir, sizeof(dir), admin);
     *strrchr(dir, '/') = '\0';
@@ -166,7 +168,7 @@ static int node_identify(struct node *n, struct problem *p)
     return node_encrypt_open(n, p) < 0 ? -1 : node_certificate_open(n, p);
 }
 
-static int node_prepare(struct node *n, const struct cli *c, struct problem *p)
+static int node_prepare(struct node *n, const struct node_options *c, struct problem *p)
 {
     if (node_conf_read(c, &n->conf, p) < 0 ||
         nodedir_read_identity(n->conf.dir, &n->identity, p) < 0 ||
@@ -408,21 +410,21 @@ static int node_run(struct node *n, const sigset_t *set, struct problem *p)
     return 0;
 }
 
-int node_main(struct cli *c, struct problem *p)
+int node_main(const struct node_options *c, struct problem *p)
 {
     static struct node node;
     struct node *n = &node;
     char pid[NODEDIR_PATH_MAX];
     sigset_t set;
 
-    const char *file = cli_value(c, "--check");
+    const char *file = c->check;
     if (file != NULL &&
         (node_conf_check(file, &n->conf, p) < 0 || node_encrypt_check(&n->conf, p) < 0))
         return -1;
     if (file != NULL)
         return printf("%s is right.\n", file) < 0 ? -1 : 0;
     signal(SIGPIPE, SIG_IGN);
-    if (cli_check_coding(p) < 0 || node_prepare(n, c, p) < 0)
+    if (coding_check(p) < 0 || node_prepare(n, c, p) < 0)
         return -1;
     node_share_descriptors(n);
     node_signals(&set);

@@ -3,11 +3,20 @@
 #ifndef NODE_NODE_H
 #define NODE_NODE_H
 
-#include "cli/cli.h"
+#include "host/target.h"
+
+/* The options of `skerry node`. NULL: not given. */
+struct node_options {
+    struct target target;
+    const char *listen, *nbd, *nfs, *s3, *http;
+    const char *log, *io;
+    const char *config; /* the node file */
+    const char *check;  /* a node file to check, in place of running */
+};
 
 /* Runs until a signal ends it. 0: an orderly stop. -1: it could not start, and the problem says
  * why. */
-int node_main(struct cli *c, struct problem *p);
+int node_main(const struct node_options *c, struct problem *p);
 
 void node_metrics_reference(void); /* Markdown: docs/reference/metrics.md */
 

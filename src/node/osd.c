@@ -10,7 +10,7 @@
 #include "base/log.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "cli/setup.h"
+#include "host/setup.h"
 
 enum {
     OSD_GOES_MS = 1000,    /* a device that is pulled out is gone so soon after an error */

@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-#include "cli/setup.h"
+#include "host/setup.h"
 
 static void *worker_main(void *arg)
 {

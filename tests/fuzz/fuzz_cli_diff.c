@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/check.h"
-#include "cli/diff.h"
+#include "transfer/diff.h"
 #include "tests/unit/cli/diff_input.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

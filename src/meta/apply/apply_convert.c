@@ -1,6 +1,6 @@
 /*
  * A pool is converted between copies and a code: its images move to a second pool, one by one, and
- * that takes its name in the end. A tool moves the data (cli/pool_convert.c). All that it has
+ * that takes its name in the end. A tool moves the data (transfer/pool_convert.c). All that it has
  * achieved is noted here, so it may die at any time, or run twice.
  *
  * Each image gets a *copy* that nobody else can open. That is filled *moment* by moment: each

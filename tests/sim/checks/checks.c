@@ -9,7 +9,7 @@
 
 #include "base/pool.h"
 #include "client/internal.h"
-#include "osd/shards.h"
+#include "osd/ec/shards.h"
 #include "tests/sim/faults/atlas.h"
 #include "tests/sim/checks/stripes.h"
 

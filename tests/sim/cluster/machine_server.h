@@ -1,5 +1,5 @@
 /*
- * The process of `skerry vhost`, as cli/mapping_run.c wires it: the real gateway and a client of its own.
+ * The process of `skerry vhost`, as attach/mapping_run.c wires it: the real gateway and a client of its own.
  * It is killed, stopped in order, held and cut off, and comes back.
  */
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/pool.h"
-#include "cli/image_io.h"
+#include "transfer/image_io.h"
 #include "tests/sim/run.h"
 #include "tests/sim/cluster/tools_api.h"
 
@@ -84,13 +84,13 @@ void tool_loop_run(struct loop *l) INSTEAD_OF(loop_run);
 void tool_loop_stop(struct loop *l) INSTEAD_OF(loop_stop);
 void tool_interrupt_catch(void) INSTEAD_OF(interrupt_catch);
 bool tool_interrupt_has_come(void) INSTEAD_OF(interrupt_has_come);
-int tool_cluster_dir(const struct cli *c, char *dst, struct problem *p) INSTEAD_OF(cluster_dir);
+int tool_cluster_dir(const struct target *c, char *dst, struct problem *p) INSTEAD_OF(cluster_dir);
 int tool_cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, struct problem *p)
     INSTEAD_OF(cluster_open);
-int tool_api(const struct cli *c, const char *method, const char *path, json_t *body,
-             json_t **reply, struct problem *p) INSTEAD_OF(cli_api);
-int tool_clients_of(const struct cli *c, const char *image, json_t **out, struct problem *p)
-    INSTEAD_OF(cli_clients_of);
+int tool_api(const struct target *c, const char *method, const char *path, json_t *body,
+             json_t **reply, struct problem *p) INSTEAD_OF(api_request);
+int tool_clients_of(const struct target *c, const char *image, json_t **out, struct problem *p)
+    INSTEAD_OF(api_clients_of);
 bool tool_print_json(const struct cli *c, const json_t *object) INSTEAD_OF(cli_print_json);
 
 bool tool_note_is_due(struct image_io *io) INSTEAD_OF(image_io_note_is_due);
@@ -144,7 +144,7 @@ bool tool_interrupt_has_come(void)
     return running->is_killed;
 }
 
-int tool_cluster_dir(const struct cli *c, char *dst, struct problem *p)
+int tool_cluster_dir(const struct target *c, char *dst, struct problem *p)
 {
     (void)c, (void)p;
     dst[0] = '\0';
@@ -186,7 +186,7 @@ static int take_snapshot(struct tool *t, const json_t *body, struct problem *p)
     return problem_set(p, PROBLEM_FAILED, "no_snapshot", "no snapshot: %s", t->snapshot.message);
 }
 
-int tool_api(const struct cli *c, const char *method, const char *path, json_t *body,
+int tool_api(const struct target *c, const char *method, const char *path, json_t *body,
              json_t **reply, struct problem *p)
 {
     const struct map *map = client_map(running->io->way.net.client);
@@ -208,7 +208,7 @@ int tool_api(const struct cli *c, const char *method, const char *path, json_t *
     return 0;
 }
 
-int tool_clients_of(const struct cli *c, const char *image, json_t **out, struct problem *p)
+int tool_clients_of(const struct target *c, const char *image, json_t **out, struct problem *p)
 {
     (void)c, (void)image, (void)p;
     *out = json_array();

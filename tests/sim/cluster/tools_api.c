@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/check.h"
+#include "host/api.h"
 
 static json_t *list_snapshots(const struct map *m)
 {
@@ -22,7 +23,7 @@ int tools_api_images(struct image_io *io, uint32_t pool, const char *method, con
 {
     struct meta_command command = {
         .kind = META_IMAGE_CREATE,
-        .name = cli_text_of(body, "name"),
+        .name = api_text_of(body, "name"),
         .size = (uint64_t)json_integer_value(json_object_get(body, "size_bytes")),
         .pool = pool};
     char name[META_NAME_MAX];

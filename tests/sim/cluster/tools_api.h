@@ -3,7 +3,7 @@
 #ifndef TESTS_SIM_TOOLS_API_H
 #define TESTS_SIM_TOOLS_API_H
 
-#include "cli/image_io.h"
+#include "transfer/image_io.h"
 
 /* "images…" or "snapshots…", but for taking one. New images are in `pool`. */
 int tools_api_images(struct image_io *io, uint32_t pool, const char *method, const char *path,

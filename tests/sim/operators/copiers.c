@@ -7,7 +7,7 @@
 #include "base/mark.h"
 #include "base/pool.h"
 #include "base/text.h"
-#include "cli/image_io.h"
+#include "transfer/image_io.h"
 #include "meta/copy.h"
 #include "tests/sim/run.h"
 #include "tests/sim/cluster/tools.h"
@@ -89,7 +89,7 @@ static uint32_t moments_made(const struct map *m)
     return count;
 }
 
-static int fill(struct copiers *v, const struct cli *c, struct problem *p)
+static int fill(struct copiers *v, const struct transfer *c, struct problem *p)
 {
     const struct map *m = client_map(v->io.way.net.client);
     const struct map_image *i = map_image_by_name(m, ORIGINAL);
@@ -163,7 +163,7 @@ static int await_runs(struct copiers *v, struct problem *p)
 }
 
 /* A user who writes shuts late runs out. So half of them wait first for whatever those may do. */
-static int audit(struct copiers *v, const struct cli *c, struct problem *p)
+static int audit(struct copiers *v, const struct transfer *c, struct problem *p)
 {
     char name[META_NAME_MAX];
 
@@ -184,7 +184,7 @@ static int audit(struct copiers *v, const struct cli *c, struct problem *p)
     return await_runs(v, p) < 0 ? -1 : expect(v, COPY, USED, p);
 }
 
-static int drop(struct copiers *v, const struct cli *c, struct problem *p)
+static int drop(struct copiers *v, const struct transfer *c, struct problem *p)
 {
     struct image_new image = {0};
 
@@ -196,16 +196,17 @@ static int drop(struct copiers *v, const struct cli *c, struct problem *p)
     return 0;
 }
 
-static int as_user(int (*work)(struct copiers *v, const struct cli *c, struct problem *p),
+static int as_user(int (*work)(struct copiers *v, const struct transfer *c, struct problem *p),
                    const struct cli *c, struct problem *p)
 {
+    const struct transfer t = {.target = c->target, .is_quiet = c->json};
     struct copiers *v = copiers;
 
     image_ring_open(&v->ring, &v->io, NULL);
     v->ring.retire = on_read;
     v->ring.arg = v;
     const int result =
-        image_io_open(&v->io, c, "", p) < 0 || image_io_look(&v->io, p) < 0 ? -1 : work(v, c, p);
+        image_io_open(&v->io, &t, "", p) < 0 || image_io_look(&v->io, p) < 0 ? -1 : work(v, &t, p);
     image_io_close(&v->io);
     image_ring_close(&v->ring);
     return result;
@@ -244,10 +245,11 @@ static void start_order(struct copiers *v)
 
     v->with_snapshots = prng_chance(&v->prng, 3, 4);
     v->is_doomed = false;
-    words.given_count = v->with_snapshots;
-    words.given[0].name = "--snapshots";
-    words.given[0].value = "";
-    tool_start(v->user, image_copy_in_background, &words);
+    words.given_count = 1 + v->with_snapshots;
+    words.given[0].name = "--background";
+    words.given[1].name = "--snapshots";
+    words.given[0].value = words.given[1].value = "";
+    tool_start(v->user, cli_image_copy, &words);
 }
 
 static void step_user(struct copiers *v, const struct map *m)

@@ -1,4 +1,4 @@
-/* Bytes in memory, for readers of differences (cli/diff.h). */
+/* Bytes in memory, for readers of differences (transfer/diff.h). */
 
 #ifndef TESTS_DIFF_INPUT_H
 #define TESTS_DIFF_INPUT_H

@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/bench.h"
+#include "cli/bench/bench.h"
 
 enum { BLOCKS = 4, SIZE = 2 * BENCH_BLOCK };
 

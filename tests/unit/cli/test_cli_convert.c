@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "cli/pool_convert.h"
+#include "transfer/pool_convert.h"
 
 static struct map_node nodes[3];
 static struct map_osd osds[4];

@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "base/check.h"
-#include "cli/diff.h"
+#include "transfer/diff.h"
 #include "tests/unit/cli/diff_input.h"
 
 static const uint8_t example[] = "rbd diff v1\n"

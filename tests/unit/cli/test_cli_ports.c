@@ -9,7 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/setup.h"
+#include "host/setup.h"
 #include "io/errand.h"
 
 static struct loop_addr choose(void)

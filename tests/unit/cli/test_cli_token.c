@@ -13,7 +13,7 @@
 #include <unistd.h>
 
 #include "base/prng.h"
-#include "cli/token.h"
+#include "host/token.h"
 
 static void example(struct identity *id)
 {

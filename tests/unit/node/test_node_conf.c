@@ -49,10 +49,9 @@ static void place_close(const struct place *p)
 
 static int read_conf(const struct place *p, struct node_conf *conf, struct problem *problem)
 {
-    struct cli c = {.dir = p->dir, .admin = "/tmp/none", .given_count = 1};
+    const struct node_options c = {.target = {.dir = p->dir, .admin = "/tmp/none"},
+                                   .config = p->file};
 
-    c.given[0].name = "--config";
-    c.given[0].value = p->file;
     return node_conf_read(&c, conf, problem);
 }
 

@@ -1,0 +1,289 @@
+#include "attach/device.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <linux/nbd-netlink.h>
+#include <linux/nbd.h>
+#include <netlink/genl/ctrl.h>
+#include <netlink/genl/genl.h>
+#include <netlink/netlink.h>
+#include <poll.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/utsname.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "base/log.h"
+
+enum {
+    SECTOR = 512, /* as disks of virtual machines have it, so that partition tables stay right */
+    /* After this time the kernel looks whether the connection that it has sent a request by is
+     * still the one it has, and sends it again if not. */
+    AGAIN_MS = 5000,
+};
+
+#define BACKEND_FORM "skerry %s"
+
+extern char **environ;
+
+/* ---- Netlink ---- */
+
+struct answer {
+    bool is_done;
+    int result;
+    uint32_t index;
+};
+
+static int on_message(struct nl_msg *msg, void *arg)
+{
+    struct nlattr *attrs[NBD_ATTR_MAX + 1];
+
+    if (genlmsg_parse(nlmsg_hdr(msg), 0, attrs, NBD_ATTR_MAX, NULL) == 0 &&
+        attrs[NBD_ATTR_INDEX] != NULL)
+        ((struct answer *)arg)->index = nla_get_u32(attrs[NBD_ATTR_INDEX]);
+    return NL_OK;
+}
+
+static int on_ack(struct nl_msg *msg, void *arg)
+{
+    (void)msg;
+    ((struct answer *)arg)->is_done = true;
+    return NL_STOP;
+}
+
+static int on_error(struct sockaddr_nl *from, struct nlmsgerr *error, void *arg)
+{
+    (void)from;
+    *(struct answer *)arg = (struct answer){.is_done = true, .result = error->error};
+    return NL_STOP;
+}
+
+/* Sends the message, frees it, and waits for what the kernel says. */
+static int ask(struct device *d, struct nl_msg *msg, uint32_t *index)
+{
+    struct answer a = {.index = DEVICE_NONE};
+    struct nl_cb *cb = nl_cb_alloc(NL_CB_DEFAULT);
+    int result = cb == NULL ? -ENOMEM : nl_send_auto(d->netlink, msg) < 0 ? -EIO : 0;
+
+    nlmsg_free(msg);
+    if (cb != NULL) {
+        nl_cb_set(cb, NL_CB_VALID, NL_CB_CUSTOM, on_message, &a);
+        nl_cb_set(cb, NL_CB_ACK, NL_CB_CUSTOM, on_ack, &a);
+        nl_cb_err(cb, NL_CB_CUSTOM, on_error, &a);
+    }
+    while (result == 0 && !a.is_done)
+        result = nl_recvmsgs(d->netlink, cb) < 0 && !a.is_done ? -EIO : 0;
+    nl_cb_put(cb);
+    if (index != NULL && a.index != DEVICE_NONE)
+        *index = a.index;
+    return result != 0 ? result : a.result;
+}
+
+static struct nl_msg *message(const struct device *d, uint8_t command)
+{
+    struct nl_msg *msg = nlmsg_alloc();
+
+    if (msg != NULL && genlmsg_put(msg, NL_AUTO_PORT, NL_AUTO_SEQ, d->family, 0, 0, command,
+                                   NBD_GENL_VERSION) != NULL)
+        return msg;
+    nlmsg_free(msg);
+    return NULL;
+}
+
+/* A message with all of this has room to spare, so that nothing of it can fail. */
+static void put_name(struct nl_msg *msg, const struct device *d)
+{
+    char name[sizeof(d->image) + 8];
+
+    snprintf(name, sizeof(name), BACKEND_FORM, d->image);
+    nla_put_string(msg, NBD_ATTR_BACKEND_IDENTIFIER, name);
+    if (d->index != DEVICE_NONE)
+        nla_put_u32(msg, NBD_ATTR_INDEX, d->index);
+}
+
+static void put_socket(struct nl_msg *msg, int fd)
+{
+    struct nlattr *sockets = nla_nest_start(msg, NBD_ATTR_SOCKETS);
+    struct nlattr *item = nla_nest_start(msg, NBD_SOCK_ITEM);
+
+    nla_put_u32(msg, NBD_SOCK_FD, (uint32_t)fd);
+    nla_nest_end(msg, item);
+    nla_nest_end(msg, sockets);
+}
+
+/* ---- Opening ---- */
+
+static void load_module(void)
+{
+    static const char *const words[] = {"modprobe", "nbd", NULL};
+    pid_t pid;
+
+    if (posix_spawnp(&pid, words[0], NULL, NULL, (char *const *)(uintptr_t)words, environ) == 0)
+        waitpid(pid, NULL, 0);
+}
+
+static int not_there(struct problem *p)
+{
+    problem_set(p, PROBLEM_FAILED, "no_nbd", "this kernel has no NBD client");
+    problem_why(p, "it has no module nbd, or does not let this process load it");
+    problem_action(p, "boot a kernel with CONFIG_BLK_DEV_NBD, as Debian's are, and run modprobe "
+                      "nbd; for QEMU, --socket PATH needs no device");
+    return -1;
+}
+
+int device_open(struct device *d, struct problem *p)
+{
+    d->netlink = nl_socket_alloc();
+    d->news = nl_socket_alloc();
+    if (geteuid() != 0) {
+        problem_set(p, PROBLEM_NOT_PERMITTED, "not_root", "only root can make an image a device");
+        problem_action(p, "run it with sudo; for QEMU, --socket PATH needs no device, and no root");
+        return -1;
+    }
+    if (d->netlink == NULL || d->news == NULL || genl_connect(d->netlink) != 0 ||
+        genl_connect(d->news) != 0)
+        return problem_set(p, PROBLEM_FAILED, "no_netlink",
+                           "this system does not allow netlink sockets");
+    d->family = genl_ctrl_resolve(d->netlink, NBD_GENL_FAMILY_NAME);
+    if (d->family < 0) {
+        load_module();
+        d->family = genl_ctrl_resolve(d->netlink, NBD_GENL_FAMILY_NAME);
+    }
+    int group = genl_ctrl_resolve_grp(d->netlink, NBD_GENL_FAMILY_NAME, NBD_GENL_MCAST_GROUP_NAME);
+    if (d->family < 0 || group < 0)
+        return not_there(p);
+    nl_socket_disable_seq_check(d->news);
+    nl_socket_set_nonblocking(d->news);
+    nl_socket_add_membership(d->news, group);
+    return 0;
+}
+
+void device_close(struct device *d)
+{
+    nl_socket_free(d->netlink);
+    nl_socket_free(d->news);
+    d->netlink = d->news = NULL;
+}
+
+/* ---- The device ---- */
+
+static bool kernel_tells_backends(void)
+{
+    struct utsname system;
+
+    return uname(&system) == 0 && strverscmp(system.release, "5.14") >= 0;
+}
+
+/* A device that was attached by ioctl, as qemu-nbd does it, has no such file on any kernel. */
+static bool has_backend(uint32_t index, const char *image)
+{
+    char path[64], ours[DEVICE_IMAGE_MAX + 16], told[sizeof(ours)];
+    const int len = snprintf(ours, sizeof(ours), BACKEND_FORM "\n", image);
+
+    snprintf(path, sizeof(path), "/sys/block/nbd%u/backend", index);
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return errno != ENOENT || !kernel_tells_backends();
+    const bool is_ours =
+        read(fd, told, sizeof(told)) == len && memcmp(told, ours, (size_t)len) == 0;
+    close(fd);
+    return is_ours;
+}
+
+bool device_is_there(uint32_t index, const char *image)
+{
+    char path[64];
+
+    snprintf(path, sizeof(path), "/sys/block/nbd%u/pid", index);
+    return index != DEVICE_NONE && access(path, F_OK) == 0 && has_backend(index, image);
+}
+
+static void set_again(const struct device *d)
+{
+    char path[64], text[16];
+    int len = snprintf(text, sizeof(text), "%d\n", AGAIN_MS);
+
+    snprintf(path, sizeof(path), "/sys/block/nbd%u/queue/io_timeout", d->index);
+    int fd = open(path, O_WRONLY | O_CLOEXEC);
+    if (fd < 0 || write(fd, text, (size_t)len) != len)
+        log_warn("map", "after a restart of this process, requests wait for up to 30 s: %s: %s",
+                 path, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+}
+
+int device_attach(struct device *d)
+{
+    uint16_t flags = 0;
+    uint64_t size = 0;
+    int fd;
+
+    int result = device_hello(d, &fd, &size, &flags);
+    if (result != 0)
+        return result;
+    bool is_new = !device_is_there(d->index, d->image);
+    if (is_new)
+        d->index = DEVICE_NONE;
+    struct nl_msg *msg = message(d, is_new ? NBD_CMD_CONNECT : NBD_CMD_RECONFIGURE);
+    if (msg != NULL) {
+        put_name(msg, d);
+        nla_put_u64(msg, NBD_ATTR_SIZE_BYTES, size);
+        nla_put_u64(msg, NBD_ATTR_BLOCK_SIZE_BYTES, SECTOR);
+        nla_put_u64(msg, NBD_ATTR_SERVER_FLAGS,
+                    flags | (d->is_read_only ? (uint64_t)NBD_FLAG_READ_ONLY : 0));
+        /* Never end a connection because the cluster takes long. */
+        nla_put_u64(msg, NBD_ATTR_TIMEOUT, 0);
+        nla_put_u64(msg, NBD_ATTR_DEAD_CONN_TIMEOUT, DEVICE_WAIT_S);
+        put_socket(msg, fd);
+        result = ask(d, msg, &d->index);
+    } else {
+        result = -ENOMEM;
+    }
+    close(fd); /* the kernel has its own */
+    if (result == 0) {
+        d->size = size;
+        set_again(d);
+    }
+    return result;
+}
+
+int device_resize(struct device *d, uint64_t size)
+{
+    struct nl_msg *msg = message(d, NBD_CMD_RECONFIGURE);
+
+    if (msg == NULL)
+        return -ENOMEM;
+    put_name(msg, d);
+    nla_put_u64(msg, NBD_ATTR_SIZE_BYTES, size);
+    int result = ask(d, msg, NULL);
+    if (result == 0)
+        d->size = size;
+    return result;
+}
+
+int device_detach(struct device *d)
+{
+    struct nl_msg *msg = message(d, NBD_CMD_DISCONNECT);
+
+    if (msg == NULL)
+        return -ENOMEM;
+    nla_put_u32(msg, NBD_ATTR_INDEX, d->index);
+    return ask(d, msg, NULL);
+}
+
+bool device_wait(struct device *d, int stop_fd, int ms)
+{
+    struct pollfd fds[2] = {{.fd = nl_socket_get_fd(d->news), .events = POLLIN},
+                            {.fd = stop_fd, .events = POLLIN}};
+    struct answer a = {.index = DEVICE_NONE};
+
+    if (poll(fds, 2, ms) <= 0)
+        return false;
+    if (fds[1].revents != 0)
+        return true;
+    nl_socket_modify_cb(d->news, NL_CB_VALID, NL_CB_CUSTOM, on_message, &a);
+    nl_recvmsgs_default(d->news);
+    return a.index == d->index;
+}

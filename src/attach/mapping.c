@@ -1,0 +1,301 @@
+#include "attach/mapping.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/text.h"
+#include "host/service.h"
+
+#define OPTIONS_FOLDER "/var/lib/skerry/maps"
+
+enum {
+    START_S = 60, /* a cluster that is down is waited for, but not by the command */
+    STOP_S = 20,
+    LOOK_NS = 100 * 1000 * 1000,
+};
+
+static void pause_a_little(void)
+{
+    nanosleep(&(struct timespec){.tv_nsec = LOOK_NS}, NULL);
+}
+
+/* ---- The options of a service: there is no place for them in its name ---- */
+
+static void options_path(const char *image, char dst[NODEDIR_PATH_MAX])
+{
+    char word[MAPPING_WORD_MAX];
+
+    mapping_word(image, word);
+    snprintf(dst, NODEDIR_PATH_MAX, "%s/%s.json", OPTIONS_FOLDER, word);
+}
+
+static int options_write(const struct mapping_wish *wish, struct problem *p)
+{
+    char path[NODEDIR_PATH_MAX];
+    json_t *o = json_pack("{s:s*, s:b, s:b}", "socket", wish->socket, "vhost", wish->is_vhost,
+                          "read_only", wish->is_read_only);
+    char *text = json_dumps(o, 0);
+
+    options_path(wish->image, path);
+    const int error = mkdir(OPTIONS_FOLDER, 0700) == 0 ? nodedir_sync_name(OPTIONS_FOLDER) : 0;
+    const int result = error == 0
+                           ? nodedir_write_file(OPTIONS_FOLDER, strrchr(path, '/') + 1, text, p)
+                           : problem_set(p, PROBLEM_FAILED, "directory_failed",
+                                         "cannot make %s: %s", OPTIONS_FOLDER, strerror(-error));
+    free(text);
+    json_decref(o);
+    return result;
+}
+
+/* There is no default: it would be a device that can be written to, whatever was asked for. */
+int mapping_options_read(struct mapping_wish *wish, char socket[NODEDIR_PATH_MAX],
+                         struct problem *p)
+{
+    char path[NODEDIR_PATH_MAX];
+    const char *saved = NULL;
+    int is_vhost = 0, is_read_only = 0;
+    json_error_t error;
+
+    options_path(wish->image, path);
+    json_t *o = json_load_file(path, 0, &error);
+    const bool is_good =
+        o != NULL && json_unpack_ex(o, &error, 0, "{s?s, s:b, s:b}", "socket", &saved, "vhost",
+                                    &is_vhost, "read_only", &is_read_only) == 0;
+    if (saved != NULL) {
+        str_copy(socket, NODEDIR_PATH_MAX, saved);
+        wish->socket = socket;
+    }
+    wish->is_vhost |= is_vhost != 0;
+    wish->is_read_only |= is_read_only != 0;
+    json_decref(o);
+    if (is_good)
+        return 0;
+    problem_set(p, PROBLEM_NOT_FOUND, "no_options", "no options are saved for %.200s", wish->image);
+    problem_why(p, "%s", error.text);
+    problem_action(p, "run skerry map %.200s, which saves them and starts the service",
+                   wish->image);
+    return -1;
+}
+
+/* ---- systemd ---- */
+
+static void unit_of(const char *image, char dst[MAPPING_WORD_MAX + 32])
+{
+    char word[MAPPING_WORD_MAX];
+
+    mapping_word(image, word);
+    snprintf(dst, MAPPING_WORD_MAX + 32, "skerry-map@%s.service", word);
+}
+
+static int unit_ctl(const char *verb, const char *unit, const char *option)
+{
+    const char *const words[] = {"systemctl", "--quiet", verb, unit, option, NULL};
+
+    return service_run(words);
+}
+
+/* The services are for this machine's own node, and SKERRY_ADMIN may name another one. */
+static bool has_services(const char *folder)
+{
+    return strcmp(folder, MAPPING_OWN_FOLDER) == 0;
+}
+
+/* It neither runs nor starts again. False: it has no options, or systemd refuses. */
+static bool unit_forget(const char *image)
+{
+    char unit[MAPPING_WORD_MAX + 32], path[NODEDIR_PATH_MAX];
+
+    unit_of(image, unit);
+    options_path(image, path);
+    return access(path, F_OK) == 0 && unit_ctl("disable", unit, "--now") == 0 && unlink(path) == 0;
+}
+
+/* Only a unit that is to persist goes on trying, or one for which a device waits. */
+static int give_up(const char *folder, const char *image, const char *unit, bool has_failed,
+                   struct problem *p)
+{
+    struct mapping_record r;
+    const bool is_awaited = mapping_record_find(folder, image, &r) && r.index != DEVICE_NONE;
+    const bool is_forgotten = !is_awaited &&
+                              (has_failed || unit_ctl("is-enabled", unit, NULL) != 0) &&
+                              unit_forget(image);
+
+    if (is_forgotten || has_failed) {
+        problem_set(p, PROBLEM_FAILED, "not_mapped", "%.200s cannot be served", image);
+        problem_action(p, "see why: journalctl -u '%.200s'", unit);
+        return -1;
+    }
+    problem_set(p, PROBLEM_FAILED, "not_mapped", "%.200s is not served yet", image);
+    problem_action(p, "see why: journalctl -u '%.200s'; skerry unmap %.100s ends the attempt", unit,
+                   image);
+    return -1;
+}
+
+static int wait_until_served(const char *folder, const char *image, const char *unit,
+                             struct mapping_record *out, struct problem *p)
+{
+    bool has_failed = false;
+
+    for (int i = 0; i < START_S * 10 && !has_failed; i++) {
+        if (mapping_record_find(folder, image, out) && out->pid != 0 && out->is_ready)
+            return 0;
+        has_failed = unit_ctl("is-failed", unit, NULL) == 0;
+        pause_a_little();
+    }
+    return give_up(folder, image, unit, has_failed, p);
+}
+
+static int check_service(const char *folder, const char *unit, struct problem *p)
+{
+    if (has_services(folder) && unit_ctl("cat", unit, NULL) == 0)
+        return 0;
+    problem_set(p, PROBLEM_FAILED, "no_service",
+                has_services(folder) ? "systemd knows no skerry-map@.service here"
+                                     : "the service is for the node in /var/lib/skerry");
+    problem_action(p, "add --foreground, and keep the command running");
+    return -1;
+}
+
+static int unit_enable(const char *unit, struct problem *p)
+{
+    if (unit_ctl("enable", unit, NULL) == 0)
+        return 0;
+    return problem_set(p, PROBLEM_FAILED, "not_enabled", "systemd does not enable %.200s", unit);
+}
+
+int mapping_persist(const char *folder, const struct mapping_wish *wish, struct problem *p)
+{
+    char unit[MAPPING_WORD_MAX + 32];
+
+    unit_of(wish->image, unit);
+    if (check_service(folder, unit, p) < 0 || options_write(wish, p) < 0)
+        return -1;
+    return unit_enable(unit, p);
+}
+
+int mapping_start(const struct target *t, const struct mapping_wish *wish,
+                  struct mapping_record *out, struct problem *p)
+{
+    char folder[NODEDIR_PATH_MAX], unit[MAPPING_WORD_MAX + 32];
+    const char *image = wish->image;
+    struct device device = {0};
+
+    if (mapping_folder(t, folder, p) < 0)
+        return -1;
+    if (mapping_record_find(folder, image, out) &&
+        (out->pid != 0 || (out->index != DEVICE_NONE && wish->socket != NULL))) {
+        problem_set(p, PROBLEM_EXISTS, "mapped", "%.200s is mapped already", image);
+        problem_action(p, "see where with skerry maps");
+        return -1;
+    }
+    int result = wish->socket == NULL ? device_open(&device, p) : 0;
+    device_close(&device);
+    if (result < 0)
+        return -1;
+    unit_of(image, unit);
+    if (check_service(folder, unit, p) < 0 || options_write(wish, p) < 0)
+        return -1;
+    if (wish->is_persistent && unit_enable(unit, p) < 0)
+        return -1;
+    if (unit_ctl("is-failed", unit, NULL) == 0) /* else it counts as that until its job has begun */
+        unit_ctl("reset-failed", unit, NULL);
+    unit_ctl("start", unit, "--no-block");
+    return wait_until_served(folder, image, unit, out, p);
+}
+
+int mapping_stop(const struct target *t, const struct mapping_record *r, struct problem *p)
+{
+    char folder[NODEDIR_PATH_MAX], unit[MAPPING_WORD_MAX + 32], path[NODEDIR_PATH_MAX];
+    struct mapping_record left;
+
+    if (mapping_folder(t, folder, p) < 0)
+        return -1;
+    unit_of(r->image, unit);
+    options_path(r->image, path);
+    /* A unit that serves a socket has options. */
+    const bool is_by_hand = r->is_ready && r->index == DEVICE_NONE && access(path, F_OK) != 0;
+    if (has_services(folder) && !is_by_hand)
+        unit_ctl("disable", unit, "--now");
+    for (int i = 0; mapping_record_find(folder, r->image, &left) && left.pid != 0; i++) {
+        if (i == 0)
+            kill(left.pid, SIGTERM);
+        if (i == STOP_S * 10)
+            return problem_set(p, PROBLEM_TIMED_OUT, "not_stopped", "process %d does not end",
+                               (int)left.pid);
+        pause_a_little();
+    }
+    if (has_services(folder))
+        unlink(path);
+    mapping_record_remove(folder, r->image);
+    return 0;
+}
+
+/* ---- Unmapping ---- */
+
+/* The kernel says once that writes have failed which nobody waited for. */
+static int write_out(int fd, const char *path, struct problem *p)
+{
+    if (fsync(fd) == 0)
+        return 0;
+    problem_set(p, PROBLEM_FAILED, "not_written",
+                "not all that was written to %s has come to the image: %s", path, strerror(errno));
+    problem_action(p, "see skerry status, and write it again; or unmap it again, without that");
+    return -1;
+}
+
+/* Nobody has it mounted or open for himself; and nobody does so meanwhile. */
+int mapping_detach(const struct mapping_record *r, struct problem *p)
+{
+    struct device d = {.index = r->index};
+    char path[32];
+
+    if (!device_is_there(r->index, r->image))
+        return 0;
+    snprintf(path, sizeof(path), "/dev/nbd%u", r->index);
+    int fd = open(path, O_RDONLY | O_EXCL | O_CLOEXEC);
+    if (fd < 0) {
+        problem_set(p, errno == EBUSY ? PROBLEM_SAFETY : PROBLEM_FAILED, "in_use",
+                    "%s cannot be detached: %s", path, strerror(errno));
+        problem_action(p, "end what uses it first, such as umount %s", path);
+        return -1;
+    }
+    int result = device_open(&d, p);
+    if (result == 0 && r->pid != 0)
+        result = write_out(fd, path, p);
+    int error = result == 0 ? device_detach(&d) : 0;
+    device_close(&d);
+    close(fd);
+    return error == 0 ? result
+                      : problem_set(p, PROBLEM_FAILED, "not_detached",
+                                    "the kernel does not detach %s: %s", path, strerror(-error));
+}
+
+int mapping_unmap(const struct target *t, const char *name, struct mapping_record *r,
+                  struct problem *p)
+{
+    char folder[NODEDIR_PATH_MAX];
+
+    if (mapping_folder(t, folder, p) < 0)
+        return -1;
+    /* A service that is refused has no record between its attempts, and one may succeed meanwhile. */
+    const bool was_trying =
+        !mapping_record_find(folder, name, r) && has_services(folder) && unit_forget(name);
+    const bool has_record = mapping_record_find(folder, name, r);
+    if (!has_record && !was_trying) {
+        problem_set(p, PROBLEM_NOT_FOUND, "not_mapped", "%.200s is not mapped here", name);
+        problem_action(p, "see what is with skerry maps");
+        return -1;
+    }
+    if (has_record && (mapping_detach(r, p) < 0 || mapping_stop(t, r, p) < 0))
+        return -1;
+    if (!has_record)
+        str_copy(r->image, sizeof(r->image), name);
+    return 0;
+}

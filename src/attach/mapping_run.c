@@ -1,0 +1,605 @@
+/*
+ * The process behind a mapped image: a server for one image, over NBD or vhost-user, with the client
+ * library inside.
+ *
+ *   FINDING -> SERVING -> STOPPING
+ *
+ * Its loop serves. A second thread talks to the kernel, which blocks: it gives it a connection, and
+ * another one whenever that is lost; it tells it when the image has grown.
+ */
+
+#include "attach/mapping.h"
+
+#include <errno.h>
+#include <pthread.h>
+#include <signal.h>
+#include <stdatomic.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/prctl.h>
+#include <unistd.h>
+
+#include "admin/json.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "gw/nbd/nbd.h"
+#include "gw/vhost/vhost.h"
+#include "host/interrupt.h"
+#include "host/service.h"
+#include "host/setup.h"
+#include "io/log_stderr.h"
+
+enum {
+    FIND_MS = 20,
+    MISSING_MS = 2000, /* an image that the first map has not may be in the next */
+    SAY_MS = 10000,    /* that no node answers */
+    TICK_MS = 250,
+    STOP_MS = 10000,
+    LEAVE_MS = 2000,
+    LOST_MS = 1000, /* the kernel tells what it has lost; this finds what it has not told */
+    AGAIN_US = 100 * 1000,
+    CONNECTIONS_MAX = 32,
+    CLIENTS_SAID = 4, /* a record is short */
+};
+
+enum mapping_state {
+    MAPPING_FINDING, /* waits for a map that has the image; for ever if no node answers */
+    MAPPING_SERVING, /* waits for a signal, or for the device to be detached */
+    MAPPING_STOPPING /* waits for the answers to what is in flight */
+};
+
+struct mapping {
+    const struct mapping_config *config;
+    struct problem *problem;
+    struct loop *loop;
+    struct cluster_way way;
+    struct nbd_images_backend backend;
+    struct nbd_backend images; /* what `backend` was before we look at names */
+    struct nbd_server *server; /* … or */
+    struct vhost_server *vhost;
+    enum mapping_state state;
+    struct task task;
+    struct loop_timer timer;
+    struct loop_msg stopped;
+    struct meta_call leave, forget; /* our client id; that of a process that was killed */
+    uint64_t map_ns;                /* since when there is a map; 0: there is none */
+    uint64_t say_ns;              /* when it is time for the next line, look at the keys, or end */
+    struct client_handle *handle; /* for its size */
+    struct mapping_record record;
+    int record_fd;
+    bool is_announced, has_failed;
+    bool is_forgetting;
+    bool has_own_client; /* the record has */
+    bool has_clients;    /* as the record says */
+
+    /* The second thread. */
+    pthread_t thread;
+    bool has_thread;
+    struct device device;
+    int stop_fd;
+    atomic_ullong size;      /* of the image; the loop says it, … */
+    atomic_uint connections; /* … and how many there are, … */
+    atomic_bool is_stopping; /* … and that it ends */
+    atomic_bool is_attached; /* the thread says it */
+    atomic_bool is_over;     /* the device is gone; or there is none, and a problem */
+    struct problem device_problem;
+};
+
+/* ---- The only export ---- */
+
+/* A device keeps its image, whichever has the name by now. */
+static int open_only(struct nbd_backend *b, const char *name, struct nbd_opened *out)
+{
+    struct mapping *m = container_of(b, struct mapping, backend.base);
+    const int error = strcmp(name, m->config->image) == 0 ? m->images.open(b, name, out) : -ENOENT;
+
+    if (error != 0 || m->record.identity == 0 ||
+        m->record.identity == client_handle_identity(out->handle))
+        return error;
+    b->close(b, out->handle);
+    return -ENOENT;
+}
+
+static bool next_only(struct nbd_backend *b, uint64_t *cursor, struct nbd_listed *out)
+{
+    const struct mapping *m = container_of(b, struct mapping, backend.base);
+
+    return (*cursor)++ == 0 && str_copy(out->name, sizeof(out->name), m->config->image);
+}
+
+/* The socket has no address: whoever comes by it is this host. */
+static enum nbd_right right_of_host(struct nbd_backend *b, uint64_t image,
+                                    const struct nbd_visitor *v)
+{
+    const struct mapping *m = container_of(b, struct mapping, backend.base);
+    const struct nbd_visitor host = {cluster_host(&m->way), v != NULL ? v->key : NULL};
+
+    return nbd_rules_right(client_map(m->way.net.client), image, &host);
+}
+
+/* ---- The kernel, on a thread of its own ---- */
+
+static bool attach_first(struct mapping *m)
+{
+    struct problem *p = &m->device_problem;
+    int error = device_attach(&m->device);
+
+    if (error == 0)
+        return true;
+    if (error == -EACCES) { /* another host has it */
+        problem_set(p, PROBLEM_NOT_PERMITTED, "refused", "%.200s cannot be mapped here",
+                    m->config->image);
+        problem_why(p, "%s", m->device.refusal);
+        return false;
+    }
+    problem_set(p, PROBLEM_FAILED, "not_attached", "the kernel takes no device for %.200s",
+                m->config->image);
+    problem_why(p, "%s", strerror(-error));
+    problem_action(p, "see what it says: dmesg | grep nbd");
+    return false;
+}
+
+static void keep_attached(struct mapping *m)
+{
+    struct device *d = &m->device;
+    bool is_lost = device_wait(d, m->stop_fd, LOST_MS);
+
+    if (atomic_load(&m->is_stopping))
+        return;
+    if (!device_is_there(d->index, d->image)) {
+        atomic_store(&m->is_over, true);
+        return;
+    }
+    if (is_lost || atomic_load(&m->connections) == 0) {
+        int error = device_attach(d);
+        log_warn("map", "the kernel has lost its connection, and %s",
+                 error == 0 ? "has a new one" : strerror(-error));
+        if (error != 0)
+            usleep(AGAIN_US);
+    }
+    uint64_t size = atomic_load(&m->size);
+    if (size == d->size)
+        return;
+    int error = device_resize(d, size);
+    log_info("map", "size=%llu: %s", (unsigned long long)size,
+             error == 0 ? "the kernel knows it" : strerror(-error));
+    if (error != 0)
+        usleep(AGAIN_US);
+}
+
+static void *device_main(void *arg)
+{
+    struct mapping *m = arg;
+
+    if (attach_first(m))
+        atomic_store(&m->is_attached, true);
+    else
+        atomic_store(&m->is_over, true);
+    while (!atomic_load(&m->is_over) && !atomic_load(&m->is_stopping))
+        keep_attached(m);
+    return NULL;
+}
+
+static int start_thread(struct mapping *m)
+{
+    /* Memory that this process asks for must not wait for writes to its own device. */
+    if (prctl(PR_SET_IO_FLUSHER, 1, 0, 0, 0) < 0)
+        log_warn("map", "without CAP_SYS_RESOURCE, the device may hang if memory runs out");
+    m->stop_fd = eventfd(0, EFD_CLOEXEC);
+    int error = m->stop_fd < 0 ? errno : pthread_create(&m->thread, NULL, device_main, m);
+    m->has_thread = error == 0;
+    return error == 0 ? 0
+                      : problem_set(m->problem, PROBLEM_FAILED, "no_thread",
+                                    "cannot start a thread: %s", strerror(error));
+}
+
+static void stop_thread(struct mapping *m)
+{
+    const uint64_t one = 1;
+
+    atomic_store(&m->is_stopping, true);
+    if (m->has_thread && write(m->stop_fd, &one, sizeof(one)) == sizeof(one))
+        pthread_join(m->thread, NULL);
+    m->has_thread = false;
+}
+
+/* ---- States ---- */
+
+static void tick(struct mapping *m, uint64_t ms)
+{
+    loop_timer_start(m->loop, &m->timer, loop_now(m->loop) + ms * NS_PER_MS);
+}
+
+static void fail(struct mapping *m)
+{
+    m->has_failed = true;
+    loop_stop(m->loop);
+}
+
+static int say_not_served(struct mapping *m, int error)
+{
+    problem_set(m->problem, PROBLEM_FAILED, "not_served", "cannot listen at %.150s",
+                m->record.socket);
+    problem_why(m->problem, "%s", strerror(-error));
+    return -1;
+}
+
+static enum vhost_right vhost_right_of_host(void *arg, uint64_t image)
+{
+    struct mapping *m = arg;
+    const enum nbd_right right = right_of_host(&m->backend.base, image, NULL);
+
+    return right == NBD_RIGHT_WRITE  ? VHOST_MAY_WRITE
+           : right == NBD_RIGHT_READ ? VHOST_MAY_READ
+                                     : VHOST_MAY_NOTHING;
+}
+
+static int serve_vhost(struct mapping *m)
+{
+    const struct vhost_server_config server = {.loop = m->loop,
+                                               .client = m->way.net.client,
+                                               .image = m->record.image,
+                                               .unix_path = m->record.socket,
+                                               .host = "",
+                                               .right = vhost_right_of_host,
+                                               .arg = m,
+                                               .is_read_only = m->config->is_read_only};
+    int error = vhost_server_create(&server, &m->vhost);
+
+    return error == 0 ? 0 : say_not_served(m, error);
+}
+
+static int serve_nbd(struct mapping *m)
+{
+    const struct nbd_server_config server = {.loop = m->loop,
+                                             .backend = &m->backend.base,
+                                             .no_port = true,
+                                             .unix_path = m->record.socket,
+                                             .connections_max = CONNECTIONS_MAX};
+    struct loop_addr none;
+    int error = nbd_server_create(&server, &m->server, &none);
+
+    if (error != 0)
+        return say_not_served(m, error);
+    return m->config->socket != NULL ? 0 : start_thread(m);
+}
+
+/* Now, and not when somebody connects: the command can say it. */
+static void refuse(struct mapping *m)
+{
+    char host[META_NAME_MAX];
+
+    cluster_host_name(&m->way, host);
+    problem_set(m->problem, PROBLEM_NOT_PERMITTED, "not_allowed", "this host may not open %.200s",
+                m->config->image);
+    problem_why(m->problem, "the image has rules, and they let others in");
+    problem_action(m->problem, "skerry image allow %.100s %s", m->config->image,
+                   host[0] != '\0' ? host : "127.0.0.1");
+    fail(m);
+}
+
+static void say_missing(struct mapping *m)
+{
+    if (m->record.identity != 0) {
+        problem_set(m->problem, PROBLEM_NOT_FOUND, "no_image",
+                    "the image of /dev/nbd%u is no longer called %.200s", m->record.index,
+                    m->config->image);
+        problem_action(m->problem, "give it that name again, or run skerry unmap %.200s",
+                       m->config->image);
+    } else {
+        problem_set(m->problem, PROBLEM_NOT_FOUND, "no_image", "there is no image %.200s",
+                    m->config->image);
+        problem_action(m->problem, "choose one that skerry image list shows, or create one: skerry "
+                                   "image create NAME SIZE");
+    }
+    fail(m);
+}
+
+static void step_finding(struct mapping *m, uint64_t now)
+{
+    struct nbd_opened opened = {0};
+    int found = open_only(&m->backend.base, m->config->image, &opened);
+
+    if (found != -EAGAIN && m->map_ns == 0)
+        m->map_ns = now;
+    if (found == 0) {
+        m->handle = opened.handle;
+        m->record.identity = m->config->socket == NULL ? client_handle_identity(opened.handle) : 0;
+        atomic_store(&m->size, opened.terms.size);
+        m->state = MAPPING_SERVING;
+        m->say_ns = now;
+        if (right_of_host(&m->backend.base, opened.image, NULL) == NBD_RIGHT_NONE)
+            refuse(m);
+        else if ((m->config->is_vhost ? serve_vhost(m) : serve_nbd(m)) < 0)
+            fail(m);
+    } else if (found == -ENOENT && now >= m->map_ns + MISSING_MS * NS_PER_MS) {
+        say_missing(m);
+    } else if (now >= m->say_ns) {
+        log_warn("map", "waits for a node of the cluster to answer");
+        m->say_ns = now + SAY_MS * NS_PER_MS;
+    }
+    tick(m, FIND_MS);
+}
+
+/* Now others can use it. */
+static void announce(struct mapping *m)
+{
+    m->is_announced = true;
+    m->record.index = m->config->socket != NULL ? DEVICE_NONE : m->device.index;
+    m->record.is_ready = true;
+    if (mapping_record_write(m->record_fd, &m->record, m->problem) < 0) {
+        fail(m);
+        return;
+    }
+    if (m->config->is_json) {
+        json_t *o = mapping_record_json(&m->record);
+        json_dumpf(o, stdout, 0);
+        printf("\n");
+        json_decref(o);
+    } else if (m->config->socket != NULL) {
+        printf("%s is served at %s.\n", m->record.image, m->record.socket);
+    } else {
+        printf("%s is /dev/nbd%u.\n", m->record.image, m->record.index);
+    }
+    fflush(stdout);
+    service_notify("READY=1");
+}
+
+static void on_left(struct meta_call *call)
+{
+    loop_stop(container_of(call, struct mapping, leave)->loop);
+}
+
+/* Whoever looks who writes to the image needs to know that it is not us any more. */
+static void on_stopped(struct loop_msg *msg)
+{
+    struct mapping *m = container_of(msg, struct mapping, stopped);
+
+    m->leave = (struct meta_call){
+        .loop = m->loop,
+        .deadline_ns = loop_now(m->loop) + LEAVE_MS * NS_PER_MS,
+        .done = on_left,
+    };
+    if (!cluster_leave(&m->way, &m->leave))
+        loop_stop(m->loop);
+}
+
+static void stop_serving(struct mapping *m)
+{
+    if (m->vhost != NULL)
+        vhost_server_stop(m->vhost, m->loop, &m->stopped);
+    else
+        nbd_server_stop(m->server, m->loop, &m->stopped);
+}
+
+/* Who uses the image, for the node of this machine: it tells `skerry client list`. */
+static void say_clients(struct mapping *m)
+{
+    struct nbd_client clients[CONNECTIONS_MAX];
+    const uint64_t now_s = loop_wall_ms(m->loop) / 1000;
+    const char *from = m->vhost != NULL ? "vhost" : m->config->socket != NULL ? "map" : "device";
+    uint32_t count =
+        m->server != NULL ? nbd_server_clients(m->server, clients, CONNECTIONS_MAX) : 0;
+    struct vhost_status st = {0};
+    struct problem ignored;
+
+    if (m->vhost != NULL)
+        vhost_server_status(m->vhost, &st);
+    if (st.is_connected) {
+        clients[count] =
+            (struct nbd_client){.age_ns = st.age_ns,
+                                .has_pen = st.has_pen,
+                                .counts = {st.reads, st.writes, st.read_bytes, st.written_bytes}};
+        str_copy(clients[count].image, sizeof(clients[count].image), m->record.image);
+        count++;
+    }
+    if (count == 0 && !m->has_clients)
+        return;
+    m->has_clients = count > 0;
+    m->record.clients = json_array();
+    for (uint32_t i = 0; i < count && i < CLIENTS_SAID; i++)
+        json_array_append_new(m->record.clients, admin_json_client(&clients[i], from, now_s));
+    mapping_record_write(m->record_fd, &m->record, &ignored);
+    json_decref(m->record.clients);
+    m->record.clients = NULL;
+}
+
+static void on_forgotten(struct meta_call *call)
+{
+    container_of(call, struct mapping, forget)->is_forgetting = false;
+}
+
+/* Nobody else knows that the process before us is dead, and what it has claimed would stay for ever. */
+static void keep_client(struct mapping *m)
+{
+    const struct map_client *before = map_client(client_map(m->way.net.client), m->record.client);
+    struct meta_access *meta = meta_remote_access(m->way.net.remote);
+    struct client_status st;
+    struct problem ignored;
+
+    client_status(m->way.net.client, &st);
+    if (st.id == 0 || st.id == m->record.client || m->is_forgetting)
+        return;
+    if (before == NULL || before->node != 0) {
+        m->record.client = st.id;
+        m->has_own_client = true;
+        mapping_record_write(m->record_fd, &m->record, &ignored);
+        return;
+    }
+    m->is_forgetting = true;
+    m->forget = (struct meta_call){.loop = m->loop,
+                                   .command = {.kind = META_CLIENT_REMOVE, .client = before->id},
+                                   .done = on_forgotten};
+    meta->submit(meta, &m->forget);
+}
+
+static void look_at_rights(struct mapping *m)
+{
+    if (m->vhost != NULL)
+        vhost_server_look_at_rights(m->vhost);
+    else
+        nbd_server_look_at_rights(m->server);
+}
+
+static void step_serving(struct mapping *m, uint64_t now)
+{
+    struct nbd_status status = {0};
+    bool is_there = m->config->socket != NULL || atomic_load(&m->is_attached);
+
+    if (m->server != NULL)
+        nbd_server_status(m->server, &status);
+    atomic_store(&m->connections, status.connections);
+    atomic_store(&m->size, client_handle_size(m->handle));
+    keep_client(m);
+    if (now >= m->say_ns) {
+        look_at_rights(m);
+        say_clients(m);
+        m->say_ns = now + NS_PER_S;
+    }
+    if (is_there && !m->is_announced)
+        announce(m);
+    if (atomic_load(&m->is_over) ||
+        interrupt_has_come()) { /* an image for one host is given back */
+        atomic_store(&m->is_stopping, true);
+        m->state = MAPPING_STOPPING;
+        m->say_ns = now + STOP_MS * NS_PER_MS;
+        stop_serving(m);
+    }
+    tick(m, m->is_announced ? TICK_MS : FIND_MS);
+}
+
+static void step(struct task *task)
+{
+    struct mapping *m = container_of(task, struct mapping, task);
+    uint64_t now = loop_now(m->loop);
+
+    switch (m->state) {
+    case MAPPING_FINDING:
+        if (interrupt_has_come())
+            loop_stop(m->loop);
+        else
+            step_finding(m, now);
+        return;
+    case MAPPING_SERVING:
+        step_serving(m, now);
+        return;
+    case MAPPING_STOPPING:
+        if (now >= m->say_ns)
+            loop_stop(m->loop); /* who waits for an answer asks again */
+        tick(m, TICK_MS);
+        return;
+    }
+}
+
+static void on_timer(struct loop_timer *timer)
+{
+    struct mapping *m = container_of(timer, struct mapping, timer);
+
+    loop_wake(m->loop, &m->task);
+}
+
+/* ---- Begin and end ---- */
+
+/* Its own name, and where the kernel finds its server. */
+static int name_record(struct mapping *m)
+{
+    const struct mapping_config *config = m->config;
+    struct mapping_record *r = &m->record;
+    char word[MAPPING_WORD_MAX], name[MAPPING_WORD_MAX + 8], path[NODEDIR_PATH_MAX];
+
+    if (mapping_record_take(config->folder, config->image, &m->record_fd, r, m->problem) < 0)
+        return -1;
+    if (config->socket != NULL && r->index != DEVICE_NONE)
+        return problem_set(m->problem, PROBLEM_EXISTS, "mapped", "%.200s is still /dev/nbd%u",
+                           config->image, r->index);
+    if (r->index == DEVICE_NONE)
+        r->identity = 0;
+    m->device.index = r->index;
+    m->device.is_read_only = config->is_read_only;
+    mapping_word(config->image, word);
+    snprintf(name, sizeof(name), "%s.sock", word);
+    if (strlen(config->folder) + 1 + strlen(name) >= sizeof(r->socket))
+        snprintf(name, sizeof(name), "_%d.sock", (int)getpid()); /* no image's name begins so */
+    r->is_read_only = config->is_read_only || strchr(config->image, '@') != NULL;
+    if (nodedir_path(config->folder, name, path, sizeof(path)) &&
+        str_copy(r->image, sizeof(r->image), config->image) &&
+        str_copy(r->socket, sizeof(r->socket), config->socket != NULL ? config->socket : path) &&
+        str_copy(m->device.image, sizeof(m->device.image), r->image) &&
+        str_copy(m->device.socket, sizeof(m->device.socket), r->socket)) {
+        r->pid = getpid();
+        r->is_ready = false;
+        return mapping_record_write(m->record_fd, r, m->problem);
+    }
+    problem_set(m->problem, PROBLEM_USAGE, "usage", "the path of a socket is too long");
+    problem_why(m->problem, "the system allows 107 bytes");
+    return -1;
+}
+
+static int mapping_open(struct mapping *m)
+{
+    if (name_record(m) < 0 ||
+        (m->config->socket == NULL && device_open(&m->device, m->problem) < 0))
+        return -1;
+    int error = loop_create(&m->loop, LOOP_AUTO, 512);
+    if (error != 0)
+        return setup_no_loop(LOOP_AUTO, error, m->problem);
+    loop_busy_poll(m->loop, LOOP_BUSY_POLL_NS);
+    if (cluster_open(&m->way, m->loop, m->config->dir, m->problem) < 0)
+        return -1;
+    client_cache_use(m->way.net.client, &keeper_of_machine);
+    nbd_images_backend_init(&m->backend, m->way.net.client);
+    m->images = m->backend.base;
+    m->backend.base.open = open_only;
+    m->backend.base.next = next_only;
+    m->backend.base.right = right_of_host;
+    m->stopped.run = on_stopped;
+    m->say_ns = loop_now(m->loop) + SAY_MS * NS_PER_MS;
+    task_init(&m->task, step);
+    loop_timer_init(&m->timer, on_timer);
+    return 0;
+}
+
+static void mapping_close(struct mapping *m)
+{
+    stop_thread(m);
+    if (m->loop != NULL)
+        loop_halt(m->loop);
+    if (m->server != NULL)
+        nbd_server_close(m->server);
+    if (m->vhost != NULL)
+        vhost_server_close(m->vhost);
+    cluster_close(&m->way);
+    if (m->loop != NULL)
+        loop_destroy(m->loop);
+    device_close(&m->device);
+}
+
+int mapping_run(const struct mapping_config *config, struct problem *p)
+{
+    static struct mapping m;
+
+    m.config = config;
+    m.problem = p;
+    m.record_fd = -1;
+    m.device.index = DEVICE_NONE;
+    signal(SIGPIPE, SIG_IGN);
+    log_set(log_stderr(), LOG_INFO, config->image);
+    int result = mapping_open(&m);
+    if (result == 0) {
+        interrupt_catch();
+        loop_wake(m.loop, &m.task);
+        loop_run(m.loop);
+        result = m.has_failed ? -1 : 0;
+    }
+    mapping_close(&m);
+    if (m.device_problem.kind != PROBLEM_NONE) {
+        *p = m.device_problem;
+        result = -1;
+    }
+    /* Else it waits for the next one, who has a device to serve or a client to remove. */
+    if (m.record_fd >= 0 && !device_is_there(m.device.index, config->image) &&
+        (m.has_own_client || m.record.client == 0))
+        mapping_record_remove(config->folder, config->image);
+    return result;
+}

@@ -1,0 +1,21 @@
+/* skerry node: hands its options to node/. */
+
+#include "cli/cli.h"
+
+#include "node/node.h"
+
+int cli_node(struct cli *c, struct problem *p)
+{
+    const struct node_options options = {.target = c->target,
+                                         .listen = cli_value(c, "--listen"),
+                                         .nbd = cli_value(c, "--nbd"),
+                                         .nfs = cli_value(c, "--nfs"),
+                                         .s3 = cli_value(c, "--s3"),
+                                         .http = cli_value(c, "--http"),
+                                         .log = cli_value(c, "--log"),
+                                         .io = cli_value(c, "--io"),
+                                         .config = cli_value(c, "--config"),
+                                         .check = cli_value(c, "--check")};
+
+    return node_main(&options, p);
+}

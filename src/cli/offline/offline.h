@@ -1,0 +1,19 @@
+/* The cluster's state as a node directory has it, while no node runs. */
+
+#ifndef CLI_OFFLINE_OFFLINE_H
+#define CLI_OFFLINE_OFFLINE_H
+
+#include "admin/problem.h"
+#include "meta/map/map.h"
+#include "raft/core.h"
+
+/* raft_core_stand_alone(); and the state passes over the numbers that lost entries may have given out.
+ * Returns 1; 0 if it only looks, or the cluster is of a level that cannot do that; or -errno. */
+int offline_recover(const char *raft_dir, uint32_t node, bool is_look,
+                    struct raft_core_status *was);
+
+/* All that the directory's log has, also what may never have been committed. It works on a copy. 0
+ * and a map, to be freed with map_free(); -1 with the problem. */
+int offline_map(const char *node_dir, const struct map **out, struct problem *p);
+
+#endif /* CLI_OFFLINE_OFFLINE_H */

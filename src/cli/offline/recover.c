@@ -1,0 +1,101 @@
+/* skerry recover: one node goes on alone when a majority of the voters is lost for good. */
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "cli/cli.h"
+#include "cli/offline/offline.h"
+#include "host/nodedir.h"
+#include "raft/core.h"
+
+static int stand_alone(const char *dir, const struct identity *id, bool is_look,
+                       struct raft_core_status *was, struct problem *p)
+{
+    char raft[NODEDIR_PATH_MAX];
+
+    nodedir_path(dir, "raft", raft, sizeof(raft));
+    int result = offline_recover(raft, id->node, is_look, was);
+    if (result >= 0)
+        return result;
+    problem_set(p, PROBLEM_FAILED, "not_recovered", "the state in %.200s cannot be recovered", dir);
+    problem_why(p, "%s", result == -EBADMSG ? "its log is damaged" : strerror(-result));
+    if (is_look || result == -EBADMSG)
+        problem_action(
+            p, "try another node that is left; skerry store export reads images from disks");
+    else
+        problem_action(p, "mend that and repeat the command. If you take another node instead, "
+                          "never start this node again: it may lead alone");
+    return -1;
+}
+
+static void say_group(const struct raft_core_status *was, const struct identity *id)
+{
+    printf("Node %s (number %u) has the cluster's changes up to term %llu, change %llu.\n",
+           id->name, id->node, (unsigned long long)was->last_term,
+           (unsigned long long)was->last_index);
+    printf("The voters are the nodes with the numbers");
+    for (uint32_t i = 0; i < was->members_count; i++) {
+        if (was->members[i].role == RAFT_CORE_VOTER)
+            printf(" %u", was->members[i].id);
+    }
+    printf(".\n");
+}
+
+static json_t *json_group(const struct raft_core_status *was, const struct identity *id,
+                          bool takes_disks)
+{
+    json_t *voters = json_array();
+
+    for (uint32_t i = 0; i < was->members_count; i++) {
+        if (was->members[i].role == RAFT_CORE_VOTER)
+            json_array_append_new(voters, json_integer(was->members[i].id));
+    }
+    return json_pack("{s:s, s:I, s:I, s:I, s:o, s:b}", "name", id->name, "node",
+                     (json_int_t)id->node, "term", (json_int_t)was->last_term, "change",
+                     (json_int_t)was->last_index, "voters", voters, "takes_disks", takes_disks);
+}
+
+int cli_recover(struct cli *c, struct problem *p)
+{
+    bool is_look = cli_value(c, "--yes") == NULL;
+    struct raft_core_status was = {0};
+    const char *dir = cli_dir(c);
+    struct identity id;
+
+    if (nodedir_read_identity(dir, &id, p) < 0 || nodedir_lock(dir, p) < 0)
+        return -1;
+    const int takes_disks = stand_alone(dir, &id, is_look, &was, p);
+    if (takes_disks < 0)
+        return -1;
+    if (!c->json)
+        say_group(&was, &id);
+    if (is_look) {
+        problem_set(p, PROBLEM_SAFETY, "needs_yes",
+                    "this would make the node the only voter, and the others strangers");
+        problem_why(
+            p,
+            "what came after term %llu, change %llu is lost: images, files and disks that were "
+            "added last. If a majority can start again, nothing of this is needed",
+            (unsigned long long)was.last_term, (unsigned long long)was.last_index);
+        problem_action(p,
+                       "run this on each node that is left, and on the one with the highest term, "
+                       "then change, once more with --yes");
+        return -1;
+    }
+    json_t *object = json_group(&was, &id, takes_disks != 0);
+    if (!cli_print_json(c, object))
+        printf("It is the only voter now. Next:\n"
+               "  never start the lost nodes again; let their hosts join anew\n"
+               "  stop all others that are left, also those that do not vote\n"
+               "  start this node\n"
+               "  %s\n"
+               "  start the others that are left\n"
+               "  for each lost one  skerry node remove NODE --lost\n",
+               takes_disks ? "if disks of lost nodes still work: let their hosts join under new "
+                             "names, and add all of them before any other disk serves"
+                           : "do not add disks of lost nodes: the cluster is not upgraded yet, and "
+                             "cannot tell what only they have");
+    json_decref(object);
+    return 0;
+}

@@ -1,0 +1,108 @@
+#include "cli/setup_service.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+#include <unistd.h>
+
+#include "base/log.h"
+#include "base/text.h"
+#include "host/service.h"
+
+enum { SERVICE_READY_S = 60, SERVICE_DISK_S = 600 };
+
+int service_check(const struct cli *c, struct problem *p)
+{
+    static const char *const words[] = {"systemctl", "cat", "skerry.service", NULL};
+
+    if (cli_value(c, "--service") == NULL && cli_value(c, "--disk") != NULL) {
+        problem_set(p, PROBLEM_USAGE, "usage", "--disk needs --service");
+        problem_why(p, "a disk is given to a node that runs");
+        problem_action(p, "add --service, or run skerry disk add PATH when the node runs");
+        return -1;
+    }
+    if (cli_value(c, "--service") == NULL)
+        return 0;
+    if (c->target.dir != NULL)
+        return problem_set(p, PROBLEM_USAGE, "usage",
+                           "--service is for the node in /var/lib/skerry: leave out --dir");
+    int result = service_run(words);
+    if (result == 0)
+        return 0;
+    problem_set(p, PROBLEM_FAILED, "no_service", "systemd knows no skerry.service here");
+    problem_why(p, "%s", result < 0 ? strerror(-result) : "the package with it is not installed");
+    problem_action(p, "leave out --service, and run skerry node by hand");
+    return -1;
+}
+
+/* Its admin socket answers, and it knows the state. */
+static int wait_until_ready(const char *admin, struct problem *p)
+{
+    const struct timespec pause = {.tv_nsec = 200L * 1000 * 1000};
+    json_t *status;
+
+    for (int i = 0; i < SERVICE_READY_S * 5; i++) {
+        if (api_call(admin, "GET", "osds", NULL, 10, &status, p) == 0) {
+            json_decref(status);
+            return 0;
+        }
+        nanosleep(&pause, NULL);
+    }
+    problem_action(p, "see what the node says: journalctl -u skerry");
+    return -1;
+}
+
+static int add_disk(struct cli *c, const char *admin, const char *disk, struct problem *p)
+{
+    char path[PATH_MAX];
+    json_t *reply;
+
+    if (realpath(disk, path) == NULL) {
+        problem_set(p, PROBLEM_NOT_FOUND, "no_disk", "%.200s: %s", disk, strerror(errno));
+        problem_action(p, "the node runs; give it a disk with skerry disk add PATH");
+        return -1;
+    }
+    json_t *body = json_pack("{s:s}", "path", disk[0] == '/' ? disk : path);
+    if (api_call(admin, "POST", "disks", body, SERVICE_DISK_S, &reply, p) < 0)
+        return -1;
+    if (!c->json)
+        printf("%s is now %s.\n", disk, json_string_value(json_object_get(reply, "name")));
+    json_decref(reply);
+    return 0;
+}
+
+/* The package creates the service's user, but `cmake --install` only describes it. If this fails, the
+ * service does not start, and says why. */
+static void add_user(void)
+{
+    static const char *const words[] = {"systemd-sysusers", "skerry.conf", NULL};
+
+    if (getpwnam("skerry") == NULL)
+        service_run(words);
+}
+
+int service_start(struct cli *c, struct problem *p)
+{
+    static const char *const words[] = {"systemctl", "enable", "--now", "skerry.service", NULL};
+    char admin[512];
+    const char *disk = cli_value(c, "--disk");
+
+    if (cli_value(c, "--service") == NULL)
+        return 0;
+    add_user();
+    if (service_run(words) != 0) {
+        problem_set(p, PROBLEM_FAILED, "not_started", "the service skerry does not start");
+        problem_action(p, "see what it says: journalctl -u skerry");
+        return -1;
+    }
+    if (target_admin_path(&c->target, admin, sizeof(admin), p) < 0 ||
+        wait_until_ready(admin, p) < 0)
+        return -1;
+    if (!c->json)
+        printf("The node runs as the service skerry, and starts with the system.\n");
+    return disk != NULL ? add_disk(c, admin, disk, p) : 0;
+}

@@ -1,0 +1,14 @@
+/* `--service` and `--disk` of init and join: one command starts the node as a service and adds its disk. */
+
+#ifndef CLI_SETUP_SERVICE_H
+#define CLI_SETUP_SERVICE_H
+
+#include "cli/cli.h"
+
+/* Before anything is written: can that be done? */
+int service_check(const struct cli *c, struct problem *p);
+
+/* Does what the options say; without them nothing. */
+int service_start(struct cli *c, struct problem *p);
+
+#endif /* CLI_SETUP_SERVICE_H */

@@ -1,0 +1,151 @@
+/* image export, import and copy, and pool convert: the options and output of transfer/. */
+
+#include "cli/cli.h"
+
+#include <stdio.h>
+
+#include "transfer/transfer.h"
+
+static bool has(const struct cli *c, const char *flag)
+{
+    return cli_value(c, flag) != NULL;
+}
+
+static struct transfer transfer_of(const struct cli *c)
+{
+    return (struct transfer){.target = c->target,
+                             .from = c->args[0],
+                             .to = c->args[1],
+                             .pool = cli_value(c, "--pool"),
+                             .since = cli_value(c, "--since"),
+                             .is_diff = has(c, "--diff"),
+                             .is_raw = has(c, "--raw"),
+                             .overwrites = has(c, "--yes"),
+                             .with_snapshots = has(c, "--snapshots"),
+                             .is_quiet = c->json};
+}
+
+int cli_image_export(struct cli *c, struct problem *p)
+{
+    const struct transfer t = transfer_of(c);
+    struct transfer_result r = {0};
+
+    if (image_export(&t, &r, p) < 0)
+        return -1;
+    if (r.is_on_stdout)
+        return 0;
+    json_t *object = json_pack("{s:s, s:s, s:I, s:I}", "image", t.from, "file", t.to, "size_bytes",
+                               (json_int_t)r.size, "read_bytes", (json_int_t)r.moved);
+    if (!cli_print_json(c, object))
+        printf("Exported %s to %s.\n", t.from, t.to);
+    json_decref(object);
+    return 0;
+}
+
+int cli_image_import(struct cli *c, struct problem *p)
+{
+    struct transfer t = transfer_of(c);
+    struct transfer_result r = {0};
+    const char *size = cli_value(c, "--size");
+
+    if (size != NULL && !t.is_diff && cli_parse_size(size, "--size", &t.size, p) < 0)
+        return -1;
+    if (image_import(&t, &r, p) < 0)
+        return -1;
+    json_t *object =
+        json_pack("{s:s, s:I, s:I, s:s?}", "image", t.to, "size_bytes", (json_int_t)r.size,
+                  "written_bytes", (json_int_t)r.moved, "snapshot", r.snapshot);
+    if (!cli_print_json(c, object))
+        printf("Imported image %s.\n", t.to);
+    json_decref(object);
+    return 0;
+}
+
+static int copy_now(struct cli *c, struct problem *p)
+{
+    const struct transfer t = transfer_of(c);
+    struct transfer_result r = {0};
+
+    if (image_copy(&t, &r, p) < 0)
+        return -1;
+    json_t *object = json_pack("{s:s, s:s, s:I}", "image", t.to, "from", t.from, "size_bytes",
+                               (json_int_t)r.size);
+    if (!cli_print_json(c, object))
+        printf("Copied %s to %s.\n", t.from, t.to);
+    json_decref(object);
+    return 0;
+}
+
+static int copy_in_background(struct cli *c, struct problem *p)
+{
+    const struct transfer t = transfer_of(c);
+    struct transfer_result r = {0};
+
+    if (image_copy_in_background(&t, &r, p) < 0)
+        return -1;
+    json_t *object = json_pack("{s:s, s:s, s:I, s:b}", "image", t.to, "from", t.from, "size_bytes",
+                               (json_int_t)r.size, "background", true);
+    if (!cli_print_json(c, object))
+        printf("The cluster copies %s to pool %s: see skerry jobs. Until all is there, %s is "
+               "called %s.\n",
+               t.from, t.pool != NULL ? t.pool : "default", t.to, r.unready);
+    json_decref(object);
+    return 0;
+}
+
+int cli_image_copy(struct cli *c, struct problem *p)
+{
+    return has(c, "--background") ? copy_in_background(c, p) : copy_now(c, p);
+}
+
+int cli_jobs_run(struct cli *c, struct problem *p)
+{
+    const struct transfer t = {.target = c->target, .to = c->args[0], .is_quiet = c->json};
+
+    if (image_copy_run_job(&t, p) < 0)
+        return -1;
+    json_t *object = json_pack("{s:s}", "name", t.to);
+    if (!cli_print_json(c, object))
+        printf("The job %s is over.\n", t.to);
+    json_decref(object);
+    return 0;
+}
+
+static int take_convert_options(const struct cli *c, struct convert_options *o, struct problem *p)
+{
+    const char *replicas = cli_value(c, "--replicas");
+    uint64_t count = 0;
+
+    *o = (struct convert_options){.code = cli_value(c, "--ec"),
+                                  .cancels = has(c, "--cancel"),
+                                  .resumes = has(c, "--resume") || has(c, "--unattended"),
+                                  .flattens = has(c, "--flatten"),
+                                  .is_unattended = has(c, "--unattended"),
+                                  .is_dry = has(c, "--dry-run"),
+                                  .is_background = has(c, "--background")};
+    if ((o->code != NULL) + (replicas != NULL) + o->cancels + o->resumes != 1)
+        return problem_set(p, PROBLEM_USAGE, "nothing_to_set",
+                           "say exactly one of --ec K+M, --replicas N, --resume and --cancel");
+    if (replicas != NULL &&
+        cli_parse_count(replicas, "--replicas", 1, META_REPLICAS_MAX, &count, p) < 0)
+        return -1;
+    o->replicas = (uint32_t)count;
+    return 0;
+}
+
+int cli_pool_convert(struct cli *c, struct problem *p)
+{
+    const struct transfer t = transfer_of(c);
+    struct convert_options o;
+    struct convert_result r;
+
+    if (take_convert_options(c, &o, p) < 0 || pool_convert(&t, &o, &r, p) < 0)
+        return -1;
+    json_t *object =
+        json_pack("{s:s, s:i, s:b, s:b, s:o}", "pool", t.from, "images_moved", (int)r.moved,
+                  "background", r.is_background, "dry_run", o.is_dry, "needs_bytes",
+                  r.is_planned ? json_integer((json_int_t)r.needs) : json_null());
+    cli_print_json(c, object);
+    json_decref(object);
+    return 0;
+}

@@ -1,0 +1,22 @@
+/* Which address of this machine the other nodes can use. */
+
+#ifndef HOST_ADDRESS_H
+#define HOST_ADDRESS_H
+
+#include "admin/problem.h"
+#include "io/loop.h"
+
+enum { ADDRESS_PORT = 7400 };
+
+/*
+ * What somebody says to --listen: IP:PORT, an IP alone (then the usual port), or `auto`, which is
+ * the address of the only network that this machine is in. NULL: 127.0.0.1:7400. -1 with the
+ * problem.
+ */
+int address_of(const char *text, struct loop_addr *out, struct problem *p);
+
+/* The address that this machine would be seen under at `peer`; nothing is sent. False: there is no
+ * way there. */
+bool address_towards(const struct loop_addr *peer, struct loop_addr *out);
+
+#endif /* HOST_ADDRESS_H */

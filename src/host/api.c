@@ -1,0 +1,318 @@
+#include "host/api.h"
+
+#include <ctype.h>
+#include <curl/curl.h>
+#include <errno.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/random.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include "base/check.h"
+#include "base/pool.h"
+#include "base/text.h"
+#include "host/interrupt.h"
+
+enum { API_REPLY_MAX = 256 << 20 };
+
+/* For nodes of other machines. */
+static struct {
+    char header[300]; /* with the token; empty: none */
+    const char *ca;
+} login;
+
+/* libcurl asks once a second, and when a signal has come. */
+static int api_on_progress(void *arg, curl_off_t a, curl_off_t b, curl_off_t c, curl_off_t d)
+{
+    (void)arg, (void)a, (void)b, (void)c, (void)d;
+    return interrupt_has_come();
+}
+
+/* A call ends when the command is interrupted. One that begins after that does not: it tidies up. */
+static void api_watch_call(CURL *curl)
+{
+    if (interrupt_has_come())
+        return;
+    curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, api_on_progress);
+    curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
+}
+
+struct api_buffer {
+    char *text;
+    size_t len;
+};
+
+static size_t api_on_data(char *data, size_t size, size_t count, void *arg)
+{
+    struct api_buffer *b = arg;
+    size_t len = size * count;
+    if (b->len + len > API_REPLY_MAX)
+        return 0;
+    b->text = mem_realloc(b->text, b->len + len + 1);
+    memcpy(b->text + b->len, data, len);
+    b->len += len;
+    b->text[b->len] = '\0';
+    return len;
+}
+
+void api_path(char *dst, size_t dst_size, const char *noun, const char *name)
+{
+    size_t len = (size_t)snprintf(dst, dst_size, "%s/", noun);
+    for (; *name != '\0' && len + 4 < dst_size; name++) {
+        unsigned char c = (unsigned char)*name;
+        if (isalnum(c) || strchr("._-", c) != NULL)
+            len += (size_t)snprintf(dst + len, dst_size - len, "%c", c);
+        else
+            len += (size_t)snprintf(dst + len, dst_size - len, "%%%02X", c);
+    }
+}
+
+static bool api_is_url(const char *admin_path)
+{
+    return strstr(admin_path, "://") != NULL;
+}
+
+static int api_read_token(const char *path, struct problem *p)
+{
+    char text[200] = "";
+    FILE *file = fopen(path, "re");
+
+    if (file != NULL && fgets(text, sizeof(text), file) == NULL)
+        text[0] = '\0';
+    int error = file != NULL ? 0 : errno;
+    if (file != NULL)
+        fclose(file);
+    char *token = str_skip_mark(text);
+    token[strcspn(token, " \t\r\n")] = '\0';
+    if (token[0] == '\0') {
+        problem_set(p, PROBLEM_USAGE, "bad_token_file", "there is no token in %.200s", path);
+        if (error != 0)
+            problem_why(p, "%s", strerror(error));
+        problem_action(p, "write there what `skerry user create` printed");
+        return -1;
+    }
+    snprintf(login.header, sizeof(login.header), "Authorization: Bearer %s", token);
+    return 0;
+}
+
+int api_login(const char *url, const char *token_file, const char *ca, struct problem *p)
+{
+    static const char *const plain[] = {"http://127.0.0.1:", "http://[::1]:", "http://localhost:"};
+    bool is_safe = strncmp(url, "https://", strlen("https://")) == 0;
+
+    for (size_t i = 0; i < COUNT_OF(plain); i++)
+        is_safe |= strncmp(url, plain[i], strlen(plain[i])) == 0;
+    if (!is_safe) {
+        problem_set(p, PROBLEM_USAGE, "bad_url",
+                    "--connect must be https://HOST:PORT, not \"%.100s\"", url);
+        problem_why(p, "a token is only sent encrypted, or within this machine");
+        return -1;
+    }
+    login.ca = ca;
+    return token_file != NULL ? api_read_token(token_file, p) : 0;
+}
+
+static int api_unreachable(CURL *curl, CURLcode code, const char *admin_path, struct problem *p)
+{
+    long os_error = 0;
+    curl_easy_getinfo(curl, CURLINFO_OS_ERRNO, &os_error);
+
+    if (code == CURLE_ABORTED_BY_CALLBACK) {
+        problem_set(p, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
+    } else if (code == CURLE_OPERATION_TIMEDOUT) {
+        problem_set(p, PROBLEM_TIMED_OUT, "timed_out", "the node at %.100s did not answer in time",
+                    admin_path);
+        problem_action(p, "check whether the change was made, and try again if not");
+    } else if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE) {
+        problem_set(p, PROBLEM_NOT_PERMITTED, "not_trusted",
+                    "the certificate of %.100s is not trusted", admin_path);
+        problem_why(p, "%s",
+                    code == CURLE_SSL_CACERT_BADFILE ? "the file of --ca cannot be read"
+                                                     : curl_easy_strerror(code));
+        problem_action(
+            p,
+            "give --ca a file with what `skerry ca show` prints on a node. A name or address that "
+            "is not the machine's own has to be in `names` of [tls] in the node file");
+    } else if (api_is_url(admin_path)) {
+        problem_set(p, PROBLEM_UNREACHABLE, "unreachable", "no node answers at %.100s", admin_path);
+        problem_why(p, "%s", os_error != 0 ? strerror((int)os_error) : curl_easy_strerror(code));
+        problem_action(
+            p, "check [http] in its node file: `listen` has this address, `tls` and `api` are on");
+    } else if (os_error == EACCES || os_error == EPERM) {
+        problem_set(p, PROBLEM_NOT_PERMITTED, "not_permitted", "you are not allowed to use %.100s",
+                    admin_path);
+        problem_why(p, "only root and the user that the node runs as may use the admin socket");
+        problem_action(p, "run the command as that user, or with sudo");
+    } else {
+        problem_set(p, PROBLEM_UNREACHABLE, "unreachable", "no node answers at %.100s", admin_path);
+        problem_why(p, "%s", os_error != 0 ? strerror((int)os_error) : curl_easy_strerror(code));
+        problem_action(
+            p, "start the node (skerry node), or name another one with --dir DIR or --admin PATH");
+    }
+    return -1;
+}
+
+static int api_take_reply(CURL *curl, const struct api_buffer *b, json_t **reply, struct problem *p)
+{
+    long status = 0;
+    curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
+    json_t *body = b->text != NULL ? json_loadb(b->text, b->len, JSON_DECODE_ANY, NULL) : NULL;
+    enum problem_kind kind = problem_of_http((unsigned)status);
+
+    if (kind != PROBLEM_NONE) {
+        problem_of_json(p, kind, json_object_get(body, "error"));
+        json_decref(body);
+        return -1;
+    }
+    if (body == NULL)
+        return problem_set(p, PROBLEM_FAILED, "bad_answer", "the node's answer is not JSON");
+    *reply = body;
+    return 0;
+}
+
+/* For the list of events. The node does not trust it, and does not have to: it has asked the kernel
+ * who may change things. */
+static struct curl_slist *api_add_user(struct curl_slist *headers)
+{
+    const char *name = getenv("SUDO_USER");
+    char header[80];
+
+    if (name == NULL || name[0] == '\0') {
+        const struct passwd *user = getpwuid(geteuid());
+        name = user != NULL ? user->pw_name : "";
+    }
+    snprintf(header, sizeof(header), "Skerry-User: %.40s", name);
+    return name_is_valid(name) ? curl_slist_append(headers, header) : headers;
+}
+
+static struct curl_slist *api_headers(void)
+{
+    uint8_t key[16];
+    char hex[33], header[80];
+    if (getrandom(key, sizeof(key), 0) != sizeof(key))
+        return NULL; /* the node makes one then; only a repeat would not be recognised */
+    hex_encode(key, sizeof(key), hex, sizeof(hex));
+    snprintf(header, sizeof(header), "Idempotency-Key: %s", hex);
+    return api_add_user(
+        curl_slist_append(curl_slist_append(NULL, header), "Content-Type: application/json"));
+}
+
+int api_call(const char *admin_path, const char *method, const char *path, json_t *body,
+             uint32_t timeout_s, json_t **reply, struct problem *p)
+{
+    char url[1024];
+    struct api_buffer buffer = {0};
+    bool is_url = api_is_url(admin_path);
+    if (!is_url && strlen(admin_path) >= sizeof(((struct sockaddr_un *)NULL)->sun_path)) {
+        json_decref(body);
+        problem_set(p, PROBLEM_USAGE, "path_too_long",
+                    "the path of an admin socket can have at most 107 bytes: %.200s", admin_path);
+        problem_action(p, "choose a shorter path with --admin PATH");
+        return -1;
+    }
+    size_t host_len = strlen(admin_path);
+    while (is_url && admin_path[host_len - 1] == '/')
+        host_len--;
+    snprintf(url, sizeof(url), "%.*s/api/v1/%s", is_url ? (int)host_len : 13,
+             is_url ? admin_path : "http://skerry", path);
+
+    CURL *curl = curl_easy_init();
+    check(curl != NULL);
+    struct curl_slist *headers = strcmp(method, "GET") != 0 ? api_headers() : NULL;
+    char *text = body != NULL ? json_dumps(body, JSON_COMPACT) : NULL;
+    json_decref(body);
+
+    curl_easy_setopt(curl, CURLOPT_URL, url);
+    if (!is_url)
+        curl_easy_setopt(curl, CURLOPT_UNIX_SOCKET_PATH, admin_path);
+    if (is_url && login.ca != NULL)
+        curl_easy_setopt(curl, CURLOPT_CAINFO, login.ca);
+    if (is_url && login.header[0] != '\0')
+        headers = curl_slist_append(headers, login.header);
+    curl_easy_setopt(curl, CURLOPT_PROXY, "");
+    curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, method);
+    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+    if (text != NULL)
+        curl_easy_setopt(curl, CURLOPT_POSTFIELDS, text);
+    curl_easy_setopt(curl, CURLOPT_TIMEOUT, (long)timeout_s);
+    curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, api_on_data);
+    curl_easy_setopt(curl, CURLOPT_WRITEDATA, &buffer);
+
+    api_watch_call(curl);
+    CURLcode code = curl_easy_perform(curl);
+    int result = code == CURLE_OK ? api_take_reply(curl, &buffer, reply, p)
+                                  : api_unreachable(curl, code, admin_path, p);
+    curl_slist_free_all(headers);
+    curl_easy_cleanup(curl);
+    free(buffer.text);
+    free(text);
+    return result;
+}
+
+/* The tool sends what nodes of its own release understand. */
+static bool api_node_is_older(const struct problem *p, bool has_body)
+{
+    return strcmp(p->code, "no_such_route") == 0 || strcmp(p->code, "method_not_allowed") == 0 ||
+           (has_body && strcmp(p->code, "invalid_body") == 0);
+}
+
+int api_needs_level(const struct target *t, uint32_t level, struct problem *p)
+{
+    json_t *status;
+
+    if (api_request(t, "GET", "status", NULL, &status, p) < 0)
+        return -1;
+    const bool is_there = api_number_of(status, NULL, "level") >= level;
+    json_decref(status);
+    return is_there ? 0 : problem_before_upgrade(p);
+}
+
+int api_request(const struct target *t, const char *method, const char *path, json_t *body,
+                json_t **reply, struct problem *p)
+{
+    char admin[512];
+    if (target_admin_path(t, admin, sizeof(admin), p) < 0) {
+        json_decref(body);
+        return -1;
+    }
+    bool has_body = body != NULL;
+    int result = api_call(admin, method, path, body, 30, reply, p);
+    if (result < 0 && api_node_is_older(p, has_body)) {
+        problem_why(p, "the node at %.100s is older than this tool", admin);
+        problem_action(p, "update Skerry on the nodes, then try again");
+    }
+    return result;
+}
+
+const char *api_text_of(const json_t *object, const char *key)
+{
+    const char *text = json_string_value(json_object_get(object, key));
+    return text != NULL ? text : "";
+}
+
+long api_number_of(const json_t *object, const char *group, const char *key)
+{
+    const json_t *from = group != NULL ? json_object_get(object, group) : object;
+    return (long)json_integer_value(json_object_get(from, key));
+}
+
+int api_clients_of(const struct target *t, const char *image, json_t **out, struct problem *p)
+{
+    json_t *all, *row;
+    size_t i;
+
+    if (api_request(t, "GET", "clients", NULL, &all, p) < 0)
+        return -1;
+    *out = json_array();
+    json_array_foreach(all, i, row)
+    {
+        if (image == NULL || strcmp(api_text_of(row, "image"), image) == 0)
+            json_array_append(*out, row);
+    }
+    json_decref(all);
+    return 0;
+}

@@ -1,0 +1,137 @@
+#include "host/cluster.h"
+
+#include <string.h>
+
+#include "base/log.h"
+#include "base/text.h"
+#include "net/tls.h"
+
+/* Other hosts take encrypted connections only, once all nodes know TLS. */
+static int encrypt(struct cluster_way *c, struct problem *p)
+{
+    if (nodedir_read_keys(c->dir, &c->id, &c->keys, p) < 0)
+        return -1;
+
+    json_t *ports = nodedir_read_ports(c->dir);
+    const bool always = json_is_true(json_object_get(ports, "tls_always"));
+    json_decref(ports);
+    int error = net_tls_create(c->id.cluster, c->id.secret, always, &c->tls);
+    if (error == 0)
+        error = net_tls_set_keys(c->tls, c->id.cluster, &c->keys);
+    if (error != 0)
+        return problem_set(p, PROBLEM_FAILED, "no_tls", "cannot make a certificate: %s",
+                           strerror(-error));
+    if (nodedir_is_encrypted(c->dir))
+        net_tls_demand(c->tls);
+    return 0;
+}
+
+/* Follow the node when the cluster's certificates are replaced. Reads a small file. */
+static void on_follow(struct loop_timer *timer)
+{
+    struct cluster_way *c = container_of(timer, struct cluster_way, follow);
+    struct keys keys;
+    struct problem p;
+
+    loop_timer_start(c->loop, timer, loop_now(c->loop) + NS_PER_S);
+    if (nodedir_read_keys(c->dir, &c->id, &keys, &p) < 0 || keys_are_equal(&keys, &c->keys))
+        return;
+    int error = net_tls_set_keys(c->tls, c->id.cluster, &keys);
+    if (error != 0)
+        log_warn("client", "cannot make a certificate: %s", strerror(-error));
+    else
+        c->keys = keys;
+}
+
+int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, struct problem *p)
+{
+    struct loop_addr contacts[NODEDIR_CONTACTS_MAX];
+    struct nodedir_contacts seen;
+    struct net_config net = {
+        .loop = loop,
+        .self = net_endpoint_make(NET_CLIENT, loop_random_u64(loop) >> 8),
+    };
+
+    *c = (struct cluster_way){0};
+    str_copy(c->dir, sizeof(c->dir), dir);
+    if (nodedir_read_identity(dir, &c->id, p) < 0 || encrypt(c, p) < 0)
+        return -1;
+    c->loop = loop;
+    loop_timer_init(&c->follow, on_follow);
+    loop_timer_start(loop, &c->follow, loop_now(loop) + NS_PER_S);
+    memcpy(net.identity.cluster, c->id.cluster, sizeof(c->id.cluster));
+    memcpy(net.identity.secret, c->id.secret, sizeof(c->id.secret));
+    net.identity.tls = c->tls;
+    nodedir_read_contacts(dir, &c->id, &seen);
+    for (uint32_t i = 0; i < seen.count; i++)
+        contacts[i] = seen.list[i].addr;
+    int error = client_net_open_remote(&c->net, &net, contacts, seen.count, c->id.node);
+    return error == 0 ? 0
+                      : problem_set(p, PROBLEM_FAILED, "client_failed",
+                                    "cannot create a client: %s", strerror(-error));
+}
+
+static const struct map_node *host_node(const struct cluster_way *c)
+{
+    const struct map *map = client_map(c->net.client);
+
+    return map != NULL ? map_node(map, c->id.node) : NULL;
+}
+
+struct loop_addr cluster_host(const struct cluster_way *c)
+{
+    const struct map_node *node = host_node(c);
+
+    return node != NULL ? node->addr : (struct loop_addr){.port = 1}; /* [::]:1 */
+}
+
+void cluster_host_name(const struct cluster_way *c, char dst[META_NAME_MAX])
+{
+    map_host_name(client_map(c->net.client), c->id.node, dst);
+}
+
+int cluster_may_write(const struct cluster_way *c, const struct client_handle *h, const char *name,
+                      struct problem *p)
+{
+    const struct map *map = client_map(c->net.client);
+    const struct map_image *row = map_image(map, client_handle_id(h));
+    const struct map_note *note = map_note(map, client_handle_id(h));
+    char host[META_NAME_MAX];
+
+    if (row != NULL && row->read_only) {
+        problem_set(p, PROBLEM_SAFETY, "read_only", "image %.80s is read-only", name);
+        problem_action(p, "skerry image set %.80s --access write", name);
+        return -1;
+    }
+    cluster_host_name(c, host);
+    if (note == NULL || note->holder[0] == '\0' ||
+        (note->is_reserved && strcmp(note->holder, host) == 0 && !map_is_claimed(map, note)))
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "in_use", "%.50s has image %.80s for itself", note->holder,
+                name);
+    problem_action(p, "close it there, or run skerry image unlock %.80s", name);
+    return -1;
+}
+
+bool cluster_leave(struct cluster_way *c, struct meta_call *call)
+{
+    struct meta_access *meta = meta_remote_access(c->net.remote);
+    struct client_status st;
+
+    client_status(c->net.client, &st);
+    if (st.id == 0)
+        return false;
+    call->command = (struct meta_command){.kind = META_CLIENT_REMOVE, .client = st.id};
+    meta->submit(meta, call);
+    return true;
+}
+
+void cluster_close(struct cluster_way *c)
+{
+    if (c->loop != NULL)
+        loop_timer_stop(c->loop, &c->follow);
+    c->loop = NULL;
+    client_net_close(&c->net);
+    net_tls_destroy(c->tls);
+    c->tls = NULL;
+}

@@ -1,0 +1,40 @@
+/* A tool's own way to the cluster: a client in its own process, which goes on through whichever
+ * nodes live. */
+
+#ifndef HOST_CLUSTER_H
+#define HOST_CLUSTER_H
+
+#include "client/net.h"
+#include "host/nodedir.h"
+
+struct cluster_way {
+    struct client_net net;
+
+    /* Private. */
+    struct loop *loop;
+    struct loop_timer follow;
+    struct net_tls *tls;
+    char dir[NODEDIR_PATH_MAX];
+    struct identity id;
+    struct keys keys;
+};
+
+/* On the loop's thread. -1 with the problem: cluster_close() frees what there is. */
+int cluster_open(struct cluster_way *c, struct loop *loop, const char *dir, struct problem *p);
+
+/* How rules and locks of images know this host: by the address of its node. Has the cluster removed
+ * that node, it is an address that no host has: only rules for all mean it. */
+struct loop_addr cluster_host(const struct cluster_way *c);
+/* The same as text, for a claim of an image; empty: the node is removed. */
+void cluster_host_name(const struct cluster_way *c, char dst[META_NAME_MAX]);
+/* -1, with the problem: the image is read-only, or somebody has it for itself. */
+int cluster_may_write(const struct cluster_way *c, const struct client_handle *h, const char *name,
+                      struct problem *p);
+
+/* Gives the client's number back: else the cluster remembers what it wrote until it finds out that it
+ * is gone. The caller has set the loop, deadline and done() of `call`. False: there is no number. */
+bool cluster_leave(struct cluster_way *c, struct meta_call *call);
+
+void cluster_close(struct cluster_way *c); /* its loop is dead */
+
+#endif /* HOST_CLUSTER_H */

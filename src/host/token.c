@@ -1,0 +1,147 @@
+#include "host/token.h"
+
+#include <string.h>
+
+#include "base/bytes.h"
+#include "base/crc32c.h"
+
+/* The last but one is the version. */
+#define TOKEN_PREFIX "skerry1."
+
+enum {
+    TOKEN_CONTACTS_AT = 49,
+    TOKEN_CONTACT_SIZE = 22,
+    TOKEN_VERSION_AT = sizeof(TOKEN_PREFIX) - 3,
+    TOKEN_BYTES_MAX = TOKEN_CONTACTS_AT + TOKEN_CONTACTS_MAX * TOKEN_CONTACT_SIZE + 8 + 4,
+};
+
+static_assert(sizeof(TOKEN_PREFIX) + TOKEN_BYTES_MAX * 4 / 3 + 2 <= TOKEN_TEXT_MAX,
+              "the longest token fits");
+
+static const char token_digits[] =
+    "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+static void base64url_encode(const uint8_t *src, size_t len, char *dst)
+{
+    uint32_t bits = 0, count = 0;
+    for (size_t i = 0; i < len; i++) {
+        bits = bits << 8 | src[i];
+        for (count += 8; count >= 6; count -= 6)
+            *dst++ = token_digits[bits >> (count - 6) & 63];
+    }
+    if (count > 0)
+        *dst++ = token_digits[bits << (6 - count) & 63];
+    *dst = '\0';
+}
+
+static bool base64url_decode(const char *src, uint8_t *dst, size_t dst_size, size_t *len)
+{
+    uint32_t bits = 0, count = 0;
+    for (*len = 0; *src != '\0'; src++) {
+        const char *digit = strchr(token_digits, *src);
+        if (digit == NULL)
+            return false;
+        bits = bits << 6 | (uint32_t)(digit - token_digits);
+        count += 6;
+        if (count < 8)
+            continue;
+        count -= 8;
+        if (*len == dst_size)
+            return false;
+        dst[(*len)++] = (uint8_t)(bits >> count);
+    }
+    /* What is left over must be zero, or two texts would be one token. */
+    return (bits & ((1u << count) - 1)) == 0;
+}
+
+void token_make(const struct identity *id, char *dst, size_t dst_size)
+{
+    uint8_t bytes[TOKEN_BYTES_MAX];
+    uint32_t contacts =
+        id->contacts_count < TOKEN_CONTACTS_MAX ? id->contacts_count : TOKEN_CONTACTS_MAX;
+    check(dst_size >= TOKEN_TEXT_MAX && contacts > 0);
+
+    memcpy(bytes, id->cluster, 16);
+    memcpy(bytes + 16, id->secret, 32);
+    bytes[48] = (uint8_t)contacts;
+    size_t len = TOKEN_CONTACTS_AT;
+    for (uint32_t i = 0; i < contacts; i++, len += TOKEN_CONTACT_SIZE) {
+        put_u32(bytes + len, id->contacts[i].node);
+        memcpy(bytes + len + 4, id->contacts[i].addr.ip, 16);
+        put_u16(bytes + len + 20, id->contacts[i].addr.port);
+    }
+    if (id->token != 0) {
+        put_u64(bytes + len, id->token);
+        len += 8;
+    }
+    put_u32(bytes + len, crc32c(0, bytes, len));
+    memcpy(dst, TOKEN_PREFIX, sizeof(TOKEN_PREFIX));
+    dst[TOKEN_VERSION_AT] = id->token != 0 ? '2' : '1';
+    base64url_encode(bytes, len + 4, dst + sizeof(TOKEN_PREFIX) - 1);
+}
+
+/* Never part of a token: white space, and the zero bytes of UTF-16. */
+static bool token_is_space(char c)
+{
+    return c == '\0' || c == ' ' || (c >= '\t' && c <= '\r');
+}
+
+static bool token_fits_prefix(char c, size_t at)
+{
+    return c == TOKEN_PREFIX[at] || (at == TOKEN_VERSION_AT && c == '2');
+}
+
+bool token_find(const void *data, size_t len, char dst[TOKEN_TEXT_MAX])
+{
+    const char *src = data;
+    size_t prefix = sizeof(TOKEN_PREFIX) - 1, found = 0;
+
+    for (size_t i = 0; i < len; i++) {
+        if (token_is_space(src[i]))
+            continue;
+        if (found >= prefix && strchr(token_digits, src[i]) == NULL)
+            break;
+        if (found < prefix && !token_fits_prefix(src[i], found))
+            found = 0; /* it may begin here, but not earlier: its first letter is in it once */
+        if (found < prefix && !token_fits_prefix(src[i], found))
+            continue;
+        if (found == TOKEN_TEXT_MAX - 1)
+            return false;
+        dst[found++] = src[i];
+    }
+    dst[found] = '\0';
+    return found > prefix;
+}
+
+bool token_parse(const char *text, struct identity *out)
+{
+    uint8_t bytes[TOKEN_BYTES_MAX];
+    size_t len;
+    size_t prefix = sizeof(TOKEN_PREFIX) - 1;
+
+    for (size_t i = 0; i < prefix; i++) {
+        if (!token_fits_prefix(text[i], i))
+            return false;
+    }
+    uint32_t rest = text[TOKEN_VERSION_AT] == '2' ? 12 : 4; /* behind the contacts */
+    if (!base64url_decode(text + prefix, bytes, sizeof(bytes), &len) || len < TOKEN_CONTACTS_AT)
+        return false;
+    uint32_t contacts = bytes[48];
+    if (contacts == 0 || contacts > TOKEN_CONTACTS_MAX ||
+        len != TOKEN_CONTACTS_AT + contacts * TOKEN_CONTACT_SIZE + rest ||
+        get_u32(bytes + len - 4) != crc32c(0, bytes, len - 4))
+        return false;
+
+    memset(out, 0, sizeof(*out));
+    memcpy(out->cluster, bytes, 16);
+    memcpy(out->secret, bytes + 16, 32);
+    out->contacts_count = contacts;
+    const uint8_t *at = bytes + TOKEN_CONTACTS_AT;
+    for (uint32_t i = 0; i < contacts; i++, at += TOKEN_CONTACT_SIZE) {
+        out->contacts[i].node = get_u32(at);
+        memcpy(out->contacts[i].addr.ip, at + 4, 16);
+        out->contacts[i].addr.port = get_u16(at + 20);
+    }
+    out->token = rest > 4 ? get_u64(at) : 0;
+    return true;
+}

@@ -1,0 +1,330 @@
+/*
+ * image copy --background: the command makes an empty image and an order (meta/copy.h). The node that leads runs
+ * `skerry jobs run` for it until it is over (node/copy.c). Such a run may die at any time, or run beside another:
+ *
+ * J1 The job lasts while its image has the unready name. So one command of the state ends it: the image gets its name,
+ *    or is deleted. No later job has that name, and so a late run changes nothing of theirs.
+ * J2 A run takes the pen, and then begins a turn in the order. Each change of an order is a compare-and-set. So earlier
+ *    runs can neither write nor be believed.
+ * J3 Only snapshots are read. So whoever writes a part again writes what is there.
+ * J4 The order says that a snapshot is all there before the copy gets its twin, and names the next one only after that.
+ *    So a twin is right, whoever has taken it, and however late.
+ * J5 Nobody else can open the image, and the state refuses every change of its data that the order does not need next
+ *    (meta/apply/apply_copy.c).
+ */
+
+#include "transfer/image_io.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mutant.h"
+#include "base/text.h"
+#include "host/api.h"
+#include "meta/convert.h"
+#include "meta/copy.h"
+
+struct job {
+    struct image_io io;
+    struct image_ring from, to;
+    struct image_new new;
+    struct copy_order order;
+    struct map_setting noted; /* the order, as the state has it; no value: there is none */
+};
+
+static const struct map *job_map(const struct job *j)
+{
+    return client_map(j->io.way.net.client);
+}
+
+static void job_close(struct job *j)
+{
+    image_io_close(&j->io);
+    image_ring_close(&j->from);
+    image_ring_close(&j->to);
+}
+
+/* ---- The order ---- */
+
+static bool order_load(struct job *j, const char *name)
+{
+    if (!copy_order_find(job_map(j), name, &j->order))
+        return false;
+    copy_order_write(&j->order, &j->noted);
+    str_copy(j->new.name, sizeof(j->new.name), name);
+    copy_unready_name(&j->order, j->new.unready);
+    return true;
+}
+
+/* J2. */
+static int order_store(struct job *j, struct problem *p)
+{
+    struct map_setting next;
+
+    copy_order_write(&j->order, &next);
+    const struct meta_command set = {.kind = META_SETTING_SET,
+                                     .name = next.name,
+                                     .value = next.value,
+                                     .was = j->noted.value,
+                                     .is_new = j->noted.value[0] == '\0'};
+    if (image_io_command(&j->io, &set, p) < 0)
+        return -1;
+    j->noted = next;
+    return 0;
+}
+
+static int order_delete(struct job *j, struct problem *p)
+{
+    const struct meta_command set = {
+        .kind = META_SETTING_SET, .name = j->noted.name, .value = "", .was = j->noted.value};
+
+    return image_io_command(&j->io, &set, p) < 0 && j->io.call.result.code != -ESTALE ? -1 : 0;
+}
+
+/* For `skerry jobs`. What was not noted of the progress may not be there. */
+static void order_tell(struct job *j, const struct problem *trouble)
+{
+    struct problem not_told;
+
+    if (trouble->kind == PROBLEM_INTERRUPTED || !copy_order_read(&j->noted, &j->order))
+        return;
+    snprintf(j->order.trouble, sizeof(j->order.trouble), "%.120s", trouble->message);
+    order_store(j, &not_told);
+}
+
+/* ---- A run ---- */
+
+static int snapshot_is_gone(struct problem *p)
+{
+    return problem_set(p, PROBLEM_NOT_FOUND, "no_snapshot",
+                       "a snapshot that it needs was deleted, or moved by pool convert: cancel it");
+}
+
+static int note_done(struct job *j, uint64_t done, struct problem *p)
+{
+    if (RULE(drain_before_note) && image_ring_drain(&j->to, p) < 0)
+        return -1;
+    if (done > j->order.done)
+        j->order.trouble[0] = '\0';
+    j->order.done = done;
+    return order_store(j, p);
+}
+
+static int on_read(void *arg, struct image_piece *piece, struct problem *p)
+{
+    struct job *j = arg;
+
+    if (image_copy_piece(&j->to, piece, j->order.since == 0, p) < 0)
+        return -1;
+    return image_io_note_is_due(&j->io) ? note_done(j, piece->op.offset + piece->op.len, p) : 0;
+}
+
+static int copy_moment(struct job *j, const struct map_snapshot *s, struct problem *p)
+{
+    if (s->size > client_handle_size(j->to.handle) &&
+        (image_new_grow(j->io.transfer, j->new.unready, s->size, p) < 0 ||
+         image_io_await_size(&j->io, j->to.handle, s->size, p) < 0))
+        return -1;
+    if ((j->order.since != 0 && map_snapshot(job_map(j), j->order.since) == NULL) ||
+        client_moment_open(j->io.way.net.client, s->image, s->id, &j->from.handle) != 0)
+        return snapshot_is_gone(p);
+    if (image_read_from(&j->from, j->order.done, true, j->order.since, p) < 0)
+        return -1;
+    client_handle_close(j->from.handle);
+    return note_done(j, s->size, p);
+}
+
+/* J4. */
+static int take_twin(struct job *j, const struct map_snapshot *s, struct problem *p)
+{
+    uint32_t twin;
+
+    return client_snapshot_find(j->to.handle, s->name, &twin) == 0
+               ? 0
+               : image_new_snapshot(j->io.transfer, j->new.unready, s->name, p);
+}
+
+static int begin_next_moment(struct job *j, uint64_t image, struct problem *p)
+{
+    const struct map_snapshot *next =
+        copy_next_snapshot(job_map(j), image, j->order.moment, j->order.last);
+
+    if (next == NULL && j->order.moment != j->order.last)
+        return snapshot_is_gone(p);
+    j->order.since = j->order.moment;
+    j->order.moment = next != NULL ? next->id : 0;
+    j->order.done = 0;
+    return order_store(j, p);
+}
+
+static int copy_moments(struct job *j, struct problem *p)
+{
+    while (!copy_is_complete(&j->order)) {
+        const struct map_snapshot *row = map_snapshot(job_map(j), j->order.moment);
+        if (row == NULL || map_snapshot(job_map(j), j->order.last) == NULL)
+            return snapshot_is_gone(p);
+        const struct map_snapshot s = *row; /* maps come and go */
+        if (j->order.done < s.size && copy_moment(j, &s, p) < 0)
+            return -1;
+        if (j->order.with_snapshots && take_twin(j, &s, p) < 0)
+            return -1;
+        if (begin_next_moment(j, s.image, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* J2. The image is opened by a map in which it is unready: so the pen is refused if its user has written since. */
+static int begin_turn(struct job *j, const struct map_image *unready, struct problem *p)
+{
+    struct client_handle *to;
+
+    if (client_moment_open(j->io.way.net.client, unready->id, 0, &to) != 0)
+        return problem_set(p, PROBLEM_FAILED, "deleted", "the image was deleted meanwhile");
+    image_ring_open(&j->to, &j->io, to);
+    image_ring_open(&j->from, &j->io, NULL);
+    j->from.retire = on_read;
+    j->from.arg = j;
+    if (RULE(pen_of_copy) && image_io_take_pen(&j->io, to, p) < 0)
+        return -1;
+    j->order.turn++;
+    return order_store(j, p);
+}
+
+static int run(struct job *j, const struct transfer *t, struct problem *p)
+{
+    if (image_io_open(&j->io, t, "copied", p) < 0 || image_io_look(&j->io, p) < 0)
+        return -1;
+    if (!order_load(j, t->to))
+        return problem_set(p, PROBLEM_NOT_FOUND, "job_not_found",
+                           "no image \"%.100s\" is copied in the background", t->to);
+    const struct map_image *unready = copy_unready_image(job_map(j), &j->order);
+    if (unready == NULL)
+        return order_delete(j, p);
+    j->io.gives_up = true; /* other copies wait for this run */
+    if (begin_turn(j, unready, p) < 0) {
+        if (p->kind == PROBLEM_TIMED_OUT) /* else a rival has the turn, and its order must stay */
+            order_tell(j, p);
+        return -1;
+    }
+    if (copy_moments(j, p) == 0 && image_new_finish(&j->new, t, p) == 0)
+        return order_delete(j, p);
+    order_tell(j, p);
+    return -1;
+}
+
+int image_copy_run_job(const struct transfer *t, struct problem *p)
+{
+    struct job j = {0};
+
+    const int result = run(&j, t, p);
+    job_close(&j);
+    return result;
+}
+
+/* ---- The command ---- */
+
+static int check_names(const char *from, const char *name, struct problem *p)
+{
+    if (strchr(from, '@') == NULL) {
+        problem_set(p, PROBLEM_USAGE, "usage", "only a snapshot can be copied in the background");
+        problem_why(p, "the job may begin much later, and what is written until it ends would "
+                       "make the copy a mixture");
+        problem_action(p, "skerry snapshot create %.128s@NAME, and copy that", from);
+        return -1;
+    }
+    if (strlen(name) > COPY_NAME_MAX)
+        return problem_set(p, PROBLEM_USAGE, "invalid_name",
+                           "\"%.80s\" is too long: at most %d characters", name, COPY_NAME_MAX);
+    return 0;
+}
+
+/* With which snapshot the copy begins. */
+static const struct map_snapshot *plan(const struct map *m, const struct map_snapshot *last,
+                                       bool with_snapshots, struct problem *p)
+{
+    const struct map_snapshot *first =
+        with_snapshots ? copy_next_snapshot(m, last->image, 0, last->id) : last;
+
+    for (const struct map_snapshot *s = first, *next; s != last; s = next) {
+        next = copy_next_snapshot(m, last->image, s->id, last->id);
+        if (next->size < s->size) {
+            image_copy_cannot_shrink(p);
+            return NULL;
+        }
+    }
+    return first;
+}
+
+static int leave_to_cluster(struct job *j, const struct transfer *t, uint64_t *size,
+                            struct problem *p)
+{
+    const char *from = t->from, *name = t->to;
+    const bool with_snapshots = t->with_snapshots;
+    struct client_handle *h;
+
+    if (check_names(from, name, p) < 0 || image_io_open(&j->io, t, "copied", p) < 0 ||
+        image_io_find(&j->io, from, &h, p) < 0 || image_new_check_no_job(&j->io, name, p) < 0)
+        return -1;
+    order_load(j, name); /* of a job that is over: ours takes its place */
+    const struct map *m = job_map(j);
+    const struct map_snapshot *last =
+        map_snapshot_by_name(m, client_handle_id(h), strchr(from, '@') + 1);
+    if (last == NULL || convert_owns_snapshot(last->name))
+        return problem_set(p, PROBLEM_USAGE, "usage", "%.200s belongs to pool convert", from);
+    const struct map_snapshot *first = plan(m, last, with_snapshots, p);
+    if (first == NULL)
+        return -1;
+    *size = last->size;
+    j->order = (struct copy_order){.number = (uint32_t)m->image_last + 1,
+                                   .last = last->id,
+                                   .with_snapshots = with_snapshots,
+                                   .moment = first->id};
+    str_copy(j->order.name, sizeof(j->order.name), name);
+    str_copy(j->new.name, sizeof(j->new.name), name);
+    copy_unready_name(&j->order, j->new.unready);
+    if (image_new_create_named(&j->new, t, first->size, p) < 0)
+        return -1;
+    int result = order_store(j, p);
+    if (result < 0 && j->io.call.result.code == -ESTALE) { /* the order before was tidied away */
+        j->noted.value[0] = '\0';
+        result = order_store(j, p);
+    }
+    struct problem left; /* the order may be there all the same */
+    if (result < 0 && image_copy_cancel(t, name, j->new.unready, &left) < 0)
+        problem_action(p, "see skerry jobs; if it shows no job: skerry image delete %s --yes",
+                       j->new.unready);
+    return result;
+}
+
+int image_copy_in_background(const struct transfer *t, struct transfer_result *out,
+                             struct problem *p)
+{
+    struct job j = {0};
+
+    const int result = leave_to_cluster(&j, t, &out->size, p);
+    job_close(&j);
+    str_copy(out->unready, sizeof(out->unready), j.new.unready);
+    return result;
+}
+
+/* J1. It is renamed first: a job that went on while its snapshots are deleted would lack them. */
+int image_copy_cancel(const struct transfer *t, const char *name, const char *unready,
+                      struct problem *p)
+{
+    const char *number = strrchr(unready, '.');
+    struct copy_order o = {.number = number != NULL ? (uint32_t)strtoul(number + 1, NULL, 10) : 0};
+    struct image_new dropped = {0};
+
+    str_copy(o.name, sizeof(o.name), name);
+    copy_dropped_name(&o, dropped.unready);
+    if (image_new_rename(t, unready, dropped.unready, p) < 0)
+        return -1;
+    problem_set(p, PROBLEM_PARTIAL, "partial", "the job has ended, but its image is not deleted");
+    if (!image_new_drop(&dropped, t, p))
+        return -1;
+    *p = (struct problem){0};
+    return 0;
+}

@@ -1,0 +1,585 @@
+/*
+ * image import: an image from a raw file or stream, or a difference applied.
+ *
+ * Holes of a file are not read, and zeros not written. The end of a stream is not known before it is
+ * there: so the image grows as it comes, STREAM_STEP at a time.
+ */
+
+#include "transfer/image_io.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "base/pool.h"
+#include "base/text.h"
+#include "host/api.h"
+#include "meta/convert.h"
+#include "transfer/diff.h"
+
+enum { STREAM_STEP = 64 << 20, SECTOR = 512 };
+
+struct import {
+    struct image_io io;
+    struct image_ring ring;
+    const char *path; /* NULL: standard input */
+    int file;
+    int error; /* of reading */
+    uint8_t begin[IMAGE_BLOCK];
+    size_t begin_len, begin_at; /* of it that was read ahead, and was used since */
+
+    struct image_new new;
+    bool is_new;      /* … and has to be finished or dropped */
+    bool is_changing; /* it is an image that was there before */
+    uint8_t *buf;
+    uint64_t size;
+    struct diff_reader diff;
+};
+
+/* ---- Reading ---- */
+
+/* Less than `len` at the end, or with e->error. */
+static size_t read_some(struct import *m, void *dst, size_t len)
+{
+    size_t at = m->begin_len - m->begin_at;
+
+    at = at < len ? at : len;
+    memcpy(dst, m->begin + m->begin_at, at);
+    m->begin_at += at;
+    while (at < len) {
+        struct problem p;
+        if (image_io_await_file(&m->io, m->file, POLLIN, &p) < 0)
+            m->error = EINTR;
+        const ssize_t n = m->error == 0 ? read(m->file, (uint8_t *)dst + at, len - at) : 0;
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n < 0)
+            m->error = errno;
+        if (n <= 0)
+            break;
+        at += (size_t)n;
+    }
+    return at;
+}
+
+static bool read_exactly(void *arg, void *dst, size_t len)
+{
+    return read_some(arg, dst, len) == len;
+}
+
+static int read_problem(const struct import *m, struct problem *p)
+{
+    if (image_io_interrupted(p) < 0)
+        return -1;
+    return problem_set(p, PROBLEM_FAILED, "read_failed", "cannot read %.200s: %s",
+                       m->path != NULL ? m->path : "standard input", strerror(m->error));
+}
+
+static int open_source(struct import *m, struct problem *p)
+{
+    m->file = m->path != NULL ? open(m->path, O_RDONLY | O_CLOEXEC) : STDIN_FILENO;
+    if (m->file < 0)
+        return problem_set(p, PROBLEM_FAILED, "no_file", "cannot open %.200s: %s", m->path,
+                           strerror(errno));
+    m->begin_len = read_some(m, m->begin, sizeof(m->begin));
+    return m->error == 0 ? 0 : read_problem(m, p);
+}
+
+/* ---- What is no raw image ---- */
+
+static const struct form {
+    const char *begin;
+    size_t len, at;
+    const char *name, *action; /* %s: the file, as a word of the shell */
+} forms[] = {
+#define DISK                                                                                   \
+    "skerry image create NAME SIZE, then qemu-img convert -n -O raw %s to the NBD address of " \
+    "that "                                                                                    \
+    "image"
+    {"QFI\xfb", 4, 0, "a QCOW2 image", DISK},
+    {"KDMV", 4, 0, "a VMDK image", DISK},
+    {"# Disk DescriptorFile", 21, 0, "a VMDK image", DISK},
+    {"vhdxfile", 8, 0, "a VHDX image", DISK},
+    {"conectix", 8, 0, "a VHD image", DISK},
+    {"\x7f\x10\xda\xbe", 4, 64, "a VDI image", DISK},
+    {"\x1f\x8b\x08", 3, 0, "compressed", "gzip -dc %s | skerry image import - NAME"},
+    {"\xfd"
+     "7zXZ",
+     5, 0, "compressed", "xz -dc %s | skerry image import - NAME"},
+    {"\x28\xb5\x2f\xfd", 4, 0, "compressed", "zstd -dc %s | skerry image import - NAME"},
+    {"BZh", 3, 0, "compressed", "bzip2 -dc %s | skerry image import - NAME"},
+    {"rbd diff v1\n", 12, 0, "a difference", "skerry image import --diff %s NAME"},
+    {"rbd diff v2\n", 12, 0, "a difference of another form", "make it with rbd export-diff"},
+    {"rbd image v2\n", 13, 0, "an export of another form", "make it with --export-format 1"},
+};
+
+static int check_form(const struct import *m, struct problem *p)
+{
+    const char *file = m->path != NULL ? m->path : "FILE";
+
+    for (size_t i = 0; i < COUNT_OF(forms) && !m->io.transfer->is_raw; i++) {
+        const struct form *f = &forms[i];
+        if (m->begin_len < f->at + f->len || memcmp(m->begin + f->at, f->begin, f->len) != 0)
+            continue;
+        problem_set(p, PROBLEM_USAGE, "not_raw", "%.200s is no raw image: it is %s", file, f->name);
+        const char *gap = strstr(f->action, "%s");
+        problem_action(p, "%.*s%.150s%s; or add --raw to take it as it is",
+                       gap != NULL ? (int)(gap - f->action) : (int)strlen(f->action), f->action,
+                       gap != NULL ? file : "", gap != NULL ? gap + 2 : "");
+        return -1;
+    }
+    return 0;
+}
+
+/* ---- Writing ---- */
+
+/* kind: what to do where zeros are; 0: nothing is there. */
+static int put_data(struct import *m, uint64_t offset, const uint8_t *data, size_t len,
+                    enum client_op_kind zeros, struct problem *p)
+{
+    for (size_t at = 0; at < len;) {
+        bool is_zero;
+        size_t some = image_run(data + at, len - at, &is_zero);
+        if (some > IMAGE_PIECE)
+            some = IMAGE_PIECE;
+        if (!is_zero || zeros != 0) {
+            struct image_piece *piece = image_ring_take(&m->ring, p);
+            if (piece == NULL)
+                return -1;
+            if (!is_zero)
+                memcpy(piece->buf, data + at, some);
+            image_ring_start(&m->ring, piece, is_zero ? zeros : CLIENT_WRITE, offset + at, some);
+        }
+        at += some;
+    }
+    image_io_progress(&m->io, offset + len);
+    return 0;
+}
+
+static int create(struct import *m, uint64_t size, struct problem *p)
+{
+    struct client_handle *h;
+
+    if (image_new_create(&m->new, &m->io, m->io.transfer->to, size, p) < 0)
+        return -1;
+    m->is_new = true;
+    m->size = size;
+    if (image_new_open(&m->new, &m->io, &h, p) < 0)
+        return -1;
+    image_ring_open(&m->ring, &m->io, h);
+    return 0;
+}
+
+static uint64_t whole_sectors(uint64_t size)
+{
+    return (size + SECTOR - 1) / SECTOR * SECTOR;
+}
+
+static int no_data(struct problem *p)
+{
+    return problem_set(p, PROBLEM_USAGE, "no_data", "there is nothing to import: it is empty");
+}
+
+static int too_long(uint64_t size, struct problem *p)
+{
+    problem_set(p, PROBLEM_USAGE, "too_long", "there is more data than --size says: %" PRIu64,
+                size);
+    problem_action(p, "leave out --size, and the image gets the size of the data");
+    return -1;
+}
+
+/* ---- Raw ---- */
+
+/* The next data from `at` on. A device may not tell where its holes are. */
+static void find_data(const struct import *m, uint64_t at, uint64_t end, uint64_t *from,
+                      uint64_t *to)
+{
+    const off_t data = lseek(m->file, (off_t)at, SEEK_DATA);
+    const bool has_none = data < 0 && errno == ENXIO;
+    const off_t hole = data >= 0 ? lseek(m->file, data, SEEK_HOLE) : -1;
+
+    *from = data >= 0 ? (uint64_t)data : has_none ? end : at;
+    *to = hole >= 0 && (uint64_t)hole < end ? (uint64_t)hole : end;
+    *from = *from < end ? *from : end;
+}
+
+static int import_file(struct import *m, uint64_t len, uint64_t size, struct problem *p)
+{
+    uint64_t from = 0, to = 0;
+
+    if (len == 0 && size == 0)
+        return no_data(p);
+    if (size != 0 && len > size)
+        return too_long(size, p);
+    m->io.total = len;
+    if (create(m, size != 0 ? size : whole_sectors(len), p) < 0)
+        return -1;
+    while (to < len) {
+        find_data(m, to, len, &from, &to);
+        while (from < to) {
+            const size_t some = to - from < IMAGE_PIECE ? (size_t)(to - from) : IMAGE_PIECE;
+            const ssize_t n = pread(m->file, m->buf, some, (off_t)from);
+            if (n <= 0) {
+                m->error = n < 0 ? errno : EIO; /* it has become shorter */
+                return read_problem(m, p);
+            }
+            if (put_data(m, from, m->buf, (size_t)n, 0, p) < 0)
+                return -1;
+            from += (uint64_t)n;
+        }
+    }
+    return 0;
+}
+
+static int make_room(struct import *m, uint64_t at, size_t len, uint64_t size, struct problem *p)
+{
+    const uint64_t end = whole_sectors(at + len);
+
+    if (at == 0)
+        return create(m, size != 0 ? size : end, p);
+    if (size != 0 || end <= m->size)
+        return 0;
+    m->size = end;
+    return image_new_check(&m->new, m->io.transfer, p) < 0 ||
+                   image_new_grow(m->io.transfer, m->new.unready, end, p) < 0
+               ? -1
+               : image_io_await_size(&m->io, m->ring.handle, end, p);
+}
+
+static int import_stream(struct import *m, uint64_t size, struct problem *p)
+{
+    uint64_t at = 0;
+    size_t len;
+
+    do {
+        len = read_some(m, m->buf, STREAM_STEP);
+        if (m->error != 0)
+            return read_problem(m, p);
+        if (at + len == 0 && size == 0)
+            return no_data(p);
+        if (size != 0 && at + len > size)
+            return too_long(size, p);
+        if (make_room(m, at, len, size, p) < 0 || put_data(m, at, m->buf, len, 0, p) < 0)
+            return -1;
+        at += len;
+    } while (len == STREAM_STEP);
+    m->io.total = at;
+    return 0;
+}
+
+static int import_raw(struct import *m, struct problem *p)
+{
+    const uint64_t size = m->io.transfer->size;
+    struct stat st;
+
+    if (check_form(m, p) < 0)
+        return -1;
+    /* Standard input may be a file that somebody has read a part of: then it is a stream. */
+    const off_t end =
+        m->path != NULL && fstat(m->file, &st) == 0 && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode))
+            ? lseek(m->file, 0, SEEK_END)
+            : -1;
+    return end >= 0 ? import_file(m, (uint64_t)end, size, p) : import_stream(m, size, p);
+}
+
+/* ---- Differences ---- */
+
+static int diff_problem(const struct import *m, const char *wrong, struct problem *p)
+{
+    if (m->error != 0 || image_io_interrupted(p) < 0)
+        return read_problem(m, p);
+    problem_set(p, PROBLEM_USAGE, "bad_diff", "this difference cannot be used: %s", wrong);
+    problem_action(p, "make it again, with skerry image export --diff or --since, or with rbd "
+                      "export-diff");
+    return -1;
+}
+
+/* The image has what the difference begins with, and not what it ends with. */
+static int check_snapshots(const struct import *m, const char *name, const struct client_handle *h,
+                           uint32_t *since, struct problem *p)
+{
+    const struct diff_head *head = &m->diff.head;
+    uint32_t number;
+
+    if (client_snapshot_find(h, head->from, since) != 0) {
+        problem_set(p, PROBLEM_NOT_FOUND, "no_snapshot", "image %.64s has no snapshot %.64s", name,
+                    head->from);
+        problem_why(p, "the difference begins with that snapshot");
+        problem_action(p, "import the difference that ends with it first");
+        return -1;
+    }
+    if (head->to[0] != '\0' && client_snapshot_find(h, head->to, &number) == 0)
+        return problem_set(p, PROBLEM_EXISTS, "exists", "image %.64s has a snapshot %.64s already",
+                           name, head->to);
+    return 0;
+}
+
+/* … and nothing else: a difference only replaces what has changed in the original. */
+static int check_unchanged(struct import *m, const char *name, struct client_handle *h,
+                           uint32_t since, struct problem *p)
+{
+    const struct map_snapshot *base = map_snapshot(client_map(m->io.way.net.client), since);
+    bool has_changed = base == NULL || m->size < base->size; /* nobody looks behind its end */
+
+    if (!has_changed && image_has_changed(&m->io, h, since, &has_changed, p) < 0)
+        return -1;
+    if (!has_changed)
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "changed", "image %.64s was written to since its snapshot %.64s",
+                name, m->diff.head.from);
+    problem_why(p, "the difference begins with that snapshot, and the result would be a mixture");
+    problem_action(p, "go back first: skerry snapshot rollback %.64s@%.64s --yes", name,
+                   m->diff.head.from);
+    return -1;
+}
+
+/* 0: no client that has the image open has written to it. */
+static int check_unwritten(const struct target *t, const char *image, struct problem *p)
+{
+    json_t *clients, *row;
+    int result = 0;
+    size_t i;
+
+    if (api_clients_of(t, image, &clients, p) < 0)
+        return -1;
+    json_array_foreach(clients, i, row)
+    {
+        if (!json_is_true(json_object_get(row, "writer")))
+            continue;
+        result = problem_set(p, PROBLEM_SAFETY, "in_use", "client %.100s writes to image %.80s",
+                             api_text_of(row, "client"), image);
+        problem_why(p, "it has the image open through node %.80s, and would lose it",
+                    api_text_of(row, "node"));
+        problem_action(p, "stop it first: see skerry client list %.80s", image);
+    }
+    json_decref(clients);
+    return result;
+}
+
+/* A mapping or a program with libskerry is no client of a node: the cluster only knows that it has
+ * written last, and has not left. */
+static int check_no_program(const struct import *m, const char *name, const struct client_handle *h,
+                            struct problem *p)
+{
+    const struct map *map = client_map(m->io.way.net.client);
+    const struct map_image *row = map_image(map, client_handle_id(h));
+    const struct map_client *writer =
+        row != NULL && row->pen != 0 ? map_client(map, row->pen) : NULL;
+
+    if (writer == NULL || writer->fenced || writer->node != 0)
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "in_use", "a program writes to image %.80s", name);
+    problem_why(p, "it uses skerry map or libskerry, and would lose the image");
+    problem_action(p, "end it first; if it has crashed: skerry image fence %.80s", name);
+    return -1;
+}
+
+/* Only a write would notice. And the next difference trusts the snapshot. */
+static int check_still_ours(struct import *m, const char *name, bool needs_name, struct problem *p)
+{
+    if (image_io_look(&m->io, p) < 0)
+        return -1;
+    const struct client_handle *h = m->ring.handle;
+    const struct map_image *row = map_image(client_map(m->io.way.net.client), client_handle_id(h));
+    if (row != NULL && (!needs_name || strcmp(row->name, name) == 0) &&
+        (m->is_new || row->epoch == client_handle_epoch(h)))
+        return 0;
+    return problem_set(p, PROBLEM_FAILED, "changed",
+                       "image %.64s was renamed, deleted, rolled back or written to meanwhile",
+                       name);
+}
+
+static int open_existing(struct import *m, const char *name, struct problem *p)
+{
+    const struct diff_head *head = &m->diff.head;
+    struct client_handle *h;
+    uint32_t since;
+    const int found = image_io_find(&m->io, name, &h, p);
+
+    if (found < 0 && p->kind == PROBLEM_NOT_FOUND)
+        problem_why(p, "the file has only what changed since snapshot %.64s: import that first",
+                    head->from);
+    if (found < 0 || check_snapshots(m, name, h, &since, p) < 0)
+        return -1;
+    m->size = client_handle_size(h);
+    if (head->has_size && head->size < m->size) {
+        problem_set(p, PROBLEM_USAGE, "smaller", "image %.64s was made smaller since", name);
+        problem_why(p, "a difference makes no image smaller");
+        problem_action(p, "export all of it, and import that under another name");
+        return -1;
+    }
+    if (check_unwritten(&m->io.transfer->target, name, p) < 0 ||
+        check_no_program(m, name, h, p) < 0 || cluster_may_write(&m->io.way, h, name, p) < 0 ||
+        image_io_take_pen(&m->io, h, p) < 0 || check_unchanged(m, name, h, since, p) < 0)
+        return -1;
+    image_ring_open(&m->ring, &m->io, h);
+    if (check_still_ours(m, name, true, p) < 0) /* that took long, and it grows by its name */
+        return -1;
+    m->is_changing = true;
+    if (!head->has_size || head->size == m->size)
+        return 0;
+    m->size = head->size;
+    return image_new_grow(m->io.transfer, name, m->size, p) < 0
+               ? -1
+               : image_io_await_size(&m->io, h, m->size, p);
+}
+
+static int apply_data(struct import *m, const struct diff_record *r, struct problem *p)
+{
+    size_t some;
+
+    for (uint64_t at = 0; at < r->len; at += some) {
+        some = r->len - at < IMAGE_PIECE ? (size_t)(r->len - at) : IMAGE_PIECE;
+        if (!read_exactly(m, m->buf, some))
+            return diff_problem(m, "it ends in the middle", p);
+        if (put_data(m, r->offset + at, m->buf, some, CLIENT_ZERO, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+static int apply_zeros(struct import *m, const struct diff_record *r, struct problem *p)
+{
+    struct image_piece *piece = r->len > 0 ? image_ring_take(&m->ring, p) : NULL;
+
+    if (piece != NULL)
+        image_ring_start(&m->ring, piece, CLIENT_ZERO, r->offset, r->len);
+    return piece != NULL || r->len == 0 ? 0 : -1;
+}
+
+static int apply_records(struct import *m, struct problem *p)
+{
+    struct diff_record r;
+    uint64_t end = 0;
+
+    for (;;) {
+        const char *wrong = diff_read_record(&m->diff, &r);
+        if (wrong == NULL && r.tag != 'e' && (r.offset > m->size || r.len > m->size - r.offset))
+            wrong = "it has data beyond the end of the image";
+        if (wrong != NULL)
+            return diff_problem(m, wrong, p);
+        if (r.tag == 'e')
+            return 0;
+        /* What is under way together has no order. */
+        if (r.offset < end && image_ring_drain(&m->ring, p) < 0)
+            return -1;
+        end = r.offset + r.len;
+        if ((r.tag == 'w' ? apply_data(m, &r, p) : apply_zeros(m, &r, p)) < 0)
+            return -1;
+    }
+}
+
+static int import_diff(struct import *m, struct problem *p)
+{
+    struct diff_head *head = &m->diff.head;
+
+    m->diff.read = read_exactly;
+    m->diff.arg = m;
+    const char *wrong = diff_read_head(&m->diff);
+    head->size = whole_sectors(head->size); /* other clusters have images of any size */
+    if (wrong == NULL && head->from[0] == '\0' && (!head->has_size || head->size == 0))
+        wrong = "it does not say how large the image is";
+    if (wrong == NULL && head->to[0] != '\0' &&
+        (!name_is_valid(head->to) || convert_owns_snapshot(head->to)))
+        wrong = "its snapshot has a name that is not possible here";
+    if (wrong != NULL)
+        return diff_problem(m, wrong, p);
+    m->io.total = head->size;
+    if ((head->from[0] != '\0' ? open_existing(m, m->io.transfer->to, p)
+                               : create(m, head->size, p)) < 0)
+        return -1;
+    return apply_records(m, p);
+}
+
+/* ---- The command ---- */
+
+static int take_snapshot(struct import *m, struct problem *p)
+{
+    const char *image = m->is_new ? m->new.unready : m->io.transfer->to;
+
+    if (m->diff.head.to[0] == '\0')
+        return m->is_changing ? check_still_ours(m, image, false, p) : 0;
+    return check_still_ours(m, image, true, p) < 0
+               ? -1
+               : image_new_snapshot(m->io.transfer, image, m->diff.head.to, p);
+}
+
+/* After all else, so that the difference that was imported counts. */
+static int check_end(struct import *m, struct problem *p)
+{
+    uint8_t byte;
+
+    if (read_some(m, &byte, 1) == 0)
+        return 0;
+    problem_set(p, PROBLEM_USAGE, "more_follows", "more follows the end of this difference");
+    problem_why(p, "the first difference is imported, and nothing of what follows it");
+    problem_action(p, "import each difference by itself");
+    return -1;
+}
+
+static int import_image(struct import *m, const struct transfer *t, struct problem *p)
+{
+    if (image_io_open(&m->io, t, "imported", p) < 0 || open_source(m, p) < 0)
+        return -1;
+    m->buf = mem_alloc_aligned(STREAM_STEP, IMAGE_BLOCK);
+    if ((t->is_diff ? import_diff(m, p) : import_raw(m, p)) < 0 ||
+        image_ring_drain(&m->ring, p) < 0 || take_snapshot(m, p) < 0)
+        return -1;
+    image_io_progress_end(&m->io);
+    const bool was_new = m->is_new;
+    m->is_new = m->is_changing = false;
+    if (was_new && image_new_finish(&m->new, t, p) < 0)
+        return -1;
+    return t->is_diff ? check_end(m, p) : 0;
+}
+
+/* Of the image that is changed, which may have been renamed; "": there is none. */
+static void name_changed(const struct import *m, char name[META_NAME_MAX])
+{
+    const struct map_image *row = m->is_changing ? map_image(client_map(m->io.way.net.client),
+                                                             client_handle_id(m->ring.handle))
+                                                 : NULL;
+
+    str_copy(name, META_NAME_MAX, row != NULL ? row->name : "");
+}
+
+/* What is left of an import that did not come to its end? */
+static void give_up(const struct import *m, const struct transfer *t, const char *name,
+                    struct problem *p)
+{
+    if (m->is_new) {
+        image_new_drop(&m->new, t, p);
+    } else if (name[0] != '\0') {
+        problem_why(p, "image %.64s has a part of the difference now", name);
+        problem_action(p,
+                       "go back: skerry snapshot rollback %.64s@%.64s --yes, and import it again",
+                       name, m->diff.head.from);
+    }
+}
+
+int image_import(const struct transfer *t, struct transfer_result *out, struct problem *p)
+{
+    static struct import m;
+    char changed[META_NAME_MAX];
+
+    m.path = strcmp(t->from, "-") != 0 ? t->from : NULL;
+    int result = import_image(&m, t, p);
+    name_changed(&m, changed);
+    image_io_close(&m.io);
+    image_ring_close(&m.ring);
+    free(m.buf);
+    if (result < 0) {
+        give_up(&m, t, changed, p);
+        return -1;
+    }
+    out->size = m.size;
+    out->moved = m.io.moved;
+    out->snapshot = m.diff.head.to[0] != '\0' ? m.diff.head.to : NULL;
+    return 0;
+}

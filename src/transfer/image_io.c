@@ -1,0 +1,589 @@
+#include "transfer/image_io.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/pool.h"
+#include "base/text.h"
+#include "host/api.h"
+#include "host/interrupt.h"
+#include "host/setup.h"
+#include "meta/copy.h"
+
+enum {
+    CONNECT_MS = 10000,
+    LOOK_MS = 10000,
+    COMMAND_MS = 30000,
+    SILENCE_MS = 8000, /* longer than a failover takes */
+    GIVE_UP_MS = 30000,
+    TICK_MS = 200, /* a signal is seen then at the latest */
+    PIPE_MS = 20,
+    TELL_MS = 500,
+    LEAVE_MS = 2000,
+    LEAVE_SOON_MS = 200, /* … if somebody waits for the end */
+};
+
+int image_io_interrupted(struct problem *p)
+{
+    return !interrupt_has_come()
+               ? 0
+               : problem_set(p, PROBLEM_INTERRUPTED, "interrupted", "interrupted");
+}
+
+/* ---- The loop runs while the command waits ---- */
+
+static void wake(struct image_io *io)
+{
+    io->is_woken = true;
+    loop_stop(io->loop);
+}
+
+static void wake_by_answer(struct image_io *io)
+{
+    io->silent_ticks = 0;
+    wake(io);
+}
+
+static void on_timer(struct loop_timer *t)
+{
+    wake(container_of(t, struct image_io, timer));
+}
+
+static void wait_some(struct image_io *io, uint64_t ms)
+{
+    io->is_woken = false;
+    loop_timer_start(io->loop, &io->timer, loop_now(io->loop) + ms * NS_PER_MS);
+    while (!io->is_woken)
+        loop_run(io->loop);
+}
+
+/* Data are waited for without a limit, as a guest does. But nobody is left wondering. Ticks are counted, since the
+ * clock also runs while a slow file or Ctrl-Z holds us up. */
+static void wait_for_cluster(struct image_io *io)
+{
+    wait_some(io, TICK_MS);
+    if (++io->silent_ticks == SILENCE_MS / TICK_MS && !io->transfer->is_quiet)
+        fprintf(stderr, "%swaiting: a request has got no answer for %d s (see skerry status)\n",
+                io->told_ns != 0 ? "\n" : "", SILENCE_MS / 1000);
+}
+
+static int may_wait(const struct image_io *io, struct problem *p)
+{
+    if (io->gives_up && io->silent_ticks >= GIVE_UP_MS / TICK_MS)
+        return problem_set(p, PROBLEM_TIMED_OUT, "timed_out",
+                           "no answer for %d s: see skerry status", GIVE_UP_MS / 1000);
+    return image_io_interrupted(p);
+}
+
+int image_io_await_file(struct image_io *io, int file, short events, struct problem *p)
+{
+    struct pollfd f = {.fd = file, .events = events};
+
+    while (image_io_interrupted(p) == 0) {
+        if (poll(&f, 1, PIPE_MS) > 0)
+            return 0;
+        wait_some(io, 0);
+    }
+    return -1;
+}
+
+/* ---- Open and close ---- */
+
+static int await_map(struct image_io *io, struct problem *p)
+{
+    const uint64_t until = loop_now(io->loop) + CONNECT_MS * NS_PER_MS;
+
+    while (client_map(io->way.net.client) == NULL) {
+        if (image_io_interrupted(p) < 0)
+            return -1;
+        if (loop_now(io->loop) >= until) {
+            problem_set(p, PROBLEM_UNREACHABLE, "unreachable", "no node of the cluster answers");
+            problem_why(p, "the addresses in the node directory were tried");
+            problem_action(p, "start the nodes, or name another node directory with --dir DIR");
+            return -1;
+        }
+        wait_some(io, 10);
+    }
+    return 0;
+}
+
+/* Commands ask the admin socket, and move data by the node directory. One that does not answer is
+ * met again where it is needed. */
+static int check_one_cluster(const struct transfer *t, const char *dir, struct problem *p)
+{
+    char admin[NODEDIR_PATH_MAX], own[NODEDIR_PATH_MAX], ours[UUID_TEXT];
+    struct identity id;
+    struct problem ignored;
+    json_t *status;
+
+    if ((t->target.dir != NULL && t->target.admin == NULL) ||
+        target_admin_path(&t->target, admin, sizeof(admin), &ignored) < 0 ||
+        (nodedir_running(dir) > 0 && nodedir_admin_path(dir, own, sizeof(own)) == 0 &&
+         strcmp(own, admin) == 0) ||
+        nodedir_read_identity(dir, &id, &ignored) < 0 ||
+        api_call(admin, "GET", "status", NULL, LOOK_MS / 1000, &status, &ignored) < 0)
+        return 0;
+    const char *theirs = api_text_of(status, "cluster");
+    uuid_encode(id.cluster, ours);
+    const bool is_one = strcmp(ours, theirs) == 0 ||
+                        theirs[strspn(theirs, "0-")] == '\0'; /* a node without a map names none */
+    json_decref(status);
+    if (is_one)
+        return 0;
+    problem_set(p, PROBLEM_USAGE, "two_clusters", "%.100s and %.100s are of different clusters",
+                admin, dir);
+    problem_action(p, "name the directory of that socket's node with --dir DIR");
+    return -1;
+}
+
+int image_io_open(struct image_io *io, const struct transfer *t, const char *what,
+                  struct problem *p)
+{
+    char dir[NODEDIR_PATH_MAX];
+
+    *io = (struct image_io){.transfer = t, .what = what};
+    loop_timer_init(&io->timer, on_timer);
+    if (t->target.connect != NULL) {
+        problem_set(p, PROBLEM_USAGE, "runs_on_a_node", "this command runs on a node");
+        problem_why(p, "data do not pass through the admin API");
+        problem_action(p, "run it there, without --connect, and take the data over ssh");
+        return -1;
+    }
+    if (cluster_dir(&t->target, dir, p) < 0 || check_one_cluster(t, dir, p) < 0)
+        return -1;
+    int error = loop_create(&io->loop, LOOP_AUTO, 512);
+    if (error != 0)
+        return setup_no_loop(LOOP_AUTO, error, p);
+    signal(SIGPIPE, SIG_IGN);
+    interrupt_catch();
+    if (cluster_open(&io->way, io->loop, dir, p) < 0 || await_map(io, p) < 0)
+        return -1;
+    io->begun_ns = loop_now(io->loop);
+    return 0;
+}
+
+static void on_left(struct meta_call *call)
+{
+    wake(container_of(call, struct image_io, leave));
+}
+
+static void leave(struct image_io *io)
+{
+    const uint64_t ms = interrupt_has_come() ? LEAVE_SOON_MS : LEAVE_MS;
+
+    io->leave = (struct meta_call){
+        .loop = io->loop,
+        .deadline_ns = loop_now(io->loop) + ms * NS_PER_MS,
+        .done = on_left,
+    };
+    if (cluster_leave(&io->way, &io->leave))
+        wait_some(io, ms);
+}
+
+void image_io_close(struct image_io *io)
+{
+    if (io->way.net.client != NULL && client_map(io->way.net.client) != NULL)
+        leave(io);
+    if (io->loop != NULL)
+        loop_halt(io->loop);
+    cluster_close(&io->way);
+    if (io->loop != NULL)
+        loop_destroy(io->loop);
+    io->loop = NULL;
+    if (io->single != NULL)
+        free(io->single->op.buf);
+    free(io->single);
+}
+
+/* ---- Images ---- */
+
+/* One that has failed is begun again with the next tick. */
+static void on_look(struct client_look *l)
+{
+    l->done = NULL;
+    if (client_look_was_answered(l))
+        wake_by_answer(container_of(l, struct image_io, look));
+}
+
+static int await_look(struct image_io *io, struct problem *p)
+{
+    while (io->look.done != NULL) {
+        if (may_wait(io, p) < 0)
+            return -1;
+        wait_for_cluster(io);
+    }
+    return 0;
+}
+
+/* What the admin API has done may not be known to this process yet. */
+int image_io_look(struct image_io *io, struct problem *p)
+{
+    if (await_look(io, p) < 0) /* the client still has one that was interrupted */
+        return -1;
+    do {
+        io->look = (struct client_look){.done = on_look};
+        client_look_start(io->way.net.client, &io->look, loop_now(io->loop) + LOOK_MS * NS_PER_MS);
+        if (await_look(io, p) < 0)
+            return -1;
+    } while (!client_look_was_answered(&io->look));
+    return 0;
+}
+
+int image_io_find(struct image_io *io, const char *name, struct client_handle **out,
+                  struct problem *p)
+{
+    if (image_io_look(io, p) < 0)
+        return -1;
+    if (client_image_open(io->way.net.client, name, out) == 0)
+        return 0;
+    struct copy_order order;
+    if (copy_order_of(client_map(io->way.net.client), name, &order) &&
+        image_new_check_no_job(io, order.name, p) < 0)
+        return -1;
+    problem_set(p, PROBLEM_NOT_FOUND, "no_image", "there is no %s %.140s",
+                strchr(name, '@') != NULL ? "snapshot" : "image", name);
+    problem_action(p, "see skerry image list and skerry snapshot list");
+    return -1;
+}
+
+int image_io_await_size(struct image_io *io, const struct client_handle *h, uint64_t size,
+                        struct problem *p)
+{
+    if (image_io_look(io, p) < 0)
+        return -1;
+    return client_handle_size(h) >= size
+               ? 0
+               : problem_set(p, PROBLEM_FAILED, "deleted", "the image was deleted meanwhile");
+}
+
+static void on_pen(struct client_pen_take *t)
+{
+    wake_by_answer(container_of(t, struct image_io, pen));
+}
+
+int image_io_take_pen(struct image_io *io, struct client_handle *h, struct problem *p)
+{
+    io->pen = (struct client_pen_take){.handle = h, .done = on_pen, .result = 1};
+    client_pen_take(io->way.net.client, &io->pen);
+    while (io->pen.result == 1) {
+        wait_for_cluster(io);
+        if (io->pen.result == 1 && may_wait(io, p) < 0) {
+            client_pen_leave(&io->pen);
+            return -1;
+        }
+    }
+    return io->pen.result == 0 ? 0
+                               : problem_set(p, PROBLEM_FAILED, "no_pen",
+                                             "another client began to write to the image: %s",
+                                             strerror(-io->pen.result));
+}
+
+/* ---- Commands of the state ---- */
+
+static int command_problem(int code, const char *message, struct problem *p)
+{
+    if (code == 0)
+        return 0;
+    if (code == -ETIMEDOUT) {
+        problem_set(p, PROBLEM_TIMED_OUT, "timed_out", "the cluster did not answer within %d s",
+                    COMMAND_MS / 1000);
+        problem_why(p, "most voters may be down, or disks that have the image");
+        problem_action(p, "see skerry status, start what is down, and say the same command again");
+        return -1;
+    }
+    return problem_set(p, problem_of_errno(code), "refused", "%s",
+                       message[0] != '\0' ? message : strerror(-code));
+}
+
+static void on_command(struct meta_call *call)
+{
+    call->done = NULL;
+    wake_by_answer(container_of(call, struct image_io, call));
+}
+
+int image_io_command(struct image_io *io, const struct meta_command *command, struct problem *p)
+{
+    struct meta_access *meta = meta_remote_access(io->way.net.remote);
+
+    io->call = (struct meta_call){.loop = io->loop,
+                                  .command = *command,
+                                  .deadline_ns = loop_now(io->loop) + COMMAND_MS * NS_PER_MS,
+                                  .done = on_command};
+    meta->submit(meta, &io->call);
+    while (io->call.done != NULL)
+        wait_for_cluster(io);
+    return command_problem(io->call.result.code, io->call.result.message, p);
+}
+
+static void on_fenced(struct client_fence *f)
+{
+    f->done = NULL;
+    wake_by_answer(container_of(f, struct image_io, fence));
+}
+
+int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct problem *p)
+{
+    io->fence = (struct client_fence){.image = image,
+                                      .epoch = epoch,
+                                      .deadline_ns = loop_now(io->loop) + COMMAND_MS * NS_PER_MS,
+                                      .done = on_fenced};
+    client_fence_start(io->way.net.client, &io->fence);
+    while (io->fence.done != NULL) {
+        if (image_io_interrupted(p) < 0)
+            return -1;
+        wait_for_cluster(io);
+    }
+    return command_problem(io->fence.result, "somebody else has changed the image meanwhile", p);
+}
+
+int image_io_rest(struct image_io *io, uint64_t ms, struct problem *p)
+{
+    wait_some(io, ms);
+    return image_io_interrupted(p);
+}
+
+/* ---- Operations ---- */
+
+static int op_problem(const struct client_op *op, struct problem *p)
+{
+    const bool writes = op->kind == CLIENT_WRITE || op->kind == CLIENT_ZERO;
+    char what[40] = "the image";
+
+    if (op->result == 0)
+        return 0;
+    if (op->file != 0)
+        snprintf(what, sizeof(what), "file number %" PRIu64, op->file);
+    problem_set(p, PROBLEM_FAILED, writes ? "write_failed" : "read_failed",
+                "%s cannot be %s at byte %" PRIu64 ": %s", what, writes ? "written" : "read",
+                op->offset,
+                op->result == -EKEYREVOKED ? "its clients were cut off"
+                : op->result == -ENODATA   ? "no disk gives it back"
+                                           : strerror(-op->result));
+    if (op->result == -ENODATA)
+        problem_action(p, "see skerry health explain DATA_UNREADABLE");
+    else if (op->result == -ENOSPC)
+        problem_action(p, "see skerry df; delete what is not needed, or add disks");
+    else if (op->result == -EREMCHG)
+        problem_why(p, "another client writes to it since");
+    else if (op->result == -ENOENT)
+        problem_why(p, "it was deleted meanwhile, or `pool convert` has moved it");
+    else if (op->result == -EKEYREVOKED)
+        problem_why(p, "it was fenced or rolled back meanwhile, or `pool convert` moves it");
+    else if (op->result == -EINVAL)
+        problem_why(p, "it became smaller meanwhile");
+    if (op->result == -ENOENT || op->result == -EKEYREVOKED)
+        problem_action(p, "if skerry image list shows it, say the same command again");
+    return -1;
+}
+
+static void on_piece(struct client_op *op)
+{
+    struct image_piece *piece = container_of(op, struct image_piece, op);
+
+    piece->is_busy = false;
+    wake_by_answer(piece->io);
+}
+
+static void start_piece(struct image_piece *piece)
+{
+    piece->op.done = on_piece;
+    piece->is_busy = true;
+    client_op_start(piece->io->way.net.client, &piece->op);
+}
+
+static int await_piece(struct image_io *io, const struct image_piece *piece, struct problem *p)
+{
+    while (piece->is_busy) {
+        if (may_wait(io, p) < 0)
+            return -1;
+        wait_for_cluster(io);
+    }
+    return op_problem(&piece->op, p);
+}
+
+int image_io_do(struct image_io *io, struct client_op *op, struct problem *p)
+{
+    struct image_piece *piece = mem_zalloc(sizeof(*piece));
+
+    *piece = (struct image_piece){.op = *op, .io = io};
+    start_piece(piece);
+    if (await_piece(io, piece, p) < 0 && piece->is_busy) {
+        io->single = piece; /* with its buffer, which the client may still fill */
+        op->buf = NULL;
+        return -1;
+    }
+    *op = piece->op;
+    free(piece);
+    return op->result == 0 ? 0 : -1;
+}
+
+/* ---- Rings ---- */
+
+void image_ring_open(struct image_ring *r, struct image_io *io, struct client_handle *h)
+{
+    *r = (struct image_ring){.io = io, .handle = h};
+    for (uint32_t i = 0; i < IMAGE_PIECES; i++) {
+        r->pieces[i].io = io;
+        r->pieces[i].buf = mem_alloc_aligned(IMAGE_PIECE, IMAGE_BLOCK);
+    }
+}
+
+void image_ring_close(struct image_ring *r)
+{
+    for (uint32_t i = 0; i < IMAGE_PIECES; i++)
+        free(r->pieces[i].buf);
+}
+
+/* A read has met a block that no disk has. People may overwrite what we name, so it is that block. */
+static int name_lost_block(struct image_piece *piece, struct problem *p)
+{
+    const struct client_op read = piece->op;
+
+    for (uint64_t at = read.offset; at < read.offset + read.len; at += piece->op.len) {
+        const uint64_t left = read.offset + read.len - at,
+                       in_block = IMAGE_BLOCK - at % IMAGE_BLOCK;
+        piece->op = (struct client_op){.kind = CLIENT_READ,
+                                       .handle = read.handle,
+                                       .file = read.file,
+                                       .offset = at,
+                                       .len = left < in_block ? left : in_block,
+                                       .buf = piece->buf};
+        start_piece(piece);
+        if (await_piece(piece->io, piece, p) < 0)
+            return -1;
+    }
+    problem_set(p, PROBLEM_FAILED, "read_failed", "a read has failed, and worked a moment later");
+    problem_action(p, "see skerry status, and say the same command again");
+    return -1;
+}
+
+static int retire(struct image_ring *r, struct image_piece *piece, struct problem *p)
+{
+    if (!piece->is_used)
+        return 0;
+    if (await_piece(r->io, piece, p) < 0)
+        return !piece->is_busy && piece->op.kind == CLIENT_READ && piece->op.result == -ENODATA
+                   ? name_lost_block(piece, p)
+                   : -1;
+    piece->is_used = false;
+    return r->retire != NULL ? r->retire(r->arg, piece, p) : 0;
+}
+
+struct image_piece *image_ring_take(struct image_ring *r, struct problem *p)
+{
+    struct image_piece *piece = &r->pieces[r->next];
+
+    if (retire(r, piece, p) < 0)
+        return NULL;
+    r->next = (r->next + 1) % IMAGE_PIECES;
+    return piece;
+}
+
+void image_ring_start(struct image_ring *r, struct image_piece *piece, enum client_op_kind kind,
+                      uint64_t offset, uint64_t len)
+{
+    piece->op = (struct client_op){.kind = kind,
+                                   .handle = r->handle,
+                                   .file = r->file,
+                                   .since = r->since,
+                                   .offset = offset,
+                                   .len = len,
+                                   .buf = piece->buf};
+    piece->is_used = true;
+    if (kind == 0)
+        return;
+    if (kind == CLIENT_READ || kind == CLIENT_WRITE)
+        r->io->moved += len;
+    start_piece(piece);
+}
+
+int image_ring_drain(struct image_ring *r, struct problem *p)
+{
+    for (uint32_t i = 0; i < IMAGE_PIECES; i++) {
+        if (image_ring_take(r, p) == NULL)
+            return -1;
+    }
+    return 0;
+}
+
+/* ---- Zeros ---- */
+
+enum { RUN_MIN = 32 << 10 }; /* shorter ones go with the data around them */
+
+static size_t zeros_at(const uint8_t *data, size_t len)
+{
+    size_t at = 0;
+
+    while (at < len) {
+        const size_t block = len - at < IMAGE_BLOCK ? len - at : IMAGE_BLOCK;
+        if (data[at] != 0 || memcmp(data + at, data + at + 1, block - 1) != 0)
+            break;
+        at += block;
+    }
+    return at;
+}
+
+size_t image_run(const uint8_t *data, size_t len, bool *is_zero)
+{
+    size_t at = zeros_at(data, len);
+
+    *is_zero = at > 0;
+    while (!*is_zero && at < len) {
+        const size_t zeros = zeros_at(data + at, len - at);
+        if (zeros >= RUN_MIN || (zeros > 0 && at + zeros == len))
+            break;
+        at += zeros > 0 ? zeros : IMAGE_BLOCK;
+    }
+    return at < len ? at : len;
+}
+
+/* ---- Progress ---- */
+
+/* After an eighth of all so far. */
+bool image_io_note_is_due(struct image_io *io)
+{
+    const uint64_t bytes_min = 16ull << 20, bytes_max = 2ull << 30;
+    const uint64_t moved = io->moved - io->noted;
+
+    if (moved < bytes_min || (moved < io->moved / 8 && moved < bytes_max))
+        return false;
+    io->noted = io->moved;
+    return true;
+}
+
+static void tell(struct image_io *io, uint64_t done, const char *end)
+{
+    const uint64_t ns = loop_now(io->loop) - io->begun_ns;
+    char size[32], total[40] = "";
+
+    size_to_str(done >> 20 << 20, size, sizeof(size));
+    if (io->total > 0)
+        snprintf(total, sizeof(total), ", %d %%", (int)((double)done / (double)io->total * 100));
+    fprintf(stderr, "\r%s %s%s, %.0f MB/s of data\033[K%s", io->what, size, total,
+            (double)io->moved / 1e6 / ((double)ns / 1e9 + 1e-3), end);
+    io->told_ns = loop_now(io->loop);
+}
+
+static bool is_shown(const struct image_io *io)
+{
+    return !io->transfer->is_quiet && isatty(STDERR_FILENO);
+}
+
+void image_io_progress(struct image_io *io, uint64_t done)
+{
+    if (loop_now(io->loop) - io->told_ns >= TELL_MS * NS_PER_MS && is_shown(io))
+        tell(io, done, "");
+}
+
+void image_io_progress_end(struct image_io *io)
+{
+    if (is_shown(io))
+        tell(io, io->total, "\n");
+    io->told_ns = 0;
+}

@@ -1,0 +1,193 @@
+#include "host/api.h"
+#include "transfer/image_io.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "meta/convert.h"
+#include "meta/copy.h"
+#include "meta/level.h"
+
+static const char suffix[] = ".unready";
+
+/* False: the problem says why; PROBLEM_NOT_FOUND: there is none. */
+static bool find_id(const struct transfer *t, const char *name, char id[24], struct problem *p)
+{
+    char path[600];
+    json_t *reply = NULL;
+
+    api_path(path, sizeof(path), "images", name);
+    if (api_request(&t->target, "GET", path, NULL, &reply, p) < 0)
+        return false;
+    snprintf(id, 24, "%s", api_text_of(reply, "id"));
+    json_decref(reply);
+    return true;
+}
+
+/* Somebody may have deleted ours, and begun anew under the same name. */
+static bool is_anothers(const struct image_new *n, const struct transfer *t)
+{
+    struct problem ignored = {0};
+    char id[24];
+
+    return n->id[0] != '\0' && find_id(t, n->unready, id, &ignored) && strcmp(id, n->id) != 0;
+}
+
+static int image_patch(const struct transfer *t, const char *name, json_t *change,
+                       struct problem *p)
+{
+    char path[600];
+    json_t *reply = NULL;
+
+    api_path(path, sizeof(path), "images", name);
+    int result = api_request(&t->target, "PATCH", path, change, &reply, p);
+    json_decref(reply);
+    return result;
+}
+
+int image_new_create_named(struct image_new *n, const struct transfer *t, uint64_t size,
+                           struct problem *p)
+{
+    const char *pool = t->pool;
+    json_t *reply = NULL;
+    char id[24];
+
+    if (find_id(t, n->name, id, p)) {
+        problem_set(p, PROBLEM_EXISTS, "exists", "there is an image %.80s already", n->name);
+        problem_action(p, "choose another name, or delete the image first");
+        return -1;
+    }
+    if (p->kind != PROBLEM_NOT_FOUND)
+        return -1;
+    *p = (struct problem){0};
+    json_t *body = json_pack("{s:s, s:I}", "name", n->unready, "size_bytes", (json_int_t)size);
+    if (pool != NULL)
+        json_object_set_new(body, "pool", json_string(pool));
+    int result = api_request(&t->target, "POST", "images", body, &reply, p);
+    if (result == 0)
+        snprintf(n->id, sizeof(n->id), "%s", api_text_of(reply, "id"));
+    json_decref(reply);
+    if (result < 0 && p->kind == PROBLEM_EXISTS) {
+        problem_why(p, "an image has this name until all of its data are there: somebody makes it "
+                       "just now, or was cut off");
+        problem_action(p, "if nobody does: skerry image delete %s --yes", n->unready);
+    }
+    return result;
+}
+
+int image_new_check_no_job(const struct image_io *io, const char *name, struct problem *p)
+{
+    const struct map *m = client_map(io->way.net.client);
+    struct copy_order order;
+
+    if (!copy_order_find(m, name, &order) || copy_unready_image(m, &order) == NULL)
+        return 0;
+    problem_set(p, PROBLEM_EXISTS, "exists", "a copy named %.110s is being made already", name);
+    problem_action(p, "see skerry jobs; to give it up: skerry jobs cancel %.110s", name);
+    return -1;
+}
+
+int image_new_create(struct image_new *n, const struct image_io *io, const char *name,
+                     uint64_t size, struct problem *p)
+{
+    if (image_new_check_no_job(io, name, p) < 0)
+        return -1;
+    if (strlen(name) + sizeof(suffix) > sizeof(n->unready))
+        return problem_set(p, PROBLEM_USAGE, "invalid_name",
+                           "\"%.80s\" is too long: at most %d characters", name,
+                           (int)(sizeof(n->unready) - sizeof(suffix)));
+    snprintf(n->name, sizeof(n->name), "%s", name);
+    snprintf(n->unready, sizeof(n->unready), "%s%s", name, suffix);
+    if (api_needs_level(&io->transfer->target, META_LEVEL_NOTES, p) < 0) /* to rename it */
+        return -1;
+    return image_new_create_named(n, io->transfer, size, p);
+}
+
+int image_new_grow(const struct transfer *t, const char *name, uint64_t size, struct problem *p)
+{
+    return image_patch(t, name, json_pack("{s:I}", "size_bytes", (json_int_t)size), p);
+}
+
+int image_new_rename(const struct transfer *t, const char *name, const char *to, struct problem *p)
+{
+    return image_patch(t, name, json_pack("{s:s}", "name", to), p);
+}
+
+int image_new_check(const struct image_new *n, const struct transfer *t, struct problem *p)
+{
+    return is_anothers(n, t)
+               ? problem_set(p, PROBLEM_FAILED, "deleted", "the image was deleted meanwhile")
+               : 0;
+}
+
+int image_new_open(const struct image_new *n, struct image_io *io, struct client_handle **out,
+                   struct problem *p)
+{
+    return image_io_find(io, n->unready, out, p) < 0 || image_new_check(n, io->transfer, p) < 0
+               ? -1
+               : image_io_take_pen(io, *out, p);
+}
+
+int image_new_finish(const struct image_new *n, const struct transfer *t, struct problem *p)
+{
+    if (image_new_check(n, t, p) < 0)
+        return -1;
+    if (image_new_rename(t, n->unready, n->name, p) == 0)
+        return 0;
+    problem_why(p, "all data are there, but image %s could not get its name", n->unready);
+    problem_action(p, "skerry image rename %s %s", n->unready, n->name);
+    return -1;
+}
+
+int image_new_snapshot(const struct transfer *t, const char *image, const char *name,
+                       struct problem *p)
+{
+    json_t *body = json_pack("{s:s, s:[s]}", "name", name, "images", image), *reply = NULL;
+
+    if (convert_owns_snapshot(name))
+        json_object_set_new(body, "of_conversion", json_true());
+    int result = api_request(&t->target, "POST", "snapshots", body, &reply, p);
+    json_decref(reply);
+    return result;
+}
+
+/* An image cannot be deleted while it has some. */
+static void drop_snapshots(const struct image_new *n, const struct transfer *t)
+{
+    char path[600];
+    json_t *all, *row, *reply;
+    struct problem ignored;
+    size_t i;
+
+    if (api_request(&t->target, "GET", "snapshots", NULL, &all, &ignored) < 0)
+        return;
+    json_array_foreach(all, i, row)
+    {
+        if (strcmp(api_text_of(row, "image"), n->unready) != 0)
+            continue;
+        api_path(path, sizeof(path), "snapshots", api_text_of(row, "name"));
+        if (api_request(&t->target, "DELETE", path, NULL, &reply, &ignored) == 0)
+            json_decref(reply);
+    }
+    json_decref(all);
+}
+
+bool image_new_drop(const struct image_new *n, const struct transfer *t, struct problem *p)
+{
+    char path[600];
+    json_t *reply = NULL;
+    struct problem ignored = {0};
+
+    if (is_anothers(n, t))
+        return true;
+    drop_snapshots(n, t);
+    api_path(path, sizeof(path), "images", n->unready);
+    strncat(path, "/now", sizeof(path) - strlen(path) - 1); /* nobody wants it back */
+    const bool is_gone = api_request(&t->target, "DELETE", path, NULL, &reply, &ignored) == 0;
+    if (!is_gone) {
+        problem_why(p, "what there is of it is left as image %s", n->unready);
+        problem_action(p, "skerry image delete %s --yes", n->unready);
+    }
+    json_decref(reply);
+    return is_gone;
+}

@@ -1,0 +1,108 @@
+#include <stdlib.h>
+
+#include "base/pool.h"
+#include "transfer/image_io.h"
+
+static int read_run(struct image_ring *r, const struct client_extent *run, struct problem *p)
+{
+    uint64_t len;
+
+    for (uint64_t at = 0; at < run->len; at += len) {
+        struct image_piece *piece = image_ring_take(r, p);
+        if (piece == NULL)
+            return -1;
+        len = run->len - at;
+        if (run->has_data && len > IMAGE_PIECE)
+            len = IMAGE_PIECE;
+        image_ring_start(r, piece, run->has_data ? CLIENT_READ : 0, run->offset + at, len);
+    }
+    return 0;
+}
+
+/* What is there from `at` on, and what has changed? `left`: to the end that the image had when we
+ * began. The caller frees the buffer. */
+static int ask(struct image_io *io, struct client_handle *h, uint64_t file, uint64_t at,
+               uint64_t left, uint32_t since, struct client_op *op, struct problem *p)
+{
+    *op = (struct client_op){
+        .kind = CLIENT_EXTENTS,
+        .handle = h,
+        .file = file,
+        .offset = at,
+        .len = left < CLIENT_EXTENTS_MAX ? left : CLIENT_EXTENTS_MAX,
+        .since = since,
+    };
+    op->buf = mem_alloc_aligned(client_extents_size(h, at, op->len), IMAGE_BLOCK);
+    return image_io_do(io, op, p);
+}
+
+static int read_range(struct image_ring *r, const struct client_op *extents, bool only_changed,
+                      struct problem *p)
+{
+    const uint64_t end = extents->offset + extents->len;
+
+    for (uint64_t at = extents->offset; at < end;) {
+        const struct client_extent run = client_extents_next(extents, at);
+        if ((!only_changed || run.has_changed) && read_run(r, &run, p) < 0)
+            return -1;
+        at += run.len;
+    }
+    return 0;
+}
+
+int image_read(struct image_ring *r, bool only_changed, uint32_t since, struct problem *p)
+{
+    return image_read_from(r, 0, only_changed, since, p);
+}
+
+int image_read_from(struct image_ring *r, uint64_t offset, bool only_changed, uint32_t since,
+                    struct problem *p)
+{
+    return image_read_range(r, offset, client_handle_size(r->handle), only_changed, since, p) < 0
+               ? -1
+               : image_ring_drain(r, p);
+}
+
+int image_read_range(struct image_ring *r, uint64_t offset, uint64_t end, bool only_changed,
+                     uint32_t since, struct problem *p)
+{
+    struct client_op op;
+    int result = 0;
+
+    for (uint64_t at = offset; at < end && result == 0; at += op.len) {
+        result = ask(r->io, r->handle, r->file, at, end - at, since, &op, p);
+        if (result == 0)
+            result = read_range(r, &op, only_changed, p);
+        free(op.buf);
+    }
+    return result;
+}
+
+static bool range_has_changed(const struct client_op *extents)
+{
+    const uint64_t end = extents->offset + extents->len;
+
+    for (uint64_t at = extents->offset; at < end;) {
+        const struct client_extent run = client_extents_next(extents, at);
+        if (run.has_changed)
+            return true;
+        at += run.len;
+    }
+    return false;
+}
+
+int image_has_changed(struct image_io *io, struct client_handle *h, uint32_t since, bool *out,
+                      struct problem *p)
+{
+    const uint64_t size = client_handle_size(h);
+    struct client_op op;
+    int result = 0;
+
+    *out = false;
+    for (uint64_t at = 0; at < size && result == 0 && !*out; at += op.len) {
+        result = ask(io, h, 0, at, size - at, since, &op, p);
+        *out = result == 0 && range_has_changed(&op);
+        free(op.buf);
+    }
+    return result;
+}

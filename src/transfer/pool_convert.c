@@ -1,0 +1,740 @@
+#include "transfer/pool_convert.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "admin/admin.h"
+#include "base/layer.h"
+#include "base/pool.h"
+#include "base/text.h"
+#include "host/api.h"
+#include "meta/convert.h"
+#include "meta/level.h"
+
+enum {
+    FORM_MAX = 32,
+    TAKE_OVER_MS = 3500, /* until the leader has ended its own run */
+    ROOM_WAIT_MS = 1000,
+    ROOM_WAITS = 5, /* until the disks have told of what was deleted a moment ago */
+};
+
+struct job {
+    struct convert k;
+    const struct transfer *transfer;
+    const struct convert_options *options;
+    const char *name;
+    struct meta_command wanted; /* META_CONVERT_BEGIN */
+    bool cancels, resumes, flattens, is_under_way;
+    bool is_left_to_cluster;  /* by us */
+    struct map_pool from, to; /* `to` only if it is under way */
+    json_t *images;           /* as the API listed them when we began */
+    uint32_t moved, left;
+    bool is_planned; /* by us */
+    uint64_t needs;  /* … and so much more room on the disks, at most */
+    bool has_client; /* with a map */
+    bool is_held_up; /* by more than clients; first_left says it */
+    bool lacks_room; /* for one image, although we have waited */
+    char first_left[PROBLEM_TEXT_MAX];
+};
+
+static void say(const struct job *j, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
+
+static void say(const struct job *j, const char *fmt, ...)
+{
+    va_list args;
+
+    if (j->transfer->is_quiet)
+        return;
+    va_start(args, fmt);
+    vprintf(fmt, args);
+    va_end(args);
+    fflush(stdout);
+}
+
+static void option_of(uint32_t data_shards, uint32_t replicas, char dst[FORM_MAX])
+{
+    if (data_shards != 0)
+        snprintf(dst, FORM_MAX, "--ec %u+%u", data_shards, replicas - data_shards);
+    else
+        snprintf(dst, FORM_MAX, "--replicas %u", replicas);
+}
+
+static void form_of(uint32_t data_shards, uint32_t replicas, char dst[FORM_MAX])
+{
+    if (data_shards != 0)
+        snprintf(dst, FORM_MAX, "the code %u+%u", data_shards, replicas - data_shards);
+    else
+        snprintf(dst, FORM_MAX, "%u %s", replicas, replicas == 1 ? "copy" : "copies");
+}
+
+static bool is_as_wanted(const struct job *j, const struct map_pool *pool)
+{
+    return pool->data_shards == j->wanted.data_shards && pool->replicas == j->wanted.replicas;
+}
+
+/* ---- What is asked for ---- */
+
+static int take_options(struct job *j, struct problem *p)
+{
+    const struct convert_options *o = j->options;
+    const char *code = o->code;
+
+    j->cancels = o->cancels;
+    j->flattens = o->cancels || o->flattens;
+    j->k.is_unattended = o->is_unattended;
+    j->resumes = o->resumes;
+    j->wanted =
+        (struct meta_command){.kind = META_CONVERT_BEGIN,
+                              .replicas = o->replicas,
+                              .min_size = o->replicas != 0 ? map_usual_min_size(o->replicas) : 0,
+                              .object_size = ADMIN_POOL_OBJECT_SIZE};
+    if (code != NULL && !admin_pool_take_code(&j->wanted, code, p))
+        return -1;
+    if (code == NULL || (j->wanted.data_shards >= 2 && j->wanted.replicas > j->wanted.data_shards))
+        return 0;
+    return problem_set(p, PROBLEM_USAGE, "invalid_code",
+                       "a code has at least 2 shards of data and 1 of parity");
+}
+
+static int find_pools(struct job *j, struct problem *p)
+{
+    const struct map_pool *named = NULL;
+
+    if (image_io_look(&j->k.io, p) < 0)
+        return -1;
+    const struct map *m = convert_map(&j->k);
+    for (uint32_t i = 0; i < m->pools_count; i++)
+        named = strcmp(m->pools[i].name, j->name) == 0 ? &m->pools[i] : named;
+    if (named == NULL) {
+        problem_set(p, PROBLEM_NOT_FOUND, "pool_not_found", "there is no pool \"%.100s\"", j->name);
+        problem_action(p, "see skerry pool list");
+        return -1;
+    }
+    const struct map_pool *from = named->converts_from ? map_pool(m, named->converts_from) : named;
+    j->from = *from;
+    if (from->run_shift != 0) /* it was chosen for the disks */
+        j->wanted.object_size = map_pool_run_size(from);
+    j->is_under_way = from->converts_to != 0;
+    if (!j->is_under_way)
+        return 0;
+    j->to = *map_pool(m, from->converts_to);
+    const struct map_pool *own = convert_goes_forward(&j->from, &j->to) ? &j->from : &j->to;
+    if (own->id == named->id)
+        return 0;
+    problem_set(p, PROBLEM_USAGE, "converting", "pool %.100s is a part of a conversion", j->name);
+    problem_action(p, "name the pool that is converted: %s", own->name);
+    return -1;
+}
+
+/* ---- What cannot be converted ---- */
+
+static uint64_t lowest_layer(const struct map *m, const struct map_image *i)
+{
+    uint64_t layer = store_layer(i->root, i->head);
+
+    while (map_layer_below(m, layer) != 0)
+        layer = map_layer_below(m, layer);
+    return layer;
+}
+
+/* An older image that this one shares data with; NULL: there is none. */
+static const struct map_image *shares_with(const struct map *m, const struct map_image *i)
+{
+    for (const struct map_image *o = m->images; i->root != i->id && o < i; o++) {
+        if (o->root == i->root && lowest_layer(m, o) == lowest_layer(m, i))
+            return o;
+    }
+    return NULL;
+}
+
+static int check_image(const struct job *j, const struct map_image *i, struct problem *p)
+{
+    const struct map *m = convert_map(&j->k);
+    const struct map_trashed *t = map_trashed(m, i->id);
+    const struct map_image *original = j->flattens ? NULL : shares_with(m, i);
+    char name[MAP_SUBJECT_MAX], other[MAP_SUBJECT_MAX];
+
+    if (t != NULL) {
+        problem_set(p, PROBLEM_SAFETY, "has_trash", "the pool has %s in the trash", t->name);
+        problem_why(p, "what is in the trash is not converted, and would be lost");
+        problem_action(p,
+                       "skerry trash restore %" PRIu64 ", or skerry trash purge %" PRIu64 " --yes",
+                       i->id, i->id);
+    } else if (original != NULL) {
+        map_subject(m, i, name);
+        map_subject(m, original, other);
+        problem_set(p, PROBLEM_SAFETY, "has_clones", "%s is a clone that shares data with %s", name,
+                    other);
+        problem_why(p, "a converted image shares nothing, so clones take more room afterwards");
+        problem_action(p, "add --flatten if there is room for that");
+    } else {
+        return 0;
+    }
+    return -1;
+}
+
+/* root: only those that may share data with that image; 0: all. */
+static int check_images(const struct job *j, uint64_t root, struct problem *p)
+{
+    const struct map *m = convert_map(&j->k);
+
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        if (i->pool == j->from.id && (root == 0 || i->root == root) && check_image(j, i, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* ---- Room ---- */
+
+/* With its snapshots, without copies. 0: not known. */
+static uint64_t bytes_of(const struct job *j, const char *image, const char *key)
+{
+    const json_t *row;
+    size_t n;
+
+    json_array_foreach(j->images, n, row)
+    {
+        if (strcmp(api_text_of(row, "name"), image) == 0)
+            return (uint64_t)api_number_of(row, NULL, key);
+    }
+    return 0;
+}
+
+struct plan {
+    uint32_t images, volumes, in_use;
+    uint64_t data;  /* of all images */
+    uint64_t twice; /* … that has to be in the new pool beside what the old one takes now */
+};
+
+/* Of all its volumes together: what the pool has beside its images. */
+static int used_by_volumes(const struct job *j, uint64_t *out, struct problem *p)
+{
+    char path[600];
+    const json_t *row;
+    json_t *pool, *images;
+    size_t n;
+
+    api_path(path, sizeof(path), "pools", j->from.name);
+    if (api_request(&j->transfer->target, "GET", path, NULL, &pool, p) < 0)
+        return -1;
+    long bytes = api_number_of(pool, NULL, "stored_bytes");
+    json_decref(pool);
+    if (api_request(&j->transfer->target, "GET", "images", NULL, &images, p) < 0)
+        return -1;
+    json_array_foreach(images, n, row)
+    {
+        if (strcmp(api_text_of(row, "pool"), j->from.name) == 0)
+            bytes -= api_number_of(row, NULL, "own_bytes");
+    }
+    json_decref(images);
+    *out = bytes > 0 ? (uint64_t)bytes : 0;
+    return 0;
+}
+
+/* An image frees its room when it has moved; those that are in use do not, and clones not what they share. */
+static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
+{
+    const struct map *m = convert_map(&j->k);
+    const double before = (double)j->from.replicas / map_pool_parts(&j->from);
+    const double after =
+        (double)j->wanted.replicas / (j->wanted.data_shards ? j->wanted.data_shards : 1);
+    char why[PROBLEM_TEXT_MAX];
+    uint64_t largest = 0, of_volumes = 0;
+    json_t *clients;
+
+    if (convert_ask_clients(j->transfer, &clients, p) < 0)
+        return -1;
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        plan->volumes += i->pool == j->from.id && i->volume != 0;
+        if (i->pool != j->from.id || i->volume != 0)
+            continue;
+        const uint64_t used = bytes_of(j, i->name, "used_bytes");
+        const uint64_t own = bytes_of(j, i->name, "own_bytes");
+        const bool is_in_use = convert_is_in_use(m, i, clients, why);
+        plan->images++;
+        plan->in_use += is_in_use;
+        plan->data += used;
+        plan->twice += is_in_use ? used : i->root != i->id && own < used ? used - own : 0;
+        largest = !is_in_use && used > largest ? used : largest;
+    }
+    json_decref(clients);
+    if (plan->volumes > 0 && used_by_volumes(j, &of_volumes, p) < 0)
+        return -1;
+    plan->data += of_volumes;
+    plan->twice += largest > of_volumes ? largest : of_volumes;
+    if (after > before && plan->data > plan->twice)
+        plan->twice += (uint64_t)((double)(plan->data - plan->twice) * (1 - before / after));
+    return 0;
+}
+
+/* What the pool's disks can take, if no failure domain gets more than `share`; and in how many. */
+static uint64_t room_for(const struct job *j, const json_t *osds, uint64_t share, uint32_t *domains)
+{
+    const struct map *m = convert_map(&j->k);
+    const bool by_osd = j->from.domain == MAP_DOMAIN_OSD;
+    const uint32_t count = by_osd ? m->osds_count : m->nodes_count;
+    uint32_t *places = map_locations(m, by_osd ? MAP_DOMAIN_HOST : j->from.domain);
+    struct {
+        uint64_t left;
+        bool has_disk;
+    } *of = mem_zalloc((count + 1) * sizeof(*of));
+    uint64_t room = 0;
+    const json_t *row;
+    size_t n;
+
+    json_array_foreach(osds, n, row)
+    {
+        const struct map_osd *o = map_osd(m, (uint32_t)api_number_of(row, NULL, "id"));
+        const struct map_node *node = o != NULL ? map_node(m, o->node) : NULL;
+        if (node == NULL || !o->up || !map_pool_takes(&j->from, o) || map_osd_share(o, node) == 0)
+            continue;
+        const size_t at = by_osd ? (size_t)(o - m->osds) : places[node - m->nodes];
+        const bool is_known = json_is_integer(json_object_get(row, "free_bytes"));
+        of[at].left += is_known ? (uint64_t)api_number_of(row, NULL, "free_bytes") : o->size;
+        of[at].has_disk = true;
+    }
+    *domains = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        room += of[i].left < share ? of[i].left : share;
+        *domains += of[i].has_disk;
+    }
+    free(of);
+    free(places);
+    return room;
+}
+
+static int check_room(struct job *j, const struct plan *plan, struct problem *p)
+{
+    const uint64_t share = plan->twice / (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1);
+    uint32_t domains;
+    char need[32], there[32];
+    json_t *osds;
+
+    if (api_request(&j->transfer->target, "GET", "osds", NULL, &osds, p) < 0)
+        return -1;
+    const uint64_t room = room_for(j, osds, share, &domains);
+    json_decref(osds);
+    j->is_planned = true;
+    j->needs = share * j->wanted.replicas;
+    size_to_str(j->needs, need, sizeof(need));
+    size_to_str(room, there, sizeof(there));
+    if (domains < j->wanted.replicas) {
+        problem_set(p, PROBLEM_FAILED, "too_few_hosts",
+                    "%u failure domains with a disk that is up are needed, and the pool has %u",
+                    j->wanted.replicas, domains);
+        problem_action(p, "start nodes that are down, add disks on more hosts, or ask for fewer "
+                          "shards or copies");
+        return -1;
+    }
+    if (room >= j->needs)
+        return 0;
+    problem_set(p, PROBLEM_FAILED, "no_room",
+                "the conversion needs %s on the pool's disks, and they can take %s", need, there);
+    problem_why(p, "an image is there twice until it has moved, and one that is in use stays so");
+    problem_action(p, "delete what is not needed, stop clients, or add disks");
+    return -1;
+}
+
+/* What the last image has left may not be free yet. */
+static int await_room(struct job *j, const char *image, bool is_volume, struct problem *p)
+{
+    uint64_t need = bytes_of(j, image, "used_bytes");
+    char path[600];
+    json_t *pool;
+
+    api_path(path, sizeof(path), "pools", j->to.name);
+    for (uint32_t waits = 0; waits < ROOM_WAITS; waits++) {
+        if ((is_volume && used_by_volumes(j, &need, p) < 0) ||
+            api_request(&j->transfer->target, "GET", path, NULL, &pool, p) < 0)
+            return -1;
+        const bool fits = !json_is_integer(json_object_get(pool, "free_bytes")) ||
+                          api_number_of(pool, NULL, "free_bytes") >= (long)need;
+        waits = api_number_of(pool, NULL, "freeing_bytes") > 0 ? 0 : waits;
+        json_decref(pool);
+        if (fits)
+            return 0;
+        if (j->lacks_room)
+            break;
+        if (image_io_rest(&j->k.io, ROOM_WAIT_MS, p) < 0)
+            return -1;
+    }
+    j->lacks_room = true;
+    problem_set(p, PROBLEM_FAILED, "no_room", "pool %s has no room for %s", j->to.name, image);
+    problem_action(p, "see skerry df; make room, and say the same command again");
+    return -1;
+}
+
+/* ---- The job ---- */
+
+static int begin(struct job *j, struct problem *p)
+{
+    char data[32], need[32], before[FORM_MAX], after[FORM_MAX];
+    struct plan plan = {0};
+
+    if (j->from.data_shards == 0 && j->wanted.data_shards == 0) {
+        problem_set(p, PROBLEM_USAGE, "has_copies", "pool %s keeps copies already", j->name);
+        problem_action(p, "skerry pool set %s --replicas %u", j->name, j->wanted.replicas);
+        return -1;
+    }
+    if (make_plan(j, &plan, p) < 0 || check_room(j, &plan, p) < 0 || check_images(j, 0, p) < 0)
+        return -1;
+    size_to_str(plan.data, data, sizeof(data));
+    size_to_str(j->needs, need, sizeof(need));
+    form_of(j->from.data_shards, j->from.replicas, before);
+    form_of(j->wanted.data_shards, j->wanted.replicas, after);
+    say(j, "Pool %s goes from %s to %s. Images: %u, volumes: %u, with %s of data.\n", j->name,
+        before, after, plan.images, plan.volumes, data);
+    say(j, "They move to pool %s" CONVERT_POOL_SUFFIX " one by one, which then takes the name.\n",
+        j->name);
+    say(j, "That needs up to %s more on the disks.\n", need);
+    if (plan.in_use > 0)
+        say(j, "In use: %u. These are copied now, and move once nobody may write to them.\n",
+            plan.in_use);
+    if (plan.volumes > 0)
+        say(j, "Volumes stay in use. Their clients wait for a moment when each one moves.\n");
+    say(j, "Failure domains that may be lost at once: %u now, %u afterwards.\n",
+        j->from.replicas - map_pool_parts(&j->from),
+        j->wanted.replicas - (j->wanted.data_shards != 0 ? j->wanted.data_shards : 1));
+    if (j->options->is_dry)
+        return 0;
+    j->wanted.pool = j->from.id;
+    j->wanted.pg_count = j->from.pg_count < META_PGS_NEW_MAX ? j->from.pg_count : META_PGS_NEW_MAX;
+    if (image_io_command(&j->k.io, &j->wanted, p) == 0)
+        return find_pools(j, p);
+    if (p->kind == PROBLEM_EXISTS)
+        problem_action(p, "the conversion needs that name: delete that pool first");
+    return -1;
+}
+
+/* The one after `last`, of the clones or of the others; NULL: there is none. */
+static const struct map_image *next_image(const struct job *j, bool is_clone, uint64_t last)
+{
+    const struct map *m = convert_map(&j->k);
+
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        if (i->id > last && i->pool == j->from.id && convert_moves(i) &&
+            (i->root != i->id) == is_clone)
+            return i;
+    }
+    return NULL;
+}
+
+static bool has_copy(const struct map *m, const struct map_image *i)
+{
+    const struct map_note *note = map_note(m, i->id);
+
+    return note != NULL && note->copy != 0;
+}
+
+/* What volumes need is known only of all together, so of them any copy counts. */
+static bool has_taken_room(const struct map *m, const struct map_image *image)
+{
+    if (image->volume == 0)
+        return has_copy(m, image);
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        if (i->volume != 0 && i->pool == image->pool && has_copy(m, i))
+            return true;
+    }
+    return false;
+}
+
+/* A clone that has stayed needs this original. */
+static bool is_needed(const struct map *m, const struct map_image *i)
+{
+    for (const struct map_image *o = i + 1; i->root == i->id && o < m->images + m->images_count;
+         o++) {
+        if (o->root == i->id && lowest_layer(m, o) == lowest_layer(m, i))
+            return true;
+    }
+    return false;
+}
+
+static int open_client(struct job *j, struct problem *p)
+{
+    const int result = image_io_open(&j->k.io, j->transfer, "copied", p);
+
+    image_ring_open(&j->k.from, &j->k.io, NULL);
+    image_ring_open(&j->k.to, &j->k.io, NULL);
+    image_ring_open(&j->k.pages, &j->k.io, NULL);
+    j->has_client = result == 0;
+    return result;
+}
+
+static void close_client(struct job *j)
+{
+    image_io_close(&j->k.io);
+    image_ring_close(&j->k.from);
+    image_ring_close(&j->k.to);
+    image_ring_close(&j->k.pages);
+}
+
+/* The problem ends nothing: its image stays for now. */
+static void leave_behind(struct job *j, struct problem *p)
+{
+    j->is_held_up = true;
+    j->left++;
+    *p = (struct problem){0};
+}
+
+/* Nobody is there to clear it away, and that may take days: so the cluster goes on with other images. False: we end. */
+static bool go_round(struct job *j, struct problem *p)
+{
+    if (!j->k.is_unattended || (p->kind != PROBLEM_SAFETY && strcmp(p->code, "no_room") != 0))
+        return false;
+    if (!j->is_held_up)
+        snprintf(j->first_left, sizeof(j->first_left), "this: %.260s", p->message);
+    leave_behind(j, p);
+    return true;
+}
+
+/*
+ * The same for an image that cannot be read. Not after other errors: the next image would meet them too, and keep
+ * a snapshot. Requests are still under way, which a new client does not have.
+ */
+static bool go_round_unreadable(struct job *j, const char *image, struct problem *p)
+{
+    if (!j->k.is_unattended || strcmp(p->code, "read_failed") != 0)
+        return false;
+    snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", image, p->message);
+    leave_behind(j, p);
+    close_client(j);
+    return open_client(j, p) == 0 && image_io_look(&j->k.io, p) == 0 &&
+           convert_thaw_all(&j->k, j->from.id, p) == 0;
+}
+
+static int move_images(struct job *j, bool are_clones, struct problem *p)
+{
+    char name[MAP_SUBJECT_MAX];
+    uint64_t id = 0;
+
+    for (const struct map_image *i; (i = next_image(j, are_clones, id)) != NULL;) {
+        id = i->id;
+        if (j->k.is_unattended && j->left > 0 && is_needed(convert_map(&j->k), i))
+            continue; /* it would be frozen in vain, and its copy take the clone's room */
+        map_subject(convert_map(&j->k), i, name);
+        if (check_images(j, i->root, p) < 0 || (!has_taken_room(convert_map(&j->k), i) &&
+                                                await_room(j, name, i->volume != 0, p) < 0)) {
+            if (!go_round(j, p))
+                return -1;
+            continue;
+        }
+        say(j, "Copying %s.\n", name);
+        const int result = convert_image(&j->k, id, p);
+        if (result < 0 && !go_round_unreadable(j, name, p))
+            return -1;
+        if (result < 0)
+            continue;
+        if (result > 0 && j->left++ == 0)
+            snprintf(j->first_left, sizeof(j->first_left), "%s: %.260s", name, j->k.why_left);
+        j->moved += result == 0;
+        j->lacks_room = j->lacks_room && result != 0;
+        if (result == 0)
+            say(j, "  it has moved\n");
+        else
+            say(j, "  it is copied, and stays for now: %s\n", j->k.why_left);
+    }
+    return image_io_look(&j->k.io, p);
+}
+
+static bool is_in_background(const struct job *j)
+{
+    return convert_background_of(convert_map(&j->k), &j->from) != NULL;
+}
+
+/* What is left of the setting if we die in between does no harm. */
+static int end(struct job *j, bool gives_up, struct problem *p)
+{
+    const struct meta_command command = {
+        .kind = META_CONVERT_END, .pool = j->from.id, .lost = gives_up};
+    const bool has_setting = is_in_background(j);
+
+    if (image_io_command(&j->k.io, &command, p) < 0 ||
+        (has_setting && convert_background_end(&j->k, &j->from, p) < 0))
+        return -1;
+    return find_pools(j, p);
+}
+
+/* An image cannot go while a clone needs it. */
+static int go_on(struct job *j, struct problem *p)
+{
+    const struct map_setting *order = convert_background_of(convert_map(&j->k), &j->from);
+
+    j->flattens = j->flattens || (order != NULL && order->value[0] == CONVERT_BACKGROUND_FLATTEN);
+    j->is_left_to_cluster = j->options->is_background;
+    if (j->is_left_to_cluster)
+        return check_images(j, 0, p) < 0
+                   ? -1
+                   : convert_background_begin(&j->k, &j->from, j->flattens, p);
+    if (!j->k.is_unattended && order != NULL) {
+        if (check_images(j, 0, p) < 0) /* the cluster keeps it then */
+            return -1;
+        say(j, "The cluster leaves the conversion to this command. --background gives it back.\n");
+        if (convert_background_end(&j->k, &j->from, p) < 0 ||
+            image_io_rest(&j->k.io, TAKE_OVER_MS, p) < 0 || image_io_look(&j->k.io, p) < 0)
+            return -1;
+    }
+    if (convert_thaw_all(&j->k, j->from.id, p) < 0 ||
+        (check_images(j, 0, p) < 0 && !go_round(j, p)) || move_images(j, true, p) < 0 ||
+        move_images(j, false, p) < 0)
+        return -1;
+    if (j->left == 0)
+        return check_images(j, 0, p) < 0 ? -1 : end(j, false, p);
+    problem_set(p, PROBLEM_PARTIAL, "in_use", "images that have not moved yet: %u", j->left);
+    problem_why(p, "%s", j->first_left);
+    problem_action(p, "stop their clients, or fence those that have not ended well. Then say the "
+                      "same command again: it only copies what has changed");
+    return -1;
+}
+
+static int cancel(struct job *j, struct problem *p)
+{
+    if (!j->is_under_way) {
+        say(j, "No conversion is under way.\n");
+        return 0;
+    }
+    if (convert_goes_forward(&j->from, &j->to) && end(j, true, p) < 0)
+        return -1;
+    if (!j->is_under_way)
+        return 0;
+    say(j, "The images that have moved to pool %s move back.\n", j->from.name);
+    return go_on(j, p);
+}
+
+static int refuse_other(const struct job *j, struct problem *p)
+{
+    char option[FORM_MAX];
+
+    option_of(j->to.data_shards, j->to.replicas, option);
+    problem_set(p, PROBLEM_EXISTS, "converting", "another conversion of pool %s is under way",
+                j->name);
+    problem_action(p, "finish it first: skerry pool convert %s %s", j->name,
+                   convert_goes_forward(&j->from, &j->to) ? option : "--cancel");
+    return -1;
+}
+
+static int say_what_is_left(struct job *j, struct problem *p)
+{
+    char name[MAP_SUBJECT_MAX], why[PROBLEM_TEXT_MAX];
+    json_t *clients;
+
+    if (convert_ask_clients(j->transfer, &clients, p) < 0)
+        return -1;
+    const struct map *m = convert_map(&j->k);
+    if (convert_is_unsafe(m, j->from.id))
+        say(j, "Nothing moves while the new pool lacks copies or shards (see skerry status).\n");
+    say(j, "The conversion is %s. Still to move:\n",
+        convert_goes_forward(&j->from, &j->to) ? "under way" : "being given up");
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++) {
+        if (i->pool != j->from.id || !convert_moves(i))
+            continue;
+        map_subject(m, i, name);
+        if (i->volume == 0 && convert_is_in_use(m, i, clients, why))
+            say(j, "  %s: %s\n", name, why);
+        else
+            say(j, "  %s\n", name);
+    }
+    json_decref(clients);
+    return 0;
+}
+
+static int say_what_goes_back(const struct job *j)
+{
+    const struct map *m = convert_map(&j->k);
+    const struct map_pool *left = convert_goes_forward(&j->from, &j->to) ? &j->to : &j->from;
+    uint32_t count = 0;
+
+    for (const struct map_image *i = m->images; i < m->images + m->images_count; i++)
+        count += j->is_under_way && i->pool == left->id && convert_moves(i);
+    say(j, "Images and volumes that would move back: %u.\n", count);
+    return 0;
+}
+
+static int resume(struct job *j, bool is_dry, struct problem *p)
+{
+    if (!j->is_under_way) {
+        say(j, "No conversion is under way.\n");
+        return 0;
+    }
+    j->flattens = j->flattens || !convert_goes_forward(&j->from, &j->to);
+    if (is_dry)
+        return say_what_is_left(j, p);
+    if (!j->k.is_unattended)
+        return go_on(j, p);
+    if (!is_in_background(j) || go_on(j, p) == 0)
+        return 0;
+    if (j->has_client)
+        convert_background_tell(&j->k, &j->from, p);
+    return -1;
+}
+
+static int run(struct job *j, struct problem *p)
+{
+    if (open_client(j, p) < 0 ||
+        api_request(&j->transfer->target, "GET", "images", NULL, &j->images, p) < 0 ||
+        find_pools(j, p) < 0)
+        return -1;
+    if (convert_map(&j->k)->level < META_LEVEL_CODES)
+        return problem_before_upgrade(p);
+    const bool is_dry = j->options->is_dry;
+    if (j->cancels)
+        return is_dry ? say_what_goes_back(j) : cancel(j, p);
+    if (j->resumes)
+        return resume(j, is_dry, p);
+    if (j->is_under_way && (!convert_goes_forward(&j->from, &j->to) || !is_as_wanted(j, &j->to)))
+        return refuse_other(j, p);
+    if (j->is_under_way && is_dry)
+        return say_what_is_left(j, p);
+    if (!j->is_under_way && is_as_wanted(j, &j->from))
+        say(j, "There is nothing to convert.\n");
+    else if (!j->is_under_way && begin(j, p) < 0)
+        return -1;
+    if (j->is_under_way && go_on(j, p) < 0)
+        return -1;
+    return is_dry || j->is_left_to_cluster || is_as_wanted(j, &j->from)
+               ? 0
+               : problem_set(p, PROBLEM_FAILED, "given_up",
+                             "another command has given the conversion up meanwhile");
+}
+
+static int convert(struct job *j, struct problem *p)
+{
+    char form[FORM_MAX];
+
+    if (take_options(j, p) < 0)
+        return -1;
+    const int result = run(j, p);
+    close_client(j);
+    json_decref(j->images);
+    if (result < 0 && j->is_under_way && p->action[0] == '\0')
+        problem_action(p, "say the same command again: it goes on where it stopped");
+    if (result < 0)
+        return -1;
+    form_of(j->from.data_shards, j->from.replicas, form);
+    if (j->options->is_dry)
+        say(j, "Nothing was changed.\n");
+    else if (j->is_left_to_cluster)
+        say(j, "The cluster goes on with it. skerry jobs shows how far it is.\n");
+    else
+        say(j, "Pool %s has %s%s.\n", j->name, form, j->cancels ? ", and stays so" : " now");
+    return 0;
+}
+
+int pool_convert(const struct transfer *t, const struct convert_options *options,
+                 struct convert_result *out, struct problem *p)
+{
+    struct job *j = mem_zalloc(sizeof(*j));
+
+    j->transfer = t;
+    j->options = options;
+    j->name = t->from;
+    const int result = convert(j, p);
+    *out = (struct convert_result){.moved = j->moved,
+                                   .is_background = j->is_left_to_cluster,
+                                   .is_planned = j->is_planned,
+                                   .needs = j->needs};
+    free(j);
+    return result;
+}

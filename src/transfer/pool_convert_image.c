@@ -1,0 +1,433 @@
+#include "transfer/pool_convert.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "admin/admin.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "base/text.h"
+#include "host/api.h"
+#include "meta/convert.h"
+#include "transfer/volume_read.h"
+
+/* A volume is copied again while that takes longer than its clients are to wait. */
+enum { ROUND_MS = 1000, ROUND_MS_MAX = CONVERT_HOLD_S * 1000 * 2 / 3, ROUNDS_MAX = 8 };
+
+static int changed(struct problem *p)
+{
+    return problem_set(p, PROBLEM_FAILED, "changed",
+                       "the image or a snapshot was deleted meanwhile, or another command "
+                       "converts it now");
+}
+
+static int tell(struct convert *k, struct meta_command command, struct problem *p)
+{
+    command.image = k->image;
+    command.life = k->ticket;
+    return image_io_command(&k->io, &command, p);
+}
+
+/* ---- Who uses it ---- */
+
+int convert_ask_clients(const struct transfer *t, json_t **clients, struct problem *p)
+{
+    return api_request(&t->target, "GET", "possible-clients", NULL, clients, p);
+}
+
+/* A node that may have more clients than it has named; NULL: none. The rows of each are together. */
+static const char *find_crowded_node(const json_t *clients)
+{
+    const char *last = "";
+    const json_t *row;
+    size_t n, count = 0;
+
+    json_array_foreach(clients, n, row)
+    {
+        const char *node = api_text_of(row, "node");
+        count = strcmp(node, last) == 0 ? count + 1 : 1;
+        last = node;
+        if (count == ADMIN_SAY_LIST_MAX)
+            return node;
+    }
+    return NULL;
+}
+
+bool convert_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
+                       char why[PROBLEM_TEXT_MAX])
+{
+    const struct map_client *writer = i->pen != 0 ? map_client(m, i->pen) : NULL;
+    const struct map_note *note = map_note(m, i->id);
+    const size_t len = strlen(i->name);
+    const json_t *row;
+    size_t n;
+
+    json_array_foreach(clients, n, row)
+    {
+        const char *open = api_text_of(row, "image");
+        if (strcmp(open, "*") == 0)
+            snprintf(why, PROBLEM_TEXT_MAX, "node %.128s does not say whether a client has it open",
+                     api_text_of(row, "node"));
+        else if (strncmp(open, i->name, len) == 0 && (open[len] == '\0' || open[len] == '@'))
+            snprintf(why, PROBLEM_TEXT_MAX, "client %.100s has it open",
+                     api_text_of(row, "client"));
+        else
+            continue;
+        return true;
+    }
+    if (map_is_claimed(m, note)) {
+        snprintf(why, PROBLEM_TEXT_MAX,
+                 "host %.80s has it open (if that has crashed: skerry image unlock %s --force)",
+                 note->holder, i->name);
+        return true;
+    }
+    const char *crowded = find_crowded_node(clients);
+    if (crowded != NULL)
+        snprintf(why, PROBLEM_TEXT_MAX,
+                 "node %.128s has too many clients to tell whether one has it open", crowded);
+    else if (writer != NULL && !writer->fenced && writer->node == 0)
+        snprintf(why, PROBLEM_TEXT_MAX,
+                 "a program such as skerry vhost or map may write to it (if that has crashed: "
+                 "skerry image fence %s)",
+                 i->name);
+    else if (i->pen != 0 && note != NULL && note->writes_back)
+        snprintf(why, PROBLEM_TEXT_MAX,
+                 "it has write-back, so a host may have writes in memory (if its last writer has "
+                 "ended well: skerry image fence %s)",
+                 i->name);
+    else
+        return false;
+    return true;
+}
+
+/* ---- One moment ---- */
+
+/* Pieces come in order: once the writes are over, all before the end of this one is there. */
+static int on_read(void *arg, struct image_piece *piece, struct problem *p)
+{
+    struct convert *k = arg;
+    const uint64_t end = piece->op.offset + piece->op.len;
+    const struct meta_command so_far = {
+        .kind = META_CONVERT_COPIED,
+        .size = k->is_volume ? (piece->op.file << META_FILE_SHIFT) + end / k->object_size : end,
+        .lasts = true};
+
+    if (image_copy_piece(&k->to, piece, k->since == 0, p) < 0)
+        return -1;
+    if (k->moment == 0 || !image_io_note_is_due(&k->io))
+        return 0;
+    return image_ring_drain(&k->to, p) < 0 ? -1 : tell(k, so_far, p);
+}
+
+/* The copy is ours, and nothing of an earlier run is on its way to it (V3). */
+static int aim(struct convert *k, struct problem *p)
+{
+    if (tell(k, (struct meta_command){.kind = META_CONVERT_AIM}, p) < 0)
+        return -1;
+    const uint64_t copy = k->io.call.result.id >> 32;
+    if (image_io_fence(&k->io, copy, (uint32_t)k->io.call.result.id, p) < 0)
+        return -1;
+    k->ticket = convert_ticket(copy, k->io.fence.epoch_next);
+    return 0;
+}
+
+/* Both ends, by one map. `done`: how far an earlier run came. */
+static int open_moment(struct convert *k, uint64_t *done, struct problem *p)
+{
+    struct client *client = k->io.way.net.client;
+    const struct map *m = convert_map(k);
+    const struct map_image *i = map_image(m, k->image), *copy = map_image(m, k->ticket >> 32);
+    const struct map_note *note = map_note(m, k->ticket >> 32);
+
+    k->since = note != NULL ? note->copy_since : 0;
+    k->moment = note != NULL ? note->copy_moment : 0;
+    *done = note != NULL ? note->copy_done : 0;
+    if (i == NULL || copy == NULL || convert_ticket(copy->id, copy->epoch) != k->ticket ||
+        client_moment_open(client, i->id, k->moment, &k->from.handle) != 0 ||
+        client_moment_open(client, copy->id, 0, &k->to.handle) != 0)
+        return changed(p);
+    k->from.file = k->to.file = 0;
+    k->object_size = map_pool(m, i->pool)->object_size;
+    k->size = k->io.total = client_handle_size(k->from.handle);
+    return 0;
+}
+
+/* What the copy has of a time when the image was larger. */
+static int clear_tail(struct convert *k, struct problem *p)
+{
+    const uint64_t end = client_handle_size(k->to.handle);
+    struct image_piece *piece = end > k->size ? image_ring_take(&k->to, p) : NULL;
+
+    if (piece != NULL)
+        image_ring_start(&k->to, piece, CLIENT_ZERO, k->size, end - k->size);
+    return piece != NULL || end <= k->size ? 0 : -1;
+}
+
+static int copy_from(struct convert *k, uint64_t done, struct problem *p)
+{
+    const struct volume_moment moment = {k->image, k->moment, k->since};
+
+    if (done > 0 && !k->io.transfer->is_quiet)
+        printf("  going on at %s %" PRIu64 "\n", k->is_volume ? "file" : "byte",
+               k->is_volume ? done >> META_FILE_SHIFT : done);
+    const int result = k->is_volume ? volume_read_from(&k->from, &k->pages, &moment, done, p)
+                                    : image_read_from(&k->from, done, true, k->since, p);
+    return result < 0 || clear_tail(k, p) < 0 ? -1 : image_ring_drain(&k->to, p);
+}
+
+/* Overwriting the block does not help: that is no part of the snapshot, which may be one of ours. */
+static int name_unreadable(const struct convert *k, struct problem *p)
+{
+    const struct map_snapshot *t = map_snapshot(convert_map(k), k->moment);
+
+    if (t != NULL && strstr(p->action, "DATA_UNREADABLE") != NULL) {
+        const struct problem error = *p;
+        problem_set(p, error.kind, "read_failed", "snapshot %s: %.200s", t->name, error.message);
+        problem_action(p, "see skerry health explain DATA_UNREADABLE; also delete the image's "
+                          "snapshots " CONVERT_SNAPSHOT_PREFIX "N, and say the same command again");
+    }
+    return -1;
+}
+
+/* The snapshot that is next. If there is none, k->moment is 0: then the image, if it is frozen. */
+static int copy_moment(struct convert *k, bool is_frozen, struct problem *p)
+{
+    uint64_t done;
+
+    if (aim(k, p) < 0 || open_moment(k, &done, p) < 0)
+        return -1;
+    if ((k->moment != 0 || (is_frozen && RULE(last_copy))) && copy_from(k, done, p) < 0)
+        return name_unreadable(k, p);
+    client_handle_close(k->from.handle);
+    client_handle_close(k->to.handle);
+    return k->moment != 0 ? tell(k, (struct meta_command){.kind = META_CONVERT_COPIED}, p) : 0;
+}
+
+static int copy_moments(struct convert *k, bool is_frozen, struct problem *p)
+{
+    do {
+        if (copy_moment(k, is_frozen, p) < 0)
+            return -1;
+    } while (k->moment != 0);
+    return 0;
+}
+
+/* ---- The image ---- */
+
+static int thaw(struct convert *k, struct problem *p)
+{
+    return tell(k, (struct meta_command){.kind = META_CONVERT_FREEZE, .lost = true}, p);
+}
+
+int convert_thaw_all(struct convert *k, uint32_t pool, struct problem *p)
+{
+    for (uint32_t n = 0; n < convert_map(k)->notes_count; n++) {
+        const struct map_note *note = &convert_map(k)->notes[n];
+        const struct map_image *i = note->frozen != 0 ? map_image(convert_map(k), note->id) : NULL;
+        k->image = note->id;
+        if (i != NULL && i->pool == pool && convert_moves(i) && thaw(k, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+static uint32_t count_own_snapshots(const struct convert *k)
+{
+    const struct map *m = convert_map(k);
+    uint32_t count = 0;
+
+    for (const struct map_snapshot *t = m->snapshots; t < m->snapshots + m->snapshots_count; t++)
+        count += t->image == k->image && convert_owns_snapshot(t->name);
+    return count;
+}
+
+/* Clients go on meanwhile. Our older snapshots go when a newer one is copied: so runs that fail take no more. */
+static int copy_in_use(struct convert *k, struct problem *p)
+{
+    char name[MAP_SUBJECT_MAX], snapshot[META_NAME_MAX];
+
+    if (thaw(k, p) < 0 || image_io_look(&k->io, p) < 0)
+        return -1;
+    if (map_image(convert_map(k), k->image) == NULL)
+        return changed(p);
+    k->is_volume = map_image(convert_map(k), k->image)->volume != 0;
+    if (count_own_snapshots(k) > 1 &&
+        (copy_moments(k, false, p) < 0 || image_io_look(&k->io, p) < 0))
+        return -1;
+    const struct map *m = convert_map(k);
+    const struct map_image *i = map_image(m, k->image);
+    if (i == NULL)
+        return changed(p);
+    map_subject(m, i, name);
+    snprintf(snapshot, sizeof(snapshot), CONVERT_SNAPSHOT_PREFIX "%" PRIu64, m->image_last);
+    return image_new_snapshot(k->io.transfer, name, snapshot, p) < 0 ? -1
+                                                                     : copy_moments(k, false, p);
+}
+
+static bool is_unsafe_to_move(const struct convert *k)
+{
+    const struct map_image *i = map_image(convert_map(k), k->image);
+
+    return i != NULL && convert_is_unsafe(convert_map(k), i->pool);
+}
+
+static int await_safety(struct convert *k, struct problem *p)
+{
+    const struct map *m = convert_map(k);
+    struct problem trouble;
+
+    problem_set(&trouble, PROBLEM_FAILED, "failed",
+                "the new pool lacks copies or shards (see skerry status)");
+    if (k->is_unattended)
+        convert_background_tell(k, map_pool(m, map_image(m, k->image)->pool), &trouble);
+    if (!k->io.transfer->is_quiet) {
+        printf("  waiting: %s\n", trouble.message);
+        fflush(stdout);
+    }
+    while (is_unsafe_to_move(k)) {
+        if (image_io_rest(&k->io, ROUND_MS, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+/* 1: the clients of a volume would wait in vain. */
+static int catch_up(struct convert *k, struct problem *p)
+{
+    uint64_t took_ms;
+    uint32_t rounds = 0;
+
+    do {
+        if (is_unsafe_to_move(k) && await_safety(k, p) < 0)
+            return -1;
+        const uint64_t begun_ns = loop_now(k->io.loop);
+        if (copy_in_use(k, p) < 0)
+            return -1;
+        took_ms = (loop_now(k->io.loop) - begun_ns) / NS_PER_MS;
+    } while (is_unsafe_to_move(k) ||
+             (k->is_volume && took_ms >= ROUND_MS && ++rounds < ROUNDS_MAX));
+    if (k->is_volume) /* it has no size */
+        k->io.total = k->io.moved / 2;
+    image_io_progress_end(&k->io);
+    if (!k->is_volume || took_ms < ROUND_MS_MAX)
+        return 0;
+    snprintf(k->why_left, sizeof(k->why_left),
+             "what its clients write meanwhile takes %" PRIu64 " s to copy", took_ms / 1000);
+    return 1;
+}
+
+/* A command was refused. 1: only for now, because somebody else does something with the image. */
+static int leave_or_fail(struct convert *k, struct problem *p)
+{
+    const struct meta_result *r = &k->io.call.result;
+
+    if (r->code != -ESTALE && r->code != -EBUSY)
+        return -1;
+    str_copy(k->why_left, sizeof(k->why_left), r->message);
+    *p = (struct problem){0};
+    return 1;
+}
+
+/* 1: it is, as why_left says. 0: it is in the map. */
+static int ask_if_in_use(struct convert *k, struct problem *p)
+{
+    json_t *clients;
+
+    if (image_io_look(&k->io, p) < 0 || convert_ask_clients(k->io.transfer, &clients, p) < 0)
+        return -1;
+    const struct map_image *i = map_image(convert_map(k), k->image);
+    const bool is_in_use = i != NULL && convert_is_in_use(convert_map(k), i, clients, k->why_left);
+    json_decref(clients);
+    return i == NULL ? changed(p) : is_in_use;
+}
+
+/* All of one moment. */
+static bool was_copied_once(const struct convert *k)
+{
+    const struct map_note *note = map_note(convert_map(k), k->image);
+    const struct map_note *copy = note != NULL ? map_note(convert_map(k), note->copy) : NULL;
+
+    return copy != NULL && copy->copy_since != 0 && copy->copy_moment == 0;
+}
+
+/* A client that comes after the question gets errors, and loses nothing that it was answered. */
+static int freeze_if_unused(struct convert *k, struct problem *p)
+{
+    const int is_in_use = ask_if_in_use(k, p);
+
+    if (is_in_use != 0)
+        return is_in_use;
+    const struct map_image *i = map_image(convert_map(k), k->image);
+    const struct meta_command freeze = {.kind = META_CONVERT_FREEZE, .image_epoch = i->epoch};
+    return tell(k, freeze, p) < 0 ? leave_or_fail(k, p) : 0;
+}
+
+/* V4. */
+static int switch_frozen(struct convert *k, uint32_t epoch, struct problem *p)
+{
+    struct meta_command command = {.kind = META_CONVERT_SWITCH};
+
+    if (image_io_fence(&k->io, k->image, epoch, p) < 0)
+        return -1;
+    command.image_epoch = k->io.fence.epoch_next;
+    if (copy_moments(k, true, p) < 0)
+        return -1;
+    if (is_unsafe_to_move(k)) {
+        str_copy(k->why_left, sizeof(k->why_left), "the new pool has just lost copies or shards");
+        return 1;
+    }
+    command.size = k->size;
+    if (tell(k, command, p) < 0)
+        return leave_or_fail(k, p);
+    MARK_IF(k->is_volume, volume_moves_to_another_pool);
+    MARK_IF(!k->is_volume, image_moves_to_another_pool);
+    return 0;
+}
+
+/* V5. */
+static bool was_thawed(struct convert *k)
+{
+    struct problem interrupted;
+
+    if (!k->is_volume || image_io_look(&k->io, &interrupted) < 0)
+        return false;
+    const struct map_image *i = map_image(convert_map(k), k->image);
+    return i != NULL && !map_image_is_held(i);
+}
+
+int convert_image(struct convert *k, uint64_t image, struct problem *p)
+{
+    struct problem not_thawed;
+
+    k->image = image;
+    k->from.retire = on_read;
+    k->from.arg = k;
+    /* An image may be in use for weeks, and is not copied each minute. */
+    int result = k->is_unattended && was_copied_once(k) ? ask_if_in_use(k, p) : 0;
+    if (result == 0)
+        result = catch_up(k, p);
+    if (result == 0)
+        result = freeze_if_unused(k, p);
+    if (result != 0)
+        return result;
+    k->io.gives_up = true; /* or it stays read-only for as long as the new pool is down */
+    result = switch_frozen(k, (uint32_t)k->io.call.result.id, p);
+    k->io.gives_up = false;
+    if (result != 0 && was_thawed(k)) {
+        MARK(volume_was_thawed_before_it_moved);
+        if (result < 0)
+            str_copy(k->why_left, sizeof(k->why_left), p->message);
+        problem_set(p, PROBLEM_TIMED_OUT, "timed_out",
+                    "the volume did not move within %d s, and its clients go on", CONVERT_HOLD_S);
+        problem_why(p, "%s", k->why_left);
+        problem_action(p, "say the same command again when less is written to it");
+        return -1;
+    }
+    if (result != 0 && thaw(k, &not_thawed) < 0 && k->io.call.result.code != -ENOENT) {
+        *p = result > 0 ? not_thawed : *p;
+        problem_why(p, "the image may be read-only until the conversion goes on, or is given up");
+        return -1;
+    }
+    return result;
+}

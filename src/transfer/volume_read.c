@@ -1,0 +1,217 @@
+#include "transfer/volume_read.h"
+
+#include <stdlib.h>
+
+#include "base/layer.h"
+#include "base/pool.h"
+#include "base/prng.h"
+
+enum {
+    SPANS_MAX = 1 << 20, /* in memory; for more, the disks are asked again */
+    SPAN_GAP = 256,      /* objects of a file that are as near are asked about together */
+    FOLD_WAIT_MS = 200,
+};
+
+static_assert(sizeof(struct client_objects) <= IMAGE_PIECE, "a page fits into a piece");
+
+/* Objects of one file. */
+struct span {
+    uint64_t first, last;
+};
+
+struct listing {
+    struct image_ring *ring;
+    const struct volume_moment *moment;
+    struct map_pool pool;
+    uint64_t from, to; /* the objects that are wanted; `to` falls if they are too many */
+    struct span *spans;
+    uint32_t spans_count;
+    uint64_t *cursors; /* for each run of a turn, which is in a PG of its own */
+};
+
+static const uint64_t cursor_ended = UINT64_MAX;
+
+static const struct map *map_of(const struct listing *l)
+{
+    return client_map(l->ring->io->way.net.client);
+}
+
+/* ---- Spans ---- */
+
+static int compare_spans(const void *a, const void *b)
+{
+    const struct span *x = a, *y = b;
+
+    return (x->first > y->first) - (x->first < y->first);
+}
+
+static void spans_merge(struct listing *l)
+{
+    uint32_t kept = 0;
+
+    qsort(l->spans, l->spans_count, sizeof(*l->spans), compare_spans);
+    for (const struct span *s = l->spans; s < l->spans + l->spans_count; s++) {
+        struct span *before = kept > 0 ? &l->spans[kept - 1] : NULL;
+        if (before == NULL || s->first >> META_FILE_SHIFT != before->last >> META_FILE_SHIFT ||
+            (s->first > before->last && s->first - before->last > SPAN_GAP))
+            l->spans[kept++] = *s;
+        else if (s->last > before->last)
+            before->last = s->last;
+    }
+    l->spans_count = kept;
+}
+
+static void spans_add(struct listing *l, uint64_t object)
+{
+    if (l->spans_count == SPANS_MAX) {
+        spans_merge(l);
+        if (l->spans_count > SPANS_MAX / 2) {
+            l->spans_count = SPANS_MAX / 2;
+            l->to = l->spans[l->spans_count].first - 1;
+        }
+    }
+    if (object >= l->from && object <= l->to)
+        l->spans[l->spans_count++] = (struct span){object, object};
+}
+
+/* ---- Asking ---- */
+
+static int on_page(void *arg, struct image_piece *piece, struct problem *p)
+{
+    struct listing *l = arg;
+    const struct client_objects *page = piece->op.buf;
+
+    (void)p;
+    for (uint32_t i = 0; i < page->count; i++)
+        spans_add(l, page->numbers[i]);
+    l->cursors[piece->op.offset / map_pool_run_size(&l->pool)] =
+        page->cursor != 0 ? page->cursor : cursor_ended;
+    return 0;
+}
+
+/* The next page of each PG that has one. Returns how many these were, or -1. */
+static int ask_round(struct listing *l, struct problem *p)
+{
+    int asked = 0;
+
+    for (uint32_t run = 0; run < map_pool_turn(&l->pool); run++) {
+        if (l->cursors[run] == cursor_ended)
+            continue;
+        struct image_piece *piece = image_ring_take(l->ring, p);
+        if (piece == NULL)
+            return -1;
+        void *page = piece->buf;
+        ((struct client_objects *)page)->cursor = l->cursors[run];
+        image_ring_start(l->ring, piece, CLIENT_OBJECTS,
+                         (uint64_t)run * map_pool_run_size(&l->pool), IMAGE_BLOCK);
+        asked++;
+    }
+    return image_ring_drain(l->ring, p) < 0 ? -1 : asked;
+}
+
+static uint64_t layer_of(const struct map *m, const struct map_image *i, uint32_t snapshot)
+{
+    const struct map_snapshot *t = map_snapshot(m, snapshot);
+
+    return store_layer(i->root, t != NULL ? t->layer : i->head);
+}
+
+/*
+ * While a layer folds or a PG is split, an object may go from where a listing has not been yet to where it
+ * has been. This number changes with all of that. 0: a layer that matters folds just now.
+ */
+static uint64_t layout_of(const struct listing *l, const struct map_image *i)
+{
+    const struct map *m = map_of(l);
+    uint64_t layout = mix64(map_pool(m, i->pool)->pg_count);
+    uint64_t a = layer_of(m, i, l->moment->snapshot);
+    uint64_t b = l->moment->since != 0 ? layer_of(m, i, l->moment->since) : 0;
+
+    while (a != b) {
+        uint64_t *higher = a > b ? &a : &b;
+        const struct map_layer *layer = map_layer(m, store_layer_number(*higher));
+        if (layer != NULL && layer->folds)
+            return 0;
+        layout = mix64(layout ^ *higher);
+        *higher = map_layer_below(m, *higher);
+    }
+    return layout | 1;
+}
+
+static int look(struct listing *l, uint64_t *layout, struct problem *p)
+{
+    if (image_io_look(l->ring->io, p) < 0)
+        return -1;
+    const struct map_image *i = map_image(map_of(l), l->moment->image);
+    if (i == NULL)
+        return problem_set(p, PROBLEM_FAILED, "deleted", "the volume was deleted meanwhile");
+    l->pool = *map_pool(map_of(l), i->pool);
+    *layout = layout_of(l, i);
+    return 0;
+}
+
+static int ask_all(struct listing *l, struct problem *p)
+{
+    int asked;
+
+    free(l->cursors);
+    l->cursors = mem_zalloc(map_pool_turn(&l->pool) * sizeof(*l->cursors));
+    l->spans_count = 0;
+    l->to = UINT64_MAX;
+    do {
+        asked = ask_round(l, p);
+    } while (asked > 0);
+    spans_merge(l);
+    return asked;
+}
+
+/* All objects from l->from to l->to are in a span. */
+static int list(struct listing *l, struct problem *p)
+{
+    uint64_t before = 0, after = 0;
+
+    while (look(l, &after, p) == 0) {
+        if (after != 0 && after == before)
+            return 0;
+        before = after;
+        if ((after != 0 ? ask_all(l, p) : image_io_rest(l->ring->io, FOLD_WAIT_MS, p)) < 0)
+            return -1;
+    }
+    return -1;
+}
+
+/* ---- Reading ---- */
+
+static int read_spans(const struct listing *l, struct image_ring *r, struct problem *p)
+{
+    const uint64_t size = l->pool.object_size, index_mask = (1ull << META_FILE_SHIFT) - 1;
+
+    for (const struct span *s = l->spans; s < l->spans + l->spans_count; s++) {
+        r->file = s->first >> META_FILE_SHIFT;
+        if (image_read_range(r, (s->first & index_mask) * size, ((s->last & index_mask) + 1) * size,
+                             true, l->moment->since, p) < 0)
+            return -1;
+    }
+    return 0;
+}
+
+int volume_read_from(struct image_ring *r, struct image_ring *pages,
+                     const struct volume_moment *moment, uint64_t object, struct problem *p)
+{
+    struct listing l = {.ring = pages, .moment = moment, .from = object};
+    int result;
+
+    l.spans = mem_alloc_aligned(SPANS_MAX * sizeof(*l.spans), IMAGE_BLOCK);
+    pages->handle = r->handle;
+    pages->since = moment->since;
+    pages->retire = on_page;
+    pages->arg = &l;
+    do {
+        result = list(&l, p) < 0 ? -1 : read_spans(&l, r, p);
+        l.from = l.to + 1;
+    } while (result == 0 && l.to != UINT64_MAX);
+    pages->arg = NULL;
+    free(l.spans);
+    free(l.cursors);
+    return result < 0 ? -1 : image_ring_drain(r, p);
+}
