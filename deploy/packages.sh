@@ -6,13 +6,6 @@ PACKAGES_BUILD="gcc libc6-dev python3-minimal cmake ninja-build pkg-config libur
 libraft-dev libuv1-dev libsqlite3-dev libmsgpack-dev libjansson-dev libmicrohttpd-dev
 libcurl4-gnutls-dev libexpat1-dev libblkid-dev libnl-genl-3-dev nettle-dev libgmp-dev libibverbs-dev"
 PACKAGES_SHOW="qemu-utils e2fsprogs jq procps libnfs-dev s3cmd"
-PACKAGES_TEST="libinih-dev iptables libcmocka-dev clang-14 llvm-14 libclang-rt-14-dev clang-format-14 clang-tidy-14 shellcheck flake8 mypy
-binutils python3 man-db fio libnbd-bin python3-libnbd
-nbdkit qemu-system-common util-linux iproute2 valgrind curl prometheus libnfs-utils nfs-common
-xz-utils qemu-system-x86 cpio kmod btrfs-progs xfsprogs awscli python3-boto3 rclone restic chromium
-libvirt-clients libvirt-daemon libvirt-daemon-driver-qemu keepalived gojq"
-# A Node.js from elsewhere has its own, and Debian's conflicts with it.
-command -v npm >/dev/null || PACKAGES_TEST="$PACKAGES_TEST npm"
 PACKAGES_BENCH="fio gnuplot-nox strace"
 
 # packages_install WHAT PACKAGE...: installs those that are missing, says so first, and lets none of

@@ -1,5 +1,5 @@
 #!/bin/bash
-# What clang-tidy, shellcheck and flake8 find in the files that are not in tests/lint.old, which were
+# What clang-tidy, shellcheck, flake8 and mypy find in the files that are not in tests/lint.old, which were
 # there before. Whoever renames one of those renames it in that list too.
 #
 #     tests/lint.sh BUILD_DIR     (configured)
@@ -20,9 +20,12 @@ lint() {
 
 status=0
 headers=$(files h | paste -sd '|')
-lint sh shellcheck
+lint sh shellcheck .ci/run
 lint py flake8
-(cd tests/process/upgrade && MYPYPATH=../common:../storms mypy --strict --allow-untyped-calls --follow-imports=silent --cache-dir=/dev/null --no-error-summary interface) || status=1
+# Python that is not a test has type annotations, and so have the runner and the recorder of interfaces.
+files py | grep -v '^tests/' | MYPYPATH=tests/process/common:tests/process/storms xargs -d '\n' \
+    mypy --strict --allow-untyped-calls --follow-imports=silent --cache-dir=/dev/null --no-error-summary \
+    tests/runner tests/process/upgrade/interface || status=1
 # Many files are compiled two or three times, and clang-tidy would look at each. One option is gcc's alone.
 once=$(mktemp -d)
 trap 'rm -rf "$once"' EXIT
