@@ -63,6 +63,9 @@ install(FILES ${made}/completion DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-compl
 install(FILES ${made}/skerry.service ${made}/skerry-map@.service DESTINATION lib/systemd/system)
 install(FILES deploy/package/skerry.sysusers DESTINATION lib/sysusers.d RENAME skerry.conf)
 install(FILES deploy/package/node.conf CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
+install(FILES LICENSE DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright)
+install(FILES ${raft_license} DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright.libraft)
+install(FILES ${msgpack_license} DESTINATION ${CMAKE_INSTALL_DOCDIR} RENAME copyright.msgpack-c)
 install(DIRECTORY deploy/prometheus DESTINATION ${CMAKE_INSTALL_DATADIR}/skerry)
 
 # The file that people change belongs to the package alone.

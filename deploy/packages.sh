@@ -3,8 +3,11 @@
 # and tests/run.sh.
 
 PACKAGES_BUILD="gcc libc6-dev python3-minimal cmake ninja-build pkg-config liburing-dev libisal-dev libgnutls28-dev
-libraft-dev libuv1-dev libsqlite3-dev libmsgpack-dev libjansson-dev libmicrohttpd-dev
+libuv1-dev libsqlite3-dev libmsgpack-dev libjansson-dev libmicrohttpd-dev
 libcurl4-gnutls-dev libexpat1-dev libblkid-dev libnl-genl-3-dev nettle-dev libgmp-dev libibverbs-dev"
+# Only Debian 12 has libraft 0.15. Elsewhere CMake fetches it: deploy/fetch-libraft.sh.
+! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || PACKAGES_BUILD="$PACKAGES_BUILD libraft-dev"
+PACKAGES_DEB="dpkg-dev file"
 PACKAGES_SHOW="qemu-utils e2fsprogs jq procps libnfs-dev s3cmd"
 PACKAGES_BENCH="fio gnuplot-nox strace"
 

@@ -71,8 +71,8 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
        src/gw/nbd/*.c src/gw/vhost/*.c)
   add_library(marked OBJECT ${marked_sources})
   target_compile_definitions(marked PRIVATE SKERRY_MARKS)
-  target_link_libraries(marked PUBLIC skerry_store skerry_net skerry_sim PkgConfig::RAFT PkgConfig::UV
-                        PkgConfig::SQLITE PkgConfig::MSGPACK PkgConfig::JANSSON)
+  target_link_libraries(marked PUBLIC skerry_store skerry_net skerry_sim Static::RAFT
+                        PkgConfig::SQLITE Static::MSGPACK PkgConfig::JANSSON)
   add_executable(simulator ${simulator_sources} src/transfer/pool_convert_image.c src/transfer/image_copy_job.c)
   target_compile_definitions(simulator PRIVATE SKERRY_MARKS)
   set_target_properties(simulator PROPERTIES OUTPUT_NAME run
@@ -95,7 +95,7 @@ if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET s
     target_compile_definitions(${name}_mutants PRIVATE SKERRY_MARKS)
     set_target_properties(${name}_mutants PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/sim)
     target_link_libraries(${name}_mutants PRIVATE marked_archive skerry_store skerry_net skerry_sim
-                          PkgConfig::RAFT PkgConfig::UV PkgConfig::SQLITE PkgConfig::MSGPACK
+                          Static::RAFT PkgConfig::SQLITE Static::MSGPACK
                           PkgConfig::JANSSON PkgConfig::CMOCKA)
   endforeach()
   add_test(NAME mutants_by_rule COMMAND ${CMAKE_SOURCE_DIR}/tests/sim/by_rule.sh ${CMAKE_BINARY_DIR})

@@ -45,8 +45,10 @@ static void discard_prepare(const struct uring_loop *l, struct io_uring_sqe *sqe
 {
     if (!s->file->is_device) {
         s->discard_way = URING_BY_HOLE;
-        io_uring_prep_fallocate(sqe, s->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                                (off_t)s->discard_from, (off_t)s->discard_len);
+        /* The range is set directly: its parameters are signed or not, by liburing's version. */
+        io_uring_prep_fallocate(sqe, s->fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, 0, 0);
+        sqe->off = s->discard_from;
+        sqe->addr = s->discard_len;
     } else if (l->has_uring_cmd && !s->file->has_no_discard_cmd) {
         s->discard_way = URING_BY_COMMAND;
         io_uring_prep_rw(IORING_OP_URING_CMD, sqe, s->fd, NULL, 0, BLOCK_CMD_DISCARD);
