@@ -3,28 +3,18 @@
 #include "base/check.h"
 #include "base/pool.h"
 
+#include <msgpack.h>
 #include <stdlib.h>
 
-/* First bytes of the msgpack types in use. */
+/* The first bytes that we must recognise before msgpack-c sees them: unpack_scalar() says why. */
 enum {
     MP_FIXMAP = 0x80,
     MP_FIXARRAY = 0x90,
     MP_FIXSTR = 0xa0,
     MP_NIL = 0xc0,
-    MP_FALSE = 0xc2,
-    MP_TRUE = 0xc3,
-    MP_BIN8 = 0xc4,
-    MP_BIN16 = 0xc5,
-    MP_BIN32 = 0xc6,
-    MP_U8 = 0xcc,
-    MP_U16 = 0xcd,
-    MP_U32 = 0xce,
-    MP_U64 = 0xcf,
-    MP_STR8 = 0xd9,
-    MP_STR16 = 0xda,
-    MP_STR32 = 0xdb,
+    MP_INT8 = 0xd0,
+    MP_INT64 = 0xd3,
     MP_ARRAY16 = 0xdc,
-    MP_ARRAY32 = 0xdd,
     MP_MAP16 = 0xde,
     MP_MAP32 = 0xdf,
 };
@@ -66,17 +56,6 @@ static uint8_t *pack_room(struct pack *p, size_t len)
     return at;
 }
 
-/* A type byte and a big-endian integer of `width` bytes. */
-static void pack_head(struct pack *p, uint8_t type, uint64_t value, size_t width)
-{
-    uint8_t *at = pack_room(p, 1 + width);
-    if (at == NULL)
-        return;
-    at[0] = type;
-    for (size_t i = 0; i < width; i++)
-        at[1 + i] = (uint8_t)(value >> 8 * (width - 1 - i));
-}
-
 void pack_raw(struct pack *p, const void *data, size_t len)
 {
     uint8_t *at = pack_room(p, len);
@@ -84,80 +63,58 @@ void pack_raw(struct pack *p, const void *data, size_t len)
         memcpy(at, data, len);
 }
 
+/* An overflow is recorded in the pack, so msgpack-c's calls never fail. */
+static int pack_on_write(void *pack, const char *data, size_t len)
+{
+    pack_raw(pack, data, len);
+    return 0;
+}
+
+#define PACKER(p) (&(msgpack_packer){.data = (p), .callback = pack_on_write})
+
 void pack_nil(struct pack *p)
 {
-    pack_head(p, MP_NIL, 0, 0);
+    msgpack_pack_nil(PACKER(p));
 }
 
 void pack_bool(struct pack *p, bool value)
 {
-    pack_head(p, value ? MP_TRUE : MP_FALSE, 0, 0);
+    if (value)
+        msgpack_pack_true(PACKER(p));
+    else
+        msgpack_pack_false(PACKER(p));
 }
 
 void pack_u64(struct pack *p, uint64_t value)
 {
-    if (value < 0x80)
-        pack_head(p, (uint8_t)value, 0, 0);
-    else if (value <= UINT8_MAX)
-        pack_head(p, MP_U8, value, 1);
-    else if (value <= UINT16_MAX)
-        pack_head(p, MP_U16, value, 2);
-    else if (value <= UINT32_MAX)
-        pack_head(p, MP_U32, value, 4);
-    else
-        pack_head(p, MP_U64, value, 8);
+    msgpack_pack_uint64(PACKER(p), value);
 }
 
 void pack_str(struct pack *p, const char *s)
 {
-    size_t len = s == NULL ? 0 : strlen(s);
-
-    if (len < 32)
-        pack_head(p, (uint8_t)(MP_FIXSTR | len), 0, 0);
-    else if (len <= UINT8_MAX)
-        pack_head(p, MP_STR8, len, 1);
-    else if (len <= UINT16_MAX)
-        pack_head(p, MP_STR16, len, 2);
-    else
-        pack_head(p, MP_STR32, len, 4);
-    pack_raw(p, s, len);
+    msgpack_pack_str_with_body(PACKER(p), s, s == NULL ? 0 : strlen(s));
 }
 
 void pack_bin(struct pack *p, const void *data, size_t len)
 {
     check(len <= UINT32_MAX);
-    if (len <= UINT8_MAX)
-        pack_head(p, MP_BIN8, len, 1);
-    else if (len <= UINT16_MAX)
-        pack_head(p, MP_BIN16, len, 2);
-    else
-        pack_head(p, MP_BIN32, len, 4);
-    pack_raw(p, data, len);
+    msgpack_pack_bin_with_body(PACKER(p), data, len);
 }
 
 void pack_array(struct pack *p, uint32_t count)
 {
-    if (count < 16)
-        pack_head(p, (uint8_t)(MP_FIXARRAY | count), 0, 0);
-    else if (count <= UINT16_MAX)
-        pack_head(p, MP_ARRAY16, count, 2);
-    else
-        pack_head(p, MP_ARRAY32, count, 4);
+    msgpack_pack_array(PACKER(p), count);
 }
 
 void pack_map(struct pack *p, uint32_t count)
 {
-    check(count <= UINT16_MAX);
-    if (count < 16)
-        pack_head(p, (uint8_t)(MP_FIXMAP | count), 0, 0);
-    else
-        pack_head(p, MP_MAP16, count, 2);
+    msgpack_pack_map(PACKER(p), count);
 }
 
 size_t pack_array_begin(struct pack *p)
 {
     size_t place = p->len;
-    pack_head(p, MP_ARRAY32, 0, 4);
+    pack_array(p, UINT32_MAX); /* the widest header, so that any count fits later */
     return place;
 }
 
@@ -208,6 +165,45 @@ static uint64_t unpack_head(struct unpack *u, size_t width)
     return value;
 }
 
+/* The element count in the header of an array or map, given the first bytes of its two shorter forms. */
+static uint64_t unpack_count(struct unpack *u, int type_fix, int type_16)
+{
+    int type = unpack_peek(u);
+
+    if (type >= type_fix && type < type_fix + 16) {
+        u->at++;
+        return (uint64_t)(type - type_fix);
+    }
+    if (type == type_16 || type == type_16 + 1)
+        return unpack_head(u, type == type_16 ? 2 : 4);
+    return unpack_fail(u);
+}
+
+/*
+ * Decodes the next value, which must have this type. msgpack-c never sees an array or a map, because
+ * it allocates as many elements as the header claims. Nor does it see signed integers: it would accept
+ * a positive one that older nodes reject, and all nodes must agree on whether a command is valid.
+ */
+static bool unpack_scalar(struct unpack *u, msgpack_object_type type, msgpack_object *out)
+{
+    const int first = unpack_peek(u);
+    const bool is_container =
+        (first >= MP_FIXMAP && first < MP_FIXSTR) || (first >= MP_ARRAY16 && first <= MP_MAP32);
+    const bool is_signed = first >= MP_INT8 && first <= MP_INT64;
+    msgpack_zone unused = {0}; /* msgpack_unpack_next() would allocate one for every string */
+    size_t len = 0;
+
+    if (first < 0 || is_container || is_signed)
+        return unpack_fail(u);
+    msgpack_unpack_return result =
+        msgpack_unpack((const char *)u->at, unpack_left(u), &len, &unused, out);
+    if ((result != MSGPACK_UNPACK_SUCCESS && result != MSGPACK_UNPACK_EXTRA_BYTES) ||
+        out->type != type)
+        return unpack_fail(u);
+    u->at += len;
+    return true;
+}
+
 bool unpack_try_nil(struct unpack *u)
 {
     if (unpack_peek(u) != MP_NIL)
@@ -218,28 +214,18 @@ bool unpack_try_nil(struct unpack *u)
 
 bool unpack_bool(struct unpack *u)
 {
-    int type = unpack_peek(u);
+    msgpack_object value;
 
-    if (type != MP_TRUE && type != MP_FALSE)
-        return unpack_fail(u);
-    u->at++;
-    return type == MP_TRUE;
+    return unpack_scalar(u, MSGPACK_OBJECT_BOOLEAN, &value) && value.via.boolean;
 }
 
 uint64_t unpack_u64(struct unpack *u, uint64_t max)
 {
-    int type = unpack_peek(u);
-    uint64_t value;
+    msgpack_object value;
 
-    if (type >= 0 && type < 0x80) {
-        value = (uint64_t)type;
-        u->at++;
-    } else if (type >= MP_U8 && type <= MP_U64) {
-        value = unpack_head(u, (size_t)1 << (type - MP_U8));
-    } else {
+    if (!unpack_scalar(u, MSGPACK_OBJECT_POSITIVE_INTEGER, &value) || value.via.u64 > max)
         return unpack_fail(u);
-    }
-    return value <= max ? value : unpack_fail(u);
+    return value.via.u64;
 }
 
 uint32_t unpack_u32(struct unpack *u)
@@ -247,43 +233,27 @@ uint32_t unpack_u32(struct unpack *u)
     return (uint32_t)unpack_u64(u, UINT32_MAX);
 }
 
-static struct slice unpack_bytes(struct unpack *u, uint64_t len, size_t len_max)
+static struct slice unpack_bytes(struct unpack *u, msgpack_object_type type, size_t len_max)
 {
-    if (u->failed || len > len_max || len > unpack_left(u)) {
-        unpack_fail(u);
-        return (struct slice){NULL, 0};
+    msgpack_object value;
+
+    if (unpack_scalar(u, type, &value)) {
+        size_t len = type == MSGPACK_OBJECT_STR ? value.via.str.size : value.via.bin.size;
+        if (len <= len_max) /* msgpack-c's own pointer is NULL for an empty string */
+            return (struct slice){u->at - len, len};
     }
-    struct slice bytes = {u->at, (size_t)len};
-    u->at += len;
-    return bytes;
+    unpack_fail(u);
+    return (struct slice){NULL, 0};
 }
 
 struct slice unpack_str(struct unpack *u, size_t len_max)
 {
-    int type = unpack_peek(u);
-    uint64_t len;
-
-    if (type >= MP_FIXSTR && type < MP_FIXSTR + 32) {
-        len = (uint64_t)(type - MP_FIXSTR);
-        u->at++;
-    } else if (type >= MP_STR8 && type <= MP_STR32) {
-        len = unpack_head(u, (size_t)1 << (type - MP_STR8));
-    } else {
-        len = unpack_fail(u);
-    }
-    return unpack_bytes(u, len, len_max);
+    return unpack_bytes(u, MSGPACK_OBJECT_STR, len_max);
 }
 
 struct slice unpack_bin(struct unpack *u, size_t len_max)
 {
-    int type = unpack_peek(u);
-    uint64_t len;
-
-    if (type >= MP_BIN8 && type <= MP_BIN32)
-        len = unpack_head(u, (size_t)1 << (type - MP_BIN8));
-    else
-        len = unpack_fail(u);
-    return unpack_bytes(u, len, len_max);
+    return unpack_bytes(u, MSGPACK_OBJECT_BIN, len_max);
 }
 
 void unpack_bin_exact(struct unpack *u, void *dst, size_t len)
@@ -314,17 +284,8 @@ void unpack_text(struct unpack *u, char *dst, size_t dst_size)
 
 uint32_t unpack_array(struct unpack *u, uint32_t count_max)
 {
-    int type = unpack_peek(u);
-    uint64_t count;
+    uint64_t count = unpack_count(u, MP_FIXARRAY, MP_ARRAY16);
 
-    if (type >= MP_FIXARRAY && type < MP_FIXARRAY + 16) {
-        count = (uint64_t)(type - MP_FIXARRAY);
-        u->at++;
-    } else if (type == MP_ARRAY16 || type == MP_ARRAY32) {
-        count = unpack_head(u, type == MP_ARRAY16 ? 2 : 4);
-    } else {
-        count = unpack_fail(u);
-    }
     if (count > count_max || count > unpack_left(u))
         count = unpack_fail(u);
     return (uint32_t)count;
@@ -338,18 +299,7 @@ void unpack_array_exact(struct unpack *u, uint32_t count)
 
 void unpack_map_exact(struct unpack *u, uint32_t count)
 {
-    int type = unpack_peek(u);
-    uint64_t found;
-
-    if (type >= MP_FIXMAP && type < MP_FIXMAP + 16) {
-        found = (uint64_t)(type - MP_FIXMAP);
-        u->at++;
-    } else if (type == MP_MAP16 || type == MP_MAP32) {
-        found = unpack_head(u, type == MP_MAP16 ? 2 : 4);
-    } else {
-        found = unpack_fail(u);
-    }
-    if (found != count)
+    if (unpack_count(u, MP_FIXMAP, MP_MAP16) != count)
         unpack_fail(u);
 }
 
