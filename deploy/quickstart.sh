@@ -3,21 +3,24 @@
 # (NFS) and an object (S3). Each is written through one node while another is killed, read back through a
 # third, and compared byte for byte.
 #
-#   deploy/quickstart.sh [--keep-running]
+#   deploy/quickstart.sh [--keep-running] [--installed]
 #
-# Needs Debian 12 and root (or sudo), for the packages. Everything else is below build/ and a
-# temporary directory. Exit 0: every comparison held. With --keep-running the cluster is left up, and
-# the last lines say how to use and how to stop it.
+# Needs Debian 12, Debian 13 or Ubuntu 24.04 (untested), and root or sudo for the packages. Everything else
+# is below build/ and a temporary directory. Exit 0: every comparison held.
+#
+#   --keep-running   leave the cluster up; the last lines say how to use and how to stop it
+#   --installed      use the skerry in PATH, such as the package's, instead of building one
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . deploy/packages.sh
 
-keep_running=0
+keep_running=0 installed=0
 for arg in "$@"; do
     case $arg in
     --keep-running) keep_running=1 ;;
+    --installed) installed=1 ;;
     -h | --help) sed -n '2,/^set /{/^#/s/^# \{0,1\}//p}' "$0"; exit 0 ;;
-    *) echo "usage: deploy/quickstart.sh [--keep-running]" >&2; exit 2 ;;
+    *) echo "usage: deploy/quickstart.sh [--keep-running] [--installed]" >&2; exit 2 ;;
     esac
 done
 
@@ -49,14 +52,21 @@ say() { printf '%-34s %s\n' "$1" "$2"; }
 
 # ---- Packages and build ----
 
+mkdir -p build
 # shellcheck disable=SC2086
-packages_install "what is needed to build and to show it" $PACKAGES_BUILD $PACKAGES_SHOW
-echo "Building build/skerry; the first time takes up to a few minutes"
-begin=$(now)
-cmake -G Ninja -S . -B build -DSKERRY_TESTS=OFF >/dev/null
-ninja -C build skerry nfs_tree >/dev/null || { ninja -C build skerry nfs_tree; exit 1; }
-skerry=$PWD/build/skerry
-say "built build/skerry in" "$(since "$begin") s"
+if [ $installed = 1 ]; then
+    skerry=$(command -v skerry) || { echo "error: no skerry in PATH; install it, or omit --installed" >&2; exit 1; }
+    packages_install "the clients" gcc libc6-dev $PACKAGES_SHOW
+    gcc -O2 -D_GNU_SOURCE deploy/nfs_tree.c -lnfs -o build/nfs_tree
+else
+    packages_install "what is needed to build and to show it" $PACKAGES_BUILD $PACKAGES_SHOW
+    echo "Building build/skerry; the first time takes up to a few minutes"
+    begin=$(now)
+    cmake -G Ninja -S . -B build -DSKERRY_TESTS=OFF >/dev/null
+    ninja -C build --quiet skerry nfs_tree
+    skerry=$PWD/build/skerry
+    say "built build/skerry in" "$(since "$begin") s"
+fi
 
 # ---- A cluster ----
 
@@ -222,6 +232,6 @@ if [ $keep_running = 1 ]; then
     echo "Stop it and remove its data with: kill $demo_pid; tail --pid=$demo_pid -f /dev/null; rm -r $work"
 else
     echo
-    echo "To play with such a cluster: build/skerry demo, or deploy/quickstart.sh --keep-running"
+    echo "To play with such a cluster: ${skerry#"$PWD"/} demo, or deploy/quickstart.sh --keep-running"
 fi
 echo "quickstart: all held"
