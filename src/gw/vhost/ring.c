@@ -57,16 +57,22 @@ static int add_segment(struct vhost_chain *c, const struct vhost_memory *m,
     return 0;
 }
 
-/* `table` has `size` descriptors, of which the chain begins with `at`. */
+/*
+ * `table` has `size` descriptors, of which the chain begins with `at`. Returns 0, -EPROTO, or 1 if the
+ * chain ends in a descriptor for an indirect table, which is then in `indirect`.
+ */
 static int read_chain(struct vhost_chain *c, const struct vhost_memory *m,
-                      const struct vring_desc *table, uint32_t size, uint32_t at, const char **why)
+                      const struct vring_desc *table, uint32_t size, uint32_t at,
+                      struct vring_desc *indirect, const char **why)
 {
     for (uint32_t i = 0; i < size; i++) {
         struct vring_desc d;
         memcpy(&d, (const void *)&table[at], sizeof(d));
         __asm__ volatile("" ::: "memory"); /* what was checked is what is used */
-        if ((d.flags & VRING_DESC_F_INDIRECT) != 0)
-            return fail(why, "a table of descriptors is in the wrong place");
+        if ((d.flags & VRING_DESC_F_INDIRECT) != 0) {
+            *indirect = d;
+            return 1;
+        }
         if (add_segment(c, m, &d, why) < 0)
             return -EPROTO;
         if ((d.flags & VRING_DESC_F_NEXT) == 0)
@@ -78,21 +84,22 @@ static int read_chain(struct vhost_chain *c, const struct vhost_memory *m,
     return fail(why, "a chain of descriptors has no end");
 }
 
+/* Any number of direct descriptors, then at most one indirect table (VIRTIO 1.2, 2.7.5.3.2). */
 static int read_request(const struct vhost_ring *r, const struct vhost_memory *m,
                         struct vhost_chain *out, const char **why)
 {
     struct vring_desc d;
+    int result = read_chain(out, m, r->desc, r->size, out->head, &d, why);
 
-    memcpy(&d, (const void *)&r->desc[out->head], sizeof(d));
-    __asm__ volatile("" ::: "memory");
-    if ((d.flags & VRING_DESC_F_INDIRECT) == 0)
-        return read_chain(out, m, r->desc, r->size, out->head, why);
+    if (result != 1)
+        return result;
     uint64_t len = d.len;
     const void *table = vhost_memory_of_guest(m, d.addr, &len);
     if (!r->has_indirect || (d.flags & VRING_DESC_F_NEXT) != 0 || table == NULL || len != d.len ||
         len == 0 || len % sizeof(d) != 0 || len / sizeof(d) > VHOST_QUEUE_SIZE_MAX)
         return fail(why, "a table of descriptors is not as it should be");
-    return read_chain(out, m, table, (uint32_t)(len / sizeof(d)), 0, why);
+    result = read_chain(out, m, table, (uint32_t)(len / sizeof(d)), 0, &d, why);
+    return result == 1 ? fail(why, "a table of descriptors is in the wrong place") : result;
 }
 
 /* ---- Requests ---- */

@@ -176,6 +176,27 @@ static void a_table_of_descriptors_is_followed_once(void **state)
     assert_int_equal(next(g), -EPROTO);
 }
 
+static void a_chain_may_end_in_an_indirect_table(void **state)
+{
+    struct guest *g = *state;
+    struct vring_desc *table = (void *)(g->memory + 16384);
+
+    g->ring.has_indirect = true;
+    ask(g, 0, VIRTIO_BLK_T_OUT, 0, 512);
+    memcpy(table, &g->desc[1], 2 * sizeof(*table));
+    table[0].next = 1;
+    /* A device must ignore the write flag of this descriptor. */
+    put_desc(g, 1, 16384, 2 * sizeof(*table), VRING_DESC_F_INDIRECT | VRING_DESC_F_WRITE, 2);
+    assert_int_equal(vhost_ring_next(&g->ring, &g->map, &g->chain, &g->why), 1);
+    assert_int_equal(g->chain.count, 3);
+    assert_int_equal(g->chain.filled_count, 2);
+    assert_ptr_equal(g->chain.iov[1].iov_base, g->memory + DATA);
+
+    g->desc[1].flags |= VRING_DESC_F_NEXT; /* nothing may follow the table */
+    offer(g, 0);
+    assert_int_equal(next(g), -EPROTO);
+}
+
 /* Some drivers of Windows do not heed how many we ask for. */
 static void a_request_may_have_as_many_segments_as_qemu_takes(void **state)
 {
@@ -350,6 +371,7 @@ int main(void)
         TEST(a_queue_cannot_hold_more_than_it_has_places),
         TEST(a_head_that_is_not_there_is_refused),
         TEST(a_table_of_descriptors_is_followed_once),
+        TEST(a_chain_may_end_in_an_indirect_table),
         TEST(a_request_may_have_as_many_segments_as_qemu_takes),
         TEST(what_lies_outside_the_disk_is_an_error_of_the_request),
         TEST(a_request_is_shorter_than_its_answer_can_say),
