@@ -229,3 +229,9 @@ fio_end() {
     jq -r --arg kills "$1" '.jobs[0] | "\($kills) kills; \(.write.total_ios) writes, \(.read.total_ios) verified reads, \(.error) errors; longest write \(.write.clat_ns.max / 1e6 | floor) ms"' "$dir/fio.json"
     [ "$1" -ge 2 ] || fail "only $1 kills"
 }
+
+# The option of a socket -chardev that reconnects every second. QEMU 9.2 renamed it.
+qemu_reconnect_option() {
+    qemu-system-x86_64 --version |
+        awk -F '[ .]' 'NR == 1 { print ($4 * 100 + $5 >= 902 ? "reconnect-ms=1000" : "reconnect=1") }'
+}

@@ -81,7 +81,7 @@ pids+=($!)
 serve_fast fast
 serve_fast shared
 fast=$(sed -n "s/^qemu-system-x86_64 … -m 4G //p" "$faster" |
-    sed "s/size=4G/size=256M/; s,/run/skerry-map/vm1,$dir/vm/fast,")
+    sed "s/size=4G/size=256M/; s/reconnect-ms=1000/$(qemu_reconnect_option)/; s,/run/skerry-map/vm1,$dir/vm/fast,")
 [ -n "$fast" ] || fail "the page has no line for QEMU"
 # shellcheck disable=SC2086
 qemu-system-x86_64 -M pc "${machine[@]}" -serial "file:$dir/vm/fast.log" $fast >"$dir/fast_qemu.out" 2>&1 &

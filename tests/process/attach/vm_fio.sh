@@ -28,7 +28,7 @@ mkdir -p "$dir/x/lib"
 cp "$(command -v fio)" "$dir/x"
 ldd "$dir/x/fio" | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | xargs cp -L -t "$dir/x/lib"
 machine=(-smp 2 -object "memory-backend-memfd,id=memory,size=1G,share=on" -machine memory-backend=memory
-    -chardev "socket,id=vm,path=$dir/vm.sock,reconnect=1" -device "vhost-user-blk-pci,chardev=vm,addr=0x10")
+    -chardev "socket,id=vm,path=$dir/vm.sock,$(qemu_reconnect_option)" -device "vhost-user-blk-pci,chardev=vm,addr=0x10")
 : >"$dir/guest.log"
 "$here/../guest.sh" --seconds $((300 + 100 * kills)) --files "$dir/x" --qemu "${machine[*]}" "$here/vm_guest/fio.sh" >"$dir/guest.log" 2>&1 &
 guest=$!
