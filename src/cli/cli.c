@@ -298,7 +298,7 @@ static int cli_parse(struct cli *c, int argc, char **argv, bool *help, struct pr
         return -1;
     }
     if (w.count == 0) {
-        cli_help_all();
+        cli_help_overview();
         return 0;
     }
     c->command = cli_find_command(w.words, w.count, &used);

@@ -149,7 +149,7 @@ void cli_pool_say_code(const json_t *pool);
 
 /* ---- Help ---- */
 
-void cli_help_all(void);
+void cli_help_overview(void);
 void cli_print_completion(void);                           /* for bash (completion.c) */
 bool cli_help_command(const char *noun, const char *verb); /* false: there is none */
 void cli_help_reference(void);                             /* Markdown: docs/reference/cli.md */

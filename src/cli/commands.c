@@ -394,6 +394,7 @@ static const struct cli_option token_create_options[] = {
 };
 
 static const struct cli_option help_options[] = {
+    {"--all", NULL, "list every command, and the options that all of them take"},
     {"--reference", NULL, "print every command as Markdown"},
     {"--metrics", NULL, "print every metric of a node as Markdown"},
     {"--health", NULL, "print every health code as Markdown"},
@@ -854,7 +855,7 @@ const struct cli_command cli_commands[] = {
      "nodes that served these disks.",
      cli_store_export},
     {"version", NULL, "", 0, 0, NULL, "print the version", NULL, cli_version},
-    {"help", NULL, "[COMMAND [VERB]]", 0, 3, help_options, "show this list, or explain one command",
+    {"help", NULL, "[COMMAND [VERB]]", 0, 3, help_options, "list commands by task, or explain one",
      NULL, cli_help},
     {NULL, NULL, NULL, 0, 0, NULL, NULL, NULL, NULL},
 };

@@ -21,7 +21,7 @@ static void help_option(const struct cli_option *o)
     printf("  %-28s %s\n", left, o->help);
 }
 
-void cli_help_all(void)
+static void help_all(void)
 {
     printf("usage: skerry [--admin PATH] [-o table|json] COMMAND ...\n\n");
     for (const struct cli_command *cmd = cli_commands; cmd->noun != NULL; cmd++) {
@@ -147,8 +147,10 @@ int cli_help(struct cli *c, struct problem *p)
         cli_print_completion();
     else if (cli_value(c, "--metrics") != NULL)
         node_metrics_reference();
+    else if (cli_value(c, "--all") != NULL)
+        help_all();
     else if (c->args_count == 0)
-        cli_help_all();
+        cli_help_overview();
     else if (!cli_help_command(c->args[0], c->args_count > 1 ? verb : NULL))
         return help_unknown(c, verb, p);
     return 0;

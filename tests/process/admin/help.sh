@@ -1,0 +1,13 @@
+#!/bin/bash
+# `skerry --help` fits a terminal and leaves no command out.
+. "$(dirname "$0")/../lib.sh"
+
+"$skerry" --help >"$dir/overview"
+"$skerry" help --all >"$dir/all"
+[ "$(wc -L <"$dir/overview")" -le 80 ] || fail "the overview is wider than 80 columns"
+mapfile -t nouns < <("$skerry" help --reference | awk '/^## skerry / && $3 != "help" { print $3 }' | sort -u)
+[ ${#nouns[@]} -gt 30 ] || fail "the reference has only ${#nouns[@]} commands"
+diff <(printf '%s\n' "${nouns[@]}") <(awk '/^  [a-z]/ { print $1 }' "$dir/overview" | sort) ||
+    fail "src/cli/overview.c does not list each command once"
+grep -q '^  trash .*: list, restore, purge$' "$dir/overview" || fail "the overview has no verbs"
+grep -q '^  image create NAME SIZE' "$dir/all" || fail "help --all has no arguments"
