@@ -34,9 +34,9 @@ Rounds = list[dict[str, Figures]]  # of a row, by way
 @contextlib.contextmanager
 def bench_of(options: argparse.Namespace, skerry: str) -> Iterator[Any]:
     settings = argparse.Namespace(skerry=os.path.abspath(skerry), seconds=options.seconds, image_bytes=IMAGE_BYTES,
-                                  disk_bytes=3 * IMAGE_BYTES)
+                                  disk_bytes=3 * IMAGE_BYTES, tls=False)
     with tempfile.TemporaryDirectory(prefix="skerry-bench-", dir=MEMORY) as directory:
-        one = bench.Bench(settings, "memory", directory, None, bench.LoopDevices(directory))
+        one = bench.Bench(settings, "memory", directory, bench.LoopDevices(directory))
         try:
             one.cluster.cli("image", "create", bench.IMAGE, str(IMAGE_BYTES))
             one.cluster.bench("--fill")

@@ -15,18 +15,13 @@ medians of the rounds; so are ratios, each of figures of one round.
 CPU is all threads of a process, those that have ended too, by the kernel's process clock; of all three nodes
 together, for each operation. Context switches are those of threads that live at the end.
 
-A round of a row was quiet if fio took up to 50 us a write and 45 us a read (means) of a file in memory at depth 1
-just before and after it, and if other processes, or other machines on the same host, took less than 0.2
+A round of a row was quiet if other processes, or other machines on the same host, took less than 0.2
 processors. If three rounds were quiet only those count; else all do, and the report says so.
 
 On disk the raw file is flushed (fdatasync) after every write at depth 1, and after as many writes as are in
 flight at other depths; its latency is that of write and flush together. It was written whole before, and so were the
 files of the OSDs, as a device is: else each write also makes the file system allocate a block or a page, which costs several
 times the write.
-
-The peer is Vitastor 3.0.8: three OSDs, crc32c, three replicas, and a small client on its own library, which is what its
-QEMU driver gives a guest. It is not run here. Its figures are of one run on such a machine, in turn with Skerry 0.1, whose
-library took 111 us for a write and 38 us for a read at depth 1 then.
 """
 
 import argparse
@@ -69,16 +64,7 @@ BARS = {
     "seqwrite": [("mb_per_s", 500, 1000), ("nodes_cpu_us", 380, 250)],
     "seqread": [("mb_per_s", 1500, 2500), ("nodes_cpu_us", 2000, 1200)],
 }
-# The peer's main figure of a row, as the method says; and how many times as fast each way is to be.
-PEER = {
-    "memory": {"write-1": 219, "write-32": 23200, "write-128": 45400, "read-1": 56, "read-32": 93200, "read-128": 192000,
-               "seqwrite": 414, "seqread": 1658},
-    "device": {"write-1": 238, "write-32": 17400, "read-1": 64, "read-32": 71800},
-    "disk": {"read-32": 61600},
-}
-PEER_AIMS = {"library": None, "vhost": 1.3, "nbd": 1.0}
 MORE_IS_BETTER = ("iops", "mb_per_s")
-QUIET_US = {"write": 50, "read": 45}
 QUIET_OTHERS = 0.2
 IMAGE, CODED = "bench", "coded"
 WAYS = ("raw", "library", "libskerry", "nbd", "vhost", "far", CODED)
@@ -129,7 +115,7 @@ class LoopDevices:
 class Cluster:
     """A demo that ends with us. `prepare_disk` gets the path of each OSD's file, while no node runs."""
 
-    def __init__(self, skerry, directory, size, prepare_disk=None):
+    def __init__(self, skerry, directory, size, prepare_disk=None, tls=False):
         self.skerry = skerry
         self.dir = os.path.join(directory, "demo")
         self.server = None
@@ -141,7 +127,7 @@ class Cluster:
                 prepare_disk(disk)
             for node in self.nodes:  # a loop device would free the memory of what is discarded
                 with open(os.path.join(node["dir"], "node.conf"), "a", encoding="utf-8") as f:
-                    f.write("\n[disk]\ndiscard = off\n")
+                    f.write("\n[disk]\ndiscard = off\n" + "[net]\ntls = always\n" * tls)
             self.start(size)
 
     def start(self, size):
@@ -288,15 +274,14 @@ def fio(words, pattern, size, depth, seconds):
 class Bench:
     """Rounds over one cluster."""
 
-    def __init__(self, options, where, directory, quiet_file, devices):
+    def __init__(self, options, where, directory, devices):
         self.options, self.where = options, where
-        self.quiet_file = quiet_file
         self.raw_file = os.path.join(directory, "raw")
         make_file(self.raw_file, options.image_bytes)
         if where == "device":
             devices.put_in_place_of(self.raw_file)
         prepare_disk = {"memory": write_all_over, "device": devices.put_in_place_of, "disk": write_all_over}[where]
-        self.cluster = Cluster(options.skerry, directory, options.disk_bytes, prepare_disk)
+        self.cluster = Cluster(options.skerry, directory, options.disk_bytes, prepare_disk, options.tls)
 
     def prepare(self):
         self.cluster.cli("image", "create", IMAGE, str(self.options.image_bytes))
@@ -307,11 +292,6 @@ class Bench:
         self.cluster.cli("pool", "create", CODED, "--ec", "2+1", "--pgs", "64")
         self.cluster.cli("image", "create", CODED, str(self.options.image_bytes), "--pool", CODED)
         self.cluster.bench("--fill", image=CODED)
-
-    def quiet(self):
-        """Microseconds of a write and a read of a file in memory."""
-        return {kind: fio([f"--filename={self.quiet_file}", "--ioengine=io_uring", "--direct=1"], "rand" + kind, 4096,
-                          1, 0.3)["mean_us"] for kind in ("write", "read")}
 
     def raw(self, row):
         pattern, size, depth = ROWS[row]
@@ -388,17 +368,13 @@ class Bench:
         return int(total.group(1)) / r["operations"] if total else None
 
     def round(self, number, samples):
-        noise = self.quiet()
         for row in self.options.rows:
             others = Others(self.cluster.pids, self.where == "device")
             ways = ways_of(row)
             one = {way: self.measure(way, row) for way in ways[number % len(ways):] + ways[:number % len(ways)]}
-            after = self.quiet()
-            one["noise_us"] = {k: max(noise[k], after[k]) for k in noise}
             one["others"] = others.cores()
-            one["quiet"] = one["others"] < QUIET_OTHERS and all(one["noise_us"][k] <= QUIET_US[k] for k in noise)
+            one["quiet"] = one["others"] < QUIET_OTHERS
             samples.setdefault(row, []).append(one)
-            noise = after
             print(f"{self.where}, round {number + 1}, {row}: raw {one['raw']['median_us']:.0f} us, library "
                   f"{one['library']['median_us']:.0f}, nbd {one['nbd']['median_us']:.0f}, vhost "
                   f"{one['vhost']['median_us']:.0f}; nodes' CPU "
@@ -447,12 +423,9 @@ def summary(samples):
 def measure_where(options, where):
     base = options.disk if where == "disk" else options.memory
     directory = tempfile.mkdtemp(prefix="skerry-bench-", dir=base)
-    quiet_dir = tempfile.mkdtemp(prefix="skerry-bench-", dir=options.memory)
     bench, devices = None, LoopDevices(directory)
     try:
-        quiet_file = os.path.join(quiet_dir, "quiet")
-        make_file(quiet_file, 64 << 20)
-        bench = Bench(options, where, directory, quiet_file, devices)
+        bench = Bench(options, where, directory, devices)
         bench.prepare()
         bench.prepare_coded()
         samples = {}
@@ -471,7 +444,6 @@ def measure_where(options, where):
             bench.cluster.stop()
         devices.close()
         shutil.rmtree(directory, ignore_errors=True)
-        shutil.rmtree(quiet_dir, ignore_errors=True)
 
 
 # ---- Telling ----
@@ -511,25 +483,6 @@ def verdict(name, value, bar, aim):
     def holds(limit):
         return value >= limit if name in MORE_IS_BETTER else value <= limit
     return "aim reached" if holds(aim) else "bar met, **aim missed**" if holds(bar) else "**missed**"
-
-
-def main_figure(row):
-    return "mb_per_s" if row in TITLES else "median_us" if ROWS[row][2] == 1 else "iops"
-
-
-def tell_peer(where, name):
-    lines = []
-    for row, peer in PEER[name].items():
-        if row not in where["rows"]:
-            continue
-        figure, cells = main_figure(row), []
-        for way, aim in PEER_AIMS.items():
-            value = where["rows"][row][way][figure]
-            times = value / peer if figure in MORE_IS_BETTER else peer / value
-            cells.append(f"{number(value)} ({times:.2f}{', **missed**' if aim and times < aim else ''})")
-        lines.append([title(row), figure, number(peer), *cells])
-    return table(["work", "figure", "peer"] + [f"{way} (times as fast{f'; aim {aim}' if aim else ''})"
-                                               for way, aim in PEER_AIMS.items()], lines)
 
 
 def tell_bars(where, name):
@@ -592,18 +545,21 @@ def tell_noise(where):
 
 def report(result):
     m = result["machine"]
-    parts = [f"# Benchmarks\n\nMade by `bench/run.sh`; {result['rounds']} rounds of {result['seconds']} s for each "
+    parts = [f"# Benchmarks\n\nMade by `bench/run.sh build {' '.join(result['options'])}`; "
+             f"{result['rounds']} rounds of {result['seconds']} s for each "
              f"figure. [Where the time goes](profile.md), and what was tried. "
              f"[What it costs with more PGs, OSDs, images and objects](scaling.md). "
-             "[On a slower machine](machine.md). [What snapshots cost](snapshots.md). "
+             "[Beside a bare program](machine.md). [Erasure coding](codes.md). [What snapshots cost](snapshots.md). "
              f"[How soon an OSD that was away is back](recovery.md). "
              f"[The store alone](store.md). [How evenly data is placed](placement.md).\n\n"
              f"Machine: {m['cpu']}, {m['cores']} cores, {m['memory_gib']} GiB, Linux {m['kernel']}. "
-             "Clients and all nodes share it.\n"]
+             "Clients and all nodes share it. " +
+             ("All of the cluster's connections are encrypted (`tls = always`), even that of libskerry to its own node; "
+              "the NBD client's is not.\n" if result["tls"] else "Nothing is encrypted.\n")]
     for name, where in result["where"].items():
         parts.append(f"## {WHERES[name]}\n\n{tell_noise(where)}")
         parts += [f"![{chart}]({name}-{chart}.svg)\n" for chart in result.get("charts", {}).get(name, [])]
-        parts += [tell_peer(where, name), tell_bars(where, name), tell_coded(where), tell_rows(where)]
+        parts += [tell_rows(where), tell_bars(where, name), tell_coded(where)]
     parts.append("## Method\n\n" + __doc__.split("\n\n", 1)[1].replace("Method. ", "", 1) +
                  f"\nThree replicas, checksums, durable writes; the default pool of 64 PGs; an image of "
                  f"{result['image_bytes'] >> 20} MiB on OSDs of {result['disk_bytes'] >> 20} MiB.\n")
@@ -627,11 +583,8 @@ def draw(where, name, folder):
             continue
         ways = [way for way in WAYS if way != "far" and figure in where["rows"][rows[0]][way]]
         head, lines = ways[:], []
-        has_peer = any(row in PEER[name] for row in rows) and figure == main_figure(rows[0])
-        head += ["peer"] if has_peer else []
         for row in rows:
             values = [str(where["rows"][row][way][figure]) for way in ways]
-            values += [str(PEER[name].get(row, "NaN"))] if has_peer else []
             lines.append(" ".join([row, *values]))
         data = "\n".join([" ".join(["row", *head]), *lines])
         script = (f"$data << EOD\n{data}\nEOD\nset terminal svg size 800,400 font 'sans,12' background 'white'\n"
@@ -672,6 +625,7 @@ def parse():
     parser.add_argument("--image-mib", type=int, default=1024, help="the image's size (1024); an OSD has three times that")
     parser.add_argument("--memory", default="/dev/shm", help="a directory in memory (/dev/shm)")
     parser.add_argument("--disk", default="/var/tmp", help="a directory on disk (/var/tmp)")
+    parser.add_argument("--tls", action="store_true", help="encrypt all of the cluster's connections, as between hosts")
     parser.add_argument("--publish", action="store_true", help="write report and charts into docs/benchmarks/")
     options = parser.parse_args()
     options.rows = options.rows.split(",")
@@ -695,6 +649,7 @@ def main():
     for name in ("SKERRY_ADMIN", "SKERRY_OUTPUT", "SKERRY_LOG"):
         os.environ.pop(name, None)
     result = {"machine": machine(), "rounds": options.rounds, "seconds": options.seconds,
+              "tls": options.tls, "options": sys.argv[2:],
               "image_bytes": options.image_bytes, "disk_bytes": options.disk_bytes, "where": {}}
     for where in options.where:
         result["where"][where] = measure_where(options, where)

@@ -1,7 +1,7 @@
 #!/bin/bash
 # How fast is it, beside the raw device? Starts a cluster of three nodes, measures, writes a report.
 #
-#   bench/run.sh BUILD_DIR [--where memory,device,disk] [--rows ROW,ROW] [--rounds N] [--seconds N] [--publish]
+#   bench/run.sh BUILD_DIR [--where memory,device,disk] [--rows ROW,ROW] [--rounds N] [--seconds N] [--tls] [--publish]
 #
 # bench/run.py has the method and what the options mean; `bench/run.sh BUILD_DIR --help` shows it.
 set -euo pipefail
