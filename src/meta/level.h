@@ -20,6 +20,7 @@
  *       erasure-coded pools, and pools that are converted; objects of more than 1 MiB;
  *       disks that are their own log devices; reads from a copy that does not lead;
  *       single blocks are fetched, and lost ones copied
+ *   3   what came after release 0.2: see the constants below, and docs/reference/formats.md
  */
 
 #ifndef META_LEVEL_H
@@ -53,7 +54,7 @@ enum {
     META_LEVEL_OWN_LOGS = 2,
     META_LEVEL_NEAR = 2,
     META_LEVEL_SALVAGE = 2,
-    META_LEVEL_LAST = META_LEVEL_PENS
+    META_LEVEL_LAST = 3
 };
 
 static_assert((int)META_LEVEL_LAST == (int)NET_VERSION, "the handshake tells the level");
