@@ -1,4 +1,4 @@
-#include "osd/ec/shards.h"
+#include "osd/pg.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -7,6 +7,7 @@
 
 #include "meta/level.h"
 #include "osd/ec/ec.h"
+#include "osd/ec/shards.h"
 #include "osd/layers/layers.h"
 #include "osd/recovery/recovery.h"
 #include "osd/scrub/scrub.h"

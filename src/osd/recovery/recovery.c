@@ -1,11 +1,11 @@
-#include "osd/ec/shards.h"
+#include "osd/recovery/recovery.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "osd/ec/shards.h"
 #include "osd/listed.h"
-#include "osd/recovery/recovery.h"
 #include "osd/scrub/move_check.h"
 #include "osd/scrub/scrub.h"
 
