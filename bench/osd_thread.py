@@ -30,8 +30,10 @@ PARTS = ("network", "checksums", "store", "osd", "loop")
 OF_LAYER = {"kernel: TCP, sending": "network", "kernel: TCP, receiving": "network", "src/net": "network",
             "checksums": "checksums", "kernel: files": "store", "src/store": "store", "src/osd": "osd", "src/meta": "osd"}
 
+Figures = dict[str, dict[tuple[str, str], list[float]]]
 
-def threads(cluster):
+
+def threads(cluster: bench.Cluster) -> dict[str, float]:
     """Of the OSDs: id -> microseconds so far."""
     found = {}
     for task in (task for pid in cluster.pids for task in glob.glob(f"/proc/{pid}/task/*")):
@@ -41,7 +43,7 @@ def threads(cluster):
     return found
 
 
-def part(stack, of):
+def part(stack: list[tuple[str, str]], of: dict[str, str]) -> str:
     """Tables, lists and copying count for whoever has called them. The rest is the loop: io_uring, sleeping, waking."""
     for start in range(len(stack)):
         layer = layers.layer(stack[start:], of)
@@ -50,7 +52,7 @@ def part(stack, of):
     return "loop"
 
 
-def measure(cluster, row, of, directory):
+def measure(cluster: bench.Cluster, row: str, of: dict[str, str], directory: str) -> dict[str, float]:
     pattern, size, depth = ROWS[row]
     data, before = os.path.join(directory, "perf.data"), threads(cluster)
     depth *= len(before) // len(cluster.pids)
@@ -67,11 +69,11 @@ def measure(cluster, row, of, directory):
             "all": each_us, "busiest thread": max(used) / result["operations"]}
 
 
-def is_placed(cluster):
+def is_placed(cluster: bench.Cluster) -> bool:
     return all(sorted(pg["in_sync"]) == sorted(pg["target"]) for pg in json.loads(cluster.cli("meta", "dump"))["pg"])
 
 
-def add_second_osds(cluster, devices):
+def add_second_osds(cluster: bench.Cluster, devices: bench.LoopDevices) -> None:
     for node in cluster.nodes:
         path = os.path.join(node["dir"], "second")
         with open(path, "wb") as f:
@@ -83,11 +85,11 @@ def add_second_osds(cluster, devices):
         time.sleep(0.5)
 
 
-def run_setup(skerry, setup, of, figures):
+def run_setup(skerry: str, setup: str, of: dict[str, str], figures: Figures) -> None:
     directory = tempfile.mkdtemp(prefix="skerry-osd-thread-", dir="/dev/shm")
     cluster, devices = None, bench.LoopDevices(directory)
 
-    def prepare(disk):
+    def prepare(disk: str) -> None:
         devices.put_in_place_of(os.path.realpath(disk))
         with open(os.path.join(os.path.dirname(disk), "..", "node.conf"), "a", encoding="utf-8") as f:
             f.write("[node]\nbusy_poll = off\n")
@@ -108,11 +110,11 @@ def run_setup(skerry, setup, of, figures):
         shutil.rmtree(directory, ignore_errors=True)
 
 
-def main():
+def main() -> None:
     if len(sys.argv) < 2:
         sys.exit(__doc__)
     skerry = os.path.join(os.path.abspath(sys.argv[1]), "skerry")
-    figures = {setup: collections.defaultdict(list) for setup in sys.argv[2:] or ("one", "two")}
+    figures: Figures = {setup: collections.defaultdict(list) for setup in sys.argv[2:] or ("one", "two")}
     of = layers.folders(skerry)
     for _ in range(ROUNDS):
         for setup in figures:

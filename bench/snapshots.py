@@ -228,7 +228,8 @@ def longest_wait(answered: list[float], begin: float, end: float) -> float:
 def stall(demo: Demo) -> dict[str, float]:
     """Each snapshot beside as long a time before it."""
     demo.image("busy", GIB // 4)
-    stop, answered, taken = threading.Event(), [], []
+    answered: list[float] = []
+    stop, taken = threading.Event(), []
     writers = [threading.Thread(target=write_on, args=(demo.node, i, stop, answered)) for i in range(WRITERS)]
     for writer in writers:
         writer.start()

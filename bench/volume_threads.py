@@ -30,10 +30,13 @@ GETATTR = 1
 ROWS = [(nfs.CREATE, "CREATE", 1), (nfs.CREATE, "CREATE", 16), (GETATTR, "GETATTR", 1), (GETATTR, "GETATTR", 16)]
 NAMES = itertools.count()
 
+Mounts = list[tuple[nfs.Client, bytes]]
+Figures = dict[tuple[str, str], dict[str, list[float]]]
 
-def threads_us(pid):
+
+def threads_us(pid: int) -> dict[str, float]:
     """By name; the databases of all volumes together."""
-    found = collections.Counter()
+    found: dict[str, float] = collections.defaultdict(float)
     for task in glob.glob(f"/proc/{pid}/task/*"):
         with open(task + "/comm", encoding="utf-8") as comm, open(task + "/schedstat", encoding="utf-8") as stat:
             name = comm.read().strip()
@@ -42,18 +45,19 @@ def threads_us(pid):
     return found
 
 
-def record(procedure, root):
+def record(procedure: int, root: bytes) -> bytes:
     arguments = nfs.opaque(root)
     if procedure == nfs.CREATE:
         arguments += nfs.opaque(str(next(NAMES)).encode()) + nfs.GUARDED + nfs.MODE_ONLY
-    return nfs.Call(nfs.NFS, procedure, arguments).record
+    return bytes(nfs.Call(nfs.NFS, procedure, arguments).record)
 
 
-def load(mounts, procedure, depth):
+def load(mounts: Mounts, procedure: int, depth: int) -> int:
     """So many calls at a time to each volume. Returns how many were made."""
     calls, end = 0, time.monotonic() + SECONDS
     while time.monotonic() < end:
         for client, root in mounts:
+            assert client.socket is not None
             client.socket.sendall(b"".join(record(procedure, root) for _ in range(depth)))
         for client, _ in mounts:
             for _ in range(depth):
@@ -63,7 +67,7 @@ def load(mounts, procedure, depth):
     return calls
 
 
-def mount_those_of_first(cluster):
+def mount_those_of_first(cluster: bench.Cluster) -> Mounts:
     mounts = []
     for name in (f"v{i}" for i in range(VOLUMES)):
         cluster.cli("volume", "create", name)
@@ -76,7 +80,7 @@ def mount_those_of_first(cluster):
     return mounts
 
 
-def measure(build, figures):
+def measure(build: str, figures: Figures) -> None:
     directory = tempfile.mkdtemp(prefix="skerry-threads-", dir="/dev/shm")
     cluster = None
     try:
@@ -85,8 +89,7 @@ def measure(build, figures):
         for procedure, title, depth in ROWS:
             before = threads_us(cluster.pids[0])
             calls = load(mounts, procedure, depth)
-            used = threads_us(cluster.pids[0])
-            used.subtract(before)
+            used = {name: us - before[name] for name, us in threads_us(cluster.pids[0]).items()}
             used["all"] = sum(used.values())
             for name, us in used.items():
                 figures[f"{title}, depth {depth}", build][name].append(us / calls)
@@ -96,10 +99,10 @@ def measure(build, figures):
         shutil.rmtree(directory, ignore_errors=True)
 
 
-def main():
+def main() -> None:
     if len(sys.argv) < 2:
         sys.exit(__doc__)
-    figures = collections.defaultdict(lambda: collections.defaultdict(list))
+    figures: Figures = collections.defaultdict(lambda: collections.defaultdict(list))
     for _ in range(ROUNDS):
         for build in sys.argv[1:]:
             measure(build, figures)
