@@ -182,12 +182,14 @@ static const struct cli_option image_create_options[] = {
 static const struct cli_option image_export_options[] = {
     {"--since", "SNAPSHOT", "only what has changed since then, as rbd export-diff writes it"},
     {"--diff", NULL, "the same of all that there is: for the first of a row of differences"},
+    {"--manifest", "FILE", "record length and checksums in this file, for import to verify"},
     {"--yes", NULL, "overwrite the data on a device"},
     {NULL, NULL, NULL},
 };
 
 static const struct cli_option image_import_options[] = {
     {"--diff", NULL, "what --since, --diff or rbd export-diff have written"},
+    {"--manifest", "FILE", "verify the data, and the base of a diff, against this manifest"},
     {"--size", "SIZE", "make the image larger than its data; not for differences"},
     {"--pool", "POOL", "the pool that keeps the data of a new image (default: default)"},
     {"--raw", NULL, "take a file as it is, though it looks like QCOW2 or compressed"},

@@ -18,6 +18,7 @@ static struct transfer transfer_of(const struct cli *c)
                              .to = c->args[1],
                              .pool = cli_value(c, "--pool"),
                              .since = cli_value(c, "--since"),
+                             .manifest = cli_value(c, "--manifest"),
                              .is_diff = has(c, "--diff"),
                              .is_raw = has(c, "--raw"),
                              .overwrites = has(c, "--yes"),

@@ -31,6 +31,11 @@ struct export
     struct unready unready;
     uint64_t size;
     uint32_t since; /* snapshot */
+
+    struct manifest manifest;
+    struct unready manifest_unready;
+    int manifest_file;
+    struct image_ring base_ring;
 };
 
 /* ---- Writing ---- */
@@ -77,17 +82,23 @@ static int write_zeros(struct export *e, uint64_t len, struct problem *p)
     return 0;
 }
 
+/* data NULL: zeros. */
+static int put_bytes(struct export *e, const void *data, uint64_t len, struct problem *p)
+{
+    if (e->io.transfer->manifest != NULL)
+        digest_add(&e->manifest.content, data, len);
+    return data != NULL ? write_all(e, data, (size_t)len, p) : write_zeros(e, len, p);
+}
+
 static int put_run(struct export *e, uint64_t offset, const uint8_t *data, uint64_t len,
                    struct problem *p)
 {
     uint8_t record[DIFF_RECORD];
 
     if (e->is_diff &&
-        write_all(e, record, diff_put_record(record, data != NULL ? 'w' : 'z', offset, len), p) < 0)
+        put_bytes(e, record, diff_put_record(record, data != NULL ? 'w' : 'z', offset, len), p) < 0)
         return -1;
-    if (data != NULL)
-        return write_all(e, data, (size_t)len, p);
-    return e->is_diff ? 0 : write_zeros(e, len, p);
+    return e->is_diff && data == NULL ? 0 : put_bytes(e, data, len, p);
 }
 
 /* What was read may be zeros, too. */
@@ -211,6 +222,31 @@ static int close_file(struct export *e, struct problem *p)
     return e->unready.is_made ? unready_finish(&e->unready, p) : 0;
 }
 
+/* ---- The manifest ---- */
+
+static int begin_manifest(struct export *e, const struct client_handle *h, struct problem *p)
+{
+    if (e->io.transfer->manifest == NULL)
+        return 0;
+    e->manifest = (struct manifest){.is_diff = e->is_diff, .has_base = e->since != 0};
+    e->manifest_file = unready_create(&e->manifest_unready, e->io.transfer->manifest, p);
+    if (e->manifest_file < 0)
+        return -1;
+    if (!e->manifest.has_base)
+        return 0;
+    return image_digest_snapshot(&e->base_ring, &e->io, h, e->since, &e->manifest.base, p);
+}
+
+/* Last of all, so that only a complete export has a manifest. */
+static int finish_manifest(struct export *e, struct problem *p)
+{
+    if (e->io.transfer->manifest == NULL)
+        return 0;
+    if (manifest_save(&e->manifest, e->manifest_file, e->io.transfer->manifest, p) < 0)
+        return -1;
+    return unready_finish(&e->manifest_unready, p);
+}
+
 /* ---- The command ---- */
 
 static int put_head(struct export *e, struct problem *p)
@@ -223,7 +259,7 @@ static int put_head(struct export *e, struct problem *p)
         str_copy(head.from, sizeof(head.from), since);
     if (at != NULL)
         str_copy(head.to, sizeof(head.to), at + 1);
-    return write_all(e, bytes, diff_put_head(bytes, &head), p);
+    return put_bytes(e, bytes, diff_put_head(bytes, &head), p);
 }
 
 static int find_since(struct export *e, struct client_handle *h, struct problem *p)
@@ -247,17 +283,17 @@ static int export_image(struct export *e, const struct transfer *t, struct probl
         find_since(e, h, p) < 0)
         return -1;
     e->size = e->io.total = client_handle_size(h);
-    if (open_file(e, p) < 0)
+    if (open_file(e, p) < 0 || begin_manifest(e, h, p) < 0)
         return -1;
     e->has_holes = file_may_have_holes(e);
     image_ring_open(&e->ring, &e->io, h);
     e->ring.retire = on_retire;
     e->ring.arg = e;
     if ((e->is_diff && put_head(e, p) < 0) || image_read(&e->ring, e->is_diff, e->since, p) < 0 ||
-        (e->is_diff && write_all(e, "e", 1, p) < 0) || close_file(e, p) < 0)
+        (e->is_diff && put_bytes(e, "e", 1, p) < 0) || close_file(e, p) < 0)
         return -1;
     image_io_progress_end(&e->io);
-    return 0;
+    return finish_manifest(e, p);
 }
 
 int image_export(const struct transfer *t, struct transfer_result *out, struct problem *p)
@@ -268,8 +304,10 @@ int image_export(const struct transfer *t, struct transfer_result *out, struct p
     e.is_diff = t->is_diff || t->since != NULL;
     int result = export_image(&e, t, p);
     unready_drop(&e.unready);
+    unready_drop(&e.manifest_unready);
     image_io_close(&e.io);
     image_ring_close(&e.ring);
+    image_ring_close(&e.base_ring);
     if (result < 0)
         return result;
     out->size = e.size;

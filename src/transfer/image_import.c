@@ -40,7 +40,68 @@ struct import {
     uint8_t *buf;
     uint64_t size;
     struct diff_reader diff;
+
+    bool has_manifest;
+    struct manifest manifest;
+    struct digest seen; /* of the source so far */
+    struct image_ring base_ring;
 };
+
+/* ---- The manifest ---- */
+
+/* data NULL: a hole. */
+static void note_read(struct import *m, const void *data, uint64_t len)
+{
+    if (m->has_manifest)
+        digest_add(&m->seen, data, len);
+}
+
+static int mismatch(const char *how, struct problem *p)
+{
+    problem_set(p, PROBLEM_FAILED, "manifest_mismatch",
+                "the export does not match its manifest: %s", how);
+    problem_action(p,
+                   "check that the two files belong together, or use another copy of the export");
+    return -1;
+}
+
+static int check_length(const struct import *m, uint64_t len, struct problem *p)
+{
+    char how[80];
+
+    if (!m->has_manifest || len == m->manifest.content.len)
+        return 0;
+    snprintf(how, sizeof(how), "it has %" PRIu64 " bytes instead of %" PRIu64, len,
+             m->manifest.content.len);
+    return mismatch(how, p);
+}
+
+static int check_content(const struct import *m, struct problem *p)
+{
+    if (!m->has_manifest || digest_equals(m->seen, m->manifest.content))
+        return 0;
+    return check_length(m, m->seen.len, p) < 0 ? -1 : mismatch("the checksum differs", p);
+}
+
+static int check_base(struct import *m, const struct client_handle *h, uint32_t since,
+                      struct problem *p)
+{
+    struct digest base;
+
+    if (!m->has_manifest)
+        return 0;
+    if (!m->manifest.has_base)
+        return mismatch("the manifest describes a full export", p);
+    if (image_digest_snapshot(&m->base_ring, &m->io, h, since, &base, p) < 0)
+        return -1;
+    if (digest_equals(base, m->manifest.base))
+        return 0;
+    problem_set(p, PROBLEM_SAFETY, "wrong_base", "%.64s@%.64s is not the base of this diff",
+                m->io.transfer->to, m->diff.head.from);
+    problem_why(p, "the snapshot has the right name, but different contents");
+    problem_action(p, "name the image that was restored from the same series of exports");
+    return -1;
+}
 
 /* ---- Reading ---- */
 
@@ -70,7 +131,10 @@ static size_t read_some(struct import *m, void *dst, size_t len)
 
 static bool read_exactly(void *arg, void *dst, size_t len)
 {
-    return read_some(arg, dst, len) == len;
+    const size_t got = read_some(arg, dst, len);
+
+    note_read(arg, dst, got);
+    return got == len;
 }
 
 static int read_problem(const struct import *m, struct problem *p)
@@ -88,7 +152,11 @@ static int open_source(struct import *m, struct problem *p)
         return problem_set(p, PROBLEM_FAILED, "no_file", "cannot open %.200s: %s", m->path,
                            strerror(errno));
     m->begin_len = read_some(m, m->begin, sizeof(m->begin));
-    return m->error == 0 ? 0 : read_problem(m, p);
+    if (m->error != 0)
+        return read_problem(m, p);
+    struct stat st;
+    const bool is_file = m->path != NULL && fstat(m->file, &st) == 0 && S_ISREG(st.st_mode);
+    return is_file ? check_length(m, (uint64_t)st.st_size, p) : 0;
 }
 
 /* ---- What is no raw image ---- */
@@ -213,6 +281,8 @@ static int import_file(struct import *m, uint64_t len, uint64_t size, struct pro
 {
     uint64_t from = 0, to = 0;
 
+    if (m->has_manifest && len > m->manifest.content.len) /* a device larger than the export */
+        len = m->manifest.content.len;
     if (len == 0 && size == 0)
         return no_data(p);
     if (size != 0 && len > size)
@@ -221,7 +291,9 @@ static int import_file(struct import *m, uint64_t len, uint64_t size, struct pro
     if (create(m, size != 0 ? size : whole_sectors(len), p) < 0)
         return -1;
     while (to < len) {
-        find_data(m, to, len, &from, &to);
+        const uint64_t hole = to;
+        find_data(m, hole, len, &from, &to);
+        note_read(m, NULL, from - hole);
         while (from < to) {
             const size_t some = to - from < IMAGE_PIECE ? (size_t)(to - from) : IMAGE_PIECE;
             const ssize_t n = pread(m->file, m->buf, some, (off_t)from);
@@ -229,6 +301,7 @@ static int import_file(struct import *m, uint64_t len, uint64_t size, struct pro
                 m->error = n < 0 ? errno : EIO; /* it has become shorter */
                 return read_problem(m, p);
             }
+            note_read(m, m->buf, (uint64_t)n);
             if (put_data(m, from, m->buf, (size_t)n, 0, p) < 0)
                 return -1;
             from += (uint64_t)n;
@@ -265,6 +338,7 @@ static int import_stream(struct import *m, uint64_t size, struct problem *p)
             return no_data(p);
         if (size != 0 && at + len > size)
             return too_long(size, p);
+        note_read(m, m->buf, len);
         if (make_room(m, at, len, size, p) < 0 || put_data(m, at, m->buf, len, 0, p) < 0)
             return -1;
         at += len;
@@ -278,7 +352,7 @@ static int import_raw(struct import *m, struct problem *p)
     const uint64_t size = m->io.transfer->size;
     struct stat st;
 
-    if (check_form(m, p) < 0)
+    if (!m->has_manifest && check_form(m, p) < 0)
         return -1;
     /* Standard input may be a file that somebody has read a part of: then it is a stream. */
     const off_t end =
@@ -405,7 +479,7 @@ static int open_existing(struct import *m, const char *name, struct problem *p)
     if (found < 0 && p->kind == PROBLEM_NOT_FOUND)
         problem_why(p, "the file has only what changed since snapshot %.64s: import that first",
                     head->from);
-    if (found < 0 || check_snapshots(m, name, h, &since, p) < 0)
+    if (found < 0 || check_snapshots(m, name, h, &since, p) < 0 || check_base(m, h, since, p) < 0)
         return -1;
     m->size = client_handle_size(h);
     if (head->has_size && head->size < m->size) {
@@ -525,18 +599,22 @@ static int check_end(struct import *m, struct problem *p)
 
 static int import_image(struct import *m, const struct transfer *t, struct problem *p)
 {
+    m->has_manifest = t->manifest != NULL;
+    if (m->has_manifest && manifest_load(t->manifest, &m->manifest, p) < 0)
+        return -1;
+    const bool is_diff = t->is_diff || m->manifest.is_diff;
     if (image_io_open(&m->io, t, "imported", p) < 0 || open_source(m, p) < 0)
         return -1;
     m->buf = mem_alloc_aligned(STREAM_STEP, IMAGE_BLOCK);
-    if ((t->is_diff ? import_diff(m, p) : import_raw(m, p)) < 0 ||
-        image_ring_drain(&m->ring, p) < 0 || take_snapshot(m, p) < 0)
+    if ((is_diff ? import_diff(m, p) : import_raw(m, p)) < 0 || image_ring_drain(&m->ring, p) < 0 ||
+        check_content(m, p) < 0 || take_snapshot(m, p) < 0)
         return -1;
     image_io_progress_end(&m->io);
     const bool was_new = m->is_new;
     m->is_new = m->is_changing = false;
     if (was_new && image_new_finish(&m->new, t, p) < 0)
         return -1;
-    return t->is_diff ? check_end(m, p) : 0;
+    return is_diff ? check_end(m, p) : 0;
 }
 
 /* Of the image that is changed, which may have been renamed; "": there is none. */
@@ -573,6 +651,7 @@ int image_import(const struct transfer *t, struct transfer_result *out, struct p
     name_changed(&m, changed);
     image_io_close(&m.io);
     image_ring_close(&m.ring);
+    image_ring_close(&m.base_ring);
     free(m.buf);
     if (result < 0) {
         give_up(&m, t, changed, p);

@@ -17,6 +17,7 @@
 #define TRANSFER_IMAGE_IO_H
 
 #include "host/cluster.h"
+#include "transfer/manifest.h"
 #include "transfer/transfer.h"
 
 enum { IMAGE_PIECE = 1 << 20, IMAGE_PIECES = 16, IMAGE_BLOCK = 4096 };
@@ -139,6 +140,11 @@ int image_copy_cannot_shrink(struct problem *p);
 /* Was anything written since that snapshot? */
 int image_has_changed(struct image_io *io, struct client_handle *h, uint32_t since, bool *out,
                       struct problem *p);
+
+/* Reads a whole snapshot of the image to compute its digest. Opens `r`, which the caller closes. */
+int image_digest_snapshot(struct image_ring *r, struct image_io *io,
+                          const struct client_handle *image, uint32_t snapshot, struct digest *out,
+                          struct problem *p);
 
 /* ---- Zeros ---- */
 

@@ -106,3 +106,34 @@ int image_has_changed(struct image_io *io, struct client_handle *h, uint32_t sin
     }
     return result;
 }
+
+static int digest_piece(void *arg, struct image_piece *piece, struct problem *p)
+{
+    (void)p;
+    digest_add(arg, piece->op.kind == CLIENT_READ ? piece->buf : NULL, piece->op.len);
+    image_io_progress(piece->io, piece->op.offset);
+    return 0;
+}
+
+int image_digest_snapshot(struct image_ring *r, struct image_io *io,
+                          const struct client_handle *image, uint32_t snapshot, struct digest *out,
+                          struct problem *p)
+{
+    const char *what = io->what;
+    const uint64_t moved = io->moved;
+    struct client_handle *h;
+
+    if (client_moment_open(io->way.net.client, client_handle_id(image), snapshot, &h) != 0)
+        return problem_set(p, PROBLEM_FAILED, "deleted", "the snapshot was deleted meanwhile");
+    *out = (struct digest){0};
+    image_ring_open(r, io, h);
+    r->retire = digest_piece;
+    r->arg = out;
+    io->what = "checksummed";
+    const int result = image_read(r, false, 0, p);
+    /* The figures of the transfer itself leave this out. */
+    io->what = what;
+    io->moved = moved;
+    io->begun_ns = loop_now(io->loop);
+    return result;
+}

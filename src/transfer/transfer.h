@@ -12,6 +12,7 @@ struct transfer {
     const char *from, *to; /* an image, IMAGE@SNAPSHOT, a file, or "-" for a standard stream */
     const char *pool;      /* of a new image; NULL: the default one */
     const char *since;     /* export what has changed since this snapshot; or NULL */
+    const char *manifest;  /* the file that an export writes and an import checks; or NULL */
     uint64_t size;         /* of an imported image; 0: that of its source */
     bool is_diff;
     bool is_raw;     /* import it even if it looks like another format */

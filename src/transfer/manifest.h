@@ -1,0 +1,50 @@
+/*
+ * The manifest of an export: a small JSON file from which an import can tell that the export is
+ * complete and intact, and that a diff is applied to the right snapshot. It is a separate file, so
+ * exports remain plain raw images and rbd diffs.
+ *
+ *   {"skerry_manifest": 1,
+ *    "format": "raw" or "diff",
+ *    "export": {"length_bytes": N, "crc64nvme": "16 hex digits"},
+ *    "base":   the same of the snapshot that a diff starts from, as a raw image; optional}
+ *
+ * The base is identified by its contents, which survive renames, copies and moves between clusters.
+ * A CRC can skip a hole of any size at once; it detects accidents, not tampering. Unknown keys are
+ * ignored.
+ */
+
+#ifndef TRANSFER_MANIFEST_H
+#define TRANSFER_MANIFEST_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include "admin/problem.h"
+
+enum { MANIFEST_TEXT_MAX = 4096 };
+
+/* The length and checksum of a sequence of bytes; all zero for an empty one. */
+struct digest {
+    uint64_t len, crc;
+};
+
+/* Appends `len` bytes, which are zeros if `data` is NULL. */
+void digest_add(struct digest *d, const void *data, uint64_t len);
+bool digest_equals(struct digest a, struct digest b);
+
+struct manifest {
+    bool is_diff, has_base;
+    struct digest content, base;
+};
+
+/* Returns the length of the text. */
+size_t manifest_format(const struct manifest *m, char dst[MANIFEST_TEXT_MAX]);
+/* Returns NULL, or what is wrong with the text. */
+const char *manifest_parse(const char *text, size_t len, struct manifest *out);
+
+int manifest_load(const char *path, struct manifest *out, struct problem *p);
+/* Writes, syncs and closes `file`; `path` names it in the problem. */
+int manifest_save(const struct manifest *m, int file, const char *path, struct problem *p);
+
+#endif /* TRANSFER_MANIFEST_H */
