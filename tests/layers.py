@@ -105,9 +105,9 @@ def check_functions(path, lines):
 
 
 def check_format(root, paths):
-    program = shutil.which("clang-format-14") or shutil.which("clang-format")
+    program = shutil.which("clang-format-14")  # other versions format differently
     if program is None:
-        print("layers: clang-format is missing: the format is not checked")
+        print("layers: clang-format-14 is missing: the format is not checked")
         return
     result = subprocess.run([program, "--dry-run", *paths], cwd=root, capture_output=True, text=True)
     seen = set()
