@@ -7,6 +7,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/convert.h"
+#include "meta/snapshot_name.h"
 
 enum { SNAPSHOT_MS = 4000, DELETE_MS = 10000 };
 
@@ -49,7 +50,8 @@ int skerry_snapshot_create(struct skerry *s, const char *const *images, int imag
 {
     size_t len = 0;
 
-    if (images_count < 1 || !name_is_valid(name) || convert_owns_snapshot(name))
+    if (images_count < 1 || !snapshot_name_is_valid(name, META_LEVEL_LAST) ||
+        convert_owns_snapshot(name))
         return -EINVAL;
     for (int i = 0; i < images_count; i++) {
         if (!name_is_valid(images[i]))

@@ -54,6 +54,7 @@ enum {
     META_LEVEL_OWN_LOGS = 2,
     META_LEVEL_NEAR = 2,
     META_LEVEL_SALVAGE = 2,
+    META_LEVEL_UNDERSCORE = 3, /* at the start of a snapshot's name */
     META_LEVEL_LAST = 3
 };
 

@@ -21,6 +21,7 @@
 #include "base/text.h"
 #include "host/api.h"
 #include "meta/convert.h"
+#include "meta/snapshot_name.h"
 #include "transfer/diff.h"
 
 enum { STREAM_STEP = 64 << 20, SECTOR = 512 };
@@ -560,10 +561,13 @@ static int import_diff(struct import *m, struct problem *p)
     if (wrong == NULL && head->from[0] == '\0' && (!head->has_size || head->size == 0))
         wrong = "it does not say how large the image is";
     if (wrong == NULL && head->to[0] != '\0' &&
-        (!name_is_valid(head->to) || convert_owns_snapshot(head->to)))
+        (!snapshot_name_is_valid(head->to, META_LEVEL_LAST) || convert_owns_snapshot(head->to)))
         wrong = "its snapshot has a name that is not possible here";
     if (wrong != NULL)
         return diff_problem(m, wrong, p);
+    if (head->to[0] == '_' &&
+        api_needs_level(&m->io.transfer->target, META_LEVEL_UNDERSCORE, p) < 0)
+        return -1;
     m->io.total = head->size;
     if ((head->from[0] != '\0' ? open_existing(m, m->io.transfer->to, p)
                                : create(m, head->size, p)) < 0)

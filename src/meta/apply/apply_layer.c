@@ -15,6 +15,7 @@
 #include "base/mutant.h"
 #include "base/text.h"
 #include "meta/convert.h"
+#include "meta/snapshot_name.h"
 #include "meta/state/state_internal.h"
 
 /* ---- The tree of one root ---- */
@@ -203,7 +204,7 @@ static void snapshot_set_pending(struct meta_state *s, const struct meta_command
 /* Its number is the attempt's (L2): what is answered to an earlier one counts for nothing. */
 void apply_snapshot_begin(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    if (!name_is_valid(c->name))
+    if (!snapshot_name_is_valid(c->name, s->cluster.feature_level))
         meta_result_set(r, -EINVAL, "not a valid name for a snapshot");
     else if (c->value[0] == '\0')
         meta_result_set(r, -EINVAL, "no image is named");

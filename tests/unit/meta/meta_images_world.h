@@ -55,7 +55,7 @@ static inline int image_create(struct world *w, const char *name)
                         .kind = META_IMAGE_CREATE, .name = name, .size = 1 << 20, .pool = 1});
 }
 
-static inline void world_open(struct world *w)
+static inline void world_open_at(struct world *w, uint32_t level)
 {
     struct meta_state_env env = {on_applied, on_fatal, w, 0};
 
@@ -64,8 +64,7 @@ static inline void world_open(struct world *w)
     assert_int_equal(
         apply(w, &(struct meta_command){.kind = META_CLUSTER_INIT, .cluster = {7}, .replicas = 1}),
         0);
-    assert_int_equal(
-        apply(w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = META_LEVEL_LAST}), 0);
+    assert_int_equal(apply(w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = level}), 0);
     assert_int_equal(
         apply(w, &(struct meta_command){.kind = META_NODE_ADD, .name = "n", .join_id = {1}}), 0);
     assert_int_equal(apply(w, &(struct meta_command){.kind = META_NODE_SET,
@@ -90,6 +89,11 @@ static inline void world_open(struct world *w)
                                                      .pg_count = 8,
                                                      .object_size = 131072}),
                      0);
+}
+
+static inline void world_open(struct world *w)
+{
+    world_open_at(w, META_LEVEL_LAST);
 }
 
 static inline void world_close(struct world *w)

@@ -37,6 +37,22 @@ static void an_attempt_counts_for_itself_only(void **arg)
     world_close(&w);
 }
 
+/* Nodes of release 0.2 refuse it, and all nodes must apply a command alike. */
+static void a_leading_underscore_needs_level_3(void **arg)
+{
+    struct world w;
+
+    (void)arg;
+    world_open_at(&w, 2);
+    assert_int_equal(image_create(&w, "a"), 0);
+    assert_int_equal(begin(&w, "__base__", "a"), -EINVAL);
+    assert_int_equal(apply(&w, &(struct meta_command){.kind = META_LEVEL_RAISE, .level = 3}), 0);
+    assert_int_equal(begin(&w, "_a b", "a"), -EINVAL);
+    assert_int_equal(begin(&w, "-a", "a"), -EINVAL);
+    assert_int_not_equal(take(&w, "__base__", "a"), 0);
+    world_close(&w);
+}
+
 /* ---- The tree ---- */
 
 static void a_snapshot_that_goes_leaves_nothing(void **arg)
@@ -294,6 +310,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_attempt_counts_for_itself_only),
+        cmocka_unit_test(a_leading_underscore_needs_level_3),
         cmocka_unit_test(a_snapshot_that_goes_leaves_nothing),
         cmocka_unit_test(a_layer_under_a_clone_stays),
         cmocka_unit_test(a_rollback_drops_what_was_written_since),
