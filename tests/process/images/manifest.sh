@@ -13,7 +13,7 @@ export SKERRY_ADMIN
 cli() { "$skerry" "$@" >/dev/null || fail "skerry $*"; }
 io() { qemu-io -f raw -c "$2" "$(of 0 nbd)/$1" >/dev/null || fail "$1: $2"; }
 holds() { "$skerry" image export "$1" - | cmp - "$2" || fail "$1 differs from $2"; }
-mismatch() { refused 1 'does not match its manifest' "$skerry" image import "$@"; }
+mismatch() { refused 1 'the export does not match its manifest' "$skerry" image import "$@"; }
 corrupt() { cp "$1" corrupt && printf '#' | dd of=corrupt bs=1 seek="$2" conv=notrunc status=none; }
 
 cli image create vm 8M
