@@ -23,7 +23,7 @@ def folder_of(path):
     if match:
         if match.group(1) == "io" and match.group(2).startswith("sim/"):
             return "sim"
-        if match.group(1) == "base" or match.groups() == ("meta", "map.c"):
+        if match.group(1) == "base" or match.groups() == ("meta", "map/map.c"):
             return None
         return match.group(1)
     return "bench" if re.search(r"(?:^|/)(bench|tests)/", path) else None

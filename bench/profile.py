@@ -34,7 +34,7 @@ LIBRARIES = {"libc": "copying (libc)", "libisal": "checksums", "liburing": "src/
 def folders(skerry):
     """Function -> folder of src/, by the debug information."""
     text = bench.run(["nm", "-l", "--defined-only", skerry])
-    found = re.findall(r" [tT] (\S+)\t.*/src/(?:(\w+)/)?\w+\.[ch]:\d+$", text, re.M)
+    found = re.findall(r" [tT] (\S+)\t.*/src/(?:(\w+)/)?[\w/]+\.[ch]:\d+$", text, re.M)
     return {name.split(".")[0]: "src/" + folder for name, folder in found}
 
 
