@@ -6,7 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/text.h"
 #include "host/log_device.h"
 #include "host/setup.h"
 #include "io/disks.h"
