@@ -6,7 +6,7 @@
 #
 #   new        a new cluster; then with `[net] tls = off`, where all can be read
 #   takeover   a cluster of the first release, whose nodes get this program one after the other, while clients write and
-#              check what they read. SKERRY_OLD=PATH: the old program, else it is built from git
+#              check what they read. release.sh says where the old program comes from
 . "$(dirname "$0")/../lib.sh"
 here=$(cd "$(dirname "$0")" && pwd)
 PATH=$PATH:/usr/sbin:/sbin
@@ -142,6 +142,7 @@ plain_is_refused() {
 takeover() {
     local k
     need qemu-storage-daemon qemu-img
+    release_select 3e3ae5a
     release_program
     skerry=$old
     begin

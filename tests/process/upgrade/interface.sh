@@ -2,7 +2,7 @@
 # What programs and people depend on is still there: commands, options, exit codes, JSON, routes, metrics, files, protocols.
 #
 #   tests/process/upgrade/interface.sh BUILD_DIR                  compares with each tests/fixtures/interface-COMMIT.txt
-#   tests/process/upgrade/interface.sh BUILD_DIR --mixed          the same, with commands of each program on nodes of the other
+#   tests/process/upgrade/interface.sh BUILD_DIR --mixed COMMIT   the same, with that release's commands on our nodes, and the reverse
 #   tests/process/upgrade/interface.sh BUILD_DIR --write FILE     writes such a file, for a new release
 #
 # More is fine. What was changed because it was wrong is in tests/fixtures/interface.excused, each with its reason.
@@ -15,11 +15,12 @@ cd "$(dirname "$0")/../../.."
 export PYTHONPATH=$PYTHONPATH:tests/process/upgrade:tests/process/storms PYTHONDONTWRITEBYTECODE=1
 
 # record FILE COMMANDS [NODES]: of one program, or of commands of one on nodes of another.
+level=$new_level
 record() {
     local file=$1
     shift
     mkdir "$dir/clusters"
-    python3 -m interface record "$1" "$dir/clusters" "${@:2}" >"$file" 2>"$dir/record.log" &
+    python3 -m interface record "$level" "$1" "$dir/clusters" "${@:2}" >"$file" 2>"$dir/record.log" &
     pids+=($!)
     wait $! || fail "the program cannot be recorded"
     rm -r "$dir/clusters"
@@ -28,9 +29,10 @@ record() {
 # check COMMANDS [NODES]; $excuses: files of lines that need not hold
 excuses=(tests/fixtures/interface.excused)
 compare() {
-    local golden
-    for golden in tests/fixtures/interface-*.txt; do
-        python3 -m interface compare "$golden" "$dir/recording" "${excuses[@]}" || return
+    local commit
+    for commit in "${releases[@]}"; do
+        [ "${release_levels[$commit]}" -le "$level" ] || continue
+        python3 -m interface compare "tests/fixtures/interface-$commit.txt" "$dir/recording" "${excuses[@]}" || return
     done
 }
 check() {
@@ -43,11 +45,16 @@ check() {
 }
 
 case $what in
---write) record "$to" "$skerry" ;;
+--write)
+    for i in 1 2 3; do record "$dir/recording$i" "$skerry"; done
+    python3 -m interface common "$dir"/recording? >"$to"
+    ;;
 --mixed)
+    release_select "${3:?"which release?"}"
     release_program
+    level=$old_level
     check "$skerry" "$old"
-    excuses+=(tests/fixtures/interface.mixed)
+    [ "$new_level" = "$old_level" ] || excuses+=(tests/fixtures/interface.mixed)
     check "$old" "$skerry"
     ;;
 '') check "$skerry" ;;

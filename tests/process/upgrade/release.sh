@@ -1,20 +1,36 @@
-# shellcheck shell=bash disable=SC2154
-# The first release, whose data and nodes this program must take over. Sourced after lib.sh.
+# shellcheck shell=bash disable=SC2034,SC2154
+# The releases whose data and nodes this program must take over. Sourced after lib.sh.
+#
+# SKERRY_RELEASES=DIR: take the program of a release from DIR/COMMIT/skerry. Otherwise it is built from git, which only
+# works on Debian 12.
 
-release=3e3ae5a
+releases=(3e3ae5a 2231a5c3)
+declare -A release_levels=([3e3ae5a]=1 [2231a5c3]=2)
+top=$(cd "$(dirname "${BASH_SOURCE[0]}")/../../.." && pwd)
+new_level=$(sed -n 's/.*\bNET_VERSION = \([0-9]*\).*/\1/p' "$top/src/net/rpc.h")
 
-# Sets $old to its program: SKERRY_OLD, or built from git once, in a folder of its own below the build directory.
+# Sets $release and its feature level, $old_level.
+release_select() { # COMMIT
+    release=$1 old_level=${release_levels[$1]:-}
+    [ -n "$old_level" ] || fail "$1 is not one of the releases: ${releases[*]}"
+}
+
+# Sets $old to the program of $release. It is built once, in a folder of its own below the build directory.
 release_program() {
     local tree=$build/release-$release
-    old=${SKERRY_OLD:-$tree/build/skerry}
+    if [ -n "${SKERRY_RELEASES:-}" ]; then
+        old=$(realpath -e "$SKERRY_RELEASES/$release/skerry") || fail "SKERRY_RELEASES has no $release/skerry"
+        return
+    fi
+    old=$tree/build/skerry
     exec 9>"$build/release.lock" # others may build it, too
     flock 9
     if [ ! -x "$old" ]; then
         need git cmake ninja
-        git -C "$build" cat-file -e "$release^{commit}" 2>/dev/null || skip "no $release in this checkout: SKERRY_OLD=PATH names its program"
+        git -C "$top" cat-file -e "$release^{commit}" 2>/dev/null || skip "no $release in this checkout: set SKERRY_RELEASES"
         rm -rf "$tree"
         mkdir "$tree"
-        git -C "$(git -C "$build" rev-parse --show-toplevel)" archive $release | tar -x -C "$tree"
+        git -C "$top" archive "$release" | tar -x -C "$tree"
         { cmake -G Ninja -S "$tree" -B "$tree/build" -DCMAKE_BUILD_TYPE=Release -DCMAKE_C_FLAGS_RELEASE="-O1 -DNDEBUG" -DSKERRY_TESTS=OFF &&
             ninja -C "$tree/build" skerry; } >"$dir/release.log" 2>&1 || fail "$release cannot be built"
     fi

@@ -1,15 +1,18 @@
 # shellcheck shell=bash disable=SC2154
 # Images, a volume and buckets with something of everything, in a demo, and all that users see of them.
-# Sourced after lib.sh.
+# Sourced after lib.sh. $old_level is the feature level of the release that fills it.
 
 need jq curl python3 nbdcopy qemu-io
 python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
 export PYTHONDONTWRITEBYTECODE=1
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+# A disk stores the absolute path of its log device. This one stays valid wherever the demo is unpacked, as long as nodes
+# start in $dir.
+log_devices=/proc/self/cwd/demo/logs
 
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 
-files() { python3 "$here/stored_files.py" "$1" home "$(of "$2" nfs.port)"; } # fill|fill-little|more|show NODE
+files() { python3 "$here/stored_files.py" "$1" "${3:-home}" "$(of "$2" nfs.port)"; } # fill|fill-little|more|show NODE [VOLUME]
 buckets() { # fill|early|late|more|show NODE
     python3 "$here/stored_buckets.py" "$1" "$(of "$2" s3)" "$(jq -r .s3_key "$dir/demo/demo.json")" \
         "$(jq -r .s3_secret "$dir/demo/demo.json")" "$(jq -r .id "$dir/demo/other.key")" "$(jq -r .secret "$dir/demo/other.key")"
@@ -23,6 +26,7 @@ io() { # NODE IMAGE COMMAND...
 
 fill() { # [little]
     local image size=${1:+1M}
+    [ "$old_level" -lt 2 ] || add_logged_disks
     for image in plain holes fenced gone a/name.with-signs_; do cli image create $image 48M >/dev/null; done
     head -c "${size:-48M}" < <(seq 9999999) >"$dir/plain"
     nbdcopy "$dir/plain" "$(of 0 nbd)/plain"
@@ -40,7 +44,45 @@ fill() { # [little]
     cli -o json s3 key create other >"$dir/demo/other.key"
     files "fill${1:+-$1}" 1 || fail "fill a volume"
     buckets fill 2 || fail "fill buckets"
+    [ "$old_level" -lt 2 ] || fill_level2
 }
+add_logged_disks() {
+    mkdir "$dir/demo/logs"
+    "$skerry" --admin "$(of 1 admin)" disk add "$dir/demo/n2/logged" --size 256M --log-blocks 2048 --log $log_devices >/dev/null
+    "$skerry" --admin "$(of 2 admin)" disk add "$dir/demo/n3/logged" --size 1G --log-blocks 2048 --log self >/dev/null
+    until_true 60 is_placed 0 || fail "placement groups do not move to the new disks"
+}
+fill_level2() {
+    local pool
+    cli pool create ec --ec 2+1 --pgs 8 --quota 1G
+    cli pool create large --object-size 4M --pgs 8
+    for pool in default ec large; do
+        cli image create $pool/base 8M --pool $pool
+        head -c 300k "$dir/plain" | nbdcopy - "$(of 0 nbd)/$pool/base"
+        io 0 $pool/base "write -P 20 3M 2M"
+        cli snapshot create $pool/base@one
+        io 1 $pool/base "write -P 21 4k 4k" "write -P 22 70000 100" "discard 3M 1M"
+        cli snapshot create $pool/base@two
+        cli image clone $pool/base@one $pool/clone
+        io 2 $pool/base "write -P 23 0 12k"
+        io 0 $pool/clone "write -P 24 8k 64k" "write -z 4M 128k"
+    done
+    cli image set default/clone --writers many --protect on --labels team=web --description "a clone" --iops 100000
+    cli image allow default/clone 127.0.0.0/8
+    cli snapshot create volume:home@one
+    cli volume clone home@one branch
+    cli export add branch 127.0.0.1 --squash none --any-port
+    files more 2 branch || fail "change the clone of a volume"
+    buckets late 0 || fail "make an object public"
+    cli config set scrub.period 30d
+    cli ca rotate
+    "$skerry" ca show --dir "$(of 0 dir)" >"$dir/demo/ca.pem"
+    cli -o json user create ann --role viewer | jq -r .token >"$dir/demo/ann.token"
+    demo_stop
+    printf '[net]\ntls = always\n[http]\ntls = on\napi = on\n' | tee "$dir"/demo/n{1,2,3}/node.conf
+    demo_start
+} >/dev/null
+
 more() {
     io 1 plain "write -P 9 1M 100k" "write -z 2M 100k"
     io 2 holes "write -P 10 20M 64k" "discard 0 128k"
@@ -48,22 +90,48 @@ more() {
     io 0 later "write -P 11 0 1M"
     files more 0 || fail "change a volume"
     buckets more 1 || fail "change buckets"
+    [ "$old_level" -lt 2 ] || more_level2
 }
+more_level2() {
+    local pool
+    for pool in default ec large; do
+        io 1 $pool/clone "write -P 25 12k 512" "read -P 24 8k 4k" "read -P 25 12k 512" "read -P 20 3M 1M"
+        cli snapshot rollback $pool/base@two --yes
+        cli snapshot delete $pool/base@two
+        io 2 $pool/base "read -P 21 4k 4k" "read -P 0 3M 1M" "read -P 20 4M 1M"
+    done
+} >/dev/null
 
 # show NODE: all that users see, through that node; but for what is named load…, which is written meanwhile.
 show() {
-    local image
     listed "$1" "image list" 'id, name, size_bytes, pool'
     listed "$1" "volume list" 'id, name, kind, pool, exports'
     listed "$1" "s3 key list" 'id, user, made'
     listed "$1" "pool list" 'id, name, replicas, min_size, pg_count, object_size_bytes'
     listed "$1" "osd list" 'id, name, node, uuid, size_bytes'
     listed "$1" "node list" 'id, name, location'
-    for image in $(listed "$1" "image list" name | jq -r .name); do
-        echo "$image $(nbdcopy "$(of "$1" nbd)/$image" - | md5sum)"
-    done
+    listed "$1" "image list" name | jq -r .name | hashes "$1"
     files show "$1"
     buckets show "$1"
+    [ "$old_level" -lt 2 ] || show_level2 "$1"
+}
+show_level2() {
+    listed "$1" "image list" 'name, writers, protected, labels, description, iops, allowed'
+    listed "$1" "pool list" 'name, ec, quota_bytes'
+    listed "$1" "snapshot list" 'name, size_bytes, made'
+    listed "$1" "trash list" 'id, name, size_bytes, deleted'
+    listed "$1" "user list" 'name, role, until'
+    listed "$1" "snapshot list" name | jq -r '.name | select(startswith("volume:") | not)' | hashes "$1"
+    cli config get scrub.period
+    files show "$1" branch
+    # With the CA file and the token that the release handed out.
+    curl -fsS --cacert "$dir/demo/ca.pem" -H "Authorization: Bearer $(cat "$dir/demo/ann.token")" \
+        "https://$(of "$1" metrics | cut -d/ -f3)/api/v1/pools/ec" | jq -r '"over HTTPS: " + .name'
+}
+hashes() { # NODE: of the images and snapshots that standard input names
+    local image nbd
+    nbd=$(of "$1" nbd)
+    while read -r image; do echo "$image $(nbdcopy "$nbd/$image" - | md5sum)"; done
 }
 listed() { # NODE COMMAND FIELDS: in this order, which gojq would not keep
     # shellcheck disable=SC2086

@@ -1,8 +1,8 @@
 #!/bin/bash
-# A cluster of the first release is upgraded. What it holds is the same through the new program, in every byte, name
+# A cluster of a release is upgraded. What it holds is the same through the new program, in every byte, name
 # and attribute, and can be changed.
 #
-#   tests/process/upgrade/upgrade.sh BUILD_DIR [offline|rolling|back|snapshots|kept]
+#   tests/process/upgrade/upgrade.sh BUILD_DIR offline|rolling|back|snapshots|kept COMMIT
 #
 #   offline    all nodes stop, and start with the new program
 #   rolling    one node after the other gets the new program, while clients write and check what they read
@@ -10,11 +10,12 @@
 #   snapshots  also back, when the new nodes have taken snapshots of the cluster's state
 #   kept       copies of nodes that the release has left in tests/fixtures: this needs no old program
 #
-# SKERRY_OLD=PATH: the old program, else it is built from git.
+# release.sh lists the releases, and says where their programs come from.
 . "$(dirname "$0")/../lib.sh"
 . "$(dirname "$0")/stored.sh"
 . "$(dirname "$0")/release.sh"
-form=${2:-offline}
+form=${2:?"which form?"}
+release_select "${3:?"which release?"}"
 new=$skerry
 
 # ---- Load ----
@@ -90,6 +91,7 @@ offline() {
     note
     demo_stop
     new_program late
+    [ "$old_level" = 1 ] || return 0
     refused 1 'written by a newer version' "$old" store check "$dir/demo/n1/disk"
     refused 2 'its format is 4' "$old" store check "$dir/own"
 }
@@ -97,8 +99,9 @@ new_program() { # COMMAND: with the new nodes
     skerry=$new
     demo_start
     same 0 "after the upgrade"
+    [ "$old_level" = 1 ] || same_without_a_node
     if [ "$1" = late ]; then
-        split_groups || fail "the placement groups of the first release are not split"
+        split_groups || fail "the placement groups of the release are not split"
         sed -i 's/"pg_count":64,/"pg_count":128,/' "$dir/shown"
         same 2 "after they were split"
         cli disk add "$dir/own" --size 1G --log self >/dev/null
@@ -112,6 +115,16 @@ new_program() { # COMMAND: with the new nodes
     same 1 "after it was changed"
     checked
     demo_stop
+}
+
+# Only a degraded read uses the parity that the release has written.
+same_without_a_node() {
+    local i
+    node_kill 0
+    grep '^ec/' "$dir/shown" >"$dir/ec"
+    cut -d' ' -f1 "$dir/ec" | hashes 1 | diff "$dir/ec" - >&2 || fail "the EC pool is not the same without a node"
+    node_restart 0
+    for i in 0 1 2; do until_true 60 is_whole $i || fail "not whole by node $i, after node 0 was killed"; done
 }
 
 split_groups() {
@@ -163,14 +176,31 @@ rolling() {
 # waits_for NODE OLD...: a new node names old ones that the upgrade waits for, and does nothing that they do not know.
 # While an old node leads, it knows of that one only, and says so of the others.
 waits_for() {
-    until_true 10 names_old "$@" || fail "status of node $1 names others than ${*:2}, or none"
+    if [ "$new_level" = "$old_level" ]; then
+        is_upgraded >/dev/null || fail "status shows an upgrade, though all nodes know the same feature level"
+    else
+        until_true 10 names_old "$@" || fail "status of node $1 names others than ${*:2}, or none"
+    fi
+    if [ "$old_level" = 1 ]; then refuses_level2 "$@"; else uses_level2 "$@"; fi
+}
+uses_level2() { # NODE OLD...
+    local ask=("$new" --admin "$(of "$1" admin)") image=load-ec$1
+    "${ask[@]}" image create "$image" 4M --pool ec
+    io "$1" "$image" "write -P 30 0 1M"
+    "${ask[@]}" snapshot create "$image@mixed"
+    "${ask[@]}" image clone "$image@mixed" "$image-clone"
+    io $((${2#n} - 1)) "$image" "write -P 31 4k 4k"
+    io $((${2#n} - 1)) "$image-clone" "read -P 30 0 1M"
+    io "$1" "$image" "read -P 30 0 4k" "read -P 31 4k 4k"
+} >/dev/null
+refuses_level2() { # NODE OLD...
     refused 1 'when all nodes are upgraded' "$new" --admin "$(of "$1" admin)" disk add "$dir/own" --size 1G --log self
     refused 1 'when all nodes are upgraded' "$new" --admin "$(of "$1" admin)" disk add "$dir/own" --size 1G --log "$dir/fast"
     refused 1 'not every node of the cluster can do this yet' "$new" --admin "$(of "$1" admin)" image set fenced --writers many
     grep -q 'skerry status' "$dir/refused.out" || fail "a refusal does not lead to the upgrade"
     local ask=("$new" --admin "$(of "$1" admin)")
     refused 1 'not every node' "${ask[@]}" osd replace "$("${ask[@]}" -o json osd list | jq -r --arg n "n$(($1 + 1))" 'map(select(.node == $n))[0].name')" "$dir/next" --size 1G
-    refused 1 'not every node' "${ask[@]}" image import "$0" script
+    refused 1 'not every node' "${ask[@]}" image import "$here/upgrade.sh" script
     refused 1 'finish the upgrade' "${ask[@]}" pool create early
     refused 1 'finish the upgrade' "${ask[@]}" pool convert default --ec 2+1 --dry-run
     refused 1 'finish the upgrade' "${ask[@]}" snapshot create fenced@early
@@ -261,12 +291,14 @@ s3_says() { # KEY STATUS
 has_snapshot() { find "$(of "$1" dir)/raft/snap" -type f | grep -q .; } # NODE
 
 kept() {
+    local link
     mkdir "$dir/demo"
     tar -C "$dir/demo" -xJf "$here/../../fixtures/$release/nodes.tar.xz"
     xz -dc "$here/../../fixtures/$release/shown.xz" >"$dir/shown"
-    for i in 1 2 3; do ln -sfn "$dir/demo/n$i/disk" "$dir/demo/n$i/osd/"*; done
+    for link in "$dir"/demo/n?/osd/*; do ln -sfn "${link%/osd/*}/$(basename "$(readlink "$link")")" "$link"; done
     other_ports "$dir"/demo/n?/{ports,peers}
-    new_program early # they wait for a node that has left
+    # Release 0.1 could not remove a node, so its nodes wait for one that has left.
+    if [ "$old_level" = 1 ]; then new_program early; else new_program late; fi
 }
 # Those that were free when the nodes were made may be taken now.
 other_ports() { # FILE...
@@ -297,6 +329,7 @@ PY
 from_release() {
     release_program
     skerry=$old
+    cd "$dir"
     demo_start --size 2G
     "$1"
 }
@@ -308,6 +341,7 @@ rolling | back)
     ;;
 kept)
     need xz
+    cd "$dir"
     kept
     ;;
 *) fail "no form $form" ;;

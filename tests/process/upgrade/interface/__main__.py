@@ -2,19 +2,27 @@ import pathlib
 import signal
 import sys
 
-from interface import admin, commands, figures, nbd, nfs, node, s3
-from interface.compare import compare
+from interface import admin, commands, figures, level2, nbd, nfs, node, s3
+from interface.compare import common, compare
 from interface.facts import Facts
 from interface.program import Program
 
 
-def record(skerry: str, directory: str, nodes: str = "") -> None:
+def record(level: str, skerry: str, directory: str, nodes: str = "") -> None:
     facts = Facts()
     with Program(skerry, pathlib.Path(directory), facts, nodes) as program:
         program.start_demo()
         for part in (commands, admin, nbd, nfs, s3, figures, node):
             part.record(program)
     print(facts.text(), end="")
+    if int(level) < 2:
+        return
+    facts, second = Facts(), pathlib.Path(directory, "2")
+    second.mkdir()
+    with Program(skerry, second, facts, nodes) as program:
+        program.start_demo()
+        level2.record(program)
+    print("\n" + facts.text("level 2: "), end="")
 
 
 def main() -> int:
@@ -22,6 +30,9 @@ def main() -> int:
     if what == "record":
         signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # so that its processes end too
         record(*words)
+        return 0
+    if what == "common":
+        print(common(*map(pathlib.Path, words)), end="")
         return 0
     return compare(*map(pathlib.Path, words))
 

@@ -76,11 +76,11 @@ class Facts:
             else:
                 of_group.setdefault(path, set()).add(kind)
 
-    def text(self) -> str:
+    def text(self, prefix: str = "") -> str:
         groups = {group: set(facts) for group, facts in self.groups.items()}
         for group, paths in self.kinds.items():
             groups.setdefault(group, set()).update(f"{path}: {' or '.join(sorted(kinds))}" for path, kinds in paths.items())
-        return "\n".join(group + "\n" + "".join(f"{INDENT}{fact}\n" for fact in sorted(facts))
+        return "\n".join(prefix + group + "\n" + "".join(f"{INDENT}{fact}\n" for fact in sorted(facts))
                          for group, facts in sorted(groups.items()))
 
 

@@ -110,7 +110,7 @@ class Program:
         parts = re.split("^## skerry ", self.output("help", "--reference"), flags=re.MULTILINE)
         found = {}
         for number, part in enumerate(parts):
-            name = re.match("[a-z0-9]+( [a-z0-9]+)*", part) if number > 0 else None
+            name = re.match(r"[-a-z0-9]+( [-a-z0-9]+(?=\s))*", part) if number > 0 else None
             found[name.group() if name else ""] = set(re.findall("^\\| `(-[-a-z0-9]+)", part, re.MULTILINE))
         return found
 
