@@ -35,7 +35,12 @@ struct verbs_address {
     uint32_t mtu;      /* bytes of a packet, at most */
 };
 
-/* Memory that the device may use. `remote` lets the other side of a pair read all of it. */
+enum verbs_use {
+    VERBS_SLOTS, /* for messages: no peer can read it */
+    VERBS_DATA,  /* peers fetch from it. Optional, so it gets at most half of the lockable memory */
+};
+
+/* Memory that the device may use. For VERBS_DATA, `remote` lets the other side of a pair read all of it. */
 struct verbs_key {
     uint32_t local, remote;
     struct verbs_memory *memory;
@@ -49,7 +54,7 @@ struct verbs_result {
 
 struct verbs_ops {
     void (*close)(struct verbs *v);
-    int (*memory_add)(struct verbs *v, void *base, size_t len, bool is_spare,
+    int (*memory_add)(struct verbs *v, void *base, size_t len, enum verbs_use use,
                       struct verbs_key *out);
     void (*memory_remove)(struct verbs *v, struct verbs_key *key);
     int (*pair_open)(struct verbs *v, struct loop *l, struct task *task, struct verbs_pair **out);
@@ -66,17 +71,19 @@ struct verbs_ops {
 /* What each device and each pair begins with. */
 struct verbs {
     const struct verbs_ops *ops;
-    char name[64]; /* "mlx5_0" */
+    char name[64];         /* "mlx5_0" */
+    uint8_t traffic_class; /* in the IP header of its packets; set it before opening a pair */
 };
 struct verbs_pair {
     const struct verbs_ops *ops;
     struct loop *loop;
+    char failure[96]; /* the status of the completion that broke it; empty: none */
 };
 
 /*
  * Open the device of this name; NULL: the one that has the address `near`. -ENOSYS: there is no libibverbs, or this
- * program was built without it; -ENODEV: there is no such device, or it has no port that is up and speaks RoCE v2;
- * -EACCES: this process may not open it.
+ * program was built without it; -ENODEV: there is no such device; -EACCES: this process may not open it.
+ * Its link may be down: the port, its address and its MTU are looked up for each new pair.
  */
 int verbs_open(const char *name, const struct loop_addr *near, struct verbs **out);
 
@@ -85,12 +92,11 @@ static inline void verbs_close(struct verbs *v) /* all of its pairs and its memo
     v->ops->close(v);
 }
 
-/* -ENOMEM: this process may not lock so much memory. What can be done without (`is_spare`) leaves half of it to what
- * cannot. */
-static inline int verbs_memory_add(struct verbs *v, void *base, size_t len, bool is_spare,
+/* -ENOMEM: this process may not lock so much memory. */
+static inline int verbs_memory_add(struct verbs *v, void *base, size_t len, enum verbs_use use,
                                    struct verbs_key *out)
 {
-    return v->ops->memory_add(v, base, len, is_spare, out);
+    return v->ops->memory_add(v, base, len, use, out);
 }
 
 /* No pair uses it. */
@@ -99,7 +105,7 @@ static inline void verbs_memory_remove(struct verbs *v, struct verbs_key *key)
     v->ops->memory_remove(v, key);
 }
 
-/* `task` is woken when verbs_poll() may have news. */
+/* `task` is woken when verbs_poll() may have news. -ENETDOWN: no port is up that speaks RoCE v2. */
 static inline int verbs_pair_open(struct verbs *v, struct loop *l, struct task *task,
                                   struct verbs_pair **out)
 {

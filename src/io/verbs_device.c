@@ -21,6 +21,7 @@
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <infiniband/verbs.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -64,12 +65,20 @@ static struct {
     struct ibv_qp *(*create_qp)(struct ibv_pd *pd, struct ibv_qp_init_attr *attr);
     int (*modify_qp)(struct ibv_qp *qp, struct ibv_qp_attr *attr, int mask);
     int (*destroy_qp)(struct ibv_qp *qp);
+    int (*get_async_event)(struct ibv_context *c, struct ibv_async_event *out);
+    void (*ack_async_event)(struct ibv_async_event *e);
+    const char *(*event_type_str)(enum ibv_event_type type);
+    const char *(*wc_status_str)(enum ibv_wc_status status);
 } lib;
 
 struct device {
     struct verbs base;
     struct ibv_context *context;
     struct ibv_pd *pd;
+    struct loop_addr near; /* the node's address, or zeros */
+};
+
+struct port {
     struct ibv_gid_entry gid;
     enum ibv_mtu mtu;
 };
@@ -84,6 +93,7 @@ struct pair {
     struct verbs_pair base;
     struct os_end end; /* for a loop that ends before the pair is closed */
     struct device *device;
+    struct port port; /* as it was when the pair was opened */
     struct task *task;
     struct ibv_comp_channel *channel;
     struct ibv_cq *cq;
@@ -106,7 +116,8 @@ static bool lib_load(void)
         "ibv_dereg_mr",        "ibv_create_comp_channel", "ibv_destroy_comp_channel",
         "ibv_create_cq",       "ibv_destroy_cq",          "ibv_get_cq_event",
         "ibv_ack_cq_events",   "ibv_create_qp",           "ibv_modify_qp",
-        "ibv_destroy_qp",
+        "ibv_destroy_qp",      "ibv_get_async_event",     "ibv_ack_async_event",
+        "ibv_event_type_str",  "ibv_wc_status_str",
     };
     void *functions[COUNT_OF(names)];
     void *handle = dlopen("libibverbs.so.1", RTLD_NOW | RTLD_LOCAL);
@@ -123,38 +134,67 @@ static bool lib_load(void)
 
 /* ---- Devices ---- */
 
-/* The port that has this address, else the first that has any. */
-static bool device_choose_gid(struct device *d, const struct loop_addr *near, bool must_be_near)
+/* Logs the asynchronous events, which the kernel queues without limit. Those that break a pair also fail its posted
+ * receives, so it is enough to read them whenever a pair fails or a new one is opened. */
+static void device_log_events(const struct device *d)
+{
+    struct ibv_async_event event;
+
+    while (lib.get_async_event(d->context, &event) == 0) {
+        const enum ibv_event_type type = event.event_type;
+        lib.ack_async_event(&event);
+        if (type == IBV_EVENT_DEVICE_FATAL)
+            log_error("net",
+                      "the RDMA device has failed: restart the node to use it again device=%s",
+                      d->base.name);
+        else if (type != IBV_EVENT_COMM_EST)
+            log_info("net", "RDMA event: %s device=%s", lib.event_type_str(type), d->base.name);
+    }
+}
+
+static bool gid_is_near(const struct device *d, const struct ibv_gid_entry *e)
+{
+    return memcmp(e->gid.raw, d->near.ip, sizeof(d->near.ip)) == 0;
+}
+
+/* The entry with the node's address, else the first IPv4 one, else any. Its index may change with each link flap. */
+static bool device_choose_gid(const struct device *d, struct ibv_gid_entry *out)
 {
     struct ibv_gid_entry *all = mem_zalloc(GIDS_MAX * sizeof(*all));
     ssize_t count = lib.query_gid_table(d->context, all, GIDS_MAX, 0, sizeof(*all));
-    bool has_one = false, is_near = false;
+    int best = 0;
 
-    for (ssize_t i = 0; i < count && !is_near; i++) {
-        if (all[i].gid_type != IBV_GID_TYPE_ROCE_V2)
-            continue;
-        is_near = near != NULL && memcmp(all[i].gid.raw, near->ip, sizeof(near->ip)) == 0;
-        bool is_v4 = all[i].gid.raw[10] == 0xff && all[i].gid.raw[11] == 0xff;
-        if (is_near || !has_one || (is_v4 && d->gid.gid.raw[10] != 0xff))
-            d->gid = all[i];
-        has_one = true;
+    for (ssize_t i = 0; i < count; i++) {
+        const bool is_v4 = all[i].gid.raw[10] == 0xff && all[i].gid.raw[11] == 0xff;
+        const int rank = gid_is_near(d, &all[i]) ? 3 : is_v4 ? 2 : 1;
+        if (all[i].gid_type == IBV_GID_TYPE_ROCE_V2 && rank > best) {
+            *out = all[i];
+            best = rank;
+        }
     }
     free(all);
-    return must_be_near ? is_near : has_one;
+    return best > 0;
 }
 
-static bool device_is_up(struct device *d)
+/* False: no port is up that speaks RoCE v2. */
+static bool device_read_port(const struct device *d, struct port *out)
 {
     union {
         struct ibv_port_attr now;
         uint8_t room[sizeof(struct ibv_port_attr) + 64];
     } port = {0};
 
-    if (lib.query_port(d->context, (uint8_t)d->gid.port_num,
+    if (!device_choose_gid(d, &out->gid) ||
+        lib.query_port(d->context, (uint8_t)out->gid.port_num,
                        (struct _compat_ibv_port_attr *)&port.now) != 0)
         return false;
-    d->mtu = port.now.active_mtu;
+    out->mtu = port.now.active_mtu;
     return port.now.state == IBV_PORT_ACTIVE;
+}
+
+static bool set_nonblocking(int fd)
+{
+    return fcntl(fd, F_SETFL, fcntl(fd, F_GETFL) | O_NONBLOCK) == 0;
 }
 
 static void device_close(struct verbs *v)
@@ -168,15 +208,17 @@ static void device_close(struct verbs *v)
     free(d);
 }
 
-static int device_memory_add(struct verbs *v, void *base, size_t len, bool is_spare,
+static int device_memory_add(struct verbs *v, void *base, size_t len, enum verbs_use use,
                              struct verbs_key *out)
 {
     struct device *d = container_of(v, struct device, base);
+    const bool is_spare = use == VERBS_DATA;
 
     if (is_spare && os_lock_spare(len) < 0)
         return -ENOMEM;
     struct ibv_mr *mr =
-        lib.reg_mr(d->pd, base, len, IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_READ);
+        lib.reg_mr(d->pd, base, len,
+                   IBV_ACCESS_LOCAL_WRITE | (use == VERBS_DATA ? IBV_ACCESS_REMOTE_READ : 0));
     if (mr == NULL) {
         int error = errno;
         if (is_spare)
@@ -264,10 +306,13 @@ static int pair_make(struct pair *p)
 {
     struct device *d = p->device;
 
+    device_log_events(d);
+    if (!device_read_port(d, &p->port))
+        return -ENETDOWN;
     p->channel = lib.create_comp_channel(d->context);
     if (p->channel == NULL)
         return -errno;
-    if (fcntl(p->channel->fd, F_SETFL, fcntl(p->channel->fd, F_GETFL) | O_NONBLOCK) != 0)
+    if (!set_nonblocking(p->channel->fd))
         return -errno;
     p->cq = lib.create_cq(d->context, RESULTS_MAX, NULL, p->channel, 0);
     if (p->cq == NULL)
@@ -286,7 +331,7 @@ static int pair_make(struct pair *p)
         return -errno;
     struct ibv_qp_attr attr = {
         .qp_state = IBV_QPS_INIT,
-        .port_num = (uint8_t)d->gid.port_num,
+        .port_num = (uint8_t)p->port.gid.port_num,
         .qp_access_flags = IBV_ACCESS_REMOTE_READ,
     };
     return -lib.modify_qp(p->qp, &attr,
@@ -297,7 +342,7 @@ static int device_pair_open(struct verbs *v, struct loop *l, struct task *task,
                             struct verbs_pair **out)
 {
     struct pair *p = mem_zalloc(sizeof(*p));
-    p->base = (struct verbs_pair){v->ops, l};
+    p->base = (struct verbs_pair){.ops = v->ops, .loop = l};
     p->device = container_of(v, struct device, base);
     p->task = task;
     p->end = (struct os_end){.end = pair_end, .free = pair_free};
@@ -326,8 +371,8 @@ static void device_pair_address(struct verbs_pair *base, struct verbs_address *o
     const struct pair *p = pair_of(base);
 
     *out = (struct verbs_address){
-        .number = p->qp->qp_num, .sequence = p->sequence, .mtu = mtu_bytes(p->device->mtu)};
-    memcpy(out->gid, p->device->gid.gid.raw, sizeof(out->gid));
+        .number = p->qp->qp_num, .sequence = p->sequence, .mtu = mtu_bytes(p->port.mtu)};
+    memcpy(out->gid, p->port.gid.gid.raw, sizeof(out->gid));
 }
 
 /* This asks the kernel for the way to the peer, which it knows: there is a TCP connection. */
@@ -337,14 +382,16 @@ static int device_pair_connect(struct verbs_pair *base, const struct verbs_addre
     const struct device *d = p->device;
     struct ibv_qp_attr attr = {
         .qp_state = IBV_QPS_RTR,
-        .path_mtu = d->mtu,
+        .path_mtu = p->port.mtu,
         .dest_qp_num = peer->number,
         .rq_psn = peer->sequence,
         .max_dest_rd_atomic = READS_MAX,
         .min_rnr_timer = RNR_TIMER,
         .ah_attr = {.is_global = 1,
-                    .port_num = (uint8_t)d->gid.port_num,
-                    .grh = {.sgid_index = (uint8_t)d->gid.gid_index, .hop_limit = HOPS}},
+                    .port_num = (uint8_t)p->port.gid.port_num,
+                    .grh = {.sgid_index = (uint8_t)p->port.gid.gid_index,
+                            .hop_limit = HOPS,
+                            .traffic_class = d->base.traffic_class}},
     };
 
     while (attr.path_mtu > IBV_MTU_256 && mtu_bytes(attr.path_mtu) > peer->mtu)
@@ -413,6 +460,14 @@ static int device_read(struct verbs_pair *p, uint64_t tag, struct iovec to, uint
     return p->loop->dead ? -EPIPE : -ibv_post_send(pair_of(p)->qp, &work, &bad);
 }
 
+static void pair_fail(struct pair *p, const struct ibv_wc *wc)
+{
+    p->is_broken = true;
+    snprintf(p->base.failure, sizeof(p->base.failure), "%.60s, vendor error 0x%x",
+             lib.wc_status_str(wc->status), wc->vendor_err);
+    device_log_events(p->device);
+}
+
 /* What has ended since the last look; false: the pair is broken. */
 static bool pair_reap(struct pair *p, struct verbs_result *out, int max, int *count)
 {
@@ -425,7 +480,7 @@ static bool pair_reap(struct pair *p, struct verbs_result *out, int max, int *co
         p->is_broken = got < 0;
         for (int i = 0; i < got && !p->is_broken; i++) {
             if (done[i].status != IBV_WC_SUCCESS)
-                p->is_broken = true;
+                pair_fail(p, &done[i]);
             else if (done[i].wr_id != TAG_SENT)
                 out[(*count)++] = (struct verbs_result){done[i].wr_id, done[i].byte_len};
         }
@@ -478,10 +533,14 @@ static struct device *device_try(struct ibv_device *found, const char *name,
     struct device *d = mem_zalloc(sizeof(*d));
     d->base.ops = &device_ops;
     str_copy(d->base.name, sizeof(d->base.name), found->name);
+    if (near != NULL)
+        d->near = *near;
     d->context = lib.open_device(found);
     if (d->context == NULL && (errno == EACCES || errno == EPERM))
         *error = -EACCES;
-    if (d->context != NULL && device_choose_gid(d, near, name == NULL) && device_is_up(d))
+    struct ibv_gid_entry gid = {0};
+    if (d->context != NULL && set_nonblocking(d->context->async_fd) &&
+        (name != NULL || (device_choose_gid(d, &gid) && gid_is_near(d, &gid))))
         d->pd = lib.alloc_pd(d->context);
     if (d->pd != NULL)
         return d;

@@ -608,6 +608,14 @@ static void conn_check_life(struct conn *c)
         conn_lose(c, -EPIPE, "it is made again, with the cluster's new certificates");
     else if (conn_is_idle(c, now))
         conn_lose(c, 0, NULL);
+    else if (c->is_client && c->net->rdma.memory.device != NULL)
+        loop_wake(conn_loop(c), &c->peer->task); /* it may be time to return to RDMA */
+}
+
+bool conn_has_calls(const struct conn *c)
+{
+    return !list_empty(&c->queue) || !list_empty(&c->sending) || !list_empty(&c->waiting) ||
+           c->rx_call != NULL;
 }
 
 static void conn_end_calls(struct conn *c)
@@ -644,7 +652,7 @@ void conn_lose(struct conn *c, int why, const char *reason)
     stage_close(&c->stage);
     if (c->is_client) {
         conn_end_calls(c);
-        peer_conn_lost(c->peer, why);
+        peer_conn_lost(c->peer, c, why);
         c->peer = NULL;
     } else {
         intake_leave(c);

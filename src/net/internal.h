@@ -38,6 +38,7 @@
 #define NET_CONNECT_NS      (2 * NS_PER_S)
 #define NET_SHAKE_NS        (2 * NS_PER_S) /* client: connected to welcomed */
 #define NET_SHAKE_DOUBLINGS 2              /* of that, while an OSD is too late */
+#define NET_TRIAL_DOUBLINGS 4              /* of the pause between attempts to return to RDMA */
 #define NET_SHAKE_SERVER_NS (5 * NS_PER_S)
 #define NET_BACKOFF_MIN_NS  (10 * NS_PER_MS)
 #define NET_BACKOFF_MAX_NS  (1 * NS_PER_S)
@@ -233,6 +234,7 @@ struct conn *conn_create(struct net *n, const struct stage *stage, const struct 
                          struct peer *to_peer);
 void conn_lose(struct conn *c, int why,
                const char *reason); /* reason: for the log; NULL: no line */
+bool conn_has_calls(const struct conn *c);
 void conn_send_call(struct conn *c, struct rpc_call *call);
 void conn_send_reply(struct conn *c, struct request *r);
 void conn_forget_call(struct conn *c, struct rpc_call *call); /* it ended by itself */
@@ -312,12 +314,19 @@ struct peer {
     uint64_t not_before_ns;
     struct refusal refusal;
     uint64_t no_rdma_until_ns;
+
+    /* The way back from TCP to RDMA, in PEER_UP. */
+    struct attempt *trial;
+    struct loop_addr trial_addr; /* where conn leads */
+    struct conn *second; /* takes no new calls: the trial's, or the one that it has replaced */
+    uint64_t trial_ns;   /* when the next one is due */
+    uint32_t trials;     /* since the peer came up */
 };
 
 struct peer *peer_get(struct net *n, net_endpoint e); /* makes it at first use */
 struct net *peer_local(const struct peer *p);         /* in this process: never connected to */
 void peer_send_call(struct peer *p, struct rpc_call *c);
-void peer_conn_lost(struct peer *p, int why); /* conn is gone */
+void peer_conn_lost(struct peer *p, const struct conn *c, int why);
 void peer_kick(struct peer *p);
 void peer_destroy(struct peer *p);       /* memory only */
 void attempt_destroy_all(struct net *n); /* memory only */

@@ -18,6 +18,9 @@
  * With TLS that takes longer than anybody waits. So our attempts for the OSDs of one node take turns: the next begins
  * when the node has answered the one before. If it does not answer in time, all have failed.
  *
+ * A connection that fell back to TCP may stay busy for months. So a *trial* opens a second one now and then. If that
+ * agrees on RDMA, new calls use it, and the first is closed when its calls have ended. No call waits for a trial.
+ *
  * The kernel cannot be told to take back a connect. An attempt that is given up is abandoned: it
  * closes what it gets, and frees itself. A peer has at most NET_ATTEMPTS_MAX of them.
  */
@@ -311,12 +314,84 @@ static struct attempt *attempt_start(struct peer *p, const struct loop_addr *add
     return a;
 }
 
+/* Frees an attempt that was welcomed. */
+static struct conn *attempt_into_conn(struct attempt *a)
+{
+    const struct hello *h = &a->shake.hello;
+
+    if (h->features & HELLO_RDMA)
+        stage_rdma_start(&a->shake.stage, &a->net->rdma, false, h->version,
+                         &a->peer->no_rdma_until_ns);
+    struct conn *c = conn_create(a->net, &a->shake.stage, h, a->peer);
+    attempt_free(a);
+    return c;
+}
+
 void attempt_destroy_all(struct net *n)
 {
     struct list *link;
 
     while ((link = list_pop(&n->attempts)) != NULL)
         free(container_of(link, struct attempt, link));
+}
+
+/* ---- Returning to RDMA ---- */
+
+static void trial_start(struct peer *p)
+{
+    const uint64_t now = loop_now(net_loop(p->net));
+
+    if (now < p->trial_ns || !rdma_is_wise(&p->net->rdma, p->no_rdma_until_ns) || p->attempts > 0)
+        return;
+    p->trial_ns = now + (RDMA_AVOID_NS << p->trials);
+    p->trials += p->trials < NET_TRIAL_DOUBLINGS;
+    p->trial = attempt_start(p, &p->trial_addr);
+}
+
+static void trial_finish(struct peer *p)
+{
+    struct attempt *a = p->trial;
+    const bool has_device = (a->shake.hello.features & HELLO_RDMA) != 0;
+
+    p->trial = NULL;
+    if (a->error == 0 && !has_device)
+        p->trial_ns = UINT64_MAX; /* it gets one only by a restart, which ends our connection */
+    if (a->error == 0 && has_device && a->shake.hello.incarnation == p->incarnation)
+        p->second = attempt_into_conn(a);
+    else
+        attempt_abandon(a);
+}
+
+static void trial_cancel(struct peer *p)
+{
+    if (p->trial != NULL)
+        attempt_abandon(p->trial);
+    p->trial = NULL;
+    if (p->second != NULL)
+        conn_lose(p->second, 0, NULL);
+}
+
+/* Runs with each tick of the peer's connections. */
+static void trial_step(struct peer *p)
+{
+    const bool is_tcp = !stage_is_rdma(&p->conn->stage);
+    struct conn *second = p->second;
+
+    if (p->trial != NULL) {
+        if (p->trial->finished)
+            trial_finish(p);
+    } else if (second == NULL) {
+        if (is_tcp)
+            trial_start(p);
+    } else if (is_tcp && stage_is_rdma(&second->stage)) {
+        char endpoint[NET_ENDPOINT_STR];
+        log_info("net", "RDMA is used again self=%s peer=%s", p->net->name,
+                 net_endpoint_str(p->endpoint, endpoint));
+        p->second = p->conn;
+        p->conn = second;
+    } else if (!stage_is_negotiating(&second->stage) && !conn_has_calls(second)) {
+        conn_lose(second, 0, NULL);
+    }
 }
 
 /* ---- Peers ---- */
@@ -396,11 +471,11 @@ static void peer_come_up(struct peer *p, struct attempt *a)
 
     p->incarnation = a->shake.hello.incarnation;
     p->shakes_late = 0;
-    if (a->shake.hello.features & HELLO_RDMA)
-        stage_rdma_start(&a->shake.stage, &p->net->rdma, false, &p->no_rdma_until_ns);
-    p->conn = conn_create(p->net, &a->shake.stage, &a->shake.hello, p);
+    p->trials = 0;
+    p->trial_addr = a->addr;
+    p->trial_ns = loop_now(net_loop(p->net)) + RDMA_AVOID_NS;
+    p->conn = attempt_into_conn(a);
     p->attempt = NULL;
-    attempt_free(a); /* the connection is conn's */
     while (!list_empty(&p->waiting))
         conn_send_call(p->conn, container_of(p->waiting.next, struct rpc_call, link));
     peer_move(p, PEER_UP);
@@ -490,10 +565,13 @@ static void peer_step(struct task *task)
     if (p->state == PEER_UP && p->conn == NULL) {
         int why = p->lost;
         p->lost = 0;
+        trial_cancel(p);
         peer_move(p, PEER_IDLE);
         if (why != 0)
             peer_tell_lost(p, why);
     }
+    if (p->state == PEER_UP)
+        trial_step(p);
     if (p->state == PEER_CONNECTING)
         peer_step_connecting(p);
     if (p->state == PEER_CONNECTING || p->state == PEER_UP) {
@@ -540,10 +618,14 @@ void peer_send_call(struct peer *p, struct rpc_call *c)
 }
 
 /* why 0: closed because nobody needed it. */
-void peer_conn_lost(struct peer *p, int why)
+void peer_conn_lost(struct peer *p, const struct conn *c, int why)
 {
-    uint64_t lived = loop_now(net_loop(p->net)) - p->conn->opened_ns;
+    uint64_t lived = loop_now(net_loop(p->net)) - c->opened_ns;
 
+    if (c == p->second) {
+        p->second = NULL;
+        return;
+    }
     if (lived >= NET_STEADY_NS) {
         p->backoff_ns = 0;
         p->not_before_ns = 0;

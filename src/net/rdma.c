@@ -18,6 +18,8 @@
 #include "base/pool.h"
 #include "base/state.h"
 
+enum { VERSION_FULL_PROOF = 3 };
+
 /* A state is named after what it awaits. */
 enum rdma_state {
     RDMA_ANSWER,   /* the other side's offer */
@@ -69,9 +71,9 @@ struct rdma_conn {
     struct rdma_pipe pipe;
     struct loop_op said, heard; /* the secrets, over the pair */
     bool has_said, has_heard;
-    struct iovec said_iov;
-    uint32_t heard_len;
-    uint8_t secret[RDMA_SECRET];
+    struct iovec said_iov[2];
+    uint32_t proof_len;
+    uint8_t proof[RDMA_MESSAGE_BYTES]; /* as received: our secret, and padding */
 
     struct rdma_wanted receive, send;
 };
@@ -174,20 +176,39 @@ static bool under_heard(struct rdma_conn *c)
 
 /* ---- The two agree ---- */
 
+static void peer_text(const struct rdma_conn *c, char dst[LOOP_ADDR_STR])
+{
+    struct loop_addr peer;
+
+    dst[0] = '\0';
+    if (c->under.conn == NULL)
+        return;
+    loop_conn_peer(c->under.conn, &peer);
+    loop_addr_format(&peer, dst, LOOP_ADDR_STR);
+}
+
+/* Every pair ends here, so this is where the status of a failed completion is logged. */
+static void pipe_close(struct rdma_conn *c)
+{
+    char addr[LOOP_ADDR_STR];
+
+    if (c->pipe.pair != NULL && c->pipe.pair->failure[0] != '\0') {
+        peer_text(c, addr);
+        log_warn("net", "an RDMA connection failed: %s addr=%s", c->pipe.pair->failure, addr);
+    }
+    rdma_pipe_close(&c->pipe);
+}
+
 /* Once a minute: a cluster without RDMA between some of its hosts makes such connections all the time. */
 static void say_plain(struct rdma_conn *c, const char *why)
 {
     uint64_t now = loop_now(c->home->loop);
-    char addr[LOOP_ADDR_STR] = "";
-    struct loop_addr peer;
+    char addr[LOOP_ADDR_STR];
 
     if (c->home->told_ns != 0 && now - c->home->told_ns < 60 * NS_PER_S)
         return;
     c->home->told_ns = now;
-    if (c->under.conn != NULL) {
-        loop_conn_peer(c->under.conn, &peer);
-        loop_addr_format(&peer, addr, sizeof(addr));
-    }
+    peer_text(c, addr);
     log_warn("net", "no RDMA with this peer, so TCP is used: %s addr=%s", why, addr);
 }
 
@@ -204,8 +225,9 @@ static bool pair_open(struct rdma_conn *c)
         rdma_pipe_open(&c->pipe, &c->home->memory, &c->home->figures, c->home->loop, &c->task);
 
     if (error != 0) {
-        say_plain(c, error == -ENOMEM ? "this process may not lock enough memory (ulimit -l)"
-                                      : "the device refuses another connection");
+        say_plain(c, error == -ENOMEM     ? "this process may not lock enough memory (ulimit -l)"
+                     : error == -ENETDOWN ? "the device has no port that is up and speaks RoCE v2"
+                                          : "the device refuses another connection");
         avoid(c);
         return false;
     }
@@ -226,8 +248,11 @@ static void on_heard(struct loop_op *op)
 
 static void proof_say(struct rdma_conn *c)
 {
-    c->said_iov = (struct iovec){c->peer.secret, RDMA_SECRET};
-    rdma_pipe_send(&c->pipe, &c->said, &c->said_iov, 1);
+    static uint8_t zeros[RDMA_MESSAGE_BYTES - RDMA_SECRET];
+
+    c->said_iov[0] = (struct iovec){c->peer.secret, RDMA_SECRET};
+    c->said_iov[1] = (struct iovec){zeros, c->proof_len - RDMA_SECRET};
+    rdma_pipe_send(&c->pipe, &c->said, c->said_iov, 2);
 }
 
 /* The other side knows where we are: try to reach it. */
@@ -235,7 +260,7 @@ static bool pair_try(struct rdma_conn *c)
 {
     if (verbs_pair_connect(c->pipe.pair, &c->peer.address) != 0)
         return false;
-    rdma_pipe_receive(&c->pipe, &c->heard, c->secret, RDMA_SECRET);
+    rdma_pipe_receive(&c->pipe, &c->heard, c->proof, c->proof_len);
     if (!c->is_server) {
         proof_say(c);
         loop_timer_start(c->home->loop, &c->timer, loop_now(c->home->loop) + RDMA_TRY_NS);
@@ -248,8 +273,8 @@ static bool proof_is_there(struct rdma_conn *c)
 {
     if (!c->has_heard)
         return false;
-    return c->heard.result == RDMA_SECRET &&
-           gnutls_memcmp(c->secret, c->own.secret, RDMA_SECRET) == 0;
+    return c->heard.result == c->proof_len &&
+           gnutls_memcmp(c->proof, c->own.secret, RDMA_SECRET) == 0;
 }
 
 static void client_decide(struct rdma_conn *c, bool is_yes)
@@ -265,7 +290,7 @@ static void go_plain(struct rdma_conn *c)
 {
     check(!c->rx_busy && !c->tx_busy);
     loop_timer_stop(c->home->loop, &c->timer);
-    rdma_pipe_close(&c->pipe);
+    pipe_close(c);
     rdma_move(c, RDMA_PLAIN);
     if (c->receive.op != NULL)
         stage_recv(&c->under, c->receive.op, c->receive.buf, c->receive.len);
@@ -302,7 +327,7 @@ static void step_client(struct rdma_conn *c)
         if (is_there) {
             client_decide(c, true);
         } else if (!works || c->has_heard || c->is_late) {
-            say_plain(c, "nothing comes through");
+            say_plain(c, "the test message does not come through (check the link and its MTU)");
             client_decide(c, false);
         }
     }
@@ -356,7 +381,7 @@ static void pair_close(struct rdma_conn *c)
 {
     if (c->pipe.pair != NULL && c->state == RDMA_OPEN)
         avoid_if_new(c);
-    rdma_pipe_close(&c->pipe);
+    pipe_close(c);
 }
 
 static void step_open(struct rdma_conn *c)
@@ -525,7 +550,8 @@ static void rdma_stage_move(struct stage *s, struct loop *to)
 
 static const struct stage_ops stage_rdma = {rdma_recv, rdma_send, rdma_close, rdma_stage_move};
 
-void stage_rdma_start(struct stage *s, struct rdma *r, bool is_server, uint64_t *avoid_until)
+void stage_rdma_start(struct stage *s, struct rdma *r, bool is_server, uint16_t version,
+                      uint64_t *avoid_until)
 {
     struct rdma_conn *c = mem_zalloc(sizeof(*c));
 
@@ -534,6 +560,7 @@ void stage_rdma_start(struct stage *s, struct rdma *r, bool is_server, uint64_t 
     c->is_server = is_server;
     c->is_welcome = is_server;
     c->avoid_until = avoid_until;
+    c->proof_len = version >= VERSION_FULL_PROOF ? RDMA_MESSAGE_BYTES : RDMA_SECRET;
     task_init(&c->task, rdma_step);
     loop_timer_init(&c->timer, on_late);
     loop_op_init(&c->rx, on_rx);
@@ -549,6 +576,11 @@ void stage_rdma_start(struct stage *s, struct rdma *r, bool is_server, uint64_t 
     loop_wake(r->loop, &c->task);
 }
 
+bool stage_is_negotiating(const struct stage *s)
+{
+    return s->rdma != NULL && s->rdma->state != RDMA_OPEN && s->rdma->state != RDMA_PLAIN;
+}
+
 bool stage_is_rdma(const struct stage *s)
 {
     return s->rdma != NULL && s->rdma->state == RDMA_OPEN;
@@ -559,7 +591,7 @@ bool stage_is_rdma(const struct stage *s)
 void rdma_init(struct rdma *r, struct loop *loop, struct verbs *device)
 {
     *r = (struct rdma){.loop = loop};
-    rdma_memory_init(&r->memory, device);
+    rdma_memory_init(&r->memory, loop, device);
     list_init(&r->conns);
 }
 

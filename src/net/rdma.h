@@ -11,11 +11,15 @@
  *                       <=  the client's secret, over the pair
  *       offer: yes, or no                       ->
  *
+ * From version 3 of the protocols on, each secret is padded to a message of the full size, so that a path that drops large
+ * packets fails here.
+ *
  * After "yes" all goes over the pair. The TCP connection stays: its end is the end of the peer's process, which no
  * device would tell. After "no", or if any of it fails or takes longer than RDMA_TRY_NS, the connection goes on over
- * TCP as if nothing had been. So a path that does not work costs time once, and then none for RDMA_AVOID_NS.
+ * TCP as if nothing had been. So a path that does not work costs time once, and then none for RDMA_AVOID_NS. After that, peer.c
+ * tries again on a second connection.
  *
- * Data over a pair is not encrypted. Each side can read the memory that the other one has registered, as long as they
+ * Data over a pair is not encrypted. Each side can read the data pools that the other one has registered, as long as they
  * are connected.
  *
  * Threading: one loop.
@@ -47,9 +51,13 @@ void rdma_deinit(struct rdma *r); /* the loop is dead; before its pools are free
  * The connection has been welcomed, and no op is in flight. For a server, the first send is the welcome itself.
  * `avoid_until`: set if it failed; of a client, who asks rdma_is_wise() before the next hello.
  */
-void stage_rdma_start(struct stage *s, struct rdma *r, bool is_server, uint64_t *avoid_until);
+void stage_rdma_start(struct stage *s, struct rdma *r, bool is_server, uint16_t version,
+                      uint64_t *avoid_until);
 
 bool rdma_is_wise(const struct rdma *r, uint64_t avoid_until);
+
+/* Are the two sides still deciding between RDMA and TCP? */
+bool stage_is_negotiating(const struct stage *s);
 
 /* Does it go over a pair now? */
 bool stage_is_rdma(const struct stage *s);

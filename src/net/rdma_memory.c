@@ -1,6 +1,7 @@
 #include "net/rdma_memory.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/log.h"
 #include "base/pool.h"
@@ -10,9 +11,9 @@ static size_t pool_chunks(const struct rdma_pool *p)
     return (p->len + RDMA_CHUNK - 1) / RDMA_CHUNK;
 }
 
-void rdma_memory_init(struct rdma_memory *m, struct verbs *device)
+void rdma_memory_init(struct rdma_memory *m, struct loop *loop, struct verbs *device)
 {
-    *m = (struct rdma_memory){.device = device};
+    *m = (struct rdma_memory){.loop = loop, .device = device};
 }
 
 void rdma_memory_deinit(struct rdma_memory *m)
@@ -56,14 +57,17 @@ static size_t chunk_len(const struct rdma_pool *p, size_t chunk)
 
 static bool chunk_register(struct rdma_memory *m, const struct rdma_pool *p, size_t chunk)
 {
-    if (m->is_full)
+    const uint64_t now = loop_now(m->loop);
+
+    if (now < m->paused_until_ns)
         return false;
-    int error = verbs_memory_add(m->device, p->base + chunk * RDMA_CHUNK, chunk_len(p, chunk), true,
-                                 &p->keys[chunk]);
-    m->is_full = error != 0;
-    if (m->is_full)
+    int error = verbs_memory_add(m->device, p->base + chunk * RDMA_CHUNK, chunk_len(p, chunk),
+                                 VERBS_DATA, &p->keys[chunk]);
+    if (error != 0 && m->paused_until_ns == 0)
         log_info("net",
-                 "data over RDMA is partly copied: no more memory can be locked (ulimit -l)");
+                 "data over RDMA is partly copied: no more memory can be locked (ulimit -l): %s",
+                 strerror(-error));
+    m->paused_until_ns = error != 0 ? now + RDMA_REGISTER_PAUSE_NS : 0;
     return error == 0;
 }
 

@@ -3,7 +3,8 @@
  *
  * A pool is registered chunk by chunk, when data is first sent from there or fetched to there, and stays so. Pools
  * hand out what lies lowest first, so little of them is ever locked. Where a process may lock only a little memory,
- * the rest of a pool is not registered, and its data is copied.
+ * the rest of a pool is not registered, and its data is copied. After a failed registration, the next one is
+ * attempted RDMA_REGISTER_PAUSE_NS later.
  *
  * Threading: one loop.
  */
@@ -15,6 +16,8 @@
 
 enum { RDMA_POOLS_MAX = 24, RDMA_CHUNK = 1 << 20 };
 
+#define RDMA_REGISTER_PAUSE_NS (10 * NS_PER_S)
+
 struct rdma_pool {
     uint8_t *base;
     size_t len;
@@ -22,13 +25,14 @@ struct rdma_pool {
 };
 
 struct rdma_memory {
+    struct loop *loop;
     struct verbs *device;
     struct rdma_pool pools[RDMA_POOLS_MAX];
     uint32_t count;
-    bool is_full; /* no more may be locked */
+    uint64_t paused_until_ns; /* 0: the last registration succeeded */
 };
 
-void rdma_memory_init(struct rdma_memory *m, struct verbs *device);
+void rdma_memory_init(struct rdma_memory *m, struct loop *loop, struct verbs *device);
 void rdma_memory_deinit(struct rdma_memory *m); /* before the pools are freed */
 
 /* Again is harmless. Beyond RDMA_POOLS_MAX pools, data of the others is copied. */

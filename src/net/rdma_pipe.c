@@ -303,7 +303,7 @@ int rdma_pipe_open(struct rdma_pipe *p, struct rdma_memory *memory, struct rdma_
 {
     *p = (struct rdma_pipe){.memory = memory, .figures = figures};
     p->buffers = mem_alloc_aligned(BUFFERS, 4096);
-    int error = verbs_memory_add(memory->device, p->buffers, BUFFERS, false, &p->key);
+    int error = verbs_memory_add(memory->device, p->buffers, BUFFERS, VERBS_SLOTS, &p->key);
     if (error == 0)
         error = verbs_pair_open(memory->device, loop, task, &p->pair);
     for (uint32_t i = 0; i < RDMA_SLOTS && error == 0; i++)

@@ -13,7 +13,8 @@ static const char *why_not(int error)
     return error == -ENOSYS
                ? "libibverbs (Debian: libibverbs1, ibverbs-providers) is not installed, "
                  "or this program was built without it"
-               : "no such device has a port that is up and speaks RoCE v2";
+               : "there is no such device; `auto` needs one that has the node's address for RoCE "
+                 "v2";
 }
 
 void node_rdma_open(struct node *n)

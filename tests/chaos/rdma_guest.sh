@@ -118,7 +118,7 @@ while [ $SECONDS -lt $end ]; do
 done
 heal
 keep_metrics
-lose_link # last, because connections that went back to TCP stay there
+lose_link # last, because connections take minutes to return to RDMA
 sleep 15
 heal
 load_off

@@ -23,6 +23,7 @@ struct sim_region {
     uintptr_t base;
     size_t len;
     uint32_t key;
+    enum verbs_use use;
 };
 
 struct sim_verbs {
@@ -32,7 +33,7 @@ struct sim_verbs {
     struct list regions;
     uint64_t locked, locked_max;
     uint64_t bytes_read, bytes_received;
-    bool has_failed;
+    bool has_failed, is_down;
 };
 
 struct sim_receive {
@@ -98,22 +99,29 @@ static struct sim_pair *pair_find(struct sim_fabric *f, uint32_t number)
     return NULL;
 }
 
-static bool is_registered(const struct sim_verbs *v, uint32_t key, uint64_t at, size_t len)
+static const struct sim_region *region_find(const struct sim_verbs *v, uint32_t key, uint64_t at,
+                                            size_t len)
 {
     list_for_each (pos, &v->regions) {
         const struct sim_region *r = container_of(pos, struct sim_region, link);
         if (r->key == key && at >= r->base && at - r->base <= r->len &&
             len <= r->len - (at - r->base))
-            return true;
+            return r;
     }
-    return false;
+    return NULL;
 }
 
-static void pair_break(struct sim_pair *p)
+static bool is_registered(const struct sim_verbs *v, uint32_t key, uint64_t at, size_t len)
+{
+    return region_find(v, key, at, len) != NULL;
+}
+
+static void pair_break(struct sim_pair *p, const char *status)
 {
     if (p == NULL || p->is_broken)
         return;
     p->is_broken = true;
+    str_copy(p->base.failure, sizeof(p->base.failure), status);
     loop_wake(p->base.loop, p->task);
 }
 
@@ -138,8 +146,8 @@ static void job_deliver_message(struct sim_job *j, struct sim_pair *to)
     struct sim_receive *r = &to->receives[to->receives_first];
 
     if (to->receives_count == 0 || j->len > r->to.iov_len) {
-        pair_break(to);
-        pair_break(pair_find(j->fabric, j->from));
+        pair_break(to, "local length error");
+        pair_break(pair_find(j->fabric, j->from), "remote invalid request error");
         return;
     }
     memcpy(r->to.iov_base, j->bytes, j->len);
@@ -153,9 +161,10 @@ static void job_deliver_message(struct sim_job *j, struct sim_pair *to)
 static bool job_read(struct sim_job *j, struct sim_pair *at)
 {
     if (!j->is_back) {
-        if (!is_registered(at->device, j->remote_key, j->remote, j->len)) {
-            pair_break(at);
-            pair_break(pair_find(j->fabric, j->from));
+        const struct sim_region *r = region_find(at->device, j->remote_key, j->remote, j->len);
+        if (r == NULL || r->use != VERBS_DATA) {
+            pair_break(at, "flushed");
+            pair_break(pair_find(j->fabric, j->from), "remote access error");
             return false;
         }
         memcpy(j->bytes, (const void *)(uintptr_t)j->remote, j->len);
@@ -180,7 +189,7 @@ static bool is_cut(const struct sim_pair *a, const struct sim_pair *b)
     struct sim *s = a->device->fabric->sim;
     uint64_t from = a->device->host->number, to = b->device->host->number;
 
-    if (a->device->fabric->is_cut)
+    if (a->device->fabric->is_cut || a->device->is_down || b->device->is_down)
         return true;
     if (s->spare_clients &&
         (sim_loop_of(a->base.loop)->is_client || sim_loop_of(b->base.loop)->is_client))
@@ -206,7 +215,7 @@ static void job_fire(struct sim_event *e)
 
     if (from == NULL || to == NULL || from->is_broken || to->is_broken ||
         to->peer != from->number || s->now - j->since >= retries_ns) {
-        pair_break(from);
+        pair_break(from, "transport retry counter exceeded");
         job_free(j);
         return;
     }
@@ -249,17 +258,18 @@ static void fabric_close(struct verbs *v)
     free(device_of(v));
 }
 
-static int fabric_memory_add(struct verbs *base, void *memory, size_t len, bool is_spare,
+static int fabric_memory_add(struct verbs *base, void *memory, size_t len, enum verbs_use use,
                              struct verbs_key *out)
 {
     struct sim_verbs *v = device_of(base);
 
     if (v->has_failed)
         return -ENODEV;
-    if (v->locked + len > v->locked_max / (is_spare ? 2 : 1))
+    if (v->locked + len > v->locked_max / (use == VERBS_DATA ? 2 : 1))
         return -ENOMEM;
     struct sim_region *r = mem_zalloc(sizeof(*r));
-    *r = (struct sim_region){.base = (uintptr_t)memory, .len = len, .key = ++v->fabric->key_last};
+    *r = (struct sim_region){
+        .base = (uintptr_t)memory, .len = len, .key = ++v->fabric->key_last, .use = use};
     list_init(&r->link);
     list_push(&v->regions, &r->link);
     v->locked += len;
@@ -284,8 +294,10 @@ static int fabric_pair_open(struct verbs *v, struct loop *l, struct task *task,
 
     if (device->has_failed)
         return -ENODEV;
+    if (device->is_down)
+        return -ENETDOWN;
     struct sim_pair *p = mem_zalloc(sizeof(*p));
-    p->base = (struct verbs_pair){v->ops, l};
+    p->base = (struct verbs_pair){.ops = v->ops, .loop = l};
     p->device = device;
     p->task = task;
     p->number = ++device->fabric->number_last;
@@ -436,13 +448,18 @@ void sim_verbs_limit(struct verbs *v, uint64_t locked_bytes_max)
     device_of(v)->locked_max = locked_bytes_max;
 }
 
+void sim_verbs_set_link(struct verbs *v, bool is_up)
+{
+    device_of(v)->is_down = !is_up;
+}
+
 void sim_verbs_fail(struct verbs *v)
 {
     device_of(v)->has_failed = true;
     list_for_each (pos, &device_of(v)->fabric->pairs) {
         struct sim_pair *p = container_of(pos, struct sim_pair, link);
         if (p->device == device_of(v) && !sim_loop_is_dead(p->base.loop))
-            pair_break(p);
+            pair_break(p, "fatal error");
     }
 }
 

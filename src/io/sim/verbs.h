@@ -3,7 +3,7 @@
  *
  * Fault model: messages and reads take a random time, in order of what was posted. A partition holds them up for a
  * second, then the pair breaks. It breaks, too, if the other side is closed, dead, or has broken. A process may lock
- * only so much memory. A device may fail for good. The simulator aborts where a real device would damage memory: if a
+ * only so much memory. A device may lose its link, or fail for good. The simulator aborts where a real device would damage memory: if a
  * buffer is not registered.
  */
 
@@ -26,6 +26,7 @@ void sim_fabric_narrow(struct sim_fabric *f, uint32_t len);
 /* A device for a process of the host; verbs_close() frees it. */
 struct verbs *sim_verbs_create(struct sim_fabric *f, struct sim_host *h);
 void sim_verbs_limit(struct verbs *v, uint64_t locked_bytes_max);
+void sim_verbs_set_link(struct verbs *v, bool is_up);
 void sim_verbs_fail(struct verbs *v); /* all that it has breaks, and nothing new is made */
 uint64_t sim_verbs_bytes_read(const struct verbs *v);     /* into its process, by verbs_read() */
 uint64_t sim_verbs_bytes_received(const struct verbs *v); /* in messages */

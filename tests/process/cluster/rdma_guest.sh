@@ -1,6 +1,6 @@
 #!/bin/bash
 # What rdma.sh runs in its guest: the contract of calls, their cost, and three nodes under verified load while one is killed,
-# one is silent, and the device loses its link.
+# one is silent, and the device loses its link and gets it back.
 set -eu
 modprobe -a rdma_rxe ib_uverbs
 rdma link add rxe0 type rxe netdev eth0
@@ -52,8 +52,11 @@ start_3() { start 3; }
 stop_3() { kill -STOP "${nodes[3]}"; }
 continue_3() { kill -CONT "${nodes[3]}"; }
 unplug() { ip address add $address/32 dev lo && ip address flush dev eth0 && ip link set eth0 down; }
+plug() { # another address comes first, so that ours gets another GID index
+    ip link set eth0 up && ip address add 10.0.2.16/24 dev eth0 && ip address add $address/24 dev eth0 && ip address del $address/32 dev lo
+}
 
-printf '[net]\nrdma = rxe0\n' >node.conf
+printf '[net]\nrdma = rxe0\nrdma_traffic_class = 106\n' >node.conf
 /x/skerry init --dir /tmp/n1 --name n1 --listen $address:7401 >/dev/null 2>&1
 start 1
 until_true 60 grep -q "feature level [2-9]" n1.log || fail "no leader"
@@ -75,5 +78,10 @@ has_rdma 3 || fail "n3 does not use RDMA again"
 round "a node is silent" stop_3 continue_3
 round "the link is down" unplug true
 grep -q "so TCP is used" n1.log || fail "RDMA without a link"
+plug
+for k in 1 2 3; do until_true 300 grep -q "RDMA is used again" n$k.log || fail "n$k does not return to RDMA"; done
+grep -q "RDMA event" n1.log || fail "the device's events are not read"
+round "the link is back" true true
+for k in 1 2 3; do has_rdma $k || fail "n$k does not stay with RDMA"; done
 kill "${nodes[@]}"
 wait

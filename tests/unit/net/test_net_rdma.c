@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#include "base/log.h"
 #include "base/pool.h"
 #include "base/prng.h"
 #include "io/sim/sim.h"
@@ -18,7 +19,14 @@
 #include "net/internal.h"
 #include "net/rdma_pipe.h"
 
-enum { BLOCK = 128 << 10, KIND_WRITE = 1, KIND_READ = 2, KIND_READ_PAGE = 3 };
+enum {
+    BLOCK = 128 << 10,
+    KIND_WRITE = 1,
+    KIND_READ = 2,
+    KIND_READ_PAGE = 3,
+    KIND_SLOW = 4,
+    SLOW_MS = 2300
+};
 
 struct side {
     struct sim_host *host;
@@ -38,6 +46,7 @@ struct world {
     struct iovec data;
     uint8_t *block; /* the client's, known to its net */
     struct loop_timer timer;
+    struct rpc_request *slow; /* answered by the timer */
     bool is_done;
 };
 
@@ -48,9 +57,21 @@ static int on_resolve(void *arg, net_endpoint peer, struct loop_addr *out)
     return 0;
 }
 
+static void answer_slow(struct loop_timer *t)
+{
+    rpc_reply_status(container_of(t, struct world, timer)->slow, 0);
+}
+
 static void on_request(void *arg, struct rpc_request *req)
 {
-    (void)arg;
+    struct world *w = arg;
+
+    if (req->kind == KIND_SLOW) {
+        w->slow = req;
+        loop_timer_init(&w->timer, answer_slow);
+        loop_timer_start(w->server.loop, &w->timer, loop_now(w->server.loop) + SLOW_MS * NS_PER_MS);
+        return;
+    }
     if (req->kind == KIND_READ) {
         uint8_t *data = rpc_reply_buffer(req, BLOCK);
         assert_non_null(data);
@@ -191,6 +212,7 @@ static void a_block_is_written_and_read_without_a_copy(void **state)
     struct world *w = world_open(true, true);
     const struct rdma_figures *client = &w->client.net->rdma.figures;
     const struct rdma_figures *server = &w->server.net->rdma.figures;
+    const uint64_t proofs = UINT64_C(2) * RDMA_MESSAGE_BYTES;
 
     (void)state;
     for (int i = 0; i < 10; i++)
@@ -200,7 +222,7 @@ static void a_block_is_written_and_read_without_a_copy(void **state)
         assert_int_equal(call(w, KIND_READ), 0);
     assert_int_equal(client->fetched, 10 * BLOCK);
     assert_int_equal(client->fetched_spare + server->fetched_spare, 0);
-    assert_true(client->sent + server->sent < UINT64_C(20) * 512); /* headers alone */
+    assert_true(client->sent + server->sent - proofs < UINT64_C(20) * 512); /* headers alone */
     world_close(w);
 }
 
@@ -302,10 +324,127 @@ static void a_path_that_loses_answers_of_a_page_is_left_too(void **state)
     struct world *w = world_open(true, true);
 
     (void)state;
+    assert_transport(w, true);
     sim_fabric_narrow(w->fabric, 1024);
     assert_int_not_equal(call(w, KIND_READ_PAGE), 0);
     sim_run_until(w->sim, sim_now(w->sim) + NS_PER_S);
     assert_transport(w, false);
+    world_close(w);
+}
+
+static void a_path_that_drops_large_packets_fails_no_call(void **state)
+{
+    struct world *w = world_open(true, true);
+
+    (void)state;
+    sim_fabric_narrow(w->fabric, 4096);
+    assert_transport(w, false);
+    world_close(w);
+}
+
+static void a_peer_of_version_2_gets_the_short_test_message(void **state)
+{
+    struct world *w = world_open(true, true);
+
+    (void)state;
+    w->client.net->config.identity.version = 2;
+    assert_transport(w, true);
+    assert_true(w->client.net->rdma.figures.sent + w->server.net->rdma.figures.sent < 2048);
+    world_close(w);
+}
+
+/* Calls follow each other without a gap, and none may fail or wait for a trial. */
+static void keep_busy(struct world *w, uint32_t seconds)
+{
+    const uint64_t end = sim_now(w->sim) + seconds * NS_PER_S;
+
+    while (sim_now(w->sim) < end) {
+        const uint64_t begin = sim_now(w->sim);
+        assert_int_equal(call(w, KIND_SLOW), 0);
+        assert_true(sim_now(w->sim) - begin < (SLOW_MS + 100) * NS_PER_MS);
+    }
+}
+
+static void a_busy_connection_returns_to_rdma_after_an_outage(void **state)
+{
+    (void)state;
+    for (int where = 0; where < 3; where++) {
+        struct world *w = world_open(true, true);
+        assert_transport(w, true);
+        sim_verbs_set_link(w->client.device, where != 0);
+        sim_verbs_set_link(w->server.device, where != 1);
+        sim_fabric_cut(w->fabric, where == 2);
+        sim_run_until(w->sim, sim_now(w->sim) + 5 * NS_PER_S);
+        assert_transport(w, false);
+        keep_busy(w, 100); /* a trial fails */
+        assert_transport(w, false);
+        sim_verbs_set_link(w->client.device, true);
+        sim_verbs_set_link(w->server.device, true);
+        sim_fabric_cut(w->fabric, false);
+        keep_busy(w, 40);
+        assert_transport(w, true);
+        assert_int_equal(w->server.net->conns_incoming, 1);
+        world_close(w);
+    }
+}
+
+static bool has_trial(void *peer)
+{
+    return ((struct peer *)peer)->trial != NULL;
+}
+
+static bool has_second(void *peer)
+{
+    return ((struct peer *)peer)->second != NULL;
+}
+
+static void a_connection_may_be_lost_during_a_trial(void **state)
+{
+    (void)state;
+    for (int moment = 0; moment < 3; moment++) {
+        struct world *w = world_open(true, true);
+        struct peer *p = peer_get(w->client.net, net_endpoint_make(NET_OSD, 1));
+        net_want(w->client.net, p->endpoint, true);
+        sim_fabric_cut(w->fabric, true);
+        assert_transport(w, false);
+        sim_fabric_cut(w->fabric, false);
+        assert_true(sim_run_until_true(w->sim, moment == 0 ? has_trial : has_second, p,
+                                       sim_now(w->sim) + 2 * RDMA_AVOID_NS));
+        conn_lose(moment == 2 ? p->second : p->conn, -EPIPE, "test");
+        sim_run_until(w->sim, sim_now(w->sim) + 2 * RDMA_AVOID_NS);
+        assert_transport(w, true);
+        assert_int_equal(w->server.net->conns_incoming, 1);
+        world_close(w);
+    }
+}
+
+static uint32_t statuses_logged;
+
+static void count_status(struct log_sink *sink, const char *line, uint32_t len)
+{
+    static const char status[] = "transport retry counter exceeded";
+
+    (void)sink;
+    statuses_logged += memmem(line, len, status, strlen(status)) != NULL;
+}
+
+static uint64_t no_clock(struct log_sink *sink)
+{
+    (void)sink;
+    return 0;
+}
+
+static void the_status_of_a_failed_completion_is_logged(void **state)
+{
+    static struct log_sink sink = {count_status, no_clock};
+    struct world *w = world_open(true, true);
+
+    (void)state;
+    log_set(&sink, LOG_WARN, "test");
+    assert_transport(w, true);
+    sim_fabric_cut(w->fabric, true);
+    assert_int_equal(call(w, 0), -EPIPE);
+    assert_true(statuses_logged > 0);
     world_close(w);
 }
 
@@ -332,7 +471,7 @@ static void end_on_op(struct loop_op *op)
 
 static void end_open(struct end *e, const struct side *s)
 {
-    rdma_memory_init(&e->memory, s->device);
+    rdma_memory_init(&e->memory, s->loop, s->device);
     task_init(&e->task, end_step);
     loop_op_init(&e->op, end_on_op);
     assert_int_equal(rdma_pipe_open(&e->pipe, &e->memory, &e->figures, s->loop, &e->task), 0);
@@ -421,6 +560,46 @@ static void a_server_that_reads_nothing_can_still_send(void **state)
 
 /* ---- Memory, and bytes ---- */
 
+static void step_nothing(struct task *task)
+{
+    (void)task;
+}
+
+static void a_peer_cannot_read_the_message_slots(void **state)
+{
+    static struct end ends[2];
+    const struct rdma_pipe *server = &ends[0].pipe, *client = &ends[1].pipe;
+    struct world *w = world_open(true, true);
+
+    (void)state;
+    ends_connect(w, ends);
+    task_init(&ends[0].task, step_nothing);
+    task_init(&ends[1].task, step_nothing);
+    assert_int_equal(verbs_read(client->pair, 0, (struct iovec){client->buffers, 16},
+                                client->key.local, (uintptr_t)server->buffers, server->key.remote),
+                     0);
+    sim_run_until(w->sim, sim_now(w->sim) + 10 * NS_PER_MS);
+    assert_string_equal(client->pair->failure, "remote access error");
+    ends_close(ends);
+    world_close(w);
+}
+
+static void a_failed_registration_is_tried_again(void **state)
+{
+    struct world *w = world_open(true, true);
+
+    (void)state;
+    sim_verbs_limit(w->client.device, 400 << 10);
+    assert_transport(w, true);
+    sim_verbs_limit(w->client.device, UINT64_MAX);
+    assert_transport(w, true);
+    assert_int_equal(w->client.net->rdma.figures.offered, 0);
+    sim_run_until(w->sim, sim_now(w->sim) + RDMA_REGISTER_PAUSE_NS + NS_PER_S);
+    assert_transport(w, true);
+    assert_int_equal(w->client.net->rdma.figures.offered, BLOCK);
+    world_close(w);
+}
+
 static void memory_is_registered_when_it_is_used(void **state)
 {
     struct world *w = world_open(true, true);
@@ -481,6 +660,13 @@ int main(void)
         cmocka_unit_test(a_path_that_does_not_work_is_left_for_a_minute),
         cmocka_unit_test(a_path_over_which_nothing_is_fetched_is_left_too),
         cmocka_unit_test(a_path_that_loses_answers_of_a_page_is_left_too),
+        cmocka_unit_test(a_path_that_drops_large_packets_fails_no_call),
+        cmocka_unit_test(a_peer_of_version_2_gets_the_short_test_message),
+        cmocka_unit_test(a_busy_connection_returns_to_rdma_after_an_outage),
+        cmocka_unit_test(a_connection_may_be_lost_during_a_trial),
+        cmocka_unit_test(the_status_of_a_failed_completion_is_logged),
+        cmocka_unit_test(a_peer_cannot_read_the_message_slots),
+        cmocka_unit_test(a_failed_registration_is_tried_again),
         cmocka_unit_test(a_server_that_reads_nothing_can_still_send),
         cmocka_unit_test(what_is_sent_behind_a_long_fetch_fits_the_queue_of_a_device),
         cmocka_unit_test(memory_is_registered_when_it_is_used),
