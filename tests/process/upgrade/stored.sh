@@ -116,7 +116,7 @@ show() {
     [ "$old_level" -lt 2 ] || show_level2 "$1"
 }
 show_level2() {
-    listed "$1" "image list" 'name, writers, protected, labels, description, iops, allowed'
+    listed "$1" "image list" 'name, writers, protected, labels, description, iops'
     listed "$1" "pool list" 'name, ec, quota_bytes'
     listed "$1" "snapshot list" 'name, size_bytes, made'
     listed "$1" "trash list" 'id, name, size_bytes, deleted'
