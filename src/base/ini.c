@@ -91,18 +91,39 @@ static enum ini_step refuse(struct ini *i, const char *why)
     return INI_BAD;
 }
 
-static bool take_section(struct ini *i, char *line)
+/* The name in a line `[name]`; NULL: it is not such a line. */
+static const char *section_name(char *line)
 {
     char *end = strchr(line, ']');
 
-    if (end == NULL)
-        return false;
+    if (*line != '[' || end == NULL)
+        return NULL;
     *end++ = '\0';
     cut_tail(line + 1);
     lower(line + 1);
-    i->section = skip_blanks(line + 1);
     end = skip_blanks(end);
-    return *end == '\0' || is_comment(end);
+    return *end == '\0' || is_comment(end) ? skip_blanks(line + 1) : NULL;
+}
+
+static bool take_section(struct ini *i, char *line)
+{
+    const char *name = section_name(line);
+
+    if (name == NULL)
+        return false;
+    i->section = name;
+    i->commented = NULL;
+    return true;
+}
+
+static void take_comment(struct ini *i, char *line)
+{
+    const char *name = section_name(skip_blanks(line + strspn(line, "#;")));
+
+    if (name == NULL)
+        return;
+    i->commented = name;
+    i->commented_line = i->line;
 }
 
 /* Between quotes everything stands for itself. */
@@ -148,8 +169,10 @@ enum ini_step ini_next(struct ini *i)
         return INI_BAD;
     while ((line = take_line(i)) != NULL) {
         line = skip_blanks(line);
-        if (*line == '\0' || is_comment(line))
+        if (*line == '\0' || is_comment(line)) {
+            take_comment(i, line);
             continue;
+        }
         if (*line != '[')
             return take_pair(i, line);
         if (!take_section(i, line))

@@ -24,7 +24,10 @@ struct ini {
     const char *value;
     const char *why; /* the line, or the whole text, cannot be read */
     uint32_t line;   /* from 1; 0: it is about the text */
-    char *next;      /* private */
+    /* The last header such as `#[name]` since the section began, and its line; NULL: none. */
+    const char *commented;
+    uint32_t commented_line;
+    char *next; /* private */
 };
 
 /* Reads text[0..len], which has a terminator and is changed while it is read. */

@@ -65,7 +65,7 @@ static const struct cli_option join_options[] = {
 static const struct cli_option node_options[] = {
     {"--config", "FILE", "the node file (default /etc/skerry/node.conf, if it exists)"},
     {"--check", "FILE",
-     "only say whether this node file is right, and the certificates and keys that it names"},
+     "only check this node file, with its certificates and keys, and print its values"},
     {"--listen", "ADDR", "IP:PORT for the other nodes (default: as given to init or join)"},
     {"--nbd", "ADDR",
      "where NBD clients connect: IP:PORT (default 127.0.0.1:10809), `unix:/PATH`, both separated "

@@ -15,7 +15,8 @@ int cli_node(struct cli *c, struct problem *p)
                                          .log = cli_value(c, "--log"),
                                          .io = cli_value(c, "--io"),
                                          .config = cli_value(c, "--config"),
-                                         .check = cli_value(c, "--check")};
+                                         .check = cli_value(c, "--check"),
+                                         .is_json = c->json};
 
     return node_main(&options, p);
 }

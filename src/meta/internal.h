@@ -19,6 +19,7 @@
 #include "meta/map/follow.h"
 #include "meta/map/watch.h"
 #include "meta/meta.h"
+#include "meta/seeds.h"
 #include "meta/programs.h"
 #include "meta/reach.h"
 #include "meta/replies.h"
@@ -108,6 +109,7 @@ struct meta {
     uint64_t level_ns;  /* when our log was last as new as the leader said its own was */
     struct meta_contact contacts[META_CONTACTS_MAX];
     uint32_t contacts_count;
+    struct meta_seeds seeds; /* their endpoints follow those of all possible contacts */
     struct meta_contact heard[META_HEARD_MAX];
     uint32_t heard_next;
 

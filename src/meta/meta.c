@@ -239,6 +239,14 @@ static bool any_node(struct meta *m, uint32_t place, net_endpoint *out)
     uint32_t heard = m->heard_next < META_HEARD_MAX ? m->heard_next : META_HEARD_MAX;
     uint32_t count = m->contacts_count + nodes + heard;
 
+    /* Every third is a seed: a round through many outdated addresses takes minutes. */
+    if (m->seeds.count > 0) {
+        if (place % 3 == 0) {
+            *out = meta_contact_endpoint(META_CONTACTS_MAX + place / 3 % m->seeds.count);
+            return true;
+        }
+        place -= place / 3;
+    }
     for (uint32_t i = 0; i < count; i++) {
         uint32_t at = (place + i) % count, id;
         if (at < m->contacts_count)
@@ -352,6 +360,11 @@ void meta_add_contact(struct meta *m, const struct loop_addr *addr, uint32_t nod
     follow_kick(&m->follow);
 }
 
+void meta_set_seeds(struct meta *m, const struct meta_seeds *seeds)
+{
+    m->seeds = *seeds;
+}
+
 static int resolve_control(struct meta *m, uint64_t id, struct loop_addr *out)
 {
     const struct map *map = feeds_map(&m->feeds);
@@ -360,6 +373,10 @@ static int resolve_control(struct meta *m, uint64_t id, struct loop_addr *out)
 
     if (id >> 48 != 0 && place < m->contacts_count) {
         *out = m->contacts[place].addr;
+        return 0;
+    }
+    if (id >> 48 != 0 && place - META_CONTACTS_MAX < m->seeds.count) {
+        *out = m->seeds.addrs[place - META_CONTACTS_MAX];
         return 0;
     }
     for (uint32_t i = 0; i < META_HEARD_MAX; i++) {

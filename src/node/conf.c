@@ -10,6 +10,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "gw/s3/s3.h"
+#include "host/address.h"
 #include "host/setup.h"
 #include "io/whole_file.h"
 #include "osd/osd.h"
@@ -187,6 +188,33 @@ static bool conf_busy_poll(const char *text, uint64_t *out_ns)
     return true;
 }
 
+/* "a.example, 10.0.0.2:7401". */
+static bool conf_contacts(struct node_conf *conf, const char *text)
+{
+    char list[NODE_CONTACTS_MAX * (LOOKUP_HOST_MAX + 16)], *rest;
+
+    conf->contacts_count = 0;
+    if (!str_copy(list, sizeof(list), text))
+        return false;
+    for (char *one = strtok_r(list, ", \t", &rest); one != NULL;
+         one = strtok_r(NULL, ", \t", &rest)) {
+        if (conf->contacts_count == NODE_CONTACTS_MAX ||
+            !lookup_name_parse(one, ADDRESS_PORT, &conf->contacts[conf->contacts_count++]))
+            return false;
+    }
+    return conf->contacts_count > 0;
+}
+
+static bool conf_byte(const char *text, uint8_t *out)
+{
+    uint64_t number;
+
+    if (!str_to_u64(text, &number) || number > UINT8_MAX)
+        return false;
+    *out = (uint8_t)number;
+    return true;
+}
+
 enum conf_key {
     CONF_NAME,
     CONF_DIR,
@@ -195,6 +223,8 @@ enum conf_key {
     CONF_ADVERTISE,
     CONF_TLS,
     CONF_RDMA,
+    CONF_RDMA_CLASS,
+    CONF_CONTACTS,
     CONF_S3_TLS,
     CONF_HTTP_TLS,
     CONF_HTTP_API,
@@ -240,6 +270,8 @@ static const struct {
     {"net", "advertise", CONF_ADVERTISE},
     {"net", "tls", CONF_TLS},
     {"net", "rdma", CONF_RDMA},
+    {"net", "rdma_traffic_class", CONF_RDMA_CLASS},
+    {"net", "contacts", CONF_CONTACTS},
     {"nbd", "listen", CONF_NBD},
     {"nbd", "tls", CONF_NBD_TLS},
     {"nbd", "keys", CONF_NBD_KEYS},
@@ -274,6 +306,9 @@ static const char *const conf_takes[CONF_COUNT] = {
     [CONF_ADVERTISE] = "IP:PORT",
     [CONF_TLS] = "on, always or off",
     [CONF_RDMA] = "off, auto or the name of a device, such as mlx5_0",
+    [CONF_RDMA_CLASS] = "a number from 0 to 255",
+    [CONF_CONTACTS] =
+        "up to 8 host names or addresses, each with an optional :PORT, separated by commas",
     [CONF_NBD] = "IP:PORT, unix:/PATH, both separated by a comma, or off",
     [CONF_NBD_TLS] = "off, on or required",
     [CONF_NBD_KEYS] = "a path",
@@ -302,6 +337,23 @@ static const char *const conf_takes[CONF_COUNT] = {
     [CONF_ELECTION] = "a time such as 800ms or 2s, from 200ms to 30s",
     [CONF_REFUSAL] = "dead or ignore",
 };
+
+static const char *const conf_defaults[CONF_COUNT] = {
+    [CONF_NBD] = "127.0.0.1:10809",
+    [CONF_NFS] = "127.0.0.1:2049",
+    [CONF_S3] = "127.0.0.1:9000",
+    [CONF_HTTP] = "127.0.0.1:7480",
+};
+
+/* Where nodes find each other. */
+static bool conf_addresses(struct node_conf *conf, enum conf_key what, const char *value)
+{
+    if (what == CONF_CONTACTS)
+        return conf_contacts(conf, value);
+    conf->listen_given |= what == CONF_LISTEN;
+    conf->advertise_given |= what == CONF_ADVERTISE;
+    return loop_addr_parse(value, what == CONF_LISTEN ? &conf->listen : &conf->advertise);
+}
 
 /* Who can read what goes over the network. */
 static bool conf_network(struct node_conf *conf, enum conf_key what, const char *value)
@@ -337,11 +389,11 @@ static bool conf_set(struct node_conf *conf, enum conf_key what, const char *val
     case CONF_LOCATION:
         return name_is_valid(value) && str_copy(conf->location, sizeof(conf->location), value);
     case CONF_LISTEN:
-        conf->listen_given = true;
-        return loop_addr_parse(value, &conf->listen);
     case CONF_ADVERTISE:
-        conf->advertise_given = true;
-        return loop_addr_parse(value, &conf->advertise);
+    case CONF_CONTACTS:
+        return conf_addresses(conf, what, value);
+    case CONF_RDMA_CLASS:
+        return conf_byte(value, &conf->rdma_traffic_class);
     case CONF_S3_TLS:
     case CONF_HTTP_TLS:
     case CONF_NBD_TLS:
@@ -399,35 +451,114 @@ static bool conf_set(struct node_conf *conf, enum conf_key what, const char *val
     return false;
 }
 
-/* False: the problem says what is wrong, and somebody else where. */
-static bool conf_take(struct node_conf *conf, const struct ini *i, struct problem *p)
+/* CONF_COUNT: there is no such key. */
+static enum conf_key conf_find(const char *section, const char *key)
 {
-    for (size_t k = 0; k < COUNT_OF(conf_keys); k++) {
-        if (strcmp(conf_keys[k].section, i->section) != 0 || strcmp(conf_keys[k].key, i->key) != 0)
-            continue;
-        conf->log_given |= conf_keys[k].what == CONF_LOG;
-        conf->scrub_period_given |= conf_keys[k].what == CONF_SCRUB_PERIOD;
-        if (conf_set(conf, conf_keys[k].what, i->value))
-            return true;
+    for (size_t k = 0; section != NULL && k < COUNT_OF(conf_keys); k++) {
+        if (strcmp(conf_keys[k].section, section) == 0 && strcmp(conf_keys[k].key, key) == 0)
+            return conf_keys[k].what;
+    }
+    return CONF_COUNT;
+}
+
+/* A file that is being read, and which of its lines are in effect. */
+struct conf_file {
+    const char *path;
+    const char *values[CONF_COUNT]; /* NULL: not set */
+    uint32_t lines[CONF_COUNT];
+};
+
+static bool conf_is_wildcard(const struct loop_addr *addr)
+{
+    static const uint8_t zeros[sizeof(addr->ip)];
+    const size_t prefix = loop_addr_is_v4(addr) ? 12 : 0;
+
+    return memcmp(addr->ip + prefix, zeros, sizeof(zeros) - prefix) == 0;
+}
+
+/* For a line that has just been accepted. */
+static void conf_note_mistake(struct node_conf *conf, const struct conf_file *f,
+                              const struct ini *i, enum conf_key what)
+{
+    const enum conf_key meant = conf_find(i->commented, i->key);
+    char text[200];
+
+    if (meant != CONF_COUNT && meant != what)
+        snprintf(text, sizeof(text),
+                 "`%.20s` applies to [%.20s], because [%.20s] in line %u is commented out", i->key,
+                 i->section, i->commented, i->commented_line);
+    else if (f->values[what] != NULL && strcmp(f->values[what], i->value) != 0)
+        snprintf(text, sizeof(text), "[%.20s] %.20s is already set in line %u, to another value",
+                 i->section, i->key, f->lines[what]);
+    else if (what == CONF_ADVERTISE &&
+             (conf_is_wildcard(&conf->advertise) || conf->advertise.port == 0))
+        snprintf(text, sizeof(text), "[net] advertise is %.60s, where no other host can connect",
+                 i->value);
+    else
+        return;
+    if (conf->mistake[0] == '\0')
+        snprintf(conf->mistake, sizeof(conf->mistake), "%.100s line %u: %s", f->path, i->line,
+                 text);
+}
+
+/* False: the problem says what is wrong, and somebody else where. */
+static bool conf_take(struct node_conf *conf, struct conf_file *f, const struct ini *i,
+                      struct problem *p)
+{
+    const enum conf_key what = conf_find(i->section, i->key);
+
+    if (what == CONF_COUNT) {
+        problem_set(p, PROBLEM_USAGE, "bad_config", "the node file has no key [%.40s] %.100s",
+                    i->section, i->key);
+        if (conf_find(i->commented, i->key) != CONF_COUNT)
+            problem_why(p, "[%.40s] in line %u is commented out", i->commented, i->commented_line);
+        problem_action(p, "see man skerry.conf for all keys");
+        return false;
+    }
+    if (!conf_set(conf, what, i->value)) {
         problem_set(p, PROBLEM_USAGE, "bad_config", "[%.40s] %.40s cannot be \"%.100s\"",
                     i->section, i->key, i->value);
-        problem_why(p, "it must be %s", conf_takes[conf_keys[k].what]);
+        problem_why(p, "it must be %s", conf_takes[what]);
         problem_action(p, "correct the line; man skerry.conf says what it means");
         return false;
     }
-    problem_set(p, PROBLEM_USAGE, "bad_config", "the node file has no key [%.40s] %.100s",
-                i->section, i->key);
-    problem_action(p, "see man skerry.conf for all keys");
-    return false;
+    conf->log_given |= what == CONF_LOG;
+    conf->scrub_period_given |= what == CONF_SCRUB_PERIOD;
+    conf_note_mistake(conf, f, i, what);
+    if (what != CONF_DIR || f->values[what] == NULL) { /* the first `dir` wins */
+        f->values[what] = i->value;
+        f->lines[what] = i->line;
+    }
+    return true;
 }
 
-static int conf_read_file(const char *path, bool must_exist, struct node_conf *conf,
+static void conf_print(const struct conf_file *f, FILE *out)
+{
+    enum { COLUMN = 44 };
+
+    for (size_t k = 0; k < COUNT_OF(conf_keys); k++) {
+        const enum conf_key what = conf_keys[k].what;
+        const char *value = f->values[what] != NULL ? f->values[what] : conf_defaults[what];
+        if (value == NULL)
+            continue;
+        const int len = fprintf(out, "[%s] %s = %s", conf_keys[k].section, conf_keys[k].key, value);
+        const int pad = len < COLUMN ? COLUMN - len : 1;
+        if (f->values[what] != NULL)
+            fprintf(out, "%*s# line %u\n", pad, "", f->lines[what]);
+        else
+            fprintf(out, "%*s# default\n", pad, "");
+    }
+    fflush(out); /* before an error on stderr */
+}
+
+static int conf_read_file(const char *path, bool must_exist, FILE *values, struct node_conf *conf,
                           struct problem *p)
 {
     size_t len;
     char *text;
     const int error = whole_file_read(path, CONF_FILE_MAX, &text, &len);
     enum ini_step step = INI_END;
+    struct conf_file file = {.path = path};
     struct ini i;
 
     if (!must_exist && (error == -ENOENT || error == -ENOTDIR))
@@ -438,12 +569,14 @@ static int conf_read_file(const char *path, bool must_exist, struct node_conf *c
         return -1;
     }
     ini_init(&i, text, len);
-    while ((step = ini_next(&i)) == INI_PAIR && conf_take(conf, &i, p)) {
+    while ((step = ini_next(&i)) == INI_PAIR && conf_take(conf, &file, &i, p)) {
     }
     if (step == INI_BAD) {
         problem_set(p, PROBLEM_USAGE, "bad_config", "%s", i.why);
         problem_action(p, "correct the line; man skerry.conf has an example");
     }
+    if (step == INI_END && values != NULL)
+        conf_print(&file, values);
     free(text);
     if (step == INI_END)
         return 0;
@@ -453,11 +586,6 @@ static int conf_read_file(const char *path, bool must_exist, struct node_conf *c
         snprintf(where, sizeof(where), " line %u", i.line);
     snprintf(p->message, sizeof(p->message), "%.100s%s: %.250s", path, where, message);
     return -1;
-}
-
-int node_conf_check(const char *path, struct node_conf *out, struct problem *p)
-{
-    return conf_read_file(path, true, out, p);
 }
 
 /* Behind the files and the options. */
@@ -507,30 +635,36 @@ static int conf_read_options(const struct node_options *c, struct node_conf *con
     return 0;
 }
 
+static void conf_init(struct node_conf *conf)
+{
+    memset(conf, 0, sizeof(*conf));
+    conf->log_level = (enum log_level)map_config(NULL, SETTING_LOG_LEVEL);
+    conf->busy_poll_ns = LOOP_BUSY_POLL_NS;
+    conf->scrub_period_s = map_config(NULL, SETTING_SCRUB_PERIOD) / NS_PER_S;
+    loop_addr_parse(conf_defaults[CONF_NBD], &conf->nbd);
+    loop_addr_parse(conf_defaults[CONF_NFS], &conf->nfs);
+    loop_addr_parse(conf_defaults[CONF_S3], &conf->s3);
+    loop_addr_parse(conf_defaults[CONF_HTTP], &conf->http);
+}
+
 int node_conf_read(const struct node_options *c, struct node_conf *out, struct problem *p)
 {
     char own[NODEDIR_PATH_MAX];
     const char *file = c->config;
     const char *admin = c->target.admin != NULL ? c->target.admin : getenv("SKERRY_ADMIN");
 
-    memset(out, 0, sizeof(*out));
+    conf_init(out);
     out->admin_of_env = c->target.admin == NULL && admin != NULL && admin[0] != '\0';
-    out->log_level = (enum log_level)map_config(NULL, SETTING_LOG_LEVEL);
-    out->busy_poll_ns = LOOP_BUSY_POLL_NS;
-    out->scrub_period_s = map_config(NULL, SETTING_SCRUB_PERIOD) / NS_PER_S;
-    loop_addr_parse("127.0.0.1:10809", &out->nbd);
-    loop_addr_parse("127.0.0.1:2049", &out->nfs);
-    loop_addr_parse("127.0.0.1:9000", &out->s3);
-    loop_addr_parse("127.0.0.1:7480", &out->http);
     if (c->target.dir != NULL && !str_copy(out->dir, sizeof(out->dir), c->target.dir))
         return problem_set(p, PROBLEM_USAGE, "usage", "--dir is too long");
-    if (conf_read_file(file != NULL ? file : "/etc/skerry/node.conf", file != NULL, out, p) < 0)
+    if (conf_read_file(file != NULL ? file : "/etc/skerry/node.conf", file != NULL, NULL, out, p) <
+        0)
         return -1;
     if (out->dir[0] == '\0')
         str_copy(out->dir, sizeof(out->dir), target_dir(&c->target));
     if (!nodedir_path(out->dir, "node.conf", own, sizeof(own)))
         return problem_set(p, PROBLEM_USAGE, "usage", "--dir is too long");
-    if ((file == NULL && conf_read_file(own, false, out, p) < 0) ||
+    if ((file == NULL && conf_read_file(own, false, NULL, out, p) < 0) ||
         conf_read_options(c, out, p) < 0)
         return -1;
     conf_note_ports(out, c);
@@ -579,6 +713,54 @@ static int conf_check_secrecy(const struct node_conf *conf, struct problem *p)
         return -1;
     }
     return 0;
+}
+
+static bool conf_addrs_collide(const struct loop_addr *a, const struct loop_addr *b)
+{
+    return a->port != 0 && a->port == b->port && loop_addr_is_v4(a) == loop_addr_is_v4(b) &&
+           (loop_addr_equal(a, b) || conf_is_wildcard(a) || conf_is_wildcard(b));
+}
+
+/* Only those that the file sets: another file or an option may move the others. */
+static int conf_check_ports(const struct node_conf *conf, struct problem *p)
+{
+    const struct {
+        const char *section;
+        const struct loop_addr *addr;
+        bool is_set;
+    } ports[CONF_PORTS] = {
+        {"net", &conf->listen, conf->listen_given},
+        {"nbd", &conf->nbd, conf->nbd_given && !conf->nbd_off},
+        {"nfs", &conf->nfs, conf->nfs_given && !conf->nfs_off},
+        {"s3", &conf->s3, conf->s3_given && !conf->s3_off},
+        {"http", &conf->http, conf->http_given && !conf->http_off},
+    };
+
+    for (size_t i = 0; i < CONF_PORTS; i++) {
+        for (size_t k = i + 1; k < CONF_PORTS; k++) {
+            if (!ports[i].is_set || !ports[k].is_set ||
+                !conf_addrs_collide(ports[i].addr, ports[k].addr))
+                continue;
+            problem_set(p, PROBLEM_USAGE, "bad_config", "[%s] and [%s] both listen on port %u",
+                        ports[i].section, ports[k].section, ports[i].addr->port);
+            problem_action(p, "give each of them a port of its own");
+            return -1;
+        }
+    }
+    return 0;
+}
+
+int node_conf_check(const char *path, FILE *values, struct node_conf *out, struct problem *p)
+{
+    conf_init(out);
+    if (conf_read_file(path, true, values, out, p) < 0)
+        return -1;
+    if (out->mistake[0] != '\0') {
+        problem_set(p, PROBLEM_USAGE, "bad_config", "%s", out->mistake);
+        problem_action(p, "correct the file; man skerry.conf has an example");
+        return -1;
+    }
+    return conf_check_ports(out, p) < 0 ? -1 : conf_check_secrecy(out, p);
 }
 
 int node_conf_complete(struct node_conf *conf, const struct identity *id, struct problem *p)

@@ -4,15 +4,19 @@
 #ifndef NODE_CONF_H
 #define NODE_CONF_H
 
+#include <stdio.h>
+
 #include "base/log.h"
 #include "gw/nbd/proto.h"
 #include "host/nodedir.h"
+#include "io/lookup.h"
 #include "node/node.h"
 #include "store/store.h"
 
 enum {
     NODE_SOCKET_MAX = 108, /* what the kernel takes, with the terminator */
-    NODE_DOMAINS_MAX = 1024
+    NODE_DOMAINS_MAX = 1024,
+    NODE_CONTACTS_MAX = 8
 };
 
 /* Where the node listens for whom. */
@@ -55,12 +59,18 @@ struct node_conf {
     enum store_discard discard;
     enum conf_tls tls;
     char rdma[64]; /* a device, or "auto"; empty or "off": none */
+    uint8_t rdma_traffic_class;
+    struct lookup_name contacts[NODE_CONTACTS_MAX];
+    uint32_t contacts_count;
     bool refusals_ignored;
     uint32_t lease_ms, write_ms, silence_ms, election_ms; /* 0: the defaults */
+    /* The first line that is valid but cannot be what its author meant; empty: none. It fails a check. A start only
+     * warns, because released versions accept such files. */
+    char mistake[PROBLEM_TEXT_MAX];
 };
 
-/* Is this file right? */
-int node_conf_check(const char *path, struct node_conf *out, struct problem *p);
+/* Is this file right? If it can be parsed, its effective values are printed to `values`, which may be NULL. */
+int node_conf_check(const char *path, FILE *values, struct node_conf *out, struct problem *p);
 
 /* Everything but what the node directory remembers. */
 int node_conf_read(const struct node_options *c, struct node_conf *out, struct problem *p);

@@ -17,6 +17,7 @@
 #include "host/setup.h"
 #include "io/log_stderr.h"
 #include "net/tls.h"
+#include "node/contacts.h"
 #include "node/internal.h"
 
 enum {
@@ -181,6 +182,8 @@ static int node_prepare(struct node *n, const struct node_options *c, struct pro
     node_name_s3(n);
     node_make_admin_dir(n->conf.admin);
     log_set(log_stderr(), n->conf.log_level, n->conf.name);
+    if (n->conf.mistake[0] != '\0')
+        log_warn("node", "%s", n->conf.mistake);
     if (n->conf.tls == CONF_TLS_OFF)
         setup_warn_open("the node", &n->conf.listen);
     if (!n->conf.nbd_off && n->conf.nbd_tls != NBD_TLS_REQUIRED)
@@ -281,11 +284,13 @@ static void node_arm_end(const sigset_t *set)
 
 static void node_wait_signal(struct node *n, const sigset_t *set)
 {
+    struct node_contact contacts[NODE_CONTACTS_MAX] = {0};
     int sig;
     do {
         const bool converts = node_convert(n), copies = node_copy(n);
+        const bool seeks = node_contacts_refresh(n, contacts);
         const struct timespec period = {
-            .tv_sec = node_rotate(n) || converts || copies ? 1 : NODE_PEERS_S};
+            .tv_sec = node_rotate(n) || converts || copies || seeks ? 1 : NODE_PEERS_S};
         node_remember_peers(n);
         node_demand_tls(n);
         node_measure_dir(n);
@@ -293,6 +298,7 @@ static void node_wait_signal(struct node *n, const sigset_t *set)
     } while (sig != SIGTERM && sig != SIGINT);
     runner_stop(&n->converter);
     runner_stop(&n->copier);
+    node_contacts_stop(contacts);
 }
 
 /* ---- Start and stop ---- */
@@ -418,8 +424,8 @@ int node_main(const struct node_options *c, struct problem *p)
     sigset_t set;
 
     const char *file = c->check;
-    if (file != NULL &&
-        (node_conf_check(file, &n->conf, p) < 0 || node_encrypt_check(&n->conf, p) < 0))
+    if (file != NULL && (node_conf_check(file, c->is_json ? NULL : stdout, &n->conf, p) < 0 ||
+                         node_encrypt_check(&n->conf, p) < 0))
         return -1;
     if (file != NULL)
         return printf("%s is right.\n", file) < 0 ? -1 : 0;

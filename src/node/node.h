@@ -12,6 +12,7 @@ struct node_options {
     const char *log, *io;
     const char *config; /* the node file */
     const char *check;  /* a node file to check, in place of running */
+    bool is_json; /* -o json: a check prints no values, which would precede the JSON of an error */
 };
 
 /* Runs until a signal ends it. 0: an orderly stop. -1: it could not start, and the problem says

@@ -25,12 +25,15 @@ void node_rdma_open(struct node *n)
     if (device[0] == '\0' || strcasecmp(device, "off") == 0)
         return;
     int error = verbs_open(is_any ? NULL : device, &n->conf.advertise, &n->net_identity.rdma);
-    if (error == 0)
-        log_info("node",
-                 "data goes over RDMA, not encrypted, to nodes that can do so too device=%s",
-                 n->net_identity.rdma->name);
-    else
+    if (error != 0) {
         log_warn("node", "no RDMA, so TCP is used: %s rdma=%s", why_not(error), device);
+        return;
+    }
+    n->net_identity.rdma->traffic_class = n->conf.rdma_traffic_class;
+    log_info("node",
+             "data goes over RDMA, not encrypted, to nodes that can do so too device=%s "
+             "traffic_class=%u",
+             n->net_identity.rdma->name, n->conf.rdma_traffic_class);
 }
 
 void node_rdma_close(struct node *n)

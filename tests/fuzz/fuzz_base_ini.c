@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/ini.h"
+#include "io/lookup.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -21,6 +22,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     while (ini_next(&i) == INI_PAIR) {
         check(i.line > line);
         line = i.line;
+        check(i.commented == NULL || (i.commented_line < line && strchr(i.commented, ']') == NULL));
+        struct lookup_name name;
+        if (lookup_name_parse(i.value, 1, &name))
+            check(name.port != 0 && name.host[0] != '\0' && strstr(i.value, name.host) != NULL);
         check(i.value + strlen(i.value) <= text + size);
         check(strpbrk(i.value, "\r\n") == NULL);
         check(i.key[0] != '\0' && strpbrk(i.section, "]\n") == NULL);

@@ -12,7 +12,8 @@ const struct health_code health_codes[] = {
      "be out of date; one that was started alone shows no state at all.",
      "A majority of the voters is down or cannot be reached, or a leader is being elected, which "
      "takes a second or two.",
-     "Start the voters that the message names, or mend the network between them. If a majority is "
+     "Start the voters that the message names, or mend the network between them. If their "
+     "addresses have changed, set `[net] contacts` in the node file. If a majority is "
      "lost for good, see `skerry help recover`."},
     {"PG_BLOCKED", STATUS_ERROR,
      "Some placement groups accept no writes and no reads, and clients that need them wait.",

@@ -698,7 +698,8 @@ static void status_no_quorum(const struct map *m, const char *missing, struct st
     say(c->message, "this node sees no leader; %u of %u voters do not answer it: %s",
         r->voters - r->voters_up, r->voters, missing);
     say(c->action,
-        "start nodes until a majority of the %u voters runs (if they are lost for good: skerry "
+        "start nodes until a majority of the %u voters runs (if their addresses have changed: set "
+        "[net] contacts in the node file; if they are lost for good: skerry "
         "help recover); %s",
         r->voters,
         m->revision == 0 ? "until then, this one shows no nodes, disks and images"
