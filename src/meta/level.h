@@ -7,6 +7,8 @@
  * (duties.c); it never falls. So until the last node has been upgraded, every node can go back to
  * the program that it had.
  *
+ * Levels 1 (release 0.1) and 2 (release 0.2) are frozen: nothing may be added to them.
+ *
  *   1   all of release 0.1
  *   2   pens of images (R15); images with many writers; nodes tell which program they run; OSDs say
  *       how much room they have, and where nothing is, and tell trims from zeros; S3 buckets and
