@@ -135,6 +135,7 @@ struct client_fence {
     uint64_t image;
     uint32_t epoch;       /* that ends */
     bool takes_pen;       /* for this client */
+    bool drains;          /* `epoch` has already ended: only wait for its writes */
     bool shares;          /* no epoch ends. The image has many writers, and done() says that nobody
                                relies on a pen any more that it had before */
     uint32_t attempt;     /* 0; or the epoch goes on, and all that has ended is what was under way

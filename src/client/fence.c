@@ -13,7 +13,7 @@
  *      +----------refused, or time is up---------------------------------------------------^
  *
  * An attempt at a snapshot (snapshot.c) asks the same of all writes, in the epoch that is: it begins
- * with ASKING.
+ * with ASKING. So does a fence that only drains an epoch which a command has ended.
  *
  * A PG is done when the OSD that serves it says so (osd/fence.c); or when a map that knows the new
  * epoch shows that it was activated since, or that it is inactive. In the last case, a deposed
@@ -382,8 +382,8 @@ void client_fence_start(struct client *c, struct client_fence *f)
     list_init(&f->link);
     list_push(&c->fences, &f->link);
     f->revision = c->map != NULL ? c->map->revision : 0;
-    if (f->attempt != 0 || f->shares) {
-        f->epoch_next = f->shares ? f->epoch : 0;
+    if (f->attempt != 0 || f->shares || f->drains) {
+        f->epoch_next = f->attempt != 0 ? 0 : f->epoch + f->drains;
         f->bumped_ns = loop_now(c->loop);
         f->call_is_done = true;
         f->state = FENCE_ASKING;

@@ -182,7 +182,7 @@ static uint32_t part_flags(const struct client_part *p)
     const bool is_trim = p->op->is_trim && p->client->map->level >= META_LEVEL_TRIMS;
 
     return (p->op->reserve ? WIRE_OSD_RESERVE : 0) | (is_trim ? WIRE_OSD_TRIM : 0) |
-           (p->near != 0 ? WIRE_OSD_NEAR : 0);
+           (p->near != 0 ? WIRE_OSD_NEAR : 0) | (p->op->handle->has_tail ? WIRE_OSD_TAIL : 0);
 }
 
 /* The fixed part of the body; it differs between attempts in the floor. */

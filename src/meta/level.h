@@ -57,6 +57,7 @@ enum {
     META_LEVEL_NEAR = 2,
     META_LEVEL_SALVAGE = 2,
     META_LEVEL_UNDERSCORE = 3, /* at the start of a snapshot's name */
+    META_LEVEL_TAILS = 3,      /* OSDs refuse late zeros of a shrink */
     META_LEVEL_LAST = 3
 };
 

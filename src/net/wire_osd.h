@@ -16,7 +16,8 @@
  * A write with the flag WIRE_OSD_RESERVE may use space that is kept back from others, because what
  * it records gives space back: the database of a volume does so. ZERO with the flag WIRE_OSD_TRIM
  * (feature level 2) is a hint: the client expects nothing of the range until it writes there, and
- * parts of blocks may stay as they are.
+ * parts of blocks may stay as they are. ZERO with the flag WIRE_OSD_TAIL deletes what a shrink has
+ * removed, and is refused (-EINVAL) once that is done. OSDs before feature level 3 ignore the flag.
  *
  * Body of OSD_FENCE (R11)
  *    0 u64 image    8 u32 image epoch   12 u32 number of the first PG   16 u32 count   20 u32 attempt
@@ -117,6 +118,7 @@ enum {
     WIRE_OSD_TRIM = 2,
     WIRE_OSD_LEADS = 4,
     WIRE_OSD_NEAR = 8,
+    WIRE_OSD_TAIL = 16,
     WIRE_ROWS_SIZE = 60,
     WIRE_ROWS_ANSWER = 12,
     WIRE_ROWS_HOLE = 0,

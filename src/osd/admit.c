@@ -34,13 +34,20 @@ static bool admit_is_in_snapshot(const struct map *map, const struct wire_osd_io
     return t != NULL && t->image == io->image && io->object <= t->size / object_size;
 }
 
-/* What an image had behind its end before it was cut, while that is being deleted. */
-static bool admit_is_in_tail(const struct map *map, const struct wire_osd_io *io,
-                             uint32_t object_size)
+/* The request is for the object in which the image ends, or for a later one. */
+static int admit_at_end(const struct map *map, uint64_t revision, const struct wire_osd_io *io,
+                        uint64_t size, uint32_t object_size)
 {
     const struct map_note *n = map_note(map, io->image);
+    const uint64_t tail = n != NULL ? n->tail : 0; /* what a shrink has removed is being deleted */
+    const bool may_have_grown = revision > map->revision;
 
-    return n != NULL && io->object <= n->tail / object_size;
+    if (admit_is_in_snapshot(map, io, object_size))
+        return 0;
+    if (io->object > (tail > size ? tail : size) / object_size)
+        return may_have_grown ? -EAGAIN : -EINVAL;
+    /* Until we know that it has grown, we would let late zeros wipe this write (fence.c). */
+    return tail != 0 && may_have_grown && RULE(map_of_growth) ? -EAGAIN : 0;
 }
 
 static inline int admit_image(const struct osd_pg *pg, uint64_t revision, struct wire_osd_io *io)
@@ -56,10 +63,11 @@ static inline int admit_image(const struct osd_pg *pg, uint64_t revision, struct
     if (pool == NULL || io->len == 0 || io->len > pool->object_size ||
         io->offset > pool->object_size - io->len)
         return -EINVAL;
-    if (image->volume == 0 && io->object > image->size / pool->object_size &&
-        !admit_is_in_snapshot(map, io, pool->object_size) &&
-        !admit_is_in_tail(map, io, pool->object_size))
-        return revision > map->revision ? -EAGAIN : -EINVAL; /* it may have grown */
+    if (image->volume == 0 && io->object >= image->size / pool->object_size) {
+        const int result = admit_at_end(map, revision, io, image->size, pool->object_size);
+        if (result != 0)
+            return result;
+    }
     return map_pg_of(pool, image, io->object) == pg->id ? 0 : -EINVAL;
 }
 

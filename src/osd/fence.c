@@ -25,6 +25,18 @@
  * registered.
  */
 
+/* Zeros from a node that has lost the job (volume/cut.c) must not hit an image that has grown again. */
+static int fence_check_tail(const struct map *map, const struct map_image *image,
+                            const struct wire_osd_io *io)
+{
+    const struct map_note *note = map_note(map, image->id);
+    const struct map_pool *pool = map_pool(map, image->pool);
+    const bool is_in_tail = note != NULL && note->tail != 0 && pool != NULL &&
+                            io->object * pool->object_size + io->offset >= image->size;
+
+    return is_in_tail || !RULE(tail_check) ? 0 : -EINVAL;
+}
+
 int osd_fence_check(const struct osd *o, const struct wire_osd_io *io)
 {
     const struct map_image *image = map_image(o->map, io->image);
@@ -41,7 +53,7 @@ int osd_fence_check(const struct osd *o, const struct wire_osd_io *io)
         MARK(image_epoch_is_not_known_yet);
         return -EAGAIN;
     }
-    return 0;
+    return (io->flags & WIRE_OSD_TAIL) != 0 ? fence_check_tail(o->map, image, io) : 0;
 }
 
 /* Which layer is written to, and whether a snapshot is being taken, changes while a request waits. */

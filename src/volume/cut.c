@@ -1,12 +1,18 @@
 #include "volume/cut.h"
 
 #include "base/log.h"
+#include "base/mutant.h"
+#include "meta/level.h"
 
 /*
  *   the end is set --> nothing older is under way (R11) --> zeros behind the end --> done, in the state
  *
  * Clients may go on writing before the end. If one of them takes the pen, our zeros are refused, and
  * go on in its epoch: what was cut needs no other fence.
+ *
+ * The shrink itself has ended the epoch. This job runs after the command has returned, so it must not
+ * end another one: that would cut off clients that have connected since. Late zeros from a node that
+ * had the job before are refused by the OSDs (WIRE_OSD_TAIL).
  */
 
 enum {
@@ -35,7 +41,7 @@ static struct cut_job *job_for(struct cut *c, uint64_t image)
 }
 
 /* If another node has led meanwhile, it may still be at it, in the epoch that is. That must not go on
- * when we are done, as the image may grow then: a fence ends it. */
+ * when we are done, as the image may grow then: see job_fence(). */
 static void job_see_reign(struct cut_job *j, const struct map *m, uint32_t pool)
 {
     const uint32_t reign = map_pg(m, (uint64_t)pool << 32)->activated;
@@ -145,15 +151,19 @@ static void on_fenced(struct client_fence *f)
         job_open(j);
 }
 
-/* By taking the pen: whoever writes connects again, and others go on reading. */
+/* While some OSDs may ignore WIRE_OSD_TAIL, only a new epoch stops late zeros. Then we take the pen:
+ * writers have to reconnect, readers go on. */
 static void job_fence(struct cut_job *j, uint32_t epoch)
 {
     const struct cut *c = j->cut;
+    const bool drains =
+        client_map(c->client)->level >= META_LEVEL_TAILS && !MUTANT(shrink_fences_late);
 
     j->is_busy = true;
     j->fence = (struct client_fence){.image = j->image,
-                                     .epoch = epoch,
-                                     .takes_pen = true,
+                                     .epoch = drains ? j->epoch - 1 : epoch,
+                                     .takes_pen = !drains,
+                                     .drains = drains,
                                      .deadline_ns = loop_now(c->loop) + CUT_FENCE_MS * NS_PER_MS,
                                      .done = on_fenced};
     client_fence_start(c->client, &j->fence);

@@ -214,7 +214,8 @@ static void look_on_done(struct client_look *l)
 /*
  * A connection belongs to the epoch that its image has before its client hears that it may begin.
  * So whoever wrote before is known to our map by then, and whoever takes the pen later is not
- * succeeded by what this client may have sent earlier.
+ * succeeded by what this client may have sent earlier. This includes a client that is back at once:
+ * it may have fenced, shrunk or rolled back the image through another node in between.
  */
 bool nbd_conn_look(struct nbd_conn *c, const char *name)
 {
@@ -226,7 +227,7 @@ bool nbd_conn_look(struct nbd_conn *c, const char *name)
     c->came_ns = loop_now(s->loop);
     c->is_back =
         e != NULL && export_was_left_now(e, c->came_ns) && is_same_host(&e->left_by, &c->address);
-    if (c->is_back || s->backend->look == NULL)
+    if (s->backend->look == NULL)
         return true;
     c->look = NBD_LOOK_ASKED;
     c->looking.done = look_on_done;

@@ -358,7 +358,7 @@ void apply_image_set(struct meta_state *s, const struct meta_command *c, struct 
 
     if (!image_may_be_set(s, c, &i, r))
         return;
-    /* Deleting a tail takes the pen, and writes (volume/cut.c). */
+    /* Deleting a tail writes, and may take the pen (volume/cut.c). */
     if ((c->set & (META_IMAGE_READ_ONLY | META_IMAGE_MANY_WRITERS)) != 0 &&
         !apply_image_has_no_tail(s, &i, r))
         return;
