@@ -1,6 +1,9 @@
 #include "volume/admit.h"
 
+#include <errno.h>
+
 #include "base/check.h"
+#include "base/mutant.h"
 #include "io/loop.h"
 #include "volume/fs/fs.h"
 
@@ -27,9 +30,11 @@ static void take_part(struct admit *a, const struct volumes_head *head,
     a->has_failed = req->op == FS_NOT_WRITTEN;
 }
 
-static const struct write *begin_cut(struct writes *w, struct write cut, uint64_t now_ns,
-                                     struct admit *a)
+/* The file's size is not known here. If it grows, a WRITE below the new end is in the way too (F18). */
+static const struct write *begin_cut(struct writes *w, uint64_t client, uint64_t id, uint64_t file,
+                                     uint64_t now_ns, struct admit *a)
 {
+    const struct write cut = writes_cut(client, id, file, 0);
     const struct write *other = writes_begin(w, &cut, now_ns);
 
     a->part = other == NULL ? ADMIT_CUTS : ADMIT_NO_PART;
@@ -37,16 +42,12 @@ static const struct write *begin_cut(struct writes *w, struct write cut, uint64_
     return other;
 }
 
-const struct write *admit_create(struct writes *w, uint64_t client, uint64_t id,
-                                 struct slice request, uint64_t file, uint64_t now_ns,
-                                 struct admit *a)
+const struct write *admit_create(struct writes *w, uint64_t client, uint64_t id, uint64_t file,
+                                 uint64_t now_ns, struct admit *a)
 {
-    struct fs_request req;
-
-    check(fs_request_decode(request, &req) == 0);
     if (a->part == ADMIT_CUTS) /* another one, which has lost this name since */
         writes_answer(w, &a->write, false);
-    return begin_cut(w, writes_cut(client, id, file, req.set.size), now_ns, a);
+    return begin_cut(w, client, id, file, now_ns, a);
 }
 
 const struct write *admit_request(struct writes *w, const struct volumes_head *head, uint32_t node,
@@ -60,8 +61,7 @@ const struct write *admit_request(struct writes *w, const struct volumes_head *h
         return NULL;
     if (head->write == 0) { /* not of a WRITE */
         return req.op == FS_SETATTR && (req.set_mask & FS_SET_SIZE)
-                   ? begin_cut(w, writes_cut(head->client, head->id, req.file, req.set.size),
-                               now_ns, a)
+                   ? begin_cut(w, head->client, head->id, req.file, now_ns, a)
                    : NULL;
     }
     if (req.op == FS_WRITE_CHECK) {
@@ -90,15 +90,15 @@ static uint32_t in_ms(uint64_t ns)
     return ns / NS_PER_MS < UINT32_MAX ? (uint32_t)(ns / NS_PER_MS) : UINT32_MAX - 1;
 }
 
-void admit_answer(struct writes *w, const struct admit *a, int status, struct slice reply,
-                  uint64_t now_ns, uint32_t ms[2])
+const struct write *admit_answer(struct writes *w, const struct admit *a, int status,
+                                 struct slice reply, uint64_t now_ns, uint32_t ms[2])
 {
     struct fs_reply answer = {.status = status};
 
     if (a->part == ADMIT_CUTS)
         writes_answer(w, &a->write, false);
     if (a->part == ADMIT_NO_PART || a->part == ADMIT_CUTS)
-        return;
+        return NULL;
     if (status == 0)
         check(fs_reply_decode(reply, &answer) == 0);
     /* Its client goes on with other calls, so an older copy must not be done either. */
@@ -108,10 +108,15 @@ void admit_answer(struct writes *w, const struct admit *a, int status, struct sl
         writes_answer(w, &a->write, answer.status == 0);
         ms[0] = in_ms(writes_copy_ago(w, a->call, now_ns));
         ms[1] = in_ms(writes_known_ago(w, now_ns));
-        return;
+        return answer.status == 0 && RULE(wait_for_hole)
+                   ? writes_find_in_hole(w, &a->write, answer.attr.size, now_ns)
+                   : NULL;
     }
-    if (status == 0) /* else the report comes again */
+    if (status == 0 && a->has_written && answer.status == -EAGAIN)
+        writes_repeat(w, a->gateway, a->number);
+    else if (status == 0) /* else the report comes again */
         writes_end(w, a->gateway, a->number);
     if (a->has_written && answer.status == 0)
         writes_done(w, a->call, a->gateway, a->number, a->conn_ns, now_ns);
+    return NULL;
 }

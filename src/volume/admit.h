@@ -30,14 +30,13 @@ const struct write *admit_request(struct writes *w, const struct volumes_head *h
                                   uint32_t incarnation, uint64_t now_ns, struct slice *request,
                                   struct admit *a);
 
-/* It is a CREATE that would cut this file. As above. */
-const struct write *admit_create(struct writes *w, uint64_t client, uint64_t id,
-                                 struct slice request, uint64_t file, uint64_t now_ns,
-                                 struct admit *a);
+/* It is a CREATE that would resize this file. As above. */
+const struct write *admit_create(struct writes *w, uint64_t client, uint64_t id, uint64_t file,
+                                 uint64_t now_ns, struct admit *a);
 
 /* Call it before the gateway hears the answer. If the request begins a WRITE and is allowed to,
- * `ms` is what wire.h says. */
-void admit_answer(struct writes *w, const struct admit *a, int status, struct slice reply,
-                  uint64_t now_ns, uint32_t ms[2]);
+ * `ms` is what wire.h says. Not NULL: the returned WRITE is in its way after all. */
+const struct write *admit_answer(struct writes *w, const struct admit *a, int status,
+                                 struct slice reply, uint64_t now_ns, uint32_t ms[2]);
 
 #endif /* VOLUME_ADMIT_H */

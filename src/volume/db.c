@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/mark.h"
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "volume/query.h"
@@ -21,11 +22,12 @@ enum {
     DB_REPLIES_MIN = 100000,  /* … but so many always, … */
     DB_REPLIES_MAX = 1 << 21, /* … and never more: 1 GiB */
     DB_REPLIES_STEP = 1000,   /* are deleted at once */
-    DB_TRIMS = 4,            /* pieces of what is cut off are zeroed at once, the rest at leisure */
-    DB_ROWS_MAX = 8192,      /* with more changed rows a transaction takes no further request */
-    DB_CLEAN_REQUESTS = 128, /* the garbage of so many is freed at once, at most */
-    DB_CLEAN_OBJECTS = 32,   /* so many of a file are freed in the time of one */
-    DB_ROOM_PIECES = 1024,   /* of garbage are freed before a commit that needs their room */
+    DB_TRIMS = 4, /* pieces of what is cut off are zeroed at once, the rest at leisure */
+    DB_TAIL_AHEAD = 256 << 20, /* bytes that are zeroed ahead of a growing file, at most */
+    DB_ROWS_MAX = 8192,        /* with more changed rows a transaction takes no further request */
+    DB_CLEAN_REQUESTS = 128,   /* the garbage of so many is freed at once, at most */
+    DB_CLEAN_OBJECTS = 32,     /* so many of a file are freed in the time of one */
+    DB_ROOM_PIECES = 1024,     /* of garbage are freed before a commit that needs their room */
 };
 
 static const char *const db_schema =
@@ -68,7 +70,8 @@ struct db {
     struct tables tables;
     struct db_time opened, now;
     uint64_t replies_max;
-    int disk_error; /* the first, of what does not go through vfs; 0: none */
+    bool is_new_epoch; /* no request was executed in it yet */
+    int disk_error;    /* the first, of what does not go through vfs; 0: none */
     sqlite3_stmt *queries[DB_QUERIES];
     /* A removed file, or content, whose bytes are being freed. */
     uint64_t garbage, garbage_at;
@@ -226,6 +229,8 @@ static int request_execute(struct db *db, struct db_request *r)
     db->tables.may_cut = r->may_cut;
     int rc = tables_execute(&db->tables, r->request, now, db->memory, db->reply, &len);
     r->wants_cut = db->tables.wants_cut;
+    r->tail_file = db->tables.tail_file;
+    r->tail_end = db->tables.tail_end;
     if (rc == -EPROTO || rc == -EAGAIN) {
         r->status = rc;
         return 0;
@@ -243,7 +248,7 @@ static int request_do(struct db *db, struct db_request *r)
     int result = 0;
 
     r->status = 0;
-    r->wants_cut = 0;
+    r->wants_cut = r->tail_file = 0;
     r->reply = NULL;
     r->reply_len = 0;
     if (r->floor != 0)
@@ -285,6 +290,8 @@ static int db_transact(struct db *db, struct db_request *const *requests, uint32
  * but for a lost page where that would be kept. */
 static int db_refuse(struct db *db, struct db_request *r, int status)
 {
+    r->status = 0;
+    r->tail_file = 0;
     reply_set(r, db->reply, tables_refuse(&db->tables, status, db->reply));
     if (!r->changes)
         return 0;
@@ -395,6 +402,46 @@ static int db_trim_or_hold(struct db *db, struct db_request *const *requests, ui
     return result;
 }
 
+/* ---- Bytes of earlier epochs behind the end of a file (F17) ---- */
+
+/* Zeroes further than needed if it can, so that a growing file seldom waits. -EAGAIN: not done yet. */
+static int db_zero_tail(struct db *db, uint64_t file, uint64_t needed)
+{
+    uint64_t ahead = needed < DB_TAIL_AHEAD ? needed : DB_TAIL_AHEAD, from = 0;
+    int result = db_error(db, fs_tail_next(db->tables.files, file, &from));
+
+    for (uint32_t i = 0; result == 0 && from < needed && i < DB_TRIMS; i++) {
+        uint64_t end = zeros_end(&db->disk, needed + ahead);
+        result = db_zero(db, file, from, &end);
+        if (result == 0) {
+            MARK(tail_of_a_file_is_zeroed);
+            fs_tail_done(db->tables.files, file, end);
+            from = end;
+        } else if (zeros_must_wait(result) && ahead > 0) {
+            ahead = 0;
+            result = 0;
+        }
+    }
+    return result == 0 && from < needed ? -EAGAIN : result;
+}
+
+/* Repeats a request that found a dirty tail. If zeroing takes long, its gateway asks again. */
+static int db_grow(struct db *db, struct db_request *r)
+{
+    const int result = db_zero_tail(db, r->tail_file, r->tail_end);
+
+    if (result < 0 && db_is_lost(db))
+        return result;
+    if (result == 0 || result == -ESTALE)
+        return db_transact_each(db, &r, 1);
+    return result == -EAGAIN ? 0 : db_refuse(db, r, result == -ENOSPC ? result : -EIO);
+}
+
+void db_see_new_epoch(struct db *db)
+{
+    db->is_new_epoch = true;
+}
+
 /* ---- Requests, all together ---- */
 
 /* Who only reads makes no garbage, and shall not wait for more of it to go. */
@@ -412,9 +459,16 @@ int db_execute(struct db *db, struct db_request *const *requests, uint32_t *coun
     const int64_t rows = sqlite3_total_changes64(vfs_db(db->vfs));
 
     db->now = now;
+    if (db->tables.files != NULL)
+        fs_tails_prepare(db->tables.files, db->is_new_epoch);
+    db->is_new_epoch = false;
     int result = db_transact(db, requests, count);
     if (result < 0 && !db_is_lost(db) && RULE(lone_refusal))
         result = db_transact_each(db, requests, *count);
+    for (uint32_t i = 0; i < *count && result == 0; i++) {
+        if (requests[i]->tail_file != 0)
+            result = db_grow(db, requests[i]);
+    }
     db_count_changes(db, *count, sqlite3_total_changes64(vfs_db(db->vfs)) - rows);
     if (result == 0 && vfs_writes(db->vfs) == writes && RULE(read_from_disk))
         result = db_disk_result(db, db->disk.read(db->disk.arg, db->memory, 0, VFS_BLOCK));
@@ -582,6 +636,7 @@ int db_open(const struct volume_disk *disk, enum map_volume_kind kind, struct db
     db->disk = *disk;
     db->opened = db->now = now;
     db->replies_max = DB_REPLIES_MIN;
+    db->is_new_epoch = true;
     int result = vfs_open(disk, &db->vfs);
     if (result == 0) {
         int code = tables_open(vfs_db(db->vfs), kind, &db->tables);

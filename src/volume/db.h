@@ -43,6 +43,8 @@ struct db_request {
     uint8_t *reply;     /* in `room`, or for the caller to free() */
     uint32_t reply_len;
     uint8_t room[DB_REPLY_INLINE];
+    /* Private. */
+    uint64_t tail_file, tail_end; /* as in tables.h */
 };
 
 struct db_time {
@@ -57,6 +59,9 @@ void db_close(struct db *db);
 
 /* Nobody else has had the volume since it was `opened` before: ages go on. */
 void db_keep_ages(struct db *db, struct db_time opened);
+
+/* The image epoch has changed while the database was open. */
+void db_see_new_epoch(struct db *db);
 
 /* Executes the first *count of them, at least one: the others are for the next call. */
 int db_execute(struct db *db, struct db_request *const *requests, uint32_t *count,

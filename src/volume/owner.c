@@ -269,8 +269,8 @@ static bool owned_lets_cut(struct owned *v, struct owner_request *r)
 
     if (r->db.wants_cut == 0)
         return false;
-    const struct write *other = admit_create(&v->writes, r->db.client, r->db.id, r->db.request,
-                                             r->db.wants_cut, now, &r->admit);
+    const struct write *other =
+        admit_create(&v->writes, r->db.client, r->db.id, r->db.wants_cut, now, &r->admit);
     if (other != NULL) {
         owned_blame(v, other, now);
         return false;
@@ -321,8 +321,13 @@ static void request_answer(struct owned *v, struct owner_request *r, int status)
             db_reply_copy(&r->twin->db, &r->db);
         request_answer(v, r->twin, status);
     }
-    admit_answer(&v->writes, &r->admit, status, (struct slice){r->db.reply, r->db.reply_len},
-                 loop_now(v->owners->loop), ms);
+    const uint64_t now = loop_now(v->owners->loop);
+    const struct write *other = admit_answer(&v->writes, &r->admit, status,
+                                             (struct slice){r->db.reply, r->db.reply_len}, now, ms);
+    if (other != NULL) {
+        owned_blame(v, other, now);
+        status = -EAGAIN;
+    }
     if (status == 0) {
         put_u32(r->body, client_handle_epoch(v->image));
         put_u32(r->body + 4, ms[0]);
@@ -727,6 +732,7 @@ static void owned_step_renewing(struct owned *v)
     v->renewed_ns = loop_now(v->owners->loop);
     v->renewals += v->renewals < OWNER_LIVE_DOUBLINGS;
     v->disk.image = v->image;
+    db_see_new_epoch(v->db);
     v->state = OWNED_SERVING;
     loop_wake(v->owners->loop, &v->task);
 }

@@ -19,6 +19,7 @@ struct tables {
     /* Of the next request, as in fs.h; and of the last one: the file that it would cut, or 0. */
     bool asks_to_cut;
     uint64_t may_cut, wants_cut;
+    uint64_t tail_file, tail_end; /* of the last one: it needs zeros up to there; or file 0 */
 };
 
 struct tables_time {
@@ -34,7 +35,7 @@ void tables_set_room(struct tables *t, const struct room_of_pool *room, bool is_
 /* Of the next request: as in bucket.h. */
 void tables_set_tickets(struct tables *t, uint64_t ticket, uint64_t ticket_now);
 
-/* Bytes to bytes. -EPROTO: it is no request. -EAGAIN: it must wait for a trim, or for leave to
+/* Bytes to bytes. -EPROTO: it is no request. -EAGAIN: it must wait for zeros, or for leave to
  * cut a file. `memory` and `out` have room for a reply. */
 int tables_execute(struct tables *t, struct slice request, struct tables_time now, uint8_t *memory,
                    uint8_t *out, size_t *len);

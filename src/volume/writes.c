@@ -1,6 +1,7 @@
 #include "volume/writes.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/prng.h"
@@ -143,7 +144,7 @@ static struct write *add(struct writes *w, const struct write *write)
         return NULL;
     *own = *write;
     own->blocked_ns = 0;
-    own->is_open = own->is_allowed = false;
+    own->is_open = own->is_allowed = own->is_repeated = false;
     own->questions = 0;
     own->turn = ++w->turn_last;
     list_init(&own->link);
@@ -154,12 +155,35 @@ static struct write *add(struct writes *w, const struct write *write)
     return own;
 }
 
+/* The open WRITE that `write` repeats, now under its number; or NULL. */
+static struct write *take_repeated(struct writes *w, const struct write *write)
+{
+    const struct write_range *range = &write->range;
+    const uint64_t key = key_of_place(range->file, range->offset / WRITES_LEN_MAX);
+
+    for (struct hash_link *l = hash_find(&w->places, key); l != NULL; l = hash_next(l)) {
+        struct write *old = container_of(l, struct write, by_place);
+        if (!old->is_repeated || old->gateway != write->gateway ||
+            memcmp(&old->range, range, sizeof(*range)) != 0 ||
+            (int32_t)(write->number - old->number) < 0)
+            continue;
+        hash_remove(&w->names, &old->by_name);
+        old->number = write->number;
+        old->is_repeated = false;
+        hash_insert(&w->names, &old->by_name, key_of_name(old->gateway, old->number));
+        return old;
+    }
+    return NULL;
+}
+
 const struct write *writes_begin(struct writes *w, const struct write *write, uint64_t now_ns)
 {
     check(write->cuts || (write->range.len > 0 && write->range.len <= WRITES_LEN_MAX));
 
     forget_silent(w, now_ns);
     struct write *own = find_by_name(w, write);
+    if (own == NULL)
+        own = take_repeated(w, write);
     if (own == NULL)
         own = add(w, write);
     if (own == NULL) {
@@ -195,6 +219,32 @@ void writes_answer(struct writes *w, const struct write *write, bool is_allowed)
     own->is_allowed = own->is_allowed || is_allowed;
     if (own->questions == 0 && !own->is_allowed)
         end(w, own);
+}
+
+const struct write *writes_find_in_hole(struct writes *w, const struct write *write, uint64_t size,
+                                        uint64_t now_ns)
+{
+    const struct write *own = write->range.offset > size ? find_by_name(w, write) : NULL;
+
+    if (own == NULL)
+        return NULL;
+    const struct write_range hole = {own->range.file, size, own->range.offset - size};
+    list_for_each (pos, &w->open) {
+        struct write *other = container_of(pos, struct write, link);
+        if (other == own)
+            break;
+        if (other->gateway != own->gateway && overlaps(&other->range, &hole))
+            return is_in_the_way(other, now_ns);
+    }
+    return NULL;
+}
+
+void writes_repeat(struct writes *w, uint64_t gateway, uint32_t number)
+{
+    struct write *write = find_by_name(w, &(struct write){.gateway = gateway, .number = number});
+
+    if (write != NULL)
+        write->is_repeated = write->is_allowed;
 }
 
 void writes_end(struct writes *w, uint64_t gateway, uint32_t number)

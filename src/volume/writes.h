@@ -47,7 +47,7 @@ struct write {
     uint64_t blocked_ns; /* an open WRITE: since when it has been in somebody's way; else 0 */
 
     /* Private. */
-    bool is_open, is_allowed;
+    bool is_open, is_allowed, is_repeated;
     uint32_t questions; /* that are not answered yet: it may be asked more than once */
     uint64_t turn, asked_ns;
     struct list link;
@@ -81,6 +81,15 @@ struct write writes_cut(uint64_t client, uint64_t id, uint64_t file, uint64_t si
 /* The answer to one of the questions that began the WRITE. A WRITE that was allowed once is open
  * until it ends. */
 void writes_answer(struct writes *w, const struct write *write, bool is_allowed);
+
+/* The open `write` may leave a hole behind a file of `size` bytes. Returns an earlier open WRITE of
+ * another gateway in that hole, which is then in its way; or NULL. */
+const struct write *writes_find_in_hole(struct writes *w, const struct write *write, uint64_t size,
+                                        uint64_t now_ns);
+
+/* Its report was refused, but its bytes are on the disks. It stays open, and continues under the
+ * number with which its gateway next asks for the same range. */
+void writes_repeat(struct writes *w, uint64_t gateway, uint32_t number);
 
 void writes_end(struct writes *w, uint64_t gateway, uint32_t number);
 void writes_end_all(struct writes *w); /* their epoch is over */

@@ -166,6 +166,8 @@ int fs_setattr_of(struct fs *fs, const struct fs_request *req, struct fs_node *n
 {
     int rc = may_set(req, &n->attr);
 
+    if (rc == 0 && (req->set_mask & FS_SET_SIZE))
+        rc = fs_tail_check(fs, n, req->set.size);
     if (rc != 0 || req->set_mask == 0)
         return rc;
     int64_t now = fs_node_touch(n, req->now_ns);
@@ -278,11 +280,21 @@ int fs_statfs(struct fs_call *c)
 
 /* ---- bytes, which are elsewhere ---- */
 
+static int check_range(const struct fs_request *req)
+{
+    return req->len > FS_SIZE_MAX || req->offset > FS_SIZE_MAX - req->len ? -EFBIG : 0;
+}
+
 int fs_write_check(struct fs_call *c)
 {
+    const struct fs_request *req = c->req;
     int rc = open_found(c);
 
-    return rc != 0 ? rc : io_check(&c->req->cred, &c->at[0]->attr, FS_WRITE);
+    if (rc == 0)
+        rc = io_check(&req->cred, &c->at[0]->attr, FS_WRITE);
+    if (rc == 0 && req->len > 0 && check_range(req) == 0)
+        rc = fs_tail_check(c->fs, c->at[0], req->offset + req->len);
+    return rc;
 }
 
 int fs_read_check(struct fs_call *c)
@@ -294,11 +306,6 @@ int fs_read_check(struct fs_call *c)
     if (rc == -EACCES) /* who may execute it has to read it */
         rc = io_check(&c->req->cred, &c->at[0]->attr, FS_SEARCH);
     return rc;
-}
-
-static int check_range(const struct fs_request *req)
-{
-    return req->len > FS_SIZE_MAX || req->offset > FS_SIZE_MAX - req->len ? -EFBIG : 0;
 }
 
 /* Rights were looked at before: by now the bytes are written, and the times have to say so. */
@@ -318,6 +325,8 @@ int fs_written(struct fs_call *c)
         return -EAGAIN;
     if (req->len == 0)
         return 0;
+    if (!fs_tail_is_clean(c->fs, n, req->offset)) /* it was allowed in an earlier epoch */
+        return -EAGAIN;
     if (req->offset > n->attr.size && RULE(clean_holes) &&
         cut_leftovers(n)) { /* these bytes too: they come again */
         rc = fs_node_set(c->fs, n);

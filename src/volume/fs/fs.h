@@ -130,7 +130,7 @@ struct fs_request {
     /* WRITTEN: what WRITE_CHECK's reply had; 0: not looked at. Status -EAGAIN: the file was cut
      * since then, and the bytes may be gone: check and write them again. */
     uint64_t cuts;
-    /* CREATE may find a file that is there, and cut it. If `asks_to_cut`, it does so only to
+    /* CREATE may find a file that is there, and resize it. If `asks_to_cut`, it does so only to
      * `may_cut`; for another file it changes nothing, and the reply has -EAGAIN and attr.file.
      * These do not travel. */
     bool asks_to_cut;
@@ -140,6 +140,7 @@ struct fs_request {
 #define FS_NOT_SYNC   (-1002) /* the guard did not match: NFS3ERR_NOT_SYNC */
 #define FS_BAD_COOKIE (-1003) /* NFS3ERR_BAD_COOKIE */
 #define FS_TOO_SMALL  (-1004) /* READDIR: not one entry fits: NFS3ERR_TOOSMALL */
+#define FS_DIRTY_TAIL (-1005) /* never sent: see fs_tail_next() */
 
 /* What a file or folder was before, and is after: exact, since both are of the same transaction. */
 struct fs_wcc {
@@ -218,6 +219,16 @@ int fs_trim_done(struct fs *fs, const struct fs_trim *trim);
 
 /* Until then old bytes could be seen, or new ones be zeroed: does `req` have to wait for it? */
 int fs_trim_holds(struct fs *fs, const struct fs_request *req, bool *holds);
+
+/*
+ * WRITEs of earlier epochs may have left bytes behind the end of any file. A request that would grow
+ * attr.file over such a range gets FS_DIRTY_TAIL. When that transaction is durable, the caller zeroes
+ * the file from where next() says (-ESTALE: it is gone), tells done() how far, and repeats the
+ * request. Call prepare() before each batch, outside these steps.
+ */
+void fs_tails_prepare(struct fs *fs, bool is_new_epoch);
+int fs_tail_next(struct fs *fs, uint64_t file, uint64_t *from);
+void fs_tail_done(struct fs *fs, uint64_t file, uint64_t end);
 
 /* Reads everything (seconds for a million files) and changes nothing. -ENOMEM; -EFBIG: it would
  * take more than FS_CHECK_STEPS of SQLite's machine, some 13 million files. */

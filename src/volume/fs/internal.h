@@ -9,6 +9,7 @@
 #ifndef VOLUME_FS_INTERNAL_H
 #define VOLUME_FS_INTERNAL_H
 
+#include "base/hash.h"
 #include "volume/fs/fs.h"
 #include "volume/query.h"
 
@@ -51,10 +52,17 @@ enum fs_query {
     FS_QUERY_COUNT
 };
 
+struct fs_tails {
+    uint64_t file_last; /* later files were created in this epoch, and are clean */
+    struct hash by_file;
+    struct fs_tail *first;
+};
+
 struct fs {
     sqlite3 *db;
     struct room_of_pool room;
     bool is_full;
+    struct fs_tails tails;
     sqlite3_stmt *queries[FS_QUERY_COUNT];
 };
 
@@ -98,6 +106,13 @@ static inline uint64_t fs_used(uint64_t size)
 {
     return (size + FS_BLOCK_SIZE - 1) / FS_BLOCK_SIZE * FS_BLOCK_SIZE;
 }
+
+/* ---- tails.c: bytes of earlier epochs behind the end of a file ---- */
+
+bool fs_tail_is_clean(const struct fs *fs, const struct fs_node *n, uint64_t end);
+/* May the file grow to `end`? 0, or FS_DIRTY_TAIL, which may have changed its row. */
+int fs_tail_check(struct fs *fs, struct fs_node *n, uint64_t end);
+void fs_tails_clear(struct fs *fs);
 
 /* ---- fs.c: a request ---- */
 

@@ -105,7 +105,7 @@ static int create_again(struct fs_call *c, struct fs_node *n)
     }
     int rc = 0;
     if (req->set_mask & FS_SET_SIZE) {
-        if (req->asks_to_cut && req->set.size < n->attr.size && req->may_cut != n->attr.file) {
+        if (req->asks_to_cut && req->set.size != n->attr.size && req->may_cut != n->attr.file) {
             c->reply->attr.file = n->attr.file;
             return -EAGAIN;
         }
@@ -114,7 +114,7 @@ static int create_again(struct fs_call *c, struct fs_node *n)
         cut.has_guard = false;
         rc = fs_setattr_of(c->fs, &cut, n);
     }
-    if (rc == 0)
+    if (rc == 0 || rc == FS_DIRTY_TAIL)
         fs_call_found(c, n);
     return rc;
 }

@@ -350,6 +350,7 @@ int fs_open(sqlite3 *db, struct fs **out)
     if (fs == NULL)
         return -ENOMEM;
     fs->db = db;
+    hash_init(&fs->tails.by_file, 0);
     rc = queries_prepare(db, queries, FS_QUERY_COUNT, fs->queries);
     if (rc != SQLITE_OK) {
         fs_close(fs);
@@ -364,6 +365,8 @@ void fs_close(struct fs *fs)
     if (fs == NULL)
         return;
     queries_finalize(fs->queries, FS_QUERY_COUNT);
+    fs_tails_clear(fs);
+    hash_deinit(&fs->tails.by_file);
     free(fs);
 }
 
