@@ -119,6 +119,8 @@ void run_until(struct run *r, uint64_t ns)
     guest_step(r->guest);
     residents_step(r->residents);
     files_step(r->files);
+    resizes_step(r->resizes);
+    sparse_step(r->sparse);
     converts_step(r->converts);
     converted_step(r->converted);
     copiers_step(r->copiers);
@@ -600,6 +602,8 @@ static void run_deinit(struct run *r)
     guest_free(r->guest);
     residents_free(r->residents);
     files_free(r->files);
+    resizes_free(r->resizes);
+    sparse_free(r->sparse);
     converted_free(r->converted);
     free(r);
 }
@@ -623,6 +627,10 @@ static void run_invite(struct run *r)
         r->copiers = copiers_create(r);
     if (run_knob(r, KNOB_FILES, prng_chance(&p, 1, 4) || r->converts != NULL) != 0)
         r->files = files_create(r);
+    if (r->files != NULL && r->converts == NULL) { /* both need the loop of the volumes */
+        r->resizes = resizes_create(r);
+        r->sparse = sparse_create(r);
+    }
     r->disks_count = prng_chance(&p, 1, 6) ? 2 : 1;
     if (run_knob(r, KNOB_SNAPS, 1) != 0)
         r->snaps = snaps_create(r);

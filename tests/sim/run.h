@@ -31,6 +31,8 @@
 #include "tests/sim/operators/copiers.h"
 #include "tests/sim/clients/fences.h"
 #include "tests/sim/clients/files.h"
+#include "tests/sim/clients/resizes.h"
+#include "tests/sim/clients/sparse.h"
 #include "tests/sim/clients/guest.h"
 #include "tests/sim/checks/history.h"
 #include "tests/sim/clients/images.h"
@@ -288,6 +290,8 @@ struct run {
     struct residents *residents;
     struct rollbacks *rollbacks;
     struct files *files;
+    struct resizes *resizes;
+    struct sparse *sparse;
     struct converts *converts;
     struct converted *converted;
     struct copiers *copiers;

@@ -416,6 +416,8 @@ void workers_lost(struct run *r, uint32_t node)
     rollbacks_lost(r->rollbacks, node);
     residents_lost(r->residents, node);
     files_lost(r->files, node);
+    resizes_lost(r->resizes, node);
+    sparse_lost(r->sparse, node);
     converted_lost(r->converted, node);
 }
 
@@ -431,6 +433,8 @@ void workers_stop(struct run *r)
     guest_stop(r->guest);
     residents_stop(r->residents);
     files_stop(r->files);
+    resizes_stop(r->resizes);
+    sparse_stop(r->sparse);
     converts_stop(r->converts);
     converted_stop(r->converted);
     copiers_stop(r->copiers);
@@ -447,7 +451,8 @@ bool workers_idle(const struct run *r)
     }
     return fences_idle(r->fences) && movers_idle(r->movers) && images_idle(r->images) &&
            snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) && files_idle(r->files) &&
-           guest_idle(r->guest) && residents_idle(r->residents) && converts_idle(r->converts) &&
+           resizes_idle(r->resizes) && sparse_idle(r->sparse) && guest_idle(r->guest) &&
+           residents_idle(r->residents) && converts_idle(r->converts) &&
            converted_idle(r->converted) && copiers_idle(r->copiers) && machines_idle(r->machines);
 }
 

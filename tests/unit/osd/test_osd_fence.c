@@ -240,12 +240,42 @@ static void an_answer_says_by_which_state(void **state)
     assert_int_equal(r->req.reply_revision, world->map.revision);
 }
 
+static void late_zeros_of_a_shrink_wipe_nothing(void **state)
+{
+    static struct map_note note;
+
+    (void)state;
+    activate();
+    grant_leases();
+    note = (struct map_note){.id = IMAGE, .tail = world->image.size};
+    world->map.notes = &note;
+    world->map.notes_count = 1;
+    world->image.size = STORE_BLOCK;
+    world_publish();
+    world->io_flags = WIRE_OSD_TAIL;
+    const struct request *zeros = client_io(WIRE_OSD_ZERO, 1, STORE_BLOCK, STORE_BLOCK);
+    assert_true(zeros->answered && zeros->status == 0);
+    assert_int_equal(client_io(WIRE_OSD_ZERO, 2, 0, STORE_BLOCK)->status, -EINVAL);
+
+    world->io_flags = 0;
+    world->client_revision = world->map.revision + 1; /* the client knows that it has grown */
+    assert_int_equal(client_io(WIRE_OSD_WRITE, 3, STORE_BLOCK, STORE_BLOCK)->status, -EAGAIN);
+    world->image.size = note.tail;
+    note.tail = 0;
+    world_publish();
+    client_io(WIRE_OSD_WRITE, 3, STORE_BLOCK, STORE_BLOCK);
+    assert_int_equal(world->writes_count, 1);
+    world->io_flags = WIRE_OSD_TAIL;
+    assert_int_equal(client_io(WIRE_OSD_ZERO, 4, STORE_BLOCK, STORE_BLOCK)->status, -EINVAL);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(what_the_store_did_under_an_older_epoch_is_not_acknowledged),
         TEST(a_primary_starts_nothing_after_it_has_promised),
         TEST(a_deposed_primary_answers_nothing_with_success),
+        TEST(late_zeros_of_a_shrink_wipe_nothing),
         TEST(what_is_of_an_older_image_epoch_is_refused),
         TEST(a_fenced_retry_finds_its_first),
         TEST(a_fenced_retry_of_nothing_was_nothing),

@@ -970,6 +970,81 @@ static void what_an_owner_with_a_clock_ahead_removed_is_freed(void **state)
     world_deinit(&w);
 }
 
+/* Status -EBUSY: there is no reply yet. */
+static struct fs_reply ask_files(struct world *w, struct fs_request req)
+{
+    static uint8_t bytes[FS_REQUEST_MAX];
+    struct db_request r = {.request = {bytes, fs_request_encode(&req, bytes, sizeof(bytes))}};
+
+    return execute_one(w, &r) == -EAGAIN ? (struct fs_reply){.status = -EBUSY} : reply_take(&r);
+}
+
+static uint64_t create_file(struct world *w, const char *name, uint64_t size)
+{
+    const struct fs_reply reply = ask_files(w, (struct fs_request){.op = FS_CREATE,
+                                                                   .file = FS_ROOT,
+                                                                   .name = {name, strlen(name)},
+                                                                   .set_mask = FS_SET_SIZE,
+                                                                   .set = {.size = size}});
+
+    assert_int_equal(reply.status, 0);
+    return reply.attr.file;
+}
+
+static void a_write_that_the_next_owner_has_zeroed_is_done_again(void **state)
+{
+    struct world w;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_FILES, 1);
+    world_open(&w, false);
+    struct fs_request write = {
+        .op = FS_WRITE_CHECK, .file = create_file(&w, "file", 0), .offset = 10, .len = 10};
+    write.cuts = ask_files(&w, write).cuts;
+    write.op = FS_WRITTEN;
+    assert_int_equal(w.zeroed, 0); /* a new file is clean */
+    db_see_new_epoch(w.db);
+    assert_int_equal(ask_files(&w, write).status, -EAGAIN); /* its hole is not */
+    assert_int_equal(create_file(&w, "file", 100), write.file);
+    assert_int_equal(w.zeroed, 1);
+    db_close(w.db);
+    w.db = NULL;
+    world_open(&w, false);
+    assert_int_equal(ask_files(&w, write).status, -EAGAIN);
+    world_deinit(&w);
+}
+
+static void an_old_file_grows_only_over_zeros(void **state)
+{
+    struct world w;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_FILES, 1);
+    world_open(&w, false);
+    struct fs_request write = {
+        .op = FS_WRITE_CHECK, .file = create_file(&w, "file", 4096), .len = 4096};
+    db_see_new_epoch(w.db);
+    w.zero_result = -EAGAIN;
+    assert_int_equal(ask_files(&w, write).status, 0); /* it does not grow */
+    write.offset = 4096;
+    assert_int_equal(ask_files(&w, write).status, -EBUSY);
+    w.zero_result = -ENOSPC;
+    assert_int_equal(ask_files(&w, write).status, -ENOSPC);
+    w.zero_result = -ENODATA;
+    assert_int_equal(ask_files(&w, write).status, -EIO);
+    w.zero_result = 0;
+    for (; write.offset < 4 << 20; write.offset += write.len) {
+        assert_int_equal(ask_files(&w, write).status, 0);
+        assert_true(w.zeroed_end >= write.offset + write.len);
+    }
+    assert_in_range(w.zeroed, 1, 10);
+    write.offset = 200 << 20;
+    assert_int_equal(ask_files(&w, write).status, -EBUSY); /* others are served in between */
+    assert_int_equal(ask_files(&w, write).status, 0);
+    assert_true(w.zeroed_end >= write.offset + write.len);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -983,6 +1058,8 @@ int main(void)
         cmocka_unit_test(nothing_is_answered_once_the_disk_refuses),
         cmocka_unit_test(one_request_that_cannot_be_done_is_refused_alone),
         cmocka_unit_test(a_long_cut_holds_up_only_its_file),
+        cmocka_unit_test(a_write_that_the_next_owner_has_zeroed_is_done_again),
+        cmocka_unit_test(an_old_file_grows_only_over_zeros),
         cmocka_unit_test(bytes_of_a_removed_file_are_freed_after_a_while),
         cmocka_unit_test(without_room_for_zeros_only_the_files_that_were_cut_wait),
         cmocka_unit_test(a_file_that_is_cut_in_a_lost_block_does_not_stop_its_volume),

@@ -204,6 +204,34 @@ static void what_is_forgotten_early_is_unknown(void **state)
     assert_int_equal(writes_copy_ago(&writes, WRITES_DONE_MAX, now), 1000);
 }
 
+static void a_write_that_is_repeated_stays_open(void **state)
+{
+    (void)state;
+    assert_null(begin(1, 5, 0, 10));
+    writes_answer(&writes, &(struct write){.gateway = 1, .number = 5}, true);
+    writes_repeat(&writes, 1, 5);
+    assert_non_null(cut(1, 5, 0));
+    assert_non_null(begin(2, 6, 0, 10));
+    assert_non_null(begin(1, 4, 0, 10)); /* a late question */
+    assert_null(begin(1, 6, 0, 10));
+    assert_non_null(cut(1, 5, 0));
+    writes_end(&writes, 1, 6);
+    assert_null(cut(1, 5, 0));
+}
+
+static void a_hole_waits_for_earlier_writes_of_other_gateways(void **state)
+{
+    const struct write far = {.gateway = 2, .number = 2, .range = {5, 100, 10}};
+
+    (void)state;
+    assert_null(begin(1, 1, 0, 10));
+    assert_null(begin(2, 1, 10, 10));
+    assert_null(begin(2, 2, 100, 10));
+    assert_null(begin(1, 2, 20, 10));
+    assert_non_null(writes_find_in_hole(&writes, &far, 9, 2000 * NS_PER_S));
+    assert_null(writes_find_in_hole(&writes, &far, 10, 2000 * NS_PER_S));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -213,6 +241,8 @@ int main(void)
         TEST(it_is_known_since_when_one_is_in_the_way),
         TEST(what_is_cut_off_must_not_be_under_way),
         TEST(what_is_cut_off_is_not_written_meanwhile),
+        TEST(a_write_that_is_repeated_stays_open),
+        TEST(a_hole_waits_for_earlier_writes_of_other_gateways),
         TEST(each_gets_its_turn),
         TEST(who_does_not_ask_again_loses_his_turn),
         TEST(the_oldest_is_in_the_way_when_there_is_no_place),
