@@ -1,10 +1,13 @@
 /* `skerry df`: what is stored where, and what is left. */
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/check.h"
 #include "base/text.h"
 #include "cli/cli.h"
+
+enum { DF_VOLUME_S = 3 };
 
 static void print_disks(const json_t *disks)
 {
@@ -18,6 +21,52 @@ static void print_disks(const json_t *disks)
     size_to_str((uint64_t)used, taken, sizeof(taken));
     size_to_str((uint64_t)(size - used), left, sizeof(left));
     printf("\nAll disks that are up: %s, of which %s are used and %s free.\n", all, taken, left);
+}
+
+static void add_freeing(json_t *pools, const json_t *volume)
+{
+    size_t i;
+    json_t *pool;
+
+    json_array_foreach(pools, i, pool)
+    {
+        if (!json_equal(json_object_get(pool, "name"), json_object_get(volume, "pool")))
+            continue;
+        const long before = cli_number_of(pool, NULL, "freeing_bytes");
+        const long sum = before + cli_number_of(volume, NULL, "freeing_bytes");
+        const long stored = cli_number_of(pool, NULL, "stored_bytes"); /* sizes include holes */
+        if (before < stored)
+            json_integer_set(json_object_get(pool, "freeing_bytes"), sum < stored ? sum : stored);
+    }
+}
+
+/* Only their owners know of removed files. We wait for at most one that does not answer. */
+static void add_removed_files(const struct cli *c, json_t *pools)
+{
+    json_t *volumes, *row, *volume;
+    struct problem ignored;
+    char admin[512], path[600];
+    size_t i;
+
+    if (target_admin_path(&c->target, admin, sizeof(admin), &ignored) < 0 ||
+        api_call(admin, "GET", "volumes", NULL, DF_VOLUME_S, &volumes, &ignored) < 0)
+        return;
+    json_array_foreach(volumes, i, row)
+    {
+        const char *kind = json_string_value(json_object_get(row, "kind"));
+        const char *name = json_string_value(json_object_get(row, "name"));
+        if (kind == NULL || name == NULL || strcmp(kind, "files") != 0)
+            continue;
+        api_path(path, sizeof(path), "volumes", name);
+        if (api_call(admin, "GET", path, NULL, DF_VOLUME_S, &volume, &ignored) < 0)
+            break;
+        const bool is_known = json_is_integer(json_object_get(volume, "freeing_bytes"));
+        add_freeing(pools, volume);
+        json_decref(volume);
+        if (!is_known)
+            break;
+    }
+    json_decref(volumes);
 }
 
 int cli_df(struct cli *c, struct problem *p)
@@ -40,6 +89,7 @@ int cli_df(struct cli *c, struct problem *p)
         json_decref(pools);
         return -1;
     }
+    add_removed_files(c, pools);
     json_t *all =
         json_pack("{s:o, s:O?}", "pools", pools, "disks", json_object_get(status, "disks"));
     if (!cli_print_json(c, all)) {

@@ -27,6 +27,8 @@ enum {
     DB_ROWS_MAX = 8192,        /* with more changed rows a transaction takes no further request */
     DB_CLEAN_REQUESTS = 128,   /* the garbage of so many is freed at once, at most */
     DB_CLEAN_OBJECTS = 32,     /* so many of a file are freed in the time of one */
+    DB_CLEAN_IDLE = 16,        /* removed files are freed in one commit while no requests come */
+    DB_FREED_S = 5,            /* until the disks have reported the space that was freed */
     DB_ROOM_PIECES = 1024,     /* of garbage are freed before a commit that needs their room */
 };
 
@@ -75,7 +77,9 @@ struct db {
     sqlite3_stmt *queries[DB_QUERIES];
     /* A removed file, or content, whose bytes are being freed. */
     uint64_t garbage, garbage_at;
-    uint32_t changes; /* requests that may have made garbage since some was last freed */
+    uint64_t freed_ns; /* when some was last freed */
+    bool is_idle;      /* no request has come since the last cleaning */
+    uint32_t changes;  /* requests that may have made garbage since some was last freed */
     uint8_t memory[TABLES_REPLY_MAX], reply[TABLES_REPLY_MAX];
 };
 
@@ -461,7 +465,10 @@ int db_execute(struct db *db, struct db_request *const *requests, uint32_t *coun
     db->now = now;
     if (db->tables.files != NULL)
         fs_tails_prepare(db->tables.files, db->is_new_epoch);
-    db->is_new_epoch = false;
+    db->is_new_epoch = db->is_idle = false;
+    db->tables.freed_in_part = db->garbage != 0 ? db->garbage_at : 0;
+    if (now.steady_ns - db->freed_ns > DB_FREED_S * NS_PER_S)
+        db->tables.freed_lately = 0;
     int result = db_transact(db, requests, count);
     if (result < 0 && !db_is_lost(db) && RULE(lone_refusal))
         result = db_transact_each(db, requests, *count);
@@ -545,6 +552,10 @@ static int clean_one(struct db *db, uint64_t *left, bool *has_more)
     const uint64_t freed = len / db->disk.object_size / DB_CLEAN_OBJECTS + 1;
     *left = freed < allowed ? allowed - freed : 0;
     db->garbage_at = end;
+    if (len > 0) {
+        db->tables.freed_lately += len;
+        db->freed_ns = db->now.steady_ns;
+    }
     if (end < size)
         return 0;
     db->garbage = 0;
@@ -555,13 +566,20 @@ static int clean_one(struct db *db, uint64_t *left, bool *has_more)
  * faster, for others wait meanwhile. */
 static int clean_garbage(struct db *db, bool *has_more)
 {
-    uint64_t left = db->changes / 2 + 1;
+    uint64_t left = db->is_idle && db->tables.files != NULL ? DB_CLEAN_IDLE : db->changes / 2 + 1;
     int result = db_begin(db);
 
     db->changes = 0;
+    db->is_idle = true;
     while (result == 0 && left > 0)
         result = clean_one(db, &left, has_more);
     return db_commit(db, result);
+}
+
+void db_set_written(struct db *db, const uint64_t *files, uint32_t count)
+{
+    if (db->tables.files != NULL)
+        fs_set_written(db->tables.files, files, count);
 }
 
 int db_make_room(struct db *db, struct db_time now)

@@ -73,6 +73,9 @@ void db_reply_copy(struct db_request *to, const struct db_request *from);
 /* It may change very many rows, and take a second. */
 bool db_request_is_long(enum map_volume_kind kind, struct slice request);
 
+/* As fs_set_written(), for db_clean() and db_make_room(). */
+void db_set_written(struct db *db, const uint64_t *files, uint32_t count);
+
 /* A piece of what is to be done at leisure: bytes that were cut off, or of removed files, clients
  * that are gone. *has_more: there is more that could be done now. */
 int db_clean(struct db *db, struct db_time now, bool *has_more);

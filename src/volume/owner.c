@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "base/pool.h"
+#include "meta/level.h"
 #include "volume/admit.h"
 #include "volume/bucket/bucket.h"
 #include "volume/cut.h"
@@ -112,6 +113,8 @@ struct owned {
     bool lacks_room;       /* a commit has failed for that since */
     struct db_time opened; /* first, since another node has had it; 0: not yet */
     uint64_t clean_at_ns;
+    uint64_t *written; /* files that had open WRITEs when the last cleaning began; NULL: unknown */
+    uint32_t written_count;
 
     uint64_t ticket_last; /* that was given out */
 
@@ -403,6 +406,7 @@ static void job_clean(struct worker_job *job)
     struct owned *v = container_of(job, struct owned, job);
 
     db_set_room(v->db, &v->room, v->is_full);
+    db_set_written(v->db, v->written, v->written_count);
     v->result = v->lacks_room ? db_make_room(v->db, v->now) : 0;
     v->lacks_room = v->has_more = false;
     if (v->result == 0)
@@ -528,6 +532,7 @@ static void owned_free(struct owned *v)
 {
     writes_deinit(&v->writes);
     worker_destroy(v->worker);
+    free(v->written);
     v->disk.worker = NULL;
     if (v->db != NULL)
         db_close(v->db);
@@ -758,6 +763,17 @@ static void owned_plan_without_room(struct owned *v)
         v->clean_at_ns = loop_now(v->owners->loop) + OWNER_CLEAN_FULL_S * NS_PER_S;
 }
 
+/* A removed file gets no new WRITEs. Gateways of release 0.1 do not announce theirs. */
+static void owned_clean(struct owned *v)
+{
+    if (v->owners->map->level > META_LEVEL_FIRST) {
+        free(v->written);
+        v->written = writes_open_files(&v->writes, &v->written_count);
+    }
+    v->clean_at_ns = loop_now(v->owners->loop) + OWNER_CLEAN_MS * NS_PER_MS;
+    owned_start_job(v, job_clean);
+}
+
 static void owned_step_serving(struct owned *v)
 {
     struct loop *l = v->owners->loop;
@@ -780,8 +796,7 @@ static void owned_step_serving(struct owned *v)
         owned_take_batch(v);
         owned_start_job(v, job_execute);
     } else if (is_due) {
-        v->clean_at_ns = loop_now(l) + OWNER_CLEAN_MS * NS_PER_MS;
-        owned_start_job(v, job_clean);
+        owned_clean(v);
     } else {
         loop_timer_start(l, &v->timer, v->clean_at_ns);
     }

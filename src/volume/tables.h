@@ -16,6 +16,9 @@ struct tables {
     struct buckets *buckets;
     bool has_trims; /* there may be some */
     uint64_t ticket, ticket_now;
+    /* Bytes of garbage that are freed: though they still have their row; and so recently that their
+     * space may not be usable yet. */
+    uint64_t freed_in_part, freed_lately;
     /* Of the next request, as in fs.h; and of the last one: the file that it would cut, or 0. */
     bool asks_to_cut;
     uint64_t may_cut, wants_cut;
@@ -52,7 +55,7 @@ int tables_reply_waits(struct tables *t, struct slice reply, bool *waits);
 
 int tables_clean(struct tables *t, struct ages ages, bool *has_more);
 
-/* The bytes that became garbage first, if so long ago that nobody reads or writes them any more;
+/* The bytes that became garbage first, of those that nobody needs or writes any more;
  * else file 0. */
 int tables_garbage_next(struct tables *t, struct ages ages, uint64_t *file, uint64_t *size);
 int tables_garbage_done(struct tables *t, uint64_t file);

@@ -247,6 +247,16 @@ void writes_repeat(struct writes *w, uint64_t gateway, uint32_t number)
         write->is_repeated = write->is_allowed;
 }
 
+uint64_t *writes_open_files(const struct writes *w, uint32_t *count)
+{
+    uint64_t *files = mem_zalloc(((size_t)w->pool.used + 1) * sizeof(*files));
+
+    *count = 0;
+    list_for_each (pos, &w->open)
+        files[(*count)++] = container_of(pos, struct write, link)->range.file;
+    return files;
+}
+
 void writes_end(struct writes *w, uint64_t gateway, uint32_t number)
 {
     struct write *write = find_by_name(w, &(struct write){.gateway = gateway, .number = number});

@@ -91,6 +91,9 @@ const struct write *writes_find_in_hole(struct writes *w, const struct write *wr
  * number with which its gateway next asks for the same range. */
 void writes_repeat(struct writes *w, uint64_t gateway, uint32_t number);
 
+/* The file of each open WRITE, in an array for the caller to free(). Never NULL. */
+uint64_t *writes_open_files(const struct writes *w, uint32_t *count);
+
 void writes_end(struct writes *w, uint64_t gateway, uint32_t number);
 void writes_end_all(struct writes *w); /* their epoch is over */
 

@@ -34,12 +34,14 @@ void admin_volumes(struct admin_op *op)
 /* What the owner of a volume says of it. */
 struct volume_facts {
     uint64_t files, bytes; /* or objects; bytes: not of a check */
+    uint64_t freeing;      /* bytes of removed files */
     json_t *faults;        /* of a check: a line for each */
 };
 
 static size_t volume_request(uint8_t kind, bool check, uint8_t *out)
 {
-    const struct fs_request files = {.op = check ? FS_CHECK : FS_STATFS, .file = FS_ROOT};
+    const struct fs_request files = {
+        .op = check ? FS_CHECK : FS_STATFS, .file = FS_ROOT, .plus = !check};
     const struct bucket_request buckets = {.op = check ? BUCKET_CHECK : BUCKET_TOTALS};
 
     return kind == MAP_VOLUME_BUCKETS ? bucket_request_encode(&buckets, out, VOLUME_ASK_SIZE)
@@ -68,6 +70,7 @@ static int facts_of_files(struct slice reply, bool says_used, struct volume_fact
         return result < 0 ? result : r.status;
     out->files = r.files_total - r.files_free;
     out->bytes = says_used ? r.bytes_used : r.bytes_total - r.bytes_free;
+    out->freeing = r.bytes_freeing;
     const char *at = r.text.base, *end = at + r.text.len;
     for (const char *stop; (stop = memchr(at, '\n', (size_t)(end - at))) != NULL; at = stop + 1)
         json_array_append_new(out->faults, json_stringn(at, (size_t)(stop - at)));
@@ -123,6 +126,10 @@ void admin_volume(struct admin_op *op)
                             known ? json_integer((json_int_t)f.files) : json_null());
         json_object_set_new(object, "used_bytes",
                             known ? json_integer((json_int_t)f.bytes) : json_null());
+        json_object_set_new(object, "freeing_bytes",
+                            known && v->kind == MAP_VOLUME_FILES
+                                ? json_integer((json_int_t)f.freeing)
+                                : json_null());
         json_decref(f.faults);
         admin_answer(op, 200, object);
     }

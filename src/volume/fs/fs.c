@@ -104,7 +104,7 @@ int fs_execute(struct fs *fs, const struct fs_request *req, struct fs_reply *rep
         return rc;
     reply->status = rc;
     if (rc == -ENOSPC || req->op == FS_NOT_WRITTEN)
-        rc = fs_garbage_size(fs, &reply->bytes_free);
+        rc = fs_garbage_size(fs, FS_GARBAGE_FEW, &reply->bytes_free);
     if (rc > 0)
         return rc;
     for (int i = 0; i < 2; i++) {

@@ -124,7 +124,7 @@ struct fs_request {
     uint64_t cookie;
     uint32_t count;  /* READDIR: bytes of the entries at most, as NFS sends them: 24 + name, with
                         `plus` 152 + name (handles of 32 bytes), the name padded to 4 */
-    bool plus;       /* READDIR: attributes too */
+    bool plus;       /* READDIR: attributes too. STATFS: bytes_freeing too */
     uint32_t access; /* ACCESS3_* bits */
     uint64_t offset, len;
     /* WRITTEN: what WRITE_CHECK's reply had; 0: not looked at. Status -EAGAIN: the file was cut
@@ -160,12 +160,16 @@ struct fs_reply {
     struct slice entries; /* READDIR: fs_entry_next() takes them apart */
     bool end;             /* READDIR: there are no more */
     /* STATFS. If there was no room (-ENOSPC, or NOT_WRITTEN), bytes_free is what removed files still
-     * take, and will give back within minutes. */
+     * take, and will give back soon. */
     uint64_t bytes_total, bytes_free, files_total, files_free;
     /* trim_file is not 0: its bytes trim_from … trim_end - 1 were cut off and are still on the
      * disks. Whoever owns the volume zeroes them when this is durable, calls fs_trim_done(), and
      * answers who has cut them when that is durable too. */
-    uint64_t trim_file, trim_from, trim_end;
+    uint64_t trim_file, trim_from;
+    union { /* the same place on the wire */
+        uint64_t trim_end;
+        uint64_t bytes_freeing; /* STATFS: sizes of removed files. Up to release 0.2 it is 0 */
+    };
     union {                  /* the same place on the wire */
         uint64_t cuts;       /* WRITE_CHECK: how often the file was cut, for WRITTEN */
         uint64_t bytes_used; /* STATFS: by files of this volume. Release 0.1 does not say it */
@@ -204,8 +208,11 @@ void fs_set_room(struct fs *fs, const struct room_of_pool *room, bool is_full);
 int fs_execute(struct fs *fs, const struct fs_request *req, struct fs_reply *reply,
                uint8_t *memory);
 
-/* For the reaper: the file that was removed first, if more than FS_GARBAGE_S ago, or 0; and its
- * size. done(): all its bytes are freed. */
+/* The files that have open WRITEs; the array is borrowed until the next call. NULL, as at first: any may. */
+void fs_set_written(struct fs *fs, const uint64_t *files, uint32_t count);
+
+/* For the reaper: the first removed file that has no open WRITE, or was removed more than FS_GARBAGE_S
+ * ago, or 0; and its size. done(): all its bytes are freed. */
 int fs_garbage_next(struct fs *fs, struct ages ages, uint64_t *file, uint64_t *size);
 int fs_garbage_done(struct fs *fs, uint64_t file);
 

@@ -14,12 +14,14 @@
 #include "volume/query.h"
 
 enum {
-    FS_BLOCK_SIZE = 4096, /* what files take up is counted in these */
-    FS_COOKIE_DOT = 1,    /* READDIR's cookie of "." */
-    FS_COOKIE_DOTS = 2,   /* of ".."; those of entries are above */
-    FS_ATTR_SIZE = 76,    /* bytes of an encoded fs_attr */
-    FS_DEPTH_MAX = 4096,  /* folders above one that another is moved into */
-    FS_READ = 4,          /* rights, as in a mode */
+    FS_BLOCK_SIZE = 4096,  /* what files take up is counted in these */
+    FS_COOKIE_DOT = 1,     /* READDIR's cookie of "." */
+    FS_COOKIE_DOTS = 2,    /* of ".."; those of entries are above */
+    FS_ATTR_SIZE = 76,     /* bytes of an encoded fs_attr */
+    FS_DEPTH_MAX = 4096,   /* folders above one that another is moved into */
+    FS_GARBAGE_FEW = 1000, /* removed files that are summed up for a refusal, and for a report */
+    FS_GARBAGE_MANY = 100000,
+    FS_READ = 4, /* rights, as in a mode */
     FS_WRITE = 2,
     FS_SEARCH = 1,
     FS_SETUID = 04000,
@@ -63,6 +65,8 @@ struct fs {
     struct room_of_pool room;
     bool is_full;
     struct fs_tails tails;
+    const uint64_t *written; /* fs_set_written() */
+    uint32_t written_count;
     sqlite3_stmt *queries[FS_QUERY_COUNT];
 };
 
@@ -99,7 +103,7 @@ int fs_entry_any(struct fs *fs, uint64_t folder, bool *any);
 
 int fs_totals_get(struct fs *fs, struct fs_totals *out);
 int fs_totals_set(struct fs *fs, const struct fs_totals *t);
-int fs_garbage_size(struct fs *fs, uint64_t *size); /* of the next 1,000 */
+int fs_garbage_size(struct fs *fs, uint32_t files_max, uint64_t *size);
 int fs_garbage_add(struct fs *fs, uint64_t file, uint64_t size, int64_t stamp_ns);
 
 static inline uint64_t fs_used(uint64_t size)

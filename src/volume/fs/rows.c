@@ -61,9 +61,9 @@ static const char *const queries[FS_QUERY_COUNT] = {
                       " WHERE id = 1",
     [FS_GARBAGE_ADD] = "INSERT INTO garbage (file, size, since) VALUES (?1, ?2, ?3)"
                        " ON CONFLICT (file) DO UPDATE SET size = max(size, ?2)",
-    [FS_GARBAGE_GET] = "SELECT file, size, since FROM garbage ORDER BY number LIMIT 1",
+    [FS_GARBAGE_GET] = "SELECT file, size, since FROM garbage ORDER BY number",
     [FS_GARBAGE_SIZE] = "SELECT coalesce(sum(size), 0) FROM (SELECT size FROM garbage"
-                        " ORDER BY number LIMIT 1000)",
+                        " ORDER BY number LIMIT ?1)",
     [FS_GARBAGE_DROP] = "DELETE FROM garbage WHERE file = ?1",
     [FS_TRIM_GET] = "SELECT file, trim_from, trim_end FROM node WHERE trim_end > 0"
                     " AND trim_end > trim_from ORDER BY trim_end - trim_from LIMIT 1",
@@ -247,15 +247,43 @@ int fs_garbage_add(struct fs *fs, uint64_t file, uint64_t size, int64_t stamp_ns
         fs_query(fs, FS_GARBAGE_ADD, 3, (int64_t[]){(int64_t)file, (int64_t)size, stamp_ns}));
 }
 
-int fs_garbage_next(struct fs *fs, struct ages ages, uint64_t *file, uint64_t *size)
+void fs_set_written(struct fs *fs, const uint64_t *files, uint32_t count)
 {
-    return query_garbage(fs->queries[FS_GARBAGE_GET], ages,
-                         MUTANT(freed_at_once) ? -1 : FS_GARBAGE_S, file, size);
+    fs->written = files;
+    fs->written_count = count;
 }
 
-int fs_garbage_size(struct fs *fs, uint64_t *size)
+static bool may_be_written(const struct fs *fs, uint64_t file)
 {
-    sqlite3_stmt *st = fs->queries[FS_GARBAGE_SIZE];
+    for (uint32_t i = 0; i < fs->written_count; i++) {
+        if (fs->written[i] == file)
+            return true;
+    }
+    return fs->written == NULL;
+}
+
+int fs_garbage_next(struct fs *fs, struct ages ages, uint64_t *file, uint64_t *size)
+{
+    sqlite3_stmt *st = fs->queries[FS_GARBAGE_GET];
+    bool found;
+
+    *file = *size = 0;
+    for (uint32_t skipped = 0; *file == 0 && skipped <= fs->written_count; skipped++) {
+        const int rc = query_row(st, &found);
+        if (rc != 0 || !found)
+            return rc;
+        *size = query_column(st, 1);
+        if (!may_be_written(fs, query_column(st, 0)) || MUTANT(freed_at_once) ||
+            ages_is_older(ages, sqlite3_column_int64(st, 2), FS_GARBAGE_S))
+            *file = query_column(st, 0);
+    }
+    sqlite3_reset(st);
+    return 0;
+}
+
+int fs_garbage_size(struct fs *fs, uint32_t files_max, uint64_t *size)
+{
+    sqlite3_stmt *st = fs_query(fs, FS_GARBAGE_SIZE, 1, (int64_t[]){files_max});
     bool found;
     int rc = query_row(st, &found);
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # Two volumes on one disk: `df` of both says what the disk has left, and that much can be written. A hole takes
-# no room, and no work when it is cut off.
+# no room, and no work when it is cut off. The space of a removed file is back within seconds.
 #
 #   tests/process/nfs/nfs_room.sh BUILD_DIR
 . "$(dirname "$0")/../lib.sh"
@@ -18,13 +18,15 @@ until_true 20 cli volume create x || fail "no volume"
 cli volume create y >/dev/null
 for volume in x y; do cli export add $volume 127.0.0.1 --squash none --any-port >/dev/null; done
 
-PYTHONDONTWRITEBYTECODE=1 timeout 300 python3 - "$nfs" "$http" <<'PY' || fail "the room of a disk"
+PYTHONDONTWRITEBYTECODE=1 timeout 300 python3 - "$nfs" "$http" "$skerry" "$dir/admin" <<'PY' || fail "the room of a disk"
+import json
+import subprocess
 import sys
 import time
 from http.client import HTTPConnection
 from nfs_load import Client, CREATE, GUARDED, NFS, opaque
 
-FSSTAT, MIB = 18, 1 << 20
+FSSTAT, JUKEBOX, MIB = 18, 10008, 1 << 20
 client = Client([int(sys.argv[1])])
 x, y = client.mount("x"), client.mount("y")
 
@@ -45,6 +47,14 @@ def fill(root, name, most):
         except RuntimeError as error:
             return i, str(error)
     return most, ""
+
+
+def write_status(file, offset):
+    try:
+        client.write(file, b"w" * MIB, offset)
+    except RuntimeError as error:
+        return int(str(error).split("status ")[1].split()[0])
+    return 0
 
 
 def work():
@@ -82,12 +92,17 @@ written, why = fill(x, "second", 1000)
 expect(f"{written} MiB more in x, then: {why}", abs(written - left) < 16 and "status 28 " in why)
 expect(f"full: {df(x)}, {df(y)}", df(x)[0] == total and df(x)[1] < 4 and df(y)[1] < 4)
 client.remove(x, "first")
-expect(f"removed, not yet freed: {df(x)}", df(x)[1] < 4)
-file = client.lookup(x, "second")
-try:
-    client.write(file, bytes(8 * MIB)[: MIB], 900 * MIB)
-    sys.exit("it was written")
-except RuntimeError as error:
-    expect(f"meanwhile: {error}", "status 10008 " in str(error))
+began = time.monotonic()
+while (status := write_status(client.lookup(x, "second"), 900 * MIB)) == JUKEBOX and time.monotonic() < began + 30:
+    time.sleep(0.05)
+expect(f"a write {time.monotonic() - began:.1f} s after a removal: status {status}", status == 0)
+while (left := df(y)[1]) < 280 and time.monotonic() < began + 30:
+    pass
+expect(f"{left} MiB free in y", left >= 280 and write_status(hole, 0) == 0)
+
+client.cut(hole, 8 << 40)  # it takes seconds to look through so much
+client.remove(y, "hole")
+pools = json.loads(subprocess.check_output([sys.argv[3], "--admin", sys.argv[4], "-o", "json", "df"]))["pools"]
+expect(f"being freed: {pools[0]['freeing_bytes']}", 0 < pools[0]["freeing_bytes"] <= pools[0]["stored_bytes"])
 PY
 echo "df says what can be written"

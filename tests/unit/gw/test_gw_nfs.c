@@ -2223,6 +2223,35 @@ static void stop_answers_what_is_in_flight_then_drops(void **state)
     rig_deinit(&r);
 }
 
+static void read_of_a_file_that_is_freed_meanwhile_is_stale(void **state)
+{
+    (void)state;
+    struct rig r;
+    struct peer *p = rig_init_mounted(&r), *other = peer_connect(&r, 1);
+    uint8_t file[NFS_HANDLE_SIZE];
+
+    create(p, "a", file);
+    say_write(p, file, 0, 10000, 'w');
+    run(&r, ENOUGH_MS);
+    hear_written(p, 10000);
+    r.holds = true;
+    arg_handle(&r, file);
+    arg_words(&r, 3, 0u, 0u, 9000u);
+    say_call(p, NFS_READ);
+    run(&r, ENOUGH_MS);
+    release(&r);
+    assert_int_equal(r.held[0].io->kind, CLIENT_READ);
+
+    r.holds = false;
+    arg_handle(&r, r.root);
+    arg_text(&r, "a");
+    ask(other, NFS_REMOVE, NFS_OK);
+    nfs_memory_reap(r.memory, INT64_MAX / 2);
+    release_all(&r);
+    hear(p, NFS_STALE);
+    rig_deinit(&r);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -2240,6 +2269,7 @@ int main(void)
         cmocka_unit_test(what_describes_the_volume_has_its_fields),
         cmocka_unit_test(write_is_allowed_then_done_then_reported),
         cmocka_unit_test(write_that_comes_again_waits_for_its_first),
+        cmocka_unit_test(read_of_a_file_that_is_freed_meanwhile_is_stale),
         cmocka_unit_test(read_shows_no_zeros_that_the_file_never_had),
         cmocka_unit_test(write_is_done_again_when_the_volume_moved_or_the_file_was_cut),
         cmocka_unit_test(write_that_failed_is_reported_too),

@@ -1045,6 +1045,39 @@ static void an_old_file_grows_only_over_zeros(void **state)
     world_deinit(&w);
 }
 
+static void removed_files_without_open_writes_are_freed_at_once(void **state)
+{
+    const struct fs_request statfs = {.op = FS_STATFS, .file = FS_ROOT, .plus = true};
+    const struct fs_request remove = {.op = FS_REMOVE, .file = FS_ROOT, .name = {"file", 4}};
+    struct world w;
+    bool has_more;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_FILES, 1);
+    world_open(&w, false);
+    const uint64_t written = create_file(&w, "file", 1 << 20);
+    assert_int_equal(ask_files(&w, remove).status, 0);
+    create_file(&w, "file", 70 << 20);
+    assert_int_equal(ask_files(&w, remove).status, 0);
+    assert_int_equal(ask_files(&w, statfs).bytes_freeing, 71 << 20);
+    db_set_written(w.db, &written, 1);
+    assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0);
+    assert_int_equal(ask_files(&w, statfs).bytes_freeing, 39 << 20);
+    while (has_more)
+        assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0);
+    assert_int_equal(ask_files(&w, statfs).bytes_freeing, 1 << 20);
+    db_set_written(w.db, &written, 0);
+    assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0);
+    assert_int_equal(ask_files(&w, statfs).bytes_freeing, 0);
+
+    /* The disks have not reported the space yet: clients are told to wait for it. */
+    db_set_room(w.db, &(struct room_of_pool){0}, true);
+    const struct fs_reply full =
+        ask_files(&w, (struct fs_request){.op = FS_MKDIR, .file = FS_ROOT, .name = {"new", 3}});
+    assert_true(full.status == -ENOSPC && full.bytes_free > 0);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -1060,6 +1093,7 @@ int main(void)
         cmocka_unit_test(a_long_cut_holds_up_only_its_file),
         cmocka_unit_test(a_write_that_the_next_owner_has_zeroed_is_done_again),
         cmocka_unit_test(an_old_file_grows_only_over_zeros),
+        cmocka_unit_test(removed_files_without_open_writes_are_freed_at_once),
         cmocka_unit_test(bytes_of_a_removed_file_are_freed_after_a_while),
         cmocka_unit_test(without_room_for_zeros_only_the_files_that_were_cut_wait),
         cmocka_unit_test(a_file_that_is_cut_in_a_lost_block_does_not_stop_its_volume),
