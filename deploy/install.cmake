@@ -38,6 +38,11 @@ skerry_man(skerry-settings 7 reference/settings.md)
 skerry_man(skerry-errors 7 reference/errors.md)
 skerry_man(skerry-metrics 7 reference/metrics.md)
 skerry_man(skerry-limits 7 limits.md)
+skerry_man(skerry-known-issues 7 known-issues.md)
+skerry_man(skerry-fault-model 7 explanation/fault-model.md)
+foreach(subject images nbd nfs s3 disks erasure-coding recovery nodes)
+  skerry_man(skerry-${subject} 7 reference/${subject}.md)
+endforeach()
 skerry_man(libskerry 3 how-to/use-images-from-a-program.md)
 
 add_custom_command(
