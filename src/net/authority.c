@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <gmp.h>
+#include <gnutls/abstract.h>
 #include <gnutls/crypto.h>
 #include <nettle/ecc-curve.h>
 #include <nettle/ecc.h>
@@ -12,7 +13,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 
-enum { SCALAR = 32, SERIAL = 16 };
+enum { SCALAR = 32, SERIAL = 16, CA_REVISION = 1 };
 
 #define VALID_SINCE 946684800 /* the year 2000: no clock is behind it */
 
@@ -99,6 +100,27 @@ static int name_it(gnutls_x509_crt_t c, const struct authority_leaf *leaf,
     return error;
 }
 
+/* RFC 5280, 4.2.1.1 and 4.2.1.2: strict verifiers refuse a chain without these. */
+static int set_key_ids(const struct authority *subject, const struct authority *issuer)
+{
+    uint8_t id[20];
+    size_t size = sizeof(id);
+    int error = gnutls_x509_privkey_get_key_id(subject->key, GNUTLS_KEYID_USE_SHA1, id, &size);
+
+    if (error == 0)
+        error = gnutls_x509_crt_set_subject_key_id(subject->certificate, id, size);
+    if (error == 0)
+        error = gnutls_x509_privkey_get_key_id(issuer->key, GNUTLS_KEYID_USE_SHA1, id, &size);
+    if (error == 0)
+        error = gnutls_x509_crt_set_authority_key_id(subject->certificate, id, size);
+    return error;
+}
+
+/*
+ * One serial number must stand for one sequence of bytes, or NSS refuses the second it sees. So the
+ * signature is deterministic (RFC 6979), and any change to this certificate needs a new CA_REVISION.
+ * Name and key never change: they keep the CA files valid that earlier releases handed out.
+ */
 static int make_certificate(const struct authority *a, const uint8_t cluster[16],
                             const uint8_t secret[32])
 {
@@ -112,6 +134,7 @@ static int make_certificate(const struct authority *a, const uint8_t cluster[16]
     serial[0] = (serial[0] & 0x7f) | 1; /* positive, and none of its bytes is left out */
     /* Whoever accepts two authorities finds the right one by its name. */
     snprintf(name + len, sizeof(name) - len, " %02x%02x%02x", serial[1], serial[2], serial[3]);
+    serial[SERIAL - 1] ^= CA_REVISION;
     int error = name_it(a->certificate, &(struct authority_leaf){.name = name}, serial);
     if (error == 0)
         error = gnutls_x509_crt_set_key(a->certificate, a->key);
@@ -120,7 +143,10 @@ static int make_certificate(const struct authority *a, const uint8_t cluster[16]
     if (error == 0)
         error = gnutls_x509_crt_set_key_usage(a->certificate, GNUTLS_KEY_KEY_CERT_SIGN);
     if (error == 0)
-        error = gnutls_x509_crt_sign2(a->certificate, a->certificate, a->key, GNUTLS_DIG_SHA256, 0);
+        error = set_key_ids(a, a);
+    if (error == 0)
+        error = gnutls_x509_crt_sign2(a->certificate, a->certificate, a->key, GNUTLS_DIG_SHA256,
+                                      GNUTLS_PRIVKEY_FLAG_REPRODUCIBLE);
     return error;
 }
 
@@ -206,6 +232,8 @@ int authority_write(const struct authority *a, const struct authority_leaf *leaf
 
     if (error == 0)
         error = write_leaf(leaf, out);
+    if (error == 0)
+        error = set_key_ids(out, a);
     if (error == 0)
         error =
             gnutls_x509_crt_sign2(out->certificate, a->certificate, a->key, GNUTLS_DIG_SHA256, 0);

@@ -29,6 +29,9 @@ until_true 20 cli disk add "$dir/disk" --size 512M || fail "disk add"
 # ---- The cluster's own ----
 
 "$skerry" ca show --dir "$dir/n" >"$dir/ca.pem" || fail "ca show"
+openssl s_client -connect "$http" -CAfile "$dir/ca.pem" -x509_strict -verify_return_error </dev/null >"$dir/strict.out" 2>&1 ||
+    fail "strict verification, the default since Python 3.13: $(grep 'verify error' "$dir/strict.out")"
+"$skerry" ca show --dir "$dir/n" | cmp - "$dir/ca.pem" || fail "ca show prints different bytes each time"
 curl -fsS --cacert "$dir/ca.pem" "https://$http/healthz" | grep -q ok || fail "no metrics over HTTPS"
 curl -fsS --cacert "$dir/ca.pem" "https://localhost:${http##*:}/metrics" | grep '^skerry_' >/dev/null || fail "no metrics by name"
 curl -sS "https://$http/healthz" 2>"$dir/curl.err" && fail "a client trusts what it does not know"
@@ -84,7 +87,7 @@ wait "${pids[-1]}" || fail "the node does not stop"
 cp "$dir/first.pem" "$dir/cert.pem"
 "$skerry" node --check "$dir/node.conf" >/dev/null || fail "a good certificate is refused"
 start
-shows() { openssl s_client -connect "$http" </dev/null 2>/dev/null | openssl x509 -noout -subject | grep -q "CN = $1"; }
+shows() { openssl s_client -connect "$http" </dev/null 2>/dev/null | openssl x509 -noout -subject | grep -q "CN *= *$1"; }
 "$skerry" --admin "$dir/n.sock" health | has CERTIFICATE_EXPIRED && fail "a good certificate counts as expired"
 shows first || fail "another certificate than the operator's"
 cp "$dir/expired.pem" "$dir/cert.pem"
