@@ -2,7 +2,8 @@
 # The Debian packages that building, showing and testing Skerry need; sourced by deploy/quickstart.sh
 # and tests/run.sh.
 
-PACKAGES_BUILD="gcc libc6-dev python3-minimal cmake ninja-build pkg-config liburing-dev libisal-dev libgnutls28-dev
+# gcc uses make to run link-time optimisation in parallel.
+PACKAGES_BUILD="gcc libc6-dev python3-minimal cmake ninja-build make pkg-config liburing-dev libisal-dev libgnutls28-dev
 libuv1-dev libsqlite3-dev libmsgpack-dev libjansson-dev libmicrohttpd-dev
 libcurl4-gnutls-dev libexpat1-dev libblkid-dev libnl-genl-3-dev nettle-dev libgmp-dev libibverbs-dev"
 # Only Debian 12 has libraft 0.15. Elsewhere CMake fetches it: deploy/fetch-libraft.sh.
