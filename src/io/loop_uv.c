@@ -165,7 +165,7 @@ static int uv_start(struct luv_loop *l)
     l->timer_fd = timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC | TFD_NONBLOCK);
     if (l->timer_fd < 0)
         return -errno;
-    int err = uv_loop_init(&l->uv);
+    int err = luv_init(&l->uv);
     if (err == 0) {
         err = watches_start(l);
         if (err == 0)

@@ -145,4 +145,7 @@ void luv_conn_move(struct loop_conn *c, struct loop *to);
 void luv_watch(struct loop *l, struct loop_op *op, int fd);
 void luv_watch_end(struct loop *l, struct loop_op *op);
 
+/* uv_init.c: like uv_loop_init(), but libuv gets no io_uring. */
+int luv_init(uv_loop_t *loop);
+
 #endif /* IO_UV_INTERNAL_H */
