@@ -101,6 +101,16 @@ static int unit_ctl(const char *verb, const char *unit, const char *option)
     return service_run(words);
 }
 
+/* The restart of a process that has just failed can cancel the first stop job. */
+static bool unit_disable(const char *unit)
+{
+    for (int attempt = 0; attempt < 2; attempt++) {
+        if (unit_ctl("disable", unit, "--now") == 0)
+            return true;
+    }
+    return false;
+}
+
 /* The services are for this machine's own node, and SKERRY_ADMIN may name another one. */
 static bool has_services(const char *folder)
 {
@@ -114,7 +124,7 @@ static bool unit_forget(const char *image)
 
     unit_of(image, unit);
     options_path(image, path);
-    return access(path, F_OK) == 0 && unit_ctl("disable", unit, "--now") == 0 && unlink(path) == 0;
+    return access(path, F_OK) == 0 && unit_disable(unit) && unlink(path) == 0;
 }
 
 /* Only a unit that is to persist goes on trying, or one for which a device waits. */
@@ -141,15 +151,15 @@ static int give_up(const char *folder, const char *image, const char *unit, bool
 static int wait_until_served(const char *folder, const char *image, const char *unit,
                              struct mapping_record *out, struct problem *p)
 {
-    bool has_failed = false;
+    int failed_looks = 0; /* in a row: a unit that is being restarted is failed for a moment */
 
-    for (int i = 0; i < START_S * 10 && !has_failed; i++) {
-        if (mapping_record_find(folder, image, out) && out->pid != 0 && out->is_ready)
+    for (int i = 0; i < START_S * 10 && failed_looks < 2; i++) {
+        if (mapping_record_find(folder, image, out) && out->is_running && out->is_ready)
             return 0;
-        has_failed = unit_ctl("is-failed", unit, NULL) == 0;
+        failed_looks = unit_ctl("is-failed", unit, NULL) == 0 ? failed_looks + 1 : 0;
         pause_a_little();
     }
-    return give_up(folder, image, unit, has_failed, p);
+    return give_up(folder, image, unit, failed_looks == 2, p);
 }
 
 static int check_service(const char *folder, const char *unit, struct problem *p)
@@ -190,7 +200,7 @@ int mapping_start(const struct target *t, const struct mapping_wish *wish,
     if (mapping_folder(t, folder, p) < 0)
         return -1;
     if (mapping_record_find(folder, image, out) &&
-        (out->pid != 0 || (out->index != DEVICE_NONE && wish->socket != NULL))) {
+        (out->is_running || (out->index != DEVICE_NONE && wish->socket != NULL))) {
         problem_set(p, PROBLEM_EXISTS, "mapped", "%.200s is mapped already", image);
         problem_action(p, "see where with skerry maps");
         return -1;
@@ -210,10 +220,36 @@ int mapping_start(const struct target *t, const struct mapping_wish *wish,
     return wait_until_served(folder, image, unit, out, p);
 }
 
+static int say_not_stopped(const struct mapping_record *r, struct problem *p)
+{
+    if (r->pid > 0)
+        return problem_set(p, PROBLEM_TIMED_OUT, "not_stopped", "process %d does not end",
+                           (int)r->pid);
+    problem_set(p, PROBLEM_FAILED, "not_stopped", "%.200s is still mapped", r->image);
+    problem_why(p, "its process runs in another PID namespace, and cannot be stopped from here");
+    problem_action(p, "run skerry unmap %.200s on the host, or in the container that mapped it",
+                   r->image);
+    return -1;
+}
+
+/* A process whose device was detached ends without a signal, too. */
+static int end_process(const char *folder, const struct mapping_record *r, struct problem *p)
+{
+    struct mapping_record left;
+
+    for (int i = 0; mapping_record_find(folder, r->image, &left) && left.is_running; i++) {
+        if (i == 0 && left.pid > 0)
+            kill(left.pid, SIGTERM);
+        if (i == STOP_S * 10 || (left.pid <= 0 && r->index == DEVICE_NONE))
+            return say_not_stopped(&left, p);
+        pause_a_little();
+    }
+    return 0;
+}
+
 int mapping_stop(const struct target *t, const struct mapping_record *r, struct problem *p)
 {
     char folder[NODEDIR_PATH_MAX], unit[MAPPING_WORD_MAX + 32], path[NODEDIR_PATH_MAX];
-    struct mapping_record left;
 
     if (mapping_folder(t, folder, p) < 0)
         return -1;
@@ -222,15 +258,9 @@ int mapping_stop(const struct target *t, const struct mapping_record *r, struct 
     /* A unit that serves a socket has options. */
     const bool is_by_hand = r->is_ready && r->index == DEVICE_NONE && access(path, F_OK) != 0;
     if (has_services(folder) && !is_by_hand)
-        unit_ctl("disable", unit, "--now");
-    for (int i = 0; mapping_record_find(folder, r->image, &left) && left.pid != 0; i++) {
-        if (i == 0)
-            kill(left.pid, SIGTERM);
-        if (i == STOP_S * 10)
-            return problem_set(p, PROBLEM_TIMED_OUT, "not_stopped", "process %d does not end",
-                               (int)left.pid);
-        pause_a_little();
-    }
+        unit_disable(unit);
+    if (end_process(folder, r, p) < 0)
+        return -1;
     if (has_services(folder))
         unlink(path);
     mapping_record_remove(folder, r->image);
@@ -267,7 +297,7 @@ int mapping_detach(const struct mapping_record *r, struct problem *p)
         return -1;
     }
     int result = device_open(&d, p);
-    if (result == 0 && r->pid != 0)
+    if (result == 0 && r->is_running)
         result = write_out(fd, path, p);
     int error = result == 0 ? device_detach(&d) : 0;
     device_close(&d);

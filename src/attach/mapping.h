@@ -36,7 +36,8 @@ struct mapping_record {
         client; /* the id of that process, or of one before it that the cluster still counts on */
     bool is_read_only;
     bool is_ready;   /* false: the process still looks for the cluster */
-    pid_t pid;       /* of that process; 0: there is none at the moment */
+    bool is_running; /* a process holds the record's lock */
+    pid_t pid;       /* of that process; 0 also if it is in another PID namespace */
     json_t *clients; /* who uses it, for mapping_record_write(); NULL: nobody */
 };
 

@@ -61,7 +61,7 @@ json_t *mapping_record_json(const struct mapping_record *r)
     return json_pack("{s:s, s:s?, s:s?, s:b, s:b}", "image", r->image, "device",
                      r->index != DEVICE_NONE ? device : NULL, "socket",
                      r->index == DEVICE_NONE && r->socket[0] != '\0' ? r->socket : NULL,
-                     "read_only", r->is_read_only, "served", r->pid != 0 && r->is_ready);
+                     "read_only", r->is_read_only, "served", r->is_running && r->is_ready);
 }
 
 /* What follows it is of a longer one, which is just being replaced. */
@@ -156,8 +156,10 @@ static bool record_load(const char *path, struct mapping_record *out)
     int fd = open(path, O_RDWR | O_CLOEXEC | O_NOFOLLOW);
     bool is_good = fd >= 0 && record_read(fd, out);
 
-    if (is_good && fcntl(fd, F_GETLK, &whole) == 0 && whole.l_type != F_UNLCK)
+    if (is_good && fcntl(fd, F_GETLK, &whole) == 0 && whole.l_type != F_UNLCK) {
+        out->is_running = true;
         out->pid = whole.l_pid;
+    }
     if (fd >= 0)
         close(fd);
     return is_good;
@@ -192,7 +194,7 @@ static void gather(void *arg, const struct mapping_record *r)
     char path[NODEDIR_PATH_MAX];
 
     record_path(g->folder, r->image, path);
-    int fd = r->pid != 0 ? open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
+    int fd = r->is_running ? open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW) : -1;
     if (fd < 0)
         return;
     json_t *o = record_text(fd);

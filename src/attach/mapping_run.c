@@ -18,6 +18,7 @@
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "admin/json.h"
@@ -507,6 +508,7 @@ static int name_record(struct mapping *m)
     const struct mapping_config *config = m->config;
     struct mapping_record *r = &m->record;
     char word[MAPPING_WORD_MAX], name[MAPPING_WORD_MAX + 8], path[NODEDIR_PATH_MAX];
+    struct stat st;
 
     if (mapping_record_take(config->folder, config->image, &m->record_fd, r, m->problem) < 0)
         return -1;
@@ -519,15 +521,17 @@ static int name_record(struct mapping *m)
     m->device.is_read_only = config->is_read_only;
     mapping_word(config->image, word);
     snprintf(name, sizeof(name), "%s.sock", word);
-    if (strlen(config->folder) + 1 + strlen(name) >= sizeof(r->socket))
-        snprintf(name, sizeof(name), "_%d.sock", (int)getpid()); /* no image's name begins so */
+    /* No image's name begins with _. A pid would not be unique across PID namespaces. */
+    if (strlen(config->folder) + 1 + strlen(name) >= sizeof(r->socket) &&
+        fstat(m->record_fd, &st) == 0)
+        snprintf(name, sizeof(name), "_i%llx.sock", (unsigned long long)st.st_ino);
     r->is_read_only = config->is_read_only || strchr(config->image, '@') != NULL;
     if (nodedir_path(config->folder, name, path, sizeof(path)) &&
         str_copy(r->image, sizeof(r->image), config->image) &&
         str_copy(r->socket, sizeof(r->socket), config->socket != NULL ? config->socket : path) &&
         str_copy(m->device.image, sizeof(m->device.image), r->image) &&
         str_copy(m->device.socket, sizeof(m->device.socket), r->socket)) {
-        r->pid = getpid();
+        r->is_running = true;
         r->is_ready = false;
         return mapping_record_write(m->record_fd, r, m->problem);
     }

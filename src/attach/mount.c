@@ -98,7 +98,7 @@ int mount_image(const struct target *t, const struct mapping_wish *wish, const c
 
     if (mapping_folder(t, folder, p) < 0)
         return -1;
-    bool is_mapped = mapping_record_find(folder, image, &r) && r.pid != 0 && r.is_ready &&
+    bool is_mapped = mapping_record_find(folder, image, &r) && r.is_running && r.is_ready &&
                      r.index != DEVICE_NONE;
     if (!is_mapped && mapping_start(t, wish, &r, p) < 0)
         return -1;
@@ -109,7 +109,9 @@ int mount_image(const struct target *t, const struct mapping_wish *wish, const c
     if (type != NULL && make_file_system(t, &r, path, type, p) < 0)
         return -1;
     const bool is_read_only = r.is_read_only || wish->is_read_only;
-    const char *const words[] = {"mount", "-o", is_read_only ? "ro" : "rw", path, dir, NULL};
+    /* With _netdev, systemd unmounts it before it stops the mapping, the node and the network. */
+    const char *options = is_read_only ? "ro,_netdev" : "rw,_netdev";
+    const char *const words[] = {"mount", "-o", options, path, dir, NULL};
     if (service_run(words) != 0) {
         problem_set(p, PROBLEM_FAILED, "not_mounted", "%s, which is %.100s, cannot be mounted",
                     path, image);

@@ -451,7 +451,7 @@ static bool demo_all_stopped(struct demo *d)
 {
     demo_reap(d);
     for (int i = 0; i < d->count; i++)
-        if (d->nodes[i].pid > 0 || nodedir_running(d->nodes[i].dir) > 0)
+        if (d->nodes[i].pid > 0 || nodedir_running(d->nodes[i].dir) != 0)
             return false;
     return true;
 }

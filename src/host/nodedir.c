@@ -532,7 +532,9 @@ pid_t nodedir_running(const char *dir)
         return 0;
     bool held = fcntl(fd, F_GETLK, &whole) == 0 && whole.l_type != F_UNLCK;
     close(fd);
-    return held ? whole.l_pid : 0;
+    if (!held)
+        return 0;
+    return whole.l_pid > 0 ? whole.l_pid : INT_MIN; /* not -1, which kill() takes for "all" */
 }
 
 int nodedir_set_outdated(const char *dir, struct problem *p)

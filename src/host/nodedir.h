@@ -110,8 +110,8 @@ int nodedir_count_start(const char *dir, uint32_t *incarnation, struct problem *
 
 int nodedir_write_file(const char *dir, const char *name, const char *text, struct problem *p);
 
-/* The pid of the node that runs in `dir`, found by its lock; 0: none. Do not call it for the
- * process' own directory: closing the file would drop its lock. */
+/* The pid of the node that runs in `dir`, found by its lock; 0: none; negative: it runs in another
+ * PID namespace. Do not call it for the process' own directory: closing the file would drop its lock. */
 pid_t nodedir_running(const char *dir);
 
 /* What the file `ports` says; NULL when there is none. A new reference. */

@@ -50,7 +50,7 @@ static int target_admin_of_dir(const char *dir, char *dst, size_t dst_size, stru
     char word[PROBLEM_WORD_MAX];
     if (nodedir_read_identity(dir, &id, p) < 0)
         return -1;
-    bool runs = nodedir_running(dir) > 0;
+    bool runs = nodedir_running(dir) != 0;
     if (runs && nodedir_admin_path(dir, dst, dst_size) == 0)
         return 0;
     problem_set(p, PROBLEM_UNREACHABLE, runs ? "starting" : "not_running",

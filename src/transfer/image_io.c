@@ -124,7 +124,7 @@ static int check_one_cluster(const struct transfer *t, const char *dir, struct p
 
     if ((t->target.dir != NULL && t->target.admin == NULL) ||
         target_admin_path(&t->target, admin, sizeof(admin), &ignored) < 0 ||
-        (nodedir_running(dir) > 0 && nodedir_admin_path(dir, own, sizeof(own)) == 0 &&
+        (nodedir_running(dir) != 0 && nodedir_admin_path(dir, own, sizeof(own)) == 0 &&
          strcmp(own, admin) == 0) ||
         nodedir_read_identity(dir, &id, &ignored) < 0 ||
         api_call(admin, "GET", "status", NULL, LOOK_MS / 1000, &status, &ignored) < 0)
