@@ -21,7 +21,7 @@ enum {
     SECTOR = 512, /* as disks of virtual machines have it, so that partition tables stay right */
     /* After this time the kernel looks whether the connection that it has sent a request by is
      * still the one it has, and sends it again if not. */
-    AGAIN_MS = 5000,
+    AGAIN_MS = 1000,
 };
 
 #define BACKEND_FORM "skerry %s"
@@ -233,8 +233,10 @@ int device_attach(struct device *d)
         nla_put_u64(msg, NBD_ATTR_BLOCK_SIZE_BYTES, SECTOR);
         nla_put_u64(msg, NBD_ATTR_SERVER_FLAGS,
                     flags | (d->is_read_only ? (uint64_t)NBD_FLAG_READ_ONLY : 0));
-        /* Never end a connection because the cluster takes long. */
-        nla_put_u64(msg, NBD_ATTR_TIMEOUT, 0);
+        /* Never end a connection because the cluster takes long. Only once: it also resets the
+         * queue's timeout from AGAIN_MS to 30 s. */
+        if (is_new)
+            nla_put_u64(msg, NBD_ATTR_TIMEOUT, 0);
         nla_put_u64(msg, NBD_ATTR_DEAD_CONN_TIMEOUT, DEVICE_WAIT_S);
         put_socket(msg, fd);
         result = ask(d, msg, &d->index);
