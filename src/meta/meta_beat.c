@@ -243,9 +243,15 @@ int64_t meta_clocks(struct meta *m, struct clocks_verdict *out)
 uint32_t meta_node_program(struct meta *m, uint32_t node, const char **version)
 {
     const struct program *p = programs_of(&m->programs, node);
+    /* A leader reports the level of its connection to each node, which is never above its own. */
+    const bool is_capped = !meta_leading(m) && m->beat_version > META_LEVEL_FIRST &&
+                           m->beat_version < m->config.level && p->level == m->beat_version &&
+                           node != m->beat_to;
 
     *version = p->name;
-    return p->level;
+    if (!is_capped)
+        return p->level;
+    return node == m->config.node ? m->config.level : 0;
 }
 
 bool meta_node_is_up(struct meta *m, uint32_t node)
