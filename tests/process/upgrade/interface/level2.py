@@ -135,7 +135,8 @@ REQUESTS: list[tuple[str, str, object]] = [
     ("DELETE", "pools/p", None),
 ]
 # What these return depends on the moment or on the machine.
-VOLATILE = ["events", "traffic", "clients", "possible-clients", "operations", "log", "metrics", "jobs", "disks", "osds/osd.1/ok-to-stop"]
+VOLATILE = ["events", "traffic", "clients", "possible-clients", "operations", "log", "metrics", "jobs", "disks",
+            "osds/osd.1/ok-to-stop"]
 
 
 def record_names(program: Program) -> None:
