@@ -46,7 +46,7 @@ static void call_check(const struct rpc_call *c)
         check(c->conn != NULL && c->id != 0);
         break;
     case CALL_LENT:
-        check(c->lent_to != NULL && (c->flags & CALL_IS_LENT));
+        check(c->loan != NULL && (c->flags & CALL_IS_LENT));
         break;
     case CALL_HELD:
         check((c->flags & CALL_HOLDS) != 0 && (c->flags & CALL_HASHED) == 0);
@@ -92,7 +92,9 @@ void call_end(struct rpc_call *c, int status, bool answered)
     }
     if (c->conn != NULL)
         conn_forget_call(c->conn, c);
-    if ((c->flags & (CALL_IN_SEND | CALL_IS_LENT)) == 0) /* else the link is the holder's */
+    if (c->loan != NULL)
+        local_recall(c);
+    if ((c->flags & CALL_IN_SEND) == 0) /* else the link is the connection's */
         list_remove(&c->link);
     if ((c->flags & CALL_HOLDS) == 0)
         call_ended(c);
@@ -177,7 +179,7 @@ static void call_start(struct net *n, struct rpc_call *c, bool oneway)
 
     c->net = n;
     c->conn = NULL;
-    c->lent_to = NULL;
+    c->loan = NULL;
     c->state = CALL_IDLE;
     c->flags = 0;
     c->oneway = oneway;
@@ -191,7 +193,8 @@ static void call_start(struct net *n, struct rpc_call *c, bool oneway)
 
     struct peer *p = peer_get(n, c->to);
     c->peer = p;
-    if (p->calls >= NET_CALLS_MAX) {
+    struct net *local = peer_local(p);
+    if (p->calls + (local != NULL ? p->loans_recalled : 0) >= NET_CALLS_MAX) {
         c->end_status = -EBUSY;
         call_ended(c);
         return;
@@ -199,7 +202,6 @@ static void call_start(struct net *n, struct rpc_call *c, bool oneway)
     p->calls++;
     c->flags |= CALL_COUNTED;
     loop_timer_start(net_loop(n), &c->timer, c->deadline_ns);
-    struct net *local = peer_local(p);
     if (local != NULL)
         local_lend(c, local);
     else

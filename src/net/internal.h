@@ -110,9 +110,9 @@ struct request {
     enum request_state state;
     struct net *net;
     struct intake *intake;
-    struct conn *conn;     /* NULL: in-process, or the connection was lost */
-    struct rpc_call *call; /* in-process, unless it has gone back */
-    struct list link;      /* in conn's handling, queue or sending; or in net's copied */
+    struct conn *conn; /* NULL: in-process, or the connection was lost */
+    struct loan *loan; /* in-process, until it is answered */
+    struct list link;  /* in conn's handling, queue or sending */
     struct task task;
     uint64_t id;
     uint32_t to_incarnation;
@@ -135,7 +135,7 @@ struct request {
  * request that needs no pages may pass one that waits for pages.
  */
 enum intake_line {
-    LINE_LOCALS, /* struct rpc_call.link: lent to us and not admitted yet */
+    LINE_LOCALS, /* struct loan.link: lent to us and not admitted yet */
     LINE_SMALL,  /* struct conn.intake_link: the next request needs no pages */
     LINE_LARGE,  /* struct conn.intake_link: it needs some */
     LINE_COUNT,
@@ -302,7 +302,8 @@ struct peer {
     bool wanted, kicked;
     struct net *linked; /* see peer_local() */
     uint32_t calls;
-    struct list waiting; /* calls */
+    uint32_t loans_recalled; /* that it has not returned yet */
+    struct list waiting;     /* calls */
     struct conn *conn;
     int lost; /* why, until peer_step() has seen it */
     uint32_t incarnation;
@@ -334,9 +335,12 @@ void attempt_destroy_all(struct net *n); /* memory only */
 /* ---- In-process ---- */
 
 void local_init(struct net *n);
-bool local_is_copied(const struct rpc_call *c); /* its handler gets none of its memory */
+void local_deinit(struct net *n);
 void local_lend(struct rpc_call *c, struct net *to);
-void local_serve(struct net *n); /* admit what has been handed over */
+void local_recall(
+    struct rpc_call *c); /* clears CALL_IS_LENT, unless the receiver is using the call */
+void *local_reply_buffer(const struct loan *l, uint32_t len); /* the caller's own, or NULL */
+void local_serve(struct net *n);                              /* admit what has been handed over */
 void local_reply(struct request *r);
 
 /* ---- The net ---- */
@@ -366,9 +370,8 @@ struct net {
     uint32_t conns_incoming;
     struct list attempts;
     struct list arrivals;
-    struct list copied; /* struct request.link: of this process, and their calls are still here */
-    struct loop_timer sweep; /* for the deadlines of these, and of lent calls that wait */
-    bool is_sweep_due;
+    struct list loans, loans_free; /* for our in-process calls */
+    uint32_t local_reply_pages;    /* held by in-process requests */
     struct intake intakes[INTAKE_COUNT];
     struct arena replies;
     struct rdma rdma;

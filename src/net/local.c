@@ -1,78 +1,45 @@
 /*
- * Calls between nets of one process. They are lent to the other loop.
+ * Calls between nets of one process.
  *
- * From local_lend() until local_on_returned(), the receiving loop owns the call's link and msg,
- * what the call points to, the room for the answer, and the fields that done() shows. The sending
- * loop keeps state, flags, timer and task. So a deadline or a cancel only records how the call
- * ended (CALL_HELD) and waits until it comes back. It does come back, because every request is
- * answered. A call whose deadline passes before it is admitted is returned untouched.
+ * The sender posts a loan that points to the call, and the receiver posts it back with the answer.
+ * The receiver touches the call and its memory only while it has the loan pinned. At a deadline or a
+ * cancel, the sender recalls the loan. If it is not pinned, the call ends at once, even if the
+ * receiver's thread is blocked, and the loan comes back empty later. Otherwise the call waits for it
+ * (CALL_HELD).
  *
- * But an OSD answers only when its disk does. A client of its node waits for that, which is the price
- * of having no copy. Other OSDs and the owners of volumes work for the whole cluster, and must not:
- * their calls are copied, and go back at their deadline, as if a connection lay between.
+ * An OSD answers only when its disk does, and memory that was given to a hung disk cannot be taken
+ * back. So a call to an OSD is pinned only while its request or its answer is copied. Other receivers
+ * use the caller's memory in place, and keep the call pinned from admission to answer.
  */
 
 #include <errno.h>
+#include <stdlib.h>
 
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "net/internal.h"
 
-enum { LOCAL_SWEEP_MS = 100 }; /* so late a call may go back after its deadline */
+enum { LOAN_PINNED = 1, LOAN_RECALLED = 2 };
 
-/* On the sender's loop. */
-static void local_on_returned(struct loop_msg *msg)
+/* Allocated by the sender's net, which reuses it. */
+struct loan {
+    atomic_uint state;
+    struct loop_msg msg;
+    struct list link;      /* in the receiver's LINE_LOCALS, or in the sender's loans_free */
+    struct list all_link;  /* in the sender's loans */
+    struct rpc_call *call; /* NULL: recalled */
+    struct peer *peer;
+    struct net *from, *to;
+    uint64_t deadline_ns;
+    uint32_t pages; /* that its request needs */
+    bool is_copied;
+};
+
+/* ---- What is copied ---- */
+
+static bool local_is_copied(const struct rpc_call *c)
 {
-    struct rpc_call *c = container_of(msg, struct rpc_call, msg);
-
-    c->flags |= CALL_RETURNED;
-    loop_wake(net_loop(c->net), &c->task);
-}
-
-/* On the receiver's loop: the last touch. */
-static void local_return(struct rpc_call *c, int status, bool answered)
-{
-    c->status = status;
-    c->lent_answered = answered;
-    c->msg.run = local_on_returned;
-    loop_post(net_loop(c->net), &c->msg);
-}
-
-/* On the receiver's loop. */
-static void local_on_lent(struct loop_msg *msg)
-{
-    struct rpc_call *c = container_of(msg, struct rpc_call, msg);
-    struct net *n = c->lent_to;
-
-    list_push(&intake_of(n, c->net->config.self)->lines[LINE_LOCALS], &c->link);
-    loop_wake(net_loop(n), &n->task);
-}
-
-/* An OSD sends a write on to other nodes from where it lies. Only a gateway's memory outlives every OSD. */
-static const struct rdma_pool *local_pool(const struct rpc_call *c)
-{
-    const struct net *from = c->net;
-
-    if (from->rdma.memory.count == 0 || c->data_count != 1 ||
-        net_endpoint_kind(from->config.self) != NET_CLIENT || net_endpoint_kind(c->to) != NET_OSD)
-        return NULL;
-    return rdma_memory_pool(&from->rdma.memory, c->data[0].iov_base);
-}
-
-void local_lend(struct rpc_call *c, struct net *to)
-{
-    c->lent_to = to;
-    c->lent_pool = local_pool(c);
-    c->flags |= CALL_IS_LENT;
-    call_move(c, CALL_LENT);
-    c->msg.run = local_on_lent;
-    loop_post(net_loop(to), &c->msg);
-}
-
-bool local_is_copied(const struct rpc_call *c)
-{
-    const struct net_config *from = &c->net->config;
-
-    return net_endpoint_kind(c->to) == NET_OSD &&
-           (net_endpoint_kind(from->self) != NET_CLIENT || from->serves_others);
+    return net_endpoint_kind(c->to) == NET_OSD && !MUTANT(local_call_waits_for_disk);
 }
 
 /* Can the handler use the data as the sender has it? */
@@ -101,12 +68,11 @@ static void local_gather(const struct rpc_call *c, uint8_t *dst)
     }
 }
 
-static void local_fill(struct request *r, struct rpc_call *c)
+static void local_fill(struct request *r, const struct rpc_call *c)
 {
     const struct net_config *from = &c->net->config;
     uint32_t data_len = local_data_len(c);
 
-    r->call = c;
     r->id = c->id;
     r->to_incarnation = c->to_incarnation;
     r->pub = (struct rpc_request){
@@ -155,128 +121,185 @@ static void local_copy_body(struct request *r, const struct rpc_call *c)
     if (c->body.len > 0)
         memcpy(body, c->body.base, c->body.len);
     r->pub.body.base = body;
-    list_push(&r->net->copied, &r->link);
 }
 
-/* ---- Deadlines ---- */
+/* ---- The sender ---- */
 
-static void local_on_sweep(struct loop_timer *t)
+static void local_on_lent(struct loop_msg *msg);
+
+static struct loan *loan_get(struct net *n)
 {
-    struct net *n = container_of(t, struct net, sweep);
+    struct list *link = list_pop(&n->loans_free);
 
-    n->is_sweep_due = true;
-    loop_wake(net_loop(n), &n->task);
+    if (link != NULL)
+        return container_of(link, struct loan, link);
+    struct loan *l = mem_zalloc(sizeof(*l));
+    l->from = n;
+    list_init(&l->link);
+    list_init(&l->all_link);
+    list_push(&n->loans, &l->all_link);
+    return l;
+}
+
+void local_lend(struct rpc_call *c, struct net *to)
+{
+    struct loan *l = loan_get(c->net);
+
+    atomic_store_explicit(&l->state, 0, memory_order_relaxed);
+    l->call = c;
+    l->peer = c->peer;
+    l->to = to;
+    l->deadline_ns = c->deadline_ns;
+    l->pages = local_data_pages(c) + local_body_pages(c);
+    l->is_copied = local_is_copied(c);
+    c->loan = l;
+    c->flags |= CALL_IS_LENT;
+    call_move(c, CALL_LENT);
+    l->msg.run = local_on_lent;
+    loop_post(net_loop(to), &l->msg);
+}
+
+void local_recall(struct rpc_call *c)
+{
+    struct loan *l = c->loan;
+
+    if (atomic_fetch_or(&l->state, LOAN_RECALLED) & LOAN_PINNED)
+        return;
+    l->call = NULL;
+    l->peer->loans_recalled++;
+    c->loan = NULL;
+    c->flags &= ~(uint32_t)CALL_IS_LENT;
+}
+
+static void local_on_returned(struct loop_msg *msg)
+{
+    struct loan *l = container_of(msg, struct loan, msg);
+    struct rpc_call *c = l->call;
+
+    list_push_front(&l->from->loans_free, &l->link);
+    if (c == NULL) {
+        l->peer->loans_recalled--;
+        return;
+    }
+    c->loan = NULL;
+    c->flags |= CALL_RETURNED;
+    loop_wake(net_loop(c->net), &c->task);
 }
 
 void local_init(struct net *n)
 {
-    list_init(&n->copied);
-    loop_timer_init(&n->sweep, local_on_sweep);
+    list_init(&n->loans);
+    list_init(&n->loans_free);
 }
 
-static void local_sweep_later(struct net *n)
+void local_deinit(struct net *n)
 {
-    if (!loop_timer_is_running(&n->sweep))
-        loop_timer_start(net_loop(n), &n->sweep,
-                         loop_now(net_loop(n)) + LOCAL_SWEEP_MS * NS_PER_MS);
+    struct list *link;
+
+    while ((link = list_pop(&n->loans)) != NULL)
+        free(container_of(link, struct loan, all_link));
 }
 
-static void local_sweep_line(struct intake *in, uint64_t now)
-{
-    struct list *line = &in->lines[LINE_LOCALS];
+/* ---- The receiver ---- */
 
-    for (struct list *pos = line->next; pos != line;) {
-        struct rpc_call *c = container_of(pos, struct rpc_call, link);
-        pos = pos->next;
-        if (c->deadline_ns > now)
-            continue;
-        list_remove(&c->link);
-        local_return(c, -ETIMEDOUT, false);
-        intake_wake(in);
+static void local_on_lent(struct loop_msg *msg)
+{
+    struct loan *l = container_of(msg, struct loan, msg);
+
+    list_push(&intake_of(l->to, l->from->config.self)->lines[LINE_LOCALS], &l->link);
+    loop_wake(net_loop(l->to), &l->to->task);
+}
+
+/* NULL: the call has ended, and only the loan is left to return. */
+static struct rpc_call *loan_pin(struct loan *l)
+{
+    return atomic_fetch_or(&l->state, LOAN_PINNED) & LOAN_RECALLED ? NULL : l->call;
+}
+
+/* False: the call has ended meanwhile, and waits for the loan. */
+static bool loan_unpin(struct loan *l)
+{
+    return (atomic_fetch_and(&l->state, ~(unsigned)LOAN_PINNED) & LOAN_RECALLED) == 0;
+}
+
+static void loan_return(struct loan *l)
+{
+    l->msg.run = local_on_returned;
+    loop_post(net_loop(l->from), &l->msg);
+}
+
+static bool loan_is_over(struct loan *l)
+{
+    return (atomic_load(&l->state) & LOAN_RECALLED) != 0 ||
+           l->deadline_ns <= loop_turn_ns(net_loop(l->to));
+}
+
+static void local_drop(struct intake *in, struct loan *l)
+{
+    struct rpc_call *c = loan_pin(l);
+
+    if (c != NULL) {
+        c->status = -ETIMEDOUT;
+        c->lent_answered = false;
     }
+    list_remove(&l->link);
+    loan_return(l);
+    intake_wake(in);
 }
 
-/* The requests go on, and their answers go nowhere. */
-static void local_sweep_copied(struct net *n, uint64_t now)
+static void local_handle(struct request *r, struct loan *l)
 {
-    for (struct list *pos = n->copied.next; pos != &n->copied;) {
-        struct request *r = container_of(pos, struct request, link);
-        pos = pos->next;
-        if (r->call->deadline_ns > now)
-            continue;
-        list_remove(&r->link);
-        local_return(r->call, -ETIMEDOUT, false);
-        r->call = NULL;
-    }
-}
+    const struct rpc_call *c = loan_pin(l);
 
-/* ---- Serving ---- */
-
-static void local_handle(struct request *r, struct rpc_call *c)
-{
-    list_remove(&c->link);
-    if (c->lent_pool != NULL)
-        net_add_memory(r->net, c->lent_pool->base, c->lent_pool->len);
-    local_fill(r, c);
-    if (local_is_copied(c))
+    list_remove(&l->link);
+    if (c != NULL)
+        local_fill(r, c);
+    if (c != NULL && l->is_copied)
         local_copy_body(r, c);
+    if (c == NULL || (l->is_copied && !loan_unpin(l))) {
+        loan_return(l);
+        request_free(r);
+        return;
+    }
+    r->loan = l;
     request_handle(r);
 }
 
-/* M4: a copy that waits for pages stops no client who needs none. Among themselves these keep their order. */
-static void local_pass_copies(struct intake *in)
+/* A write that waits for an OSD's pages stops no read (M4). */
+static void local_serve_class(struct intake *in)
 {
     struct list *line = &in->lines[LINE_LOCALS];
 
     for (struct list *pos = line->next; pos != line;) {
-        struct rpc_call *c = container_of(pos, struct rpc_call, link);
+        struct loan *l = container_of(pos, struct loan, link);
+        const bool is_first = pos == line->next;
+        struct request *r = NULL;
         pos = pos->next;
-        if (local_is_copied(c))
-            continue;
-        const bool may_pass = local_data_is_one(c) && c->deadline_ns > loop_now(net_loop(in->net));
-        struct request *r = may_pass ? intake_pass(in) : NULL;
-        if (r == NULL)
+        if (loan_is_over(l))
+            local_drop(in, l);
+        else if (is_first)
+            r = intake_admit(in, NULL, l->pages);
+        else if (!l->is_copied)
             return;
-        local_handle(r, c);
-    }
-}
-
-static void local_serve_class(struct net *n, struct intake *in)
-{
-    struct list *line = &in->lines[LINE_LOCALS];
-
-    while (!list_empty(line)) {
-        struct rpc_call *c = container_of(line->next, struct rpc_call, link);
-        if (c->deadline_ns <= loop_turn_ns(net_loop(n))) {
-            list_remove(&c->link);
-            local_return(c, -ETIMEDOUT, false);
-            intake_wake(in);
-            continue;
-        }
-        struct request *r = intake_admit(in, NULL, local_data_pages(c) + local_body_pages(c));
-        if (r == NULL) { /* until something is given back */
-            if (in == &n->intakes[INTAKE_CLIENTS])
-                local_pass_copies(in);
-            local_sweep_later(n);
-            return;
-        }
-        local_handle(r, c);
+        else if (l->pages == 0)
+            r = intake_pass(in);
+        if (r != NULL)
+            local_handle(r, l);
     }
 }
 
 void local_serve(struct net *n)
 {
-    if (n->is_sweep_due) {
-        const uint64_t now = loop_now(net_loop(n));
-        n->is_sweep_due = false;
-        local_sweep_copied(n, now);
-        for (int i = 0; i < INTAKE_COUNT; i++)
-            local_sweep_line(&n->intakes[i], now);
-    }
     for (int i = 0; i < INTAKE_COUNT; i++)
-        local_serve_class(n, &n->intakes[i]);
-    if (!list_empty(&n->copied))
-        local_sweep_later(n);
+        local_serve_class(&n->intakes[i]);
+}
+
+void *local_reply_buffer(const struct loan *l, uint32_t len)
+{
+    if (l->is_copied || l->call->data_buf_size < len ||
+        (uintptr_t)l->call->data_buf % ARENA_PAGE != 0)
+        return NULL;
+    return l->call->data_buf;
 }
 
 /* Copies the answer's body and data to the caller's memory. False: they do not fit. */
@@ -299,16 +322,17 @@ static bool local_copy_answer(struct rpc_call *c, const struct rpc_request *req)
 
 void local_reply(struct request *r)
 {
-    struct rpc_call *c = r->call;
+    struct rpc_call *c = loan_pin(r->loan);
 
-    c->reply_revision = r->pub.reply_revision;
-    c->reply_incarnation = r->net->config.incarnation;
-    c->reply_version = r->pub.version;
-    r->call = NULL;
-    if (r->pub.oneway)
-        local_return(c, 0, false);
-    else if (local_copy_answer(c, &r->pub))
-        local_return(c, r->pub.status, true);
-    else
-        local_return(c, -EPROTO, false);
+    MARK_IF(c == NULL && r->loan->is_copied && net_endpoint_kind(r->pub.from) == NET_CLIENT,
+            local_call_ends_before_its_osd_answers);
+    if (c != NULL) {
+        c->reply_revision = r->pub.reply_revision;
+        c->reply_incarnation = r->net->config.incarnation;
+        c->reply_version = r->pub.version;
+        c->lent_answered = !r->pub.oneway && local_copy_answer(c, &r->pub);
+        c->status = c->lent_answered ? r->pub.status : r->pub.oneway ? 0 : -EPROTO;
+    }
+    loan_return(r->loan);
+    r->loan = NULL;
 }

@@ -143,6 +143,7 @@ void net_destroy(struct net *n)
     attempt_destroy_all(n);
     while ((link = list_pop(&n->peers)) != NULL)
         peer_destroy(container_of(link, struct peer, link));
+    local_deinit(n);
     rdma_deinit(&n->rdma);
     for (int i = 0; i < INTAKE_COUNT; i++) {
         pool_deinit(&n->intakes[i].requests);

@@ -122,7 +122,7 @@ static struct request *intake_take(struct intake *in, uint32_t pages)
     r->net = in->net;
     r->intake = in;
     r->conn = NULL;
-    r->call = NULL;
+    r->loan = NULL;
     r->reply_run = NULL;
     r->reply_pages = 0;
     list_init(&r->link);
@@ -185,7 +185,8 @@ static bool reply_is_beyond_share(const struct request *r, uint32_t pages)
     const struct arena *a = &r->net->replies;
     const uint32_t taken = a->used + pages, left = taken < a->pages ? a->pages - taken : 0;
 
-    return r->conn != NULL && left < a->pages / 4 && r->conn->reply_pages > left / 2;
+    return left < a->pages / 4 &&
+           (r->conn != NULL ? r->conn->reply_pages : r->net->local_reply_pages) > left / 2;
 }
 
 void *rpc_reply_buffer(struct rpc_request *req, uint32_t len)
@@ -195,14 +196,16 @@ void *rpc_reply_buffer(struct rpc_request *req, uint32_t len)
     check(r->state == REQUEST_HANDLING && r->reply_run == NULL);
     check(len > 0 && len <= NET_DATA_MAX);
 
-    if (r->call != NULL && !local_is_copied(r->call) && r->call->data_buf != NULL &&
-        r->call->data_buf_size >= len && (uintptr_t)r->call->data_buf % ARENA_PAGE == 0)
-        return r->call->data_buf;
+    void *callers = r->loan != NULL ? local_reply_buffer(r->loan, len) : NULL;
+    if (callers != NULL)
+        return callers;
     const uint32_t pages = arena_pages(len);
     r->reply_run = reply_is_beyond_share(r, pages) ? NULL : arena_get(&r->net->replies, pages);
     r->reply_pages = r->reply_run != NULL ? pages : 0;
     if (r->conn != NULL)
         r->conn->reply_pages += r->reply_pages;
+    else if (r->loan != NULL)
+        r->net->local_reply_pages += r->reply_pages;
     return r->reply_run;
 }
 
@@ -226,7 +229,8 @@ void rpc_reply(struct rpc_request *req)
     check(req->reply_body.len <= NET_BODY_MAX && req->reply_data_len <= NET_DATA_MAX);
 
     list_remove(&r->link);
-    if (r->call != NULL) {
+    if (r->loan != NULL) {
+        r->net->local_reply_pages -= r->reply_pages;
         local_reply(r);
         request_finish(r);
     } else if (r->conn == NULL || req->oneway) {

@@ -112,8 +112,6 @@ struct net_config {
     net_endpoint self;
     uint32_t incarnation;  /* sent in the hello and in every frame; clients may use 0 */
     uint32_t requests_max; /* requests that are handled at once, for all peers together; 0: 1024 */
-    /* A client that works for other nodes: it waits for no disk of its own node. */
-    bool serves_others;
     uint32_t data_buffers; /* page-aligned NET_DATA_MAX is cut from these 128 KiB buffers; 0: 256 */
 
     /* Where an endpoint is now: 0, or -ENOENT if that is not known yet. Then the call waits for
@@ -225,10 +223,8 @@ struct rpc_call {
     struct hash_link by_id;
     struct loop_timer timer;
     struct task task;
-    struct loop_msg msg;
     struct net *net;
-    struct net *lent_to;               /* in-process: the net that serves it */
-    const struct rdma_pool *lent_pool; /* in which its data lies; NULL: of no use to the receiver */
+    struct loan *loan; /* in-process, while the receiver has the call */
     void *peer;
     void *conn;
     uint8_t header[80];
@@ -270,9 +266,7 @@ struct rpc_request {
     uint32_t epoch;
     uint64_t revision;
     struct slice body;
-    void *
-        data; /* page-aligned, contiguous; NULL if data_len is 0. From a client in this process: as it has it
-                   if that is one aligned iovec */
+    void *data; /* page-aligned, contiguous; NULL if data_len is 0 */
     uint32_t data_len;
 
     /* Set before rpc_reply(). */
@@ -292,9 +286,9 @@ struct rpc_request {
 };
 
 /*
- * A page-aligned buffer of `len` bytes in which to build the answer's data. For the call of a client in this process
- * with enough room, it is the caller's own data_buf, otherwise one from the pool, which returns to
- * the net after the answer. NULL: the pool is empty; answer -EBUSY.
+ * A page-aligned buffer of `len` bytes in which to build the answer's data. It comes from the pool, and
+ * returns there after the answer; a handler other than an OSD may get the data_buf of an in-process
+ * caller instead. NULL: the pool is empty; answer -EBUSY.
  */
 void *rpc_reply_buffer(struct rpc_request *req, uint32_t len);
 

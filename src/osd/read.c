@@ -18,7 +18,7 @@
  * A read of one shard's rows (rows.c) is the same at the primary. Other members skip turn and leases.
  * So does one that is read because it is near (C17). It answers only if what let the read in still holds
  * when the data is there. Its reader has others to ask, so it is not kept waiting for a slow device. For
- * that it reads into memory of its own: what a client of this process has lent would stay with the device.
+ * that it reads into memory of its own: the request's is freed with the answer.
  */
 
 enum { NEAR_OVERDUE_MS = 200 };

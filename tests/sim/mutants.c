@@ -313,6 +313,8 @@ static const struct mutant_case cases[] = {
          TEST(test_osd_extents, of_what_is_being_written_nothing_is_known)),
     CASE("fence_before_the_map", "R11", "a fence asks by a map of the epoch before",
          TEST(test_client_fence, nobody_is_asked_before_the_map_shows_the_new_epoch)),
+    CASE("local_call_waits_for_disk", "P3",
+         "a local OSD keeps the caller's memory until its disk answers", .seed = 1),
     CASE("refusal_excuses_all", "R10",
          "a refusal says of earlier attempts too that nothing was done",
          TEST(test_client_ops, fenced_write_that_may_have_been_executed_ends)),

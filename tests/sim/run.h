@@ -351,6 +351,10 @@ struct run {
     uint64_t move_ns;              /* until then PGs are moved about */
     uint64_t cut_ns, slow_net_ns, slow_disk_ns[CLUSTER_NODES]; /* when that ends; 0: it is not */
     uint64_t stuck_ns[CLUSTER_NODES];
+    struct overdue {
+        uint64_t turns;  /* of the node's client loop, at the last check */
+        uint32_t checks; /* in a row that found a local call past its deadline */
+    } overdue[CLUSTER_NODES];
     uint64_t full_ns[CLUSTER_OSDS], room_ns[CLUSTER_OSDS];
     uint64_t hold_ns[CLUSTER_NODES];
     uint64_t stop_outage_ns[CLUSTER_NODES]; /* for so long who stops in order is gone then */

@@ -1,5 +1,6 @@
 #!/bin/bash
-# A disk hangs on the node that owns the buckets, whose database has most of its objects there. Clients of other nodes go on.
+# A disk hangs on the node that owns the buckets, whose database has most of its objects there. Clients of other nodes go on,
+# and so do those of the node itself.
 #
 #   tests/process/disks/hung_disk.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
@@ -7,6 +8,8 @@
 [ -w /dev/fuse ] || skip "there is no /dev/fuse"
 [ "$(id -u)" = 0 ] || skip "only root can attach loop devices"
 need jq nbdkit nbdfuse losetup curl
+
+/usr/bin/python3 -c "import nbd" || skip "no python3-libnbd"
 
 demo_start --size 256M
 key=$(jq -r .s3_key "$dir/demo/demo.json") secret=$(jq -r .s3_secret "$dir/demo/demo.json")
@@ -33,6 +36,7 @@ device=$(losetup --find --show "$dir/fuse/disk") || skip "there is no loop devic
 detach() { losetup -d "$device"; }
 at_end=(detach)
 cli disk add "$device" >/dev/null || fail "disk add"
+cli image create local 16M >/dev/null
 is_settled() { cli -o json jobs | jq -e 'all(.[]; .kind == "scrub")' && is_whole "$owner"; }
 sleep 2
 until_true 90 is_settled || fail "the disk does not get its share: $(cli status)"
@@ -46,4 +50,9 @@ for ((i = 0; i < 100; i++)); do
 done
 echo "100 PUTs in $((SECONDS - begin)) s while a disk of the owner hangs"
 go_on
+
+leads_again() { is_settled && cli meta dump | jq -e '[.pg[] | select(.primary == 4)] | length >= 2'; }
+until_true 90 leads_again || fail "the disk does not come back: $(cli status)"
+/usr/bin/python3 -B "$(dirname "$0")/hung_disk.py" "$skerry" "$(of "$owner" admin)" "$(of "$owner" nbd)/local" "$server" ||
+    fail "clients of the disk's own node"
 demo_stop

@@ -15,6 +15,7 @@
 
 enum {
     OP_AGE_S = 30,
+    OVERDUE_CHECKS_MAX = 10,
     LOSS_GAP_S = 20, /* between two looks at what power loss would leave */
     FULL_FOR_S = 10, /* after a disk was full, clients may still hear of it */
     /* Of the whole world, by malloc(), but for what its disks hold. Pools take 256 a node. */
@@ -723,6 +724,36 @@ static void check_ages(struct run *r)
     }
 }
 
+static bool has_overdue_local_call(const struct client *c)
+{
+    list_for_each (pos, &c->parts_open) {
+        const struct client_part *p = container_of(pos, struct client_part, link);
+        if (p->state == CLIENT_PART_SENT && p->legs == NULL && p->call.loan != NULL &&
+            p->call.deadline_ns < loop_now(c->loop))
+            return true;
+    }
+    return false;
+}
+
+/* A check counts only if the client's loop has run since the last one. */
+static void check_local_deadlines(struct run *r)
+{
+    for (uint32_t i = 0; i < CLUSTER_NODES; i++) {
+        const struct cluster_node *n = &r->cluster.nodes[i];
+        struct overdue *o = &r->overdue[i];
+        struct loop_usage loop;
+        if (!n->running || n->stopped || n->client == NULL)
+            continue;
+        loop_usage(n->client_loop, &loop);
+        if (o->turns == loop.turns)
+            continue;
+        o->turns = loop.turns;
+        o->checks = has_overdue_local_call(n->client) ? o->checks + 1 : 0;
+        if (o->checks > OVERDUE_CHECKS_MAX)
+            run_fail(r, "a call to a local OSD of node %u has outlived its deadline", i + 1);
+    }
+}
+
 /* ---- All of it ---- */
 
 void checks_init(struct run *r)
@@ -742,6 +773,7 @@ void checks_step(struct run *r)
 
     look_for_full_disks(r);
     look_for_fenced_clients(r);
+    check_local_deadlines(r);
     if (r->cluster.unreadable_layer != 0 && !r->exceeded)
         run_fail(r, "a block of layer %llx is said to be lost",
                  (unsigned long long)r->cluster.unreadable_layer);

@@ -9,6 +9,7 @@
  *   one leads    a term of Raft has one leader
  *   limits       no pool, queue or list is longer than it may be, and memory stays within bounds;
  *                in a quiet cluster they are empty
+ *   deadlines    hold for calls to an OSD of the client's own node, even if its disk hangs
  *   no op waits without a reason: older than OP_AGE_S, and nothing has been wrong all the while
  */
 

@@ -1369,19 +1369,16 @@ static struct node *linked(struct world *w, uint64_t seed)
     return linked_as(w, seed, NET_CLIENT);
 }
 
-static void in_process_calls_are_answered_without_a_copy_of_the_data(void **state)
+static void in_process_calls_are_answered_without_a_connection(void **state)
 {
     struct world *w = &world;
     struct node *a = linked(w, 30), *b = &w->nodes[1];
 
     (void)state;
     struct spec spec = {.to = 2, .kind = KIND_HOLD, .body_len = 10, .data_len = 8192};
-    struct tcall *t = call_start_spec(a, &spec, &outcome);
-    const void *data = t->data, *body = t->body;
+    call_start_spec(a, &spec, &outcome);
     world_run(w, 10 * MS);
     assert_int_equal(b->held_count, 1);
-    assert_ptr_equal(b->held[0]->data, data);
-    assert_ptr_equal(b->held[0]->body.base, body);
     assert_int_equal(b->held[0]->from, net_endpoint_make(NET_CLIENT, 1));
     release_all(b);
     world_finish(w, 1 * S);
@@ -1471,15 +1468,18 @@ static void an_endpoint_whose_net_has_withdrawn_is_called_by_its_address(void **
     world_deinit(w);
 }
 
-static void an_in_process_call_over_its_deadline_waits_for_its_memory(void **state)
+static void a_call_whose_memory_is_used_in_place_waits_for_its_handler(void **state)
 {
     struct world *w = &world;
     struct node *a = linked(w, 31), *b = &w->nodes[1];
 
     (void)state;
-    struct spec spec = {.to = 2, .kind = KIND_HOLD, .data_len = 4096, .timeout_ns = 100 * MS};
-    call_start_spec(a, &spec, &outcome);
+    net_link(a->net, net_endpoint_make(NET_CONTROL, 2), b->net);
+    struct spec spec = {
+        .to = 2, .to_control = true, .kind = KIND_HOLD, .data_len = 4096, .timeout_ns = 100 * MS};
+    const void *data = call_start_spec(a, &spec, &outcome)->data;
     world_run(w, 5 * S);
+    assert_ptr_equal(b->held[0]->data, data);
     assert_int_equal(outcome.count, 0);
     release_all(b);
     world_run(w, 10 * MS);
@@ -1498,6 +1498,34 @@ static void an_in_process_call_over_its_deadline_waits_for_its_memory(void **sta
     world_deinit(w);
 }
 
+static void calls_to_a_local_osd_end_while_its_thread_is_blocked(void **state)
+{
+    struct world *w = &world;
+    struct node *a = linked(w, 37), *b = &w->nodes[1];
+    struct spec spec = {.to = 2, .kind = KIND_HOLD, .data_len = 4096, .timeout_ns = 100 * MS};
+
+    (void)state;
+    struct tcall *admitted = call_start_spec(a, &spec, &outcome);
+    world_run(w, 10 * MS);
+    sim_loop_hold(b->loop, 10 * S);
+    rpc_call_cancel(a->net, &admitted->rpc);
+    world_run(w, 1 * MS);
+    assert_true(outcome.count == 1 && outcome.status == -ECANCELED);
+
+    for (int i = 1; i < NET_CALLS_MAX; i++)
+        call_start_spec(a, &spec, NULL);
+    world_run(w, 110 * MS);
+    assert_int_equal(w->ended[ETIMEDOUT], NET_CALLS_MAX - 1);
+    assert_int_equal(call(a, spec)->status, -EBUSY);
+
+    world_run(w, 11 * S);
+    assert_int_equal(b->held_count, 1);
+    assert_true(is_filled(b->held[0]->data, 4096, FILL_SENT_DATA));
+    release_all(b);
+    assert_int_equal(call(a, (struct spec){.to = 2, .kind = KIND_ECHO})->status, 0);
+    world_deinit(w);
+}
+
 static void an_osd_whose_disk_hangs_keeps_no_call_of_its_neighbours(void **state)
 {
     static const enum net_kind kinds[] = {NET_OSD, NET_VOLUMES, NET_CLIENT};
@@ -1512,7 +1540,6 @@ static void an_osd_whose_disk_hangs_keeps_no_call_of_its_neighbours(void **state
                             .data_len = 8192,
                             .body_room = 5000,
                             .data_room = 8192};
-        a->net->config.serves_others = kinds[i % 3] == NET_CLIENT;
         assert_int_equal(call(a, spec)->status, 0);
 
         spec.kind = KIND_HOLD;
@@ -1535,7 +1562,7 @@ static void an_osd_whose_disk_hangs_keeps_no_call_of_its_neighbours(void **state
     }
 }
 
-static void a_copy_that_waits_for_pages_stops_no_client(void **state)
+static void an_in_process_write_that_waits_for_pages_stops_no_read(void **state)
 {
     struct world *w = &world;
     struct node *a = linked_as(w, 35, NET_VOLUMES), *b = &w->nodes[1];
@@ -1553,8 +1580,7 @@ static void a_copy_that_waits_for_pages_stops_no_client(void **state)
     config.self = net_endpoint_make(NET_CLIENT, 1);
     assert_int_equal(net_create(&config, &client.net), 0);
     net_link(client.net, net_endpoint_make(NET_OSD, 2), b->net);
-    call_start_spec(&client, &(struct spec){.to = 2, .kind = KIND_FAIL, .data_len = 4096},
-                    &outcome);
+    call_start_spec(&client, &(struct spec){.to = 2, .kind = KIND_FAIL}, &outcome);
     world_run(w, 10 * MS);
     assert_true(outcome.count == 1 && outcome.answered);
     while (w->calls_open > 0) {
@@ -2004,13 +2030,14 @@ int main(void)
         cmocka_unit_test(a_client_that_does_not_read_its_answers_is_cut_off),
         cmocka_unit_test(strangers_and_damage_cost_only_their_own_connection),
         cmocka_unit_test(a_frame_that_trickles_in_is_given_up_after_ten_seconds),
-        cmocka_unit_test(in_process_calls_are_answered_without_a_copy_of_the_data),
+        cmocka_unit_test(in_process_calls_are_answered_without_a_connection),
         cmocka_unit_test(calls_that_waited_for_an_address_are_handed_over_when_it_is_linked),
         cmocka_unit_test(a_wanted_peer_is_connected_to_once_it_is_not_linked_any_more),
         cmocka_unit_test(an_endpoint_whose_net_has_withdrawn_is_called_by_its_address),
-        cmocka_unit_test(an_in_process_call_over_its_deadline_waits_for_its_memory),
+        cmocka_unit_test(a_call_whose_memory_is_used_in_place_waits_for_its_handler),
+        cmocka_unit_test(calls_to_a_local_osd_end_while_its_thread_is_blocked),
         cmocka_unit_test(an_osd_whose_disk_hangs_keeps_no_call_of_its_neighbours),
-        cmocka_unit_test(a_copy_that_waits_for_pages_stops_no_client),
+        cmocka_unit_test(an_in_process_write_that_waits_for_pages_stops_no_read),
         cmocka_unit_test(in_process_calls_and_connections_share_the_limits_fairly),
         cmocka_unit_test(an_in_process_call_that_was_never_admitted_ends_by_its_deadline),
         cmocka_unit_test(an_unwanted_connection_without_calls_is_closed_after_a_minute),
