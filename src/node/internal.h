@@ -11,6 +11,7 @@
  *   databases  one thread for each volume that this node owns: its database, which blocks
  *   MHD        libmicrohttpd's own threads, for the admin socket and for metrics: pass requests on
  *   worker     while a disk is added, or disks are listed: what must block
+ *   watchdog   ends the process if the node directory hangs, or a stop takes too long
  *   finder     looks for disks that are not where they were, and opens them
  *
  * main, worker and finder are plain threads. They may block, and use node_thread_call() to have

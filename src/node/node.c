@@ -19,15 +19,11 @@
 #include "net/tls.h"
 #include "node/contacts.h"
 #include "node/internal.h"
+#include "node/watchdog.h"
 
 enum {
     NODE_FREE_MIN = 50 << 20,
     NODE_PEERS_S = 5, /* how often it is looked who is there */
-#ifdef __SANITIZE_THREAD__
-    NODE_STOP_S = 60, /* its free() walks all of each pool, used or not: seconds of CPU */
-#else
-    NODE_STOP_S = 10,
-#endif
     NODE_STOP_GATEWAY_MS = 2500,
     NODE_STOP_VOLUMES_MS = 1000,
     NODE_STOP_OSD_MS = 2500,
@@ -263,23 +259,20 @@ static void node_signals(sigset_t *set)
     sigaddset(set, SIGHUP);
 }
 
-static volatile sig_atomic_t node_exit_code; /* of an end that takes too long */
-
 static void node_end_now(int sig)
 {
-    _exit(sig == SIGALRM ? (int)node_exit_code : 130);
+    (void)sig;
+    _exit(130);
 }
 
-/* From here on, a second signal, or a stop that takes too long, ends the process at once. */
+/* From here on, a second signal ends the process at once. */
 static void node_arm_end(const sigset_t *set)
 {
     struct sigaction act = {.sa_handler = node_end_now};
     sigaction(SIGTERM, &act, NULL);
     sigaction(SIGINT, &act, NULL);
-    sigaction(SIGALRM, &act, NULL);
     signal(SIGHUP, SIG_IGN);
     sigprocmask(SIG_UNBLOCK, set, NULL);
-    alarm(NODE_STOP_S);
 }
 
 static void node_wait_signal(struct node *n, const sigset_t *set)
@@ -408,6 +401,7 @@ static int node_run(struct node *n, const sigset_t *set, struct problem *p)
         node_finder_start(n, p) < 0 || node_metrics_start(n, p) < 0 || node_admin_start(n, p) < 0 ||
         node_write_ports(n, p) < 0)
         return -1;
+    watchdog_watch(n);
     node_settings_start(n);
     node_control_meet(n);
     log_info("node", "ready node=%u incarnation=%u", n->identity.node, n->incarnation);
@@ -438,8 +432,10 @@ int node_main(const struct node_options *c, struct problem *p)
     signal(SIGINT, SIG_DFL); /* behind a shell's `&` it is ignored: then it would never be seen */
     signal(SIGTERM, SIG_DFL);
 
+    if (watchdog_start(p) < 0)
+        return -1;
     int result = node_run(n, &set, p);
-    node_exit_code = result < 0 ? problem_exit_code(p->kind) : 0;
+    watchdog_expect_exit(result < 0 ? problem_exit_code(p->kind) : 0);
     node_arm_end(&set);
     if (n->control.running)
         node_stop_serving(n);
@@ -451,5 +447,6 @@ int node_main(const struct node_options *c, struct problem *p)
         unlink(pid);
     if (result == 0)
         log_info("node", "stopped");
+    watchdog_stop();
     return result;
 }

@@ -769,6 +769,7 @@ void raft_core_status(struct raft_core *r, struct raft_core_status *out)
     if (r->started) {
         raft_leader(&r->raft, &leader, &address);
         out->leader = core_has_lost_leader(r) ? 0 : (uint32_t)leader;
+        out->log_is_hung = raft_guard_is_hung(&r->guard);
         out->last_index = raft_last_index(&r->raft);
         out->last_term = core_term_of(r, out->last_index);
     }

@@ -155,8 +155,9 @@ struct raft_core_member {
 struct raft_core_status {
     enum raft_core_state state;
     uint64_t term;
-    uint32_t leader; /* 0: none known */
-    bool leading;    /* leader, and this term's barrier is applied */
+    uint32_t leader;  /* 0: none known */
+    bool leading;     /* leader, and this term's barrier is applied */
+    bool log_is_hung; /* an append has been waiting for the disk for seconds (G8) */
     uint64_t last_term,
         last_index; /* of the last entry: whose are higher has all that was committed */
     uint64_t commit_index, applied_index, snapshot_index;

@@ -405,14 +405,14 @@ static void guard_note_told(struct raft_guard *g, const struct raft_message *m)
 }
 
 /* G8. Its log takes nothing any more. */
-static bool guard_is_hung(struct raft_guard *g)
+bool raft_guard_is_hung(struct raft_guard *g)
 {
     return g->appends_count > 0 && g->inner->time(g->inner) - g->append_ms > GUARD_HUNG_MS;
 }
 
 static void guard_mute_if_hung(struct raft_guard *g, struct raft_message *m)
 {
-    if (!guard_is_hung(g))
+    if (!raft_guard_is_hung(g))
         return;
     MARK(leader_with_a_hung_disk_is_mute);
     m->server_id = 0; /* nobody: a message that is lost */

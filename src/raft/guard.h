@@ -122,4 +122,6 @@ bool raft_guard_is_stuck(const struct raft_guard *g, unsigned place);
 /* Call it after raft_start(), and after anything else that may have changed the core's state. */
 void raft_guard_poll(struct raft_guard *g);
 
+bool raft_guard_is_hung(struct raft_guard *g); /* G8 */
+
 #endif /* RAFT_GUARD_H */
