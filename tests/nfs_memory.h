@@ -275,7 +275,7 @@ static struct nfs_memory *nfs_memory_create(struct loop *loop)
     struct nfs_memory *m = mem_zalloc(sizeof(*m));
 
     m->backend = (struct nfs_backend){nfs_memory_find_export, nfs_memory_next, nfs_memory_ask,
-                                      nfs_memory_submit};
+                                      nfs_memory_submit, NULL};
     m->loop = loop;
     m->export = (struct nfs_export){.squash = NFS_SQUASH_NONE, .any_port = true};
     prng_init(&m->prng, 1);

@@ -20,7 +20,7 @@
  * A write that may have been executed under the old id is never sent under a new one: it could be
  * executed twice, with somebody else's write in between. It ends with -EPERM (part.c). We only ask
  * for a new id when all writes of the old one are gone. So at any time, all numbers belong to one
- * id, and one window for each pool is enough.
+ * id, and the windows start over with the next.
  */
 static const uint32_t id_moves[] = {
     [CLIENT_ID_ASKING] = TO(CLIENT_ID_ASKING) | TO(CLIENT_ID_REFUSED) | TO(CLIENT_ID_VALID),

@@ -327,6 +327,13 @@ void client_op_start(struct client *c, struct client_op *op);
 /* False: by the map, it would wait for a PG that is not served. A wide one is taken to need all. */
 bool client_op_is_served(const struct client_op *op);
 
+struct client_range {
+    uint64_t image, file, offset, len;
+};
+
+/* True: the map shows a PG that is not served, and a read or write of this range needs no such PG. */
+bool client_avoids_outage(struct client *c, const struct client_range *range);
+
 /*
  * CLIENT_EXTENTS: what is there in a range of an image or snapshot, and what has changed `since`? No
  * data is read. As sure as a read is that nothing is there, and that nothing has changed. What is

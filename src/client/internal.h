@@ -23,6 +23,7 @@
 
 enum {
     CLIENT_PARTS_DEFAULT = 512,
+    CLIENT_STALLED_MAX = 16384,  /* parts of a lane that wait outside its budget */
     CLIENT_LINE_MS = 250,        /* who waits in line looks whether that has stalled (flow.c) */
     CLIENT_TRY_MS = 2000,        /* an attempt without an answer is given up, and made again */
     CLIENT_BACKOFF_MS_MIN = 5,   /* after a refusal ... */
@@ -31,6 +32,7 @@ enum {
     CLIENT_ID_RETRY_MS = 500,
     CLIENT_JOINED_MAX = NET_IOVS_MAX, /* writes in one request */
     CLIENT_STREAMS = 256,
+    CLIENT_TRIES_QUICK = 8, /* then a PG that is down is only probed */
     CLIENT_TRIES_LOGGED = 16,
     CLIENT_TRIES_REVOKED = 32, /* about five seconds */
 };
@@ -45,7 +47,7 @@ enum client_id_state {
 
 enum client_op_state {
     CLIENT_OP_HELD,     /* waits for writes in a cache */
-    CLIENT_OP_QUEUED,   /* waits for a part, a client id, a place in the window */
+    CLIENT_OP_QUEUED,   /* waits for a part, or a client id */
     CLIENT_OP_RUNNING,  /* all cut (or failed): waits for its parts */
     CLIENT_OP_FLUSHING, /* waits for the writes of its image that were started before it */
     CLIENT_OP_DONE
@@ -54,7 +56,7 @@ enum client_op_state {
 enum client_part_state {
     CLIENT_PART_WAITING, /* a newer map, or its timer */
     CLIENT_PART_SENT,    /* the answer to its call */
-    CLIENT_PART_UNNAMED, /* a client id: the one it had was fenced before the write was executed */
+    CLIENT_PART_UNNAMED, /* a place in its window, or a new client id */
     CLIENT_PART_CARRIED, /* the end of the request that it has joined */
     CLIENT_PART_DONE
 };
@@ -130,6 +132,12 @@ struct client_joint {
     bool is_gathering;  /* it has not been sent, and waits for more */
 };
 
+/* Numbers the writes to one of a pool's original PGs, and to all that were split off it. */
+struct client_window {
+    struct seq_window seqs;
+    struct list waiting; /* client_part.window_link, in order of arrival */
+};
+
 struct client_part {
     struct client *client;
     struct client_op *op;
@@ -139,11 +147,16 @@ struct client_part {
     enum client_part_state state;
 
     uint64_t object;
-    uint32_t offset, len; /* in the object */
-    uint32_t count;       /* EXTENTS: objects from this one on, a turn apart */
-    uint8_t *data;        /* in the op's buffer; NULL for ZERO */
-    uint64_t seq;         /* 0: a read, or unnamed */
+    uint32_t offset, len;         /* in the object */
+    uint32_t count;               /* EXTENTS: objects from this one on, a turn apart */
+    uint8_t *data;                /* in the op's buffer; NULL for ZERO */
+    uint64_t seq;                 /* 0: a read, or unnamed */
+    struct client_window *window; /* of a write */
+    struct list window_link;
 
+    bool is_on_heap;  /* stalled parts had emptied the lane's pool */
+    bool is_stalled;  /* it no longer counts against the lane's budget */
+    bool saw_pg_down; /* when it last began to wait */
     bool call_is_done;
     bool maybe_executed; /* an attempt ended without saying that it was not */
     uint32_t tries;
@@ -207,8 +220,10 @@ struct client_lane {
     struct pool parts;
     struct list flows;
     struct hash flows_by_osd;
-    uint32_t parts_of[CLIENT_QUEUES]; /* in use by ops of each queue */
-    struct seq_window window;
+    uint32_t parts_of[CLIENT_QUEUES]; /* in use by ops of each queue, unless stalled */
+    uint32_t stalled_count;
+    struct map_pool unsplit;       /* the pool with its original PGs */
+    struct client_window *windows; /* one for each of these */
     struct client_holes holes;
     struct client_stream streams[CLIENT_STREAMS];
 };
@@ -287,6 +302,8 @@ struct client {
     struct list looks; /* whose answer came before the map that shows it */
     struct list ops_open;
     struct list lanes;
+    uint64_t outage_revision; /* of the map that has_outage is about */
+    bool has_outage;          /* some PG is not served */
     struct pool legs;
     uint64_t legs_paused_ns; /* until then */
     struct list parts_open;
@@ -334,6 +351,10 @@ void client_settling_end(struct client_handle *h);
 
 /* lane.c */
 struct client_lane *client_lane_of(struct client *c, uint32_t pool);
+struct client_window *client_lane_window(const struct client_handle *h, uint64_t object);
+struct client_part *client_lane_get_part(struct client_lane *l, enum client_queue queue);
+void client_lane_stall_part(struct client_lane *l, struct client_part *p);
+void client_lane_put_part(struct client_lane *l, struct client_part *p);
 void client_lanes_see_id(struct client *c); /* a new one */
 void client_lanes_see_map(struct client *c);
 void client_lanes_free(struct client *c);

@@ -39,8 +39,7 @@ static bool has_room_for(const struct client_part *carrier, const struct client_
 {
     return carrier->joint.is_gathering && carrier->state == CLIENT_PART_WAITING &&
            carrier->seq < p->seq && carrier->joint.count < CLIENT_JOINED_MAX &&
-           carrier->len + p->len <= JOIN_LEN_MAX &&
-           !seq_window_is_full(&p->op->handle->lane->window);
+           carrier->len + p->len <= JOIN_LEN_MAX && !seq_window_is_full(&p->window->seqs);
 }
 
 static void carry(struct client_part *carrier, struct client_part *p)

@@ -13,7 +13,7 @@
  *     FLUSHING --earlier writes of the image are done--------+
  *
  * Ops wait in the queues of their pool (enum client_queue), and each queue is cut into parts in order of arrival. So a
- * write that waits for a client id or for the window does not hold up reads, and zeros of terabytes
+ * write that waits for a client id does not hold up reads, and zeros of terabytes
  * hold up neither.
  */
 
@@ -124,8 +124,7 @@ static bool cut_is_blocked(const struct client_lane *l, const struct client_op *
     if ((op->queue == CLIENT_QUEUE_READS || op->queue == CLIENT_QUEUE_WRITES) &&
         l->parts_of[CLIENT_QUEUE_READS] + l->parts_of[CLIENT_QUEUE_WRITES] == c->config.parts_max)
         return true;
-    return client_op_is_write(op) &&
-           (c->id_state != CLIENT_ID_VALID || seq_window_is_full(&l->window));
+    return client_op_is_write(op) && c->id_state != CLIENT_ID_VALID;
 }
 
 static uint32_t cut_at_multiples(uint32_t offset, uint32_t len, uint32_t unit)
@@ -168,15 +167,13 @@ static void cut_range(struct client_op *op, struct client_part *p)
 
 static void cut_part(struct client_lane *l, struct client_op *op)
 {
-    struct client_part *p = pool_get(&l->parts);
-    check(p != NULL);
+    struct client_part *p = client_lane_get_part(l, op->queue);
 
     if (op->kind == CLIENT_EXTENTS)
         client_extents_cut(op, p);
     else
         cut_range(op, p);
     op->parts_left++;
-    l->parts_of[op->queue]++;
     client_part_start(l->client, op, p);
 }
 
@@ -283,24 +280,43 @@ void client_op_answer(struct client_op *op, int result)
     loop_wake(op->client->loop, &op->task);
 }
 
-bool client_op_is_served(const struct client_op *op)
+static bool range_is_served(const struct map *map, const struct client_range *r)
 {
-    const struct client_handle *h = op->handle;
-    const struct map *map = h->client->map;
-    const struct map_image *image = map_image(map, h->id);
+    const struct map_image *image = map_image(map, r->image);
     const struct map_pool *pool = image != NULL ? map_pool(map, image->pool) : NULL;
 
-    if (pool == NULL) /* it fails, and does not wait */
+    if (pool == NULL || r->len == 0) /* it ends without waiting */
         return true;
-    if (client_op_is_wide(op))
-        return map_pool_is_served(map, pool->id);
-    for (uint64_t i = op->offset / h->object_size; i * h->object_size < op->offset + op->len; i++) {
+    const uint64_t first = r->offset / pool->object_size;
+    const uint64_t last = first + (r->offset % pool->object_size + r->len - 1) / pool->object_size;
+    for (uint64_t i = first; i <= last; i++) {
         const struct map_pg *pg =
-            map_pg(map, map_pg_of(pool, image, op->file << META_FILE_SHIFT | i));
+            map_pg(map, map_pg_of(pool, image, r->file << META_FILE_SHIFT | i));
         if (pg == NULL || !map_pg_is_served(map, pg))
             return false;
     }
     return true;
+}
+
+bool client_op_is_served(const struct client_op *op)
+{
+    const struct client_handle *h = op->handle;
+    const struct map *map = h->client->map;
+
+    if (client_op_is_wide(op) && map_image(map, h->id) != NULL)
+        return map_pool_is_served(map, h->pool);
+    return range_is_served(map, &(struct client_range){h->id, op->file, op->offset, op->len});
+}
+
+bool client_avoids_outage(struct client *c, const struct client_range *range)
+{
+    if (c->outage_revision != c->map->revision) {
+        c->outage_revision = c->map->revision;
+        c->has_outage = false;
+        for (uint32_t i = 0; i < c->map->pgs_count && !c->has_outage; i++)
+            c->has_outage = !map_pg_is_served(c->map, &c->map->pgs[i]);
+    }
+    return c->has_outage && range->len <= CLIENT_IO_MAX && range_is_served(c->map, range);
 }
 
 void client_op_start(struct client *c, struct client_op *op)

@@ -23,6 +23,8 @@
  * of it, the next one finds it (R10). `maybe_executed` records what attempts that ended in another
  * way may have done.
  *
+ * A write whose window is full begins as UNNAMED.
+ *
  * A write that another one takes along goes from WAITING to CARRIED. It ends with that one, or waits again (C18).
  */
 
@@ -50,7 +52,7 @@ static void part_check(const struct client_part *p)
         check(!part_is_write(p) || p->seq != 0);
         break;
     case CLIENT_PART_SENT:
-        check(!part_is_write(p) || p->seq >= p->op->handle->lane->window.floor);
+        check(!part_is_write(p) || p->seq >= p->window->seqs.floor);
         check(!loop_timer_is_running(&p->timer));
         break;
     case CLIENT_PART_UNNAMED:
@@ -77,10 +79,34 @@ uint64_t client_part_new_seq(const struct client_part *p)
     struct client *c = p->client;
 
     check(c->id_state == CLIENT_ID_VALID);
-    const uint64_t seq = seq_window_take(&p->op->handle->lane->window);
+    const uint64_t seq = seq_window_take(&p->window->seqs);
     check(seq != 0);
     c->named_count++;
     return seq;
+}
+
+static void part_wake_unnamed(struct client *c, const struct client_window *w)
+{
+    if (!list_empty(&w->waiting) && !seq_window_is_full(&w->seqs))
+        loop_wake(c->loop, &container_of(w->waiting.next, struct client_part, window_link)->task);
+}
+
+/* False: it waits in line for a place in its window. */
+static bool part_take_name(struct client_part *p)
+{
+    struct client_window *w = p->window;
+
+    if (seq_window_is_full(&w->seqs) ||
+        (!list_empty(&w->waiting) && w->waiting.next != &p->window_link)) {
+        if (list_empty(&p->window_link))
+            list_push(&w->waiting, &p->window_link);
+        client_lane_stall_part(p->op->handle->lane, p);
+        return false;
+    }
+    list_remove(&p->window_link);
+    p->seq = client_part_new_seq(p);
+    part_wake_unnamed(p->client, w);
+    return true;
 }
 
 static void part_drop_name(struct client_part *p)
@@ -89,7 +115,8 @@ static void part_drop_name(struct client_part *p)
 
     if (p->seq == 0)
         return;
-    seq_window_answer(&p->op->handle->lane->window, p->seq);
+    seq_window_answer(&p->window->seqs, p->seq);
+    part_wake_unnamed(c, p->window);
     p->seq = 0;
     c->named_count--;
     if (c->named_count == 0)
@@ -201,7 +228,7 @@ static void part_put_body(struct client_part *p)
     if (part_is_write(p)) {
         io.client = c->id;
         io.seq = p->seq;
-        io.floor = p->op->handle->lane->window.floor;
+        io.floor = p->window->seqs.floor;
     } else {
         io.seq = p->op->handle->snapshot;
     }
@@ -368,10 +395,32 @@ static uint64_t part_backoff_ns(const struct client_part *p)
     return half_ns + loop_random_u64(p->client->loop) % half_ns;
 }
 
+static bool part_pg_is_down(const struct client_part *p)
+{
+    const struct map_pg *pg = map_pg(p->client->map, p->route.pg);
+
+    return pg == NULL || !map_pg_is_served(p->client->map, pg);
+}
+
+/* With those that it carries. */
+static void part_stall(struct client_part *p)
+{
+    struct client_lane *lane = p->op->handle->lane;
+
+    client_lane_stall_part(lane, p);
+    if (!client_part_carries(p))
+        return;
+    list_for_each (pos, &p->joint.carried)
+        client_lane_stall_part(lane, container_of(pos, struct client_part, joint.link));
+}
+
 static void part_wait(struct client_part *p, uint64_t delay_ns)
 {
     struct loop *l = p->client->loop;
 
+    p->saw_pg_down = part_pg_is_down(p);
+    if (p->saw_pg_down)
+        part_stall(p);
     part_move(p, CLIENT_PART_WAITING);
     loop_timer_start(l, &p->timer, loop_now(l) + delay_ns);
 }
@@ -384,7 +433,8 @@ static void part_back_off(struct client_part *p, int status)
         log_warn("client", "still no answer for an object pg=%u.%x osd=%u epoch=%u status=%d",
                  (uint32_t)(p->route.pg >> 32), (uint32_t)p->route.pg, p->route.primary,
                  p->route.epoch, status);
-    part_wait(p, part_backoff_ns(p));
+    const bool only_probes = p->tries >= CLIENT_TRIES_QUICK && part_pg_is_down(p);
+    part_wait(p, only_probes ? CLIENT_PROBE_MS * NS_PER_MS : part_backoff_ns(p));
 }
 
 /* `p` is gone after. */
@@ -402,8 +452,7 @@ static void part_end(struct client_part *p, int result)
     part_move(p, CLIENT_PART_DONE);
     list_remove(&p->link);
     task_cancel(&p->task);
-    lane->parts_of[op->queue]--;
-    pool_put(&lane->parts, p);
+    client_lane_put_part(lane, p);
     client_op_part_done(op, result);
     client_lane_wake(lane);
 }
@@ -598,10 +647,8 @@ static void part_step(struct task *task)
         return;
 
     case CLIENT_PART_UNNAMED: /* woken before anybody else may take a number of the new id */
-        if (c->id_state != CLIENT_ID_VALID)
-            return;
-        p->seq = client_part_new_seq(p);
-        part_try(p, false);
+        if (c->id_state == CLIENT_ID_VALID && part_take_name(p))
+            part_try(p, false);
         return;
 
     case CLIENT_PART_CARRIED:
@@ -621,6 +668,7 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
     p->legs = NULL;
     p->near = 0;
     p->has_had_shortcut = false;
+    p->saw_pg_down = false;
     p->tries = 0;
     p->flow = NULL;
     p->stream = NULL;
@@ -633,7 +681,10 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
 
     check(wire_pieces(p->offset, p->len) <= WIRE_OSD_PIECES_MAX);
     if (part_is_write(p)) {
-        p->seq = client_part_new_seq(p);
+        p->window = client_lane_window(op->handle, p->object);
+        list_init(&p->window_link);
+        if (!part_take_name(p))
+            p->state = CLIENT_PART_UNNAMED;
         client_near_write_begins(p);
     }
     if (op->kind == CLIENT_WRITE)
@@ -656,7 +707,8 @@ void client_part_see_map(struct client_part *p)
         return;
     int found = part_find_route(p, &route);
     if (p->state == CLIENT_PART_WAITING) {
-        if (found == -ENOENT || !part_route_is_same(&route, &p->route))
+        if (found == -ENOENT || !part_route_is_same(&route, &p->route) ||
+            (p->saw_pg_down && !part_pg_is_down(p)))
             loop_wake(c->loop, &p->task);
     } else if (p->legs != NULL) {
         if (!part_route_is_same(&route, &p->route))

@@ -1,5 +1,5 @@
 /*
- * The numbers of a client's writes to one pool (R10). Every write gets the next number, and keeps it through
+ * The numbers of a client's writes to one PG (R10; lane.c). Every write gets the next number, and keeps it through
  * all retries until it is answered. The *floor* is the lowest number that is not answered. An OSD
  * forgets what it recorded below the floor, and refuses such numbers. The newest number never goes
  * WIRE_OSD_WINDOW beyond the floor. So a write that gets no answer stops new writes after 1,024,

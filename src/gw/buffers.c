@@ -9,6 +9,14 @@ static uint32_t buffers_count(uint64_t bytes, struct gw_buffer_kind kind)
     return count < kind.count_min ? kind.count_min : count;
 }
 
+/* The bypass leaves some of the last eighth to other pools, in case its requests get stuck too. */
+static uint32_t group_limit(size_t group, uint32_t count)
+{
+    if (group == GW_GROUP_BYPASS)
+        return count < 8 ? 1 : count / 8 - count / 32;
+    return group == 0 ? count : count - count / 8;
+}
+
 void gw_buffers_init(struct gw_buffers *b, struct loop *loop, uint64_t memory_max,
                      struct gw_buffer_kind small, struct gw_buffer_kind large)
 {
@@ -22,7 +30,7 @@ void gw_buffers_init(struct gw_buffers *b, struct loop *loop, uint64_t memory_ma
     pool_init(&b->pools[GW_BUFFER_LARGE], large_count, large.size, 4096);
     for (struct gw_group *g = b->groups; g < b->groups + GW_GROUPS; g++) {
         for (uint32_t i = 0; i < GW_BUFFER_SIZES; i++) {
-            g->held_max[i] = b->pools[i].count - (g > b->groups ? b->pools[i].count / 8 : 0);
+            g->held_max[i] = group_limit((size_t)(g - b->groups), b->pools[i].count);
             list_init(&g->waiting[i]);
         }
     }
@@ -61,13 +69,20 @@ uint64_t gw_buffers_bytes_max(const struct gw_buffers *b)
 
 static uint32_t group_of(uint32_t pool)
 {
-    return pool == 0 ? 0 : 1 + pool % (GW_GROUPS - 1);
+    if (pool == GW_POOL_BYPASS)
+        return GW_GROUP_BYPASS;
+    return pool == 0 ? 0 : 1 + pool % (GW_GROUP_BYPASS - 1);
 }
 
 static uint32_t buffers_left(const struct gw_buffers *b, const struct gw_group *g,
                              enum gw_buffer_size size)
 {
-    const uint32_t of_all = b->pools[size].count - b->pools[size].used;
+    const struct gw_group *bypass = &b->groups[GW_GROUP_BYPASS];
+    const uint32_t count = b->pools[size].count;
+    const uint32_t reserve = g == b->groups || g == bypass ? 0 : count / 16;
+    const uint32_t taken =
+        b->pools[size].used + (reserve > bypass->held[size] ? reserve - bypass->held[size] : 0);
+    const uint32_t of_all = taken < count ? count - taken : 0;
     const uint32_t of_group = g->held_max[size] - g->held[size];
 
     return of_all < of_group ? of_all : of_group;
@@ -108,14 +123,15 @@ static bool share_is_used_up(const struct gw_share *share, enum gw_buffer_size s
            held >= 2 * buffers_left(share->buffers, share->group, size);
 }
 
-/* The first in the queue of the group that has fewest; NULL: nobody waits. */
+/* The first in the queue of the group that has fewest; NULL: nobody waits who may have one. */
 static struct gw_share *buffers_next(const struct gw_buffers *b, enum gw_buffer_size size)
 {
     const struct gw_group *next = NULL;
 
     for (uint32_t i = 0; i < GW_GROUPS && b->waiting_count[size] > 0; i++) {
         const struct gw_group *g = &b->groups[i];
-        if (!list_empty(&g->waiting[size]) && (next == NULL || g->held[size] < next->held[size]))
+        if (!list_empty(&g->waiting[size]) && buffers_left(b, g, size) > 0 &&
+            (next == NULL || g->held[size] < next->held[size]))
             next = g;
     }
     return next != NULL ? container_of(next->waiting[size].next, struct gw_share, link) : NULL;
@@ -137,7 +153,7 @@ void *gw_buffer_get(struct gw_share *share, enum gw_buffer_size size)
         next == NULL || next == share ||
         (list_empty(&g->waiting[size]) && g->held[size] <= next->queued_in->held[size]);
 
-    if (share_is_used_up(share, size) || g->held[size] == g->held_max[size] || !is_its_turn)
+    if (share_is_used_up(share, size) || buffers_left(share->buffers, g, size) == 0 || !is_its_turn)
         return NULL;
     void *buf = pool_get(&share->buffers->pools[size]);
     share->held[size] += buf != NULL;

@@ -10,6 +10,10 @@
  * What waits for a pool that is down keeps its buffers. So connections may say which pool they use. Then each pool has a
  * queue of its own, none gets the last eighth, and that with the fewest buffers is served first.
  *
+ * A single dead PG soon collects all the buffers of its pool. So the last sixteenth is reserved for the *bypass*: a request
+ * that gets no buffer of its pool, and needs no dead PG, tries again with GW_POOL_BYPASS. Since the PG may be declared dead
+ * only later, servers wake their waiting connections now and then.
+ *
  * Threading: one loop. Memory: all of it is reserved by gw_buffers_init().
  */
 
@@ -23,7 +27,9 @@ struct net;
 
 enum gw_buffer_size { GW_BUFFER_NONE, GW_BUFFER_SMALL, GW_BUFFER_LARGE, GW_BUFFER_SIZES };
 
-enum { GW_GROUPS = 32 };
+enum { GW_GROUP_BYPASS = 32, GW_GROUPS };
+
+#define GW_POOL_BYPASS UINT32_MAX
 
 /* The connections of a pool, and of the few others with the same rest of their number. */
 struct gw_group {
@@ -77,5 +83,10 @@ void gw_buffer_put(struct gw_share *share, enum gw_buffer_size size, void *buf);
 /* There was none: the task is woken when there may be. Who waits for that already keeps its place. */
 void gw_buffer_wait(struct gw_share *share, enum gw_buffer_size size);
 void gw_buffer_stop_waiting(struct gw_share *share); /* it has one, or wants none any more */
+
+static inline bool gw_share_is_waiting(const struct gw_share *share)
+{
+    return !list_empty(&share->link) || !list_empty(&share->sated_link);
+}
 
 #endif /* GW_BUFFERS_H */

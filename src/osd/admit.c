@@ -469,12 +469,23 @@ static bool admit_drops_trim(struct osd_pg *pg, const struct rpc_request *req,
     return true;
 }
 
+/* A PG that cannot do without a member that is down completes no write. More of them would only take the memory of other PGs. */
+static bool admit_would_pile_up(const struct osd_pg *pg)
+{
+    if (pg->view.set_count > pg->min_size || list_empty(&pg->writes))
+        return false;
+    const struct map_pg *row = map_pg(pg->osd->map, pg->id);
+    return row != NULL && !map_pg_is_served(pg->osd->map, row);
+}
+
 int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_io *io)
 {
     int result = admit_parse_write(req, io);
 
     if (result == 0)
         result = admit_client(pg, req, io);
+    if (result == 0 && admit_would_pile_up(pg))
+        result = -EAGAIN;
     if (result == 0 && MUTANT(epoch_before_dedup))
         result = osd_fence_check(pg->osd, io);
     if (result == 0)

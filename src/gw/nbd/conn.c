@@ -159,7 +159,7 @@ static bool conn_answer_found(struct nbd_conn *c, struct nbd_opened *opened)
     }
     c->handle = opened->handle;
     c->image = opened->image;
-    gw_share_set_pool(&c->share, opened->pool);
+    c->pool = opened->pool;
     c->terms = opened->terms;
     nbd_export_join(c, n->name);
     return true;

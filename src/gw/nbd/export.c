@@ -182,7 +182,7 @@ void nbd_watch_on_timer(struct loop_timer *timer)
         /* Who receives finds the end by itself, behind what is still to be taken. */
         if (!conn_awaits_data(c) || c->pen == NBD_PEN_DOUBTED)
             c->is_over = loop_conn_is_over(c->socket.conn);
-        if (c->is_late || c->is_over || c->pen == NBD_PEN_DOUBTED)
+        if (c->is_late || c->is_over || c->pen == NBD_PEN_DOUBTED || gw_share_is_waiting(&c->share))
             loop_wake(s->loop, &c->task);
     }
     if (is_needed)

@@ -163,6 +163,11 @@ static bool images_claim(struct nbd_backend *b, struct client_claim *claim, uint
                               deadline_ns);
 }
 
+static bool images_avoids_outage(struct nbd_backend *b, const struct client_range *range)
+{
+    return client_avoids_outage(container_of(b, struct nbd_images_backend, base)->client, range);
+}
+
 static void images_limits(const struct client_handle *handle, struct gw_limits *out)
 {
     *out = gw_limits_of(handle);
@@ -181,6 +186,7 @@ void nbd_images_backend_init(struct nbd_images_backend *b, struct client *client
                  .extents_size = client_extents_size,
                  .extents_next = client_extents_next,
                  .submit = images_submit,
+                 .avoids_outage = images_avoids_outage,
                  .take_pen = images_take_pen,
                  .leave_pen = images_leave_pen,
                  .look = images_look,

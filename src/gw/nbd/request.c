@@ -89,11 +89,24 @@ static bool request_add_piece(struct nbd_request *r)
 }
 
 /* As many pieces as there are, up to the window. False: not even one. */
-static bool request_take_pieces(struct nbd_request *r)
+static bool request_take_pieces_of(struct nbd_request *r, uint32_t pool)
 {
+    r->pool = pool;
+    gw_share_set_pool(&r->conn->share, pool);
     for (uint32_t i = request_window(r); i > 0 && request_add_piece(r); i--)
         ;
     return !list_empty(&r->idle);
+}
+
+static bool request_take_pieces(struct nbd_request *r)
+{
+    struct nbd_backend *b = r->conn->server->backend;
+    const struct client_range range = {r->conn->image, 0, r->cmd.offset, r->cmd.len};
+
+    if (request_take_pieces_of(r, r->conn->pool))
+        return true;
+    return b->avoids_outage != NULL && b->avoids_outage(b, &range) &&
+           request_take_pieces_of(r, GW_POOL_BYPASS);
 }
 
 static void request_drop_pieces(struct nbd_request *r, struct list *pieces)
@@ -278,6 +291,7 @@ void nbd_request_free(struct nbd_request *r)
     struct nbd_conn *c = r->conn;
 
     check(r->busy == 0);
+    gw_share_set_pool(&c->share, r->pool);
     request_drop_pieces(r, &r->pieces);
     request_drop_pieces(r, &r->idle);
     list_remove(&r->link);

@@ -512,12 +512,33 @@ static enum gw_buffer_size call_size(const struct onc_call *rpc, const struct nf
                                                                  : GW_BUFFER_SMALL;
 }
 
-/* NULL: there is no buffer; the connection is woken when there may be one. */
-static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size, uint32_t pool)
+/* Only the data of a READ or WRITE counts: which PGs the volume's database needs is not known here. */
+static bool call_avoids_outage(const struct nfs_conn *c, const struct nfs_export *export,
+                               const struct onc_call *rpc, const struct nfs_args *args)
 {
+    struct nfs_backend *b = c->server->backend;
+    struct client_range range = {.image = export->image, .offset = args->request.offset};
+    uint64_t volume;
+
+    if (!call_is_list(rpc) && nfs_handle_get(c->server, args->handle, &volume, &range.file))
+        range.len = args->request.len;
+    return b->avoids_outage != NULL && b->avoids_outage(b, &range);
+}
+
+/* `export` may be NULL. Returns NULL if there is no buffer; the connection is woken when there may be one. */
+static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size,
+                                 const struct nfs_export *export, const struct onc_call *rpc,
+                                 const struct nfs_args *args)
+{
+    uint32_t pool = export != NULL ? export->pool : 0;
+
     gw_share_set_pool(&c->share, pool);
     void *buf = gw_buffer_get(&c->share, size);
-
+    if (buf == NULL && export != NULL && call_avoids_outage(c, export, rpc, args)) {
+        pool = GW_POOL_BYPASS;
+        gw_share_set_pool(&c->share, pool);
+        buf = gw_buffer_get(&c->share, size);
+    }
     if (buf == NULL) {
         gw_buffer_wait(&c->share, size);
         return NULL;
@@ -569,7 +590,6 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
     }
     struct nfs_export export;
     const bool is_exported = verdict == ONC_FINE && call_find_export(c, &rpc, &export);
-    const uint32_t pool = is_exported ? export.pool : 0;
     if (verdict == ONC_FINE && rpc.program == ONC_NFS && call_may_be_large(&rpc)) {
         struct xdr_in in = rpc.args;
         is_good = nfs_args_parse((enum nfs_procedure)rpc.procedure, &in, &args);
@@ -577,8 +597,8 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
             rpc.args = in; /* what follows are the data */
         is_welcome = is_good && is_exported && call_has_genuine_handle(c, &args);
     }
-    struct nfs_call *call =
-        call_new(c, is_welcome ? call_size(&rpc, &args) : GW_BUFFER_SMALL, pool);
+    struct nfs_call *call = call_new(c, is_welcome ? call_size(&rpc, &args) : GW_BUFFER_SMALL,
+                                     is_exported ? &export : NULL, &rpc, &args);
     if (call == NULL)
         return NULL;
     call->rpc = rpc;

@@ -48,6 +48,11 @@ static void server_on_tick(struct loop_timer *timer)
 {
     struct nfs_server *s = container_of(timer, struct nfs_server, tick);
 
+    list_for_each (pos, &s->conns) {
+        struct nfs_conn *c = container_of(pos, struct nfs_conn, link);
+        if (gw_share_is_waiting(&c->share))
+            loop_wake(s->loop, &c->task);
+    }
     s->tock_ns = s->tick_ns;
     s->tick_ns = loop_now(s->loop);
     loop_timer_start(s->loop, &s->tick, s->tick_ns + NFS_TICK_MS * NS_PER_MS);

@@ -27,8 +27,9 @@ enum nfs_squash { NFS_SQUASH_NONE = 1, NFS_SQUASH_ROOT, NFS_SQUASH_ALL }; /* who
 struct nfs_export {
     enum nfs_squash squash;
     bool read_only;
-    bool any_port; /* else only from ports below 1024, which are root's */
-    uint32_t pool; /* of the volume */
+    bool any_port;  /* else only from ports below 1024, which are root's */
+    uint32_t pool;  /* of the volume */
+    uint64_t image; /* that holds its data */
 };
 
 /* A request to the owner of a volume. The caller's until done(). */
@@ -61,6 +62,8 @@ struct nfs_backend {
     bool (*next)(struct nfs_backend *b, uint64_t *volume, char name[META_NAME_MAX]);
     void (*ask)(struct nfs_backend *b, struct nfs_meta *m);
     void (*submit)(struct nfs_backend *b, struct volume_io *io); /* as volume_io_start() */
+    /* As client_avoids_outage(). NULL: never. */
+    bool (*avoids_outage)(struct nfs_backend *b, const struct client_range *range);
 };
 
 /* The volumes of a cluster. */

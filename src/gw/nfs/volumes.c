@@ -31,7 +31,7 @@ static int backend_find_export(struct nfs_backend *b, uint64_t volume,
         return -EACCES;
     const struct map_image *image = map_image(map, v->image);
     *out = (struct nfs_export){squashes[e->squash], e->read_only, e->any_port,
-                               image != NULL ? image->pool : 0};
+                               image != NULL ? image->pool : 0, v->image};
     return 0;
 }
 
@@ -91,11 +91,17 @@ static void backend_submit(struct nfs_backend *b, struct volume_io *io)
     volume_io_start(container_of(b, struct nfs_volumes_backend, base)->volumes, io);
 }
 
+static bool backend_avoids_outage(struct nfs_backend *b, const struct client_range *range)
+{
+    return client_avoids_outage(container_of(b, struct nfs_volumes_backend, base)->client, range);
+}
+
 void nfs_volumes_backend_init(struct nfs_volumes_backend *b, struct loop *loop,
                               struct client *client, struct volumes *volumes)
 {
     *b = (struct nfs_volumes_backend){
-        .base = {backend_find_export, backend_next, backend_ask, backend_submit},
+        .base = {backend_find_export, backend_next, backend_ask, backend_submit,
+                 backend_avoids_outage},
         .loop = loop,
         .client = client,
         .volumes = volumes,

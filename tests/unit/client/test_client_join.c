@@ -90,7 +90,7 @@ static void a_request_comes_again_as_it_was(void **state)
 {
     (void)state;
     const uint64_t name = send_three_as_one();
-    assert_int_equal(name, world.disk->lane->window.floor);
+    assert_int_equal(name, client_lane_window(world.disk, 0)->seqs.floor);
     write_in_a_row(5 * B, 1, B);
     answer_and_wait(-ETIMEDOUT, false);
     expect_call(0, 5 * B, B);

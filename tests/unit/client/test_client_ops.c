@@ -38,7 +38,7 @@ static void op_is_cut_at_the_borders_of_objects(void **state)
         assert_int_equal(io.object, i);
         assert_int_equal(io.offset, i == 0 ? WORLD_OBJECT - 5 : 0);
         assert_int_equal(io.len, lens[i]);
-        assert_int_equal(io.seq, i + 1);
+        assert_int_equal(io.seq, 1); /* each in its own PG */
         assert_int_equal(io.floor, 1);
         assert_int_equal(io.client, 1);
         assert_ptr_equal(w.calls[i]->data[0].iov_base, disk + done);
@@ -385,13 +385,13 @@ static void window_stops_writes_but_not_reads(void **state)
     world_init(&w);
     world_start(&w, &stuck, CLIENT_WRITE, 0, 4096, disk);
     for (uint32_t i = 2; i <= WIRE_OSD_WINDOW; i++) {
-        world_start(&w, &op, CLIENT_ZERO, WORLD_OBJECT, 4096, NULL);
+        world_start(&w, &op, CLIENT_ZERO, 4096, 4096, NULL);
         assert_int_equal(world_io(w.calls[1]).seq, i);
         assert_int_equal(world_io(w.calls[1]).floor, 1);
         world_answer(&w, 1, 0, true);
     }
     assert_int_equal(w.done_count, WIRE_OSD_WINDOW - 1);
-    world_start(&w, &op, CLIENT_WRITE, WORLD_OBJECT, 4096, disk);
+    world_start(&w, &op, CLIENT_WRITE, 4096, 4096, disk);
     assert_int_equal(w.calls_count, 1);
 
     struct client_op read;
@@ -406,6 +406,67 @@ static void window_stops_writes_but_not_reads(void **state)
     assert_int_equal(w.calls_count, 1);
     assert_int_equal(world_io(w.calls[0]).seq, WIRE_OSD_WINDOW + 1);
     assert_int_equal(world_io(w.calls[0]).floor, WIRE_OSD_WINDOW + 1);
+    world_deinit(&w);
+}
+
+/* More waits for it than there are parts and numbers. */
+static void a_pg_that_is_down_holds_up_no_other(void **state)
+{
+    enum { STUCK = WIRE_OSD_WINDOW + 2 * WORLD_PARTS };
+    static uint8_t buf[4096];
+    struct client_op *stuck = mem_zalloc(STUCK * sizeof(*stuck)), op;
+    const struct client_range dead = {WORLD_IMAGE, 0, WORLD_OBJECT - 1, 2};
+    const struct client_range alive = {WORLD_IMAGE, 0, WORLD_OBJECT, WORLD_OBJECT};
+    struct world w;
+
+    (void)state;
+    world_init(&w);
+    w.pgs[world_pg_number(0)].active = false;
+    world_publish(&w);
+    for (uint32_t i = 0; i < STUCK; i++)
+        world_start(&w, &stuck[i], CLIENT_WRITE, 0, 4096, buf);
+    assert_true(client_avoids_outage(w.client, &alive));
+    assert_false(client_avoids_outage(w.client, &dead));
+    for (uint32_t i = 0; i <= WIRE_OSD_WINDOW; i++) {
+        world_start(&w, &op, CLIENT_WRITE, WORLD_OBJECT, 4096, buf);
+        assert_true(w.calls_count > 0);
+        assert_int_equal(world_io(w.calls[w.calls_count - 1]).object, 1);
+        world_answer(&w, w.calls_count - 1, 0, true);
+    }
+
+    w.done_count = 0;
+    w.pgs[world_pg_number(0)].active = true;
+    world_publish(&w);
+    assert_false(client_avoids_outage(w.client, &alive));
+    while (w.calls_count > 0) {
+        const struct wire_osd_io io = world_io(w.calls[0]);
+        assert_in_range(io.seq, io.floor, io.floor + WIRE_OSD_WINDOW - 1);
+        world_answer(&w, 0, 0, true);
+    }
+    assert_int_equal(w.done_count, STUCK);
+    world_deinit(&w);
+    free(stuck);
+}
+
+/* An OSD's log may still list an object's records under the PG that it was in before. */
+static void pgs_that_come_of_a_split_share_their_floor(void **state)
+{
+    struct client_op ops[WORLD_PGS];
+    struct world w;
+
+    (void)state;
+    world_init(&w);
+    w.pool.pg_turn = WORLD_PGS;
+    w.pool.pg_first = WORLD_PGS / 2;
+    world_publish(&w);
+    client_handle_close(w.disk); /* as a client that starts after the split */
+    client_lanes_free(w.client);
+    assert_int_equal(client_image_open(w.client, "disk", &w.disk), 0);
+    for (uint64_t i = 0; i < WORLD_PGS; i++) {
+        world_start(&w, &ops[i], CLIENT_WRITE, i * WORLD_OBJECT, 4096, disk);
+        assert_int_equal(world_io(w.calls[i]).seq, 1 + i / w.pool.pg_first);
+        assert_int_equal(world_io(w.calls[i]).floor, 1);
+    }
     world_deinit(&w);
 }
 
@@ -699,6 +760,8 @@ int main(void)
         cmocka_unit_test(call_to_a_deposed_primary_is_given_up_at_once),
         cmocka_unit_test(inactive_pg_is_probed_once_a_second),
         cmocka_unit_test(whether_zeros_would_wait_is_known_before),
+        cmocka_unit_test(a_pg_that_is_down_holds_up_no_other),
+        cmocka_unit_test(pgs_that_come_of_a_split_share_their_floor),
         cmocka_unit_test(window_stops_writes_but_not_reads),
         cmocka_unit_test(a_pool_that_is_down_holds_up_no_other),
         cmocka_unit_test(parts_are_bounded_and_the_rest_queues),

@@ -1,6 +1,6 @@
 /*
  * The client against OSDs that lose answers, refuse, move and fence at random. The
- * OSDs keep R10 to the letter: what they executed is found again by (client, seq), what lies below
+ * OSDs keep R10 to the letter: what they executed is found again by (PG, client, seq), what lies below
  * the floor is forgotten and refused. Late copies of lost calls arrive at any time later.
  *
  * Checked: a write that ended with 0 is there, once; one that ended with -EPERM never happens
@@ -29,9 +29,9 @@ struct rig {
     struct world world;
     uint8_t store[WORLD_SIZE]; /* of all OSDs: they agree */
     uint8_t model[WORLD_SIZE]; /* what the client has been told */
-    uint64_t floor[CLIENTS];
+    uint64_t floor[CLIENTS][WORLD_PGS];
     uint64_t fenced_to; /* client ids up to this are fenced */
-    uint8_t executed[CLIENTS][SEQS / 8];
+    uint8_t executed[CLIENTS][WORLD_PGS][SEQS / 8];
     struct late late[LATE];
     uint32_t late_count;
     struct client_op ops[OPS];
@@ -43,9 +43,9 @@ struct rig {
 
 static struct rig *rig_current;
 
-static bool rig_was_executed(struct rig *r, uint64_t client, uint64_t seq)
+static bool rig_was_executed(struct rig *r, uint64_t client, uint32_t pg, uint64_t seq)
 {
-    return (r->executed[client][seq / 8] & 1u << seq % 8) != 0;
+    return (r->executed[client][pg][seq / 8] & 1u << seq % 8) != 0;
 }
 
 /* No part of an op is carried out twice, under whatever name. */
@@ -73,17 +73,19 @@ static void rig_check_once(struct rig *r, const struct wire_osd_io *io)
 static int osd_write(struct rig *r, uint16_t kind, const struct wire_osd_io *io,
                      const uint8_t *data)
 {
+    const uint32_t pg = world_pg_number(io->object);
+
     check(io->client > 0 && io->client < CLIENTS && io->seq > 0 && io->seq < SEQS);
     check(io->floor <= io->seq && io->seq < io->floor + WIRE_OSD_WINDOW);
     if (io->client <= r->fenced_to)
         return -EPERM;
-    if (io->floor > r->floor[io->client])
-        r->floor[io->client] = io->floor;
-    if (io->seq < r->floor[io->client])
+    if (io->floor > r->floor[io->client][pg])
+        r->floor[io->client][pg] = io->floor;
+    if (io->seq < r->floor[io->client][pg])
         return -ECANCELED;
-    if (rig_was_executed(r, io->client, io->seq))
+    if (rig_was_executed(r, io->client, pg, io->seq))
         return 0;
-    r->executed[io->client][io->seq / 8] |= (uint8_t)(1u << io->seq % 8);
+    r->executed[io->client][pg][io->seq / 8] |= (uint8_t)(1u << io->seq % 8);
     r->executed_count++;
     rig_check_once(r, io);
     uint8_t *to = r->store + io->object * WORLD_OBJECT + io->offset;

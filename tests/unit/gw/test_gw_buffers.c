@@ -106,6 +106,35 @@ static void a_pool_that_gives_nothing_back_stops_no_other(void **state)
     }
 }
 
+static void the_bypass_stays_open_however_many_pools_are_stuck(void **state)
+{
+    struct user *well = &world.users[0];
+
+    (void)state;
+    for (struct user *stuck = well + 1; stuck < world.users + USERS; stuck++)
+        want(stuck, COUNT - 1);
+    run();
+    gw_share_set_pool(&well->share, GW_POOL_BYPASS);
+    want(well, 100);
+    while (well->wants > 0) {
+        run();
+        assert_int_equal(well->has, COUNT / 16);
+        give_back(well);
+    }
+}
+
+static void a_stuck_bypass_stops_no_other_pool(void **state)
+{
+    struct user *stuck = &world.users[0], *well = &world.users[1];
+
+    (void)state;
+    gw_share_set_pool(&stuck->share, GW_POOL_BYPASS);
+    want(stuck, COUNT - 1);
+    want(well, COUNT / 2);
+    run();
+    assert_int_equal(well->has, COUNT / 2);
+}
+
 static void in_one_pool_the_first_to_wait_is_the_first_to_be_served(void **state)
 {
     struct user *first = &world.users[0], *second = first + POOLS;
@@ -137,7 +166,8 @@ static void nobody_waits_for_a_buffer_that_it_may_have(void **state)
             continue;
         run();
         for (u = world.users; u < world.users + USERS; u++) {
-            assert_true(u->wants == 0 || world.buffers.pools[GW_BUFFER_SMALL].used == COUNT ||
+            assert_true(u->wants == 0 ||
+                        world.buffers.pools[GW_BUFFER_SMALL].used == COUNT - COUNT / 16 ||
                         u->share.group->held[GW_BUFFER_SMALL] == COUNT - COUNT / 8);
         }
     }
@@ -199,7 +229,7 @@ static void who_has_no_large_one_gets_any_that_is_free(void **state)
         run();
         for (u = world.users; u < world.users + USERS; u++) {
             assert_true(u->wants == 0 || u->has > 0 ||
-                        world.buffers.pools[GW_BUFFER_LARGE].used == COUNT ||
+                        world.buffers.pools[GW_BUFFER_LARGE].used == COUNT - COUNT / 16 ||
                         u->share.group->held[GW_BUFFER_LARGE] == COUNT - COUNT / 8);
         }
     }
@@ -210,6 +240,9 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_pool_that_gives_nothing_back_stops_no_other, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(the_bypass_stays_open_however_many_pools_are_stuck, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(a_stuck_bypass_stops_no_other_pool, setup, teardown),
         cmocka_unit_test_setup_teardown(in_one_pool_the_first_to_wait_is_the_first_to_be_served,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(nobody_waits_for_a_buffer_that_it_may_have, setup,

@@ -455,7 +455,7 @@ static void rig_init(struct rig *r, uint64_t seed)
     struct sim_config config = {.seed = seed};
 
     memset(r, 0, sizeof(*r));
-    r->backend = (struct nfs_backend){rig_find_export, rig_next, rig_ask, rig_submit};
+    r->backend = (struct nfs_backend){rig_find_export, rig_next, rig_ask, rig_submit, NULL};
     r->pool = 1;
     r->sim = sim_create(&config);
     struct sim_host *server = sim_host_create(r->sim, 1), *client = sim_host_create(r->sim, 2);
@@ -2002,6 +2002,44 @@ static void calls_that_wait_for_one_pool_leave_memory_to_others(void **state)
     rig_deinit(&r);
 }
 
+static bool only_reads_avoid_the_outage(struct nfs_backend *b, const struct client_range *range)
+{
+    (void)b;
+    return range->offset == 8192 && range->len == 100;
+}
+
+static void a_waiting_read_goes_on_once_it_is_known_to_need_no_dead_pg(void **state)
+{
+    (void)state;
+    struct rig r;
+    struct peer *p = rig_init_mounted(&r);
+
+    r.holds = true;
+    for (uint32_t k = 1; k < 3; k++) {
+        struct peer *stuck = peer_connect(&r, k);
+        for (uint32_t i = 0; i < 60; i++) {
+            arg_handle(&r, r.root);
+            say_call(stuck, NFS_GETATTR);
+        }
+    }
+    run(&r, ENOUGH_MS);
+    const uint32_t stuck_count = r.held_count;
+    arg_handle(&r, r.root);
+    xdr_put_u64(&r.args, 8192);
+    arg_words(&r, 1, 100);
+    say_call(p, NFS_READ);
+    run(&r, 1000);
+    assert_int_equal(r.held_count, stuck_count);
+    r.backend.avoids_outage = only_reads_avoid_the_outage;
+    run(&r, 1000);
+    assert_int_equal(r.held_count, stuck_count + 1);
+    r.holds = false;
+    release_all(&r);
+    run(&r, ENOUGH_MS);
+    assert_int_equal(rig_status(&r).memory_bytes, 0);
+    rig_deinit(&r);
+}
+
 /* All of a WRITE of 100,000 bytes but the last `later`: peer_go_on() sends them. */
 static void begin_write(struct peer *p, const uint8_t *file, uint64_t offset, uint32_t later)
 {
@@ -2300,6 +2338,7 @@ int main(void)
         cmocka_unit_test(who_wants_a_lock_hears_at_once_that_there_are_none),
         cmocka_unit_test(datagrams_are_answered_and_never_with_a_long_list),
         cmocka_unit_test(depth_and_memory_are_bounded),
+        cmocka_unit_test(a_waiting_read_goes_on_once_it_is_known_to_need_no_dead_pg),
         cmocka_unit_test(calls_that_wait_for_one_pool_leave_memory_to_others),
         cmocka_unit_test(who_sends_little_holds_no_memory),
         cmocka_unit_test(who_sends_slowly_makes_way_when_others_wait),
