@@ -20,8 +20,9 @@
 enum {
     SECTOR = 512, /* as disks of virtual machines have it, so that partition tables stay right */
     /* After this time the kernel looks whether the connection that it has sent a request by is
-     * still the one it has, and sends it again if not. */
-    AGAIN_MS = 1000,
+     * still the one it has, and sends it again if not. Its timer may fire a second late. This is
+     * longer than a restart of the process, and keeps the whole pause below 2 s. */
+    AGAIN_MS = 700,
 };
 
 #define BACKEND_FORM "skerry %s"
