@@ -27,4 +27,5 @@ cp "$(command -v jq)" "$(command -v qemu-storage-daemon)" "$dir/x/bin"
 ldd "${programs[@]}" "$dir"/x/bin/* | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | sort -u | xargs cp -L -t "$dir/x/lib"
 cp "$here/../process/lib.sh" "$here"/{cluster,load,weather}.sh "$dir/x/scripts"
 echo "$minutes $seed" >"$dir/x/options"
-SKERRY_GUEST_RDMA=1 "$here/../process/guest.sh" --seconds $((minutes * 60 + 900)) --files "$dir/x" "$here/rdma_guest.sh"
+# Its /tmp, half of the memory, holds three disks and node directories.
+SKERRY_GUEST_RDMA=1 "$here/../process/guest.sh" --seconds $((minutes * 60 + 900)) --qemu "-m 1536" --files "$dir/x" "$here/rdma_guest.sh"

@@ -13,4 +13,5 @@ trap 'rm -rf "$dir"' EXIT
 mkdir -p "$dir/files/lib"
 cp "$build"/{skerry,tests/unit/test_net_uring,bench/bench_net_rpc} "$dir/files"
 ldd "$dir"/files/{skerry,test,bench}* | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | sort -u | xargs cp -L -t "$dir/files/lib"
-SKERRY_GUEST_RDMA=1 "$here/../guest.sh" --seconds 1200 --files "$dir/files" "$here/rdma_guest.sh"
+# Its /tmp, half of the memory, holds three disks and node directories.
+SKERRY_GUEST_RDMA=1 "$here/../guest.sh" --seconds 1200 --qemu "-m 1536" --files "$dir/files" "$here/rdma_guest.sh"

@@ -15,10 +15,10 @@ need jq nbdcopy
 answers() { "$skerry" -o json status | jq -e '.raft.leader != 0'; }
 is_writable() { "$skerry" -o json status | jq -e .writable; }
 
-# try_on FILE_SYSTEM: the disk takes 200 of its 320 MB.
+# try_on FILE_SYSTEM: the disk takes 200 of its 344 MiB, and the reserve of the Raft log 24.
 try_on() {
     local at=$dir/$1 port node round
-    truncate -s 320M "$dir/$1.img"
+    truncate -s 344M "$dir/$1.img"
     "mkfs.$1" -q "$dir/$1.img" >/dev/null 2>&1 || fail "mkfs.$1"
     mkdir "$at"
     if ! mount -o loop "$dir/$1.img" "$at"; then
