@@ -51,7 +51,7 @@ static struct store_object shard_in(struct store *s, const struct store_id *id)
 
 /* ---- Records ---- */
 
-static bool may_be_asked_for(const struct run *r, const struct osd_pg *pg, uint64_t object,
+static bool may_be_asked_for(const struct run *r, const struct store_id *id,
                              const struct store_dedup *record)
 {
     for (const struct cluster_node *n = r->cluster.nodes; n < r->cluster.nodes + CLUSTER_NODES;
@@ -60,7 +60,8 @@ static bool may_be_asked_for(const struct run *r, const struct osd_pg *pg, uint6
             continue;
         list_for_each (pos, &n->client->parts_open) {
             const struct client_part *p = container_of(pos, struct client_part, link);
-            if (p->seq == record->seq && p->op->handle->pool == pg->id >> 32 && p->object == object)
+            if (p->seq == record->seq && p->op->handle->root == store_layer_root(id->image) &&
+                p->object == id->object)
                 return true;
         }
     }
@@ -82,7 +83,7 @@ static const char *judge_records(const struct run *r, const struct osd_pg *pg,
                    ? "the record of another request"
                    : NULL;
     const struct store_dedup *only = has_ours ? &our : &their;
-    if (!may_be_asked_for(r, pg, own->id.object, only) ||
+    if (!may_be_asked_for(r, &own->id, only) ||
         map_client_is_fenced((has_ours ? member : pg->osd)->map, only->client))
         return NULL;
     return has_ours ? "no record of its last write" : "a record that the primary lacks";
