@@ -663,6 +663,7 @@ static const struct admin_route admin_routes[] = {
     {"POST", "pools", false, "", ROLE_ADMIN, admin_pool_create, admin_pool_was_set},
     {"PATCH", "pools", true, "", ROLE_ADMIN, admin_pool_set, admin_pool_was_set},
     {"DELETE", "pools", true, "", ROLE_ADMIN, admin_pool_delete, admin_pool_deleted},
+    {"POST", "pools", true, "accept-loss", ROLE_ADMIN, admin_accept_loss, admin_loss_accepted},
     {"GET", "images", false, "", ROLE_VIEWER, admin_catch_up, admin_images},
     {"GET", "images", true, "", ROLE_VIEWER, admin_catch_up, admin_image},
     {"POST", "images", false, "", ROLE_OPERATOR, admin_image_create, admin_image_created},

@@ -329,6 +329,11 @@ void admin_pool_was_set(struct admin_op *op);
 void admin_pool_delete(struct admin_op *op);
 void admin_pool_deleted(struct admin_op *op);
 
+/* ---- Routes of accept_loss.c ---- */
+
+void admin_accept_loss(struct admin_op *op);
+void admin_loss_accepted(struct admin_op *op);
+
 /* ---- Routes of disk.c ---- */
 
 void admin_disk_add(struct admin_op *op);

@@ -275,6 +275,11 @@ static const struct cli_option snapshot_schedule_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option pool_accept_loss_options[] = {
+    {"--yes", NULL, "confirm that acknowledged writes may be lost"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option image_delete_options[] = {
     {"--yes", NULL, "confirm that the data may be destroyed"},
     {"--now", NULL, "do not put it in the trash: free its room at once"},
@@ -620,6 +625,12 @@ const struct cli_command cli_commands[] = {
      cli_pool_convert},
     {"pool", "delete", "NAME", 1, 1, NULL, "delete a pool that has no images and volumes", NULL,
      cli_pool_delete},
+    {"pool", "accept-loss", "NAME", 1, 1, pool_accept_loss_options,
+     "let placement groups in doubt go on without the disks they wait for",
+     "For PG_IN_DOUBT, when those disks cannot be brought back. Writes that only they hold are "
+     "lost, "
+     "even if they return later. It applies only to the groups that are in doubt now.",
+     cli_pool_accept_loss},
     {"pool", "list", "", 0, 0, NULL, "list the pools", NULL, cli_pool_list},
     {"pool", "show", "NAME", 1, 1, NULL, "show one pool and what its numbers mean", NULL,
      cli_pool_show},

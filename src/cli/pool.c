@@ -209,3 +209,23 @@ int cli_pool_delete(struct cli *c, struct problem *p)
     json_decref(reply);
     return 0;
 }
+
+int cli_pool_accept_loss(struct cli *c, struct problem *p)
+{
+    char path[600];
+    json_t *reply;
+
+    api_path(path, sizeof(path), "pools", c->args[0]);
+    strncat(path, "/accept-loss", sizeof(path) - strlen(path) - 1);
+    json_t *body = json_pack("{s:b}", "yes", cli_value(c, "--yes") != NULL);
+    if (cli_api(c, "POST", path, body, &reply, p) < 0)
+        return -1;
+    if (!cli_print_json(c, reply)) {
+        printf("Accepted the loss for %ld placement groups of pool %s.\n",
+               cli_number_of(reply, NULL, "pgs"), c->args[0]);
+        if (!json_is_true(json_object_get(reply, "complete")))
+            printf("Some may still be in doubt: check skerry status, and run this again.\n");
+    }
+    json_decref(reply);
+    return 0;
+}

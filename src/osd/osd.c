@@ -1072,6 +1072,7 @@ static void osd_step(struct task *task)
     osd_forget_records(o);
     if (o->registered) {
         osd_trim_in_haste(o, now);
+        osd_doubt_reports_step(o, now);
         osd_repairs_step(o);
         osd_compare_step(o);
         osd_parity_step(o);

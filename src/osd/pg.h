@@ -15,6 +15,7 @@
 #include "base/pool.h"
 #include "base/prng.h"
 #include "base/state.h"
+#include "meta/doubt.h"
 #include "meta/map/needs.h"
 #include "net/wire_osd.h"
 #include "osd/ec/code.h"
@@ -383,8 +384,6 @@ struct osd_pg {
     struct osd_member members[OSD_MEMBERS_MAX]; /* in which lives S was found to be complete */
     uint32_t pending_add; /* OSD that has everything and is needed from now on; 0: none (R9) */
     struct osd_peering *peering;
-    uint64_t missed_ns;    /* when a shard that is away was first needed to settle a version … */
-    uint32_t missed_since; /* … after this activation */
     uint32_t lapsed; /* `activated` when we found that we had lost writes that are on all of S */
     struct osd_recovery *recovery;
     uint64_t recovery_retry_ns;
@@ -553,6 +552,10 @@ struct osd {
     struct meta_pg_change *changes;
     uint32_t changes_count;
     bool proposing;
+    struct {
+        struct doubt_report report; /* being sent */
+        uint64_t next_ns, revision; /* the next one waits for this time, and this map */
+    } doubts;
     struct osd_purge *purge;
     uint8_t *list_scratch; /* OSD_LIST_CHUNK */
     struct osd_compare *compare;

@@ -65,6 +65,8 @@ static const struct {
     [KNOB_WRONG_MOVE] =
         {"wrong_move", 0, 1,
          "in the end the copy of a primary is made wrong, and its PG moves at once"},
+    [KNOB_DOUBT] = {"doubt", 0, 3,
+                    "in the end a PG is in doubt; 2: its loss is accepted; 3: a power cut instead"},
     [KNOB_OBJECT_KIB] = {"object_kib", 128, 32768, "clients use a pool with objects of this size"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
 };

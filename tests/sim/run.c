@@ -14,6 +14,7 @@
 #include "tests/sim/checks/core.h"
 #include "tests/sim/cluster/disks.h"
 #include "tests/sim/mutants.h"
+#include "tests/sim/operators/doubts.h"
 #include "tests/sim/cluster/services.h"
 #include "tests/sim/story.h"
 
@@ -408,8 +409,10 @@ static void run_heal(struct run *r)
     run_note(r, "healing", 0, 0);
     faults_heal(r);
     while (!run_failed(r) && !checks_all_active(r) &&
-           sim_now(r->sim) < begin + ACTIVE_LIMIT_S * NS_PER_S)
+           sim_now(r->sim) < begin + ACTIVE_LIMIT_S * NS_PER_S) {
         run_for(r, STEP_MS * NS_PER_MS);
+        doubts_operate(r, CLUSTER_NODES);
+    }
     if (!run_failed(r) && !checks_all_active(r))
         run_fail(r, "a PG was not active %d s after healing", ACTIVE_LIMIT_S);
     r->result->active_ms = (sim_now(r->sim) - begin) / NS_PER_MS;
@@ -583,6 +586,18 @@ static void run_lose_blocks(struct run *r)
     run_for(r, 5 * NS_PER_S);
 }
 
+/* After the audit, so that its restarts hide nothing from that. */
+static void run_doubts(struct run *r)
+{
+    if (!doubts_run(r) || run_failed(r))
+        return;
+    run_for(r, LET_GO_MS * NS_PER_MS);
+    run_wait_whole(r, "a power cut");
+    run_wait_quiet(r);
+    if (!run_failed(r))
+        audit_cluster(r);
+}
+
 /* ---- One seed ---- */
 
 static void run_deinit(struct run *r)
@@ -709,6 +724,8 @@ void run_seed(const struct run_options *o, uint64_t seed, struct run_result *out
         faults_trigger_end(r);
         run_to_its_end(r);
         run_check(r);
+        if (!run_failed(r) && !r->exceeded)
+            run_doubts(r);
     }
     out->hash = sim_trace_hash(r->sim);
     out->events = sim_events_count(r->sim);

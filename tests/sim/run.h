@@ -156,6 +156,7 @@ enum knob {
     KNOB_VHOST,
     KNOB_SALVAGE,
     KNOB_WRONG_MOVE,
+    KNOB_DOUBT,
     KNOB_OBJECT_KIB,
     KNOBS
 };

@@ -308,6 +308,7 @@ static const struct {
     {"POST", "pools", "", "created pool"},
     {"PATCH", "pools", "", "changed pool"},
     {"DELETE", "pools", "", "deleted pool"},
+    {"POST", "pools", "accept-loss", "accepted the loss of writes in pool"},
     {"POST", "images", "", "created image"},
     {"PATCH", "images", "", "changed image"},
     {"DELETE", "images", "", "deleted image"},

@@ -24,6 +24,14 @@ const struct health_code health_codes[] = {
      "Start the nodes that are down: `skerry osd list` shows them. If the message says that they "
      "are being activated, wait. If disks are lost for good, run `skerry osd remove OSD --lost`, "
      "which says what that would cost."},
+    {"PG_IN_DOUBT", STATUS_ERROR,
+     "Some placement groups serve nothing, because the disks that are up may lack acknowledged "
+     "writes that a disk which is down may hold. They wait until it returns or you decide.",
+     "A power cut tore a write, and too few disks are left to show that it was never acknowledged. "
+     "Or a disk has lost writes: it corrupted them, or was restored from an old image.",
+     "Bring back the disks that the message names, and nothing is lost. If you cannot, run "
+     "`skerry pool accept-loss POOL --yes`, then check the file systems and databases in that "
+     "pool."},
     {"FULL", STATUS_ERROR,
      "Disks refuse new data, and clients see \"no space left on device\". Reads, overwrites in "
      "place and "

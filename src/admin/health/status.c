@@ -760,7 +760,8 @@ static void status_blocked(const struct map *m, struct status_report *r)
         say(r->writable_why,
             "%u of %u placement groups have no active primary yet; they are being activated",
             r->pgs_blocked, r->pgs);
-        say(c->action, "wait a few seconds");
+        say(c->action, "%s",
+            status_find(r, "PG_IN_DOUBT") != NULL ? "see PG_IN_DOUBT" : "wait a few seconds");
     } else {
         const struct map_pool *pool = m->pools_count > 1 ? map_pool(m, r->blocked_pool) : NULL;
         say(r->writable_why, "%u of %u placement groups have too few copies up%s%.64s%s", stuck,

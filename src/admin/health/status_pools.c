@@ -8,6 +8,7 @@
 #include "admin/health/status.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "meta/doubt.h"
 
 enum { QUOTA_WARN_PERCENT = 85 };
 
@@ -116,8 +117,43 @@ static void check_drains(const struct status_input *in, struct status_report *r)
     free(leaving);
 }
 
+static void check_doubts(const struct map *m, struct status_report *r)
+{
+    uint32_t cursor = 0;
+    const struct map_pg *pg = doubt_next(m, &cursor);
+    const struct map_pool *pool = pg != NULL ? map_pool(m, (uint32_t)(pg->id >> 32)) : NULL;
+    char osds[STATUS_LIST_MAX] = "", name[24];
+    bool has_other_pools = false;
+
+    if (pool == NULL)
+        return;
+    struct status_check *c = status_add(r, "PG_IN_DOUBT", STATUS_ERROR);
+    bool *is_named = mem_zalloc(m->osds_count + 1);
+    for (c->count = 0; pg != NULL; pg = doubt_next(m, &cursor), c->count++) {
+        has_other_pools = has_other_pools || pg->id >> 32 != pool->id;
+        for (uint32_t i = 0; i < pg->set_count; i++) {
+            const struct map_osd *o = map_osd(m, pg->set[i]);
+            if (o == NULL || o->up || is_named[o - m->osds])
+                continue;
+            is_named[o - m->osds] = true;
+            snprintf(name, sizeof(name), "osd.%u", o->id);
+            status_list(osds, name);
+        }
+    }
+    free(is_named);
+    snprintf(
+        c->message, sizeof(c->message),
+        "%u placement groups of pool %.40s%s may lack acknowledged writes, and wait for %.120s",
+        c->count, pool->name, has_other_pools ? " and others" : "", osds);
+    snprintf(
+        c->action, sizeof(c->action),
+        "bring those disks back; to go on without those writes, run skerry pool accept-loss %s",
+        pool->name);
+}
+
 void status_check_pools(const struct status_input *in, struct status_report *r)
 {
+    check_doubts(in->map, r);
     check_drains(in, r);
     for (uint32_t i = 0; i < in->map->pools_count; i++) {
         check_class(in->map, &in->map->pools[i], r);

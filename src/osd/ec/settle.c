@@ -14,12 +14,13 @@
  *   fewer have it       it goes back. It was answered to nobody, or all would have it
  *   one has committed   it was on all of S: who lacks it has lost it, and is *behind* (E10)
  *
- * If k have it and cannot read it, it goes back too: in all likelihood nobody was answered.
+ * If k have it and cannot read it, it goes back too. But while a member is absent, nothing goes back
+ * that may have been acknowledged: the PG is in doubt.
  *
  * Nothing but a deletion is committed here. The next candidate may reach others, and decide otherwise.
  */
 
-enum { GATHER_TRIES = 3, ABSENT_WAIT_S = 10 };
+enum { GATHER_TRIES = 3 };
 
 /* ---- The verdict ---- */
 
@@ -73,6 +74,19 @@ enum osd_verdict osd_settle_judge(const struct code *code, struct osd_case *c, u
     if ((!is_readable && !MUTANT(newest_of_anybody)) || MUTANT(only_what_all_have))
         return OSD_GOES_BACK;
     return c->lacking != 0 ? OSD_GOES_ON : OSD_SETTLED;
+}
+
+/*
+ * An acknowledged version was durable on every shard. So it was not acknowledged if a shard lacks it
+ * whose start dropped nothing as old. Nor if two lack it: a power cut tears a write on many disks, but
+ * two do not corrupt the same write within moments of storing it.
+ */
+bool osd_settle_may_be_acked(const struct osd_pg *pg, const struct osd_case *c)
+{
+    if (__builtin_popcount(c->lacking) != 1)
+        return c->lacking == 0;
+    const uint64_t sound = osd_pg_stale_of(pg, pg->view.holders[__builtin_ctz(c->lacking)]);
+    return sound != 0 && sound < c->newest.version;
 }
 
 /* ---- Carrying it out ---- */
@@ -227,28 +241,11 @@ static void settle_send(struct osd_settling *t)
     }
 }
 
-/* Somebody lacks the version who has lost nothing. So it may go back, and nobody who is away need be waited for. */
-static bool settle_was_never_answered(const struct osd_settling *t)
+/* Rolling it back could lose an acknowledged write that an absent member would save. */
+static bool settle_is_in_doubt(const struct osd_settling *t)
 {
-    for (uint32_t left = t->of.lacking; left != 0; left &= left - 1) {
-        if (osd_pg_stale_of(t->pg, t->pg->view.holders[__builtin_ctz(left)]) == 0)
-            return true;
-    }
-    return false;
-}
-
-/* Over epochs, as candidates take turns meanwhile. */
-static void settle_note_miss(struct osd_pg *pg)
-{
-    if (pg->missed_ns == 0 || pg->missed_since != pg->view.activated)
-        pg->missed_ns = loop_now(pg->osd->loop);
-    pg->missed_since = pg->view.activated;
-}
-
-static bool settle_has_waited(const struct osd_pg *pg)
-{
-    return pg->missed_ns != 0 && pg->missed_since == pg->view.activated &&
-           loop_now(pg->osd->loop) >= pg->missed_ns + ABSENT_WAIT_S * NS_PER_S;
+    return __builtin_popcount(t->of.parts) < t->pg->view.set_count &&
+           osd_settle_may_be_acked(t->pg, &t->of);
 }
 
 /* We have the newest version or the one below it: either way we know which rows the newest has. */
@@ -272,7 +269,7 @@ static void settle_gather(struct osd_settling *t)
     t->stripe->view.count = 0;
     t->result = 0;
     t->tries++;
-    t->stripe->ignores_absent = settle_was_never_answered(t) || settle_has_waited(t->pg);
+    t->stripe->ignores_absent = true;
     osd_view_see(&t->stripe->view, c->id.image, c->newest.version, own.present);
     t->waits = 1;
     osd_stripe_gather(t->stripe, c->id.image, c->lacking, c->lacking);
@@ -286,8 +283,9 @@ static void settle_step(struct task *task)
     if (t->waits > 0)
         return;
     const bool counts = osd_peering_is_in(pg, t->round);
-    if (counts && t->result == -EAGAIN && !t->is_sent)
-        settle_note_miss(pg);
+    if (counts && t->result == -EBADMSG && !t->is_sent && t->tries == GATHER_TRIES &&
+        settle_is_in_doubt(t))
+        t->result = -ENOTRECOVERABLE;
     if (counts && t->result == -EBADMSG && !t->is_sent) {
         if (t->tries < GATHER_TRIES) {
             settle_gather(t);

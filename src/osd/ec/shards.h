@@ -257,6 +257,8 @@ struct osd_settling {
 };
 
 enum osd_verdict osd_settle_judge(const struct code *code, struct osd_case *c, uint64_t stable);
+/* After that: the participants cannot rule out that the newest version was acknowledged. */
+bool osd_settle_may_be_acked(const struct osd_pg *pg, const struct osd_case *c);
 /* osd_peering_settled() follows. False: too much is under way. */
 bool osd_settle_start(struct osd_pg *pg, const struct osd_case *c, enum osd_verdict verdict,
                       uint64_t round);

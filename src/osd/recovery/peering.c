@@ -25,6 +25,9 @@
  * then S' must not change any more, and only the view ends the wait.
  *
  * A coded PG needs k participants. Its COPYING lets versions go on or back instead (settle.c).
+ *
+ * If the participants may lack an acknowledged write that an absent member may hold, the PG is in doubt
+ * (meta/doubt.h). No round gets past that until the member is back, or is no longer in S.
  */
 
 enum peering_state {
@@ -46,7 +49,7 @@ enum {
     PEERING_FAILED_ROUNDS = 6,   /* then the fault may be ours */
     PEERING_JOIN_ROUNDS = 2,     /* in vain, then somebody else is rather brought in */
     PEERING_NEIGHBOUR_TURNS = 2, /* of so many rounds each */
-    PEERING_DOUBT_S = 10,        /* after its start, one in doubt goes on with nobody else of S */
+    PEERING_RECHECK_S = 10,      /* between rounds of a PG in doubt: a read error may pass */
     PEERING_SLOWER = 4,          /* times as long as enough others took, a list is waited for */
     PEERING_AGAIN_S = 8,         /* beside a joiner, members that were silent are asked again */
     PEERING_BUSY_S = 120,        /* so long a member may be busy with the lists of other PGs */
@@ -106,15 +109,18 @@ struct osd_peering {
     enum peering_state state;
     uint32_t epoch;
     uint64_t round; /* its number, of a coded PG */
-    uint64_t begun_ns, asked_ns, rotate_ns;
-    uint32_t pauses;    /* after which members were asked again, beside a joiner */
-    uint64_t enough_ns; /* when enough had listed in this round */
-    uint64_t lists_ns;  /* since when lists grow; 0: none does */
-    bool has_judged;    /* in any round */
-    bool wants_more;    /* … and those who had listed were too few to decide */
-    uint64_t late_ns;   /* since when each round has waited for our map; 0: the last one has not */
-    uint64_t stable;    /* the highest W of the participants */
-    uint64_t below;     /* lists begin above this, if it is lower than a member's W */
+    uint64_t asked_ns, rotate_ns;
+    uint32_t pauses;     /* after which members were asked again, beside a joiner */
+    uint64_t enough_ns;  /* when enough had listed in this round */
+    uint64_t lists_ns;   /* since when lists grow; 0: none does */
+    bool wants_more;     /* in the last round, those who had listed were too few to decide */
+    uint32_t awaited;    /* absent peers that could settle a doubt, a bit for each */
+    uint64_t awaited_ns; /* since when one of them has been up; 0: none is */
+    uint64_t recheck_ns; /* no round before then, while all of them are down */
+    bool found_doubt;    /* while settling a version in this round */
+    uint64_t late_ns;    /* since when each round has waited for our map; 0: the last one has not */
+    uint64_t stable;     /* the highest W of the participants */
+    uint64_t below;      /* lists begin above this, if it is lower than a member's W */
     uint32_t peers_count;
     struct peer peers[META_MEMBERS_MAX];
     struct hash objects;
@@ -132,7 +138,6 @@ struct osd_peering {
     /* 1 + index of who alone has the newest of an object, and does not give it back. */
     uint32_t spoiled;
     uint32_t spoiled_rounds; /* … in so many rounds */
-    uint64_t spoiled_ns;     /* … first, while another member was away; 0: never */
     uint32_t behind;  /* positions that were found to have lost something, in whichever round */
     uint32_t revived; /* participants of this round that have an object again which was deleted */
 };
@@ -617,7 +622,7 @@ static void peering_restart(struct osd_peering *p)
     osd_recovery_stop(p->pg);
     p->copies = 0;
     p->joiners_count = p->joiners_done = 0;
-    p->failed = false;
+    p->failed = p->found_doubt = false;
     p->round = p->pg->code.k != 0 ? osd_pg_push_number(p->pg) : 0;
     peering_drop_objects(p);
     for (uint32_t i = 0; i < p->peers_count; i++) {
@@ -786,6 +791,7 @@ void osd_peering_settled(struct osd_pg *pg, int result, uint32_t behind, uint32_
         p->peers[i].is_deaf |= (deaf >> peer_position(&p->peers[i]) & 1) != 0;
     p->copies--;
     p->failed = p->failed || result != 0;
+    p->found_doubt = p->found_doubt || result == -ENOTRECOVERABLE;
     p->behind |= behind;
     osd_pg_wake(pg);
 }
@@ -956,7 +962,7 @@ static bool peering_choose_joiners(struct osd_peering *p, uint64_t now)
     uint32_t listed = peering_listed(p), osd, taken = 0;
 
     p->joiners_count = p->joiners_done = 0;
-    if (now < p->asked_ns + PEERING_JOIN_MS * NS_PER_MS || p->lapsed || listed < p->pg->code.k)
+    if (now < p->asked_ns + PEERING_JOIN_MS * NS_PER_MS || listed < p->pg->code.k)
         return false;
     while (!peering_has_enough(p, p->joiners_count) && listed + p->joiners_count < most &&
            (osd = peering_next_joiner(p, taken)) != 0) {
@@ -1105,43 +1111,79 @@ static void peering_drop_spoiled(struct osd_peering *p)
     p->spoiled = 0;
 }
 
-/*
- * Nobody else of S is there, and another one has said that we have lost something; or our start has
- * dropped writes, and nobody says whether they were acknowledged. Mostly those were not, so who is
- * gone for good is not waited for any longer.
- */
-static bool peering_waits_in_doubt(const struct osd_peering *p, uint64_t now)
+static bool peering_lacks_members(const struct osd_peering *p)
+{
+    return peering_listed(p) < p->peers_count;
+}
+
+/* Going on could lose an acknowledged write. False: no member is absent, so waiting cannot help. */
+static bool peering_await_absent(struct osd_peering *p, uint64_t now)
 {
     const struct osd_pg *pg = p->pg;
-    const struct osd *o = pg->osd;
-    bool has_lapsed = osd_pg_has_lapsed(pg);
-    bool is_in_doubt = osd_pg_stale_of(pg, o->config.id) != 0 &&
-                       now < o->rejoin.begun_ns + PEERING_DOUBT_S * NS_PER_S;
-    bool waits = p->peers_count > 1 && peering_listed(p) == 1 && (has_lapsed || is_in_doubt);
 
+    if (!peering_lacks_members(p) ||
+        (MUTANT(doubt_times_out) && now > pg->epochs_ns[0] + 10 * NS_PER_S))
+        return false;
+    MARK(pg_in_doubt_waits);
+    if (p->awaited == 0)
+        log_info(pg->osd->name, "pg %u.%x may lack acknowledged writes: waiting for absent members",
+                 (uint32_t)(pg->id >> 32), (uint32_t)pg->id);
+    p->awaited = 0;
+    for (uint32_t i = 0; i < p->peers_count; i++)
+        p->awaited |= (uint32_t)(p->peers[i].state != PEER_LISTED) << i;
+    p->wants_more = true;
+    p->recheck_ns = now + PEERING_RECHECK_S * NS_PER_S;
+    if (p->awaited_ns != 0 && now >= p->awaited_ns + PEERING_ROTATE_MS * NS_PER_MS)
+        osd_pg_rotate(p->pg); /* another member may reach it */
+    return true;
+}
+
+/* The wait may last for days, and each round lists the PG. */
+static bool peering_pauses_in_doubt(struct osd_peering *p, uint64_t now)
+{
+    if (p->awaited == 0)
+        return false;
+    if ((p->awaited & ~doubt_members_down(p->pg->osd->map, &p->pg->view)) != 0) {
+        p->awaited_ns = p->awaited_ns != 0 ? p->awaited_ns : now;
+        return false;
+    }
+    p->awaited_ns = 0;
+    if (now >= p->recheck_ns)
+        return false;
+    p->asked_ns = now;
+    return true;
+}
+
+uint32_t osd_peering_awaited(const struct osd_pg *pg)
+{
+    return pg->peering != NULL ? pg->peering->awaited : 0;
+}
+
+/* We have lost something, or our start has dropped writes, and no other member is here to say
+ * whether they were acknowledged. */
+static bool peering_waits_in_doubt(struct osd_peering *p, uint64_t now)
+{
+    const struct osd_pg *pg = p->pg;
+    const bool is_suspect = osd_pg_has_lapsed(pg) || osd_pg_stale_of(pg, pg->osd->config.id) != 0;
+
+    if (p->lapsed && !peering_has_enough(p, 0)) { /* a joiner would inherit the loss */
+        peering_await_absent(p, now);
+        return true;
+    }
+    const bool waits = is_suspect && peering_listed(p) == 1 && peering_await_absent(p, now);
     MARK_IF(waits, candidate_in_doubt_waits_for_another);
     return waits;
 }
 
-static bool peering_may_wait_for_more(const struct osd_peering *p, uint64_t now)
+/* E10: a version would be rolled back although it may have been acknowledged. */
+static bool peering_waits_for_shards(struct osd_peering *p, uint64_t now)
 {
-    return peering_listed(p) < p->peers_count && now < p->begun_ns + PEERING_DOUBT_S * NS_PER_S;
-}
-
-/* E10: a version would go back because somebody in doubt lacks it. It may have been answered, and who is
- * away may have it. */
-static bool peering_waits_for_shards(const struct osd_peering *p, uint64_t now)
-{
-    if (!peering_may_wait_for_more(p, now) || !RULE(wait_for_shards))
+    if (!RULE(wait_for_shards))
         return false;
     list_for_each (pos, &p->todo) {
         const struct peer_object *object = container_of(pos, struct peer_object, link);
-        for (uint32_t i = 0; object->verdict == OSD_GOES_BACK && i < p->peers_count; i++) {
-            const struct peer *peer = &p->peers[i];
-            const uint64_t sound = osd_pg_stale_of(p->pg, peer->osd);
-            if (sound == 0 || sound >= object->newest ||
-                (object->shards->lacking >> peer_position(peer) & 1) == 0)
-                continue;
+        if (object->verdict == OSD_GOES_BACK && osd_settle_may_be_acked(p->pg, object->shards) &&
+            peering_await_absent(p, now)) {
             MARK(version_in_doubt_waits_for_more_shards);
             return true;
         }
@@ -1177,7 +1219,7 @@ static bool peering_bars_among_k(struct osd_peering *p, uint32_t lapsed, uint64_
         peering_expel(p, self);
         return true;
     }
-    if (peering_may_wait_for_more(p, now))
+    if (peering_await_absent(p, now))
         return true;
     if (pg->lapsed_shards.count == 0) /* else an earlier round may have hidden what it has found */
         pg->lapsed_from = p->stable;
@@ -1273,7 +1315,7 @@ static bool peering_bars_who_lapsed(struct osd_peering *p, uint64_t now)
         return peering_bars_leftovers(p);
     if (peering_is_late(p))
         return true;
-    if (peering_count_in_dispute(p) > 0 && peering_may_wait_for_more(p, now) && RULE(split_witness))
+    if (peering_count_in_dispute(p) > 0 && RULE(split_witness) && peering_await_absent(p, now))
         return true;
     if (peering_listed(p) <= pg->code.k)
         return peering_bars_among_k(p, lapsed, now);
@@ -1287,6 +1329,7 @@ static bool peering_bars_who_lapsed(struct osd_peering *p, uint64_t now)
     } else { /* it is us, and no other one answers */
         MARK(candidate_alone_has_dropped_what_is_stable);
         p->lapsed = true;
+        peering_await_absent(p, now);
         peering_rotate(p, now);
     }
     return true;
@@ -1326,8 +1369,6 @@ static bool peering_waits_for_lists(struct osd_peering *p, uint64_t now)
     }
     if (p->lists_ns == 0)
         p->lists_ns = now;
-    if (!p->has_judged) /* the time for those who are away is still to come */
-        p->begun_ns = now;
     if (p->enough_ns == 0 || p->wants_more)
         return true;
     return p->enough_ns > p->lists_ns &&
@@ -1336,6 +1377,8 @@ static bool peering_waits_for_lists(struct osd_peering *p, uint64_t now)
 
 static void peering_step_asking(struct osd_peering *p, uint64_t now)
 {
+    if (peering_pauses_in_doubt(p, now))
+        return;
     peering_ask(p, now);
     if (peering_waits_for_lists(p, now))
         return;
@@ -1343,18 +1386,18 @@ static void peering_step_asking(struct osd_peering *p, uint64_t now)
     bool enough = peering_has_enough(p, 0);
 
     if (!peering_self_listed(p) || (!peering_all_listed(p) && patient) ||
-        peering_waits_in_doubt(p, now) || (!enough && !peering_choose_joiners(p, now))) {
+        (!enough && !peering_choose_joiners(p, now)) || peering_waits_in_doubt(p, now)) {
+        p->joiners_count = 0;
         peering_rotate(p, now);
         return;
     }
     MARK_IF(!peering_all_listed(p), activation_leaves_out_who_is_silent);
     MARK_IF(!enough, activation_needs_joiners);
-    p->has_judged = true;
     peering_build(p);
     const bool is_barred = peering_bars_who_lapsed(p, now);
     peering_watch_map(p, is_barred && peering_is_late(p), now);
     if (is_barred || peering_waits_for_shards(p, now)) {
-        p->wants_more = peering_may_wait_for_more(p, now);
+        p->wants_more = peering_lacks_members(p);
         peering_restart(p);
         return;
     }
@@ -1492,16 +1535,13 @@ static void peering_check(const struct osd_peering *p)
         check(p->joiners_done == p->joiners_count);
 }
 
-/* Who lacks a spoiled version may have been put back. Then it was acknowledged, and who is away has it whole:
- * meanwhile no round counts, since the next candidate would begin the wait anew. */
+/* A member that lacks a spoiled version may have been restored from an old image. Then the version was
+ * acknowledged, and an absent member has it intact. */
 static void peering_fail_round(struct osd_peering *p, uint64_t now)
 {
-    const bool lacks_witness =
-        p->spoiled != 0 && peering_listed(p) < p->peers_count && RULE(spoiled_witness);
+    const bool is_in_doubt = p->found_doubt || (p->spoiled != 0 && RULE(spoiled_witness));
 
-    if (lacks_witness && p->spoiled_ns == 0)
-        p->spoiled_ns = now;
-    if (lacks_witness && now < p->spoiled_ns + PEERING_DOUBT_S * NS_PER_S) {
+    if (is_in_doubt && peering_await_absent(p, now)) {
         p->spoiled = 0;
     } else {
         peering_drop_spoiled(p);
@@ -1525,7 +1565,7 @@ void osd_peering_step(struct osd_pg *pg)
         }
         MARK(activation_asks);
         peering_move(p, PEERING_ASKING);
-        p->begun_ns = p->asked_ns = now;
+        p->asked_ns = now;
         peering_step_asking(p, now);
         return;
     case PEERING_ASKING:
@@ -1539,7 +1579,7 @@ void osd_peering_step(struct osd_pg *pg)
         peering_copy_some(p);
         if ((p->copies > 0 && RULE(wait_for_copies)) || !list_empty(&p->todo))
             return;
-        p->failed_rounds = 0;
+        p->failed_rounds = p->awaited = 0;
         peering_move(p, PEERING_JOINING);
         osd_pg_wake(pg);
         return;

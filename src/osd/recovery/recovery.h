@@ -119,11 +119,15 @@ void osd_peering_admit(struct osd_peering *p);
 /* It takes part in this round; in which life. */
 bool osd_peering_has(const struct osd_pg *pg, uint32_t osd);
 uint32_t osd_peering_incarnation(const struct osd_pg *pg, uint32_t osd);
-/* This round is under way; and one of its objects has gone on, or back (settle.c). */
+/* This round is under way; and one of its objects has gone on, or back (settle.c).
+ * -ENOTRECOVERABLE: it is in doubt. */
 bool osd_peering_is_in(const struct osd_pg *pg, uint64_t round);
 void osd_peering_settled(struct osd_pg *pg, int result, uint32_t behind, uint32_t deaf);
 /* Who ends a call so answers, but takes no data. */
 bool osd_is_deaf_by(int result);
+/* The absent members that a PG in doubt waits for, a bit for each index of S; 0: it is not in doubt. */
+uint32_t osd_peering_awaited(const struct osd_pg *pg);
+void osd_doubt_reports_step(struct osd *o, uint64_t now);
 bool osd_peering_is_alone(const struct osd_pg *pg); /* no other member takes part */
 void osd_peerings_free(struct osd *o); /* the loop is dead: those whose calls will not come back */
 void osd_recoveries_free(struct osd *o);

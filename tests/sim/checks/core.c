@@ -1,7 +1,9 @@
 #include "tests/sim/checks/core.h"
 
+#include "meta/doubt.h"
 #include "tests/sim/checks/checks.h"
 #include "tests/sim/cluster/disks.h"
+#include "tests/sim/operators/doubts.h"
 
 enum { STEP_MS = 20, ANSWER_LIMIT_S = 60, STUCK_S = 35 };
 
@@ -143,16 +145,27 @@ static bool core_lacks_sound_copies(struct run *r, uint32_t rest)
     return waiting > 0;
 }
 
+/* A PG is in doubt, and a disk may really have lost writes: the operator brings the rest back. */
+static bool core_may_lack_writes(struct run *r)
+{
+    const struct map *map = cluster_newest_map(&r->cluster);
+    uint32_t cursor = 0;
+
+    return r->put_back && map != NULL && doubt_next(map, &cursor) != NULL;
+}
+
 /* False: it cannot be, for lack of shards or sound copies. */
 static bool core_is_active(struct run *r, uint32_t rest)
 {
     uint64_t limit = sim_now(r->sim) + ACTIVE_LIMIT_S * NS_PER_S;
 
-    while (r->result->why[0] == 0 && !checks_all_active(r) && sim_now(r->sim) < limit)
+    while (r->result->why[0] == 0 && !checks_all_active(r) && sim_now(r->sim) < limit) {
         core_step(r);
+        doubts_operate(r, rest);
+    }
     if (r->result->why[0] != 0 || checks_all_active(r))
         return true;
-    if (core_lacks_shards(r, rest) || core_lacks_sound_copies(r, rest))
+    if (core_lacks_shards(r, rest) || core_lacks_sound_copies(r, rest) || core_may_lack_writes(r))
         return false;
     run_fail(r, "a PG was not active %d s after a core was healed", ACTIVE_LIMIT_S);
     return true;
@@ -184,7 +197,8 @@ void core_run(struct run *r)
     while (r->result->why[0] == 0 && !core_is_answered(r, rest, since) &&
            sim_now(r->sim) < since + ANSWER_LIMIT_S * NS_PER_S) {
         core_step(r);
-        if (core_lacks_shards(r, rest)) {
+        doubts_operate(r, rest);
+        if (core_lacks_shards(r, rest) || core_may_lack_writes(r)) {
             rest_end(r, rest, kind);
             return;
         }

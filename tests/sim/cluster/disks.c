@@ -161,6 +161,19 @@ bool disks_rot_all(struct cluster *c, uint64_t offset, uint32_t bit)
     return any;
 }
 
+uint64_t disk_last_record(const struct cluster_osd *o)
+{
+    return o->object->store->seq_last;
+}
+
+bool disk_rot_fresh(struct cluster_osd *o, uint64_t offset, uint64_t record)
+{
+    const struct store *s = o->object->store;
+    const uint64_t slot = block_slot(o, offset);
+
+    return s->mark_durable <= record && s->head == s->head_durable && slot != 0 && flip(o, slot, 0);
+}
+
 /* Enough other members of S have the object as this one has it, and all of it sound. */
 static bool can_be_mended(const struct cluster_osd *o, const struct store_object *object)
 {

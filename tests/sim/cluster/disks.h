@@ -69,4 +69,8 @@ void disk_swap(struct cluster_osd *o);
 /* Goes on with that; call it now and then. */
 void disk_swap_step(struct cluster_osd *o);
 
+uint64_t disk_last_record(const struct cluster_osd *o);
+/* Corrupts a block written after that record, so that the next start drops the write. False: it is too late. */
+bool disk_rot_fresh(struct cluster_osd *o, uint64_t offset, uint64_t record);
+
 #endif /* TESTS_SIM_DISKS_H */

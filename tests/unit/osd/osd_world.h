@@ -19,7 +19,7 @@
 #include <cmocka.h>
 
 #include "io/sim/sim.h"
-#include "osd/pg.h"
+#include "osd/recovery/recovery.h"
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
@@ -926,6 +926,20 @@ static inline void follow_osd_2(void)
 {
     world->pg.primary = 2;
     world->pg.epoch = 6;
+    world_publish();
+}
+
+/* The PG must be in doubt, waiting for this member alone. The operator has it expelled. */
+static inline void accept_loss_of(uint32_t osd)
+{
+    struct map_pg *pg = &world->pg;
+    uint32_t at = 0;
+
+    while (pg->set[at] != osd)
+        at++;
+    assert_int_equal(osd_peering_awaited(osd_pg_find(world->osd, PG_ID)), 1u << at);
+    memmove(&pg->set[at], &pg->set[at + 1], (--pg->set_count - at) * sizeof(pg->set[0]));
+    pg->epoch++;
     world_publish();
 }
 

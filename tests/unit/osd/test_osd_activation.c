@@ -610,11 +610,15 @@ static uint32_t spoil_the_newest(bool is_osd_2_up)
 
     world->osds[1].up = is_osd_2_up;
     activate_with(osd_version(4, 8));
-    for (; world->proposal == NULL && ms < 20000; ms += 120) {
+    for (; world->proposal == NULL && ms < 70000; ms += 120) {
+        if (ms == 60000)
+            accept_loss_of(2);
         if (is_osd_2_up)
             answer_peer_of(2, osd_version(4, 8));
-        answer_peer_of(3, osd_version(4, 10));
-        answer(WIRE_FETCH, 3, -EBADMSG, NULL, 0);
+        if (call_to(WIRE_QUERY, 3) != NULL) {
+            answer_peer_of(3, osd_version(4, 10));
+            answer(WIRE_FETCH, 3, -EBADMSG, NULL, 0);
+        }
         world_run(120);
     }
     expect_proposal(META_PG_EXPEL, 3);
@@ -631,7 +635,7 @@ static void who_has_spoiled_what_nobody_else_has_leaves(void **state)
 static void who_has_spoiled_the_newest_stays_while_another_may_come(void **state)
 {
     (void)state;
-    assert_in_range(spoil_the_newest(false), 9900, 11000);
+    assert_in_range(spoil_the_newest(false), 60000, 61000);
 }
 
 /* Its newest up to W is `there`, of object `object`; it lists that if it is asked to. It has
@@ -946,7 +950,7 @@ static void what_the_only_copy_has_dropped_is_lost(void **state)
 }
 
 /* Mostly it was torn. But OSD 3 would know. */
-static void a_candidate_in_doubt_waits_a_while_for_another(void **state)
+static void a_candidate_in_doubt_waits_until_the_loss_is_accepted(void **state)
 {
     (void)state;
     doubt(SELF, osd_version(4, 8));
@@ -954,9 +958,10 @@ static void a_candidate_in_doubt_waits_a_while_for_another(void **state)
     world->pg.set[1] = 3;
     world->osds[2].up = false;
     activate_with(osd_version(4, 8));
-    world_run(9000);
+    world_run(600000);
     assert_null(call_to(WIRE_LIST, 2));
-    world_run(1500);
+    accept_loss_of(3);
+    world_run(1600);
     assert_non_null(call_to(WIRE_LIST, 2));
 }
 
@@ -1182,7 +1187,7 @@ int main(void)
         TEST(a_candidate_that_has_dropped_what_counts_lets_another_lead),
         TEST(a_candidate_alone_that_has_dropped_what_counts_waits),
         TEST(what_the_only_copy_has_dropped_is_lost),
-        TEST(a_candidate_in_doubt_waits_a_while_for_another),
+        TEST(a_candidate_in_doubt_waits_until_the_loss_is_accepted),
         TEST(a_primary_that_writes_on_an_old_version_hands_over),
         TEST(a_member_tells_that_it_has_what_the_primary_lacks),
         TEST(who_has_no_room_for_an_activation_is_left_out),

@@ -380,14 +380,16 @@ static void a_version_that_one_in_doubt_lacks_waits_for_who_is_away(void **state
     put_u64(stable, world->committed);
     put_u64(nothing + 24, world->committed);
     put_u64(nothing + 32, IMAGE);
-    for (; world->writes_count == 0 && seconds < 20; seconds++) {
+    for (; world->writes_count == 0 && seconds < 70; seconds++) {
+        if (seconds == 60)
+            accept_loss_of(3);
         if (call_to(WIRE_QUERY, 2) != NULL) {
             answer(WIRE_QUERY, 2, 0, stable, sizeof(stable));
             answer(WIRE_LIST, 2, 0, nothing, sizeof(nothing));
         }
         world_run(1000);
     }
-    assert_in_range(seconds, 10, 12);
+    assert_in_range(seconds, 60, 62);
     assert_int_equal(world->writes[0]->kind, STORE_ROLLBACK);
 }
 
@@ -760,7 +762,7 @@ static void a_shard_without_room_holds_up_no_activation(void **state)
 }
 
 /* Of 2+2, OSD 4 is gone, OSD 3 has dropped the version, and OSD 2 cannot read it. */
-static void a_version_that_too_few_can_read_waits_ten_seconds_for_who_is_away(void **state)
+static void a_version_that_too_few_can_read_waits_until_the_loss_is_accepted(void **state)
 {
     const uint64_t begun = loop_now(world->loop);
 
@@ -769,7 +771,9 @@ static void a_version_that_too_few_can_read_waits_ten_seconds_for_who_is_away(vo
     world->pg.set[3] = world->pg.holders[3] = 4;
     world->pg.stale[world->pg.stale_count++] = (struct map_stale){3, osd_version(4, 8)};
     activate_with_a_version_in_flight();
-    for (int turn = 0; turn < 200 && call_to(WIRE_SUB_WRITE, 2) == NULL; turn++) {
+    for (int turn = 0; turn < 700 && call_to(WIRE_SUB_WRITE, 2) == NULL; turn++) {
+        if (turn == 600)
+            accept_loss_of(4);
         world_run(100);
         for (uint32_t osd = 2; osd <= 3; osd++) {
             if (call_to(WIRE_QUERY, osd) != NULL)
@@ -780,7 +784,22 @@ static void a_version_that_too_few_can_read_waits_ten_seconds_for_who_is_away(vo
             answer_proposal();
     }
     assert_non_null(call_to(WIRE_SUB_WRITE, 2));
-    assert_in_range((loop_now(world->loop) - begun) / NS_PER_S, 10, 12);
+    assert_in_range((loop_now(world->loop) - begun) / NS_PER_S, 60, 62);
+}
+
+/* Of 2+2, a power cut has torn the version on OSDs 2 and 3, and OSD 4 is dead. */
+static void a_version_that_two_shards_lack_goes_back_without_an_operator(void **state)
+{
+    (void)state;
+    world->pool.replicas = world->pg.set_count = world->pg.holders_count = 4;
+    world->pg.set[3] = world->pg.holders[3] = 4;
+    for (uint32_t osd = 2; osd <= 3; osd++)
+        world->pg.stale[world->pg.stale_count++] = (struct map_stale){osd, osd_version(4, 8)};
+    activate_with_a_version_in_flight();
+    answer_shard(2, 0, world->committed, 0);
+    answer_shard(3, 0, world->committed, 0);
+    assert_int_equal(world->writes_count, 1);
+    assert_int_equal(world->writes[0]->kind, STORE_ROLLBACK);
 }
 
 /* Of 2+2, OSD 4 has dropped the version. We cannot read its first row, and OSD 2 its second. */
@@ -1050,7 +1069,8 @@ int main(void)
         CODED_TEST(an_earlier_round_takes_nothing_back),
         CODED_TEST(two_shards_that_have_nothing_outvote_one_that_was_put_back),
         CODED_TEST(a_shard_without_room_holds_up_no_activation),
-        CODED_TEST(a_version_that_too_few_can_read_waits_ten_seconds_for_who_is_away),
+        CODED_TEST(a_version_that_two_shards_lack_goes_back_without_an_operator),
+        CODED_TEST(a_version_that_too_few_can_read_waits_until_the_loss_is_accepted),
         CODED_TEST(bad_blocks_of_different_rows_take_no_version_back),
         CODED_TEST(scrub_keeps_its_place_while_a_shard_is_away_for_a_moment),
         CODED_TEST(rows_are_given_only_for_their_position),
