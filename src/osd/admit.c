@@ -211,7 +211,8 @@ static bool admit_finds_its_record(struct osd_pg *pg, const struct wire_osd_io *
         !store_dedup_find(pg->osd->store, pg->id, io->client, io->seq, &version))
         return false;
     MARK(retry_finds_its_record);
-    PROBE(retry_is_answered, (&(const struct osd_retry){pg, {io->head, io->object}, version}));
+    if (!osd_pg_is_read_only(pg))
+        PROBE(retry_is_answered, (&(const struct osd_retry){pg, {io->head, io->object}, version}));
     return true;
 }
 
@@ -247,8 +248,9 @@ static int admit_once(struct osd_pg *pg, struct rpc_request *req, const struct w
 {
     if (admit_joins_its_first(pg, req, io))
         return 1;
-    if (admit_finds_its_record(pg, io))
-        return admit_answers(req);
+    if (admit_finds_its_record(pg,
+                               io)) /* it cannot be refused any more, nor acknowledged by too few */
+        return osd_pg_is_read_only(pg) ? -EAGAIN : admit_answers(req);
     if (admit_is_outside_the_window(pg, io))
         return -ECANCELED;
     const int refusal = osd_refusal_of(pg->osd, pg->id, io);
@@ -414,6 +416,8 @@ static int admit_data(struct osd_pg *pg, const struct rpc_request *req,
         return -ENOSPC;
     if (osd_pg_has_room(pg, reserve ? OSD_ROOM_RESERVE : OSD_ROOM_NEW) || MUTANT(room_not_asked))
         return 0;
+    if (osd_pg_is_read_only(pg))
+        return -ENOSPC;
     if (pg->code.k != 0)
         return admit_shards(pg, req, io);
     struct store_id id = osd_head_id(pg->osd, io);

@@ -74,6 +74,14 @@ static struct osd_lease *lease_of(struct osd_pg *pg, uint32_t osd)
     return free_slot;
 }
 
+void osd_lease_note_full(struct osd_pg *pg, uint32_t osd)
+{
+    struct osd_lease *lease = lease_of(pg, osd);
+
+    if (lease != NULL)
+        lease->full = lease->tight = true;
+}
+
 bool osd_leased(const struct osd_pg *pg)
 {
     uint32_t need[OSD_MEMBERS_MAX];

@@ -685,6 +685,9 @@ static void osd_handle_member(struct osd *o, struct osd_pg *pg, struct rpc_reque
     case WIRE_SHARD_SUM:
         osd_shard_read_handle(o, pg, req);
         return;
+    case WIRE_RESERVE:
+        osd_reserve_handle(pg, req);
+        return;
     case WIRE_COMPARE:
         osd_compare_handle(o, pg, req);
         return;

@@ -159,7 +159,7 @@ enum osd_write_state {
 struct osd_leg {
     struct osd_write *write;
     uint32_t osd;
-    bool acked, in_flight, refused;
+    bool acked, in_flight, refused, is_full;
     bool lacks_rows;   /* to add a change of parity to */
     bool is_misplaced; /* its shard is of another position */
     bool has_newer;    /* than what the write goes on top of */
@@ -451,6 +451,14 @@ struct osd_uses {
     struct wire_room_pool now[WIRE_ROOM_POOLS_MAX], told[WIRE_ROOM_POOLS_MAX];
 };
 
+/* Space for a PG that is moving to this disk (room.c). The primary renews it until all is copied. */
+struct osd_reservation {
+    uint64_t pg, bytes;
+    uint64_t end_ns;
+};
+
+enum { OSD_RESERVATIONS_MAX = 128, OSD_RESERVATION_S = 5 };
+
 /* What was trimmed of an object in one go, and is still there (trim.c). */
 struct osd_trim {
     uint64_t image, object, pg;
@@ -570,6 +578,7 @@ struct osd {
     struct loop_msg *stop_msg;
     struct osd_status counters;
     struct osd_slow_ops slow_ops;
+    struct osd_reservation reservations[OSD_RESERVATIONS_MAX];
 
     /* As the cluster has set them (settings.c). */
     uint64_t slow_op_ns, slow_out_ns; /* slow_out_ns 0: a slow OSD is not left out */
@@ -642,6 +651,7 @@ enum osd_room {
     OSD_ROOM_FREES,    /* what gives room back, but for the record of its request */
 };
 bool osd_has_room(struct osd *o, enum osd_room what);
+void osd_reserve_handle(struct osd_pg *pg, struct rpc_request *req);
 void osd_room_handle(struct osd *o, struct rpc_request *req);
 void osd_usage_handle(struct osd *o, struct rpc_request *req);
 
@@ -731,6 +741,12 @@ static inline void osd_group_add(struct osd_group *g, uint32_t osd)
         return;
     check(g->count < COUNT_OF(g->osds));
     g->osds[g->count++] = osd;
+}
+
+/* It was activated below min_size, because no disk had space for another member (R13). */
+static inline bool osd_pg_is_read_only(const struct osd_pg *pg)
+{
+    return pg->view.set_count < pg->min_size && !MUTANT(min_size_ignored);
 }
 
 /* We have found that we lack something, and no activation has mended that since. */
@@ -886,6 +902,7 @@ void osd_leases_renew(struct osd *o);
 void osd_leases_request(struct osd *o);
 void osd_lease_handle(struct osd *o, struct rpc_request *req);
 void osd_release_handle(struct osd *o, struct rpc_request *req);
+void osd_lease_note_full(struct osd_pg *pg, uint32_t osd); /* as if it had said so with a lease */
 void osd_lease_release(struct osd_pg *pg);
 bool osd_leased(const struct osd_pg *pg);
 /* Requests for leases in a row that it has not answered, at most OSD_SILENT: it is not reached. */

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 
+#include "meta/space.h"
 #include "net/wire_osd.h"
 #include "osd/layers/layers.h"
 #include "osd/recovery/recovery.h"
@@ -62,6 +63,65 @@ bool osd_has_room(struct osd *o, enum osd_room what)
     if (what == OSD_ROOM_FREES)
         return st.log_reserve_bytes > records;
     return st.free_bytes > data + o->queued_bytes && st.log_free_bytes > log + records;
+}
+
+/* Moves get none of the reserve, and must not cause the trash to be purged. */
+static uint64_t space_for_moves(struct osd *o)
+{
+    struct store_status st;
+
+    store_status(o->store, &st);
+    const uint64_t reserve = kept_data(o, &st);
+    const uint64_t kept = reserve + space_kept_from_moves(o->map, map_osd(o->map, o->config.id),
+                                                          st.data_bytes - reserve);
+    return osd_has_room(o, OSD_ROOM_NEW) && st.free_bytes > kept ? st.free_bytes - kept : 0;
+}
+
+static bool reservation_holds(const struct osd *o, const struct osd_reservation *r)
+{
+    const struct map_pg *pg = loop_now(o->loop) < r->end_ns ? map_pg(o->map, r->pg) : NULL;
+
+    return pg != NULL && !map_pg_has(pg, o->config.id);
+}
+
+/*
+ * A new move must fit beside all others. One that is under way only has to fit itself: what the others
+ * have copied since their last renewal would count twice. It can still fail, as clients come first.
+ */
+static int reserve_space(struct osd_pg *pg, uint64_t bytes)
+{
+    struct osd *o = pg->osd;
+    struct osd_reservation *own = NULL, *unused = NULL;
+    uint64_t others = 0;
+
+    for (struct osd_reservation *r = o->reservations; r < o->reservations + OSD_RESERVATIONS_MAX;
+         r++) {
+        if (!reservation_holds(o, r))
+            unused = r;
+        else if (r->pg == pg->id)
+            own = r;
+        else
+            others += r->bytes;
+    }
+    if (own != NULL && bytes <= own->bytes)
+        others = 0;
+    own = own != NULL ? own : unused;
+    if (own == NULL)
+        return -EBUSY;
+    const uint64_t space = space_for_moves(o);
+    own->end_ns = 0;
+    if (space <= others || bytes > space - others)
+        return -ENOSPC;
+    *own =
+        (struct osd_reservation){pg->id, bytes, loop_now(o->loop) + OSD_RESERVATION_S * NS_PER_S};
+    return 0;
+}
+
+void osd_reserve_handle(struct osd_pg *pg, struct rpc_request *req)
+{
+    const bool is_valid = req->body.len == sizeof(uint64_t) && req->data_len == 0;
+
+    rpc_reply_status(req, is_valid ? reserve_space(pg, get_u64(req->body.base)) : -EINVAL);
 }
 
 static bool has_quota(const struct osd *o, uint32_t pool)

@@ -86,6 +86,10 @@
  *   Answer: u64 bits, of the objects that differ here; of a single one also u64 version and u64
  *   digest: what is here (store.h).
  *
+ * RESERVE     primary -> newcomer of a move, from level 3: keep other moves out of this space
+ *      0  u64 bytes that are still to come; it replaces the PG's last reservation
+ *   No answer but the status: -ENOSPC if they do not fit, -EBUSY if too many moves are under way.
+ *
  * An object state
  *      0  u64 image
  *      8  u64 object
@@ -116,6 +120,7 @@ enum {
     WIRE_COMPARE = 27,
     WIRE_SHARD_READ = 28,
     WIRE_SHARD_SUM = 29,
+    WIRE_RESERVE = 30,
 };
 
 enum {

@@ -6,12 +6,12 @@
 #include "base/layer.h"
 #include "base/log.h"
 #include "base/pool.h"
+#include "meta/space.h"
 
 enum {
     TRASH_LOOK_MS = 1000,
     TRASH_REST_MS = 3000, /* until the disks say how much the last one gives back */
     TRASH_SUBMIT_S = 5,
-    TRASH_LEFT_PART = 5, /* of a pool's room that has to be left: a fifth */
 };
 
 /* ---- Which one, and when ---- */
@@ -21,7 +21,7 @@ bool trash_is_wanted(const struct room_table *t, const struct map *map, uint32_t
     struct room_of_pool room;
 
     return map_trash_oldest(map, pool) != NULL && room_of_pool(t, map, pool, &room) &&
-           room.left + room.freeing < room.total / TRASH_LEFT_PART;
+           room.left + room.freeing < room.total / SPACE_TRASH_PART;
 }
 
 bool trash_want_lasts(struct trash_want *w, uint32_t pool, bool is_wanted, uint64_t now_ns)

@@ -395,6 +395,7 @@ static const uint16_t kinds[] = {
     WIRE_RELEASE,     WIRE_QUERY,      WIRE_LIST,      WIRE_FETCH,       WIRE_PUSH,
     WIRE_OSD_FENCE,   WIRE_COMPARE,    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
     WIRE_OSD_OBJECTS, WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,    WIRE_OSD_PEN,
+    WIRE_RESERVE,
 };
 
 static bool is_near(uint16_t kind)

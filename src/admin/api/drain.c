@@ -7,6 +7,7 @@
 #include "admin/health/status.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "meta/space.h"
 
 struct need {
     uint64_t room, to_move;
@@ -45,14 +46,16 @@ static uint64_t used_by(const struct map *m, const struct room_table *t, uint32_
 }
 
 /* Who has not said it yet has plenty. Who is down will not say it: it has what it said last, or none. */
-static void add_room(const struct room_table *t, const struct map_osd *o, struct need *p)
+static void add_room(const struct map *m, const struct room_table *t, const struct map_osd *o,
+                     struct need *p)
 {
     const struct wire_osd_room *r = t != NULL ? room_of_osd(t, o->id) : NULL;
+    const uint64_t kept = r != NULL ? space_kept_from_moves(m, o, r->total) : 0;
 
     if (r == NULL && (t == NULL || o->up))
         p->room = UINT64_MAX;
     else if (r != NULL && p->room != UINT64_MAX)
-        p->room += r->left;
+        p->room += r->left > kept ? r->left - kept : 0;
 }
 
 static struct places find_places(const struct map *m, const struct room_table *room,
@@ -85,8 +88,8 @@ static struct places find_places(const struct map *m, const struct room_table *r
         p.left += !leaving[i] && (*at & SEEN_LEFT) == 0;
         *at |= leaving[i] ? SEEN : SEEN | SEEN_LEFT;
         if (!leaving[i]) {
-            add_room(room, o, &p.need);
-            add_room(room, o, here);
+            add_room(m, room, o, &p.need);
+            add_room(m, room, o, here);
         }
     }
     /* If each domain has every PG, nothing can go to another one. */
@@ -154,8 +157,9 @@ static void say_room(const struct map *m, const struct map_pool *pool, const str
              "pool %.80s has %s there%s, and the other disks that can take it have room for %s",
              pool->name, there, m->pools_count > 1 ? " (with pools that need the same room)" : "",
              room);
-    snprintf(out->action, sizeof(out->action),
-             "add disks first with skerry disk add PATH, or delete images");
+    snprintf(out->action, sizeof(out->action), "add disks first with skerry disk add PATH, or %s",
+             m->trash_count > 0 ? "empty the trash, for which moves leave a fifth of each disk free"
+                                : "delete images");
 }
 
 bool drain_is_wanted(const struct map *m, const struct map_osd *o)

@@ -11,7 +11,7 @@
 
 struct drain_block {
     char why[256], action[256];
-    bool lacks_room; /* then data moves until the other disks are full */
+    bool lacks_room; /* then as much moves as fits */
 };
 
 /* Is it out, or does its node leave? */

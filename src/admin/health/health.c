@@ -16,7 +16,9 @@ const struct health_code health_codes[] = {
      "addresses have changed, set `[net] contacts` in the node file. If a majority is "
      "lost for good, see `skerry help recover`."},
     {"PG_BLOCKED", STATUS_ERROR,
-     "Some placement groups accept no writes and no reads, and clients that need them wait.",
+     "Some placement groups accept no writes and no reads, and clients that need them wait. A "
+     "group that cannot replace a lost disk because the others are full serves reads, and refuses "
+     "writes with \"no space left on device\".",
      "Fewer copies or shards are up than the pool's min_size asks for. Or enough are up, and the "
      "next "
      "primary "
@@ -165,7 +167,8 @@ const struct health_code health_codes[] = {
      "Disks are to be emptied (`skerry osd drain`, `skerry osd out`, `skerry node drain`), and "
      "there is no other place for what they have. It stays there, and clients go on. But if room "
      "is what "
-     "lacks, the other disks fill up first.",
+     "lacks, as much moves as fits. While the trash holds images, moves leave a fifth of each disk "
+     "free.",
      "Too few other hosts have a disk that the pool takes, or these have no room.",
      "Add disks, let the pool keep fewer copies, or use them again: `skerry osd in OSD`, `skerry "
      "node drain NODE --undo`."},

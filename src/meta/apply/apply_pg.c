@@ -17,6 +17,8 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/mutant.h"
+#include "meta/level.h"
+#include "meta/space.h"
 #include "meta/state/state_internal.h"
 
 /* ---- Choosing a primary ---- */
@@ -327,6 +329,23 @@ static bool set_is_large_enough(struct meta_state *s, const struct map_pg *g, ui
     return count >= p.min_size || MUTANT(min_size_ignored);
 }
 
+/* R13: below min_size, to serve reads while no disk has space for another member. */
+static bool fits_read_only(struct meta_state *s, const struct map_pg *g,
+                           const struct meta_pg_change *c)
+{
+    struct map_osd o;
+
+    if (s->cluster.feature_level < META_LEVEL_READ_ONLY || c->joiners_count > 0 ||
+        c->set_count < data_shards_of(s, g))
+        return false;
+    for (uint8_t i = 0; i < g->set_count; i++) {
+        if (!has(c->set, c->set_count, g->set[i]) &&
+            !(state_osd_get(s, g->set[i], &o) && space_osd_is_written_off(&o)))
+            return false;
+    }
+    return true;
+}
+
 static bool activate_fits(struct meta_state *s, const struct map_pg *g,
                           const struct meta_pg_change *c)
 {
@@ -346,7 +365,7 @@ static bool activate_fits(struct meta_state *s, const struct map_pg *g,
             return false;
     }
     return positions_fit(g, c, c->joiners, c->joiners_count) &&
-           set_is_large_enough(s, g, c->set_count);
+           (set_is_large_enough(s, g, c->set_count) || fits_read_only(s, g, c));
 }
 
 static bool shrink_fits(struct meta_state *s, const struct map_pg *g,

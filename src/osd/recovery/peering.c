@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "meta/level.h"
+#include "meta/space.h"
 #include "osd/listed.h"
 #include "osd/recovery/recovery.h"
 #include "osd/scrub/scrub.h"
@@ -100,6 +102,7 @@ struct peer_object {
 /* Who was to be brought in, and in how many rounds that failed. */
 struct joiner_record {
     uint32_t osd, failed;
+    bool is_full;
 };
 
 struct osd_peering {
@@ -132,6 +135,8 @@ struct osd_peering {
     uint32_t joiners_lives[META_MEMBERS_MAX]; /* in which they were brought up to date */
     uint32_t positions[META_MEMBERS_MAX];     /* that they get */
     struct joiner_record records[META_MEMBERS_MAX];
+    bool is_read_only;      /* this round goes on below min_size: all who could join are full */
+    uint32_t full_shards;   /* positions that have no space for a version, and cannot be spared */
     uint32_t failed_rounds; /* in a row, in which a copy has failed */
     bool failed;
     bool lapsed; /* a joiner has what we have lost: only one of S may have everything */
@@ -323,6 +328,11 @@ static enum osd_verdict peering_judge(struct osd_peering *p, struct peer_object 
             c->request = object->all[i];
     }
     p->behind |= c->behind;
+    if (verdict == OSD_GOES_ON && (c->lacking & p->full_shards) != 0 &&
+        !osd_settle_may_be_acked(p->pg, c)) {
+        MARK(version_without_space_goes_back);
+        return OSD_GOES_BACK;
+    }
     return verdict;
 }
 
@@ -783,12 +793,30 @@ bool osd_peering_is_in(const struct osd_pg *pg, uint64_t round)
     return pg->peering != NULL && pg->peering->round == round && pg->promised <= pg->view.epoch;
 }
 
+/* A full shard is left out if the others are enough. If not, the next round rolls the version back. */
+static void peering_note_full(struct osd_peering *p, uint32_t positions)
+{
+    const struct osd_pg *pg = p->pg;
+    struct osd_group others = {0};
+
+    for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
+        if (peer->chosen && !peer->is_deaf)
+            osd_group_add(&others, peer->osd);
+    }
+    if (positions == 0) /* our own store has refused it */
+        p->full_shards |= 1u << map_pg_position(&pg->view, pg->osd->config.id);
+    else if (!osd_pg_are_enough(pg, &others))
+        p->full_shards |= positions;
+}
+
 void osd_peering_settled(struct osd_pg *pg, int result, uint32_t behind, uint32_t deaf)
 {
     struct osd_peering *p = pg->peering;
 
     for (uint32_t i = 0; i < p->peers_count; i++)
         p->peers[i].is_deaf |= (deaf >> peer_position(&p->peers[i]) & 1) != 0;
+    if (result == -ENOSPC)
+        peering_note_full(p, deaf);
     p->copies--;
     p->failed = p->failed || result != 0;
     p->found_doubt = p->found_doubt || result == -ENOTRECOVERABLE;
@@ -927,6 +955,19 @@ static bool peering_has_domain_of(const struct osd_peering *p, uint32_t osd)
     return false;
 }
 
+/* R13: those who have listed may go on below min_size, if nobody has space to join them. */
+static bool peering_may_be_read_only(const struct osd_peering *p)
+{
+    const struct map *map = p->pg->osd->map;
+
+    for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
+        const struct map_osd *osd = map_osd(map, peer->osd);
+        if (!osd_peering_has(p->pg, peer->osd) && (osd == NULL || !space_osd_is_written_off(osd)))
+            return false;
+    }
+    return map->level >= META_LEVEL_READ_ONLY && peering_listed(p) < p->pg->min_size;
+}
+
 /*
  * Whom placement wants, who is up and not in S; 0: nobody. That it is up does not say that we reach
  * it: after some rounds in vain others go first. Not after one, for they may lack much more.
@@ -942,6 +983,8 @@ static uint32_t peering_next_joiner(struct osd_peering *p, uint32_t taken)
         if (osd_pg_in_set(pg, osd) || !osd_is_up(pg->osd, osd) || peering_is_joiner(p, osd) ||
             (pg->code.k != 0 && osd_position_for(pg, osd, taken) == pg->code.n))
             continue;
+        if (peering_record(p, osd)->is_full && peering_may_be_read_only(p))
+            continue;
         /* Who comes back to its position goes before who might take it. */
         const bool is_new = pg->code.k != 0 && map_pg_position(&pg->view, osd) == pg->code.n;
         const uint32_t turns = peering_record(p, osd)->failed / PEERING_JOIN_ROUNDS +
@@ -955,7 +998,7 @@ static uint32_t peering_next_joiner(struct osd_peering *p, uint32_t taken)
     return best;
 }
 
-/* (e) As many as it takes. False: there are too few. */
+/* (e) As many as it takes, or none if they are full. False: there are too few. */
 static bool peering_choose_joiners(struct osd_peering *p, uint64_t now)
 {
     const uint32_t most = p->pg->code.k != 0 ? p->pg->code.n : META_REPLICAS_MAX;
@@ -973,7 +1016,9 @@ static bool peering_choose_joiners(struct osd_peering *p, uint64_t now)
     if (peering_has_enough(p, p->joiners_count))
         return true;
     p->joiners_count = 0; /* enough members may answer next, and then nobody is to join */
-    return false;
+    for (uint32_t i = 0; i < COUNT_OF(p->records) && !p->is_read_only; i++)
+        p->is_read_only = p->records[i].is_full && peering_may_be_read_only(p);
+    return p->is_read_only;
 }
 
 /* Its start has dropped a write, and that is not above anybody's W: it was acknowledged. */
@@ -1377,6 +1422,7 @@ static bool peering_waits_for_lists(struct osd_peering *p, uint64_t now)
 
 static void peering_step_asking(struct osd_peering *p, uint64_t now)
 {
+    p->is_read_only = false;
     if (peering_pauses_in_doubt(p, now))
         return;
     peering_ask(p, now);
@@ -1453,8 +1499,9 @@ static bool peering_asks_again(struct osd_peering *p)
 }
 
 /* If we reach neither joiners nor a member that is up, that member may reach them. */
-static void peering_fail_joiner(struct osd_peering *p, uint32_t joiner)
+static void peering_fail_joiner(struct osd_peering *p, uint32_t joiner, int error)
 {
+    peering_record(p, joiner)->is_full = error == -ENOSPC;
     if (++peering_record(p, joiner)->failed % (2 * PEERING_JOIN_ROUNDS) != 0)
         return;
     for (uint32_t i = 0; i < p->peers_count; i++) {
@@ -1481,7 +1528,7 @@ static void peering_step_joining(struct osd_peering *p)
         else if (result == -EUCLEAN)
             peering_suspect_lapse(p);
         else if (result < 0)
-            peering_fail_joiner(p, joiner);
+            peering_fail_joiner(p, joiner, result);
         if (result < 0)
             peering_restart(p);
         if (result <= 0)
@@ -1502,6 +1549,10 @@ static void peering_activate(struct osd_peering *p)
             osd_pg_rotate(p->pg);
             return;
         }
+    }
+    if (p->is_read_only && !peering_may_be_read_only(p)) { /* nor does a member's return */
+        osd_pg_rotate(p->pg);
+        return;
     }
     osd_pg_change_fill(p->pg, META_PG_ACTIVATE, &c);
     for (uint32_t i = 0; i < p->peers_count; i++) {
@@ -1528,7 +1579,7 @@ static void peering_check(const struct osd_peering *p)
     for (uint32_t i = 0; i < p->peers_count; i++)
         chosen += p->peers[i].chosen;
     if (p->state >= PEERING_COPYING)
-        check(chosen >= 1 && chosen + p->joiners_count >= p->pg->min_size);
+        check(chosen >= 1 && (chosen + p->joiners_count >= p->pg->min_size || p->is_read_only));
     if (p->state >= PEERING_JOINING)
         check(p->copies == 0 && list_empty(&p->todo));
     if (p->state == PEERING_ACTIVATING)
@@ -1605,6 +1656,12 @@ void osd_peering_admit(struct osd_peering *p)
     }
     for (uint32_t i = 0; i < p->joiners_count; i++)
         osd_pg_admit(p->pg, p->joiners[i], p->joiners_lives[i]);
+    /* Until their first leases say otherwise, so that the same write is not let in again. */
+    for (uint32_t left = p->full_shards; left != 0; left &= left - 1) {
+        const uint32_t osd = p->pg->view.holders[__builtin_ctz(left)];
+        if (osd != p->pg->osd->config.id)
+            osd_lease_note_full(p->pg, osd);
+    }
 }
 
 void osd_peering_start(struct osd_pg *pg)

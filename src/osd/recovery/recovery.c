@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "osd/ec/shards.h"
+#include "meta/level.h"
 #include "osd/listed.h"
 #include "osd/scrub/move_check.h"
 #include "osd/scrub/scrub.h"
@@ -18,7 +19,7 @@
  *   BELOW    if it has something newer than all that we have up to w: its list of what lies between
  *   COPYING  object by object, each write-locked while its copy is under way; from then on writes
  *            to it need the member. So do writes to what is equal, after the first copy. A write
- *            to any other object puts it on the list
+ *            to any other object puts it on the list. A move copies only while its space is reserved
  *   JOINING  nothing is left: the member is needed for every write, its lease is asked for, then
  *            GROW is proposed. It stays needed until the view tells what became of that
  *
@@ -37,6 +38,8 @@ enum recovery_state {
 enum { RECOVERY_LIST_PER_STEP = 256 };
 enum {
     RECOVERY_RETRY_MS = 500,
+    RECOVERY_NO_SPACE_MS = 5000,          /* until a move that did not fit is tried again */
+    RECOVERY_RENEW_MS = 1000,             /* of its reservation */
     RECOVERY_ASK_AGAIN_MS = 50,           /* who has just come up has not heard of it yet */
     RECOVERY_TRIES = 10,                  /* then another member has its turn */
     RECOVERY_BURST_NS = 50 * 1000 * 1000, /* longer than a tick, which goes on after a wait */
@@ -55,6 +58,7 @@ struct recovery_object {
     struct list link; /* in todo if it differs, else in others */
     enum recovery_object_state state;
     uint64_t theirs;
+    uint32_t bytes; /* its part of bytes_left */
     bool is_judged; /* by our own list, or by a write */
 };
 
@@ -76,6 +80,9 @@ struct osd_recovery {
     bool has_later;       /* it has something above w, of an image that is not gone */
     uint64_t ours;        /* newest version above w that we have, of anything */
     uint64_t left;
+    uint64_t bytes_left;        /* of objects that the member lacks altogether */
+    uint64_t reserved_ns;       /* when it last reserved them; 0: never */
+    bool lacks_space;           /* that is why it failed */
     uint32_t copies, weight;    /* under way */
     uint32_t copies_most;       /* that the member takes at once, as far as we know */
     struct store_cursor cursor; /* theirs, then ours */
@@ -229,7 +236,8 @@ static bool recovery_is_paused(const struct osd_pg *pg)
         pg->unreadable_ns != 0 && pg->view.set_count < pg->replicas &&
         loop_now(pg->osd->loop) < pg->unreadable_ns + OSD_CATCH_UP_S * NS_PER_S;
 
-    return pg->osd->recovery_is_paused && !lacks_block && !osd_pg_writes_await_shard(pg);
+    return pg->osd->recovery_is_paused && !lacks_block && !osd_pg_writes_await_shard(pg) &&
+           !osd_pg_is_read_only(pg);
 }
 
 /*
@@ -374,6 +382,24 @@ static void recovery_on_answer(struct rpc_call *call)
     osd_pg_wake(r->pg);
 }
 
+static void recovery_on_reserved(struct rpc_call *call)
+{
+    struct osd_recovery *r = container_of(call, struct osd_recovery, call);
+
+    r->in_flight = false;
+    if (r->given_up) {
+        recovery_free(r);
+        return;
+    }
+    MARK_IF(call->status == -ENOSPC, move_finds_no_space);
+    if (call->status == 0)
+        r->reserved_ns = loop_now(r->pg->osd->loop);
+    else if (!list_empty(&r->todo))
+        r->failed = true;
+    r->lacks_space = call->status == -ENOSPC;
+    osd_pg_wake(r->pg);
+}
+
 static void recovery_ask(struct osd_recovery *r, uint32_t osd, uint16_t kind, struct slice body)
 {
     struct osd *o = r->pg->osd;
@@ -390,7 +416,7 @@ static void recovery_ask(struct osd_recovery *r, uint32_t osd, uint16_t kind, st
         .deadline_ns = loop_now(o->loop) + 2 * NS_PER_S,
         .body_buf = r->answer,
         .body_buf_size = sizeof(r->answer),
-        .done = recovery_on_answer,
+        .done = kind == WIRE_RESERVE ? recovery_on_reserved : recovery_on_answer,
     };
     rpc_call_start(o->net, &r->call);
 }
@@ -608,6 +634,10 @@ static void recovery_list_ours(struct osd_recovery *r)
         object->is_judged = true;
         if (object->state == RECOVERY_OBJECT_DIFFERS)
             recovery_line_up(r, object, own.deleted);
+        if (object->theirs == 0 && object->bytes == 0) {
+            object->bytes = osd_count_blocks(own.present) * STORE_BLOCK;
+            r->bytes_left += object->bytes;
+        }
     }
     if (r->state == RECOVERY_OURS && !r->cursor.ended)
         osd_pg_walk_on(r->pg);
@@ -667,9 +697,11 @@ static void recovery_on_copy(struct osd_copy *c)
         r->pg->osd->counters.recovered_objects_total++;
         r->copies_most++;
         r->has_copied = true;
+        r->bytes_left -= object->bytes;
     } else if (c->result == -EBUSY) {
         recovery_copy_again(r, object);
     } else {
+        r->lacks_space = c->result == -ENOSPC;
         r->failed = true;
     }
     osd_stuck_note(r->pg, &object->by_id.id, c->result);
@@ -727,6 +759,21 @@ static void recovery_pay(const struct osd_recovery *r, uint32_t bytes)
 static bool recovery_leaves_copies(const struct osd *o)
 {
     return o->copies[OSD_COPY_OWN] < OSD_COPIES_OWN / 4 * 3;
+}
+
+/* R13. A missing replica needs no reservation: it may take half of the disk's reserve. */
+static bool recovery_reserve(struct osd_recovery *r)
+{
+    const struct osd *o = r->pg->osd;
+    const uint64_t age_ns = r->reserved_ns != 0 ? loop_now(o->loop) - r->reserved_ns : UINT64_MAX;
+
+    if (r->activating || !recovery_is_move(r->pg) || o->map->level < META_LEVEL_RESERVE)
+        return true;
+    if (age_ns >= RECOVERY_RENEW_MS * NS_PER_MS && !r->in_flight) {
+        put_u64(r->body, r->bytes_left);
+        recovery_ask(r, r->member, WIRE_RESERVE, (struct slice){r->body, sizeof(uint64_t)});
+    }
+    return age_ns < OSD_RESERVATION_S * NS_PER_S / 2;
 }
 
 static void recovery_copy_some(struct osd_recovery *r)
@@ -826,9 +873,10 @@ static void recovery_give_up(struct osd_recovery *r)
     const bool had_its_tries = ++pg->recoveries_failed % RECOVERY_TRIES == 0;
     for (uint32_t i = 0; i < pg->view.target_count && had_its_tries; i++)
         pg->recovery_first = pg->view.target[i] == r->member ? i + 1 : pg->recovery_first;
-    pg->recovery_retry_ns =
-        loop_now(pg->osd->loop) +
-        (r->state == RECOVERY_THEIRS ? RECOVERY_ASK_AGAIN_MS : RECOVERY_RETRY_MS) * NS_PER_MS;
+    uint64_t pause_ms = r->state == RECOVERY_THEIRS ? RECOVERY_ASK_AGAIN_MS : RECOVERY_RETRY_MS;
+    if (r->lacks_space && recovery_is_move(pg))
+        pause_ms = RECOVERY_NO_SPACE_MS;
+    pg->recovery_retry_ns = loop_now(pg->osd->loop) + pause_ms * NS_PER_MS;
     osd_recovery_stop(pg);
     osd_pg_wake_writes(pg);
 }
@@ -913,7 +961,8 @@ static bool recovery_advance(struct osd_recovery *r)
     case RECOVERY_COPYING:
         if (r->activating && MUTANT(joiner_gets_nothing))
             return true;
-        recovery_copy_some(r);
+        if (!list_empty(&r->todo) && recovery_reserve(r))
+            recovery_copy_some(r);
         return r->copies == 0 && list_empty(&r->todo);
     case RECOVERY_JOINING:
         return true;
@@ -931,8 +980,9 @@ int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t pos
         recovery_start(pg, member, position, true);
     struct osd_recovery *r = pg->recovery;
     if (r->failed || osd_incarnation_of(pg->osd, member) != r->incarnation) {
+        const int error = r->lacks_space ? -ENOSPC : -EAGAIN;
         osd_recovery_stop(pg);
-        return -EAGAIN;
+        return error;
     }
     const bool done = recovery_advance(r);
     const int lapse = r->lapse;

@@ -137,7 +137,7 @@ void osd_recoveries_free(struct osd *o);
 void osd_recovery_step(struct osd_pg *pg);
 /* R6e: bring `member` fully up to date before the activation that includes it. 1: it is; 0: under
  * way, call again; -EAGAIN: it failed; -ESTALE: it shows that we have lost something, which another
- * one of S may have; -EUCLEAN: that may be so. */
+ * one of S may have; -EUCLEAN: that may be so; -ENOSPC: its disk is full. */
 int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t position);
 void osd_recovery_stop(struct osd_pg *pg);
 /* A write to this object gets a version: it is to be copied, or the write needs the member. */

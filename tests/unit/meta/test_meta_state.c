@@ -862,6 +862,28 @@ static void what_counts_on_a_life_before_a_doubt_comes_too_late(void **unused)
 }
 
 /* What its copy has is not known: all of it is compared. */
+/* Release 0.2 refuses it, so at its level every replica of the state must. */
+static void only_written_off_members_are_left_behind_below_min_size(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_with_pg(&w);
+    const uint32_t primary = pg_now(&w).primary;
+    struct meta_pg_change alone = change_of(&w, META_PG_ACTIVATE, 1, primary, 0, 0);
+    struct meta_osd_state others[] = {{primary % 3 + 1, 1, true}, {(primary + 1) % 3 + 1, 1, true}};
+
+    apply(&w, &(struct meta_command){.kind = META_OSD_DOWN, .list_count = 2, .osds = others});
+    apply(&w, &(struct meta_command){.kind = META_OSD_GIVE_UP, .list_count = 1, .osds = others});
+    assert_int_equal(send_change(&w, &alone), 0);
+    apply(&w, &(struct meta_command){.kind = META_OSD_GIVE_UP, .list_count = 2, .osds = others});
+    w.state->cluster.feature_level = META_LEVEL_READ_ONLY - 1;
+    assert_int_equal(send_change(&w, &alone), 0);
+    w.state->cluster.feature_level = META_LEVEL_READ_ONLY;
+    assert_int_equal(send_change(&w, &alone), 1);
+    assert_true(pg_now(&w).active && pg_now(&w).stale_count == 2);
+    world_close(&w);
+}
+
 static void who_is_expelled_has_no_row(void **unused)
 {
     (void)unused;
@@ -2201,6 +2223,7 @@ int main(void)
         cmocka_unit_test(who_leaves_having_dropped_what_counts_gets_no_row),
         cmocka_unit_test(a_row_that_promises_what_was_dropped_goes),
         cmocka_unit_test(what_counts_on_a_life_before_a_doubt_comes_too_late),
+        cmocka_unit_test(only_written_off_members_are_left_behind_below_min_size),
         cmocka_unit_test(who_is_expelled_has_no_row),
         cmocka_unit_test(a_forgotten_row_is_gone_and_the_epoch_stays),
         cmocka_unit_test(a_target_is_a_wish_that_changes_no_epoch),

@@ -761,6 +761,52 @@ static void a_shard_without_room_holds_up_no_activation(void **state)
     assert_int_equal(proposed()->set_count, 2);
 }
 
+static void a_write_that_a_needed_shard_has_no_space_for_is_refused(void **state)
+{
+    (void)state;
+    world->pool.min_size = 3;
+    activate();
+    grant_leases();
+    client_write(1);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    for (int turn = 0; turn < 30 && world->proposal == NULL; turn++) {
+        answer(WIRE_SUB_WRITE, 3, -ENOSPC, NULL, 0);
+        keep_leases(100);
+    }
+    expect_proposal(META_PG_ROTATE, 0);
+    answer_proposal();
+
+    world->pg.active = false;
+    world->pg.epoch++;
+    world->committed = osd_version(4, 8);
+    world_publish();
+    for (int turn = 0; turn < 30 && call_to(WIRE_SUB_WRITE, 2) == NULL; turn++) {
+        for (uint32_t osd = 2; osd <= 3; osd++) {
+            if (call_to(WIRE_QUERY, osd) != NULL)
+                answer_shard(osd, 0, world->committed, osd == 2 ? world->prepared : 0);
+        }
+        serve_rows(0, 0);
+        if (call_to(WIRE_SUB_WRITE, 3) != NULL)
+            answer(WIRE_SUB_WRITE, 3, -ENOSPC, NULL, 0);
+        world_run(100);
+    }
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    assert_int_equal(world->writes[1]->kind, STORE_ROLLBACK);
+    answer_store(1, 0);
+    world->dedup_client = 0; /* the record goes with the version */
+    assert_true(proposed()->kind == META_PG_ACTIVATE && proposed()->set_count == 3);
+    answer_proposal();
+    world->pg.active = true;
+    world->pg.activated = world->pg.epoch;
+    world_publish();
+
+    assert_int_equal(client_write(1)->status, -EBUSY);
+    answer_lease(2, 1);
+    answer_lease(3, 3);
+    assert_int_equal(client_write(1)->status, -ENOSPC);
+}
+
 /* Of 2+2, OSD 4 is gone, OSD 3 has dropped the version, and OSD 2 cannot read it. */
 static void a_version_that_too_few_can_read_waits_until_the_loss_is_accepted(void **state)
 {
@@ -1068,6 +1114,7 @@ int main(void)
         CODED_TEST(what_an_activation_brings_is_committed_when_that_is_in_force),
         CODED_TEST(an_earlier_round_takes_nothing_back),
         CODED_TEST(two_shards_that_have_nothing_outvote_one_that_was_put_back),
+        CODED_TEST(a_write_that_a_needed_shard_has_no_space_for_is_refused),
         CODED_TEST(a_shard_without_room_holds_up_no_activation),
         CODED_TEST(a_version_that_two_shards_lack_goes_back_without_an_operator),
         CODED_TEST(a_version_that_too_few_can_read_waits_until_the_loss_is_accepted),

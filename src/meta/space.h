@@ -1,0 +1,21 @@
+/* Rules for full disks that the state, the OSDs and the health checks share. Pure. */
+
+#ifndef META_SPACE_H
+#define META_SPACE_H
+
+#include "meta/map/map.h"
+
+/* The trash is purged when less than a fifth of a pool's capacity is free. */
+enum { SPACE_TRASH_PART = 5 };
+
+/* Of the `capacity` that an OSD has for clients, what moves must leave free so that no trash is purged. */
+uint64_t space_kept_from_moves(const struct map *m, const struct map_osd *osd, uint64_t capacity);
+
+/* It is down and not expected back. Only such members may be left behind by a PG that goes below
+ * min_size, since the PG then depends on the few that remain. */
+static inline bool space_osd_is_written_off(const struct map_osd *osd)
+{
+    return !osd->up && (osd->given_up || osd->failed || osd->held_back == MAP_OSD_OUT);
+}
+
+#endif /* META_SPACE_H */
