@@ -16,6 +16,13 @@ groups:
         annotations:
           summary: "Clients cannot write to some or all of their data. Run `skerry status`, and do what it says."
 
+      - alert: SkerryPgInDoubt
+        expr: max by (cluster) (skerry_cluster_health_check{code="PG_IN_DOUBT"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Placement groups wait for disks that may hold acknowledged writes. Bring back those that `skerry status` names, or run `skerry pool accept-loss POOL`."
+
       # Also what has no alert of its own: lost writes, unreadable data, late snapshots, a forgotten pause.
       - alert: SkerryUnhealthy
         expr: max by (cluster) (skerry_cluster_health) > 0

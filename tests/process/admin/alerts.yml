@@ -479,6 +479,16 @@ tests:
       - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryDiskSlow"}', value: 1}]}
       - {expr: *fires, eval_time: 115m}
 
+  - name: placement groups are in doubt
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="PG_IN_DOUBT",instance="n1"}', values: 0x29 2x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryPgInDoubt"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
   - name: nobody can tell which copy is right
     interval: 1m
     input_series:
