@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "osd/ec/shards.h"
 #include "meta/level.h"
+#include "osd/ec/shards.h"
 #include "osd/listed.h"
 #include "osd/scrub/move_check.h"
 #include "osd/scrub/scrub.h"

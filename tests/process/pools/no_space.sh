@@ -10,11 +10,12 @@ only=${2:-}
 
 demo_start --size 128M
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
-io() { timeout 60 qemu-io -f raw "${@:2}" "$(of 0 nbd)/$1"; }
+io() { timeout 45 qemu-io -f raw "${@:2}" "$(of 0 nbd)/$1"; }
+is_refused() { { io "$1" -c "$2" 2>&1 || true; } | has "No space left"; }
 free_percent() { cli -o json pool show two | jq '100 * .free_bytes / .size_bytes | floor'; }
-pgs_on_3() { cli meta dump | jq '[.pg[] | select(.in_sync | index(3))] | length'; }
+pgs() { cli meta dump | jq "[.pg[] | select(.id | startswith(\"2.\")) | select($1)] | length"; }
+pgs_on_3() { pgs '.in_sync | index(3)'; }
 
-cli pool delete default >/dev/null
 cli pool create two --replicas 2 --min-size 2 --pgs 32 >/dev/null
 for image in kept filler trashed; do cli image create $image 256M --pool two >/dev/null; done
 io kept -c "write -P 1 0 8M" >/dev/null
@@ -39,12 +40,12 @@ if [ "$only" != reads ]; then
 fi
 [ "$only" != moves ] || exit 0
 
-refused 1 "No space left" qemu-io -f raw -c "write -P 3 ${filled}M 100M" "$(of 0 nbd)/filler"
+is_refused filler "write -P 3 ${filled}M 100M" || fail "the pool does not fill up"
 node_kill 2
 cli osd out osd.3 --yes >/dev/null
 io kept -r -c "read -P 1 0 8M" >/dev/null || fail "groups without space for a second replica serve no reads"
-cli meta dump | jq -e 'any(.pg[]; (.in_sync | length) == 1)' >/dev/null || fail "every group has found space"
-refused 1 "No space left" qemu-io -f raw -c "write -P 4 0 8M" "$(of 0 nbd)/kept"
+[ "$(pgs '.in_sync | length == 1')" -gt 0 ] || fail "every group has found space"
+is_refused kept "write -P 4 0 8M" || fail "writes to such groups are not refused"
 
 cli image delete filler --now --yes >/dev/null
 until_true 60 io kept -c "write -P 5 0 8M" -c "read -P 5 0 8M" || fail "writes do not resume when there is space"

@@ -169,9 +169,15 @@ uint64_t disk_last_record(const struct cluster_osd *o)
 bool disk_rot_fresh(struct cluster_osd *o, uint64_t offset, uint64_t record)
 {
     const struct store *s = o->object->store;
-    const uint64_t slot = block_slot(o, offset);
+    const struct map_image *image = map_image_by_name(o->object->map, "sim");
+    const struct store_id id = {store_layer(image->root, image->head), offset / CLUSTER_OBJECT};
+    const struct object *object = find_settled(o, &id);
+    struct layout l;
 
-    return s->mark_durable <= record && s->head == s->head_durable && slot != 0 && flip(o, slot, 0);
+    if (object == NULL || s->mark_durable > record || s->head != s->head_durable)
+        return false;
+    newest_layout(o, object, &l);
+    return slot_is_real(layout_slot(&l, 0)) && flip(o, layout_slot(&l, 0), 0);
 }
 
 /* Enough other members of S have the object as this one has it, and all of it sound. */

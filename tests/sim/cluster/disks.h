@@ -70,7 +70,7 @@ void disk_swap(struct cluster_osd *o);
 void disk_swap_step(struct cluster_osd *o);
 
 uint64_t disk_last_record(const struct cluster_osd *o);
-/* Corrupts a block written after that record, so that the next start drops the write. False: it is too late. */
+/* Corrupts the first block of an object, written after that record, so that the next start drops the write. False: it is too late. */
 bool disk_rot_fresh(struct cluster_osd *o, uint64_t offset, uint64_t record);
 
 #endif /* TESTS_SIM_DISKS_H */

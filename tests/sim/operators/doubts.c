@@ -307,6 +307,16 @@ static bool can_spare_any_node(struct run *r)
     return is_whole(r) && cluster_raft_is_whole(&r->cluster);
 }
 
+/* Seeds that were shaped for something else keep their own ending. */
+static bool is_ordinary(const struct run *r)
+{
+    for (uint32_t knob = 0; knob < KNOBS; knob++) {
+        if (knob != KNOB_CODED && r->options->knobs.own[knob] != KNOB_UNSET)
+            return false;
+    }
+    return true;
+}
+
 bool doubts_run(struct run *r)
 {
     static _Alignas(STORE_BLOCK) uint8_t blocks[PROBES * STORE_BLOCK];
@@ -315,7 +325,7 @@ bool doubts_run(struct run *r)
     s = (struct scene){.run = r, .blocks = blocks};
     prng_init(&s.prng, mix64(r->result->seed ^ 0x646f756274ull));
     const uint64_t usual = prng_chance(&s.prng, 1, 4) ? 1 + prng_below(&s.prng, 3) : ENDING_NONE;
-    const uint64_t ending = run_knob(r, KNOB_DOUBT, usual);
+    const uint64_t ending = run_knob(r, KNOB_DOUBT, is_ordinary(r) ? usual : ENDING_NONE);
     if (ending == ENDING_NONE || run_knob(r, KNOB_OBJECT_KIB, 0) != 0 || !can_spare_any_node(r))
         return false;
     if (ending == ENDING_POWER_CUT)

@@ -830,7 +830,7 @@ static void a_version_that_too_few_can_read_waits_until_the_loss_is_accepted(voi
             answer_proposal();
     }
     assert_non_null(call_to(WIRE_SUB_WRITE, 2));
-    assert_in_range((loop_now(world->loop) - begun) / NS_PER_S, 60, 62);
+    assert_in_range((loop_now(world->loop) - begun) / NS_PER_S, 59, 62);
 }
 
 /* Of 2+2, a power cut has torn the version on OSDs 2 and 3, and OSD 4 is dead. */

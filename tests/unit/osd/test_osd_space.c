@@ -68,8 +68,10 @@ static bool activates_beside_a_full_disk(void)
     for (int turn = 0; turn < 100 && world->proposal == NULL; turn++) {
         if (call_to(WIRE_LIST, 2) != NULL)
             answer_list(2, 0);
-        if (world->read != NULL)
+        if (world->read != NULL) {
+            world->read->version = world->version;
             answer_read();
+        }
         if (call_to(WIRE_PUSH, 2) != NULL)
             answer(WIRE_PUSH, 2, -ENOSPC, NULL, 0);
         world_run(100);

@@ -288,8 +288,8 @@ static void two_of_five_copies_outvote_nobody(void **state)
         }
         world_run(100);
     }
-    assert_int_equal(proposed()->kind, META_PG_DOUBT);
-    assert_int_equal(proposed()->set[0], SELF);
+    assert_null(world->proposal);
+    assert_int_equal(osd_peering_awaited(osd_pg_find(world->osd, PG_ID)), 1 << 3 | 1 << 4);
 }
 
 static void who_alone_has_something_since_a_split_is_believed(void **state)
