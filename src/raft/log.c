@@ -12,6 +12,7 @@
 #include "base/pool.h"
 #include "raft/log_format.h"
 #include "raft/log_load.h"
+#include "raft/reserve.h"
 
 /*
  *     IDLE --batch--> WRITING --> FLUSHING --> COPYING --> COPY_FLUSHING --> IDLE
@@ -76,20 +77,14 @@ static int log_segment_write_aside(struct raft_log_disk *log, const char *aside,
                                    const struct log_segment_header *h)
 {
     struct loop_file *f;
-    int rv = loop_unlink(log->config.loop, aside);
-    if (rv != 0 && rv != -ENOENT)
-        return rv;
-    rv = loop_file_open(log->config.loop, aside,
-                        LOOP_FILE_WRITE | LOOP_FILE_CREATE | LOOP_FILE_DIRECT, &f);
+    int rv = raft_reserve_create(log->config.loop, aside, h->size, &f);
     if (rv != 0)
         return rv;
 
     memset(log->stage, 0, 2 * (size_t)RAFT_LOG_PAGE);
     log_segment_encode(log->stage, h);
     log_segment_encode(log->stage + RAFT_LOG_PAGE, h);
-    rv = loop_file_resize(f, h->size, true);
-    if (rv == 0)
-        rv = log_write_pages(f, log->stage, 0, 2);
+    rv = log_write_pages(f, log->stage, 0, 2);
     if (rv == 0)
         rv = loop_flush_now(f);
     loop_file_close(f);

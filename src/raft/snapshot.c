@@ -11,6 +11,7 @@
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "raft/conf.h"
+#include "raft/reserve.h"
 
 /*
  *   put: PUT_CONF --> PUT_DATA (a chunk at a time) --> PUT_HEADER --> PUT_FLUSH --> done
@@ -670,20 +671,7 @@ int raft_snapshots_adopt_begin(struct raft_snapshots *s, uint64_t size, struct l
     char path[SNAPSHOT_PATH];
     int rv = snapshot_path_new(s, path);
 
-    if (rv != 0)
-        return rv;
-    rv = loop_unlink(s->loop, path);
-    if (rv != 0 && rv != -ENOENT)
-        return rv;
-    rv = loop_file_open(s->loop, path, LOOP_FILE_WRITE | LOOP_FILE_CREATE | LOOP_FILE_DIRECT, out);
-    if (rv != 0)
-        return rv;
-    rv = loop_file_resize(*out, size, true);
-    if (rv != 0) {
-        loop_file_close(*out);
-        *out = NULL;
-    }
-    return rv;
+    return rv != 0 ? rv : raft_reserve_create(s->loop, path, size, out);
 }
 
 int raft_snapshots_adopt_end(struct raft_snapshots *s, struct loop_file *f, uint64_t index,
