@@ -88,6 +88,7 @@ struct osd_status {
     uint64_t compared_objects_total, differing_objects_total, mended_objects_total,
         undecided_objects_total;
     uint64_t compare_rounds_total;
+    uint64_t layer_steps; /* rises while merges and flattens make progress; retries do not count */
     /* Left out of S by this primary because it is slow; 0: none, or it may come back. */
     uint32_t slow_osd;
     uint64_t slow_mean_ns, slow_usual_ns;

@@ -15,6 +15,7 @@ enum {
     SCHEDULE_NEXT_MS = 50, /* after one that went well */
     SCHEDULE_TAKE_MS = 4000,
     SCHEDULE_REST_MS = 30000,
+    ANY_NODE = 0,
 };
 
 void schedule_name(uint64_t since_ms, char dst[SCHEDULE_NAME_MAX])
@@ -41,8 +42,9 @@ static void taken_begin(struct taken *t, const struct map *m, const struct map_n
 {
     const struct map_image *image = n->every_s != 0 ? map_image(m, n->id) : NULL;
 
-    if (image == NULL || !map_pool_is_led_by(m, image->pool, node) ||
-        map_trashed(m, image->id) != NULL || image->pending != 0)
+    if (image == NULL || map_trashed(m, image->id) != NULL)
+        return;
+    if (node != ANY_NODE && (!map_pool_is_led_by(m, image->pool, node) || image->pending != 0))
         return;
     t->is_due = true;
     t->since_ms = wall_ms - wall_ms % (n->every_s * UINT64_C(1000));
@@ -76,6 +78,17 @@ static struct taken *taken_of_all(const struct map *m, uint32_t node, uint64_t w
             taken_add(&all[n - m->notes], &m->snapshots[i], wall_ms);
     }
     return all;
+}
+
+bool *schedule_list_due(const struct map *m, uint64_t wall_ms)
+{
+    struct taken *all = taken_of_all(m, ANY_NODE, wall_ms);
+    bool *is_due = mem_zalloc((m->notes_count + 1) * sizeof(*is_due));
+
+    for (uint32_t i = 0; i < m->notes_count; i++)
+        is_due[i] = all[i].is_due;
+    free(all);
+    return is_due;
 }
 
 static struct schedule_job job_of(const struct map_note *n, const struct taken *t)

@@ -23,6 +23,9 @@ struct schedule_job {
 struct schedule_job schedule_next(const struct map *m, uint32_t node, uint64_t wall_ms,
                                   uint64_t last);
 
+/* For each note of the map: does its image lack the snapshot of this period? The caller frees it. */
+bool *schedule_list_due(const struct map *m, uint64_t wall_ms);
+
 enum { SCHEDULE_NAME_MAX = 40 };
 void schedule_name(uint64_t since_ms, char dst[SCHEDULE_NAME_MAX]);
 

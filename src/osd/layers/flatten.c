@@ -58,8 +58,9 @@ struct osd_flattener {
     struct osd_pg *pg; /* that it goes through; NULL: none */
     uint32_t reign;    /* … since this activation of it */
     struct store_cursor cursor;
-    bool failed; /* something was in the way, in this walk through the PG */
-    bool left;   /* … in some PG, since it began with the layer */
+    bool failed;  /* something was in the way, in this walk through the PG */
+    bool left;    /* … in some PG, since it began with the layer */
+    bool retries; /* a walk has failed since this flatten began */
     uint64_t next_ns;
     struct flatten_op ops[OPS_MAX];
 };
@@ -179,6 +180,7 @@ static void op_on_wrote(void *arg, int status)
 
     f->writing = false;
     f->result = status;
+    f->osd->counters.layer_steps += status == 0;
     loop_wake(f->osd->loop, &f->task);
 }
 
@@ -200,6 +202,7 @@ static void op_write_next(struct flatten_op *f)
     f->next = end;
     if (first == end) {
         MARK(layer_is_flattened_at_an_object);
+        f->osd->counters.layer_steps += !f->osd->flattener->retries; /* zeros are only read */
         op_end(f, true);
         return;
     }
@@ -357,10 +360,14 @@ static void flattener_end_walk(struct osd *o, uint32_t pool)
     struct osd_flattener *fr = o->flattener;
     struct osd_pg *pg = fr->pg;
 
-    if (!fr->failed && osd_pg_is_in_reign(fr->pg, fr->reign))
-        pg->flattened[pg->flattened_next++ % OSD_FOLDED_KEPT] = fr->layer;
-    else
-        fr->left = true;
+    if (!fr->failed && osd_pg_is_in_reign(fr->pg, fr->reign)) {
+        uint32_t *slot = &pg->flattened[pg->flattened_next++ % OSD_FOLDED_KEPT];
+        const struct map_layer *forgotten = map_layer(o->map, *slot);
+        o->counters.layer_steps += forgotten == NULL || forgotten->flattens == 0;
+        *slot = fr->layer;
+    } else {
+        fr->left = fr->retries = true;
+    }
     flattener_next_pg(o, pool);
 }
 
@@ -436,7 +443,7 @@ static const struct map_layer *flattener_layer(struct osd *o)
             fr->layer = next_layer(o, 0);
             fr->pg = NULL;
             fr->next_ns = 0;
-            fr->left = false;
+            fr->left = fr->retries = false;
         }
     }
     return fr->layer != 0 ? map_layer(o->map, fr->layer) : NULL;

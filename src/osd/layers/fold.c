@@ -75,6 +75,7 @@ static void fold_end(struct osd_fold *f)
     /* The next one at once; but what cannot be done now waits for a tick. */
     if (f->state == FOLD_DELETING && f->result == 0) {
         f->osd->folder->moved = true;
+        f->osd->counters.layer_steps++;
         loop_wake(f->osd->loop, &f->osd->task);
     }
     f->state = FOLD_FREE;
@@ -343,6 +344,10 @@ static uint32_t next_layer(const struct map *map, uint32_t behind)
 
 static void pg_note_folded(struct osd_pg *pg, uint32_t layer)
 {
+    const struct map_layer *forgotten =
+        map_layer(pg->osd->map, pg->folded[pg->folded_next % OSD_FOLDED_KEPT]);
+
+    pg->osd->counters.layer_steps += forgotten == NULL; /* otherwise that one is to be done again */
     pg->folded[pg->folded_next++ % OSD_FOLDED_KEPT] = layer;
 }
 
