@@ -136,6 +136,35 @@ groups:
         annotations:
           summary: "A node that votes has been down or has stored no change for 10 minutes, and none takes its place. Start it, or look at the disk of its directory. If it is gone for good, join another node and run `skerry node remove NODE --lost`."
 
+      - alert: SkerryNodeUnreachable
+        expr: max by (cluster) (skerry_cluster_health_check{code="NODE_UNREACHABLE"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Some nodes cannot connect to a running node. `skerry status` names its address and port: open that in the firewall."
+
+      - alert: SkerryLinkMtu
+        expr: max by (cluster) (skerry_cluster_health_check{code="LINK_MTU"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "A link between nodes drops full-size packets, so writes hang. `skerry status` names the link: give its hosts and switch ports the same MTU."
+
+      - alert: SkerryNodeDirectoryLow
+        expr: max by (cluster) (skerry_cluster_health_check{code="NODE_DIR_FULL"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "The file system of a node directory is running out of space. `skerry status` names it: free space there before the node stops."
+
+      # The check clears for a moment whenever another job of the same kind advances.
+      - alert: SkerryJobStalled
+        expr: max by (cluster) (max_over_time(skerry_cluster_health_check{code="JOB_STALLED"}[5m])) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "A flatten, conversion, snapshot deletion or schedule makes no progress. `skerry status` names it; see `skerry health explain JOB_STALLED`."
+
       - alert: SkerryElectsAgain
         expr: max by (cluster) (changes(skerry_raft_term[1h])) > 6
         labels: {severity: warning}

@@ -151,7 +151,8 @@ struct admin_osd_row {
     bool scrub_late;
     uint64_t compare_rounds, differing_objects, mended_objects, undecided_objects; /* osd.h */
     uint64_t discarded_bytes;
-    uint32_t slow_osd; /* osd.h */
+    uint64_t layer_steps; /* osd.h */
+    uint32_t slow_osd;    /* osd.h */
     uint64_t slow_ns, usual_ns;
     char log[256]; /* its log device; empty: it has none */
 };
@@ -199,8 +200,10 @@ struct admin_config {
     const struct keys *keys; /* net/keys.h; they change on the control loop */
     /* "nbd://HOST:PORT" or "nbd+unix://?socket=PATH"; NULL: this node has no NBD. */
     const char *nbd;
-    const char *s3;       /* "http://HOST:PORT"; NULL: this node has no S3 */
-    struct loop_addr nfs; /* port 0: this node has no NFS */
+    const char *s3;               /* "http://HOST:PORT"; NULL: this node has no S3 */
+    struct loop_addr nfs;         /* port 0: this node has no NFS */
+    const struct probes *probes;  /* health/probes.h; may be NULL */
+    const struct job_watch *jobs; /* health/job_watch.h; may be NULL */
 
     void (*disk_add)(void *arg, struct admin_disk *d);
     void (*disks)(void *arg, struct admin_disks *q);

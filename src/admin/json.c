@@ -8,6 +8,7 @@
 #include "admin/api/room.h"
 #include "base/text.h"
 #include "meta/convert.h"
+#include "meta/level.h"
 
 static json_t *json_id(uint64_t id)
 {
@@ -118,6 +119,10 @@ json_t *admin_json_status(const struct status_report *r, const struct map *m,
                                                      "above_k", r->shards_above_k, "above_min_size",
                                                      r->shards_above_min_size));
     json_object_set_new(object, "checks", status_checks(r));
+    json_object_set_new(object, "reachable",
+                        r->own_links == STATUS_LINKS_UNKNOWN
+                            ? json_null()
+                            : json_boolean(r->own_links == STATUS_LINKS_OK));
     json_object_set_new(object, "nodes",
                         json_pack("{s:i, s:i, s:i}", "total", (int)r->nodes, "up", (int)r->nodes_up,
                                   "never_started", (int)r->nodes_new));
@@ -147,8 +152,10 @@ json_t *admin_json_status(const struct status_report *r, const struct map *m,
 
 static json_t *json_program(const struct admin_program *p)
 {
-    /* Release 0.1 does not tell its version. */
-    return p->level == 0 ? json_null() : json_string(p->version[0] != '\0' ? p->version : "0.1");
+    if (p->version[0] != '\0')
+        return json_string(p->version);
+    /* Release 0.1 never tells its version; later ones do once a heartbeat has been answered. */
+    return p->level == META_LEVEL_FIRST ? json_string("0.1") : json_null();
 }
 
 json_t *admin_json_node(const struct map_node *n, bool up, const struct admin_program *program,

@@ -433,6 +433,8 @@ int cli_osd_ok_to_stop(struct cli *c, struct problem *p)
     c->exit_code = ok ? 0 : 1;
     if (!cli_print_json(c, reply))
         printf("%s: %s\n", ok ? "yes" : "NO", cli_text_of(reply, "why"));
+    if (!c->json && json_is_string(json_object_get(reply, "warning")))
+        printf("warning: %s\n", cli_text_of(reply, "warning"));
     json_decref(reply);
     return 0;
 }

@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "host/service.h"
 
-enum { SERVICE_READY_S = 60, SERVICE_DISK_S = 600 };
+enum { SERVICE_READY_S = 60, SERVICE_PROBES_S = 30, SERVICE_DISK_S = 600 };
 
 int service_check(const struct cli *c, struct problem *p)
 {
@@ -39,14 +39,14 @@ int service_check(const struct cli *c, struct problem *p)
     return -1;
 }
 
-/* Its admin socket answers, and it knows the state. */
-static int wait_until_ready(const char *admin, struct problem *p)
+/* "status" is answered once the admin socket is there, "osds" once the node knows the state. */
+static int wait_for_answer(const char *admin, const char *route, struct problem *p)
 {
     const struct timespec pause = {.tv_nsec = 200L * 1000 * 1000};
     json_t *status;
 
     for (int i = 0; i < SERVICE_READY_S * 5; i++) {
-        if (api_call(admin, "GET", "osds", NULL, 10, &status, p) == 0) {
+        if (api_call(admin, "GET", route, NULL, 10, &status, p) == 0) {
             json_decref(status);
             return 0;
         }
@@ -54,6 +54,44 @@ static int wait_until_ready(const char *admin, struct problem *p)
     }
     problem_action(p, "see what the node says: journalctl -u skerry");
     return -1;
+}
+
+static int refuse_unreachable(const json_t *status, struct problem *p)
+{
+    const json_t *c;
+    size_t i;
+
+    problem_set(p, PROBLEM_FAILED, "node_unreachable",
+                "this node has joined and is running, but other nodes cannot reach it");
+    json_array_foreach(json_object_get(status, "checks"), i, c)
+    {
+        const char *code = cli_text_of(c, "code");
+        if (strcmp(code, "NODE_UNREACHABLE") != 0 && strcmp(code, "LINK_MTU") != 0)
+            continue;
+        problem_why(p, "%s", cli_text_of(c, "message"));
+        problem_action(p, "%s; then add disks with skerry disk add PATH", cli_text_of(c, "action"));
+    }
+    return -1;
+}
+
+/* A join only shows that this host reaches the others. Their probes show the reverse. */
+static int wait_until_reachable(const char *admin, struct problem *p)
+{
+    const struct timespec pause = {.tv_nsec = 200L * 1000 * 1000};
+    json_t *status;
+
+    for (int i = 0; i < SERVICE_PROBES_S * 5; i++) {
+        if (api_call(admin, "GET", "status", NULL, 10, &status, p) < 0)
+            return -1;
+        const json_t *reachable = json_object_get(status, "reachable");
+        const bool is_known = !json_is_null(reachable);
+        const int result = json_is_false(reachable) ? refuse_unreachable(status, p) : 0;
+        json_decref(status);
+        if (is_known)
+            return result;
+        nanosleep(&pause, NULL);
+    }
+    return 0;
 }
 
 static int add_disk(struct cli *c, const char *admin, const char *disk, struct problem *p)
@@ -100,7 +138,8 @@ int service_start(struct cli *c, struct problem *p)
         return -1;
     }
     if (target_admin_path(&c->target, admin, sizeof(admin), p) < 0 ||
-        wait_until_ready(admin, p) < 0)
+        wait_for_answer(admin, "status", p) < 0 || wait_until_reachable(admin, p) < 0 ||
+        wait_for_answer(admin, "osds", p) < 0)
         return -1;
     if (!c->json)
         printf("The node runs as the service skerry, and starts with the system.\n");

@@ -15,13 +15,14 @@
 static int control_resolve(void *arg, net_endpoint peer, struct loop_addr *out)
 {
     struct node *n = arg;
-    return n->meta != NULL ? meta_resolve(n->meta, peer, out) : -ENOENT;
+    return n->meta != NULL ? meta_resolve(n->meta, probes_target(peer), out) : -ENOENT;
 }
 
 static void control_handle(void *arg, struct rpc_request *req)
 {
     struct node *n = arg;
-    if (n->meta != NULL && (node_say_handle(n, req) || node_rotate_handle(n, req)))
+    if (n->meta != NULL && (node_say_handle(n, req) || node_rotate_handle(n, req) ||
+                            probes_handle(&n->health->probes, req)))
         return;
     if (n->meta != NULL)
         meta_handle(n->meta, req);
@@ -124,6 +125,7 @@ static int control_start_meta(struct node *n)
     result = meta_open(&meta, &n->meta);
     if (result < 0)
         return result;
+    n->health = node_health_open(n);
     meta_set_keys(n->meta, &n->rotation.keys);
     if (n->identity.founder)
         meta_init_cluster(n->meta, n->identity.cluster, n->identity.replicas);
@@ -213,6 +215,8 @@ static int admin_open_on_loop(void *arg)
                                   .nbd = n->nbd_url[0] == '\0' ? NULL : n->nbd_url,
                                   .s3 = n->s3_url[0] == '\0' ? NULL : n->s3_url,
                                   .nfs = n->conf.nfs,
+                                  .probes = &n->health->probes,
+                                  .jobs = &n->health->jobs,
                                   .disk_add = node_disk_add,
                                   .disks = node_disks_list,
                                   .image_fence = node_image_fence,
@@ -259,6 +263,7 @@ static int meet_on_control(void *arg)
         if (n->identity.contacts[i].node != n->identity.node)
             meta_add_contact(n->meta, &n->identity.contacts[i].addr, n->identity.contacts[i].node);
     net_acceptor_open(n->acceptor);
+    node_health_start(n->health);
     return 0;
 }
 
@@ -386,4 +391,6 @@ void node_control_free(struct node *n)
         net_acceptor_destroy(n->acceptor);
     if (n->control_net != NULL)
         net_destroy(n->control_net);
+    if (n->health != NULL)
+        node_health_close(n->health);
 }

@@ -42,6 +42,7 @@
 #include "meta/state/state.h"
 #include "net/removed.h"
 #include "node/conf.h"
+#include "node/health.h"
 #include "node/thread.h"
 #include "osd/osd.h"
 #include "store/store.h"
@@ -220,6 +221,7 @@ struct node {
     struct net *volumes_route; /* that of the first volumes loop, once it serves */
     struct meta *meta;
     struct admin *admin;
+    struct node_health *health;       /* there once meta is */
     struct metrics *metrics;          /* NULL: --http off */
     uint64_t started_ms;              /* since 1970 */
     uint32_t connections_most;        /* of each protocol, by the descriptors that there are */
@@ -474,7 +476,10 @@ int node_metrics_start(struct node *n, struct problem *p);
 /* All loops that have figures, and the tables of these; on the control loop. */
 extern const struct metric_table *const node_metric_tables[];
 uint32_t node_metrics_sources(void *node, struct metrics_source out[METRICS_SOURCES_MAX]);
-/* How much room its file system has; it may hang. */
+
+/* dir_space.c, on main: these may hang. */
+int node_check_space(const char *dir, struct problem *p); /* is there enough for a start? */
+/* Measures the file system of the node directory, and refills the reserve. */
 void node_measure_dir(struct node *n);
 
 /* Free what they hold. The loops are halted. */

@@ -5,7 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/resource.h>
-#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -40,7 +39,7 @@ static const struct metric_field process_fields[] = {
     {"node_directory_size_bytes", METRIC_GAUGE, OF(dir_size),
      .help = "Size of the file system that the node directory is on."},
     {"node_directory_free_bytes", METRIC_GAUGE, OF(dir_free),
-     .help = "Free space there; without any, the node cannot write its log, and stops."},
+     .help = "Free space there; without any, the node stops once its reserve is used up."},
     {"node_certificate_end_timestamp_seconds", METRIC_GAUGE, OF(certificate_end_s),
      .help = "When the certificate ends that HTTPS clients see, since 1970; 0 if HTTPS is off."},
 };
@@ -73,16 +72,6 @@ static uint64_t process_resident(void)
         resident = 0;
     fclose(f);
     return resident * (uint64_t)sysconf(_SC_PAGESIZE);
-}
-
-void node_measure_dir(struct node *n)
-{
-    struct statvfs s;
-
-    if (statvfs(n->conf.dir, &s) < 0)
-        return;
-    atomic_store(&n->dir_size, (uint64_t)s.f_blocks * s.f_frsize);
-    atomic_store(&n->dir_free, (uint64_t)s.f_bavail * s.f_frsize);
 }
 
 static uint64_t process_files(uint64_t limit)
@@ -122,13 +111,25 @@ static void process_read(struct node *n, struct list *rows)
 
 /* ---- All there are ---- */
 
-const struct metric_table *const node_metric_tables[] = {
-    &info_metrics,    &process_metrics, &cluster_metrics,
-    &pgs_metrics,     &room_metrics,    &volume_metrics,
-    &raft_metrics,    &meta_metrics,    &osd_metrics,
-    &nbd_metrics,     &nfs_metrics,     &s3_metrics,
-    &s3_kind_metrics, &client_metrics,  &loop_metrics,
-    &net_metrics,     &metrics_metrics, NULL};
+const struct metric_table *const node_metric_tables[] = {&info_metrics,
+                                                         &process_metrics,
+                                                         &cluster_metrics,
+                                                         &check_metrics,
+                                                         &pgs_metrics,
+                                                         &room_metrics,
+                                                         &volume_metrics,
+                                                         &raft_metrics,
+                                                         &meta_metrics,
+                                                         &osd_metrics,
+                                                         &nbd_metrics,
+                                                         &nfs_metrics,
+                                                         &s3_metrics,
+                                                         &s3_kind_metrics,
+                                                         &client_metrics,
+                                                         &loop_metrics,
+                                                         &net_metrics,
+                                                         &metrics_metrics,
+                                                         NULL};
 
 void node_metrics_reference(void)
 {
@@ -182,6 +183,8 @@ static void control_read(void *arg, struct list *rows)
                               .node_is_up = node_is_up,
                               .arg = n,
                               .clocks = &clocks,
+                              .probes = &n->health->probes,
+                              .jobs = &n->health->jobs,
                               .certificate_end_s = certificate_end_s(),
                               .now_ms = loop_wall_ms(n->control.loop)};
     metrics_cluster(rows, &in);

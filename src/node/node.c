@@ -6,7 +6,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/log.h"
@@ -22,7 +21,6 @@
 #include "node/watchdog.h"
 
 enum {
-    NODE_FREE_MIN = 50 << 20,
     NODE_PEERS_S = 5, /* how often it is looked who is there */
     NODE_STOP_GATEWAY_MS = 2500,
     NODE_STOP_VOLUMES_MS = 1000,
@@ -45,18 +43,6 @@ static void node_share_descriptors(struct node *n)
             "node",
             "only %ld files may be open (ulimit -n): NBD, NFS and S3 take %ld connections each",
             limit, share);
-}
-
-static int node_check_space(const char *dir, struct problem *p)
-{
-    struct statvfs fs;
-    if (statvfs(dir, &fs) < 0 || (uint64_t)fs.f_bavail * fs.f_frsize >= NODE_FREE_MIN)
-        return 0;
-    problem_set(p, PROBLEM_FAILED, "disk_full", "the file system of %.200s is full", dir);
-    problem_why(p, "only %llu MiB are free, and a node needs 50 MiB for its log",
-                (unsigned long long)fs.f_bavail * fs.f_frsize >> 20);
-    problem_action(p, "free some space there");
-    return -1;
 }
 
 /*
@@ -309,6 +295,8 @@ static int node_start_threads(struct node *n, struct problem *p)
 static int refuse_on_control(void *arg)
 {
     struct node *n = arg;
+    if (n->health != NULL)
+        node_health_stop(n->health);
     if (n->admin != NULL)
         admin_refuse(n->admin);
     if (n->metrics != NULL)

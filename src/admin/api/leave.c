@@ -325,7 +325,7 @@ void admin_ok_to_stop(struct admin_op *op)
 {
     struct admin *a = op->admin;
     struct stop s = {.map = a->map};
-    char why[160];
+    char why[160], warning[STATUS_TEXT_MAX];
     bool found = stop_names(&s, op->name);
     json_t *pools = NULL;
 
@@ -342,10 +342,13 @@ void admin_ok_to_stop(struct admin_op *op)
     }
     say_stop(&s, why, sizeof(why));
     bool ok = s.blocked == 0 && 2 * s.voters_left > s.voters;
+    /* Such a node may not start again, or may stop while the others are away. */
+    const bool warns = status_say_full_dirs(a->config.probes, a->map, warning) > 0;
     admin_answer(op, 200,
-                 json_pack("{s:b, s:s, s:I, s:I, s:I, s:o}", "ok", ok, "why", why, "pgs",
+                 json_pack("{s:b, s:s, s:I, s:I, s:I, s:o, s:s?}", "ok", ok, "why", why, "pgs",
                            (json_int_t)s.pgs, "pgs_blocked", (json_int_t)s.blocked,
-                           "pgs_without_copy", (json_int_t)s.last, "pools_last_copy", pools));
+                           "pgs_without_copy", (json_int_t)s.last, "pools_last_copy", pools,
+                           "warning", warns ? warning : NULL));
 }
 
 /* ---- Where would the data go? ---- */

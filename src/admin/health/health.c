@@ -51,6 +51,32 @@ const struct health_code health_codes[] = {
      "The machine or the node's process is down, or the network between them is cut.",
      "Start the node: `systemctl start skerry` there. Its log says why it ended: `journalctl -u "
      "skerry`. If it is gone for good, run `skerry node remove NODE --lost`."},
+    {"NODE_UNREACHABLE", STATUS_WARN,
+     "A node is running, but others have been unable to connect to it for 10 s. Recovery and "
+     "clients that need its disks may wait. The message names each link, with the address and "
+     "port.",
+     "A firewall drops incoming connections, a route is missing, or the node advertises an "
+     "address that the others cannot reach.",
+     "Allow TCP to that port from all nodes: for example `ufw allow 7400/tcp`, or `firewall-cmd "
+     "--permanent --add-port=7400/tcp && firewall-cmd --reload`. On that host, `ss -ltn` shows "
+     "where the node listens. No restart is needed."},
+    {"LINK_MTU", STATUS_WARN,
+     "Small packets get from one node to another, but packets as large as the sender's MTU are "
+     "lost. Heartbeats pass while writes and recovery hang, and a running node may be shown as "
+     "down.",
+     "The hosts use jumbo frames, and a switch port, bond, VLAN or tunnel between them has a "
+     "lower MTU. A node that appears in every link is the one behind that port.",
+     "Raise the MTU on that device, or lower it on all hosts: `ip link set DEVICE mtu 1500`, and"
+     " in their network configuration. `ping -M do -s 8972 HOST` tests an MTU of 9000."},
+    {"NODE_DIR_FULL", STATUS_WARN,
+     "The file system of a node directory has no free inodes, or less than a tenth of its space "
+     "free (this threshold is at least 64 MiB and at most 2 GiB). Once it is full, the Raft log "
+     "grows into a reserve of 24 to 64 MiB, enough for 6,000 to 16,000 changes. Then the node "
+     "stops.",
+     "Logs, or sparse files that are used as disks, share the file system.",
+     "Free space there: `df -h /var/lib/skerry` and `df -i /var/lib/skerry` show what is left, "
+     "and `journalctl --vacuum-size=200M` shrinks the journal. Delete nothing in the node "
+     "directory, and restart no node until then. The reserve refills by itself."},
     {"VOTER_STUCK", STATUS_WARN,
      "A node that has a vote runs, but has stored no change for 10 s. It does not count for the "
      "majority that changes need.",
@@ -194,6 +220,16 @@ const struct health_code health_codes[] = {
      "Its pool is full or at its quota, disks that it needs are down, or a snapshot that it needs "
      "was deleted.",
      "`skerry jobs` says why. Mend that, or give the copy up: `skerry jobs cancel NAME`."},
+    {"JOB_STALLED", STATUS_WARN,
+     "A background job makes no progress: a flatten or snapshot deletion for 23 s, a scheduled "
+     "snapshot for 45 s, a pool conversion for 20 s (10 minutes if it is in the middle of an "
+     "image, or was started without `--background`). Paused jobs do not count.",
+     "Disks that it needs are down or full, or a block is unreadable. A conversion also waits "
+     "for images that are in use, and stops if its command was interrupted.",
+     "Resolve any other check first. `skerry jobs` says what a flatten or conversion waits for: "
+     "stop that client, or run `skerry pool convert POOL --resume`. For a schedule, take a "
+     "snapshot by hand: the error says why. If the wait is intended, run `skerry health mute "
+     "JOB_STALLED`."},
     {"SNAPSHOTS_LATE", STATUS_WARN,
      "An image or volume has a schedule, and its next snapshot is overdue by a quarter of the "
      "period, or by five minutes if that is more.",

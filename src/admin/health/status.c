@@ -436,8 +436,8 @@ static void status_check_nodes(const struct status_input *in, struct status_repo
         struct status_check *c = status_add(r, "NODE_DOWN", STATUS_WARN);
         c->count = r->nodes - r->nodes_up;
         say(c->message, "%u of %u nodes down: %s", r->nodes - r->nodes_up, r->nodes, down);
-        say(c->action, "start it: skerry node --dir DIR; if it is lost for good, skerry node "
-                       "remove NODE --lost");
+        say(c->action, "start it on its host: systemctl start skerry (or skerry node --dir DIR); "
+                       "if it is lost for good, skerry node remove NODE --lost");
     }
 }
 
@@ -910,6 +910,7 @@ void status_make(const struct status_input *in, struct status_report *out)
     out->volumes = in->map->volumes_count;
     for (uint32_t i = 0; i < in->map->images_count; i++)
         out->images += map_image_is_device(&in->map->images[i]);
+    status_check_watched(in, out);
     status_check_nodes(in, out);
     status_check_voters(in, out);
     status_check_clocks(in, out);
@@ -929,5 +930,6 @@ void status_make(const struct status_input *in, struct status_report *out)
     status_count_pgs(in->map, out);
     status_judge_writable(in, missing, out);
     status_judge_survives(out);
+    status_blame_links(out);
     status_judge_health(in, out);
 }

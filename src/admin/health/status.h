@@ -32,7 +32,7 @@
 #include "meta/meta.h"
 #include "volume/room.h"
 
-enum { STATUS_CHECKS_MAX = 32, STATUS_TEXT_MAX = 256, STATUS_LIST_MAX = 180 };
+enum { STATUS_CHECKS_MAX = 40, STATUS_TEXT_MAX = 256, STATUS_LIST_MAX = 180 };
 
 struct status_check {
     const char *code; /* of health_codes[] */
@@ -55,6 +55,9 @@ struct status_use {
     const char *refused; /* why this node does not serve it; then the rest says nothing */
 };
 
+struct probes;
+struct job_watch;
+
 struct status_input {
     const struct map *map; /* an empty one: this node has not heard of a leader since it started */
     const struct raft_core_status *raft; /* of meta_group() */
@@ -69,7 +72,12 @@ struct status_input {
     uint64_t certificate_end_s;          /* of the one that this node shows to clients; 0: none */
     const struct clocks_verdict *clocks; /* NULL: not known */
     const struct room_table *room;       /* the same */
+    const struct probes *probes;         /* the same */
+    const struct job_watch *jobs;        /* the same */
 };
+
+/* Do the other nodes reach this one? */
+enum status_links { STATUS_LINKS_UNKNOWN, STATUS_LINKS_OK, STATUS_LINKS_FAULTY };
 
 struct status_report {
     enum status_severity health;
@@ -92,6 +100,7 @@ struct status_report {
     uint32_t osds_full;              /* without room */
     uint32_t local_osds, local_full; /* OSDs of this node; those of them without room */
     uint64_t local_size_bytes, local_used_bytes;
+    enum status_links own_links;
     uint32_t checks_count;
     struct status_check checks[STATUS_CHECKS_MAX];
 };
@@ -106,6 +115,14 @@ void status_check_schedules(const struct status_input *in,
                             struct status_report *r); /* status_schedules.c */
 void status_check_pools(const struct status_input *in,
                         struct status_report *r); /* status_pools.c */
+
+/* status_watched.c */
+void status_check_watched(const struct status_input *in, struct status_report *r);
+/* While a link is faulty, advice to wait or to start a node would mislead: this replaces it. */
+void status_blame_links(struct status_report *r);
+/* Returns how many node directories are short of space. `probes` may be NULL. */
+uint32_t status_say_full_dirs(const struct probes *probes, const struct map *m,
+                              char dst[STATUS_TEXT_MAX]);
 
 /* "mute.OSD_DOWN" */
 enum { STATUS_MUTE_MAX = 64 };

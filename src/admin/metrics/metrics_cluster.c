@@ -1,6 +1,7 @@
 #include "admin/metrics/metrics_cluster.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "base/pool.h"
 
@@ -29,6 +30,44 @@ static const struct metric_field fields[] = {
 const struct metric_table cluster_metrics = {
     "The cluster, as this node sees it (nearly the same on every node)", NULL,
     sizeof(struct status_report), fields, COUNT_OF(fields)};
+
+struct check_figures {
+    uint32_t count;
+};
+
+static const struct metric_field check_fields[] = {
+    {"cluster_health_check", METRIC_GAUGE, METRIC_OF(struct check_figures, count),
+     .help =
+         "Above 0 while `skerry status` lists this health code and it is not muted. Codes about "
+         "the space and state of disks are left out: they have metrics of their own."},
+};
+
+const struct metric_table check_metrics = {"Health checks, as this node sees them", "code",
+                                           sizeof(struct check_figures), check_fields,
+                                           COUNT_OF(check_fields)};
+
+/* The control loop, which answers for these metrics, does not wait for the disks. */
+static bool needs_disks(const char *code)
+{
+    static const char *const codes[] = {"FULL",        "NEARFULL",     "POOL_QUOTA",
+                                        "DRAIN_STUCK", "DISK_REFUSED", "OSD_SLOW"};
+
+    for (size_t i = 0; i < COUNT_OF(codes); i++) {
+        if (strcmp(code, codes[i]) == 0)
+            return true;
+    }
+    return false;
+}
+
+static void metrics_checks(struct list *rows, struct status_report *report)
+{
+    for (const struct health_code *code = health_codes; code->name != NULL; code++) {
+        const struct status_check *c = status_find(report, code->name);
+        const struct check_figures f = {c != NULL && c->muted_until_ms == 0 ? c->count : 0};
+        if (!needs_disks(code->name))
+            metric_row_label(metric_row_add(rows, &check_metrics, &f), "code", code->name);
+    }
+}
 
 struct pgs_figures {
     uint32_t counts[STATUS_PG_LAST + 1];
@@ -106,5 +145,6 @@ void metrics_cluster(struct list *rows, const struct status_input *in)
 
     status_make(in, &report);
     metric_row_add(rows, &cluster_metrics, &report);
+    metrics_checks(rows, &report);
     metrics_pgs(rows, in->map);
 }

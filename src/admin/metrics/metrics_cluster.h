@@ -8,6 +8,7 @@
 #include "base/metric.h"
 #include "volume/room.h"
 
+extern const struct metric_table check_metrics;
 extern const struct metric_table cluster_metrics; /* of struct status_report */
 extern const struct metric_table pgs_metrics;     /* a row for each pool */
 

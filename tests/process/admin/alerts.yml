@@ -358,6 +358,46 @@ tests:
       - {expr: *fires, eval_time: 75m, exp_samples: [{labels: '{alertname="SkerryNodeTakenForDead"}', value: 1}]}
       - {expr: *fires, eval_time: 200m}
 
+  - name: a firewall hides a node
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="NODE_UNREACHABLE",instance="n1"}', values: 0x29 2x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryNodeUnreachable"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
+  - name: a link drops full-size packets
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="LINK_MTU",instance="n1"}', values: 0x29 2x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryLinkMtu"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
+  - name: status reports a node directory
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="NODE_DIR_FULL",instance="n1"}', values: 0x29 2x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryNodeDirectoryLow"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
+  - name: a job makes no progress
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="JOB_STALLED",instance="n1"}', values: 0x29 2x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryJobStalled"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
   - name: the node directory has no room left
     interval: 1m
     input_series:

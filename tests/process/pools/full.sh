@@ -84,6 +84,8 @@ alive() { [ -n "$(node_pid "$(of 2 dir)")" ] && kill -0 "$(node_pid "$(of 2 dir)
 answers() { "$skerry" --admin "$(of 2 admin)" -o json status | jq -e '.raft.leader != 0'; }
 until_true 30 answers || fail "node 3 does not come back without its disk"
 head -c 300M /dev/zero >"$dir/demo/n3/fill" 2>/dev/null || true
+rm -rf "$dir/demo/n3/raft/reserve" # as if it were used up
+head -c 300M /dev/zero >>"$dir/demo/n3/fill" 2>/dev/null || true
 # More entries than a preallocated segment holds (8 MiB, at least 4 KiB an entry).
 count=2300
 # At the leader: a follower answers a command only with the next heartbeat, when it shows it too.

@@ -1,0 +1,80 @@
+#include "admin/health/peer_report.h"
+
+#include <string.h>
+
+#include "base/check.h"
+#include "meta/pack.h"
+#include "net/removed.h"
+
+enum { REPORT_FIELDS = 5 };
+
+void peer_report_set_dir(struct peer_report *r, const char *path)
+{
+    const size_t len = strlen(path);
+    const size_t skip = len < sizeof(r->dir) ? 0 : len + 1 - sizeof(r->dir);
+
+    memcpy(r->dir, path + skip, len + 1 - skip);
+    if (skip > 0)
+        memset(r->dir, '.', 3);
+    for (char *c = r->dir; *c != '\0'; c++) {
+        if (*c < ' ' || *c > '~')
+            *c = '?';
+    }
+}
+
+struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPORT_MAX])
+{
+    struct pack p;
+
+    pack_init(&p, buf, PEER_REPORT_MAX);
+    pack_array(&p, REPORT_FIELDS);
+    pack_str(&p, r->dir);
+    pack_u64(&p, r->dir_size);
+    pack_u64(&p, r->dir_free);
+    pack_u64(&p, r->layer_steps);
+    pack_array(&p, r->links_count);
+    for (uint32_t i = 0; i < r->links_count; i++) {
+        pack_array(&p, 3);
+        pack_u64(&p, r->links[i].to);
+        pack_u64(&p, r->links[i].fault);
+        pack_u64(&p, r->links[i].mtu);
+    }
+    check(!p.failed);
+    return (struct slice){buf, p.len};
+}
+
+bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out)
+{
+    struct peer_report r = {.node = node};
+    char dir[PEER_REPORT_DIR_MAX];
+    struct unpack u;
+
+    unpack_init(&u, bytes);
+    if (unpack_array(&u, PEER_REPORT_MAX) < REPORT_FIELDS)
+        return false;
+    unpack_text(&u, dir, sizeof(dir));
+    r.dir_size = unpack_u64(&u, UINT64_MAX);
+    r.dir_free = unpack_u64(&u, UINT64_MAX);
+    r.layer_steps = unpack_u64(&u, UINT64_MAX);
+    r.links_count = unpack_array(&u, PEER_REPORT_LINKS_MAX);
+    for (uint32_t i = 0; i < r.links_count; i++) {
+        unpack_array_exact(&u, 3);
+        r.links[i].to = (uint32_t)unpack_u64(&u, NET_NODES_MAX);
+        r.links[i].fault = unpack_u32(&u);
+        r.links[i].mtu = unpack_u32(&u);
+    }
+    if (u.failed)
+        return false;
+    peer_report_set_dir(&r, dir);
+    *out = r;
+    return true;
+}
+
+uint64_t peer_report_dir_free_min(uint64_t dir_size)
+{
+    const uint64_t least = UINT64_C(64) << 20, most = UINT64_C(2) << 30, tenth = dir_size / 10;
+
+    if (tenth < least)
+        return least;
+    return tenth < most ? tenth : most;
+}

@@ -1,0 +1,46 @@
+/*
+ * What a node tells the others about its health, with each probe and each answer (probes.h).
+ *
+ *   [directory, its file system's size, free bytes, layer steps, [[node, fault, MTU]...]]
+ *
+ * Later versions may append fields and add kinds of fault: both are ignored. A report fits into the
+ * smallest IPv6 packet, so it also crosses a link that drops large ones. Pure.
+ */
+
+#ifndef ADMIN_HEALTH_PEER_REPORT_H
+#define ADMIN_HEALTH_PEER_REPORT_H
+
+#include <stdbool.h>
+
+#include "base/bytes.h"
+
+enum { PEER_REPORT_MAX = 512, PEER_REPORT_LINKS_MAX = 24, PEER_REPORT_DIR_MAX = 64 };
+
+enum link_fault {
+    LINK_OK,
+    LINK_UNREACHABLE, /* the node runs, but does not answer at its address */
+    LINK_DROPS_LARGE, /* small packets arrive, full-size ones do not */
+};
+
+struct peer_report {
+    uint32_t node;                 /* whose it is; known from the connection */
+    char dir[PEER_REPORT_DIR_MAX]; /* the node directory, in printable ASCII */
+    uint64_t dir_size, dir_free;   /* size 0: unknown */
+    uint64_t layer_steps;          /* of all its OSDs (osd_status) */
+    uint32_t links_count;
+    struct faulty_link {
+        uint32_t to;
+        uint32_t fault; /* enum link_fault */
+        uint32_t mtu;   /* of the sender's route */
+    } links[PEER_REPORT_LINKS_MAX];
+};
+
+void peer_report_set_dir(struct peer_report *r, const char *path); /* keeps the end of a long one */
+struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPORT_MAX]);
+/* False: it is malformed, and `out` is unchanged. */
+bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out);
+
+/* With fewer free bytes, the file system of a node directory counts as nearly full. */
+uint64_t peer_report_dir_free_min(uint64_t dir_size);
+
+#endif /* ADMIN_HEALTH_PEER_REPORT_H */

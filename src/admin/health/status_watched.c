@@ -1,0 +1,191 @@
+/* Checks of what a node watches over time: links and node directories (probes.h), jobs (job_watch.h). */
+
+#include <stdio.h>
+#include <string.h>
+
+#include "admin/health/job_watch.h"
+#include "admin/health/probes.h"
+#include "admin/health/status.h"
+#include "base/text.h"
+
+enum { NAME_MAX_SHOWN = 64 };
+
+struct node_name {
+    char text[NAME_MAX_SHOWN];
+};
+
+static struct node_name name_of(const struct map *m, uint32_t node)
+{
+    const struct map_node *n = map_node(m, node);
+    struct node_name name;
+
+    if (n != NULL)
+        snprintf(name.text, sizeof(name.text), "%.*s", NAME_MAX_SHOWN - 1, n->name);
+    else
+        snprintf(name.text, sizeof(name.text), "node.%u", node);
+    return name;
+}
+
+/* ---- Links ---- */
+
+static void describe_link(const struct map *m, uint32_t from, const struct faulty_link *l,
+                          char *dst, size_t dst_size)
+{
+    const struct map_node *to = map_node(m, l->to);
+    char addr[LOOP_ADDR_STR] = "its address";
+
+    if (to != NULL)
+        loop_addr_format(&to->addr, addr, sizeof(addr));
+    if (l->fault == LINK_UNREACHABLE)
+        snprintf(dst, dst_size, "%s to %s at %s", name_of(m, from).text, name_of(m, l->to).text,
+                 addr);
+    else
+        snprintf(dst, dst_size, "%s to %s (MTU %u)", name_of(m, from).text, name_of(m, l->to).text,
+                 l->mtu);
+}
+
+struct link_list {
+    uint32_t count;
+    uint32_t mtu; /* of the first */
+    char text[STATUS_LIST_MAX];
+};
+
+static struct link_list list_links(const struct status_input *in, enum link_fault fault,
+                                   struct status_report *r)
+{
+    const uint32_t self = in->probes->own.node;
+    struct link_list list = {0};
+    char text[STATUS_TEXT_MAX];
+
+    for (uint32_t i = 0; i < in->probes->reports_count; i++) {
+        const struct peer_report *from = in->probes->reports[i];
+        for (const struct faulty_link *l = from->links; l < from->links + from->links_count; l++) {
+            if (l->fault != fault)
+                continue;
+            describe_link(in->map, from->node, l, text, sizeof(text));
+            status_list(list.text, text);
+            if (list.count++ == 0)
+                list.mtu = l->mtu;
+            if (l->to == self)
+                r->own_links = STATUS_LINKS_FAULTY;
+        }
+    }
+    return list;
+}
+
+static void check_links(const struct status_input *in, struct status_report *r)
+{
+    enum { PING_HEADERS = 28, PING6_HEADERS = 48 };
+
+    r->own_links = in->probes->links_verified ? STATUS_LINKS_OK : STATUS_LINKS_UNKNOWN;
+    const struct link_list closed = list_links(in, LINK_UNREACHABLE, r);
+    const struct link_list narrow = list_links(in, LINK_DROPS_LARGE, r);
+    if (closed.count > 0) {
+        struct status_check *c = status_add(r, "NODE_UNREACHABLE", STATUS_WARN);
+        c->count = closed.count;
+        snprintf(c->message, sizeof(c->message), "connections to a running node fail: %s",
+                 closed.text);
+        str_copy(c->action, sizeof(c->action),
+                 "allow incoming TCP to that address and port from all nodes, in the host's "
+                 "firewall and on the way there; see skerry health explain NODE_UNREACHABLE");
+    }
+    if (narrow.count > 0) {
+        struct status_check *c = status_add(r, "LINK_MTU", STATUS_WARN);
+        c->count = narrow.count;
+        snprintf(c->message, sizeof(c->message),
+                 "small packets arrive, but full-size ones are lost: %s", narrow.text);
+        snprintf(c->action, sizeof(c->action),
+                 "set MTU %u on every switch port between these hosts, or lower it on all hosts; "
+                 "test with ping -M do -s %u HOST (IPv6: %u)",
+                 narrow.mtu, narrow.mtu - PING_HEADERS, narrow.mtu - PING6_HEADERS);
+    }
+}
+
+void status_blame_links(struct status_report *r)
+{
+    static const char *const symptoms[] = {"NO_QUORUM",    "NODE_DOWN",  "VOTER_STUCK",
+                                           "OSD_DOWN",     "PG_BLOCKED", "PG_DEGRADED",
+                                           "PG_MISPLACED", "NO_PARITY"};
+    const struct status_check *cause = status_find(r, "LINK_MTU");
+
+    if (cause == NULL)
+        cause = status_find(r, "NODE_UNREACHABLE");
+    for (size_t i = 0; i < COUNT_OF(symptoms) && cause != NULL; i++) {
+        struct status_check *c = status_find(r, symptoms[i]);
+        if (c != NULL)
+            snprintf(c->action, sizeof(c->action),
+                     "repair the network first (%s); if this remains, see skerry health explain %s",
+                     cause->code, c->code);
+    }
+}
+
+/* ---- Node directories ---- */
+
+uint32_t status_say_full_dirs(const struct probes *probes, const struct map *m,
+                              char dst[STATUS_TEXT_MAX])
+{
+    char list[STATUS_LIST_MAX] = "", text[STATUS_TEXT_MAX], size[32];
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; probes != NULL && i < probes->reports_count; i++) {
+        const struct peer_report *p = probes->reports[i];
+        if (p->dir_size == 0 || p->dir_free >= peer_report_dir_free_min(p->dir_size))
+            continue;
+        size_to_str(p->dir_free, size, sizeof(size));
+        snprintf(text, sizeof(text), "%s (%s free in %s)", name_of(m, p->node).text, size, p->dir);
+        status_list(list, text);
+        count++;
+    }
+    snprintf(dst, STATUS_TEXT_MAX,
+             "the file system of a node directory is running out of space: %s", list);
+    return count;
+}
+
+static void check_dirs(const struct status_input *in, struct status_report *r)
+{
+    char message[STATUS_TEXT_MAX];
+    const uint32_t count = status_say_full_dirs(in->probes, in->map, message);
+
+    if (count == 0)
+        return;
+    struct status_check *c = status_add(r, "NODE_DIR_FULL", STATUS_WARN);
+    c->count = count;
+    str_copy(c->message, sizeof(c->message), message);
+    str_copy(c->action, sizeof(c->action),
+             "free space on that file system (df -h, df -i), but delete nothing in the node "
+             "directory; the node stops once its reserve is used up");
+}
+
+/* ---- Jobs ---- */
+
+static void check_jobs(const struct job_watch *w, struct status_report *r)
+{
+    char list[STATUS_LIST_MAX] = "", text[STATUS_TEXT_MAX];
+    uint32_t count = 0;
+
+    for (const struct watched_job *job = w->kinds; job < w->kinds + JOB_KINDS; job++) {
+        if (job->stalled == 0)
+            continue;
+        snprintf(text, sizeof(text), "%.150s and %u more", job->name, job->stalled - 1);
+        status_list(list, job->stalled > 1 ? text : job->name);
+        count += job->stalled;
+    }
+    if (count == 0)
+        return;
+    struct status_check *c = status_add(r, "JOB_STALLED", STATUS_WARN);
+    c->count = count;
+    snprintf(c->message, sizeof(c->message), "background jobs make no progress: %s", list);
+    str_copy(c->action, sizeof(c->action),
+             "resolve any other check first; then see skerry jobs, and skerry health explain "
+             "JOB_STALLED");
+}
+
+void status_check_watched(const struct status_input *in, struct status_report *r)
+{
+    if (in->probes != NULL) {
+        check_links(in, r);
+        check_dirs(in, r);
+    }
+    if (in->jobs != NULL)
+        check_jobs(in->jobs, r);
+}

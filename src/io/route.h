@@ -1,0 +1,11 @@
+/* What the kernel's routing table says. Nothing is sent, and nothing blocks. */
+
+#ifndef IO_ROUTE_H
+#define IO_ROUTE_H
+
+#include "io/loop.h"
+
+/* The largest IP packet that this host would send to `addr`; 0: unknown. */
+uint32_t route_mtu(const struct loop_addr *addr);
+
+#endif /* IO_ROUTE_H */

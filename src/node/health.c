@@ -1,0 +1,108 @@
+#include "node/health.h"
+
+#include <stdlib.h>
+
+#include "base/pool.h"
+#include "node/internal.h"
+
+enum { HEALTH_TICK_MS = 1000, HEALTH_PAUSE_MS = 5000 };
+
+static void health_on_osds(struct admin_osds *q)
+{
+    struct node_health *h = container_of(q, struct node_health, osds);
+
+    h->asks_osds = false;
+    h->probes.own.layer_steps = 0;
+    for (uint32_t i = 0; i < q->count; i++)
+        h->probes.own.layer_steps += q->rows[i].layer_steps;
+    room_table_free(&q->room);
+}
+
+static bool has_layer_jobs(const struct map *m)
+{
+    for (uint32_t i = 0; i < m->layers_count; i++) {
+        if (m->layers[i].folds || m->layers[i].flattens != 0)
+            return true;
+    }
+    return false;
+}
+
+static void health_watch_jobs(struct node_health *h, const struct map *m, uint64_t now)
+{
+    struct clocks_verdict clocks;
+
+    meta_clocks(h->node->meta, &clocks);
+    struct job_watch_input in = {.map = m,
+                                 .now_ms = now / NS_PER_MS,
+                                 .wall_ms =
+                                     clocks.off_count == 0 ? loop_wall_ms(h->probes.loop) : 0,
+                                 .knows_layer_steps = h->probes.all_report,
+                                 .layer_steps = h->probes.layer_steps,
+                                 .lag_ms = h->probes.period_ns / NS_PER_MS};
+    job_watch_run(&h->jobs, &in);
+    if (!h->asks_osds && has_layer_jobs(m)) {
+        h->asks_osds = true;
+        node_osds_query(h->node, &h->osds);
+    }
+}
+
+static void health_step(struct task *task)
+{
+    struct node_health *h = container_of(task, struct node_health, task);
+    struct node *n = h->node;
+    const struct map *m = meta_map(n->meta);
+    const uint64_t now = loop_now(n->control.loop);
+
+    h->probes.own.dir_size = atomic_load(&n->dir_size);
+    h->probes.own.dir_free = atomic_load(&n->dir_free);
+    probes_run(&h->probes);
+    /* Time in which this node was paused or cut off counts against no job. */
+    if (meta_map_shows_start(n->meta, m) && meta_hears_leader(n->meta) &&
+        now - h->ran_ns < HEALTH_PAUSE_MS * NS_PER_MS)
+        health_watch_jobs(h, m, now);
+    else
+        h->jobs = (struct job_watch){0};
+    h->ran_ns = now;
+    loop_timer_start(n->control.loop, &h->timer, now + HEALTH_TICK_MS * NS_PER_MS);
+}
+
+static void health_on_timer(struct loop_timer *timer)
+{
+    struct node_health *h = container_of(timer, struct node_health, timer);
+
+    loop_wake(h->probes.loop, &h->task);
+}
+
+struct node_health *node_health_open(struct node *n)
+{
+    struct node_health *h = mem_zalloc(sizeof(*h));
+
+    h->node = n;
+    h->osds.done = health_on_osds;
+    h->probes.loop = n->control.loop;
+    h->probes.net = n->control_net;
+    h->probes.meta = n->meta;
+    h->probes.silence_ns = n->conf.silence_ms * NS_PER_MS;
+    h->probes.own.node = n->identity.node;
+    peer_report_set_dir(&h->probes.own, n->conf.dir);
+    task_init(&h->task, health_step);
+    loop_timer_init(&h->timer, health_on_timer);
+    return h;
+}
+
+void node_health_start(struct node_health *h)
+{
+    loop_wake(h->probes.loop, &h->task);
+}
+
+void node_health_stop(struct node_health *h)
+{
+    loop_timer_stop(h->probes.loop, &h->timer);
+    task_cancel(&h->task);
+}
+
+void node_health_close(struct node_health *h)
+{
+    probes_close(&h->probes);
+    free(h);
+}

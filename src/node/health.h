@@ -1,0 +1,30 @@
+/* Runs the probes and the job watch once a second, for `skerry status`. On the control loop. */
+
+#ifndef NODE_HEALTH_H
+#define NODE_HEALTH_H
+
+#include "admin/admin.h"
+#include "admin/health/job_watch.h"
+#include "admin/health/probes.h"
+
+struct node;
+
+struct node_health {
+    struct probes probes;
+    struct job_watch jobs;
+
+    /* Private. */
+    struct node *node;
+    struct loop_timer timer;
+    struct task task;
+    uint64_t ran_ns;
+    struct admin_osds osds;
+    bool asks_osds;
+};
+
+struct node_health *node_health_open(struct node *n); /* once it has its meta */
+void node_health_start(struct node_health *h);        /* once all loops serve */
+void node_health_stop(struct node_health *h);         /* before any of them stops */
+void node_health_close(struct node_health *h);        /* the loop is dead */
+
+#endif /* NODE_HEALTH_H */
