@@ -105,12 +105,17 @@ const struct write *admit_answer(struct writes *w, const struct admit *a, int st
     if (status == 0 && (a->has_failed || (a->part == ADMIT_BEGINS && answer.status != 0)))
         writes_done(w, a->call, a->gateway, 0, a->conn_ns, now_ns);
     if (a->part == ADMIT_BEGINS) {
-        writes_answer(w, &a->write, answer.status == 0);
+        const struct write *other =
+            answer.status == 0 && RULE(wait_for_hole)
+                ? writes_find_in_hole(w, &a->write, answer.attr.size, now_ns)
+                : NULL;
+        if (other != NULL)
+            writes_defer(w, &a->write);
+        else
+            writes_answer(w, &a->write, answer.status == 0);
         ms[0] = in_ms(writes_copy_ago(w, a->call, now_ns));
         ms[1] = in_ms(writes_known_ago(w, now_ns));
-        return answer.status == 0 && RULE(wait_for_hole)
-                   ? writes_find_in_hole(w, &a->write, answer.attr.size, now_ns)
-                   : NULL;
+        return other;
     }
     if (status == 0 && a->has_written && answer.status == -EAGAIN)
         writes_repeat(w, a->gateway, a->number);

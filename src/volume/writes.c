@@ -221,6 +221,14 @@ void writes_answer(struct writes *w, const struct write *write, bool is_allowed)
         end(w, own);
 }
 
+void writes_defer(struct writes *w, const struct write *write)
+{
+    struct write *own = find_by_name(w, write);
+
+    if (own != NULL && own->is_open)
+        own->questions--;
+}
+
 const struct write *writes_find_in_hole(struct writes *w, const struct write *write, uint64_t size,
                                         uint64_t now_ns)
 {

@@ -82,6 +82,9 @@ struct write writes_cut(uint64_t client, uint64_t id, uint64_t file, uint64_t si
  * until it ends. */
 void writes_answer(struct writes *w, const struct write *write, bool is_allowed);
 
+/* Instead of an answer: its gateway has to ask again. The WRITE keeps its place, but a refusal still ends it. */
+void writes_defer(struct writes *w, const struct write *write);
+
 /* The open `write` may leave a hole behind a file of `size` bytes. Returns an earlier open WRITE of
  * another gateway in that hole, which is then in its way; or NULL. */
 const struct write *writes_find_in_hole(struct writes *w, const struct write *write, uint64_t size,

@@ -1,5 +1,6 @@
 /* What the owner of a volume remembers of WRITEs. */
 
+#include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,6 +9,8 @@
 #include <cmocka.h>
 
 #include "io/loop.h"
+#include "volume/admit.h"
+#include "volume/fs/fs.h"
 #include "volume/writes.h"
 
 enum { MIB = 1 << 20 };
@@ -232,6 +235,31 @@ static void a_hole_waits_for_earlier_writes_of_other_gateways(void **state)
     assert_null(writes_find_in_hole(&writes, &far, 10, 2000 * NS_PER_S));
 }
 
+/* A gateway asks to write behind the end of an empty file, and the database answers `status`. */
+static const struct write *ask_behind_the_end(int status)
+{
+    static uint8_t bytes[FS_REPLY_MAX];
+    const struct admit a = {.part = ADMIT_BEGINS,
+                            .write = {.gateway = 2, .number = 1, .range = {5, 100, 10}}};
+    const size_t len = fs_reply_encode(&(struct fs_reply){.status = status}, bytes, sizeof(bytes));
+    uint32_t ms[2];
+
+    assert_null(writes_begin(&writes, &a.write, 2000 * NS_PER_S));
+    return admit_answer(&writes, &a, 0, (struct slice){bytes, len}, 2000 * NS_PER_S, ms);
+}
+
+/* Its gateway never had permission, so it will not report the end. */
+static void a_write_that_is_refused_after_waiting_for_a_hole_is_over(void **state)
+{
+    (void)state;
+    assert_null(begin(1, 1, 0, 10));
+    assert_non_null(ask_behind_the_end(0));
+    writes_end(&writes, 1, 1);
+    assert_non_null(cut(1, 5, 0)); /* it keeps its place */
+    assert_null(ask_behind_the_end(-ESTALE));
+    assert_null(cut(1, 5, 0));
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -243,6 +271,7 @@ int main(void)
         TEST(what_is_cut_off_is_not_written_meanwhile),
         TEST(a_write_that_is_repeated_stays_open),
         TEST(a_hole_waits_for_earlier_writes_of_other_gateways),
+        TEST(a_write_that_is_refused_after_waiting_for_a_hole_is_over),
         TEST(each_gets_its_turn),
         TEST(who_does_not_ask_again_loses_his_turn),
         TEST(the_oldest_is_in_the_way_when_there_is_no_place),
