@@ -56,6 +56,9 @@ write "$dir/steps.service" /etc/systemd/system/steps.service
 COMMANDS
 }
 
+# is_ending NUMBER QEMU_PID
+is_ending() { has_no_files "$2" || grep -aq 'powering off\|Kernel panic' "$logs"/{output,console}."$1"; }
+
 # boot NUMBER STEP,STEP...: with -icount, an instruction takes 1 ns of the guest's time, however slow the emulator is.
 boot() {
     local options="root=/dev/nvme0n1 rootwait rw console=ttyS0 loglevel=5 panic=-1 no_timer_check mitigations=off audit=0"
@@ -72,7 +75,7 @@ boot() {
     qemu=$!
     pids=("$qemu")
     tail -n +1 -f --pid=$qemu "$logs/output.$1" &
-    until_true 1200 grep -aq 'powering off\|Kernel panic' "$logs"/{output,console}."$1" || true
+    until_true 1200 is_ending "$1" $qemu || true
     until_true 240 has_no_files $qemu || kill $qemu
     wait
     pids=()
