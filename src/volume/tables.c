@@ -58,7 +58,7 @@ static int files_execute(struct tables *t, struct slice request, struct tables_t
     }
     if (reply.status == -ENOSPC || req.op == FS_NOT_WRITTEN)
         reply.bytes_free += t->freed_lately;
-    if (req.op == FS_STATFS && req.plus && reply.bytes_freeing >= t->freed_in_part)
+    if (req.op == FS_STATFS && req.file == FS_ROOT && reply.bytes_freeing >= t->freed_in_part)
         reply.bytes_freeing -= t->freed_in_part;
     t->has_trims = t->has_trims || reply.trim_file != 0;
     *len = fs_reply_encode(&reply, out, TABLES_REPLY_MAX);

@@ -263,7 +263,7 @@ int fs_statfs(struct fs_call *c)
 
     if (rc == 0)
         rc = fs_totals_get(c->fs, &t);
-    if (rc == 0 && c->req->plus)
+    if (rc == 0 && c->req->plus && c->req->file == FS_ROOT)
         rc = fs_garbage_size(c->fs, FS_GARBAGE_MANY, &c->reply->bytes_freeing);
     if (rc != 0)
         return rc;

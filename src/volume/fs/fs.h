@@ -124,7 +124,7 @@ struct fs_request {
     uint64_t cookie;
     uint32_t count;  /* READDIR: bytes of the entries at most, as NFS sends them: 24 + name, with
                         `plus` 152 + name (handles of 32 bytes), the name padded to 4 */
-    bool plus;       /* READDIR: attributes too. STATFS: bytes_freeing too */
+    bool plus;       /* READDIR: attributes too. STATFS of the root: bytes_freeing too */
     uint32_t access; /* ACCESS3_* bits */
     uint64_t offset, len;
     /* WRITTEN: what WRITE_CHECK's reply had; 0: not looked at. Status -EAGAIN: the file was cut
