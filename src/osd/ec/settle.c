@@ -14,8 +14,8 @@
  *   fewer have it       it goes back. It was answered to nobody, or all would have it
  *   one has committed   it was on all of S: who lacks it has lost it, and is *behind* (E10)
  *
- * If k have it and cannot read it, it goes back too. But while a member is absent, nothing goes back
- * that may have been acknowledged: the PG is in doubt.
+ * If k have it and cannot read it, it goes back too. But while a member is absent, a version that may have been
+ * acknowledged waits for it (README, "PGs in doubt").
  *
  * Nothing but a deletion is committed here. The next candidate may reach others, and decide otherwise.
  */
@@ -76,17 +76,15 @@ enum osd_verdict osd_settle_judge(const struct code *code, struct osd_case *c, u
     return c->lacking != 0 ? OSD_GOES_ON : OSD_SETTLED;
 }
 
-/*
- * An acknowledged version was durable on every shard. So it was not acknowledged if a shard lacks it
- * whose start dropped nothing as old. Nor if two lack it: a power cut tears a write on many disks, but
- * two do not corrupt the same write within moments of storing it.
- */
+/* An acknowledged version was durable on every shard, so each one that lacks it must have dropped it. */
 bool osd_settle_may_be_acked(const struct osd_pg *pg, const struct osd_case *c)
 {
-    if (__builtin_popcount(c->lacking) != 1)
-        return c->lacking == 0;
-    const uint64_t sound = osd_pg_stale_of(pg, pg->view.holders[__builtin_ctz(c->lacking)]);
-    return sound != 0 && sound < c->newest.version;
+    for (uint32_t left = c->lacking; left != 0; left &= left - 1) {
+        const uint64_t sound = osd_pg_stale_of(pg, pg->view.holders[__builtin_ctz(left)]);
+        if (sound == 0 || sound >= c->newest.version)
+            return false;
+    }
+    return true;
 }
 
 /* ---- Carrying it out ---- */

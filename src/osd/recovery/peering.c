@@ -51,6 +51,7 @@ enum {
     PEERING_FAILED_ROUNDS = 6,   /* then the fault may be ours */
     PEERING_JOIN_ROUNDS = 2,     /* in vain, then somebody else is rather brought in */
     PEERING_NEIGHBOUR_TURNS = 2, /* of so many rounds each */
+    PEERING_GRACE_S = 10,        /* for absent shards, though those present settle the doubt */
     PEERING_RECHECK_S = 10,      /* between rounds of a PG in doubt: a read error may pass */
     PEERING_SLOWER = 4,          /* times as long as enough others took, a list is waited for */
     PEERING_AGAIN_S = 8,         /* beside a joiner, members that were silent are asked again */
@@ -120,6 +121,7 @@ struct osd_peering {
     uint32_t awaited;    /* absent peers that could settle a doubt, a bit for each */
     uint64_t awaited_ns; /* since when one of them has been up; 0: none is */
     uint64_t recheck_ns; /* no round before then, while all of them are down */
+    uint64_t grace_ns;   /* when PEERING_GRACE_S ends; 0: it has not begun */
     bool found_doubt;    /* while settling a version in this round */
     uint64_t late_ns;    /* since when each round has waited for our map; 0: the last one has not */
     uint64_t stable;     /* the highest W of the participants */
@@ -1220,6 +1222,15 @@ static bool peering_waits_in_doubt(struct osd_peering *p, uint64_t now)
     return waits;
 }
 
+/* Two shards that lack a version settle it: a power cut tears a write on many disks, but two do not
+ * corrupt it at once. In case both ignore flushes, a host that is only slow to boot still gets its chance. */
+static bool peering_grants_grace(struct osd_peering *p, uint64_t now)
+{
+    if (p->grace_ns == 0)
+        p->grace_ns = now + PEERING_GRACE_S * NS_PER_S;
+    return peering_lacks_members(p) && now < p->grace_ns;
+}
+
 /* E10: a version would be rolled back although it may have been acknowledged. */
 static bool peering_waits_for_shards(struct osd_peering *p, uint64_t now)
 {
@@ -1227,8 +1238,10 @@ static bool peering_waits_for_shards(struct osd_peering *p, uint64_t now)
         return false;
     list_for_each (pos, &p->todo) {
         const struct peer_object *object = container_of(pos, struct peer_object, link);
-        if (object->verdict == OSD_GOES_BACK && osd_settle_may_be_acked(p->pg, object->shards) &&
-            peering_await_absent(p, now)) {
+        if (object->verdict != OSD_GOES_BACK || !osd_settle_may_be_acked(p->pg, object->shards))
+            continue;
+        const bool is_settled = __builtin_popcount(object->shards->lacking) >= 2;
+        if (is_settled ? peering_grants_grace(p, now) : peering_await_absent(p, now)) {
             MARK(version_in_doubt_waits_for_more_shards);
             return true;
         }

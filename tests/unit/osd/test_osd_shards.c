@@ -842,8 +842,12 @@ static void a_version_that_two_shards_lack_goes_back_without_an_operator(void **
     for (uint32_t osd = 2; osd <= 3; osd++)
         world->pg.stale[world->pg.stale_count++] = (struct map_stale){osd, osd_version(4, 8)};
     activate_with_a_version_in_flight();
-    answer_shard(2, 0, world->committed, 0);
-    answer_shard(3, 0, world->committed, 0);
+    for (int round = 0; round < 100 && world->writes_count == 0; round++) {
+        answer_shard(2, 0, world->committed, 0);
+        answer_shard(3, 0, world->committed, 0);
+        assert_true(world->writes_count == 0 || round > 40); /* OSD 4 may only be slow to boot */
+        world_run(200);
+    }
     assert_int_equal(world->writes_count, 1);
     assert_int_equal(world->writes[0]->kind, STORE_ROLLBACK);
 }
