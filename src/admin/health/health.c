@@ -75,8 +75,8 @@ const struct health_code health_codes[] = {
      "stops.",
      "Logs, or sparse files that are used as disks, share the file system.",
      "Free space there: `df -h /var/lib/skerry` and `df -i /var/lib/skerry` show what is left, "
-     "and `journalctl --vacuum-size=200M` shrinks the journal. Delete nothing in the node "
-     "directory, and restart no node until then. The reserve refills by itself."},
+     "and `journalctl --vacuum-size=200M` shrinks the journal. Never delete files in the node "
+     "directory. Restart no node until space is free. The reserve refills by itself."},
     {"VOTER_STUCK", STATUS_WARN,
      "A node that has a vote runs, but has stored no change for 10 s. It does not count for the "
      "majority that changes need.",
