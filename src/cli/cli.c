@@ -210,7 +210,9 @@ static int cli_bad_option(const struct cli_command *cmd, const char *arg, struct
 
     snprintf(name, sizeof(name), "%.*s", (int)cli_option_len(arg), arg);
     const struct cli_command *sibling = cli_sibling_with(cmd, name);
-    if (sibling != NULL)
+    if (strcmp(name, "--yes") == 0) /* a sibling that has it destroys something */
+        snprintf(guess, sizeof(guess), "omit it, or ");
+    else if (sibling != NULL)
         snprintf(guess, sizeof(guess), "skerry %s %s has it. Otherwise, ", sibling->noun,
                  sibling->verb);
     else

@@ -11,3 +11,6 @@ diff <(printf '%s\n' "${nouns[@]}") <(awk '/^  [a-z]/ { print $1 }' "$dir/overvi
     fail "src/cli/overview.c does not list each command once"
 grep -q '^  trash .*: list, restore, purge$' "$dir/overview" || fail "the overview has no verbs"
 grep -q '^  image create NAME SIZE' "$dir/all" || fail "help --all has no arguments"
+
+# A needless --yes does not point to `image delete`.
+refused 2 'do: *omit it' "$skerry" image resize x 2M --shrink --yes
