@@ -316,8 +316,8 @@ static const char *const conf_takes[CONF_COUNT] = {
     [CONF_PORTMAPPER] = "auto, IP:PORT or off",
     [CONF_S3] = "IP:PORT or off",
     [CONF_PUBLIC_READ] = "on or off",
-    [CONF_S3_DOMAIN] = "a name such as s3.example.org, without a port, or several separated by "
-                       "commas",
+    [CONF_S3_DOMAIN] =
+        "a name such as s3.example.org, without a port, or several separated by commas",
     [CONF_HTTP] = "IP:PORT or off",
     [CONF_S3_TLS] = "on or off",
     [CONF_HTTP_TLS] = "on or off",
