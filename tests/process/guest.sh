@@ -2,7 +2,7 @@
 # A small Linux guest, emulated in software, for what only a kernel of its own can test: it boots, runs a script as root
 # and prints what that prints; then all of it is gone.
 #
-#   tests/process/guest.sh [--seconds N] [--files DIR] [--host BASE] [--qemu WORDS] SCRIPT
+#   tests/process/guest.sh [--seconds N] [--files DIR] [--host BASE] [--qemu WORDS] [--tap BRIDGE ADDRESS] [--systemd] SCRIPT
 #   tests/process/guest.sh --prepare
 #
 #   --seconds N   it is ended after that (default 300)
@@ -10,19 +10,24 @@
 #   --host BASE   lines that the guest writes to /dev/host come out of the FIFO BASE.out; what is written into BASE.in
 #                 it can read there
 #   --qemu WORDS  more options for QEMU; its memory is 1 GiB
+#   --tap BRIDGE ADDRESS
+#                 join that bridge of the caller's network namespace as ADDRESS/24, instead of going through QEMU's NAT.
+#                 Others can then connect to the guest. The guest with address A.B.C.D has the host name guestD
+#   --systemd     PID 1 is systemd, with no services but those that the script starts
 #   --prepare     only make what is kept between runs: kernel and root file system, from Debian's packages, in
 #                 $SKERRY_GUEST_DIR (default /var/tmp/skerry-guest-UID)
 #
 # SKERRY_GUEST_RDMA=1: another guest, whose kernel has soft-RoCE (rdma_rxe), with the programs for it.
 #
-# The host's loopback is 10.0.2.2 there. Exits as the script did; 77: a guest cannot be had here; 124: its time was
+# Without --tap, the host's loopback is 10.0.2.2 there.
+# Exits as the script did; 77: a guest cannot be had here; 124: its time was
 # over; 125: it never came to the script, or died.
 set -uo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 
 kept=${SKERRY_GUEST_DIR:-/var/tmp/skerry-guest-$(id -u)}
 packages="busybox-static bash coreutils grep sed mawk findutils util-linux mount nfs-common kmod iproute2 diffutils dash netbase
-tar git rpcbind e2fsprogs qemu-utils nbd-client"
+tar git rpcbind e2fsprogs qemu-utils nbd-client sqlite3 sudo systemd"
 kernel_package=linux-image-cloud-amd64 no_drivers=infiniband
 if [ -n "${SKERRY_GUEST_RDMA:-}" ]; then
     kept=$kept-rdma
@@ -38,13 +43,15 @@ skip() {
     exit 77
 }
 
-seconds=300 files="" host="" script="" more=()
+seconds=300 files="" host="" script="" more=() bridge="" address="" systemd=""
 while [ $# -gt 0 ]; do
     case $1 in
     --seconds) seconds=$2 && shift ;;
     --files) files=$2 && shift ;;
     --host) host=$2 && shift ;;
     --qemu) read -r -a more <<<"$2" && shift ;;
+    --tap) bridge=$2 address=$3 && shift 2 ;;
+    --systemd) systemd=1 ;;
     --prepare) script=- ;;
     *) script=$1 ;;
     esac
@@ -77,6 +84,10 @@ unpack() { # FROM INTO
     done
     ln -sf mawk "$1/usr/bin/awk"
     printf '%s\n' root:x:0:0:root:/root:/bin/bash nobody:x:65534:65534::/:/bin/sh >"$1/etc/passwd"
+    printf '%s\n' _rpc:x:100:65534::/run/rpcbind:/bin/false statd:x:101:65534::/var/lib/nfs:/bin/false >>"$1/etc/passwd"
+    mkdir -p "$1"/var/lib/nfs/{sm,sm.bak} && ln -sfn /run "$1/var/run"
+    echo 127.0.0.1 localhost >"$1/etc/hosts"
+    rm -rf "$1"/usr/lib/systemd/{system/*.wants,system-generators}
     printf '%s\n' root:x:0: nogroup:x:65534: >"$1/etc/group"
     ln -sf /proc/self/mounts "$1/etc/mtab"
     ldconfig -r "$1" 2>/dev/null || true
@@ -115,15 +126,28 @@ mount -t tmpfs none /run
 ln -s /proc/self/fd /dev/fd
 modprobe -a virtio_net virtio_rng
 ip link set lo up
-ip addr add 10.0.2.15/24 dev eth0
+ip addr add "${guest_address:-10.0.2.15}/24" dev eth0
 ip link set eth0 up
-ip route add default via 10.0.2.2
+if [ -n "$guest_address" ]; then
+    echo "guest${guest_address##*.}" >/proc/sys/kernel/hostname
+    echo "$guest_address guest${guest_address##*.}" >>/etc/hosts
+else
+    ip route add default via 10.0.2.2
+fi
 for port in /sys/class/virtio-ports/*; do ln -s "${port##*/}" "/dev/$(cat "$port/name")"; done
 cd /root
-bash /script </dev/null 2>&1 | cat >/dev/output # a port is one process' at a time
-echo "${PIPESTATUS[0]}" >/dev/status
-echo o >/proc/sysrq-trigger
-while :; do :; done # until it does
+run() {
+    bash /script </dev/null 2>&1 | cat >/dev/output # a port is one process' at a time
+    echo "${PIPESTATUS[0]}" >/dev/status
+    echo o >/proc/sysrq-trigger
+    while :; do :; done # until it does
+}
+[ -n "$guest_systemd" ] || run
+{
+    until [ -S /run/systemd/private ]; do sleep 0.2; done
+    run
+} &
+exec /usr/lib/systemd/systemd --unit=basic.target
 SECOND
     chmod +x "$2/init"
 }
@@ -179,6 +203,15 @@ cp "$script" "$dir/more/script"
 port() { # NAME CHARDEV: /dev/NAME there
     ports+=(-chardev "$2,id=$1" -device "virtserialport,chardev=$1,name=$1")
 }
+network=user,ipv6=off mac=52:54:00:12:34:56
+if [ -n "$bridge" ]; then
+    [ -w /dev/net/tun ] || skip "no access to /dev/net/tun"
+    # QEMU creates the tap device, so it disappears however QEMU ends.
+    printf '#!/bin/bash\nexec ip link set "$1" master %q up\n' "$bridge" >"$dir/ifup"
+    chmod +x "$dir/ifup"
+    network=tap,script=$dir/ifup,downscript=no
+    printf -v mac 52:54:00:00:00:%02x "${address##*.}"
+fi
 ports=()
 mkfifo "$dir/output"
 port output "file,path=$dir/output"
@@ -189,9 +222,10 @@ reader=$!
 qemu-system-x86_64 -M q35,usb=off,sata=off,smbus=off -accel tcg,thread=multi,tb-size=512 -smp 1 -m 1024 \
     -cpu max,la57=off,smap=off,smep=off,pcid=off -nodefaults -no-user-config -display none -no-reboot \
     -kernel "$kept/kernel" -initrd "$dir/initrd" \
-    -append "console=ttyS0 quiet loglevel=5 panic=-1 no_timer_check mitigations=off audit=0 nokaslr tsc=unstable net.ifnames=0" \
+    -append "console=ttyS0 quiet loglevel=5 panic=-1 no_timer_check mitigations=off audit=0 nokaslr tsc=unstable net.ifnames=0 \
+        guest_address=$address guest_systemd=$systemd" \
     -serial "file:$dir/console" -drive "file=$kept/root.img,format=raw,if=virtio,readonly=on,file.locking=off" \
-    -netdev user,id=net,ipv6=off -device virtio-net-pci,netdev=net,romfile= -device virtio-rng-pci \
+    -netdev "$network,id=net" -device "virtio-net-pci,netdev=net,mac=$mac,romfile=" -device virtio-rng-pci \
     -device virtio-serial-pci "${ports[@]}" "${more[@]}" </dev/null 2>"$dir/errors" &
 qemu=$!
 for _ in $(seq $((seconds * 5))); do
