@@ -164,6 +164,7 @@ static void call_send(struct call *c, uint32_t owner)
                                 .id = c->id != 0 ? c->id : pub->id,
                                 .floor = c->id != 0 ? call_floor(v) : 0,
                                 .ticket = pub->ticket,
+                                .level = (uint16_t)client_map(v->config.client)->level,
                                 .changes = pub->changes};
 
     if (pub->write != 0)

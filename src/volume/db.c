@@ -670,6 +670,11 @@ int db_open(const struct volume_disk *disk, enum map_volume_kind kind, struct db
     return result;
 }
 
+int db_upgrade(struct db *db, uint32_t cluster_level)
+{
+    return db_error(db, tables_upgrade(&db->tables, cluster_level));
+}
+
 void db_keep_ages(struct db *db, struct db_time opened)
 {
     db->opened = opened;

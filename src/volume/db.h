@@ -57,6 +57,9 @@ int db_open(const struct volume_disk *disk, enum map_volume_kind kind, struct db
             struct db **out);
 void db_close(struct db *db);
 
+/* From now on it may store what the cluster's feature level allows (schema.h). */
+int db_upgrade(struct db *db, uint32_t cluster_level);
+
 /* Nobody else has had the volume since it was `opened` before: ages go on. */
 void db_keep_ages(struct db *db, struct db_time opened);
 

@@ -102,6 +102,7 @@ struct owned {
     int result;               /* of the last job */
     uint32_t failures;        /* to open the database, one after the other */
     struct db_time now;       /* for the job: when it began */
+    uint32_t level;           /* of the cluster then */
     struct room_of_pool room; /* in its pool */
     uint64_t room_told_ns;    /* by what the disks said then */
     uint64_t room_at_ns;      /* when that is looked at again in any case */
@@ -395,7 +396,9 @@ static void job_execute(struct worker_job *job)
 
     db_set_room(v->db, &v->room, v->is_full);
     v->executed_count = v->batch_count;
-    v->result = db_execute(v->db, v->batch, &v->executed_count, v->now);
+    v->result = db_upgrade(v->db, v->level);
+    if (v->result == 0)
+        v->result = db_execute(v->db, v->batch, &v->executed_count, v->now);
     if (v->clean_at_ns <= v->now.steady_ns + OWNER_CLEAN_MS * NS_PER_MS) /* else it has no room */
         v->has_more = v->has_more || db_has_more(v->db);
     v->batches += 1 + v->executed_count / OWNER_CLEAN_BATCH;
@@ -476,6 +479,7 @@ static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job)
     uint64_t now = loop_now(v->owners->loop);
 
     v->now = (struct db_time){(int64_t)(loop_wall_ms(v->owners->loop) * NS_PER_MS), now};
+    v->level = v->owners->map->level;
     owned_look_at_room(v, now);
     v->is_full = owned_is_full(v, now);
     v->has_job = true;
@@ -1009,7 +1013,7 @@ static void request_on_lent(struct loop_msg *msg)
 
     volumes_head_get(r->rpc->body.base, &head);
     struct owned *v = owners_find(r->serving, head.volume);
-    if (v == NULL || v->state != OWNED_SERVING) {
+    if (v == NULL || v->state != OWNED_SERVING || head.level > v->owners->map->level) {
         request_return(r, -EAGAIN);
         return;
     }

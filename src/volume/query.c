@@ -1,7 +1,5 @@
 #include "volume/query.h"
 
-#include <errno.h>
-
 #include "base/check.h"
 
 sqlite3_stmt *query_bind(sqlite3_stmt *st, int count, const int64_t *values)
@@ -95,21 +93,4 @@ void query_limit_begin(sqlite3 *db, struct query_limit *l, uint64_t steps_max)
 void query_limit_end(sqlite3 *db)
 {
     sqlite3_progress_handler(db, 0, NULL, NULL);
-}
-
-int query_version_check(sqlite3 *db, int version)
-{
-    sqlite3_stmt *st;
-    int rc = sqlite3_prepare_v2(db, "PRAGMA user_version", -1, &st, NULL);
-
-    if (rc != SQLITE_OK)
-        return rc;
-    rc = sqlite3_step(st);
-    int found = rc == SQLITE_ROW ? sqlite3_column_int(st, 0) : 0;
-    sqlite3_finalize(st);
-    if (rc != SQLITE_ROW)
-        return rc;
-    if (found == 0)
-        return -ENOENT;
-    return found == version ? 0 : -EPROTONOSUPPORT;
 }

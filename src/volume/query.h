@@ -49,7 +49,4 @@ struct query_limit {
 void query_limit_begin(sqlite3 *db, struct query_limit *l, uint64_t steps_max);
 void query_limit_end(sqlite3 *db);
 
-/* Of the tables. -ENOENT: there are none. -EPROTONOSUPPORT: they are of another version. */
-int query_version_check(sqlite3 *db, int version);
-
 #endif /* VOLUME_QUERY_H */

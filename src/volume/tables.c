@@ -19,6 +19,12 @@ void tables_close(struct tables *t)
     buckets_close(t->buckets);
 }
 
+int tables_upgrade(struct tables *t, uint32_t cluster_level)
+{
+    return t->buckets != NULL ? buckets_upgrade(t->buckets, cluster_level)
+                              : fs_upgrade(t->files, cluster_level);
+}
+
 void tables_set_room(struct tables *t, const struct room_of_pool *room, bool is_full)
 {
     if (t->buckets != NULL)

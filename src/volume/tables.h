@@ -32,6 +32,7 @@ struct tables_time {
 int tables_format(struct sqlite3 *db, enum map_volume_kind kind, int64_t now_ns);
 int tables_open(struct sqlite3 *db, enum map_volume_kind kind, struct tables *out);
 void tables_close(struct tables *t);
+int tables_upgrade(struct tables *t, uint32_t cluster_level);
 
 void tables_set_room(struct tables *t, const struct room_of_pool *room, bool is_full);
 

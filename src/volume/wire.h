@@ -3,7 +3,7 @@
  *
  * VOLUMES_REQUEST has the body
  *    0 u32 volume    4 u32 ticket, low half    8 u64 client   16 u64 id   24 u64 floor
- *   32 u8 changes   33 u8 belongs to a WRITE  34 2 x 0        36 u32 ticket, high half
+ *   32 u8 changes   33 u8 belongs to a WRITE  34 u16 level    36 u32 ticket, high half
  *   40 the request: fs_request_encode() or bucket_request_encode()
  *
  * The ids of a client rise, and it has done with all below the floor; or the floor is 0 (db.h).
@@ -12,6 +12,9 @@
  * and the answer's data is the first of them, a u64. Older programs send the ticket 0, ignore one
  * that they get, and answer -EPROTO to a request for some. Answer: body = u32 image epoch of the
  * owner; data = the reply, encoded likewise.
+ *
+ * `level` is the feature level in the gateway's map, or 0 up to release 0.2. An owner whose map is
+ * behind it answers -EAGAIN.
  *
  * A request that belongs to a WRITE to a file has no ticket. At 4 it has `write`: which of the
  * WRITEs of the gateway that `client` stands for. At 36 it says for how many ms the connection has
@@ -36,6 +39,7 @@ struct volumes_head {
     uint32_t volume;
     uint64_t client, id, floor, ticket;
     bool changes;
+    uint16_t level;
     uint32_t write, age_ms; /* write 0: it is of none */
 };
 
@@ -51,6 +55,7 @@ static inline void volumes_head_put(uint8_t *p, const struct volumes_head *h)
     put_u64(p + 24, h->floor);
     p[32] = h->changes;
     p[33] = is_of_write;
+    put_u16(p + 34, h->level);
     put_u32(p + 36, is_of_write ? h->age_ms : (uint32_t)(h->ticket >> 32));
 }
 
@@ -65,6 +70,7 @@ static inline void volumes_head_get(const uint8_t *p, struct volumes_head *h)
                                .floor = get_u64(p + 24),
                                .ticket = is_of_write ? 0 : low | (uint64_t)high << 32,
                                .changes = p[32] != 0,
+                               .level = get_u16(p + 34),
                                .write = is_of_write ? low : 0,
                                .age_ms = is_of_write ? high : 0};
 }

@@ -252,6 +252,7 @@ struct buckets; /* the prepared statements of a connection */
 int buckets_format(struct sqlite3 *db);                     /* in an empty database */
 int buckets_open(struct sqlite3 *db, struct buckets **out); /* -ENOENT, -EPROTONOSUPPORT, -ENOMEM */
 void buckets_close(struct buckets *b);
+int buckets_upgrade(struct buckets *b, uint32_t cluster_level); /* see schema_upgrade() */
 
 /* What the disks have left: BEGIN of more bytes is refused, -ENOSPC. Full: so is all that would add
  * something. */

@@ -75,6 +75,7 @@ struct bucket_gone {
 
 struct buckets {
     sqlite3 *db;
+    uint32_t level; /* what may be stored (schema.h) */
     sqlite3_stmt *queries[BUCKET_QUERY_COUNT];
     uint64_t left; /* bytes, on the disks */
     bool is_full;

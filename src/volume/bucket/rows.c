@@ -12,9 +12,8 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "volume/schema.h"
 #include "volume/volume.h"
-
-enum { FORMAT_VERSION = 1 }; /* PRAGMA user_version */
 
 #define OBJECT                                                               \
     "id INTEGER NOT NULL, size INTEGER NOT NULL, modified INTEGER NOT NULL," \
@@ -47,14 +46,11 @@ static const char schema[] =
     " len INTEGER NOT NULL, since INTEGER NOT NULL);"
     "CREATE TABLE loose (number INTEGER PRIMARY KEY, kind INTEGER NOT NULL);"
     "PRAGMA user_version = 1;";
-static_assert(FORMAT_VERSION == 1, "the schema says so");
 
 /* What was added later, in this order; each is known by its first column. Older programs can still use
  * such a database: they name all columns of `object`, `part` and `upload` when they write, and leave
  * the new ones 0. */
-static const struct {
-    const char *table, *column, *sql;
-} additions[] = {
+static const struct schema_step steps[] = {
     {"object", "ticket",
      "ALTER TABLE object ADD COLUMN ticket INTEGER NOT NULL DEFAULT 0;"
      "ALTER TABLE part ADD COLUMN ticket INTEGER NOT NULL DEFAULT 0;"
@@ -239,50 +235,20 @@ int buckets_format(sqlite3 *db)
     return sqlite3_exec(db, schema, NULL, NULL, NULL);
 }
 
-static int has_column(sqlite3 *db, const char *table, const char *column, bool *found)
-{
-    sqlite3_stmt *st;
-    int rc = sqlite3_prepare_v2(db, "SELECT 1 FROM pragma_table_info(?1) WHERE name = ?2", -1, &st,
-                                NULL);
-
-    if (rc == SQLITE_OK)
-        rc = sqlite3_bind_text(st, 1, table, -1, SQLITE_STATIC);
-    if (rc == SQLITE_OK)
-        rc = sqlite3_bind_text(st, 2, column, -1, SQLITE_STATIC);
-    if (rc == SQLITE_OK)
-        rc = query_row(st, found);
-    sqlite3_finalize(st);
-    return rc;
-}
-
-/* All or nothing: each is known by its first column. */
-static int add_additions(sqlite3 *db)
-{
-    bool found;
-    int rc = sqlite3_exec(db, "SAVEPOINT additions", NULL, NULL, NULL);
-
-    for (size_t i = 0; i < COUNT_OF(additions) && rc == 0; i++) {
-        rc = has_column(db, additions[i].table, additions[i].column, &found);
-        if (rc == 0 && !found)
-            rc = sqlite3_exec(db, additions[i].sql, NULL, NULL, NULL);
-    }
-    if (rc == 0)
-        rc = sqlite3_exec(db, leftovers, NULL, NULL, NULL);
-    return rc != 0 ? rc : sqlite3_exec(db, "RELEASE additions", NULL, NULL, NULL);
-}
-
 int buckets_open(sqlite3 *db, struct buckets **out)
 {
-    int rc = query_version_check(db, FORMAT_VERSION);
+    uint32_t level;
+    int rc = schema_open(db, steps, COUNT_OF(steps), &level);
 
     if (rc == 0)
-        rc = add_additions(db);
+        rc = sqlite3_exec(db, leftovers, NULL, NULL, NULL);
     if (rc != 0)
         return rc;
     struct buckets *b = calloc(1, sizeof(*b));
     if (b == NULL)
         return -ENOMEM;
     b->db = db;
+    b->level = level;
     b->left = UINT64_MAX;
     rc = queries_prepare(db, queries, BUCKET_QUERY_COUNT, b->queries);
     if (rc == SQLITE_OK)
@@ -293,6 +259,11 @@ int buckets_open(sqlite3 *db, struct buckets **out)
     }
     *out = b;
     return 0;
+}
+
+int buckets_upgrade(struct buckets *b, uint32_t cluster_level)
+{
+    return schema_upgrade(b->db, cluster_level, &b->level);
 }
 
 void buckets_close(struct buckets *b)

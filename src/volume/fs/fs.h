@@ -197,7 +197,8 @@ int fs_format(struct sqlite3 *db, int64_t now_ns, uint32_t root_mode);
 
 /* -ENOENT: not formatted yet. -EPROTONOSUPPORT: by another version. -ENOMEM. */
 int fs_open(struct sqlite3 *db, struct fs **out);
-void fs_close(struct fs *fs); /* before sqlite3_close(); may be NULL */
+void fs_close(struct fs *fs);                          /* before sqlite3_close(); may be NULL */
+int fs_upgrade(struct fs *fs, uint32_t cluster_level); /* see schema_upgrade() */
 
 /* For STATFS. room->left UINT64_MAX: as if nothing but this volume were there. Full: what would add
  * a name is refused. */

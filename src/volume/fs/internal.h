@@ -62,6 +62,7 @@ struct fs_tails {
 
 struct fs {
     sqlite3 *db;
+    uint32_t level; /* what may be stored (schema.h) */
     struct room_of_pool room;
     bool is_full;
     struct fs_tails tails;

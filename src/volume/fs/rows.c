@@ -12,8 +12,7 @@
 
 #include "base/check.h"
 #include "base/mutant.h"
-
-enum { FORMAT_VERSION = 1 }; /* PRAGMA user_version */
+#include "volume/schema.h"
 
 static const char schema[] =
     "CREATE TABLE node (file INTEGER PRIMARY KEY, type INTEGER NOT NULL, mode INTEGER NOT NULL,"
@@ -31,7 +30,10 @@ static const char schema[] =
     "CREATE TABLE garbage (number INTEGER PRIMARY KEY, file INTEGER NOT NULL UNIQUE,"
     " size INTEGER NOT NULL, since INTEGER NOT NULL);"
     "PRAGMA user_version = 1;";
-static_assert(FORMAT_VERSION == 1, "the schema says so");
+
+static const struct schema_step steps[] = {
+    {"inline", "file", "CREATE TABLE inline (file INTEGER PRIMARY KEY, bytes BLOB NOT NULL);"},
+};
 
 #define NODE_COLUMNS                                                                             \
     "type, mode, links, uid, gid, size, atime, mtime, ctime, parent, cuts, trim_from, trim_end," \
@@ -370,7 +372,8 @@ int fs_format(sqlite3 *db, int64_t now_ns, uint32_t root_mode)
 
 int fs_open(sqlite3 *db, struct fs **out)
 {
-    int rc = query_version_check(db, FORMAT_VERSION);
+    uint32_t level;
+    int rc = schema_open(db, steps, COUNT_OF(steps), &level);
 
     if (rc != 0)
         return rc;
@@ -378,6 +381,7 @@ int fs_open(sqlite3 *db, struct fs **out)
     if (fs == NULL)
         return -ENOMEM;
     fs->db = db;
+    fs->level = level;
     hash_init(&fs->tails.by_file, 0);
     rc = queries_prepare(db, queries, FS_QUERY_COUNT, fs->queries);
     if (rc != SQLITE_OK) {
@@ -386,6 +390,11 @@ int fs_open(sqlite3 *db, struct fs **out)
     }
     *out = fs;
     return 0;
+}
+
+int fs_upgrade(struct fs *fs, uint32_t cluster_level)
+{
+    return schema_upgrade(fs->db, cluster_level, &fs->level);
 }
 
 void fs_close(struct fs *fs)

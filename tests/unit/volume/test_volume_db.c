@@ -11,6 +11,7 @@
 
 #include <sqlite3.h>
 
+#include "meta/level.h"
 #include "volume/bucket/bucket.h"
 #include "volume/db.h"
 #include "volume/fs/fs.h"
@@ -635,6 +636,29 @@ static void a_lost_block_of_the_log_counts_only_before_its_end(void **state)
     world_deinit(&w);
 }
 
+static void a_database_follows_the_level_of_its_cluster(void **state)
+{
+    const uint32_t cluster[] = {1, 2, 3, 2, 99}, stored[] = {1, 1, 3, 3, META_LEVEL_LAST};
+    char sql[128];
+    struct world w;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_FILES, 1);
+    world_open(&w, false);
+    world_sql(&w, "DROP TABLE inline; CREATE TABLE must (holds CHECK (holds))");
+    for (uint32_t i = 0; i < COUNT_OF(cluster); i++) {
+        assert_int_equal(open_without(&w, 0), 0);
+        assert_int_equal(db_upgrade(w.db, cluster[i]), 0);
+        assert_int_equal(on_folder(&w, FS_MKDIR, i), 0);
+        snprintf(sql, sizeof(sql),
+                 "INSERT INTO must SELECT user_version = %u FROM pragma_user_version", stored[i]);
+        world_sql(&w, sql);
+    }
+    world_sql(&w, "SELECT * FROM inline; PRAGMA user_version = 99");
+    assert_int_equal(open_without(&w, 0), -EPROTONOSUPPORT);
+    world_deinit(&w);
+}
+
 /* ---- buckets ---- */
 
 static struct bucket_request about_key(enum bucket_op op, const char *key)
@@ -1098,6 +1122,7 @@ int main(void)
         cmocka_unit_test(without_room_for_zeros_only_the_files_that_were_cut_wait),
         cmocka_unit_test(a_file_that_is_cut_in_a_lost_block_does_not_stop_its_volume),
         cmocka_unit_test(a_file_that_is_cut_where_nobody_serves_does_not_stop_its_volume),
+        cmocka_unit_test(a_database_follows_the_level_of_its_cluster),
         cmocka_unit_test(a_lost_page_fails_only_who_needs_it),
         cmocka_unit_test(no_lost_page_ends_the_volume_or_all_freeing),
         cmocka_unit_test(a_lost_block_of_the_log_counts_only_before_its_end),

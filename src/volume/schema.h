@@ -1,0 +1,35 @@
+/*
+ * How the tables of a volume change from release to release.
+ *
+ * A *step* adds empty tables, or columns with a default. Missing steps are applied whenever a
+ * database is opened, so one set of statements serves new volumes, old snapshots and rollbacks alike.
+ * A step takes constant time, and older programs keep working with the database as long as nothing
+ * is stored in what it added.
+ *
+ * The *level* of a database says what may be stored in it. It follows the cluster's feature level,
+ * and is kept in PRAGMA user_version, so programs that do not know it refuse the database. Level 2
+ * is stored as 1: it brought nothing that release 0.1 would damage.
+ *
+ * Functions return 0, an -errno where they say so, or an error of SQLite (> 0).
+ */
+
+#ifndef VOLUME_SCHEMA_H
+#define VOLUME_SCHEMA_H
+
+#include <sqlite3.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct schema_step {
+    const char *table, *column; /* the step was applied if this column exists */
+    const char *sql;
+};
+
+/* Reads the level, and applies all missing steps or none. -ENOENT: the database is not formatted.
+ * -EPROTONOSUPPORT: a newer program wrote it. */
+int schema_open(sqlite3 *db, const struct schema_step *steps, size_t count, uint32_t *level);
+
+/* Raises *level to the cluster's, if that is higher. Call it outside a transaction. */
+int schema_upgrade(sqlite3 *db, uint32_t cluster_level, uint32_t *level);
+
+#endif /* VOLUME_SCHEMA_H */
