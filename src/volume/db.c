@@ -631,6 +631,12 @@ void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full)
     tables_set_room(&db->tables, room, is_full);
 }
 
+void db_set_policy(struct db *db, const struct fs_policy *policy)
+{
+    if (db->tables.files != NULL)
+        fs_set_policy(db->tables.files, policy);
+}
+
 /* ---- Opening ---- */
 
 static int db_format(struct db *db, enum map_volume_kind kind)

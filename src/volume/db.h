@@ -22,6 +22,7 @@
 #define VOLUME_DB_H
 
 #include "meta/map/map.h"
+#include "volume/fs/fs.h"
 #include "volume/room.h"
 #include "volume/vfs.h"
 
@@ -89,5 +90,7 @@ int db_make_room(struct db *db, struct db_time now);
 
 /* As the disks are now: what STATFS shows, and whether new things are refused. */
 void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full);
+
+void db_set_policy(struct db *db, const struct fs_policy *policy); /* as fs_set_policy() */
 
 #endif /* VOLUME_DB_H */

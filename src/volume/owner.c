@@ -108,6 +108,7 @@ struct owned {
     uint64_t room_at_ns;      /* when that is looked at again in any case */
     uint64_t quota;           /* that the pool had then */
     bool is_full;
+    struct fs_policy policy;
     uint64_t answered_total;
     bool has_more;         /* to clean */
     uint32_t batches;      /* since it was last cleaned */
@@ -395,6 +396,7 @@ static void job_execute(struct worker_job *job)
     struct owned *v = container_of(job, struct owned, job);
 
     db_set_room(v->db, &v->room, v->is_full);
+    db_set_policy(v->db, &v->policy);
     v->executed_count = v->batch_count;
     v->result = db_upgrade(v->db, v->level);
     if (v->result == 0)
@@ -556,6 +558,8 @@ static void owned_step_waiting(struct owned *v)
     const struct map_image *image = map_image(map, map_volume(map, v->volume)->image);
     if (image == NULL || map_image_is_held(image) || loop_timer_is_running(&v->timer))
         return;
+    const struct map_note *note = map_note(map, image->id);
+    v->policy.lineage = (uint64_t)v->volume << 32 | (note != NULL ? note->rolled_epoch : 0);
     v->state = OWNED_FENCING;
     owned_start_fence(v, image->id, image->epoch);
 }

@@ -58,12 +58,14 @@ static int files_execute(struct tables *t, struct slice request, struct tables_t
         t->tail_end = req.op == FS_WRITE_CHECK ? req.offset + req.len : req.set.size;
         return -EAGAIN;
     }
-    if (req.op == FS_CREATE && reply.status == -EAGAIN) {
+    if ((req.op == FS_CREATE || req.op == FS_LOCK) && reply.status == -EAGAIN) {
         t->wants_cut = reply.attr.file;
         return -EAGAIN;
     }
     if (reply.status == -ENOSPC || req.op == FS_NOT_WRITTEN)
         reply.bytes_free += t->freed_lately;
+    if (reply.status == -EDQUOT) /* a full volume; freeing garbage will not help */
+        reply.status = -ENOSPC;
     if (req.op == FS_STATFS && req.file == FS_ROOT && reply.bytes_freeing >= t->freed_in_part)
         reply.bytes_freeing -= t->freed_in_part;
     t->has_trims = t->has_trims || reply.trim_file != 0;
@@ -142,6 +144,8 @@ int tables_reply_waits(struct tables *t, struct slice bytes, bool *waits)
 int tables_clean(struct tables *t, struct ages ages, bool *has_more)
 {
     *has_more = false;
+    if (t->files != NULL)
+        fs_tick(t->files, ages.now_ns);
     return t->buckets != NULL ? buckets_clean(t->buckets, ages, has_more) : 0;
 }
 

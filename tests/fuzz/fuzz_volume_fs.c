@@ -11,6 +11,7 @@
 #include <sqlite3.h>
 
 #include "base/check.h"
+#include "meta/level.h"
 #include "volume/fs/fs.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -21,6 +22,7 @@ static void read_reply(struct slice from)
 {
     struct fs_reply reply;
     struct fs_entry e;
+    struct fs_lock l;
     size_t at = 0, sum = 0;
 
     if (fs_reply_decode(from, &reply) != 0)
@@ -29,6 +31,8 @@ static void read_reply(struct slice from)
         sum += ((const uint8_t *)reply.text.base)[i];
     while (fs_entry_next(reply.entries, &at, &e))
         sum += *(const uint8_t *)e.name.base;
+    for (size_t next = 0; fs_lock_next(reply.entries, &next, &l);)
+        check(next <= reply.entries.len);
     check(at <= reply.entries.len && sum < SIZE_MAX);
 }
 
@@ -55,7 +59,8 @@ static struct slice complete(struct slice piece, uint8_t *buffer)
                              .name = {"name", 4},
                              .to_name = {"other", 5},
                              .text = {"text", 4},
-                             .count = 4096};
+                             .count = 4096,
+                             .lock = {.client = 1, .last = 9, .owner = {"owner", 5}}};
     size_t len = fs_request_encode(&req, buffer, FS_REQUEST_MAX);
 
     if (piece.len >= len)
@@ -75,6 +80,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check(sqlite3_open(":memory:", &db) == SQLITE_OK);
     check(sqlite3_exec(db, "BEGIN", NULL, NULL, NULL) == SQLITE_OK);
     check(fs_format(db, 1000, 0777) == 0 && fs_open(db, &fs) == 0);
+    check(fs_upgrade(fs, size % 4 == 0 ? META_LEVEL_FIRST : META_LEVEL_LAST) == 0);
     for (int64_t now = 1001; size >= 2; now++) {
         size_t len = get_u16(data) < size - 2 ? get_u16(data) : size - 2;
         execute(fs, complete((struct slice){data + 2, len}, buffer), now);

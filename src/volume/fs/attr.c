@@ -18,6 +18,10 @@ bool fs_is_member(const struct fs_cred *cred, uint32_t gid)
         if (cred->groups[i] == gid)
             return true;
     }
+    for (size_t at = 0; at < cred->more_groups.len; at += 4) {
+        if (get_u32((const uint8_t *)cred->more_groups.base + at) == gid)
+            return true;
+    }
     return false;
 }
 
@@ -60,23 +64,17 @@ static void drop_setuid(struct fs_attr *attr)
 
 int fs_resize(struct fs *fs, struct fs_node *n, uint64_t size)
 {
-    uint64_t old = n->attr.size;
+    const uint64_t old = n->attr.size;
+    const int rc = size < old ? fs_holes_remove(fs, n, fs_used(size), old) : 0;
 
     n->attr.size = size;
-    n->attr.used = fs_used(size);
+    n->attr.used += fs_used(size) - fs_used(old);
     if (size < old) {
         n->trim_from = n->trim_from == n->trim_end || size < n->trim_from ? size : n->trim_from;
         n->trim_end = old > n->trim_end ? old : n->trim_end;
         n->cuts++;
     }
-    if (fs_used(size) == fs_used(old))
-        return 0;
-    struct fs_totals t;
-    int rc = fs_totals_get(fs, &t);
-    if (rc != 0)
-        return rc;
-    t.bytes += fs_used(size) - fs_used(old);
-    return fs_totals_set(fs, &t);
+    return rc != 0 ? rc : fs_totals_add(fs, fs_used(size) - fs_used(old));
 }
 
 /* Where the file is about to grow without being written: what failed writes left there must not be
@@ -167,14 +165,19 @@ int fs_setattr_of(struct fs *fs, const struct fs_request *req, struct fs_node *n
     int rc = may_set(req, &n->attr);
 
     if (rc == 0 && (req->set_mask & FS_SET_SIZE))
+        rc = fs_quota_check_size(fs, n, req->set.size);
+    if (rc == 0 && (req->set_mask & FS_SET_SIZE))
         rc = fs_tail_check(fs, n, req->set.size);
     if (rc != 0 || req->set_mask == 0)
         return rc;
     int64_t now = fs_node_touch(n, req->now_ns);
     if (req->set_mask & FS_SET_SIZE) {
-        if (req->set.size > n->attr.size)
+        const uint64_t old = n->attr.size;
+        if (req->set.size > old)
             cut_leftovers(n);
         rc = fs_resize(fs, n, req->set.size);
+        if (rc == 0)
+            rc = fs_hole_add(fs, n, old, fs_used(req->set.size));
         n->attr.mtime_ns = now;
         if (req->cred.uid != 0)
             drop_setuid(&n->attr);
@@ -276,6 +279,7 @@ int fs_statfs(struct fs_call *c)
     c->reply->files_free = VOLUME_FILES_MAX - t.file_last;
     if (c->reply->files_free > room->small_left)
         c->reply->files_free = room->small_left;
+    fs_quota_report(c->fs, &t, c->reply);
     c->reply->files_total = t.files + c->reply->files_free;
     return 0;
 }
@@ -294,7 +298,10 @@ int fs_write_check(struct fs_call *c)
 
     if (rc == 0)
         rc = io_check(&req->cred, &c->at[0]->attr, FS_WRITE);
-    if (rc == 0 && req->len > 0 && check_range(req) == 0)
+    if (rc != 0 || req->len == 0 || check_range(req) != 0)
+        return rc;
+    rc = fs_quota_reserve(c->fs, req, c->at[0]);
+    if (rc == 0)
         rc = fs_tail_check(c->fs, c->at[0], req->offset + req->len);
     return rc;
 }
@@ -310,12 +317,24 @@ int fs_read_check(struct fs_call *c)
     return rc;
 }
 
+/* Size and holes after a write. */
+static int note_written(struct fs *fs, struct fs_node *n, uint64_t offset, uint64_t end)
+{
+    const uint64_t old = n->attr.size;
+    int rc = fs_holes_remove(fs, n, offset, end);
+
+    if (rc == 0 && end > old)
+        rc = fs_resize(fs, n, end);
+    return rc == 0 && offset > old ? fs_hole_add(fs, n, old, offset) : rc;
+}
+
 /* Rights were looked at before: by now the bytes are written, and the times have to say so. */
 int fs_written(struct fs_call *c)
 {
     const struct fs_request *req = c->req;
     int rc = open_found(c);
 
+    fs_quota_release(c->fs, req);
     if (rc != 0)
         return rc;
     struct fs_node *n = c->at[0];
@@ -335,9 +354,7 @@ int fs_written(struct fs_call *c)
         fs_call_found(c, n);
         return rc != 0 ? rc : -EAGAIN;
     }
-    uint64_t end = req->offset + req->len;
-    if (end > n->attr.size)
-        rc = fs_resize(c->fs, n, end);
+    rc = note_written(c->fs, n, req->offset, req->offset + req->len);
     fs_node_modify(n, req->now_ns);
     if (req->cred.uid != 0)
         drop_setuid(&n->attr);
@@ -383,6 +400,7 @@ int fs_not_written(struct fs_call *c)
     const uint64_t end = req->offset + req->len;
     int rc = check_range(req);
 
+    fs_quota_release(c->fs, req);
     if (rc == 0)
         rc = open_found(c);
     if (rc == -ESTALE)

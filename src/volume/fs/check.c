@@ -190,6 +190,20 @@ static int number_never_given(struct checker *k, sqlite3_stmt *st)
     return 0;
 }
 
+static int wrong_holes_or_locks(struct checker *k, sqlite3_stmt *st)
+{
+    fault(k, "holes or locks that are miscounted, or belong to no file", query_column(st, 0));
+    return 0;
+}
+
+static const char holes_and_locks[] =
+    "SELECT file FROM hole GROUP BY file HAVING sum(hole_end - hole_from)"
+    " IS NOT (SELECT holes FROM node WHERE node.file = hole.file)"
+    " UNION ALL SELECT file FROM lock_holder WHERE file NOT IN (SELECT file FROM node)"
+    " UNION ALL SELECT 0 FROM lock_total WHERE holders != (SELECT count(*) FROM lock_holder)"
+    " OR ranges != (SELECT count(*) FROM lock_range)"
+    " OR ranges != (SELECT total(ranges) FROM lock_client)";
+
 static int check_all(struct checker *k, const struct fs_totals *t)
 {
     int rc = each(k, "SELECT file FROM entry WHERE file NOT IN (SELECT file FROM node)",
@@ -207,6 +221,8 @@ static int check_all(struct checker *k, const struct fs_totals *t)
                   " UNION ALL SELECT file FROM entry"
                   " WHERE cookie < 3 OR cookie > (SELECT cookie_last FROM total)",
                   number_never_given);
+    if (rc == 0)
+        rc = each(k, holes_and_locks, wrong_holes_or_locks);
     for (k->first = FS_ROOT; rc == 0 && k->first <= t->file_last;) {
         rc = check_window(k);
         if (rc == 0)

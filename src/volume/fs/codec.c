@@ -7,15 +7,21 @@
  *   52 i64 atime   60 i64 mtime   68 i64 ctime
  *
  * Request
- *    0 u8 op        1 u8 how       2 u8 flags (1 guard, 2 plus)      3 u8 number of groups
+ *    0 u8 op        1 u8 how       2 u8 flags (1 guard, 2 plus, 4 lock) 3 u8 number of groups
  *    4 u32 uid      8 u32 gid     12 u32[16] groups
  *   76 u32 set_mask               80 u64 file                       88 u64 to_folder
  *   96 i64 guard                 104 u8[8] verifier                112 u64 cookie
  *  120 u64 offset                128 u64 len                       136 u64 cuts
  *  144 u32 count                 148 u32 access
  *  152 u16 bytes of name         154 u16 bytes of to_name          156 u16 bytes of text
- *  158 u16 0                     160 attributes (their type may be 0)
- *  then name, to_name and text
+ *  158 u16 bytes of more groups  160 attributes (their type may be 0)
+ *  then name, to_name, text, more groups (u32 each) and the lock. The last two need level 3
+ *
+ * Lock, in a request and as an entry of a reply
+ *    0 u64 client   8 u64 holder  16 u64 first   24 u64 last    32 u64 boot    40 u64 file
+ *   48 u8[16] address             64 u32 pid     68 u32 sequence
+ *   72 u8 exclusive              73 u8 lease    74 u8 offer    75 u8 expired
+ *   76 u16 bytes of owner         78 u16 bytes of name          then owner and name
  *
  * Reply
  *    0 i32 status                  4 u32 flags (below)               8 u32 access
@@ -45,6 +51,7 @@ enum {
 
     HAS_GUARD = 1, /* flags of a request */
     PLUS = 2,
+    HAS_LOCK = 4,
 
     HAS_ATTR = 1, /* flags of a reply */
     HAS_BEFORE = 2,
@@ -52,7 +59,10 @@ enum {
     HAS_END = 32,
     FLAGS_ALL = 63,
 };
-static_assert(REQUEST_HEADER + 2 * (FS_NAME_MAX + 1) + FS_LINK_MAX + 1 <= FS_REQUEST_MAX, "fits");
+static_assert(REQUEST_HEADER + 2 * (FS_NAME_MAX + 1) + FS_LINK_MAX + 1 + 4 * FS_MORE_GROUPS_MAX +
+                      FS_LOCK_SIZE + 2 * FS_LOCK_TEXT_MAX <=
+                  FS_REQUEST_MAX,
+              "fits");
 
 void fs_attr_put(uint8_t out[FS_ATTR_SIZE], const struct fs_attr *a)
 {
@@ -108,13 +118,68 @@ static uint8_t *put_bytes(uint8_t *p, struct slice s, size_t len)
     return p + len;
 }
 
+size_t fs_lock_put(uint8_t *out, const struct fs_lock *l)
+{
+    check(l->owner.len <= FS_LOCK_TEXT_MAX && l->name.len <= FS_LOCK_TEXT_MAX);
+    put_u64(out, l->client);
+    put_u64(out + 8, l->holder);
+    put_u64(out + 16, l->first);
+    put_u64(out + 24, l->last);
+    put_u64(out + 32, l->boot);
+    put_u64(out + 40, l->file);
+    memcpy(out + 48, l->address, sizeof(l->address));
+    put_u32(out + 64, l->pid);
+    put_u32(out + 68, l->sequence);
+    out[72] = l->is_exclusive;
+    out[73] = l->has_lease;
+    out[74] = l->is_offer;
+    out[75] = l->is_expired;
+    put_u16(out + 76, (uint16_t)l->owner.len);
+    put_u16(out + 78, (uint16_t)l->name.len);
+    put_bytes(put_bytes(out + FS_LOCK_SIZE, l->owner, l->owner.len), l->name, l->name.len);
+    return FS_LOCK_SIZE + l->owner.len + l->name.len;
+}
+
+bool fs_lock_next(struct slice entries, size_t *at, struct fs_lock *out)
+{
+    if (*at + FS_LOCK_SIZE > entries.len)
+        return false;
+    const uint8_t *p = (const uint8_t *)entries.base + *at;
+    const size_t owner = get_u16(p + 76), name = get_u16(p + 78);
+    if (owner > FS_LOCK_TEXT_MAX || name > FS_LOCK_TEXT_MAX ||
+        *at + FS_LOCK_SIZE + owner + name > entries.len)
+        return false;
+    *out = (struct fs_lock){
+        .client = get_u64(p),
+        .holder = get_u64(p + 8),
+        .first = get_u64(p + 16),
+        .last = get_u64(p + 24),
+        .boot = get_u64(p + 32),
+        .file = get_u64(p + 40),
+        .pid = get_u32(p + 64),
+        .sequence = get_u32(p + 68),
+        .is_exclusive = p[72] != 0,
+        .has_lease = p[73] != 0,
+        .is_offer = p[74] != 0,
+        .is_expired = p[75] != 0,
+        .owner = {p + FS_LOCK_SIZE, owner},
+        .name = {p + FS_LOCK_SIZE + owner, name},
+    };
+    memcpy(out->address, p + 48, sizeof(out->address));
+    *at += FS_LOCK_SIZE + owner + name;
+    return true;
+}
+
 size_t fs_request_encode(const struct fs_request *req, uint8_t *out, size_t size)
 {
     uint16_t name = cut(req->name, FS_NAME_MAX), to_name = cut(req->to_name, FS_NAME_MAX),
              text = cut(req->text, FS_LINK_MAX);
-    size_t len = REQUEST_HEADER + (size_t)name + to_name + text;
+    const struct slice groups = req->cred.more_groups;
+    size_t len = REQUEST_HEADER + (size_t)name + to_name + text + groups.len;
 
-    check(req->cred.groups_count <= FS_GROUPS_MAX);
+    check(req->cred.groups_count <= FS_GROUPS_MAX && groups.len <= 4 * FS_MORE_GROUPS_MAX);
+    if (req->lock.client != 0)
+        len += FS_LOCK_SIZE + req->lock.owner.len + req->lock.name.len;
     if (len > size)
         return 0;
     memset(out, 0, REQUEST_HEADER);
@@ -140,18 +205,25 @@ size_t fs_request_encode(const struct fs_request *req, uint8_t *out, size_t size
     put_u16(out + 152, name);
     put_u16(out + 154, to_name);
     put_u16(out + 156, text);
+    put_u16(out + 158, (uint16_t)groups.len);
     fs_attr_put(out + 160, &req->set);
     uint8_t *p = put_bytes(out + REQUEST_HEADER, req->name, name);
-    put_bytes(put_bytes(p, req->to_name, to_name), req->text, text);
+    p = put_bytes(put_bytes(p, req->to_name, to_name), req->text, text);
+    p = put_bytes(p, groups, groups.len);
+    if (req->lock.client != 0) {
+        out[2] |= HAS_LOCK;
+        fs_lock_put(p, &req->lock);
+    }
     return len;
 }
 
 static bool request_header_is_valid(const uint8_t *p)
 {
     return p[0] >= FS_GETATTR && p[0] <= FS_OP_LAST && p[1] <= FS_EXCLUSIVE &&
-           p[2] <= (HAS_GUARD | PLUS) && p[3] <= FS_GROUPS_MAX && get_u32(p + 76) <= SET_ALL &&
-           get_u16(p + 152) <= FS_NAME_MAX + 1 && get_u16(p + 154) <= FS_NAME_MAX + 1 &&
-           get_u16(p + 156) <= FS_LINK_MAX + 1 && get_u16(p + 158) == 0 &&
+           p[2] <= (HAS_GUARD | PLUS | HAS_LOCK) && p[3] <= FS_GROUPS_MAX &&
+           get_u32(p + 76) <= SET_ALL && get_u16(p + 152) <= FS_NAME_MAX + 1 &&
+           get_u16(p + 154) <= FS_NAME_MAX + 1 && get_u16(p + 156) <= FS_LINK_MAX + 1 &&
+           get_u16(p + 158) % 4 == 0 && get_u16(p + 158) <= 4 * FS_MORE_GROUPS_MAX &&
            get_u32(p + 160 + 8) <= FS_FIFO;
 }
 
@@ -186,8 +258,12 @@ int fs_request_decode(struct slice bytes, struct fs_request *out)
     out->to_name = (struct slice){p + REQUEST_HEADER + out->name.len, get_u16(p + 154)};
     out->text =
         (struct slice){(const uint8_t *)out->to_name.base + out->to_name.len, get_u16(p + 156)};
-    return REQUEST_HEADER + out->name.len + out->to_name.len + out->text.len == bytes.len ? 0
-                                                                                          : -EPROTO;
+    size_t at = REQUEST_HEADER + out->name.len + out->to_name.len + out->text.len;
+    out->cred.more_groups = (struct slice){p + at, get_u16(p + 158)};
+    at += out->cred.more_groups.len;
+    if ((p[2] & HAS_LOCK) && !fs_lock_next(bytes, &at, &out->lock))
+        return -EPROTO;
+    return at == bytes.len ? 0 : -EPROTO;
 }
 
 /* ---- reply ---- */

@@ -27,6 +27,15 @@ static int (*const operations[FS_OP_LAST + 1])(struct fs_call *c) = {
     [FS_WRITTEN] = fs_written,
     [FS_NOT_WRITTEN] = fs_not_written,
     [FS_CHECK] = fs_check_call,
+    [FS_LOCK] = fs_lock,
+    [FS_LOCK_TEST] = fs_lock_test,
+    [FS_UNLOCK] = fs_unlock,
+    [FS_LOCK_CANCEL] = fs_lock_cancel,
+    [FS_LOCK_STATE] = fs_lock_state,
+    [FS_LOCK_FREE] = fs_lock_free,
+    [FS_LOCK_RENEW] = fs_lock_renew,
+    [FS_LOCK_REVOKE] = fs_lock_revoke,
+    [FS_LOCK_LIST] = fs_lock_list,
 };
 
 int fs_call_open(struct fs_call *c, int which, uint64_t file)
@@ -99,7 +108,9 @@ int fs_execute(struct fs *fs, const struct fs_request *req, struct fs_reply *rep
         reply->status = -EINVAL;
         return 0;
     }
-    int rc = operations[req->op](&c);
+    int rc = req->lock.client != 0 ? fs_lock_admit(&c) : 0;
+    if (rc == 0)
+        rc = operations[req->op](&c);
     if (rc > 0)
         return rc;
     reply->status = rc;

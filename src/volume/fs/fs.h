@@ -21,6 +21,7 @@
 
 #include "base/bytes.h"
 #include "volume/ages.h"
+#include "volume/fs/lock.h"
 #include "volume/room.h"
 
 #define FS_SIZE_MAX         (UINT64_C(16) << 40) /* bytes of a file */
@@ -30,6 +31,7 @@ enum {
     FS_NAME_MAX = 255,
     FS_LINK_MAX = 4095,       /* bytes of a symbolic link's text */
     FS_GROUPS_MAX = 16,       /* of AUTH_SYS */
+    FS_MORE_GROUPS_MAX = 256, /* that a gateway has looked up */
     FS_LINKS_MAX = 65000,     /* hard links to a file */
     FS_REQUEST_MAX = 8 << 10, /* bytes of an encoded request; of an encoded reply: */
     FS_REPLY_MAX = 256 << 10,
@@ -60,6 +62,8 @@ struct fs_attr {
 struct fs_cred {
     uint32_t uid, gid, groups_count;
     uint32_t groups[FS_GROUPS_MAX];
+    bool wants_groups; /* the gateway is to replace them by those it looks up; does not travel */
+    struct slice more_groups; /* little-endian u32 */
 };
 
 enum fs_op {
@@ -85,7 +89,16 @@ enum fs_op {
                        the file may be gone */
     FS_CHECK, /* does it all fit together? text: a line for each fault; files_total: files that
                  there are. Not for NFS: it reads everything */
-    FS_OP_LAST = FS_CHECK
+    FS_LOCK,  /* these are described in lock.h */
+    FS_LOCK_TEST,
+    FS_UNLOCK,
+    FS_LOCK_CANCEL,
+    FS_LOCK_STATE,
+    FS_LOCK_FREE,
+    FS_LOCK_RENEW,
+    FS_LOCK_REVOKE,
+    FS_LOCK_LIST,
+    FS_OP_LAST = FS_LOCK_LIST
 };
 
 enum fs_create_how { FS_UNCHECKED, FS_GUARDED, FS_EXCLUSIVE };
@@ -130,9 +143,10 @@ struct fs_request {
     /* WRITTEN: what WRITE_CHECK's reply had; 0: not looked at. Status -EAGAIN: the file was cut
      * since then, and the bytes may be gone: check and write them again. */
     uint64_t cuts;
+    struct fs_lock lock;
     /* CREATE may find a file that is there, and resize it. If `asks_to_cut`, it does so only to
      * `may_cut`; for another file it changes nothing, and the reply has -EAGAIN and attr.file.
-     * These do not travel. */
+     * So does a LOCK that has to wait for open WRITEs. These do not travel. */
     bool asks_to_cut;
     uint64_t may_cut;
 };
@@ -203,6 +217,16 @@ int fs_upgrade(struct fs *fs, uint32_t cluster_level); /* see schema_upgrade() *
 /* For STATFS. room->left UINT64_MAX: as if nothing but this volume were there. Full: what would add
  * a name is refused. */
 void fs_set_room(struct fs *fs, const struct room_of_pool *room, bool is_full);
+
+/* What the cluster's state says about the volume. Beyond a limit, requests get -EDQUOT. */
+struct fs_policy {
+    uint64_t lineage;              /* differs in a clone, and after a rollback */
+    uint64_t bytes_max, files_max; /* 0: no limit */
+};
+void fs_set_policy(struct fs *fs, const struct fs_policy *policy);
+
+/* Call it about once a second while requests are served: only that time counts for leases. */
+void fs_tick(struct fs *fs, int64_t stamp_ns);
 
 /* One request. A refusal is a reply, and changes nothing. What the reply's slices point to is in
  * `memory` (FS_REPLY_MAX bytes). */

@@ -11,13 +11,17 @@
 
 #include "base/hash.h"
 #include "volume/fs/fs.h"
+#include "volume/fs/leases.h"
+#include "volume/fs/lock_rows.h"
 #include "volume/query.h"
 
 enum {
-    FS_BLOCK_SIZE = 4096,  /* what files take up is counted in these */
-    FS_COOKIE_DOT = 1,     /* READDIR's cookie of "." */
-    FS_COOKIE_DOTS = 2,    /* of ".."; those of entries are above */
-    FS_ATTR_SIZE = 76,     /* bytes of an encoded fs_attr */
+    FS_BLOCK_SIZE = 4096, /* what files take up is counted in these */
+    FS_COOKIE_DOT = 1,    /* READDIR's cookie of "." */
+    FS_COOKIE_DOTS = 2,   /* of ".."; those of entries are above */
+    FS_ATTR_SIZE = 76,    /* bytes of an encoded fs_attr */
+    FS_LOCK_SIZE = 80,    /* of an encoded fs_lock, without owner and name */
+    FS_RESERVATIONS_MAX = 256,
     FS_DEPTH_MAX = 4096,   /* folders above one that another is moved into */
     FS_GARBAGE_FEW = 1000, /* removed files that are summed up for a refusal, and for a report */
     FS_GARBAGE_MANY = 100000,
@@ -44,6 +48,9 @@ enum fs_query {
     FS_ENTRY_DROP,
     FS_ENTRY_ANY,
     FS_ENTRY_LIST,
+    FS_HOLE_ADD,
+    FS_HOLES_FROM,
+    FS_HOLES_DROP,
     FS_TOTALS_GET,
     FS_TOTALS_SET,
     FS_GARBAGE_ADD,
@@ -60,6 +67,11 @@ struct fs_tails {
     struct fs_tail *first;
 };
 
+struct fs_reservation {
+    uint64_t file, offset, bytes;
+    int64_t stamp_ns;
+};
+
 struct fs {
     sqlite3 *db;
     uint32_t level; /* what may be stored (schema.h) */
@@ -69,6 +81,11 @@ struct fs {
     const uint64_t *written; /* fs_set_written() */
     uint32_t written_count;
     sqlite3_stmt *queries[FS_QUERY_COUNT];
+    struct fs_policy policy;
+    struct lock_rows locks;
+    struct leases leases;
+    uint32_t reservations_count;
+    struct fs_reservation reservations[FS_RESERVATIONS_MAX];
 };
 
 struct fs_node {
@@ -104,6 +121,7 @@ int fs_entry_any(struct fs *fs, uint64_t folder, bool *any);
 
 int fs_totals_get(struct fs *fs, struct fs_totals *out);
 int fs_totals_set(struct fs *fs, const struct fs_totals *t);
+int fs_totals_add(struct fs *fs, uint64_t bytes); /* modulo 2^64, so it also subtracts */
 int fs_garbage_size(struct fs *fs, uint32_t files_max, uint64_t *size);
 int fs_garbage_add(struct fs *fs, uint64_t file, uint64_t size, int64_t stamp_ns);
 
@@ -111,6 +129,30 @@ static inline uint64_t fs_used(uint64_t size)
 {
     return (size + FS_BLOCK_SIZE - 1) / FS_BLOCK_SIZE * FS_BLOCK_SIZE;
 }
+
+static inline uint64_t fs_block_start(uint64_t offset)
+{
+    return offset / FS_BLOCK_SIZE * FS_BLOCK_SIZE;
+}
+
+/* ---- holes.c: sparse files. Changes update n->attr.used and the totals ---- */
+
+bool fs_hole_is_recorded(const struct fs *fs, uint64_t len, uint64_t file_size);
+/* The file has just grown over this range without a write. */
+int fs_hole_add(struct fs *fs, struct fs_node *n, uint64_t from, uint64_t end);
+/* Both concern every block that the range touches. */
+int fs_holes_remove(struct fs *fs, struct fs_node *n, uint64_t from, uint64_t end);
+int fs_holes_count(struct fs *fs, const struct fs_node *n, uint64_t from, uint64_t end,
+                   uint64_t *bytes);
+
+/* ---- quota.c: the volume's limits ---- */
+
+int fs_quota_check(struct fs *fs, uint64_t bytes, uint64_t files); /* may these be added? */
+int fs_quota_check_size(struct fs *fs, const struct fs_node *n, uint64_t size);
+int fs_quota_reserve(struct fs *fs, const struct fs_request *req, const struct fs_node *n);
+/* Ends the reservation of this WRITE. Returns the bytes that others still have. */
+uint64_t fs_quota_release(struct fs *fs, const struct fs_request *req);
+void fs_quota_report(const struct fs *fs, const struct fs_totals *t, struct fs_reply *reply);
 
 /* ---- tails.c: bytes of earlier epochs behind the end of a file ---- */
 
@@ -179,8 +221,22 @@ int fs_remove(struct fs_call *c); /* RMDIR too */
 int fs_rename(struct fs_call *c);
 int fs_readdir(struct fs_call *c);
 
+/* ---- lock.c ---- */
+
+int fs_lock_admit(struct fs_call *c); /* first, for any request that names a lock's client */
+int fs_lock(struct fs_call *c);
+int fs_lock_test(struct fs_call *c);
+int fs_unlock(struct fs_call *c);
+int fs_lock_cancel(struct fs_call *c);
+int fs_lock_state(struct fs_call *c);
+int fs_lock_free(struct fs_call *c);
+int fs_lock_renew(struct fs_call *c);
+int fs_lock_revoke(struct fs_call *c);
+int fs_lock_list(struct fs_call *c);
+
 /* ---- codec.c ---- */
 
+size_t fs_lock_put(uint8_t *out, const struct fs_lock *l);
 void fs_attr_put(uint8_t out[FS_ATTR_SIZE], const struct fs_attr *a);
 bool fs_attr_get(const uint8_t in[FS_ATTR_SIZE], struct fs_attr *a); /* false: no type */
 

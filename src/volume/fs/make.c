@@ -63,8 +63,10 @@ static int add(struct fs_call *c, struct fs_node *n, struct slice text)
     const struct fs_request *req = c->req;
     struct fs_node *folder = c->at[0];
     struct fs_totals t;
-    int rc = fs_totals_get(c->fs, &t);
+    int rc = fs_quota_check(c->fs, n->attr.type == FS_FILE ? 0 : fs_used(n->attr.size), 1);
 
+    if (rc == 0)
+        rc = fs_totals_get(c->fs, &t);
     if (rc != 0)
         return rc;
     if (t.file_last >= VOLUME_FILES_MAX)
@@ -75,6 +77,8 @@ static int add(struct fs_call *c, struct fs_node *n, struct slice text)
     t.files++;
     t.bytes += n->attr.used;
     rc = fs_totals_set(c->fs, &t);
+    if (rc == 0 && n->attr.type == FS_FILE)
+        rc = fs_hole_add(c->fs, n, 0, n->attr.used);
     if (rc == 0)
         rc = fs_node_add(c->fs, n, text);
     if (rc == 0)

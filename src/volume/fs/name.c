@@ -81,7 +81,11 @@ static int drop_link(struct fs_call *c, struct fs_node *n)
         fs_node_touch(n, c->req->now_ns);
         return fs_node_set(c->fs, n);
     }
-    int rc = fs_totals_get(c->fs, &t);
+    int rc = fs_holes_remove(c->fs, n, 0, n->attr.size);
+    if (rc == 0)
+        rc = lock_file_drop(&c->fs->locks, n->attr.file);
+    if (rc == 0)
+        rc = fs_totals_get(c->fs, &t);
     if (rc != 0)
         return rc;
     t.files--;

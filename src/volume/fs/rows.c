@@ -32,22 +32,27 @@ static const char schema[] =
     "PRAGMA user_version = 1;";
 
 static const struct schema_step steps[] = {
+    {"lock_total", "lineage", lock_schema},
+    {"node", "holes",
+     "ALTER TABLE node ADD COLUMN holes INTEGER DEFAULT 0;"
+     "CREATE TABLE hole (file INTEGER NOT NULL, hole_end INTEGER NOT NULL,"
+     " hole_from INTEGER NOT NULL, PRIMARY KEY (file, hole_end)) WITHOUT ROWID;"},
     {"inline", "file", "CREATE TABLE inline (file INTEGER PRIMARY KEY, bytes BLOB NOT NULL);"},
 };
 
 #define NODE_COLUMNS                                                                             \
     "type, mode, links, uid, gid, size, atime, mtime, ctime, parent, cuts, trim_from, trim_end," \
-    " major, minor, verifier"
+    " major, minor, verifier, holes"
 
 static const char *const queries[FS_QUERY_COUNT] = {
     [FS_NODE_GET] = "SELECT " NODE_COLUMNS " FROM node WHERE file = ?1",
     [FS_NODE_ADD] = "INSERT INTO node (file, " NODE_COLUMNS ", text) VALUES"
                     " (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17,"
-                    " ?18)",
-    [FS_NODE_SET] =
-        "UPDATE node SET mode = ?3, links = ?4, uid = ?5, gid = ?6, size = ?7,"
-        " atime = ?8, mtime = ?9, ctime = ?10, parent = ?11, cuts = ?12,"
-        " trim_from = ?13, trim_end = ?14, verifier = NULL WHERE file = ?1 AND type = ?2",
+                    " ?19, ?18)",
+    [FS_NODE_SET] = "UPDATE node SET mode = ?3, links = ?4, uid = ?5, gid = ?6, size = ?7,"
+                    " atime = ?8, mtime = ?9, ctime = ?10, parent = ?11, cuts = ?12,"
+                    " trim_from = ?13, trim_end = ?14, verifier = NULL, holes = ?19"
+                    " WHERE file = ?1 AND type = ?2",
     [FS_NODE_DROP] = "DELETE FROM node WHERE file = ?1",
     [FS_TEXT_GET] = "SELECT text FROM node WHERE file = ?1",
     [FS_ENTRY_GET] = "SELECT file FROM entry WHERE folder = ?1 AND name = ?2",
@@ -58,6 +63,10 @@ static const char *const queries[FS_QUERY_COUNT] = {
     [FS_ENTRY_ANY] = "SELECT 1 FROM entry WHERE folder = ?1 LIMIT 1",
     [FS_ENTRY_LIST] = "SELECT file, cookie, name FROM entry WHERE folder = ?1 AND cookie > ?2"
                       " ORDER BY cookie",
+    [FS_HOLE_ADD] = "INSERT INTO hole VALUES (?1, ?2, ?3)",
+    [FS_HOLES_FROM] = "SELECT hole_from, hole_end FROM hole WHERE file = ?1 AND hole_end > ?2"
+                      " ORDER BY hole_end",
+    [FS_HOLES_DROP] = "DELETE FROM hole WHERE file = ?1 AND hole_end > ?2 AND hole_end <= ?3",
     [FS_TOTALS_GET] = "SELECT files, bytes, file_last, cookie_last FROM total WHERE id = 1",
     [FS_TOTALS_SET] = "UPDATE total SET files = ?1, bytes = ?2, file_last = ?3, cookie_last = ?4"
                       " WHERE id = 1",
@@ -94,7 +103,7 @@ int fs_node_get(struct fs *fs, uint64_t file, struct fs_node *out)
         .uid = (uint32_t)query_column(st, 3),
         .gid = (uint32_t)query_column(st, 4),
         .size = query_column(st, 5),
-        .used = fs_used(query_column(st, 5)),
+        .used = fs_used(query_column(st, 5)) - query_column(st, 16),
         .atime_ns = sqlite3_column_int64(st, 6),
         .mtime_ns = sqlite3_column_int64(st, 7),
         .ctime_ns = sqlite3_column_int64(st, 8),
@@ -111,7 +120,7 @@ int fs_node_get(struct fs *fs, uint64_t file, struct fs_node *out)
     return 0;
 }
 
-/* ?1 to ?14 of both queries that write a node. */
+/* ?1 to ?14 and ?19 of both queries that write a node. */
 static sqlite3_stmt *node_query(struct fs *fs, enum fs_query query, const struct fs_node *n)
 {
     const struct fs_attr *a = &n->attr;
@@ -131,7 +140,10 @@ static sqlite3_stmt *node_query(struct fs *fs, enum fs_query query, const struct
         (int64_t)n->trim_from,
         (int64_t)n->trim_end,
     };
-    return fs_query(fs, query, COUNT_OF(values), values);
+    sqlite3_stmt *st = fs_query(fs, query, COUNT_OF(values), values);
+
+    check(sqlite3_bind_int64(st, 19, (int64_t)(fs_used(a->size) - a->used)) == SQLITE_OK);
+    return st;
 }
 
 int fs_node_add(struct fs *fs, const struct fs_node *n, struct slice text)
@@ -239,6 +251,19 @@ int fs_totals_set(struct fs *fs, const struct fs_totals *t)
     const int64_t values[] = {(int64_t)t->files, (int64_t)t->bytes, (int64_t)t->file_last,
                               (int64_t)t->cookie_last};
     return query_run(fs_query(fs, FS_TOTALS_SET, COUNT_OF(values), values));
+}
+
+int fs_totals_add(struct fs *fs, uint64_t bytes)
+{
+    struct fs_totals t;
+
+    if (bytes == 0)
+        return 0;
+    const int rc = fs_totals_get(fs, &t);
+    if (rc != 0)
+        return rc;
+    t.bytes += bytes;
+    return fs_totals_set(fs, &t);
 }
 
 /* ---- what is left to do on the disks ---- */
@@ -363,7 +388,7 @@ int fs_format(sqlite3 *db, int64_t now_ns, uint32_t root_mode)
     if (rc != 0)
         return rc;
     root.cuts = 1;
-    root.attr.size = FS_BLOCK_SIZE;
+    root.attr.size = root.attr.used = FS_BLOCK_SIZE;
     root.attr.atime_ns = root.attr.mtime_ns = root.attr.ctime_ns = now_ns;
     rc = fs_node_add(fs, &root, (struct slice){0});
     fs_close(fs);
@@ -383,7 +408,10 @@ int fs_open(sqlite3 *db, struct fs **out)
     fs->db = db;
     fs->level = level;
     hash_init(&fs->tails.by_file, 0);
+    leases_init(&fs->leases);
     rc = queries_prepare(db, queries, FS_QUERY_COUNT, fs->queries);
+    if (rc == SQLITE_OK)
+        rc = lock_rows_open(&fs->locks, db);
     if (rc != SQLITE_OK) {
         fs_close(fs);
         return rc;
@@ -402,6 +430,8 @@ void fs_close(struct fs *fs)
     if (fs == NULL)
         return;
     queries_finalize(fs->queries, FS_QUERY_COUNT);
+    lock_rows_close(&fs->locks);
+    leases_deinit(&fs->leases);
     fs_tails_clear(fs);
     hash_deinit(&fs->tails.by_file);
     free(fs);

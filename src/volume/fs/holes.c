@@ -1,0 +1,92 @@
+/*
+ * The ranges of sparse files that were never written, in whole blocks. They only decide what a file
+ * counts as using; reads do not look at them.
+ *
+ * A hole that is tiny for its file's size is not recorded, which bounds the rows of a file. So a file
+ * may count as using more than it does, but never less.
+ */
+
+#include "volume/fs/internal.h"
+
+#include "meta/level.h"
+
+enum { HOLES_PER_FILE = 65536 };
+
+struct hole {
+    uint64_t from, end;
+};
+
+bool fs_hole_is_recorded(const struct fs *fs, uint64_t len, uint64_t file_size)
+{
+    return len > file_size / HOLES_PER_FILE && fs->level >= META_LEVEL_SPARSE;
+}
+
+static int hole_put(struct fs *fs, struct fs_node *n, struct hole h)
+{
+    if (h.from >= h.end || !fs_hole_is_recorded(fs, h.end - h.from, n->attr.size))
+        return 0;
+    n->attr.used -= h.end - h.from;
+    return query_run(fs_query(fs, FS_HOLE_ADD, 3,
+                              (int64_t[]){(int64_t)n->attr.file, (int64_t)h.end, (int64_t)h.from}));
+}
+
+/* The holes that overlap `range`: from where to where they reach, and their bytes within it. */
+static int holes_find(struct fs *fs, const struct fs_node *n, struct hole range, struct hole *span,
+                      uint64_t *bytes)
+{
+    bool found = false;
+    int rc;
+
+    *span = range;
+    *bytes = 0;
+    if (n->attr.used == fs_used(n->attr.size) || range.from >= range.end)
+        return 0;
+    sqlite3_stmt *st =
+        fs_query(fs, FS_HOLES_FROM, 2, (int64_t[]){(int64_t)n->attr.file, (int64_t)range.from});
+    while ((rc = query_row(st, &found)) == 0 && found && query_column(st, 0) < range.end) {
+        const struct hole h = {query_column(st, 0), query_column(st, 1)};
+        span->from = h.from < span->from ? h.from : span->from;
+        span->end = h.end > span->end ? h.end : span->end;
+        *bytes +=
+            (h.end < range.end ? h.end : range.end) - (h.from > range.from ? h.from : range.from);
+    }
+    sqlite3_reset(st);
+    return rc;
+}
+
+int fs_holes_count(struct fs *fs, const struct fs_node *n, uint64_t from, uint64_t end,
+                   uint64_t *bytes)
+{
+    struct hole span;
+
+    return holes_find(fs, n, (struct hole){fs_block_start(from), fs_used(end)}, &span, bytes);
+}
+
+int fs_hole_add(struct fs *fs, struct fs_node *n, uint64_t from, uint64_t end)
+{
+    const uint64_t used = n->attr.used;
+    const int rc = hole_put(fs, n, (struct hole){fs_used(from), fs_block_start(end)});
+
+    return rc != 0 ? rc : fs_totals_add(fs, n->attr.used - used);
+}
+
+int fs_holes_remove(struct fs *fs, struct fs_node *n, uint64_t from, uint64_t end)
+{
+    const struct hole range = {fs_block_start(from), fs_used(end)};
+    const uint64_t used = n->attr.used;
+    struct hole span;
+    uint64_t bytes = 0;
+    int rc = holes_find(fs, n, range, &span, &bytes);
+
+    if (rc != 0 || bytes == 0)
+        return rc;
+    rc = query_run(
+        fs_query(fs, FS_HOLES_DROP, 3,
+                 (int64_t[]){(int64_t)n->attr.file, (int64_t)range.from, (int64_t)span.end}));
+    n->attr.used += (range.from - span.from) + bytes + (span.end - range.end);
+    if (rc == 0)
+        rc = hole_put(fs, n, (struct hole){span.from, range.from});
+    if (rc == 0)
+        rc = hole_put(fs, n, (struct hole){range.end, span.end});
+    return rc != 0 ? rc : fs_totals_add(fs, n->attr.used - used);
+}
