@@ -13,6 +13,7 @@
 #include "base/text.h"
 #include "gw/certificate.h"
 #include "meta/level.h"
+#include "meta/ref.h"
 
 enum {
     ADMIN_MAP_MS = 3000,
@@ -162,7 +163,7 @@ bool admin_take_new_name(struct admin_op *op, bool is_needed)
 bool admin_take_path(struct admin_op *op)
 {
     op->u.call.command.name = op->subject;
-    return name_is_valid(op->name) && str_copy(op->subject, sizeof(op->subject), op->name);
+    return ref_or_name_is_valid(op->name) && str_copy(op->subject, sizeof(op->subject), op->name);
 }
 
 const struct map_pool *admin_find_pool(const struct map *m, const char *name)
@@ -420,7 +421,8 @@ static void admin_command_step(struct admin_op *op)
         return;
     }
     if (op->u.call.result.code != 0) {
-        admin_refused(op, &op->u.call);
+        if (!admin_attachment_refused(op))
+            admin_refused(op, &op->u.call);
         return;
     }
     if (op->state == ADMIN_COMMAND) {
@@ -680,6 +682,11 @@ static const struct admin_route admin_routes[] = {
     {"POST", "images", true, "flatten", ROLE_OPERATOR, admin_image_flatten, admin_image_flattens},
     {"DELETE", "images", true, "flatten", ROLE_OPERATOR, admin_image_flatten_end,
      admin_image_flattens},
+    {"GET", "images", true, "attachments", ROLE_VIEWER, admin_catch_up, admin_attachments},
+    {"POST", "images", true, "attach", ROLE_OPERATOR, admin_attach, admin_attachment_step},
+    {"POST", "images", true, "detach", ROLE_OPERATOR, admin_detach, admin_attachment_step},
+    {"POST", "images", true, "close", ROLE_OPERATOR, admin_image_close, admin_attachment_step},
+    {"DELETE", "images", true, "close", ROLE_OPERATOR, admin_image_open, admin_attachment_step},
     {"POST", "images", true, "fence", ROLE_OPERATOR, admin_image_fence, admin_image_fenced},
     {"POST", "images", true, "allow", ROLE_OPERATOR, admin_image_allow, admin_image_allowed},
     {"GET", "snapshots", false, "", ROLE_VIEWER, admin_catch_up, admin_snapshots},
@@ -853,6 +860,10 @@ static void admin_start(struct admin_op *op)
         problem_set(&p, PROBLEM_UNREACHABLE, "starting", "this node has no cluster state yet");
         problem_why(&p, "it has not heard from a leader since it started");
         problem_action(&p, "wait a moment; if that does not help, start the other nodes");
+    } else if (strcmp(op->req->method, "GET") != 0 && ref_is_valid(op->name) &&
+               admin_map_since_start(op->admin) != NULL &&
+               op->admin->map->level < META_LEVEL_REFS) {
+        problem_before_upgrade(&p);
     } else if (strcmp(op->req->method, "GET") != 0 && admin_map_since_start(op->admin) == NULL) {
         admin_hold(op);
         return;

@@ -93,6 +93,7 @@ struct admin_fence {
     /* Set by the caller. */
     uint64_t image;
     uint32_t epoch; /* that ends */
+    bool drains;    /* it has already ended: only wait for its writes */
     uint64_t timeout_ms;
     uint8_t request_id[16];
     void (*done)(struct admin_fence *f); /* on the control loop */

@@ -216,6 +216,17 @@ void admin_log(struct admin_op *op);
 void admin_figures(struct admin_op *op);
 void admin_said(struct admin_op *op);
 
+/* ---- Routes of attachment.c ---- */
+
+void admin_attachments(struct admin_op *op);
+void admin_attach(struct admin_op *op);
+void admin_detach(struct admin_op *op);
+void admin_image_close(struct admin_op *op);
+void admin_image_open(struct admin_op *op);
+void admin_attachment_step(struct admin_op *op);
+/* True: the refused command was one of these routes', and the request is answered. */
+bool admin_attachment_refused(struct admin_op *op);
+
 /* ---- Routes of authority.c ---- */
 
 void admin_authority(struct admin_op *op);

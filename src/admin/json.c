@@ -9,6 +9,7 @@
 #include "base/text.h"
 #include "meta/convert.h"
 #include "meta/level.h"
+#include "meta/ref.h"
 
 static json_t *json_id(uint64_t id)
 {
@@ -457,7 +458,11 @@ json_t *admin_json_listed_image(struct admin_origins *o, const struct map_image 
     const struct map *m = o->map;
     const struct map_pool *pool = map_pool(m, i->pool);
     json_t *object = json_object();
+    char ref[REF_MAX];
+
+    map_image_ref(m, i->id, ref);
     json_object_set_new(object, "id", json_id(i->id));
+    json_object_set_new(object, "ref", json_string(ref));
     json_object_set_new(object, "name", json_string(i->name));
     json_object_set_new(object, "size_bytes", json_count(i->size));
     json_object_set_new(object, "pool", json_string(pool != NULL ? pool->name : ""));
@@ -473,6 +478,7 @@ json_t *admin_json_listed_image(struct admin_origins *o, const struct map_image 
     json_object_set_new(object, "flattening",
                         json_boolean(i->head != 0 && map_image_flattens(m, i->id) != NULL));
     json_image_notes(m, i, object);
+    admin_json_put_attachments(m, i, object);
     if (nbd != NULL) {
         char url[META_NAME_MAX + ADMIN_URL_MAX + 1];
         int host = (int)strcspn(nbd, "?"); /* the image's name stands before the query */
@@ -516,6 +522,7 @@ json_t *admin_json_volume(const struct map *m, const struct map_volume *v)
     admin_json_exports(m, v, exports);
     json_t *object = json_object();
     json_object_set_new(object, "id", json_count(v->id));
+    json_object_set_new(object, "ref", json_sprintf(REF_PREFIX "%u", v->id));
     json_object_set_new(object, "name", json_string(v->name));
     json_object_set_new(object, "kind",
                         json_string(v->kind == MAP_VOLUME_FILES ? "files" : "buckets"));

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <linux/nbd-netlink.h>
 #include <linux/nbd.h>
 #include <netlink/genl/ctrl.h>
@@ -10,6 +11,7 @@
 #include <poll.h>
 #include <spawn.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
 #include <sys/wait.h>
@@ -199,6 +201,27 @@ bool device_is_there(uint32_t index, const char *image)
 
     snprintf(path, sizeof(path), "/sys/block/nbd%u/pid", index);
     return index != DEVICE_NONE && access(path, F_OK) == 0 && has_backend(index, image);
+}
+
+/* The kernel does not report how often a device is open. Unlike stat(), readlink() cannot hang on
+ * another process's dead file system. */
+long device_find_user(uint32_t index)
+{
+    char device[32];
+    const size_t len = (size_t)snprintf(device, sizeof(device), "/dev/nbd%u", index);
+    glob_t fds;
+    long pid = 0;
+
+    if (glob("/proc/[0-9]*/fd/*", GLOB_NOSORT, NULL, &fds) != 0)
+        return 0;
+    for (size_t i = 0; pid == 0 && i < fds.gl_pathc; i++) {
+        char target[48] = "";
+        if (readlink(fds.gl_pathv[i], target, sizeof(target) - 1) > 0 &&
+            strncmp(target, device, len) == 0 && (target[len] == '\0' || target[len] == 'p'))
+            pid = strtol(fds.gl_pathv[i] + strlen("/proc/"), NULL, 10);
+    }
+    globfree(&fds);
+    return pid;
 }
 
 static void set_again(const struct device *d)

@@ -50,6 +50,9 @@ int device_attach(struct device *d);
  * before 5.14 only tells whether it is attached. */
 bool device_is_there(uint32_t index, const char *image);
 
+/* A process that has the device or one of its partitions open; 0: none is visible. */
+long device_find_user(uint32_t index);
+
 int device_resize(struct device *d, uint64_t size);
 int device_detach(struct device *d);
 

@@ -10,6 +10,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "attach/device_link.h"
 #include "base/text.h"
 #include "host/service.h"
 
@@ -39,7 +40,8 @@ static void options_path(const char *image, char dst[NODEDIR_PATH_MAX])
 static int options_write(const struct mapping_wish *wish, struct problem *p)
 {
     char path[NODEDIR_PATH_MAX];
-    json_t *o = json_pack("{s:s*, s:b, s:b}", "socket", wish->socket, "vhost", wish->is_vhost,
+    json_t *o = json_pack("{s:I, s:s*, s:s*, s:b, s:b}", "attachment", (json_int_t)wish->attachment,
+                          "ref", wish->ref, "socket", wish->socket, "vhost", wish->is_vhost,
                           "read_only", wish->is_read_only);
     char *text = json_dumps(o, 0);
 
@@ -56,22 +58,25 @@ static int options_write(const struct mapping_wish *wish, struct problem *p)
 
 /* There is no default: it would be a device that can be written to, whatever was asked for. */
 int mapping_options_read(struct mapping_wish *wish, char socket[NODEDIR_PATH_MAX],
-                         struct problem *p)
+                         char ref[REF_MAX], struct problem *p)
 {
     char path[NODEDIR_PATH_MAX];
-    const char *saved = NULL;
+    const char *saved = NULL, *saved_ref = NULL;
     int is_vhost = 0, is_read_only = 0;
     json_error_t error;
 
     options_path(wish->image, path);
     json_t *o = json_load_file(path, 0, &error);
-    const bool is_good =
-        o != NULL && json_unpack_ex(o, &error, 0, "{s?s, s:b, s:b}", "socket", &saved, "vhost",
-                                    &is_vhost, "read_only", &is_read_only) == 0;
+    const bool is_good = o != NULL && json_unpack_ex(o, &error, 0, "{s?s, s?s, s:b, s:b}", "ref",
+                                                     &saved_ref, "socket", &saved, "vhost",
+                                                     &is_vhost, "read_only", &is_read_only) == 0;
     if (saved != NULL) {
         str_copy(socket, NODEDIR_PATH_MAX, saved);
         wish->socket = socket;
     }
+    if (saved_ref != NULL && str_copy(ref, REF_MAX, saved_ref))
+        wish->ref = ref;
+    wish->attachment = (uint32_t)json_integer_value(json_object_get(o, "attachment"));
     wish->is_vhost |= is_vhost != 0;
     wish->is_read_only |= is_read_only != 0;
     json_decref(o);
@@ -162,6 +167,15 @@ static int wait_until_served(const char *folder, const char *image, const char *
     return give_up(folder, image, unit, failed_looks == 2, p);
 }
 
+bool mapping_has_service(const char *folder, const char *image)
+{
+    char unit[MAPPING_WORD_MAX + 32];
+
+    unit_of(image, unit);
+    return has_services(folder) && access("/run/systemd/system", F_OK) == 0 &&
+           unit_ctl("cat", unit, NULL) == 0;
+}
+
 static int check_service(const char *folder, const char *unit, struct problem *p)
 {
     if (has_services(folder) && unit_ctl("cat", unit, NULL) == 0)
@@ -199,7 +213,8 @@ int mapping_start(const struct target *t, const struct mapping_wish *wish,
 
     if (mapping_folder(t, folder, p) < 0)
         return -1;
-    if (mapping_record_find(folder, image, out) &&
+    if ((mapping_record_find(folder, image, out) ||
+         mapping_record_find_current(folder, image, out)) &&
         (out->is_running || (out->index != DEVICE_NONE && wish->socket != NULL))) {
         problem_set(p, PROBLEM_EXISTS, "mapped", "%.200s is mapped already", image);
         problem_action(p, "see where with skerry maps");
@@ -217,7 +232,12 @@ int mapping_start(const struct target *t, const struct mapping_wish *wish,
     if (unit_ctl("is-failed", unit, NULL) == 0) /* else it counts as that until its job has begun */
         unit_ctl("reset-failed", unit, NULL);
     unit_ctl("start", unit, "--no-block");
-    return wait_until_served(folder, image, unit, out, p);
+    if (wait_until_served(folder, image, unit, out, p) < 0)
+        return -1;
+    struct mapping_wish pinned = *wish;
+    pinned.ref = out->ref;
+    pinned.attachment = out->attachment;
+    return options_write(&pinned, p);
 }
 
 static int say_not_stopped(const struct mapping_record *r, struct problem *p)
@@ -300,6 +320,8 @@ int mapping_detach(const struct mapping_record *r, struct problem *p)
     if (result == 0 && r->is_running)
         result = write_out(fd, path, p);
     int error = result == 0 ? device_detach(&d) : 0;
+    if (result == 0 && error == 0) /* while we have it open, no other image gets this device */
+        device_links_remove(r->index, NULL);
     device_close(&d);
     close(fd);
     return error == 0 ? result
@@ -317,7 +339,8 @@ int mapping_unmap(const struct target *t, const char *name, struct mapping_recor
     /* A service that is refused has no record between its attempts, and one may succeed meanwhile. */
     const bool was_trying =
         !mapping_record_find(folder, name, r) && has_services(folder) && unit_forget(name);
-    const bool has_record = mapping_record_find(folder, name, r);
+    const bool has_record = mapping_record_find(folder, name, r) ||
+                            (!was_trying && mapping_record_find_current(folder, name, r));
     if (!has_record && !was_trying) {
         problem_set(p, PROBLEM_NOT_FOUND, "not_mapped", "%.200s is not mapped here", name);
         problem_action(p, "see what is with skerry maps");

@@ -18,6 +18,7 @@
 #include "attach/device.h"
 #include "host/cluster.h"
 #include "host/target.h"
+#include "meta/ref.h"
 
 #define MAPPING_OWN_FOLDER "/run/skerry-map"
 
@@ -29,6 +30,12 @@ enum {
 
 struct mapping_record {
     char image[MAPPING_NAME_MAX]; /* or IMAGE@SNAPSHOT */
+    char ref[REF_MAX];            /* of what `image` meant at first; "": not known yet */
+    char name[MAPPING_NAME_MAX];  /* what that is called now */
+    uint64_t size;                /* as its users see it */
+    uint32_t epoch;               /* the image epoch when these were last refreshed */
+    uint32_t attachment;          /* the mapping ends with it; 0: there is none */
+    bool is_fenced;               /* since the process started: by a rollback, for example */
     char socket[MAPPING_SOCKET_MAX];
     uint32_t index;    /* /dev/nbdN; DEVICE_NONE: it has only the socket */
     uint64_t identity; /* of the image that the device has; 0: there is none */
@@ -58,12 +65,20 @@ int mapping_record_write(int fd, const struct mapping_record *r, struct problem 
 
 /* By image, device or socket. False: there is none. Never in the process that has taken it. */
 bool mapping_record_find(const char *folder, const char *name, struct mapping_record *out);
+/* By ref, current name or /dev/skerry path, whatever it was mapped as. */
+bool mapping_record_find_current(const char *folder, const char *name, struct mapping_record *out);
 void mapping_record_remove(const char *folder, const char *image);
 void mapping_records_each(const char *folder,
                           void (*each)(void *arg, const struct mapping_record *r), void *arg);
 
 /* Appends who uses them, as the node of this machine says it of its own clients. */
 void mapping_clients_each(const char *folder, json_t *array);
+
+/* Of a handle that was just opened. */
+void mapping_ref_of(const struct map *m, const struct client_handle *h, char dst[REF_MAX]);
+/* Leaves `dst` as it is if the image or snapshot has been deleted. */
+void mapping_name_of(const struct map *m, const struct client_handle *h,
+                     char dst[MAPPING_NAME_MAX]);
 
 json_t *mapping_record_json(const struct mapping_record *r);
 
@@ -73,8 +88,10 @@ struct mapping_config {
     char dir[NODEDIR_PATH_MAX];    /* the node directory */
     char folder[NODEDIR_PATH_MAX]; /* of records */
     const char *image;
-    const char *socket; /* NULL: a device */
-    bool is_vhost;      /* at the socket, for virtual machines; else NBD */
+    const char *ref;     /* what `image` meant when it was first mapped; NULL: not known */
+    uint32_t attachment; /* that it had then, or 0 */
+    const char *socket;  /* NULL: a device */
+    bool is_vhost;       /* at the socket, for virtual machines; else NBD */
     bool is_read_only;
     bool is_json;
 };
@@ -86,11 +103,15 @@ int mapping_run(const struct mapping_config *config, struct problem *p);
 
 struct mapping_wish {
     const char *image;
-    const char *socket; /* NULL: a device */
+    const char *ref;     /* what `image` meant when it was first mapped; NULL: not known */
+    uint32_t attachment; /* that it had then, or 0 */
+    const char *socket;  /* NULL: a device */
     bool is_vhost, is_read_only;
     bool is_persistent; /* after each start of the machine */
 };
 
+/* Can systemd run this mapping? */
+bool mapping_has_service(const char *folder, const char *image);
 /* Have it served in the background, and wait until it is. */
 int mapping_start(const struct target *t, const struct mapping_wish *wish,
                   struct mapping_record *out, struct problem *p);
@@ -105,6 +126,6 @@ int mapping_unmap(const struct target *t, const char *name, struct mapping_recor
                   struct problem *p);
 /* Completes the wish with what was saved for its service. */
 int mapping_options_read(struct mapping_wish *wish, char socket[NODEDIR_PATH_MAX],
-                         struct problem *p);
+                         char ref[REF_MAX], struct problem *p);
 
 #endif /* ATTACH_MAPPING_H */

@@ -7,8 +7,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "attach/device_link.h"
 #include "attach/mapping.h"
 #include "base/text.h"
+#include "host/api.h"
 
 #define SUFFIX ".map"
 
@@ -53,15 +55,43 @@ static void record_path(const char *folder, const char *image, char dst[NODEDIR_
     snprintf(dst, NODEDIR_PATH_MAX, "%s/%s" SUFFIX, folder, word);
 }
 
+void mapping_ref_of(const struct map *m, const struct client_handle *h, char dst[REF_MAX])
+{
+    const struct map_snapshot *t = map_snapshot(m, client_handle_snapshot(h));
+
+    if (t != NULL)
+        map_snapshot_ref(m, t, dst);
+    else
+        map_image_ref(m, client_handle_id(h), dst);
+}
+
+void mapping_name_of(const struct map *m, const struct client_handle *h, char dst[MAPPING_NAME_MAX])
+{
+    const struct map_image *row = map_image(m, client_handle_id(h));
+    const struct map_snapshot *t = map_snapshot(m, client_handle_snapshot(h));
+
+    if (row == NULL || !map_image_is_device(row))
+        return;
+    if (t != NULL)
+        snprintf(dst, MAPPING_NAME_MAX, "%s@%s", row->name, t->name);
+    else if (!client_handle_is_snapshot(h))
+        str_copy(dst, MAPPING_NAME_MAX, row->name);
+}
+
 json_t *mapping_record_json(const struct mapping_record *r)
 {
-    char device[32];
+    char device[32], link[DEVICE_LINK_MAX];
+    const bool has_name = r->name[0] != '\0';
 
     snprintf(device, sizeof(device), "/dev/nbd%u", r->index);
-    return json_pack("{s:s, s:s?, s:s?, s:b, s:b}", "image", r->image, "device",
-                     r->index != DEVICE_NONE ? device : NULL, "socket",
+    device_link_path(r->name, link);
+    return json_pack("{s:s, s:s?, s:s?, s:b, s:b, s:s?, s:s?, s:s?, s:I}", "image", r->image,
+                     "device", r->index != DEVICE_NONE ? device : NULL, "socket",
                      r->index == DEVICE_NONE && r->socket[0] != '\0' ? r->socket : NULL,
-                     "read_only", r->is_read_only, "served", r->is_running && r->is_ready);
+                     "read_only", r->is_read_only, "served", r->is_running && r->is_ready, "ref",
+                     r->ref[0] != '\0' ? r->ref : NULL, "name", has_name ? r->name : NULL, "path",
+                     has_name && r->index != DEVICE_NONE ? link : NULL, "size_bytes",
+                     (json_int_t)r->size);
 }
 
 /* What follows it is of a longer one, which is just being replaced. */
@@ -92,6 +122,12 @@ static bool record_read(int fd, struct mapping_record *out)
     out->is_ready &= out->index == index;
     out->identity = (uint64_t)json_integer_value(json_object_get(o, "identity"));
     out->client = (uint64_t)json_integer_value(json_object_get(o, "client"));
+    str_copy(out->ref, sizeof(out->ref), api_text_of(o, "ref"));
+    str_copy(out->name, sizeof(out->name), api_text_of(o, "name"));
+    out->size = (uint64_t)json_integer_value(json_object_get(o, "size_bytes"));
+    out->epoch = (uint32_t)json_integer_value(json_object_get(o, "epoch"));
+    out->attachment = (uint32_t)json_integer_value(json_object_get(o, "attachment"));
+    out->is_fenced = json_is_true(json_object_get(o, "fenced"));
     json_decref(o);
     return is_good;
 }
@@ -127,6 +163,9 @@ int mapping_record_write(int fd, const struct mapping_record *r, struct problem 
     json_t *o = mapping_record_json(r);
     json_object_set_new(o, "identity", json_integer((json_int_t)r->identity));
     json_object_set_new(o, "client", json_integer((json_int_t)r->client));
+    json_object_set_new(o, "epoch", json_integer(r->epoch));
+    json_object_set_new(o, "attachment", json_integer(r->attachment));
+    json_object_set_new(o, "fenced", json_boolean(r->is_fenced));
     if (r->clients != NULL)
         json_object_set(o, "clients", r->clients);
     char *text = json_dumps(o, 0);
@@ -235,5 +274,28 @@ bool mapping_record_find(const char *folder, const char *name, struct mapping_re
 
     if (name[0] != '\0')
         mapping_records_each(folder, look, &s);
+    return s.is_found;
+}
+
+static void match_current(void *arg, const struct mapping_record *r)
+{
+    struct search *s = arg;
+    char link[DEVICE_LINK_MAX];
+
+    device_link_path(r->name, link);
+    if (r->name[0] == '\0' || (s->is_found && !r->is_running))
+        return;
+    if (strcmp(s->name, r->ref) == 0 || strcmp(s->name, r->name) == 0 ||
+        strcmp(s->name, link) == 0) {
+        *s->out = *r;
+        s->is_found = true;
+    }
+}
+
+bool mapping_record_find_current(const char *folder, const char *name, struct mapping_record *out)
+{
+    struct search s = {.name = name, .out = out};
+
+    mapping_records_each(folder, match_current, &s);
     return s.is_found;
 }

@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 #include "admin/json.h"
+#include "attach/device_link.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "gw/nbd/nbd.h"
@@ -33,6 +34,7 @@
 
 enum {
     FIND_MS = 20,
+    LOOK_MS = 1000,
     MISSING_MS = 2000, /* an image that the first map has not may be in the next */
     SAY_MS = 10000,    /* that no node answers */
     TICK_MS = 250,
@@ -70,6 +72,9 @@ struct mapping {
     struct mapping_record record;
     int record_fd;
     bool is_announced, has_failed;
+    struct client_look look;
+    bool is_looking;
+    bool is_detached; /* its attachment is gone */
     bool is_forgetting;
     bool has_own_client; /* the record has */
     bool has_clients;    /* as the record says */
@@ -79,22 +84,27 @@ struct mapping {
     bool has_thread;
     struct device device;
     int stop_fd;
-    atomic_ullong size;      /* of the image; the loop says it, … */
-    atomic_uint connections; /* … and how many there are, … */
-    atomic_bool is_stopping; /* … and that it ends */
-    atomic_bool is_attached; /* the thread says it */
-    atomic_bool is_over;     /* the device is gone; or there is none, and a problem */
+    atomic_ullong size;        /* of the image; the loop says it, … */
+    atomic_uint connections;   /* … and how many there are, … */
+    atomic_bool is_stopping;   /* … and that it ends */
+    atomic_ullong device_size; /* what the kernel knows */
+    atomic_bool is_attached;   /* the thread says it */
+    atomic_bool is_over;       /* the device is gone; or there is none, and a problem */
     struct problem device_problem;
 };
 
 /* ---- The only export ---- */
 
-/* A device keeps its image, whichever has the name by now. */
+/* A mapping keeps its image, whichever has the name by now. Records of release 0.2 have no ref. */
 static int open_only(struct nbd_backend *b, const char *name, struct nbd_opened *out)
 {
     struct mapping *m = container_of(b, struct mapping, backend.base);
-    const int error = strcmp(name, m->config->image) == 0 ? m->images.open(b, name, out) : -ENOENT;
+    const struct mapping_record *r = &m->record;
 
+    if (name[0] == '\0' ||
+        (strcmp(name, r->image) != 0 && strcmp(name, r->ref) != 0 && strcmp(name, r->name) != 0))
+        return -ENOENT;
+    const int error = m->images.open(b, r->ref[0] != '\0' ? r->ref : r->image, out);
     if (error != 0 || m->record.identity == 0 ||
         m->record.identity == client_handle_identity(out->handle))
         return error;
@@ -109,6 +119,18 @@ static bool next_only(struct nbd_backend *b, uint64_t *cursor, struct nbd_listed
     return (*cursor)++ == 0 && str_copy(out->name, sizeof(out->name), m->config->image);
 }
 
+/* A later attachment of this host does not count: the kernel would resend writes from before. */
+static bool has_lost_attachment(const struct mapping *m)
+{
+    const struct map *map = client_map(m->way.net.client);
+    const uint32_t number = m->record.attachment;
+
+    if (number == 0 || map == NULL || number > map->image_last)
+        return false;
+    const struct map_image *row = map_image_by_name(map, m->record.ref);
+    return row == NULL || map_attachment(map, row->id, number) == NULL;
+}
+
 /* The socket has no address: whoever comes by it is this host. */
 static enum nbd_right right_of_host(struct nbd_backend *b, uint64_t image,
                                     const struct nbd_visitor *v)
@@ -116,7 +138,11 @@ static enum nbd_right right_of_host(struct nbd_backend *b, uint64_t image,
     const struct mapping *m = container_of(b, struct mapping, backend.base);
     const struct nbd_visitor host = {cluster_host(&m->way), v != NULL ? v->key : NULL};
 
-    return nbd_rules_right(client_map(m->way.net.client), image, &host);
+    if (has_lost_attachment(m))
+        return NBD_RIGHT_NONE;
+    return nbd_member_right(client_map(m->way.net.client), image,
+                            strchr(m->record.image, '@') != NULL, client_home(m->way.net.client),
+                            &host);
 }
 
 /* ---- The kernel, on a thread of its own ---- */
@@ -126,6 +152,7 @@ static bool attach_first(struct mapping *m)
     struct problem *p = &m->device_problem;
     int error = device_attach(&m->device);
 
+    atomic_store(&m->device_size, m->device.size);
     if (error == 0)
         return true;
     if (error == -EACCES) { /* another host has it */
@@ -177,8 +204,10 @@ static void *device_main(void *arg)
         atomic_store(&m->is_attached, true);
     else
         atomic_store(&m->is_over, true);
-    while (!atomic_load(&m->is_over) && !atomic_load(&m->is_stopping))
+    while (!atomic_load(&m->is_over) && !atomic_load(&m->is_stopping)) {
         keep_attached(m);
+        atomic_store(&m->device_size, m->device.size);
+    }
     return NULL;
 }
 
@@ -203,6 +232,55 @@ static void stop_thread(struct mapping *m)
     if (m->has_thread && write(m->stop_fd, &one, sizeof(one)) == sizeof(one))
         pthread_join(m->thread, NULL);
     m->has_thread = false;
+}
+
+/* ---- Following the image ---- */
+
+static void pin_image(struct mapping *m)
+{
+    const struct map *map = client_map(m->way.net.client);
+
+    mapping_ref_of(map, m->handle, m->record.ref);
+    mapping_name_of(map, m->handle, m->record.name);
+    if (!client_handle_is_snapshot(m->handle) && m->record.attachment == 0)
+        m->record.attachment = client_handle_attachment(m->handle);
+}
+
+/* Other links to this device are from before a rename, or from an earlier image of the device. */
+static void update_link(const struct mapping *m)
+{
+    const struct mapping_record *r = &m->record;
+    const int error = device_link_set(r->name, r->index);
+
+    if (error != 0)
+        log_warn("map", "cannot create the link in /dev/skerry: %s", strerror(-error));
+    device_links_remove(r->index, r->name);
+}
+
+/* True: it has changed. */
+static bool refresh_record(struct mapping *m)
+{
+    const struct map *map = client_map(m->way.net.client);
+    const struct map_image *row = map_image(map, client_handle_id(m->handle));
+    const struct map_host home = map_host_of_node(map, client_home(m->way.net.client));
+    const bool is_snapshot = client_handle_is_snapshot(m->handle);
+    struct mapping_record *r = &m->record;
+    const struct mapping_record old = *r;
+
+    mapping_name_of(map, m->handle, r->name);
+    const bool is_renamed = strcmp(old.name, r->name) != 0;
+    if (is_renamed && r->index != DEVICE_NONE)
+        update_link(m);
+    if (r->attachment == 0 && !is_snapshot) {
+        client_handle_set_host(m->handle, &home);
+        r->attachment = client_handle_attachment(m->handle);
+    }
+    r->size =
+        r->index != DEVICE_NONE ? atomic_load(&m->device_size) : client_handle_size(m->handle);
+    r->epoch = row != NULL ? row->epoch : 0;
+    r->is_fenced = row == NULL || (!is_snapshot && client_handle_is_fenced(m->handle));
+    return is_renamed || r->attachment != old.attachment || r->size != old.size ||
+           r->epoch != old.epoch || r->is_fenced != old.is_fenced;
 }
 
 /* ---- States ---- */
@@ -241,6 +319,7 @@ static int serve_vhost(struct mapping *m)
     const struct vhost_server_config server = {.loop = m->loop,
                                                .client = m->way.net.client,
                                                .image = m->record.image,
+                                               .ref = m->record.ref,
                                                .unix_path = m->record.socket,
                                                .host = "",
                                                .right = vhost_right_of_host,
@@ -269,11 +348,20 @@ static int serve_nbd(struct mapping *m)
 /* Now, and not when somebody connects: the command can say it. */
 static void refuse(struct mapping *m)
 {
+    const struct map_image *row =
+        map_image(client_map(m->way.net.client), client_handle_id(m->handle));
     char host[META_NAME_MAX];
 
     cluster_host_name(&m->way, host);
     problem_set(m->problem, PROBLEM_NOT_PERMITTED, "not_allowed", "this host may not open %.200s",
                 m->config->image);
+    if (row->is_closed && client_handle_attachment(m->handle) == 0 &&
+        !client_handle_is_snapshot(m->handle)) {
+        problem_why(m->problem, "the image is closed to all but its attached hosts");
+        problem_action(m->problem, "skerry map %.200s --attach", m->config->image);
+        fail(m);
+        return;
+    }
     problem_why(m->problem, "the image has rules, and they let others in");
     problem_action(m->problem, "skerry image allow %.100s %s", m->config->image,
                    host[0] != '\0' ? host : "127.0.0.1");
@@ -282,7 +370,13 @@ static void refuse(struct mapping *m)
 
 static void say_missing(struct mapping *m)
 {
-    if (m->record.identity != 0) {
+    if (m->record.ref[0] != '\0') {
+        problem_set(m->problem, PROBLEM_NOT_FOUND, "no_image",
+                    "the image that was mapped as %.200s (%s) has been deleted", m->config->image,
+                    m->record.ref);
+        problem_action(m->problem, "restore it from the trash, or run skerry unmap %.200s",
+                       m->config->image);
+    } else if (m->record.identity != 0) {
         problem_set(m->problem, PROBLEM_NOT_FOUND, "no_image",
                     "the image of /dev/nbd%u is no longer called %.200s", m->record.index,
                     m->config->image);
@@ -306,6 +400,7 @@ static void step_finding(struct mapping *m, uint64_t now)
         m->map_ns = now;
     if (found == 0) {
         m->handle = opened.handle;
+        pin_image(m);
         m->record.identity = m->config->socket == NULL ? client_handle_identity(opened.handle) : 0;
         atomic_store(&m->size, opened.terms.size);
         m->state = MAPPING_SERVING;
@@ -329,6 +424,9 @@ static void announce(struct mapping *m)
     m->is_announced = true;
     m->record.index = m->config->socket != NULL ? DEVICE_NONE : m->device.index;
     m->record.is_ready = true;
+    refresh_record(m);
+    if (m->record.index != DEVICE_NONE)
+        update_link(m);
     if (mapping_record_write(m->record_fd, &m->record, m->problem) < 0) {
         fail(m);
         return;
@@ -375,7 +473,7 @@ static void stop_serving(struct mapping *m)
 }
 
 /* Who uses the image, for the node of this machine: it tells `skerry client list`. */
-static void say_clients(struct mapping *m)
+static void say_clients(struct mapping *m, bool has_changed)
 {
     struct nbd_client clients[CONNECTIONS_MAX];
     const uint64_t now_s = loop_wall_ms(m->loop) / 1000;
@@ -392,15 +490,16 @@ static void say_clients(struct mapping *m)
             (struct nbd_client){.age_ns = st.age_ns,
                                 .has_pen = st.has_pen,
                                 .counts = {st.reads, st.writes, st.read_bytes, st.written_bytes}};
-        str_copy(clients[count].image, sizeof(clients[count].image), m->record.image);
         count++;
     }
-    if (count == 0 && !m->has_clients)
+    if (count == 0 && !m->has_clients && !has_changed)
         return;
     m->has_clients = count > 0;
     m->record.clients = json_array();
-    for (uint32_t i = 0; i < count && i < CLIENTS_SAID; i++)
+    for (uint32_t i = 0; i < count && i < CLIENTS_SAID; i++) {
+        str_copy(clients[i].image, sizeof(clients[i].image), m->record.name);
         json_array_append_new(m->record.clients, admin_json_client(&clients[i], from, now_s));
+    }
     mapping_record_write(m->record_fd, &m->record, &ignored);
     json_decref(m->record.clients);
     m->record.clients = NULL;
@@ -455,12 +554,15 @@ static void step_serving(struct mapping *m, uint64_t now)
     keep_client(m);
     if (now >= m->say_ns) {
         look_at_rights(m);
-        say_clients(m);
+        say_clients(m, false);
         m->say_ns = now + NS_PER_S;
     }
+    m->is_detached = has_lost_attachment(m);
     if (is_there && !m->is_announced)
         announce(m);
-    if (atomic_load(&m->is_over) ||
+    else if (is_there && !m->is_detached && refresh_record(m))
+        say_clients(m, true);
+    if (atomic_load(&m->is_over) || m->is_detached ||
         interrupt_has_come()) { /* an image for one host is given back */
         atomic_store(&m->is_stopping, true);
         m->state = MAPPING_STOPPING;
@@ -477,8 +579,11 @@ static void step(struct task *task)
 
     switch (m->state) {
     case MAPPING_FINDING:
-        if (interrupt_has_come())
+        m->is_detached = has_lost_attachment(m);
+        if (interrupt_has_come() || m->is_detached)
             loop_stop(m->loop);
+        else if (m->is_looking)
+            tick(m, FIND_MS);
         else
             step_finding(m, now);
         return;
@@ -500,6 +605,12 @@ static void on_timer(struct loop_timer *timer)
     loop_wake(m->loop, &m->task);
 }
 
+/* The name and the attachment are pinned, so the first map must not be an old one. */
+static void on_looked(struct client_look *look)
+{
+    container_of(look, struct mapping, look)->is_looking = false;
+}
+
 /* ---- Begin and end ---- */
 
 /* Its own name, and where the kernel finds its server. */
@@ -517,6 +628,12 @@ static int name_record(struct mapping *m)
                            config->image, r->index);
     if (r->index == DEVICE_NONE)
         r->identity = 0;
+    if (r->index == DEVICE_NONE && config->socket == NULL) /* nobody waits for that image */
+        *r = (struct mapping_record){.index = DEVICE_NONE, .client = r->client};
+    if (config->ref != NULL && r->ref[0] == '\0') {
+        str_copy(r->ref, sizeof(r->ref), config->ref);
+        r->attachment = config->attachment;
+    }
     m->device.index = r->index;
     m->device.is_read_only = config->is_read_only;
     mapping_word(config->image, word);
@@ -561,7 +678,26 @@ static int mapping_open(struct mapping *m)
     m->say_ns = loop_now(m->loop) + SAY_MS * NS_PER_MS;
     task_init(&m->task, step);
     loop_timer_init(&m->timer, on_timer);
+    m->is_looking = m->record.index == DEVICE_NONE; /* a device that waits has its image */
+    m->look = (struct client_look){.done = on_looked, .is_impatient = true};
+    if (m->is_looking)
+        client_look_start(m->way.net.client, &m->look, loop_now(m->loop) + LOOK_MS * NS_PER_MS);
     return 0;
+}
+
+/* Users of a detached device get errors at once, instead of waiting for another process. */
+static void release_device(struct mapping *m)
+{
+    struct device *d = &m->device;
+
+    if (!device_is_there(d->index, d->image)) {
+        device_link_remove(m->record.name, d->index);
+    } else if (m->is_detached) {
+        device_links_remove(d->index, NULL);
+        const int error = device_detach(d);
+        if (error != 0)
+            log_warn("map", "cannot remove /dev/nbd%u: %s", d->index, strerror(-error));
+    }
 }
 
 static void mapping_close(struct mapping *m)
@@ -576,6 +712,7 @@ static void mapping_close(struct mapping *m)
     cluster_close(&m->way);
     if (m->loop != NULL)
         loop_destroy(m->loop);
+    release_device(m);
     device_close(&m->device);
 }
 
@@ -597,13 +734,17 @@ int mapping_run(const struct mapping_config *config, struct problem *p)
         result = m.has_failed ? -1 : 0;
     }
     mapping_close(&m);
-    if (m.device_problem.kind != PROBLEM_NONE) {
+    if (m.is_detached) {
+        result = problem_set(p, PROBLEM_NOT_FOUND, "detached", "%.200s was detached from this host",
+                             config->image);
+        problem_action(p, "to use it here again, run skerry map %.200s --attach", config->image);
+    } else if (m.device_problem.kind != PROBLEM_NONE) {
         *p = m.device_problem;
         result = -1;
     }
     /* Else it waits for the next one, who has a device to serve or a client to remove. */
-    if (m.record_fd >= 0 && !device_is_there(m.device.index, config->image) &&
-        (m.has_own_client || m.record.client == 0))
+    if (m.is_detached || (m.record_fd >= 0 && !device_is_there(m.device.index, config->image) &&
+                          (m.has_own_client || m.record.client == 0)))
         mapping_record_remove(config->folder, config->image);
     return result;
 }

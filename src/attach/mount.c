@@ -31,7 +31,7 @@ static int ask_for_data(struct image_io *io, const struct mapping_record *r, boo
     struct client_handle *h;
 
     io->gives_up = true;
-    if (image_io_find(io, r->image, &h, p) < 0)
+    if (image_io_find(io, r->ref[0] != '\0' ? r->ref : r->image, &h, p) < 0)
         return -1;
     if (client_handle_identity(h) != r->identity)
         return problem_set(p, PROBLEM_NOT_FOUND, "no_image",
@@ -98,11 +98,13 @@ int mount_image(const struct target *t, const struct mapping_wish *wish, const c
 
     if (mapping_folder(t, folder, p) < 0)
         return -1;
-    bool is_mapped = mapping_record_find(folder, image, &r) && r.is_running && r.is_ready &&
-                     r.index != DEVICE_NONE;
+    bool is_mapped = (mapping_record_find(folder, image, &r) ||
+                      mapping_record_find_current(folder, image, &r)) &&
+                     r.is_running && r.is_ready && r.index != DEVICE_NONE;
     if (!is_mapped && mapping_start(t, wish, &r, p) < 0)
         return -1;
-    const struct mapping_wish as_mapped = {.image = image, .is_read_only = r.is_read_only};
+    const struct mapping_wish as_mapped = {
+        .image = r.image, .ref = r.ref, .attachment = r.attachment, .is_read_only = r.is_read_only};
     if (is_mapped && wish->is_persistent && mapping_persist(folder, &as_mapped, p) < 0)
         return -1;
     snprintf(path, sizeof(path), "/dev/nbd%u", r.index);

@@ -344,7 +344,27 @@ static const struct cli_option bench_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option image_attach_options[] = {
+    {"--read-only", NULL, "let the host read only"},
+    {"--shared", NULL, "join other read-write hosts, for a live migration"},
+    {"--exclusive", NULL, "detach and fence all other hosts"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option image_detach_options[] = {
+    {"--all", NULL, "detach every host"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option unmap_options[] = {
+    {"--detach", NULL, "also detach the image from this host; safe to repeat"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option map_options[] = {
+    {"--attach", NULL, "attach the image to this host first; safe to repeat"},
+    {"--shared", NULL, "with --attach: join other read-write hosts, for a live migration"},
+    {"--exclusive", NULL, "with --attach: detach and fence all other hosts"},
     {"--read-only", NULL, "let nobody write to the device"},
     {"--persist", NULL, "map it again whenever this machine starts"},
     {"--socket", "PATH", "serve it at this unix socket, for QEMU, instead of as a device"},
@@ -656,6 +676,22 @@ const struct cli_command cli_commands[] = {
      "Those that have it open are disconnected. Clients that no rule means cannot open it either: "
      "allow them with `skerry image allow IMAGE all`.",
      cli_image_deny},
+    {"image", "attach", "NAME [HOST]", 1, 2, image_attach_options,
+     "let a host use an image, and close it to others",
+     "HOST is a node's name or an IP address; the default is the node that is asked. A second "
+     "read-write host needs --shared or --exclusive. Safe to repeat.",
+     cli_image_attach},
+    {"image", "detach", "NAME [HOST]", 1, 2, image_detach_options,
+     "take an image away from a host, and fence that host",
+     "Once this succeeds, the host writes nothing more, even if it is frozen and wakes up later. "
+     "Other hosts are not disturbed, and the image stays closed. Safe to repeat.",
+     cli_image_detach},
+    {"image", "attachments", "NAME", 1, 1, NULL, "list the hosts that an image is attached to",
+     NULL, cli_image_attachments},
+    {"image", "close", "NAME", 1, 1, NULL, "close an image to all but its attached hosts",
+     "Clients on other hosts are cut off.", cli_image_close},
+    {"image", "open", "NAME", 1, 1, NULL, "let hosts use a closed image without an attachment",
+     "Refused while the image is attached.", cli_image_open},
     {"image", "lock", "NAME HOST", 2, 2, NULL, "let only one host open an image",
      "HOST is the IP address that its clients come from. Others are refused until `skerry image "
      "unlock`. Who has the image open already goes on. With --writers one, images are locked and "
@@ -677,7 +713,8 @@ const struct cli_command cli_commands[] = {
      "lost, and clients that write are cut off: make the file system in it smaller first.",
      cli_image_resize},
     {"image", "rename", "NAME NEW-NAME", 2, 2, NULL, "give an image another name",
-     "Clients that have it open go on, but have to use the new name when they connect again.",
+     "Clients that have it open go on, and mappings follow it. NBD clients reconnect by name, "
+     "unless they use its ref (id:N) as the export name.",
      cli_image_rename},
     {"image", "clone", "IMAGE@SNAPSHOT NAME", 2, 2, NULL,
      "make an image that begins with a snapshot",
@@ -801,7 +838,8 @@ const struct cli_command cli_commands[] = {
     {"bucket", "delete", "NAME", 1, 1, NULL, "delete an empty bucket",
      "Refused while it has objects. Unfinished uploads are aborted.", cli_bucket_delete},
     {"map", NULL, "IMAGE[@SNAPSHOT]", 1, 1, map_options, "make an image a device of this machine",
-     "Prints which: /dev/nbdN. A process of its own serves it and speaks to all nodes, so that "
+     "Prints which: /dev/nbdN, with the link /dev/skerry/IMAGE. "
+     "A process of its own serves it and speaks to all nodes, so that "
      "none "
      "is missed: neither another one nor the one of this machine, whose directory it only reads. "
      "While that process is restarted, the device waits for it, for up to 10 minutes. As root, "
@@ -813,7 +851,7 @@ const struct cli_command cli_commands[] = {
      "Serves it at this unix socket until the command is stopped. QEMU's vhost-user-blk reads and "
      "writes it there, faster than over NBD. Speaks to all nodes, so that none is missed.",
      cli_vhost},
-    {"unmap", NULL, "IMAGE|DEVICE|SOCKET", 1, 1, NULL, "end what `map` has begun",
+    {"unmap", NULL, "IMAGE|DEVICE|SOCKET", 1, 1, unmap_options, "end what `map` has begun",
      "Refuses if a file system is mounted on the device.", cli_unmap},
     {"maps", NULL, "", 0, 0, NULL, "list the images that are mapped on this machine", NULL,
      cli_maps},

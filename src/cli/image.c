@@ -297,6 +297,7 @@ int cli_image_show(struct cli *c, struct problem *p)
     static const struct cli_column columns[] = {
         {"image", "name", CLI_TEXT},
         {"id", "id", CLI_TEXT},
+        {"ref", "ref", CLI_TEXT},
         {"size", "size_bytes", CLI_SIZE},
         {"used", "used_bytes", CLI_SIZE},
         {"own", "own_bytes", CLI_SIZE},
@@ -317,6 +318,7 @@ int cli_image_show(struct cli *c, struct problem *p)
         cli_print_object(reply, columns, COUNT_OF(columns));
         print_notes(reply);
         cli_print_rules(json_object_get(reply, "allowed"));
+        cli_print_attachments(reply);
         cli_print_clients_of(c, c->args[0]);
     }
     json_decref(reply);

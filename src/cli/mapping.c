@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "attach/attachment.h"
 #include "attach/mount.h"
 #include "base/text.h"
 #include "host/path.h"
@@ -15,6 +16,8 @@ static int run_here(struct cli *c, const struct mapping_wish *wish, struct probl
     static struct mapping_config config;
 
     config.image = wish->image;
+    config.ref = wish->ref;
+    config.attachment = wish->attachment;
     config.socket = wish->socket;
     config.is_vhost = wish->is_vhost;
     config.is_read_only = wish->is_read_only;
@@ -49,6 +52,27 @@ static int run_there(struct cli *c, const struct mapping_wish *wish, struct prob
     return 0;
 }
 
+static int run_attached(struct cli *c, const struct mapping_wish *wish, struct problem *p)
+{
+    struct mapping_record r;
+    enum meta_other_hosts others = META_OTHERS_REFUSE;
+
+    if (cli_value(c, "--shared") != NULL && cli_value(c, "--exclusive") != NULL)
+        return problem_set(p, PROBLEM_USAGE, "usage",
+                           "an attachment cannot be both shared and exclusive");
+    if (cli_value(c, "--shared") != NULL)
+        others = META_OTHERS_KEEP;
+    if (cli_value(c, "--exclusive") != NULL)
+        others = META_OTHERS_DETACH;
+    if (attachment_map(&c->target, wish, others, &r, p) < 0)
+        return -1;
+    json_t *o = mapping_record_json(&r);
+    if (!cli_print_json(c, o))
+        printf("%s is at %s.\n", r.name, cli_text_of(o, wish->socket != NULL ? "socket" : "path"));
+    json_decref(o);
+    return 0;
+}
+
 static int check_names(const struct mapping_wish *wish, struct problem *p)
 {
     if (strlen(wish->image) >= MAPPING_NAME_MAX)
@@ -64,7 +88,7 @@ int cli_map(struct cli *c, struct problem *p)
 {
     const bool is_here = cli_value(c, "--foreground") != NULL,
                is_saved = cli_value(c, "--saved") != NULL;
-    static char socket[NODEDIR_PATH_MAX];
+    static char socket[NODEDIR_PATH_MAX], ref[REF_MAX];
     struct mapping_wish wish = {.image = c->args[0],
                                 .socket = cli_value(c, "--socket"),
                                 .is_vhost = cli_value(c, "--vhost") != NULL,
@@ -73,10 +97,18 @@ int cli_map(struct cli *c, struct problem *p)
 
     if (is_saved && !is_here)
         return problem_set(p, PROBLEM_USAGE, "usage", "--saved needs --foreground");
-    if ((is_saved && mapping_options_read(&wish, socket, p) < 0) || check_names(&wish, p) < 0)
+    if ((is_saved && mapping_options_read(&wish, socket, ref, p) < 0) || check_names(&wish, p) < 0)
         return -1;
     if (wish.is_vhost && wish.socket == NULL)
         return problem_set(p, PROBLEM_USAGE, "usage", "--vhost needs --socket");
+    if (cli_value(c, "--attach") != NULL && is_here)
+        return problem_set(
+            p, PROBLEM_USAGE, "usage",
+            "--attach cannot be combined with --foreground: run skerry image attach first");
+    if (cli_value(c, "--attach") != NULL)
+        return run_attached(c, &wish, p);
+    if (cli_value(c, "--shared") != NULL || cli_value(c, "--exclusive") != NULL)
+        return problem_set(p, PROBLEM_USAGE, "usage", "--shared and --exclusive need --attach");
     if (wish.socket != NULL && !wish.is_vhost && wish.is_read_only) {
         problem_set(p, PROBLEM_USAGE, "usage", "--read-only is for devices");
         problem_action(p, "map a snapshot, IMAGE@SNAPSHOT, or let QEMU open it with read-only=on");
@@ -103,8 +135,13 @@ int cli_unmap(struct cli *c, struct problem *p)
 {
     struct mapping_record r;
 
-    if (mapping_unmap(&c->target, c->args[0], &r, p) < 0)
+    if (cli_value(c, "--detach") != NULL) {
+        str_copy(r.image, sizeof(r.image), c->args[0]);
+        if (attachment_unmap(&c->target, c->args[0], p) < 0)
+            return -1;
+    } else if (mapping_unmap(&c->target, c->args[0], &r, p) < 0) {
         return -1;
+    }
     if (!c->json)
         printf("%s is not mapped any more.\n", r.image);
     return 0;
@@ -117,11 +154,10 @@ static void add_row(void *arg, const struct mapping_record *r)
 
 int cli_maps(struct cli *c, struct problem *p)
 {
-    static const struct cli_column columns[] = {{"IMAGE", "image", CLI_TEXT},
-                                                {"DEVICE", "device", CLI_TEXT},
-                                                {"SOCKET", "socket", CLI_TEXT},
-                                                {"READ-ONLY", "read_only", CLI_YESNO},
-                                                {"SERVED", "served", CLI_YESNO}};
+    static const struct cli_column columns[] = {
+        {"IMAGE", "image", CLI_TEXT},    {"DEVICE", "device", CLI_TEXT},
+        {"SOCKET", "socket", CLI_TEXT},  {"READ-ONLY", "read_only", CLI_YESNO},
+        {"SERVED", "served", CLI_YESNO}, {"NAME", "name", CLI_TEXT}};
     char folder[NODEDIR_PATH_MAX];
 
     if (mapping_folder(&c->target, folder, p) < 0)

@@ -249,11 +249,13 @@ static void cache_on_pen(struct client_pen_take *t)
 }
 
 /* Only this host's clients write to its memory. */
-static bool is_locked_out(const struct client_cache *k)
+static bool is_locked_out(const struct client_cache *k, const struct map_image *row)
 {
     const struct map_note *note = client_handle_note(k->handle);
     char host[META_NAME_MAX];
 
+    if (!map_attachment_may_write(k->client->map, row, k->handle->attachment))
+        return true;
     map_host_name(k->client->map, k->client->config.home, host);
     return note != NULL && note->is_reserved && strcmp(note->holder, host) != 0;
 }
@@ -262,12 +264,14 @@ static bool is_locked_out(const struct client_cache *k)
 static void cache_judge(struct client_cache *k)
 {
     const struct map_image *row = cache_row(k);
+    const struct map_host home = map_host_of_node(k->client->map, k->client->config.home);
 
+    client_handle_set_host(k->handle, &home); /* after a detach, the journal's pen is gone */
     if (cache_is_empty(k)) {
         k->state = CACHE_WRITING;
     } else if (row != NULL && row->epoch < k->journal->head.held.epoch) {
         return; /* our map is older than the writes */
-    } else if (row == NULL || row->read_only || is_locked_out(k) ||
+    } else if (row == NULL || row->read_only || is_locked_out(k, row) ||
                (!journal_knows_pen(&k->journal->head, pen_of(row)) && RULE(pen_of_cache))) {
         cache_lose(k);
     } else {
@@ -493,6 +497,7 @@ static bool cache_add(struct client_cache *k, struct client_op *op, const struct
         ((list_changes(&k->passing, op) || list_changes(&k->waiting, op)) && RULE(cache_gives_way)))
         return false;
     k->handle->has_pen = true;
+    k->handle->attachment = op->handle->attachment;
     client_handle_set_epoch(k->handle, row->epoch);
     journal_hold_pen(k->journal, pen_of(row));
 

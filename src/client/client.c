@@ -267,6 +267,11 @@ const struct map *client_map(struct client *c)
     return c->map;
 }
 
+uint32_t client_home(const struct client *c)
+{
+    return c->config.home;
+}
+
 const struct map *client_map_since_start(struct client *c)
 {
     const bool is_new =
@@ -467,7 +472,33 @@ int client_image_open_row(struct client *c, const struct map_image *row, struct 
                                                       .object_size = pool->object_size,
                                                       .volume = row->volume,
                                                       .epoch = row->epoch});
+    const struct map_host home = map_host_of_node(c->map, c->config.home);
+    client_handle_set_host(*out, &home);
     return 0;
+}
+
+void client_handle_set_host(struct client_handle *h, const struct map_host *host)
+{
+    const struct map_attachment *a = map_attachment_for(h->client->map, h->id, host);
+
+    h->attachment = a != NULL ? (uint32_t)a->id : 0;
+}
+
+void client_handle_set_tool(struct client_handle *h)
+{
+    const struct map_image *row = map_image(h->client->map, h->id);
+
+    h->attachment = row != NULL && row->is_closed ? MAP_ATTACHMENT_TOOL : 0;
+}
+
+uint32_t client_handle_attachment(const struct client_handle *h)
+{
+    return h->attachment;
+}
+
+uint32_t client_handle_snapshot(const struct client_handle *h)
+{
+    return h->snapshot;
 }
 
 /* Of "IMAGE@SNAPSHOT"; NULL: there is none. */
@@ -516,9 +547,10 @@ int client_image_open(struct client *c, const char *name, struct client_handle *
         return -EAGAIN;
     if (at != NULL)
         return client_snapshot_open(c, name, at, out);
-    if (copy_order_of(c->map, name, &order))
+    const struct map_image *row = map_image_by_name(c->map, name);
+    if (row != NULL && copy_order_of(c->map, row->name, &order))
         return -ENOENT;
-    return client_image_open_row(c, map_image_by_name(c->map, name), out);
+    return client_image_open_row(c, row, out);
 }
 
 int client_tail_open(struct client *c, uint64_t image, struct client_handle **out)

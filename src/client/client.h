@@ -53,6 +53,7 @@ void client_peer_lost(struct client *c, net_endpoint e, uint32_t incarnation,
                       int why); /* from the net: reports a refused OSD to the leader */
 
 const struct map *client_map(struct client *c); /* NULL before the first */
+uint32_t client_home(const struct client *c);   /* as configured */
 /* NULL also while it may lack what was done before the client was opened: a node begins with the map of its last
  * snapshot. For those who refuse somebody by what a map does not have. */
 const struct map *client_map_since_start(struct client *c);
@@ -104,6 +105,14 @@ int client_tail_open(struct client *c, uint64_t image, struct client_handle **ou
 /* The image of this volume: for ops with file numbers. */
 int client_volume_open(struct client *c, uint32_t volume, struct client_handle **out);
 void client_handle_close(struct client_handle *h); /* no op in flight */
+/* A handle writes under the attachment that its host had when it was opened (R16). That host is our
+ * own machine, unless one of these is called before the pen is taken. */
+void client_handle_set_host(struct client_handle *h, const struct map_host *host);
+void client_handle_set_tool(struct client_handle *h);             /* MAP_ATTACHMENT_TOOL */
+uint32_t client_handle_attachment(const struct client_handle *h); /* its number; 0: none */
+uint32_t client_handle_snapshot(const struct client_handle *h);   /* its number; 0: the image */
+/* By the newest map, the image was fenced or rolled back since the handle was opened. */
+bool client_handle_is_fenced(const struct client_handle *h);
 /* As if it was opened now. Nothing has been done with it yet. */
 void client_handle_begin_anew(struct client_handle *h);
 uint64_t client_handle_size(const struct client_handle *h); /* 0: a volume's */
@@ -135,6 +144,7 @@ struct client_fence {
     uint64_t image;
     uint32_t epoch;       /* that ends */
     bool takes_pen;       /* for this client */
+    uint32_t attachment;  /* … under this number */
     bool drains;          /* `epoch` has already ended: only wait for its writes */
     bool shares;          /* no epoch ends. The image has many writers, and done() says that nobody
                                relies on a pen any more that it had before */
@@ -233,6 +243,7 @@ void client_usage_start(struct client *c, struct client_usage *u);
  * cluster's log and a fence, or nothing if the pen is already here and nobody has come. If done()
  * says 0, the handle belongs to the pen's epoch. -EREMCHG: another client has taken the pen since
  * the handle was opened, so the data to be written may be older than what that client wrote;
+ * also if the image is closed, and the handle's attachment does not let it write (any more);
  * -EKEYREVOKED: the image was fenced; -ENOENT: it was deleted. Until one of these is certain, it
  * waits, for ever if necessary.
  */

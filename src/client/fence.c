@@ -395,6 +395,7 @@ void client_fence_start(struct client *c, struct client_fence *f)
         .command = {.kind = f->takes_pen ? META_IMAGE_PEN : META_IMAGE_FENCE,
                     .image = f->image,
                     .image_epoch = f->epoch,
+                    .owner = f->attachment,
                     .client = f->takes_pen ? c->id : 0},
         .deadline_ns = f->deadline_ns,
         .done = fence_on_bumped,

@@ -82,6 +82,7 @@ struct client_handle {
     uint32_t volume;     /* 0: a block device */
     uint32_t epoch;      /* R11: of when it was opened */
     uint32_t read_epoch; /* the newest, if only the pen was lost: then it may still read */
+    uint32_t attachment; /* the number under which it takes the pen (R16); 0: none */
     bool has_pen;
     bool shares_pen; /* it writes, and nobody has the pen */
     bool has_tail;   /* it goes on to where its image ended before it was cut */
@@ -400,9 +401,7 @@ bool client_pen_goes_on(const struct client_handle *h);
 struct client_stay *client_pen_stay(struct client *c, const struct map_image *row);
 
 void client_handle_set_epoch(struct client_handle *h, uint32_t epoch);
-/* The newest map says that the epoch of the handle was ended: by a fence, or by a client that took
- * the pen. */
-bool client_handle_is_fenced(const struct client_handle *h);
+/* By the newest map, the handle's epoch was ended by a client that took the pen. */
 bool client_handle_lost_pen(const struct client_handle *h);
 
 /* op.c */

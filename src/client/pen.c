@@ -20,6 +20,10 @@
  * older than what another client has written since. All handles here that write continue in each
  * epoch that we begin.
  *
+ * The pen of a closed image is taken for one attachment at a time (R16), and only that host's handles
+ * continue. A handle is then outdated only by its own host, so the target of a live migration keeps
+ * the handle that it opened while the source was writing.
+ *
  * If the image has many writers, nobody gets the pen. But a moment ago somebody may have had it, and
  * may still believe what OSDs have promised (osd/pen.c). Handles wait until that is over.
  */
@@ -37,7 +41,9 @@ struct client_pen {
     /* Epochs: we took the pen when `ended` ended. When `first` did, we took it from another client,
      * or from nobody. */
     uint32_t first, ended;
-    uint32_t begun; /* how often we have begun to take it */
+    uint32_t oldest;     /* handles from before this epoch are refused */
+    uint32_t attachment; /* for which we took it */
+    uint32_t begun;      /* how often we have begun to take it */
     struct task task;
     struct loop_timer timer;
     struct client_fence fence;
@@ -64,7 +70,7 @@ static bool pen_is_ours(const struct client_pen *p, const struct map_image *row)
     const struct client *c = p->client;
 
     return row != NULL && row->pen == c->id && c->id_state == CLIENT_ID_VALID &&
-           row->epoch == p->ended + 1;
+           row->epoch == p->ended + 1 && row->pen_attachment == p->attachment;
 }
 
 /* ---- Who may write ---- */
@@ -77,15 +83,25 @@ static void take_answer(struct client_pen_take *t, int result, bool is_shared)
     t->done(t);
 }
 
+static uint32_t pen_oldest_epoch(const struct client_pen *p, const struct map_image *row,
+                                 uint32_t attachment)
+{
+    if (pen_is_ours(p, row) && attachment == p->attachment)
+        return p->oldest;
+    const struct map_attachment *a = map_attachment(p->client->map, row->id, attachment);
+    return a != NULL ? a->pen_epoch : row->epoch;
+}
+
 /* 0, or why a handle will not write by this pen. */
 static int pen_judge(const struct client_pen *p, const struct map_image *row,
                      const struct client_handle *h)
 {
-    uint32_t first = pen_is_ours(p, row) ? p->first : row->epoch;
-
     if (client_handle_is_fenced(h))
         return -EKEYREVOKED;
-    if (h->epoch >= first || row->many_writers || MUTANT(old_handle_takes_pen))
+    if (!map_attachment_may_write(p->client->map, row, h->attachment))
+        return -EREMCHG;
+    if (h->epoch >= pen_oldest_epoch(p, row, h->attachment) || row->many_writers ||
+        MUTANT(old_handle_takes_pen))
         return 0;
     MARK(old_handle_is_refused_the_pen);
     return -EREMCHG;
@@ -118,7 +134,8 @@ static void pen_share(struct client_pen *p, uint32_t epoch)
 /* Handles that have written here all the time. */
 static bool pen_is_kept_by(const struct client_pen *p, const struct client_handle *h)
 {
-    return h->id == p->image && h->has_pen && h->epoch >= p->first;
+    return h->id == p->image && h->has_pen && h->epoch >= p->first &&
+           h->attachment == p->attachment;
 }
 
 bool client_pen_goes_on(const struct client_handle *h)
@@ -152,6 +169,8 @@ static void pen_grant(struct client_pen *p)
     for (struct list *pos = p->takes.next, *next; pos != &p->takes; pos = next) {
         struct client_pen_take *t = container_of(pos, struct client_pen_take, link);
         next = pos->next;
+        if (t->handle->attachment != p->attachment)
+            continue;
         if (t->has_come && t->after == p->begun && RULE(epoch_after_arrival))
             continue;
         client_handle_set_epoch(t->handle, p->ended + 1);
@@ -188,9 +207,13 @@ static void pen_on_fence(struct client_fence *f)
 static void pen_begin_taking(struct client_pen *p, const struct map_image *row)
 {
     struct client *c = p->client;
+    const uint32_t attachment =
+        container_of(p->takes.next, struct client_pen_take, link)->handle->attachment;
 
-    if (!pen_is_ours(p, row))
+    p->oldest = pen_oldest_epoch(p, row, attachment);
+    if (!pen_is_ours(p, row) || attachment != p->attachment)
         p->first = row->epoch;
+    p->attachment = attachment;
     p->ended = row->epoch;
     p->begun++;
     client_cache_see_taking(c, row);
@@ -199,6 +222,7 @@ static void pen_begin_taking(struct client_pen *p, const struct map_image *row)
         .image = p->image,
         .epoch = row->epoch,
         .takes_pen = true,
+        .attachment = attachment,
         .deadline_ns = loop_now(c->loop) + PEN_FENCE_MS * NS_PER_MS,
         .done = pen_on_fence,
     };

@@ -21,7 +21,7 @@ static bool may_resume(const struct map *map, const struct map_image *row)
         if (client != row->pen && !map_client_is_fenced(map, client))
             return false;
     }
-    return row->one_host;
+    return row->one_host && !row->is_closed; /* a closed image has no claims */
 }
 
 /* A cache that finds writes has a handle of its own, and stays until they are done or lost. */

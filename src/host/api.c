@@ -15,6 +15,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "host/interrupt.h"
+#include "meta/ref.h"
 
 enum { API_REPLY_MAX = 256 << 20 };
 
@@ -300,11 +301,29 @@ long api_number_of(const json_t *object, const char *group, const char *key)
     return (long)json_integer_value(json_object_get(from, key));
 }
 
+int api_image_request(const struct target *t, const char *method, const char *image,
+                      const char *action, json_t *body, json_t **reply, struct problem *p)
+{
+    char base[600], path[640];
+
+    api_path(base, sizeof(base), "images", image);
+    snprintf(path, sizeof(path), "%s/%s", base, action);
+    return api_request(t, method, path, body, reply, p);
+}
+
 int api_clients_of(const struct target *t, const char *image, json_t **out, struct problem *p)
 {
     json_t *all, *row;
+    char name[META_NAME_MAX];
     size_t i;
 
+    if (image != NULL && ref_is_valid(image)) { /* clients are listed by name */
+        if (api_image_request(t, "GET", image, "attachments", NULL, &row, p) < 0)
+            return -1;
+        str_copy(name, sizeof(name), api_text_of(row, "name"));
+        json_decref(row);
+        image = name;
+    }
     if (api_request(t, "GET", "clients", NULL, &all, p) < 0)
         return -1;
     *out = json_array();

@@ -30,6 +30,10 @@ int api_needs_level(const struct target *t, uint32_t level, struct problem *p);
 /* "NOUN/NAME" with the name percent-encoded. */
 void api_path(char *dst, size_t dst_size, const char *noun, const char *name);
 
+/* api_request() for "images/IMAGE/ACTION". */
+int api_image_request(const struct target *t, const char *method, const char *image,
+                      const char *action, json_t *body, json_t **reply, struct problem *p);
+
 /* Who has the image open (NULL: any image), as the API says it. */
 int api_clients_of(const struct target *t, const char *image, json_t **out, struct problem *p);
 

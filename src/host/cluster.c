@@ -103,6 +103,11 @@ int cluster_may_write(const struct cluster_way *c, const struct client_handle *h
         problem_action(p, "skerry image set %.80s --access write", name);
         return -1;
     }
+    if (row != NULL && !map_attachment_may_write(map, row, MAP_ATTACHMENT_TOOL)) {
+        problem_set(p, PROBLEM_SAFETY, "in_use", "image %.80s is attached read-write", name);
+        problem_action(p, "stop using it, then run skerry image detach %.80s --all", name);
+        return -1;
+    }
     cluster_host_name(c, host);
     if (note == NULL || note->holder[0] == '\0' ||
         (note->is_reserved && strcmp(note->holder, host) == 0 && !map_is_claimed(map, note)))

@@ -7,6 +7,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/convert.h"
+#include "meta/ref.h"
 #include "meta/snapshot_name.h"
 
 enum { SNAPSHOT_MS = 4000, DELETE_MS = 10000 };
@@ -54,7 +55,7 @@ int skerry_snapshot_create(struct skerry *s, const char *const *images, int imag
         convert_owns_snapshot(name))
         return -EINVAL;
     for (int i = 0; i < images_count; i++) {
-        if (!name_is_valid(images[i]))
+        if (!ref_or_name_is_valid(images[i]))
             return -EINVAL;
         len += strlen(images[i]) + 1;
     }

@@ -217,6 +217,10 @@ static const struct {
                              HAS_IMAGE | HAS_IMAGE_EPOCH | HAS_SIZE | HAS_LIFE},
     [META_CONVERT_END] = {"convert_end", 2, HAS_POOL | HAS_LOST},
     [META_NUMBERS_SKIP] = {"numbers_skip", 2, 0},
+    [META_IMAGE_ATTACH] = {"image_attach", 3,
+                           HAS_NAME | HAS_NODE | HAS_ADDR | HAS_READ_ONLY | HAS_SET},
+    [META_IMAGE_DETACH] = {"image_detach", 3, HAS_NAME | HAS_NODE | HAS_ADDR | HAS_SET},
+    [META_IMAGE_CLOSE] = {"image_close", 3, HAS_NAME | HAS_LOST},
 };
 static_assert(COUNT_OF(kinds) == META_KIND_LAST + 1, "every kind has its fields");
 
@@ -225,6 +229,8 @@ static uint64_t later_fields(enum meta_kind kind)
 {
     if (kind == META_POOL_CREATE)
         return HAS_DOMAIN | HAS_CLASS | HAS_TAGS | HAS_QUOTA | HAS_DATA_SHARDS;
+    if (kind == META_IMAGE_PEN)
+        return HAS_OWNER;
     if (kind == META_OSD_UP)
         return HAS_CLASS;
     if (kind == META_NODE_SET)
@@ -252,6 +258,7 @@ static bool is_of_later_version(const struct meta_command *c)
            (c->domain != 0 && (later & HAS_DOMAIN) != 0) ||
            (says(c->class) && (later & HAS_CLASS) != 0) ||
            (says(c->tags) && (later & HAS_TAGS) != 0) || (says(c->was) && (later & HAS_WAS) != 0) ||
+           (c->owner != 0 && (later & HAS_OWNER) != 0) ||
            (c->quota != 0 && (later & HAS_QUOTA) != 0) ||
            (c->data_shards != 0 && (later & HAS_DATA_SHARDS) != 0) ||
            (c->image != 0 && (later & HAS_IMAGE) != 0) ||
@@ -262,6 +269,8 @@ uint32_t meta_command_level(const struct meta_command *c)
 {
     if (c->kind == META_S3_KEY_CREATE && seal_is_text(c->secret))
         return META_LEVEL_SEALED;
+    if (c->kind == META_IMAGE_PEN && c->owner != 0)
+        return META_LEVEL_ATTACH;
     return is_of_later_version(c) ? META_LEVEL_PENS : kinds[c->kind].level;
 }
 

@@ -52,7 +52,7 @@ enum meta_kind {
                            `s3` too, for the buckets, if there is none */
     META_S3_KEY_DELETE, /* access */
     META_IMAGE_PEN,     /* image, image_epoch, client: as META_IMAGE_FENCE, and in the next epoch
-                           this client writes (R15) */
+                           this client writes (R15). owner: the number of its attachment, or 0 */
     /* image, or MAP_VOLUME_PREFIX and a volume, by name; set, clear: enum meta_image_flag; tags: its labels, value: its description, or
        META_TEXT_KEPT; iops, rate, burst, every, keep: of map_note, or META_KEPT, META_QUOTA_KEPT */
     META_IMAGE_SET,
@@ -114,7 +114,11 @@ enum meta_kind {
     META_CONVERT_SWITCH, /* image, image_epoch, size, life: the copy takes its place -> id */
     META_CONVERT_END,    /* pool: it is empty, and the other one takes its place. lost: given up */
     META_NUMBERS_SKIP, /* entries of the log may be lost: what they can have numbered is passed over */
-    META_KIND_LAST = META_NUMBERS_SKIP
+    /* Attachments (apply_attachment.c). `name` is the image's, `node` and `addr` are the host's. */
+    META_IMAGE_ATTACH, /* read_only; set: enum meta_other_hosts -> the attachment's id */
+    META_IMAGE_DETACH, /* set: META_OTHERS_DETACH, or 0 -> the image's id */
+    META_IMAGE_CLOSE,  /* no host; lost: reopen it -> the image's id */
+    META_KIND_LAST = META_IMAGE_CLOSE
 };
 
 enum meta_pg_change_kind {
@@ -198,6 +202,13 @@ enum meta_image_flag {
     META_IMAGE_PROTECTED = 4,
     META_IMAGE_ONE_HOST = 8,
     META_IMAGE_WRITES_BACK = 16,
+};
+
+/* What an attach does about the image's other hosts. */
+enum meta_other_hosts {
+    META_OTHERS_REFUSE, /* a second writer gets -EUSERS */
+    META_OTHERS_KEEP,
+    META_OTHERS_DETACH,
 };
 
 struct meta_command {

@@ -61,6 +61,8 @@ enum {
     META_LEVEL_LOCKS = 3,
     META_LEVEL_SPARSE = 3,    /* holes of files are recorded */
     META_LEVEL_TENANTS = 3,   /* limits and new names of volumes; identities of exports */
+    META_LEVEL_REFS = 3,      /* commands name things by id (meta/ref.h) */
+    META_LEVEL_ATTACH = 3,    /* attachments and closed images */
     META_LEVEL_TAILS = 3,     /* OSDs refuse late zeros of a shrink */
     META_LEVEL_RESERVE = 3,   /* a move reserves its space */
     META_LEVEL_READ_ONLY = 3, /* a PG may be activated below min_size, to serve reads */

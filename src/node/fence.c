@@ -56,6 +56,7 @@ void node_image_fence(void *node, struct admin_fence *f)
     j->admin = f;
     j->fence.image = f->image;
     j->fence.epoch = f->epoch;
+    j->fence.drains = f->drains;
     memcpy(j->fence.request_id, f->request_id, sizeof(j->fence.request_id));
     list_init(&j->link);
     j->msg.run = fence_on_gateway;

@@ -30,11 +30,15 @@ static void settings_on_gateway(struct map_feed *f, const struct map *map)
     /* Tables that have not changed are shared with the map before. */
     const bool is_new =
         g->map == NULL || g->map->settings != map->settings || g->map->trash != map->trash;
+    const bool may_close =
+        is_new || g->map->attachments != map->attachments || g->map->images != map->images;
 
     g->map = map;
     g->nbd_backend.rules = map;
     if (g->nbd != NULL && is_new)
         nbd_server_look_at_rights(g->nbd);
+    else if (g->nbd != NULL && may_close)
+        nbd_server_look_at_attachments(g->nbd, map, client_home(g->client.client));
     if (g->nbd != NULL)
         nbd_server_limit(g->nbd, connections_max(g, SETTING_NBD_CONNECTIONS_MAX));
     if (g->nfs != NULL)

@@ -21,6 +21,7 @@
 #include "base/text.h"
 #include "host/api.h"
 #include "meta/convert.h"
+#include "meta/ref.h"
 #include "meta/snapshot_name.h"
 #include "transfer/diff.h"
 
@@ -462,7 +463,7 @@ static int check_still_ours(struct import *m, const char *name, bool needs_name,
         return -1;
     const struct client_handle *h = m->ring.handle;
     const struct map_image *row = map_image(client_map(m->io.way.net.client), client_handle_id(h));
-    if (row != NULL && (!needs_name || strcmp(row->name, name) == 0) &&
+    if (row != NULL && (!needs_name || ref_is_valid(name) || strcmp(row->name, name) == 0) &&
         (m->is_new || row->epoch == client_handle_epoch(h)))
         return 0;
     return problem_set(p, PROBLEM_FAILED, "changed",

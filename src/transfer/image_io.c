@@ -269,6 +269,7 @@ static void on_pen(struct client_pen_take *t)
 
 int image_io_take_pen(struct image_io *io, struct client_handle *h, struct problem *p)
 {
+    client_handle_set_tool(h);
     io->pen = (struct client_pen_take){.handle = h, .done = on_pen, .result = 1};
     client_pen_take(io->way.net.client, &io->pen);
     while (io->pen.result == 1) {
@@ -327,10 +328,12 @@ static void on_fenced(struct client_fence *f)
     wake_by_answer(container_of(f, struct image_io, fence));
 }
 
-int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct problem *p)
+static int run_fence(struct image_io *io, uint64_t image, uint32_t epoch, bool drains,
+                     struct problem *p)
 {
     io->fence = (struct client_fence){.image = image,
                                       .epoch = epoch,
+                                      .drains = drains,
                                       .deadline_ns = loop_now(io->loop) + COMMAND_MS * NS_PER_MS,
                                       .done = on_fenced};
     client_fence_start(io->way.net.client, &io->fence);
@@ -340,6 +343,16 @@ int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct p
         wait_for_cluster(io);
     }
     return command_problem(io->fence.result, "somebody else has changed the image meanwhile", p);
+}
+
+int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct problem *p)
+{
+    return run_fence(io, image, epoch, false, p);
+}
+
+int image_io_drain(struct image_io *io, const struct map_image *i, struct problem *p)
+{
+    return run_fence(io, i->id, i->epoch - 1, true, p);
 }
 
 int image_io_rest(struct image_io *io, uint64_t ms, struct problem *p)

@@ -56,6 +56,8 @@ int image_io_look(struct image_io *io, struct problem *p);
 int image_io_command(struct image_io *io, const struct meta_command *command, struct problem *p);
 /* All that was begun in this epoch of the image is over, and the map shows io->fence.epoch_next. */
 int image_io_fence(struct image_io *io, uint64_t image, uint32_t epoch, struct problem *p);
+/* Waits until no write from before the image's current epoch is in flight. */
+int image_io_drain(struct image_io *io, const struct map_image *i, struct problem *p);
 /* -1: interrupted. */
 int image_io_rest(struct image_io *io, uint64_t ms, struct problem *p);
 

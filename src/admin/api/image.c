@@ -10,6 +10,7 @@
 #include "admin/body.h"
 #include "admin/json.h"
 #include "base/text.h"
+#include "meta/ref.h"
 
 enum {
     IMAGE_FENCE_MS = 20000,
@@ -193,7 +194,7 @@ static void image_change(struct admin_op *op, const json_t *body)
         admin_answer_problem(op, &p);
     } else {
         c->image = i->id;
-        c->was = op->name; /* this map may be old */
+        c->was = ref_is_valid(op->name) ? "" : op->name; /* this map may be old */
         c->name = name != NULL ? op->subject : "";
         c->size = (uint64_t)json_integer_value(size);
         c->lost = json_is_true(json_object_get(body, "shrink"));

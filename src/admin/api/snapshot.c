@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "meta/convert.h"
 #include "meta/level.h"
+#include "meta/ref.h"
 
 enum {
     SNAPSHOT_MS = 4000, /* writes wait meanwhile, and the cluster gives up after 5 s */
@@ -37,7 +38,7 @@ static json_t *json_snapshot(const struct map *m, const struct map_snapshot *t, 
 {
     const struct map_image *i = map_image(m, t->image);
     char subject[MAP_SUBJECT_MAX], name[MAP_SUBJECT_MAX + META_NAME_MAX];
-    char url[ADMIN_URL_MAX + 2 * META_NAME_MAX];
+    char url[ADMIN_URL_MAX + 2 * META_NAME_MAX], ref[REF_MAX];
     bool is_volume = i != NULL && i->volume != 0;
 
     map_subject(m, i, subject);
@@ -46,6 +47,8 @@ static json_t *json_snapshot(const struct map *m, const struct map_snapshot *t, 
         json_pack("{s:s, s:s, s:s, s:o, s:o}", "name", name, "image", subject, "snapshot", t->name,
                   "size_bytes", is_volume ? json_null() : json_integer((json_int_t)t->size), "made",
                   admin_json_time(t->made_ms / 1000));
+    map_snapshot_ref(m, t, ref);
+    json_object_set_new(object, "ref", json_string(ref));
     nbd = is_volume ? NULL : nbd;
     if (nbd != NULL) {
         int host = (int)strcspn(nbd, "?");
@@ -94,7 +97,8 @@ static bool subject_is_valid(const char *name)
 {
     const size_t prefix = strlen(MAP_VOLUME_PREFIX);
 
-    return name_is_valid(strncmp(name, MAP_VOLUME_PREFIX, prefix) == 0 ? name + prefix : name);
+    return ref_or_name_is_valid(strncmp(name, MAP_VOLUME_PREFIX, prefix) == 0 ? name + prefix
+                                                                              : name);
 }
 
 static bool take_images(const json_t *images, struct snapshot_request *q, struct problem *p)

@@ -320,6 +320,10 @@ static const struct {
     {"POST", "images", "flatten", "began to flatten image"},
     {"DELETE", "images", "flatten", "gave up flattening image"},
     {"POST", "images", "fence", "fenced image"},
+    {"POST", "images", "attach", "attached image"},
+    {"POST", "images", "detach", "detached image"},
+    {"POST", "images", "close", "closed image"},
+    {"DELETE", "images", "close", "reopened image"},
     {"POST", "snapshots", "", "took snapshot"},
     {"POST", "snapshots", "clone", "cloned snapshot"},
     {"POST", "images", "allow", "changed who may open image"},
@@ -416,7 +420,8 @@ static void say_key(const char *key, const json_t *value, char *dst, size_t size
 /* Requests whose words do not say what is different now. None of them has a secret in its body. */
 static bool tells_its_body(const struct admin_route *r)
 {
-    const bool gives_rights = strcmp(r->action, "allow") == 0 || strcmp(r->noun, "exports") == 0 ||
+    const bool gives_rights = strcmp(r->action, "allow") == 0 || strcmp(r->action, "attach") == 0 ||
+                              strcmp(r->action, "detach") == 0 || strcmp(r->noun, "exports") == 0 ||
                               strcmp(r->noun, "users") == 0;
 
     return strcmp(r->method, "PATCH") == 0 ? strcmp(r->noun, "settings") != 0

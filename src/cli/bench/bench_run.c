@@ -429,6 +429,7 @@ static void step_taking(struct bench *b, uint64_t now)
         return;
     b->is_taking = true;
     b->take = (struct client_pen_take){.handle = b->images[b->turn].handle, .done = on_pen};
+    client_handle_set_tool(b->take.handle);
     client_pen_take(b->way.net.client, &b->take);
 }
 

@@ -158,6 +158,8 @@ static bool conn_answer_found(struct nbd_conn *c, struct nbd_opened *opened)
         return true;
     }
     c->handle = opened->handle;
+    c->is_attached =
+        s->backend->set_peer != NULL && s->backend->set_peer(s->backend, c->handle, &c->address);
     c->image = opened->image;
     c->pool = opened->pool;
     c->terms = opened->terms;

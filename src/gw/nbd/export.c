@@ -280,7 +280,7 @@ static void export_succeed(struct nbd_conn *c)
 {
     list_for_each (pos, &c->export->conns) {
         struct nbd_conn *other = container_of(pos, struct nbd_conn, export_link);
-        if (!c->take.is_shared && !is_same_host(&other->address, &c->address))
+        if (!c->take.is_shared && !c->is_attached && !is_same_host(&other->address, &c->address))
             conn_outlive(other);
         if (other != c && conn_is_succeeded(other, c)) {
             nbd_pen_say_lost(other);

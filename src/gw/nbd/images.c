@@ -5,6 +5,7 @@
 #include "gw/nbd/nbd.h"
 #include "gw/nbd/proto.h"
 #include "meta/copy.h"
+#include "meta/ref.h"
 
 /* Images by name, in order of id: the map may change between two steps of a listing. */
 
@@ -27,7 +28,7 @@ static int images_open(struct nbd_backend *b, const char *name, struct nbd_opene
 
     if (client_map_since_start(client) == NULL)
         return -EAGAIN;
-    if (!name_is_valid(name) && !nbd_name_is_snapshot(name))
+    if (!ref_or_name_is_valid(name) && !nbd_name_is_snapshot(name))
         return -ENOENT;
     int error = client_image_open(client, name, &out->handle);
     if (error != 0)
@@ -99,7 +100,21 @@ static enum nbd_right images_right(struct nbd_backend *b, uint64_t image,
 
     if (is_trashed(i, image))
         return NBD_RIGHT_NONE;
-    return nbd_rules_right(i->rules != NULL ? i->rules : client_map(i->client), image, v);
+    const struct map *map = client_map(i->client);
+    if (i->rules != NULL && i->rules->revision >= map->revision)
+        map = i->rules;
+    const struct map_host host = map_host_of_peer(map, client_home(i->client), &v->address);
+    return nbd_attached_right(map, image, &host, nbd_rules_right(map, image, v));
+}
+
+static bool images_set_peer(struct nbd_backend *b, struct client_handle *handle,
+                            const struct loop_addr *peer)
+{
+    struct client *client = container_of(b, struct nbd_images_backend, base)->client;
+    const struct map_host host = map_host_of_peer(client_map(client), client_home(client), peer);
+
+    client_handle_set_host(handle, &host);
+    return client_handle_attachment(handle) != 0;
 }
 
 /* Of "IMAGE@SNAPSHOT", or IMAGE. */
@@ -180,6 +195,7 @@ void nbd_images_backend_init(struct nbd_images_backend *b, struct client *client
                  .close = images_close,
                  .next = images_next,
                  .right = images_right,
+                 .set_peer = images_set_peer,
                  .find_snapshot = client_snapshot_find,
                  .image_of = images_image_of,
                  .next_snapshot = images_next_snapshot,

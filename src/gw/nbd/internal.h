@@ -159,6 +159,7 @@ struct nbd_conn {
     uint64_t unknown_until_ns;
 
     bool is_local;                /* by a unix socket, or from a loopback address */
+    bool is_attached;             /* its host does not share the pen with other hosts (R16) */
     struct client_handle *handle; /* of the image */
     uint64_t image;               /* its number */
     struct nbd_terms terms;

@@ -184,18 +184,37 @@ void nbd_server_limit(struct nbd_server *s, uint32_t connections_max)
     s->places.address_max = s->base.connections_max - s->base.connections_max / 4;
 }
 
+static bool right_is_enough(const struct nbd_conn *c, enum nbd_right right)
+{
+    return right == NBD_RIGHT_WRITE || (right == NBD_RIGHT_READ && c->terms.is_read_only);
+}
+
+static void conn_check_right(struct nbd_conn *c)
+{
+    if (right_is_enough(c, nbd_conn_right(c, c->image)))
+        return;
+    log_info("nbd", "a client is disconnected, as it may do less with its image now image=%s",
+             c->export->name);
+    nbd_conn_drop(c);
+}
+
 void nbd_server_look_at_rights(struct nbd_server *s)
 {
     list_for_each (pos, &s->conns) {
         struct nbd_conn *c = container_of(pos, struct nbd_conn, link);
-        if (c->export == NULL) /* else it has its right already, though it may not have heard so */
-            continue;
-        const enum nbd_right right = nbd_conn_right(c, c->image);
-        if (right == NBD_RIGHT_WRITE || (right == NBD_RIGHT_READ && c->terms.is_read_only))
-            continue;
-        log_info("nbd", "a client is disconnected, as it may do less with its image now image=%s",
-                 c->export->name);
-        nbd_conn_drop(c);
+        if (c->export != NULL) /* it has its right already, though it may not have heard so */
+            conn_check_right(c);
+    }
+}
+
+void nbd_server_look_at_attachments(struct nbd_server *s, const struct map *m, uint32_t node)
+{
+    list_for_each (pos, &s->conns) {
+        struct nbd_conn *c = container_of(pos, struct nbd_conn, link);
+        const struct map_host host = map_host_of_peer(m, node, &c->address);
+        if (c->export != NULL &&
+            !right_is_enough(c, nbd_attached_right(m, c->image, &host, NBD_RIGHT_WRITE)))
+            conn_check_right(c);
     }
 }
 

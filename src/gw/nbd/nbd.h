@@ -47,6 +47,9 @@ struct nbd_backend {
     bool (*next)(struct nbd_backend *b, uint64_t *cursor, struct nbd_listed *out);
     /* What may a client do with this image? NULL: all. */
     enum nbd_right (*right)(struct nbd_backend *b, uint64_t image, const struct nbd_visitor *v);
+    /* Whose handle this is. True: its host is attached. NULL: there are no attachments. */
+    bool (*set_peer)(struct nbd_backend *b, struct client_handle *handle,
+                     const struct loop_addr *peer);
     /* A snapshot of this image, or "IMAGE@SNAPSHOT", as client_snapshot_find(). */
     int (*find_snapshot)(const struct client_handle *handle, const char *name, uint32_t *out);
     /* The image of "IMAGE@SNAPSHOT", also if it has no such snapshot. 0: there is none. NULL: no
@@ -137,6 +140,8 @@ void nbd_server_limit(struct nbd_server *s, uint32_t connections_max);
 
 /* On its loop: rules have changed. Who may do less than before is disconnected. */
 void nbd_server_look_at_rights(struct nbd_server *s);
+/* The same for attachments alone, which is cheap enough for each change of an image. `node`: ours. */
+void nbd_server_look_at_attachments(struct nbd_server *s, const struct map *m, uint32_t node);
 
 void nbd_server_status(const struct nbd_server *s, struct nbd_status *out);
 

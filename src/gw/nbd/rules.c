@@ -122,3 +122,25 @@ enum nbd_right nbd_rules_right(const struct map *m, uint64_t image, const struct
     }
     return right;
 }
+
+enum nbd_right nbd_attached_right(const struct map *m, uint64_t image, const struct map_host *host,
+                                  enum nbd_right right)
+{
+    const struct map_image *row = map_image(m, image);
+
+    if (row == NULL || !row->is_closed || right == NBD_RIGHT_NONE)
+        return right;
+    const struct map_attachment *a = map_attachment_for(m, image, host);
+    if (a == NULL)
+        return NBD_RIGHT_NONE;
+    return a->read_only ? NBD_RIGHT_READ : right;
+}
+
+enum nbd_right nbd_member_right(const struct map *m, uint64_t image, bool is_snapshot,
+                                uint32_t node, const struct nbd_visitor *v)
+{
+    const enum nbd_right right = nbd_rules_right(m, image, v);
+    const struct map_host host = map_host_of_node(m, node);
+
+    return is_snapshot ? right : nbd_attached_right(m, image, &host, right);
+}

@@ -38,4 +38,11 @@ bool nbd_rule_of(const struct map_setting *t, uint64_t image, struct nbd_rule *o
 
 enum nbd_right nbd_rules_right(const struct map *m, uint64_t image, const struct nbd_visitor *v);
 
+/* As much of `right` as a closed image leaves to this host. */
+enum nbd_right nbd_attached_right(const struct map *m, uint64_t image, const struct map_host *host,
+                                  enum nbd_right right);
+/* Both of these, for a program on the machine of a node. It needs no attachment for a snapshot. */
+enum nbd_right nbd_member_right(const struct map *m, uint64_t image, bool is_snapshot,
+                                uint32_t node, const struct nbd_visitor *v);
+
 #endif /* GW_NBD_RULES_H */

@@ -110,7 +110,7 @@ int vhost_image_open(struct vhost_session *s)
         look(s);
         return -EAGAIN;
     }
-    int error = s->handle == NULL ? client_image_open(client, s->server->image, &s->handle) : 0;
+    int error = s->handle == NULL ? client_image_open(client, s->server->ref, &s->handle) : 0;
     if (error != 0) {
         log_warn("vhost", "the image cannot be opened: %s",
                  error == -ENOENT ? "there is none of this name" : "the cluster is not known yet");

@@ -167,7 +167,7 @@ struct vhost_server {
     struct gw_server base;
     struct loop *loop;
     struct client *client;
-    char *image;
+    char *image, *ref;
     char host[META_NAME_MAX];
     enum vhost_right (*right)(void *arg, uint64_t image);
     void *arg;

@@ -108,6 +108,7 @@ int vhost_server_create(const struct vhost_server_config *config, struct vhost_s
         return error;
     }
     s->image = mem_strdup(config->image);
+    s->ref = mem_strdup(config->ref != NULL ? config->ref : config->image);
     s->right = config->right;
     s->arg = config->arg;
     str_copy(s->host, sizeof(s->host), config->host);
@@ -153,6 +154,7 @@ void vhost_server_close(struct vhost_server *s)
     pool_deinit(&s->pieces);
     gw_buffers_deinit(&s->buffers);
     free(s->image);
+    free(s->ref);
     free(s);
 }
 

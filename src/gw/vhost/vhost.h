@@ -23,6 +23,7 @@ struct vhost_server_config {
     struct loop *loop;
     struct client *client;
     const char *image;     /* or IMAGE@SNAPSHOT */
+    const char *ref;       /* what is opened (meta/ref.h); NULL: `image` */
     const char *unix_path; /* of the socket */
     const char
         *host; /* its name, for images that one host has at a time; "": as the client has it */

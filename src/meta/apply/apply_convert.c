@@ -96,6 +96,7 @@ void apply_image_drop(struct meta_state *s, uint64_t id)
     if (state_note_get(s, id, &note) && note.copy != 0)
         image_drop(s, note.copy);
     image_drop(s, id);
+    apply_attachments_drop(s, id);
 }
 
 /* ---- Snapshots and their twins ---- */
@@ -186,6 +187,7 @@ static void name_twins(struct meta_state *s, uint64_t copy)
         } else if (state_snapshot_get(s, (uint32_t)ids[n], &twin)) {
             memcpy(twin.name, t.name, sizeof(twin.name));
             twin.made_ms = t.made_ms;
+            twin.first_id = t.first_id != 0 ? t.first_id : t.id;
             twin.is_scheduled = t.is_scheduled;
             state_snapshot_put(s, &twin);
         }
@@ -367,6 +369,7 @@ void apply_convert_switch(struct meta_state *s, const struct meta_command *c, st
         return;
     name_twins(s, x.copy.id);
     state_image_move_rules(s, x.image.id, x.copy.id);
+    apply_attachments_move(s, x.image.id, x.copy.id);
     copy_warning(s, META_LOSS_SETTING, x.image.id, x.copy.id);
     copy_warning(s, META_DIFFERS_SETTING, x.image.root, x.copy.root);
     image_drop(s, x.image.id);

@@ -292,7 +292,7 @@ void apply_image_pen(struct meta_state *s, const struct meta_command *c, struct 
     }
     if (i.pen_since == 0)
         i.pen_since = i.epoch;
-    if (!apply_image_next_epoch(&i, r))
+    if (!apply_image_next_epoch(&i, r) || !apply_attachment_take_pen(s, &i, c->owner, r))
         return;
     i.pen = c->client;
     state_image_put(s, &i);
@@ -307,6 +307,12 @@ static bool image_set_writers(struct map_image *i, uint32_t set, struct meta_res
 
     if (i->many_writers == many && i->one_host == one_host)
         return true;
+    if (many && i->is_closed) {
+        meta_result_set(r, -EINVAL,
+                        "a closed image cannot have many writers: run skerry image open %.64s",
+                        i->name);
+        return false;
+    }
     if ((i->many_writers || one_host) && !apply_image_begin_anew(i, r))
         return false;
     if (many)

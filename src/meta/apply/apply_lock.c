@@ -161,6 +161,11 @@ void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct
         meta_result_set(r, -EINVAL, "a host has a name of 1 to %d bytes", META_NAME_MAX - 1);
         return;
     }
+    if (i.is_closed) { /* attachments decide, so a gateway's claim is not recorded */
+        if (c->client == 0)
+            meta_result_set(r, -EINVAL, "%.64s is closed: use skerry image attach", i.name);
+        return;
+    }
     state_note_get(s, i.id, &n);
     if (!lock_is_free(s, c, &i, &n, r))
         return;

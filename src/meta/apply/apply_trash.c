@@ -81,6 +81,7 @@ void apply_image_trash(struct meta_state *s, const struct meta_command *c, struc
     state_trashed_put(s, &t);
     apply_flatten_end(s, &i);
     end_claim(s, i.id);
+    apply_attachments_drop(s, i.id);
     r->id = i.id;
 }
 

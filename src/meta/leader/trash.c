@@ -4,14 +4,18 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "meta/ref.h"
 
 const struct map_trashed *map_trashed_by_name(const struct map *m, const char *name)
 {
     const struct map_trashed *best = NULL;
     uint64_t number;
+    uint32_t id;
 
-    if (strncmp(name, "id:", 3) == 0)
-        return str_to_u64(name + 3, &number) ? map_trashed(m, number) : NULL;
+    if (ref_parse(name, &id)) {
+        const struct map_image *image = map_image_by_ref(m, id);
+        return image != NULL ? map_trashed(m, image->id) : NULL;
+    }
     for (uint32_t i = 0; i < m->trash_count; i++) {
         if (strcmp(m->trash[i].name, name) == 0 &&
             (best == NULL || m->trash[i].deleted_ms >= best->deleted_ms))

@@ -8,6 +8,7 @@
 #include "base/pool.h"
 #include "base/prng.h"
 #include "meta/map/rows.h"
+#include "meta/ref.h"
 
 /*
  * Each table of a map is a block with a count of the maps that share it. References are counted
@@ -49,6 +50,8 @@ static const struct table {
                              false},
     [META_TABLE_TRASH] = {sizeof(struct map_trashed), offsetof(struct meta_row, trashed), true},
     [META_TABLE_NOTE] = {sizeof(struct map_note), offsetof(struct meta_row, note), true},
+    [META_TABLE_ATTACHMENT] = {sizeof(struct map_attachment), offsetof(struct meta_row, attachment),
+                               true},
 };
 
 static_assert(offsetof(struct map_node, id) == 0, "items begin with their key");
@@ -62,6 +65,7 @@ static_assert(offsetof(struct map_export, id) == 0, "items begin with their key"
 static_assert(offsetof(struct map_s3_key, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_trashed, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_note, id) == 0, "items begin with their key");
+static_assert(offsetof(struct map_attachment, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_setting, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_event, id) == 0, "items begin with their key");
 static_assert(offsetof(struct map_layer, id) == 0, "items begin with their key");
@@ -234,8 +238,13 @@ bool map_pool_is_led_by(const struct map *m, uint32_t pool, uint32_t node)
 
 const struct map_image *map_image_by_name(const struct map *m, const char *name)
 {
-    uint32_t place = find_name(m, m->images_by_name, m->images_count, name);
+    uint32_t id;
 
+    if (ref_parse(name, &id)) {
+        const struct map_image *image = map_image_by_ref(m, id);
+        return image != NULL && map_image_is_device(image) ? image : NULL;
+    }
+    const uint32_t place = find_name(m, m->images_by_name, m->images_count, name);
     if (place == m->images_count)
         return NULL;
     const struct map_image *image = map_image(m, m->images_by_name[place]);
@@ -292,6 +301,10 @@ void map_subject(const struct map *m, const struct map_image *i, char dst[MAP_SU
 
 const struct map_volume *map_volume_by_name(const struct map *m, const char *name)
 {
+    uint32_t id;
+
+    if (ref_parse(name, &id))
+        return map_volume(m, id);
     for (uint32_t i = 0; i < m->volumes_count; i++) {
         if (strcmp(m->volumes[i].name, name) == 0)
             return &m->volumes[i];
@@ -353,6 +366,24 @@ const struct map_note *map_note(const struct map *m, uint64_t image)
     return find(META_TABLE_NOTE, m->notes, m->notes_count, image);
 }
 
+const struct map_attachment *map_attachment(const struct map *m, uint64_t image, uint32_t number)
+{
+    return find(META_TABLE_ATTACHMENT, m->attachments, m->attachments_count, image << 32 | number);
+}
+
+const struct map_attachment *map_attachments_of(const struct map *m, uint64_t image,
+                                                uint32_t *count)
+{
+    const uint32_t first = find_place(&tables[META_TABLE_ATTACHMENT], m->attachments,
+                                      m->attachments_count, image << 32);
+
+    *count = 0;
+    while (first + *count < m->attachments_count &&
+           m->attachments[first + *count].id >> 32 == image)
+        ++*count;
+    return *count > 0 ? &m->attachments[first] : NULL;
+}
+
 const struct map_layer *map_layer(const struct map *m, uint32_t id)
 {
     return find(META_TABLE_LAYER, m->layers, m->layers_count, id);
@@ -366,6 +397,12 @@ const struct map_snapshot *map_snapshot(const struct map *m, uint32_t id)
 const struct map_snapshot *map_snapshot_by_name(const struct map *m, uint64_t image,
                                                 const char *name)
 {
+    uint32_t id;
+
+    if (ref_parse(name, &id)) {
+        const struct map_snapshot *t = map_snapshot_by_ref(m, id);
+        return t != NULL && t->image == image ? t : NULL;
+    }
     for (uint32_t i = 0; i < m->snapshots_count; i++) {
         if (m->snapshots[i].image == image && strcmp(m->snapshots[i].name, name) == 0)
             return &m->snapshots[i];
@@ -510,6 +547,8 @@ static void map_point(struct map_full *f)
     m->trash_count = f->blocks[META_TABLE_TRASH]->count;
     m->notes = (void *)f->blocks[META_TABLE_NOTE]->items;
     m->notes_count = f->blocks[META_TABLE_NOTE]->count;
+    m->attachments = (void *)f->blocks[META_TABLE_ATTACHMENT]->items;
+    m->attachments_count = f->blocks[META_TABLE_ATTACHMENT]->count;
     m->images_by_name = (const void *)f->blocks[BLOCK_NAMES]->items;
 }
 

@@ -154,7 +154,26 @@ struct map_image {
     bool read_only;     /* OSDs refuse all changes of clients (osd/admit.c) */
     bool is_protected;  /* it cannot be deleted */
     bool one_host;      /* a second one is refused for as long as one has it open (apply_lock.c) */
+    bool is_closed;     /* to all but its attached hosts (apply_attachment.c) */
+    uint32_t pen_attachment; /* the number under which the pen was taken; 0: none */
 };
+
+/* A machine that uses images: a node of the cluster, or any other by its address. */
+struct map_host {
+    uint32_t node; /* 0: not a member */
+    uint8_t ip[16];
+};
+
+struct map_attachment {
+    uint64_t id;          /* image << 32 | a number that is never reused */
+    struct map_host host; /* as it was then; see map_attachment_host() */
+    uint32_t pen_epoch;   /* the image epoch in which the host last took the pen */
+    uint64_t made_ms;     /* since 1970 */
+    bool read_only;
+};
+
+/* In place of an attachment's number: an import, which may write while no host does. */
+#define MAP_ATTACHMENT_TOOL UINT32_MAX
 
 /* A program of a host, or a gateway that it uses, has an image open. */
 struct map_claim {
@@ -216,6 +235,7 @@ struct map_snapshot {
     uint64_t size;
     uint64_t made_ms;  /* since 1970 */
     bool is_scheduled; /* so it may be deleted when there are newer ones */
+    uint32_t first_id; /* its number before any pool conversion; 0: it still has that */
 };
 
 /* A deleted image that can be had back. Its row among the images has a name that nobody can ask for. */
@@ -308,7 +328,7 @@ struct map {
     uint8_t cluster[16];
     uint32_t nodes_count, osds_count, pools_count, pgs_count, images_count, clients_count;
     uint32_t volumes_count, exports_count, s3_keys_count, settings_count, events_count;
-    uint32_t layers_count, snapshots_count, trash_count, notes_count;
+    uint32_t layers_count, snapshots_count, trash_count, notes_count, attachments_count;
     struct map_node *nodes;
     struct map_osd *osds;
     struct map_pool *pools;
@@ -324,6 +344,7 @@ struct map {
     struct map_snapshot *snapshots;
     struct map_trashed *trash;
     struct map_note *notes;
+    struct map_attachment *attachments;
     uint64_t client_last; /* highest client id ever given: an id <= this and not in clients[] is
                              gone (fenced) */
     uint64_t image_last;  /* the same for images and layers: gone means deleted */
@@ -364,7 +385,7 @@ static inline bool map_image_is_held(const struct map_image *i)
 {
     return i->volume != 0 && i->read_only;
 }
-/* Block devices only. */
+/* Block devices only. This and the look-ups of volumes and snapshots also take refs (meta/ref.h). */
 const struct map_image *map_image_by_name(const struct map *m, const char *name);
 const struct map_client *map_client(const struct map *m, uint64_t id);
 bool map_client_is_fenced(const struct map *m, uint64_t id);
@@ -420,6 +441,27 @@ const struct map_layer *map_image_flattens(const struct map *m, uint64_t image);
 const struct map_image *map_clone_of(const struct map *m, uint64_t image);
 /* The one that holds the cluster's buckets; NULL: there is none yet. */
 const struct map_volume *map_volume_of_buckets(const struct map *m);
+
+/* ---- Attachments and their hosts (map_host.c) ---- */
+
+const struct map_attachment *map_attachment(const struct map *m, uint64_t image, uint32_t number);
+const struct map_attachment *map_attachments_of(const struct map *m, uint64_t image,
+                                                uint32_t *count);
+/* NULL: the image is not attached to this host. */
+const struct map_attachment *map_attachment_for(const struct map *m, uint64_t image,
+                                                const struct map_host *host);
+/* With its node's current address. A removed node is known by address only. */
+struct map_host map_attachment_host(const struct map *m, const struct map_attachment *a);
+/* Would the state grant the pen under this number (0: no attachment)? */
+bool map_attachment_may_write(const struct map *m, const struct map_image *i, uint32_t number);
+/* The same, given all attachments of the image. */
+bool map_attachments_allow_pen(const struct map_image *i, const struct map_attachment *all,
+                               uint32_t count, uint32_t number);
+
+struct map_host map_host_of_node(const struct map *m, uint32_t node);
+/* Of a client of `node`. A loopback address or a unix socket (port 0) means that node's machine. */
+struct map_host map_host_of_peer(const struct map *m, uint32_t node, const struct loop_addr *peer);
+bool map_host_is_same(const struct map_host *a, const struct map_host *b);
 
 /* ---- Networks (map_network.c) ---- */
 

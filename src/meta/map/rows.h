@@ -27,7 +27,8 @@ enum meta_table {
     META_TABLE_SNAPSHOT,
     META_TABLE_TRASH,
     META_TABLE_NOTE,
-    META_TABLE_LAST = META_TABLE_NOTE
+    META_TABLE_ATTACHMENT,
+    META_TABLE_LAST = META_TABLE_ATTACHMENT
 };
 
 struct meta_row_cluster {
@@ -59,6 +60,7 @@ struct meta_row {
         struct map_snapshot snapshot;
         struct map_trashed trashed;
         struct map_note note;
+        struct map_attachment attachment;
     };
 };
 

@@ -280,6 +280,8 @@ char *meta_dump_json(struct meta *m)
                         PLAIN_TABLE(SNAPSHOT, map->snapshots, map->snapshots_count));
     json_object_set_new(all, "trash", PLAIN_TABLE(TRASH, map->trash, map->trash_count));
     json_object_set_new(all, "note", PLAIN_TABLE(NOTE, map->notes, map->notes_count));
+    json_object_set_new(all, "attachment",
+                        PLAIN_TABLE(ATTACHMENT, map->attachments, map->attachments_count));
     check(all != NULL);
     char *text = json_dumps(all, JSON_INDENT(2));
     json_decref(all);

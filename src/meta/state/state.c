@@ -286,6 +286,9 @@ static void (*const appliers[META_KIND_LAST + 1])(struct meta_state *s,
     [META_CONVERT_SWITCH] = apply_convert_switch,
     [META_CONVERT_END] = apply_convert_end,
     [META_NUMBERS_SKIP] = apply_numbers_skip,
+    [META_IMAGE_ATTACH] = apply_image_attach,
+    [META_IMAGE_DETACH] = apply_image_detach,
+    [META_IMAGE_CLOSE] = apply_image_close,
 };
 
 static bool is_zero(const uint8_t id[16])

@@ -40,6 +40,8 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_PG_IDS] = "SELECT id FROM pg ORDER BY id",
     [Q_PG_PRIMARIES] = "SELECT prim, COUNT(*) FROM pg GROUP BY prim ORDER BY prim",
     [Q_IMAGE_BY_NAME] = "SELECT * FROM image WHERE name = ?",
+    [Q_IMAGE_BY_FIRST_ID] = "SELECT image.* FROM note JOIN image USING(id) WHERE first_id = ?",
+    [Q_ATTACHMENT_BETWEEN] = "SELECT * FROM attachment WHERE id BETWEEN ? AND ? ORDER BY id",
     [Q_VOLUME_BY_NAME] = "SELECT * FROM volume WHERE name = ?",
     [Q_VOLUME_OF_BUCKETS] = "SELECT COUNT(*) FROM volume WHERE kind = 2",
     [Q_EXPORT_FIND] = "SELECT * FROM export WHERE volume = ? AND ip = ? AND bits = ?",

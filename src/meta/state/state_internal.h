@@ -63,7 +63,7 @@ struct state_hash_mark {
     uint64_t index, hash;
 };
 
-enum { STATE_HASH_MARKS = 8, STATE_QUERIES_MAX = 144, STATE_PGS_KEPT = 1024 };
+enum { STATE_HASH_MARKS = 8, STATE_QUERIES_MAX = 176, STATE_PGS_KEPT = 1024 };
 
 struct meta_state {
     struct meta_state_env env;
@@ -183,6 +183,10 @@ void state_snapshot_delete(struct meta_state *s, uint32_t id);
 /* False: nothing is said of this image, and *out is all zero but for its number. */
 bool state_note_get(struct meta_state *s, uint64_t image, struct map_note *out);
 void state_note_put(struct meta_state *s, const struct map_note *n);
+/* Returns how many the image has. `out` is NULL, or has space for META_IMAGE_HOSTS_MAX. */
+uint32_t state_attachments_of(struct meta_state *s, uint64_t image, struct map_attachment *out);
+void state_attachment_put(struct meta_state *s, const struct map_attachment *a);
+void state_attachment_delete(struct meta_state *s, uint64_t id);
 /* By the number of the image. */
 bool state_trashed_get(struct meta_state *s, uint64_t image, struct map_trashed *out);
 uint64_t *state_trashed_oldest(struct meta_state *s, uint32_t *count); /* first; free() them */
@@ -295,6 +299,18 @@ void apply_image_cut(struct meta_state *s, const struct meta_command *c, struct 
 /* Whoever writes connects again, as if the pen had been taken (apply_image.c). */
 bool apply_image_begin_anew(struct map_image *i, struct meta_result *r);
 void apply_claims_end(struct meta_state *s, struct map_note *n);
+
+/* apply_attachment.c */
+void apply_image_attach(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_detach(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_image_close(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+/* Records that `number` takes the pen in the image's epoch. False: it may not. */
+bool apply_attachment_take_pen(struct meta_state *s, struct map_image *i, uint32_t number,
+                               struct meta_result *r);
+/* For an image that is deleted: the caller ends its epoch. */
+void apply_attachments_drop(struct meta_state *s, uint64_t image);
+void apply_attachments_move(struct meta_state *s, uint64_t from, uint64_t to);
+
 void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_image_unlock(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_image_purge(struct meta_state *s, const struct meta_command *c, struct meta_result *r);

@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "base/prng.h"
+#include "meta/ref.h"
 
 /* ---- Rows of any table: `row` is the struct that the table's columns name ---- */
 
@@ -353,8 +354,26 @@ bool state_image_get(struct meta_state *s, uint64_t id, struct map_image *out)
     return GET(s, IMAGE, id, out);
 }
 
+static bool is_ref(const struct meta_state *s, const char *name, uint32_t *id)
+{
+    return s->cluster.feature_level >= META_LEVEL_REFS && ref_parse(name, id);
+}
+
+static bool image_by_ref(struct meta_state *s, uint32_t id, struct map_image *out)
+{
+    if (state_image_get(s, id, out))
+        return true;
+    sqlite3_stmt *st = db_query(s, Q_IMAGE_BY_FIRST_ID);
+    db_bind_u64(st, 1, id);
+    return TAKE(st, IMAGE, out);
+}
+
 bool state_image_by_name(struct meta_state *s, const char *name, struct map_image *out)
 {
+    uint32_t id;
+
+    if (is_ref(s, name, &id))
+        return image_by_ref(s, id, out);
     sqlite3_stmt *st = db_query(s, Q_IMAGE_BY_NAME);
     db_bind_text(st, 1, name);
     return TAKE(st, IMAGE, out);
@@ -430,6 +449,35 @@ void state_image_delete(struct meta_state *s, uint64_t id)
     image_delete_rules(s, id);
 }
 
+/* ---- attachment ---- */
+
+uint32_t state_attachments_of(struct meta_state *s, uint64_t image, struct map_attachment *out)
+{
+    uint32_t count = 0;
+
+    if (!has_table(s, META_TABLE_ATTACHMENT))
+        return 0;
+    sqlite3_stmt *st = db_query(s, Q_ATTACHMENT_BETWEEN);
+    db_bind_u64(st, 1, image << 32);
+    db_bind_u64(st, 2, image << 32 | UINT32_MAX);
+    for (; count < META_IMAGE_HOSTS_MAX && db_step(st); count++) {
+        if (out != NULL)
+            db_read_row(st, META_TABLE_ATTACHMENT, &out[count], sizeof(*out));
+    }
+    db_finish(st);
+    return count;
+}
+
+void state_attachment_put(struct meta_state *s, const struct map_attachment *a)
+{
+    row_put(s, META_TABLE_ATTACHMENT, a);
+}
+
+void state_attachment_delete(struct meta_state *s, uint64_t id)
+{
+    row_delete(s, META_TABLE_ATTACHMENT, id);
+}
+
 /* ---- volume ---- */
 
 bool state_volume_get(struct meta_state *s, uint32_t id, struct map_volume *out)
@@ -439,6 +487,10 @@ bool state_volume_get(struct meta_state *s, uint32_t id, struct map_volume *out)
 
 bool state_volume_by_name(struct meta_state *s, const char *name, struct map_volume *out)
 {
+    uint32_t id;
+
+    if (is_ref(s, name, &id))
+        return state_volume_get(s, id, out);
     sqlite3_stmt *st = db_query(s, Q_VOLUME_BY_NAME);
     db_bind_text(st, 1, name);
     return TAKE(st, VOLUME, out);
@@ -873,6 +925,9 @@ void state_row_read(struct meta_state *s, enum meta_table table, uint64_t key, s
         return;
     case META_TABLE_NOTE:
         row->present = GET(s, NOTE, key, &row->note);
+        return;
+    case META_TABLE_ATTACHMENT:
+        row->present = GET(s, ATTACHMENT, key, &row->attachment);
         return;
     }
 }

@@ -57,6 +57,7 @@ static const struct definition {
     {"CREATE INDEX layer_parent ON layer(root, parent)", META_TABLE_LAYER},
     {"CREATE INDEX snapshot_layer ON snapshot(layer)", META_TABLE_SNAPSHOT},
     {"CREATE INDEX snapshot_image ON snapshot(image)", META_TABLE_SNAPSHOT},
+    {NULL, META_TABLE_ATTACHMENT},
 };
 
 static const char *sql_type(const struct column *c)

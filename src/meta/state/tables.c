@@ -25,6 +25,7 @@
 #define SNAP(m)    MEMBER(struct map_snapshot, m)
 #define TRASHED(m) MEMBER(struct map_trashed, m)
 #define NOTE(m)    MEMBER(struct map_note, m)
+#define ATTACH(m)  MEMBER(struct map_attachment, m)
 
 static const struct column node_columns[] = {
     ID(struct map_node),
@@ -109,6 +110,8 @@ static const struct column image_columns[] = {
     {"read_only", COLUMN_BOOL, IMAGE(read_only), .level = META_LEVEL_NOTES},
     {"is_protected", COLUMN_BOOL, IMAGE(is_protected), .level = META_LEVEL_NOTES},
     {"one_host", COLUMN_BOOL, IMAGE(one_host), .level = META_LEVEL_NOTES},
+    {"is_closed", COLUMN_BOOL, IMAGE(is_closed), .level = META_LEVEL_ATTACH},
+    {"pen_attachment", COLUMN_INTEGER, IMAGE(pen_attachment), .level = META_LEVEL_ATTACH},
 };
 
 static const struct column client_columns[] = {
@@ -182,6 +185,7 @@ static const struct column snapshot_columns[] = {
     {"size", COLUMN_INTEGER, SNAP(size)},
     {"made_ms", COLUMN_INTEGER, SNAP(made_ms)},
     {"is_scheduled", COLUMN_BOOL, SNAP(is_scheduled)},
+    {"first_id", COLUMN_INTEGER, SNAP(first_id), .level = META_LEVEL_REFS},
 };
 
 static const struct column trash_columns[] = {
@@ -215,6 +219,15 @@ static const struct column note_columns[] = {
     {"first_id", COLUMN_INTEGER, NOTE(first_id)},
 };
 
+static const struct column attachment_columns[] = {
+    ID(struct map_attachment),
+    {"node", COLUMN_INTEGER, ATTACH(host.node)},
+    {"ip", COLUMN_BYTES, ATTACH(host.ip)},
+    {"pen_epoch", COLUMN_INTEGER, ATTACH(pen_epoch)},
+    {"made_ms", COLUMN_INTEGER, ATTACH(made_ms)},
+    {"read_only", COLUMN_BOOL, ATTACH(read_only)},
+};
+
 #define TABLE(name, constraint)                                        \
     {                                                                  \
 #name, name##_columns, constraint, COUNT_OF(name##_columns), 0 \
@@ -241,6 +254,7 @@ const struct table meta_tables[META_TABLE_LAST + 1] = {
     [META_TABLE_SNAPSHOT] = LATER_TABLE(snapshot, META_LEVEL_LAYERS),
     [META_TABLE_TRASH] = LATER_TABLE(trash, META_LEVEL_TRASH),
     [META_TABLE_NOTE] = LATER_TABLE(note, META_LEVEL_NOTES),
+    [META_TABLE_ATTACHMENT] = LATER_TABLE(attachment, META_LEVEL_ATTACH),
 };
 
 static_assert(offsetof(struct state_node, map) == 0,

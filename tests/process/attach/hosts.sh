@@ -55,9 +55,7 @@ start_guest
 refused 6 "force" "$skerry" --admin "$dir/n.sock" image unlock vm
 kill_server
 kill "$guest"
-cli image rename vm away >/dev/null
-refused 3 "no image vm" "$skerry" --dir "$dir/n" vhost vm "$dir/vm.sock"
-cli image rename away vm >/dev/null
+refused 1 "cannot listen" "$skerry" --dir "$dir/n" vhost vm "$dir/missing/vm.sock"
 serve
 until_true 20 shows '.host_has_it_open | not' || fail "a server that was killed keeps the image"
 
@@ -68,6 +66,11 @@ kill_server
 cli image rename vm old >/dev/null
 cli image create vm 64M >/dev/null
 serve
+writes_to() { cli -o json client list "$1" | jq -e 'any(.writes > 0)'; }
+until_true 20 writes_to old || fail "a restarted server does not follow its image"
+kill_server
+cli unmap vm >/dev/null
+serve
 until_true 20 grep -q "another image has got the name" "$dir/vhost.log" || fail "a running guest gets another image"
 kill "$guest" 2>/dev/null || true
 wait "$guest" || true
@@ -76,5 +79,5 @@ cmp -s -n $((64 << 20)) "$dir/new" /dev/zero || fail "a guest has written to ano
 
 cli image rename vm older >/dev/null
 cli image create vm 64M >/dev/null
-cli image allow vm 127.0.0.7 --read-only >/dev/null
-[ "$("$client" "$dir/vm.sock" look)" = "read-only vm" ] || fail "a new guest gets the rules of the image before"
+cli image allow older 127.0.0.7 --read-only >/dev/null
+[ "$("$client" "$dir/vm.sock" look)" = "read-only vm" ] || fail "a new guest gets another image"

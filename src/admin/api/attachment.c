@@ -1,0 +1,373 @@
+/* 
+ * Attaching images to hosts, and closing them to all others (meta/apply/apply_attachment.c).
+ *
+ *   START --> SAY (who would be cut off?) --> COMMAND --> FENCE (drain old epochs) --> answered
+ *
+ * SAY is only for the attach that closes an image, FENCE only for requests that lock a host out.
+ */
+
+#include "admin/api/attachment.h"
+
+#include <errno.h>
+#include <string.h>
+
+#include "admin/body.h"
+#include "admin/internal.h"
+#include "admin/json.h"
+#include "meta/level.h"
+#include "meta/ref.h"
+
+enum { DRAIN_MS = 20000 };
+
+struct request {
+    char image[REF_MAX];
+    struct meta_command command;
+    uint32_t attachment; /* the result of an attach */
+};
+
+/* ---- JSON ---- */
+
+static json_t *json_attachment(const struct map *m, const struct map_image *i,
+                               const struct map_attachment *a)
+{
+    const struct map_host host = map_attachment_host(m, a);
+    const struct map_node *node = map_node(m, host.node);
+    const uint32_t number = (uint32_t)a->id;
+    struct map_network network = {.bits = 128};
+    char address[MAP_NETWORK_STR];
+
+    memcpy(network.ip, host.ip, sizeof(network.ip));
+    map_network_format(&network, address, sizeof(address));
+    return json_pack("{s:I, s:s, s:s, s:b, s:b, s:o}", "id", (json_int_t)number, "host",
+                     node != NULL ? node->name : address, "address", address, "read_only",
+                     a->read_only, "writing", i->pen != 0 && i->pen_attachment == number, "created",
+                     admin_json_time(a->made_ms / 1000));
+}
+
+void admin_json_put_attachments(const struct map *m, const struct map_image *i, json_t *object)
+{
+    uint32_t count;
+    const struct map_attachment *all = map_attachments_of(m, i->id, &count);
+    json_t *list = json_array();
+
+    for (uint32_t n = 0; n < count; n++)
+        json_array_append_new(list, json_attachment(m, i, &all[n]));
+    json_object_set_new(object, "closed", json_boolean(i->is_closed));
+    json_object_set_new(object, "attachments", list);
+}
+
+void admin_attachments(struct admin_op *op)
+{
+    const struct map_image *i = map_image_by_name(op->admin->map, op->name);
+
+    if (i == NULL)
+        admin_answer_not_found(op, "image");
+    else
+        admin_answer(op, 200, admin_json_image(op->admin->map, i, op->admin->config.nbd));
+}
+
+/* ---- Requests ---- */
+
+/* The address of a node means that node. */
+static bool host_of_address(const struct admin *a, const char *text, struct map_host *out)
+{
+    struct map_network network;
+    struct loop_addr peer = {.port = 1};
+
+    if (map_network_parse(text, &network) != NULL || network.bits != 128)
+        return false;
+    memcpy(peer.ip, network.ip, sizeof(peer.ip));
+    *out = map_host_of_peer(a->map, a->config.node, &peer);
+    for (uint32_t n = 0; out->node == 0 && n < a->map->nodes_count; n++) {
+        if (memcmp(a->map->nodes[n].addr.ip, out->ip, sizeof(out->ip)) == 0)
+            out->node = a->map->nodes[n].id;
+    }
+    return true;
+}
+
+/* By name or ref; NULL means this node. */
+static bool host_of_node(const struct admin *a, const char *text, struct map_host *out)
+{
+    uint32_t node = text == NULL ? a->config.node : 0;
+
+    if (text != NULL && !ref_parse(text, &node)) {
+        for (uint32_t n = 0; n < a->map->nodes_count; n++) {
+            if (strcmp(a->map->nodes[n].name, text) == 0)
+                node = a->map->nodes[n].id;
+        }
+    }
+    *out = map_host_of_node(a->map, node);
+    return map_node(a->map, node) != NULL;
+}
+
+static bool parse_host(const struct admin *a, const json_t *body, struct meta_command *c,
+                       struct problem *p)
+{
+    const char *text = json_string_value(json_object_get(body, "host"));
+    struct map_host host;
+
+    if (!host_of_node(a, text, &host) && (text == NULL || !host_of_address(a, text, &host))) {
+        problem_set(p, PROBLEM_USAGE, "invalid_host",
+                    "\"%.100s\" is neither a node nor an IP address",
+                    text != NULL ? text : a->config.node_name);
+        problem_action(
+            p, "use a name from skerry node list, or the address that the host connects from");
+        return false;
+    }
+    c->node = host.node;
+    memcpy(c->addr.ip, host.ip, sizeof(host.ip));
+    return true;
+}
+
+static bool has_flag(const json_t *body, const char *key)
+{
+    return json_is_true(json_object_get(body, key));
+}
+
+static bool parse_flags(const json_t *body, struct meta_command *c, struct problem *p)
+{
+    if (has_flag(body, "shared") && has_flag(body, "exclusive")) {
+        problem_set(p, PROBLEM_USAGE, "usage", "an attachment cannot be both shared and exclusive");
+        return false;
+    }
+    if (has_flag(body, "all") && json_object_get(body, "host") != NULL) {
+        problem_set(p, PROBLEM_USAGE, "usage", "detach either one host or all of them");
+        return false;
+    }
+    c->read_only = has_flag(body, "read_only");
+    if (has_flag(body, "exclusive") || has_flag(body, "all"))
+        c->set = META_OTHERS_DETACH;
+    else if (has_flag(body, "shared"))
+        c->set = META_OTHERS_KEEP;
+    return true;
+}
+
+static bool parse_body(struct admin_op *op, const struct admin_key *keys, size_t count,
+                       struct meta_command *c, struct problem *p)
+{
+    json_t *body = op->req->body_len == 0 ? json_object() : admin_body(op, p);
+    const bool is_valid = body != NULL && admin_body_fits(body, keys, count, p) &&
+                          parse_flags(body, c, p) && parse_host(op->admin, body, c, p);
+
+    json_decref(body);
+    return is_valid;
+}
+
+static void submit(struct admin_op *op)
+{
+    const struct request *q = op->memory;
+
+    op->u.call = (struct meta_call){.command = q->command};
+    admin_submit(op);
+}
+
+bool attachment_may_disturb_writer(const struct map *m, const struct map_image *i,
+                                   const struct meta_command *c)
+{
+    return c->kind == META_IMAGE_ATTACH && c->set != META_OTHERS_DETACH && !i->is_closed &&
+           i->pen != 0 && !map_client_is_fenced(m, i->pen);
+}
+
+/* `keys` is NULL for a request without a body. */
+static void start(struct admin_op *op, struct meta_command c, const struct admin_key *keys,
+                  size_t count)
+{
+    const struct map *m = op->admin->map;
+    struct problem p;
+
+    if (admin_look_first(op))
+        return;
+    const struct map_image *i = map_image_by_name(m, op->name);
+    if (m->level < META_LEVEL_ATTACH) {
+        problem_before_upgrade(&p);
+        admin_answer_problem(op, &p);
+    } else if (keys != NULL && !parse_body(op, keys, count, &c, &p)) {
+        admin_answer_problem(op, &p);
+    } else if (i == NULL) {
+        admin_answer_not_found(op, "image");
+    } else {
+        struct request *q = admin_memory(op, sizeof(*q));
+        map_image_ref(m, i->id, q->image);
+        q->command = c;
+        q->command.name = q->image;
+        if (attachment_may_disturb_writer(m, i, &c))
+            admin_say(op, ADMIN_SAY_CLIENTS);
+        else
+            submit(op);
+    }
+}
+
+void admin_attach(struct admin_op *op)
+{
+    static const struct admin_key keys[] = {{"host", JSON_STRING, false},
+                                            {"read_only", JSON_TRUE, false},
+                                            {"shared", JSON_TRUE, false},
+                                            {"exclusive", JSON_TRUE, false}};
+
+    start(op, (struct meta_command){.kind = META_IMAGE_ATTACH}, keys, COUNT_OF(keys));
+}
+
+void admin_detach(struct admin_op *op)
+{
+    static const struct admin_key keys[] = {{"host", JSON_STRING, false},
+                                            {"all", JSON_TRUE, false}};
+
+    start(op, (struct meta_command){.kind = META_IMAGE_DETACH}, keys, COUNT_OF(keys));
+}
+
+void admin_image_close(struct admin_op *op)
+{
+    start(op, (struct meta_command){.kind = META_IMAGE_CLOSE}, NULL, 0);
+}
+
+void admin_image_open(struct admin_op *op)
+{
+    start(op, (struct meta_command){.kind = META_IMAGE_CLOSE, .lost = true}, NULL, 0);
+}
+
+/* ---- After each wait ---- */
+
+/* The node through which a client writes to the image, or NULL. */
+static const char *node_of_writer(const json_t *nodes, const char *image)
+{
+    const json_t *node, *client;
+    size_t n, k;
+
+    json_array_foreach(nodes, n, node)
+    {
+        json_array_foreach(json_object_get(node, "clients"), k, client)
+        {
+            const char *name = json_string_value(json_object_get(client, "image"));
+            if (name != NULL && strcmp(name, image) == 0 && has_flag(client, "writer"))
+                return json_string_value(json_object_get(node, "node"));
+        }
+    }
+    return NULL;
+}
+
+static void step_clients_listed(struct admin_op *op, const struct map_image *i)
+{
+    const char *node = i->is_closed ? NULL : node_of_writer(op->rows, i->name);
+    struct problem p;
+
+    if (node == NULL) {
+        submit(op);
+        return;
+    }
+    problem_set(&p, PROBLEM_SAFETY, "in_use",
+                "a client without an attachment writes to %s through %.100s", i->name, node);
+    problem_why(&p, "attaching closes the image to such clients");
+    problem_action(&p, "stop it (see skerry client list), or cut it off with --exclusive");
+    admin_answer_problem(op, &p);
+}
+
+static void answer_image(struct admin_op *op, const struct map_image *i)
+{
+    const struct request *q = op->memory;
+    json_t *image = admin_json_image(op->admin->map, i, op->admin->config.nbd);
+
+    if (q->attachment != 0)
+        json_object_set_new(image, "attachment_id", json_integer(q->attachment));
+    admin_answer(op, 200, image);
+}
+
+static void answer_unfinished(struct admin_op *op, const char *why)
+{
+    struct problem p;
+
+    problem_set(&p, PROBLEM_TIMED_OUT, "fence_unfinished",
+                "the change of image %.128s is not in effect everywhere yet", op->name);
+    problem_why(&p, "%s", why);
+    problem_action(&p, "check skerry status, and repeat the command until it succeeds");
+    admin_answer_problem(op, &p);
+}
+
+static void drain_on_done(struct admin_fence *f)
+{
+    struct admin_op *op = container_of(f, struct admin_op, u.fence);
+
+    op->busy = false;
+    loop_wake(op->admin->config.loop, &op->task);
+}
+
+/* Drain even if nothing changed: an earlier attempt may have been interrupted here. */
+static void step_committed(struct admin_op *op, const struct map_image *i)
+{
+    struct request *q = op->memory;
+    const struct meta_command *c = &q->command;
+    const bool locks_out = c->kind == META_IMAGE_ATTACH ? c->set == META_OTHERS_DETACH : !c->lost;
+
+    if (c->kind == META_IMAGE_ATTACH)
+        q->attachment = (uint32_t)op->u.call.result.id;
+    if (!admin_shows_result(op)) {
+        answer_unfinished(op, "this node lags behind the others");
+    } else if (!locks_out) {
+        answer_image(op, i);
+    } else {
+        op->u.fence = (struct admin_fence){.image = i->id,
+                                           .epoch = i->epoch - 1,
+                                           .drains = true,
+                                           .timeout_ms = DRAIN_MS,
+                                           .done = drain_on_done};
+        op->state = ADMIN_FENCE;
+        op->busy = true;
+        op->admin->config.image_fence(op->admin->config.arg, &op->u.fence);
+    }
+}
+
+void admin_attachment_step(struct admin_op *op)
+{
+    const struct request *q = op->memory;
+    const struct map_image *i = map_image_by_name(op->admin->map, q->image);
+
+    if (i == NULL)
+        admin_answer_not_found(op, "image");
+    else if (op->state == ADMIN_SAY)
+        step_clients_listed(op, i);
+    else if (op->state != ADMIN_FENCE)
+        step_committed(op, i);
+    else if (op->u.fence.result != 0)
+        answer_unfinished(op, "some placement groups have not confirmed the fence");
+    else
+        answer_image(op, i);
+}
+
+bool attachment_explain_refusal(const struct meta_result *r, struct problem *p)
+{
+    static const struct {
+        int error;
+        enum problem_kind kind;
+        const char *code, *action;
+    } refusals[] = {
+        {-EUSERS, PROBLEM_SAFETY, "attached_elsewhere",
+         "add --shared for a live migration, or --exclusive to fence the other host"},
+        {-EEXIST, PROBLEM_EXISTS, "exists", "detach the host first"},
+        {-EISCONN, PROBLEM_SAFETY, "in_use",
+         "detach its hosts first: skerry image detach NAME --all"},
+        {-EMLINK, PROBLEM_FAILED, "refused", "detach hosts that no longer use their images"},
+        {-ENOLCK, PROBLEM_SAFETY, "in_use", "unlock it first: skerry image unlock NAME"},
+        {-EINVAL, PROBLEM_USAGE, "invalid",
+         "change that first: skerry image set NAME --writers turns"},
+        {-ENOENT, PROBLEM_NOT_FOUND, "image_not_found", "see what exists with skerry image list"},
+    };
+
+    for (size_t n = 0; n < COUNT_OF(refusals); n++) {
+        if (refusals[n].error == r->code) {
+            problem_set(p, refusals[n].kind, refusals[n].code, "%s", r->message);
+            problem_action(p, "%s", refusals[n].action);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool admin_attachment_refused(struct admin_op *op)
+{
+    struct problem p;
+
+    if (op->route->finish != admin_attachment_step ||
+        !attachment_explain_refusal(&op->u.call.result, &p))
+        return false;
+    admin_answer_problem(op, &p);
+    return true;
+}

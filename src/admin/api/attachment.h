@@ -1,0 +1,16 @@
+/* What the admin API shares with `skerry map --attach`, which works without it. */
+
+#ifndef ADMIN_API_ATTACHMENT_H
+#define ADMIN_API_ATTACHMENT_H
+
+#include "admin/problem.h"
+#include "meta/command.h"
+
+/* True: this attach would close the image while a client may still be writing to it. */
+bool attachment_may_disturb_writer(const struct map *m, const struct map_image *i,
+                                   const struct meta_command *c);
+
+/* Explains why an attach, detach or close was refused. False: the reason is not specific to them. */
+bool attachment_explain_refusal(const struct meta_result *r, struct problem *p);
+
+#endif /* ADMIN_API_ATTACHMENT_H */

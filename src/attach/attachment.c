@@ -1,0 +1,390 @@
+#include "attach/attachment.h"
+
+#include <fcntl.h>
+#include <spawn.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "admin/api/attachment.h"
+#include "attach/device_link.h"
+#include "host/api.h"
+#include "meta/level.h"
+#include "transfer/image_io.h"
+
+enum {
+    POLL_MS = 50,
+    READY_POLLS = 1200,
+    IDLE_POLLS = 60, /* udev opens a device for a moment after each writer */
+    LOG_PATH_MAX = NODEDIR_PATH_MAX + MAPPING_WORD_MAX + 8,
+};
+
+/* This machine, and an image or snapshot as the cluster has it now. */
+struct job {
+    struct transfer transfer;
+    struct image_io io;
+    char dir[NODEDIR_PATH_MAX], folder[NODEDIR_PATH_MAX];
+    bool is_snapshot;
+    char ref[REF_MAX], name[MAPPING_NAME_MAX];
+    uint64_t size;
+    uint32_t epoch, attachment;
+    pid_t child; /* the mapping process, if we started it ourselves */
+};
+
+static const struct map *job_map(const struct job *j)
+{
+    return client_map(j->io.way.net.client);
+}
+
+/* NULL: it is a snapshot, or has been deleted. */
+static const struct map_image *job_image(const struct job *j)
+{
+    return map_image_by_name(job_map(j), j->ref);
+}
+
+static struct map_host job_host(const struct job *j)
+{
+    return map_host_of_node(job_map(j), client_home(j->io.way.net.client));
+}
+
+static int job_open(struct job *j, const struct target *t, struct problem *p)
+{
+    *j = (struct job){.transfer = {.target = *t, .is_quiet = true}};
+    if (image_io_open(&j->io, &j->transfer, "attached", p) < 0 || cluster_dir(t, j->dir, p) < 0)
+        return -1;
+    j->io.gives_up = true;
+    return mapping_folder(t, j->folder, p);
+}
+
+/* Somebody may rename or resize the image while we wait. */
+static void job_refresh(struct job *j)
+{
+    const struct map_image *i = job_image(j);
+
+    if (i != NULL) {
+        str_copy(j->name, sizeof(j->name), i->name);
+        j->size = i->size;
+    }
+}
+
+static int job_resolve(struct job *j, const char *name, struct problem *p)
+{
+    struct client_handle *h;
+
+    if (image_io_find(&j->io, name, &h, p) < 0)
+        return -1;
+    mapping_ref_of(job_map(j), h, j->ref);
+    mapping_name_of(job_map(j), h, j->name);
+    j->size = client_handle_size(h);
+    j->epoch = client_handle_epoch(h);
+    j->attachment = client_handle_attachment(h);
+    j->is_snapshot = client_handle_is_snapshot(h);
+    client_handle_close(h);
+    return 0;
+}
+
+static bool find_record(const struct job *j, struct mapping_record *out)
+{
+    return mapping_record_find(j->folder, j->ref, out) ||
+           mapping_record_find_current(j->folder, j->ref, out);
+}
+
+static void log_path(const struct job *j, char dst[LOG_PATH_MAX])
+{
+    char word[MAPPING_WORD_MAX];
+
+    mapping_word(j->ref, word);
+    snprintf(dst, LOG_PATH_MAX, "%s/%s.log", j->folder, word);
+}
+
+/* ---- Commands ---- */
+
+/* Submits an attach or detach for this host, and waits until every host that it detaches is fenced. */
+static int submit(struct job *j, struct meta_command c, struct problem *p)
+{
+    const struct map_host host = job_host(j);
+
+    if (job_map(j)->level < META_LEVEL_ATTACH)
+        return problem_before_upgrade(p);
+    c.name = j->ref;
+    c.node = host.node;
+    memcpy(c.addr.ip, host.ip, sizeof(host.ip));
+    if (image_io_command(&j->io, &c, p) < 0) {
+        attachment_explain_refusal(&j->io.call.result, p);
+        return -1;
+    }
+    if (c.kind == META_IMAGE_ATTACH && c.set != META_OTHERS_DETACH)
+        return 0;
+    if (image_io_look(&j->io, p) < 0)
+        return -1;
+    return job_image(j) != NULL ? image_io_drain(&j->io, job_image(j), p) : 0;
+}
+
+/* For `skerry events`. The change stands even if this fails. */
+static void record_event(struct job *j, const char *what)
+{
+    const struct map_node *node = map_node(job_map(j), job_host(j).node);
+    char text[META_NAME_MAX], by[META_NAME_MAX];
+    const struct meta_command event = {
+        .kind = META_EVENT_ADD, .name = META_EVENT_EVERYDAY, .value = text, .by = by};
+    struct problem ignored;
+
+    snprintf(text, sizeof(text), "%s image %.80s", what, j->name);
+    str_copy(by, sizeof(by), node != NULL ? node->name : "");
+    image_io_command(&j->io, &event, &ignored);
+}
+
+/* Only a node can ask the others whether the last writer is still connected. */
+static int attach_through_node(const struct job *j, const struct meta_command *c, struct problem *p)
+{
+    json_t *reply, *body = json_pack("{s:o, s:b, s:b}", "host",
+                                     json_sprintf(REF_PREFIX "%u", job_host(j).node), "read_only",
+                                     c->read_only, "shared", c->set == META_OTHERS_KEEP);
+
+    if (api_image_request(&j->transfer.target, "POST", j->ref, "attach", body, &reply, p) == 0) {
+        json_decref(reply);
+        return 0;
+    }
+    if (p->kind == PROBLEM_UNREACHABLE)
+        problem_action(p, "start this host's node, or run skerry image close %.130s on another one",
+                       j->name);
+    return -1;
+}
+
+static int attach(struct job *j, bool is_read_only, enum meta_other_hosts others, struct problem *p)
+{
+    const struct meta_command c = {
+        .kind = META_IMAGE_ATTACH, .read_only = is_read_only, .set = others};
+    const uint32_t before = j->attachment;
+
+    j->attachment = 0;
+    if (j->is_snapshot)
+        return 0;
+    if (map_node(job_map(j), job_host(j).node) == NULL)
+        return problem_set(p, PROBLEM_NOT_PERMITTED, "not_allowed",
+                           "this host's node was removed from the cluster");
+    if (attachment_may_disturb_writer(job_map(j), job_image(j), &c) &&
+        attach_through_node(j, &c, p) < 0)
+        return -1;
+    if (submit(j, c, p) < 0)
+        return -1;
+    j->attachment = (uint32_t)j->io.call.result.id;
+    if (j->attachment != before)
+        record_event(j, others == META_OTHERS_DETACH ? "exclusively attached" : "attached");
+    return 0;
+}
+
+/* ---- Unmapping ---- */
+
+static int wait_until_idle(const struct mapping_record *r, struct problem *p)
+{
+    long user;
+
+    for (int i = 0; r->index != DEVICE_NONE && (user = device_find_user(r->index)) != 0; i++) {
+        if (i == IDLE_POLLS) {
+            problem_set(p, PROBLEM_SAFETY, "in_use", "%.200s cannot be unmapped", r->name);
+            problem_why(p, "process %ld has /dev/nbd%u open", user, r->index);
+            problem_action(p, "stop that process first");
+            return -1;
+        }
+        usleep(POLL_MS * 1000);
+    }
+    return 0;
+}
+
+static int remove_mapping(const struct job *j, const struct mapping_record *r, struct problem *p)
+{
+    struct mapping_record device = *r;
+
+    if (r->is_fenced || (r->attachment != 0 && r->attachment != j->attachment))
+        device.is_running = false; /* skips the flush, which could only fail */
+    if (wait_until_idle(r, p) < 0 || mapping_detach(&device, p) < 0)
+        return -1;
+    return mapping_stop(&j->transfer.target, r, p);
+}
+
+static int unmap_and_detach(struct job *j, const char *name, struct problem *p)
+{
+    char log[LOG_PATH_MAX];
+    struct mapping_record r;
+
+    if (job_resolve(j, name, p) < 0) { /* deleted, or the path of a device or socket */
+        if (p->kind != PROBLEM_NOT_FOUND)
+            return -1;
+        if (!mapping_record_find(j->folder, name, &r) &&
+            !mapping_record_find_current(j->folder, name, &r))
+            return 0;
+        str_copy(j->ref, sizeof(j->ref), r.ref);
+        str_copy(j->name, sizeof(j->name), r.name);
+        j->attachment = r.attachment;
+    }
+    if (find_record(j, &r) && remove_mapping(j, &r, p) < 0)
+        return -1;
+    /* A mapping that ended by itself leaves its service behind. */
+    if (mapping_unmap(&j->transfer.target, j->ref, &r, p) < 0 && p->kind != PROBLEM_NOT_FOUND)
+        return -1;
+    log_path(j, log);
+    unlink(log);
+    if (job_image(j) == NULL || !job_image(j)->is_closed)
+        return 0;
+    if (submit(j, (struct meta_command){.kind = META_IMAGE_DETACH}, p) < 0)
+        return p->kind == PROBLEM_NOT_FOUND ? 0 : -1;
+    if (j->attachment != 0)
+        record_event(j, "detached");
+    return 0;
+}
+
+int attachment_unmap(const struct target *t, const char *name, struct problem *p)
+{
+    static struct job j;
+    const int result = job_open(&j, t, p) < 0 ? -1 : unmap_and_detach(&j, name, p);
+
+    image_io_close(&j.io);
+    return result;
+}
+
+/* ---- Mapping ---- */
+
+/* Without systemd. The process must not keep the caller's pipes and locks open. */
+static int spawn_mapping(struct job *j, const struct mapping_wish *wish, struct problem *p)
+{
+    const char *words[12] = {"skerry", "map", wish->image, "--foreground", "--dir", j->dir};
+    size_t count = 6;
+    char log[LOG_PATH_MAX];
+    posix_spawn_file_actions_t files;
+    posix_spawnattr_t attributes;
+
+    if (wish->socket != NULL) {
+        words[count++] = "--socket";
+        words[count++] = wish->socket;
+    }
+    if (wish->is_vhost)
+        words[count++] = "--vhost";
+    if (wish->is_read_only)
+        words[count] = "--read-only";
+    if (mkdir(j->folder, 0755) == 0)
+        chmod(j->folder, 0755);
+    log_path(j, log);
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    posix_spawn_file_actions_addopen(&files, STDOUT_FILENO, log,
+                                     O_WRONLY | O_CREAT | O_APPEND | O_NOFOLLOW, 0600);
+    posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
+    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+    posix_spawnattr_init(&attributes);
+    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID);
+    const int error = posix_spawn(&j->child, "/proc/self/exe", &files, &attributes,
+                                  (char *const *)(uintptr_t)words, environ);
+    posix_spawnattr_destroy(&attributes);
+    posix_spawn_file_actions_destroy(&files);
+    return error == 0
+               ? 0
+               : problem_set(p, PROBLEM_FAILED, "not_mapped",
+                             "cannot start a process for %.200s: %s", j->name, strerror(error));
+}
+
+/* `old`: the record of a process that was killed, or NULL. A new mapping is named by its ref. */
+static int start_mapping(struct job *j, struct mapping_wish wish, const struct mapping_record *old,
+                         struct problem *p)
+{
+    struct mapping_record r;
+
+    wish.image = old != NULL ? old->image : j->ref;
+    wish.is_read_only &= wish.socket == NULL || wish.is_vhost; /* NBD goes by the attachment */
+    if (!wish.is_persistent && !mapping_has_service(j->folder, wish.image))
+        return spawn_mapping(j, &wish, p);
+    return mapping_start(&j->transfer.target, &wish, &r, p) < 0 && p->kind != PROBLEM_EXISTS ? -1
+                                                                                             : 0;
+}
+
+static bool is_outdated(const struct job *j, const struct mapping_record *r)
+{
+    return r->is_fenced || (r->attachment != 0 && r->attachment < j->attachment);
+}
+
+static bool is_current(const struct job *j, const struct mapping_record *r)
+{
+    return r->is_running && r->is_ready && r->attachment == j->attachment && r->epoch >= j->epoch &&
+           r->size == j->size && strcmp(r->name, j->name) == 0;
+}
+
+static int finish(const struct job *j, const struct mapping_wish *wish,
+                  const struct mapping_record *r, struct problem *p)
+{
+    if (strcmp(wish->socket != NULL ? wish->socket : "", r->socket) != 0) {
+        problem_set(p, PROBLEM_EXISTS, "mapped", "%.200s is already mapped at another path",
+                    j->name);
+        problem_action(p, "see where with skerry maps");
+        return -1;
+    }
+    const int error = r->index != DEVICE_NONE ? device_link_set(r->name, r->index) : 0;
+    if (error != 0)
+        return problem_set(p, PROBLEM_FAILED, "not_mapped",
+                           "cannot create the link to %.200s in /dev/skerry: %s", j->name,
+                           strerror(-error));
+    struct mapping_wish saved = *wish;
+    saved.image = r->image;
+    saved.ref = r->ref;
+    saved.attachment = r->attachment;
+    saved.is_read_only = r->is_read_only && (wish->socket == NULL || wish->is_vhost);
+    return wish->is_persistent ? mapping_persist(j->folder, &saved, p) : 0;
+}
+
+static int say_not_ready(const struct job *j, struct problem *p)
+{
+    char log[LOG_PATH_MAX];
+
+    log_path(j, log);
+    problem_set(p, PROBLEM_FAILED, "not_mapped", "the mapping of %.200s did not become ready",
+                j->name);
+    problem_action(p, "see why in %.300s, and repeat the command",
+                   access(log, F_OK) == 0 ? log : "journalctl -u 'skerry-map@*'");
+    return -1;
+}
+
+static int converge(struct job *j, const struct mapping_wish *wish, struct mapping_record *r,
+                    struct problem *p)
+{
+    bool has_started = false;
+
+    for (int i = 0; i < READY_POLLS; i++) {
+        const bool has_record = find_record(j, r), is_running = has_record && r->is_running;
+        if (has_record && is_outdated(j, r)) {
+            if (remove_mapping(j, r, p) < 0)
+                return -1;
+            has_started = false;
+        } else if (has_record && is_current(j, r)) {
+            return finish(j, wish, r, p);
+        } else if (!is_running && !has_started) {
+            if (start_mapping(j, *wish, has_record ? r : NULL, p) < 0)
+                return -1;
+            has_started = true;
+        } else if (!is_running && j->child > 0 && waitpid(j->child, NULL, WNOHANG) != 0) {
+            break;
+        }
+        if (image_io_rest(&j->io, POLL_MS, p) < 0)
+            return -1;
+        job_refresh(j);
+    }
+    return say_not_ready(j, p);
+}
+
+int attachment_map(const struct target *t, const struct mapping_wish *wish,
+                   enum meta_other_hosts others, struct mapping_record *out, struct problem *p)
+{
+    static struct job j;
+    struct device device = {0};
+
+    /* Fence nobody for the sake of a host that cannot map. */
+    const bool can_map = wish->socket != NULL || device_open(&device, p) == 0;
+    device_close(&device);
+    if (!can_map)
+        return -1;
+    const bool is_mapped = job_open(&j, t, p) == 0 && job_resolve(&j, wish->image, p) == 0 &&
+                           attach(&j, wish->is_read_only, others, p) == 0 &&
+                           converge(&j, wish, out, p) == 0;
+    image_io_close(&j.io);
+    return is_mapped ? 0 : -1;
+}

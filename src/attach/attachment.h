@@ -1,0 +1,19 @@
+/* 
+ * Attach and map, unmap and detach: what a platform's driver does on a hypervisor. Both calls are
+ * idempotent, and finish what an interrupted call has begun. They talk to the cluster directly, so
+ * this machine's own node may be down.
+ */
+
+#ifndef ATTACH_ATTACHMENT_H
+#define ATTACH_ATTACHMENT_H
+
+#include "attach/mapping.h"
+
+/* Returns once the mapping has the image's current name and size. A snapshot is only mapped. */
+int attachment_map(const struct target *t, const struct mapping_wish *wish,
+                   enum meta_other_hosts others, struct mapping_record *out, struct problem *p);
+
+/* Succeeds also if the image is not mapped, not attached, or deleted. Refuses an open device. */
+int attachment_unmap(const struct target *t, const char *name, struct problem *p);
+
+#endif /* ATTACH_ATTACHMENT_H */

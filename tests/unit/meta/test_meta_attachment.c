@@ -1,0 +1,144 @@
+/* Attachments in the replicated state (R16). Each test starts with the image "vm" and client 1. */
+
+#include "tests/unit/meta/meta_images_world.h"
+
+static int setup(void **arg)
+{
+    static struct world w;
+
+    *arg = &w;
+    world_open(&w);
+    assert_int_equal(image_create(&w, "vm"), 0);
+    return apply(&w, &(struct meta_command){.kind = META_CLIENT_ADD, .join_id = {2}});
+}
+
+static int teardown(void **arg)
+{
+    world_close(*arg);
+    return 0;
+}
+
+static int attach(struct world *w, const char *name, uint8_t host, enum meta_other_hosts others)
+{
+    const struct meta_command c = {
+        .kind = META_IMAGE_ATTACH, .name = name, .addr.ip = {host}, .set = others};
+
+    return apply(w, &c);
+}
+
+/* Returns the attachment's number. */
+static uint32_t attached(struct world *w, uint8_t host, enum meta_other_hosts others)
+{
+    assert_int_equal(attach(w, "vm", host, others), 0);
+    return (uint32_t)w->result.id;
+}
+
+static int detach(struct world *w, uint8_t host)
+{
+    const struct meta_command c = {.kind = META_IMAGE_DETACH, .name = "vm", .addr.ip = {host}};
+
+    return apply(w, &c);
+}
+
+static int take_pen(struct world *w, uint32_t attachment)
+{
+    const struct map_image i = image(w, "vm");
+
+    return apply(w, &(struct meta_command){.kind = META_IMAGE_PEN,
+                                           .image = i.id,
+                                           .image_epoch = i.epoch,
+                                           .client = 1,
+                                           .owner = attachment});
+}
+
+static void a_detached_host_is_refused_the_pen(void **arg)
+{
+    struct world *w = *arg;
+    const uint32_t first = attached(w, 1, META_OTHERS_REFUSE);
+
+    assert_int_equal(take_pen(w, 0), -EACCES);
+    assert_int_equal(detach(w, 1), 0);
+    assert_int_equal(take_pen(w, first), -EACCES);
+    assert_int_equal(take_pen(w, 0), -EACCES);
+    const uint32_t second = attached(w, 1, META_OTHERS_REFUSE);
+    assert_int_equal(take_pen(w, first), -EACCES);
+    assert_int_equal(take_pen(w, second), 0);
+}
+
+static void only_the_detach_of_the_writer_ends_the_epoch(void **arg)
+{
+    struct world *w = *arg;
+    const uint32_t source = attached(w, 1, META_OTHERS_REFUSE);
+
+    assert_int_equal(take_pen(w, source), 0);
+    const uint32_t epoch = image(w, "vm").epoch;
+    assert_int_equal(attach(w, "vm", 2, META_OTHERS_REFUSE), -EUSERS);
+    attached(w, 2, META_OTHERS_KEEP);
+    assert_int_equal(attached(w, 1, META_OTHERS_REFUSE), source);
+    assert_int_equal(detach(w, 2), 0);
+    assert_int_equal(detach(w, 2), 0);
+    assert_int_equal(image(w, "vm").epoch, epoch);
+    attached(w, 2, META_OTHERS_DETACH);
+    assert_int_equal(image(w, "vm").epoch, epoch + 1);
+    assert_int_equal(take_pen(w, source), -EACCES);
+}
+
+static void a_reader_gets_no_pen_and_keeps_no_writer_out(void **arg)
+{
+    struct world *w = *arg;
+    const struct meta_command reader = {
+        .kind = META_IMAGE_ATTACH, .name = "vm", .addr.ip = {1}, .read_only = true};
+
+    assert_int_equal(apply(w, &reader), 0);
+    assert_int_equal(take_pen(w, (uint32_t)w->result.id), -EACCES);
+    assert_int_equal(attach(w, "vm", 1, META_OTHERS_REFUSE), -EEXIST);
+    assert_int_equal(take_pen(w, MAP_ATTACHMENT_TOOL), 0);
+    attached(w, 2, META_OTHERS_REFUSE);
+    assert_int_equal(take_pen(w, MAP_ATTACHMENT_TOOL), -EACCES);
+}
+
+static void a_deleted_image_takes_its_attachments_and_its_ref_along(void **arg)
+{
+    struct world *w = *arg;
+
+    assert_int_equal(attach(w, "id:1", 1, META_OTHERS_REFUSE), 0);
+    assert_int_equal(command(w, META_IMAGE_TRASH, 0, "id:1"), 0);
+    assert_int_equal(image_create(w, "vm"), 0);
+    assert_int_equal(attach(w, "id:1", 1, META_OTHERS_REFUSE), -ENOENT);
+    attached(w, 1, META_OTHERS_REFUSE);
+    assert_int_equal(image_delete(w, "vm"), 0);
+    assert_int_equal(state_count(w->state, META_TABLE_ATTACHMENT), 0);
+    assert_int_equal(image_create(w, "id:1"), -EINVAL);
+}
+
+static void a_full_table_still_allows_a_takeover(void **arg)
+{
+    struct world *w = *arg;
+    char name[16];
+
+    for (uint32_t i = 0; i < META_ATTACHMENTS_MAX / META_IMAGE_HOSTS_MAX; i++) {
+        snprintf(name, sizeof(name), "vm%u", i);
+        assert_int_equal(image_create(w, name), 0);
+        for (uint8_t host = 1; host <= META_IMAGE_HOSTS_MAX; host++)
+            assert_int_equal(attach(w, name, host, META_OTHERS_KEEP), 0);
+        assert_int_equal(attach(w, name, 99, META_OTHERS_KEEP), -EMLINK);
+    }
+    assert_int_equal(attach(w, "vm", 1, META_OTHERS_DETACH), -EMLINK);
+    assert_false(image(w, "vm").is_closed);
+    assert_int_equal(attach(w, name, 99, META_OTHERS_DETACH), 0);
+    attached(w, 1, META_OTHERS_REFUSE);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_detached_host_is_refused_the_pen),
+        TEST(only_the_detach_of_the_writer_ends_the_epoch),
+        TEST(a_reader_gets_no_pen_and_keeps_no_writer_out),
+        TEST(a_deleted_image_takes_its_attachments_and_its_ref_along),
+        TEST(a_full_table_still_allows_a_takeover),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
