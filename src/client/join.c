@@ -1,5 +1,6 @@
 #include "client/internal.h"
 
+#include "base/crc32c.h"
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/prng.h"
@@ -26,12 +27,11 @@ static struct client_stream *stream_of(const struct client_part *p)
     return &h->lane->streams[mix64(mix64(h->id) + p->object) % CLIENT_STREAMS];
 }
 
-/* They share no block, so their checksums stay as they are. */
 static bool continues(const struct client_part *p, const struct client_part *before)
 {
     return before != NULL && p->op->handle == before->op->handle && p->object == before->object &&
-           p->offset == before->offset + before->len && p->offset % WIRE_BLOCK == 0 &&
-           p->op->reserve == before->op->reserve && p->state == CLIENT_PART_WAITING;
+           p->offset == before->offset + before->len && p->op->reserve == before->op->reserve &&
+           p->state == CLIENT_PART_WAITING;
 }
 
 /* The lowest name is the one that is sent: a primary may take nothing but the write at our floor. */
@@ -40,6 +40,20 @@ static bool has_room_for(const struct client_part *carrier, const struct client_
     return carrier->joint.is_gathering && carrier->state == CLIENT_PART_WAITING &&
            carrier->seq < p->seq && carrier->joint.count < CLIENT_JOINED_MAX &&
            carrier->len + p->len <= JOIN_LEN_MAX && !seq_window_is_full(&p->window->seqs);
+}
+
+/* The checksum of a block that they share runs on over the bytes of `p`. */
+static void append_crcs(struct client_part *carrier, const struct client_part *p)
+{
+    uint8_t *end =
+        carrier->body + WIRE_OSD_IO_SIZE + 4 * (size_t)wire_pieces(carrier->offset, carrier->len);
+    const uint32_t rest = WIRE_BLOCK - p->offset % WIRE_BLOCK;
+    const size_t shared = rest < WIRE_BLOCK;
+
+    if (shared)
+        put_u32(end - 4, crc32c(get_u32(end - 4), p->data, rest < p->len ? rest : p->len));
+    memcpy(end, p->body + WIRE_OSD_IO_SIZE + 4 * shared,
+           4 * (wire_pieces(p->offset, p->len) - shared));
 }
 
 static void carry(struct client_part *carrier, struct client_part *p)
@@ -52,9 +66,7 @@ static void carry(struct client_part *carrier, struct client_part *p)
         j->spare_seq = client_part_new_seq(carrier);
     }
     carrier->iovs[j->count++] = (struct iovec){p->data, p->len};
-    memcpy(carrier->body + WIRE_OSD_IO_SIZE +
-               4 * (size_t)wire_pieces(carrier->offset, carrier->len),
-           p->body + WIRE_OSD_IO_SIZE, 4 * (size_t)wire_pieces(p->offset, p->len));
+    append_crcs(carrier, p);
     carrier->len += p->len;
     list_push(&j->carried, &p->joint.link);
     p->client->status.joined_writes_total++;

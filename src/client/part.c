@@ -489,6 +489,7 @@ static void part_take_apart(struct client_part *p)
         part_move(carried, CLIENT_PART_WAITING);
         loop_wake(p->client->loop, &carried->task);
     }
+    part_compute_crcs(p, p->body + WIRE_OSD_IO_SIZE); /* its last block may have been shared */
 }
 
 /* The id is fenced. A write that may have been executed must not be sent under another id. */

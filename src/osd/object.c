@@ -8,11 +8,12 @@
 /*
  * Which uses of one object may be under way together:
  *
- *   READ   with anything but a WRITE or MERGE of an overlapping range. Until that write is on every
+ *   READ   with anything but a write of any kind to an overlapping range. Until that write is on every
  *          needed member, no client may see it, because a later one might not (R7). A merge becomes
  *          a write without waiting again, so it keeps reads away from the start
  *   WRITE  with other writes, which take effect in the order of their versions (R2), and with reads
  *          of other ranges
+ *   PATCH  as a WRITE, but a later WRITE of its blocks waits until it has its version (edges.c)
  *   MERGE  only with reads of other ranges: what it does depends on what is there
  *   COPY   only with reads: it must be of one version
  *
@@ -98,17 +99,30 @@ static void object_put_if_idle(struct osd_object *object)
     pool_put(&o->objects_pool, object);
 }
 
+static bool uses_overlap(const struct osd_use *a, const struct osd_use *b)
+{
+    return a->offset < b->offset + b->len && b->offset < a->offset + a->len;
+}
+
+static bool use_is_pipelined(const struct osd_use *u)
+{
+    return u->kind == OSD_USE_WRITE || u->kind == OSD_USE_PATCH;
+}
+
+/* `a` has begun, and `b` wants to. */
 static bool use_conflicts(const struct osd_use *a, const struct osd_use *b)
 {
-    const bool overlap = a->offset < b->offset + b->len && b->offset < a->offset + a->len;
+    const bool overlap = uses_overlap(a, b);
 
     if (a->kind == OSD_USE_READ || b->kind == OSD_USE_READ) {
         const struct osd_use *other = a->kind == OSD_USE_READ ? b : a;
-        return (other->kind == OSD_USE_WRITE || other->kind == OSD_USE_MERGE) && overlap;
+        return (use_is_pipelined(other) || other->kind == OSD_USE_MERGE) && overlap;
     }
     if (MUTANT(next_write_at_once) && a->kind == OSD_USE_MERGE && b->kind == OSD_USE_MERGE)
         return overlap;
-    return a->kind != OSD_USE_WRITE || b->kind != OSD_USE_WRITE;
+    if (a->kind == OSD_USE_PATCH && b->kind == OSD_USE_WRITE)
+        return overlap;
+    return !use_is_pipelined(a) || !use_is_pipelined(b);
 }
 
 static bool use_may_begin(const struct osd_object *object, const struct osd_use *u)
@@ -152,10 +166,21 @@ int osd_use_start(struct osd_pg *pg, const struct store_id *id, struct osd_use *
     return 0;
 }
 
-void osd_use_merged(struct osd_use *u)
+static void use_wake_later_patches(const struct osd_use *u)
 {
-    check(u->begun && u->kind == OSD_USE_MERGE);
+    for (struct list *pos = u->link.next; pos != &u->object->active; pos = pos->next) {
+        struct osd_use *later = container_of(pos, struct osd_use, link);
+        if (later->kind == OSD_USE_PATCH && uses_overlap(u, later))
+            later->begin(later);
+    }
+}
 
+void osd_use_has_version(struct osd_use *u)
+{
+    check(u->begun);
+    use_wake_later_patches(u);
+    if (u->kind == OSD_USE_WRITE)
+        return;
     u->kind = OSD_USE_WRITE;
     object_advance(u->object);
 }
@@ -165,6 +190,8 @@ void osd_use_end(struct osd_use *u)
     struct osd_object *object = u->object;
 
     check(object != NULL);
+    if (u->begun)
+        use_wake_later_patches(u);
     list_remove(&u->link);
     u->object = NULL;
     object_advance(object);

@@ -125,7 +125,8 @@ static inline uint32_t osd_count_blocks(const uint64_t present[STORE_BLOCKS_MAX 
 enum osd_use_kind {
     OSD_USE_READ,  /* not of a range with a write in flight */
     OSD_USE_WRITE, /* whole blocks: may be pipelined behind other writes */
-    OSD_USE_MERGE, /* of part of a block, or zeros: it looks at what is there, then is a WRITE; or
+    OSD_USE_PATCH, /* data for part of a block: a WRITE once it has the rest (edges.c) */
+    OSD_USE_MERGE, /* zeros, or EC rows: it looks at what is there, then is a WRITE; or
                       a deletion, and stays alone */
     OSD_USE_COPY,  /* of one version: no write meanwhile */
 };
@@ -190,6 +191,7 @@ struct osd_write {
     int merge_result;
     uint64_t merge_bad; /* … and whose block that was (store_read.bad_image) */
     uint32_t merges_left;
+    bool lacks_edge[2];
     uint32_t block_offset, block_len; /* io's range in whole blocks */
     uint32_t room;                    /* its part of osd.queued_bytes */
     uint8_t *data;                    /* the request's, or merge */
@@ -808,11 +810,11 @@ static inline struct store_cursor osd_pg_cursor(const struct osd_pg *pg)
 
 struct osd_by_id *osd_by_id_find(const struct hash *table, const struct store_id *id);
 void osd_by_id_add(struct hash *table, struct osd_by_id *entry, const struct store_id *id);
-/* Queue a use. begin() or refuse() is called exactly once, maybe before this returns. -EBUSY: too
- * many objects in use. */
+/* Queue a use. begin() or refuse() is called once, maybe before this returns; begin() of a PATCH again
+ * whenever an earlier use of its blocks gets its version or ends. -EBUSY: too many objects in use. */
 int osd_use_start(struct osd_pg *pg, const struct store_id *id, struct osd_use *u);
-/* A merge that has read lets later writes in, as a write in flight. */
-void osd_use_merged(struct osd_use *u);
+/* From here on it is a WRITE in flight, and lets later writes in. */
+void osd_use_has_version(struct osd_use *u);
 void osd_use_end(struct osd_use *u);
 /* The reign ended: refuse everything that waits. */
 void osd_uses_refuse(struct osd_pg *pg, int status);
@@ -820,6 +822,14 @@ void osd_uses_refuse(struct osd_pg *pg, int status);
 struct osd_object *osd_object_find(struct osd *o, const struct store_id *id);
 /* Something other than a read is under way. */
 bool osd_object_is_written(struct osd *o, const struct store_id *id);
+
+/* ---- edges.c ---- */
+
+void osd_edges_start(struct osd_write *w);
+/* True: both edges are in `merge`, unless `merge_result` says otherwise, and it may get its version. */
+bool osd_edges_step(struct osd_write *w);
+/* Makes it a write of whole blocks. */
+void osd_edges_apply(struct osd_write *w);
 
 /* ---- admit.c ---- */
 

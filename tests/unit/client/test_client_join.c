@@ -86,6 +86,21 @@ static void expect_results(int first, int second, int third)
     assert_true(ops[2].result == first && ops[3].result == second && ops[4].result == third);
 }
 
+static void writes_that_share_blocks_are_joined_and_taken_apart(void **state)
+{
+    enum { LEN = 2560 };
+
+    (void)state;
+    write_in_a_row(0, 5, LEN);
+    world_answer(&world, 0, 0, true);
+    world_answer(&world, 0, 0, true);
+    expect_call(0, 2 * LEN, 3 * LEN);
+    answer_and_wait(-ENOSPC, true);
+    assert_int_equal(world.calls_count, 3);
+    for (uint32_t i = 0; i < 3; i++)
+        expect_call(i, world_io(world.calls[i]).offset, LEN);
+}
+
 static void a_request_comes_again_as_it_was(void **state)
 {
     (void)state;
@@ -189,6 +204,7 @@ static void writes_that_may_have_been_executed_end_with_the_id(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        JOIN_TEST(writes_that_share_blocks_are_joined_and_taken_apart),
         JOIN_TEST(a_request_comes_again_as_it_was),
         JOIN_TEST(nothing_joins_a_request_that_waits_to_come_again),
         JOIN_TEST(writes_to_copies_wait_for_nobody),
