@@ -313,6 +313,8 @@ struct client_op {
     /* ZERO: end early, when so many objects were met that may hold something, or fewer after a long
      * way. `len` then says how far it came. 0: go on to the end. */
     uint32_t work_max;
+    /* EXTENTS: if the whole range is empty and unchanged, `len` grows as far as that holds, up to this. */
+    uint64_t reach;
     void (*done)(struct client_op *op);
     int result;
 
@@ -327,8 +329,10 @@ struct client_op {
     uint32_t parts_left;
     uint64_t cut; /* bytes already given to parts, or known to hold nothing */
     uint32_t state, queue;
-    uint32_t work;   /* of work_max; EXTENTS: parts that were cut */
-    uint32_t turn;   /* EXTENTS: from one object to the next one of its PG */
+    uint32_t work; /* of work_max; EXTENTS: parts that were cut */
+    uint32_t turn; /* EXTENTS: from one object to the next one of its PG */
+    uint64_t
+        empty_end; /* EXTENTS: by the answers so far, all before this offset is empty and unchanged */
     uint32_t passed; /* ZERO: objects, if its last turn had its fill of parts; else 0 */
     uint64_t order;  /* of its start */
     uint64_t started_ns;

@@ -15,6 +15,9 @@
  *
  * The op's buffer has an entry for each object, as it comes from the OSD: two bitmaps (wire_osd.h).
  * The entries of a PG lie together.
+ *
+ * A PG that has none of its objects sends no entries, but says how far beyond the range that holds. If all
+ * do so, the range grows: one op passes over a large hole.
  */
 
 struct layout {
@@ -56,8 +59,11 @@ void client_extents_begin(struct client *c, struct client_op *op)
     const struct map_pool *pool = map_pool(c->map, op->handle->pool);
 
     op->turn = pool != NULL ? map_pool_period(pool) : 1;
+    const bool asks_all = layout_of(op->handle, op->offset, op->len).count >= op->turn;
+    op->empty_end = op->offset + (asks_all && op->reach > op->len ? op->reach : op->len);
     if (c->map->level >= META_LEVEL_EXTENTS)
         return;
+    op->empty_end = 0;
     memset(op->buf, UINT8_MAX, client_extents_size(op->handle, op->offset, op->len));
     op->cut = op->len;
 }
@@ -76,10 +82,28 @@ void client_extents_cut(struct client_op *op, struct client_part *p)
         op->cut = op->len;
 }
 
+/* Where the part's object number `i` begins in its image or file. */
+static uint64_t offset_of(const struct client_part *p, uint64_t i)
+{
+    return (p->object - (p->op->file << META_FILE_SHIFT) + i * p->op->turn) * p->len;
+}
+
+/* The part's own objects, and further ones unless another PG has found something before them. */
+static uint32_t reach_of(const struct client_part *p)
+{
+    const struct client_op *op = p->op;
+
+    if (op->empty_end <= offset_of(p, p->count))
+        return p->count;
+    const uint64_t count = (op->empty_end - offset_of(p, 0) - 1) / p->len / op->turn + 1;
+    return count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
+}
+
 void client_extents_ask(struct client_part *p)
 {
     struct rpc_call *call = &p->call;
-    struct wire_osd_extents q = {.since = p->op->since, .count = p->count, .stride = p->op->turn};
+    struct wire_osd_extents q = {
+        .since = p->op->since, .count = p->count, .stride = p->op->turn, .reach = reach_of(p)};
 
     wire_osd_io_get(p->body, &q.io);
     wire_osd_extents_put(p->body, &q);
@@ -94,7 +118,15 @@ int client_extents_take(struct client_part *p)
     const struct slice body = p->call.reply_body;
     const uint32_t size = 2 * wire_extents_bitmap(p->len);
     const uint32_t count = body.len == WIRE_EXTENTS_ANSWER ? get_u32(body.base) : 0;
+    const bool is_empty = count >= p->count && p->call.reply_data_len == 0;
+    const uint64_t empty_end = offset_of(p, is_empty ? count : 0);
 
+    if (empty_end < p->op->empty_end)
+        p->op->empty_end = empty_end;
+    if (is_empty) {
+        memset(p->data, 0, (size_t)p->count * size);
+        return 0;
+    }
     if (count == 0 || count > p->count || p->call.reply_data_len != count * size ||
         get_u32((const uint8_t *)body.base + 4) != crc32c(0, p->data, (size_t)count * size)) {
         p->client->status.crc_errors_total++;
@@ -108,6 +140,12 @@ int client_extents_take(struct client_part *p)
     p->count -= count;
     p->data += (size_t)count * size;
     return -EINPROGRESS;
+}
+
+void client_extents_end(struct client_op *op)
+{
+    if (op->empty_end > op->offset + op->len)
+        op->len = op->empty_end - op->offset;
 }
 
 /* ---- Telling ---- */
@@ -145,7 +183,10 @@ struct client_extent client_extents_next(const struct client_op *op, uint64_t of
     const uint64_t end = op->offset + op->len;
 
     check(op->kind == CLIENT_EXTENTS && offset >= op->offset && offset < end);
-    struct client_extent run = extent_at(op, &l, offset);
+    struct client_extent run =
+        offset < op->empty_end
+            ? (struct client_extent){.offset = offset, .len = op->empty_end - offset}
+            : extent_at(op, &l, offset);
     while (run.offset + run.len < end) {
         const struct client_extent next = extent_at(op, &l, run.offset + run.len);
         if (next.has_data != run.has_data || next.has_changed != run.has_changed)

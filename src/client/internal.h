@@ -443,6 +443,7 @@ void client_extents_cut(struct client_op *op, struct client_part *p);
 void client_extents_ask(struct client_part *p); /* fills in the call */
 /* 0: all is known; -EINPROGRESS: the part is about the rest now; -EBADMSG */
 int client_extents_take(struct client_part *p);
+void client_extents_end(struct client_op *op);
 
 /* rows.c */
 bool client_rows_ask(struct client_part *p); /* false: this one is not read so */

@@ -72,6 +72,8 @@ static void op_finish(struct client_op *op)
         op_wake_flushes(c, h);
     if (op->kind == CLIENT_WRITE)
         client_holes_see_write(h->lane, op);
+    if (op->kind == CLIENT_EXTENTS && op->result == 0)
+        client_extents_end(op);
     if (op->result == -EIO && op->kind == CLIENT_FLUSH && h->loss_told_order == UINT64_MAX)
         h->loss_told_order = c->order_last;
     h->ops_count--;

@@ -299,6 +299,7 @@ static int find_since(struct io *io)
 {
     struct client_op *op = &io->op;
 
+    op->reach = op->len;
     if (op->len > CLIENT_EXTENTS_MAX)
         op->len = CLIENT_EXTENTS_MAX;
     io->request.buf = op->buf = mem_zalloc(client_extents_size(op->handle, op->offset, op->len));

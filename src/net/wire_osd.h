@@ -52,10 +52,12 @@
  * Body of OSD_EXTENTS (feature level 2): what have these objects of one PG, and what has changed?
  *    0 as of OSD_READ, of the first object, from its beginning to its end
  *   56 u32 the snapshot since which; 0: since there was nothing
- *   60 u32 count   64 u32 from one object to the next   68 u32 0
+ *   60 u32 count   64 u32 from one object to the next
+ *   68 u32 reach: 0, or how many objects to look at if the first `count` are empty. Release 0.2 ignores it
  * The answer's body is a u32 count, of those that were looked at, one at least, and a u32 crc32c of
  * the data. That has two bitmaps for each object, with a bit for each of its blocks, lowest first:
  * something may be there; it may have changed. What was cleared is known as surely as by a READ.
+ * An answer without data, to a question with a reach, counts objects that are empty and unchanged.
  *
  * Body of OSD_OBJECTS (feature level 2): which objects of this PG may have changed?
  *    0 as of OSD_EXTENTS, of any object of the PG; count and stride are 0
@@ -299,7 +301,7 @@ static inline void wire_osd_holes_get(const uint8_t *p, struct wire_osd_holes *h
 
 struct wire_osd_extents {
     struct wire_osd_io io;
-    uint32_t since, count, stride;
+    uint32_t since, count, stride, reach;
 };
 
 static inline void wire_osd_extents_put(uint8_t *p, const struct wire_osd_extents *e)
@@ -308,7 +310,7 @@ static inline void wire_osd_extents_put(uint8_t *p, const struct wire_osd_extent
     put_u32(p + 56, e->since);
     put_u32(p + 60, e->count);
     put_u32(p + 64, e->stride);
-    put_u32(p + 68, 0);
+    put_u32(p + 68, e->reach);
 }
 
 static inline void wire_osd_extents_get(const uint8_t *p, struct wire_osd_extents *e)
@@ -317,6 +319,7 @@ static inline void wire_osd_extents_get(const uint8_t *p, struct wire_osd_extent
     e->since = get_u32(p + 56);
     e->count = get_u32(p + 60);
     e->stride = get_u32(p + 64);
+    e->reach = get_u32(p + 68);
 }
 
 /* Bytes of one object's bitmap. */

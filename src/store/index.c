@@ -17,6 +17,9 @@
 enum {
     BUCKETS_MIN = 1024,
     BUCKETS_MAX = 1 << 28,
+    REGION_SHIFT = 10, /* a region is 1,024 consecutive objects, in all layers */
+    REGIONS_MIN = 1024,
+    BUCKETS_PER_REGION = 8,
     /* In a PG's places: free, and the place of the next free one. */
     PLACE_NONE = 0x7fffffff,
 };
@@ -48,6 +51,16 @@ void index_size(struct store *s)
         count *= 2;
     s->buckets = mem_zalloc(count * sizeof(*s->buckets));
     s->buckets_mask = count - 1;
+    count = count / BUCKETS_PER_REGION > REGIONS_MIN ? count / BUCKETS_PER_REGION : REGIONS_MIN;
+    s->regions = mem_zalloc(count * sizeof(*s->regions));
+    s->regions_mask = count - 1;
+}
+
+static uint32_t *region_of(const struct store *s, const struct store_id *id)
+{
+    const struct store_id region = {id->image, id->object >> REGION_SHIFT};
+
+    return &s->regions[object_key(&region) & s->regions_mask];
 }
 
 struct object *object_at(const struct store *s, uint32_t handle)
@@ -227,6 +240,7 @@ struct object *object_get(struct store *s, const struct store_id *id, uint64_t p
     *bucket = object_handle(s, o);
     pg_add(s, pg_get(s, pg), o);
     image_add_object(s, id->image);
+    ++*region_of(s, id);
     return o;
 }
 
@@ -240,6 +254,7 @@ static void object_free(struct store *s, struct object *o)
     *link = o->by_id;
     pg_remove(s, o);
     image_remove_object(s, o->id.image);
+    --*region_of(s, &o->id);
     slab_put(&s->objects, o);
 }
 
@@ -567,6 +582,7 @@ static void object_drop(struct store *s, struct object *o)
     }
     slots_count(s, o->id.image, object_slots(o), 0);
     image_remove_object(s, o->id.image);
+    --*region_of(s, &o->id);
     free(o->map);
 }
 
@@ -585,6 +601,7 @@ void index_deinit(struct store *s)
     dedup_free_clients(s);
     free(s->pgs_by_index);
     free(s->buckets);
+    free(s->regions);
     heap_deinit(&s->held);
     slab_deinit(&s->objects);
     slab_deinit(&s->works);
@@ -770,6 +787,35 @@ uint64_t store_image_blocks(struct store *s, uint64_t image)
 bool store_has_image(struct store *s, uint64_t image)
 {
     return image_find(s, image) != NULL;
+}
+
+/* In any layer. */
+static bool object_exists(struct store *s, const struct store_id *id)
+{
+    const uint64_t root = store_layer_root(id->image);
+    const struct object *o = object_at(s, *object_bucket(s, id));
+
+    while (o != NULL && (o->id.object != id->object || store_layer_root(o->id.image) != root))
+        o = object_at(s, o->by_id);
+    return o != NULL;
+}
+
+uint32_t store_empty_run(struct store *s, const struct store_id *first, uint32_t stride,
+                         uint32_t count, uint32_t lookups)
+{
+    const uint64_t region = (uint64_t)1 << REGION_SHIFT;
+    uint64_t run = 0;
+
+    for (; run < count && lookups > 0; lookups--) {
+        const struct store_id id = {first->image, first->object + run * stride};
+        if (*region_of(s, &id) == 0)
+            run += (region - id.object % region + stride - 1) / stride;
+        else if (object_exists(s, &id))
+            break;
+        else
+            run++;
+    }
+    return run < count ? (uint32_t)run : count;
 }
 
 uint64_t store_image_blocks_where(struct store *s,

@@ -315,6 +315,8 @@ struct store {
     struct slab objects, works;
     uint32_t *buckets; /* of objects; as many as the device has room for objects of full size */
     uint64_t buckets_mask;
+    uint32_t *regions; /* objects in all regions that share a hash (store_empty_run()) */
+    uint64_t regions_mask;
     struct hash pgs, dedups, clients, images;
     struct pg **pgs_by_index; /* NULL: free */
     uint32_t pgs_count, pgs_free;

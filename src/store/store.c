@@ -497,6 +497,7 @@ void store_status(struct store *s, struct store_status *out)
     out->dedups = s->dedups_count;
     out->index_bytes = slab_bytes(&s->objects) + slab_bytes(&s->works) + s->maps_bytes +
                        s->places_bytes + (s->buckets_mask + 1) * sizeof(*s->buckets) +
+                       (s->regions_mask + 1) * sizeof(*s->regions) +
                        s->dedups_count * sizeof(struct dedup);
     scrub_status(s, out);
     defrag_status(s, out);

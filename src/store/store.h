@@ -549,6 +549,12 @@ bool store_is_quiet(const struct store *s);
 
 /* Any object of it, be it deleted or only being written. */
 bool store_has_image(struct store *s, uint64_t image);
+/*
+ * Of `count` objects, `stride` apart: how many in a row are in no layer of the image's family, not even as a tombstone or
+ * a write in flight? It stops early after `lookups`; one usually passes 1,024 consecutive objects that are all absent.
+ */
+uint32_t store_empty_run(struct store *s, const struct store_id *first, uint32_t stride,
+                         uint32_t count, uint32_t lookups);
 
 /* Slots in use by one image (exact). Zeros of STORE_COVER take none. */
 uint64_t store_image_blocks(struct store *s, uint64_t image);

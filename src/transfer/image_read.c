@@ -30,6 +30,7 @@ static int ask(struct image_io *io, struct client_handle *h, uint64_t file, uint
         .file = file,
         .offset = at,
         .len = left < CLIENT_EXTENTS_MAX ? left : CLIENT_EXTENTS_MAX,
+        .reach = left,
         .since = since,
     };
     op->buf = mem_alloc_aligned(client_extents_size(h, at, op->len), IMAGE_BLOCK);

@@ -91,6 +91,13 @@ void store_prepared_range(struct store *s, const struct store_id *id, uint32_t *
     *first = *count = 0;
 }
 
+uint32_t store_empty_run(struct store *s, const struct store_id *first, uint32_t stride,
+                         uint32_t count, uint32_t lookups)
+{
+    (void)s, (void)first, (void)stride, (void)lookups;
+    return object_version != 0 ? 0 : count;
+}
+
 bool store_has_image(struct store *s, uint64_t image)
 {
     (void)s, (void)image;

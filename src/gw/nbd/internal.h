@@ -64,6 +64,7 @@ struct nbd_request {
     struct list link;       /* in conn.requests: all of them */
     struct list reply_link; /* in conn.replies: answered, in the order in which replies are sent */
     struct nbd_command cmd;
+    uint64_t asked_len; /* BLOCK_STATUS: before `cmd` was shortened to what a buffer describes */
     const struct nbd_fault *fault; /* NULL: none so far */
     const struct nbd_fault *told;  /* what the header that was sent last says */
     enum gw_buffer_size buffers;   /* of its pieces; NONE: there are no data */

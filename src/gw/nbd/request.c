@@ -167,6 +167,7 @@ static struct nbd_piece *request_cut(struct nbd_request *r)
     p->op.done = request_on_op;
     p->len = request_piece_len(r);
     p->op.len = p->len;
+    p->op.reach = r->asked_len;
     p->filled = 0;
     r->cut += p->len;
     list_push(&r->pieces, &p->link);
@@ -310,8 +311,10 @@ struct nbd_request *nbd_request_start(struct nbd_conn *c, const struct nbd_comma
     check(r != NULL); /* there is room for NBD_DEPTH_MAX for each connection */
     *r =
         (struct nbd_request){.conn = c, .cmd = *cmd, .fault = fault, .started_ns = nbd_conn_now(c)};
-    if (cmd->type == NBD_BLOCK_STATUS && fault == NULL)
+    if (cmd->type == NBD_BLOCK_STATUS && fault == NULL) {
+        r->asked_len = cmd->len;
         r->cmd.len = nbd_status_len(c, cmd);
+    }
     r->buffers = request_buffers(r);
     list_init(&r->link);
     list_init(&r->reply_link);

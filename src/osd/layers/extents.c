@@ -139,15 +139,45 @@ static int extents_admit(struct extents *e, const struct rpc_request *req,
     return is_of_another ? -EINVAL : 0;
 }
 
+/* How many objects in a row are absent. After a split, they are not all ours to speak for. */
+static uint32_t extents_empty_run(const struct extents *e, const struct wire_osd_extents *q)
+{
+    const uint64_t last = q->io.object + (uint64_t)(q->reach - 1) * q->stride;
+
+    if (q->reach == 0 || q->stride % map_pool_period(e->pool) != 0 ||
+        map_pg_of(e->pool, e->image, last) != e->pg->id)
+        return 0;
+    return store_empty_run(e->pg->osd->store, &(struct store_id){e->shown, q->io.object}, q->stride,
+                           q->reach, LOOKUPS_MAX);
+}
+
+static void extents_reply(struct rpc_request *req, uint32_t count, uint8_t *data, uint32_t len)
+{
+    uint8_t body[WIRE_EXTENTS_ANSWER];
+
+    put_u32(body, count);
+    put_u32(body + 4, len > 0 ? crc32c(0, data, len) : 0);
+    req->status = 0;
+    req->reply_body = (struct slice){body, sizeof(body)}; /* so short, it is copied */
+    req->reply_data = data;
+    req->reply_data_len = len;
+    rpc_reply(req);
+}
+
 void osd_extents_handle(struct osd_pg *pg, struct rpc_request *req)
 {
     struct extents e = {.pg = pg};
     struct wire_osd_extents q;
-    uint8_t body[WIRE_EXTENTS_ANSWER];
 
     int result = extents_admit(&e, req, &q);
     if (result != 0) {
         rpc_reply_status(req, result);
+        return;
+    }
+    const uint32_t empty = extents_empty_run(&e, &q);
+    if (empty >= q.count) {
+        MARK(extents_are_all_empty);
+        extents_reply(req, empty, NULL, 0);
         return;
     }
     extents_find_common(&e);
@@ -161,13 +191,7 @@ void osd_extents_handle(struct osd_pg *pg, struct rpc_request *req)
     }
     for (uint32_t i = 0; i < count; i++)
         extents_describe(&e, &q.io, q.io.object + (uint64_t)i * q.stride, data + (size_t)i * size);
-    put_u32(body, count);
-    put_u32(body + 4, crc32c(0, data, (size_t)count * size));
-    req->status = 0;
-    req->reply_body = (struct slice){body, sizeof(body)}; /* so short, it is copied */
-    req->reply_data = data;
-    req->reply_data_len = count * size;
-    rpc_reply(req);
+    extents_reply(req, count, data, count * size);
 }
 
 /* ---- Which objects to ask about: a volume has too many that might be there ---- */

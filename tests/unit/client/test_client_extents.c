@@ -116,6 +116,47 @@ static void each_pg_is_asked_once(void **state)
     world_deinit(&w);
 }
 
+/* The next PG has nothing in its first `count` objects. */
+static void answer_empty(struct world *w, uint32_t count)
+{
+    struct rpc_call *c = world_take_call(w, 0);
+    uint8_t body[WIRE_EXTENTS_ANSWER] = {0};
+
+    put_u32(body, count);
+    c->status = 0;
+    c->answered = true;
+    c->reply_body = (struct slice){body, sizeof(body)};
+    c->reply_data_len = 0;
+    c->done(c);
+    world_run(w);
+}
+
+static void an_empty_range_grows_as_far_as_every_pg_says(void **state)
+{
+    const uint64_t object = WORLD_SIZE / OBJECTS;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    for (uint32_t asked = WORLD_PGS - 1; asked <= WORLD_PGS; asked++) {
+        struct client_op op = {.kind = CLIENT_EXTENTS,
+                               .handle = w.disk,
+                               .len = asked * object,
+                               .reach = WORLD_SIZE,
+                               .buf = buf,
+                               .done = world_on_done};
+        client_op_start(w.client, &op);
+        world_run(&w);
+        for (uint32_t pg = 0; pg < asked; pg++)
+            answer_empty(&w, pg == 1 ? 2 : 3);
+        const struct client_extent e = client_extents_next(&op, 0);
+        assert_false(e.has_data || e.has_changed);
+        assert_int_equal(e.len, (asked < WORLD_PGS ? asked : 2 * WORLD_PGS + 1) * object);
+        assert_int_equal(op.len, e.len);
+    }
+    world_deinit(&w);
+}
+
 static void a_read_does_not_wait_behind_questions(void **state)
 {
     static uint8_t page[WIRE_BLOCK];
@@ -201,6 +242,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_pg_is_asked_once),
+        cmocka_unit_test(an_empty_range_grows_as_far_as_every_pg_says),
         cmocka_unit_test(a_read_does_not_wait_behind_questions),
         cmocka_unit_test(any_range_may_be_asked_about),
         cmocka_unit_test(what_is_damaged_or_refused_is_asked_again),

@@ -284,6 +284,13 @@ uint32_t store_dedup_clients(struct store *s, uint64_t *cursor, struct store_cli
     return 0;
 }
 
+uint32_t store_empty_run(struct store *s, const struct store_id *first, uint32_t stride,
+                         uint32_t count, uint32_t lookups)
+{
+    (void)s, (void)first, (void)stride, (void)lookups;
+    return world->version != 0 ? 0 : count;
+}
+
 bool store_has_image(struct store *s, uint64_t image)
 {
     (void)s;
