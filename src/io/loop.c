@@ -190,6 +190,11 @@ void loop_timer_stop(struct loop *l, struct loop_timer *t)
     heap_remove(&l->timers, &t->node);
 }
 
+uint64_t loop_period_end(struct loop *l, uint64_t period_ns)
+{
+    return (loop_now(l) / period_ns + 1) * period_ns;
+}
+
 uint64_t loop_timers_next(const struct loop *l)
 {
     const struct heap_node *n = heap_min(&l->timers);

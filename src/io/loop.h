@@ -137,6 +137,8 @@ void loop_timer_init(struct loop_timer *t, void (*fire)(struct loop_timer *t));
 /* Fire once, as soon as loop_now() >= at_ns. A timer that is already running is moved. */
 void loop_timer_start(struct loop *l, struct loop_timer *t, uint64_t at_ns);
 void loop_timer_stop(struct loop *l, struct loop_timer *t);
+/* The next multiple of the period. Periodic timers that are set to it share their wakeups. */
+uint64_t loop_period_end(struct loop *l, uint64_t period_ns);
 static inline bool loop_timer_is_running(const struct loop_timer *t)
 {
     return heap_has(&t->node);

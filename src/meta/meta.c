@@ -719,7 +719,8 @@ static void look_at_raft(struct meta *m, uint64_t now)
 static void tick_step(struct task *task)
 {
     struct meta *m = container_of(task, struct meta, tick);
-    uint64_t now = loop_now(m->config.loop), next = now + META_TICK_MS * NS_PER_MS;
+    uint64_t now = loop_now(m->config.loop);
+    uint64_t next = loop_period_end(m->config.loop, META_TICK_MS * NS_PER_MS);
 
     look_at_raft(m, now);
     own_run(m, now);

@@ -207,7 +207,7 @@ void meta_beat_run(struct meta *m, uint64_t now)
         judge_clocks(m, now);
         log_clock(m);
     }
-    m->beat_ns = now + m->config.heartbeat_ms * NS_PER_MS;
+    m->beat_ns = loop_period_end(m->config.loop, m->config.heartbeat_ms * NS_PER_MS);
 }
 
 void meta_serve_osd(struct meta *m, uint32_t osd, uint32_t incarnation, bool serving)

@@ -541,10 +541,10 @@ static void conn_on_tick(struct loop_timer *t)
     loop_wake(conn_loop(c), &c->task);
 }
 
-static void conn_next_tick(struct conn *c, uint64_t now)
+static void conn_next_tick(struct conn *c)
 {
     c->tick = false;
-    c->tick_due_ns = now + NET_TICK_NS;
+    c->tick_due_ns = loop_period_end(conn_loop(c), NET_TICK_NS);
     loop_timer_start(conn_loop(c), &c->timer, c->tick_due_ns);
 }
 
@@ -593,7 +593,7 @@ static void conn_check_life(struct conn *c)
     if (now - c->sent_ns >= NET_PING_NS)
         c->ping = true;
 
-    conn_next_tick(c, now);
+    conn_next_tick(c);
     if (now - c->heard_ns >= NET_SILENCE_NS)
         conn_lose(c, -ETIMEDOUT, "nothing heard for 3 s");
     else if (conn_is_stuck(c, now))
@@ -734,7 +734,7 @@ struct conn *conn_create(struct net *n, const struct stage *stage, const struct 
         n->conns_incoming++;
     }
     list_push(&n->conns, &c->link);
-    conn_next_tick(c, now);
+    conn_next_tick(c);
     loop_wake(net_loop(n), &c->task);
     return c;
 }

@@ -63,7 +63,8 @@ static void health_step(struct task *task)
     else
         h->jobs = (struct job_watch){0};
     h->ran_ns = now;
-    loop_timer_start(n->control.loop, &h->timer, now + HEALTH_TICK_MS * NS_PER_MS);
+    loop_timer_start(n->control.loop, &h->timer,
+                     loop_period_end(n->control.loop, HEALTH_TICK_MS * NS_PER_MS));
 }
 
 static void health_on_timer(struct loop_timer *timer)

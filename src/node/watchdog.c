@@ -52,7 +52,7 @@ static void watchdog_on_timer(struct loop_timer *timer)
     meta_group(n->meta, &raft);
     watchdog.log_is_hung = raft.log_is_hung;
     watchdog.has_peers = raft.members_count > 1;
-    loop_timer_start(n->control.loop, timer, loop_now(n->control.loop) + TICK_MS * NS_PER_MS);
+    loop_timer_start(n->control.loop, timer, loop_period_end(n->control.loop, TICK_MS * NS_PER_MS));
 }
 
 static int watch_on_control(void *arg)

@@ -425,6 +425,7 @@ static void osd_on_map(struct map_feed *f, const struct map *map)
     }
     osd_snapshots_see_map(o);
     osd_forget_clients(o);
+    osd_tick_soon(o);
     loop_wake(o->loop, &o->task);
 }
 
@@ -753,6 +754,8 @@ void osd_handle(void *osd, struct rpc_request *req)
 
     if (o->map != NULL)
         req->reply_revision = o->map->revision;
+    if (req->kind != WIRE_LEASE && req->kind != WIRE_OSD_ROOM) /* an idle cluster sends these */
+        osd_tick_soon(o);
     if (!o->registered || o->failed || o->stopping || o->map == NULL)
         rpc_reply_status(req, -EAGAIN);
     else if (req->kind <= WIRE_OSD_CLIENT_LAST)
@@ -822,6 +825,21 @@ bool osd_is_left_out(const struct osd *o, uint32_t osd)
 }
 
 /* ---- Time ---- */
+
+void osd_tick_by(struct osd *o, uint64_t at_ns)
+{
+    const uint64_t earliest_ns = loop_turn_ns(o->loop) + TICK_MS * NS_PER_MS;
+
+    if (o->tick_ns <= at_ns || o->tick_ns <= earliest_ns)
+        return;
+    o->tick_ns = at_ns > earliest_ns ? at_ns : earliest_ns;
+    loop_timer_start(o->loop, &o->tick, o->tick_ns);
+}
+
+void osd_tick_soon(struct osd *o)
+{
+    osd_tick_by(o, 0);
+}
 
 /* Is anybody out of line? The PGs act on it (pg.c). */
 static void osd_tick_slow(struct osd *o, uint64_t now)
@@ -909,6 +927,8 @@ static void osd_tick_pg(struct osd_pg *pg, uint64_t now)
 {
     if (osd_pg_waits_for_time(pg))
         osd_pg_wake(pg);
+    if (!list_empty(&pg->writes) || !list_empty(&pg->reads) || pg->prepareds.end != 0)
+        osd_tick_soon(pg->osd);
     osd_writes_tick(pg, now);
     osd_reads_tick(pg, now);
     if (pg->code.k != 0)
@@ -949,6 +969,13 @@ static void osd_wake_next_recoveries(struct osd *o)
     }
 }
 
+static bool osd_has_chores(const struct osd *o)
+{
+    return !o->registered || o->stopping || o->rejoin.state != OSD_REJOIN_NONE ||
+           !osd_is_up(o, o->config.id) || o->unsorted > 0 || o->purge_wanted || o->has_proposals ||
+           o->rotten_count > 0 || store_unanswered_ns(o->store) > 0;
+}
+
 static void osd_on_tick(struct loop_timer *t)
 {
     struct osd *o = container_of(t, struct osd, tick);
@@ -956,9 +983,12 @@ static void osd_on_tick(struct loop_timer *t)
 
     if (o->failed)
         return;
-    if (now > o->ticked_ns + o->subwrite_ns / 2)
+    if (now > o->tick_ns + o->subwrite_ns / 2)
         o->resumed_ns = now;
-    o->ticked_ns = now;
+    o->tick_ns = loop_period_end(o->loop, o->lease_ns / OSD_LEASE_RENEWALS);
+    loop_timer_start(o->loop, &o->tick, o->tick_ns);
+    if (osd_has_chores(o))
+        osd_tick_soon(o);
     osd_tick_recovery(o, now);
     osd_tick_slow(o, now);
     osd_tick_device(o, now);
@@ -966,7 +996,6 @@ static void osd_on_tick(struct loop_timer *t)
     list_for_each (pos, &o->ours)
         osd_tick_pg(container_of(pos, struct osd_pg, ours_link), now);
     loop_wake(o->loop, &o->task);
-    loop_timer_start(o->loop, &o->tick, now + TICK_MS * NS_PER_MS);
 }
 
 /* It came up when the cluster was at level 1, or somebody wants its own word again. */
@@ -1024,8 +1053,11 @@ static void osd_trim_in_haste(struct osd *o, uint64_t now)
 {
     struct store_status st;
 
-    if (now < o->trim_next_ns)
+    if (now < o->trim_next_ns) {
+        if (o->is_trimming)
+            osd_tick_by(o, o->trim_next_ns);
         return;
+    }
     o->trim_next_ns = now + TICK_MS * NS_PER_MS;
     store_status(o->store, &st);
     const bool is_needed =
@@ -1033,10 +1065,12 @@ static void osd_trim_in_haste(struct osd *o, uint64_t now)
     if (!is_needed || st.tombstones < o->tombstones || o->trim_until_ns == 0)
         o->trim_until_ns = now + TRIM_IN_VAIN_S * NS_PER_S;
     o->tombstones = st.tombstones;
+    o->is_trimming = is_needed;
     if (!is_needed)
         return;
     if (now >= o->trim_until_ns) /* a row may hold them for an hour */
         o->trim_next_ns = now + NS_PER_S;
+    osd_tick_by(o, o->trim_next_ns);
     list_for_each (pos, &o->pgs_list) {
         struct osd_pg *pg = container_of(pos, struct osd_pg, link);
         if (osd_pg_is_sorted(pg))
@@ -1062,7 +1096,7 @@ static void osd_step(struct task *task)
     osd_split_step(o);
     osd_keep_registered(o);
     if (o->registered && now >= o->lease_next_ns) {
-        o->lease_next_ns = now + o->lease_ns / OSD_LEASE_RENEWALS;
+        o->lease_next_ns = loop_period_end(o->loop, o->lease_ns / OSD_LEASE_RENEWALS);
         osd_leases_renew(o);
         osd_forget_tombstones(o);
         osd_ours_prune(o);
@@ -1273,6 +1307,7 @@ void osd_stop(struct osd *o, struct loop *to, struct loop_msg *done_msg)
         return;
     }
     osd_reset_all(o);
+    osd_tick_soon(o);
     loop_wake(o->loop, &o->task);
 }
 

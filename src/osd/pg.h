@@ -544,8 +544,9 @@ struct osd {
     uint64_t slow_next_ns;
     struct task task;
     struct loop_timer tick;
-    uint64_t ticked_ns;  /* the last tick */
+    uint64_t tick_ns;    /* when the next tick is due */
     uint64_t resumed_ns; /* the last one that found that we had stood still */
+    bool is_trimming;
     uint64_t trim_next_ns, trim_until_ns, tombstones; /* osd_trim_in_haste() */
     uint64_t lease_next_ns;                           /* then a new period begins */
     bool leases_wanted;                               /* somebody is to be asked for some */
@@ -619,6 +620,9 @@ void osd_want_purge(struct osd *o);
 void osd_purge_see_write(struct osd_pg *pg, const struct store_write *w);
 /* Its task has more objects to look at: after a pause for clients. */
 void osd_walk_on(struct osd *o);
+/* An idle OSD ticks only to renew its leases. Work that waits for time asks for each tick that it needs: … */
+void osd_tick_by(struct osd *o, uint64_t at_ns);
+void osd_tick_soon(struct osd *o); /* … or for the earliest one, within 20 ms */
 /* Always, but in mutants: in one that it would cover up, too. */
 bool osd_sees_lapses(void);
 /* The device is of no use any more: serve nothing, tell the node. */

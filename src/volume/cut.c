@@ -189,7 +189,7 @@ static void cut_on_timer(struct loop_timer *timer)
     const struct map_note *n;
     struct cut_job *j;
 
-    loop_timer_start(c->loop, &c->timer, loop_now(c->loop) + CUT_LOOK_MS * NS_PER_MS);
+    loop_timer_start(c->loop, &c->timer, loop_period_end(c->loop, CUT_LOOK_MS * NS_PER_MS));
     for (uint32_t i = 0; m != NULL && i < CUT_JOBS && (j = cut_next(c, m, &n)) != NULL; i++) {
         c->last = n->id;
         job_begin(j, map_image(m, n->id), n);

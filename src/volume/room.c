@@ -93,7 +93,7 @@ static void room_on_timer(struct loop_timer *timer)
 {
     struct room *r = container_of(timer, struct room, timer);
 
-    loop_timer_start(r->loop, &r->timer, loop_now(r->loop) + ROUND_MS * NS_PER_MS);
+    loop_timer_start(r->loop, &r->timer, loop_period_end(r->loop, ROUND_MS * NS_PER_MS));
     if (r->is_asking || r->map->level < META_LEVEL_ROOM)
         return;
     r->next = 0;

@@ -178,7 +178,7 @@ static void schedule_on_timer(struct loop_timer *timer)
     struct schedule *s = container_of(timer, struct schedule, timer);
     const struct map *m = client_map_since_start(s->client);
 
-    loop_timer_start(s->loop, &s->timer, loop_now(s->loop) + SCHEDULE_LOOK_MS * NS_PER_MS);
+    loop_timer_start(s->loop, &s->timer, loop_period_end(s->loop, SCHEDULE_LOOK_MS * NS_PER_MS));
     if (m == NULL || m->notes_count == 0 || s->is_busy)
         return;
     struct schedule_job job = schedule_next(m, s->node, loop_wall_ms(s->loop), s->last);

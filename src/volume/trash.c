@@ -160,7 +160,8 @@ static void trash_on_timer(struct loop_timer *timer)
     const struct map *map = t->room->map;
     const uint64_t now = loop_now(t->room->loop);
 
-    loop_timer_start(t->room->loop, &t->timer, now + TRASH_LOOK_MS * NS_PER_MS);
+    loop_timer_start(t->room->loop, &t->timer,
+                     loop_period_end(t->room->loop, TRASH_LOOK_MS * NS_PER_MS));
     if (map == NULL)
         return;
     const uint32_t count = map->pools_count < META_POOLS_MAX ? map->pools_count : META_POOLS_MAX;

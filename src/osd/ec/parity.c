@@ -170,6 +170,7 @@ static bool parity_takes_turn(struct osd *o)
         p->paced_ns = now;
     }
     const uint64_t due = p->looked_ns + (p->looks_left > 0 ? AGAIN_MS * NS_PER_MS : p->pause_ns);
+    osd_tick_by(o, due);
     if (now < due)
         return false;
     p->looked_ns = now - due < CATCH_UP_MS * NS_PER_MS ? due : now;

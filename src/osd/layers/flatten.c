@@ -456,6 +456,8 @@ void osd_flattens_step(struct osd *o)
     if (o->map == NULL || o->map->layers_count == 0)
         return;
     const struct map_layer *l = flattener_layer(o);
+    if (l != NULL)
+        osd_tick_by(o, fr->next_ns);
     if (l == NULL || loop_now(o->loop) < fr->next_ns)
         return;
     if (fr->pg == NULL)

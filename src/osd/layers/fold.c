@@ -446,6 +446,8 @@ void osd_folds_step(struct osd *o)
         l = map_layer(o->map, fr->layer);
     }
     uint64_t now = loop_now(o->loop);
+    if (l != NULL)
+        osd_tick_by(o, fr->next_ns);
     if (l == NULL || now < fr->next_ns)
         return;
     if (fr->pg == NULL)

@@ -702,9 +702,12 @@ void osd_compare_step(struct osd *o)
     /* Also without scrub: it may hold an object, and clients' reads find suspects too. */
     judge_step(c, now);
     compare_tell_cluster(c);
+    if (c->judging.state != JUDGE_IDLE || c->suspects_count > 0)
+        osd_tick_soon(o);
     if (o->scrub_period_s == 0)
         return;
     if (c->next_ns == 0)
         compare_begin_anywhere(c, now);
     telling_step(c, now);
+    osd_tick_by(o, c->next_ns);
 }
