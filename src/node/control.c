@@ -114,7 +114,7 @@ static int control_start_meta(struct node *n)
                                .heartbeat_ms = n->conf.silence_ms / 5,
                                .down_after_ms = n->conf.silence_ms,
                                .election_ms = n->conf.election_ms,
-                               .raft_heartbeat_ms = n->conf.election_ms / 10,
+                               .raft_heartbeat_ms = n->conf.election_ms / 5,
                                .refusals_ignored = n->conf.refusals_ignored,
                                .program = SKERRY_VERSION,
                                .fatal = control_fatal,

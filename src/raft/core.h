@@ -51,7 +51,7 @@ struct raft_core_config {
     const char *dir;           /* holds term, log/, snap/ (DESIGN.md section 17) */
     uint32_t id;               /* node id, never reused */
     uint32_t election_ms;      /* 0: 600 */
-    uint32_t heartbeat_ms;     /* 0: 60 */
+    uint32_t heartbeat_ms;     /* 0: 120 */
     uint32_t snapshot_entries; /* entries between snapshots; 0: 20,000 plus a jitter by id */
     uint32_t trailing_entries; /* kept behind a snapshot; 0: 8,192 */
     struct raft_core_fsm fsm;
