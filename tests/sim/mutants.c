@@ -293,6 +293,8 @@ static const struct mutant_case cases[] = {
          TEST(test_osd_write, what_was_nothing_is_known_from_the_floor_on)),
     CASE("no_kept_tombstones", "R8", "tombstones go with their image",
          TEST(test_osd_recovery, a_tombstone_outlives_its_image)),
+    CASE("edge_before_predecessor", "R2", "part of a block is merged before an earlier write to it",
+         .seed = 1),
     CASE("no_epoch_after_merge", "R11", "the image epoch is not looked at again behind a merge",
          TEST(test_osd_fence, what_waited_when_the_image_was_fenced_is_refused)),
     CASE("no_lease_for_nothing", "R7", "that there is nothing to zero is said without a lease",

@@ -12,7 +12,7 @@ enum {
     BLOCK = 4096,
     SECTOR = 512,
     OBJECT = 128 << 10,
-    FENCE_SECTORS = 8, /* of one block: each write is a merge, and waits for the others */
+    FENCE_SECTORS = 8, /* of one block: each write is merged with those before it */
     FENCE_BLOCKS = 4,  /* of as many objects */
     FENCE_REGS = FENCE_SECTORS + FENCE_BLOCKS,
     FENCE_WORKERS_PER_NODE = 3,
