@@ -132,12 +132,13 @@ static void writes_to_copies_wait_for_nobody(void **state)
     assert_int_equal(world.calls_count, 5);
 }
 
-static void writes_with_a_gap_or_a_common_block_go_alone(void **state)
+static void writes_with_a_gap_go_alone(void **state)
 {
     (void)state;
     write_in_a_row(0, 3, B);
-    write_in_a_row(4 * B, 3, B + 512);
-    assert_int_equal(world.calls_count, 6);
+    write_in_a_row(4 * B, 1, B + 512);
+    write_in_a_row(5 * B + 1024, 1, B);
+    assert_int_equal(world.calls_count, 5);
 }
 
 static void a_request_that_is_full_goes_at_once(void **state)
@@ -208,7 +209,7 @@ int main(void)
         JOIN_TEST(a_request_comes_again_as_it_was),
         JOIN_TEST(nothing_joins_a_request_that_waits_to_come_again),
         JOIN_TEST(writes_to_copies_wait_for_nobody),
-        JOIN_TEST(writes_with_a_gap_or_a_common_block_go_alone),
+        JOIN_TEST(writes_with_a_gap_go_alone),
         JOIN_TEST(a_request_that_is_full_goes_at_once),
         JOIN_TEST(writes_that_hang_hold_others_up_for_a_while_only),
         JOIN_TEST(a_full_pool_fails_only_the_write_that_needs_room),

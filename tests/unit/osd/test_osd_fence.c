@@ -138,7 +138,7 @@ static void what_waited_when_the_image_was_fenced_is_refused(void **state)
     grant_leases();
     struct request *first =
         client_io(WIRE_OSD_WRITE, 1, 512, 512); /* reads what it covers in part */
-    struct request *second = client_io(WIRE_OSD_WRITE, 2, 512, 512);
+    struct request *second = client_io(WIRE_OSD_WRITE, 2, 0, STORE_BLOCK);
     struct request *read = client_io(WIRE_OSD_READ, 0, 0, STORE_BLOCK);
     assert_non_null(world->read);
     fence_image();

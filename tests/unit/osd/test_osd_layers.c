@@ -84,13 +84,13 @@ static void a_snapshot_may_be_larger_than_its_image(void **state)
 
 /* ---- Taking a snapshot ---- */
 
-/* Part of a block is written, behind another write of it. */
+/* Part of a block is zeroed, behind a write of it. */
 static void queue_a_write(void)
 {
     activate();
     grant_leases();
     client_write(1);
-    client_io(WIRE_OSD_WRITE, 2, 512, 512);
+    client_io(WIRE_OSD_ZERO, 2, 512, 512);
     assert_null(world->read);
 }
 

@@ -955,7 +955,7 @@ static void who_is_not_in_the_set_trims_up_to_the_rows_if_its_log_is_full(void *
     world_run(100);
     assert_int_equal(world->trimmed, 0);
     world->log_free = 1000;
-    world_run(100);
+    world_run(OSD_LEASE_MS / OSD_LEASE_RENEWALS);
     assert_int_equal(world->trimmed, osd_version(4, 5));
 }
 
