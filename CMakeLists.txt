@@ -84,6 +84,13 @@ skerry_library(node skerry_attach)
 skerry_library(lib skerry_node)
 skerry_library(cli skerry_node)
 
+# The node serves the description of its API.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS src/admin/api/openapi.json)
+file(READ src/admin/api/openapi.json openapi HEX)
+string(REGEX REPLACE "(..)" "0x\\1," openapi ${openapi})
+file(CONFIGURE OUTPUT openapi_json.c CONTENT "const unsigned char openapi_json[] = {${openapi}0};\n")
+target_sources(skerry_admin PRIVATE ${CMAKE_BINARY_DIR}/openapi_json.c)
+
 file(GLOB sim_sources CONFIGURE_DEPENDS src/io/sim/*.c)
 if(sim_sources)
   add_library(skerry_sim STATIC ${sim_sources})

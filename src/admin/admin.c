@@ -45,8 +45,10 @@ static void admin_op_free(struct admin_op *op)
 
 void admin_answer(struct admin_op *op, unsigned status, json_t *body)
 {
-    char *text = json_dumps(body, JSON_COMPACT);
     if (status < 300)
+        scope_filter_answer(op, body);
+    char *text = json_dumps(body, JSON_COMPACT);
+    if (status < 300 && !op->is_unchanged)
         events_note_change(&op->admin->events, op, body);
     json_decref(body);
     check(text != NULL);
@@ -83,12 +85,31 @@ void admin_answer_problem(struct admin_op *op, const struct problem *p)
 {
     if (p->kind == PROBLEM_NOT_FOUND && admin_look_again(op))
         return;
+    if (p->kind == PROBLEM_EXISTS && op->exist_ok && !op->has_collided) {
+        op->has_collided = op->has_looked = op->starts_again = op->must_look = true;
+        memset(&op->u, 0, sizeof(op->u));
+        admin_catch_up(op);
+        return;
+    }
+    struct problem shown = *p;
+    scope_filter_problem(op, &shown);
     unsigned status = gate_status(p);
     if (strcmp(p->code, "method_not_allowed") == 0)
         status = 405; /* of its kind, but HTTP has a word for it */
     if (strcmp(p->code, "idempotency_key_reused") == 0)
         status = 422;
-    admin_answer(op, status, json_pack("{s:o}", "error", problem_to_json(p)));
+    admin_answer(op, status, json_pack("{s:o}", "error", problem_to_json(&shown)));
+}
+
+bool admin_has_level(struct admin_op *op, uint32_t level)
+{
+    struct problem p;
+
+    if (op->admin->map->level >= level)
+        return true;
+    problem_before_upgrade(&p);
+    admin_answer_problem(op, &p);
+    return false;
 }
 
 static void admin_code_not_found(char code[PROBLEM_CODE_MAX], const char *noun)
@@ -247,15 +268,24 @@ static const char *admin_noun(enum meta_kind kind)
     return kind == META_EXPORT_REMOVE ? "export" : "volume";
 }
 
+/* Two commands serve images and volumes alike. */
+static const char *admin_noun_of(const struct admin_op *op, enum meta_kind kind)
+{
+    if (kind != META_IMAGE_PROVISION && kind != META_IMAGE_RETIRE)
+        return admin_noun(kind);
+    return strcmp(op->route->noun, "volumes") == 0 || admin_is_of_volume(op) ? "volume" : "image";
+}
+
 bool admin_is_of_volume(const struct admin_op *op)
 {
     return strncmp(op->name, MAP_VOLUME_PREFIX, strlen(MAP_VOLUME_PREFIX)) == 0;
 }
 
 /* The first key of S3 comes with a volume for the buckets. */
-static bool admin_needs_pool(enum meta_kind kind)
+static bool admin_needs_pool(const struct meta_command *c)
 {
-    return kind == META_IMAGE_CREATE || kind == META_VOLUME_CREATE || kind == META_S3_KEY_CREATE;
+    return c->kind == META_IMAGE_CREATE || c->kind == META_VOLUME_CREATE ||
+           c->kind == META_S3_KEY_CREATE || (c->kind == META_IMAGE_PROVISION && c->image == 0);
 }
 
 static bool admin_is_word(const char *text)
@@ -285,11 +315,13 @@ static void admin_advise_busy(const struct admin_op *op, const struct meta_call 
                               struct problem *p)
 {
     const enum meta_kind command = call->command.kind;
-    const char *noun = admin_noun(command);
+    const char *noun = admin_noun_of(op, command);
 
     if (call->result.code == -EINPROGRESS)
         problem_action(p, "wait until skerry jobs shows it no longer, or give it up with skerry "
                           "jobs cancel");
+    else if (command == META_IMAGE_PROVISION)
+        problem_action(p, "try again in a moment");
     else if (strcmp(noun, "image") == 0 || command == META_IMAGE_ROLLBACK)
         admin_say_busy_image(op, &call->command, p);
     else if (strcmp(noun, "volume") == 0)
@@ -312,8 +344,8 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
 
     struct problem p;
     enum problem_kind kind = problem_of_errno(r->code);
-    const char *noun = admin_noun(command);
-    if (kind == PROBLEM_NOT_FOUND && admin_needs_pool(command)) {
+    const char *noun = admin_noun_of(op, command);
+    if (kind == PROBLEM_NOT_FOUND && admin_needs_pool(&call->command)) {
         struct status_no_pool no_pool;
         status_say_no_pool(op->admin->map, &no_pool);
         problem_set(&p, kind, "pool_not_found", "there is no pool \"default\" yet");
@@ -380,6 +412,12 @@ void admin_catch_up(struct admin_op *op)
     admin_send_command(op);
 }
 
+static void admin_route_start(struct admin_op *op)
+{
+    if (scope_admit(op))
+        op->route->start(op);
+}
+
 static void admin_finish(struct admin_op *op)
 {
     if (!op->starts_again) {
@@ -390,7 +428,7 @@ static void admin_finish(struct admin_op *op)
     memset(&op->u, 0, sizeof(op->u));
     op->looks = op->must_look = op->starts_again = op->timed_out = false;
     op->state = ADMIN_START;
-    op->route->start(op);
+    admin_route_start(op);
 }
 
 static void admin_answer_behind(struct admin_op *op)
@@ -635,6 +673,7 @@ static void admin_meta(struct admin_op *op)
 
 static const struct admin_route admin_routes[] = {
     {"GET", "status", false, "", ROLE_METRICS, admin_ask_osds, admin_status},
+    {"GET", "openapi.json", false, "", ROLE_METRICS, admin_openapi, NULL},
     {"GET", "events", false, "", ROLE_VIEWER, admin_catch_up, admin_events},
     {"GET", "traffic", false, "", ROLE_VIEWER, admin_traffic, admin_said},
     {"GET", "clients", false, "", ROLE_VIEWER, admin_clients, admin_clients_said},
@@ -668,12 +707,15 @@ static const struct admin_route admin_routes[] = {
     {"PATCH", "pools", true, "", ROLE_ADMIN, admin_pool_set, admin_pool_was_set},
     {"DELETE", "pools", true, "", ROLE_ADMIN, admin_pool_delete, admin_pool_deleted},
     {"POST", "pools", true, "accept-loss", ROLE_ADMIN, admin_accept_loss, admin_loss_accepted},
-    {"GET", "images", false, "", ROLE_VIEWER, admin_catch_up, admin_images},
-    {"GET", "images", true, "", ROLE_VIEWER, admin_catch_up, admin_image},
+    {"GET", "images", false, "", ROLE_VIEWER, admin_read_with_query, admin_images},
+    {"GET", "images", true, "", ROLE_VIEWER, admin_read_with_query, admin_image},
     {"POST", "images", false, "", ROLE_OPERATOR, admin_image_create, admin_image_created},
     {"PATCH", "images", true, "", ROLE_OPERATOR, admin_image_set, admin_image_was_set},
     {"DELETE", "images", true, "", ROLE_OPERATOR, admin_image_delete, admin_image_deleted},
     {"DELETE", "images", true, "now", ROLE_OPERATOR, admin_image_delete_now, admin_image_deleted},
+    {"POST", "images", true, "delete", ROLE_OPERATOR, admin_delete, admin_deleted},
+    {"POST", "images", true, "clone", ROLE_OPERATOR, admin_image_clone, admin_cloned},
+    {"GET", "hidden", false, "", ROLE_VIEWER, admin_catch_up, admin_hidden},
     {"GET", "trash", false, "", ROLE_VIEWER, admin_catch_up, admin_trash},
     {"POST", "trash", true, "restore", ROLE_OPERATOR, admin_trash_restore, admin_trash_restored},
     {"DELETE", "trash", true, "", ROLE_OPERATOR, admin_trash_purge, admin_trash_purged},
@@ -689,14 +731,15 @@ static const struct admin_route admin_routes[] = {
     {"DELETE", "images", true, "close", ROLE_OPERATOR, admin_image_open, admin_attachment_step},
     {"POST", "images", true, "fence", ROLE_OPERATOR, admin_image_fence, admin_image_fenced},
     {"POST", "images", true, "allow", ROLE_OPERATOR, admin_image_allow, admin_image_allowed},
-    {"GET", "snapshots", false, "", ROLE_VIEWER, admin_catch_up, admin_snapshots},
+    {"GET", "snapshots", false, "", ROLE_VIEWER, admin_read_with_query, admin_snapshots},
+    {"GET", "snapshots", true, "", ROLE_VIEWER, admin_read_with_query, admin_snapshot},
     {"POST", "snapshots", false, "", ROLE_OPERATOR, admin_snapshot_create, admin_snapshot_created},
     {"DELETE", "snapshots", true, "", ROLE_OPERATOR, admin_snapshot_delete, admin_snapshot_deleted},
     {"POST", "snapshots", true, "rollback", ROLE_OPERATOR, admin_snapshot_rollback,
      admin_snapshot_rolled_back},
-    {"POST", "snapshots", true, "clone", ROLE_OPERATOR, admin_snapshot_clone,
-     admin_snapshot_cloned},
-    {"GET", "volumes", false, "", ROLE_VIEWER, admin_catch_up, admin_volumes},
+    {"POST", "snapshots", true, "clone", ROLE_OPERATOR, admin_snapshot_clone, admin_cloned},
+    {"GET", "volumes", false, "", ROLE_VIEWER, admin_read_with_query, admin_volumes},
+    {"POST", "volumes", true, "delete", ROLE_OPERATOR, admin_delete, admin_deleted},
     {"GET", "volumes", true, "", ROLE_VIEWER, admin_catch_up, admin_volume},
     {"POST", "volumes", false, "", ROLE_OPERATOR, admin_volume_create, admin_volume_created},
     {"PATCH", "volumes", true, "", ROLE_OPERATOR, admin_volume_set, admin_volume_was_set},
@@ -721,28 +764,6 @@ static const struct admin_route admin_routes[] = {
     {"DELETE", "users", true, "", ROLE_ADMIN, admin_user_delete, admin_user_deleted},
 };
 
-/* Decodes one part of a path with its percent signs. False: it is empty, or no name can look like
- * this. */
-static bool admin_decode(const char *text, size_t text_len, char *dst, size_t dst_size)
-{
-    const char *end = text + text_len;
-    size_t len = 0;
-    for (; text < end; text++) {
-        uint8_t c = (uint8_t)*text;
-        if (len + 1 >= dst_size)
-            return false;
-        if (c == '%') {
-            char digits[3] = {text[1], text[1] != '\0' ? text[2] : '\0', '\0'};
-            if (!hex_decode(digits, &c, 1) || c == '\0')
-                return false;
-            text += 2;
-        }
-        dst[len++] = (char)c;
-    }
-    dst[len] = '\0';
-    return len > 0;
-}
-
 /* PROBLEM_NONE, or why nothing serves this request. PROBLEM_USAGE: the path only takes
  * `methods`. */
 static enum problem_kind admin_find_route(struct admin_op *op, char methods[ADMIN_METHODS_MAX])
@@ -757,7 +778,7 @@ static enum problem_kind admin_find_route(struct admin_op *op, char methods[ADMI
     const char *name = has_name ? noun + noun_len + 1 : "";
     size_t name_len = strcspn(name, "/");
     const char *action = name[name_len] == '/' ? name + name_len + 1 : "";
-    if (has_name && !admin_decode(name, name_len, op->name, sizeof(op->name)))
+    if (has_name && (name_len == 0 || !url_decode(name, name_len, op->name, sizeof(op->name))))
         return PROBLEM_NOT_FOUND;
 
     enum problem_kind kind = PROBLEM_NOT_FOUND;
@@ -810,7 +831,7 @@ static void admin_held_step(struct admin_op *op)
         loop_timer_stop(op->admin->config.loop, &op->timer);
         op->timed_out = false;
         op->state = ADMIN_START;
-        op->route->start(op);
+        admin_route_start(op);
     } else if (op->timed_out) {
         problem_set(
             &p, PROBLEM_UNREACHABLE, "no_quorum",
@@ -831,6 +852,7 @@ static bool admin_is_allowed(struct admin_op *op)
     const struct map *users = is_monitoring ? a->map : admin_map_since_start(a);
     enum user_role role = gate_role(&a->gate, users, loop_wall_ms(a->config.loop), op->req, &p);
 
+    op->scope = op->req->scope;
     if (role != ROLE_NONE && (op->route == NULL || role >= op->route->least))
         return true;
     if (role != ROLE_NONE)
@@ -868,7 +890,7 @@ static void admin_start(struct admin_op *op)
         admin_hold(op);
         return;
     } else {
-        op->route->start(op);
+        admin_route_start(op);
         return;
     }
     admin_answer_problem(op, &p);
@@ -928,8 +950,11 @@ bool admin_lets_read(struct admin *a, struct http_request *req)
 {
     struct problem p;
 
-    if (gate_role(&a->gate, a->map, loop_wall_ms(a->config.loop), req, &p) != ROLE_NONE)
-        return true;
+    if (gate_role(&a->gate, a->map, loop_wall_ms(a->config.loop), req, &p) != ROLE_NONE) {
+        if (!scope_is_limited(&req->scope))
+            return true;
+        scope_forbid(&req->scope, &p);
+    }
     http_reply_problem(req, gate_status(&p), &p);
     return false;
 }

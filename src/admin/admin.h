@@ -107,12 +107,14 @@ struct admin_fence {
 struct admin_snapshot {
     /* Set by the caller. */
     const char *name, *images;
+    const struct meta_command *clone;
     uint64_t timeout_ms;
     void (*done)(struct admin_snapshot *s); /* on the control loop */
 
     /* Valid in done(): as of struct client_snapshot. */
     int result;
     char message[160];
+    struct meta_result cloned;
 };
 
 /* How much room layers take (client.h), asked on the loop of the node's client. */

@@ -16,6 +16,7 @@ static bool body_invalid(const struct admin_key *keys, size_t count, struct prob
         snprintf(list + len, sizeof(list) - len, "%s%s (%s%s)", i > 0 ? ", " : "", keys[i].name,
                  keys[i].type == JSON_STRING    ? "a string"
                  : keys[i].type == JSON_INTEGER ? "a number"
+                 : keys[i].type == JSON_ARRAY   ? "an array"
                                                 : "true or false",
                  keys[i].must ? "" : "; optional");
     }

@@ -39,20 +39,21 @@ static void note_wrong(struct gate *g, const uint8_t ip[16], uint64_t now_ms)
 }
 
 /* All are compared, each as a whole: how long it takes tells nothing. */
-static enum user_role find(const struct map *map, uint64_t now_ms, const char *token,
-                           char name[USER_NAME_MAX])
+static enum user_role find(const struct map *map, uint64_t now_ms, struct http_request *req)
 {
     char hash[USER_HASH_TEXT];
     enum user_role role = ROLE_NONE;
     struct user u;
 
-    user_hash(token, hash);
+    user_hash(req->token, hash);
     for (uint32_t i = 0; i < map->settings_count; i++) {
         if (!user_of_setting(&map->settings[i], &u) ||
             gnutls_memcmp(u.hash, hash, sizeof(hash)) != 0 ||
-            (u.until_ms != 0 && u.until_ms <= now_ms) || !str_copy(name, USER_NAME_MAX, u.name))
+            (u.until_ms != 0 && u.until_ms <= now_ms) ||
+            !str_copy(req->by, sizeof(req->by), u.name))
             continue;
         role = u.role;
+        req->scope = u.scope;
     }
     return role;
 }
@@ -75,7 +76,7 @@ enum user_role gate_role(struct gate *g, const struct map *map, uint64_t now_ms,
                "as `Authorization: Bearer TOKEN`");
         return ROLE_NONE;
     }
-    enum user_role role = find(map, now_ms, req->token, req->by);
+    enum user_role role = find(map, now_ms, req);
     gnutls_memset(req->token, 0, sizeof(req->token));
     if (role != ROLE_NONE)
         return role;

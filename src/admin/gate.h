@@ -22,7 +22,7 @@ struct gate {
     } addresses[GATE_ADDRESSES];
 };
 
-/* Whose it is becomes req->by. ROLE_NONE: nobody's, and the problem says why. `now_ms` is since 1970. */
+/* Whose it is becomes req->by and req->scope. ROLE_NONE: nobody's, and the problem says why. `now_ms` is since 1970. */
 enum user_role gate_role(struct gate *g, const struct map *map, uint64_t now_ms,
                          struct http_request *req, struct problem *p);
 

@@ -24,6 +24,17 @@ struct http_server {
     atomic_int under_way; /* requests the loop has been given whose answer has not left */
 };
 
+/* libmicrohttpd shows the query before the request exists, and the request may never come. */
+struct http_connection {
+    struct http_guest guest; /* First: http_guest_of() expects it there. */
+    char query[HTTP_QUERY_MAX];
+};
+
+static char *http_query_of(struct MHD_Connection *connection)
+{
+    return container_of(http_guest_of(connection), struct http_connection, guest)->query;
+}
+
 /* ---- The listening socket ---- */
 
 static int http_unix_bind(int fd, const struct sockaddr_un *name)
@@ -186,6 +197,7 @@ static enum MHD_Result http_begin(struct http_server *s, struct MHD_Connection *
     if (!str_copy(req->method, sizeof(req->method), method) ||
         !str_copy(req->path, sizeof(req->path), url))
         req->path[0] = '\0'; /* no route has an empty path: 404 */
+    str_copy(req->query, sizeof(req->query), http_query_of(connection));
     const char *key = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, "Idempotency-Key");
     if (key != NULL)
         req->refused_key = !str_copy(req->key, sizeof(req->key), key);
@@ -274,7 +286,7 @@ static void http_on_connection(void *arg, struct MHD_Connection *connection, voi
     struct http_guest *guest = *state;
 
     if (code == MHD_CONNECTION_NOTIFY_STARTED) {
-        *state = guest = mem_zalloc(sizeof(*guest));
+        *state = guest = mem_zalloc(sizeof(struct http_connection));
         http_guest_enter(s->guests, guest, connection);
     } else {
         http_guest_leave(guest);
@@ -282,11 +294,14 @@ static void http_on_connection(void *arg, struct MHD_Connection *connection, voi
     }
 }
 
-/* Nothing here has parameters. */
+/* The API parses the query itself. */
 static void *http_on_uri(void *arg, const char *uri, struct MHD_Connection *connection)
 {
+    const char *mark = strchr(uri, '?');
+
     (void)arg;
-    (void)connection;
+    if (!str_copy(http_query_of(connection), HTTP_QUERY_MAX, mark != NULL ? mark + 1 : ""))
+        str_copy(http_query_of(connection), HTTP_QUERY_MAX, "(too long)");
     http_hide_params(uri);
     return NULL;
 }

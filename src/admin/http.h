@@ -18,12 +18,14 @@
 #include <stdbool.h>
 
 #include "admin/problem.h"
+#include "admin/scope.h"
 #include "io/loop.h"
 
 enum {
     HTTP_REQUESTS_MAX = 64,
     HTTP_BODY_MAX = 64 << 10,
     HTTP_PATH_MAX = 512,
+    HTTP_QUERY_MAX = 4096,
     HTTP_KEY_MAX = 256, /* with its terminator */
     HTTP_USER_MAX = 40,
     HTTP_TOKEN_MAX = 128,
@@ -35,11 +37,13 @@ struct http_server;
 struct http_request {
     char method[8];
     char path[HTTP_PATH_MAX];   /* as sent: percent signs not decoded */
+    char query[HTTP_QUERY_MAX]; /* what follows the question mark, likewise */
     char key[HTTP_KEY_MAX];     /* the Idempotency-Key header, or empty */
     char by[HTTP_USER_MAX];     /* the Skerry-User header, if it is a name; who it says it is */
     bool is_remote;             /* it came over the network: nobody has checked who sent it */
     uint8_t ip[16];             /* … from there */
     char token[HTTP_TOKEN_MAX]; /* … with `Authorization: Bearer` and this, or empty */
+    struct scope scope;         /* of that token, once the gate has seen it */
     char *body;                 /* terminated by a zero; NULL when there is none */
     size_t body_len;
     void *user;        /* for the handler */

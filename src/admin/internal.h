@@ -8,6 +8,7 @@
 #include "admin/gate.h"
 #include "admin/health/events.h"
 #include "admin/health/status.h"
+#include "admin/query.h"
 
 /*
  * A request under way.
@@ -45,6 +46,12 @@ struct admin_op {
     struct http_request *req; /* NULL once answered */
     const struct admin_route *route;
     char name[HTTP_PATH_MAX];
+    struct query query;
+    struct scope scope;
+    char name_sent[HTTP_PATH_MAX]; /* before scope_admit() replaced it by a reference */
+    bool is_in_scope;
+    bool exist_ok, has_collided; /* if its name is taken, it starts again, once */
+    bool is_unchanged;           /* it found its work done, so there is no event */
     enum admin_state state;
     bool looks;                    /* its command changes nothing */
     bool has_looked, starts_again; /* admin_look_again() */
@@ -56,10 +63,10 @@ struct admin_op {
     struct list link;
     struct loop_timer timer;
     bool timed_out;
-    char subject[META_NAME_MAX];                     /* what its command names */
-    char class[META_CLASS_MAX], tags[META_NAME_MAX]; /* that its command sets */
-    char description[META_NAME_MAX];                 /* the same */
-    void *memory;                                    /* admin_memory() */
+    char subject[META_NAME_MAX];                       /* what its command names */
+    char class[META_CLASS_MAX], tags[META_LABELS_MAX]; /* that its command sets */
+    char description[META_NAME_MAX];                   /* the same */
+    void *memory;                                      /* admin_memory() */
     json_t *rows;                  /* of a list that comes in pieces; or what was made */
     uint64_t made;                 /* the number of a bucket */
     uint64_t image;                /* whose snapshot it is about: names may change meanwhile */
@@ -145,6 +152,16 @@ void admin_request_id(const struct admin_op *op, uint8_t id[16]);
 /* Another id that follows from the key, which cannot be found from it if it is random. Zeros if there is no key. */
 void admin_request_id_for(const struct admin_op *op, const char *purpose, uint8_t id[16]);
 
+/* False: the cluster is below that feature level, and the request is answered. */
+bool admin_has_level(struct admin_op *op, uint32_t level);
+
+/* ---- Names (names.c) ---- */
+
+/* As users know it: a volume's name, or the one that a deleted image had. */
+const char *admin_image_title(const struct map *m, const struct map_image *i);
+/* An empty name matches any pool, and either name of a conversion matches both of its pools. */
+bool admin_pool_matches(const struct map *m, uint32_t pool, const char *name);
+
 /* ---- Waits ---- */
 
 /* begin() starts a change. If another request had its Idempotency-Key, it is refused instead. */
@@ -174,6 +191,7 @@ bool admin_has_usage(struct admin_op *op);
 void admin_put_image_usage(const struct admin_op *op, const struct map_image *i, json_t *object);
 void admin_put_snapshot_usage(const struct admin_op *op, const struct map_snapshot *t,
                               json_t *object);
+void admin_put_hidden_usage(const struct admin_op *op, const struct map_image *i, json_t *object);
 void admin_usage_free(struct usage *u);
 /* Zeroed memory for what a wait needs. It lasts until the op ends or asks for memory again. */
 void *admin_memory(struct admin_op *op, size_t size);
@@ -185,8 +203,9 @@ enum admin_ask_how { ADMIN_ASK_READ, ADMIN_ASK_SLOW, ADMIN_ASK_CHANGE };
 void admin_ask(struct admin_op *op, uint32_t volume, size_t len, size_t size,
                enum admin_ask_how how, uint64_t timeout_ms);
 
-void admin_events(struct admin_op *op); /* a route of events.c */
-void admin_jobs(struct admin_op *op);   /* … of jobs.c */
+void admin_events(struct admin_op *op);  /* a route of events.c */
+void admin_openapi(struct admin_op *op); /* … of openapi.c */
+void admin_jobs(struct admin_op *op);    /* … of jobs.c */
 
 /* Asks all nodes. finish() runs when op->rows has an object of each that answered. */
 void admin_say(struct admin_op *op, enum admin_say_what what);
@@ -211,6 +230,8 @@ void admin_traffic(struct admin_op *op);
 void admin_clients(struct admin_op *op);
 void admin_clients_said(struct admin_op *op);
 void admin_possible_clients_said(struct admin_op *op);
+json_t *admin_take_clients(struct admin_op *op,
+                           bool with_possible); /* from op->rows, as one list */
 void admin_operations(struct admin_op *op);
 void admin_log(struct admin_op *op);
 void admin_figures(struct admin_op *op);
@@ -248,11 +269,40 @@ void admin_mute(struct admin_op *op);
 void admin_unmute(struct admin_op *op);
 void admin_muted(struct admin_op *op);
 
+/* ---- Routes of list.c ---- */
+
+void admin_read_with_query(struct admin_op *op); /* admin_catch_up(), with op->query */
+void admin_images(struct admin_op *op);
+void admin_snapshots(struct admin_op *op);
+void admin_volumes(struct admin_op *op);
+
+/* ---- Routes of create.c ---- */
+
+void admin_image_create(struct admin_op *op);
+void admin_image_clone(struct admin_op *op);
+void admin_snapshot_clone(struct admin_op *op);
+void admin_cloned(struct admin_op *op);
+/* True: exist_ok is satisfied, and the request answered. `source` is a reference, or empty. */
+bool admin_answer_existing(struct admin_op *op, bool is_volume, const char *source);
+
+/* ---- Routes of delete.c ---- */
+
+void admin_delete(struct admin_op *op);
+void admin_deleted(struct admin_op *op);
+void admin_hidden(struct admin_op *op);
+
 /* ---- Routes of image.c ---- */
 
-void admin_images(struct admin_op *op);
+bool admin_image_size(json_int_t size, struct problem *p);
+bool admin_take_writers(struct admin_op *op, const char *writers, struct problem *p);
+/* Labels and description become the command's; `absent` stands for one that the body lacks. */
+bool admin_take_note(struct admin_op *op, const json_t *body, const char *absent,
+                     struct problem *p);
+/* {who, access} as a setting. Returns its value, or NULL (allow.c). */
+const char *admin_parse_rule(json_t *body, uint64_t image, char setting[META_NAME_MAX],
+                             struct problem *p);
+
 void admin_image(struct admin_op *op);
-void admin_image_create(struct admin_op *op);
 void admin_image_created(struct admin_op *op);
 void admin_image_set(struct admin_op *op);
 void admin_image_was_set(struct admin_op *op);
@@ -279,15 +329,19 @@ void admin_trash_purged(struct admin_op *op);
 
 /* ---- Routes of snapshot.c ---- */
 
-void admin_snapshots(struct admin_op *op);
+void admin_snapshot(struct admin_op *op);
 void admin_snapshot_create(struct admin_op *op);
 void admin_snapshot_created(struct admin_op *op);
 void admin_snapshot_delete(struct admin_op *op);
 void admin_snapshot_deleted(struct admin_op *op);
 void admin_snapshot_rollback(struct admin_op *op);
 void admin_snapshot_rolled_back(struct admin_op *op);
-void admin_snapshot_clone(struct admin_op *op);
-void admin_snapshot_cloned(struct admin_op *op);
+/* finish() runs with u.snapshot. The arguments are those of struct client_snapshot. */
+void admin_snapshot_start(struct admin_op *op, const char *name, const char *images,
+                          const struct meta_command *clone);
+/* As paths name it, also a kept one; NULL: there is none. */
+const struct map_snapshot *admin_find_snapshot(const struct map *m, const char *name);
+json_t *admin_json_snapshot(const struct admin_op *op, const struct map_snapshot *t);
 
 /* An image, or a volume's data (MAP_VOLUME_PREFIX); NULL: there is none. */
 const struct map_image *admin_image_of_subject(const struct map *m, const char *name);
@@ -310,7 +364,6 @@ bool admin_flatten_job(const struct map *m, const struct room_table *room,
 
 /* ---- Routes of volume.c ---- */
 
-void admin_volumes(struct admin_op *op);
 void admin_volume_set(struct admin_op *op);
 void admin_volume_was_set(struct admin_op *op);
 /* Limits, and the schedule for snapshots: what `body` does not name is kept (image.c). */

@@ -421,6 +421,15 @@ static json_t *json_host_node(const struct map *m, const struct map_note *n)
     return node;
 }
 
+static json_t *json_source(const struct map_image *i)
+{
+    char ref[REF_MAX] = "";
+
+    if (i != NULL)
+        map_source_ref(i, ref);
+    return ref[0] != '\0' ? json_string(ref) : json_null();
+}
+
 /* What is set of few images. */
 static void json_image_notes(const struct map *m, const struct map_image *i, json_t *object)
 {
@@ -475,6 +484,7 @@ json_t *admin_json_listed_image(struct admin_origins *o, const struct map_image 
                                                     : "turns"));
     json_object_set_new(object, "writer", json_gateway(m, i->pen));
     json_object_set_new(object, "clone_of", admin_json_clone_of(o, i));
+    json_object_set_new(object, "source", json_source(i));
     json_object_set_new(object, "flattening",
                         json_boolean(i->head != 0 && map_image_flattens(m, i->id) != NULL));
     json_image_notes(m, i, object);
@@ -531,6 +541,8 @@ json_t *admin_json_volume(const struct map *m, const struct map_volume *v)
                         v->owner != 0 ? json_string(node_name(m, v->owner)) : json_null());
     json_object_set_new(object, "exports", exports);
     const struct map_note *note = map_note(m, v->image);
+    json_object_set_new(object, "labels", json_string(note != NULL ? note->labels : ""));
+    json_object_set_new(object, "source", json_source(image));
     json_schedule(note != NULL ? note : &(struct map_note){0}, object);
     return object;
 }

@@ -70,9 +70,6 @@ enum { CLI_GUESS_MAX = 120 };
 void cli_guess_command(const char *const *words, int count, char dst[CLI_GUESS_MAX]);
 void cli_guess_option(const struct cli_command *cmd, const char *name, char dst[CLI_GUESS_MAX]);
 
-/* --yes is there, for what deletes the NOUN that the first argument names. */
-bool cli_said_yes(const struct cli *c, const char *noun, struct problem *p);
-
 /* ---- The node that the command line names: shorthands for host/target.h and host/api.h ---- */
 
 static inline const char *cli_dir(const struct cli *c)
@@ -96,7 +93,18 @@ static inline long cli_number_of(const json_t *object, const char *group, const 
     return api_number_of(object, group, key);
 }
 
+/* ---- Options that become keys of a body, if they are given (image.c) ---- */
+
+void cli_put_flag(const struct cli *c, const char *option, json_t *body, const char *key);
+int cli_put_text(struct cli *c, const char *option, json_t *body, const char *key,
+                 struct problem *p);
+/* One of two words, which mean true and false. */
+int cli_put_switch(struct cli *c, const char *option, const char *yes, const char *no, json_t *body,
+                   const char *key, struct problem *p);
+
 /* ---- Output ---- */
+
+enum { CLI_WORD_MAX = 1024 }; /* of a URL in a command to copy */
 
 /* With -o json, print the object as it is; otherwise do nothing. Returns c->json. Does not take the
  * reference. */
@@ -127,6 +135,8 @@ void cli_say_time(json_int_t seconds, char *dst, size_t dst_size);
 
 /* In names of what snapshots are of. The API names volumes so among images. */
 #define CLI_VOLUME_PREFIX "volume:"
+/* The name behind the @; NULL: there is none, and the problem says so. */
+const char *cli_snapshot_of(const char *arg, struct problem *p);
 /* What was not found among the images may be a volume. Returns -1 (snapshot.c). */
 int cli_suggest_volume(const struct cli *c, struct problem *p);
 /* How often snapshots are taken of an image or a volume, if they are (image.c). */
@@ -215,6 +225,7 @@ int cli_image_import(struct cli *c, struct problem *p);
 int cli_image_copy(struct cli *c, struct problem *p);
 int cli_image_rename(struct cli *c, struct problem *p);
 int cli_snapshot_create(struct cli *c, struct problem *p);
+int cli_snapshot_show(struct cli *c, struct problem *p);
 int cli_snapshot_list(struct cli *c, struct problem *p);
 int cli_snapshot_delete(struct cli *c, struct problem *p);
 int cli_snapshot_rollback(struct cli *c, struct problem *p);

@@ -48,6 +48,8 @@ static const struct cli_option user_create_options[] = {
      "change what clients use, drain disks and nodes) or `admin`"},
     {"--for", "TIME",
      "the token ends after this time, such as 12h or 90d (default: it does not end)"},
+    {"--pool", "POOL", "limit the token to images and volumes in this pool"},
+    {"--prefix", "TEXT", "limit it to those whose names start with this"},
     {NULL, NULL, NULL},
 };
 
@@ -176,6 +178,12 @@ static const struct cli_option image_create_options[] = {
      "what if a second host comes. turns: it takes over when it writes (default); one: it is "
      "refused; "
      "many: both write, for cluster file systems"},
+    {"--labels", "LABELS", "words such as team=web, separated by commas"},
+    {"--exist-ok", NULL, "succeed if it already exists as requested"},
+    {"--description", "TEXT", "what it is for"},
+    {"--access", "read|write", "read: refuse all writes"},
+    {"--closed", NULL, "only attached hosts can open it"},
+    {"--allow", "RULES", "only these clients can open it, such as 10.0.0.0/8,key:backup=read"},
     {NULL, NULL, NULL},
 };
 
@@ -205,6 +213,12 @@ static const struct cli_option image_copy_options[] = {
 
 static const struct cli_option image_list_options[] = {
     {"--label", "LABEL", "only images with this label: team=web, or team for any value"},
+    {"--prefix", "TEXT", "only images whose names start with this"},
+    {"--pool", "POOL", "only those in this pool"},
+    {"--limit", "N", "list one page of at most N, without the space used"},
+    {"--after", "NAME", "start after this one, the last of the previous page"},
+    {"--no-usage", NULL, "do not ask the disks how much space is used"},
+    {"--hidden", NULL, "list deleted images and volumes that clones or snapshots still need"},
     {NULL, NULL, NULL},
 };
 
@@ -242,6 +256,8 @@ static const struct cli_option volume_create_options[] = {
     {"--buckets", NULL,
      "make it hold the S3 buckets instead of files; if there is no such volume, the first S3 key "
      "creates one, `s3`, in the default pool"},
+    {"--labels", "LABELS", "words such as team=web, separated by commas"},
+    {"--exist-ok", NULL, "succeed if it already exists as requested"},
     {NULL, NULL, NULL},
 };
 
@@ -283,6 +299,66 @@ static const struct cli_option pool_accept_loss_options[] = {
 static const struct cli_option image_delete_options[] = {
     {"--yes", NULL, "confirm that the data may be destroyed"},
     {"--now", NULL, "do not put it in the trash: free its room at once"},
+    {"--any-order", NULL, "even if it has snapshots or clones: what clones need stays hidden"},
+    {"--keep-snapshots", NULL, "like --any-order, but its snapshots stay and can be cloned"},
+    {"--if-unused", NULL, "refuse if it is attached or open"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option volume_delete_options[] = {
+    {"--yes", NULL, "confirm that the data may be destroyed"},
+    {"--any-order", NULL, "even if it has snapshots or clones: what clones need stays hidden"},
+    {"--keep-snapshots", NULL, "like --any-order, but its snapshots stay and can be cloned"},
+    {"--if-unused", NULL, "refuse if it is exported"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option image_clone_options[] = {
+    {"--live", NULL, "clone the source as it is now, without a snapshot, even if it is in use"},
+    {"--size", "SIZE", "make it larger than its source"},
+    {"--writers", "turns|one|many", "as for image create"},
+    {"--labels", "LABELS", "words such as team=web, separated by commas"},
+    {"--exist-ok", NULL, "succeed if it already exists as requested"},
+    {"--description", "TEXT", "what it is for"},
+    {"--access", "read|write", "read: refuse all writes"},
+    {"--closed", NULL, "only attached hosts can open it"},
+    {"--allow", "RULES", "only these clients can open it, such as 10.0.0.0/8,key:backup=read"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option volume_clone_options[] = {
+    {"--live", NULL, "clone the source as it is now, without a snapshot, even if it is in use"},
+    {"--labels", "LABELS", "words such as team=web, separated by commas"},
+    {"--exist-ok", NULL, "succeed if it already exists as requested"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option volume_list_options[] = {
+    {"--label", "LABEL", "only volumes with this label"},
+    {"--prefix", "TEXT", "only volumes whose names start with this"},
+    {"--pool", "POOL", "only those in this pool"},
+    {"--limit", "N", "list one page of at most N, without the space used"},
+    {"--after", "NAME", "start after this one, the last of the previous page"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option snapshot_list_options[] = {
+    {"--label", "LABEL", "only those of images with this label"},
+    {"--prefix", "TEXT", "only those of images whose names start with this"},
+    {"--pool", "POOL", "only those in this pool"},
+    {"--limit", "N", "list one page of at most N, without the space used"},
+    {"--after", "REF", "start after this one, the last of the previous page"},
+    {"--no-usage", NULL, "do not ask the disks how much space is used"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option snapshot_create_options[] = {
+    {"--exist-ok", NULL, "succeed if all of them already exist"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option usage_options[] = {
+    {"--no-usage", NULL, "do not ask the disks how much space is used"},
     {NULL, NULL, NULL},
 };
 
@@ -657,7 +733,7 @@ const struct cli_command cli_commands[] = {
     {"image", "create", "NAME SIZE", 2, 2, image_create_options, "create a block device",
      "Images are thin: space is only used once it is written.", cli_image_create},
     {"image", "list", "", 0, 0, image_list_options, "list the images", NULL, cli_image_list},
-    {"image", "show", "NAME", 1, 1, NULL, "show one image", NULL, cli_image_show},
+    {"image", "show", "NAME", 1, 1, usage_options, "show one image", NULL, cli_image_show},
     {"image", "set", "NAME", 1, 1, image_set_options, "change the settings of an image",
      "An image has one writer: when another host, or a client of another node, begins to write, "
      "the connections of the previous writer are closed. Images with a cluster file system (GFS2, "
@@ -716,7 +792,7 @@ const struct cli_command cli_commands[] = {
      "Clients that have it open go on, and mappings follow it. NBD clients reconnect by name, "
      "unless they use its ref (id:N) as the export name.",
      cli_image_rename},
-    {"image", "clone", "IMAGE@SNAPSHOT NAME", 2, 2, NULL,
+    {"image", "clone", "IMAGE@SNAPSHOT NAME", 2, 2, image_clone_options,
      "make an image that begins with a snapshot",
      "It takes no time, and no space until it is written to.", cli_image_clone},
     {"image", "flatten", "IMAGE|volume:NAME", 1, 1, NULL,
@@ -767,7 +843,7 @@ const struct cli_command cli_commands[] = {
      "missing, and "
      "of virtual machines on its host, only those that write are shown, without figures.",
      cli_client_list},
-    {"snapshot", "create", "IMAGE@SNAPSHOT...", 1, CLI_NAMES_MAX, NULL,
+    {"snapshot", "create", "IMAGE@SNAPSHOT...", 1, CLI_NAMES_MAX, snapshot_create_options,
      "keep images and volumes as they are at this moment",
      "Clients go on writing. With several, each needs the same name behind the @, and all are "
      "taken "
@@ -780,8 +856,10 @@ const struct cli_command cli_commands[] = {
      "They are named by their time, as auto-2026-12-24T0600Z. Those that are more than --keep are "
      "deleted; snapshots that you made never are.",
      cli_snapshot_schedule},
-    {"snapshot", "list", "[IMAGE|volume:NAME]", 0, 1, NULL, "list the snapshots", NULL,
-     cli_snapshot_list},
+    {"snapshot", "list", "[IMAGE|volume:NAME]", 0, 1, snapshot_list_options, "list the snapshots",
+     NULL, cli_snapshot_list},
+    {"snapshot", "show", "IMAGE@SNAPSHOT", 1, 1, usage_options, "show one snapshot", NULL,
+     cli_snapshot_show},
     {"snapshot", "delete", "IMAGE@SNAPSHOT...", 1, CLI_NAMES_MAX, NULL, "delete snapshots",
      "The image and its other snapshots stay as they are. Space that only these used is freed "
      "in "
@@ -796,11 +874,11 @@ const struct cli_command cli_commands[] = {
      "It has no fixed size: space is used as files are written. Nobody can mount it before "
      "`skerry export add`.",
      cli_volume_create},
-    {"volume", "list", "", 0, 0, NULL, "list the volumes", NULL, cli_volume_list},
+    {"volume", "list", "", 0, 0, volume_list_options, "list the volumes", NULL, cli_volume_list},
     {"volume", "show", "NAME", 1, 1, NULL, "show one volume and who may mount it",
      "Its owner is the node that keeps its names and attributes; every node serves its files.",
      cli_volume_show},
-    {"volume", "clone", "VOLUME@SNAPSHOT NAME", 2, 2, NULL,
+    {"volume", "clone", "VOLUME@SNAPSHOT NAME", 2, 2, volume_clone_options,
      "make a volume that begins with a snapshot",
      "It takes no time, and no space until files change. Nobody can mount it before `skerry export "
      "add`.",
@@ -810,8 +888,8 @@ const struct cli_command cli_commands[] = {
      "meanwhile: a few seconds for a million files. Prints what is inconsistent, and then exits 1. "
      "The contents of files are checked by scrub instead.",
      cli_volume_check},
-    {"volume", "delete", "NAME", 1, 1, yes_options, "delete a volume, its files and its exports",
-     "Refused without --yes.", cli_volume_delete},
+    {"volume", "delete", "NAME", 1, 1, volume_delete_options,
+     "delete a volume, its files and its exports", "Refused without --yes.", cli_volume_delete},
     {"export", "add", "VOLUME NETWORK", 2, 2, export_add_options,
      "let a network mount a volume over NFS",
      "NETWORK is a network such as 10.0.0.0/8 or fd00::/8, or a single address. If a client "

@@ -69,6 +69,33 @@ static void add_removed_files(const struct cli *c, json_t *pools)
     json_decref(volumes);
 }
 
+/* Null if a disk does not answer. Returns whether there are hidden parents. */
+static bool add_hidden(const struct cli *c, json_t *pools)
+{
+    json_t *parents, *parent, *pool;
+    struct problem ignored;
+    size_t i, k;
+
+    if (cli_api(c, "GET", "hidden", NULL, &parents, &ignored) < 0)
+        return false;
+    json_array_foreach(pools, i, pool)
+    {
+        long sum = 0;
+        bool is_known = true;
+        json_array_foreach(parents, k, parent)
+        {
+            if (!json_equal(json_object_get(pool, "name"), json_object_get(parent, "pool")))
+                continue;
+            sum += cli_number_of(parent, NULL, "used_bytes");
+            is_known = is_known && json_is_integer(json_object_get(parent, "used_bytes"));
+        }
+        json_object_set_new(pool, "hidden_bytes", is_known ? json_integer(sum) : json_null());
+    }
+    const bool has_any = json_array_size(parents) > 0;
+    json_decref(parents);
+    return has_any;
+}
+
 int cli_df(struct cli *c, struct problem *p)
 {
     static const struct cli_column columns[] = {
@@ -80,6 +107,7 @@ int cli_df(struct cli *c, struct problem *p)
         {"QUOTA", "quota_bytes", CLI_SIZE},
         {"LEFT", "free_bytes", CLI_SIZE},
         {"BEING FREED", "freeing_bytes", CLI_SIZE},
+        {"HIDDEN PARENTS", "hidden_bytes", CLI_SIZE}, /* if there are any */
     };
     json_t *pools, *status;
 
@@ -90,10 +118,11 @@ int cli_df(struct cli *c, struct problem *p)
         return -1;
     }
     add_removed_files(c, pools);
+    const bool has_hidden = add_hidden(c, pools);
     json_t *all =
         json_pack("{s:o, s:O?}", "pools", pools, "disks", json_object_get(status, "disks"));
     if (!cli_print_json(c, all)) {
-        cli_print_table(pools, columns, COUNT_OF(columns));
+        cli_print_table(pools, columns, (int)COUNT_OF(columns) - !has_hidden);
         print_disks(json_object_get(status, "disks"));
     }
     json_decref(all);

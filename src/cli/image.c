@@ -10,9 +10,14 @@
 #include "base/text.h"
 #include "io/loop.h"
 
-/* One of two words, which mean true and false. 0 if the option is not there, or is one of them. */
-static int put_switch(struct cli *c, const char *option, const char *yes, const char *no,
-                      json_t *body, const char *key, struct problem *p)
+void cli_put_flag(const struct cli *c, const char *option, json_t *body, const char *key)
+{
+    if (cli_value(c, option) != NULL)
+        json_object_set_new(body, key, json_true());
+}
+
+int cli_put_switch(struct cli *c, const char *option, const char *yes, const char *no, json_t *body,
+                   const char *key, struct problem *p)
 {
     const char *value = cli_value(c, option);
 
@@ -24,8 +29,8 @@ static int put_switch(struct cli *c, const char *option, const char *yes, const 
     return json_object_set_new(body, key, json_boolean(strcmp(value, yes) == 0));
 }
 
-static int put_text(struct cli *c, const char *option, json_t *body, const char *key,
-                    struct problem *p)
+int cli_put_text(struct cli *c, const char *option, json_t *body, const char *key,
+                 struct problem *p)
 {
     const char *value = cli_value(c, option);
 
@@ -126,12 +131,12 @@ int cli_image_set(struct cli *c, struct problem *p)
 {
     json_t *reply, *body = json_object();
 
-    if (put_text(c, "--writers", body, "writers", p) == 0 &&
-        put_switch(c, "--access", "read", "write", body, "read_only", p) == 0 &&
-        put_switch(c, "--protect", "on", "off", body, "protected", p) == 0 &&
-        put_switch(c, "--cache", "writeback", "none", body, "writeback", p) == 0 &&
-        put_text(c, "--labels", body, "labels", p) == 0 &&
-        put_text(c, "--description", body, "description", p) == 0 &&
+    if (cli_put_text(c, "--writers", body, "writers", p) == 0 &&
+        cli_put_switch(c, "--access", "read", "write", body, "read_only", p) == 0 &&
+        cli_put_switch(c, "--protect", "on", "off", body, "protected", p) == 0 &&
+        cli_put_switch(c, "--cache", "writeback", "none", body, "writeback", p) == 0 &&
+        cli_put_text(c, "--labels", body, "labels", p) == 0 &&
+        cli_put_text(c, "--description", body, "description", p) == 0 &&
         put_number(c, "--iops", body, "iops", parse_requests, p) == 0 &&
         put_number(c, "--bandwidth", body, "bytes_per_second", parse_bandwidth, p) == 0 &&
         put_number(c, "--burst", body, "burst_seconds", parse_seconds, p) == 0) {
@@ -312,6 +317,8 @@ int cli_image_show(struct cli *c, struct problem *p)
     char path[600];
     json_t *reply;
     api_path(path, sizeof(path), "images", c->args[0]);
+    if (cli_value(c, "--no-usage") != NULL)
+        strncat(path, "?usage=false", sizeof(path) - strlen(path) - 1);
     if (cli_api(c, "GET", path, NULL, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply)) {

@@ -15,10 +15,8 @@
 #include "host/log_device.h"
 #include "host/path.h"
 #include "io/loop.h"
-#include "meta/level.h"
 
 enum {
-    SHOW_WORD_MAX = 1024, /* of a URL in a command to copy */
     NFS_PORT = 2049,
 };
 
@@ -307,64 +305,6 @@ int cli_pool_show(struct cli *c, struct problem *p)
 
 /* ---- Images ---- */
 
-int cli_image_create(struct cli *c, struct problem *p)
-{
-    uint64_t size;
-    if (cli_parse_size(c->args[1], "SIZE", &size, p) < 0)
-        return -1;
-    json_t *body =
-        json_pack("{s:s, s:I, s:s*, s:s*}", "name", c->args[0], "size_bytes", (json_int_t)size,
-                  "pool", cli_value(c, "--pool"), "writers", cli_value(c, "--writers"));
-    if (body == NULL)
-        return problem_set(p, PROBLEM_USAGE, "invalid_name", "the name is not valid UTF-8");
-    json_t *reply;
-    char word[SHOW_WORD_MAX];
-    if (cli_api(c, "POST", "images", body, &reply, p) < 0)
-        return -1;
-    if (!cli_print_json(c, reply)) {
-        printf("Created image %s.\n", cli_text_of(reply, "name"));
-        if (strchr(cli_text_of(reply, "name"), '/') != NULL && cli_value(c, "--pool") == NULL)
-            printf(
-                "It is in pool %s: the slash is a part of its name. --pool chooses another pool.\n",
-                cli_text_of(reply, "pool"));
-        if (cli_text_of(reply, "warning")[0] != '\0')
-            printf("Warning: %s.\n", cli_text_of(reply, "warning"));
-        if (cli_text_of(reply, "nbd")[0] != '\0')
-            printf("Next: qemu-img info %s\n",
-                   shell_word(cli_text_of(reply, "nbd"), word, sizeof(word)));
-    }
-    json_decref(reply);
-    return 0;
-}
-
-/* labels: words with commas between them. KEY=VALUE is one of them; KEY alone fits any value. */
-static bool has_label(const json_t *image, const char *label)
-{
-    const char *labels = cli_text_of(image, "labels");
-    const size_t len = strlen(label);
-    const bool has_value = strchr(label, '=') != NULL;
-
-    for (const char *word = labels; *word != '\0'; word += strcspn(word, ",")) {
-        word += *word == ',';
-        const char end = strncmp(word, label, len) == 0 ? word[len] : 'x';
-        if (end == ',' || end == '\0' || (end == '=' && !has_value))
-            return true;
-    }
-    return false;
-}
-
-int cli_image_list(struct cli *c, struct problem *p)
-{
-    const char *label = cli_value(c, "--label");
-    static const struct cli_column columns[] = {
-        {"IMAGE", "name", CLI_TEXT},      {"SIZE", "size_bytes", CLI_SIZE},
-        {"USED", "used_bytes", CLI_SIZE}, {"POOL", "pool", CLI_TEXT},
-        {"NBD", "nbd", CLI_TEXT},         {"LABELS", "labels", CLI_TEXT},
-    };
-    return cli_show_list(c, "images", columns, COUNT_OF(columns), label != NULL ? has_label : NULL,
-                         label, p);
-}
-
 int cli_image_fence(struct cli *c, struct problem *p)
 {
     char path[600];
@@ -381,52 +321,17 @@ int cli_image_fence(struct cli *c, struct problem *p)
     return 0;
 }
 
-/* For how long a deleted image can be had back. False: it cannot, or no node says so. */
-static bool trash_keeps(const struct cli *c, char *dst, size_t dst_size)
-{
-    struct problem ignored;
-    json_t *setting;
-
-    if (api_needs_level(&c->target, META_LEVEL_TRASH, &ignored) < 0 ||
-        cli_api(c, "GET", "settings/trash.keep", NULL, &setting, &ignored) < 0)
-        return false;
-    const char *value = cli_text_of(setting, "value");
-    uint64_t ns = 0;
-    const bool is_kept = str_to_ns(value, &ns) && ns > 0;
-    if (is_kept)
-        cli_say_time((json_int_t)(ns / NS_PER_S), dst, dst_size);
-    json_decref(setting);
-    return is_kept;
-}
-
-bool cli_said_yes(const struct cli *c, const char *noun, struct problem *p)
-{
-    char time[40];
-
-    if (cli_value(c, "--yes") != NULL)
-        return true;
-    if (strcmp(noun, "image") == 0 && cli_value(c, "--now") == NULL &&
-        trash_keeps(c, time, sizeof(time)))
-        problem_set(p, PROBLEM_SAFETY, "needs_yes",
-                    "image %.128s goes to the trash for %s, and its clients are cut off",
-                    c->args[0], time);
-    else
-        problem_set(p, PROBLEM_SAFETY, "needs_yes", "deleting %s %.128s destroys its data%s", noun,
-                    c->args[0],
-                    strcmp(noun, "volume") == 0 ? ": all files, or the buckets of all users" : "");
-    problem_action(p, "add --yes to confirm");
-    return false;
-}
-
 /* ---- Volumes ---- */
 
 int cli_volume_create(struct cli *c, struct problem *p)
 {
     bool has_buckets = cli_value(c, "--buckets") != NULL;
-    json_t *reply, *body = json_pack("{s:s, s:s*, s:b}", "name", c->args[0], "pool",
-                                     cli_value(c, "--pool"), "buckets", has_buckets);
+    json_t *reply, *body = json_pack("{s:s, s:s*, s:b, s:s*}", "name", c->args[0], "pool",
+                                     cli_value(c, "--pool"), "buckets", has_buckets, "labels",
+                                     cli_value(c, "--labels"));
     if (body == NULL)
         return problem_set(p, PROBLEM_USAGE, "invalid_name", "the name is not valid UTF-8");
+    cli_put_flag(c, "--exist-ok", body, "exist_ok");
     if (cli_api(c, "POST", "volumes", body, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply) && has_buckets)
@@ -436,16 +341,6 @@ int cli_volume_create(struct cli *c, struct problem *p)
                cli_text_of(reply, "name"), cli_text_of(reply, "name"));
     json_decref(reply);
     return 0;
-}
-
-int cli_volume_list(struct cli *c, struct problem *p)
-{
-    static const struct cli_column columns[] = {
-        {"VOLUME", "name", CLI_TEXT},       {"KIND", "kind", CLI_TEXT},
-        {"POOL", "pool", CLI_TEXT},         {"OWNER", "owner", CLI_TEXT},
-        {"EXPORTS", "exports", CLI_NUMBER},
-    };
-    return show_table(c, "volumes", columns, COUNT_OF(columns), p);
 }
 
 static void print_exports(const json_t *exports)
@@ -507,19 +402,6 @@ int cli_volume_check(struct cli *c, struct problem *p)
         printf("Volume %s, %ld files: %s\n", c->args[0], cli_number_of(reply, NULL, "files"),
                sound ? "all metadata is consistent." : "DAMAGED.");
     }
-    json_decref(reply);
-    return 0;
-}
-
-int cli_volume_delete(struct cli *c, struct problem *p)
-{
-    char path[600];
-    json_t *reply;
-    api_path(path, sizeof(path), "volumes", c->args[0]);
-    if (!cli_said_yes(c, "volume", p) || cli_api(c, "DELETE", path, NULL, &reply, p) < 0)
-        return -1;
-    if (!cli_print_json(c, reply))
-        printf("Deleted volume %s.\n", c->args[0]);
     json_decref(reply);
     return 0;
 }
@@ -609,7 +491,7 @@ int cli_export_remove(struct cli *c, struct problem *p)
 static void print_new_key(const json_t *k)
 {
     const char *url = cli_text_of(k, "s3");
-    char word[SHOW_WORD_MAX];
+    char word[CLI_WORD_MAX];
 
     printf("Created a key for %s. Its secret is never shown again:\n\n", cli_text_of(k, "user"));
     printf("  export AWS_ACCESS_KEY_ID=%s\n", cli_text_of(k, "id"));

@@ -15,8 +15,7 @@ static void snapshot_path(char *path, size_t size, const char *name, const char 
     strncat(path, action, size - strlen(path) - 1);
 }
 
-/* The name behind the @; NULL: there is none, and the problem says so. */
-static const char *snapshot_of(const char *arg, struct problem *p)
+const char *cli_snapshot_of(const char *arg, struct problem *p)
 {
     const char *at = strchr(arg, '@');
 
@@ -48,11 +47,11 @@ int cli_suggest_volume(const struct cli *c, struct problem *p)
 
 int cli_snapshot_create(struct cli *c, struct problem *p)
 {
-    const char *name = snapshot_of(c->args[0], p);
+    const char *name = cli_snapshot_of(c->args[0], p);
     json_t *images = json_array(), *reply = NULL;
 
     for (int i = 0; i < c->args_count && name != NULL; i++) {
-        const char *own = snapshot_of(c->args[i], p);
+        const char *own = cli_snapshot_of(c->args[i], p);
         if (own != NULL && strcmp(own, name) != 0) {
             problem_set(p, PROBLEM_USAGE, "several_names",
                         "snapshots that are taken together have one name, not %.128s and %.128s",
@@ -68,6 +67,7 @@ int cli_snapshot_create(struct cli *c, struct problem *p)
     json_decref(images);
     if (body == NULL)
         return -1;
+    cli_put_flag(c, "--exist-ok", body, "exist_ok");
     if (cli_api(c, "POST", "snapshots", body, &reply, p) < 0)
         return cli_suggest_volume(c, p);
     if (!cli_print_json(c, reply)) {
@@ -78,34 +78,30 @@ int cli_snapshot_create(struct cli *c, struct problem *p)
     return 0;
 }
 
-static bool is_of_image(const json_t *snapshot, const char *image)
-{
-    return strcmp(cli_text_of(snapshot, "image"), image) == 0;
-}
-
-int cli_snapshot_list(struct cli *c, struct problem *p)
+int cli_snapshot_show(struct cli *c, struct problem *p)
 {
     static const struct cli_column columns[] = {
-        {"SNAPSHOT", "name", CLI_TEXT},     {"SIZE", "size_bytes", CLI_SIZE},
-        {"WRITTEN", "own_bytes", CLI_SIZE}, {"MADE", "made", CLI_TEXT},
-        {"NBD", "nbd", CLI_TEXT},
+        {"snapshot", "name", CLI_TEXT},
+        {"ref", "ref", CLI_TEXT},
+        {"size", "size_bytes", CLI_SIZE},
+        {"written", "own_bytes", CLI_SIZE},
+        {"made", "made", CLI_TEXT},
+        {"nbd", "nbd", CLI_TEXT},
+        {"deleted image", "deleted_image", CLI_TEXT},
     };
-    const char *subject = c->args_count > 0 ? c->args[0] : NULL;
-    json_t *image;
-    char path[600];
+    char path[900];
+    json_t *reply;
 
-    if (subject != NULL) { /* one without snapshots is no mistake, one that is not there is */
-        const size_t prefix = strlen(CLI_VOLUME_PREFIX);
-        if (strncmp(subject, CLI_VOLUME_PREFIX, prefix) == 0)
-            api_path(path, sizeof(path), "volumes", subject + prefix);
-        else
-            api_path(path, sizeof(path), "images", subject);
-        if (cli_api(c, "GET", path, NULL, &image, p) < 0)
-            return cli_suggest_volume(c, p);
-        json_decref(image);
-    }
-    return cli_show_list(c, "snapshots", columns, COUNT_OF(columns),
-                         subject != NULL ? is_of_image : NULL, subject, p);
+    if (cli_snapshot_of(c->args[0], p) == NULL)
+        return -1;
+    snapshot_path(path, sizeof(path), c->args[0],
+                  cli_value(c, "--no-usage") != NULL ? "?usage=false" : "");
+    if (cli_api(c, "GET", path, NULL, &reply, p) < 0)
+        return cli_suggest_volume(c, p);
+    if (!cli_print_json(c, reply))
+        cli_print_object(reply, columns, COUNT_OF(columns));
+    json_decref(reply);
+    return 0;
 }
 
 int cli_snapshot_delete(struct cli *c, struct problem *p)
@@ -115,7 +111,7 @@ int cli_snapshot_delete(struct cli *c, struct problem *p)
     int result = 0;
 
     for (int i = 0; i < c->args_count && result == 0; i++)
-        result = snapshot_of(c->args[i], p) != NULL ? 0 : -1;
+        result = cli_snapshot_of(c->args[i], p) != NULL ? 0 : -1;
     for (int i = 0; i < c->args_count && result == 0; i++) {
         snapshot_path(path, sizeof(path), c->args[i], "");
         result = cli_api(c, "DELETE", path, NULL, &reply, p);
@@ -139,7 +135,7 @@ int cli_snapshot_rollback(struct cli *c, struct problem *p)
     char path[900];
     json_t *reply = NULL;
 
-    if (snapshot_of(c->args[0], p) == NULL)
+    if (cli_snapshot_of(c->args[0], p) == NULL)
         return -1;
     if (cli_value(c, "--yes") == NULL) {
         problem_set(p, PROBLEM_SAFETY, "needs_yes",
@@ -214,38 +210,4 @@ int cli_image_rename(struct cli *c, struct problem *p)
         printf("Image %s is %s now.\n", c->args[0], c->args[1]);
     json_decref(reply);
     return 0;
-}
-
-/* from: as the API names it. */
-static int snapshot_clone(struct cli *c, const char *from, const char *what, struct problem *p)
-{
-    char path[900];
-    json_t *reply = NULL;
-
-    json_t *body = json_pack("{s:s}", "name", c->args[1]);
-    if (body == NULL)
-        return problem_set(p, PROBLEM_USAGE, "invalid_name", "the name is not valid UTF-8");
-    snapshot_path(path, sizeof(path), from, "/clone");
-    if (cli_api(c, "POST", path, body, &reply, p) < 0)
-        return -1;
-    if (!cli_print_json(c, reply))
-        printf("Created %s %s from %s.\n", what, c->args[1], c->args[0]);
-    json_decref(reply);
-    return 0;
-}
-
-int cli_image_clone(struct cli *c, struct problem *p)
-{
-    return snapshot_of(c->args[0], p) == NULL ? -1 : snapshot_clone(c, c->args[0], "image", p);
-}
-
-int cli_volume_clone(struct cli *c, struct problem *p)
-{
-    char from[600];
-    bool has_prefix = strncmp(c->args[0], CLI_VOLUME_PREFIX, strlen(CLI_VOLUME_PREFIX)) == 0;
-
-    if (snapshot_of(c->args[0], p) == NULL)
-        return -1;
-    snprintf(from, sizeof(from), "%s%s", has_prefix ? "" : CLI_VOLUME_PREFIX, c->args[0]);
-    return snapshot_clone(c, from, "volume", p);
 }

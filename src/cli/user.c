@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/text.h"
 #include "cli/cli.h"
 #include "io/loop.h"
@@ -32,7 +33,9 @@ int cli_user_create(struct cli *c, struct problem *p)
     }
     json_t *body =
         json_pack("{s:o, s:o}", "name", problem_text(c->args[0]), "role", problem_text(role));
-    if (lasts != NULL && take_time(lasts, body, p) < 0) {
+    if ((lasts != NULL && take_time(lasts, body, p) < 0) ||
+        cli_put_text(c, "--pool", body, "pool", p) < 0 ||
+        cli_put_text(c, "--prefix", body, "prefix", p) < 0) {
         json_decref(body);
         return -1;
     }
@@ -46,14 +49,17 @@ int cli_user_create(struct cli *c, struct problem *p)
 
 int cli_user_list(struct cli *c, struct problem *p)
 {
-    static const struct cli_column columns[] = {
-        {"NAME", "name", CLI_TEXT}, {"ROLE", "role", CLI_TEXT}, {"UNTIL", "until", CLI_TEXT}};
+    static const struct cli_column columns[] = {{"NAME", "name", CLI_TEXT},
+                                                {"ROLE", "role", CLI_TEXT},
+                                                {"UNTIL", "until", CLI_TEXT},
+                                                {"POOL", "pool", CLI_TEXT},
+                                                {"PREFIX", "prefix", CLI_TEXT}};
     json_t *reply;
 
     if (cli_api(c, "GET", "users", NULL, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))
-        cli_print_table(reply, columns, 3);
+        cli_print_table(reply, columns, COUNT_OF(columns));
     json_decref(reply);
     return 0;
 }

@@ -648,7 +648,7 @@ void client_handle_begin_anew(struct client_handle *h)
     const struct map_image *row = h->client->map != NULL ? map_image(h->client->map, h->id) : NULL;
 
     check(h->ops_count == 0 && !h->has_pen);
-    if (row != NULL)
+    if (row != NULL && map_hidden(h->client->map, h->id) == NULL) /* it would read old data */
         client_handle_set_epoch(h, row->epoch);
 }
 

@@ -192,11 +192,14 @@ struct client_snapshot {
     const char *images;   /* names, one a line */
     uint64_t deadline_ns; /* must be set. The cluster gives up after 5 s */
     bool is_scheduled;    /* nobody asked for it: so it may be deleted when there are newer ones */
+    /* Optional: a META_IMAGE_PROVISION that clones the one image at that moment. No snapshot is kept. */
+    const struct meta_command *clone;
     void (*done)(struct client_snapshot *s);
 
     /* Valid in done(). -EAGAIN: a write could not be carried through, or a PG is not active. */
     int result;
     char message[160];
+    struct meta_result cloned; /* of `clone`, if the result is 0 */
 
     /* Private. */
     struct client *client;

@@ -53,7 +53,7 @@ static void snapshot_on_ended(struct meta_call *call)
 {
     struct client_snapshot *s = container_of(call, struct client_snapshot, call);
 
-    if (call->result.code != 0)
+    if (call->result.code != 0 && s->clone == NULL)
         snapshot_fail(s, call->result.code, call->result.message);
     if (call->result.code == -EINVAL && !call->command.lost) { /* writes still wait for it */
         MARK(snapshot_is_refused_at_its_end);
@@ -72,8 +72,27 @@ static void snapshot_end(struct client_snapshot *s)
                                            .name = s->name,
                                            .image = s->attempt,
                                            .by = s->is_scheduled ? "schedule" : "",
-                                           .lost = s->result != 0},
+                                           .lost = s->result != 0 || s->clone != NULL},
                     snapshot_on_ended);
+}
+
+/* Writes still wait if the clone was refused, or if this is the recorded result of an earlier attempt. */
+static void snapshot_on_cloned(struct meta_call *call)
+{
+    struct client_snapshot *s = container_of(call, struct client_snapshot, call);
+
+    s->cloned = call->result;
+    if (call->result.code != 0)
+        snapshot_fail(s, call->result.code, call->result.message);
+    snapshot_end(s);
+}
+
+static void snapshot_clone(struct client_snapshot *s)
+{
+    struct meta_command command = *s->clone;
+
+    command.life = s->attempt;
+    snapshot_submit(s, &command, snapshot_on_cloned);
 }
 
 static void snapshot_on_settled(struct client_fence *f)
@@ -83,7 +102,11 @@ static void snapshot_on_settled(struct client_fence *f)
     if (f->result != 0)
         snapshot_fail(s, f->result == -ETIMEDOUT ? -EAGAIN : f->result,
                       "writes that were under way did not end in time: see `skerry status`");
-    if (--s->fences_left == 0)
+    if (--s->fences_left > 0)
+        return;
+    if (s->result == 0 && s->clone != NULL)
+        snapshot_clone(s);
+    else
         snapshot_end(s);
 }
 

@@ -204,7 +204,7 @@ static struct curl_slist *api_headers(void)
 int api_call(const char *admin_path, const char *method, const char *path, json_t *body,
              uint32_t timeout_s, json_t **reply, struct problem *p)
 {
-    char url[1024];
+    char url[8192];
     struct api_buffer buffer = {0};
     bool is_url = api_is_url(admin_path);
     if (!is_url && strlen(admin_path) >= sizeof(((struct sockaddr_un *)NULL)->sun_path)) {

@@ -221,6 +221,10 @@ static const struct {
                            HAS_NAME | HAS_NODE | HAS_ADDR | HAS_READ_ONLY | HAS_SET},
     [META_IMAGE_DETACH] = {"image_detach", 3, HAS_NAME | HAS_NODE | HAS_ADDR | HAS_SET},
     [META_IMAGE_CLOSE] = {"image_close", 3, HAS_NAME | HAS_LOST},
+    [META_IMAGE_PROVISION] = {"image_provision", 3,
+                              HAS_NAME | HAS_SIZE | HAS_POOL | HAS_VOLUME_KIND | HAS_IMAGE |
+                                  HAS_LIFE | HAS_SET | HAS_TAGS | HAS_VALUE | HAS_ACCESS},
+    [META_IMAGE_RETIRE] = {"image_retire", 3, HAS_NAME | HAS_IMAGE | HAS_IMAGE_EPOCH | HAS_SET},
 };
 static_assert(COUNT_OF(kinds) == META_KIND_LAST + 1, "every kind has its fields");
 
@@ -269,6 +273,8 @@ uint32_t meta_command_level(const struct meta_command *c)
 {
     if (c->kind == META_S3_KEY_CREATE && seal_is_text(c->secret))
         return META_LEVEL_SEALED;
+    if (c->kind == META_IMAGE_SET && says(c->tags) && strlen(c->tags) >= META_NAME_MAX)
+        return META_LEVEL_PROVISION;
     if (c->kind == META_IMAGE_PEN && c->owner != 0)
         return META_LEVEL_ATTACH;
     return is_of_later_version(c) ? META_LEVEL_PENS : kinds[c->kind].level;
@@ -427,11 +433,24 @@ static void *arena_take(struct meta_arena *a, struct unpack *u, size_t len)
     return at;
 }
 
-static void decode_text(struct unpack *u, struct meta_arena *a, bool is_list, const char **out)
-{
-    char text[META_SNAPSHOT_IMAGES_MAX * MAP_SUBJECT_MAX];
+enum { TEXT_MAX = META_SNAPSHOT_IMAGES_MAX * MAP_SUBJECT_MAX };
 
-    unpack_text(u, text, is_list ? sizeof(text) : META_NAME_MAX);
+/* With the terminator. */
+static size_t text_max(const struct meta_command *c, const void *field)
+{
+    if ((c->kind == META_SNAPSHOT_BEGIN && field == &c->value) ||
+        (c->kind == META_IMAGE_PROVISION && field == &c->access))
+        return TEXT_MAX;
+    if ((c->kind == META_IMAGE_SET || c->kind == META_IMAGE_PROVISION) && field == &c->tags)
+        return META_LABELS_MAX;
+    return c->kind == META_IMAGE_RETIRE ? (size_t)MAP_SUBJECT_MAX : (size_t)META_NAME_MAX;
+}
+
+static void decode_text(struct unpack *u, struct meta_arena *a, size_t max, const char **out)
+{
+    char text[TEXT_MAX];
+
+    unpack_text(u, text, max);
     size_t size = strlen(text) + 1;
     char *copy = arena_take(a, u, size);
     if (copy != NULL)
@@ -532,7 +551,7 @@ static void decode_field(struct unpack *u, struct meta_arena *a, const struct fi
         unpack_bin_exact(u, at, 16);
         break;
     case TYPE_TEXT:
-        decode_text(u, a, out->kind == META_SNAPSHOT_BEGIN && at == &out->value, (const char **)at);
+        decode_text(u, a, text_max(out, at), (const char **)at);
         break;
     case TYPE_ADDR:
         unpack_array_exact(u, 2);

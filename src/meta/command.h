@@ -118,7 +118,14 @@ enum meta_kind {
     META_IMAGE_ATTACH, /* read_only; set: enum meta_other_hosts -> the attachment's id */
     META_IMAGE_DETACH, /* set: META_OTHERS_DETACH, or 0 -> the image's id */
     META_IMAGE_CLOSE,  /* no host; lost: reopen it -> the image's id */
-    META_KIND_LAST = META_IMAGE_CLOSE
+    /* name, size, pool or volume_kind; or, for a clone, image: number of a snapshot, and size (0: the same).
+       With `life`, `image` is an image, and this ends that attempt at a snapshot of it. set: enum
+       meta_image_flag, tags: labels, value: description, access: rules (apply_provision.c) -> id */
+    META_IMAGE_PROVISION,
+    /* name: of an image, or MAP_VOLUME_PREFIX and a volume; image: its number, or 0; set: enum
+       meta_retire_flag; image_epoch: in which it was seen unused -> number of the image */
+    META_IMAGE_RETIRE,
+    META_KIND_LAST = META_IMAGE_RETIRE
 };
 
 enum meta_pg_change_kind {
@@ -189,6 +196,7 @@ struct meta_pg_target {
 
 enum {
     META_LIST_MAX = 1024,
+    META_PROVISION_RULES_MAX = 16,
     META_SNAPSHOT_IMAGES_MAX = 64,  /* of one moment */
     META_COMMAND_MAX = 192 << 10,   /* bytes of one encoded command; fits one entry */
     META_COMMAND_ARENA = 304 << 10, /* room for what the largest decoded command points to */
@@ -202,7 +210,17 @@ enum meta_image_flag {
     META_IMAGE_PROTECTED = 4,
     META_IMAGE_ONE_HOST = 8,
     META_IMAGE_WRITES_BACK = 16,
+    META_IMAGE_CLOSED = 32, /* only for META_IMAGE_PROVISION */
 };
+
+enum meta_retire_flag {
+    META_RETIRE_ANY_ORDER = 1, /* if it is still needed, it is hidden instead of refused */
+    META_RETIRE_KEEP_SNAPSHOTS = 2,
+    META_RETIRE_TO_TRASH = 4, /* unless it is hidden, or a volume */
+    META_RETIRE_IF_UNUSED = 8,
+};
+
+#define META_IMAGE_SIZE_MAX (UINT64_C(1) << 60)
 
 /* What an attach does about the image's other hosts. */
 enum meta_other_hosts {

@@ -40,7 +40,8 @@ static inline bool convert_is_copy(const struct map_image *i)
 /* What a conversion moves: block devices, and the data of volumes. */
 static inline bool convert_moves(const struct map_image *i)
 {
-    return map_image_is_device(i) || (i->volume != 0 && !convert_is_copy(i));
+    return map_image_is_device(i) ||
+           (i->volume != 0 && !convert_is_copy(i) && !map_image_is_deleted(i));
 }
 
 /* A copy in one of its epochs. Only the holder of the newest ticket may say what the copy has. */

@@ -66,6 +66,7 @@ enum {
     META_LEVEL_TAILS = 3,     /* OSDs refuse late zeros of a shrink */
     META_LEVEL_RESERVE = 3,   /* a move reserves its space */
     META_LEVEL_READ_ONLY = 3, /* a PG may be activated below min_size, to serve reads */
+    META_LEVEL_PROVISION = 3, /* one-step creation, hidden parents, long labels, scoped tokens */
     META_LEVEL_LAST = 3
 };
 

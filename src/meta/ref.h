@@ -48,4 +48,7 @@ void map_image_ref(const struct map *m, uint64_t image, char dst[REF_MAX]);
 /* "id:7@id:9" */
 void map_snapshot_ref(const struct map *m, const struct map_snapshot *t, char dst[REF_MAX]);
 
+/* Of the snapshot or live image that it was cloned from; empty: none is recorded. */
+void map_source_ref(const struct map_image *i, char dst[REF_MAX]);
+
 #endif /* META_REF_H */

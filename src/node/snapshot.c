@@ -21,6 +21,7 @@ static void snapshot_on_control(struct loop_msg *msg)
     struct admin_snapshot *s = j->admin;
 
     s->result = j->snapshot.result;
+    s->cloned = j->snapshot.cloned;
     str_copy(s->message, sizeof(s->message), j->snapshot.message);
     free(j);
     s->done(s);
@@ -44,6 +45,7 @@ static void snapshot_on_gateway(struct loop_msg *msg)
     j->snapshot = (struct client_snapshot){
         .name = j->admin->name,
         .images = j->admin->images,
+        .clone = j->admin->clone,
         .deadline_ns = loop_now(n->gateways[0].thread.loop) + j->admin->timeout_ms * NS_PER_MS,
         .done = snapshot_on_done,
     };

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "admin/admin.h"
+#include "admin/in_use.h"
 #include "base/layer.h"
 #include "base/pool.h"
 #include "base/text.h"
@@ -156,7 +157,14 @@ static int check_image(const struct job *j, const struct map_image *i, struct pr
     const struct map_image *original = j->flattens ? NULL : shares_with(m, i);
     char name[MAP_SUBJECT_MAX], other[MAP_SUBJECT_MAX];
 
-    if (t != NULL) {
+    if (t != NULL && t->is_hidden) {
+        if (map_layer_below(m, store_layer(i->root, i->head)) == 0)
+            return 0; /* it has no snapshots, and goes when its last clone has moved */
+        problem_set(p, PROBLEM_SAFETY, "has_trash",
+                    "the pool has kept snapshots of %s, which was deleted", t->name);
+        problem_why(p, "kept snapshots are not converted, and would be lost");
+        problem_action(p, "clone those that you need, and delete them: see skerry snapshot list");
+    } else if (t != NULL) {
         problem_set(p, PROBLEM_SAFETY, "has_trash", "the pool has %s in the trash", t->name);
         problem_why(p, "what is in the trash is not converted, and would be lost");
         problem_action(p,
@@ -253,7 +261,7 @@ static int make_plan(const struct job *j, struct plan *plan, struct problem *p)
             continue;
         const uint64_t used = bytes_of(j, i->name, "used_bytes");
         const uint64_t own = bytes_of(j, i->name, "own_bytes");
-        const bool is_in_use = convert_is_in_use(m, i, clients, why);
+        const bool is_in_use = image_is_in_use(m, i, clients, why);
         plan->images++;
         plan->in_use += is_in_use;
         plan->data += used;
@@ -631,7 +639,7 @@ static int say_what_is_left(struct job *j, struct problem *p)
         if (i->pool != j->from.id || !convert_moves(i))
             continue;
         map_subject(m, i, name);
-        if (i->volume == 0 && convert_is_in_use(m, i, clients, why))
+        if (i->volume == 0 && image_is_in_use(m, i, clients, why))
             say(j, "  %s: %s\n", name, why);
         else
             say(j, "  %s\n", name);

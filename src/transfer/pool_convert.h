@@ -32,9 +32,6 @@ static inline const struct map *convert_map(const struct convert *k)
 
 /* Who has, or may have, which image open. */
 int convert_ask_clients(const struct transfer *t, json_t **clients, struct problem *p);
-/* True: `why` says which of them has the image open, or a snapshot of it. */
-bool convert_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
-                       char why[PROBLEM_TEXT_MAX]);
 
 /* The pool that `pool` is converted to lacks copies or shards, and survives less than it, or nothing. */
 bool convert_is_unsafe(const struct map *m, uint32_t pool);

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "admin/admin.h"
+#include "admin/in_use.h"
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/text.h"
@@ -34,71 +34,6 @@ static int tell(struct convert *k, struct meta_command command, struct problem *
 int convert_ask_clients(const struct transfer *t, json_t **clients, struct problem *p)
 {
     return api_request(&t->target, "GET", "possible-clients", NULL, clients, p);
-}
-
-/* A node that may have more clients than it has named; NULL: none. The rows of each are together. */
-static const char *find_crowded_node(const json_t *clients)
-{
-    const char *last = "";
-    const json_t *row;
-    size_t n, count = 0;
-
-    json_array_foreach(clients, n, row)
-    {
-        const char *node = api_text_of(row, "node");
-        count = strcmp(node, last) == 0 ? count + 1 : 1;
-        last = node;
-        if (count == ADMIN_SAY_LIST_MAX)
-            return node;
-    }
-    return NULL;
-}
-
-bool convert_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
-                       char why[PROBLEM_TEXT_MAX])
-{
-    const struct map_client *writer = i->pen != 0 ? map_client(m, i->pen) : NULL;
-    const struct map_note *note = map_note(m, i->id);
-    const size_t len = strlen(i->name);
-    const json_t *row;
-    size_t n;
-
-    json_array_foreach(clients, n, row)
-    {
-        const char *open = api_text_of(row, "image");
-        if (strcmp(open, "*") == 0)
-            snprintf(why, PROBLEM_TEXT_MAX, "node %.128s does not say whether a client has it open",
-                     api_text_of(row, "node"));
-        else if (strncmp(open, i->name, len) == 0 && (open[len] == '\0' || open[len] == '@'))
-            snprintf(why, PROBLEM_TEXT_MAX, "client %.100s has it open",
-                     api_text_of(row, "client"));
-        else
-            continue;
-        return true;
-    }
-    if (map_is_claimed(m, note)) {
-        snprintf(why, PROBLEM_TEXT_MAX,
-                 "host %.80s has it open (if that has crashed: skerry image unlock %s --force)",
-                 note->holder, i->name);
-        return true;
-    }
-    const char *crowded = find_crowded_node(clients);
-    if (crowded != NULL)
-        snprintf(why, PROBLEM_TEXT_MAX,
-                 "node %.128s has too many clients to tell whether one has it open", crowded);
-    else if (writer != NULL && !writer->fenced && writer->node == 0)
-        snprintf(why, PROBLEM_TEXT_MAX,
-                 "a program such as skerry vhost or map may write to it (if that has crashed: "
-                 "skerry image fence %s)",
-                 i->name);
-    else if (i->pen != 0 && note != NULL && note->writes_back)
-        snprintf(why, PROBLEM_TEXT_MAX,
-                 "it has write-back, so a host may have writes in memory (if its last writer has "
-                 "ended well: skerry image fence %s)",
-                 i->name);
-    else
-        return false;
-    return true;
 }
 
 /* ---- One moment ---- */
@@ -337,7 +272,7 @@ static int ask_if_in_use(struct convert *k, struct problem *p)
     if (image_io_look(&k->io, p) < 0 || convert_ask_clients(k->io.transfer, &clients, p) < 0)
         return -1;
     const struct map_image *i = map_image(convert_map(k), k->image);
-    const bool is_in_use = i != NULL && convert_is_in_use(convert_map(k), i, clients, k->why_left);
+    const bool is_in_use = i != NULL && image_is_in_use(convert_map(k), i, clients, k->why_left);
     json_decref(clients);
     return i == NULL ? changed(p) : is_in_use;
 }

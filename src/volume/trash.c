@@ -42,7 +42,7 @@ const struct map_trashed *trash_gives_way(const struct map *map, const uint64_t 
             continue;
         const struct map_image *clone = map_clone_of(map, t->id); /* has to go first */
         t = clone != NULL ? map_trashed(map, clone->id) : t;
-        best = t != NULL ? t : best;
+        best = t != NULL && !t->is_hidden ? t : best;
     }
     return best;
 }

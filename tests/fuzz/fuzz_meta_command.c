@@ -378,6 +378,10 @@ static void take_command(struct replica *p, struct input *in, struct lists *l,
     take_lists(p, in, l, c);
     c->lost = take(in) & 1;
     c->life = ticket_of(p, c->image);
+    if (c->kind == META_IMAGE_PROVISION || c->kind == META_IMAGE_RETIRE) {
+        c->set = take(in) % 64;
+        c->life = take_number(in);
+    }
 }
 
 /* Every command makes an entry of its own. */

@@ -45,6 +45,7 @@ static const struct {
     [KNOB_LEAVERS] = {"leavers", 0, 1, "the operator drains nodes, and removes what is gone"},
     [KNOB_SPLITS] = {"splits", 0, 1, "placement groups are split"},
     [KNOB_SNAPS] = {"snaps", 0, 1, "snapshots are taken, and read"},
+    [KNOB_FAMILIES] = {"families", 0, 1, "images are cloned, and deleted in any order"},
     [KNOB_ROLLBACKS] = {"rollbacks", 0, 1, "an image goes back to its snapshots"},
     [KNOB_UPGRADE] = {"upgrade", 0, 1, "nodes begin with programs of feature level 1"},
     [KNOB_RDMA] = {"rdma", 0, 2, "nodes have RDMA devices; 2: these have faults of their own"},

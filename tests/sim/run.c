@@ -120,6 +120,7 @@ void run_until(struct run *r, uint64_t ns)
     guest_step(r->guest);
     residents_step(r->residents);
     files_step(r->files);
+    families_step(r->families);
     resizes_step(r->resizes);
     sparse_step(r->sparse);
     converts_step(r->converts);
@@ -617,6 +618,7 @@ static void run_deinit(struct run *r)
     guest_free(r->guest);
     residents_free(r->residents);
     files_free(r->files);
+    families_free(r->families);
     resizes_free(r->resizes);
     sparse_free(r->sparse);
     converted_free(r->converted);
@@ -649,6 +651,8 @@ static void run_invite(struct run *r)
     r->disks_count = prng_chance(&p, 1, 6) ? 2 : 1;
     if (run_knob(r, KNOB_SNAPS, 1) != 0)
         r->snaps = snaps_create(r);
+    if (run_knob(r, KNOB_FAMILIES, 0) != 0)
+        r->families = families_create(r);
     if (run_knob(r, KNOB_ROLLBACKS, 1) != 0)
         r->rollbacks = rollbacks_create(r);
     if (run_knob(r, KNOB_CACHED, 0) != 0)

@@ -31,6 +31,7 @@
 #include "tests/sim/operators/copiers.h"
 #include "tests/sim/clients/fences.h"
 #include "tests/sim/clients/files.h"
+#include "tests/sim/clients/families.h"
 #include "tests/sim/clients/resizes.h"
 #include "tests/sim/clients/sparse.h"
 #include "tests/sim/clients/guest.h"
@@ -158,6 +159,7 @@ enum knob {
     KNOB_WRONG_MOVE,
     KNOB_DOUBT,
     KNOB_OBJECT_KIB,
+    KNOB_FAMILIES,
     KNOBS
 };
 
@@ -291,6 +293,7 @@ struct run {
     struct residents *residents;
     struct rollbacks *rollbacks;
     struct files *files;
+    struct families *families;
     struct resizes *resizes;
     struct sparse *sparse;
     struct converts *converts;

@@ -117,8 +117,7 @@ static void add_silent_nodes(const struct map *m, json_t *said, json_t *list)
     }
 }
 
-/* Of all nodes, in one list. */
-static void answer_clients(struct admin_op *op, bool with_possible)
+json_t *admin_take_clients(struct admin_op *op, bool with_possible)
 {
     json_t *nodes = op->rows, *node, *client, *list = json_array();
     json_t *said = find_who_has_said(nodes);
@@ -143,17 +142,17 @@ static void answer_clients(struct admin_op *op, bool with_possible)
         add_silent_nodes(op->admin->map, said, list);
     json_decref(said);
     json_decref(nodes);
-    admin_answer(op, 200, list);
+    return list;
 }
 
 void admin_clients_said(struct admin_op *op)
 {
-    answer_clients(op, false);
+    admin_answer(op, 200, admin_take_clients(op, false));
 }
 
 void admin_possible_clients_said(struct admin_op *op)
 {
-    answer_clients(op, true);
+    admin_answer(op, 200, admin_take_clients(op, true));
 }
 
 /* Disks know images by their numbers. A volume's has the name of the volume. */

@@ -41,14 +41,15 @@ static const char *value_of(const char *access)
     return NULL;
 }
 
-static bool allow_parse(struct admin_op *op, json_t *body, struct allow *a, struct problem *p)
+const char *admin_parse_rule(json_t *body, uint64_t image, char setting[META_NAME_MAX],
+                             struct problem *p)
 {
     static const struct admin_key keys[] = {{"who", JSON_STRING, true},
                                             {"access", JSON_STRING, true}};
     char who[NBD_WHO_MAX];
 
     if (!admin_body_fits(body, keys, COUNT_OF(keys), p))
-        return false;
+        return NULL;
     const char *text = json_string_value(json_object_get(body, "who"));
     const char *access = json_string_value(json_object_get(body, "access"));
     const char *why = nbd_rule_who(text, who), *value = value_of(access);
@@ -56,17 +57,15 @@ static bool allow_parse(struct admin_op *op, json_t *body, struct allow *a, stru
         problem_set(p, PROBLEM_USAGE, "invalid_client", "\"%.100s\" means no clients", text);
         problem_why(p, "%s", why);
         problem_action(p, "use a network such as 10.0.0.0/8, an address, key:NAME or all");
-        return false;
+        return NULL;
     }
     if (value == NULL) {
         problem_set(p, PROBLEM_USAGE, "invalid_access",
                     "access is write, read, none or default, not \"%.40s\"", access);
-        return false;
+        return NULL;
     }
-    nbd_rule_name(a->image, who, a->setting);
-    op->u.call.command =
-        (struct meta_command){.kind = META_SETTING_SET, .name = a->setting, .value = value};
-    return true;
+    nbd_rule_name(image, who, setting);
+    return value;
 }
 
 void admin_image_allow(struct admin_op *op)
@@ -81,7 +80,10 @@ void admin_image_allow(struct admin_op *op)
     }
     a->image = i->id;
     json_t *body = admin_body(op, &p);
-    if (body == NULL || !allow_parse(op, body, a, &p))
+    const char *value = body != NULL ? admin_parse_rule(body, i->id, a->setting, &p) : NULL;
+    op->u.call.command =
+        (struct meta_command){.kind = META_SETTING_SET, .name = a->setting, .value = value};
+    if (value == NULL)
         admin_answer_problem(op, &p);
     else
         admin_submit(op);

@@ -158,8 +158,8 @@ static void say_room(const struct map *m, const struct map_pool *pool, const str
              pool->name, there, m->pools_count > 1 ? " (with pools that need the same room)" : "",
              room);
     snprintf(out->action, sizeof(out->action), "add disks first with skerry disk add PATH, or %s",
-             m->trash_count > 0 ? "empty the trash, for which moves leave a fifth of each disk free"
-                                : "delete images");
+             map_has_trash(m) ? "empty the trash, for which moves leave a fifth of each disk free"
+                              : "delete images");
 }
 
 bool drain_is_wanted(const struct map *m, const struct map_osd *o)

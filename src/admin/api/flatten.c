@@ -100,21 +100,22 @@ json_t *admin_json_clone_of(struct admin_origins *o, const struct map_image *i)
 {
     const struct map *m = o->map;
     const struct map_snapshot *best = NULL;
+    const struct map_snapshot *source = map_snapshot(m, i->source_snapshot); /* saves the search */
     bool lies_on_root = false;
 
     if (i->root == i->id)
         return json_null();
     for (uint64_t at = store_layer(i->root, i->head); best == NULL && at != 0;
          at = map_layer_below(m, at)) {
-        best = find_snapshot(o, at, i->id);
+        best = source == NULL           ? find_snapshot(o, at, i->id)
+               : layer_of(source) == at ? source
+                                        : NULL;
         lies_on_root = store_layer_number(at) == 0;
     }
     const struct map_image *of = map_image(m, best != NULL ? best->image : i->root);
     if (of == NULL || (best == NULL && !lies_on_root))
         return json_null();
-    const struct map_trashed *t = map_trashed(m, of->id);
-    const struct map_volume *v = of->volume != 0 ? map_volume(m, of->volume) : NULL;
-    const char *name = t != NULL ? t->name : v != NULL ? v->name : of->name;
+    const char *name = admin_image_title(m, of);
     return best != NULL ? json_sprintf("%s@%s", name, best->name) : json_string(name);
 }
 

@@ -10,6 +10,7 @@
 #include "admin/body.h"
 #include "admin/json.h"
 #include "base/text.h"
+#include "meta/level.h"
 #include "meta/ref.h"
 
 enum {
@@ -21,24 +22,6 @@ enum {
     IMAGE_EVERY_MAX_S = 366 * 86400,
     IMAGE_KEEP_MAX = 200, /* an image has 255 layers at most */
 };
-
-void admin_images(struct admin_op *op)
-{
-    const struct map *m = op->admin->map;
-    if (!admin_has_usage(op))
-        return;
-    struct admin_origins origins = {.map = m};
-    json_t *list = json_array();
-    for (uint32_t i = 0; i < m->images_count; i++) {
-        if (!map_image_is_device(&m->images[i]))
-            continue;
-        json_t *image = admin_json_listed_image(&origins, &m->images[i], op->admin->config.nbd);
-        admin_put_image_usage(op, &m->images[i], image);
-        json_array_append_new(list, image);
-    }
-    admin_origins_deinit(&origins);
-    admin_answer(op, 200, list);
-}
 
 void admin_image(struct admin_op *op)
 {
@@ -53,7 +36,7 @@ void admin_image(struct admin_op *op)
     }
 }
 
-static bool image_size(json_int_t size, struct problem *p)
+bool admin_image_size(json_int_t size, struct problem *p)
 {
     if (size > 0 && size % IMAGE_SECTOR == 0)
         return true;
@@ -72,7 +55,7 @@ static bool image_size(json_int_t size, struct problem *p)
 }
 
 /* Of the command: in `set`, or else in `clear`. */
-static bool image_writers(struct admin_op *op, const char *writers, struct problem *p)
+bool admin_take_writers(struct admin_op *op, const char *writers, struct problem *p)
 {
     const uint32_t both = META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST;
     struct meta_command *c = &op->u.call.command;
@@ -90,46 +73,6 @@ static bool image_writers(struct admin_op *op, const char *writers, struct probl
                 "writers must be turns, one or many, not \"%.40s\"", writers);
     problem_action(p, "use many for a cluster file system, and one to refuse a second host");
     return false;
-}
-
-static bool image_parse(struct admin_op *op, json_t *body, struct problem *p)
-{
-    static const struct admin_key keys[] = {{"name", JSON_STRING, true},
-                                            {"size_bytes", JSON_INTEGER, true},
-                                            {"pool", JSON_STRING, false},
-                                            {"writers", JSON_STRING, false}};
-    struct meta_command *c = &op->u.call.command;
-
-    if (!admin_body_fits(body, keys, COUNT_OF(keys), p))
-        return false;
-    json_int_t size = json_integer_value(json_object_get(body, "size_bytes"));
-    c->kind = META_IMAGE_CREATE;
-    c->size = (uint64_t)size;
-    return admin_take_name(op, json_string_value(json_object_get(body, "name")), p) &&
-           image_size(size, p) &&
-           admin_take_pool(op, json_string_value(json_object_get(body, "pool")), p) &&
-           image_writers(op, json_string_value(json_object_get(body, "writers")), p);
-}
-
-/* Release 0.1 knows no flags, so a command without any has none. */
-static void image_put_flags(struct meta_command *c)
-{
-    c->many_writers = (c->set & META_IMAGE_MANY_WRITERS) != 0;
-    c->set &= META_IMAGE_ONE_HOST;
-    c->clear = 0;
-}
-
-void admin_image_create(struct admin_op *op)
-{
-    struct problem p;
-    json_t *body = admin_body(op, &p);
-    if (body == NULL || !image_parse(op, body, &p)) {
-        admin_answer_problem(op, &p);
-    } else {
-        image_put_flags(&op->u.call.command);
-        admin_submit(op);
-    }
-    json_decref(body);
 }
 
 /* Of the command. NULL: it was deleted since; it may be in the trash. */
@@ -190,7 +133,7 @@ static void image_change(struct admin_op *op, const json_t *body)
         admin_say_not_found(op, "image", &p);
         admin_submit_missing(op, &p);
     } else if ((name != NULL && !admin_take_name(op, json_string_value(name), &p)) ||
-               (size != NULL && !image_size(json_integer_value(size), &p))) {
+               (size != NULL && !admin_image_size(json_integer_value(size), &p))) {
         admin_answer_problem(op, &p);
     } else {
         c->image = i->id;
@@ -219,19 +162,21 @@ static void image_set_flag(struct meta_command *c, const json_t *is_set, enum me
         *(json_is_true(is_set) ? &c->set : &c->clear) |= flag;
 }
 
-static bool image_set_note(struct admin_op *op, const json_t *body, struct problem *p)
+bool admin_take_note(struct admin_op *op, const json_t *body, const char *absent, struct problem *p)
 {
     const char *labels = json_string_value(json_object_get(body, "labels"));
     const char *description = json_string_value(json_object_get(body, "description"));
     struct meta_command *c = &op->u.call.command;
 
-    str_copy(op->tags, sizeof(op->tags), META_TEXT_KEPT);
-    str_copy(op->description, sizeof(op->description), META_TEXT_KEPT);
+    str_copy(op->tags, sizeof(op->tags), absent);
+    str_copy(op->description, sizeof(op->description), absent);
     c->tags = op->tags;
     c->value = op->description;
-    if (labels != NULL && !map_labels_parse(labels, op->tags)) {
+    if (labels != NULL && !map_labels_parse(labels, op->admin->map->level, op->tags)) {
         problem_set(p, PROBLEM_USAGE, "invalid_labels", "\"%.80s\" are no valid labels", labels);
-        problem_action(p, "use words like team=web, with commas between them: 128 characters");
+        problem_action(p, "use words like team=web, with commas between them: %d characters",
+                       op->admin->map->level < META_LEVEL_PROVISION ? META_NAME_MAX - 1
+                                                                    : META_LABELS_MAX - 1);
         return false;
     }
     if (description != NULL && !str_copy(op->description, sizeof(op->description), description)) {
@@ -285,7 +230,7 @@ static void image_set(struct admin_op *op, const json_t *body, struct problem *p
     struct meta_command *c = &op->u.call.command;
 
     c->kind = META_IMAGE_SET;
-    if (!image_writers(op, writers, p) || !image_set_note(op, body, p) ||
+    if (!admin_take_writers(op, writers, p) || !admin_take_note(op, body, META_TEXT_KEPT, p) ||
         !admin_image_numbers(c, body, p)) {
         admin_answer_problem(op, p);
         return;

@@ -53,15 +53,18 @@ static bool say_snapshots(const struct map *m, const struct map_image *i, struct
 }
 
 /* The clone that is in the way, in the trash or not. */
-static void say_clone(const struct map *m, const struct map_image *i, struct problem *p)
+static void say_clone(const struct admin_op *op, const struct map_image *i, struct problem *p)
 {
+    const struct map *m = op->admin->map;
     const struct map_image *clone = map_clone_of(m, i->id);
     char name[MAP_SUBJECT_MAX];
 
-    if (clone == NULL)
+    if (!scope_has_image(&op->scope, m, clone))
         return;
     map_subject(m, clone, name);
-    if (map_trashed(m, clone->id) != NULL)
+    if (map_hidden(m, clone->id) != NULL)
+        problem_action(p, "delete these snapshots (skerry snapshot list), or use --any-order");
+    else if (map_trashed(m, clone->id) != NULL)
         problem_action(p, "skerry trash purge %llu --yes", (unsigned long long)clone->id);
     else if (map_image_flattens(m, clone->id) != NULL)
         problem_action(p, "it is being flattened: wait until skerry jobs shows it no longer");
@@ -77,7 +80,7 @@ void admin_say_busy_volume(const struct admin_op *op, struct problem *p)
 
     problem_action(p, "see skerry snapshot list and skerry volume list");
     if (i != NULL && !say_snapshots(m, i, p))
-        say_clone(m, i, p);
+        say_clone(op, i, p);
 }
 
 void admin_say_busy_image(const struct admin_op *op, const struct meta_command *c,
@@ -85,7 +88,8 @@ void admin_say_busy_image(const struct admin_op *op, const struct meta_command *
 {
     const struct map *m = op->admin->map;
     const struct map_image *i = image_of_command(op, c);
-    const bool is_deleted = c->kind == META_IMAGE_DELETE || c->kind == META_IMAGE_TRASH;
+    const bool is_deleted =
+        c->kind == META_IMAGE_DELETE || c->kind == META_IMAGE_TRASH || c->kind == META_IMAGE_RETIRE;
     const bool is_changed = c->kind == META_IMAGE_CHANGE || c->kind == META_IMAGE_ROLLBACK;
 
     problem_action(p, "try again in a moment"); /* it was cut, or a snapshot is being taken */
@@ -97,7 +101,9 @@ void admin_say_busy_image(const struct admin_op *op, const struct meta_command *
         problem_action(p, "skerry image set %s --protect off", i->name);
     else if (i->read_only && is_changed)
         problem_action(p, "skerry image set %s --access write", i->name);
+    else if (c->kind == META_IMAGE_RETIRE)
+        problem_action(p, "stop its clients; --any-order deletes it despite snapshots and clones");
     else if ((is_deleted || c->kind == META_IMAGE_PURGE) &&
              (c->kind != META_IMAGE_DELETE || !say_snapshots(m, i, p)))
-        say_clone(m, i, p);
+        say_clone(op, i, p);
 }

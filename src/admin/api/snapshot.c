@@ -34,61 +34,61 @@ const struct map_image *admin_image_of_subject(const struct map *m, const char *
     return v != NULL ? map_image(m, v->image) : NULL;
 }
 
-static json_t *json_snapshot(const struct map *m, const struct map_snapshot *t, const char *nbd)
+/* A kept snapshot goes by its reference: another image may have taken the name of its own. */
+json_t *admin_json_snapshot(const struct admin_op *op, const struct map_snapshot *t)
 {
+    const struct map *m = op->admin->map;
     const struct map_image *i = map_image(m, t->image);
-    char subject[MAP_SUBJECT_MAX], name[MAP_SUBJECT_MAX + META_NAME_MAX];
-    char url[ADMIN_URL_MAX + 2 * META_NAME_MAX], ref[REF_MAX];
-    bool is_volume = i != NULL && i->volume != 0;
+    const struct map_trashed *hidden = map_hidden(m, t->image);
+    const char *nbd = map_image_is_device(i) ? op->admin->config.nbd : NULL;
+    const int host = nbd != NULL ? (int)strcspn(nbd, "?") : 0;
+    char subject[MAP_SUBJECT_MAX], name[MAP_SUBJECT_MAX + META_NAME_MAX], ref[REF_MAX];
 
-    map_subject(m, i, subject);
-    snprintf(name, sizeof(name), "%s@%s", subject, t->name);
-    json_t *object =
-        json_pack("{s:s, s:s, s:s, s:o, s:o}", "name", name, "image", subject, "snapshot", t->name,
-                  "size_bytes", is_volume ? json_null() : json_integer((json_int_t)t->size), "made",
-                  admin_json_time(t->made_ms / 1000));
     map_snapshot_ref(m, t, ref);
-    json_object_set_new(object, "ref", json_string(ref));
-    nbd = is_volume ? NULL : nbd;
-    if (nbd != NULL) {
-        int host = (int)strcspn(nbd, "?");
-        snprintf(url, sizeof(url), "%.*s/%s%s", host, nbd, name, nbd + host);
-    }
-    json_object_set_new(object, "nbd", nbd != NULL ? json_string(url) : json_null());
+    if (hidden != NULL)
+        map_image_ref(m, i->id, subject);
+    else
+        map_subject(m, i, subject);
+    snprintf(name, sizeof(name), "%s@%s", subject, t->name);
+    json_t *object = json_pack(
+        "{s:s, s:s, s:s, s:s, s:o, s:o, s:o, s:s?}", "name", hidden != NULL ? ref : name, "ref",
+        ref, "image", subject, "snapshot", t->name, "size_bytes",
+        i->volume != 0 ? json_null() : json_integer((json_int_t)t->size), "made",
+        admin_json_time(t->made_ms / 1000), "nbd",
+        nbd != NULL ? json_sprintf("%.*s/%s%s", host, nbd, name, nbd + host) : json_null(),
+        "deleted_image", hidden != NULL ? hidden->name : NULL);
+    admin_put_snapshot_usage(op, t, object);
     return object;
 }
 
-void admin_snapshots(struct admin_op *op)
+const struct map_snapshot *admin_find_snapshot(const struct map *m, const char *name)
 {
-    const struct map *m = op->admin->map;
+    const char *at = strchr(name, '@');
+    char image[MAP_SUBJECT_MAX], ref[REF_MAX];
+    uint32_t id;
 
-    if (!admin_has_usage(op))
-        return;
-    json_t *list = json_array();
-    for (uint32_t i = 0; i < m->snapshots_count; i++) {
-        const struct map_image *of = map_image(m, m->snapshots[i].image);
-        if (of != NULL && !convert_moves(of)) /* trash, or a conversion's */
-            continue;
-        json_t *object = json_snapshot(m, &m->snapshots[i], op->admin->config.nbd);
-        admin_put_snapshot_usage(op, &m->snapshots[i], object);
-        json_array_append_new(list, object);
-    }
-    admin_answer(op, 200, list);
+    if (at == NULL || (size_t)(at - name) >= sizeof(image))
+        return NULL;
+    memcpy(image, name, (size_t)(at - name));
+    image[at - name] = '\0';
+    const struct map_image *i = admin_image_of_subject(m, image);
+    if (i != NULL)
+        return map_snapshot_by_name(m, i->id, at + 1);
+    const struct map_snapshot *kept = ref_parse(at + 1, &id) ? map_snapshot_by_ref(m, id) : NULL;
+    if (kept == NULL || map_hidden(m, kept->image) == NULL)
+        return NULL;
+    map_snapshot_ref(m, kept, ref);
+    return strcmp(ref, name) == 0 ? kept : NULL;
 }
 
-/* The one that the path names; NULL: there is none. */
-static const struct map_snapshot *snapshot_of_path(struct admin_op *op)
+void admin_snapshot(struct admin_op *op)
 {
-    const struct map *m = op->admin->map;
-    const char *at = strchr(op->name, '@');
-    char image[MAP_SUBJECT_MAX];
+    const struct map_snapshot *t = admin_find_snapshot(op->admin->map, op->name);
 
-    if (at == NULL || (size_t)(at - op->name) >= sizeof(image))
-        return NULL;
-    memcpy(image, op->name, (size_t)(at - op->name));
-    image[at - op->name] = '\0';
-    const struct map_image *i = admin_image_of_subject(m, image);
-    return i != NULL ? map_snapshot_by_name(m, i->id, at + 1) : NULL;
+    if (t == NULL)
+        admin_answer_not_found(op, "snapshot");
+    else if (admin_has_usage(op))
+        admin_answer(op, 200, admin_json_snapshot(op, t));
 }
 
 /* ---- Taking ---- */
@@ -137,6 +137,28 @@ static void snapshot_send(struct admin_op *op)
     op->admin->config.image_snapshot(op->admin->config.arg, &op->u.snapshot);
 }
 
+void admin_snapshot_start(struct admin_op *op, const char *name, const char *images,
+                          const struct meta_command *clone)
+{
+    op->u.snapshot = (struct admin_snapshot){.name = name,
+                                             .images = images,
+                                             .clone = clone,
+                                             .timeout_ms = SNAPSHOT_MS,
+                                             .done = snapshot_on_done};
+    admin_begin(op, snapshot_send);
+}
+
+static bool all_have(const struct map *m, const json_t *images, const char *snapshot)
+{
+    for (size_t n = 0; n < json_array_size(images); n++) {
+        const struct map_image *i =
+            admin_image_of_subject(m, json_string_value(json_array_get(images, n)));
+        if (i == NULL || map_snapshot_by_name(m, i->id, snapshot) == NULL)
+            return false;
+    }
+    return true;
+}
+
 /* A conversion deletes all that are named as its own. */
 static bool take_name(const json_t *body, struct snapshot_request *q, struct problem *p)
 {
@@ -152,7 +174,8 @@ void admin_snapshot_create(struct admin_op *op)
 {
     static const struct admin_key keys[] = {{"name", JSON_STRING, true},
                                             {"images", JSON_ARRAY, true},
-                                            {"of_conversion", JSON_TRUE, false}};
+                                            {"of_conversion", JSON_TRUE, false},
+                                            {"exist_ok", JSON_TRUE, false}};
     struct snapshot_request *q = admin_memory(op, sizeof(*q));
     struct problem p;
     json_t *body = admin_body(op, &p);
@@ -160,12 +183,13 @@ void admin_snapshot_create(struct admin_op *op)
     if (body == NULL || !admin_body_fits(body, keys, COUNT_OF(keys), &p) ||
         !take_images(json_object_get(body, "images"), q, &p) || !take_name(body, q, &p)) {
         admin_answer_problem(op, &p);
+    } else if (op->has_collided &&
+               all_have(op->admin->map, json_object_get(body, "images"), q->name)) {
+        op->is_unchanged = true;
+        admin_answer(op, 200, json_pack("{s:s, s:b}", "snapshot", q->name, "taken", true));
     } else {
-        op->u.snapshot = (struct admin_snapshot){.name = q->name,
-                                                 .images = q->images,
-                                                 .timeout_ms = SNAPSHOT_MS,
-                                                 .done = snapshot_on_done};
-        admin_begin(op, snapshot_send);
+        op->exist_ok = json_is_true(json_object_get(body, "exist_ok"));
+        admin_snapshot_start(op, q->name, q->images, NULL);
     }
     json_decref(body);
 }
@@ -198,7 +222,7 @@ void admin_snapshot_created(struct admin_op *op)
 
 static void snapshot_command(struct admin_op *op, enum meta_kind kind)
 {
-    const struct map_snapshot *t = snapshot_of_path(op);
+    const struct map_snapshot *t = admin_find_snapshot(op->admin->map, op->name);
     struct problem p;
 
     op->u.call.command.kind = kind;
@@ -210,7 +234,7 @@ static void snapshot_command(struct admin_op *op, enum meta_kind kind)
     op->u.call.command.image = t->id;
     op->image = t->image;
     const struct map_image *i = map_image(op->admin->map, t->image);
-    if (kind != META_IMAGE_CLONE && i != NULL && map_image_is_device(i)) { /* this map may be old */
+    if (i != NULL && map_image_is_device(i)) { /* this map may be old */
         str_copy(op->subject, sizeof(op->subject), i->name);
         op->u.call.command.was = op->subject;
     }
@@ -274,18 +298,4 @@ void admin_snapshot_rolled_back(struct admin_op *op)
         answer_unfenced(op, -ENOENT);
     else
         admin_answer_not_found(op, "snapshot"); /* deleted meanwhile */
-}
-
-void admin_snapshot_clone(struct admin_op *op)
-{
-    if (admin_take_new_name(op, true))
-        snapshot_command(op, META_IMAGE_CLONE);
-}
-
-void admin_snapshot_cloned(struct admin_op *op)
-{
-    if (admin_is_of_volume(op))
-        admin_volume_created(op);
-    else
-        admin_image_created(op);
 }

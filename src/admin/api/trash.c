@@ -28,8 +28,10 @@ void admin_trash(struct admin_op *op)
     const struct map *m = op->admin->map;
     json_t *list = json_array();
 
-    for (uint32_t i = 0; i < m->trash_count; i++)
-        json_array_append_new(list, json_trashed(m, &m->trash[i]));
+    for (uint32_t i = 0; i < m->trash_count; i++) {
+        if (!m->trash[i].is_hidden)
+            json_array_append_new(list, json_trashed(m, &m->trash[i]));
+    }
     admin_answer(op, 200, list);
 }
 
@@ -64,8 +66,9 @@ void admin_image_deleted(struct admin_op *op)
     const struct map_trashed *t = map_trashed(m, op->u.call.result.id);
 
     admin_answer(op, 200,
-                 json_pack("{s:s, s:b, s:o}", "name", op->subject, "deleted", true, "trash",
-                           t != NULL ? json_trashed(m, t) : json_null()));
+                 json_pack("{s:s, s:b, s:o, s:b}", "name", op->subject, "deleted", true, "trash",
+                           t != NULL && !t->is_hidden ? json_trashed(m, t) : json_null(), "hidden",
+                           t != NULL && t->is_hidden));
 }
 
 /* ---- What is in it ---- */

@@ -8,6 +8,7 @@
 
 #include "admin/internal.h"
 
+#include <errno.h>
 #include <stdlib.h>
 
 #include "admin/json.h"
@@ -22,6 +23,7 @@ struct usage_layer {
     uint64_t reader;  /* image */
     bool is_shared;   /* there are more */
     bool is_snapshot; /* one begins with it */
+    bool has_writer;  /* claim_written() */
     uint64_t walk;    /* that met it last */
 };
 
@@ -30,6 +32,7 @@ struct usage {
     struct admin_op *op;
     struct usage_layer *layers; /* sorted, as ask.layers */
     bool is_marked;
+    uint64_t *hidden;                      /* blocks, at the places of the map's trash */
     const struct map_snapshot **snapshots; /* by image */
     uint32_t snapshots_count;
     uint64_t walk;      /* each_layer() */
@@ -55,7 +58,7 @@ static void usage_list_layers(struct usage *u, const struct map *m)
     uint32_t count = 0, kept = 0;
 
     for (uint32_t i = 0; i < m->images_count; i++) {
-        if (m->images[i].volume == 0)
+        if (m->images[i].volume == 0 || map_image_is_deleted(&m->images[i]))
             ids[count++] = m->images[i].root;
     }
     for (uint32_t i = 0; i < m->layers_count; i++)
@@ -88,6 +91,10 @@ bool admin_has_usage(struct admin_op *op)
     if (op->usage != NULL)
         return true;
     op->usage = mem_zalloc(sizeof(*op->usage));
+    if (!op->query.with_usage) {
+        op->usage->ask.result = -ECANCELED;
+        return true;
+    }
     op->usage->op = op;
     op->usage->ask.timeout_ms = USAGE_MS;
     op->usage->ask.done = usage_on_done;
@@ -105,6 +112,7 @@ void admin_usage_free(struct usage *u)
     free(u->ask.layers);
     free(u->ask.blocks);
     free(u->layers);
+    free(u->hidden);
     free(u->snapshots);
     free(u);
 }
@@ -270,4 +278,64 @@ void admin_put_snapshot_usage(const struct admin_op *op, const struct map_snapsh
     is_known = is_known && l != NULL;
     json_object_set_new(object, "own_bytes",
                         is_known ? bytes_of(u, m, i->pool, blocks) : json_null());
+}
+
+/* ---- Hidden parents ---- */
+
+/* Marks the layers that the image has written, from `top` down, and returns their blocks. Those of the
+ * image that it was cloned from have lower numbers than itself. */
+static uint64_t claim_written(struct usage *u, const struct map *m, const struct map_image *i,
+                              uint32_t top)
+{
+    uint64_t blocks = 0;
+
+    for (uint64_t at = store_layer(i->root, top); at != 0; at = map_layer_below(m, at)) {
+        struct usage_layer *l = find_layer(u, at);
+        const uint32_t number = store_layer_number(at);
+        if (l == NULL || l->has_writer || (i->root != i->id && number != top && number < i->id))
+            break;
+        l->has_writer = true;
+        blocks += u->ask.blocks[l - u->layers];
+    }
+    return blocks;
+}
+
+static void add_if_hidden(struct usage *u, const struct map *m, uint64_t image, uint64_t blocks)
+{
+    const struct map_trashed *t = map_hidden(m, image);
+
+    if (t != NULL)
+        u->hidden[t - m->trash] += blocks;
+}
+
+/* What no remaining image or snapshot has written counts for the root of its tree. */
+static void count_hidden(struct usage *u, const struct map *m)
+{
+    u->hidden = mem_zalloc(m->trash_count * sizeof(*u->hidden));
+    for (uint32_t n = 0; n < m->snapshots_count; n++) {
+        const struct map_snapshot *t = &m->snapshots[n];
+        add_if_hidden(u, m, t->image, claim_written(u, m, map_image(m, t->image), t->layer));
+    }
+    for (uint32_t n = 0; n < m->images_count; n++)
+        claim_written(u, m, &m->images[n], m->images[n].head);
+    for (uint32_t n = 0; n < u->ask.count; n++) {
+        if (!u->layers[n].has_writer)
+            add_if_hidden(u, m, store_layer_root(u->layers[n].id), u->ask.blocks[n]);
+    }
+}
+
+void admin_put_hidden_usage(const struct admin_op *op, const struct map_image *i, json_t *object)
+{
+    const struct map *m = op->admin->map;
+    struct usage *u = op->usage;
+
+    if (u->hidden == NULL) {
+        usage_mark(u, m);
+        count_hidden(u, m);
+    }
+    const uint64_t blocks = u->hidden[map_hidden(m, i->id) - m->trash];
+    json_object_set_new(object, "snapshots",
+                        json_integer(first_snapshot(u, i->id + 1) - first_snapshot(u, i->id)));
+    json_object_set_new(object, "used_bytes",
+                        u->ask.result == 0 ? bytes_of(u, m, i->pool, blocks) : json_null());
 }

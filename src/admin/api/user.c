@@ -8,6 +8,7 @@
 #include "admin/internal.h"
 #include "admin/json.h"
 #include "base/text.h"
+#include "meta/level.h"
 
 enum { TOKEN_RANDOM = 32, TOKEN_TEXT = 72, TOKEN_MIN_S = 60, TOKEN_MAX_S = 10 * 366 * 86400 };
 
@@ -31,15 +32,29 @@ enum user_role user_role_of(const char *name)
     return ROLE_NONE;
 }
 
+/* `text` is "POOL:PREFIX". */
+static enum user_role read_scope(char letter, const char *text, struct scope *out)
+{
+    const char *colon = strchr(text, ':');
+
+    if (colon == NULL || !str_copy(out->prefix, sizeof(out->prefix), colon + 1))
+        return ROLE_NONE;
+    snprintf(out->pool, sizeof(out->pool), "%.*s", (int)(colon - text), text);
+    return letter == 'o' ? ROLE_OPERATOR : letter == 'v' ? ROLE_VIEWER : ROLE_NONE;
+}
+
 bool user_of_setting(const struct map_setting *t, struct user *out)
 {
     char role[16];
+    int len = 0;
 
     if (strncmp(t->name, USER_PREFIX, strlen(USER_PREFIX)) != 0 ||
-        sscanf(t->value, "%15s %64s", role, out->hash) != 2)
+        sscanf(t->value, "%15s %64s %n", role, out->hash, &len) != 2)
         return false;
     out->name = t->name + strlen(USER_PREFIX);
-    out->role = user_role_of(role);
+    out->scope = (struct scope){0};
+    out->role =
+        role[1] == '\0' ? read_scope(role[0], t->value + len, &out->scope) : user_role_of(role);
     out->until_ms = t->until_ms;
     return out->role != ROLE_NONE && strlen(out->hash) == USER_HASH_TEXT - 1;
 }
@@ -61,8 +76,10 @@ struct user_new {
 
 static json_t *user_json(const struct user *u)
 {
-    return json_pack("{s:s, s:s, s:o}", "name", u->name, "role", user_role_name(u->role), "until",
-                     admin_json_time(u->until_ms / 1000));
+    return json_pack("{s:s, s:s, s:o, s:s?, s:s?}", "name", u->name, "role",
+                     user_role_name(u->role), "until", admin_json_time(u->until_ms / 1000), "pool",
+                     u->scope.pool[0] != '\0' ? u->scope.pool : NULL, "prefix",
+                     u->scope.prefix[0] != '\0' ? u->scope.prefix : NULL);
 }
 
 void admin_users(struct admin_op *op)
@@ -140,10 +157,45 @@ static bool take_user(struct admin_op *op, const char *name, struct user_new *u,
     return false;
 }
 
+/* An empty prefix, as from an unset shell variable, must not yield a token without a scope. */
+static bool take_scope(struct admin_op *op, const json_t *body, enum user_role role,
+                       struct scope *out, struct problem *p)
+{
+    const char *pool = json_string_value(json_object_get(body, "pool"));
+    const char *prefix = json_string_value(json_object_get(body, "prefix"));
+
+    if (pool == NULL && prefix == NULL)
+        return true;
+    if (op->admin->map->level < META_LEVEL_PROVISION) {
+        problem_before_upgrade(p);
+    } else if (role != ROLE_VIEWER && role != ROLE_OPERATOR) {
+        problem_set(p, PROBLEM_USAGE, "invalid_role",
+                    "only a viewer or an operator can have a scope");
+        problem_action(p, "choose one of these roles, or leave out the pool and the prefix");
+    } else if ((prefix != NULL &&
+                (!name_is_valid(prefix) || !str_copy(out->prefix, sizeof(out->prefix), prefix))) ||
+               (pool != NULL &&
+                !str_copy(out->pool, sizeof(out->pool) - strlen(out->prefix), pool))) {
+        problem_set(p, PROBLEM_USAGE, "invalid_name", "the scope is not valid");
+        problem_why(p,
+                    "a prefix is the start of a valid name, and has at most %d characters together "
+                    "with the pool",
+                    SCOPE_TEXT_MAX);
+        problem_action(p, "use a prefix such as team-a/");
+    } else {
+        return admin_take_pool(op, pool, p);
+    }
+    return false;
+}
+
 void admin_user_create(struct admin_op *op)
 {
-    static const struct admin_key keys[] = {
-        {"name", JSON_STRING, true}, {"role", JSON_STRING, true}, {"seconds", JSON_INTEGER, false}};
+    static const struct admin_key keys[] = {{"name", JSON_STRING, true},
+                                            {"role", JSON_STRING, true},
+                                            {"seconds", JSON_INTEGER, false},
+                                            {"pool", JSON_STRING, false},
+                                            {"prefix", JSON_STRING, false}};
+    struct scope scope = {0};
     struct user_new *u = admin_memory(op, sizeof(*u));
     struct problem p;
     enum user_role role;
@@ -153,7 +205,8 @@ void admin_user_create(struct admin_op *op)
 
     if (body == NULL || !admin_body_fits(body, keys, COUNT_OF(keys), &p) ||
         !take_user(op, json_string_value(json_object_get(body, "name")), u, &p) ||
-        !take_role(body, &role, &p) || !take_end(op, body, &until_ms, &p)) {
+        !take_role(body, &role, &p) || !take_end(op, body, &until_ms, &p) ||
+        !take_scope(op, body, role, &scope, &p)) {
         admin_answer_problem(op, &p);
         json_decref(body);
         return;
@@ -162,7 +215,11 @@ void admin_user_create(struct admin_op *op)
     token_make(op, u->name, u->token);
     user_hash(u->token, hash);
     snprintf(u->setting, sizeof(u->setting), USER_PREFIX "%s", u->name);
-    snprintf(u->value, sizeof(u->value), "%s %s", user_role_name(role), hash);
+    const int len = scope_is_limited(&scope)
+                        ? snprintf(u->value, sizeof(u->value), "%c %s %s:%s",
+                                   user_role_name(role)[0], hash, scope.pool, scope.prefix)
+                        : snprintf(u->value, sizeof(u->value), "%s %s", user_role_name(role), hash);
+    check(len < (int)sizeof(u->value));
     op->u.call.command = (struct meta_command){.kind = META_SETTING_SET,
                                                .name = u->setting,
                                                .value = u->value,

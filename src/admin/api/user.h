@@ -3,12 +3,14 @@
  * On the unix socket nobody needs one.
  *
  * A user is a setting of the cluster (map.h) named `user/NAME`: "ROLE HASH", until the token ends.
+ * With a scope it is "R HASH POOL:PREFIX", where R is the role's first letter. Release 0.2 knows no such role, so it
+ * refuses the token instead of ignoring its scope.
  */
 
 #ifndef ADMIN_API_USER_H
 #define ADMIN_API_USER_H
 
-#include "meta/map/map.h"
+#include "admin/scope.h"
 
 /* Each may do all that the ones before it may. */
 enum user_role {
@@ -25,6 +27,7 @@ enum { USER_HASH_TEXT = 65, USER_NAME_MAX = 40 }; /* with their terminators */
 struct user {
     const char *name; /* in the map */
     enum user_role role;
+    struct scope scope;
     char hash[USER_HASH_TEXT];
     uint64_t until_ms; /* 0: for good */
 };

@@ -10,6 +10,7 @@
 #include "admin/json.h"
 #include "base/text.h"
 #include "meta/level.h"
+#include "meta/ref.h"
 #include "volume/bucket/bucket.h"
 #include "volume/fs/fs.h"
 
@@ -20,16 +21,6 @@ enum {
 };
 
 /* ---- Volumes ---- */
-
-void admin_volumes(struct admin_op *op)
-{
-    const struct map *m = op->admin->map;
-    json_t *list = json_array();
-
-    for (uint32_t i = 0; i < m->volumes_count; i++)
-        json_array_append_new(list, admin_json_volume(m, &m->volumes[i]));
-    admin_answer(op, 200, list);
-}
 
 /* What the owner of a volume says of it. */
 struct volume_facts {
@@ -135,10 +126,11 @@ void admin_volume(struct admin_op *op)
     }
 }
 
-/* Its schedule for snapshots. The rest is of images only. */
+/* Its labels, and its schedule for snapshots. The rest is of images only. */
 void admin_volume_set(struct admin_op *op)
 {
-    static const struct admin_key keys[] = {{"snapshot_every_seconds", JSON_INTEGER, true},
+    static const struct admin_key keys[] = {{"snapshot_every_seconds", JSON_INTEGER, false},
+                                            {"labels", JSON_STRING, false},
                                             {"snapshots_kept", JSON_INTEGER, false}};
     const struct map_volume *v = map_volume_by_name(op->admin->map, op->name);
     const size_t size = MAP_SUBJECT_MAX;
@@ -148,15 +140,14 @@ void admin_volume_set(struct admin_op *op)
     json_t *body = admin_body(op, &p);
 
     if (body == NULL || !admin_body_fits(body, keys, COUNT_OF(keys), &p) ||
-        !admin_image_numbers(c, body, &p)) {
+        !admin_image_numbers(c, body, &p) || !admin_take_note(op, body, META_TEXT_KEPT, &p)) {
         admin_answer_problem(op, &p);
     } else if (v == NULL) {
         admin_answer_not_found(op, "volume");
     } else {
-        snprintf(name, size, "%s%s", MAP_VOLUME_PREFIX, v->name);
+        snprintf(name, size, "%s%.128s", MAP_VOLUME_PREFIX, op->name);
         c->kind = META_IMAGE_SET;
         c->name = name;
-        c->tags = c->value = META_TEXT_KEPT;
         admin_submit(op);
     }
     json_decref(body);
@@ -214,15 +205,21 @@ void admin_volume_checked(struct admin_op *op)
 
 static bool volume_parse(struct admin_op *op, json_t *body, struct problem *p)
 {
-    static const struct admin_key keys[] = {
-        {"name", JSON_STRING, true}, {"pool", JSON_STRING, false}, {"buckets", JSON_TRUE, false}};
+    static const struct admin_key keys[] = {{"name", JSON_STRING, true},
+                                            {"pool", JSON_STRING, false},
+                                            {"buckets", JSON_TRUE, false},
+                                            {"labels", JSON_STRING, false},
+                                            {"exist_ok", JSON_TRUE, false}};
 
-    op->u.call.command.kind = META_VOLUME_CREATE;
+    op->exist_ok = json_is_true(json_object_get(body, "exist_ok"));
+    op->u.call.command.kind =
+        json_object_get(body, "labels") != NULL ? META_IMAGE_PROVISION : META_VOLUME_CREATE;
     op->u.call.command.volume_kind =
         json_is_true(json_object_get(body, "buckets")) ? MAP_VOLUME_BUCKETS : MAP_VOLUME_FILES;
     return admin_body_fits(body, keys, COUNT_OF(keys), p) &&
            admin_take_name(op, json_string_value(json_object_get(body, "name")), p) &&
-           admin_take_pool(op, json_string_value(json_object_get(body, "pool")), p);
+           admin_take_pool(op, json_string_value(json_object_get(body, "pool")), p) &&
+           admin_take_note(op, body, "", p);
 }
 
 void admin_volume_create(struct admin_op *op)
@@ -232,7 +229,7 @@ void admin_volume_create(struct admin_op *op)
 
     if (body == NULL || !volume_parse(op, body, &p))
         admin_answer_problem(op, &p);
-    else
+    else if (!admin_answer_existing(op, true, ""))
         admin_submit(op);
     json_decref(body);
 }
@@ -312,6 +309,13 @@ static bool export_squash(struct admin_op *op, const char *text, struct problem 
     return false;
 }
 
+static bool export_volume(struct admin_op *op, const char *name, struct problem *p)
+{
+    op->u.call.command.name = op->subject;
+    return (ref_is_valid(name) && str_copy(op->subject, sizeof(op->subject), name)) ||
+           admin_take_name(op, name, p);
+}
+
 static bool export_parse(struct admin_op *op, json_t *body, struct problem *p)
 {
     static const struct admin_key keys[] = {{"volume", JSON_STRING, true},
@@ -325,7 +329,7 @@ static bool export_parse(struct admin_op *op, json_t *body, struct problem *p)
     c->read_only = json_is_true(json_object_get(body, "read_only"));
     c->any_port = json_is_true(json_object_get(body, "any_port"));
     return admin_body_fits(body, keys, COUNT_OF(keys), p) &&
-           admin_take_name(op, json_string_value(json_object_get(body, "volume")), p) &&
+           export_volume(op, json_string_value(json_object_get(body, "volume")), p) &&
            export_network(op, json_string_value(json_object_get(body, "network")), p) &&
            export_squash(op, json_string_value(json_object_get(body, "squash")), p);
 }
@@ -369,10 +373,24 @@ void admin_export_added(struct admin_op *op)
         admin_answer(op, 201, json_new_export(op, e != NULL ? e : &asked));
 }
 
-/* Its name in a path is VOLUME:NETWORK; a volume's name has no colon. */
+/* The colon in VOLUME:NETWORK. A ref has one of its own, and a volume may be named "id". */
+static char *export_colon(struct admin_op *op)
+{
+    char *first = strchr(op->name, ':'), *second = first != NULL ? strchr(first + 1, ':') : NULL;
+    struct map_network network;
+
+    if (second == NULL || strncmp(op->name, REF_PREFIX, strlen(REF_PREFIX)) != 0)
+        return first;
+    /* scope_admit() has always put a ref there. */
+    return !op->is_in_scope && map_volume_by_name(op->admin->map, "id") != NULL &&
+                   map_network_parse(first + 1, &network) == NULL
+               ? first
+               : second;
+}
+
 void admin_export_remove(struct admin_op *op)
 {
-    char *colon = strchr(op->name, ':');
+    char *colon = export_colon(op);
     struct problem p;
 
     op->u.call.command.kind = META_EXPORT_REMOVE;

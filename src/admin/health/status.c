@@ -402,7 +402,7 @@ static void status_check_room(const struct status_input *in, struct status_repor
         say(c->message,
             "disks are full: %s; new data is refused there, overwrites in place still work", full);
         say(c->action, "%sdelete images%s, or add disks with skerry disk add PATH",
-            in->map->trash_count > 0 ? "empty the trash (skerry trash purge --all), " : "",
+            map_has_trash(in->map) ? "empty the trash (skerry trash purge --all), " : "",
             in->map->volumes_count > 0
                 ? ", files or objects (their room takes minutes to come back)"
                 : "");

@@ -87,6 +87,7 @@ static void image_drop(struct meta_state *s, uint64_t id)
         return;
     state_image_delete(s, id);
     apply_layers_of_deleted(s, &i);
+    apply_hidden_collect(s, i.root);
 }
 
 void apply_image_drop(struct meta_state *s, uint64_t id)
@@ -159,6 +160,11 @@ static void drop_own_snapshots(struct meta_state *s, uint64_t image, uint32_t be
             snapshot_drop(s, t.id);
     }
     free(ids);
+}
+
+void apply_convert_drop_snapshots(struct meta_state *s, uint64_t image)
+{
+    drop_own_snapshots(s, image, UINT32_MAX);
 }
 
 static void drop_lone_twins(struct meta_state *s, uint64_t copy)

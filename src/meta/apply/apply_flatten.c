@@ -135,5 +135,6 @@ void apply_layer_flattened(struct meta_state *s, const struct meta_command *c,
     l.flattens = l.flattens_ms = 0;
     state_layer_put(s, &l);
     apply_layers_tidy(s, l.root, below);
+    apply_hidden_collect(s, l.root);
     r->id = l.id;
 }

@@ -6,8 +6,6 @@
 #include "meta/level.h"
 #include "meta/state/state_internal.h"
 
-static const uint64_t image_size_max = 1ull << 60;
-
 static bool image_pool(struct meta_state *s, const struct meta_command *c, struct map_pool *p,
                        struct meta_result *r)
 {
@@ -95,7 +93,7 @@ void apply_image_create(struct meta_state *s, const struct meta_command *c, stru
         meta_result_set(r, -EINVAL, "not a valid name for an image");
         return;
     }
-    if (c->size == 0 || c->size > image_size_max) {
+    if (c->size == 0 || c->size > META_IMAGE_SIZE_MAX) {
         meta_result_set(r, -EINVAL, "an image has 1 byte to 1 EiB");
         return;
     }
@@ -154,13 +152,13 @@ static void image_may_change(struct meta_state *s, const struct map_image *i,
     if ((c->name[0] != '\0' && !apply_image_may_be_named(s, c->name, i->id, r)) ||
         !apply_copy_allows_change(s, i, c, r))
         return;
-    if (c->size > image_size_max)
+    if (c->size > META_IMAGE_SIZE_MAX)
         meta_result_set(r, -EINVAL, "an image has 1 byte to 1 EiB");
     else if (c->size != 0 && c->size < i->size)
         image_may_shrink(i, c, r);
-    else if (c->size == i->size)
+    else if (c->size == i->size && s->cluster.feature_level < META_LEVEL_PROVISION)
         meta_result_set(r, -EINVAL, "%.64s has this size already", i->name);
-    else if (c->size != 0)
+    else if (c->size > i->size)
         apply_image_has_no_tail(s, i, r);
 }
 
@@ -322,13 +320,14 @@ static bool image_set_writers(struct map_image *i, uint32_t set, struct meta_res
     return true;
 }
 
-static bool image_set_note(const struct meta_command *c, struct map_note *n, struct meta_result *r)
+static bool image_set_note(const struct meta_command *c, uint32_t level, struct map_note *n,
+                           struct meta_result *r)
 {
     if (strcmp(c->tags, META_TEXT_KEPT) != 0)
         memset(n->labels, 0, sizeof(n->labels));
     if (strcmp(c->value, META_TEXT_KEPT) != 0)
         memset(n->description, 0, sizeof(n->description));
-    if (strcmp(c->tags, META_TEXT_KEPT) != 0 && !map_labels_parse(c->tags, n->labels))
+    if (strcmp(c->tags, META_TEXT_KEPT) != 0 && !map_labels_parse(c->tags, level, n->labels))
         meta_result_set(r, -EINVAL, "labels are words like team=web, with commas between them");
     else if (strcmp(c->value, META_TEXT_KEPT) != 0 &&
              !str_copy(n->description, sizeof(n->description), c->value))
@@ -343,13 +342,15 @@ static bool image_set_note(const struct meta_command *c, struct map_note *n, str
     return r->code == 0;
 }
 
-/* Of a volume's data, only the schedule for snapshots can be set. */
+/* Of a volume's data, only labels and the schedule for snapshots can be set. */
 static bool image_may_be_set(struct meta_state *s, const struct meta_command *c,
                              struct map_image *i, struct meta_result *r)
 {
     if (!apply_image_subject(s, c->name, i))
         meta_result_set(r, -ENOENT, "there is no image named %.80s", c->name);
-    else if (i->volume != 0 && ((c->set | c->clear) != 0 || strcmp(c->tags, META_TEXT_KEPT) != 0 ||
+    else if (i->volume != 0 && ((c->set | c->clear) != 0 ||
+                                (strcmp(c->tags, META_TEXT_KEPT) != 0 &&
+                                 s->cluster.feature_level < META_LEVEL_PROVISION) ||
                                 strcmp(c->value, META_TEXT_KEPT) != 0 || c->iops != META_KEPT ||
                                 c->rate != META_QUOTA_KEPT || c->burst != META_KEPT))
         meta_result_set(r, -EINVAL, "of a volume, only the schedule for snapshots can be set");
@@ -369,7 +370,7 @@ void apply_image_set(struct meta_state *s, const struct meta_command *c, struct 
         !apply_image_has_no_tail(s, &i, r))
         return;
     state_note_get(s, i.id, &n);
-    if (!image_set_note(c, &n, r))
+    if (!image_set_note(c, s->cluster.feature_level, &n, r))
         return;
     const bool was_for_one_host = i.one_host;
     if ((changed & META_IMAGE_MANY_WRITERS) != 0 && !image_set_writers(&i, c->set, r))

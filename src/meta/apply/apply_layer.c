@@ -12,6 +12,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "base/check.h"
 #include "base/mutant.h"
 #include "base/text.h"
 #include "meta/convert.h"
@@ -27,7 +28,8 @@ bool apply_layer_is_named(struct meta_state *s, uint64_t root, uint32_t number)
     if (state_snapshots_of(s, root, number) > 0)
         return true;
     if (number == 0)
-        return state_image_get(s, root, &i) && i.head == 0;
+        return state_image_get(s, root, &i) &&
+               (i.head == 0 || (map_image_is_deleted(&i) && apply_is_hidden(s, root)));
     struct map_layer l;
     return state_layer_get(s, number, &l) && l.image != 0;
 }
@@ -113,6 +115,17 @@ static void layer_freeze(struct meta_state *s, uint32_t number)
         l.image = 0;
         state_layer_put(s, &l);
     }
+}
+
+void apply_head_replace(struct meta_state *s, struct map_image *i, uint32_t parent)
+{
+    const uint32_t before = i->head;
+
+    layer_freeze(s, before);
+    const bool has_begun = layer_begin(s, i, parent, &(struct meta_result){0});
+    check(has_begun);
+    state_image_put(s, i);
+    apply_layers_tidy(s, i->root, before);
 }
 
 /* ---- Snapshots ---- */
@@ -293,14 +306,16 @@ void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
         (!image_has_its_name(c, &i, r) || !apply_copy_spares(s, &i, r)))
         return;
     state_snapshot_delete(s, t.id);
+    apply_hidden_move_head(s, t.image);
     apply_layers_tidy(s, t.root, t.layer);
+    apply_hidden_collect(s, t.image);
     r->id = t.id;
 }
 
 /* ---- Images on snapshots ---- */
 
-static bool snapshot_named(struct meta_state *s, const struct meta_command *c,
-                           struct map_snapshot *t, struct map_image *i, struct meta_result *r)
+bool apply_snapshot_find(struct meta_state *s, const struct meta_command *c, struct map_snapshot *t,
+                         struct map_image *i, struct meta_result *r)
 {
     if (c->image > UINT32_MAX || !state_snapshot_get(s, (uint32_t)c->image, t) ||
         !state_image_get(s, t->image, i))
@@ -313,10 +328,15 @@ bool apply_image_make_on(struct meta_state *s, const struct map_snapshot *t, str
                          struct meta_result *r)
 {
     struct map_image from = {0};
+    struct map_note note;
 
     if (!apply_has_numbers(s, 2, r)) /* the image, and its layer */
         return false;
     state_image_get(s, t->image, &from);
+    state_note_get(s, t->image, &note);
+    i->source_image =
+        from.volume != 0 ? from.volume : (uint32_t)(note.first_id != 0 ? note.first_id : from.id);
+    i->source_snapshot = t->first_id != 0 ? t->first_id : t->id;
     i->size = t->size;
     if (!apply_image_make(s, &(struct meta_command){.pool = from.pool}, i, r))
         return false;
@@ -327,24 +347,31 @@ bool apply_image_make_on(struct meta_state *s, const struct map_snapshot *t, str
     return true;
 }
 
-/* A volume, if the snapshot is of one. */
-void apply_image_clone(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+void apply_clone_make(struct meta_state *s, const struct meta_command *c,
+                      const struct map_snapshot *t, const struct map_image *from,
+                      struct meta_result *r)
 {
-    struct map_snapshot t = {0};
-    struct map_image from = {0}, i = {0};
+    struct map_image i;
 
-    if (!snapshot_named(s, c, &t, &from, r))
-        return;
-    if (from.volume != 0) {
-        apply_volume_clone(s, c, &t, from.volume, r);
+    if (from->volume != 0) {
+        apply_volume_clone(s, c, t, from->volume, r);
         return;
     }
     if (!apply_image_may_be_named(s, c->name, 0, r))
         return;
     memset(&i, 0, sizeof(i));
     str_copy(i.name, sizeof(i.name), c->name);
-    if (apply_image_make_on(s, &t, &i, r))
+    if (apply_image_make_on(s, t, &i, r))
         r->id = i.id;
+}
+
+void apply_image_clone(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_snapshot t = {0};
+    struct map_image from = {0};
+
+    if (apply_snapshot_find(s, c, &t, &from, r))
+        apply_clone_make(s, c, &t, &from, r);
 }
 
 /* Clients of files keep numbers of files that began later, and these would be given out again. */
@@ -353,7 +380,9 @@ static bool image_may_roll_back(struct meta_state *s, const struct map_image *i,
 {
     struct map_volume v;
 
-    if (i->is_protected)
+    if (apply_is_hidden(s, i->id))
+        meta_result_set(r, -EINVAL, "the image of this snapshot was deleted: clone it instead");
+    else if (i->is_protected)
         meta_result_set(r, -EBUSY, "%.64s is protected", i->name);
     else if (i->pending != 0)
         meta_result_set(r, -EBUSY, "a snapshot of %.64s is being taken",
@@ -377,7 +406,7 @@ void apply_image_rollback(struct meta_state *s, const struct meta_command *c, st
     struct map_image i = {0};
     struct map_note n;
 
-    if (!snapshot_named(s, c, &t, &i, r) || !image_may_roll_back(s, &i, r) ||
+    if (!apply_snapshot_find(s, c, &t, &i, r) || !image_may_roll_back(s, &i, r) ||
         !apply_has_numbers(s, 1, r))
         return;
     uint32_t before = i.head;
@@ -458,6 +487,9 @@ static void say_clone(struct meta_state *s, const struct map_image *clone, const
     if (!state_trashed_get(s, clone->id, &t))
         meta_result_set(r, -EBUSY, "%.64s began as a clone of %.64s, and is still there",
                         apply_image_title(s, clone, &v), name);
+    else if (t.is_hidden)
+        meta_result_set(r, -EBUSY, "%.50s began as a clone of %.50s, and its snapshots are kept",
+                        t.name, name);
     else if (where != LAYERS_TO_TRASH)
         meta_result_set(r, -EBUSY, "%.64s, in the trash, began as a clone of %.64s: purge it first",
                         t.name, name);

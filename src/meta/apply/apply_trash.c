@@ -17,7 +17,7 @@
 static bool trashed_find(struct meta_state *s, const struct meta_command *c, struct map_trashed *t,
                          struct map_image *i, struct meta_result *r)
 {
-    if (state_trashed_get(s, c->image, t) && state_image_get(s, c->image, i))
+    if (state_trashed_get(s, c->image, t) && !t->is_hidden && state_image_get(s, c->image, i))
         return true;
     meta_result_set(r, -ENOENT, "there is no image with number %llu in the trash",
                     (unsigned long long)c->image);
@@ -31,7 +31,7 @@ static void trashed_purge(struct meta_state *s, const struct map_image *i)
 }
 
 /* So that programs which make and delete images all the time fill neither this table nor that of
- * images. What has clones stays. */
+ * images. What has clones stays, and hidden parents do not count. */
 static void keep_few(struct meta_state *s)
 {
     bool is_purged = state_count(s, META_TABLE_TRASH) < META_TRASH_MAX;
@@ -41,7 +41,7 @@ static void keep_few(struct meta_state *s)
     if (is_purged)
         return;
     uint64_t *ids = state_trashed_oldest(s, &count);
-    for (uint32_t n = 0; n < count && !is_purged; n++) {
+    for (uint32_t n = 0; count >= META_TRASH_MAX && n < count && !is_purged; n++) {
         struct meta_result r = {0};
         is_purged =
             state_image_get(s, ids[n], &i) && apply_layers_may_go(s, &i, LAYERS_FROM_TRASH, &r);
@@ -60,6 +60,21 @@ static void end_claim(struct meta_state *s, uint64_t image)
         apply_claims_end(s, &n);
 }
 
+void apply_trash_put(struct meta_state *s, struct map_image *i, const struct map_trashed *t)
+{
+    memset(i->name, 0, sizeof(i->name));
+    snprintf(i->name, sizeof(i->name), META_TRASH_PREFIX "%llu", (unsigned long long)i->id);
+    i->pen = 0;
+    i->pen_since = 0;
+    i->pending = 0; /* a snapshot that is being taken is one of the others */
+    apply_convert_thaw(s, i);
+    state_image_put(s, i);
+    state_trashed_put(s, t);
+    apply_flatten_end(s, i);
+    end_claim(s, i->id);
+    apply_attachments_drop(s, i->id);
+}
+
 void apply_image_trash(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_image i;
@@ -71,17 +86,7 @@ void apply_image_trash(struct meta_state *s, const struct meta_command *c, struc
     keep_few(s);
     struct map_trashed t = {.id = i.id, .deleted_ms = c->time_ms};
     str_copy(t.name, sizeof(t.name), i.name);
-    memset(i.name, 0, sizeof(i.name));
-    snprintf(i.name, sizeof(i.name), META_TRASH_PREFIX "%llu", (unsigned long long)i.id);
-    i.pen = 0;
-    i.pen_since = 0;
-    i.pending = 0; /* a snapshot that is being taken is one of the others */
-    apply_convert_thaw(s, &i);
-    state_image_put(s, &i);
-    state_trashed_put(s, &t);
-    apply_flatten_end(s, &i);
-    end_claim(s, i.id);
-    apply_attachments_drop(s, i.id);
+    apply_trash_put(s, &i, &t);
     r->id = i.id;
 }
 

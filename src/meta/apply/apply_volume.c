@@ -68,29 +68,37 @@ void apply_volume_clone(struct meta_state *s, const struct meta_command *c,
 {
     struct meta_command of_its_kind = *c;
     struct map_volume v = {0};
+    struct map_trashed hidden;
 
-    state_volume_get(s, from, &v);
+    if (!state_volume_get(s, from, &v) && state_trashed_get(s, t->image, &hidden))
+        v.kind = hidden.volume_kind;
     of_its_kind.volume_kind = v.kind;
     volume_make(s, &of_its_kind, t, r);
+}
+
+void apply_volume_drop(struct meta_state *s, uint32_t volume)
+{
+    uint32_t count;
+    uint64_t *exports = state_exports_of(s, volume, &count);
+
+    for (uint32_t i = 0; i < count; i++)
+        state_export_delete(s, (uint32_t)exports[i]);
+    free(exports);
+    state_volume_delete(s, volume);
 }
 
 void apply_volume_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_volume v;
     struct map_image data;
-    uint32_t count;
 
     if (!volume_find(s, c->name, &v, r))
         return;
     if (state_image_get(s, v.image, &data) && s->cluster.feature_level >= META_LEVEL_LAYERS &&
         !apply_layers_may_go(s, &data, LAYERS_FOR_GOOD, r))
         return;
-    uint64_t *exports = state_exports_of(s, v.id, &count);
-    for (uint32_t i = 0; i < count; i++)
-        state_export_delete(s, (uint32_t)exports[i]);
-    free(exports);
     apply_image_drop(s, v.image);
-    state_volume_delete(s, v.id);
+    apply_volume_drop(s, v.id);
     r->id = v.id;
 }
 

@@ -6,6 +6,15 @@
 #include "base/text.h"
 #include "meta/ref.h"
 
+bool map_has_trash(const struct map *m)
+{
+    for (uint32_t i = 0; i < m->trash_count; i++) {
+        if (!m->trash[i].is_hidden)
+            return true;
+    }
+    return false;
+}
+
 const struct map_trashed *map_trashed_by_name(const struct map *m, const char *name)
 {
     const struct map_trashed *best = NULL;
@@ -17,7 +26,7 @@ const struct map_trashed *map_trashed_by_name(const struct map *m, const char *n
         return image != NULL ? map_trashed(m, image->id) : NULL;
     }
     for (uint32_t i = 0; i < m->trash_count; i++) {
-        if (strcmp(m->trash[i].name, name) == 0 &&
+        if (!m->trash[i].is_hidden && strcmp(m->trash[i].name, name) == 0 &&
             (best == NULL || m->trash[i].deleted_ms >= best->deleted_ms))
             best = &m->trash[i];
     }
@@ -36,7 +45,8 @@ static const struct map_trashed *trash_next(const struct map *m, uint32_t pool,
     const struct map_trashed *best = NULL;
 
     for (const struct map_trashed *t = m->trash; t < m->trash + m->trash_count; t++) {
-        if ((after != NULL && !is_older(after, t)) || (best != NULL && !is_older(t, best)))
+        if (t->is_hidden || (after != NULL && !is_older(after, t)) ||
+            (best != NULL && !is_older(t, best)))
             continue;
         const struct map_image *image = map_image(m, t->id);
         if (image != NULL && (pool == 0 || image->pool == pool))

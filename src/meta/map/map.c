@@ -228,6 +228,11 @@ static uint32_t find_name(const struct map *m, const uint64_t *ids, uint32_t cou
     return low;
 }
 
+uint32_t map_name_place(const struct map *m, const char *name)
+{
+    return find_name(m, m->images_by_name, m->images_count, name);
+}
+
 bool map_pool_is_led_by(const struct map *m, uint32_t pool, uint32_t node)
 {
     const struct map_pg *pg = map_pg(m, (uint64_t)pool << 32);

@@ -18,6 +18,7 @@
 enum {
     META_NAME_MAX = 129, /* with the terminator */
     META_CLASS_MAX = 32,
+    META_LABELS_MAX = 512, /* of one image; below META_LEVEL_PROVISION, META_NAME_MAX */
     META_REPLICAS_MAX = 7,
     META_DATA_SHARDS_MAX = 16,
     META_PARITIES_MAX = 4, /* with more, not any k shards would do (osd/ec/code.h) */
@@ -156,6 +157,9 @@ struct map_image {
     bool one_host;      /* a second one is refused for as long as one has it open (apply_lock.c) */
     bool is_closed;     /* to all but its attached hosts (apply_attachment.c) */
     uint32_t pen_attachment; /* the number under which the pen was taken; 0: none */
+    /* What it was cloned from, as in references (meta/ref.h). Both may be long gone. */
+    uint32_t source_image;    /* 0: nothing, or it was cloned below META_LEVEL_PROVISION */
+    uint32_t source_snapshot; /* 0: from the live image */
 };
 
 /* A machine that uses images: a node of the cluster, or any other by its address. */
@@ -182,8 +186,8 @@ struct map_claim {
 
 /* What only few images have. There is no row if this one has nothing of it. */
 struct map_note {
-    uint64_t id;                /* the image's */
-    char labels[META_NAME_MAX]; /* words like team=web, ascending, with commas between them */
+    uint64_t id;                  /* the image's */
+    char labels[META_LABELS_MAX]; /* words like team=web, ascending, with commas between them */
     char description[META_NAME_MAX];
     /* The host that has the image to itself (apply_lock.c); empty: none has. */
     char holder[META_NAME_MAX];
@@ -243,6 +247,8 @@ struct map_trashed {
     uint64_t id;              /* the image's */
     char name[META_NAME_MAX]; /* that it had */
     uint64_t deleted_ms;      /* since 1970 */
+    bool is_hidden;      /* a hidden parent (apply_hidden.c): it cannot be restored or purged */
+    uint8_t volume_kind; /* enum map_volume_kind, if it was a volume */
 };
 
 /* What stands before its number in that name. */
@@ -380,6 +386,11 @@ static inline bool map_image_is_device(const struct map_image *i)
 {
     return i->name[0] != '@';
 }
+/* In the trash, or a hidden parent. */
+static inline bool map_image_is_deleted(const struct map_image *i)
+{
+    return i->name[0] == '@' && i->name[1] == META_TRASH_PREFIX[1];
+}
 /* A volume's, just before it moves to another pool (apply_convert.c): its owner and gateways wait. */
 static inline bool map_image_is_held(const struct map_image *i)
 {
@@ -387,6 +398,8 @@ static inline bool map_image_is_held(const struct map_image *i)
 }
 /* Block devices only. This and the look-ups of volumes and snapshots also take refs (meta/ref.h). */
 const struct map_image *map_image_by_name(const struct map *m, const char *name);
+/* Where that name is in images_by_name, or would be. */
+uint32_t map_name_place(const struct map *m, const char *name);
 const struct map_client *map_client(const struct map *m, uint64_t id);
 bool map_client_is_fenced(const struct map *m, uint64_t id);
 /* What the host of this node is called in locks: its address. "" if there is no such node. */
@@ -423,6 +436,15 @@ static inline bool map_is_rolled_back_since(const struct map *m, uint64_t image,
 }
 /* NULL: the image is not in the trash. */
 const struct map_trashed *map_trashed(const struct map *m, uint64_t image);
+/* NULL: the image is not a hidden parent. */
+static inline const struct map_trashed *map_hidden(const struct map *m, uint64_t image)
+{
+    const struct map_trashed *t = map_trashed(m, image);
+
+    return t != NULL && t->is_hidden ? t : NULL;
+}
+/* Is there anything in the trash that can be restored or purged? */
+bool map_has_trash(const struct map *m);
 /* The one of this name that was deleted last, or else of this number. NULL: there is none. */
 const struct map_trashed *map_trashed_by_name(const struct map *m, const char *name);
 /* What has been in the trash for the longest time, of this pool (0: of all), and can be deleted for
@@ -499,7 +521,9 @@ bool map_class_is_valid(const char *name);
 /* "b,a,b" is written as "a,b". False: one of them is no valid word, or they are too many. */
 bool map_tags_parse(const char *text, char dst[META_NAME_MAX]);
 /* The same for labels, which may be longer, and have = in them. */
-bool map_labels_parse(const char *text, char dst[META_NAME_MAX]);
+bool map_labels_parse(const char *text, uint32_t level, char dst[META_LABELS_MAX]);
+/* Has it all that are wanted? KEY without a value matches KEY=anything. */
+bool map_labels_match(const char *labels, const char *wanted);
 /* It takes only disks of a class, or with tags. */
 bool map_pool_is_picky(const struct map_pool *p);
 bool map_pool_takes(const struct map_pool *p, const struct map_osd *o);

@@ -3,9 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "meta/level.h"
 #include "meta/map/map.h"
 
-enum { TAGS_MAX = 32, LABEL_MAX = 64 };
+enum { TAGS_MAX = 32, LEVEL_2_LABEL_MAX = 64 };
 
 static bool is_word(const char *s, size_t len, const char *marks)
 {
@@ -28,9 +29,9 @@ static int by_text(const void *a, const void *b)
     return strcmp(a, b);
 }
 
-static bool words_parse(const char *text, size_t max, const char *marks, char dst[META_NAME_MAX])
+static bool words_parse(const char *text, size_t max, const char *marks, char *dst, size_t dst_size)
 {
-    char words[TAGS_MAX][LABEL_MAX] = {0};
+    char words[TAGS_MAX][META_LABELS_MAX] = {0};
     size_t count = 0, used = 0;
 
     dst[0] = '\0';
@@ -48,7 +49,7 @@ static bool words_parse(const char *text, size_t max, const char *marks, char ds
         size_t len = strlen(words[i]);
         if (i > 0 && strcmp(words[i], words[i - 1]) == 0)
             continue;
-        if (used + len + 2 > META_NAME_MAX)
+        if (used + (used > 0) + len >= dst_size)
             return false;
         if (used > 0)
             dst[used++] = ',';
@@ -60,19 +61,21 @@ static bool words_parse(const char *text, size_t max, const char *marks, char ds
 
 bool map_tags_parse(const char *text, char dst[META_NAME_MAX])
 {
-    return words_parse(text, META_CLASS_MAX, "._-", dst);
+    return words_parse(text, META_CLASS_MAX, "._-", dst, META_NAME_MAX);
 }
 
-bool map_labels_parse(const char *text, char dst[META_NAME_MAX])
+bool map_labels_parse(const char *text, uint32_t level, char dst[META_LABELS_MAX])
 {
-    return words_parse(text, LABEL_MAX, "._-=/:", dst);
+    if (level < META_LEVEL_PROVISION)
+        return words_parse(text, LEVEL_2_LABEL_MAX, "._-=/:", dst, META_NAME_MAX);
+    return words_parse(text, META_LABELS_MAX, "._-=/:", dst, META_LABELS_MAX);
 }
 
 static bool has_tag(const char *tags, const char *tag, size_t len)
 {
     for (const char *at = tags; *at != '\0'; at++) {
         size_t own = strcspn(at, ",");
-        if (own == len && memcmp(at, tag, len) == 0)
+        if ((own == len || strcspn(at, "=,") == len) && memcmp(at, tag, len) == 0)
             return true;
         at += own;
         if (*at == '\0')
@@ -86,17 +89,21 @@ bool map_pool_is_picky(const struct map_pool *p)
     return p->class[0] != '\0' || p->tags[0] != '\0';
 }
 
-bool map_pool_takes(const struct map_pool *p, const struct map_osd *o)
+bool map_labels_match(const char *labels, const char *wanted)
 {
-    if (p->class[0] != '\0' && strcmp(p->class, o->class) != 0)
-        return false;
-    for (const char *at = p->tags; *at != '\0'; at++) {
+    for (const char *at = wanted; *at != '\0'; at++) {
         size_t len = strcspn(at, ",");
-        if (!has_tag(o->tags, at, len))
+        if (!has_tag(labels, at, len))
             return false;
         at += len;
         if (*at == '\0')
             break;
     }
     return true;
+}
+
+bool map_pool_takes(const struct map_pool *p, const struct map_osd *o)
+{
+    return (p->class[0] == '\0' || strcmp(p->class, o->class) == 0) &&
+           map_labels_match(o->tags, p->tags);
 }

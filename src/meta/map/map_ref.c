@@ -42,3 +42,11 @@ void map_snapshot_ref(const struct map *m, const struct map_snapshot *t, char ds
     const size_t len = strlen(dst);
     snprintf(dst + len, REF_MAX - len, "@" REF_PREFIX "%u", t->first_id != 0 ? t->first_id : t->id);
 }
+
+void map_source_ref(const struct map_image *i, char dst[REF_MAX])
+{
+    snprintf(dst, REF_MAX, "%s" REF_PREFIX "%u@" REF_PREFIX "%u",
+             i->volume != 0 ? MAP_VOLUME_PREFIX : "", i->source_image, i->source_snapshot);
+    if (i->source_snapshot == 0)
+        dst[i->source_image != 0 ? strcspn(dst, "@") : 0] = '\0';
+}

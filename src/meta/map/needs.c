@@ -43,7 +43,7 @@ static uint64_t *place_of(const struct needs *n, const struct map *m, uint64_t r
 
 static uint64_t name_of(const struct map *m, uint64_t image)
 {
-    return map_trashed(m, image) != NULL ? image : NEEDS_LIVE;
+    return map_trashed(m, image) != NULL && map_hidden(m, image) == NULL ? image : NEEDS_LIVE;
 }
 
 /* The layer, and all below it. Where nothing changes, it was noted before, and so below. */

@@ -107,7 +107,7 @@ static uint8_t get_claims(struct unpack *u, struct map_claim *claims)
     return (uint8_t)count;
 }
 
-static void put_column(struct pack *p, const struct column *c, const void *item)
+static void put_column(struct pack *p, const struct column *c, const void *item, uint32_t level)
 {
     const void *at = (const uint8_t *)item + c->offset;
     const uint8_t *count = (const uint8_t *)item + c->count;
@@ -120,7 +120,8 @@ static void put_column(struct pack *p, const struct column *c, const void *item)
         pack_bool(p, *(const bool *)at);
         return;
     case COLUMN_TEXT:
-        pack_str(p, at);
+        /* Clients of release 0.2 would reject the whole map for long labels, which they never read. */
+        pack_str(p, level < META_LEVEL_PROVISION && strlen(at) >= META_NAME_MAX ? "" : at);
         return;
     case COLUMN_BYTES:
         pack_bin(p, at, c->size);
@@ -194,7 +195,7 @@ static void put_item(struct pack *p, const struct table *t, const void *item, ui
     pack_array(p, fields_count(t, level));
     for (uint32_t i = 1; i < columns; i++) {
         if (!t->columns[i].is_inner)
-            put_column(p, &t->columns[i], item);
+            put_column(p, &t->columns[i], item, level);
     }
 }
 

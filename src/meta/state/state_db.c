@@ -74,6 +74,7 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_SNAPSHOT_OF_IMAGE] = "SELECT COUNT(*) FROM snapshot WHERE image = ?",
     [Q_SNAPSHOT_LIST] = "SELECT id FROM snapshot WHERE image = ? ORDER BY id",
     [Q_IMAGE_PENDING] = "SELECT id FROM image WHERE pending = ? ORDER BY id",
+    [Q_TRASH_VISIBLE] = "SELECT id FROM trash WHERE NOT is_hidden ORDER BY deleted_ms, id",
     [Q_TRASH_OLDEST] = "SELECT id FROM trash ORDER BY deleted_ms, id",
 };
 

@@ -65,6 +65,7 @@ enum state_query {
     Q_SNAPSHOT_LIST,
     Q_IMAGE_PENDING,
     Q_TRASH_OLDEST,
+    Q_TRASH_VISIBLE,
     Q_OF_TABLES,
 };
 

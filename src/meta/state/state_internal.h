@@ -121,6 +121,7 @@ uint32_t state_images_of(struct meta_state *s, uint32_t pool); /* how many; volu
 uint64_t *state_images_in(struct meta_state *s, uint32_t pool, uint32_t *count);
 /* Who may open one image may open the other instead. */
 void state_image_move_rules(struct meta_state *s, uint64_t from, uint64_t to);
+void state_image_delete_rules(struct meta_state *s, uint64_t id);
 void state_image_put(struct meta_state *s, const struct map_image *i);
 void state_image_delete(struct meta_state *s, uint64_t id);
 
@@ -395,6 +396,30 @@ enum apply_layers_go {
 bool apply_layers_may_go(struct meta_state *s, const struct map_image *i,
                          enum apply_layers_go where, struct meta_result *r);
 void apply_layers_of_deleted(struct meta_state *s, const struct map_image *i);
+
+/* Hidden parents (apply_hidden.c). The last two do nothing to other images. */
+void apply_image_retire(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+bool apply_is_hidden(struct meta_state *s, uint64_t image);
+void apply_hidden_move_head(struct meta_state *s, uint64_t image); /* it has lost a snapshot */
+void apply_hidden_collect(struct meta_state *s, uint64_t image); /* it goes, if nothing needs it */
+/* The image gives up its name and its clients. The caller has begun its next epoch. */
+void apply_trash_put(struct meta_state *s, struct map_image *i, const struct map_trashed *t);
+void apply_volume_drop(struct meta_state *s,
+                       uint32_t volume); /* with its exports, but not its image */
+void apply_convert_drop_snapshots(struct meta_state *s,
+                                  uint64_t image); /* that a conversion took */
+
+void apply_image_provision(struct meta_state *s, const struct meta_command *c,
+                           struct meta_result *r);
+/* The snapshot that the command names, and its image. */
+bool apply_snapshot_find(struct meta_state *s, const struct meta_command *c, struct map_snapshot *t,
+                         struct map_image *i, struct meta_result *r);
+/* A volume, if `from` is one. t->id is 0 for a live clone. */
+void apply_clone_make(struct meta_state *s, const struct meta_command *c,
+                      const struct map_snapshot *t, const struct map_image *from,
+                      struct meta_result *r);
+/* The image gets an empty head on that layer, and is stored. The caller knows that a number is left. */
+void apply_head_replace(struct meta_state *s, struct map_image *i, uint32_t parent);
 
 /* A snapshot begins there, or an image writes to it: it has a reason of its own to be there. */
 bool apply_layer_is_named(struct meta_state *s, uint64_t root, uint32_t number);

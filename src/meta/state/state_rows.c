@@ -427,7 +427,7 @@ void state_image_move_rules(struct meta_state *s, uint64_t from, uint64_t to)
     free(ids);
 }
 
-static void image_delete_rules(struct meta_state *s, uint64_t id)
+void state_image_delete_rules(struct meta_state *s, uint64_t id)
 {
     uint32_t count;
 
@@ -446,7 +446,7 @@ void state_image_delete(struct meta_state *s, uint64_t id)
     if (state_note_get(s, id, &n))
         row_delete(s, META_TABLE_NOTE, id);
     row_delete(s, META_TABLE_IMAGE, id);
-    image_delete_rules(s, id);
+    state_image_delete_rules(s, id);
 }
 
 /* ---- attachment ---- */
@@ -754,7 +754,9 @@ bool state_trashed_get(struct meta_state *s, uint64_t image, struct map_trashed 
 
 uint64_t *state_trashed_oldest(struct meta_state *s, uint32_t *count)
 {
-    return db_ids(db_query(s, Q_TRASH_OLDEST), count);
+    return db_ids(db_query(s, s->cluster.feature_level < META_LEVEL_PROVISION ? Q_TRASH_OLDEST
+                                                                              : Q_TRASH_VISIBLE),
+                  count);
 }
 
 void state_trashed_put(struct meta_state *s, const struct map_trashed *t)

@@ -112,6 +112,8 @@ static const struct column image_columns[] = {
     {"one_host", COLUMN_BOOL, IMAGE(one_host), .level = META_LEVEL_NOTES},
     {"is_closed", COLUMN_BOOL, IMAGE(is_closed), .level = META_LEVEL_ATTACH},
     {"pen_attachment", COLUMN_INTEGER, IMAGE(pen_attachment), .level = META_LEVEL_ATTACH},
+    {"source_image", COLUMN_INTEGER, IMAGE(source_image), .level = META_LEVEL_PROVISION},
+    {"source_snapshot", COLUMN_INTEGER, IMAGE(source_snapshot), .level = META_LEVEL_PROVISION},
 };
 
 static const struct column client_columns[] = {
@@ -192,6 +194,9 @@ static const struct column trash_columns[] = {
     ID(struct map_trashed),
     {"name", COLUMN_TEXT, TRASHED(name)},
     {"deleted_ms", COLUMN_INTEGER, TRASHED(deleted_ms)},
+    {"is_hidden", COLUMN_BOOL, TRASHED(is_hidden), .level = META_LEVEL_PROVISION},
+    {"volume_kind", COLUMN_INTEGER, TRASHED(volume_kind), .max = MAP_VOLUME_BUCKETS,
+     .level = META_LEVEL_PROVISION},
 };
 
 static const struct column note_columns[] = {

@@ -416,6 +416,7 @@ void workers_lost(struct run *r, uint32_t node)
     rollbacks_lost(r->rollbacks, node);
     residents_lost(r->residents, node);
     files_lost(r->files, node);
+    families_lost(r->families, node);
     resizes_lost(r->resizes, node);
     sparse_lost(r->sparse, node);
     converted_lost(r->converted, node);
@@ -433,6 +434,7 @@ void workers_stop(struct run *r)
     guest_stop(r->guest);
     residents_stop(r->residents);
     files_stop(r->files);
+    families_stop(r->families);
     resizes_stop(r->resizes);
     sparse_stop(r->sparse);
     converts_stop(r->converts);
@@ -451,8 +453,8 @@ bool workers_idle(const struct run *r)
     }
     return fences_idle(r->fences) && movers_idle(r->movers) && images_idle(r->images) &&
            snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) && files_idle(r->files) &&
-           resizes_idle(r->resizes) && sparse_idle(r->sparse) && guest_idle(r->guest) &&
-           residents_idle(r->residents) && converts_idle(r->converts) &&
+           families_idle(r->families) && resizes_idle(r->resizes) && sparse_idle(r->sparse) &&
+           guest_idle(r->guest) && residents_idle(r->residents) && converts_idle(r->converts) &&
            converted_idle(r->converted) && copiers_idle(r->copiers) && machines_idle(r->machines);
 }
 

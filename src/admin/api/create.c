@@ -1,0 +1,228 @@
+/*
+ * Creating and cloning images, with their labels and access, in one command.
+ *
+ * With exist_ok, a request that finds its name taken starts again with a current map, and is answered
+ * with what has that name if it is what the request would have made.
+ */
+
+#include "admin/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "admin/body.h"
+#include "admin/json.h"
+#include "base/text.h"
+#include "gw/nbd/rules.h"
+#include "meta/level.h"
+#include "meta/ref.h"
+
+/* In the op's memory. */
+struct creation {
+    char rules[META_PROVISION_RULES_MAX * (NBD_WHO_MAX + 4)];
+    char source[REF_MAX];
+    struct meta_command live_clone;
+};
+
+/* ---- The body ---- */
+
+static bool take_rules(const json_t *list, struct creation *k, struct problem *p)
+{
+    char setting[META_NAME_MAX];
+    size_t len = 0;
+
+    if (json_array_size(list) > META_PROVISION_RULES_MAX) {
+        problem_set(p, PROBLEM_USAGE, "invalid_access", "a new image takes at most %d rules",
+                    META_PROVISION_RULES_MAX);
+        problem_action(p, "add the others with skerry image allow");
+        return false;
+    }
+    for (size_t n = 0; n < json_array_size(list); n++) {
+        const char *value = admin_parse_rule(json_array_get(list, n), 0, setting, p);
+        if (value == NULL)
+            return false;
+        if (value[0] != '\0')
+            len += (size_t)snprintf(k->rules + len, sizeof(k->rules) - len, "%s %s ",
+                                    setting + strlen("allow/0/"), value);
+    }
+    return true;
+}
+
+static bool take_body(struct admin_op *op, json_t *body, bool is_clone, struct problem *p)
+{
+    const struct admin_key keys[] = {
+        {"name", JSON_STRING, true},
+        {"size_bytes", JSON_INTEGER, !is_clone},
+        {"writers", JSON_STRING, false},
+        {"labels", JSON_STRING, false},
+        {"description", JSON_STRING, false},
+        {"read_only", JSON_TRUE, false},
+        {"closed", JSON_TRUE, false},
+        {"allow", JSON_ARRAY, false},
+        {"exist_ok", JSON_TRUE, false},
+        {"pool", JSON_STRING, false}, /* last: a clone stays in the pool of its source */
+    };
+    const json_t *size = json_object_get(body, "size_bytes");
+    struct creation *k = admin_memory(op, sizeof(*k));
+    struct meta_command *c = &op->u.call.command;
+
+    op->exist_ok = json_is_true(json_object_get(body, "exist_ok"));
+    c->kind = META_IMAGE_PROVISION;
+    c->size = (uint64_t)json_integer_value(size);
+    c->access = k->rules;
+    c->set = (json_is_true(json_object_get(body, "read_only")) ? META_IMAGE_READ_ONLY : 0) |
+             (json_is_true(json_object_get(body, "closed")) ? META_IMAGE_CLOSED : 0);
+    return admin_body_fits(body, keys, COUNT_OF(keys) - is_clone, p) &&
+           admin_take_name(op, json_string_value(json_object_get(body, "name")), p) &&
+           (size == NULL || admin_image_size(json_integer_value(size), p)) &&
+           admin_take_pool(op, json_string_value(json_object_get(body, "pool")), p) &&
+           admin_take_writers(op, json_string_value(json_object_get(body, "writers")), p) &&
+           admin_take_note(op, body, "", p) && take_rules(json_object_get(body, "allow"), k, p);
+}
+
+/* False: it is answered. */
+static bool take_request(struct admin_op *op, bool is_clone)
+{
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+    const bool is_taken = body != NULL && take_body(op, body, is_clone, &p);
+
+    json_decref(body);
+    if (!is_taken)
+        admin_answer_problem(op, &p);
+    return is_taken;
+}
+
+/* If not, a command of an earlier release will do, also during an upgrade. */
+static bool has_options(const struct meta_command *c, uint32_t known_flags)
+{
+    return (c->set & ~known_flags) != 0 || c->tags[0] != '\0' || c->value[0] != '\0' ||
+           c->access[0] != '\0';
+}
+
+/* ---- What exists already ---- */
+
+static bool is_from(const struct map_image *i, const char *source)
+{
+    char own[REF_MAX];
+
+    map_source_ref(i, own);
+    return strcmp(own, source) == 0;
+}
+
+bool admin_answer_existing(struct admin_op *op, bool is_volume, const char *source)
+{
+    const struct map *m = op->admin->map;
+    const struct meta_command *c = &op->u.call.command;
+
+    if (!op->exist_ok || !op->has_looked)
+        return false;
+    const struct map_volume *v = is_volume ? map_volume_by_name(m, op->subject) : NULL;
+    const struct map_image *i = !is_volume  ? map_image_by_name(m, op->subject)
+                                : v != NULL ? map_image(m, v->image)
+                                            : NULL;
+    const struct map_pool *pool = map_pool(m, c->pool);
+    if (!scope_has_image(&op->scope, m, i) || !is_from(i, source) ||
+        (v == NULL && c->size != 0 && c->size != i->size))
+        return false;
+    if (source[0] == '\0' && (pool == NULL || !admin_pool_matches(m, i->pool, pool->name) ||
+                              (v != NULL && v->kind != c->volume_kind)))
+        return false;
+    op->is_unchanged = true;
+    admin_answer(op, 200,
+                 v != NULL ? admin_json_volume(m, v)
+                           : admin_json_image(m, i, op->admin->config.nbd));
+    return true;
+}
+
+/* ---- Routes ---- */
+
+void admin_image_create(struct admin_op *op)
+{
+    struct meta_command *c = &op->u.call.command;
+
+    if (!take_request(op, false) || admin_answer_existing(op, false, ""))
+        return;
+    if (!has_options(c, META_IMAGE_MANY_WRITERS | META_IMAGE_ONE_HOST)) {
+        c->kind = META_IMAGE_CREATE;
+        c->many_writers = (c->set & META_IMAGE_MANY_WRITERS) != 0;
+        c->set &= META_IMAGE_ONE_HOST;
+    }
+    admin_submit(op);
+}
+
+/* A source that was deleted since can still be compared, if the path has its reference. */
+static void clone_of_missing(struct admin_op *op, const char *noun)
+{
+    struct problem p;
+
+    if (admin_answer_existing(op, admin_is_of_volume(op), op->name))
+        return;
+    op->u.call.command.kind = META_IMAGE_CLONE;
+    admin_say_not_found(op, noun, &p);
+    admin_submit_missing(op, &p);
+}
+
+void admin_snapshot_clone(struct admin_op *op)
+{
+    const struct map_snapshot *t = admin_find_snapshot(op->admin->map, op->name);
+    struct meta_command *c = &op->u.call.command;
+    char source[REF_MAX];
+
+    if (!take_request(op, true))
+        return;
+    if (t == NULL) {
+        clone_of_missing(op, "snapshot");
+        return;
+    }
+    map_snapshot_ref(op->admin->map, t, source);
+    if (admin_answer_existing(op, admin_is_of_volume(op), source))
+        return;
+    c->image = t->id;
+    if (c->size == 0 && !has_options(c, 0))
+        c->kind = META_IMAGE_CLONE;
+    admin_submit(op);
+}
+
+void admin_image_clone(struct admin_op *op)
+{
+    const struct map_image *i = admin_image_of_subject(op->admin->map, op->name);
+
+    if (admin_look_first(op) || !take_request(op, true) ||
+        !admin_has_level(op, META_LEVEL_PROVISION))
+        return;
+    if (i == NULL) {
+        clone_of_missing(op, "image");
+        return;
+    }
+    struct creation *k = op->memory;
+    map_image_ref(op->admin->map, i->id, k->source);
+    if (admin_answer_existing(op, i->volume != 0, k->source))
+        return;
+    k->live_clone = op->u.call.command;
+    k->live_clone.image = i->id;
+    admin_request_id(op, k->live_clone.request_id);
+    admin_snapshot_start(op, "live-clone.pending", k->source, &k->live_clone);
+}
+
+/* From here on it is like any other command. */
+static void live_clone_ended(struct admin_op *op)
+{
+    const struct admin_snapshot s = op->u.snapshot;
+
+    op->u.call = (struct meta_call){.command = *s.clone, .result = s.cloned};
+    if (s.result != 0)
+        meta_result_set(&op->u.call.result, s.result, "%s", s.message);
+    op->state = ADMIN_COMMAND;
+    loop_wake(op->admin->config.loop, &op->task);
+}
+
+void admin_cloned(struct admin_op *op)
+{
+    if (op->state == ADMIN_FENCE)
+        live_clone_ended(op);
+    else if (admin_is_of_volume(op))
+        admin_volume_created(op);
+    else
+        admin_image_created(op);
+}

@@ -1,0 +1,189 @@
+/*
+ * Deleting images and volumes with options, and the hidden parents that may remain. The options have a
+ * route of their own, because a node of an earlier release would ignore them on the plain one.
+ */
+
+#include "admin/internal.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "admin/body.h"
+#include "admin/in_use.h"
+#include "admin/json.h"
+#include "meta/level.h"
+
+/* In the op's memory. */
+struct deletion {
+    char subject[MAP_SUBJECT_MAX];
+    struct meta_command command;
+};
+
+static uint32_t flags_of(const struct map *m, const json_t *body)
+{
+    uint32_t flags = 0;
+
+    if (json_is_true(json_object_get(body, "any_order")))
+        flags |= META_RETIRE_ANY_ORDER;
+    if (json_is_true(json_object_get(body, "keep_snapshots")))
+        flags |= META_RETIRE_ANY_ORDER | META_RETIRE_KEEP_SNAPSHOTS;
+    if (json_is_true(json_object_get(body, "if_unused")))
+        flags |= META_RETIRE_IF_UNUSED;
+    if (!json_is_true(json_object_get(body, "now")) && map_config(m, SETTING_TRASH_KEEP) != 0)
+        flags |= META_RETIRE_TO_TRASH;
+    return flags;
+}
+
+static bool take_request(struct admin_op *op, struct deletion *d, struct problem *p)
+{
+    static const struct admin_key keys[] = {{"any_order", JSON_TRUE, false},
+                                            {"keep_snapshots", JSON_TRUE, false},
+                                            {"if_unused", JSON_TRUE, false},
+                                            {"now", JSON_TRUE, false}};
+    const bool is_volume = strcmp(op->route->noun, "volumes") == 0;
+    json_t *body = admin_body(op, p);
+    const bool fits = body != NULL && admin_body_fits(body, keys, COUNT_OF(keys), p);
+
+    d->command = (struct meta_command){
+        .kind = META_IMAGE_RETIRE, .name = d->subject, .set = flags_of(op->admin->map, body)};
+    json_decref(body);
+    if (fits && !admin_take_path(op)) {
+        admin_say_not_found(op, is_volume ? "volume" : "image", p);
+        return false;
+    }
+    snprintf(d->subject, sizeof(d->subject), "%s%s", is_volume ? MAP_VOLUME_PREFIX : "",
+             op->subject);
+    return fits;
+}
+
+static void refuse_in_use(struct admin_op *op, const struct map_image *i, const char *why)
+{
+    struct problem p;
+
+    problem_set(&p, PROBLEM_SAFETY, "in_use", "%s is in use", admin_image_title(op->admin->map, i));
+    problem_why(&p, "%s", why);
+    problem_action(&p, "%s, or delete it without --if-unused",
+                   i->volume != 0 ? "remove its exports" : "stop and detach its clients");
+    admin_answer_problem(op, &p);
+}
+
+/* NFS clients need not say that they have mounted a volume. */
+static bool is_exported(const struct map *m, uint32_t volume, char why[PROBLEM_TEXT_MAX])
+{
+    char network[MAP_NETWORK_STR];
+
+    for (uint32_t n = 0; n < m->exports_count; n++) {
+        if (m->exports[n].volume != volume)
+            continue;
+        map_network_format(&m->exports[n].network, network, sizeof(network));
+        snprintf(why, PROBLEM_TEXT_MAX, "it is exported to %s", network);
+        return true;
+    }
+    return false;
+}
+
+static bool is_attached(const struct map *m, const struct map_image *i, char why[PROBLEM_TEXT_MAX])
+{
+    json_t *image = json_object();
+
+    admin_json_put_attachments(m, i, image);
+    const json_t *first = json_array_get(json_object_get(image, "attachments"), 0);
+    const bool has_any = first != NULL;
+    if (has_any)
+        snprintf(why, PROBLEM_TEXT_MAX, "it is attached to %s",
+                 json_string_value(json_object_get(first, "host")));
+    json_decref(image);
+    return has_any;
+}
+
+/* Without attachments nobody can open a closed image, so silent and crowded nodes leave no doubt. */
+static bool is_open(const struct map *m, const struct map_image *i, json_t *clients,
+                    char why[PROBLEM_TEXT_MAX])
+{
+    for (size_t n = json_array_size(clients); n > 0 && i->is_closed; n--) {
+        const char *name =
+            json_string_value(json_object_get(json_array_get(clients, n - 1), "image"));
+        if (name == NULL || strncmp(name, i->name, strlen(i->name)) != 0)
+            json_array_remove(clients, n - 1);
+    }
+    return image_is_in_use(m, i, clients, why);
+}
+
+static void submit(struct admin_op *op)
+{
+    const struct deletion *d = op->memory;
+
+    op->u.call = (struct meta_call){.command = d->command};
+    admin_submit(op);
+}
+
+void admin_delete(struct admin_op *op)
+{
+    struct deletion *d = admin_memory(op, sizeof(*d));
+    char why[PROBLEM_TEXT_MAX];
+    struct problem p;
+
+    if (admin_look_first(op) || !admin_has_level(op, META_LEVEL_PROVISION))
+        return;
+    if (!take_request(op, d, &p)) {
+        admin_answer_problem(op, &p);
+        return;
+    }
+    const struct map_image *i = admin_image_of_subject(op->admin->map, d->subject);
+    const bool must_be_unused = i != NULL && (d->command.set & META_RETIRE_IF_UNUSED) != 0;
+    if (must_be_unused && i->volume == 0) {
+        d->command.image = i->id;
+        d->command.image_epoch = i->epoch;
+        admin_say(op, ADMIN_SAY_CLIENTS);
+    } else if (must_be_unused && is_exported(op->admin->map, i->volume, why)) {
+        refuse_in_use(op, i, why);
+    } else {
+        submit(op);
+    }
+}
+
+void admin_deleted(struct admin_op *op)
+{
+    const struct deletion *d = op->memory;
+    char why[PROBLEM_TEXT_MAX];
+
+    if (op->state != ADMIN_SAY) {
+        admin_image_deleted(op);
+        return;
+    }
+    const struct map_image *i = map_image(op->admin->map, d->command.image);
+    json_t *clients = admin_take_clients(op, true);
+    if (i != NULL &&
+        (is_attached(op->admin->map, i, why) || is_open(op->admin->map, i, clients, why)))
+        refuse_in_use(op, i, why);
+    else
+        submit(op);
+    json_decref(clients);
+}
+
+/* ---- Hidden parents ---- */
+
+void admin_hidden(struct admin_op *op)
+{
+    const struct map *m = op->admin->map;
+
+    op->query.with_usage = false;
+    for (uint32_t n = 0; n < m->trash_count; n++)
+        op->query.with_usage = op->query.with_usage || m->trash[n].is_hidden;
+    if (!admin_has_usage(op))
+        return;
+    json_t *list = json_array();
+    for (uint32_t n = 0; n < m->trash_count; n++) {
+        const struct map_trashed *t = &m->trash[n];
+        if (!t->is_hidden)
+            continue;
+        const struct map_image *i = map_image(m, t->id);
+        json_t *row = json_pack(
+            "{s:o, s:s, s:s, s:s, s:o}", "id", json_sprintf("%llu", (unsigned long long)t->id),
+            "name", t->name, "kind", i->volume != 0 ? "volume" : "image", "pool",
+            map_pool(m, i->pool)->name, "deleted", admin_json_time(t->deleted_ms / 1000));
+        admin_put_hidden_usage(op, i, row);
+        json_array_append_new(list, row);
+    }
+    admin_answer(op, 200, list);
+}

@@ -1,0 +1,166 @@
+/*
+ * Lists of images, snapshots and volumes, filtered and in pages. A page begins after the last row of
+ * the one before, which need not exist any more: so a row that exists throughout is listed exactly once.
+ */
+
+#include "admin/internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "admin/json.h"
+#include "base/pool.h"
+#include "meta/convert.h"
+#include "meta/ref.h"
+
+void admin_read_with_query(struct admin_op *op)
+{
+    struct problem p;
+
+    if (query_parse(op->req->query, &op->query, &p))
+        admin_catch_up(op);
+    else
+        admin_answer_problem(op, &p);
+}
+
+static bool starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static bool is_wanted(const struct admin_op *op, const struct map_image *i)
+{
+    const struct map *m = op->admin->map;
+    const struct query *q = &op->query;
+
+    if (!scope_has_image(&op->scope, m, i))
+        return false;
+    const struct map_note *note = q->label[0] != '\0' ? map_note(m, i->id) : NULL;
+    return starts_with(admin_image_title(m, i), q->prefix) &&
+           admin_pool_matches(m, i->pool, q->pool) &&
+           map_labels_match(note != NULL ? note->labels : "", q->label);
+}
+
+/* ---- Images ---- */
+
+static const char *later_of(const char *a, const char *b)
+{
+    return strcmp(a, b) > 0 ? a : b;
+}
+
+/* Without a query, they are in the order of their creation. */
+void admin_images(struct admin_op *op)
+{
+    const struct map *m = op->admin->map;
+    const struct query *q = &op->query;
+    const char *prefix = q->is_given ? later_of(q->prefix, op->scope.prefix) : "";
+    struct admin_origins origins = {.map = m};
+
+    if (!admin_has_usage(op))
+        return;
+    json_t *list = json_array();
+    for (uint32_t at = map_name_place(m, later_of(prefix, q->after));
+         at < m->images_count && json_array_size(list) < q->limit; at++) {
+        const struct map_image *i =
+            q->is_given ? map_image(m, m->images_by_name[at]) : &m->images[at];
+        if (!starts_with(i->name, prefix))
+            break;
+        if (!map_image_is_device(i) || strcmp(i->name, q->after) == 0 || !is_wanted(op, i))
+            continue;
+        json_t *image = admin_json_listed_image(&origins, i, op->admin->config.nbd);
+        admin_put_image_usage(op, i, image);
+        json_array_append_new(list, image);
+    }
+    admin_origins_deinit(&origins);
+    admin_answer(op, 200, list);
+}
+
+/* ---- Volumes ---- */
+
+static int by_name(const void *a, const void *b)
+{
+    const struct map_volume *const *x = a, *const *y = b;
+
+    return strcmp((*x)->name, (*y)->name);
+}
+
+void admin_volumes(struct admin_op *op)
+{
+    const struct map *m = op->admin->map;
+    const struct map_volume **rows = mem_zalloc((m->volumes_count + 1) * sizeof(void *));
+    json_t *list = json_array();
+    uint32_t count = 0;
+
+    for (uint32_t n = 0; n < m->volumes_count; n++) {
+        const struct map_volume *v = &m->volumes[n];
+        if (strcmp(v->name, op->query.after) > 0 && is_wanted(op, map_image(m, v->image)))
+            rows[count++] = v;
+    }
+    if (op->query.is_given)
+        qsort(rows, count, sizeof(void *), by_name);
+    for (uint32_t n = 0; n < count && n < op->query.limit; n++)
+        json_array_append_new(list, admin_json_volume(m, rows[n]));
+    free(rows);
+    admin_answer(op, 200, list);
+}
+
+/* ---- Snapshots ---- */
+
+static uint32_t ref_of(const struct map_snapshot *t)
+{
+    return t->first_id != 0 ? t->first_id : t->id;
+}
+
+static int by_ref(const void *a, const void *b)
+{
+    const struct map_snapshot *const *x = a, *const *y = b;
+
+    return ref_of(*x) < ref_of(*y) ? -1 : 1;
+}
+
+/* A conversion gives rows new numbers, so their order is not always that of their references. */
+static uint32_t find_snapshots(const struct admin_op *op, uint32_t after,
+                               const struct map_snapshot **rows)
+{
+    const struct map *m = op->admin->map;
+    const struct query *q = &op->query;
+    const struct map_image *only = admin_image_of_subject(m, q->image);
+    uint32_t count = 0;
+
+    for (uint32_t n = 0; n < m->snapshots_count; n++) {
+        const struct map_snapshot *t = &m->snapshots[n];
+        if (ref_of(t) <= after || (count >= q->limit && t->first_id == 0))
+            continue;
+        const struct map_image *i = map_image(m, t->image);
+        if ((q->image[0] == '\0' || i == only) && is_wanted(op, i) &&
+            (convert_moves(i) || map_hidden(m, i->id) != NULL))
+            rows[count++] = t;
+    }
+    if (q->is_given)
+        qsort(rows, count, sizeof(void *), by_ref);
+    return count < q->limit ? count : q->limit;
+}
+
+void admin_snapshots(struct admin_op *op)
+{
+    const char *at = strchr(op->query.after, '@');
+    uint32_t after = 0;
+    struct problem p;
+
+    if (op->query.after[0] != '\0' && (at == NULL || !ref_parse(at + 1, &after))) {
+        problem_set(&p, PROBLEM_USAGE, "invalid_query", "after is not a snapshot's reference");
+        problem_action(&p, "use the ref of the last row, such as id:7@id:9");
+        admin_answer_problem(op, &p);
+        return;
+    }
+    if (!admin_has_usage(op))
+        return;
+    const struct map_snapshot **rows =
+        mem_zalloc((op->admin->map->snapshots_count + 1) * sizeof(void *));
+    const uint32_t count = find_snapshots(op, after, rows);
+    json_t *list = json_array();
+    for (uint32_t n = 0; n < count; n++)
+        json_array_append_new(list, admin_json_snapshot(op, rows[n]));
+    free(rows);
+    admin_answer(op, 200, list);
+}

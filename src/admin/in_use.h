@@ -1,0 +1,13 @@
+/* Whether anybody uses an image, or may: before it is deleted, or moved to another pool. Pure. */
+
+#ifndef ADMIN_IN_USE_H
+#define ADMIN_IN_USE_H
+
+#include "admin/problem.h"
+#include "meta/map/map.h"
+
+/* `clients` is the answer to GET possible-clients. */
+bool image_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
+                     char why[PROBLEM_TEXT_MAX]);
+
+#endif /* ADMIN_IN_USE_H */

@@ -1,0 +1,117 @@
+/* Creating and cloning, with labels and access in the same request. */
+
+#include "cli/cli.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+
+/* "10.0.0.0/8,key:backup=read" */
+static json_t *parse_rules(const char *text)
+{
+    json_t *rules = json_array();
+
+    for (const char *end = NULL; end == NULL || *end != '\0'; text = end + 1) {
+        const size_t len = strcspn(text, "=,");
+        end = strchrnul(text, ',');
+        json_t *rule = json_object();
+        json_object_set_new(rule, "who", json_stringn(text, len));
+        json_object_set_new(rule, "access",
+                            text[len] == '='
+                                ? json_stringn(text + len + 1, (size_t)(end - text) - len - 1)
+                                : json_string("write"));
+        json_array_append_new(rules, rule);
+    }
+    return rules;
+}
+
+/* `size` may be NULL. Returns NULL with the problem. */
+static json_t *make_body(struct cli *c, const char *name, const char *size, struct problem *p)
+{
+    json_t *body = json_pack("{s:s}", "name", name);
+    uint64_t bytes = 0;
+
+    if (body == NULL) {
+        problem_set(p, PROBLEM_USAGE, "invalid_name", "the name is not valid UTF-8");
+        return NULL;
+    }
+    if ((size != NULL && cli_parse_size(size, "SIZE", &bytes, p) < 0) ||
+        cli_put_text(c, "--pool", body, "pool", p) < 0 ||
+        cli_put_text(c, "--writers", body, "writers", p) < 0 ||
+        cli_put_text(c, "--labels", body, "labels", p) < 0 ||
+        cli_put_text(c, "--description", body, "description", p) < 0 ||
+        cli_put_switch(c, "--access", "read", "write", body, "read_only", p) < 0) {
+        json_decref(body);
+        return NULL;
+    }
+    if (size != NULL)
+        json_object_set_new(body, "size_bytes", json_integer((json_int_t)bytes));
+    if (cli_value(c, "--allow") != NULL)
+        json_object_set_new(body, "allow", parse_rules(cli_value(c, "--allow")));
+    cli_put_flag(c, "--closed", body, "closed");
+    cli_put_flag(c, "--exist-ok", body, "exist_ok");
+    return body;
+}
+
+int cli_image_create(struct cli *c, struct problem *p)
+{
+    json_t *body = make_body(c, c->args[0], c->args[1], p);
+
+    if (body == NULL)
+        return -1;
+    json_t *reply;
+    char word[CLI_WORD_MAX];
+    if (cli_api(c, "POST", "images", body, &reply, p) < 0)
+        return -1;
+    if (!cli_print_json(c, reply)) {
+        printf("Created image %s.\n", cli_text_of(reply, "name"));
+        if (strchr(cli_text_of(reply, "name"), '/') != NULL && cli_value(c, "--pool") == NULL)
+            printf(
+                "It is in pool %s: the slash is a part of its name. --pool chooses another pool.\n",
+                cli_text_of(reply, "pool"));
+        if (cli_text_of(reply, "warning")[0] != '\0')
+            printf("Warning: %s.\n", cli_text_of(reply, "warning"));
+        if (cli_text_of(reply, "nbd")[0] != '\0')
+            printf("Next: qemu-img info %s\n",
+                   shell_word(cli_text_of(reply, "nbd"), word, sizeof(word)));
+    }
+    json_decref(reply);
+    return 0;
+}
+
+/* `from` is the source as the API names it. */
+static int clone_from(struct cli *c, const char *from, const char *noun, struct problem *p)
+{
+    const bool is_live = cli_value(c, "--live") != NULL && strchr(from, '@') == NULL;
+    char path[900];
+    json_t *reply;
+
+    if (!is_live && cli_snapshot_of(c->args[0], p) == NULL) {
+        problem_why(p, "only --live clones without a snapshot");
+        return -1;
+    }
+    json_t *body = make_body(c, c->args[1], cli_value(c, "--size"), p);
+    api_path(path, sizeof(path), is_live ? "images" : "snapshots", from);
+    strncat(path, "/clone", sizeof(path) - strlen(path) - 1);
+    if (body == NULL || cli_api(c, "POST", path, body, &reply, p) < 0)
+        return -1;
+    if (!cli_print_json(c, reply))
+        printf("Created %s %s from %s.\n", noun, c->args[1], c->args[0]);
+    json_decref(reply);
+    return 0;
+}
+
+int cli_image_clone(struct cli *c, struct problem *p)
+{
+    return clone_from(c, c->args[0], "image", p);
+}
+
+int cli_volume_clone(struct cli *c, struct problem *p)
+{
+    const bool has_prefix = strncmp(c->args[0], CLI_VOLUME_PREFIX, strlen(CLI_VOLUME_PREFIX)) == 0;
+    char from[600];
+
+    snprintf(from, sizeof(from), "%s%s", has_prefix ? "" : CLI_VOLUME_PREFIX, c->args[0]);
+    return clone_from(c, from, "volume", p);
+}

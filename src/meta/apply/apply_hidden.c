@@ -1,0 +1,156 @@
+/*
+ * Deletion in any order. An image or volume whose data is still needed becomes a *hidden parent*: a
+ * row in the trash that cannot be restored and does not expire. So everything that refuses an image
+ * in the trash refuses this one too, including clients of earlier releases.
+ *
+ * 1. It exists exactly as long as it has a kept snapshot, or a layer lies on its first one.
+ * 2. Its head is empty, and lies on its newest kept snapshot or on nothing. What only the image itself
+ *    could read is freed at once, and its own parent still sees it as a clone.
+ * 3. Nothing merges into its first layer: only a root may have that layer as its head.
+ */
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/text.h"
+#include "meta/state/state_internal.h"
+
+bool apply_is_hidden(struct meta_state *s, uint64_t image)
+{
+    struct map_trashed t;
+
+    return state_trashed_get(s, image, &t) && t.is_hidden;
+}
+
+static uint32_t newest_snapshot_layer(struct meta_state *s, uint64_t image)
+{
+    struct map_snapshot t = {.layer = MAP_NO_LAYER};
+    uint32_t count;
+    uint64_t *ids = state_snapshots_list(s, image, &count);
+
+    if (count > 0)
+        state_snapshot_get(s, (uint32_t)ids[count - 1], &t);
+    free(ids);
+    return t.layer;
+}
+
+void apply_hidden_move_head(struct meta_state *s, uint64_t image)
+{
+    struct map_image i;
+    struct map_layer head;
+
+    if (!apply_is_hidden(s, image) || !state_image_get(s, image, &i) ||
+        !state_layer_get(s, i.head, &head))
+        return;
+    head.parent = newest_snapshot_layer(s, image);
+    state_layer_put(s, &head);
+}
+
+void apply_hidden_collect(struct meta_state *s, uint64_t image)
+{
+    uint32_t dependents;
+
+    if (!apply_is_hidden(s, image) || state_snapshots_of_image(s, image) > 0)
+        return;
+    free(state_layers_on(s, image, 0, &dependents));
+    if (dependents > 0)
+        return;
+    MARK(hidden_parent_goes_with_its_last_user);
+    state_trashed_delete(s, image);
+    apply_image_drop(s, image);
+}
+
+/* Its labels and its id stay: kept snapshots are found by them. */
+static void forget_settings(struct meta_state *s, uint64_t image)
+{
+    struct map_note before, n = {.id = image};
+
+    state_note_get(s, image, &before);
+    if (before.copy != 0)
+        apply_image_drop(s, before.copy);
+    memcpy(n.labels, before.labels, sizeof(n.labels));
+    n.first_id = before.first_id;
+    state_note_put(s, &n);
+    state_image_delete_rules(s, image);
+}
+
+static void hide(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                 struct meta_result *r)
+{
+    struct map_trashed t = {.id = i->id, .deleted_ms = c->time_ms, .is_hidden = true};
+    struct map_volume v = {0};
+
+    check(i->head != 0);
+    if (!apply_has_numbers(s, 1, r) || !apply_image_next_epoch(i, r))
+        return;
+    str_copy(t.name, sizeof(t.name), apply_image_title(s, i, &v));
+    t.volume_kind = v.kind;
+    apply_trash_put(s, i, &t);
+    forget_settings(s, i->id);
+    if ((c->set & META_RETIRE_KEEP_SNAPSHOTS) == 0)
+        apply_layers_of_deleted(s, i);
+    apply_head_replace(s, i, newest_snapshot_layer(s, i->id));
+    apply_convert_drop_snapshots(s, i->id);
+}
+
+/* The sender has asked the nodes for open connections. A writer that came since has begun an epoch. */
+static bool is_unused(struct meta_state *s, const struct meta_command *c, const struct map_image *i,
+                      struct meta_result *r)
+{
+    uint32_t exports = 0;
+
+    if (i->volume != 0)
+        free(state_exports_of(s, i->volume, &exports));
+    if (exports > 0)
+        meta_result_set(r, -EBUSY, "%.64s is exported", c->name);
+    else if (state_attachments_of(s, i->id, NULL) > 0)
+        meta_result_set(r, -EBUSY, "%.64s is attached to a host", i->name);
+    else if (i->volume == 0 && i->epoch != c->image_epoch)
+        meta_result_set(r, -EBUSY, "a client may have begun to write to %.64s", i->name);
+    return r->code == 0;
+}
+
+/* Does anything stand in the way of an ordinary deletion? If so, *why has the refusal. */
+static bool is_needed(struct meta_state *s, const struct meta_command *c, const struct map_image *i,
+                      bool to_trash, struct meta_result *why)
+{
+    const bool drops_snapshots =
+        (c->set & (META_RETIRE_ANY_ORDER | META_RETIRE_KEEP_SNAPSHOTS)) == META_RETIRE_ANY_ORDER;
+    const bool must_keep_some =
+        (c->set & META_RETIRE_KEEP_SNAPSHOTS) != 0 && state_snapshots_of_image(s, i->id) > 0;
+
+    if (to_trash && !must_keep_some)
+        return !apply_layers_may_go(s, i, LAYERS_TO_TRASH, why);
+    return !apply_layers_may_go(s, i, drops_snapshots ? LAYERS_FROM_TRASH : LAYERS_FOR_GOOD, why);
+}
+
+void apply_image_retire(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct meta_result refusal = {0};
+    struct map_image i;
+
+    if (!apply_image_subject(s, c->name, &i)) {
+        meta_result_set(r, -ENOENT, "there is nothing named %.80s", c->name);
+        return;
+    }
+    if (!apply_image_may_go(c, &i, r) || !apply_copy_spares(s, &i, r) ||
+        ((c->set & META_RETIRE_IF_UNUSED) != 0 && !is_unused(s, c, &i, r)))
+        return;
+    const bool to_trash = (c->set & META_RETIRE_TO_TRASH) != 0 && i.volume == 0;
+    const bool is_parent = is_needed(s, c, &i, to_trash, &refusal);
+    if (is_parent && (c->set & META_RETIRE_ANY_ORDER) == 0)
+        *r = refusal;
+    else if (is_parent)
+        hide(s, c, &i, r);
+    else if (to_trash)
+        apply_image_trash(s, c, r);
+    else
+        apply_image_drop(s, i.id);
+    if (r->code != 0)
+        return;
+    if (i.volume != 0)
+        apply_volume_drop(s, i.volume);
+    r->id = i.id;
+}

@@ -1,0 +1,134 @@
+/*
+ * An image or volume is created, or cloned, together with its labels and access rules: nobody sees it
+ * without them, whatever happens to the sender. Everything is validated before the first row changes.
+ */
+
+#include <errno.h>
+#include <stdio.h>
+
+#include "base/text.h"
+#include "meta/state/state_internal.h"
+
+struct rules {
+    uint32_t count;
+    struct {
+        char who[80], right[3];
+    } all[META_PROVISION_RULES_MAX];
+};
+
+/* "WHO RIGHT WHO RIGHT ", both as their setting spells them (gw/nbd/rules.h). */
+static bool parse_rules(const char *text, struct rules *out)
+{
+    for (out->count = 0; *text != '\0'; out->count++) {
+        int len = 0;
+        if (out->count == META_PROVISION_RULES_MAX ||
+            sscanf(text, "%79[A-Za-z0-9._/-] %2[norw] %n", out->all[out->count].who,
+                   out->all[out->count].right, &len) != 2)
+            return false;
+        text += len;
+    }
+    return true;
+}
+
+static void put_rules(struct meta_state *s, uint64_t image, const struct rules *rules)
+{
+    char name[META_NAME_MAX];
+
+    for (uint32_t n = 0; n < rules->count; n++) {
+        snprintf(name, sizeof(name), "allow/%llu/%s", (unsigned long long)image, rules->all[n].who);
+        apply_setting_put(s, &(struct meta_command){.name = name, .value = rules->all[n].right});
+    }
+}
+
+static bool parse_options(struct meta_state *s, const struct meta_command *c,
+                          char labels[META_LABELS_MAX], struct rules *rules, struct meta_result *r)
+{
+    if (!map_labels_parse(c->tags, s->cluster.feature_level, labels))
+        meta_result_set(r, -EINVAL, "labels are words like team=web, with commas between them");
+    else if (!parse_rules(c->access, rules))
+        meta_result_set(r, -EINVAL, "the access rules are not valid");
+    else if (rules->count > 0 &&
+             state_settings_like(s, "allow/", c->time_ms) + rules->count > META_RULES_MAX)
+        meta_result_set(r, -ENOSPC, "images have at most %d rules together", META_RULES_MAX);
+    else if ((c->set & META_IMAGE_MANY_WRITERS) != 0 &&
+             (c->set & (META_IMAGE_CLOSED | META_IMAGE_ONE_HOST)) != 0)
+        meta_result_set(r, -EINVAL, "an image with many writers cannot be closed");
+    return r->code == 0;
+}
+
+/* The source of a live clone is a snapshot that never gets a row. */
+static bool find_source(struct meta_state *s, const struct meta_command *c, struct map_snapshot *t,
+                        struct map_image *from, struct meta_result *r)
+{
+    if (c->life == 0)
+        return apply_snapshot_find(s, c, t, from, r);
+    if (!state_image_get(s, c->image, from) || from->pending != c->life) {
+        meta_result_set(r, -EAGAIN, "the source did not pause its writes in time: try again");
+        return false;
+    }
+    *t = (struct map_snapshot){
+        .image = from->id, .root = from->root, .layer = from->head, .size = from->size};
+    return apply_has_numbers(s, 3, r);
+}
+
+static bool suits_volume(const struct meta_command *c, struct meta_result *r)
+{
+    if (c->size != 0 || c->set != 0 || c->access[0] != '\0' || c->value[0] != '\0')
+        meta_result_set(r, -EINVAL, "of these options, a volume takes only labels");
+    return r->code == 0;
+}
+
+/* Returns whether the clone is a volume. */
+static bool make_clone(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_snapshot t = {0};
+    struct map_image from = {0};
+
+    if (!find_source(s, c, &t, &from, r) || (from.volume != 0 && !suits_volume(c, r)))
+        return false;
+    if (c->size != 0 && (c->size < t.size || c->size > META_IMAGE_SIZE_MAX)) {
+        meta_result_set(r, -EINVAL, "a clone has from %llu bytes, like its source, to 1 EiB",
+                        (unsigned long long)t.size);
+        return false;
+    }
+    t.size = c->size != 0 ? c->size : t.size;
+    apply_clone_make(s, c, &t, &from, r);
+    if (r->code == 0 && c->life != 0) {
+        from.pending = 0;
+        apply_head_replace(s, &from, from.head);
+    }
+    return from.volume != 0;
+}
+
+void apply_image_provision(struct meta_state *s, const struct meta_command *c,
+                           struct meta_result *r)
+{
+    char labels[META_LABELS_MAX] = "";
+    bool is_volume = c->volume_kind != 0;
+    struct rules rules = {0};
+    struct map_volume v;
+    struct map_image i;
+    struct map_note n;
+
+    if (!parse_options(s, c, labels, &rules, r))
+        return;
+    if (c->image != 0)
+        is_volume = make_clone(s, c, r);
+    else if (!is_volume)
+        apply_image_create(s, c, r);
+    else if (suits_volume(c, r))
+        apply_volume_create(s, c, r);
+    if (r->code != 0)
+        return;
+    state_image_get(s, is_volume && state_volume_get(s, (uint32_t)r->id, &v) ? v.image : r->id, &i);
+    i.many_writers = (c->set & META_IMAGE_MANY_WRITERS) != 0;
+    i.one_host = (c->set & META_IMAGE_ONE_HOST) != 0;
+    i.read_only = (c->set & META_IMAGE_READ_ONLY) != 0;
+    i.is_closed = (c->set & META_IMAGE_CLOSED) != 0;
+    state_image_put(s, &i);
+    state_note_get(s, i.id, &n);
+    memcpy(n.labels, labels, sizeof(n.labels));
+    str_copy(n.description, sizeof(n.description), c->value);
+    state_note_put(s, &n);
+    put_rules(s, i.id, &rules);
+}

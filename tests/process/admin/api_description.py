@@ -1,0 +1,126 @@
+"""openapi.json is valid OpenAPI, and has exactly the node's routes, roles, request keys and answers. Run by api.sh."""
+
+import json
+import pathlib
+import re
+import sys
+
+import jsonschema
+import nbd
+from admin_api import Api
+
+DIR = sys.argv[2]
+ROUTES = pathlib.Path(__file__).parents[3] / "src/admin/admin.c"
+STANDARD = pathlib.Path("/usr/share/openapi-specification/schemas/v3.0/schema.json")
+TYPES = {"a string": "string", "a number": "integer", "true or false": "boolean", "an array": "array"}
+
+# A successful request for each route, in an order that works. A plain GET needs no line.
+CREATIONS = [
+    ("POST", "pools", {"name": "p", "replicas": 1, "pg_count": 1}),
+    ("PATCH", "pools/p", {"quota_bytes": 1 << 30}),
+    ("POST", "images", {"name": "a", "size_bytes": 1 << 20}),
+    ("PATCH", "images/a", {"iops": 1000}),
+    ("POST", "images/a/allow", {"who": "all", "access": "write"}),
+    ("POST", "images/a/lock", {"host": "10.0.0.1"}),
+    ("DELETE", "images/a/lock"),
+    ("POST", "images/a/fence"),
+    ("POST", "snapshots", {"name": "s", "images": ["a"]}),
+    ("POST", "snapshots/a@s/rollback"),
+    ("POST", "snapshots/a@s/clone", {"name": "b"}),
+    ("POST", "images/a/clone", {"name": "c"}),
+    ("POST", "jobs/flatten/pause"),
+    ("POST", "images/b/flatten"),
+    ("POST", "images/b/close"),
+    ("POST", "images/b/attach", {"host": "10.0.0.1"}),
+    ("DELETE", "images/c"),
+    ("POST", "volumes", {"name": "v"}),
+    ("PATCH", "volumes/v", {"labels": "a=b"}),
+    ("POST", "volumes/v/check"),
+    ("POST", "exports", {"volume": "v", "network": "10.0.0.1"}),
+    ("POST", "s3-keys", {"user": "ann"}),
+    ("POST", "buckets", {"name": "bucket"}),
+    ("POST", "users", {"name": "u", "role": "viewer"}),
+    ("PATCH", "settings/trash.keep", {"value": "1h"}),
+    ("POST", "health/PAUSED/mute", {"seconds": 60}),
+    ("PATCH", "nodes/one", {"leaving": False}),
+    ("PATCH", "osds/osd.1", {"tags": "fast"}),
+]
+NAMES = {"images": "a", "snapshots": "a@s", "volumes": "v", "pools": "p", "osds": "osd.1", "nodes": "one",
+         "settings": "trash.keep", "health": "PAUSED", "trash": "c", "buckets": "bucket"}
+DELETIONS = [
+    ("POST", "health/PAUSED/unmute"),
+    ("DELETE", "images/b/flatten"),
+    ("POST", "jobs/flatten/resume"),
+    ("POST", "images/b/detach", {"all": True}),
+    ("DELETE", "images/b/close"),
+    ("DELETE", "snapshots/a@s"),
+    ("POST", "images/a/delete", {"any_order": True}),
+    ("GET", "hidden"),
+    ("POST", "trash/c/restore", {}),
+    ("DELETE", "images/c/now"),
+    ("DELETE", "images/b"),
+    ("DELETE", "trash/b"),
+    ("DELETE", "exports/v:10.0.0.1"),
+    ("POST", "volumes/v/delete", {}),
+    ("DELETE", "buckets/bucket"),
+    ("DELETE", "volumes/s3"),
+    ("DELETE", "users/u"),
+    ("DELETE", "settings/trash.keep"),
+    ("DELETE", "pools/p"),
+    ("POST", "disks", {"path": f"{DIR}/disk2", "size_bytes": 256 << 20, "sparse": True}),
+    ("POST", "authority", {}),
+]
+# These succeed only with another host, or after a failure.
+NOT_RUN = {("DELETE", "nodes/{name}"), ("DELETE", "osds/{name}"), ("POST", "osds/{name}/lost"),
+           ("POST", "pools/{name}/accept-loss"), ("DELETE", "tokens/{name}")}
+
+api = Api(f"{DIR}/n.sock")
+operations = api.operations()
+faults = []
+
+
+def attempt(check, *arguments):
+    try:
+        check(*arguments)
+    except AssertionError as fault:
+        faults.append(str(fault))
+
+
+def check_routes():
+    rows = re.findall(r'\{"([A-Z]+)",\s+"(.*?)",\s+(\w+),\s+"(.*?)",\s+ROLE_(\w+)', ROUTES.read_text())
+    routes = {(method, noun + "/{name}" * (has_name == "true") + "/" * bool(action) + action, role.lower())
+              for method, noun, has_name, action, role in rows}
+    described = {(*route, operation["x-role"]) for route, operation in operations.items()}
+    assert routes == described, f"only in admin.c: {routes - described}; only in openapi.json: {described - routes}"
+    assert len({operation["operationId"] for operation in operations.values()}) == len(operations)
+
+
+def check_request_keys(method, path, schema):
+    """The node lists the keys that it knows when it meets another one. A long list is cut short."""
+    why = api(method, path, {"no such key": 1}, status=400)["why"]
+    for key, kind, optional in re.findall(r"(\w+) \(([a-z ]+)(; optional)?\)", why):
+        assert schema["properties"].get(key, {}).get("type") == TYPES[kind], f"{method} {path} takes {key}, {kind}"
+        assert bool(optional) != (key in schema.get("required", [])), f"{method} {path}: is {key} required?"
+    for key in schema["properties"]:
+        assert "wrong type" in api(method, path, {key: None}, status=400)["message"], f"{method} {path} lacks {key}"
+
+
+jsonschema.Draft4Validator(json.loads(STANDARD.read_text())).validate(api.description)
+attempt(check_routes)
+for request in CREATIONS:
+    attempt(api, *request)
+client = nbd.NBD()
+client.connect_uri(api.send("GET", "images/a")[1]["nbd"])
+client.pwrite(b"x" * 4096, 0)
+for (method, template), operation in operations.items():
+    path = template.format(name=NAMES.get(template.split("/")[0]))
+    if method == "GET":
+        attempt(api, method, path)
+    elif "requestBody" in operation:
+        attempt(check_request_keys, method, path, api.schema_of(operation["requestBody"]))
+client.shutdown()
+attempt(api, "DELETE", "s3-keys/" + api.send("GET", "s3-keys")[1][0]["id"])
+for request in DELETIONS:
+    attempt(api, *request)
+faults += [f"no request to {route} succeeded" for route in operations.keys() - api.succeeded - NOT_RUN]
+sys.exit("\n".join(faults) or None)
