@@ -10,14 +10,22 @@
 #include "meta/map/rows.h"
 #include "meta/ref.h"
 
+enum { PATCH_ROWS_MAX = 16, PATCH_BYTES_MIN = 32 << 10 };
+
 /*
  * Each table of a map is a block with a count of the maps that share it. References are counted
  * without atomics: only the control loop makes, shares and drops maps; other loops read what was
  * posted to them and hand it back (meta/map/feeds.c).
+ *
+ * A large block keeps its predecessor as a spare. Once no map uses that, it is patched to become the
+ * successor: two buffers take turns, and a small change does not copy the table.
  */
 struct block {
     uint32_t refs;
-    uint32_t count;
+    uint32_t count, capacity;
+    uint32_t differences_count;
+    uint64_t differences[PATCH_ROWS_MAX]; /* keys of the rows in which the spare differs */
+    struct block *spare;
     _Alignas(16) uint8_t items[];
 };
 
@@ -505,16 +513,22 @@ uint64_t map_pg_of(const struct map_pool *p, const struct map_image *image, uint
 
 static struct block *block_new(uint32_t capacity, size_t item_size)
 {
-    struct block *b = mem_zalloc(sizeof(*b) + (size_t)capacity * item_size);
-    b->refs = 1;
+    struct block *b = mem_realloc(NULL, sizeof(*b) + (size_t)capacity * item_size);
+
+    *b = (struct block){.refs = 1, .capacity = capacity};
     return b;
 }
 
 static void block_unref(struct block *b)
 {
-    check(b->refs > 0);
-    if (--b->refs == 0)
+    while (b != NULL) {
+        struct block *spare = b->spare;
+        check(b->refs > 0);
+        if (--b->refs > 0)
+            return;
         free(b);
+        b = spare;
+    }
 }
 
 /* Let the public pointers and counts follow the blocks. */
@@ -704,7 +718,7 @@ static struct block *block_merge(const struct block *old, enum meta_table table,
                                  const struct meta_row *rows, uint32_t count)
 {
     const struct table *t = &tables[table];
-    struct block *b = block_new(old->count + count, t->size);
+    struct block *b = block_new(old->count + count + old->count / 16, t->size);
     uint32_t at = 0;
 
     for (uint32_t i = 0; i < count; i++) {
@@ -719,6 +733,51 @@ static struct block *block_merge(const struct block *old, enum meta_table table,
             block_add(b, t, (const char *)&rows[i] + t->row_offset, 1);
     }
     block_add(b, t, old->items + at * t->size, old->count - at);
+    return b;
+}
+
+/* In place. A NULL item is removed. */
+static void block_patch(struct block *b, const struct table *t, uint64_t key, const void *item)
+{
+    const uint32_t place = find_place(t, b->items, b->count, key);
+    uint8_t *at = b->items + place * t->size;
+    const bool had = place < b->count && item_key(t, at) == key, has = item != NULL;
+
+    if (had != has)
+        memmove(at + has * t->size, at + had * t->size, (b->count - place - had) * t->size);
+    if (has)
+        memcpy(at, item, t->size);
+    b->count = b->count + has - had;
+}
+
+static struct block *block_follow(struct block *old, enum meta_table table,
+                                  const struct meta_row *rows, uint32_t count)
+{
+    const struct table *t = &tables[table];
+    const bool is_patch = count <= PATCH_ROWS_MAX && old->count * t->size >= PATCH_BYTES_MIN;
+    struct block *b = old->spare;
+
+    old->spare = NULL;
+    if (is_patch && b != NULL && b->refs == 1 &&
+        b->count + old->differences_count + count <= b->capacity) {
+        check(b->spare == NULL);
+        for (uint32_t i = 0; i < old->differences_count; i++)
+            block_patch(b, t, old->differences[i],
+                        find(table, old->items, old->count, old->differences[i]));
+        for (uint32_t i = 0; i < count; i++)
+            block_patch(b, t, rows[i].key,
+                        rows[i].present ? (const char *)&rows[i] + t->row_offset : NULL);
+    } else {
+        block_unref(b);
+        b = block_merge(old, table, rows, count);
+    }
+    if (is_patch) {
+        for (uint32_t i = 0; i < count; i++)
+            b->differences[i] = rows[i].key;
+        b->differences_count = count;
+        b->spare = old;
+        old->refs++;
+    }
     return b;
 }
 
@@ -749,15 +808,53 @@ static struct block *names_build(const struct map *m)
 }
 
 /* Most changes of images are of pens and snapshots. */
-static bool names_are_same(const struct map *a, const struct map *b)
+static bool changes_name(const struct map *old, const struct meta_row *row)
 {
-    if (a->images_count != b->images_count)
-        return false;
-    for (uint32_t i = 0; i < a->images_count && a->images != b->images; i++) {
-        if (a->images[i].id != b->images[i].id || strcmp(a->images[i].name, b->images[i].name) != 0)
-            return false;
+    const struct map_image *before = map_image(old, row->key);
+
+    return before == NULL ? row->present
+                          : !row->present || strcmp(before->name, row->image.name) != 0;
+}
+
+/* Names that go are found by the old map, and then those that come by the new one. */
+static struct block *names_follow(const struct map_full *o, const struct map *m,
+                                  const struct touched *t)
+{
+    enum { CHANGES_MAX = 64 }; /* for more, it is quicker to sort them all */
+    uint64_t changed[CHANGES_MAX];
+    uint32_t count = 0;
+
+    for (uint32_t i = t->first[META_TABLE_IMAGE]; i < t->first[META_TABLE_IMAGE + 1]; i++) {
+        if (count == CHANGES_MAX)
+            return names_build(m);
+        if (changes_name(&o->map, &t->rows[i]))
+            changed[count++] = t->rows[i].key;
     }
-    return true;
+    if (count == 0) {
+        o->blocks[BLOCK_NAMES]->refs++;
+        return o->blocks[BLOCK_NAMES];
+    }
+    struct block *b = block_new(o->map.images_count + count, sizeof(uint64_t));
+    b->count = o->map.images_count;
+    uint64_t *ids = memcpy(b->items, o->map.images_by_name, b->count * sizeof(*ids));
+    for (uint32_t i = 0; i < count; i++) {
+        const struct map_image *gone = map_image(&o->map, changed[i]);
+        if (gone == NULL)
+            continue;
+        uint32_t at = find_name(&o->map, ids, b->count, gone->name);
+        while (ids[at] != gone->id) /* a faulty peer may have sent one name twice */
+            at++;
+        memmove(ids + at, ids + at + 1, (--b->count - at) * sizeof(*ids));
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct map_image *added = map_image(m, changed[i]);
+        if (added == NULL)
+            continue;
+        const uint32_t at = find_name(m, ids, b->count, added->name);
+        memmove(ids + at + 1, ids + at, (b->count++ - at) * sizeof(*ids));
+        ids[at] = added->id;
+    }
+    return b;
 }
 
 static void map_take_cluster(struct map *m, const struct meta_row *row)
@@ -798,18 +895,14 @@ int map_build(const struct map *old, struct slice rows, uint64_t revision, struc
             before->refs++;
             f->blocks[table] = before;
         } else {
-            f->blocks[table] = block_merge(before != NULL ? before : &empty, (enum meta_table)table,
-                                           count > 0 ? t.rows + first : NULL, count);
+            f->blocks[table] =
+                block_follow(before != NULL ? before : &empty, (enum meta_table)table,
+                             count > 0 ? t.rows + first : NULL, count);
         }
     }
     f->blocks[BLOCK_NAMES] = &empty; /* until the images are in place */
     map_point(f);
-    if (o != NULL && names_are_same(old, &f->map)) {
-        f->blocks[BLOCK_NAMES] = o->blocks[BLOCK_NAMES];
-        f->blocks[BLOCK_NAMES]->refs++;
-    } else {
-        f->blocks[BLOCK_NAMES] = names_build(&f->map);
-    }
+    f->blocks[BLOCK_NAMES] = o != NULL ? names_follow(o, &f->map, &t) : names_build(&f->map);
     map_point(f);
     if (o == NULL || o->blocks[META_TABLE_SETTING] != f->blocks[META_TABLE_SETTING])
         settings_read(&f->map.config, f->map.settings, f->map.settings_count);

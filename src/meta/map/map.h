@@ -566,7 +566,7 @@ struct map_feed {
 
 /*
  * The map that follows `old` (NULL: nothing) by `rows` (meta/map/rows.h), at `revision`. Tables that no
- * row touches are shared with `old`, the others are copied; so a map costs what changed. -EPROTO
+ * row touches are shared with `old`, the others are patched or copied; so a map costs what changed. -EPROTO
  * when the rows cannot be understood. Rows may repeat: the last of a key counts.
  */
 int map_build(const struct map *old, struct slice rows, uint64_t revision, struct map **out);

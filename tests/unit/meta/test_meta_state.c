@@ -2082,6 +2082,45 @@ static void a_map_followed_by_deltas_equals_one_made_from_all_rows(void **unused
     world_close(&w);
 }
 
+static void large_tables_are_patched_and_a_map_that_is_held_does_not_change(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_with_pg(&w);
+    struct map *followed = map_now(&w), *held = NULL, *as_it_was = NULL;
+    char name[16];
+
+    for (uint32_t i = 0; i < 600; i++) {
+        snprintf(name, sizeof(name), "i%u", i * 7 % 400);
+        apply(&w, &(struct meta_command){.kind = i % 3 == 0 ? META_IMAGE_DELETE : META_IMAGE_CREATE,
+                                         .name = name,
+                                         .size = 1});
+        snprintf(name, sizeof(name), "renamed%u", i);
+        apply(&w, &(struct meta_command){.kind = META_IMAGE_CHANGE, .image = i / 4, .name = name});
+        if (i < 400 || i % 5 == 0)
+            continue;
+        followed = map_follow(&w, followed);
+        struct map *fresh = map_now(&w);
+        assert_maps_equal(followed, fresh);
+        if (held != NULL)
+            assert_maps_equal(held, as_it_was);
+        if (i % 8 != 0) {
+            map_free(fresh);
+            continue;
+        }
+        map_free(held);
+        map_free(as_it_was);
+        as_it_was = fresh;
+        assert_int_equal(map_build(followed, (struct slice){NULL, 0}, followed->revision, &held),
+                         0);
+    }
+    assert_true(followed->images_count > 200);
+    map_free(held);
+    map_free(as_it_was);
+    map_free(followed);
+    world_close(&w);
+}
+
 static void a_map_may_be_made_of_no_rows(void **unused)
 {
     (void)unused;
@@ -2261,6 +2300,7 @@ int main(void)
         cmocka_unit_test(replicas_that_differ_stop),
         cmocka_unit_test(people_may_read_the_state_and_nothing_else),
         cmocka_unit_test(a_map_followed_by_deltas_equals_one_made_from_all_rows),
+        cmocka_unit_test(large_tables_are_patched_and_a_map_that_is_held_does_not_change),
         cmocka_unit_test(a_map_may_be_made_of_no_rows),
         cmocka_unit_test(a_delta_older_than_the_change_log_is_refused),
         cmocka_unit_test(a_snapshot_takes_the_change_log_along),
