@@ -16,10 +16,11 @@ where=(--dir "$(of 0 dir)" --admin "$(of 0 admin)")
 cli=("$skerry" "${where[@]}")
 label=claim=$(printf '%0300d' 0)
 is_at_level() { "${cli[@]}" -o json status | jq -e ".level >= $1"; }
+is_back() { "$skerry" --admin "$(of "$1" admin)" -o json status | jq -e ".writable and .osds.up == 3"; }
 upgrade() {
     node_kill "$1"
     node_restart "$1" "$skerry"
-    until_true 90 is_whole "$1" || fail "node $1 does not come back"
+    until_true 90 is_back "$1" || fail "node $1 does not come back"
 }
 
 until_true 60 is_at_level 2 || fail "no level 2"
