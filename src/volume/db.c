@@ -9,6 +9,7 @@
 #include "base/mark.h"
 #include "base/mutant.h"
 #include "base/pool.h"
+#include "meta/level.h"
 #include "volume/query.h"
 #include "volume/tables.h"
 
@@ -678,7 +679,11 @@ int db_open(const struct volume_disk *disk, enum map_volume_kind kind, struct db
 
 int db_upgrade(struct db *db, uint32_t cluster_level)
 {
-    return db_error(db, tables_upgrade(&db->tables, cluster_level));
+    const int result = db_error(db, tables_upgrade(&db->tables, cluster_level));
+
+    if (result == 0 && cluster_level >= META_LEVEL_PACKED_WAL)
+        vfs_pack_wal(db->vfs);
+    return result;
 }
 
 void db_keep_ages(struct db *db, struct db_time opened)

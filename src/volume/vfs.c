@@ -14,6 +14,7 @@
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "volume/wal.h"
 
 enum {
     VFS_MAGIC = 0x62644b53, /* "SKdb" */
@@ -39,6 +40,7 @@ struct vfs_region {
     uint64_t size;   /* as SQLite sees it */
     uint64_t stored; /* by the header: from here on there is nothing on the disk */
     bool keeps;
+    struct wal *packed; /* what SQLite sees instead of these bytes, or NULL */
     struct hash blocks;
     struct list dirty; /* in the order of the first write */
 };
@@ -64,6 +66,7 @@ struct vfs {
     uint64_t writes_done;
     uint64_t generation; /* of the newest header */
     struct vfs_region file, wal;
+    bool packs;   /* the WAL, from its next restart on */
     uint8_t *buf; /* VFS_WRITE_MAX bytes */
     /* Of the database, what was read last, as it is on the disk. */
     uint8_t *near;             /* VFS_NEARS times VFS_NEAR blocks */
@@ -253,6 +256,7 @@ static void region_cut(struct vfs_region *r, uint64_t size)
 
 static void region_deinit(struct vfs_region *r)
 {
+    wal_free(r->packed);
     region_cut(r, 0);
     hash_deinit(&r->blocks);
 }
@@ -388,6 +392,28 @@ static int region_sync(struct vfs_region *r)
     return header_write(r->vfs);
 }
 
+/* ---- The packed WAL ---- */
+
+static int packed_read(void *region, uint8_t *out, uint64_t offset, uint32_t len)
+{
+    return region_read(region, out, offset, len);
+}
+
+static int packed_write(void *region, const uint8_t *data, uint64_t offset, uint32_t len)
+{
+    return region_write(region, data, offset, len);
+}
+
+static struct wal_store packed_store(struct vfs *v)
+{
+    return (struct wal_store){packed_read, packed_write, &v->wal};
+}
+
+static uint64_t region_file_size(const struct vfs_region *r)
+{
+    return r->packed != NULL ? wal_size(r->packed) : r->size;
+}
+
 /* ---- What SQLite calls: files ---- */
 
 static struct vfs_region *region_of(sqlite3_file *file)
@@ -408,10 +434,12 @@ static int file_read(sqlite3_file *file, void *buf, int len, sqlite3_int64 offse
 {
     struct vfs_region *r = region_of(file);
     uint64_t from = (uint64_t)offset;
-    uint64_t left = from < r->size ? r->size - from : 0;
+    uint64_t left = from < region_file_size(r) ? region_file_size(r) - from : 0;
     uint32_t count = left < (uint64_t)len ? (uint32_t)left : (uint32_t)len;
 
-    if (region_read(r, buf, from, count) < 0)
+    if (r->packed != NULL && count > 0)
+        wal_read(r->packed, buf, from, count);
+    else if (region_read(r, buf, from, count) < 0)
         return SQLITE_IOERR_READ;
     memset((uint8_t *)buf + count, 0, (uint32_t)len - count);
     return count < (uint32_t)len ? SQLITE_IOERR_SHORT_READ : SQLITE_OK;
@@ -423,27 +451,40 @@ static int file_write(sqlite3_file *file, const void *data, int len, sqlite3_int
 
     if (r->keeps && (uint64_t)offset + (uint32_t)len > VFS_WAL_MAX)
         return SQLITE_FULL;
+    /* SQLite writes the header only when the database has all frames. */
+    if (r->keeps && offset == 0 && r->vfs->packs && r->packed == NULL)
+        r->packed = wal_create(packed_store(r->vfs));
+    if (r->packed != NULL) {
+        wal_write(r->packed, data, (uint64_t)offset, (uint32_t)len);
+        return SQLITE_OK;
+    }
     return region_write(r, data, (uint64_t)offset, (uint32_t)len) < 0 ? SQLITE_IOERR_WRITE
                                                                       : SQLITE_OK;
 }
 
 static int file_truncate(sqlite3_file *file, sqlite3_int64 size)
 {
-    region_cut(region_of(file), (uint64_t)size);
+    struct vfs_region *r = region_of(file);
+
+    region_cut(r, r->packed != NULL ? wal_truncate(r->packed, (uint64_t)size) : (uint64_t)size);
     return SQLITE_OK;
 }
 
 static int file_sync(sqlite3_file *file, int flags)
 {
+    struct vfs_region *r = region_of(file);
+
     (void)flags;
-    if (region_of(file) == &((struct vfs_file *)file)->temp)
+    if (r == &((struct vfs_file *)file)->temp)
         return SQLITE_OK;
-    return region_sync(region_of(file)) < 0 ? SQLITE_IOERR_FSYNC : SQLITE_OK;
+    if (r->packed != NULL && wal_flush(r->packed) < 0)
+        return SQLITE_IOERR_FSYNC;
+    return region_sync(r) < 0 ? SQLITE_IOERR_FSYNC : SQLITE_OK;
 }
 
 static int file_size(sqlite3_file *file, sqlite3_int64 *size)
 {
-    *size = (sqlite3_int64)region_of(file)->size;
+    *size = (sqlite3_int64)region_file_size(region_of(file));
     return SQLITE_OK;
 }
 
@@ -641,6 +682,8 @@ int vfs_open(const struct volume_disk *disk, struct vfs **out)
     region_init(&v->wal, v, VFS_WAL_BEGIN, true);
     int result = header_read(v);
     if (result == 0)
+        result = wal_load(packed_store(v), &v->wal.packed);
+    if (result == 0)
         result = vfs_open_db(v);
     if (result == 0)
         *out = v;
@@ -665,6 +708,11 @@ struct sqlite3 *vfs_db(struct vfs *v)
     return v->db;
 }
 
+void vfs_pack_wal(struct vfs *v)
+{
+    v->packs = true;
+}
+
 uint64_t vfs_writes(const struct vfs *v)
 {
     return v->writes_done;
@@ -676,6 +724,8 @@ void vfs_forget(struct vfs *v)
 {
     struct vfs_region *r = &v->wal;
 
+    if (r->packed != NULL)
+        wal_forget(r->packed);
     while (!list_empty(&r->dirty))
         block_free(r, container_of(r->dirty.next, struct vfs_block, dirty));
     r->size = r->size < r->stored ? r->size : r->stored;

@@ -11,7 +11,7 @@
  *
  *   0              header A     the newer one that is whole counts; they are written in turn, so
  *   4 KiB          header B     one is whole at any time
- *   1 MiB          the WAL, 1 GiB
+ *   1 MiB          the WAL, 1 GiB: as SQLite writes it, or packed (wal.h)
  *   1 GiB + 1 MiB  the database
  *
  *   header: 0 u32 magic   4 u32 version (1)   8 u64 generation   16 u64 database's size
@@ -65,6 +65,10 @@ int vfs_open(const struct volume_disk *disk, struct vfs **out);
 void vfs_close(struct vfs *v);
 
 struct sqlite3 *vfs_db(struct vfs *v);
+
+/* The WAL is packed from its next restart on, for good. Older programs would take it for empty, so a
+ * commit that makes them refuse the database comes first. */
+void vfs_pack_wal(struct vfs *v);
 
 /* Calls to write that are done, since vfs_open(). */
 uint64_t vfs_writes(const struct vfs *v);

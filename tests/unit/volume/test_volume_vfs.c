@@ -149,6 +149,8 @@ static void run_life(struct run *r, uint64_t calls)
         return;
     }
     struct sqlite3 *db = vfs_db(v);
+    if (seed % 2 == 0 && prng_chance(&r->p, 1, 2))
+        vfs_pack_wal(v);
     /* With a small cache, much is written before the COMMIT; with a limit, the WAL gets shorter. */
     snprintf(sql, sizeof(sql),
              "PRAGMA wal_autocheckpoint=%d; PRAGMA cache_size=%d; PRAGMA journal_size_limit=%d",
