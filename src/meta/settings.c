@@ -75,6 +75,9 @@ const struct setting settings[SETTINGS] = {
     [SETTING_S3_CONNECTIONS_MAX] = {"s3.connections_max", SETTING_COUNT, false, 4096, 16, 4096,
                                     "how many S3 clients each node serves at once, half of them "
                                     "from one address at most"},
+    [SETTING_VOLUME_CACHE] = {"volume.cache", SETTING_PERCENT, false, 5, 1, 75,
+                              "the part of its host's memory in which each node caches metadata "
+                              "and small files of the volumes and buckets that it owns"},
     [SETTING_TRASH_KEEP] = {"trash.keep", SETTING_TIME, true, 7 * DAY, MINUTE, 366 * DAY,
                             "how long a deleted image can be had back, if its room is not needed "
                             "before; with `off`, images are deleted at once"},

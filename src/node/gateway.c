@@ -78,15 +78,19 @@ static int gateway_client_on_loop(void *arg)
 
 /* ---- Servers ---- */
 
+uint64_t node_host_memory(void)
+{
+    const long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);
+
+    return pages > 0 && size > 0 ? (uint64_t)pages * (uint64_t)size : 0;
+}
+
 /* Connections may take this part of the machine's memory. */
 enum { NBD_MEMORY_SHARE = 20 };
 
 static uint32_t gateway_nbd_connections(void)
 {
-    const long pages = sysconf(_SC_PHYS_PAGES), size = sysconf(_SC_PAGESIZE);
-
-    return nbd_connections_of(
-        pages > 0 && size > 0 ? (uint64_t)pages * (uint64_t)size / NBD_MEMORY_SHARE : 0);
+    return nbd_connections_of(node_host_memory() / NBD_MEMORY_SHARE);
 }
 
 /* The first loop listens. The others take over the connections of their images, so they have to be there before. */

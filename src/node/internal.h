@@ -511,4 +511,6 @@ void node_volumes_destroy_threads(struct node *n);
 /* Calls of all their loops to `peer` go to its net `to` without a socket. */
 void node_volumes_link(struct node *n, net_endpoint peer, struct net *to);
 
+uint64_t node_host_memory(void); /* bytes; 0: unknown */
+
 #endif /* NODE_INTERNAL_H */

@@ -686,6 +686,11 @@ int db_upgrade(struct db *db, uint32_t cluster_level)
     return result;
 }
 
+void db_set_cache(struct db *db, uint64_t bytes)
+{
+    vfs_set_cache(db->vfs, bytes);
+}
+
 void db_keep_ages(struct db *db, struct db_time opened)
 {
     db->opened = opened;

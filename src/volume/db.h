@@ -61,6 +61,8 @@ void db_close(struct db *db);
 /* From now on it may store what the cluster's feature level allows (schema.h). */
 int db_upgrade(struct db *db, uint32_t cluster_level);
 
+void db_set_cache(struct db *db, uint64_t bytes);
+
 /* Nobody else has had the volume since it was `opened` before: ages go on. */
 void db_keep_ages(struct db *db, struct db_time opened);
 

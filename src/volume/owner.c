@@ -10,6 +10,7 @@
 #include "meta/level.h"
 #include "volume/admit.h"
 #include "volume/bucket/bucket.h"
+#include "volume/cache.h"
 #include "volume/cut.h"
 #include "volume/db.h"
 #include "volume/disk.h"
@@ -118,6 +119,9 @@ struct owned {
     uint64_t *written; /* files that had open WRITEs when the last cleaning began; NULL: unknown */
     uint32_t written_count;
 
+    struct cache_share cache;
+    uint64_t cache_bytes; /* for the job */
+
     uint64_t ticket_last; /* that was given out */
 
     struct writes writes; /* of files */
@@ -163,7 +167,8 @@ struct owners {
     struct trash trash;
     struct schedule schedule;
     struct cut cut;
-    struct pool requests; /* of all loops */
+    struct pool requests;      /* of all loops */
+    struct cache_budget cache; /* the same */
     bool is_finishing;
 
     struct rpc_call question; /* to a gateway's node: is it there? */
@@ -397,6 +402,7 @@ static void job_execute(struct worker_job *job)
 
     db_set_room(v->db, &v->room, v->is_full);
     db_set_policy(v->db, &v->policy);
+    db_set_cache(v->db, v->cache_bytes);
     v->executed_count = v->batch_count;
     v->result = db_upgrade(v->db, v->level);
     if (v->result == 0)
@@ -411,6 +417,7 @@ static void job_clean(struct worker_job *job)
     struct owned *v = container_of(job, struct owned, job);
 
     db_set_room(v->db, &v->room, v->is_full);
+    db_set_cache(v->db, v->cache_bytes);
     db_set_written(v->db, v->written, v->written_count);
     v->result = v->lacks_room ? db_make_room(v->db, v->now) : 0;
     v->lacks_room = v->has_more = false;
@@ -476,6 +483,11 @@ static bool owned_is_full(const struct owned *v, uint64_t now)
            (now < full_ns + OWNER_FULL_MS * NS_PER_MS && v->owners->room.told_ns <= full_ns);
 }
 
+static uint64_t owners_cache_bytes(const struct owners *o)
+{
+    return o->config.host_memory / 100 * map_config(o->map, SETTING_VOLUME_CACHE);
+}
+
 static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job))
 {
     uint64_t now = loop_now(v->owners->loop);
@@ -484,6 +496,7 @@ static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job)
     v->level = v->owners->map->level;
     owned_look_at_room(v, now);
     v->is_full = owned_is_full(v, now);
+    v->cache_bytes = cache_share_update(&v->cache, owners_cache_bytes(v->owners), now);
     v->has_job = true;
     v->job.run = run;
     v->job.done = owned_on_job;
@@ -536,6 +549,7 @@ static void owned_start_fence(struct owned *v, uint64_t image, uint32_t epoch)
 
 static void owned_free(struct owned *v)
 {
+    cache_share_deinit(&v->cache);
     writes_deinit(&v->writes);
     worker_destroy(v->worker);
     free(v->written);
@@ -897,6 +911,7 @@ static void owners_add(struct owners *o, uint32_t volume, enum map_volume_kind k
     list_init(&v->queue);
     list_init(&v->long_queue);
     writes_init(&v->writes, loop_now(o->loop));
+    cache_share_init(&v->cache, o->config.index == 0 ? &o->cache : &o->news.first->cache);
     task_init(&v->task, owned_step);
     loop_timer_init(&v->timer, owned_on_timer);
     list_push(&o->volumes, &v->link);
@@ -1029,6 +1044,7 @@ static void request_on_lent(struct loop_msg *msg)
         request_return(r, -ECANCELED);
         return;
     }
+    v->cache.used_ns = loop_turn_ns(v->owners->loop);
     list_init(&r->link);
     if (owned_admits(v, r, &head))
         owned_enqueue(v, r);
@@ -1083,7 +1099,7 @@ const struct room *owners_room(const struct owners *o)
 struct volume_figures {
     bool is_serving;
     uint32_t waiting;
-    uint64_t requests_total;
+    uint64_t requests_total, cache_bytes;
 };
 
 #define OF(member) METRIC_OF(struct volume_figures, member)
@@ -1096,6 +1112,8 @@ static const struct metric_field fields[] = {
      .help = "Requests to the database that are not answered yet."},
     {"volume_requests_total", METRIC_COUNTER, OF(requests_total),
      .help = "Requests that the database has carried out."},
+    {"volume_cache_max_bytes", METRIC_GAUGE, OF(cache_bytes),
+     .help = "The volume's share of the setting `volume.cache`."},
 };
 
 const struct metric_table volume_metrics = {"Volumes whose database this node runs", "volume",
@@ -1121,6 +1139,7 @@ void owners_metrics(const struct owners *o, struct list *rows)
         struct volume_figures f = {
             .is_serving = v->state == OWNED_SERVING || v->state == OWNED_RENEWING,
             .waiting = v->batch_count + count_of(&v->queue) + count_of(&v->long_queue),
+            .cache_bytes = v->cache_bytes,
             .requests_total = v->answered_total};
         metric_row_label(metric_row_add(rows, &volume_metrics, &f), "volume", row->name);
     }

@@ -29,7 +29,8 @@ struct owners_config {
     struct client *client;
     struct meta_access *meta;
     uint32_t node;
-    struct net *net; /* of this loop; the first one's takes the requests */
+    struct net *net;      /* of this loop; the first one's takes the requests */
+    uint64_t host_memory; /* bytes, for the setting volume.cache */
 
     /* Which loop this is, and how many there are beside the first. Those are opened before the
      * first, which is told of them. */

@@ -20,10 +20,12 @@ enum {
     VFS_MAGIC = 0x62644b53, /* "SKdb" */
     VFS_VERSION = 1,
     VFS_HEADER_SIZE = 36,
-    VFS_CHUNK = 1 << 20, /* the WAL is read, and its size written down, in these */
-    VFS_CACHE_KIB = 32 << 10,
-    VFS_NEAR = 64, /* blocks that are read at once where several are wanted */
-    VFS_NEARS = 4, /* so many times are kept */
+    VFS_CHUNK = 1 << 20,               /* the WAL is read, and its size written down, in these */
+    VFS_CACHED_PAGE = VFS_BLOCK + 320, /* with SQLite's headers */
+    VFS_RUNS = 4,
+    VFS_RUN_GAP = 16, /* pages of other tables lie between those of a scan */
+    VFS_RUN_MIN = 6,  /* pages: more than one look-up reads */
+    VFS_AHEAD = 64,   /* blocks, at most */
     VFS_PATH_MAX = 64,
 };
 
@@ -57,6 +59,15 @@ struct vfs_file {
     struct vfs_region temp; /* SQLite's journals of statements: never on the disk */
 };
 
+/* Pages of the database that were read in ascending order. */
+struct vfs_run {
+    uint64_t last, length;
+    uint64_t used;  /* vfs.page_reads then */
+    uint64_t first; /* of `count` blocks that were read ahead */
+    uint32_t count;
+    uint8_t *blocks;
+};
+
 struct vfs {
     sqlite3_vfs base;
     char name[32];
@@ -68,11 +79,8 @@ struct vfs {
     struct vfs_region file, wal;
     bool packs;   /* the WAL, from its next restart on */
     uint8_t *buf; /* VFS_WRITE_MAX bytes */
-    /* Of the database, what was read last, as it is on the disk. */
-    uint8_t *near;             /* VFS_NEARS times VFS_NEAR blocks */
-    uint64_t nears[VFS_NEARS]; /* 1 + the number of the first; 0: nothing is there */
-    uint32_t near_next;
-    uint64_t read_last;
+    struct vfs_run runs[VFS_RUNS];
+    uint64_t page_reads, cache_bytes;
     struct volume_write writes[VFS_WRITES_MAX];
 };
 
@@ -263,34 +271,46 @@ static void region_deinit(struct vfs_region *r)
 
 /* ---- Reading and writing ---- */
 
-/* A block of the database as the disk has it. SQLite asks for a page at a time, and each would be a
- * trip over the network: whoever reads here and there in one place gets all that is there. */
-static int near_read(struct vfs_region *r, uint64_t number, const uint8_t **out)
+/* The run that this block continues, or a new one in place of the one that has rested longest. */
+static struct vfs_run *run_find(struct vfs *v, uint64_t number)
+{
+    struct vfs_run *oldest = &v->runs[0];
+
+    for (struct vfs_run *run = v->runs; run < v->runs + VFS_RUNS; run++) {
+        if (number - run->first < run->count ||
+            (number > run->last && number - run->last <= VFS_RUN_GAP))
+            return run;
+        if (run->used < oldest->used)
+            oldest = run;
+    }
+    oldest->length = oldest->count = 0;
+    return oldest;
+}
+
+/* A block of the database as the disk has it. SQLite asks for a page at a time, and each is a trip
+ * over the network. So a scan is read ahead, further the longer it lasts; a look-up is not. */
+static int page_read(struct vfs_region *r, uint64_t number, const uint8_t **out)
 {
     struct vfs *v = r->vfs;
-    const uint64_t first = number - number % VFS_NEAR,
-                   end = (r->stored + VFS_BLOCK - 1) / VFS_BLOCK;
-    const bool is_near = number < v->read_last + VFS_NEAR && v->read_last < number + VFS_NEAR;
-    uint32_t i = 0;
+    struct vfs_run *run = run_find(v, number);
+    const uint64_t offset = r->begin + number * VFS_BLOCK;
 
-    while (i < VFS_NEARS && v->nears[i] != first + 1)
-        i++;
-    *out = i < VFS_NEARS ? v->near + (i * VFS_NEAR + number - first) * VFS_BLOCK : v->buf;
-    if (i < VFS_NEARS)
-        return 0;
-    v->read_last = number;
-    if (is_near) {
-        const uint64_t count = end - first < VFS_NEAR ? end - first : VFS_NEAR;
-        i = v->near_next++ % VFS_NEARS;
-        int result = disk_try(v, v->near + i * VFS_NEAR * VFS_BLOCK, r->begin + first * VFS_BLOCK,
-                              (uint32_t)count * VFS_BLOCK);
-        v->nears[i] = result == 0 ? first + 1 : 0;
-        if (result != -ENODATA) {
-            *out = v->near + (i * VFS_NEAR + number - first) * VFS_BLOCK;
-            return result;
-        }
+    run->used = ++v->page_reads;
+    run->last = number;
+    run->length++;
+    if (number - run->first >= run->count && run->length >= VFS_RUN_MIN) {
+        run->first = number;
+        run->count = run->length < VFS_AHEAD / 2 ? 2 * (uint32_t)run->length : VFS_AHEAD;
+        const int result = disk_try(v, run->blocks, offset, run->count * VFS_BLOCK);
+        if (result < 0) /* perhaps for another block */
+            run->count = 0;
     }
-    return disk_try(v, v->buf, r->begin + number * VFS_BLOCK, VFS_BLOCK);
+    if (number - run->first < run->count) {
+        *out = run->blocks + (number - run->first) * VFS_BLOCK;
+        return 0;
+    }
+    *out = v->buf;
+    return disk_try(v, v->buf, offset, VFS_BLOCK);
 }
 
 static int region_read(struct vfs_region *r, uint8_t *out, uint64_t offset, uint32_t len)
@@ -305,7 +325,7 @@ static int region_read(struct vfs_region *r, uint8_t *out, uint64_t offset, uint
             memset(out, 0, count);
         } else if (b == NULL && !r->keeps) {
             const uint8_t *block = NULL;
-            result = near_read(r, number, &block);
+            result = page_read(r, number, &block);
             if (result == 0)
                 memcpy(out, block + from, count);
         } else {
@@ -376,8 +396,8 @@ static int region_sync(struct vfs_region *r)
 
     while (!list_empty(&r->dirty)) {
         int result = disk_write(r->vfs, region_gather(r));
-        if (!r->keeps && RULE(fresh_pages))
-            memset(r->vfs->nears, 0, sizeof(r->vfs->nears));
+        for (uint32_t i = 0; i < VFS_RUNS && !r->keeps && RULE(fresh_pages); i++)
+            r->vfs->runs[i].count = 0;
         if (result < 0)
             return result;
     }
@@ -662,11 +682,10 @@ static int vfs_open_db(struct vfs *v)
     sqlite3_db_config(v->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     snprintf(sql, sizeof(sql),
              "PRAGMA locking_mode=EXCLUSIVE; PRAGMA temp_store=MEMORY; PRAGMA synchronous=FULL;"
-             "PRAGMA cache_size=-%d; PRAGMA page_size=%d; PRAGMA wal_autocheckpoint=1000;"
+             "PRAGMA page_size=%d; PRAGMA wal_autocheckpoint=1000;"
              "PRAGMA journal_size_limit=%d; %s"
              "SELECT count(*) FROM sqlite_schema; PRAGMA journal_mode=WAL",
-             VFS_CACHE_KIB, VFS_BLOCK, VFS_WAL_KEPT,
-             v->file.size == 0 ? "PRAGMA journal_mode=MEMORY;" : "");
+             VFS_BLOCK, VFS_WAL_KEPT, v->file.size == 0 ? "PRAGMA journal_mode=MEMORY;" : "");
     result = vfs_execute(v, sql, mode);
     return result == 0 && strcmp(mode, "wal") != 0 ? -EBADMSG : result;
 }
@@ -677,7 +696,8 @@ int vfs_open(const struct volume_disk *disk, struct vfs **out)
 
     v->disk = *disk;
     v->buf = mem_alloc_aligned(VFS_WRITE_MAX, VFS_BLOCK);
-    v->near = mem_alloc_aligned((size_t)VFS_NEARS * VFS_NEAR * VFS_BLOCK, VFS_BLOCK);
+    for (uint32_t i = 0; i < VFS_RUNS; i++)
+        v->runs[i].blocks = mem_alloc_aligned((size_t)VFS_AHEAD * VFS_BLOCK, VFS_BLOCK);
     region_init(&v->file, v, VFS_DB_BEGIN, false);
     region_init(&v->wal, v, VFS_WAL_BEGIN, true);
     int result = header_read(v);
@@ -699,13 +719,26 @@ void vfs_close(struct vfs *v)
     region_deinit(&v->file);
     region_deinit(&v->wal);
     free(v->buf);
-    free(v->near);
+    for (uint32_t i = 0; i < VFS_RUNS; i++)
+        free(v->runs[i].blocks);
     free(v);
 }
 
 struct sqlite3 *vfs_db(struct vfs *v)
 {
     return v->db;
+}
+
+void vfs_set_cache(struct vfs *v, uint64_t bytes)
+{
+    char sql[64];
+
+    if (bytes == v->cache_bytes)
+        return;
+    snprintf(sql, sizeof(sql), "PRAGMA cache_size=%llu",
+             (unsigned long long)(bytes / VFS_CACHED_PAGE));
+    if (sqlite3_exec(v->db, sql, NULL, NULL, NULL) == SQLITE_OK)
+        v->cache_bytes = bytes;
 }
 
 void vfs_pack_wal(struct vfs *v)

@@ -66,6 +66,9 @@ void vfs_close(struct vfs *v);
 
 struct sqlite3 *vfs_db(struct vfs *v);
 
+/* Memory for cached pages. Until it is set, SQLite takes 2 MB. */
+void vfs_set_cache(struct vfs *v, uint64_t bytes);
+
 /* The WAL is packed from its next restart on, for good. Older programs would take it for empty, so a
  * commit that makes them refuse the database comes first. */
 void vfs_pack_wal(struct vfs *v);
