@@ -59,15 +59,16 @@ enum {
     META_LEVEL_UNDERSCORE = 3, /* at the start of a snapshot's name */
     META_LEVEL_SCHEMA = 3,     /* a volume's database records the level (volume/schema.h) */
     META_LEVEL_LOCKS = 3,
-    META_LEVEL_SPARSE = 3,     /* holes of files are recorded */
-    META_LEVEL_TENANTS = 3,    /* limits and new names of volumes; identities of exports */
-    META_LEVEL_REFS = 3,       /* commands name things by id (meta/ref.h) */
-    META_LEVEL_ATTACH = 3,     /* attachments and closed images */
-    META_LEVEL_TAILS = 3,      /* OSDs refuse late zeros of a shrink */
-    META_LEVEL_RESERVE = 3,    /* a move reserves its space */
-    META_LEVEL_READ_ONLY = 3,  /* a PG may be activated below min_size, to serve reads */
-    META_LEVEL_PROVISION = 3,  /* one-step creation, hidden parents, long labels, scoped tokens */
-    META_LEVEL_PACKED_WAL = 3, /* of a volume's database (volume/wal.h) */
+    META_LEVEL_SPARSE = 3,      /* holes of files are recorded */
+    META_LEVEL_TENANTS = 3,     /* limits and new names of volumes; identities of exports */
+    META_LEVEL_REFS = 3,        /* commands name things by id (meta/ref.h) */
+    META_LEVEL_ATTACH = 3,      /* attachments and closed images */
+    META_LEVEL_TAILS = 3,       /* OSDs refuse late zeros of a shrink */
+    META_LEVEL_RESERVE = 3,     /* a move reserves its space */
+    META_LEVEL_READ_ONLY = 3,   /* a PG may be activated below min_size, to serve reads */
+    META_LEVEL_PROVISION = 3,   /* one-step creation, hidden parents, long labels, scoped tokens */
+    META_LEVEL_PACKED_WAL = 3,  /* of a volume's database (volume/wal.h) */
+    META_LEVEL_OWNER_LEASE = 3, /* a volume's next owner waits for the last one's read lease */
     META_LEVEL_LAST = 3
 };
 

@@ -73,8 +73,9 @@ struct db {
     struct tables tables;
     struct db_time opened, now;
     uint64_t replies_max;
-    bool is_new_epoch; /* no request was executed in it yet */
-    int disk_error;    /* the first, of what does not go through vfs; 0: none */
+    uint64_t lease_ns, lease_end_ns; /* until then nobody else serves the volume (V3) */
+    bool is_new_epoch;               /* no request was executed in it yet */
+    int disk_error;                  /* the first, of what does not go through vfs; 0: none */
     sqlite3_stmt *queries[DB_QUERIES];
     /* A removed file, or content, whose bytes are being freed. */
     uint64_t garbage, garbage_at;
@@ -457,6 +458,34 @@ static void db_count_changes(struct db *db, uint32_t requests, int64_t rows)
     db->changes = all < DB_CLEAN_REQUESTS ? all : DB_CLEAN_REQUESTS;
 }
 
+static int db_prove_ownership(struct db *db)
+{
+    if (db->now.steady_ns < db->lease_end_ns)
+        return 0;
+    const int result = vfs_probe(db->vfs);
+    if (result == 0 && db->lease_ns > 0)
+        db->lease_end_ns = db->now.steady_ns + db->lease_ns;
+    return result;
+}
+
+bool db_execute_cached(struct db *db, struct db_request *r, struct db_time now)
+{
+    size_t len = 0;
+
+    if (now.steady_ns >= db->lease_end_ns || r->changes || r->floor != 0 ||
+        !tables_is_lookup(&db->tables, r->request))
+        return false;
+    db->now = now;
+    db->is_idle = false;
+    const struct tables_time time = {now.wall_ns, db_ages(db).now_ns};
+    vfs_set_cached_only(db->vfs, true);
+    const int rc = tables_execute(&db->tables, r->request, time, db->memory, db->reply, &len);
+    vfs_set_cached_only(db->vfs, false);
+    if (rc == 0)
+        reply_set(r, db->reply, len);
+    return rc == 0;
+}
+
 int db_execute(struct db *db, struct db_request *const *requests, uint32_t *count,
                struct db_time now)
 {
@@ -479,7 +508,7 @@ int db_execute(struct db *db, struct db_request *const *requests, uint32_t *coun
     }
     db_count_changes(db, *count, sqlite3_total_changes64(vfs_db(db->vfs)) - rows);
     if (result == 0 && vfs_writes(db->vfs) == writes && RULE(read_from_disk))
-        result = db_disk_result(db, db->disk.read(db->disk.arg, db->memory, 0, VFS_BLOCK));
+        result = db_prove_ownership(db);
     if (result == 0 && db->tables.has_trims)
         result = db_trim_or_hold(db, requests, *count);
     for (uint32_t i = 0; i < *count && result < 0; i++)
@@ -683,6 +712,9 @@ int db_upgrade(struct db *db, uint32_t cluster_level)
 
     if (result == 0 && cluster_level >= META_LEVEL_PACKED_WAL)
         vfs_pack_wal(db->vfs);
+    /* Buckets can be rolled back, and a rollback waits for no lease. */
+    if (cluster_level >= META_LEVEL_OWNER_LEASE && db->tables.files != NULL)
+        db->lease_ns = DB_LEASE_MS * NS_PER_MS;
     return result;
 }
 

@@ -9,8 +9,9 @@
  * if there is space.
  *
  * No stale answers: if a transaction has written something, it was written under this owner's image
- * epoch, after its requests had arrived. If it has written nothing, the volume's first block is
- * read. That fails once the next owner's fence is done (README.md).
+ * epoch, after its requests had arrived. If it has written nothing, the volume's first object is
+ * read. That fails once the next owner's fence is done. For files, such a read holds for DB_LEASE_MS
+ * (README.md, V3).
  *
  * Ages (ages.h) are counted from db_open() on by a clock that never jumps.
  *
@@ -26,7 +27,7 @@
 #include "volume/room.h"
 #include "volume/vfs.h"
 
-enum { DB_REPLY_INLINE = 512 };
+enum { DB_REPLY_INLINE = 512, DB_LEASE_MS = 50 };
 
 struct db;
 
@@ -72,6 +73,10 @@ void db_see_new_epoch(struct db *db);
 /* Executes the first *count of them, at least one: the others are for the next call. */
 int db_execute(struct db *db, struct db_request *const *requests, uint32_t *count,
                struct db_time now);
+
+/* Never blocks, so a loop may call it while no job runs. True: it was a look-up that needed no disk,
+ * and has its reply. False: nothing was done. */
+bool db_execute_cached(struct db *db, struct db_request *r, struct db_time now);
 
 /* The reply that `from` got, whose status is 0. */
 void db_reply_copy(struct db_request *to, const struct db_request *from);

@@ -51,6 +51,7 @@ enum {
     OWNER_STALL_REQUESTS = 8,
     OWNER_TICKETS_MAX = 1 << 16, /* for one question */
     OWNER_FENCE_MS = 10000,
+    OWNER_LEASE_WAIT_MS = DB_LEASE_MS * 11 / 10, /* clocks drift */
     OWNER_AGAIN_MS = 100,
     OWNER_DOUBLINGS_MAX = 6, /* of that, for a database that does not open */
     OWNER_CLEAN_MS = 1000,
@@ -115,6 +116,7 @@ struct owned {
     uint32_t batches;      /* since it was last cleaned */
     bool lacks_room;       /* a commit has failed for that since */
     struct db_time opened; /* first, since another node has had it; 0: not yet */
+    uint64_t serve_at_ns;  /* OPENING: the last owner's lease is over then; 0: not open yet */
     uint64_t clean_at_ns;
     uint64_t *written; /* files that had open WRITEs when the last cleaning began; NULL: unknown */
     uint32_t written_count;
@@ -483,6 +485,11 @@ static bool owned_is_full(const struct owned *v, uint64_t now)
            (now < full_ns + OWNER_FULL_MS * NS_PER_MS && v->owners->room.told_ns <= full_ns);
 }
 
+static struct db_time owners_time(const struct owners *o)
+{
+    return (struct db_time){(int64_t)(loop_wall_ms(o->loop) * NS_PER_MS), loop_now(o->loop)};
+}
+
 static uint64_t owners_cache_bytes(const struct owners *o)
 {
     return o->config.host_memory / 100 * map_config(o->map, SETTING_VOLUME_CACHE);
@@ -490,9 +497,9 @@ static uint64_t owners_cache_bytes(const struct owners *o)
 
 static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job))
 {
-    uint64_t now = loop_now(v->owners->loop);
+    v->now = owners_time(v->owners);
+    const uint64_t now = v->now.steady_ns;
 
-    v->now = (struct db_time){(int64_t)(loop_wall_ms(v->owners->loop) * NS_PER_MS), now};
     v->level = v->owners->map->level;
     owned_look_at_room(v, now);
     v->is_full = owned_is_full(v, now);
@@ -614,7 +621,21 @@ static void owned_step_fencing(struct owned *v)
     }
     cluster_disk_init(&v->disk, v->worker, v->owners->loop, client, v->image);
     v->state = OWNED_OPENING;
+    v->serve_at_ns = 0;
     owned_start_job(v, job_open);
+}
+
+/* Whatever level our map shows: the last owner's may be newer. */
+static bool owned_awaits_lease(struct owned *v)
+{
+    struct loop *l = v->owners->loop;
+
+    if (v->serve_at_ns == 0)
+        v->serve_at_ns = loop_now(l) + OWNER_LEASE_WAIT_MS * NS_PER_MS;
+    if (v->kind != MAP_VOLUME_FILES || loop_now(l) >= v->serve_at_ns || !RULE(wait_for_last_owner))
+        return false;
+    loop_timer_start(l, &v->timer, v->serve_at_ns);
+    return true;
 }
 
 static void owned_step_opening(struct owned *v)
@@ -633,6 +654,8 @@ static void owned_step_opening(struct owned *v)
         owned_wait(v);
         return;
     }
+    if (owned_awaits_lease(v))
+        return;
     v->failures = 0;
     v->ticket_last = ticket_of_epoch(client_handle_epoch(v->image));
     log_debug("volume", "taken over volume=%u epoch=%u", v->volume, client_handle_epoch(v->image));
@@ -1024,6 +1047,17 @@ static void owned_give_tickets(struct owned *v, struct owner_request *r, uint64_
     request_answer(v, r, 0);
 }
 
+/* Handing a look-up to the worker and back takes longer than doing it. */
+static bool owned_answers_from_cache(struct owned *v, struct owner_request *r)
+{
+    if (v->has_job || v->result < 0 || r->admit.part != ADMIT_NO_PART ||
+        !db_execute_cached(v->db, &r->db, owners_time(v->owners)))
+        return false;
+    v->answered_total++;
+    request_answer(v, r, 0);
+    return true;
+}
+
 /* On the volume's loop. */
 static void request_on_lent(struct loop_msg *msg)
 {
@@ -1046,10 +1080,10 @@ static void request_on_lent(struct loop_msg *msg)
     }
     v->cache.used_ns = loop_turn_ns(v->owners->loop);
     list_init(&r->link);
-    if (owned_admits(v, r, &head))
-        owned_enqueue(v, r);
-    else
+    if (!owned_admits(v, r, &head))
         request_answer(v, r, -EAGAIN);
+    else if (!owned_answers_from_cache(v, r))
+        owned_enqueue(v, r);
     loop_wake(v->owners->loop, &v->task);
 }
 

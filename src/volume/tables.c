@@ -106,6 +106,16 @@ int tables_execute(struct tables *t, struct slice request, struct tables_time no
                               : files_execute(t, request, now, memory, out, len);
 }
 
+bool tables_is_lookup(const struct tables *t, struct slice request)
+{
+    struct fs_request req;
+
+    if (t->files == NULL || fs_request_decode(request, &req) != 0)
+        return false;
+    return req.op == FS_GETATTR || req.op == FS_LOOKUP || req.op == FS_ACCESS ||
+           req.op == FS_READLINK || req.op == FS_READ_CHECK;
+}
+
 size_t tables_refuse(const struct tables *t, int status, uint8_t *out)
 {
     return t->buckets != NULL

@@ -44,6 +44,9 @@ void tables_set_tickets(struct tables *t, uint64_t ticket, uint64_t ticket_now);
 int tables_execute(struct tables *t, struct slice request, struct tables_time now, uint8_t *memory,
                    uint8_t *out, size_t *len);
 
+/* It reads a few rows of a file system, and changes none. */
+bool tables_is_lookup(const struct tables *t, struct slice request);
+
 /* The reply to a request that cannot be done, for whatever reason. */
 size_t tables_refuse(const struct tables *t, int status, uint8_t *out);
 

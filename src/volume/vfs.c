@@ -77,6 +77,7 @@ struct vfs {
     uint64_t writes_done;
     uint64_t generation; /* of the newest header */
     struct vfs_region file, wal;
+    bool is_cached_only;
     bool packs;   /* the WAL, from its next restart on */
     uint8_t *buf; /* VFS_WRITE_MAX bytes */
     struct vfs_run runs[VFS_RUNS];
@@ -100,6 +101,8 @@ static int disk_try(struct vfs *v, void *buf, uint64_t offset, uint32_t len)
 {
     if (v->error != 0)
         return v->error;
+    if (v->is_cached_only)
+        return -EAGAIN;
     int result = v->disk.read(v->disk.arg, buf, offset, len);
     return result == 0 || result == -ENODATA ? result : vfs_fail(v, result);
 }
@@ -108,7 +111,7 @@ static int disk_try(struct vfs *v, void *buf, uint64_t offset, uint32_t len)
 static int disk_read(struct vfs *v, void *buf, uint64_t offset, uint32_t len)
 {
     int result = disk_try(v, buf, offset, len);
-    return result == 0 ? 0 : vfs_fail(v, result);
+    return result == -ENODATA ? vfs_fail(v, result) : result;
 }
 
 static int disk_write(struct vfs *v, uint32_t count)
@@ -292,9 +295,11 @@ static struct vfs_run *run_find(struct vfs *v, uint64_t number)
 static int page_read(struct vfs_region *r, uint64_t number, const uint8_t **out)
 {
     struct vfs *v = r->vfs;
-    struct vfs_run *run = run_find(v, number);
     const uint64_t offset = r->begin + number * VFS_BLOCK;
 
+    if (v->is_cached_only) /* the page is asked for again, and counts then */
+        return -EAGAIN;
+    struct vfs_run *run = run_find(v, number);
     run->used = ++v->page_reads;
     run->last = number;
     run->length++;
@@ -739,6 +744,19 @@ void vfs_set_cache(struct vfs *v, uint64_t bytes)
              (unsigned long long)(bytes / VFS_CACHED_PAGE));
     if (sqlite3_exec(v->db, sql, NULL, NULL, NULL) == SQLITE_OK)
         v->cache_bytes = bytes;
+}
+
+void vfs_set_cached_only(struct vfs *v, bool is_cached_only)
+{
+    v->is_cached_only = is_cached_only;
+}
+
+/* The headers' object ends in a hole, unless it is so small that they fill it. */
+int vfs_probe(struct vfs *v)
+{
+    const uint64_t end = v->disk.object_size < VFS_WAL_BEGIN ? v->disk.object_size : VFS_WAL_BEGIN;
+
+    return disk_read(v, v->buf, end - VFS_BLOCK, VFS_BLOCK);
 }
 
 void vfs_pack_wal(struct vfs *v)

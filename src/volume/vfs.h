@@ -69,6 +69,12 @@ struct sqlite3 *vfs_db(struct vfs *v);
 /* Memory for cached pages. Until it is set, SQLite takes 2 MB. */
 void vfs_set_cache(struct vfs *v, uint64_t bytes);
 
+/* While it is set, a query that would wait for the disk fails instead. The connection goes on. */
+void vfs_set_cached_only(struct vfs *v, bool is_cached_only);
+
+/* Reads from the object that vfs_open() reads first, where an OSD needs no device to answer. */
+int vfs_probe(struct vfs *v);
+
 /* The WAL is packed from its next restart on, for good. Older programs would take it for empty, so a
  * commit that makes them refuse the database comes first. */
 void vfs_pack_wal(struct vfs *v);
