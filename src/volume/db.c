@@ -29,8 +29,9 @@ enum {
     DB_CLEAN_REQUESTS = 128,   /* the garbage of so many is freed at once, at most */
     DB_CLEAN_OBJECTS = 32,     /* so many of a file are freed in the time of one */
     DB_CLEAN_IDLE = 16,        /* removed files are freed in one commit while no requests come */
-    DB_FREED_S = 5,            /* until the disks have reported the space that was freed */
-    DB_ROOM_PIECES = 1024,     /* of garbage are freed before a commit that needs their room */
+    DB_CLEAN_SMALL = 8,    /* so many files of one object are freed together in the time of one */
+    DB_FREED_S = 5,        /* until the disks have reported the space that was freed */
+    DB_ROOM_PIECES = 1024, /* of garbage are freed before a commit that needs their room */
 };
 
 static const char *const db_schema =
@@ -79,6 +80,9 @@ struct db {
     sqlite3_stmt *queries[DB_QUERIES];
     /* A removed file, or content, whose bytes are being freed. */
     uint64_t garbage, garbage_at;
+    /* Small ones that have lost their rows in this transaction. They are freed together, before it commits. */
+    struct volume_write batch[DB_CLEAN_IDLE * DB_CLEAN_SMALL];
+    uint32_t batch_count, batch_max;
     uint64_t freed_ns; /* when some was last freed */
     bool is_idle;      /* no request has come since the last cleaning */
     uint32_t changes;  /* requests that may have made garbage since some was last freed */
@@ -555,6 +559,31 @@ static int clean_tables(struct db *db, bool *has_more)
     return db_commit(db, result);
 }
 
+static void db_note_freed(struct db *db, uint64_t len)
+{
+    db->tables.freed_lately += len;
+    db->freed_ns = db->now.steady_ns;
+}
+
+static int batch_add(struct db *db, uint64_t garbage, uint64_t size)
+{
+    db->batch[db->batch_count++] = (struct volume_write){
+        .file = garbage, .len = (uint32_t)zeros_end(&db->disk, size), .is_zero = true};
+    db->garbage = 0;
+    return db_error(db, tables_garbage_done(&db->tables, garbage));
+}
+
+static int batch_free(struct db *db)
+{
+    const uint32_t count = MUTANT(batch_frees_one) ? 1 : db->batch_count;
+    const int result = db->disk.write_files(db->disk.arg, db->batch, count);
+
+    MARK_IF(result == 0 && count > 1, garbage_is_freed_in_a_batch);
+    for (uint32_t i = 0; i < count && result == 0; i++)
+        db_note_freed(db, db->batch[i].len);
+    return zeros_must_wait(result) ? result : db_disk_result(db, result);
+}
+
 /* A piece of the oldest garbage becomes zeros; with the last it loses its row. *left: how many more may follow at once. */
 static int clean_one(struct db *db, uint64_t *left, bool *has_more)
 {
@@ -569,6 +598,12 @@ static int clean_one(struct db *db, uint64_t *left, bool *has_more)
     *has_more = *has_more || garbage != 0;
     if (result < 0 || garbage == 0)
         return result;
+    if (size > 0 && size <= db->disk.object_size && db->batch_count < db->batch_max) {
+        result = batch_add(db, garbage, size);
+        if (db->batch_count < db->batch_max)
+            *left = allowed - (db->batch_count % DB_CLEAN_SMALL == 0);
+        return result;
+    }
     uint64_t end = size;
     if (db->garbage_at < size)
         result = db_zero(db, garbage, db->garbage_at, &end);
@@ -582,28 +617,38 @@ static int clean_one(struct db *db, uint64_t *left, bool *has_more)
     const uint64_t freed = len / db->disk.object_size / DB_CLEAN_OBJECTS + 1;
     *left = freed < allowed ? allowed - freed : 0;
     db->garbage_at = end;
-    if (len > 0) {
-        db->tables.freed_lately += len;
-        db->freed_ns = db->now.steady_ns;
-    }
+    if (len > 0)
+        db_note_freed(db, len);
     if (end < size)
         return 0;
     db->garbage = 0;
     return db_error(db, tables_garbage_done(&db->tables, garbage));
 }
 
+static int clean_some(struct db *db, uint64_t left, uint32_t batch_max, bool *has_more)
+{
+    int result = db_begin(db);
+
+    db->batch_max = batch_max;
+    while (result == 0 && left > 0)
+        result = clean_one(db, &left, has_more);
+    if (result == 0 && db->batch_count > 0)
+        result = batch_free(db);
+    db->batch_count = db->batch_max = 0;
+    return db_commit(db, result);
+}
+
 /* Each takes two requests at least to make. So it goes as fast as these since the last time can have made it; but no
  * faster, for others wait meanwhile. */
 static int clean_garbage(struct db *db, bool *has_more)
 {
-    uint64_t left = db->is_idle && db->tables.files != NULL ? DB_CLEAN_IDLE : db->changes / 2 + 1;
-    int result = db_begin(db);
+    const uint64_t left = db->is_idle ? DB_CLEAN_IDLE : db->changes / 2 + 1;
+    const int result = clean_some(db, left, COUNT_OF(db->batch), has_more);
 
     db->changes = 0;
     db->is_idle = true;
-    while (result == 0 && left > 0)
-        result = clean_one(db, &left, has_more);
-    return db_commit(db, result);
+    /* One of the batch cannot be freed now. Those before it need not wait. */
+    return zeros_must_wait(result) && !db_is_lost(db) ? clean_some(db, left, 0, has_more) : result;
 }
 
 void db_set_written(struct db *db, const uint64_t *files, uint32_t count)

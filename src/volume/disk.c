@@ -20,11 +20,13 @@ static void disk_on_ask(struct worker_ask *ask)
 {
     struct cluster_disk *d = container_of(ask, struct cluster_disk, ask);
 
-    /* All requests of the volume would wait with these zeros, and none needs them now. */
-    if (d->ops[0].op.kind == CLIENT_ZERO && !client_op_is_served(&d->ops[0].op)) {
-        d->result = -EAGAIN;
-        worker_answer(&d->ask);
-        return;
+    /* All requests of the volume would wait with the bytes of one file. */
+    for (uint32_t i = 0; i < d->count; i++) {
+        if (d->ops[i].op.file != 0 && !client_op_is_served(&d->ops[i].op)) {
+            d->result = -EAGAIN;
+            worker_answer(&d->ask);
+            return;
+        }
     }
     for (uint32_t i = 0; i < d->count; i++)
         client_op_start(d->client, &d->ops[i].op);
@@ -75,21 +77,31 @@ static int disk_write_reserve(struct cluster_disk *d, uint32_t count)
             return op->result;
         if (op->result == 0)
             continue;
-        disk_set(d, refused, CLIENT_WRITE, 0, op->offset, op->len, op->buf);
+        disk_set(d, refused, op->kind, 0, op->offset, op->len, op->buf);
         d->ops[refused++].op.reserve = true;
     }
     return disk_do(d, refused);
 }
 
-static int disk_write(void *arg, const struct volume_write *writes, uint32_t count)
+static int disk_write_files(void *arg, const struct volume_write *writes, uint32_t count)
 {
     struct cluster_disk *d = arg;
 
-    check(count <= VFS_WRITES_MAX);
-    for (uint32_t i = 0; i < count; i++)
-        disk_set(d, i, CLIENT_WRITE, 0, writes[i].offset, writes[i].len, (void *)writes[i].buf);
-    int result = disk_do(d, count);
-    return result == -ENOSPC ? disk_write_reserve(d, count) : result;
+    check(count > 0 && count <= VFS_WRITES_MAX);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct volume_write *w = &writes[i];
+        disk_set(d, i, w->is_zero ? CLIENT_ZERO : CLIENT_WRITE, w->file, w->offset, w->len,
+                 (void *)w->buf);
+        d->ops[i].op.reserve = w->is_zero;
+    }
+    return disk_do(d, count);
+}
+
+static int disk_write(void *arg, const struct volume_write *writes, uint32_t count)
+{
+    const int result = disk_write_files(arg, writes, count);
+
+    return result == -ENOSPC ? disk_write_reserve(arg, count) : result;
 }
 
 /* Parts of blocks are written, and whoever frees the rest must not fail for want of room. */
@@ -117,8 +129,13 @@ void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct loo
 {
     const struct client_grain grain = client_handle_grain(image);
 
-    d->disk =
-        (struct volume_disk){disk_read, disk_write, disk_zero, d, grain.object_size, grain.unit};
+    d->disk = (struct volume_disk){.read = disk_read,
+                                   .write = disk_write,
+                                   .zero = disk_zero,
+                                   .write_files = disk_write_files,
+                                   .arg = d,
+                                   .object_size = grain.object_size,
+                                   .unit = grain.unit};
     d->worker = worker;
     d->loop = loop;
     d->client = client;

@@ -130,7 +130,7 @@ static bool header_is_whole(const uint8_t *p)
     return get_u32(p) == VFS_MAGIC && get_u32(p + 32) == crc32c(0, p, 32);
 }
 
-static bool header_is_unused(const uint8_t *p)
+static bool block_is_zero(const uint8_t *p)
 {
     for (uint32_t i = 0; i < VFS_BLOCK; i++) {
         if (p[i] != 0)
@@ -151,7 +151,8 @@ static int header_write(struct vfs *v)
     put_u64(p + 16, v->file.stored);
     put_u64(p + 24, v->wal.stored);
     put_u32(p + 32, crc32c(0, p, 32));
-    v->writes[0] = (struct volume_write){p, v->generation % 2 * VFS_BLOCK, VFS_BLOCK};
+    v->writes[0] =
+        (struct volume_write){.buf = p, .offset = v->generation % 2 * VFS_BLOCK, .len = VFS_BLOCK};
     return disk_write(v, 1);
 }
 
@@ -171,7 +172,7 @@ static int header_read(struct vfs *v)
     if (header_is_whole(second) && (p == NULL || get_u64(second + 8) > get_u64(p + 8)))
         p = second;
     if (p == NULL)
-        return header_is_unused(first) ? 0 : vfs_fail(v, -EBADMSG);
+        return block_is_zero(first) ? 0 : vfs_fail(v, -EBADMSG);
     if (get_u32(p + 4) != VFS_VERSION)
         return vfs_fail(v, -EPROTONOSUPPORT);
     v->generation = get_u64(p + 8);
@@ -382,10 +383,13 @@ static uint32_t region_gather(struct vfs_region *r)
         uint64_t offset = r->begin + b->by_number.key * VFS_BLOCK;
         struct volume_write *last = count > 0 ? &v->writes[count - 1] : NULL;
         memcpy(v->buf + used, b->data, VFS_BLOCK);
-        if (last != NULL && last->offset + last->len == offset)
+        /* SQLite zeroes the pages that it frees (secure_delete): they go back to the pool. */
+        const bool is_zero = !r->keeps && block_is_zero(b->data);
+        if (last != NULL && last->offset + last->len == offset && last->is_zero == is_zero)
             last->len += VFS_BLOCK;
         else
-            v->writes[count++] = (struct volume_write){v->buf + used, offset, VFS_BLOCK};
+            v->writes[count++] = (struct volume_write){
+                .buf = v->buf + used, .offset = offset, .len = VFS_BLOCK, .is_zero = is_zero};
         used += VFS_BLOCK;
         list_remove(&b->dirty);
         if (!r->keeps)
@@ -687,7 +691,7 @@ static int vfs_open_db(struct vfs *v)
     sqlite3_db_config(v->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
     snprintf(sql, sizeof(sql),
              "PRAGMA locking_mode=EXCLUSIVE; PRAGMA temp_store=MEMORY; PRAGMA synchronous=FULL;"
-             "PRAGMA page_size=%d; PRAGMA wal_autocheckpoint=1000;"
+             "PRAGMA secure_delete=ON; PRAGMA page_size=%d; PRAGMA wal_autocheckpoint=1000;"
              "PRAGMA journal_size_limit=%d; %s"
              "SELECT count(*) FROM sqlite_schema; PRAGMA journal_mode=WAL",
              VFS_BLOCK, VFS_WAL_KEPT, v->file.size == 0 ? "PRAGMA journal_mode=MEMORY;" : "");

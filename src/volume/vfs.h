@@ -42,6 +42,8 @@ struct volume_write {
     const void *buf;
     uint64_t offset;
     uint32_t len;
+    bool is_zero;  /* all bytes are 0, so their blocks may be freed */
+    uint64_t file; /* for write_files() */
 };
 
 struct volume_disk {
@@ -55,6 +57,9 @@ struct volume_disk {
     int (*zero)(void *arg, uint64_t file, uint64_t offset, uint64_t *len);
     void *arg;
     uint32_t object_size, unit; /* as in struct client_grain */
+    /* As write(), for other files of the volume, each within one object. Zeros need no `buf`. Fails as
+     * zero() does. */
+    int (*write_files)(void *arg, const struct volume_write *writes, uint32_t count);
 };
 
 /* Recovers what is there, or makes an empty database. 0; -errno of the disk; -EBADMSG: what is

@@ -37,7 +37,7 @@ struct world {
     enum map_volume_kind kind;
     struct db *db;
     uint64_t id;
-    uint32_t crashes, zeroed;
+    uint32_t crashes, zeroed, batches;
     uint64_t zeroed_end;
     int zero_result;
 };
@@ -58,6 +58,18 @@ static int world_zero(void *arg, uint64_t file, uint64_t offset, uint64_t *len)
     return w->zero_result;
 }
 
+static int world_write_files(void *arg, const struct volume_write *writes, uint32_t count)
+{
+    struct world *w = container_of((struct lossy *)arg, struct world, disk);
+
+    w->batches++;
+    for (uint32_t i = 0; i < count; i++) {
+        if (writes[i].is_zero)
+            world_zero(arg, writes[i].file, writes[i].offset, &(uint64_t){writes[i].len});
+    }
+    return w->zero_result;
+}
+
 static void world_init(struct world *w, enum map_volume_kind kind, uint64_t seed)
 {
     memset(w, 0, sizeof(*w));
@@ -66,7 +78,8 @@ static void world_init(struct world *w, enum map_volume_kind kind, uint64_t seed
     hash_init(&w->disk.blocks, 0);
     w->disk.p = &w->p;
     w->disk.calls_left = UINT64_MAX;
-    w->volume = (struct volume_disk){lossy_read, lossy_write, world_zero, &w->disk, OBJECT, ROWS};
+    w->volume = (struct volume_disk){lossy_read, lossy_write, world_zero,       &w->disk,
+                                     OBJECT,     ROWS,        world_write_files};
 }
 
 static void world_deinit(struct world *w)
@@ -798,7 +811,7 @@ static void garbage_is_freed_as_fast_as_requests_make_it(void **state)
     world_init(&w, MAP_VOLUME_BUCKETS, 1);
     assert_int_equal(ask_buckets(&w, &make).status, 0);
     for (int i = 0; i <= OBJECTS; i++) {
-        struct bucket_request put = put_content(&w, "key", 10000);
+        struct bucket_request put = put_content(&w, "key", 2 * OBJECT);
         put.contents = put.room;
         assert_int_equal(ask_buckets(&w, &put).status, 0);
     }
@@ -815,7 +828,7 @@ static void garbage_is_freed_as_fast_as_requests_make_it(void **state)
     assert_int_equal(db_clean(w.db, at(BUCKET_GARBAGE_S + 1, 0), &has_more), 0);
     assert_int_equal(w.zeroed, OBJECTS / 2 + 1);
     assert_int_equal(db_clean(w.db, at(BUCKET_GARBAGE_S + 1, 0), &has_more), 0);
-    assert_int_equal(w.zeroed, OBJECTS / 2 + 2); /* a request that comes now waits for one */
+    assert_int_equal(w.zeroed, OBJECTS / 2 + 17); /* a request that comes now waits for 16 */
     world_deinit(&w);
 }
 
