@@ -3,19 +3,29 @@
 #include <errno.h>
 
 #include "base/check.h"
+#include "base/mark.h"
 #include "base/mutant.h"
 #include "io/loop.h"
 #include "volume/fs/fs.h"
 
-/* The report of bytes that were written comes once more, maybe late: the times that the file has
- * got since must stay. */
-static void look_instead(struct admit *a, uint64_t file, struct slice *request)
+/* A report of written bytes that must not count is replaced by a harmless request. */
+static void screen_report(const struct writes *w, struct admit *a, const struct fs_request *report,
+                          struct slice *request)
 {
-    const struct fs_request look = {.op = FS_GETATTR, .file = file};
-    size_t len = fs_request_encode(&look, a->look, sizeof(a->look));
+    struct fs_request instead = {.file = report->file};
 
-    check(len > 0);
-    *request = (struct slice){a->look, len};
+    if (writes_has_done(w, a->call, a->gateway, a->number)) {
+        instead.op = FS_GETATTR; /* the times that the file has got since must stay (F16) */
+    } else if (report->text.len > 0 && RULE(fence_of_inline) &&
+               !writes_is_allowed(w, a->gateway, a->number, report->count)) {
+        MARK(late_inline_write_is_refused);
+        instead.op = FS_WRITTEN; /* refused like one that a truncation has overtaken (F21) */
+        instead.cuts = UINT64_MAX;
+    } else {
+        return;
+    }
+    *request = (struct slice){a->look, fs_request_encode(&instead, a->look, sizeof(a->look))};
+    check(request->len > 0);
 }
 
 static void take_part(struct admit *a, const struct volumes_head *head,
@@ -77,8 +87,8 @@ const struct write *admit_request(struct writes *w, const struct volumes_head *h
     if (other != NULL)
         return other;
     take_part(a, head, &req, now_ns);
-    if (a->has_written && writes_has_done(w, a->call, a->gateway, a->number))
-        look_instead(a, req.file, request);
+    if (a->has_written)
+        screen_report(w, a, &req, request);
     return NULL;
 }
 

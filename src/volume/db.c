@@ -241,6 +241,7 @@ static int request_execute(struct db *db, struct db_request *r)
     r->wants_cut = db->tables.wants_cut;
     r->tail_file = db->tables.tail_file;
     r->tail_end = db->tables.tail_end;
+    r->spill_file = db->tables.spill_file;
     if (rc == -EPROTO || rc == -EAGAIN) {
         r->status = rc;
         return 0;
@@ -258,7 +259,7 @@ static int request_do(struct db *db, struct db_request *r)
     int result = 0;
 
     r->status = 0;
-    r->wants_cut = r->tail_file = 0;
+    r->wants_cut = r->tail_file = r->spill_file = 0;
     r->reply = NULL;
     r->reply_len = 0;
     if (r->floor != 0)
@@ -301,7 +302,7 @@ static int db_transact(struct db *db, struct db_request *const *requests, uint32
 static int db_refuse(struct db *db, struct db_request *r, int status)
 {
     r->status = 0;
-    r->tail_file = 0;
+    r->tail_file = r->spill_file = 0;
     reply_set(r, db->reply, tables_refuse(&db->tables, status, db->reply));
     if (!r->changes)
         return 0;
@@ -412,9 +413,10 @@ static int db_trim_or_hold(struct db *db, struct db_request *const *requests, ui
     return result;
 }
 
-/* ---- Bytes of earlier epochs behind the end of a file (F17) ---- */
+/* ---- What comes before a file grows ---- */
 
-/* Zeroes further than needed if it can, so that a growing file seldom waits. -EAGAIN: not done yet. */
+/* Bytes of earlier epochs behind its end (F17).
+ * Zeroes further than needed if it can, so that a growing file seldom waits. -EAGAIN: not done yet. */
 static int db_zero_tail(struct db *db, uint64_t file, uint64_t needed)
 {
     uint64_t ahead = needed < DB_TAIL_AHEAD ? needed : DB_TAIL_AHEAD, from = 0;
@@ -435,11 +437,28 @@ static int db_zero_tail(struct db *db, uint64_t file, uint64_t needed)
     return result == 0 && from < needed ? -EAGAIN : result;
 }
 
-/* Repeats a request that found a dirty tail. If zeroing takes long, its gateway asks again. */
-static int db_grow(struct db *db, struct db_request *r)
+/* An inline file moves to its first block (F20). */
+static int db_spill(struct db *db, uint64_t file)
 {
-    const int result = db_zero_tail(db, r->tail_file, r->tail_end);
+    const struct volume_write block = {.file = file, .buf = db->memory, .len = FS_INLINE_MAX};
+    size_t len = 0;
+    int result = db_error(db, fs_inline_get(db->tables.files, file, db->memory, &len));
 
+    if (result < 0 || len == 0)
+        return result;
+    if (RULE(spilled_bytes))
+        result = db->disk.write_files(db->disk.arg, &block, 1);
+    if (result < 0)
+        return zeros_must_wait(result) ? result : db_disk_result(db, result);
+    MARK(inline_file_is_spilled);
+    result = db_begin(db);
+    return db_commit(db,
+                     result == 0 ? db_error(db, fs_inline_drop(db->tables.files, file)) : result);
+}
+
+/* Repeats a request whose file was prepared with this result. If that takes long, its gateway asks again. */
+static int db_repeat(struct db *db, struct db_request *r, int result)
+{
     if (result < 0 && db_is_lost(db))
         return result;
     if (result == 0 || result == -ESTALE)
@@ -507,8 +526,11 @@ int db_execute(struct db *db, struct db_request *const *requests, uint32_t *coun
     if (result < 0 && !db_is_lost(db) && RULE(lone_refusal))
         result = db_transact_each(db, requests, *count);
     for (uint32_t i = 0; i < *count && result == 0; i++) {
-        if (requests[i]->tail_file != 0)
-            result = db_grow(db, requests[i]);
+        struct db_request *r = requests[i];
+        if (r->tail_file != 0)
+            result = db_repeat(db, r, db_zero_tail(db, r->tail_file, r->tail_end));
+        if (result == 0 && r->spill_file != 0)
+            result = db_repeat(db, r, db_spill(db, r->spill_file));
     }
     db_count_changes(db, *count, sqlite3_total_changes64(vfs_db(db->vfs)) - rows);
     if (result == 0 && vfs_writes(db->vfs) == writes && RULE(read_from_disk))

@@ -46,7 +46,7 @@ struct db_request {
     uint32_t reply_len;
     uint8_t room[DB_REPLY_INLINE];
     /* Private. */
-    uint64_t tail_file, tail_end; /* as in tables.h */
+    uint64_t tail_file, tail_end, spill_file; /* as in tables.h */
 };
 
 struct db_time {

@@ -600,6 +600,7 @@ static bool owned_take_epoch(struct owned *v)
     }
     v->image = image;
     writes_end_all(&v->writes);
+    v->writes.epoch = v->fence.epoch_next;
     if (v->fence.epoch != v->epoch_last) {
         writes_forget(&v->writes, loop_now(v->owners->loop));
         v->opened = (struct db_time){0};

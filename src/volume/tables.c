@@ -41,7 +41,7 @@ static int files_execute(struct tables *t, struct slice request, struct tables_t
     bool holds = false;
     int rc = fs_request_decode(request, &req);
 
-    t->wants_cut = t->tail_file = 0;
+    t->wants_cut = t->tail_file = t->spill_file = 0;
     if (rc == 0 && t->has_trims)
         rc = fs_trim_holds(t->files, &req, &holds);
     if (rc != 0 || holds)
@@ -53,6 +53,10 @@ static int files_execute(struct tables *t, struct slice request, struct tables_t
     rc = fs_execute(t->files, &req, &reply, memory);
     if (rc != 0)
         return rc;
+    if (reply.status == FS_MUST_SPILL) {
+        t->spill_file = reply.attr.file;
+        return -EAGAIN;
+    }
     if (reply.status == FS_DIRTY_TAIL) {
         t->tail_file = reply.attr.file;
         t->tail_end = req.op == FS_WRITE_CHECK ? req.offset + req.len : req.set.size;

@@ -23,6 +23,7 @@ struct tables {
     bool asks_to_cut;
     uint64_t may_cut, wants_cut;
     uint64_t tail_file, tail_end; /* of the last one: it needs zeros up to there; or file 0 */
+    uint64_t spill_file; /* of the last one: this inline file has to move to its objects; or 0 */
 };
 
 struct tables_time {

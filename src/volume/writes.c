@@ -255,6 +255,14 @@ void writes_repeat(struct writes *w, uint64_t gateway, uint32_t number)
         write->is_repeated = write->is_allowed;
 }
 
+bool writes_is_allowed(const struct writes *w, uint64_t gateway, uint32_t number, uint32_t epoch)
+{
+    const struct write *write =
+        find_by_name(w, &(struct write){.gateway = gateway, .number = number});
+
+    return epoch == w->epoch && write != NULL && write->is_allowed && !write->is_repeated;
+}
+
 uint64_t *writes_open_files(const struct writes *w, uint32_t *count)
 {
     uint64_t *files = mem_zalloc(((size_t)w->pool.used + 1) * sizeof(*files));
@@ -375,6 +383,7 @@ void writes_init(struct writes *w, uint64_t now_ns)
     list_init(&w->open);
     list_init(&w->waiting);
     w->turn_last = 0;
+    w->epoch = 0;
     hash_init(&w->places, 0);
     hash_init(&w->names, 0);
     hash_init(&w->done, 0);

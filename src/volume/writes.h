@@ -59,6 +59,7 @@ struct writes {
     struct list open;    /* struct write.link, the oldest first */
     struct list waiting; /* the same, who has not asked for the longest time first */
     uint64_t turn_last;
+    uint32_t epoch; /* of all that are open; the owner sets it */
     struct hash places, names;
 
     uint64_t since_ns; /* nothing is known of what was done before */
@@ -93,6 +94,9 @@ const struct write *writes_find_in_hole(struct writes *w, const struct write *wr
 /* Its report was refused, but its bytes are on the disks. It stays open, and continues under the
  * number with which its gateway next asks for the same range. */
 void writes_repeat(struct writes *w, uint64_t gateway, uint32_t number);
+
+/* It was allowed in this epoch, and has not been reported yet. */
+bool writes_is_allowed(const struct writes *w, uint64_t gateway, uint32_t number, uint32_t epoch);
 
 /* The file of each open WRITE, in an array for the caller to free(). Never NULL. */
 uint64_t *writes_open_files(const struct writes *w, uint32_t *count);

@@ -256,10 +256,14 @@ static void call_read(struct nfs_call *call)
         len = NFS_DATA_MAX;
     call->count = (uint32_t)len;
     call->cuts = call->meta.reply.cuts;
-    if (len == 0)
+    if (len == 0) {
         call_answer_read(call);
-    else
+    } else if (call->meta.reply.text.len >= size) { /* an inline file */
+        memcpy(call->buf, (const uint8_t *)call->meta.reply.text.base + r->offset, len);
+        call_answer_read(call);
+    } else {
         nfs_call_move(call, CLIENT_READ, call->count);
+    }
 }
 
 /* Was the file cut while its bytes were read? */

@@ -66,6 +66,9 @@ static void backend_on_call(struct volume_call *call)
 static void backend_ask(struct nfs_backend *base, struct nfs_meta *m)
 {
     struct nfs_volumes_backend *b = container_of(base, struct nfs_volumes_backend, base);
+
+    if (m->request.op == FS_READ_CHECK || m->request.op == FS_WRITE_CHECK)
+        m->request.plus = true; /* we know inline files */
     size_t len = fs_request_encode(&m->request, m->memory, m->memory_size);
 
     check(len > 0 && len <= FS_REQUEST_MAX);

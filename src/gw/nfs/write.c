@@ -5,7 +5,7 @@
 
 /*
  * A WRITE with data. The owner of the volume is asked, the bytes are written past it, and it is
- * told: the size follows them.
+ * told: the size follows them. The bytes of an inline file go with that report instead.
  *
  *   WAITING --nobody here writes there--> ASKING --allowed--> MOVING --> REPORTING --> ANSWERED
  *                                         ^                    |            |
@@ -113,6 +113,7 @@ static void write_ask(struct nfs_call *call)
 
     s->write_last += s->write_last == UINT32_MAX ? 2 : 1; /* never 0 */
     m->request.op = FS_WRITE_CHECK;
+    m->request.text.len = 0;
     m->request.cookie = write_identity(call);
     m->write = s->write_last;
     m->conn_ns = call->conn->began_ns;
@@ -128,6 +129,8 @@ static void write_report(struct nfs_call *call, enum fs_op op)
     struct nfs_meta *m = &call->meta;
 
     m->request.op = op;
+    if (op != FS_WRITTEN)
+        m->request.text.len = 0;
     m->request.cuts = call->cuts;
     m->repeats = op != FS_GETATTR;
     nfs_call_ask(call, NFS_CALL_REPORTING);
@@ -223,6 +226,11 @@ static void write_take_permission(struct nfs_call *call)
         nfs_call_refuse(call, nfs_error_of(m->reply.status));
     } else if (write_may_be_late(call)) {
         write_give_up(call);
+    } else if (m->reply.wants_bytes) {
+        call->cuts = m->reply.cuts;
+        call->meta.request.text = (struct slice){call->buf, call->args.data_len};
+        call->meta.request.count = (uint32_t)m->owner_epoch;
+        write_report(call, FS_WRITTEN);
     } else {
         call->cuts = m->reply.cuts;
         call->has_moved = true;

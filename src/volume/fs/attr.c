@@ -168,6 +168,8 @@ int fs_setattr_of(struct fs *fs, const struct fs_request *req, struct fs_node *n
         rc = fs_quota_check_size(fs, n, req->set.size);
     if (rc == 0 && (req->set_mask & FS_SET_SIZE))
         rc = fs_tail_check(fs, n, req->set.size);
+    if (rc == 0 && (req->set_mask & FS_SET_SIZE))
+        rc = fs_inline_resize(fs, n, req->set.size);
     if (rc != 0 || req->set_mask == 0)
         return rc;
     int64_t now = fs_node_touch(n, req->now_ns);
@@ -303,7 +305,7 @@ int fs_write_check(struct fs_call *c)
     rc = fs_quota_reserve(c->fs, req, c->at[0]);
     if (rc == 0)
         rc = fs_tail_check(c->fs, c->at[0], req->offset + req->len);
-    return rc;
+    return rc != 0 ? rc : fs_inline_offer(c);
 }
 
 int fs_read_check(struct fs_call *c)
@@ -314,7 +316,7 @@ int fs_read_check(struct fs_call *c)
         rc = io_check(&c->req->cred, &c->at[0]->attr, FS_READ);
     if (rc == -EACCES) /* who may execute it has to read it */
         rc = io_check(&c->req->cred, &c->at[0]->attr, FS_SEARCH);
-    return rc;
+    return rc != 0 ? rc : fs_inline_read(c);
 }
 
 /* Size and holes after a write. */
@@ -354,6 +356,9 @@ int fs_written(struct fs_call *c)
         fs_call_found(c, n);
         return rc != 0 ? rc : -EAGAIN;
     }
+    rc = fs_inline_write(c);
+    if (rc != 0)
+        return rc;
     rc = note_written(c->fs, n, req->offset, req->offset + req->len);
     fs_node_modify(n, req->now_ns);
     if (req->cred.uid != 0)

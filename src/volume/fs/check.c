@@ -182,6 +182,12 @@ static int find_next_window(struct checker *k)
     return each(k, sql, window_begins);
 }
 
+static int stray_inline(struct checker *k, sqlite3_stmt *st)
+{
+    fault(k, "inline data that does not match a file's size", query_column(st, 0));
+    return 0;
+}
+
 /* ---- the whole ---- */
 
 static int number_never_given(struct checker *k, sqlite3_stmt *st)
@@ -214,6 +220,11 @@ static int check_all(struct checker *k, const struct fs_totals *t)
                   "SELECT DISTINCT folder FROM entry WHERE NOT EXISTS"
                   " (SELECT 1 FROM node WHERE file = folder AND type = 2)",
                   name_in_nothing);
+    if (rc == 0)
+        rc = each(k,
+                  "SELECT file FROM inline LEFT JOIN node USING (file)"
+                  " WHERE type IS NOT 1 OR size != length(bytes)",
+                  stray_inline);
     if (rc == 0)
         rc = each(k,
                   "SELECT file FROM node WHERE file < 1 OR file > (SELECT file_last FROM total)"

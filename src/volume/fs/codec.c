@@ -64,6 +64,8 @@ static_assert(REQUEST_HEADER + 2 * (FS_NAME_MAX + 1) + FS_LINK_MAX + 1 + 4 * FS_
                   FS_REQUEST_MAX,
               "fits");
 
+static_assert(FS_INLINE_MAX == FS_LINK_MAX + 1, "an inline file travels as text");
+
 void fs_attr_put(uint8_t out[FS_ATTR_SIZE], const struct fs_attr *a)
 {
     put_u64(out, a->file);
@@ -373,7 +375,7 @@ int fs_reply_decode(struct slice bytes, struct fs_reply *out)
         return -EPROTO;
     uint32_t flags = get_u32(p + 4);
     size_t text = get_u32(p + 12), entries = get_u32(p + 16), at = optional_size(flags);
-    if (text > FS_LINK_MAX || entries > FS_REPLY_MAX ||
+    if (text > FS_INLINE_MAX || entries > FS_REPLY_MAX ||
         REPLY_HEADER + at + text + entries != bytes.len)
         return -EPROTO;
     *out = (struct fs_reply){

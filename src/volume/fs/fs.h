@@ -10,6 +10,10 @@
  * which is never used again. A gateway writes them itself, and then says FS_WRITTEN; it reads as
  * far as the size from FS_GETATTR allows.
  *
+ * Only small files are *inline*, for gateways that set `plus` in READ_CHECK and WRITE_CHECK. The reply
+ * to READ_CHECK then has the whole file as its text. If that to WRITE_CHECK `wants_bytes`, they are
+ * the text of FS_WRITTEN, whose `count` is the epoch of that reply.
+ *
  * Permissions are checked here, in the transaction that acts on them (RFC 1813, 4.4). `cred` is the
  * user who asks, after squashing.
  */
@@ -32,6 +36,7 @@ enum {
     FS_LINK_MAX = 4095,       /* bytes of a symbolic link's text */
     FS_GROUPS_MAX = 16,       /* of AUTH_SYS */
     FS_MORE_GROUPS_MAX = 256, /* that a gateway has looked up */
+    FS_INLINE_MAX = 4096,     /* bytes of an inline file */
     FS_LINKS_MAX = 65000,     /* hard links to a file */
     FS_REQUEST_MAX = 8 << 10, /* bytes of an encoded request; of an encoded reply: */
     FS_REPLY_MAX = 256 << 10,
@@ -155,6 +160,7 @@ struct fs_request {
 #define FS_BAD_COOKIE (-1003) /* NFS3ERR_BAD_COOKIE */
 #define FS_TOO_SMALL  (-1004) /* READDIR: not one entry fits: NFS3ERR_TOOSMALL */
 #define FS_DIRTY_TAIL (-1005) /* never sent: see fs_tail_next() */
+#define FS_MUST_SPILL (-1006) /* never sent: see fs_inline_get() */
 
 /* What a file or folder was before, and is after: exact, since both are of the same transaction. */
 struct fs_wcc {
@@ -172,7 +178,10 @@ struct fs_reply {
     uint32_t access;
     struct slice text;    /* of a symbolic link */
     struct slice entries; /* READDIR: fs_entry_next() takes them apart */
-    bool end;             /* READDIR: there are no more */
+    union {               /* the same place on the wire */
+        bool end;         /* READDIR: there are no more */
+        bool wants_bytes; /* WRITE_CHECK */
+    };
     /* STATFS. If there was no room (-ENOSPC, or NOT_WRITTEN), bytes_free is what removed files still
      * take, and will give back soon. */
     uint64_t bytes_total, bytes_free, files_total, files_free;
@@ -261,6 +270,14 @@ int fs_trim_holds(struct fs *fs, const struct fs_request *req, bool *holds);
 void fs_tails_prepare(struct fs *fs, bool is_new_epoch);
 int fs_tail_next(struct fs *fs, uint64_t file, uint64_t *from);
 void fs_tail_done(struct fs *fs, uint64_t file, uint64_t end);
+
+/*
+ * A request that needs the inline attr.file in its objects gets FS_MUST_SPILL. After that transaction,
+ * the caller writes what get() yields (padded with zeros; *len 0: it is not inline) to the file's first
+ * block, commits drop(), and repeats the request.
+ */
+int fs_inline_get(struct fs *fs, uint64_t file, uint8_t out[FS_INLINE_MAX], size_t *len);
+int fs_inline_drop(struct fs *fs, uint64_t file);
 
 /* Reads everything (seconds for a million files) and changes nothing. -ENOMEM; -EFBIG: it would
  * take more than FS_CHECK_STEPS of SQLite's machine, some 13 million files. */

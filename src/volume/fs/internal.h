@@ -58,6 +58,9 @@ enum fs_query {
     FS_GARBAGE_SIZE,
     FS_GARBAGE_DROP,
     FS_TRIM_GET,
+    FS_INLINE_GET,
+    FS_INLINE_SET,
+    FS_INLINE_DROP,
     FS_QUERY_COUNT
 };
 
@@ -205,6 +208,14 @@ int fs_write_check(struct fs_call *c);
 int fs_read_check(struct fs_call *c);
 int fs_written(struct fs_call *c);
 int fs_not_written(struct fs_call *c);
+
+/* ---- inline.c: the last steps of READ_CHECK, WRITE_CHECK, WRITTEN and a change of size that may
+ * refuse. The size is still the old one. ---- */
+
+int fs_inline_read(struct fs_call *c);
+int fs_inline_offer(struct fs_call *c);
+int fs_inline_write(struct fs_call *c);
+int fs_inline_resize(struct fs *fs, const struct fs_node *n, uint64_t size);
 
 /* ---- make.c, name.c, list.c ---- */
 

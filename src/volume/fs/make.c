@@ -118,7 +118,7 @@ static int create_again(struct fs_call *c, struct fs_node *n)
         cut.has_guard = false;
         rc = fs_setattr_of(c->fs, &cut, n);
     }
-    if (rc == 0 || rc == FS_DIRTY_TAIL)
+    if (rc == 0 || rc == FS_DIRTY_TAIL || rc == FS_MUST_SPILL)
         fs_call_found(c, n);
     return rc;
 }

@@ -93,6 +93,8 @@ static int drop_link(struct fs_call *c, struct fs_node *n)
     rc = fs_totals_set(c->fs, &t);
     if (rc == 0)
         rc = fs_node_drop(c->fs, n->attr.file);
+    if (rc == 0)
+        rc = fs_inline_resize(c->fs, n, 0);
     if (rc != 0 || n->attr.type != FS_FILE)
         return rc;
     uint64_t end = n->attr.size > n->trim_end ? n->attr.size : n->trim_end;

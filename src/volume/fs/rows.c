@@ -76,6 +76,9 @@ static const char *const queries[FS_QUERY_COUNT] = {
     [FS_GARBAGE_SIZE] = "SELECT coalesce(sum(size), 0) FROM (SELECT size FROM garbage"
                         " ORDER BY number LIMIT ?1)",
     [FS_GARBAGE_DROP] = "DELETE FROM garbage WHERE file = ?1",
+    [FS_INLINE_GET] = "SELECT bytes FROM inline WHERE file = ?1",
+    [FS_INLINE_SET] = "REPLACE INTO inline VALUES (?1, ?2)",
+    [FS_INLINE_DROP] = "DELETE FROM inline WHERE file = ?1",
     [FS_TRIM_GET] = "SELECT file, trim_from, trim_end FROM node WHERE trim_end > 0"
                     " AND trim_end > trim_from ORDER BY trim_end - trim_from LIMIT 1",
 };
