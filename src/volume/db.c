@@ -377,6 +377,12 @@ static int db_trim(struct db *db, bool *is_done)
     return db_commit(db, result);
 }
 
+int db_abandon_trims(struct db *db)
+{
+    db->tables.has_trims = false;
+    return db_error(db, fs_trims_abandon(db->tables.files));
+}
+
 static int db_reply_waits(struct db *db, const struct db_request *r, bool *waits)
 {
     *waits = false;
@@ -446,6 +452,8 @@ static int db_spill(struct db *db, uint64_t file)
 
     if (result < 0 || len == 0)
         return result;
+    if (db->disk.write == NULL)
+        return -EROFS;
     if (RULE(spilled_bytes))
         result = db->disk.write_files(db->disk.arg, &block, 1);
     if (result < 0)
@@ -483,7 +491,7 @@ static void db_count_changes(struct db *db, uint32_t requests, int64_t rows)
 
 static int db_prove_ownership(struct db *db)
 {
-    if (db->now.steady_ns < db->lease_end_ns)
+    if (db->now.steady_ns < db->lease_end_ns || db->disk.write == NULL)
         return 0;
     const int result = vfs_probe(db->vfs);
     if (result == 0 && db->lease_ns > 0)
@@ -550,6 +558,13 @@ void db_reply_copy(struct db_request *to, const struct db_request *from)
 bool db_request_is_long(enum map_volume_kind kind, struct slice request)
 {
     return kind == MAP_VOLUME_BUCKETS && bucket_request_is_long(request);
+}
+
+bool db_request_is_check(enum map_volume_kind kind, struct slice request)
+{
+    const int op = kind == MAP_VOLUME_BUCKETS ? (int)BUCKET_CHECK : (int)FS_CHECK;
+
+    return request.len > 0 && *(const uint8_t *)request.base == op; /* both codecs begin with it */
 }
 
 /* ---- At leisure ---- */
@@ -783,6 +798,11 @@ int db_upgrade(struct db *db, uint32_t cluster_level)
     if (cluster_level >= META_LEVEL_OWNER_LEASE && db->tables.files != NULL)
         db->lease_ns = DB_LEASE_MS * NS_PER_MS;
     return result;
+}
+
+struct vfs_range db_pages(const struct db *db)
+{
+    return vfs_pages(db->vfs);
 }
 
 void db_set_cache(struct db *db, uint64_t bytes)

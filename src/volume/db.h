@@ -63,6 +63,7 @@ void db_close(struct db *db);
 int db_upgrade(struct db *db, uint32_t cluster_level);
 
 void db_set_cache(struct db *db, uint64_t bytes);
+struct vfs_range db_pages(const struct db *db); /* as vfs_pages() */
 
 /* Nobody else has had the volume since it was `opened` before: ages go on. */
 void db_keep_ages(struct db *db, struct db_time opened);
@@ -83,6 +84,12 @@ void db_reply_copy(struct db_request *to, const struct db_request *from);
 
 /* It may change very many rows, and take a second. */
 bool db_request_is_long(enum map_volume_kind kind, struct slice request);
+
+/* For a snapshot of files, as fs_trims_abandon(). */
+int db_abandon_trims(struct db *db);
+
+/* It reads the whole database. */
+bool db_request_is_check(enum map_volume_kind kind, struct slice request);
 
 /* As fs_set_written(), for db_clean() and db_make_room(). */
 void db_set_written(struct db *db, const uint64_t *files, uint32_t count);

@@ -1,6 +1,10 @@
 #include "volume/disk.h"
 
 #include <errno.h>
+#include <stdlib.h>
+
+#include "base/mark.h"
+#include "base/pool.h"
 
 enum { DISK_ZERO_OBJECTS = 256 }; /* that hold something, at once: others wait for it */
 
@@ -8,12 +12,49 @@ static void disk_on_op(struct client_op *op)
 {
     struct cluster_disk *d = ((struct cluster_op *)op)->disk;
 
+    if (d->frozen != NULL && d->disk.write == NULL && op->result == 0) {
+        frozen_restore(d->frozen, op->buf, op->offset, op->len);
+        op->result = d->frozen->error;
+    }
     if (op->result == -ENOSPC && op->kind == CLIENT_WRITE)
         d->full_ns = loop_now(d->loop);
     if (op->result < 0 && d->result == 0)
         d->result = op->result;
     if (--d->left == 0)
         worker_answer(&d->ask);
+}
+
+/* If the old blocks cannot be read, the view is lost, and the write goes on. */
+static void disk_on_old_blocks(struct client_op *op)
+{
+    struct cluster_op *c = (struct cluster_op *)op;
+    struct frozen *frozen = c->disk->frozen;
+
+    MARK(block_is_saved_for_a_check);
+    if (op->result < 0 && frozen->error == 0)
+        frozen->error = op->result;
+    frozen_save(frozen, c->old, op->offset, op->len);
+    free(c->old);
+    c->old = NULL;
+    op->kind = c->kind;
+    op->buf = c->buf;
+    op->done = disk_on_op;
+    client_op_start(c->disk->client, op);
+}
+
+static void disk_start_op(struct cluster_disk *d, struct cluster_op *c)
+{
+    struct client_op *op = &c->op;
+
+    if (d->frozen != NULL && op->kind != CLIENT_READ && op->file == 0 &&
+        frozen_lacks(d->frozen, op->offset, op->len)) {
+        c->kind = op->kind;
+        c->buf = op->buf;
+        op->kind = CLIENT_READ;
+        op->buf = c->old = mem_alloc_aligned(op->len, VFS_BLOCK);
+        op->done = disk_on_old_blocks;
+    }
+    client_op_start(d->client, op);
 }
 
 static void disk_on_ask(struct worker_ask *ask)
@@ -29,7 +70,7 @@ static void disk_on_ask(struct worker_ask *ask)
         }
     }
     for (uint32_t i = 0; i < d->count; i++)
-        client_op_start(d->client, &d->ops[i].op);
+        disk_start_op(d, &d->ops[i]);
 }
 
 /* From a job: ops[0 .. count-1] are filled in. */
@@ -140,4 +181,16 @@ void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct loo
     d->loop = loop;
     d->client = client;
     d->image = image;
+}
+
+void cluster_disk_thaw(struct cluster_disk *d)
+{
+    if (d->frozen == NULL)
+        return;
+    for (uint32_t i = 0; i < VFS_WRITES_MAX; i++) {
+        free(d->ops[i].old);
+        d->ops[i].old = NULL;
+    }
+    frozen_release(d->frozen);
+    d->frozen = NULL;
 }

@@ -8,11 +8,16 @@
 
 #include "client/client.h"
 #include "io/worker.h"
+#include "volume/frozen.h"
 #include "volume/vfs.h"
 
 struct cluster_op {
     struct client_op op; /* first */
     struct cluster_disk *disk;
+    /* While it first reads what it will overwrite: into where, and what it really is. */
+    uint8_t *old;
+    void *buf;
+    enum client_op_kind kind;
 };
 
 struct cluster_disk {
@@ -23,6 +28,8 @@ struct cluster_disk {
     struct client_handle *image; /* in its epoch all is done */
     /* When a write was last refused, to take of the room that is kept back; 0: never. */
     uint64_t full_ns;
+    /* NULL, or the view that this disk keeps if it can be written, and shows if not. The loop's. */
+    struct frozen *frozen;
     /* Private. */
     struct worker_ask ask;
     uint32_t count, left;
@@ -32,5 +39,8 @@ struct cluster_disk {
 
 void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct loop *loop,
                        struct client *client, struct client_handle *image);
+
+/* Releases `frozen`, if there is one. Nothing is in flight, or the loop is dead. */
+void cluster_disk_thaw(struct cluster_disk *d);
 
 #endif /* VOLUME_DISK_H */

@@ -14,6 +14,7 @@
 #include "volume/cut.h"
 #include "volume/db.h"
 #include "volume/disk.h"
+#include "volume/reader.h"
 #include "volume/schedule.h"
 #include "volume/ticket.h"
 #include "volume/trash.h"
@@ -59,6 +60,8 @@ enum {
     OWNER_CLEAN_FULL_S = 30, /* ... but only after so long, if it has found no room */
     OWNER_CLEAN_BATCH = 16,  /* so many requests count as one more */
     OWNER_THREAD_MS = 5000,  /* until we try again to get one */
+    OWNER_FROZEN_BYTES =
+        256 << 20, /* may be overwritten during a check, and as much as the cache has */
     OWNER_ROOM_MS = 500,
     OWNER_FULL_MS = 5000,
     /* So long a WRITE may be in the way of others before its gateway is asked whether it lives; if
@@ -79,6 +82,7 @@ struct owner_request {
     struct rpc_request *rpc;
     struct db_request db;
     struct admit admit;
+    struct reader_request reading;
     uint8_t body[12]; /* of the answer */
 };
 
@@ -133,6 +137,7 @@ struct owned {
     uint32_t renewals; /* one soon after the other */
 
     struct list queue, long_queue; /* of what may take long */
+    struct owner_request *check;   /* waits for a moment without a job; or NULL */
     uint32_t batch_count, executed_count;
     struct db_request *batch[OWNER_BATCH_MAX];
 };
@@ -163,6 +168,7 @@ struct owners {
     struct places places;
     struct news news;
     struct list volumes;
+    struct readers readers;
 
     /* Only on the first loop. */
     struct task news_task;
@@ -349,6 +355,26 @@ static void request_answer(struct owned *v, struct owner_request *r, int status)
         rpc->reply_data_len = r->db.reply_len;
     }
     request_return(r, status);
+}
+
+/* A reader may outlive our ownership, so its answer needs nothing of the volume. */
+static void request_on_read(struct reader_request *reading, int status)
+{
+    struct owner_request *r = container_of(reading, struct owner_request, reading);
+
+    if (status == 0) {
+        r->rpc->reply_body = (struct slice){r->body, 4};
+        r->rpc->reply_data = r->db.reply;
+        r->rpc->reply_data_len = r->db.reply_len;
+    }
+    request_return(r, status);
+}
+
+static struct reader_request *request_for_reader(const struct owned *v, struct owner_request *r)
+{
+    put_u32(r->body, client_handle_epoch(v->image));
+    r->reading = (struct reader_request){.db = &r->db, .done = request_on_read};
+    return &r->reading;
 }
 
 static struct list *owned_queue(struct owned *v, const struct owner_request *r)
@@ -561,6 +587,7 @@ static void owned_free(struct owned *v)
     worker_destroy(v->worker);
     free(v->written);
     v->disk.worker = NULL;
+    cluster_disk_thaw(&v->disk);
     if (v->db != NULL)
         db_close(v->db);
     list_remove(&v->link);
@@ -705,6 +732,9 @@ static void owned_shorten(struct owned *v, struct list *queue)
 static void owned_await_job(struct owned *v)
 {
     if (owned_is_stalled(v)) {
+        if (v->check != NULL)
+            request_return(v->check, -EAGAIN);
+        v->check = NULL;
         owned_shorten(v, &v->queue);
         owned_shorten(v, &v->long_queue);
     } else if (!loop_timer_is_running(&v->timer)) {
@@ -820,6 +850,26 @@ static void owned_clean(struct owned *v)
     owned_start_job(v, job_clean);
 }
 
+/* No write is in flight, so the disk can be frozen (V16). One check runs at a time. */
+static void owned_start_check(struct owned *v)
+{
+    struct owner_request *r = v->check;
+
+    v->check = NULL;
+    if (v->result < 0 || v->disk.frozen != NULL) {
+        request_return(r, -EAGAIN);
+        return;
+    }
+    v->disk.frozen = frozen_create(OWNER_FROZEN_BYTES + v->cache_bytes);
+    const struct reader_check what = {.volume = v->volume,
+                                      .epoch = client_handle_epoch(v->image),
+                                      .kind = v->kind,
+                                      .cache_bytes = v->cache_bytes,
+                                      .frozen = v->disk.frozen};
+    if (!readers_ask_check(&v->owners->readers, &what, request_for_reader(v, r)))
+        request_return(r, -EAGAIN);
+}
+
 static void owned_step_serving(struct owned *v)
 {
     struct loop *l = v->owners->loop;
@@ -830,6 +880,10 @@ static void owned_step_serving(struct owned *v)
     }
     bool is_due = loop_now(l) >= v->clean_at_ns || v->has_more;
     owned_answer_batch(v);
+    if (v->disk.frozen != NULL && v->disk.frozen->error == -ECANCELED) /* the check has ended */
+        cluster_disk_thaw(&v->disk);
+    if (v->check != NULL)
+        owned_start_check(v);
     if (v->result == -ENOSPC)
         owned_plan_without_room(v);
     if (v->result < 0 || !owned_is_ours(v)) {
@@ -1081,7 +1135,10 @@ static void request_on_lent(struct loop_msg *msg)
     }
     v->cache.used_ns = loop_turn_ns(v->owners->loop);
     list_init(&r->link);
-    if (!owned_admits(v, r, &head))
+    const bool is_check = db_request_is_check(v->kind, r->db.request);
+    if (is_check && v->check == NULL)
+        v->check = r;
+    else if (is_check || !owned_admits(v, r, &head))
         request_answer(v, r, -EAGAIN);
     else if (!owned_answers_from_cache(v, r))
         owned_enqueue(v, r);
@@ -1210,6 +1267,7 @@ int owners_open(const struct owners_config *config, struct owners **out)
     o->config = *config;
     o->loop = config->loop;
     list_init(&o->volumes);
+    readers_init(&o->readers, o->loop, config->client);
     task_init(&o->task, owners_step);
     loop_timer_init(&o->again, owners_on_timer);
     room_open(&o->room, o->loop, config->net);
@@ -1224,6 +1282,7 @@ int owners_open(const struct owners_config *config, struct owners **out)
 
 void owners_close(struct owners *o)
 {
+    readers_deinit(&o->readers);
     while (!list_empty(&o->volumes))
         owned_free(container_of(o->volumes.next, struct owned, link));
     if (o->config.index == 0) {

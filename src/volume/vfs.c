@@ -504,7 +504,7 @@ static int file_sync(sqlite3_file *file, int flags)
     struct vfs_region *r = region_of(file);
 
     (void)flags;
-    if (r == &((struct vfs_file *)file)->temp)
+    if (r == &((struct vfs_file *)file)->temp || r->vfs->disk.write == NULL)
         return SQLITE_OK;
     if (r->packed != NULL && wal_flush(r->packed) < 0)
         return SQLITE_IOERR_FSYNC;
@@ -768,6 +768,11 @@ void vfs_pack_wal(struct vfs *v)
     v->packs = true;
 }
 
+struct vfs_range vfs_pages(const struct vfs *v)
+{
+    return (struct vfs_range){VFS_DB_BEGIN, VFS_DB_BEGIN + v->file.stored};
+}
+
 uint64_t vfs_writes(const struct vfs *v)
 {
     return v->writes_done;
@@ -779,6 +784,8 @@ void vfs_forget(struct vfs *v)
 {
     struct vfs_region *r = &v->wal;
 
+    if (v->disk.write == NULL) /* its commits stay dirty */
+        return;
     if (r->packed != NULL)
         wal_forget(r->packed);
     while (!list_empty(&r->dirty))

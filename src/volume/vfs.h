@@ -25,6 +25,7 @@
 #ifndef VOLUME_VFS_H
 #define VOLUME_VFS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct sqlite3;
@@ -49,7 +50,8 @@ struct volume_write {
 struct volume_disk {
     /* Whole blocks; what was never written is zeros. 0 or -errno; -ENODATA: one is lost. */
     int (*read)(void *arg, void *buf, uint64_t offset, uint32_t len);
-    /* All of them, in any order, none overlaps another; 0 when all are durable. */
+    /* All of them, in any order, none overlaps another; 0 when all are durable. NULL: the disk is
+     * read-only and never changes. What is committed, such as a schema step, stays in memory. */
     int (*write)(void *arg, const struct volume_write *writes, uint32_t count);
     /* Free these bytes of another file of the volume: they read as zeros when it is back. Not for
      * the database. What takes long is done in pieces: *len becomes how far it came, more than 0.
@@ -83,6 +85,12 @@ int vfs_probe(struct vfs *v);
 /* The WAL is packed from its next restart on, for good. Older programs would take it for empty, so a
  * commit that makes them refuse the database comes first. */
 void vfs_pack_wal(struct vfs *v);
+
+/* Where the database is on the disk. Once a read-only disk is open, nothing else is read. */
+struct vfs_range {
+    uint64_t from, end;
+};
+struct vfs_range vfs_pages(const struct vfs *v);
 
 /* Calls to write that are done, since vfs_open(). */
 uint64_t vfs_writes(const struct vfs *v);

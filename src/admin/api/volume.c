@@ -175,8 +175,12 @@ static void volume_check_failed(struct admin_op *op, int error)
     if (error == -EFBIG) {
         problem_set(&p, PROBLEM_FAILED, "too_many_files",
                     "volume %.128s has too many files for a check", op->name);
-        problem_why(
-            &p, "clients of the volume have to wait during a check, so its duration is limited");
+        problem_why(&p, "the work of a check is limited, to about 13 million files");
+    } else if (error == -ENOBUFS) {
+        problem_set(&p, PROBLEM_FAILED, "check_unfinished",
+                    "volume %.128s changed too much during the check", op->name);
+        problem_why(&p, "a check keeps the pages that are overwritten meanwhile in memory");
+        problem_action(&p, "try again at a quieter time, or raise the setting volume.cache");
     } else {
         problem_set(&p, problem_of_errno(error), "check_unfinished",
                     "volume %.128s was not checked: %s", op->name, strerror(-error));

@@ -258,6 +258,10 @@ struct fs_trim {
 int fs_trim_next(struct fs *fs, struct fs_trim *out);
 int fs_trim_done(struct fs *fs, const struct fs_trim *trim);
 
+/* In a snapshot nobody will zero them. Files that have grown over such bytes, which no client has been
+ * told yet, end before them instead. */
+int fs_trims_abandon(struct fs *fs);
+
 /* Until then old bytes could be seen, or new ones be zeroed: does `req` have to wait for it? */
 int fs_trim_holds(struct fs *fs, const struct fs_request *req, bool *holds);
 

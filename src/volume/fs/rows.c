@@ -358,6 +358,14 @@ int fs_trim_done(struct fs *fs, const struct fs_trim *trim)
     return fs_node_set(fs, &n);
 }
 
+int fs_trims_abandon(struct fs *fs)
+{
+    return sqlite3_exec(fs->db,
+                        "UPDATE node SET size = trim_from WHERE trim_end > 0"
+                        " AND trim_end > trim_from AND size > trim_from",
+                        NULL, NULL, NULL);
+}
+
 int fs_trim_holds(struct fs *fs, const struct fs_request *req, bool *holds)
 {
     struct fs_node n;

@@ -262,6 +262,13 @@ int client_tail_open(struct client *c, uint64_t image, struct client_handle **ou
     return -ENOENT;
 }
 
+int client_moment_open(struct client *c, uint64_t image, uint32_t snapshot,
+                       struct client_handle **out)
+{
+    (void)snapshot;
+    return client_tail_open(c, image, out);
+}
+
 void client_snapshot_start(struct client *c, struct client_snapshot *s)
 {
     (void)c;

@@ -1,0 +1,255 @@
+#include "volume/reader.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/pool.h"
+#include "volume/disk.h"
+
+/*
+ *   OPENING --> IDLE <--> READING        After an error, its requests are refused and it is freed.
+ */
+enum reader_state { READER_OPENING, READER_IDLE, READER_READING };
+
+enum {
+    READER_IDLE_S = 30,
+    READER_QUEUE_MAX = 64,  /* each holds a place in the net, which all volumes share */
+    READER_CACHE = 8 << 20, /* bytes, of a snapshot */
+};
+
+struct reader {
+    struct readers *all;
+    struct list link;
+    enum reader_state state;
+    uint32_t snapshot; /* 0: a frozen view, which serves one request */
+    enum map_volume_kind kind;
+    uint64_t cache_bytes;
+    struct task task;
+    struct loop_timer idle;
+    struct list queue;
+    uint32_t queue_count;
+
+    struct worker_job job;
+    bool has_job; /* then the following are the worker's */
+    struct reader_request *current;
+    int result;
+    struct db *db;
+    struct cluster_disk disk;
+};
+
+/* ---- Jobs, on the worker ---- */
+
+static void job_open(struct worker_job *job)
+{
+    struct reader *r = container_of(job, struct reader, job);
+
+    r->result = db_open(&r->disk.disk, r->kind, (struct db_time){0}, &r->db);
+    if (r->result == 0)
+        db_set_cache(r->db, r->cache_bytes);
+    if (r->result == 0 && r->snapshot != 0)
+        r->result = db_abandon_trims(r->db);
+}
+
+static void job_read(struct worker_job *job)
+{
+    struct reader *r = container_of(job, struct reader, job);
+
+    r->result = db_execute(r->db, &r->current->db, &(uint32_t){1}, (struct db_time){0});
+}
+
+/* ---- One reader ---- */
+
+static void reader_on_job(struct worker_job *job)
+{
+    struct reader *r = container_of(job, struct reader, job);
+
+    r->has_job = false;
+    loop_wake(r->all->loop, &r->task);
+}
+
+static void reader_on_idle(struct loop_timer *timer)
+{
+    struct reader *r = container_of(timer, struct reader, idle);
+
+    loop_wake(r->all->loop, &r->task);
+}
+
+static void reader_start_job(struct reader *r, enum reader_state state)
+{
+    r->state = state;
+    r->has_job = true;
+    r->job.run = state == READER_OPENING ? job_open : job_read;
+    r->job.done = reader_on_job;
+    worker_start(r->disk.worker, &r->job);
+}
+
+static void reader_free(struct reader *r)
+{
+    worker_destroy(r->disk.worker);
+    r->disk.worker = NULL;
+    if (r->db != NULL)
+        db_close(r->db);
+    cluster_disk_thaw(&r->disk);
+    r->all->snapshots_count -= r->snapshot != 0;
+    list_remove(&r->link);
+    free(r);
+}
+
+static void reader_close(struct reader *r)
+{
+    check(r->state == READER_IDLE && r->queue_count == 0);
+    loop_timer_stop(r->all->loop, &r->idle);
+    task_cancel(&r->task);
+    client_handle_close(r->disk.image);
+    reader_free(r);
+}
+
+static struct reader_request *reader_pop(struct reader *r)
+{
+    r->queue_count--;
+    return container_of(list_pop(&r->queue), struct reader_request, link);
+}
+
+/* If the snapshot is gone, or the volume has moved, the next attempt finds that in the map. */
+static void reader_answer(const struct reader *r, struct reader_request *request)
+{
+    const bool is_outdated = r->result == -ENOENT || r->result == -EKEYREVOKED ||
+                             r->result == -ECANCELED || r->result == -EPERM;
+    const int status = r->result < 0 ? r->result : request->db->status;
+
+    request->done(request, is_outdated ? -EAGAIN : status);
+}
+
+static void reader_step(struct task *task)
+{
+    struct reader *r = container_of(task, struct reader, task);
+
+    if (r->has_job)
+        return;
+    if (r->state == READER_READING)
+        reader_answer(r, r->current);
+    if (r->state == READER_OPENING && r->result == 0 && r->disk.frozen != NULL)
+        r->disk.frozen->range = db_pages(r->db);
+    r->state = READER_IDLE;
+    while (r->result < 0 && r->queue_count > 0)
+        reader_answer(r, reader_pop(r));
+    if (r->queue_count > 0) {
+        r->current = reader_pop(r);
+        reader_start_job(r, READER_READING);
+    } else if (r->result < 0 || !loop_timer_is_running(&r->idle)) {
+        reader_close(r);
+    }
+}
+
+/* Takes `image` in any case. NULL: there is no thread for it. */
+static struct reader *reader_create(struct readers *all, struct client_handle *image)
+{
+    struct worker *worker;
+
+    if (worker_create(all->loop, "volume.reader", &worker) < 0) {
+        client_handle_close(image);
+        return NULL;
+    }
+    struct reader *r = mem_zalloc(sizeof(*r));
+    r->all = all;
+    cluster_disk_init(&r->disk, worker, all->loop, all->client, image);
+    r->disk.disk.write = NULL;
+    list_init(&r->link);
+    list_init(&r->queue);
+    task_init(&r->task, reader_step);
+    loop_timer_init(&r->idle, reader_on_idle);
+    return r;
+}
+
+static void reader_push(struct reader *r, struct reader_request *request)
+{
+    request->db->changes = false;
+    request->db->floor = 0;
+    list_init(&request->link);
+    list_push(&r->queue, &request->link);
+    r->queue_count++;
+    list_remove(&r->link);
+    list_push(&r->all->all, &r->link);
+    loop_wake(r->all->loop, &r->task);
+}
+
+/* ---- All of them ---- */
+
+static struct reader *readers_of_snapshot(struct readers *all, const struct map_snapshot *snapshot)
+{
+    struct reader *unused = NULL;
+    struct client_handle *image;
+
+    list_for_each (pos, &all->all) {
+        struct reader *r = container_of(pos, struct reader, link);
+        if (r->snapshot == snapshot->id)
+            return r;
+        if (unused == NULL && r->state == READER_IDLE && r->queue_count == 0)
+            unused = r;
+    }
+    if (all->snapshots_count == READERS_SNAPSHOTS_MAX && unused != NULL)
+        reader_close(unused);
+    if (all->snapshots_count == READERS_SNAPSHOTS_MAX ||
+        client_moment_open(all->client, snapshot->image, snapshot->id, &image) < 0)
+        return NULL;
+    struct reader *r = reader_create(all, image);
+    if (r == NULL)
+        return NULL;
+    all->snapshots_count++;
+    r->snapshot = snapshot->id;
+    r->kind = MAP_VOLUME_FILES;
+    r->cache_bytes = READER_CACHE;
+    reader_start_job(r, READER_OPENING);
+    return r;
+}
+
+bool readers_ask_snapshot(struct readers *all, const struct map_snapshot *snapshot,
+                          struct reader_request *r)
+{
+    struct reader *reader = readers_of_snapshot(all, snapshot);
+
+    if (reader == NULL || reader->queue_count == READER_QUEUE_MAX)
+        return false;
+    loop_timer_start(all->loop, &reader->idle, loop_now(all->loop) + READER_IDLE_S * NS_PER_S);
+    reader_push(reader, r);
+    return true;
+}
+
+/* It reads in the owner's epoch, so it fails once anybody else may write. */
+bool readers_ask_check(struct readers *all, const struct reader_check *what,
+                       struct reader_request *r)
+{
+    struct reader *reader = NULL;
+    struct client_handle *image;
+
+    if (client_volume_open(all->client, what->volume, &image) == 0) {
+        if (client_handle_epoch(image) == what->epoch)
+            reader = reader_create(all, image);
+        else
+            client_handle_close(image);
+    }
+    if (reader == NULL) {
+        frozen_release(what->frozen);
+        return false;
+    }
+    reader->kind = what->kind;
+    reader->cache_bytes = what->cache_bytes;
+    reader->disk.frozen = what->frozen;
+    reader_start_job(reader, READER_OPENING);
+    reader_push(reader, r);
+    return true;
+}
+
+void readers_init(struct readers *all, struct loop *loop, struct client *client)
+{
+    *all = (struct readers){.loop = loop, .client = client};
+    list_init(&all->all);
+}
+
+void readers_deinit(struct readers *all)
+{
+    struct list *link;
+
+    while ((link = list_pop(&all->all)) != NULL)
+        reader_free(container_of(link, struct reader, link));
+}
