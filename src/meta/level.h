@@ -70,6 +70,7 @@ enum {
     META_LEVEL_PACKED_WAL = 3,  /* of a volume's database (volume/wal.h) */
     META_LEVEL_OWNER_LEASE = 3, /* a volume's next owner waits for the last one's read lease */
     META_LEVEL_INLINE = 3,      /* small files are rows of their volume's database */
+    META_LEVEL_SNAPDIR = 3,     /* the folder .snapshot (volume/snapdir.h) */
     META_LEVEL_LAST = 3
 };
 

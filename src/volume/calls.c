@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "base/pool.h"
+#include "volume/snapdir.h"
 #include "volume/wire.h"
 
 /*
@@ -48,6 +49,7 @@ struct call {
 struct handle {
     struct list link;
     uint32_t volume, epoch, ops;
+    uint32_t snapshot; /* 0: the live volume */
     struct client_handle *image;
 };
 
@@ -320,21 +322,29 @@ static int handle_get(struct volumes *v, const struct volume_io *io, struct hand
         return -ESTALE;
     if (map_image_is_held(now))
         return -EBUSY;
+    const struct map_snapshot *found = NULL;
+    int result = snapdir_has(io->file) ? snapdir_snapshot_of(map, now->id, io->file, &found) : 0;
+    if (result < 0)
+        return result;
+    const uint32_t snapshot = found != NULL ? found->id : 0;
     list_for_each (pos, &v->handles) {
         *out = container_of(pos, struct handle, link);
-        if ((*out)->volume == volume && (*out)->epoch == now->epoch) {
+        if ((*out)->volume == volume && (*out)->epoch == now->epoch &&
+            (*out)->snapshot == snapshot) {
             (*out)->ops++;
             return 0;
         }
     }
     struct handle *i = mem_zalloc(sizeof(*i));
-    int result = client_volume_open(v->config.client, volume, &i->image);
+    result = snapshot != 0 ? client_moment_open(v->config.client, now->id, snapshot, &i->image)
+                           : client_volume_open(v->config.client, volume, &i->image);
     if (result < 0) {
         free(i);
         return result;
     }
     i->volume = volume;
     i->epoch = client_handle_epoch(i->image);
+    i->snapshot = snapshot;
     i->ops = 1;
     list_init(&i->link);
     list_push_front(&v->handles, &i->link);
@@ -368,7 +378,7 @@ static void io_move(struct io *io)
     io->state = IO_MOVING;
     io->op = (struct client_op){.kind = pub->kind,
                                 .handle = io->handle->image,
-                                .file = pub->file,
+                                .file = pub->file & VOLUME_FILES_MAX,
                                 .offset = pub->offset,
                                 .len = pub->len,
                                 .buf = pub->buf,
@@ -387,7 +397,8 @@ static void io_try(struct io *io)
         return;
     }
     io->handle = NULL;
-    if (result == -EAGAIN && pub->epoch != 0 && loop_now(l) < io->deadline_ns) {
+    if (result == -EAGAIN && (pub->epoch != 0 || snapdir_has(pub->file)) &&
+        loop_now(l) < io->deadline_ns) {
         loop_timer_start(l, &io->timer, loop_now(l) + IO_MAP_AGAIN_MS * NS_PER_MS);
         return;
     }

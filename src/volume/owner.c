@@ -16,6 +16,7 @@
 #include "volume/disk.h"
 #include "volume/reader.h"
 #include "volume/schedule.h"
+#include "volume/snapdir.h"
 #include "volume/ticket.h"
 #include "volume/trash.h"
 
@@ -82,6 +83,7 @@ struct owner_request {
     struct rpc_request *rpc;
     struct db_request db;
     struct admit admit;
+    struct snapdir_call snapdir;
     struct reader_request reading;
     uint8_t body[12]; /* of the answer */
 };
@@ -334,6 +336,7 @@ static void request_answer(struct owned *v, struct owner_request *r, int status)
     struct rpc_request *rpc = r->rpc;
     uint32_t ms[2] = {UINT32_MAX, UINT32_MAX};
 
+    status = snapdir_end(&r->snapdir, &r->db, status);
     if (r->twin != NULL) {
         if (status == 0)
             db_reply_copy(&r->twin->db, &r->db);
@@ -362,6 +365,7 @@ static void request_on_read(struct reader_request *reading, int status)
 {
     struct owner_request *r = container_of(reading, struct owner_request, reading);
 
+    status = snapdir_end(&r->snapdir, &r->db, status);
     if (status == 0) {
         r->rpc->reply_body = (struct slice){r->body, 4};
         r->rpc->reply_data = r->db.reply;
@@ -1113,6 +1117,24 @@ static bool owned_answers_from_cache(struct owned *v, struct owner_request *r)
     return true;
 }
 
+/* False: the request is for the live database. */
+static bool owned_serves_snapdir(struct owned *v, struct owner_request *r)
+{
+    const struct map_snapshot *snapshot = NULL;
+    struct owners *o = v->owners;
+
+    if (v->kind != MAP_VOLUME_FILES)
+        return false;
+    const enum snapdir_route route =
+        snapdir_begin(&r->snapdir, o->map, client_handle_id(v->image), &r->db, &snapshot);
+    if (route == SNAPDIR_LIVE)
+        return false;
+    if (route != SNAPDIR_SNAPSHOT ||
+        !readers_ask_snapshot(&o->readers, snapshot, request_for_reader(v, r)))
+        request_answer(v, r, route == SNAPDIR_ANSWERED ? 0 : -EAGAIN);
+    return true;
+}
+
 /* On the volume's loop. */
 static void request_on_lent(struct loop_msg *msg)
 {
@@ -1133,6 +1155,8 @@ static void request_on_lent(struct loop_msg *msg)
         request_return(r, -ECANCELED);
         return;
     }
+    if (owned_serves_snapdir(v, r))
+        return;
     v->cache.used_ns = loop_turn_ns(v->owners->loop);
     list_init(&r->link);
     const bool is_check = db_request_is_check(v->kind, r->db.request);

@@ -206,6 +206,15 @@ struct fs_entry {
     struct fs_attr attr;
 };
 
+/* Entries on their way into fs_reply.entries. They take no more memory than `left` allows. */
+struct fs_listing {
+    uint8_t *bytes;
+    size_t len;
+    uint32_t left; /* as fs_request.count, and ... */
+    bool plus;     /* ... as its `plus` */
+};
+bool fs_listing_add(struct fs_listing *l, const struct fs_entry *e); /* false: it does not fit */
+
 /* False: there is none. `at` begins at 0. */
 bool fs_entry_next(struct slice entries, size_t *at, struct fs_entry *out);
 

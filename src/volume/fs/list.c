@@ -25,48 +25,47 @@ static_assert((int)FS_ATTR_SIZE <= (int)ENTRY_PLUS_NFS, "nor with attributes");
 struct listing {
     struct fs_call *c;
     bool plus;
-    uint32_t left; /* of what the client takes */
-    size_t len;
+    struct fs_listing out;
 };
 
-/* False: it does not fit any more. */
-static bool put_entry(struct listing *l, struct slice name, uint64_t cookie,
-                      const struct fs_attr *attr, uint64_t file)
+bool fs_listing_add(struct fs_listing *l, const struct fs_entry *e)
 {
-    uint32_t needs = (uint32_t)ENTRY_NFS + (l->c->req->plus ? ENTRY_PLUS_NFS : 0u) +
-                     (uint32_t)(name.len + 3) / 4 * 4;
-    uint8_t *p = l->c->memory + l->len;
+    uint32_t needs =
+        (uint32_t)ENTRY_NFS + (l->plus ? ENTRY_PLUS_NFS : 0u) + (uint32_t)(e->name.len + 3) / 4 * 4;
+    uint8_t *p = l->bytes + l->len;
 
     if (needs > l->left)
         return false;
     l->left -= needs;
-    put_u64(p, file);
-    put_u64(p + 8, cookie);
-    put_u16(p + 16, (uint16_t)name.len);
-    p[18] = attr != NULL;
+    put_u64(p, e->file);
+    put_u64(p + 8, e->cookie);
+    put_u16(p + 16, (uint16_t)e->name.len);
+    p[18] = e->has_attr;
     p[19] = 0;
     p += ENTRY_HEADER;
-    if (attr != NULL) {
-        fs_attr_put(p, attr);
+    if (e->has_attr) {
+        fs_attr_put(p, &e->attr);
         p += FS_ATTR_SIZE;
     }
-    memcpy(p, name.base, name.len);
-    l->len = (size_t)(p - l->c->memory) + name.len;
+    memcpy(p, e->name.base, e->name.len);
+    l->len = (size_t)(p - l->bytes) + e->name.len;
     return true;
 }
 
-/* … and its attributes, if they are asked for. */
+/* With its attributes, if they are asked for. */
 static int list_entry(struct listing *l, struct slice name, uint64_t cookie, uint64_t file,
                       bool *fits)
 {
+    struct fs_entry e = {.file = file, .cookie = cookie, .name = name, .has_attr = l->plus};
     struct fs_node n;
 
     if (l->plus) {
         int rc = fs_node_get(l->c->fs, file, &n);
         if (rc != 0)
             return rc == -ESTALE ? SQLITE_CORRUPT : rc;
+        e.attr = n.attr;
     }
-    *fits = put_entry(l, name, cookie, l->plus ? &n.attr : NULL, file);
+    *fits = fs_listing_add(&l->out, &e);
     return 0;
 }
 
@@ -129,16 +128,17 @@ int fs_readdir(struct fs_call *c)
     if (rc != 0)
         return rc;
     /* Attributes are what LOOKUP would tell: for who may search the folder. */
-    struct listing l = {.c = c, .left = c->req->count < ENTRIES_MAX ? c->req->count : ENTRIES_MAX};
+    struct listing l = {.c = c, .out = {.bytes = c->memory, .plus = c->req->plus}};
+    l.out.left = c->req->count < ENTRIES_MAX ? c->req->count : ENTRIES_MAX;
     l.plus = c->req->plus && fs_may(&c->req->cred, &c->at[0]->attr, FS_SEARCH);
     rc = list_dots(&l, &fits);
     if (rc == 0 && fits)
         rc = list_entries(&l, &fits);
     if (rc != 0)
         return rc;
-    if (l.len == 0 && !fits)
+    if (l.out.len == 0 && !fits)
         return FS_TOO_SMALL;
-    c->reply->entries = (struct slice){c->memory, l.len};
+    c->reply->entries = (struct slice){c->memory, l.out.len};
     return 0;
 }
 
