@@ -79,6 +79,7 @@ struct owner_request {
     struct owner_request *twin; /* the same one, asked again meanwhile: it gets the same answer */
     struct owners *first;       /* whose memory it is, and on whose loop it is answered */
     struct owners *serving;     /* has it from when it is lent until it is returned */
+    struct list taken_link;     /* in first->taken */
     struct loop_msg msg;
     struct rpc_request *rpc;
     struct db_request db;
@@ -177,8 +178,9 @@ struct owners {
     struct trash trash;
     struct schedule schedule;
     struct cut cut;
-    struct pool requests;      /* of all loops */
-    struct cache_budget cache; /* the same */
+    struct pool requests; /* of all loops */
+    struct list taken;    /* those in use */
+    struct cache_budget cache;
     bool is_finishing;
 
     struct rpc_call question; /* to a gateway's node: is it there? */
@@ -301,14 +303,19 @@ static bool owned_lets_cut(struct owned *v, struct owner_request *r)
 
 /* ---- Answers ---- */
 
-static void request_on_replied(struct rpc_request *rpc, void *arg)
+static void request_free(struct owner_request *r)
 {
-    struct owner_request *r = arg;
-
-    (void)rpc;
+    list_remove(&r->taken_link);
+    free(r->snapdir.request);
     if (r->db.reply != r->db.room)
         free(r->db.reply);
     pool_put(&r->first->requests, r);
+}
+
+static void request_on_replied(struct rpc_request *rpc, void *arg)
+{
+    (void)rpc;
+    request_free(arg);
 }
 
 static void request_on_returned(struct loop_msg *msg)
@@ -1199,6 +1206,8 @@ void owners_handle(struct owners *o, struct rpc_request *rpc)
                .request = {(const uint8_t *)rpc->body.base + VOLUMES_HEAD,
                            rpc->body.len - VOLUMES_HEAD}},
     };
+    list_init(&r->taken_link);
+    list_push(&o->taken, &r->taken_link);
     if (r->serving == o)
         request_on_lent(&r->msg);
     else
@@ -1272,6 +1281,7 @@ static void owners_open_first(struct owners *o)
     const struct owners_config *config = &o->config;
 
     pool_init(&o->requests, OWNER_REQUESTS_MAX, sizeof(struct owner_request), 64);
+    list_init(&o->taken);
     task_init(&o->news_task, news_step);
     for (uint32_t i = 0; i < config->others_count; i++)
         config->others[i]->news.first = o;
@@ -1310,6 +1320,8 @@ void owners_close(struct owners *o)
     while (!list_empty(&o->volumes))
         owned_free(container_of(o->volumes.next, struct owned, link));
     if (o->config.index == 0) {
+        while (!list_empty(&o->taken))
+            request_free(container_of(o->taken.next, struct owner_request, taken_link));
         pool_deinit(&o->requests);
         trash_close(&o->trash);
     }

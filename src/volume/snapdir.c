@@ -253,13 +253,9 @@ static void reply_fix(const struct snapdir_call *call, struct db_request *r)
     free(l.bytes);
 }
 
-int snapdir_end(struct snapdir_call *call, struct db_request *r, int status)
+int snapdir_end(const struct snapdir_call *call, struct db_request *r, int status)
 {
-    if (call->fix == SNAPDIR_FIX_NONE)
-        return status;
-    free(call->request);
-    call->request = NULL;
-    if (status == -EAGAIN)
+    if (call->fix == SNAPDIR_FIX_NONE || status == -EAGAIN)
         return status;
     if (status == 0)
         reply_fix(call, r);

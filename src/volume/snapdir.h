@@ -33,7 +33,7 @@ struct snapdir_call {
     enum snapdir_fix fix;
     uint64_t tag;
     struct fs_attr folder; /* `.snapshot` */
-    uint8_t *request;      /* as it was translated */
+    uint8_t *request;      /* as it was translated, for the caller to free() */
 };
 
 static inline bool snapdir_has(uint64_t file)
@@ -50,6 +50,6 @@ enum snapdir_route snapdir_begin(struct snapdir_call *call, const struct map *ma
                                  struct db_request *r, const struct map_snapshot **snapshot);
 
 /* Call it once, before the answer. May replace r->reply; returns the status to answer with. */
-int snapdir_end(struct snapdir_call *call, struct db_request *r, int status);
+int snapdir_end(const struct snapdir_call *call, struct db_request *r, int status);
 
 #endif /* VOLUME_SNAPDIR_H */

@@ -114,7 +114,7 @@ bool tables_is_lookup(const struct tables *t, struct slice request)
 {
     struct fs_request req;
 
-    if (t->files == NULL || fs_request_decode(request, &req) != 0)
+    if (t->files == NULL || fs_request_decode(request, &req) != 0 || req.lock.holder != 0)
         return false;
     return req.op == FS_GETATTR || req.op == FS_LOOKUP || req.op == FS_ACCESS ||
            req.op == FS_READLINK || req.op == FS_READ_CHECK;
