@@ -122,6 +122,7 @@ void run_until(struct run *r, uint64_t ns)
     files_step(r->files);
     families_step(r->families);
     resizes_step(r->resizes);
+    small_step(r->small);
     sparse_step(r->sparse);
     converts_step(r->converts);
     converted_step(r->converted);
@@ -620,6 +621,7 @@ static void run_deinit(struct run *r)
     files_free(r->files);
     families_free(r->families);
     resizes_free(r->resizes);
+    small_free(r->small);
     sparse_free(r->sparse);
     converted_free(r->converted);
     free(r);
@@ -646,6 +648,7 @@ static void run_invite(struct run *r)
         r->files = files_create(r);
     if (r->files != NULL && r->converts == NULL) { /* both need the loop of the volumes */
         r->resizes = resizes_create(r);
+        r->small = small_create(r);
         r->sparse = sparse_create(r);
     }
     r->disks_count = prng_chance(&p, 1, 6) ? 2 : 1;

@@ -33,6 +33,7 @@
 #include "tests/sim/clients/files.h"
 #include "tests/sim/clients/families.h"
 #include "tests/sim/clients/resizes.h"
+#include "tests/sim/clients/small.h"
 #include "tests/sim/clients/sparse.h"
 #include "tests/sim/clients/guest.h"
 #include "tests/sim/checks/history.h"
@@ -295,6 +296,7 @@ struct run {
     struct files *files;
     struct families *families;
     struct resizes *resizes;
+    struct small *small;
     struct sparse *sparse;
     struct converts *converts;
     struct converted *converted;

@@ -418,6 +418,7 @@ void workers_lost(struct run *r, uint32_t node)
     files_lost(r->files, node);
     families_lost(r->families, node);
     resizes_lost(r->resizes, node);
+    small_lost(r->small, node);
     sparse_lost(r->sparse, node);
     converted_lost(r->converted, node);
 }
@@ -436,6 +437,7 @@ void workers_stop(struct run *r)
     files_stop(r->files);
     families_stop(r->families);
     resizes_stop(r->resizes);
+    small_stop(r->small);
     sparse_stop(r->sparse);
     converts_stop(r->converts);
     converted_stop(r->converted);
@@ -453,9 +455,10 @@ bool workers_idle(const struct run *r)
     }
     return fences_idle(r->fences) && movers_idle(r->movers) && images_idle(r->images) &&
            snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) && files_idle(r->files) &&
-           families_idle(r->families) && resizes_idle(r->resizes) && sparse_idle(r->sparse) &&
-           guest_idle(r->guest) && residents_idle(r->residents) && converts_idle(r->converts) &&
-           converted_idle(r->converted) && copiers_idle(r->copiers) && machines_idle(r->machines);
+           families_idle(r->families) && small_idle(r->small) && resizes_idle(r->resizes) &&
+           sparse_idle(r->sparse) && guest_idle(r->guest) && residents_idle(r->residents) &&
+           converts_idle(r->converts) && converted_idle(r->converted) && copiers_idle(r->copiers) &&
+           machines_idle(r->machines);
 }
 
 void workers_burst(struct run *r, bool on)

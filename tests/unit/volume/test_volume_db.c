@@ -1115,9 +1115,36 @@ static void removed_files_without_open_writes_are_freed_at_once(void **state)
     world_deinit(&w);
 }
 
+static void small_files_are_freed_together_and_not_forgotten_before(void **state)
+{
+    enum { FILES = 100 };
+    const uint64_t none = 0;
+    struct world w;
+    bool has_more;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_FILES, 1);
+    world_open(&w, false);
+    for (int i = 0; i < FILES; i++) {
+        create_file(&w, "f", 10000);
+        ask_files(&w, (struct fs_request){.op = FS_REMOVE, .file = FS_ROOT, .name = {"f", 1}});
+    }
+    db_set_written(w.db, &none, 0);
+    w.zero_result = -EAGAIN;
+    assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0);
+    assert_false(has_more);
+    w.zero_result = 0;
+    w.batches = 0;
+    assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0);
+    assert_int_equal(w.zeroed, FILES);
+    assert_int_equal(w.batches, 1);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(small_files_are_freed_together_and_not_forgotten_before),
         cmocka_unit_test(each_request_is_done_once_whatever_fails),
         cmocka_unit_test(what_its_client_has_done_with_is_refused),
         cmocka_unit_test(the_reply_at_the_floor_is_kept),

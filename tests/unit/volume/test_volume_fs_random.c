@@ -662,6 +662,8 @@ static struct fs_request some_request(struct prng *p, struct model *m)
     if (r.op == FS_CREATE && r.how != FS_EXCLUSIVE)
         r.set.size = 0;
     r.plus = prng_chance(p, 1, 2);
+    if (r.op == FS_WRITTEN) /* text would be inline bytes */
+        r.text.len = 0;
     r.count = 160 + (uint32_t)prng_below(p, 600);
     r.cookie = prng_chance(p, 1, 2) ? 0 : prng_below(p, m->cookie_last);
     r.offset = prng_below(p, 20000);

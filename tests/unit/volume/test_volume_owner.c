@@ -5,8 +5,10 @@
 
 #include <stdio.h>
 
+#include "meta/level.h"
 #include "volume/admit.h"
 #include "volume/bucket/bucket.h"
+#include "volume/cache.h"
 #include "volume/ticket.h"
 
 static struct question question; /* it is large */
@@ -555,7 +557,10 @@ struct writer {
     struct question question;
     uint32_t number;
     uint64_t call, conn_ns, offset;
-    uint32_t len; /* 0: a block */
+    uint32_t len;      /* 0: a block */
+    const char *bytes; /* not NULL: it offers to send them inline */
+    uint64_t cuts;
+    uint32_t epoch;
 };
 
 static struct writer one, other;
@@ -582,11 +587,16 @@ static uint64_t writers_start(struct world *w)
 static void writer_ask(struct world *w, struct writer *g, enum fs_op op, uint64_t file)
 {
     struct question *q = &g->question;
-    const struct fs_request request = {.op = op,
-                                       .file = file,
-                                       .offset = g->offset,
-                                       .len = g->len != 0 ? g->len : VFS_BLOCK,
-                                       .cookie = g->call};
+    const struct fs_request request = {
+        .op = op,
+        .file = file,
+        .offset = g->offset,
+        .len = g->len != 0 ? g->len : VFS_BLOCK,
+        .cookie = g->call,
+        .plus = g->bytes != NULL,
+        .cuts = g->cuts,
+        .count = g->epoch,
+        .text = {g->bytes, g->bytes != NULL && op == FS_WRITTEN ? g->len : 0}};
 
     q->is_done = false;
     q->call = (struct volume_call){
@@ -1220,6 +1230,8 @@ static void each_call_is_done_once_whoever_owns_the_volume(void **state)
         struct world *w = world_create(seed);
         make_folders(w, callers);
         peace(w);
+        world_pass(w, 10); /* a fence that was under way makes another map */
+        peace(w);
         owners += w->epoch;
         assert_int_equal(root_links(w), 2 + FOLDERS);
         world_free(w);
@@ -1242,9 +1254,169 @@ static void a_copy_is_known_also_by_a_connection_of_fifty_days(void **state)
     world_free(w);
 }
 
+/* ---- Leases, inline files, checks ---- */
+
+static struct world *world_create_at(uint32_t level)
+{
+    struct world *w = world_create(1);
+
+    w->level = level;
+    tell_all(w);
+    return w;
+}
+
+static void look_ups_share_one_read_from_level_3_on(void **state)
+{
+    (void)state;
+    for (uint32_t level = 2; level <= 3; level++) {
+        struct world *w = world_create_at(level);
+        assert_int_equal(make_folder(w, "one"), 0);
+        w->reads = 0;
+        for (int i = 0; i < 20; i++)
+            assert_int_equal(root_links(w), 3);
+        assert_int_equal(w->reads, level == 2 ? 20 : 1);
+        world_free(w);
+    }
+}
+
+static void a_lease_ends_before_the_next_owner_serves(void **state)
+{
+    (void)state;
+    struct world *w = world_create_at(META_LEVEL_LAST);
+    assert_int_equal(root_links(w), 2);
+    w->owner = 2;
+    world_tell(w, 2);
+    world_tell(w, GATEWAY);
+    assert_int_equal(make_folder(w, "new"), 0);
+    w->parties[GATEWAY].volume.owner = 1;
+    look_up(w, "new");
+    world_pass(w, 200);
+    world_tell(w, GATEWAY);
+    question_wait(w, &question);
+    assert_int_equal(question.reply.status, 0);
+    world_free(w);
+}
+
+static void writer_begin(struct world *w, struct writer *g, uint64_t file, const char *bytes)
+{
+    g->number++;
+    g->bytes = bytes;
+    g->len = bytes != NULL ? (uint32_t)strlen(bytes) : 0;
+    writer_do(w, g, FS_WRITE_CHECK, file);
+    assert_int_equal(g->question.reply.wants_bytes, bytes != NULL);
+    g->cuts = g->question.reply.cuts;
+    g->epoch = (uint32_t)g->question.call.owner_epoch;
+}
+
+static int writer_report(struct world *w, struct writer *g, uint64_t file)
+{
+    writer_ask(w, g, FS_WRITTEN, file);
+    question_wait(w, &g->question);
+    return g->question.reply.status;
+}
+
+static void late_inline_bytes_undo_nothing(void **state)
+{
+    (void)state;
+    struct world *w = world_create_at(META_LEVEL_LAST);
+    const uint64_t file = writers_start(w);
+    writer_begin(w, &one, file, "1st");
+    assert_int_equal(writer_report(w, &one, file), 0);
+    writer_begin(w, &one, file, "old");
+    w->gateways_end = -ETIMEDOUT;
+    writer_begin(w, &other, file, "new");
+    assert_int_equal(writer_report(w, &other, file), 0);
+    assert_int_equal(writer_report(w, &one, file), -EAGAIN);
+    writer_do(w, &one, FS_WRITE_CHECK, file); /* a late copy of its question opens it again */
+    assert_int_equal(writer_report(w, &one, file), -EAGAIN);
+    question_start(w, &question,
+                   &(struct fs_request){.op = FS_READ_CHECK, .file = file, .plus = true}, false);
+    question_wait(w, &question);
+    assert_int_equal(question.reply.text.len, 3);
+    assert_memory_equal(question.reply.text.base, "new", 3);
+    world_free(w);
+}
+
+static void a_write_that_a_spill_may_have_wiped_is_done_again(void **state)
+{
+    (void)state;
+    struct world *w = world_create_at(META_LEVEL_LAST);
+    const uint64_t file = writers_start(w);
+    other.gateway = one.gateway;
+    other.number = 100;
+    other.offset = 100;
+    writer_begin(w, &other, file, NULL);
+    writer_begin(w, &one, file, "head");
+    assert_int_equal(writer_report(w, &one, file), 0);
+    one.offset = 1 << 20;
+    writer_begin(w, &one, file, NULL);
+    assert_string_equal((const char *)world_block(w, file, 0), "head");
+    assert_int_equal(writer_report(w, &other, file), -EAGAIN);
+    world_free(w);
+}
+
+static void fill_root(struct world *w, uint32_t first, uint32_t count)
+{
+    char name[128];
+
+    for (uint32_t i = first; i < first + count; i++) {
+        snprintf(name, sizeof(name), "%0100u", i * 2654435761U);
+        assert_int_equal(make_folder(w, name), 0);
+    }
+}
+
+/* The check hangs before it has read the WAL, and then among the pages. */
+static void a_check_sees_one_moment_and_stops_nobody(void **state)
+{
+    enum { NAMES = 300 }; /* more than one checkpoint */
+    const uint64_t places[] = {1, (1025 << 20) + 30 * VFS_BLOCK};
+    struct question *checking = &one.question;
+
+    (void)state;
+    struct world *w = world_create_at(META_LEVEL_LAST);
+    fill_root(w, 0, NAMES);
+    for (uint32_t i = 1; i <= COUNT_OF(places); i++) {
+        w->hangs_from = places[i - 1];
+        question_start(w, checking, &(struct fs_request){.op = FS_CHECK, .file = FS_ROOT}, false);
+        world_pass(w, 100);
+        fill_root(w, i * NAMES, NAMES);
+        assert_false(checking->is_done);
+        w->hangs_from = UINT64_MAX;
+        question_wait(w, checking);
+        assert_true(checking->call.result == 0 && checking->reply.status == 0);
+        assert_int_equal(checking->reply.text.len, 0);
+        assert_int_equal(checking->reply.files_total, 1 + i * NAMES);
+    }
+    world_free(w);
+}
+
+static void busy_volumes_get_more_of_the_cache(void **state)
+{
+    const uint64_t total = 800 << 20;
+    struct cache_budget budget = {0};
+    struct cache_share shares[4];
+
+    (void)state;
+    for (size_t i = 0; i < COUNT_OF(shares); i++)
+        cache_share_init(&shares[i], &budget);
+    shares[0].used_ns = shares[1].used_ns = 1;
+    assert_int_equal(cache_share_update(&shares[0], total, 1), 500 << 20);
+    assert_int_equal(cache_share_update(&shares[1], total, 1), 300 << 20);
+    assert_int_equal(cache_share_update(&shares[1], total, 2 * NS_PER_S * CACHE_BUSY_S), 100 << 20);
+    for (size_t i = 1; i < COUNT_OF(shares); i++)
+        cache_share_deinit(&shares[i]);
+    assert_int_equal(cache_share_update(&shares[0], total, 1), total);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(look_ups_share_one_read_from_level_3_on),
+        cmocka_unit_test(a_lease_ends_before_the_next_owner_serves),
+        cmocka_unit_test(late_inline_bytes_undo_nothing),
+        cmocka_unit_test(a_write_that_a_spill_may_have_wiped_is_done_again),
+        cmocka_unit_test(a_check_sees_one_moment_and_stops_nobody),
+        cmocka_unit_test(busy_volumes_get_more_of_the_cache),
         cmocka_unit_test(the_next_owner_has_what_the_last_one_answered),
         cmocka_unit_test(a_lost_answer_is_given_again),
         cmocka_unit_test(buckets_are_handed_over_as_files_are),

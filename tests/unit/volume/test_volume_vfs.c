@@ -239,9 +239,90 @@ static void a_transaction_has_a_limit_of_bytes(void **state)
     lossy_free(&disk);
 }
 
+enum { ROWS = 2000 }; /* of more than a page each */
+
+static struct vfs *open_filled(struct lossy *disk, struct prng *p)
+{
+    const struct volume_disk volume = {.read = lossy_read, .write = lossy_write, .arg = disk};
+    struct vfs *v;
+
+    prng_init(p, 1);
+    *disk = (struct lossy){.calls_left = UINT64_MAX, .p = p};
+    hash_init(&disk->blocks, 0);
+    assert_int_equal(vfs_open(&volume, &v), 0);
+    assert_true(run_sql(vfs_db(v),
+                        "CREATE TABLE t (k INTEGER PRIMARY KEY, v, pad);"
+                        "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 2000)"
+                        " INSERT INTO t SELECT i, 1000, randomblob(4096) FROM n;"
+                        "PRAGMA wal_checkpoint(TRUNCATE); PRAGMA shrink_memory"));
+    disk->reads = disk->blocks_read = disk->blocks_written = disk->blocks_freed = 0;
+    return v;
+}
+
+static void a_packed_commit_of_seven_pages_takes_about_one_block(void **state)
+{
+    struct lossy disk;
+    struct prng p;
+    struct vfs *v = open_filled(&disk, &p);
+
+    (void)state;
+    vfs_pack_wal(v);
+    for (int i = 0; i < 100; i++)
+        assert_true(run_sql(vfs_db(v),
+                            "UPDATE t SET v = v + 1 WHERE k IN (1, 50, 100, 150, 200, 250, 300)"));
+    assert_in_range(disk.blocks_written, 100, 130);
+    vfs_close(v);
+    lossy_free(&disk);
+}
+
+static void scans_are_read_ahead_and_look_ups_are_not(void **state)
+{
+    const char *scan = "SELECT max(substr(pad, 4000)) FROM t";
+    struct lossy disk;
+    struct prng p;
+    struct vfs *v = open_filled(&disk, &p);
+    char sql[64];
+
+    (void)state;
+    for (int i = 0; i < 200; i++) {
+        snprintf(sql, sizeof(sql), "SELECT pad FROM t WHERE k = %d", (int)prng_below(&p, ROWS));
+        assert_true(run_sql(vfs_db(v), sql));
+    }
+    assert_in_range(disk.blocks_read, 200, 400);
+    vfs_set_cached_only(v, true);
+    assert_false(run_sql(vfs_db(v), scan));
+    assert_true(run_sql(vfs_db(v), sql)); /* a miss empties no cache */
+    vfs_set_cached_only(v, false);
+    vfs_set_cache(v, 16 << 20);
+    disk.reads = 0;
+    assert_true(run_sql(vfs_db(v), scan));
+    assert_in_range(disk.reads, 1, ROWS / 10);
+    disk.reads = 0;
+    assert_true(run_sql(vfs_db(v), scan));
+    assert_int_equal(disk.reads, 0);
+    vfs_close(v);
+    lossy_free(&disk);
+}
+
+static void free_pages_go_back_to_the_pool(void **state)
+{
+    struct lossy disk;
+    struct prng p;
+    struct vfs *v = open_filled(&disk, &p);
+
+    (void)state;
+    assert_true(run_sql(vfs_db(v), "DELETE FROM t WHERE k > 1"));
+    assert_in_range(disk.blocks_freed, ROWS, 2 * ROWS);
+    vfs_close(v);
+    lossy_free(&disk);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_packed_commit_of_seven_pages_takes_about_one_block),
+        cmocka_unit_test(scans_are_read_ahead_and_look_ups_are_not),
+        cmocka_unit_test(free_pages_go_back_to_the_pool),
         cmocka_unit_test(a_transaction_has_a_limit_of_bytes),
         cmocka_unit_test(no_synced_transaction_is_lost_and_none_is_there_in_part),
     };

@@ -32,7 +32,7 @@ struct lossy {
     uint64_t calls_left; /* then one fails; UINT64_MAX: none */
     bool failed;         /* nobody may come again */
     int error;           /* ... because of this */
-    uint64_t writes, blocks_torn;
+    uint64_t reads, writes, blocks_read, blocks_written, blocks_freed, blocks_torn;
     uint64_t lost; /* number of a block that cannot be read until it is written; 0: none */
 };
 
@@ -77,6 +77,8 @@ static int lossy_read(void *arg, void *buf, uint64_t offset, uint32_t len)
         return d->error;
     if (d->lost != 0 && d->lost >= offset / VFS_BLOCK && d->lost < (offset + len) / VFS_BLOCK)
         return -ENODATA;
+    d->reads++;
+    d->blocks_read += len / VFS_BLOCK;
     for (uint32_t i = 0; i < len / VFS_BLOCK; i++) {
         struct hash_link *l = hash_find(&d->blocks, offset / VFS_BLOCK + i);
         uint8_t *out = (uint8_t *)buf + (size_t)i * VFS_BLOCK;
@@ -123,6 +125,8 @@ static int lossy_write(void *arg, const struct volume_write *writes, uint32_t co
             uint64_t number = (w->offset + at) / VFS_BLOCK;
             assert_null(hash_find(&seen, number)); /* no two overlap */
             hash_insert(&seen, &links[used++], number);
+            d->blocks_written++;
+            d->blocks_freed += w->is_zero;
             lossy_write_block(d, number, (const uint8_t *)w->buf + at, odds);
         }
     }

@@ -59,6 +59,7 @@ struct client {
 struct client_handle {
     struct list link;
     uint32_t epoch;
+    bool may_hang;
 };
 
 /* An op that an OSD has. */
@@ -91,7 +92,9 @@ struct world {
     struct client parties[PARTIES];
     struct volumes *volumes, *others; /* two gateways, on one loop */
     struct hash blocks;               /* of all files */
-    uint64_t zeroed_bytes;
+    uint64_t zeroed_bytes, reads;
+    uint32_t level;
+    uint64_t hangs_from; /* not 0: handles that are opened now get no answer from this offset on */
     uint32_t epoch, owner; /* by the newest state; owner 0: nobody's */
     uint32_t gateway_starts;
     bool gateway_lost_its_disk;
@@ -123,6 +126,7 @@ static uint8_t *world_block(struct world *w, uint64_t file, uint64_t number)
 static void world_do(struct world *w, const struct client_op *op)
 {
     assert_int_equal((op->offset | op->len) % VFS_BLOCK, 0);
+    w->reads += op->kind == CLIENT_READ;
     w->zeroed_bytes += op->kind == CLIENT_ZERO ? op->len : 0;
     for (uint64_t at = 0; at < op->len && op->kind != CLIENT_ZERO; at += VFS_BLOCK) {
         uint8_t *data = world_block(w, op->file, (op->offset + at) / VFS_BLOCK);
@@ -145,7 +149,7 @@ static void pending_on_timer(struct loop_timer *t)
     struct client *c = p->client;
     struct client_op *op = p->op;
 
-    if (c->is_cut) {
+    if (c->is_cut || (op->handle->may_hang && op->offset + op->len >= c->world->hangs_from)) {
         loop_timer_start(c->loop, t, world_moment(c));
         return;
     }
@@ -225,6 +229,7 @@ int client_volume_open(struct client *c, uint32_t volume, struct client_handle *
         return -ENOENT;
     *out = mem_zalloc(sizeof(**out));
     (*out)->epoch = c->image.epoch;
+    (*out)->may_hang = c->world->hangs_from != 0;
     list_init(&(*out)->link);
     list_push(&c->images, &(*out)->link);
     return 0;
@@ -298,6 +303,7 @@ static void world_tell(struct world *w, uint32_t party)
     c->lost_disk = (struct map_osd){.id = 1, .node = GATEWAY_NODE, .incarnation = 1};
     c->map.osds = &c->lost_disk;
     c->map.osds_count = w->gateway_lost_its_disk;
+    c->map.level = w->level;
     c->map.revision++;
     if (c->feed != NULL)
         c->feed->on_map(c->feed, &c->map);
