@@ -884,8 +884,9 @@ const struct cli_command cli_commands[] = {
      "add`.",
      cli_volume_clone},
     {"volume", "check", "NAME", 1, 1, NULL, "check that the metadata of a volume is consistent",
-     "The volume's owner reads every name and the attributes of every file, and serves nobody "
-     "meanwhile: a few seconds for a million files. Prints what is inconsistent, and then exits 1. "
+     "The volume's owner reads every name and the attributes of every file as of one moment, while "
+     "clients go on: a few seconds for a million files. Prints what is inconsistent, and then "
+     "exits 1. "
      "The contents of files are checked by scrub instead.",
      cli_volume_check},
     {"volume", "delete", "NAME", 1, 1, volume_delete_options,
