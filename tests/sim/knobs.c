@@ -34,6 +34,7 @@ static const struct {
         {"reaction", 0, REACTIONS - 1,
          "0 crash of who was there, 1 power loss, 2 pause, 3 cut off, 4 crash of another, 5 any"},
     [KNOB_ONLY] = {"only", 0, 1, "1: no faults but those whose weight is set by hand"},
+    [KNOB_ATTACHMENTS] = {"attachments", 0, 1, "hosts that are attached and detached"},
     [KNOB_MOVERS] = {"movers", 0, 1, "clients that go on at other gateways"},
     [KNOB_SWEEPS] = {"sweeps", 0, 1, "these zero many objects at once"},
     [KNOB_SILENT] = {"silent", 0, 1, "hosts of theirs vanish, and no gateway is told"},

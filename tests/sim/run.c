@@ -123,6 +123,7 @@ void run_until(struct run *r, uint64_t ns)
     families_step(r->families);
     resizes_step(r->resizes);
     small_step(r->small);
+    attachments_step(r->attachments);
     sparse_step(r->sparse);
     converts_step(r->converts);
     converted_step(r->converted);
@@ -622,6 +623,7 @@ static void run_deinit(struct run *r)
     families_free(r->families);
     resizes_free(r->resizes);
     small_free(r->small);
+    attachments_free(r->attachments);
     sparse_free(r->sparse);
     converted_free(r->converted);
     free(r);
@@ -658,6 +660,8 @@ static void run_invite(struct run *r)
         r->families = families_create(r);
     if (run_knob(r, KNOB_ROLLBACKS, 1) != 0)
         r->rollbacks = rollbacks_create(r);
+    if (run_knob(r, KNOB_ATTACHMENTS, r->result->seed % 4 == 0) != 0)
+        r->attachments = attachments_create(r);
     if (run_knob(r, KNOB_CACHED, 0) != 0)
         r->guest = guest_create(r);
     if (run_knob(r, KNOB_VHOST, 0) != 0)

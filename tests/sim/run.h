@@ -23,12 +23,10 @@
 #ifndef TESTS_SIM_RUN_H
 #define TESTS_SIM_RUN_H
 
-#include "tests/sim/cluster/cluster.h"
 #include "tests/sim/checks/coded.h"
-#include "tests/sim/cluster/fabric.h"
+#include "tests/sim/checks/history.h"
+#include "tests/sim/clients/attachments.h"
 #include "tests/sim/clients/converted.h"
-#include "tests/sim/operators/converts.h"
-#include "tests/sim/operators/copiers.h"
 #include "tests/sim/clients/fences.h"
 #include "tests/sim/clients/files.h"
 #include "tests/sim/clients/families.h"
@@ -36,16 +34,21 @@
 #include "tests/sim/clients/small.h"
 #include "tests/sim/clients/sparse.h"
 #include "tests/sim/clients/guest.h"
-#include "tests/sim/checks/history.h"
 #include "tests/sim/clients/images.h"
 #include "tests/sim/clients/machines.h"
-#include "tests/sim/marks.h"
 #include "tests/sim/clients/movers.h"
-#include "tests/sim/operators/shares.h"
-#include "tests/sim/operators/splits.h"
 #include "tests/sim/clients/residents.h"
+#include "tests/sim/clients/resizes.h"
 #include "tests/sim/clients/rollbacks.h"
 #include "tests/sim/clients/snaps.h"
+#include "tests/sim/clients/sparse.h"
+#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/fabric.h"
+#include "tests/sim/marks.h"
+#include "tests/sim/operators/converts.h"
+#include "tests/sim/operators/copiers.h"
+#include "tests/sim/operators/shares.h"
+#include "tests/sim/operators/splits.h"
 #include "tests/sim/operators/upgrade.h"
 
 enum {
@@ -133,6 +136,7 @@ enum knob {
     KNOB_TRIGGER,
     KNOB_REACTION,
     KNOB_ONLY,
+    KNOB_ATTACHMENTS,
     KNOB_MOVERS,
     KNOB_SWEEPS,
     KNOB_SILENT,
@@ -287,7 +291,8 @@ struct run {
     struct run_result *result;
     struct story *story;
     struct fences *fences;
-    struct movers *movers; /* these three: NULL in some seeds */
+    struct attachments *attachments; /* NULL in most seeds */
+    struct movers *movers;           /* these three: NULL in some seeds */
     struct images *images;
     struct snaps *snaps;
     struct guest *guest;

@@ -419,6 +419,7 @@ void workers_lost(struct run *r, uint32_t node)
     families_lost(r->families, node);
     resizes_lost(r->resizes, node);
     small_lost(r->small, node);
+    attachments_lost(r->attachments, node);
     sparse_lost(r->sparse, node);
     converted_lost(r->converted, node);
 }
@@ -438,6 +439,7 @@ void workers_stop(struct run *r)
     families_stop(r->families);
     resizes_stop(r->resizes);
     small_stop(r->small);
+    attachments_stop(r->attachments);
     sparse_stop(r->sparse);
     converts_stop(r->converts);
     converted_stop(r->converted);
@@ -458,7 +460,7 @@ bool workers_idle(const struct run *r)
            families_idle(r->families) && small_idle(r->small) && resizes_idle(r->resizes) &&
            sparse_idle(r->sparse) && guest_idle(r->guest) && residents_idle(r->residents) &&
            converts_idle(r->converts) && converted_idle(r->converted) && copiers_idle(r->copiers) &&
-           machines_idle(r->machines);
+           machines_idle(r->machines) && attachments_idle(r->attachments);
 }
 
 void workers_burst(struct run *r, bool on)
