@@ -49,7 +49,7 @@ include(deploy/dependencies.cmake)
 
 # One static library a folder. A folder sees what DESIGN.md section 3 lets it include, and a test holds that.
 function(skerry_library folder)
-  file(GLOB sources CONFIGURE_DEPENDS src/${folder}/*.c src/${folder}/*/*.c)
+  file(GLOB sources CONFIGURE_DEPENDS src/${folder}/*.c src/${folder}/*/*.c src/${folder}/*/*/*.c)
   list(FILTER sources EXCLUDE REGEX "src/io/sim/")
   if(NOT sources)
     return()

@@ -15,7 +15,8 @@
 struct datagrams {
     int fd, end_fd;
     pthread_t thread;
-    size_t (*answer)(void *arg, struct slice in, uint8_t *out, size_t size);
+    size_t (*answer)(void *arg, const struct loop_addr *from, struct slice in, uint8_t *out,
+                     size_t size);
     void *arg;
 };
 
@@ -26,6 +27,7 @@ static void answer_one(struct datagrams *d)
     _Alignas(struct cmsghdr) uint8_t control[128];
     uint8_t in[DATAGRAM_MAX], out[DATAGRAM_MAX];
     struct sockaddr_in6 peer;
+    struct loop_addr from;
     struct iovec iov = {in, sizeof(in)};
     struct msghdr msg = {.msg_name = &peer,
                          .msg_namelen = sizeof(peer),
@@ -37,7 +39,9 @@ static void answer_one(struct datagrams *d)
     ssize_t len = recvmsg(d->fd, &msg, MSG_DONTWAIT);
     if (len <= 0)
         return;
-    iov = (struct iovec){out, d->answer(d->arg, (struct slice){in, (size_t)len}, out, sizeof(out))};
+    os_addr(&peer, &from);
+    iov = (struct iovec){
+        out, d->answer(d->arg, &from, (struct slice){in, (size_t)len}, out, sizeof(out))};
     msg.msg_flags = 0;
     if (iov.iov_len > 0)
         sendmsg(d->fd, &msg, MSG_DONTWAIT | MSG_NOSIGNAL); /* if it is lost, they ask again */
@@ -82,7 +86,8 @@ static void datagrams_free(struct datagrams *d)
 }
 
 int datagrams_open(const struct loop_addr *addr,
-                   size_t (*answer)(void *arg, struct slice in, uint8_t *out, size_t size),
+                   size_t (*answer)(void *arg, const struct loop_addr *from, struct slice in,
+                                    uint8_t *out, size_t size),
                    void *arg, struct datagrams **out)
 {
     struct datagrams *d = mem_zalloc(sizeof(*d));

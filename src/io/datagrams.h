@@ -15,7 +15,8 @@ struct datagrams;
 
 /* -errno: cannot listen there. answer() is called on the thread; 0: there is no answer. */
 int datagrams_open(const struct loop_addr *addr,
-                   size_t (*answer)(void *arg, struct slice in, uint8_t *out, size_t size),
+                   size_t (*answer)(void *arg, const struct loop_addr *from, struct slice in,
+                                    uint8_t *out, size_t size),
                    void *arg, struct datagrams **out);
 void datagrams_close(struct datagrams *d); /* waits for the thread */
 

@@ -177,16 +177,17 @@ int errand_receive(struct errand *e, void *buf, size_t len)
 /* With SO_REUSEADDR, the connections that a dead server has left do not count, and a server that
  * starts just now is not kept from its port. With IP_FREEBIND, an address that the host has lost is
  * judged like any other. */
-bool errand_addr_is_free(const struct loop_addr *addr)
+bool errand_addr_is_free(const struct loop_addr *addr, bool is_udp)
 {
     const int on = 1;
     struct sockaddr_in6 sa;
     const socklen_t sa_len = os_sockaddr(addr, &sa);
-    const int fd = socket(sa.sin6_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const int fd = socket(sa.sin6_family, (is_udp ? SOCK_DGRAM : SOCK_STREAM) | SOCK_CLOEXEC, 0);
 
     if (fd < 0)
         return false;
-    setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
+    if (!is_udp)
+        setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
     setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on));
     if (sa.sin6_family == AF_INET6)
         setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));

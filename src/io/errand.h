@@ -33,8 +33,8 @@ int errand_connect_unix(struct errand *e, const char *path);
 int errand_send(struct errand *e, const void *buf, size_t len);
 int errand_receive(struct errand *e, void *buf, size_t len);
 
-/* True if it is certain that no TCP server of this host listens there; for 0.0.0.0 or ::, at no
+/* True if it is certain that no server of this host listens there; for 0.0.0.0 or ::, at no
  * address of that family. Sends nothing, and does not wait. */
-bool errand_addr_is_free(const struct loop_addr *addr);
+bool errand_addr_is_free(const struct loop_addr *addr, bool is_udp);
 
 #endif /* IO_ERRAND_H */

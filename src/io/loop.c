@@ -519,8 +519,14 @@ void loop_accept(struct loop *l, struct loop_op *op, struct loop_listener *s)
 
 void loop_connect(struct loop *l, struct loop_op *op, const struct loop_addr *addr)
 {
+    loop_connect_from(l, op, NULL, addr);
+}
+
+void loop_connect_from(struct loop *l, struct loop_op *op, const struct loop_addr *from,
+                       const struct loop_addr *addr)
+{
     if (op_begin(l, op))
-        l->backend->connect(l, op, addr);
+        l->backend->connect(l, op, from, addr);
 }
 
 void loop_recv(struct loop *l, struct loop_op *op, struct loop_conn *c, void *buf, size_t len)
@@ -549,6 +555,11 @@ void loop_conn_close(struct loop_conn *c)
 void loop_conn_peer(const struct loop_conn *c, struct loop_addr *out)
 {
     c->loop->backend->conn_peer(c, out);
+}
+
+void loop_conn_local(const struct loop_conn *c, struct loop_addr *out)
+{
+    c->loop->backend->conn_local(c, out);
 }
 
 bool loop_conn_is_over(const struct loop_conn *c)

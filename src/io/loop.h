@@ -326,6 +326,9 @@ void loop_accept(struct loop *l, struct loop_op *op, struct loop_listener *s);
 /* -ECONNREFUSED: the peer's host says that nobody listens. -EHOSTUNREACH: something else refuses, such
  * as a firewall, unless it answers with a reset as that host would. */
 void loop_connect(struct loop *l, struct loop_op *op, const struct loop_addr *addr);
+/* The same, from this address of ours; NULL: from any. */
+void loop_connect_from(struct loop *l, struct loop_op *op, const struct loop_addr *from,
+                       const struct loop_addr *addr);
 
 /* Receive up to len bytes as they come; 0: the peer has ended its stream. Only one recv at a
  * time. */
@@ -340,6 +343,7 @@ void loop_send(struct loop *l, struct loop_op *op, struct loop_conn *c, const st
 void loop_conn_close(struct loop_conn *c);
 
 void loop_conn_peer(const struct loop_conn *c, struct loop_addr *out);
+void loop_conn_local(const struct loop_conn *c, struct loop_addr *out); /* with port 0 */
 
 /* Has the peer ended its stream, or is the connection lost? This is what loop_recv() would say
  * after the bytes that are still to be read, for callers that do not read on. Costs a call to the

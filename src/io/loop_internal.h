@@ -58,11 +58,13 @@ struct loop_backend {
     int (*listen_unix)(struct loop *l, const char *path, struct loop_listener **out);
     void (*listener_close)(struct loop_listener *s);
     void (*accept)(struct loop *l, struct loop_op *op, struct loop_listener *s);
-    void (*connect)(struct loop *l, struct loop_op *op, const struct loop_addr *addr);
+    void (*connect)(struct loop *l, struct loop_op *op, const struct loop_addr *from,
+                    const struct loop_addr *addr);
     void (*recv)(struct loop *l, struct loop_op *op, struct loop_conn *c, void *buf, size_t len);
     void (*send)(struct loop *l, struct loop_op *op, struct loop_conn *c, const struct iovec *iov,
                  int iov_count);
     void (*conn_close)(struct loop_conn *c);
+    void (*conn_local)(const struct loop_conn *c, struct loop_addr *out);
     void (*conn_peer)(const struct loop_conn *c, struct loop_addr *out);
     bool (*conn_is_over)(const struct loop_conn *c);
     uint32_t (*conn_unread)(const struct loop_conn *c);

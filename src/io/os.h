@@ -216,11 +216,13 @@ void os_device_info(const char *sysfs_dir, struct loop_file_info *out);
 
 /* ---- Connections: os_net.c ---- */
 
+void os_addr(const struct sockaddr_in6 *sa, struct loop_addr *out);
+
 /* Create a socket that is to be connected to `addr`, or fail with -errno. `flags`: SOCK_NONBLOCK or
  * 0. */
 socklen_t os_sockaddr(const struct loop_addr *a, struct sockaddr_in6 *out); /* or sockaddr_in */
-int os_connect_socket(const struct loop_addr *addr, int flags, struct sockaddr_in6 *sa,
-                      socklen_t *sa_len);
+int os_connect_socket(const struct loop_addr *from, const struct loop_addr *addr, int flags,
+                      struct sockaddr_in6 *sa, socklen_t *sa_len);
 
 /*
  * What the result of connect() means. -ECONNREFUSED is only left for what the peer's own kernel
@@ -237,6 +239,7 @@ void os_listener_free(struct os_listener *s);
 int os_listen(struct loop *l, const struct loop_addr *addr, struct loop_listener **out,
               struct loop_addr *bound);
 int os_listen_unix(struct loop *l, const char *path, struct loop_listener **out);
+void os_conn_local(const struct loop_conn *c, struct loop_addr *out);
 void os_conn_peer(const struct loop_conn *c, struct loop_addr *out);
 bool os_conn_is_over(const struct loop_conn *c);
 uint32_t os_conn_unread(const struct loop_conn *c);
@@ -261,6 +264,6 @@ void os_socket_end(int fd);
     .dir_sync = os_dir_sync, .dir_list = os_dir_list, .rename = os_rename, .unlink = os_unlink,    \
     .disk_free = os_disk_free, .listen = os_listen, .listen_unix = os_listen_unix,                 \
     .conn_peer = os_conn_peer, .conn_is_over = os_conn_is_over, .conn_age_ns = os_conn_age_ns,     \
-    .conn_unread = os_conn_unread, .conn_release = os_conn_release
+    .conn_unread = os_conn_unread, .conn_release = os_conn_release, .conn_local = os_conn_local
 
 #endif /* IO_OS_H */

@@ -44,7 +44,7 @@ socklen_t os_sockaddr(const struct loop_addr *a, struct sockaddr_in6 *out)
 }
 
 /* No address for anything but IP. */
-static void addr_from_sockaddr(const struct sockaddr_in6 *sa, struct loop_addr *out)
+void os_addr(const struct sockaddr_in6 *sa, struct loop_addr *out)
 {
     *out = (struct loop_addr){0};
     if (sa->sin6_family == AF_INET6) {
@@ -86,7 +86,7 @@ struct os_conn *os_conn_new(struct os_loop *l, int fd, const struct sockaddr_in6
 
     c->base.loop = &l->base;
     c->fd = fd;
-    addr_from_sockaddr(peer, &c->peer);
+    os_addr(peer, &c->peer);
     if (peer->sin6_family != AF_UNIX)
         conn_set_options(fd, &c->peer);
     list_init(&c->link);
@@ -105,6 +105,16 @@ void os_conn_free(struct os_conn *c)
 void os_conn_peer(const struct loop_conn *base, struct loop_addr *out)
 {
     *out = ((const struct os_conn *)base)->peer;
+}
+
+void os_conn_local(const struct loop_conn *base, struct loop_addr *out)
+{
+    struct sockaddr_in6 name = {0};
+    socklen_t len = sizeof(name);
+
+    getsockname(((const struct os_conn *)base)->fd, (struct sockaddr *)&name, &len);
+    os_addr(&name, out);
+    out->port = 0;
 }
 
 bool os_conn_is_over(const struct loop_conn *base)
@@ -194,14 +204,24 @@ static void keep_icmp(int fd, const struct sockaddr_in6 *peer, int keep)
         set_option(fd, IPPROTO_IP, IP_RECVERR, keep);
 }
 
-int os_connect_socket(const struct loop_addr *addr, int flags, struct sockaddr_in6 *sa,
-                      socklen_t *sa_len)
+int os_connect_socket(const struct loop_addr *from, const struct loop_addr *addr, int flags,
+                      struct sockaddr_in6 *sa, socklen_t *sa_len)
 {
     *sa_len = os_sockaddr(addr, sa);
     int fd = socket(sa->sin6_family, SOCK_STREAM | SOCK_CLOEXEC | flags, 0);
 
     if (fd < 0)
         return -errno;
+    if (from != NULL) {
+        struct sockaddr_in6 source;
+        const socklen_t source_len = os_sockaddr(from, &source);
+        set_option(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, 1);
+        if (bind(fd, (const struct sockaddr *)&source, source_len) != 0) {
+            const int error = -errno;
+            close(fd);
+            return error;
+        }
+    }
     set_option(fd, IPPROTO_TCP, TCP_SYNCNT, CONNECT_SYN_RETRIES);
     keep_icmp(fd, sa, 1);
     return fd;
@@ -215,8 +235,8 @@ static bool is_connected_to_itself(int fd, const struct sockaddr_in6 *peer)
 
     if (getsockname(fd, (struct sockaddr *)&name, &name_len) != 0)
         return false;
-    addr_from_sockaddr(&name, &a);
-    addr_from_sockaddr(peer, &b);
+    os_addr(&name, &a);
+    os_addr(peer, &b);
     return loop_addr_equal(&a, &b);
 }
 
@@ -268,7 +288,7 @@ static int listen_on(int fd, const struct sockaddr_in6 *sa, socklen_t sa_len,
         getsockname(fd, (struct sockaddr *)&name, &name_len) != 0)
         return -errno;
     if (bound != NULL)
-        addr_from_sockaddr(&name, bound);
+        os_addr(&name, bound);
     return 0;
 }
 

@@ -187,7 +187,8 @@ void uring_discard(struct loop *l, struct loop_op *op, struct loop_file *f, uint
 void uring_flush(struct loop *l, struct loop_op *op, struct loop_file *f);
 void uring_listener_close(struct loop_listener *s);
 void uring_accept(struct loop *l, struct loop_op *op, struct loop_listener *s);
-void uring_connect(struct loop *l, struct loop_op *op, const struct loop_addr *addr);
+void uring_connect(struct loop *l, struct loop_op *op, const struct loop_addr *from,
+                   const struct loop_addr *addr);
 void uring_recv(struct loop *l, struct loop_op *op, struct loop_conn *c, void *buf, size_t len);
 void uring_send(struct loop *l, struct loop_op *op, struct loop_conn *c, const struct iovec *iov,
                 int iov_count);

@@ -227,12 +227,13 @@ void uring_accept(struct loop *l, struct loop_op *op, struct loop_listener *base
     uring_start(uring_loop(l), op);
 }
 
-void uring_connect(struct loop *l, struct loop_op *op, const struct loop_addr *addr)
+void uring_connect(struct loop *l, struct loop_op *op, const struct loop_addr *from,
+                   const struct loop_addr *addr)
 {
     struct uring_state *s = uring_state(op);
 
     s->kind = URING_CONNECT;
-    s->fd = os_connect_socket(addr, 0, &s->addr, &s->addr_len);
+    s->fd = os_connect_socket(from, addr, 0, &s->addr, &s->addr_len);
     if (s->fd < 0) {
         os_finish(os_loop(l), op, s->fd);
         return;

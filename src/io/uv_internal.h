@@ -136,7 +136,8 @@ void luv_discard(struct loop *l, struct loop_op *op, struct loop_file *f, uint64
 void luv_flush(struct loop *l, struct loop_op *op, struct loop_file *f);
 void luv_listener_close(struct loop_listener *s);
 void luv_accept(struct loop *l, struct loop_op *op, struct loop_listener *s);
-void luv_connect(struct loop *l, struct loop_op *op, const struct loop_addr *addr);
+void luv_connect(struct loop *l, struct loop_op *op, const struct loop_addr *from,
+                 const struct loop_addr *addr);
 void luv_recv(struct loop *l, struct loop_op *op, struct loop_conn *c, void *buf, size_t len);
 void luv_send(struct loop *l, struct loop_op *op, struct loop_conn *c, const struct iovec *iov,
               int iov_count);

@@ -264,11 +264,12 @@ static int conn_wait(struct os_conn *c, int event)
     return 0;
 }
 
-void luv_connect(struct loop *l, struct loop_op *op, const struct loop_addr *addr)
+void luv_connect(struct loop *l, struct loop_op *op, const struct loop_addr *from,
+                 const struct loop_addr *addr)
 {
     struct luv_state *s = luv_state(op);
     socklen_t addr_len;
-    int fd = os_connect_socket(addr, SOCK_NONBLOCK, &s->addr, &addr_len);
+    int fd = os_connect_socket(from, addr, SOCK_NONBLOCK, &s->addr, &addr_len);
 
     s->kind = LUV_CONNECT;
     if (fd < 0) {

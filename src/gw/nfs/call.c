@@ -2,6 +2,7 @@
 
 #include "base/crc32c.h"
 #include "gw/nfs/internal.h"
+#include "gw/nfs/nlm/nlm.h"
 #include "net/wire_osd.h"
 
 /*
@@ -329,6 +330,8 @@ void nfs_call_take_result(struct nfs_call *call)
         nfs_mount_run(call);
     else if (call->rpc.program == ONC_MOUNT)
         nfs_mount_take_result(call);
+    else if (call->rpc.program == ONC_NLM)
+        nlm_call_take_result(call);
     else if (call_is_write(call))
         nfs_write_take_result(call);
     else if (call->state == NFS_CALL_MOVING)
@@ -434,10 +437,12 @@ static void call_run_simple(struct nfs_call *call)
 {
     struct xdr_out result = xdr_out(call->buf + NFS_CALL_MAX, NFS_BACKEND_SIZE);
 
-    bool is_good = call->rpc.program == ONC_NLM
-                       ? nlm_result_put(&call->rpc, &result)
-                       : portmap_result_put(&call->conn->server->portmap, &call->rpc, &result);
-    if (!is_good) {
+    if (call->rpc.program == ONC_NSM) { /* it is served over UDP only */
+        onc_reply_unavailable(&call->reply, call->rpc.xid);
+        nfs_call_answer(call);
+        return;
+    }
+    if (!portmap_result_put(&call->conn->server->portmap, &call->rpc, &result)) {
         call_answer_garbage(call);
         return;
     }
@@ -456,6 +461,8 @@ void nfs_call_run(struct nfs_call *call)
         call->rpc.args = in;
         if (call->rpc.program == ONC_MOUNT)
             nfs_mount_run(call);
+        else if (call->rpc.program == ONC_NLM)
+            nlm_call_run(call);
         else
             call_run_simple(call);
         return;
@@ -496,10 +503,14 @@ static bool call_find_export(const struct nfs_conn *c, const struct onc_call *rp
                              struct nfs_export *out)
 {
     struct xdr_in in = rpc->args;
-    const struct slice handle = xdr_get_opaque(&in, NFS_HANDLE_SIZE);
+    struct slice handle = {NULL, 0};
+    struct nlm_args lock;
 
-    return rpc->program == ONC_NFS && handle.len == NFS_HANDLE_SIZE &&
-           nfs_export_find(c, get_u64(handle.base), out) == 0;
+    if (rpc->program == ONC_NFS)
+        handle = xdr_get_opaque(&in, NFS_HANDLE_SIZE);
+    else if (rpc->program == ONC_NLM && nlm_args_parse(rpc->procedure, in, &lock))
+        handle = lock.handle;
+    return handle.len == NFS_HANDLE_SIZE && nfs_export_find(c, get_u64(handle.base), out) == 0;
 }
 
 /* call_check() says the same, and why. */
@@ -576,7 +587,8 @@ static void call_take_head(struct nfs_call *call)
 static bool call_is_late(const struct nfs_conn *c, const struct onc_call *rpc)
 {
     return loop_now(c->server->loop) - c->came_ns > NFS_LATE_MS * NS_PER_MS &&
-           rpc->program == ONC_NFS && nfs_changes((enum nfs_procedure)rpc->procedure);
+           (rpc->program == ONC_NLM ||
+            (rpc->program == ONC_NFS && nfs_changes((enum nfs_procedure)rpc->procedure)));
 }
 
 struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)

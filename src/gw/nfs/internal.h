@@ -193,8 +193,10 @@ struct nfs_server {
     struct nfs_refusals refusals;
     struct portmap portmap;
     struct datagrams *datagrams; /* for the portmapper; may be NULL */
-    struct rpcbind *rpcbind;     /* may be NULL */
-    struct nfs_status status;    /* what is counted elsewhere comes when it is asked for */
+    struct nsm *nsm;             /* may be NULL */
+    struct list lock_waiters;
+    struct rpcbind *rpcbind;  /* may be NULL */
+    struct nfs_status status; /* what is counted elsewhere comes when it is asked for */
 };
 
 /* conn.c */
@@ -233,6 +235,8 @@ void nfs_mount_run(struct nfs_call *call);
 void nfs_mount_take_result(struct nfs_call *call);
 /* -ENOENT, -EACCES, -EAGAIN: as nfs_backend.find_export(). */
 int nfs_export_find(const struct nfs_conn *c, uint64_t volume, struct nfs_export *out);
+int nfs_export_find_for(struct nfs_backend *b, const struct loop_addr *client, uint64_t volume,
+                        struct nfs_export *out);
 void nfs_export_squash(const struct nfs_export *e, struct fs_cred *cred);
 
 /* handle.c */

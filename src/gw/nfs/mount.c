@@ -16,10 +16,14 @@ enum { AUTH_NONE = 0, AUTH_SYS = 1, PORT_PRIVILEGED = 1024, GROUPS_NONE = 0, PAT
 
 int nfs_export_find(const struct nfs_conn *c, uint64_t volume, struct nfs_export *out)
 {
-    struct nfs_backend *b = c->server->backend;
+    return nfs_export_find_for(c->server->backend, &c->address, volume, out);
+}
 
-    int found = b->find_export(b, volume, &c->address, out);
-    if (found == 0 && !out->any_port && c->address.port >= PORT_PRIVILEGED)
+int nfs_export_find_for(struct nfs_backend *b, const struct loop_addr *client, uint64_t volume,
+                        struct nfs_export *out)
+{
+    int found = b->find_export(b, volume, client, out);
+    if (found == 0 && !out->any_port && client->port >= PORT_PRIVILEGED)
         return -EACCES;
     return found;
 }

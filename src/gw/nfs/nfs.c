@@ -2,7 +2,9 @@
 
 #include <stdlib.h>
 
+#include "base/log.h"
 #include "gw/nfs/internal.h"
+#include "gw/nfs/nlm/nlm.h"
 #include "gw/nfs/rpcbind.h"
 #include "io/datagrams.h"
 
@@ -76,6 +78,7 @@ int nfs_server_create(const struct nfs_server_config *config, struct nfs_server 
     }
     s->portmap.nfs = *bound;
     list_init(&s->conns);
+    list_init(&s->lock_waiters);
     list_init(&s->writes);
     list_init(&s->writes_waiting);
     gw_buffers_init(&s->buffers, s->loop,
@@ -92,12 +95,32 @@ int nfs_server_create(const struct nfs_server_config *config, struct nfs_server 
     return 0;
 }
 
+/* Clients find it only through a portmapper. */
+static void server_start_nsm(struct nfs_server *s)
+{
+    const int error = s->nsm == NULL ? nsm_open(s, &s->portmap.nfs, &s->nsm) : 0;
+
+    if (error == 0)
+        s->portmap.nsm = s->portmap.nfs;
+    else
+        log_warn("nfs", "cannot hear of client reboots on UDP port %u: %s", s->portmap.nfs.port,
+                 strerror(-error));
+}
+
+static size_t server_on_portmap(void *portmap, const struct loop_addr *from, struct slice call,
+                                uint8_t *reply, size_t size)
+{
+    (void)from;
+    return portmap_answer(portmap, call, reply, size);
+}
+
 int nfs_server_map_ports(struct nfs_server *s, const struct loop_addr *at)
 {
     struct loop_addr bound;
 
+    server_start_nsm(s);
     s->portmap.own = *at;
-    int error = datagrams_open(at, portmap_answer, &s->portmap, &s->datagrams);
+    int error = datagrams_open(at, server_on_portmap, &s->portmap, &s->datagrams);
     if (error == 0)
         error = gw_server_listen(&s->base, at, NULL, &bound);
     if (error != 0 && s->datagrams != NULL) {
@@ -111,7 +134,8 @@ int nfs_server_map_ports(struct nfs_server *s, const struct loop_addr *at)
 
 int nfs_server_register(struct nfs_server *s)
 {
-    return rpcbind_open(&s->portmap.nfs, &s->rpcbind);
+    server_start_nsm(s);
+    return rpcbind_open(&s->portmap.nfs, s->nsm != NULL, &s->rpcbind);
 }
 
 void nfs_server_limit(struct nfs_server *s, uint32_t connections_max, uint64_t idle_ns)
@@ -136,6 +160,9 @@ void nfs_server_close(struct nfs_server *s)
         rpcbind_close(s->rpcbind);
     if (s->datagrams != NULL)
         datagrams_close(s->datagrams);
+    if (s->nsm != NULL)
+        nsm_close(s->nsm);
+    nlm_waiters_free(s);
     gw_server_deinit(&s->base);
     nfs_key_deinit(s);
     pool_deinit(&s->conns_pool);

@@ -104,7 +104,7 @@ int nfs_server_register(struct nfs_server *s);
  * Then `done_msg` is posted to `to`. The caller has a deadline, and may close without it. */
 void nfs_server_stop(struct nfs_server *s, struct loop *to, struct loop_msg *done_msg);
 
-void nfs_server_close(struct nfs_server *s); /* stopped, or its loop is dead */
+void nfs_server_close(struct nfs_server *s); /* its loop is dead, but not destroyed */
 
 struct nfs_status {
     uint32_t connections, calls_in_flight;

@@ -38,6 +38,7 @@ static const struct program {
 } programs[] = {{ONC_NFS, 3, 3, NFS_PROCEDURES},
                 {ONC_MOUNT, 3, 3, MOUNT_PROCEDURES},
                 {ONC_NLM, 4, 4, NLM_PROCEDURES},
+                {ONC_NSM, 1, 1, NSM_PROCEDURES},
                 {ONC_PORTMAP, 2, 4, PORTMAP_PROCEDURES}};
 
 static const struct program *program_find(uint32_t number)
@@ -89,6 +90,11 @@ void onc_reply_begin(struct xdr_out *reply, uint32_t xid)
 void onc_reply_garbage(struct xdr_out *reply, uint32_t xid)
 {
     reply_put_accepted(reply, xid, GARBAGE_ARGS);
+}
+
+void onc_reply_unavailable(struct xdr_out *reply, uint32_t xid)
+{
+    reply_put_accepted(reply, xid, PROG_UNAVAIL);
 }
 
 void onc_reply_end(struct xdr_out *reply, size_t more)
@@ -156,7 +162,7 @@ enum onc_verdict onc_call_parse(struct slice bytes, struct onc_call *out, struct
         return reply_put_auth_error(reply, out->xid, refused);
     const struct program *program = program_find(out->program);
     if (program == NULL) {
-        reply_put_accepted(reply, out->xid, PROG_UNAVAIL);
+        onc_reply_unavailable(reply, out->xid);
         return ONC_ANSWER;
     }
     if (out->version < program->version_min || out->version > program->version_max) {

@@ -14,13 +14,15 @@ enum {
 static const struct service {
     uint32_t program, version, transport;
 } services[] = {
-    {ONC_NFS, 3, TCP},     {ONC_MOUNT, 3, TCP},   {ONC_NLM, 4, TCP},
-    {ONC_PORTMAP, 2, TCP}, {ONC_PORTMAP, 3, TCP}, {ONC_PORTMAP, 4, TCP},
-    {ONC_PORTMAP, 2, UDP}, {ONC_PORTMAP, 3, UDP}, {ONC_PORTMAP, 4, UDP},
+    {ONC_NFS, 3, TCP},     {ONC_MOUNT, 3, TCP},   {ONC_NLM, 4, TCP},     {ONC_PORTMAP, 2, TCP},
+    {ONC_PORTMAP, 3, TCP}, {ONC_PORTMAP, 4, TCP}, {ONC_PORTMAP, 2, UDP}, {ONC_PORTMAP, 3, UDP},
+    {ONC_PORTMAP, 4, UDP}, {ONC_NSM, 1, UDP},
 };
 
 static const struct loop_addr *service_addr(const struct portmap *m, const struct service *s)
 {
+    if (s->program == ONC_NSM)
+        return &m->nsm;
     return s->program == ONC_PORTMAP ? &m->own : &m->nfs;
 }
 

@@ -14,6 +14,7 @@
 struct portmap {
     struct loop_addr nfs; /* MOUNT and NLM, too */
     struct loop_addr own; /* port 0: nowhere but at that one */
+    struct loop_addr nsm; /* port 0: not served */
 };
 
 /* The result of a call of ONC_PORTMAP, without the reply's header. False: GARBAGE_ARGS. */

@@ -24,7 +24,13 @@ enum {
 
 /* ---- RPC ---- */
 
-enum onc_program { ONC_PORTMAP = 100000, ONC_NFS = 100003, ONC_MOUNT = 100005, ONC_NLM = 100021 };
+enum onc_program {
+    ONC_PORTMAP = 100000,
+    ONC_NFS = 100003,
+    ONC_MOUNT = 100005,
+    ONC_NLM = 100021,
+    ONC_NSM = 100024
+};
 
 enum onc_verdict {
     ONC_FINE,   /* header and procedure are known: its arguments follow */
@@ -43,6 +49,7 @@ enum onc_verdict onc_call_parse(struct slice bytes, struct onc_call *out, struct
 /* The header of a reply that carries a result. */
 void onc_reply_begin(struct xdr_out *reply, uint32_t xid);
 void onc_reply_garbage(struct xdr_out *reply, uint32_t xid);
+void onc_reply_unavailable(struct xdr_out *reply, uint32_t xid); /* the program */
 /* Its record mark: `more` bytes follow those of `reply`. */
 void onc_reply_end(struct xdr_out *reply, size_t more);
 
@@ -175,12 +182,16 @@ enum nlm_procedure {
     NLM_LOCK,
     NLM_CANCEL,
     NLM_UNLOCK,
-    NLM_PROCEDURES /* that we have */
+    NLM_GRANTED,
+    NLM_TEST_MSG,
+    NLM_LOCK_MSG,
+    NLM_CANCEL_MSG,
+    NLM_UNLOCK_MSG,
+    NLM_PROCEDURES, /* that we serve */
+    NLM_TEST_RES    /* the other results follow in the same order */
 };
 
-/* The result of a call of ONC_NLM, without the reply's header: there are no locks. False:
- * GARBAGE_ARGS. */
-bool nlm_result_put(const struct onc_call *call, struct xdr_out *out);
+enum nsm_procedure { NSM_NULL, NSM_STAT, NSM_NOTIFY = 6, NSM_PROCEDURES };
 
 /* ---- Portmapper ---- */
 

@@ -20,7 +20,7 @@
 
 enum {
     RPCBIND_VERSION = 3,
-    ENTRIES_MAX = 6, /* three programs, for IPv4 and IPv6 */
+    ENTRIES_MAX = 8, /* four programs, for IPv4 and IPv6 */
     CALL_SIZE = 256,
     REPLY_MAX = 64 << 10, /* a list of about a thousand entries */
     STRING_MAX = 1024,
@@ -53,9 +53,11 @@ struct rpcbind {
 
 /* ---- The list ---- */
 
-static const char *netid_of(const struct loop_addr *addr)
+static const char *netid_of(const struct rpcbind_entry *e)
 {
-    return loop_addr_is_v4(addr) ? "tcp" : "tcp6";
+    if (e->program == ONC_NSM)
+        return loop_addr_is_v4(&e->ours) ? "udp" : "udp6";
+    return loop_addr_is_v4(&e->ours) ? "tcp" : "tcp6";
 }
 
 static bool netid_is(struct slice netid, const char *name)
@@ -78,8 +80,7 @@ int rpcbind_list_parse(struct xdr_in *list, struct rpcbind_entry *entries, uint3
         has_socket |=
             program == ONC_PORTMAP && (netid_is(netid, "local") || netid_is(netid, "unix"));
         for (struct rpcbind_entry *e = entries; e < entries + count; e++) {
-            if (e->program != program || e->version != version ||
-                !netid_is(netid, netid_of(&e->ours)))
+            if (e->program != program || e->version != version || !netid_is(netid, netid_of(e)))
                 continue;
             e->is_listed = true;
             if (!portmap_uaddr_parse(uaddr, &e->listed))
@@ -127,7 +128,7 @@ static int rpcbind_call(struct rpcbind *r, struct errand *errand, enum portmap_p
 
     onc_call_begin(&call, ++r->xid, ONC_PORTMAP, RPCBIND_VERSION, procedure);
     if (about != NULL) {
-        const char *netid = netid_of(&about->ours);
+        const char *netid = netid_of(about);
         xdr_put_u32(&call, about->program);
         xdr_put_u32(&call, about->version);
         xdr_put_opaque(&call, netid, strlen(netid));
@@ -180,17 +181,17 @@ static enum holder holder_of(const struct rpcbind_entry *e)
         return HOLDER_NONE;
     if (loop_addr_equal(&e->listed, &e->ours))
         return HOLDER_WE;
-    if (e->listed.port != 0 && errand_addr_is_free(&e->listed))
+    if (e->listed.port != 0 && errand_addr_is_free(&e->listed, e->program == ONC_NSM))
         return HOLDER_DEAD;
     return e->listed.port == e->ours.port ? HOLDER_SAME_PORT : HOLDER_OTHER;
 }
 
-/* The entry of another NFS server, or NULL. NLM does not count: the kernel has it on every host that
- * mounts something. */
+/* The entry of another NFS server, or NULL. NLM and NSM do not count: every host that mounts
+ * something has them. */
 static const struct rpcbind_entry *rpcbind_find_rival(const struct rpcbind *r)
 {
     for (const struct rpcbind_entry *e = r->entries; e < r->entries + r->entries_count; e++) {
-        if (e->program != ONC_NLM && holder_of(e) == HOLDER_OTHER)
+        if (e->program != ONC_NLM && e->program != ONC_NSM && holder_of(e) == HOLDER_OTHER)
             return e;
     }
     return NULL;
@@ -283,25 +284,26 @@ static uint32_t rpcbind_run(struct errand *errand, void *arg, bool is_last)
 
 /* ---- Open, stop, close ---- */
 
-static void rpcbind_want(struct rpcbind *r, const struct loop_addr *addr)
+static void rpcbind_want(struct rpcbind *r, const struct loop_addr *addr, bool has_nsm)
 {
-    static const uint32_t programs[][2] = {{ONC_NFS, 3}, {ONC_MOUNT, 3}, {ONC_NLM, 4}};
+    static const uint32_t programs[][2] = {
+        {ONC_NFS, 3}, {ONC_MOUNT, 3}, {ONC_NLM, 4}, {ONC_NSM, 1}};
 
-    for (size_t i = 0; i < COUNT_OF(programs); i++) {
+    for (size_t i = 0; i < COUNT_OF(programs) - !has_nsm; i++) {
         check(r->entries_count < ENTRIES_MAX);
         r->entries[r->entries_count++] = (struct rpcbind_entry){
             .program = programs[i][0], .version = programs[i][1], .ours = *addr};
     }
 }
 
-int rpcbind_open(const struct loop_addr *nfs, struct rpcbind **out)
+int rpcbind_open(const struct loop_addr *nfs, bool has_nsm, struct rpcbind **out)
 {
     struct rpcbind *r = mem_zalloc(sizeof(*r));
 
     r->pause_ms = PAUSE_MS_MIN;
     if (loop_addr_equal(nfs, &(struct loop_addr){.port = nfs->port})) /* [::] takes IPv4, too */
-        rpcbind_want(r, &(struct loop_addr){.ip = {[10] = 0xff, 0xff}, .port = nfs->port});
-    rpcbind_want(r, nfs);
+        rpcbind_want(r, &(struct loop_addr){.ip = {[10] = 0xff, 0xff}, .port = nfs->port}, has_nsm);
+    rpcbind_want(r, nfs, has_nsm);
     const int result = errand_open(rpcbind_run, r, &r->errand);
     if (result < 0)
         free(r);

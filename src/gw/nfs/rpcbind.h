@@ -1,6 +1,6 @@
 /*
  * Registration with the rpcbind of this host (RFC 1833, version 3), so that clients which ask it
- * find NFS, MOUNT and NLM. The rules are F6 in README.md.
+ * find NFS, MOUNT, NLM and NSM. The rules are F6 in README.md.
  *
  * Threading: it has a thread of its own (io/errand.h), and touches nothing of the server.
  */
@@ -14,7 +14,7 @@
 struct rpcbind;
 
 /* Keeps `nfs` registered from now on. What keeps it from that is logged. -errno: no thread. */
-int rpcbind_open(const struct loop_addr *nfs, struct rpcbind **out);
+int rpcbind_open(const struct loop_addr *nfs, bool has_nsm, struct rpcbind **out);
 void rpcbind_stop(struct rpcbind *r); /* begins to take the entries back; does not wait */
 /* The same, and waits: ERRAND_RUN_MS after the stop at most. */
 void rpcbind_close(struct rpcbind *r);

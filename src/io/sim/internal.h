@@ -511,11 +511,13 @@ int sim_net_listen(struct loop *l, const struct loop_addr *addr, struct loop_lis
 int sim_net_listen_unix(struct loop *l, const char *path, struct loop_listener **out);
 void sim_net_listener_close(struct loop_listener *s);
 void sim_net_accept(struct loop *l, struct loop_op *op, struct loop_listener *s);
-void sim_net_connect(struct loop *l, struct loop_op *op, const struct loop_addr *addr);
+void sim_net_connect(struct loop *l, struct loop_op *op, const struct loop_addr *from,
+                     const struct loop_addr *addr);
 void sim_net_recv(struct loop *l, struct loop_op *op, struct loop_conn *c, void *buf, size_t len);
 void sim_net_send(struct loop *l, struct loop_op *op, struct loop_conn *c, const struct iovec *iov,
                   int iov_count);
 void sim_net_conn_close(struct loop_conn *c);
+void sim_net_conn_local(const struct loop_conn *c, struct loop_addr *out);
 void sim_net_conn_peer(const struct loop_conn *c, struct loop_addr *out);
 bool sim_net_conn_is_over(const struct loop_conn *c);
 uint32_t sim_net_conn_unread(const struct loop_conn *c);

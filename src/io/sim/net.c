@@ -617,6 +617,11 @@ void sim_net_conn_peer(const struct loop_conn *c, struct loop_addr *out)
     *out = conn_of(c)->peer;
 }
 
+void sim_net_conn_local(const struct loop_conn *c, struct loop_addr *out)
+{
+    sim_host_addr(conn_of(c)->loop->host, 0, out);
+}
+
 bool sim_net_conn_is_over(const struct loop_conn *c)
 {
     const struct sim_conn *sc = conn_of(c);
@@ -894,7 +899,8 @@ static void connect_arrive_request(struct sim_packet *p)
     }
 }
 
-void sim_net_connect(struct loop *l, struct loop_op *op, const struct loop_addr *addr)
+void sim_net_connect(struct loop *l, struct loop_op *op, const struct loop_addr *from,
+                     const struct loop_addr *addr)
 {
     struct sim_op *o = sim_op_begin(l, op, SIM_OP_CONNECT);
     struct sim *s = o->loop->sim;
@@ -902,6 +908,7 @@ void sim_net_connect(struct loop *l, struct loop_op *op, const struct loop_addr 
     struct sim_connect *k = mem_zalloc(sizeof(*k));
     uint32_t number;
 
+    (void)from; /* a host has one address */
     o->connect = k;
     k->op = o;
     k->addr = *addr;

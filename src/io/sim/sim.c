@@ -588,6 +588,7 @@ static const struct loop_backend sim_backend = {
     .recv = sim_net_recv,
     .send = sim_net_send,
     .conn_close = sim_net_conn_close,
+    .conn_local = sim_net_conn_local,
     .conn_peer = sim_net_conn_peer,
     .conn_is_over = sim_net_conn_is_over,
     .conn_unread = sim_net_conn_unread,

@@ -52,7 +52,7 @@ static void a_chosen_port_is_free_for_a_server(void **state)
     const struct loop_addr addr = choose();
     (void)state;
 
-    assert_true(errand_addr_is_free(&addr));
+    assert_true(errand_addr_is_free(&addr, false));
 }
 
 int main(void)

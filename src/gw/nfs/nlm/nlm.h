@@ -1,0 +1,31 @@
+/* Locks for NFS version 3: NLM on the port of NFS, and NSM over UDP. README.md has the rules. */
+
+#ifndef GW_NFS_NLM_NLM_H
+#define GW_NFS_NLM_NLM_H
+
+#include "gw/nfs/internal.h"
+#include "gw/nfs/nlm/codec.h"
+
+enum {
+    NLM_WAITERS_MAX = 1024, /* of a gateway; further clients are not called back, and ask again */
+    NLM_HOST_WAITERS_MAX = 256,
+};
+
+/* nlm.c */
+void nlm_call_run(struct nfs_call *call);
+void nlm_call_take_result(struct nfs_call *call);
+uint64_t nlm_client_id(const struct loop_addr *address, struct slice name);
+
+/* waiter.c. The request in call.meta says which lock is meant. */
+void nlm_waiter_add(const struct nfs_call *call, const struct nlm_args *args);
+void nlm_waiter_cancel(const struct nfs_call *call);
+void nlm_waiters_wake(const struct nfs_call *call); /* a lock on its file was released */
+void nlm_waiters_cancel_rebooted(struct nfs_server *s, uint64_t client, uint64_t boot);
+void nlm_message_send(const struct nfs_call *call, struct slice result);
+void nlm_waiters_free(struct nfs_server *s); /* its loop is dead */
+
+/* nsm.c */
+int nsm_open(struct nfs_server *s, const struct loop_addr *at, struct nsm **out); /* -errno */
+void nsm_close(struct nsm *n); /* its loop is dead */
+
+#endif /* GW_NFS_NLM_NLM_H */
