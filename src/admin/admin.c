@@ -509,14 +509,15 @@ void admin_ask(struct admin_op *op, uint32_t volume, size_t len, size_t size,
     uint8_t id[16], *memory = op->memory;
 
     check(len > 0 && len < size);
-    op->u.ask = (struct admin_ask){.call = {.volume = volume,
-                                            .request = {memory, len},
-                                            .changes = how == ADMIN_ASK_CHANGE,
-                                            .slow = how == ADMIN_ASK_SLOW,
-                                            .reply = memory + len,
-                                            .reply_size = (uint32_t)(size - len)},
-                                   .timeout_ms = timeout_ms,
-                                   .done = admin_on_ask};
+    op->u.ask =
+        (struct admin_ask){.call = {.volume = volume,
+                                    .request = {memory, len},
+                                    .changes = how == ADMIN_ASK_CHANGE || how == ADMIN_ASK_STEP,
+                                    .slow = how == ADMIN_ASK_SLOW,
+                                    .reply = memory + len,
+                                    .reply_size = (uint32_t)(size - len)},
+                           .timeout_ms = timeout_ms,
+                           .done = admin_on_ask};
     if (how != ADMIN_ASK_CHANGE) {
         admin_send_ask(op);
         return;
@@ -743,6 +744,11 @@ static const struct admin_route admin_routes[] = {
     {"GET", "volumes", true, "", ROLE_VIEWER, admin_catch_up, admin_volume},
     {"POST", "volumes", false, "", ROLE_OPERATOR, admin_volume_create, admin_volume_created},
     {"PATCH", "volumes", true, "", ROLE_OPERATOR, admin_volume_set, admin_volume_was_set},
+    {"PATCH", "volumes", true, "root", ROLE_OPERATOR, admin_volume_root_set,
+     admin_volume_root_was_set},
+    {"GET", "volumes", true, "locks", ROLE_VIEWER, admin_volume_locks, admin_volume_locks_listed},
+    {"POST", "volumes", true, "break-locks", ROLE_OPERATOR, admin_volume_locks_break,
+     admin_volume_locks_broken},
     {"POST", "volumes", true, "check", ROLE_OPERATOR, admin_volume_check, admin_volume_checked},
     {"DELETE", "volumes", true, "", ROLE_OPERATOR, admin_volume_delete, admin_volume_deleted},
     {"GET", "exports", false, "", ROLE_VIEWER, admin_catch_up, admin_exports},

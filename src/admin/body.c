@@ -51,3 +51,18 @@ bool admin_body_fits(json_t *body, const struct admin_key *keys, size_t count, s
     }
     return true;
 }
+
+bool admin_body_number(const json_t *body, const char *key, uint64_t max, uint64_t *out,
+                       struct problem *p)
+{
+    const json_t *value = json_object_get(body, key);
+
+    if (value == NULL)
+        return true;
+    *out = (uint64_t)json_integer_value(value);
+    if (json_integer_value(value) >= 0 && *out <= max)
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_value", "%s must be from 0 to %llu", key,
+                (unsigned long long)max);
+    return false;
+}

@@ -68,7 +68,7 @@ struct admin_op {
     char description[META_NAME_MAX];                   /* the same */
     void *memory;                                      /* admin_memory() */
     json_t *rows;                  /* of a list that comes in pieces; or what was made */
-    uint64_t made;                 /* the number of a bucket */
+    uint64_t made;                 /* the number of a bucket; or how many locks were broken */
     uint64_t image;                /* whose snapshot it is about: names may change meanwhile */
     const struct problem *missing; /* admin_submit_missing() */
     struct meta_call note;
@@ -199,7 +199,12 @@ void *admin_memory(struct admin_op *op, size_t size);
 /* Sends the first `len` bytes of this memory to the owner of a volume. The reply is stored after
  * them, up to `size`. finish() runs with u.ask.call when it is there, or when time is up. A change
  * is made once for each Idempotency-Key. */
-enum admin_ask_how { ADMIN_ASK_READ, ADMIN_ASK_SLOW, ADMIN_ASK_CHANGE };
+enum admin_ask_how {
+    ADMIN_ASK_READ,
+    ADMIN_ASK_SLOW,
+    ADMIN_ASK_STEP, /* one of several changes, so not under the Idempotency-Key */
+    ADMIN_ASK_CHANGE
+};
 void admin_ask(struct admin_op *op, uint32_t volume, size_t len, size_t size,
                enum admin_ask_how how, uint64_t timeout_ms);
 
@@ -380,6 +385,18 @@ void admin_export_add(struct admin_op *op);
 void admin_export_added(struct admin_op *op);
 void admin_export_remove(struct admin_op *op);
 void admin_export_removed(struct admin_op *op);
+
+/* ---- Routes of file_system.c ---- */
+
+struct fs_attr;
+json_t *admin_json_root(const struct fs_attr *attr);
+
+void admin_volume_root_set(struct admin_op *op);
+void admin_volume_root_was_set(struct admin_op *op);
+void admin_volume_locks(struct admin_op *op);
+void admin_volume_locks_listed(struct admin_op *op);
+void admin_volume_locks_break(struct admin_op *op);
+void admin_volume_locks_broken(struct admin_op *op);
 
 /* ---- Routes of pool.c ---- */
 

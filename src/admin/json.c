@@ -511,9 +511,11 @@ json_t *admin_json_export(const char *volume, const struct map_export *e)
 {
     char network[MAP_NETWORK_STR];
     map_network_format(&e->network, network, sizeof(network));
-    return json_pack("{s:s, s:s, s:s, s:b, s:b}", "volume", volume, "network", network, "squash",
-                     admin_squash_name(e->squash), "read_only", e->read_only, "any_port",
-                     e->any_port);
+    return json_pack(
+        "{s:s, s:s, s:s, s:b, s:b, s:I, s:I, s:b}", "volume", volume, "network", network, "squash",
+        admin_squash_name(e->squash), "read_only", e->read_only, "any_port", e->any_port,
+        "anon_uid", (json_int_t)(e->has_anon ? e->anon_uid : MAP_NOBODY), "anon_gid",
+        (json_int_t)(e->has_anon ? e->anon_gid : MAP_NOBODY), "server_groups", e->server_groups);
 }
 
 void admin_json_exports(const struct map *m, const struct map_volume *v, json_t *array)
@@ -539,6 +541,10 @@ json_t *admin_json_volume(const struct map *m, const struct map_volume *v)
     json_object_set_new(object, "pool", json_string(pool != NULL ? pool->name : ""));
     json_object_set_new(object, "owner",
                         v->owner != 0 ? json_string(node_name(m, v->owner)) : json_null());
+    json_object_set_new(object, "size_bytes",
+                        v->bytes_max != 0 ? json_count(v->bytes_max) : json_null());
+    json_object_set_new(object, "max_files",
+                        v->files_max != 0 ? json_count(v->files_max) : json_null());
     json_object_set_new(object, "exports", exports);
     const struct map_note *note = map_note(m, v->image);
     json_object_set_new(object, "labels", json_string(note != NULL ? note->labels : ""));

@@ -305,3 +305,12 @@ bool hex_decode(const char *s, void *data, size_t len)
     }
     return s[2 * len] == '\0';
 }
+
+bool str_to_mode(const char *s, uint32_t *out)
+{
+    const char *at = s;
+
+    for (*out = 0; *at >= '0' && *at <= '7' && *out <= 0777; at++)
+        *out = *out * 8 + (uint32_t)(*at - '0');
+    return at > s && *at == '\0';
+}

@@ -17,6 +17,9 @@ char *str_skip_mark(char *text);
 /* The whole text must be one decimal number that fits. */
 bool str_to_u64(const char *s, uint64_t *out);
 
+/* File permissions in octal, such as "755" or "02770". */
+bool str_to_mode(const char *s, uint32_t *out);
+
 /* Bytes, or K M G T P = powers of 1024: "8G", "8g", "8 GB", "1.5GiB"; whole text; no overflow.
  * DESIGN.md section 17. */
 bool str_to_size(const char *s, uint64_t *out);

@@ -65,6 +65,10 @@ int cli_parse_size(const char *text, const char *what, uint64_t *out, struct pro
 int cli_parse_count(const char *text, const char *what, uint64_t min, uint64_t max, uint64_t *out,
                     struct problem *p);
 
+/* Adds the option, a uid or gid, to a request if it was given (volume.c). */
+int cli_take_id(const struct cli *c, const char *option, json_t *body, const char *key,
+                struct problem *p);
+
 /* "did you mean …? Otherwise, ", or "" if nothing is near (guess.c). */
 enum { CLI_GUESS_MAX = 120 };
 void cli_guess_command(const char *const *words, int count, char dst[CLI_GUESS_MAX]);
@@ -245,6 +249,9 @@ int cli_trash_purge(struct cli *c, struct problem *p);
 int cli_volume_create(struct cli *c, struct problem *p);
 int cli_volume_list(struct cli *c, struct problem *p);
 int cli_volume_show(struct cli *c, struct problem *p);
+int cli_volume_set(struct cli *c, struct problem *p);
+int cli_volume_rename(struct cli *c, struct problem *p);
+int cli_volume_locks(struct cli *c, struct problem *p);
 int cli_volume_check(struct cli *c, struct problem *p);
 int cli_volume_delete(struct cli *c, struct problem *p);
 int cli_export_add(struct cli *c, struct problem *p);

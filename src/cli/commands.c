@@ -252,6 +252,11 @@ static const struct cli_option image_set_options[] = {
 };
 
 static const struct cli_option volume_create_options[] = {
+    {"--size", "SIZE|none", "the most that its files may use"},
+    {"--max-files", "N|none", "the most files and directories that it may hold"},
+    {"--uid", "UID", "the owner of its root directory (default 0)"},
+    {"--gid", "GID", "the group of its root directory (default 0)"},
+    {"--mode", "OCTAL", "the permissions of its root directory (default 755)"},
     {"--pool", "POOL", "the pool that keeps its data (default: default)"},
     {"--buckets", NULL,
      "make it hold the S3 buckets instead of files; if there is no such volume, the first S3 key "
@@ -261,10 +266,30 @@ static const struct cli_option volume_create_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option volume_set_options[] = {
+    {"--size", "SIZE|none", "the most that its files may use"},
+    {"--max-files", "N|none", "the most files and directories that it may hold"},
+    {"--uid", "UID", "the owner of its root directory"},
+    {"--gid", "GID", "the group of its root directory"},
+    {"--mode", "OCTAL", "the permissions of its root directory"},
+    {"--labels", "A,B=C", "replace its labels"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option volume_locks_options[] = {
+    {"--break", "HOST", "release all locks of this host name, address or client id"},
+    {"--yes", NULL, "confirm that the host is off"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option export_add_options[] = {
     {"--read-only", NULL, "refuse writes"},
     {"--squash", "none|root|all",
      "which users to treat as nobody: none, only root, or all (default root)"},
+    {"--anon-uid", "UID", "the user that squashed users become (default 65534)"},
+    {"--anon-gid", "GID", "their group (default 65534)"},
+    {"--server-groups", NULL,
+     "look up users' groups on the node, instead of using the 16 that a client can send"},
     {"--any-port", NULL,
      "also accept clients on ports above 1023, which programs without privileges can use"},
     {NULL, NULL, NULL},
@@ -327,6 +352,7 @@ static const struct cli_option image_clone_options[] = {
 };
 
 static const struct cli_option volume_clone_options[] = {
+    {"--size", "SIZE", "the most that its files may use (default: as its source)"},
     {"--live", NULL, "clone the source as it is now, without a snapshot, even if it is in use"},
     {"--labels", "LABELS", "words such as team=web, separated by commas"},
     {"--exist-ok", NULL, "succeed if it already exists as requested"},
@@ -871,7 +897,7 @@ const struct cli_command cli_commands[] = {
      "first. Refused without --yes.",
      cli_snapshot_rollback},
     {"volume", "create", "NAME", 1, 1, volume_create_options, "create a file system",
-     "It has no fixed size: space is used as files are written. Nobody can mount it before "
+     "Space is used as files are written; --size reserves none. Nobody can mount it before "
      "`skerry export add`.",
      cli_volume_create},
     {"volume", "list", "", 0, 0, volume_list_options, "list the volumes", NULL, cli_volume_list},
@@ -883,6 +909,18 @@ const struct cli_command cli_commands[] = {
      "It takes no time, and no space until files change. Nobody can mount it before `skerry export "
      "add`.",
      cli_volume_clone},
+    {"volume", "set", "NAME", 1, 1, volume_set_options,
+     "change a volume's limits, labels or root directory",
+     "Clients see the limits in `df`, and get \"No space left on device\" beyond them. A limit "
+     "below what is in use deletes nothing.",
+     cli_volume_set},
+    {"volume", "rename", "NAME NEW-NAME", 2, 2, NULL, "rename a volume",
+     "Existing mounts keep working; new mounts use the new name.", cli_volume_rename},
+    {"volume", "locks", "NAME", 1, 1, volume_locks_options,
+     "list file locks, or break those of a dead host",
+     "An NFSv3 client keeps its locks until it releases them or reboots. It is not told when they "
+     "are broken. `find MOUNT -inum INODE` names a locked file.",
+     cli_volume_locks},
     {"volume", "check", "NAME", 1, 1, NULL, "check that the metadata of a volume is consistent",
      "The volume's owner reads every name and the attributes of every file as of one moment, while "
      "clients go on: a few seconds for a million files. Prints what is inconsistent, and then "

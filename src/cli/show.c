@@ -323,32 +323,13 @@ int cli_image_fence(struct cli *c, struct problem *p)
 
 /* ---- Volumes ---- */
 
-int cli_volume_create(struct cli *c, struct problem *p)
-{
-    bool has_buckets = cli_value(c, "--buckets") != NULL;
-    json_t *reply, *body = json_pack("{s:s, s:s*, s:b, s:s*}", "name", c->args[0], "pool",
-                                     cli_value(c, "--pool"), "buckets", has_buckets, "labels",
-                                     cli_value(c, "--labels"));
-    if (body == NULL)
-        return problem_set(p, PROBLEM_USAGE, "invalid_name", "the name is not valid UTF-8");
-    cli_put_flag(c, "--exist-ok", body, "exist_ok");
-    if (cli_api(c, "POST", "volumes", body, &reply, p) < 0)
-        return -1;
-    if (!cli_print_json(c, reply) && has_buckets)
-        printf("Created volume %s.\nNext: skerry s3 key create USER\n", cli_text_of(reply, "name"));
-    else if (!c->json)
-        printf("Created volume %s.\nNext: skerry export add %s NETWORK\n",
-               cli_text_of(reply, "name"), cli_text_of(reply, "name"));
-    json_decref(reply);
-    return 0;
-}
-
 static void print_exports(const json_t *exports)
 {
     static const struct cli_column columns[] = {
-        {"VOLUME", "volume", CLI_TEXT},      {"NETWORK", "network", CLI_TEXT},
-        {"SQUASH", "squash", CLI_TEXT},      {"READ-ONLY", "read_only", CLI_YESNO},
-        {"ANY-PORT", "any_port", CLI_YESNO},
+        {"VOLUME", "volume", CLI_TEXT},       {"NETWORK", "network", CLI_TEXT},
+        {"SQUASH", "squash", CLI_TEXT},       {"READ-ONLY", "read_only", CLI_YESNO},
+        {"ANY-PORT", "any_port", CLI_YESNO},  {"ANON-UID", "anon_uid", CLI_NUMBER},
+        {"ANON-GID", "anon_gid", CLI_NUMBER}, {"SERVER-GROUPS", "server_groups", CLI_YESNO},
     };
     cli_print_table(exports, columns, COUNT_OF(columns));
 }
@@ -363,16 +344,24 @@ static int get_volume(struct cli *c, json_t **reply, struct problem *p)
 int cli_volume_show(struct cli *c, struct problem *p)
 {
     static const struct cli_column columns[] = {
-        {"volume", "name", CLI_TEXT},   {"id", "id", CLI_NUMBER},
-        {"kind", "kind", CLI_TEXT},     {"pool", "pool", CLI_TEXT},
-        {"owner", "owner", CLI_TEXT},   {"exports", "exports", CLI_NUMBER},
-        {"files", "files", CLI_NUMBER}, {"used", "used_bytes", CLI_SIZE},
+        {"volume", "name", CLI_TEXT},     {"id", "id", CLI_NUMBER},
+        {"kind", "kind", CLI_TEXT},       {"pool", "pool", CLI_TEXT},
+        {"owner", "owner", CLI_TEXT},     {"exports", "exports", CLI_NUMBER},
+        {"files", "files", CLI_NUMBER},   {"used", "used_bytes", CLI_SIZE},
+        {"size", "size_bytes", CLI_SIZE}, {"max files", "max_files", CLI_NUMBER},
+        {"labels", "labels", CLI_TEXT},   {"root", "root", CLI_TEXT},
     };
     json_t *reply;
     if (get_volume(c, &reply, p) < 0)
         return -1;
     const json_t *exports = json_object_get(reply, "exports");
+    const json_t *root = json_object_get(reply, "root");
     if (!cli_print_json(c, reply)) {
+        if (json_is_object(root))
+            json_object_set_new(
+                reply, "root",
+                json_sprintf("uid %ld, gid %ld, mode %s", cli_number_of(root, NULL, "uid"),
+                             cli_number_of(root, NULL, "gid"), cli_text_of(root, "mode")));
         cli_print_object(reply, columns, COUNT_OF(columns));
         cli_print_snapshots(reply);
         if (json_array_size(exports) > 0) {
@@ -430,12 +419,12 @@ static void say_mount(const json_t *export)
            cli_text_of(export, "volume"));
 }
 
-static void say_how_to_mount(const json_t *export)
+static void say_how_to_mount(const struct cli *c, const json_t *export)
 {
     printf("%s can now mount volume %s%s.\n", cli_text_of(export, "network"),
            cli_text_of(export, "volume"),
            json_is_true(json_object_get(export, "read_only")) ? ", read-only" : "");
-    if (strcmp(cli_text_of(export, "squash"), "none") != 0)
+    if (strcmp(cli_text_of(export, "squash"), "none") != 0 && cli_value(c, "--anon-uid") == NULL)
         printf(
             "Note: root of a client counts as nobody there: it cannot write to a new volume, and "
             "may not read all files. To let it, say so again with --squash none.\n");
@@ -450,10 +439,17 @@ int cli_export_add(struct cli *c, struct problem *p)
                                      cli_value(c, "--any-port") != NULL);
     if (body == NULL)
         return problem_set(p, PROBLEM_USAGE, "invalid_name", "the arguments are not valid UTF-8");
+    if (cli_value(c, "--server-groups") != NULL)
+        json_object_set_new(body, "server_groups", json_true());
+    if (cli_take_id(c, "--anon-uid", body, "anon_uid", p) < 0 ||
+        cli_take_id(c, "--anon-gid", body, "anon_gid", p) < 0) {
+        json_decref(body);
+        return -1;
+    }
     if (cli_api(c, "POST", "exports", body, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))
-        say_how_to_mount(reply);
+        say_how_to_mount(c, reply);
     json_decref(reply);
     return 0;
 }

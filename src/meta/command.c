@@ -73,6 +73,7 @@ static const struct field {
     FIELD(set, TYPE_U32),           FIELD(clear, TYPE_U32),       FIELD(iops, TYPE_U32),
     FIELD(rate, TYPE_U64),          FIELD(burst, TYPE_U32),       FIELD(every, TYPE_U32),
     FIELD(keep, TYPE_U32),          FIELD(data_shards, TYPE_U32), FIELD(may_lose, TYPE_BOOL),
+    FIELD(files, TYPE_U64),         FIELD(uid, TYPE_U32),         FIELD(gid, TYPE_U32),
 };
 
 /* The places of the table above, as bits. */
@@ -135,7 +136,10 @@ enum {
 #define HAS_KEEP         (UINT64_C(1) << 54)
 #define HAS_DATA_SHARDS  (UINT64_C(1) << 55)
 #define HAS_MAY_LOSE     (UINT64_C(1) << 56)
-static_assert(COUNT_OF(fields) == 57, "HAS_* name the fields by their place");
+#define HAS_FILES        (UINT64_C(1) << 57)
+#define HAS_UID          (UINT64_C(1) << 58)
+#define HAS_GID          (UINT64_C(1) << 59)
+static_assert(COUNT_OF(fields) == 60, "HAS_* name the fields by their place");
 
 static const struct {
     const char *name;
@@ -163,6 +167,7 @@ static const struct {
     [META_IMAGE_FENCE] = {"image_fence", 1, HAS_IMAGE | HAS_IMAGE_EPOCH},
     [META_VOLUME_CREATE] = {"volume_create", 1, HAS_NAME | HAS_VOLUME_KIND | HAS_POOL},
     [META_VOLUME_DELETE] = {"volume_delete", 1, HAS_NAME},
+    [META_VOLUME_CHANGE] = {"volume_change", 3, HAS_NAME | HAS_VALUE | HAS_QUOTA | HAS_FILES},
     [META_VOLUME_OWN] = {"volume_own", 1, HAS_VOLUME | HAS_OWNER | HAS_NODE},
     [META_EXPORT_SET] = {"export_set", 1,
                          HAS_NAME | HAS_NETWORK | HAS_SQUASH | HAS_READ_ONLY | HAS_ANY_PORT},
@@ -223,7 +228,8 @@ static const struct {
     [META_IMAGE_CLOSE] = {"image_close", 3, HAS_NAME | HAS_LOST},
     [META_IMAGE_PROVISION] = {"image_provision", 3,
                               HAS_NAME | HAS_SIZE | HAS_POOL | HAS_VOLUME_KIND | HAS_IMAGE |
-                                  HAS_LIFE | HAS_SET | HAS_TAGS | HAS_VALUE | HAS_ACCESS},
+                                  HAS_LIFE | HAS_SET | HAS_TAGS | HAS_VALUE | HAS_ACCESS |
+                                  HAS_QUOTA | HAS_FILES},
     [META_IMAGE_RETIRE] = {"image_retire", 3, HAS_NAME | HAS_IMAGE | HAS_IMAGE_EPOCH | HAS_SET},
 };
 static_assert(COUNT_OF(kinds) == META_KIND_LAST + 1, "every kind has its fields");
@@ -241,6 +247,10 @@ static uint64_t later_fields(enum meta_kind kind)
         return HAS_LIFE;
     if (kind == META_NODE_ADD)
         return HAS_VALUE | HAS_UNTIL;
+    if (kind == META_VOLUME_CREATE)
+        return HAS_QUOTA | HAS_FILES;
+    if (kind == META_EXPORT_SET)
+        return HAS_SET | HAS_UID | HAS_GID;
     if (kind == META_IMAGE_DELETE)
         return HAS_IMAGE;
     if (kind == META_IMAGE_CHANGE || kind == META_IMAGE_ROLLBACK || kind == META_SNAPSHOT_DELETE)
@@ -265,12 +275,15 @@ static bool is_of_later_version(const struct meta_command *c)
            (c->owner != 0 && (later & HAS_OWNER) != 0) ||
            (c->quota != 0 && (later & HAS_QUOTA) != 0) ||
            (c->data_shards != 0 && (later & HAS_DATA_SHARDS) != 0) ||
+           (c->files != 0 && (later & HAS_FILES) != 0) ||
            (c->image != 0 && (later & HAS_IMAGE) != 0) ||
            (c->life != 0 && (later & HAS_LIFE) != 0) || (c->until != 0 && (later & HAS_UNTIL) != 0);
 }
 
 uint32_t meta_command_level(const struct meta_command *c)
 {
+    if ((c->kind == META_VOLUME_CREATE || c->kind == META_EXPORT_SET) && is_of_later_version(c))
+        return META_LEVEL_TENANTS;
     if (c->kind == META_S3_KEY_CREATE && seal_is_text(c->secret))
         return META_LEVEL_SEALED;
     if (c->kind == META_IMAGE_SET && says(c->tags) && strlen(c->tags) >= META_NAME_MAX)

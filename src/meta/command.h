@@ -39,9 +39,9 @@ enum meta_kind {
                            with evidence */
     META_LOOK, /* changes nothing and is not remembered: a map of its result's revision shows all
                   that was answered, anywhere, before it was asked for */
-    META_IMAGE_FENCE,   /* image, image_epoch: it ends, and the next is the result's id (R11).
+    META_IMAGE_FENCE, /* image, image_epoch: it ends, and the next is the result's id (R11).
                            -ESTALE: it is not the image's epoch (any more) */
-    META_VOLUME_CREATE, /* name, volume_kind, pool -> id. Makes the volume's image too */
+    META_VOLUME_CREATE, /* name, volume_kind, pool, quota, files -> id. Makes the volume's image too */
     META_VOLUME_DELETE, /* volume by name, with its image and exports */
     META_VOLUME_OWN,    /* volume, owner, node: it was owner's (0: nobody's) and is node's from now
                            on. -ESTALE: somebody else owns it */
@@ -125,7 +125,9 @@ enum meta_kind {
     /* name: of an image, or MAP_VOLUME_PREFIX and a volume; image: its number, or 0; set: enum
        meta_retire_flag; image_epoch: in which it was seen unused -> number of the image */
     META_IMAGE_RETIRE,
-    META_KIND_LAST = META_IMAGE_RETIRE
+    /* name; value: its new name, or ""; quota, files: its limits, 0 or META_QUOTA_KEPT -> id */
+    META_VOLUME_CHANGE,
+    META_KIND_LAST = META_VOLUME_CHANGE
 };
 
 enum meta_pg_change_kind {
@@ -229,6 +231,12 @@ enum meta_other_hosts {
     META_OTHERS_DETACH,
 };
 
+/* In `set` of META_EXPORT_SET. */
+enum meta_export_flag {
+    META_EXPORT_ANON = 1, /* squash to `uid` and `gid` */
+    META_EXPORT_SERVER_GROUPS = 2,
+};
+
 struct meta_command {
     enum meta_kind kind;
     uint8_t request_id[16]; /* idempotency: the same id again gives the recorded result (kept for
@@ -255,7 +263,8 @@ struct meta_command {
     bool read_only, any_port, many_writers, lost, may_lose, leaving, lasts, is_new;
     struct map_network network;
     uint64_t size, image, client, revision, hash, life;
-    uint64_t quota;
+    uint64_t quota, files;
+    uint32_t uid, gid;
     uint64_t until;      /* ms since 1970; 0: for good */
     uint32_t list_count; /* of the array that the kind uses */
     const struct meta_osd_state *osds;

@@ -329,6 +329,8 @@ static void gateway_free(struct gateway *g)
 {
     if (g->nfs != NULL)
         nfs_server_close(g->nfs);
+    if (g->nfs_backend.loop != NULL)
+        nfs_volumes_backend_deinit(&g->nfs_backend);
     if (g->s3 != NULL)
         s3_server_close(g->s3);
     if (g->volume_calls != NULL)

@@ -492,6 +492,8 @@ static void owned_look_at_room(struct owned *v, uint64_t now)
     const struct map_image *image = row != NULL ? map_image(map, row->image) : NULL;
     const struct map_pool *pool = image != NULL ? map_pool(map, image->pool) : NULL;
 
+    if (row != NULL)
+        v->policy = (struct fs_policy){row->id, row->bytes_max, row->files_max};
     if (pool == NULL ||
         (now < v->room_at_ns && told_ns == v->room_told_ns && pool->quota == v->quota))
         return;
@@ -617,8 +619,6 @@ static void owned_step_waiting(struct owned *v)
     const struct map_image *image = map_image(map, map_volume(map, v->volume)->image);
     if (image == NULL || map_image_is_held(image) || loop_timer_is_running(&v->timer))
         return;
-    const struct map_note *note = map_note(map, image->id);
-    v->policy.lineage = (uint64_t)v->volume << 32 | (note != NULL ? note->rolled_epoch : 0);
     v->state = OWNED_FENCING;
     owned_start_fence(v, image->id, image->epoch);
 }

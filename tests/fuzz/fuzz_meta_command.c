@@ -369,6 +369,7 @@ static void take_command(struct replica *p, struct input *in, struct lists *l,
     c->squash = take(in) % 5;
     c->read_only = take(in) & 1;
     c->any_port = take(in) & 1;
+    c->files = c->uid = c->gid = c->owner;
     c->value = names[take(in) % COUNT_OF(names)];
     c->by = names[take(in) % COUNT_OF(names)];
     c->until = take_number(in);

@@ -123,10 +123,11 @@ bool admin_answer_existing(struct admin_op *op, bool is_volume, const char *sour
                                             : NULL;
     const struct map_pool *pool = map_pool(m, c->pool);
     if (!scope_has_image(&op->scope, m, i) || !is_from(i, source) ||
-        (v == NULL && c->size != 0 && c->size != i->size))
+        (c->size != 0 && c->size != (v != NULL ? v->bytes_max : i->size)))
         return false;
-    if (source[0] == '\0' && (pool == NULL || !admin_pool_matches(m, i->pool, pool->name) ||
-                              (v != NULL && v->kind != c->volume_kind)))
+    if (source[0] == '\0' &&
+        (pool == NULL || !admin_pool_matches(m, i->pool, pool->name) ||
+         (v != NULL && (v->kind != c->volume_kind || v->bytes_max != c->quota))))
         return false;
     op->is_unchanged = true;
     admin_answer(op, 200,

@@ -187,31 +187,16 @@ bool admin_take_note(struct admin_op *op, const json_t *body, const char *absent
     return true;
 }
 
-static bool image_take_number(const json_t *body, const char *key, uint64_t max, uint64_t *out,
-                              struct problem *p)
-{
-    const json_t *value = json_object_get(body, key);
-
-    if (value == NULL)
-        return true;
-    *out = (uint64_t)json_integer_value(value);
-    if (json_integer_value(value) >= 0 && *out <= max)
-        return true;
-    problem_set(p, PROBLEM_USAGE, "invalid_value", "%s must be from 0 to %llu", key,
-                (unsigned long long)max);
-    return false;
-}
-
 bool admin_image_numbers(struct meta_command *c, const json_t *body, struct problem *p)
 {
     uint64_t iops = META_KEPT, burst = META_KEPT, every = META_KEPT, keep = META_KEPT;
 
     c->rate = META_QUOTA_KEPT;
-    if (!image_take_number(body, "iops", NS_PER_S, &iops, p) ||
-        !image_take_number(body, "bytes_per_second", INT64_MAX, &c->rate, p) ||
-        !image_take_number(body, "burst_seconds", IMAGE_BURST_MAX_S, &burst, p) ||
-        !image_take_number(body, "snapshot_every_seconds", IMAGE_EVERY_MAX_S, &every, p) ||
-        !image_take_number(body, "snapshots_kept", IMAGE_KEEP_MAX, &keep, p))
+    if (!admin_body_number(body, "iops", NS_PER_S, &iops, p) ||
+        !admin_body_number(body, "bytes_per_second", INT64_MAX, &c->rate, p) ||
+        !admin_body_number(body, "burst_seconds", IMAGE_BURST_MAX_S, &burst, p) ||
+        !admin_body_number(body, "snapshot_every_seconds", IMAGE_EVERY_MAX_S, &every, p) ||
+        !admin_body_number(body, "snapshots_kept", IMAGE_KEEP_MAX, &keep, p))
         return false;
     c->iops = (uint32_t)iops;
     c->burst = (uint32_t)burst;

@@ -26,7 +26,8 @@ enum {
 struct volume_facts {
     uint64_t files, bytes; /* or objects; bytes: not of a check */
     uint64_t freeing;      /* bytes of removed files */
-    json_t *faults;        /* of a check: a line for each */
+    struct fs_attr root;
+    json_t *faults; /* of a check: a line for each */
 };
 
 static size_t volume_request(uint8_t kind, bool check, uint8_t *out)
@@ -61,6 +62,7 @@ static int facts_of_files(struct slice reply, bool says_used, struct volume_fact
         return result < 0 ? result : r.status;
     out->files = r.files_total - r.files_free;
     out->bytes = says_used ? r.bytes_used : r.bytes_total - r.bytes_free;
+    out->root = r.attr;
     out->freeing = r.bytes_freeing;
     const char *at = r.text.base, *end = at + r.text.len;
     for (const char *stop; (stop = memchr(at, '\n', (size_t)(end - at))) != NULL; at = stop + 1)
@@ -121,13 +123,15 @@ void admin_volume(struct admin_op *op)
                             known && v->kind == MAP_VOLUME_FILES
                                 ? json_integer((json_int_t)f.freeing)
                                 : json_null());
+        json_object_set_new(object, "root",
+                            f.root.file != 0 ? admin_json_root(&f.root) : json_null());
         json_decref(f.faults);
         admin_answer(op, 200, object);
     }
 }
 
 /* Its labels, and its schedule for snapshots. The rest is of images only. */
-void admin_volume_set(struct admin_op *op)
+static void volume_set_note(struct admin_op *op)
 {
     static const struct admin_key keys[] = {{"snapshot_every_seconds", JSON_INTEGER, false},
                                             {"labels", JSON_STRING, false},
@@ -153,9 +157,51 @@ void admin_volume_set(struct admin_op *op)
     json_decref(body);
 }
 
+static bool volume_take_limits(struct meta_command *c, const json_t *body, struct problem *p)
+{
+    return admin_body_number(body, "size_bytes", INT64_MAX, &c->quota, p) &&
+           admin_body_number(body, "max_files", INT64_MAX, &c->files, p);
+}
+
+static bool volume_parse_change(struct admin_op *op, json_t *body, struct problem *p)
+{
+    static const struct admin_key keys[] = {{"name", JSON_STRING, false},
+                                            {"size_bytes", JSON_INTEGER, false},
+                                            {"max_files", JSON_INTEGER, false}};
+    const char *name = json_string_value(json_object_get(body, "name"));
+    struct meta_command *c = &op->u.call.command;
+
+    c->kind = META_VOLUME_CHANGE;
+    c->quota = c->files = META_QUOTA_KEPT;
+    c->value = op->description;
+    return admin_body_fits(body, keys, COUNT_OF(keys), p) && volume_take_limits(c, body, p) &&
+           (name == NULL || (admin_take_name(op, name, p) &&
+                             str_copy(op->description, sizeof(op->description), name)));
+}
+
+void admin_volume_set(struct admin_op *op)
+{
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+
+    if (json_object_get(body, "name") == NULL && json_object_get(body, "size_bytes") == NULL &&
+        json_object_get(body, "max_files") == NULL)
+        volume_set_note(op);
+    else if (!volume_parse_change(op, body, &p))
+        admin_answer_problem(op, &p);
+    else if (!admin_take_path(op))
+        admin_answer_not_found(op, "volume");
+    else
+        admin_submit(op);
+    json_decref(body);
+}
+
 void admin_volume_was_set(struct admin_op *op)
 {
-    const struct map_volume *v = map_volume_by_name(op->admin->map, op->name);
+    const struct meta_call *call = &op->u.call;
+    const struct map_volume *v = call->command.kind == META_VOLUME_CHANGE
+                                     ? map_volume(op->admin->map, (uint32_t)call->result.id)
+                                     : map_volume_by_name(op->admin->map, op->name);
 
     if (v == NULL)
         admin_answer_not_found(op, "volume");
@@ -209,11 +255,11 @@ void admin_volume_checked(struct admin_op *op)
 
 static bool volume_parse(struct admin_op *op, json_t *body, struct problem *p)
 {
-    static const struct admin_key keys[] = {{"name", JSON_STRING, true},
-                                            {"pool", JSON_STRING, false},
-                                            {"buckets", JSON_TRUE, false},
-                                            {"labels", JSON_STRING, false},
-                                            {"exist_ok", JSON_TRUE, false}};
+    static const struct admin_key keys[] = {
+        {"name", JSON_STRING, true},       {"pool", JSON_STRING, false},
+        {"buckets", JSON_TRUE, false},     {"labels", JSON_STRING, false},
+        {"exist_ok", JSON_TRUE, false},    {"size_bytes", JSON_INTEGER, false},
+        {"max_files", JSON_INTEGER, false}};
 
     op->exist_ok = json_is_true(json_object_get(body, "exist_ok"));
     op->u.call.command.kind =
@@ -221,6 +267,7 @@ static bool volume_parse(struct admin_op *op, json_t *body, struct problem *p)
     op->u.call.command.volume_kind =
         json_is_true(json_object_get(body, "buckets")) ? MAP_VOLUME_BUCKETS : MAP_VOLUME_FILES;
     return admin_body_fits(body, keys, COUNT_OF(keys), p) &&
+           volume_take_limits(&op->u.call.command, body, p) &&
            admin_take_name(op, json_string_value(json_object_get(body, "name")), p) &&
            admin_take_pool(op, json_string_value(json_object_get(body, "pool")), p) &&
            admin_take_note(op, body, "", p);
@@ -320,13 +367,29 @@ static bool export_volume(struct admin_op *op, const char *name, struct problem 
            admin_take_name(op, name, p);
 }
 
+static bool export_identities(struct meta_command *c, const json_t *body, struct problem *p)
+{
+    uint64_t uid = MAP_NOBODY, gid = MAP_NOBODY;
+
+    if (!admin_body_number(body, "anon_uid", UINT32_MAX - 1, &uid, p) ||
+        !admin_body_number(body, "anon_gid", UINT32_MAX - 1, &gid, p))
+        return false;
+    c->uid = (uint32_t)uid;
+    c->gid = (uint32_t)gid;
+    if (uid != MAP_NOBODY || gid != MAP_NOBODY)
+        c->set |= META_EXPORT_ANON;
+    if (json_is_true(json_object_get(body, "server_groups")))
+        c->set |= META_EXPORT_SERVER_GROUPS;
+    return true;
+}
+
 static bool export_parse(struct admin_op *op, json_t *body, struct problem *p)
 {
-    static const struct admin_key keys[] = {{"volume", JSON_STRING, true},
-                                            {"network", JSON_STRING, true},
-                                            {"squash", JSON_STRING, false},
-                                            {"read_only", JSON_TRUE, false},
-                                            {"any_port", JSON_TRUE, false}};
+    static const struct admin_key keys[] = {
+        {"volume", JSON_STRING, true},     {"network", JSON_STRING, true},
+        {"squash", JSON_STRING, false},    {"read_only", JSON_TRUE, false},
+        {"any_port", JSON_TRUE, false},    {"anon_uid", JSON_INTEGER, false},
+        {"anon_gid", JSON_INTEGER, false}, {"server_groups", JSON_TRUE, false}};
     struct meta_command *c = &op->u.call.command;
 
     c->kind = META_EXPORT_SET;
@@ -335,7 +398,8 @@ static bool export_parse(struct admin_op *op, json_t *body, struct problem *p)
     return admin_body_fits(body, keys, COUNT_OF(keys), p) &&
            export_volume(op, json_string_value(json_object_get(body, "volume")), p) &&
            export_network(op, json_string_value(json_object_get(body, "network")), p) &&
-           export_squash(op, json_string_value(json_object_get(body, "squash")), p);
+           export_squash(op, json_string_value(json_object_get(body, "squash")), p) &&
+           export_identities(c, body, p);
 }
 
 void admin_export_add(struct admin_op *op)
@@ -368,7 +432,11 @@ void admin_export_added(struct admin_op *op)
     const struct map_export asked = {.network = c->network,
                                      .squash = (uint8_t)c->squash,
                                      .read_only = c->read_only,
-                                     .any_port = c->any_port};
+                                     .any_port = c->any_port,
+                                     .server_groups = (c->set & META_EXPORT_SERVER_GROUPS) != 0,
+                                     .has_anon = true,
+                                     .anon_uid = c->uid,
+                                     .anon_gid = c->gid};
     const struct map_export *e = map_export(op->admin->map, (uint32_t)op->u.call.result.id);
 
     if (e == NULL && admin_shows_result(op))

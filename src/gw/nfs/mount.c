@@ -12,7 +12,7 @@
  * so a mount opens no way that is closed to that user in the mounted volume.
  */
 
-enum { AUTH_NONE = 0, AUTH_SYS = 1, PORT_PRIVILEGED = 1024, GROUPS_NONE = 0, PATH_SHOWN = 100 };
+enum { AUTH_NONE = 0, AUTH_SYS = 1, PORT_PRIVILEGED = 1024, PATH_SHOWN = 100 };
 
 int nfs_export_find(const struct nfs_conn *c, uint64_t volume, struct nfs_export *out)
 {
@@ -30,17 +30,21 @@ int nfs_export_find_for(struct nfs_backend *b, const struct loop_addr *client, u
 
 void nfs_export_squash(const struct nfs_export *e, struct fs_cred *cred)
 {
+    const uint32_t gid = e->has_anon ? e->anon_gid : NFS_NOBODY;
+
+    cred->wants_groups = e->server_groups && cred->uid != 0;
+    cred->keeps_root_group = e->squash == NFS_SQUASH_NONE;
     if (e->squash == NFS_SQUASH_NONE)
         return;
     if (e->squash == NFS_SQUASH_ALL || cred->uid == 0) {
-        *cred = (struct fs_cred){.uid = NFS_NOBODY, .gid = NFS_NOBODY};
+        *cred = (struct fs_cred){.uid = e->has_anon ? e->anon_uid : NFS_NOBODY, .gid = gid};
         return;
     }
     if (cred->gid == 0)
-        cred->gid = NFS_NOBODY;
+        cred->gid = gid;
     for (uint32_t i = 0; i < cred->groups_count; i++) {
         if (cred->groups[i] == 0)
-            cred->groups[i] = NFS_NOBODY;
+            cred->groups[i] = gid;
     }
 }
 
@@ -223,15 +227,21 @@ static void mount_export(struct nfs_call *call)
 {
     struct nfs_backend *b = call->conn->server->backend;
     struct xdr_out list = xdr_out(call->buf, NFS_LIST_SIZE);
-    char path[META_NAME_MAX + 1] = "/";
+    char path[META_NAME_MAX + 1] = "/", network[MAP_NETWORK_STR];
     uint64_t volume = 0;
 
-    while (list.size - list.len > 4 * 4 + sizeof(path) && b->next(b, &volume, path + 1)) {
+    while (list.size - list.len > 8 * 4 + sizeof(path) + sizeof(network) &&
+           b->next(b, &volume, path + 1)) {
         if (b->find_export(b, volume, &call->conn->address, &call->export) != 0)
             continue;
         xdr_put_u32(&list, 1);
         xdr_put_opaque(&list, path, strlen(path));
-        xdr_put_u32(&list, GROUPS_NONE);
+        if (call->export.network.bits > 0) { /* an empty list means everyone */
+            map_network_format(&call->export.network, network, sizeof(network));
+            xdr_put_u32(&list, 1);
+            xdr_put_opaque(&list, network, strlen(network));
+        }
+        xdr_put_u32(&list, 0);
     }
     xdr_put_u32(&list, 0);
     call->tail = (struct slice){list.base, list.len};

@@ -17,6 +17,7 @@
 #define GW_NFS_NFS_H
 
 #include "base/metric.h"
+#include "gw/nfs/groups.h"
 #include "gw/nfs/proto.h"
 #include "volume/fs/fs.h"
 #include "volume/volume.h"
@@ -27,9 +28,12 @@ enum nfs_squash { NFS_SQUASH_NONE = 1, NFS_SQUASH_ROOT, NFS_SQUASH_ALL }; /* who
 struct nfs_export {
     enum nfs_squash squash;
     bool read_only;
-    bool any_port;  /* else only from ports below 1024, which are root's */
-    uint32_t pool;  /* of the volume */
-    uint64_t image; /* that holds its data */
+    bool any_port;                /* else only from ports below 1024, which are root's */
+    uint32_t pool;                /* of the volume */
+    uint64_t image;               /* that holds its data */
+    bool server_groups, has_anon; /* as in struct map_export */
+    uint32_t anon_uid, anon_gid;
+    struct map_network network;
 };
 
 /* A request to the owner of a volume. The caller's until done(). */
@@ -50,7 +54,10 @@ struct nfs_meta {
     struct fs_reply reply;
     uint64_t owner_epoch;
     uint32_t copy_ms, known_ms; /* volume.h */
-    struct volume_call call;    /* the backend's */
+    /* The backend's. */
+    struct volume_call call;
+    struct nfs_backend *backend;
+    struct loop_timer retry;
 };
 
 struct nfs_backend {
@@ -72,9 +79,11 @@ struct nfs_volumes_backend {
     struct loop *loop;
     struct client *client;
     struct volumes *volumes;
+    struct nfs_groups groups;
 };
 void nfs_volumes_backend_init(struct nfs_volumes_backend *b, struct loop *loop,
                               struct client *client, struct volumes *volumes);
+void nfs_volumes_backend_deinit(struct nfs_volumes_backend *b);
 
 struct nfs_server;
 

@@ -104,32 +104,41 @@ static struct slice get_text(struct xdr_in *in)
     return xdr_get_opaque(in, NFS_CALL_MAX);
 }
 
-static int64_t get_time(struct xdr_in *in)
+/* A value that decodes but is out of range gets the procedure's own error, not GARBAGE_ARGS. */
+static void require(struct nfs_args *a, bool is_valid)
+{
+    if (!is_valid)
+        a->error = NFS_INVAL;
+}
+
+static int64_t get_time(struct xdr_in *in, struct nfs_args *a)
 {
     uint32_t seconds = xdr_get_u32(in);
     uint32_t ns = xdr_get_u32(in);
 
-    in->is_bad |= ns >= NS_PER_SECOND;
+    require(a, ns < NS_PER_SECOND);
     return (int64_t)seconds * NS_PER_SECOND + ns;
 }
 
 /* 0: leave it; 1: now, by the server's clock; 2: this time. */
-static void get_set_time(struct xdr_in *in, struct fs_request *r, uint32_t at, uint32_t now,
+static void get_set_time(struct xdr_in *in, struct nfs_args *a, uint32_t at, uint32_t now,
                          int64_t *out)
 {
     uint32_t how = xdr_get_u32(in);
 
-    in->is_bad |= how > 2;
+    require(a, how <= 2);
     if (how == 1)
-        r->set_mask |= now;
+        a->request.set_mask |= now;
     if (how == 2) {
-        r->set_mask |= at;
-        *out = get_time(in);
+        a->request.set_mask |= at;
+        *out = get_time(in, a);
     }
 }
 
-static void get_set(struct xdr_in *in, struct fs_request *r)
+static void get_set(struct xdr_in *in, struct nfs_args *a)
 {
+    struct fs_request *r = &a->request;
+
     if (xdr_get_bool(in)) {
         r->set_mask |= FS_SET_MODE;
         r->set.mode = xdr_get_u32(in) & 07777;
@@ -146,18 +155,19 @@ static void get_set(struct xdr_in *in, struct fs_request *r)
         r->set_mask |= FS_SET_SIZE;
         r->set.size = xdr_get_u64(in);
     }
-    get_set_time(in, r, FS_SET_ATIME, FS_SET_ATIME_NOW, &r->set.atime_ns);
-    get_set_time(in, r, FS_SET_MTIME, FS_SET_MTIME_NOW, &r->set.mtime_ns);
+    get_set_time(in, a, FS_SET_ATIME, FS_SET_ATIME_NOW, &r->set.atime_ns);
+    get_set_time(in, a, FS_SET_MTIME, FS_SET_MTIME_NOW, &r->set.mtime_ns);
 }
 
-static void get_create(struct xdr_in *in, struct fs_request *r)
+static void get_create(struct xdr_in *in, struct nfs_args *a)
 {
+    struct fs_request *r = &a->request;
     uint32_t how = xdr_get_u32(in);
 
     in->is_bad |= how > FS_EXCLUSIVE;
     r->how = (enum fs_create_how)how;
     if (how != FS_EXCLUSIVE) {
-        get_set(in, r);
+        get_set(in, a);
         return;
     }
     struct slice verifier = xdr_get_fixed(in, sizeof(r->verifier));
@@ -169,13 +179,12 @@ static void get_mknod(struct xdr_in *in, struct nfs_args *a)
     struct fs_request *r = &a->request;
     uint32_t type = xdr_get_u32(in);
 
-    in->is_bad |= type < FS_FILE || type > FS_FIFO;
     r->set.type = (enum fs_type)type;
-    if (type == FS_FILE || type == FS_FOLDER || type == FS_LINK) {
+    if (type < FS_BLOCK || type == FS_LINK || type > FS_FIFO) {
         a->error = NFS_BADTYPE;
         return;
     }
-    get_set(in, r);
+    get_set(in, a);
     if (type == FS_BLOCK || type == FS_CHAR) {
         r->set.major = xdr_get_u32(in);
         r->set.minor = xdr_get_u32(in);
@@ -198,9 +207,11 @@ static void get_write(struct xdr_in *in, struct nfs_args *a)
 {
     a->request.offset = xdr_get_u64(in);
     a->request.len = xdr_get_u32(in);
-    in->is_bad |= xdr_get_u32(in) > 2; /* how stable: all that we answer is */
+    require(a, xdr_get_u32(in) <= 2); /* how stable: all that we answer is */
     a->data_len = xdr_get_u32(in);
-    in->is_bad |= a->data_len != a->request.len || a->data_len > NFS_DATA_MAX;
+    require(a, a->data_len == a->request.len && a->data_len <= NFS_DATA_MAX);
+    if (a->error != NFS_OK)
+        a->request.len = a->data_len = 0; /* its data are skipped */
 }
 
 /* What follows the first handle and, where there is one, the name in that folder. */
@@ -210,9 +221,9 @@ static void get_rest(enum nfs_procedure procedure, struct xdr_in *in, struct nfs
 
     switch (procedure) {
     case NFS_SETATTR:
-        get_set(in, r);
+        get_set(in, a);
         r->has_guard = xdr_get_bool(in);
-        r->guard_ctime_ns = r->has_guard ? get_time(in) : 0;
+        r->guard_ctime_ns = r->has_guard ? get_time(in, a) : 0;
         break;
     case NFS_ACCESS:
         r->access = xdr_get_u32(in) & ACCESS_BITS;
@@ -226,13 +237,13 @@ static void get_rest(enum nfs_procedure procedure, struct xdr_in *in, struct nfs
         get_write(in, a);
         break;
     case NFS_CREATE:
-        get_create(in, r);
+        get_create(in, a);
         break;
     case NFS_MKDIR:
-        get_set(in, r);
+        get_set(in, a);
         break;
     case NFS_SYMLINK:
-        get_set(in, r);
+        get_set(in, a);
         r->text = get_text(in);
         break;
     case NFS_MKNOD:

@@ -7,6 +7,7 @@
 
 /* Longer than any failover: then the client asks again, and finds the recorded answer. */
 enum { DEADLINE_MS = 120 * 1000 };
+enum { GROUPS_RETRY_MS = 5, GROUPS_WAIT_MS = 10 * 1000 };
 
 static const struct map *backend_map(struct nfs_backend *b)
 {
@@ -30,8 +31,16 @@ static int backend_find_export(struct nfs_backend *b, uint64_t volume,
     if (e == NULL)
         return -EACCES;
     const struct map_image *image = map_image(map, v->image);
-    *out = (struct nfs_export){squashes[e->squash], e->read_only, e->any_port,
-                               image != NULL ? image->pool : 0, v->image};
+    *out = (struct nfs_export){.squash = squashes[e->squash],
+                               .read_only = e->read_only,
+                               .any_port = e->any_port,
+                               .pool = image != NULL ? image->pool : 0,
+                               .image = v->image,
+                               .server_groups = e->server_groups,
+                               .has_anon = e->has_anon,
+                               .anon_uid = e->anon_uid,
+                               .anon_gid = e->anon_gid,
+                               .network = e->network};
     return 0;
 }
 
@@ -63,10 +72,8 @@ static void backend_on_call(struct volume_call *call)
 }
 
 /* The request lies in the first part of the call's memory, the reply in the rest. */
-static void backend_ask(struct nfs_backend *base, struct nfs_meta *m)
+static void backend_send(struct nfs_volumes_backend *b, struct nfs_meta *m)
 {
-    struct nfs_volumes_backend *b = container_of(base, struct nfs_volumes_backend, base);
-
     if (m->request.op == FS_READ_CHECK || m->request.op == FS_WRITE_CHECK)
         m->request.plus = true; /* we know inline files */
     size_t len = fs_request_encode(&m->request, m->memory, m->memory_size);
@@ -89,6 +96,40 @@ static void backend_ask(struct nfs_backend *base, struct nfs_meta *m)
     volume_call_start(b->volumes, &m->call);
 }
 
+/* If the name service does not answer, the client gets no answer either, and sends its call again. */
+static void backend_send_with_groups(struct loop_timer *retry)
+{
+    struct nfs_meta *m = container_of(retry, struct nfs_meta, retry);
+    struct nfs_volumes_backend *b = container_of(m->backend, struct nfs_volumes_backend, base);
+    const uint64_t now = loop_now(b->loop);
+
+    if (nfs_groups_fill(&b->groups, &m->request.cred, now)) {
+        backend_send(b, m);
+        m->request.cred.more_groups = (struct slice){NULL, 0};
+    } else if (now < m->call.deadline_ns) {
+        loop_timer_start(b->loop, retry, now + GROUPS_RETRY_MS * NS_PER_MS);
+    } else {
+        m->result = -ETIMEDOUT;
+        m->done(m);
+    }
+}
+
+static void backend_ask(struct nfs_backend *base, struct nfs_meta *m)
+{
+    struct nfs_volumes_backend *b = container_of(base, struct nfs_volumes_backend, base);
+
+    /* The report of a WRITE needs no permission, and must not fail for want of one. */
+    if (!m->request.cred.wants_groups || m->request.op == FS_WRITTEN ||
+        m->request.op == FS_NOT_WRITTEN) {
+        backend_send(b, m);
+        return;
+    }
+    m->backend = base;
+    m->call.deadline_ns = loop_now(b->loop) + GROUPS_WAIT_MS * NS_PER_MS;
+    loop_timer_init(&m->retry, backend_send_with_groups);
+    backend_send_with_groups(&m->retry);
+}
+
 static void backend_submit(struct nfs_backend *b, struct volume_io *io)
 {
     volume_io_start(container_of(b, struct nfs_volumes_backend, base)->volumes, io);
@@ -109,4 +150,10 @@ void nfs_volumes_backend_init(struct nfs_volumes_backend *b, struct loop *loop,
         .client = client,
         .volumes = volumes,
     };
+    nfs_groups_init(&b->groups);
+}
+
+void nfs_volumes_backend_deinit(struct nfs_volumes_backend *b)
+{
+    nfs_groups_deinit(&b->groups);
 }

@@ -73,8 +73,8 @@ static bool find_source(struct meta_state *s, const struct meta_command *c, stru
 
 static bool suits_volume(const struct meta_command *c, struct meta_result *r)
 {
-    if (c->size != 0 || c->set != 0 || c->access[0] != '\0' || c->value[0] != '\0')
-        meta_result_set(r, -EINVAL, "of these options, a volume takes only labels");
+    if (c->set != 0 || c->access[0] != '\0' || c->value[0] != '\0')
+        meta_result_set(r, -EINVAL, "of these options, a volume takes only labels and a size");
     return r->code == 0;
 }
 
@@ -91,7 +91,7 @@ static bool make_clone(struct meta_state *s, const struct meta_command *c, struc
                         (unsigned long long)t.size);
         return false;
     }
-    t.size = c->size != 0 ? c->size : t.size;
+    t.size = c->size != 0 && from.volume == 0 ? c->size : t.size;
     apply_clone_make(s, c, &t, &from, r);
     if (r->code == 0 && c->life != 0) {
         from.pending = 0;

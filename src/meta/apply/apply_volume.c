@@ -38,6 +38,20 @@ static bool volume_is_valid(struct meta_state *s, const struct meta_command *c,
     return r->code == 0;
 }
 
+static bool volume_set_limits(struct map_volume *v, const struct meta_command *c,
+                              struct meta_result *r)
+{
+    if (c->quota != META_QUOTA_KEPT)
+        v->bytes_max = c->quota;
+    if (c->files != META_QUOTA_KEPT)
+        v->files_max = c->files;
+    if (v->bytes_max > INT64_MAX || v->files_max > INT64_MAX)
+        meta_result_set(r, -EINVAL, "the limit is too large");
+    else if (v->kind != MAP_VOLUME_FILES && (v->bytes_max != 0 || v->files_max != 0))
+        meta_result_set(r, -EINVAL, "a volume of buckets has no limits; its pool can have a quota");
+    return r->code == 0;
+}
+
 /* The image's name is one that no block device can have, and nobody asks for. t: the snapshot that it
  * begins with, or NULL. */
 static void volume_make(struct meta_state *s, const struct meta_command *c,
@@ -46,7 +60,7 @@ static void volume_make(struct meta_state *s, const struct meta_command *c,
     struct map_volume v = {.id = s->cluster.volume_last + 1, .kind = (uint8_t)c->volume_kind};
     struct map_image i = {.volume = v.id};
 
-    if (!volume_is_valid(s, c, r))
+    if (!volume_is_valid(s, c, r) || !volume_set_limits(&v, c, r))
         return;
     snprintf(i.name, sizeof(i.name), "@%u", v.id);
     if (t != NULL ? !apply_image_make_on(s, t, &i, r) : !apply_image_make(s, c, &i, r))
@@ -73,6 +87,8 @@ void apply_volume_clone(struct meta_state *s, const struct meta_command *c,
     if (!state_volume_get(s, from, &v) && state_trashed_get(s, t->image, &hidden))
         v.kind = hidden.volume_kind;
     of_its_kind.volume_kind = v.kind;
+    of_its_kind.quota = c->size != 0 ? c->size : v.bytes_max;
+    of_its_kind.files = v.files_max;
     volume_make(s, &of_its_kind, t, r);
 }
 
@@ -99,6 +115,27 @@ void apply_volume_delete(struct meta_state *s, const struct meta_command *c, str
         return;
     apply_image_drop(s, v.image);
     apply_volume_drop(s, v.id);
+    r->id = v.id;
+}
+
+void apply_volume_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    const bool renames = c->value[0] != '\0';
+    struct map_volume v, same;
+
+    if (!volume_find(s, c->name, &v, r) || !volume_set_limits(&v, c, r))
+        return;
+    if (renames && !name_is_valid(c->value)) {
+        meta_result_set(r, -EINVAL, "not a valid name for a volume");
+        return;
+    }
+    if (renames && state_volume_by_name(s, c->value, &same) && same.id != v.id) {
+        meta_result_set(r, -EEXIST, "there is a volume named %.64s already", c->value);
+        return;
+    }
+    if (renames)
+        str_copy(v.name, sizeof(v.name), c->value);
+    state_volume_put(s, &v);
     r->id = v.id;
 }
 
@@ -158,6 +195,10 @@ void apply_export_set(struct meta_state *s, const struct meta_command *c, struct
     e.squash = (uint8_t)c->squash;
     e.read_only = c->read_only;
     e.any_port = c->any_port;
+    e.server_groups = (c->set & META_EXPORT_SERVER_GROUPS) != 0;
+    e.has_anon = (c->set & META_EXPORT_ANON) != 0;
+    e.anon_uid = c->uid;
+    e.anon_gid = c->gid;
     state_export_put(s, &e);
     r->id = e.id;
 }

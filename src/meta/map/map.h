@@ -270,7 +270,8 @@ struct map_volume {
     uint8_t kind; /* enum map_volume_kind */
     char name[META_NAME_MAX];
     uint64_t image;
-    uint32_t owner; /* the node that runs its database; 0: none yet */
+    uint32_t owner;                /* the node that runs its database; 0: none yet */
+    uint64_t bytes_max, files_max; /* 0: no limit */
 };
 
 /* Addresses that begin with the first `bits` of `ip`; the others are 0. IPv4 as ::ffff:a.b.c.d, so
@@ -281,6 +282,7 @@ struct map_network {
 };
 
 enum map_squash { MAP_SQUASH_NONE = 1, MAP_SQUASH_ROOT, MAP_SQUASH_ALL };
+enum { MAP_NOBODY = 65534 };
 
 /* Who may mount a volume. Where several fit an address, the one with the most bits counts. */
 struct map_export {
@@ -289,7 +291,10 @@ struct map_export {
     struct map_network network;
     uint8_t squash; /* enum map_squash */
     bool read_only;
-    bool any_port; /* else from ports below 1024 only */
+    bool any_port;      /* else from ports below 1024 only */
+    bool server_groups; /* gateways look up the groups of users */
+    bool has_anon;      /* squashed users get these ids; else MAP_NOBODY */
+    uint32_t anon_uid, anon_gid;
 };
 
 enum {

@@ -277,6 +277,7 @@ void apply_image_set(struct meta_state *s, const struct meta_command *c, struct 
 void apply_volume_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_volume_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_volume_own(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_volume_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_export_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_export_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_s3_key_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);

@@ -93,19 +93,15 @@ static void say_column(const struct column *c, char *dst, size_t size)
 
 static void say_table(const struct table *t, uint32_t level, char dst[DEFINITION_MAX])
 {
-    uint32_t first = table_columns(t, META_LEVEL_FIRST);
     char column[128];
     int len = snprintf(dst, DEFINITION_MAX, "CREATE TABLE %s(id INTEGER PRIMARY KEY", t->name);
 
-    for (uint32_t i = 1; i <= table_columns(t, level); i++) {
-        if (i == first && t->constraint != NULL)
-            len += snprintf(dst + len, DEFINITION_MAX - (size_t)len, "%s", t->constraint);
-        if (i == table_columns(t, level))
-            break;
+    for (uint32_t i = 1; i < table_columns(t, level); i++) {
         say_column(&t->columns[i], column, sizeof(column));
         len += snprintf(dst + len, DEFINITION_MAX - (size_t)len, ", %s", column);
     }
-    len += snprintf(dst + len, DEFINITION_MAX - (size_t)len, ")");
+    len += snprintf(dst + len, DEFINITION_MAX - (size_t)len, "%s)",
+                    t->constraint != NULL ? t->constraint : "");
     check(len < DEFINITION_MAX);
 }
 

@@ -130,6 +130,8 @@ static const struct column volume_columns[] = {
     {"kind", COLUMN_INTEGER, VOLUME(kind), .min = 1, .max = MAP_VOLUME_BUCKETS},
     {"image", COLUMN_INTEGER, VOLUME(image)},
     {"owner", COLUMN_INTEGER, VOLUME(owner)},
+    {"bytes_max", COLUMN_INTEGER, VOLUME(bytes_max), .level = META_LEVEL_TENANTS},
+    {"files_max", COLUMN_INTEGER, VOLUME(files_max), .level = META_LEVEL_TENANTS},
 };
 
 static const struct column export_columns[] = {
@@ -140,6 +142,10 @@ static const struct column export_columns[] = {
     {"squash", COLUMN_INTEGER, EXPORT(squash), .min = 1, .max = MAP_SQUASH_ALL},
     {"read_only", COLUMN_BOOL, EXPORT(read_only)},
     {"any_port", COLUMN_BOOL, EXPORT(any_port)},
+    {"server_groups", COLUMN_BOOL, EXPORT(server_groups), .level = META_LEVEL_TENANTS},
+    {"has_anon", COLUMN_BOOL, EXPORT(has_anon), .level = META_LEVEL_TENANTS},
+    {"anon_uid", COLUMN_INTEGER, EXPORT(anon_uid), .level = META_LEVEL_TENANTS},
+    {"anon_gid", COLUMN_INTEGER, EXPORT(anon_gid), .level = META_LEVEL_TENANTS},
 };
 
 static const struct column s3_key_columns[] = {

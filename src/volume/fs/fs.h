@@ -67,7 +67,8 @@ struct fs_attr {
 struct fs_cred {
     uint32_t uid, gid, groups_count;
     uint32_t groups[FS_GROUPS_MAX];
-    bool wants_groups; /* the gateway is to replace them by those it looks up; does not travel */
+    /* The gateway replaces them by those it looks up, with or without group 0. These do not travel. */
+    bool wants_groups, keeps_root_group;
     struct slice more_groups; /* little-endian u32 */
 };
 
@@ -238,7 +239,7 @@ void fs_set_room(struct fs *fs, const struct room_of_pool *room, bool is_full);
 
 /* What the cluster's state says about the volume. Beyond a limit, requests get -EDQUOT. */
 struct fs_policy {
-    uint64_t lineage;              /* differs in a clone, and after a rollback */
+    uint64_t lineage;              /* differs in a clone */
     uint64_t bytes_max, files_max; /* 0: no limit */
 };
 void fs_set_policy(struct fs *fs, const struct fs_policy *policy);

@@ -18,7 +18,7 @@ static struct lock_range range_of(const struct fs_lock *l)
     return (struct lock_range){l->first, l->last, l->is_exclusive ? LOCK_EXCLUSIVE : LOCK_SHARED};
 }
 
-/* False: the rows came with a snapshot, by a clone or a rollback, and nobody holds them here. */
+/* False: the rows were cloned from another volume, and nobody holds them here. */
 static int rows_are_current(struct fs *fs, bool *out)
 {
     struct lock_counts total;

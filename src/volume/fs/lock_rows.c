@@ -56,7 +56,7 @@ static const char *const queries[LOCK_QUERY_COUNT] = {
     [LOCK_HOLDER_GET] = ("SELECT file, client, boot, pid, offer, sequence, leased, owner, name,"
                          " address FROM lock_holder JOIN lock_client USING (client)"
                          " WHERE holder = ?1"),
-    /* Numbers follow the clock, so that of a revoked holder is not used again after a rollback. */
+    /* Numbers follow the clock, so that of a revoked holder is not used again. */
     [LOCK_HOLDER_ADD] = ("INSERT INTO lock_holder VALUES"
                          " (max(?1, coalesce((SELECT max(holder) FROM lock_holder), 0) + 1),"
                          " ?2, ?3, ?4, ?5, ?6, ?7, ?8, 0)"),

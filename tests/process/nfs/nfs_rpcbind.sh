@@ -9,7 +9,7 @@ if [ -z "${SKERRY_OWN_RUN:-}" ]; then
 fi
 . "$(dirname "$0")/../lib.sh"
 PATH=$PATH:/usr/sbin:/sbin
-need jq ip rpcbind rpcinfo showmount nfs-ls python3
+need jq ip rpcbind rpc.statd rpcinfo showmount nfs-ls python3
 setpriv --reuid _rpc --clear-groups true 2>/dev/null || skip "rpcbind cannot change its user"
 mount -t tmpfs -o mode=755 none /run
 mkdir /run/rpcbind
@@ -49,6 +49,7 @@ entries() { rpcinfo 127.0.0.1 | awk 'NR > 1 && $1 != 100000 { print $1, $3, $4 }
 of_node() {
     while [ $# -gt 0 ]; do
         printf "%s $1 $2\n" 100003 100005 100021
+        echo "100024 ${1/tcp/udp} $2"
         shift 2
     done | sort
 }
@@ -137,6 +138,19 @@ expect "beside a lock manager" "$(of_node tcp $host.8.1 | sed '/^100021/s/ [^ ]*
 kernel 100005 3
 expect "another server came later" "$(printf '%s tcp 0.0.0.0.19.136\n' 100005 100021)"
 stop a
+
+# The host's own statd still starts, and takes its entry over.
+crash rpcbind
+rpcbind_start
+start a 0.0.0.0:2049
+expect "before statd" "$(of_node tcp 0.0.0.0.8.1)"
+mkdir -p "$dir"/statd/sm{,.bak}
+rpc.statd --foreground --no-notify --port 5001 --state-directory-path "$dir/statd" &
+pids+=($!)
+has_statd() { entries | has '^100024 udp 0.0.0.0.19.137'; }
+until_true 60 has_statd || fail "statd does not start beside a node"
+stop a
+has_statd || fail "the node removed the entry of statd"
 
 # An rpcbind that hangs keeps the node neither from starting, nor from serving, nor from stopping.
 kill -STOP "${pid_of[rpcbind]}"

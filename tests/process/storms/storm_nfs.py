@@ -14,6 +14,7 @@ import storm_socket
 from storm_socket import Calm, Line, Server, Wrong, around
 
 MOUNT, NFS = 100005, 100003
+NLM, NSM = 100021, 100024
 (NULL, GETATTR, SETATTR, LOOKUP, ACCESS, READLINK, READ, WRITE, CREATE, MKDIR, SYMLINK, MKNOD, REMOVE, RMDIR, RENAME, LINK,
  READDIR, READDIRPLUS, FSSTAT, FSINFO, PATHCONF, COMMIT) = range(22)
 NAMED = (LOOKUP, CREATE, MKDIR, SYMLINK, MKNOD, REMOVE, RMDIR, RENAME)
@@ -149,6 +150,20 @@ def read_mount(reply, procedure):
     return None
 
 
+def read_lock(reply, procedure):
+    if not 1 <= procedure <= 5:
+        return
+    reply.opaque(1024)
+    status = reply.u32()
+    if status > 9:
+        raise Wrong(f"NLM status {status}")
+    if (procedure, status) == (1, 1):
+        reply.flag()
+        reply.u32()
+        reply.opaque(1024)
+        reply.raw(16)
+
+
 def read_reply(data, asked, found):
     reply = Reply(data)
     xid = reply.u32()
@@ -165,7 +180,9 @@ def read_reply(data, asked, found):
         reply.u32()
         reply.opaque(400)
         verdict = reply.u32()
-        if verdict == 0:
+        if verdict == 0 and program == NLM:
+            read_lock(reply, procedure)
+        elif verdict == 0:
             handle = read_mount(reply, procedure) if program == MOUNT else read_result(reply, procedure, None)
             if handle is not None:
                 is_folder = (program, procedure) in ((MOUNT, 1), (NFS, MKDIR))
@@ -311,8 +328,25 @@ def spoil(dice, args):
     return args[:at] + u32(value) + args[at + 4:]
 
 
+def some_lock_call(dice, xid, handles):
+    """None that blocks or is answered by a call: the gateway would contact the portmapper of this host."""
+    def text():
+        return opaque(b"x" * dice.choice((0, 1, 5, 64, 65, 1024)))
+
+    if dice.random() < 0.05:
+        return call(xid, NSM, dice.randrange(8), spoil(dice, text() + u32(1)), version=1), (NSM, 0, False)
+    procedure = dice.choice((0, 1, 1, 2, 2, 2, 3, 4, 4, 5, 10, 23))
+    head = text() + (u32(0) if procedure in (2, 3) else b"")
+    args = (u32(dice.randrange(2)) if procedure != 4 else b"") + text() + opaque(handles.some(dice, WRITE)) + text()
+    args += u32(dice.randrange(3)) + u64(some_offset(dice, 0)) + u64(some_offset(dice, 0)) + u32(0, dice.randrange(4))
+    is_good = procedure < 10 and dice.random() < 0.8
+    return call(xid, NLM, procedure, head + (args if is_good else spoil(dice, args)), ROOT, 4), (NLM, procedure, is_good)
+
+
 def some_call(dice, xid, handles):
     """Its bytes, and (program, procedure, must it be carried out?)."""
+    if dice.random() < 0.1:
+        return some_lock_call(dice, xid, handles)
     cred, is_good = some_cred(dice) if dice.random() < 0.9 else (None, True)
     if dice.random() < 0.05:
         procedure = dice.randrange(8)

@@ -1527,8 +1527,7 @@ static void bytes_that_do_not_fit_their_write_are_garbage(void **state)
     struct rig r;
     struct peer *p = rig_init_mounted(&r);
 
-    static const uint32_t lens[][2] = {
-        {8, 9}, {4000, 4000}, {2 << 20, 2 << 20}, {1 << 20, 1 << 20}};
+    static const uint32_t lens[][2] = {{4000, 4000}, {1 << 20, 1 << 20}};
     for (size_t i = 0; i < COUNT_OF(lens); i++) {
         arg_handle(&r, r.root);
         xdr_put_u64(&r.args, 0);
@@ -1537,6 +1536,30 @@ static void bytes_that_do_not_fit_their_write_are_garbage(void **state)
         run(&r, ENOUGH_MS);
         hear_words(p, (const uint32_t[]){xid, 1, 0, 0, 0, 4}, 6);
     }
+    rig_deinit(&r);
+}
+
+static void values_out_of_range_get_the_error_of_their_procedure(void **state)
+{
+    static const uint32_t writes[][3] = {{3, 0, 4}, {4, 3, 4}, {2 << 20, 0, 2 << 20}};
+    (void)state;
+    struct rig r;
+    struct peer *p = rig_init_mounted(&r);
+    uint8_t file[NFS_HANDLE_SIZE];
+
+    create(p, "a", file);
+    for (size_t i = 0; i < COUNT_OF(writes); i++) { /* count, how stable, bytes of data */
+        arg_handle(&r, file);
+        arg_words(&r, 6, 0u, 0u, writes[i][0], writes[i][1], writes[i][2], 0u);
+        ask(p, NFS_WRITE, NFS_INVAL);
+    }
+    arg_handle(&r, file);
+    arg_words(&r, 9, 0u, 0u, 0u, 0u, 2u, 0u, 1000000000u, 0u, 0u); /* nanoseconds of atime */
+    ask(p, NFS_SETATTR, NFS_INVAL);
+    arg_handle(&r, r.root);
+    arg_text(&r, "b");
+    arg_words(&r, 1, 8u);
+    ask(p, NFS_MKNOD, NFS_BADTYPE);
     rig_deinit(&r);
 }
 
@@ -1878,32 +1901,6 @@ static void clients_find_the_port_of_nfs(void **state)
     address_is(p, "fd00::7.0.111", "fd00::7.8.1");
     address_is(p, "no address.0.1", "10.0.0.1.8.1");
     address_is(p, "", "10.0.0.1.8.1");
-    rig_deinit(&r);
-}
-
-/* Mounted without `nolock`, Linux would wait for ever for a server that has no locks at all. */
-static void who_wants_a_lock_hears_at_once_that_there_are_none(void **state)
-{
-    static const struct {
-        uint32_t procedure, status;
-    } cases[] = {{NLM_TEST, 2}, {NLM_LOCK, 2}, {NLM_CANCEL, 0}, {NLM_UNLOCK, 0}};
-    (void)state;
-    struct rig r;
-    struct peer *p = rig_init_mounted(&r);
-
-    for (size_t i = 0; i < COUNT_OF(cases); i++) {
-        arg_text(&r, "cookie");
-        arg_words(&r, 2, 0u, 1u); /* and so on */
-        say_call_to(p, ONC_NLM, 4, cases[i].procedure);
-        run(&r, ENOUGH_MS);
-        struct xdr_in in = hear_record(p);
-        xdr_get_fixed(&in, 6 * 4);
-        struct slice cookie = xdr_get_opaque(&in, 100);
-        assert_int_equal(cookie.len, 6);
-        assert_memory_equal(cookie.base, "cookie", 6);
-        assert_int_equal(xdr_get_u32(&in), cases[i].status);
-        take_end(&in);
-    }
     rig_deinit(&r);
 }
 
@@ -2326,6 +2323,7 @@ int main(void)
         cmocka_unit_test(write_that_waits_for_memory_keeps_its_connection),
         cmocka_unit_test(gateway_that_stood_still_does_no_old_writes),
         cmocka_unit_test(bytes_that_do_not_fit_their_write_are_garbage),
+        cmocka_unit_test(values_out_of_range_get_the_error_of_their_procedure),
         cmocka_unit_test(call_that_is_sent_again_is_executed_once),
         cmocka_unit_test(squash_says_who_is_nobody),
         cmocka_unit_test(export_is_judged_at_each_call),
@@ -2335,7 +2333,6 @@ int main(void)
         cmocka_unit_test(refused_mount_is_logged_with_its_reason),
         cmocka_unit_test(client_waits_for_the_room_of_removed_files),
         cmocka_unit_test(clients_find_the_port_of_nfs),
-        cmocka_unit_test(who_wants_a_lock_hears_at_once_that_there_are_none),
         cmocka_unit_test(datagrams_are_answered_and_never_with_a_long_list),
         cmocka_unit_test(depth_and_memory_are_bounded),
         cmocka_unit_test(a_waiting_read_goes_on_once_it_is_known_to_need_no_dead_pg),

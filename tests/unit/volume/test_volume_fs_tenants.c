@@ -148,7 +148,7 @@ static void a_withdrawn_offer_leaves_what_its_owner_had(void **state)
     world_close(w);
 }
 
-static void locks_survive_neither_a_reboot_nor_a_rollback(void **state)
+static void locks_survive_neither_a_reboot_nor_cloning(void **state)
 {
     struct world *w = world_with_file((struct fs_policy){.lineage = 1});
 
@@ -173,7 +173,7 @@ int main(void)
         cmocka_unit_test(one_client_cannot_fill_the_lock_table),
         cmocka_unit_test(a_full_lock_table_drops_expired_clients),
         cmocka_unit_test(a_withdrawn_offer_leaves_what_its_owner_had),
-        cmocka_unit_test(locks_survive_neither_a_reboot_nor_a_rollback),
+        cmocka_unit_test(locks_survive_neither_a_reboot_nor_cloning),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

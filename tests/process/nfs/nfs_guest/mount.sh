@@ -20,8 +20,7 @@ for _ in $(seq 600); do
 done
 [ "$(cat "/mnt/$other")" = "hello from $other" ]
 cp "/mnt/$me" "/mnt/projects/$me/file"
-if timeout 30 flock --nonblock "/mnt/projects/$me/file" true 2>/tmp/flock; then exit 1; fi
-grep 'No locks available' /tmp/flock
+timeout 30 flock --nonblock "/mnt/projects/$me/file" true
 umount /mnt
 
 mount "10.0.2.2:/home/projects/$me" /mnt

@@ -1,0 +1,249 @@
+/* Requests that the owner of a file system answers: its root directory, and its locks. */
+
+#include "admin/internal.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "admin/body.h"
+#include "base/text.h"
+#include "meta/level.h"
+#include "volume/fs/fs.h"
+
+enum {
+    ASK_MS = 15000,
+    PAGE_BYTES = 64 << 10,
+    ASK_SIZE = FS_REQUEST_MAX + PAGE_BYTES,
+    LOCKS_SHOWN_MAX = 10000,
+};
+
+/* The first request of an op finds the volume; later ones stay with it. */
+static void owner_ask(struct admin_op *op, const struct fs_request *request, enum admin_ask_how how)
+{
+    const struct map *m = op->admin->map;
+    const struct map_volume *v = op->state == ADMIN_ASK
+                                     ? map_volume(m, (uint32_t)op->u.ask.call.volume)
+                                     : map_volume_by_name(m, op->name);
+    struct problem p;
+
+    if (v == NULL) {
+        admin_answer_not_found(op, "volume");
+    } else if (v->kind != MAP_VOLUME_FILES) {
+        problem_set(&p, PROBLEM_USAGE, "invalid", "volume %s holds buckets, not files", v->name);
+        admin_answer_problem(op, &p);
+    } else if (request->op != FS_SETATTR && m->level < META_LEVEL_LOCKS) {
+        problem_before_upgrade(&p);
+        admin_answer_problem(op, &p);
+    } else {
+        const size_t len = fs_request_encode(request, admin_memory(op, ASK_SIZE), ASK_SIZE);
+        admin_ask(op, v->id, len, ASK_SIZE, how, ASK_MS);
+    }
+}
+
+/* False: the op was answered with the error. */
+static bool owner_reply(struct admin_op *op, struct fs_reply *out)
+{
+    const struct volume_call *call = &op->u.ask.call;
+    int result = call->result;
+    struct problem p;
+
+    if (result == 0)
+        result = fs_reply_decode((struct slice){call->reply, call->reply_len}, out);
+    if (result == 0)
+        result = out->status;
+    if (result == -ENOENT) {
+        admin_answer_not_found(op, "volume");
+    } else if (result != 0) {
+        problem_set(&p, problem_of_errno(result), result == -ETIMEDOUT ? "timed_out" : "refused",
+                    "the node that owns volume %.128s failed: %s", op->name, strerror(-result));
+        problem_action(&p, "check skerry status, and try again");
+        admin_answer_problem(op, &p);
+    }
+    return result == 0;
+}
+
+/* ---- The root directory ---- */
+
+json_t *admin_json_root(const struct fs_attr *attr)
+{
+    return json_pack("{s:I, s:I, s:o}", "uid", (json_int_t)attr->uid, "gid", (json_int_t)attr->gid,
+                     "mode", json_sprintf("%04o", attr->mode));
+}
+
+static bool root_parse(json_t *body, struct fs_request *r, struct problem *p)
+{
+    static const struct admin_key keys[] = {
+        {"uid", JSON_INTEGER, false}, {"gid", JSON_INTEGER, false}, {"mode", JSON_STRING, false}};
+    const char *mode = json_string_value(json_object_get(body, "mode"));
+    uint64_t uid = META_KEPT, gid = META_KEPT;
+
+    if (!admin_body_fits(body, keys, COUNT_OF(keys), p) ||
+        !admin_body_number(body, "uid", META_KEPT - 1, &uid, p) ||
+        !admin_body_number(body, "gid", META_KEPT - 1, &gid, p))
+        return false;
+    r->set.uid = (uint32_t)uid;
+    r->set.gid = (uint32_t)gid;
+    r->set_mask = (uid != META_KEPT ? FS_SET_UID : 0U) | (gid != META_KEPT ? FS_SET_GID : 0U) |
+                  (mode != NULL ? FS_SET_MODE : 0U);
+    if (mode == NULL || str_to_mode(mode, &r->set.mode))
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_value", "mode must be octal, from 0 to 7777");
+    return false;
+}
+
+void admin_volume_root_set(struct admin_op *op)
+{
+    struct fs_request request = {.op = FS_SETATTR, .file = FS_ROOT};
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+
+    if (body == NULL || !root_parse(body, &request, &p))
+        admin_answer_problem(op, &p);
+    else
+        owner_ask(op, &request, ADMIN_ASK_CHANGE);
+    json_decref(body);
+}
+
+void admin_volume_root_was_set(struct admin_op *op)
+{
+    struct fs_reply reply;
+
+    if (owner_reply(op, &reply))
+        admin_answer(op, 200, admin_json_root(&reply.attr));
+}
+
+/* ---- Listing locks ---- */
+
+struct client_names {
+    char id[17], host[FS_LOCK_TEXT_KEPT + 1], address[INET6_ADDRSTRLEN];
+};
+
+static struct client_names names_of(const struct fs_lock *l)
+{
+    struct client_names names = {.host = ""};
+    struct loop_addr address = {.port = 0};
+    const char *host = l->name.base;
+
+    snprintf(names.id, sizeof(names.id), "%016llx", (unsigned long long)l->client);
+    for (size_t i = 0; i < l->name.len && i < FS_LOCK_TEXT_KEPT; i++)
+        names.host[i] = (char)(host[i] >= ' ' && host[i] <= '~' ? host[i] : '?');
+    memcpy(address.ip, l->address, sizeof(address.ip));
+    if (loop_addr_is_v4(&address))
+        inet_ntop(AF_INET, address.ip + 12, names.address, sizeof(names.address));
+    else
+        inet_ntop(AF_INET6, address.ip, names.address, sizeof(names.address));
+    return names;
+}
+
+static json_t *json_lock(const struct fs_lock *l)
+{
+    const struct client_names names = names_of(l);
+
+    return json_pack("{s:I, s:s, s:I, s:o, s:s, s:s, s:s, s:s, s:b}", "inode", (json_int_t)l->file,
+                     "type", l->is_exclusive ? "write" : "read", "first_byte",
+                     (json_int_t)(l->first < INT64_MAX ? l->first : INT64_MAX), "last_byte",
+                     l->last < INT64_MAX ? json_integer((json_int_t)l->last) : json_null(), "host",
+                     names.host, "address", names.address, "client", names.id, "nfs_version",
+                     l->has_lease ? "4.1" : "3", "expired", l->is_expired);
+}
+
+static void ask_for_locks_after(struct admin_op *op, const struct fs_lock *l)
+{
+    const struct fs_request request = {
+        .op = FS_LOCK_LIST, .cookie = l->holder, .offset = l->last, .count = PAGE_BYTES};
+
+    owner_ask(op, &request, ADMIN_ASK_READ);
+}
+
+void admin_volume_locks(struct admin_op *op)
+{
+    ask_for_locks_after(op, &(struct fs_lock){0});
+}
+
+void admin_volume_locks_listed(struct admin_op *op)
+{
+    struct fs_reply reply;
+    struct fs_lock l = {0};
+
+    if (!owner_reply(op, &reply))
+        return;
+    if (op->rows == NULL)
+        op->rows = json_array();
+    for (size_t at = 0; fs_lock_next(reply.entries, &at, &l);)
+        json_array_append_new(op->rows, json_lock(&l));
+    if (reply.end || json_array_size(op->rows) >= LOCKS_SHOWN_MAX)
+        admin_answer(op, 200, json_pack("{s:O, s:b}", "locks", op->rows, "truncated", !reply.end));
+    else
+        ask_for_locks_after(op, &l);
+}
+
+/* ---- Breaking locks: the whole list is read first; op.rows maps matching clients to addresses ---- */
+
+void admin_volume_locks_break(struct admin_op *op)
+{
+    static const struct admin_key keys[] = {{"host", JSON_STRING, true}};
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+
+    if (body == NULL || !admin_body_fits(body, keys, COUNT_OF(keys), &p)) {
+        admin_answer_problem(op, &p);
+    } else {
+        str_copy(op->subject, sizeof(op->subject),
+                 json_string_value(json_object_get(body, "host")));
+        admin_volume_locks(op);
+    }
+    json_decref(body);
+}
+
+/* False: the name is ambiguous, and the op was answered. */
+static bool break_consider(struct admin_op *op, const struct fs_lock *l)
+{
+    const struct client_names names = names_of(l);
+    const char *earlier = json_string_value(json_object_iter_value(json_object_iter(op->rows)));
+    const char *host = op->subject;
+    struct problem p;
+
+    if (host[0] == '\0' || (strcmp(host, names.host) != 0 && strcmp(host, names.address) != 0 &&
+                            strcmp(host, names.id) != 0))
+        return true;
+    if (earlier == NULL || strcmp(earlier, names.address) == 0) {
+        json_object_set_new(op->rows, names.id, json_string(names.address));
+        return true;
+    }
+    problem_set(&p, PROBLEM_USAGE, "invalid", "both %s and %s call themselves \"%s\"", earlier,
+                names.address, host);
+    problem_action(&p, "name the host by its address or client id");
+    admin_answer_problem(op, &p);
+    return false;
+}
+
+void admin_volume_locks_broken(struct admin_op *op)
+{
+    struct fs_request asked;
+    struct fs_reply reply;
+    struct fs_lock l = {0};
+
+    if (!owner_reply(op, &reply))
+        return;
+    if (op->rows == NULL)
+        op->rows = json_object();
+    for (size_t at = 0; fs_lock_next(reply.entries, &at, &l);) {
+        if (!break_consider(op, &l))
+            return;
+    }
+    op->made += reply.files_total;
+    check(fs_request_decode(op->u.ask.call.request, &asked) == 0);
+    const char *client = json_object_iter_key(json_object_iter(op->rows));
+    if (asked.op == FS_LOCK_LIST && !reply.end) {
+        ask_for_locks_after(op, &l);
+    } else if (client != NULL) {
+        const struct fs_request revoke = {.op = FS_LOCK_REVOKE,
+                                          .lock.client = strtoull(client, NULL, 16)};
+        json_object_del(op->rows, client);
+        owner_ask(op, &revoke, ADMIN_ASK_STEP);
+    } else {
+        admin_answer(op, 200, json_pack("{s:I}", "broken", (json_int_t)op->made));
+    }
+}

@@ -1,0 +1,203 @@
+"""The client of locks.sh: `stories SKERRY...`, or `model FILE`, which runs until that file is removed."""
+
+import itertools
+import json
+import os
+import queue
+import random
+import socket
+import struct
+import subprocess
+import sys
+import threading
+import time
+
+from nfs_load import CREATE, LOOKUP, MNT, MODE_ONLY, MOUNT, NFS, Reply, opaque
+
+PORTMAP, NLM, NSM = 100000, 100021, 100024
+TEST, LOCK, CANCEL, UNLOCK, GRANT, LOCK_MSG, LOCK_RES = 1, 2, 3, 4, 5, 7, 12
+GRANTED, DENIED, BLOCKED, STALE_FH, FBIG, FAILED = 0, 1, 3, 7, 8, 9
+GATEWAYS = "10.77.0.201", "10.77.0.202"
+xids, ports = itertools.count(random.getrandbits(30)), itertools.count(600 if sys.argv[1] == "model" else 700)
+
+
+def u32(*values):
+    return struct.pack(f">{len(values)}I", *values)
+
+
+def header(program, version, procedure):
+    return u32(next(xids), 0, 2, program, version, procedure, 1, 20, 0, 0, 0, 0, 0, 0, 0)
+
+
+def send(sock, data):
+    sock.sendall(u32(1 << 31 | len(data)) + data)
+
+
+def receive(sock):
+    with sock.makefile("rb") as stream:
+        return Reply(stream.read(struct.unpack(">I", stream.read(4))[0] & 0x7FFFFFFF))
+
+
+class Owner:
+    """Retransmits as a kernel does: from the same port, with the same xid."""
+
+    def __init__(self, name, gateway, port=None):
+        self.name, self.gateway, self.port = name.encode(), GATEWAYS[gateway], port or next(ports)
+        self.sock, self.file, self.boot, self.repeats = None, None, 3, 0
+
+    def call(self, program, procedure, args):
+        data, end = header(program, 4 if program == NLM else 3, procedure) + args, time.monotonic() + 90
+        while time.monotonic() < end:
+            try:
+                if self.sock is None:
+                    self.sock = socket.socket()
+                    self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                    self.sock.settimeout(10)
+                    self.sock.bind(("", self.port))
+                    self.sock.connect((self.gateway, 2049))
+                send(self.sock, data)
+                reply = receive(self.sock)
+                assert reply.take(24) == data[:4] + u32(1, 0, 0, 0, 0)
+                return reply
+            except (OSError, struct.error):
+                self.sock.close()
+                self.sock = None
+                self.repeats += 1
+                time.sleep(0.05)
+        raise TimeoutError
+
+    def open(self, name, volume=b"/home"):
+        where = self.call(MOUNT, MNT, opaque(volume)).take(40)[4:] + opaque(name)
+        assert self.call(NFS, CREATE, where + u32(0) + MODE_ONLY).u32() == 0
+        self.file = self.call(NFS, LOOKUP, where).take(40)[4:]
+        return self
+
+    def do(self, procedure, offset=0, length=0, exclusive=True, block=False):
+        args = opaque(b"cookie") + {TEST: u32(exclusive), UNLOCK: b""}.get(procedure, u32(block, exclusive))
+        args += opaque(self.name) + self.file + opaque(b"7@host") + struct.pack(">IQQ", 7, offset, length)
+        self.reply = self.call(NLM, procedure, args + (u32(0, self.boot) if procedure in (LOCK, LOCK_MSG) else b""))
+        if procedure == LOCK_MSG:
+            return None
+        assert self.reply.opaque() == b"cookie"
+        return self.reply.u32()
+
+    def notify(self, boot, port):
+        with socket.socket(type=socket.SOCK_DGRAM) as sock:
+            sock.bind(("", port))
+            sock.settimeout(0.2)
+            sock.connect((self.gateway, 2049))
+            for _ in range(300):
+                sock.send(header(NSM, 1, 6) + opaque(self.name) + u32(boot))
+                try:
+                    return sock.recv(100)
+                except TimeoutError:
+                    continue
+        raise TimeoutError
+
+
+class LockManager:
+    """This host's portmapper and lockd, on one port."""
+
+    def __init__(self):
+        self.calls, self.server = queue.Queue(), socket.create_server(("10.77.0.100", 111))
+        threading.Thread(target=self.serve, daemon=True).start()
+
+    def serve(self):
+        while True:
+            sock, (source, _) = self.server.accept()
+            try:
+                call = receive(sock)
+            except (OSError, struct.error):
+                continue
+            xid, _, _, program, _, procedure = struct.unpack(">6I16x", call.take(40))
+            if program == PORTMAP:
+                send(sock, u32(xid, 1, 0, 0, 0, 0, 111))
+            else:
+                self.calls.put((sock, xid, (source, procedure, call.opaque())))
+
+    def expect(self, owner, procedure=GRANT):
+        self.sock, self.xid, got = self.calls.get(timeout=60)
+        assert got == (owner.gateway, procedure, b"cookie"), got
+        return self
+
+    def answer(self, status):
+        if status is not None:
+            send(self.sock, u32(self.xid, 1, 0, 0, 0, 0, 0, status))
+            assert self.sock.recv(1) == b""  # the gateway has acted on it
+        self.sock.close()
+
+
+def cli(*args):
+    return json.loads(subprocess.check_output([*sys.argv[2:], "-o", "json", *args]))
+
+
+def blocked_locks(a, b):
+    lockd = LockManager()
+
+    def offer_to_b():
+        assert b.do(UNLOCK) == b.do(LOCK, exclusive=False) == a.do(LOCK, exclusive=False) == GRANTED
+        assert b.do(LOCK, block=True) == b.do(LOCK, block=True) == BLOCKED
+        assert a.do(UNLOCK) == GRANTED
+        return lockd.expect(b)
+
+    for answer, seen in (GRANTED, DENIED), (None, DENIED), (DENIED, GRANTED):
+        offer_to_b().answer(answer)
+        assert a.do(TEST, exclusive=False) == seen and a.do(TEST) == DENIED, answer
+    offer_to_b()
+    assert b.do(LOCK, block=True) == GRANTED  # it asks again, so it no longer waits for the call
+    lockd.answer(DENIED)
+    assert a.do(LOCK, exclusive=False, block=True) == BLOCKED
+    assert a.do(CANCEL, exclusive=False, block=True) == b.do(UNLOCK) == GRANTED
+    b.do(LOCK_MSG)
+    lockd.expect(b, LOCK_RES).answer(None)
+    assert a.do(TEST) == DENIED and b.do(UNLOCK) == GRANTED
+    time.sleep(0.3)
+    assert lockd.calls.empty() and b.do(TEST) == GRANTED
+
+
+def stories():
+    a, b = Owner("a", 0).open(b"story"), Owner("b", 1).open(b"story")
+    assert a.do(LOCK, 10, 5) == GRANTED and b.do(TEST) == DENIED
+    assert b.reply.take(100) == u32(1, 7) + opaque(b"7@host") + u32(0, 10, 0, 5)
+    assert Owner("a", 1).open(b"story").do(LOCK) == DENIED, "the same owner number at another server address"
+    assert b.do(LOCK, 2**64 - 1, 2) == FBIG
+    user = Owner("a", 0, port=5000)
+    for user.file, status in (a.file, FAILED), (opaque(bytes(32)), STALE_FH):
+        assert user.do(UNLOCK) == status
+
+    for boot, port, status in (5, 5000, DENIED), (3, 900, DENIED), (5, 900, GRANTED):
+        a.notify(boot, port)
+        assert b.do(TEST) == status, (boot, port)
+    blocked_locks(a, b)
+
+    assert a.do(LOCK, 0, 1) == b.do(LOCK, 1, exclusive=False) == GRANTED
+    listed = [(x["host"], x["address"], x["type"], x["last_byte"]) for x in cli("volume", "locks", "home")["locks"]]
+    assert listed == [("a", "10.77.0.100", "write", 0), ("b", "10.77.0.100", "read", None)], listed
+    cli("snapshot", "create", "volume:home@locked")
+    cli("volume", "clone", "home@locked", "copy")
+    assert cli("volume", "locks", "copy")["locks"] == []
+    assert cli("volume", "locks", "home", "--break", "a", "--yes") == {"broken": 1}
+    assert b.do(TEST) == GRANTED and a.do(TEST) == DENIED
+
+
+def model(flag):
+    owners = [Owner(f"host{i}", i % 2).open(b"model") for i in range(4)]
+    held, dice, count = {owner: [0] * 16 for owner in owners}, random.Random(1), 0
+    open(flag, "w").close()
+    while os.path.exists(flag) or count < 300:
+        owner, procedure = dice.choice(owners), dice.choice((LOCK, LOCK, UNLOCK, TEST))
+        first, length, mode = dice.randrange(12), dice.randrange(1, 5), dice.choice((1, 2))
+        strongest = max(max(held[other][first:first + length]) for other in owners if other is not owner)
+        conflicts = procedure != UNLOCK and strongest + mode > 2
+        assert owner.do(procedure, first, length, mode == 2) == (DENIED if conflicts else GRANTED), count
+        if procedure != TEST and not conflicts:
+            held[owner][first:first + length] = [mode if procedure == LOCK else 0] * length
+        count += 1
+    assert any(owner.repeats for owner in owners)
+    print(f"{count} operations agree with the model")
+
+
+if sys.argv[1] == "model":
+    model(sys.argv[2])
+else:
+    stories()
