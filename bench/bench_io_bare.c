@@ -23,7 +23,7 @@
 
 #include "bench/load.h"
 
-enum { COPIES = 3, DEPTH_MAX = 128, SIZE_MOST = 128 << 10, FILE_BYTES = 256 << 20 };
+enum { COPIES = 3, DEPTH_MAX = 128, SIZE_MOST = 4 << 20, FILE_BYTES = 64 << 20 };
 
 static struct load_plan plan = LOAD_PLAN(SIZE_MOST, DEPTH_MAX);
 static bool polls;

@@ -5,10 +5,12 @@
  *   bench_net_rpc [SECONDS per case [DEVICE]]
  *   bench_net_rpc --tls [ROUNDS]
  *
- * With --tls: the processor time of both sides for 4 KiB and 4 MiB, without and with encryption. The two take turns, a
+ * With --tls: the processor time of both sides for 4 KiB and 4 MiB, without and with encryption, and of the
+ * cipher alone. They take turns, a
  * quarter of a second each, so that what else the machine does meets both; the figures are medians.
  */
 
+#include <gnutls/crypto.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -240,6 +242,28 @@ static double median(double *values, uint32_t count)
     return values[count / 2];
 }
 
+/* CPU time to encrypt and decrypt `len` bytes in records, with everything in the cache. */
+static double cipher_us(uint32_t len)
+{
+    enum { RECORD = 16 << 10, TAG = 16, TIMES = 2000 };
+    static uint8_t key[16], nonce[12], plain[RECORD], sealed[RECORD + TAG];
+    const uint32_t record = len < RECORD ? len : RECORD;
+    gnutls_aead_cipher_hd_t cipher;
+
+    check(gnutls_aead_cipher_init(&cipher, GNUTLS_CIPHER_AES_128_GCM,
+                                  &(gnutls_datum_t){key, sizeof(key)}) == 0);
+    const clock_t begin = clock();
+    for (int i = 0; i < TIMES; i++) {
+        size_t sealed_len = sizeof(sealed), plain_len = sizeof(plain);
+        check(gnutls_aead_cipher_encrypt(cipher, nonce, sizeof(nonce), NULL, 0, TAG, plain, record,
+                                         sealed, &sealed_len) == 0);
+        check(gnutls_aead_cipher_decrypt(cipher, nonce, sizeof(nonce), NULL, 0, TAG, sealed,
+                                         sealed_len, plain, &plain_len) == 0);
+    }
+    gnutls_aead_cipher_deinit(cipher);
+    return (double)(clock() - begin) * 1e6 / CLOCKS_PER_SEC / TIMES * len / record;
+}
+
 static int compare_tls(uint64_t rounds)
 {
     /* No frame has 4 MiB. Such a write is a call for each object that it touches, all at once: of the
@@ -254,7 +278,8 @@ static int compare_tls(uint64_t rounds)
         {"4m_of_1m", DATA_WRITE / DATA_LARGE, DATA_LARGE, DATA_WRITE / DATA_LARGE},
     };
     static const enum path paths[] = {PATH_TCP, PATH_TLS};
-    double cpu_us[COUNT_OF(cases)][COUNT_OF(paths)][ROUNDS_MAX];
+    double cpu_us[COUNT_OF(cases)][COUNT_OF(paths)][ROUNDS_MAX],
+        alone_us[COUNT_OF(cases)][ROUNDS_MAX];
 
     if (rounds < 1 || rounds > ROUNDS_MAX) {
         fprintf(stderr, "1 to %d rounds\n", ROUNDS_MAX);
@@ -262,6 +287,7 @@ static int compare_tls(uint64_t rounds)
     }
     for (uint32_t round = 0; round < rounds; round++) {
         for (size_t i = 0; i < COUNT_OF(cases); i++) {
+            alone_us[i][round] = cipher_us(cases[i].data_len * cases[i].calls);
             for (size_t k = 0; k < COUNT_OF(paths); k++) {
                 struct result r =
                     measure(cases[i].depth, cases[i].data_len, paths[k], NS_PER_S / 4);
@@ -273,9 +299,10 @@ static int compare_tls(uint64_t rounds)
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         plain[i] = median(cpu_us[i][0], (uint32_t)rounds);
         tls[i] = median(cpu_us[i][1], (uint32_t)rounds);
-        printf("%-12s us CPU each: plain %7.1f (%.1f to %.1f), TLS %7.1f (%.1f to %.1f)\n",
+        printf("%-12s us CPU each: plain %7.1f (%.1f to %.1f), TLS %7.1f (%.1f to %.1f), cipher "
+               "%.1f\n",
                cases[i].name, plain[i], cpu_us[i][0][0], cpu_us[i][0][rounds - 1], tls[i],
-               cpu_us[i][1][0], cpu_us[i][1][rounds - 1]);
+               cpu_us[i][1][0], cpu_us[i][1][rounds - 1], median(alone_us[i], (uint32_t)rounds));
     }
     printf("{\"bench\": \"net_rpc_tls\", \"rounds\": %u", (unsigned)rounds);
     for (size_t i = 0; i < COUNT_OF(cases); i++)

@@ -16,7 +16,7 @@ import tempfile
 from statistics import median
 from typing import Any
 
-import run as bench
+import clusters as bench
 from shards import ask, wait_until
 
 DISK_BYTES = 512 << 20

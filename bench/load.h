@@ -24,7 +24,8 @@ enum { LOAD_SAMPLES_MAX = 4 << 20 }; /* latencies that are kept: the last ones *
 
 struct load_plan {
     const char *pattern;
-    uint64_t size, depth, seconds;
+    uint64_t size, depth;
+    double seconds;
     uint64_t size_max, depth_max;
     bool is_write, is_random;
 
@@ -57,8 +58,11 @@ static inline bool load_option(struct load_plan *l, const char *name, const char
         return str_to_size(value, &l->size) && l->size >= 512 && l->size <= l->size_max;
     if (strcmp(name, "--depth") == 0)
         return str_to_u64(value, &l->depth) && l->depth > 0 && l->depth <= l->depth_max;
-    if (strcmp(name, "--time") == 0)
-        return str_to_u64(value, &l->seconds) && l->seconds > 0 && l->seconds <= 3600;
+    if (strcmp(name, "--time") == 0) {
+        char *end;
+        l->seconds = strtod(value, &end);
+        return *end == '\0' && l->seconds > 0 && l->seconds <= 3600;
+    }
     for (size_t i = 0; strcmp(name, "--pattern") == 0 && i < COUNT_OF(patterns); i++) {
         if (strcmp(value, patterns[i]) != 0)
             continue;
@@ -77,7 +81,7 @@ static inline bool load_begin(struct load_plan *l, uint64_t image_size)
     l->samples_ns = mem_zalloc(LOAD_SAMPLES_MAX * sizeof(l->samples_ns[0]));
     l->cpu_ns = load_now(CLOCK_PROCESS_CPUTIME_ID);
     l->begin_ns = load_now(CLOCK_MONOTONIC);
-    l->end_ns = l->begin_ns + l->seconds * 1000000000u;
+    l->end_ns = l->begin_ns + (uint64_t)(l->seconds * 1e9);
     prng_init(&l->prng, l->begin_ns);
     return l->blocks > 0;
 }
@@ -110,7 +114,7 @@ static inline bool load_end(struct load_plan *l)
     if (count > 0) {
         const size_t middle = count / 2, late = count - 1 - count / 100;
         qsort(l->samples_ns, count, sizeof(l->samples_ns[0]), load_compare);
-        printf("{\"operations\": %llu, \"iops\": %.0f, \"mb_per_s\": %.1f, \"median_us\": %.1f, "
+        printf("{\"operations\": %llu, \"iops\": %.0f, \"mb_per_s\": %.2f, \"median_us\": %.1f, "
                "\"p99_us\": %.1f, \"client_cpu_us\": %.1f}\n",
                (unsigned long long)l->operations, (double)l->operations / seconds,
                (double)(l->operations * l->size) / seconds / 1e6, l->samples_ns[middle] / 1e3,

@@ -20,15 +20,16 @@ import tempfile
 import time
 from statistics import median
 
-import profile as layers
-import run as bench
+import clusters as bench
+from profiler import layer_of
 
 ROUNDS, SIZE = int(os.environ.get("ROUNDS", 3)), 512 << 20
 ROWS = {"write 4 KiB": ("randwrite", "4K", 64), "read 4 KiB": ("randread", "4K", 64),
         "write 128 KiB": ("write", "128K", 16), "read 128 KiB": ("read", "128K", 16)}
 PARTS = ("network", "checksums", "store", "osd", "loop")
 OF_LAYER = {"kernel: TCP, sending": "network", "kernel: TCP, receiving": "network", "src/net": "network",
-            "checksums": "checksums", "kernel: files": "store", "src/store": "store", "src/osd": "osd", "src/meta": "osd"}
+            "checksums, erasure coding": "checksums",
+            "kernel: disks": "store", "src/store": "store", "src/osd": "osd", "src/meta": "osd"}
 
 Figures = dict[str, dict[tuple[str, str], list[float]]]
 
@@ -43,11 +44,20 @@ def threads(cluster: bench.Cluster) -> dict[str, float]:
     return found
 
 
+def folders(skerry: str) -> dict[str, str]:
+    """Function -> folder of src/, by the debug information."""
+    text = bench.run(["nm", "-l", "--defined-only", skerry])
+    found = re.findall(r" [tT] (\S+)\t.*/src/(?:(\w+)/)?[\w/]+\.[ch]:\d+$", text, re.M)
+    return {name.split(".")[0]: "src/" + folder for name, folder in found}
+
+
 def part(stack: list[tuple[str, str]], of: dict[str, str]) -> str:
     """Tables, lists and copying count for whoever has called them. The rest is the loop: io_uring, sleeping, waking."""
     for start in range(len(stack)):
-        layer = layers.layer(stack[start:], of)
-        if layer not in ("src/base", "copying (libc)", "other"):
+        layer = layer_of(stack[start:])
+        if layer == "Skerry":
+            layer = of.get(stack[start][0].split(".")[0], "other")
+        if layer not in ("src/base", "libc (mostly copies)", "other"):
             return OF_LAYER.get(layer, "loop")
     return "loop"
 
@@ -115,7 +125,7 @@ def main() -> None:
         sys.exit(__doc__)
     skerry = os.path.join(os.path.abspath(sys.argv[1]), "skerry")
     figures: Figures = {setup: collections.defaultdict(list) for setup in sys.argv[2:] or ("one", "two")}
-    of = layers.folders(skerry)
+    of = folders(skerry)
     for _ in range(ROUNDS):
         for setup in figures:
             run_setup(skerry, setup, of, figures)

@@ -21,7 +21,7 @@ import time
 from statistics import median
 from typing import Any, Callable
 
-import run as bench
+import clusters as bench
 
 OBJECTS = 8192
 POOLS = {"copies": (["--replicas", "3"], "1G"), "shards": (["--ec", "2+1"], "2G")}

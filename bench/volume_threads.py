@@ -20,7 +20,7 @@ import tempfile
 import time
 from statistics import median
 
-import run as bench
+import clusters as bench
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "process", "common"))
 import nfs_load as nfs  # noqa: E402

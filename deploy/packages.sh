@@ -10,7 +10,6 @@ libcurl4-gnutls-dev libexpat1-dev libblkid-dev libnl-genl-3-dev nettle-dev libgm
 ! grep -qsx VERSION_CODENAME=bookworm /etc/os-release || PACKAGES_BUILD="$PACKAGES_BUILD libraft-dev"
 PACKAGES_DEB="dpkg-dev file"
 PACKAGES_SHOW="qemu-utils e2fsprogs jq procps libnfs-dev s3cmd"
-PACKAGES_BENCH="fio gnuplot-nox strace"
 
 # packages_install WHAT PACKAGE...: installs those that are missing, says so first, and lets none of
 # them start a service meanwhile.

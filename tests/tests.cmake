@@ -38,6 +38,9 @@ if(IS_DIRECTORY /dev/shm) # files in memory take another way
   endforeach()
 endif()
 skerry_programs(benchmarks bench/bench_*.c bench bench)
+if(NOT SKERRY_SANITIZE AND NOT SKERRY_FUZZ) # the shared library, so that bench/run.sh can load another release's
+  set_property(TARGET bench_lib_load PROPERTY LINK_LIBRARIES libskerry skerry_base)
+endif()
 if(TARGET bench_osd_path)
   target_link_libraries(bench_osd_path PRIVATE skerry_client)
 endif()

@@ -1,0 +1,191 @@
+"""Three-node clusters on this machine, their disks and their loads: what the benchmarks share."""
+
+import glob
+import json
+import os
+import subprocess
+import sys
+import time
+from pathlib import Path
+from typing import Any, Callable, Iterable, Optional
+
+# pattern, bytes of an operation, depth
+ROWS = {
+    "write-1": ("randwrite", 4096, 1),
+    "write-32": ("randwrite", 4096, 32),
+    "write-128": ("randwrite", 4096, 128),
+    "read-1": ("randread", 4096, 1),
+    "read-32": ("randread", 4096, 32),
+    "read-128": ("randread", 4096, 128),
+    "seqwrite": ("write", 128 << 10, 4),
+    "seqread": ("read", 4 << 20, 4),
+}
+IMAGE, CODED = "bench", "coded"
+PrepareDisk = Optional[Callable[[str], None]]
+
+
+def run(argv: list[str]) -> str:
+    result = subprocess.run(argv, capture_output=True, text=True, stdin=subprocess.DEVNULL, check=False)
+    if result.returncode != 0:
+        sys.exit(f"FAILED: {' '.join(argv)}: exit {result.returncode}\n{result.stdout}{result.stderr}")
+    return result.stdout
+
+
+def table(head: list[str], rows: Iterable[list[str]]) -> str:
+    return "".join("| " + " | ".join(row) + " |\n" for row in (head, ["---"] * len(head), *rows))
+
+
+def cpu_seconds(pids: list[int]) -> float:
+    """By the kernel's process clocks, which include threads that have ended."""
+    return sum(time.clock_gettime((~pid << 3) | 2) for pid in pids)
+
+
+def write_all_over(path: str) -> None:
+    """Allocate and write every block, as on a device. Otherwise the first write of each costs several times more."""
+    run(["dd", f"if={path}", f"of={path}", "bs=1M", "conv=notrunc,fsync"])
+
+
+class LoopDevices:
+    """Write-through block devices over files in memory. A node would copy such a file itself, unlike any real disk."""
+
+    def __init__(self, directory: str) -> None:
+        self.directory = directory
+        self.devices: list[str] = []
+
+    def put_in_place_of(self, path: str) -> None:
+        backing = os.path.join(self.directory, f"loop{len(self.devices)}")
+        write_all_over(path)
+        os.rename(path, backing)
+        self.devices.append(run(["losetup", "--find", "--show", backing]).strip())
+        self.set_cache(self.devices[-1], "write through")
+        os.symlink(self.devices[-1], path)
+
+    def set_cache(self, device: str, mode: str) -> None:
+        Path(f"/sys/block/{os.path.basename(device)}/queue/write_cache").write_text(mode)
+
+    def close(self) -> None:
+        for device in self.devices:
+            self.set_cache(device, "write back")
+            run(["losetup", "--detach", device])
+
+
+class Cluster:
+    """`skerry demo`, on loopback. `prepare_disk` gets the path of each OSD's file while no node uses it."""
+
+    def __init__(self, skerry: str, directory: str, size: int, prepare_disk: PrepareDisk = None, tls: str = "on") -> None:
+        self.skerry, self.dir, self.tls = skerry, directory, tls
+        self.log = open(os.path.join(directory, "log"), "a", encoding="utf-8")
+        self.processes: list[subprocess.Popen[bytes]] = []
+        self.nodes: list[dict[str, Any]] = []
+        try:
+            self.start(size, prepare_disk)
+        except BaseException:
+            self.stop()
+            raise
+        self.pids: list[int] = [node["pid"] for node in self.nodes]
+
+    def start(self, size: int, prepare_disk: PrepareDisk) -> None:
+        self.start_demo(size)
+        if prepare_disk is None:
+            return
+        self.end_processes()
+        for node in self.nodes:
+            prepare_disk(*glob.glob(os.path.join(node["dir"], "osd", "*")))
+            self.configure(node["dir"])
+        self.start_demo(size)
+
+    def start_demo(self, size: int) -> None:
+        self.log.truncate(0)
+        self.spawn([self.skerry, "demo", "--dir", f"{self.dir}/demo", "--size", str(size), "--keep-data"])
+        self.wait_for("the demo", lambda: "\nready\n" in Path(self.log.name).read_text())
+        self.nodes = json.loads(Path(self.dir, "demo", "demo.json").read_text())["nodes"]
+
+    def configure(self, node_dir: str) -> None:
+        """Discards would free a loop device's memory."""
+        with open(os.path.join(node_dir, "node.conf"), "a", encoding="utf-8") as f:
+            f.write(f"\n[disk]\ndiscard = off\n[net]\ntls = {self.tls}\n")
+
+    def on_host(self, argv: list[str], number: int = 1) -> list[str]:
+        """The command that runs `argv` on a node's host."""
+        return argv
+
+    def spawn(self, argv: list[str]) -> int:
+        self.processes.append(subprocess.Popen(argv, stdout=self.log, stderr=self.log, stdin=subprocess.DEVNULL))
+        return self.processes[-1].pid
+
+    def wait_for(self, what: str, is_ready: Callable[[], bool]) -> None:
+        deadline = time.monotonic() + 90
+        while not is_ready():
+            if time.monotonic() > deadline or any(process.poll() is not None for process in self.processes):
+                sys.exit(f"FAILED: {what} did not become ready\n{Path(self.log.name).read_text()}")
+            time.sleep(0.1)
+
+    def command(self, *words: str, number: int = 1) -> list[str]:
+        node = self.nodes[number - 1]
+        return self.on_host([self.skerry, "--dir", node["dir"], "--admin", node["admin"], *words], number)
+
+    def cli(self, *words: str) -> str:
+        return run(self.command(*words))
+
+    def bench(self, *words: str, image: str = IMAGE) -> Any:
+        return json.loads(self.cli("-o", "json", "bench", image, "--yes", "--cpu-of", ",".join(map(str, self.pids)), *words))
+
+    def is_settled(self) -> bool:
+        pgs = json.loads(subprocess.run(self.command("-o", "json", "status"), capture_output=True, check=False).stdout)["pgs"]
+        return bool(0 < pgs["total"] == pgs["whole"] and not pgs["misplaced"])
+
+    def end_processes(self) -> None:
+        while self.processes:
+            self.processes[-1].terminate()
+            self.processes.pop().wait()
+
+    def stop(self) -> None:
+        self.end_processes()
+        self.log.close()
+
+
+class Hosts(Cluster):
+    """Each node has a network namespace and an address of its own, on a bridge in namespace 0."""
+
+    def namespace(self, number: int) -> str:
+        return f"{os.path.basename(self.dir)}-{number}"
+
+    def on_host(self, argv: list[str], number: int = 1) -> list[str]:
+        return ["nsenter", f"--net=/run/netns/{self.namespace(number)}", *argv]
+
+    def add_namespace(self, number: int, *commands: str) -> None:
+        run(["ip", "netns", "add", self.namespace(number)])
+        for command in commands:
+            run(self.on_host(["ip", *command.split()], number))
+
+    def add_node(self, number: int) -> None:
+        home, address = f"{self.dir}/n{number}", f"10.77.0.{number}"
+        self.add_namespace(number, f"link add eth0 type veth peer name port{number} netns {self.namespace(0)}",
+                           f"addr add {address}/24 dev eth0", "link set eth0 up", "link set lo up")
+        run(self.on_host(["ip", "link", "set", f"port{number}", "master", "bridge0", "up"], 0))
+        enter = ["join", self.cli("token", "show").strip()] if self.nodes else ["init"]
+        self.nodes.append({"dir": home, "admin": f"{home}.sock", "nbd": "127.0.0.1:10809"})
+        skerry = self.command(number=number)
+        run([*skerry, *enter, "--name", f"n{number}", "--listen", f"{address}:7400"])
+        self.configure(home)
+        self.nodes[-1]["pid"] = self.spawn([*skerry, "node", "--nbd", self.nodes[-1]["nbd"]])
+        self.wait_for(home, lambda: subprocess.run([*skerry, "node", "list"], capture_output=True, check=False).returncode == 0)
+
+    def start(self, size: int, prepare_disk: PrepareDisk) -> None:
+        self.add_namespace(0, "link add bridge0 type bridge", "link set bridge0 up")
+        for number in (1, 2, 3):
+            self.add_node(number)
+        for node in self.nodes:
+            disk = node["dir"] + ".disk"
+            run(["truncate", "--size", str(size), disk])
+            if prepare_disk is not None:
+                prepare_disk(disk)
+            run([self.skerry, "--admin", node["admin"], "disk", "add", os.path.realpath(disk)])
+        self.wait_for("the pool", self.is_settled)
+        self.wait_for("TLS", lambda: all(os.path.exists(node["dir"] + "/encrypted") for node in self.nodes))
+
+    def stop(self) -> None:
+        super().stop()
+        for name in map(self.namespace, range(4)):
+            if os.path.exists(f"/run/netns/{name}"):
+                run(["ip", "netns", "delete", name])
