@@ -22,7 +22,8 @@ struct skerry {
     struct node_thread thread;
     struct cluster_way way;
     struct loop_timer terms_timer;
-    int fd; /* eventfd: there is something in `ready` */
+    int fd;               /* eventfd: there is something in `ready` */
+    struct task announce; /* writes to `fd` */
 
     pthread_mutex_t lock;
     struct list open, ready; /* request.link */

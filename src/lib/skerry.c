@@ -44,9 +44,15 @@ void lib_request_finish(struct request *r, int result)
     bool is_first = list_empty(&s->ready);
     list_remove(&r->link);
     list_push(&s->ready, &r->link);
-    if (is_first)
-        eventfd_write(s->fd, 1);
     pthread_mutex_unlock(&s->lock);
+    if (is_first)
+        loop_wake(s->thread.loop, &s->announce);
+}
+
+/* Once for all requests that finish together, and without the lock, which the woken thread needs at once. */
+static void announce_step(struct task *task)
+{
+    eventfd_write(container_of(task, struct skerry, announce)->fd, 1);
 }
 
 static void request_free(struct request *r)
@@ -68,9 +74,9 @@ int skerry_run(struct skerry *s)
     int count = 0;
 
     list_init(&ready);
+    if (eventfd_read(s->fd, &value) != 0)
+        return 0; /* what is not announced yet stays, or its announcement would find nothing */
     pthread_mutex_lock(&s->lock);
-    if (!list_empty(&s->ready))
-        eventfd_read(s->fd, &value);
     while ((link = list_pop(&s->ready)) != NULL)
         list_push(&ready, link);
     pthread_mutex_unlock(&s->lock);
@@ -272,6 +278,7 @@ int skerry_open(const char *dir, int timeout_ms, struct skerry **out)
     list_init(&s->open);
     list_init(&s->ready);
     list_init(&s->images);
+    task_init(&s->announce, announce_step);
     s->fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     int error = s->fd < 0 ? -errno : start_thread(s);
     if (error != 0)
