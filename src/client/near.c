@@ -144,12 +144,18 @@ bool client_near_begin(struct client_part *p, const struct map_osd *osd)
     return true;
 }
 
-/* Long reads, and many at once, go to the primaries: all disks together do more than ours. */
+static bool near_fits(const struct client_part *p)
+{
+    return p->client->map->level >= META_LEVEL_LONG_NEAR ? p->len <= WIRE_NEAR_LEN_MAX
+                                                         : p->op->len <= WIRE_NEAR_LEN_MAX_2;
+}
+
+/* Many reads at once go to the primaries: all disks together do more than ours. */
 const struct map_osd *client_near_begin_copy(struct client_part *p)
 {
     const struct client *c = p->client;
 
-    if (c->config.home == 0 || p->op->len > WIRE_NEAR_LEN_MAX ||
+    if (c->config.home == 0 || !near_fits(p) ||
         c->near.copy_reads >= map_config(c->map, SETTING_READ_NEAR_MAX))
         return NULL;
     const struct map_osd *osd = near_member(p);

@@ -82,7 +82,7 @@ const struct setting settings[SETTINGS] = {
                             "how long a deleted image can be had back, if its room is not needed "
                             "before; with `off`, images are deleted at once"},
     [SETTING_READ_NEAR_MAX] =
-        {"read.near_max", SETTING_COUNT, true, 32, 1, 4096,
+        {"read.near_max", SETTING_COUNT, true, 128, 1, 4096,
          "how many reads of images each gateway has under way at copies on its own node, in place "
          "of the primaries; with `off`, every read asks the primary, also in coded pools"},
 };

@@ -45,6 +45,12 @@ def reads_near(handle):
     return near_reads() > before
 
 
+def reads_whole_objects_near(handle):
+    before = near_reads()
+    assert handle.pread(OBJECTS.stop, 0) == (b"\2" * BLOCK).ljust(OBJECTS.step, b"\1") * len(OBJECTS), "other data"
+    return near_reads() > before
+
+
 def until(condition, failure):
     end = time.monotonic() + 30
     while not condition():
@@ -74,6 +80,7 @@ def never_reads_what_was_overwritten(handle):
 guest = connect(HOME)
 write(guest, 2)
 until(lambda: reads_near(guest), "nothing is read from the guest's own node")
+until(lambda: reads_whole_objects_near(guest), "large reads do not use the local replica")
 set_near_max("off")
 until(lambda: not reads_near(guest), "near reads cannot be turned off")
 set_near_max("32")

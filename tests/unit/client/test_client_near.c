@@ -274,6 +274,21 @@ static void long_reads_many_reads_and_rotating_disks_are_spread(void **state)
     world_deinit(&w);
 }
 
+static void long_reads_stay_local_once_all_osds_take_them(void **state)
+{
+    (void)state;
+    struct world w;
+    begin(&w);
+    w.map.level = META_LEVEL_LONG_NEAR;
+    world_start(&w, &reading, CLIENT_READ, 0, 256 << 10, buf);
+    while (reading.state != CLIENT_OP_DONE) {
+        assert_int_equal(asked(&w), NEAR);
+        answer_read(&w);
+    }
+    assert_int_equal(reading.result, 0);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -287,6 +302,7 @@ int main(void)
         cmocka_unit_test(whatever_goes_wrong_the_primary_is_asked_at_once),
         cmocka_unit_test(a_slow_copy_is_left_alone_whatever_it_says_afterwards),
         cmocka_unit_test(a_copy_that_leaves_is_not_waited_for),
+        cmocka_unit_test(long_reads_stay_local_once_all_osds_take_them),
         cmocka_unit_test(long_reads_many_reads_and_rotating_disks_are_spread),
     };
 
