@@ -567,6 +567,20 @@ bool loop_conn_is_over(const struct loop_conn *c)
     return !c->loop->dead && c->loop->backend->conn_is_over(c);
 }
 
+bool loop_conn_is_local(const struct loop_conn *c)
+{
+    return !c->loop->dead && c->loop->backend->conn_is_local != NULL &&
+           c->loop->backend->conn_is_local(c);
+}
+
+int loop_conn_offload_tls(struct loop_conn *c, const struct loop_tls_key *send,
+                          const struct loop_tls_key *receive)
+{
+    if (c->loop->dead || c->loop->backend->conn_offload_tls == NULL)
+        return -ENOTSUP;
+    return c->loop->backend->conn_offload_tls(c, send, receive);
+}
+
 uint32_t loop_conn_unread(const struct loop_conn *c)
 {
     return c->loop->dead ? 0 : c->loop->backend->conn_unread(c);

@@ -10,6 +10,7 @@
 
 #include "io/busy_poll.h"
 #include "io/loop.h"
+#include "io/socket.h"
 
 struct loop_backend {
     const char *name;
@@ -72,6 +73,9 @@ struct loop_backend {
     void (*conn_move)(struct loop_conn *c, struct loop *to);
 
     /* NULL: there are no descriptors. */
+    bool (*conn_is_local)(const struct loop_conn *c);
+    int (*conn_offload_tls)(struct loop_conn *c, const struct loop_tls_key *send,
+                            const struct loop_tls_key *receive);
     int (*conn_release)(struct loop_conn *c);
     void (*watch)(struct loop *l, struct loop_op *op, int fd);
     void (*watch_end)(struct loop *l, struct loop_op *op);

@@ -79,7 +79,7 @@ struct os_conn {
     struct loop_conn base;
     struct list link;
     int fd;
-    bool is_closing;
+    bool is_closing, is_local, has_tls;
     struct loop_op *recv;
     struct loop_op *send;
     struct loop_addr peer;
@@ -242,6 +242,9 @@ int os_listen_unix(struct loop *l, const char *path, struct loop_listener **out)
 void os_conn_local(const struct loop_conn *c, struct loop_addr *out);
 void os_conn_peer(const struct loop_conn *c, struct loop_addr *out);
 bool os_conn_is_over(const struct loop_conn *c);
+bool os_conn_is_local(const struct loop_conn *base);
+int os_conn_offload_tls(struct loop_conn *base, const struct loop_tls_key *send,
+                        const struct loop_tls_key *receive);
 uint32_t os_conn_unread(const struct loop_conn *c);
 uint64_t os_conn_age_ns(const struct loop_conn *c);
 void os_conn_move(struct loop_conn *c, struct loop *to);
@@ -264,6 +267,7 @@ void os_socket_end(int fd);
     .dir_sync = os_dir_sync, .dir_list = os_dir_list, .rename = os_rename, .unlink = os_unlink,    \
     .disk_free = os_disk_free, .listen = os_listen, .listen_unix = os_listen_unix,                 \
     .conn_peer = os_conn_peer, .conn_is_over = os_conn_is_over, .conn_age_ns = os_conn_age_ns,     \
-    .conn_unread = os_conn_unread, .conn_release = os_conn_release, .conn_local = os_conn_local
+    .conn_unread = os_conn_unread, .conn_release = os_conn_release, .conn_local = os_conn_local,   \
+    .conn_is_local = os_conn_is_local, .conn_offload_tls = os_conn_offload_tls
 
 #endif /* IO_OS_H */

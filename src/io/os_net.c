@@ -66,12 +66,20 @@ static void set_option(int fd, int level, int name, int value)
 
 /* ---- Connections ---- */
 
+static bool peer_is_local(const struct os_conn *c)
+{
+    struct loop_addr own;
+
+    os_conn_local(&c->base, &own);
+    return loop_addr_is_loopback(&c->peer) || memcmp(own.ip, c->peer.ip, sizeof(own.ip)) == 0;
+}
+
 /* Within a host nothing is congested. A default such as BBR would still pace each send by a timer. */
-static void conn_set_options(int fd, const struct loop_addr *peer)
+static void conn_set_options(int fd, bool is_local)
 {
     static const char plain[] = "reno"; /* every kernel has it, and allows it */
 
-    if (loop_addr_is_loopback(peer))
+    if (is_local)
         setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, plain, sizeof(plain) - 1);
     set_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
     set_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
@@ -87,8 +95,10 @@ struct os_conn *os_conn_new(struct os_loop *l, int fd, const struct sockaddr_in6
     c->base.loop = &l->base;
     c->fd = fd;
     os_addr(peer, &c->peer);
-    if (peer->sin6_family != AF_UNIX)
-        conn_set_options(fd, &c->peer);
+    if (peer->sin6_family != AF_UNIX) {
+        c->is_local = peer_is_local(c);
+        conn_set_options(fd, c->is_local);
+    }
     list_init(&c->link);
     list_push(&l->conns, &c->link);
     return c;
@@ -120,6 +130,11 @@ void os_conn_local(const struct loop_conn *base, struct loop_addr *out)
 bool os_conn_is_over(const struct loop_conn *base)
 {
     return shared_is_over(((const struct os_conn *)base)->fd);
+}
+
+bool os_conn_is_local(const struct loop_conn *base)
+{
+    return ((const struct os_conn *)base)->is_local;
 }
 
 uint32_t os_conn_unread(const struct loop_conn *base)

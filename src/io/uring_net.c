@@ -55,13 +55,15 @@ static void send_prepare(struct io_uring_sqe *sqe, struct msghdr *msg, const str
     struct iovec part;
     int count;
     const struct iovec *iov = os_iov_next(&s->v, &part, &count);
+    /* Kernel TLS refuses MSG_WAITALL. */
+    const int flags = MSG_NOSIGNAL | (s->conn->has_tls ? 0 : MSG_WAITALL);
 
     if (count == 1) {
-        io_uring_prep_send(sqe, s->fd, iov->iov_base, iov->iov_len, MSG_NOSIGNAL | MSG_WAITALL);
+        io_uring_prep_send(sqe, s->fd, iov->iov_base, iov->iov_len, flags);
         return;
     }
     *msg = (struct msghdr){.msg_iov = (struct iovec *)(uintptr_t)iov, .msg_iovlen = (size_t)count};
-    io_uring_prep_sendmsg(sqe, s->fd, msg, MSG_NOSIGNAL | MSG_WAITALL);
+    io_uring_prep_sendmsg(sqe, s->fd, msg, (unsigned)flags);
 }
 
 void uring_net_prepare(struct io_uring_sqe *sqe, struct msghdr *msg, struct uring_state *s)

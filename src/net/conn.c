@@ -605,7 +605,7 @@ static void conn_check_life(struct conn *c)
     else if (net_removed_has(c->net->config.identity.removed, c->remote_node))
         conn_lose(c, -EPIPE, "its node was removed from the cluster");
     else if (stage_is_outdated(&c->stage))
-        conn_lose(c, -EPIPE, "it is made again, with the cluster's new certificates");
+        conn_lose(c, -EPIPE, "it is made again, with new certificates or keys");
     else if (conn_is_idle(c, now))
         conn_lose(c, 0, NULL);
     else if (c->is_client && c->net->rdma.memory.device != NULL)

@@ -201,7 +201,7 @@ static void attempt_shake(struct attempt *a)
 
     loop_random(net_loop(n), h.nonce, sizeof(h.nonce));
     shake_init(&a->shake, net_loop(n), a->connect.conn, NULL, &a->task);
-    if (net_tls_is_due(n->config.identity.tls, &a->addr))
+    if (a->peer->needs_tls || stage_is_bare(&a->shake.stage, n->config.identity.tls))
         a->shake.error = stage_tls_start(&a->shake.stage, n->config.identity.tls, false);
     hello_client_init(&a->shake.hello, &h);
     a->shaking = a->is_reached = true;
@@ -238,6 +238,7 @@ static void attempt_judge(struct attempt *a)
     if (h->state == HELLO_REFUSED && h->verdict == HELLO_NEEDS_TLS && h->refused_by_peer &&
         !net_tls_is_off(a->net->config.identity.tls)) {
         net_tls_demand(a->net->config.identity.tls); /* the peer has heard of it earlier than we */
+        a->peer->needs_tls = true;
         attempt_finish(a, -EPIPE);
     } else if (h->state == HELLO_REFUSED) {
         if (refusal_is_news(&a->peer->refusal, h, loop_now(net_loop(a->net))))

@@ -10,6 +10,8 @@
  *
  * A receive of the owner ends with what is there, a send when all of it has left. A large send is encrypted and
  * sent piece by piece, so `out` is small.
+ *
+ * A session between members is then handed to the kernel, if that has TLS: see tls_offload().
  */
 
 #include "net/tls.h"
@@ -22,6 +24,7 @@
 
 #include "base/log.h"
 #include "base/pool.h"
+#include "io/socket.h"
 #include "net/authority.h"
 #include "net/keys.h"
 #include "net/stage.h"
@@ -30,11 +33,13 @@
 enum {
     RECORD = 16 << 10, /* plain bytes */
     RECORD_MORE = 512, /* what encryption adds, at most */
-    OUT_RECORDS = 8,   /* in one send */
-    OUT_SIZE =
-        OUT_RECORDS * (RECORD + RECORD_MORE) + 4096, /* and a message of the protocol itself */
-    IN_SIZE = 4 * (RECORD + RECORD_MORE),
+    RECORDS = 9,       /* in one send or receive: a frame with 128 KiB of data */
+    IN_SIZE = RECORDS * (RECORD + RECORD_MORE),
+    OUT_SIZE = IN_SIZE + 4096, /* and a message of the protocol itself */
 };
+
+/* AES-GCM is good for 2^24.5 full records under one key (RFC 8446, 5.5). */
+#define KEY_BYTES_MAX ((uint64_t)RECORD << 24)
 
 #define PRIORITY                                                                               \
     "NONE:+VERS-TLS1.3:+MAC-ALL:+CTYPE-X509:+GROUP-X25519:+SIGN-ECDSA-SECP256R1-SHA256:+SIGN-" \
@@ -59,6 +64,7 @@ struct net_tls {
                    gnutls_session_t session); /* NULL: members are served, by the above */
     void *prepare_arg;
     bool everywhere, is_off;
+    uint64_t kernel_bytes_max;
     atomic_bool is_demanded;
     atomic_flag lock; /* for conns: held for a few instructions, when a connection comes or goes */
     struct list conns;
@@ -87,7 +93,10 @@ struct tls_conn {
     struct task task;
     enum tls_state state;
     int error;
-    bool is_over; /* the peer sends nothing more */
+    bool is_over;      /* the peer sends nothing more */
+    bool has_received; /* data, so the peer has accepted the handshake */
+    bool may_offload;
+    uint64_t kernel_bytes; /* that the kernel has encrypted */
 
     struct loop_op rx, tx;
     bool rx_busy, rx_came, tx_busy, tx_came;
@@ -254,7 +263,7 @@ static void tls_shake(struct tls_conn *c)
         tls_fill(c);
 }
 
-/* The next record: from the owner's memory, or gathered from several pieces of it. */
+/* The next record: from the owner's memory, or gathered from several small pieces of it. */
 static struct iovec tls_next_record(struct tls_conn *c)
 {
     size_t len = 0;
@@ -267,6 +276,8 @@ static struct iovec tls_next_record(struct tls_conn *c)
     size_t at = c->send_at;
     for (int i = 0; i < c->send_count && len < RECORD; i++, at = 0) {
         size_t n = c->send_iov[i].iov_len - at;
+        if (n >= RECORD)
+            break;
         n = n < RECORD - len ? n : RECORD - len;
         memcpy(c->record + len, (const uint8_t *)c->send_iov[i].iov_base + at, n);
         len += n;
@@ -302,12 +313,18 @@ static void tls_write(struct tls_conn *c)
         tls_end(&c->send, (int64_t)c->send_bytes);
 }
 
+/* GnuTLS allocates a buffer for each attempt to read, also for one that finds nothing. */
+static bool tls_is_readable(const struct tls_conn *c)
+{
+    return c->in_begin < c->in_end || c->is_over || gnutls_record_check_pending(c->session) > 0;
+}
+
 static void tls_read(struct tls_conn *c)
 {
     size_t have = 0;
-    ssize_t result = 0;
+    ssize_t result = GNUTLS_E_AGAIN;
 
-    while (have < c->receive_len) {
+    while (have < c->receive_len && tls_is_readable(c)) {
         const size_t before = c->in_end - c->in_begin;
         result = gnutls_record_recv(c->session, c->receive_buf + have, c->receive_len - have);
         const size_t left = c->in_end - c->in_begin;
@@ -316,6 +333,7 @@ static void tls_read(struct tls_conn *c)
         if (result <= 0)
             break;
         have += (size_t)result;
+        c->has_received = true;
     }
     tls_flush(c); /* an answer of the protocol itself */
     if (have > 0 || result == 0 || (result == GNUTLS_E_PREMATURE_TERMINATION && c->is_over))
@@ -378,11 +396,17 @@ static void tls_recv(struct stage *s, struct loop_op *op, void *buf, size_t len)
     loop_wake(c->loop, &c->task);
 }
 
+static bool tls_offload(struct stage *s);
+
 static void tls_send(struct stage *s, struct loop_op *op, const struct iovec *iov, int iov_count)
 {
     struct tls_conn *c = s->tls;
 
     check(c->send == NULL);
+    if (c->may_offload && c->has_received && tls_offload(s)) {
+        stage_send(s, op, iov, iov_count);
+        return;
+    }
     c->send = op;
     c->send_iov = iov;
     c->send_count = iov_count;
@@ -420,6 +444,63 @@ bool stage_can_move(const struct stage *s)
 
 static const struct stage_ops stage_tls = {tls_recv, tls_send, tls_close, tls_move};
 
+/* ---- Kernel TLS ---- */
+
+static void kernel_recv(struct stage *s, struct loop_op *op, void *buf, size_t len)
+{
+    loop_recv(s->loop, op, s->conn, buf, len);
+}
+
+static void kernel_send(struct stage *s, struct loop_op *op, const struct iovec *iov, int iov_count)
+{
+    s->tls->kernel_bytes += RECORD_MORE;
+    for (int i = 0; i < iov_count; i++)
+        s->tls->kernel_bytes += iov[i].iov_len;
+    loop_send(s->loop, op, s->conn, iov, iov_count);
+}
+
+static const struct stage_ops stage_kernel = {kernel_recv, kernel_send, tls_close, tls_move};
+
+static bool session_key(gnutls_session_t session, bool is_read, struct loop_tls_key *out)
+{
+    gnutls_datum_t mac, iv, key;
+
+    if (gnutls_cipher_get(session) != GNUTLS_CIPHER_AES_128_GCM ||
+        gnutls_record_get_state(session, is_read, &mac, &iv, &key, out->sequence) != 0 ||
+        iv.size != sizeof(out->iv) || key.size != sizeof(out->key))
+        return false;
+    memcpy(out->iv, iv.data, iv.size);
+    memcpy(out->key, key.data, key.size);
+    return true;
+}
+
+/*
+ * Tried once, when the peer's first message is answered: the two sides take turns in the hello, so nothing is
+ * buffered then. Most kernels cannot change keys. So the connection is replaced when our key is used up
+ * (stage_is_outdated()), or when the peer changes its own.
+ */
+static bool tls_offload(struct stage *s)
+{
+    struct tls_conn *c = s->tls;
+    struct loop_tls_key send, receive;
+    int result = -ENOTSUP;
+
+    c->may_offload = false;
+    if (c->error == 0 && stage_can_move(s) && c->in_begin == c->in_end && c->out_end == 0 &&
+        gnutls_record_check_pending(c->session) == 0 && session_key(c->session, false, &send) &&
+        session_key(c->session, true, &receive))
+        result = loop_conn_offload_tls(c->conn, &send, &receive);
+    gnutls_memset(&send, 0, sizeof(send));
+    gnutls_memset(&receive, 0, sizeof(receive));
+    if (result == 0)
+        s->ops = &stage_kernel;
+    else if (result != -ENOTSUP)
+        c->error = result;
+    return result == 0;
+}
+
+/* ---- Sessions ---- */
+
 /* A client shows a token. One whose time is over is none. Whether it has been used is looked at when its owner
  * wants to join, which is all that he may do (net/acceptor.c). */
 static int on_token(gnutls_session_t session, const char *name, gnutls_datum_t *key)
@@ -443,13 +524,14 @@ bool stage_is_bare(const struct stage *s, struct net_tls *tls)
     if (s->tls != NULL || tls == NULL)
         return false;
     loop_conn_peer(s->conn, &peer);
-    return net_tls_is_due(tls, &peer);
+    return net_tls_is_due(tls, &peer) && (tls->everywhere || !loop_conn_is_local(s->conn));
 }
 
 bool stage_is_outdated(const struct stage *s)
 {
     return s->tls != NULL && s->tls->credentials != NULL &&
-           s->tls->credentials->number < atomic_load(&s->tls->tls->number_least);
+           (s->tls->credentials->number < atomic_load(&s->tls->tls->number_least) ||
+            s->tls->kernel_bytes > s->tls->tls->kernel_bytes_max);
 }
 
 uint64_t stage_token(const struct stage *s, uint8_t secret[32])
@@ -508,6 +590,7 @@ int stage_tls_start(struct stage *s, struct net_tls *tls, bool is_server)
     memset(c, 0,
            offsetof(struct tls_conn, record)); /* the buffers take no memory before they are used */
     c->tls = tls;
+    c->may_offload = tls->kernel_bytes_max > 0;
     c->credentials = atomic_load(&tls->credentials);
     c->loop = s->loop;
     c->conn = s->conn;
@@ -606,6 +689,7 @@ int net_tls_create(const uint8_t cluster[16], const uint8_t secret[32], bool eve
     struct keys keys;
 
     t->everywhere = everywhere;
+    t->kernel_bytes_max = KEY_BYTES_MAX;
     list_init(&t->conns);
     keys_init(&keys, secret);
     int result = net_tls_set_keys(t, cluster, &keys);
@@ -686,6 +770,11 @@ void net_tls_destroy(struct net_tls *t)
     if (t->own_token != NULL)
         gnutls_psk_free_client_credentials(t->own_token);
     free(t);
+}
+
+void net_tls_limit_kernel(struct net_tls *t, uint64_t bytes_max)
+{
+    t->kernel_bytes_max = bytes_max;
 }
 
 void net_tls_turn_off(struct net_tls *t)

@@ -37,6 +37,9 @@ int net_tls_set_keys(struct net_tls *t, const uint8_t cluster[16], const struct 
 
 void net_tls_destroy(struct net_tls *t); /* all nets are destroyed; NULL is fine */
 
+/* How much kernel TLS may send before its connection is replaced; with 0 it is not used. Before any net has `t`. */
+void net_tls_limit_kernel(struct net_tls *t, uint64_t bytes_max);
+
 void net_tls_demand(struct net_tls *t);
 
 /* It is never demanded, and other nodes that encrypt are refused. Joiners and clients still may: a token works in no other
@@ -44,7 +47,7 @@ void net_tls_demand(struct net_tls *t);
 void net_tls_turn_off(struct net_tls *t);
 bool net_tls_is_off(const struct net_tls *t); /* NULL is */
 
-/* Is a connection to this address to be encrypted? NULL: never. */
+/* Is a connection to this address to be encrypted, unless it turns out to be our own (stage_is_bare())? NULL: never. */
 bool net_tls_is_due(struct net_tls *t, const struct loop_addr *peer);
 
 #endif /* NET_TLS_H */

@@ -2,9 +2,10 @@
 # What nodes say to each other cannot be read on the way. Three of them, each with a network namespace of its own, write
 # an image, and somebody listens at their switch.
 #
-#   tests/process/security/encrypted.sh BUILD_DIR [new|takeover]
+#   tests/process/security/encrypted.sh BUILD_DIR [new|own_host|takeover]
 #
 #   new        a new cluster; then with `[net] tls = off`, where all can be read
+#   own_host   a tool does not encrypt to the node on its own host, unless that has `tls = always` or is release 0.2
 #   takeover   a cluster of the first release, whose nodes get this program one after the other, while clients write and
 #              check what they read. release.sh says where the old program comes from
 . "$(dirname "$0")/../lib.sh"
@@ -23,7 +24,7 @@ new=$skerry
 overhear() {
     local listener
     : >"$dir/heard.out"
-    spawn x python3 "$here/wire.py" >>"$dir/heard.out"
+    spawn "${listener_space:-x}" python3 "$here/wire.py" >>"$dir/heard.out"
     listener=$pid
     until_true 60 grep -q listens "$dir/heard.out" || return 1
     "$@" || touch "$dir/failed"
@@ -102,6 +103,34 @@ turned_off() {
         in_space c "$new" join - --dir "$dir/n4" --name n4 >"$dir/join.out" 2>&1 || fail "no join with a token while tls is off"
 }
 
+# ---- Within a host ----
+
+tool_is_heard() { overhear tool_works && heard ".nodes | length == 1 and all(.packets > 50 and $1)"; }
+own_host() {
+    local listener_space=1
+    release_select 2231a5c3
+    release_program
+    skerry=$old
+    cluster_net 1
+    cluster_start --replicas 1
+    disk 1
+    until_true 90 is_whole 1 || fail "not whole"
+    until_true 60 test -e "$dir/n1/encrypted" || fail "the node does not encrypt"
+    cli 1 image create vm 64M >/dev/null
+    tool_works
+    until_true 30 tool_is_heard '.frames == 0' || fail "no TLS to a node of release 0.2"
+    skerry=$new
+    stop_node 1
+    back 1
+    until_true 30 tool_is_heard '.frames > 0' || fail "a tool encrypts to its own node"
+    new=$old tool_works
+    printf '[net]\ntls = always\n' >"$dir/n1/node.conf"
+    stop_node 1
+    back 1
+    until_true 30 tool_is_heard '.frames == 0' || fail "no TLS with tls = always"
+    echo "within a host, TLS is used only where it is demanded"
+}
+
 # ---- A cluster of the first release ----
 
 # Each node serves an image, through QEMU's block layer, which connects again when that node is restarted.
@@ -168,6 +197,7 @@ takeover() {
 
 case ${2:-new} in
 new) new_cluster ;;
+own_host) own_host ;;
 takeover) takeover ;;
 *) fail "no form $2" ;;
 esac

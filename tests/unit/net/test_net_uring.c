@@ -1,6 +1,7 @@
 /*
  * Calls over real sockets and threads: an acceptor on one loop, the net it hands connections to on
  * a second, the caller on a third. With SKERRY_RDMA=DEVICE, also over that device.
+ * tests/process/security/kernel_tls.sh runs this where the kernel has TLS.
  */
 
 #include <errno.h>
@@ -9,15 +10,18 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
+#include <gnutls/gnutls.h>
 
 #include "base/check.h"
 #include "base/pool.h"
 #include "io/verbs.h"
 #include "net/rpc.h"
+#include "net/tls.h"
 
 enum {
     DEPTH = 32,
@@ -49,6 +53,7 @@ struct world {
     struct net_figures client_figures, server_figures;
     bool in_process;
     bool hopeless;
+    bool awaits_loss; /* calls go on until the connection is lost, and for a while after that */
     uint32_t calls_max, started, ended, ok;
     int last_status;
 };
@@ -126,6 +131,8 @@ static void tcall_done(struct rpc_call *c)
         w->ok++;
         tcall_check(t);
     }
+    if (w->awaits_loss && w->ok == w->ended)
+        w->calls_max = w->started + 4 * DEPTH;
     if (w->started < w->calls_max && !w->hopeless)
         tcall_start(t);
     else if (w->ended == w->started)
@@ -148,13 +155,14 @@ static void *run(void *arg)
     return NULL;
 }
 
-static void world_init(struct world *w, struct verbs *rdma)
+static void world_init_with(struct world *w, struct verbs *rdma, enum loop_kind kind,
+                            struct net_tls *server, struct net_tls *client)
 {
     *w = (struct world){.calls_max = rdma != NULL ? CALLS_RDMA : CALLS,
-                        .identity = {.cluster = {1}, .secret = {2}, .rdma = rdma}};
-    assert_int_equal(loop_create(&w->control, LOOP_AUTO, 64), 0);
-    assert_int_equal(loop_create(&w->server, LOOP_AUTO, 256), 0);
-    assert_int_equal(loop_create(&w->client, LOOP_AUTO, 256), 0);
+                        .identity = {.cluster = {1}, .secret = {2}, .rdma = rdma, .tls = server}};
+    assert_int_equal(loop_create(&w->control, kind, 64), 0);
+    assert_int_equal(loop_create(&w->server, kind, 256), 0);
+    assert_int_equal(loop_create(&w->client, kind, 256), 0);
     struct net_config config = {
         .loop = w->server,
         .identity = w->identity,
@@ -166,6 +174,7 @@ static void world_init(struct world *w, struct verbs *rdma)
     };
     assert_int_equal(net_create(&config, &w->server_net), 0);
     config.loop = w->client;
+    config.identity.tls = client;
     config.self = net_endpoint_make(NET_CLIENT, 1);
     assert_int_equal(net_create(&config, &w->client_net), 0);
     struct net_acceptor_config acceptor = {
@@ -185,6 +194,11 @@ static void world_init(struct world *w, struct verbs *rdma)
         memset(w->calls[i].data, 0x77, DATA_MAX);
         w->calls[i].rpc.done = tcall_done;
     }
+}
+
+static void world_init(struct world *w, struct verbs *rdma)
+{
+    world_init_with(w, rdma, LOOP_AUTO, NULL, NULL);
 }
 
 /* Runs the client to its end, then everything down. */
@@ -270,14 +284,104 @@ static void a_closed_listener_is_refused(void **state)
     assert_int_equal(w.last_status, -ECONNREFUSED);
 }
 
-int main(void)
+/* ---- TLS ---- */
+
+/* How many sessions the kernel has taken so far; -1: it has no TLS. */
+static long kernel_sessions(void)
+{
+    FILE *f = fopen("/proc/net/tls_stat", "re");
+    char line[80];
+    long count = -1;
+
+    if (f == NULL)
+        return -1;
+    while (fgets(line, sizeof(line), f) != NULL) {
+        if (strncmp(line, "TlsTxSw", 7) == 0)
+            count = strtol(line + 7, NULL, 10);
+    }
+    fclose(f);
+    return count;
+}
+
+static struct net_tls *tls_make(uint64_t kernel_bytes_max)
+{
+    const struct net_identity id = {.cluster = {1}, .secret = {2}};
+    struct net_tls *tls;
+
+    assert_int_equal(net_tls_create(id.cluster, id.secret, true, &tls), 0);
+    net_tls_limit_kernel(tls, kernel_bytes_max);
+    net_tls_demand(tls);
+    return tls;
+}
+
+/* With these limits for kernel TLS. Returns how many sessions the kernel has taken. */
+static long run_tls(enum loop_kind kind, uint64_t server_max, uint64_t client_max, bool awaits_loss)
+{
+    static struct world w;
+    struct net_tls *server = tls_make(server_max), *client = tls_make(client_max);
+    const long before = kernel_sessions();
+
+    world_init_with(&w, NULL, kind, server, client);
+    w.calls_max = CALLS / 20;
+    w.awaits_loss = awaits_loss;
+    world_run(&w);
+    net_tls_destroy(server);
+    net_tls_destroy(client);
+    assert_int_equal(w.ok < w.ended, awaits_loss);
+    assert_true(w.ok > DEPTH);
+    return kernel_sessions() - before;
+}
+
+static void calls_over_tls_are_all_answered(void **state)
+{
+    const long offloads = kernel_sessions() >= 0;
+
+    (void)state;
+    assert_true(run_tls(LOOP_AUTO, UINT64_MAX, UINT64_MAX, false) >= 2 * offloads);
+    assert_true(run_tls(LOOP_UV, UINT64_MAX, UINT64_MAX, false) >= 2 * offloads);
+    assert_true(run_tls(LOOP_AUTO, UINT64_MAX, 0, false) >= offloads);
+    assert_true(run_tls(LOOP_AUTO, 0, UINT64_MAX, false) >= offloads);
+}
+
+static void kernel_tls_reconnects_when_its_key_is_used_up(void **state)
+{
+    (void)state;
+    if (kernel_sessions() < 0)
+        skip();
+    assert_true(run_tls(LOOP_AUTO, 0, 1 << 20, true) >= 2);
+}
+
+static uint32_t records_until_new_key; /* GnuTLS by itself waits for 2^24 */
+
+ssize_t gnutls_record_send(gnutls_session_t session, const void *data, size_t data_size)
+{
+    if (records_until_new_key > 0 && data_size > 4096 && --records_until_new_key == 0)
+        check(gnutls_session_key_update(session, 0) == 0);
+    return gnutls_record_send2(session, data, data_size, 0, 0);
+}
+
+static void kernel_tls_reconnects_when_the_peer_changes_its_key(void **state)
+{
+    (void)state;
+    if (kernel_sessions() < 0)
+        skip();
+    records_until_new_key = 5;
+    assert_true(run_tls(LOOP_AUTO, UINT64_MAX, 0, true) >= 2);
+}
+
+int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(calls_over_rdma_are_all_answered),
         cmocka_unit_test(calls_over_tcp_are_all_answered),
         cmocka_unit_test(calls_between_threads_are_all_answered),
         cmocka_unit_test(a_closed_listener_is_refused),
+        cmocka_unit_test(calls_over_tls_are_all_answered),
+        cmocka_unit_test(kernel_tls_reconnects_when_its_key_is_used_up),
+        cmocka_unit_test(kernel_tls_reconnects_when_the_peer_changes_its_key),
     };
 
+    if (argc > 1)
+        cmocka_set_test_filter(argv[1]);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
