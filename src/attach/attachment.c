@@ -198,7 +198,7 @@ static int remove_mapping(const struct job *j, const struct mapping_record *r, s
 {
     struct mapping_record device = *r;
 
-    if (r->is_fenced || (r->attachment != 0 && r->attachment != j->attachment))
+    if (r->is_fenced || r->attachment != j->attachment)
         device.is_running = false; /* skips the flush, which could only fail */
     if (wait_until_idle(r, p) < 0 || mapping_detach(&device, p) < 0)
         return -1;
@@ -301,7 +301,7 @@ static int start_mapping(struct job *j, struct mapping_wish wish, const struct m
 
 static bool is_outdated(const struct job *j, const struct mapping_record *r)
 {
-    return r->is_fenced || (r->attachment != 0 && r->attachment < j->attachment);
+    return r->is_fenced || (r->ref[0] != '\0' && r->attachment < j->attachment);
 }
 
 static bool is_current(const struct job *j, const struct mapping_record *r)

@@ -125,9 +125,11 @@ static bool has_lost_attachment(const struct mapping *m)
     const struct map *map = client_map(m->way.net.client);
     const uint32_t number = m->record.attachment;
 
-    if (number == 0 || map == NULL || number > map->image_last)
+    if (map == NULL || number > map->image_last)
         return false;
     const struct map_image *row = map_image_by_name(map, m->record.ref);
+    if (number == 0) /* it was mapped while the image was open */
+        return row != NULL && row->is_closed;
     return row == NULL || map_attachment(map, row->id, number) == NULL;
 }
 
@@ -262,7 +264,6 @@ static bool refresh_record(struct mapping *m)
 {
     const struct map *map = client_map(m->way.net.client);
     const struct map_image *row = map_image(map, client_handle_id(m->handle));
-    const struct map_host home = map_host_of_node(map, client_home(m->way.net.client));
     const bool is_snapshot = client_handle_is_snapshot(m->handle);
     struct mapping_record *r = &m->record;
     const struct mapping_record old = *r;
@@ -271,16 +272,12 @@ static bool refresh_record(struct mapping *m)
     const bool is_renamed = strcmp(old.name, r->name) != 0;
     if (is_renamed && r->index != DEVICE_NONE)
         update_link(m);
-    if (r->attachment == 0 && !is_snapshot) {
-        client_handle_set_host(m->handle, &home);
-        r->attachment = client_handle_attachment(m->handle);
-    }
     r->size =
         r->index != DEVICE_NONE ? atomic_load(&m->device_size) : client_handle_size(m->handle);
     r->epoch = row != NULL ? row->epoch : 0;
     r->is_fenced = row == NULL || (!is_snapshot && client_handle_is_fenced(m->handle));
-    return is_renamed || r->attachment != old.attachment || r->size != old.size ||
-           r->epoch != old.epoch || r->is_fenced != old.is_fenced;
+    return is_renamed || r->size != old.size || r->epoch != old.epoch ||
+           r->is_fenced != old.is_fenced;
 }
 
 /* ---- States ---- */
@@ -735,8 +732,8 @@ int mapping_run(const struct mapping_config *config, struct problem *p)
     }
     mapping_close(&m);
     if (m.is_detached) {
-        result = problem_set(p, PROBLEM_NOT_FOUND, "detached", "%.200s was detached from this host",
-                             config->image);
+        result = problem_set(p, PROBLEM_NOT_FOUND, "detached",
+                             "%.200s was detached from this host, or closed to it", config->image);
         problem_action(p, "to use it here again, run skerry map %.200s --attach", config->image);
     } else if (m.device_problem.kind != PROBLEM_NONE) {
         *p = m.device_problem;

@@ -81,3 +81,14 @@ cli image rename vm older >/dev/null
 cli image create vm 64M >/dev/null
 cli image allow older 127.0.0.7 --read-only >/dev/null
 [ "$("$client" "$dir/vm.sock" look)" = "read-only vm" ] || fail "a new guest gets another image"
+
+# ---- A server ends when its image is closed, or detached from its host ----
+
+cli image allow older 127.0.0.7 >/dev/null
+cli image attach older --exclusive >/dev/null
+until_true 20 has_no_files "$server" || fail "a server continues under an attachment that is newer than itself"
+cli image attach vm >/dev/null
+serve
+start_guest
+cli image detach vm >/dev/null
+until_true 20 has_no_files "$server" || fail "a server outlives its attachment"

@@ -19,6 +19,8 @@ for k in 1 2 3; do disk $k; done
 until_true 60 is_whole 1 || fail "not whole"
 cli 1 image create vol 320M >/dev/null # mkfs.xfs wants 300 MB
 cli 1 image create other 32M >/dev/null
+cli 1 image create pve/disk 32M >/dev/null
+cli 1 image attach pve/disk n1 >/dev/null
 cli 1 image create "long-$(printf '%0123d' 0)" 32M >/dev/null
 
 mkdir -p "$dir"/files/{lib,bin,node}
@@ -42,6 +44,9 @@ while read -r what argument <&3 && [ "$what" != end ]; do
     kill) kill_node "$argument" ;;
     back) back "$argument" && until_true 60 is_whole 1 || answer="not whole" ;;
     fence) cli 1 image fence vol >/dev/null || answer="not fenced" ;;
+    rename) cli 1 image rename pve/disk "$argument" >/dev/null || answer="not renamed" ;;
+    enlarge) cli 1 image resize "$argument" 48M >/dev/null || answer="not resized" ;;
+    take) cli 1 image attach "$argument" n2 --exclusive >/dev/null || answer="not taken over" ;;
     grow) cli 1 image resize vol "$argument" >/dev/null || answer="not resized" ;;
     *) answer="what?" ;;
     esac

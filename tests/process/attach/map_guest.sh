@@ -178,3 +178,33 @@ mount_and_unmount() {
     skerry unmount /mnt || fail "unmount of what is read-only"
 }
 [ ! -e /x/all ] || mount_and_unmount
+
+# ---- An attached device: its link, and its end when another host takes over ----
+
+attached_device() {
+    serve pve/disk
+    [ /dev/skerry/pve+disk -ef /dev/nbd0 ] || fail "no link"
+    host rename disk
+    host enlarge disk
+    skerry map disk --attach || fail "map --attach of a mapped image"
+    [ "$(blockdev --getsize64 /dev/skerry/disk)" = $((48 << 20)) ] || fail "it returns before the device has grown"
+    [ "$(ls -A /dev/skerry)" = disk ] || fail "stale links: $(ls -A /dev/skerry)"
+    exec 6</dev/skerry/disk
+    skerry unmap disk --detach >/tmp/out 2>&1 && fail "an open device is unmapped"
+    grep -q 'has /dev/nbd0 open' /tmp/out || fail "it does not say who has it open"
+    exec 6<&-
+
+    dd if=/tmp/file of=/dev/skerry/disk bs=64k count=1 oflag=direct 2>/tmp/dd || fail "no write"
+    kill -STOP $server
+    dd if=/dev/zero of=/dev/skerry/disk bs=64k count=1 oflag=direct 2>/tmp/dd &
+    local writer=$!
+    until_true 20 grep -q '1$' /sys/block/nbd0/inflight || fail "the write is not under way"
+    host take disk
+    kill -CONT $server
+    wait $writer && fail "a detached host writes"
+    wait $server
+    [ $? = 3 ] || fail "the mapping does not end as detached"
+    [ ! -L /dev/skerry/disk ] || fail "the link outlives the mapping"
+    skerry image export disk - 2>/tmp/out | cmp -n 65536 - /tmp/file || fail "a detached host has changed the image"
+}
+attached_device
