@@ -26,14 +26,14 @@ quietly unmap "$image"
 
 volume=$(cli volume create files | jq -r .ref)
 quietly snapshot create "volume:$volume@s"
-quietly snapshot delete "$(cli snapshot list volume:files | jq -r '.[0].ref')"
+quietly snapshot delete "$(cli snapshot list "volume:$volume" | jq -r '.[0].ref')"
 quietly volume delete "$volume" --yes
 quietly volume create files
 refused 3 "no volume" "${run[@]}" volume show "$volume"
 quietly volume delete files --yes
 
 quietly snapshot create "$image@s"
-snapshot=$(cli snapshot list old | jq -r '.[0].ref')
+snapshot=$(cli snapshot list "$image" | jq -r '.[0].ref')
 quietly image attach "$image" n2
 quietly pool convert default --ec 2+1
 cli image show old | jq -e ".ref == \"$image\" and \"id:\" + .id != .ref and .attachments[0].host == \"n2\"" >/dev/null ||
