@@ -237,6 +237,12 @@ static bool nfs_memory_next(struct nfs_backend *b, uint64_t *volume, char name[M
     return str_copy(name, META_NAME_MAX, "files");
 }
 
+static int nfs_memory_check_v4(struct nfs_backend *b)
+{
+    (void)b;
+    return 0;
+}
+
 static void nfs_memory_add(struct nfs_memory *m, struct nfs_meta *meta, struct volume_io *io)
 {
     check(m->jobs_count < COUNT_OF(m->jobs));
@@ -274,8 +280,9 @@ static struct nfs_memory *nfs_memory_create(struct loop *loop)
 {
     struct nfs_memory *m = mem_zalloc(sizeof(*m));
 
-    m->backend = (struct nfs_backend){nfs_memory_find_export, nfs_memory_next, nfs_memory_ask,
-                                      nfs_memory_submit, NULL};
+    m->backend = (struct nfs_backend){
+        nfs_memory_find_export, nfs_memory_next, nfs_memory_ask, nfs_memory_submit, NULL,
+        nfs_memory_check_v4};
     m->loop = loop;
     m->export = (struct nfs_export){.squash = NFS_SQUASH_NONE, .any_port = true};
     prng_init(&m->prng, 1);

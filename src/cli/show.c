@@ -413,8 +413,7 @@ static void say_mount(const json_t *export)
     if (loop_addr_equal(&addr, &any))
         host_len = 0;
     const unsigned port = addr.port != 0 ? addr.port : NFS_PORT;
-    printf("Next, on a client: mount -t nfs -o vers=3,proto=tcp,port=%u,mountport=%u,nolock "
-           "%.*s:/%s /mnt\n",
+    printf("Next, on a client: mount -t nfs -o proto=tcp,port=%u,mountport=%u %.*s:/%s /mnt\n",
            port, port, host_len > 0 ? host_len : 4, host_len > 0 ? nfs : "NODE",
            cli_text_of(export, "volume"));
 }

@@ -59,6 +59,7 @@ enum {
     META_LEVEL_LONG_NEAR = 3,  /* local reads of up to 128 KiB */
     META_LEVEL_UNDERSCORE = 3, /* at the start of a snapshot's name */
     META_LEVEL_SCHEMA = 3,     /* a volume's database records the level (volume/schema.h) */
+    META_LEVEL_NFS4 = 3,
     META_LEVEL_LOCKS = 3,
     META_LEVEL_SPARSE = 3,      /* holes of files are recorded */
     META_LEVEL_TENANTS = 3,     /* limits and new names of volumes; identities of exports */

@@ -72,6 +72,10 @@ const struct setting settings[SETTINGS] = {
     [SETTING_NFS_IDLE] = {"nfs.idle", SETTING_TIME, false, 6 * MINUTE, MINUTE, DAY,
                           "how long an NFS client may say nothing before its connection is closed; "
                           "it connects again by itself"},
+    [SETTING_NFS_V4] =
+        {"nfs.v4", SETTING_SWITCH, true, 1, 1, 1,
+         "whether NFSv4.1 is offered beside NFSv3; an upgrade from 0.1 or 0.2 sets it to `off`, so "
+         "that mounts keep their version. Turning it off breaks existing 4.1 mounts"},
     [SETTING_S3_CONNECTIONS_MAX] = {"s3.connections_max", SETTING_COUNT, false, 4096, 16, 4096,
                                     "how many S3 clients each node serves at once, half of them "
                                     "from one address at most"},
@@ -154,6 +158,9 @@ static bool value_parse(enum setting_kind kind, const char *text, uint64_t *out)
         return percent_parse(text, out);
     case SETTING_LEVEL:
         return level_parse(text, out);
+    case SETTING_SWITCH:
+        *out = 1;
+        return strcasecmp(text, "on") == 0;
     }
     return false;
 }
@@ -189,6 +196,8 @@ void setting_format(const struct setting *s, uint64_t value, char *dst, size_t d
 
     if (s->has_off && value == 0)
         snprintf(dst, dst_size, "off");
+    else if (s->kind == SETTING_SWITCH)
+        snprintf(dst, dst_size, "on");
     else if (s->kind == SETTING_LEVEL)
         snprintf(dst, dst_size, "%s", levels[value]);
     else if (s->kind == SETTING_TIME || s->kind == SETTING_RATE)
@@ -210,6 +219,8 @@ void setting_takes(const struct setting *s, char *dst, size_t dst_size)
     setting_format(s, s->max, max, sizeof(max));
     if (s->kind == SETTING_LEVEL)
         snprintf(dst, dst_size, "debug, info, warn or error");
+    else if (s->kind == SETTING_SWITCH)
+        snprintf(dst, dst_size, "on or off");
     else
         snprintf(dst, dst_size, "%s from %s to %s%s", kinds[s->kind], min, max,
                  s->has_off ? ", or off" : "");

@@ -36,6 +36,7 @@ enum setting_id {
     SETTING_NBD_CONNECTIONS_MAX,
     SETTING_NFS_CONNECTIONS_MAX,
     SETTING_NFS_IDLE,
+    SETTING_NFS_V4,
     SETTING_S3_CONNECTIONS_MAX,
     SETTING_VOLUME_CACHE,
     SETTING_TRASH_KEEP,
@@ -59,6 +60,7 @@ enum setting_kind {
     SETTING_COUNT,   /* */
     SETTING_PERCENT, /* */
     SETTING_LEVEL,   /* enum log_level */
+    SETTING_SWITCH,  /* 1: on */
 };
 
 struct setting {

@@ -36,6 +36,8 @@ static void take_part(struct admit *a, const struct volumes_head *head,
     a->gateway = head->client;
     a->number = head->write;
     a->call = req->cookie;
+    a->write.range = (struct write_range){req->file, req->offset, req->len};
+    a->is_once_only = req->how == FS_EXCLUSIVE;
     a->has_written = req->op == FS_WRITTEN;
     a->has_failed = req->op == FS_NOT_WRITTEN;
 }
@@ -113,7 +115,7 @@ const struct write *admit_answer(struct writes *w, const struct admit *a, int st
         check(fs_reply_decode(reply, &answer) == 0);
     /* Its client goes on with other calls, so an older copy must not be done either. */
     if (status == 0 && (a->has_failed || (a->part == ADMIT_BEGINS && answer.status != 0)))
-        writes_done(w, a->call, a->gateway, 0, a->conn_ns, now_ns);
+        writes_done(w, a->call, &a->write.range, a->gateway, 0, a->conn_ns, now_ns);
     if (a->part == ADMIT_BEGINS) {
         const struct write *other =
             answer.status == 0 && RULE(wait_for_hole)
@@ -123,7 +125,8 @@ const struct write *admit_answer(struct writes *w, const struct admit *a, int st
             writes_defer(w, &a->write);
         else
             writes_answer(w, &a->write, answer.status == 0);
-        ms[0] = in_ms(writes_copy_ago(w, a->call, now_ns));
+        ms[0] = a->is_once_only ? writes_copy_outcome(w, a->call, &a->write.range)
+                                : in_ms(writes_copy_ago(w, a->call, now_ns));
         ms[1] = in_ms(writes_known_ago(w, now_ns));
         return other;
     }
@@ -132,6 +135,6 @@ const struct write *admit_answer(struct writes *w, const struct admit *a, int st
     else if (status == 0) /* else the report comes again */
         writes_end(w, a->gateway, a->number);
     if (a->has_written && answer.status == 0)
-        writes_done(w, a->call, a->gateway, a->number, a->conn_ns, now_ns);
+        writes_done(w, a->call, &a->write.range, a->gateway, a->number, a->conn_ns, now_ns);
     return NULL;
 }

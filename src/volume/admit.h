@@ -21,6 +21,7 @@ struct admit {
     uint32_t number;
     bool has_written; /* it ends well, if its report is taken */
     bool has_failed;
+    bool is_once_only;
     uint8_t look[ADMIT_LOOK_SIZE];
 };
 

@@ -19,7 +19,7 @@ enum { BLOCK_COUNT = 1000 };
 struct done {
     struct hash_link by_call;
     uint64_t at_ns, conn_ns, gateway;
-    uint32_t number;
+    uint32_t number, range;
 };
 
 struct block {
@@ -326,8 +326,14 @@ static struct block *last_block(struct writes *w)
     return b;
 }
 
-void writes_done(struct writes *w, uint64_t call, uint64_t gateway, uint32_t number,
-                 uint64_t conn_ns, uint64_t now_ns)
+/* A WRITE that is mistaken for a copy would be lost, so 64 bits are too few to tell them apart. */
+static uint32_t range_digest(const struct write_range *range)
+{
+    return (uint32_t)mix64(mix64(mix64(range->file) ^ range->offset) ^ range->len);
+}
+
+void writes_done(struct writes *w, uint64_t call, const struct write_range *range, uint64_t gateway,
+                 uint32_t number, uint64_t conn_ns, uint64_t now_ns)
 {
     forget_old(w, now_ns);
     struct block *b = last_block(w);
@@ -336,6 +342,7 @@ void writes_done(struct writes *w, uint64_t call, uint64_t gateway, uint32_t num
     d->conn_ns = conn_ns;
     d->gateway = gateway;
     d->number = number;
+    d->range = range_digest(range);
     hash_insert(&w->done, &d->by_call, call);
     w->done_count++;
 }
@@ -366,6 +373,21 @@ uint64_t writes_copy_ago(const struct writes *w, uint64_t call, uint64_t now_ns)
         ago = this_ago < ago ? this_ago : ago;
     }
     return ago;
+}
+
+uint32_t writes_copy_outcome(const struct writes *w, uint64_t call, const struct write_range *range)
+{
+    uint32_t outcome = WRITES_COPY_NONE;
+
+    for (struct hash_link *l = hash_find(&w->done, call); l != NULL; l = hash_next(l)) {
+        const struct done *d = container_of(l, struct done, by_call);
+        if (d->range != range_digest(range))
+            continue;
+        if (d->number != 0)
+            return WRITES_COPY_WRITTEN;
+        outcome = WRITES_COPY_FAILED;
+    }
+    return outcome;
 }
 
 void writes_forget(struct writes *w, uint64_t now_ns)

@@ -106,8 +106,8 @@ void writes_end_all(struct writes *w); /* their epoch is over */
 
 /* `call` identifies the client's call, whichever gateway it reaches. It came by a connection that
  * has existed since `conn_ns`. `number` 0: it was refused, or has failed. */
-void writes_done(struct writes *w, uint64_t call, uint64_t gateway, uint32_t number,
-                 uint64_t conn_ns, uint64_t now_ns);
+void writes_done(struct writes *w, uint64_t call, const struct write_range *range, uint64_t gateway,
+                 uint32_t number, uint64_t conn_ns, uint64_t now_ns);
 /* This very WRITE, not a copy of it. */
 bool writes_has_done(const struct writes *w, uint64_t call, uint64_t gateway, uint32_t number);
 
@@ -115,6 +115,13 @@ bool writes_has_done(const struct writes *w, uint64_t call, uint64_t gateway, ui
  * UINT64_MAX: there was none. A copy that comes by an older connection is late: its client has left
  * that connection. */
 uint64_t writes_copy_ago(const struct writes *w, uint64_t call, uint64_t now_ns);
+
+/* How a copy of this call has ended. */
+#define WRITES_COPY_WRITTEN 0U
+#define WRITES_COPY_FAILED  1U
+#define WRITES_COPY_NONE    UINT32_MAX
+uint32_t writes_copy_outcome(const struct writes *w, uint64_t call,
+                             const struct write_range *range);
 
 /* For how long all that was done is known. UINT64_MAX: for as long as it may matter. */
 uint64_t writes_known_ago(const struct writes *w, uint64_t now_ns);

@@ -3,6 +3,7 @@
 #include "base/crc32c.h"
 #include "gw/nfs/internal.h"
 #include "gw/nfs/nlm/nlm.h"
+#include "gw/nfs/v4/v4.h"
 #include "net/wire_osd.h"
 
 /*
@@ -17,6 +18,9 @@
  * xid, and gets the recorded reply; xids that return after a restart have other arguments. A WRITE
  * that is sent again is done again: its reports are not kept, or they would soon take the place of
  * all other replies.
+ *
+ * A COMPOUND of version 4.1 passes through here once for each procedure that it needs, under an
+ * identity of its own (v4/v4.h).
  */
 
 /* ---- Answering ---- */
@@ -32,7 +36,7 @@ void nfs_call_answer(struct nfs_call *call)
     list_push(&c->replies, &call->reply_link);
 }
 
-static void call_answer_garbage(struct nfs_call *call)
+void nfs_call_answer_garbage(struct nfs_call *call)
 {
     onc_reply_garbage(&call->reply, call->rpc.xid);
     nfs_call_answer(call);
@@ -69,6 +73,10 @@ static void call_answer_nfs(struct nfs_call *call, struct nfs_result *r)
     r->verifier = call->meta.owner_epoch;
     r->tail_len = call->tail.len;
     call_count(call, r->error);
+    if (call->compound != NULL) {
+        nfs4_compound_resume(call, r);
+        return;
+    }
     onc_reply_begin(&call->reply, call->rpc.xid);
     nfs_result_put(&call->reply, r);
     nfs_call_answer(call);
@@ -132,7 +140,7 @@ static void call_answer_done(struct nfs_call *call)
         call->tail = reply->text;
     if (call->rpc.procedure == NFS_ACCESS && call->export.read_only)
         call->meta.reply.access &= 1 | 2 | 32; /* READ, LOOKUP, EXECUTE */
-    if (reply->has_attr) {
+    if (reply->has_attr && call->compound == NULL) {
         nfs_handle_put(call->conn->server, call->volume, reply->attr.file, handle);
         r.handle = handle;
     }
@@ -200,7 +208,7 @@ static void call_ask_first(struct nfs_call *call)
     struct nfs_meta *m = &call->meta;
 
     m->request.op = call->args.request.op;
-    m->client_id = call->conn->client_id;
+    m->client_id = call->caller;
     m->call_id = call->identity;
     m->changes = call->identity != 0;
     m->repeats = false;
@@ -295,7 +303,7 @@ static void call_take_reply(struct nfs_call *call)
         nfs_call_refuse(call, nfs_error_of(m->reply.status));
     } else if (call->rpc.procedure == NFS_READ) {
         call_read(call);
-    } else if (call->args.request.op == FS_READDIR) {
+    } else if (call->args.request.op == FS_READDIR && call->compound == NULL) {
         call_answer_readdir(call);
     } else {
         call_answer_done(call);
@@ -326,7 +334,9 @@ static bool call_is_write(const struct nfs_call *call)
 
 void nfs_call_take_result(struct nfs_call *call)
 {
-    if (call->state == NFS_CALL_LOOKING)
+    if (call->state == NFS_CALL_LOOKING && call->compound != NULL)
+        nfs4_compound_resume(call, NULL);
+    else if (call->state == NFS_CALL_LOOKING)
         nfs_mount_run(call);
     else if (call->rpc.program == ONC_MOUNT)
         nfs_mount_take_result(call);
@@ -400,13 +410,26 @@ void nfs_call_lend_memory(struct nfs_call *call)
     const bool is_large = call->size == GW_BUFFER_LARGE;
     uint32_t from = is_large ? NFS_DATA_MAX : NFS_CALL_MAX;
 
-    if (call->args.request.op == FS_READDIR)
+    if (call->args.request.op == FS_READDIR && is_large)
         from = NFS_LIST_SIZE;
     call->meta.memory = call->buf + from;
     call->meta.memory_size = (is_large ? NFS_LARGE_SIZE : NFS_SMALL_SIZE) - from;
 }
 
-static void call_run_nfs(struct nfs_call *call)
+void nfs_call_reuse(struct nfs_call *call, enum nfs_procedure procedure)
+{
+    call->rpc.procedure = procedure;
+    nfs_args_init(procedure, &call->args);
+    call->identity = 0;
+    call->tries = 0;
+    call->has_moved = false;
+    call->failure = NFS_OK;
+    memset(&call->meta, 0, offsetof(struct nfs_meta, call));
+    call->io.epoch = 0;
+    call->tail = (struct slice){NULL, 0};
+}
+
+void nfs_call_execute(struct nfs_call *call)
 {
     const enum nfs_procedure procedure = (enum nfs_procedure)call->rpc.procedure;
     struct nfs_meta *m = &call->meta;
@@ -423,7 +446,7 @@ static void call_run_nfs(struct nfs_call *call)
     m->request.file = call->file;
     m->request.cred = call->rpc.cred;
     nfs_export_squash(&call->export, &m->request.cred);
-    if (nfs_changes(procedure) && procedure != NFS_WRITE)
+    if (nfs_changes(procedure) && procedure != NFS_WRITE && call->compound == NULL)
         call->identity = (uint64_t)call->rpc.xid << 32 | crc32c(procedure, call->buf, call->filled);
     nfs_call_lend_memory(call);
     if (call_is_write(call))
@@ -443,7 +466,7 @@ static void call_run_simple(struct nfs_call *call)
         return;
     }
     if (!portmap_result_put(&call->conn->server->portmap, &call->rpc, &result)) {
-        call_answer_garbage(call);
+        nfs_call_answer_garbage(call);
         return;
     }
     onc_reply_begin(&call->reply, call->rpc.xid);
@@ -457,6 +480,10 @@ void nfs_call_run(struct nfs_call *call)
 
     if (call->state == NFS_CALL_ANSWERED)
         return;
+    if (call->compound != NULL) {
+        nfs4_compound_run(call);
+        return;
+    }
     if (call->rpc.program != ONC_NFS) {
         call->rpc.args = in;
         if (call->rpc.program == ONC_MOUNT)
@@ -476,10 +503,10 @@ void nfs_call_run(struct nfs_call *call)
                        ? call->filled == call->args.data_len
                        : nfs_args_parse((enum nfs_procedure)call->rpc.procedure, &in, &call->args);
     if (!is_good) {
-        call_answer_garbage(call);
+        nfs_call_answer_garbage(call);
         return;
     }
-    call_run_nfs(call);
+    nfs_call_execute(call);
 }
 
 /* ---- The first bytes ---- */
@@ -566,6 +593,21 @@ static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size,
     call->size = size;
     call->pool = pool;
     call->buf = buf;
+    call->rpc = *rpc;
+    call->args = *args;
+    call->caller = c->client_id;
+    call->started_ns = loop_now(c->server->loop);
+    call->came_ns = c->came_ns;
+    call->quiet = c->quiet;
+    call->reply = xdr_out(call->reply_bytes, sizeof(call->reply_bytes));
+    list_init(&call->link);
+    loop_timer_init(&call->look, call_on_look);
+    list_init(&call->finished_link);
+    list_init(&call->write_link);
+    list_init(&call->reply_link);
+    list_push(&c->calls, &call->link);
+    c->calls_count++;
+    c->server->status.calls_in_flight++;
     return call;
 }
 
@@ -588,7 +630,52 @@ static bool call_is_late(const struct nfs_conn *c, const struct onc_call *rpc)
 {
     return loop_now(c->server->loop) - c->came_ns > NFS_LATE_MS * NS_PER_MS &&
            (rpc->program == ONC_NLM ||
-            (rpc->program == ONC_NFS && nfs_changes((enum nfs_procedure)rpc->procedure)));
+            (rpc->program == ONC_NFS &&
+             (rpc->version == 4 || nfs_changes((enum nfs_procedure)rpc->procedure))));
+}
+
+/* It gets the buffer that its first READ, WRITE or READDIR would get in version 3. */
+static struct nfs_call *call_start_compound(struct nfs_conn *c, struct onc_call *rpc)
+{
+    struct nfs4_head head;
+    struct nfs_export export;
+
+    nfs4_head_parse(rpc->args, &head);
+    rpc->procedure = head.procedure;
+    const struct nfs_args args = {.handle = head.handle,
+                                  .request = {.offset = head.offset, .len = head.len}};
+    const bool has_handle = head.handle.len > 0;
+    const bool is_exported =
+        has_handle && nfs_export_find(c, get_u64(head.handle.base), &export) == 0;
+    const bool is_large =
+        call_size(rpc, &args) == GW_BUFFER_LARGE &&
+        (has_handle ? is_exported && call_has_genuine_handle(c, &args) : nfs4_root_has_exports(c));
+    struct nfs_call *call = call_new(c, is_large ? GW_BUFFER_LARGE : GW_BUFFER_SMALL,
+                                     is_exported ? &export : NULL, rpc, &args);
+    if (call == NULL)
+        return NULL;
+    if (call_is_late(c, rpc)) {
+        c->must_end = true;
+        nfs_call_free(call);
+        return NULL;
+    }
+    nfs4_compound_start(call, &head);
+    return call;
+}
+
+/* As onc_call_parse(), which takes version 4 for granted. Until we know, its clients get no answer. */
+static enum onc_verdict call_parse(const struct nfs_conn *c, struct slice head,
+                                   struct onc_call *rpc, struct xdr_out *reply)
+{
+    struct nfs_backend *b = c->server->backend;
+    const enum onc_verdict verdict = onc_call_parse(head, rpc, reply);
+
+    if (verdict == ONC_BROKEN || rpc->program != ONC_NFS || rpc->version == 3)
+        return verdict;
+    const int offered = b->check_v4 != NULL ? b->check_v4(b) : -ENOTSUP;
+    if (offered == -EAGAIN)
+        return ONC_BROKEN;
+    return offered == 0 ? verdict : onc_reply_mismatch(reply, rpc->xid, 3, 3);
 }
 
 struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
@@ -599,11 +686,14 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
     struct nfs_args args = {.handle = {0}};
     bool is_good = true, is_welcome = true;
 
-    enum onc_verdict verdict = onc_call_parse(head, &rpc, &reply);
+    enum onc_verdict verdict = call_parse(c, head, &rpc, &reply);
     if (verdict == ONC_BROKEN) {
         c->must_end = true;
         return NULL;
     }
+    if (verdict == ONC_FINE && rpc.program == ONC_NFS && rpc.version == 4 &&
+        rpc.procedure != NFS_NULL)
+        return call_start_compound(c, &rpc);
     struct nfs_export export;
     const bool is_exported = verdict == ONC_FINE && call_find_export(c, &rpc, &export);
     if (verdict == ONC_FINE && rpc.program == ONC_NFS && call_may_be_large(&rpc)) {
@@ -617,20 +707,6 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
                                      is_exported ? &export : NULL, &rpc, &args);
     if (call == NULL)
         return NULL;
-    call->rpc = rpc;
-    call->args = args;
-    call->started_ns = loop_now(c->server->loop);
-    call->came_ns = c->came_ns;
-    call->quiet = c->quiet;
-    call->reply = xdr_out(call->reply_bytes, sizeof(call->reply_bytes));
-    list_init(&call->link);
-    loop_timer_init(&call->look, call_on_look);
-    list_init(&call->finished_link);
-    list_init(&call->write_link);
-    list_init(&call->reply_link);
-    list_push(&c->calls, &call->link);
-    c->calls_count++;
-    c->server->status.calls_in_flight++;
     /* Only now: while it waits for a pool, each new connection would take another share of the buffers. */
     if (verdict == ONC_FINE && call_is_late(c, &rpc)) {
         c->must_end = true;
@@ -641,9 +717,9 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
         xdr_put_fixed(&call->reply, refusal, reply.len);
         nfs_call_answer(call);
     } else if (!is_good) {
-        call_answer_garbage(call);
+        nfs_call_answer_garbage(call);
     } else if (!is_welcome) {
-        call_run_nfs(call);
+        nfs_call_execute(call);
     } else {
         call_take_head(call);
     }
@@ -654,6 +730,8 @@ void nfs_call_free(struct nfs_call *call)
 {
     struct nfs_conn *c = call->conn;
 
+    if (call->compound != NULL)
+        nfs4_compound_free(call);
     list_remove(&call->link);
     list_remove(&call->reply_link);
     c->calls_count--;

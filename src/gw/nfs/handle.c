@@ -57,13 +57,20 @@ bool nfs_handle_get(struct nfs_server *s, struct slice handle, uint64_t *volume,
     return gnutls_memcmp(right, p, NFS_HANDLE_SIZE) == 0;
 }
 
+uint64_t nfs_key_hash(struct nfs_server *s, const char label[16], struct slice data)
+{
+    uint8_t digest[DIGEST_SIZE];
+
+    key_sign(s, label, data.base, data.len, digest);
+    return get_u64(digest);
+}
+
 /* Not the address itself: 64 bits have to stand for all of it. */
 uint64_t nfs_client_id(struct nfs_server *s, const struct loop_addr *address)
 {
-    uint8_t digest[DIGEST_SIZE], text[18];
+    uint8_t text[18];
 
     memcpy(text, address->ip, 16);
     put_u16(text + 16, address->port);
-    key_sign(s, "skerry nfs peer", text, sizeof(text), digest);
-    return get_u64(digest);
+    return nfs_key_hash(s, "skerry nfs peer", (struct slice){text, sizeof(text)});
 }

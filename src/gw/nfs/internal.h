@@ -103,8 +103,10 @@ struct nfs_call {
 
     struct nfs_args args;
     struct nfs_export export;
-    uint64_t volume, file, identity;
-    struct slice path; /* of a MOUNT: what is not looked up yet */
+    uint64_t volume, file;
+    uint64_t caller, identity;      /* under which its reply is recorded, unless identity is 0 */
+    struct nfs4_compound *compound; /* NULL: it is not of version 4.1 */
+    struct slice path;              /* of a MOUNT: what is not looked up yet */
     uint32_t tries;
     uint32_t count;         /* bytes of a READ that there are */
     uint64_t cuts;          /* of the file of a READ or WRITE, when it was first asked for */
@@ -139,6 +141,7 @@ struct nfs_conn {
     struct loop_addr address; /* the client's */
     uint64_t client_id;       /* stands for it, at every gateway */
     uint64_t host_id;         /* … and for it without the port */
+    uint64_t v4_client;       /* of its last SEQUENCE, or 0 */
     uint64_t began_ns;
     bool must_end; /* a call has nothing to say to its client */
 
@@ -180,6 +183,7 @@ struct nfs_server {
     struct gw_server base;
     struct loop *loop;
     struct nfs_backend *backend;
+    struct nfs4 *v4;
     gnutls_hmac_hd_t key;
     uint64_t idle_ns; /* a silent connection is closed then */
     struct list conns;
@@ -210,12 +214,15 @@ uint64_t nfs_conn_idle_ns(const struct nfs_conn *c); /* 0: it is not */
  * c->must_end. */
 struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head);
 void nfs_call_run(struct nfs_call *call); /* all of its record is here, or `need` bytes of it */
+void nfs_call_reuse(struct nfs_call *call, enum nfs_procedure procedure); /* for one more of them */
+void nfs_call_execute(struct nfs_call *call); /* its procedure, with call.args */
 void nfs_call_take_result(struct nfs_call *call);
 void nfs_call_take_last(struct nfs_call *call); /* the same, when the connection has ended */
 void nfs_call_free(struct nfs_call *call);
 /* For an export: the call runs again in a moment. False: it was looked for long enough. */
 bool nfs_call_look_again(struct nfs_call *call);
 void nfs_call_answer(struct nfs_call *call); /* call.reply and call.tail are the reply */
+void nfs_call_answer_garbage(struct nfs_call *call);
 void nfs_call_answer_written(struct nfs_call *call);
 void nfs_call_refuse(struct nfs_call *call, enum nfs_error error);
 void nfs_call_lend_memory(struct nfs_call *call);                    /* to call.meta */
@@ -231,6 +238,8 @@ void nfs_write_release(struct nfs_call *call);    /* others may write to its byt
 void nfs_writes_stop_waiting(struct nfs_conn *c); /* its socket is closed */
 
 /* mount.c */
+/* `found`: what nfs_export_find() has said of call.volume. */
+void nfs_mount_log_refusal(struct nfs_call *call, struct slice path, int found);
 void nfs_mount_run(struct nfs_call *call);
 void nfs_mount_take_result(struct nfs_call *call);
 /* -ENOENT, -EACCES, -EAGAIN: as nfs_backend.find_export(). */
@@ -242,6 +251,8 @@ void nfs_export_squash(const struct nfs_export *e, struct fs_cred *cred);
 /* handle.c */
 void nfs_key_init(struct nfs_server *s, const uint8_t secret[32]);
 void nfs_key_deinit(struct nfs_server *s);
+/* The same at every gateway, and unpredictable to clients. */
+uint64_t nfs_key_hash(struct nfs_server *s, const char label[16], struct slice data);
 uint64_t nfs_client_id(struct nfs_server *s, const struct loop_addr *address);
 void nfs_handle_put(struct nfs_server *s, uint64_t volume, uint64_t file,
                     uint8_t out[NFS_HANDLE_SIZE]);

@@ -24,6 +24,8 @@ static const struct metric_field nfs_fields[] = {
      .help = "Accepted connections."},
     {"nfs_calls_in_flight", METRIC_GAUGE, OF(calls_in_flight),
      .help = "Calls that are not answered yet."},
+    {"nfs_compounds_total", METRIC_COUNTER, OF(compounds_total),
+     .help = "Answered NFSv4.1 requests. Their operations also count as the matching NFSv3 calls."},
     {CALLS(NFS_GETATTR, "getattr"), .help = "Answered calls."},
     {CALLS(NFS_SETATTR, "setattr")},
     {CALLS(NFS_LOOKUP, "lookup")},

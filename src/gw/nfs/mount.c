@@ -12,7 +12,7 @@
  * so a mount opens no way that is closed to that user in the mounted volume.
  */
 
-enum { AUTH_NONE = 0, AUTH_SYS = 1, PORT_PRIVILEGED = 1024, PATH_SHOWN = 100 };
+enum { AUTH_NONE = 0, AUTH_SYS = 1, PATH_SHOWN = 100 };
 
 int nfs_export_find(const struct nfs_conn *c, uint64_t volume, struct nfs_export *out)
 {
@@ -23,7 +23,7 @@ int nfs_export_find_for(struct nfs_backend *b, const struct loop_addr *client, u
                         struct nfs_export *out)
 {
     int found = b->find_export(b, volume, client, out);
-    if (found == 0 && !out->any_port && client->port >= PORT_PRIVILEGED)
+    if (found == 0 && !out->any_port && client->port >= NFS_PORT_PRIVILEGED)
         return -EACCES;
     return found;
 }
@@ -70,10 +70,8 @@ static bool mount_may_log(struct nfs_server *s, uint32_t *left_out)
     return true;
 }
 
-static void mount_log(struct nfs_call *call, const char *why)
+static void mount_log(struct nfs_call *call, struct slice path, const char *why)
 {
-    struct xdr_in args = call->rpc.args;
-    struct slice path = xdr_get_opaque(&args, MOUNT_PATH_MAX);
     const char *text = path.base;
     char shown[PATH_SHOWN + 1] = "", client[LOOP_ADDR_STR];
     uint32_t left_out;
@@ -89,7 +87,9 @@ static void mount_log(struct nfs_call *call, const char *why)
 
 static void mount_refuse(struct nfs_call *call, int error, const char *why)
 {
-    mount_log(call, why);
+    struct xdr_in args = call->rpc.args;
+
+    mount_log(call, xdr_get_opaque(&args, MOUNT_PATH_MAX), why);
     xdr_put_u32(&call->reply, nfs_error_of(error)); /* mountstat3 has the same numbers */
     nfs_call_answer(call);
 }
@@ -104,6 +104,11 @@ static const char *mount_why_not_exported(const struct nfs_call *call, int found
     return b->find_export(b, call->volume, &call->conn->address, &export) == 0
                ? "the client's port is not below 1024, and the export lacks --any-port"
                : "the volume is not exported to this address";
+}
+
+void nfs_mount_log_refusal(struct nfs_call *call, struct slice path, int found)
+{
+    mount_log(call, path, mount_why_not_exported(call, found));
 }
 
 /* ---- MNT ---- */

@@ -6,6 +6,7 @@
 #include "gw/nfs/internal.h"
 #include "gw/nfs/nlm/nlm.h"
 #include "gw/nfs/rpcbind.h"
+#include "gw/nfs/v4/v4.h"
 #include "io/datagrams.h"
 
 /* ---- Places ---- */
@@ -89,6 +90,7 @@ int nfs_server_create(const struct nfs_server_config *config, struct nfs_server 
     pool_init(&s->conns_pool, conns_max, sizeof(struct nfs_conn), 64);
     pool_init(&s->calls_pool, gw_buffers_count(&s->buffers), sizeof(struct nfs_call), 64);
     nfs_key_init(s, config->secret);
+    s->v4 = nfs4_create(s);
     loop_timer_init(&s->tick, server_on_tick);
     server_on_tick(&s->tick);
     *out = s;
@@ -149,6 +151,7 @@ void nfs_server_stop(struct nfs_server *s, struct loop *to, struct loop_msg *don
     if (s->rpcbind != NULL)
         rpcbind_stop(s->rpcbind);
     loop_timer_stop(s->loop, &s->tick);
+    nfs4_stop(s->v4);
     gw_server_stop(&s->base, to, done_msg);
     list_for_each (pos, &s->conns)
         nfs_conn_end(container_of(pos, struct nfs_conn, link));
@@ -165,6 +168,7 @@ void nfs_server_close(struct nfs_server *s)
     nlm_waiters_free(s);
     gw_server_deinit(&s->base);
     nfs_key_deinit(s);
+    nfs4_free(s->v4);
     pool_deinit(&s->conns_pool);
     pool_deinit(&s->calls_pool);
     gw_buffers_deinit(&s->buffers);

@@ -1,5 +1,5 @@
 /*
- * The NFS gateway: volumes over NFS version 3, with MOUNT version 3 on the same TCP port.
+ * The NFS gateway: volumes over NFS versions 3 and 4.1, with MOUNT version 3 on the same TCP port.
  *
  * Promise: what is answered is done and durable in the whole cluster, and every gateway sees it. A
  * handle is good at every gateway, for as long as its file exists. A call that changes names or
@@ -71,6 +71,8 @@ struct nfs_backend {
     void (*submit)(struct nfs_backend *b, struct volume_io *io); /* as volume_io_start() */
     /* As client_avoids_outage(). NULL: never. */
     bool (*avoids_outage)(struct nfs_backend *b, const struct client_range *range);
+    /* 0: version 4.1 is offered; -ENOTSUP: it is not; -EAGAIN: not known yet. NULL: it is not. */
+    int (*check_v4)(struct nfs_backend *b);
 };
 
 /* The volumes of a cluster. */
@@ -117,7 +119,7 @@ void nfs_server_close(struct nfs_server *s); /* its loop is dead, but not destro
 
 struct nfs_status {
     uint32_t connections, calls_in_flight;
-    uint64_t connections_total;
+    uint64_t connections_total, compounds_total;
     /* Calls that were answered, and those of them with an error. Neither NULL nor MOUNT. */
     uint64_t calls_total[NFS_PROCEDURES], errors_total[NFS_PROCEDURES];
     /* Of those without an error: READ, WRITE, what else changes a file system, and what does not */

@@ -35,7 +35,7 @@ enum {
 
 static const struct program {
     uint32_t number, version_min, version_max, procedures;
-} programs[] = {{ONC_NFS, 3, 3, NFS_PROCEDURES},
+} programs[] = {{ONC_NFS, 3, 4, NFS_PROCEDURES},
                 {ONC_MOUNT, 3, 3, MOUNT_PROCEDURES},
                 {ONC_NLM, 4, 4, NLM_PROCEDURES},
                 {ONC_NSM, 1, 1, NSM_PROCEDURES},
@@ -80,6 +80,13 @@ static enum onc_verdict reply_put_auth_error(struct xdr_out *reply, uint32_t xid
     xdr_put_u32(reply, AUTH_ERROR);
     xdr_put_u32(reply, why);
     return ONC_ANSWER;
+}
+
+enum onc_verdict onc_reply_mismatch(struct xdr_out *reply, uint32_t xid, uint32_t low,
+                                    uint32_t high)
+{
+    reply_put_accepted(reply, xid, PROG_MISMATCH);
+    return reply_put_range(reply, low, high);
 }
 
 void onc_reply_begin(struct xdr_out *reply, uint32_t xid)
@@ -165,11 +172,10 @@ enum onc_verdict onc_call_parse(struct slice bytes, struct onc_call *out, struct
         onc_reply_unavailable(reply, out->xid);
         return ONC_ANSWER;
     }
-    if (out->version < program->version_min || out->version > program->version_max) {
-        reply_put_accepted(reply, out->xid, PROG_MISMATCH);
-        return reply_put_range(reply, program->version_min, program->version_max);
-    }
-    if (out->procedure >= program->procedures) {
+    if (out->version < program->version_min || out->version > program->version_max)
+        return onc_reply_mismatch(reply, out->xid, program->version_min, program->version_max);
+    const bool is_nfs4 = out->program == ONC_NFS && out->version == 4;
+    if (out->procedure >= (is_nfs4 ? NFS4_PROCEDURES : program->procedures)) {
         reply_put_accepted(reply, out->xid, PROC_UNAVAIL);
         return ONC_ANSWER;
     }

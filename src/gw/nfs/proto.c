@@ -82,6 +82,7 @@ enum nfs_error nfs_error_of(int error)
         {FS_NOT_SYNC, NFS_NOT_SYNC},
         {FS_BAD_COOKIE, NFS_BAD_COOKIE},
         {FS_TOO_SMALL, NFS_TOOSMALL},
+        {FS_REVOKED, NFS_BAD_STATEID},
     };
 
     for (size_t i = 0; i < COUNT_OF(table); i++) {
@@ -277,12 +278,17 @@ static bool has_name(enum nfs_procedure procedure)
     return procedure == NFS_LOOKUP || (procedure >= NFS_CREATE && procedure <= NFS_RENAME);
 }
 
+void nfs_args_init(enum nfs_procedure procedure, struct nfs_args *out)
+{
+    memset(out, 0, sizeof(*out));
+    out->request.op = procedures[procedure].op;
+}
+
 bool nfs_args_parse(enum nfs_procedure procedure, struct xdr_in *in, struct nfs_args *out)
 {
     check(procedure > NFS_NULL && procedure < NFS_PROCEDURES);
 
-    memset(out, 0, sizeof(*out));
-    out->request.op = procedures[procedure].op;
+    nfs_args_init(procedure, out);
     out->handle = get_handle(in);
     if (has_name(procedure))
         out->request.name = get_text(in);

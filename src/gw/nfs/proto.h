@@ -20,6 +20,7 @@ enum {
     NFS_HEAD_SIZE = 1 << 10, /* a call's header and a WRITE's arguments fit in it: 928 */
     NFS_REPLY_SIZE = 512,    /* a reply without its last opaque part or list */
     NFS_NOBODY = 65534,
+    NFS_PORT_PRIVILEGED = 1024, /* only root can use the ports below */
 };
 
 /* ---- RPC ---- */
@@ -46,6 +47,9 @@ struct onc_call {
 
 enum onc_verdict onc_call_parse(struct slice bytes, struct onc_call *out, struct xdr_out *reply);
 
+/* The program has only these versions. Returns ONC_ANSWER. */
+enum onc_verdict onc_reply_mismatch(struct xdr_out *reply, uint32_t xid, uint32_t low,
+                                    uint32_t high);
 /* The header of a reply that carries a result. */
 void onc_reply_begin(struct xdr_out *reply, uint32_t xid);
 void onc_reply_garbage(struct xdr_out *reply, uint32_t xid);
@@ -88,6 +92,8 @@ enum nfs_procedure {
     NFS_PROCEDURES
 };
 
+enum { NFS4_COMPOUND = 1, NFS4_PROCEDURES };
+
 enum nfs_error {
     NFS_OK = 0,
     NFS_PERM = 1,
@@ -116,7 +122,8 @@ enum nfs_error {
     NFS_TOOSMALL = 10005,
     NFS_SERVERFAULT = 10006,
     NFS_BADTYPE = 10007,
-    NFS_JUKEBOX = 10008, /* not now: the client tries again */
+    NFS_JUKEBOX = 10008,     /* not now: the client tries again */
+    NFS_BAD_STATEID = 10025, /* only in version 4.1 */
 };
 
 enum nfs_error nfs_error_of(int error); /* a struct fs_reply's status */
@@ -131,6 +138,7 @@ struct nfs_args {
     uint8_t cookie_verifier[8]; /* READDIR */
 };
 
+void nfs_args_init(enum nfs_procedure procedure, struct nfs_args *out); /* none yet */
 /* False: GARBAGE_ARGS. */
 bool nfs_args_parse(enum nfs_procedure procedure, struct xdr_in *in, struct nfs_args *out);
 

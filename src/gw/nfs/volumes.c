@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "gw/nfs/nfs.h"
+#include "meta/level.h"
 
 /* Volumes and exports by the newest map; metadata as bytes to the volume's owner. */
 
@@ -140,12 +141,21 @@ static bool backend_avoids_outage(struct nfs_backend *b, const struct client_ran
     return client_avoids_outage(container_of(b, struct nfs_volumes_backend, base)->client, range);
 }
 
+static int backend_check_v4(struct nfs_backend *b)
+{
+    const struct map *map = backend_map(b);
+
+    if (map == NULL)
+        return -EAGAIN;
+    return map->level >= META_LEVEL_NFS4 && map_config(map, SETTING_NFS_V4) != 0 ? 0 : -ENOTSUP;
+}
+
 void nfs_volumes_backend_init(struct nfs_volumes_backend *b, struct loop *loop,
                               struct client *client, struct volumes *volumes)
 {
     *b = (struct nfs_volumes_backend){
         .base = {backend_find_export, backend_next, backend_ask, backend_submit,
-                 backend_avoids_outage},
+                 backend_avoids_outage, backend_check_v4},
         .loop = loop,
         .client = client,
         .volumes = volumes,

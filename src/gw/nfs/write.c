@@ -1,7 +1,11 @@
 #include <errno.h>
 
 #include "base/crc32c.h"
+#include "base/mark.h"
+#include "base/mutant.h"
 #include "gw/nfs/internal.h"
+#include "gw/nfs/v4/v4.h"
+#include "volume/writes.h"
 
 /*
  * A WRITE with data. The owner of the volume is asked, the bytes are written past it, and it is
@@ -21,6 +25,7 @@
  *   - Not allowed yet: the owner knows whether a copy was done, and when the connection began by
  *     which that came. If ours is older, the client has left it, or nobody knows: it ends without
  *     an answer, and a client that is still there sends the WRITE again by a new one.
+ *     In version 4.1, a copy of a WRITE that has ended is never written (v4/README.md, X3).
  *
  * The owner remembers copies for two minutes. What has been here or in the socket for so long that
  * they may be over ends the connection too (NFS_LATE_MS, NFS_STILL_MS).
@@ -100,10 +105,18 @@ static uint64_t write_identity(const struct nfs_call *call)
 {
     uint8_t what[20];
 
+    if (call->compound != NULL)
+        return nfs4_operation_id(call->compound);
     put_u64(what, call->file);
     put_u64(what + 8, call->args.request.offset);
     put_u32(what + 16, call->args.data_len);
     return call->conn->host_id ^ ((uint64_t)call->rpc.xid << 32 | crc32c(NFS_WRITE, what, 20));
+}
+
+/* A session may resend by any of its connections, so their ages do not tell which copy is late. */
+static bool write_is_once_only(const struct nfs_call *call)
+{
+    return call->compound != NULL && RULE(write_once);
 }
 
 static void write_ask(struct nfs_call *call)
@@ -115,6 +128,7 @@ static void write_ask(struct nfs_call *call)
     m->request.op = FS_WRITE_CHECK;
     m->request.text.len = 0;
     m->request.cookie = write_identity(call);
+    m->request.how = write_is_once_only(call) ? FS_EXCLUSIVE : FS_UNCHECKED;
     m->write = s->write_last;
     m->conn_ns = call->conn->began_ns;
     m->copy_ms = m->known_ms = UINT32_MAX;
@@ -212,6 +226,14 @@ static bool write_may_be_late(const struct nfs_call *call)
     return call->meta.copy_ms != UINT32_MAX && now - call->conn->began_ns >= ago_ns - ago_ns / 50;
 }
 
+/* Another copy has ended, so this one writes nothing. If that failed, the client starts a new WRITE. */
+static void write_skip(struct nfs_call *call)
+{
+    MARK(copy_of_a_write_is_skipped);
+    call->failure = call->meta.copy_ms == WRITES_COPY_WRITTEN ? NFS_OK : NFS_JUKEBOX;
+    write_report(call, call->has_moved ? FS_NOT_WRITTEN : FS_GETATTR);
+}
+
 static void write_take_permission(struct nfs_call *call)
 {
     const struct nfs_meta *m = &call->meta;
@@ -224,6 +246,8 @@ static void write_take_permission(struct nfs_call *call)
         write_report_failure(call, nfs_error_of(m->reply.status));
     } else if (m->reply.status != 0) {
         nfs_call_refuse(call, nfs_error_of(m->reply.status));
+    } else if (write_is_once_only(call) && m->copy_ms != WRITES_COPY_NONE) {
+        write_skip(call);
     } else if (write_may_be_late(call)) {
         write_give_up(call);
     } else if (m->reply.wants_bytes) {

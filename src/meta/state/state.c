@@ -208,14 +208,33 @@ static void apply_request_note(struct meta_state *s, const struct meta_command *
     r->id = c->hash;
 }
 
+/* Linux mounts with version 4.1 as soon as it is offered. That is for the operator to decide. */
+static void keep_nfs_version(struct meta_state *s, uint64_t time_ms)
+{
+    char name[META_NAME_MAX];
+    struct map_setting chosen;
+
+    setting_key(SETTING_NFS_V4, name, sizeof(name));
+    if (!state_setting_by_name(s, name, &chosen))
+        apply_setting_put(s,
+                          &(struct meta_command){.name = name, .value = "off", .time_ms = time_ms});
+}
+
 static void apply_level_raise(struct meta_state *s, const struct meta_command *c,
                               struct meta_result *r)
 {
     r->id = s->cluster.feature_level;
     if (c->level <= s->cluster.feature_level)
         return;
+    /* A new cluster skips level 2, before it has any image. */
+    const bool is_upgrade =
+        s->cluster.feature_level > META_LEVEL_FIRST || s->cluster.image_last > 0;
+    const bool brings_nfs4 =
+        s->cluster.feature_level < META_LEVEL_NFS4 && c->level >= META_LEVEL_NFS4;
     state_schema_raise(s, c->level);
     state_cluster_changed(s);
+    if (is_upgrade && brings_nfs4)
+        keep_nfs_version(s, c->time_ms);
     r->id = c->level;
 }
 

@@ -135,6 +135,7 @@ struct fs_request {
     bool has_guard;
     int64_t
         guard_ctime_ns; /* SETATTR: only if ctime is this: else -ESTALE's kin, status FS_NOT_SYNC */
+    /* WRITE_CHECK with FS_EXCLUSIVE: in place of a copy's age, the owner says writes_copy_outcome(). */
     enum fs_create_how how;
     uint8_t verifier[8];
     struct slice text; /* of a symbolic link */

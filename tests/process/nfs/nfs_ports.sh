@@ -55,7 +55,7 @@ for transport in tcp udp; do
     rpcinfo -T $transport 127.0.0.1 portmapper >/dev/null || fail "the portmapper over $transport"
 done
 rpcinfo -T tcp 127.0.0.1 nfs 3 >/dev/null || fail "NFS is not found by the newer protocol"
-! rpcinfo -T tcp 127.0.0.1 nfs 4 >/dev/null 2>&1 || fail "NFS version 4 is found"
+rpcinfo -T tcp 127.0.0.1 nfs 4 >/dev/null || fail "NFS version 4 is not found"
 ! rpcinfo -T udp 127.0.0.1 nfs 3 >/dev/null 2>&1 || fail "NFS over UDP is found"
 rpcinfo -p 127.0.0.1 | grep -qE '100003 +3 +tcp +2049' || fail "rpcinfo -p"
 rpcinfo 127.0.0.1 | grep -qE '100005 +3 +tcp +127.0.0.1.8.1' || fail "rpcinfo"

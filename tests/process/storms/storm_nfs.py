@@ -361,7 +361,7 @@ def some_call(dice, xid, handles):
     if dice.random() < 0.1:
         return call(xid, NFS, procedure, spoil(dice, args), cred), (NFS, procedure, False)
     if dice.random() < 0.03:
-        odd = dice.choice(({"version": 2}, {"version": 4}, {"rpc": 1}, {"rpc": 3}, {"cred": u32(6, 0)}, {"cred": u32(1, 0)},
+        odd = dice.choice(({"version": 2}, {"version": 5}, {"rpc": 1}, {"rpc": 3}, {"cred": u32(6, 0)}, {"cred": u32(1, 0)},
                            {"cred": u32(0) + opaque(bytes(dice.choice((400, 401, 404))))}))
         return call(xid, NFS, procedure, args, **{"cred": cred, **odd}), (NFS, procedure, False)
     return call(xid, NFS, procedure, args, cred), (NFS, procedure, is_good)

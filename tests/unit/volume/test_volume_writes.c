@@ -16,6 +16,7 @@
 enum { MIB = 1 << 20 };
 
 static struct writes writes;
+static const struct write_range first_block = {1, 0, 4096};
 
 static int set_up(void **state)
 {
@@ -165,19 +166,22 @@ static void a_copy_is_known_for_two_minutes(void **state)
     uint64_t now = 2000 * NS_PER_S;
     (void)state;
     assert_int_equal(writes_copy_ago(&writes, 77, now), UINT64_MAX);
-    writes_done(&writes, 77, 1, 3, now, now);
+    writes_done(&writes, 77, &first_block, 1, 3, now, now);
     assert_int_equal(writes_copy_ago(&writes, 77, now + 5), 5);
     assert_int_equal(writes_copy_ago(&writes, 78, now + 5), UINT64_MAX);
     assert_true(writes_has_done(&writes, 77, 1, 3));
     assert_false(writes_has_done(&writes, 77, 1, 4));
-    assert_false(writes_has_done(&writes, 77, 2, 3));   /* another gateway's third */
-    writes_done(&writes, 77, 1, 4, now + 10, now + 10); /* it was done once more */
+    assert_false(writes_has_done(&writes, 77, 2, 3)); /* another gateway's third */
+    assert_int_equal(writes_copy_outcome(&writes, 77, &first_block), WRITES_COPY_WRITTEN);
+    assert_int_equal(writes_copy_outcome(&writes, 77, &(struct write_range){2, 0, 4096}),
+                     WRITES_COPY_NONE);
+    writes_done(&writes, 77, &first_block, 1, 4, now + 10, now + 10); /* it was done once more */
     assert_int_equal(writes_copy_ago(&writes, 77, now + 15), 5);
     now += 119 * NS_PER_S;
-    writes_done(&writes, 79, 1, 5, now, now);
+    writes_done(&writes, 79, &first_block, 1, 5, now, now);
     assert_true(writes_has_done(&writes, 77, 1, 3));
     now += 2 * NS_PER_S;
-    writes_done(&writes, 80, 1, 6, now, now);
+    writes_done(&writes, 80, &first_block, 1, 6, now, now);
     assert_false(writes_has_done(&writes, 77, 1, 3));
     assert_int_equal(writes_copy_ago(&writes, 77, now), UINT64_MAX);
     assert_int_equal(writes.done_count, 2);
@@ -187,7 +191,7 @@ static void who_has_just_come_knows_nothing_of_before(void **state)
 {
     uint64_t now = 2000 * NS_PER_S;
     (void)state;
-    writes_done(&writes, 77, 1, 3, now, now);
+    writes_done(&writes, 77, &first_block, 1, 3, now, now);
     writes_forget(&writes, now + 5);
     assert_int_equal(writes_copy_ago(&writes, 77, now + 12), UINT64_MAX);
     assert_int_equal(writes_known_ago(&writes, now + 12), 7);
@@ -200,7 +204,7 @@ static void what_is_forgotten_early_is_unknown(void **state)
     uint64_t now = 2000 * NS_PER_S;
     (void)state;
     for (uint32_t i = 0; i < WRITES_DONE_MAX + 1000; i++)
-        writes_done(&writes, i, 1, i, now + i, now + i);
+        writes_done(&writes, i, &first_block, 1, i, now + i, now + i);
     assert_int_equal(writes.done_count, WRITES_DONE_MAX);
     now += WRITES_DONE_MAX + 1000;
     assert_int_equal(writes_known_ago(&writes, now), WRITES_DONE_MAX + 1);

@@ -1,0 +1,211 @@
+/*
+ * OPEN and CLOSE. An open grants nothing and is not stored in the volume (X4). The gateway caches it
+ * only because clients expect the same stateid, with the next seqid, when they open a file twice.
+ *
+ *   CREATE or LOOKUP, if by name --> ACCESS --> SETATTR, if the size must change --> the result
+ *
+ * The upper half of a stateid's ID comes from the OPEN that made it, and the lower half ties that to
+ * the client and the file.
+ */
+
+#include "gw/nfs/v4/internal.h"
+
+/* ---- Stateids ---- */
+
+static uint64_t file_key(const struct nfs4_compound *c)
+{
+    return mix64(mix64(c->client ^ c->current.volume) ^ c->current.file);
+}
+
+static uint64_t stateid_make(const struct nfs4_compound *c, uint64_t from)
+{
+    return from >> 32 << 32 | (uint32_t)mix64(file_key(c) ^ from >> 32);
+}
+
+bool nfs4_is_open_stateid(const struct nfs4_compound *c)
+{
+    const struct nfs4_stateid *stateid = &c->op.stateid;
+
+    return stateid->volume == NFS4_OPEN_STATE && stateid->id == stateid_make(c, stateid->id);
+}
+
+void nfs4_put_stateid(struct nfs4_compound *c, struct nfs4_stateid stateid)
+{
+    c->current.stateid = stateid;
+    nfs4_stateid_put(c->out, stateid);
+}
+
+static struct nfs4_stateid open_advance(const struct nfs4_compound *c, struct nfs4_open *open)
+{
+    if (open->operation != nfs4_operation_id(c))
+        open->stateid.seqid = open->stateid.seqid % UINT32_MAX + 1; /* never 0 */
+    open->operation = nfs4_operation_id(c);
+    return open->stateid;
+}
+
+static struct nfs4_stateid open_record(struct nfs4_compound *c)
+{
+    const struct nfs4_client *client = nfs4_client_find(c->v4, c->client);
+    const uint64_t owner = nfs_key_hash(c->v4->server, "skerry nfs open", c->op.owner) ^
+                           file_key(c) ^ (client != NULL ? client->visit : 0);
+    struct nfs4_open *open = nfs4_open_of_owner(c->v4, owner);
+
+    if (open == NULL)
+        open = nfs4_open_add(c->v4, stateid_make(c, nfs4_operation_id(c)), owner);
+    return open_advance(c, open);
+}
+
+/* ---- OPEN ---- */
+
+static void put_no_delegation(struct nfs4_compound *c)
+{
+    enum { NONE = 0, NONE_BECAUSE = 3 };
+    enum { WANT_MASK = 0xff00, WANT_NONE = 0x400, WANT_CANCEL = 0x500 };
+    enum { NOT_WANTED = 0, NOT_SUPPORTED = 3, CANCELLED = 7 };
+    const uint32_t want = c->op.flags & WANT_MASK;
+
+    xdr_put_u32(c->out, want == 0 ? NONE : NONE_BECAUSE);
+    if (want == WANT_NONE)
+        xdr_put_u32(c->out, NOT_WANTED);
+    else if (want != 0)
+        xdr_put_u32(c->out, want == WANT_CANCEL ? CANCELLED : NOT_SUPPORTED);
+}
+
+static enum nfs4_status open_put(struct nfs4_compound *c)
+{
+    enum { POSIX_LOCKS = 4 };
+    const struct nfs4_bitmap size = {.words = {c->has_resized ? 1U << FATTR4_SIZE : 0}};
+
+    nfs4_put_stateid(c, open_record(c));
+    nfs4_put_change(c, &c->directory);
+    xdr_put_u32(c->out, POSIX_LOCKS);
+    nfs4_bitmap_put(c->out, c->has_created ? &c->op.attrs : &size);
+    put_no_delegation(c);
+    return NFS4_OK;
+}
+
+/* A new file gets any size; an existing one can only be emptied. */
+static enum nfs4_status open_resize(struct nfs4_compound *c)
+{
+    struct fs_request *r = nfs4_request(c, NFS_SETATTR);
+
+    check(nfs4_attrs_parse(&c->op, r) == NFS4_OK);
+    r->set_mask &= FS_SET_SIZE;
+    c->has_resized = r->set_mask != 0 && c->has_created == (r->set.size != 0);
+    if (!c->has_resized)
+        return open_put(c);
+    if (!c->has_created && (c->current.access & NFS4_MAY_MODIFY) == 0)
+        return NFS4ERR_ACCESS;
+    return nfs4_execute(c, open_put, NULL);
+}
+
+static enum nfs4_status open_check(struct nfs4_compound *c)
+{
+    const struct nfs4_file *f = &c->current;
+    const bool is_read_only = c->call->export.read_only || nfs4_is_in_snapshot(f);
+
+    /* Not WRONG_TYPE: after these two, Linux looks a FIFO or device up and opens it itself. */
+    if (f->attr.type != FS_FILE)
+        return f->attr.type == FS_FOLDER ? NFS4ERR_ISDIR : NFS4ERR_SYMLINK;
+    if ((c->op.flags & NFS4_SHARE_WRITE) != 0 && (f->access & NFS4_MAY_MODIFY) == 0)
+        return is_read_only ? NFS4ERR_ROFS : NFS4ERR_ACCESS;
+    if ((c->op.flags & NFS4_SHARE_READ) != 0 &&
+        (f->access & (NFS4_MAY_READ | NFS4_MAY_EXECUTE)) == 0)
+        return NFS4ERR_ACCESS;
+    return open_resize(c);
+}
+
+/* Whoever creates a file may open it, whatever its mode. */
+static enum nfs4_status open_enter(struct nfs4_compound *c)
+{
+    c->directory = c->result.reply->wcc[0];
+    c->has_created =
+        c->call->rpc.procedure == NFS_CREATE &&
+        (c->op.how != FS_UNCHECKED || c->directory.ctime_ns != c->directory.after.ctime_ns);
+    nfs4_enter_result(c);
+    return c->has_created ? open_resize(c) : nfs4_with_access(c, open_check);
+}
+
+static enum nfs4_status open_find(struct nfs4_compound *c, nfs4_step_fn *on_failure)
+{
+    nfs4_request(c, NFS_LOOKUP)->name = c->op.name;
+    return nfs4_execute(c, open_enter, on_failure);
+}
+
+static enum nfs4_status open_fail_read_only(struct nfs4_compound *c)
+{
+    return c->status == NFS4ERR_NOENT ? NFS4ERR_ROFS : c->status;
+}
+
+/* The name may exist all the same: in a read-only export, or as something other than a file. */
+static enum nfs4_status open_not_created(struct nfs4_compound *c)
+{
+    if (c->op.how != FS_UNCHECKED || (c->status != NFS4ERR_ROFS && c->status != NFS4ERR_EXIST))
+        return c->status;
+    return open_find(c, c->status == NFS4ERR_ROFS ? open_fail_read_only : NULL);
+}
+
+static enum nfs4_status open_create(struct nfs4_compound *c)
+{
+    struct fs_request *r = nfs4_request(c, NFS_CREATE);
+    const enum nfs4_status status = nfs4_attrs_parse(&c->op, r);
+
+    r->name = c->op.name;
+    r->how = c->op.how;
+    r->set_mask &= ~(uint32_t)FS_SET_SIZE; /* not before the permission is checked */
+    put_u64(r->verifier, c->op.verifier);
+    return status != NFS4_OK ? status : nfs4_execute(c, open_enter, open_not_created);
+}
+
+enum nfs4_status nfs4_open(struct nfs4_compound *c)
+{
+    const struct nfs4_client *client = nfs4_client_find(c->v4, c->client);
+
+    /* A client that may hold locks may also have sent RECLAIM_COMPLETE to another gateway. */
+    if (client != NULL && !client->has_reclaimed && !client->may_hold_locks)
+        return NFS4ERR_GRACE;
+    c->has_created = false;
+    c->directory = (struct fs_wcc){.has_before = false};
+    if (c->op.is_by_handle)
+        return nfs4_with_access(c, open_check);
+    return c->op.creates ? open_create(c) : open_find(c, NULL);
+}
+
+/* ---- OPEN_DOWNGRADE and CLOSE ---- */
+
+/* `open` may be NULL. An old seqid means that an OPEN has overtaken this operation. */
+static enum nfs4_status open_check_stateid(const struct nfs4_compound *c,
+                                           const struct nfs4_open *open)
+{
+    const uint32_t seqid = c->op.stateid.seqid;
+
+    if (!nfs4_is_open_stateid(c))
+        return NFS4ERR_BAD_STATEID;
+    if (open == NULL || seqid == 0 || open->operation == nfs4_operation_id(c))
+        return NFS4_OK;
+    return (int32_t)(seqid - open->stateid.seqid) < 0 ? NFS4ERR_OLD_STATEID : NFS4_OK;
+}
+
+enum nfs4_status nfs4_open_downgrade(struct nfs4_compound *c)
+{
+    struct nfs4_open *open = nfs4_open_find(c->v4, c->op.stateid.id);
+    struct nfs4_open uncached = {.stateid = c->op.stateid};
+    const enum nfs4_status status = open_check_stateid(c, open);
+
+    if (status == NFS4_OK)
+        nfs4_put_stateid(c, open_advance(c, open != NULL ? open : &uncached));
+    return status;
+}
+
+enum nfs4_status nfs4_close(struct nfs4_compound *c)
+{
+    struct nfs4_open *open = nfs4_open_find(c->v4, c->op.stateid.id);
+    const enum nfs4_status status = open_check_stateid(c, open);
+
+    if (status != NFS4_OK)
+        return status;
+    if (open != NULL)
+        nfs4_open_forget(c->v4, open);
+    nfs4_put_stateid(c, NFS4_NO_STATEID);
+    return NFS4_OK;
+}
