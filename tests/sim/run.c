@@ -125,6 +125,7 @@ void run_until(struct run *r, uint64_t ns)
     small_step(r->small);
     attachments_step(r->attachments);
     sparse_step(r->sparse);
+    sessions_step(r->sessions);
     converts_step(r->converts);
     converted_step(r->converted);
     copiers_step(r->copiers);
@@ -215,6 +216,7 @@ static bool run_setup(struct run *r)
         .services_close = services_close,
         .keeps_lost = r->options->beyond,
         .volumes = r->files != NULL,
+        .nfs = r->sessions != NULL,
         .gateways = r->movers != NULL,
         .rdma = run_knob(r, KNOB_RDMA, 0) != 0,
         .log_devices = run_knob(r, KNOB_LOG_DEVICES, 0) == 1,
@@ -253,8 +255,8 @@ static bool run_setup(struct run *r)
     }
     const uint32_t pool_of_files = r->converts != NULL ? converts_setup(r->converts) : r->pool;
     if (!movers_setup(r->movers) || pool_of_files == 0 || !files_setup(r->files, pool_of_files) ||
-        !converted_setup(r->converted, pool_of_files) || !residents_setup(r->residents) ||
-        !machines_setup(r->machines)) {
+        !sessions_setup(r->sessions) || !converted_setup(r->converted, pool_of_files) ||
+        !residents_setup(r->residents) || !machines_setup(r->machines)) {
         run_fail(r, "an image or a volume was not created");
         return false;
     }
@@ -610,6 +612,7 @@ static void run_deinit(struct run *r)
     machines_free(r->machines);
     cluster_destroy(&r->cluster);
     movers_free(r->movers);
+    sessions_free(r->sessions);
     faults_deinit(r);
     sim_destroy(r->sim);
     workers_deinit(r);
@@ -646,7 +649,10 @@ static void run_invite(struct run *r)
     }
     if (run_knob(r, KNOB_COPIES, 0) != 0)
         r->copiers = copiers_create(r);
-    if (run_knob(r, KNOB_FILES, prng_chance(&p, 1, 4) || r->converts != NULL) != 0)
+    if (run_knob(r, KNOB_NFS4, 0) != 0)
+        r->sessions = sessions_create(r);
+    if (run_knob(r, KNOB_FILES, prng_chance(&p, 1, 4) || r->converts != NULL) != 0 ||
+        r->sessions != NULL)
         r->files = files_create(r);
     if (r->files != NULL && r->converts == NULL) { /* both need the loop of the volumes */
         r->resizes = resizes_create(r);

@@ -40,6 +40,7 @@
 #include "tests/sim/clients/residents.h"
 #include "tests/sim/clients/resizes.h"
 #include "tests/sim/clients/rollbacks.h"
+#include "tests/sim/clients/sessions.h"
 #include "tests/sim/clients/snaps.h"
 #include "tests/sim/clients/sparse.h"
 #include "tests/sim/cluster/cluster.h"
@@ -154,6 +155,7 @@ enum knob {
     KNOB_RDMA,
     KNOB_CACHED,
     KNOB_NEAR,
+    KNOB_NFS4,
     KNOB_LOG_DEVICES,
     KNOB_DEFRAG,
     KNOB_CODED,
@@ -303,6 +305,7 @@ struct run {
     struct resizes *resizes;
     struct small *small;
     struct sparse *sparse;
+    struct sessions *sessions;
     struct converts *converts;
     struct converted *converted;
     struct copiers *copiers;

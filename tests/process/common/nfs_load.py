@@ -63,10 +63,10 @@ class Reply:
 class Call:
     """The bytes of a call: the same each time that it is sent."""
 
-    def __init__(self, program, procedure, arguments):
+    def __init__(self, program, procedure, arguments, version=3):
         self.xid, self.procedure = next(Client.xids) & 0xFFFFFFFF, procedure
         credentials = opaque(struct.pack(">I", 0) + opaque(b"test") + struct.pack(">3I", 0, 0, 0))
-        call = struct.pack(">7I", self.xid, 0, 2, program, 3, procedure, 1) + credentials + bytes(8) + arguments
+        call = struct.pack(">7I", self.xid, 0, 2, program, version, procedure, 1) + credentials + bytes(8) + arguments
         self.record = struct.pack(">I", 1 << 31 | len(call)) + call
 
 

@@ -6,6 +6,8 @@
 The gateway at LATE_PORT gets WRITEs that it cannot finish: it stands still; or it does not reach the nodes that listen at
 the NODE_PORTs; or it is killed in that state, and its kernel still has what was on its way to them. The client sends the
 same WRITEs, and then newer data, through PORT. Then the first gateway, or its kernel, goes on.
+
+Every other block is written with version 4.1, in a session that was created at the first gateway.
 """
 import os
 import signal
@@ -14,10 +16,11 @@ import subprocess
 import sys
 import time
 
+import nfs4_client
 import nfs_load as nfs
 
 MODE, VOLUME, LATE_PORT, LATE_PID, PORT, NODE_PORTS = sys.argv[1:]
-BLOCK, COUNT = 4096, 24
+BLOCK, COUNT = 4096, 48
 OFFSETS = [number << 17 for number in range(COUNT)]  # each in an object of its own
 
 
@@ -33,8 +36,13 @@ def cut_off(pid, ports):
             run("iptables", "-A", "OUTPUT", "-p", "tcp", "--sport", own, "--dport", peer, "-j", "DROP")
 
 
-def write_arguments(file, offset, letter):
-    return nfs.opaque(file) + struct.pack(">QII", offset, BLOCK, 2) + nfs.opaque(letter * BLOCK)
+def write_calls(session, file, letter):
+    data = letter * BLOCK
+    for slot, offset in enumerate(OFFSETS):
+        if slot % 2:
+            yield session.write_call(slot, file, offset, data)
+        else:
+            yield nfs.Call(nfs.NFS, nfs.WRITE, nfs.opaque(file) + struct.pack(">QII", offset, BLOCK, 2) + nfs.opaque(data))
 
 
 def letter_at(client, file, offset):
@@ -48,13 +56,14 @@ def main():
     pid = int(LATE_PID)
     late, client = nfs.Client([int(LATE_PORT)]), nfs.Client([int(PORT)])
     file = late.make(nfs.CREATE, late.mount(VOLUME), MODE, nfs.GUARDED)
+    session = nfs4_client.Session(late)
     for offset in OFFSETS:
         late.write(file, b"0" * BLOCK, offset)
     if MODE == "pause":
         os.kill(pid, signal.SIGSTOP)
     else:
         cut_off(pid, NODE_PORTS.split(","))
-    calls = [nfs.Call(nfs.NFS, nfs.WRITE, write_arguments(file, offset, b"1")) for offset in OFFSETS]
+    calls = list(write_calls(session, file, b"1"))
     late.socket.sendall(b"".join(call.record for call in calls))
     time.sleep(0.5)
     if MODE == "kill":
@@ -64,8 +73,8 @@ def main():
     begin = time.monotonic()
     for call in calls:
         client.do(call)
-    for offset in OFFSETS:
-        client.write(file, b"2" * BLOCK, offset)
+    for call in write_calls(session, file, b"2"):
+        client.do(call)
     took = time.monotonic() - begin
     if MODE == "pause":
         os.kill(pid, signal.SIGCONT)

@@ -2,7 +2,7 @@
 # Linux' own NFS client, in a guest, on a volume of a demo cluster: it mounts the volume through two nodes, and what it
 # does there is in nfs_guest/run.sh.
 #
-#   tests/process/nfs/nfs_kernel.sh BUILD_DIR [COUNT [STEPS]]
+#   tests/process/nfs/nfs_kernel.sh BUILD_DIR [COUNT [STEPS [3|4.1]]]
 #
 # COUNT names are in the folder that is listed (default 20000). Of run.sh's steps, those are run that match STEPS.
 . "$(dirname "$0")/../lib.sh"
@@ -20,6 +20,7 @@ done
 tar -C "$here/../../.." -cf "$dir/files/source.tar" --owner=0 --group=0 src/base src/store src/volume README.md
 echo "$count" >"$dir/files/count"
 echo "${3:-.}" >"$dir/files/steps"
+echo "${4:-3}" >"$dir/files/version"
 
 demo_start --size 2G
 cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
@@ -48,6 +49,7 @@ while read -r what argument <&3 && [ "$what" != end ]; do
     case $what in
     calls) answer=$(calls) ;;
     squash) squash "$argument" ;;
+    cli) read -r -a words <<<"$argument" && cli "${words[@]}" >/dev/null ;;
     kill) node_kill "$argument" ;;
     start) node_restart "$argument" ;;
     *) answer="what?" ;;

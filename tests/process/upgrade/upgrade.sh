@@ -133,7 +133,12 @@ split_groups() {
 are_split() { cli -o json pool show default | jq -e '.pg_count == 128 and .pgs_whole == 128'; }
 
 early() { buckets early 1; }
-late() { until_true 30 is_upgraded && buckets late 1 && until_true 10 are_sealed && hide; }
+late() { until_true 30 is_upgraded && buckets late 1 && until_true 10 are_sealed && hide && nfs4_waits_for_its_setting; }
+nfs4_waits_for_its_setting() {
+    ! has_nfs4 2>/dev/null && cli config set nfs.v4 on >/dev/null && until_true 10 has_nfs4 &&
+        cli config set nfs.v4 off >/dev/null
+}
+has_nfs4() { python3 -B -c "import nfs4_client, nfs_load; nfs4_client.Session(nfs_load.Client([$(of 0 nfs.port)]))"; }
 hide() { # what a snapshot has: zeros that take no room are in the disks' logs from then on
     io 0 plain "write -P 12 8M 1M"
     nbdcopy "$(of 0 nbd)/plain" "$dir/before"

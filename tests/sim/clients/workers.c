@@ -458,9 +458,10 @@ bool workers_idle(const struct run *r)
     return fences_idle(r->fences) && movers_idle(r->movers) && images_idle(r->images) &&
            snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) && files_idle(r->files) &&
            families_idle(r->families) && small_idle(r->small) && resizes_idle(r->resizes) &&
-           sparse_idle(r->sparse) && guest_idle(r->guest) && residents_idle(r->residents) &&
-           converts_idle(r->converts) && converted_idle(r->converted) && copiers_idle(r->copiers) &&
-           machines_idle(r->machines) && attachments_idle(r->attachments);
+           sparse_idle(r->sparse) && sessions_idle(r->sessions) && guest_idle(r->guest) &&
+           residents_idle(r->residents) && converts_idle(r->converts) &&
+           converted_idle(r->converted) && copiers_idle(r->copiers) && machines_idle(r->machines) &&
+           attachments_idle(r->attachments);
 }
 
 void workers_burst(struct run *r, bool on)

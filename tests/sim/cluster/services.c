@@ -5,6 +5,7 @@
 
 #include "base/pool.h"
 #include "gw/nbd/nbd.h"
+#include "gw/nfs/nfs.h"
 #include "volume/owner.h"
 #include "volume/volume.h"
 
@@ -130,6 +131,32 @@ static void gateway_end(struct cluster_node *n)
     n->nbd_backend = NULL;
 }
 
+/* ---- NFS ---- */
+
+static void nfs_start(struct cluster_node *n)
+{
+    struct nfs_volumes_backend *backend = mem_zalloc(sizeof(*backend));
+    struct nfs_server_config config = {
+        .loop = n->client_loop, .backend = &backend->base, .connections_max = 64, .memory_max = 1};
+    struct loop_addr bound;
+
+    nfs_volumes_backend_init(backend, n->client_loop, n->client, n->volumes);
+    sim_host_addr(n->host, SERVICES_NFS_PORT, &config.listen);
+    check(nfs_server_create(&config, &n->nfs, &bound) == 0);
+    n->nfs_backend = backend;
+}
+
+static void nfs_end(struct cluster_node *n)
+{
+    if (n->nfs == NULL)
+        return;
+    nfs_server_close(n->nfs);
+    nfs_volumes_backend_deinit(n->nfs_backend);
+    free(n->nfs_backend);
+    n->nfs = NULL;
+    n->nfs_backend = NULL;
+}
+
 /* ---- All of them ---- */
 
 void services_open(struct cluster_node *n)
@@ -138,10 +165,13 @@ void services_open(struct cluster_node *n)
         volumes_start(n);
     if (n->cluster->options.gateways)
         gateway_start(n);
+    if (n->cluster->options.nfs)
+        nfs_start(n);
 }
 
 void services_close(struct cluster_node *n)
 {
+    nfs_end(n);
     gateway_end(n);
     volumes_end(n);
 }

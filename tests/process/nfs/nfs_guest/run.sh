@@ -1,9 +1,10 @@
 # shellcheck shell=bash
 # What the guest of nfs_kernel.sh does, as root. /x has the programs, source.tar, `ports` (of the NFS gateways), `count`
-# (of names) and `steps` (a pattern of those to do).
+# (of names), `version` (of NFS) and `steps` (a pattern of those to do).
 set -u
 faults=0
 read -r -a ports </x/ports
+read -r version </x/version
 
 now() { cut -d ' ' -f 1 /proc/uptime; }
 
@@ -36,16 +37,16 @@ counted() {
 }
 
 attach() { # FOLDER PORT [OPTION...]
-    local folder=$1 port=$2
+    local folder=$1 port=$2 options=nfsvers=4.1
     shift 2
+    [ "$version" != 3 ] || options=vers=3,proto=tcp,mountproto=tcp,nolock,mountport=$port
     mkdir -p "$folder"
-    mount -t nfs -o "vers=3,proto=tcp,mountproto=tcp,nolock,nosharecache,port=$port,mountport=$port$*" \
-        10.0.2.2:/home "$folder"
+    mount -t nfs -o "$options,nosharecache,port=$port$*" 10.0.2.2:/home "$folder"
 }
 
 # The client asks each time, so nothing that it remembers hides a fault.
 mounts() {
-    modprobe nfsv3
+    modprobe "nfsv${version%.*}"
     attach /a "${ports[0]}" && attach /b "${ports[1]}" ,actimeo=0,lookupcache=none
 }
 
@@ -102,7 +103,44 @@ killed() { # INDEX
     tar -df /x/source.tar -C "/b/$folder" src/volume && [ $rc = 0 ]
 }
 
+# Neither rpcbind nor statd runs here.
+default_mount() {
+    mount -o "proto=tcp,port=${ports[0]},mountport=${ports[0]}" 10.0.2.2:/ /mnt &&
+        grep -q ' /mnt .*vers=4\.1' /proc/mounts && [ "$(ls /mnt)" = home ] &&
+        flock /mnt/home/default true && df /mnt/home && umount /mnt/home /mnt
+}
+
+# The new gateway knows neither the session nor the open file, which is then opened a second time.
+lock_outlives_gateway() (
+    exec 5>>/a/locked
+    flock 5 && echo before >&5 && sync /a/locked || exit
+    host kill 0 >/dev/null
+    host start 0 >/dev/null
+    [ "$(cat /a/locked)" = before ] && echo after >&5 && sync /a/locked || exit
+    ! flock --nonblock /b/locked true && flock --unlock 5 && flock --nonblock /b/locked grep -q after /b/locked
+)
+
+broken_lock_stops_writes() (
+    exec 5>>/a/broken
+    flock 5 && host cli volume locks home --break 127.0.0.1 --yes >/dev/null && flock --nonblock /b/broken true || exit
+    ! echo late | dd conv=fsync status=none >&5 && [ ! -s /b/broken ]
+)
+
+restore_from_snapshot() {
+    mkdir /a/kept && cp /x/source.tar /a/kept && echo old >/a/kept/small || return
+    host cli snapshot create volume:home@monday >/dev/null
+    rm -r /a/kept && [ "$(ls /a/.snapshot)" = monday ] && cp -a /a/.snapshot/monday/kept /a &&
+        cmp /b/kept/source.tar /x/source.tar && flock --shared /a/.snapshot/monday/kept/small grep -q old /b/kept/small &&
+        ! touch /a/.snapshot/monday/kept/small 2>/dev/null
+}
+
 mounts || exit
+if [ "$version" != 3 ]; then
+    step "a mount with default options" default_mount
+    step "a lock outlives its gateway" lock_outlives_gateway
+    step "a broken lock stops writes" broken_lock_stops_writes
+fi
+step "files are restored from .snapshot" restore_from_snapshot
 step "POSIX" /x/posix /a /b
 step "POSIX, each call with each kind of file" /x/matrix /b
 step "root is nobody" root_is_nobody

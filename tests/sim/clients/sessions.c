@@ -1,0 +1,271 @@
+#include "tests/sim/clients/sessions.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/pool.h"
+#include "tests/nfs4_client.h"
+#include "tests/sim/checks/checks.h"
+#include "tests/sim/cluster/services.h"
+
+enum {
+    HOST = 90,
+    LEN = 700,
+    MOVE_MS = 2500, /* no client gives up on a connection sooner (volume/README.md, F15) */
+    LINGER_S = 30,  /* a connection that was left stays open for so long */
+};
+
+/* In this order, then again from LOCK. */
+enum stage { EXCHANGE, CREATE, RECLAIM, OPEN, LOCK, WRITE, RENAME, UNLOCK, READ, DONE };
+
+struct path {
+    struct path *older;
+    uint64_t used_ns;
+    bool is_held; /* its request is delayed */
+    uint8_t fill; /* of the last WRITE then */
+    struct v4_link link;
+};
+
+struct sessions {
+    struct run *run;
+    struct prng prng;
+    struct sim_host *host;
+    struct loop *loop;
+    struct path *paths, *current;
+    enum stage stage;
+    bool is_sent, is_renamed;
+    uint64_t began_ns, next_ns;
+    uint32_t offset;
+    uint8_t fill, file[NFS_HANDLE_SIZE];
+    struct nfs4_stateid open, lock;
+    struct v4_client c;
+};
+
+static const char *const names[] = {"session-a", "session-b"};
+
+static void wait_ms(struct sessions *s, uint64_t min, uint64_t spread)
+{
+    s->next_ns = sim_now(s->run->sim) + (min + prng_below(&s->prng, spread)) * NS_PER_MS;
+}
+
+/* ---- Connections ---- */
+
+static struct path *path_open(struct sessions *s)
+{
+    struct path *p = mem_zalloc(sizeof(*p));
+    struct loop_addr addr;
+
+    sim_host_addr(s->run->cluster.nodes[prng_below(&s->prng, CLUSTER_FOUNDERS)].host,
+                  SERVICES_NFS_PORT, &addr);
+    v4_link_open(&p->link, s->loop, &addr);
+    p->used_ns = sim_now(s->run->sim);
+    p->older = s->paths;
+    s->paths = p;
+    return p;
+}
+
+static void paths_tend(struct sessions *s)
+{
+    for (struct path *p = s->paths; p != NULL; p = p->older) {
+        if (s->stage == DONE ||
+            (p != s->current && sim_now(s->run->sim) - p->used_ns > LINGER_S * NS_PER_S))
+            v4_link_close(&p->link);
+        if (p->is_held && p->fill != s->fill && s->stage > WRITE) {
+            p->is_held = false;
+            v4_link_send(&p->link);
+        }
+    }
+}
+
+static void send_stray_copy(struct sessions *s)
+{
+    struct path *p = path_open(s);
+
+    v4_link_load(&p->link, &s->c);
+    p->fill = s->fill;
+    p->is_held = prng_chance(&s->prng, 1, 2);
+    if (!p->is_held)
+        v4_link_send(&p->link);
+    wait_ms(s, MOVE_MS, 500);
+}
+
+/* ---- Requests ---- */
+
+static void request_build(struct sessions *s)
+{
+    struct v4_client *c = &s->c;
+
+    if (s->stage == OPEN || s->stage == RENAME)
+        v4_begin_in(c, "home");
+    else
+        v4_begin(c, s->stage > OPEN ? s->file : NULL);
+    switch (s->stage) {
+    case EXCHANGE:
+        v4_exchange_id(c, "client", (uint32_t)prng_below(&s->prng, UINT32_MAX));
+        break;
+    case CREATE:
+        v4_create_session(c);
+        break;
+    case RECLAIM:
+        V4_OP(c, NFS4_RECLAIM_COMPLETE, false);
+        break;
+    case OPEN:
+        v4_open(c, names[0], FS_GUARDED, 0600);
+        break;
+    case LOCK:
+        v4_lock(c, s->open);
+        break;
+    case WRITE:
+        v4_write(c, s->lock, s->offset, LEN, ++s->fill);
+        break;
+    case RENAME:
+        V4_OP(c, NFS4_SAVEFH);
+        v4_named(c, NFS4_RENAME, names[s->is_renamed]);
+        v4_text(c, names[!s->is_renamed]);
+        break;
+    case UNLOCK:
+        v4_unlock(c, s->lock);
+        break;
+    case READ:
+        v4_read(c, s->open, s->offset, LEN);
+        break;
+    case DONE:
+        break;
+    }
+}
+
+static void stage_begin(struct sessions *s, enum stage stage)
+{
+    s->stage = stage;
+    s->is_sent = false;
+    s->began_ns = sim_now(s->run->sim);
+    request_build(s);
+    wait_ms(s, 0, 100);
+    if (stage >= OPEN && !s->run->stopping && prng_chance(&s->prng, 1, stage == WRITE ? 3 : 16))
+        send_stray_copy(s);
+}
+
+/* ---- Replies ---- */
+
+static void take_lock(struct sessions *s, struct xdr_in *in)
+{
+    const struct nfs4_stateid lock =
+        nfs4_stateid_get(v4_result(in, s->stage == LOCK ? NFS4_LOCK : NFS4_LOCKU));
+
+    if (lock.seqid != s->lock.seqid + 1)
+        run_fail(s->run, "a lock's seqid goes from %u to %u", s->lock.seqid, lock.seqid);
+    s->lock = lock;
+}
+
+static void take_success(struct sessions *s, struct xdr_in *in)
+{
+    if (s->stage == EXCHANGE)
+        s->c.id = xdr_get_u64(v4_result(in, NFS4_EXCHANGE_ID));
+    else if (s->stage == CREATE)
+        v4_take_session(&s->c, in);
+    else if (s->stage == OPEN)
+        s->open = v4_take_open(in, s->file);
+    else if (s->stage == LOCK || s->stage == UNLOCK)
+        take_lock(s, in);
+    else if (s->stage == RENAME)
+        s->is_renamed = !s->is_renamed;
+    else if (s->stage == READ && !v4_has_read(in, LEN, s->fill))
+        run_fail(s->run, "an NFSv4.1 client does not read its last WRITE");
+    stage_begin(s, s->stage == READ && !s->run->stopping ? LOCK : s->stage + 1);
+}
+
+static void take_reply(struct sessions *s)
+{
+    struct xdr_in in;
+    const uint32_t status = v4_status(&s->current->link, &in);
+    /* A gateway may not have heard of the export yet. */
+    const bool is_early = s->stage == OPEN && (status == NFS4ERR_NOENT || status == NFS4ERR_ACCESS);
+
+    if (status == NFS4_OK) {
+        take_success(s, &in);
+        return;
+    }
+    if (status == NFS_NOSPC || status == NFS_IO)
+        checks_see_answer(s->run, status == NFS_IO ? -EIO : -ENOSPC, s->began_ns,
+                          "an NFSv4.1 client");
+    else if (status != NFS4ERR_DELAY && status != NFS4ERR_STALE_CLIENTID && !is_early)
+        run_fail(s->run, "an NFSv4.1 client gets status %u in stage %u", status, s->stage);
+    stage_begin(s, status == NFS4ERR_STALE_CLIENTID ? EXCHANGE : s->stage);
+}
+
+/* ---- The run ---- */
+
+void sessions_step(struct sessions *s)
+{
+    if (s == NULL || s->current == NULL || s->stage == DONE)
+        return;
+    struct v4_link *link = &s->current->link;
+    const bool is_time = sim_now(s->run->sim) >= s->next_ns;
+    if (!s->is_sent && is_time) {
+        s->is_sent = true;
+        s->current->used_ns = sim_now(s->run->sim);
+        v4_link_load(link, &s->c);
+        v4_link_send(link);
+        wait_ms(s, MOVE_MS, 5000);
+    } else if (s->is_sent && v4_link_has_reply(link)) {
+        take_reply(s);
+        paths_tend(s);
+    } else if (s->is_sent && (is_time || link->is_lost)) {
+        s->is_sent = false;
+        s->current = path_open(s);
+        paths_tend(s);
+        wait_ms(s, 100, 400);
+    }
+}
+
+bool sessions_setup(struct sessions *s)
+{
+    struct meta_command export = {.kind = META_EXPORT_SET,
+                                  .name = "home",
+                                  .squash = MAP_SQUASH_NONE,
+                                  .any_port = true,
+                                  .network = {.bits = 128}};
+    struct meta_result result;
+    struct loop_addr addr;
+
+    if (s == NULL)
+        return true;
+    sim_host_addr(s->host, 0, &addr);
+    memcpy(export.network.ip, addr.ip, sizeof(addr.ip));
+    if (!cluster_command(&s->run->cluster, 0, &export, &result))
+        return false;
+    s->current = path_open(s);
+    stage_begin(s, EXCHANGE);
+    return true;
+}
+
+bool sessions_idle(const struct sessions *s)
+{
+    return s == NULL || s->stage == DONE;
+}
+
+struct sessions *sessions_create(struct run *r)
+{
+    struct sessions *s = mem_zalloc(sizeof(*s));
+
+    s->run = r;
+    s->host = sim_host_create(r->sim, HOST);
+    s->loop = sim_loop_create(s->host);
+    prng_init(&s->prng, mix64(r->result->seed ^ 0x6e667334));
+    s->offset = r->result->seed % 2 == 0 ? 0 : 8000; /* an inline file, or two blocks */
+    return s;
+}
+
+void sessions_free(struct sessions *s)
+{
+    if (s == NULL)
+        return;
+    sim_host_crash(s->host, false);
+    loop_destroy(s->loop);
+    while (s->paths != NULL) {
+        struct path *p = s->paths;
+        s->paths = p->older;
+        free(p);
+    }
+    free(s);
+}

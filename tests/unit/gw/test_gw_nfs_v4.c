@@ -1,0 +1,335 @@
+/* NFSv4.1 in simulated time: sessions that move between gateways, leases, exports, and COMPOUNDs that Linux never sends. */
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+/* cmocka wants the four above first */
+#include <cmocka.h>
+#include <stdio.h>
+
+#include "base/log.h"
+#include "gw/nfs/v4/internal.h"
+#include "tests/nfs4_world.h"
+
+static struct world *w;
+static struct user ann, bob; /* on two hosts; both have "file" open */
+
+#define ASK(user, status) assert_int_equal(world_ask(w, &(user).c), status)
+
+static int setup(void **state)
+{
+    (void)state;
+    w = world_create();
+    ann.c.uid = bob.c.uid = 0;
+    world_mount(w, &ann.c, "ann", 1);
+    world_mount(w, &bob.c, "bob", 1);
+    return world_open(w, &ann, "file", 0666) != NFS4_OK ||
+           world_open(w, &bob, "file", 0666) != NFS4_OK;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    world_free(w);
+    return 0;
+}
+
+static uint32_t write_bytes(struct user *u, struct nfs4_stateid stateid, uint32_t len)
+{
+    v4_begin(&u->c, u->file);
+    v4_write(&u->c, stateid, 0, len, 'x');
+    return world_ask(w, &u->c);
+}
+
+static uint32_t test_lock_stateid(struct user *u)
+{
+    v4_begin(&u->c, NULL);
+    V4_OP(&u->c, NFS4_TEST_STATEID, 1);
+    nfs4_stateid_put(&u->c.out, u->lock);
+    ASK(*u, NFS4_OK);
+    return (uint32_t)xdr_get_u64(v4_result(&w->results, NFS4_TEST_STATEID));
+}
+
+/* ---- Sessions ---- */
+
+static void assert_same_reply_everywhere(void)
+{
+    for (int i = 0; i < 2 * GATEWAYS; i++) {
+        w->link = &w->links[i % GATEWAYS];
+        ASK(ann, NFS4_OK);
+        if (i > 0)
+            assert_memory_equal(w->links[0].in, w->links[1].in, w->link->in_len);
+    }
+}
+
+static void a_retry_gets_the_same_reply_from_any_gateway(void **state)
+{
+    (void)state;
+    v4_begin_in(&ann.c, "files");
+    v4_open(&ann.c, "new", FS_GUARDED, 0600);
+    V4_OP(&ann.c, NFS4_GETATTR, 1, 1 << FATTR4_CHANGE);
+    assert_same_reply_everywhere();
+
+    v4_begin(&ann.c, ann.file);
+    v4_lock(&ann.c, ann.open);
+    assert_same_reply_everywhere();
+
+    /* This one removes a name on its own path. */
+    v4_begin_in(&ann.c, "files");
+    V4_OP(&ann.c, NFS4_SAVEFH);
+    v4_named(&ann.c, NFS4_LOOKUP, "new");
+    V4_OP(&ann.c, NFS4_RESTOREFH);
+    v4_named(&ann.c, NFS4_REMOVE, "new");
+    assert_same_reply_everywhere();
+}
+
+static void forged_sessions_and_misordered_requests_are_refused(void **state)
+{
+    (void)state;
+    for (int i = 0; i < NFS4_SESSION_SIZE; i++) {
+        ann.c.session[i] ^= 1;
+        v4_begin(&ann.c, NULL);
+        ASK(ann, NFS4ERR_BADSESSION);
+        ann.c.session[i] ^= 1;
+    }
+    v4_begin(&ann.c, NULL);
+    ASK(ann, NFS4ERR_SEQ_MISORDERED);
+    w->link = &w->links[1]; /* it cannot know what was sent elsewhere */
+    ASK(ann, NFS4_OK);
+    ann.c.sequence -= 2;
+    v4_begin(&ann.c, NULL);
+    ASK(ann, NFS4ERR_SEQ_MISORDERED);
+}
+
+static void a_flood_of_clients_ends_no_session_and_no_lock(void **state)
+{
+    (void)state;
+    assert_int_equal(world_lock(w, &ann), NFS4_OK);
+    for (uint32_t i = 0; i < NFS4_CLIENTS_MAX; i++) {
+        v4_exchange_id(&bob.c, "flood", i);
+        ASK(bob, NFS4_OK);
+    }
+    assert_null(nfs4_client_find(w->servers[0]->v4, ann.c.id));
+    assert_int_equal(write_bytes(&ann, ann.lock, 10), NFS4_OK);
+    assert_int_equal(world_lock(w, &bob), NFS4ERR_DENIED);
+}
+
+static int offered;
+
+static int check_v4(struct nfs_backend *b)
+{
+    (void)b;
+    return offered;
+}
+
+static void version_4_is_refused_only_if_it_is_known_to_be_off(void **state)
+{
+    (void)state;
+    w->memory->backend.check_v4 = check_v4;
+    offered = -ENOTSUP;
+    ASK(ann, V4_RPC_REFUSED);
+    assert_int_equal(xdr_get_u64(&w->results), UINT64_C(3) << 32 | 3);
+    offered = -EAGAIN;
+    ASK(ann, V4_DISCONNECTED);
+}
+
+/* ---- Locks ---- */
+
+static void a_lease_is_renewed_at_a_gateway_that_never_saw_the_lock(void **state)
+{
+    (void)state;
+    assert_int_equal(world_lock(w, &ann), NFS4_OK);
+    w->link = &w->links[1];
+    for (int i = 0; i < 5; i++) {
+        world_run(w, UINT64_C(1000) * NFS4_LEASE_S);
+        v4_begin(&ann.c, NULL);
+        ASK(ann, NFS4_OK);
+        assert_int_equal(world_lock(w, &bob), NFS4ERR_DENIED);
+    }
+}
+
+static void a_silent_client_loses_its_lock_to_another_and_cannot_write_under_it(void **state)
+{
+    (void)state;
+    assert_int_equal(world_lock(w, &ann), NFS4_OK);
+    world_run(w, UINT64_C(1000) * (FS_LEASE_S + 10));
+    assert_int_equal(test_lock_stateid(&ann), NFS4_OK); /* nobody has wanted it */
+    world_run(w, UINT64_C(1000) * (FS_LEASE_S - 1));
+    assert_int_equal(world_lock(w, &bob), NFS4ERR_DENIED);
+    world_run(w, 10000);
+    assert_int_equal(world_lock(w, &bob), NFS4_OK);
+    assert_int_equal(write_bytes(&ann, ann.lock, 10), NFS4ERR_BAD_STATEID);
+    assert_int_equal(test_lock_stateid(&ann), NFS4ERR_BAD_STATEID);
+}
+
+static void a_rebooted_client_loses_its_locks_within_seconds(void **state)
+{
+    (void)state;
+    assert_int_equal(world_lock(w, &ann), NFS4_OK);
+    world_mount(w, &ann.c, "ann", 2);
+    world_run(w, 6000);
+    assert_int_equal(world_lock(w, &bob), NFS4_OK);
+}
+
+static void stateids_are_good_only_for_their_client(void **state)
+{
+    (void)state;
+    assert_int_equal(world_lock(w, &ann), NFS4_OK);
+    assert_int_equal(write_bytes(&bob, ann.open, 10), NFS4ERR_BAD_STATEID);
+    v4_begin(&bob.c, bob.file);
+    v4_unlock(&bob.c, ann.lock);
+    ASK(bob, NFS4ERR_BAD_STATEID);
+
+    v4_begin(&ann.c, ann.file);
+    v4_unlock(&ann.c, ann.lock);
+    V4_OP(&ann.c, NFS4_FREE_STATEID, 1, 0, 0, 0); /* the current one */
+    ASK(ann, NFS4_OK);
+    assert_int_equal(test_lock_stateid(&ann), NFS4ERR_BAD_STATEID);
+}
+
+/* ---- Files ---- */
+
+static void a_refused_open_truncates_nothing(void **state)
+{
+    (void)state;
+    ann.c.uid = 1000;
+    assert_int_equal(world_open(w, &ann, "read-only", 0444), NFS4_OK);
+    assert_int_equal(write_bytes(&ann, ann.open, 10), NFS4_OK);
+    assert_int_equal(world_open(w, &ann, "read-only", 0444), NFS4ERR_ACCESS);
+    v4_begin(&ann.c, ann.file);
+    v4_read(&ann.c, ann.open, 0, 100);
+    ASK(ann, NFS4_OK);
+    assert_true(v4_has_read(&w->results, 10, 'x'));
+}
+
+static void one_request_may_read_and_write_several_times(void **state)
+{
+    (void)state;
+    v4_begin(&ann.c, ann.file);
+    v4_write(&ann.c, ann.open, 0, 30001, 'a');
+    v4_read(&ann.c, ann.open, 0, 101);
+    v4_write(&ann.c, ann.open, 0, 3, 'b');
+    v4_read(&ann.c, ann.open, 0, 3);
+    v4_read(&ann.c, ann.open, 3, 40000);
+    V4_OP(&ann.c, NFS4_GETFH);
+    v4_read(&ann.c, ann.open, 0, 1);
+    ASK(ann, NFS4ERR_REP_TOO_BIG);
+    assert_true(v4_has_read(&w->results, 101, 'a'));
+    assert_true(v4_has_read(&w->results, 3, 'b'));
+    assert_true(v4_has_read(&w->results, 29998, 'a'));
+    assert_memory_equal(v4_result(&w->results, NFS4_GETFH)->at + 4, ann.file, NFS_HANDLE_SIZE);
+}
+
+static int export_nothing(struct nfs_backend *b, uint64_t volume, const struct loop_addr *client,
+                          struct nfs_export *out)
+{
+    nfs_memory_find_export(b, volume, client, out);
+    return -EACCES;
+}
+
+static void each_operation_is_checked_against_the_export(void **state)
+{
+    (void)state;
+    assert_int_equal(world_open(w, &ann, "of-root", 0600), NFS4_OK);
+    w->memory->export.squash = NFS_SQUASH_ROOT;
+    assert_int_equal(write_bytes(&ann, ann.open, 10), NFS4ERR_ACCESS);
+    w->memory->export.read_only = true;
+    assert_int_equal(write_bytes(&bob, bob.open, 10), NFS4ERR_ROFS);
+    assert_int_equal(world_open(w, &bob, "file", 0666), NFS4ERR_ROFS);
+    assert_int_equal(world_open(w, &bob, "new", 0666), NFS4ERR_ROFS);
+    w->memory->backend.find_export = export_nothing;
+    assert_int_equal(write_bytes(&bob, bob.open, 30000), NFS4ERR_ACCESS);
+    assert_int_equal(world_lock(w, &bob), NFS4ERR_ACCESS);
+    assert_int_equal(world_open(w, &bob, "file", 0666), NFS4ERR_ACCESS);
+    bob.file[8] ^= 1;
+    assert_int_equal(write_bytes(&bob, bob.open, 30000), NFS4ERR_BADHANDLE);
+}
+
+/* ---- Directories ---- */
+
+/* One entry fits into each reply. `directory` NULL: the root. */
+static void assert_listing(const char *directory, const char *expected)
+{
+    char names[128] = "";
+    uint32_t cookie = 0;
+
+    do {
+        v4_begin(&ann.c, NULL);
+        V4_OP(&ann.c, NFS4_PUTROOTFH);
+        if (directory != NULL)
+            v4_named(&ann.c, NFS4_LOOKUP, directory);
+        V4_OP(&ann.c, NFS4_READDIR, 0, cookie, 0, 0, 0, 50, 0);
+        ASK(ann, NFS4_OK);
+        xdr_get_u64(v4_result(&w->results, NFS4_READDIR));
+        while (xdr_get_bool(&w->results)) {
+            cookie = (uint32_t)xdr_get_u64(&w->results);
+            const struct slice name = xdr_get_opaque(&w->results, 8);
+            const size_t len = strlen(names);
+            snprintf(names + len, sizeof(names) - len, "%.*s ", (int)name.len,
+                     (const char *)name.base);
+            assert_int_equal(xdr_get_u64(&w->results), 0); /* no attributes */
+        }
+    } while (!xdr_get_bool(&w->results));
+    assert_string_equal(names, expected);
+}
+
+static bool next_of_many(struct nfs_backend *b, uint64_t *volume, char name[META_NAME_MAX])
+{
+    static const char *const names[NFS_MEMORY_VOLUME] = {
+        "team/hidden", "secret/x", "team/a", "teams", "team/b/c", "team/../d", "files"};
+
+    (void)b;
+    return *volume < COUNT_OF(names) && str_copy(name, META_NAME_MAX, names[(*volume)++]);
+}
+
+static int export_most(struct nfs_backend *b, uint64_t volume, const struct loop_addr *client,
+                       struct nfs_export *out)
+{
+    nfs_memory_find_export(b, volume, client, out);
+    return volume > 2 ? 0 : -EACCES;
+}
+
+static void the_root_tree_shows_only_what_the_client_may_mount(void **state)
+{
+    (void)state;
+    w->memory->backend.next = next_of_many;
+    w->memory->backend.find_export = export_most;
+    assert_int_equal(world_open(w, &ann, "second", 0666), NFS4_OK);
+    assert_listing(NULL, "team teams files ");
+    assert_listing("team", "a b ");
+    assert_listing("files", "file second ");
+    v4_begin_in(&ann.c, "secret");
+    ASK(ann, NFS4ERR_ACCESS);
+    v4_begin_in(&ann.c, "tea");
+    ASK(ann, NFS4ERR_NOENT);
+    v4_begin_in(&ann.c, "team");
+    v4_named(&ann.c, NFS4_LOOKUP, "a");
+    V4_OP(&ann.c, NFS4_LOOKUPP);
+    v4_named(&ann.c, NFS4_LOOKUP, "b");
+    v4_named(&ann.c, NFS4_REMOVE, "c");
+    ASK(ann, NFS4ERR_ROFS);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_retry_gets_the_same_reply_from_any_gateway),
+        TEST(forged_sessions_and_misordered_requests_are_refused),
+        TEST(a_flood_of_clients_ends_no_session_and_no_lock),
+        TEST(version_4_is_refused_only_if_it_is_known_to_be_off),
+        TEST(a_lease_is_renewed_at_a_gateway_that_never_saw_the_lock),
+        TEST(a_silent_client_loses_its_lock_to_another_and_cannot_write_under_it),
+        TEST(a_rebooted_client_loses_its_locks_within_seconds),
+        TEST(stateids_are_good_only_for_their_client),
+        TEST(a_refused_open_truncates_nothing),
+        TEST(one_request_may_read_and_write_several_times),
+        TEST(each_operation_is_checked_against_the_export),
+        TEST(the_root_tree_shows_only_what_the_client_may_mount),
+    };
+
+    log_set_level(LOG_ERROR);
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
