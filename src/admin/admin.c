@@ -329,7 +329,7 @@ static void admin_advise_busy(const struct admin_op *op, const struct meta_call 
     else if (call->command.lost)
         problem_action(p, "if its data is to be given up, stop its node first");
     else if (command == META_POOL_DELETE)
-        problem_action(p, "see skerry image list, volume list and trash list");
+        problem_action(p, "see skerry image list, volume list, snapshot list and trash list");
     else
         problem_action(p, "empty it first with `skerry osd drain`; if it will not come back, "
                           "remove it with --lost");

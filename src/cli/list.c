@@ -21,12 +21,9 @@ static void add_parameter(char path[HTTP_QUERY_MAX], const char *key, const char
              key, encoded + 1);
 }
 
-/* A node of release 0.2 would ignore the query and list everything, so it is asked for a newer route first. */
-static int make_path(struct cli *c, const char *noun, const char *label, const char *image,
-                     char path[HTTP_QUERY_MAX], struct problem *p)
+static void make_path(const struct cli *c, const char *noun, const char *label, const char *image,
+                      char path[HTTP_QUERY_MAX])
 {
-    json_t *description;
-
     snprintf(path, HTTP_QUERY_MAX, "%s", noun);
     add_parameter(path, "prefix", cli_value(c, "--prefix"));
     add_parameter(path, "pool", cli_value(c, "--pool"));
@@ -34,13 +31,8 @@ static int make_path(struct cli *c, const char *noun, const char *label, const c
     add_parameter(path, "limit", cli_value(c, "--limit"));
     add_parameter(path, "label", label);
     add_parameter(path, "usage", cli_value(c, "--no-usage") != NULL ? "false" : NULL);
-    if (strchr(path, '?') == NULL)
-        return 0;
-    add_parameter(path, "image", image);
-    if (cli_api(c, "GET", "openapi.json", NULL, &description, p) < 0)
-        return -1;
-    json_decref(description);
-    return 0;
+    if (strchr(path, '?') != NULL)
+        add_parameter(path, "image", image);
 }
 
 static int list_hidden(struct cli *c, struct problem *p)
@@ -74,8 +66,7 @@ int cli_image_list(struct cli *c, struct problem *p)
     const char *label = cli_value(c, "--label");
     char path[HTTP_QUERY_MAX];
 
-    if (make_path(c, "images", cli_value(c, "--limit") != NULL ? label : NULL, NULL, path, p) < 0)
-        return -1;
+    make_path(c, "images", cli_value(c, "--limit") != NULL ? label : NULL, NULL, path);
     if (cli_value(c, "--hidden") == NULL)
         return cli_show_list(c, path, columns, COUNT_OF(columns), label != NULL ? has_labels : NULL,
                              label, p);
@@ -93,8 +84,7 @@ int cli_volume_list(struct cli *c, struct problem *p)
     };
     char path[HTTP_QUERY_MAX];
 
-    if (make_path(c, "volumes", cli_value(c, "--label"), NULL, path, p) < 0)
-        return -1;
+    make_path(c, "volumes", cli_value(c, "--label"), NULL, path);
     return cli_show_list(c, path, columns, COUNT_OF(columns), NULL, NULL, p);
 }
 
@@ -132,9 +122,9 @@ int cli_snapshot_list(struct cli *c, struct problem *p)
     char path[HTTP_QUERY_MAX], name[MAP_SUBJECT_MAX];
     const char *subject = c->args_count > 0 ? name : NULL;
 
-    if ((subject != NULL && find_subject(c, name, p) < 0) ||
-        make_path(c, "snapshots", cli_value(c, "--label"), subject, path, p) < 0)
+    if (subject != NULL && find_subject(c, name, p) < 0)
         return -1;
+    make_path(c, "snapshots", cli_value(c, "--label"), subject, path);
     return cli_show_list(c, path, columns, COUNT_OF(columns), subject != NULL ? is_of_image : NULL,
                          subject, p);
 }

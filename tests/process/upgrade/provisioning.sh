@@ -29,7 +29,7 @@ head -c 64K /dev/urandom >"$dir/data"
 "${cli[@]}" snapshot create parent@s
 "${cli[@]}" image clone parent@s clone
 refused 3 "older than this tool" "${cli[@]}" image delete clone --yes --if-unused
-refused 3 "older than this tool" "${cli[@]}" image list --prefix c
+refused 1 "finish the upgrade" "${cli[@]}" image list --prefix c
 
 upgrade 0
 "${cli[@]}" image clone parent@s mixed
