@@ -87,6 +87,8 @@ static void hide(struct meta_state *s, const struct meta_command *c, struct map_
         return;
     str_copy(t.name, sizeof(t.name), apply_image_title(s, i, &v));
     t.volume_kind = v.kind;
+    t.bytes_max = v.bytes_max;
+    t.files_max = v.files_max;
     apply_trash_put(s, i, &t);
     forget_settings(s, i->id);
     if ((c->set & META_RETIRE_KEEP_SNAPSHOTS) == 0)

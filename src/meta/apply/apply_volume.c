@@ -85,7 +85,9 @@ void apply_volume_clone(struct meta_state *s, const struct meta_command *c,
     struct map_trashed hidden;
 
     if (!state_volume_get(s, from, &v) && state_trashed_get(s, t->image, &hidden))
-        v.kind = hidden.volume_kind;
+        v = (struct map_volume){.kind = hidden.volume_kind,
+                                .bytes_max = hidden.bytes_max,
+                                .files_max = hidden.files_max};
     of_its_kind.volume_kind = v.kind;
     of_its_kind.quota = c->size != 0 ? c->size : v.bytes_max;
     of_its_kind.files = v.files_max;

@@ -249,6 +249,7 @@ struct map_trashed {
     uint64_t deleted_ms;      /* since 1970 */
     bool is_hidden;      /* a hidden parent (apply_hidden.c): it cannot be restored or purged */
     uint8_t volume_kind; /* enum map_volume_kind, if it was a volume */
+    uint64_t bytes_max, files_max; /* its limits, for clones of its kept snapshots */
 };
 
 /* What stands before its number in that name. */

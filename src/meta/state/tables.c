@@ -203,6 +203,8 @@ static const struct column trash_columns[] = {
     {"is_hidden", COLUMN_BOOL, TRASHED(is_hidden), .level = META_LEVEL_PROVISION},
     {"volume_kind", COLUMN_INTEGER, TRASHED(volume_kind), .max = MAP_VOLUME_BUCKETS,
      .level = META_LEVEL_PROVISION},
+    {"bytes_max", COLUMN_INTEGER, TRASHED(bytes_max), .level = META_LEVEL_PROVISION},
+    {"files_max", COLUMN_INTEGER, TRASHED(files_max), .level = META_LEVEL_PROVISION},
 };
 
 static const struct column note_columns[] = {

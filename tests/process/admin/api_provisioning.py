@@ -88,7 +88,7 @@ def a_volume_can_go_before_its_clones():
         port = PORTS["nfs"].split(":")[1]
         return f"nfs://127.0.0.1/{volume}/file?nfsport={port}&mountport={port}"
 
-    assert cli("volume create home --labels a=b")["id"] == cli("volume create home --exist-ok")["id"]
+    assert cli("volume create home --size 9M --labels a=b")["id"] == cli("volume create home --size 9M --exist-ok")["id"]
     subprocess.run(["nfs-cp", __file__, url_of("home")], check=True)
     cli("snapshot create volume:home@s")
     ref = cli("snapshot show volume:home@s")["ref"]
@@ -97,7 +97,8 @@ def a_volume_can_go_before_its_clones():
     assert "127.0.0.1" in cli("volume delete home --yes --any-order --if-unused", 6)["error"]["why"]
     assert cli("volume delete home --yes --keep-snapshots")["hidden"]
     assert cli("export list") == [] and cli("image list --hidden")[0]["used_bytes"] > 0
-    assert cli(f"volume clone {ref} home")["source"] == ref
+    clone = cli(f"volume clone {ref} home")
+    assert (clone["source"], clone["size_bytes"]) == (ref, 9 * MIB)
     cli(f"snapshot delete {ref}")
     for volume in "live", "home":
         assert subprocess.check_output(["nfs-cat", url_of(volume)]) == pathlib.Path(__file__).read_bytes()
