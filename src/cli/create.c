@@ -47,8 +47,9 @@ static json_t *make_body(struct cli *c, const char *name, const char *size, stru
     }
     if (size != NULL)
         json_object_set_new(body, "size_bytes", json_integer((json_int_t)bytes));
-    if (cli_value(c, "--allow") != NULL)
-        json_object_set_new(body, "allow", parse_rules(cli_value(c, "--allow")));
+    const char *rules = cli_value(c, "--allow");
+    if (rules != NULL)
+        json_object_set_new(body, "allow", parse_rules(rules));
     cli_put_flag(c, "--closed", body, "closed");
     cli_put_flag(c, "--exist-ok", body, "exist_ok");
     return body;
