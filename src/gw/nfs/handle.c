@@ -1,5 +1,7 @@
 #include "gw/nfs/internal.h"
 
+#include "base/prng.h"
+
 /*
  * A file handle, the same from every gateway for as long as the file exists:
  *
@@ -36,12 +38,16 @@ static void key_sign(struct nfs_server *s, const char label[16], const void *dat
 void nfs_handle_put(struct nfs_server *s, uint64_t volume, uint64_t file,
                     uint8_t out[NFS_HANDLE_SIZE])
 {
+    uint8_t *handle = s->handles[(mix64(volume) + file) % NFS_HANDLES_CACHED];
     uint8_t digest[DIGEST_SIZE];
 
-    put_u64(out, volume);
-    put_u64(out + 8, file);
-    key_sign(s, "skerry nfs file", out, 16, digest);
-    memcpy(out + 16, digest, TAG_SIZE);
+    if (file == 0 || get_u64(handle) != volume || get_u64(handle + 8) != file) {
+        put_u64(handle, volume);
+        put_u64(handle + 8, file);
+        key_sign(s, "skerry nfs file", handle, 16, digest);
+        memcpy(handle + 16, digest, TAG_SIZE);
+    }
+    memcpy(out, handle, NFS_HANDLE_SIZE);
 }
 
 bool nfs_handle_get(struct nfs_server *s, struct slice handle, uint64_t *volume, uint64_t *file)

@@ -16,6 +16,7 @@ enum {
     NFS_CONNECTIONS_DEFAULT = 4096,
     NFS_MEMORY_DEFAULT = 64 << 20,
     NFS_DEPTH_MAX = 64, /* calls in flight for one connection */
+    NFS_HANDLES_CACHED = 16384,
     NFS_IOV_MAX = 96,
     NFS_SEND_MAX = 1 << 20, /* bytes of one send, about */
     NFS_TRIES_MAX = 10,     /* of a call whose volume moved, or whose file was cut, meanwhile */
@@ -185,7 +186,8 @@ struct nfs_server {
     struct nfs_backend *backend;
     struct nfs4 *v4;
     gnutls_hmac_hd_t key;
-    uint64_t idle_ns; /* a silent connection is closed then */
+    uint8_t handles[NFS_HANDLES_CACHED][NFS_HANDLE_SIZE]; /* signed lately; file 0: none */
+    uint64_t idle_ns;                                     /* a silent connection is closed then */
     struct list conns;
     struct loop_timer tick;     /* does this loop turn? */
     uint64_t tick_ns, tock_ns;  /* the last time that it fired, and the one before */

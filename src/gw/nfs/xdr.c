@@ -76,16 +76,27 @@ void xdr_put_fixed(struct xdr_out *out, const void *data, size_t len)
     out->len += padded;
 }
 
+/* With a constant length that needs no padding, this compiles to a store. */
+static inline void put_number(struct xdr_out *out, const void *number, size_t len)
+{
+    if (out->is_full || len > out->size - out->len) {
+        out->is_full = true;
+        return;
+    }
+    memcpy(out->base + out->len, number, len);
+    out->len += len;
+}
+
 void xdr_put_u32(struct xdr_out *out, uint32_t v)
 {
     v = htobe32(v);
-    xdr_put_fixed(out, &v, sizeof(v));
+    put_number(out, &v, sizeof(v));
 }
 
 void xdr_put_u64(struct xdr_out *out, uint64_t v)
 {
     v = htobe64(v);
-    xdr_put_fixed(out, &v, sizeof(v));
+    put_number(out, &v, sizeof(v));
 }
 
 void xdr_put_opaque(struct xdr_out *out, const void *data, size_t len)

@@ -48,6 +48,7 @@ enum fs_query {
     FS_ENTRY_DROP,
     FS_ENTRY_ANY,
     FS_ENTRY_LIST,
+    FS_ENTRY_LIST_PLUS,
     FS_HOLE_ADD,
     FS_HOLES_FROM,
     FS_HOLES_DROP,
@@ -110,6 +111,8 @@ struct fs_totals {
 /* A query with its first parameters bound; the others are the caller's. */
 sqlite3_stmt *fs_query(struct fs *fs, enum fs_query query, int count, const int64_t *values);
 
+struct fs_attr fs_attr_of_row(sqlite3_stmt *st,
+                              uint64_t file); /* it begins with a node's columns */
 int fs_node_get(struct fs *fs, uint64_t file, struct fs_node *out); /* -ESTALE: there is none */
 int fs_node_add(struct fs *fs, const struct fs_node *n, struct slice text);
 int fs_node_set(struct fs *fs, const struct fs_node *n);

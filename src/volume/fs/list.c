@@ -53,8 +53,8 @@ bool fs_listing_add(struct fs_listing *l, const struct fs_entry *e)
 }
 
 /* With its attributes, if they are asked for. */
-static int list_entry(struct listing *l, struct slice name, uint64_t cookie, uint64_t file,
-                      bool *fits)
+static int list_dot(struct listing *l, struct slice name, uint64_t cookie, uint64_t file,
+                    bool *fits)
 {
     struct fs_entry e = {.file = file, .cookie = cookie, .name = name, .has_attr = l->plus};
     struct fs_node n;
@@ -76,9 +76,9 @@ static int list_dots(struct listing *l, bool *fits)
     int rc = 0;
 
     if (cookie < FS_COOKIE_DOT)
-        rc = list_entry(l, (struct slice){".", 1}, FS_COOKIE_DOT, folder->attr.file, fits);
+        rc = list_dot(l, (struct slice){".", 1}, FS_COOKIE_DOT, folder->attr.file, fits);
     if (rc == 0 && *fits && cookie < FS_COOKIE_DOTS)
-        rc = list_entry(l, (struct slice){"..", 2}, FS_COOKIE_DOTS, folder->parent, fits);
+        rc = list_dot(l, (struct slice){"..", 2}, FS_COOKIE_DOTS, folder->parent, fits);
     return rc;
 }
 
@@ -86,7 +86,8 @@ static int list_entries(struct listing *l, bool *fits)
 {
     const struct fs_request *req = l->c->req;
     const int64_t values[] = {(int64_t)req->file, (int64_t)req->cookie};
-    sqlite3_stmt *st = fs_query(l->c->fs, FS_ENTRY_LIST, 2, values);
+    sqlite3_stmt *st = fs_query(l->c->fs, l->plus ? FS_ENTRY_LIST_PLUS : FS_ENTRY_LIST, 2, values);
+    const int first = sqlite3_column_count(st) - 3; /* both end with file, cookie and name */
     bool found = true;
     int rc = 0;
 
@@ -94,10 +95,16 @@ static int list_entries(struct listing *l, bool *fits)
         rc = query_row(st, &found);
         if (rc != 0 || !found)
             break;
-        struct slice name = {sqlite3_column_blob(st, 2), (size_t)sqlite3_column_bytes(st, 2)};
-        rc = fs_name_check(name) != 0 ? SQLITE_CORRUPT
-                                      : list_entry(l, name, (uint64_t)sqlite3_column_int64(st, 1),
-                                                   (uint64_t)sqlite3_column_int64(st, 0), fits);
+        struct fs_entry e = {.file = query_column(st, first),
+                             .cookie = query_column(st, first + 1),
+                             .name = query_column_bytes(st, first + 2),
+                             .has_attr = l->plus};
+        if (l->plus)
+            e.attr = fs_attr_of_row(st, e.file);
+        if (fs_name_check(e.name) != 0 || (l->plus && e.attr.type == 0))
+            rc = SQLITE_CORRUPT;
+        else
+            *fits = fs_listing_add(&l->out, &e);
     }
     sqlite3_reset(st);
     l->c->reply->end = rc == 0 && !found;

@@ -61,6 +61,9 @@ static const char *const queries[FS_QUERY_COUNT] = {
     [FS_ENTRY_RENAME] = "UPDATE entry SET name = ?3 WHERE folder = ?1 AND name = ?2",
     [FS_ENTRY_DROP] = "DELETE FROM entry WHERE folder = ?1 AND name = ?2",
     [FS_ENTRY_ANY] = "SELECT 1 FROM entry WHERE folder = ?1 LIMIT 1",
+    [FS_ENTRY_LIST_PLUS] = "SELECT " NODE_COLUMNS ", file, cookie, name FROM entry"
+                           " LEFT JOIN node USING (file)"
+                           " WHERE folder = ?1 AND cookie > ?2 ORDER BY cookie",
     [FS_ENTRY_LIST] = "SELECT file, cookie, name FROM entry WHERE folder = ?1 AND cookie > ?2"
                       " ORDER BY cookie",
     [FS_HOLE_ADD] = "INSERT INTO hole VALUES (?1, ?2, ?3)",
@@ -90,6 +93,27 @@ sqlite3_stmt *fs_query(struct fs *fs, enum fs_query query, int count, const int6
 
 /* ---- node ---- */
 
+struct fs_attr fs_attr_of_row(sqlite3_stmt *st, uint64_t file)
+{
+    const uint64_t size = query_column(st, 5);
+
+    return (struct fs_attr){
+        .file = file,
+        .type = (enum fs_type)query_column(st, 0),
+        .mode = (uint32_t)query_column(st, 1),
+        .links = (uint32_t)query_column(st, 2),
+        .uid = (uint32_t)query_column(st, 3),
+        .gid = (uint32_t)query_column(st, 4),
+        .size = size,
+        .used = fs_used(size) - query_column(st, 16),
+        .atime_ns = sqlite3_column_int64(st, 6),
+        .mtime_ns = sqlite3_column_int64(st, 7),
+        .ctime_ns = sqlite3_column_int64(st, 8),
+        .major = (uint32_t)query_column(st, 13),
+        .minor = (uint32_t)query_column(st, 14),
+    };
+}
+
 int fs_node_get(struct fs *fs, uint64_t file, struct fs_node *out)
 {
     sqlite3_stmt *st = fs_query(fs, FS_NODE_GET, 1, (int64_t[]){(int64_t)file});
@@ -98,21 +122,7 @@ int fs_node_get(struct fs *fs, uint64_t file, struct fs_node *out)
 
     if (rc != 0 || !found)
         return rc != 0 ? rc : -ESTALE;
-    out->attr = (struct fs_attr){
-        .file = file,
-        .type = (enum fs_type)query_column(st, 0),
-        .mode = (uint32_t)query_column(st, 1),
-        .links = (uint32_t)query_column(st, 2),
-        .uid = (uint32_t)query_column(st, 3),
-        .gid = (uint32_t)query_column(st, 4),
-        .size = query_column(st, 5),
-        .used = fs_used(query_column(st, 5)) - query_column(st, 16),
-        .atime_ns = sqlite3_column_int64(st, 6),
-        .mtime_ns = sqlite3_column_int64(st, 7),
-        .ctime_ns = sqlite3_column_int64(st, 8),
-        .major = (uint32_t)query_column(st, 13),
-        .minor = (uint32_t)query_column(st, 14),
-    };
+    out->attr = fs_attr_of_row(st, file);
     out->parent = query_column(st, 9);
     out->cuts = query_column(st, 10);
     out->trim_from = query_column(st, 11);
