@@ -489,12 +489,12 @@ static void db_count_changes(struct db *db, uint32_t requests, int64_t rows)
     db->changes = all < DB_CLEAN_REQUESTS ? all : DB_CLEAN_REQUESTS;
 }
 
-static int db_prove_ownership(struct db *db)
+static int db_prove_ownership(struct db *db, bool has_written)
 {
-    if (db->now.steady_ns < db->lease_end_ns || db->disk.write == NULL)
+    if (db->disk.write == NULL || (!has_written && db->now.steady_ns < db->lease_end_ns))
         return 0;
-    const int result = vfs_probe(db->vfs);
-    if (result == 0 && db->lease_ns > 0)
+    const int result = has_written ? 0 : vfs_probe(db->vfs);
+    if (result == 0 && db->lease_ns > 0 && !db_is_lost(db))
         db->lease_end_ns = db->now.steady_ns + db->lease_ns;
     return result;
 }
@@ -503,18 +503,19 @@ bool db_execute_cached(struct db *db, struct db_request *r, struct db_time now)
 {
     size_t len = 0;
 
-    if (now.steady_ns >= db->lease_end_ns || r->changes || r->floor != 0 ||
-        !tables_is_lookup(&db->tables, r->request))
+    if (now.steady_ns >= db->lease_end_ns || db->is_new_epoch || r->changes || r->floor != 0)
         return false;
     db->now = now;
     db->is_idle = false;
     const struct tables_time time = {now.wall_ns, db_ages(db).now_ns};
     vfs_set_cached_only(db->vfs, true);
-    const int rc = tables_execute(&db->tables, r->request, time, db->memory, db->reply, &len);
+    const bool is_done =
+        tables_is_lookup(&db->tables, r->request) &&
+        tables_execute(&db->tables, r->request, time, db->memory, db->reply, &len) == 0;
     vfs_set_cached_only(db->vfs, false);
-    if (rc == 0)
+    if (is_done)
         reply_set(r, db->reply, len);
-    return rc == 0;
+    return is_done;
 }
 
 int db_execute(struct db *db, struct db_request *const *requests, uint32_t *count,
@@ -541,8 +542,8 @@ int db_execute(struct db *db, struct db_request *const *requests, uint32_t *coun
             result = db_repeat(db, r, db_spill(db, r->spill_file));
     }
     db_count_changes(db, *count, sqlite3_total_changes64(vfs_db(db->vfs)) - rows);
-    if (result == 0 && vfs_writes(db->vfs) == writes && RULE(read_from_disk))
-        result = db_prove_ownership(db);
+    if (result == 0 && RULE(read_from_disk))
+        result = db_prove_ownership(db, vfs_writes(db->vfs) != writes);
     if (result == 0 && db->tables.has_trims)
         result = db_trim_or_hold(db, requests, *count);
     for (uint32_t i = 0; i < *count && result < 0; i++)

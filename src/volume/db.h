@@ -10,7 +10,7 @@
  *
  * No stale answers: if a transaction has written something, it was written under this owner's image
  * epoch, after its requests had arrived. If it has written nothing, the volume's first object is
- * read. That fails once the next owner's fence is done. For files, such a read holds for DB_LEASE_MS
+ * read. That fails once the next owner's fence is done. For files, either holds for DB_LEASE_MS
  * (README.md, V3).
  *
  * Ages (ages.h) are counted from db_open() on by a clock that never jumps.

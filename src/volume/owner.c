@@ -773,6 +773,17 @@ static bool owned_has_requests(const struct owned *v)
     return !list_empty(&v->queue) || !list_empty(&v->long_queue);
 }
 
+/* Handing a look-up to the worker and back takes longer than doing it, and there it would wait for a commit. */
+static bool owned_answers_from_cache(struct owned *v, struct owner_request *r)
+{
+    if (v->has_job || v->result < 0 || r->admit.part == ADMIT_ENDS ||
+        !db_execute_cached(v->db, &r->db, owners_time(v->owners)))
+        return false;
+    v->answered_total++;
+    request_answer(v, r, 0);
+    return true;
+}
+
 /* Requests that are under way together have no order. Those that may take long come last, so that
  * the others do not wait for all of them. But one of them always comes, so that they do not wait
  * for ever. */
@@ -787,6 +798,8 @@ static void owned_take_batch(struct owned *v)
         if (link == NULL)
             return;
         struct owner_request *r = container_of(link, struct owner_request, link);
+        if (owned_answers_from_cache(v, r))
+            continue;
         r->db.ticket_now = r->db.changes ? ++v->ticket_last : 0;
         v->batch[v->batch_count++] = &r->db;
     }
@@ -905,7 +918,10 @@ static void owned_step_serving(struct owned *v)
         owned_renew(v);
     } else if (owned_has_requests(v) && (!is_due || v->batches < OWNER_CLEAN_BATCHES)) {
         owned_take_batch(v);
-        owned_start_job(v, job_execute);
+        if (v->batch_count > 0)
+            owned_start_job(v, job_execute);
+        else
+            loop_wake(l, &v->task);
     } else if (is_due) {
         owned_clean(v);
     } else {
@@ -1111,17 +1127,6 @@ static void owned_give_tickets(struct owned *v, struct owner_request *r, uint64_
     put_u64(r->db.room, v->ticket_last + 1);
     v->ticket_last += count;
     request_answer(v, r, 0);
-}
-
-/* Handing a look-up to the worker and back takes longer than doing it. */
-static bool owned_answers_from_cache(struct owned *v, struct owner_request *r)
-{
-    if (v->has_job || v->result < 0 || r->admit.part != ADMIT_NO_PART ||
-        !db_execute_cached(v->db, &r->db, owners_time(v->owners)))
-        return false;
-    v->answered_total++;
-    request_answer(v, r, 0);
-    return true;
 }
 
 /* False: the request is for the live database. */

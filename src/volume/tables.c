@@ -116,6 +116,8 @@ bool tables_is_lookup(const struct tables *t, struct slice request)
 
     if (t->files == NULL || fs_request_decode(request, &req) != 0 || req.lock.holder != 0)
         return false;
+    if (req.op == FS_WRITE_CHECK)
+        return fs_tail_is_known(t->files, req.file);
     return req.op == FS_GETATTR || req.op == FS_LOOKUP || req.op == FS_ACCESS ||
            req.op == FS_READLINK || req.op == FS_READ_CHECK;
 }

@@ -283,6 +283,7 @@ int fs_trim_holds(struct fs *fs, const struct fs_request *req, bool *holds);
  * request. Call prepare() before each batch, outside these steps.
  */
 void fs_tails_prepare(struct fs *fs, bool is_new_epoch);
+bool fs_tail_is_known(const struct fs *fs, uint64_t file); /* then a WRITE_CHECK changes no row */
 int fs_tail_next(struct fs *fs, uint64_t file, uint64_t *from);
 void fs_tail_done(struct fs *fs, uint64_t file, uint64_t end);
 

@@ -48,6 +48,11 @@ void fs_tails_prepare(struct fs *fs, bool is_new_epoch)
     fs->tails.file_last = fs_totals_get(fs, &totals) == 0 ? totals.file_last : UINT64_MAX;
 }
 
+bool fs_tail_is_known(const struct fs *fs, uint64_t file)
+{
+    return file > fs->tails.file_last || tail_find(fs, file) != NULL;
+}
+
 bool fs_tail_is_clean(const struct fs *fs, const struct fs_node *n, uint64_t end)
 {
     if (end <= n->attr.size || n->attr.file > fs->tails.file_last || !RULE(clean_tails))

@@ -1271,6 +1271,7 @@ static void look_ups_share_one_read_from_level_3_on(void **state)
     for (uint32_t level = 2; level <= 3; level++) {
         struct world *w = world_create_at(level);
         assert_int_equal(make_folder(w, "one"), 0);
+        world_pass(w, 100);
         w->reads = 0;
         for (int i = 0; i < 20; i++)
             assert_int_equal(root_links(w), 3);
