@@ -119,8 +119,8 @@ static void a_full_table_still_allows_a_takeover(void **arg)
     for (uint32_t i = 0; i < META_ATTACHMENTS_MAX / META_IMAGE_HOSTS_MAX; i++) {
         snprintf(name, sizeof(name), "vm%u", i);
         assert_int_equal(image_create(w, name), 0);
-        for (uint8_t host = 1; host <= META_IMAGE_HOSTS_MAX; host++)
-            assert_int_equal(attach(w, name, host, META_OTHERS_KEEP), 0);
+        for (int host = 1; host <= META_IMAGE_HOSTS_MAX; host++)
+            assert_int_equal(attach(w, name, (uint8_t)host, META_OTHERS_KEEP), 0);
         assert_int_equal(attach(w, name, 99, META_OTHERS_KEEP), -EMLINK);
     }
     assert_int_equal(attach(w, "vm", 1, META_OTHERS_DETACH), -EMLINK);
