@@ -419,9 +419,10 @@ static void say_mount(const json_t *export)
     if (loop_addr_equal(&addr, &any))
         host_len = 0;
     const unsigned port = addr.port != 0 ? addr.port : NFS_PORT;
-    printf("Next, on a client: mount -t nfs -o proto=tcp,port=%u,mountport=%u %.*s:/%s /mnt\n",
-           port, port, host_len > 0 ? host_len : 4, host_len > 0 ? nfs : "NODE",
-           cli_text_of(export, "volume"));
+    printf("Next, on a client: mount -t nfs -o port=%u %.*s:/%s /mnt\n"
+           "For NFSv3, add: -o vers=3,proto=tcp,mountport=%u\n",
+           port, host_len > 0 ? host_len : 4, host_len > 0 ? nfs : "NODE",
+           cli_text_of(export, "volume"), port);
 }
 
 static void say_how_to_mount(const struct cli *c, const json_t *export)

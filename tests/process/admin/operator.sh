@@ -84,7 +84,7 @@ on 0 snapshot create vol1@a >/dev/null
 on 0 volume create files >/dev/null
 on 0 export add files 127.0.0.1 >"$dir/export.out"
 nfs=$(of 0 nfs.port)
-for text in "mount -t nfs .*,port=$nfs,mountport=$nfs 127.0.0.1:/files" 'root .* cannot write .* may not read'; do
+for text in "mount -t nfs -o port=$nfs 127.0.0.1:/files" "vers=3,.*mountport=$nfs" 'root .* cannot write .* may not read'; do
     grep -q "$text" "$dir/export.out" || fail "nobody says how to mount it: $(cat "$dir/export.out")"
 done
 on 0 snapshot create vol1@b volume:files@b >/dev/null

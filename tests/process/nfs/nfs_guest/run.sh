@@ -105,7 +105,7 @@ killed() { # INDEX
 
 # Neither rpcbind nor statd runs here.
 default_mount() {
-    mount -o "proto=tcp,port=${ports[0]},mountport=${ports[0]}" 10.0.2.2:/ /mnt &&
+    mount -o "port=${ports[0]}" 10.0.2.2:/ /mnt &&
         grep -q ' /mnt .*vers=4\.1' /proc/mounts && [ "$(ls /mnt)" = home ] &&
         flock /mnt/home/default true && df /mnt/home && umount /mnt/home /mnt
 }
