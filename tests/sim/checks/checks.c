@@ -20,6 +20,7 @@ enum {
     FULL_FOR_S = 10, /* after a disk was full, clients may still hear of it */
     /* Of the whole world, by malloc(), but for what its disks hold. Pools take 256 a node. */
     MEMORY_MIB_MAX = 352, /* for each OSD */
+    NFS_MIB = 40,         /* reserved by an NFS gateway */
     CODER_MIB = 112,      /* … and with a coded pool, for what osd_coder_open() reserves */
     LIST_MAX = 4096,      /* of things on their way out: releases, activations given up */
     QUEUED_BYTES_MAX = OSD_WRITES_MAX * STORE_OBJECT_MAX,
@@ -547,8 +548,9 @@ static void check_memory(struct run *r)
         used > disks ? (used - disks) >> 20 : 0; /* a sanitizer's malloc() counts nothing */
     if (mib > r->result->memory_mib_max)
         r->result->memory_mib_max = mib;
-    if (mib > (MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0u)) * r->nodes_count *
-                  r->cluster.options.osds)
+    if (mib > (MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0u) +
+               (r->sessions != NULL ? NFS_MIB : 0u)) *
+                  r->nodes_count * r->cluster.options.osds)
         run_fail(r, "the world takes %llu MiB", (unsigned long long)mib);
 }
 
