@@ -83,7 +83,7 @@ static void send_stray_copy(struct sessions *s)
 
     v4_link_load(&p->link, &s->c);
     p->fill = s->fill;
-    p->is_held = prng_chance(&s->prng, 1, 2);
+    p->is_held = prng_chance(&s->prng, 3, 4);
     if (!p->is_held)
         v4_link_send(&p->link);
     wait_ms(s, MOVE_MS, 500);
@@ -141,7 +141,7 @@ static void stage_begin(struct sessions *s, enum stage stage)
     s->began_ns = sim_now(s->run->sim);
     request_build(s);
     wait_ms(s, 0, 100);
-    if (stage >= OPEN && !s->run->stopping && prng_chance(&s->prng, 1, stage == WRITE ? 3 : 16))
+    if (stage >= OPEN && !s->run->stopping && prng_chance(&s->prng, 1, stage == WRITE ? 2 : 16))
         send_stray_copy(s);
 }
 
