@@ -57,6 +57,7 @@ static void reboot_step(struct task *task)
 
     while (b->next(b, &r->meta.volume, name)) {
         if (nfs_export_find_for(b, &r->address, r->meta.volume, &export) == 0) {
+            nlm_waiters_cancel_rebooted(r->server, r->client, r->boot);
             b->ask(b, &r->meta);
             return;
         }
@@ -77,7 +78,6 @@ static void reboot_on_posted(struct loop_msg *msg)
         .memory = r->memory,
         .memory_size = sizeof(r->memory),
         .done = reboot_on_reply};
-    nlm_waiters_cancel_rebooted(r->server, r->client, r->boot);
     loop_wake(r->server->loop, &r->task);
 }
 
