@@ -3,7 +3,7 @@
  * counts as using; reads do not look at them.
  *
  * A hole that is tiny for its file's size is not recorded, which bounds the rows of a file. So a file
- * may count as using more than it does, but never less.
+ * may count as using more than its acknowledged writes take, but never less.
  */
 
 #include "volume/fs/internal.h"

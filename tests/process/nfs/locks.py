@@ -131,9 +131,29 @@ def cli(*args):
     return json.loads(subprocess.check_output([*sys.argv[2:], "-o", "json", *args]))
 
 
-def blocked_locks(a, b):
-    lockd = LockManager()
+def spoil(dice, data):
+    at = dice.randrange(len(data) // 4) * 4
+    word = u32(dice.choice((0, 1, 7, 1024, 1025, 1 << 31, 2**32 - 1)))
+    return dice.choice((data[:at], data + dice.randbytes(5000), data[:at] + word + data[at + 4:]))
 
+
+def storm(a, b, lockd):
+    """What storm_nfs.py cannot send, as it has no network of its own: broken datagrams and replies to callbacks."""
+    dice = random.Random(1)
+    with socket.socket(type=socket.SOCK_DGRAM) as sock:
+        sock.bind(("", 901))
+        for _ in range(30):
+            assert a.do(LOCK) == GRANTED and b.do(LOCK, block=True) == BLOCKED
+            for _ in range(30):
+                notice = header(NSM, 1, dice.choice((0, 1, 2, 6, 6, 7))) + opaque(dice.randbytes(8)) + u32(5)
+                sock.sendto(spoil(dice, notice), (a.gateway, 2049))
+            assert a.do(UNLOCK) == GRANTED
+            lockd.expect(b).sock.sendall(spoil(dice, u32(1 << 31 | 32, lockd.xid, 1, 0, 0, 0, 0, 0, GRANTED)))
+            lockd.answer(None)
+            assert b.do(UNLOCK) == GRANTED
+
+
+def blocked_locks(a, b, lockd):
     def offer_to_b():
         assert b.do(UNLOCK) == b.do(LOCK, exclusive=False) == a.do(LOCK, exclusive=False) == GRANTED
         assert b.do(LOCK, block=True) == b.do(LOCK, block=True) == BLOCKED
@@ -157,6 +177,8 @@ def blocked_locks(a, b):
 
 def stories():
     a, b = Owner("a", 0).open(b"story"), Owner("b", 1).open(b"story")
+    lockd = LockManager()
+    storm(a, b, lockd)
     assert a.do(LOCK, 10, 5) == GRANTED and b.do(TEST) == DENIED
     assert b.reply.take(100) == u32(1, 7) + opaque(b"7@host") + u32(0, 10, 0, 5)
     assert Owner("a", 1).open(b"story").do(LOCK) == DENIED, "the same owner number at another server address"
@@ -168,7 +190,7 @@ def stories():
     for boot, port, status in (5, 5000, DENIED), (3, 900, DENIED), (5, 900, GRANTED):
         a.notify(boot, port)
         assert b.do(TEST) == status, (boot, port)
-    blocked_locks(a, b)
+    blocked_locks(a, b, lockd)
 
     assert a.do(LOCK, 0, 1) == b.do(LOCK, 1, exclusive=False) == GRANTED
     listed = [(x["host"], x["address"], x["type"], x["last_byte"]) for x in cli("volume", "locks", "home")["locks"]]

@@ -13,7 +13,8 @@ here=$(dirname "$0")
 . "$here/../../chaos/cluster.sh"
 . "$here/gateways.sh"
 "$here/../guest.sh" --prepare
-versions=(3)
+versions=(3 4.1)
+declare -A options=([3]=vers=3 [4.1]=defaults)
 
 # The nodes know a user in 20 groups.
 printf 'root:x:0:0::/:\nann:x:2000:2000::/:\n' >"$dir/passwd"
@@ -49,7 +50,7 @@ for guest in 1 2; do await $guest "its boot"; done
 rm "$dir"/line?.{in,out} # a failed test prints every *.out
 
 for v in "${versions[@]}"; do
-    on "1 2" "attach 10.77.0.20\$me:/home /v$v -o vers=$v && cd /v$v"
+    on "1 2" "attach 10.77.0.20\$me:/home /v$v -o ${options[$v]} && cd /v$v && grep -q '/v$v .*vers=$v' /proc/mounts"
     on 1 "qemu-img create -q -f qcow2 image$v 1G && sql db$v 'CREATE TABLE t (who, n)'"
     on 1 "truncate -s 100G sparse$v && du sparse$v | grep -w ^0"
     on 1 "hold file$v"
@@ -62,22 +63,25 @@ done
 
 # Limits and groups.
 as_ann="setpriv --reuid 2000 --regid 2000 --groups $(seq -s, 3001 3020)"
-on "1 2" 'cd /; attach 10.77.0.20$me:/small /small -o vers=3'
+for v in "${versions[@]}"; do on "1 2" "attach 10.77.0.20\$me:/small /small$v -o ${options[$v]}"; done
 on 1 'showmount -e 10.77.0.201 | grep "^/small *10.77.0.101"'
-on 1 "$as_ann touch /small/ann"
-on 2 "$as_ann touch /small/other 2>&1 | grep 'Permission denied'"
-on 1 'df --output=size,itotal /small | grep -E "^ *8192 +6$"'
-on 1 'dd if=/dev/zero of=/small/big bs=1M count=12 conv=fsync 2>&1 | grep "No space"'
-on 1 '[ "$(du /small/big | cut -f1)" -le 8192 ] && rm /small/big'
 cli 1 volume rename small renamed >/dev/null
-on 1 'touch /small/{1,2,3,4} && touch /small/5 2>&1 | grep "No space"'
+for v in "${versions[@]}"; do
+    on 1 "cd /small$v && $as_ann touch ann"
+    on 2 "$as_ann touch /small$v/other 2>&1 | grep 'Permission denied'"
+    on 1 'df --output=size,itotal . | grep -E "^ *8192 +6$"'
+    on 1 'dd if=/dev/zero of=big bs=1M count=12 conv=fsync 2>&1 | grep "No space"'
+    on 1 '[ "$(du big | cut -f1)" -le 8192 ] && rm big'
+    on 1 'touch 1 2 3 4 && touch 5 2>&1 | grep "No space" && rm ann 1 2 3 4'
+done
 
 # Two mounts of one host.
 on 1 'attach 10.77.0.3:/home /other -o vers=3 && hold /v3/file3 && is_locked /other/file3'
 on 1 'touch /tmp/stop; insert /other/db3 a & (insert /v3/db3 b) && wait $!; rm /tmp/stop'
 on 1 '[ "$(sql /v3/db3 "SELECT count(*) FROM t")" = 60 ] && umount /other'
 
-# Guest 1 keeps its lock all the while.
+# Each guest keeps a lock all the while, which excludes the other in both versions.
+on 2 'hold /v4.1/file4.1'
 inserts_go_on() {
     on "1 2" 'ip neigh flush all'
     for v in "${versions[@]}"; do on "1 2" "is_inserting \$me-$v"; done
@@ -92,8 +96,11 @@ for v in "${versions[@]}"; do
     on "1 2" "has_all_rows /v$v/db$v \$me-$v && sql /v$v/db$v 'PRAGMA integrity_check' | grep -x ok"
     on 2 "sql /v$v/db$v \"SELECT 'rows', who, count(*) FROM t GROUP BY who\""
     on 2 "is_locked /v$v/file3"
+    on 1 "is_locked /v$v/file4.1"
 done
 cli 1 volume locks home | has 'guest101 *10.77.0.101' || fail "the lock is not listed"
+cli 1 volume locks home --break 10.77.0.102 --yes
+on 1 'flock -n /v3/file4.1 true'
 
 # What a client sends when it boots.
 on 1 'sm-notify -f'

@@ -105,7 +105,7 @@ more_level2() {
 # show NODE: all that users see, through that node; but for what is named load…, which is written meanwhile.
 show() {
     listed "$1" "image list" 'id, name, size_bytes, pool'
-    listed "$1" "volume list" 'id, name, kind, pool, exports'
+    listed "$1" "volume list" 'id, name, kind, pool, exports: [.exports[] | {volume, network, squash, read_only, any_port}]'
     listed "$1" "s3 key list" 'id, user, made'
     listed "$1" "pool list" 'id, name, replicas, min_size, pg_count, object_size_bytes'
     listed "$1" "osd list" 'id, name, node, uuid, size_bytes'
