@@ -1,6 +1,10 @@
 #include "base/crc.h"
 
 #include <isa-l/crc.h>
+#if defined(__x86_64__) && defined(__GNUC__)
+#include <wmmintrin.h>
+#define HAS_CLMUL
+#endif
 
 #include "base/bytes.h"
 
@@ -37,11 +41,8 @@ __attribute__((constructor)) static void nvme_table_fill(void)
     }
 }
 
-uint64_t crc_nvme(uint64_t crc, const void *data, size_t len)
+static uint64_t nvme_by_table(uint64_t crc, const uint8_t *p, size_t len)
 {
-    const uint8_t *p = data;
-
-    crc = ~crc;
     for (; len >= 8; p += 8, len -= 8) {
         uint64_t word = crc ^ get_u64(p);
         crc = 0;
@@ -50,7 +51,44 @@ uint64_t crc_nvme(uint64_t crc, const void *data, size_t len)
     }
     for (; len > 0; p++, len--)
         crc = (crc >> 8) ^ nvme_table[0][(crc ^ *p) & 0xff];
-    return ~crc;
+    return crc;
+}
+
+#ifdef HAS_CLMUL
+enum { FOLD_LANES = 4, FOLD_SIZE = FOLD_LANES * 16 };
+
+/* Carry-less multiplication moves 64 bytes onto the next 64 without changing the remainder (Gopal
+ * and others, "Fast CRC Computation for Generic Polynomials Using PCLMULQDQ"). The table does the
+ * last 64. `len` is a multiple of them. */
+__attribute__((target("pclmul"))) static uint64_t nvme_by_folding(uint64_t crc, const uint8_t *p,
+                                                                  size_t len)
+{
+    const __m128i powers = _mm_set_epi64x(0x62242240ace5045a, 0xc32cdb31e18a84a); /* x^511, x^575 */
+    __m128i lanes[FOLD_LANES];
+
+    memcpy(lanes, p, sizeof(lanes));
+    lanes[0] ^= _mm_set_epi64x(0, (long long)crc);
+    for (size_t at = FOLD_SIZE; at < len; at += FOLD_SIZE) {
+#pragma GCC unroll 4
+        for (size_t i = 0; i < FOLD_LANES; i++)
+            lanes[i] = _mm_clmulepi64_si128(lanes[i], powers, 0x00) ^
+                       _mm_clmulepi64_si128(lanes[i], powers, 0x11) ^
+                       _mm_loadu_si128((const void *)(p + at + 16 * i));
+    }
+    return nvme_by_table(0, (const uint8_t *)lanes, sizeof(lanes));
+}
+#endif
+
+uint64_t crc_nvme(uint64_t crc, const void *data, size_t len)
+{
+#ifdef HAS_CLMUL
+    const size_t whole = len - len % FOLD_SIZE;
+
+    if (whole > FOLD_SIZE && __builtin_cpu_supports("pclmul"))
+        return ~nvme_by_table(nvme_by_folding(~crc, data, whole), (const uint8_t *)data + whole,
+                              len - whole);
+#endif
+    return ~nvme_by_table(~crc, data, len);
 }
 
 /* ---- Joining ---- */
