@@ -1,0 +1,112 @@
+"""S3 rates of Skerry and of MinIO (from PATH), each as three processes with 2+1 erasure coding on one file system.
+
+The systems take turns in each row; medians are shown. With --keys, two Skerry clusters are compared instead, which
+hold that many small objects.
+"""
+
+import argparse
+import json
+import os
+import statistics
+import subprocess
+import tempfile
+import time
+from collections import defaultdict
+from contextlib import ExitStack
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Callable
+
+ROWS = [(op, size, connections) for size, connections in ((4096, 1), (4096, 32), (1 << 20, 8), (32 << 20, 2))
+        for op in ("put", "get")] + [("list", 0, 1)]
+SMALL = 64
+
+
+@dataclass
+class Server:
+    name: str
+    ports: list[int]
+    access: str
+    secret: str
+    filled: int = 2500
+    written: int = 0
+
+    def load(self, *words: object) -> tuple[int, float]:
+        keys = {"AWS_ACCESS_KEY_ID": self.access, "AWS_SECRET_ACCESS_KEY": self.secret}
+        program = ARGS.build / "bench/bench_gw_s3_load"
+        count, seconds = subprocess.check_output([program, *map(str, [*words, *self.ports])], env=keys).split()
+        return int(count), float(seconds)
+
+    def rate(self, turn: int, op: str, size: int, connections: int) -> float:
+        if op == "list" or ARGS.keys:
+            bucket, prefix, keys = "filled", "k", self.filled
+        else:
+            bucket, prefix, keys = "bench", f"{turn}-{size}-{connections}", 10**9 if op == "put" else self.written
+        self.written, seconds = self.load(op, bucket, prefix, size, connections, ARGS.seconds, keys)
+        time.sleep(0.1)
+        return self.written / seconds
+
+
+def retry(action: Callable[[], Any]) -> Any:
+    for _ in range(60):
+        try:
+            return action()
+        except (OSError, ValueError, subprocess.CalledProcessError):
+            time.sleep(1)
+    return action()
+
+
+def spawn(stack: ExitStack, argv: list[Any], **env: str) -> None:
+    process = subprocess.Popen(argv, env=os.environ | env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    stack.callback(process.wait)
+    stack.callback(process.terminate)
+
+
+def start_skerry(stack: ExitStack, home: Path) -> Server:
+    spawn(stack, [ARGS.build / "skerry", "demo", "--dir", home, "--size", "8G"])
+    demo = retry(lambda: json.loads((home / "demo.json").read_text()))
+    for command in () if ARGS.replicas else ("volume delete s3 --yes", "pool create ec --ec 2+1", "volume create s3 --buckets --pool ec"):
+        subprocess.check_output([ARGS.build / "skerry", "--admin", demo["nodes"][0]["admin"], *command.split()])
+    return Server(home.name, [int(node["s3"].rsplit(":", 1)[1]) for node in demo["nodes"]], demo["s3_key"], demo["s3_secret"])
+
+
+def start_minio(stack: ExitStack, home: Path) -> Server:
+    server = Server("MinIO", [9100, 9101, 9102], "bench", os.urandom(16).hex())
+    drives = [f"http://192.0.2.1:{port}{home}/{port}" for port in server.ports]
+    for port in server.ports:
+        spawn(stack, ["minio", "server", "--quiet", "--address", f":{port}", *drives], HOME=str(home), MINIO_CI_CD="1",
+              MINIO_ROOT_USER=server.access, MINIO_ROOT_PASSWORD=server.secret, MINIO_UPDATE="off", MINIO_BROWSER="off")
+    return server
+
+
+def compare(stack: ExitStack, home: Path) -> None:
+    if ARGS.keys:
+        servers = [start_skerry(stack, home / str(keys)) for keys in ARGS.keys]
+        servers[0].filled, servers[1].filled = ARGS.keys
+    else:
+        servers = [start_minio(stack, home), start_skerry(stack, home / "Skerry")]
+    for server in servers:
+        for bucket in "bench", "filled":
+            retry(lambda: server.load("mb", bucket, "-", 0, 1, 60, 1))
+        retry(lambda: server.load("put", "filled", "k", SMALL, 128, 10**6, server.filled))
+    rows = [("put", SMALL, 32), ("get", SMALL, 32), ("list", 0, 1)] if ARGS.keys else ROWS
+    rates = defaultdict(list)
+    for turn in range(ARGS.rounds):
+        for row in rows:
+            for server in servers[::-1] if turn % 2 else servers:
+                rates[row, server.name].append(server.rate(turn, *row))
+    print(f"| request | bytes | in flight | {servers[0].name}, per second | {servers[1].name} | ratio |\n|---|---|---|---|---|---|")
+    for row in rows:
+        first, second = (statistics.median(rates[row, server.name]) for server in servers)
+        print(f"| {row[0].upper()} | {row[1]:,} | {row[2]} | {first:,.1f} | {second:,.1f} | {second / first:.2f} |", flush=True)
+
+
+parser = argparse.ArgumentParser(description=__doc__)
+parser.add_argument("build", type=Path)
+parser.add_argument("--rounds", type=int, default=3)
+parser.add_argument("--seconds", type=float, default=1.4, help="for each measurement")
+parser.add_argument("--replicas", action="store_true", help="give Skerry three replicas")
+parser.add_argument("--keys", type=int, nargs=2, metavar=("FEW", "MANY"))
+ARGS = parser.parse_args()
+with tempfile.TemporaryDirectory() as folder, ExitStack() as processes:
+    compare(processes, Path(folder))
