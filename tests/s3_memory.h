@@ -18,6 +18,7 @@
 #include "base/prng.h"
 #include "base/text.h"
 #include "gw/s3/s3.h"
+#include "meta/level.h"
 
 enum {
     S3_MEMORY_BLOCK = 256 << 10,
@@ -139,6 +140,8 @@ static void s3_memory_answer(struct s3_memory *m, struct s3_meta *a)
     check(bucket_request_decode((struct slice){m->request, len}, &req) == 0);
     req.now_ns = req.stamp_ns = (int64_t)loop_wall_ms(m->loop) * 1000000;
     req.ticket = a->ticket;
+    req.guarded_ms = INT64_MAX; /* nothing rolls memory back */
+    buckets_set_time(m->buckets, req.now_ns / 1000000, 24 * 3600);
     req.ticket_now = ++m->ticket_last;
     s3_memory_sql(m, "BEGIN");
     check(buckets_execute(m->buckets, &req, &reply, m->replies) == 0);
@@ -158,8 +161,10 @@ static void s3_memory_answer(struct s3_memory *m, struct s3_meta *a)
 static int s3_memory_find_key(struct s3_backend *b, const char *access, struct s3_key *out)
 {
     *out = ((struct s3_memory *)b)->key;
-    if (access == NULL)
-        *out = (struct s3_key){"", "", BUCKET_STRANGER, S3_MEMORY_VOLUME, true};
+    if (access == NULL) {
+        out->access[0] = out->secret[0] = '\0';
+        str_copy(out->user, sizeof(out->user), BUCKET_STRANGER);
+    }
     return access == NULL || strcmp(access, out->access) == 0 ? 0 : -ENOENT;
 }
 
@@ -239,7 +244,13 @@ static struct s3_memory *s3_memory_create(struct loop *loop)
     m->backend =
         (struct s3_backend){s3_memory_find_key, s3_memory_ask, s3_memory_draw, s3_memory_submit};
     m->loop = loop;
-    m->key = (struct s3_key){"memory", "the-secret-of-memory", "someone", S3_MEMORY_VOLUME, true};
+    m->key = (struct s3_key){"memory",
+                             "the-secret-of-memory",
+                             "someone",
+                             S3_MEMORY_VOLUME,
+                             .knows_access = true,
+                             .knows_versions = true,
+                             .master = {true, true, {1}}};
     prng_init(&m->prng, 1);
     task_init(&m->task, s3_memory_step);
     loop_timer_init(&m->timer, s3_memory_on_timer);
@@ -249,6 +260,7 @@ static struct s3_memory *s3_memory_create(struct loop *loop)
     check(buckets_format(m->db) == 0);
     s3_memory_sql(m, "COMMIT");
     check(buckets_open(m->db, &m->buckets) == 0);
+    check(buckets_upgrade(m->buckets, META_LEVEL_LAST) == 0);
     return m;
 }
 

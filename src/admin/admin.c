@@ -285,7 +285,8 @@ bool admin_is_of_volume(const struct admin_op *op)
 static bool admin_needs_pool(const struct meta_command *c)
 {
     return c->kind == META_IMAGE_CREATE || c->kind == META_VOLUME_CREATE ||
-           c->kind == META_S3_KEY_CREATE || (c->kind == META_IMAGE_PROVISION && c->image == 0);
+           c->kind == META_S3_KEY_LIMITED || c->kind == META_S3_KEY_CREATE ||
+           (c->kind == META_IMAGE_PROVISION && c->image == 0);
 }
 
 static bool admin_is_word(const char *text)
@@ -362,7 +363,8 @@ void admin_refused(struct admin_op *op, const struct meta_call *call)
                     ADMIN_COMMAND_MS / 1000);
         problem_why(&p, "the change may or may not have been made");
         problem_action(&p, "check whether it was made, and try again if not");
-    } else if (kind == PROBLEM_EXISTS && command == META_S3_KEY_CREATE) {
+    } else if (kind == PROBLEM_EXISTS &&
+               (command == META_S3_KEY_CREATE || command == META_S3_KEY_LIMITED)) {
         problem_set(&p, kind, "exists", "%s", r->message);
         problem_why(&p, "the first key creates a volume of that name for the buckets");
         problem_action(&p,
@@ -759,6 +761,9 @@ static const struct admin_route admin_routes[] = {
     {"DELETE", "s3-keys", true, "", ROLE_OPERATOR, admin_s3_key_delete, admin_s3_key_deleted},
     {"GET", "buckets", false, "", ROLE_VIEWER, admin_catch_up, admin_buckets},
     {"POST", "buckets", false, "", ROLE_OPERATOR, admin_catch_up, admin_bucket_create},
+    {"GET", "buckets", true, "", ROLE_VIEWER, admin_catch_up, admin_bucket_show},
+    {"PATCH", "buckets", true, "", ROLE_OPERATOR, admin_catch_up, admin_bucket_set},
+    {"GET", "s3-master-key", false, "", ROLE_ADMIN, admin_catch_up, admin_s3_master_key},
     {"DELETE", "buckets", true, "", ROLE_OPERATOR, admin_catch_up, admin_bucket_delete},
     {"GET", "disks", false, "", ROLE_VIEWER, admin_disks, admin_disks_listed},
     {"POST", "disks", false, "", ROLE_ADMIN, admin_disk_add, admin_disk_added},

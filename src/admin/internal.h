@@ -438,6 +438,15 @@ void admin_node_removed(struct admin_op *op);
 
 /* ---- Routes of s3.c ---- */
 
+void admin_s3_master_key(struct admin_op *op);
+void admin_bucket_show(struct admin_op *op); /* bucket.c, as is the next */
+void admin_bucket_set(struct admin_op *op);
+struct bucket_request;
+struct bucket_reply;
+void admin_bucket_ask(struct admin_op *op, const struct map_volume *v,
+                      const struct bucket_request *request, enum admin_ask_how how);
+int admin_bucket_reply(const struct admin_op *op, struct bucket_reply *out); /* its status */
+void admin_bucket_refusal(struct admin_op *op, const char *name, int error);
 void admin_s3_keys(struct admin_op *op);
 void admin_s3_key_create(struct admin_op *op);
 void admin_s3_key_created(struct admin_op *op);

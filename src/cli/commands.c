@@ -295,6 +295,27 @@ static const struct cli_option export_add_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option s3_key_options[] = {
+    {"--bucket", "NAMES", "limit it to these buckets, separated by commas; * matches any text"},
+    {"--read-only", NULL, "limit it to reading and listing"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option bucket_set_options[] = {
+    {"--quota", "SIZE", "the most that all versions of its objects may take"},
+    {"--max-objects", "N", "the most versions of objects that it may hold"},
+    {"--versioning", "STATE", "enabled or suspended"},
+    {"--object-lock", "LOCK", "on, or a default retention such as governance:30d or compliance:7y"},
+    {"--encryption", "AES256", "encrypt new objects by default"},
+    {"--acl", "ACL", "private or public-read"},
+    {"--ownership", "RULE", "BucketOwnerEnforced, BucketOwnerPreferred or ObjectWriter"},
+    {"--block-public", "on|off", "refuse and ignore public ACLs and policies"},
+    {"--tags", "JSON", "its tags, as an object"},
+    {"--policy", "JSON", "its bucket policy"},
+    {"--lifecycle", "JSON", "its lifecycle rules, in the format of the AWS CLI"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option bucket_create_options[] = {
     {"--user", "USER", "the user who owns it (default: the only user, if there is just one)"},
     {NULL, NULL, NULL},
@@ -939,7 +960,7 @@ const struct cli_command cli_commands[] = {
      cli_export_list},
     {"export", "remove", "VOLUME NETWORK", 2, 2, NULL, "stop a network from mounting a volume",
      "Clients that have mounted the volume already lose access, too.", cli_export_remove},
-    {"s3", "key create", "USER", 1, 1, NULL, "create an S3 access key for a user",
+    {"s3", "key create", "USER", 1, 1, s3_key_options, "create an S3 access key for a user",
      "Prints the access key id, its secret, and how to use them. The secret is never shown again. "
      "USER may be new, or have keys already. The first key of a cluster creates the volume `s3`, "
      "which holds all buckets.",
@@ -949,9 +970,18 @@ const struct cli_command cli_commands[] = {
     {"s3", "key delete", "KEY", 1, 1, NULL, "delete an S3 access key",
      "Requests signed with it are refused from then on. The user keeps all buckets and objects.",
      cli_s3_key_delete},
+    {"s3", "master-key", "", 0, 0, NULL, "export the master key of S3 encryption",
+     "Prints the key that protects all SSE-S3 objects, in hexadecimal. Keep it secret.",
+     cli_s3_master_key},
     {"bucket", "create", "NAME", 1, 1, bucket_create_options, "create an S3 bucket",
      "S3 clients can create buckets, too.", cli_bucket_create},
     {"bucket", "list", "", 0, 0, NULL, "list the buckets of all users", NULL, cli_bucket_list},
+    {"bucket", "show", "NAME", 1, 1, NULL, "show a bucket's usage and settings", NULL,
+     cli_bucket_show},
+    {"bucket", "set", "NAME", 1, 1, bucket_set_options, "change a bucket's settings",
+     "JSON is a file, or the text itself. The value `none` removes a setting. Versioning and "
+     "object lock cannot be removed, and nobody can shorten compliance retention.",
+     cli_bucket_set},
     {"bucket", "delete", "NAME", 1, 1, NULL, "delete an empty bucket",
      "Refused while it has objects. Unfinished uploads are aborted.", cli_bucket_delete},
     {"map", NULL, "IMAGE[@SNAPSHOT]", 1, 1, map_options, "make an image a device of this machine",

@@ -507,8 +507,11 @@ static void print_new_key(const json_t *k)
 
 int cli_s3_key_create(struct cli *c, struct problem *p)
 {
-    json_t *reply;
-    if (cli_api(c, "POST", "s3-keys", json_pack("{s:s}", "user", c->args[0]), &reply, p) < 0)
+    json_t *reply, *body = json_pack("{s:s, s:o*}", "user", c->args[0], "read_only",
+                                     cli_value(c, "--read-only") != NULL ? json_true() : NULL);
+    if (cli_value(c, "--bucket") != NULL) /* what is not text is refused, never left out */
+        json_object_set_new(body, "buckets", json_string_nocheck(cli_value(c, "--bucket")));
+    if (cli_api(c, "POST", "s3-keys", body, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))
         print_new_key(reply);
@@ -522,6 +525,8 @@ int cli_s3_key_list(struct cli *c, struct problem *p)
         {"KEY", "id", CLI_TEXT},
         {"USER", "user", CLI_TEXT},
         {"MADE", "made", CLI_TEXT},
+        {"BUCKETS", "buckets", CLI_TEXT},
+        {"READ-ONLY", "read_only", CLI_YESNO},
     };
     return show_table(c, "s3-keys", columns, COUNT_OF(columns), p);
 }

@@ -114,6 +114,15 @@ static int64_t get_signed(struct unpack *u)
     return limited(value % 2 == 1 ? -half - 1 : half);
 }
 
+bool clocks_agree(struct clocks_agreement *a, int64_t offset_ms, uint64_t now, uint64_t steady_ns)
+{
+    enum { ESTIMATES_MIN = 5 };
+
+    if (offset_ms == 0 || llabs(offset_ms - a->offset_ms) > CLOCKS_OFF_MS)
+        *a = (struct clocks_agreement){offset_ms, now, 0};
+    return ++a->count >= ESTIMATES_MIN && now - a->since_ns > steady_ns;
+}
+
 void clocks_lead_put(const struct clock_lead *lead, struct pack *p)
 {
     if (!lead->is_known) {

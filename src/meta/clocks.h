@@ -66,6 +66,15 @@ void clocks_judge(const struct clocks *c, uint64_t since_ns, struct clocks_verdi
 int64_t clocks_ahead_ms(const struct clocks_verdict *v, const struct clock_lead *lead);
 
 /* nil, or [ahead, error] */
+/* When a clock is set, comparisons are wrong until every node has been heard again. So an estimate
+ * of the middle clock, as an offset from the monotonic one, counts once it has been steady that long. */
+struct clocks_agreement {
+    int64_t offset_ms; /* 0: there is no estimate */
+    uint64_t since_ns;
+    uint32_t count; /* of estimates since then: a process that was stopped has made none */
+};
+bool clocks_agree(struct clocks_agreement *a, int64_t offset_ms, uint64_t now, uint64_t steady_ns);
+
 void clocks_lead_put(const struct clock_lead *lead, struct pack *p);
 void clocks_lead_get(struct clock_lead *lead, struct unpack *u);
 

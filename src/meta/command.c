@@ -195,6 +195,8 @@ static const struct {
                           HAS_NAME | HAS_VALUE | HAS_UNTIL | HAS_IS_NEW | HAS_WAS},
     [META_EVENT_ADD] = {"event_add", 2, HAS_NAME | HAS_VALUE | HAS_BY | HAS_LASTS},
     [META_EVENT_END] = {"event_end", 2, HAS_NAME},
+    [META_S3_KEY_LIMITED] = {"s3_key_limited", 3,
+                             HAS_NAME | HAS_ACCESS | HAS_SECRET | HAS_VALUE | HAS_READ_ONLY},
     [META_S3_KEY_SEAL] = {"s3_key_seal", 2, HAS_ACCESS | HAS_SECRET},
     [META_POOL_SPLIT] = {"pool_split", 2, HAS_POOL | HAS_PG_COUNT},
     [META_SNAPSHOT_BEGIN] = {"snapshot_begin", 2, HAS_NAME | HAS_VALUE},

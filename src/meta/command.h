@@ -127,7 +127,8 @@ enum meta_kind {
     META_IMAGE_RETIRE,
     /* name; value: its new name, or ""; quota, files: its limits, 0 or META_QUOTA_KEPT -> id */
     META_VOLUME_CHANGE,
-    META_KIND_LAST = META_VOLUME_CHANGE
+    META_S3_KEY_LIMITED, /* as META_S3_KEY_CREATE; value: its buckets, read_only */
+    META_KIND_LAST = META_S3_KEY_LIMITED
 };
 
 enum meta_pg_change_kind {

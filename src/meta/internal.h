@@ -140,8 +140,10 @@ struct meta {
     struct clocks_verdict clocks_verdict;              /* as the leader said */
     int64_t wall_offset_ms;  /* while we lead: from loop_now() to the wall clock, … */
     uint64_t wall_steady_ns; /* … and since when that has not jumped */
-    bool clock_is_off;       /* and the log says so */
-    uint8_t *alive;          /* by node id, as the leader said */
+    struct clocks_agreement agreement;
+    struct meta_duty s3;
+    bool clock_is_off; /* and the log says so */
+    uint8_t *alive;    /* by node id, as the leader said */
     uint64_t alive_ns;
     uint32_t voters_count, voters[RAFT_SERVERS_MAX]; /* as the leader said */
     uint32_t voters_stuck;                           /* a bit for each of these */
@@ -189,6 +191,7 @@ void meta_serve_close(struct meta *m);
 /* meta_beat.c */
 void meta_beat_open(struct meta *m);
 void meta_beat_close(struct meta *m);
+void meta_s3_run(struct meta *m, uint64_t now); /* s3.c */
 void meta_beat_run(struct meta *m, uint64_t now);
 void meta_beat_handle(struct meta *m, struct rpc_request *req);
 /* An attempt to reach it has failed. */

@@ -56,7 +56,9 @@ enum {
     META_LEVEL_OWN_LOGS = 2,
     META_LEVEL_NEAR = 2,
     META_LEVEL_SALVAGE = 2,
-    META_LEVEL_LONG_NEAR = 3,  /* local reads of up to 128 KiB */
+    META_LEVEL_LONG_NEAR = 3, /* local reads of up to 128 KiB */
+    META_LEVEL_VERSIONS =
+        3, /* of S3 objects; locks, policies, lifecycle, encryption, limited keys */
     META_LEVEL_UNDERSCORE = 3, /* at the start of a snapshot's name */
     META_LEVEL_SCHEMA = 3,     /* a volume's database records the level (volume/schema.h) */
     META_LEVEL_NFS4 = 3,

@@ -725,6 +725,7 @@ static void tick_step(struct task *task)
     look_at_raft(m, now);
     own_run(m, now);
     meta_beat_run(m, now);
+    meta_s3_run(m, now);
     meta_lead_run(m, now, &next);
     step_down_run(m, now);
     loop_timer_start(m->config.loop, &m->timer, next);
@@ -774,8 +775,8 @@ static void open_parts(struct meta *m)
 {
     struct loop *l = m->config.loop;
 
-    m->access =
-        (struct meta_access){access_submit, access_feed_add, access_feed_remove, access_report};
+    m->access = (struct meta_access){
+        .submit = access_submit, access_feed_add, access_feed_remove, access_report};
     feeds_init(&m->feeds, l);
     watch_init(&m->watch, l);
     replies_init(&m->replies);

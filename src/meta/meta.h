@@ -71,7 +71,17 @@ struct meta_access {
     /* `osd` of `incarnation` cannot be reached: its address refused (it is certainly gone), or
      * nothing was heard of it. A hint to the leader. */
     void (*report)(struct meta_access *a, uint32_t osd, uint32_t incarnation, bool refused);
+    _Atomic int64_t agreed_offset_ms; /* from loop_now() to the cluster's time; 0: unknown */
 };
+
+/* The time of most nodes' clocks, in ms since 1970, whatever this node's says. 0: they have not been
+ * compared since it started, or this is not a node. From any thread. */
+static inline int64_t meta_agreed_ms(const struct meta_access *a, uint64_t now_ns)
+{
+    const int64_t offset_ms = a->agreed_offset_ms;
+
+    return offset_ms != 0 ? offset_ms + (int64_t)(now_ns / NS_PER_MS) : 0;
+}
 
 /* ---- A node's own ---- */
 

@@ -87,6 +87,20 @@ static void beat_send(struct meta *m, uint32_t leader, uint64_t now)
     rpc_call_start(m->config.net, &m->beat);
 }
 
+/* After each comparison. Until a new estimate counts, the last one runs on. */
+static void agree_on_time(struct meta *m)
+{
+    const uint64_t now = loop_now(m->config.loop);
+    const int64_t middle_ms =
+        (int64_t)loop_wall_ms(m->config.loop) - clocks_ahead_ms(&m->clocks_verdict, &m->clock);
+    const int64_t offset_ms = m->clocks_verdict.middle != 0 && m->clock.is_known
+                                  ? middle_ms - (int64_t)(now / NS_PER_MS)
+                                  : 0;
+
+    if (clocks_agree(&m->agreement, offset_ms, now, m->config.down_after_ms * NS_PER_MS))
+        m->access.agreed_offset_ms = offset_ms;
+}
+
 static void take_clocks(struct meta *m, struct unpack *u)
 {
     uint64_t leader_ms = unpack_u64(u, UINT64_MAX);
@@ -94,6 +108,7 @@ static void take_clocks(struct meta *m, struct unpack *u)
     clocks_verdict_get(&m->clocks_verdict, u);
     if (!u->failed)
         m->clock = clocks_lead_of(m->beat_wall_ms, m->beat_took_ns / NS_PER_MS, leader_ms);
+    agree_on_time(m);
 }
 
 /* [leader, revision, [live nodes], [voters]], and perhaps programs, clocks, and a bit for each voter that is stuck */
@@ -148,6 +163,7 @@ static void judge_clocks(struct meta *m, uint64_t now)
     m->clocks.off_ms = (int64_t)(map_config(meta_map(m), SETTING_HEALTH_CLOCK_SKEW) / NS_PER_MS);
     if (m->duties.reign_ns != 0 && now - m->duties.reign_ns >= period_ns)
         clocks_judge(&m->clocks, now - period_ns, &m->clocks_verdict);
+    agree_on_time(m);
 }
 
 static void log_clock(struct meta *m)

@@ -168,8 +168,8 @@ int meta_remote_open(const struct meta_remote_config *config, struct meta_remote
     struct meta_remote *m = mem_zalloc(sizeof(*m));
 
     check(config->loop != NULL && config->net != NULL);
-    m->access =
-        (struct meta_access){access_submit, access_feed_add, access_feed_remove, access_report};
+    m->access = (struct meta_access){
+        .submit = access_submit, access_feed_add, access_feed_remove, access_report};
     m->loop = config->loop;
     m->net = config->net;
     m->contacts_count = config->contacts_count;

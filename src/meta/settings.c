@@ -82,6 +82,9 @@ const struct setting settings[SETTINGS] = {
     [SETTING_VOLUME_CACHE] = {"volume.cache", SETTING_PERCENT, false, 5, 1, 75,
                               "the part of its host's memory in which each node caches metadata "
                               "and small files of the volumes and buckets that it owns"},
+    [SETTING_S3_LIFECYCLE_DAY] = {"s3.lifecycle_day", SETTING_TIME, false, DAY, NS_PER_S, DAY,
+                                  "how long a day of S3 lifecycle rules lasts; only for test "
+                                  "clusters, since objects in all buckets expire sooner"},
     [SETTING_TRASH_KEEP] = {"trash.keep", SETTING_TIME, true, 7 * DAY, MINUTE, 366 * DAY,
                             "how long a deleted image can be had back, if its room is not needed "
                             "before; with `off`, images are deleted at once"},

@@ -201,7 +201,7 @@ static int gateway_s3_on_loop(void *arg)
     const struct node *n = g->node;
     struct loop_addr bound;
     s3_volumes_backend_init(&g->s3_backend, g->thread.loop, g->client.client, g->volume_calls,
-                            &n->rotation.keys);
+                            meta_access(n->meta), &n->rotation.keys);
     struct s3_server_config s3 = {.loop = g->thread.loop,
                                   .backend = &g->s3_backend.base,
                                   .listen = n->conf.s3,

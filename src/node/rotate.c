@@ -21,6 +21,7 @@
 #include "base/text.h"
 #include "gw/certificate.h"
 #include "meta/meta_join.h"
+#include "meta/s3.h"
 #include "net/seal.h"
 #include "net/tls.h"
 
@@ -175,7 +176,8 @@ static bool all_is_sealed(const struct node *n, const struct map *map)
         const char *secret = map->s3_keys[i].secret;
         left += seal_is_text(secret) && !seal_has_id(secret, &id);
     }
-    return left == 0;
+    const struct map_setting *master = map_setting(map, S3_MASTER_SETTING);
+    return left == 0 && (master == NULL || seal_has_id(master->value, &id));
 }
 
 static void lead(struct node *n, const struct map *map, const struct authority_state *s)

@@ -23,7 +23,7 @@ enum {
     CALLS_AGAIN_MS_MAX = 100,
     CALLS_TRY_MS = 5000,
     CALLS_LOOK_MS = 100, /* so often, whether the map names another owner */
-    CALLS_REQUEST_MAX = 16 << 10,
+    CALLS_REQUEST_MAX = 28 << 10,
     IO_MAP_AGAIN_MS = 1,
     IO_HELD_AGAIN_MS = 10,
     IO_MAP_MS = 5000, /* the owner knows of its epoch by a map, and ours is not far behind */

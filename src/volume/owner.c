@@ -534,12 +534,25 @@ static uint64_t owners_cache_bytes(const struct owners *o)
     return o->config.host_memory / 100 * map_config(o->map, SETTING_VOLUME_CACHE);
 }
 
+/* Objects expire by their dates, so a wrong clock must not even stamp them. */
+static void owned_agree_on_time(struct owned *v, uint64_t now)
+{
+    const int64_t agreed_ms = meta_agreed_ms(v->owners->config.meta, now);
+    const uint64_t day_ns = map_config(v->owners->map, SETTING_S3_LIFECYCLE_DAY);
+
+    db_set_agreed_time(v->db, agreed_ms, (int64_t)(day_ns / NS_PER_S));
+    if (agreed_ms != 0 && llabs(v->now.wall_ns / (int64_t)NS_PER_MS - agreed_ms) > CLOCKS_OFF_MS)
+        v->now.wall_ns = agreed_ms * (int64_t)NS_PER_MS;
+}
+
 static void owned_start_job(struct owned *v, void (*run)(struct worker_job *job))
 {
     v->now = owners_time(v->owners);
     const uint64_t now = v->now.steady_ns;
 
     v->level = v->owners->map->level;
+    if (v->kind == MAP_VOLUME_BUCKETS && v->db != NULL)
+        owned_agree_on_time(v, now);
     owned_look_at_room(v, now);
     v->is_full = owned_is_full(v, now);
     v->cache_bytes = cache_share_update(&v->cache, owners_cache_bytes(v->owners), now);

@@ -70,7 +70,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     if (size < 3)
         return 0;
-    const enum s3_xml_body body = data[0] % 7u;
+    const enum s3_xml_body body = data[0] % (S3_XML_CORS + 1u);
     enum s3_error whole = read_body(body, data + 2, size - 2, size, &whole_count);
     enum s3_error cut = read_body(body, data + 2, size - 2, 1 + data[1] % 64u, &cut_count);
     check(whole == cut && whole_count == cut_count);

@@ -11,6 +11,7 @@
 #include <sqlite3.h>
 
 #include "base/check.h"
+#include "meta/level.h"
 #include "volume/bucket/bucket.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -66,6 +67,8 @@ static void execute(struct buckets *b, struct slice piece, int64_t now_ns)
 static struct slice complete(struct slice piece, uint8_t *buffer)
 {
     struct bucket_request req = {.op = BUCKET_PUT,
+                                 .action = ACTION_PUT,
+                                 .settings = {"\1\0\7\0\2Enabled", piece.len % 2 == 0 ? 12 : 0},
                                  .bucket = {"b", 1},
                                  .key = {"key", 3},
                                  .object = {.size = 5},
@@ -101,6 +104,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     check(sqlite3_open(":memory:", &db) == SQLITE_OK);
     check(sqlite3_exec(db, "BEGIN", NULL, NULL, NULL) == SQLITE_OK);
     check(buckets_format(db) == 0 && buckets_open(db, &b) == 0);
+    check(buckets_upgrade(b, META_LEVEL_LAST) == 0);
     for (size_t i = 0; i < sizeof(first); i++)
         execute(b, complete((struct slice){&first[i], 1}, buffer), 1000);
     for (int64_t now = 1001; size >= 2; now++) {

@@ -13,6 +13,8 @@
 #include "base/text.h"
 #include "meta/convert.h"
 #include "meta/copy.h"
+#include "meta/level.h"
+#include "volume/bucket/bucket.h"
 
 enum { PERCENT_UNKNOWN = -1 };
 static const uint64_t never_ends = UINT64_MAX; /* nobody knows when */
@@ -30,7 +32,8 @@ static json_t *add_job(const struct jobs *j, const char *kind, const char *name,
 /* Copies are made for drains and pools as well. */
 static uint64_t paused_since_ms(const struct map *m, const char *kind)
 {
-    if (strcmp(kind, "deletion") == 0 || strcmp(kind, "convert") == 0 || strcmp(kind, "copy") == 0)
+    if (strcmp(kind, "deletion") == 0 || strcmp(kind, "convert") == 0 ||
+        strcmp(kind, "copy") == 0 || strcmp(kind, "lifecycle") == 0)
         return 0;
     if (strcmp(kind, "flatten") == 0)
         return map_config(m, SETTING_PAUSE_FLATTEN);
@@ -288,9 +291,36 @@ static void add_scrub(const struct jobs *j)
         add_job(j, "scrub", "scrub", PERCENT_UNKNOWN, never_ends, "no disk is read and checked");
 }
 
+/* ---- Lifecycle rules of buckets ---- */
+
+static void add_sweeps(struct admin_op *op)
+{
+    const struct jobs j = {.map = op->admin->map, .list = op->rows};
+    char name[BUCKET_NAME_MAX + 1];
+    struct bucket_reply reply;
+    struct bucket_entry e;
+
+    if (admin_bucket_reply(op, &reply) < 0)
+        return;
+    for (size_t at = 0; bucket_entry_next(reply.entries, &at, &e);) {
+        snprintf(name, sizeof(name), "%.*s", (int)e.name.len, (const char *)e.name.base);
+        add_job(&j, "lifecycle", name, PERCENT_UNKNOWN, never_ends,
+                "lifecycle rules, %s: %llu examined, %llu expired",
+                e.object.modified_ns == 0 ? "running" : "last pass", (unsigned long long)e.objects,
+                (unsigned long long)e.object.size);
+    }
+}
+
 void admin_jobs(struct admin_op *op)
 {
     struct admin *a = op->admin;
+    const struct map_volume *buckets = map_volume_of_buckets(a->map);
+
+    if (op->state == ADMIN_ASK) {
+        add_sweeps(op);
+        admin_answer(op, 200, json_incref(op->rows));
+        return;
+    }
     const struct jobs j = {.map = a->map,
                            .room = &op->osds->room,
                            .now_s = loop_wall_ms(a->config.loop) / 1000,
@@ -302,5 +332,10 @@ void admin_jobs(struct admin_op *op)
     add_copies(&j);
     add_deletion(&j);
     add_scrub(&j);
-    admin_answer(op, 200, j.list);
+    op->rows = j.list;
+    if (buckets != NULL && a->map->level >= META_LEVEL_VERSIONS)
+        admin_bucket_ask(op, buckets, &(struct bucket_request){.op = BUCKET_SWEEPS},
+                         ADMIN_ASK_READ);
+    else
+        admin_answer(op, 200, json_incref(op->rows));
 }

@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "gw/s3/http.h"
 #include "meta/level.h"
+#include "meta/s3.h"
 #include "net/seal.h"
 
 enum {
@@ -18,6 +19,7 @@ enum {
     S3_ACCESS_LEN = 20,
     S3_SECRET_LEN = 40,
     S3_ASK_MS = 20000,
+    S3_JOBS_MS = 1000, /* the other jobs are shown even if the buckets are down */
     S3_ASK_SIZE = BUCKET_REQUEST_MAX + BUCKET_REPLY_MAX,
 };
 
@@ -58,14 +60,27 @@ static void key_seal(struct admin *a, const char *access, char secret[SEAL_TEXT]
     memcpy(secret, sealed, sizeof(sealed));
 }
 
-static void key_make(struct admin_op *op)
+static bool scope_is_valid(const char *buckets, struct problem *p)
+{
+    const size_t len = strspn(buckets, "abcdefghijklmnopqrstuvwxyz0123456789.-*,");
+
+    if (len > 0 && len < META_NAME_MAX && buckets[len] == '\0')
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_name", "\"%.100s\" is not a list of buckets", buckets);
+    problem_why(p, "it has bucket names separated by commas, in at most %d characters",
+                META_NAME_MAX - 1);
+    problem_action(p, "use * for many buckets, as in logs-*,backup");
+    return false;
+}
+
+static void key_make(struct admin_op *op, const char *buckets, bool read_only)
 {
     static const char access_letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ234567";
     static const char secret_letters[] =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
     struct loop *l = op->admin->config.loop;
     struct meta_command *c = &op->u.call.command;
-    char *access = admin_memory(op, S3_ACCESS_LEN + 1 + SEAL_TEXT);
+    char *access = admin_memory(op, S3_ACCESS_LEN + 1 + SEAL_TEXT + META_NAME_MAX);
     char *secret = access + S3_ACCESS_LEN + 1;
 
     random_text(l, access, S3_ACCESS_LEN, access_letters);
@@ -74,19 +89,30 @@ static void key_make(struct admin_op *op)
     c->kind = META_S3_KEY_CREATE;
     c->access = access;
     c->secret = secret;
+    if (buckets == NULL && !read_only)
+        return;
+    char *scope = secret + SEAL_TEXT;
+    str_copy(scope, META_NAME_MAX, buckets != NULL ? buckets : "");
+    c->kind = META_S3_KEY_LIMITED;
+    c->value = scope;
+    c->read_only = read_only;
 }
 
 void admin_s3_key_create(struct admin_op *op)
 {
-    static const struct admin_key keys[] = {{"user", JSON_STRING, true}};
+    static const struct admin_key keys[] = {{"user", JSON_STRING, true},
+                                            {"buckets", JSON_STRING, false},
+                                            {"read_only", JSON_TRUE, false}};
     struct problem p;
     json_t *body = admin_body(op, &p);
+    const char *buckets = json_string_value(json_object_get(body, "buckets"));
 
-    if (body == NULL || !admin_body_fits(body, keys, COUNT_OF(keys), &p) ||
+    if (body == NULL || (buckets != NULL && !scope_is_valid(buckets, &p)) ||
+        !admin_body_fits(body, keys, COUNT_OF(keys), &p) ||
         !admin_take_name(op, json_string_value(json_object_get(body, "user")), &p)) {
         admin_answer_problem(op, &p);
     } else {
-        key_make(op);
+        key_make(op, buckets, json_is_true(json_object_get(body, "read_only")));
         admin_submit(op);
     }
     json_decref(body);
@@ -144,17 +170,37 @@ void admin_s3_key_deleted(struct admin_op *op)
     admin_answer(op, 200, json_pack("{s:s, s:b}", "id", op->subject, "deleted", true));
 }
 
+void admin_s3_master_key(struct admin_op *op)
+{
+    struct s3_master master;
+    char digits[2 * sizeof(master.key) + 1];
+    struct problem p;
+
+    s3_master_get(op->admin->map, op->admin->config.keys, &master);
+    if (!master.is_known) {
+        problem_set(&p, PROBLEM_NOT_FOUND, "not_found", "there is no S3 master key yet");
+        problem_why(&p, "it is created with the first access key, once all nodes are upgraded");
+        problem_action(&p, "create a key: skerry s3 key create USER");
+        admin_answer_problem(op, &p);
+        return;
+    }
+    hex_encode(master.key, sizeof(master.key), digits, sizeof(digits));
+    admin_answer(op, 200,
+                 json_pack("{s:s, s:b}", "key", digits, "on_all_nodes", master.is_everywhere));
+}
+
 /* ---- Buckets: asked of their owner, once the map is up to date ---- */
 
-static void bucket_ask(struct admin_op *op, const struct map_volume *v,
-                       const struct bucket_request *request, enum admin_ask_how how)
+void admin_bucket_ask(struct admin_op *op, const struct map_volume *v,
+                      const struct bucket_request *request, enum admin_ask_how how)
 {
     size_t len = bucket_request_encode(request, admin_memory(op, S3_ASK_SIZE), S3_ASK_SIZE);
 
-    admin_ask(op, v->id, len, S3_ASK_SIZE, how, S3_ASK_MS);
+    admin_ask(op, v->id, len, S3_ASK_SIZE, how,
+              request->op == BUCKET_SWEEPS ? S3_JOBS_MS : S3_ASK_MS);
 }
 
-static int bucket_reply(const struct admin_op *op, struct bucket_reply *out)
+int admin_bucket_reply(const struct admin_op *op, struct bucket_reply *out)
 {
     const struct volume_call *call = &op->u.ask.call;
     int result = call->result;
@@ -164,7 +210,7 @@ static int bucket_reply(const struct admin_op *op, struct bucket_reply *out)
     return result < 0 ? result : out->status;
 }
 
-static void bucket_answer_refusal(struct admin_op *op, const char *name, int error)
+void admin_bucket_refusal(struct admin_op *op, const char *name, int error)
 {
     struct problem p;
 
@@ -175,7 +221,8 @@ static void bucket_answer_refusal(struct admin_op *op, const char *name, int err
                        "choose another name; skerry bucket list shows who owns the existing one");
     } else if (error == -ENOTEMPTY) {
         problem_set(&p, PROBLEM_EXISTS, "bucket_not_empty", "bucket %.64s is not empty", name);
-        problem_why(&p, "a bucket can only be deleted once it has no objects");
+        problem_why(
+            &p, "a bucket can only be deleted once it has no objects, versions or delete markers");
         problem_action(
             &p,
             "delete its objects with an S3 client, for example: aws s3 rm --recursive s3://%.64s",
@@ -215,9 +262,9 @@ void admin_buckets(struct admin_op *op)
     if (op->rows == NULL)
         op->rows = json_array();
     if (op->state == ADMIN_ASK) {
-        int result = bucket_reply(op, &r);
+        int result = admin_bucket_reply(op, &r);
         if (result < 0) {
-            bucket_answer_refusal(op, "", result);
+            admin_bucket_refusal(op, "", result);
             return;
         }
         bucket_list_take(op, r.entries);
@@ -227,7 +274,7 @@ void admin_buckets(struct admin_op *op)
         return;
     }
     struct bucket_request request = {.op = BUCKET_ALL, .after = {op->subject, strlen(op->subject)}};
-    bucket_ask(op, v, &request, ADMIN_ASK_READ);
+    admin_bucket_ask(op, v, &request, ADMIN_ASK_READ);
 }
 
 /* Who is named, or the only user there is; NULL with the problem. */
@@ -304,7 +351,7 @@ static void bucket_begin(struct admin_op *op)
         problem_action(&p, "create another one: skerry volume create NAME --buckets");
     }
     if (is_good && v != NULL)
-        bucket_ask(op, v, &request, ADMIN_ASK_CHANGE);
+        admin_bucket_ask(op, v, &request, ADMIN_ASK_CHANGE);
     else
         admin_answer_problem(op, &p);
     json_decref(body);
@@ -321,7 +368,7 @@ static void bucket_look(struct admin_op *op, const struct bucket_request *made, 
     op->rows = json_pack("{s:s, s:s%}", "name", op->subject, "user", (const char *)made->user.base,
                          made->user.len);
     if (v != NULL)
-        bucket_ask(op, v, &request, ADMIN_ASK_READ);
+        admin_bucket_ask(op, v, &request, ADMIN_ASK_READ);
     else
         admin_answer_deleted(op, "bucket");
 }
@@ -335,13 +382,13 @@ void admin_bucket_create(struct admin_op *op)
         bucket_begin(op);
         return;
     }
-    int result = bucket_reply(op, &r),
+    int result = admin_bucket_reply(op, &r),
         error = bucket_request_decode(op->u.ask.call.request, &asked);
     check(error == 0); /* it is ours */
     snprintf(op->subject, sizeof(op->subject), "%.*s", (int)asked.bucket.len,
              (const char *)asked.bucket.base);
     if (asked.op == BUCKET_MAKE && result < 0)
-        bucket_answer_refusal(op, op->subject, result);
+        admin_bucket_refusal(op, op->subject, result);
     else if (asked.op == BUCKET_MAKE)
         bucket_look(op, &asked, r.number);
     else if (result == -ENXIO || (result == 0 && op->made != 0 && r.object.id != op->made))
@@ -355,14 +402,14 @@ void admin_bucket_delete(struct admin_op *op)
     const struct map_volume *v = map_volume_of_buckets(op->admin->map);
     struct bucket_request request = {.op = BUCKET_DROP, .bucket = {op->name, strlen(op->name)}};
     struct bucket_reply r;
-    int result = op->state == ADMIN_ASK ? bucket_reply(op, &r) : 0;
+    int result = op->state == ADMIN_ASK ? admin_bucket_reply(op, &r) : 0;
 
     if (v == NULL || !s3_bucket_name_is_valid(request.bucket) || result == -ENXIO)
         admin_answer_not_found(op, "bucket");
     else if (result < 0)
-        bucket_answer_refusal(op, op->name, result);
+        admin_bucket_refusal(op, op->name, result);
     else if (op->state == ADMIN_ASK)
         admin_answer(op, 200, json_pack("{s:s, s:b}", "name", op->name, "deleted", true));
     else
-        bucket_ask(op, v, &request, ADMIN_ASK_CHANGE);
+        admin_bucket_ask(op, v, &request, ADMIN_ASK_CHANGE);
 }

@@ -341,6 +341,7 @@ static const struct {
     {"DELETE", "s3-keys", "", "deleted the S3 key"},
     {"DELETE", "tokens", "", "revoked a token to join"},
     {"POST", "buckets", "", "created bucket"},
+    {"PATCH", "buckets", "", "changed bucket"},
     {"DELETE", "buckets", "", "deleted bucket"},
     {"POST", "authority", "", "began to replace the cluster's certificates"},
     {"POST", "users", "", "created user"},

@@ -1,4 +1,5 @@
 #include "gw/s3/internal.h"
+#include "volume/bucket/policy.h"
 
 /*
  * How the owner of a bucket rules out that anything in it is public: by a "public access block", or
@@ -16,7 +17,7 @@ static enum s3_step change(struct s3_request *r, uint8_t mask, uint8_t access)
                    ? S3_REFUSED
                    : s3_answer_empty(r, strcmp(r->method, "DELETE") == 0 ? 204 : 200);
     if (!r->key.knows_access && access != 0)
-        return s3_refuse(r, S3_NOT_IMPLEMENTED, "Not all nodes of the cluster are upgraded.");
+        return s3_refuse_below_level(r);
     r->state = ASKED;
     if (!r->key.knows_access)
         return s3_ask(r, BUCKET_HEAD); /* there is nothing to take away */
@@ -54,7 +55,7 @@ enum s3_step s3_ownership_take_header(struct s3_request *r)
         if (s3_slice_is(name, s3_xml_ownerships[i].name))
             q->access |= s3_xml_ownerships[i].bits;
     }
-    return (q->access & BUCKET_PUBLIC_READ) &&
+    return acl_grants_others(acl_effective(q->access, q->attrs.acl), s3_slice(r->key.user)) &&
                    (q->access & BUCKET_OWNERSHIP) == BUCKET_OWNER_ENFORCED
                ? s3_refuse(r, S3_ACL_WITH_OWNERSHIP, NULL)
                : S3_GO_ON;
@@ -96,9 +97,15 @@ static enum s3_step answer_status(struct s3_request *r, uint8_t access)
 {
     struct s3_xml_out out;
 
+    json_t *policy = document_parse(s3_setting(r, BUCKET_POLICY));
+    const bool has_acls =
+        !(access & BUCKET_IGNORES_PUBLIC) && (access & BUCKET_OWNERSHIP) != BUCKET_OWNER_ENFORCED;
+    const bool is_public =
+        policy_is_public(policy) ||
+        (has_acls && acl_is_public(acl_effective(access, r->meta.reply.attrs.acl)));
+    json_decref(policy);
     s3_xml_out_init(&out, S3_XML_BODY_MAX, "PolicyStatus");
-    s3_xml_put_bool(&out, "IsPublic",
-                    bucket_is_public(access, access) && !r->server->config.is_private);
+    s3_xml_put_bool(&out, "IsPublic", is_public && !r->server->config.is_private);
     return s3_answer_xml(r, &out, "PolicyStatus");
 }
 
@@ -106,7 +113,7 @@ static enum s3_step get_run(struct s3_request *r)
 {
     if (r->state == NEW) {
         r->state = ASKED;
-        return s3_ask(r, BUCKET_HEAD);
+        return s3_settings_ask(r);
     }
     if (s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;

@@ -15,6 +15,11 @@ enum s3_step s3_refuse(struct s3_request *r, enum s3_error error, const char *de
     return S3_REFUSED;
 }
 
+enum s3_step s3_refuse_below_level(struct s3_request *r)
+{
+    return s3_refuse(r, S3_NOT_IMPLEMENTED, "Not all nodes of the cluster are upgraded.");
+}
+
 void s3_answer_header(struct s3_request *r, const char *name, const char *value)
 {
     /* Refuses what would break the header: then it is missing. */
@@ -32,6 +37,10 @@ static void respond(struct s3_request *r, unsigned status, struct MHD_Response *
     s3_answer_header(r, "x-amz-request-id", r->id);
     s3_answer_header(r, "Server", "Skerry");
     s3_cors_answer(r);
+    if (r->error == S3_OK || r->found.is_marker)
+        s3_answer_version(r);
+    if (r->error == S3_OK)
+        s3_answer_encryption(r, &r->put.cipher);
 }
 
 enum s3_step s3_answer_empty(struct s3_request *r, unsigned status)

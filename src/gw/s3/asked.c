@@ -16,7 +16,7 @@ enum rule {
     NOT_OF_BUCKETS, /* the same, but objects obey it */
     OF_COPIES,      /* obeyed there, refused elsewhere */
     OF_PART_COPIES,
-    OF_OWNER, /* refused unless it names who asks: nobody else's buckets can be used */
+    OF_OWNER, /* the owner of the buckets compares it; below feature level 3 it must name who asks */
 };
 
 struct asked {
@@ -49,7 +49,8 @@ static const struct asked headers[] = {
     {"x-amz-copy-source-if-modified-since", OF_COPIES, .error = S3_INVALID_ARGUMENT},
     {"x-amz-copy-source-if-unmodified-since", OF_COPIES, .error = S3_INVALID_ARGUMENT},
     {"x-amz-copy-source-range", OF_PART_COPIES, .error = S3_INVALID_ARGUMENT},
-    {"x-amz-copy-source-*", ONLY, S3_NOT_IMPLEMENTED, ""}, /* encryption */
+    {"x-amz-copy-source-server-side-encryption-customer-*", OF_COPIES, .error = S3_INVALID_ARGUMENT},
+    {"x-amz-copy-source-*", ONLY, S3_NOT_IMPLEMENTED, ""},
     {"x-amz-metadata-directive", ONLY, S3_INVALID_ARGUMENT, "COPY REPLACE "},
     {"x-amz-tagging-directive", ONLY, S3_INVALID_ARGUMENT, "COPY REPLACE "},
 
@@ -68,20 +69,31 @@ static const struct asked headers[] = {
     {"x-amz-sdk-checksum-algorithm", .rule = OBEYED},
 
     {"x-amz-acl", .rule = OBEYED}, /* acl.c */
+    {"x-amz-grant-read", .rule = OBEYED},
+    {"x-amz-grant-write", .rule = OBEYED},
+    {"x-amz-grant-read-acp", .rule = OBEYED},
+    {"x-amz-grant-write-acp", .rule = OBEYED},
+    {"x-amz-grant-full-control", .rule = OBEYED},
     {"x-amz-grant-*", ONLY, S3_NOT_IMPLEMENTED, ""},
     {"x-amz-object-ownership", ONLY, S3_INVALID_ARGUMENT,
-     "BucketOwnerEnforced BucketOwnerPreferred ObjectWriter "}, /* all the same person */
+     "BucketOwnerEnforced BucketOwnerPreferred ObjectWriter "},
     {"x-amz-request-payer", .rule = HARMLESS},
     {"x-amz-mfa", .rule = HARMLESS}, /* no bucket insists on it */
 
-    /* What an object cannot have here, and must not seem to have. */
-    {"x-amz-bucket-object-lock-enabled", ONLY, S3_NOT_IMPLEMENTED, "false False "},
+    /* attrs.c, encryption.c. An object must not seem to have what it cannot have here. */
+    {"x-amz-bucket-object-lock-enabled", ONLY, S3_INVALID_ARGUMENT, "false False true True "},
+    {"x-amz-bucket-object-lock-token", .rule = HARMLESS},
+    {"x-amz-object-lock-mode", .rule = OBEYED},
+    {"x-amz-object-lock-retain-until-date", .rule = OBEYED},
+    {"x-amz-object-lock-legal-hold", .rule = OBEYED},
     {"x-amz-object-lock-*", ONLY, S3_NOT_IMPLEMENTED, ""},
-    {"x-amz-bypass-governance-retention", .rule = HARMLESS}, /* nothing is retained */
+    {"x-amz-bypass-governance-retention", .rule = OBEYED},
+    {"x-amz-server-side-encryption", ONLY, S3_NOT_IMPLEMENTED, "AES256 "},
+    {"x-amz-server-side-encryption-customer-*", .rule = OBEYED},
     {"x-amz-server-side-encryption-bucket-key-enabled", ONLY, S3_NOT_IMPLEMENTED, "false False "},
     {"x-amz-server-side-encryption*", ONLY, S3_NOT_IMPLEMENTED, ""},
-    {"x-amz-storage-class", ONLY, S3_INVALID_STORAGE_CLASS, "STANDARD "},
-    {"x-amz-tagging", ONLY, S3_NOT_IMPLEMENTED, " "},
+    {"x-amz-storage-class", .rule = OBEYED},
+    {"x-amz-tagging", .rule = OBEYED},
     {"x-amz-bucket-namespace", ONLY, S3_NOT_IMPLEMENTED, "global "},
 
     /* Kept with the object, as all of x-amz-meta-... is. */
@@ -95,8 +107,8 @@ static const struct asked headers[] = {
 
     {"x-amz-object-attributes", .rule = OBEYED},
     {"x-amz-optional-object-attributes", .rule = HARMLESS}, /* no object is being restored */
-    {"x-amz-max-parts", .rule = HARMLESS},                  /* the parts of a finished upload are not listed */
-    {"x-amz-part-number-marker", .rule = HARMLESS},
+    {"x-amz-max-parts", .rule = OBEYED},
+    {"x-amz-part-number-marker", .rule = OBEYED},
 };
 /* clang-format on */
 
@@ -144,7 +156,8 @@ static bool is_granted(const struct s3_request *r, const struct asked *a, struct
     case OF_PART_COPIES:
         return r->op == &s3_op_copy_part;
     case OF_OWNER:
-        return s3_slice_is(value, r->key.user);
+        return r->key.knows_versions ? value.len > 0 && value.len <= BUCKET_USER_MAX
+                                     : s3_slice_is(value, r->key.user);
     }
     return true;
 }

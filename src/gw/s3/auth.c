@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "gw/s3/sum.h"
 
 /*
  * What is hashed and then signed ("Signature Calculations for the Authorization Header", Task 1):
@@ -85,6 +86,8 @@ static enum s3_error claim_split_credential(struct claim *c, const struct s3_aut
     c->scope = rest;
     c->day = s3_slice_cut(&rest, '/');
     c->region = s3_slice_cut(&rest, '/');
+    if (s3_slice_is(rest, "iam/aws4_request") || s3_slice_is(rest, "sts/aws4_request"))
+        return refuse(auth, S3_NOT_IMPLEMENTED, "The IAM and STS APIs are not supported.");
     if (!s3_slice_is(rest, "s3/aws4_request") || c->region.len == 0 ||
         c->scope.len >= S3_SCOPE_SIZE)
         return refuse_form(auth, "The credential is not KEY/YYYYMMDD/REGION/s3/aws4_request.");
@@ -224,7 +227,17 @@ static int param_compare(const void *a, const void *b)
     return order != 0 ? order : encoded_compare(p->value, q->value);
 }
 
-static void hash_put_params(gnutls_hash_hd_t hash, const struct s3_pairs *params)
+/* MinIO's clients sign the values of a repeated parameter in the order in which they send them. */
+static int param_compare_names(const void *a, const void *b)
+{
+    const struct s3_pair *p = *(const struct s3_pair *const *)a;
+    const struct s3_pair *q = *(const struct s3_pair *const *)b;
+    int order = encoded_compare(p->name, q->name);
+
+    return order != 0 ? order : (p > q) - (p < q);
+}
+
+static void hash_put_params(gnutls_hash_hd_t hash, const struct s3_pairs *params, bool sorts_values)
 {
     const struct s3_pair *sorted[S3_PAIRS_MAX];
     uint32_t count = 0;
@@ -233,7 +246,7 @@ static void hash_put_params(gnutls_hash_hd_t hash, const struct s3_pairs *params
         if (!s3_slice_is(params->at[i].name, "X-Amz-Signature"))
             sorted[count++] = &params->at[i];
     }
-    qsort(sorted, count, sizeof(sorted[0]), param_compare);
+    qsort(sorted, count, sizeof(sorted[0]), sorts_values ? param_compare : param_compare_names);
     for (uint32_t i = 0; i < count; i++) {
         hash_put(hash, "&", i > 0);
         hash_put_encoded(hash, sorted[i]->name, true);
@@ -291,7 +304,8 @@ static bool hash_put_header(gnutls_hash_hd_t hash, const struct s3_pairs *header
 
 /* The canonical request's SHA-256. False: a header that was signed did not arrive. */
 static bool request_hash(const char *method, const struct s3_target *target,
-                         const struct s3_pairs *headers, const struct claim *c, uint8_t digest[32])
+                         const struct s3_pairs *headers, const struct claim *c, bool sorts_values,
+                         uint8_t digest[32])
 {
     struct slice names = c->signed_headers;
     gnutls_hash_hd_t hash;
@@ -302,7 +316,7 @@ static bool request_hash(const char *method, const struct s3_target *target,
     hash_put(hash, "\n", 1);
     hash_put_encoded(hash, target->path, false);
     hash_put(hash, "\n", 1);
-    hash_put_params(hash, &target->params);
+    hash_put_params(hash, &target->params, sorts_values);
     hash_put(hash, "\n", 1);
     while (names.base != NULL)
         is_whole &= hash_put_header(hash, headers, s3_slice_cut(&names, ';'));
@@ -480,12 +494,15 @@ static enum s3_error claim_verify(const struct claim *c, const struct s3_auth_co
     memcpy(auth->chain.date, c->date, sizeof(c->date));
     s3_slice_copy(c->scope, auth->chain.scope, sizeof(auth->chain.scope));
 
-    if (!request_hash(method, target, headers, c, digest) || c->signature.len != 64)
-        return S3_SIGNATURE_DOES_NOT_MATCH;
-    hex_encode(digest, sizeof(digest), request, sizeof(request));
-    return chain_next(&auth->chain, algorithm, request, c->signature.base)
-               ? S3_OK
-               : S3_SIGNATURE_DOES_NOT_MATCH;
+    for (int attempt = 0; attempt < (target->params.count > 1 ? 2 : 1); attempt++) {
+        if (!request_hash(method, target, headers, c, attempt == 0, digest) ||
+            c->signature.len != 64)
+            break;
+        hex_encode(digest, sizeof(digest), request, sizeof(request));
+        if (chain_next(&auth->chain, algorithm, request, c->signature.base))
+            return S3_OK;
+    }
+    return S3_SIGNATURE_DOES_NOT_MATCH;
 }
 
 enum s3_error s3_auth_check(const struct s3_auth_config *config, const char *method,
@@ -506,4 +523,63 @@ enum s3_error s3_auth_check(const struct s3_auth_config *config, const char *met
     if (error == S3_OK && is_v4)
         error = claim_verify(&c, config, method, target, headers, out);
     return error;
+}
+
+/* ---- Forms ---- */
+
+static enum s3_error claim_read_form(struct claim *c, const struct s3_pairs *fields,
+                                     struct s3_auth *auth)
+{
+    const struct slice v2_key = s3_header(fields, "awsaccesskeyid"),
+                       policy = s3_header(fields, "policy");
+
+    *c = (struct claim){.credential = s3_header(fields, "x-amz-credential")};
+    const bool is_v4 = c->credential.len > 0;
+    c->signature = s3_header(fields, is_v4 ? "x-amz-signature" : "signature");
+    *auth =
+        (struct s3_auth){.is_anonymous = !is_v4 && v2_key.len + policy.len + c->signature.len == 0};
+    if (auth->is_anonymous)
+        return S3_OK;
+    if (policy.len == 0 || c->signature.len == 0 ||
+        (is_v4 ? !s3_slice_is(s3_header(fields, "x-amz-algorithm"), algorithm) : v2_key.len == 0))
+        return refuse(
+            auth, S3_INVALID_ARGUMENT,
+            "A signed form needs policy, x-amz-algorithm, x-amz-credential and x-amz-signature.");
+    if (s3_header(fields, "x-amz-security-token").len > 0)
+        return S3_INVALID_TOKEN;
+    if (is_v4)
+        return claim_split_credential(c, &(struct s3_auth_config){0}, auth);
+    return s3_slice_copy(v2_key, auth->access_key, sizeof(auth->access_key))
+               ? S3_OK
+               : S3_INVALID_ACCESS_KEY_ID;
+}
+
+enum s3_error s3_auth_read_form(const struct s3_pairs *fields, struct s3_auth *out)
+{
+    struct claim c;
+
+    return claim_read_form(&c, fields, out);
+}
+
+bool s3_auth_form_is_signed(const struct s3_pairs *fields, const char *secret)
+{
+    const struct slice policy = s3_header(fields, "policy");
+    uint8_t key[32], digest[S3_SUM_MAX];
+    struct s3_auth auth;
+    struct claim c;
+    char right[65];
+
+    if (claim_read_form(&c, fields, &auth) != S3_OK || auth.is_anonymous)
+        return false;
+    if (c.credential.len > 0) {
+        signing_key(secret, &c, key);
+        hmac(key, sizeof(key), policy, digest);
+        hex_encode(digest, sizeof(digest), right, sizeof(right));
+    } else {
+        check(gnutls_hmac_fast(GNUTLS_MAC_SHA1, secret, strlen(secret), policy.base, policy.len,
+                               digest) == 0);
+        s3_sum_put(S3_SHA1, digest, right);
+    }
+    return c.signature.len == strlen(right) &&
+           gnutls_memcmp(right, c.signature.base, c.signature.len) == 0;
 }

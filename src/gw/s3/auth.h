@@ -83,6 +83,10 @@ enum s3_error s3_auth_check_v2(const struct s3_auth_config *config, const char *
                                const struct s3_target *target, const struct s3_pairs *headers,
                                struct s3_auth *auth);
 
+/* An HTML form signs its policy, with either version. First whose key it names, if any; then this. */
+enum s3_error s3_auth_read_form(const struct s3_pairs *fields, struct s3_auth *out);
+bool s3_auth_form_is_signed(const struct s3_pairs *fields, const char *secret);
+
 /* The next signature of the chain: is it `claimed` (64 digits)? For chunked.c. The hashes are
  * those of the chunk's data, or of the trailer's lines. */
 bool s3_chain_next_chunk(struct s3_chain *chain, const uint8_t data_sha256[32],

@@ -1,5 +1,8 @@
 #include <errno.h>
+#include <stdlib.h>
 
+#include "base/pool.h"
+#include "gw/s3/form.h"
 #include "gw/s3/internal.h"
 
 /*
@@ -7,7 +10,7 @@
  * client says about its body is compared at its end, before anything comes of it.
  */
 
-enum { XML_REQUESTS_MAX = 64 }; /* at a time: what they say is not in the pools */
+enum { HEAVY_REQUESTS_MAX = 64 }; /* at a time; half of them anonymous */
 
 static bool is_chunked(enum s3_payload payload)
 {
@@ -96,17 +99,27 @@ static enum s3_step begin_sums(struct s3_request *r)
     return S3_GO_ON;
 }
 
+enum s3_step s3_count_as_heavy(struct s3_request *r)
+{
+    const uint32_t most = r->auth.is_anonymous ? HEAVY_REQUESTS_MAX / 2 : HEAVY_REQUESTS_MAX;
+
+    r->is_heavy = atomic_fetch_add(&r->server->heavy_count, 1) < most;
+    if (r->is_heavy)
+        return S3_GO_ON;
+    atomic_fetch_sub(&r->server->heavy_count, 1);
+    return s3_refuse(r, S3_SLOW_DOWN, NULL);
+}
+
 static enum s3_step begin_xml(struct s3_request *r)
 {
-    struct s3_server *s = r->server;
-
-    if (r->op->body != S3_BODY_XML)
+    if (r->op->body != S3_BODY_XML && r->op->body != S3_BODY_DOCUMENT)
         return S3_GO_ON;
-    if (atomic_fetch_add(&s->xml_count, 1) >= XML_REQUESTS_MAX) {
-        atomic_fetch_sub(&s->xml_count, 1);
-        return s3_refuse(r, S3_SLOW_DOWN, NULL);
-    }
-    r->body.xml = s3_xml_open(r->op->xml);
+    if (s3_count_as_heavy(r) == S3_REFUSED)
+        return S3_REFUSED;
+    if (r->op->body == S3_BODY_XML)
+        r->body.xml = s3_xml_open(r->op->xml);
+    else
+        r->body.document = mem_zalloc(S3_DOCUMENT_MAX);
     return S3_GO_ON;
 }
 
@@ -124,11 +137,11 @@ void s3_body_free(struct s3_request *r)
     if (b->is_chunked)
         s3_chunked_deinit(&b->chunked);
     s3_sums_deinit(&b->sums);
-    if (b->xml != NULL) {
-        s3_xml_close(b->xml);
-        b->xml = NULL;
-        atomic_fetch_sub(&r->server->xml_count, 1);
-    }
+    s3_xml_close(b->xml);
+    free(b->document);
+    json_decref(b->tree);
+    if (r->is_heavy)
+        atomic_fetch_sub(&r->server->heavy_count, 1);
 }
 
 /* ---- Bytes ---- */
@@ -137,6 +150,10 @@ static enum s3_error decode(struct s3_body *b, struct slice *in, struct slice *o
 {
     if (b->is_chunked)
         return s3_chunked_feed(&b->chunked, in, out);
+    if (b->form != NULL) {
+        *out = s3_form_read_file(b->form, in);
+        return S3_OK;
+    }
     *out = *in;
     in->len = 0;
     return S3_OK;
@@ -153,13 +170,21 @@ static void deliver(struct s3_request *r, struct slice data)
         s3_put_add(r, data);
     else if (b->xml != NULL)
         error = s3_xml_feed(b->xml, data.base, data.len);
+    else if (b->document != NULL && b->len > S3_DOCUMENT_MAX)
+        error = S3_MESSAGE_TOO_LONG;
+    else if (b->document != NULL)
+        memcpy(b->document + b->len - data.len, data.base, data.len);
     if (error != S3_OK)
         s3_refuse(r, error, NULL);
 }
 
 size_t s3_body_take(struct s3_request *r, const void *data, size_t len)
 {
-    size_t taken = 0;
+    struct slice rest = {data, len};
+
+    if (r->body.form != NULL && r->error == S3_OK && s3_post_prepare(r, &rest) == S3_WAIT)
+        return len - rest.len;
+    size_t taken = len - rest.len;
 
     /* The rest of a body that is refused is read, because the answer comes behind it. */
     while (taken < len && r->error == S3_OK) {
@@ -179,6 +204,7 @@ size_t s3_body_take(struct s3_request *r, const void *data, size_t len)
         else if (out.len > 0)
             deliver(r, out);
     }
+    r->body.dropped += len - taken;
     return len;
 }
 
@@ -198,6 +224,10 @@ static enum s3_error compare(struct s3_request *r)
     struct s3_body *b = &r->body;
     struct slice md5 = s3_header(&r->headers, "content-md5");
 
+    if (b->form != NULL && b->form->state != S3_FORM_END)
+        return S3_MALFORMED_POST;
+    if (r->put.is_open_ended)
+        r->put.size = b->len;
     if (r->op->body == S3_BODY_DATA && b->len != r->put.size)
         return S3_INCOMPLETE_BODY;
     if (r->auth.payload == S3_PAYLOAD_HASHED &&
@@ -227,6 +257,10 @@ void s3_body_end(struct s3_request *r)
         error = compare(r);
     if (error == S3_OK && b->xml != NULL)
         error = s3_xml_end(b->xml, &b->said);
+    if (error == S3_OK && b->document != NULL && b->len > 0 && r->route->root != NULL) {
+        b->tree = s3_xml_tree((struct slice){b->document, b->len}, r->route->root);
+        error = b->tree != NULL ? S3_OK : S3_MALFORMED_XML;
+    }
     if (error != S3_OK)
         s3_refuse(r, error, NULL);
     else if (r->op->body == S3_BODY_DATA)

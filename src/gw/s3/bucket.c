@@ -12,6 +12,29 @@ static enum s3_step ask_once(struct s3_request *r, enum bucket_op op)
     return s3_ask(r, op);
 }
 
+static enum s3_step read_configuration(struct s3_request *r)
+{
+    const struct slice location = document_member(r->body.tree, "LocationConstraint");
+    json_t *tags = json_object_get(r->body.tree, "Tags");
+    uint8_t lock[BUCKET_LOCK_SIZE];
+
+    if (r->body.tree != NULL && !document_has_only(r->body.tree, "LocationConstraint Tags"))
+        return s3_refuse(r, S3_NOT_IMPLEMENTED, "Only general purpose buckets are supported.");
+    if (location.len > BUCKET_NAME_MAX)
+        return s3_refuse(r, S3_LOCATION_CONSTRAINT, NULL);
+    if (json_object_size(tags) > 0 && s3_setting_add_tags(r, tags) == S3_REFUSED)
+        return S3_REFUSED;
+    if (s3_header_is_true(&r->headers, "x-amz-bucket-object-lock-enabled")) {
+        s3_setting_add(r, BUCKET_VERSIONING, s3_slice("Enabled"));
+        s3_setting_add(r, BUCKET_LOCK, bucket_lock_put((struct bucket_lock){0}, lock));
+    }
+    if (!r->key.knows_versions && r->settings.len > 0)
+        return s3_refuse_below_level(r);
+    if (location.len > 0 && !s3_slice_is(location, S3_REGION))
+        s3_setting_add(r, BUCKET_LOCATION, location);
+    return s3_ownership_take_header(r);
+}
+
 /* A bucket that one has already is made again, as in the first region of S3: tools rely on it. Its ACL
  * becomes that of the request, and its object ownership, if it names one. */
 static enum s3_step make_run(struct s3_request *r)
@@ -19,17 +42,20 @@ static enum s3_step make_run(struct s3_request *r)
     char path[BUCKET_NAME_MAX + 2] = "/";
 
     if (r->state == NEW)
-        return s3_ownership_take_header(r) == S3_REFUSED ? S3_REFUSED : ask_once(r, BUCKET_MAKE);
+        return read_configuration(r) == S3_REFUSED ? S3_REFUSED : ask_once(r, BUCKET_MAKE);
     bool is_there = r->state == ASKED && r->meta.result == 0 && r->meta.reply.status == -EEXIST;
     if (is_there && !r->meta.reply.mine)
         return s3_refuse(r, S3_BUCKET_ALREADY_EXISTS, NULL);
+    if (is_there && (bucket_settings_find(r->meta.request.settings, BUCKET_LOCK).len > 0 ||
+                     bucket_settings_find(r->meta.request.settings, BUCKET_TAGS).len > 0))
+        return s3_refuse(r, S3_BUCKET_ALREADY_OWNED_BY_YOU, NULL); /* it would not get them */
     if (is_there && r->key.knows_access) {
+        r->meta.request.action = r->key.knows_versions ? ACTION_PUT_BUCKET_ACL : ACTION_NONE;
         r->state = RESETS;
         return s3_acl_ask(r, BUCKET_PUBLIC_READ | (r->meta.request.access & BUCKET_OWNERSHIP));
     }
     if (!is_there && s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;
-    /* Any region that the body names will do: there is one place. */
     memcpy(path + 1, r->target.bucket.base, r->target.bucket.len);
     path[1 + r->target.bucket.len] = '\0';
     s3_answer_empty(r, 200);
@@ -39,12 +65,17 @@ static enum s3_step make_run(struct s3_request *r)
 
 static enum s3_step head_run(struct s3_request *r)
 {
-    if (r->state == NEW)
-        return ask_once(r, BUCKET_HEAD);
+    char region[BUCKET_NAME_MAX + 1] = "";
+
+    if (r->state == NEW) {
+        r->state = ASKED;
+        return s3_settings_ask(r);
+    }
     if (s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;
     s3_answer_empty(r, 200);
-    s3_answer_header(r, "x-amz-bucket-region", S3_REGION);
+    s3_slice_copy(s3_setting(r, BUCKET_LOCATION), region, sizeof(region));
+    s3_answer_header(r, "x-amz-bucket-region", region[0] != '\0' ? region : S3_REGION);
     return S3_GO_ON;
 }
 
@@ -53,18 +84,6 @@ static enum s3_step drop_run(struct s3_request *r)
     if (r->state == NEW)
         return ask_once(r, BUCKET_DROP);
     return s3_reply_check(r) == S3_REFUSED ? S3_REFUSED : s3_answer_empty(r, 204);
-}
-
-static enum s3_step location_run(struct s3_request *r)
-{
-    struct s3_xml_out out;
-
-    if (r->state == NEW)
-        return ask_once(r, BUCKET_HEAD);
-    if (s3_reply_check(r) == S3_REFUSED)
-        return S3_REFUSED;
-    s3_xml_out_init(&out, S3_XML_BODY_MAX, "LocationConstraint");
-    return s3_answer_xml(r, &out, "LocationConstraint");
 }
 
 /* ---- Settings ---- */
@@ -95,15 +114,8 @@ static enum s3_step bucket_setting_run(struct s3_request *r)
     return r->state == NEW ? ask_once(r, BUCKET_HEAD) : answer_setting(r);
 }
 
-static enum s3_step object_setting_run(struct s3_request *r)
-{
-    return r->state == NEW ? ask_once(r, BUCKET_GET) : answer_setting(r);
-}
-
 const struct s3_op s3_op_make_bucket = {
-    .kind = S3_KIND_BUCKET, .body = S3_BODY_XML, .xml = S3_XML_CREATE, .run = make_run};
+    .kind = S3_KIND_BUCKET, .body = S3_BODY_DOCUMENT, .admit = s3_acl_take_header, .run = make_run};
 const struct s3_op s3_op_head_bucket = {.kind = S3_KIND_BUCKET, .run = head_run};
 const struct s3_op s3_op_drop_bucket = {.kind = S3_KIND_BUCKET, .run = drop_run};
-const struct s3_op s3_op_location = {.kind = S3_KIND_BUCKET, .run = location_run};
 const struct s3_op s3_op_bucket_setting = {.kind = S3_KIND_BUCKET, .run = bucket_setting_run};
-const struct s3_op s3_op_object_setting = {.kind = S3_KIND_GET, .run = object_setting_run};

@@ -53,6 +53,9 @@ void s3_request_free(struct s3_request *r)
 
     s3_body_free(r);
     free(r->cors);
+    free(r->settings.bytes);
+    explicit_bzero(&r->put.cipher, sizeof(r->put.cipher));
+    explicit_bzero(&r->get.cipher, sizeof(r->get.cipher));
     if (r->op != NULL && r->op->end != NULL)
         r->op->end(r);
     atomic_store(&r->is_taken, false);
@@ -198,16 +201,20 @@ void s3_ask_refuse(struct s3_request *r, int status)
     s3_ask_is_done(r);
 }
 
-static bool op_changes(enum bucket_op op)
-{
-    return op != BUCKET_HEAD && op != BUCKET_ALL && op != BUCKET_GET && op != BUCKET_LIST &&
-           op != BUCKET_PARTS && op != BUCKET_UPLOADS && op != BUCKET_SETTING_GET;
-}
-
 static bool op_has_large_reply(enum bucket_op op)
 {
     return op == BUCKET_ALL || op == BUCKET_GET || op == BUCKET_LIST || op == BUCKET_PARTS ||
-           op == BUCKET_UPLOADS;
+           op == BUCKET_UPLOADS || op == BUCKET_VERSIONS || op == BUCKET_CONFIGURATION;
+}
+
+/* A leased number is not worth a commit: if its reply is lost, another one is taken. */
+static bool op_changes(const struct bucket_request *q)
+{
+    if (q->op == BUCKET_BEGIN)
+        return q->action == ACTION_NONE || q->object.size == 0 ||
+               q->object.size > BUCKET_LEASED_MAX;
+    return !op_has_large_reply(q->op) && q->op != BUCKET_HEAD && q->op != BUCKET_SETTING_GET &&
+           q->op != BUCKET_PERMIT;
 }
 
 /* ---- Room for replies ---- */
@@ -304,7 +311,7 @@ enum s3_step s3_ask(struct s3_request *r, enum bucket_op op)
 {
     r->meta.request.op = op;
     r->meta.request.user = s3_slice(r->key.user);
-    r->meta.changes = op_changes(op);
+    r->meta.changes = op_changes(&r->meta.request);
     r->reply_is_large = op_has_large_reply(op);
     r->many_count = 0;
     s3_post(r, ask_on_loop);
@@ -357,6 +364,20 @@ enum s3_error s3_status_error(int status)
         return S3_TOO_MANY_BUCKETS;
     case -ENOSPC:
         return S3_STORAGE_FULL;
+    case -EOVERFLOW:
+        return S3_QUOTA_EXCEEDED;
+    case -EIDRM:
+        return S3_NO_SUCH_VERSION;
+    case -EISDIR:
+        return S3_METHOD_NOT_ALLOWED;
+    case -ETXTBSY:
+        return S3_LOCKED;
+    case -ENOTTY:
+        return S3_BUCKET_WITHOUT_LOCK;
+    case -ERANGE:
+        return S3_RETENTION_IN_PAST;
+    case -EPERM:
+        return S3_INVALID_BUCKET_STATE;
     case -EAGAIN:
     case -EBUSY:
         return S3_SERVICE_UNAVAILABLE;
@@ -367,6 +388,8 @@ enum s3_error s3_status_error(int status)
 
 enum s3_step s3_reply_check(struct s3_request *r)
 {
+    if (r->meta.result == 0)
+        s3_attrs_keep(r);
     if (r->meta.result == 0 && r->meta.reply.status == 0)
         return S3_GO_ON;
     r->error = r->meta.result == 0         ? s3_status_error(r->meta.reply.status)
@@ -385,8 +408,8 @@ static void key_on_loop(struct loop_msg *msg)
     r->meta.result = b->find_key(b, r->auth.is_anonymous ? NULL : r->key.access, &key);
     if (r->meta.result == 0)
         r->key = key;
-    if (r->meta.result == 0 && !r->auth.is_anonymous && strcmp(r->method, "GET") != 0 &&
-        !r->is_head)
+    if (r->meta.result == 0 && r->change.ticket.done == NULL && strcmp(r->method, "GET") != 0 &&
+        !r->is_head && !s3_cors_is_preflight(r))
         s3_change_begin(r);
     s3_ask_is_done(r);
 }

@@ -92,7 +92,7 @@ static int judge(const struct s3_request *r)
 {
     if (r->is_gone || s3_client_has_closed(r))
         return -ECONNABORTED;
-    if (!has_key(r))
+    if (!r->auth.is_anonymous && !has_key(r))
         return -ENOKEY;
     return r->change.ticket.result;
 }

@@ -7,14 +7,23 @@
 
 /*
  * CopyObject and UploadPartCopy: the copy refers to the source's bytes, none are moved. The source
- * is looked at first, then copied if it is still the same.
+ * is looked at first, then copied if it is still the same. Only where the encryption differs are
+ * the bytes read and written again, a buffer at a time.
+ *
+ *   NEW -> LOOKS -> (READS) -> COPIES
+ *            +-> BEGINS -> FILLS <-> DRAINS -> COMMITS
  */
 
-enum { NEW, LOOKS, READS, COPIES };
-enum { TRIES_MAX = 20 };
+enum { NEW, LOOKS, READS, COPIES, BEGINS, FILLS, DRAINS, COMMITS };
+enum { TRIES_MAX = 20, BUFFER_SIZE = 1 << 20 };
 
 struct copy {
     struct s3_target source;
+    struct bucket_request to; /* what the request says about its target */
+    uint64_t source_version;  /* that was found */
+    bool must_rewrite;        /* the upload is encrypted */
+    char *buffer;
+    size_t filled, drained;
     uint32_t tries;
     bool wants_sum; /* the client names one */
     enum s3_sum_kind sum_kind;
@@ -30,20 +39,36 @@ static enum s3_step read_source(struct s3_request *r)
     if (error != S3_OK)
         return s3_refuse(r, error, NULL);
     struct slice version = s3_param(&c->source.params, "versionId");
-    if (version.base != NULL && !s3_slice_is(version, "null"))
+    if (s3_version_read(r, version, &r->meta.request.source_version) != S3_OK)
         return s3_refuse(r, S3_NO_SUCH_VERSION, NULL);
     if (!s3_bucket_name_is_valid(c->source.bucket))
         return s3_refuse(r, S3_INVALID_BUCKET_NAME, NULL);
     return S3_GO_ON;
 }
 
-static enum s3_step look(struct s3_request *r)
+/* For the questions that read the source. */
+static void name_source(struct s3_request *r)
 {
     const struct copy *c = r->more;
+    struct bucket_request *q = &r->meta.request;
 
+    q->action = r->key.knows_versions ? ACTION_GET : ACTION_NONE;
+    q->bucket = c->source.bucket;
+    q->key = c->source.key;
+    q->version = q->source_version;
+    q->expected_owner = s3_header(&r->headers, "x-amz-source-expected-bucket-owner");
+    q->attrs = (struct bucket_attrs){0};
+    q->part = 0;
+}
+
+static enum s3_step look(struct s3_request *r)
+{
+    struct copy *c = r->more;
+
+    if (r->state == NEW)
+        c->to = r->meta.request;
     r->state = LOOKS;
-    r->meta.request.bucket = c->source.bucket;
-    r->meta.request.key = c->source.key;
+    name_source(r);
     return s3_object_ask(r);
 }
 
@@ -52,8 +77,19 @@ static enum s3_step take_source(struct s3_request *r)
 {
     const struct bucket_object *o = &r->get.object;
 
-    r->stored_len = 0;
-    if (s3_object_keep(r) == S3_REFUSED)
+    const struct slice tags = r->meta.reply.attrs.tags;
+    struct copy *c = r->more;
+
+    if (s3_reply_check(r) == S3_REFUSED)
+        return r->error == S3_METHOD_NOT_ALLOWED
+                   ? s3_refuse(r, S3_INVALID_REQUEST, "A delete marker cannot be copied.")
+                   : S3_REFUSED;
+    if (r->op == &s3_op_copy &&
+        !s3_slice_is(s3_header(&r->headers, "x-amz-tagging-directive"), "REPLACE"))
+        c->to.attrs.tags =
+            (struct slice){tags.len > 0 ? memcpy(r->tags, tags.base, tags.len) : NULL, tags.len};
+    c->source_version = r->found.version;
+    if (s3_object_keep(r) == S3_REFUSED || s3_unlock(r, &r->get.cipher, true) == S3_REFUSED)
         return S3_REFUSED;
     if (s3_copy_conditions_judge(&r->headers, &o->etag, o->modified_ns) != S3_PROCEED)
         return s3_refuse(r, S3_PRECONDITION_FAILED, NULL);
@@ -66,12 +102,12 @@ static void name_both(struct s3_request *r)
     const struct copy *c = r->more;
     struct bucket_request *q = &r->meta.request;
 
-    q->bucket = r->target.bucket;
-    q->key = r->target.key;
+    *q = c->to;
+    if (s3_cipher_mode(&r->put.cipher) != S3_PLAIN)
+        q->attrs.cipher = (struct slice){r->put.cipher.stored, S3_CIPHER_STORED};
     q->source_bucket = c->source.bucket;
     q->source_key = c->source.key;
     q->source_id = r->get.object.id;
-    q->id = q->from = 0;
 }
 
 /* Somebody has replaced the source since: what was judged is not what would be copied. */
@@ -100,7 +136,91 @@ static enum s3_step answer(struct s3_request *r, const char *root, const struct 
         if (r->op == &s3_op_copy)
             s3_xml_put(&out, "ChecksumType", type.base != NULL ? type : s3_slice("FULL_OBJECT"));
     }
-    return s3_answer_xml(r, &out, root);
+    if (s3_answer_xml(r, &out, root) == S3_REFUSED)
+        return S3_REFUSED;
+    const struct copy *c = r->more;
+    if (c->source_version != 0)
+        s3_answer_header(r, "x-amz-copy-source-version-id",
+                         s3_version_text(c->source_version, text));
+    return S3_GO_ON;
+}
+
+/* ---- Rewriting ---- */
+
+/* r->stored has the target's headers, without a checksum. */
+static enum s3_step rewrite_begin(struct s3_request *r, uint64_t from, uint64_t len)
+{
+    struct copy *c = r->more;
+
+    if (len > BUCKET_CONTENT_MAX)
+        return s3_refuse(r, S3_INVALID_REQUEST, "More than 5 GiB must be copied in parts.");
+    if (s3_count_as_heavy(r) == S3_REFUSED)
+        return S3_REFUSED;
+    c->buffer = mem_zalloc(BUFFER_SIZE);
+    r->get.at = r->get.end = from;
+    r->put.size = len;
+    r->put.is_fast = true;
+    r->put.sum_kind = c->wants_sum ? c->sum_kind : S3_CRC64NVME;
+    r->body.len = 0;
+    s3_sums_deinit(&r->body.sums);
+    s3_sums_init(&r->body.sums, 1U << S3_MD5 | 1U << r->put.sum_kind);
+    name_both(r);
+    r->state = BEGINS;
+    return s3_put_begin(r, len > 0 ? len : 1);
+}
+
+static enum s3_step drain(struct s3_request *r, struct copy *c)
+{
+    while (c->drained < c->filled && r->error == S3_OK) {
+        const size_t room = s3_put_room(r), left = c->filled - c->drained;
+        const struct slice data = {c->buffer + c->drained, room < left ? room : left};
+        if (room == 0)
+            return r->error == S3_OK ? S3_WAIT : S3_REFUSED;
+        c->drained += data.len;
+        r->body.len += data.len;
+        s3_sums_add(&r->body.sums, data.base, data.len);
+        s3_put_add(r, data);
+    }
+    s3_put_end(r);
+    return r->error == S3_OK ? s3_put_flush(r) : S3_REFUSED;
+}
+
+static enum s3_step next_buffer(struct s3_request *r, struct copy *c)
+{
+    const uint64_t left = r->put.size - r->body.len;
+
+    c->filled = c->drained = 0;
+    r->get.end += left < BUFFER_SIZE ? left : BUFFER_SIZE;
+    r->state = left > 0 ? FILLS : COMMITS;
+    if (left > 0) {
+        name_source(r);
+        return s3_client_has_closed(r) ? s3_refuse(r, S3_CLIENT_GONE, NULL) : S3_GO_ON;
+    }
+    s3_sums_end(&r->body.sums, S3_MD5, r->body.digests[S3_MD5]);
+    s3_sums_end(&r->body.sums, r->put.sum_kind, r->body.digests[r->put.sum_kind]);
+    name_both(r);
+    return S3_GO_ON;
+}
+
+/* Reading and writing take turns, since they share the request's pieces. */
+static enum s3_step rewrite(struct s3_request *r, enum bucket_op op, const char *root)
+{
+    struct copy *c = r->more;
+    enum s3_step step = S3_GO_ON;
+
+    while (step == S3_GO_ON && r->state != COMMITS) {
+        if (r->state == FILLS) {
+            step = s3_object_read(r, c->buffer, &c->filled);
+            r->state = step == S3_GO_ON ? DRAINS : FILLS;
+            continue;
+        }
+        step = r->state == BEGINS ? s3_put_begun(r) : drain(r, c);
+        if (step == S3_GO_ON)
+            step = next_buffer(r, c);
+    }
+    if (step == S3_GO_ON)
+        step = s3_put_commit(r, op);
+    return step == S3_GO_ON ? answer(r, root, &r->meta.request.object.etag) : step;
 }
 
 /* ---- CopyObject ---- */
@@ -155,25 +275,23 @@ static bool must_read(const struct s3_request *r)
             s3_slice_is(s3_stored_find(stored, "x-amz-checksum-type"), "COMPOSITE"));
 }
 
-/* In r->stored: the headers of the copy, with the checksum that was read for it. */
+/* In r->stored: the headers of the copy, without a checksum. */
+static enum s3_step store_headers(struct s3_request *r)
+{
+    s3_stored_drop_sums(r);
+    if (!replaces_headers(r))
+        return S3_GO_ON;
+    r->stored_len = 0;
+    return s3_stored_from_headers(r);
+}
+
+/* … with the one that was read for it. */
 static enum s3_step store_new_sum(struct s3_request *r)
 {
-    static const char sums[] = "x-amz-checksum-";
-    const struct slice all = {r->stored, r->stored_len};
     const struct copy *c = r->more;
     char text[S3_SUM_TEXT_SIZE];
-    struct slice name, value;
-    size_t at = 0;
 
-    r->stored_len = 0;
-    for (size_t from = 0; !replaces_headers(r) && s3_stored_next(all, &at, &name, &value);
-         from = at) {
-        if (name.len >= sizeof(sums) - 1 && memcmp(name.base, sums, sizeof(sums) - 1) == 0)
-            continue;
-        memmove(r->stored + r->stored_len, r->stored + from, at - from);
-        r->stored_len += at - from;
-    }
-    if (replaces_headers(r) && s3_stored_from_headers(r) == S3_REFUSED)
+    if (store_headers(r) == S3_REFUSED)
         return S3_REFUSED;
     s3_sum_put(c->sum_kind, c->sum, text);
     return s3_stored_add(r, s3_slice(s3_sum_info[c->sum_kind].header), s3_slice(text));
@@ -214,21 +332,44 @@ static bool is_onto_itself(const struct s3_request *r)
            memcmp(c->source.key.base, t->key.base, t->key.len) == 0;
 }
 
+static bool changes_something(const struct s3_request *r)
+{
+    return replaces_headers(r) || r->meta.request.source_version != 0 ||
+           s3_cipher_mode(&r->put.cipher) != S3_PLAIN ||
+           s3_header(&r->headers, "x-amz-storage-class").base != NULL;
+}
+
+/* S3_GO_ON: the copy can share the source's bytes, and has their key. SSE-S3 is inherited. */
+static enum s3_step share_or_rewrite(struct s3_request *r)
+{
+    const enum s3_cipher_mode from = s3_cipher_mode(&r->get.cipher),
+                              to = s3_cipher_mode(&r->put.cipher);
+
+    if (from == to || (from == S3_SSE_S3 && to == S3_PLAIN))
+        return from == S3_PLAIN ? S3_GO_ON : s3_encrypt(r, from, &r->get.cipher);
+    if (store_headers(r) == S3_REFUSED || (to != S3_PLAIN && s3_encrypt(r, to, NULL) == S3_REFUSED))
+        return S3_REFUSED;
+    return rewrite_begin(r, 0, r->get.object.size);
+}
+
 static enum s3_step copy_run(struct s3_request *r)
 {
+    if (r->state >= BEGINS)
+        return rewrite(r, BUCKET_PUT, "CopyObjectResult");
     if (r->state == NEW) {
         if (read_source(r) == S3_REFUSED || s3_put_conditions(r) == S3_REFUSED ||
-            read_algorithm(r) == S3_REFUSED)
+            read_algorithm(r) == S3_REFUSED || s3_attrs_take_headers(r) == S3_REFUSED)
             return S3_REFUSED;
-        if (is_onto_itself(r) && !replaces_headers(r))
+        if (is_onto_itself(r) && !changes_something(r))
             return s3_refuse(r, S3_INVALID_REQUEST,
                              "This copy request is illegal because it is trying to copy an object "
                              "to itself without changing the object's metadata.");
         return look(r);
     }
     if (r->state == LOOKS) {
-        if (take_source(r) == S3_REFUSED)
-            return S3_REFUSED;
+        const enum s3_step step = take_source(r) == S3_REFUSED ? S3_REFUSED : share_or_rewrite(r);
+        if (step != S3_GO_ON)
+            return step;
         if (must_read(r)) {
             s3_object_sum_begin(r, ((struct copy *)r->more)->sum_kind);
             r->state = READS;
@@ -241,6 +382,8 @@ static enum s3_step copy_run(struct s3_request *r)
     }
     if (r->state == READS)
         return read_for_sum(r);
+    if (s3_must_encrypt(r))
+        return s3_encrypt(r, S3_SSE_S3, NULL) == S3_REFUSED ? S3_REFUSED : look(r);
     if (must_look_again(r))
         return look(r);
     if (s3_reply_check(r) == S3_REFUSED)
@@ -277,7 +420,7 @@ static void make_etag(struct s3_request *r, struct bucket_etag *out)
 static enum s3_step take_range(struct s3_request *r)
 {
     struct slice range = s3_header(&r->headers, "x-amz-copy-source-range");
-    struct bucket_request *q = &r->meta.request;
+    struct bucket_request *q = &((struct copy *)r->more)->to;
 
     q->source_from = 0;
     q->source_len = r->get.object.size;
@@ -291,7 +434,10 @@ static enum s3_step take_range(struct s3_request *r)
 static enum s3_step copy_part_run(struct s3_request *r)
 {
     struct bucket_request *q = &r->meta.request;
+    struct copy *c = r->more;
 
+    if (r->state >= BEGINS)
+        return rewrite(r, BUCKET_PART_PUT, "CopyPartResult");
     if (r->state == NEW) {
         if (read_source(r) == S3_REFUSED || s3_part_parse(r) == S3_REFUSED)
             return S3_REFUSED;
@@ -301,6 +447,11 @@ static enum s3_step copy_part_run(struct s3_request *r)
         if (take_source(r) == S3_REFUSED || take_range(r) == S3_REFUSED ||
             keep_sum(r, false) == S3_REFUSED)
             return S3_REFUSED;
+        if (c->must_rewrite || s3_cipher_mode(&r->get.cipher) != S3_PLAIN ||
+            s3_has_customer_key(r)) {
+            r->stored_len = 0;
+            return rewrite_begin(r, c->to.source_from, c->to.source_len);
+        }
         name_both(r);
         make_etag(r, &q->object.etag);
         q->object.size = q->source_len;
@@ -310,7 +461,8 @@ static enum s3_step copy_part_run(struct s3_request *r)
         r->state = COPIES;
         return s3_ask(r, BUCKET_PART_COPY);
     }
-    if (must_look_again(r))
+    c->must_rewrite = s3_must_encrypt(r);
+    if (c->must_rewrite || must_look_again(r))
         return look(r);
     if (s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;
@@ -319,7 +471,11 @@ static enum s3_step copy_part_run(struct s3_request *r)
 
 static void copy_end(struct s3_request *r)
 {
-    free(r->more);
+    struct copy *c = r->more;
+
+    if (c != NULL)
+        free(c->buffer);
+    free(c);
 }
 
 const struct s3_op s3_op_copy = {.kind = S3_KIND_COPY, .run = copy_run, .end = copy_end};

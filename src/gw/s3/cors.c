@@ -167,7 +167,7 @@ static enum s3_step put_run(struct s3_request *r)
     if (r->state == ASKED)
         return s3_reply_check(r) == S3_REFUSED ? S3_REFUSED : s3_answer_empty(r, 200);
     if (!r->key.knows_access)
-        return s3_refuse(r, S3_NOT_IMPLEMENTED, "Not all nodes of the cluster are upgraded.");
+        return s3_refuse_below_level(r);
     r->meta.request.object.headers = (struct slice){rules->bytes, rules->len};
     return ask(r, BUCKET_SETTING_SET);
 }

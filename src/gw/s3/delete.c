@@ -7,10 +7,10 @@
  * transaction. */
 
 enum { NEW, ASKED };
-enum { TOGETHER = 32, MEMORY = 2 * BUCKET_KEY_MAX + 2048 };
+enum { TOGETHER = 32, MEMORY = 2 * BUCKET_KEY_MAX + BUCKET_CONTEXT_MAX + 2048 };
 
 /* What was done is told, whatever the keys are: of each its name, a code and a sentence. */
-enum { ANSWER_MAX = (S3_DELETE_MAX + 1) * (S3_XML_BYTE_MAX * BUCKET_KEY_MAX + 512) };
+enum { ANSWER_MAX = (S3_DELETE_MAX + 1) * (2 * S3_XML_BYTE_MAX * BUCKET_KEY_MAX + 512) };
 
 static enum s3_step delete_run(struct s3_request *r)
 {
@@ -28,12 +28,13 @@ static enum s3_step delete_run(struct s3_request *r)
 struct delete_many {
     uint32_t next, asked; /* of the keys that the body names; of those that are being asked for */
     enum s3_error errors[S3_DELETE_MAX];
+    uint64_t markers[S3_DELETE_MAX]; /* the delete marker that was created or removed, or 0 */
     uint32_t keys[TOGETHER];
     struct s3_meta metas[TOGETHER];
     uint8_t memory[TOGETHER][MEMORY];
 };
 
-static void prepare(struct s3_request *r, struct delete_many *d, uint32_t number)
+static void prepare(struct s3_request *r, struct delete_many *d, uint32_t number, uint64_t version)
 {
     const struct s3_xml_key *k = &r->body.said->keys[number];
     struct s3_meta *m = &d->metas[d->asked];
@@ -42,13 +43,14 @@ static void prepare(struct s3_request *r, struct delete_many *d, uint32_t number
     m->memory = d->memory[d->asked++];
     m->memory_size = MEMORY;
     m->changes = true;
-    m->request = (struct bucket_request){.op = BUCKET_REMOVE,
-                                         .user = s3_slice(r->key.user),
-                                         .bucket = r->target.bucket,
-                                         .key = k->key,
-                                         .if_match = k->has_etag && !k->is_any,
-                                         .if_match_any = k->is_any,
-                                         .match = k->etag};
+    m->request = r->meta.request;
+    m->request.op = BUCKET_REMOVE;
+    m->request.user = s3_slice(r->key.user);
+    m->request.key = k->key;
+    m->request.version = version;
+    m->request.if_match = k->has_etag && !k->is_any;
+    m->request.if_match_any = k->is_any;
+    m->request.match = k->etag;
 }
 
 /* S3_GO_ON: none is left. */
@@ -58,10 +60,11 @@ static enum s3_step ask_next(struct s3_request *r, struct delete_many *d)
 
     for (d->asked = 0; d->next < said->count && d->asked < TOGETHER; d->next++) {
         const struct s3_xml_key *k = &said->keys[d->next];
-        if (k->version.len > 0 && !s3_slice_is(k->version, "null"))
-            d->errors[d->next] = S3_NO_SUCH_VERSION;
-        else
-            prepare(r, d, d->next);
+        uint64_t version = 0;
+        if (k->version.len > 0)
+            d->errors[d->next] = s3_version_read(r, k->version, &version);
+        if (d->errors[d->next] == S3_OK)
+            prepare(r, d, d->next, version);
     }
     return d->asked == 0 ? S3_GO_ON : s3_ask_many(r, d->metas, d->asked);
 }
@@ -78,6 +81,7 @@ static enum s3_step take(struct s3_request *r, struct delete_many *d)
             error == S3_CLIENT_GONE)
             return s3_refuse(r, error, NULL);
         d->errors[d->keys[i]] = error;
+        d->markers[d->keys[i]] = error == S3_OK && m->reply.is_marker ? m->reply.version : 0;
     }
     return S3_GO_ON;
 }
@@ -94,6 +98,13 @@ static enum s3_step answer(struct s3_request *r, const struct delete_many *d)
             continue;
         s3_xml_begin(&out, error == S3_OK ? "Deleted" : "Error");
         s3_xml_put(&out, "Key", said->keys[i].key);
+        if (said->keys[i].version.len > 0)
+            s3_xml_put(&out, "VersionId", said->keys[i].version);
+        if (d->markers[i] != 0) {
+            char id[S3_ID_SIZE];
+            s3_xml_put_bool(&out, "DeleteMarker", true);
+            s3_xml_put_str(&out, "DeleteMarkerVersionId", s3_version_text(d->markers[i], id));
+        }
         if (error != S3_OK) {
             s3_xml_put_str(&out, "Code", s3_error_text(error)->code);
             s3_xml_put_str(&out, "Message", s3_error_text(error)->message);

@@ -22,7 +22,7 @@ static const struct s3_error_text texts[S3_ERROR_COUNT] = {
     [S3_INVALID_RANGE] = {416, "InvalidRange", "The range lies outside the object."},
     [S3_INVALID_REQUEST] = {400, "InvalidRequest", "The request is invalid."},
     [S3_INVALID_STORAGE_CLASS] = {400, "InvalidStorageClass",
-                                  "The only storage class is STANDARD."},
+                                  "The storage class is unknown, or an archive class."},
     [S3_INVALID_URI] = {400, "InvalidURI", "The path or the query parameters cannot be decoded."},
     [S3_KEY_TOO_LONG] = {400, "KeyTooLongError", "The key is longer than 1024 bytes."},
     [S3_LOCATION_CONSTRAINT] = {400, "InvalidLocationConstraint", "The location does not exist."},
@@ -110,6 +110,37 @@ static const struct s3_error_text texts[S3_ERROR_COUNT] = {
     [S3_NO_TAGS] = {404, "NoSuchTagSet", "There is no tag set."},
     [S3_NO_WEBSITE] = {404, "NoSuchWebsiteConfiguration",
                        "The bucket has no website configuration."},
+
+    [S3_NO_RETENTION] = {404, "NoSuchObjectLockConfiguration", "The object has no such lock."},
+
+    [S3_INVALID_CANNED_ACL] =
+        {400, "InvalidArgument",
+         "x-amz-acl must name one canned ACL, and cannot be combined with grants."},
+    [S3_INVALID_GRANTEE] = {400, "InvalidArgument",
+                            "A grantee is a user's name (id) or a group (uri)."},
+    [S3_UNRESOLVABLE_GRANT] = {400, "UnresolvableGrantByEmailAddress",
+                               "Users have no email address. Give the user's name as the ID."},
+    [S3_MALFORMED_POLICY] = {400, "MalformedPolicy", "The policy is invalid."},
+    [S3_INVALID_TAG] = {400, "InvalidTag",
+                        "An object may have 10 tags and a bucket 50, in 6 KiB, with unique keys of "
+                        "up to 128 characters and values of up to 256."},
+    [S3_BUCKET_WITHOUT_LOCK] = {400, "InvalidRequest",
+                                "The bucket has no object lock configuration."},
+    [S3_INVALID_BUCKET_STATE] = {409, "InvalidBucketState",
+                                 "Object lock needs versioning to be, and to stay, enabled."},
+    [S3_INVALID_RETENTION_PERIOD] = {400, "InvalidRetentionPeriod",
+                                     "Default retention lasts from 1 day to 100 years."},
+    [S3_RETENTION_IN_PAST] = {400, "InvalidArgument", "The retention date must be in the future."},
+    [S3_LOCKED] = {403, "AccessDenied", "The version is protected by object lock."},
+    [S3_MALFORMED_POST] =
+        {400, "MalformedPOSTRequest",
+         "The body must be multipart/form-data with distinct fields, then one named file."},
+    [S3_POST_FIELDS_TOO_LONG] = {400, "MaxPostPreDataLengthExceededError",
+                                 "The fields before the file are too many, or exceed 20 KiB."},
+    [S3_INVALID_POLICY_DOCUMENT] =
+        {400, "InvalidPolicyDocument",
+         "The form's policy must be JSON in base64, with a valid expiration and conditions."},
+    [S3_QUOTA_EXCEEDED] = {403, "QuotaExceeded", "The bucket's quota would be exceeded."},
 
     [S3_INTERNAL_ERROR] = {500, "InternalError", "An internal error occurred. Try again."},
     [S3_SERVICE_UNAVAILABLE] = {503, "ServiceUnavailable",

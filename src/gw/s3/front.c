@@ -246,7 +246,8 @@ static bool body_comes_anyway(const struct s3_request *r)
 {
     uint64_t size;
 
-    return r->route != NULL && s3_header(&r->headers, "expect").base == NULL &&
+    return r->route != NULL && !r->auth.is_anonymous &&
+           s3_header(&r->headers, "expect").base == NULL &&
            s3_slice_to_u64(s3_header(&r->headers, "content-length"), &size) &&
            size <= REFUSED_BODY_MAX;
 }
@@ -267,6 +268,8 @@ static enum MHD_Result take_body(struct s3_request *r, const char *data, size_t 
 {
     r->change.heard_ms = s3_clock_ms();
     *len -= s3_body_take(r, data, *len);
+    if (r->body.form != NULL && r->body.dropped > REFUSED_BODY_MAX)
+        return MHD_NO; /* its sender may have no key */
     if (*len > 0)
         return sleep_until_woken(r);
     /* libmicrohttpd waits for news (edges) of a socket that gave less than was asked for. Of a

@@ -9,12 +9,13 @@
  * what it wants, whether its body may come. The first look at the signature only says whose key is
  * needed: keys are the loop's, hashes are not.
  *
- * What nobody has signed may only read. Whether what it reads is public is for the owner of the
- * buckets to say, in the same moment as he gives it (volume/bucket/access.c).
+ * Whether it is allowed is for the owner of the buckets to say, in the transaction that does it
+ * (volume/bucket/access.c). For an anonymous change the owner is also asked first, so that no body
+ * is read from a stranger in vain. A form brings its signature in its body (post.c).
  *
- *   NEW -> KEY -> CORS -> OPEN
- *    |      |      ^ |
- *    +------+------+ +--> refused: a browser has to see that, too (cors.c)
+ *   NEW -> KEY -> PERMIT -> CORS -> OPEN
+ *    |      |               ^ |
+ *    +------+---------------+ +--> refused: a browser has to see that, too (cors.c)
  */
 
 static bool remember_key(void *arg, const char *access, char secret[S3_SECRET_SIZE])
@@ -42,16 +43,23 @@ static enum s3_error check_auth(struct s3_request *r,
     return s3_auth_check(&config, r->method, &r->target, &r->headers, &r->auth);
 }
 
+static bool only_reads(const struct s3_request *r)
+{
+    return r->is_head || strcmp(r->method, "GET") == 0;
+}
+
 static bool may_be_unsigned(struct s3_request *r)
 {
-    if (r->has_body)
-        return false;
     if (s3_cors_is_preflight(r))
-        return true;
-    if (r->server->config.is_private || (strcmp(r->method, "GET") != 0 && !r->is_head))
-        return false;
+        return !r->has_body;
     const struct s3_route *route = s3_route_find(r);
-    return route != NULL && route->reads_public;
+    if (route == NULL || (r->has_body && route->op->body == S3_BODY_NONE))
+        return false;
+    if (route->op == &s3_op_post)
+        return wildcard_matches(s3_slice("multipart/*"), s3_header(&r->headers, "content-type"),
+                                true);
+    return !r->server->config.is_private && route->action != ACTION_LIST_BUCKETS &&
+           route->action != ACTION_CREATE_BUCKET;
 }
 
 /* Half of all places, and of the memory for data, are for those who have a key. */
@@ -98,15 +106,48 @@ static enum s3_step check_signature(struct s3_request *r)
     return error == S3_OK ? S3_GO_ON : s3_refuse(r, error, r->auth.detail);
 }
 
-/* Who names the owner of a bucket names himself (asked.c): nobody else's will do. */
+/* Below feature level 3, where others can only read and list. Who names the owner of a bucket names
+ * himself (asked.c): nobody else's will do. */
 static bool may_read_public(const struct s3_request *r)
 {
     bool is_copy = r->op == &s3_op_copy || r->op == &s3_op_copy_part;
     const char *owner =
         is_copy ? "x-amz-source-expected-bucket-owner" : "x-amz-expected-bucket-owner";
 
-    return r->route->reads_public && r->key.knows_access && !r->server->config.is_private &&
+    const enum bucket_action action = r->route->action;
+    const bool reads =
+        action == ACTION_GET || (action >= ACTION_LIST && action <= ACTION_LIST_UPLOADS);
+
+    return (reads || is_copy) && r->key.knows_access && !r->server->config.is_private &&
            s3_header(&r->headers, owner).base == NULL;
+}
+
+static enum s3_step describe(struct s3_request *r)
+{
+    struct bucket_request *q = &r->meta.request;
+
+    q->bucket = r->target.bucket;
+    q->key = r->target.key;
+    if (s3_version_read(r, s3_param(&r->target.params, "versionId"), &q->version) != S3_OK)
+        return s3_refuse(r, S3_NO_SUCH_VERSION, NULL);
+    if (r->route->action == ACTION_PUT || q->key.len == 0) {
+        if (q->version != 0 && q->version != BUCKET_NULL_VERSION)
+            return s3_refuse(r, S3_INVALID_ARGUMENT, "This operation takes no version.");
+        q->version = 0;
+    }
+    if (r->key.knows_versions)
+        s3_context_describe(r);
+    else
+        q->reads_public = may_read_public(r);
+    return S3_GO_ON;
+}
+
+static enum s3_step ask_permit(struct s3_request *r)
+{
+    if (!r->key.knows_versions)
+        return s3_refuse(r, S3_ACCESS_DENIED, NULL);
+    (void)s3_upload_id_parse(s3_param(&r->target.params, "uploadId"), &r->meta.request.upload);
+    return s3_ask(r, BUCKET_PERMIT);
 }
 
 static enum s3_step judge(struct s3_request *r)
@@ -125,12 +166,13 @@ static enum s3_step judge(struct s3_request *r)
     r->op = r->route->op;
     if (s3_cors_is_preflight(r))
         return S3_GO_ON;
-    if (s3_asked_check(r) == S3_REFUSED || s3_acl_take_header(r) == S3_REFUSED)
+    if (s3_asked_check(r) == S3_REFUSED || describe(r) == S3_REFUSED)
         return S3_REFUSED;
-    r->meta.request.reads_public = may_read_public(r);
-    r->meta.request.bucket = r->target.bucket;
-    r->meta.request.key = r->target.key;
-    return s3_body_begin(r);
+    if (r->op == &s3_op_post)
+        return S3_GO_ON;
+    const struct slice owner = r->meta.request.expected_owner;
+    const bool is_doubtful = r->auth.is_anonymous || (owner.len > 0 && r->op->body == S3_BODY_XML);
+    return is_doubtful && !only_reads(r) ? ask_permit(r) : s3_body_begin(r);
 }
 
 enum s3_step s3_gate_pass(struct s3_request *r)
@@ -147,7 +189,13 @@ enum s3_step s3_gate_pass(struct s3_request *r)
         }
     }
     if (r->gate == S3_GATE_KEY) {
-        (void)judge(r); /* r->error */
+        r->gate = judge(r) == S3_WAIT ? S3_GATE_PERMIT : S3_GATE_CORS; /* r->error */
+        if (r->gate == S3_GATE_PERMIT)
+            return S3_WAIT;
+    }
+    if (r->gate == S3_GATE_PERMIT) {
+        if (s3_reply_check(r) == S3_GO_ON)
+            (void)s3_body_begin(r); /* r->error */
         r->gate = S3_GATE_CORS;
     }
     if (r->gate == S3_GATE_CORS) {

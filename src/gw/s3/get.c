@@ -67,7 +67,7 @@ static void add_stored(struct s3_request *r, bool with_sums)
     struct slice stored = {r->stored, r->stored_len}, name, value;
     size_t at = 0;
 
-    while (s3_stored_next(stored, &at, &name, &value)) {
+    while (pairs_next(stored, &at, &name, &value)) {
         if (override_of(r, name).base == NULL && (with_sums || !is_checksum(name)))
             add_header(r, name, value);
     }
@@ -85,7 +85,7 @@ static void add_stored(struct s3_request *r, bool with_sums)
 static void describe(struct s3_request *r)
 {
     const struct bucket_object *o = &r->get.object;
-    bool with_sums = r->get.status == 200 &&
+    bool with_sums = (r->get.status == 200 || r->get.is_part) &&
                      s3_slice_is(s3_header(&r->headers, "x-amz-checksum-mode"), "ENABLED");
     enum s3_sum_kind kind;
     struct slice sum;
@@ -100,6 +100,11 @@ static void describe(struct s3_request *r)
                  (unsigned long long)r->get.end - 1, (unsigned long long)o->size);
         s3_answer_header(r, "Content-Range", text);
     }
+    if (r->get.is_part) {
+        snprintf(text, sizeof(text), "%u", o->etag.parts);
+        s3_answer_header(r, "x-amz-mp-parts-count", text);
+    }
+    s3_answer_attrs(r);
     add_stored(r, with_sums);
     if (with_sums && s3_stored_sum(o->headers, &kind, &sum) &&
         s3_stored_find(o->headers, "x-amz-checksum-type").base == NULL)
@@ -132,6 +137,8 @@ static enum s3_step ask_segments(struct s3_request *r)
         return S3_WAIT;
     r->meta.request.id = r->get.object.id;
     r->meta.request.from = r->get.at;
+    r->meta.request.part = 0;
+    r->meta.request.count = S3_SEGMENTS_MAX;
     r->get.is_asking = true;
     r->get.asked_ms = s3_clock_ms();
     return s3_ask(r, BUCKET_GET);
@@ -172,13 +179,14 @@ static void begin_piece(struct s3_request *r, struct s3_piece *piece)
         len = r->get.end - r->get.at;
     piece->at = 0;
     piece->result = 0;
+    piece->nonce = s->nonce;
+    piece->offset = s->offset + skip;
     if (s->number == 0) {
         piece->len = (uint32_t)len;
         memcpy(piece->buf, (const uint8_t *)s->bytes.base + skip, len);
     } else {
         piece->content = s->number;
         piece->named_ms = r->get.segments_ms;
-        piece->offset = s->offset + skip;
         uint64_t to_border = S3_BUFFER_SIZE - piece->offset % S3_BUFFER_SIZE;
         uint64_t room = piece->room < to_border ? piece->room : to_border;
         piece->len = (uint32_t)(len < room ? len : room);
@@ -212,6 +220,8 @@ static ssize_t give(struct s3_request *r, char *out, size_t max)
         if (piece->result != 0)
             return -EIO;
         size_t len = piece->len - piece->at < max - given ? piece->len - piece->at : max - given;
+        s3_cipher_apply(&r->get.cipher, piece->nonce, piece->offset + piece->at,
+                        piece->buf + piece->at, len);
         memcpy(out + given, piece->buf + piece->at, len);
         piece->at += (uint32_t)len;
         given += len;
@@ -325,12 +335,16 @@ static enum s3_step find_range(struct s3_request *r)
     uint64_t from = 0, len = r->get.object.size;
     enum s3_range range = S3_RANGE_NONE;
 
+    if (r->get.is_part) {
+        r->get.status = r->get.from < r->get.end ? 206 : 200;
+        return S3_GO_ON;
+    }
     if (s3_range_counts(&r->headers, &r->get.object.etag, r->get.object.modified_ns))
         range = s3_range_parse(s3_header(&r->headers, "range"), len, &from, &len);
     if (range == S3_RANGE_BAD)
         return s3_refuse(r, S3_INVALID_RANGE, NULL);
     if (part.base != NULL && !s3_slice_is(part, "1"))
-        return s3_refuse(r, S3_INVALID_RANGE, "The object has one part.");
+        return s3_refuse(r, S3_INVALID_PART, "The object has no such part.");
     if (part.base != NULL && range == S3_RANGE_NONE && len > 0)
         range = S3_RANGE_PART; /* all of it, however it was uploaded */
     r->get.status = range == S3_RANGE_PART ? 206 : 200;
@@ -343,7 +357,7 @@ enum s3_step s3_object_ask(struct s3_request *r)
 {
     r->meta.request.id = 0;
     r->meta.request.from = 0;
-    r->meta.request.count = r->is_head ? 1 : S3_SEGMENTS_MAX;
+    r->meta.request.count = r->is_head || r->meta.request.part != 0 ? 1 : S3_SEGMENTS_MAX;
     r->get.asked_ms = s3_clock_ms();
     return s3_ask(r, BUCKET_GET);
 }
@@ -354,6 +368,7 @@ enum s3_step s3_object_keep(struct s3_request *r)
         return S3_REFUSED;
     r->get.object = r->meta.reply.object;
     r->named_epoch = r->meta.owner_epoch;
+    s3_cipher_load(&r->get.cipher, r->meta.reply.attrs.cipher);
     r->stored_len = r->get.object.headers.len;
     check(r->stored_len <= sizeof(r->stored));
     memcpy(r->stored, r->get.object.headers.base, r->stored_len);
@@ -364,8 +379,45 @@ enum s3_step s3_object_keep(struct s3_request *r)
 
 static enum s3_step get_begin(struct s3_request *r)
 {
+    const struct slice text = s3_param(&r->target.params, "partNumber");
+    uint64_t part = 0;
+
+    if (text.base != NULL &&
+        (!s3_slice_to_u64(text, &part) || part == 0 || part > BUCKET_PARTS_MAX))
+        return s3_refuse(r, S3_INVALID_ARGUMENT, "partNumber must be 1 to 10000.");
+    if (part != 0 && s3_header(&r->headers, "range").base != NULL)
+        return s3_refuse(r, S3_INVALID_REQUEST, "Range and partNumber cannot be combined.");
+    r->meta.request.part = (uint32_t)part;
     r->state = GET_ASKED;
     return s3_object_ask(r);
+}
+
+/* As s3_object_keep(). If a part was asked for, its checksum takes the place of the object's. */
+static enum s3_step keep_object_or_part(struct s3_request *r)
+{
+    char sum[S3_SUM_TEXT_SIZE] = "", type[16] = "";
+    enum s3_sum_kind kind = S3_MD5;
+    struct bucket_entry part = {0};
+    struct slice text;
+
+    r->get.is_part =
+        r->meta.result == 0 && bucket_entry_next(r->meta.reply.entries, &(size_t){0}, &part);
+    if (r->get.is_part && s3_stored_sum(part.object.headers, &kind, &text))
+        s3_slice_copy(text, sum, sizeof(sum));
+    if (s3_object_keep(r) == S3_REFUSED || s3_unlock(r, &r->get.cipher, false) == S3_REFUSED)
+        return S3_REFUSED;
+    if (!r->get.is_part)
+        return S3_GO_ON;
+    r->get.from = r->get.at = part.offset;
+    r->get.end = part.offset + part.object.size;
+    s3_slice_copy(s3_stored_find(r->get.object.headers, "x-amz-checksum-type"), type, sizeof(type));
+    s3_stored_drop_sums(r);
+    if (sum[0] != '\0' && type[0] != '\0') {
+        s3_stored_add(r, s3_slice(s3_sum_info[kind].header), s3_slice(sum));
+        s3_stored_add(r, s3_slice("x-amz-checksum-type"), s3_slice(type));
+    }
+    r->get.object.headers.len = r->stored_len;
+    return r->error == S3_OK ? S3_GO_ON : S3_REFUSED;
 }
 
 static enum s3_step get_run(struct s3_request *r)
@@ -373,7 +425,7 @@ static enum s3_step get_run(struct s3_request *r)
     if (r->state == GET_NEW)
         return get_begin(r);
     if (r->state == GET_ASKED) {
-        if (s3_object_keep(r) == S3_REFUSED)
+        if (keep_object_or_part(r) == S3_REFUSED)
             return S3_REFUSED;
         enum s3_verdict verdict = judge(r);
         if (verdict != S3_PROCEED)
@@ -399,7 +451,24 @@ static enum s3_step get_run(struct s3_request *r)
 const struct s3_op s3_op_get = {.kind = S3_KIND_GET, .run = get_run};
 const struct s3_op s3_op_head = {.kind = S3_KIND_GET, .run = get_run};
 
-/* ---- Checksums that an object does not have yet ---- */
+/* ---- For copies ---- */
+
+enum s3_step s3_object_read(struct s3_request *r, char *out, size_t *len)
+{
+    ssize_t given = 1;
+
+    r->get.depth = 4;
+    while (given > 0) {
+        read_ahead(r);
+        given = give(r, out + *len, SIZE_MAX);
+        *len += given > 0 ? (size_t)given : 0;
+    }
+    if (given < 0)
+        return s3_refuse(r, s3_status_error(-EIO), "The object cannot be read.");
+    if (r->error != S3_OK)
+        return S3_REFUSED;
+    return r->get.count > 0 || r->get.at < r->get.end ? S3_WAIT : S3_GO_ON;
+}
 
 enum { SUM_BYTES_A_TURN = 1 << 20 };
 
@@ -462,21 +531,63 @@ static void put_sum(struct s3_xml_out *out, struct slice stored)
     s3_xml_finish(out, "Checksum");
 }
 
+static enum s3_step ask_attributes(struct s3_request *r)
+{
+    enum { PARTS_MAX = 1000 };
+    const struct slice most = s3_header(&r->headers, "x-amz-max-parts"),
+                       after = s3_header(&r->headers, "x-amz-part-number-marker");
+    uint64_t count = PARTS_MAX, marker = 0;
+
+    if ((most.len > 0 && !s3_slice_to_u64(most, &count)) ||
+        (after.len > 0 && !s3_slice_to_u64(after, &marker)))
+        return s3_refuse(r, S3_INVALID_ARGUMENT,
+                         "The count and the marker of parts must be numbers.");
+    r->meta.request.count = count < PARTS_MAX ? (uint32_t)count : PARTS_MAX;
+    r->meta.request.part = (marker < BUCKET_PARTS_MAX ? (uint32_t)marker : BUCKET_PARTS_MAX) + 1;
+    r->state = GET_ASKED;
+    return s3_ask(r, BUCKET_GET);
+}
+
+static void put_parts(const struct s3_request *r, struct s3_xml_out *out)
+{
+    const struct bucket_reply *reply = &r->meta.reply;
+    struct bucket_entry e = {0};
+    enum s3_sum_kind kind;
+    struct slice sum;
+
+    s3_xml_begin(out, "ObjectParts");
+    s3_xml_put_u64(out, "PartsCount", reply->object.etag.parts);
+    for (size_t at = 0; bucket_entry_next(reply->entries, &at, &e);) {
+        s3_xml_begin(out, "Part");
+        s3_xml_put_u64(out, "PartNumber", e.part);
+        s3_xml_put_u64(out, "Size", e.object.size);
+        if (s3_stored_sum(e.object.headers, &kind, &sum))
+            s3_xml_put(out, s3_sum_info[kind].element, sum);
+        s3_xml_finish(out, "Part");
+    }
+    s3_xml_put_u64(out, "PartNumberMarker", r->meta.request.part - 1);
+    s3_xml_put_u64(out, "NextPartNumberMarker", e.part);
+    s3_xml_put_u64(out, "MaxParts", r->meta.request.count);
+    s3_xml_put_bool(out, "IsTruncated", e.part != 0 && e.part < reply->object.etag.parts);
+    s3_xml_finish(out, "ObjectParts");
+}
+
 static enum s3_step attributes_run(struct s3_request *r)
 {
-    const struct bucket_object *o = &r->get.object;
+    const struct bucket_object *o = &r->meta.reply.object;
     struct s3_xml_out out;
     char text[S3_ETAG_SIZE];
 
-    if (r->state == GET_NEW) {
-        r->state = GET_ASKED;
-        return s3_object_ask(r);
-    }
-    if (s3_object_keep(r) == S3_REFUSED)
+    if (r->state == GET_NEW)
+        return ask_attributes(r);
+    if (s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;
-    enum s3_verdict verdict = judge(r);
+    s3_cipher_load(&r->get.cipher, r->meta.reply.attrs.cipher);
+    if (s3_unlock(r, &r->get.cipher, false) == S3_REFUSED)
+        return S3_REFUSED;
+    enum s3_verdict verdict = s3_conditions_judge(&r->headers, &o->etag, o->modified_ns);
     if (verdict != S3_PROCEED)
-        return answer_without_data(r, verdict);
+        return s3_object_keep(r) == S3_REFUSED ? S3_REFUSED : answer_without_data(r, verdict);
     s3_xml_out_init(&out, S3_XML_BODY_MAX, "GetObjectAttributesResponse");
     if (is_asked_for(r, "ETag")) {
         s3_etag_put(&o->etag, text);
@@ -484,13 +595,10 @@ static enum s3_step attributes_run(struct s3_request *r)
     }
     if (is_asked_for(r, "Checksum"))
         put_sum(&out, o->headers);
-    if (is_asked_for(r, "ObjectParts") && o->etag.parts != 0) {
-        s3_xml_begin(&out, "ObjectParts");
-        s3_xml_put_u64(&out, "PartsCount", o->etag.parts);
-        s3_xml_finish(&out, "ObjectParts");
-    }
+    if (is_asked_for(r, "ObjectParts") && o->etag.parts != 0)
+        put_parts(r, &out);
     if (is_asked_for(r, "StorageClass"))
-        s3_xml_put_str(&out, "StorageClass", "STANDARD");
+        s3_xml_put_str(&out, "StorageClass", s3_class_name(r->found.storage_class));
     if (is_asked_for(r, "ObjectSize"))
         s3_xml_put_u64(&out, "ObjectSize", o->size);
     if (s3_answer_xml(r, &out, "GetObjectAttributesResponse") == S3_REFUSED)

@@ -32,6 +32,13 @@ struct slice s3_slice_trim(struct slice s)
     return (struct slice){p, s.len};
 }
 
+struct slice s3_slice_unquote(struct slice s)
+{
+    const char *p = s.base;
+
+    return s.len >= 2 && p[0] == '"' && p[s.len - 1] == '"' ? (struct slice){p + 1, s.len - 2} : s;
+}
+
 struct slice s3_slice_cut(struct slice *rest, char mark)
 {
     struct slice all = *rest;
@@ -85,8 +92,10 @@ bool s3_pairs_add(struct s3_pairs *pairs, struct slice name, struct slice value)
 
 struct slice s3_header(const struct s3_pairs *headers, const char *name)
 {
+    const size_t len = strlen(name);
+
     for (uint32_t i = 0; i < headers->count; i++) {
-        if (slice_is_without_case(headers->at[i].name, name))
+        if (headers->at[i].name.len == len && slice_is_without_case(headers->at[i].name, name))
             return s3_slice_trim(headers->at[i].value);
     }
     return (struct slice){NULL, 0};
@@ -99,6 +108,11 @@ uint32_t s3_header_count(const struct s3_pairs *headers, const char *name)
     for (uint32_t i = 0; i < headers->count; i++)
         count += slice_is_without_case(headers->at[i].name, name);
     return count;
+}
+
+bool s3_header_is_true(const struct s3_pairs *headers, const char *name)
+{
+    return slice_is_without_case(s3_header(headers, name), "true");
 }
 
 struct slice s3_param(const struct s3_pairs *params, const char *name)
@@ -131,7 +145,7 @@ static size_t utf8_len(const uint8_t *p, size_t len)
     return c < smallest[count] || c > 0x10ffff || (c >= 0xd800 && c < 0xe000) ? 0 : count;
 }
 
-static bool is_text(struct slice s)
+bool s3_slice_is_text(struct slice s)
 {
     const uint8_t *p = s.base;
 
@@ -162,7 +176,7 @@ static bool target_decode(struct s3_target *t, size_t *used, struct slice in, bo
     }
     *out = (struct slice){start, (size_t)(to - start)};
     *used += out->len;
-    return is_text(*out);
+    return s3_slice_is_text(*out);
 }
 
 static bool target_read_params(struct s3_target *t, size_t *used, struct slice query)
@@ -177,6 +191,14 @@ static bool target_read_params(struct s3_target *t, size_t *used, struct slice q
             return false;
     }
     return true;
+}
+
+bool s3_query_parse(struct s3_target *t, struct slice query)
+{
+    size_t used = 0;
+
+    t->params.count = 0;
+    return query.len <= sizeof(t->memory) && target_read_params(t, &used, query);
 }
 
 /* The path begins with a slash, whether `target` does or not. */
@@ -248,7 +270,7 @@ bool s3_param_is_subresource(struct slice name)
         "metrics", "notification", "object-lock", "ownershipControls", "policy", "policyStatus",
         "publicAccessBlock", "renameObject", "replication", "requestPayment", "restore",
         "retention", "select", "session", "tagging", "torrent", "uploadId", "uploads", "versioning",
-        "versions", "website",
+        "versions", "website", "events", /* the last is MinIO's */
     };
     /* clang-format on */
 
@@ -390,10 +412,7 @@ bool s3_etag_parse(struct slice text, struct bucket_etag *out)
     char tag[S3_ETAG_SIZE];
     uint64_t parts = 0;
 
-    text = s3_slice_trim(text);
-    const char *p = text.base;
-    if (text.len >= 2 && p[0] == '"' && p[text.len - 1] == '"')
-        text = (struct slice){p + 1, text.len - 2};
+    text = s3_slice_unquote(s3_slice_trim(text));
     if (!s3_slice_copy(text, tag, sizeof(tag)) || text.len < 32)
         return false;
     if (text.len > 32 && (tag[32] != '-' || tag[33] == '0' || !str_to_u64(tag + 33, &parts) ||

@@ -34,6 +34,9 @@ bool s3_slice_to_u64(struct slice s, uint64_t *out);
 
 /* Without the spaces and tabs around it. */
 struct slice s3_slice_trim(struct slice s);
+struct slice s3_slice_unquote(struct slice s); /* … the double quotes, if it has them */
+
+bool s3_slice_is_text(struct slice s); /* UTF-8 without zeros */
 
 /* What is before the first `mark` is given back, what is behind it stays in `rest`. Without a mark
  * everything is before it, and nothing (base NULL) behind. */
@@ -60,6 +63,7 @@ bool s3_pairs_add(struct s3_pairs *pairs, struct slice name, struct slice value)
  * parameters do. */
 struct slice s3_header(const struct s3_pairs *headers, const char *name);
 uint32_t s3_header_count(const struct s3_pairs *headers, const char *name);
+bool s3_header_is_true(const struct s3_pairs *headers, const char *name);
 struct slice s3_param(const struct s3_pairs *params, const char *name);
 
 /* ---- The request target ---- */
@@ -87,6 +91,8 @@ struct s3_target {
  */
 enum s3_error s3_target_parse(struct s3_target *t, struct slice target, struct slice host,
                               const char *domains);
+
+bool s3_query_parse(struct s3_target *t, struct slice query); /* only t->params */
 
 /* A parameter that makes something else of a request than what it is without it. */
 bool s3_param_is_subresource(struct slice name);

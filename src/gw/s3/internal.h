@@ -16,6 +16,7 @@
 #include "gw/http_guests.h"
 #include "gw/s3/s3.h"
 #include "gw/s3/chunked.h"
+#include "gw/s3/cipher.h"
 #include "gw/s3/pool.h"
 #include "gw/s3/xml.h"
 
@@ -31,9 +32,9 @@ enum {
     S3_ID_SIZE = 17,
 };
 
-static_assert((int)S3_OWN_SIZE >= BUCKET_REQUEST_MAX + BUCKET_HEADERS_MAX + 4096, "");
+static_assert((int)S3_OWN_SIZE >= BUCKET_REQUEST_MAX + 4096, "the reply to a change is short");
 
-/* Of all buckets, as GetBucketLocation says by saying nothing. Clients may sign with any. */
+/* Of buckets that name none, as GetBucketLocation says by saying nothing. Clients may sign with any. */
 #define S3_REGION "us-east-1"
 
 struct s3_request;
@@ -43,6 +44,7 @@ struct s3_request;
 enum s3_body_kind {
     S3_BODY_NONE, /* is read and dropped */
     S3_BODY_XML,
+    S3_BODY_DOCUMENT, /* is kept whole; as a tree, too, if its route names a root */
     S3_BODY_DATA,
 };
 
@@ -74,7 +76,7 @@ enum s3_phase {
     S3_PHASE_ANSWER
 };
 
-enum s3_gate { S3_GATE_NEW, S3_GATE_KEY, S3_GATE_CORS, S3_GATE_OPEN };
+enum s3_gate { S3_GATE_NEW, S3_GATE_KEY, S3_GATE_PERMIT, S3_GATE_CORS, S3_GATE_OPEN };
 
 /* A piece of an object on its way to or from the backend. */
 struct s3_piece {
@@ -82,6 +84,7 @@ struct s3_piece {
     uint8_t *buf;             /* NULL: there is no such piece now */
     _Atomic bool is_moving;   /* it is the loop's */
     uint64_t content, offset; /* where the backend has it */
+    uint64_t nonce;           /* reads: of its segment */
     uint64_t named_ms;        /* reads: when the owner was asked where that is */
     uint32_t room, len, at;   /* bytes of buf; in it; that were sent */
     uint64_t blocks;          /* writes: bit n: the n-th 4 KiB are to be written */
@@ -105,7 +108,8 @@ struct s3_request {
     const struct s3_route *route;
     const char *method;
     bool has_body; /* there is one to come, as the headers say */
-    bool is_head;
+    bool is_head, has_acl;
+    bool is_heavy;  /* it counts in server.heavy_count */
     uint32_t state; /* of the operation; 0 at first */
 
     /* What came of it. */
@@ -155,7 +159,22 @@ struct s3_request {
         uint8_t digests[S3_SUM_COUNT][S3_SUM_MAX];
         struct s3_xml_in *xml;
         const struct s3_xml_said *said;
+        char *document;
+        json_t *tree;
+        struct s3_form *form; /* that the data are wrapped in */
+        uint64_t dropped;     /* bytes, since it was refused */
     } body;
+    struct pairs settings; /* for its bucket */
+
+    /* Of the version that the last reply was about. */
+    struct s3_found {
+        uint64_t version;
+        bool is_marker;
+        uint8_t storage_class, retention, hold;
+        uint32_t tags_count;
+        int64_t until_ms, expires_s;
+        char expiry_rule[BUCKET_RULE_MAX + 1];
+    } found;
 
     /* PUT: where it goes. GET: where it is. */
     struct {
@@ -168,8 +187,14 @@ struct s3_request {
         bool is_fast;
         bool has_sum; /* beside the MD5; body.has_sum: the client says it, too */
         enum s3_sum_kind sum_kind;
+        bool is_open_ended; /* `size` is only a limit, until the body has ended */
+        bool is_committing;
+        struct s3_cipher cipher;
+        uint64_t nonce;
     } put;
     struct {
+        struct s3_cipher cipher;
+        bool is_part; /* from … end are the part that was asked for */
         struct bucket_object object;
         unsigned status;               /* of the answer */
         uint64_t from, end;            /* what is asked for */
@@ -196,6 +221,7 @@ struct s3_request {
     size_t stored_len;
     uint8_t stored[BUCKET_HEADERS_MAX]; /* headers for the object */
     uint8_t segments[S3_SEGMENTS_SIZE];
+    uint8_t context[BUCKET_CONTEXT_MAX], tags[BUCKET_TAGS_MAX], acl[BUCKET_ACL_MAX];
     _Alignas(4096) uint8_t own[S3_OWN_SIZE];
     uint8_t bytes[BUCKET_INLINE_MAX]; /* content that goes into the row */
 };
@@ -222,7 +248,7 @@ struct s3_server {
 
     _Atomic uint32_t waiting_count;
     _Atomic bool look_is_posted;
-    _Atomic uint32_t xml_count; /* requests with an XML body */
+    _Atomic uint32_t heavy_count; /* requests with much memory outside the pools */
 };
 
 /* front.c */
@@ -305,15 +331,50 @@ struct s3_route {
     const char *method;
     enum { S3_OF_ALL, S3_OF_BUCKET, S3_OF_OBJECT } of;
     const char *param; /* must be there; NULL: none that makes something else of the request */
+    enum bucket_action action;
     const struct s3_op *op;
-    /* Settings, none of which can be changed: the document that is the answer, with an element or
-     * without; or the error. */
+    enum bucket_setting setting;
+    /* The root of its document. For unsupported settings, the answer's only element; or the error. */
     const char *root, *element, *value;
     enum s3_error error;
-    /* It reads objects, or lists them: also those of others, if they are public. */
-    bool reads_public;
 };
 const struct s3_route *s3_route_find(struct s3_request *r); /* NULL: refused */
+
+/* context.c: fills in the extension of r->meta.request. */
+void s3_context_describe(struct s3_request *r);
+
+/* attrs.c */
+extern const char *const s3_retention_names[BUCKET_COMPLIANCE + 1];
+bool s3_retention_parse(struct slice text, uint8_t *mode); /* empty: BUCKET_UNRETAINED */
+const char *s3_class_name(uint32_t storage_class);
+bool s3_version_parse(struct slice text, uint64_t *version); /* base NULL: 0 */
+enum s3_error s3_version_read(const struct s3_request *r, struct slice text, uint64_t *version);
+const char *s3_version_text(uint64_t version, char out[S3_ID_SIZE]);
+enum s3_step s3_attrs_take_headers(struct s3_request *r); /* of a new object; ACL and cipher too */
+void s3_attrs_keep(struct s3_request *r);                 /* from the reply, into r->found */
+void s3_answer_version(struct s3_request *r);
+void s3_answer_attrs(struct s3_request *r);
+
+/* encryption.c */
+
+/* Sets r->put.cipher: a new key, or that of `like`. */
+enum s3_step s3_encrypt(struct s3_request *r, enum s3_cipher_mode mode,
+                        const struct s3_cipher *like);
+enum s3_step s3_encrypt_as_asked(struct s3_request *r);
+bool s3_must_encrypt(const struct s3_request *r); /* the owner has refused it for being plain */
+bool s3_has_customer_key(const struct s3_request *r);
+enum s3_step s3_unlock(struct s3_request *r, struct s3_cipher *c,
+                       bool is_source); /* unwraps its key */
+void s3_answer_encryption(struct s3_request *r, const struct s3_cipher *c);
+
+/* settings.c */
+void s3_setting_add(struct s3_request *r, enum bucket_setting kind, struct slice value);
+enum s3_step s3_setting_add_tags(struct s3_request *r, json_t *set);
+enum s3_step s3_settings_ask(struct s3_request *r);                            /* always S3_WAIT */
+struct slice s3_setting(const struct s3_request *r, enum bucket_setting kind); /* from its reply */
+
+/* post.c: takes a form's fields from `in`. S3_GO_ON: its file may come. */
+enum s3_step s3_post_prepare(struct s3_request *r, struct slice *in);
 
 /* acl.c: r->meta.request.access is what the request wants to be made of its bucket or object. */
 enum s3_step s3_acl_take_header(struct s3_request *r);
@@ -336,12 +397,14 @@ enum s3_step s3_asked_check(struct s3_request *r);
 enum s3_step s3_body_begin(struct s3_request *r);
 size_t s3_body_take(struct s3_request *r, const void *data, size_t len); /* fewer: wait */
 void s3_body_end(struct s3_request *r);                                  /* r->error */
+enum s3_step s3_count_as_heavy(struct s3_request *r); /* refused if there are too many */
 void s3_body_free(struct s3_request *r);
 
 /* answer.c */
 
 /* Always S3_REFUSED. */
 enum s3_step s3_refuse(struct s3_request *r, enum s3_error error, const char *detail);
+enum s3_step s3_refuse_below_level(struct s3_request *r);
 enum s3_step s3_answer_empty(struct s3_request *r, unsigned status); /* always S3_GO_ON */
 enum s3_step s3_answer_xml(struct s3_request *r, struct s3_xml_out *out, const char *root);
 void s3_answer_data(struct s3_request *r, unsigned status, struct MHD_Response *response);
@@ -352,7 +415,14 @@ void s3_answer_error(struct s3_request *r);
 struct slice s3_slice(const char *text);
 
 /* put.c */
-size_t s3_put_room(struct s3_request *r); /* 0: wait */
+
+/* Asks for a content, of so many bytes or 0; takes the reply. Without one, bytes go into the row. */
+enum s3_step s3_put_begin(struct s3_request *r, uint64_t size);
+enum s3_step s3_put_begun(struct s3_request *r);
+enum s3_step
+s3_put_flush(struct s3_request *r); /* after s3_put_end(): S3_GO_ON once it is durable */
+enum s3_step s3_put_commit(struct s3_request *r, enum bucket_op op); /* S3_GO_ON once it is there */
+size_t s3_put_room(struct s3_request *r);                            /* 0: wait */
 void s3_put_add(struct s3_request *r, struct slice data);
 void s3_put_end(struct s3_request *r);
 enum s3_step s3_part_parse(struct s3_request *r);     /* uploadId and partNumber */
@@ -361,6 +431,9 @@ enum s3_step s3_put_conditions(struct s3_request *r); /* If-Match, If-None-Match
 /* get.c: the object that the request names, or a copy's source, in r->get */
 enum s3_step s3_object_ask(struct s3_request *r);  /* always S3_WAIT */
 enum s3_step s3_object_keep(struct s3_request *r); /* the answer to it */
+
+/* Reads get.at … get.end to out + *len. S3_GO_ON: all of it is there. */
+enum s3_step s3_object_read(struct s3_request *r, char *out, size_t *len);
 
 /* All of this object is read for a checksum that it does not have. S3_GO_ON: `digest` is it. */
 void s3_object_sum_begin(struct s3_request *r, enum s3_sum_kind kind);
@@ -371,15 +444,16 @@ enum s3_step s3_upload_parse(struct s3_request *r); /* uploadId */
 void s3_upload_id_put(uint64_t id, char out[S3_ID_SIZE]);
 bool s3_upload_id_parse(struct slice text, uint64_t *id);
 
-/* stored.c: pairs of u16 length of name, u16 length of value, name, value. */
+/* stored.c: headers, as pairs */
 enum s3_step s3_stored_add(struct s3_request *r, struct slice name, struct slice value);
 enum s3_step s3_stored_from_headers(struct s3_request *r);
-bool s3_stored_next(struct slice stored, size_t *at, struct slice *name, struct slice *value);
+void s3_stored_drop_sums(struct s3_request *r);
 struct slice s3_stored_find(struct slice stored, const char *name);
 bool s3_stored_sum(struct slice stored, enum s3_sum_kind *kind, struct slice *text);
 
 extern const struct s3_op s3_op_list_buckets, s3_op_make_bucket, s3_op_head_bucket,
-    s3_op_drop_bucket, s3_op_location, s3_op_bucket_setting, s3_op_object_setting, s3_op_put_acl,
+    s3_op_drop_bucket, s3_op_bucket_setting, s3_op_get_setting, s3_op_put_setting,
+    s3_op_drop_setting, s3_op_get_attr, s3_op_put_attr, s3_op_drop_tags, s3_op_post, s3_op_put_acl,
     s3_op_get_block, s3_op_put_block, s3_op_drop_block, s3_op_get_ownership, s3_op_put_ownership,
     s3_op_drop_ownership, s3_op_policy_status, s3_op_list, s3_op_list_versions, s3_op_delete_many,
     s3_op_get, s3_op_head, s3_op_attributes, s3_op_put, s3_op_copy, s3_op_delete, s3_op_upload,

@@ -95,41 +95,45 @@ static void put_prefix(struct s3_request *r, struct s3_xml_out *out, const struc
 static void put_object(struct s3_request *r, struct s3_xml_out *out, const struct bucket_entry *e,
                        const char *element, bool with_owner)
 {
-    char etag[S3_ETAG_SIZE];
+    const bool is_version = r->op == &s3_op_list_versions;
+    char etag[S3_ETAG_SIZE], id[S3_ID_SIZE];
 
     s3_etag_put(&e->object.etag, etag);
     s3_xml_begin(out, element);
     s3_xml_put_key(out, "Key", e->name, is_url(r));
-    if (strcmp(element, "Version") == 0) {
-        s3_xml_put_str(out, "VersionId", "null");
-        s3_xml_put_bool(out, "IsLatest", true);
+    if (is_version) {
+        s3_xml_put_str(out, "VersionId", s3_version_text(e->version, id));
+        s3_xml_put_bool(out, "IsLatest", e->is_latest || !r->key.knows_versions);
     }
     put_date(out, "LastModified", e->object.modified_ns);
-    s3_xml_put_str(out, "ETag", etag);
-    s3_xml_put_u64(out, "Size", e->object.size);
+    if (!e->is_marker) {
+        s3_xml_put_str(out, "ETag", etag);
+        s3_xml_put_u64(out, "Size", e->object.size);
+    }
     if (with_owner)
         put_owner(out, "Owner", e->user);
-    s3_xml_put_str(out, "StorageClass", "STANDARD");
+    if (!e->is_marker)
+        s3_xml_put_str(out, "StorageClass", s3_class_name(e->storage_class));
     s3_xml_finish(out, element);
 }
 
-/* Entries and common prefixes. *last: the name of the last one. Returns how many. */
+/* Entries and common prefixes. *last: the last one. Returns how many. */
 static uint32_t put_objects(struct s3_request *r, struct s3_xml_out *out, const char *element,
-                            bool with_owner, struct slice *last)
+                            bool with_owner, struct bucket_entry *last)
 {
     struct bucket_entry e;
     uint32_t count = 0;
     size_t at = 0;
 
-    *last = s3_slice("");
+    *last = (struct bucket_entry){0};
     if (r->meta.request.count == 0)
         return 0;
     for (; bucket_entry_next(r->meta.reply.entries, &at, &e); count++) {
         if (e.is_prefix)
             put_prefix(r, out, &e);
         else
-            put_object(r, out, &e, element, with_owner);
-        *last = e.name;
+            put_object(r, out, &e, e.is_marker ? "DeleteMarker" : element, with_owner);
+        *last = e;
     }
     return count;
 }
@@ -168,9 +172,9 @@ static enum s3_step read_list(struct s3_request *r)
 {
     struct slice token = s3_param(&r->target.params, "continuation-token");
 
-    if (is_second(r) && token.base != NULL && read_token(r, token) == S3_REFUSED)
+    if (is_second(r) && token.len > 0 && read_token(r, token) == S3_REFUSED)
         return S3_REFUSED;
-    if (!is_second(r) || token.base == NULL)
+    if (!is_second(r) || token.len == 0)
         r->meta.request.after = param(r, is_second(r) ? "start-after" : "marker");
     return read_scope(r, "max-keys");
 }
@@ -200,7 +204,7 @@ static void put_second(struct s3_request *r, struct s3_xml_out *out, struct slic
 static enum s3_step list_run(struct s3_request *r)
 {
     struct s3_xml_out out;
-    struct slice last;
+    struct bucket_entry last;
 
     if (r->state == NEW)
         return read_list(r) == S3_REFUSED ? S3_REFUSED : ask(r, BUCKET_LIST);
@@ -211,21 +215,26 @@ static enum s3_step list_run(struct s3_request *r)
     bool with_owner = !is_second(r) || s3_slice_is(param(r, "fetch-owner"), "true");
     uint32_t count = put_objects(r, &out, "Contents", with_owner, &last);
     if (is_second(r))
-        put_second(r, &out, last, count);
+        put_second(r, &out, last.name, count);
     else
-        put_first(r, &out, last);
+        put_first(r, &out, last.name);
     return s3_answer_xml(r, &out, "ListBucketResult");
 }
 
-/* Of buckets without versions: each object is its only one, "null". */
 static enum s3_step versions_run(struct s3_request *r)
 {
+    const struct slice marker = param(r, "version-id-marker");
     struct s3_xml_out out;
-    struct slice last;
+    struct bucket_entry last;
+    char id[S3_ID_SIZE];
 
     if (r->state == NEW) {
         r->meta.request.after = param(r, "key-marker");
-        return read_scope(r, "max-keys") == S3_REFUSED ? S3_REFUSED : ask(r, BUCKET_LIST);
+        if (marker.len > 0 && !s3_version_parse(marker, &r->meta.request.version))
+            return s3_refuse(r, S3_INVALID_ARGUMENT, "version-id-marker is not a version.");
+        return read_scope(r, "max-keys") == S3_REFUSED
+                   ? S3_REFUSED
+                   : ask(r, r->key.knows_versions ? BUCKET_VERSIONS : BUCKET_LIST);
     }
     if (s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;
@@ -234,21 +243,26 @@ static enum s3_step versions_run(struct s3_request *r)
     s3_xml_put_key(&out, "KeyMarker", r->meta.request.after, is_url(r));
     s3_xml_put(&out, "VersionIdMarker", param(r, "version-id-marker"));
     put_objects(r, &out, "Version", true, &last);
-    if (r->meta.reply.more && last.len > 0) {
-        s3_xml_put_key(&out, "NextKeyMarker", last, is_url(r));
-        s3_xml_put_str(&out, "NextVersionIdMarker", "null");
+    if (r->meta.reply.more && last.name.len > 0) {
+        s3_xml_put_key(&out, "NextKeyMarker", last.name, is_url(r));
+        s3_xml_put_str(&out, "NextVersionIdMarker", s3_version_text(last.version, id));
     }
     return s3_answer_xml(r, &out, "ListVersionsResult");
 }
 
 /* ---- ListBuckets ---- */
 
-static bool is_wanted(const struct s3_request *r, struct slice bucket)
+static struct slice region_of(const struct bucket_entry *e)
+{
+    return e->object.headers.len > 0 ? e->object.headers : s3_slice(S3_REGION);
+}
+
+static bool is_wanted(const struct s3_request *r, const struct bucket_entry *e)
 {
     struct slice prefix = param(r, "prefix"), region = param(r, "bucket-region");
 
-    return bucket.len >= prefix.len && memcmp(bucket.base, prefix.base, prefix.len) == 0 &&
-           (region.len == 0 || s3_slice_is(region, S3_REGION));
+    return slice_starts_with(e->name, prefix) &&
+           (region.len == 0 || slice_equals(region, region_of(e)));
 }
 
 static void put_bucket(struct s3_xml_out *out, const struct bucket_entry *e)
@@ -256,7 +270,7 @@ static void put_bucket(struct s3_xml_out *out, const struct bucket_entry *e)
     s3_xml_begin(out, "Bucket");
     s3_xml_put(out, "Name", e->name);
     put_date(out, "CreationDate", e->object.modified_ns);
-    s3_xml_put_str(out, "BucketRegion", S3_REGION);
+    s3_xml_put(out, "BucketRegion", region_of(e));
     s3_xml_finish(out, "Bucket");
 }
 
@@ -286,7 +300,7 @@ static enum s3_step buckets_run(struct s3_request *r)
     put_owner(&out, "Owner", s3_slice(r->key.user));
     s3_xml_begin(&out, "Buckets");
     while (bucket_entry_next(r->meta.reply.entries, &at, &e)) {
-        if (is_wanted(r, e.name))
+        if (is_wanted(r, &e))
             put_bucket(&out, &e);
         last = e.name;
     }
@@ -339,7 +353,7 @@ static enum s3_step uploads_run(struct s3_request *r)
         s3_xml_put_str(&out, "UploadId", id);
         put_owner(&out, "Initiator", e.user);
         put_owner(&out, "Owner", e.user);
-        s3_xml_put_str(&out, "StorageClass", "STANDARD");
+        s3_xml_put_str(&out, "StorageClass", s3_class_name(e.storage_class));
         put_date(&out, "Initiated", e.object.modified_ns);
         s3_xml_finish(&out, "Upload");
     }
@@ -402,9 +416,9 @@ static enum s3_step parts_run(struct s3_request *r)
     s3_xml_put(&out, "Bucket", r->target.bucket);
     s3_xml_put_key(&out, "Key", r->target.key, is_url(r));
     s3_xml_put(&out, "UploadId", param(r, "uploadId"));
-    put_owner(&out, "Initiator", s3_slice(r->key.user));
-    put_owner(&out, "Owner", s3_slice(r->key.user));
-    s3_xml_put_str(&out, "StorageClass", "STANDARD");
+    put_owner(&out, "Initiator", r->meta.reply.user);
+    put_owner(&out, "Owner", r->meta.reply.user);
+    s3_xml_put_str(&out, "StorageClass", s3_class_name(r->found.storage_class));
     put_algorithm(&out, r->meta.reply.object.headers);
     s3_xml_put_u64(&out, "PartNumberMarker", q->after_part);
     s3_xml_put_u64(&out, "MaxParts", q->count);

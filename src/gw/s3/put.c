@@ -25,8 +25,6 @@ enum {
 enum {
     PUT_NEW,
     PUT_BEGINS, /* a content, for what is too large for the last question */
-    PUT_WRITES, /* the body comes, then its last bytes become durable */
-    PUT_APPEARS
 };
 
 /* ---- Before the body ---- */
@@ -37,8 +35,12 @@ static enum s3_step judge_size(struct s3_request *r)
 
     if (r->body.is_chunked)
         r->put.size = r->body.chunked.decoded_len;
+    else if (s3_header(&r->headers, "transfer-encoding").base != NULL)
+        r->put.is_open_ended = true;
     else if (len.base == NULL || !s3_slice_to_u64(len, &r->put.size))
         return s3_refuse(r, S3_MISSING_CONTENT_LENGTH, NULL);
+    if (r->put.is_open_ended)
+        r->put.size = SIZE_MAX_OF_PUT;
     if (r->put.size > SIZE_MAX_OF_PUT)
         return s3_refuse(r, S3_ENTITY_TOO_LARGE, NULL);
     return S3_GO_ON;
@@ -62,31 +64,56 @@ enum s3_step s3_put_conditions(struct s3_request *r)
 
 static bool is_inline(const struct s3_request *r)
 {
-    return r->put.size <= BUCKET_INLINE_MAX;
+    return r->put.content.number == 0 || r->put.size == 0;
 }
 
+enum s3_step s3_put_begin(struct s3_request *r, uint64_t size)
+{
+    r->meta.request.object.size = size;
+    r->put.begun_ms = s3_clock_ms();
+    return s3_ask(r, BUCKET_BEGIN);
+}
+
+enum s3_step s3_put_begun(struct s3_request *r)
+{
+    const struct bucket_reply *reply = &r->meta.reply;
+    enum s3_step step = s3_reply_check(r);
+
+    if (step == S3_REFUSED)
+        return step;
+    r->put.content.number = reply->number;
+    if (r->named_epoch == 0) /* a copy keeps that of its source, which is no later */
+        r->named_epoch = r->meta.owner_epoch;
+    if (r->meta.request.upload != 0) {
+        s3_cipher_load(&r->put.cipher, reply->attrs.cipher);
+        step = s3_unlock(r, &r->put.cipher, false);
+    } else if (reply->must_encrypt) {
+        step = s3_encrypt(r, S3_SSE_S3, NULL);
+    }
+    if (s3_cipher_mode(&r->put.cipher) != S3_PLAIN)
+        r->put.nonce = s3_cipher_nonce();
+    return step;
+}
+
+/* A part has to learn whether its upload is encrypted, so even a small one asks for a content. */
 static enum s3_step admit_data(struct s3_request *r)
 {
-    if (r->state == PUT_NEW && !is_inline(r)) {
-        r->state = PUT_BEGINS;
-        r->meta.request.object.size = r->put.size;
-        r->put.begun_ms = s3_clock_ms();
-        return s3_ask(r, BUCKET_BEGIN);
-    }
-    if (r->state == PUT_BEGINS) {
-        if (s3_reply_check(r) == S3_REFUSED)
-            return S3_REFUSED;
-        r->put.content.number = r->meta.reply.number;
-        r->named_epoch = r->meta.owner_epoch;
-    }
-    r->state = PUT_WRITES;
-    return S3_GO_ON;
+    const bool may_have_key =
+        r->op == &s3_op_put_part && (r->key.knows_versions || s3_has_customer_key(r));
+
+    if (r->state == PUT_BEGINS)
+        return s3_put_begun(r);
+    if (r->put.size <= (may_have_key ? 0 : BUCKET_INLINE_MAX))
+        return S3_GO_ON;
+    r->state = PUT_BEGINS;
+    return s3_put_begin(r, r->put.is_open_ended ? 0 : r->put.size);
 }
 
 static enum s3_step put_admit(struct s3_request *r)
 {
-    if (r->state == PUT_NEW && (judge_size(r) == S3_REFUSED || s3_put_conditions(r) == S3_REFUSED ||
-                                s3_stored_from_headers(r) == S3_REFUSED))
+    if (r->state == PUT_NEW &&
+        (judge_size(r) == S3_REFUSED || s3_put_conditions(r) == S3_REFUSED ||
+         s3_stored_from_headers(r) == S3_REFUSED || s3_attrs_take_headers(r) == S3_REFUSED))
         return S3_REFUSED;
     return admit_data(r);
 }
@@ -188,6 +215,7 @@ static void end_piece(struct s3_request *r)
 
     r->put.filling = NULL;
     r->put.content.len += piece->len;
+    s3_cipher_apply(&r->put.cipher, r->put.nonce, piece->offset, piece->buf, piece->len);
     piece->blocks = blocks_with_data(piece->buf, piece->len);
     /* The owner frees its content now, and nobody would free what comes after that. */
     if (s3_clock_ms() - r->put.begun_ms > (uint64_t)BUCKET_BEGUN_S * 1000) {
@@ -205,7 +233,7 @@ void s3_put_add(struct s3_request *r, struct slice data)
 
     r->received += data.len;
     if (r->body.len > r->put.size) {
-        s3_refuse(r, S3_INCOMPLETE_BODY, NULL);
+        s3_refuse(r, r->put.is_open_ended ? S3_ENTITY_TOO_LARGE : S3_INCOMPLETE_BODY, NULL);
         return;
     }
     if (is_inline(r)) {
@@ -230,7 +258,7 @@ void s3_put_end(struct s3_request *r)
 
 /* ---- Behind it ---- */
 
-static enum s3_step finish_writing(struct s3_request *r)
+enum s3_step s3_put_flush(struct s3_request *r)
 {
     for (uint32_t i = 0; i < S3_DEPTH_MAX; i++) {
         if (atomic_load(&r->pieces[i].is_moving))
@@ -261,26 +289,47 @@ static void describe(struct s3_request *r)
     q->contents = &r->put.content;
     q->begun_epoch = r->named_epoch;
     q->contents_count = is_inline(r) ? 0 : 1;
-    if (is_inline(r))
+    if (is_inline(r)) {
+        s3_cipher_apply(&r->put.cipher, 0, 0, r->bytes, r->put.size);
         q->bytes = (struct slice){r->bytes, r->put.size};
+    }
+    q->nonce = r->put.nonce;
+    if (s3_cipher_mode(&r->put.cipher) != S3_PLAIN)
+        q->attrs.cipher = (struct slice){r->put.cipher.stored, S3_CIPHER_STORED};
+    if (s3_cipher_mode(&r->put.cipher) == S3_SSE_C) /* listings show it to those without the key */
+        check(gnutls_hmac_fast(GNUTLS_MAC_MD5, r->put.cipher.key, S3_CIPHER_KEY,
+                               r->body.digests[S3_MD5], sizeof(q->object.etag.md5),
+                               q->object.etag.md5) == 0);
+}
+
+enum s3_step s3_put_commit(struct s3_request *r, enum bucket_op op)
+{
+    enum s3_step step;
+
+    if (!r->put.is_committing) {
+        step = s3_put_flush(r);
+        if (step == S3_GO_ON)
+            step = store_sum(r);
+    } else if (op == BUCKET_PUT && is_inline(r) && s3_must_encrypt(r)) {
+        step = s3_encrypt(r, S3_SSE_S3, NULL);
+    } else {
+        /* A refusal took nothing; if there is no answer, nobody knows. */
+        r->put.is_given = !is_inline(r) && (r->meta.result != 0 || r->meta.reply.status == 0);
+        return s3_reply_check(r);
+    }
+    if (step != S3_GO_ON)
+        return step;
+    describe(r);
+    r->put.is_committing = true;
+    return s3_ask(r, op);
 }
 
 static enum s3_step appear(struct s3_request *r, enum bucket_op op)
 {
-    if (r->state == PUT_WRITES) {
-        enum s3_step step = finish_writing(r);
-        if (step == S3_GO_ON)
-            step = store_sum(r);
-        if (step != S3_GO_ON)
-            return step;
-        describe(r);
-        r->state = PUT_APPEARS;
-        return s3_ask(r, op);
-    }
-    /* A refusal took nothing; if there is no answer, nobody knows. */
-    r->put.is_given = r->meta.result != 0 || r->meta.reply.status == 0;
-    if (s3_reply_check(r) == S3_REFUSED)
-        return S3_REFUSED;
+    const enum s3_step step = s3_put_commit(r, op);
+
+    if (step != S3_GO_ON)
+        return step;
     s3_answer_empty(r, 200);
     s3_answer_etag(r, &r->meta.request.object.etag);
     s3_answer_sum(r, r->put.sum_kind, r->body.digests[r->put.sum_kind]);

@@ -4,7 +4,7 @@
  * Promise: what is answered is done and durable in the whole cluster, and every gateway sees it. An
  * object is there as a whole or not at all: it appears in one transaction, after all of its bytes
  * are durable and everything that the client said about them (size, hashes, signatures) has been
- * found true. Who did not prove to have a key reads what is public, and can do nothing else.
+ * found true. A request without a key can do only what a bucket's owner has granted to everyone.
  *
  * Limits: connections, requests under way, memory for the data of all of them together. A client
  * that is faster than the cluster is read no further; one that is silent for a minute is dropped.
@@ -18,6 +18,7 @@
 #define GW_S3_S3_H
 
 #include "gw/s3/auth.h"
+#include "meta/s3.h"
 #include "net/keys.h"
 #include "volume/volume.h"
 
@@ -37,6 +38,8 @@ struct s3_meta {
     uint32_t owner_epoch;    /* of who gave it */
     void *asker;             /* the caller's */
     struct volume_call call; /* the backend's */
+    struct list link;        /* likewise, and the next */
+    struct s3_backend *backend;
 };
 
 /* When a change began (volume/ticket.h). The caller's until done(). */
@@ -59,7 +62,11 @@ struct s3_key {
     /* That has the buckets. It stays the same for a request: another one that takes its place has
      * contents with the same numbers. */
     uint64_t volume;
-    bool knows_access; /* its owners know enum bucket_access and enum bucket_setting */
+    bool knows_access;   /* its owners know enum bucket_access and enum bucket_setting */
+    bool knows_versions; /* … and the extension of requests */
+    bool is_read_only;
+    char scope[META_NAME_MAX]; /* scope_covers() */
+    struct s3_master master;
 };
 
 struct s3_backend {
@@ -83,9 +90,19 @@ struct s3_volumes_backend {
     uint64_t ticket_last;
     struct volume_call draw;
     uint8_t draw_reply[8];
+    /* From the map of this revision (meta/s3.h). */
+    uint64_t revision;
+    struct s3_master master;
+    int64_t guarded_ms;
+    struct meta_access *meta;
+    struct list unguarded; /* s3_meta.link: they wait for `guard` */
+    struct meta_call guard;
+    int64_t guard_ms; /* what that asks for */
+    char guard_text[24], guard_was[META_NAME_MAX];
 };
 void s3_volumes_backend_init(struct s3_volumes_backend *b, struct loop *loop, struct client *client,
-                             struct volumes *volumes, const struct keys *keys);
+                             struct volumes *volumes, struct meta_access *meta,
+                             const struct keys *keys);
 /* On its loop: they have changed. */
 void s3_volumes_backend_set_keys(struct s3_volumes_backend *b, const struct keys *keys);
 

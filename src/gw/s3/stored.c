@@ -33,28 +33,23 @@ enum s3_step s3_stored_add(struct s3_request *r, struct slice name, struct slice
     return S3_GO_ON;
 }
 
-bool s3_stored_next(struct slice stored, size_t *at, struct slice *name, struct slice *value)
+void s3_stored_drop_sums(struct s3_request *r)
 {
-    const uint8_t *p = (const uint8_t *)stored.base + *at;
+    const struct slice all = {r->stored, r->stored_len};
+    struct slice name, value;
 
-    if (stored.len - *at < 4 || stored.len - *at - 4 < (size_t)get_u16(p) + get_u16(p + 2))
-        return false;
-    *name = (struct slice){p + 4, get_u16(p)};
-    *value = (struct slice){p + 4 + name->len, get_u16(p + 2)};
-    *at += 4 + name->len + value->len;
-    return true;
+    r->stored_len = 0;
+    for (size_t from = 0, at = 0; pairs_next(all, &at, &name, &value); from = at) {
+        if (slice_starts_with(name, s3_slice("x-amz-checksum-")))
+            continue;
+        memmove(r->stored + r->stored_len, r->stored + from, at - from);
+        r->stored_len += at - from;
+    }
 }
 
 struct slice s3_stored_find(struct slice stored, const char *name)
 {
-    struct slice found, value;
-    size_t at = 0;
-
-    while (s3_stored_next(stored, &at, &found, &value)) {
-        if (s3_slice_is(found, name))
-            return value;
-    }
-    return (struct slice){NULL, 0};
+    return pairs_find(stored, s3_slice(name));
 }
 
 bool s3_stored_sum(struct slice stored, enum s3_sum_kind *kind, struct slice *text)

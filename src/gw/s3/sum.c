@@ -169,7 +169,7 @@ enum s3_error s3_sum_of_headers(const struct s3_pairs *headers, bool *has, enum 
         if (text.base == NULL)
             continue;
         if (*has || !s3_sum_parse(k, text, digest))
-            return S3_INVALID_REQUEST;
+            return *has ? S3_INVALID_REQUEST : S3_BAD_DIGEST;
         *has = true;
         *kind = k;
     }

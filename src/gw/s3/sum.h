@@ -73,8 +73,8 @@ bool s3_sum_parse(enum s3_sum_kind kind, struct slice text, uint8_t digest[S3_SU
 bool s3_sum_kind_parse(struct slice name, enum s3_sum_kind *out);
 
 /*
- * The x-amz-checksum-... header of a request, if it has one: *has. S3_INVALID_REQUEST: several, or
- * one that is no such digest. Content-MD5 is asked for with s3_header() and s3_sum_parse()
+ * The x-amz-checksum-... header of a request, if it has one: *has. S3_INVALID_REQUEST: several.
+ * S3_BAD_DIGEST: it is no such digest. Content-MD5 is asked for with s3_header() and s3_sum_parse()
  * (S3_INVALID_DIGEST). A digest that the data do not have is S3_BAD_DIGEST.
  */
 enum s3_error s3_sum_of_headers(const struct s3_pairs *headers, bool *has, enum s3_sum_kind *kind,

@@ -92,12 +92,15 @@ static enum s3_step upload_run(struct s3_request *r)
     char id[S3_ID_SIZE];
 
     if (r->state == NEW) {
-        if (s3_stored_from_headers(r) == S3_REFUSED || store_algorithm(r) == S3_REFUSED)
+        if (s3_stored_from_headers(r) == S3_REFUSED || store_algorithm(r) == S3_REFUSED ||
+            s3_attrs_take_headers(r) == S3_REFUSED)
             return S3_REFUSED;
         r->meta.request.object.headers = (struct slice){r->stored, r->stored_len};
         r->state = ASKED;
         return s3_ask(r, BUCKET_UPLOAD);
     }
+    if (s3_must_encrypt(r))
+        return s3_encrypt(r, S3_SSE_S3, NULL) == S3_REFUSED ? S3_REFUSED : s3_ask(r, BUCKET_UPLOAD);
     if (s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;
     s3_upload_id_put(r->meta.reply.upload, id);
@@ -147,7 +150,7 @@ static enum s3_step read_upload(struct s3_request *r, struct complete *c)
     c->has_sum = s3_sum_kind_parse(s3_stored_find(stored, algorithm_header), &c->kind);
     c->is_free = !c->has_sum;
     c->is_full = c->is_free || s3_slice_is(s3_stored_find(stored, type_header), "FULL_OBJECT");
-    while (s3_stored_next(stored, &at, &name, &value)) {
+    while (pairs_next(stored, &at, &name, &value)) {
         if (!s3_slice_is(name, algorithm_header) && !s3_slice_is(name, type_header) &&
             s3_stored_add(r, name, value) == S3_REFUSED)
             return S3_REFUSED;
@@ -156,7 +159,8 @@ static enum s3_step read_upload(struct s3_request *r, struct complete *c)
     s3_sums_init(&c->digests, c->has_sum && !c->is_full ? 1u << c->kind : 0);
     c->id_last = r->meta.reply.number;
     c->is_read = true;
-    return S3_GO_ON;
+    s3_cipher_load(&r->put.cipher, r->meta.reply.attrs.cipher);
+    return s3_has_customer_key(r) ? s3_unlock(r, &r->put.cipher, false) : S3_GO_ON;
 }
 
 /* A part without the upload's checksum leaves the object without one. */

@@ -1,4 +1,5 @@
 #include <errno.h>
+#include <stdio.h>
 
 #include "base/text.h"
 #include "gw/s3/s3.h"
@@ -11,7 +12,18 @@ enum {
     /* Tickets come from memory. An owner that has not given any for so long may have lost its
      * power, and the next one is asked. */
     DRAW_MS = 500,
+    GUARD_SLACK_MS = 3600 * 1000,
 };
+
+static void follow_map(struct s3_volumes_backend *b, const struct map *map)
+{
+    if (map->revision == b->revision)
+        return;
+    b->revision = map->revision;
+    s3_master_get(map, &b->keys, &b->master);
+    if (s3_guarded_ms(map) > b->guarded_ms)
+        b->guarded_ms = s3_guarded_ms(map);
+}
 
 static int backend_find_key(struct s3_backend *base, const char *access, struct s3_key *out)
 {
@@ -23,16 +35,80 @@ static int backend_find_key(struct s3_backend *base, const char *access, struct 
 
     if (k == NULL && (map == NULL || access != NULL))
         return map != NULL ? -ENOENT : -EAGAIN;
+    follow_map(b, map);
     *out = (struct s3_key){.user = BUCKET_STRANGER,
+                           .master = b->master,
+                           .knows_versions = map->level >= META_LEVEL_VERSIONS,
                            .volume = v != NULL ? v->id : 0,
                            .knows_access = map->level >= META_LEVEL_ACCESS};
     if (k == NULL)
         return 0;
     str_copy(out->access, sizeof(out->access), k->access);
     str_copy(out->user, sizeof(out->user), k->user);
+    str_copy(out->scope, sizeof(out->scope), k->scope);
+    out->is_read_only = k->read_only;
     return seal_open(&b->keys, k->access, k->secret, out->secret, sizeof(out->secret)) ? 0
                                                                                        : -EBADMSG;
 }
+
+/* ---- Compliance retention: the cluster must guard the volume for as long, first ---- */
+
+static void backend_ask(struct s3_backend *base, struct s3_meta *m);
+
+static void guard_on_done(struct meta_call *call)
+{
+    struct s3_volumes_backend *b = container_of(call, struct s3_volumes_backend, guard);
+    const int code = call->result.code;
+    struct list *link;
+
+    if (code == 0 && b->guard_ms > b->guarded_ms)
+        b->guarded_ms = b->guard_ms;
+    while ((link = list_pop(&b->unguarded)) != NULL) {
+        struct s3_meta *m = container_of(link, struct s3_meta, link);
+        m->result = -EAGAIN;
+        if (code == 0 || code == -ESTALE || code == -EEXIST) /* or another gateway was faster */
+            backend_ask(&b->base, m);
+        else
+            m->done(m);
+    }
+}
+
+/* A little further than needed, so that default retention does not take a command for each PUT. */
+static void guard_extend(struct s3_volumes_backend *b, struct s3_meta *m)
+{
+    const struct map *map = client_map(b->client);
+    const struct map_setting *row = map_setting(map, S3_GUARD_SETTING);
+    const int64_t until_ms = m->reply.attrs.until_ms,
+                  slack_ms = (until_ms - (int64_t)loop_wall_ms(b->loop)) / 16;
+    const bool is_under_way = !list_empty(&b->unguarded);
+
+    follow_map(b, map);
+    if (until_ms <= b->guarded_ms) {
+        backend_ask(&b->base, m);
+        return;
+    }
+    list_init(&m->link);
+    list_push(&b->unguarded, &m->link);
+    if (is_under_way)
+        return;
+    b->guard_ms =
+        until_ms + (slack_ms >= 0 && slack_ms < GUARD_SLACK_MS ? slack_ms : GUARD_SLACK_MS);
+    snprintf(b->guard_text, sizeof(b->guard_text), "%lld", (long long)b->guard_ms);
+    str_copy(b->guard_was, sizeof(b->guard_was), row != NULL ? row->value : "");
+    b->guard = (struct meta_call){
+        .loop = b->loop,
+        .command = {.kind = META_SETTING_SET,
+                    .name = S3_GUARD_SETTING,
+                    .value = b->guard_text,
+                    .was = b->guard_was,
+                    .is_new = row == NULL},
+        .deadline_ns = m->call.deadline_ns,
+        .done = guard_on_done,
+    };
+    b->meta->submit(b->meta, &b->guard);
+}
+
+/* ---- Requests ---- */
 
 static void backend_on_call(struct volume_call *call)
 {
@@ -42,7 +118,10 @@ static void backend_on_call(struct volume_call *call)
     m->owner_epoch = (uint32_t)call->owner_epoch;
     if (m->result == 0)
         m->result = bucket_reply_decode((struct slice){call->reply, call->reply_len}, &m->reply);
-    m->done(m);
+    if (m->result == 0 && m->reply.status == -ENOLCK)
+        guard_extend(container_of(m->backend, struct s3_volumes_backend, base), m);
+    else
+        m->done(m);
 }
 
 /* The request lies in the first part of the memory, the reply in the rest. Without a volume it goes
@@ -50,8 +129,10 @@ static void backend_on_call(struct volume_call *call)
 static void backend_ask(struct s3_backend *base, struct s3_meta *m)
 {
     struct s3_volumes_backend *b = container_of(base, struct s3_volumes_backend, base);
-    size_t len = bucket_request_encode(&m->request, m->memory, m->memory_size);
 
+    m->backend = base;
+    m->request.guarded_ms = b->guarded_ms;
+    size_t len = bucket_request_encode(&m->request, m->memory, m->memory_size);
     check(len > 0);
     m->call = (struct volume_call){
         .volume = m->volume,
@@ -154,20 +235,24 @@ static void backend_submit(struct s3_backend *base, struct volume_io *io)
 }
 
 void s3_volumes_backend_init(struct s3_volumes_backend *b, struct loop *loop, struct client *client,
-                             struct volumes *volumes, const struct keys *keys)
+                             struct volumes *volumes, struct meta_access *meta,
+                             const struct keys *keys)
 {
     *b = (struct s3_volumes_backend){
         .base = {backend_find_key, backend_ask, backend_draw, backend_submit},
         .loop = loop,
         .client = client,
         .volumes = volumes,
+        .meta = meta,
     };
     b->keys = *keys;
     list_init(&b->tickets);
     list_init(&b->drawn);
+    list_init(&b->unguarded);
 }
 
 void s3_volumes_backend_set_keys(struct s3_volumes_backend *b, const struct keys *keys)
 {
     b->keys = *keys;
+    b->revision = 0;
 }

@@ -15,13 +15,15 @@
 
 #include "gw/s3/cors_rules.h"
 #include "gw/s3/sum.h"
+#include "volume/bucket/document.h"
 
 enum {
     S3_XML_BODY_MAX = 4 << 20,
     S3_XML_DEPTH_MAX = 8,
-    S3_DELETE_MAX = 1000, /* keys in one request */
-    S3_GRANTS_MAX = 100,  /* in an ACL */
-    S3_XML_BYTE_MAX = 6,  /* bytes that one takes when it is escaped: &quot; &#x1f; */
+    S3_DOCUMENT_MAX = 128 << 10, /* a body that is read as a whole */
+    S3_DELETE_MAX = 1000,        /* keys in one request */
+    S3_GRANTS_MAX = 100,         /* in an ACL */
+    S3_XML_BYTE_MAX = 6,         /* bytes that one takes when it is escaped: &quot; &#x1f; */
 };
 
 /* ---- In ---- */
@@ -29,8 +31,6 @@ enum {
 enum s3_xml_body {
     S3_XML_COMPLETE,  /* CompleteMultipartUpload */
     S3_XML_DELETE,    /* Delete */
-    S3_XML_CREATE,    /* CreateBucketConfiguration */
-    S3_XML_ACL,       /* AccessControlPolicy */
     S3_XML_BLOCK,     /* PublicAccessBlockConfiguration */
     S3_XML_OWNERSHIP, /* OwnershipControls */
     S3_XML_CORS,      /* CORSConfiguration */
@@ -59,36 +59,12 @@ struct s3_xml_key {
     struct bucket_etag etag;
 };
 
-/* xml_acl.c: what the grants of an ACL come to. */
-struct s3_xml_acl {
-    char user[BUCKET_USER_MAX + 1]; /* the only one that it names */
-    bool user_has_all;              /* FULL_CONTROL */
-    bool is_public;                 /* everybody has READ */
-    bool has_others;                /* it grants something else to somebody else */
-    /* Of the grant under way. */
-    enum { S3_XML_NOBODY, S3_XML_USER, S3_XML_EVERYBODY, S3_XML_SOMEBODY } grantee;
-    enum s3_xml_permission {
-        S3_XML_NONE,
-        S3_XML_READ,
-        S3_XML_WRITE,
-        S3_XML_READ_ACP,
-        S3_XML_WRITE_ACP,
-        S3_XML_FULL
-    } permission;
-};
-void s3_xml_acl_name(struct s3_xml_acl *acl, struct slice id); /* a user: there can be one */
-/* Of the grant under way. */
-enum s3_error s3_xml_acl_set(struct s3_xml_acl *acl, const char *name, struct slice text);
-enum s3_error s3_xml_acl_end_grant(struct s3_xml_acl *acl); /* S3_MALFORMED_ACL */
-
 /* What a body said. */
 struct s3_xml_said {
     uint32_t count;            /* of parts, or keys: at least one */
     struct s3_xml_part *parts; /* S3_XML_COMPLETE */
     struct s3_xml_key *keys;   /* S3_XML_DELETE */
     bool is_quiet;             /* S3_XML_DELETE: answer errors only */
-    struct slice location;     /* S3_XML_CREATE: base NULL: none given */
-    struct s3_xml_acl acl;     /* S3_XML_ACL */
     uint8_t access;            /* S3_XML_BLOCK, S3_XML_OWNERSHIP: enum bucket_access */
     struct s3_cors_rules cors; /* S3_XML_CORS */
 };
@@ -103,9 +79,12 @@ void s3_xml_close(struct s3_xml_in *in); /* and what it said is gone; NULL is fi
  * about; once there is an error, it stays. */
 enum s3_error s3_xml_feed(struct s3_xml_in *in, const void *data, size_t len);
 
-/* The body has ended. *said points into `in`. An empty body is malformed, but for S3_XML_CREATE and
- * S3_XML_ACL, where it says nothing. */
+/* The body has ended. *said points into `in`. An empty body is malformed. */
 enum s3_error s3_xml_end(struct s3_xml_in *in, const struct s3_xml_said **said);
+
+/* A whole document, as the members of its root, which has one of the names in `root`. The caller
+ * releases it with json_decref(). NULL: it is malformed. */
+json_t *s3_xml_tree(struct slice text, const char *root);
 
 /* ---- Out ---- */
 
@@ -117,6 +96,7 @@ struct s3_xml_out {
 
 /* Begins with the XML declaration and <root xmlns="http://s3.amazonaws.com/doc/2006-03-01/">. */
 void s3_xml_out_init(struct s3_xml_out *out, size_t max, const char *root);
+void s3_xml_out_init_plain(struct s3_xml_out *out, size_t max, const char *root); /* no xmlns */
 void s3_xml_out_deinit(struct s3_xml_out *out); /* frees the text; may be called twice */
 
 void s3_xml_begin(struct s3_xml_out *out, const char *element);
@@ -125,9 +105,12 @@ void s3_xml_finish(struct s3_xml_out *out, const char *element);
 /* <element>text</element>. Bytes that XML 1.0 cannot hold are written as S3 does, &#x1; and the
  * like: readers that want to read such keys ask for encoding-type=url. */
 void s3_xml_put(struct s3_xml_out *out, const char *element, struct slice text);
+void s3_xml_put_text(struct s3_xml_out *out, struct slice text); /* without an element */
 void s3_xml_put_str(struct s3_xml_out *out, const char *element, const char *text);
 void s3_xml_put_u64(struct s3_xml_out *out, const char *element, uint64_t value);
 void s3_xml_put_bool(struct s3_xml_out *out, const char *element, bool value);
+
+void s3_xml_put_tree(struct s3_xml_out *out, json_t *object); /* the reverse of s3_xml_tree() */
 
 /* A key, prefix, delimiter or marker: with `is_url`, percent-encoded (encoding-type=url). */
 void s3_xml_put_key(struct s3_xml_out *out, const char *element, struct slice key, bool is_url);

@@ -7,7 +7,7 @@
 
 /*
  * All bodies have one shape: a root; in it items, or values; in an item values. A value is an element
- * that has text alone. The items of an ACL are one level deeper, and their values at any depth.
+ * that has text alone.
  */
 
 enum { DEPTH_ROOT = 1, DEPTH_ITEM = 2, DEPTH_FIELD = 3, TEXT_MAX = BUCKET_KEY_MAX };
@@ -15,6 +15,19 @@ enum { DEPTH_ROOT = 1, DEPTH_ITEM = 2, DEPTH_FIELD = 3, TEXT_MAX = BUCKET_KEY_MA
 /* Expat gets the body in portions of this size, however small those are that come: with each, it
  * reads again what it has of an element that is not whole. */
 enum { PORTION_SIZE = 64 << 10 };
+
+const struct s3_xml_bits s3_xml_blocks[] = {
+    {"BlockPublicAcls", BUCKET_BLOCKS_PUBLIC},
+    {"IgnorePublicAcls", BUCKET_IGNORES_PUBLIC},
+    {"BlockPublicPolicy", BUCKET_BLOCKS_POLICY},
+    {"RestrictPublicBuckets", BUCKET_RESTRICTS_POLICY},
+};
+
+const struct s3_xml_bits s3_xml_ownerships[] = {
+    {"ObjectWriter", BUCKET_WRITER_OWNS},
+    {"BucketOwnerPreferred", BUCKET_OWNER_PREFERRED},
+    {"BucketOwnerEnforced", BUCKET_OWNER_ENFORCED},
+};
 
 struct s3_xml_in {
     XML_Parser parser;
@@ -128,31 +141,6 @@ static enum s3_error item_of_delete_end(struct s3_xml_in *in)
     return in->said.keys[in->said.count].key.len == 0 ? S3_MALFORMED_XML : S3_OK;
 }
 
-static enum s3_error create_set(struct s3_xml_in *in, const char *name)
-{
-    if (in->depth == DEPTH_ROOT)
-        return S3_OK; /* an empty one */
-    if (strcmp(name, "LocationConstraint") != 0)
-        return S3_NOT_IMPLEMENTED; /* tags, or another kind of bucket */
-    return xml_keep_text(in, &in->said.location) ? S3_OK : S3_MALFORMED_XML;
-}
-
-static enum s3_error acl_set(struct s3_xml_in *in, const char *name)
-{
-    const struct slice text = s3_slice_trim(xml_text(in));
-
-    if (in->is_in_item)
-        return s3_xml_acl_set(&in->said.acl, name, text);
-    if (strcmp(name, "ID") == 0)
-        s3_xml_acl_name(&in->said.acl, text); /* the owner */
-    return S3_OK;
-}
-
-static enum s3_error grant_end(struct s3_xml_in *in)
-{
-    return s3_xml_acl_end_grant(&in->said.acl);
-}
-
 static enum s3_error block_set(struct s3_xml_in *in, const char *name)
 {
     const struct slice text = s3_slice_trim(xml_text(in));
@@ -200,8 +188,6 @@ static enum s3_error cors_rule_end(struct s3_xml_in *in)
 static const struct shape {
     const char *root, *item; /* item NULL: there are none */
     uint32_t item_depth, items_max;
-    bool is_deep;      /* values are at any depth */
-    bool may_be_empty; /* otherwise there is at least one item, if there are any */
     enum s3_error (*set)(struct s3_xml_in *in, const char *name);
     enum s3_error (*item_end)(struct s3_xml_in *in);
 } shapes[] = {
@@ -209,10 +195,6 @@ static const struct shape {
                          .set = complete_set, .item_end = item_of_complete_end},
     [S3_XML_DELETE] = {"Delete", "Object", DEPTH_ITEM, S3_DELETE_MAX, .set = delete_set,
                        .item_end = item_of_delete_end},
-    [S3_XML_CREATE] = {"CreateBucketConfiguration", .is_deep = true, .may_be_empty = true,
-                       .set = create_set},
-    [S3_XML_ACL] = {"AccessControlPolicy", "Grant", DEPTH_ITEM + 1, S3_GRANTS_MAX, .is_deep = true,
-                    .may_be_empty = true, .set = acl_set, .item_end = grant_end},
     [S3_XML_BLOCK] = {"PublicAccessBlockConfiguration", .set = block_set},
     [S3_XML_OWNERSHIP] = {"OwnershipControls", "Rule", DEPTH_ITEM, 1, .set = ownership_set,
                           .item_end = ownership_end},
@@ -290,8 +272,7 @@ static void xml_on_end(void *arg, const char *name)
 
     if (in->depth == in->shape->item_depth && in->is_in_item)
         xml_judge(in, item_end(in));
-    else if (in->shape->is_deep || in->depth == DEPTH_ITEM ||
-             (in->depth == DEPTH_FIELD && in->is_in_item))
+    else if (in->depth == DEPTH_ITEM || (in->depth == DEPTH_FIELD && in->is_in_item))
         xml_judge(in, xml_set(in, name));
     in->depth--;
 }
@@ -338,7 +319,6 @@ void s3_xml_close(struct s3_xml_in *in)
     }
     free(in->said.keys);
     free(in->said.parts);
-    free((void *)(uintptr_t)in->said.location.base);
     free(in);
 }
 
@@ -372,11 +352,10 @@ enum s3_error s3_xml_feed(struct s3_xml_in *in, const void *data, size_t len)
 enum s3_error s3_xml_end(struct s3_xml_in *in, const struct s3_xml_said **said)
 {
     *said = &in->said;
-    if (in->error != S3_OK || (in->shape->may_be_empty && in->body_len == 0))
+    if (in->error != S3_OK)
         return in->error;
     xml_parse(in, true);
-    if (in->error == S3_OK && in->shape->item != NULL && !in->shape->may_be_empty &&
-        in->said.count == 0)
+    if (in->error == S3_OK && in->shape->item != NULL && in->said.count == 0)
         in->error = S3_MALFORMED_XML;
     return in->error;
 }

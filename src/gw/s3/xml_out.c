@@ -53,7 +53,7 @@ static const char *xml_escape(char c, char code[8])
     }
 }
 
-static void xml_add_text(struct s3_xml_out *out, struct slice text)
+void s3_xml_put_text(struct s3_xml_out *out, struct slice text)
 {
     const char *p = text.base;
     size_t done = 0;
@@ -80,6 +80,13 @@ void s3_xml_out_init(struct s3_xml_out *out, size_t max, const char *root)
     xml_add_str(out, " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
 }
 
+void s3_xml_out_init_plain(struct s3_xml_out *out, size_t max, const char *root)
+{
+    *out = (struct s3_xml_out){.max = max};
+    xml_add_str(out, declaration);
+    s3_xml_begin(out, root);
+}
+
 void s3_xml_out_deinit(struct s3_xml_out *out)
 {
     free(out->text);
@@ -103,7 +110,7 @@ void s3_xml_finish(struct s3_xml_out *out, const char *element)
 void s3_xml_put(struct s3_xml_out *out, const char *element, struct slice text)
 {
     s3_xml_begin(out, element);
-    xml_add_text(out, text);
+    s3_xml_put_text(out, text);
     s3_xml_finish(out, element);
 }
 
@@ -177,7 +184,7 @@ static void xml_put_uri(struct s3_xml_out *out, const char *element, struct slic
     s3_xml_begin(out, element);
     for (size_t i = 0; i < uri.len && i < RESOURCE_MAX; i++) {
         if (p[i] > ' ' && p[i] <= '~') {
-            xml_add_text(out, (struct slice){p + i, 1});
+            s3_xml_put_text(out, (struct slice){p + i, 1});
             continue;
         }
         snprintf(code, sizeof(code), "%%%02X", (unsigned char)p[i]);
@@ -191,10 +198,9 @@ char *s3_xml_error(enum s3_error error, const char *detail, struct slice resourc
                    const char *request_id, size_t *len)
 {
     const struct s3_error_text *text = s3_error_text(error);
-    struct s3_xml_out out = {.max = S3_XML_BYTE_MAX * RESOURCE_MAX + 4096};
+    struct s3_xml_out out;
 
-    xml_add_str(&out, declaration);
-    s3_xml_begin(&out, "Error");
+    s3_xml_out_init_plain(&out, S3_XML_BYTE_MAX * RESOURCE_MAX + 4096, "Error");
     s3_xml_put_str(&out, "Code", text->code);
     s3_xml_put_str(&out, "Message", detail != NULL ? detail : text->message);
     xml_put_uri(&out, "Resource", resource);

@@ -137,7 +137,8 @@ void apply_image_retire(struct meta_state *s, const struct meta_command *c, stru
         meta_result_set(r, -ENOENT, "there is nothing named %.80s", c->name);
         return;
     }
-    if (!apply_image_may_go(c, &i, r) || !apply_copy_spares(s, &i, r) ||
+    if (!apply_volume_may_lose_data(s, i.volume, r) || !apply_image_may_go(c, &i, r) ||
+        !apply_copy_spares(s, &i, r) ||
         ((c->set & META_RETIRE_IF_UNUSED) != 0 && !is_unused(s, c, &i, r)))
         return;
     const bool to_trash = (c->set & META_RETIRE_TO_TRASH) != 0 && i.volume == 0;

@@ -407,7 +407,7 @@ void apply_image_rollback(struct meta_state *s, const struct meta_command *c, st
     struct map_note n;
 
     if (!apply_snapshot_find(s, c, &t, &i, r) || !image_may_roll_back(s, &i, r) ||
-        !apply_has_numbers(s, 1, r))
+        !apply_volume_may_lose_data(s, i.volume, r) || !apply_has_numbers(s, 1, r))
         return;
     uint32_t before = i.head;
     layer_freeze(s, before);

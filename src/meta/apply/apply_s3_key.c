@@ -59,6 +59,10 @@ void apply_s3_key_create(struct meta_state *s, const struct meta_command *c, str
     str_copy(k.access, sizeof(k.access), c->access);
     str_copy(k.secret, sizeof(k.secret), c->secret);
     str_copy(k.user, sizeof(k.user), c->name);
+    if (c->kind == META_S3_KEY_LIMITED) {
+        str_copy(k.scope, sizeof(k.scope), c->value);
+        k.read_only = c->read_only;
+    }
     state_s3_key_put(s, &k);
     r->id = k.id;
 }

@@ -3,9 +3,11 @@
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 #include "base/text.h"
 #include "meta/level.h"
+#include "meta/s3.h"
 #include "meta/state/state_internal.h"
 
 /* ---- Volumes ---- */
@@ -105,12 +107,29 @@ void apply_volume_drop(struct meta_state *s, uint32_t volume)
     state_volume_delete(s, volume);
 }
 
+bool apply_volume_may_lose_data(struct meta_state *s, uint32_t volume, struct meta_result *r)
+{
+    struct map_setting guard;
+    struct map_volume v;
+    char date[32] = "";
+    struct tm tm;
+
+    if (s->cluster.feature_level < META_LEVEL_VERSIONS || !state_volume_get(s, volume, &v) ||
+        v.kind != MAP_VOLUME_BUCKETS || !state_setting_by_name(s, S3_GUARD_SETTING, &guard))
+        return true;
+    const time_t until = strtoll(guard.value, NULL, 10) / 1000;
+    if (gmtime_r(&until, &tm) != NULL)
+        strftime(date, sizeof(date), "%F %T", &tm);
+    meta_result_set(r, -EPERM, "it has S3 objects under compliance retention until %s UTC", date);
+    return false;
+}
+
 void apply_volume_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_volume v;
     struct map_image data;
 
-    if (!volume_find(s, c->name, &v, r))
+    if (!volume_find(s, c->name, &v, r) || !apply_volume_may_lose_data(s, v.id, r))
         return;
     if (state_image_get(s, v.image, &data) && s->cluster.feature_level >= META_LEVEL_LAYERS &&
         !apply_layers_may_go(s, &data, LAYERS_FOR_GOOD, r))

@@ -309,7 +309,9 @@ struct map_s3_key {
     char access[META_S3_ACCESS_MAX]; /* its name: the access key id */
     char secret[META_S3_SECRET_MAX]; /* sealed (net/seal.h), from META_LEVEL_SEALED on */
     char user[META_NAME_MAX];
-    uint64_t made_ms; /* since 1970, by the clock of the node that was asked for it */
+    uint64_t made_ms;          /* since 1970, by the clock of the node that was asked for it */
+    char scope[META_NAME_MAX]; /* its buckets: patterns, separated by commas. Empty: all */
+    bool read_only;
 };
 
 /* What holds for the whole cluster, and may end by itself. */

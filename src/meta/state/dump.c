@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "meta/internal.h"
 #include "meta/state/tables.h"
+#include "meta/s3.h"
 #include "net/seal.h"
 
 static json_t *id_text(uint64_t id)
@@ -189,8 +190,9 @@ static json_t *setting_table(const struct map *m)
 
     for (uint32_t i = 0; i < m->settings_count; i++) {
         const struct map_setting *t = &m->settings[i];
+        const char *value = strcmp(t->name, S3_MASTER_SETTING) == 0 ? "(sealed)" : t->value;
         json_array_append_new(array, json_pack("{s:I, s:s, s:s, s:I}", "id", (json_int_t)t->id,
-                                               "name", t->name, "value", t->value, "until_ms",
+                                               "name", t->name, "value", value, "until_ms",
                                                (json_int_t)t->until_ms));
     }
     return array;

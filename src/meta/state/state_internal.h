@@ -280,6 +280,8 @@ void apply_volume_own(struct meta_state *s, const struct meta_command *c, struct
 void apply_volume_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_export_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_export_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+/* False, with the reason: S3 objects in it are under compliance retention (meta/s3.h). */
+bool apply_volume_may_lose_data(struct meta_state *s, uint32_t volume, struct meta_result *r);
 void apply_s3_key_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_s3_key_seal(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_s3_key_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r);

@@ -154,6 +154,8 @@ static const struct column s3_key_columns[] = {
     {"secret", COLUMN_TEXT, KEY(secret)},
     {"user", COLUMN_TEXT, KEY(user)},
     {"made_ms", COLUMN_INTEGER, KEY(made_ms)},
+    {"scope", COLUMN_TEXT, KEY(scope), .level = META_LEVEL_VERSIONS},
+    {"read_only", COLUMN_BOOL, KEY(read_only), .level = META_LEVEL_VERSIONS},
 };
 
 static const struct column setting_columns[] = {

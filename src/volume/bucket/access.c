@@ -1,58 +1,198 @@
-/* What a user may read in the buckets of others, and how an owner says so. Each request is judged in
- * the transaction that answers it, so an object that takes the place of a public one is never read
- * by mistake. */
+/* Gathers the facts for permit(), and changes ACLs. Each request is judged in the transaction that
+ * answers it, so an object that takes the place of a public one is never read by mistake. */
 
 #include "volume/bucket/internal.h"
 
 #include <errno.h>
 
-#include "base/check.h"
-
-static int access_read(struct bucket_call *c, uint64_t bucket, uint8_t *access,
-                       struct bucket_setting_row *row)
+static struct permit_question question(const struct bucket_call *c, const struct bucket_row *bucket,
+                                       enum bucket_action action,
+                                       const struct bucket_object_row *object)
 {
-    int rc = bucket_setting_read(c, bucket, BUCKET_ACCESS_BITS, row);
+    const struct bucket_request *req = c->req;
+    struct permit_question q = {
+        .action = action,
+        .user = req->user,
+        .scope = req->scope,
+        .is_read_only = req->is_read_only,
+        .allows_public = req->reads_public,
+        .names_version = req->version != 0,
+        .context = req->context,
+        .request_tags = req->attrs.tags,
+        .now_ms = req->now_ns / 1000000,
+        .bucket = bucket->name,
+        .bucket_owner = bucket->user,
+        .bucket_acl = acl_effective(bucket->access, bucket->settings[BUCKET_ACL]),
+        .bucket_access = bucket->access,
+        .policy = bucket_setting_parsed(c->b, bucket, BUCKET_POLICY),
+        .key = req->key,
+    };
 
-    *access = row->value.len > 0 ? *(const uint8_t *)row->value.base : 0;
-    return rc;
+    if (object != NULL && object->body != 0) {
+        q.object_owner = object->user;
+        q.object_acl = acl_effective(object->access, object->attrs.acl);
+        q.object_tags = object->attrs.tags;
+    }
+    return q;
 }
 
-int bucket_access_get(struct bucket_call *c, uint64_t bucket, uint8_t *access)
+static int decide(const struct bucket_row *bucket, const struct permit_question *q)
 {
-    struct bucket_setting_row row;
-    return access_read(c, bucket, access, &row);
+    const bool is_damaged = bucket->settings[BUCKET_POLICY].len > 0 && q->policy == NULL;
+
+    return q->user.len == 0 || (!is_damaged && permit(q)) ? 0 : -EACCES;
 }
 
-int bucket_access_set(struct bucket_call *c, uint64_t bucket, uint8_t access)
+int bucket_may(struct bucket_call *c, enum bucket_action action,
+               const struct bucket_object_row *object)
 {
-    return bucket_setting_write(c, bucket, BUCKET_ACCESS_BITS, (struct slice){&access, 1});
+    const struct permit_question q = question(c, &c->bucket, action, object);
+
+    return decide(&c->bucket, &q);
 }
 
-int bucket_may_read(struct bucket_call *c, int owner, const struct bucket_row *bucket,
-                    const struct bucket_object_row *object)
+/* Below feature level 3, others can only read and list. All else needs the bucket's owner. */
+static enum bucket_action action_of(const struct bucket_request *req)
 {
-    uint8_t of_bucket;
-
-    if (owner != -EACCES || !c->req->reads_public)
-        return owner;
-    int rc = bucket_access_get(c, bucket->number, &of_bucket);
-    if (rc != 0)
-        return rc;
-    /* That there is nothing under a key is for those to know who may list the keys. */
-    bool is_there = object != NULL && object->object.id != 0;
-    return bucket_is_public(is_there ? object->access : of_bucket, of_bucket) ? 0 : -EACCES;
+    if (req->action != ACTION_NONE)
+        return req->action;
+    if (req->op == BUCKET_GET)
+        return ACTION_GET;
+    return req->op == BUCKET_HEAD || req->op == BUCKET_LIST || req->op == BUCKET_UPLOADS
+               ? ACTION_LIST
+               : ACTION_PUT_POLICY;
 }
 
-int bucket_may_publish(struct bucket_call *c)
+static bool has_expected_owner(const struct bucket_call *c)
 {
-    uint8_t access;
+    return c->req->expected_owner.len == 0 || slice_equals(c->req->expected_owner, c->bucket.user);
+}
 
-    if (!(c->req->access & BUCKET_PUBLIC_READ))
-        return 0;
-    int rc = bucket_access_get(c, c->bucket.number, &access);
-    if (rc == 0 && (access & BUCKET_OWNERSHIP) == BUCKET_OWNER_ENFORCED)
+/* That a key does not exist is for those to know who may list it. */
+static int may_miss(struct bucket_call *c)
+{
+    uint8_t bytes[BUCKET_CONTEXT_MAX + BUCKET_KEY_MAX + 16];
+    struct pairs context = {bytes, 0, sizeof(bytes)};
+    struct permit_question q = question(c, &c->bucket, ACTION_LIST, NULL);
+    struct slice name, value;
+
+    pairs_add(&context, text_slice("s3:prefix"), c->req->key);
+    for (size_t at = 0; pairs_next(q.context, &at, &name, &value);)
+        pairs_add(&context, name, value);
+    q.context = pairs_slice(&context);
+    return decide(&c->bucket, &q);
+}
+
+int bucket_may_request(struct bucket_call *c, const struct bucket_object_row *object)
+{
+    if (!has_expected_owner(c))
+        return -EACCES;
+    if (object != NULL && object->body == 0 && c->req->op == BUCKET_GET)
+        return may_miss(c);
+    return bucket_may(c, action_of(c->req), object);
+}
+
+int bucket_may_copy(struct bucket_call *c, const struct bucket_row *bucket,
+                    const struct bucket_object_row *source)
+{
+    struct permit_question q = question(c, bucket, ACTION_GET, source);
+
+    q.key = c->req->source_key;
+    q.names_version = c->req->source_version != 0;
+    return decide(bucket, &q);
+}
+
+/* Parts do not repeat the headers and tags that a policy may demand. Those of the upload count. */
+int bucket_may_continue(struct bucket_call *c, const struct bucket_object_row *upload,
+                        struct slice context)
+{
+    uint8_t bytes[2 * BUCKET_CONTEXT_MAX];
+    struct pairs both = {bytes, 0, sizeof(bytes)};
+    struct permit_question q = question(c, &c->bucket, action_of(c->req), NULL);
+    struct slice name, value;
+
+    for (size_t at = 0; pairs_next(context, &at, &name, &value);) {
+        if (slice_starts_with(name, text_slice("s3:x-amz-")))
+            pairs_add(&both, name, value);
+    }
+    for (size_t at = 0; pairs_next(q.context, &at, &name, &value);)
+        pairs_add(&both, name, value);
+    q.context = pairs_slice(&both);
+    q.request_tags = upload->attrs.tags;
+    return has_expected_owner(c) ? decide(&c->bucket, &q) : -EACCES;
+}
+
+/* ---- New objects ---- */
+
+static bool has_no_acls(uint8_t access)
+{
+    return (access & BUCKET_OWNERSHIP) == BUCKET_OWNER_ENFORCED;
+}
+
+static bool shares(const struct bucket_call *c)
+{
+    return acl_grants_others(acl_effective(c->req->access, c->req->attrs.acl), c->bucket.user);
+}
+
+static int acl_check(const struct bucket_call *c)
+{
+    if (has_no_acls(c->bucket.access) && shares(c))
         return -EOPNOTSUPP;
-    return rc == 0 && (access & BUCKET_BLOCKS_PUBLIC) ? -EACCES : rc;
+    return (c->bucket.access & BUCKET_BLOCKS_PUBLIC) &&
+                   acl_is_public(acl_effective(c->req->access, c->req->attrs.acl))
+               ? -EACCES
+               : 0;
+}
+
+static int may_add(struct bucket_call *c, enum bucket_action action)
+{
+    struct permit_question q = question(c, &c->bucket, action, NULL);
+
+    q.is_upload = true;
+    return decide(&c->bucket, &q);
+}
+
+int bucket_may_create(struct bucket_call *c)
+{
+    const struct bucket_attrs *attrs = &c->req->attrs;
+    int rc = acl_check(c);
+
+    if (rc == 0 && shares(c))
+        rc = may_add(c, ACTION_PUT_ACL);
+    if (rc == 0 && attrs->tags.len > 0)
+        rc = may_add(c, ACTION_PUT_TAGS);
+    if (rc == 0 && attrs->retention != BUCKET_UNRETAINED)
+        rc = may_add(c, ACTION_PUT_RETENTION);
+    if (rc == 0 && attrs->hold != BUCKET_HOLD_UNSET)
+        rc = may_add(c, ACTION_PUT_HOLD);
+    return rc != 0 ? rc : bucket_lock_check(c);
+}
+
+struct slice bucket_owner_of_new(const struct bucket_call *c, const struct bucket_object_row *row)
+{
+    static const uint8_t full = ACL_FULL_CONTROL;
+    const uint8_t ownership = c->bucket.access & BUCKET_OWNERSHIP;
+    const bool is_handed_over = slice_equals(
+        pairs_find(row->attrs.acl, text_slice(ACL_BUCKET_OWNER)), (struct slice){&full, 1});
+    const bool is_writers =
+        ownership == BUCKET_WRITER_OWNS || (ownership == BUCKET_OWNER_PREFERRED && !is_handed_over);
+
+    if (row->user.len == 0 || (is_writers && !slice_equals(row->user, text_slice(BUCKET_STRANGER))))
+        return row->user;
+    return c->bucket.user;
+}
+
+/* ---- Changes ---- */
+
+int bucket_access_set(struct bucket_call *c, uint8_t access)
+{
+    const bool sets_acl = c->req->op == BUCKET_MAKE || (c->req->access_mask & BUCKET_PUBLIC_READ);
+    int rc =
+        bucket_setting_write(c, c->bucket.number, BUCKET_ACCESS_BITS, (struct slice){&access, 1});
+
+    if (rc != 0 || !sets_acl || slice_equals(c->req->attrs.acl, c->bucket.settings[BUCKET_ACL]))
+        return rc;
+    return bucket_setting_write(c, c->bucket.number, BUCKET_ACL, c->req->attrs.acl);
 }
 
 static uint8_t with_changes(const struct bucket_request *req, uint8_t access)
@@ -63,42 +203,37 @@ static uint8_t with_changes(const struct bucket_request *req, uint8_t access)
 static int change_bucket(struct bucket_call *c)
 {
     struct bucket_setting_row row;
-    uint8_t access;
-    int rc = access_read(c, c->bucket.number, &access, &row);
+    int rc = bucket_call_open(c);
 
     if (rc == 0)
+        rc = acl_check(c);
+    if (rc == 0)
+        rc = bucket_setting_read(c, c->bucket.number, BUCKET_ACCESS_BITS, &row);
+    if (rc == 0)
         rc = bucket_setting_judge(c, &row);
-    return rc != 0 ? rc : bucket_access_set(c, c->bucket.number, with_changes(c->req, access));
+    return rc != 0 ? rc : bucket_access_set(c, with_changes(c->req, c->bucket.access));
 }
 
 static int change_object(struct bucket_call *c)
 {
-    struct bucket_object_row there;
-    int rc = bucket_object_open(c, &there);
+    struct bucket_object_row row;
 
-    if (rc == 0 && there.object.id == 0)
-        rc = -ENOENT;
+    if ((c->req->access | c->req->access_mask) & ~BUCKET_PUBLIC_READ)
+        return -EINVAL;
+    int rc = bucket_object_open(c, &row);
     if (rc == 0)
-        rc = bucket_order_judge(c, there.ticket, there.object.id);
+        rc = acl_check(c);
+    if (rc == 0)
+        rc = bucket_order_judge(c, row.ticket, row.object.id);
     if (rc != 0)
         return rc;
-    const int64_t values[] = {(int64_t)c->bucket.number, with_changes(c->req, there.access),
-                              bucket_order_ticket(c->req)};
-    sqlite3_stmt *st = bucket_query(c->b, BUCKET_ACCESS_OF_OBJECT, COUNT_OF(values), values);
-    rc = query_bind_bytes(st, COUNT_OF(values) + 1, c->req->key);
-    return rc != 0 ? rc : query_run(st);
+    row.access = with_changes(c->req, row.access);
+    row.attrs.acl = c->req->attrs.acl;
+    row.ticket = bucket_order_ticket(c->req);
+    return bucket_version_write(c, &row);
 }
 
 int bucket_access(struct bucket_call *c)
 {
-    uint8_t allowed = c->req->key.len > 0 ? BUCKET_PUBLIC_READ : BUCKET_ACCESS_ALL;
-    int rc = bucket_call_open(c);
-
-    if (rc == 0 && ((c->req->access | c->req->access_mask) & ~allowed))
-        rc = -EINVAL;
-    if (rc == 0)
-        rc = bucket_may_publish(c);
-    if (rc != 0)
-        return rc;
     return c->req->key.len > 0 ? change_object(c) : change_bucket(c);
 }

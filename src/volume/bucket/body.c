@@ -9,20 +9,41 @@
 #include "volume/bucket/internal.h"
 
 #include "base/check.h"
+#include "meta/level.h"
 
 int bucket_body_begin(struct buckets *b, uint64_t number)
 {
     return bucket_run(b, BUCKET_BODY_ADD, number);
 }
 
-static int segment_add(struct buckets *b, uint64_t body, const struct bucket_segment *s)
+/* A table with rowids keeps 2 KiB in its leaf; `segment` would need an overflow page for them. */
+static int inline_add(struct buckets *b, struct bucket_segment *s)
 {
-    const int64_t values[] = {(int64_t)body, (int64_t)s->at, (int64_t)s->len, (int64_t)s->number,
-                              (int64_t)s->offset};
-    sqlite3_stmt *st = bucket_query(b, BUCKET_SEGMENT_ADD, COUNT_OF(values), values);
-    int rc = query_bind_bytes(st, COUNT_OF(values) + 1, s->bytes);
+    sqlite3_stmt *st = b->queries[BUCKET_INLINE_ADD];
+    int rc = query_bind_bytes(st, 1, s->bytes);
 
-    return rc != SQLITE_OK ? rc : query_run(st);
+    if (rc == 0)
+        rc = query_run(st);
+    s->offset = (uint64_t)sqlite3_last_insert_rowid(b->db);
+    s->bytes.len = 0;
+    return rc;
+}
+
+static int segment_add(struct buckets *b, uint64_t body, const struct bucket_segment *segment)
+{
+    struct bucket_segment s = *segment;
+    uint8_t nonce[sizeof(s.nonce)];
+    int rc = s.number == 0 && b->level >= META_LEVEL_VERSIONS ? inline_add(b, &s) : 0;
+
+    if (rc != 0)
+        return rc;
+    const int64_t values[] = {(int64_t)body, (int64_t)s.at, (int64_t)s.len, (int64_t)s.number,
+                              (int64_t)s.offset};
+    sqlite3_stmt *st = bucket_query(b, BUCKET_SEGMENT_ADD, COUNT_OF(values), values);
+    put_u64(nonce, s.nonce);
+    rc = query_bind_bytes(st, COUNT_OF(values) + 1,
+                          s.nonce != 0 ? (struct slice){nonce, sizeof(nonce)} : s.bytes);
+    return rc != 0 ? rc : query_run(st);
 }
 
 int bucket_body_put(struct buckets *b, uint64_t number, const struct bucket_request *req)
@@ -34,8 +55,10 @@ int bucket_body_put(struct buckets *b, uint64_t number, const struct bucket_requ
         rc = segment_add(b, number, &s);
     for (uint32_t i = 0; i < req->contents_count && rc == 0; i++) {
         const struct bucket_content *content = &req->contents[i];
-        s = (struct bucket_segment){
-            .at = s.at + s.len, .len = content->len, .number = content->number};
+        s = (struct bucket_segment){.at = s.at + s.len,
+                                    .len = content->len,
+                                    .number = content->number,
+                                    .nonce = req->nonce};
         rc = bucket_content_add(b, content);
         if (rc == 0)
             rc = segment_add(b, number, &s);
@@ -49,8 +72,12 @@ int bucket_segment_read(sqlite3_stmt *st, struct bucket_segment *out)
                                    .len = query_column(st, 1),
                                    .number = query_column(st, 2),
                                    .offset = query_column(st, 3)};
-    if (out->number != 0)
+    if (out->number != 0) {
+        const struct slice nonce = query_column_bytes(st, 4);
+        out->nonce = nonce.len == sizeof(out->nonce) ? get_u64(nonce.base) : 0;
         return 0;
+    }
+    out->offset = 0;
     int rc = bucket_column(st, 4, BUCKET_INLINE_MAX, &out->bytes);
     return rc == 0 && out->bytes.len != out->len ? SQLITE_CORRUPT : rc;
 }

@@ -5,6 +5,7 @@
 #include <errno.h>
 
 #include "base/check.h"
+#include "meta/level.h"
 #include "volume/ticket.h"
 #include "volume/bucket/internal.h"
 
@@ -14,18 +15,12 @@ int bucket_call_keep(struct bucket_call *c, sqlite3_stmt *st, int i, size_t max,
 
     if (rc != 0)
         return rc;
-    check(c->used + out->len <= BUCKET_REPLY_MAX);
+    check(c->kept + out->len <= BUCKET_ROWS_SIZE);
     if (out->len > 0)
-        memcpy(c->memory + c->used, out->base, out->len);
-    out->base = c->memory + c->used;
-    c->used += out->len;
+        memcpy(c->b->rows + c->kept, out->base, out->len);
+    out->base = c->b->rows + c->kept;
+    c->kept += out->len;
     return 0;
-}
-
-static bool is_users(const struct bucket_call *c, const struct bucket_row *row)
-{
-    return row->user.len == c->req->user.len &&
-           memcmp(row->user.base, c->req->user.base, row->user.len) == 0;
 }
 
 int bucket_find(struct bucket_call *c, struct slice name, struct bucket_row *out)
@@ -39,17 +34,20 @@ int bucket_find(struct bucket_call *c, struct slice name, struct bucket_row *out
     if (rc != 0 || !found)
         return rc != 0 ? rc : -ENXIO;
     *out = (struct bucket_row){.number = query_column(st, 0),
+                               .name = name,
                                .made_ns = sqlite3_column_int64(st, 1),
                                .objects = query_column(st, 2),
                                .bytes = query_column(st, 3)};
     rc = bucket_call_keep(c, st, 4, BUCKET_USER_MAX, &out->user);
     sqlite3_reset(st);
-    return rc == 0 && c->req->user.len > 0 && !is_users(c, out) ? -EACCES : rc;
+    return rc != 0 ? rc : bucket_settings_load(c, out);
 }
 
 int bucket_call_open(struct bucket_call *c)
 {
-    return bucket_find(c, c->req->bucket, &c->bucket);
+    int rc = bucket_find(c, c->req->bucket, &c->bucket);
+
+    return rc != 0 ? rc : bucket_may_request(c, NULL);
 }
 
 int bucket_call_open_key(struct bucket_call *c)
@@ -62,7 +60,7 @@ int bucket_call_open_key(struct bucket_call *c)
 static void found(struct bucket_call *c)
 {
     c->reply->user = c->bucket.user;
-    c->reply->mine = is_users(c, &c->bucket);
+    c->reply->mine = slice_equals(c->req->user, c->bucket.user);
     c->reply->object = (struct bucket_object){
         .id = c->bucket.number, .size = c->bucket.bytes, .modified_ns = c->bucket.made_ns};
 }
@@ -85,21 +83,26 @@ static int bucket_add(struct bucket_call *c)
 
     if (rc != 0)
         return rc;
-    c->reply->number = number;
+    c->reply->number = c->bucket.number = number;
     const int64_t values[] = {(int64_t)number, c->req->now_ns};
     sqlite3_stmt *st = bucket_query(c->b, BUCKET_ROW_ADD, COUNT_OF(values), values);
     rc = query_bind_slices(st, 3, 2, (struct slice[]){c->req->bucket, c->req->user});
     if (rc == 0)
         rc = query_run(st);
-    return rc != 0 || c->req->access == 0 ? rc : bucket_access_set(c, number, c->req->access);
+    if (rc == 0 && (c->req->access != 0 || c->req->attrs.acl.len > 0))
+        rc = bucket_access_set(c, c->req->access);
+    return rc != 0 ? rc : bucket_settings_write(c);
 }
 
 static int make(struct bucket_call *c)
 {
-    uint64_t count;
-    int rc = bucket_call_open(c);
+    uint64_t count = 0;
 
-    if (rc == 0 || rc == -EACCES) {
+    c->bucket = (struct bucket_row){.name = c->req->bucket, .user = c->req->user};
+    if (slice_equals(c->req->user, text_slice(BUCKET_STRANGER)) || bucket_may_request(c, NULL) != 0)
+        return -EACCES;
+    int rc = bucket_find(c, c->req->bucket, &c->bucket);
+    if (rc == 0) {
         found(c);
         return -EEXIST;
     }
@@ -108,20 +111,39 @@ static int make(struct bucket_call *c)
     if (rc == 0 && count >= BUCKET_BUCKETS_MAX)
         rc = -EDQUOT;
     if (rc == 0)
+        rc = bucket_settings_check(c);
+    if (rc == 0)
         rc = bucket_order_judge_bucket(c);
     if (rc == 0)
         rc = bucket_order_set_gone(c, (struct slice){0});
     return rc != 0 ? rc : bucket_add(c);
 }
 
-static int head(struct bucket_call *c)
+int bucket_head(struct bucket_call *c)
 {
-    int rc = bucket_may_read(c, bucket_call_open(c), &c->bucket, NULL);
+    int rc = bucket_call_open(c);
 
     if (rc != 0)
         return rc;
     found(c);
-    return bucket_access_get(c, c->bucket.number, &c->reply->access);
+    c->reply->access = c->bucket.access;
+    c->reply->attrs.acl = c->bucket.settings[BUCKET_ACL];
+    return 0;
+}
+
+static int permit_only(struct bucket_call *c)
+{
+    struct bucket_object_row row;
+
+    if (!slice_equals(c->req->user, text_slice(BUCKET_STRANGER))) {
+        int rc = bucket_find(c, c->req->bucket, &c->bucket);
+        return rc == 0 && !slice_equals(c->req->expected_owner, c->bucket.user) ? -EACCES : rc;
+    }
+    if (c->req->upload != 0)
+        return bucket_upload_open(c, &row);
+    return c->req->action == ACTION_PUT_ACL || c->req->action == ACTION_PUT_TAGS
+               ? bucket_object_open(c, &row)
+               : bucket_call_open(c);
 }
 
 static int drop(struct bucket_call *c)
@@ -130,9 +152,15 @@ static int drop(struct bucket_call *c)
 
     if (rc != 0)
         return rc;
-    if (c->bucket.objects > 0)
-        return -ENOTEMPTY;
-    rc = bucket_order_judge_bucket(c);
+    sqlite3_stmt *st =
+        bucket_query(c->b, BUCKET_VERSION_ANY, 1, (int64_t[]){(int64_t)c->bucket.number});
+    bool has_history;
+    rc = query_row(st, &has_history);
+    sqlite3_reset(st);
+    if (rc == 0)
+        rc = c->bucket.objects > 0 || has_history ? -ENOTEMPTY : bucket_order_judge_bucket(c);
+    if (rc == 0)
+        rc = bucket_sweep_restart(c, false);
     if (rc == 0)
         rc = bucket_order_set_gone(c, (struct slice){0});
     if (rc == 0)
@@ -146,7 +174,7 @@ static int drop(struct bucket_call *c)
 
 static int (*const operations[BUCKET_OP_LAST + 1])(struct bucket_call *c) = {
     [BUCKET_MAKE] = make,
-    [BUCKET_HEAD] = head,
+    [BUCKET_HEAD] = bucket_head,
     [BUCKET_DROP] = drop,
     [BUCKET_ALL] = bucket_list,
     [BUCKET_BEGIN] = bucket_begin,
@@ -168,6 +196,12 @@ static int (*const operations[BUCKET_OP_LAST + 1])(struct bucket_call *c) = {
     [BUCKET_SETTING_SET] = bucket_setting_set,
     [BUCKET_SETTING_GET] = bucket_setting_get,
     [BUCKET_ACCESS] = bucket_access,
+    [BUCKET_PERMIT] = permit_only,
+    [BUCKET_VERSIONS] = bucket_list,
+    [BUCKET_CONFIGURE] = bucket_configure,
+    [BUCKET_CONFIGURATION] = bucket_configuration,
+    [BUCKET_AMEND] = bucket_amend,
+    [BUCKET_SWEEPS] = bucket_sweeps,
 };
 
 /* What was begun may be completed: its bytes are there. */
@@ -186,6 +220,12 @@ void buckets_set_room(struct buckets *b, uint64_t left, bool is_full)
     b->is_full = is_full;
 }
 
+void buckets_set_time(struct buckets *b, int64_t agreed_ms, int64_t day_s)
+{
+    b->agreed_ms = agreed_ms;
+    b->day_s = day_s;
+}
+
 int buckets_execute(struct buckets *b, const struct bucket_request *req, struct bucket_reply *reply,
                     uint8_t *memory)
 {
@@ -196,11 +236,22 @@ int buckets_execute(struct buckets *b, const struct bucket_request *req, struct 
         reply->status = -EINVAL;
         return 0;
     }
+    if (req->action != ACTION_NONE && b->level < META_LEVEL_VERSIONS) {
+        reply->status = -EAGAIN;
+        return 0;
+    }
     b->number_min = req->ticket_now >> TICKET_EPOCH_SHIFT << TICKET_EPOCH_SHIFT;
     int rc = b->is_full && adds_something(req) ? -ENOSPC : operations[req->op](&c);
     if (rc > 0)
         return rc;
     if (rc < 0)
-        *reply = (struct bucket_reply){.status = rc, .mine = reply->mine};
+        *reply = (struct bucket_reply){.status = rc,
+                                       .mine = reply->mine,
+                                       .version = reply->version,
+                                       .is_marker = reply->is_marker,
+                                       .attrs.until_ms = reply->attrs.until_ms};
+    else
+        reply->bucket_owner = c.bucket.user;
+    reply->is_extended = req->action != ACTION_NONE;
     return 0;
 }

@@ -23,8 +23,10 @@
  *
  * Keys are compared as bytes, which is the order of UTF-8 in which S3 lists them.
  *
- * A bucket belongs to a user, and nobody else can use it, except for what its owner lets everybody
- * read: BUCKET_PUBLIC_READ.
+ * A bucket belongs to a user. What others may do there is decided by permit.h.
+ *
+ * From feature level 3 on, requests name their `action`. Only those have the fields that are marked
+ * as the extension, and get them in their reply.
  */
 
 #ifndef VOLUME_BUCKET_BUCKET_H
@@ -34,18 +36,27 @@
 
 #include "base/bytes.h"
 #include "volume/ages.h"
+#include "volume/bucket/permit.h"
 
 enum {
     BUCKET_NAME_MAX = 63,
     BUCKET_KEY_MAX = 1024, /* prefix, delimiter and `after` too. A longer `after` may be cut */
     BUCKET_USER_MAX = 128,
-    BUCKET_HEADERS_MAX = 8 << 10,  /* bytes of an object's own headers */
-    BUCKET_INLINE_MAX = 2048,      /* content that lies in its row */
-    BUCKET_PARTS_MAX = 10000,      /* numbers of parts: 1 ... */
-    BUCKET_CONTENTS_MAX = 64,      /* of one PUT */
-    BUCKET_SEGMENTS_MAX = 32768,   /* of an object */
-    BUCKET_BUCKETS_MAX = 10000,    /* of a cluster */
-    BUCKET_REQUEST_MAX = 14 << 10, /* bytes of an encoded request; of an encoded reply: */
+    BUCKET_HEADERS_MAX = 8 << 10, /* bytes of an object's own headers */
+    BUCKET_INLINE_MAX = 2048,     /* content that lies in its row */
+    BUCKET_PARTS_MAX = 10000,     /* numbers of parts: 1 ... */
+    BUCKET_CONTENTS_MAX = 64,     /* of one PUT */
+    BUCKET_SEGMENTS_MAX = 32768,  /* of an object */
+    BUCKET_BUCKETS_MAX = 10000,   /* of a cluster */
+    BUCKET_TAGS_MAX = 6 << 10,    /* bytes, as are the next ones */
+    BUCKET_ACL_MAX = 4 << 10,
+    BUCKET_CIPHER_MAX = 64,
+    BUCKET_CONTEXT_MAX = 4 << 10,
+    BUCKET_DOCUMENT_MAX = 20 << 10,                  /* a policy, or lifecycle rules */
+    BUCKET_SETTINGS_MAX = BUCKET_DOCUMENT_MAX + 256, /* of one request */
+    BUCKET_RULE_MAX = 255,                           /* the ID of a lifecycle rule */
+    BUCKET_LEASED_MAX = 4 << 20,   /* a content up to this size is begun without a commit */
+    BUCKET_REQUEST_MAX = 28 << 10, /* bytes of an encoded request; of an encoded reply: */
     BUCKET_REPLY_MAX = 256 << 10,
     BUCKET_BEGUN_S = 24 * 3600,
     BUCKET_GARBAGE_S = 600,
@@ -59,28 +70,20 @@ enum {
 /* What everybody may do with an object or a bucket, and what the owner of a bucket has ruled out. */
 enum bucket_access {
     BUCKET_PUBLIC_READ = 1, /* get the object; list the bucket */
-    /* Of buckets only. The last two are about policies, of which there are none. */
+    /* Of buckets only. */
     BUCKET_BLOCKS_PUBLIC = 2,  /* nothing becomes public any more */
     BUCKET_IGNORES_PUBLIC = 4, /* nothing is public, whatever it says */
     BUCKET_BLOCKS_POLICY = 8,
     BUCKET_RESTRICTS_POLICY = 16,
     BUCKET_HAS_BLOCK = 32, /* the owner has decided on these four, perhaps against all of them */
     BUCKET_BLOCK = 62,     /* all of these */
-    /* Whose the objects of others are; there are none. But ENFORCED, which is both bits, also rules
-     * out that anything becomes or is public. */
+    /* Who owns what others upload; with neither bit, the bucket's owner. ENFORCED disables ACLs. */
     BUCKET_WRITER_OWNS = 64,
     BUCKET_OWNER_PREFERRED = 128,
     BUCKET_OWNER_ENFORCED = 192,
     BUCKET_OWNERSHIP = 192,
     BUCKET_ACCESS_ALL = 255
 };
-
-/* `access` of an object or of the bucket that it is in, whose own is `of_bucket`. */
-static inline bool bucket_is_public(uint8_t access, uint8_t of_bucket)
-{
-    return (access & BUCKET_PUBLIC_READ) && !(of_bucket & BUCKET_IGNORES_PUBLIC) &&
-           (of_bucket & BUCKET_OWNERSHIP) != BUCKET_OWNER_ENFORCED;
-}
 
 /* The user of a request that nobody has signed. No user can have this name, so he owns nothing. */
 #define BUCKET_STRANGER "*"
@@ -89,7 +92,11 @@ static inline bool bucket_is_public(uint8_t access, uint8_t of_bucket)
  * Errors of all operations. -EINVAL: an invalid name, key or number. -EBADF: contents that were not
  * begun, were given before, or were begun too long ago. -EFBIG: an object or a bucket would have
  * more bytes or segments than allowed. -EBUSY: the change may be older than one that was already
- * made; it may come again with a new ticket if its client is still waiting.
+ * made; it may come again with a new ticket if its client is still waiting. -ETXTBSY: the version is
+ * locked. -ENOTTY: the bucket has no object lock. -ENOLCK: `guarded_ms` must first reach the reply's
+ * attrs.until_ms. -EKEYREJECTED: the bucket wants it encrypted. -EOVERFLOW: over the bucket's quota.
+ * -EIDRM: no such version. -EISDIR: the version is a delete marker. -ERANGE: a retention date in the
+ * past. -EAGAIN: the cluster's time is not known yet, or the gateway's map is too old.
  */
 enum bucket_op {
     /* Buckets: `bucket`. */
@@ -128,13 +135,64 @@ enum bucket_op {
      * `access`. As with all that makes something: -EACCES: BUCKET_BLOCKS_PUBLIC; -EOPNOTSUPP:
      * BUCKET_OWNER_ENFORCED */
     BUCKET_ACCESS,
-    BUCKET_OP_LAST = BUCKET_ACCESS
+    /* Feature level 3. */
+    BUCKET_PERMIT, /* whether a stranger's action would be allowed; for others, only `expected_owner` */
+    BUCKET_VERSIONS, /* as LIST; `version`: continue after this one of the key `after` */
+    /* `settings`, and what ACCESS would do; all or none.
+     * -EILSEQ: one is invalid. -EPERM: object lock needs versioning */
+    BUCKET_CONFIGURE,
+    BUCKET_CONFIGURATION, /* as HEAD; reply.entries: pairs like `settings` */
+    BUCKET_AMEND, /* an object's tags, retention or legal hold, as `action` says, from `attrs` */
+    /* An entry for each bucket with lifecycle rules. Of its current or last pass: `objects` were
+     * examined, object.size removed; object.modified_ns: when the next one is due, 0 while it runs */
+    BUCKET_SWEEPS,
+    BUCKET_OP_LAST = BUCKET_SWEEPS
 };
 
 enum bucket_setting {
     BUCKET_CORS = 1, /* src/gw/s3/cors_rules.h */
-    BUCKET_SETTING_LAST = BUCKET_CORS,
+    BUCKET_SETTING_LAST =
+        BUCKET_CORS,      /* for SETTING_SET. The others are for CONFIGURE; empty: not set */
+    BUCKET_VERSIONING,    /* "Enabled" or "Suspended" */
+    BUCKET_LOCK,          /* bucket_lock_put() */
+    BUCKET_POLICY,        /* policy.h */
+    BUCKET_LIFECYCLE,     /* lifecycle.h */
+    BUCKET_ENCRYPTION,    /* "AES256" */
+    BUCKET_QUOTA_BYTES,   /* u64 */
+    BUCKET_QUOTA_OBJECTS, /* u64 */
+    BUCKET_TAGS,          /* pairs */
+    BUCKET_LOCATION,      /* text */
+    BUCKET_ACL,           /* permit.h; set by MAKE and ACCESS */
+    BUCKET_SETTING_COUNT,
     BUCKET_ACCESS_BITS = 255 /* the owner's: see ACCESS */
+};
+
+/* Settings as pairs, whose names are one byte. */
+bool bucket_settings_add(struct pairs *list, enum bucket_setting kind, struct slice value);
+struct slice bucket_settings_find(struct slice list, enum bucket_setting kind);
+
+enum bucket_retention { BUCKET_UNRETAINED, BUCKET_GOVERNANCE, BUCKET_COMPLIANCE };
+enum bucket_hold { BUCKET_HOLD_UNSET, BUCKET_HOLD_OFF, BUCKET_HOLD_ON };
+
+/* Object lock is enabled, with this default retention. Stored as u8 mode, u8 years, u16 days. */
+struct bucket_lock {
+    uint8_t mode, years;
+    uint16_t days;
+};
+enum { BUCKET_LOCK_SIZE = 4, BUCKET_LOCK_YEARS_MAX = 100, BUCKET_LOCK_DAYS_MAX = 36500 };
+struct slice bucket_lock_put(struct bucket_lock lock, uint8_t out[BUCKET_LOCK_SIZE]);
+struct bucket_lock bucket_lock_get(struct slice setting);
+
+/* A version's id is that of its object; or this, if it was written without versioning. */
+#define BUCKET_NULL_VERSION UINT64_MAX
+
+/* What a version or an upload has besides its bytes and headers. */
+struct bucket_attrs {
+    uint8_t storage_class;   /* the gateway's number */
+    uint8_t retention, hold; /* enum bucket_retention, enum bucket_hold */
+    int64_t until_ms;
+    struct slice tags, acl; /* pairs */
+    struct slice cipher;    /* its wrapped key (gw/s3/cipher.h); empty: not encrypted */
 };
 
 struct bucket_etag {
@@ -159,6 +217,7 @@ struct bucket_content {
 struct bucket_segment {
     uint64_t at, len;
     uint64_t number, offset; /* number 0: it has bytes */
+    uint64_t nonce;          /* with which the content was encrypted */
     struct slice bytes;
 };
 
@@ -172,7 +231,7 @@ struct bucket_request {
     /* Who asks: the owner of what is made. He sees and uses his own buckets only, others are
      * -EACCES. Nobody (empty): the administrator, who may use all. */
     struct slice user;
-    /* GET, LIST, UPLOADS, HEAD, and the source of copies: also of others, if it is public. */
+    /* What is granted to everyone counts. */
     bool reads_public;
     /* Of what is made by MAKE, PUT, COPY and UPLOAD; an object can only be public, or not. And of
      * ACCESS. */
@@ -208,6 +267,18 @@ struct bucket_request {
     uint64_t after_upload; /* not 0: and this key's uploads with higher numbers */
     uint32_t count; /* entries or segments at most; 0, or no room in the reply: as many as fit */
     enum bucket_setting setting;
+
+    /* The extension. With it, a GET that names a `part` returns no segments, but an entry for each
+     * part of the object from that one on. */
+    enum bucket_action action;
+    bool is_read_only, bypasses_governance;
+    struct slice scope, context;      /* permit.h */
+    struct slice expected_owner;      /* of the bucket */
+    uint64_t version, source_version; /* 0: the current one */
+    uint64_t nonce;                   /* of the contents */
+    int64_t guarded_ms;               /* until when the volume cannot be rolled back or deleted */
+    struct bucket_attrs attrs;
+    struct slice settings; /* MAKE, CONFIGURE */
 };
 
 /* An entry of a list: a bucket, an object, a part or an upload; or a common prefix, which has only
@@ -215,12 +286,20 @@ struct bucket_request {
 struct bucket_entry {
     bool is_prefix;
     struct slice name; /* parts: none */
-    /* Headers: only of parts. Of a bucket: when it was made, and the size of all its objects. */
+    /* Headers: only of parts. Of a bucket: its location there, when it was made, and the size of all its objects. */
     struct bucket_object object;
     struct slice user;
-    uint64_t upload;
-    uint32_t part;
-    uint64_t objects; /* that a bucket has */
+    union {
+        uint64_t upload;
+        uint64_t version; /* VERSIONS */
+        uint64_t offset;  /* GET: of the part in its object */
+    };
+    union {
+        uint32_t part;
+        uint32_t storage_class; /* LIST, VERSIONS, UPLOADS */
+    };
+    uint64_t objects;          /* that a bucket has */
+    bool is_marker, is_latest; /* VERSIONS */
 };
 
 struct bucket_reply {
@@ -237,6 +316,15 @@ struct bucket_reply {
     struct slice segments; /* bucket_segment_next() takes them apart */
     struct slice entries;  /* bucket_entry_next() does */
     bool more;             /* there are segments, or entries, behind these */
+
+    bool is_extended;
+    bool is_marker;            /* also of a refusal, like `version` */
+    bool must_encrypt;         /* BEGIN */
+    uint64_t version;          /* 0: the bucket never had versioning */
+    struct bucket_attrs attrs; /* GET, PARTS; HEAD: the ACL; BEGIN of a part: the upload's cipher */
+    struct slice bucket_owner;
+    int64_t expires_s; /* by the lifecycle rule `expiry_rule`; 0: never */
+    struct slice expiry_rule;
 };
 
 /* False: there is none. `at` begins at 0. */
@@ -258,13 +346,16 @@ int buckets_upgrade(struct buckets *b, uint32_t cluster_level); /* see schema_up
  * something. */
 void buckets_set_room(struct buckets *b, uint64_t left, bool is_full);
 
-/* One request. A refusal is a reply, and changes nothing. What the reply's slices point to is in
- * `memory` (BUCKET_REPLY_MAX bytes). */
+/* The time on which most nodes agree, or 0: then nothing expires. And a day of lifecycle rules. */
+void buckets_set_time(struct buckets *b, int64_t agreed_ms, int64_t day_s);
+
+/* One request. A refusal is a reply, and changes nothing. The reply's slices point into `memory`
+ * (BUCKET_REPLY_MAX bytes) and into `b`, until its next call. */
 int buckets_execute(struct buckets *b, const struct bucket_request *req, struct bucket_reply *reply,
                     uint8_t *memory);
 
 /* A bounded piece of what requests leave to be done later: rows of objects, uploads and buckets
- * that are gone, numbers that never came back. *has_more: there is more that could be done now. */
+ * that are gone, numbers that never came back, lifecycle rules. *has_more: there is more that could be done now. */
 int buckets_clean(struct buckets *b, struct ages ages, bool *has_more);
 
 /* For the reaper, as fs_garbage_next(): the content that became garbage first, if more

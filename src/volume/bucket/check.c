@@ -19,7 +19,21 @@ static const struct rule rules[] = {
     {"a bucket with wrong totals",
      "SELECT number FROM bucket WHERE objects <> (SELECT count(*) FROM object WHERE bucket = "
      "number)"
-     " OR bytes <> (SELECT ifnull(sum(size), 0) FROM object WHERE bucket = number)"},
+     " + (SELECT count(*) FROM version WHERE bucket = number AND body <> 0)"
+     " OR bytes <> (SELECT ifnull(sum(size), 0) FROM object WHERE bucket = number)"
+     " + (SELECT ifnull(sum(size), 0) FROM version WHERE bucket = number)"},
+    {"a version in no bucket",
+     "SELECT id FROM version WHERE bucket NOT IN (SELECT number FROM bucket)"},
+    {"a version whose size is not that of its body",
+     "SELECT id FROM version WHERE size <>"
+     " (SELECT ifnull(sum(len), 0) FROM segment WHERE segment.body = version.body)"},
+    {"a version that is out of order",
+     "SELECT id FROM version v WHERE (superseded = 0 AND body <> 0) OR (superseded <> 0) <>"
+     " (EXISTS (SELECT 1 FROM object WHERE bucket = v.bucket AND key = v.key) OR EXISTS"
+     " (SELECT 1 FROM version WHERE bucket = v.bucket AND key = v.key AND rank < v.rank))"},
+    {"inline bytes of no segment",
+     "SELECT (SELECT count(*) FROM inline) - count(*) AS extra FROM segment"
+     " WHERE content = 0 AND offset <> 0 HAVING extra > 0"},
     {"an object in no bucket",
      "SELECT id FROM object WHERE bucket NOT IN (SELECT number FROM bucket)"},
     {"an upload in no bucket",
@@ -46,7 +60,8 @@ static const struct rule rules[] = {
      "SELECT body FROM (SELECT body, at, lag(at + len, 1, 0) OVER (PARTITION BY body ORDER BY at)"
      " AS end FROM segment) WHERE at <> end AND body IN (SELECT number FROM body)"},
     {"a segment without bytes",
-     "SELECT body FROM segment WHERE len < 1 OR (content = 0 AND length(bytes) <> len)"},
+     "SELECT body FROM segment WHERE len < 1 OR (content = 0 AND len IS NOT"
+     " iif(offset = 0, length(bytes), (SELECT length(data) FROM inline WHERE number = offset)))"},
     {"a segment that its content does not have",
      "SELECT body FROM segment WHERE content <> 0 AND NOT EXISTS"
      " (SELECT 1 FROM content WHERE number = segment.content AND offset + segment.len <= len)"},
@@ -67,7 +82,8 @@ static const struct rule rules[] = {
 static const struct rule bodies = {
     "a body with a wrong count of references",
     "SELECT number FROM body LEFT JOIN (SELECT owned, count(*) AS found FROM"
-    " (SELECT body AS owned FROM object UNION ALL SELECT id FROM part)"
+    " (SELECT body AS owned FROM object UNION ALL SELECT id FROM part"
+    " UNION ALL SELECT body FROM version)"
     " WHERE owned BETWEEN ?1 AND ?2 GROUP BY owned) ON owned = number"
     " WHERE number BETWEEN ?1 AND ?2 AND refs IS NOT found"};
 

@@ -51,14 +51,16 @@ static int take_part(struct buckets *b, uint64_t upload, bool *found)
 
 static int take_segment(struct buckets *b, uint64_t body, int64_t stamp_ns, bool *found)
 {
-    struct bucket_segment s;
     sqlite3_stmt *st = bucket_query(b, BUCKET_SEGMENT_FIRST, 1, (int64_t[]){(int64_t)body});
     int rc = query_row(st, found);
 
     if (rc != 0 || !*found)
-        return rc;
-    rc = bucket_segment_read(st, &s);
+        return rc != 0 ? rc : bucket_run(b, BUCKET_BOUNDARY_DROP, body);
+    const struct bucket_segment s = {
+        .at = query_column(st, 0), .number = query_column(st, 1), .offset = query_column(st, 2)};
     sqlite3_reset(st);
+    if (s.number == 0 && s.offset != 0)
+        rc = bucket_run(b, BUCKET_INLINE_DROP, s.offset);
     if (rc == 0)
         rc = query_run(
             bucket_query(b, BUCKET_SEGMENT_DROP, 2, (int64_t[]){(int64_t)body, (int64_t)s.at}));
@@ -110,5 +112,5 @@ int buckets_clean(struct buckets *b, struct ages ages, bool *has_more)
         if (rc == 0 && !*has_more)
             rc = clean_begun(b, ages, has_more);
     }
-    return rc;
+    return rc != 0 || *has_more ? rc : bucket_sweep(b, ages, has_more);
 }

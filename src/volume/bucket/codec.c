@@ -8,15 +8,22 @@
  *               12 u32 count, 16 u64 size, 24 etag, 44 etag to match, 64 u64 source_id,
  *               72 u64 source_from, 80 u64 source_len, 88 u64 id, 96 u64 from or begun_epoch,
  *               104 u64 upload, 112 u64 after_upload, 120 u16[10] bytes of each slice, 140 u8 setting,
- *               141 u8 access, 142 u8 access_mask, 143 u8 0; then
+ *               141 u8 access, 142 u8 access_mask, 143 u8 action; then
  *               the contents, each u64 number, u64 len; the slices, in the order of
- *               request_slices; of COMPLETE the bits of the parts
+ *               request_slices; of COMPLETE the bits of the parts; with an action, the extension:
+ *               0 u64 version, 8 u64 source_version, 16 u64 nonce, 24 i64 guarded, 32 u8 read-only,
+ *               33 u8 bypasses governance, 34 u16[4] bytes of the last request_slices; those; attrs
+ * attrs         nothing, or 0 u8 storage class, 1 u8 retention, 2 u8 hold, 3 u8 0, 4 i64 until,
+ *               12 u16[3] bytes of tags, ACL and cipher; then those. Also a column of the tables
  *
  * reply         0 i32 status, 4 u8 flags, 5 u8 bytes of user, 6 u8 access, 7 u8 0, 8 u64 number,
  *               16 u64 upload, 24 u32 bytes of segments, 28 u32 of entries, 32 object; then
- *               user, headers, segments, entries
- * segment       0 u64 at, 8 u64 len, 16 u64 number, 24 u64 offset; then its bytes if number is 0
- * entry         0 u8 is a common prefix, 1 u8 bytes of user, 2 u16 of name, 4 u32 part,
+ *               user, headers, segments, entries; if byte 7 is 1, the extension:
+ *               0 u64 version, 8 i64 expires, 16 u8 is a marker, 17 u8 must encrypt, 18 u8 bytes of
+ *               the bucket's owner, 19 u8 of the rule; then those; attrs
+ * segment       0 u64 at, 8 u64 len, 16 u64 number, 24 u64 offset; then its bytes if number is 0,
+ *               or a u64 nonce if the top bit of offset is set
+ * entry         0 u8 flags, 1 u8 bytes of user, 2 u16 of name, 4 u32 part,
  *               8 u64 upload, 16 u64 objects, 24 object; then name, user, headers
  *
  * Valid: the lengths add up to all bytes, each within the limits of bucket.h. Feature level 1 has no
@@ -33,6 +40,9 @@ enum {
     ETAG_SIZE = 20,
     CONTENT_SIZE = 16,
     REQUEST_SLICES = 10,
+    ALL_SLICES = REQUEST_SLICES + 4,
+    EXTENSION_LENGTHS = 34,
+    EXTENSION_HEADER = EXTENSION_LENGTHS + 2 * (ALL_SLICES - REQUEST_SLICES),
     REQUEST_HEADER = 124 + 2 * REQUEST_SLICES,
     CHOSEN_SIZE = BUCKET_PARTS_MAX / 8 + 1,
 
@@ -46,12 +56,19 @@ enum {
     MINE = 1, /* of a reply */
     MORE = 2,
     REPLY_FLAGS = 3,
+
+    IS_PREFIX = 1, /* of an entry */
+    IS_MARKER = 2,
+    IS_LATEST = 4,
+    ENTRY_FLAGS = 7,
 };
+
+#define HAS_NONCE (UINT64_C(1) << 63)
 
 static const struct {
     size_t at;
     size_t max;
-} request_slices[REQUEST_SLICES] = {
+} request_slices[ALL_SLICES] = {
     {offsetof(struct bucket_request, user), BUCKET_USER_MAX},
     {offsetof(struct bucket_request, bucket), BUCKET_NAME_MAX},
     {offsetof(struct bucket_request, key), BUCKET_KEY_MAX},
@@ -62,13 +79,20 @@ static const struct {
     {offsetof(struct bucket_request, prefix), BUCKET_KEY_MAX},
     {offsetof(struct bucket_request, delimiter), BUCKET_KEY_MAX},
     {offsetof(struct bucket_request, after), BUCKET_KEY_MAX},
+    {offsetof(struct bucket_request, scope), BUCKET_USER_MAX},
+    {offsetof(struct bucket_request, context), BUCKET_CONTEXT_MAX},
+    {offsetof(struct bucket_request, expected_owner), BUCKET_USER_MAX},
+    {offsetof(struct bucket_request, settings), BUCKET_SETTINGS_MAX},
 };
 
 enum {
-    EVERY_REQUEST = REQUEST_HEADER + BUCKET_USER_MAX + BUCKET_NAME_MAX + BUCKET_KEY_MAX,
+    BARE_REQUEST = REQUEST_HEADER + 3 * BUCKET_USER_MAX + BUCKET_NAME_MAX + BUCKET_KEY_MAX +
+                   EXTENSION_HEADER + BUCKET_CONTEXT_MAX,
+    EVERY_REQUEST = BARE_REQUEST + BUCKET_ATTRS_MAX,
     SOURCE_MAX = BUCKET_NAME_MAX + BUCKET_KEY_MAX,
     CONTENTS_SIZE = BUCKET_CONTENTS_MAX * CONTENT_SIZE,
 };
+static_assert(BARE_REQUEST + BUCKET_SETTINGS_MAX <= BUCKET_REQUEST_MAX, "fits");
 static_assert(EVERY_REQUEST + BUCKET_HEADERS_MAX + BUCKET_INLINE_MAX <= BUCKET_REQUEST_MAX, "fits");
 static_assert(EVERY_REQUEST + BUCKET_HEADERS_MAX + CONTENTS_SIZE <= BUCKET_REQUEST_MAX, "fits");
 static_assert(EVERY_REQUEST + BUCKET_HEADERS_MAX + SOURCE_MAX <= BUCKET_REQUEST_MAX, "fits");
@@ -126,6 +150,60 @@ static bool take_object(const uint8_t *p, struct bucket_object *o)
     return o->headers.len <= BUCKET_HEADERS_MAX;
 }
 
+/* ---- attrs ---- */
+
+static size_t attrs_size(const struct bucket_attrs *a)
+{
+    const size_t len = a->tags.len + a->acl.len + a->cipher.len;
+
+    return len > 0 || a->storage_class != 0 || a->retention != 0 || a->hold != 0 || a->until_ms != 0
+               ? BUCKET_ATTRS_HEADER + len
+               : 0;
+}
+
+struct slice bucket_attrs_put(const struct bucket_attrs *attrs, uint8_t *out)
+{
+    const size_t size = attrs_size(attrs);
+
+    check(size <= BUCKET_ATTRS_MAX);
+    if (size == 0)
+        return (struct slice){0};
+    out[0] = attrs->storage_class;
+    out[1] = attrs->retention;
+    out[2] = attrs->hold;
+    out[3] = 0;
+    put_u64(out + 4, (uint64_t)attrs->until_ms);
+    put_u16(out + 12, (uint16_t)attrs->tags.len);
+    put_u16(out + 14, (uint16_t)attrs->acl.len);
+    put_u16(out + 16, (uint16_t)attrs->cipher.len);
+    put_slice(put_slice(put_slice(out + BUCKET_ATTRS_HEADER, attrs->tags), attrs->acl),
+              attrs->cipher);
+    return (struct slice){out, size};
+}
+
+bool bucket_attrs_get(struct slice bytes, struct bucket_attrs *out)
+{
+    const uint8_t *p = bytes.base;
+
+    *out = (struct bucket_attrs){0};
+    if (bytes.len < BUCKET_ATTRS_HEADER)
+        return bytes.len == 0;
+    const size_t tags = get_u16(p + 12), acl = get_u16(p + 14), cipher = get_u16(p + 16);
+    if (p[1] > BUCKET_COMPLIANCE || p[2] > BUCKET_HOLD_ON || tags > BUCKET_TAGS_MAX ||
+        acl > BUCKET_ACL_MAX || cipher > BUCKET_CIPHER_MAX ||
+        BUCKET_ATTRS_HEADER + tags + acl + cipher != bytes.len)
+        return false;
+    *out = (struct bucket_attrs){.storage_class = p[0],
+                                 .retention = p[1],
+                                 .hold = p[2],
+                                 .until_ms = (int64_t)get_u64(p + 4)};
+    p += BUCKET_ATTRS_HEADER;
+    out->tags = take_slice(&p, tags);
+    out->acl = take_slice(&p, acl);
+    out->cipher = take_slice(&p, cipher);
+    return true;
+}
+
 /* ---- request ---- */
 
 static struct slice *request_slice(struct bucket_request *req, size_t i)
@@ -145,7 +223,9 @@ static size_t request_size(const struct bucket_request *req)
 
     if (req->contents_count > BUCKET_CONTENTS_MAX)
         return 0;
-    for (size_t i = 0; i < REQUEST_SLICES; i++) {
+    if (req->action != ACTION_NONE)
+        size += EXTENSION_HEADER + attrs_size(&req->attrs);
+    for (size_t i = 0; i < (req->action != ACTION_NONE ? ALL_SLICES : REQUEST_SLICES); i++) {
         struct slice s = request_slice_of(req, i);
         if (s.len > request_slices[i].max)
             return 0;
@@ -159,6 +239,43 @@ static uint8_t request_flags(const struct bucket_request *req)
     return (uint8_t)((req->if_absent ? IF_ABSENT : 0) | (req->if_match ? IF_MATCH : 0) |
                      (req->if_match_any ? IF_MATCH_ANY : 0) | (req->set_headers ? SET_HEADERS : 0) |
                      (req->reads_public ? READS_PUBLIC : 0));
+}
+
+static void extension_put(const struct bucket_request *req, uint8_t *out)
+{
+    uint8_t *p = out + EXTENSION_HEADER;
+
+    put_u64(out, req->version);
+    put_u64(out + 8, req->source_version);
+    put_u64(out + 16, req->nonce);
+    put_u64(out + 24, (uint64_t)req->guarded_ms);
+    out[32] = req->is_read_only;
+    out[33] = req->bypasses_governance;
+    for (size_t i = REQUEST_SLICES; i < ALL_SLICES; i++) {
+        put_u16(out + EXTENSION_LENGTHS + 2 * (i - REQUEST_SLICES),
+                (uint16_t)request_slice_of(req, i).len);
+        p = put_slice(p, request_slice_of(req, i));
+    }
+    bucket_attrs_put(&req->attrs, p);
+}
+
+static bool extension_take(const uint8_t *p, const uint8_t *end, struct bucket_request *out)
+{
+    const uint8_t *rest = p + EXTENSION_HEADER;
+
+    out->version = get_u64(p);
+    out->source_version = get_u64(p + 8);
+    out->nonce = get_u64(p + 16);
+    out->guarded_ms = (int64_t)get_u64(p + 24);
+    out->is_read_only = p[32] != 0;
+    out->bypasses_governance = p[33] != 0;
+    for (size_t i = REQUEST_SLICES; i < ALL_SLICES; i++) {
+        const size_t len = get_u16(p + EXTENSION_LENGTHS + 2 * (i - REQUEST_SLICES));
+        if (len > request_slices[i].max || len > (size_t)(end - rest))
+            return false;
+        *request_slice(out, i) = take_slice(&rest, len);
+    }
+    return bucket_attrs_get((struct slice){rest, (size_t)(end - rest)}, &out->attrs);
 }
 
 size_t bucket_request_encode(const struct bucket_request *req, uint8_t *out, size_t size)
@@ -188,6 +305,7 @@ size_t bucket_request_encode(const struct bucket_request *req, uint8_t *out, siz
     out[140] = (uint8_t)req->setting;
     out[141] = req->access;
     out[142] = req->access_mask;
+    out[143] = (uint8_t)req->action;
     for (uint32_t i = 0; i < req->contents_count; i++, p += CONTENT_SIZE) {
         put_u64(p, req->contents[i].number);
         put_u64(p + 8, req->contents[i].len);
@@ -197,7 +315,9 @@ size_t bucket_request_encode(const struct bucket_request *req, uint8_t *out, siz
         p = put_slice(p, request_slice_of(req, i));
     }
     if (req->op == BUCKET_COMPLETE)
-        memcpy(p, req->chosen, CHOSEN_SIZE);
+        p = put_slice(p, (struct slice){req->chosen, CHOSEN_SIZE});
+    if (req->action != ACTION_NONE)
+        extension_put(req, p);
     return len;
 }
 
@@ -208,7 +328,7 @@ static bool request_is_whole(struct slice bytes)
 
     if (bytes.len < REQUEST_HEADER || p[0] < BUCKET_MAKE || p[0] > BUCKET_OP_LAST ||
         p[1] > REQUEST_FLAGS || get_u16(p + 2) > BUCKET_CONTENTS_MAX ||
-        p[140] > BUCKET_SETTING_LAST || p[143] != 0)
+        p[140] > BUCKET_SETTING_LAST || p[143] >= ACTION_COUNT)
         return false;
     size_t size = REQUEST_HEADER + (size_t)get_u16(p + 2) * CONTENT_SIZE;
     for (size_t i = 0; i < REQUEST_SLICES; i++) {
@@ -217,7 +337,8 @@ static bool request_is_whole(struct slice bytes)
             return false;
         size += len;
     }
-    return size + (p[0] == BUCKET_COMPLETE ? CHOSEN_SIZE : 0) == bytes.len;
+    size += p[0] == BUCKET_COMPLETE ? CHOSEN_SIZE : 0;
+    return p[143] == ACTION_NONE ? size == bytes.len : size + EXTENSION_HEADER <= bytes.len;
 }
 
 bool bucket_request_is_long(struct slice bytes)
@@ -262,6 +383,7 @@ int bucket_request_decode(struct slice bytes, struct bucket_request *out)
         .upload = get_u64(p + 104),
         .after_upload = get_u64(p + 112),
         .setting = (enum bucket_setting)p[140],
+        .action = (enum bucket_action)p[143],
     };
     out->contents = out->room;
     for (uint32_t i = 0; i < out->contents_count; i++, rest += CONTENT_SIZE)
@@ -269,17 +391,47 @@ int bucket_request_decode(struct slice bytes, struct bucket_request *out)
     for (size_t i = 0; i < REQUEST_SLICES; i++)
         *request_slice(out, i) = take_slice(&rest, get_u16(p + 120 + 2 * i));
     if (out->op == BUCKET_COMPLETE)
-        memcpy(out->chosen, rest, CHOSEN_SIZE);
-    return 0;
+        memcpy(out->chosen, take_slice(&rest, CHOSEN_SIZE).base, CHOSEN_SIZE);
+    return out->action == ACTION_NONE || extension_take(rest, p + bytes.len, out) ? 0 : -EPROTO;
 }
 
 /* ---- reply ---- */
+
+static void reply_extension_put(const struct bucket_reply *reply, uint8_t *p)
+{
+    put_u64(p, reply->version);
+    put_u64(p + 8, (uint64_t)reply->expires_s);
+    p[16] = reply->is_marker;
+    p[17] = reply->must_encrypt;
+    p[18] = (uint8_t)reply->bucket_owner.len;
+    p[19] = (uint8_t)reply->expiry_rule.len;
+    p = put_slice(p + BUCKET_EXTENSION_HEADER, reply->bucket_owner);
+    bucket_attrs_put(&reply->attrs, put_slice(p, reply->expiry_rule));
+}
+
+static bool reply_extension_take(const uint8_t *p, const uint8_t *end, struct bucket_reply *out)
+{
+    if (end - p < BUCKET_EXTENSION_HEADER || end - p < BUCKET_EXTENSION_HEADER + p[18] + p[19])
+        return false;
+    const uint8_t *rest = p + BUCKET_EXTENSION_HEADER;
+    out->is_extended = true;
+    out->version = get_u64(p);
+    out->expires_s = (int64_t)get_u64(p + 8);
+    out->is_marker = p[16] != 0;
+    out->must_encrypt = p[17] != 0;
+    out->bucket_owner = take_slice(&rest, p[18]);
+    out->expiry_rule = take_slice(&rest, p[19]);
+    return bucket_attrs_get((struct slice){rest, (size_t)(end - rest)}, &out->attrs);
+}
 
 size_t bucket_reply_encode(const struct bucket_reply *reply, uint8_t *out, size_t size)
 {
     size_t len = BUCKET_REPLY_HEADER + reply->user.len + reply->object.headers.len +
                  reply->segments.len + reply->entries.len;
 
+    if (reply->is_extended)
+        len += BUCKET_EXTENSION_HEADER + reply->bucket_owner.len + reply->expiry_rule.len +
+               attrs_size(&reply->attrs);
     if (len > size || len > BUCKET_REPLY_MAX || reply->user.len > BUCKET_USER_MAX ||
         reply->object.headers.len > BUCKET_HEADERS_MAX)
         return 0;
@@ -287,7 +439,7 @@ size_t bucket_reply_encode(const struct bucket_reply *reply, uint8_t *out, size_
     out[4] = (uint8_t)((reply->mine ? MINE : 0) | (reply->more ? MORE : 0));
     out[5] = (uint8_t)reply->user.len;
     out[6] = reply->access;
-    out[7] = 0;
+    out[7] = reply->is_extended;
     put_u64(out + 8, reply->number);
     put_u64(out + 16, reply->upload);
     put_u32(out + 24, (uint32_t)reply->segments.len);
@@ -295,7 +447,9 @@ size_t bucket_reply_encode(const struct bucket_reply *reply, uint8_t *out, size_
     put_object(out + 32, &reply->object);
     uint8_t *p = put_slice(out + BUCKET_REPLY_HEADER, reply->user);
     p = put_slice(p, reply->object.headers);
-    put_slice(put_slice(p, reply->segments), reply->entries);
+    p = put_slice(put_slice(p, reply->segments), reply->entries);
+    if (reply->is_extended)
+        reply_extension_put(reply, p);
     return len;
 }
 
@@ -305,10 +459,10 @@ int bucket_reply_decode(struct slice bytes, struct bucket_reply *out)
     struct bucket_object object;
 
     if (bytes.len < BUCKET_REPLY_HEADER || bytes.len > BUCKET_REPLY_MAX || p[4] > REPLY_FLAGS ||
-        p[5] > BUCKET_USER_MAX || p[7] != 0 || !take_object(p + 32, &object))
+        p[5] > BUCKET_USER_MAX || p[7] > 1 || !take_object(p + 32, &object))
         return -EPROTO;
     size_t segments = get_u32(p + 24), entries = get_u32(p + 28);
-    if (BUCKET_REPLY_HEADER + p[5] + object.headers.len + segments + entries != bytes.len)
+    if (BUCKET_REPLY_HEADER + p[5] + object.headers.len + segments + entries > bytes.len)
         return -EPROTO;
     *out = (struct bucket_reply){
         .status = (int)get_u32(p),
@@ -323,23 +477,28 @@ int bucket_reply_decode(struct slice bytes, struct bucket_reply *out)
     out->object.headers = take_slice(&rest, object.headers.len);
     out->segments = take_slice(&rest, segments);
     out->entries = take_slice(&rest, entries);
-    return 0;
+    const uint8_t *end = p + bytes.len;
+    return (p[7] != 0 ? reply_extension_take(rest, end, out) : rest == end) ? 0 : -EPROTO;
 }
 
 /* ---- segments and entries ---- */
 
 size_t bucket_segment_put(uint8_t *out, size_t room, const struct bucket_segment *s)
 {
-    size_t len = BUCKET_SEGMENT_HEADER + (s->number == 0 ? s->bytes.len : 0);
+    size_t len = BUCKET_SEGMENT_HEADER + (s->number == 0  ? s->bytes.len
+                                          : s->nonce != 0 ? sizeof(s->nonce)
+                                                          : 0);
 
     if (len > room)
         return 0;
     put_u64(out, s->at);
     put_u64(out + 8, s->len);
     put_u64(out + 16, s->number);
-    put_u64(out + 24, s->offset);
+    put_u64(out + 24, s->offset | (s->nonce != 0 ? HAS_NONCE : 0));
     if (s->number == 0)
         put_slice(out + BUCKET_SEGMENT_HEADER, s->bytes);
+    else if (s->nonce != 0)
+        put_u64(out + BUCKET_SEGMENT_HEADER, s->nonce);
     return len;
 }
 
@@ -355,6 +514,13 @@ bool bucket_segment_next(struct slice segments, size_t *at, struct bucket_segmen
                                    .number = get_u64(p + 16),
                                    .offset = get_u64(p + 24)};
     *at += BUCKET_SEGMENT_HEADER;
+    if (out->number != 0 && (out->offset & HAS_NONCE)) {
+        if (left < BUCKET_SEGMENT_HEADER + sizeof(out->nonce))
+            return false;
+        out->offset &= ~HAS_NONCE;
+        out->nonce = get_u64(p + BUCKET_SEGMENT_HEADER);
+        *at += sizeof(out->nonce);
+    }
     if (out->number != 0)
         return true;
     if (out->len > BUCKET_INLINE_MAX || out->len > left - BUCKET_SEGMENT_HEADER)
@@ -371,7 +537,8 @@ size_t bucket_entry_put(uint8_t *out, size_t room, const struct bucket_entry *e)
     check(e->name.len <= BUCKET_KEY_MAX && e->user.len <= BUCKET_USER_MAX);
     if (len > room)
         return 0;
-    out[0] = e->is_prefix;
+    out[0] = (uint8_t)((e->is_prefix ? IS_PREFIX : 0) | (e->is_marker ? IS_MARKER : 0) |
+                       (e->is_latest ? IS_LATEST : 0));
     out[1] = (uint8_t)e->user.len;
     put_u16(out + 2, (uint16_t)e->name.len);
     put_u32(out + 4, e->part);
@@ -390,12 +557,14 @@ bool bucket_entry_next(struct slice entries, size_t *at, struct bucket_entry *ou
     if (left < BUCKET_ENTRY_HEADER)
         return false;
     const uint8_t *p = (const uint8_t *)entries.base + *at, *rest = p + BUCKET_ENTRY_HEADER;
-    *out = (struct bucket_entry){.is_prefix = p[0] == 1,
+    *out = (struct bucket_entry){.is_prefix = p[0] & IS_PREFIX,
+                                 .is_marker = p[0] & IS_MARKER,
+                                 .is_latest = p[0] & IS_LATEST,
                                  .part = get_u32(p + 4),
                                  .upload = get_u64(p + 8),
                                  .objects = get_u64(p + 16)};
     size_t user = p[1], name = get_u16(p + 2);
-    if (p[0] > 1 || user > BUCKET_USER_MAX || name > BUCKET_KEY_MAX ||
+    if (p[0] > ENTRY_FLAGS || user > BUCKET_USER_MAX || name > BUCKET_KEY_MAX ||
         !take_object(p + 24, &out->object) ||
         left - BUCKET_ENTRY_HEADER < name + user + out->object.headers.len)
         return false;

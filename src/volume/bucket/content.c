@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/check.h"
+#include "meta/level.h"
 
 static int garbage_add(struct buckets *b, uint64_t content, uint64_t len, int64_t stamp_ns)
 {
@@ -25,21 +26,61 @@ static int begun_get(struct buckets *b, uint64_t number, uint64_t *len)
     return rc;
 }
 
-int bucket_begin(struct bucket_call *c)
+static int begun_add(struct bucket_call *c, uint64_t len, uint64_t *number)
 {
-    uint64_t len = c->req->object.size;
-    int rc = bucket_call_open(c);
+    int rc = bucket_take(c->b, BUCKET_CONTENTS, number);
 
-    if (rc == 0 && len > c->b->left)
-        rc = -ENOSPC;
-    if (rc == 0)
-        rc = bucket_take(c->b, BUCKET_CONTENTS, &c->reply->number);
     if (rc != 0)
         return rc;
+    const int64_t values[] = {(int64_t)*number, (int64_t)len, c->req->stamp_ns};
+    return query_run(bucket_query(c->b, BUCKET_BEGUN_ADD, COUNT_OF(values), values));
+}
+
+/*
+ * Numbers are begun in blocks and handed out from memory, so a PUT takes one commit. The lease ends
+ * with this owner's epoch: what is left of it expires like any number that never came back.
+ */
+static int lease_take(struct bucket_call *c, uint64_t *number)
+{
+    enum { LEASE_NUMBERS = 128, LEASE_RENEW_S = BUCKET_GARBAGE_S / 10 };
+    struct buckets *b = c->b;
+    uint64_t len = 0;
+    int rc = b->lease.next < b->lease.end ? begun_get(b, b->lease.next, &len) : 0;
+
+    if (rc == 0 && len != BUCKET_LEASED_MAX) { /* used up, expired, or its transaction failed */
+        for (int i = 0; i < LEASE_NUMBERS && rc == 0; i++)
+            rc = begun_add(c, BUCKET_LEASED_MAX, number);
+        b->lease.end = rc == 0 ? *number + 1 : 0;
+        b->lease.next = *number + 1 - LEASE_NUMBERS;
+        b->lease.since_ns = c->req->stamp_ns;
+    } else if (rc == 0 && (c->req->stamp_ns - b->lease.since_ns) / 1000000000 >= LEASE_RENEW_S) {
+        const int64_t values[] = {(int64_t)b->lease.next, (int64_t)b->lease.end, c->req->stamp_ns};
+        rc = query_run(bucket_query(b, BUCKET_BEGUN_RENEW, COUNT_OF(values), values));
+        b->lease.since_ns = c->req->stamp_ns;
+    }
+    *number = b->lease.next++;
+    return rc;
+}
+
+int bucket_begin(struct bucket_call *c)
+{
+    const bool is_part = c->req->upload != 0 && c->req->action != ACTION_NONE;
+    struct bucket_object_row upload;
+    uint64_t len = c->req->object.size;
+    int rc = is_part ? bucket_upload_open(c, &upload) : bucket_call_open(c);
+
+    if (rc == 0 && !is_part)
+        rc = bucket_may_create(c);
+    if (rc == 0)
+        rc = len > c->b->left ? -ENOSPC : bucket_quota_precheck(c, len);
+    if (rc != 0)
+        return rc;
+    c->reply->must_encrypt = !is_part && bucket_must_encrypt(c);
     if (len == 0 || len > BUCKET_CONTENT_MAX)
         len = BUCKET_CONTENT_MAX;
-    const int64_t values[] = {(int64_t)c->reply->number, (int64_t)len, c->req->stamp_ns};
-    return query_run(bucket_query(c->b, BUCKET_BEGUN_ADD, COUNT_OF(values), values));
+    return len <= BUCKET_LEASED_MAX && c->b->level >= META_LEVEL_VERSIONS
+               ? lease_take(c, &c->reply->number)
+               : begun_add(c, len, &c->reply->number);
 }
 
 int bucket_content_forget(struct buckets *b, uint64_t number, int64_t stamp_ns)

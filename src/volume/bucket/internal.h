@@ -9,6 +9,7 @@
 #define VOLUME_BUCKET_INTERNAL_H
 
 #include "volume/bucket/bucket.h"
+#include "volume/bucket/document.h"
 #include "volume/query.h"
 
 /* ---- rows.c: the tables ---- */
@@ -63,7 +64,27 @@ enum bucket_query {
     BUCKET_SETTING_DROP,
     BUCKET_GONE_GET,
     BUCKET_GONE_SET,
-    BUCKET_ACCESS_OF_OBJECT,
+    BUCKET_SETTING_ALL,
+    BUCKET_BEGUN_RENEW,
+    BUCKET_INLINE_ADD,
+    BUCKET_INLINE_DROP,
+    BUCKET_BOUNDARY_ADD,
+    BUCKET_BOUNDARY_LIST,
+    BUCKET_BOUNDARY_DROP,
+    BUCKET_VERSION_FROM,
+    BUCKET_VERSION_NULL,
+    BUCKET_VERSION_SET,
+    BUCKET_VERSION_DROP,
+    BUCKET_VERSION_ANY,
+    BUCKET_VERSION_LIST,
+    BUCKET_VERSION_NEWER,
+    BUCKET_SWEEP_DUE,
+    BUCKET_SWEEP_SET,
+    BUCKET_SWEEP_DROP,
+    BUCKET_SWEEP_LIST,
+    BUCKET_SWEEP_OBJECT,
+    BUCKET_SWEEP_VERSION,
+    BUCKET_SWEEP_UPLOAD,
     BUCKET_QUERY_COUNT
 };
 
@@ -71,6 +92,20 @@ enum { BUCKET_GONE_SLOTS = 1 << 15 };
 struct bucket_gone {
     uint64_t ticket;      /* of the last change that left nothing */
     uint64_t bucket, key; /* which key it was, if bucket is not 0 */
+};
+
+/* A parsed policy or lifecycle. It is recognised by its text, so it is never stale. */
+struct bucket_parsed {
+    void *text;
+    size_t len;
+    json_t *document;
+};
+
+enum {
+    BUCKET_PARSED_SLOTS = 61,
+    BUCKET_ROWS_SIZE = 384 << 10, /* two buckets' settings and a handful of versions */
+    BUCKET_ATTRS_HEADER = 18,
+    BUCKET_ATTRS_MAX = BUCKET_ATTRS_HEADER + BUCKET_TAGS_MAX + BUCKET_ACL_MAX + BUCKET_CIPHER_MAX,
 };
 
 struct buckets {
@@ -82,6 +117,15 @@ struct buckets {
     /* Of BUCKET_NUMBERS, by the owner's epoch: a rollback takes the counter back, and clients keep ids of uploads. */
     uint64_t number_min;
     struct bucket_gone gone[BUCKET_GONE_SLOTS]; /* order.c */
+    struct {
+        uint64_t next, end;
+        int64_t since_ns;
+    } lease;                  /* content.c */
+    int64_t agreed_ms, day_s; /* buckets_set_time() */
+    int64_t sweep_second;     /* expire.c: in which … */
+    uint32_t sweep_rows;      /* … so many rows were examined */
+    struct bucket_parsed policies[BUCKET_PARSED_SLOTS], lifecycles[BUCKET_PARSED_SLOTS];
+    uint8_t rows[BUCKET_ROWS_SIZE]; /* what the current call has read */
 };
 
 /* A query with its first parameters bound; the others are the caller's. */
@@ -138,7 +182,9 @@ int bucket_loosen(struct buckets *b, enum bucket_loose kind, uint64_t number);
 struct bucket_row {
     uint64_t number, objects, bytes;
     int64_t made_ns;
-    struct slice user;
+    struct slice name, user;
+    uint8_t access;
+    struct slice settings[BUCKET_SETTING_COUNT];
 };
 
 /* The columns of an object that a part has too; md5 stays until the query has run. */
@@ -147,38 +193,78 @@ int bucket_object_read(sqlite3_stmt *st, struct bucket_object *out);
 struct bucket_object_row {
     struct bucket_object object; /* id 0: there is none */
     struct slice user;
-    uint64_t body;
+    uint64_t body;  /* 0: a delete marker */
     int64_t ticket; /* bucket_order_ticket() of who put it there */
     uint8_t access;
+    bool is_versioned;     /* else it is its key's null version */
+    int64_t superseded_ns; /* 0: it is its key's latest */
+    struct bucket_attrs attrs;
 };
 
 struct bucket_call {
     struct buckets *b;
     const struct bucket_request *req;
     struct bucket_reply *reply;
-    uint8_t *memory; /* for slices of the reply, and rows that were read */
-    size_t used;
+    uint8_t *memory;          /* for the reply's segments or entries */
+    size_t kept;              /* bytes of b->rows */
     struct bucket_row bucket; /* that the request names */
     bool is_past;             /* bucket_order_judge() */
 };
 
 /* A column into the call's memory. */
 int bucket_call_keep(struct bucket_call *c, sqlite3_stmt *st, int i, size_t max, struct slice *out);
-int bucket_call_open(struct bucket_call *c);     /* c->bucket. -ENXIO, -EACCES */
+int bucket_call_open(
+    struct bucket_call *c); /* c->bucket, if the request is allowed. -ENXIO, -EACCES */
 int bucket_call_open_key(struct bucket_call *c); /* … of an operation with a key */
-/* -ENXIO. -EACCES: *out is the bucket, but another user's. */
-int bucket_find(struct bucket_call *c, struct slice name, struct bucket_row *out);
+int bucket_find(struct bucket_call *c, struct slice name, struct bucket_row *out); /* -ENXIO */
+int bucket_head(struct bucket_call *c);
 
-/* ---- access.c: what others may read ---- */
+/* ---- access.c ---- */
 
-int bucket_access_get(struct bucket_call *c, uint64_t bucket, uint8_t *access);
-int bucket_access_set(struct bucket_call *c, uint64_t bucket, uint8_t access);
-/* `owner` is what bucket_find() has said of this bucket. If that is -EACCES: 0 if everybody may read
- * the object, which may not exist, or list the bucket (NULL). */
-int bucket_may_read(struct bucket_call *c, int owner, const struct bucket_row *bucket,
-                    const struct bucket_object_row *object);
-int bucket_may_publish(struct bucket_call *c); /* May the request's bucket get what it makes? */
+/* These return 0 or -EACCES. `object` is NULL if the action is not about an existing one. */
+int bucket_may(struct bucket_call *c, enum bucket_action action,
+               const struct bucket_object_row *object);
+int bucket_may_request(struct bucket_call *c, const struct bucket_object_row *object);
+int bucket_may_copy(struct bucket_call *c, const struct bucket_row *bucket,
+                    const struct bucket_object_row *source);
+/* … go on with an upload, which `upload` describes. */
+int bucket_may_continue(struct bucket_call *c, const struct bucket_object_row *upload,
+                        struct slice context);
+int bucket_may_create(
+    struct bucket_call *c); /* an object with the request's attrs; also -EOPNOTSUPP, -ENOTTY */
+struct slice bucket_owner_of_new(const struct bucket_call *c, const struct bucket_object_row *row);
+int bucket_access_set(struct bucket_call *c, uint8_t access); /* and the request's ACL */
 int bucket_access(struct bucket_call *c);
+
+/* ---- version.c ---- */
+
+/* Version 0: the latest, which may be a delete marker. */
+int bucket_version_get(struct bucket_call *c, const struct bucket_row *bucket, struct slice key,
+                       uint64_t version, struct bucket_object_row *out);
+/* The others are about the request's key. This one: the newest in `version` with at most that id. */
+int bucket_version_from(struct bucket_call *c, uint64_t id, struct bucket_object_row *out);
+int bucket_version_write(struct bucket_call *c, const struct bucket_object_row *row);
+/* `now` becomes the latest instead of `there`, which is kept if the bucket's versioning says so. */
+int bucket_version_push(struct bucket_call *c, const struct bucket_object_row *there,
+                        struct bucket_object_row *now);
+int bucket_version_delete(struct bucket_call *c, const struct bucket_object_row *row);
+void bucket_version_tell(struct bucket_call *c, const struct bucket_object_row *row);
+bool bucket_has_versions(const struct bucket_row *bucket);   /* enabled or suspended */
+bool bucket_keeps_versions(const struct bucket_row *bucket); /* enabled */
+
+/* ---- retention.c ---- */
+
+int bucket_lock_may_delete(struct bucket_call *c, const struct bucket_object_row *row);
+int bucket_lock_check(struct bucket_call *c); /* what the request asks for */
+int bucket_lock_new(struct bucket_call *c, struct bucket_attrs *attrs); /* adds the default */
+int bucket_lock_amend(struct bucket_call *c, struct bucket_object_row *row);
+
+/* ---- expire.c ---- */
+
+int bucket_sweep_restart(struct bucket_call *c, bool has_rules);
+int bucket_sweep(struct buckets *b, struct ages ages, bool *has_more);
+int bucket_sweeps(struct bucket_call *c);
+void bucket_expiry_tell(struct bucket_call *c, const struct bucket_object_row *row);
 
 /* ---- order.c: changes that come late ---- */
 
@@ -200,20 +286,27 @@ int bucket_forget(struct bucket_call *c); /* there too */
 
 /* ---- object.c ---- */
 
-/* What is under the request's key. */
+/* The version that the request names, if the request is allowed and it is not a delete marker. */
 int bucket_object_open(struct bucket_call *c, struct bucket_object_row *out);
 /* COPY, PART_COPY. -ESTALE: it is another object by now, or none. */
 int bucket_source_open(struct bucket_call *c, struct bucket_object_row *out);
 /* May an object of now->size take the place of what is under the request's key? Then *there is
  * that (or id 0), and *now has its id and time. Or c->is_past. */
 int bucket_object_prepare(struct bucket_call *c, struct bucket_object_row *there,
-                          struct bucket_object *now);
+                          struct bucket_object_row *now);
+int bucket_quota_check(const struct bucket_call *c, const struct bucket_object_row *there,
+                       uint64_t size);
+int bucket_quota_precheck(struct bucket_call *c, uint64_t size); /* before the bytes come */
+bool bucket_must_encrypt(const struct bucket_call *c);
 /* Of one that is past: what it would have become is gone already. */
 int bucket_object_skip(struct bucket_call *c, const struct bucket_object *now);
 /* Puts it there. Its body exists, and counts it already. */
 int bucket_object_replace(struct bucket_call *c, const struct bucket_object_row *there,
-                          const struct bucket_object_row *now);
+                          struct bucket_object_row *now);
+/* Deletes the key, whose latest version is `there`. */
+int bucket_object_delete(struct bucket_call *c, const struct bucket_object_row *there);
 
+int bucket_amend(struct bucket_call *c);
 int bucket_put(struct bucket_call *c);
 int bucket_get(struct bucket_call *c);
 int bucket_remove(struct bucket_call *c);
@@ -223,6 +316,7 @@ int bucket_copy(struct bucket_call *c);
 
 int bucket_upload_drop(struct buckets *b, uint64_t bucket, struct slice key, uint64_t number);
 
+int bucket_upload_open(struct bucket_call *c, struct bucket_object_row *out); /* -ESRCH */
 int bucket_upload(struct bucket_call *c);
 int bucket_part_put(struct bucket_call *c);
 int bucket_part_copy(struct bucket_call *c);
@@ -244,6 +338,16 @@ int bucket_setting_judge(struct bucket_call *c, const struct bucket_setting_row 
 int bucket_setting_write(struct bucket_call *c, uint64_t bucket, enum bucket_setting setting,
                          struct slice value);
 
+int bucket_settings_load(struct bucket_call *c, struct bucket_row *bucket);
+/* BUCKET_POLICY or BUCKET_LIFECYCLE, until the next call. NULL: not set, or damaged. */
+json_t *bucket_setting_parsed(struct buckets *b, const struct bucket_row *bucket,
+                              enum bucket_setting kind);
+void bucket_parsed_free(struct bucket_parsed *p);
+int bucket_settings_check(struct bucket_call *c); /* the request's */
+int bucket_settings_write(struct bucket_call *c);
+
+int bucket_configure(struct bucket_call *c);
+int bucket_configuration(struct bucket_call *c);
 int bucket_setting_set(struct bucket_call *c);
 int bucket_setting_get(struct bucket_call *c);
 
@@ -263,9 +367,16 @@ enum {
     BUCKET_ENTRY_HEADER = 24 + BUCKET_OBJECT_SIZE,
     BUCKET_SEGMENT_HEADER = 32,
     BUCKET_REPLY_HEADER = 32 + BUCKET_OBJECT_SIZE,
+    BUCKET_EXTENSION_HEADER = 20, /* of a reply */
     /* Of entries or segments, so that the whole reply fits. */
-    BUCKET_LIST_MAX = BUCKET_REPLY_MAX - BUCKET_REPLY_HEADER - BUCKET_USER_MAX - BUCKET_HEADERS_MAX,
+    BUCKET_LIST_MAX = BUCKET_REPLY_MAX - BUCKET_REPLY_HEADER - 2 * BUCKET_USER_MAX -
+                      BUCKET_HEADERS_MAX - BUCKET_EXTENSION_HEADER - BUCKET_RULE_MAX -
+                      BUCKET_ATTRS_MAX,
 };
+
+/* Empty if all are defaults. `out` has BUCKET_ATTRS_MAX bytes. */
+struct slice bucket_attrs_put(const struct bucket_attrs *attrs, uint8_t *out);
+bool bucket_attrs_get(struct slice bytes, struct bucket_attrs *out);
 
 /* Bytes used; 0: `room` does not do. */
 size_t bucket_entry_put(uint8_t *out, size_t room, const struct bucket_entry *e);

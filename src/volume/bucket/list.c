@@ -15,9 +15,10 @@ struct lister {
      * than `after`. */
     uint8_t from[BUCKET_KEY_MAX + 1];
     size_t from_len;
-    uint64_t from_upload; /* of this name: the uploads with higher numbers */
-    bool at_end;          /* no name can be higher */
-    size_t len;           /* of the entries */
+    uint64_t
+        from_upload; /* of this name: the uploads with higher numbers, or the versions with lower ids */
+    bool at_end;     /* no name can be higher */
+    size_t len;      /* of the entries */
 };
 
 static int compare(struct slice a, struct slice b)
@@ -28,15 +29,10 @@ static int compare(struct slice a, struct slice b)
     return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
 }
 
-static bool begins_with(struct slice s, struct slice prefix)
-{
-    return s.len >= prefix.len && compare((struct slice){s.base, prefix.len}, prefix) == 0;
-}
-
 /* Its bytes up to the end of the first delimiter behind the prefix; 0: there is none. */
 static size_t common_prefix(const struct bucket_request *req, struct slice name)
 {
-    if (req->delimiter.len == 0 || !begins_with(name, req->prefix))
+    if (req->delimiter.len == 0 || !slice_starts_with(name, req->prefix))
         return 0;
     const uint8_t *rest = (const uint8_t *)name.base + req->prefix.len;
     const uint8_t *at =
@@ -63,7 +59,7 @@ static void begin_behind(struct lister *l, struct slice prefix)
         l->from[l->from_len - 1]++;
 }
 
-static void begin(struct lister *l)
+static void begin(struct lister *l, uint64_t after_number)
 {
     const struct bucket_request *req = l->c->req;
     size_t common = common_prefix(req, req->after);
@@ -74,15 +70,17 @@ static void begin(struct lister *l)
         begin_behind(l, (struct slice){req->after.base, common});
     } else {
         begin_at(l, req->after);
-        l->from_upload = req->after_upload;
-        if (req->after.len > 0 && (req->op != BUCKET_UPLOADS || req->after_upload == 0))
+        l->from_upload = after_number;
+        if (req->after.len > 0 && after_number == 0)
             l->from[l->from_len++] = 0; /* the next name there can be */
     }
 }
 
 static int seek(struct lister *l)
 {
-    const int64_t values[] = {(int64_t)l->c->bucket.number, (int64_t)l->from_upload};
+    const bool wants_all_versions = l->c->req->op == BUCKET_VERSIONS && l->from_upload == 0;
+    const int64_t values[] = {(int64_t)l->c->bucket.number,
+                              wants_all_versions ? INT64_MAX : (int64_t)l->from_upload};
 
     sqlite3_reset(l->st);
     query_bind(l->st, COUNT_OF(values), values);
@@ -93,6 +91,7 @@ static int seek(struct lister *l)
 
 static int entry_read(struct lister *l, struct bucket_entry *out)
 {
+    struct bucket_attrs attrs;
     int rc = bucket_object_read(l->st, &out->object);
 
     if (rc == 0)
@@ -103,6 +102,15 @@ static int entry_read(struct lister *l, struct bucket_entry *out)
         out->upload = out->object.id;
     if (l->c->req->op == BUCKET_ALL)
         out->objects = query_column(l->st, 7);
+    else if (bucket_attrs_get(query_column_bytes(l->st, 7), &attrs))
+        out->storage_class = attrs.storage_class;
+    if (rc == 0 && l->c->req->op == BUCKET_ALL)
+        rc = bucket_column(l->st, 8, BUCKET_NAME_MAX, &out->object.headers);
+    if (l->c->req->op == BUCKET_VERSIONS) {
+        out->version = query_column(l->st, 8) != 0 ? out->object.id : BUCKET_NULL_VERSION;
+        out->is_marker = query_column(l->st, 9) == 0;
+        out->is_latest = query_column(l->st, 10) == 0;
+    }
     return rc;
 }
 
@@ -119,7 +127,7 @@ static int entry_next(struct lister *l, struct bucket_entry *out)
     if (rc != 0)
         return rc;
     size_t common = common_prefix(l->c->req, out->name);
-    if (!begins_with(out->name, l->c->req->prefix))
+    if (!slice_starts_with(out->name, l->c->req->prefix))
         *out = (struct bucket_entry){0};
     else if (common > 0)
         *out = (struct bucket_entry){.is_prefix = true, .name = {out->name.base, common}};
@@ -128,7 +136,7 @@ static int entry_next(struct lister *l, struct bucket_entry *out)
 
 static bool entry_put(struct lister *l, const struct bucket_entry *e)
 {
-    uint8_t *out = l->c->memory + l->c->used + l->len;
+    uint8_t *out = l->c->memory + l->len;
     size_t len = bucket_entry_put(out, BUCKET_LIST_MAX - l->len, e);
 
     l->len += len;
@@ -143,6 +151,9 @@ static int list(struct lister *l)
 
     for (;;) {
         rc = entry_next(l, &e);
+        if (rc == 0 && e.name.len > 0 && l->c->req->op == BUCKET_ALL &&
+            !scope_covers(l->c->req->scope, e.name))
+            continue;
         if (rc != 0 || e.name.len == 0 || left-- == 0 || !entry_put(l, &e))
             break;
         if (!e.is_prefix)
@@ -156,22 +167,42 @@ static int list(struct lister *l)
     return rc;
 }
 
+/* The upload or version after which the list continues; 0: after its key. If a null version is
+ * gone, its key is listed again, so that nothing is skipped. */
+static int find_marker(struct bucket_call *c, uint64_t *number)
+{
+    const struct bucket_request *req = c->req;
+    struct bucket_object_row row;
+
+    *number = req->op == BUCKET_UPLOADS    ? req->after_upload
+              : req->op == BUCKET_VERSIONS ? req->version
+                                           : 0;
+    if (req->op != BUCKET_VERSIONS || req->version != BUCKET_NULL_VERSION)
+        return 0;
+    int rc = bucket_version_get(c, &c->bucket, req->after, req->version, &row);
+    *number = row.object.id != 0 ? row.object.id : INT64_MAX;
+    return rc;
+}
+
 int bucket_list(struct bucket_call *c)
 {
-    enum bucket_query query = c->req->op == BUCKET_ALL    ? BUCKET_ROW_LIST
-                              : c->req->op == BUCKET_LIST ? BUCKET_OBJECT_LIST
-                                                          : BUCKET_UPLOAD_LIST;
+    enum bucket_query query = c->req->op == BUCKET_ALL        ? BUCKET_ROW_LIST
+                              : c->req->op == BUCKET_LIST     ? BUCKET_OBJECT_LIST
+                              : c->req->op == BUCKET_VERSIONS ? BUCKET_VERSION_LIST
+                                                              : BUCKET_UPLOAD_LIST;
     struct lister l = {.c = c, .st = c->b->queries[query]};
-    int rc =
-        c->req->op == BUCKET_ALL ? 0 : bucket_may_read(c, bucket_call_open(c), &c->bucket, NULL);
+    uint64_t after_number = 0;
+    int rc = c->req->op == BUCKET_ALL ? 0 : bucket_call_open(c);
 
+    if (rc == 0)
+        rc = find_marker(c, &after_number);
     if (rc != 0)
         return rc;
-    begin(&l);
+    begin(&l, after_number);
     rc = seek(&l);
     if (rc == 0)
         rc = list(&l);
     sqlite3_reset(l.st);
-    c->reply->entries = (struct slice){c->memory + c->used, l.len};
+    c->reply->entries = (struct slice){c->memory, l.len};
     return rc;
 }

@@ -22,55 +22,85 @@ int bucket_object_read(sqlite3_stmt *st, struct bucket_object *out)
     return 0;
 }
 
-static int object_get(struct bucket_call *c, uint64_t bucket, struct slice key,
-                      struct bucket_object_row *out)
-{
-    sqlite3_stmt *st = bucket_query(c->b, BUCKET_OBJECT_GET, 1, (int64_t[]){(int64_t)bucket});
-    bool found = false;
-    int rc = query_bind_bytes(st, 2, key);
-
-    *out = (struct bucket_object_row){0};
-    if (rc == 0)
-        rc = query_row(st, &found);
-    if (rc != 0 || !found)
-        return rc;
-    rc = bucket_object_read(st, &out->object);
-    out->body = query_column(st, 5);
-    if (rc == 0)
-        rc = bucket_call_keep(c, st, 6, BUCKET_USER_MAX, &out->user);
-    if (rc == 0)
-        rc = bucket_call_keep(c, st, 7, BUCKET_HEADERS_MAX, &out->object.headers);
-    out->ticket = sqlite3_column_int64(st, 8);
-    out->access = (uint8_t)query_column(st, 9);
-    sqlite3_reset(st);
-    return rc;
-}
-
 int bucket_object_open(struct bucket_call *c, struct bucket_object_row *out)
 {
-    return object_get(c, c->bucket.number, c->req->key, out);
+    const struct bucket_request *req = c->req;
+    int rc = req->key.len == 0 ? -EINVAL : bucket_find(c, req->bucket, &c->bucket);
+
+    if (rc == 0)
+        rc = bucket_version_get(c, &c->bucket, req->key, req->version, out);
+    /* A download goes on with its version after that has been superseded. */
+    if (rc == 0 && req->id != 0 && req->id != out->object.id && bucket_has_versions(&c->bucket))
+        rc = bucket_version_from(c, req->id, out);
+    if (rc == 0)
+        rc = bucket_may_request(c, out);
+    if (rc == 0)
+        rc = bucket_lock_check(c);
+    if (rc != 0)
+        return rc;
+    bucket_version_tell(c, out);
+    if (out->body == 0 && req->version != 0)
+        return out->object.id == 0 ? -EIDRM : -EISDIR;
+    if (out->attrs.cipher.len > 0 && req->action == ACTION_NONE)
+        return -EAGAIN;
+    return out->body == 0 || (req->id != 0 && req->id != out->object.id) ? -ENOENT : 0;
 }
 
 int bucket_source_open(struct bucket_call *c, struct bucket_object_row *out)
 {
     struct bucket_row bucket;
-    int owner = bucket_find(c, c->req->source_bucket, &bucket), rc = owner == -EACCES ? 0 : owner;
+    int rc = bucket_find(c, c->req->source_bucket, &bucket);
 
     if (rc == 0)
-        rc = object_get(c, bucket.number, c->req->source_key, out);
+        rc = bucket_version_get(c, &bucket, c->req->source_key, c->req->source_version, out);
     if (rc == 0)
-        rc = bucket_may_read(c, owner, &bucket, out);
+        rc = bucket_may_copy(c, &bucket, out);
     if (rc > 0)
         return rc;
-    return rc == 0 && out->object.id != 0 && out->object.id == c->req->source_id ? 0 : -ESTALE;
+    return rc == 0 && out->body != 0 && out->object.id == c->req->source_id ? 0 : -ESTALE;
+}
+
+static bool exceeds(struct slice quota, uint64_t used, uint64_t freed, uint64_t added)
+{
+    return quota.len == sizeof(uint64_t) && added > freed &&
+           used - freed + added > get_u64(quota.base);
+}
+
+int bucket_quota_check(const struct bucket_call *c, const struct bucket_object_row *there,
+                       uint64_t size)
+{
+    const struct bucket_row *b = &c->bucket;
+    const bool replaces = there->body != 0 && !there->is_versioned && !bucket_keeps_versions(b);
+
+    return exceeds(b->settings[BUCKET_QUOTA_BYTES], b->bytes, replaces ? there->object.size : 0,
+                   size) ||
+                   exceeds(b->settings[BUCKET_QUOTA_OBJECTS], b->objects, replaces, 1)
+               ? -EOVERFLOW
+               : 0;
+}
+
+int bucket_quota_precheck(struct bucket_call *c, uint64_t size)
+{
+    struct bucket_object_row there = {0};
+
+    if (bucket_quota_check(c, &there, size) == 0)
+        return 0;
+    int rc = bucket_version_get(c, &c->bucket, c->req->key, 0, &there);
+    return rc != 0 ? rc : bucket_quota_check(c, &there, size);
+}
+
+bool bucket_must_encrypt(const struct bucket_call *c)
+{
+    return c->bucket.settings[BUCKET_ENCRYPTION].len > 0 && c->req->attrs.cipher.len == 0;
 }
 
 /* May an object of that size take the place of what is there? */
-static int object_judge(const struct bucket_call *c, const struct bucket_object *there,
+static int object_judge(const struct bucket_call *c, const struct bucket_object_row *row,
                         uint64_t size)
 {
     const struct bucket_request *req = c->req;
-    bool is_there = there->id != 0;
+    const struct bucket_object *there = &row->object;
+    bool is_there = row->body != 0;
 
     if (req->if_absent && is_there)
         return -ECANCELED;
@@ -86,18 +116,23 @@ static int object_judge(const struct bucket_call *c, const struct bucket_object 
 /* ---- changes ---- */
 
 int bucket_object_prepare(struct bucket_call *c, struct bucket_object_row *there,
-                          struct bucket_object *now)
+                          struct bucket_object_row *now)
 {
-    int rc = bucket_object_open(c, there);
+    int rc = bucket_version_get(c, &c->bucket, c->req->key, 0, there);
 
     if (rc == 0)
-        rc = object_judge(c, &there->object, now->size);
+        rc = object_judge(c, there, now->object.size);
+    if (rc == 0)
+        rc = bucket_quota_check(c, there, now->object.size);
+    if (rc == 0)
+        rc = bucket_lock_new(c, &now->attrs);
     if (rc == 0)
         rc = there->object.id != 0 ? bucket_order_judge(c, there->ticket, there->object.id)
                                    : bucket_order_judge_gone(c);
     if (rc == 0 && !c->is_past)
-        rc = bucket_take(c->b, BUCKET_NUMBERS, &now->id);
-    now->modified_ns = c->req->now_ns;
+        rc = bucket_take(c->b, BUCKET_NUMBERS, &now->object.id);
+    now->user = bucket_owner_of_new(c, now);
+    now->object.modified_ns = c->req->now_ns;
     return rc;
 }
 
@@ -114,43 +149,14 @@ int bucket_object_skip(struct bucket_call *c, const struct bucket_object *now)
     return bucket_forget(c);
 }
 
-static int object_set(struct bucket_call *c, const struct bucket_object_row *row)
-{
-    const struct bucket_object *o = &row->object;
-    const int64_t values[] = {(int64_t)c->bucket.number,
-                              (int64_t)o->id,
-                              (int64_t)o->size,
-                              o->modified_ns,
-                              o->etag.parts,
-                              (int64_t)row->body,
-                              bucket_order_ticket(c->req),
-                              row->access};
-    const struct slice bytes[] = {
-        c->req->key, {o->etag.md5, sizeof(o->etag.md5)}, row->user, o->headers};
-    sqlite3_stmt *st = bucket_query(c->b, BUCKET_OBJECT_SET, COUNT_OF(values), values);
-    int rc = query_bind_slices(st, COUNT_OF(values) + 1, COUNT_OF(bytes), bytes);
-
-    return rc != 0 ? rc : query_run(st);
-}
-
-/* What was there is gone, and its place in the totals is taken by so many objects and bytes. */
-static int object_release(struct bucket_call *c, const struct bucket_object_row *there,
-                          int64_t objects, uint64_t bytes)
-{
-    const int64_t change[] = {(int64_t)c->bucket.number, objects - (there->object.id != 0),
-                              (int64_t)(bytes - there->object.size)};
-    int rc = query_run(bucket_query(c->b, BUCKET_ROW_CHANGE, COUNT_OF(change), change));
-
-    return rc != 0 || there->object.id == 0 ? rc : bucket_body_release(c->b, there->body);
-}
-
 int bucket_object_replace(struct bucket_call *c, const struct bucket_object_row *there,
-                          const struct bucket_object_row *now)
+                          struct bucket_object_row *now)
 {
-    int rc = object_set(c, now);
+    int rc = bucket_version_push(c, there, now);
 
     tell(c, &now->object, now->user);
-    return rc != 0 ? rc : object_release(c, there, 1, now->object.size);
+    bucket_expiry_tell(c, now);
+    return rc;
 }
 
 int bucket_put(struct bucket_call *c)
@@ -159,15 +165,18 @@ int bucket_put(struct bucket_call *c)
                                         .object = c->req->object,
                                         .user = c->req->user,
                                         .access = c->req->access,
+                                        .attrs = c->req->attrs,
                                     };
     int rc = bucket_call_open_key(c);
 
     if (rc == 0)
-        rc = bucket_may_publish(c);
+        rc = bucket_may_create(c);
+    if (rc == 0 && c->req->contents_count == 0 && bucket_must_encrypt(c)) /* else BEGIN said so */
+        rc = -EKEYREJECTED;
     if (rc == 0)
         rc = bucket_content_check(c->b, c->req);
     if (rc == 0)
-        rc = bucket_object_prepare(c, &there, &now.object);
+        rc = bucket_object_prepare(c, &there, &now);
     if (rc != 0 || c->is_past)
         return rc != 0 ? rc : bucket_object_skip(c, &now.object);
     now.body = now.object.id;
@@ -181,44 +190,82 @@ int bucket_copy(struct bucket_call *c)
     int rc = bucket_call_open_key(c);
 
     if (rc == 0)
-        rc = bucket_may_publish(c);
+        rc = bucket_may_create(c);
     if (rc == 0)
-        rc = bucket_source_open(c, &now);
-    if (rc == 0)
-        rc = bucket_object_prepare(c, &there, &now.object);
-    if (rc != 0 || c->is_past)
-        return rc != 0 ? rc : bucket_object_skip(c, &now.object);
+        rc = bucket_must_encrypt(c) ? -EKEYREJECTED : bucket_source_open(c, &now);
+    if (rc != 0)
+        return rc;
+    if (now.attrs.cipher.len != c->req->attrs.cipher.len)
+        return -EINVAL; /* the bytes are shared */
     now.user = c->req->user;
     now.access = c->req->access; /* that of the source does not count */
+    now.attrs = c->req->attrs;
+    rc = bucket_object_prepare(c, &there, &now);
+    if (rc != 0 || c->is_past)
+        return rc != 0 ? rc : bucket_object_skip(c, &now.object);
     if (c->req->set_headers)
         now.object.headers = c->req->object.headers;
     rc = bucket_body_share(c->b, now.body);
     return rc != 0 ? rc : bucket_object_replace(c, &there, &now);
 }
 
+int bucket_object_delete(struct bucket_call *c, const struct bucket_object_row *there)
+{
+    struct bucket_object_row marker = {.object.modified_ns = c->req->now_ns,
+                                       .user = c->bucket.user};
+
+    if (!bucket_has_versions(&c->bucket))
+        return there->object.id != 0 ? bucket_version_delete(c, there)
+                                     : bucket_order_set_gone(c, c->req->key);
+    int rc = bucket_take(c->b, BUCKET_NUMBERS, &marker.object.id);
+    return rc != 0 ? rc : bucket_version_push(c, there, &marker);
+}
+
 int bucket_remove(struct bucket_call *c)
 {
+    const struct bucket_request *req = c->req;
     struct bucket_object_row there;
-    int rc = bucket_call_open_key(c);
+    int rc = req->key.len == 0 ? -EINVAL : bucket_find(c, req->bucket, &c->bucket);
 
     if (rc == 0)
-        rc = bucket_object_open(c, &there);
+        rc = bucket_version_get(c, &c->bucket, req->key, req->version, &there);
     if (rc == 0)
-        rc = object_judge(c, &there.object, 0);
+        rc = bucket_may_request(c, &there);
+    if (rc == 0)
+        rc = object_judge(c, &there, 0);
     if (rc == 0 && there.object.id != 0)
         rc = bucket_order_judge(c, there.ticket, there.object.id);
-    if (rc == 0 && !c->is_past)
-        rc = bucket_order_set_gone(c, c->req->key);
-    if (rc != 0 || there.object.id == 0 || c->is_past)
+    else if (rc == 0 && req->version == 0 && bucket_has_versions(&c->bucket))
+        rc = bucket_order_judge_gone(c);
+    if (rc != 0 || c->is_past)
         return rc;
-    sqlite3_stmt *st =
-        bucket_query(c->b, BUCKET_OBJECT_DROP, 1, (int64_t[]){(int64_t)c->bucket.number});
-    rc = query_bind_bytes(st, 2, c->req->key);
+    tell(c, &there.object, (struct slice){0});
+    if (req->version == 0)
+        return bucket_object_delete(c, &there);
+    bucket_version_tell(c, &there);
+    rc = bucket_lock_may_delete(c, &there);
+    return rc != 0 || there.object.id == 0 ? rc : bucket_version_delete(c, &there);
+}
+
+int bucket_amend(struct bucket_call *c)
+{
+    struct bucket_object_row row;
+    int rc = bucket_object_open(c, &row);
+
     if (rc == 0)
-        rc = query_run(st);
-    c->reply->object = there.object;
-    c->reply->object.headers = (struct slice){0};
-    return rc != 0 ? rc : object_release(c, &there, 0, 0);
+        rc = bucket_order_judge(c, row.ticket, row.object.id);
+    if (rc != 0)
+        return rc;
+    if (c->req->action == ACTION_PUT_RETENTION)
+        rc = bucket_lock_amend(c, &row);
+    else if (c->req->action == ACTION_PUT_HOLD)
+        row.attrs.hold = c->req->attrs.hold;
+    else if (c->req->action == ACTION_PUT_TAGS || c->req->action == ACTION_DELETE_TAGS)
+        row.attrs.tags = c->req->attrs.tags;
+    else
+        rc = -EINVAL;
+    row.ticket = bucket_order_ticket(c->req);
+    return rc != 0 ? rc : bucket_version_write(c, &row);
 }
 
 /* ---- GET ---- */
@@ -236,7 +283,7 @@ static int list_segments(struct bucket_call *c, uint64_t body)
     while (rc == 0 && found && used > 0) {
         rc = bucket_segment_read(st, &s);
         used = rc == 0 && left-- > 0
-                   ? bucket_segment_put(c->memory + c->used + len, BUCKET_LIST_MAX - len, &s)
+                   ? bucket_segment_put(c->memory + len, BUCKET_LIST_MAX - len, &s)
                    : 0;
         len += used;
         if (used > 0)
@@ -244,25 +291,59 @@ static int list_segments(struct bucket_call *c, uint64_t body)
     }
     sqlite3_reset(st);
     c->reply->more = found;
-    c->reply->segments = (struct slice){c->memory + c->used, len};
+    c->reply->segments = (struct slice){c->memory, len};
     return rc;
+}
+
+static int list_boundaries(struct bucket_call *c, uint64_t body)
+{
+    const int64_t values[] = {(int64_t)body, c->req->part, c->req->count};
+    sqlite3_stmt *st = bucket_query(c->b, BUCKET_BOUNDARY_LIST, COUNT_OF(values), values);
+    size_t len = 0, used = 1;
+    bool found;
+    int rc = 0;
+
+    while (used > 0 && (rc = query_row(st, &found)) == 0 && found) {
+        struct bucket_entry e = {.part = (uint32_t)query_column(st, 0),
+                                 .offset = query_column(st, 1),
+                                 .object.size = query_column(st, 2)};
+        rc = bucket_column(st, 3, BUCKET_HEADERS_MAX, &e.object.headers);
+        used = rc == 0 ? bucket_entry_put(c->memory + len, BUCKET_LIST_MAX - len, &e) : 0;
+        len += used;
+    }
+    sqlite3_reset(st);
+    c->reply->entries = (struct slice){c->memory, len};
+    return rc;
+}
+
+/* Tags and locks need permissions of their own. */
+static struct bucket_attrs visible_attrs(struct bucket_call *c, const struct bucket_object_row *row)
+{
+    struct bucket_attrs attrs = row->attrs;
+
+    if (attrs.tags.len > 0 && bucket_may(c, ACTION_GET_TAGS, row) != 0)
+        attrs.tags.len = 0;
+    if (attrs.retention != BUCKET_UNRETAINED && bucket_may(c, ACTION_GET_RETENTION, row) != 0)
+        attrs.retention = BUCKET_UNRETAINED;
+    if (attrs.hold != BUCKET_HOLD_UNSET && bucket_may(c, ACTION_GET_HOLD, row) != 0)
+        attrs.hold = BUCKET_HOLD_UNSET;
+    return attrs;
 }
 
 int bucket_get(struct bucket_call *c)
 {
     struct bucket_object_row row;
-    int owner = bucket_call_open_key(c), rc = owner == -EACCES ? 0 : owner;
+    int rc = bucket_object_open(c, &row);
 
-    if (rc == 0)
-        rc = bucket_object_open(c, &row);
-    if (rc == 0)
-        rc = bucket_may_read(c, owner, &c->bucket, &row);
     if (rc != 0)
         return rc;
-    if (row.object.id == 0 || (c->req->id != 0 && c->req->id != row.object.id))
-        return -ENOENT;
     c->reply->object = row.object;
-    c->reply->user = row.user;
+    c->reply->user =
+        (c->bucket.access & BUCKET_OWNERSHIP) == BUCKET_OWNER_ENFORCED ? c->bucket.user : row.user;
     c->reply->access = row.access;
+    c->reply->attrs = visible_attrs(c, &row);
+    bucket_expiry_tell(c, &row);
+    if (c->req->action != ACTION_NONE && c->req->part != 0)
+        return list_boundaries(c, row.body);
     return c->req->from < row.object.size ? list_segments(c, row.body) : 0;
 }

@@ -18,16 +18,13 @@
 #include "base/crc32c.h"
 #include "volume/ticket.h"
 
-static bool is_same(struct slice a, struct slice b)
-{
-    return a.len == b.len && (a.len == 0 || memcmp(a.base, b.base, a.len) == 0);
-}
-
 /* Does what comes of it depend on what is under its key before? */
 static bool depends(const struct bucket_request *req)
 {
     return req->if_absent || req->if_match || req->if_match_any || req->op == BUCKET_ACCESS ||
-           (is_same(req->source_key, req->key) && is_same(req->source_bucket, req->bucket));
+           req->op == BUCKET_AMEND || req->op == BUCKET_CONFIGURE || req->version != 0 ||
+           (slice_equals(req->source_key, req->key) &&
+            slice_equals(req->source_bucket, req->bucket));
 }
 
 /* Only a ticket of the owner that makes the change is stored. For any other change (also without a
@@ -56,11 +53,12 @@ static bool is_next(const struct bucket_request *req, uint64_t there)
 }
 
 /* It is older than `there`. An owner that has been replaced and does not know yet still gives out
- * tickets: those of different owners do not tell which change was first. */
+ * tickets: those of different owners do not tell which change was first. With versioning, no
+ * change is dropped: every acknowledged one must be in the history. */
 static int judge_older(struct bucket_call *c, uint64_t there, bool there_depends)
 {
-    c->is_past =
-        !there_depends && !depends(c->req) && ticket_is_of_same_owner(c->req->ticket, there);
+    c->is_past = !there_depends && !depends(c->req) && !bucket_has_versions(&c->bucket) &&
+                 ticket_is_of_same_owner(c->req->ticket, there);
     return c->is_past ? 0 : -EBUSY;
 }
 

@@ -62,13 +62,43 @@ static const struct schema_step steps[] = {
     {"object", "access",
      "ALTER TABLE object ADD COLUMN access INTEGER NOT NULL DEFAULT 0;"
      "ALTER TABLE upload ADD COLUMN access INTEGER NOT NULL DEFAULT 0;"},
+    /* Filled from feature level 3 on. `rank` is minus the id, so that the newest is listed first. */
+    {"object", "attrs",
+     "ALTER TABLE object ADD COLUMN attrs BLOB;"
+     "ALTER TABLE object ADD COLUMN versioned INTEGER NOT NULL DEFAULT 0;"
+     "ALTER TABLE upload ADD COLUMN attrs BLOB;"
+     "ALTER TABLE upload ADD COLUMN context BLOB;"
+     "CREATE TABLE version (bucket INTEGER NOT NULL, key BLOB NOT NULL, rank INTEGER NOT "
+     "NULL, " OBJECT " body INTEGER NOT NULL, ticket INTEGER NOT NULL, access INTEGER NOT NULL,"
+     " versioned INTEGER NOT NULL, superseded INTEGER NOT NULL, user BLOB NOT NULL, attrs BLOB,"
+     " headers BLOB NOT NULL, PRIMARY KEY (bucket, key, rank)) WITHOUT ROWID;"
+     "CREATE INDEX version_null ON version (bucket, key) WHERE versioned = 0;"
+     "CREATE TABLE inline (number INTEGER PRIMARY KEY, data BLOB NOT NULL);"
+     "CREATE TABLE boundary (body INTEGER NOT NULL, part INTEGER NOT NULL, at INTEGER NOT NULL,"
+     " len INTEGER NOT NULL, headers BLOB NOT NULL, PRIMARY KEY (body, part)) WITHOUT ROWID;"
+     "CREATE TABLE sweep (bucket INTEGER PRIMARY KEY, turn INTEGER NOT NULL, ended INTEGER NOT "
+     "NULL,"
+     " phase INTEGER NOT NULL, rank INTEGER NOT NULL, examined INTEGER NOT NULL,"
+     " removed INTEGER NOT NULL, key BLOB NOT NULL);"},
 };
 
 /* Of buckets that an older program has deleted. */
 static const char leftovers[] =
     "DELETE FROM setting WHERE bucket NOT IN (SELECT number FROM bucket);";
 
-#define OBJECT_COLUMNS "id, size, modified, md5, parts"
+#define OBJECT_COLUMNS  "id, size, modified, md5, parts"
+#define VERSION_COLUMNS OBJECT_COLUMNS ", body, user, headers, ticket, access, attrs, versioned"
+#define VERSION_FIELDS                                                                     \
+    "bucket, id, size, modified, parts, body, ticket, access, versioned, key, md5, user, " \
+    "headers, attrs"
+#define VERSION_VALUES "?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?11, ?12, ?13, ?14, ?15"
+/* `bytes` of a segment with a content is its nonce. One without has its data there, or in the row
+ * of `inline` that `offset` names. */
+#define SEGMENT_COLUMNS                                                                          \
+    "at, len, content, offset, iif(content = 0 AND offset <> 0, (SELECT data FROM inline WHERE " \
+    "number = offset), bytes)"
+
+static_assert(BUCKET_CORS == 1 && BUCKET_LOCATION == 10, "the queries say so");
 
 static const char *const queries[BUCKET_QUERY_COUNT] = {
     [BUCKET_TOTAL_GET] = "SELECT number_last, content_last FROM total",
@@ -83,26 +113,24 @@ static const char *const queries[BUCKET_QUERY_COUNT] = {
     [BUCKET_ROW_DROP] = "DELETE FROM bucket WHERE number = ?1",
     [BUCKET_ROW_CHANGE] = "UPDATE bucket SET objects = objects + ?2, bytes = bytes + ?3"
                           " WHERE number = ?1",
-    [BUCKET_ROW_LIST] = "SELECT number, bytes, made, zeroblob(16), 0, name, user, objects"
+    [BUCKET_ROW_LIST] = "SELECT number, bytes, made, zeroblob(16), 0, name, user, objects,"
+                        " (SELECT value FROM setting WHERE setting.bucket = number AND kind = 10)"
                         " FROM bucket WHERE name >= ?3 AND (?4 = x'' OR user = ?4)"
                         " ORDER BY name",
 
-    [BUCKET_OBJECT_GET] = "SELECT " OBJECT_COLUMNS ", body, user, headers, ticket, access"
-                          " FROM object"
-                          " WHERE bucket = ?1 AND key = ?2",
-    [BUCKET_OBJECT_SET] = "REPLACE INTO object (bucket, id, size, modified, parts, body, ticket,"
-                          " access, key, md5, user, headers)"
-                          " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12)",
-    [BUCKET_OBJECT_DROP] = "DELETE FROM object WHERE bucket = ?1 AND key = ?2",
-    [BUCKET_OBJECT_LIST] = "SELECT " OBJECT_COLUMNS ", key, user FROM object"
+    [BUCKET_OBJECT_GET] =
+        "SELECT " VERSION_COLUMNS ", 0 FROM object WHERE bucket = ?1 AND key = ?3",
+    [BUCKET_OBJECT_SET] = "REPLACE INTO object (" VERSION_FIELDS ") VALUES (" VERSION_VALUES ")",
+    [BUCKET_OBJECT_DROP] = "DELETE FROM object WHERE bucket = ?1 AND key = ?3",
+    [BUCKET_OBJECT_LIST] = "SELECT " OBJECT_COLUMNS ", key, user, attrs FROM object"
                            " WHERE bucket = ?1 AND key >= ?3 ORDER BY key",
 
-    [BUCKET_UPLOAD_GET] = "SELECT user, headers, access FROM upload"
+    [BUCKET_UPLOAD_GET] = "SELECT user, headers, access, attrs, context FROM upload"
                           " WHERE bucket = ?1 AND number = ?2 AND key = ?3",
-    [BUCKET_UPLOAD_ADD] = "INSERT INTO upload (bucket, number, begun, access, key, user, headers)"
-                          " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)",
+    [BUCKET_UPLOAD_ADD] = "INSERT INTO upload (bucket, number, begun, access, key, user, headers,"
+                          " attrs, context) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)",
     [BUCKET_UPLOAD_DROP] = "DELETE FROM upload WHERE bucket = ?1 AND number = ?2 AND key = ?3",
-    [BUCKET_UPLOAD_LIST] = "SELECT number, 0, begun, zeroblob(16), 0, key, user FROM upload"
+    [BUCKET_UPLOAD_LIST] = "SELECT number, 0, begun, zeroblob(16), 0, key, user, attrs FROM upload"
                            " WHERE bucket = ?1 AND (key, number) > (?3, ?2) ORDER BY key, number",
     [BUCKET_UPLOAD_ANY] = "SELECT number, key FROM upload WHERE bucket = ?1 LIMIT 1",
 
@@ -120,9 +148,9 @@ static const char *const queries[BUCKET_QUERY_COUNT] = {
     [BUCKET_SEGMENT_ADD] = "INSERT INTO segment VALUES (?1, ?2, ?3, ?4, ?5, ?6)",
     /* From the one on that byte ?2 is in. */
     [BUCKET_SEGMENT_LIST] =
-        "SELECT at, len, content, offset, bytes FROM segment WHERE body = ?1 AND at >="
+        "SELECT " SEGMENT_COLUMNS " FROM segment WHERE body = ?1 AND at >="
         " (SELECT max(at) FROM segment WHERE body = ?1 AND at <= ?2) ORDER BY at",
-    [BUCKET_SEGMENT_FIRST] = "SELECT at, len, content, offset, bytes FROM segment WHERE body = ?1"
+    [BUCKET_SEGMENT_FIRST] = "SELECT at, content, offset FROM segment WHERE body = ?1"
                              " ORDER BY at LIMIT 1",
     [BUCKET_SEGMENT_COUNT] = "SELECT count(*) FROM segment WHERE body = ?1 AND at < ?3 AND at >="
                              " (SELECT max(at) FROM segment WHERE body = ?1 AND at <= ?2)",
@@ -151,8 +179,48 @@ static const char *const queries[BUCKET_QUERY_COUNT] = {
     [BUCKET_GONE_GET] = "SELECT ticket FROM gone",
     [BUCKET_GONE_SET] = "UPDATE gone SET ticket = ?1 WHERE ticket < ?1",
 
-    [BUCKET_ACCESS_OF_OBJECT] = "UPDATE object SET access = ?2, ticket = ?3"
-                                " WHERE bucket = ?1 AND key = ?4",
+    [BUCKET_SETTING_ALL] = "SELECT kind, value FROM setting WHERE bucket = ?1 AND kind > 1",
+    [BUCKET_BEGUN_RENEW] = "UPDATE begun SET since = ?3 WHERE content >= ?1 AND content < ?2",
+    [BUCKET_INLINE_ADD] = "INSERT INTO inline (data) VALUES (?1)",
+    [BUCKET_INLINE_DROP] = "DELETE FROM inline WHERE number = ?1",
+
+    [BUCKET_BOUNDARY_ADD] = "INSERT INTO boundary VALUES (?1, ?2, ?3, ?4, ?5)",
+    [BUCKET_BOUNDARY_LIST] = "SELECT part, at, len, headers FROM boundary"
+                             " WHERE body = ?1 AND part >= ?2 ORDER BY part LIMIT ?3",
+    [BUCKET_BOUNDARY_DROP] = "DELETE FROM boundary WHERE body = ?1",
+
+    [BUCKET_VERSION_FROM] = "SELECT " VERSION_COLUMNS ", superseded FROM version"
+                            " WHERE bucket = ?1 AND key = ?3 AND rank >= -?2 ORDER BY rank LIMIT 1",
+    [BUCKET_VERSION_NULL] =
+        "SELECT " VERSION_COLUMNS ", superseded FROM version"
+        " INDEXED BY version_null WHERE bucket = ?1 AND key = ?3 AND versioned = 0",
+    [BUCKET_VERSION_SET] = "REPLACE INTO version (" VERSION_FIELDS ", rank, superseded)"
+                           " VALUES (" VERSION_VALUES ", -?2, ?10)",
+    [BUCKET_VERSION_DROP] = "DELETE FROM version WHERE bucket = ?1 AND key = ?3 AND rank = -?2",
+    [BUCKET_VERSION_ANY] = "SELECT 1 FROM version WHERE bucket = ?1 LIMIT 1",
+    /* Of the key ?3, those that are older than the id ?2. */
+    [BUCKET_VERSION_LIST] =
+        "SELECT " OBJECT_COLUMNS ", key, user, attrs, versioned, body, 0, -id AS rank FROM object"
+        " WHERE bucket = ?1 AND key >= ?3 AND (key > ?3 OR id < ?2) UNION ALL"
+        " SELECT " OBJECT_COLUMNS ", key, user, attrs, versioned, body, superseded, rank"
+        " FROM version WHERE bucket = ?1 AND (key, rank) > (?3, -?2) ORDER BY key, rank",
+    [BUCKET_VERSION_NEWER] = "SELECT count(*) FROM (SELECT 1 FROM version WHERE bucket = ?1"
+                             " AND key = ?4 AND rank < -?2 AND superseded <> 0 LIMIT ?3)",
+
+    [BUCKET_SWEEP_DUE] =
+        "SELECT ended, phase, rank, examined, removed, key, name FROM sweep"
+        " CROSS JOIN bucket ON number = sweep.bucket WHERE ended NOT BETWEEN ?1 AND ?2"
+        " ORDER BY turn LIMIT 1",
+    [BUCKET_SWEEP_SET] = "REPLACE INTO sweep VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8)",
+    [BUCKET_SWEEP_DROP] = "DELETE FROM sweep WHERE bucket = ?1",
+    [BUCKET_SWEEP_LIST] = "SELECT ended, examined, removed, name FROM sweep"
+                          " CROSS JOIN bucket ON number = sweep.bucket ORDER BY ended <> 0, name",
+    [BUCKET_SWEEP_OBJECT] = "SELECT key, 0, modified FROM object WHERE bucket = ?1 AND key > ?3"
+                            " ORDER BY key LIMIT 1",
+    [BUCKET_SWEEP_VERSION] = "SELECT key, rank, modified FROM version WHERE bucket = ?1"
+                             " AND (key, rank) > (?3, ?2) ORDER BY key, rank LIMIT 1",
+    [BUCKET_SWEEP_UPLOAD] = "SELECT key, number, begun FROM upload WHERE bucket = ?1"
+                            " AND (key, number) > (?3, ?2) ORDER BY key, number LIMIT 1",
 };
 
 sqlite3_stmt *bucket_query(struct buckets *b, enum bucket_query query, int count,
@@ -271,5 +339,9 @@ void buckets_close(struct buckets *b)
     if (b == NULL)
         return;
     queries_finalize(b->queries, BUCKET_QUERY_COUNT);
+    for (size_t i = 0; i < BUCKET_PARSED_SLOTS; i++) {
+        bucket_parsed_free(&b->policies[i]);
+        bucket_parsed_free(&b->lifecycles[i]);
+    }
     free(b);
 }

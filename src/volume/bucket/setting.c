@@ -1,11 +1,24 @@
-/* What a gateway keeps with a bucket. One that was taken away leaves an empty row, so that a change
+/* The settings of a bucket. One that was taken away leaves an empty row, so that a change
  * that comes late finds the ticket of the newer one. */
 
 #include "volume/bucket/internal.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 #include "base/check.h"
+#include "base/pool.h"
+#include "volume/bucket/lifecycle.h"
+#include "volume/bucket/policy.h"
+
+static size_t value_max(uint64_t kind)
+{
+    if (kind == BUCKET_POLICY || kind == BUCKET_LIFECYCLE)
+        return BUCKET_DOCUMENT_MAX;
+    if (kind == BUCKET_CORS || kind == BUCKET_TAGS)
+        return BUCKET_HEADERS_MAX;
+    return kind == BUCKET_ACL ? BUCKET_ACL_MAX : BUCKET_NAME_MAX;
+}
 
 int bucket_setting_read(struct bucket_call *c, uint64_t bucket, enum bucket_setting setting,
                         struct bucket_setting_row *out)
@@ -19,7 +32,7 @@ int bucket_setting_read(struct bucket_call *c, uint64_t bucket, enum bucket_sett
     if (rc != 0 || !found)
         return rc;
     out->ticket = sqlite3_column_int64(st, 0);
-    rc = bucket_call_keep(c, st, 1, BUCKET_HEADERS_MAX, &out->value);
+    rc = bucket_call_keep(c, st, 1, value_max(setting), &out->value);
     sqlite3_reset(st);
     return rc;
 }
@@ -61,9 +74,149 @@ int bucket_setting_set(struct bucket_call *c)
 
 int bucket_setting_get(struct bucket_call *c)
 {
-    struct bucket_setting_row there;
+    struct bucket_setting_row there = {0};
     int rc = setting_open(c, &there);
 
     c->reply->object.headers = there.value;
+    return rc;
+}
+
+/* ---- Settings that the owner enforces ---- */
+
+bool bucket_settings_add(struct pairs *list, enum bucket_setting kind, struct slice value)
+{
+    return pairs_add(list, (struct slice){&(uint8_t){(uint8_t)kind}, 1}, value);
+}
+
+struct slice bucket_settings_find(struct slice list, enum bucket_setting kind)
+{
+    return pairs_find(list, (struct slice){&(uint8_t){(uint8_t)kind}, 1});
+}
+
+int bucket_settings_load(struct bucket_call *c, struct bucket_row *bucket)
+{
+    sqlite3_stmt *st =
+        bucket_query(c->b, BUCKET_SETTING_ALL, 1, (int64_t[]){(int64_t)bucket->number});
+    bool found;
+    int rc = query_row(st, &found);
+
+    while (rc == 0 && found) {
+        const uint64_t kind = query_column(st, 0);
+        const struct slice value = query_column_bytes(st, 1);
+        if (kind == BUCKET_ACCESS_BITS && value.len > 0)
+            bucket->access = *(const uint8_t *)value.base;
+        else if (kind < BUCKET_SETTING_COUNT && c->req->action == ACTION_NONE &&
+                 c->req->user.len > 0)
+            rc = -EAGAIN; /* its gateway has yet to learn of feature level 3 */
+        else if (kind < BUCKET_SETTING_COUNT)
+            rc = bucket_call_keep(c, st, 1, value_max(kind), &bucket->settings[kind]);
+        if (rc == 0)
+            rc = query_row(st, &found);
+    }
+    sqlite3_reset(st);
+    return rc;
+}
+
+void bucket_parsed_free(struct bucket_parsed *p)
+{
+    free(p->text);
+    json_decref(p->document);
+}
+
+json_t *bucket_setting_parsed(struct buckets *b, const struct bucket_row *bucket,
+                              enum bucket_setting kind)
+{
+    const struct slice text = bucket->settings[kind];
+    const char *why;
+
+    if (text.len == 0)
+        return NULL;
+    struct bucket_parsed *p = (kind == BUCKET_POLICY ? b->policies : b->lifecycles) +
+                              bucket->number % BUCKET_PARSED_SLOTS;
+    if (!slice_equals(text, (struct slice){p->text, p->len})) {
+        bucket_parsed_free(p);
+        p->text = memcpy(mem_zalloc(text.len), text.base, text.len);
+        p->len = text.len;
+        p->document =
+            kind == BUCKET_POLICY ? policy_parse(text, &why) : lifecycle_parse(text, &why);
+    }
+    return p->document;
+}
+
+/* Versioning and object lock cannot be taken away. */
+static bool is_valid(struct buckets *b, const struct bucket_row *bucket, enum bucket_setting kind)
+{
+    const struct slice value = bucket->settings[kind];
+
+    if (kind == BUCKET_VERSIONING)
+        return bucket_keeps_versions(bucket) || slice_equals(value, text_slice("Suspended"));
+    if (kind == BUCKET_LOCK)
+        return value.len == BUCKET_LOCK_SIZE && bucket_lock_get(value).mode <= BUCKET_COMPLIANCE;
+    if (kind == BUCKET_POLICY || kind == BUCKET_LIFECYCLE)
+        return value.len == 0 || bucket_setting_parsed(b, bucket, kind) != NULL;
+    if (kind == BUCKET_QUOTA_BYTES || kind == BUCKET_QUOTA_OBJECTS)
+        return value.len == 0 || value.len == sizeof(uint64_t);
+    return value.len <= value_max(kind);
+}
+
+int bucket_settings_check(struct bucket_call *c)
+{
+    struct bucket_row after = c->bucket;
+
+    for (enum bucket_setting kind = BUCKET_VERSIONING; kind < BUCKET_ACL; kind++) {
+        const struct slice value = bucket_settings_find(c->req->settings, kind);
+        struct bucket_setting_row there;
+        if (value.base == NULL)
+            continue;
+        after.settings[kind] = value;
+        if (!is_valid(c->b, &after, kind))
+            return -EILSEQ;
+        if (kind == BUCKET_POLICY && (after.access & BUCKET_BLOCKS_POLICY) &&
+            policy_is_public(bucket_setting_parsed(c->b, &after, kind)))
+            return -EACCES;
+        int rc = bucket_setting_read(c, after.number, kind, &there);
+        if (rc == 0)
+            rc = bucket_setting_judge(c, &there);
+        if (rc != 0)
+            return rc;
+    }
+    return after.settings[BUCKET_LOCK].len > 0 && !bucket_keeps_versions(&after) ? -EPERM : 0;
+}
+
+int bucket_settings_write(struct bucket_call *c)
+{
+    int rc = 0;
+
+    for (enum bucket_setting kind = BUCKET_VERSIONING; kind < BUCKET_ACL && rc == 0; kind++) {
+        const struct slice value = bucket_settings_find(c->req->settings, kind);
+        if (value.base == NULL)
+            continue;
+        rc = bucket_setting_write(c, c->bucket.number, kind, value);
+        if (rc == 0 && kind == BUCKET_LIFECYCLE)
+            rc = bucket_sweep_restart(c, value.len > 0);
+    }
+    return rc;
+}
+
+int bucket_configure(struct bucket_call *c)
+{
+    int rc = bucket_call_open(c);
+
+    if (rc == 0)
+        rc = bucket_settings_check(c);
+    if (rc == 0 && c->req->access_mask != 0)
+        rc = bucket_access(c);
+    return rc != 0 ? rc : bucket_settings_write(c);
+}
+
+int bucket_configuration(struct bucket_call *c)
+{
+    struct pairs list = {c->memory, 0, BUCKET_LIST_MAX};
+    int rc = bucket_head(c);
+
+    for (enum bucket_setting kind = BUCKET_VERSIONING; kind < BUCKET_ACL && rc == 0; kind++)
+        check(bucket_settings_add(&list, kind, c->bucket.settings[kind]));
+    c->reply->entries = pairs_slice(&list);
+    c->reply->number = c->bucket.objects;
     return rc;
 }

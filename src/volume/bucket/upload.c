@@ -11,16 +11,21 @@
 #include <errno.h>
 
 #include "base/check.h"
+#include "meta/level.h"
 
 /* ---- uploads ---- */
 
 int bucket_upload(struct bucket_call *c)
 {
-    const struct slice bytes[] = {c->req->key, c->req->user, c->req->object.headers};
+    uint8_t attrs[BUCKET_ATTRS_MAX];
+    const struct slice bytes[] = {c->req->key, c->req->user, c->req->object.headers,
+                                  bucket_attrs_put(&c->req->attrs, attrs), c->req->context};
     int rc = bucket_call_open_key(c);
 
     if (rc == 0)
-        rc = bucket_may_publish(c);
+        rc = bucket_may_create(c);
+    if (rc == 0 && bucket_must_encrypt(c))
+        rc = -EKEYREJECTED;
     if (rc == 0)
         rc = bucket_take(c->b, BUCKET_NUMBERS, &c->reply->upload);
     if (rc != 0)
@@ -32,11 +37,30 @@ int bucket_upload(struct bucket_call *c)
     return rc != 0 ? rc : query_run(st);
 }
 
-/* Its user, headers and access are in the reply then. -ESRCH */
-static int upload_open(struct bucket_call *c)
+static int upload_read(struct bucket_call *c, sqlite3_stmt *st, struct bucket_object_row *out,
+                       struct slice *context)
 {
+    struct slice attrs = {0};
+    int rc = bucket_call_keep(c, st, 0, BUCKET_USER_MAX, &out->user);
+
+    if (rc == 0)
+        rc = bucket_call_keep(c, st, 1, BUCKET_HEADERS_MAX, &out->object.headers);
+    out->access = (uint8_t)query_column(st, 2);
+    if (rc == 0)
+        rc = bucket_call_keep(c, st, 3, BUCKET_ATTRS_MAX, &attrs);
+    if (rc == 0)
+        rc = bucket_call_keep(c, st, 4, BUCKET_CONTEXT_MAX, context);
+    sqlite3_reset(st);
+    return rc != 0 || bucket_attrs_get(attrs, &out->attrs) ? rc : SQLITE_CORRUPT;
+}
+
+int bucket_upload_open(struct bucket_call *c, struct bucket_object_row *out)
+{
+    struct slice context = {0};
     bool found = false;
-    int rc = bucket_call_open_key(c);
+
+    *out = (struct bucket_object_row){0};
+    int rc = c->req->key.len == 0 ? -EINVAL : bucket_find(c, c->req->bucket, &c->bucket);
 
     if (rc != 0)
         return rc;
@@ -45,14 +69,16 @@ static int upload_open(struct bucket_call *c)
     rc = query_bind_bytes(st, 3, c->req->key);
     if (rc == 0)
         rc = query_row(st, &found);
+    if (rc == 0 && found)
+        rc = upload_read(c, st, out, &context);
+    if (rc == 0)
+        rc = bucket_may_continue(c, out, context);
     if (rc != 0 || !found)
         return rc != 0 ? rc : -ESRCH;
-    rc = bucket_call_keep(c, st, 0, BUCKET_USER_MAX, &c->reply->user);
-    if (rc == 0)
-        rc = bucket_call_keep(c, st, 1, BUCKET_HEADERS_MAX, &c->reply->object.headers);
-    c->reply->access = (uint8_t)query_column(st, 2);
-    sqlite3_reset(st);
-    return rc;
+    c->reply->user = out->user;
+    c->reply->attrs.cipher = out->attrs.cipher;
+    c->reply->attrs.storage_class = out->attrs.storage_class;
+    return out->attrs.cipher.len > 0 && c->req->action == ACTION_NONE ? -EAGAIN : 0;
 }
 
 int bucket_upload_drop(struct buckets *b, uint64_t bucket, struct slice key, uint64_t number)
@@ -68,9 +94,9 @@ int bucket_upload_drop(struct buckets *b, uint64_t bucket, struct slice key, uin
 
 int bucket_abort(struct bucket_call *c)
 {
-    int rc = upload_open(c);
+    struct bucket_object_row upload;
+    int rc = bucket_upload_open(c, &upload);
 
-    c->reply->object.headers = (struct slice){0};
     return rc != 0 ? rc : bucket_upload_drop(c->b, c->bucket.number, c->req->key, c->req->upload);
 }
 
@@ -134,11 +160,15 @@ static int part_replace(struct bucket_call *c, const struct part *now)
 /* May the request put a part there? Or c->is_past. */
 static int part_open(struct bucket_call *c)
 {
+    struct bucket_object_row upload;
     struct part there;
 
     if (c->req->part < 1 || c->req->part > BUCKET_PARTS_MAX)
         return -EINVAL;
-    int rc = upload_open(c);
+    int rc = bucket_upload_open(c, &upload);
+    if (rc == 0 && c->req->object.size > 0 &&
+        !slice_equals(upload.attrs.cipher, c->req->attrs.cipher))
+        rc = -EKEYREJECTED;
     if (rc != 0)
         return rc;
     sqlite3_stmt *st = parts_after(c, c->req->part - 1);
@@ -174,7 +204,8 @@ static int source_judge(struct bucket_call *c, const struct bucket_object_row *s
 {
     uint64_t from = c->req->source_from, len = c->req->source_len;
 
-    if (len > source->object.size || from > source->object.size - len)
+    if (source->attrs.cipher.len > 0 || len > source->object.size ||
+        from > source->object.size - len)
         return -EINVAL;
     const int64_t values[] = {(int64_t)source->body, (int64_t)from, (int64_t)(from + len)};
     sqlite3_stmt *st = bucket_query(c->b, BUCKET_SEGMENT_COUNT, COUNT_OF(values), values);
@@ -217,7 +248,8 @@ int bucket_parts(struct bucket_call *c)
     uint32_t left = c->req->count == 0 ? UINT32_MAX : c->req->count;
     struct part part;
     size_t len = 0, used = 1;
-    int rc = upload_open(c);
+    struct bucket_object_row upload;
+    int rc = bucket_upload_open(c, &upload);
 
     if (rc == 0)
         rc = bucket_number_last(c->b, &c->reply->number);
@@ -227,8 +259,7 @@ int bucket_parts(struct bucket_call *c)
     rc = part_next(st, &part);
     while (rc == 0 && part.number != 0 && used > 0) {
         struct bucket_entry e = {.object = part.object, .part = part.number};
-        used =
-            left-- > 0 ? bucket_entry_put(c->memory + c->used + len, BUCKET_LIST_MAX - len, &e) : 0;
+        used = left-- > 0 ? bucket_entry_put(c->memory + len, BUCKET_LIST_MAX - len, &e) : 0;
         len += used;
         if (used > 0)
             rc = part_next(st, &part);
@@ -236,7 +267,9 @@ int bucket_parts(struct bucket_call *c)
     sqlite3_reset(st);
     c->reply->more = part.number != 0;
     c->reply->upload = c->req->upload;
-    c->reply->entries = (struct slice){c->memory + c->used, len};
+    c->reply->object.headers = upload.object.headers;
+    c->reply->access = upload.access;
+    c->reply->entries = (struct slice){c->memory, len};
     return rc;
 }
 
@@ -283,17 +316,30 @@ static int parts_judge(struct bucket_call *c, uint64_t *size)
     return segments > BUCKET_SEGMENTS_MAX ? -EFBIG : 0;
 }
 
+static int boundary_add(struct buckets *b, uint64_t body, uint32_t number, uint64_t at,
+                        const struct part *part)
+{
+    const int64_t values[] = {(int64_t)body, number, (int64_t)at, (int64_t)part->object.size};
+    sqlite3_stmt *st = bucket_query(b, BUCKET_BOUNDARY_ADD, COUNT_OF(values), values);
+    int rc = query_bind_bytes(st, COUNT_OF(values) + 1, part->object.headers);
+
+    return rc != 0 ? rc : query_run(st);
+}
+
 static int parts_join(struct bucket_call *c, uint64_t body)
 {
     sqlite3_stmt *st = parts_after(c, 0);
     struct part part;
     uint64_t at = 0;
+    uint32_t count = 0;
     int rc = bucket_body_begin(c->b, body);
 
     if (rc == 0)
         rc = part_next(st, &part);
     while (rc == 0 && part.number != 0) {
-        if (is_chosen(c->req, part.number))
+        if (is_chosen(c->req, part.number) && c->b->level >= META_LEVEL_VERSIONS)
+            rc = boundary_add(c->b, body, ++count, at, &part);
+        if (rc == 0 && is_chosen(c->req, part.number))
             rc = bucket_body_append(c->b, body, &at, part.object.id, 0, part.object.size);
         if (rc == 0)
             rc = part_next(st, &part);
@@ -304,15 +350,14 @@ static int parts_join(struct bucket_call *c, uint64_t body)
 
 int bucket_complete(struct bucket_call *c)
 {
-    struct bucket_object_row there, now = {.object = c->req->object};
-    int rc = upload_open(c);
+    struct bucket_object_row there, now;
+    int rc = bucket_upload_open(c, &now);
 
-    now.user = c->reply->user;
-    now.access = c->reply->access;
+    now.object = c->req->object;
     if (rc == 0)
         rc = parts_judge(c, &now.object.size);
     if (rc == 0)
-        rc = bucket_object_prepare(c, &there, &now.object);
+        rc = bucket_object_prepare(c, &there, &now);
     if (rc != 0)
         return rc;
     now.body = now.object.id;

@@ -25,10 +25,24 @@ MODEL = botocore.session.get_session().get_service_model("s3")
 SERIALIZER = botocore.serialize.create_serializer("rest-xml", include_validation=False)
 PAST, FUTURE = datetime(2000, 1, 1, tzinfo=timezone.utc), datetime(2100, 1, 1, tzinfo=timezone.utc)
 OTHER = '"' + "0" * 32 + '"'  # an ETag that nothing has
-STATUS = {"AccessDenied": 403, "PreconditionFailed": 412, "NotImplemented": 501, "NoSuchVersion": 404, "InvalidRange": 416}
+STATUS = {"AccessDenied": 403, "PreconditionFailed": 412, "NotImplemented": 501, "NoSuchVersion": 404, "InvalidRequest": 400,
+          "InvalidPart": 400}
 DATA = b"0123456789"
 CORS = {"CORSRules": [{"AllowedOrigins": ["*"], "AllowedMethods": ["GET"]}]}
 COPY = "<CopySource>"
+# Their documents are refused if they have an unknown element. s3_features.py shows that the known ones are obeyed.
+DOCUMENTS = {
+    "PutBucketVersioning": {"VersioningConfiguration": {"Status": "Suspended"}, "Bucket": "asked-empty"},
+    "PutBucketPolicy": {"Policy": '{"Statement": {"Effect": "Deny", "Principal": {"AWS": "x"}, "Action": "*", "Resource": "*"}}'},
+    "PutBucketEncryption": {"Bucket": "asked-empty", "ServerSideEncryptionConfiguration": {
+        "Rules": [{"ApplyServerSideEncryptionByDefault": {"SSEAlgorithm": "AES256"}}]}},
+    "PutObjectLockConfiguration": {"ObjectLockConfiguration": {"ObjectLockEnabled": "Enabled"}},
+    "PutObjectLegalHold": {"LegalHold": {"Status": "OFF"}, "Bucket": "asked-lock"},
+    "PutObjectRetention": {"Retention": {}, "Bucket": "asked-lock"},
+    "GetObjectLegalHold": {"Bucket": "asked-lock"}, "GetObjectRetention": {"Bucket": "asked-lock"},
+    **{name: {"LifecycleConfiguration": {"Rules": [{"Status": "Disabled", "Prefix": "", "Expiration": {"Days": 1}}]}}
+       for name in ("PutBucketLifecycle", "PutBucketLifecycleConfiguration")},
+}
 
 
 class Answer:
@@ -133,7 +147,7 @@ class World:
         said.update({"PutObject": {"Body": b"data"}, "UploadPart": {"Body": b"data"}, "PutBucketAcl": {"ACL": "private"},
                      "PutObjectAcl": {"ACL": "private"}, "CompleteMultipartUpload": {"MultipartUpload": parts},
                      "CreateBucket": {"CreateBucketConfiguration": {"LocationConstraint": "eu-west-1"}}}.get(name, {}))
-        return said
+        return {**said, **DOCUMENTS.get(name, {})}
 
 
 def sample(shape):
@@ -207,7 +221,7 @@ def setting(name, element, value, bucket="asked"):
     return lambda *_: value in call(name, Bucket=bucket).find(element)
 
 
-def grants(element="Permission"):
+def grants(*permissions):
     """What everybody may do now, in the bucket that was made or with the object."""
     def test(world, name, _):
         if name == "CreateBucket":
@@ -217,7 +231,7 @@ def grants(element="Permission"):
         else:
             world.result(name)
             acl = call("GetObjectAcl", Bucket="asked", Key="there")
-        return acl.find(element) == ["FULL_CONTROL", "READ"]
+        return sorted(acl.find("Permission")) == list(permissions)
     return test
 
 
@@ -227,6 +241,7 @@ def sums(kind, length):
 
 REPLACE = {"MetadataDirective": "REPLACE"}  # only CopyObject has it
 NO_ENCRYPTION = Refused("NotImplemented", "x")
+HALF_A_KEY = Refused("InvalidArgument|InvalidRequest", "x")
 NOTHING_LOCKED = "no object is locked, and no version kept"
 PROOFS = {
     "ExpectedBucketOwner": Refused("AccessDenied", "111122223333"),
@@ -286,28 +301,31 @@ PROOFS = {
 
     # What cannot be here
     "BucketKeyEnabled": Refused("NotImplemented", True),
-    "ServerSideEncryption": Refused("NotImplemented", "AES256"),
+    "ServerSideEncryption": Refused("NotImplemented", "aws:kms"),
     "SSEKMSKeyId": NO_ENCRYPTION, "SSEKMSEncryptionContext": NO_ENCRYPTION,
-    "SSECustomerAlgorithm": NO_ENCRYPTION, "SSECustomerKey": NO_ENCRYPTION, "SSECustomerKeyMD5": NO_ENCRYPTION,
-    "CopySourceSSECustomerAlgorithm": NO_ENCRYPTION, "CopySourceSSECustomerKey": NO_ENCRYPTION,
-    "CopySourceSSECustomerKeyMD5": NO_ENCRYPTION,
-    "ObjectLockMode": Refused("NotImplemented", "GOVERNANCE"),
-    "ObjectLockRetainUntilDate": Refused("NotImplemented", FUTURE),
-    "ObjectLockLegalHoldStatus": Refused("NotImplemented", "ON"),
-    "ObjectLockEnabledForBucket": Refused("NotImplemented", True),
+    **{f"{of}SSECustomer{what}": HALF_A_KEY for of in ("", "CopySource") for what in ("Algorithm", "Key", "KeyMD5")},
+    **{f"ListParts.SSECustomer{what}": Harmless("no data is read", "x") for what in ("Algorithm", "Key", "KeyMD5")},
+    "ObjectLockMode": Refused("InvalidArgument", "GOVERNANCE"),
+    "ObjectLockRetainUntilDate": Refused("InvalidArgument", FUTURE),
+    "ObjectLockLegalHoldStatus": Refused("InvalidRequest", "ON"),
+    "ObjectLockEnabledForBucket": Obeyed(setting("GetObjectLockConfiguration", "ObjectLockEnabled", "Enabled", "asked-new"), True),
+    "Token": Harmless("object lock needs none", "x"),
+    "ConfirmRemoveSelfBucketAccess": Harmless("an owner can always change the policy", True),
+    "TransitionDefaultMinimumObjectSize": Harmless("there are no transitions", "varies_by_storage_class"),
     "BucketNamespace": Refused("NotImplemented", "account-regional"),
     "StorageClass": Refused("InvalidStorageClass", "GLACIER"),
-    "Tagging": Refused("NotImplemented", "a=b"),
-    "TaggingDirective": Harmless("a source has no tags", "REPLACE"),
+    "Tagging": Obeyed(kept("x-amz-tagging-count", "1"), "a=b", {"TaggingDirective": "REPLACE"}),
+    "TaggingDirective": Obeyed(kept("x-amz-tagging-count", None), "COPY", {"Tagging": "a=b"}),
     "CreateBucketConfiguration.Location": Refused("NotImplemented", {"Type": "AvailabilityZone", "Name": "x"}),
     "CreateBucketConfiguration.Bucket": Refused("NotImplemented", {"Type": "Directory", "DataRedundancy": "SingleAvailabilityZone"}),
-    "CreateBucketConfiguration.Tags": Refused("NotImplemented", [{"Key": "a", "Value": "b"}]),
+    "CreateBucketConfiguration.Tags": Obeyed(setting("GetBucketTagging", "Key", "a", "asked-new"), [{"Key": "a", "Value": "b"}]),
 
     # Who may do it
-    "ACL": Obeyed(grants(), "public-read"),
-    "AccessControlPolicy": Refused("NotImplemented", {"Owner": {"ID": "x"}, "Grants": [
+    "ACL": Obeyed(grants("FULL_CONTROL", "READ"), "public-read"),
+    "AccessControlPolicy": Obeyed(grants("READ"), {"Owner": {"ID": "x"}, "Grants": [
         {"Grantee": {"Type": "CanonicalUser", "ID": "somebody"}, "Permission": "READ"}]}, {"ACL": None}),
-    **{f"Grant{right}": Refused("NotImplemented", 'id="x"') for right in ("FullControl", "Read", "ReadACP", "Write", "WriteACP")},
+    **{f"Grant{right}": Obeyed(grants(re.sub("(?<=[a-z])(?=[A-Z])", "_", right).upper()), 'id="x"', {"ACL": None})
+       for right in ("FullControl", "Read", "ReadACP", "Write", "WriteACP")},
     "ObjectOwnership": Obeyed(setting("GetBucketOwnershipControls", "ObjectOwnership", "ObjectWriter", "asked-new"), "ObjectWriter"),
     **{f"PublicAccessBlockConfiguration.{name}": Obeyed(setting("GetPublicAccessBlock", name, "true"), True)
        for name in ("BlockPublicAcls", "IgnorePublicAcls", "BlockPublicPolicy", "RestrictPublicBuckets")},
@@ -319,7 +337,7 @@ PROOFS = {
     # What is asked for
     "Range": Obeyed(told("Content-Range", "bytes 2-3/10"), "bytes=2-3"),
     "CopySourceRange": Obeyed(lambda world, *_: "<Size>2<" in world.parts(), "bytes=2-3"),
-    "PartNumber": Refused("InvalidRange", 2),
+    "PartNumber": Refused("InvalidPart", 2),
     "ResponseCacheControl": Obeyed(told("Cache-Control", "x"), "x"),
     "ResponseContentDisposition": Obeyed(told("Content-Disposition", "x"), "x"),
     "ResponseContentEncoding": Obeyed(told("Content-Encoding", "x"), "x"),
@@ -341,7 +359,7 @@ PROOFS = {
     "VersionIdMarker": Obeyed(shown("Key"), "null", {"KeyMarker": "there"}),
     "ContinuationToken": Refused("InvalidArgument", "?"),
     "Delete.Quiet": Obeyed(shown("Key"), True),
-    "GetObjectAttributes.MaxParts": Harmless("the parts of a finished upload are not listed", 1),
+    "GetObjectAttributes.MaxParts": Harmless("this object has no parts", 1),
     "GetObjectAttributes.PartNumberMarker": Harmless("the same", 1),
     **{f"ListBucket{name}Configurations.ContinuationToken": Harmless("there are none to go on with", "x")
        for name in ("Analytics", "IntelligentTiering", "Inventory", "Metrics")},
@@ -413,6 +431,7 @@ def walk(name, counts):
     yield from without(name, counts)
     shape, is_same = operation.input_shape, True
     paths = list(optional(shape, world.request(name))) if shape else []
+    paths = [path for path in paths if path[0] not in DOCUMENTS.get(name, ())]
     for path in sorted(paths, key=lambda path: not isinstance(proof_of(name, path), Refused)):
         proof = proof_of(name, path)
         if proof is None:
@@ -437,13 +456,16 @@ def walk(name, counts):
 
 def main():
     counts = dict.fromkeys(("operations refused as a whole", "missing", "refused", "obeyed", "harmless"), 0)
+    call("CreateBucket", Bucket="asked-lock", ObjectLockEnabledForBucket=True)
+    version = call("PutObject", Bucket="asked-lock", Key="there").headers["x-amz-version-id"]
     world.restore()
     faults = [fault for name in MODEL.operation_names for fault in walk(name, counts)]
     for upload in call("ListMultipartUploads", Bucket="asked").find("UploadId"):
         call("AbortMultipartUpload", Bucket="asked", Key="there", UploadId=upload)
     for key in call("ListObjectsV2", Bucket="asked").find("Key"):
         call("DeleteObject", Bucket="asked", Key=key)
-    for bucket in "asked", "asked-empty", "asked-new":
+    call("DeleteObject", Bucket="asked-lock", Key="there", VersionId=version)
+    for bucket in "asked", "asked-empty", "asked-new", "asked-lock":
         world.clear(bucket)
     print(*faults, ", ".join(f"{count} {what}" for what, count in counts.items()), sep="\n")
     sys.exit(1 if faults else 0)

@@ -35,6 +35,14 @@ const tests = {
   },
   "another type than was signed": async () => (await put(urls.put, "text/html")).status,
   "a bucket without rules": () => put(urls.closed, "text/plain").then(a => a.status, e => e.name),
+  "a form uploads a file": async () => {
+    const form = new FormData();
+    for (const name in urls.form.fields)
+      form.append(name, urls.form.fields[name]);
+    form.append("file", new File([text], "ü.txt"));
+    const answer = await fetch(urls.form.url, {method: "POST", body: form});
+    return [answer.status, (await (await fetch(urls.posted)).text()) === text];
+  },
   "a public picture": () => picture(urls.picture),
   "a private picture": () => picture(urls.secret),
 };
@@ -51,6 +59,7 @@ EXPECTED = {
     "a page sees an error": [404, True],
     "another type than was signed": 403,
     "a bucket without rules": "TypeError",
+    "a form uploads a file": [204, True],
     "a public picture": "shown",
     "a private picture": "not shown",
 }
@@ -68,7 +77,7 @@ def prepare(origin):
     for bucket in ("open", "closed"):
         s3.create_bucket(Bucket=bucket)
     s3.put_bucket_cors(Bucket="open", CORSConfiguration={"CORSRules": [{
-        "AllowedOrigins": [origin], "AllowedMethods": ["GET", "PUT"], "AllowedHeaders": ["*"], "ExposeHeaders": ["ETag"]}]})
+        "AllowedOrigins": [origin], "AllowedMethods": ["GET", "PUT", "POST"], "AllowedHeaders": ["*"], "ExposeHeaders": ["ETag"]}]})
     for key, acl in (("picture", "public-read"), ("secret", "private")):
         s3.put_object(Bucket="closed", Key=key, Body=PICTURE, ContentType="image/svg+xml", ACL=acl)
 
@@ -76,6 +85,7 @@ def prepare(origin):
         return s3.generate_presigned_url(operation, {"Bucket": bucket, "Key": key, **more})
     return {"put": sign("put_object", "open", "a folder/ü", ContentType="text/plain"), "get": sign("get_object", "open", "a folder/ü"),
             "missing": sign("get_object", "open", "missing"), "closed": sign("put_object", "closed", "x", ContentType="text/plain"),
+            "form": s3.generate_presigned_post("open", "form/${filename}"), "posted": sign("get_object", "open", "form/ü.txt"),
             "picture": URL + "/closed/picture", "secret": URL + "/closed/secret"}
 
 

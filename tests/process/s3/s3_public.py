@@ -23,7 +23,7 @@ BUCKET, DATA, PART = "public", b"a picture", 5 << 20
 EVERYBODY = {"Type": "Group", "URI": "http://acs.amazonaws.com/groups/global/AllUsers"}
 
 # Who may do it, if not the owner alone.
-OF_OBJECT = {"GetObject", "HeadObject"}
+OF_OBJECT = {"GetObject", "HeadObject", "GetObjectAttributes"}
 OF_BUCKET = {"HeadBucket", "ListObjects", "ListObjectsV2", "ListObjectVersions", "ListMultipartUploads"}
 WITH_ANY_KEY = {"ListBuckets", "ListDirectoryBuckets", "CreateBucket"}
 
@@ -195,7 +195,7 @@ def acls_are_told(s3, keys, is_listed):
     for acl, is_public in [(s3.get_bucket_acl(Bucket=BUCKET), is_listed)] + [
             (s3.get_object_acl(Bucket=BUCKET, Key=key), is_public) for key, is_public in keys.items()]:
         wanted = [(acl["Owner"]["ID"], "FULL_CONTROL")] + [(EVERYBODY["URI"], "READ")] * is_public
-        expect(grants(acl) == wanted, f"{grants(acl)}, not {wanted}")
+        expect(sorted(grants(acl)) == sorted(wanted), f"{grants(acl)}, not {wanted}")
 
 
 def refused(code, call, **arguments):
@@ -208,19 +208,11 @@ def refused(code, call, **arguments):
 
 
 def other_acls_are_refused(s3):
-    here, owner = {"Bucket": BUCKET, "Key": "put"}, s3.get_bucket_acl(Bucket=BUCKET)["Owner"]
-    everything = {"Grantee": {"Type": "CanonicalUser", "ID": owner["ID"]}, "Permission": "FULL_CONTROL"}
-    for acl in "public-read-write", "authenticated-read", "aws-exec-read":
-        refused("NotImplemented", s3.put_object, **here, ACL=acl)
-        refused("NotImplemented", s3.put_object_acl, **here, ACL=acl)
-        refused("NotImplemented", s3.put_bucket_acl, Bucket=BUCKET, ACL=acl)
+    here = {"Bucket": BUCKET, "Key": "put"}
     refused("InvalidArgument", s3.put_object, **here, ACL="publicread")
-    refused("NotImplemented", s3.put_object, **here, GrantRead='uri="' + EVERYBODY["URI"] + '"')
+    refused("InvalidArgument", s3.put_object, **here, ACL="private", GrantRead='uri="' + EVERYBODY["URI"] + '"')
     refused("MissingSecurityHeader", s3.put_bucket_acl, Bucket=BUCKET)
     refused("NoSuchKey", s3.put_object_acl, Bucket=BUCKET, Key="none", ACL="private")
-    for grant in ([], [{"Grantee": EVERYBODY, "Permission": "READ"}], [everything, {"Grantee": EVERYBODY, "Permission": "WRITE"}],
-                  [everything, {"Grantee": {"Type": "CanonicalUser", "ID": "bob"}, "Permission": "READ"}]):
-        refused("NotImplemented", s3.put_object_acl, **here, AccessControlPolicy={"Owner": owner, "Grants": grant})
 
 
 def seen(s3):

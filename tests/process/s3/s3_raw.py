@@ -369,11 +369,12 @@ def what_a_client_insists_on_is_never_ignored():
             ("/raw/g", 400, "InvalidArgument", {"x_amz_copy_source": "raw/c", "x_amz_metadata_directive": "replace"}),
             ("/raw/g", 400, "InvalidRequest", {"x_amz_checksum_sha512": "AAAA"}),
             ("/raw/g", 400, "InvalidStorageClass", {"x_amz_storage_class": "GLACIER"}),
-            ("/raw/g", 501, "NotImplemented", {"x_amz_object_lock_mode": "COMPLIANCE"}),
-            ("/raw/g", 501, "NotImplemented", {"x_amz_grant_full_control": "id=1"}),
-            ("/raw/g", 501, "NotImplemented", {"x_amz_server_side_encryption": "AES256"}),
-            ("/raw/g", 501, "NotImplemented", {"x_amz_server_side_encryption_customer_key": "x"}),
-            ("/raw/g", 501, "NotImplemented", {"x_amz_tagging": "a=b"})):
+            ("/raw/g", 400, "InvalidArgument", {"x_amz_object_lock_mode": "COMPLIANCE"}),
+            ("/raw/g", 400, "InvalidArgument", {"x_amz_grant_full_control": "name=1"}),
+            ("/raw/g", 501, "NotImplemented", {"x_amz_server_side_encryption": "aws:kms"}),
+            ("/raw/g", 400, "InvalidArgument", {"x_amz_server_side_encryption_customer_key": "x"}),
+            ("/raw/g", 400, "BadDigest", {"x_amz_checksum_sha256": "bad"}),
+            ("/raw/g", 400, "InvalidTag", {"x_amz_tagging": "a=b&a=c"})):
         expect(ask("PUT", target, b"", **headers), status, code)
     expect(ask("DELETE", "/raw/g", x_amz_if_match_size="7"), 501, "NotImplemented")
     assert ask("GET", "/raw/g", x_amz_expected_bucket_owner=mine).body == b"stays"
@@ -435,8 +436,8 @@ def an_upload_is_what_its_parts_are():
     md5s = b"".join(bytes.fromhex(etag.strip('"')) for etag in etags)
     assert done.find("ETag")[0].replace("&quot;", '"') == f'"{hashlib.md5(md5s).hexdigest()}-3"', done.body
     assert ask("GET", "/raw/parts").body == b"".join(data)
-    assert expect(ask("GET", "/raw/parts?partNumber=1"), 206).body == b"".join(data)
-    expect(ask("GET", "/raw/parts?partNumber=2"), 416, "InvalidRange")
+    assert expect(ask("GET", "/raw/parts?partNumber=1"), 206).body == data[0]
+    expect(ask("GET", "/raw/parts?partNumber=9"), 400, "InvalidPart")
     expect(complete("parts", upload, named), 200)  # the answer may have been lost
     expect(complete("parts", upload, named[:1]), 404, "NoSuchUpload")
 
@@ -508,8 +509,9 @@ def settings_that_are_not_there_have_their_answers():
             ("object-lock", 404, "ObjectLockConfigurationNotFoundError"), ("torrent", 501, "NotImplemented")):
         expect(ask("GET", f"/raw?{name}="), status, code)
         expect(ask("GET", f"/not-there?{name}="), 501 if status == 501 else 404, code if status == 501 else "NoSuchBucket")
-    expect(ask("PUT", "/raw?versioning=", b"<VersioningConfiguration/>"), 501, "NotImplemented")
-    expect(ask("PUT", "/raw/x", b"", x_amz_acl="public-read-write"), 501, "NotImplemented")
+    expect(ask("PUT", "/raw?versioning=", b"<VersioningConfiguration/>"), 400, "MalformedXML")
+    expect(ask("GET", "/raw?events=b&events=a"), 501, "NotImplemented")
+    expect(ask("PUT", "/raw", b"<CreateBucketConfiguration><Tags/></CreateBucketConfiguration>"), 200)
     expect(ask("PUT", "/raw/x?x-amz-acl=public-read", b"", x_amz_acl="private"), 400, "InvalidArgument")
     expect(ask("PUT", "/Raw"), 400, "InvalidBucketName")
     expect(ask("PATCH", "/raw"), 405, "MethodNotAllowed")

@@ -12,6 +12,7 @@ import collections
 import datetime
 import hashlib
 import hmac
+import json
 import pathlib
 import random as random_module
 import re
@@ -42,9 +43,11 @@ ODD = ["range", "content-md5", "x-amz-copy-source", "x-amz-copy-source-range", "
        "x-amz-tagging", "x-amz-security-token", "x-amz-expected-bucket-owner", "content-type", "content-encoding",
        "content-disposition", "cache-control", "expires", "date", "cookie", "expect", "x-amz-meta-a", "x-amz-meta-b",
        "x-amz-website-redirect-location", "x-amz-checksum-mode", "origin", "access-control-request-method",
-       "access-control-request-headers"] + CONDITIONS
+       "access-control-request-headers", "x-amz-grant-read", "x-amz-object-lock-mode", "x-amz-object-lock-retain-until-date",
+       "x-amz-server-side-encryption", "x-amz-server-side-encryption-customer-key", "x-amz-max-parts", "referer"] + CONDITIONS
 PAGES, METHODS = ["https://a.test", "http://b.test:80", "null", "*"], ["GET", "PUT", "POST", "DELETE", "HEAD"]
 FILL = [b"x" * (1 << 20), bytes(1 << 20), bytes(range(256)) * 4096]
+FORM = ("content-type", "multipart/form-data; boundary=b")
 KNOWN = b"still here " * 3000
 
 
@@ -119,7 +122,7 @@ class Storm:
             lambda: storm.text(r, storm.near(r, LENGTHS)),
             lambda: storm.number(r, 1000, PARTS),
             lambda: r.choice(["url", "*", "null", "2", "true", "1", "", "STANDARD", "REPLACE", "COPY", "CRC32", "SHA256",
-                              "private", "public-read", "BucketOwnerEnforced",
+                              "private", "public-read", "AES256", "GOVERNANCE", "a=b&c=%", "id=ann,uri=", "BucketOwnerEnforced",
                               "FULL_OBJECT", "COMPOSITE", "ENABLED", "aws-chunked", "Fri, 31 Dec 9999 23:59:60 GMT",
                               "Fri, 24 May 2013 00:00:00 GMT", "ETag,Checksum,ObjectParts,ObjectSize,StorageClass"]),
             lambda: r.choice([r.choice(self.tokens), "61" * storm.near(r, [KEY]), '"' + r.choice(self.etags) + '"']),
@@ -167,7 +170,8 @@ class Storm:
         """A document about who may do what, and the setting that it is for."""
         r = self.random
         grantee = r.choice(["<ID>someone</ID>", "<URI>http://acs.amazonaws.com/groups/global/AllUsers</URI>", "<ID/>", ""])
-        grant = f"<Grant><Grantee>{grantee}</Grantee><Permission>{r.choice(['FULL_CONTROL', 'READ', 'x'])}</Permission></Grant>"
+        permission = r.choice(["READ" if "AllUsers" in grantee else "FULL_CONTROL", "READ", "x"])  # strangers only read
+        grant = f"<Grant><Grantee>{grantee}</Grantee><Permission>{permission}</Permission></Grant>"
         ownership = r.choice(["ObjectWriter", "BucketOwnerEnforced", "x"])
         return r.choice([
             ("acl", self.xml("AccessControlPolicy",
@@ -175,6 +179,47 @@ class Storm:
             ("publicAccessBlock", self.xml("PublicAccessBlockConfiguration", ["<BlockPublicAcls>true</BlockPublicAcls>"])),
             ("ownershipControls", self.xml("OwnershipControls", [f"<Rule><ObjectOwnership>{ownership}</ObjectOwnership></Rule>"])),
         ])
+
+    def setting(self):
+        """A document for a bucket or an object, of which most values are in order."""
+        r = self.random
+
+        def element(name, text):
+            return f"<{name}>{text if r.random() < 0.9 else r.choice([self.escaped_key(), storm.number(r, 100)])}</{name}>"
+        count = r.choice([1, 1, 2, 11, 51, 300])
+        tags = [element("Tag", element("Key", n) + element("Value", "v")) for n in range(count)]
+        rule = element("Status", "Enabled") + element("Filter", tags[0]) + element("Expiration", element("Days", 1))
+        condition = {r.choice(["StringLike", "IpAddress", "DateEquals"]): {r.choice(["aws:Referer", "s3:prefix"]): self.value()}}
+        statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:Get*", "Resource": "arn:aws:s3:::*", "Condition": condition}
+        return r.choice([
+            ("policy", json.dumps({"Statement": [statement] * min(count, 51)}).encode()),
+            ("tagging", self.xml("Tagging", [element("TagSet", "".join(tags))])),
+            ("lifecycle", self.xml("LifecycleConfiguration", [element("Rule", rule)] * count)),
+            ("versioning", self.xml("VersioningConfiguration", [element("Status", r.choice(["Enabled", "Suspended"]))])),
+            ("object-lock", self.xml("ObjectLockConfiguration", [element("ObjectLockEnabled", "Enabled")])),
+            ("retention", self.xml("Retention", [element("Mode", "GOVERNANCE"), element("RetainUntilDate", "2001-01-01")])),
+            ("legal-hold", self.xml("LegalHold", [element("Status", "OFF")])),
+            ("encryption", self.xml("ServerSideEncryptionConfiguration", [
+                element("Rule", element("ApplyServerSideEncryptionByDefault", element("SSEAlgorithm", "AES256")))])),
+        ])
+
+    def configure(self, of_bucket, of_object):
+        name, body = self.setting()
+        is_of_object = name in ("retention", "legal-hold", self.random.choice(["tagging", ""]))
+        return Request("PUT", of_object if is_of_object else of_bucket, [(name, "")], body=body)
+
+    def form(self, bucket, key, data):
+        r = self.random
+        fields = [("key", key + r.choice(["", "${filename}"])), *self.body_headers(),
+                  (r.choice(["success_action_redirect", "success_action_status", "tagging"]), r.choice(["201", self.value()]))]
+        conditions = [{"bucket": bucket}, ["content-length-range", 0, storm.near(r, SIZES)],
+                      *(["starts-with", "$" + name, ""] for name, _ in fields)]
+        policy = base64.b64encode(json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": conditions}).encode())
+        signature = base64.b64encode(hmac.new(self.secret.encode(), policy, hashlib.sha1).digest())
+        fields += [("AWSAccessKeyId", self.access), ("policy", policy.decode()), ("signature", signature.decode()), ("file", "")]
+        head = "".join(f'\r\n--b\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}' for name, value in fields)
+        body = head.encode("utf-8", "replace") + data + b"\r\n--b--"
+        return Request("POST", "/" + bucket, headers=[FORM], body=body if r.random() < 0.9 else body[:r.randint(0, len(body))])
 
     def cors_rule(self):
         """Most of them are in order."""
@@ -201,6 +246,9 @@ class Storm:
         public, (setting, document) = ("x-amz-acl", "public-read"), self.rights()
         return r.choice([
             lambda: Request("GET", "/", some),
+            lambda: self.configure(of_bucket, of_object),
+            lambda: self.configure(of_bucket, of_object),
+            lambda: self.form(bucket, key, data),
             lambda: Request("PUT", of_bucket, body=r.choice([b"", self.xml("CreateBucketConfiguration", [])])),
             lambda: Request(r.choice(["HEAD", "GET", "GET"]), of_bucket, some),
             lambda: Request("GET", of_bucket, some + [("list-type", "2")]),
@@ -294,6 +342,8 @@ class Storm:
     def sign(self, q, path, signer, headers, payload):
         """Parameters and headers with the signature; and that."""
         r = self.random
+        if FORM in q.headers:
+            return q.params, [h for h in headers if h[0] != "x-amz-content-sha256"], ""
         if r.random() < 0.1 and payload in ("UNSIGNED-PAYLOAD", sha256(q.body)):
             return self.sign_v2(q, path, headers), headers, ""
         if r.random() < 0.1 and payload in ("UNSIGNED-PAYLOAD", sha256(b"")):
@@ -394,9 +444,9 @@ class Storm:
             listed = self.plain("GET", "/" + bucket, params=[("encoding-type", "url"), ("uploads", "")]).body.decode()
             for key, upload in re.findall("<Key>([^<]*)</Key><UploadId>([^<]*)", listed):
                 self.plain("DELETE", f"/{bucket}/{urllib.parse.unquote(key)}", params=[("uploadId", upload)])
-            listed = self.plain("GET", "/" + bucket, params=[("encoding-type", "url")]).body.decode()
-            for key in re.findall("<Key>([^<]*)</Key>", listed):
-                self.plain("DELETE", f"/{bucket}/{urllib.parse.unquote(key)}")
+            listed = self.plain("GET", "/" + bucket, params=[("encoding-type", "url"), ("versions", "")]).body.decode()
+            for key, version in re.findall("<Key>([^<]*)</Key><VersionId>([^<]*)", listed):
+                self.plain("DELETE", f"/{bucket}/{urllib.parse.unquote(key)}", params=[("versionId", version)])
 
     def run(self, seconds):
         for bucket in [*self.buckets, "storm-known"]:

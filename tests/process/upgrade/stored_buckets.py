@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Buckets with something of everything, over S3, and a listing of all that a client sees of them.
 
-    stored_buckets.py fill|early|late|more|show URL KEY SECRET OTHER_KEY OTHER_SECRET
+    stored_buckets.py fill|early|late|no_versions|versions|more|show URL KEY SECRET OTHER_KEY OTHER_SECRET
 
 `fill` makes them, of two users; `early` asks for what a cluster with an old node cannot do, `late` does it; `more` changes them
 here and there, and completes the upload that `fill` has begun; `show` prints a line for each bucket, object and part, with its
@@ -82,11 +82,8 @@ def late(s3, other):
     other.put_bucket_cors(Bucket="other", CORSConfiguration=PAGES)
 
 
-def early(s3, other):
-    """What the first release does not know is refused while one of its nodes is there."""
-    for call in (lambda: other.put_object(Bucket="other", Key="early", Body=b"", ACL="public-read"),
-                 lambda: other.put_bucket_acl(Bucket="other", ACL="public-read"),
-                 lambda: other.put_bucket_cors(Bucket="other", CORSConfiguration=PAGES)):
+def refused(*calls):
+    for call in calls:
         try:
             call()
         except ClientError as error:
@@ -94,6 +91,29 @@ def early(s3, other):
                 continue
             raise
         sys.exit("something was done that old nodes do not know")
+
+
+def no_versions(s3, other):
+    """Feature level 3 is refused below it."""
+    at = {"Bucket": "other", "Key": "early"}
+    refused(lambda: versions(s3, other), lambda: other.put_object(**at, ServerSideEncryption="AES256"),
+            lambda: other.put_object(**at, Tagging="a=b"), lambda: other.put_object(**at, GrantRead="id=ann"),
+            lambda: other.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True))
+
+
+def versions(s3, other):
+    """An object of a release becomes the null version, below an encrypted one."""
+    at = {"Bucket": "other", "Key": "mine"}
+    other.put_bucket_versioning(Bucket="other", VersioningConfiguration={"Status": "Enabled"})
+    other.put_object(**at, Body=b"newer", ServerSideEncryption="AES256")
+    assert [other.get_object(**at, **which)["Body"].read() for which in ({}, {"VersionId": "null"})] == [b"newer", b"mine"]
+
+
+def early(s3, other):
+    """What the first release does not know is refused while one of its nodes is there."""
+    refused(lambda: other.put_object(Bucket="other", Key="early", Body=b"", ACL="public-read"),
+            lambda: other.put_bucket_acl(Bucket="other", ACL="public-read"),
+            lambda: other.put_bucket_cors(Bucket="other", CORSConfiguration=PAGES))
     other.put_object(Bucket="other", Key="early", Body=b"", ACL="private")
     other.create_bucket(Bucket="other")
     other.delete_object(Bucket="other", Key="early")
@@ -113,8 +133,9 @@ def show_object(s3, bucket, listed):
     print("object", told(listed, "Key", "Size", "ETag", "LastModified"), hashlib.md5(reply["Body"].read()).hexdigest())
     for name, value in sorted(headers.items()):
         print("header", told(listed, "Key"), name, value)
-    for grant in s3.get_object_acl(Bucket=bucket, Key=listed["Key"])["Grants"][1:]:
-        print("grant", told(listed, "Key"), grant["Permission"])
+    for grant in s3.get_object_acl(Bucket=bucket, Key=listed["Key"])["Grants"]:
+        if grant["Permission"] != "FULL_CONTROL":
+            print("grant", told(listed, "Key"), grant["Permission"])
 
 
 def show_rules(s3, bucket):
@@ -158,7 +179,7 @@ def main():
         show(other)
         show_rights(s3, other)
     else:
-        {"fill": fill, "early": early, "late": late, "more": more}[what](s3, other)
+        {"fill": fill, "early": early, "late": late, "no_versions": no_versions, "versions": versions, "more": more}[what](s3, other)
 
 
 if __name__ == "__main__":

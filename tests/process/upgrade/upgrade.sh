@@ -133,7 +133,7 @@ split_groups() {
 are_split() { cli -o json pool show default | jq -e '.pg_count == 128 and .pgs_whole == 128'; }
 
 early() { buckets early 1; }
-late() { until_true 30 is_upgraded && buckets late 1 && until_true 10 are_sealed && hide && nfs4_waits_for_its_setting; }
+late() { until_true 30 is_upgraded && buckets late 1 && buckets versions 1 && until_true 10 are_sealed && hide && nfs4_waits_for_its_setting; }
 nfs4_waits_for_its_setting() {
     ! has_nfs4 2>/dev/null && cli config set nfs.v4 on >/dev/null && until_true 10 has_nfs4 &&
         cli config set nfs.v4 off >/dev/null
@@ -185,6 +185,8 @@ waits_for() {
         is_upgraded >/dev/null || fail "status shows an upgrade, though all nodes know the same feature level"
     else
         until_true 10 names_old "$@" || fail "status of node $1 names others than ${*:2}, or none"
+        buckets no_versions "$1" || fail "node $1 accepts S3 features that old nodes would ignore"
+        refused 1 'not every node' "$new" --admin "$(of "$1" admin)" s3 key create other --read-only
     fi
     if [ "$old_level" = 1 ]; then refuses_level2 "$@"; else uses_level2 "$@"; fi
 }

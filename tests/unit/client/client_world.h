@@ -276,7 +276,8 @@ static void world_init_without_map(struct world *w, uint64_t seed)
     loop_base_init(&w->loop, &world_backend);
     w->now = NS_PER_S;
     prng_init(&w->prng, seed);
-    w->meta = (struct meta_access){world_submit, world_feed_add, world_feed_remove, world_report};
+    w->meta = (struct meta_access){
+        .submit = world_submit, world_feed_add, world_feed_remove, world_report};
     world_make_map(w);
 
     struct client_config config = {

@@ -204,7 +204,7 @@ static void errors_have_their_codes(void **state)
          S3_SIGNATURE_DOES_NOT_MATCH},
         {"Authorization", CREDENTIAL(S3_EXAMPLE_KEY "/20130523/us-east-1/s3/aws4_request"),
          S3_AUTHORIZATION_HEADER_MALFORMED},
-        {"Authorization", CREDENTIAL(S3_EXAMPLE_KEY "/20130524/us-east-1/iam/aws4_request"),
+        {"Authorization", CREDENTIAL(S3_EXAMPLE_KEY "/20130524/us-east-1/ec2/aws4_request"),
          S3_AUTHORIZATION_HEADER_MALFORMED},
         {"Authorization", CREDENTIAL(S3_EXAMPLE_KEY "/20130524/us-east-1/s3/aws3_request"),
          S3_AUTHORIZATION_HEADER_MALFORMED},

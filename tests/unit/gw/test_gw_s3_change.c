@@ -95,7 +95,7 @@ static struct world *world_create(void)
     w->sim = sim_create(&(struct sim_config){.seed = 1});
     struct loop *loop = sim_loop_create(sim_host_create(w->sim, 1));
     static const struct keys keys;
-    s3_volumes_backend_init(&w->backend, loop, NULL, NULL, &keys);
+    s3_volumes_backend_init(&w->backend, loop, NULL, NULL, NULL, &keys);
     return w;
 }
 

@@ -144,7 +144,7 @@ static void a_request_has_one_checksum_or_none(void **state)
     assert_int_equal(s3_sum_of_headers(&headers, &has, &kind, digest), S3_INVALID_REQUEST);
     headers.count = 0;
     s3_pairs_add(&headers, str("x-amz-checksum-sha1"), str("y/Q5Jg=="));
-    assert_int_equal(s3_sum_of_headers(&headers, &has, &kind, digest), S3_INVALID_REQUEST);
+    assert_int_equal(s3_sum_of_headers(&headers, &has, &kind, digest), S3_BAD_DIGEST);
 
     assert_true(s3_sum_kind_parse(str("crc64nvme"), &kind));
     assert_int_equal(kind, S3_CRC64NVME);

@@ -12,6 +12,7 @@
 #include <time.h>
 
 #include "base/check.h"
+#include "gw/s3/grants.h"
 #include "gw/s3/xml.h"
 
 #define NAMESPACE " xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\""
@@ -110,47 +111,37 @@ static void an_acl_is_what_its_grants_come_to(void **state)
 {
     static const struct {
         const char *text;
-        bool has_all, is_public, has_others;
+        enum s3_error error;
+        bool is_simple, is_public;
     } all[] = {
-        {ACL(USER("FULL_CONTROL")), true, false, false},
-        {ACL(USER("FULL_CONTROL") USER("READ")), true, false, false},
-        {ACL(GROUP("AllUsers", "READ") USER("FULL_CONTROL")), true, true, false},
-        {ACL(GROUP("AllUsers", "READ")), false, true, false},
-        {ACL(USER("READ") USER("WRITE") USER("READ_ACP") USER("WRITE_ACP")), false, false, false},
-        {ACL(USER("FULL_CONTROL") GROUP("AllUsers", "WRITE")), true, false, true},
-        {ACL(USER("FULL_CONTROL") GROUP("AuthenticatedUsers", "READ")), true, false, true},
-        {ACL(USER("FULL_CONTROL") "<Grant><Grantee><ID>bob</ID></Grantee>"
-                                  "<Permission>READ</Permission></Grant>"),
-         true, false, true},
-        {ACL(USER("FULL_CONTROL") "<Grant><Grantee><EmailAddress>a@b.test</EmailAddress></Grantee>"
-                                  "<Permission>READ</Permission></Grant>"),
-         true, false, true},
-        {ACL(""), false, false, false},
-        {"", false, false, false},
+        {ACL(USER("FULL_CONTROL") USER("READ")), S3_OK, true, false},
+        {ACL(GROUP("AllUsers", "READ") USER("FULL_CONTROL")), S3_OK, true, true},
+        {ACL(GROUP("AllUsers", "READ")), S3_OK, false, true},
+        {ACL(USER("READ") USER("WRITE") USER("READ_ACP") USER("WRITE_ACP")), S3_OK, false, false},
+        {ACL(USER("FULL_CONTROL") GROUP("AllUsers", "WRITE")), S3_OK, false, true},
+        {ACL(USER("FULL_CONTROL") GROUP("AuthenticatedUsers", "READ")), S3_OK, false, true},
+        {ACL(""), S3_OK, false, false},
+        {ACL(GROUP("Others", "READ")), .error = S3_INVALID_GRANTEE},
+        {ACL(USER("ALL")), .error = S3_MALFORMED_ACL},
+        {ACL("<Grant><Permission>READ</Permission></Grant>"), .error = S3_MALFORMED_ACL},
+        {ACL("<Grant><Grantee><ID>ann</ID></Grantee></Grant>"), .error = S3_MALFORMED_ACL},
+        {ACL(USER("FULL_CONTROL") "<Grant/>"), .error = S3_MALFORMED_ACL},
     };
-    (void)state;
+    uint8_t bytes[BUCKET_ACL_MAX];
+    bool is_public;
 
+    (void)state;
     for (size_t i = 0; i < COUNT_OF(all); i++) {
-        for (size_t piece = 1; piece < 100; piece += 33) {
-            assert_int_equal(read_in_pieces(S3_XML_ACL, all[i].text, piece), S3_OK);
-            assert_string_equal(said->acl.user, i + 1 < COUNT_OF(all) ? "ann" : "");
-            assert_int_equal(said->acl.user_has_all, all[i].has_all);
-            assert_int_equal(said->acl.is_public, all[i].is_public);
-            assert_int_equal(said->acl.has_others, all[i].has_others);
-        }
+        json_t *tree = s3_xml_tree(text_slice(all[i].text), "AccessControlPolicy");
+        struct pairs acl = {bytes, 0, sizeof(bytes)};
+        assert_int_equal(s3_grants_from_tree(tree, &acl), all[i].error);
+        json_decref(tree);
+        if (all[i].error != S3_OK)
+            continue;
+        assert_int_equal(s3_grants_are_simple(pairs_slice(&acl), text_slice("ann"), &is_public),
+                         all[i].is_simple);
+        assert_int_equal(acl_is_public(pairs_slice(&acl)), all[i].is_public);
     }
-}
-
-static void a_grant_names_somebody_and_a_permission(void **state)
-{
-    (void)state;
-    assert_int_equal(read_all(S3_XML_ACL, ACL(USER("ALL"))), S3_MALFORMED_ACL);
-    assert_int_equal(read_all(S3_XML_ACL, ACL("<Grant><Permission>READ</Permission></Grant>")),
-                     S3_MALFORMED_ACL);
-    assert_int_equal(read_all(S3_XML_ACL, ACL("<Grant><Grantee><ID>ann</ID></Grantee></Grant>")),
-                     S3_MALFORMED_ACL);
-    assert_int_equal(read_all(S3_XML_ACL, ACL(USER("FULL_CONTROL") "<Grant/>")), S3_MALFORMED_ACL);
-    assert_int_equal(read_all(S3_XML_ACL, "<Delete/>"), S3_MALFORMED_XML);
 }
 
 static void bits_of_a_bucket_have_names(void **state)
@@ -179,18 +170,24 @@ static void bits_of_a_bucket_have_names(void **state)
     assert_int_equal(read_all(S3_XML_OWNERSHIP, "<OwnershipControls/>"), S3_MALFORMED_XML);
 }
 
-static void a_bucket_may_have_a_location(void **state)
+static void a_document_becomes_a_tree(void **state)
 {
+    static const char *const malformed[] = {"",
+                                            "<b/>",
+                                            "<a><ID/><ID/></a>",
+                                            "<a><Days>x</Days></a>",
+                                            "<a><Filter>logs/</Filter></a>",
+                                            "<!DOCTYPE a><a/>"};
+    json_t *tree = s3_xml_tree(
+        text_slice("<a" NAMESPACE "><Rule><ID>1</ID><Days>2</Days></Rule><Rule/></a>"), "a");
+    json_t *wanted = json_pack("{s:[{s:s, s:i}, {}]}", "Rules", "ID", "1", "Days", 2);
+
     (void)state;
-    assert_int_equal(read_all(S3_XML_CREATE, ""), S3_OK);
-    assert_null(said->location.base);
-    assert_int_equal(read_all(S3_XML_CREATE, "<CreateBucketConfiguration" NAMESPACE "/>"), S3_OK);
-    assert_null(said->location.base);
-    assert_int_equal(read_all(S3_XML_CREATE, "<CreateBucketConfiguration><LocationConstraint>"
-                                             "eu-west-1</LocationConstraint>"
-                                             "</CreateBucketConfiguration>"),
-                     S3_OK);
-    assert_slice(said->location, "eu-west-1");
+    assert_true(json_equal(tree, wanted));
+    json_decref(tree);
+    json_decref(wanted);
+    for (size_t i = 0; i < COUNT_OF(malformed); i++)
+        assert_null(s3_xml_tree(text_slice(malformed[i]), "a"));
 }
 
 #define PART(number, etag) "<Part><PartNumber>" number "</PartNumber><ETag>" etag "</ETag></Part>"
@@ -402,9 +399,8 @@ int main(void)
         cmocka_unit_test_teardown(parts_are_read_in_any_pieces, forget),
         cmocka_unit_test_teardown(keys_are_taken_literally, forget),
         cmocka_unit_test_teardown(an_acl_is_what_its_grants_come_to, forget),
-        cmocka_unit_test_teardown(a_grant_names_somebody_and_a_permission, forget),
         cmocka_unit_test_teardown(bits_of_a_bucket_have_names, forget),
-        cmocka_unit_test_teardown(a_bucket_may_have_a_location, forget),
+        cmocka_unit_test_teardown(a_document_becomes_a_tree, forget),
         cmocka_unit_test_teardown(errors_have_their_codes, forget),
         cmocka_unit_test_teardown(tags_that_nothing_has_are_no_errors_yet, forget),
         cmocka_unit_test_teardown(there_are_no_entities, forget),

@@ -148,7 +148,7 @@ static void a_reply_arrives_as_it_was_sent(void **state)
 
 static void lists_are_taken_apart(void **state)
 {
-    const struct bucket_segment segments[] = {{0, 3, 0, 0, {"abc", 3}}, {3, 9, 17, 4, {0}}};
+    const struct bucket_segment segments[] = {{0, 3, 0, 0, 0, {"abc", 3}}, {3, 9, 17, 4, 0, {0}}};
     const struct bucket_entry entry = {
         .name = text("key"), .user = text("user"), .upload = 5, .part = 6, .object = {.size = 7}};
     struct bucket_segment s;

@@ -1,0 +1,339 @@
+/* The settings of one bucket, shown and changed by the administrator. */
+
+#include "admin/internal.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "admin/body.h"
+#include "admin/json.h"
+#include "gw/s3/grants.h"
+#include "gw/s3/tags.h"
+#include "meta/level.h"
+#include "volume/bucket/lifecycle.h"
+#include "volume/bucket/policy.h"
+
+static const char *const modes[] = {"on", "governance", "compliance"};
+
+/* ---- Showing ---- */
+
+static json_t *show_text(struct slice value)
+{
+    return json_stringn(value.base, value.len);
+}
+
+static json_t *show_versioning(struct slice value)
+{
+    return json_string(s3_slice_is(value, "Enabled") ? "enabled" : "suspended");
+}
+
+static json_t *show_lock(struct slice value)
+{
+    const struct bucket_lock lock = bucket_lock_get(value);
+
+    if (lock.mode == BUCKET_UNRETAINED)
+        return json_string(modes[lock.mode]);
+    return json_sprintf("%s:%d%c", modes[lock.mode], lock.years + lock.days,
+                        lock.years > 0 ? 'y' : 'd');
+}
+
+static json_t *show_quota(struct slice value)
+{
+    return json_integer((json_int_t)get_u64(value.base));
+}
+
+static json_t *show_tags(struct slice tags)
+{
+    json_t *object = json_object();
+    struct slice key, value;
+
+    for (size_t at = 0; pairs_next(tags, &at, &key, &value);)
+        json_object_setn_new(object, key.base, key.len, show_text(value));
+    return object;
+}
+
+/* ---- Reading: each returns NULL, or what is wrong ---- */
+
+struct value {
+    size_t len;
+    uint8_t bytes[BUCKET_DOCUMENT_MAX];
+};
+
+static const char *set_text(struct value *out, const char *text)
+{
+    out->len = strlen(text);
+    memcpy(out->bytes, text, out->len);
+    return NULL;
+}
+
+static const char *read_versioning(json_t *given, struct value *out)
+{
+    if (s3_slice_is(document_text(given), "enabled"))
+        return set_text(out, "Enabled");
+    return s3_slice_is(document_text(given), "suspended") ? set_text(out, "Suspended")
+                                                          : "it can be enabled or suspended";
+}
+
+static const char *read_lock(json_t *given, struct value *out)
+{
+    struct slice period = document_text(given);
+    const struct slice mode = s3_slice_cut(&period, ':');
+    const int unit = period.len > 0 ? ((const char *)period.base)[--period.len] : 0;
+    struct bucket_lock lock = {0};
+    uint64_t count = 0;
+
+    while (lock.mode < COUNT_OF(modes) && !s3_slice_is(mode, modes[lock.mode]))
+        lock.mode++;
+    if (s3_slice_to_u64(period, &count) && unit == 'd' && count <= BUCKET_LOCK_DAYS_MAX)
+        lock.days = (uint16_t)count;
+    else if (unit == 'y' && count <= BUCKET_LOCK_YEARS_MAX)
+        lock.years = (uint8_t)count;
+    if (lock.mode == COUNT_OF(modes) ||
+        (lock.mode == BUCKET_UNRETAINED ? unit != 0 : lock.days + lock.years == 0))
+        return "it can be on, or a default retention of up to 100 years such as governance:30d or "
+               "compliance:7y; it cannot be turned off";
+    out->len = bucket_lock_put(lock, out->bytes).len;
+    return NULL;
+}
+
+static const char *read_document(json_t *given, struct value *out,
+                                 json_t *(*parse)(struct slice, const char **))
+{
+    const char *why;
+
+    out->len = json_dumpb(given, (char *)out->bytes, sizeof(out->bytes), JSON_COMPACT);
+    json_decref(
+        parse((struct slice){out->bytes, out->len <= sizeof(out->bytes) ? out->len : 0}, &why));
+    return why;
+}
+
+static const char *read_policy(json_t *given, struct value *out)
+{
+    return read_document(given, out, policy_parse);
+}
+
+static const char *read_lifecycle(json_t *given, struct value *out)
+{
+    return read_document(given, out, lifecycle_parse);
+}
+
+static const char *read_encryption(json_t *given, struct value *out)
+{
+    return s3_slice_is(document_text(given), "AES256") ? set_text(out, "AES256")
+                                                       : "the only algorithm is AES256";
+}
+
+static const char *read_quota(json_t *given, struct value *out)
+{
+    put_u64(out->bytes, (uint64_t)json_integer_value(given));
+    out->len = sizeof(uint64_t);
+    return json_integer_value(given) > 0 ? NULL : "a quota is a number above 0";
+}
+
+static const char *read_tags(json_t *given, struct value *out)
+{
+    struct pairs tags = {out->bytes, 0, BUCKET_TAGS_MAX};
+    json_t *list = json_array(), *set = json_pack("{s:o}", "Tags", list), *value;
+    bool is_valid = json_is_object(given);
+    const char *key;
+
+    json_object_foreach(given, key, value)
+    {
+        is_valid = is_valid && json_is_string(value);
+        json_array_append_new(list, json_pack("{s:s, s:O}", "Key", key, "Value", value));
+    }
+    is_valid = is_valid && s3_tags_from_tree(set, S3_BUCKET_TAGS_MAX, &tags) == S3_OK;
+    json_decref(set);
+    out->len = tags.len;
+    return is_valid ? NULL : s3_error_text(S3_INVALID_TAG)->message;
+}
+
+static const struct field {
+    const char *name;
+    json_t *(*show)(struct slice value);
+    const char *(*read)(json_t *given, struct value *out); /* NULL: it cannot be set */
+    enum bucket_setting kind;
+    bool can_be_removed;
+} fields[] = {
+    {"location", show_text, NULL, BUCKET_LOCATION, false},
+    {"versioning", show_versioning, read_versioning, BUCKET_VERSIONING, false},
+    {"object_lock", show_lock, read_lock, BUCKET_LOCK, false},
+    {"encryption", show_text, read_encryption, BUCKET_ENCRYPTION, true},
+    {"quota_bytes", show_quota, read_quota, BUCKET_QUOTA_BYTES, true},
+    {"quota_objects", show_quota, read_quota, BUCKET_QUOTA_OBJECTS, true},
+    {"tags", show_tags, read_tags, BUCKET_TAGS, true},
+    {"policy", document_parse, read_policy, BUCKET_POLICY, true},
+    {"lifecycle", document_parse, read_lifecycle, BUCKET_LIFECYCLE, true},
+};
+
+static const char *read_setting(const char *name, json_t *given, struct pairs *list)
+{
+    struct value value = {0};
+
+    for (const struct field *f = fields; f < fields + COUNT_OF(fields); f++) {
+        if (strcmp(name, f->name) != 0 || f->read == NULL)
+            continue;
+        const char *why = json_is_null(given) && f->can_be_removed ? NULL : f->read(given, &value);
+        if (why == NULL &&
+            !bucket_settings_add(list, f->kind, (struct slice){value.bytes, value.len}))
+            return "one request can set 20 KiB";
+        return why;
+    }
+    return "a bucket has no such setting";
+}
+
+/* ---- Access: bits of the bucket, and its ACL ---- */
+
+static void show_access(json_t *bucket, const struct bucket_reply *r)
+{
+    const struct slice acl = acl_effective(r->access, r->attrs.acl);
+    const char *ownership = NULL;
+    json_t *blocks = json_array();
+
+    for (size_t i = 0; i < COUNT_OF(s3_xml_ownerships); i++) {
+        if ((r->access & BUCKET_OWNERSHIP) == s3_xml_ownerships[i].bits)
+            ownership = s3_xml_ownerships[i].name;
+    }
+    for (size_t i = 0; i < COUNT_OF(s3_xml_blocks); i++) {
+        if (r->access & s3_xml_blocks[i].bits)
+            json_array_append_new(blocks, json_string(s3_xml_blocks[i].name));
+    }
+    json_object_update_new(bucket,
+                           json_pack("{s:s, s:s?, s:o}", "acl",
+                                     !acl_grants_others(acl, r->user) ? "private"
+                                     : r->attrs.acl.len == 0          ? "public-read"
+                                     : acl_is_public(acl)             ? "public grants"
+                                                                      : "grants",
+                                     "ownership", ownership, "public_access_block", blocks));
+}
+
+static const char *read_field(const char *name, json_t *given, struct bucket_request *q,
+                              struct pairs *list)
+{
+    const struct slice text = document_text(given);
+
+    if (strcmp(name, "acl") == 0) {
+        q->access_mask |= BUCKET_PUBLIC_READ;
+        q->access |= s3_slice_is(text, "public-read") ? BUCKET_PUBLIC_READ : 0;
+        return s3_slice_is(text, "public-read") || s3_slice_is(text, "private")
+                   ? NULL
+                   : "it can be private or public-read; S3 clients can set other grants";
+    }
+    if (strcmp(name, "block_public") == 0) {
+        q->access_mask |= BUCKET_BLOCK;
+        q->access |= s3_slice_is(text, "on") ? BUCKET_BLOCK : 0;
+        return s3_slice_is(text, "on") || json_is_null(given) ? NULL
+                                                              : "it can be on, or be removed";
+    }
+    if (strcmp(name, "ownership") != 0)
+        return read_setting(name, given, list);
+    q->access_mask |= BUCKET_OWNERSHIP;
+    for (size_t i = 0; i < COUNT_OF(s3_xml_ownerships); i++)
+        q->access |= s3_slice_is(text, s3_xml_ownerships[i].name) ? s3_xml_ownerships[i].bits : 0;
+    return (q->access & BUCKET_OWNERSHIP) || json_is_null(given)
+               ? NULL
+               : "it can be BucketOwnerEnforced, BucketOwnerPreferred or ObjectWriter";
+}
+
+/* ---- Routes ---- */
+
+static void refuse(struct admin_op *op, const char *what, const char *why)
+{
+    struct problem p;
+
+    problem_set(&p, PROBLEM_USAGE, "invalid_value", "cannot set %.40s of bucket %.64s", what,
+                op->name);
+    problem_why(&p, "%s", why);
+    problem_action(&p, "see skerry bucket show %.64s, and skerry bucket set --help", op->name);
+    admin_answer_problem(op, &p);
+}
+
+static void ask(struct admin_op *op, struct bucket_request *q, enum admin_ask_how how)
+{
+    const struct map_volume *v = map_volume_of_buckets(op->admin->map);
+    struct problem p;
+
+    q->bucket = text_slice(op->name);
+    q->action = ACTION_PUT_POLICY; /* any: the administrator may do everything */
+    if (v == NULL || !s3_bucket_name_is_valid(q->bucket)) {
+        admin_answer_not_found(op, "bucket");
+    } else if (op->admin->map->level < META_LEVEL_VERSIONS) {
+        problem_before_upgrade(&p);
+        admin_answer_problem(op, &p);
+    } else {
+        admin_bucket_ask(op, v, q, how);
+    }
+}
+
+static void answer(struct admin_op *op, const struct bucket_reply *r)
+{
+    json_t *bucket = admin_json_bucket(&(struct bucket_entry){
+        .name = text_slice(op->name), .user = r->user, .object = r->object, .objects = r->number});
+
+    show_access(bucket, r);
+    for (const struct field *f = fields; f < fields + COUNT_OF(fields); f++) {
+        const struct slice value = bucket_settings_find(r->entries, f->kind);
+        json_object_set_new(bucket, f->name, value.len > 0 ? f->show(value) : json_null());
+    }
+    admin_answer(op, 200, bucket);
+}
+
+void admin_bucket_show(struct admin_op *op)
+{
+    struct bucket_reply r = {0};
+    const int result = op->state == ADMIN_ASK ? admin_bucket_reply(op, &r) : 0;
+
+    if (result == -ENXIO)
+        admin_answer_not_found(op, "bucket");
+    else if (result == -EPERM)
+        refuse(op, "object lock or versioning",
+               "object lock needs versioning to be, and to stay, enabled");
+    else if (result == -EACCES || result == -EOPNOTSUPP)
+        refuse(op, "public access", "its public access block or object ownership forbids that");
+    else if (result < 0)
+        admin_bucket_refusal(op, op->name, result);
+    else if (r.entries.len > 0)
+        answer(op, &r);
+    else /* at first, or after a change */
+        ask(op, &(struct bucket_request){.op = BUCKET_CONFIGURATION}, ADMIN_ASK_READ);
+}
+
+static void change(struct admin_op *op, json_t *body)
+{
+    uint8_t bytes[BUCKET_SETTINGS_MAX];
+    struct pairs list = {bytes, 0, sizeof(bytes)};
+    struct bucket_request q = {.op = BUCKET_CONFIGURE};
+    const char *name;
+    json_t *given;
+
+    json_object_foreach(body, name, given)
+    {
+        const char *why = read_field(name, given, &q, &list);
+        if (why != NULL) {
+            refuse(op, name, why);
+            return;
+        }
+    }
+    q.settings = pairs_slice(&list);
+    if (json_object_size(body) == 0)
+        refuse(op, "anything", "no setting was given");
+    else
+        ask(op, &q, ADMIN_ASK_CHANGE);
+}
+
+void admin_bucket_set(struct admin_op *op)
+{
+    struct problem p;
+
+    if (op->state == ADMIN_ASK) {
+        admin_bucket_show(op);
+        return;
+    }
+    json_t *body = admin_body(op, &p);
+    if (body == NULL)
+        admin_answer_problem(op, &p);
+    else
+        change(op, body);
+    json_decref(body);
+}

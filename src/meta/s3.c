@@ -1,0 +1,126 @@
+#include "meta/s3.h"
+
+#include <gnutls/crypto.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "base/text.h"
+#include "meta/internal.h"
+#include "meta/level.h"
+#include "net/seal.h"
+
+enum { DEADLINE_MS = 5000, RETRY_MS = 200 };
+
+static const char all_nodes[] = "all";
+
+static const char *value_of(const struct map *m, const char *name)
+{
+    const struct map_setting *row = map_setting(m, name);
+
+    return row != NULL ? row->value : "";
+}
+
+/* Seals hold text, so what is sealed is a random phrase, and the key is its SHA-256. */
+void s3_master_get(const struct map *m, const struct keys *keys, struct s3_master *out)
+{
+    const char *sealed = value_of(m, S3_MASTER_SETTING);
+    char phrase[SEAL_PLAIN_MAX + 1];
+
+    *out = (struct s3_master){0};
+    if (!seal_is_text(sealed) ||
+        !seal_open(keys, S3_MASTER_SETTING, sealed, phrase, sizeof(phrase)))
+        return;
+    check(gnutls_hash_fast(GNUTLS_DIG_SHA256, phrase, strlen(phrase), out->key) == 0);
+    out->is_known = true;
+    out->is_everywhere = strcmp(value_of(m, S3_HOLDERS_SETTING), all_nodes) == 0;
+}
+
+int64_t s3_guarded_ms(const struct map *m)
+{
+    return strtoll(value_of(m, S3_GUARD_SETTING), NULL, 10);
+}
+
+/* ---- What each node does about them ---- */
+
+static void on_done(struct meta_call *call)
+{
+    struct meta_duty *d = container_of(call, struct meta_duty, call);
+
+    d->busy = false;
+    d->revision = call->result.code == 0 ? call->result.revision : 0;
+    d->not_before_ns = call->result.code == 0 ? 0 : loop_now(call->loop) + RETRY_MS * NS_PER_MS;
+    loop_wake(call->loop, &d->meta->tick);
+}
+
+/* Unless it has changed since this map. */
+static void replace(struct meta *m, const struct map *map, const char *name, const char *value)
+{
+    const char *was = value_of(map, name);
+
+    m->s3 = (struct meta_duty){.meta = m, .busy = true};
+    m->s3.call = (struct meta_call){
+        .loop = m->config.loop,
+        .command = {.kind = META_SETTING_SET,
+                    .name = name,
+                    .value = value,
+                    .was = was,
+                    .is_new = was[0] == '\0'},
+        .deadline_ns = loop_now(m->config.loop) + DEADLINE_MS * NS_PER_MS,
+        .done = on_done,
+    };
+    calls_start(&m->calls, &m->s3.call, false);
+}
+
+/* Creates the key, or seals it again after the cluster's secret was replaced. */
+static void seal_master(struct meta *m, const struct map *map)
+{
+    const char *was = value_of(map, S3_MASTER_SETTING);
+    char phrase[SEAL_PLAIN_MAX + 1] = "", sealed[SEAL_TEXT];
+    uint8_t nonce[SEAL_NONCE];
+    struct seal_id id;
+
+    seal_id_of(keys_shown(&m->keys), &id);
+    if (was[0] == '\0') {
+        loop_random(m->config.loop, phrase, SEAL_PLAIN_MAX);
+        for (size_t i = 0; i < SEAL_PLAIN_MAX; i++)
+            phrase[i] = (char)('0' + (phrase[i] & 63));
+    } else if (seal_has_id(was, &id) ||
+               !seal_open(&m->keys, S3_MASTER_SETTING, was, phrase, sizeof(phrase))) {
+        return;
+    }
+    loop_random(m->config.loop, nonce, sizeof(nonce));
+    check(seal_close(keys_shown(&m->keys), S3_MASTER_SETTING, nonce, phrase, sealed));
+    replace(m, map, S3_MASTER_SETTING, sealed);
+}
+
+static void confirm_master(struct meta *m, const struct map *map)
+{
+    const char *holders = value_of(map, S3_HOLDERS_SETTING);
+    char number[16];
+    uint32_t next = 0;
+
+    if (strcmp(holders, all_nodes) == 0)
+        return;
+    while (next < map->nodes_count && map->nodes[next].id <= strtoul(holders, NULL, 10))
+        next++;
+    snprintf(number, sizeof(number), "%u", m->config.node);
+    if (next < map->nodes_count ? map->nodes[next].id == m->config.node : meta_leading(m))
+        replace(m, map, S3_HOLDERS_SETTING, next + 1 < map->nodes_count ? number : all_nodes);
+}
+
+void meta_s3_run(struct meta *m, uint64_t now)
+{
+    const struct map *map = meta_map(m);
+
+    if (map == NULL || map->level < META_LEVEL_VERSIONS || !meta_is_registered(m) || m->s3.busy ||
+        now < m->s3.not_before_ns || map->revision < m->s3.revision)
+        return;
+    const bool has_master = map_setting(map, S3_MASTER_SETTING) != NULL;
+    const int64_t guarded_ms = s3_guarded_ms(map);
+    if (meta_leading(m) && guarded_ms != 0 && guarded_ms < meta_agreed_ms(&m->access, now))
+        replace(m, map, S3_GUARD_SETTING, "");
+    else if (meta_leading(m) && (has_master || map->s3_keys_count > 0))
+        seal_master(m, map);
+    if (has_master && !m->s3.busy)
+        confirm_master(m, map);
+}

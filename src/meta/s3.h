@@ -1,0 +1,32 @@
+/*
+ * What the cluster's state holds for S3, besides access keys. Each is a setting.
+ *
+ * The master key of SSE-S3 is random, and sealed like the secrets of access keys (net/seal.h). The
+ * leader creates it with the first access key. Then the nodes confirm, in the order of their
+ * numbers, that they have it. Nothing is encrypted before all have, so whichever node the cluster
+ * is recovered from has the key.
+ *
+ * The guard is a date that no compliance retention exceeds. While the setting exists, the buckets'
+ * volume cannot be rolled back or deleted. Gateways only ever raise it, by compare-and-set. The
+ * leader removes it once the cluster's time has passed it.
+ */
+
+#ifndef META_S3_H
+#define META_S3_H
+
+#include "meta/map/map.h"
+#include "net/keys.h"
+
+#define S3_MASTER_SETTING  "s3/master-key"
+#define S3_HOLDERS_SETTING "s3/master-key-holders" /* the last node that has confirmed, or "all" */
+#define S3_GUARD_SETTING   "s3/retained-until"     /* ms since 1970 */
+
+struct s3_master {
+    bool is_known, is_everywhere;
+    uint8_t key[32];
+};
+
+void s3_master_get(const struct map *m, const struct keys *keys, struct s3_master *out);
+int64_t s3_guarded_ms(const struct map *m); /* 0: there is no guard */
+
+#endif /* META_S3_H */

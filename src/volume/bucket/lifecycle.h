@@ -1,0 +1,41 @@
+/*
+ * Lifecycle rules, in the JSON of `aws s3api put-bucket-lifecycle-configuration`: which are valid,
+ * and when they let something expire. Pure; fuzzed by tests/fuzz/fuzz_volume_rules.c.
+ */
+
+#ifndef VOLUME_BUCKET_LIFECYCLE_H
+#define VOLUME_BUCKET_LIFECYCLE_H
+
+#include "volume/bucket/document.h"
+
+enum { LIFECYCLE_DAY_S = 24 * 3600, LIFECYCLE_NEWER_MAX = 100 };
+
+/* The caller releases it with json_decref(). NULL: it is refused, and *why is a sentence. */
+json_t *lifecycle_parse(struct slice text, const char **why);
+
+/* Two values of *why for which S3 has error codes of their own. */
+extern const char lifecycle_malformed[], lifecycle_no_transitions[];
+
+struct lifecycle_subject {
+    enum lifecycle_kind {
+        LIFECYCLE_CURRENT,
+        LIFECYCLE_NONCURRENT,
+        LIFECYCLE_LONE_MARKER, /* a delete marker that hides nothing */
+        LIFECYCLE_UPLOAD,
+    } kind;
+    struct slice key, tags;
+    uint64_t size;
+    int64_t since_s; /* when it was created, or became noncurrent */
+    uint32_t newer;  /* noncurrent versions of its key */
+};
+
+struct lifecycle_expiry {
+    int64_t at_s; /* INT64_MAX: never */
+    struct slice rule;
+};
+
+/* The earliest of all rules. `day_s` is LIFECYCLE_DAY_S, except in tests. */
+struct lifecycle_expiry lifecycle_expiry(json_t *rules, const struct lifecycle_subject *s,
+                                         int64_t day_s);
+
+#endif /* VOLUME_BUCKET_LIFECYCLE_H */

@@ -1,0 +1,192 @@
+#include "volume/bucket/permit.h"
+
+#include "volume/bucket/bucket.h"
+#include "volume/bucket/policy.h"
+
+static const struct action {
+    const char *name;
+    bool only_reads;
+    uint8_t bucket_grant, object_grant; /* that allows it */
+    const char *version_name;           /* if the request names a version */
+} actions[ACTION_COUNT] = {
+    [ACTION_LIST_BUCKETS] = {.name = "s3:ListAllMyBuckets", .only_reads = true},
+    [ACTION_CREATE_BUCKET] = {.name = "s3:CreateBucket"},
+    [ACTION_DELETE_BUCKET] = {.name = "s3:DeleteBucket"},
+    [ACTION_LIST] = {.name = "s3:ListBucket", .only_reads = true, .bucket_grant = ACL_READ},
+    [ACTION_LIST_VERSIONS] = {.name = "s3:ListBucketVersions",
+                              .only_reads = true,
+                              .bucket_grant = ACL_READ},
+    [ACTION_LIST_UPLOADS] = {.name = "s3:ListBucketMultipartUploads",
+                             .only_reads = true,
+                             .bucket_grant = ACL_READ},
+    [ACTION_GET_LOCATION] = {.name = "s3:GetBucketLocation", .only_reads = true},
+    [ACTION_GET_BUCKET_ACL] = {.name = "s3:GetBucketAcl",
+                               .only_reads = true,
+                               .bucket_grant = ACL_READ_ACP},
+    [ACTION_PUT_BUCKET_ACL] = {.name = "s3:PutBucketAcl", .bucket_grant = ACL_WRITE_ACP},
+    [ACTION_GET_BLOCK] = {.name = "s3:GetBucketPublicAccessBlock", .only_reads = true},
+    [ACTION_PUT_BLOCK] = {.name = "s3:PutBucketPublicAccessBlock"},
+    [ACTION_GET_OWNERSHIP] = {.name = "s3:GetBucketOwnershipControls", .only_reads = true},
+    [ACTION_PUT_OWNERSHIP] = {.name = "s3:PutBucketOwnershipControls"},
+    [ACTION_GET_CORS] = {.name = "s3:GetBucketCORS", .only_reads = true},
+    [ACTION_PUT_CORS] = {.name = "s3:PutBucketCORS"},
+    [ACTION_GET_POLICY] = {.name = "s3:GetBucketPolicy", .only_reads = true},
+    [ACTION_PUT_POLICY] = {.name = "s3:PutBucketPolicy"},
+    [ACTION_DELETE_POLICY] = {.name = "s3:DeleteBucketPolicy"},
+    [ACTION_GET_POLICY_STATUS] = {.name = "s3:GetBucketPolicyStatus", .only_reads = true},
+    [ACTION_GET_VERSIONING] = {.name = "s3:GetBucketVersioning", .only_reads = true},
+    [ACTION_PUT_VERSIONING] = {.name = "s3:PutBucketVersioning"},
+    [ACTION_GET_LOCK] = {.name = "s3:GetBucketObjectLockConfiguration", .only_reads = true},
+    [ACTION_PUT_LOCK] = {.name = "s3:PutBucketObjectLockConfiguration"},
+    [ACTION_GET_LIFECYCLE] = {.name = "s3:GetLifecycleConfiguration", .only_reads = true},
+    [ACTION_PUT_LIFECYCLE] = {.name = "s3:PutLifecycleConfiguration"},
+    [ACTION_GET_ENCRYPTION] = {.name = "s3:GetEncryptionConfiguration", .only_reads = true},
+    [ACTION_PUT_ENCRYPTION] = {.name = "s3:PutEncryptionConfiguration"},
+    [ACTION_GET_BUCKET_TAGS] = {.name = "s3:GetBucketTagging", .only_reads = true},
+    [ACTION_PUT_BUCKET_TAGS] = {.name = "s3:PutBucketTagging"},
+    [ACTION_GET_UNSUPPORTED] = {.name = "s3:GetBucketWebsite", .only_reads = true},
+    [ACTION_GET] = {.name = "s3:GetObject",
+                    .only_reads = true,
+                    .object_grant = ACL_READ,
+                    "s3:GetObjectVersion"},
+    [ACTION_PUT] = {.name = "s3:PutObject", .bucket_grant = ACL_WRITE},
+    [ACTION_DELETE] = {.name = "s3:DeleteObject",
+                       .bucket_grant = ACL_WRITE,
+                       .version_name = "s3:DeleteObjectVersion"},
+    [ACTION_ABORT] = {.name = "s3:AbortMultipartUpload", .bucket_grant = ACL_WRITE},
+    [ACTION_LIST_PARTS] = {.name = "s3:ListMultipartUploadParts",
+                           .only_reads = true,
+                           .bucket_grant = ACL_WRITE},
+    [ACTION_GET_ACL] = {.name = "s3:GetObjectAcl",
+                        .only_reads = true,
+                        .object_grant = ACL_READ_ACP,
+                        "s3:GetObjectVersionAcl"},
+    [ACTION_PUT_ACL] = {.name = "s3:PutObjectAcl",
+                        .object_grant = ACL_WRITE_ACP,
+                        "s3:PutObjectVersionAcl"},
+    [ACTION_GET_TAGS] = {.name = "s3:GetObjectTagging",
+                         .only_reads = true,
+                         .version_name = "s3:GetObjectVersionTagging"},
+    [ACTION_PUT_TAGS] = {.name = "s3:PutObjectTagging",
+                         .version_name = "s3:PutObjectVersionTagging"},
+    [ACTION_DELETE_TAGS] = {.name = "s3:DeleteObjectTagging",
+                            .version_name = "s3:DeleteObjectVersionTagging"},
+    [ACTION_GET_RETENTION] = {.name = "s3:GetObjectRetention", .only_reads = true},
+    [ACTION_PUT_RETENTION] = {.name = "s3:PutObjectRetention"},
+    [ACTION_GET_HOLD] = {.name = "s3:GetObjectLegalHold", .only_reads = true},
+    [ACTION_PUT_HOLD] = {.name = "s3:PutObjectLegalHold"},
+    [ACTION_BYPASS_GOVERNANCE] = {.name = "s3:BypassGovernanceRetention"},
+};
+
+const char *action_name(enum bucket_action action, bool names_version)
+{
+    const struct action *a = &actions[action];
+
+    return names_version && a->version_name != NULL ? a->version_name : a->name;
+}
+
+bool action_is_on_object(enum bucket_action action)
+{
+    return action >= ACTION_GET && action <= ACTION_BYPASS_GOVERNANCE;
+}
+
+bool scope_covers(struct slice scope, struct slice bucket)
+{
+    const char *p = scope.base;
+
+    for (size_t from = 0, end = 0; from < scope.len; from = ++end) {
+        while (end < scope.len && p[end] != ',')
+            end++;
+        if (wildcard_matches((struct slice){p + from, end - from}, bucket, false))
+            return true;
+    }
+    return scope.len == 0;
+}
+
+/* ---- ACLs ---- */
+
+static bool is(struct slice s, const char *text)
+{
+    return slice_equals(s, text_slice(text));
+}
+
+struct slice acl_effective(uint8_t access, struct slice stored)
+{
+    static const char private[] = "\6\0\1\0" ACL_OWNER "\17";
+    static const char public[] = "\11\0\1\0" ACL_EVERYONE "\1\6\0\1\0" ACL_OWNER "\17";
+
+    if (stored.len > 0)
+        return stored;
+    return access & BUCKET_PUBLIC_READ ? (struct slice){public, sizeof(public) - 1}
+                                       : (struct slice){private, sizeof(private) - 1};
+}
+
+bool acl_is_public(struct slice acl)
+{
+    return pairs_find(acl, text_slice(ACL_EVERYONE)).base != NULL ||
+           pairs_find(acl, text_slice(ACL_AUTHENTICATED)).base != NULL;
+}
+
+bool acl_grants_others(struct slice acl, struct slice owner)
+{
+    struct slice who, what;
+
+    for (size_t at = 0; pairs_next(acl, &at, &who, &what);) {
+        if (!is(who, ACL_OWNER) && !is(who, ACL_BUCKET_OWNER) && !slice_equals(who, owner))
+            return true;
+    }
+    return false;
+}
+
+static bool is_grantee(const struct permit_question *q, struct slice who)
+{
+    const bool is_signed = !is(q->user, BUCKET_STRANGER);
+
+    if (is(who, ACL_EVERYONE) || (is_signed && is(who, ACL_AUTHENTICATED)))
+        return q->allows_public && !(q->bucket_access & BUCKET_IGNORES_PUBLIC);
+    return is_signed && slice_equals(q->user, is(who, ACL_BUCKET_OWNER) ? q->bucket_owner : who);
+}
+
+static bool acl_grants(const struct permit_question *q, struct slice acl, uint8_t permission)
+{
+    struct slice who, what;
+
+    for (size_t at = 0; pairs_next(acl, &at, &who, &what);) {
+        if (what.len == 1 && (*(const uint8_t *)what.base & permission) && is_grantee(q, who))
+            return true;
+    }
+    return false;
+}
+
+static uint8_t bucket_grant(const struct permit_question *q)
+{
+    if (q->is_upload && (q->action == ACTION_PUT_ACL || q->action == ACTION_PUT_TAGS))
+        return ACL_WRITE;
+    if (q->action == ACTION_DELETE && q->names_version)
+        return 0; /* WRITE does not destroy history */
+    return actions[q->action].bucket_grant;
+}
+
+/* ---- The decision ---- */
+
+bool permit(const struct permit_question *q)
+{
+    const struct action *a = &actions[q->action];
+    const bool has_acls = (q->bucket_access & BUCKET_OWNERSHIP) != BUCKET_OWNER_ENFORCED;
+    const bool is_objects = has_acls && a->object_grant != 0 && q->object_owner.len > 0;
+    const struct slice owner = is_objects ? q->object_owner : q->bucket_owner;
+
+    if ((q->is_read_only && !a->only_reads) || !scope_covers(q->scope, q->bucket))
+        return false;
+    if (q->action >= ACTION_GET_POLICY && q->action <= ACTION_DELETE_POLICY)
+        return slice_equals(q->user, owner);
+    const enum policy_effect effect = policy_evaluate(q);
+    if (effect == POLICY_DENY)
+        return false;
+    /* A policy speaks for the bucket's owner, who cannot give away what belongs to others. */
+    if (slice_equals(q->user, owner) ||
+        (effect == POLICY_ALLOW && slice_equals(owner, q->bucket_owner)))
+        return true;
+    return has_acls && (acl_grants(q, q->bucket_acl, bucket_grant(q)) ||
+                        acl_grants(q, q->object_acl, a->object_grant));
+}

@@ -1,0 +1,250 @@
+#include "volume/bucket/policy.h"
+
+#include <stdio.h>
+
+#include "base/check.h"
+#include "volume/bucket/bucket.h"
+
+#define ARN_S3  "arn:aws:s3:::"
+#define ARN_IAM "arn:aws:iam::"
+
+/* Common in policies, and harmless: these operations are refused whatever a policy says. */
+static const char unsupported_actions[] =
+    "s3:PutBucketWebsite s3:DeleteBucketWebsite s3:GetBucketLogging s3:PutBucketLogging "
+    "s3:GetBucketNotification s3:PutBucketNotification s3:ListenBucketNotification "
+    "s3:GetReplicationConfiguration s3:PutReplicationConfiguration s3:ReplicateObject "
+    "s3:ReplicateDelete s3:ReplicateTags s3:RestoreObject s3:GetObjectTorrent";
+
+/* GetObjectAttributes is covered by GetObject, so it can be allowed but not denied by itself. */
+static const char implied_actions[] = "s3:GetObjectAttributes s3:GetObjectVersionAttributes";
+
+/* An element that has a negated twin, such as Action and NotAction. */
+struct element {
+    json_t *value; /* NULL: the statement has neither, or both */
+    bool is_negated;
+};
+
+static struct element element_of(json_t *statement, const char *negated_name)
+{
+    json_t *plain = json_object_get(statement, negated_name + strlen("Not"));
+    json_t *negated = json_object_get(statement, negated_name);
+
+    if (plain != NULL)
+        return (struct element){negated == NULL ? plain : NULL, false};
+    return (struct element){negated, true};
+}
+
+/* "*", NAME, arn:aws:iam::NAME:root or arn:aws:iam::ACCOUNT:user/NAME. Empty: none of these. */
+static struct slice principal_user(json_t *principal)
+{
+    const char *text = json_string_value(principal);
+
+    if (text == NULL || (strpbrk(text, "*?$") != NULL && strcmp(text, "*") != 0))
+        return (struct slice){0};
+    if (strncmp(text, ARN_IAM, strlen(ARN_IAM)) != 0)
+        return text_slice(strchr(text, ':') == NULL ? text : NULL);
+    const char *account = text + strlen(ARN_IAM), *rest = strchrnul(account, ':');
+    if (strcmp(rest, ":root") == 0)
+        return (struct slice){account, (size_t)(rest - account)};
+    return text_slice(strncmp(rest, ":user/", strlen(":user/")) == 0 ? rest + strlen(":user/")
+                                                                     : NULL);
+}
+
+static bool principal_names(json_t *principal, struct slice user)
+{
+    const char *kind;
+    json_t *list, *item;
+
+    json_object_foreach(principal, kind, list)
+    {
+        for (size_t i = 0; (item = document_item(list, i)) != NULL; i++) {
+            const struct slice name = principal_user(item);
+            if (slice_equals(name, user) || slice_equals(name, text_slice("*")))
+                return true;
+        }
+    }
+    return json_is_string(principal);
+}
+
+/* ---- Parsing ---- */
+
+static bool all_are(json_t *list, bool (*is_valid)(json_t *))
+{
+    size_t i = 0;
+
+    for (json_t *item; (item = document_item(list, i)) != NULL; i++) {
+        if (!is_valid(item))
+            return false;
+    }
+    return i > 0;
+}
+
+static bool is_user(json_t *item)
+{
+    return principal_user(item).len > 0;
+}
+
+static bool is_principal(json_t *principal)
+{
+    const char *kind;
+    json_t *list;
+
+    if (slice_equals(document_text(principal), text_slice("*")))
+        return true;
+    json_object_foreach(principal, kind, list)
+    {
+        if (!all_are(list, is_user))
+            return false;
+    }
+    return json_object_size(principal) > 0 && document_has_only(principal, "AWS CanonicalUser");
+}
+
+static bool is_action(json_t *item)
+{
+    const struct slice pattern = document_text(item);
+
+    for (enum bucket_action a = ACTION_NONE + 1; a < ACTION_COUNT; a++) {
+        if (wildcard_matches_word(pattern, action_name(a, false)) ||
+            wildcard_matches_word(pattern, action_name(a, true)))
+            return true;
+    }
+    return wildcard_matches_word(pattern, unsupported_actions);
+}
+
+static bool is_action_to_allow(json_t *item)
+{
+    return is_action(item) || wildcard_matches_word(document_text(item), implied_actions);
+}
+
+static bool is_resource(json_t *item)
+{
+    const struct slice text = document_text(item);
+
+    return slice_equals(text, text_slice("*")) ||
+           (slice_starts_with(text, text_slice(ARN_S3)) && policy_text_is_valid(text));
+}
+
+static const char *statement_fault(json_t *s)
+{
+    const struct element principal = element_of(s, "NotPrincipal"),
+                         action = element_of(s, "NotAction");
+    const bool allows = document_says(s, "Effect", "Allow");
+    json_t *condition = json_object_get(s, "Condition");
+
+    if (!document_has_only(
+            s, "Sid Effect Principal NotPrincipal Action NotAction Resource NotResource Condition"))
+        return "A statement has an unknown element.";
+    if (!allows && !document_says(s, "Effect", "Deny"))
+        return "Effect must be Allow or Deny.";
+    if (!is_principal(principal.value))
+        return "Principal must be \"*\", or name users as {\"AWS\": \"arn:aws:iam:::user/NAME\"}.";
+    if (principal.is_negated && allows)
+        return "NotPrincipal can only be used with Deny.";
+    if (!all_are(action.value, allows != action.is_negated ? is_action_to_allow : is_action))
+        return "Action is missing, or names an unsupported action.";
+    if (!all_are(element_of(s, "NotResource").value, is_resource))
+        return "Resource must begin with " ARN_S3 ", and may use no variable but ${aws:username}.";
+    return condition != NULL ? condition_fault(condition) : NULL;
+}
+
+static json_t *statement_at(json_t *policy, size_t index)
+{
+    return document_item(json_object_get(policy, "Statement"), index);
+}
+
+static const char *policy_fault(json_t *policy)
+{
+    const char *why = NULL;
+
+    if (!document_has_only(policy, "Version Id Statement") || statement_at(policy, 0) == NULL)
+        return "A policy is a JSON object of up to 20 KiB, with Statement and optionally Version "
+               "and Id.";
+    if (json_object_get(policy, "Version") != NULL &&
+        !document_says(policy, "Version", "2012-10-17") &&
+        !document_says(policy, "Version", "2008-10-17"))
+        return "Version must be 2012-10-17.";
+    for (size_t i = 0; why == NULL && statement_at(policy, i) != NULL; i++)
+        why = statement_fault(statement_at(policy, i));
+    return why;
+}
+
+json_t *policy_parse(struct slice text, const char **why)
+{
+    json_t *policy = text.len <= BUCKET_DOCUMENT_MAX ? document_parse(text) : NULL;
+
+    *why = policy_fault(policy);
+    if (*why == NULL)
+        return policy;
+    json_decref(policy);
+    return NULL;
+}
+
+/* ---- Evaluation ---- */
+
+static bool statement_is_public(json_t *s)
+{
+    return document_says(s, "Effect", "Allow") &&
+           principal_names(json_object_get(s, "Principal"), text_slice("*")) &&
+           !condition_limits_callers(json_object_get(s, "Condition"));
+}
+
+bool policy_is_public(json_t *policy)
+{
+    for (size_t i = 0; statement_at(policy, i) != NULL; i++) {
+        if (statement_is_public(statement_at(policy, i)))
+            return true;
+    }
+    return false;
+}
+
+static bool element_matches(struct element e, struct slice text, struct slice user,
+                            bool ignores_case)
+{
+    char buffer[POLICY_TEXT_MAX];
+    json_t *item;
+
+    for (size_t i = 0; (item = document_item(e.value, i)) != NULL; i++) {
+        if (wildcard_matches(policy_expand(document_text(item), user, buffer), text, ignores_case))
+            return !e.is_negated;
+    }
+    return e.is_negated;
+}
+
+static bool statement_applies(json_t *s, const struct permit_question *q, struct slice resource)
+{
+    const struct element principal = element_of(s, "NotPrincipal");
+    const struct slice action = text_slice(action_name(q->action, q->names_version));
+    json_t *condition = json_object_get(s, "Condition");
+
+    if (principal_names(principal.value, q->user) == principal.is_negated ||
+        !element_matches(element_of(s, "NotAction"), action, q->user, true) ||
+        !element_matches(element_of(s, "NotResource"), resource, q->user, false))
+        return false;
+    if (condition != NULL && pairs_find(q->context, text_slice(CONTEXT_TOO_LONG)).base != NULL)
+        return document_says(s, "Effect", "Deny");
+    return condition_holds(condition, q);
+}
+
+enum policy_effect policy_evaluate(const struct permit_question *q)
+{
+    char arn[sizeof(ARN_S3) + BUCKET_NAME_MAX + 1 + BUCKET_KEY_MAX];
+    const bool is_on_object = action_is_on_object(q->action);
+    bool allows = false;
+    json_t *s;
+
+    if (q->policy == NULL)
+        return POLICY_SILENT;
+    snprintf(arn, sizeof(arn), ARN_S3 "%.*s%s%.*s", (int)q->bucket.len,
+             (const char *)q->bucket.base, is_on_object ? "/" : "", (int)q->key.len,
+             is_on_object && q->key.len > 0 ? (const char *)q->key.base : "");
+    for (size_t i = 0; (s = statement_at(q->policy, i)) != NULL; i++) {
+        if (!statement_applies(s, q, text_slice(arn)))
+            continue;
+        if (document_says(s, "Effect", "Deny"))
+            return POLICY_DENY;
+        allows = allows || q->allows_public || !statement_is_public(s);
+    }
+    if ((q->bucket_access & BUCKET_RESTRICTS_POLICY) && policy_is_public(q->policy))
+        return POLICY_SILENT;
+    return allows ? POLICY_ALLOW : POLICY_SILENT;
+}

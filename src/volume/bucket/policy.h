@@ -1,0 +1,34 @@
+/*
+ * Bucket policies, in AWS's JSON. A policy is accepted only if every element of it is understood,
+ * so no restriction is ever ignored. Pure; fuzzed by tests/fuzz/fuzz_volume_rules.c.
+ */
+
+#ifndef VOLUME_BUCKET_POLICY_H
+#define VOLUME_BUCKET_POLICY_H
+
+#include "volume/bucket/document.h"
+#include "volume/bucket/permit.h"
+
+enum policy_effect { POLICY_SILENT, POLICY_ALLOW, POLICY_DENY };
+
+/* The caller releases it with json_decref(). NULL: it is refused, and *why is a sentence. */
+json_t *policy_parse(struct slice text, const char **why);
+
+/* Does it allow something to everyone, from anywhere? */
+bool policy_is_public(json_t *policy);
+
+enum policy_effect policy_evaluate(const struct permit_question *q);
+
+/* ---- condition.c, for policy.c ---- */
+
+const char *condition_fault(json_t *condition); /* NULL: it is understood */
+bool condition_holds(json_t *condition, const struct permit_question *q);
+bool condition_limits_callers(json_t *condition);
+
+enum { POLICY_TEXT_MAX = 2048 };
+
+/* Replaces ${aws:username} and ${aws:userid}. Base NULL: another variable, no user, or too long. */
+struct slice policy_expand(struct slice text, struct slice user, char out[POLICY_TEXT_MAX]);
+bool policy_text_is_valid(struct slice text);
+
+#endif /* VOLUME_BUCKET_POLICY_H */

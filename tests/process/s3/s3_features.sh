@@ -1,0 +1,18 @@
+#!/bin/bash
+# What applications expect of S3 beyond plain objects, with boto3 and `skerry bucket set`.
+#
+#   tests/process/s3/s3_features.sh BUILD_DIR
+# shellcheck source=tests/process/lib.sh
+. "$(dirname "$0")/../lib.sh"
+need jq python3
+python3 -c 'import boto3' 2>/dev/null || skip "no boto3"
+export AWS_EC2_METADATA_DISABLED=true SKERRY=$skerry DEMO=$dir/demo/demo.json
+cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
+
+demo_start --size 1G
+cli snapshot create volume:s3@empty >/dev/null
+timeout 400 python3 -B "$(dirname "$0")/s3_features.py" || fail "a feature"
+cli bucket show locks | has 'object lock  *governance:2d' || fail "bucket show"
+cli volume check s3 >/dev/null || fail "the volume is damaged"
+until_true 30 cli snapshot rollback volume:s3@empty --yes || fail "no rollback, although all compliance retention has ended"
+demo_stop

@@ -1,0 +1,192 @@
+/* Policies, leases, late changes to versions, and lifecycle passes, at feature level 3. */
+
+#include "base/check.h"
+#include "meta/level.h"
+#include "volume/bucket/lifecycle.h"
+#include "volume/bucket/policy.h"
+#include "volume_bucket_world.h"
+
+#define ASK(w, ...)                                            \
+    ask(w, &(struct bucket_request){.action = ACTION_PUT,      \
+                                    .user = text_slice("ann"), \
+                                    .bucket = text_slice("b"), \
+                                    __VA_ARGS__})
+
+/* With ' for ". */
+static struct slice json(const char *start, const char *middle, const char *end)
+{
+    static char text[512];
+
+    snprintf(text, sizeof(text), "%s%s%s", start, middle, end);
+    for (char *quote; (quote = strchr(text, '\'')) != NULL;)
+        *quote = '"';
+    return text_slice(text);
+}
+
+static void conditions_are_obeyed_or_refused(void **state)
+{
+    enum { NO, YES, REFUSED };
+    static const struct {
+        const char *condition;
+        int outcome;
+    } cases[] = {
+        {"'IpAddress':{'aws:SourceIp':['::1','10.1.0.0/17']}", YES},
+        {"'IpAddress':{'aws:SourceIp':'10.1.128.0/17'}", NO},
+        {"'NotIpAddress':{'aws:SourceIp':['::1','10.1.2.3']}", NO},
+        {"'IpAddress':{'aws:SourceIp':'10.1.0.0/33'}", REFUSED},
+        {"'StringLike':{'aws:username':'b?*'}", YES},
+        {"'StringEquals':{'aws:username':'bob','aws:Referer':''}", NO},
+        {"'StringNotEquals':{'aws:Referer':'x'}", YES},
+        {"'StringEqualsIfExists':{'aws:Referer':'x'}", YES},
+        {"'DateLessThan':{'aws:CurrentTime':'1970-01-01T01:00:01+01:00'}", YES},
+        {"'DateLessThan':{'aws:CurrentTime':'1970-01-01T01:00:00+01:00'}", NO},
+        {"'NumericLessThan':{'s3:max-keys':5}", NO},
+        {"'StringEquals':{'aws:SourceVpc':'x'}", REFUSED},
+        {"'StringEquals':{'aws:Referer':'${aws:SourceIp}'}", REFUSED},
+        {"'StringEquals':{'aws:Referer':[]}", REFUSED},
+        {"'ForAllValues:StringEquals':{'aws:Referer':'x'}", REFUSED},
+    };
+    uint8_t bytes[64];
+    struct pairs context = {bytes, 0, sizeof(bytes)};
+    const char *why;
+
+    (void)state;
+    pairs_add(&context, text_slice("aws:sourceip"), text_slice("10.1.2.3"));
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        const struct slice text = json("{'Statement':{'Effect':'Allow','Principal':{'AWS':'bob'},'"
+                                       "Action':'s3:Get*','Resource':'*','Condition':{",
+                                       cases[i].condition, "}}}");
+        const struct permit_question q = {.action = ACTION_GET,
+                                          .user = text_slice("bob"),
+                                          .bucket = text_slice("b"),
+                                          .bucket_owner = text_slice("ann"),
+                                          .context = pairs_slice(&context),
+                                          .policy = policy_parse(text, &why)};
+        if ((q.policy == NULL ? REFUSED : permit(&q)) != cases[i].outcome)
+            fail_msg("%s", cases[i].condition);
+        json_decref(q.policy);
+    }
+}
+
+static struct world *with_bucket(void)
+{
+    struct world *w = world_open();
+
+    assert_int_equal(ASK(w, .op = BUCKET_MAKE), -EAGAIN);
+    assert_int_equal(buckets_upgrade(w->b, META_LEVEL_LAST), 0);
+    assert_int_equal(ASK(w, .op = BUCKET_MAKE), 0);
+    return w;
+}
+
+static void set(struct world *w, enum bucket_setting kind, struct slice value)
+{
+    uint8_t bytes[512];
+    struct pairs list = {bytes, 0, sizeof(bytes)};
+
+    bucket_settings_add(&list, kind, value);
+    assert_int_equal(ASK(w, .op = BUCKET_CONFIGURE, .settings = pairs_slice(&list)), 0);
+}
+
+static void next_owner(struct world *w)
+{
+    buckets_close(w->b);
+    assert_int_equal(buckets_open(w->db, &w->b), 0);
+}
+
+static uint64_t begin(struct world *w)
+{
+    assert_int_equal(ASK(w, .op = BUCKET_BEGIN, .object.size = 4096), 0);
+    return w->r.number;
+}
+
+static void leased_numbers_cost_no_write_and_are_given_once(void **state)
+{
+    struct world *w = with_bucket();
+
+    (void)state;
+    sql(w, "SAVEPOINT failed");
+    begin(w);
+    sql(w, "ROLLBACK TO failed");
+    const uint64_t first = begin(w);
+    const int changes = sqlite3_total_changes(w->db);
+    assert_int_equal(begin(w), first + 1);
+    assert_int_equal(sqlite3_total_changes(w->db), changes);
+    next_owner(w);
+    assert_true(begin(w) > first + 100);
+    assert_int_equal(ASK(w, .op = BUCKET_PUT, .key = text_slice("k"), .object.size = 4096,
+                         .contents_count = 1, .contents = &(struct bucket_content){first, 4096}),
+                     0);
+    world_close(w);
+}
+
+static void an_overtaken_write_is_not_acknowledged_without_a_version(void **state)
+{
+    struct world *w = with_bucket();
+
+    (void)state;
+    set(w, BUCKET_VERSIONING, text_slice("Enabled"));
+    assert_int_equal(ASK(w, .op = BUCKET_PUT, .key = text_slice("k"), .ticket = 9), 0);
+    assert_int_equal(ASK(w, .op = BUCKET_PUT, .key = text_slice("k"), .ticket = 8), -EBUSY);
+    assert_int_equal(ASK(w, .op = BUCKET_REMOVE, .key = text_slice("k"), .ticket = 8), -EBUSY);
+    world_close(w);
+}
+
+static uint64_t objects_after_step(struct world *w, int days)
+{
+    bool has_more;
+
+    buckets_set_time(w->b, (w->now / SECOND + (int64_t)days * LIFECYCLE_DAY_S) * 1000,
+                     LIFECYCLE_DAY_S);
+    assert_int_equal(buckets_clean(w->b, (struct ages){0}, &has_more), 0);
+    assert_int_equal(ASK(w, .op = BUCKET_TOTALS), 0);
+    return w->r.number;
+}
+
+static void the_next_owner_resumes_a_lifecycle_pass(void **state)
+{
+    struct world *w = with_bucket();
+
+    (void)state;
+    set(w, BUCKET_VERSIONING, text_slice("Enabled"));
+    for (int i = 0; i < 310; i++)
+        assert_int_equal(ASK(w, .op = BUCKET_PUT, .key = text_slice(i < 300 ? "a" : "z")), 0);
+    set(w, BUCKET_LIFECYCLE,
+        json("{'Rules':[{'Status':'Enabled','Prefix':'z',", "'NoncurrentVersionExpiration':",
+             "{'NoncurrentDays':2,'NewerNoncurrentVersions':3}}]}"));
+    for (int step = 0; step < 3; step++)
+        assert_int_equal(objects_after_step(w, 2), 310); /* not before midnight */
+    assert_int_equal(objects_after_step(w, 3), 310);     /* one step does not get to z */
+    next_owner(w);
+    assert_int_equal(objects_after_step(w, 3), 304);
+    world_close(w);
+}
+
+static void listing_versions_reads_only_one_page(void **state)
+{
+    struct world *w = with_bucket();
+    char key[16];
+
+    (void)state;
+    set(w, BUCKET_VERSIONING, text_slice("Enabled"));
+    for (int i = 0; i < 2000; i++) {
+        snprintf(key, sizeof(key), "%04d", i / 2);
+        assert_int_equal(ASK(w, .op = BUCKET_PUT, .key = text_slice(key)), 0);
+    }
+    next_owner(w);
+    assert_int_equal(ASK(w, .op = BUCKET_VERSIONS, .after = text_slice("0500"), .count = 4), 0);
+    for (sqlite3_stmt *st = NULL; (st = sqlite3_next_stmt(w->db, st)) != NULL;)
+        assert_in_range(sqlite3_stmt_status(st, SQLITE_STMTSTATUS_VM_STEP, 0), 0, 1000);
+    world_close(w);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(conditions_are_obeyed_or_refused),
+        cmocka_unit_test(leased_numbers_cost_no_write_and_are_given_once),
+        cmocka_unit_test(an_overtaken_write_is_not_acknowledged_without_a_version),
+        cmocka_unit_test(the_next_owner_resumes_a_lifecycle_pass),
+        cmocka_unit_test(listing_versions_reads_only_one_page),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
