@@ -248,6 +248,7 @@ static struct s3_memory *s3_memory_create(struct loop *loop)
                              "the-secret-of-memory",
                              "someone",
                              S3_MEMORY_VOLUME,
+                             .volumes = {1, {S3_MEMORY_VOLUME}},
                              .knows_access = true,
                              .knows_versions = true,
                              .master = {true, true, {1}}};

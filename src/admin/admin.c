@@ -505,6 +505,12 @@ static void admin_send_ask(struct admin_op *op)
     op->admin->config.volume_ask(op->admin->config.arg, &op->u.ask);
 }
 
+void admin_ask_again(struct admin_op *op, uint64_t volume)
+{
+    op->u.ask.call.volume = volume;
+    admin_send_ask(op);
+}
+
 void admin_ask(struct admin_op *op, uint32_t volume, size_t len, size_t size,
                enum admin_ask_how how, uint64_t timeout_ms)
 {

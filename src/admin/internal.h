@@ -68,6 +68,7 @@ struct admin_op {
     char description[META_NAME_MAX];                   /* the same */
     void *memory;                                      /* admin_memory() */
     json_t *rows;                  /* of a list that comes in pieces; or what was made */
+    uint32_t pool;                 /* that a new bucket is to be in; 0: any */
     uint64_t made;                 /* the number of a bucket; or how many locks were broken */
     uint64_t image;                /* whose snapshot it is about: names may change meanwhile */
     const struct problem *missing; /* admin_submit_missing() */
@@ -446,6 +447,8 @@ struct bucket_reply;
 void admin_bucket_ask(struct admin_op *op, const struct map_volume *v,
                       const struct bucket_request *request, enum admin_ask_how how);
 int admin_bucket_reply(const struct admin_op *op, struct bucket_reply *out); /* its status */
+bool admin_bucket_follow(struct admin_op *op); /* true: it is on a shard, which is being asked */
+void admin_ask_again(struct admin_op *op, uint64_t volume); /* the last admin_ask() */
 void admin_bucket_refusal(struct admin_op *op, const char *name, int error);
 void admin_s3_keys(struct admin_op *op);
 void admin_s3_key_create(struct admin_op *op);

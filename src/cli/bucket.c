@@ -17,6 +17,8 @@ static const struct row {
     {"bucket", "name", NULL, WORD},
     {"user", "user", NULL, WORD},
     {"created", "made", NULL, WORD},
+    {"volume", "volume", NULL, WORD},
+    {"pool", "pool", NULL, WORD},
     {"location", "location", NULL, WORD},
     {"objects", "objects", NULL, COUNT},
     {"used", "used_bytes", NULL, SIZE},

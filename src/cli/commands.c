@@ -318,6 +318,8 @@ static const struct cli_option bucket_set_options[] = {
 
 static const struct cli_option bucket_create_options[] = {
     {"--user", "USER", "the user who owns it (default: the only user, if there is just one)"},
+    {"--pool", "POOL",
+     "where its data lies; the pool needs a shard (volume create s3/NAME --buckets)"},
     {NULL, NULL, NULL},
 };
 

@@ -546,8 +546,8 @@ int cli_s3_key_delete(struct cli *c, struct problem *p)
 
 int cli_bucket_create(struct cli *c, struct problem *p)
 {
-    json_t *reply,
-        *body = json_pack("{s:s, s:s*}", "name", c->args[0], "user", cli_value(c, "--user"));
+    json_t *reply, *body = json_pack("{s:s, s:s*, s:s*}", "name", c->args[0], "user",
+                                     cli_value(c, "--user"), "pool", cli_value(c, "--pool"));
     if (cli_api(c, "POST", "buckets", body, &reply, p) < 0)
         return -1;
     if (!cli_print_json(c, reply))

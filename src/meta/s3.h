@@ -29,4 +29,16 @@ struct s3_master {
 void s3_master_get(const struct map *m, const struct keys *keys, struct s3_master *out);
 int64_t s3_guarded_ms(const struct map *m); /* 0: there is no guard */
 
+/* Volumes of buckets, by id. */
+struct s3_volumes {
+    uint32_t count, ids[MAP_BUCKET_VOLUMES_MAX];
+};
+
+void s3_volumes_of(const struct map *m, uint32_t pool, struct s3_volumes *out); /* pool 0: all */
+/* Where new buckets go by the setting s3.shards. None: to the catalog. */
+void s3_volumes_for_new(const struct map *m, struct s3_volumes *out);
+uint32_t s3_volumes_pick(const struct s3_volumes *among, const void *name,
+                         size_t len); /* 0: none */
+bool s3_volumes_have(const struct s3_volumes *list, uint64_t id);
+
 #endif /* META_S3_H */

@@ -85,6 +85,9 @@ const struct setting settings[SETTINGS] = {
     [SETTING_S3_LIFECYCLE_DAY] = {"s3.lifecycle_day", SETTING_TIME, false, DAY, NS_PER_S, DAY,
                                   "how long a day of S3 lifecycle rules lasts; only for test "
                                   "clusters, since objects in all buckets expire sooner"},
+    [SETTING_S3_SHARDS] = {"s3.shards", SETTING_COUNT, true, 0, 1, 32,
+                           "over how many volumes, and so nodes, new buckets are spread; existing "
+                           "buckets stay where they are"},
     [SETTING_TRASH_KEEP] = {"trash.keep", SETTING_TIME, true, 7 * DAY, MINUTE, 366 * DAY,
                             "how long a deleted image can be had back, if its room is not needed "
                             "before; with `off`, images are deleted at once"},

@@ -42,6 +42,7 @@ enum setting_id {
     SETTING_TRASH_KEEP,
     SETTING_READ_NEAR_MAX,
     SETTING_S3_LIFECYCLE_DAY,
+    SETTING_S3_SHARDS,
     SETTINGS,
     /* Set by `jobs pause`, to when it was done: milliseconds since 1970. */
     SETTING_PAUSE_RECOVERY = SETTINGS,

@@ -271,6 +271,12 @@ static void answer(struct admin_op *op, const struct bucket_reply *r)
     json_t *bucket = admin_json_bucket(&(struct bucket_entry){
         .name = text_slice(op->name), .user = r->user, .object = r->object, .objects = r->number});
 
+    const struct map *m = op->admin->map;
+    const struct map_volume *v = map_volume(m, (uint32_t)op->u.ask.call.volume);
+    const struct map_image *image = v != NULL ? map_image(m, v->image) : NULL;
+    const struct map_pool *pool = image != NULL ? map_pool(m, image->pool) : NULL;
+    json_object_update_new(bucket, json_pack("{s:s, s:s}", "volume", v != NULL ? v->name : "",
+                                             "pool", pool != NULL ? pool->name : ""));
     show_access(bucket, r);
     for (const struct field *f = fields; f < fields + COUNT_OF(fields); f++) {
         const struct slice value = bucket_settings_find(r->entries, f->kind);
@@ -284,6 +290,8 @@ void admin_bucket_show(struct admin_op *op)
     struct bucket_reply r = {0};
     const int result = op->state == ADMIN_ASK ? admin_bucket_reply(op, &r) : 0;
 
+    if (admin_bucket_follow(op))
+        return;
     if (result == -ENXIO)
         admin_answer_not_found(op, "bucket");
     else if (result == -EPERM)
@@ -304,6 +312,7 @@ static void change(struct admin_op *op, json_t *body)
     uint8_t bytes[BUCKET_SETTINGS_MAX];
     struct pairs list = {bytes, 0, sizeof(bytes)};
     struct bucket_request q = {.op = BUCKET_CONFIGURE};
+    char what[40];
     const char *name;
     json_t *given;
 
@@ -311,7 +320,10 @@ static void change(struct admin_op *op, json_t *body)
     {
         const char *why = read_field(name, given, &q, &list);
         if (why != NULL) {
-            refuse(op, name, why);
+            const bool is_odd =
+                json_is_real(given) || json_is_boolean(given) || json_is_array(given);
+            snprintf(what, sizeof(what), "%.24s%s", name, is_odd ? " (wrong type)" : "");
+            refuse(op, what, why);
             return;
         }
     }

@@ -318,7 +318,11 @@ void admin_jobs(struct admin_op *op)
 
     if (op->state == ADMIN_ASK) {
         add_sweeps(op);
-        admin_answer(op, 200, json_incref(op->rows));
+        buckets = map_next_volume_of_buckets(a->map, op->u.ask.call.volume);
+        if (buckets != NULL && op->u.ask.call.result == 0)
+            admin_ask_again(op, buckets->id);
+        else
+            admin_answer(op, 200, json_incref(op->rows));
         return;
     }
     const struct jobs j = {.map = a->map,

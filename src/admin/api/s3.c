@@ -210,6 +210,16 @@ int admin_bucket_reply(const struct admin_op *op, struct bucket_reply *out)
     return result < 0 ? result : out->status;
 }
 
+bool admin_bucket_follow(struct admin_op *op)
+{
+    struct bucket_reply r = {0};
+
+    if (op->state != ADMIN_ASK || admin_bucket_reply(op, &r) != -EREMOTE)
+        return false;
+    admin_ask_again(op, r.number);
+    return true;
+}
+
 void admin_bucket_refusal(struct admin_op *op, const char *name, int error)
 {
     struct problem p;
@@ -219,6 +229,11 @@ void admin_bucket_refusal(struct admin_op *op, const char *name, int error)
         problem_why(&p, "names are unique in the whole cluster");
         problem_action(&p,
                        "choose another name; skerry bucket list shows who owns the existing one");
+    } else if (error == -EREMOTE) {
+        problem_set(&p, PROBLEM_EXISTS, "exists", "bucket %.64s cannot be created in this pool",
+                    name);
+        problem_why(&p, "its name has moved from this pool to another one, and cannot move back");
+        problem_action(&p, "choose another name, or omit --pool");
     } else if (error == -ENOTEMPTY) {
         problem_set(&p, PROBLEM_EXISTS, "bucket_not_empty", "bucket %.64s is not empty", name);
         problem_why(
@@ -245,19 +260,23 @@ static void bucket_list_take(struct admin_op *op, struct slice entries)
 {
     struct bucket_entry e;
 
-    for (size_t at = 0; bucket_entry_next(entries, &at, &e);) {
-        json_array_append_new(op->rows, admin_json_bucket(&e));
+    for (size_t at = 0, place = 0; bucket_entry_next(entries, &at, &e);) {
         check(e.name.len < sizeof(op->subject));
         memcpy(op->subject, e.name.base, e.name.len);
         op->subject[e.name.len] = '\0';
+        while (place < json_array_size(op->rows) &&
+               strcmp(json_string_value(json_object_get(json_array_get(op->rows, place), "name")),
+                      op->subject) < 0)
+            place++;
+        json_array_insert_new(op->rows, place, admin_json_bucket(&e));
     }
 }
 
-/* As many buckets as fit in a reply; then those behind them. */
+/* As many buckets as fit in a reply; then those behind them; then those of the next shard. */
 void admin_buckets(struct admin_op *op)
 {
     const struct map_volume *v = map_volume_of_buckets(op->admin->map);
-    struct bucket_reply r = {.more = v != NULL};
+    struct bucket_reply r = {0};
 
     if (op->rows == NULL)
         op->rows = json_array();
@@ -268,8 +287,11 @@ void admin_buckets(struct admin_op *op)
             return;
         }
         bucket_list_take(op, r.entries);
+        v = map_next_volume_of_buckets(op->admin->map, op->u.ask.call.volume - r.more);
+        if (!r.more)
+            op->subject[0] = '\0';
     }
-    if (!r.more || v == NULL) {
+    if (v == NULL) {
         admin_answer(op, 200, json_incref(op->rows));
         return;
     }
@@ -321,11 +343,65 @@ static bool bucket_name(const char *name, struct slice *out, struct problem *p)
     return false;
 }
 
+static bool is_in_pool(const struct admin_op *op, uint64_t volume)
+{
+    struct s3_volumes of_pool;
+
+    s3_volumes_of(op->admin->map, op->pool, &of_pool);
+    return s3_volumes_have(&of_pool, volume);
+}
+
+static bool bucket_place(struct admin_op *op, const char *name, struct bucket_request *q,
+                         struct problem *p)
+{
+    const struct map *m = op->admin->map;
+    const struct map_pool *pool = name != NULL ? admin_find_pool(m, name) : NULL;
+    const struct map_volume *catalog = map_volume_of_buckets(m);
+    struct s3_volumes among;
+
+    if (catalog == NULL)
+        return true; /* the caller says so */
+    op->pool = pool != NULL ? pool->id : 0;
+    s3_volumes_for_new(m, &among);
+    q->shard = s3_volumes_pick(&among, q->bucket.base, q->bucket.len);
+    if (!is_in_pool(op, q->shard)) {
+        s3_volumes_of(m, op->pool, &among);
+        q->shard = s3_volumes_have(&among, catalog->id)
+                       ? 0
+                       : s3_volumes_pick(&among, q->bucket.base, q->bucket.len);
+    }
+    q->action = m->level >= META_LEVEL_VERSIONS ? ACTION_CREATE_BUCKET : ACTION_NONE;
+    if (name == NULL || (pool != NULL && among.count > 0))
+        return true;
+    problem_set(p, PROBLEM_NOT_FOUND, "volume_not_found",
+                "there is no shard for buckets in a pool named %.64s", name);
+    problem_why(p, "a bucket lies on a volume, and that in a pool");
+    problem_action(p, "create one: skerry volume create %.32s/%.32s --buckets --pool %.64s",
+                   catalog->name, name, name);
+    return false;
+}
+
+/* The name is forwarded until it reaches the wanted pool. It never returns to a volume that it has passed. */
+static void bucket_create_at(struct admin_op *op, struct bucket_request *asked, uint64_t volume)
+{
+    uint8_t bytes[BUCKET_REQUEST_MAX];
+
+    if (asked->shard == 0 && !is_in_pool(op, volume)) {
+        admin_bucket_refusal(op, op->subject, -EREMOTE);
+        return;
+    }
+    if (volume == asked->shard || is_in_pool(op, volume))
+        asked->shard = 0;
+    const size_t len = bucket_request_encode(asked, bytes, sizeof(bytes));
+    memcpy(op->memory, bytes, len);
+    admin_ask_again(op, volume);
+}
+
 static bool bucket_parse(struct admin_op *op, json_t *body, struct bucket_request *out,
                          struct problem *p)
 {
-    static const struct admin_key keys[] = {{"name", JSON_STRING, true},
-                                            {"user", JSON_STRING, false}};
+    static const struct admin_key keys[] = {
+        {"name", JSON_STRING, true}, {"user", JSON_STRING, false}, {"pool", JSON_STRING, false}};
 
     if (!admin_body_fits(body, keys, COUNT_OF(keys), p) ||
         !bucket_name(json_string_value(json_object_get(body, "name")), &out->bucket, p))
@@ -333,7 +409,8 @@ static bool bucket_parse(struct admin_op *op, json_t *body, struct bucket_reques
     const char *user =
         bucket_user(op->admin->map, json_string_value(json_object_get(body, "user")), p);
     out->user = (struct slice){user, user != NULL ? strlen(user) : 0};
-    return user != NULL;
+    return user != NULL &&
+           bucket_place(op, json_string_value(json_object_get(body, "pool")), out, p);
 }
 
 static void bucket_begin(struct admin_op *op)
@@ -360,7 +437,7 @@ static void bucket_begin(struct admin_op *op)
 /* What the owner says may be the reply to an earlier copy of this request: is its bucket there? */
 static void bucket_look(struct admin_op *op, const struct bucket_request *made, uint64_t number)
 {
-    const struct map_volume *v = map_volume_of_buckets(op->admin->map);
+    const struct map_volume *v = map_volume(op->admin->map, (uint32_t)op->u.ask.call.volume);
     struct bucket_request request = {.op = BUCKET_HEAD,
                                      .bucket = {op->subject, strlen(op->subject)}};
 
@@ -387,7 +464,9 @@ void admin_bucket_create(struct admin_op *op)
     check(error == 0); /* it is ours */
     snprintf(op->subject, sizeof(op->subject), "%.*s", (int)asked.bucket.len,
              (const char *)asked.bucket.base);
-    if (asked.op == BUCKET_MAKE && result < 0)
+    if (asked.op == BUCKET_MAKE && result == -EREMOTE)
+        bucket_create_at(op, &asked, r.number);
+    else if (asked.op == BUCKET_MAKE && result < 0)
         admin_bucket_refusal(op, op->subject, result);
     else if (asked.op == BUCKET_MAKE)
         bucket_look(op, &asked, r.number);
@@ -404,6 +483,8 @@ void admin_bucket_delete(struct admin_op *op)
     struct bucket_reply r;
     int result = op->state == ADMIN_ASK ? admin_bucket_reply(op, &r) : 0;
 
+    if (admin_bucket_follow(op))
+        return;
     if (v == NULL || !s3_bucket_name_is_valid(request.bucket) || result == -ENXIO)
         admin_answer_not_found(op, "bucket");
     else if (result < 0)

@@ -288,6 +288,14 @@ void admin_snapshot_rolled_back(struct admin_op *op)
     const struct map_image *i = map_image(op->admin->map, op->image);
     const struct admin_fence *f = op->state == ADMIN_FENCE ? &op->u.fence : NULL;
 
+    if (i != NULL && f != NULL && f->result == 0 && i->volume != 0) { /* its shards come next */
+        const struct map_volume *shard = map_next_volume_of_buckets(op->admin->map, i->volume);
+        if (shard != NULL) {
+            op->image = shard->image;
+            i = map_image(op->admin->map, op->image);
+            f = NULL;
+        }
+    }
     if (i != NULL && (f == NULL || is_overtaken(op, f)))
         admin_fence_image(op, i);
     else if (f != NULL && f->result == 0)

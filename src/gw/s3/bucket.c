@@ -41,8 +41,12 @@ static enum s3_step make_run(struct s3_request *r)
 {
     char path[BUCKET_NAME_MAX + 2] = "/";
 
-    if (r->state == NEW)
+    if (r->state == NEW) {
+        r->key.volume = r->key.volumes.ids[0]; /* a hint may be from before a rollback */
+        r->meta.request.shard =
+            s3_volumes_pick(&r->key.for_new, r->target.bucket.base, r->target.bucket.len);
         return read_configuration(r) == S3_REFUSED ? S3_REFUSED : ask_once(r, BUCKET_MAKE);
+    }
     bool is_there = r->state == ASKED && r->meta.result == 0 && r->meta.reply.status == -EEXIST;
     if (is_there && !r->meta.reply.mine)
         return s3_refuse(r, S3_BUCKET_ALREADY_EXISTS, NULL);

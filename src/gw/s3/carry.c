@@ -74,7 +74,8 @@ static bool forget_content(struct s3_request *r)
     r->meta.request = (struct bucket_request){.op = BUCKET_FORGET,
                                               .contents = &r->put.content,
                                               .contents_count = 1,
-                                              .begun_epoch = r->named_epoch};
+                                              .begun_epoch = r->put.epoch};
+    r->key.volume = r->put.volume;
     r->meta.changes = true;
     r->reply_is_large = false;
     atomic_fetch_add(&r->busy, 1);
@@ -138,9 +139,32 @@ void s3_ask_is_done(struct s3_request *r)
     carried(r);
 }
 
+static void ask_on_loop(struct loop_msg *msg);
+
+static uint32_t *rooms_used(struct s3_server *s, uint64_t volume)
+{
+    return &s->rooms_used[volume % COUNT_OF(s->rooms_used)];
+}
+
+static bool follow(struct s3_request *r, struct s3_meta *m)
+{
+    if (r->is_gone || !s3_shard_follow(r->server, r->key.volumes.ids[0], m))
+        return false;
+    r->key.volume = m->volume;
+    return true;
+}
+
 static void ask_on_reply(struct s3_meta *m)
 {
-    s3_ask_is_done(container_of(m, struct s3_request, meta));
+    struct s3_request *r = container_of(m, struct s3_request, meta);
+
+    *rooms_used(r->server, m->volume) -= r->reply_is_large;
+    if (!follow(r, m)) {
+        s3_ask_is_done(r);
+        return;
+    }
+    s3_reply_done(r);
+    ask_on_loop(&r->msg);
 }
 
 void s3_ask_start(struct s3_request *r)
@@ -152,6 +176,7 @@ void s3_ask_start(struct s3_request *r)
     r->meta.volume = r->key.volume;
     r->meta.ticket = s3_change_ticket(r);
     r->meta.done = ask_on_reply;
+    *rooms_used(r->server, r->key.volume) += r->reply_is_large;
     b->ask(b, &r->meta);
 }
 
@@ -163,6 +188,8 @@ static void many_is_done(struct s3_request *r)
 
 static void many_on_reply(struct s3_meta *m)
 {
+    if (follow(m->asker, m))
+        m->reply.status = -EBUSY; /* s3_change_again() sends it there */
     many_is_done(m->asker);
 }
 
@@ -219,10 +246,14 @@ static bool op_changes(const struct bucket_request *q)
 
 /* ---- Room for replies ---- */
 
+/* A shard that hangs leaves half of the rooms to the others. */
 static void serve_waiting(struct s3_server *s)
 {
-    while (!list_empty(&s->waiting)) {
-        struct s3_request *r = container_of(s->waiting.next, struct s3_request, waiting_link);
+    for (struct list *pos = s->waiting.next, *next; pos != &s->waiting; pos = next) {
+        struct s3_request *r = container_of(pos, struct s3_request, waiting_link);
+        next = pos->next;
+        if (r->key.volumes.count > 1 && *rooms_used(s, r->key.volume) >= s->replies.count / 2)
+            continue;
         r->reply_room = s3_pool_get(&s->replies);
         if (r->reply_room == NULL)
             return;
@@ -286,6 +317,8 @@ static void ask_on_loop(struct loop_msg *msg)
 {
     struct s3_request *r = container_of(msg, struct s3_request, msg);
 
+    if (r->key.volume == 0)
+        r->key.volume = s3_shard_guess(r->server, &r->key, r->meta.request.bucket);
     if (r->meta.changes) {
         s3_change_start(r, s3_ask_start);
         return;
@@ -313,7 +346,7 @@ enum s3_step s3_ask(struct s3_request *r, enum bucket_op op)
     r->meta.request.user = s3_slice(r->key.user);
     r->meta.changes = op_changes(&r->meta.request);
     r->reply_is_large = op_has_large_reply(op);
-    r->many_count = 0;
+    r->many_count = r->meta.hops = 0;
     s3_post(r, ask_on_loop);
     return S3_WAIT;
 }
@@ -325,6 +358,7 @@ enum s3_step s3_ask_many(struct s3_request *r, struct s3_meta *metas, uint32_t c
     for (uint32_t i = 0; i < count; i++) {
         metas[i].asker = r;
         metas[i].result = 0;
+        metas[i].hops = 0;
         metas[i].reply.status = -EBUSY; /* not done yet */
     }
     s3_post(r, many_on_loop);
@@ -344,6 +378,7 @@ enum s3_error s3_status_error(int status)
         return S3_CLIENT_GONE;
     case -ENOENT:
         return S3_NO_SUCH_KEY;
+    case -EREMOTE:
     case -ENXIO:
         return S3_NO_SUCH_BUCKET;
     case -ESRCH:
@@ -406,8 +441,10 @@ static void key_on_loop(struct loop_msg *msg)
 
     r->started_ns = loop_now(r->server->loop);
     r->meta.result = b->find_key(b, r->auth.is_anonymous ? NULL : r->key.access, &key);
-    if (r->meta.result == 0)
+    if (r->meta.result == 0) {
         r->key = key;
+        r->key.volume = s3_shard_guess(r->server, &key, r->target.bucket);
+    }
     if (r->meta.result == 0 && r->change.ticket.done == NULL && strcmp(r->method, "GET") != 0 &&
         !r->is_head && !s3_cors_is_preflight(r))
         s3_change_begin(r);
@@ -486,9 +523,10 @@ static void piece_on_loop(struct loop_msg *msg)
     struct s3_piece *piece = container_of(msg, struct s3_piece, msg);
     struct s3_backend *b = piece->request->server->backend;
 
-    piece->io.volume = piece->request->key.volume;
+    const struct s3_request *r = piece->request;
+    piece->io.volume = piece->io.kind == CLIENT_WRITE ? r->put.volume : r->key.volume;
     piece->io.file = piece->content;
-    piece->io.named_epoch = piece->request->named_epoch;
+    piece->io.named_epoch = piece->io.kind == CLIENT_WRITE ? r->put.epoch : r->named_epoch;
     piece->io.done = piece_on_io;
     loop_timer_init(&piece->timer, piece_on_timer);
     if (piece->io.kind == CLIENT_WRITE) {

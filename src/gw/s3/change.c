@@ -99,6 +99,8 @@ static int judge(const struct s3_request *r)
 
 void s3_change_start(struct s3_request *r, void (*send)(struct s3_request *r))
 {
+    if (!r->change.is_drawing && r->change.ticket.volume != r->key.volume)
+        s3_change_begin(r); /* its bucket was found elsewhere */
     if (r->change.is_drawing) {
         r->change.send = send;
         return;

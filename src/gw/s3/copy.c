@@ -7,7 +7,7 @@
 
 /*
  * CopyObject and UploadPartCopy: the copy refers to the source's bytes, none are moved. The source
- * is looked at first, then copied if it is still the same. Only where the encryption differs are
+ * is looked at first, then copied if it is still the same. Only where the shard or the encryption differs are
  * the bytes read and written again, a buffer at a time.
  *
  *   NEW -> LOOKS -> (READS) -> COPIES
@@ -21,7 +21,8 @@ struct copy {
     struct s3_target source;
     struct bucket_request to; /* what the request says about its target */
     uint64_t source_version;  /* that was found */
-    bool must_rewrite;        /* the upload is encrypted */
+    bool must_rewrite;        /* the target is on another shard, or an encrypted upload */
+    uint64_t source_volume;   /* 0: not known yet */
     char *buffer;
     size_t filled, drained;
     uint32_t tries;
@@ -53,6 +54,7 @@ static void name_source(struct s3_request *r)
     struct bucket_request *q = &r->meta.request;
 
     q->action = r->key.knows_versions ? ACTION_GET : ACTION_NONE;
+    r->key.volume = c->source_volume;
     q->bucket = c->source.bucket;
     q->key = c->source.key;
     q->version = q->source_version;
@@ -89,6 +91,7 @@ static enum s3_step take_source(struct s3_request *r)
         c->to.attrs.tags =
             (struct slice){tags.len > 0 ? memcpy(r->tags, tags.base, tags.len) : NULL, tags.len};
     c->source_version = r->found.version;
+    c->source_volume = r->key.volume;
     if (s3_object_keep(r) == S3_REFUSED || s3_unlock(r, &r->get.cipher, true) == S3_REFUSED)
         return S3_REFUSED;
     if (s3_copy_conditions_judge(&r->headers, &o->etag, o->modified_ns) != S3_PROCEED)
@@ -103,6 +106,7 @@ static void name_both(struct s3_request *r)
     struct bucket_request *q = &r->meta.request;
 
     *q = c->to;
+    r->key.volume = r->put.volume; /* 0 unless it has a content there */
     if (s3_cipher_mode(&r->put.cipher) != S3_PLAIN)
         q->attrs.cipher = (struct slice){r->put.cipher.stored, S3_CIPHER_STORED};
     q->source_bucket = c->source.bucket;
@@ -115,6 +119,7 @@ static bool must_look_again(struct s3_request *r)
 {
     struct copy *c = r->more;
 
+    c->must_rewrite = r->key.volume != c->source_volume;
     return r->meta.result == 0 && r->meta.reply.status == -ESTALE && ++c->tries < TRIES_MAX;
 }
 
@@ -342,10 +347,11 @@ static bool changes_something(const struct s3_request *r)
 /* S3_GO_ON: the copy can share the source's bytes, and has their key. SSE-S3 is inherited. */
 static enum s3_step share_or_rewrite(struct s3_request *r)
 {
-    const enum s3_cipher_mode from = s3_cipher_mode(&r->get.cipher),
-                              to = s3_cipher_mode(&r->put.cipher);
+    enum s3_cipher_mode from = s3_cipher_mode(&r->get.cipher), to = s3_cipher_mode(&r->put.cipher);
 
-    if (from == to || (from == S3_SSE_S3 && to == S3_PLAIN))
+    if (from == S3_SSE_S3 && to == S3_PLAIN)
+        to = from;
+    if (from == to && !((const struct copy *)r->more)->must_rewrite)
         return from == S3_PLAIN ? S3_GO_ON : s3_encrypt(r, from, &r->get.cipher);
     if (store_headers(r) == S3_REFUSED || (to != S3_PLAIN && s3_encrypt(r, to, NULL) == S3_REFUSED))
         return S3_REFUSED;

@@ -16,6 +16,7 @@
 
 struct s3_cors {
     struct s3_meta meta;
+    uint64_t catalog;
     struct slice rule; /* that allows the request; base NULL: none */
     uint8_t memory[S3_CORS_SIZE + 4096];
 };
@@ -29,7 +30,12 @@ bool s3_cors_is_preflight(const struct s3_request *r)
 
 static void on_reply(struct s3_meta *m)
 {
-    s3_ask_is_done(m->asker);
+    struct s3_request *r = m->asker;
+
+    if (s3_shard_follow(r->server, r->cors->catalog, m))
+        r->server->backend->ask(r->server->backend, m);
+    else
+        s3_ask_is_done(r);
 }
 
 /* As the administrator: the rules are for everybody. */
@@ -45,7 +51,8 @@ static void ask_on_loop(struct loop_msg *msg)
         s3_ask_is_done(r); /* no bucket has rules */
         return;
     }
-    m->volume = nobody.volume;
+    r->cors->catalog = nobody.volume;
+    m->volume = s3_shard_guess(r->server, &nobody, r->target.bucket);
     m->request = (struct bucket_request){
         .op = BUCKET_SETTING_GET, .setting = BUCKET_CORS, .bucket = r->target.bucket};
     m->memory = r->cors->memory;

@@ -189,6 +189,8 @@ struct s3_request {
         enum s3_sum_kind sum_kind;
         bool is_open_ended; /* `size` is only a limit, until the body has ended */
         bool is_committing;
+        uint64_t volume; /* of its content, and the epoch of the owner that gave it out */
+        uint32_t epoch;
         struct s3_cipher cipher;
         uint64_t nonce;
     } put;
@@ -245,6 +247,11 @@ struct s3_server {
     struct loop *stop_to;
     struct loop_msg *stop_msg;
     struct s3_status status;
+    struct s3_hint {
+        uint32_t volume;
+        char bucket[BUCKET_NAME_MAX + 1];
+    } hints[1 << 14];         /* shard.c */
+    uint32_t rooms_used[251]; /* by questions under way to the volumes with this remainder */
 
     _Atomic uint32_t waiting_count;
     _Atomic bool look_is_posted;
@@ -297,6 +304,11 @@ void s3_many_start(struct s3_request *r); /* those of s3_ask_many() that are not
 void s3_ask_refuse(struct s3_request *r, int status);
 void s3_ask_is_done(struct s3_request *r); /* whatever s3_post() was for */
 void s3_request_let_go(struct s3_request *r);
+
+/* shard.c */
+uint64_t s3_shard_guess(struct s3_server *s, const struct s3_key *key, struct slice bucket);
+/* True: by its reply, the question has to go to m->volume. */
+bool s3_shard_follow(struct s3_server *s, uint64_t catalog, struct s3_meta *m);
 
 /* change.c */
 

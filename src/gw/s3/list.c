@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "base/pool.h"
 #include "base/text.h"
 #include "gw/s3/internal.h"
 
@@ -274,6 +275,71 @@ static void put_bucket(struct s3_xml_out *out, const struct bucket_entry *e)
     s3_xml_finish(out, "Bucket");
 }
 
+/* A page of buckets: of one volume, or of all that were asked so far. */
+struct page {
+    struct slice entries;
+    bool more;
+};
+
+struct gathered {
+    uint32_t volumes;
+    struct page page;
+    uint8_t bytes[];
+};
+
+static bool is_before(struct slice a, struct slice b)
+{
+    const int order = memcmp(a.base, b.base, a.len < b.len ? a.len : b.len);
+
+    return order != 0 ? order < 0 : a.len < b.len;
+}
+
+/* It ends where either was cut short, since the next name there is unknown. */
+static struct page merge(const struct page from[2], uint32_t count, uint8_t *out)
+{
+    size_t at[2] = {0}, len = 0;
+
+    for (;; count--) {
+        struct bucket_entry e[2];
+        size_t end[2] = {at[0], at[1]};
+        const bool has[2] = {bucket_entry_next(from[0].entries, &end[0], &e[0]),
+                             bucket_entry_next(from[1].entries, &end[1], &e[1])};
+        const bool is_cut = (!has[0] && from[0].more) || (!has[1] && from[1].more);
+        if (is_cut || count == 0 || (!has[0] && !has[1]))
+            return (struct page){{out, len}, is_cut || has[0] || has[1]};
+        const int i = !has[0] || (has[1] && is_before(e[1].name, e[0].name));
+        memcpy(out + len, (const uint8_t *)from[i].entries.base + at[i], end[i] - at[i]);
+        len += end[i] - at[i];
+        at[i] = end[i];
+    }
+}
+
+/* Asks each volume in turn. S3_GO_ON: the reply has the buckets of all. */
+static enum s3_step gather(struct s3_request *r)
+{
+    struct gathered *before = r->more;
+    const struct page from[2] = {before != NULL ? before->page : (struct page){.more = false},
+                                 {r->meta.reply.entries, r->meta.reply.more}};
+    struct gathered *g = mem_zalloc(sizeof(*g) + from[0].entries.len + from[1].entries.len);
+
+    g->volumes = before != NULL ? before->volumes + 1 : 1;
+    g->page = merge(from, r->meta.request.count, g->bytes);
+    free(before);
+    r->more = g;
+    s3_reply_done(r);
+    r->meta.reply.entries = g->page.entries;
+    r->meta.reply.more = g->page.more;
+    if (g->volumes >= r->key.volumes.count)
+        return S3_GO_ON;
+    r->key.volume = r->key.volumes.ids[g->volumes];
+    return s3_ask(r, BUCKET_ALL);
+}
+
+static void buckets_end(struct s3_request *r)
+{
+    free(r->more);
+}
+
 static enum s3_step buckets_run(struct s3_request *r)
 {
     struct bucket_request *q = &r->meta.request;
@@ -296,6 +362,8 @@ static enum s3_step buckets_run(struct s3_request *r)
     }
     if (s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;
+    if (gather(r) == S3_WAIT)
+        return S3_WAIT;
     s3_xml_out_init(&out, XML_MAX, "ListAllMyBucketsResult");
     put_owner(&out, "Owner", s3_slice(r->key.user));
     s3_xml_begin(&out, "Buckets");
@@ -431,6 +499,7 @@ static enum s3_step parts_run(struct s3_request *r)
 
 const struct s3_op s3_op_list = {.kind = S3_KIND_LIST, .run = list_run};
 const struct s3_op s3_op_list_versions = {.kind = S3_KIND_LIST, .run = versions_run};
-const struct s3_op s3_op_list_buckets = {.kind = S3_KIND_LIST, .run = buckets_run};
+const struct s3_op s3_op_list_buckets = {
+    .kind = S3_KIND_LIST, .run = buckets_run, .end = buckets_end};
 const struct s3_op s3_op_list_uploads = {.kind = S3_KIND_LIST, .run = uploads_run};
 const struct s3_op s3_op_list_parts = {.kind = S3_KIND_LIST, .run = parts_run};

@@ -82,8 +82,8 @@ enum s3_step s3_put_begun(struct s3_request *r)
     if (step == S3_REFUSED)
         return step;
     r->put.content.number = reply->number;
-    if (r->named_epoch == 0) /* a copy keeps that of its source, which is no later */
-        r->named_epoch = r->meta.owner_epoch;
+    r->put.volume = r->key.volume;
+    r->put.epoch = r->meta.owner_epoch;
     if (r->meta.request.upload != 0) {
         s3_cipher_load(&r->put.cipher, reply->attrs.cipher);
         step = s3_unlock(r, &r->put.cipher, false);
@@ -287,7 +287,7 @@ static void describe(struct s3_request *r)
     memcpy(q->object.etag.md5, r->body.digests[S3_MD5], sizeof(q->object.etag.md5));
     q->object.headers = (struct slice){r->stored, r->stored_len};
     q->contents = &r->put.content;
-    q->begun_epoch = r->named_epoch;
+    q->begun_epoch = r->put.epoch;
     q->contents_count = is_inline(r) ? 0 : 1;
     if (is_inline(r)) {
         s3_cipher_apply(&r->put.cipher, 0, 0, r->bytes, r->put.size);

@@ -28,6 +28,7 @@ struct s3_meta {
     struct bucket_request request;
     bool changes;
     uint64_t ticket; /* volume_call.ticket */
+    uint32_t hops;   /* the caller's: how often it was sent on to another volume */
     uint8_t *memory; /* what the reply's slices point to, and what the backend needs meanwhile */
     uint32_t memory_size;
     void (*done)(struct s3_meta *m);
@@ -59,9 +60,8 @@ struct s3_key {
     char access[S3_ACCESS_KEY_SIZE];
     char secret[S3_SECRET_SIZE];
     char user[META_NAME_MAX]; /* whose buckets and objects it makes */
-    /* That has the buckets. It stays the same for a request: another one that takes its place has
-     * contents with the same numbers. */
-    uint64_t volume;
+    uint64_t volume;          /* the catalog; in a request, the volume that is asked next */
+    struct s3_volumes volumes, for_new; /* all, from the catalog on; s3_volumes_for_new() */
     bool knows_access;   /* its owners know enum bucket_access and enum bucket_setting */
     bool knows_versions; /* … and the extension of requests */
     bool is_read_only;
@@ -85,13 +85,19 @@ struct s3_volumes_backend {
     struct loop *loop;
     struct client *client;
     struct volumes *volumes;
-    struct keys keys;           /* that open secrets */
-    struct list tickets, drawn; /* s3_ticket.link: wanted; asked for */
-    uint64_t ticket_last;
-    struct volume_call draw;
-    uint8_t draw_reply[8];
+    struct keys keys; /* that open secrets */
+    /* Each volume's tickets are drawn apart, so that one that hangs delays no other. */
+    struct s3_drawer {
+        struct s3_volumes_backend *backend;
+        uint64_t volume, ticket_last;
+        bool is_busy;
+        struct list tickets, drawn; /* s3_ticket.link: wanted; asked for */
+        struct volume_call draw;
+        uint8_t draw_reply[8];
+    } drawers[2 * MAP_BUCKET_VOLUMES_MAX];
     /* From the map of this revision (meta/s3.h). */
     uint64_t revision;
+    struct s3_volumes all, for_new;
     struct s3_master master;
     int64_t guarded_ms;
     struct meta_access *meta;

@@ -20,6 +20,8 @@ static void follow_map(struct s3_volumes_backend *b, const struct map *map)
     if (map->revision == b->revision)
         return;
     b->revision = map->revision;
+    s3_volumes_of(map, 0, &b->all);
+    s3_volumes_for_new(map, &b->for_new);
     s3_master_get(map, &b->keys, &b->master);
     if (s3_guarded_ms(map) > b->guarded_ms)
         b->guarded_ms = s3_guarded_ms(map);
@@ -31,7 +33,6 @@ static int backend_find_key(struct s3_backend *base, const char *access, struct 
     const struct map *map = client_map_since_start(b->client);
     const struct map_s3_key *k =
         map != NULL && access != NULL ? map_s3_key_by_access(map, access) : NULL;
-    const struct map_volume *v = map != NULL ? map_volume_of_buckets(map) : NULL;
 
     if (k == NULL && (map == NULL || access != NULL))
         return map != NULL ? -ENOENT : -EAGAIN;
@@ -39,7 +40,9 @@ static int backend_find_key(struct s3_backend *base, const char *access, struct 
     *out = (struct s3_key){.user = BUCKET_STRANGER,
                            .master = b->master,
                            .knows_versions = map->level >= META_LEVEL_VERSIONS,
-                           .volume = v != NULL ? v->id : 0,
+                           .volume = b->all.ids[0],
+                           .volumes = b->all,
+                           .for_new = b->for_new,
                            .knows_access = map->level >= META_LEVEL_ACCESS};
     if (k == NULL)
         return 0;
@@ -149,19 +152,19 @@ static void backend_ask(struct s3_backend *base, struct s3_meta *m)
 
 /* ---- Tickets ---- */
 
-static void draw_next(struct s3_volumes_backend *b);
+static void draw_next(struct s3_drawer *d);
 
 /* They go before all who came later. */
-static void want_again(struct s3_volumes_backend *b)
+static void want_again(struct s3_drawer *d)
 {
-    struct list *pos = b->drawn.prev;
+    struct list *pos = d->drawn.prev;
 
-    while (pos != &b->drawn) {
+    while (pos != &d->drawn) {
         struct s3_ticket *t = container_of(pos, struct s3_ticket, link);
         pos = pos->prev;
-        if (loop_now(b->loop) < t->deadline_ns) {
+        if (loop_now(d->backend->loop) < t->deadline_ns) {
             list_remove(&t->link);
-            list_push_front(&b->tickets, &t->link);
+            list_push_front(&d->tickets, &t->link);
         }
     }
 }
@@ -169,62 +172,79 @@ static void want_again(struct s3_volumes_backend *b)
 /* In the order in which they were wanted. Who came after the question was sent takes the next. */
 static void on_drawn(struct volume_call *call)
 {
-    struct s3_volumes_backend *b = container_of(call, struct s3_volumes_backend, draw);
-    bool is_good = call->result == 0 && call->reply_len == sizeof(b->draw_reply);
-    uint64_t number = is_good ? get_u64(b->draw_reply) : 0;
+    struct s3_drawer *d = container_of(call, struct s3_drawer, draw);
+    bool is_good = call->result == 0 && call->reply_len == sizeof(d->draw_reply);
+    uint64_t number = is_good ? get_u64(d->draw_reply) : 0;
     struct list *link;
 
     if (call->result == -ETIMEDOUT)
-        want_again(b);
-    while ((link = list_pop(&b->drawn)) != NULL) {
+        want_again(d);
+    while ((link = list_pop(&d->drawn)) != NULL) {
         struct s3_ticket *t = container_of(link, struct s3_ticket, link);
         t->result = is_good || call->result == -EPROTO ? 0 : -EAGAIN;
         t->number = number;
         if (is_good)
-            b->ticket_last = number++;
+            d->ticket_last = number++;
         t->done(t);
     }
-    draw_next(b);
+    d->is_busy = false;
+    draw_next(d);
 }
 
-/* For all that want one of the same volume: there are two only while one takes the other's place.
- */
-static void draw_next(struct s3_volumes_backend *b)
+static void draw_next(struct s3_drawer *d)
 {
-    uint64_t volume = 0, count = 0;
+    uint64_t count = 0;
 
-    if (!list_empty(&b->drawn) || list_empty(&b->tickets))
+    if (d->is_busy || list_empty(&d->tickets))
         return;
-    for (struct list *pos = b->tickets.next, *next; pos != &b->tickets; pos = next) {
-        struct s3_ticket *t = container_of(pos, struct s3_ticket, link);
-        next = pos->next;
-        volume = count == 0 ? t->volume : volume;
-        if (t->volume != volume)
-            continue;
-        list_remove(&t->link);
-        list_push(&b->drawn, &t->link);
-        count++;
-    }
-    b->draw = (struct volume_call){
-        .volume = volume,
+    for (struct list *link; (link = list_pop(&d->tickets)) != NULL; count++)
+        list_push(&d->drawn, link);
+    d->is_busy = true;
+    d->draw = (struct volume_call){
+        .volume = d->volume,
         .ticket = count,
-        .reply = b->draw_reply,
-        .reply_size = sizeof(b->draw_reply),
-        .deadline_ns = loop_now(b->loop) + DRAW_MS * NS_PER_MS,
+        .reply = d->draw_reply,
+        .reply_size = sizeof(d->draw_reply),
+        .deadline_ns = loop_now(d->backend->loop) + DRAW_MS * NS_PER_MS,
         .done = on_drawn,
     };
-    volume_call_start(b->volumes, &b->draw);
+    volume_call_start(d->backend->volumes, &d->draw);
+}
+
+/* The volume's own, or the idle one of the oldest volume. NULL: all are busy. */
+static struct s3_drawer *drawer_of(struct s3_volumes_backend *b, uint64_t volume)
+{
+    struct s3_drawer *spare = NULL;
+
+    for (struct s3_drawer *d = b->drawers; d < b->drawers + COUNT_OF(b->drawers); d++) {
+        if (d->backend != NULL && d->volume == volume)
+            return d;
+        if (!d->is_busy && (spare == NULL || d->volume < spare->volume))
+            spare = d;
+    }
+    if (spare != NULL) {
+        *spare = (struct s3_drawer){.backend = b, .volume = volume};
+        list_init(&spare->tickets);
+        list_init(&spare->drawn);
+    }
+    return spare;
 }
 
 static void backend_draw(struct s3_backend *base, struct s3_ticket *t)
 {
     struct s3_volumes_backend *b = container_of(base, struct s3_volumes_backend, base);
+    struct s3_drawer *d = drawer_of(b, t->volume);
 
-    t->before = b->ticket_last;
+    if (d == NULL) {
+        t->result = -EAGAIN;
+        t->done(t);
+        return;
+    }
+    t->before = d->ticket_last;
     t->deadline_ns = loop_now(b->loop) + DEADLINE_MS * NS_PER_MS;
     list_init(&t->link);
-    list_push(&b->tickets, &t->link);
-    draw_next(b);
+    list_push(&d->tickets, &t->link);
+    draw_next(d);
 }
 
 static void backend_submit(struct s3_backend *base, struct volume_io *io)
@@ -246,8 +266,6 @@ void s3_volumes_backend_init(struct s3_volumes_backend *b, struct loop *loop, st
         .meta = meta,
     };
     b->keys = *keys;
-    list_init(&b->tickets);
-    list_init(&b->drawn);
     list_init(&b->unguarded);
 }
 

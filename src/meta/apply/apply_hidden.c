@@ -132,13 +132,14 @@ void apply_image_retire(struct meta_state *s, const struct meta_command *c, stru
 {
     struct meta_result refusal = {0};
     struct map_image i;
+    struct apply_shards shards;
 
     if (!apply_image_subject(s, c->name, &i)) {
         meta_result_set(r, -ENOENT, "there is nothing named %.80s", c->name);
         return;
     }
-    if (!apply_volume_may_lose_data(s, i.volume, r) || !apply_image_may_go(c, &i, r) ||
-        !apply_copy_spares(s, &i, r) ||
+    if (!apply_volume_may_lose_data(s, i.volume, r) || !apply_shards_may_go(s, &i, &shards, r) ||
+        !apply_image_may_go(c, &i, r) || !apply_copy_spares(s, &i, r) ||
         ((c->set & META_RETIRE_IF_UNUSED) != 0 && !is_unused(s, c, &i, r)))
         return;
     const bool to_trash = (c->set & META_RETIRE_TO_TRASH) != 0 && i.volume == 0;
@@ -155,5 +156,6 @@ void apply_image_retire(struct meta_state *s, const struct meta_command *c, stru
         return;
     if (i.volume != 0)
         apply_volume_drop(s, i.volume);
+    apply_shards_drop(s, &shards);
     r->id = i.id;
 }

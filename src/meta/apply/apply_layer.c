@@ -174,13 +174,22 @@ bool apply_image_subject(struct meta_state *s, const char *name, struct map_imag
     return state_image_by_name(s, name, i) && map_image_is_device(i);
 }
 
-/* The images that `list` names, one a line: each to `each`, until that says no. */
+/* The snapshots of a conversion belong to one image. */
+static bool shards_of_snapshot(struct meta_state *s, const struct map_image *i, const char *name,
+                               struct apply_shards *out, struct meta_result *r)
+{
+    out->count = 0;
+    return convert_owns_snapshot(name) || apply_shards_of(s, i, out, r);
+}
+
+/* The images that `list` names, one a line, and their shards: each to `each`, until that says no. */
 static void images_each(struct meta_state *s, const char *list, struct meta_result *r,
                         void (*each)(struct meta_state *s, const struct meta_command *c,
                                      struct map_image *i, struct meta_result *r),
                         const struct meta_command *c)
 {
     char name[MAP_SUBJECT_MAX];
+    struct apply_shards shards = {0};
     struct map_image i;
 
     while (*list != '\0' && r->code == 0) {
@@ -194,8 +203,10 @@ static void images_each(struct meta_state *s, const char *list, struct meta_resu
         list += len + (list[len] == '\n');
         if (!apply_image_subject(s, name, &i))
             meta_result_set(r, -ENOENT, "there is no image named %.80s", name);
-        else
+        else if (shards_of_snapshot(s, &i, c->name, &shards, r))
             each(s, c, &i, r);
+        for (uint32_t n = 0; n < shards.count && r->code == 0; n++)
+            each(s, c, &shards.images[n], r);
     }
 }
 
@@ -291,10 +302,19 @@ static bool image_has_its_name(const struct meta_command *c, const struct map_im
     return r->code == 0;
 }
 
+static void snapshot_drop(struct meta_state *s, const struct map_snapshot *t)
+{
+    state_snapshot_delete(s, t->id);
+    apply_hidden_move_head(s, t->image);
+    apply_layers_tidy(s, t->root, t->layer);
+    apply_hidden_collect(s, t->image);
+}
+
 void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
                            struct meta_result *r)
 {
-    struct map_snapshot t;
+    struct apply_shards shards = {0};
+    struct map_snapshot t, twin;
     struct map_image i;
 
     if (c->image > UINT32_MAX || !state_snapshot_get(s, (uint32_t)c->image, &t)) {
@@ -303,12 +323,14 @@ void apply_snapshot_delete(struct meta_state *s, const struct meta_command *c,
         return;
     }
     if (!convert_owns_snapshot(t.name) && state_image_get(s, t.image, &i) &&
-        (!image_has_its_name(c, &i, r) || !apply_copy_spares(s, &i, r)))
+        (!image_has_its_name(c, &i, r) || !apply_copy_spares(s, &i, r) ||
+         !apply_shards_of(s, &i, &shards, r)))
         return;
-    state_snapshot_delete(s, t.id);
-    apply_hidden_move_head(s, t.image);
-    apply_layers_tidy(s, t.root, t.layer);
-    apply_hidden_collect(s, t.image);
+    snapshot_drop(s, &t);
+    for (uint32_t n = 0; n < shards.count; n++) {
+        if (state_snapshot_by_name(s, shards.images[n].id, t.name, &twin))
+            snapshot_drop(s, &twin);
+    }
     r->id = t.id;
 }
 
@@ -399,30 +421,42 @@ static bool image_may_roll_back(struct meta_state *s, const struct map_image *i,
     return r->code == 0;
 }
 
+static void roll_back(struct meta_state *s, struct map_image *i, const struct map_snapshot *t)
+{
+    struct map_note n;
+
+    i->size = t->size;
+    i->epoch += RULE(rollback_epoch);
+    i->pen = 0;
+    i->pen_since = 0;
+    state_note_get(s, i->id, &n);
+    n.tail = 0; /* a snapshot has nothing behind its end */
+    n.rolled_epoch = i->volume != 0 ? i->epoch : 0;
+    state_note_put(s, &n);
+    apply_head_replace(s, i, t->layer);
+}
+
 /* Whoever asks then fences the epoch that begins: what was under way before is over after that (L4). */
 void apply_image_rollback(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
-    struct map_snapshot t = {0};
+    struct map_snapshot t = {0}, twins[MAP_BUCKET_VOLUMES_MAX];
     struct map_image i = {0};
-    struct map_note n;
+    struct apply_shards shards;
 
     if (!apply_snapshot_find(s, c, &t, &i, r) || !image_may_roll_back(s, &i, r) ||
-        !apply_volume_may_lose_data(s, i.volume, r) || !apply_has_numbers(s, 1, r))
+        !apply_volume_may_lose_data(s, i.volume, r) || !apply_shards_of(s, &i, &shards, r) ||
+        !apply_has_numbers(s, 1 + shards.count, r))
         return;
-    uint32_t before = i.head;
-    layer_freeze(s, before);
-    if (!layer_begin(s, &i, t.layer, r))
-        return;
-    i.size = t.size;
-    i.epoch += RULE(rollback_epoch);
-    i.pen = 0;
-    i.pen_since = 0;
-    state_image_put(s, &i);
-    state_note_get(s, i.id, &n);
-    n.tail = 0; /* a snapshot has nothing behind its end */
-    n.rolled_epoch = i.volume != 0 ? i.epoch : 0;
-    state_note_put(s, &n);
-    apply_layers_tidy(s, i.root, before);
+    for (uint32_t n = 0; n < shards.count; n++) {
+        if (convert_owns_snapshot(t.name) ||
+            !state_snapshot_by_name(s, shards.images[n].id, t.name, &twins[n]))
+            meta_result_set(r, -EINVAL, "%.64s is not a snapshot of all buckets", t.name);
+        if (!image_may_roll_back(s, &shards.images[n], r))
+            return;
+    }
+    roll_back(s, &i, &t);
+    for (uint32_t n = 0; n < shards.count; n++)
+        roll_back(s, &shards.images[n], &twins[n]);
     r->id = i.epoch;
 }
 

@@ -33,8 +33,6 @@ static bool volume_is_valid(struct meta_state *s, const struct meta_command *c,
         meta_result_set(r, -EINVAL, "a volume holds files or buckets");
     else if (state_volume_by_name(s, c->name, &same))
         meta_result_set(r, -EEXIST, "there is a volume named %.64s already", c->name);
-    else if (c->volume_kind == MAP_VOLUME_BUCKETS && state_volumes_have_buckets(s))
-        meta_result_set(r, -EINVAL, "a cluster has one volume for buckets, and there is one");
     else if (state_count(s, META_TABLE_VOLUME) >= META_VOLUMES_MAX)
         meta_result_set(r, -ENOSPC, "a cluster has at most %d volumes", META_VOLUMES_MAX);
     return r->code == 0;
@@ -64,6 +62,8 @@ static void volume_make(struct meta_state *s, const struct meta_command *c,
 
     if (!volume_is_valid(s, c, r) || !volume_set_limits(&v, c, r))
         return;
+    if (v.kind == MAP_VOLUME_BUCKETS && !apply_shard_may_begin(s, c->name, t != NULL, r))
+        return;
     snprintf(i.name, sizeof(i.name), "@%u", v.id);
     if (t != NULL ? !apply_image_make_on(s, t, &i, r) : !apply_image_make(s, c, &i, r))
         return;
@@ -71,6 +71,8 @@ static void volume_make(struct meta_state *s, const struct meta_command *c,
     str_copy(v.name, sizeof(v.name), c->name);
     v.image = i.id;
     state_volume_put(s, &v);
+    if (v.kind == MAP_VOLUME_BUCKETS)
+        apply_shard_begin(s, &i);
     r->id = v.id;
 }
 
@@ -127,13 +129,17 @@ bool apply_volume_may_lose_data(struct meta_state *s, uint32_t volume, struct me
 void apply_volume_delete(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct map_volume v;
-    struct map_image data;
+    struct map_image data = {0};
+    struct apply_shards shards;
 
     if (!volume_find(s, c->name, &v, r) || !apply_volume_may_lose_data(s, v.id, r))
         return;
     if (state_image_get(s, v.image, &data) && s->cluster.feature_level >= META_LEVEL_LAYERS &&
         !apply_layers_may_go(s, &data, LAYERS_FOR_GOOD, r))
         return;
+    if (!apply_shards_may_go(s, &data, &shards, r))
+        return;
+    apply_shards_drop(s, &shards);
     apply_image_drop(s, v.image);
     apply_volume_drop(s, v.id);
     r->id = v.id;

@@ -425,8 +425,13 @@ const struct map_snapshot *map_snapshot_by_name(const struct map *m, uint64_t im
 
 const struct map_volume *map_volume_of_buckets(const struct map *m)
 {
+    return map_next_volume_of_buckets(m, 0);
+}
+
+const struct map_volume *map_next_volume_of_buckets(const struct map *m, uint64_t after)
+{
     for (uint32_t i = 0; i < m->volumes_count; i++) {
-        if (m->volumes[i].kind == MAP_VOLUME_BUCKETS)
+        if (m->volumes[i].id > after && m->volumes[i].kind == MAP_VOLUME_BUCKETS)
             return &m->volumes[i];
     }
     return NULL;

@@ -261,6 +261,7 @@ enum { META_FILE_SHIFT = 28 };
 #define META_FILE_MAX (UINT64_MAX >> META_FILE_SHIFT)
 
 enum map_volume_kind { MAP_VOLUME_FILES = 1, MAP_VOLUME_BUCKETS };
+enum { MAP_BUCKET_VOLUMES_MAX = 33 }; /* the catalog and its shards */
 
 /* "volume:NAME" is its data where images are named, for snapshots. No image has such a name. */
 #define MAP_VOLUME_PREFIX "volume:"
@@ -471,6 +472,8 @@ const struct map_layer *map_image_flattens(const struct map *m, uint64_t image);
 const struct map_image *map_clone_of(const struct map *m, uint64_t image);
 /* The one that holds the cluster's buckets; NULL: there is none yet. */
 const struct map_volume *map_volume_of_buckets(const struct map *m);
+/* That is the catalog. Its shards follow it by id; NULL: no more. */
+const struct map_volume *map_next_volume_of_buckets(const struct map *m, uint64_t after);
 
 /* ---- Attachments and their hosts (map_host.c) ---- */
 

@@ -43,7 +43,7 @@ static const char *const queries[Q_OF_TABLES] = {
     [Q_IMAGE_BY_FIRST_ID] = "SELECT image.* FROM note JOIN image USING(id) WHERE first_id = ?",
     [Q_ATTACHMENT_BETWEEN] = "SELECT * FROM attachment WHERE id BETWEEN ? AND ? ORDER BY id",
     [Q_VOLUME_BY_NAME] = "SELECT * FROM volume WHERE name = ?",
-    [Q_VOLUME_OF_BUCKETS] = "SELECT COUNT(*) FROM volume WHERE kind = 2",
+    [Q_VOLUME_OF_BUCKETS] = "SELECT id FROM volume WHERE kind = 2 ORDER BY id",
     [Q_EXPORT_FIND] = "SELECT * FROM export WHERE volume = ? AND ip = ? AND bits = ?",
     [Q_EXPORT_OF_VOLUME] = "SELECT id FROM export WHERE volume = ? ORDER BY id",
     [Q_S3_KEY_BY_ACCESS] = "SELECT * FROM s3_key WHERE access = ?",

@@ -129,7 +129,8 @@ bool state_volume_get(struct meta_state *s, uint32_t id, struct map_volume *out)
 bool state_volume_by_name(struct meta_state *s, const char *name, struct map_volume *out);
 void state_volume_put(struct meta_state *s, const struct map_volume *v);
 void state_volume_delete(struct meta_state *s, uint32_t id);
-bool state_volumes_have_buckets(struct meta_state *s); /* one of them does */
+uint64_t *state_volumes_of_buckets(struct meta_state *s, uint32_t *count); /* the oldest first */
+bool state_volumes_have_buckets(struct meta_state *s);                     /* one of them does */
 
 bool state_export_get(struct meta_state *s, uint32_t id, struct map_export *out);
 bool state_export_find(struct meta_state *s, uint32_t volume, const struct map_network *network,
@@ -280,6 +281,22 @@ void apply_volume_own(struct meta_state *s, const struct meta_command *c, struct
 void apply_volume_change(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_export_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_export_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+/* apply_shard.c */
+struct apply_shards {
+    uint32_t count;
+    struct map_image images[MAP_BUCKET_VOLUMES_MAX];
+};
+/* None, unless `i` is the catalog's image. False, with the reason: it is a shard's. */
+bool apply_shards_of(struct meta_state *s, const struct map_image *i, struct apply_shards *out,
+                     struct meta_result *r);
+bool apply_shards_may_go(struct meta_state *s, const struct map_image *i, struct apply_shards *out,
+                         struct meta_result *r);
+void apply_shards_drop(struct meta_state *s, const struct apply_shards *shards);
+/* Before and after a volume of buckets is created. */
+bool apply_shard_may_begin(struct meta_state *s, const char *name, bool is_clone,
+                           struct meta_result *r);
+void apply_shard_begin(struct meta_state *s, struct map_image *i);
+
 /* False, with the reason: S3 objects in it are under compliance retention (meta/s3.h). */
 bool apply_volume_may_lose_data(struct meta_state *s, uint32_t volume, struct meta_result *r);
 void apply_s3_key_create(struct meta_state *s, const struct meta_command *c, struct meta_result *r);

@@ -506,9 +506,17 @@ void state_volume_delete(struct meta_state *s, uint32_t id)
     row_delete(s, META_TABLE_VOLUME, id);
 }
 
+uint64_t *state_volumes_of_buckets(struct meta_state *s, uint32_t *count)
+{
+    return db_ids(db_query(s, Q_VOLUME_OF_BUCKETS), count);
+}
+
 bool state_volumes_have_buckets(struct meta_state *s)
 {
-    return db_count(db_query(s, Q_VOLUME_OF_BUCKETS)) > 0;
+    uint32_t count;
+
+    free(state_volumes_of_buckets(s, &count));
+    return count > 0;
 }
 
 /* ---- export ---- */

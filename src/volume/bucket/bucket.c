@@ -23,6 +23,34 @@ int bucket_call_keep(struct bucket_call *c, sqlite3_stmt *st, int i, size_t max,
     return 0;
 }
 
+/* Of a bucket that is not here: -EREMOTE or -ENXIO. */
+static int forward_find(struct bucket_call *c, struct slice name)
+{
+    sqlite3_stmt *st = c->b->queries[BUCKET_FORWARD_GET];
+    bool found = false;
+    int rc = query_bind_bytes(st, 1, name);
+
+    if (rc == 0)
+        rc = query_row(st, &found);
+    if (rc != 0 || !found)
+        return rc != 0 ? rc : -ENXIO;
+    c->reply->number = query_column(st, 0);
+    sqlite3_reset(st);
+    return -EREMOTE;
+}
+
+static int forward_add(struct bucket_call *c)
+{
+    sqlite3_stmt *st =
+        bucket_query(c->b, BUCKET_FORWARD_ADD, 1, (int64_t[]){(int64_t)c->req->shard});
+    int rc = query_bind_bytes(st, 2, c->req->bucket);
+
+    if (rc == 0)
+        rc = query_run(st);
+    c->reply->number = c->req->shard;
+    return rc != 0 ? rc : -EREMOTE;
+}
+
 int bucket_find(struct bucket_call *c, struct slice name, struct bucket_row *out)
 {
     sqlite3_stmt *st = c->b->queries[BUCKET_ROW_GET];
@@ -32,7 +60,7 @@ int bucket_find(struct bucket_call *c, struct slice name, struct bucket_row *out
     if (rc == 0)
         rc = query_row(st, &found);
     if (rc != 0 || !found)
-        return rc != 0 ? rc : -ENXIO;
+        return rc != 0 ? rc : forward_find(c, name);
     *out = (struct bucket_row){.number = query_column(st, 0),
                                .name = name,
                                .made_ns = sqlite3_column_int64(st, 1),
@@ -106,6 +134,8 @@ static int make(struct bucket_call *c)
         found(c);
         return -EEXIST;
     }
+    if (rc == -ENXIO && c->req->shard != 0 && c->req->action == ACTION_CREATE_BUCKET)
+        return forward_add(c);
     if (rc == -ENXIO)
         rc = c->req->bucket.len == 0 ? -EINVAL : buckets_count(c->b, &count);
     if (rc == 0 && count >= BUCKET_BUCKETS_MAX)
@@ -214,6 +244,14 @@ static bool adds_something(const struct bucket_request *req)
            op == BUCKET_PART_PUT || op == BUCKET_PART_COPY;
 }
 
+/* Its bucket may be in another pool. */
+static int refuse_as_full(struct bucket_call *c)
+{
+    const int rc = forward_find(c, c->req->bucket);
+
+    return rc == -ENXIO ? -ENOSPC : rc;
+}
+
 void buckets_set_room(struct buckets *b, uint64_t left, bool is_full)
 {
     b->left = left;
@@ -241,12 +279,13 @@ int buckets_execute(struct buckets *b, const struct bucket_request *req, struct 
         return 0;
     }
     b->number_min = req->ticket_now >> TICKET_EPOCH_SHIFT << TICKET_EPOCH_SHIFT;
-    int rc = b->is_full && adds_something(req) ? -ENOSPC : operations[req->op](&c);
+    int rc = b->is_full && adds_something(req) ? refuse_as_full(&c) : operations[req->op](&c);
     if (rc > 0)
         return rc;
     if (rc < 0)
         *reply = (struct bucket_reply){.status = rc,
                                        .mine = reply->mine,
+                                       .number = rc == -EREMOTE ? reply->number : 0,
                                        .version = reply->version,
                                        .is_marker = reply->is_marker,
                                        .attrs.until_ms = reply->attrs.until_ms};

@@ -2,8 +2,12 @@
  * The metadata of S3 buckets: what one request does to the database of a volume.
  *
  * Plain, synchronous functions, as in fs.h: the owner of the volume calls them on its worker, many
- * requests in one transaction; gateways send it requests as bytes. One volume holds all buckets of
- * a cluster.
+ * requests in one transaction; gateways send it requests as bytes. A bucket lies on one volume.
+ *
+ * Shards. A volume may forward a name to another one: -EREMOTE, with that volume in reply.number. The
+ * search begins at the catalog. A forward is stored only where the bucket does not exist, and stays
+ * for good. So only the last volume of the chain can have the bucket, and it alone creates and
+ * deletes it.
  *
  * Content. The bytes of an object are a list of segments. A segment is a range of a *content*: the
  * bytes that a gateway has written under a number of their own (volume_io.file). A small segment
@@ -256,7 +260,10 @@ struct bucket_request {
         uint64_t from;        /* GET */
         uint64_t begun_epoch; /* with contents: of the owner who gave them out; 0: unknown */
     };
-    uint64_t upload;
+    union {
+        uint64_t upload;
+        uint64_t shard; /* MAKE, extended: if the name is free, forward it to this volume instead */
+    };
     uint32_t part, after_part;
     /* COMPLETE: bit n is part n. `id` is the highest object.id of these parts, as PARTS told them,
      * else -EBADMSG: a part that was put anew has a higher one, so these are the parts that the

@@ -79,7 +79,8 @@ static const struct schema_step steps[] = {
      "CREATE TABLE sweep (bucket INTEGER PRIMARY KEY, turn INTEGER NOT NULL, ended INTEGER NOT "
      "NULL,"
      " phase INTEGER NOT NULL, rank INTEGER NOT NULL, examined INTEGER NOT NULL,"
-     " removed INTEGER NOT NULL, key BLOB NOT NULL);"},
+     " removed INTEGER NOT NULL, key BLOB NOT NULL);"
+     "CREATE TABLE forward (name BLOB PRIMARY KEY, volume INTEGER NOT NULL) WITHOUT ROWID;"},
 };
 
 /* Of buckets that an older program has deleted. */
@@ -206,6 +207,9 @@ static const char *const queries[BUCKET_QUERY_COUNT] = {
         " FROM version WHERE bucket = ?1 AND (key, rank) > (?3, -?2) ORDER BY key, rank",
     [BUCKET_VERSION_NEWER] = "SELECT count(*) FROM (SELECT 1 FROM version WHERE bucket = ?1"
                              " AND key = ?4 AND rank < -?2 AND superseded <> 0 LIMIT ?3)",
+
+    [BUCKET_FORWARD_GET] = "SELECT volume FROM forward WHERE name = ?1",
+    [BUCKET_FORWARD_ADD] = "INSERT INTO forward VALUES (?2, ?1)",
 
     [BUCKET_SWEEP_DUE] =
         "SELECT ended, phase, rank, examined, removed, key, name FROM sweep"

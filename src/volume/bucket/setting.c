@@ -214,9 +214,11 @@ int bucket_configuration(struct bucket_call *c)
     struct pairs list = {c->memory, 0, BUCKET_LIST_MAX};
     int rc = bucket_head(c);
 
-    for (enum bucket_setting kind = BUCKET_VERSIONING; kind < BUCKET_ACL && rc == 0; kind++)
+    if (rc != 0)
+        return rc;
+    for (enum bucket_setting kind = BUCKET_VERSIONING; kind < BUCKET_ACL; kind++)
         check(bucket_settings_add(&list, kind, c->bucket.settings[kind]));
     c->reply->entries = pairs_slice(&list);
     c->reply->number = c->bucket.objects;
-    return rc;
+    return 0;
 }

@@ -42,6 +42,7 @@ CREATIONS = [
     ("POST", "exports", {"volume": "v", "network": "10.0.0.1"}),
     ("POST", "s3-keys", {"user": "ann"}),
     ("POST", "buckets", {"name": "bucket"}),
+    ("PATCH", "buckets/bucket", {"versioning": "enabled", "quota_bytes": 1000, "tags": {"a": "b"}}),
     ("POST", "users", {"name": "u", "role": "viewer"}),
     ("PATCH", "settings/trash.keep", {"value": "1h"}),
     ("POST", "health/PAUSED/mute", {"seconds": 60}),
@@ -105,7 +106,7 @@ def check_request_keys(method, path, schema):
         assert schema["properties"].get(key, {}).get("type") == TYPES[kind], f"{method} {path} takes {key}, {kind}"
         assert bool(optional) != (key in schema.get("required", [])), f"{method} {path}: is {key} required?"
     for key in schema["properties"]:
-        assert "wrong type" in api(method, path, {key: None}, status=400)["message"], f"{method} {path} lacks {key}"
+        assert "wrong type" in api(method, path, {key: 0.5}, status=400)["message"], f"{method} {path} lacks {key}"
 
 
 jsonschema.Draft4Validator(json.loads(STANDARD.read_text())).validate(api.description)

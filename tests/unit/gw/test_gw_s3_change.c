@@ -138,15 +138,18 @@ static void each_volume_has_tickets_of_its_own(void **state)
 {
     (void)state;
     struct world *w = world_create();
+    draw(w, 2, 8);
+    struct volume_call *hanging = asked; /* it delays no other volume */
+    asked = NULL;
     draw(w, 0, 7);
     draw(w, 1, 7);
-    draw(w, 2, 8);
     draw(w, 3, 7);
     answer(0, 100);
     assert_int_equal(asked->volume, 7);
     assert_int_equal(asked->ticket, 2);
     answer(0, 101);
     assert_int_equal(w->tickets[3].number, 102);
+    asked = hanging;
     assert_int_equal(asked->volume, 8);
     answer(0, 5);
     assert_int_equal(w->tickets[2].number, 5);
