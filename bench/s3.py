@@ -65,7 +65,8 @@ def spawn(stack: ExitStack, argv: list[Any], **env: str) -> None:
 def start_skerry(stack: ExitStack, home: Path) -> Server:
     spawn(stack, [ARGS.build / "skerry", "demo", "--dir", home, "--size", "8G"])
     demo = retry(lambda: json.loads((home / "demo.json").read_text()))
-    for command in () if ARGS.replicas else ("volume delete s3 --yes", "pool create ec --ec 2+1", "volume create s3 --buckets --pool ec"):
+    to_ec = "volume delete s3 --yes", "pool create ec --ec 2+1", "volume create s3 --buckets --pool ec"
+    for command in () if ARGS.replicas else to_ec:
         subprocess.check_output([ARGS.build / "skerry", "--admin", demo["nodes"][0]["admin"], *command.split()])
     return Server(home.name, [int(node["s3"].rsplit(":", 1)[1]) for node in demo["nodes"]], demo["s3_key"], demo["s3_secret"])
 

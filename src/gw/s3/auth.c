@@ -166,7 +166,7 @@ static enum s3_error payload_read(struct claim *c, struct s3_auth *auth,
 
     if (word.base == NULL && auth->is_presigned)
         word = s3_header(&target->params, "x-amz-content-sha256"); /* in any case */
-    if (word.base == NULL && (auth->is_presigned || auth->is_anonymous))
+    if (word.base == NULL && (auth->is_presigned || c->credential.base == NULL))
         word = (struct slice){"UNSIGNED-PAYLOAD", 16};
     if (word.base == NULL)
         return refuse(auth, S3_INVALID_REQUEST,
@@ -442,9 +442,7 @@ static enum s3_error claim_read(struct claim *c, const struct s3_target *target,
                    : refuse_form(auth, "X-Amz-Algorithm must be AWS4-HMAC-SHA256, and come with "
                                        "-Credential, -Date, -Expires, -SignedHeaders, -Signature.");
     if (header.len >= 4 && memcmp(header.base, "AWS ", 4) == 0)
-        return refuse(auth, S3_INVALID_REQUEST,
-                      "Signature Version 2 is only for presigned URLs. Sign with version 4 (AWS "
-                      "tools: \"aws configure set default.s3.signature_version s3v4\").");
+        return S3_OK; /* that too */
     auth->is_anonymous = header.len == 0;
     if (auth->is_anonymous || claim_read_header(c, header))
         return S3_OK;

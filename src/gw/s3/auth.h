@@ -1,7 +1,7 @@
 /*
  * AWS Signature Version 4, as S3 has it: who sent this request, and is it the one that he signed?
  * Pure: the clock and the keys are given to it. (S3 API reference, "Authenticating Requests".)
- * Presigned URLs may also be of version 2 (auth_v2.c).
+ * A request may also be signed with version 2 (auth_v2.c).
  *
  * What is signed is what is used: the canonical request is made from the decoded target, from which
  * the operation is made too. A different spelling of the same target ("%7e" for "~") is therefore
@@ -69,15 +69,15 @@ struct s3_auth_config {
  * anonymous; whether that is enough the caller decides. Errors, all of which refuse the request:
  * S3_ACCESS_DENIED (expired; not yet valid; unsigned headers; no date), S3_INVALID_ACCESS_KEY_ID,
  * S3_SIGNATURE_DOES_NOT_MATCH, S3_REQUEST_TIME_TOO_SKEWED, S3_AUTHORIZATION_HEADER_MALFORMED,
- * S3_AUTHORIZATION_QUERY_PARAMETERS_ERROR, S3_INVALID_REQUEST (a header of version 2;
- * no x-amz-content-sha256), S3_INVALID_ARGUMENT (two kinds of signature; a payload hash that is none),
+ * S3_AUTHORIZATION_QUERY_PARAMETERS_ERROR, S3_INVALID_REQUEST (no
+ * x-amz-content-sha256), S3_INVALID_ARGUMENT (two kinds of signature; a payload hash that is none),
  * S3_INVALID_TOKEN (there are no temporary keys).
  */
 enum s3_error s3_auth_check(const struct s3_auth_config *config, const char *method,
                             const struct s3_target *target, const struct s3_pairs *headers,
                             struct s3_auth *out);
 
-/* The presigned URLs of version 2, for s3_auth_check(): is it one, and is it right? */
+/* Version 2, for s3_auth_check(): is the URL presigned with it? Is that, or the header, right? */
 bool s3_auth_is_v2(const struct s3_target *target);
 enum s3_error s3_auth_check_v2(const struct s3_auth_config *config, const char *method,
                                const struct s3_target *target, const struct s3_pairs *headers,

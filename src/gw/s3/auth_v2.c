@@ -1,8 +1,8 @@
 /*
- * Presigned URLs of Signature Version 2, which many SDKs still make if they are not told otherwise
+ * Signature Version 2, which old clients use, and many SDKs for presigned URLs unless told otherwise
  * (S3 User Guide, "Signing and authenticating REST requests (AWS signature version 2)"). Signed is:
  *
- *   METHOD LF  Content-MD5 LF  Content-Type LF  Expires LF
+ *   METHOD LF  Content-MD5 LF  Content-Type LF  Expires or Date LF
  *   name:value LF, for each x-amz-... header  path, as it was sent  parameters that count
  *
  * Some put x-amz-... headers into the URL, too. All other parameters are not signed: whoever has
@@ -189,7 +189,7 @@ struct claim {
     const struct s3_target *target;
     const struct s3_pairs *headers;
     struct sorted amz_headers;
-    struct slice signature;
+    struct slice access, signature, time;
 };
 
 /* `end`: of the path. In constant time, or the right signature could be found out byte by byte. */
@@ -204,7 +204,7 @@ static bool is_signed(const struct claim *c, const char *secret, const char *end
     put_line(hmac, (struct slice){c->method, strlen(c->method)});
     put_line(hmac, s3_header(c->headers, "content-md5"));
     put_line(hmac, s3_header(c->headers, "content-type"));
-    put_line(hmac, s3_param(&target->params, "Expires"));
+    put_line(hmac, c->time);
     put_headers(hmac, &c->amz_headers);
     if (target->is_virtual) {
         put_text(hmac, "/");
@@ -233,30 +233,52 @@ static enum s3_error refuse(struct s3_auth *auth, const char *detail)
     return S3_ACCESS_DENIED;
 }
 
+static enum s3_error read_url(struct claim *c, int64_t now, struct s3_auth *auth)
+{
+    uint64_t end;
+
+    c->access = s3_param(&c->target->params, "AWSAccessKeyId");
+    c->signature = s3_param(&c->target->params, "Signature");
+    c->time = s3_param(&c->target->params, "Expires");
+    if (c->access.base == NULL || c->signature.base == NULL || c->time.base == NULL)
+        return refuse(auth, "A presigned URL of version 2 has the parameters AWSAccessKeyId, "
+                            "Expires and Signature.");
+    if (!s3_slice_to_u64(c->time, &end))
+        return refuse(auth, "Expires must be a number of seconds since 1970.");
+    return end < (uint64_t)now ? refuse(auth, "The presigned URL has expired.") : S3_OK;
+}
+
+/* "AWS KEY:SIGNATURE". If there is an x-amz-date, it is signed with its like, and Date is not. */
+static enum s3_error read_header(struct claim *c, int64_t now, struct s3_auth *auth)
+{
+    struct slice date = s3_header(c->headers, "x-amz-date");
+    int64_t at;
+
+    c->signature = s3_header(c->headers, "authorization");
+    s3_slice_cut(&c->signature, ' ');
+    c->access = s3_slice_cut(&c->signature, ':');
+    if (date.base == NULL)
+        date = c->time = s3_header(c->headers, "date");
+    if (!s3_date_parse(date, &at))
+        return refuse(auth, "A request that is signed with version 2 needs an HTTP date.");
+    return at > now + S3_SKEW_S || at < now - S3_SKEW_S ? S3_REQUEST_TIME_TOO_SKEWED : S3_OK;
+}
+
 enum s3_error s3_auth_check_v2(const struct s3_auth_config *config, const char *method,
                                const struct s3_target *target, const struct s3_pairs *headers,
                                struct s3_auth *auth)
 {
-    struct claim c = {.method = method,
-                      .target = target,
-                      .headers = headers,
-                      .signature = s3_param(&target->params, "Signature")};
-    struct slice access = s3_param(&target->params, "AWSAccessKeyId");
-    struct slice expires = s3_param(&target->params, "Expires");
+    struct claim c = {.method = method, .target = target, .headers = headers};
+    const enum s3_error error =
+        auth->is_presigned ? read_url(&c, config->now, auth) : read_header(&c, config->now, auth);
     char secret[S3_SECRET_SIZE];
-    uint64_t end;
 
-    if (access.base == NULL || c.signature.base == NULL || expires.base == NULL)
-        return refuse(auth, "A presigned URL of version 2 has the parameters AWSAccessKeyId, "
-                            "Expires and Signature.");
-    if (!s3_slice_to_u64(expires, &end))
-        return refuse(auth, "Expires must be a number of seconds since 1970.");
-    if (end < (uint64_t)config->now)
-        return refuse(auth, "The presigned URL has expired.");
+    if (error != S3_OK)
+        return error;
     if (s3_header(headers, "x-amz-security-token").len > 0 ||
         s3_param(&target->params, "x-amz-security-token").len > 0)
         return S3_INVALID_TOKEN;
-    if (!s3_slice_copy(access, auth->access_key, sizeof(auth->access_key)) ||
+    if (!s3_slice_copy(c.access, auth->access_key, sizeof(auth->access_key)) ||
         !config->find_secret(config->arg, auth->access_key, secret))
         return S3_INVALID_ACCESS_KEY_ID;
     bool is_good =

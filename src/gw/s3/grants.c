@@ -187,6 +187,12 @@ void s3_grants_put(struct s3_xml_out *out, struct slice acl, struct slice owner,
     s3_xml_finish(out, "Owner");
     s3_xml_begin(out, "AccessControlList");
     for (size_t at = 0; pairs_next(acl, &at, &who, &what);) {
+        if (group_uri(who) != NULL)
+            put_grant(out, who, what);
+    }
+    for (size_t at = 0; pairs_next(acl, &at, &who, &what);) {
+        if (group_uri(who) != NULL)
+            continue;
         if (!s3_slice_is(who, ACL_BUCKET_OWNER))
             put_grant(out, s3_slice_is(who, ACL_OWNER) ? owner : who, what);
         else if (!slice_equals(owner, bucket_owner))

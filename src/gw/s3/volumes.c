@@ -79,7 +79,7 @@ static void guard_on_done(struct meta_call *call)
 /* A little further than needed, so that default retention does not take a command for each PUT. */
 static void guard_extend(struct s3_volumes_backend *b, struct s3_meta *m)
 {
-    const struct map *map = client_map(b->client);
+    const struct map *map = client_map_since_start(b->client);
     const struct map_setting *row = map_setting(map, S3_GUARD_SETTING);
     const int64_t until_ms = m->reply.attrs.until_ms,
                   slack_ms = (until_ms - (int64_t)loop_wall_ms(b->loop)) / 16;

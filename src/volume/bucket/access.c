@@ -174,8 +174,8 @@ struct slice bucket_owner_of_new(const struct bucket_call *c, const struct bucke
     const uint8_t ownership = c->bucket.access & BUCKET_OWNERSHIP;
     const bool is_handed_over = slice_equals(
         pairs_find(row->attrs.acl, text_slice(ACL_BUCKET_OWNER)), (struct slice){&full, 1});
-    const bool is_writers =
-        ownership == BUCKET_WRITER_OWNS || (ownership == BUCKET_OWNER_PREFERRED && !is_handed_over);
+    const bool is_writers = ownership == 0 || ownership == BUCKET_WRITER_OWNS ||
+                            (ownership == BUCKET_OWNER_PREFERRED && !is_handed_over);
 
     if (row->user.len == 0 || (is_writers && !slice_equals(row->user, text_slice(BUCKET_STRANGER))))
         return row->user;

@@ -81,7 +81,8 @@ enum bucket_access {
     BUCKET_RESTRICTS_POLICY = 16,
     BUCKET_HAS_BLOCK = 32, /* the owner has decided on these four, perhaps against all of them */
     BUCKET_BLOCK = 62,     /* all of these */
-    /* Who owns what others upload; with neither bit, the bucket's owner. ENFORCED disables ACLs. */
+    /* Who owns what others upload; with neither bit, they share it with the bucket's owner.
+     * ENFORCED disables ACLs. */
     BUCKET_WRITER_OWNS = 64,
     BUCKET_OWNER_PREFERRED = 128,
     BUCKET_OWNER_ENFORCED = 192,

@@ -184,8 +184,10 @@ bool permit(const struct permit_question *q)
     if (effect == POLICY_DENY)
         return false;
     /* A policy speaks for the bucket's owner, who cannot give away what belongs to others. */
+    const bool is_buckets =
+        slice_equals(owner, q->bucket_owner) || !(q->bucket_access & BUCKET_OWNERSHIP);
     if (slice_equals(q->user, owner) ||
-        (effect == POLICY_ALLOW && slice_equals(owner, q->bucket_owner)))
+        (is_buckets && (effect == POLICY_ALLOW || slice_equals(q->user, q->bucket_owner))))
         return true;
     return has_acls && (acl_grants(q, q->bucket_acl, bucket_grant(q)) ||
                         acl_grants(q, q->object_acl, a->object_grant));

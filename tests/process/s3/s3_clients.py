@@ -22,8 +22,8 @@ def cli(*words, fails=None):
     return None if fails else json.loads(run.stdout)
 
 
-def client(node=0, key=DEMO["s3_key"], secret=DEMO["s3_secret"], attempts=8):
-    config = Config(signature_version="s3v4" if key else UNSIGNED, retries={"total_max_attempts": attempts})
+def client(node=0, key=DEMO["s3_key"], secret=DEMO["s3_secret"], attempts=8, signature="s3v4"):
+    config = Config(signature_version=signature if key else UNSIGNED, retries={"total_max_attempts": attempts})
     return boto3.client("s3", endpoint_url=DEMO["nodes"][node]["s3"], region_name="us-east-1", config=config,
                         aws_access_key_id=key or "none", aws_secret_access_key=secret)
 

@@ -152,6 +152,15 @@ def limited(bucket, at):
     cli("s3", "key", "create", owner, "--bucket", "A B", fails="not a list of buckets")
 
 
+def signatures(bucket, at):
+    client(signature="s3").put_object(**at, Body=b"version 2", Metadata={"a": "b"})
+    refused("SignatureDoesNotMatch", client(signature="s3", secret="wrong").put_object, **at)
+    assert read(s3, **at) == b"version 2"
+    url = s3.generate_presigned_url("put_object", at)
+    urllib.request.urlopen(urllib.request.Request(url, iter([b"no ", b"length"]), method="PUT"))
+    assert read(s3, **at) == b"no length"
+
+
 def forms(bucket, at):
     form = s3.generate_presigned_post(bucket, "in/${filename}", Conditions=[["content-length-range", 2, 600000]])
 
@@ -234,7 +243,7 @@ def encryption(bucket, at):
 
 
 failed = []
-for test in versions, parts, policies, grants, limited, forms, quotas, encryption, lifecycle, locks:
+for test in versions, parts, policies, grants, limited, signatures, forms, quotas, encryption, lifecycle, locks:
     try:
         s3.create_bucket(Bucket=test.__name__)
         test(test.__name__, {"Bucket": test.__name__, "Key": "k"})

@@ -110,5 +110,6 @@ def isolation():
 
 for step in spread, copies, snapshots, pools, isolation:
     step()
+    print(step.__name__, flush=True)
 cli("volume", "delete", "s3", "--yes")
 assert cli("volume", "list") == []
