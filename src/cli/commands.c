@@ -965,7 +965,7 @@ const struct cli_command cli_commands[] = {
     {"s3", "key create", "USER", 1, 1, s3_key_options, "create an S3 access key for a user",
      "Prints the access key id, its secret, and how to use them. The secret is never shown again. "
      "USER may be new, or have keys already. The first key of a cluster creates the volume `s3`, "
-     "which holds all buckets.",
+     "which holds the buckets.",
      cli_s3_key_create},
     {"s3", "key list", "", 0, 0, NULL, "list the S3 keys, their users, and when they were created",
      NULL, cli_s3_key_list},

@@ -23,7 +23,7 @@ static const struct metric_field fields[] = {
      .help = "Voters that are up and store changes."},
     {"cluster_images", METRIC_GAUGE, OF(images), .help = "Images (block devices)."},
     {"cluster_volumes", METRIC_GAUGE, OF(volumes),
-     .help = "Volumes: file systems, and one that holds all buckets."},
+     .help = "Volumes: file systems, and those that hold buckets."},
     {"cluster_size_bytes", METRIC_GAUGE, OF(size_bytes), .help = "Size of all OSDs together."},
 };
 

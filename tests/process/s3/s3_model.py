@@ -226,6 +226,7 @@ def requests(c):
 ELSEWHERE = set("""
     AuthorizationQueryParametersError XAmzContentSHA256Mismatch MalformedTrailerError BadRequest AccessForbidden
     AccessControlListNotSupported InvalidBucketAclWithObjectOwnership XMinioStorageFull
+    NoSuchObjectLockConfiguration MalformedPolicy InvalidTag InvalidRetentionPeriod QuotaExceeded
 """.split()) | {code for code in NONE.values() if isinstance(code, str)}  # codes that the model does not describe
 
 
