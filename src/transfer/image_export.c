@@ -17,6 +17,7 @@
 
 #include "base/text.h"
 #include "host/path.h"
+#include "meta/ref.h"
 #include "transfer/diff.h"
 #include "transfer/partial_file.h"
 
@@ -249,16 +250,27 @@ static int finish_manifest(struct export *e, struct problem *p)
 
 /* ---- The command ---- */
 
-static int put_head(struct export *e, struct problem *p)
+/* A diff has the names of its snapshots, even if they were given as refs. `id` may be 0. */
+static int name_snapshot(const struct export *e, uint32_t id, char *dst, size_t dst_size,
+                         struct problem *p)
 {
-    const char *since = e->io.transfer->since, *at = strchr(e->io.transfer->from, '@');
+    const struct map_snapshot *t = map_snapshot(client_map(e->io.way.net.client), id);
+
+    if (id != 0 && t == NULL)
+        return problem_set(p, PROBLEM_FAILED, "deleted",
+                           "a snapshot was deleted during the export");
+    str_copy(dst, dst_size, t != NULL ? t->name : "");
+    return 0;
+}
+
+static int put_head(struct export *e, const struct client_handle *h, struct problem *p)
+{
     struct diff_head head = {.size = e->size};
     uint8_t bytes[DIFF_HEAD_MAX];
 
-    if (since != NULL)
-        str_copy(head.from, sizeof(head.from), since);
-    if (at != NULL)
-        str_copy(head.to, sizeof(head.to), at + 1);
+    if (name_snapshot(e, e->since, head.from, sizeof(head.from), p) < 0 ||
+        name_snapshot(e, client_handle_snapshot(h), head.to, sizeof(head.to), p) < 0)
+        return -1;
     return put_bytes(e, bytes, diff_put_head(bytes, &head), p);
 }
 
@@ -268,7 +280,9 @@ static int find_since(struct export *e, struct client_handle *h, struct problem 
 
     if (since == NULL)
         return 0;
-    if (strchr(since, '@') == NULL && client_snapshot_find(h, since, &e->since) == 0)
+    const char *at = strchr(since, '@');
+    const char *own = at != NULL && ref_is_valid(at + 1) ? at + 1 : since;
+    if (strchr(own, '@') == NULL && client_snapshot_find(h, own, &e->since) == 0)
         return 0;
     problem_set(p, PROBLEM_NOT_FOUND, "no_snapshot", "the image has no snapshot %.80s", since);
     problem_action(p, "choose one that skerry snapshot list shows, without the image's name");
@@ -289,7 +303,8 @@ static int export_image(struct export *e, const struct transfer *t, struct probl
     image_ring_open(&e->ring, &e->io, h);
     e->ring.retire = on_retire;
     e->ring.arg = e;
-    if ((e->is_diff && put_head(e, p) < 0) || image_read(&e->ring, e->is_diff, e->since, p) < 0 ||
+    if ((e->is_diff && put_head(e, h, p) < 0) ||
+        image_read(&e->ring, e->is_diff, e->since, p) < 0 ||
         (e->is_diff && put_bytes(e, "e", 1, p) < 0) || close_file(e, p) < 0)
         return -1;
     image_io_progress_end(&e->io);

@@ -43,6 +43,12 @@ qemu-io -f raw -c "write -P 8 0 4k" "$(of 1 nbd)/$image" >/dev/null || fail "the
 holds "$snapshot" 7 || fail "the conversion has lost the snapshot's ref"
 quietly image copy "$snapshot" copy
 holds copy 7 || fail "a copy by ref differs"
+quietly snapshot create old@later
+quietly image export "$snapshot" "$dir/first.diff" --diff
+quietly image import "$dir/first.diff" backup --diff || fail "a diff that was exported by ref does not import"
+quietly image export "$(cli snapshot show old@later | jq -r .ref)" "$dir/second.diff" --since "$snapshot"
+quietly image import "$dir/second.diff" backup --diff
+holds backup@later 8 || fail "a backup by ref differs"
 
 quietly snapshot delete "$snapshot"
 quietly snapshot create old@s
