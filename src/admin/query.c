@@ -1,5 +1,6 @@
 #include "admin/query.h"
 
+#include <ctype.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -53,16 +54,19 @@ bool query_parse(const char *text, struct query *out, struct problem *p)
     };
     uint64_t number = UINT32_MAX;
 
-    *out = (struct query){.is_given = *text != '\0'};
-    while (*text != '\0') {
-        const size_t len = strcspn(text, "&"), key_len = strcspn(text, "=") + 1;
+    *out = (struct query){0};
+    for (size_t len = 0; *text != '\0'; text += len + (text[len] == '&')) {
+        len = strcspn(text, "&");
+        if (*text == '_' || isdigit((unsigned char)*text))
+            continue; /* a cache buster, which earlier releases ignore too */
+        const size_t key_len = strcspn(text, "=") + 1;
         size_t i = 0;
         while (i < COUNT_OF(known) && strncmp(text, known[i].key, key_len) != 0)
             i++;
         if (i == COUNT_OF(known) || known[i].value[0] != '\0' ||
             !url_decode(text + key_len, len - key_len, known[i].value, known[i].size))
             return refuse(text, len, p);
-        text += len + (text[len] == '&');
+        out->is_given = true;
     }
     if (limit[0] != '\0' &&
         (!str_to_u64(limit, &number) || number == 0 || number > QUERY_LIMIT_MAX))
