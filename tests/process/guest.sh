@@ -13,7 +13,7 @@
 #   --tap BRIDGE ADDRESS
 #                 join that bridge of the caller's network namespace as ADDRESS/24, instead of going through QEMU's NAT.
 #                 Others can then connect to the guest. The guest with address A.B.C.D has the host name guestD
-#   --systemd     PID 1 is systemd, with no services but those that the script starts
+#   --systemd     PID 1 is systemd, with no units but those that the script puts in /etc/systemd/system
 #   --prepare     only make what is kept between runs: kernel and root file system, from Debian's packages, in
 #                 $SKERRY_GUEST_DIR (default /var/tmp/skerry-guest-UID)
 #
@@ -198,6 +198,10 @@ trap 'exit 130' INT TERM
 mkdir -p "$dir/more/x"
 cp "$script" "$dir/more/script"
 [ -z "$files" ] || cp -a "$files/." "$dir/more/x/"
+if [ -n "$systemd" ]; then
+    mkdir "$dir/more/x/units"
+    echo '[Unit]' | tee "$dir"/more/x/units/{sysinit,basic,multi-user}.target >/dev/null
+fi
 { cat "$kept/first.cpio" && (cd "$dir/more" && find . | cpio -o -H newc -R 0:0 --quiet); } >"$dir/initrd"
 
 port() { # NAME CHARDEV: /dev/NAME there
@@ -219,11 +223,12 @@ port status "file,path=$dir/status"
 [ -z "$host" ] || port host "pipe,path=$host"
 cat "$dir/output" &
 reader=$!
+# norandmaps: QEMU reuses translated code only at the same address, so it would translate libc again for every process.
 qemu-system-x86_64 -M q35,usb=off,sata=off,smbus=off -accel tcg,thread=multi,tb-size=512 -smp 1 -m 1024 \
     -cpu max,la57=off,smap=off,smep=off,pcid=off -nodefaults -no-user-config -display none -no-reboot \
     -kernel "$kept/kernel" -initrd "$dir/initrd" \
     -append "console=ttyS0 quiet loglevel=5 panic=-1 no_timer_check mitigations=off audit=0 nokaslr tsc=unstable net.ifnames=0 \
-        guest_address=$address guest_systemd=$systemd" \
+        norandmaps cryptomgr.notests guest_address=$address guest_systemd=$systemd ${systemd:+SYSTEMD_UNIT_PATH=/etc/systemd/system:/x/units}" \
     -serial "file:$dir/console" -drive "file=$kept/root.img,format=raw,if=virtio,readonly=on,file.locking=off" \
     -netdev "$network,id=net" -device "virtio-net-pci,netdev=net,mac=$mac,romfile=" -device virtio-rng-pci \
     -device virtio-serial-pci "${ports[@]}" "${more[@]}" </dev/null 2>"$dir/errors" &
