@@ -1,6 +1,6 @@
 #!/bin/bash
-# What clang-tidy, shellcheck, flake8 and mypy find in the files that are not in tests/lint.old, which were
-# there before. Whoever renames one of those renames it in that list too.
+# What clang-tidy, shellcheck, flake8, mypy, perlcritic and RuboCop find in the files that are not in tests/lint.old,
+# which were there before. Whoever renames one of those renames it in that list too.
 #
 #     tests/lint.sh BUILD_DIR     (configured)
 set -euo pipefail
@@ -20,7 +20,9 @@ lint() {
 
 status=0
 headers=$(files h | paste -sd '|')
-lint sh shellcheck .ci/run
+lint sh shellcheck .ci/run tests/drivers/bin/{count-step,skerry,sudo}
+lint pm perlcritic --quiet tests/drivers/bin/ssh tests/drivers/proxmox/plugin.t
+lint rb rubocop --cache false --format emacs deploy/opennebula/driver
 lint py flake8
 # Python that is not a test has type annotations, and so have the runner and the recorder of interfaces.
 files py | grep -v '^tests/' | MYPYPATH=tests/process/common:tests/process/storms xargs -d '\n' \
@@ -35,5 +37,5 @@ jq 'unique_by(.file) | map(.command |= sub(" -ffat-lto-objects"; ""))' \
 lint c -P "$(nproc)" -n 1 clang-tidy-14 -p "$once" --quiet --header-filter="/(${headers:-none})\$" \
     --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=22500} \
     2> >(grep -v ' warnings\? generated\.$' >&2)
-[ $status != 0 ] || echo "lint: $({ files c; files h; files py; files sh; } | wc -l) files hold"
+[ $status != 0 ] || echo "lint: $({ files c; files h; files pm; files py; files rb; files sh; } | wc -l) files hold"
 exit $status

@@ -1,0 +1,55 @@
+# shellcheck shell=bash
+# What both platforms run on: three storage nodes, and two hypervisors that are emulated guests. See README.md.
+# shellcheck source=../process/lib.sh
+. "$(dirname "${BASH_SOURCE[0]}")/../process/lib.sh"
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+PATH=$PATH:/usr/sbin:/sbin
+# shellcheck source=../chaos/cluster.sh
+. "$here/../chaos/cluster.sh"
+
+unpack_packages() {
+    local package
+    "$here/../../deploy/build-drivers.sh" "$dir/packages" >/dev/null
+    for package in "$dir"/packages/*.deb; do dpkg-deb -x "$package" "$dir/root"; done
+}
+
+collect_guest_files() {
+    local k
+    mkdir -p "$dir/files/lib"
+    cp "$skerry" "$here"/guest/* "$dir/root/etc/sudoers.d/skerry-opennebula" \
+        "$here"/../../deploy/package/{skerry-map@.*,map-helper} "$dir/files"
+    strip --strip-debug "$dir/files/skerry"
+    ldd "$skerry" | sed -n 's/.*=> \(\/[^ ]*\).*/\1/p' | xargs cp -L -t "$dir/files/lib"
+    for k in 101 102; do # a mapping needs its host's identity, but no running node
+        in_space c ip addr add "10.77.0.$k/32" dev lo
+        "$skerry" token show --dir "$dir/n1" |
+            in_space c "$skerry" join - --dir "$dir/files/guest$k" --name "guest$k" --listen "10.77.0.$k:7400" >/dev/null
+        in_space c ip addr del "10.77.0.$k/32" dev lo
+    done
+    for k in 1 2 3; do in_space $k ip neigh flush all; done
+    for k in 1 2 3; do head -c 256K /dev/urandom >"$dir/files/pattern$k"; done
+}
+
+hosts_start() { # [OPTION OF guest.sh...]
+    local k
+    need dpkg-deb perl qemu-img strip
+    "$here/../process/guest.sh" --prepare || exit
+    unpack_packages
+    cluster_net 3
+    cluster_start --replicas 3
+    for k in 1 2 3; do disk $k; done
+    until_true 60 is_whole 1 || fail "the cluster did not become healthy"
+    collect_guest_files
+    for k in 101 102; do
+        spawn x "$here/../process/guest.sh" --seconds 3000 --files "$dir/files" --tap bridge0 "10.77.0.$k" \
+            --qemu "-pidfile $dir/guest$k.pid" "$@" "$here/guest/boot.sh" >"$dir/guest$k.log" 2>&1
+    done
+    for k in 101 102; do
+        until_true 300 grep -xE 'ready|failed' "$dir/guest$k.log" || fail "guest$k did not boot"
+        grep -qx ready "$dir/guest$k.log" || fail "guest$k could not be set up"
+    done
+}
+
+on_front_end() { # COMMAND...
+    in_space c env PATH="$here/bin:/usr/bin:/usr/sbin" TEST_DIR="$dir" TEST_SKERRY="$skerry" "$@" </dev/null
+}

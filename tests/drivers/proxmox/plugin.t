@@ -1,0 +1,323 @@
+#!/usr/bin/perl -T
+# The calls that qemu-server and pve-container make for each operation, with the data compared on the hosts' devices.
+use v5.36;
+use JSON  qw(decode_json);
+use POSIX qw(_exit);
+use Test::More;
+use Time::HiRes qw(time);
+
+BEGIN {
+    ($_) = /(.*)/s for values %ENV;    # untaint
+}
+use PVE::Storage;
+
+my $PLUGIN = 'PVE::Storage::Custom::SkerryPlugin';
+my ($A, $B) = qw(guest101 guest102);
+my $MIB     = 1 << 20;
+my $DIR     = $ENV{TEST_DIR};
+my $WANTED  = shift;
+my %STORAGE = (type => 'skerry', shared => 1, content => { images => 1, rootdir => 1 });
+my $CFG     = { ids => { sk => {%STORAGE}, other => { %STORAGE, 'skerry-prefix' => 'sk2' } } };
+
+sub file ($mode, $name) {
+    open my $fh, $mode, "$DIR/$name" or die "$name: $!\n";
+    return $fh;
+}
+
+sub output (@command) {
+    open my $pipe, '-|', @command or die "@command: $!\n";
+    my ($text) = join(q{}, readline $pipe) =~ /(.*?)\n?\z/s;
+    close $pipe or die "'@command' failed: $text\n";
+    return $text;
+}
+
+sub on ($host, $command) { return output('ssh', '--', "root\@$host", "exec 2>&1; set -e; $command") }
+
+sub works ($host, $command, $name) {
+    my $error = eval { on($host, $command); q{} } // $@;
+    return is $error, q{}, $name;
+}
+
+sub signal ($name, $pid_file) { return kill $name, readline(file('<', $pid_file)) =~ /(\d+)/ }
+
+sub pve ($host, $function, @args) {
+    local $ENV{TEST_HOST} = $host;
+    return scalar PVE::Storage->can($function)->($CFG, @args);
+}
+
+sub refused ($pattern, @call) {
+    my $message = q{};
+    local $SIG{__WARN__} = sub ($text) { $message ||= $text };
+    my $error = eval { pve(@call); 'success' } // $@;
+    return like $message || $error, qr/\Askerry: .*$pattern.*\n\z/, "$call[1] is refused in one line: $pattern";
+}
+
+# Runs a task that is killed after so many changes. Returns false if it finishes first.
+sub killed_after ($steps, $task) {
+    say { file('>', 'steps') } $steps;
+    my $pid = fork // die "fork: $!\n";
+    if (!$pid) {
+        local $ENV{TEST_DRIVER_PID} = $$;
+        eval { $task->(); _exit(0) } or diag $@;
+        _exit(1);
+    }
+    waitpid $pid, 0;
+    die "a repeated task failed\n" if $? >> 8;
+    return $? != 0;
+}
+
+# Kills the call after its first change, its repetition after the second, and so on until one finishes.
+sub stubbornly (@call) {
+    my $steps = 1;
+    $steps++ while killed_after($steps, sub { pve(@call) });
+    return cmp_ok $steps, '>', 1, "$call[1] succeeds after interruptions";
+}
+
+sub volumes ($vmid, $storeid = 'sk') {
+    return join q{ }, sort map { $_->{volid} } pve($A, vdisk_list => $storeid, $vmid)->{$storeid}->@*;
+}
+
+sub image ($volid) { return $volid =~ s{:(?:.*/)?}{/}r }
+
+sub attached ($volid) {
+    my $info = decode_json(output(qw(skerry image attachments -o json), image($volid)));
+    return join q{ }, sort map { $_->{host} } $info->{attachments}->@*;
+}
+
+sub activate ($host, $volid, $snap = undef) {
+    my $path = pve($host, path => $volid, $snap);
+    pve($host, activate_volumes => [$volid], $snap);
+    return $path;
+}
+
+sub new_disk ($vmid, $name = undef, $kib = 8192) {
+    my $volid = pve($A, vdisk_alloc => 'sk', $vmid, 'raw', $name, $kib);
+    return ($volid, activate($A, $volid));
+}
+
+sub holds ($host, $pattern, $volid, $snap = undef) {
+    my $path = activate($host, $volid, $snap);
+    return works $host, "vm check $path $pattern", "$path holds pattern $pattern on $host";
+}
+
+# Anything that a successful call prints would end up in the task log.
+sub part ($name, $code) {
+    return if $name !~ /$WANTED/;
+    return subtest $name => sub {
+        open STDOUT, '>',  "$DIR/task" or die "task: $!\n";
+        open STDERR, '>&', \*STDOUT    or die "task: $!\n";
+        eval { $code->(); 1 } or fail $@;
+        is output('cat', "$DIR/task"), q{}, 'the task log stays empty';
+    };
+}
+
+part 'the package adds one module, which follows the API version' => sub {
+    my @files = output('dpkg-deb', '-c', glob("$DIR/packages/skerry-pve_*") =~ /(.*)/) =~ m{ \./(\S*[^/\s])$}mg;
+    is_deeply [grep { !m{/doc/} } @files], ['usr/share/perl5/PVE/Storage/Custom/SkerryPlugin.pm'];
+    is $PLUGIN->api, PVE::Storage::APIVER();
+    like eval { $PLUGIN->on_add_hook('sk', { pool => 'absent' }) } // $@, qr/absent/, 'the pool must exist';
+};
+
+part 'disks of every kind have their exact size' => sub {
+    refused 'vm-100-cloudinit', $A, activate_volumes => ['sk:vm-100-cloudinit'];
+    my %kib = ('efi' => 528, 'cloudinit' => 4096, 'state-with_RAM' => 10_001);
+    for my $kind (sort keys %kib) {
+        my ($volid, $path) = new_disk(100, "vm-100-$kind", $kib{$kind});
+        is pve($A, volume_size_info => $volid), $kib{$kind} * 1024, $kind;
+        is on($A, "vm write $path 1; vm check $path 1; blockdev --getsize64 $path"), $kib{$kind} * 1024;
+    }
+    my $efi = pve($A, path => 'sk:vm-100-efi');
+    on $A, "qemu-img convert -n -f raw -O raw /x/pattern2 $efi";
+    holds $B, 2, 'sk:vm-100-efi';
+    is pve($A, qemu_blockdev_options => 'sk:vm-100-efi', undef, {})->{filename}, $efi if $PLUGIN->api >= 12;
+
+    ok killed_after(1, sub { pve($A, vdisk_alloc => 'sk', 100, 'raw', undef, 4096) });
+    my $tpm = pve($A, vdisk_alloc => 'sk', 100, 'raw', undef, 4096);
+    is $tpm, 'sk:vm-100-disk-1', 'an interrupted allocation is not reused';
+    works $A, 'test -b ' . pve($A, map_volume => $tpm), 'TPM state is a device';
+    is volumes(100, 'other'), q{}, 'another storage sees none of them';
+
+    stubbornly $A, vdisk_free => 'sk:vm-100-efi';
+    pve($A, vdisk_free => $_) for split q{ }, volumes(100);
+    is volumes(100), q{};
+    pve($A, vdisk_alloc => 'sk', 100, 'raw', 'vm-100-efi', 528);
+    works $B, 'cmp -n 540672 /dev/zero ' . activate($B, 'sk:vm-100-efi'), 'a reused name is a new disk';
+    refused 'already', $A, vdisk_alloc => 'sk', 100, 'raw', 'vm-100-efi', 528;
+    pve($B, vdisk_free => 'sk:vm-100-efi');
+};
+
+part 'bad input is refused' => sub {
+    refused 'invalid volume name', $A, vdisk_alloc => 'sk', 101, 'raw', $_, 4
+        for "vm-101-\$(touch $DIR/ran)", "vm-101-a\nb", 'vm-101-a@b', 'vm-102-disk-0';
+    refused 'invalid snapshot name', $A, volume_snapshot => 'sk:vm-101-disk-0', "a;touch $DIR/ran";
+    refused 'use raw',               $A, vdisk_alloc     => 'sk', 101, 'qcow2', undef, 4;
+    refused 'not a template',        $A, vdisk_clone     => 'sk:vm-101-disk-0', 102;
+    like eval { $PLUGIN->status('sk', { pool => "\$(touch $DIR/ran)" }) } // $@, qr/\Askerry: /;
+    ok !-e "$DIR/ran", 'no name ran as a command';
+};
+
+part 'snapshots, online resize and rollback' => sub {
+    my ($volid, $path) = new_disk(110);
+    on $A, "vm write $path 1";
+    ok killed_after(1, sub { pve($A, volume_snapshot => $volid, 'first') });
+    refused 'first', $A, volume_snapshot => $volid, 'first';
+    stubbornly $A, volume_snapshot_delete => $volid, 'first';
+    pve($A, volume_snapshot => $volid, 'first');
+
+    on $A, "vm write $path 2; vm start $path 256";
+    stubbornly $A, volume_resize => $volid, 20 * $MIB + 1024, 1;
+    is on($A, "blockdev --getsize64 $path"), 20 * $MIB + 1024;
+    on $A, "vm write $path 3 19";
+    pve($A, volume_snapshot => $volid, 'second');
+    refused 'open',         $A, vdisk_free               => $volid;
+    refused "on host $A",   $B, vdisk_free               => $volid;
+    refused "on host $A",   $B, volume_snapshot_rollback => $volid, 'first';
+    works $A, 'vm progress; vm stop', 'the guest noticed nothing';
+    cmp_ok abs(pve($A, volume_snapshot_info => $volid)->{second}{timestamp} - time), '<', 600;
+
+    stubbornly $A, volume_snapshot_rollback => $volid, 'first';
+    holds $A, 1, $volid;
+    is on($A, "blockdev --getsize64 $path"), 8 * $MIB;
+    pve($A, volume_snapshot_rollback => $volid, 'second');
+    holds $B, 2, $volid;
+    works $B, "vm check $path 3 19", 'a later snapshot survives a rollback';
+
+    my $clone = pve($B, vdisk_clone => $volid, 111, 'first');
+    pve($B, vdisk_free => $volid);
+    holds $B, 1, $clone;
+    pve($B, vdisk_free => $clone);
+};
+
+part 'a container is backed up from a snapshot, and grows while mounted' => sub {
+    my ($volid, $path) = new_disk(120);
+    on $A, "mkfs.ext4 -q $path; mount $path /mnt; cp /x/pattern1 /mnt/file; fsfreeze -f /mnt";
+    pve($A, volume_snapshot => $volid, 'vzdump');
+    on $A, 'fsfreeze -u /mnt; cp /x/pattern2 /mnt/file';
+    my $snapshot = pve($A, map_volume => $volid, 'vzdump');
+    works $A, "mount -m -o ro,noload $snapshot /old; cmp /old/file /x/pattern1; umount /old", 'backup';
+    pve($A, volume_snapshot_delete => $volid, 'vzdump');
+    pve($A, volume_resize => $volid, 16 * $MIB, 0);
+    refused 'umount', $A, unmap_volume => $volid;
+    like on($A, "resize2fs $path; umount /mnt; test ! -L $snapshot"), qr/now 16384 \(1k\) blocks/;
+
+    pve($A, deactivate_volumes => [$volid]);
+    activate($B, $volid);
+    works $B, "mount $path /mnt; cmp /mnt/file /x/pattern2; umount /mnt", 'it restarts on the other host';
+    pve($B, vdisk_free => $volid);
+};
+
+part 'templates, linked clones and renaming' => sub {
+    my ($volid, $path) = new_disk(130);
+    on $A, "vm write $path 1";
+    ok pve($A, volume_has_feature => 'template', $volid) && !pve($A, volume_has_feature => 'clone', $volid);
+    stubbornly $A, vdisk_create_base => $volid;
+    my $base = pve($A, vdisk_create_base => $volid);
+    is volumes(130), 'sk:base-130-disk-0';
+    refused 'read-only', $A, volume_resize => $base, 16 * $MIB, 0;
+
+    ok killed_after(1, sub { pve($B, vdisk_clone => $base, 131) });
+    my $clone = pve($B, vdisk_clone => $base, 131);
+    is volumes(131), "$base/vm-131-disk-0 $clone";
+    holds $B, 1, $clone;
+    on $B, 'vm write ' . pve($B, path => $clone) . ' 2';
+    holds $A, 1, $base;
+
+    ok killed_after(1, sub { pve($B, rename_volume => $clone, 132) });
+    my $renamed = pve($B, rename_volume => $clone, 132);
+    is $renamed,     "$base/vm-132-disk-0";
+    is volumes(132), $renamed;
+    holds $A, 2, $renamed;
+    pve($A, vdisk_free => $_) for $renamed, "$base/vm-131-disk-0", $base;
+    unlike on($A, 'skerry maps'), qr/-13\d-/, 'nothing stays mapped';
+};
+
+part 'export and import' => sub {
+    my ($volid, $path) = new_disk(140, undef, 3001);
+    my @plain  = ('raw+size', undef, undef, 0);
+    my $import = sub ($name, $rename) { ($B, volume_import => file('<', 'stream'), "sk:$name", @plain, $rename) };
+    on $A, "vm write $path 1";
+    pve($A, volume_snapshot => $volid, '__migration__');
+    on $A, "vm write $path 2";
+    pve($A, volume_export => file('>', 'stream'), $volid, 'raw+size', '__migration__', undef, 0);
+    is -s "$DIR/stream", 8 + 3001 * 1024;
+
+    for my $steps (1 .. 3) {
+        ok killed_after($steps, sub { pve($import->('base-141-disk-0', 0)) });
+        is volumes(141), q{}, 'an interrupted import is not listed';
+    }
+    holds $B, 1, pve($import->('base-141-disk-0', 0));
+
+    pve($A, volume_export => file('>', 'stream'), $volid, @plain);
+    refused 'already exists', $import->('vm-140-disk-0', 0);
+    my $copy = pve($import->('vm-140-disk-0', 1));
+    is pve($B, volume_size_info => $copy), 3001 * 1024;
+    holds $B, 2, $copy;
+
+    truncate "$DIR/stream", $MIB;
+    refused 'of 3073024 bytes', $import->('vm-142-disk-0', 0);
+    pve($A, vdisk_free => $volid);
+    pve($B, vdisk_free => $_) for $copy, 'sk:base-141-disk-0';
+    unlike output(qw(skerry image list --no-usage)), qr/-14\d-/, 'nothing is left';
+};
+
+part 'a guest restarts elsewhere after its host has stopped responding' => sub {
+    my ($volid, $path) = new_disk(150, undef, 2048);
+    my $checksum = "dd if=$path bs=1M iflag=direct status=none | cksum";
+    on $A, "vm start $path 0";
+    signal STOP => "$A.pid";
+    my $before = eval {
+        activate($B, $volid);
+        on $B, "vm verify $path 3; vm write $path 1";
+        output(qw(skerry image detach), image($volid), $A);
+        on $B, $checksum;
+    } or fail $@;
+    signal CONT => "$A.pid";
+    works $A, '! vm progress', 'the detached host cannot write when it wakes up';
+    is on($B, $checksum), $before;
+    pve($B, deactivate_volumes => [$volid]);
+    holds $A, 1, $volid;
+    pve($A, vdisk_free => $volid);
+};
+
+sub timed_status ($name) {
+    my $start  = time;
+    my @status = eval { $PLUGIN->status('sk', $CFG->{ids}{sk}) };
+    my $took   = time - $start;
+    cmp_ok $took, '<', 2, sprintf 'status takes %.2f s with %s', $took, $name;
+    return @status;
+}
+
+part 'status answers within 2 s' => sub {
+    for my $node (qw(n2 n1)) {
+        signal STOP => "$node/pid";
+        my ($total, $free, $used, $active) = timed_status("$node frozen");
+        signal CONT => "$node/pid";
+        ok $node eq 'n1' ? !$active : $active && $free > 0 && $total == $free + $used;
+    }
+};
+
+part 'live migration under writes, there and back, with a node killed' => sub {
+    my ($volid, $path) = new_disk(160);
+    on $A, "vm start $path 0";
+    activate($B, $volid);
+    stubbornly $B, deactivate_volumes => [$volid];
+    works $A, 'vm progress', 'a cancelled migration does not disturb the source';
+    stubbornly $B, activate_volumes => [$volid];
+    is attached($volid), "$A $B";
+
+    signal KILL => 'n3/pid';
+    ok((timed_status('a node killed'))[3]);
+    on $B, "vm start $path " . on($A, 'vm progress; vm stop');
+    pve($A, deactivate_volumes => [$volid]);
+    is attached($volid), $B;
+
+    activate($A, $volid);
+    on $A, "vm start $path " . on($B, 'vm progress; vm stop');
+    activate($B, $volid);    # was never deactivated there
+    on $B, "vm start $path " . on($A, 'vm stop');
+    my $count = on $B, 'vm stop';
+    works $_, "vm verify $path $count", "$_ reads all $count acknowledged blocks" for $A, $B;
+    pve($B, vdisk_free => $volid);
+};
+
+done_testing;
