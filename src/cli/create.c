@@ -73,7 +73,9 @@ int cli_image_create(struct cli *c, struct problem *p)
                 cli_text_of(reply, "pool"));
         if (cli_text_of(reply, "warning")[0] != '\0')
             printf("Warning: %s.\n", cli_text_of(reply, "warning"));
-        if (cli_text_of(reply, "nbd")[0] != '\0')
+        if (json_is_true(json_object_get(reply, "closed")))
+            printf("Next: skerry map %s --attach\n", cli_text_of(reply, "name"));
+        else if (cli_text_of(reply, "nbd")[0] != '\0')
             printf("Next: qemu-img info %s\n",
                    shell_word(cli_text_of(reply, "nbd"), word, sizeof(word)));
     }

@@ -418,7 +418,8 @@ void admin_export_add(struct admin_op *op)
 static json_t *json_new_export(const struct admin_op *op, const struct map_export *e)
 {
     const struct loop_addr *nfs = &op->admin->config.nfs;
-    json_t *object = admin_json_export(op->subject, e);
+    const struct map_volume *v = map_volume(op->admin->map, e->volume); /* NFS takes no ref */
+    json_t *object = admin_json_export(v != NULL ? v->name : op->subject, e);
     char addr[LOOP_ADDR_STR];
 
     loop_addr_format(nfs, addr, sizeof(addr));

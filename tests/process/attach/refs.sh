@@ -25,6 +25,7 @@ holds "$image" 7 || fail "the ref is no export name"
 quietly unmap "$image"
 
 volume=$(cli volume create files | jq -r .ref)
+"${run[@]}" export add "$volume" 127.0.0.1 | grep ":/files " >/dev/null || fail "the suggested mount lacks the volume's name"
 quietly snapshot create "volume:$volume@s"
 quietly snapshot delete "$(cli snapshot list "volume:$volume" | jq -r '.[0].ref')"
 quietly volume delete "$volume" --yes
