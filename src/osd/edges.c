@@ -2,7 +2,7 @@
  * Read-modify-write in a replicated PG: a write that covers its first or last block only in part needs the rest of these
  * edges. Such writes are pipelined like aligned ones, so that they share flushes:
  *
- * - An edge that an earlier write in flight covers is copied from that write. Any other is read from the store, at once.
+ * - An edge is copied from an earlier write that our store has not finished yet. Any other is read from the store.
  * - A write gets its version after all earlier ones that share a block with it. Later aligned writes wait likewise (object.c).
  *
  * So nothing changes an edge between its read and its write. No member stores the copied bytes without the write that they
@@ -28,15 +28,27 @@ static void edge_on_read(struct store_read *r)
     loop_wake(w->osd->loop, &w->task);
 }
 
+/* A snapshot may have been taken while `w` waited, and earlier writes may have gone to the new head. */
+static struct store_id current_head(const struct osd_write *w)
+{
+    struct wire_osd_io io = w->io;
+    uint64_t revision = w->revision;
+
+    (void)osd_fence_check_again(w->osd, &io, &revision); /* write.c acts on a refusal */
+    return osd_head_id(w->osd, &io);
+}
+
 static void edge_read(struct osd_write *w, struct store_read *r, uint32_t offset)
 {
+    const struct store_id id = current_head(w);
+
     *r = (struct store_read){
-        .id = w->id,
+        .id = id,
         .offset = offset,
         .len = STORE_BLOCK,
         .buf = w->merge + (offset - w->block_offset),
         .below =
-            store_layer_number(w->id.image) != 0 && RULE(merge_of_layers) ? osd_layer_below : NULL,
+            store_layer_number(id.image) != 0 && RULE(merge_of_layers) ? osd_layer_below : NULL,
         .below_arg = w->osd,
         .done = edge_on_read,
         .priv = w,
@@ -77,6 +89,8 @@ static bool edge_fetch(struct osd_write *w, struct store_read *r, uint32_t offse
 
     if (!find_predecessor(w, offset, STORE_BLOCK, &from))
         return false;
+    if (from != NULL && from->local_done) /* a newer write may have finished before it */
+        from = NULL;
     MARK_IF(from != NULL, edge_comes_from_a_write_in_flight);
     if (from == NULL)
         edge_read(w, r, offset);

@@ -157,9 +157,26 @@ static void an_attempt_is_answered_by_who_knows_it(void **state)
     attempt_may_go_on(HEAD, -EAGAIN);
 }
 
+/* Otherwise the second write would undo the first, which has gone to the new head. */
+static void an_edge_is_read_from_the_current_head(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    client_io(WIRE_OSD_WRITE, 1, 0, 512);
+    client_io(WIRE_OSD_WRITE, 2, 512, 512);
+    take_snapshot();
+    answer_read();
+    assert_int_equal(store_layer_number(world->writes[0]->id.image), HEAD);
+    answer_write(0);
+    assert_non_null(world->read);
+    assert_int_equal(store_layer_number(world->read->id.image), HEAD);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(an_edge_is_read_from_the_current_head),
         TEST(a_snapshot_may_be_larger_than_its_image),
         TEST(a_read_whose_first_layer_has_gone_meanwhile_comes_again),
         TEST(a_write_goes_to_the_head_of_its_turn),

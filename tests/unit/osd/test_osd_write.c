@@ -671,9 +671,28 @@ static void what_found_no_room_is_never_executed(void **state)
     assert_false(client_write(2)->answered);
 }
 
+static void an_edge_is_not_copied_from_an_overtaken_write(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    const struct request *first = client_io(WIRE_OSD_WRITE, 1, 0, STORE_BLOCK);
+    const struct request *second = client_io(WIRE_OSD_WRITE, 2, 0, STORE_BLOCK);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    answer(WIRE_SUB_WRITE, 3, -EPIPE, NULL, 0); /* the acknowledgement is lost */
+    answer_write(1);
+    assert_true(second->answered && !first->answered);
+
+    client_io(WIRE_OSD_WRITE, 3, 512, 512);
+    assert_non_null(world->read);
+    assert_int_equal(world->writes_count, 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        TEST(an_edge_is_not_copied_from_an_overtaken_write),
         TEST(a_write_is_answered_when_all_members_have_it),
         TEST(writes_do_not_wait_for_ever_when_too_few_are_left),
         TEST(a_write_is_not_answered_before_our_own_store_has_it),
