@@ -73,7 +73,9 @@ static struct journal_pen pen_of(const struct map_image *row)
 
 static bool op_touches(const struct client_op *op, uint64_t offset, uint64_t len)
 {
-    return op->kind == CLIENT_FLUSH || (op->offset < offset + len && offset < op->offset + op->len);
+    const uint64_t span = op->kind == CLIENT_EXTENTS && op->reach > op->len ? op->reach : op->len;
+
+    return op->kind == CLIENT_FLUSH || (op->offset < offset + len && offset < op->offset + span);
 }
 
 /* How many writes before `end` are to bytes of this operation. `last`: the newest of them. */

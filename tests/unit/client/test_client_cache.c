@@ -497,9 +497,34 @@ static void a_journal_that_makes_no_sense_is_a_loss(void **state)
     }
 }
 
+/* Otherwise it would report a hole where an acknowledged write is. */
+static void block_status_waits_for_cached_writes_within_its_reach(void **state)
+{
+    struct client_op write;
+    struct world w;
+
+    (void)state;
+    begin(&w);
+    start(&w, &write, CLIENT_WRITE, WORLD_SIZE - BLOCK);
+    assert_true(is_done(&write));
+    struct client_op status = {.kind = CLIENT_EXTENTS,
+                               .handle = w.disk,
+                               .len = WORLD_SIZE / 2,
+                               .reach = WORLD_SIZE,
+                               .buf = data,
+                               .done = world_on_done};
+    client_op_start(w.client, &status);
+    world_run(&w);
+    assert_int_equal(status.state, CLIENT_OP_HELD);
+    world_answer(&w, 0, 0, true);
+    assert_int_not_equal(status.state, CLIENT_OP_HELD);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(block_status_waits_for_cached_writes_within_its_reach),
         cmocka_unit_test(a_write_gives_way_to_one_that_is_under_way),
         cmocka_unit_test(what_waits_for_its_turn_is_not_sent_when_all_may_write),
         cmocka_unit_test(what_finds_no_room_is_kept_and_flushes_say_so),
