@@ -1,6 +1,5 @@
 #include "admin/query.h"
 
-#include <ctype.h>
 #include <string.h>
 
 #include "base/check.h"
@@ -29,7 +28,7 @@ static bool refuse(const char *text, size_t len, struct problem *p)
 {
     problem_set(p, PROBLEM_USAGE, "invalid_query", "the query has an invalid part: \"%.*s\"",
                 len < 100 ? (int)len : 100, text);
-    problem_why(p, "a parameter is unknown, repeated or too long, or its value is out of range");
+    problem_why(p, "a parameter is repeated or too long, or its value is out of range");
     problem_action(
         p, "use prefix, label, pool, image, after, limit (1 to %d) or usage (true or false)",
         QUERY_LIMIT_MAX);
@@ -57,13 +56,13 @@ bool query_parse(const char *text, struct query *out, struct problem *p)
     *out = (struct query){0};
     for (size_t len = 0; *text != '\0'; text += len + (text[len] == '&')) {
         len = strcspn(text, "&");
-        if (*text == '_' || isdigit((unsigned char)*text))
-            continue; /* a cache buster, which earlier releases ignore too */
         const size_t key_len = strcspn(text, "=") + 1;
         size_t i = 0;
         while (i < COUNT_OF(known) && strncmp(text, known[i].key, key_len) != 0)
             i++;
-        if (i == COUNT_OF(known) || known[i].value[0] != '\0' ||
+        if (i == COUNT_OF(known))
+            continue; /* programs written for earlier releases may send anything */
+        if (known[i].value[0] != '\0' ||
             !url_decode(text + key_len, len - key_len, known[i].value, known[i].size))
             return refuse(text, len, p);
         out->is_given = true;

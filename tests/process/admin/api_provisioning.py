@@ -180,8 +180,8 @@ def pages_list_each_row_once():
     assert cli("image list --pool none") == []
     page = cli("snapshot list --prefix page/ --limit 2")
     assert names(page + cli(f"snapshot list --label odd --after {page[1]['ref']}")) == ["page/3@s", "page/0@s", "page/2@s"]
-    assert names(api("GET", "images?17&_=1700000000")) == names(api("GET", "images"))
-    for query in "lable=a", "limit=0", "prefix=%", "prefix", "prefix=a&prefix=b", "prefix=" + "x" * 5000:
+    assert names(api("GET", "images?17&t=1700000000")) == names(api("GET", "images"))
+    for query in "limit=0", "prefix=%", "prefix=a&prefix=b", "prefix=" + "x" * 5000:
         api("GET", f"images?{query}", status=400)
 
 
