@@ -196,8 +196,7 @@ static void errors_have_their_codes(void **state)
     } cases[] = {
         {"Authorization", "AWS4-HMAC-SHA256 Credential=HAHAHA", S3_AUTHORIZATION_HEADER_MALFORMED},
         {"Authorization", "Basic aGk6aG8=", S3_AUTHORIZATION_HEADER_MALFORMED},
-        {"Authorization",
-         "AWS " S3_EXAMPLE_KEY ":frJIUN8DYpKDtOLCwo//yllqDzg=", S3_ACCESS_DENIED},
+        {"Authorization", "AWS " S3_EXAMPLE_KEY ":frJIUN8DYpKDtOLCwo//yllqDzg=", S3_ACCESS_DENIED},
         {"Authorization", CREDENTIAL("A/20130524/us-east-1/s3/aws4_request"),
          S3_INVALID_ACCESS_KEY_ID},
         {"Authorization", CREDENTIAL(S3_EXAMPLE_KEY "/20130524/us-east-1/s3/aws4_request"),
