@@ -219,12 +219,19 @@ static bool is_signed(const struct claim *c, const char *secret, const char *end
            gnutls_memcmp(signature, c->signature.base, c->signature.len) == 0;
 }
 
-/* Of a bucket, boto3 signs "/bucket/" and asks for "/bucket". */
-static bool may_end_with_slash(const struct s3_target *target)
+/* Of a bucket, boto3 signs "/bucket/" for "/bucket", and "/bucket?acl?acl" for "/bucket?acl". */
+static bool is_signed_by_boto(const struct claim *c, const char *secret)
 {
+    const struct s3_target *target = c->target;
     const char *path = target->sent_path.base;
+    char again[32] = "?";
 
-    return target->key.len == 0 && path[target->sent_path.len - 1] != '/';
+    if (target->key.len > 0 || path[target->sent_path.len - 1] == '/')
+        return false;
+    return is_signed(c, secret, "/") ||
+           (target->params.count > 0 && s3_param_is_subresource(target->params.at[0].name) &&
+            s3_slice_copy(target->params.at[0].name, again + 1, sizeof(again) - 1) &&
+            is_signed(c, secret, again));
 }
 
 static enum s3_error refuse(struct s3_auth *auth, const char *detail)
@@ -281,9 +288,9 @@ enum s3_error s3_auth_check_v2(const struct s3_auth_config *config, const char *
     if (!s3_slice_copy(c.access, auth->access_key, sizeof(auth->access_key)) ||
         !config->find_secret(config->arg, auth->access_key, secret))
         return S3_INVALID_ACCESS_KEY_ID;
-    bool is_good =
-        find_headers(target, headers, &c.amz_headers) && lines_are_clear(&target->params) &&
-        (is_signed(&c, secret, "") || (may_end_with_slash(target) && is_signed(&c, secret, "/")));
+    bool is_good = find_headers(target, headers, &c.amz_headers) &&
+                   lines_are_clear(&target->params) &&
+                   (is_signed(&c, secret, "") || is_signed_by_boto(&c, secret));
     gnutls_memset(secret, 0, sizeof(secret));
     return is_good ? S3_OK : S3_SIGNATURE_DOES_NOT_MATCH;
 }

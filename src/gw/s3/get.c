@@ -343,8 +343,6 @@ static enum s3_step find_range(struct s3_request *r)
         range = s3_range_parse(s3_header(&r->headers, "range"), len, &from, &len);
     if (range == S3_RANGE_BAD)
         return s3_refuse(r, S3_INVALID_RANGE, NULL);
-    if (part.base != NULL && !s3_slice_is(part, "1"))
-        return s3_refuse(r, S3_INVALID_PART, "The object has no such part.");
     if (part.base != NULL && range == S3_RANGE_NONE && len > 0)
         range = S3_RANGE_PART; /* all of it, however it was uploaded */
     r->get.status = range == S3_RANGE_PART ? 206 : 200;
@@ -404,7 +402,11 @@ static enum s3_step keep_object_or_part(struct s3_request *r)
         r->meta.result == 0 && bucket_entry_next(r->meta.reply.entries, &(size_t){0}, &part);
     if (r->get.is_part && s3_stored_sum(part.object.headers, &kind, &text))
         s3_slice_copy(text, sum, sizeof(sum));
-    if (s3_object_keep(r) == S3_REFUSED || s3_unlock(r, &r->get.cipher, false) == S3_REFUSED)
+    if (s3_object_keep(r) == S3_REFUSED)
+        return S3_REFUSED;
+    if (!r->get.is_part && r->meta.request.part > 1)
+        return s3_refuse(r, S3_INVALID_PART, "The object has no such part.");
+    if (s3_unlock(r, &r->get.cipher, false) == S3_REFUSED)
         return S3_REFUSED;
     if (!r->get.is_part)
         return S3_GO_ON;

@@ -154,6 +154,7 @@ def limited(bucket, at):
 
 def signatures(bucket, at):
     client(signature="s3").put_object(**at, Body=b"version 2", Metadata={"a": "b"})
+    assert client(signature="s3").get_bucket_acl(Bucket=bucket)["Grants"]
     refused("SignatureDoesNotMatch", client(signature="s3", secret="wrong").put_object, **at)
     assert read(s3, **at) == b"version 2"
     url = s3.generate_presigned_url("put_object", at)
