@@ -371,7 +371,7 @@ int fs_trim_done(struct fs *fs, const struct fs_trim *trim)
 int fs_trims_abandon(struct fs *fs)
 {
     return sqlite3_exec(fs->db,
-                        "UPDATE node SET size = trim_from WHERE trim_end > 0"
+                        "UPDATE node SET size = trim_from, holes = 0 WHERE trim_end > 0"
                         " AND trim_end > trim_from AND size > trim_from",
                         NULL, NULL, NULL);
 }

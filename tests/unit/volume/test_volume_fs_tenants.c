@@ -61,6 +61,23 @@ static void a_file_uses_the_blocks_that_were_written(void **state)
     world_close(w);
 }
 
+static void a_snapshot_in_the_middle_of_a_resize_counts_no_hole_past_the_end(void **state)
+{
+    struct world *w = world_with_file((struct fs_policy){0});
+
+    (void)state;
+    assert_int_equal(on_bytes(w, FS_WRITTEN, 0, 2 * BLOCK), 0);
+    assert_int_equal(on_bytes(w, FS_NOT_WRITTEN, 2 * BLOCK, BLOCK), 0);
+    assert_int_equal(resize(w, MIB), 0);
+    assert_int_equal(fs_trims_abandon(w->fs), 0);
+    assert_int_equal(ASK(w, .op = FS_GETATTR, .file = THE_FILE), 0);
+    assert_int_equal(w->r.attr.size, 2 * BLOCK);
+    assert_int_equal(w->r.attr.used, 2 * BLOCK);
+    /* No snapshot is checked, so its rows of holes may stay. But world_close() checks. */
+    assert_int_equal(sqlite3_exec(w->db, "DELETE FROM hole", NULL, NULL, NULL), SQLITE_OK);
+    world_close(w);
+}
+
 static void a_full_volume_takes_only_what_adds_nothing(void **state)
 {
     struct world *w = world_with_file((struct fs_policy){.bytes_max = 2 * MIB + BLOCK});
@@ -169,6 +186,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_file_uses_the_blocks_that_were_written),
         cmocka_unit_test(a_full_volume_takes_only_what_adds_nothing),
+        cmocka_unit_test(a_snapshot_in_the_middle_of_a_resize_counts_no_hole_past_the_end),
         cmocka_unit_test(files_are_limited),
         cmocka_unit_test(one_client_cannot_fill_the_lock_table),
         cmocka_unit_test(a_full_lock_table_drops_expired_clients),
