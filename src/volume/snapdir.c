@@ -5,6 +5,7 @@
 
 #include "base/crc32c.h"
 #include "base/pool.h"
+#include "meta/convert.h"
 #include "meta/level.h"
 
 enum {
@@ -46,6 +47,17 @@ static bool name_is(struct slice name, const char *text)
     return name.len == strlen(text) && memcmp(name.base, text, name.len) == 0;
 }
 
+/* A snapshot's name may contain slashes, but no plus signs. */
+static struct slice entry_name(const struct map_snapshot *snapshot, char out[META_NAME_MAX])
+{
+    const size_t len = strlen(snapshot->name);
+
+    memcpy(out, snapshot->name, len + 1);
+    for (char *slash = strchr(out, '/'); slash != NULL; slash = strchr(slash, '/'))
+        *slash = '+';
+    return (struct slice){out, len};
+}
+
 static bool names_folder(uint64_t parent, struct slice name)
 {
     return parent == FS_ROOT && name_is(name, ".snapshot");
@@ -74,6 +86,12 @@ static enum snapdir_route refuse(struct db_request *r, int status)
 
 /* ---- The folder itself ---- */
 
+/* Those of a pool conversion would show deleted files, though nobody asked to keep them. */
+static bool folder_shows(const struct map_snapshot *snapshot, uint64_t image)
+{
+    return snapshot->image == image && !convert_owns_snapshot(snapshot->name);
+}
+
 /* Its time is that of the newest snapshot. Clients cache by it, so the nanoseconds stand for all names. */
 static struct fs_attr folder_attr(const struct map *map, uint64_t image)
 {
@@ -84,7 +102,7 @@ static struct fs_attr folder_attr(const struct map *map, uint64_t image)
 
     for (uint32_t i = 0; i < map->snapshots_count; i++) {
         const struct map_snapshot *s = &map->snapshots[i];
-        if (s->image != image)
+        if (!folder_shows(s, image))
             continue;
         attr.links++;
         newest_ms = s->made_ms > newest_ms ? s->made_ms : newest_ms;
@@ -101,6 +119,7 @@ static bool folder_list(const struct map *map, uint64_t image, uint64_t cookie,
 {
     const struct fs_entry dots[] = {{.file = FOLDER, .cookie = COOKIE_DOT, .name = {".", 1}},
                                     {.file = FS_ROOT, .cookie = COOKIE_DOTS, .name = {"..", 2}}};
+    char name[META_NAME_MAX];
     bool fits = true;
 
     for (uint64_t i = cookie; i < COUNT_OF(dots) && fits; i++)
@@ -108,10 +127,10 @@ static bool folder_list(const struct map *map, uint64_t image, uint64_t cookie,
     for (uint32_t i = 0; i < map->snapshots_count && fits; i++) {
         const struct map_snapshot *s = &map->snapshots[i];
         const uint64_t own = (uint64_t)s->id + COOKIE_DOTS;
-        if (s->image == image && own > cookie)
+        if (folder_shows(s, image) && own > cookie)
             fits = fs_listing_add(l, &(struct fs_entry){.file = tag_of(s) | FS_ROOT,
                                                         .cookie = own,
-                                                        .name = {s->name, strlen(s->name)}});
+                                                        .name = entry_name(s, name)});
     }
     return fits;
 }
@@ -146,9 +165,12 @@ static enum snapdir_route folder_answer(const struct map *map, uint64_t image,
 static const struct map_snapshot *folder_find(const struct map *map, uint64_t image,
                                               struct slice name)
 {
+    char text[META_NAME_MAX];
+
     for (uint32_t i = 0; i < map->snapshots_count; i++) {
-        if (map->snapshots[i].image == image && name_is(name, map->snapshots[i].name))
-            return &map->snapshots[i];
+        const struct map_snapshot *s = &map->snapshots[i];
+        if (folder_shows(s, image) && name_is(name, entry_name(s, text).base))
+            return s;
     }
     return NULL;
 }

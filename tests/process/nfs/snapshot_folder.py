@@ -105,6 +105,11 @@ for path in ".snapshot", ".snapshot/monday", ".snapshot/monday/d":
         found = walk(path + "/" + name)
         assert handle in (None, found) and inode == inode_and_mtime(found)[0], (path, name)
 
+print("a slash in a snapshot's name is shown as a plus sign")
+cli("snapshot", "create", "volume:home@daily/01/02")
+assert until(lambda: client.names(walk(".snapshot")) - {"monday"}) == {"daily+01+02"}
+assert client.names(walk(".snapshot/daily+01+02")) == {"d"}
+
 print("nothing in it can be changed")
 past, file = walk(".snapshot/monday/d"), walk(".snapshot/monday/d/300000")
 for change in ((client.write, file, b"x"), (client.cut, file, 0), (client.remove, past, "1"),
