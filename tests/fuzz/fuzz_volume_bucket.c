@@ -84,6 +84,8 @@ static struct slice complete(struct slice piece, uint8_t *buffer)
 
     if (piece.len > 0 && *(const uint8_t *)piece.base == BUCKET_COMPLETE)
         req.op = BUCKET_COMPLETE; /* which is longer */
+    if (piece.len > 0 && *(const uint8_t *)piece.base == BUCKET_PUT)
+        req.source_id = 0;
     size_t len = bucket_request_encode(&req, buffer, BUCKET_REQUEST_MAX);
     if (piece.len >= len)
         return piece;

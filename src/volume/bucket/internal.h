@@ -271,6 +271,7 @@ void bucket_expiry_tell(struct bucket_call *c, const struct bucket_object_row *r
 /* ---- order.c: changes that come late ---- */
 
 int bucket_order_open(struct buckets *b);
+bool bucket_copies_onto_itself(const struct bucket_request *req);
 /* To be kept with what the request changes. */
 int64_t bucket_order_ticket(const struct bucket_request *req);
 /* May it change what has this ticket? c->is_past: it is as if it had done so just before. -EBUSY:

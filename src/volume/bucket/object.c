@@ -159,6 +159,17 @@ int bucket_object_replace(struct bucket_call *c, const struct bucket_object_row 
     return rc;
 }
 
+/* A copy that rewrites its data ends as a PUT. Onto its own key, it must not undo a change that was
+ * made while it was reading. */
+static int rewritten_source_check(struct bucket_call *c)
+{
+    const struct bucket_request *req = c->req;
+    struct bucket_object_row source;
+
+    return req->source_id != 0 && bucket_copies_onto_itself(req) ? bucket_source_open(c, &source)
+                                                                 : 0;
+}
+
 int bucket_put(struct bucket_call *c)
 {
     struct bucket_object_row there, now = {
@@ -175,6 +186,8 @@ int bucket_put(struct bucket_call *c)
         rc = -EKEYREJECTED;
     if (rc == 0)
         rc = bucket_content_check(c->b, c->req);
+    if (rc == 0)
+        rc = rewritten_source_check(c);
     if (rc == 0)
         rc = bucket_object_prepare(c, &there, &now);
     if (rc != 0 || c->is_past)

@@ -131,6 +131,27 @@ static void an_overtaken_write_is_not_acknowledged_without_a_version(void **stat
     world_close(w);
 }
 
+static int rewrite_in_place(struct world *w, uint64_t source_id)
+{
+    return ASK(w, .op = BUCKET_PUT, .key = text_slice("k"), .source_bucket = text_slice("b"),
+               .source_key = text_slice("k"), .source_id = source_id);
+}
+
+static void a_rewrite_in_place_does_not_undo_a_newer_change(void **state)
+{
+    struct world *w = with_bucket();
+
+    (void)state;
+    assert_int_equal(ASK(w, .op = BUCKET_PUT, .key = text_slice("k")), 0);
+    const uint64_t first = w->r.object.id;
+    assert_int_equal(rewrite_in_place(w, first), 0);
+    const uint64_t second = w->r.object.id;
+    assert_int_equal(rewrite_in_place(w, first), -ESTALE);
+    assert_int_equal(ASK(w, .op = BUCKET_REMOVE, .key = text_slice("k")), 0);
+    assert_int_equal(rewrite_in_place(w, second), -ESTALE);
+    world_close(w);
+}
+
 static uint64_t objects_after_step(struct world *w, int days)
 {
     bool has_more;
@@ -185,6 +206,7 @@ int main(void)
         cmocka_unit_test(conditions_are_obeyed_or_refused),
         cmocka_unit_test(leased_numbers_cost_no_write_and_are_given_once),
         cmocka_unit_test(an_overtaken_write_is_not_acknowledged_without_a_version),
+        cmocka_unit_test(a_rewrite_in_place_does_not_undo_a_newer_change),
         cmocka_unit_test(the_next_owner_resumes_a_lifecycle_pass),
         cmocka_unit_test(listing_versions_reads_only_one_page),
     };
