@@ -152,6 +152,11 @@ void apply_volume_change(struct meta_state *s, const struct meta_command *c, str
 
     if (!volume_find(s, c->name, &v, r) || !volume_set_limits(&v, c, r))
         return;
+    if (renames && v.kind == MAP_VOLUME_BUCKETS) {
+        meta_result_set(r, -EINVAL,
+                        "a volume of buckets cannot be renamed: shards are found by name");
+        return;
+    }
     if (renames && !name_is_valid(c->value)) {
         meta_result_set(r, -EINVAL, "not a valid name for a volume");
         return;

@@ -12,6 +12,7 @@ cli() { "$skerry" --admin "$(of 0 admin)" "$@"; }
 demo_start --size 1G
 cli config set s3.shards 1 >/dev/null
 until_true 30 cli volume show s3/1 || fail "no shard"
+! cli volume rename s3 other >/dev/null 2>&1 || fail "the catalog was renamed, which adds shards"
 cli snapshot create volume:s3@empty >/dev/null
 timeout 400 python3 -B "$(dirname "$0")/s3_features.py" || fail "a feature"
 cli bucket show locks | has 'object lock  *governance:2d' || fail "bucket show"
