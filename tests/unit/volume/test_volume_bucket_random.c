@@ -12,9 +12,11 @@
 
 #include "base/check.h"
 #include "base/prng.h"
+#include "meta/level.h"
 
 enum {
     STEPS = 20000,
+    MODELLED_LAST = BUCKET_ACCESS, /* tests/process/s3/s3_history.py models versions */
     BUCKETS = 2,
     OBJECTS_MAX = 400,
     UPLOADS_MAX = 6,
@@ -49,7 +51,7 @@ struct model {
     struct object objects[OBJECTS_MAX], uploads[UPLOADS_MAX];
     enum content_state contents[CONTENTS_MAX];
     uint64_t content_last;
-    uint32_t done[BUCKET_OP_LAST + 1]; /* requests that were not refused */
+    uint32_t done[MODELLED_LAST + 1]; /* requests that were not refused */
 };
 
 /* ---- looking ---- */
@@ -192,7 +194,7 @@ static void some_request(struct step *s)
     struct bucket_request *r = &s->r;
     static const char *const names[BUCKETS] = {"b0", "b1"};
 
-    *r = (struct bucket_request){.op = (enum bucket_op)(1 + prng_below(s->p, BUCKET_OP_LAST))};
+    *r = (struct bucket_request){.op = (enum bucket_op)(1 + prng_below(s->p, MODELLED_LAST))};
     if (r->op == BUCKET_DROP && prng_chance(s->p, 9, 10))
         r->op = BUCKET_REMOVE;
     s->bucket = (uint32_t)prng_below(s->p, BUCKETS);
@@ -415,6 +417,9 @@ static int expect_object(struct step *s, const struct bucket_reply *got)
 
     if (s->r.op == BUCKET_PUT) {
         rc = expect_content(s, &body);
+        if (rc == 0 && s->r.source_id != 0 && s->source_bucket == s->bucket &&
+            strcmp(s->source_key, s->key) == 0)
+            rc = expect_source(s, &source);
         return rc != 0 ? rc : expect_put(s, &body, &s->r.object.etag, s->headers, s->r.access, got);
     }
     if (s->r.op == BUCKET_COPY) {
@@ -528,7 +533,8 @@ static bool expect_access(struct step *s)
         return !(of_bucket & BUCKET_IGNORES_PUBLIC) &&
                ((op == BUCKET_GET && o != NULL ? o->access : of_bucket) & BUCKET_PUBLIC_READ);
     return !(of_bucket & BUCKET_BLOCKS_PUBLIC) || !(s->r.access & BUCKET_PUBLIC_READ) ||
-           (op != BUCKET_PUT && op != BUCKET_COPY && op != BUCKET_UPLOAD && op != BUCKET_ACCESS);
+           (op != BUCKET_BEGIN && op != BUCKET_PUT && op != BUCKET_COPY && op != BUCKET_UPLOAD &&
+            op != BUCKET_ACCESS);
 }
 
 static int expect(struct step *s, const struct bucket_reply *got)
@@ -667,6 +673,8 @@ static void buckets_are_what_the_model_says(void **state)
     s->m = m;
     s->p = &p;
     for (int i = 0; i < STEPS; i++) {
+        if (i == STEPS / 2) /* from here on, old and new rows are mixed */
+            assert_int_equal(buckets_upgrade(w->b, META_LEVEL_LAST), 0);
         one_step(w, s);
         if (prng_chance(&p, 1, 100))
             clean(w, m);
@@ -677,7 +685,7 @@ static void buckets_are_what_the_model_says(void **state)
         if (i % 200 == 0)
             assert_whole(w);
     }
-    for (int op = BUCKET_ALL; op <= BUCKET_OP_LAST; op++)
+    for (int op = BUCKET_ALL; op <= MODELLED_LAST; op++)
         assert_in_range(m->done[op], 50, STEPS);
     nothing_is_left(w, s);
     world_close(w);
