@@ -38,6 +38,7 @@ static void evaluate(struct slice text, struct slice pairs)
                                 .policy = policy_parse(text, &why)};
 
     check((q.policy == NULL) == (why != NULL));
+    (void)policy_fault_in(q.policy, q.bucket);
     (void)permit(&q);
     q.is_read_only = true;
     check(!permit(&q));

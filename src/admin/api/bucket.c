@@ -319,6 +319,8 @@ static void change(struct admin_op *op, json_t *body)
     json_object_foreach(body, name, given)
     {
         const char *why = read_field(name, given, &q, &list);
+        if (why == NULL && strcmp(name, "policy") == 0)
+            why = policy_fault_in(given, text_slice(op->name));
         if (why != NULL) {
             const bool is_odd =
                 json_is_real(given) || json_is_boolean(given) || json_is_array(given);

@@ -84,6 +84,8 @@ static enum s3_step read_policy(struct s3_request *r, json_t *tree)
     const bool is_public = policy_is_public(policy);
 
     (void)tree; /* it is not XML */
+    if (why == NULL)
+        why = policy_fault_in(policy, r->target.bucket);
     json_decref(policy);
     if (why != NULL)
         return s3_refuse(r, S3_MALFORMED_POLICY, why);

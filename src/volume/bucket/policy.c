@@ -99,13 +99,18 @@ static bool is_principal(json_t *principal)
     return json_object_size(principal) > 0 && document_has_only(principal, "AWS CanonicalUser");
 }
 
+static bool pattern_covers(struct slice pattern, enum bucket_action action)
+{
+    return wildcard_matches_word(pattern, action_name(action, false)) ||
+           wildcard_matches_word(pattern, action_name(action, true));
+}
+
 static bool is_action(json_t *item)
 {
     const struct slice pattern = document_text(item);
 
     for (enum bucket_action a = ACTION_NONE + 1; a < ACTION_COUNT; a++) {
-        if (wildcard_matches_word(pattern, action_name(a, false)) ||
-            wildcard_matches_word(pattern, action_name(a, true)))
+        if (pattern_covers(pattern, a))
             return true;
     }
     return wildcard_matches_word(pattern, unsupported_actions);
@@ -247,4 +252,59 @@ enum policy_effect policy_evaluate(const struct permit_question *q)
     if ((q->bucket_access & BUCKET_RESTRICTS_POLICY) && policy_is_public(q->policy))
         return POLICY_SILENT;
     return allows ? POLICY_ALLOW : POLICY_SILENT;
+}
+
+/* ---- Mistakes ---- */
+
+/* What follows ARN_S3. */
+static const char *resource_path(json_t *resource)
+{
+    const char *text = json_string_value(resource);
+
+    return text[0] == '*' ? text : text + strlen(ARN_S3);
+}
+
+static bool path_may_be_in(const char *path, struct slice bucket)
+{
+    const struct slice fixed = {path, strcspn(path, "/*?$")};
+    const bool is_whole_name = path[fixed.len] == '/' || path[fixed.len] == '\0';
+
+    return is_whole_name ? slice_equals(bucket, fixed) : slice_starts_with(bucket, fixed);
+}
+
+static bool is_bare_bucket(json_t *resource)
+{
+    return strpbrk(resource_path(resource), "/*?") == NULL;
+}
+
+static bool is_object_action(json_t *item)
+{
+    bool matches = false;
+
+    for (enum bucket_action a = ACTION_NONE + 1; a < ACTION_COUNT; a++) {
+        if (!pattern_covers(document_text(item), a))
+            continue;
+        if (!action_is_on_object(a))
+            return false;
+        matches = true;
+    }
+    return matches;
+}
+
+const char *policy_fault_in(json_t *policy, struct slice bucket)
+{
+    json_t *s, *item;
+
+    for (size_t i = 0; (s = statement_at(policy, i)) != NULL; i++) {
+        json_t *resources = element_of(s, "NotResource").value;
+        for (size_t k = 0; (item = document_item(resources, k)) != NULL; k++) {
+            if (!path_may_be_in(resource_path(item), bucket))
+                return "A resource names another bucket. A policy covers only its own bucket.";
+        }
+        if (document_says(s, "Effect", "Deny") &&
+            all_are(json_object_get(s, "Resource"), is_bare_bucket) &&
+            all_are(json_object_get(s, "Action"), is_object_action))
+            return "A Deny for objects names only the bucket. Add /* to its resource.";
+    }
+    return NULL;
 }

@@ -14,6 +14,9 @@ enum policy_effect { POLICY_SILENT, POLICY_ALLOW, POLICY_DENY };
 /* The caller releases it with json_decref(). NULL: it is refused, and *why is a sentence. */
 json_t *policy_parse(struct slice text, const char **why);
 
+/* A mistake that would leave a statement without effect in this bucket, as a sentence; or NULL. */
+const char *policy_fault_in(json_t *policy, struct slice bucket);
+
 /* Does it allow something to everyone, from anywhere? */
 bool policy_is_public(json_t *policy);
 

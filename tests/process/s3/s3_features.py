@@ -114,6 +114,11 @@ def policies(bucket, at):
         set_policy(bucket, statement(bucket + "/*", "s3:GetObject", "*", Condition={"IpAddress": {"aws:SourceIp": network}}))
         assert outcome(anonymous.get_object, **at) == code
     refused("MalformedPolicy", lambda: set_policy(bucket, statement(bucket, "s3:*", Unless=1)))
+    for resource in bucket, bucket + "2/*", bucket[:-1] + "/*":
+        useless = statement(resource, "s3:DeleteObject*", "*", "Deny")
+        refused("MalformedPolicy", lambda: set_policy(bucket, useless))
+        cli("bucket", "set", bucket, "--policy", json.dumps({"Statement": useless}), fails="resource")
+    set_policy(bucket, statement(bucket, "s3:Delete*", "*", "Deny"), statement(bucket[:2] + "*", "s3:GetObject"))
     public = json.dumps({"Statement": statement(bucket + "/*", "s3:*", "*")})
     cli("bucket", "set", bucket, "--policy", public)
     anonymous.put_object(**home, Body=bytes(9000))
@@ -236,6 +241,9 @@ def encryption(bucket, at):
     refused("InvalidArgument", s3.get_object, **at, **theirs)
     refused("InvalidRequest", s3.copy_object, **to, CopySource=at)
     refused("NotImplemented", s3.put_object, **at, ServerSideEncryption="aws:kms")
+    s3.put_object(**to, Body=b"in place")
+    s3.copy_object(**to, CopySource=to, **ours)
+    assert read(s3, **to, **ours) == b"in place"
     s3.put_object(**at, Body=b"x")
     cli("bucket", "set", bucket, "--encryption", "AES256")
     for write in lambda: s3.put_object(**to, Body=b"x"), lambda: s3.copy_object(**to, CopySource=at), lambda: multipart(to, [b"x"]):
