@@ -203,6 +203,30 @@ static void a_refused_open_truncates_nothing(void **state)
     assert_true(v4_has_read(&w->results, 10, 'x'));
 }
 
+static uint32_t truncate_file(struct user *u, struct nfs4_stateid stateid)
+{
+    v4_begin(&u->c, u->file);
+    V4_OP(&u->c, NFS4_SETATTR);
+    nfs4_stateid_put(&u->c.out, stateid);
+    V4_WORDS(&u->c, 1, 1 << FATTR4_SIZE, 8, 0, 0);
+    return world_ask(w, &u->c);
+}
+
+static void a_read_only_file_is_truncated_only_while_open_for_writing(void **state)
+{
+    (void)state;
+    ann.c.uid = 1000;
+    assert_int_equal(world_open(w, &ann, "read-only", 0444), NFS4_OK);
+    assert_int_equal(truncate_file(&ann, ann.open), NFS4_OK);
+    assert_int_equal(truncate_file(&ann, (struct nfs4_stateid){0}), NFS4ERR_ACCESS);
+    v4_begin(&ann.c, ann.file);
+    V4_OP(&ann.c, NFS4_OPEN_DOWNGRADE);
+    nfs4_stateid_put(&ann.c.out, ann.open);
+    V4_WORDS(&ann.c, 0, NFS4_SHARE_READ, 0);
+    ASK(ann, NFS4_OK);
+    assert_int_equal(truncate_file(&ann, ann.open), NFS4ERR_ACCESS);
+}
+
 static void one_request_may_read_and_write_several_times(void **state)
 {
     (void)state;
@@ -325,6 +349,7 @@ int main(void)
         TEST(a_rebooted_client_loses_its_locks_within_seconds),
         TEST(stateids_are_good_only_for_their_client),
         TEST(a_refused_open_truncates_nothing),
+        TEST(a_read_only_file_is_truncated_only_while_open_for_writing),
         TEST(one_request_may_read_and_write_several_times),
         TEST(each_operation_is_checked_against_the_export),
         TEST(the_root_tree_shows_only_what_the_client_may_mount),

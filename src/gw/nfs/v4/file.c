@@ -107,7 +107,7 @@ static enum nfs4_status setattr_put(struct nfs4_compound *c)
     return NFS4_OK;
 }
 
-enum nfs4_status nfs4_setattr(struct nfs4_compound *c)
+static enum nfs4_status setattr_execute(struct nfs4_compound *c)
 {
     struct fs_request *r = nfs4_request(c, NFS_SETATTR);
     const enum nfs4_status status = nfs4_attrs_parse(&c->op, r);
@@ -116,6 +116,22 @@ enum nfs4_status nfs4_setattr(struct nfs4_compound *c)
         return status;
     return r->set_mask & FS_SET_SIZE ? io_execute(c, setattr_put)
                                      : nfs4_execute(c, setattr_put, NULL);
+}
+
+static enum nfs4_status setattr_if_writable(struct nfs4_compound *c)
+{
+    if (c->call->export.read_only || nfs4_is_in_snapshot(&c->current))
+        return NFS4ERR_ROFS;
+    return (c->current.access & NFS4_MAY_MODIFY) != 0 ? setattr_execute(c) : NFS4ERR_ACCESS;
+}
+
+/* The volume lets a file's owner truncate it whatever its mode, assuming that it is open for writing.
+ * Linux leaves it to us to refuse O_RDONLY | O_TRUNC. */
+enum nfs4_status nfs4_setattr(struct nfs4_compound *c)
+{
+    if (nfs4_bitmap_has(&c->op.attrs, FATTR4_SIZE) && !nfs4_may_be_open_for_writing(c))
+        return nfs4_with_access(c, setattr_if_writable);
+    return setattr_execute(c);
 }
 
 /* ---- Data ---- */

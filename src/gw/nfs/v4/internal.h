@@ -95,6 +95,7 @@ struct nfs4_open {
     struct hash_link by_owner;
     struct nfs4_stateid stateid;
     uint64_t operation; /* the last that changed it */
+    bool is_for_writing;
 };
 
 struct nfs4 {
@@ -235,6 +236,8 @@ enum nfs4_status nfs4_require_regular(enum fs_type type);
 
 /* open.c */
 nfs4_step_fn nfs4_open, nfs4_open_downgrade, nfs4_close;
+/* False: the operation's stateid is anonymous, or known to be open only for reading. */
+bool nfs4_may_be_open_for_writing(const struct nfs4_compound *c);
 bool nfs4_is_open_stateid(
     const struct nfs4_compound *c); /* the operation's, for the current file */
 void nfs4_put_stateid(struct nfs4_compound *c,

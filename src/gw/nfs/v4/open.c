@@ -1,6 +1,6 @@
 /*
  * OPEN and CLOSE. An open grants nothing and is not stored in the volume (X4). The gateway caches it
- * only because clients expect the same stateid, with the next seqid, when they open a file twice.
+ * because clients expect the same stateid, with the next seqid, when they open a file twice.
  *
  *   CREATE or LOOKUP, if by name --> ACCESS --> SETATTR, if the size must change --> the result
  *
@@ -29,6 +29,14 @@ bool nfs4_is_open_stateid(const struct nfs4_compound *c)
     return stateid->volume == NFS4_OPEN_STATE && stateid->id == stateid_make(c, stateid->id);
 }
 
+bool nfs4_may_be_open_for_writing(const struct nfs4_compound *c)
+{
+    if (!nfs4_is_open_stateid(c))
+        return c->op.stateid.id != 0 && c->op.stateid.id != UINT64_MAX;
+    const struct nfs4_open *open = nfs4_open_find(c->v4, c->op.stateid.id);
+    return open == NULL || open->is_for_writing;
+}
+
 void nfs4_put_stateid(struct nfs4_compound *c, struct nfs4_stateid stateid)
 {
     c->current.stateid = stateid;
@@ -40,6 +48,8 @@ static struct nfs4_stateid open_advance(const struct nfs4_compound *c, struct nf
     if (open->operation != nfs4_operation_id(c))
         open->stateid.seqid = open->stateid.seqid % UINT32_MAX + 1; /* never 0 */
     open->operation = nfs4_operation_id(c);
+    open->is_for_writing =
+        (c->op.flags & NFS4_SHARE_WRITE) != 0 || (c->op.code == NFS4_OPEN && open->is_for_writing);
     return open->stateid;
 }
 
