@@ -153,7 +153,8 @@ def compare_sizes(args: argparse.Namespace) -> None:
     clusters = [Cluster(args.build, args.skerry, args.work / f"demo{i}") for i in range(2)]
 
     def row(what: str, of: Callable[[int], float], rounds: int = 1) -> None:
-        small, large = map(statistics.median, zip(*[(of(0), of(1)) for _ in range(rounds)]))
+        samples = [(of(0), of(1)) for _ in range(rounds)]
+        small, large = (statistics.median(sample[i] for sample in samples) for i in (0, 1))
         print_row(what, f"{small:,.0f}", f"{large:,.0f}", f"{large / small:.2f}")
 
     def check_ms(i: int) -> float:
