@@ -181,6 +181,8 @@ def main() -> None:
         os.environ.pop(name, None)
     options.baseline = options.baseline or build_release(options.build)
     words = [*options.setups, "--rounds", options.rounds, "--seconds", options.seconds, "--image-mib", options.image_mib]
+    if options.rows != list(ROWS):
+        words += ["--rows", ",".join(options.rows)]
     result: dict[str, Any] = {
         "machine": describe_machine(), "options": shlex.join(map(str, words)), "disks": "files" if options.files else "loop devices",
         "baseline": run([f"{options.baseline}/skerry", "--version"]).split()[1], "cells": {}}
