@@ -12,6 +12,8 @@
 
 enum { CLIENT = 100, LEN_MAX = 8192, FILE_MAX = 4 * LEN_MAX, CALL_LIMIT_S = 10 };
 
+enum { WRITE_FIRST = CLIENT << 20 }; /* the node's NFS server numbers its WRITEs from 1 */
+
 /* In this order, then again from APPEND. END_EPOCH is sometimes skipped. */
 enum stage { CREATE, APPEND, ABANDON, END_EPOCH, GROW, VERIFY, TRUNCATE };
 
@@ -137,7 +139,7 @@ static void call_start(struct sparse *s, struct cluster_node *n, uint32_t volume
         .repeats = op == FS_WRITTEN || op == FS_NOT_WRITTEN,
         .client = changes ? CLIENT : 0,
         .id = changes ? s->number : 0,
-        .write = is_write(op) ? s->number : 0,
+        .write = is_write(op) ? WRITE_FIRST + s->number : 0,
         .conn_ns = loop_now(n->client_loop),
         .reply = s->reply,
         .reply_size = sizeof(s->reply),
