@@ -152,6 +152,17 @@ static void add_row(void *arg, const struct mapping_record *r)
     json_array_append_new(arg, mapping_record_json(r));
 }
 
+/* An image was mapped by its ref, or has been renamed since. */
+static bool has_other_names(const json_t *rows)
+{
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        const json_t *row = json_array_get(rows, i), *name = json_object_get(row, "name");
+        if (json_is_string(name) && !json_equal(name, json_object_get(row, "image")))
+            return true;
+    }
+    return false;
+}
+
 int cli_maps(struct cli *c, struct problem *p)
 {
     static const struct cli_column columns[] = {
@@ -165,7 +176,7 @@ int cli_maps(struct cli *c, struct problem *p)
     json_t *rows = json_array();
     mapping_records_each(folder, add_row, rows);
     if (!cli_print_json(c, rows))
-        cli_print_table(rows, columns, COUNT_OF(columns));
+        cli_print_table(rows, columns, COUNT_OF(columns) - !has_other_names(rows));
     json_decref(rows);
     return 0;
 }
