@@ -270,7 +270,7 @@ struct sparse *sparse_create(struct run *r)
     struct sparse *s = mem_zalloc(sizeof(*s));
 
     s->run = r;
-    s->number = CLIENT << 20; /* the NFS server of the same gateway numbers its WRITEs from 1 */
+    s->number = 1;
     s->request = (struct fs_request){.op = FS_CREATE, .file = FS_ROOT, .name = {"sparse", 6}};
     s->buf = mem_alloc_aligned(FILE_MAX, 4096);
     prng_init(&s->prng, mix64(r->result->seed ^ 0x737061727365ull));

@@ -190,7 +190,9 @@ static void the_oldest_goes_when_its_time_has_come(void **arg)
     struct map_image images[] = {{.id = 1, .root = 1, .pool = 1},
                                  {.id = 2, .root = 2, .pool = 2},
                                  {.id = 3, .root = 1, .pool = 1}};
-    struct map_trashed trashed[] = {{1, "a", 1000}, {2, "b", 2000}, {3, "a", 3000}};
+    struct map_trashed trashed[] = {{.id = 1, .name = "a", .deleted_ms = 1000},
+                                    {.id = 2, .name = "b", .deleted_ms = 2000},
+                                    {.id = 3, .name = "a", .deleted_ms = 3000}};
     struct map_layer clone = {.id = 9, .root = 1, .image = 3};
     struct map m = {.images = images, .images_count = 3, .trash = trashed, .trash_count = 3};
 
@@ -224,7 +226,9 @@ static void a_layer_knows_what_needs_it(void **arg)
                                  {.id = 13, .root = 1, .parent = 12, .image = 2},
                                  {.id = 14, .root = 1, .parent = 0, .image = 3}};
     struct map_snapshot snapshots[] = {{.id = 20, .image = 2, .root = 1, .layer = 12}};
-    struct map_trashed trashed[] = {{2, "b", 1}, {3, "c", 2}, {4, "d", 3}};
+    struct map_trashed trashed[] = {{.id = 2, .name = "b", .deleted_ms = 1},
+                                    {.id = 3, .name = "c", .deleted_ms = 2},
+                                    {.id = 4, .name = "d", .deleted_ms = 3}};
     struct map m = {.revision = 1,
                     .images = images,
                     .images_count = COUNT_OF(images),

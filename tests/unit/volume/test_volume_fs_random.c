@@ -507,6 +507,15 @@ static int expect(struct model *m, const struct fs_request *r)
     case FS_WRITTEN:
     case FS_NOT_WRITTEN:
     case FS_CHECK:
+    case FS_LOCK:
+    case FS_UNLOCK:
+    case FS_LOCK_TEST:
+    case FS_LOCK_CANCEL:
+    case FS_LOCK_FREE:
+    case FS_LOCK_RENEW:
+    case FS_LOCK_REVOKE:
+    case FS_LOCK_STATE:
+    case FS_LOCK_LIST:
         break;
     }
     return do_file(m, r);

@@ -171,7 +171,8 @@ static void the_trash_is_wanted_when_a_pool_gets_full(void **state)
 {
     static struct map_image images[] = {{.id = 5, .root = 5, .pool = POOL},
                                         {.id = 6, .root = 6, .pool = POOL}};
-    static struct map_trashed trashed[] = {{5, "new", 20}, {6, "old", 10}};
+    static struct map_trashed trashed[] = {{.id = 5, .name = "new", .deleted_ms = 20},
+                                           {.id = 6, .name = "old", .deleted_ms = 10}};
 
     (void)state;
     world.map.images = images;
@@ -211,7 +212,9 @@ static void a_want_of_room_has_to_last(void **state)
 
 static void what_has_no_data_does_not_give_way(void **state)
 {
-    static struct map_trashed trashed[] = {{5, "new", 20}, {6, "old", 10}, {7, "clone", 15}};
+    static struct map_trashed trashed[] = {{.id = 5, .name = "new", .deleted_ms = 20},
+                                           {.id = 6, .name = "old", .deleted_ms = 10},
+                                           {.id = 7, .name = "clone", .deleted_ms = 15}};
     const uint64_t images[] = {5, 6, 7, 7};
 
     (void)state;
@@ -226,7 +229,8 @@ static void what_has_no_data_does_not_give_way(void **state)
 
 static void an_empty_clone_gives_way_for_its_original(void **state)
 {
-    static struct map_trashed trashed[] = {{5, "original", 20}, {7, "clone", 15}};
+    static struct map_trashed trashed[] = {{.id = 5, .name = "original", .deleted_ms = 20},
+                                           {.id = 7, .name = "clone", .deleted_ms = 15}};
     static struct map_image images[] = {{.id = 5, .root = 5}, {.id = 7, .root = 5, .head = 8}};
     static struct map_layer layer = {.id = 8, .root = 5, .image = 7};
     const struct map map = {.trash = trashed,
