@@ -126,7 +126,8 @@ def main() -> int:
     options = parser.parse_args()
     with contextlib.ExitStack() as stack:
         clusters = [stack.enter_context(running(f"{options.build}/skerry", images)) for images in options.images]
-        return int(measure(clusters, options.rounds) > 2)
+        worst = measure(clusters, options.rounds)
+    return int(worst > 2)
 
 
 if __name__ == "__main__":

@@ -22,8 +22,9 @@ INTRODUCTION = """# Benchmarks
 Other programs took {others} cores in user mode. Figures are medians of the rounds. *Gain* is the rate as a multiple of
 that of version {baseline} in the same round, with its range. CPU time is per operation, for servers and client together.
 
-See also: [method](method.md), [where the time goes](profile.md), [overheads](overheads.md), [scaling](scaling.md), [erasure coding](codes.md),
-[snapshots](snapshots.md), [recovery](recovery.md), [the store alone](store.md), [placement](placement.md).
+See also: [method](method.md), [where the time goes](profile.md), [overheads](overheads.md), [scaling](scaling.md),
+[erasure coding](codes.md), [snapshots](snapshots.md), [recovery](recovery.md), [the store alone](store.md),
+[placement](placement.md).
 """
 COLUMNS = ["load", "rate", "median µs", "p99 µs", "CPU µs"]
 Rounds = list[dict[str, float]]

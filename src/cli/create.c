@@ -12,9 +12,9 @@ static json_t *parse_rules(const char *text)
 {
     json_t *rules = json_array();
 
-    for (const char *end = NULL; end == NULL || *end != '\0'; text = end + 1) {
+    for (;;) {
         const size_t len = strcspn(text, "=,");
-        end = strchrnul(text, ',');
+        const char *end = strchrnul(text, ',');
         json_t *rule = json_object();
         json_object_set_new(rule, "who", json_stringn(text, len));
         json_object_set_new(rule, "access",
@@ -22,8 +22,10 @@ static json_t *parse_rules(const char *text)
                                 ? json_stringn(text + len + 1, (size_t)(end - text) - len - 1)
                                 : json_string("write"));
         json_array_append_new(rules, rule);
+        if (*end == '\0')
+            return rules;
+        text = end + 1;
     }
-    return rules;
 }
 
 /* `size` may be NULL. Returns NULL with the problem. */

@@ -451,14 +451,14 @@ static const struct map_layer *flattener_layer(struct osd *o)
 
 void osd_flattens_step(struct osd *o)
 {
-    struct osd_flattener *fr = o->flattener;
-
     if (o->map == NULL || o->map->layers_count == 0)
         return;
     const struct map_layer *l = flattener_layer(o);
-    if (l != NULL)
-        osd_tick_by(o, fr->next_ns);
-    if (l == NULL || loop_now(o->loop) < fr->next_ns)
+    if (l == NULL)
+        return;
+    osd_tick_by(o, o->flattener->next_ns);
+    struct osd_flattener *fr = o->flattener;
+    if (loop_now(o->loop) < fr->next_ns)
         return;
     if (fr->pg == NULL)
         flattener_next_pg(o, l->pool);

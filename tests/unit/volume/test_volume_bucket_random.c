@@ -532,6 +532,8 @@ static bool expect_access(struct step *s)
     if (s->r.user.len > 0)
         return !(of_bucket & BUCKET_IGNORES_PUBLIC) &&
                ((op == BUCKET_GET && o != NULL ? o->access : of_bucket) & BUCKET_PUBLIC_READ);
+    if (op == BUCKET_ACCESS && s->r.key.len > 0 && o == NULL)
+        return true; /* and then it is not found */
     return !(of_bucket & BUCKET_BLOCKS_PUBLIC) || !(s->r.access & BUCKET_PUBLIC_READ) ||
            (op != BUCKET_BEGIN && op != BUCKET_PUT && op != BUCKET_COPY && op != BUCKET_UPLOAD &&
             op != BUCKET_ACCESS);
