@@ -19,7 +19,7 @@ enum {
     LOSS_GAP_S = 20, /* between two looks at what power loss would leave */
     FULL_FOR_S = 10, /* after a disk was full, clients may still hear of it */
     /* Of the whole world, by malloc(), but for what its disks hold. Pools take 256 a node. */
-    MEMORY_MIB_MAX = 352, /* for each OSD */
+    MEMORY_MIB_MAX = 384, /* for each OSD */
     NFS_MIB = 40,         /* reserved by an NFS gateway */
     CODER_MIB = 112,      /* … and with a coded pool, for what osd_coder_open() reserves */
     LIST_MAX = 4096,      /* of things on their way out: releases, activations given up */
