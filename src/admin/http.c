@@ -294,14 +294,14 @@ static void http_on_connection(void *arg, struct MHD_Connection *connection, voi
     }
 }
 
-/* The API parses the query itself. */
+/* The API parses the query itself. One that is too long is replaced by one that lists refuse. */
 static void *http_on_uri(void *arg, const char *uri, struct MHD_Connection *connection)
 {
     const char *mark = strchr(uri, '?');
 
     (void)arg;
     if (!str_copy(http_query_of(connection), HTTP_QUERY_MAX, mark != NULL ? mark + 1 : ""))
-        str_copy(http_query_of(connection), HTTP_QUERY_MAX, "(too long)");
+        str_copy(http_query_of(connection), HTTP_QUERY_MAX, "limit=(the query is too long)");
     http_hide_params(uri);
     return NULL;
 }
