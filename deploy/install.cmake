@@ -43,7 +43,7 @@ skerry_man(skerry-fault-model 7 explanation/fault-model.md)
 foreach(subject images nbd nfs s3 disks erasure-coding recovery nodes)
   skerry_man(skerry-${subject} 7 reference/${subject}.md)
 endforeach()
-skerry_man(libskerry 3 how-to/use-images-from-a-program.md)
+skerry_man(libskerry 3 how-to/use-libskerry.md)
 
 add_custom_command(
   OUTPUT ${made}/completion

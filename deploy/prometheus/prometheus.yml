@@ -1,4 +1,4 @@
-# Watching a Skerry cluster with Prometheus: docs/how-to/watch-a-cluster.md.
+# Watching a Skerry cluster with Prometheus: docs/how-to/monitor.md.
 #
 #     promtool check config deploy/prometheus/prometheus.yml
 #     prometheus --config.file=deploy/prometheus/prometheus.yml

@@ -135,7 +135,7 @@ void node_metrics_reference(void)
 {
     printf("# Metrics\n\nPrinted by `skerry help --metrics` from the tables that the program "
            "counts with.\n\nEvery node shows these at `http://ADDR/metrics` ([how to watch a "
-           "cluster](../how-to/watch-a-cluster.md)).\nNames end with their unit. A metric that "
+           "cluster](../how-to/monitor.md)).\nNames end with their unit. A metric that "
            "ends with `_total` only goes up, and starts at 0 whenever the node starts, or the disk "
            "or volume that it is about.\nA "
            "histogram has `_bucket`, `_sum` and `_count`; its buckets end at 16 us, 32 us and so "

@@ -1,5 +1,5 @@
 #!/bin/bash
-# What docs/how-to/use-an-image-from-qemu.md and give-a-virtual-machine-a-faster-disk.md tell people to run, with their
+# What docs/how-to/use-block-devices.md and use-vhost-user.md tell people to run, with their
 # very lines: QEMU, libvirt, what Proxmox VE makes of it, and Linux itself. Through a restart of their node, or of what `skerry map` has begun, all write on, and
 # what they discard is free again.
 #
@@ -8,8 +8,8 @@
 PATH=$PATH:/usr/sbin:/sbin
 need qemu-system-x86_64 virsh virt-xml-validate libvirtd cpio setpriv jq
 here=$(cd "$(dirname "$0")" && pwd)
-page=$here/../../../docs/how-to/use-an-image-from-qemu.md
-faster=$here/../../../docs/how-to/give-a-virtual-machine-a-faster-disk.md
+page=$here/../../../docs/how-to/use-block-devices.md
+faster=$here/../../../docs/how-to/use-vhost-user.md
 "$here/../guest.sh" --prepare || exit
 kept=${SKERRY_GUEST_DIR:-/var/tmp/skerry-guest-$(id -u)}
 

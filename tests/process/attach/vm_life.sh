@@ -1,5 +1,5 @@
 #!/bin/bash
-# The life of a virtual machine, with the lines of docs/how-to/use-an-image-from-qemu.md. It boots from a clone, which has its
+# The life of a virtual machine, with the lines of docs/how-to/use-block-devices.md. It boots from a clone, which has its
 # boot loader, kernel and root file system. It writes and verifies all the time: while each node in turn is killed, and
 # while it is migrated from host to host. By hand, as root; it takes some minutes.
 #
@@ -14,7 +14,7 @@ PATH=$PATH:/usr/sbin:/sbin
 need qemu-system-x86_64 syslinux mformat mcopy cpio debugfs tune2fs e2fsck
 mbr=/usr/lib/syslinux/mbr/mbr.bin
 [ -e $mbr ] || skip "no $mbr"
-page=$here/../../../docs/how-to/use-an-image-from-qemu.md
+page=$here/../../../docs/how-to/use-block-devices.md
 "$here/../guest.sh" --prepare || exit
 kept=${SKERRY_GUEST_DIR:-/var/tmp/skerry-guest-$(id -u)}
 

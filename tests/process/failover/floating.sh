@@ -1,5 +1,5 @@
 #!/bin/bash
-# docs/how-to/move-an-address.md, with its very files: three hosts have one address between them. Clients of NFS and S3 go
+# docs/how-to/set-up-a-floating-ip.md, with its very files: three hosts have one address between them. Clients of NFS and S3 go
 # on when the node there is killed, and when the host is gone.
 #
 #   tests/process/failover/floating.sh BUILD_DIR
@@ -9,7 +9,7 @@ here=$(cd "$(dirname "$0")" && pwd)
 . "$here/../lib.sh"
 . "$here/../../chaos/cluster.sh"
 PATH=$PATH:/usr/sbin:/sbin
-page=$here/../../../docs/how-to/move-an-address.md
+page=$here/../../../docs/how-to/set-up-a-floating-ip.md
 need keepalived curl python3 jq ss
 
 # block FIRST: the page's block that begins so, without its indentation.

@@ -1,12 +1,12 @@
 #!/bin/bash
-# Runs the commands of docs/how-to/move-from-minio.md against a real MinIO. Then what else `mc` and OpenTofu ask of S3.
+# Runs the commands of docs/how-to/migrate-from-minio.md against a real MinIO. Then what else `mc` and OpenTofu ask of S3.
 # Debian has none of the three; conda-forge has minio-server, minio-client and opentofu.
 #
 #   tests/process/s3/s3_migrate.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
 . "$(dirname "$0")/../lib.sh"
 need jq curl rclone minio mc tofu
-manual=$(realpath "$(dirname "$0")/../../../docs/how-to/move-from-minio.md")
+manual=$(realpath "$(dirname "$0")/../../../docs/how-to/migrate-from-minio.md")
 
 demo_start --size 1G
 OLD_URL=http://127.0.0.1:$(free_port) OLD_KEY=minio OLD_SECRET=minio-secret
