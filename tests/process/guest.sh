@@ -27,7 +27,7 @@ PATH=$PATH:/usr/sbin:/sbin
 
 kept=${SKERRY_GUEST_DIR:-/var/tmp/skerry-guest-$(id -u)}
 packages="busybox-static bash coreutils grep sed mawk findutils util-linux mount nfs-common kmod iproute2 diffutils dash netbase
-tar git rpcbind e2fsprogs qemu-utils nbd-client sqlite3 sudo systemd"
+tar git rpcbind e2fsprogs qemu-utils nbd-client sqlite3 sudo systemd nvme-cli xfsprogs fio"
 kernel_package=linux-image-cloud-amd64 no_drivers=infiniband
 if [ -n "${SKERRY_GUEST_RDMA:-}" ]; then
     kept=$kept-rdma
