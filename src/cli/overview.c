@@ -40,9 +40,9 @@ static const struct {
     {"health", "what is wrong, and what to do"},
     {"df", "used and free capacity"},
     {"top", "what clients are doing now"},
-    {"events", "what happened lately"},
+    {"events", "recent events"},
     {"jobs", "background work"},
-    {"bench", "measure an image"},
+    {"bench", "benchmark images"},
     {NULL, "Operate"},
     {"node", "run this machine's node, or manage nodes"},
     {"osd", "drives in use"},
@@ -82,6 +82,6 @@ void cli_help_overview(void)
             print_noun(overview[i].noun, overview[i].text);
     }
     printf("\nA command's arguments and options: skerry help COMMAND [VERB]\n"
-           "Every command, and the options that all of them take: skerry help --all\n"
+           "All commands and global options: skerry help --all\n"
            "To start: skerry demo\n");
 }

@@ -64,14 +64,13 @@ void loop_usage(struct loop *l, struct loop_usage *out)
 #define OF(member) METRIC_OF(struct loop_usage, member)
 
 static const struct metric_field loop_fields[] = {
-    {"loop_turns_total", METRIC_COUNTER, OF(turns),
-     .help = "Turns of the loop; each handles everything that arrived since the previous one."},
+    {"loop_turns_total", METRIC_COUNTER, OF(turns), .help = "Event loop iterations."},
     {"loop_cpu_seconds_total", METRIC_COUNTER, OF(cpu_ns), .divisor = 1000000000,
-     .help = "CPU time; its rate is the share of time in which the loop is busy."},
+     .help = "CPU time; its rate is the loop's utilisation."},
 };
 
-const struct metric_table loop_metrics = {"Event loops: threads that each do one part of the work",
-                                          "loop", sizeof(struct loop_usage), loop_fields,
+const struct metric_table loop_metrics = {"Event loops, one per thread", "loop",
+                                          sizeof(struct loop_usage), loop_fields,
                                           COUNT_OF(loop_fields)};
 
 void loop_halt(struct loop *l)

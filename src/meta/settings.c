@@ -15,86 +15,76 @@
 #define MIB    ((uint64_t)1 << 20)
 
 const struct setting settings[SETTINGS] = {
-    [SETTING_OSD_OUT_AFTER] =
-        {"osd.out_after", SETTING_TIME, true, 10 * MINUTE, MINUTE, 30 * DAY,
-         "how long a disk may be down before its copies are made on others; "
-         "with `off`, that is never done. One that is starting has 2 minutes more for each TB"},
-    [SETTING_RECOVERY_COPIES_MAX] = {"recovery.copies_max", SETTING_COUNT, false, 64, 4, 64,
-                                     "how many objects each disk copies at once for recovery, at "
-                                     "most; one of more than 32 KiB counts as several"},
+    [SETTING_OSD_OUT_AFTER] = {"osd.out_after", SETTING_TIME, true, 10 * MINUTE, MINUTE, 30 * DAY,
+                               "how long a disk may be down before its data is rebuilt elsewhere; "
+                               "`off` means never. A starting disk gets 2 more minutes per TB"},
+    [SETTING_RECOVERY_COPIES_MAX] =
+        {"recovery.copies_max", SETTING_COUNT, false, 64, 4, 64,
+         "maximum concurrent object recoveries per disk; an object over 32 KiB counts as several"},
     [SETTING_RECOVERY_GROUPS_MAX] = {"recovery.groups_max", SETTING_COUNT, false, 8, 1, 8,
-                                     "how many placement groups each disk brings up to date at "
-                                     "once, at most"},
+                                     "maximum placement groups recovering at once per disk"},
     [SETTING_RECOVERY_RATE_MAX] = {"recovery.rate_max", SETTING_RATE, true, 0, MIB, MIB << 20,
-                                   "how much each disk copies to others in a second, at most; with "
-                                   "`off`, as much as clients do not feel"},
-    [SETTING_RECOVERY_SLOWDOWN] = {"recovery.slowdown", SETTING_PERCENT, false, 100, 10, 1000,
-                                   "how much longer than usual clients' operations may take while "
-                                   "copies are made; beyond, fewer are made at once"},
-    [SETTING_REBALANCE_GROUPS_MAX] = {"rebalance.groups_max", SETTING_COUNT, false, 4, 1, 8,
-                                      "the same as `recovery.groups_max`, for placement groups "
-                                      "that have all their copies and only move"},
+                                   "maximum recovery bandwidth per source disk; with `off`, only "
+                                   "client latency throttles it"},
+    [SETTING_RECOVERY_SLOWDOWN] =
+        {"recovery.slowdown", SETTING_PERCENT, false, 100, 10, 1000,
+         "how much recovery may increase client latency before it is throttled"},
+    [SETTING_REBALANCE_GROUPS_MAX] =
+        {"rebalance.groups_max", SETTING_COUNT, false, 4, 1, 8,
+         "like `recovery.groups_max`, for healthy placement groups that are only moving"},
     [SETTING_POOL_GROUPS_MAX] = {"pool.groups_max", SETTING_COUNT, true, META_PGS_MAX, 128,
                                  META_PGS_MAX,
-                                 "how many placement groups a pool may get by splitting those that "
-                                 "it has, when its disks become more or larger; with `off`, none "
-                                 "is split"},
-    [SETTING_SCRUB_PERIOD] = {"scrub.period", SETTING_TIME, true, 14 * DAY, MINUTE, 366 * DAY,
-                              "the time in which every block is read and checked once, and copies "
-                              "are compared"},
+                                 "maximum placement groups that a pool may reach by splitting as "
+                                 "it grows; `off` disables splitting"},
+    [SETTING_SCRUB_PERIOD] =
+        {"scrub.period", SETTING_TIME, true, 14 * DAY, MINUTE, 366 * DAY,
+         "interval in which every block is verified and replicas are compared"},
     [SETTING_SCRUB_RATE_MAX] = {"scrub.rate_max", SETTING_RATE, false, 64 * MIB, MIB, MIB << 20,
-                                "how much is read from each disk in a second for that"},
+                                "maximum scrub bandwidth per disk"},
     [SETTING_DISK_DEFRAG] = {"disk.defrag", SETTING_PERCENT, true, 10, 1, 100,
-                             "about how much of its time a rotating disk that is in use may take "
-                             "to join scattered data; an idle one takes what it needs; with "
-                             "`off`, none does"},
+                             "approximate share of a busy HDD's time spent defragmenting; idle "
+                             "disks are not limited, and `off` disables it"},
     [SETTING_DISK_RESERVE] = {"disk.reserve", SETTING_PERCENT, false, 5, 5, 50,
-                              "the part of each disk that clients cannot fill: it is kept for "
-                              "recovery"},
+                              "share of each disk reserved for recovery"},
     [SETTING_DISK_SLOW_OUT] = {"disk.slow_out", SETTING_TIME, true, 30 * NS_PER_S, NS_PER_S, DAY,
-                               "how long a disk is left out that is much slower than others, if "
-                               "enough copies are left; with `off`, none is"},
+                               "how long an unusually slow disk is bypassed, if enough replicas "
+                               "remain; `off` means never"},
     [SETTING_HEALTH_CLOCK_SKEW] = {"health.clock_skew", SETTING_TIME, false, NS_PER_S,
-                                   100 * NS_PER_MS, HOUR,
-                                   "how far a node's clock may be off before `health` says so"},
+                                   100 * NS_PER_MS, HOUR, "clock offset that raises `CLOCK_SKEW`"},
     [SETTING_HEALTH_NEARFULL] = {"health.nearfull", SETTING_PERCENT, false, 85, 10, 99,
-                                 "how full a disk may be before `health` says so"},
+                                 "disk usage that raises `NEARFULL`"},
     [SETTING_OPS_SLOW] = {"ops.slow", SETTING_TIME, false, 200 * NS_PER_MS, NS_PER_MS, MINUTE,
-                          "operations of clients that take longer are remembered for `debug ops`"},
+                          "latency above which `debug ops` records an operation"},
     [SETTING_LOG_LEVEL] = {"log.level", SETTING_LEVEL, false, LOG_INFO, LOG_DEBUG, LOG_ERROR,
-                           "what nodes log"},
-    [SETTING_NBD_CONNECTIONS_MAX] =
-        {"nbd.connections_max", SETTING_COUNT, false, 16384, 16, 16384,
-         "how many NBD clients each node serves at once; a node with little memory "
-         "serves fewer, some 370 for each GiB, but 1,024 at least"},
+                           "log level of all nodes"},
+    [SETTING_NBD_CONNECTIONS_MAX] = {"nbd.connections_max", SETTING_COUNT, false, 16384, 16, 16384,
+                                     "maximum NBD connections per node; also capped at about 370 "
+                                     "per GiB of RAM, a cap that is never below 1,024"},
     [SETTING_NFS_CONNECTIONS_MAX] = {"nfs.connections_max", SETTING_COUNT, false, 4096, 16, 4096,
-                                     "how many NFS clients each node serves at once"},
+                                     "maximum NFS connections per node"},
     [SETTING_NFS_IDLE] = {"nfs.idle", SETTING_TIME, false, 6 * MINUTE, MINUTE, DAY,
-                          "how long an NFS client may say nothing before its connection is closed; "
-                          "it connects again by itself"},
+                          "idle timeout for NFS connections; clients reconnect automatically"},
     [SETTING_NFS_V4] =
         {"nfs.v4", SETTING_SWITCH, true, 1, 1, 1,
          "whether NFSv4.1 is offered beside NFSv3; an upgrade from 0.1 or 0.2 sets it to `off`, so "
          "that mounts keep their version. Turning it off breaks existing 4.1 mounts"},
     [SETTING_S3_CONNECTIONS_MAX] = {"s3.connections_max", SETTING_COUNT, false, 4096, 16, 4096,
-                                    "how many S3 clients each node serves at once, half of them "
-                                    "from one address at most"},
+                                    "maximum S3 connections per node; one address may use half"},
     [SETTING_VOLUME_CACHE] = {"volume.cache", SETTING_PERCENT, false, 5, 1, 75,
-                              "the part of its host's memory in which each node caches metadata "
-                              "and small files of the volumes and buckets that it owns"},
+                              "share of RAM in which a node caches metadata and small files of the "
+                              "volumes and buckets it owns"},
     [SETTING_S3_LIFECYCLE_DAY] = {"s3.lifecycle_day", SETTING_TIME, false, DAY, NS_PER_S, DAY,
                                   "how long a day of S3 lifecycle rules lasts; only for test "
                                   "clusters, since objects in all buckets expire sooner"},
     [SETTING_S3_SHARDS] = {"s3.shards", SETTING_COUNT, true, 0, 1, 32,
-                           "over how many volumes, and so nodes, new buckets are spread; existing "
-                           "buckets stay where they are"},
+                           "number of volumes, and so nodes, that new buckets are spread over; "
+                           "existing buckets do not move"},
     [SETTING_TRASH_KEEP] = {"trash.keep", SETTING_TIME, true, 7 * DAY, MINUTE, 366 * DAY,
-                            "how long a deleted image can be had back, if its room is not needed "
-                            "before; with `off`, images are deleted at once"},
-    [SETTING_READ_NEAR_MAX] =
-        {"read.near_max", SETTING_COUNT, true, 128, 1, 4096,
-         "how many reads of images each gateway has under way at copies on its own node, in place "
-         "of the primaries; with `off`, every read asks the primary, also in coded pools"},
+                            "how long deleted images stay restorable, unless their space is "
+                            "needed; `off` disables the trash"},
+    [SETTING_READ_NEAR_MAX] = {"read.near_max", SETTING_COUNT, true, 128, 1, 4096,
+                               "maximum concurrent reads from local replicas per gateway; `off` "
+                               "sends every read to the primary, in EC pools too"},
 };
 
 static const char prefix[] = "config.";

@@ -197,18 +197,17 @@ void net_figures(const struct net *n, struct net_figures *out)
 
 static const struct metric_field net_fields[] = {
     {"net_connections", METRIC_GAUGE, OF(tcp), .label = "transport", .value = "tcp",
-     .help = "Connections with other nodes and with clients outside of nodes."},
+     .help = "Connections to other nodes and native clients."},
     {"net_connections", METRIC_GAUGE, OF(rdma), .label = "transport", .value = "rdma"},
     {"net_sent_bytes_total", METRIC_COUNTER, OF(sent_tcp), .label = "transport", .value = "tcp",
-     .help = "Bytes sent over them."},
+     .help = "Bytes sent to other nodes and native clients."},
     {"net_sent_bytes_total", METRIC_COUNTER, OF(sent_rdma), .label = "transport", .value = "rdma"},
     {"net_received_bytes_total", METRIC_COUNTER, OF(received_tcp), .label = "transport",
-     .value = "tcp", .help = "Bytes received over them."},
+     .value = "tcp", .help = "Bytes received from other nodes and native clients."},
     {"net_received_bytes_total", METRIC_COUNTER, OF(received_rdma), .label = "transport",
      .value = "rdma"},
     {"net_placed_bytes_total", METRIC_COUNTER, OF(placed),
-     .help = "Bytes received that an RDMA device has put where they belong, so that no processor "
-             "copied them."},
+     .help = "Bytes received by RDMA without a CPU copy."},
 };
 
 const struct metric_table net_metrics = {"Connections between nodes", "loop",

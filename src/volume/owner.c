@@ -1249,17 +1249,16 @@ struct volume_figures {
 
 static const struct metric_field fields[] = {
     {"volume_serving", METRIC_GAUGE, OF(is_serving),
-     .help = "1 if this node runs the database of the volume; 0 if it cannot, or has just begun to "
-             "take it over."},
-    {"volume_requests_waiting", METRIC_GAUGE, OF(waiting),
-     .help = "Requests to the database that are not answered yet."},
+     .help =
+         "1 if this node serves the volume's database; 0 if it cannot, or is still taking over."},
+    {"volume_requests_waiting", METRIC_GAUGE, OF(waiting), .help = "Pending database requests."},
     {"volume_requests_total", METRIC_COUNTER, OF(requests_total),
-     .help = "Requests that the database has carried out."},
+     .help = "Completed database requests."},
     {"volume_cache_max_bytes", METRIC_GAUGE, OF(cache_bytes),
      .help = "The volume's share of the setting `volume.cache`."},
 };
 
-const struct metric_table volume_metrics = {"Volumes whose database this node runs", "volume",
+const struct metric_table volume_metrics = {"Volumes that this node owns", "volume",
                                             sizeof(struct volume_figures), fields,
                                             COUNT_OF(fields)};
 

@@ -6,51 +6,44 @@
 
 const struct health_code health_codes[] = {
     {"NO_QUORUM", STATUS_ERROR,
-     "The asked node sees no leader, or no majority of the voters stores changes (`VOTER_STUCK`). "
-     "Nothing can be changed: no new client can begin to write, no "
-     "image can be made. Clients that write already may go on for a while. What the node shows may "
-     "be out of date; one that was started alone shows no state at all.",
-     "A majority of the voters is down or cannot be reached, or a leader is being elected, which "
-     "takes a second or two.",
-     "Start the voters that the message names, or mend the network between them. If their "
-     "addresses have changed, set `[net] contacts` in the node file. If a majority is "
-     "lost for good, see `skerry help recover`."},
+     "This node sees no leader, or no majority of voters can commit changes (`VOTER_STUCK`). "
+     "Metadata is frozen: no image can be created and no new client can start writing. Existing "
+     "writers may continue for a while. This node's view may be stale, or empty if it started "
+     "alone.",
+     "A majority of voters is down or unreachable, or an election is in progress (a second or "
+     "two).",
+     "Start the listed voters, or repair the network between them. If their addresses changed, set "
+     "`[net] contacts` in the node file. If the majority is permanently lost, see `skerry help "
+     "recover`."},
     {"PG_BLOCKED", STATUS_ERROR,
-     "Some placement groups accept no writes and no reads, and clients that need them wait. A "
-     "group that cannot replace a lost disk because the others are full serves reads, and refuses "
-     "writes with \"no space left on device\".",
-     "Fewer copies or shards are up than the pool's min_size asks for. Or enough are up, and the "
-     "next "
-     "primary "
-     "is still being activated, which takes some seconds.",
-     "Start the nodes that are down: `skerry osd list` shows them. If the message says that they "
-     "are being activated, wait. If disks are lost for good, run `skerry osd remove OSD --lost`, "
-     "which says what that would cost."},
+     "Some placement groups serve no I/O, and their clients wait. A group with no space to replace "
+     "a lost disk still serves reads, and fails writes with \"no space left on device\".",
+     "Fewer than min_size replicas or shards are up, or a new primary is still activating (a few "
+     "seconds).",
+     "Start the nodes that `skerry osd list` shows as down, or wait if the groups are activating. "
+     "For a permanently lost disk, `skerry osd remove OSD --lost` reports what would be lost."},
     {"PG_IN_DOUBT", STATUS_ERROR,
-     "Some placement groups serve nothing, because the disks that are up may lack acknowledged "
-     "writes that a disk which is down may hold. They wait until it returns or you decide.",
+     "Some placement groups serve no I/O, because a down disk may hold acknowledged writes that "
+     "the others lack. They wait for that disk or for your decision.",
      "A power cut tore a write, and too few disks are left to show that it was never acknowledged. "
      "Or a disk has lost writes: it corrupted them, or was restored from an old image.",
-     "Bring back the disks that the message names, and nothing is lost. If you cannot, run "
-     "`skerry pool accept-loss POOL --yes`, then check the file systems and databases in that "
-     "pool."},
+     "Bring back the listed disks, and nothing is lost. If you cannot, run `skerry pool "
+     "accept-loss POOL --yes`, then check the file systems and databases in that pool."},
     {"FULL", STATUS_ERROR,
-     "Disks refuse new data, and clients see \"no space left on device\". Reads, overwrites in "
-     "place and "
-     "deletes still work, so `writable` stays yes.",
-     "More was written than the disks can hold, or disks are down and the others hold their "
-     "copies.",
-     "Delete images, files or objects, or add disks with `skerry disk add PATH`. Room comes back "
-     "when what was deleted is gone: `skerry status` shows it under room."},
+     "Disks are full, and new data fails with \"no space left on device\". Reads, in-place "
+     "overwrites and deletes still work, so `writable` stays yes.",
+     "Data has grown, or the data of failed disks was rebuilt on the rest.",
+     "Delete data, or add disks with `skerry disk add PATH`. Space is freed in the background; "
+     "`skerry status` shows what is pending."},
     {"NO_POOL", STATUS_WARN, "Nothing can be stored yet: the pool `default` is missing.",
-     "Fewer hosts have a disk than the default pool keeps copies.",
-     "Run `skerry disk add PATH` on more hosts. The pool is then made by itself."},
+     "Fewer hosts have a disk than the default pool has replicas.",
+     "Run `skerry disk add PATH` on more hosts. The pool is then created automatically."},
     {"NODE_DOWN", STATUS_WARN,
-     "The leader does not hear from a node. After 30 s, another node takes over its vote, if there "
-     "is one.",
-     "The machine or the node's process is down, or the network between them is cut.",
-     "Start the node: `systemctl start skerry` there. Its log says why it ended: `journalctl -u "
-     "skerry`. If it is gone for good, run `skerry node remove NODE --lost`."},
+     "A node has stopped responding to the leader. After 30 s a non-voting node, if any, takes "
+     "over its vote.",
+     "The host, the process or the network is down.",
+     "On that host, run `systemctl start skerry`, and find the cause with `journalctl -u skerry`. "
+     "If it is permanently lost, run `skerry node remove NODE --lost`."},
     {"NODE_UNREACHABLE", STATUS_WARN,
      "A node is running, but others have been unable to connect to it for 10 s. Recovery and "
      "clients that need its disks may wait. The message names each link, with the address and "
@@ -78,148 +71,129 @@ const struct health_code health_codes[] = {
      "and `journalctl --vacuum-size=200M` shrinks the journal. Never delete files in the node "
      "directory. Restart no node until space is free. The reserve refills by itself."},
     {"VOTER_STUCK", STATUS_WARN,
-     "A node that has a vote runs, but has stored no change for 10 s. It does not count for the "
-     "majority that changes need.",
-     "The disk that holds its node directory hangs.",
-     "Look at that disk (`dmesg`). Stop no other voter meanwhile. If you stop this node, another "
-     "one takes over its vote, if there is one."},
+     "A voter is running but has been unable to persist changes for 10 s, so it does not count "
+     "towards quorum.",
+     "The disk under its node directory is hung.",
+     "Check that disk (`dmesg`), and stop no other voter. If you stop this node, a non-voting "
+     "node, if any, takes over its vote."},
     {"NODE_COPIED", STATUS_WARN,
-     "Within the last day, a process said that it was one of the nodes, while that node ran or had "
-     "been started since. It was refused, and harmed nothing. It has forgotten what the node voted "
-     "for; if it took part, data could be lost.",
-     "A node's directory was restored from a backup, or its virtual machine from a snapshot or a "
-     "clone.",
-     "Delete the copy at the address that the message names. If the node itself is gone, run "
-     "`skerry node remove NODE --lost`, and let the host join again; its disks can stay. Then hide "
-     "the message with `skerry health mute NODE_COPIED`."},
+     "In the last day, a duplicate or stale copy of a node tried to connect. It was rejected and "
+     "did no harm. Admitting it could lose data, because it has forgotten the node's votes.",
+     "A node directory was restored from a backup, or its VM was cloned or rolled back.",
+     "Delete the copy at the listed address. If the original is gone, run `skerry node remove NODE "
+     "--lost` and rejoin the host; it can keep its disks. Then run `skerry health mute "
+     "NODE_COPIED`."},
     {"WRITES_LOST", STATUS_WARN,
-     "Within the last day, a host found that writes to an image with `--cache writeback` were "
-     "answered from its memory and can no longer be made. Whoever wrote them believes in data that "
-     "is not there, and gets an I/O error when it flushes. What was flushed before is safe. The "
-     "message names the image, and the node; \"in a client\" means `skerry map`, `skerry vhost`, "
-     "`skerry mount` or libskerry.",
-     "While the writes were in memory, another client wrote to the image, or it was fenced, "
-     "locked, shrunk, rolled back or made read-only. Or their file in `/dev/shm` was damaged. Or "
-     "one was to a part of a block that no disk gives back.",
-     "Restart the guest or program that wrote them, if it still runs, and check its file system. "
-     "Then hide the message with `skerry health mute WRITES_LOST`."},
+     "In the last day, a host lost cached writes to an image with `--cache writeback`. The "
+     "writer's next flush fails with an I/O error; data flushed earlier is safe. The message names "
+     "the image and node; \"in a client\" means `skerry map`, `skerry vhost`, `skerry mount` or "
+     "libskerry.",
+     "While the writes were cached, the image was written by another client, fenced, locked, "
+     "shrunk, rolled back or made read-only. Or the cache file in `/dev/shm` was corrupted, or a "
+     "partial write hit an unreadable block.",
+     "Restart the guest or program and check its file system. Then run `skerry health mute "
+     "WRITES_LOST`."},
     {"DATA_UNREADABLE", STATUS_WARN,
-     "Within the last day, a client or scrub met a block that no disk gave back. Who reads it "
-     "gets an I/O error. The message names all images or volumes that share data with the "
-     "damaged one.",
-     "Every copy of the block's object is damaged, perhaps in different blocks; or more shards "
-     "are than the code has of parity. Or the disks with good ones are down.",
-     "Start what is down. Otherwise `skerry image export IMAGE - >/dev/null` names the first such "
-     "block; with IMAGE@SNAPSHOT, that of a snapshot, which cannot be mended. Write all 4 KiB of "
-     "it anew, from a backup. With a code K+M, write the aligned K times 16 KiB around it at "
-     "once, and take from the backup only what cannot be read. In a volume, replace the file or "
-     "object. Then hide the message with `skerry health mute DATA_UNREADABLE`; that also hides "
+     "In the last day, a client or scrub found a block that no disk could read. Reading it returns "
+     "an I/O error. The message lists all images or volumes that share data with the damaged one.",
+     "All replicas of the object are damaged, perhaps in different blocks, or more shards than "
+     "parity can cover. Or the good disks are down.",
+     "Start anything that is down. Otherwise find the first bad block with `skerry image export "
+     "IMAGE - >/dev/null`, and rewrite all 4 KiB from a backup. This finds bad blocks in "
+     "IMAGE@SNAPSHOT too, but snapshots cannot be repaired. In a K+M EC pool, rewrite the aligned "
+     "K times 16 KiB in one write, taking only the unreadable part from the backup. In a volume, "
+     "replace the file or object. Then run `skerry health mute DATA_UNREADABLE`, which also hides "
      "further damage to the same images."},
     {"DATA_DIFFERS", STATUS_WARN,
-     "Within the last 15 days, scrub found an object whose copies or shards did not agree, and "
-     "could not tell for sure which were right. Who reads it may get wrong data without an error. "
-     "The message names all images or volumes that share data with the damaged one.",
-     "A block was wrong before it got its checksum, as by faulty memory; or one of only two disks "
-     "has lost a write. The nodes' logs have an error for each such object, with the disk if it is "
-     "known.",
-     "Check the data, and that of its snapshots, against a backup or checksums of your own. "
-     "Restore it into a new image or volume: the message goes when the old ones are gone. Do so "
-     "before `skerry pool convert` or `skerry image copy`, whose copies keep wrong data and not "
-     "the warning. Test the hosts' memory. `skerry health mute DATA_DIFFERS --for 15d` hides the "
-     "message, and further damage to the same images."},
+     "In the last 15 days, scrub found inconsistent replicas or shards and could not tell which "
+     "were right. Reads may silently return wrong data. The message lists all images or volumes "
+     "that share data with the damaged one.",
+     "A block was corrupted before it was checksummed, for example by bad RAM, or one of only two "
+     "disks lost a write. The nodes log each object, and the disk if known.",
+     "Verify the data and its snapshots against a backup or your own checksums, and test the "
+     "hosts' RAM. Restore into a new image or volume; deleting the old ones clears the warning. Do "
+     "this before `skerry pool convert` or `skerry image copy`, which copy bad data without the "
+     "warning. `skerry health mute DATA_DIFFERS --for 15d` also hides further damage to the same "
+     "images."},
     {"CLOCK_SKEW", STATUS_WARN,
-     "Clocks of nodes are more than a second apart. A node that is 15 minutes off refuses S3 "
-     "signatures, and files get wrong times from it. Data is safe: nodes wait by other clocks.",
-     "A clock was never set, or the service that keeps it right has stopped.",
-     "Set the clock of the node that the message names, and let chrony or systemd-timesyncd keep "
-     "it "
-     "right; `timedatectl` shows whether one does. The message compares with the clock in the "
-     "middle: with two nodes, look at both."},
+     "Node clocks differ by more than a second. File timestamps will be off, and at 15 minutes a "
+     "node rejects S3 signatures. Data is safe: timeouts use monotonic clocks.",
+     "Time synchronisation is not set up, or has stopped.",
+     "Run chrony or systemd-timesyncd on the listed node, and check with `timedatectl`. Skew is "
+     "measured from the median, so with two nodes check both."},
     {"OSD_DOWN", STATUS_WARN,
-     "A disk is not being served. After 10 minutes (osd.out_after), its copies are made on other "
-     "disks, if enough "
-     "hosts have one.",
+     "A disk is offline. After 10 minutes (osd.out_after), its data is rebuilt elsewhere if enough "
+     "hosts remain.",
      "Its node is down, or the disk is missing, busy, or refused by its node.",
-     "Start its node. If that runs, look for `DISK_REFUSED` in its own `skerry status`. If the "
-     "disk is gone for good, run `skerry osd replace OSD PATH` where there is a new one, or "
-     "`skerry osd remove OSD --lost`."},
+     "Start its node, or look for `DISK_REFUSED` in that node's `skerry status`. If the disk is "
+     "dead, run `skerry osd replace OSD PATH` on the host with the new one, or `skerry osd remove "
+     "OSD --lost`."},
     {"OSD_FAILED", STATUS_WARN,
-     "A device reported an error on a write or flush. It is no longer used, not even after a "
-     "restart.",
+     "A device failed a write or flush. It stays out of service, even after a restart.",
      "The device, its cable or its controller is broken.",
-     "Put another disk in its place: `skerry osd replace OSD PATH`."},
+     "Replace it: `skerry osd replace OSD PATH`."},
     {"DISK_REFUSED", STATUS_WARN,
-     "The asked node does not serve one of its disks; the message says why. Only this node says "
-     "it.",
-     "The disk is damaged, belongs to another cluster, was put back to an older state, or is used "
-     "by another program.",
+     "This node rejected one of its disks; the message says why. Other nodes do not report this.",
+     "The disk is damaged, belongs to another cluster, was restored from an old image, or is in "
+     "use by another program.",
      "Read the node's log: `journalctl -u skerry`. Or stop the node and run `skerry store check "
      "PATH`."},
     {"OSD_SLOW", STATUS_WARN,
-     "Disks of the asked node wait much longer for one OSD than for the others. It is left out "
-     "where enough other copies remain, and used again after 30 s, or later each time it is slow "
-     "again. Only a node that has such disks says it.",
-     "The disk is about to fail, something else uses it, or the network to its node is slow.",
-     "Look at the disk with `smartctl -a` and `iostat -x 1`. If it stays slow, put another "
-     "one in its place: `skerry osd replace OSD PATH`."},
+     "One OSD responds much more slowly than its peers. It is bypassed for 30 s where enough "
+     "replicas remain, and for longer each time it recurs. Only nodes that wait for it report "
+     "this.",
+     "The disk is failing or shared with another workload, or its network is slow.",
+     "Check it with `smartctl -a` and `iostat -x 1`. If it stays slow, run `skerry osd replace OSD "
+     "PATH`."},
     {"CERTIFICATE_EXPIRED", STATUS_WARN,
-     "The certificate that the asked node shows to HTTPS and NBD clients has expired, so they "
-     "refuse "
-     "to connect. Only this node says it.",
+     "This node's HTTPS and NBD certificate has expired, so clients refuse to connect. Other nodes "
+     "do not report this.",
      "It was not renewed, the new files cannot be used (the node's log says why), or the node's "
      "clock is ahead.",
-     "Replace the files that `[tls]` in the node file names, and try them with `skerry node "
-     "--check "
-     "FILE`. The node takes them when the next client connects."},
+     "Replace the files named under `[tls]` in the node file, and validate them with `skerry node "
+     "--check FILE`. They are loaded on the next connection."},
     {"NEARFULL", STATUS_WARN,
-     "Disks are at least 85 % full. \"its log\": of single blocks, which the log of a disk holds.",
-     "More was written, or disks are down and the others hold their copies.",
-     "Add disks with `skerry disk add PATH`, or delete images, before they are full."},
+     "Disks are at least 85 % full. \"its log\" means the disk's metadata log, which fills with "
+     "scattered single blocks.",
+     "Data has grown, or the data of failed disks was rebuilt on the rest.",
+     "Add disks with `skerry disk add PATH`, or delete data."},
     {"POOL_UNPLACED", STATUS_WARN,
-     "A pool keeps its data on disks of one class, or with certain tags, and fewer hosts have one "
-     "than it keeps copies. Copies that find no such disk stay where they are, or are missing.",
-     "Disks were removed, or have got another class or other tags.",
-     "Add such disks with `skerry disk add PATH`, mark others with `skerry osd set OSD --class "
-     "WORD`, or change what the pool asks for: `skerry pool set POOL --class none`."},
+     "Too few hosts have a disk of the class or tags that a pool requires. Replicas that cannot be "
+     "placed stay where they are, or are missing.",
+     "Disks were removed, or their class or tags changed.",
+     "Add matching disks with `skerry disk add PATH`, reclassify some with `skerry osd set OSD "
+     "--class WORD`, or relax the pool: `skerry pool set POOL --class none`."},
     {"POOL_QUOTA", STATUS_WARN,
-     "A pool holds at least 85 % of what its quota allows. When it is reached, clients see \"no "
-     "space "
-     "left on device\" for new data; reads, overwrites in place and deletes still work.",
-     "More was written to the pool, or its quota was lowered.",
-     "Delete images, files or objects in the pool, or raise its quota: `skerry pool set POOL "
-     "--quota "
-     "SIZE`."},
+     "A pool has used at least 85 % of its quota. At the quota, new data fails with \"no space "
+     "left on device\"; reads, in-place overwrites and deletes still work.",
+     "Data has grown, or the quota was lowered.",
+     "Delete data, or raise the quota: `skerry pool set POOL --quota SIZE`."},
     {"DRAIN_STUCK", STATUS_WARN,
-     "Disks are to be emptied (`skerry osd drain`, `skerry osd out`, `skerry node drain`), and "
-     "there is no other place for what they have. It stays there, and clients go on. But if room "
-     "is what "
-     "lacks, as much moves as fits. While the trash holds images, moves leave a fifth of each disk "
-     "free.",
-     "Too few other hosts have a disk that the pool takes, or these have no room.",
-     "Add disks, let the pool keep fewer copies, or use them again: `skerry osd in OSD`, `skerry "
+     "A drain (`skerry osd drain`, `skerry osd out`, `skerry node drain`) has nowhere to put its "
+     "data. What fits is moved; the rest stays and is still served. While the trash holds images, "
+     "moves leave a fifth of each disk free.",
+     "Too few other hosts have an eligible disk with free space.",
+     "Add disks, reduce the pool's replicas, or cancel the drain: `skerry osd in OSD`, `skerry "
      "node drain NODE --undo`."},
     {"NO_PARITY", STATUS_WARN,
-     "Placement groups of an erasure-coded pool have just enough shards to be read. One more bad "
-     "disk or block loses data.",
-     "As many disks or nodes are down, or being filled again, as the code has shards of parity.",
+     "Erasure-coded placement groups have no redundancy left. One more bad disk or block loses "
+     "data.",
+     "As many disks or nodes are down or rebuilding as the pool has parity shards.",
      "Start what is down, or replace it. Stop nothing else meanwhile."},
     {"PG_DEGRADED", STATUS_WARN,
-     "Placement groups lack a copy, or are making one. Clients do not notice it, but another "
-     "failure may stop them.",
+     "Placement groups are missing or rebuilding a replica. I/O continues, but another failure may "
+     "block it.",
      "A disk or node is down, was replaced, or has just come back.",
-     "Start what is down. Otherwise wait: `skerry status` says how much is left to copy."},
+     "Start anything that is down, then wait. `skerry status` shows recovery progress."},
     {"PAUSED", STATUS_WARN,
-     "Recovery, scrub or flatten is paused. Without recovery, lost copies are not made again, and "
-     "the next "
-     "failure may cost data; without scrub, damage is found late.",
+     "Recovery, scrub or flatten is paused. Without recovery, the next failure may lose data; "
+     "without scrub, corruption is found late.",
      "Somebody ran `skerry jobs pause`; `skerry events` may say who.",
      "Run `skerry jobs resume` with the name of what is paused."},
     {"COPY_HELD_UP", STATUS_WARN,
-     "A copy of an image that was left to the cluster has met an error. It is tried again within a "
-     "minute, or when the copy that runs has ended.",
-     "Its pool is full or at its quota, disks that it needs are down, or a snapshot that it needs "
-     "was deleted.",
-     "`skerry jobs` says why. Mend that, or give the copy up: `skerry jobs cancel NAME`."},
+     "A background image copy failed. It is retried within a minute, or after the current copy.",
+     "Its pool is full or at its quota, disks are down, or a source snapshot was deleted.",
+     "Fix the cause shown by `skerry jobs`, or run `skerry jobs cancel NAME`."},
     {"JOB_STALLED", STATUS_WARN,
      "A background job makes no progress: a flatten or snapshot deletion for 23 s, a scheduled "
      "snapshot for 45 s, a pool conversion for 20 s (10 minutes if it is in the middle of an "
@@ -231,17 +205,15 @@ const struct health_code health_codes[] = {
      "snapshot by hand: the error says why. If the wait is intended, run `skerry health mute "
      "JOB_STALLED`."},
     {"SNAPSHOTS_LATE", STATUS_WARN,
-     "An image or volume has a schedule, and its next snapshot is overdue by a quarter of the "
-     "period, or by five minutes if that is more.",
-     "The cluster has as many snapshots as it can have, disks that the image needs are down, or it "
-     "is being made smaller.",
+     "A scheduled snapshot is overdue by a quarter of its interval, and at least five minutes.",
+     "The cluster is at its snapshot limit, disks are down, or the image is being shrunk.",
      "Take one by hand: the error says why. `skerry trash purge` frees the snapshots of deleted "
      "images."},
     {"PG_MISPLACED", STATUS_WARN,
-     "Placement groups have two copies on one host although other hosts have none, or two shards "
-     "in one failure domain. If that fails, two are gone at once.",
-     "A host was added or came back a short while ago, or a code has lost one of its hosts.",
-     "Wait until a copy has moved. A code needs a failure domain for each shard."},
+     "Placement groups have two replicas on one host while other hosts have none, or two shards in "
+     "one failure domain. One failure would take both.",
+     "A host recently joined or returned, or an EC pool lost a host.",
+     "Wait for rebalancing. An EC pool needs one failure domain per shard."},
     {0},
 };
 
@@ -269,18 +241,14 @@ int health_code_unknown(const char *name, struct problem *p)
 
 void health_reference(FILE *out)
 {
-    fprintf(out,
-            "# Health codes\n\n"
-            "Printed by `skerry help --health`; `skerry health explain CODE` shows one of them.\n\n"
-            "These are the checks that `skerry status` may list. A new, whole cluster lists none. "
-            "Nodes and disks that\nhave a number but never started (after an interrupted `join` or "
-            "`disk add`) are left out of all counts and\nchecks; `osd list` shows such a disk as "
-            "\"never started\".\n\n"
-            "`skerry health mute CODE --for 2h` hides one for a while, in the whole cluster. It "
-            "then counts neither for\n`health`, nor for `status --check`, nor for the metric. If "
-            "more is affected than when it was muted, it shows\nagain.\n");
+    fprintf(out, "# Health codes\n\nGenerated by `skerry help --health`; `skerry health explain "
+                 "CODE` shows one.\n\n`skerry status` reports these checks; a healthy cluster has "
+                 "none. Nodes and disks that never started (after an\ninterrupted `join` or `disk "
+                 "add`) are ignored; `osd list` shows such a disk as \"never started\".\n\n`skerry "
+                 "health mute CODE --for 2h` excludes a check from `health`, `status --check` and "
+                 "the health metric,\ncluster-wide. It reappears if the problem spreads.\n");
     for (const struct health_code *c = health_codes; c->name != NULL; c++)
-        fprintf(out, "\n## %s\n\n*%s.* %s\n\n- **Why it may be:** %s\n- **What to do:** %s\n",
+        fprintf(out, "\n## %s\n\n*%s.* %s\n\n- **Likely causes:** %s\n- **What to do:** %s\n",
                 c->name, c->severity == STATUS_ERROR ? "Error" : "Warning", c->meaning, c->causes,
                 c->action);
 }

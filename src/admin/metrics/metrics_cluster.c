@@ -12,19 +12,18 @@ static const struct metric_field fields[] = {
     {"cluster_writable", METRIC_GAUGE, OF(writable),
      .help = "1 if clients can write to all placement groups."},
     {"cluster_survives", METRIC_GAUGE, OF(survives),
-     .help =
-         "1 if clients could still write to all placement groups after the loss of any one node."},
-    {"cluster_nodes", METRIC_GAUGE, OF(nodes), .help = "Nodes of the cluster."},
+     .help = "1 if all placement groups would stay writable after losing any one node."},
+    {"cluster_nodes", METRIC_GAUGE, OF(nodes), .help = "Nodes in the cluster."},
     {"cluster_up_nodes", METRIC_GAUGE, OF(nodes_up), .help = "Nodes that are up."},
-    {"cluster_osds", METRIC_GAUGE, OF(osds), .help = "OSDs of the cluster."},
+    {"cluster_osds", METRIC_GAUGE, OF(osds), .help = "OSDs in the cluster."},
     {"cluster_up_osds", METRIC_GAUGE, OF(osds_up), .help = "OSDs that are up."},
     {"cluster_voters", METRIC_GAUGE, OF(voters), .help = "Nodes that vote in Raft."},
     {"cluster_up_voters", METRIC_GAUGE, OF(voters_up),
-     .help = "Voters that are up and store changes."},
+     .help = "Voters that are up and can persist changes."},
     {"cluster_images", METRIC_GAUGE, OF(images), .help = "Images (block devices)."},
     {"cluster_volumes", METRIC_GAUGE, OF(volumes),
-     .help = "Volumes: file systems, and those that hold buckets."},
-    {"cluster_size_bytes", METRIC_GAUGE, OF(size_bytes), .help = "Size of all OSDs together."},
+     .help = "Volumes, including those that hold buckets."},
+    {"cluster_size_bytes", METRIC_GAUGE, OF(size_bytes), .help = "Raw capacity of all OSDs."},
 };
 
 const struct metric_table cluster_metrics = {
@@ -37,9 +36,8 @@ struct check_figures {
 
 static const struct metric_field check_fields[] = {
     {"cluster_health_check", METRIC_GAUGE, METRIC_OF(struct check_figures, count),
-     .help =
-         "Above 0 while `skerry status` lists this health code and it is not muted. Codes about "
-         "the space and state of disks are left out: they have metrics of their own."},
+     .help = "Above 0 while this health code is active and not muted. Disk space and disk state "
+             "codes have their own metrics instead."},
 };
 
 const struct metric_table check_metrics = {"Health checks, as this node sees them", "code",
@@ -79,9 +77,9 @@ struct pgs_figures {
 
 static const struct metric_field pgs_fields[] = {
     {PGS(STATUS_PG_WHOLE, "whole"),
-     .help = "Placement groups. whole: all copies exist; misplaced: all copies exist, but two are "
-             "on one host, or two shards in one failure domain; degraded: a copy is missing or "
-             "being made; activating: no OSD serves it yet; blocked: too few copies are up."},
+     .help = "Placement groups by state. whole: fully redundant; misplaced: two replicas share a "
+             "host, or two shards a failure domain; degraded: a replica is missing or rebuilding; "
+             "activating: no primary yet; blocked: too few replicas are up."},
     {PGS(STATUS_PG_MISPLACED, "misplaced")},
     {PGS(STATUS_PG_DEGRADED, "degraded")},
     {PGS(STATUS_PG_ACTIVATING, "activating")},
@@ -113,19 +111,18 @@ static void metrics_pgs(struct list *rows, const struct map *m)
 #define OF(member) METRIC_OF(struct room_of_pool, member)
 
 static const struct metric_field room_fields[] = {
-    {"cluster_pool_size_bytes", METRIC_GAUGE, OF(total),
-     .help = "Data that clients can store in a pool in all; copies are not counted."},
+    {"cluster_pool_size_bytes", METRIC_GAUGE, OF(total), .help = "Usable capacity of the pool."},
     {"cluster_pool_free_bytes", METRIC_GAUGE, OF(left),
-     .help = "Data that clients can still write; at 0 they get \"no space left on device\"."},
+     .help = "Usable free space; at 0, clients get \"no space left on device\"."},
     {"cluster_pool_freeing_bytes", METRIC_GAUGE, OF(freeing),
-     .help = "Data that they can write besides when deleted images are gone."},
+     .help = "Usable space still to be reclaimed from deleted images."},
     {"cluster_pool_stored_bytes", METRIC_GAUGE, OF(stored),
-     .help = "Data that is stored in a pool; copies are not counted."},
+     .help = "Data stored, before replication."},
     {"cluster_pool_used_bytes", METRIC_GAUGE, OF(used),
-     .help = "What it takes on all disks that are up, with its copies."},
+     .help = "Raw space used on the disks that are up."},
 };
 
-const struct metric_table room_metrics = {"Room, as this node sees it", "pool",
+const struct metric_table room_metrics = {"Capacity, as this node sees it", "pool",
                                           sizeof(struct room_of_pool), room_fields,
                                           COUNT_OF(room_fields)};
 

@@ -12,7 +12,7 @@ struct metrics_figures {
 
 static const struct metric_field fields[] = {
     {"loop_silent_loops", METRIC_GAUGE, METRIC_OF(struct metrics_figures, silent),
-     .help = "Event loops that did not answer within a second; their figures are missing here."},
+     .help = "Event loops missing from this scrape because they did not respond within a second."},
 };
 
 const struct metric_table metrics_metrics = {"This response", NULL, sizeof(struct metrics_figures),

@@ -22,11 +22,11 @@ static const struct metric_field nfs_fields[] = {
     {"nfs_connections", METRIC_GAUGE, OF(connections), .help = "Open connections."},
     {"nfs_connections_total", METRIC_COUNTER, OF(connections_total),
      .help = "Accepted connections."},
-    {"nfs_calls_in_flight", METRIC_GAUGE, OF(calls_in_flight),
-     .help = "Calls that are not answered yet."},
+    {"nfs_calls_in_flight", METRIC_GAUGE, OF(calls_in_flight), .help = "Calls in flight."},
     {"nfs_compounds_total", METRIC_COUNTER, OF(compounds_total),
-     .help = "Answered NFSv4.1 requests. Their operations also count as the matching NFSv3 calls."},
-    {CALLS(NFS_GETATTR, "getattr"), .help = "Answered calls."},
+     .help =
+         "Completed NFSv4.1 compounds. Their operations also count as the matching NFSv3 calls."},
+    {CALLS(NFS_GETATTR, "getattr"), .help = "Completed calls."},
     {CALLS(NFS_SETATTR, "setattr")},
     {CALLS(NFS_LOOKUP, "lookup")},
     {CALLS(NFS_ACCESS, "access")},
@@ -47,8 +47,9 @@ static const struct metric_field nfs_fields[] = {
     {CALLS(NFS_FSINFO, "fsinfo")},
     {CALLS(NFS_PATHCONF, "pathconf")},
     {CALLS(NFS_COMMIT, "commit")},
-    {ERRORS(NFS_GETATTR, "getattr"), .help = "Calls answered with an error. Many are harmless, for "
-                                             "example a LOOKUP of a name that does not exist."},
+    {ERRORS(NFS_GETATTR, "getattr"),
+     .help =
+         "Calls that returned an error. Many are harmless, such as a LOOKUP of a missing name."},
     {ERRORS(NFS_SETATTR, "setattr")},
     {ERRORS(NFS_LOOKUP, "lookup")},
     {ERRORS(NFS_ACCESS, "access")},
@@ -70,17 +71,16 @@ static const struct metric_field nfs_fields[] = {
     {ERRORS(NFS_PATHCONF, "pathconf")},
     {ERRORS(NFS_COMMIT, "commit")},
     {"nfs_call_seconds", METRIC_HISTOGRAM, OF(read_times), .label = "op", .value = "read",
-     .help =
-         "Time from reading a call to its answer, for calls without an error. change: calls other "
-         "than WRITE that change a file system; look: calls other than READ that do not."},
+     .help = "Latency of successful calls. change: modifying calls other than WRITE; look: "
+             "read-only calls other than READ."},
     {"nfs_call_seconds", METRIC_HISTOGRAM, OF(write_times), .label = "op", .value = "write"},
     {"nfs_call_seconds", METRIC_HISTOGRAM, OF(change_times), .label = "op", .value = "change"},
     {"nfs_call_seconds", METRIC_HISTOGRAM, OF(look_times), .label = "op", .value = "look"},
     {"nfs_call_bytes_total", METRIC_COUNTER, OF(read_bytes_total), .label = "op", .value = "read",
-     .help = "Data of READs and WRITEs answered without an error."},
+     .help = "Bytes transferred by successful READs and WRITEs."},
     {"nfs_call_bytes_total", METRIC_COUNTER, OF(written_bytes_total), .label = "op",
      .value = "write"},
-    {"nfs_memory_bytes", METRIC_GAUGE, OF(memory_bytes), .help = "Memory that calls use."},
+    {"nfs_memory_bytes", METRIC_GAUGE, OF(memory_bytes), .help = "Memory used by calls."},
     {"nfs_memory_max_bytes", METRIC_GAUGE, OF(memory_bytes_max),
      .help = "Memory available for calls; further calls wait."},
 };

@@ -161,14 +161,12 @@ const char *const s3_kind_names[S3_KINDS] = {"get",  "put",    "copy",   "delete
 
 static const struct metric_field fields[] = {
     {"s3_connections", METRIC_GAUGE, OF(connections), .help = "Open connections."},
-    {"s3_requests_in_flight", METRIC_GAUGE, OF(requests_in_flight),
-     .help = "Requests whose answer has not been sent completely."},
+    {"s3_requests_in_flight", METRIC_GAUGE, OF(requests_in_flight), .help = "Requests in flight."},
     {"s3_object_bytes_total", METRIC_COUNTER, OF(read_bytes_total), .label = "direction",
-     .value = "read",
-     .help = "Contents of objects sent to clients (read) and received from them (written)."},
+     .value = "read", .help = "Object bytes downloaded (read) and uploaded (written)."},
     {"s3_object_bytes_total", METRIC_COUNTER, OF(written_bytes_total), .label = "direction",
      .value = "written"},
-    {"s3_memory_bytes", METRIC_GAUGE, OF(memory_bytes), .help = "Memory that requests use."},
+    {"s3_memory_bytes", METRIC_GAUGE, OF(memory_bytes), .help = "Memory used by requests."},
     {"s3_memory_max_bytes", METRIC_GAUGE, OF(memory_bytes_max),
      .help = "Memory available for requests; further requests wait."},
 };
@@ -181,14 +179,13 @@ const struct metric_table s3_metrics = {"S3", NULL, sizeof(struct s3_status), fi
 
 static const struct metric_field kind_fields[] = {
     {"s3_requests_total", METRIC_COUNTER, OF(done_total), .label = "result", .value = "done",
-     .help = "Requests by result: done (2xx, 3xx), refused (4xx), failed (5xx), or lost because "
-             "the client went away."},
+     .help = "Requests by result: done (2xx, 3xx), refused (4xx), failed (5xx), or lost (client "
+             "disconnected)."},
     {"s3_requests_total", METRIC_COUNTER, OF(refused_total), .label = "result", .value = "refused"},
     {"s3_requests_total", METRIC_COUNTER, OF(failed_total), .label = "result", .value = "failed"},
     {"s3_requests_total", METRIC_COUNTER, OF(lost_total), .label = "result", .value = "lost"},
     {"s3_request_seconds", METRIC_HISTOGRAM, OF(times),
-     .help = "Time from the headers of a request to the end of its answer, for requests that were "
-             "done."},
+     .help = "Latency of successful requests, from the headers to the end of the response."},
 };
 
 const struct metric_table s3_kind_metrics = {"S3 requests", "op", sizeof(struct s3_kind_status),
