@@ -82,7 +82,8 @@ skerry_library(transfer skerry_host)
 skerry_library(attach skerry_transfer PkgConfig::NL)
 skerry_library(node skerry_attach)
 skerry_library(lib skerry_node)
-skerry_library(cli skerry_node)
+skerry_library(kube skerry_attach)
+skerry_library(cli skerry_node skerry_kube)
 
 # The node serves the description of its API.
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS src/admin/api/openapi.json)

@@ -32,7 +32,8 @@ BELOW = {
     "attach": "base io net raft meta store osd client volume gw admin host transfer",
     "node": "base io net raft meta store osd client volume gw admin host transfer attach",
     "lib": "base io net raft meta store osd client volume gw admin host node",
-    "cli": "base io net raft meta store osd client volume gw admin host transfer attach node",
+    "kube": "base io net raft meta store osd client volume gw admin host transfer attach",
+    "cli": "base io net raft meta store osd client volume gw admin host transfer attach node kube",
     "": "cli",  # main.c
 }
 PRIVATE = ("io/loop_internal.h", "io/os.h", "io/uring.h", "io/uv_internal.h", "io/sim/sim.h")  # of io/ and of tests
