@@ -183,6 +183,7 @@ json_t *admin_json_node(const struct map_node *n, bool up, const struct admin_pr
     json_object_set_new(object, "voter", json_boolean(voter));
     json_object_set_new(object, "leader", json_boolean(raft->leader == n->id));
     json_object_set_new(object, "leaving", json_boolean(n->leaving));
+    json_object_set_new(object, "nvme", n->nvme.port != 0 ? json_addr(&n->nvme) : json_null());
     return object;
 }
 

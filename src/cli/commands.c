@@ -456,6 +456,7 @@ static const struct cli_option bench_options[] = {
 };
 
 static const struct cli_option image_attach_options[] = {
+    {"--from", "NETWORKS", "the addresses or networks that an NVMe host connects from"},
     {"--read-only", NULL, "attach read-only"},
     {"--shared", NULL, "join other read-write hosts, for a live migration"},
     {"--exclusive", NULL, "detach and fence all other hosts"},
@@ -735,7 +736,9 @@ const struct cli_command cli_commands[] = {
      cli_image_deny},
     {"image", "attach", "NAME [HOST]", 1, 2, image_attach_options,
      "let a host use an image, and close it to others",
-     "HOST is a node's name or an IP address; the default is the node that is asked. A second "
+     "HOST is a node's name, an IP address or an NVMe host's NQN; the default is the node that is "
+     "asked. With an NQN, it prints the `nvme connect` commands, and NAME may be IMAGE@SNAP. A "
+     "second "
      "read-write host needs --shared or --exclusive. Safe to repeat.",
      cli_image_attach},
     {"image", "detach", "NAME [HOST]", 1, 2, image_detach_options,

@@ -225,8 +225,11 @@ static const struct {
     [META_CONVERT_END] = {"convert_end", 2, HAS_POOL | HAS_LOST},
     [META_NUMBERS_SKIP] = {"numbers_skip", 2, 0},
     [META_IMAGE_ATTACH] = {"image_attach", 3,
-                           HAS_NAME | HAS_NODE | HAS_ADDR | HAS_READ_ONLY | HAS_SET},
-    [META_IMAGE_DETACH] = {"image_detach", 3, HAS_NAME | HAS_NODE | HAS_ADDR | HAS_SET},
+                           HAS_NAME | HAS_NODE | HAS_ADDR | HAS_READ_ONLY | HAS_SET | HAS_BY |
+                               HAS_ACCESS | HAS_IMAGE},
+    [META_IMAGE_DETACH] = {"image_detach", 3,
+                           HAS_NAME | HAS_NODE | HAS_ADDR | HAS_SET | HAS_BY | HAS_IMAGE},
+    [META_NODE_PORTAL] = {"node_portal", 3, HAS_NODE | HAS_INCARNATION | HAS_ADDR},
     [META_IMAGE_CLOSE] = {"image_close", 3, HAS_NAME | HAS_LOST},
     [META_IMAGE_PROVISION] = {"image_provision", 3,
                               HAS_NAME | HAS_SIZE | HAS_POOL | HAS_VOLUME_KIND | HAS_IMAGE |
@@ -458,6 +461,8 @@ static size_t text_max(const struct meta_command *c, const void *field)
         return TEXT_MAX;
     if ((c->kind == META_IMAGE_SET || c->kind == META_IMAGE_PROVISION) && field == &c->tags)
         return META_LABELS_MAX;
+    if ((c->kind == META_IMAGE_ATTACH || c->kind == META_IMAGE_DETACH) && field == &c->by)
+        return MAP_NQN_MAX;
     return c->kind == META_IMAGE_RETIRE ? (size_t)MAP_SUBJECT_MAX : (size_t)META_NAME_MAX;
 }
 
@@ -596,6 +601,7 @@ int meta_command_decode(struct unpack *u, struct meta_arena *arena, struct meta_
     out->access = "";
     out->secret = "";
     out->was = "";
+    out->by = "";
     arena->used = 0;
 
     unpack_map_exact(u, 3);

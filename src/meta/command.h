@@ -114,8 +114,10 @@ enum meta_kind {
     META_CONVERT_SWITCH, /* image, image_epoch, size, life: the copy takes its place -> id */
     META_CONVERT_END,    /* pool: it is empty, and the other one takes its place. lost: given up */
     META_NUMBERS_SKIP, /* entries of the log may be lost: what they can have numbered is passed over */
-    /* Attachments (apply_attachment.c). `name` is the image's, `node` and `addr` are the host's. */
-    META_IMAGE_ATTACH, /* read_only; set: enum meta_other_hosts -> the attachment's id */
+    /* Attachments (apply_attachment.c). `name` is the image's, `node` and `addr` are the host's.
+       An NVMe host has its NQN in `by` instead, and may name a snapshot's number in `image`. */
+    META_IMAGE_ATTACH, /* read_only; set: enum meta_other_hosts; access: the networks of an
+                          NVMe host -> the attachment's id */
     META_IMAGE_DETACH, /* set: META_OTHERS_DETACH, or 0 -> the image's id */
     META_IMAGE_CLOSE,  /* no host; lost: reopen it -> the image's id */
     /* name, size, pool or volume_kind; or, for a clone, image: number of a snapshot, and size (0: the same).
@@ -128,7 +130,8 @@ enum meta_kind {
     /* name; value: its new name, or ""; quota, files: its limits, 0 or META_QUOTA_KEPT -> id */
     META_VOLUME_CHANGE,
     META_S3_KEY_LIMITED, /* as META_S3_KEY_CREATE; value: its buckets, read_only */
-    META_KIND_LAST = META_S3_KEY_LIMITED
+    META_NODE_PORTAL, /* node, incarnation, addr: where this start serves NVMe/TCP; port 0: nowhere */
+    META_KIND_LAST = META_NODE_PORTAL
 };
 
 enum meta_pg_change_kind {

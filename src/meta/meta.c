@@ -561,6 +561,40 @@ static const char *own_name_to_move_to(struct meta *m)
     return n != NULL && strcmp(n->location, n->name) != 0 ? n->name : NULL;
 }
 
+/* A target that listens on all addresses is reached at the advertised one. */
+static struct loop_addr own_portal(const struct meta *m)
+{
+    static const uint8_t any_v6[16], any_v4[16] = {[10] = 0xff, [11] = 0xff};
+    struct loop_addr portal = m->config.nvme;
+
+    if (portal.port == 0)
+        return (struct loop_addr){0};
+    if (memcmp(portal.ip, any_v4, 16) == 0 || memcmp(portal.ip, any_v6, 16) == 0)
+        memcpy(portal.ip, m->config.advertise.ip, sizeof(portal.ip));
+    return portal;
+}
+
+static bool own_portal_is_outdated(struct meta *m)
+{
+    const struct map *map = feeds_map(&m->feeds);
+
+    if (map == NULL || map->level < META_LEVEL_ATTACH || map->revision < m->own_revision)
+        return false;
+    const struct map_node *n = map_node(map, m->config.node);
+    const struct loop_addr portal = own_portal(m);
+    return n != NULL && !loop_addr_equal(&n->nvme, &portal);
+}
+
+static void own_publish_portal(struct meta *m)
+{
+    m->own.command = (struct meta_command){.kind = META_NODE_PORTAL,
+                                           .node = m->config.node,
+                                           .incarnation = m->config.node_incarnation,
+                                           .addr = own_portal(m)};
+    m->own_busy = true;
+    calls_start(&m->calls, &m->own, true);
+}
+
 static void own_begin(struct meta *m)
 {
     struct meta_command *c = &m->own.command;
@@ -615,7 +649,7 @@ static void own_done(struct meta_call *call)
     else if (code == -EEXIST || code == -EINVAL)
         meta_fatal(m, call->result.message, code);
     if (code == 0 && m->own_step == META_OWN_DONE)
-        m->own_life_told = call->command.life != 0;
+        m->own_life_told |= call->command.life != 0;
     else if (code == 0)
         m->own_step++;
     if (code == 0)
@@ -643,8 +677,13 @@ static void own_run(struct meta *m, uint64_t now)
 {
     if (own_is_gone(m) && !m->stopped)
         meta_fatal(m, removed, -ENOENT);
-    if (m->own_busy || own_is_all_told(m) || m->stopped || now < m->own_not_before_ns)
+    if (m->own_busy || m->stopped || now < m->own_not_before_ns)
         return;
+    if (own_is_all_told(m)) {
+        if (own_portal_is_outdated(m))
+            own_publish_portal(m);
+        return;
+    }
     if (m->own_step == META_OWN_SET && m->founder) {
         m->founder = false;
         m->own_step = META_OWN_INIT;

@@ -99,6 +99,7 @@ struct meta_config {
     const char *location; /* NULL or empty: the name that the node has in the state */
     uint8_t join_id[16];  /* of the join that gave the number; zero: it is not compared */
     struct loop_addr advertise;
+    struct loop_addr nvme;  /* where the NVMe/TCP target listens; port 0: nowhere */
     uint32_t heartbeat_ms;  /* node -> leader; 0: 500 */
     uint32_t down_after_ms; /* silent this long: its OSDs are down; 0: 2,500 */
     uint32_t voter_dead_ms; /* silent this long: replaced as a voter; 0: 30,000, or twice

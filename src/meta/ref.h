@@ -43,6 +43,13 @@ static inline bool ref_or_name_is_valid(const char *text)
 const struct map_image *map_image_by_ref(const struct map *m, uint32_t id);
 const struct map_snapshot *map_snapshot_by_ref(const struct map *m, uint32_t id);
 
+/* The numbers in their refs. */
+uint32_t map_image_number(const struct map *m, uint64_t image);
+static inline uint32_t map_snapshot_number(const struct map_snapshot *t)
+{
+    return t->first_id != 0 ? t->first_id : t->id;
+}
+
 /* "id:7", or "volume:id:3" for a volume's data. */
 void map_image_ref(const struct map *m, uint64_t image, char dst[REF_MAX]);
 /* "id:7@id:9" */

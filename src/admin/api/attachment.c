@@ -15,32 +15,45 @@
 #include "admin/internal.h"
 #include "admin/json.h"
 #include "meta/level.h"
+#include "meta/map/map_nvme.h"
 #include "meta/ref.h"
 
 enum { DRAIN_MS = 20000 };
 
 struct request {
     char image[REF_MAX];
+    char nqn[MAP_NQN_MAX], networks[META_NAME_MAX]; /* empty unless it is an NVMe host */
     struct meta_command command;
     uint32_t attachment; /* the result of an attach */
 };
 
 /* ---- JSON ---- */
 
+static void ip_format(const uint8_t ip[16], char dst[MAP_NETWORK_STR])
+{
+    struct map_network network = {.bits = 128};
+
+    memcpy(network.ip, ip, sizeof(network.ip));
+    map_network_format(&network, dst, MAP_NETWORK_STR);
+}
+
 static json_t *json_attachment(const struct map *m, const struct map_image *i,
                                const struct map_attachment *a)
 {
     const struct map_host host = map_attachment_host(m, a);
     const struct map_node *node = map_node(m, host.node);
+    const struct map_snapshot *t = a->snapshot != 0 ? map_snapshot_by_ref(m, a->snapshot) : NULL;
     const uint32_t number = (uint32_t)a->id;
-    struct map_network network = {.bits = 128};
+    const bool is_nvme = map_attachment_is_nvme(a);
     char address[MAP_NETWORK_STR];
 
-    memcpy(network.ip, host.ip, sizeof(network.ip));
-    map_network_format(&network, address, sizeof(address));
-    return json_pack("{s:I, s:s, s:s, s:b, s:b, s:o}", "id", (json_int_t)number, "host",
-                     node != NULL ? node->name : address, "address", address, "read_only",
-                     a->read_only, "writing", i->pen != 0 && i->pen_attachment == number, "created",
+    ip_format(host.ip, address);
+    const char *name = node != NULL ? node->name : address;
+    return json_pack("{s:I, s:s, s:s, s:s, s:s?, s:b, s:b, s:o}", "id", (json_int_t)number, "host",
+                     is_nvme ? a->nqn : name, "address", is_nvme ? a->networks : address,
+                     "protocol", is_nvme ? "nvme" : "nbd", "snapshot", t != NULL ? t->name : NULL,
+                     "read_only", a->read_only, "writing",
+                     i->pen != 0 && i->pen_attachment == number, "created",
                      admin_json_time(a->made_ms / 1000));
 }
 
@@ -56,14 +69,95 @@ void admin_json_put_attachments(const struct map *m, const struct map_image *i, 
     json_object_set_new(object, "attachments", list);
 }
 
+/* All that an NVMe host needs to connect. */
+static json_t *json_nvme(const struct admin *a, const struct map_attachment *attachment)
+{
+    const struct map_subsystem s = map_subsystem_of(a->map, attachment);
+    const struct map_node *nodes[MAP_PORTALS_MAX];
+    const uint32_t count =
+        map_subsystem_portals(a->map, s, a->config.node_is_up, a->config.arg, nodes);
+    json_t *portals = json_array(), *commands = json_array();
+    char nqn[MAP_NQN_MAX], uuid_text[UUID_TEXT], ip[MAP_NETWORK_STR];
+    uint8_t uuid[16];
+
+    map_subsystem_nqn(a->map->cluster, s, nqn);
+    map_subsystem_uuid(a->map->cluster, s, uuid);
+    uuid_encode(uuid, uuid_text);
+    for (uint32_t n = 0; n < count; n++) {
+        const int port = nodes[n]->nvme.port;
+        const bool is_up = a->config.node_is_up(a->config.arg, nodes[n]->id);
+        ip_format(nodes[n]->nvme.ip, ip);
+        json_array_append_new(portals, json_pack("{s:s, s:s, s:i, s:b}", "node", nodes[n]->name,
+                                                 "address", ip, "port", port, "up", is_up));
+        json_array_append_new(
+            commands, json_sprintf("nvme connect --transport=tcp --traddr=%s --trsvcid=%d --nqn=%s "
+                                   "--hostnqn=%s --ctrl-loss-tmo=-1 --reconnect-delay=2",
+                                   ip, port, nqn, attachment->nqn));
+    }
+    return json_pack("{s:s, s:s, s:s+, s:o, s:o}", "nqn", nqn, "uuid", uuid_text, "device",
+                     "/dev/disk/by-id/nvme-uuid.", uuid_text, "portals", portals, "connect",
+                     commands);
+}
+
+static void answer_image(struct admin_op *op, const struct map_image *i, const struct request *q)
+{
+    const struct admin *a = op->admin;
+    json_t *image = admin_json_image(a->map, i, a->config.nbd);
+    uint32_t count;
+    const struct map_attachment *all = map_attachments_of(a->map, i->id, &count);
+
+    if (q->attachment != 0)
+        json_object_set_new(image, "attachment_id", json_integer(q->attachment));
+    for (uint32_t n = 0; n < count; n++) {
+        if (!map_attachment_is_nvme(&all[n]))
+            continue;
+        json_t *nvme = json_nvme(a, &all[n]);
+        json_object_set_new(json_array_get(json_object_get(image, "attachments"), n), "nvme", nvme);
+        if ((uint32_t)all[n].id == q->attachment)
+            json_object_set(image, "nvme", nvme);
+    }
+    admin_answer(op, 200, image);
+}
+
+/* ---- What the path names ---- */
+
+static bool names_snapshot(const struct admin_op *op)
+{
+    return strcmp(op->route->noun, "snapshots") == 0;
+}
+
+/* The image, or the snapshot's image. NULL: the request has been answered. */
+static const struct map_image *find_subject(struct admin_op *op, struct request *q)
+{
+    const struct map *m = op->admin->map;
+    const struct map_snapshot *t = names_snapshot(op) ? admin_find_snapshot(m, op->name) : NULL;
+    const struct map_image *i = names_snapshot(op) ? NULL : map_image_by_name(m, op->name);
+    struct problem p;
+
+    if (t != NULL) {
+        i = map_image(m, t->image);
+        q->command.image = t->id;
+        q->command.read_only = true;
+    }
+    if (i == NULL) {
+        admin_answer_not_found(op, names_snapshot(op) ? "snapshot" : "image");
+    } else if (!map_image_is_device(i)) {
+        problem_set(&p, PROBLEM_USAGE, "invalid",
+                    "a snapshot of a file volume or of a deleted image cannot be attached");
+        problem_action(&p, "clone it, and use the clone");
+        admin_answer_problem(op, &p);
+        return NULL;
+    }
+    return i;
+}
+
 void admin_attachments(struct admin_op *op)
 {
-    const struct map_image *i = map_image_by_name(op->admin->map, op->name);
+    struct request q = {0};
+    const struct map_image *i = find_subject(op, &q);
 
-    if (i == NULL)
-        admin_answer_not_found(op, "image");
-    else
-        admin_answer(op, 200, admin_json_image(op->admin->map, i, op->admin->config.nbd));
+    if (i != NULL)
+        answer_image(op, i, &q);
 }
 
 /* ---- Requests ---- */
@@ -100,23 +194,54 @@ static bool host_of_node(const struct admin *a, const char *text, struct map_hos
     return map_node(a->map, node) != NULL;
 }
 
-static bool parse_host(const struct admin *a, const json_t *body, struct meta_command *c,
+static bool parse_host(const struct admin *a, const json_t *body, struct request *q,
                        struct problem *p)
 {
     const char *text = json_string_value(json_object_get(body, "host"));
     struct map_host host;
 
-    if (!host_of_node(a, text, &host) && (text == NULL || !host_of_address(a, text, &host))) {
-        problem_set(p, PROBLEM_USAGE, "invalid_host",
-                    "\"%.100s\" is neither a node nor an IP address",
-                    text != NULL ? text : a->config.node_name);
-        problem_action(
-            p, "use a name from skerry node list, or the address that the host connects from");
-        return false;
+    if (host_of_node(a, text, &host) || (text != NULL && host_of_address(a, text, &host))) {
+        q->command.node = host.node;
+        memcpy(q->command.addr.ip, host.ip, sizeof(host.ip));
+        return true;
     }
-    c->node = host.node;
-    memcpy(c->addr.ip, host.ip, sizeof(host.ip));
-    return true;
+    if (text != NULL && map_nqn_is_valid(text))
+        return str_copy(q->nqn, sizeof(q->nqn), text);
+    problem_set(p, PROBLEM_USAGE, "invalid_host",
+                "\"%.100s\" is neither a node, an IP address nor a host NQN",
+                text != NULL ? text : a->config.node_name);
+    problem_action(p, "use a name from skerry node list, the address that an NBD host connects "
+                      "from, or the content of an NVMe host's /etc/nvme/hostnqn");
+    return false;
+}
+
+static bool parse_networks(const json_t *body, struct request *q, struct problem *p)
+{
+    const char *list = json_string_value(json_object_get(body, "from"));
+
+    if (q->nqn[0] == '\0' && list == NULL)
+        return true;
+    if (q->nqn[0] == '\0' || list == NULL) {
+        problem_set(p, PROBLEM_USAGE, "usage", "a host NQN and --from go together");
+        problem_why(p, "any host can claim any NQN, so its address is checked too");
+    } else if (map_networks_check(list) != NULL) {
+        problem_set(p, PROBLEM_USAGE, "invalid_network", "\"%.130s\" is not a list of networks",
+                    list);
+        problem_why(p, "%s", map_networks_check(list));
+    } else {
+        return str_copy(q->networks, sizeof(q->networks), list);
+    }
+    problem_action(p, "give the NQN and its addresses or networks: --from 10.1.0.7,10.2.0.0/24");
+    return false;
+}
+
+static bool host_fits_subject(const struct admin_op *op, const struct request *q, struct problem *p)
+{
+    if (!names_snapshot(op) || q->nqn[0] != '\0' || q->command.set == META_OTHERS_DETACH)
+        return true;
+    problem_set(p, PROBLEM_USAGE, "invalid_host", "only NVMe hosts are attached to snapshots");
+    problem_action(p, "give a host NQN; for NBD, attach the image, which includes its snapshots");
+    return false;
 }
 
 static bool has_flag(const json_t *body, const char *key)
@@ -143,11 +268,13 @@ static bool parse_flags(const json_t *body, struct meta_command *c, struct probl
 }
 
 static bool parse_body(struct admin_op *op, const struct admin_key *keys, size_t count,
-                       struct meta_command *c, struct problem *p)
+                       struct request *q, struct problem *p)
 {
     json_t *body = op->req->body_len == 0 ? json_object() : admin_body(op, p);
     const bool is_valid = body != NULL && admin_body_fits(body, keys, count, p) &&
-                          parse_flags(body, c, p) && parse_host(op->admin, body, c, p);
+                          parse_flags(body, &q->command, p) && parse_host(op->admin, body, q, p) &&
+                          host_fits_subject(op, q, p) &&
+                          (q->command.kind != META_IMAGE_ATTACH || parse_networks(body, q, p));
 
     json_decref(body);
     return is_valid;
@@ -164,8 +291,8 @@ static void submit(struct admin_op *op)
 bool attachment_may_disturb_writer(const struct map *m, const struct map_image *i,
                                    const struct meta_command *c)
 {
-    return c->kind == META_IMAGE_ATTACH && c->set != META_OTHERS_DETACH && !i->is_closed &&
-           i->pen != 0 && !map_client_is_fenced(m, i->pen);
+    return c->kind == META_IMAGE_ATTACH && c->image == 0 && c->set != META_OTHERS_DETACH &&
+           !i->is_closed && i->pen != 0 && !map_client_is_fenced(m, i->pen);
 }
 
 /* `keys` is NULL for a request without a body. */
@@ -177,34 +304,40 @@ static void start(struct admin_op *op, struct meta_command c, const struct admin
 
     if (admin_look_first(op))
         return;
-    const struct map_image *i = map_image_by_name(m, op->name);
     if (m->level < META_LEVEL_ATTACH) {
         problem_before_upgrade(&p);
         admin_answer_problem(op, &p);
-    } else if (keys != NULL && !parse_body(op, keys, count, &c, &p)) {
-        admin_answer_problem(op, &p);
-    } else if (i == NULL) {
-        admin_answer_not_found(op, "image");
-    } else {
-        struct request *q = admin_memory(op, sizeof(*q));
-        map_image_ref(m, i->id, q->image);
-        q->command = c;
-        q->command.name = q->image;
-        if (attachment_may_disturb_writer(m, i, &c))
-            admin_say(op, ADMIN_SAY_CLIENTS);
-        else
-            submit(op);
+        return;
     }
+    struct request *q = admin_memory(op, sizeof(*q));
+    *q = (struct request){.command = c};
+    if (keys != NULL && !parse_body(op, keys, count, q, &p)) {
+        admin_answer_problem(op, &p);
+        return;
+    }
+    const struct map_image *i = find_subject(op, q);
+    if (i == NULL)
+        return;
+    map_image_ref(m, i->id, q->image);
+    q->command.name = q->image;
+    q->command.by = q->nqn;
+    q->command.access = q->networks;
+    if (attachment_may_disturb_writer(m, i, &q->command))
+        admin_say(op, ADMIN_SAY_CLIENTS);
+    else
+        submit(op);
 }
 
 void admin_attach(struct admin_op *op)
 {
     static const struct admin_key keys[] = {{"host", JSON_STRING, false},
+                                            {"from", JSON_STRING, false},
                                             {"read_only", JSON_TRUE, false},
                                             {"shared", JSON_TRUE, false},
                                             {"exclusive", JSON_TRUE, false}};
+    const size_t count = names_snapshot(op) ? 2 : COUNT_OF(keys); /* a snapshot takes no flags */
 
-    start(op, (struct meta_command){.kind = META_IMAGE_ATTACH}, keys, COUNT_OF(keys));
+    start(op, (struct meta_command){.kind = META_IMAGE_ATTACH}, keys, count);
 }
 
 void admin_detach(struct admin_op *op)
@@ -261,16 +394,6 @@ static void step_clients_listed(struct admin_op *op, const struct map_image *i)
     admin_answer_problem(op, &p);
 }
 
-static void answer_image(struct admin_op *op, const struct map_image *i)
-{
-    const struct request *q = op->memory;
-    json_t *image = admin_json_image(op->admin->map, i, op->admin->config.nbd);
-
-    if (q->attachment != 0)
-        json_object_set_new(image, "attachment_id", json_integer(q->attachment));
-    admin_answer(op, 200, image);
-}
-
 static void answer_unfinished(struct admin_op *op, const char *why)
 {
     struct problem p;
@@ -301,8 +424,8 @@ static void step_committed(struct admin_op *op, const struct map_image *i)
         q->attachment = (uint32_t)op->u.call.result.id;
     if (!admin_shows_result(op)) {
         answer_unfinished(op, "this node lags behind the others");
-    } else if (!locks_out) {
-        answer_image(op, i);
+    } else if (!locks_out || names_snapshot(op)) {
+        answer_image(op, i, q);
     } else {
         op->u.fence = (struct admin_fence){.image = i->id,
                                            .epoch = i->epoch - 1,
@@ -329,7 +452,7 @@ void admin_attachment_step(struct admin_op *op)
     else if (op->u.fence.result != 0)
         answer_unfinished(op, "some placement groups have not confirmed the fence");
     else
-        answer_image(op, i);
+        answer_image(op, i, q);
 }
 
 bool attachment_explain_refusal(const struct meta_result *r, struct problem *p)

@@ -328,6 +328,8 @@ static const struct {
     {"POST", "images", "close", "closed image"},
     {"DELETE", "images", "close", "reopened image"},
     {"POST", "snapshots", "", "took snapshot"},
+    {"POST", "snapshots", "attach", "attached snapshot"},
+    {"POST", "snapshots", "detach", "detached snapshot"},
     {"POST", "snapshots", "clone", "cloned snapshot"},
     {"POST", "images", "allow", "changed who may open image"},
     {"DELETE", "snapshots", "", "deleted snapshot"},

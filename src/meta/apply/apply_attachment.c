@@ -4,6 +4,9 @@
  * The pen is taken under an attachment's number, so each image epoch has writers of one host only.
  * A detach deletes the number for good, and ends the epoch only if that host has the pen. The caller
  * then drains all earlier epochs. docs/design/models/attach.py explores these rules.
+ *
+ * An NVMe host is known by its NQN. It can also be attached to a single snapshot. That row is kept with the
+ * image's, but it is read-only, leaves the image open, and is untouched by a takeover.
  */
 
 #include "meta/state/state_internal.h"
@@ -12,6 +15,9 @@
 
 #include "base/mark.h"
 #include "base/mutant.h"
+#include "base/text.h"
+#include "meta/map/map_nvme.h"
+#include "meta/ref.h"
 
 /* An image's attachments, as the host of a command sees them. */
 struct attachments {
@@ -22,6 +28,8 @@ struct attachments {
     struct map_host host;
     const struct map_attachment *own; /* NULL: the host is not attached */
     bool has_other_writer;
+    uint32_t snapshot;    /* that the command names, as in map_attachment */
+    uint32_t peers_count; /* attachments to the same thing: that snapshot, or the image itself */
 };
 
 /* As map_attachment_host(). */
@@ -36,17 +44,41 @@ static struct map_host current_host(struct meta_state *s, struct map_host host)
     return host;
 }
 
+static bool is_of_host(struct meta_state *s, const struct map_attachment *a,
+                       const struct map_host *host, const char *nqn)
+{
+    if (map_attachment_is_nvme(a) || nqn[0] != '\0')
+        return strcmp(a->nqn, nqn) == 0;
+    const struct map_host current = current_host(s, a->host);
+    return map_host_is_same(&current, host);
+}
+
+static bool snapshot_load(struct meta_state *s, uint64_t id, struct attachments *x,
+                          struct meta_result *r)
+{
+    struct map_snapshot t;
+
+    if (id > UINT32_MAX || !state_snapshot_get(s, (uint32_t)id, &t) || t.image != x->image.id)
+        meta_result_set(r, -ENOENT, "%.64s has no such snapshot", x->image.name);
+    else
+        x->snapshot = map_snapshot_number(&t);
+    return r->code == 0;
+}
+
 static bool attachments_load(struct meta_state *s, const struct meta_command *c,
                              struct attachments *x, struct meta_result *r)
 {
     *x = (struct attachments){.host.node = c->node};
     memcpy(x->host.ip, c->addr.ip, sizeof(x->host.ip));
-    if (!apply_image_named(s, c->name, &x->image, r))
+    if (!apply_image_named(s, c->name, &x->image, r) ||
+        (c->image != 0 && !snapshot_load(s, c->image, x, r)))
         return false;
     x->count = state_attachments_of(s, x->image.id, x->all);
     for (uint32_t n = 0; n < x->count; n++) {
-        const struct map_host host = current_host(s, x->all[n].host);
-        x->is_own[n] = map_host_is_same(&host, &x->host);
+        if (x->all[n].snapshot != x->snapshot)
+            continue;
+        x->peers_count++;
+        x->is_own[n] = is_of_host(s, &x->all[n], &x->host, c->by);
         if (x->is_own[n] && x->own == NULL)
             x->own = &x->all[n];
         x->has_other_writer |= !x->is_own[n] && !x->all[n].read_only;
@@ -97,12 +129,22 @@ static bool image_close(struct meta_state *s, struct map_image *i, struct meta_r
     return true;
 }
 
+static bool attach_is_valid(const struct meta_command *c)
+{
+    if (c->by[0] == '\0')
+        return c->image == 0 && c->access[0] == '\0';
+    return map_nqn_is_valid(c->by) && map_networks_check(c->access) == NULL &&
+           (c->image == 0 || c->read_only);
+}
+
 static bool may_attach(struct meta_state *s, const struct meta_command *c,
                        const struct attachments *x, struct meta_result *r)
 {
-    const bool adds_row = c->set != META_OTHERS_DETACH || x->count == 0;
+    const bool adds_row = c->set != META_OTHERS_DETACH || x->peers_count == 0;
 
-    if (x->own != NULL) {
+    if (!attach_is_valid(c)) {
+        meta_result_set(r, -EINVAL, "not a valid NVMe attachment");
+    } else if (x->own != NULL) {
         if (x->own->read_only != c->read_only)
             meta_result_set(r, -EEXIST, "%.64s is already attached to this host %s", x->image.name,
                             x->own->read_only ? "read-only" : "read-write");
@@ -119,27 +161,37 @@ static bool may_attach(struct meta_state *s, const struct meta_command *c,
     return r->code == 0;
 }
 
+static struct map_attachment attachment_new(struct meta_state *s, const struct meta_command *c,
+                                            const struct attachments *x)
+{
+    struct map_attachment a = {.id = x->image.id << 32 | ++s->cluster.image_last,
+                               .host = x->host,
+                               .made_ms = c->time_ms,
+                               .read_only = c->read_only,
+                               .snapshot = x->snapshot};
+
+    str_copy(a.nqn, sizeof(a.nqn), c->by);
+    state_cluster_changed(s);
+    return a;
+}
+
 void apply_image_attach(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
 {
     struct attachments x;
 
-    if (!attachments_load(s, c, &x, r) || !may_attach(s, c, &x, r) || !image_close(s, &x.image, r))
+    if (!attachments_load(s, c, &x, r) || !may_attach(s, c, &x, r) ||
+        (x.snapshot == 0 && !image_close(s, &x.image, r)))
         return;
     for (uint32_t n = 0; n < x.count; n++) {
-        if (!x.is_own[n] && c->set == META_OTHERS_DETACH)
+        if (!x.is_own[n] && x.all[n].snapshot == x.snapshot && c->set == META_OTHERS_DETACH)
             detach(s, &x.image, &x.all[n], r);
     }
-    if (x.own != NULL) {
-        r->id = x.own->id;
-        return;
+    struct map_attachment a = x.own != NULL ? *x.own : attachment_new(s, c, &x);
+    if (x.own == NULL || strcmp(a.networks, c->access) != 0) {
+        str_copy(a.networks, sizeof(a.networks), c->access);
+        state_attachment_put(s, &a);
     }
-    const struct map_attachment added = {.id = x.image.id << 32 | ++s->cluster.image_last,
-                                         .host = x.host,
-                                         .made_ms = c->time_ms,
-                                         .read_only = c->read_only};
-    state_cluster_changed(s);
-    state_attachment_put(s, &added);
-    r->id = added.id;
+    r->id = a.id;
 }
 
 void apply_image_detach(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -149,7 +201,8 @@ void apply_image_detach(struct meta_state *s, const struct meta_command *c, stru
     if (!attachments_load(s, c, &x, r))
         return;
     for (uint32_t n = 0; n < x.count; n++) {
-        if (x.is_own[n] || c->set == META_OTHERS_DETACH)
+        const bool is_covered = x.snapshot == 0 || x.all[n].snapshot == x.snapshot;
+        if (x.is_own[n] || (c->set == META_OTHERS_DETACH && is_covered))
             detach(s, &x.image, &x.all[n], r);
     }
     r->id = x.image.id;
@@ -163,7 +216,7 @@ void apply_image_close(struct meta_state *s, const struct meta_command *c, struc
         return;
     if (!c->lost) {
         image_close(s, &x.image, r);
-    } else if (x.count > 0) {
+    } else if (x.peers_count > 0) {
         meta_result_set(r, -EISCONN, "%.64s stays closed while it is attached", x.image.name);
     } else if (x.image.is_closed) {
         x.image.is_closed = false;
@@ -200,6 +253,17 @@ void apply_attachments_drop(struct meta_state *s, uint64_t image)
 
     for (uint32_t n = 0; n < count; n++)
         state_attachment_delete(s, all[n].id);
+}
+
+void apply_attachments_drop_snapshot(struct meta_state *s, const struct map_snapshot *t)
+{
+    struct map_attachment all[META_IMAGE_HOSTS_MAX];
+    const uint32_t count = state_attachments_of(s, t->image, all);
+
+    for (uint32_t n = 0; n < count; n++) {
+        if (all[n].snapshot == map_snapshot_number(t))
+            state_attachment_delete(s, all[n].id);
+    }
 }
 
 void apply_attachments_move(struct meta_state *s, uint64_t from, uint64_t to)

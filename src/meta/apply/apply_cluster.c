@@ -218,6 +218,20 @@ void apply_node_set(struct meta_state *s, const struct meta_command *c, struct m
     }
 }
 
+void apply_node_portal(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct state_node n;
+
+    if (!state_node_get(s, c->node, &n)) {
+        meta_result_set(r, -ENOENT, "there is no node.%u", c->node);
+    } else if (c->incarnation < n.map.incarnation) {
+        meta_result_set(r, -ESTALE, "node.%u has restarted since", c->node);
+    } else {
+        n.map.nvme = c->addr;
+        state_node_put(s, &n);
+    }
+}
+
 /* ---- Clients ---- */
 
 /*

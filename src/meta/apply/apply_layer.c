@@ -305,6 +305,7 @@ static bool image_has_its_name(const struct meta_command *c, const struct map_im
 static void snapshot_drop(struct meta_state *s, const struct map_snapshot *t)
 {
     state_snapshot_delete(s, t->id);
+    apply_attachments_drop_snapshot(s, t);
     apply_hidden_move_head(s, t->image);
     apply_layers_tidy(s, t->root, t->layer);
     apply_hidden_collect(s, t->image);

@@ -17,6 +17,7 @@
 
 enum {
     META_NAME_MAX = 129, /* with the terminator */
+    MAP_NQN_MAX = 224,   /* likewise */
     META_CLASS_MAX = 32,
     META_LABELS_MAX = 512, /* of one image; below META_LEVEL_PROVISION, META_NAME_MAX */
     META_REPLICAS_MAX = 7,
@@ -37,7 +38,8 @@ struct map_node {
     char location[META_NAME_MAX]; /* the failure domain "host": the node's name unless configured */
     struct loop_addr addr;        /* internal port */
     uint32_t incarnation;         /* of the node process: counts its starts */
-    bool leaving; /* is drained: gets no data and no volumes, and votes only if needed */
+    bool leaving;          /* is drained: gets no data and no volumes, and votes only if needed */
+    struct loop_addr nvme; /* its NVMe/TCP portal; port 0: it has none */
 };
 
 struct map_osd {
@@ -174,7 +176,17 @@ struct map_attachment {
     uint32_t pen_epoch;   /* the image epoch in which the host last took the pen */
     uint64_t made_ms;     /* since 1970 */
     bool read_only;
+    /* An NVMe host has these instead of `host` (map_nvme.h). */
+    char nqn[MAP_NQN_MAX];
+    char networks[META_NAME_MAX]; /* that it may connect from, separated by commas */
+    uint32_t
+        snapshot; /* the number in the ref of the snapshot that it reads; 0: the image itself */
 };
+
+static inline bool map_attachment_is_nvme(const struct map_attachment *a)
+{
+    return a->nqn[0] != '\0';
+}
 
 /* In place of an attachment's number: an import, which may write while no host does. */
 #define MAP_ATTACHMENT_TOOL UINT32_MAX

@@ -49,7 +49,7 @@ const struct map_attachment *map_attachment_for(const struct map *m, uint64_t im
 
     for (uint32_t n = 0; n < count; n++) {
         const struct map_host attached = map_attachment_host(m, &all[n]);
-        if (map_host_is_same(&attached, host))
+        if (!map_attachment_is_nvme(&all[n]) && map_host_is_same(&attached, host))
             return &all[n];
     }
     return NULL;

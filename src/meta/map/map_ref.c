@@ -24,23 +24,28 @@ const struct map_snapshot *map_snapshot_by_ref(const struct map *m, uint32_t id)
     return t;
 }
 
+uint32_t map_image_number(const struct map *m, uint64_t image)
+{
+    const struct map_note *note = map_note(m, image);
+
+    return (uint32_t)(note != NULL && note->first_id != 0 ? note->first_id : image);
+}
+
 void map_image_ref(const struct map *m, uint64_t image, char dst[REF_MAX])
 {
     const struct map_image *row = map_image(m, image);
-    const struct map_note *note = map_note(m, image);
 
     if (row != NULL && row->volume != 0)
         snprintf(dst, REF_MAX, MAP_VOLUME_PREFIX REF_PREFIX "%u", row->volume);
     else
-        snprintf(dst, REF_MAX, REF_PREFIX "%u",
-                 (uint32_t)(note != NULL && note->first_id != 0 ? note->first_id : image));
+        snprintf(dst, REF_MAX, REF_PREFIX "%u", map_image_number(m, image));
 }
 
 void map_snapshot_ref(const struct map *m, const struct map_snapshot *t, char dst[REF_MAX])
 {
     map_image_ref(m, t->image, dst);
     const size_t len = strlen(dst);
-    snprintf(dst + len, REF_MAX - len, "@" REF_PREFIX "%u", t->first_id != 0 ? t->first_id : t->id);
+    snprintf(dst + len, REF_MAX - len, "@" REF_PREFIX "%u", map_snapshot_number(t));
 }
 
 void map_source_ref(const struct map_image *i, char dst[REF_MAX])

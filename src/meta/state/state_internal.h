@@ -245,6 +245,7 @@ void state_keys_since(struct meta_state *s, uint64_t since, state_visit *each, v
 
 void apply_cluster_init(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_node_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_node_portal(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_node_set(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_client_add(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_client_remove(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
@@ -330,6 +331,7 @@ bool apply_attachment_take_pen(struct meta_state *s, struct map_image *i, uint32
                                struct meta_result *r);
 /* For an image that is deleted: the caller ends its epoch. */
 void apply_attachments_drop(struct meta_state *s, uint64_t image);
+void apply_attachments_drop_snapshot(struct meta_state *s, const struct map_snapshot *t);
 void apply_attachments_move(struct meta_state *s, uint64_t from, uint64_t to);
 
 void apply_image_lock(struct meta_state *s, const struct meta_command *c, struct meta_result *r);

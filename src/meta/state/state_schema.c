@@ -77,18 +77,21 @@ static const char *sql_type(const struct column *c)
     never("no type of column");
 }
 
+static const char *sql_default(const struct column *c)
+{
+    if (c->type == COLUMN_BYTES)
+        return " DEFAULT x'00000000000000000000000000000000'";
+    return strcmp(sql_type(c), "TEXT") == 0 ? " DEFAULT ''" : " DEFAULT 0";
+}
+
 /* "pen INTEGER NOT NULL DEFAULT 0" */
 static void say_column(const struct column *c, char *dst, size_t size)
 {
     bool is_later = column_level(c) > META_LEVEL_FIRST;
 
-    bool is_text = strcmp(sql_type(c), "TEXT") == 0;
-
-    check(!is_later || (!c->is_unique && c->type != COLUMN_BYTES));
+    check(!is_later || !c->is_unique);
     snprintf(dst, size, "%s %s NOT NULL%s%s", c->name, sql_type(c), c->is_unique ? " UNIQUE" : "",
-             !is_later ? ""
-             : is_text ? " DEFAULT ''"
-                       : " DEFAULT 0");
+             is_later ? sql_default(c) : "");
 }
 
 static void say_table(const struct table *t, uint32_t level, char dst[DEFINITION_MAX])

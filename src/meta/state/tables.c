@@ -37,6 +37,8 @@ static const struct column node_columns[] = {
     {"join_id", COLUMN_BYTES, NODE(join_id), .is_inner = true},
     {"leaving", COLUMN_BOOL, NODE(map.leaving), .level = META_LEVEL_LEAVING},
     {"life", COLUMN_INTEGER, NODE(life), .is_inner = true, .level = META_LEVEL_LIFE},
+    {"nvme_ip", COLUMN_BYTES, NODE(map.nvme.ip), .level = META_LEVEL_ATTACH},
+    {"nvme_port", COLUMN_INTEGER, NODE(map.nvme.port), .level = META_LEVEL_ATTACH},
 };
 
 static const struct column osd_columns[] = {
@@ -241,6 +243,9 @@ static const struct column attachment_columns[] = {
     {"pen_epoch", COLUMN_INTEGER, ATTACH(pen_epoch)},
     {"made_ms", COLUMN_INTEGER, ATTACH(made_ms)},
     {"read_only", COLUMN_BOOL, ATTACH(read_only)},
+    {"nqn", COLUMN_TEXT, ATTACH(nqn)},
+    {"networks", COLUMN_TEXT, ATTACH(networks)},
+    {"snapshot", COLUMN_INTEGER, ATTACH(snapshot)},
 };
 
 #define TABLE(name, constraint)                                        \

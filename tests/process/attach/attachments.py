@@ -178,10 +178,39 @@ def mapping_again_repairs_it_without_the_local_node(image):
     assert hosts(image) == [] and cli(3, "maps") == []
 
 
+def nvme_hosts_are_known_by_nqn(image):
+    first, second = "nqn.2000-01.com.example:a", "nqn." + "b" * 219
+    for wrong in (first, "n1 --from 10.0.0.1", f"{first} --from 10.0.0.1,", f"{first};x --from ::/0",
+                  f"{second}b --from ::/0", f"{first} --from {'10.0.0.1,' * 20}::1"):
+        cli(1, f"image attach {image} {wrong}", 2)
+    cli(1, f"snapshot create {image}@s")
+    cli(1, f"image attach {image}@s n1", 2)
+    snapshot = cli(1, f"image attach {image}@s {first} --from ::/0")
+    assert not snapshot["closed"] and snapshot["attachments"][0]["snapshot"] == "s"
+
+    live = cli(1, f"image attach {image} {first} --from {OUTSIDERS[0]},fd00::/8")
+    assert snapshot["nvme"]["nqn"] != live["nvme"]["nqn"]
+    assert cli(2, f"image attachments {image}")["attachments"][1]["nvme"]["nqn"] == live["nvme"]["nqn"]
+    assert fails(connected, OUTSIDERS[0], image)
+    moved = cli(1, f"image attach {image} {first} --from 10.9.0.0/16")
+    assert moved["attachment_id"] == live["attachment_id"] and moved["attachments"][1]["address"] == "10.9.0.0/16"
+
+    assert "attached_elsewhere" in cli(1, f"image attach {image} {second} --from 10.9.0.0/16", 6)
+    cli(1, f"image attach {image} {second} --from 10.9.0.0/16 --shared")
+    assert hosts(image) == [first, first, second]
+    cli(1, f"image attach {image} {second} --from 10.9.0.0/16 --exclusive")
+    assert hosts(image) == [first, second]
+    cli(1, f"snapshot delete {image}@s")
+    assert hosts(image) == [second]
+    cli(1, f"image detach {image} {second}")
+    assert hosts(image) == []
+    assert cli(1, f"image attach {image} {first} --from ::/0")["nvme"]["nqn"] != live["nvme"]["nqn"]
+
+
 failures = 0
 for number, scenario in enumerate((migration_disturbs_neither_host, frozen_host_writes_nothing,
                                    frozen_host_gets_no_lease, outsiders_share_a_gateway, closing_is_never_a_surprise,
-                                   diff_is_imported_only_while_detached,
+                                   diff_is_imported_only_while_detached, nvme_hosts_are_known_by_nqn,
                                    mapping_again_repairs_it_without_the_local_node)):
     try:
         scenario(cli(1, f"image create vm{number} 8M")["name"])
