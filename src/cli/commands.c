@@ -904,7 +904,7 @@ const struct cli_command cli_commands[] = {
      cli_map},
     {"vhost", NULL, "IMAGE[@SNAPSHOT] SOCKET", 2, 2, vhost_options,
      "serve an image to a VM over vhost-user",
-     "Serves QEMU's vhost-user-blk on a Unix socket until stopped. Faster than NBD, and fails over "
+     "Serves QEMU's vhost-user-blk on a Unix socket until stopped. It bypasses NBD, and fails over "
      "between nodes by itself.",
      cli_vhost},
     {"unmap", NULL, "IMAGE|DEVICE|SOCKET", 1, 1, unmap_options, "remove a mapping",
