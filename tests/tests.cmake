@@ -78,7 +78,7 @@ file(GLOB simulator_sources CONFIGURE_DEPENDS tests/sim/*.c tests/sim/*/*.c)
 if(simulator_sources AND TARGET skerry_osd AND TARGET skerry_client AND TARGET skerry_sim)
   # With marks and mutants (base/mark.h, base/mutant.h), so the folders that have some are compiled once more.
   file(GLOB_RECURSE marked_sources CONFIGURE_DEPENDS src/osd/*.c src/meta/*.c src/raft/*.c src/client/*.c src/volume/*.c
-       src/gw/nbd/*.c src/gw/nfs/write.c src/gw/nfs/v4/compound.c src/gw/vhost/*.c src/net/local.c)
+       src/gw/nbd/*.c src/gw/nvme/*.c src/gw/nfs/write.c src/gw/nfs/v4/compound.c src/gw/vhost/*.c src/net/local.c)
   add_library(marked OBJECT ${marked_sources})
   target_compile_definitions(marked PRIVATE SKERRY_MARKS)
   target_link_libraries(marked PUBLIC skerry_store skerry_net skerry_sim Static::RAFT

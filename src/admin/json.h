@@ -49,7 +49,7 @@ json_t *admin_json_listed_image(struct admin_origins *o, const struct map_image 
 void admin_json_put_attachments(const struct map *m, const struct map_image *i, json_t *object);
 
 /* Who has an image open. `from`: its address, or the way that it came. */
-json_t *admin_json_client(const struct nbd_client *c, const char *from, uint64_t now_s);
+json_t *admin_json_client(const struct gw_client *c, const char *from, uint64_t now_s);
 
 /* With its exports. */
 json_t *admin_json_volume(const struct map *m, const struct map_volume *v);

@@ -472,7 +472,7 @@ static void stop_serving(struct mapping *m)
 /* Who uses the image, for the node of this machine: it tells `skerry client list`. */
 static void say_clients(struct mapping *m, bool has_changed)
 {
-    struct nbd_client clients[CONNECTIONS_MAX];
+    struct gw_client clients[CONNECTIONS_MAX];
     const uint64_t now_s = loop_wall_ms(m->loop) / 1000;
     const char *from = m->vhost != NULL ? "vhost" : m->config->socket != NULL ? "map" : "device";
     uint32_t count =
@@ -484,9 +484,9 @@ static void say_clients(struct mapping *m, bool has_changed)
         vhost_server_status(m->vhost, &st);
     if (st.is_connected) {
         clients[count] =
-            (struct nbd_client){.age_ns = st.age_ns,
-                                .has_pen = st.has_pen,
-                                .counts = {st.reads, st.writes, st.read_bytes, st.written_bytes}};
+            (struct gw_client){.age_ns = st.age_ns,
+                               .has_pen = st.has_pen,
+                               .counts = {st.reads, st.writes, st.read_bytes, st.written_bytes}};
         count++;
     }
     if (count == 0 && !m->has_clients && !has_changed)

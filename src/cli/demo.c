@@ -37,7 +37,7 @@ enum {
     DEMO_PATH_MAX = DEMO_DIR_MAX + 32,
     DEMO_READY_S = 60,
     DEMO_STOP_S = 12,
-    DEMO_ARGS = 18,
+    DEMO_ARGS = 20,
     DEMO_WORD_MAX = PATH_MAX, /* of a path in a command to copy */
 };
 
@@ -45,7 +45,7 @@ struct demo_node {
     char name[16];
     char dir[DEMO_PATH_MAX], admin[DEMO_PATH_MAX], log[DEMO_PATH_MAX], disk[DEMO_PATH_MAX];
     char listen[LOOP_ADDR_STR], nbd[LOOP_ADDR_STR], nfs[LOOP_ADDR_STR], s3[LOOP_ADDR_STR],
-        http[LOOP_ADDR_STR];
+        http[LOOP_ADDR_STR], nvme[LOOP_ADDR_STR];
     const char *argv[DEMO_ARGS + 1];
     pid_t pid;
 };
@@ -223,7 +223,7 @@ static bool demo_addr_is_used(const struct demo *d, const char *addr)
     for (int i = 0; i < d->count; i++)
         seen += (strcmp(d->nodes[i].listen, addr) == 0) + (strcmp(d->nodes[i].nbd, addr) == 0) +
                 (strcmp(d->nodes[i].nfs, addr) == 0) + (strcmp(d->nodes[i].s3, addr) == 0) +
-                (strcmp(d->nodes[i].http, addr) == 0);
+                (strcmp(d->nodes[i].http, addr) == 0) + (strcmp(d->nodes[i].nvme, addr) == 0);
     return seen > 1;
 }
 
@@ -236,6 +236,7 @@ static void demo_old_ports(struct demo_node *n)
     const char *nfs = json_string_value(json_object_get(ports, "nfs"));
     const char *s3 = json_string_value(json_object_get(ports, "s3"));
     const char *http = json_string_value(json_object_get(ports, "http"));
+    const char *nvme = json_string_value(json_object_get(ports, "nvme"));
     if (listen != NULL && nbd != NULL) {
         str_copy(n->listen, sizeof(n->listen), listen);
         str_copy(n->nbd, sizeof(n->nbd), nbd);
@@ -246,6 +247,8 @@ static void demo_old_ports(struct demo_node *n)
         str_copy(n->s3, sizeof(n->s3), s3);
     if (http != NULL)
         str_copy(n->http, sizeof(n->http), http);
+    if (nvme != NULL)
+        str_copy(n->nvme, sizeof(n->nvme), nvme);
     json_decref(ports);
 }
 
@@ -273,12 +276,13 @@ static int demo_plan_node(struct demo *d, int i, struct problem *p)
     demo_old_ports(n);
     if (demo_plan_port(d, n->listen, p) < 0 || demo_plan_port(d, n->nbd, p) < 0 ||
         demo_plan_port(d, n->nfs, p) < 0 || demo_plan_port(d, n->s3, p) < 0 ||
-        demo_plan_port(d, n->http, p) < 0)
+        demo_plan_port(d, n->http, p) < 0 || demo_plan_port(d, n->nvme, p) < 0)
         return -1;
 
-    const char *argv[DEMO_ARGS + 1] = {
-        d->exe, "node",  "--dir", n->dir, "--admin", n->admin, "--listen", n->listen, "--nbd",
-        n->nbd, "--nfs", n->nfs,  "--s3", n->s3,     "--http", n->http,    NULL};
+    const char *argv[DEMO_ARGS + 1] = {d->exe,   "node",     "--dir",   n->dir,  "--admin",
+                                       n->admin, "--listen", n->listen, "--nbd", n->nbd,
+                                       "--nfs",  n->nfs,     "--s3",    n->s3,   "--http",
+                                       n->http,  "--nvme",   n->nvme,   NULL};
     memcpy(n->argv, argv, sizeof(argv));
     if (d->io != NULL) {
         n->argv[DEMO_ARGS - 2] = "--io";
@@ -535,10 +539,10 @@ static json_t *demo_node_json(const struct demo_node *n)
     snprintf(metrics, sizeof(metrics), "http://%s/metrics", n->http);
     snprintf(s3, sizeof(s3), "http://%s", n->s3);
     loop_addr_parse(n->nfs, &nfs);
-    return json_pack("{s:s, s:i, s:o, s:s, s:s, s:s, s:s, s:s, s:{s:s, s:i, s:n}}", "name", n->name,
-                     "pid", (int)n->pid, "argv", argv, "dir", n->dir, "nbd", nbd, "admin", n->admin,
-                     "metrics", metrics, "s3", s3, "nfs", "host", "127.0.0.1", "port",
-                     (int)nfs.port, "export");
+    return json_pack("{s:s, s:i, s:o, s:s, s:s, s:s, s:s, s:s, s:s, s:{s:s, s:i, s:n}}", "name",
+                     n->name, "pid", (int)n->pid, "argv", argv, "dir", n->dir, "nbd", nbd, "admin",
+                     n->admin, "metrics", metrics, "s3", s3, "nvme", n->nvme, "nfs", "host",
+                     "127.0.0.1", "port", (int)nfs.port, "export");
 }
 
 static int demo_write_json(const struct demo *d, struct problem *p)

@@ -9,6 +9,7 @@ int cli_node(struct cli *c, struct problem *p)
     const struct node_options options = {.target = c->target,
                                          .listen = cli_value(c, "--listen"),
                                          .nbd = cli_value(c, "--nbd"),
+                                         .nvme = cli_value(c, "--nvme"),
                                          .nfs = cli_value(c, "--nfs"),
                                          .s3 = cli_value(c, "--s3"),
                                          .http = cli_value(c, "--http"),

@@ -78,6 +78,7 @@ static void client_id_take(struct client *c)
     client_id_move(c, CLIENT_ID_VALID);
     client_tell_parts_of_id(c); /* first: these get the first numbers */
     client_lanes_see_id(c);
+    client_paths_wake(c);
 }
 
 static void client_id_step(struct task *task)
@@ -257,6 +258,7 @@ static void client_map_step(struct task *task)
     client_fence_see_map(c);
     client_folds_see_map(c);
     client_pens_see_map(c);
+    client_paths_wake(c);
     client_caches_wake(c, 0);
     client_looks_see_map(c);
     client_lanes_see_map(c);
@@ -384,6 +386,7 @@ int client_open(const struct client_config *config, struct client **out)
     list_init(&c->usages);
     client_folds_open(c);
     list_init(&c->pens);
+    list_init(&c->paths);
     list_init(&c->caches);
     hash_init(&c->pens_by_image, 0);
     hash_init(&c->caches_by_image, 0);

@@ -145,6 +145,7 @@ struct client_fence {
     uint32_t epoch;       /* that ends */
     bool takes_pen;       /* for this client */
     uint32_t attachment;  /* … under this number */
+    uint64_t path;        /* … for this NVMe path */
     bool drains;          /* `epoch` has already ended: only wait for its writes */
     bool shares;          /* no epoch ends. The image has many writers, and done() says that nobody
                                relies on a pen any more that it had before */

@@ -396,6 +396,7 @@ void client_fence_start(struct client *c, struct client_fence *f)
                     .image = f->image,
                     .image_epoch = f->epoch,
                     .owner = f->attachment,
+                    .life = f->path,
                     .client = f->takes_pen ? c->id : 0},
         .deadline_ns = f->deadline_ns,
         .done = fence_on_bumped,

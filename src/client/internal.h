@@ -83,6 +83,7 @@ struct client_handle {
     uint32_t epoch;      /* R11: of when it was opened */
     uint32_t read_epoch; /* the newest, if only the pen was lost: then it may still read */
     uint32_t attachment; /* the number under which it takes the pen (R16); 0: none */
+    uint64_t path;       /* … and its NVMe path (R17); 0: none */
     bool has_pen;
     bool shares_pen; /* it writes, and nobody has the pen */
     bool has_tail;   /* it goes on to where its image ended before it was cut */
@@ -280,6 +281,7 @@ struct client {
         char event[160]; /* for when it was flattened */
     } fold;
     struct list pens;
+    struct list paths;
     struct keeper *keeper; /* NULL: there are no caches */
     struct list caches;
     struct hash pens_by_image, caches_by_image;
@@ -395,6 +397,7 @@ void client_usages_free(struct client *c);
 /* pen.c */
 void client_pens_see_map(struct client *c);
 void client_pens_close(struct client *c);
+void client_paths_wake(struct client *c); /* there is a new map or client id */
 /* A new epoch of the image began here, and the handle will belong to it in a moment. */
 bool client_pen_goes_on(const struct client_handle *h);
 /* NULL: we do not hold the pen in the row's epoch. */

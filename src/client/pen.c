@@ -92,13 +92,20 @@ static uint32_t pen_oldest_epoch(const struct client_pen *p, const struct map_im
     return a != NULL ? a->pen_epoch : row->epoch;
 }
 
+static bool path_is_lost(const struct client_handle *h)
+{
+    const struct map_attachment *a = map_attachment(h->client->map, h->id, h->attachment);
+
+    return a != NULL && a->path != h->path && !MUTANT(all_paths_active);
+}
+
 /* 0, or why a handle will not write by this pen. */
 static int pen_judge(const struct client_pen *p, const struct map_image *row,
                      const struct client_handle *h)
 {
     if (client_handle_is_fenced(h))
         return -EKEYREVOKED;
-    if (!map_attachment_may_write(p->client->map, row, h->attachment))
+    if (!map_attachment_may_write(p->client->map, row, h->attachment) || path_is_lost(h))
         return -EREMCHG;
     if (h->epoch >= pen_oldest_epoch(p, row, h->attachment) || row->many_writers ||
         MUTANT(old_handle_takes_pen))
@@ -207,8 +214,9 @@ static void pen_on_fence(struct client_fence *f)
 static void pen_begin_taking(struct client_pen *p, const struct map_image *row)
 {
     struct client *c = p->client;
-    const uint32_t attachment =
-        container_of(p->takes.next, struct client_pen_take, link)->handle->attachment;
+    const struct client_handle *first =
+        container_of(p->takes.next, struct client_pen_take, link)->handle;
+    const uint32_t attachment = first->attachment;
 
     p->oldest = pen_oldest_epoch(p, row, attachment);
     if (!pen_is_ours(p, row) || attachment != p->attachment)
@@ -223,6 +231,7 @@ static void pen_begin_taking(struct client_pen *p, const struct map_image *row)
         .epoch = row->epoch,
         .takes_pen = true,
         .attachment = attachment,
+        .path = first->path,
         .deadline_ns = loop_now(c->loop) + PEN_FENCE_MS * NS_PER_MS,
         .done = pen_on_fence,
     };

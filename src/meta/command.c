@@ -231,6 +231,8 @@ static const struct {
                            HAS_NAME | HAS_NODE | HAS_ADDR | HAS_SET | HAS_BY | HAS_IMAGE},
     [META_NODE_PORTAL] = {"node_portal", 3, HAS_NODE | HAS_INCARNATION | HAS_ADDR},
     [META_IMAGE_CLOSE] = {"image_close", 3, HAS_NAME | HAS_LOST},
+    [META_IMAGE_PATH] = {"image_path", 3, HAS_IMAGE | HAS_OWNER | HAS_LIFE | HAS_HASH | HAS_CLIENT},
+    [META_PATHS_VACATE] = {"paths_vacate", 3, HAS_CLIENT},
     [META_IMAGE_PROVISION] = {"image_provision", 3,
                               HAS_NAME | HAS_SIZE | HAS_POOL | HAS_VOLUME_KIND | HAS_IMAGE |
                                   HAS_LIFE | HAS_SET | HAS_TAGS | HAS_VALUE | HAS_ACCESS |
@@ -245,7 +247,7 @@ static uint64_t later_fields(enum meta_kind kind)
     if (kind == META_POOL_CREATE)
         return HAS_DOMAIN | HAS_CLASS | HAS_TAGS | HAS_QUOTA | HAS_DATA_SHARDS;
     if (kind == META_IMAGE_PEN)
-        return HAS_OWNER;
+        return HAS_OWNER | HAS_LIFE;
     if (kind == META_OSD_UP)
         return HAS_CLASS;
     if (kind == META_NODE_SET)

@@ -52,7 +52,7 @@ enum meta_kind {
                            `s3` too, for the buckets, if there is none */
     META_S3_KEY_DELETE, /* access */
     META_IMAGE_PEN,     /* image, image_epoch, client: as META_IMAGE_FENCE, and in the next epoch
-                           this client writes (R15). owner: the number of its attachment, or 0 */
+                           this client writes (R15). owner, life: its attachment and path, or 0 */
     /* image, or MAP_VOLUME_PREFIX and a volume, by name; set, clear: enum meta_image_flag; tags: its labels, value: its description, or
        META_TEXT_KEPT; iops, rate, burst, every, keep: of map_note, or META_KEPT, META_QUOTA_KEPT */
     META_IMAGE_SET,
@@ -131,7 +131,11 @@ enum meta_kind {
     META_VOLUME_CHANGE,
     META_S3_KEY_LIMITED, /* as META_S3_KEY_CREATE; value: its buckets, read_only */
     META_NODE_PORTAL, /* node, incarnation, addr: where this start serves NVMe/TCP; port 0: nowhere */
-    META_KIND_LAST = META_NODE_PORTAL
+    /* image, owner: an attachment's number, life: a path (apply_path.c). It is promoted, if `hash` is still
+       its predecessor, and is served by `client`. client 0: it is vacated */
+    META_IMAGE_PATH,
+    META_PATHS_VACATE, /* client: all that it serves -> how many */
+    META_KIND_LAST = META_PATHS_VACATE
 };
 
 enum meta_pg_change_kind {

@@ -68,6 +68,9 @@ const struct setting settings[SETTINGS] = {
         {"nfs.v4", SETTING_SWITCH, true, 1, 1, 1,
          "whether NFSv4.1 is offered beside NFSv3; an upgrade from 0.1 or 0.2 sets it to `off`, so "
          "that mounts keep their version. Turning it off breaks existing 4.1 mounts"},
+    [SETTING_NVME_CONNECTIONS_MAX] =
+        {"nvme.connections_max", SETTING_COUNT, false, 16384, 16, 16384,
+         "maximum NVMe/TCP connections per node; a path takes up to five"},
     [SETTING_S3_CONNECTIONS_MAX] = {"s3.connections_max", SETTING_COUNT, false, 4096, 16, 4096,
                                     "maximum S3 connections per node; one address may use half"},
     [SETTING_VOLUME_CACHE] = {"volume.cache", SETTING_PERCENT, false, 5, 1, 75,

@@ -43,14 +43,16 @@ static uint64_t times_count(const struct metric_times *t)
     return count;
 }
 
-static json_t *say_images(const struct nbd_server *nbd)
+static json_t *say_images(const struct gateway *g)
 {
-    struct nbd_traffic *images = mem_zalloc(SAY_IMAGES_MAX * sizeof(*images));
-    uint32_t count = nbd != NULL ? nbd_server_traffic(nbd, images, SAY_IMAGES_MAX) : 0;
+    struct gw_traffic *images = mem_zalloc(SAY_IMAGES_MAX * sizeof(*images));
+    uint32_t count = g->nbd != NULL ? nbd_server_traffic(g->nbd, images, SAY_IMAGES_MAX) : 0;
     json_t *array = json_array();
 
+    if (g->nvme != NULL)
+        count += nvme_server_traffic(g->nvme, images + count, SAY_IMAGES_MAX - count);
     for (uint32_t i = 0; i < count; i++) {
-        const struct nbd_traffic *t = &images[i];
+        const struct gw_traffic *t = &images[i];
         if (t->counts.reads + t->counts.writes > 0)
             json_array_append_new(
                 array, json_pack("{s:s, s:i, s:o, s:o, s:o, s:o}", "name", t->image, "connections",
@@ -85,6 +87,15 @@ static json_t *say_protocols(const struct gateway *g)
                                     times_count(&nbd.trim_times) + times_count(&nbd.zero_times),
                                 nbd.read_bytes_total, nbd.written_bytes_total));
     }
+    if (g->nvme != NULL) {
+        struct nvme_status nvme;
+        nvme_server_status(g->nvme, &nvme);
+        json_array_append_new(
+            array, say_protocol("nvme", nvme.connections,
+                                times_count(&nvme.read_times) + times_count(&nvme.write_times) +
+                                    times_count(&nvme.trim_times) + times_count(&nvme.zero_times),
+                                nvme.read_bytes_total, nvme.written_bytes_total));
+    }
     if (g->nfs != NULL) {
         struct nfs_status nfs;
         nfs_server_status(g->nfs, &nfs);
@@ -109,11 +120,11 @@ static json_t *gateway_traffic(void *arg)
 {
     const struct gateway *g = arg;
 
-    return json_pack("{s:o, s:o}", "images", say_images(g->nbd), "protocols", say_protocols(g));
+    return json_pack("{s:o, s:o}", "images", say_images(g), "protocols", say_protocols(g));
 }
 
 /* A conversion goes by these names, to see whether an image is in use. */
-static void follow_rename(const struct map *m, struct nbd_client *c)
+static void follow_rename(const struct map *m, struct gw_client *c)
 {
     const struct map_image *i = m != NULL ? map_image(m, c->number) : NULL;
     char name[sizeof(c->image)];
@@ -128,14 +139,16 @@ static void follow_rename(const struct map *m, struct nbd_client *c)
 static json_t *gateway_clients(void *arg)
 {
     const struct gateway *g = arg;
-    struct nbd_client *clients = mem_zalloc(SAY_CLIENTS_MAX * sizeof(*clients));
+    struct gw_client *clients = mem_zalloc(SAY_CLIENTS_MAX * sizeof(*clients));
     uint32_t count = g->nbd != NULL ? nbd_server_clients(g->nbd, clients, SAY_CLIENTS_MAX) : 0;
     uint64_t now_s = loop_wall_ms(g->thread.loop) / 1000;
     json_t *array = json_array();
     char folder[NODEDIR_PATH_MAX];
 
+    if (g->nvme != NULL)
+        count += nvme_server_clients(g->nvme, clients + count, SAY_CLIENTS_MAX - count);
     for (uint32_t i = 0; i < count; i++) {
-        struct nbd_client *c = &clients[i];
+        struct gw_client *c = &clients[i];
         char address[LOOP_ADDR_STR];
         follow_rename(client_map(g->client.client), c);
         loop_addr_format(&c->address, address, sizeof(address));

@@ -94,6 +94,11 @@ static bool conf_nfs(struct node_conf *conf, const char *text)
     return conf_port(text, &conf->nfs_given, &conf->nfs_off, &conf->nfs);
 }
 
+static bool conf_nvme(struct node_conf *conf, const char *text)
+{
+    return conf_port(text, &conf->nvme_given, &conf->nvme_off, &conf->nvme);
+}
+
 static bool conf_portmapper(struct node_conf *conf, const char *text)
 {
     if (strcasecmp(text, "auto") != 0)
@@ -234,6 +239,7 @@ enum conf_key {
     CONF_NBD,
     CONF_NBD_TLS,
     CONF_NBD_KEYS,
+    CONF_NVME,
     CONF_NFS,
     CONF_PORTMAPPER,
     CONF_S3,
@@ -275,6 +281,7 @@ static const struct {
     {"nbd", "listen", CONF_NBD},
     {"nbd", "tls", CONF_NBD_TLS},
     {"nbd", "keys", CONF_NBD_KEYS},
+    {"nvme", "listen", CONF_NVME},
     {"log", "level", CONF_LOG},
     {"timers", "lease", CONF_LEASE},
     {"timers", "write", CONF_WRITE},
@@ -312,6 +319,7 @@ static const char *const conf_takes[CONF_COUNT] = {
     [CONF_NBD] = "IP:PORT, unix:/PATH, both separated by a comma, or off",
     [CONF_NBD_TLS] = "off, on or required",
     [CONF_NBD_KEYS] = "a path",
+    [CONF_NVME] = "IP:PORT or off",
     [CONF_NFS] = "IP:PORT or off",
     [CONF_PORTMAPPER] = "auto, IP:PORT or off",
     [CONF_S3] = "IP:PORT or off",
@@ -379,6 +387,17 @@ static bool conf_certificate(struct node_conf *conf, enum conf_key what, const c
     return str_copy(conf->certificate_names, sizeof(conf->certificate_names), value);
 }
 
+static bool conf_listener(struct node_conf *conf, enum conf_key what, const char *value)
+{
+    if (what == CONF_NBD)
+        return conf_nbd(conf, value);
+    if (what == CONF_NVME)
+        return conf_nvme(conf, value);
+    if (what == CONF_NFS)
+        return conf_nfs(conf, value);
+    return what == CONF_S3 ? conf_s3(conf, value) : conf_http(conf, value);
+}
+
 static bool conf_set(struct node_conf *conf, enum conf_key what, const char *value)
 {
     switch (what) {
@@ -408,20 +427,18 @@ static bool conf_set(struct node_conf *conf, enum conf_key what, const char *val
     case CONF_CERTIFICATE_NAMES:
         return conf_certificate(conf, what, value);
     case CONF_NBD:
-        return conf_nbd(conf, value);
+    case CONF_NVME:
     case CONF_NFS:
-        return conf_nfs(conf, value);
+    case CONF_S3:
+    case CONF_HTTP:
+        return conf_listener(conf, what, value);
     case CONF_PORTMAPPER:
         return conf_portmapper(conf, value);
-    case CONF_S3:
-        return conf_s3(conf, value);
     case CONF_PUBLIC_READ:
         conf->s3_private = conf_is_off(value);
         return conf->s3_private || strcasecmp(value, "on") == 0;
     case CONF_S3_DOMAIN:
         return conf_domains(conf, value);
-    case CONF_HTTP:
-        return conf_http(conf, value);
     case CONF_LOG:
         return conf_log_level(value, &conf->log_level);
     case CONF_IO:
@@ -591,9 +608,9 @@ static int conf_read_file(const char *path, bool must_exist, FILE *values, struc
 /* Behind the files and the options. */
 static void conf_note_ports(struct node_conf *conf, const struct node_options *c)
 {
-    const bool given[CONF_PORTS] = {conf->listen_given, conf->nbd_given, conf->nfs_given,
-                                    conf->s3_given, conf->http_given};
-    const char *const options[CONF_PORTS] = {c->listen, c->nbd, c->nfs, c->s3, c->http};
+    const bool given[CONF_PORTS] = {conf->listen_given, conf->nbd_given,  conf->nfs_given,
+                                    conf->s3_given,     conf->http_given, conf->nvme_given};
+    const char *const options[CONF_PORTS] = {c->listen, c->nbd, c->nfs, c->s3, c->http, c->nvme};
 
     for (size_t i = 0; i < CONF_PORTS; i++)
         conf->from_file[i] = given[i] && options[i] == NULL;
@@ -614,6 +631,9 @@ static int conf_read_options(const struct node_options *c, struct node_conf *con
     if (nbd != NULL && !conf_nbd(conf, nbd))
         return problem_set(p, PROBLEM_USAGE, "invalid_address", "--nbd must be %s, not \"%.100s\"",
                            conf_takes[CONF_NBD], nbd);
+    if (c->nvme != NULL && !conf_nvme(conf, c->nvme))
+        return problem_set(p, PROBLEM_USAGE, "invalid_address", "--nvme must be %s, not \"%.100s\"",
+                           conf_takes[CONF_NVME], c->nvme);
     if (nfs != NULL && !conf_nfs(conf, nfs))
         return problem_set(p, PROBLEM_USAGE, "invalid_address", "--nfs must be %s, not \"%.100s\"",
                            conf_takes[CONF_NFS], nfs);
@@ -640,6 +660,7 @@ static void conf_init(struct node_conf *conf)
     memset(conf, 0, sizeof(*conf));
     conf->log_level = (enum log_level)map_config(NULL, SETTING_LOG_LEVEL);
     conf->busy_poll_ns = LOOP_BUSY_POLL_NS;
+    conf->nvme_off = true;
     conf->scrub_period_s = map_config(NULL, SETTING_SCRUB_PERIOD) / NS_PER_S;
     loop_addr_parse(conf_defaults[CONF_NBD], &conf->nbd);
     loop_addr_parse(conf_defaults[CONF_NFS], &conf->nfs);
@@ -675,7 +696,7 @@ int node_conf_read(const struct node_options *c, struct node_conf *out, struct p
     return 0;
 }
 
-const char *const conf_port_names[CONF_PORTS] = {"listen", "nbd", "nfs", "s3", "http"};
+const char *const conf_port_names[CONF_PORTS] = {"listen", "nbd", "nfs", "s3", "http", "nvme"};
 
 /* What the last run remembers, unless a node file said it then. NULL: nothing. */
 static const char *conf_remembered(const json_t *ports, enum conf_port port)
@@ -734,6 +755,7 @@ static int conf_check_ports(const struct node_conf *conf, struct problem *p)
         {"nfs", &conf->nfs, conf->nfs_given && !conf->nfs_off},
         {"s3", &conf->s3, conf->s3_given && !conf->s3_off},
         {"http", &conf->http, conf->http_given && !conf->http_off},
+        {"nvme", &conf->nvme, !conf->nvme_off},
     };
 
     for (size_t i = 0; i < CONF_PORTS; i++) {
@@ -778,6 +800,7 @@ int node_conf_complete(struct node_conf *conf, const struct identity *id, struct
     const char *nfs = conf_remembered(ports, CONF_PORT_NFS);
     const char *s3 = conf_remembered(ports, CONF_PORT_S3);
     const char *http = conf_remembered(ports, CONF_PORT_HTTP);
+    const char *nvme = conf_remembered(ports, CONF_PORT_NVME);
     if (!conf->listen_given && (listen == NULL || !loop_addr_parse(listen, &conf->listen)))
         conf->listen = id->listen;
     if (!conf->nbd_given && nbd != NULL)
@@ -788,6 +811,8 @@ int node_conf_complete(struct node_conf *conf, const struct identity *id, struct
         loop_addr_parse(s3, &conf->s3);
     if (!conf->http_given && http != NULL)
         loop_addr_parse(http, &conf->http);
+    if (!conf->nvme_given && nvme != NULL)
+        conf->nvme_off = !loop_addr_parse(nvme, &conf->nvme);
     json_decref(ports);
 
     str_copy(conf->name, sizeof(conf->name), id->name);
@@ -800,6 +825,8 @@ int node_conf_complete(struct node_conf *conf, const struct identity *id, struct
     if (!conf->s3_off && conf->s3.port == 0 && setup_free_port(&conf->s3, p) < 0)
         return -1;
     if (!conf->http_off && conf->http.port == 0 && setup_free_port(&conf->http, p) < 0)
+        return -1;
+    if (!conf->nvme_off && conf->nvme.port == 0 && setup_free_port(&conf->nvme, p) < 0)
         return -1;
     if (!conf->advertise_given)
         conf->advertise = conf->listen;

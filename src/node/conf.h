@@ -20,8 +20,15 @@ enum {
 };
 
 /* Where the node listens for whom. */
-enum conf_port { CONF_PORT_LISTEN, CONF_PORT_NBD, CONF_PORT_NFS, CONF_PORT_S3, CONF_PORT_HTTP };
-enum { CONF_PORTS = CONF_PORT_HTTP + 1 };
+enum conf_port {
+    CONF_PORT_LISTEN,
+    CONF_PORT_NBD,
+    CONF_PORT_NFS,
+    CONF_PORT_S3,
+    CONF_PORT_HTTP,
+    CONF_PORT_NVME
+};
+enum { CONF_PORTS = CONF_PORT_NVME + 1 };
 
 /* Which connections between nodes are encrypted. */
 enum conf_tls { CONF_TLS_ON /* those to other hosts */, CONF_TLS_ALWAYS, CONF_TLS_OFF };
@@ -46,7 +53,8 @@ struct node_conf {
     char certificate_names[NODE_DOMAINS_MAX]; /* more names in the cluster's */
     bool s3_private;                          /* no bucket or object is public */
     bool portmapper_given, portmapper_off;
-    struct loop_addr listen, advertise, nbd, nfs, s3, http;
+    bool nvme_given, nvme_off;
+    struct loop_addr listen, advertise, nbd, nfs, s3, http, nvme;
     struct loop_addr portmapper;        /* if given */
     char nbd_socket[NODE_SOCKET_MAX];   /* a unix socket for them; empty: none */
     char s3_domains[NODE_DOMAINS_MAX];  /* as in s3_server_config; empty: none */

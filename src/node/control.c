@@ -111,6 +111,8 @@ static int control_start_meta(struct node *n)
                                .node_name = n->conf.name,
                                .location = n->conf.location,
                                .advertise = n->conf.advertise,
+                               .nvme =
+                                   n->conf.nvme_off ? (struct loop_addr){.port = 0} : n->conf.nvme,
                                .heartbeat_ms = n->conf.silence_ms / 5,
                                .down_after_ms = n->conf.silence_ms,
                                .election_ms = n->conf.election_ms,

@@ -125,12 +125,34 @@ static int gateway_nbd_on_loop(void *arg)
     return nbd_server_create(&nbd, &g->nbd, listens ? &n->nbd_bound : &none);
 }
 
-static int gateway_start_nbd(struct node *n)
+static int gateway_nvme_on_loop(void *arg)
+{
+    struct gateway *g = arg;
+    const struct node *n = g->node;
+    struct nvme_server_config nvme = {
+        .loop = g->thread.loop,
+        .client = g->client.client,
+        .buffers = g->nbd != NULL ? nbd_server_buffers(g->nbd) : &g->nvme_buffers,
+        .node = n->identity.node,
+        .version = SKERRY_VERSION,
+        .listen = g == &n->gateways[0] ? &n->conf.nvme : NULL,
+    };
+
+    if (g->nbd == NULL) {
+        gw_block_buffers_init(nvme.buffers, nvme.loop, 0, n->gateways_count);
+        gw_buffers_tell(nvme.buffers, g->client.net);
+    }
+    for (uint32_t i = 1; nvme.listen != NULL && i < n->gateways_count; i++)
+        nvme.others[nvme.others_count++] = n->gateways[i].nvme;
+    return nvme_server_create(&nvme, &g->nvme);
+}
+
+static int gateway_start_on_all_loops(struct node *n, int (*start)(void *gateway))
 {
     int result = 0;
 
     for (uint32_t i = n->gateways_count; i-- > 0 && result == 0;)
-        result = node_thread_call(&n->gateways[i].thread, gateway_nbd_on_loop, &n->gateways[i]);
+        result = node_thread_call(&n->gateways[i].thread, start, &n->gateways[i]);
     return result;
 }
 
@@ -254,9 +276,13 @@ int node_gateway_start(struct node *n, struct problem *p)
     if (n->nbd_url[0] != '\0' && gateway_open_nbd_tls(n, p) < 0)
         return -1;
     if (n->nbd_url[0] != '\0')
-        result = gateway_start_nbd(n);
+        result = gateway_start_on_all_loops(n, gateway_nbd_on_loop);
     if (result < 0)
         return nbd_cannot_listen(n, result, p);
+    if (!n->conf.nvme_off)
+        result = gateway_start_on_all_loops(n, gateway_nvme_on_loop);
+    if (result < 0)
+        return node_cannot_listen_at(result, &n->conf.nvme, "for NVMe hosts", "--nvme", p);
     if (!n->conf.nfs_off)
         result = node_thread_call(&nfs->thread, gateway_nfs_on_loop, nfs);
     if (result < 0)
@@ -281,6 +307,11 @@ static void nbd_stopped_on_control(struct loop_msg *msg)
     gateway_server_stopped(container_of(msg, struct node, msg_nbd_stopped));
 }
 
+static void nvme_stopped_on_control(struct loop_msg *msg)
+{
+    gateway_server_stopped(container_of(msg, struct node, msg_nvme_stopped));
+}
+
 static void nfs_stopped_on_control(struct loop_msg *msg)
 {
     gateway_server_stopped(container_of(msg, struct node, msg_nfs_stopped));
@@ -299,6 +330,8 @@ static int gateway_stop_on_loop(void *arg)
 
     if (g->nbd != NULL && g == &n->gateways[0])
         nbd_server_stop(g->nbd, n->control.loop, &n->msg_nbd_stopped);
+    if (g->nvme != NULL && g == &n->gateways[0])
+        nvme_server_stop(g->nvme, n->control.loop, &n->msg_nvme_stopped);
     if (g->nfs != NULL)
         nfs_server_stop(g->nfs, n->control.loop, &n->msg_nfs_stopped);
     if (g->s3 != NULL)
@@ -310,12 +343,13 @@ void node_gateway_stop(struct node *n, uint32_t ms)
 {
     if (n->gateways_count == 0)
         return;
-    n->servers_left = (n->gateways[0].nbd != NULL ? 1u : 0u) +
-                      (node_nfs_gateway(n)->nfs != NULL ? 1u : 0u) +
-                      (node_s3_gateway(n)->s3 != NULL ? 1u : 0u);
+    n->servers_left =
+        (n->gateways[0].nbd != NULL ? 1u : 0u) + (n->gateways[0].nvme != NULL ? 1u : 0u) +
+        (node_nfs_gateway(n)->nfs != NULL ? 1u : 0u) + (node_s3_gateway(n)->s3 != NULL ? 1u : 0u);
     if (n->servers_left == 0)
         return;
     n->msg_nbd_stopped.run = nbd_stopped_on_control;
+    n->msg_nvme_stopped.run = nvme_stopped_on_control;
     n->msg_nfs_stopped.run = nfs_stopped_on_control;
     n->msg_s3_stopped.run = s3_stopped_on_control;
     sem_init(&n->servers_stopped, 0, 0);
@@ -347,6 +381,12 @@ void node_gateway_free(struct node *n)
     nbd_tls_close(n->nbd_tls);
     for (uint32_t i = 0; i < n->gateways_count; i++)
         gateway_free(&n->gateways[i]);
+    for (uint32_t i = 0; i < n->gateways_count; i++) {
+        if (n->gateways[i].nvme != NULL)
+            nvme_server_close(n->gateways[i].nvme);
+        if (n->gateways[i].nvme_buffers.loop != NULL)
+            gw_buffers_deinit(&n->gateways[i].nvme_buffers);
+    }
     node_fences_free(n);
     node_snapshots_free(n);
     node_usages_free(n);

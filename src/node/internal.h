@@ -37,6 +37,7 @@
 #include "gw/nbd/nbd.h"
 #include "gw/nbd/tls.h"
 #include "gw/nfs/nfs.h"
+#include "gw/nvme/nvme.h"
 #include "gw/s3/s3.h"
 #include "io/disks.h"
 #include "meta/state/state.h"
@@ -167,7 +168,9 @@ struct gateway {
     struct client_net client;
     struct volumes *volume_calls; /* to whoever owns a volume */
     struct nbd_images_backend nbd_backend;
-    struct nbd_server *nbd; /* NULL: --nbd off */
+    struct nbd_server *nbd;         /* NULL: --nbd off */
+    struct nvme_server *nvme;       /* NULL: --nvme off */
+    struct gw_buffers nvme_buffers; /* only if there are none of NBD to share */
     struct nfs_volumes_backend nfs_backend;
     struct nfs_server *nfs; /* NULL: --nfs off, or another loop has it */
     struct s3_volumes_backend s3_backend;
@@ -239,7 +242,7 @@ struct node {
     struct gateway gateways[NODE_GATEWAYS_MAX];
     uint32_t gateways_count;
     struct loop_addr nbd_bound; /* zero: no port, or it could not be had */
-    struct loop_msg msg_nbd_stopped, msg_nfs_stopped, msg_s3_stopped;
+    struct loop_msg msg_nbd_stopped, msg_nvme_stopped, msg_nfs_stopped, msg_s3_stopped;
     uint32_t servers_left; /* that have something in flight; the control loop's */
     sem_t servers_stopped;
     struct list fences;    /* struct fence_job of fence.c */
@@ -259,7 +262,7 @@ struct node {
     struct loop_msg msg_worker_done;
 };
 
-/* Each protocol but NBD has one of the loops, another one if there are enough. */
+/* Each protocol but NBD and NVMe has one of the loops, another one if there are enough. */
 static inline struct gateway *node_nfs_gateway(struct node *n)
 {
     return &n->gateways[1 % n->gateways_count];

@@ -42,6 +42,7 @@ static int any_is_taken_on_loop(void *arg)
 
     return port_is_taken(l, &n->conf.listen) ||
            (!n->conf.nbd_off && port_is_taken(l, &n->conf.nbd)) ||
+           (!n->conf.nvme_off && port_is_taken(l, &n->conf.nvme)) ||
            (!n->conf.nfs_off && port_is_taken(l, &n->conf.nfs)) ||
            (n->conf.portmapper_given && !n->conf.portmapper_off &&
             port_is_taken(l, &n->conf.portmapper)) ||

@@ -111,25 +111,11 @@ static void process_read(struct node *n, struct list *rows)
 
 /* ---- All there are ---- */
 
-const struct metric_table *const node_metric_tables[] = {&info_metrics,
-                                                         &process_metrics,
-                                                         &cluster_metrics,
-                                                         &check_metrics,
-                                                         &pgs_metrics,
-                                                         &room_metrics,
-                                                         &volume_metrics,
-                                                         &raft_metrics,
-                                                         &meta_metrics,
-                                                         &osd_metrics,
-                                                         &nbd_metrics,
-                                                         &nfs_metrics,
-                                                         &s3_metrics,
-                                                         &s3_kind_metrics,
-                                                         &client_metrics,
-                                                         &loop_metrics,
-                                                         &net_metrics,
-                                                         &metrics_metrics,
-                                                         NULL};
+const struct metric_table *const node_metric_tables[] = {
+    &info_metrics,   &process_metrics, &cluster_metrics, &check_metrics,   &pgs_metrics,
+    &room_metrics,   &volume_metrics,  &raft_metrics,    &meta_metrics,    &osd_metrics,
+    &nbd_metrics,    &nvme_metrics,    &nfs_metrics,     &s3_metrics,      &s3_kind_metrics,
+    &client_metrics, &loop_metrics,    &net_metrics,     &metrics_metrics, NULL};
 
 void node_metrics_reference(void)
 {
@@ -203,6 +189,7 @@ static void gateway_read(void *arg, struct list *rows)
     const struct gateway *g = arg;
     struct client_status client;
     struct nbd_status nbd;
+    struct nvme_status nvme;
     struct nfs_status nfs;
 
     client_status(g->client.client, &client);
@@ -210,6 +197,10 @@ static void gateway_read(void *arg, struct list *rows)
     if (g->nbd != NULL) {
         nbd_server_status(g->nbd, &nbd);
         metric_row_add(rows, &nbd_metrics, &nbd);
+    }
+    if (g->nvme != NULL) {
+        nvme_server_status(g->nvme, &nvme);
+        metric_row_add(rows, &nvme_metrics, &nvme);
     }
     if (g->nfs != NULL) {
         nfs_server_status(g->nfs, &nfs);

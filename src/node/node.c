@@ -33,9 +33,10 @@ enum {
 /* Clients must not take the descriptors that disks, Raft and other nodes need. */
 static void node_share_descriptors(struct node *n)
 {
-    enum { RESERVE = 2048, PROTOCOLS = 3, ENOUGH = 4096 };
+    enum { RESERVE = 2048, ENOUGH = 4096 };
+    const long protocols = n->conf.nvme_off ? 3 : 4;
     const long limit = sysconf(_SC_OPEN_MAX);
-    const long share = (limit - (limit / 2 < RESERVE ? limit / 2 : RESERVE)) / PROTOCOLS;
+    const long share = (limit - (limit / 2 < RESERVE ? limit / 2 : RESERVE)) / protocols;
 
     n->connections_most = limit > 0 && share < UINT32_MAX ? (uint32_t)share : UINT32_MAX;
     if (n->connections_most < ENOUGH)
@@ -170,6 +171,8 @@ static int node_prepare(struct node *n, const struct node_options *c, struct pro
         setup_warn_open("the node", &n->conf.listen);
     if (!n->conf.nbd_off && n->conf.nbd_tls != NBD_TLS_REQUIRED)
         setup_warn_open("NBD", &n->conf.nbd);
+    if (!n->conf.nvme_off)
+        setup_warn_open("NVMe/TCP", &n->conf.nvme);
     if (!n->conf.nfs_off)
         setup_warn_open("NFS", &n->conf.nfs);
     if (!n->conf.s3_off)
@@ -208,6 +211,7 @@ static int node_write_ports(struct node *n, struct problem *p)
     if (ports == NULL)
         return problem_set(p, PROBLEM_USAGE, "usage", "the admin socket's path is not valid UTF-8");
     json_object_set_new(ports, "nbd", node_port_json(n->conf.nbd_off, &n->conf.nbd));
+    json_object_set_new(ports, "nvme", node_port_json(n->conf.nvme_off, &n->conf.nvme));
     json_object_set_new(ports, "nfs", node_port_json(n->conf.nfs_off, &n->conf.nfs));
     json_object_set_new(ports, "s3", node_port_json(n->conf.s3_off, &n->conf.s3));
     json_object_set_new(ports, "http", node_port_json(n->conf.http_off, &n->conf.http));

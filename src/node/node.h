@@ -8,7 +8,7 @@
 /* The options of `skerry node`. NULL: not given. */
 struct node_options {
     struct target target;
-    const char *listen, *nbd, *nfs, *s3, *http;
+    const char *listen, *nbd, *nfs, *s3, *http, *nvme;
     const char *log, *io;
     const char *config; /* the node file */
     const char *check;  /* a node file to check, in place of running */

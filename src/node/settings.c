@@ -41,6 +41,8 @@ static void settings_on_gateway(struct map_feed *f, const struct map *map)
         nbd_server_look_at_attachments(g->nbd, map, client_home(g->client.client));
     if (g->nbd != NULL)
         nbd_server_limit(g->nbd, connections_max(g, SETTING_NBD_CONNECTIONS_MAX));
+    if (g->nvme != NULL)
+        nvme_server_limit(g->nvme, connections_max(g, SETTING_NVME_CONNECTIONS_MAX));
     if (g->nfs != NULL)
         nfs_server_limit(g->nfs, connections_max(g, SETTING_NFS_CONNECTIONS_MAX),
                          map_config(map, SETTING_NFS_IDLE));

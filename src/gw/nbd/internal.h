@@ -16,10 +16,9 @@
 enum {
     NBD_CONNECTIONS_DEFAULT = 1024,
     NBD_CONNECTIONS_MAX = 16384,
-    NBD_MEMORY_DEFAULT = 64 << 20,
     NBD_DEPTH_MAX = 128, /* requests in flight for one connection; Linux has as many */
-    NBD_SMALL_SIZE = 4096,
-    NBD_LARGE_SIZE = 128 << 10,
+    NBD_SMALL_SIZE = GW_BLOCK_SMALL,
+    NBD_LARGE_SIZE = GW_BLOCK_LARGE,
     NBD_WINDOW = 8,         /* pieces of one request in flight */
     NBD_RX_SIZE = 64 << 10, /* small writes that are received together go to the OSDs together */
     NBD_IOV_MAX = 128,
@@ -105,7 +104,7 @@ struct nbd_export {
     char name[2 * META_NAME_MAX]; /* a snapshot has two */
     uint64_t image;
     bool has_lost_name; /* to another image */
-    struct nbd_counts counts;
+    struct gw_counts counts;
 };
 
 /* May this connection change its image? */
@@ -164,7 +163,7 @@ struct nbd_conn {
     struct client_handle *handle; /* of the image */
     uint64_t image;               /* its number */
     struct nbd_terms terms;
-    struct nbd_counts counts;
+    struct gw_counts counts;
     struct nbd_export *export; /* with the handle */
     struct list export_link;
     enum nbd_look look;

@@ -93,14 +93,9 @@ uint32_t nbd_connections_of(uint64_t memory)
     return count < NBD_CONNECTIONS_MAX ? (uint32_t)count : NBD_CONNECTIONS_MAX;
 }
 
-/* Of its share, a connection may have half of the large buffers: with two servers, that is a quarter of all. */
-static void server_init_buffers(struct nbd_server *s, uint64_t memory_max, uint32_t sharers)
+struct gw_buffers *nbd_server_buffers(struct nbd_server *s)
 {
-    gw_buffers_init(&s->buffers, s->loop, memory_max / sharers,
-                    (struct gw_buffer_kind){NBD_SMALL_SIZE, NBD_DEPTH_MAX},
-                    (struct gw_buffer_kind){NBD_LARGE_SIZE, NBD_WINDOW});
-    if (sharers > 1)
-        s->buffers.large_max *= 2;
+    return &s->buffers;
 }
 
 /* Memory is only used once that many clients are there at the same time. */
@@ -142,8 +137,7 @@ int nbd_server_create(const struct nbd_server_config *config, struct nbd_server 
     loop_timer_init(&s->watch, nbd_watch_on_timer);
     loop_timer_init(&s->pace, nbd_pace_on_timer);
     nbd_others_init(s, config);
-    server_init_buffers(s, config->memory_max == 0 ? NBD_MEMORY_DEFAULT : config->memory_max,
-                        config->sharers == 0 ? 1 : config->sharers);
+    gw_block_buffers_init(&s->buffers, s->loop, config->memory_max, config->sharers);
     server_init_pools(s, conns_max);
     gw_buffers_tell(&s->buffers, config->net);
     *out = s;
@@ -227,7 +221,7 @@ void nbd_server_status(const struct nbd_server *s, struct nbd_status *out)
     out->memory_bytes_max = gw_buffers_bytes_max(&s->buffers);
 }
 
-uint32_t nbd_server_traffic(const struct nbd_server *s, struct nbd_traffic *out, uint32_t max)
+uint32_t nbd_server_traffic(const struct nbd_server *s, struct gw_traffic *out, uint32_t max)
 {
     uint32_t count = 0;
 
@@ -237,8 +231,8 @@ uint32_t nbd_server_traffic(const struct nbd_server *s, struct nbd_traffic *out,
             break;
         if (e->has_lost_name)
             continue;
-        struct nbd_traffic *t = &out[count++];
-        *t = (struct nbd_traffic){.counts = e->counts};
+        struct gw_traffic *t = &out[count++];
+        *t = (struct gw_traffic){.counts = e->counts};
         str_copy(t->image, sizeof(t->image), e->name);
         list_for_each (at, &e->conns)
             t->connections++;
@@ -246,7 +240,7 @@ uint32_t nbd_server_traffic(const struct nbd_server *s, struct nbd_traffic *out,
     return count;
 }
 
-uint32_t nbd_server_clients(const struct nbd_server *s, struct nbd_client *out, uint32_t max)
+uint32_t nbd_server_clients(const struct nbd_server *s, struct gw_client *out, uint32_t max)
 {
     uint64_t now = loop_now(s->loop);
     uint32_t count = 0;
@@ -257,12 +251,12 @@ uint32_t nbd_server_clients(const struct nbd_server *s, struct nbd_client *out, 
             continue;
         if (count == max)
             break;
-        struct nbd_client *k = &out[count++];
-        *k = (struct nbd_client){.number = c->image,
-                                 .address = c->address,
-                                 .age_ns = now - c->opened_ns,
-                                 .has_pen = c->pen == NBD_PEN_HELD || c->pen == NBD_PEN_DOUBTED,
-                                 .counts = c->counts};
+        struct gw_client *k = &out[count++];
+        *k = (struct gw_client){.number = c->image,
+                                .address = c->address,
+                                .age_ns = now - c->opened_ns,
+                                .has_pen = c->pen == NBD_PEN_HELD || c->pen == NBD_PEN_DOUBTED,
+                                .counts = c->counts};
         str_copy(k->image, sizeof(k->image), c->export->name);
     }
     return count;

@@ -19,6 +19,7 @@
 
 #include "base/metric.h"
 #include "client/client.h"
+#include "gw/block.h"
 #include "gw/budget.h"
 #include "gw/nbd/proto.h"
 #include "gw/nbd/rules.h"
@@ -145,28 +146,9 @@ void nbd_server_look_at_attachments(struct nbd_server *s, const struct map *m, u
 
 void nbd_server_status(const struct nbd_server *s, struct nbd_status *out);
 
-struct nbd_counts {
-    uint64_t reads, writes, read_bytes, written_bytes;
-};
-
-/* What clients of one image have done here since the first of them came. */
-struct nbd_traffic {
-    char image[META_NAME_MAX];
-    uint32_t connections;
-    struct nbd_counts counts;
-};
-uint32_t nbd_server_traffic(const struct nbd_server *s, struct nbd_traffic *out, uint32_t max);
-
-/* Somebody who has an image open. */
-struct nbd_client {
-    char image[2 * META_NAME_MAX]; /* or a snapshot; as it was called when it was opened */
-    uint64_t number;               /* of the image */
-    struct loop_addr address;
-    uint64_t age_ns;
-    bool has_pen;
-    struct nbd_counts counts;
-};
-uint32_t nbd_server_clients(const struct nbd_server *s, struct nbd_client *out, uint32_t max);
+uint32_t nbd_server_traffic(const struct nbd_server *s, struct gw_traffic *out, uint32_t max);
+uint32_t nbd_server_clients(const struct nbd_server *s, struct gw_client *out, uint32_t max);
+struct gw_buffers *nbd_server_buffers(struct nbd_server *s); /* for others on its loop */
 
 extern const struct metric_table nbd_metrics; /* of struct nbd_status */
 

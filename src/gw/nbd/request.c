@@ -246,7 +246,7 @@ static struct metric_times *request_times(const struct nbd_request *r, struct nb
     }
 }
 
-static void counts_add(struct nbd_counts *c, const struct nbd_command *cmd)
+static void counts_add(struct gw_counts *c, const struct nbd_command *cmd)
 {
     if (cmd->type == NBD_READ) {
         c->reads++;

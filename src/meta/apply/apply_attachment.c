@@ -227,7 +227,7 @@ void apply_image_close(struct meta_state *s, const struct meta_command *c, struc
 }
 
 bool apply_attachment_take_pen(struct meta_state *s, struct map_image *i, uint32_t number,
-                               struct meta_result *r)
+                               uint64_t path, struct meta_result *r)
 {
     struct map_attachment all[META_IMAGE_HOSTS_MAX];
     const uint32_t count = state_attachments_of(s, i->id, all);
@@ -237,10 +237,14 @@ bool apply_attachment_take_pen(struct meta_state *s, struct map_image *i, uint32
         return false;
     }
     for (uint32_t n = 0; n < count; n++) {
-        if ((uint32_t)all[n].id == number) {
-            all[n].pen_epoch = i->epoch;
-            state_attachment_put(s, &all[n]);
+        if ((uint32_t)all[n].id != number)
+            continue;
+        if (all[n].path != path && RULE(pen_needs_path) && !MUTANT(all_paths_active)) {
+            meta_result_set(r, -EACCES, "another path has been promoted");
+            return false;
         }
+        all[n].pen_epoch = i->epoch;
+        state_attachment_put(s, &all[n]);
     }
     i->pen_attachment = number;
     return true;
@@ -274,7 +278,8 @@ void apply_attachments_move(struct meta_state *s, uint64_t from, uint64_t to)
     for (uint32_t n = 0; n < count; n++) {
         state_attachment_delete(s, all[n].id);
         all[n].id = to << 32 | (uint32_t)all[n].id;
-        all[n].pen_epoch = 0; /* the new row counts its own epochs */
+        all[n].pen_epoch = 0;   /* the new row counts its own epochs */
+        all[n].path_client = 0; /* its controller is closed, and cannot find this row */
         state_attachment_put(s, &all[n]);
     }
 }

@@ -290,7 +290,7 @@ void apply_image_pen(struct meta_state *s, const struct meta_command *c, struct 
     }
     if (i.pen_since == 0)
         i.pen_since = i.epoch;
-    if (!apply_image_next_epoch(&i, r) || !apply_attachment_take_pen(s, &i, c->owner, r))
+    if (!apply_image_next_epoch(&i, r) || !apply_attachment_take_pen(s, &i, c->owner, c->life, r))
         return;
     i.pen = c->client;
     state_image_put(s, &i);

@@ -979,6 +979,23 @@ static void run_volumes(struct duties *d, uint64_t now, const struct map *map,
     free(cuts);
 }
 
+/* ---- NVMe paths ---- */
+
+static void run_paths(struct duties *d, uint64_t now, const struct map *map, struct duties_out *out)
+{
+    bool has_lost_node = false;
+
+    for (uint32_t i = 0; i < map->nodes_count && map->attachments_count > 0; i++)
+        has_lost_node |= is_owner_lost(d, now, map->nodes[i].id);
+    for (uint32_t i = 0; has_lost_node && i < map->attachments_count; i++) {
+        const struct map_client *c = map_client(map, map->attachments[i].path_client);
+        if (c != NULL && !c->fenced && is_owner_lost(d, now, c->node) && RULE(vacating_of_paths)) {
+            out->silent_client = c->id;
+            return;
+        }
+    }
+}
+
 /* ---- Members of the Raft group ---- */
 
 /* Place of a node among `members`, which is given it if it is new. */
@@ -1147,6 +1164,7 @@ void duties_run(struct duties *d, uint64_t now, const struct map *map,
         d->scanned_revision = map->revision;
         d->scanned_ns = now;
         list_given_up(d, now, map, out);
+        run_paths(d, now, map, out);
         out->settled_pool = pool_to_settle(map);
         run_placement(d, now, map, out);
         run_cuts(d, now, map, out);

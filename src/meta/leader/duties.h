@@ -8,6 +8,7 @@
  *               that another OSD or a client reports counts at once
  *   clients     of a node whose process is gone are fenced: nothing that it has sent, and that is
  *               still on its way, is carried out
+ *   paths       the active NVMe paths of a silent node are vacated, so that standbys take over
  *   placement   new targets when OSDs or pools change
  *   doubling    PGs are split, one after the other, where a pool is to have more (meta/leader/doubling.h)
  *   volumes     one without an owner, or whose owner's node is silent or gone, gets the live node
@@ -140,7 +141,8 @@ struct duties_out {
     uint32_t split_pool;   /* whose next PG is to be split; 0: none */
     uint32_t split_count;  /* … how many it has */
     struct duty_own own;
-    uint64_t client; /* that is no more; 0: none */
+    uint64_t client;        /* that is no more; 0: none */
+    uint64_t silent_client; /* its NVMe paths are to be vacated; 0: none */
     struct members_step member;
     uint32_t level;   /* that every node knows, above the cluster's; 0: none is */
     uint32_t hand_to; /* a voter that should lead, for it reaches more; 0: nobody */

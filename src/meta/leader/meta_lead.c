@@ -112,6 +112,13 @@ static void start_fence(struct meta *m, uint64_t now)
     duty_start(&m->client, now);
 }
 
+static void start_vacate(struct meta *m, uint64_t now)
+{
+    m->client.call.command =
+        (struct meta_command){.kind = META_PATHS_VACATE, .client = m->duties_out.silent_client};
+    duty_start(&m->client, now);
+}
+
 static void start_settle(struct meta *m, uint64_t now)
 {
     m->settle.call.command =
@@ -346,6 +353,8 @@ void meta_lead_run(struct meta *m, uint64_t now, uint64_t *next_ns)
         start_own(m, now);
     if (out->client != 0 && !duty_is_busy(m, &m->client, now))
         start_fence(m, now);
+    if (out->silent_client != 0 && !duty_is_busy(m, &m->client, now))
+        start_vacate(m, now);
     if (out->settled_pool != 0 && !duty_is_busy(m, &m->settle, now))
         start_settle(m, now);
     if (out->split_pool != 0 && !duty_is_busy(m, &m->split, now))

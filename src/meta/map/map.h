@@ -180,7 +180,9 @@ struct map_attachment {
     char nqn[MAP_NQN_MAX];
     char networks[META_NAME_MAX]; /* that it may connect from, separated by commas */
     uint32_t
-        snapshot; /* the number in the ref of the snapshot that it reads; 0: the image itself */
+        snapshot;  /* the number in the ref of the snapshot that it reads; 0: the image itself */
+    uint64_t path; /* the NVMe controller that was promoted last (R17), by a random id; 0: none */
+    uint64_t path_client; /* serves it; 0, or fenced: a standby may take over */
 };
 
 static inline bool map_attachment_is_nvme(const struct map_attachment *a)

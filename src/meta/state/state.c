@@ -313,6 +313,8 @@ static void (*const appliers[META_KIND_LAST + 1])(struct meta_state *s,
     [META_IMAGE_ATTACH] = apply_image_attach,
     [META_IMAGE_DETACH] = apply_image_detach,
     [META_IMAGE_CLOSE] = apply_image_close,
+    [META_IMAGE_PATH] = apply_image_path,
+    [META_PATHS_VACATE] = apply_paths_vacate,
 };
 
 static bool is_zero(const uint8_t id[16])

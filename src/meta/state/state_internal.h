@@ -187,6 +187,8 @@ bool state_note_get(struct meta_state *s, uint64_t image, struct map_note *out);
 void state_note_put(struct meta_state *s, const struct map_note *n);
 /* Returns how many the image has. `out` is NULL, or has space for META_IMAGE_HOSTS_MAX. */
 uint32_t state_attachments_of(struct meta_state *s, uint64_t image, struct map_attachment *out);
+bool state_attachment_get(struct meta_state *s, uint64_t id, struct map_attachment *out);
+uint64_t *state_attachments_served_by(struct meta_state *s, uint64_t client, uint32_t *count);
 void state_attachment_put(struct meta_state *s, const struct map_attachment *a);
 void state_attachment_delete(struct meta_state *s, uint64_t id);
 /* By the number of the image. */
@@ -322,13 +324,17 @@ void apply_image_cut(struct meta_state *s, const struct meta_command *c, struct 
 bool apply_image_begin_anew(struct map_image *i, struct meta_result *r);
 void apply_claims_end(struct meta_state *s, struct map_note *n);
 
+/* apply_path.c */
+void apply_image_path(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+void apply_paths_vacate(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
+
 /* apply_attachment.c */
 void apply_image_attach(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_image_detach(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 void apply_image_close(struct meta_state *s, const struct meta_command *c, struct meta_result *r);
 /* Records that `number` takes the pen in the image's epoch. False: it may not. */
 bool apply_attachment_take_pen(struct meta_state *s, struct map_image *i, uint32_t number,
-                               struct meta_result *r);
+                               uint64_t path, struct meta_result *r);
 /* For an image that is deleted: the caller ends its epoch. */
 void apply_attachments_drop(struct meta_state *s, uint64_t image);
 void apply_attachments_drop_snapshot(struct meta_state *s, const struct map_snapshot *t);

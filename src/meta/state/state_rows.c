@@ -468,6 +468,18 @@ uint32_t state_attachments_of(struct meta_state *s, uint64_t image, struct map_a
     return count;
 }
 
+bool state_attachment_get(struct meta_state *s, uint64_t id, struct map_attachment *out)
+{
+    return GET(s, ATTACHMENT, id, out);
+}
+
+uint64_t *state_attachments_served_by(struct meta_state *s, uint64_t client, uint32_t *count)
+{
+    sqlite3_stmt *st = db_query(s, Q_ATTACHMENT_SERVED);
+    db_bind_u64(st, 1, client);
+    return db_ids(st, count);
+}
+
 void state_attachment_put(struct meta_state *s, const struct map_attachment *a)
 {
     row_put(s, META_TABLE_ATTACHMENT, a);

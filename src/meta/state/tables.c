@@ -246,6 +246,8 @@ static const struct column attachment_columns[] = {
     {"nqn", COLUMN_TEXT, ATTACH(nqn)},
     {"networks", COLUMN_TEXT, ATTACH(networks)},
     {"snapshot", COLUMN_INTEGER, ATTACH(snapshot)},
+    {"path", COLUMN_INTEGER, ATTACH(path)},
+    {"path_client", COLUMN_INTEGER, ATTACH(path_client)},
 };
 
 #define TABLE(name, constraint)                                        \

@@ -604,7 +604,7 @@ static int open_next_image(struct nbd_backend *b, const char *name, struct nbd_o
 /* One host writes to image 7 as "disk", and then another one to that image under that name. */
 static bool is_succeeded_by(uint64_t image, const char *name)
 {
-    struct nbd_traffic traffic[2];
+    struct gw_traffic traffic[2];
     struct rig r;
 
     rig_init(&r, 1, 0);

@@ -65,7 +65,7 @@ static void world_deinit(void)
 /* Connections that have the image open on a loop. */
 static uint32_t clients_of(const struct rig *r)
 {
-    struct nbd_client clients[PEERS];
+    struct gw_client clients[PEERS];
 
     return nbd_server_clients(r->server, clients, PEERS);
 }

@@ -1,0 +1,53 @@
+/* What the block gateways, NBD and NVMe/TCP, have in common: their buffers, and what they report. */
+
+#ifndef GW_BLOCK_H
+#define GW_BLOCK_H
+
+#include "base/metric.h"
+#include "gw/buffers.h"
+#include "meta/map/map.h"
+
+enum {
+    GW_BLOCK_SMALL = 4096,
+    GW_BLOCK_LARGE = 128 << 10,
+    GW_BLOCK_SMALL_MIN = 128, /* buffers, however little memory there is */
+    GW_BLOCK_LARGE_MIN = 8,
+    GW_BLOCK_MEMORY = 64 << 20,
+};
+
+/* For one of `loops` loops (0: 1), which divide `memory_max` bytes (0: the default) between them. */
+static inline void gw_block_buffers_init(struct gw_buffers *b, struct loop *loop,
+                                         uint64_t memory_max, uint32_t loops)
+{
+    gw_buffers_init(b, loop,
+                    (memory_max != 0 ? memory_max : GW_BLOCK_MEMORY) / (loops != 0 ? loops : 1),
+                    (struct gw_buffer_kind){GW_BLOCK_SMALL, GW_BLOCK_SMALL_MIN},
+                    (struct gw_buffer_kind){GW_BLOCK_LARGE, GW_BLOCK_LARGE_MIN});
+    if (loops > 1) /* with two loops, a connection still gets a quarter of the node's */
+        b->large_max *= 2;
+}
+
+struct gw_counts {
+    uint64_t reads, writes, read_bytes, written_bytes;
+};
+
+/* What the clients of one image have done on this loop. */
+struct gw_traffic {
+    char image[META_NAME_MAX];
+    uint32_t connections;
+    struct gw_counts counts;
+};
+
+/* An NBD connection or an NVMe controller that has an image open. */
+struct gw_client {
+    char image[2 * META_NAME_MAX]; /* or a snapshot; may predate a rename */
+    uint64_t number;               /* of the image */
+    struct loop_addr address;
+    uint64_t age_ns;
+    bool has_pen;
+    struct gw_counts counts;
+    const char *host_nqn; /* valid during this turn of the loop; NULL: NBD */
+    bool is_standby;
+};
+
+#endif /* GW_BLOCK_H */

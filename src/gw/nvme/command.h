@@ -1,0 +1,113 @@
+/* The numbers of NVMe 1.4 and NVMe over Fabrics 1.1 that the target uses. All fields are little-endian. */
+
+#ifndef GW_NVME_COMMAND_H
+#define GW_NVME_COMMAND_H
+
+#define NVME_DISCOVERY_NQN "nqn.2014-08.org.nvmexpress.discovery"
+
+enum {
+    NVME_VERSION = 0x10400,
+    NVME_NSID = 1,
+    NVME_LBA_SHIFT = 9,
+    NVME_LBA_SIZE = 1 << NVME_LBA_SHIFT,
+    NVME_PAGE_SIZE = 4096,
+};
+
+/* Offsets in a command (a submission queue entry). */
+enum {
+    SQE_OPCODE = 0,
+    SQE_FLAGS = 1,
+    SQE_CID = 2,
+    SQE_NSID = 4,
+    SQE_FCTYPE = 4,
+    SQE_SGL_OFFSET = 24,
+    SQE_SGL_LEN = 32,
+    SQE_SGL_TYPE = 39,
+    SQE_CDW10 = 40,
+    SQE_CDW11 = 44,
+    SQE_CDW12 = 48,
+};
+
+enum { NVME_FLAGS_FUSED = 3, NVME_SGL_IN_CAPSULE = 0x01, NVME_SGL_TRANSPORT = 0x5a };
+
+enum nvme_io_opcode {
+    NVME_FLUSH = 0x00,
+    NVME_WRITE = 0x01,
+    NVME_READ = 0x02,
+    NVME_WRITE_ZEROES = 0x08,
+    NVME_DATASET_MANAGEMENT = 0x09,
+};
+
+enum nvme_admin_opcode {
+    NVME_GET_LOG_PAGE = 0x02,
+    NVME_IDENTIFY = 0x06,
+    NVME_ABORT = 0x08,
+    NVME_SET_FEATURES = 0x09,
+    NVME_GET_FEATURES = 0x0a,
+    NVME_ASYNC_EVENT = 0x0c,
+    NVME_KEEP_ALIVE = 0x18,
+    NVME_FABRICS = 0x7f,
+};
+
+enum nvme_fabrics_type { NVME_PROPERTY_SET = 0, NVME_CONNECT = 1, NVME_PROPERTY_GET = 4 };
+
+enum nvme_property { NVME_CAP = 0, NVME_VS = 0x08, NVME_CC = 0x14, NVME_CSTS = 0x1c };
+
+enum { NVME_CC_ENABLE = 1, NVME_CC_SHUTDOWN = 3 << 14 };
+
+/* Offsets in the data of Connect. */
+enum { CONNECT_CNTLID = 16, CONNECT_SUBNQN = 256, CONNECT_HOSTNQN = 512, CONNECT_SIZE = 1024 };
+
+enum nvme_feature {
+    NVME_FEATURE_ARBITRATION = 0x01,
+    NVME_FEATURE_POWER = 0x02,
+    NVME_FEATURE_TEMPERATURE = 0x04,
+    NVME_FEATURE_ERROR_RECOVERY = 0x05,
+    NVME_FEATURE_QUEUES = 0x07,
+    NVME_FEATURE_ATOMICITY = 0x0a,
+    NVME_FEATURE_EVENTS = 0x0b,
+    NVME_FEATURE_KEEP_ALIVE = 0x0f,
+};
+
+enum nvme_log {
+    NVME_LOG_ERRORS = 0x01,
+    NVME_LOG_SMART = 0x02,
+    NVME_LOG_FIRMWARE = 0x03,
+    NVME_LOG_CHANGED_NAMESPACES = 0x04,
+    NVME_LOG_ANA = 0x0c,
+    NVME_LOG_DISCOVERY = 0x70,
+};
+
+enum { NVME_ANA_OPTIMIZED = 1, NVME_ANA_INACCESSIBLE = 3 };
+
+/* Bits of NVME_FEATURE_EVENTS. */
+enum { NVME_EVENT_NAMESPACE = 1 << 8, NVME_EVENT_ANA = 1 << 11 };
+
+/* Type << 8 | code. */
+enum nvme_status_code {
+    NVME_OK = 0,
+    NVME_DNR = 0x4000, /* do not retry */
+    NVME_INVALID_OPCODE = NVME_DNR | 0x01,
+    NVME_INVALID_FIELD = NVME_DNR | 0x02,
+    NVME_INTERNAL_ERROR = 0x06,
+    NVME_INVALID_NAMESPACE = NVME_DNR | 0x0b,
+    NVME_SEQUENCE_ERROR = NVME_DNR | 0x0c,
+    NVME_INVALID_SGL_LENGTH = NVME_DNR | 0x0f,
+    NVME_INVALID_SGL_TYPE = NVME_DNR | 0x11,
+    NVME_INVALID_SGL_OFFSET = NVME_DNR | 0x16,
+    NVME_WRITE_PROTECTED = NVME_DNR | 0x20,
+    NVME_TRANSPORT_ERROR = 0x22,
+    NVME_OUT_OF_RANGE = NVME_DNR | 0x80,
+    NVME_CAPACITY_EXCEEDED = NVME_DNR | 0x81,
+    NVME_TOO_MANY_EVENT_REQUESTS = NVME_DNR | 0x105,
+    NVME_INVALID_LOG_PAGE = NVME_DNR | 0x109,
+    NVME_CONNECT_FORMAT = NVME_DNR | 0x180,
+    NVME_CONNECT_BUSY = 0x181,
+    NVME_CONNECT_INVALID = NVME_DNR | 0x182,
+    NVME_CONNECT_INVALID_HOST = NVME_DNR | 0x184,
+    NVME_READ_ERROR = NVME_DNR | 0x281,
+    NVME_ACCESS_DENIED = NVME_DNR | 0x286,
+    NVME_PATH_INACCESSIBLE = 0x302,
+};
+
+#endif /* GW_NVME_COMMAND_H */

@@ -1,0 +1,196 @@
+/*
+ * The Connect command: which loop serves a queue, and whether its host is admitted.
+ *
+ * Linux deletes a controller whose reconnect is refused with "do not retry". So a host is only refused by
+ * a map that is known to be current; all other failures let it try again.
+ */
+
+#include "base/log.h"
+#include "gw/nvme/internal.h"
+
+enum {
+    LOOK_MS = 3000,
+    PROMOTION_MS = 5000, /* after that, the host learns the outcome from an ANA event */
+    SQE_QID = SQE_CDW10 + 2,
+    SQE_SQSIZE = SQE_CDW11,
+    IN_DATA = 1 << 16, /* the offset of an invalid parameter is in the data, not in the command */
+    CONTROLLER_DYNAMIC = 0xffff,
+};
+
+static void connect_answer(struct nvme_queue *q, uint16_t status, uint32_t result)
+{
+    struct nvme_request *r = q->connect.request;
+
+    r->status = status;
+    r->result = result;
+    nvme_request_reply(r);
+    q->state = status == NVME_OK ? NVME_QUEUE_READY : NVME_QUEUE_REFUSED;
+    q->server->status.refused_total += status != NVME_OK;
+}
+
+static bool nqn_get(char out[MAP_NQN_MAX], const uint8_t *field)
+{
+    memcpy(out, field, MAP_NQN_MAX);
+    return memchr(out, '\0', MAP_NQN_MAX) != NULL;
+}
+
+/* 0, or the location of an invalid parameter. */
+static uint32_t connect_parse(struct nvme_queue *q, const uint8_t *sqe, const uint8_t *data)
+{
+    struct nvme_connect *n = &q->connect;
+    const uint16_t id = get_u16(sqe + SQE_QID), last = get_u16(sqe + SQE_SQSIZE);
+
+    n->controller = get_u16(data + CONNECT_CNTLID);
+    n->keep_alive_ms = get_u32(sqe + SQE_CDW12);
+    if (id > NVME_IO_QUEUES_MAX)
+        return SQE_QID;
+    if (last == 0 || last >= NVME_DEPTH_MAX)
+        return SQE_SQSIZE;
+    if (id == 0 && n->controller != CONTROLLER_DYNAMIC)
+        return IN_DATA | CONNECT_CNTLID;
+    if (!nqn_get(n->subsystem_nqn, data + CONNECT_SUBNQN))
+        return IN_DATA | CONNECT_SUBNQN;
+    if (!nqn_get(n->host_nqn, data + CONNECT_HOSTNQN) || !map_nqn_is_valid(n->host_nqn))
+        return IN_DATA | CONNECT_HOSTNQN;
+    q->id = id;
+    q->size = (uint16_t)(last + 1);
+    q->head = 1;
+    return 0;
+}
+
+void nvme_connect_start(struct nvme_request *r, const struct nvme_pdu *pdu, const uint8_t *data)
+{
+    struct nvme_queue *q = r->queue;
+    const uint8_t *sqe = pdu->fields;
+
+    q->connect.request = r;
+    q->state = NVME_QUEUE_ROUTING;
+    nvme_queue_wake(q);
+    if (r->opcode != NVME_FABRICS || sqe[SQE_FCTYPE] != NVME_CONNECT) {
+        connect_answer(q, NVME_SEQUENCE_ERROR, 0);
+    } else if (pdu->data_len == 0 || nvme_pdu_check_sgl(pdu, CONNECT_SIZE, false) != NVME_OK) {
+        connect_answer(q, NVME_INVALID_SGL_LENGTH, 0);
+    } else if (get_u16(sqe + SQE_CDW10) != 0) {
+        connect_answer(q, NVME_CONNECT_FORMAT, 0);
+    } else {
+        const uint32_t invalid = connect_parse(q, sqe, data);
+        if (invalid != 0)
+            connect_answer(q, NVME_CONNECT_INVALID, invalid);
+    }
+}
+
+static const struct map_attachment *connect_attachment(const struct nvme_queue *q)
+{
+    const struct map *m = client_map(q->server->client);
+    struct map_subsystem subsystem;
+
+    if (m == NULL || !map_subsystem_parse(m->cluster, q->connect.subsystem_nqn, &subsystem))
+        return NULL;
+    return map_subsystem_attachment(m, subsystem, q->connect.host_nqn, &q->peer);
+}
+
+static void connect_on_looked(struct client_look *look)
+{
+    struct nvme_queue *q = container_of(look, struct nvme_queue, connect.look);
+
+    q->connect.is_looking = false;
+    q->connect.has_looked = true;
+    nvme_queue_wake(q);
+}
+
+static void connect_look(struct nvme_queue *q)
+{
+    q->state = NVME_QUEUE_LOOKING;
+    q->connect.is_looking = true;
+    q->connect.look = (struct client_look){.done = connect_on_looked, .is_impatient = true};
+    client_look_start(q->server->client, &q->connect.look, nvme_queue_now(q) + LOOK_MS * NS_PER_MS);
+}
+
+/* The answer is the same whether or not the subsystem exists. */
+static void connect_refuse_host(struct nvme_queue *q)
+{
+    char peer[LOOP_ADDR_STR];
+
+    loop_addr_format(&q->peer, peer, sizeof(peer));
+    log_info("nvme",
+             "refused a host that is not attached with this NQN and address host=%s peer=%s",
+             q->connect.host_nqn, peer);
+    connect_answer(q, NVME_CONNECT_INVALID_HOST, 0);
+}
+
+static void connect_admin_queue(struct nvme_queue *q, const struct map_attachment *a)
+{
+    const bool is_current = client_look_was_answered(&q->connect.look);
+
+    if (is_current && a == NULL && strcmp(q->connect.subsystem_nqn, NVME_DISCOVERY_NQN) != 0) {
+        connect_refuse_host(q);
+    } else if (is_current && nvme_controller_create(q, a)) {
+        q->state = NVME_QUEUE_PROMOTING;
+        nvme_queue_wake(q);
+    } else {
+        connect_answer(q, NVME_CONNECT_BUSY, 0);
+    }
+}
+
+static void connect_io_queue(struct nvme_queue *q, const struct map_attachment *a)
+{
+    struct nvme_controller *c =
+        a != NULL ? nvme_controller_find(q->server, a, q->connect.controller) : NULL;
+
+    if (c == NULL || c->queues[q->id] != NULL) {
+        connect_answer(q, NVME_CONNECT_INVALID & ~NVME_DNR, IN_DATA | CONNECT_CNTLID);
+    } else if ((c->configuration & NVME_CC_ENABLE) == 0 ||
+               nvme_transfer_max(q) < nvme_transfer_max(c->queues[0])) {
+        connect_answer(q, NVME_SEQUENCE_ERROR, 0);
+    } else {
+        c->queues[q->id] = q;
+        q->controller = c;
+        connect_answer(q, NVME_OK, c->id);
+    }
+}
+
+/* The loop that NBD uses for the image. */
+static struct nvme_server *server_of_image(struct nvme_server *front, uint64_t image)
+{
+    const uint64_t i = image % (front->config.others_count + 1);
+
+    return i == 0 ? front : front->config.others[i - 1];
+}
+
+static bool connect_route(struct nvme_queue *q)
+{
+    const struct map_attachment *a = connect_attachment(q);
+    struct nvme_server *to = a != NULL ? server_of_image(q->front, a->id >> 32) : q->server;
+
+    if (a != NULL && q->server == q->front)
+        place_set_busy(&q->place);
+    if (to != q->server) {
+        q->connect.has_looked = false; /* each loop has its own map */
+        nvme_queue_move(q, to);
+        return false;
+    }
+    if (q->id != 0)
+        connect_io_queue(q, a);
+    else if (q->connect.has_looked)
+        connect_admin_queue(q, a);
+    else
+        connect_look(q);
+    return true;
+}
+
+static bool is_being_promoted(const struct nvme_controller *c)
+{
+    return c->path.state == CLIENT_PATH_CLAIMING || c->path.state == CLIENT_PATH_DRAINING;
+}
+
+bool nvme_connect_step(struct nvme_queue *q)
+{
+    if (q->state == NVME_QUEUE_LOOKING && !q->connect.is_looking)
+        q->state = NVME_QUEUE_ROUTING;
+    if (q->state == NVME_QUEUE_ROUTING && gw_socket_can_move(&q->socket))
+        return connect_route(q);
+    if (q->state == NVME_QUEUE_PROMOTING &&
+        (!is_being_promoted(q->controller) || q->unready_ms >= PROMOTION_MS))
+        connect_answer(q, NVME_OK, q->controller->id);
+    return true;
+}

@@ -1,0 +1,283 @@
+/* A controller follows its path (client/path.h) and the map, tells the host of changes, and admits I/O. */
+
+#include <errno.h>
+
+#include "base/log.h"
+#include "base/mark.h"
+#include "base/mutant.h"
+#include "gw/nvme/internal.h"
+#include "meta/ref.h"
+#include "net/removed.h"
+
+enum {
+    IDS_PER_NODE = 0xffef / (NET_NODES_MAX + 1), /* Linux rejects two paths with the same id */
+    KEEP_ALIVE_GRACE_MS = 1000,
+    DISCOVERY_IDLE_MS = 120 * 1000,
+    SHUTDOWN_MS = 10 * 1000, /* Linux closes the I/O queues first, and then writes CC */
+    EVENT_NOTICE = 2,
+    NOTICE_NAMESPACE = NVME_LOG_CHANGED_NAMESPACES << 16 | EVENT_NOTICE,
+    NOTICE_ANA = NVME_LOG_ANA << 16 | 3 << 8 | EVENT_NOTICE,
+};
+
+/* ---- Admitting I/O ---- */
+
+/* Round-robin, so that the queues share a limited image fairly. */
+static void controller_wake_io(struct nvme_controller *c)
+{
+    for (uint32_t i = 0; i < NVME_IO_QUEUES_MAX; i++) {
+        struct nvme_queue *q = c->queues[1 + (c->last_admitted + i) % NVME_IO_QUEUES_MAX];
+        if (q != NULL)
+            nvme_queue_wake(q);
+    }
+}
+
+static void controller_on_pace(struct loop_timer *timer)
+{
+    controller_wake_io(container_of(timer, struct nvme_controller, pace));
+}
+
+static void controller_on_pen(struct client_pen_take *take)
+{
+    struct nvme_controller *c = container_of(take, struct nvme_controller, take);
+
+    c->pen = NVME_PEN_ANSWERED;
+    nvme_queue_wake(c->queues[0]);
+}
+
+static void controller_take_pen(struct nvme_controller *c)
+{
+    c->take =
+        (struct client_pen_take){.handle = c->handle, .has_come = true, .done = controller_on_pen};
+    c->pen = NVME_PEN_ASKED;
+    client_pen_take(c->server->client, &c->take);
+}
+
+bool nvme_controller_admits(struct nvme_queue *q, bool is_change, uint32_t bytes)
+{
+    struct nvme_controller *c = q->controller;
+
+    if (is_change && c->pen != NVME_PEN_HELD) {
+        if (c->pen == NVME_PEN_NONE)
+            controller_take_pen(c);
+        return false;
+    }
+    if (gw_budget_free_ns(&c->budget) > nvme_queue_now(q)) {
+        loop_timer_start(c->server->loop, &c->pace, gw_budget_free_ns(&c->budget));
+        return false;
+    }
+    gw_budget_spend(&c->budget, nvme_queue_now(q), bytes);
+    c->last_admitted = q->id;
+    return true;
+}
+
+/* ---- Following the cluster ---- */
+
+static bool attachment_admits_all(const struct map_attachment *a, const struct nvme_controller *c)
+{
+    for (uint32_t id = 0; id <= NVME_IO_QUEUES_MAX; id++) {
+        const struct nvme_queue *q = c->queues[id];
+        const bool is_checked = q == NULL || (id > 0 && memcmp(q->peer.ip, c->queues[0]->peer.ip,
+                                                               sizeof(q->peer.ip)) == 0);
+        if (!is_checked && !map_attachment_admits(a, q->connect.host_nqn, &q->peer))
+            return false;
+    }
+    return true;
+}
+
+static void controller_follow_image(struct nvme_controller *c, const struct map_attachment *a)
+{
+    const struct map_image *row = map_image(client_map(c->server->client), c->image);
+    const uint64_t blocks = client_handle_size(c->handle) >> NVME_LBA_SHIFT;
+    const bool is_read_only = a->read_only || row->read_only;
+    const struct gw_limits limits = gw_limits_of(c->handle);
+
+    if (c->configuration != 0 && (blocks != c->blocks || is_read_only != c->is_read_only)) {
+        c->has_namespace_changed = true;
+        c->events_pending |= NVME_EVENT_NAMESPACE;
+    }
+    c->blocks = blocks;
+    c->is_read_only = is_read_only;
+    c->is_fenced |= client_handle_is_fenced(c->handle);
+    c->pool = row->pool;
+    gw_budget_limit(&c->budget, &limits);
+    if (loop_timer_is_running(&c->pace))
+        controller_wake_io(c);
+}
+
+/* NULL, or why the controller has to be closed. */
+static const char *controller_follow(struct nvme_controller *c)
+{
+    const struct map_attachment *a = map_attachment(client_map(c->server->client), c->image,
+                                                    client_handle_attachment(c->handle));
+
+    if (a == NULL || !attachment_admits_all(a, c))
+        return "the host is no longer attached";
+    MARK_IF(c->path.state == CLIENT_PATH_LOST, nvme_controller_is_deposed);
+    if (c->path.state == CLIENT_PATH_LOST)
+        return "another path was promoted";
+    controller_follow_image(c, a);
+    if (c->pen == NVME_PEN_ANSWERED) {
+        if (c->take.result != 0 && !c->is_fenced)
+            return "the write lease was refused";
+        c->pen = NVME_PEN_HELD;
+        controller_wake_io(c);
+    }
+    if (!c->is_active && (c->path.state == CLIENT_PATH_ACTIVE || MUTANT(all_paths_active))) {
+        c->is_active = true;
+        c->events_pending |= NVME_EVENT_ANA;
+        c->server->status.promotions_total++;
+    }
+    return NULL;
+}
+
+static void controller_notify(struct nvme_controller *c)
+{
+    const uint32_t due = c->events_pending & c->events_enabled;
+    const bool is_ana = (due & NVME_EVENT_ANA) != 0;
+
+    if (due == 0 || c->event_request == NULL)
+        return;
+    c->events_pending ^= is_ana ? NVME_EVENT_ANA : NVME_EVENT_NAMESPACE;
+    c->event_request->result = is_ana ? NOTICE_ANA : NOTICE_NAMESPACE;
+    nvme_request_reply(c->event_request);
+    c->event_request = NULL;
+}
+
+void nvme_controller_step(struct nvme_controller *c)
+{
+    if (c->handle == NULL || c->is_retired)
+        return;
+    const char *why = controller_follow(c);
+    if (why != NULL)
+        nvme_controller_close(c, why);
+    else
+        controller_notify(c);
+}
+
+void nvme_controller_tick(struct nvme_controller *c)
+{
+    const uint64_t limit_ms =
+        c->keep_alive_ms == 0 && c->handle == NULL ? DISCOVERY_IDLE_MS : c->keep_alive_ms;
+
+    if (c->queues[0]->state != NVME_QUEUE_READY)
+        return;
+    c->silent_ms += NVME_TICK_MS;
+    c->retired_ms += c->is_retired ? NVME_TICK_MS : 0;
+    if (c->retired_ms > SHUTDOWN_MS)
+        nvme_queue_close(c->queues[0]);
+    else if (limit_ms != 0 && c->silent_ms > limit_ms + KEEP_ALIVE_GRACE_MS &&
+             RULE(keep_alive_timeout))
+        nvme_controller_close(c, "its keep-alive timer expired");
+}
+
+/* ---- Beginning and end ---- */
+
+struct nvme_controller *nvme_controller_find(const struct nvme_server *s,
+                                             const struct map_attachment *a, uint16_t id)
+{
+    list_for_each (pos, &s->controllers) {
+        struct nvme_controller *c = container_of(pos, struct nvme_controller, link);
+        if (c->id == id && c->image == a->id >> 32 &&
+            client_handle_attachment(c->handle) == (uint32_t)a->id)
+            return c;
+    }
+    return NULL;
+}
+
+/* 0: none is free. */
+static uint16_t controller_choose_id(struct nvme_server *s, const struct map_attachment *a)
+{
+    for (uint32_t i = 0; i < IDS_PER_NODE; i++) {
+        const uint16_t id =
+            (uint16_t)(s->config.node * IDS_PER_NODE + s->controllers_total++ % IDS_PER_NODE);
+        if (a == NULL || nvme_controller_find(s, a, id) == NULL)
+            return id;
+    }
+    return 0;
+}
+
+static int attachment_open(struct client *client, const struct map_attachment *a,
+                           struct client_handle **out)
+{
+    if (a->snapshot == 0)
+        return client_moment_open(client, a->id >> 32, 0, out);
+    const struct map_snapshot *t = map_snapshot_by_ref(client_map(client), a->snapshot);
+    return t != NULL ? client_moment_open(client, a->id >> 32, t->id, out) : -ENOENT;
+}
+
+bool nvme_controller_create(struct nvme_queue *admin, const struct map_attachment *a)
+{
+    struct nvme_server *s = admin->server;
+    const struct map *m = client_map(s->client);
+    const uint16_t id = controller_choose_id(s, a);
+    struct client_handle *handle = NULL;
+
+    if (id == 0 || (a != NULL && attachment_open(s->client, a, &handle) != 0))
+        return false;
+    struct nvme_controller *c = mem_zalloc(sizeof(*c));
+    *c = (struct nvme_controller){.server = s,
+                                  .queues = {admin},
+                                  .id = id,
+                                  .keep_alive_ms = admin->connect.keep_alive_ms,
+                                  .created_ns = nvme_queue_now(admin),
+                                  .handle = handle};
+    list_init(&c->link);
+    loop_timer_init(&c->pace, controller_on_pace);
+    admin->controller = c;
+    if (a != NULL) {
+        c->image = a->id >> 32;
+        map_subsystem_uuid(m->cluster, map_subsystem_of(m, a), c->uuid);
+        list_push(&s->controllers, &c->link);
+        client_path_open(&c->path, handle, (uint32_t)a->id, &admin->task);
+    }
+    return true;
+}
+
+void nvme_controller_retire(struct nvme_controller *c)
+{
+    if (c->is_retired)
+        return;
+    c->is_retired = true;
+    c->is_active = false;
+    list_remove(&c->link);
+    loop_timer_stop(c->server->loop, &c->pace);
+    if (c->pen == NVME_PEN_ASKED)
+        client_pen_leave(&c->take);
+    if (c->handle != NULL)
+        client_path_close(&c->path);
+    for (uint32_t id = 1; id <= NVME_IO_QUEUES_MAX; id++) {
+        if (c->queues[id] != NULL)
+            nvme_queue_close(c->queues[id]);
+    }
+}
+
+void nvme_controller_close(struct nvme_controller *c, const char *why)
+{
+    if (!c->is_retired && c->handle != NULL)
+        log_info("nvme", "closing a controller: %s host=%s image=%llu", why,
+                 c->queues[0]->connect.host_nqn, (unsigned long long)c->image);
+    nvme_controller_retire(c);
+    nvme_queue_close(c->queues[0]);
+}
+
+bool nvme_controller_leave(struct nvme_queue *q)
+{
+    struct nvme_controller *c = q->controller;
+
+    check(c->is_retired && c->queues[q->id] == q);
+    if (q->id != 0) {
+        c->queues[q->id] = NULL;
+        nvme_queue_wake(c->queues[0]);
+        return true;
+    }
+    for (uint32_t id = 1; id <= NVME_IO_QUEUES_MAX; id++) {
+        if (c->queues[id] != NULL)
+            return false;
+    }
+    if (c->handle == NULL)
+        return true;
+    if (!client_path_is_closed(&c->path))
+        return false;
+    client_handle_close(c->handle);
+    return true;
+}

@@ -1,0 +1,54 @@
+/*
+ * The NVMe/TCP target: each attached image or snapshot is a subsystem with one namespace.
+ *
+ * Promise: a command that completes without an error is durable in the cluster. Trouble in the cluster
+ * makes a command wait, or closes its controller so that the host retries on another path.
+ *
+ * Threading: a server per loop; connections move to the loop of their image. Memory: allocated per
+ * connection; I/O commands allocate nothing.
+ */
+
+#ifndef GW_NVME_NVME_H
+#define GW_NVME_NVME_H
+
+#include "client/client.h"
+#include "gw/block.h"
+
+struct nvme_server;
+
+enum { NVME_OTHERS_MAX = 7, NVME_CONNECTIONS_MAX = 16384 };
+
+struct nvme_server_config {
+    struct loop *loop;
+    struct client *client;
+    struct gw_buffers *buffers; /* from gw_block_buffers_init(); may be shared with NBD */
+    uint32_t node;
+    const char *version;            /* reported as the firmware revision */
+    const struct loop_addr *listen; /* NULL: this is one of a listener's `others` */
+    struct nvme_server *others[NVME_OTHERS_MAX];
+    uint32_t others_count;
+};
+
+/* Returns the listener's -errno. */
+int nvme_server_create(const struct nvme_server_config *config, struct nvme_server **out);
+/* For the listener. Closes the controllers of all loops, and posts `done_msg` once their paths are
+ * released. That needs the cluster, so the caller has a deadline. */
+void nvme_server_stop(struct nvme_server *s, struct loop *to, struct loop_msg *done_msg);
+/* All loops are dead and their clients closed. */
+void nvme_server_close(struct nvme_server *s);
+void nvme_server_limit(struct nvme_server *s, uint32_t connections_max);
+
+struct nvme_status {
+    uint32_t connections, active_paths, standby_paths, requests_in_flight;
+    uint64_t connections_total, promotions_total, refused_total, protocol_errors_total;
+    uint64_t errors_total, read_bytes_total, written_bytes_total;
+    struct metric_times read_times, write_times, flush_times, trim_times, zero_times;
+};
+void nvme_server_status(const struct nvme_server *s, struct nvme_status *out);
+uint32_t nvme_server_clients(const struct nvme_server *s, struct gw_client *out, uint32_t max);
+/* A row for each active path. */
+uint32_t nvme_server_traffic(const struct nvme_server *s, struct gw_traffic *out, uint32_t max);
+
+extern const struct metric_table nvme_metrics; /* of struct nvme_status */
+
+#endif /* GW_NVME_NVME_H */

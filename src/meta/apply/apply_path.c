@@ -1,0 +1,69 @@
+/*
+ * The active path of an NVMe host (R17). Only that path gets the pen under the host's attachment.
+ *
+ * Vacating a path does not fence it; it only lets a standby take over. So a wrong suspicion costs a host
+ * with a single path nothing. docs/design/models/paths.py explores these rules.
+ */
+
+#include "meta/state/state_internal.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+#include "base/mark.h"
+#include "base/mutant.h"
+
+static void vacate(struct meta_state *s, struct map_attachment *a)
+{
+    a->path_client = 0;
+    state_attachment_put(s, a);
+}
+
+/* The claimant drains the earlier epochs before it serves. */
+static void promote(struct meta_state *s, const struct meta_command *c, struct map_image *i,
+                    struct map_attachment *a, struct meta_result *r)
+{
+    const bool has_pen = i->pen != 0 && i->pen_attachment == c->owner;
+    const bool is_spared = MUTANT(same_node_keeps_epoch) && i->pen == c->client;
+
+    MARK_IF(has_pen && i->pen == c->client, path_is_promoted_on_the_same_node);
+    MARK_IF(!has_pen && i->pen != 0, path_is_promoted_beside_a_writer);
+    if ((has_pen && !is_spared && RULE(promotion_ends_epoch)) || MUTANT(promotion_fences_all)) {
+        if (!apply_image_begin_anew(i, r))
+            return;
+        state_image_put(s, i);
+    }
+    a->path = c->life;
+    a->path_client = c->client;
+    state_attachment_put(s, a);
+}
+
+void apply_image_path(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    struct map_attachment a;
+    struct map_image i;
+
+    if (!state_image_get(s, c->image, &i) || !state_attachment_get(s, i.id << 32 | c->owner, &a))
+        meta_result_set(r, -ENOENT, "the image is not attached to this host");
+    else if (a.path != (c->client == 0 ? c->life : c->hash))
+        meta_result_set(r, -ESTALE, "another path has been promoted");
+    else if (c->client != 0)
+        promote(s, c, &i, &a, r);
+    else if (RULE(path_release))
+        vacate(s, &a);
+}
+
+void apply_paths_vacate(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
+{
+    uint32_t count;
+    uint64_t *ids = state_attachments_served_by(s, c->client, &count);
+    struct map_attachment a;
+
+    MARK_IF(count > 0, paths_of_a_silent_node_are_vacated);
+    for (uint32_t n = 0; n < count; n++) {
+        if (state_attachment_get(s, ids[n], &a))
+            vacate(s, &a);
+    }
+    free(ids);
+    r->id = count;
+}
