@@ -7,10 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { SEED_LIMIT_S = 600 }; /* of real time: one that spins is killed, and counts as dead */
+enum { SEED_LIMIT_S = 600 }; /* of CPU time: one that spins is killed, and counts as dead */
 
 /* Shared by the processes: which job is next, and where each of them is. */
 struct board {
@@ -62,6 +63,12 @@ static void tell_story(const struct job *job, uint64_t seed, const struct run_re
     run_seed(&watched, seed, &again);
 }
 
+/* CPU time, so that a busy machine fails no seed. 0 lifts the limit. */
+static void limit_cpu_time(time_t seconds)
+{
+    setitimer(ITIMER_PROF, &(struct itimerval){.it_value.tv_sec = seconds}, NULL);
+}
+
 static bool job_run_seed(struct jobs *js, struct place *place)
 {
     const struct job *job = &js->jobs[place->job];
@@ -69,14 +76,14 @@ static bool job_run_seed(struct jobs *js, struct place *place)
 
     memset(result, 0, sizeof(*result));
     result->job = place->job;
-    alarm(SEED_LIMIT_S);
+    limit_cpu_time(SEED_LIMIT_S);
     run_seed(job->options, job_seed(job, place->seed), &result->run);
     if (job->twice) {
         run_seed(job->options, job_seed(job, place->seed), &place->again.run);
         result->diverged = place->again.run.hash != result->run.hash;
     }
     tell_story(job, job_seed(job, place->seed), &result->run);
-    alarm(0);
+    limit_cpu_time(0);
     if (write(js->pipe[1], result, sizeof(*result)) != sizeof(*result))
         _exit(3);
     return result->run.held;
