@@ -8,16 +8,13 @@
  * that was read is left where it was received. It writes what it likes over the export.
  */
 
-#include <arpa/inet.h>
 #include <endian.h>
 #include <errno.h>
-#include <netinet/tcp.h>
-#include <sys/socket.h>
-#include <sys/uio.h>
 #include <sys/un.h>
 #include <unistd.h>
 
 #include "bench/load.h"
+#include "bench/socket.h"
 #include "gw/nbd/proto.h"
 
 enum {
@@ -44,53 +41,7 @@ struct load {
     size_t data_left;
 };
 
-static void fail(const char *what)
-{
-    fprintf(stderr, "bench_gw_nbd_load: %s: %s\n", what, strerror(errno));
-    exit(1);
-}
-
 /* ---- The socket ---- */
-
-static void receive_all(int fd, void *buf, size_t len)
-{
-    if (recv(fd, buf, len, MSG_WAITALL) != (ssize_t)len)
-        fail("the gateway ended the connection");
-}
-
-static void send_all(int fd, struct iovec *iov, size_t count)
-{
-    while (count > 0) {
-        ssize_t sent = writev(fd, iov, (int)count);
-        if (sent < 0)
-            fail("send");
-        for (; count > 0 && (size_t)sent >= iov->iov_len; iov++, count--)
-            sent -= (ssize_t)iov->iov_len;
-        if (count > 0) {
-            iov->iov_base = (uint8_t *)iov->iov_base + sent;
-            iov->iov_len -= (size_t)sent;
-        }
-    }
-}
-
-static int connect_tcp(const char *text)
-{
-    struct sockaddr_in to = {.sin_family = AF_INET};
-    const char *colon = strchr(text, ':');
-    char host[INET_ADDRSTRLEN] = "";
-    uint64_t port = 0;
-    int on = 1;
-
-    if (colon == NULL || (size_t)(colon - text) >= sizeof(host) || !str_to_u64(colon + 1, &port))
-        return -1;
-    memcpy(host, text, (size_t)(colon - text));
-    to.sin_port = htons((uint16_t)port);
-    if (inet_pton(AF_INET, host, &to.sin_addr) != 1)
-        return -1;
-    int fd = socket(AF_INET, SOCK_STREAM, 0);
-    setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof(on));
-    return connect(fd, (struct sockaddr *)&to, sizeof(to)) == 0 ? fd : -1;
-}
 
 static int connect_unix(const char *path)
 {

@@ -5,7 +5,7 @@ from typing import Any
 
 from clusters import ROWS, table
 
-CLIENTS = {"lib": "libskerry", "nbd": "NBD", "vhost": "vhost"}
+CLIENTS = {"lib": "libskerry", "nbd": "NBD", "vhost": "vhost", "nvme": "NVMe/TCP"}
 NETWORKS = {"tls": "TLS everywhere", "hosts": "TLS between hosts", "plain": "No TLS"}
 SIDES = ("baseline", "build")
 # The rate to reach, as a multiple of release 0.2's: the aim over what 0.2 reached, both relative to Vitastor 3.0.8.
@@ -14,6 +14,7 @@ AIMS = {
     "lib/plain/3": dict(zip(ROWS, (1.4 / 1.18, 1.7 / 1.52, 1.6 / 1.37, 1.4 / 1.38, 1.5 / 1.33, 1.3 / 1.01, 1.15 / 1.01, 1.2 / 1.02))),
     "nbd/plain/3": {"seqread": 1.0 / 0.69},
 }
+NVME_AIMS = dict.fromkeys(ROWS, 0.9)  # of the same build's NBD
 INTRODUCTION = """# Benchmarks
 
     bench/run.sh build {options}
@@ -30,6 +31,10 @@ COLUMNS = ["load", "rate", "median µs", "p99 µs", "CPU µs"]
 Rounds = list[dict[str, float]]
 Cell = dict[str, Rounds]  # by side
 Cells = dict[str, dict[str, Cell]]  # by setup and row
+
+
+def is_nvme(setup: str) -> bool:
+    return setup.startswith("nvme/")
 
 
 def number(value: float) -> str:
@@ -74,6 +79,8 @@ def speeds(result: dict[str, Any]) -> str:
     for setup, rows in result["cells"].items():
         if setup == "bare":
             parts += ["## The bare yardstick\n", table(COLUMNS, (figures(row, cell["build"]) for row, cell in rows.items()))]
+        elif is_nvme(setup):
+            parts += [heading(setup), "Gain is relative to NBD on the same cluster.\n", comparison(rows, NVME_AIMS, "NBD")]
         else:
             parts += [heading(setup), comparison(rows, aims.get(setup, {}), result["baseline"])]
     return "\n".join(parts)

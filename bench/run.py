@@ -2,7 +2,7 @@
 
 A SETUP is CLIENT/NETWORK/POOL, where * matches anything:
 
-  CLIENT   lib (libskerry), nbd, vhost
+  CLIENT   lib (libskerry), nbd, vhost, nvme (compared with this build's NBD instead of a release)
   NETWORK  tls (`tls = always`, on loopback), hosts (default settings, a network namespace for each node), plain
   POOL     3 (replicas), 2+1
 
@@ -35,6 +35,7 @@ RELEASE = "2231a5c3"
 IMAGES = {"3": IMAGE, "2+1": CODED}
 SETUPS = [f"{client}/{network}/{pool}" for network, pool, client in itertools.product(report.NETWORKS, IMAGES, report.CLIENTS)]
 DEFAULT_SETUPS = ["lib/tls/3", "nbd/tls/3", "lib/plain/3", "nbd/plain/3"]
+HOST_NQN = "nqn.2014-08.org.example:bench"
 Options = argparse.Namespace
 Figures = dict[str, float]
 
@@ -57,22 +58,39 @@ class Contender:
         directory = stack.enter_context(tempfile.TemporaryDirectory(prefix="skerry-bench-", dir=options.files or "/dev/shm"))
         devices = stack.enter_context(contextlib.closing(LoopDevices(directory)))
         self.cluster = (Hosts if network == "hosts" else Cluster)(
-            f"{build}/skerry", directory, max(3 * options.image_mib, 256) << 20,
+            f"{build}/skerry", directory, max((5 if any(map(report.is_nvme, setups)) else 3) * options.image_mib, 256) << 20,
             write_all_over if options.files else devices.put_in_place_of, "always" if network == "tls" else "on")
         stack.callback(self.cluster.stop)
         self.vhost_pids: dict[str, int] = {}
+        self.subsystems: dict[str, Any] = {}
         for pool in sorted(pools):
             self.add_image(pool)
             if f"vhost/{network}/{pool}" in setups:
                 self.serve_vhost(IMAGES[pool])
+            if f"nvme/{network}/{pool}" in setups:
+                self.attach_nvme(pool)
         self.cluster.wait_for("the pools", self.cluster.is_settled)
 
     def add_image(self, pool: str) -> None:
         image = IMAGES[pool]
         if image == CODED:
             self.cluster.cli("pool", "create", CODED, "--ec", pool, "--pgs", "64")
-        self.cluster.cli("image", "create", image, f"{self.options.image_mib}M", "--pool", CODED if image == CODED else "default")
+        self.fill(image, pool)
+
+    def fill(self, image: str, pool: str) -> None:
+        self.cluster.cli("image", "create", image, f"{self.options.image_mib}M", "--pool", "default" if pool == "3" else CODED)
         self.cluster.bench("--fill", image=image)
+
+    def attach_nvme(self, pool: str) -> None:
+        """An attachment closes an image to other clients, so NVMe gets its own."""
+        image = f"{IMAGES[pool]}-nvme"
+        self.fill(image, pool)
+        self.subsystems[pool] = json.loads(self.cluster.cli("-o", "json", "image", "attach", image, HOST_NQN, "--from", "::/0"))["nvme"]
+
+    def nvme_load(self, pool: str) -> list[str]:
+        subsystem = self.subsystems[pool]
+        portal = next("{address}:{port}".format(**portal) for portal in subsystem["portals"] if portal["node"] == "n1")
+        return [f"{self.options.build}/bench/bench_gw_nvme_load", "--tcp", portal, "--nqn", subsystem["nqn"], "--hostnqn", HOST_NQN]
 
     def serve_vhost(self, image: str) -> None:
         socket = f"{self.cluster.dir}/{image}.sock"
@@ -82,12 +100,13 @@ class Contender:
     def measure(self, setup: str, row: str) -> Figures:
         client, _, pool = setup.split("/")
         image, node, programs = IMAGES[pool], self.cluster.nodes[0], f"{self.options.build}/bench"
-        argv = self.cluster.on_host({
+        program = self.nvme_load(pool) if client == "nvme" else {
             "lib": ["env", f"LD_PRELOAD={self.build}/libskerry.so.1", f"{programs}/bench_lib_load",
                     "--dir", node["dir"], "--image", image],
             "nbd": [f"{programs}/bench_gw_nbd_load", "--tcp", node["nbd"].removeprefix("nbd://"), "--export", image],
             "vhost": [f"{programs}/bench_gw_vhost_load", "--unix", f"{self.cluster.dir}/{image}.sock"],
-        }[client] + load_options(self.options, row))
+        }[client]
+        argv = self.cluster.on_host(program + load_options(self.options, row))
         pids = self.cluster.pids + ([self.vhost_pids[image]] if client == "vhost" else [])
         if self.options.profile:
             return profile(argv, pids)
@@ -104,9 +123,14 @@ def measure_bare(options: Options, row: str) -> Figures:
 
 def measure_network(options: Options, setups: list[str], cells: report.Cells) -> None:
     with contextlib.ExitStack() as stack:
-        contenders = {side: Contender(options, getattr(options, side), setups, stack) for side in report.SIDES}
-        turns = [(setup, side, partial(contenders[side].measure, setup)) for setup in setups for side in report.SIDES]
-        if network_of(setups[0]) == "plain" and not options.profile:
+        released = [setup for setup in setups if not report.is_nvme(setup)]
+        ours = Contender(options, options.build, setups, stack)
+        theirs = Contender(options, options.baseline, released, stack) if released else ours
+        turns = []
+        for setup in setups:
+            baseline = partial(theirs.measure, setup) if setup in released else partial(ours.measure, setup.replace("nvme", "nbd"))
+            turns += [(setup, "baseline", baseline), (setup, "build", partial(ours.measure, setup))]
+        if released and network_of(setups[0]) == "plain" and not options.profile:
             turns.append(("bare", "build", partial(measure_bare, options)))
         for number in range(options.rounds):
             print(f"round {number + 1} of {options.rounds}: {' '.join(setups)}", file=sys.stderr, flush=True)
@@ -150,7 +174,7 @@ def parse() -> Options:
     parser.add_argument("--rows", type=lambda text: text.split(","), default=list(ROWS), help="some of " + ",".join(ROWS))
     parser.add_argument("--rounds", type=int, default=5, help="default: %(default)s")
     parser.add_argument("--seconds", type=float, default=1.5, help="of each measurement (default: %(default)s)")
-    parser.add_argument("--image-mib", type=int, default=256, help="a disk has three times that (default: %(default)s)")
+    parser.add_argument("--image-mib", type=int, default=256, help="a disk has 3 times that, 5 with nvme (default: %(default)s)")
     parser.add_argument("--files", type=absolute, metavar="DIR", help="use files in DIR as disks, instead of loop devices")
     output = parser.add_mutually_exclusive_group()
     output.add_argument("--profile", action="store_true", help="report where the CPU time goes (needs perf)")
@@ -179,7 +203,7 @@ def main() -> None:
     signal.signal(signal.SIGTERM, on_terminate)
     for name in ("SKERRY_ADMIN", "SKERRY_OUTPUT", "SKERRY_LOG"):
         os.environ.pop(name, None)
-    options.baseline = options.baseline or build_release(options.build)
+    options.baseline = options.baseline or (options.build if all(map(report.is_nvme, options.setups)) else build_release(options.build))
     words = [*options.setups, "--rounds", options.rounds, "--seconds", options.seconds, "--image-mib", options.image_mib]
     if options.rows != list(ROWS):
         words += ["--rows", ",".join(options.rows)]
