@@ -1,11 +1,13 @@
 /*
  * Load for any S3 server on this machine, cheap enough to leave the CPU to the server. For s3.py.
  *
- *   bench_gw_s3_load mb|put|get|list BUCKET PREFIX SIZE CONNECTIONS SECONDS KEYS PORT...
+ *   bench_gw_s3_load OPERATION BUCKET PREFIX SIZE CONNECTIONS SECONDS KEYS PORT...
  *
- * put writes at most KEYS objects, get reads among them, list reads 1,000 from a random start. Keys
- * come from the environment, as for the AWS CLI. Every 64 KiB of an object has a stamp, which get
- * checks. Prints operations and seconds; stops at the first error.
+ * mb creates the bucket. put writes at most KEYS objects. get and overwrite pick among them at random;
+ * list reads 1,000 from a random start; warm reads every 24th object, to fill caches.
+ * Keys are scattered, except under the prefix `serial`.
+ * Access keys come from the environment, as for the AWS CLI. Every 64 KiB of an object has a stamp,
+ * which get checks for scattered keys. Prints operations and seconds; stops at the first error.
  */
 
 #include <arpa/inet.h>
@@ -30,16 +32,18 @@ enum {
     BUFFER = 1 << 20,
     PORTS_MAX = 8,
     CONNECTIONS_MAX = 256,
+    WARM_STRIDE = 24,
     FIRST_PORT_ARG = 8
 };
 
 static struct {
     enum { MAKE_BUCKET = 'm', PUT = 'p', GET = 'g', LIST = 'l' } op;
+    bool is_random, is_serial;
     const char *bucket, *prefix, *access;
     char date[20], scope[64];
     uint8_t key[32];
     uint16_t ports[PORTS_MAX];
-    uint64_t ports_count, size, keys;
+    uint64_t ports_count, size, keys, stride;
     double end;
     _Atomic uint64_t next, done;
 } load;
@@ -57,6 +61,13 @@ static uint64_t mix(uint64_t x)
     for (int i = 0; i < 3; i++)
         x = ((x ^ x >> 31) + 1) * 0x9e3779b97f4a7c15;
     return x;
+}
+
+static uint64_t id_of_request(uint64_t n, uint64_t seed)
+{
+    const uint64_t index = load.is_random ? (mix(seed + n) >> 8) % load.keys : n * load.stride;
+
+    return load.is_serial ? index : mix(index);
 }
 
 static void require(bool holds, const char *what)
@@ -129,7 +140,7 @@ static void read_answer(int fd, uint64_t id, char *in)
     for (uint64_t at = 0;; body = in, got = receive(fd, in, BUFFER / 4)) {
         const uint64_t first = (at + STAMP_EVERY - 1) / STAMP_EVERY * STAMP_EVERY;
         for (uint64_t s = first; load.op == GET && s + sizeof(id) <= at + got; s += STAMP_EVERY)
-            require(get_u64(body + (s - at)) == id + s, "wrong data");
+            require(load.is_serial || get_u64(body + (s - at)) == id + s, "wrong data");
         at += got;
         if (at >= len)
             return;
@@ -151,15 +162,14 @@ static void *work(void *unused)
 {
     char *out = mem_zalloc(BUFFER), *in = mem_zalloc(BUFFER + 1);
     const uint64_t len = load.op == PUT ? load.size : 0, seed = mix((uint64_t)getpid());
-    const bool writes = load.op == PUT || load.op == MAKE_BUCKET;
     int fds[PORTS_MAX] = {0};
 
     for (uint64_t at = 0; at < BUFFER && at < len; at += sizeof(at))
         put_u64(out + at, mix(at));
-    for (uint64_t n; seconds() < load.end && ((n = load.next++) < load.keys || !writes);
+    for (uint64_t n;
+         seconds() < load.end && ((n = load.next++) * load.stride < load.keys || load.is_random);
          load.done++) {
-        const uint64_t node = n % load.ports_count,
-                       id = mix(writes ? n : (mix(seed + n) >> 8) % load.keys);
+        const uint64_t node = n % load.ports_count, id = id_of_request(n, seed);
         if (fds[node] == 0)
             fds[node] = connect_to(load.ports[node]);
         send_head(fds[node], load.ports[node], id, len);
@@ -202,8 +212,13 @@ int main(int argc, char **argv)
                 load.access != NULL && str_to_u64(argv[4], &load.size) &&
                 str_to_u64(argv[5], &count) && count <= CONNECTIONS_MAX &&
                 str_to_u64(argv[7], &load.keys),
-            "usage: mb|put|get|list BUCKET PREFIX SIZE CONNECTIONS SECONDS KEYS PORT...");
-    load.op = (unsigned char)argv[1][0];
+            "usage: mb|put|overwrite|get|warm|list BUCKET PREFIX SIZE CONNECTIONS SECONDS KEYS "
+            "PORT...");
+    const bool overwrites = strcmp(argv[1], "overwrite") == 0, warms = strcmp(argv[1], "warm") == 0;
+    load.op = overwrites ? PUT : warms ? GET : (unsigned char)argv[1][0];
+    load.is_random = overwrites || (load.op == GET && !warms) || load.op == LIST;
+    load.stride = warms ? WARM_STRIDE : 1;
+    load.is_serial = strcmp(argv[3], "serial") == 0;
     load.bucket = argv[2];
     load.prefix = argv[3];
     for (int i = FIRST_PORT_ARG; i < argc; i++)

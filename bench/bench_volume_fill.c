@@ -1,5 +1,6 @@
 /*
  * Fills the root of a new volume with the empty files file-0000000, file-0000001 ... for bench/nfs.sh.
+ * A volume of buckets must have one small object, and gets COUNT copies of it, for bench/s3.sh.
  *
  *   bench_volume_fill NODE_DIR VOLUME COUNT
  *
@@ -27,7 +28,30 @@ static const char insert[] =
     "UPDATE total SET files = n, file_last = n, cookie_last = n + 1"
     " FROM (SELECT max(file) AS n FROM node); COMMIT";
 
+/* The copy with the key serial/I has the inline row I + 1, and an id that is I above the first one. */
+static const char copy_object[] =
+    "BEGIN; CREATE TEMP TABLE n AS WITH RECURSIVE r(i) AS"
+    " (SELECT max(number) FROM inline UNION ALL SELECT i + 1 FROM r LIMIT %ld) SELECT i FROM r;"
+    "CREATE TEMP TABLE o AS SELECT * FROM object, inline LIMIT 1;"
+    "INSERT INTO inline SELECT i + 1, data FROM o, n;"
+    "INSERT INTO body SELECT id + i, 1 FROM o, n;"
+    "INSERT INTO segment SELECT id + i, 0, size, 0, i + 1, NULL FROM o, n;"
+    "INSERT INTO object SELECT bucket, CAST(printf('serial/%%016x', i) AS BLOB), id + i, size,"
+    " modified, md5, parts, id + i, user, headers, ticket, access, attrs, versioned FROM o, n;"
+    "UPDATE total SET number_last = (SELECT max(number) FROM body);"
+    "UPDATE bucket SET objects = count, bytes = count * size"
+    " FROM o, (SELECT max(number) AS count FROM inline) WHERE bucket.number = o.bucket;"
+    "DROP TABLE n; DROP TABLE o; COMMIT";
+
+static const struct filler {
+    const char *is_used, *insert, *touch;
+} files = {"SELECT 1 FROM total WHERE file_last > 1", insert,
+           "UPDATE node SET ctime = ctime + 1 WHERE file = 1"},
+  objects = {"SELECT 1 FROM inline WHERE number > 1", copy_object,
+             "UPDATE bucket SET made = made + 1"};
+
 static struct {
+    const struct filler *filler;
     const char *volume;
     long count;
     struct loop *loop;
@@ -50,21 +74,19 @@ static int refuse_row(void *arg, int count, char **values, char **names)
 
 static void job_fill(struct worker_job *job)
 {
-    char sql[sizeof(insert) + 32];
     struct vfs *vfs;
 
     (void)job;
     check(vfs_open(&b.disk.disk, &vfs) == 0);
-    check(sqlite3_exec(vfs_db(vfs), "SELECT 1 FROM total WHERE file_last > 1", refuse_row, NULL,
-                       NULL) == SQLITE_OK);
+    check(sqlite3_exec(vfs_db(vfs), b.filler->is_used, refuse_row, NULL, NULL) == SQLITE_OK);
     vfs_set_cache(vfs, 64 << 20);
     for (long left = b.count; left > 0; left -= STEP) {
-        snprintf(sql, sizeof(sql), insert, left < STEP ? left : STEP);
+        char *sql = sqlite3_mprintf(b.filler->insert, left < STEP ? left : STEP);
         check(sqlite3_exec(vfs_db(vfs), sql, NULL, NULL, NULL) == SQLITE_OK);
+        sqlite3_free(sql);
     }
     /* A small commit, so that the last files are not in the WAL, which the owner keeps in memory. */
-    check(sqlite3_exec(vfs_db(vfs), "UPDATE node SET ctime = ctime + 1 WHERE file = 1", NULL, NULL,
-                       NULL) == SQLITE_OK);
+    check(sqlite3_exec(vfs_db(vfs), b.filler->touch, NULL, NULL, NULL) == SQLITE_OK);
     vfs_close(vfs);
 }
 
@@ -96,6 +118,7 @@ static void on_poll(struct loop_timer *timer)
     }
     const struct map_volume *volume = map_volume_by_name(map, b.volume);
     check(volume != NULL && client_volume_open(client, volume->id, &image) == 0);
+    b.filler = volume->kind == MAP_VOLUME_BUCKETS ? &objects : &files;
     check(worker_create(b.loop, "fill", &worker) == 0);
     cluster_disk_init(&b.disk, worker, b.loop, client, image);
     b.job = (struct worker_job){.run = job_fill, .done = on_filled};

@@ -1,7 +1,7 @@
 """S3 rates of Skerry and of MinIO (from PATH), each as three processes with 2+1 erasure coding on one file system.
 
 The systems take turns in each row; medians are shown. With --keys, two Skerry clusters are compared instead, which
-hold that many small objects.
+hold that many small objects: starting with empty caches, and again after nearly all their metadata has been read.
 """
 
 import argparse
@@ -11,15 +11,15 @@ import statistics
 import subprocess
 import tempfile
 import time
+import urllib.request
 from collections import defaultdict
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Callable
 
 ROWS = [(op, size, connections) for size, connections in ((4096, 1), (4096, 32), (1 << 20, 8), (32 << 20, 2))
         for op in ("put", "get")] + [("list", 0, 1)]
-SMALL = 64
 
 
 @dataclass
@@ -30,6 +30,26 @@ class Server:
     secret: str
     filled: int = 2500
     written: int = 0
+    nodes: list[dict[str, Any]] = field(default_factory=list)
+
+    def cli(self, command: str) -> Any:
+        argv = [ARGS.build / "skerry", "--admin", self.nodes[0]["admin"], "-o", "json", *command.split()]
+        return json.loads(subprocess.check_output(argv))
+
+    def fill(self) -> None:
+        for bucket in "bench", "filled":
+            retry(lambda: self.load("mb", bucket, "-", 0, 1, 60, 1))
+        retry(lambda: self.load("put", "filled", "serial", ARGS.size, 32, 600, 1 if ARGS.keys else self.filled))
+        if ARGS.keys:
+            subprocess.check_call([ARGS.build / "bench/bench_volume_fill", self.nodes[0]["dir"], "s3", str(self.filled - 1)])
+            if self.cli("bucket show filled")["objects"] != self.filled:
+                raise RuntimeError("the bucket was not filled")
+
+    def osd_reads(self) -> list[float]:
+        """Reads and their bytes, since the start."""
+        lines = [line for node in self.nodes for line in urllib.request.urlopen(node["metrics"]).read().decode().splitlines()]
+        return [sum(float(line.split()[-1]) for line in lines if line.startswith(name) and '"read"' in line)
+                for name in ("skerry_osd_operation_seconds_count", "skerry_osd_operation_bytes_total")]
 
     def load(self, *words: object) -> tuple[int, float]:
         keys = {"AWS_ACCESS_KEY_ID": self.access, "AWS_SECRET_ACCESS_KEY": self.secret}
@@ -39,11 +59,16 @@ class Server:
 
     def rate(self, turn: int, op: str, size: int, connections: int) -> float:
         if op == "list" or ARGS.keys:
-            bucket, prefix, keys = "filled", "k", self.filled
+            bucket, prefix, keys = "filled", "serial", self.filled
         else:
             bucket, prefix, keys = "bench", f"{turn}-{size}-{connections}", 10**9 if op == "put" else self.written
+        before = self.osd_reads()
         self.written, seconds = self.load(op, bucket, prefix, size, connections, ARGS.seconds, keys)
         time.sleep(0.1)
+        if ARGS.keys:
+            reads, read_bytes = ((now - then) / self.written for now, then in zip(self.osd_reads(), before))
+            print(f"{op} among {keys:,}: {self.written / seconds:,.0f} a second, each with {reads:.2f} OSD reads and "
+                  f"{read_bytes:,.0f} bytes", flush=True)
         return self.written / seconds
 
 
@@ -65,10 +90,12 @@ def spawn(stack: ExitStack, argv: list[Any], **env: str) -> None:
 def start_skerry(stack: ExitStack, home: Path) -> Server:
     spawn(stack, [ARGS.build / "skerry", "demo", "--dir", home, "--size", "8G"])
     demo = retry(lambda: json.loads((home / "demo.json").read_text()))
+    ports = [int(node["s3"].rsplit(":", 1)[1]) for node in demo["nodes"]]
+    server = Server(home.name, ports, demo["s3_key"], demo["s3_secret"], nodes=demo["nodes"])
     to_ec = "volume delete s3 --yes", "pool create ec --ec 2+1", "volume create s3 --buckets --pool ec"
     for command in () if ARGS.replicas else to_ec:
-        subprocess.check_output([ARGS.build / "skerry", "--admin", demo["nodes"][0]["admin"], *command.split()])
-    return Server(home.name, [int(node["s3"].rsplit(":", 1)[1]) for node in demo["nodes"]], demo["s3_key"], demo["s3_secret"])
+        server.cli(command)
+    return server
 
 
 def start_minio(stack: ExitStack, home: Path) -> Server:
@@ -87,10 +114,18 @@ def compare(stack: ExitStack, home: Path) -> None:
     else:
         servers = [start_minio(stack, home), start_skerry(stack, home / "Skerry")]
     for server in servers:
-        for bucket in "bench", "filled":
-            retry(lambda: server.load("mb", bucket, "-", 0, 1, 60, 1))
-        retry(lambda: server.load("put", "filled", "k", SMALL, 128, 10**6, server.filled))
-    rows = [("put", SMALL, 32), ("get", SMALL, 32), ("list", 0, 1)] if ARGS.keys else ROWS
+        server.fill()
+    if not ARGS.keys:
+        measure(servers, [row for row in ROWS if row[1] >= ARGS.min_size])
+        return
+    rows = [("get", ARGS.size, 32), ("list", 0, 1), ("overwrite", ARGS.size, 32)]
+    measure(servers, rows)
+    for server in servers:
+        server.load("warm", "filled", "serial", ARGS.size, 64, 3600, server.filled)
+    measure(servers, rows)
+
+
+def measure(servers: list[Server], rows: list[tuple[str, int, int]]) -> None:
     rates = defaultdict(list)
     for turn in range(ARGS.rounds):
         for row in rows:
@@ -108,6 +143,8 @@ parser.add_argument("--rounds", type=int, default=3)
 parser.add_argument("--seconds", type=float, default=1.4, help="for each measurement")
 parser.add_argument("--replicas", action="store_true", help="give Skerry three replicas")
 parser.add_argument("--keys", type=int, nargs=2, metavar=("FEW", "MANY"))
+parser.add_argument("--size", type=int, default=64, help="bytes of each of those objects, up to 2,048")
+parser.add_argument("--min-size", type=int, default=0, help="skip the rows with smaller objects")
 ARGS = parser.parse_args()
 with tempfile.TemporaryDirectory() as folder, ExitStack() as processes:
     compare(processes, Path(folder))
