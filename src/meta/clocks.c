@@ -100,6 +100,15 @@ int64_t clocks_ahead_ms(const struct clocks_verdict *v, const struct clock_lead 
     return v->middle != 0 && lead->is_known ? surely_ahead(lead, &v->lead) : 0;
 }
 
+bool clocks_are_tied(const struct clocks_verdict *v, uint32_t nodes_up)
+{
+    uint32_t ahead = 0;
+
+    for (uint32_t i = 0; i < v->off_count; i++)
+        ahead += v->off[i].ahead_ms > 0;
+    return ahead > 0 && 2 * ahead >= nodes_up;
+}
+
 /* ---- As bytes: a signed number has its sign in the lowest bit ---- */
 
 static void put_signed(struct pack *p, int64_t value)

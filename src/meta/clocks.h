@@ -65,7 +65,9 @@ void clocks_judge(const struct clocks *c, uint64_t since_ns, struct clocks_verdi
 /* How far a clock surely is ahead of the one in the middle; 0: perhaps not at all. */
 int64_t clocks_ahead_ms(const struct clocks_verdict *v, const struct clock_lead *lead);
 
-/* nil, or [ahead, error] */
+/* Half of the clocks are ahead of the middle one, so nobody can tell which half is right. */
+bool clocks_are_tied(const struct clocks_verdict *v, uint32_t nodes_up);
+
 /* When a clock is set, comparisons are wrong until every node has been heard again. So an estimate
  * of the middle clock, as an offset from the monotonic one, counts once it has been steady that long. */
 struct clocks_agreement {
@@ -75,6 +77,7 @@ struct clocks_agreement {
 };
 bool clocks_agree(struct clocks_agreement *a, int64_t offset_ms, uint64_t now, uint64_t steady_ns);
 
+/* nil, or [ahead, error] */
 void clocks_lead_put(const struct clock_lead *lead, struct pack *p);
 void clocks_lead_get(struct clock_lead *lead, struct unpack *u);
 

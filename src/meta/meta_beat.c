@@ -87,15 +87,25 @@ static void beat_send(struct meta *m, uint32_t leader, uint64_t now)
     rpc_call_start(m->config.net, &m->beat);
 }
 
+static bool clocks_have_majority(struct meta *m)
+{
+    const struct map *map = meta_map(m);
+    uint32_t up = 0;
+
+    for (uint32_t i = 0; m->clocks_verdict.off_count > 0 && map != NULL && i < map->nodes_count;
+         i++)
+        up += meta_node_is_up(m, map->nodes[i].id);
+    return m->clocks_verdict.middle != 0 && !clocks_are_tied(&m->clocks_verdict, up);
+}
+
 /* After each comparison. Until a new estimate counts, the last one runs on. */
 static void agree_on_time(struct meta *m)
 {
     const uint64_t now = loop_now(m->config.loop);
     const int64_t middle_ms =
         (int64_t)loop_wall_ms(m->config.loop) - clocks_ahead_ms(&m->clocks_verdict, &m->clock);
-    const int64_t offset_ms = m->clocks_verdict.middle != 0 && m->clock.is_known
-                                  ? middle_ms - (int64_t)(now / NS_PER_MS)
-                                  : 0;
+    const int64_t offset_ms =
+        clocks_have_majority(m) && m->clock.is_known ? middle_ms - (int64_t)(now / NS_PER_MS) : 0;
 
     if (clocks_agree(&m->agreement, offset_ms, now, m->config.down_after_ms * NS_PER_MS))
         m->access.agreed_offset_ms = offset_ms;
