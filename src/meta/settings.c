@@ -82,6 +82,10 @@ const struct setting settings[SETTINGS] = {
     [SETTING_S3_SHARDS] = {"s3.shards", SETTING_COUNT, true, 0, 1, 32,
                            "number of volumes, and so nodes, that new buckets are spread over; "
                            "existing buckets do not move"},
+    [SETTING_S3_COMPLIANCE_MAX] =
+        {"s3.compliance_max", SETTING_TIME, true, 36525 * DAY, MINUTE, 36525 * DAY,
+         "the longest compliance retention that S3 users may set, and so how long they can prevent "
+         "a rollback of the buckets; `off` allows none"},
     [SETTING_TRASH_KEEP] = {"trash.keep", SETTING_TIME, true, 7 * DAY, MINUTE, 366 * DAY,
                             "how long deleted images stay restorable, unless their space is "
                             "needed; `off` disables the trash"},

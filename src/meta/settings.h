@@ -44,6 +44,7 @@ enum setting_id {
     SETTING_READ_NEAR_MAX,
     SETTING_S3_LIFECYCLE_DAY,
     SETTING_S3_SHARDS,
+    SETTING_S3_COMPLIANCE_MAX,
     SETTINGS,
     /* Set by `jobs pause`, to when it was done: milliseconds since 1970. */
     SETTING_PAUSE_RECOVERY = SETTINGS,

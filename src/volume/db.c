@@ -734,10 +734,12 @@ bool db_has_more(const struct db *db)
     return db->tables.has_trims;
 }
 
-void db_set_agreed_time(struct db *db, int64_t agreed_ms, int64_t day_s)
+void db_set_agreed_time(struct db *db, int64_t agreed_ms, int64_t day_s, int64_t compliance_max_ms)
 {
-    if (db->tables.buckets != NULL)
-        buckets_set_time(db->tables.buckets, agreed_ms, day_s);
+    if (db->tables.buckets == NULL)
+        return;
+    buckets_set_time(db->tables.buckets, agreed_ms, day_s);
+    buckets_set_compliance_max(db->tables.buckets, compliance_max_ms);
 }
 
 void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full)

@@ -102,8 +102,8 @@ bool db_has_more(const struct db *db); /* the same, after db_execute() */
 /* After a commit has found no room: much garbage at once, for a few small files give too little for the next one. */
 int db_make_room(struct db *db, struct db_time now);
 
-/* As buckets_set_time(). */
-void db_set_agreed_time(struct db *db, int64_t agreed_ms, int64_t day_s);
+/* As buckets_set_time() and buckets_set_compliance_max(). */
+void db_set_agreed_time(struct db *db, int64_t agreed_ms, int64_t day_s, int64_t compliance_max_ms);
 
 /* As the disks are now: what STATFS shows, and whether new things are refused. */
 void db_set_room(struct db *db, const struct room_of_pool *room, bool is_full);

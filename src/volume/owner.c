@@ -274,13 +274,19 @@ static bool owned_admits(struct owned *v, struct owner_request *r, const struct 
     return false;
 }
 
-/* It names contents from before a rollback. They lack bytes, and their numbers are given out again. */
+/* It names contents from before a rollback. They lack bytes, and their numbers are given out again.
+ * Or it creates a bucket whose forward may have been rolled back, so that nobody would find it. */
 static bool owned_has_undone(const struct owned *v, const struct owner_request *r)
 {
-    return v->kind == MAP_VOLUME_BUCKETS &&
-           map_is_rolled_back_since(client_map(v->owners->config.client),
-                                    client_handle_id(v->image),
-                                    bucket_request_begun_epoch(r->db.request));
+    uint32_t forwarder = 0;
+
+    if (v->kind != MAP_VOLUME_BUCKETS)
+        return false;
+    const struct map *map = client_map(v->owners->config.client);
+    const uint64_t epoch = bucket_request_begun_epoch(r->db.request, &forwarder);
+    const struct map_volume *other = forwarder != 0 ? map_volume(map, forwarder) : NULL;
+    return map_is_rolled_back_since(map, other != NULL ? other->image : client_handle_id(v->image),
+                                    epoch);
 }
 
 /* A CREATE came back from the database, since it would cut a file that is there. True: now it may,
@@ -539,8 +545,10 @@ static void owned_agree_on_time(struct owned *v, uint64_t now)
 {
     const int64_t agreed_ms = meta_agreed_ms(v->owners->config.meta, now);
     const uint64_t day_ns = map_config(v->owners->map, SETTING_S3_LIFECYCLE_DAY);
+    const uint64_t compliance_ns = map_config(v->owners->map, SETTING_S3_COMPLIANCE_MAX);
 
-    db_set_agreed_time(v->db, agreed_ms, (int64_t)(day_ns / NS_PER_S));
+    db_set_agreed_time(v->db, agreed_ms, (int64_t)(day_ns / NS_PER_S),
+                       (int64_t)(compliance_ns / NS_PER_MS));
     if (agreed_ms != 0 && llabs(v->now.wall_ns / (int64_t)NS_PER_MS - agreed_ms) > CLOCKS_OFF_MS)
         v->now.wall_ns = agreed_ms * (int64_t)NS_PER_MS;
 }

@@ -234,6 +234,11 @@ void admin_bucket_refusal(struct admin_op *op, const char *name, int error)
                     name);
         problem_why(&p, "its name has moved from this pool to another one, and cannot move back");
         problem_action(&p, "choose another name, or omit --pool");
+    } else if (error == -ECANCELED) {
+        problem_set(&p, PROBLEM_FAILED, "buckets_unreachable", "bucket %.64s was not created",
+                    name);
+        problem_why(&p, "the buckets were rolled back meanwhile");
+        problem_action(&p, "try again");
     } else if (error == -ENOTEMPTY) {
         problem_set(&p, PROBLEM_EXISTS, "bucket_not_empty", "bucket %.64s is not empty", name);
         problem_why(
@@ -392,6 +397,8 @@ static void bucket_create_at(struct admin_op *op, struct bucket_request *asked, 
     }
     if (volume == asked->shard || is_in_pool(op, volume))
         asked->shard = 0;
+    asked->forwarder = op->u.ask.call.volume;
+    asked->begun_epoch = op->u.ask.call.owner_epoch;
     const size_t len = bucket_request_encode(asked, bytes, sizeof(bytes));
     memcpy(op->memory, bytes, len);
     admin_ask_again(op, volume);

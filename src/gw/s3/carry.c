@@ -313,12 +313,8 @@ void s3_piece_put(struct s3_piece *piece)
 
 /* ---- From a request's thread to its questions ---- */
 
-static void ask_on_loop(struct loop_msg *msg)
+static void ask_volume(struct s3_request *r)
 {
-    struct s3_request *r = container_of(msg, struct s3_request, msg);
-
-    if (r->key.volume == 0)
-        r->key.volume = s3_shard_guess(r->server, &r->key, r->meta.request.bucket);
     if (r->meta.changes) {
         s3_change_start(r, s3_ask_start);
         return;
@@ -330,6 +326,16 @@ static void ask_on_loop(struct loop_msg *msg)
     atomic_fetch_add(&r->server->waiting_count, 1);
     list_push(&r->server->waiting, &r->waiting_link);
     serve_waiting(r->server);
+}
+
+static void ask_on_loop(struct loop_msg *msg)
+{
+    struct s3_request *r = container_of(msg, struct s3_request, msg);
+
+    if (r->key.volume == 0)
+        s3_shard_find(r, r->meta.request.bucket, ask_volume);
+    else
+        ask_volume(r);
 }
 
 void s3_post(struct s3_request *r, void (*run)(struct loop_msg *msg))
@@ -411,6 +417,8 @@ enum s3_error s3_status_error(int status)
         return S3_BUCKET_WITHOUT_LOCK;
     case -ERANGE:
         return S3_RETENTION_IN_PAST;
+    case -E2BIG:
+        return S3_RETENTION_TOO_LONG;
     case -EPERM:
         return S3_INVALID_BUCKET_STATE;
     case -EAGAIN:
@@ -433,6 +441,14 @@ enum s3_step s3_reply_check(struct s3_request *r)
     return S3_REFUSED;
 }
 
+static void key_on_volume(struct s3_request *r)
+{
+    if (!r->is_gone && r->change.ticket.done == NULL && strcmp(r->method, "GET") != 0 &&
+        !r->is_head && !s3_cors_is_preflight(r))
+        s3_change_begin(r);
+    s3_ask_is_done(r);
+}
+
 static void key_on_loop(struct loop_msg *msg)
 {
     struct s3_request *r = container_of(msg, struct s3_request, msg);
@@ -441,14 +457,12 @@ static void key_on_loop(struct loop_msg *msg)
 
     r->started_ns = loop_now(r->server->loop);
     r->meta.result = b->find_key(b, r->auth.is_anonymous ? NULL : r->key.access, &key);
-    if (r->meta.result == 0) {
-        r->key = key;
-        r->key.volume = s3_shard_guess(r->server, &key, r->target.bucket);
+    if (r->meta.result != 0) {
+        s3_ask_is_done(r);
+        return;
     }
-    if (r->meta.result == 0 && r->change.ticket.done == NULL && strcmp(r->method, "GET") != 0 &&
-        !r->is_head && !s3_cors_is_preflight(r))
-        s3_change_begin(r);
-    s3_ask_is_done(r);
+    r->key = key;
+    s3_shard_find(r, r->target.bucket, key_on_volume);
 }
 
 void s3_ask_key(struct s3_request *r)

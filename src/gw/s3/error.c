@@ -131,6 +131,9 @@ static const struct s3_error_text texts[S3_ERROR_COUNT] = {
     [S3_INVALID_RETENTION_PERIOD] = {400, "InvalidRetentionPeriod",
                                      "Default retention lasts from 1 day to 100 years."},
     [S3_RETENTION_IN_PAST] = {400, "InvalidArgument", "The retention date must be in the future."},
+    [S3_RETENTION_TOO_LONG] =
+        {403, "AccessDenied",
+         "The cluster's setting s3.compliance_max forbids compliance retention for that long."},
     [S3_LOCKED] = {403, "AccessDenied", "The version is protected by object lock."},
     [S3_MALFORMED_POST] =
         {400, "MalformedPOSTRequest",

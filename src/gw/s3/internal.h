@@ -210,6 +210,12 @@ struct s3_request {
         uint32_t first, count, depth; /* pieces in use, in order; at most */
         uint64_t depth_ms;            /* when it was last judged */
     } get;
+    struct s3_search {
+        struct slice bucket;
+        uint32_t next, rounds; /* through key.volumes */
+        struct loop_timer timer;
+        void (*done)(struct s3_request *r);
+    } search;             /* shard.c */
     struct s3_cors *cors; /* if a browser asks for a page of another origin */
     void *more;           /* what else an operation needs */
     struct s3_piece pieces[S3_DEPTH_MAX];
@@ -251,6 +257,7 @@ struct s3_server {
         uint32_t volume;
         char bucket[BUCKET_NAME_MAX + 1];
     } hints[1 << 14];         /* shard.c */
+    struct list probes;       /* shard.c; the oldest first */
     uint32_t rooms_used[251]; /* by questions under way to the volumes with this remainder */
 
     _Atomic uint32_t waiting_count;
@@ -307,6 +314,9 @@ void s3_request_let_go(struct s3_request *r);
 
 /* shard.c */
 uint64_t s3_shard_guess(struct s3_server *s, const struct s3_key *key, struct slice bucket);
+/* Sets r->key.volume, and calls done(), perhaps at once. */
+void s3_shard_find(struct s3_request *r, struct slice bucket, void (*done)(struct s3_request *r));
+void s3_shard_close(struct s3_server *s); /* its loop is dead */
 /* True: by its reply, the question has to go to m->volume. */
 bool s3_shard_follow(struct s3_server *s, uint64_t catalog, struct s3_meta *m);
 

@@ -346,6 +346,8 @@ static bool image_set_note(const struct meta_command *c, uint32_t level, struct 
 static bool image_may_be_set(struct meta_state *s, const struct meta_command *c,
                              struct map_image *i, struct meta_result *r)
 {
+    struct apply_shards shards;
+
     if (!apply_image_subject(s, c->name, i))
         meta_result_set(r, -ENOENT, "there is no image named %.80s", c->name);
     else if (i->volume != 0 && ((c->set | c->clear) != 0 ||
@@ -354,6 +356,8 @@ static bool image_may_be_set(struct meta_state *s, const struct meta_command *c,
                                 strcmp(c->value, META_TEXT_KEPT) != 0 || c->iops != META_KEPT ||
                                 c->rate != META_QUOTA_KEPT || c->burst != META_KEPT))
         meta_result_set(r, -EINVAL, "of a volume, only the schedule for snapshots can be set");
+    else if (c->every != META_KEPT)
+        apply_shards_of(s, i, &shards, r); /* refuses a single shard */
     return r->code == 0 && apply_copy_spares(s, i, r);
 }
 

@@ -196,6 +196,8 @@ static int drop(struct bucket_call *c)
     if (rc == 0)
         rc = bucket_run(c->b, BUCKET_SETTING_DROP, c->bucket.number);
     if (rc == 0)
+        rc = bucket_run(c->b, BUCKET_UNFINISHED_DROP, c->bucket.number);
+    if (rc == 0)
         rc = bucket_run(c->b, BUCKET_ROW_DROP, c->bucket.number);
     return rc != 0 ? rc : bucket_loosen(c->b, BUCKET_LOOSE_BUCKET, c->bucket.number);
 }

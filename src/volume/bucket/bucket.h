@@ -81,7 +81,7 @@ enum bucket_access {
     BUCKET_RESTRICTS_POLICY = 16,
     BUCKET_HAS_BLOCK = 32, /* the owner has decided on these four, perhaps against all of them */
     BUCKET_BLOCK = 62,     /* all of these */
-    /* Who owns what others upload; with neither bit, they share it with the bucket's owner.
+    /* Who owns what others upload; with neither bit, the bucket's owner has all rights.
      * ENFORCED disables ACLs. */
     BUCKET_WRITER_OWNS = 64,
     BUCKET_OWNER_PREFERRED = 128,
@@ -101,7 +101,8 @@ enum bucket_access {
  * locked. -ENOTTY: the bucket has no object lock. -ENOLCK: `guarded_ms` must first reach the reply's
  * attrs.until_ms. -EKEYREJECTED: the bucket wants it encrypted. -EOVERFLOW: over the bucket's quota.
  * -EIDRM: no such version. -EISDIR: the version is a delete marker. -ERANGE: a retention date in the
- * past. -EAGAIN: the cluster's time is not known yet, or the gateway's map is too old.
+ * past. -E2BIG: compliance retention for longer than allowed.
+ * -EAGAIN: the cluster's time is not known yet, or the gateway's map is too old.
  */
 enum bucket_op {
     /* Buckets: `bucket`. */
@@ -250,6 +251,7 @@ struct bucket_request {
     /* Conditions on what is under the key now, else -ECANCELED (412); judged in the transaction. */
     bool if_absent;    /* If-None-Match: * */
     bool if_match;     /* this etag; nothing there: -ENOENT */
+    bool if_differs;   /* If-None-Match: this etag. From feature level 3 on */
     bool if_match_any; /* If-Match: *; nothing there: -ENOENT */
     struct bucket_etag match;
     /* COPY, PART_COPY: the object source_id under this name, else -ESTALE: look again. */
@@ -258,8 +260,9 @@ struct bucket_request {
     bool set_headers;                            /* COPY: else those of the source */
     uint64_t id;                                 /* GET; 0: whichever is there */
     union {
-        uint64_t from;        /* GET */
-        uint64_t begun_epoch; /* with contents: of the owner who gave them out; 0: unknown */
+        uint64_t from; /* GET */
+        uint64_t
+            begun_epoch; /* of the owner who gave out the contents, or of `forwarder`; 0: unknown */
     };
     union {
         uint64_t upload;
@@ -272,7 +275,10 @@ struct bucket_request {
     uint8_t chosen[BUCKET_PARTS_MAX / 8 + 1];
     /* Of the entries of the whole list, sorted by name, those whose name is higher than `after`. */
     struct slice prefix, delimiter, after;
-    uint64_t after_upload; /* not 0: and this key's uploads with higher numbers */
+    union {
+        uint64_t after_upload; /* not 0: and this key's uploads with higher numbers */
+        uint64_t forwarder;    /* MAKE: the volume that has sent it here, or 0 */
+    };
     uint32_t count; /* entries or segments at most; 0, or no room in the reply: as many as fit */
     enum bucket_setting setting;
 
@@ -356,6 +362,7 @@ void buckets_set_room(struct buckets *b, uint64_t left, bool is_full);
 
 /* The time on which most nodes agree, or 0: then nothing expires. And a day of lifecycle rules. */
 void buckets_set_time(struct buckets *b, int64_t agreed_ms, int64_t day_s);
+void buckets_set_compliance_max(struct buckets *b, int64_t ms); /* of new retention; 0: none */
 
 /* One request. A refusal is a reply, and changes nothing. The reply's slices point into `memory`
  * (BUCKET_REPLY_MAX bytes) and into `b`, until its next call. */
@@ -390,8 +397,9 @@ int buckets_check(struct buckets *b, struct bucket_faults *out);
  * point into `bytes`. */
 size_t bucket_request_encode(const struct bucket_request *req, uint8_t *out, size_t size);
 int bucket_request_decode(struct slice bytes, struct bucket_request *out);
-bool bucket_request_is_long(struct slice bytes);         /* it may change very many rows */
-uint64_t bucket_request_begun_epoch(struct slice bytes); /* 0 if it has no contents */
+bool bucket_request_is_long(struct slice bytes); /* it may change very many rows */
+/* The epoch of an earlier reply that the request relies on, or 0. Sets *volume if another one gave it. */
+uint64_t bucket_request_begun_epoch(struct slice bytes, uint32_t *volume);
 size_t bucket_reply_encode(const struct bucket_reply *reply, uint8_t *out, size_t size);
 int bucket_reply_decode(struct slice bytes, struct bucket_reply *out);
 

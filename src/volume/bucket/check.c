@@ -22,6 +22,9 @@ static const struct rule rules[] = {
      " + (SELECT count(*) FROM version WHERE bucket = number AND body <> 0)"
      " OR bytes <> (SELECT ifnull(sum(size), 0) FROM object WHERE bucket = number)"
      " + (SELECT ifnull(sum(size), 0) FROM version WHERE bucket = number)"},
+    {"a bucket with a wrong total of unfinished uploads",
+     "SELECT bucket FROM unfinished u WHERE bytes <> (SELECT ifnull(sum(size), 0) FROM upload"
+     " CROSS JOIN part ON part.upload = number WHERE upload.bucket = u.bucket)"},
     {"a version in no bucket",
      "SELECT id FROM version WHERE bucket NOT IN (SELECT number FROM bucket)"},
     {"a version whose size is not that of its body",

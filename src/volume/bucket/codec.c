@@ -51,7 +51,8 @@ enum {
     IF_MATCH_ANY = 4,
     SET_HEADERS = 8,
     READS_PUBLIC = 16,
-    REQUEST_FLAGS = 31,
+    IF_DIFFERS = 32,
+    REQUEST_FLAGS = 63,
 
     MINE = 1, /* of a reply */
     MORE = 2,
@@ -238,7 +239,7 @@ static uint8_t request_flags(const struct bucket_request *req)
 {
     return (uint8_t)((req->if_absent ? IF_ABSENT : 0) | (req->if_match ? IF_MATCH : 0) |
                      (req->if_match_any ? IF_MATCH_ANY : 0) | (req->set_headers ? SET_HEADERS : 0) |
-                     (req->reads_public ? READS_PUBLIC : 0));
+                     (req->reads_public ? READS_PUBLIC : 0) | (req->if_differs ? IF_DIFFERS : 0));
 }
 
 static void extension_put(const struct bucket_request *req, uint8_t *out)
@@ -347,11 +348,15 @@ bool bucket_request_is_long(struct slice bytes)
     return op == BUCKET_PART_COPY || op == BUCKET_COMPLETE;
 }
 
-uint64_t bucket_request_begun_epoch(struct slice bytes)
+uint64_t bucket_request_begun_epoch(struct slice bytes, uint32_t *volume)
 {
     const uint8_t *p = bytes.base;
 
-    return bytes.len >= REQUEST_HEADER && get_u16(p + 2) > 0 ? get_u64(p + 96) : 0;
+    if (bytes.len < REQUEST_HEADER || (p[0] != BUCKET_MAKE && get_u16(p + 2) == 0))
+        return 0;
+    if (p[0] == BUCKET_MAKE)
+        *volume = (uint32_t)get_u64(p + 112);
+    return get_u64(p + 96);
 }
 
 int bucket_request_decode(struct slice bytes, struct bucket_request *out)
@@ -365,6 +370,7 @@ int bucket_request_decode(struct slice bytes, struct bucket_request *out)
         .if_absent = p[1] & IF_ABSENT,
         .if_match = p[1] & IF_MATCH,
         .if_match_any = p[1] & IF_MATCH_ANY,
+        .if_differs = p[1] & IF_DIFFERS,
         .set_headers = p[1] & SET_HEADERS,
         .reads_public = p[1] & READS_PUBLIC,
         .access = p[141],

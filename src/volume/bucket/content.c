@@ -71,8 +71,10 @@ int bucket_begin(struct bucket_call *c)
 
     if (rc == 0 && !is_part)
         rc = bucket_may_create(c);
+    if (rc == 0 && len > c->b->left)
+        rc = -ENOSPC;
     if (rc == 0)
-        rc = len > c->b->left ? -ENOSPC : bucket_quota_precheck(c, len);
+        rc = is_part ? bucket_part_quota_check(c, len) : bucket_quota_precheck(c, len);
     if (rc != 0)
         return rc;
     c->reply->must_encrypt = !is_part && bucket_must_encrypt(c);

@@ -80,6 +80,11 @@ enum bucket_query {
     BUCKET_VERSION_NEWER,
     BUCKET_FORWARD_GET,
     BUCKET_FORWARD_ADD,
+    BUCKET_UNFINISHED_GET,
+    BUCKET_UNFINISHED_START,
+    BUCKET_UNFINISHED_ADD,
+    BUCKET_UNFINISHED_END_UPLOAD,
+    BUCKET_UNFINISHED_DROP,
     BUCKET_SWEEP_DUE,
     BUCKET_SWEEP_SET,
     BUCKET_SWEEP_DROP,
@@ -124,8 +129,9 @@ struct buckets {
         int64_t since_ns;
     } lease;                  /* content.c */
     int64_t agreed_ms, day_s; /* buckets_set_time() */
-    int64_t sweep_second;     /* expire.c: in which … */
-    uint32_t sweep_rows;      /* … so many rows were examined */
+    int64_t compliance_max_ms;
+    int64_t sweep_second; /* expire.c: in which … */
+    uint32_t sweep_rows;  /* … so many rows were examined */
     struct bucket_parsed policies[BUCKET_PARSED_SLOTS], lifecycles[BUCKET_PARSED_SLOTS];
     uint8_t rows[BUCKET_ROWS_SIZE]; /* what the current call has read */
 };
@@ -261,6 +267,12 @@ int bucket_lock_check(struct bucket_call *c); /* what the request asks for */
 int bucket_lock_new(struct bucket_call *c, struct bucket_attrs *attrs); /* adds the default */
 int bucket_lock_amend(struct bucket_call *c, struct bucket_object_row *row);
 
+/* ---- quota.c: each returns -EOVERFLOW if it does not fit ---- */
+
+int bucket_quota_check(struct bucket_call *c, const struct bucket_object_row *there, uint64_t size);
+int bucket_quota_precheck(struct bucket_call *c, uint64_t size); /* before the bytes come */
+int bucket_quota_check_bytes(struct bucket_call *c, uint64_t freed, uint64_t added);
+
 /* ---- expire.c ---- */
 
 int bucket_sweep_restart(struct bucket_call *c, bool has_rules);
@@ -297,9 +309,6 @@ int bucket_source_open(struct bucket_call *c, struct bucket_object_row *out);
  * that (or id 0), and *now has its id and time. Or c->is_past. */
 int bucket_object_prepare(struct bucket_call *c, struct bucket_object_row *there,
                           struct bucket_object_row *now);
-int bucket_quota_check(const struct bucket_call *c, const struct bucket_object_row *there,
-                       uint64_t size);
-int bucket_quota_precheck(struct bucket_call *c, uint64_t size); /* before the bytes come */
 bool bucket_must_encrypt(const struct bucket_call *c);
 /* Of one that is past: what it would have become is gone already. */
 int bucket_object_skip(struct bucket_call *c, const struct bucket_object *now);
@@ -321,6 +330,7 @@ int bucket_upload_drop(struct buckets *b, uint64_t bucket, struct slice key, uin
 
 int bucket_upload_open(struct bucket_call *c, struct bucket_object_row *out); /* -ESRCH */
 int bucket_upload(struct bucket_call *c);
+int bucket_part_quota_check(struct bucket_call *c, uint64_t size);
 int bucket_part_put(struct bucket_call *c);
 int bucket_part_copy(struct bucket_call *c);
 int bucket_parts(struct bucket_call *c);

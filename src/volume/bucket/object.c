@@ -60,35 +60,6 @@ int bucket_source_open(struct bucket_call *c, struct bucket_object_row *out)
     return rc == 0 && out->body != 0 && out->object.id == c->req->source_id ? 0 : -ESTALE;
 }
 
-static bool exceeds(struct slice quota, uint64_t used, uint64_t freed, uint64_t added)
-{
-    return quota.len == sizeof(uint64_t) && added > freed &&
-           used - freed + added > get_u64(quota.base);
-}
-
-int bucket_quota_check(const struct bucket_call *c, const struct bucket_object_row *there,
-                       uint64_t size)
-{
-    const struct bucket_row *b = &c->bucket;
-    const bool replaces = there->body != 0 && !there->is_versioned && !bucket_keeps_versions(b);
-
-    return exceeds(b->settings[BUCKET_QUOTA_BYTES], b->bytes, replaces ? there->object.size : 0,
-                   size) ||
-                   exceeds(b->settings[BUCKET_QUOTA_OBJECTS], b->objects, replaces, 1)
-               ? -EOVERFLOW
-               : 0;
-}
-
-int bucket_quota_precheck(struct bucket_call *c, uint64_t size)
-{
-    struct bucket_object_row there = {0};
-
-    if (bucket_quota_check(c, &there, size) == 0)
-        return 0;
-    int rc = bucket_version_get(c, &c->bucket, c->req->key, 0, &there);
-    return rc != 0 ? rc : bucket_quota_check(c, &there, size);
-}
-
 bool bucket_must_encrypt(const struct bucket_call *c)
 {
     return c->bucket.settings[BUCKET_ENCRYPTION].len > 0 && c->req->attrs.cipher.len == 0;
@@ -101,12 +72,13 @@ static int object_judge(const struct bucket_call *c, const struct bucket_object_
     const struct bucket_request *req = c->req;
     const struct bucket_object *there = &row->object;
     bool is_there = row->body != 0;
+    const bool matches = is_there && memcmp(&req->match, &there->etag, sizeof(req->match)) == 0;
 
-    if (req->if_absent && is_there)
+    if ((req->if_absent && is_there) || (req->if_differs && matches))
         return -ECANCELED;
     if ((req->if_match || req->if_match_any) && !is_there)
         return -ENOENT;
-    if (req->if_match && memcmp(&req->match, &there->etag, sizeof(req->match)) != 0)
+    if (req->if_match && !matches)
         return -ECANCELED;
     return size > BUCKET_OBJECT_MAX || c->bucket.bytes - there->size + size > BUCKET_BYTES_MAX
                ? -EFBIG

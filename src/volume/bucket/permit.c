@@ -169,6 +169,13 @@ static uint8_t bucket_grant(const struct permit_question *q)
 
 /* ---- The decision ---- */
 
+/* A policy that lets a user upload gives no rights over the objects, unless the bucket's owner has
+ * chosen that by ownership controls. A WRITE grant does, for as long as it lasts. */
+static bool uploader_has_rights(const struct permit_question *q)
+{
+    return (q->bucket_access & BUCKET_OWNERSHIP) || acl_grants(q, q->bucket_acl, ACL_WRITE);
+}
+
 bool permit(const struct permit_question *q)
 {
     const struct action *a = &actions[q->action];
@@ -186,7 +193,7 @@ bool permit(const struct permit_question *q)
     /* A policy speaks for the bucket's owner, who cannot give away what belongs to others. */
     const bool is_buckets =
         slice_equals(owner, q->bucket_owner) || !(q->bucket_access & BUCKET_OWNERSHIP);
-    if (slice_equals(q->user, owner) ||
+    if ((slice_equals(q->user, owner) && uploader_has_rights(q)) ||
         (is_buckets && (effect == POLICY_ALLOW || slice_equals(q->user, q->bucket_owner))))
         return true;
     return has_acls && (acl_grants(q, q->bucket_acl, bucket_grant(q)) ||

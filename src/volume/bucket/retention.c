@@ -56,9 +56,20 @@ int bucket_lock_check(struct bucket_call *c)
     return retains && wanted->until_ms <= c->b->agreed_ms ? -ERANGE : 0;
 }
 
+void buckets_set_compliance_max(struct buckets *b, int64_t ms)
+{
+    b->compliance_max_ms = ms;
+}
+
 static int guard_check(struct bucket_call *c, const struct bucket_attrs *attrs)
 {
-    if (attrs->retention != BUCKET_COMPLIANCE || attrs->until_ms <= c->req->guarded_ms)
+    const int64_t now_ms = c->b->agreed_ms != 0 ? c->b->agreed_ms : c->req->now_ns / 1000000;
+
+    if (attrs->retention != BUCKET_COMPLIANCE)
+        return 0;
+    if (attrs->until_ms > now_ms && attrs->until_ms - now_ms > c->b->compliance_max_ms)
+        return -E2BIG;
+    if (attrs->until_ms <= c->req->guarded_ms)
         return 0;
     c->reply->attrs.until_ms = attrs->until_ms;
     return -ENOLCK;

@@ -80,6 +80,7 @@ static const struct schema_step steps[] = {
      "NULL,"
      " phase INTEGER NOT NULL, rank INTEGER NOT NULL, examined INTEGER NOT NULL,"
      " removed INTEGER NOT NULL, key BLOB NOT NULL);"
+     "CREATE TABLE unfinished (bucket INTEGER PRIMARY KEY, bytes INTEGER NOT NULL);"
      "CREATE TABLE forward (name BLOB PRIMARY KEY, volume INTEGER NOT NULL) WITHOUT ROWID;"},
 };
 
@@ -211,6 +212,16 @@ static const char *const queries[BUCKET_QUERY_COUNT] = {
     [BUCKET_FORWARD_GET] = "SELECT volume FROM forward WHERE name = ?1",
     [BUCKET_FORWARD_ADD] = "INSERT INTO forward VALUES (?2, ?1)",
 
+    [BUCKET_UNFINISHED_GET] = "SELECT bytes FROM unfinished WHERE bucket = ?1",
+    [BUCKET_UNFINISHED_START] =
+        "REPLACE INTO unfinished SELECT ?1, CAST(total(size) AS INTEGER) FROM upload"
+        " CROSS JOIN part ON part.upload = number WHERE bucket = ?1",
+    [BUCKET_UNFINISHED_ADD] = "UPDATE unfinished SET bytes = bytes + ?2 WHERE bucket = ?1",
+    [BUCKET_UNFINISHED_END_UPLOAD] =
+        "UPDATE unfinished SET bytes = bytes -"
+        " (SELECT CAST(total(size) AS INTEGER) FROM part WHERE upload = ?2) WHERE bucket = ?1",
+    [BUCKET_UNFINISHED_DROP] = "DELETE FROM unfinished WHERE bucket = ?1",
+
     [BUCKET_SWEEP_DUE] =
         "SELECT ended, phase, rank, examined, removed, key, name FROM sweep"
         " CROSS JOIN bucket ON number = sweep.bucket WHERE ended NOT BETWEEN ?1 AND ?2"
@@ -322,6 +333,7 @@ int buckets_open(sqlite3 *db, struct buckets **out)
     b->db = db;
     b->level = level;
     b->left = UINT64_MAX;
+    b->compliance_max_ms = INT64_MAX;
     rc = queries_prepare(db, queries, BUCKET_QUERY_COUNT, b->queries);
     if (rc == SQLITE_OK)
         rc = bucket_order_open(b);

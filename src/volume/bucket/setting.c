@@ -194,6 +194,9 @@ int bucket_settings_write(struct bucket_call *c)
         rc = bucket_setting_write(c, c->bucket.number, kind, value);
         if (rc == 0 && kind == BUCKET_LIFECYCLE)
             rc = bucket_sweep_restart(c, value.len > 0);
+        if (rc == 0 && kind == BUCKET_QUOTA_BYTES)
+            rc = bucket_run(c->b, value.len > 0 ? BUCKET_UNFINISHED_START : BUCKET_UNFINISHED_DROP,
+                            c->bucket.number);
     }
     return rc;
 }

@@ -89,6 +89,8 @@ int bucket_upload_drop(struct buckets *b, uint64_t bucket, struct slice key, uin
 
     if (rc == 0)
         rc = query_run(st);
+    if (rc == 0)
+        rc = query_run(bucket_query(b, BUCKET_UNFINISHED_END_UPLOAD, COUNT_OF(values), values));
     return rc != 0 ? rc : bucket_loosen(b, BUCKET_LOOSE_UPLOAD, number);
 }
 
@@ -142,14 +144,36 @@ static int part_set(struct bucket_call *c, const struct part *part)
     return rc != 0 ? rc : query_run(st);
 }
 
+/* The request's part, without its headers; all zeros if there is none. */
+static int part_get(struct bucket_call *c, struct part *out)
+{
+    sqlite3_stmt *st = parts_after(c, c->req->part - 1);
+    const int rc = part_next(st, out);
+
+    sqlite3_reset(st);
+    if (out->number != c->req->part)
+        *out = (struct part){0};
+    return rc;
+}
+
+int bucket_part_quota_check(struct bucket_call *c, uint64_t size)
+{
+    struct part there;
+    const int rc = part_get(c, &there);
+
+    return rc != 0 ? rc : bucket_quota_check_bytes(c, there.object.size, size);
+}
+
 /* The part takes the place of the one with its number. */
 static int part_replace(struct bucket_call *c, const struct part *now)
 {
     struct part there;
-    sqlite3_stmt *st = parts_after(c, now->number - 1);
-    int rc = part_next(st, &there);
+    int rc = part_get(c, &there);
+    const int64_t growth[] = {(int64_t)c->bucket.number,
+                              (int64_t)(now->object.size - there.object.size)};
 
-    sqlite3_reset(st);
+    if (rc == 0)
+        rc = query_run(bucket_query(c->b, BUCKET_UNFINISHED_ADD, COUNT_OF(growth), growth));
     if (rc == 0)
         rc = part_set(c, now);
     c->reply->object = now->object;
@@ -158,7 +182,7 @@ static int part_replace(struct bucket_call *c, const struct part *now)
 }
 
 /* May the request put a part there? Or c->is_past. */
-static int part_open(struct bucket_call *c)
+static int part_open(struct bucket_call *c, uint64_t size)
 {
     struct bucket_object_row upload;
     struct part there;
@@ -171,9 +195,9 @@ static int part_open(struct bucket_call *c)
         rc = -EKEYREJECTED;
     if (rc != 0)
         return rc;
-    sqlite3_stmt *st = parts_after(c, c->req->part - 1);
-    rc = part_next(st, &there);
-    sqlite3_reset(st);
+    rc = part_get(c, &there);
+    if (rc == 0)
+        rc = bucket_quota_check_bytes(c, there.object.size, size);
     return rc != 0 || there.number != c->req->part
                ? rc
                : bucket_order_judge(c, there.ticket, there.object.id);
@@ -182,7 +206,7 @@ static int part_open(struct bucket_call *c)
 int bucket_part_put(struct bucket_call *c)
 {
     struct part now = {.number = c->req->part, .object = c->req->object};
-    int rc = part_open(c);
+    int rc = part_open(c, now.object.size);
 
     now.object.modified_ns = c->req->now_ns;
     if (rc == 0)
@@ -222,7 +246,7 @@ int bucket_part_copy(struct bucket_call *c)
     struct part now = {.number = c->req->part, .object = c->req->object};
     struct bucket_object_row source;
     uint64_t at = 0;
-    int rc = part_open(c);
+    int rc = part_open(c, c->req->source_len);
 
     if (rc == 0)
         rc = bucket_source_open(c, &source);

@@ -80,6 +80,12 @@ def locks(bucket, at):
     refused(DENIED, s3.delete_object, **it, BypassGovernanceRetention=True)
     s3.put_object_legal_hold(**it, LegalHold={"Status": "OFF"})
     refused(DENIED, s3.delete_object, **it)
+    for limit in "off", "1h":
+        cli("config", "set", "s3.compliance_max", limit)
+        eventually(lambda: outcome(s3.put_object, **at, ObjectLockMode="COMPLIANCE", ObjectLockRetainUntilDate=later(5)) ==
+                   (DENIED if limit == "off" else "OK"))
+    refused(DENIED, s3.put_object_retention, **it, Retention={"Mode": "COMPLIANCE", "RetainUntilDate": later(7200)},
+            BypassGovernanceRetention=True)
     set_policy(bucket, statement(bucket + "/*", "s3:Delete*"))
     refused(DENIED, bob.delete_object, **it, BypassGovernanceRetention=True)
     end = later(8)
@@ -126,6 +132,29 @@ def policies(bucket, at):
     refused(DENIED, anonymous.get_object, **at)
     refused(DENIED, s3.put_bucket_policy, Bucket=bucket, Policy=public)
     refused(DENIED, s3.put_bucket_acl, Bucket=bucket, ACL="public-read-write")
+
+
+def dropbox(bucket, at):
+    set_policy(bucket, statement(bucket + "/*", "s3:PutObject"))
+    bob.put_object(**at, Body=b"his")
+    outcome(bob.put_object, **at, Body=b"his", GrantFullControl="id=bob")
+    refused(DENIED, bob.get_object, **at)
+    refused(DENIED, bob.put_object_acl, **at, ACL="public-read")
+    refused(DENIED, bob.copy_object, Bucket=bucket, Key="copy", CopySource=at)
+    assert read(s3, **at) == b"his"
+    s3.put_bucket_acl(Bucket=bucket, GrantWrite="id=bob")
+    assert read(bob, **at) == b"his"
+
+
+def conditions(bucket, at):
+    def put_unless(etag):
+        writer = client()
+        writer.meta.events.register("before-call.s3", lambda params, **_: params["headers"].update({"If-None-Match": etag}))
+        return outcome(writer.put_object, **at)
+    old = s3.put_object(**at, Body=b"old")["ETag"]
+    assert [put_unless(etag) for etag in (old, f'"x", {old}', '"x"', old)] == ["PreconditionFailed", "NotImplemented", "OK", "OK"]
+    set_policy(bucket, statement(bucket + "/*", "s3:PutObject", "*", "Deny", Condition={"Null": {"s3:if-none-match": True}}))
+    assert [put_unless(etag) for etag in (old, "*")] == [DENIED, "PreconditionFailed"]
 
 
 def grants(bucket, at):
@@ -218,6 +247,23 @@ def quotas(bucket, at):
     refused("QuotaExceeded", s3.put_object, Bucket=bucket, Key="3")
 
 
+def unfinished(bucket, at):
+    """Parts count towards the quota, even those from before it was set."""
+    first, second = (dict(at, UploadId=s3.create_multipart_upload(**at)["UploadId"]) for _ in range(2))
+    s3.put_object(**at, Body=bytes(240))
+    s3.upload_part(**first, PartNumber=1, Body=bytes(6000))
+    cli("bucket", "set", bucket, "--quota", "10K")
+    refused("QuotaExceeded", s3.upload_part, **second, PartNumber=1, Body=bytes(4001))
+    for _ in range(2):
+        etag = s3.upload_part(**second, PartNumber=1, Body=bytes(4000))["ETag"]
+    refused("QuotaExceeded", s3.upload_part_copy, **second, PartNumber=2, CopySource=at)
+    refused("QuotaExceeded", s3.put_object, Bucket=bucket, Key="2", Body=b"x")
+    s3.complete_multipart_upload(**second, MultipartUpload={"Parts": [{"PartNumber": 1, "ETag": etag}]})
+    cli("volume", "check", cli("bucket", "show", bucket)["volume"])
+    s3.abort_multipart_upload(**first)
+    assert [outcome(s3.put_object, Bucket=bucket, Key="2", Body=bytes(n)) for n in (6241, 6240)] == ["QuotaExceeded", "OK"]
+
+
 def customer(key):
     return {"SSECustomerAlgorithm": "AES256", "SSECustomerKey": base64.b64encode(key).decode(),
             "SSECustomerKeyMD5": base64.b64encode(hashlib.md5(key).digest()).decode()}
@@ -252,7 +298,8 @@ def encryption(bucket, at):
 
 
 failed = []
-for test in versions, parts, policies, grants, limited, signatures, forms, quotas, encryption, lifecycle, locks:
+for test in (versions, parts, policies, dropbox, conditions, grants, limited, signatures, forms, quotas, unfinished, encryption,
+             lifecycle, locks):
     try:
         s3.create_bucket(Bucket=test.__name__)
         test(test.__name__, {"Bucket": test.__name__, "Key": "k"})

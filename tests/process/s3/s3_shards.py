@@ -1,7 +1,8 @@
-"""Buckets on several volumes: placement, lists, copies, snapshots of all, and a shard that is down."""
+"""Buckets on several volumes: placement, lists, copies, snapshots of all, conversion, and a shard that is down."""
 
 import os
 import signal
+import subprocess
 import threading
 import time
 
@@ -81,6 +82,25 @@ def snapshots():
         cli("volume", "check", volume["name"])
 
 
+def scheduled_snapshots_survive_conversion():
+    for bucket in NEW:
+        write(bucket, DATA[:9000])
+    cli("snapshot", "schedule", "volume:s3/1", "--every", "1d", "--keep", "2", fails="all buckets")
+    cli("snapshot", "schedule", "volume:s3", "--every", "1d", "--keep", "2")
+    eventually(lambda: cli("snapshot", "list", "volume:s3/3"))
+    name = cli("snapshot", "list", "volume:s3")[0]["name"].split("@")[-1]
+    cli("snapshot", "schedule", "volume:s3", "--every", "none")
+    for bucket in NEW:
+        write(bucket, DATA[-9000:])
+    cli("pool", "convert", "default", "--ec", "2+1")
+    assert all(read(other, Bucket=bucket, Key="k") == DATA[-9000:] for bucket in NEW)
+    cli("snapshot", "rollback", f"volume:s3@{name}", "--yes")
+    assert all(read(other, Bucket=bucket, Key="k") == DATA[:9000] for bucket in NEW)
+    cli("snapshot", "delete", f"volume:s3@{name}")
+    assert cli("snapshot", "list") == []
+    cli("pool", "set", "default", "--min-size", "2")
+
+
 def pools():
     cli("pool", "create", "frail", "--replicas", "3", "--min-size", "3")
     cli("bucket", "create", "cold", "--pool", "frail", fails="no shard")
@@ -95,6 +115,7 @@ def pools():
 
 def isolation():
     """Without a node, the pool `frail` stops."""
+    cli("snapshot", "create", "volume:s3@whole")
     os.kill(DEMO["nodes"][2]["pid"], signal.SIGKILL)
     waiting = [threading.Thread(target=outcome, args=[call], kwargs={"Bucket": "cold", "Key": "k"}, daemon=True)
                for call in [s3.put_object] + [s3.get_object] * 40]
@@ -108,7 +129,28 @@ def isolation():
     assert time.monotonic() - start < 30 and waiting[0].is_alive()
 
 
-for step in spread, copies, snapshots, pools, isolation:
+def in_background(*words):
+    process = subprocess.Popen([os.environ["SKERRY"], "--admin", DEMO["nodes"][0]["admin"], *words])
+    time.sleep(1)
+    return process
+
+
+def rollback_leaves_no_orphan():
+    """The catalog forwards a name, and is rolled back while the API and a gateway wait for the stopped shard."""
+    create = in_background("bucket", "create", "orphan", "--pool", "frail")
+    by_s3 = threading.Thread(target=outcome, args=[client(attempts=1).create_bucket], kwargs={"Bucket": "orphan"})
+    by_s3.start()
+    time.sleep(1)
+    rollback = in_background("snapshot", "rollback", "volume:s3@whole", "--yes")
+    cli("pool", "set", "frail", "--min-size", "2")
+    assert rollback.wait() == 0
+    create.wait()
+    by_s3.join()
+    assert all(shown(bucket) for bucket in names())
+    cli("snapshot", "delete", "volume:s3@whole")
+
+
+for step in spread, copies, snapshots, scheduled_snapshots_survive_conversion, pools, isolation, rollback_leaves_no_orphan:
     step()
     print(step.__name__, flush=True)
 cli("volume", "delete", "s3", "--yes")
