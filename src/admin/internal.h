@@ -67,9 +67,11 @@ struct admin_op {
     char class[META_CLASS_MAX], tags[META_LABELS_MAX]; /* that its command sets */
     char description[META_NAME_MAX];                   /* the same */
     void *memory;                                      /* admin_memory() */
-    json_t *rows;                  /* of a list that comes in pieces; or what was made */
-    uint32_t pool;                 /* that a new bucket is to be in; 0: any */
-    uint64_t made;                 /* the number of a bucket; or how many locks were broken */
+    json_t *rows;  /* of a list that comes in pieces; or what was made */
+    uint32_t pool; /* that a new bucket is to be in; 0: any */
+    uint64_t made; /* the number of a bucket; or how many locks were broken */
+    uint64_t check_id;
+    bool is_one_step;              /* of that check */
     uint64_t image;                /* whose snapshot it is about: names may change meanwhile */
     const struct problem *missing; /* admin_submit_missing() */
     struct meta_call note;
@@ -202,8 +204,8 @@ void *admin_memory(struct admin_op *op, size_t size);
  * is made once for each Idempotency-Key. */
 enum admin_ask_how {
     ADMIN_ASK_READ,
-    ADMIN_ASK_SLOW,
-    ADMIN_ASK_STEP, /* one of several changes, so not under the Idempotency-Key */
+    ADMIN_ASK_CHECK, /* a step of the one that op.check_id names */
+    ADMIN_ASK_STEP,  /* one of several changes, so not under the Idempotency-Key */
     ADMIN_ASK_CHANGE
 };
 void admin_ask(struct admin_op *op, uint32_t volume, size_t len, size_t size,

@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <unistd.h>
 
 #include "base/check.h"
@@ -379,15 +380,32 @@ int cli_volume_show(struct cli *c, struct problem *p)
     return 0;
 }
 
-int cli_volume_check(struct cli *c, struct problem *p)
+/* Step by step, so that the check ends when this command is interrupted. */
+static int volume_check_run(struct cli *c, json_t **reply, struct problem *p)
 {
     char path[600], admin[512];
-    size_t index;
-    json_t *reply, *line;
+    uint32_t id = 0;
+
     api_path(path, sizeof(path), "volumes", c->args[0]);
     strncat(path, "/check", sizeof(path) - strlen(path) - 1);
-    if (target_admin_path(&c->target, admin, sizeof(admin), p) < 0 ||
-        api_call(admin, "POST", path, NULL, 240, &reply, p) < 0)
+    if (target_admin_path(&c->target, admin, sizeof(admin), p) < 0)
+        return -1;
+    check(getrandom(&id, sizeof(id), 0) == sizeof(id));
+    for (;;) {
+        json_t *body = json_pack("{s:I}", "id", (json_int_t)id + 1);
+        if (api_call(admin, "POST", path, body, 240, reply, p) < 0)
+            return -1;
+        if (!json_is_true(json_object_get(*reply, "running")))
+            return 0;
+        json_decref(*reply);
+    }
+}
+
+int cli_volume_check(struct cli *c, struct problem *p)
+{
+    size_t index;
+    json_t *reply, *line;
+    if (volume_check_run(c, &reply, p) < 0)
         return -1;
     bool sound = json_is_true(json_object_get(reply, "sound"));
     c->exit_code = sound ? 0 : 1;

@@ -111,7 +111,7 @@ static int db_error(struct db *db, int code)
         return vfs_error(db->vfs);
     if (code == 0 || code == SQLITE_DONE || code == SQLITE_ROW)
         return 0;
-    if (code > 0)
+    if (code > 0 && code != SQLITE_INTERRUPT)
         log_error("volume", "SQLite: %s code=%d", sqlite3_errmsg(vfs_db(db->vfs)), code);
     if (code == SQLITE_FULL || code == SQLITE_TOOBIG)
         return -EFBIG;
@@ -812,6 +812,13 @@ int db_upgrade(struct db *db, uint32_t cluster_level)
 struct vfs_range db_pages(const struct db *db)
 {
     return vfs_pages(db->vfs);
+}
+
+void db_set_yield(struct db *db, int (*yield)(void *arg), void *arg)
+{
+    enum { INSTRUCTIONS = 1 << 15 };
+
+    sqlite3_progress_handler(vfs_db(db->vfs), INSTRUCTIONS, yield, arg);
 }
 
 void db_set_cache(struct db *db, uint64_t bytes)

@@ -63,6 +63,8 @@ void db_close(struct db *db);
 int db_upgrade(struct db *db, uint32_t cluster_level);
 
 void db_set_cache(struct db *db, uint64_t bytes);
+/* Long queries call `yield` every few milliseconds of work, and fail if it returns other than 0. */
+void db_set_yield(struct db *db, int (*yield)(void *arg), void *arg);
 struct vfs_range db_pages(const struct db *db); /* as vfs_pages() */
 
 /* Nobody else has had the volume since it was `opened` before: ages go on. */

@@ -1193,6 +1193,8 @@ static void request_on_lent(struct loop_msg *msg)
     v->cache.used_ns = loop_turn_ns(v->owners->loop);
     list_init(&r->link);
     const bool is_check = db_request_is_check(v->kind, r->db.request);
+    if (is_check && readers_join_check(&v->owners->readers, v->volume, request_for_reader(v, r)))
+        return;
     if (is_check && v->check == NULL)
         v->check = r;
     else if (is_check || !owned_admits(v, r, &head))

@@ -58,16 +58,6 @@ void queries_finalize(sqlite3_stmt **queries, int count)
         sqlite3_finalize(queries[i]);
 }
 
-enum { LIMIT_STEPS = 1 << 20 }; /* between two looks at how many there were */
-
-static int limit_is_reached(void *arg)
-{
-    struct query_limit *l = arg;
-
-    l->steps += LIMIT_STEPS;
-    return l->steps > l->steps_max;
-}
-
 int query_garbage(sqlite3_stmt *st, struct ages ages, int64_t seconds, uint64_t *number,
                   uint64_t *size)
 {
@@ -82,15 +72,4 @@ int query_garbage(sqlite3_stmt *st, struct ages ages, int64_t seconds, uint64_t 
         *number = query_column(st, 0);
     sqlite3_reset(st);
     return 0;
-}
-
-void query_limit_begin(sqlite3 *db, struct query_limit *l, uint64_t steps_max)
-{
-    *l = (struct query_limit){.steps_max = steps_max};
-    sqlite3_progress_handler(db, LIMIT_STEPS, limit_is_reached, l);
-}
-
-void query_limit_end(sqlite3 *db)
-{
-    sqlite3_progress_handler(db, 0, NULL, NULL);
 }

@@ -41,12 +41,4 @@ int query_garbage(sqlite3_stmt *st, struct ages ages, int64_t seconds, uint64_t 
 int queries_prepare(sqlite3 *db, const char *const *sql, int count, sqlite3_stmt **out);
 void queries_finalize(sqlite3_stmt **queries, int count);
 
-/* Until its end, queries of the connection may take so many steps of SQLite's machine, all
- * together; then they end with SQLITE_INTERRUPT. */
-struct query_limit {
-    uint64_t steps, steps_max;
-};
-void query_limit_begin(sqlite3 *db, struct query_limit *l, uint64_t steps_max);
-void query_limit_end(sqlite3 *db);
-
 #endif /* VOLUME_QUERY_H */

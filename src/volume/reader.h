@@ -2,6 +2,9 @@
  * `volume check`. Each has a worker and a cache of its own, so no volume waits for it. A snapshot is
  * opened when it is first asked for, and closed when it is idle or another one needs its place.
  *
+ * A check whose request has an id runs in steps of about a second. Each but the last ends with
+ * -EINPROGRESS, and the next request with that id resumes it. If none comes, it is dropped.
+ *
  * Threading: one loop. Memory: a request belongs to the reader until done(). */
 
 #ifndef VOLUME_READER_H
@@ -22,7 +25,7 @@ struct readers {
 
 struct reader_request {
     struct db_request *db; /* one that changes nothing */
-    /* 0: `db` has a reply. -EAGAIN: ask again. Otherwise the database cannot be read. */
+    /* 0: `db` has a reply. -EAGAIN, -EINPROGRESS: ask again. Otherwise the database cannot be read. */
     void (*done)(struct reader_request *r, int status);
     struct list link; /* private */
 };
@@ -42,5 +45,7 @@ bool readers_ask_snapshot(struct readers *all, const struct map_snapshot *snapsh
                           struct reader_request *r);
 bool readers_ask_check(struct readers *all, const struct reader_check *what,
                        struct reader_request *r);
+/* False: no check of that volume is under way, and `r` was not taken. */
+bool readers_join_check(struct readers *all, uint32_t volume, struct reader_request *r);
 
 #endif /* VOLUME_READER_H */

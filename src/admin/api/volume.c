@@ -16,7 +16,7 @@
 
 enum {
     VOLUME_USE_MS = 1500,
-    VOLUME_CHECK_MS = 180000,
+    VOLUME_CHECK_MS = 180000, /* for a step; an owner of release 0.2 does it all in one */
     VOLUME_ASK_SIZE = FS_REQUEST_MAX + (16 << 10), /* the reply is a few numbers, or faults */
 };
 
@@ -49,7 +49,8 @@ static void volume_ask(struct admin_op *op, bool check, uint64_t timeout_ms)
         return;
     }
     size_t len = volume_request(v->kind, check, admin_memory(op, VOLUME_ASK_SIZE));
-    admin_ask(op, v->id, len, VOLUME_ASK_SIZE, check ? ADMIN_ASK_SLOW : ADMIN_ASK_READ, timeout_ms);
+    admin_ask(op, v->id, len, VOLUME_ASK_SIZE, check ? ADMIN_ASK_CHECK : ADMIN_ASK_READ,
+              timeout_ms);
 }
 
 /* An owner of release 0.1 says what is free as if nothing but its volume were there. */
@@ -85,7 +86,7 @@ static int facts_of_buckets(struct slice reply, struct volume_facts *out)
     return 0;
 }
 
-/* -ENOENT: the volume does not exist (any more); -EFBIG: it has too many files for a check;
+/* -ENOENT: the volume does not exist (any more); -EINPROGRESS: a check needs another step;
  * -ETIMEDOUT: it has no owner that answers. In any case, the faults belong to the caller. */
 static int volume_facts(const struct admin_op *op, struct volume_facts *out)
 {
@@ -209,9 +210,22 @@ void admin_volume_was_set(struct admin_op *op)
         admin_answer(op, 200, admin_json_volume(op->admin->map, v));
 }
 
+/* A client that names an id asks for each step itself. */
 void admin_volume_check(struct admin_op *op)
 {
-    volume_ask(op, true, VOLUME_CHECK_MS);
+    static const struct admin_key keys[] = {{"id", JSON_INTEGER, false}};
+    struct problem p;
+    json_t *body = admin_body(op, &p);
+
+    op->check_id = (uint64_t)json_integer_value(json_object_get(body, "id"));
+    op->is_one_step = op->check_id != 0;
+    if (!op->is_one_step)
+        op->check_id = loop_random_u64(op->admin->config.loop);
+    if (body != NULL && !admin_body_fits(body, keys, COUNT_OF(keys), &p))
+        admin_answer_problem(op, &p);
+    else
+        volume_ask(op, true, VOLUME_CHECK_MS);
+    json_decref(body);
 }
 
 static void volume_check_failed(struct admin_op *op, int error)
@@ -221,7 +235,8 @@ static void volume_check_failed(struct admin_op *op, int error)
     if (error == -EFBIG) {
         problem_set(&p, PROBLEM_FAILED, "too_many_files",
                     "volume %.128s has too many files for a check", op->name);
-        problem_why(&p, "the work of a check is limited, to about 13 million files");
+        problem_why(&p, "its owner runs an older release, which stops at about 13 million files");
+        problem_action(&p, "upgrade that node");
     } else if (error == -ENOBUFS) {
         problem_set(&p, PROBLEM_FAILED, "check_unfinished",
                     "volume %.128s changed too much during the check", op->name);
@@ -241,11 +256,16 @@ void admin_volume_checked(struct admin_op *op)
     struct volume_facts f;
     int result = volume_facts(op, &f);
 
+    op->is_unchanged = result == -EINPROGRESS;
     if (result == 0)
         admin_answer(op, 200,
                      json_pack("{s:s, s:I, s:b, s:O}", "name", op->name, "files",
                                (json_int_t)f.files, "sound", json_array_size(f.faults) == 0,
                                "faults", f.faults));
+    else if (result == -EINPROGRESS && op->is_one_step)
+        admin_answer(op, 202, json_pack("{s:b}", "running", true));
+    else if (result == -EINPROGRESS)
+        admin_ask_again(op, op->u.ask.call.volume);
     else if (result == -ENOENT)
         admin_answer_not_found(op, "volume");
     else

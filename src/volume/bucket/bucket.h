@@ -379,9 +379,7 @@ int buckets_clean(struct buckets *b, struct ages ages, bool *has_more);
 int buckets_garbage_next(struct buckets *b, struct ages ages, uint64_t *number, uint64_t *len);
 int buckets_garbage_done(struct buckets *b, uint64_t number);
 
-/* Reads everything and changes nothing. -EFBIG: it would take more than BUCKET_CHECK_STEPS of
- * SQLite's machine. */
-#define BUCKET_CHECK_STEPS UINT64_C(1000000000)
+/* Reads everything and changes nothing. */
 enum { BUCKET_FAULTS_MAX = 32 };
 struct bucket_faults {
     uint64_t count; /* 0: all is well */

@@ -3,10 +3,10 @@
 
 #include "volume/bucket/internal.h"
 
-#include <errno.h>
 #include <stdio.h>
 
 #include "base/check.h"
+#include "volume/tally.h"
 
 enum { WINDOW_MAX = 1 << 20 }; /* numbers */
 
@@ -96,6 +96,16 @@ static const struct rule contents = {
     " WHERE content BETWEEN ?1 AND ?2 GROUP BY content) ON used = number"
     " WHERE number BETWEEN ?1 AND ?2 AND refs IS NOT found"};
 
+/* The same two rules for tally.h. A row without references never balances. */
+static const char body_references[] =
+    "SELECT body, 0, 1 FROM object WHERE body <> 0 UNION ALL SELECT id, 0, 1 FROM part"
+    " UNION ALL SELECT body, 0, 1 FROM version WHERE body <> 0"
+    " UNION ALL SELECT number, 0, iif(refs > 0, -refs, 1) FROM body";
+
+static const char content_references[] =
+    "SELECT content, 0, 1 FROM segment WHERE content <> 0"
+    " UNION ALL SELECT number, 0, iif(refs > 0, -refs, 1) FROM content";
+
 static void fault(struct bucket_faults *out, const char *what, uint64_t number)
 {
     if (out->count < BUCKET_FAULTS_MAX) {
@@ -121,14 +131,17 @@ static int check_rule(struct buckets *b, const struct rule *rule, int64_t first,
     return rc == SQLITE_DONE ? 0 : rc;
 }
 
-/* For each window in which the table has numbers. */
-static int check_windows(struct buckets *b, const char *next, const struct rule *rule,
-                         struct bucket_faults *out)
+/* For each window in which the table has numbers, and whose tally is off. */
+static int check_windows(struct buckets *b, const char *next, const char *references,
+                         const struct rule *rule, struct bucket_faults *out)
 {
     sqlite3_stmt *st;
+    struct tally tally;
     int64_t first = 0;
     int rc = sqlite3_prepare_v2(b->db, next, -1, &st, NULL);
 
+    if (rc == 0)
+        rc = tally_take(&tally, b->db, references);
     while (rc == 0) {
         bool found;
         rc = query_row(query_bind(st, 1, &first), &found);
@@ -136,38 +149,29 @@ static int check_windows(struct buckets *b, const char *next, const struct rule 
             break;
         first = sqlite3_column_int64(st, 0);
         sqlite3_reset(st);
-        rc = check_rule(b, rule, first, out);
+        if (!tally_is_balanced(&tally, (uint64_t)first, (uint64_t)first + WINDOW_MAX - 1))
+            rc = check_rule(b, rule, first, out);
         first += WINDOW_MAX;
     }
     sqlite3_finalize(st);
     return rc;
 }
 
-static int check_all(struct buckets *b, struct bucket_faults *out)
+int buckets_check(struct buckets *b, struct bucket_faults *out)
 {
     int rc = 0;
 
+    *out = (struct bucket_faults){0};
     for (size_t i = 0; i < COUNT_OF(rules) && rc == 0; i++)
         rc = check_rule(b, &rules[i], 0, out);
     if (rc == 0)
         rc = check_windows(b, "SELECT number FROM body WHERE number >= ?1 ORDER BY number LIMIT 1",
-                           &bodies, out);
+                           body_references, &bodies, out);
     if (rc == 0)
         rc = check_windows(b,
                            "SELECT number FROM content WHERE number >= ?1 ORDER BY number LIMIT 1",
-                           &contents, out);
+                           content_references, &contents, out);
     return rc;
-}
-
-int buckets_check(struct buckets *b, struct bucket_faults *out)
-{
-    struct query_limit limit;
-
-    *out = (struct bucket_faults){0};
-    query_limit_begin(b->db, &limit, BUCKET_CHECK_STEPS);
-    int rc = check_all(b, out);
-    query_limit_end(b->db);
-    return rc == SQLITE_INTERRUPT ? -EFBIG : rc;
 }
 
 /* ---- requests ---- */

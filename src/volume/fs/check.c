@@ -1,6 +1,6 @@
 /*
  * Checks that everything is consistent. It reads everything in bounded memory: names are counted
- * for a window of file numbers at a time, with one pass over all names for each window.
+ * for a window of file numbers at a time, with one pass over all names for each window whose tally is off.
  */
 
 #include "volume/fs/internal.h"
@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "volume/tally.h"
 
 enum {
     WINDOW_MAX = 1 << 20, /* files */
@@ -27,6 +28,8 @@ struct checker {
     struct fs_faults *out;
     struct seen *seen; /* of files `first` … `first` + `count` - 1 */
     uint64_t first, count;
+    bool is_counted; /* `seen` is filled in */
+    struct tally tally;
     struct fs_totals found;
 };
 
@@ -57,6 +60,15 @@ static int each(struct checker *k, const char *sql, int (*row)(struct checker *,
 }
 
 /* ---- names ---- */
+
+/* What check_links() demands. The kind of a folder's name is its parent; -1 stands for "..". */
+static const char references[] =
+    "SELECT file, iif(type = 2, folder, 0), 1 FROM entry INDEXED BY entry_cookie"
+    " LEFT JOIN node USING (file)"
+    " UNION ALL SELECT file, iif(type = 2, parent, 0),"
+    " CASE WHEN type = 2 THEN -(file != 1) WHEN links > 0 THEN -links ELSE 1 END FROM node"
+    " UNION ALL SELECT parent, -1, 1 FROM node WHERE type = 2 AND file != 1"
+    " UNION ALL SELECT file, -1, 2 - links FROM node WHERE type = 2";
 
 static int count_name(struct checker *k, sqlite3_stmt *st)
 {
@@ -147,18 +159,24 @@ static int check_file(struct checker *k, sqlite3_stmt *st)
         fault(k, "a missing type", n.attr.file);
     if (n.trim_from > n.trim_end || (n.trim_end > 0 && n.attr.type != FS_FILE))
         fault(k, "an impossible trim", n.attr.file);
-    check_links(k, &n);
+    if (k->is_counted)
+        check_links(k, &n);
     return n.attr.type == FS_FOLDER ? check_way_up(k, &n) : 0;
+}
+
+static int count_window(struct checker *k)
+{
+    memset(k->seen, 0, k->count * sizeof(*k->seen));
+    const int rc = each(k, "SELECT file, folder FROM entry", count_name);
+    return rc != 0 ? rc : each(k, "SELECT file, parent FROM node WHERE type = 2", count_folder);
 }
 
 static int check_window(struct checker *k)
 {
     char sql[128];
 
-    memset(k->seen, 0, k->count * sizeof(*k->seen));
-    int rc = each(k, "SELECT file, folder FROM entry", count_name);
-    if (rc == 0)
-        rc = each(k, "SELECT file, parent FROM node WHERE type = 2", count_folder);
+    k->is_counted = !tally_is_balanced(&k->tally, k->first, k->first + k->count - 1);
+    const int rc = k->is_counted ? count_window(k) : 0;
     sqlite3_snprintf(sizeof(sql), sql, "SELECT file FROM node WHERE file BETWEEN %lld AND %lld",
                      (long long)k->first, (long long)(k->first + k->count - 1));
     return rc != 0 ? rc : each(k, sql, check_file);
@@ -212,9 +230,11 @@ static const char holes_and_locks[] =
 
 static int check_all(struct checker *k, const struct fs_totals *t)
 {
-    int rc = each(k, "SELECT file FROM entry WHERE file NOT IN (SELECT file FROM node)",
-                  name_of_nothing);
+    int rc = tally_take(&k->tally, k->fs->db, references);
 
+    if (rc == 0 && !tally_is_balanced(&k->tally, 0, UINT64_MAX))
+        rc = each(k, "SELECT file FROM entry WHERE file NOT IN (SELECT file FROM node)",
+                  name_of_nothing);
     if (rc == 0)
         rc = each(k,
                   "SELECT DISTINCT folder FROM entry WHERE NOT EXISTS"
@@ -247,7 +267,6 @@ static int check_all(struct checker *k, const struct fs_totals *t)
 int fs_check(struct fs *fs, struct fs_faults *out)
 {
     struct checker k = {.fs = fs, .out = out};
-    struct query_limit limit;
     struct fs_totals t;
     int rc = fs_totals_get(fs, &t);
 
@@ -258,12 +277,10 @@ int fs_check(struct fs *fs, struct fs_faults *out)
     k.seen = malloc((k.count + 1) * sizeof(*k.seen));
     if (k.seen == NULL)
         return -ENOMEM;
-    query_limit_begin(fs->db, &limit, FS_CHECK_STEPS);
     rc = check_all(&k, &t);
-    query_limit_end(fs->db);
     free(k.seen);
     out->files = k.found.files;
-    return rc == SQLITE_INTERRUPT ? -EFBIG : rc;
+    return rc;
 }
 
 int fs_check_call(struct fs_call *c)

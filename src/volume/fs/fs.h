@@ -295,9 +295,7 @@ void fs_tail_done(struct fs *fs, uint64_t file, uint64_t end);
 int fs_inline_get(struct fs *fs, uint64_t file, uint8_t out[FS_INLINE_MAX], size_t *len);
 int fs_inline_drop(struct fs *fs, uint64_t file);
 
-/* Reads everything (seconds for a million files) and changes nothing. -ENOMEM; -EFBIG: it would
- * take more than FS_CHECK_STEPS of SQLite's machine, some 13 million files. */
-#define FS_CHECK_STEPS UINT64_C(1000000000)
+/* Reads everything (seconds for a million files) and changes nothing. -ENOMEM. */
 enum { FS_FAULTS_MAX = 32 };
 struct fs_faults {
     uint64_t files; /* that were looked at */

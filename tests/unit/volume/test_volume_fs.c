@@ -955,6 +955,12 @@ static void check_finds_what_is_wrong(void **state)
         "DELETE FROM node WHERE file = 2",
         "UPDATE node SET links = links + 1 WHERE file = 4",
         "UPDATE node SET links = links + 1 WHERE file = 1",
+        "UPDATE node SET links = 0 WHERE file = 4",
+        "UPDATE node SET links = 0 WHERE file = 4; DELETE FROM entry WHERE file = 4",
+        "UPDATE entry SET folder = 1 WHERE file = 3",
+        "INSERT INTO entry VALUES (1, x'78', 5000000, 3)",
+        ("UPDATE total SET file_last = 5000000; UPDATE entry SET file = 5000000 WHERE file = 4;"
+         " UPDATE node SET file = 5000000, links = 2 WHERE file = 4"),
         "UPDATE total SET files = files + 1",
         "UPDATE total SET bytes = bytes + 1",
         "UPDATE total SET file_last = 3",

@@ -1391,6 +1391,51 @@ static void a_check_sees_one_moment_and_stops_nobody(void **state)
     world_free(w);
 }
 
+/* The disks hang for its first `slow_ms`. Returns the number of files, or -errno. */
+static int check_one_step(struct world *w, uint64_t id, uint64_t slow_ms)
+{
+    const struct fs_request request = {.op = FS_CHECK, .file = FS_ROOT};
+    struct question *q = &one.question;
+
+    question_prepare(w, q, fs_request_encode(&request, q->request, sizeof(q->request)), false);
+    q->call.id = id;
+    q->call.slow = true;
+    volume_call_start(w->volumes, &q->call);
+    w->hangs_from = 1;
+    world_pass(w, slow_ms);
+    w->hangs_from = UINT64_MAX;
+    question_wait(w, q);
+    if (q->call.result < 0)
+        return q->call.result;
+    assert_true(q->reply.status == 0 && q->reply.text.len == 0);
+    return (int)q->reply.files_total;
+}
+
+static void a_long_check_runs_in_steps_while_it_is_wanted(void **state)
+{
+    enum { NAMES = 1000, SLOW_MS = 1500 };
+
+    (void)state;
+    struct world *w = world_create_at(META_LEVEL_LAST);
+    fill_root(w, 1, NAMES - 1);
+    assert_int_equal(check_one_step(w, 0, SLOW_MS), NAMES); /* as release 0.2 asks */
+    assert_int_equal(check_one_step(w, 1, SLOW_MS), -EINPROGRESS);
+    assert_int_equal(make_folder(w, "between two steps"), 0);
+    world_pass(w, 5000);
+    assert_int_equal(check_one_step(w, 1, 0), NAMES);
+
+    assert_int_equal(check_one_step(w, 2, SLOW_MS), -EINPROGRESS);
+    assert_int_equal(make_folder(w, "after it was abandoned"), 0);
+    assert_int_equal(check_one_step(w, 3, 0), NAMES + 2);
+
+    assert_int_equal(check_one_step(w, 4, SLOW_MS), -EINPROGRESS);
+    node_kill(w, 1);
+    w->owner = 2;
+    tell_all(w);
+    assert_int_equal(check_one_step(w, 4, 0), NAMES + 2);
+    world_free(w);
+}
+
 static void busy_volumes_get_more_of_the_cache(void **state)
 {
     const uint64_t total = 800 << 20;
@@ -1417,6 +1462,7 @@ int main(void)
         cmocka_unit_test(late_inline_bytes_undo_nothing),
         cmocka_unit_test(a_write_that_a_spill_may_have_wiped_is_done_again),
         cmocka_unit_test(a_check_sees_one_moment_and_stops_nobody),
+        cmocka_unit_test(a_long_check_runs_in_steps_while_it_is_wanted),
         cmocka_unit_test(busy_volumes_get_more_of_the_cache),
         cmocka_unit_test(the_next_owner_has_what_the_last_one_answered),
         cmocka_unit_test(a_lost_answer_is_given_again),
