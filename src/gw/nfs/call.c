@@ -336,6 +336,8 @@ void nfs_call_take_result(struct nfs_call *call)
 {
     if (call->state == NFS_CALL_LOOKING && call->compound != NULL)
         nfs4_compound_resume(call, NULL);
+    else if (call->state == NFS_CALL_LOOKING && call->rpc.program == ONC_NLM)
+        nlm_call_run(call);
     else if (call->state == NFS_CALL_LOOKING)
         nfs_mount_run(call);
     else if (call->rpc.program == ONC_MOUNT)

@@ -65,7 +65,7 @@ enum {
  */
 enum nfs_call_state {
     NFS_CALL_RECEIVING, /* the rest of its record */
-    NFS_CALL_LOOKING,   /* for an export; then it runs again */
+    NFS_CALL_LOOKING,   /* for an export, or the end of a callback; then it runs again */
     NFS_CALL_WAITING,   /* a WRITE, for others to the same bytes */
     NFS_CALL_ASKING,    /* the owner of the volume */
     NFS_CALL_MOVING,    /* a file's bytes */

@@ -163,6 +163,15 @@ def blocked_locks(a, b, lockd):
     for answer, seen in (GRANTED, DENIED), (None, DENIED), (DENIED, GRANTED):
         offer_to_b().answer(answer)
         assert a.do(TEST, exclusive=False) == seen and a.do(TEST) == DENIED, answer
+    for procedure in CANCEL, UNLOCK:
+        offer_to_b()
+        release = threading.Thread(target=b.do, args=(procedure,))
+        release.start()
+        release.join(0.8)
+        assert release.is_alive() and a.do(TEST, exclusive=False) == DENIED, "a callback outlives its lock"
+        lockd.answer(GRANTED)
+        release.join()
+        assert a.do(TEST, exclusive=False) == GRANTED
     offer_to_b()
     assert b.do(LOCK, block=True) == GRANTED  # it asks again, so it no longer waits for the call
     lockd.answer(DENIED)

@@ -14,8 +14,10 @@
 
 #include "base/log.h"
 #include "gw/nfs/internal.h"
+#include "gw/nfs/nlm/codec.h"
 #include "gw/nfs/proto.h"
 #include "io/sim/sim.h"
+#include "meta/level.h"
 #include "tests/nfs_memory.h"
 
 enum { PEERS = 5, BYTES_MAX = 8 << 20, HELD_MAX = 512, ENOUGH_MS = 200, LOOK_MS = 600 };
@@ -197,7 +199,7 @@ static void peer_on_connected(struct loop_op *op)
     peer_send(p);
 }
 
-static struct peer *peer_connect(struct rig *r, uint32_t i)
+static struct peer *peer_init(struct rig *r, uint32_t i)
 {
     struct peer *p = &r->peers[i];
 
@@ -208,6 +210,13 @@ static struct peer *peer_connect(struct rig *r, uint32_t i)
     loop_op_init(&p->connect, peer_on_connected);
     loop_op_init(&p->send, peer_on_sent);
     loop_op_init(&p->recv, peer_on_received);
+    return p;
+}
+
+static struct peer *peer_connect(struct rig *r, uint32_t i)
+{
+    struct peer *p = peer_init(r, i);
+
     loop_connect(r->client_loop, &p->connect, &r->addr);
     run(r, 50);
     return p;
@@ -2287,10 +2296,95 @@ static void read_of_a_file_that_is_freed_meanwhile_is_stale(void **state)
     rig_deinit(&r);
 }
 
+/* ---- Lock callbacks ---- */
+
+static void say_lock(struct peer *p, enum nlm_procedure procedure, const uint8_t *file,
+                     uint32_t pid)
+{
+    arg_text(p->rig, "cookie");
+    if (procedure != NLM_UNLOCK)
+        arg_words(p->rig, 2, 1u, 1u); /* blocking, exclusive */
+    arg_text(p->rig, "host");
+    arg_handle(p->rig, file);
+    arg_text(p->rig, "owner");
+    arg_words(p->rig, 7, pid, 0u, 0u, 0u, 0u, 0u, 3u);
+    say_call_to(p, ONC_NLM, NLM_VERSION, procedure);
+    run(p->rig, ENOUGH_MS);
+    hear_record(p);
+}
+
+static void answer_callback(struct peer *p, uint32_t result)
+{
+    struct xdr_in call = hear_record(p);
+
+    arg_words(p->rig, 7, xdr_get_u32(&call), 1u, 0u, 0u, 0u, 0u, result);
+    say_record(p, p->rig->args.base, p->rig->args.len);
+    p->rig->args.len = 0;
+    run(p->rig, ENOUGH_MS);
+}
+
+static void ignore_reply(struct nfs_meta *m)
+{
+    assert_int_equal(m->reply.status, 0);
+}
+
+/* The gateway takes a lock for a waiter, and sees the reply only five seconds later. */
+static bool is_called_after_a_freeze(bool cancels_elsewhere)
+{
+    struct rig rig, *r = &rig;
+    struct peer *p = rig_init_mounted(r), *portmapper = peer_init(r, 1), *lockd = peer_init(r, 2);
+    struct loop_listener *listener;
+    struct loop_addr at;
+    uint8_t file[NFS_HANDLE_SIZE];
+
+    assert_int_equal(fs_upgrade(r->memory->fs, META_LEVEL_LAST), 0);
+    loop_conn_local(p->conn, &at);
+    at.port = 111;
+    assert_int_equal(loop_listen(r->client_loop, &at, &listener, &at), 0);
+    loop_accept(r->client_loop, &portmapper->connect, listener);
+    create(p, "locked", file);
+    say_lock(p, NLM_LOCK, file, 1);
+    say_lock(p, NLM_LOCK, file, 2);
+    say_lock(p, NLM_UNLOCK, file, 1);
+    loop_accept(r->client_loop, &lockd->connect, listener);
+    r->holds = true;
+    answer_callback(portmapper, at.port);
+
+    assert_int_equal(r->held_count, 1);
+    struct nfs_meta *offer = r->held[0].meta;
+    void (*const done)(struct nfs_meta *) = offer->done;
+    offer->done = ignore_reply;
+    release_all(r);
+    if (cancels_elsewhere)
+        nfs_memory_sql(r->memory, "DELETE FROM lock_holder");
+    run(r, 5000);
+    offer->done = done;
+    done(offer);
+    run(r, ENOUGH_MS);
+    const bool is_called = lockd->heard_end > 0;
+    loop_listener_close(listener);
+    rig_deinit(r);
+    return is_called;
+}
+
+static void a_frozen_gateway_does_not_grant_a_cancelled_lock(void **state)
+{
+    (void)state;
+    assert_false(is_called_after_a_freeze(true));
+}
+
+static void a_frozen_gateway_grants_a_lock_that_still_stands(void **state)
+{
+    (void)state;
+    assert_true(is_called_after_a_freeze(false));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(refusals_of_rpc_say_exactly_why),
+        cmocka_unit_test(a_frozen_gateway_does_not_grant_a_cancelled_lock),
+        cmocka_unit_test(a_frozen_gateway_grants_a_lock_that_still_stands),
         cmocka_unit_test(what_is_no_call_ends_the_connection),
         cmocka_unit_test(fragments_of_any_size_are_the_same_call),
         cmocka_unit_test(handles_and_ids_of_clients_are_the_same_in_every_version),

@@ -72,6 +72,11 @@ static enum nlm_status call_check(struct nfs_call *call, const struct nlm_args *
     return args->len > 0 && args->len - 1 > UINT64_MAX - args->offset ? NLM4_FBIG : NLM4_GRANTED;
 }
 
+static bool is_release(const struct nlm_args *args)
+{
+    return args->procedure == NLM_UNLOCK || args->procedure == NLM_CANCEL;
+}
+
 static void call_ask(struct nfs_call *call, const struct nlm_args *args)
 {
     static const enum fs_op ops[] = {[NLM_TEST] = FS_LOCK_TEST,
@@ -101,7 +106,10 @@ static void call_ask(struct nfs_call *call, const struct nlm_args *args)
     if (args->procedure == NLM_CANCEL)
         nlm_waiter_cancel(call);
     nfs_call_lend_memory(call);
-    nfs_call_ask(call, NFS_CALL_ASKING);
+    if (!is_release(args) || !nlm_waiter_is_calling(call))
+        nfs_call_ask(call, NFS_CALL_ASKING);
+    else if (!nfs_call_look_again(call))
+        call->conn->must_end = true;
 }
 
 void nlm_call_run(struct nfs_call *call)
@@ -128,15 +136,13 @@ void nlm_call_run(struct nfs_call *call)
 
 static enum nlm_status status_of(int error, const struct nlm_args *args)
 {
-    const bool releases = args->procedure == NLM_UNLOCK || args->procedure == NLM_CANCEL;
-
     switch (error) {
     case 0:
         return NLM4_GRANTED;
     case FS_LOCKED:
         return args->blocks ? NLM4_BLOCKED : NLM4_DENIED;
     case -EPROTO: /* the volume's owner runs a release without locks */
-        return releases ? NLM4_GRANTED : NLM4_DENIED_NOLOCKS;
+        return is_release(args) ? NLM4_GRANTED : NLM4_DENIED_NOLOCKS;
     case -ENOLCK:
         return NLM4_DENIED_NOLOCKS;
     case -ENOENT:

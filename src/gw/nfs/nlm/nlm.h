@@ -19,7 +19,8 @@ uint64_t nlm_client_id(const struct loop_addr *address, struct slice name);
 /* waiter.c. The request in call.meta says which lock is meant. */
 void nlm_waiter_add(const struct nfs_call *call, const struct nlm_args *args);
 void nlm_waiter_cancel(const struct nfs_call *call);
-void nlm_waiters_wake(const struct nfs_call *call); /* a lock on its file was released */
+bool nlm_waiter_is_calling(const struct nfs_call *call); /* its process, about that file */
+void nlm_waiters_wake(const struct nfs_call *call);      /* a lock on its file was released */
 void nlm_waiters_cancel_rebooted(struct nfs_server *s, uint64_t client, uint64_t boot);
 void nlm_message_send(const struct nfs_call *call, struct slice result);
 void nlm_waiters_free(struct nfs_server *s); /* its loop is dead */

@@ -18,8 +18,9 @@
 enum {
     PAUSE_MS_MIN = 5,
     PAUSE_MS_MAX = 1000,
-    PAUSE_SHARE = 8, /* a pause is this part of the time waited so far */
-    TURN_MS = 200,   /* for which a waiter that found the lock free keeps others from trying */
+    PAUSE_SHARE = 8,      /* a pause is this part of the time waited so far */
+    OFFER_FRESH_MS = 250, /* less than a client needs to move to another gateway */
+    TURN_MS = 200,        /* for which a waiter that found the lock free keeps others from trying */
 };
 
 enum waiter_state {
@@ -37,7 +38,7 @@ struct waiter {
     enum waiter_state state;
     struct task task;
     struct loop_timer pause;
-    uint64_t host, since_ns, turn_ns;
+    uint64_t host, since_ns, turn_ns, asked_ns;
     bool is_asking, is_cancelled;
     uint32_t procedure; /* of the callback */
     size_t args_len;
@@ -89,7 +90,8 @@ static bool waiter_ask(struct waiter *w, enum waiter_state state, enum fs_op op)
     w->state = state;
     w->is_asking = true;
     w->meta.request.op = op;
-    w->meta.changes = op != FS_LOCK_TEST;
+    w->meta.changes = op == FS_LOCK || op == FS_LOCK_CANCEL;
+    w->asked_ns = loop_now(w->server->loop);
     w->server->backend->ask(w->server->backend, &w->meta);
     return true;
 }
@@ -168,7 +170,11 @@ static bool waiter_step_offering(struct waiter *w)
         return false;
     w->meta.request.lock.holder = offer.holder;
     w->turn_ns = 0;
-    return w->is_cancelled ? waiter_ask(w, WAITER_WITHDRAWING, FS_LOCK_CANCEL) : waiter_call(w);
+    if (w->is_cancelled)
+        return waiter_ask(w, WAITER_WITHDRAWING, FS_LOCK_CANCEL);
+    if (loop_now(w->server->loop) - w->asked_ns > OFFER_FRESH_MS * NS_PER_MS)
+        return waiter_ask(w, WAITER_OFFERING, FS_LOCK_STATE);
+    return waiter_call(w);
 }
 
 /* Without an answer the offer stays: the client may be using the lock. */
@@ -289,6 +295,20 @@ void nlm_waiter_cancel(const struct nfs_call *call)
 
     if (w != NULL)
         waiter_cancel(w);
+}
+
+bool nlm_waiter_is_calling(const struct nfs_call *call)
+{
+    const struct fs_request *a = &call->meta.request;
+
+    list_for_each (pos, &call->conn->server->lock_waiters) {
+        const struct waiter *w = container_of(pos, struct waiter, link);
+        const struct fs_request *b = &w->meta.request;
+        if (w->state == WAITER_CALLING && w->meta.volume == call->volume && a->file == b->file &&
+            a->lock.client == b->lock.client && a->lock.pid == b->lock.pid)
+            return true;
+    }
+    return false;
 }
 
 void nlm_waiters_cancel_rebooted(struct nfs_server *s, uint64_t client, uint64_t boot)
