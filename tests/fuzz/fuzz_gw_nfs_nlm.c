@@ -37,6 +37,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check(notice.name.len <= size);
     check(!reply.is_full && reply.len <= size + 4); /* a forged sender gains nothing */
     check(nlm_status_parse(xdr_in(input)) <= NLM4_FAILED);
+    check(nsm_state_parse(xdr_in(input)) <= INT32_MAX);
     nlm_port_parse(xdr_in(input), true);
     nlm_port_parse(xdr_in(input), false);
     return 0;

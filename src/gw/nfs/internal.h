@@ -200,7 +200,7 @@ struct nfs_server {
     struct portmap portmap;
     struct datagrams *datagrams; /* for the portmapper; may be NULL */
     struct nsm *nsm;             /* may be NULL */
-    struct list lock_waiters;
+    struct list lock_waiters, lock_monitors;
     struct rpcbind *rpcbind;  /* may be NULL */
     struct nfs_status status; /* what is counted elsewhere comes when it is asked for */
 };

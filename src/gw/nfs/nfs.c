@@ -80,6 +80,7 @@ int nfs_server_create(const struct nfs_server_config *config, struct nfs_server 
     s->portmap.nfs = *bound;
     list_init(&s->conns);
     list_init(&s->lock_waiters);
+    list_init(&s->lock_monitors);
     list_init(&s->writes);
     list_init(&s->writes_waiting);
     gw_buffers_init(&s->buffers, s->loop,
@@ -166,6 +167,7 @@ void nfs_server_close(struct nfs_server *s)
     if (s->nsm != NULL)
         nsm_close(s->nsm);
     nlm_waiters_free(s);
+    nlm_monitors_free(s);
     gw_server_deinit(&s->base);
     nfs_key_deinit(s);
     nfs4_free(s->v4);

@@ -7,6 +7,7 @@
 #include "gw/nfs/rpcbind.h"
 
 #include <errno.h>
+#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -45,6 +46,7 @@ struct rpcbind {
     struct rpcbind_entry entries[ENTRIES_MAX];
     uint32_t entries_count;
     uint32_t xid, pause_ms;
+    atomic_bool has_seen_statd;
     bool may_hold;              /* some entry may be ours */
     bool is_silent;             /* the last look got no answer in time */
     char trouble[TROUBLE_SIZE]; /* what the log has said last; empty: all is well */
@@ -205,6 +207,8 @@ static int rpcbind_take(struct rpcbind *r, struct errand *errand)
     r->may_hold = true;
     for (uint32_t i = 0; i < r->entries_count && result == 0; i++) {
         const enum holder holder = holder_of(&r->entries[i]);
+        if (holder == HOLDER_OTHER && r->entries[i].program == ONC_NSM)
+            atomic_store(&r->has_seen_statd, true);
         if (holder == HOLDER_DEAD)
             result = rpcbind_change(r, errand, PORTMAP_UNSET, &r->entries[i]);
         if (result == 0 && (holder == HOLDER_DEAD || holder == HOLDER_NONE))
@@ -310,6 +314,11 @@ int rpcbind_open(const struct loop_addr *nfs, bool has_nsm, struct rpcbind **out
     else
         *out = r;
     return result;
+}
+
+bool rpcbind_has_seen_statd(struct rpcbind *r)
+{
+    return atomic_load(&r->has_seen_statd);
 }
 
 void rpcbind_stop(struct rpcbind *r)

@@ -19,6 +19,9 @@ void rpcbind_stop(struct rpcbind *r); /* begins to take the entries back; does n
 /* The same, and waits: ERRAND_RUN_MS after the stop at most. */
 void rpcbind_close(struct rpcbind *r);
 
+/* The host's own statd is registered, or has been. It gets the reboot notices of our clients. */
+bool rpcbind_has_seen_statd(struct rpcbind *r);
+
 /* ---- What rpcbind has; pure ---- */
 
 /* An entry that we want, and what is in its place. */

@@ -1,4 +1,5 @@
-"""The client of locks.sh: `stories SKERRY...`, or `model FILE`, which runs until that file is removed."""
+"""The client of locks.sh: `stories SKERRY...`, or `model FILE`, which runs until that file is removed.
+nfs_rpcbind.sh takes single locks with `hold SERVER HOST BOOT`."""
 
 import itertools
 import json
@@ -230,5 +231,9 @@ def model(flag):
 
 if sys.argv[1] == "model":
     model(sys.argv[2])
+elif sys.argv[1] == "hold":
+    holder = Owner(sys.argv[3], 0)
+    holder.gateway, holder.boot = sys.argv[2], int(sys.argv[4])
+    assert holder.open(holder.name).do(LOCK) == GRANTED
 else:
     stories()

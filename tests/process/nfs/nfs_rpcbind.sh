@@ -145,10 +145,28 @@ rpcbind_start
 start a 0.0.0.0:2049
 expect "before statd" "$(of_node tcp 0.0.0.0.8.1)"
 mkdir -p "$dir"/statd/sm{,.bak}
-rpc.statd --foreground --no-notify --port 5001 --state-directory-path "$dir/statd" &
-pids+=($!)
+# statd_start STATE
+statd_start() {
+    python3 -c "import os, struct; os.write(1, struct.pack('i', $1))" >"$dir/statd/state"
+    rpc.statd --foreground --no-syslog --no-notify --port 5001 --state-directory-path "$dir/statd" 2>"$dir/statd.log" &
+    pid_of[statd]=$!
+    pids+=($!)
+}
+statd_start 5
 has_statd() { entries | has '^100024 udp 0.0.0.0.19.137'; }
 until_true 60 has_statd || fail "statd does not start beside a node"
+
+# That statd gets all reboot notices, so the node polls. The host is also the client here, and NAT router for another.
+python3 -B "$(dirname "$0")/locks.py" hold $host behind-nat 3
+python3 -B "$(dirname "$0")/locks.py" hold $host rebooting 5
+was_polled() { [ "$(grep -c 'Received SM_STAT' "$dir/statd.log")" -ge "$1" ]; }
+holders_are() { [ "$(cli a -o json volume locks home | jq -r '[.locks[].host] | join(" ")')" = "$1" ]; }
+until_true 40 was_polled 4 || fail "the client's statd is not polled"
+holders_are "behind-nat rebooting" || fail "a running client lost its lock"
+crash statd
+statd_start 7
+until_true 40 was_polled 3 || fail "the client's statd is not polled after its reboot"
+until_true 40 holders_are behind-nat || fail "wrong locks after a reboot"
 stop a
 has_statd || fail "the node removed the entry of statd"
 

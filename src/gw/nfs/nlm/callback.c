@@ -22,9 +22,11 @@ static void callback_on_deadline(struct loop_timer *timer)
 }
 
 void nlm_callback_init(struct nlm_callback *c, struct loop *loop, struct task *task,
-                       const struct loop_addr *from, const struct loop_addr *client)
+                       uint32_t program, const struct loop_addr *from,
+                       const struct loop_addr *client)
 {
-    *c = (struct nlm_callback){.loop = loop, .task = task, .from = *from, .to = *client};
+    *c = (struct nlm_callback){
+        .loop = loop, .task = task, .program = program, .from = *from, .to = *client};
     c->from.port = 0;
     c->xid = (uint32_t)loop_random_u64(loop);
     loop_op_init(&c->op, callback_on_op);
@@ -63,10 +65,10 @@ void nlm_callback_send(struct nlm_callback *c, uint32_t procedure, struct slice 
     struct xdr_out call = xdr_out(c->bytes, sizeof(c->bytes));
 
     check(c->state == NLM_CALLBACK_IDLE && c->conn != NULL);
-    onc_call_begin(&call, ++c->xid, ONC_NLM, NLM_VERSION, procedure);
+    onc_call_begin(&call, ++c->xid, c->program, nlm_version_of(c->program), procedure);
     xdr_put_fixed(&call, args.base, args.len);
     onc_call_end(&call);
-    callback_transmit(c, call.len, procedure == NLM_GRANTED);
+    callback_transmit(c, call.len, c->program == ONC_NSM || procedure == NLM_GRANTED);
 }
 
 static int callback_take_connection(struct nlm_callback *c)
@@ -76,7 +78,7 @@ static int callback_take_connection(struct nlm_callback *c)
     c->conn = c->op.conn;
     if (c->has_port)
         return 0;
-    nlm_port_call_put(&call, ++c->xid, loop_addr_is_v4(&c->to));
+    nlm_port_call_put(&call, ++c->xid, c->program, loop_addr_is_v4(&c->to));
     callback_transmit(c, call.len, true);
     return -EINPROGRESS;
 }

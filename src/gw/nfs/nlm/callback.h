@@ -1,5 +1,5 @@
 /*
- * One call to the lock manager of a client, over TCP. It comes from the address that the client
+ * One call to the lock manager or statd of a client, over TCP. It comes from the address that the client
  * mounted, because Linux ignores any other.
  *
  * The owner's task is woken whenever something has happened, and calls nlm_callback_poll().
@@ -30,7 +30,7 @@ struct nlm_callback {
     struct task *task;
     enum nlm_callback_state state;
     bool has_port, wants_reply, is_op_done;
-    uint32_t xid;
+    uint32_t program, xid;
     struct loop_conn *conn;
     struct loop_op op;
     struct loop_timer deadline;
@@ -40,9 +40,10 @@ struct nlm_callback {
 };
 
 void nlm_callback_init(struct nlm_callback *c, struct loop *loop, struct task *task,
-                       const struct loop_addr *from, const struct loop_addr *client);
+                       uint32_t program, const struct loop_addr *from,
+                       const struct loop_addr *client);
 void nlm_callback_open(struct nlm_callback *c);
-/* When it is open. Only NLM_GRANTED is answered. */
+/* When it is open. Of NLM, only NLM_GRANTED is answered. */
 void nlm_callback_send(struct nlm_callback *c, uint32_t procedure, struct slice args);
 
 /* -EINPROGRESS, or how open or send ended. -EACCES, -ENOTSUP: the client refused the call. */

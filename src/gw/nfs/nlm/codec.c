@@ -67,13 +67,13 @@ int nlm_status_parse(struct xdr_in in)
 }
 
 /* Every portmapper has version 2, but that knows only IPv4. */
-void nlm_port_call_put(struct xdr_out *out, uint32_t xid, bool is_ipv4)
+void nlm_port_call_put(struct xdr_out *out, uint32_t xid, uint32_t program, bool is_ipv4)
 {
     enum { TCP = 6 };
 
     onc_call_begin(out, xid, ONC_PORTMAP, is_ipv4 ? 2 : 3, PORTMAP_GET);
-    xdr_put_u32(out, ONC_NLM);
-    xdr_put_u32(out, NLM_VERSION);
+    xdr_put_u32(out, program);
+    xdr_put_u32(out, nlm_version_of(program));
     if (is_ipv4) {
         xdr_put_u32(out, TCP);
     } else {
@@ -92,6 +92,13 @@ uint16_t nlm_port_parse(struct xdr_in in, bool is_ipv4)
         return portmap_uaddr_parse(xdr_get_opaque(&in, NLM_TEXT_MAX), &addr) ? addr.port : 0;
     const uint32_t port = xdr_get_u32(&in);
     return port <= UINT16_MAX ? (uint16_t)port : 0;
+}
+
+uint32_t nsm_state_parse(struct xdr_in in)
+{
+    xdr_get_u32(&in); /* whether it would monitor the host that we named */
+    const uint32_t state = xdr_get_u32(&in);
+    return in.is_bad || state > INT32_MAX ? 0 : state;
 }
 
 /* This is no statd for the host's own mounts. If it answered their ping, the real one would not start. */

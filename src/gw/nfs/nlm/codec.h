@@ -31,6 +31,11 @@ struct nlm_args {
     uint64_t offset, len; /* len 0: to the end */
 };
 
+static inline uint32_t nlm_version_of(uint32_t program)
+{
+    return program == ONC_NLM ? NLM_VERSION : 1;
+}
+
 /* Of any procedure but NULL. False: GARBAGE_ARGS. */
 bool nlm_args_parse(uint32_t procedure, struct xdr_in in, struct nlm_args *out);
 
@@ -42,9 +47,12 @@ void nlm_result_put(struct xdr_out *out, const struct nlm_args *args, enum nlm_s
 void nlm_granted_put(struct xdr_out *out, const struct nlm_args *args);
 int nlm_status_parse(struct xdr_in in);
 
-/* Asks a client's portmapper for its lock manager: the whole call; the port in the result, or 0. */
-void nlm_port_call_put(struct xdr_out *out, uint32_t xid, bool is_ipv4);
+/* Asks a client's portmapper for ONC_NLM or ONC_NSM: the whole call; the port in the result, or 0. */
+void nlm_port_call_put(struct xdr_out *out, uint32_t xid, uint32_t program, bool is_ipv4);
 uint16_t nlm_port_parse(struct xdr_in in, bool is_ipv4);
+
+/* The state number in the result of NSM_STAT, or 0. */
+uint32_t nsm_state_parse(struct xdr_in in);
 
 struct nsm_notice {
     struct slice name;

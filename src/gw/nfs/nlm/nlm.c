@@ -164,6 +164,8 @@ void nlm_call_take_result(struct nfs_call *call)
     }
     check(nlm_args_parse(call->rpc.procedure, call->rpc.args, &args));
     const enum nlm_status status = status_of(m->result != 0 ? m->result : m->reply.status, &args);
+    if (args.procedure == NLM_LOCK && (status == NLM4_GRANTED || status == NLM4_BLOCKED))
+        nlm_monitor_add(call);
     if (status == NLM4_BLOCKED)
         nlm_waiter_add(call, &args);
     else if (args.procedure == NLM_LOCK && status == NLM4_GRANTED)

@@ -25,6 +25,10 @@ void nlm_waiters_cancel_rebooted(struct nfs_server *s, uint64_t client, uint64_t
 void nlm_message_send(const struct nfs_call *call, struct slice result);
 void nlm_waiters_free(struct nfs_server *s); /* its loop is dead */
 
+/* monitor.c */
+void nlm_monitor_add(const struct nfs_call *call); /* its client has got a lock, or waits for one */
+void nlm_monitors_free(struct nfs_server *s);      /* its loop is dead */
+
 /* nsm.c */
 int nsm_open(struct nfs_server *s, const struct loop_addr *at, struct nsm **out); /* -errno */
 void nsm_close(struct nsm *n); /* its loop is dead */

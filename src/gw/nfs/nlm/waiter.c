@@ -231,7 +231,7 @@ static struct waiter *waiter_new(const struct nfs_conn *c, uint32_t procedure)
     task_init(&w->task, waiter_step);
     loop_timer_init(&w->pause, waiter_on_pause);
     loop_conn_local(c->socket.conn, &local);
-    nlm_callback_init(&w->callback, s->loop, &w->task, &local, &c->address);
+    nlm_callback_init(&w->callback, s->loop, &w->task, ONC_NLM, &local, &c->address);
     list_init(&w->link);
     list_push(&s->lock_waiters, &w->link);
     return w;
