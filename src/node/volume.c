@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "base/log.h"
+#include "io/cgroup.h"
 
 /* ---- Loops ---- */
 
@@ -83,7 +84,7 @@ static int volumes_open_on_loop(void *arg)
                                    .meta = meta_access(n->meta),
                                    .node = n->identity.node,
                                    .net = v->client.net,
-                                   .host_memory = node_host_memory(),
+                                   .host_memory = cgroup_limit_memory(node_host_memory()),
                                    .index = index,
                                    .others_count = n->volumes_count - 1};
     for (uint32_t i = 1; index == 0 && i < n->volumes_count; i++)
