@@ -175,6 +175,13 @@ static int locks_break(struct cli *c, const char *host, struct problem *p)
     if (volume_call(c, "POST", "/break-locks", json_pack("{s:s}", "host", host), &reply, p) < 0)
         return -1;
     const long count = cli_number_of(reply, NULL, "broken");
+    if (count == 0) {
+        json_decref(reply);
+        problem_set(p, PROBLEM_NOT_FOUND, "lock_not_found",
+                    "\"%.100s\" holds no locks in volume %.128s", host, c->args[0]);
+        problem_action(p, "list the holders: skerry volume locks %.128s", c->args[0]);
+        return -1;
+    }
     if (!cli_print_json(c, reply))
         printf("Broke %ld lock%s of %s.\n", count, count == 1 ? "" : "s", host);
     json_decref(reply);

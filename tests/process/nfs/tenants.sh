@@ -41,4 +41,5 @@ refused 2 'octal' "${admin[@]}" volume create eve --mode 17777
 refused 2 'nothing to change' "${admin[@]}" volume set bob
 refused 2 'buckets' "${admin[@]}" volume create eve --buckets --size 1G
 refused 6 'add --yes' "${admin[@]}" volume locks bob --break host
+refused 3 'holds no locks' "${admin[@]}" volume locks bob --break typo --yes
 "${admin[@]}" volume show bob | has 'uid 1000, gid 100, mode 0700' || fail "volume show lacks the root"
