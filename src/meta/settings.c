@@ -64,6 +64,9 @@ const struct setting settings[SETTINGS] = {
                                      "maximum NFS connections per node"},
     [SETTING_NFS_IDLE] = {"nfs.idle", SETTING_TIME, false, 6 * MINUTE, MINUTE, DAY,
                           "idle timeout for NFS connections; clients reconnect automatically"},
+    [SETTING_NFS_SNAPSHOT_FOLDER] =
+        {"nfs.snapshot_folder", SETTING_SWITCH, true, 1, 1, 1,
+         "whether NFS clients can read a volume's snapshots under `.snapshot`"},
     [SETTING_NFS_V4] =
         {"nfs.v4", SETTING_SWITCH, true, 1, 1, 1,
          "whether NFSv4.1 is offered beside NFSv3; an upgrade from 0.1 or 0.2 sets it to `off`, so "

@@ -210,12 +210,15 @@ enum snapdir_route snapdir_begin(struct snapdir_call *call, const struct map *ma
 
     if (map->level < META_LEVEL_SNAPDIR || fs_request_decode(r->request, &req) != 0)
         return SNAPDIR_LIVE;
+    const bool is_shown = map_config(map, SETTING_NFS_SNAPSHOT_FOLDER) != 0;
     if (!snapdir_has(req.file) && !snapdir_has(req.to_folder)) {
-        if (req.op == FS_LOOKUP && names_folder(req.file, req.name))
+        if (is_shown && req.op == FS_LOOKUP && names_folder(req.file, req.name))
             *call =
                 (struct snapdir_call){.fix = SNAPDIR_FIX_FIND, .folder = folder_attr(map, image)};
         return takes_name(&req) ? refuse(r, -EEXIST) : SNAPDIR_LIVE;
     }
+    if (!is_shown)
+        return refuse(r, -ESTALE);
     if (!only_reads(req.op) || !snapdir_has(req.file))
         return refuse(r, -EROFS);
     const bool goes_up = req.op == FS_LOOKUP && name_is(req.name, "..");

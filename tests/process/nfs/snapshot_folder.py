@@ -133,6 +133,13 @@ cli("snapshot", "delete", "volume:home@s5")
 until(lambda: status(client.read, gone) == STALE)
 assert inode_and_mtime(walk(".snapshot")) != before
 
+print("it can be switched off")
+cli("config", "set", "nfs.snapshot_folder", "off")
+until(lambda: status(client.read, file) == STALE)
+assert status(walk, ".snapshot") == NOENT and client.read(counter) == b"9"
+cli("config", "unset", "nfs.snapshot_folder")
+until(lambda: status(walk, ".snapshot") != NOENT)
+
 print("handles outlive the owner, at any gateway")
 os.kill(nodes[2]["pid"], signal.SIGKILL)
 client = Client([nodes[1]["nfs"]["port"]])
