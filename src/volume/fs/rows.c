@@ -40,15 +40,14 @@ static const struct schema_step steps[] = {
     {"inline", "file", "CREATE TABLE inline (file INTEGER PRIMARY KEY, bytes BLOB NOT NULL);"},
 };
 
-#define NODE_COLUMNS                                                                             \
-    "type, mode, links, uid, gid, size, atime, mtime, ctime, parent, cuts, trim_from, trim_end," \
-    " major, minor, verifier, holes"
+#define ATTR_COLUMNS "type, mode, links, uid, gid, size, atime, mtime, ctime, holes, major, minor"
+#define NODE_COLUMNS ATTR_COLUMNS ", parent, cuts, trim_from, trim_end, verifier"
 
 static const char *const queries[FS_QUERY_COUNT] = {
     [FS_NODE_GET] = "SELECT " NODE_COLUMNS " FROM node WHERE file = ?1",
     [FS_NODE_ADD] = "INSERT INTO node (file, " NODE_COLUMNS ", text) VALUES"
-                    " (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?11, ?12, ?13, ?14, ?15, ?16, ?17,"
-                    " ?19, ?18)",
+                    " (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, ?19, ?15, ?16, ?11, ?12, ?13, ?14,"
+                    " ?17, ?18)",
     [FS_NODE_SET] = "UPDATE node SET mode = ?3, links = ?4, uid = ?5, gid = ?6, size = ?7,"
                     " atime = ?8, mtime = ?9, ctime = ?10, parent = ?11, cuts = ?12,"
                     " trim_from = ?13, trim_end = ?14, verifier = NULL, holes = ?19"
@@ -61,7 +60,7 @@ static const char *const queries[FS_QUERY_COUNT] = {
     [FS_ENTRY_RENAME] = "UPDATE entry SET name = ?3 WHERE folder = ?1 AND name = ?2",
     [FS_ENTRY_DROP] = "DELETE FROM entry WHERE folder = ?1 AND name = ?2",
     [FS_ENTRY_ANY] = "SELECT 1 FROM entry WHERE folder = ?1 LIMIT 1",
-    [FS_ENTRY_LIST_PLUS] = "SELECT " NODE_COLUMNS ", file, cookie, name FROM entry"
+    [FS_ENTRY_LIST_PLUS] = "SELECT " ATTR_COLUMNS ", file, cookie, name FROM entry"
                            " LEFT JOIN node USING (file)"
                            " WHERE folder = ?1 AND cookie > ?2 ORDER BY cookie",
     [FS_ENTRY_LIST] = "SELECT file, cookie, name FROM entry WHERE folder = ?1 AND cookie > ?2"
@@ -95,22 +94,24 @@ sqlite3_stmt *fs_query(struct fs *fs, enum fs_query query, int count, const int6
 
 struct fs_attr fs_attr_of_row(sqlite3_stmt *st, uint64_t file)
 {
+    const enum fs_type type = (enum fs_type)query_column(st, 0);
+    const bool is_device = type == FS_BLOCK || type == FS_CHAR;
     const uint64_t size = query_column(st, 5);
 
     return (struct fs_attr){
         .file = file,
-        .type = (enum fs_type)query_column(st, 0),
+        .type = type,
         .mode = (uint32_t)query_column(st, 1),
         .links = (uint32_t)query_column(st, 2),
         .uid = (uint32_t)query_column(st, 3),
         .gid = (uint32_t)query_column(st, 4),
         .size = size,
-        .used = fs_used(size) - query_column(st, 16),
+        .used = fs_used(size) - query_column(st, 9),
         .atime_ns = sqlite3_column_int64(st, 6),
         .mtime_ns = sqlite3_column_int64(st, 7),
         .ctime_ns = sqlite3_column_int64(st, 8),
-        .major = (uint32_t)query_column(st, 13),
-        .minor = (uint32_t)query_column(st, 14),
+        .major = is_device ? (uint32_t)query_column(st, 10) : 0,
+        .minor = is_device ? (uint32_t)query_column(st, 11) : 0,
     };
 }
 
@@ -123,12 +124,12 @@ int fs_node_get(struct fs *fs, uint64_t file, struct fs_node *out)
     if (rc != 0 || !found)
         return rc != 0 ? rc : -ESTALE;
     out->attr = fs_attr_of_row(st, file);
-    out->parent = query_column(st, 9);
-    out->cuts = query_column(st, 10);
-    out->trim_from = query_column(st, 11);
-    out->trim_end = query_column(st, 12);
-    out->exclusive = sqlite3_column_type(st, 15) != SQLITE_NULL;
-    out->verifier = query_column(st, 15);
+    out->parent = query_column(st, 12);
+    out->cuts = query_column(st, 13);
+    out->trim_from = query_column(st, 14);
+    out->trim_end = query_column(st, 15);
+    out->exclusive = sqlite3_column_type(st, 16) != SQLITE_NULL;
+    out->verifier = query_column(st, 16);
     sqlite3_reset(st);
     return 0;
 }
