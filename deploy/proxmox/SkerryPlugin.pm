@@ -149,7 +149,27 @@ sub on_add_hook ($class, $storeid, $scfg, @) {
     return;
 }
 
-sub activate_storage (@) { return 1 }
+# Proxmox VE never deactivates a template, and deletes it on one host only.
+my sub unmap_if_deleted ($mapping) {
+    my %quick   = (timeout => $STATUS_TIMEOUT);
+    my ($name)  = $mapping->{name} =~ /(.*)/;    # untaint
+    my ($ref)   = $mapping->{ref}  =~ /(.*)/;
+    my $current = skerry([qw(snapshot show --no-usage), $name], missing_ok => 1, %quick);
+
+    skerry(['unmap', $ref, '--detach']) if !$current || $current->{ref} ne $ref;
+    return;
+}
+
+# pvestatd calls this on every host at each poll, so a failure is simply retried.
+sub activate_storage ($class, $storeid, $scfg, @) {
+    my $prefix   = prefix($scfg, $storeid);
+    my $template = qr/\A\Q$prefix\E$BASE_NAME\@$BASE_SNAPSHOT\z/;
+
+    return eval {
+        unmap_if_deleted($_) for grep { ($_->{name} // q{}) =~ $template } skerry(['maps'])->@*;
+        1;
+    } // 1;
+}
 
 sub deactivate_storage (@) { return 1 }
 

@@ -231,6 +231,19 @@ part 'templates, linked clones and renaming' => sub {
     unlike on($A, 'skerry maps'), qr/-13\d-/, 'nothing stays mapped';
 };
 
+part 'a deleted template is unmapped on other hosts' => sub {
+    my ($deleted, $kept) =
+        map { pve($A, vdisk_create_base => pve($A, vdisk_alloc => 'sk', $_, 'raw', undef, 1024)) } 135, 136;
+    activate($B, $_) for $deleted, $kept;
+    pve($A, vdisk_free => $deleted);
+    like on($B, 'skerry maps'), qr/base-135/;
+
+    local $ENV{TEST_HOST} = $B;
+    ok $PLUGIN->activate_storage('sk', $CFG->{ids}{sk});
+    is join(q{ }, on($B, 'skerry maps') =~ /base-(13[56])/g), '136';
+    pve($B, vdisk_free => $kept);
+};
+
 part 'export and import' => sub {
     my ($volid, $path) = new_disk(140, undef, 3001);
     my @plain  = ('raw+size', undef, undef, 0);
