@@ -96,7 +96,7 @@ static void path_step_claiming(struct client_path *p, const struct map_attachmen
 
 static void path_step_closing(struct client_path *p)
 {
-    if (!p->is_calling && p->needs_release)
+    if (!p->is_calling && p->needs_release && RULE(path_release))
         path_submit(p, 0, 0);
     if (p->is_calling || p->is_draining)
         return;
@@ -113,6 +113,8 @@ static void path_step(struct task *task)
 
     if (p->is_closing)
         path_step_closing(p);
+    else if (MUTANT(all_paths_active))
+        p->state = CLIENT_PATH_ACTIVE;
     else if (a == NULL || (p->state >= CLIENT_PATH_DRAINING && a->path != h->path))
         p->state = CLIENT_PATH_LOST;
     else if (p->state == CLIENT_PATH_STANDBY)
@@ -150,6 +152,12 @@ void client_path_close(struct client_path *p)
 bool client_path_is_closed(const struct client_path *p)
 {
     return list_empty(&p->link);
+}
+
+void client_path_deinit(struct client_path *p)
+{
+    if (p->is_draining)
+        client_fence_free(&p->drain);
 }
 
 void client_paths_wake(struct client *c)

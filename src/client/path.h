@@ -41,5 +41,7 @@ void client_path_open(struct client_path *p, struct client_handle *handle, uint3
 /* Gives the path up, so that a standby takes over. Writes may still be in flight. */
 void client_path_close(struct client_path *p);
 bool client_path_is_closed(const struct client_path *p);
+/* It is closed or all zero; or its loop is dead, and its client still open. */
+void client_path_deinit(struct client_path *p);
 
 #endif /* CLIENT_PATH_H */

@@ -369,6 +369,8 @@ static void gateway_free(struct gateway *g)
         s3_server_close(g->s3);
     if (g->volume_calls != NULL)
         volumes_close(g->volume_calls);
+    if (g->nvme_buffers.loop != NULL)
+        gw_buffers_deinit(&g->nvme_buffers);
     client_net_close(&g->client);
 }
 
@@ -377,16 +379,12 @@ void node_gateway_free(struct node *n)
     for (uint32_t i = 0; i < n->gateways_count; i++) {
         if (n->gateways[i].nbd != NULL)
             nbd_server_close(n->gateways[i].nbd);
+        if (n->gateways[i].nvme != NULL)
+            nvme_server_close(n->gateways[i].nvme);
     }
     nbd_tls_close(n->nbd_tls);
     for (uint32_t i = 0; i < n->gateways_count; i++)
         gateway_free(&n->gateways[i]);
-    for (uint32_t i = 0; i < n->gateways_count; i++) {
-        if (n->gateways[i].nvme != NULL)
-            nvme_server_close(n->gateways[i].nvme);
-        if (n->gateways[i].nvme_buffers.loop != NULL)
-            gw_buffers_deinit(&n->gateways[i].nvme_buffers);
-    }
     node_fences_free(n);
     node_snapshots_free(n);
     node_usages_free(n);

@@ -126,6 +126,7 @@ void run_until(struct run *r, uint64_t ns)
     attachments_step(r->attachments);
     sparse_step(r->sparse);
     sessions_step(r->sessions);
+    multipath_step(r->multipath);
     converts_step(r->converts);
     converted_step(r->converted);
     copiers_step(r->copiers);
@@ -217,6 +218,7 @@ static bool run_setup(struct run *r)
         .keeps_lost = r->options->beyond,
         .volumes = r->files != NULL,
         .nfs = r->sessions != NULL,
+        .nvme = r->multipath != NULL,
         .gateways = r->movers != NULL,
         .rdma = run_knob(r, KNOB_RDMA, 0) != 0,
         .log_devices = run_knob(r, KNOB_LOG_DEVICES, 0) == 1,
@@ -255,8 +257,9 @@ static bool run_setup(struct run *r)
     }
     const uint32_t pool_of_files = r->converts != NULL ? converts_setup(r->converts) : r->pool;
     if (!movers_setup(r->movers) || pool_of_files == 0 || !files_setup(r->files, pool_of_files) ||
-        !sessions_setup(r->sessions) || !converted_setup(r->converted, pool_of_files) ||
-        !residents_setup(r->residents) || !machines_setup(r->machines)) {
+        !sessions_setup(r->sessions) || !multipath_setup(r->multipath) ||
+        !converted_setup(r->converted, pool_of_files) || !residents_setup(r->residents) ||
+        !machines_setup(r->machines)) {
         run_fail(r, "an image or a volume was not created");
         return false;
     }
@@ -613,6 +616,7 @@ static void run_deinit(struct run *r)
     cluster_destroy(&r->cluster);
     movers_free(r->movers);
     sessions_free(r->sessions);
+    multipath_free(r->multipath);
     faults_deinit(r);
     sim_destroy(r->sim);
     workers_deinit(r);
@@ -651,6 +655,8 @@ static void run_invite(struct run *r)
         r->copiers = copiers_create(r);
     if (run_knob(r, KNOB_NFS4, 0) != 0)
         r->sessions = sessions_create(r);
+    if (run_knob(r, KNOB_NVME, 0) != 0)
+        r->multipath = multipath_create(r);
     if (run_knob(r, KNOB_FILES, prng_chance(&p, 1, 4) || r->converts != NULL) != 0 ||
         r->sessions != NULL)
         r->files = files_create(r);

@@ -37,6 +37,7 @@
 #include "tests/sim/clients/images.h"
 #include "tests/sim/clients/machines.h"
 #include "tests/sim/clients/movers.h"
+#include "tests/sim/clients/multipath.h"
 #include "tests/sim/clients/residents.h"
 #include "tests/sim/clients/resizes.h"
 #include "tests/sim/clients/rollbacks.h"
@@ -156,6 +157,7 @@ enum knob {
     KNOB_CACHED,
     KNOB_NEAR,
     KNOB_NFS4,
+    KNOB_NVME,
     KNOB_LOG_DEVICES,
     KNOB_DEFRAG,
     KNOB_CODED,
@@ -306,6 +308,7 @@ struct run {
     struct small *small;
     struct sparse *sparse;
     struct sessions *sessions;
+    struct multipath *multipath;
     struct converts *converts;
     struct converted *converted;
     struct copiers *copiers;

@@ -13,6 +13,7 @@ enum {
     IDS_PER_NODE = 0xffef / (NET_NODES_MAX + 1), /* Linux rejects two paths with the same id */
     KEEP_ALIVE_GRACE_MS = 1000,
     DISCOVERY_IDLE_MS = 120 * 1000,
+    DRAIN_MS = 15 * 1000,    /* then another node may have a better way to the OSDs */
     SHUTDOWN_MS = 10 * 1000, /* Linux closes the I/O queues first, and then writes CC */
     EVENT_NOTICE = 2,
     NOTICE_NAMESPACE = NVME_LOG_CHANGED_NAMESPACES << 16 | EVENT_NOTICE,
@@ -116,13 +117,16 @@ static const char *controller_follow(struct nvme_controller *c)
     if (c->path.state == CLIENT_PATH_LOST)
         return "another path was promoted";
     controller_follow_image(c, a);
+    if (MUTANT(controller_retakes_pen) && c->pen == NVME_PEN_HELD &&
+        map_image(client_map(c->server->client), c->image)->pen_attachment != (uint32_t)a->id)
+        c->pen = NVME_PEN_NONE;
     if (c->pen == NVME_PEN_ANSWERED) {
         if (c->take.result != 0 && !c->is_fenced)
             return "the write lease was refused";
         c->pen = NVME_PEN_HELD;
         controller_wake_io(c);
     }
-    if (!c->is_active && (c->path.state == CLIENT_PATH_ACTIVE || MUTANT(all_paths_active))) {
+    if (!c->is_active && c->path.state == CLIENT_PATH_ACTIVE) {
         c->is_active = true;
         c->events_pending |= NVME_EVENT_ANA;
         c->server->status.promotions_total++;
@@ -162,9 +166,12 @@ void nvme_controller_tick(struct nvme_controller *c)
     if (c->queues[0]->state != NVME_QUEUE_READY)
         return;
     c->silent_ms += NVME_TICK_MS;
+    c->draining_ms += c->path.state == CLIENT_PATH_DRAINING ? NVME_TICK_MS : 0;
     c->retired_ms += c->is_retired ? NVME_TICK_MS : 0;
     if (c->retired_ms > SHUTDOWN_MS)
         nvme_queue_close(c->queues[0]);
+    else if (c->draining_ms > DRAIN_MS)
+        nvme_controller_close(c, "the previous path cannot be fenced from this node");
     else if (limit_ms != 0 && c->silent_ms > limit_ms + KEEP_ALIVE_GRACE_MS &&
              RULE(keep_alive_timeout))
         nvme_controller_close(c, "its keep-alive timer expired");

@@ -131,7 +131,7 @@ struct nvme_controller {
     uint16_t id;
     uint32_t configuration; /* the property CC */
     uint32_t keep_alive_ms;
-    uint64_t silent_ms, retired_ms, created_ns;
+    uint64_t silent_ms, draining_ms, retired_ms, created_ns;
     bool is_retired; /* it serves no more I/O, but the host may still shut it down */
 
     struct nvme_request *event_request;

@@ -34,7 +34,7 @@ int nvme_server_create(const struct nvme_server_config *config, struct nvme_serv
 /* For the listener. Closes the controllers of all loops, and posts `done_msg` once their paths are
  * released. That needs the cluster, so the caller has a deadline. */
 void nvme_server_stop(struct nvme_server *s, struct loop *to, struct loop_msg *done_msg);
-/* All loops are dead and their clients closed. */
+/* All loops are dead, and their clients still open. */
 void nvme_server_close(struct nvme_server *s);
 void nvme_server_limit(struct nvme_server *s, uint32_t connections_max);
 

@@ -206,8 +206,10 @@ void nvme_queue_free(struct nvme_queue *q)
 {
     place_leave(&q->front->places, &q->place);
     pool_deinit(&q->requests_pool);
-    if (q->id == 0)
+    if (q->id == 0 && q->controller != NULL) {
+        client_path_deinit(&q->controller->path);
         free(q->controller);
+    }
     free(q->page);
     free(q);
 }

@@ -49,7 +49,7 @@ void apply_image_path(struct meta_state *s, const struct meta_command *c, struct
         meta_result_set(r, -ESTALE, "another path has been promoted");
     else if (c->client != 0)
         promote(s, c, &i, &a, r);
-    else if (RULE(path_release))
+    else
         vacate(s, &a);
 }
 

@@ -34,7 +34,7 @@ awk -v t="$took" -v l="$limit" 'BEGIN { exit !(t < l) }' || fail "ready after $t
 jq -e '(keys | sort) == ["cluster", "nodes", "s3_key", "s3_secret", "version"]
     and (.s3_key | test("^[A-Z2-7]{20}$")) and (.s3_secret | test("^[A-Za-z0-9+/]{40}$"))
     and (.nodes | length) == 3
-    and all(.nodes[]; (keys | sort) == ["admin", "argv", "dir", "metrics", "name", "nbd", "nfs", "pid", "s3"]
+    and all(.nodes[]; (keys | sort) == ["admin", "argv", "dir", "metrics", "name", "nbd", "nfs", "nvme", "pid", "s3"]
         and (.nbd | test("^nbd://127\\.0\\.0\\.1:[0-9]+$")) and (.admin | startswith("/"))
         and (.s3 | test("^http://127\\.0\\.0\\.1:[0-9]+$"))
         and (.metrics | test("^http://127\\.0\\.0\\.1:[0-9]+/metrics$"))

@@ -29,6 +29,8 @@ pids+=($!)
 until_true 20 grep -q "served at" "$dir/map.out" || fail "not served"
 old_mapping="nbd+unix:///vm?socket=$dir/old.sock"
 
+portal=$(free_port)
+printf '[nvme]\nlisten = 127.0.0.1:%s\n' "$portal" >"$(of 1 dir)/node.conf"
 upgrade 0 1
 ref=$("${run[@]}" -o json image show vm | jq -r .ref)
 io "$(of 0 nbd)/$ref" "write -P 1" || fail "no write by ref in a mixed cluster"
@@ -43,3 +45,12 @@ io "$old_mapping" "write -P 3" 2 && fail "an old mapping writes to a closed imag
 upgrade 0 # the attachment is read back from disk
 io "$(of 0 nbd)/vm" "read -P 2" || fail "the attached host does not find the data"
 io "$(of 0 nbd)/vm" "write -P 4" || fail "the attached host cannot write"
+
+# The target has been listening since before the cluster knew of paths.
+subsystem=$("${run[@]}" -o json image attach vm nqn.2014-08.org.example:host --from 127.0.0.1 --exclusive | jq -r .nvme.nqn)
+PYTHONPATH=$(dirname "$0")/../common python3 -B - "$portal" "$subsystem" <<'END' || fail "no NVMe after the upgrade"
+import sys
+from nvme_host import Controller
+c = Controller(("127.0.0.1", int(sys.argv[1])), sys.argv[2]).promoted()
+assert c.read() == b"\4" * 4096 and c.write(bytes(4096)) == 0
+END

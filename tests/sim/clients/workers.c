@@ -440,6 +440,7 @@ void workers_stop(struct run *r)
     resizes_stop(r->resizes);
     small_stop(r->small);
     attachments_stop(r->attachments);
+    multipath_stop(r->multipath);
     sparse_stop(r->sparse);
     converts_stop(r->converts);
     converted_stop(r->converted);
@@ -461,7 +462,7 @@ bool workers_idle(const struct run *r)
            sparse_idle(r->sparse) && sessions_idle(r->sessions) && guest_idle(r->guest) &&
            residents_idle(r->residents) && converts_idle(r->converts) &&
            converted_idle(r->converted) && copiers_idle(r->copiers) && machines_idle(r->machines) &&
-           attachments_idle(r->attachments);
+           attachments_idle(r->attachments) && multipath_idle(r->multipath);
 }
 
 void workers_burst(struct run *r, bool on)

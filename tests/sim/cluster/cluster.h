@@ -127,6 +127,8 @@ struct cluster_node {
     struct nbd_images_backend *nbd_backend;
     struct nfs_server *nfs;
     struct nfs_volumes_backend *nfs_backend;
+    struct nvme_server *nvme;
+    struct gw_buffers *nvme_buffers;
     bool switching; /* switch_call is under way */
     struct meta_call switch_call;
     struct meta_pg_change switches[META_LIST_MAX];
@@ -155,7 +157,7 @@ struct cluster_options {
     /* What else runs in a node's process (services.h); NULL: nothing. */
     void (*services_open)(struct cluster_node *n);
     void (*services_close)(struct cluster_node *n);
-    bool volumes, gateways, nfs; /* of which these */
+    bool volumes, gateways, nfs, nvme; /* of which these */
     bool log_devices, own_log_devices;
     bool defrags_all;
     bool rdma; /* nodes have RDMA devices, and use them */

@@ -6,6 +6,7 @@
 #include "base/pool.h"
 #include "gw/nbd/nbd.h"
 #include "gw/nfs/nfs.h"
+#include "gw/nvme/nvme.h"
 #include "volume/owner.h"
 #include "volume/volume.h"
 
@@ -131,6 +132,32 @@ static void gateway_end(struct cluster_node *n)
     n->nbd_backend = NULL;
 }
 
+static void nvme_start(struct cluster_node *n)
+{
+    struct loop_addr portal;
+    const struct nvme_server_config config = {.loop = n->client_loop,
+                                              .client = n->client,
+                                              .buffers = mem_zalloc(sizeof(struct gw_buffers)),
+                                              .node = n->id,
+                                              .version = "sim",
+                                              .listen = &portal};
+
+    n->nvme_buffers = config.buffers;
+    gw_block_buffers_init(config.buffers, config.loop, 1, 1);
+    sim_host_addr(n->host, SERVICES_NVME_PORT, &portal);
+    check(nvme_server_create(&config, &n->nvme) == 0);
+}
+
+static void nvme_end(struct cluster_node *n)
+{
+    if (n->nvme == NULL)
+        return;
+    nvme_server_close(n->nvme);
+    gw_buffers_deinit(n->nvme_buffers);
+    free(n->nvme_buffers);
+    n->nvme = NULL;
+}
+
 /* ---- NFS ---- */
 
 static void nfs_start(struct cluster_node *n)
@@ -167,11 +194,14 @@ void services_open(struct cluster_node *n)
         gateway_start(n);
     if (n->cluster->options.nfs)
         nfs_start(n);
+    if (n->cluster->options.nvme)
+        nvme_start(n);
 }
 
 void services_close(struct cluster_node *n)
 {
     nfs_end(n);
+    nvme_end(n);
     gateway_end(n);
     volumes_end(n);
 }

@@ -129,6 +129,50 @@ static void a_full_table_still_allows_a_takeover(void **arg)
     attached(w, 1, META_OTHERS_REFUSE);
 }
 
+/* As client 1. */
+static int by_path(struct world *w, enum meta_kind kind, uint32_t attachment, uint64_t path,
+                   uint64_t predecessor)
+{
+    const struct map_image i = image(w, "vm");
+
+    return apply(w, &(struct meta_command){.kind = kind,
+                                           .image = i.id,
+                                           .image_epoch = i.epoch,
+                                           .client = 1,
+                                           .owner = attachment,
+                                           .life = path,
+                                           .hash = predecessor});
+}
+
+static void only_the_promoted_path_gets_the_pen(void **arg)
+{
+    struct world *w = *arg;
+    const uint32_t host = attached(w, 1, META_OTHERS_REFUSE);
+
+    assert_int_equal(by_path(w, META_IMAGE_PATH, host, 11, 0), 0);
+    assert_int_equal(by_path(w, META_IMAGE_PATH, host, 12, 0), -ESTALE);
+    assert_int_equal(by_path(w, META_IMAGE_PATH, host, 12, 11), 0);
+    assert_int_equal(by_path(w, META_IMAGE_PEN, host, 11, 0), -EACCES);
+    assert_int_equal(by_path(w, META_PATHS_VACATE, 0, 0, 0), 0);
+    assert_int_equal(w->result.id, 1);
+    assert_int_equal(by_path(w, META_IMAGE_PEN, host, 12, 0), 0);
+}
+
+static void a_promotion_ends_only_its_own_hosts_epoch(void **arg)
+{
+    struct world *w = *arg;
+    const uint32_t source = attached(w, 1, META_OTHERS_REFUSE);
+    const uint32_t target = attached(w, 2, META_OTHERS_KEEP);
+
+    assert_int_equal(by_path(w, META_IMAGE_PATH, source, 11, 0), 0);
+    assert_int_equal(by_path(w, META_IMAGE_PEN, source, 11, 0), 0);
+    const uint32_t epoch = image(w, "vm").epoch;
+    assert_int_equal(by_path(w, META_IMAGE_PATH, target, 21, 0), 0);
+    assert_int_equal(image(w, "vm").epoch, epoch);
+    assert_int_equal(by_path(w, META_IMAGE_PATH, source, 12, 11), 0);
+    assert_int_equal(image(w, "vm").epoch, epoch + 1);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -139,6 +183,8 @@ int main(void)
         TEST(a_reader_gets_no_pen_and_keeps_no_writer_out),
         TEST(a_deleted_image_takes_its_attachments_and_its_ref_along),
         TEST(a_full_table_still_allows_a_takeover),
+        TEST(only_the_promoted_path_gets_the_pen),
+        TEST(a_promotion_ends_only_its_own_hosts_epoch),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -198,6 +198,26 @@ static void an_osd_that_nobody_names_is_down_after_a_while_and_not_dead(void **u
     world_close(&w);
 }
 
+static void the_paths_of_a_silent_node_are_vacated(void **unused)
+{
+    (void)unused;
+    struct map_client clients[] = {{3, 1, false}, {4, 2, false}};
+    struct map_attachment attachments[] = {{.path_client = 3}, {.path_client = 4}};
+    struct world w;
+    world_open(&w, 3);
+    w.map.clients = clients;
+    w.map.attachments = attachments;
+    w.map.clients_count = w.map.attachments_count = 2;
+    run(&w);
+    assert_int_equal(w.out.silent_client, 0);
+    w.silent[2] = true;
+    pass_ms(&w, 10000);
+    w.map.revision++;
+    run(&w);
+    assert_int_equal(w.out.silent_client, 4);
+    world_close(&w);
+}
+
 /* What they have sent may still lie in its kernel. */
 static void clients_end_with_their_process(void **unused)
 {
@@ -1677,6 +1697,7 @@ int main(void)
         cmocka_unit_test(a_volume_goes_to_a_node_that_all_reach),
         cmocka_unit_test(an_osd_that_nobody_names_is_down_after_a_while_and_not_dead),
         cmocka_unit_test(clients_end_with_their_process),
+        cmocka_unit_test(the_paths_of_a_silent_node_are_vacated),
         cmocka_unit_test(a_leader_that_was_paused_blames_nobody),
         cmocka_unit_test(a_new_reign_gives_everybody_a_full_period),
         cmocka_unit_test(the_level_rises_when_all_nodes_know_the_next),

@@ -1,0 +1,179 @@
+/* The NVMe/TCP target in the orders of events that a real cluster does not produce on demand. */
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#include <cmocka.h>
+
+#include "tests/nvme_world.h"
+
+static uint8_t payload[WORLD_SIZE];
+
+static int setup(void **arg)
+{
+    for (size_t i = 0; i < sizeof(payload); i += 4)
+        put_u32(payload + i, (uint32_t)i);
+    memset(world_disk, 0, sizeof(world_disk));
+    world_open();
+    *arg = world_connect();
+    return 0;
+}
+
+static int teardown(void **arg)
+{
+    (void)arg;
+    world_close();
+    return 0;
+}
+
+static uint16_t call(struct host_queue *io, uint8_t opcode, uint32_t len)
+{
+    host_put_io(io, opcode, 1, len, opcode == NVME_WRITE ? payload : NULL);
+    return world_await(io).status;
+}
+
+static void solicited_data_may_follow_writes_that_need_every_buffer(void **arg)
+{
+    struct host_queue *io = *arg;
+
+    host_put_io(io, NVME_WRITE, 7, WORLD_SIZE, NULL);
+    assert_int_equal(world_await(io).type, NVME_PDU_R2T);
+    host_put_data(io, 7, 0, payload, 512);
+    host_put_io(io, NVME_WRITE, 8, WORLD_OBJECT, payload);
+    host_put_data(io, 7, 512, payload + 512, WORLD_SIZE - 512);
+    assert_int_equal(world_await(io).status, NVME_OK);
+    assert_int_equal(world_await(io).status, NVME_OK);
+    assert_memory_equal(world_disk, payload, WORLD_SIZE);
+}
+
+static void an_error_in_the_middle_fails_only_its_command(void **arg)
+{
+    world.error = -ENOSPC;
+    assert_int_equal(call(*arg, NVME_WRITE, WORLD_SIZE), NVME_CAPACITY_EXCEEDED);
+    world.error = -ENODATA;
+    assert_int_equal(call(*arg, NVME_READ, WORLD_SIZE), NVME_READ_ERROR);
+    assert_int_equal(call(*arg, NVME_READ, WORLD_OBJECT), NVME_OK);
+}
+
+static void a_keep_alive_does_not_wait_for_buffers(void **arg)
+{
+    struct host_queue *io = *arg, *admin = io - 1;
+
+    world.is_held = true;
+    for (uint16_t cid = 0; cid < 200; cid++)
+        host_put_io(io, NVME_READ, cid, 4096, NULL);
+    world_run(20 * 1000);
+    host_put_admin(admin, NVME_KEEP_ALIVE, 0, 0, 0);
+    assert_int_equal(world_await(admin).status, NVME_OK);
+    world.is_held = false;
+    for (uint16_t cid = 0; cid < 200; cid++)
+        assert_int_equal(world_await(io).status, NVME_OK);
+}
+
+static void a_standby_serves_only_after_the_drain(void **arg)
+{
+    struct host_queue *standby = world_connect();
+
+    world.refuses_fences = true;
+    host_close(*arg);
+    world_run(12 * 1000);
+    assert_int_equal(call(standby, NVME_READ, 512), NVME_PATH_INACCESSIBLE);
+    world.refuses_fences = false;
+    world_run(100);
+    assert_int_equal(call(standby, NVME_READ, 512), NVME_OK);
+    assert_int_equal(world.image.pen, 0);
+}
+
+static void a_node_that_cannot_drain_lets_another_one_try(void **arg)
+{
+    struct host_queue *standby = world_connect();
+
+    world.refuses_fences = true;
+    host_close(*arg);
+    world_run(20 * 1000);
+    assert_true(standby->is_closed);
+    assert_int_equal(world.attachment.path_client, 0);
+}
+
+static void a_vacated_path_serves_until_another_is_promoted(void **arg)
+{
+    struct host_queue *io = *arg;
+
+    world.attachment.path_client = 0;
+    world_publish();
+    assert_int_equal(call(io, NVME_WRITE, 512), NVME_OK);
+    world_connect();
+    assert_true(io->is_closed && io[-1].is_closed);
+}
+
+static void a_host_can_shut_down_after_closing_its_io_queues(void **arg)
+{
+    struct host_queue *io = *arg, *admin = io - 1;
+
+    host_close(io);
+    world_run(1000);
+    host_put_admin(admin, NVME_FABRICS, 0, NVME_CC, 1 << 14 | NVME_CC_ENABLE);
+    assert_int_equal(world_await(admin).status, NVME_OK);
+    world_run(11 * 1000);
+    assert_true(admin->is_closed);
+}
+
+static void a_host_that_stops_inside_a_write_is_dropped(void **arg)
+{
+    struct host_queue *io = *arg;
+
+    host_put_io(io, NVME_WRITE, 1, 4096, payload);
+    io->out.len--;
+    world_run(58 * 1000);
+    assert_false(io->is_closed);
+    world_run(4 * 1000);
+    assert_true(io->is_closed);
+    assert_int_equal(get_u32(world_disk + 4), 0);
+}
+
+static void strangers_make_way_for_attached_hosts(void **arg)
+{
+    nvme_server_limit(world.server, 8);
+    for (int i = 0; i < 8; i++)
+        world_dial();
+    world_run(2000);
+    world_connect();
+    assert_int_equal(call(*arg, NVME_READ, 512), NVME_OK);
+    world_run(10 * 1000);
+    for (int i = 2; i < 10; i++)
+        assert_true(world.queues[i].is_closed);
+}
+
+static void data_beyond_an_r2t_ends_the_connection(void **arg)
+{
+    struct host_queue *io = *arg;
+
+    host_put_io(io, NVME_WRITE, 1, 512, NULL);
+    world_await(io);
+    host_put_data(io, 1, 0, payload, 1024);
+    const struct host_reply reply = world_await(io);
+    assert_int_equal(reply.type, NVME_PDU_C2H_TERMINATE);
+    assert_int_equal(reply.result, NVME_FATAL_DATA_RANGE);
+    assert_int_equal(get_u32(world_disk + 4), 0);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(solicited_data_may_follow_writes_that_need_every_buffer),
+        TEST(an_error_in_the_middle_fails_only_its_command),
+        TEST(a_keep_alive_does_not_wait_for_buffers),
+        TEST(a_standby_serves_only_after_the_drain),
+        TEST(a_node_that_cannot_drain_lets_another_one_try),
+        TEST(a_vacated_path_serves_until_another_is_promoted),
+        TEST(a_host_can_shut_down_after_closing_its_io_queues),
+        TEST(a_host_that_stops_inside_a_write_is_dropped),
+        TEST(strangers_make_way_for_attached_hosts),
+        TEST(data_beyond_an_r2t_ends_the_connection),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
