@@ -41,6 +41,16 @@ groups:
         annotations:
           summary: "NBD requests wait at {{ $labels.instance }}, and none was answered for minutes. Run `skerry status`; if it finds nothing, restart that node."
 
+      - alert: SkerryNvmeClientsHang
+        expr: >-
+          sum by (cluster, instance) (skerry_nvme_requests_in_flight) > 0
+          unless sum by (cluster, instance) (rate(skerry_nvme_request_seconds_count[2m])) > 0
+          unless sum by (cluster, instance) (rate(skerry_nvme_errors_total[2m])) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "NVMe requests wait at {{ $labels.instance }}, and none was answered for minutes. Run `skerry status`; if it finds nothing, restart that node."
+
       - alert: SkerryNfsClientsHang
         expr: >-
           sum by (cluster, instance) (skerry_nfs_calls_in_flight) > 0
@@ -77,6 +87,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "NBD clients of {{ $labels.instance }} have been getting errors for 10 minutes. Run `skerry status`: disks may be full. If not, look at the log of that node and of the clients."
+
+      - alert: SkerryNvmeErrors
+        expr: sum by (cluster, instance) (rate(skerry_nvme_errors_total[5m])) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "NVMe clients of {{ $labels.instance }} have been getting errors for 10 minutes. Run `skerry status`: disks may be full. If not, look at the log of that node and of the clients."
 
       - alert: SkerryS3Fails
         expr: >-

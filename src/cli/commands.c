@@ -66,8 +66,7 @@ static const struct cli_option node_options[] = {
     {"--nbd", "ADDR",
      "NBD listener: IP:PORT (default 127.0.0.1:10809), `unix:/PATH`, both separated by a comma, or "
      "`off`"},
-    {"--nvme", "ADDR",
-     "NVMe/TCP listen address: IP:PORT (usually port 4420), or `off` (the default)"},
+    {"--nvme", "ADDR", "NVMe/TCP listener: IP:PORT (usually port 4420), or `off` (the default)"},
     {"--nfs", "ADDR", "NFS listener: IP:PORT (default 127.0.0.1:2049), or `off`"},
     {"--s3", "ADDR", "S3 listener: IP:PORT (default 127.0.0.1:9000), or `off`"},
     {"--http", "ADDR", "IP:PORT for metrics and health checks (default 127.0.0.1:7480), or `off`"},

@@ -114,6 +114,18 @@ tests:
       - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryNbdClientsHang"}', value: 1}]}
       - {expr: *fires, eval_time: 115m}
 
+  - name: NVMe requests wait, and none is answered
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_nvme_requests_in_flight{instance="n1"}', values: 3x120}
+      - {series: 'skerry_nvme_request_seconds_count{op="write",instance="n1"}', values: 0+100x29 3000x59 3000+100x30}
+      - {series: 'skerry_nvme_errors_total{instance="n1"}', values: 7x120}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryNvmeClientsHang"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
   - name: NFS calls wait, and none is answered
     interval: 1m
     input_series:
@@ -158,6 +170,16 @@ tests:
     promql_expr_test:
       - {expr: *fires, eval_time: 29m}
       - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryNbdErrors"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
+  - name: NVMe clients get errors for long
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_nvme_errors_total{instance="n1"}', values: 0x29 0+1x59 60x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryNvmeErrors"}', value: 1}]}
       - {expr: *fires, eval_time: 115m}
 
   - name: one S3 request in ten fails
