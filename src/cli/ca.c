@@ -8,41 +8,14 @@
 #include "base/text.h"
 #include "cli/cli.h"
 #include "host/cluster.h"
-#include "host/nodedir.h"
-#include "host/setup.h"
-#include "net/authority.h"
-
-static int add_certificate(const struct identity *id, const uint8_t secret[32], char *dst,
-                           size_t size, struct problem *p)
-{
-    struct authority authority;
-    int result = authority_make(id->cluster, secret, &authority);
-
-    if (result < 0)
-        return problem_set(p, PROBLEM_FAILED, "no_certificate", "cannot make the certificate: %s",
-                           strerror(-result));
-    char *text = authority_text(&authority);
-    authority_free(&authority);
-    size_t len = strlen(dst);
-    snprintf(dst + len, size - len, "%s", text != NULL ? text : "");
-    free(text);
-    return 0;
-}
+#include "host/credentials.h"
 
 /* Needs no running node. While certificates are replaced, there are two; while HTTPS clients see the old one, too. */
 int cli_ca_show(struct cli *c, struct problem *p)
 {
-    struct identity id;
-    struct keys keys;
-    char text[4096] = "", dir[NODEDIR_PATH_MAX];
+    char text[CREDENTIALS_CA_MAX], dir[NODEDIR_PATH_MAX];
 
-    if (cluster_dir(&c->target, dir, p) < 0 || nodedir_read_identity(dir, &id, p) < 0 ||
-        nodedir_read_keys(dir, &id, &keys, p) < 0)
-        return -1;
-    const uint8_t *shown = keys_for_clients(&keys, (uint64_t)time(NULL));
-    if (add_certificate(&id, keys.now, text, sizeof(text), p) < 0 ||
-        (keys.step != KEYS_WANTED && add_certificate(&id, keys.next, text, sizeof(text), p) < 0) ||
-        (shown != keys.now && add_certificate(&id, shown, text, sizeof(text), p) < 0))
+    if (cluster_dir(&c->target, dir, p) < 0 || credentials_ca(dir, text, p) < 0)
         return -1;
     json_t *object = json_pack("{s:s}", "certificate", text);
     if (!cli_print_json(c, object))

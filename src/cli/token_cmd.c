@@ -6,7 +6,7 @@
 
 #include "base/text.h"
 #include "cli/cli.h"
-#include "host/setup.h"
+#include "host/credentials.h"
 #include "host/token.h"
 #include "net/token.h"
 
@@ -32,18 +32,13 @@ int cli_token_create(struct cli *c, struct problem *p)
 {
     struct identity id;
     char token[TOKEN_TEXT_MAX], until[32];
-    uint8_t random[3];
     uint64_t seconds;
-    struct keys keys;
 
-    if (take_seconds(c, &seconds, p) < 0 || target_identity(&c->target, &id, p) < 0 ||
-        nodedir_read_keys(cli_dir(c), &id, &keys, p) < 0 ||
-        setup_random(random, sizeof(random), p) < 0)
+    if (take_seconds(c, &seconds, p) < 0 || target_identity(&c->target, &id, p) < 0)
         return -1;
     time_t end = time(NULL) + (time_t)seconds;
-    id.token = net_token_make((uint32_t)end, random);
-    net_token_secret(id.token, keys_shown(&keys), id.secret);
-    setup_token(cli_dir(c), &id, token);
+    if (credentials_join_token(cli_dir(c), &id, end, token, p) < 0)
+        return -1;
     strftime(until, sizeof(until), "%Y-%m-%dT%H:%M:%SZ", gmtime(&end));
     json_t *object = json_pack("{s:s, s:s}", "token", token, "until", until);
     if (!cli_print_json(c, object))

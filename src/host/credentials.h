@@ -1,0 +1,19 @@
+/* What a node directory lets its owner hand out. No node needs to run. Both return 0, or -1 with the problem. */
+
+#ifndef HOST_CREDENTIALS_H
+#define HOST_CREDENTIALS_H
+
+#include <time.h>
+
+#include "host/token.h"
+
+enum { CREDENTIALS_CA_MAX = 4096 };
+
+/* The CA certificates that HTTPS clients should trust, as PEM. During a rotation there are several. */
+int credentials_ca(const char *dir, char dst[CREDENTIALS_CA_MAX], struct problem *p);
+
+/* A single-use join token. */
+int credentials_join_token(const char *dir, const struct identity *id, time_t expires,
+                           char dst[TOKEN_TEXT_MAX], struct problem *p);
+
+#endif /* HOST_CREDENTIALS_H */
