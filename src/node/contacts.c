@@ -1,5 +1,7 @@
 #include "node/contacts.h"
 
+#include <string.h>
+
 #include "base/log.h"
 #include "meta/seeds.h"
 #include "node/internal.h"
@@ -54,7 +56,34 @@ static int update_on_control(void *arg)
     return meta_hears_leader(u->meta);
 }
 
-bool node_contacts_refresh(struct node *n, struct node_contact contacts[NODE_CONTACTS_MAX])
+static bool contacts_are_equal(const struct node_conf *a, const struct node_conf *b)
+{
+    bool is_equal = a->contacts_count == b->contacts_count;
+
+    for (uint32_t i = 0; is_equal && i < a->contacts_count; i++)
+        is_equal = a->contacts[i].port == b->contacts[i].port &&
+                   strcmp(a->contacts[i].host, b->contacts[i].host) == 0;
+    return is_equal;
+}
+
+/* A file that is invalid or has no contacts may be half written, and changes nothing. */
+static void contacts_reread(struct node_conf *conf, const struct node_options *options,
+                            struct node_contact contacts[NODE_CONTACTS_MAX])
+{
+    struct node_conf now;
+    struct problem ignored;
+
+    if (node_conf_read(options, &now, &ignored) < 0 || now.contacts_count == 0 ||
+        contacts_are_equal(conf, &now))
+        return;
+    node_contacts_stop(contacts);
+    memset(contacts, 0, NODE_CONTACTS_MAX * sizeof(*contacts));
+    memcpy(conf->contacts, now.contacts, sizeof(conf->contacts));
+    conf->contacts_count = now.contacts_count;
+}
+
+bool node_contacts_refresh(struct node *n, const struct node_options *options,
+                           struct node_contact contacts[NODE_CONTACTS_MAX])
 {
     const struct node_conf *conf = &n->conf;
     struct contacts_update u = {.meta = n->meta};
@@ -69,6 +98,7 @@ bool node_contacts_refresh(struct node *n, struct node_contact contacts[NODE_CON
     }
     if (conf->contacts_count == 0 || node_thread_call(&n->control, update_on_control, &u))
         return false;
+    contacts_reread(&n->conf, options, contacts);
     for (uint32_t i = 0; i < conf->contacts_count; i++) {
         struct node_contact *c = &contacts[i];
         if (c->pause > 0)

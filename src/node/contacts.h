@@ -1,6 +1,6 @@
 /*
  * `[net] contacts` of the node file: where to look for the cluster when the remembered addresses are out of date.
- * They are resolved again and again for as long as this node hears no leader.
+ * They are reread and resolved again and again for as long as this node hears no leader.
  *
  * Threading: the main thread. Nothing here waits for a name server.
  */
@@ -20,7 +20,8 @@ struct node_contact {
 };
 
 /* True: call it again in a second. */
-bool node_contacts_refresh(struct node *n, struct node_contact contacts[NODE_CONTACTS_MAX]);
+bool node_contacts_refresh(struct node *n, const struct node_options *options,
+                           struct node_contact contacts[NODE_CONTACTS_MAX]);
 void node_contacts_stop(struct node_contact contacts[NODE_CONTACTS_MAX]);
 
 #endif /* NODE_CONTACTS_H */

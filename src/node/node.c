@@ -265,13 +265,13 @@ static void node_arm_end(const sigset_t *set)
     sigprocmask(SIG_UNBLOCK, set, NULL);
 }
 
-static void node_wait_signal(struct node *n, const sigset_t *set)
+static void node_wait_signal(struct node *n, const struct node_options *c, const sigset_t *set)
 {
     struct node_contact contacts[NODE_CONTACTS_MAX] = {0};
     int sig;
     do {
         const bool converts = node_convert(n), copies = node_copy(n);
-        const bool seeks = node_contacts_refresh(n, contacts);
+        const bool seeks = node_contacts_refresh(n, c, contacts);
         const struct timespec period = {
             .tv_sec = node_rotate(n) || converts || copies || seeks ? 1 : NODE_PEERS_S};
         node_remember_peers(n);
@@ -383,7 +383,8 @@ static void node_free(struct node *n)
     node_thread_destroy(&n->control);
 }
 
-static int node_run(struct node *n, const sigset_t *set, struct problem *p)
+static int node_run(struct node *n, const struct node_options *c, const sigset_t *set,
+                    struct problem *p)
 {
     if (node_start_threads(n, p) < 0)
         return -1;
@@ -398,7 +399,7 @@ static int node_run(struct node *n, const sigset_t *set, struct problem *p)
     node_control_meet(n);
     log_info("node", "ready node=%u incarnation=%u", n->identity.node, n->incarnation);
     service_notify("READY=1");
-    node_wait_signal(n, set);
+    node_wait_signal(n, c, set);
     return 0;
 }
 
@@ -426,7 +427,7 @@ int node_main(const struct node_options *c, struct problem *p)
 
     if (watchdog_start(p) < 0)
         return -1;
-    int result = node_run(n, &set, p);
+    int result = node_run(n, c, &set, p);
     watchdog_expect_exit(result < 0 ? problem_exit_code(p->kind) : 0);
     node_arm_end(&set);
     if (n->control.running)

@@ -1,6 +1,6 @@
 #!/bin/bash
 # All nodes get new addresses, and find each other through `[net] contacts`: by a name that resolves only later, while the
-# name server never answers; and by address.
+# name server never answers; and by an address that is corrected while they run.
 #
 #   tests/process/cluster/renumber.sh BUILD_DIR
 if [ "${2:-}" != inside ]; then # with a network and resolver files of its own
@@ -69,6 +69,8 @@ serves_in 127.0.2
 echo "serving $((SECONDS - begin)) s after the name was corrected"
 stop_all
 
-start_all 127.0.3 127.0.3.2:7400
+start_all 127.0.3 127.0.9.8:7400
+for k in 1 2 3; do until_true 30 grep -q 'is at 127.0.9.8:7400' "$dir/n$k.log" || fail "node $k has not read its contacts"; done
+sed -i s/127.0.9.8/127.0.3.2/ "$dir"/n?.conf
 serves_in 127.0.3
 stop_all
