@@ -175,6 +175,8 @@ int cli_init(struct cli *c, struct problem *p);
 int cli_join(struct cli *c, struct problem *p);
 int cli_node(struct cli *c, struct problem *p);
 int cli_demo(struct cli *c, struct problem *p);
+int cli_operator(struct cli *c, struct problem *p);
+int cli_operator_agent(struct cli *c, struct problem *p);
 int cli_recover(struct cli *c, struct problem *p);
 int cli_status(struct cli *c, struct problem *p);
 int cli_health(struct cli *c, struct problem *p);

@@ -76,6 +76,20 @@ static const struct cli_option node_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option operator_options[] = {
+    {"--driver-name", "NAME", "the provisioner of its StorageClasses (default csi.skerry.io)"},
+    {"--prefix", "PREFIX", "the scope of the CSI driver's tokens (default k8s-)"},
+    {"--controller-secret", "NAME", "the CSI controller's Secret (default skerry-csi-controller)"},
+    {"--node-secret", "NAME", "the CSI node plugin's Secret (default skerry-csi-node)"},
+    {"--max-changes", "N", "exit right after N writes, to step through its work"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option operator_agent_options[] = {
+    {"--init", NULL, "found or join the cluster, and exit once the node may start"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option demo_options[] = {
     {"--nodes", "N", "number of nodes (default 3, at most 9)"},
     {"--size", "SIZE", "size of each node's sparse disk file (default 8G)"},
@@ -560,6 +574,11 @@ const struct cli_command cli_commands[] = {
     {"node", NULL, "", 0, 0, node_options, "run the node in the foreground",
      "SIGTERM or SIGINT shuts it down cleanly within 10 s; a second signal stops it at once.",
      cli_node},
+    {"operator", NULL, "", 0, 0, operator_options, "run the Kubernetes operator",
+     "Manages the SkerryCluster, SkerryPools and SkerryBuckets. The Helm chart starts it.",
+     cli_operator},
+    {"operator", "agent", "", 0, 0, operator_agent_options,
+     "prepare and assist the node in a storage pod", "The operator starts it.", cli_operator_agent},
     {"status", NULL, "", 0, 0, status_options,
      "show whether the cluster is writable and survives another failure",
      "Lists problems first, with what to do. Without --check, exits 0 whenever a node responds. "

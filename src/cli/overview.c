@@ -17,6 +17,7 @@ static const struct {
     {"demo", "run a whole cluster on this machine"},
     {"init", "make this machine the first node of a new cluster"},
     {"join", "add this machine to a cluster"},
+    {"operator", "run a cluster in Kubernetes"},
     {"token", "join tokens"},
     {"disk", "this machine's drives"},
     {NULL, "Use block devices"},
