@@ -9,13 +9,11 @@ here=$(cd "$(dirname "$0")" && pwd)
 need jq podman mmdebstrap cpack unshare
 store=(podman --root "$dir/store" --runroot "$dir/runroot")
 
-mkdir "$dir/context"
 (cd "$build" && rm -rf install && cpack -G DEB -B "$dir/made") >"$dir/cpack.out" 2>&1 || fail "cpack"
-cp "$dir"/made/skerry_*.deb "$dir/context"
 mmdebstrap --variant=minbase bookworm "$dir/base.tar" >"$dir/base.out" 2>&1 || fail "no Debian"
 "${store[@]}" import "$dir/base.tar" localhost/base >"$dir/import.out" 2>&1 || fail "podman import"
-"${store[@]}" build --isolation chroot --format docker --build-arg BASE=localhost/base -t skerry \
-    -f "$here/../deploy/oci/Containerfile" "$dir/context" >"$dir/build.out" 2>&1 || { cat "$dir/build.out" >&2; fail "podman build"; }
+SKERRY_DEB=$(echo "$dir"/made/skerry_*.deb) CONTAINER_TOOL="${store[*]}" "$here/../deploy/oci/build.sh" skerry:latest \
+    --isolation chroot --build-arg BASE=localhost/base >"$dir/build.out" 2>&1 || { cat "$dir/build.out" >&2; fail "podman build"; }
 
 "${store[@]}" image inspect skerry >"$dir/image.json"
 config() { jq -r ".[0].Config$1" "$dir/image.json"; }
@@ -31,6 +29,7 @@ mapfile -t check < <(jq -r '.[0] | (.Healthcheck // .Config.Healthcheck).Test[1:
 # shellcheck disable=SC2016 # the other shell knows them
 inside=(unshare --mount sh -c 'mount -t proc none "$0/proc" && mount --bind /dev "$0/dev" && exec chroot "$@"'
     "$root" "--userspec=$(config .User)" "$root" env -i "${env[@]}")
+"${inside[@]}" which mkfs.ext4 mkfs.xfs modprobe mount >/dev/null || fail "the CSI driver lacks a tool"
 "${inside[@]}" "${entry[@]}" init --name one --replicas 1 --listen "127.0.0.1:$(free_port)" >"$dir/init.out" || fail "init"
 ports=(--nbd "127.0.0.1:$(free_port)" --nfs "127.0.0.1:$(free_port)" --s3 "127.0.0.1:$(free_port)" --http "127.0.0.1:$(free_port)")
 "${inside[@]}" "${entry[@]}" "${command[@]}" "${ports[@]}" >"$dir/node.log" 2>&1 &

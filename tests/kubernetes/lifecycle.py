@@ -1,0 +1,385 @@
+"""A cluster's life under the operator, with verified I/O throughout. Run it through lifecycle.sh.
+
+Until the chart is reinstalled, the operator exits after every single write to Kubernetes or Skerry.
+"""
+
+import json
+import os
+import random
+import re
+import shutil
+import ssl
+import sys
+import threading
+import time
+from contextlib import suppress
+from pathlib import Path
+
+import boto3
+import botocore.exceptions
+import nbd
+
+import chart
+from hosts import IMAGE, STATE, Refused, Site, https, kube, run, secret
+
+CRDS = "/apis/skerry.io/v1alpha1"
+CORE = "/api/v1/namespaces/storage"
+CLUSTER, POOLS, BUCKETS = f"{CRDS}/skerryclusters/skerry", f"{CRDS}/skerrypools", f"{CRDS}/namespaces/default/skerrybuckets"
+CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
+PATIENCE = int(os.environ.get("PATIENCE", 300))
+STEPS = "schemas access pools buckets drain upgrade grow replace shrink renumber reinstall".split()
+BLOCK, BLOCKS = 64 << 10, 256
+
+
+def until(predicate):
+    deadline = time.monotonic() + PATIENCE
+    while True:
+        try:
+            if result := predicate():
+                return result
+        except (Refused, OSError, LookupError) as error:
+            result = error
+        assert time.monotonic() < deadline, f"timed out with {result!r}"
+        time.sleep(0.5)
+
+
+def refusal(call, *args):
+    try:
+        call(*args)
+    except Refused as error:
+        return error.status
+
+
+def reason(path, kind="Ready"):
+    resource = kube("GET", path)
+    condition = {c["type"]: c for c in resource["status"]["conditions"]}[kind]
+    return condition["observedGeneration"] == resource["metadata"]["generation"] and condition["reason"]
+
+
+def rows():
+    return {row["name"]: row for row in kube("GET", CLUSTER)["status"]["nodes"]}
+
+
+def create(collection, name, **spec):
+    kind = {POOLS: "SkerryPool", BUCKETS: "SkerryBucket"}.get(collection, "SkerryCluster")
+    kube("POST", collection, {"apiVersion": "skerry.io/v1alpha1", "kind": kind, "metadata": {"name": name}, "spec": spec})
+    return f"{collection}/{name}"
+
+
+def select(host, is_selected):
+    kube("PATCH", f"/api/v1/nodes/{host}", {"metadata": {"labels": {"storage": "yes" if is_selected else None}}})
+
+
+def cordon(host, is_cordoned):
+    kube("PATCH", f"/api/v1/nodes/{host}", {"spec": {"unschedulable": is_cordoned}})
+
+
+def evict(host):
+    name = f"skerry-node-{host}"
+    kube("POST", f"{CORE}/pods/{name}/eviction", {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}})
+
+
+class Load(threading.Thread):
+    """Checks a block and overwrites it, again and again, through whichever node answers."""
+
+    def __init__(self, hosts):
+        super().__init__(daemon=True)
+        self.hosts, self.handle, self.lock = hosts, None, threading.Lock()
+        self.blocks, self.writes, self.longest = [bytes(BLOCK)] * BLOCKS, 0, 0
+
+    def attempt(self, command, buffer, index):
+        deadline = time.monotonic() + 10
+        if self.handle is None:
+            self.handle = nbd.NBD()
+            self.handle.aio_connect_uri(f"nbd://{random.choice(self.hosts).address}/load")
+        cookie = None
+        while cookie is None or not self.handle.aio_command_completed(cookie):
+            if cookie is None and not self.handle.aio_is_connecting():
+                cookie = getattr(self.handle, command)(buffer, index * BLOCK)
+            self.handle.poll(100)
+            if time.monotonic() > deadline:
+                raise TimeoutError
+
+    def transfer(self, command, data, index):
+        buffer, begin = nbd.Buffer.from_bytearray(bytearray(data)), time.monotonic()
+        while True:
+            with suppress(nbd.Error, TimeoutError):
+                self.attempt(command, buffer, index)
+                self.longest = max(self.longest, time.monotonic() - begin)
+                return buffer.to_bytearray()
+            self.handle = None
+            time.sleep(0.05)
+
+    def check(self, index):
+        assert self.transfer("aio_pread", b"?" * BLOCK, index) == self.blocks[index], f"block {index} is wrong"
+
+    def run(self):
+        while True:
+            with self.lock:
+                index = random.randrange(BLOCKS)
+                self.check(index)
+                self.blocks[index] = random.randbytes(BLOCK)
+                self.transfer("aio_pwrite", self.blocks[index], index)
+                self.writes += 1
+            time.sleep(0.04)
+
+    def verify(self):
+        """Returns the longest request since the last call."""
+        before = self.writes
+        until(lambda: self.writes > before or not self.is_alive())
+        assert self.is_alive(), "the load has failed"
+        with self.lock:
+            for index in range(BLOCKS):
+                self.check(index)
+            longest, self.longest = self.longest, 0
+        return longest
+
+
+class Test:
+    def __init__(self, build, logs):
+        self.interrupts, self.operator_starts, self.unsafe_stops, self.expects_outage = True, 0, [], False
+        self.site = Site(Path(build, "skerry"), logs, ["h1", "h2", "h3", "h4"], self.on_start, self.on_stop)
+        self.hosts = self.site.hosts
+        self.load = Load(list(self.hosts.values()))
+        self.values = {"image": {"tag": "1"}, "cluster": {
+            "nodeSelector": {"storage": "yes"},
+            "devices": [{"path": "/dev/disk/by-id/data-*"}],
+            "nodes": [{"name": "h3", "location": "hall/h3", "devices": [{"file": "trial", "size": "512Mi"}]}],
+            "gateways": {"nbd": {"enabled": True}},
+            "resources": {"limits": {"cpu": 2}}}}
+
+    def on_start(self, container):
+        if container.name != "operator" or not self.interrupts:
+            return []
+        self.operator_starts += 1
+        # Once a new credential was lost, it takes three writes in a row: delete it, create another, store that.
+        last = container.log.read_text()[-60:] if container.log.exists() else ""
+        return ["--max-changes", "3" if re.search('POST /api/v1/(users|s3-keys)"$', last) else "1"]
+
+    def on_stop(self, pod):
+        """A node that serves is stopped only while all other pods are ready, and Skerry agrees."""
+        if self.expects_outage or not pod.name.startswith("skerry-node-") or not pod.containers[0].is_ready:
+            return
+        others = [other for other in self.site.live_pods("skerry-node-") if other is not pod]
+        if len(others) < 2 or any(other.deleted.is_set() for other in others):
+            self.unsafe_stops.append((pod.name, "another pod is gone"))
+        with suppress(Refused):  # it was removed
+            answer = self.skerry("GET", f"osds/{pod.host.name}/ok-to-stop")
+            if not answer["ok"]:
+                self.unsafe_stops.append((pod.name, answer["why"]))
+
+    def skerry(self, method, path, body=None, user="skerry-admin"):
+        login = secret("storage", user)
+        return json.loads(https(self.hosts["h3"].address, 7480, ssl.create_default_context(cadata=login["ca.crt"]), method,
+                                f"/api/v1/{path}", body, {"Authorization": f"Bearer {login['token']}"}))
+
+    def names(self, path):
+        return {row["name"] for row in self.skerry("GET", path)}
+
+    def helm(self, verb, **cluster):
+        self.values["cluster"].update(cluster)
+        (STATE / "values.json").write_text(json.dumps(self.values))
+        run("helm", verb, "skerry", chart.CHART, "-n", "storage", "--create-namespace", "-f", STATE / "values.json")
+
+    def settle(self, count=3):
+        def is_settled():
+            status = self.skerry("GET", "status")
+            return (status["nodes"]["total"] == status["osds"]["up"] == count and status["survives_another_failure"] and
+                    status["pgs"]["whole"] == status["pgs"]["total"] and all(osd["pgs"] for osd in self.skerry("GET", "osds")))
+        until(lambda: reason(CLUSTER, "Progressing") == "UpToDate" and reason(CLUSTER) == "Writable" and len(rows()) == count and
+              is_settled())
+
+    def tags(self):
+        return sorted(pod.containers[0].spec["image"].split(":")[1] for pod in self.site.live_pods("skerry-node-"))
+
+    def s3(self, name):
+        login = secret("default", name)
+        return boto3.client("s3", login["AWS_REGION"], endpoint_url=f"http://{self.hosts['h3'].address}:9000",
+                            aws_access_key_id=login["AWS_ACCESS_KEY_ID"], aws_secret_access_key=login["AWS_SECRET_ACCESS_KEY"])
+
+    # ---- The steps ----
+
+    def install(self):
+        for name in "h1", "h2", "h4":
+            self.hosts[name].add_device("data-blank")
+        self.spared = [self.hosts["h2"].add_device("data-used", "mkfs.ext4", "-q"), self.hosts["h2"].add_device("unselected")]
+        self.checksums = run("cksum", *self.spared)
+        select("h1", True)
+        select("h2", True)
+        self.helm("install")
+        self.settle()
+        self.id = kube("GET", CLUSTER)["status"]["id"]
+        assert self.id == self.skerry("GET", "status")["cluster"]
+        assert "hall/h3" in {node["location"] for node in self.skerry("GET", "nodes")}
+        until(lambda: [device["state"] for device in rows()["h2"]["devices"]] == ["InUse", "Refused"])
+        until(lambda: kube("GET", f"{CLASSES}/skerry")["parameters"] == {"pool": "default"})
+        self.skerry("POST", "images", {"name": "load", "size_bytes": BLOCK * BLOCKS})
+        self.load.start()
+
+    def schemas(self):
+        chart.check()
+        assert refusal(lambda: create(f"{CRDS}/skerryclusters", "second", image="x")) == 422
+        assert refusal(lambda: create(POOLS, "both", replicas=2, erasureCoding="2+1")) == 422
+        for spec in {"dataDir": "/other"}, {"devices": [{"file": "no-size"}]}, {"devices": [{"path": "sda"}]}:
+            assert refusal(kube, "PATCH", CLUSTER, {"spec": spec}) == 422
+        table = run("kubectl", "get", "skerry")
+        print(table)
+        assert re.search(r"skerry +True +\w+ +3/3 +3 ", table)
+
+    def access(self):
+        for account in "skerry-operator", "skerry-node":
+            for verb, resource, namespace in map(str.split, ["get secrets default", "list secrets storage", "create pods default"]):
+                review = {"user": f"system:serviceaccount:storage:{account}",
+                          "resourceAttributes": {"verb": verb, "resource": resource, "namespace": namespace}}
+                assert not kube("POST", "/apis/authorization.k8s.io/v1/subjectaccessreviews", {"spec": review})["status"]["allowed"]
+        slices = kube("GET", "/apis/discovery.k8s.io/v1/namespaces/storage/endpointslices")["items"]
+        assert {(s["ports"][0]["port"], len(s["endpoints"])) for s in slices if s["ports"]} == {(2049, 3), (7480, 3), (9000, 3)}
+        until(lambda: self.skerry("GET", "status", user="skerry-metrics"))
+        assert refusal(self.skerry, "POST", "images", {"name": "k8s-x", "size_bytes": BLOCK}, "skerry-csi-node") == 403
+        # Revoked tokens are replaced, and a new CA is handed out.
+        old_ca = secret("storage", "skerry-csi-node")["ca.crt"]
+        self.skerry("DELETE", "users/k8s-csi-controller")
+        self.skerry("DELETE", "users/k8s-operator")
+        until(lambda: self.skerry("POST", "authority", {"overlap_seconds": 0}))
+        until(lambda: old_ca not in secret("storage", "skerry-csi-node")["ca.crt"])
+        until(lambda: self.skerry("GET", "images", user="skerry-csi-controller") == [])
+
+    def pools(self):
+        kept = create(POOLS, "kept", quota="100Mi")
+        coded = create(POOLS, "coded", erasureCoding="2+1", deletionPolicy="Delete")
+        wide = create(POOLS, "wide", replicas=7)
+        until(lambda: [reason(path) for path in (kept, coded, wide)] == ["Provisioned", "Provisioned", "Failed"])
+        self.skerry("POST", "images", {"name": "tenant", "size_bytes": BLOCK, "pool": "coded"})
+        kube("PATCH", kept, {"spec": {"quota": "200Mi", "storageClass": {"parameters": {"iops": "500"}}}})
+        until(lambda: kube("GET", f"{CLASSES}/skerry-kept")["parameters"] == {"pool": "kept", "iops": "500"})
+        for path in kept, coded, wide:
+            kube("DELETE", path)
+        until(lambda: reason(coded) == "DeletionBlocked")
+        self.skerry("DELETE", "images/tenant/now")
+        until(lambda: len(kube("GET", POOLS)["items"]) == len(kube("GET", CLASSES)["items"]) == 1)
+        assert self.names("pools") == {"default", "kept"} and self.skerry("GET", "pools/kept")["quota_bytes"] == 200 << 20
+        self.skerry("DELETE", "pools/kept")
+
+    def buckets(self):
+        cat = {"Bucket": "default-photos", "Key": "cat"}
+        kube("POST", "/api/v1/namespaces/default/secrets", {"metadata": {"name": "mine"}, "stringData": {"a": "b"}})
+        photos, scratch = create(BUCKETS, "photos", quota="10Mi"), create(BUCKETS, "scratch", deletionPolicy="Delete")
+        until(lambda: reason(photos) == reason(scratch) == "Provisioned")
+        assert self.skerry("GET", "buckets/default-photos")["quota_bytes"] == 10 << 20
+        self.s3("photos").put_object(**cat, Body=b"meow")
+        with suppress(botocore.exceptions.ClientError):
+            assert not self.s3("scratch").get_object(**cat), "a key opens another bucket"
+        clashes = [create(BUCKETS, "twin", bucketName=cat["Bucket"], deletionPolicy="Delete"), create(BUCKETS, "mine")]
+        until(lambda: all(reason(path) == "Conflict" for path in clashes))
+        for path in photos, scratch, *clashes:
+            kube("DELETE", path)
+        until(lambda: kube("GET", BUCKETS)["items"] == self.skerry("GET", "s3-keys") == [])
+        assert self.names("buckets") == {cat["Bucket"]} and secret("default", "mine") == {"a": "b"}
+        create(BUCKETS, "photos")
+        until(lambda: reason(photos) == "Provisioned")
+        assert self.s3("photos").get_object(**cat)["Body"].read() == b"meow"
+
+    def drain(self):
+        assert refusal(evict, "h1") == 429
+        cordon("h2", True)  # which must not hold up h1
+        run("kubectl", "drain", "h1", "--ignore-daemonsets", "--delete-emptydir-data", f"--timeout={PATIENCE}s")
+        until(lambda: "cannot stop yet" in rows()["h2"]["message"])
+        assert refusal(evict, "h2") == 429
+        cordon("h1", False)
+        until(lambda: refusal(evict, "h2") is None)
+        until(lambda: rows()["h2"]["state"] == "NotReady")
+        cordon("h2", False)
+        self.settle()
+
+    def upgrade(self):
+        self.helm("upgrade", image=f"{IMAGE}:missing", holdLastNode=True)
+        until(lambda: any("ImagePullBackOff" in row.get("message", "") for row in rows().values()))
+        assert self.tags() == ["1", "1", "missing"]
+        del self.values["cluster"]["image"]
+        self.values["image"]["tag"] = "2"
+        self.helm("upgrade")
+        until(lambda: reason(CLUSTER, "Progressing") == "Held")
+        assert self.tags() == ["1", "2", "2"]
+        self.helm("upgrade", holdLastNode=False)
+        self.settle()
+        assert self.tags() == ["2", "2", "2"]
+
+    def grow(self):
+        select("h1", False)
+        until(lambda: "cannot drain yet" in rows()["h1"]["message"])
+        select("h1", True)
+        select("h4", True)
+        self.settle(4)
+
+    def replace(self):
+        """The founder loses its system disk."""
+        cordon("h1", True)
+        until(lambda: refusal(evict, "h1") is None)
+        until(lambda: not self.site.live_pods("skerry-node-h1"))
+        shutil.rmtree(self.hosts["h1"].root / "var/lib/skerry-k8s")
+        self.hosts["h1"].add_device("data-spare")
+        cordon("h1", False)
+        until(lambda: "--lost" in rows()["h1"]["message"])
+        run("/run/image/skerry", "--admin", self.hosts["h3"].root / "run/skerry-pod/run/admin.sock", "node", "remove", "h1", "--lost")
+        self.settle(4)
+
+    def shrink(self):
+        select("h1", False)
+        self.settle()
+        assert self.names("nodes") == {"h2", "h3", "h4"}
+
+    def renumber(self):
+        self.site.has_power = False
+        until(lambda: all(pod.is_off for pod in self.site.live_pods()))
+        for i, host in enumerate(self.hosts.values()):
+            host.move(f"10.0.2.{101 + i}")
+        self.site.has_power = True
+        self.settle()
+        until(lambda: secret("storage", "skerry-csi-node")["endpoints"].count("//10.0.2.10") == 3)
+
+    def reinstall(self):
+        """Kubernetes forgets everything, and the first host is blank: it must join, not found."""
+        self.expects_outage, self.interrupts = True, False
+        was_removed = "h1" not in rows()
+        run("helm", "uninstall", "skerry", "-n", "storage")
+        until(lambda: not kube("GET", f"{CORE}/pods")["items"])
+        assert kube("GET", f"{CORE}/configmaps/skerry-state")["data"]["id"] == self.id
+        kube("DELETE", f"{CORE}/configmaps/skerry-state")
+        if was_removed:
+            shutil.rmtree(self.hosts["h1"].root / "var/lib/skerry-k8s")
+            self.hosts["h1"].add_device("data-new")
+            select("h1", True)
+        self.helm("install")
+        self.settle(3 + was_removed)
+        assert self.skerry("GET", "status")["cluster"] == self.id
+        reasons = {event["reason"] for event in kube("GET", "/api/v1/namespaces/default/events")["items"]}
+        assert {"ClusterRecorded", "PodCreated", "UpToDate"} <= reasons
+
+    def run(self, steps):
+        for step in ["install", *steps]:
+            begin = time.monotonic()
+            getattr(self, step)()
+            longest = self.load.verify()
+            assert not self.unsafe_stops, self.unsafe_stops
+            print(f"{step}: ok in {time.monotonic() - begin:.0f} s; the longest request took {longest:.1f} s")
+        assert run("cksum", *self.spared) == self.checksums, "a device was overwritten"
+        assert all(log == "skerry-node-h1.node.log" and 0 < code < 128 for log, code in self.site.exits), self.site.exits
+        print(f"{self.load.writes} verified writes; the operator was started {self.operator_starts} times")
+
+
+def main():
+    logs = Path(os.environ.get("LOGS", STATE), "pods")
+    shutil.rmtree(logs, ignore_errors=True)
+    logs.mkdir(parents=True)
+    try:
+        Test(sys.argv[1], logs).run(sys.argv[2:] or STEPS)
+    except Exception:
+        for log in sorted(logs.iterdir()):
+            print(f"--- {log.name}", *log.read_text().splitlines()[-5:], sep="\n")
+        for collection in f"{CRDS}/skerryclusters", POOLS, BUCKETS:
+            with suppress(Refused):
+                print(*(json.dumps(item.get("status")) for item in kube("GET", collection)["items"]), sep="\n")
+        raise
+
+
+main()
