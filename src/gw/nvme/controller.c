@@ -77,9 +77,7 @@ static bool attachment_admits_all(const struct map_attachment *a, const struct n
 {
     for (uint32_t id = 0; id <= NVME_IO_QUEUES_MAX; id++) {
         const struct nvme_queue *q = c->queues[id];
-        const bool is_checked = q == NULL || (id > 0 && memcmp(q->peer.ip, c->queues[0]->peer.ip,
-                                                               sizeof(q->peer.ip)) == 0);
-        if (!is_checked && !map_attachment_admits(a, q->connect.host_nqn, &q->peer))
+        if (q != NULL && !map_attachment_admits(a, q->connect.host_nqn, &q->peer))
             return false;
     }
     return true;
