@@ -307,7 +307,7 @@ static const struct mutant_case cases[] = {
     CASE("no_path_release", "R17", "a closed controller stays the active path",
          TEST(test_gw_nvme, a_standby_serves_only_after_the_drain)),
     CASE("no_keep_alive_timeout", "R17", "a controller whose host is gone stays the active path",
-         .set = {"nvme=1"}, .seed = 1),
+         TEST(test_gw_nvme, a_path_without_keep_alives_is_replaced)),
     CASE("no_vacating_of_paths", "R17", "a silent node keeps its active paths",
          TEST(test_meta_duties, the_paths_of_a_silent_node_are_vacated)),
     CASE("promotion_fences_all", "R17", "a host that only reads cuts off the writer",

@@ -86,6 +86,18 @@ static void a_standby_serves_only_after_the_drain(void **arg)
     assert_int_equal(world.image.pen, 0);
 }
 
+static void a_path_without_keep_alives_is_replaced(void **arg)
+{
+    struct host_queue *io = *arg, *standby = world_connect();
+
+    host_put_admin(io - 1, NVME_SET_FEATURES, NVME_FEATURE_KEEP_ALIVE, 5000, 0);
+    world_run(5000);
+    assert_int_equal(call(standby, NVME_READ, 512), NVME_PATH_INACCESSIBLE);
+    world_run(2000);
+    assert_int_equal(call(standby, NVME_READ, 512), NVME_OK);
+    assert_true(io->is_closed);
+}
+
 static void a_node_that_cannot_drain_lets_another_one_try(void **arg)
 {
     struct host_queue *standby = world_connect();
@@ -168,6 +180,7 @@ int main(void)
         TEST(an_error_in_the_middle_fails_only_its_command),
         TEST(a_keep_alive_does_not_wait_for_buffers),
         TEST(a_standby_serves_only_after_the_drain),
+        TEST(a_path_without_keep_alives_is_replaced),
         TEST(a_node_that_cannot_drain_lets_another_one_try),
         TEST(a_vacated_path_serves_until_another_is_promoted),
         TEST(a_host_can_shut_down_after_closing_its_io_queues),
