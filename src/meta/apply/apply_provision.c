@@ -56,6 +56,17 @@ static bool parse_options(struct meta_state *s, const struct meta_command *c,
     return r->code == 0;
 }
 
+/* An empty head is skipped, so that a template does not get one layer deeper with each live clone. */
+static uint32_t layer_to_clone(struct meta_state *s, const struct map_image *i)
+{
+    struct map_layer head;
+
+    if (!i->is_closed || i->head != i->idle_head || i->epoch != i->idle_epoch ||
+        !state_layer_get(s, i->head, &head))
+        return i->head;
+    return head.folds || head.flattens != 0 || head.parent == MAP_NO_LAYER ? i->head : head.parent;
+}
+
 /* The source of a live clone is a snapshot that never gets a row. */
 static bool find_source(struct meta_state *s, const struct meta_command *c, struct map_snapshot *t,
                         struct map_image *from, struct meta_result *r)
@@ -66,8 +77,10 @@ static bool find_source(struct meta_state *s, const struct meta_command *c, stru
         meta_result_set(r, -EAGAIN, "the source did not pause its writes in time: try again");
         return false;
     }
-    *t = (struct map_snapshot){
-        .image = from->id, .root = from->root, .layer = from->head, .size = from->size};
+    *t = (struct map_snapshot){.image = from->id,
+                               .root = from->root,
+                               .layer = layer_to_clone(s, from),
+                               .size = from->size};
     return apply_has_numbers(s, 3, r);
 }
 
@@ -76,6 +89,17 @@ static bool suits_volume(const struct meta_command *c, struct meta_result *r)
     if (c->set != 0 || c->access[0] != '\0' || c->value[0] != '\0')
         meta_result_set(r, -EINVAL, "of these options, a volume takes only labels and a size");
     return r->code == 0;
+}
+
+/* Nobody writes to a closed image without the pen, and taking the pen begins an epoch. */
+static void resume_source(struct meta_state *s, struct map_image *i, uint32_t cloned_layer)
+{
+    i->pending = 0;
+    if (cloned_layer == i->head)
+        apply_head_replace(s, i, i->head);
+    i->idle_head = i->is_closed && i->pen == 0 ? i->head : 0;
+    i->idle_epoch = i->epoch;
+    state_image_put(s, i);
 }
 
 /* Returns whether the clone is a volume. */
@@ -93,10 +117,8 @@ static bool make_clone(struct meta_state *s, const struct meta_command *c, struc
     }
     t.size = c->size != 0 && from.volume == 0 ? c->size : t.size;
     apply_clone_make(s, c, &t, &from, r);
-    if (r->code == 0 && c->life != 0) {
-        from.pending = 0;
-        apply_head_replace(s, &from, from.head);
-    }
+    if (r->code == 0 && c->life != 0)
+        resume_source(s, &from, t.layer);
     return from.volume != 0;
 }
 

@@ -162,6 +162,8 @@ struct map_image {
     /* What it was cloned from, as in references (meta/ref.h). Both may be long gone. */
     uint32_t source_image;    /* 0: nothing, or it was cloned below META_LEVEL_PROVISION */
     uint32_t source_snapshot; /* 0: from the live image */
+    /* This head stays empty throughout this epoch, in which nobody may write (apply_provision.c). */
+    uint32_t idle_head, idle_epoch;
 };
 
 /* A machine that uses images: a node of the cluster, or any other by its address. */

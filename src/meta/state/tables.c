@@ -116,6 +116,8 @@ static const struct column image_columns[] = {
     {"pen_attachment", COLUMN_INTEGER, IMAGE(pen_attachment), .level = META_LEVEL_ATTACH},
     {"source_image", COLUMN_INTEGER, IMAGE(source_image), .level = META_LEVEL_PROVISION},
     {"source_snapshot", COLUMN_INTEGER, IMAGE(source_snapshot), .level = META_LEVEL_PROVISION},
+    {"idle_head", COLUMN_INTEGER, IMAGE(idle_head), .level = META_LEVEL_PROVISION},
+    {"idle_epoch", COLUMN_INTEGER, IMAGE(idle_epoch), .level = META_LEVEL_PROVISION},
 };
 
 static const struct column client_columns[] = {

@@ -178,6 +178,16 @@ def mapping_again_repairs_it_without_the_local_node(image):
     assert hosts(image) == [] and cli(3, "maps") == []
 
 
+def live_clones_of_an_idle_image_miss_no_write(image):
+    for letter in "ab":
+        write(mapped(1, image), letter.encode())
+        cli(1, f"unmap {image} --detach")
+        for number in "12":  # the second shares the layer of the first
+            cli(1, f"image clone {image} idle-{letter}{number} --live")
+    for clone in ("a1", "a2", "b1", "b2"):
+        assert holds(connected(OUTSIDERS[0], f"idle-{clone}"), clone[0].encode())
+
+
 def nvme_hosts_are_known_by_nqn(image):
     first, second = "nqn.2000-01.com.example:a", "nqn." + "b" * 219
     for wrong in (first, "n1 --from 10.0.0.1", f"{first} --from 10.0.0.1,", f"{first};x --from ::/0",
@@ -211,6 +221,7 @@ failures = 0
 for number, scenario in enumerate((migration_disturbs_neither_host, frozen_host_writes_nothing,
                                    frozen_host_gets_no_lease, outsiders_share_a_gateway, closing_is_never_a_surprise,
                                    diff_is_imported_only_while_detached, nvme_hosts_are_known_by_nqn,
+                                   live_clones_of_an_idle_image_miss_no_write,
                                    mapping_again_repairs_it_without_the_local_node)):
     try:
         scenario(cli(1, f"image create vm{number} 8M")["name"])

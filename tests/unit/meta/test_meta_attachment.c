@@ -173,6 +173,44 @@ static void a_promotion_ends_only_its_own_hosts_epoch(void **arg)
     assert_int_equal(image(w, "vm").epoch, epoch + 1);
 }
 
+/* Returns the layer that the clone starts from. */
+static uint32_t clone_live(struct world *w, const char *name)
+{
+    struct meta_command c = {
+        .kind = META_IMAGE_PROVISION, .name = name, .image = image(w, "vm").id};
+    struct map_layer head;
+
+    assert_int_equal(begin(w, name, "vm"), 0);
+    c.life = w->result.id;
+    assert_int_equal(apply(w, &c), 0);
+    assert_true(state_layer_get(w->state, image(w, name).head, &head));
+    return head.parent;
+}
+
+static void clone_needs_the_head(struct world *w, const char *name)
+{
+    const uint32_t head = image(w, "vm").head;
+
+    assert_int_equal(clone_live(w, name), head);
+}
+
+static void live_clones_share_a_layer_until_a_host_may_have_written(void **arg)
+{
+    struct world *w = *arg;
+    const uint32_t host = attached(w, 1, META_OTHERS_REFUSE);
+
+    assert_int_equal(clone_live(w, "first"), 0);
+    assert_int_equal(image_delete(w, "first"), 0);
+    clone_needs_the_head(w, "while-it-merges");
+    const uint32_t shared = clone_live(w, "a");
+    assert_int_equal(clone_live(w, "b"), shared);
+    assert_int_equal(take_pen(w, host), 0);
+    clone_needs_the_head(w, "written");
+    clone_needs_the_head(w, "written-again");
+    assert_int_equal(detach(w, 1), 0);
+    clone_needs_the_head(w, "detached");
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -182,6 +220,7 @@ int main(void)
         TEST(only_the_detach_of_the_writer_ends_the_epoch),
         TEST(a_reader_gets_no_pen_and_keeps_no_writer_out),
         TEST(a_deleted_image_takes_its_attachments_and_its_ref_along),
+        TEST(live_clones_share_a_layer_until_a_host_may_have_written),
         TEST(a_full_table_still_allows_a_takeover),
         TEST(only_the_promoted_path_gets_the_pen),
         TEST(a_promotion_ends_only_its_own_hosts_epoch),

@@ -70,6 +70,8 @@ static void random_step(struct world *w, struct prng *prng, const char *name)
     if (is_image && (choice == 0 || w->state->cluster.image_last < 4)) {
         take(w, name, i.name);
     } else if (is_image && choice == 1) {
+        if (id % 2 == 1) /* its live clones then share a layer */
+            command(w, META_IMAGE_CLOSE, 0, i.name);
         assert_int_equal(begin(w, name, i.name), 0);
         assert_int_equal(apply(w, &(struct meta_command){.kind = META_IMAGE_PROVISION,
                                                          .name = name,
