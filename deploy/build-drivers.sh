@@ -1,5 +1,5 @@
 #!/bin/bash
-# Builds the packages skerry-pve and skerry-opennebula. Nothing is compiled.
+# Builds the packages skerry-pve, skerry-opennebula and skerry-cinder. Nothing is compiled.
 #
 #   deploy/build-drivers.sh [OUTPUT_DIR]     (default: build)
 set -euo pipefail
@@ -28,6 +28,10 @@ install_opennebula() { # ROOT
     done
 }
 
+install_openstack() { # ROOT
+    install -D -m 644 -t "$1/usr/lib/python3/dist-packages/skerry_cinder" "$deploy"/openstack/skerry_cinder/{*.py,py.typed}
+}
+
 build() { # PLATFORM PACKAGE
     local root=$work/$1
     install -D -m 644 -t "$root/DEBIAN" "$deploy/$1"/DEBIAN/*
@@ -41,3 +45,4 @@ build() { # PLATFORM PACKAGE
 mkdir -p "$output"
 build proxmox skerry-pve
 build opennebula skerry-opennebula
+build openstack skerry-cinder

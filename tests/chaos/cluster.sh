@@ -87,7 +87,8 @@ plug() { in_space x ip link set "b$1" up; }
 
 # ---- Nodes ----
 
-start() { # K
+start() { # K: with $dir/nK.conf as its node file, if there is one
+    [ ! -e "$dir/n$1.conf" ] || cp "$dir/n$1.conf" "$dir/n$1/node.conf"
     ip netns exec "$prefix$1" "$skerry" node --dir "$dir/n$1" --admin "$dir/n$1.sock" \
         --nbd "$(addr "$1"):10809" >>"$dir/n$1.log" 2>&1 &
     node[$1]=$!
