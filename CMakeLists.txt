@@ -85,12 +85,15 @@ skerry_library(lib skerry_node)
 skerry_library(kube skerry_attach)
 skerry_library(cli skerry_node skerry_kube)
 
-# The node serves the description of its API.
-set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS src/admin/api/openapi.json)
-file(READ src/admin/api/openapi.json openapi HEX)
-string(REGEX REPLACE "(..)" "0x\\1," openapi ${openapi})
-file(CONFIGURE OUTPUT openapi_json.c CONTENT "const unsigned char openapi_json[] = {${openapi}0};\n")
-target_sources(skerry_admin PRIVATE ${CMAKE_BINARY_DIR}/openapi_json.c)
+# The node serves its console and the description of its API.
+file(GLOB_RECURSE embedded CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR}/src/admin src/admin/api/openapi.json
+     src/admin/web/*.html src/admin/web/*.css src/admin/web/*.js src/admin/web/*.svg)
+list(TRANSFORM embedded PREPEND src/admin/ OUTPUT_VARIABLE embedded_sources)
+add_custom_command(OUTPUT admin_files.c DEPENDS deploy/embed.cmake ${embedded_sources}
+                   COMMAND ${CMAKE_COMMAND} -DOUTPUT=${CMAKE_BINARY_DIR}/admin_files.c "-DFILES=${embedded}"
+                           -P ${CMAKE_SOURCE_DIR}/deploy/embed.cmake
+                   WORKING_DIRECTORY ${CMAKE_SOURCE_DIR}/src/admin VERBATIM)
+target_sources(skerry_admin PRIVATE ${CMAKE_BINARY_DIR}/admin_files.c)
 
 file(GLOB sim_sources CONFIGURE_DEPENDS src/io/sim/*.c)
 if(sim_sources)

@@ -84,6 +84,7 @@ grep -qx ready "$work/demo.out" || exit 1
 say "3 nodes ready in" "$(since "$begin") s"
 
 json=$work/demo/demo.json
+say "watch it in the console" "$(jq -r .console "$json")"
 mapfile -t pids < <(jq -r '.nodes[].pid' "$json")
 of() { jq -r ".nodes[$1].$2" "$json"; }
 export SKERRY_ADMIN
@@ -226,6 +227,8 @@ if [ $keep_running = 1 ]; then
     sed -n '/^Try:/,/^Kill a node/{/^Kill a node/!p}' "$work/demo.out"
     echo "Kill a node, and keep reading from another one:"
     echo "  kill -9 ${pids[1]}"
+    echo
+    echo "Console: $(jq -r .console "$json")"
     echo
     echo "The cluster keeps running, with the images fs1 and fs2, the volume home and the bucket tour"
     echo "(its addresses: $json; the bucket: s3cmd -c $work/s3cfg ls s3://tour)."

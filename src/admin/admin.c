@@ -684,6 +684,8 @@ static void admin_meta(struct admin_op *op)
 static const struct admin_route admin_routes[] = {
     {"GET", "status", false, "", ROLE_METRICS, admin_ask_osds, admin_status},
     {"GET", "openapi.json", false, "", ROLE_METRICS, admin_openapi, NULL},
+    {"GET", "session", false, "", ROLE_METRICS, admin_session, NULL},
+    {"GET", "endpoints", false, "", ROLE_VIEWER, admin_endpoints, admin_said},
     {"GET", "events", false, "", ROLE_VIEWER, admin_catch_up, admin_events},
     {"GET", "traffic", false, "", ROLE_VIEWER, admin_traffic, admin_said},
     {"GET", "clients", false, "", ROLE_VIEWER, admin_clients, admin_clients_said},
@@ -874,6 +876,7 @@ static bool admin_is_allowed(struct admin_op *op)
     enum user_role role = gate_role(&a->gate, users, loop_wall_ms(a->config.loop), op->req, &p);
 
     op->scope = op->req->scope;
+    op->role = role;
     if (role != ROLE_NONE && (op->route == NULL || role >= op->route->least))
         return true;
     if (role != ROLE_NONE)

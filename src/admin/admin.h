@@ -179,10 +179,11 @@ enum admin_say_what {
     ADMIN_SAY_SETTINGS,
     ADMIN_SAY_LOG,
     ADMIN_SAY_METRICS,
-    ADMIN_SAY_CLIENTS
+    ADMIN_SAY_CLIENTS,
+    ADMIN_SAY_ENDPOINTS
 };
 enum { ADMIN_SAY_LIST_MAX = 1024 }; /* rows of a node: of all its loops together */
-enum { ADMIN_SAYS = ADMIN_SAY_CLIENTS + 1 };
+enum { ADMIN_SAYS = ADMIN_SAY_ENDPOINTS + 1 };
 
 struct admin_say {
     /* Set by the caller. */

@@ -116,13 +116,16 @@ static enum MHD_Result http_answer(struct MHD_Connection *connection, unsigned s
         return MHD_NO;
     }
     MHD_add_response_header(response, "Content-Type", type);
+    MHD_add_response_header(response, "X-Content-Type-Options", "nosniff");
+    MHD_add_response_header(response, "Cache-Control", "no-store");
     if (allow != NULL && status == 405)
         MHD_add_response_header(response, "Allow", allow);
     if (strncmp(type, "text/html", strlen("text/html")) == 0)
         MHD_add_response_header(
             response, "Content-Security-Policy",
-            "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; "
-            "connect-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'");
+            "default-src 'none'; style-src 'self'; script-src 'self'; img-src 'self'; "
+            "connect-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'; "
+            "require-trusted-types-for 'script'; trusted-types 'none'");
     if (status == 401)
         MHD_add_response_header(response, "WWW-Authenticate", "Bearer");
     http_guest_wait(http_guest_of(connection)); /* until he has taken it */

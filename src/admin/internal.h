@@ -47,6 +47,7 @@ struct admin_op {
     const struct admin_route *route;
     char name[HTTP_PATH_MAX];
     struct query query;
+    enum user_role role;
     struct scope scope;
     char name_sent[HTTP_PATH_MAX]; /* before scope_admit() replaced it by a reference */
     bool is_in_scope;
@@ -240,6 +241,7 @@ void admin_clients_said(struct admin_op *op);
 void admin_possible_clients_said(struct admin_op *op);
 json_t *admin_take_clients(struct admin_op *op,
                            bool with_possible); /* from op->rows, as one list */
+void admin_endpoints(struct admin_op *op);
 void admin_operations(struct admin_op *op);
 void admin_log(struct admin_op *op);
 void admin_figures(struct admin_op *op);
@@ -264,6 +266,7 @@ void admin_authority_rotate(struct admin_op *op);
 /* ---- Routes of user.c ---- */
 
 void admin_users(struct admin_op *op);
+void admin_session(struct admin_op *op);
 void admin_user_create(struct admin_op *op);
 void admin_user_created(struct admin_op *op);
 void admin_user_delete(struct admin_op *op);

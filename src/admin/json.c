@@ -273,7 +273,7 @@ static bool have_others_failed(const struct map *m, const struct map_pg *g, uint
 
 json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struct admin_osds *q)
 {
-    uint32_t pgs = 0, primary = 0, needed = 0, last = 0, last_shard = 0;
+    uint32_t pgs = 0, primary = 0, needed = 0, behind = 0, last = 0, last_shard = 0;
     for (uint32_t i = 0; i < m->pgs_count; i++) {
         const struct map_pg *g = &m->pgs[i];
         const struct map_pool *pool = map_pool(m, (uint32_t)(g->id >> 32));
@@ -283,6 +283,8 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
         last_shard += map_pg_has(g, o->id) && pool != NULL && pool->data_shards != 0 &&
                       count_others_up(m, g, o->id) < pool->data_shards;
         needed += pool != NULL && map_pg_needs(g, pool, o->id);
+        for (uint32_t k = 0; k < g->target_count; k++)
+            behind += g->target[k] == o->id && !map_pg_has(g, o->id);
     }
     char name[24];
     snprintf(name, sizeof(name), "osd.%u", o->id);
@@ -299,6 +301,7 @@ json_t *admin_json_osd(const struct map *m, const struct map_osd *o, const struc
     json_object_set_new(object, "pgs", json_count(pgs));
     json_object_set_new(object, "pgs_primary", json_count(primary));
     json_object_set_new(object, "pgs_needed", json_count(needed));
+    json_object_set_new(object, "pgs_behind", json_count(behind));
     json_object_set_new(object, "pgs_last_copy", json_count(last));
     json_object_set_new(object, "pgs_last_shard", json_count(last_shard));
     json_object_set_new(object, "uuid", json_uuid(o->uuid));

@@ -30,7 +30,8 @@ static bool refuse(const char *text, size_t len, struct problem *p)
                 len < 100 ? (int)len : 100, text);
     problem_why(p, "a parameter is repeated or too long, or its value is out of range");
     problem_action(
-        p, "use prefix, label, pool, image, after, limit (1 to %d) or usage (true or false)",
+        p,
+        "use prefix, search, label, pool, image, after, limit (1 to %d) or usage (true or false)",
         QUERY_LIMIT_MAX);
     return false;
 }
@@ -46,6 +47,7 @@ bool query_parse(const char *text, struct query *out, struct problem *p)
         {"prefix=", out->prefix, sizeof(out->prefix)},
         {"pool=", out->pool, sizeof(out->pool)},
         {"label=", out->label, sizeof(out->label)},
+        {"search=", out->search, sizeof(out->search)},
         {"image=", out->image, sizeof(out->image)},
         {"after=", out->after, sizeof(out->after)},
         {"limit=", limit, sizeof(limit)},

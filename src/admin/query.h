@@ -12,6 +12,7 @@ enum { QUERY_LIMIT_MAX = 10000 };
 struct query {
     bool is_given; /* there is at least one parameter */
     char prefix[META_NAME_MAX], pool[META_NAME_MAX], label[META_LABELS_MAX];
+    char search[META_NAME_MAX];  /* part of the name or labels, in any case */
     char image[MAP_SUBJECT_MAX]; /* whose snapshots */
     char after[META_NAME_MAX];   /* the last row of the previous page */
     uint32_t limit;              /* UINT32_MAX: none */

@@ -202,6 +202,8 @@ static const struct open_route {
     bool (*check_body)(struct admin_op *op, json_t *body, struct problem *p);
 } open_routes[] = {
     {"GET openapi.json", NULL, NULL, NULL},
+    {"GET session", NULL, NULL, NULL},
+    {"GET endpoints", NULL, NULL, NULL},
     {"GET pools", a_pool, "name", NULL},
     {"GET pools/NAME", a_pool, "pool", NULL},
     {"GET clients", an_nbd_export, "image", NULL},

@@ -183,6 +183,8 @@ int cli_health(struct cli *c, struct problem *p);
 int cli_health_explain(struct cli *c, struct problem *p);
 int cli_health_mute(struct cli *c, struct problem *p);
 int cli_health_unmute(struct cli *c, struct problem *p);
+int cli_console(struct cli *c, struct problem *p);
+int cli_console_off(struct cli *c, struct problem *p);
 int cli_df(struct cli *c, struct problem *p);
 int cli_events(struct cli *c, struct problem *p);
 int cli_top(struct cli *c, struct problem *p);

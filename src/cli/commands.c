@@ -39,6 +39,13 @@ static const struct cli_option ca_rotate_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option console_options[] = {
+    {"--role", "ROLE", "what the link allows: viewer, operator or admin (default)"},
+    {"--for", "TIME", "how long the link is valid, such as 30min or 7d (default 12h)"},
+    {"--port", "PORT", "the port on every node (default: the current one, or 7490)"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option user_create_options[] = {
     {"--role", "ROLE",
      "`metrics` (read metrics and status), `viewer` (read everything), `operator` (also manage "
@@ -652,6 +659,13 @@ const struct cli_command cli_commands[] = {
      "It contains the cluster secret, never expires and cannot be revoked. Prefer `token create` "
      "unless many nodes must share one token.",
      cli_token_show},
+    {"console", NULL, "", 0, 0, console_options,
+     "turn on the web console and print a signed-in link",
+     "Every node then serves the console and the admin API on its cluster address, over HTTPS "
+     "unless that is loopback. No restart is needed. Each link belongs to a new, temporary user.",
+     cli_console},
+    {"console", "off", "", 0, 0, NULL, "close the console's port on every node",
+     "Nodes with `[http] api = on` still serve the console on that port.", cli_console_off},
     {"user", "create", "NAME", 1, 1, user_create_options, "create an admin API user",
      "Prints the user's token once. Use it with --connect or any HTTPS client of a node with "
      "`[http] api` on. Root on a node needs no token.",

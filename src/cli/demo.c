@@ -27,6 +27,7 @@
 
 #include "base/text.h"
 #include "cli/cli.h"
+#include "cli/console.h"
 #include "host/setup.h"
 #include "host/token.h"
 #include "meta/map/map.h"
@@ -38,6 +39,7 @@ enum {
     DEMO_READY_S = 60,
     DEMO_STOP_S = 12,
     DEMO_ARGS = 20,
+    DEMO_LINK_S = 30 * 86400,
     DEMO_WORD_MAX = PATH_MAX, /* of a path in a command to copy */
 };
 
@@ -58,6 +60,7 @@ struct demo {
     const char *io; /* NULL: not given */
     bool keep_data;
     char s3_key[META_S3_ACCESS_MAX], s3_secret[META_S3_SECRET_MAX];
+    char console[CLI_WORD_MAX]; /* a signed-in link, or empty */
     int count;
     struct demo_node nodes[DEMO_NODES_MAX];
     sigset_t signals;
@@ -526,6 +529,23 @@ static void demo_make_key(struct demo *d)
     json_decref(reply);
 }
 
+/* ---- The console ---- */
+
+static void demo_open_console(struct demo *d)
+{
+    const struct target first = {.admin = d->nodes[0].admin};
+    const struct console_options options = {.role = "admin", .seconds = DEMO_LINK_S};
+    struct problem p;
+    json_t *console;
+
+    if (console_open(&first, &options, &console, &p) < 0) {
+        fprintf(stderr, "cannot open the console: %s; try skerry console\n", p.message);
+        return;
+    }
+    str_copy(d->console, sizeof(d->console), api_text_of(console, "link"));
+    json_decref(console);
+}
+
 /* ---- Telling ---- */
 
 static json_t *demo_node_json(const struct demo_node *n)
@@ -560,6 +580,8 @@ static int demo_write_json(const struct demo *d, struct problem *p)
     json_t *demo = json_pack("{s:s, s:s, s:o, s:s?, s:s?}", "version", SKERRY_VERSION, "cluster",
                              cluster, "nodes", nodes, "s3_key", has_key ? d->s3_key : NULL,
                              "s3_secret", has_key ? d->s3_secret : NULL);
+    json_object_set_new(demo, "console",
+                        d->console[0] != '\0' ? json_string(d->console) : json_null());
     char *text = json_dumps(demo, JSON_INDENT(2));
     json_decref(demo);
     int result = nodedir_write_file(d->dir, "demo.json", text, p);
@@ -615,7 +637,10 @@ static void demo_print(const struct demo *d, double seconds)
     printf("  ");
     for (int i = 0; b->argv[i] != NULL; i++)
         printf("%s ", shell_word(b->argv[i], word, sizeof(word)));
-    printf("&\n\nCtrl-C stops all nodes%s.\n", d->keep_data ? "" : " and removes the data");
+    printf("&\n\n");
+    if (d->console[0] != '\0')
+        printf("Console: %s\n\n", d->console);
+    printf("Ctrl-C stops all nodes%s.\n", d->keep_data ? "" : " and removes the data");
     printf("ready\n");
     fflush(stdout);
 }
@@ -670,8 +695,10 @@ int cli_demo(struct cli *c, struct problem *p)
         result = demo_plan_node(d, i, p);
     if (result == 0)
         result = demo_start(d, p);
-    if (result == 0)
+    if (result == 0) {
         demo_make_key(d);
+        demo_open_console(d);
+    }
     if (result == 0)
         result = demo_write_json(d, p);
     if (result == 0)

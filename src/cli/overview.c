@@ -37,6 +37,7 @@ static const struct {
     {"bucket", "S3 buckets"},
     {"s3", "S3 credentials"},
     {NULL, "Monitor"},
+    {"console", "open the web console"},
     {"status", "is the cluster writable, and does it survive a failure?"},
     {"health", "what is wrong, and what to do"},
     {"df", "used and free capacity"},

@@ -284,10 +284,13 @@ static int look(time_t now, char *why, size_t why_size)
 
 int certificate_open(const struct certificate_config *config, char *why, size_t why_size)
 {
+    pthread_mutex_lock(&own.lock);
     own.config = *config;
     memcpy(own.secret, config->secret, sizeof(own.secret));
     own.looked_s = now_s();
-    return look(own.looked_s, why, why_size);
+    const int result = look(own.looked_s, why, why_size);
+    pthread_mutex_unlock(&own.lock);
+    return result;
 }
 
 void certificate_set_secret(const uint8_t secret[32])

@@ -57,6 +57,9 @@ const struct setting settings[SETTINGS] = {
                           "latency above which `debug ops` records an operation"},
     [SETTING_LOG_LEVEL] = {"log.level", SETTING_LEVEL, false, LOG_INFO, LOG_DEBUG, LOG_ERROR,
                            "log level of all nodes"},
+    [SETTING_CONSOLE_PORT] = {"console.port", SETTING_COUNT, true, 0, 1024, 65535,
+                              "the port on which each node serves the console and the admin API; "
+                              "`skerry console` sets it"},
     [SETTING_NBD_CONNECTIONS_MAX] = {"nbd.connections_max", SETTING_COUNT, false, 16384, 16, 16384,
                                      "maximum NBD connections per node; also capped at about 370 "
                                      "per GiB of RAM, a cap that is never below 1,024"},

@@ -95,6 +95,7 @@ static void list_hosts(const struct node_conf *conf, char *hosts, size_t size)
     char name[256] = "", domains[NODE_DOMAINS_MAX];
     char *rest = domains, *domain;
 
+    hosts[0] = '\0';
     gethostname(name, sizeof(name) - 1);
     add_host(hosts, size, "%s", "localhost");
     if (name[0] != '\0')
@@ -171,7 +172,7 @@ int node_encrypt_check(const struct node_conf *conf, struct problem *p)
     return check_keys(conf, false, p);
 }
 
-int node_certificate_open(struct node *n, struct problem *p)
+int node_certificate_need(struct node *n, struct problem *p)
 {
     static char hosts[8192];
     const struct node_conf *conf = &n->conf;
@@ -181,9 +182,7 @@ int node_certificate_open(struct node *n, struct problem *p)
         .hosts = hosts};
     char why[512];
 
-    if (check_keys(conf, true, p) < 0)
-        return -1;
-    if (!needs_certificate(conf))
+    if (certificate_end_s() != 0)
         return 0;
     if (conf->certificate[0] != '\0') {
         config.file = conf->certificate;
@@ -191,4 +190,11 @@ int node_certificate_open(struct node *n, struct problem *p)
     }
     list_hosts(conf, hosts, sizeof(hosts));
     return certificate_open(&config, why, sizeof(why)) == 0 ? 0 : no_certificate(why, p);
+}
+
+int node_certificate_open(struct node *n, struct problem *p)
+{
+    if (check_keys(&n->conf, true, p) < 0)
+        return -1;
+    return needs_certificate(&n->conf) ? node_certificate_need(n, p) : 0;
 }

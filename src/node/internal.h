@@ -43,6 +43,7 @@
 #include "meta/state/state.h"
 #include "net/removed.h"
 #include "node/conf.h"
+#include "node/console.h"
 #include "node/health.h"
 #include "node/thread.h"
 #include "osd/osd.h"
@@ -236,6 +237,7 @@ struct node {
     struct list says_all; /* of activity.c */
     pthread_mutex_t osds_lock;
     struct finder *finder;
+    struct node_console console;
     struct map_feed control_settings;
 
     /* Gateway loops. The first one also does what the admin API wants of a client. */
@@ -446,6 +448,7 @@ void node_remember_peers(struct node *n);
 
 int node_encrypt_open(struct node *n, struct problem *p);     /* for the connections of all nets */
 int node_certificate_open(struct node *n, struct problem *p); /* before any HTTPS server */
+int node_certificate_need(struct node *n, struct problem *p); /* for one that starts later */
 int node_encrypt_check(const struct node_conf *conf,
                        struct problem *p); /* the files that it names */
 /* The device that the node file names; without it, all goes over TCP. */

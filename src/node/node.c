@@ -182,6 +182,7 @@ static int node_prepare(struct node *n, const struct node_options *c, struct pro
     if (node_identify(n, p) < 0 || nodedir_count_start(n->conf.dir, &n->incarnation, p) < 0)
         return -1;
     nodedir_read_peers(n->conf.dir, &n->peers);
+    node_console_init(n);
     list_init(&n->surveys);
     list_init(&n->says_all);
     list_init(&n->fences);
@@ -305,6 +306,7 @@ static int refuse_on_control(void *arg)
         admin_refuse(n->admin);
     if (n->metrics != NULL)
         metrics_refuse(n->metrics);
+    node_console_stop(n);
     return 0;
 }
 
@@ -312,7 +314,7 @@ static int refuse_on_control(void *arg)
 static int idle_on_control(void *arg)
 {
     struct node *n = arg;
-    return (n->admin == NULL || admin_idle(n->admin)) &&
+    return (n->admin == NULL || admin_idle(n->admin)) && n->console.http == NULL &&
            (n->metrics == NULL || metrics_idle(n->metrics)) && list_empty(&n->jobs);
 }
 

@@ -28,6 +28,11 @@ void admin_traffic(struct admin_op *op)
     admin_say(op, ADMIN_SAY_TRAFFIC);
 }
 
+void admin_endpoints(struct admin_op *op)
+{
+    admin_say(op, ADMIN_SAY_ENDPOINTS);
+}
+
 void admin_operations(struct admin_op *op)
 {
     admin_say(op, ADMIN_SAY_OPS);

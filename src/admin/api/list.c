@@ -35,10 +35,12 @@ static bool is_wanted(const struct admin_op *op, const struct map_image *i)
 
     if (!scope_has_image(&op->scope, m, i))
         return false;
-    const struct map_note *note = q->label[0] != '\0' ? map_note(m, i->id) : NULL;
-    return starts_with(admin_image_title(m, i), q->prefix) &&
-           admin_pool_matches(m, i->pool, q->pool) &&
-           map_labels_match(note != NULL ? note->labels : "", q->label);
+    const bool needs_labels = q->label[0] != '\0' || q->search[0] != '\0';
+    const struct map_note *note = needs_labels ? map_note(m, i->id) : NULL;
+    const char *name = admin_image_title(m, i), *labels = note != NULL ? note->labels : "";
+    return starts_with(name, q->prefix) && admin_pool_matches(m, i->pool, q->pool) &&
+           map_labels_match(labels, q->label) &&
+           (strcasestr(name, q->search) != NULL || strcasestr(labels, q->search) != NULL);
 }
 
 /* ---- Images ---- */

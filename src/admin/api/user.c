@@ -96,6 +96,19 @@ void admin_users(struct admin_op *op)
     admin_answer(op, 200, list);
 }
 
+void admin_session(struct admin_op *op)
+{
+    const struct admin *a = op->admin;
+    const struct map_node *self = map_node(a->map, a->config.node); /* it may have been renamed */
+    const struct user u = {.name = op->req->by, .role = op->role, .scope = op->scope};
+    json_t *session = user_json(&u);
+
+    json_object_del(session, "until");
+    json_object_set_new(session, "node",
+                        json_string(self != NULL ? self->name : a->config.node_name));
+    admin_answer(op, 200, session);
+}
+
 /*
  * A request that is sent again under its Idempotency-Key gets the same token. So it follows from the key and from
  * a secret of the nodes, and is not kept anywhere. Nor is the key: a node directory would give the token away.

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "admin/dashboard.h"
+#include "admin/files.h"
 #include "base/pool.h"
 
 struct metrics {
@@ -89,14 +89,11 @@ static bool method_is_allowed(struct http_request *req, bool is_metrics)
 static bool pass_to_api(struct metrics *m, struct http_request *req, bool is_metrics)
 {
     bool is_api = strncmp(req->path, "/api/", strlen("/api/")) == 0;
-    bool is_page = strcmp(req->path, "/") == 0 && strcmp(req->method, "GET") == 0;
 
-    if (!m->config.has_api || (!is_api && !is_metrics && !is_page))
+    if (!m->config.has_api)
         return false;
-    if (is_page) {
-        http_reply(req, 200, "text/html; charset=utf-8", mem_strdup(dashboard_page));
-        return true;
-    }
+    if (!is_api && !is_metrics)
+        return admin_file_serve(req);
     if (m->api == NULL)
         answer_text(req, 503, "starting: try again in a moment");
     else if (is_api)

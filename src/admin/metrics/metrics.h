@@ -5,7 +5,7 @@
  *   GET /healthz   200 as long as the control loop answers
  *   GET /readyz    200 if the node does its part in the cluster, otherwise 503 and a sentence
  *
- * With `has_api`, the admin API is served here, too (admin.h), and at / a page that shows it (dashboard.h). Then /metrics needs a user's token.
+ * With `has_api`, the admin API is served here, too (admin.h), and at / the console (files.h). Then /metrics needs a user's token.
  *
  * Threading: the control loop. Memory: one allocation per answer, for at most METRICS_ASKED_MAX of
  * them; beyond that, the answer is 503.

@@ -120,7 +120,7 @@ show_level2() {
     listed "$1" "pool list" 'name, ec, quota_bytes'
     listed "$1" "snapshot list" 'name, size_bytes, made'
     listed "$1" "trash list" 'id, name, size_bytes, deleted'
-    listed "$1" "user list" 'name, role, until'
+    listed "$1" "user list" 'name, role, until' | grep -v '"console-' # each start of a demo adds one
     listed "$1" "snapshot list" name | jq -r '.name | select(startswith("volume:") | not)' | hashes "$1"
     cli config get scrub.period
     files show "$1" branch

@@ -1,0 +1,89 @@
+// What can be done with S3 buckets and access keys.
+
+import { defineAction } from '../core/action.js';
+import { exactSize, shell } from '../core/format.js';
+import { read } from '../core/live.js';
+import { navigate } from '../core/router.js';
+import { copyLine, notice } from '../ui/widgets.js';
+import { nameField, readOnlyField } from './fields.js';
+
+const users = () => [...new Set(read('GET s3-keys')?.map(key => key.user))];
+
+export const createBucket = () => defineAction({
+  label: 'Create bucket',
+  route: 'POST buckets',
+  command: ['bucket', 'create'],
+  fields: [
+    nameField(),
+    { key: 'user', label: 'Owner', flag: '--user', value: users()[0], suggestions: users, hint: 'A user who has an access key.' },
+  ],
+  done: bucket => navigate('buckets', bucket.name),
+});
+
+/** @param {api.Bucket} bucket */
+export const editBucket = ({ name, quota_bytes }) => defineAction({
+  label: 'Edit',
+  title: `Edit ${name}`,
+  route: 'PATCH buckets/{name}',
+  name,
+  command: ['bucket', 'set', name],
+  isEdit: true,
+  fields: [
+    {
+      key: 'quota_bytes',
+      label: 'Quota',
+      flag: '--quota',
+      type: 'size',
+      value: exactSize(quota_bytes),
+      isNullable: true,
+      placeholder: 'None',
+    },
+    {
+      key: 'versioning',
+      label: 'Versioning',
+      flag: '--versioning',
+      placeholder: 'Unchanged',
+      choices: () => ['enabled', 'suspended'],
+    },
+  ],
+});
+
+/** @param {api.Bucket} bucket */
+export const deleteBucket = ({ name }) => defineAction({
+  label: 'Delete',
+  title: `Delete ${name}`,
+  route: 'DELETE buckets/{name}',
+  name,
+  command: ['bucket', 'delete', name],
+  loss: () => 'Its settings and unfinished uploads will be lost. Only an empty bucket can be deleted.',
+  done: () => navigate('buckets'),
+});
+
+export const createKey = () => defineAction({
+  label: 'Create key',
+  route: 'POST s3-keys',
+  command: ['s3', 'key', 'create'],
+  fields: [
+    { key: 'user', label: 'User', suggestions: users, hint: 'A new or existing S3 user.' },
+    { key: 'buckets', label: 'Limit to buckets', flag: '--bucket', placeholder: 'logs,backup-*' },
+    readOnlyField(),
+  ],
+  done: ({ id, secret = '' }) => [
+    notice('warn', 'Save the secret now. It will not be shown again.'),
+    copyLine('Access key', id),
+    copyLine('Secret', secret),
+    copyLine('Environment',
+      shell('export', `AWS_ACCESS_KEY_ID=${id}`, `AWS_SECRET_ACCESS_KEY=${secret}`, 'AWS_DEFAULT_REGION=us-east-1')),
+  ],
+});
+
+/** @param {api.S3Key} key */
+export const deleteKey = ({ id, user }) => defineAction({
+  label: 'Delete',
+  title: `Delete key ${id}`,
+  route: 'DELETE s3-keys/{name}',
+  name: id,
+  command: ['s3', 'key', 'delete', id],
+  loss: () => `Clients that use this key will lose access. The buckets and objects of ${user} are kept.`,
+  confirm: user,
+});

@@ -1,0 +1,110 @@
+// Adding, draining and removing nodes and disks.
+
+import { defineAction } from '../core/action.js';
+import { request, session } from '../core/api.js';
+import { h } from '../core/dom.js';
+import { SLOW_MS, read } from '../core/live.js';
+import { openMessage } from '../ui/dialog.js';
+import { switchButtons } from '../ui/staleness.js';
+import { copyLine, problemNotice } from '../ui/widgets.js';
+
+export const showHowToJoin = () => openMessage('Add node', [
+  h('p.muted', {}, 'Install Skerry on the new host, then let it join with a one-time token. It appears here once it has joined.'),
+  copyLine('On an existing node, as root', 'skerry token create | ssh root@HOST skerry join - --service'),
+]);
+
+const freeDevices = () => (read('GET disks', {}, SLOW_MS) ?? []).filter(disk => disk.free).map(disk => disk.path);
+
+export const addDisk = () => defineAction({
+  label: 'Add disk',
+  title: `Add a disk to ${session.user?.node}`,
+  route: 'POST disks',
+  command: ['disk', 'add'],
+  note: () => [
+    'Each node adds its own disks. For another node, switch to its console or run the command there.',
+    switchButtons(),
+  ],
+  fields: [
+    {
+      key: 'path',
+      label: 'Path',
+      placeholder: '/dev/nvme1n1',
+      suggestions: freeDevices,
+      hint: 'A device that holds other data is refused.',
+    },
+    {
+      key: 'size_bytes',
+      label: 'Size',
+      flag: '--size',
+      type: 'size',
+      placeholder: 'The whole device',
+      hint: 'Only needed to create a file.',
+    },
+  ],
+});
+
+/**
+ * What draining a node and a disk have in common: it starts only if the data has somewhere to go.
+ * @param {string} name
+ */
+function draining(name) {
+  const verdict = () => read('GET osds/{name}/ok-to-drain', { name });
+  return {
+    label: 'Drain',
+    title: `Drain ${name}`,
+    name,
+    isReady: () => verdict()?.ok ?? false,
+    note: () => verdict()?.ok === false
+      ? problemNotice({ ...verdict(), message: `Cannot drain ${name} now` })
+      : 'Its data moves to other disks in the background, while clients keep working.',
+  };
+}
+
+/** @param {string} name */
+const undraining = name =>
+  ({ label: 'Use again', title: `Use ${name} again`, name, note: () => 'Data moves back in the background.' });
+
+/** @param {api.Osd} osd */
+export const drainDisk = ({ name }) =>
+  defineAction({ ...draining(name), route: 'PATCH osds/{name}', body: { share_percent: 0 }, command: ['osd', 'drain', name] });
+
+/** @param {api.Osd} osd */
+export const undrainDisk = ({ name }) =>
+  defineAction({ ...undraining(name), route: 'PATCH osds/{name}', body: { share_percent: 100 }, command: ['osd', 'in', name] });
+
+/** @param {api.Node} node */
+export const drainNode = ({ name }) =>
+  defineAction({ ...draining(name), route: 'PATCH nodes/{name}', body: { leaving: true }, command: ['node', 'drain', name] });
+
+/** @param {api.Node} node */
+export const undrainNode = ({ name }) => defineAction({
+  ...undraining(name),
+  route: 'PATCH nodes/{name}',
+  body: { leaving: false },
+  command: ['node', 'drain', name, '--undo'],
+});
+
+/** @param {api.Osd} osd */
+export const removeDisk = ({ name }) => defineAction({
+  label: 'Remove',
+  title: `Remove ${name}`,
+  route: 'DELETE osds/{name}',
+  name,
+  command: ['osd', 'remove', name],
+  loss: () => 'The cluster will lose this disk and its capacity. No data depends on it.',
+});
+
+/** @param {api.Node} node */
+export const removeNode = ({ name }) => defineAction({
+  label: 'Remove',
+  title: `Remove ${name}`,
+  route: 'DELETE nodes/{name}',
+  name,
+  command: ['node', 'remove', name],
+  loss: () => 'The cluster will lose this node and its disks. To come back, the host has to join again.',
+  async prepare() {
+    for (const osd of await request('GET osds')) {
+      if (osd.node === name) await request('DELETE osds/{name}', { name: osd.name });
+    }
+  },
+});

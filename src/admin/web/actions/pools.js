@@ -1,0 +1,58 @@
+// What can be done with pools.
+
+import { defineAction } from '../core/action.js';
+import { exactSize } from '../core/format.js';
+import { read } from '../core/live.js';
+import { nameField } from './fields.js';
+
+/** @import { Field } from '../core/action.js' */
+
+/** @type {Field<'replicas'>} */
+const REPLICAS = { key: 'replicas', label: 'Replicas', flag: '--replicas', type: 'number' };
+/** @type {Field<'quota_bytes'>} */
+const QUOTA = { key: 'quota_bytes', label: 'Quota', flag: '--quota', type: 'size', placeholder: 'None' };
+
+const diskClasses = () => [...new Set(read('GET osds')?.map(osd => osd.class).filter(Boolean))];
+
+export const createPool = () => defineAction({
+  label: 'Create pool',
+  route: 'POST pools',
+  command: ['pool', 'create'],
+  fields: [
+    nameField(),
+    { ...REPLICAS, placeholder: '3' },
+    {
+      key: 'ec',
+      label: 'Erasure coding',
+      flag: '--ec',
+      placeholder: 'None',
+      hint: 'Instead of replicas: data + parity shards, such as 4+2.',
+    },
+    { key: 'domain', label: 'Failure domain', flag: '--domain', placeholder: 'host', choices: () => ['osd'] },
+    { key: 'class', label: 'Disk class', flag: '--class', placeholder: 'Any', choices: diskClasses },
+    QUOTA,
+  ],
+});
+
+/** @param {api.Pool} pool */
+export const editPool = ({ name, ec, replicas, quota_bytes }) => defineAction({
+  label: 'Edit',
+  title: `Edit ${name}`,
+  route: 'PATCH pools/{name}',
+  name,
+  command: ['pool', 'set', name],
+  isEdit: true,
+  fields: [...ec ? [] : [{ ...REPLICAS, value: String(replicas) }], { ...QUOTA, value: exactSize(quota_bytes) }],
+  loss: values =>
+    Number(values.replicas || replicas) < replicas ? 'Replicas will be deleted, and the pool will survive fewer failures.' : '',
+});
+
+/** @param {api.Pool} pool */
+export const deletePool = ({ name }) => defineAction({
+  label: 'Delete',
+  title: `Delete ${name}`,
+  route: 'DELETE pools/{name}',
+  name,
+  command: ['pool', 'delete', name],
+  loss: () => 'Its settings will be lost. Only a pool without images and volumes can be deleted.',
+});

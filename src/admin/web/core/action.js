@@ -1,0 +1,81 @@
+// An action describes a form. Its request and the equivalent command both follow from the same list of fields.
+
+import { parseSize, shell } from './format.js';
+
+/** @import { Route } from './api.js' */
+/** @import { Child } from './dom.js' */
+
+/** @typedef {Record<string, string>} Values What the user has entered, by key. A ticked box is `on`. */
+
+/**
+ * @template [Key=string]
+ * @typedef {object} Field
+ * @property {Key} key Its key in the request's body.
+ * @property {string} label
+ * @property {string} [flag] Its option in the command. Without one, it is a required argument.
+ * @property {'size' | 'number' | 'checkbox'} [type] Text by default.
+ * @property {string} [value] The initial value.
+ * @property {boolean} [isNullable] Clearing it sends null instead of 0.
+ * @property {string} [placeholder]
+ * @property {string} [hint]
+ * @property {() => string[]} [choices]
+ * @property {() => string[]} [suggestions] Like `choices`, but other text is allowed.
+ */
+
+/**
+ * @template {Route} R
+ * @typedef {object} ActionOn
+ * @property {string} label For its buttons.
+ * @property {string} [title] For its dialog, if the label is not enough.
+ * @property {R} route
+ * @property {string} [name] The name in the route's path.
+ * @property {Field<keyof api.Routes[R]['body'] & string>[]} [fields]
+ * @property {Partial<api.Routes[R]['body']>} [body] What is sent besides the fields.
+ * @property {string[] | ((values: Values) => string[])} command The words before the fields; a function returns all words.
+ * @property {boolean} [isEdit] Send only the fields that were changed, including those that were cleared.
+ * @property {() => Child} [note]
+ * @property {() => boolean} [isReady]
+ * @property {(values: Values) => string} [loss] What will be lost. If anything, the user has to type the name.
+ * @property {string} [confirm] That name, if it is not `name`.
+ * @property {() => Promise<void>} [prepare] Requests that must succeed first.
+ * @property {(reply: api.Routes[R]['reply']) => Child | void} [done] If it returns a view, the dialog stays open to show it.
+ */
+
+/** @typedef {Omit<ActionOn<Route>, 'fields' | 'done'> & {fields?: Field[], done?(reply: unknown): Child | void}} Action */
+
+/**
+ * Has the type checker compare an action's fields and reply with its route.
+ * @type {<R extends Route>(description: ActionOn<R>) => Action}
+ */
+export const defineAction = description => description;
+
+/** @type {(action: Action, values: Values) => Field[]} */
+export const fieldsToSend = ({ fields = [], isEdit }, values) =>
+  fields.filter(field => !field.flag || values[field.key] !== (isEdit ? field.value ?? '' : ''));
+
+/** @type {(field: Field, text: string) => string | number | boolean | null} */
+function jsonOf({ type, isNullable }, text) {
+  if (isNullable && !text) return null;
+  if (type === 'checkbox') return text !== '';
+  if (type === 'size') return parseSize(text || '0');
+  return type === 'number' ? Number(text) : text;
+}
+
+/** @type {(field: Field, text: string) => string[]} */
+function wordsOf({ flag, label, type }, text) {
+  if (!flag) return [text || label.toUpperCase().replaceAll(' ', '-')];
+  if (type === 'checkbox') return [flag];
+  return [flag, type && !text ? 'none' : text];
+}
+
+/** @type {(action: Action, values: Values) => object | undefined} */
+export function bodyOf(action, values) {
+  const entries = fieldsToSend(action, values).map(field => [field.key, jsonOf(field, values[field.key])]);
+  return action.fields ? { ...action.body, ...Object.fromEntries(entries) } : action.body;
+}
+
+/** @type {(action: Action, values: Values) => string} */
+export function commandOf(action, values) {
+  if (typeof action.command === 'function') return shell('skerry', ...action.command(values));
+  return shell('skerry', ...action.command, ...fieldsToSend(action, values).flatMap(field => wordsOf(field, values[field.key])));
+}

@@ -1,0 +1,112 @@
+// Requests to the admin API, and who may make them. The `api` types are generated from its OpenAPI description.
+
+import { redraw } from './dom.js';
+
+/**
+ * @typedef {keyof api.Routes} Route Such as `POST images/{name}/clone`.
+ * @typedef {{name?: string} & Record<string, string | number | boolean>} Params The name in the path, and the query.
+ * @typedef {Record<string, Record<string, {'x-role': string, 'x-scoped'?: boolean}>>} Paths
+ */
+
+const ROLES = ['metrics', 'viewer', 'operator', 'admin'];
+const INVALID_TOKEN = { code: 'wrong_token', message: 'This token is not valid', why: 'It is mistyped, expired or revoked.' };
+
+export const session = {
+  token: '',
+  /** @type {api.Session | null} */
+  user: null,
+  /** @type {api.Problem | null} Why the user is signed out. */
+  problem: null,
+};
+
+/** @type {Paths} */
+let paths = {};
+
+export class ApiError extends Error {
+  /**
+   * @param {number} status 0 if there was no response.
+   * @param {api.Problem} problem
+   */
+  constructor(status, problem) {
+    super(problem.message);
+    this.status = status;
+    this.problem = problem;
+    this.isTransient = status === 0 || status === 503 || status === 504;
+  }
+
+  /**
+   * Anything else is a bug, and belongs in the browser's log.
+   * @param {unknown} error
+   */
+  static expect(error) {
+    if (error instanceof ApiError) return error;
+    throw error;
+  }
+}
+
+/** @type {(route: Route, params?: Params) => string} */
+export function urlOf(route, { name = '', ...params } = {}) {
+  const query = Object.entries(params).map(([key, value]) => `${key}=${encodeURIComponent(value)}`).join('&');
+  return `api/v1/${route.split(' ')[1].replace('{name}', encodeURIComponent(name))}${query && '?'}${query}`;
+}
+
+/**
+ * @template {Route} R
+ * @param {R} route
+ * @param {Params} [params]
+ * @param {{body?: object, key?: string, signal?: AbortSignal}} [options]
+ * @returns {Promise<api.Routes[R]['reply']>}
+ */
+export async function request(route, params, { body, key, signal } = {}) {
+  const { token } = session;
+  const headers = { Authorization: `Bearer ${encodeURIComponent(token)}`, ...key && { 'Idempotency-Key': key } };
+  let response, reply;
+  try {
+    response = await fetch(urlOf(route, params), { method: route.split(' ')[0], headers, body: JSON.stringify(body), signal });
+    reply = await response.json();
+  } catch {
+    throw new ApiError(0, {
+      code: 'unreachable',
+      message: `${session.user ? `node ${session.user.node}` : 'this node'} is not responding`,
+      why: key && 'the change may or may not have been made',
+    });
+  }
+  if (response.ok) return reply;
+  if ([401, 429].includes(response.status) && token === session.token) signOut(INVALID_TOKEN);
+  throw new ApiError(response.status, reply.error);
+}
+
+/**
+ * Whether the user's role and scope allow a request, according to the node's own description of its API.
+ * @param {Route} route
+ */
+export function may(route) {
+  const [method, path] = route.split(' ');
+  const { user } = session;
+  if (!user) return false;
+  const operation = paths[`/${path}`][method.toLowerCase()];
+  const isInScope = operation['x-scoped'] || !(user.pool || user.prefix);
+  return isInScope && ROLES.indexOf(user.role) >= ROLES.indexOf(operation['x-role']);
+}
+
+/** @param {string} token */
+export async function signIn(token) {
+  Object.assign(session, { token, user: null, problem: null });
+  sessionStorage.setItem('token', token);
+  redraw();
+  try {
+    const user = await request('GET session');
+    paths = /** @type {Paths} */ ((await request('GET openapi.json')).paths);
+    session.user = user;
+  } catch (error) {
+    session.problem = ApiError.expect(error).problem;
+  }
+  redraw();
+}
+
+/** @param {api.Problem | null} problem */
+export function signOut(problem) {
+  Object.assign(session, { token: '', user: null, problem });
+  sessionStorage.removeItem('token');
+  redraw();
+}

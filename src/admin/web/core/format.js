@@ -1,0 +1,71 @@
+// Numbers, times and commands as text.
+
+/** @typedef {(value: number | null | undefined) => string} Format */
+
+export const UNKNOWN = '–';
+
+const PREFIXES = ['', 'K', 'M', 'G', 'T', 'P'];
+const threeDigits = new Intl.NumberFormat('en', { maximumSignificantDigits: 3, useGrouping: false });
+const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
+const dateAndTime = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
+
+/** @type {(format: (value: number) => string) => Format} */
+const orUnknown = format => value => typeof value === 'number' ? format(value) : UNKNOWN;
+
+export const count = orUnknown(whole.format);
+
+export const size = orUnknown(bytes => {
+  const power = PREFIXES.findLastIndex((_, index) => bytes >= 1024 ** index);
+  return power > 0 ? `${threeDigits.format(bytes / 1024 ** power)} ${PREFIXES[power]}iB` : `${Math.round(bytes)} B`;
+});
+
+export const throughput = orUnknown(bytes => `${size(bytes)}/s`);
+
+export const latency = orUnknown(ns => ns < 1e6 ? `${Math.round(ns / 1e3)} µs` : `${threeDigits.format(ns / 1e6)} ms`);
+
+export const duration = orUnknown(seconds => {
+  if (seconds < 60) return `${Math.round(seconds)} s`;
+  if (seconds < 3600) return `${Math.round(seconds / 60)} min`;
+  return seconds < 2 * 86400 ? `${Math.round(seconds / 3600)} h` : `${Math.round(seconds / 86400)} days`;
+});
+
+/** @param {string | null | undefined} time */
+export const date = time => time ? dateAndTime.format(new Date(time)) : UNKNOWN;
+
+/** @param {string | number} time */
+export const ago = time => `${duration(Math.max(0, Date.now() - new Date(time).getTime()) / 1000)} ago`;
+
+/** @type {(amount: number, noun: string) => string} */
+export const plural = (amount, noun) => `${count(amount)} ${noun}${amount === 1 ? '' : 's'}`;
+
+/**
+ * Capitalises a message from the API, unless it starts with a command or a name such as osd.1.
+ * @param {string} text
+ */
+export const sentence = text =>
+  text.replace(/^pg /, 'PG ').replace(/^(?!skerry )[a-z](?=[a-z]*[ ,])/, letter => letter.toUpperCase());
+
+export const SIZE_PATTERN = String.raw`\s*(\d+(?:\.\d+)?)\s*(?:([KMGTPkmgtp])[Ii]?)?[Bb]?\s*`;
+
+/** @param {string} text Such as `10G` or `1.5 TiB`. Anything else is NaN. */
+export function parseSize(text) {
+  const [, digits, prefix = ''] = text.match(`^${SIZE_PATTERN}$`) ?? [];
+  return Math.round(Number(digits) * 1024 ** PREFIXES.indexOf(prefix.toUpperCase()));
+}
+
+/**
+ * The inverse of parseSize(), without rounding.
+ * @param {number | null | undefined} bytes
+ */
+export function exactSize(bytes) {
+  if (!bytes) return '';
+  const power = PREFIXES.findLastIndex((_, index) => bytes % 1024 ** index === 0);
+  return `${bytes / 1024 ** power}${PREFIXES[power]}`;
+}
+
+/**
+ * A command line in which each word stays one literal word.
+ * @param {...string} words
+ */
+export const shell = (...words) =>
+  words.map(word => /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`).join(' ');

@@ -1,0 +1,60 @@
+// The lists of buckets and access keys, and the page of one bucket.
+
+import { createBucket, createKey, deleteBucket, deleteKey, editBucket } from '../actions/buckets.js';
+import { h } from '../core/dom.js';
+import { endpoint } from '../core/endpoints.js';
+import { count, date, shell, size } from '../core/format.js';
+import { read } from '../core/live.js';
+import { offer } from '../ui/form.js';
+import { table } from '../ui/table.js';
+import { card, connectLine, facts, link, pageHeader, usage } from '../ui/widgets.js';
+
+export const bucketsPage = () => [
+  pageHeader('Buckets', 'Object storage, served over S3', offer(createBucket(), 'primary')),
+  h('section.card', {}, table(read('GET buckets', {}, 10_000), {
+    noun: 'buckets',
+    key: bucket => `${bucket.name} ${bucket.user}`,
+    columns: {
+      Name: bucket => link('buckets', bucket.name),
+      Owner: bucket => bucket.user,
+      Objects: bucket => count(bucket.objects),
+      Used: bucket => size(bucket.used_bytes),
+      Created: bucket => date(bucket.made),
+    },
+  })),
+  card('Access keys', offer(createKey()), table(read('GET s3-keys'), {
+    noun: 'access keys',
+    key: key => `${key.id} ${key.user}`,
+    columns: {
+      User: key => key.user,
+      Key: key => h('code', {}, key.id),
+      Buckets: key => key.buckets,
+      Access: key => key.read_only ? 'read-only' : 'read-write',
+      Created: key => date(key.made),
+    },
+    buttons: key => offer(deleteKey(key), 'danger'),
+  })),
+];
+
+/** @param {string} name */
+export function bucketPage(name) {
+  const bucket = read('GET buckets/{name}', { name });
+  return bucket && [
+    pageHeader(bucket.name, 'Bucket', offer(editBucket(bucket)), offer(deleteBucket(bucket), 'danger')),
+    h('div.columns', {},
+      card('Details', null, facts({
+        Used: usage(bucket.used_bytes, bucket.quota_bytes),
+        Objects: count(bucket.objects),
+        Owner: bucket.user,
+        Pool: bucket.pool,
+        ACL: bucket.acl,
+        Versioning: bucket.versioning ?? 'off',
+        'Object lock': bucket.object_lock,
+        Encryption: bucket.encryption,
+        Tags: Object.entries(bucket.tags ?? {}).map(tag => tag.join('=')).join(', '),
+      })),
+      card('Connect', null,
+        connectLine('Endpoint', endpoint('s3'), url => url),
+        connectLine('AWS CLI', endpoint('s3'), url => shell('aws', '--endpoint-url', url, 's3', 'ls', `s3://${bucket.name}`)))),
+  ];
+}

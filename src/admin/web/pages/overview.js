@@ -1,0 +1,94 @@
+// The cluster at a glance.
+
+import { may } from '../core/api.js';
+import { h } from '../core/dom.js';
+import { ago, count, date, duration, latency, plural, sentence, size, throughput } from '../core/format.js';
+import { read } from '../core/live.js';
+import { href } from '../core/router.js';
+import { chart } from '../ui/chart.js';
+import { icon } from '../ui/icons.js';
+import { redundancy, topology } from '../ui/topology.js';
+import { badge, bar, card, empty, muted, pageHeader, prose, usageBar } from '../ui/widgets.js';
+
+/** @import { Tree } from '../core/dom.js' */
+
+const RECENT_EVENTS = 5;
+
+/** @type {(tone: 'ok' | 'warn' | 'error', headline: string, why: string) => Tree} */
+const verdict = (tone, headline, why) =>
+  h('section.card.verdict', { class: tone }, icon(tone), h('div', {}, h('h2', {}, headline), h('p.muted', {}, prose(why))));
+
+/** @param {api.DiskSpace} disks */
+const capacity = ({ used_bytes: used, size_bytes: total }) => h('section.card.verdict.busy', {},
+  icon('pools'),
+  h('div', {},
+    h('h2', {}, `${size(used)} of ${size(total)} used`),
+    h('p.muted', {}, 'Raw capacity of the disks that are up'),
+    usageBar(used, total)));
+
+/** @param {api.Status} status */
+const verdicts = status => h('div.columns', {},
+  status.writable
+    ? verdict('ok', 'Clients can write', status.writable_why)
+    : verdict('error', 'Writes are blocked', status.writable_why),
+  status.survives_another_failure
+    ? verdict('ok', 'Survives a node failure', status.survives_another_failure_why)
+    : verdict('warn', 'Cannot lose another node', status.survives_another_failure_why),
+  capacity(status.disks));
+
+/** @param {api.HealthCheck} check */
+function checkRow({ code, severity, message, action, muted_until }) {
+  const tone = severity === 'error' ? 'error' : 'warn';
+  return h('li.check', {},
+    h('div', {}, badge(code, muted_until ? 'plain' : tone)),
+    h('div', {}, prose(message), muted_until && muted(` (muted until ${date(muted_until)})`), h('p.muted', {}, prose(action))));
+}
+
+/** @param {api.Job} job */
+function jobRow({ name, text, percent, eta_seconds, paused_since }) {
+  const progress = [percent !== null && `${percent}%`, eta_seconds && `${duration(eta_seconds)} left`].filter(Boolean).join(' · ');
+  return h('li', {},
+    h('div.spread', {}, h('strong', {}, name), paused_since ? badge('paused', 'warn') : muted(progress)),
+    h('p.muted', {}, prose(text)),
+    percent !== null && bar([percent / 100, 'busy']));
+}
+
+/** @param {api.Event} event */
+const eventRow = ({ text, began, ended, seconds }) => h('li.spread', {},
+  h('span', {}, sentence(text), ' ', ended && seconds ? badge('ended') : null),
+  h('time.muted', { title: date(began) }, ago(began)));
+
+/** @param {api.PoolSpace} pool */
+const poolRow = pool => h('li', {},
+  h('div.spread', {}, h('strong', {}, pool.name), muted(`${size(pool.stored_bytes)} stored · ${size(pool.free_bytes)} free`)),
+  usageBar(pool.stored_bytes, pool.size_bytes));
+
+/** @type {(rows: Tree[] | undefined, nothing: string) => Tree} */
+const list = (rows, nothing) => rows?.length ? h('ul.rows', {}, rows) : empty(rows ? nothing : 'Loading…');
+
+/** @param {api.Status} status */
+const activity = ({ nodes, osds, pgs, pools, raft }) => [
+  h('div.columns', {},
+    chart('IOPS', 'iops', count, 90),
+    chart('Throughput', 'bytes', throughput, 900_000),
+    chart('Latency', 'ns', latency, 90_000)),
+  card('Nodes and disks', muted(`${nodes.up} of ${plural(nodes.total, 'node')} and ${osds.up} of ${plural(osds.total, 'disk')} up`),
+    topology(read('GET nodes'), read('GET osds')),
+    raft.leader !== 0 && redundancy(pgs)),
+  h('div.columns', {},
+    h('div.stack', {},
+      card('Jobs', null, list(read('GET jobs')?.map(jobRow), 'No background work.')),
+      card('Usable capacity', null, list(pools.map(poolRow), 'No pools.'))),
+    card('Recent events', h('a', { href: href('events') }, 'All events'),
+      list(read('GET events')?.slice(-RECENT_EVENTS).reverse().map(eventRow), 'No events.'))),
+];
+
+export function overviewPage() {
+  const status = read('GET status');
+  return status && [
+    pageHeader('Overview', `Cluster ${status.cluster.slice(0, 8)} · Skerry ${status.version}`),
+    verdicts(status),
+    status.checks.length > 0 && card('Needs attention', null, h('ul.rows', {}, status.checks.map(checkRow))),
+    ...may('GET traffic') ? activity(status) : [],
+  ];
+}

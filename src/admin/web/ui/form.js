@@ -1,0 +1,129 @@
+// Shows an action as a form, and sends its request.
+
+import { bodyOf, commandOf, fieldsToSend } from '../core/action.js';
+import { ApiError, may, request } from '../core/api.js';
+import { h, redraw } from '../core/dom.js';
+import { SIZE_PATTERN } from '../core/format.js';
+import { pause, refresh } from '../core/live.js';
+import { closeDialog, isShowing, openDialog, openMessage } from './dialog.js';
+import { button, copyLine, notice, notify, problemNotice } from './widgets.js';
+
+/** @import { Action, Field } from '../core/action.js' */
+/** @import { Leaf, Props, Tree } from '../core/dom.js' */
+
+const INPUT_TYPES = {
+  text: {},
+  size: { pattern: SIZE_PATTERN, title: 'A size such as 500M, 20G or 1.5T' },
+  number: { type: 'number', min: 1 },
+  checkbox: { type: 'checkbox' },
+};
+
+const randomKey = () => crypto.getRandomValues(new Uint32Array(4)).join('-');
+
+/** @type {(field: Field, onChange: (text: string) => void) => Tree} */
+function fieldView({ key, label, flag, type, value, placeholder, hint, choices, suggestions }, onChange) {
+  /** @type {Props} */
+  const props = {
+    name: key,
+    required: !flag,
+    oninput: ({ target }) => onChange(type === 'checkbox' && !target.checked ? '' : target.value.trim()),
+  };
+  /** @param {string} choice */
+  const option = choice => h('option', { value: choice }, choice);
+  const control = choices
+    ? h('select', { ...props, onchange: props.oninput }, h('option', { value: '' }, placeholder), choices().map(option))
+    : h('input', { ...props, ...INPUT_TYPES[type ?? 'text'], value, placeholder, list: suggestions && `${key}-list` });
+  return h('label.field', { class: type },
+    h('span', {}, label),
+    control,
+    suggestions && h('datalist', { id: `${key}-list` }, suggestions().map(option)),
+    hint && h('small.muted', {}, hint));
+}
+
+class Form {
+  typedName = '';
+  isSending = false;
+  /** @type {api.Problem | null} */
+  problem = null;
+  /** The Idempotency-Key. It is kept while the outcome is unknown, so that a retry cannot make the change twice. */
+  key = randomKey();
+
+  /** @param {Action} action */
+  constructor(action) {
+    this.action = action;
+    this.title = action.title ?? action.label;
+    this.nameToType = action.confirm ?? action.name;
+    this.values = Object.fromEntries((action.fields ?? []).map(field => [field.key, field.value ?? '']));
+  }
+
+  get loss() {
+    return this.action.loss?.(this.values);
+  }
+
+  get canSend() {
+    const isUnchanged = this.action.isEdit && fieldsToSend(this.action, this.values).length === 0;
+    const isConfirmed = !this.loss || this.typedName === this.nameToType;
+    return (this.action.isReady?.() ?? true) && isConfirmed && !isUnchanged && !this.isSending;
+  }
+
+  /** @param {Partial<Form>} change */
+  update(change) {
+    Object.assign(this, change);
+    redraw();
+  }
+
+  async send() {
+    const { action } = this;
+    this.update({ isSending: true, problem: null });
+    if (this.loss) pause();
+    try {
+      await action.prepare?.();
+      const reply = await request(action.route, { name: action.name ?? '' }, { body: bodyOf(action, this.values), key: this.key });
+      if (isShowing(this.view)) closeDialog();
+      const result = action.done?.(reply);
+      if (result) openMessage(this.title, result);
+      else notify(`${this.title}: done`);
+    } catch (error) {
+      const { problem, isTransient } = ApiError.expect(error);
+      this.update({ isSending: false, problem, key: isTransient ? this.key : randomKey() });
+      if (!isShowing(this.view)) openMessage(this.title, problemNotice(problem));
+    } finally {
+      setTimeout(refresh); // After the redraw, which drops the feeds of what is gone.
+    }
+  }
+
+  /** @param {Event} event */
+  onSubmit = event => {
+    event.preventDefault();
+    if (this.canSend) this.send();
+  };
+
+  /** @type {() => Tree} */
+  view = () => h('form.stack', { onsubmit: this.onSubmit, autocomplete: 'off', spellcheck: 'false' },
+    this.action.note && h('div.stack.muted', {}, this.action.note()),
+    this.action.fields?.map(field =>
+      fieldView(field, text => this.update({ values: { ...this.values, [field.key]: text }, key: randomKey() }))),
+    this.loss && notice('warn', this.loss),
+    this.loss && fieldView(
+      { key: 'confirm', label: `Type ${this.nameToType} to confirm`, value: this.typedName },
+      typedName => this.update({ typedName })),
+    copyLine('Equivalent command', commandOf(this.action, this.values)),
+    this.problem && problemNotice(this.problem),
+    h('footer.buttons', {},
+      button(this.isSending ? 'Close' : 'Cancel', closeDialog),
+      h('button.primary', { type: 'submit', class: this.loss && 'danger', disabled: !this.canSend },
+        this.isSending ? 'Working…' : this.submitLabel)));
+
+  get submitLabel() {
+    return this.action.isEdit ? 'Save' : this.action.label;
+  }
+}
+
+/**
+ * The button for an action, if the user may perform it.
+ * @type {(action: Action, style?: 'primary' | 'danger') => Leaf}
+ */
+export const offer = (action, style) => may(action.route) && button(action.label, () => {
+  const form = new Form(action);
+  openDialog(form.title, form.view);
+}, style);

@@ -1,0 +1,149 @@
+#include "node/console.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "admin/files.h"
+#include "base/log.h"
+#include "base/text.h"
+#include "node/internal.h"
+
+enum { DRAIN_POLL_MS = 10, RETRY_MS = 2000, LOOPBACK_PORTS = 100 };
+
+/* ---- Addresses ---- */
+
+/* Clients cannot connect to a wildcard address, so they get the advertised one. */
+static void format_endpoint(const struct node *n, const char *scheme, struct loop_addr addr,
+                            char dst[ADMIN_URL_MAX])
+{
+    static const uint8_t zeros[sizeof(addr.ip)];
+    const size_t start = loop_addr_is_v4(&addr) ? 12 : 0;
+    char text[LOOP_ADDR_STR];
+
+    if (memcmp(addr.ip + start, zeros, sizeof(addr.ip) - start) == 0)
+        memcpy(addr.ip, n->conf.advertise.ip, sizeof(addr.ip));
+    loop_addr_format(&addr, text, sizeof(text));
+    snprintf(dst, ADMIN_URL_MAX, "%s%s", scheme, text);
+}
+
+static json_t *endpoint_json(const struct node *n, bool is_off, const char *scheme,
+                             struct loop_addr addr)
+{
+    char text[ADMIN_URL_MAX];
+
+    format_endpoint(n, scheme, addr, text);
+    return is_off ? json_null() : json_string(text);
+}
+
+json_t *node_say_endpoints(void *node)
+{
+    const struct node *n = node;
+    const struct node_conf *conf = &n->conf;
+    const struct node_console *c = &n->console;
+    json_t *row = json_object();
+
+    json_object_set_new(row, "nbd", endpoint_json(n, conf->nbd_off, "nbd://", conf->nbd));
+    json_object_set_new(row, "nfs", endpoint_json(n, conf->nfs_off, "", conf->nfs));
+    json_object_set_new(
+        row, "s3", endpoint_json(n, conf->s3_off, conf->s3_tls ? "https://" : "http://", conf->s3));
+    json_object_set_new(row, "console", c->url[0] != '\0' ? json_string(c->url) : json_null());
+    json_object_set_new(row, "console_error",
+                        c->error[0] != '\0' ? problem_text(c->error) : json_null());
+    return row;
+}
+
+/* ---- Listening ---- */
+
+static void console_on_request(void *arg, struct http_request *req)
+{
+    const struct node *n = arg;
+
+    if (!admin_file_serve(req))
+        admin_handle(n->admin, req);
+}
+
+/* Nodes on loopback, as in a demo, share their address: each takes the next free port. */
+static int console_listen(struct node *n, struct problem *p)
+{
+    struct node_console *c = &n->console;
+    const bool is_loopback = loop_addr_is_loopback(&n->conf.listen);
+    const int end = c->port + (is_loopback ? LOOPBACK_PORTS : 1);
+    struct http_config config = {.loop = n->control.loop,
+                                 .addr = n->conf.listen,
+                                 .is_https = !is_loopback,
+                                 .handle = console_on_request,
+                                 .arg = n};
+    int result = -EADDRINUSE;
+
+    if (config.is_https && node_certificate_need(n, p) < 0)
+        return -1;
+    for (int port = c->port; result == -EADDRINUSE && port < end && port <= UINT16_MAX; port++) {
+        config.addr.port = (uint16_t)port;
+        result = http_open(&config, &c->http);
+    }
+    if (result < 0) {
+        problem_why(p, "cannot listen on port %u: %s", c->port, strerror(-result));
+        return -1;
+    }
+    format_endpoint(n, config.is_https ? "https://" : "http://", config.addr, c->url);
+    log_info("node", "the console is at %s", c->url);
+    return 0;
+}
+
+static void console_wait(struct node *n, uint64_t ms)
+{
+    loop_timer_start(n->control.loop, &n->console.timer,
+                     loop_now(n->control.loop) + ms * NS_PER_MS);
+}
+
+/* Closes the old port once it is idle, then opens the new one. */
+static void console_step(struct node *n)
+{
+    struct node_console *c = &n->console;
+    struct problem p = {0};
+
+    loop_timer_stop(n->control.loop, &c->timer);
+    if (c->http != NULL && !http_idle(c->http)) {
+        console_wait(n, DRAIN_POLL_MS);
+        return;
+    }
+    if (c->http != NULL)
+        http_close(c->http);
+    c->http = NULL;
+    if (c->port != 0 && console_listen(n, &p) < 0) {
+        if (c->error[0] == '\0')
+            log_warn("node", "cannot serve the console: %s", p.why);
+        console_wait(n, RETRY_MS);
+    }
+    str_copy(c->error, sizeof(c->error), p.why);
+}
+
+static void console_on_timer(struct loop_timer *timer)
+{
+    console_step(container_of(timer, struct node, console.timer));
+}
+
+void node_console_init(struct node *n)
+{
+    loop_timer_init(&n->console.timer, console_on_timer);
+}
+
+void node_console_set_port(struct node *n, uint16_t port)
+{
+    struct node_console *c = &n->console;
+
+    if (c->is_stopped || port == c->port)
+        return;
+    c->port = port;
+    c->url[0] = c->error[0] = '\0';
+    if (c->http != NULL)
+        http_refuse(c->http);
+    console_step(n);
+}
+
+void node_console_stop(struct node *n)
+{
+    node_console_set_port(n, 0);
+    n->console.is_stopped = true;
+}
