@@ -1,5 +1,5 @@
 #!/bin/bash
-# What clang-tidy, shellcheck, flake8, mypy, perlcritic and RuboCop find in the files that are not in tests/lint.old,
+# What clang-tidy, shellcheck, flake8, mypy, perlcritic, RuboCop, ESLint and tsc find in the files that are not in tests/lint.old,
 # which were there before. Whoever renames one of those renames it in that list too.
 #
 #     tests/lint.sh BUILD_DIR     (configured)
@@ -24,6 +24,7 @@ lint sh shellcheck .ci/run tests/drivers/bin/{count-step,skerry,sudo}
 lint pm perlcritic --quiet tests/drivers/bin/ssh tests/drivers/proxmox/plugin.t
 lint rb rubocop --cache false --format emacs deploy/opennebula/driver
 lint py flake8
+tests/lint-js/run.sh "$build" || status=1
 # Python that is not a test has type annotations, and so have the runner and the recorder of interfaces.
 files py | grep -v '^tests/' | MYPYPATH=tests/process/common:tests/process/storms xargs -d '\n' \
     mypy --strict --allow-untyped-calls --follow-imports=silent --cache-dir=/dev/null --no-error-summary \

@@ -1,0 +1,189 @@
+"""Every action, twice: by submitting its form, and by running the command that the form shows. The outcome must be the same."""
+
+import re
+
+from browser import DIALOG, HEADER, SUBMIT, ConsoleTest, part, row
+from cluster import DIR, NODES, attempt, await_node, names, run, skerry
+
+MIB = 1 << 20
+
+
+class Forms(ConsoleTest):
+    tag = "form"  # Keeps the names of the two runs apart.
+
+    def complete(self):
+        self.submit()
+        self.see_no("//dialog/form")
+        return "".join(self.texts(DIALOG))
+
+    def act(self, label, within="", confirm=None, **values):
+        self.click(label, within)
+        self.fill(**values)
+        if confirm:
+            self.see(" will ", f"{DIALOG}//*[@role='alert']")
+            self.fill(confirm=confirm[:-1])
+            self.assertFalse(self.find(SUBMIT).is_enabled())
+            self.press(confirm[-1])
+        return self.complete()
+
+    def check(self, command, **expected):
+        shown = skerry(command)
+        self.assertEqual({key: shown[key] for key in expected}, expected)
+
+    def test_images_are_created_changed_deleted_and_restored(self):
+        name = f"{self.tag}/a"
+        self.go("images")
+        self.act("Create image", name=name, size_bytes="0.5 GiB", labels="team=web")
+        self.go(f"images/{self.tag}%2Fa")
+        self.see("team=web", part("Details"))
+        self.assertIn("512 MiB", run(self.line("NBD")))
+        self.act("Resize", size_bytes="600M")
+        self.see("of 600 MiB")
+        self.act("Resize", size_bytes="64M", shrink=True, confirm=name)
+        self.act("Edit", description="-it's $HOME; `id`", labels="", iops="500", bytes_per_second="9M")
+        self.see("9 MiB/s")
+        self.act("Edit", iops="")
+        self.check(f"image show {name}", size_bytes=64 * MIB, description="-it's $HOME; `id`", labels="", iops=None,
+                   bytes_per_second=9 * MIB)
+        self.act("Delete", HEADER, confirm=name)
+        self.go("trash")
+        self.act("Restore", row(name), name=f"{name}2")
+        skerry(f"image delete {name}2 --yes")
+        self.driver.refresh()
+        self.act("Purge", row(f"{name}2"), confirm=f"{name}2")
+        self.see("No deleted images")
+
+    def test_snapshots_are_taken_cloned_and_rolled_back(self):
+        name = f"{self.tag}-b"
+
+        def io(command, image=name):
+            run(f"qemu-io -f raw -c '{command} 0 4k' {NODES['n1']['nbd']}/{image}")
+
+        skerry(f"image create {name} 16M")
+        io("write -P 1")
+        self.go(f"images/{name}")
+        self.act("Take snapshot", name="one")
+        io("write -P 2")
+        for source, pattern in (row("one"), 1), (HEADER, 2):
+            self.act("Clone", source, name=f"{name}{pattern}")
+            io(f"read -P {pattern}", f"{name}{pattern}")
+            self.go(f"images/{name}")
+        self.act("Roll back", row("one"), confirm=name)
+        io("read -P 1")
+        self.act("Delete", row("one"), confirm="one")
+        self.see("No snapshots")
+
+    def test_hosts_are_attached_and_detached(self):
+        name = f"{self.tag}-c"
+        skerry(f"image create {name} 16M")
+        self.go(f"images/{name}")
+        self.act("Attach", host="n2", read_only=True)
+        self.see("read-only", row("n2"))
+        self.act("Detach", row("n2"), confirm=name)
+        host = "nqn.2014-08.org.example:host"
+        self.act("Attach", host=host, **{"from": "127.0.0.1"})
+        self.assertRegex(self.line("NVMe/TCP"), f"^nvme connect .*{host}")
+        self.act("Detach", row(host), confirm=name)
+        skerry(f"snapshot create {name}@one")
+        skerry(f"image attach {name}@one {host} --from 127.0.0.1")
+        self.act("Detach", row(f"{host} @one"), confirm=f"{name}@one")
+        self.act("Reopen")
+        self.check(f"image show {name}", closed=False, attachments=[])
+
+    def test_volumes_are_created_exported_and_deleted(self):
+        name = f"{self.tag}-v"
+        self.go("volumes")
+        self.act("Create volume", name=name, size_bytes="1G")
+        self.go(f"volumes/{name}")
+        self.see("of 1 GiB")
+        self.act("Resize", size_bytes="")
+        self.check(f"volume show {name}", size_bytes=None)
+        self.act("Add export", network="127.0.0.0/8", squash="none", any_port=True)
+        self.see("none", row("127.0.0.0/8"))
+        port, host, path = re.search(r"mountport=(\d+) (\S+):(\S+)", self.line("NFSv3")).groups()
+        list_files = f"nfs-ls 'nfs://{host}{path}?nfsport={port}&mountport={port}'"
+        run(list_files)
+        self.act("Remove", row("127.0.0.0/8"), confirm=name)
+        self.wait(lambda: attempt(list_files).returncode != 0, "the mount to be refused")
+        self.act("Take snapshot", name="one")
+        self.act("Clone", row("one"), name=f"{name}2")
+        self.go(f"volumes/{name}2")
+        self.act("Delete", HEADER, confirm=f"{name}2")
+        self.assertNotIn(f"{name}2", names("volume"))
+
+    def test_keys_and_buckets_are_created_and_deleted(self):
+        name = self.tag
+        self.go("buckets")
+        shown = self.act("Create key", user=name, buckets=f"{name}*", read_only=True)
+        key, secret = (re.search(rf"{variable}=(\S+)", shown)[1] for variable in ("KEY_ID", "ACCESS_KEY"))
+        self.driver.refresh()
+        self.see("read-only", row(name))
+        self.act("Create bucket", name=name, user=name)
+        self.go(f"buckets/{name}")
+        self.act("Edit", quota_bytes="5M", versioning="enabled")
+        self.see("of 5 MiB")
+        self.act("Edit", quota_bytes="")
+        self.check(f"bucket show {name}", quota_bytes=None, versioning="enabled", user=name)
+        run(f"curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -u {key}:{secret} -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' "
+            f"{self.line('Endpoint')}/{name}")
+        self.act("Delete", HEADER, confirm=name)
+        self.assertNotIn(name, names("bucket"))
+        self.go("buckets")
+        self.act("Delete", row(name), confirm=name)
+        self.assertNotIn(key, run("skerry s3 key list"))
+
+    def test_pools_are_created_used_and_deleted(self):
+        name = self.tag
+        self.go("pools")
+        self.act("Create pool", name=name, ec="2+1", domain="osd")
+        self.see("EC 2+1 across disks", row(name))
+        self.act("Delete", row(name), confirm=name)
+        self.act("Create pool", name=name, quota_bytes="1G")
+        self.see("3 replicas", row(name))
+        self.act("Edit", row(name), replicas="2", quota_bytes="", confirm=name)
+        self.check(f"pool show {name}", replicas=2, quota_bytes=None)
+        self.go("images")
+        self.act("Create image", name=name, size_bytes="1M", pool=name)
+        self.check(f"image show {name}", pool=name)
+
+    def drain_and_remove(self, name):
+        self.act("Drain", row(name))
+        self.act("Use again", row(name))
+        self.act("Drain", row(name))
+        self.act("Remove", row(name), confirm=name)
+
+    def test_a_disk_is_added_drained_and_removed(self):
+        before = names("osd")
+        self.go("nodes")
+        self.act("Add disk", path=f"{DIR}/{self.tag} disk", size_bytes="256M")
+        (added,) = set(names("osd")) - set(before)
+        self.drain_and_remove(added)
+        self.assertEqual(names("osd"), before)
+
+    def test_a_node_is_added_drained_and_removed(self):
+        name, before = self.tag, names("osd")
+        self.go("nodes")
+        self.click("Add node")
+        command = self.line("On an existing node")
+        self.click("Close")
+        # The new host is this one, without systemd.
+        run(command.replace("| ssh root@HOST", f"--dir {DIR}/n1 |")
+            .replace("--service", f"--dir {DIR}/{name} --name {name} --listen 127.0.0.1:0"))
+        self.start(f"skerry node --dir {DIR}/{name} --admin {DIR}/{name}/admin.sock --nbd off --nfs off --s3 off --http off")
+        await_node(name)
+        skerry(f"--admin {DIR}/{name}/admin.sock disk add {DIR}/{name}/disk --size 256M")
+        self.drain_and_remove(name)
+        self.assertEqual((names("node"), names("osd")), (list(NODES), before))
+
+
+class Commands(Forms):
+    tag = "command"
+
+    def complete(self):
+        command, place = self.line("Equivalent command"), self.driver.current_url.split("#/")[1]
+        self.go("events")  # The command may delete what the page shows.
+        self.see_no(DIALOG)
+        output = run(command)
+        if not re.match("skerry (image|volume|bucket) delete", command):
+            self.go(place)
+        return output

@@ -1,0 +1,94 @@
+"""What the console shows under load, and while nodes fail and recover."""
+
+import signal
+
+from browser import DIALOG, SUBMIT, ConsoleTest, part, row
+from cluster import NODES, names, restart, send_signal, skerry
+
+
+class Failures(ConsoleTest):
+    def test_a_killed_node_is_seen_to_fail_and_recover(self):
+        skerry("image create busy 64M")
+        self.start(f"fio --name=load --thread --ioengine=nbd --uri={NODES['n1']['nbd']}/busy --rw=randwrite --rate_iops=50 "
+                   "--time_based --runtime=600")
+        self.see("Survives a node failure")
+        self.wait(lambda: self.texts(part("IOPS") + "//strong")[1] in map(str, range(45, 56)), "the chart to show fio's rate")
+        self.see("KiB/s", part("Throughput"))
+
+        send_signal("n3")
+        self.see("down", part("n3"))
+        self.see("Cannot lose another node")
+        self.see("Clients can write")
+        self.see("NODE_DOWN", part("Needs attention"))
+        self.see("degraded", part("Nodes and disks"))
+        self.screenshot("node-down")
+        self.see("n3 down", part("Recent events"))
+
+        skerry("jobs pause recovery")
+        restart("n3")
+        self.see("recovering", part("n3"))
+        self.see("paused", part("Jobs"))
+        self.screenshot("node-recovering")
+        skerry("jobs resume recovery")
+        self.see("Survives a node failure")
+        self.see_no(part("n3") + "//b")
+        self.go("images/busy")
+        self.see("writer", part("Clients"))
+
+    def test_a_frozen_node_makes_the_page_stale(self):
+        self.see("osd.3")
+        send_signal("n1", signal.SIGSTOP)
+        try:
+            self.see("Node n1 is not responding")
+            self.see("This page is stale")
+            self.screenshot("stale")
+            self.click("Switch to n2")
+            self.see("admin on n2")
+            self.see("down", part("n1"))
+        finally:
+            send_signal("n1", signal.SIGCONT)
+        self.see("Survives a node failure")
+
+    def test_a_form_outlives_a_restart_of_its_node(self):
+        self.expected_errors = ["net::ERR_", "status of 503"]
+        self.go("images")
+        self.click("Create image")
+        self.fill(name="patient", size_bytes="1M")
+        send_signal("n1")
+        self.submit()
+        self.see("may or may not have been made", DIALOG)
+        self.see("stale", "//aside")
+        restart("n1")
+        self.see_no("//main//*[@role='alert']")
+        self.submit()
+        self.see("patient", "//h1")
+
+    def test_a_lost_quorum_is_shown(self):
+        self.see("Survives a node failure")
+        for node in "n2", "n3":
+            send_signal(node, signal.SIGSTOP)
+            self.addCleanup(send_signal, node, signal.SIGCONT)
+        self.see("No quorum")
+        self.see("Writes are blocked")
+        self.see("down", part("n3"))
+        self.screenshot("no-quorum")
+
+    def test_refusals_say_what_to_do(self):
+        self.expected_errors = ["status of 400", "status of 404"]
+        self.see("Clients can write")
+        self.go("nodes")
+        self.click("Drain", row("n2"))
+        self.see("Cannot drain n2 now", DIALOG)
+        self.assertFalse(self.find(SUBMIT).is_enabled())
+        self.go("images/missing")
+        self.see('There is no image "missing"')
+        self.go("images")
+        self.click("Create image")
+        self.fill(name="a b", size_bytes="1M")
+        self.submit()
+        self.see("is not a valid name", DIALOG)
+        self.screenshot("refusal")
+        self.fill(name="a-b")
+        self.submit()
+        self.see_no(DIALOG)
+        self.assertIn("a-b", names("image"))
