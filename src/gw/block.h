@@ -27,6 +27,12 @@ static inline void gw_block_buffers_init(struct gw_buffers *b, struct loop *loop
         b->large_max *= 2;
 }
 
+/* Which loop serves an image over either protocol: 0 is the accepting one, and the others follow. */
+static inline uint32_t gw_block_loop_of(uint64_t image, uint32_t others_count)
+{
+    return (uint32_t)(image % (others_count + 1));
+}
+
 struct gw_counts {
     uint64_t reads, writes, read_bytes, written_bytes;
 };

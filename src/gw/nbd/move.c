@@ -18,7 +18,7 @@
 
 static struct nbd_server *server_of_image(struct nbd_server *front, uint64_t image)
 {
-    const uint64_t i = image % (front->others_count + 1);
+    const uint32_t i = gw_block_loop_of(image, front->others_count);
 
     return i == 0 ? front : front->others[i - 1];
 }

@@ -149,10 +149,9 @@ static void connect_io_queue(struct nvme_queue *q, const struct map_attachment *
     }
 }
 
-/* The loop that NBD uses for the image. */
 static struct nvme_server *server_of_image(struct nvme_server *front, uint64_t image)
 {
-    const uint64_t i = image % (front->config.others_count + 1);
+    const uint32_t i = gw_block_loop_of(image, front->config.others_count);
 
     return i == 0 ? front : front->config.others[i - 1];
 }
