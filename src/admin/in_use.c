@@ -30,15 +30,34 @@ static const char *find_crowded_node(const json_t *clients)
     return NULL;
 }
 
+/* It may have the image mounted while none of its paths is connected. NULL: there is none. */
+static const char *find_nvme_host(const struct map *m, uint64_t image)
+{
+    uint32_t count;
+    const struct map_attachment *all = map_attachments_of(m, image, &count);
+
+    for (uint32_t n = 0; n < count; n++) {
+        if (map_attachment_is_nvme_head(&all[n]))
+            return all[n].nqn;
+    }
+    return NULL;
+}
+
 bool image_is_in_use(const struct map *m, const struct map_image *i, const json_t *clients,
                      char why[PROBLEM_TEXT_MAX])
 {
     const struct map_client *writer = i->pen != 0 ? map_client(m, i->pen) : NULL;
     const struct map_note *note = map_note(m, i->id);
+    const char *nvme_host = find_nvme_host(m, i->id);
     const size_t len = strlen(i->name);
     const json_t *row;
     size_t n;
 
+    if (nvme_host != NULL) {
+        snprintf(why, PROBLEM_TEXT_MAX, "NVMe host %.128s is attached (see skerry image detach)",
+                 nvme_host);
+        return true;
+    }
     json_array_foreach(clients, n, row)
     {
         const char *open = text_of(row, "image");

@@ -797,7 +797,7 @@ const struct cli_command cli_commands[] = {
     {"image", "fence", "NAME", 1, 1, NULL, "fence all current clients of an image",
      "They get I/O errors from now on, and none of their writes is in flight when the command "
      "returns. They can reconnect, so power off or isolate a host before you fence its images and "
-     "fail over.",
+     "fail over. NVMe hosts are detached.",
      cli_image_fence},
     {"image", "resize", "NAME SIZE", 2, 2, image_resize_options, "resize an image",
      "Mapped devices and vhost see the new size at once, NBD clients when they reconnect. --shrink "
@@ -868,7 +868,8 @@ const struct cli_command cli_commands[] = {
      "Space that only they used is freed in the background.", cli_snapshot_delete},
     {"snapshot", "rollback", "IMAGE@SNAPSHOT", 1, 1, yes_options,
      "roll an image back to a snapshot",
-     "Discards all later writes and disconnects clients, so stop them first. Needs --yes.",
+     "Discards all later writes, disconnects clients and detaches NVMe hosts, so stop them first. "
+     "Needs --yes.",
      cli_snapshot_rollback},
     {"volume", "create", "NAME", 1, 1, volume_create_options, "create a file system",
      "Volumes are thin-provisioned; --size reserves nothing. Allow mounts with `skerry export "

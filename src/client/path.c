@@ -58,11 +58,9 @@ static void path_claim_if_vacant(struct client_path *p, const struct map_attachm
     path_submit(p, c->id, a->path);
 }
 
-/* An operator's fence also holds for the paths that were standing by. */
 static void path_activate(struct client_path *p)
 {
-    if (!client_handle_is_fenced(p->handle))
-        client_handle_begin_anew(p->handle);
+    client_handle_begin_anew(p->handle);
     p->state = CLIENT_PATH_ACTIVE;
 }
 

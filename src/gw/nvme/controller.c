@@ -96,7 +96,6 @@ static void controller_follow_image(struct nvme_controller *c, const struct map_
     }
     c->blocks = blocks;
     c->is_read_only = is_read_only;
-    c->is_fenced |= client_handle_is_fenced(c->handle);
     c->pool = row->pool;
     gw_budget_limit(&c->budget, &limits);
     if (loop_timer_is_running(&c->pace))
@@ -119,7 +118,7 @@ static const char *controller_follow(struct nvme_controller *c)
         map_image(client_map(c->server->client), c->image)->pen_attachment != (uint32_t)a->id)
         c->pen = NVME_PEN_NONE;
     if (c->pen == NVME_PEN_ANSWERED) {
-        if (c->take.result != 0 && !c->is_fenced)
+        if (c->take.result != 0)
             return "the write lease was refused";
         c->pen = NVME_PEN_HELD;
         controller_wake_io(c);

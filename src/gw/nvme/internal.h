@@ -143,7 +143,7 @@ struct nvme_controller {
     uint8_t uuid[16];
     uint64_t image, blocks;
     uint32_t pool;
-    bool is_active, is_read_only, is_fenced;
+    bool is_active, is_read_only;
     enum nvme_pen pen;
     struct client_pen_take take;
     struct gw_budget budget;

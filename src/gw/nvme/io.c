@@ -177,8 +177,6 @@ static uint16_t io_check(const struct nvme_queue *q, const struct nvme_pdu *pdu,
         return NVME_INVALID_NAMESPACE;
     if (!c->is_active)
         return NVME_PATH_INACCESSIBLE;
-    if (c->is_fenced)
-        return NVME_ACCESS_DENIED;
     if (c->is_read_only && is_change(opcode))
         return NVME_WRITE_PROTECTED;
     if (opcode == NVME_FLUSH) /* every completed write is durable already */
@@ -333,8 +331,6 @@ static uint16_t status_of(int error)
         return NVME_OUT_OF_RANGE;
     case -EROFS:
         return NVME_WRITE_PROTECTED;
-    case -EKEYREVOKED:
-        return NVME_ACCESS_DENIED;
     case -ENODATA:
         return NVME_READ_ERROR;
     default:
@@ -350,7 +346,7 @@ static void request_fail(struct nvme_request *r, int error)
     MARK_IF(error == -EREMCHG, nvme_late_write_is_refused);
     if (error == -EREMCHG)
         nvme_controller_close(c, "it has lost the write lease");
-    else if (error == -EPERM || error == -ECANCELED || error == -ENOENT)
+    else if (error == -EPERM || error == -ECANCELED || error == -ENOENT || error == -EKEYREVOKED)
         nvme_controller_close(c, "this node has lost access to the image");
     if (r->status == NVME_OK)
         r->status = status_of(error);

@@ -259,6 +259,18 @@ void apply_attachments_drop(struct meta_state *s, uint64_t image)
         state_attachment_delete(s, all[n].id);
 }
 
+/* Their kernels would reconnect unasked, and carry on with what they have cached and queued. */
+void apply_attachments_drop_nvme(struct meta_state *s, uint64_t image)
+{
+    struct map_attachment all[META_IMAGE_HOSTS_MAX];
+    const uint32_t count = state_attachments_of(s, image, all);
+
+    for (uint32_t n = 0; n < count; n++) {
+        if (map_attachment_is_nvme_head(&all[n]))
+            state_attachment_delete(s, all[n].id);
+    }
+}
+
 void apply_attachments_drop_snapshot(struct meta_state *s, const struct map_snapshot *t)
 {
     struct map_attachment all[META_IMAGE_HOSTS_MAX];

@@ -269,6 +269,7 @@ void apply_image_fence(struct meta_state *s, const struct meta_command *c, struc
     i.pen = 0;
     i.pen_since = 0;
     state_image_put(s, &i);
+    apply_attachments_drop_nvme(s, i.id);
     r->id = i.epoch;
 }
 

@@ -192,6 +192,12 @@ static inline bool map_attachment_is_nvme(const struct map_attachment *a)
     return a->nqn[0] != '\0';
 }
 
+/* An NVMe host that uses the image itself, and not a snapshot. */
+static inline bool map_attachment_is_nvme_head(const struct map_attachment *a)
+{
+    return map_attachment_is_nvme(a) && a->snapshot == 0;
+}
+
 /* In place of an attachment's number: an import, which may write while no host does. */
 #define MAP_ATTACHMENT_TOOL UINT32_MAX
 

@@ -337,6 +337,7 @@ bool apply_attachment_take_pen(struct meta_state *s, struct map_image *i, uint32
                                uint64_t path, struct meta_result *r);
 /* For an image that is deleted: the caller ends its epoch. */
 void apply_attachments_drop(struct meta_state *s, uint64_t image);
+void apply_attachments_drop_nvme(struct meta_state *s, uint64_t image); /* fenced or rolled back */
 void apply_attachments_drop_snapshot(struct meta_state *s, const struct map_snapshot *t);
 void apply_attachments_move(struct meta_state *s, uint64_t from, uint64_t to);
 

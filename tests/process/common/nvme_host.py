@@ -13,7 +13,7 @@ GET_LOG, IDENTIFY, ABORT, SET_FEATURES, GET_FEATURES, ASYNC_EVENT, KEEP_ALIVE, F
 TERMINATE, COMMAND, RESPONSE, H2C_DATA, C2H_DATA, R2T = 3, 4, 5, 6, 7, 9
 HEADER_DIGEST, DATA_DIGEST, LAST = 1, 2, 4
 INVALID_OPCODE, INVALID_FIELD, WRITE_PROTECTED, OUT_OF_RANGE = 0x4001, 0x4002, 0x4020, 0x4080
-TRANSPORT_ERROR, BUSY, INVALID_HOST, ACCESS_DENIED, INACCESSIBLE = 0x22, 0x181, 0x4184, 0x4286, 0x302
+TRANSPORT_ERROR, BUSY, INVALID_HOST, CAPACITY_EXCEEDED, INACCESSIBLE = 0x22, 0x181, 0x4184, 0x4081, 0x302
 ANA_EVENT, NAMESPACE_EVENT = 0x0C0302, 0x040002
 
 Completion = namedtuple("Completion", "status result data")
@@ -193,8 +193,8 @@ class Demo:
     def attach(self, name, options="", host=HOST):
         return self.cli(f"image attach {name} {host} --from 127.0.0.1 {options}")["nvme"]["nqn"]
 
-    def create(self, name):
-        self.cli(f"image create {name} 16M")
+    def create(self, name, options=""):
+        self.cli(f"image create {name} 16M {options}")
         return self.attach(name)
 
     def metric(self, node, name):

@@ -138,15 +138,71 @@ def a_host_sees_only_its_attachments():
 
 
 @scenario
-def a_fence_also_holds_for_standbys():
-    subsystem = demo.create("fenced")
+def a_host_cannot_return_after_a_rollback_or_a_fence():
+    for name, command in ("rolled", "snapshot rollback rolled@then --yes"), ("fenced", "image fence fenced"):
+        subsystem = demo.create(name)
+        first, spare = writer(N1, subsystem), Controller(N2, subsystem)
+        demo.cli(f"snapshot create {name}@then")
+        then = Controller(N3, demo.attach(f"{name}@then")).promoted()
+        release = hold_write(first)
+        demo.cli(command)
+        assert refusal(N3, subsystem) == nvme.INVALID_HOST
+        release()
+        spare.io.ends()
+        assert Controller(N1, demo.attach(name)).promoted().read() == then.read() == b"w" * 4096
+        assert refusal(N3, subsystem) == nvme.INVALID_HOST
+
+
+@scenario
+def a_writer_fails_over_after_a_shrink():
+    subsystem = demo.create("shrunk")
     first, spare = writer(N1, subsystem), Controller(N2, subsystem)
-    demo.cli("image fence fenced")
-    assert first.write(OLD) == nvme.ACCESS_DENIED
-    first.close()
-    assert spare.promoted().write(OLD) == nvme.ACCESS_DENIED
-    spare.close()
-    writer(N2, subsystem)
+    demo.cli("image resize shrunk 8M --shrink")
+    with contextlib.suppress(ConnectionError):
+        for _ in range(10000):  # until the OSDs know of it
+            assert first.write(NEW, 4096) == 0
+    assert spare.promoted().read() == b"w" * 4096 and spare.write(NEW) == 0
+    assert spare.write(NEW, 8 << 20) == nvme.OUT_OF_RANGE
+
+
+@scenario
+def further_attaches_leave_the_writer_alone():
+    subsystem = demo.create("again")
+    c = writer(N1, subsystem)
+    assert demo.attach("again") == demo.attach("again", "--exclusive") == subsystem
+    assert "attached_elsewhere" in demo.cli(f"image attach again {OTHER} --from 127.0.0.1", fails=True)
+    reader = Controller(N2, demo.attach("again", "--read-only", OTHER), OTHER).promoted()
+    assert c.write(NEW) == 0 and reader.write(OLD) == nvme.WRITE_PROTECTED and reader.read() == NEW
+
+
+@scenario
+def a_conversion_waits_for_a_host_that_is_between_paths():
+    demo.cli("pool create converted --pgs 4")
+    subsystem = demo.create("converted", "--pool converted")
+    c = writer(N1, subsystem)
+    assert "in_use" in demo.cli("pool convert converted --ec 2+1", fails=True)
+    assert c.write(NEW) == 0
+    c.close()
+    assert HOST in demo.cli("pool convert converted --ec 2+1", fails=True)
+    demo.cli(f"image detach converted {HOST}")
+    demo.cli("pool convert converted --ec 2+1")
+    assert Controller(N2, demo.attach("converted")).promoted().read() == NEW
+
+
+@scenario
+def a_path_outlasts_a_full_pool():
+    demo.cli("pool create small --pgs 4 --quota 1M")
+    c = writer(N1, demo.create("full", "--pool small"))
+    offsets = iter(range(2 << 20, 16 << 20, 16 << 10))
+
+    def write_while(status):
+        while (result := c.write(NEW, next(offsets))) == status:
+            time.sleep(0.1)
+        return result
+
+    assert c.write(NEW * 512) == 0 and write_while(0) == nvme.CAPACITY_EXCEEDED and c.read() == NEW
+    demo.cli("pool set small --quota none")
+    assert write_while(nvme.CAPACITY_EXCEEDED) == 0
 
 
 @scenario
