@@ -727,6 +727,7 @@ static const struct admin_route admin_routes[] = {
     {"DELETE", "images", true, "now", ROLE_OPERATOR, admin_image_delete_now, admin_image_deleted},
     {"POST", "images", true, "delete", ROLE_OPERATOR, admin_delete, admin_deleted},
     {"POST", "images", true, "clone", ROLE_OPERATOR, admin_image_clone, admin_cloned},
+    {"GET", "images", true, "blank", ROLE_VIEWER, admin_image_blank, admin_image_blank_known},
     {"GET", "hidden", false, "", ROLE_VIEWER, admin_catch_up, admin_hidden},
     {"GET", "trash", false, "", ROLE_VIEWER, admin_catch_up, admin_trash},
     {"POST", "trash", true, "restore", ROLE_OPERATOR, admin_trash_restore, admin_trash_restored},

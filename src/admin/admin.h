@@ -103,6 +103,17 @@ struct admin_fence {
     uint32_t epoch_next, pgs_left;
 };
 
+/* Does an image hold any data? */
+struct admin_blank {
+    uint64_t image;
+    void (*done)(struct admin_blank *b); /* on the control loop */
+    int result;                          /* 0: it does not; -ENOTEMPTY: it may; otherwise unknown */
+
+    /* The node's. */
+    void *node;
+    struct loop_msg msg;
+};
+
 /* A snapshot (client.h), taken on the loop of the node's client. */
 struct admin_snapshot {
     /* Set by the caller. */
@@ -214,6 +225,7 @@ struct admin_config {
     void (*image_fence)(void *arg, struct admin_fence *f);
     void (*image_snapshot)(void *arg, struct admin_snapshot *s);
     void (*image_usage)(void *arg, struct admin_usage *u);
+    void (*image_blank)(void *arg, struct admin_blank *b);
     void (*volume_ask)(void *arg, struct admin_ask *q);
     void (*osds)(void *arg, struct admin_osds *q);
     void (*say)(void *arg, struct admin_say *q);

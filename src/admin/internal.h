@@ -84,6 +84,7 @@ struct admin_op {
         struct admin_disk disk;
         struct admin_disks disks;
         struct admin_fence fence;
+        struct admin_blank blank;
         struct admin_snapshot snapshot;
         struct admin_ask ask;
         struct admin_say say;
@@ -286,6 +287,11 @@ void admin_read_with_query(struct admin_op *op); /* admin_catch_up(), with op->q
 void admin_images(struct admin_op *op);
 void admin_snapshots(struct admin_op *op);
 void admin_volumes(struct admin_op *op);
+
+/* ---- Routes of blank.c ---- */
+
+void admin_image_blank(struct admin_op *op);
+void admin_image_blank_known(struct admin_op *op);
 
 /* ---- Routes of create.c ---- */
 

@@ -29,10 +29,10 @@ static bool refuse(const char *text, size_t len, struct problem *p)
     problem_set(p, PROBLEM_USAGE, "invalid_query", "the query has an invalid part: \"%.*s\"",
                 len < 100 ? (int)len : 100, text);
     problem_why(p, "a parameter is repeated or too long, or its value is out of range");
-    problem_action(
-        p,
-        "use prefix, search, label, pool, image, after, limit (1 to %d) or usage (true or false)",
-        QUERY_LIMIT_MAX);
+    problem_action(p,
+                   "use prefix, search, label, pool, image, snapshot, after, limit (1 to %d) or "
+                   "usage (true or false)",
+                   QUERY_LIMIT_MAX);
     return false;
 }
 
@@ -49,6 +49,7 @@ bool query_parse(const char *text, struct query *out, struct problem *p)
         {"label=", out->label, sizeof(out->label)},
         {"search=", out->search, sizeof(out->search)},
         {"image=", out->image, sizeof(out->image)},
+        {"snapshot=", out->snapshot, sizeof(out->snapshot)},
         {"after=", out->after, sizeof(out->after)},
         {"limit=", limit, sizeof(limit)},
         {"usage=", usage, sizeof(usage)},

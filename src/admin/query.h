@@ -12,11 +12,12 @@ enum { QUERY_LIMIT_MAX = 10000 };
 struct query {
     bool is_given; /* there is at least one parameter */
     char prefix[META_NAME_MAX], pool[META_NAME_MAX], label[META_LABELS_MAX];
-    char search[META_NAME_MAX];  /* part of the name or labels, in any case */
-    char image[MAP_SUBJECT_MAX]; /* whose snapshots */
-    char after[META_NAME_MAX];   /* the last row of the previous page */
-    uint32_t limit;              /* UINT32_MAX: none */
-    bool with_usage;             /* ask the disks how much space each row takes */
+    char search[META_NAME_MAX];   /* part of the name or labels, in any case */
+    char image[MAP_SUBJECT_MAX];  /* whose snapshots */
+    char snapshot[META_NAME_MAX]; /* their name, after the @ */
+    char after[META_NAME_MAX];    /* the last row of the previous page */
+    uint32_t limit;               /* UINT32_MAX: none */
+    bool with_usage;              /* ask the disks how much space each row takes */
 };
 
 /* False: it is too long, has a zero byte, or a percent sign without two digits. */

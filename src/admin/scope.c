@@ -210,6 +210,7 @@ static const struct open_route {
     {"GET images", NULL, NULL, NULL},
     {"POST images", NULL, NULL, creates},
     {"GET images/NAME", an_image, "image", NULL},
+    {"GET images/NAME/blank", an_image, "image", NULL},
     {"PATCH images/NAME", an_image, "image", names},
     {"DELETE images/NAME", an_image, "image", NULL},
     {"DELETE images/NAME/now", an_image, "image", NULL},

@@ -224,6 +224,7 @@ static int admin_open_on_loop(void *arg)
                                   .image_fence = node_image_fence,
                                   .image_snapshot = node_image_snapshot,
                                   .image_usage = node_image_usage,
+                                  .image_blank = node_image_blank,
                                   .volume_ask = node_volume_ask,
                                   .osds = node_osds_query,
                                   .say = node_say,

@@ -388,4 +388,5 @@ void node_gateway_free(struct node *n)
     node_fences_free(n);
     node_snapshots_free(n);
     node_usages_free(n);
+    node_blanks_free(n);
 }

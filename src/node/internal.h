@@ -250,6 +250,7 @@ struct node {
     struct list fences;    /* struct fence_job of fence.c */
     struct list snapshots; /* struct snapshot_job of snapshot.c */
     struct list usages;    /* struct usage_job of usage.c */
+    struct list blanks;    /* struct blank_job of blank.c */
 
     struct volumes_loop volumes[OWNERS_LOOPS_MAX];
     uint32_t volumes_count;
@@ -426,6 +427,9 @@ void node_image_snapshot(void *node, struct admin_snapshot *s);
 void node_snapshots_free(struct node *n);
 void node_image_usage(void *node, struct admin_usage *u);
 void node_usages_free(struct node *n);
+/* blank.c */
+void node_image_blank(void *node, struct admin_blank *ask);
+void node_blanks_free(struct node *n);
 
 /* ---- ask.c ---- */
 

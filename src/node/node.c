@@ -188,6 +188,7 @@ static int node_prepare(struct node *n, const struct node_options *c, struct pro
     list_init(&n->fences);
     list_init(&n->snapshots);
     list_init(&n->usages);
+    list_init(&n->blanks);
     list_init(&n->jobs);
     pthread_mutex_init(&n->osds_lock, NULL);
     return 0;

@@ -133,6 +133,8 @@ static uint32_t find_snapshots(const struct admin_op *op, uint32_t after,
         const struct map_snapshot *t = &m->snapshots[n];
         if (ref_of(t) <= after || (count >= q->limit && t->first_id == 0))
             continue;
+        if (q->snapshot[0] != '\0' && strcmp(t->name, q->snapshot) != 0)
+            continue;
         const struct map_image *i = map_image(m, t->image);
         if ((q->image[0] == '\0' || i == only) && is_wanted(op, i) &&
             (convert_moves(i) || map_hidden(m, i->id) != NULL))

@@ -1,0 +1,46 @@
+/* Is an image free of data, so that it may be formatted? The answer is certain, or an error. */
+
+#include "admin/internal.h"
+
+#include <errno.h>
+#include <string.h>
+
+static void blank_on_done(struct admin_blank *ask)
+{
+    struct admin_op *op = container_of(ask, struct admin_op, u.blank);
+
+    op->busy = false;
+    loop_wake(op->admin->config.loop, &op->task);
+}
+
+void admin_image_blank(struct admin_op *op)
+{
+    const struct map_image *i = map_image_by_name(op->admin->map, op->name);
+
+    if (admin_look_first(op))
+        return;
+    if (i == NULL) {
+        admin_answer_not_found(op, "image");
+        return;
+    }
+    op->u.blank = (struct admin_blank){.image = i->id, .done = blank_on_done};
+    op->state = ADMIN_OSDS;
+    op->busy = true;
+    op->admin->config.image_blank(op->admin->config.arg, &op->u.blank);
+}
+
+void admin_image_blank_known(struct admin_op *op)
+{
+    const int result = op->u.blank.result;
+    struct problem p;
+
+    if (result == 0 || result == -ENOTEMPTY) {
+        admin_answer(op, 200, json_pack("{s:b}", "blank", result == 0));
+        return;
+    }
+    problem_set(&p, PROBLEM_UNREACHABLE, "contents_unknown",
+                "cannot tell whether image %.128s holds data", op->name);
+    problem_why(&p, "not all of its placement groups have answered: %s", strerror(-result));
+    problem_action(&p, "check skerry status, and try again");
+    admin_answer_problem(op, &p);
+}
