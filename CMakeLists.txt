@@ -63,6 +63,18 @@ function(skerry_library folder)
   endforeach()
 endfunction()
 
+# Generated while configuring, so that linters find the header without a build.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS src/kube/csi/csi.proto)
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/proto)
+if(${CMAKE_SOURCE_DIR}/src/kube/csi/csi.proto IS_NEWER_THAN ${CMAKE_BINARY_DIR}/proto/csi.pb-c.c)
+  execute_process(COMMAND ${PROTOC} --c_out=. -o csi.protoset -I ${CMAKE_SOURCE_DIR}/src/kube/csi csi.proto
+                  WORKING_DIRECTORY ${CMAKE_BINARY_DIR}/proto COMMAND_ERROR_IS_FATAL ANY)
+endif()
+add_library(csi_messages STATIC ${CMAKE_BINARY_DIR}/proto/csi.pb-c.c)
+target_compile_options(csi_messages PRIVATE -w)
+target_include_directories(csi_messages SYSTEM PUBLIC ${CMAKE_BINARY_DIR}/proto)
+target_link_libraries(csi_messages PUBLIC PkgConfig::PROTOBUF_C)
+
 skerry_library(base PkgConfig::ISAL)
 skerry_library(io skerry_base PkgConfig::URING PkgConfig::UV PkgConfig::BLKID Threads::Threads)
 if(HAVE_VERBS) # libibverbs is loaded by who uses it (io/verbs_device.c), so only its headers are needed
@@ -82,7 +94,7 @@ skerry_library(transfer skerry_host)
 skerry_library(attach skerry_transfer PkgConfig::NL)
 skerry_library(node skerry_attach)
 skerry_library(lib skerry_node)
-skerry_library(kube skerry_attach)
+skerry_library(kube skerry_attach csi_messages PkgConfig::NGHTTP2)
 skerry_library(cli skerry_node skerry_kube)
 
 # The node serves its console and the description of its API.

@@ -286,6 +286,7 @@ int cli_node_remove(struct cli *c, struct problem *p);
 int cli_bench(struct cli *c, struct problem *p);
 int cli_map(struct cli *c, struct problem *p);
 int cli_vhost(struct cli *c, struct problem *p);
+int cli_csi(struct cli *c, struct problem *p);
 int cli_unmap(struct cli *c, struct problem *p);
 int cli_maps(struct cli *c, struct problem *p);
 int cli_mount(struct cli *c, struct problem *p);

@@ -514,6 +514,26 @@ static const struct cli_option vhost_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option csi_controller_options[] = {
+    {"--socket", "PATH", "unix socket to serve (required)"},
+    {"--cluster", "DIR", "directory with the files endpoints, token and ca.crt (required)"},
+    {"--driver-name", "NAME", "the driver's name in Kubernetes (default csi.skerry.io)"},
+    {"--prefix", "TEXT", "start of the names of new images and volumes (default k8s-)"},
+    {NULL, NULL, NULL},
+};
+
+static const struct cli_option csi_node_options[] = {
+    {"--socket", "PATH", "unix socket to serve (required)"},
+    {"--cluster", "DIR", "directory with the files endpoints, token and ca.crt (required)"},
+    {"--driver-name", "NAME", "the driver's name in Kubernetes (default csi.skerry.io)"},
+    {"--name", "NAME", "this worker's name in Kubernetes (required)"},
+    {"--address", "IP|NETWORK",
+     "this worker's address as Skerry sees it, or a network that contains it (required)"},
+    {"--state", "DIR", "directory on the worker for records of staged volumes (required)"},
+    {"--nfs", "HOST[:PORT]", "NFS address for shared volumes; it should survive a storage node"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option mount_options[] = {
     {"--mkfs", "ext4|xfs", "create this file system first if the image is empty"},
     {"--read-only", NULL, "mount read-only"},
@@ -948,6 +968,14 @@ const struct cli_command cli_commands[] = {
     {"mount", NULL, "IMAGE DIR", 2, 2, mount_options, "mount the file system on an image",
      "Maps the image if necessary.", cli_mount},
     {"unmount", NULL, "DIR", 1, 1, NULL, "unmount an image, and unmap it", NULL, cli_unmount},
+    {"csi", "controller", "", 0, 0, csi_controller_options, "serve the CSI controller service",
+     "Creates, attaches, expands and snapshots volumes for the Kubernetes sidecars. The Helm chart "
+     "runs it.",
+     cli_csi},
+    {"csi", "node", "", 0, 0, csi_node_options, "serve the CSI node service on a worker",
+     "Connects and mounts volumes for the kubelet, which finds a socket in its plugins_registry by "
+     "itself. Needs root. Stopping it interrupts no I/O.",
+     cli_csi},
     {"bench", NULL, "IMAGE...", 1, CLI_NAMES_MAX, bench_options, "benchmark images",
      "Talks directly to the OSDs, using the credentials in the node directory (--dir); that node "
      "need not be running. IMAGE may be a pattern such as 'vm-*'; I/O alternates between images. "

@@ -31,6 +31,7 @@ static const struct {
     {"mount", "attach an image and mount its file system"},
     {"unmount", "unmount and detach it"},
     {"vhost", "serve an image to a VM over vhost-user"},
+    {"csi", "the Kubernetes volume driver"},
     {NULL, "Share files and objects"},
     {"volume", "file systems"},
     {"export", "NFS exports"},

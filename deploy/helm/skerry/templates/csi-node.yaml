@@ -1,0 +1,58 @@
+{{- if .Values.csi.enabled }}
+{{- $csi := .Values.csi }}
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  name: skerry-csi-node
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "skerry.labels" . | nindent 4 }}
+spec:
+  selector:
+    matchLabels: {app.kubernetes.io/name: skerry, app.kubernetes.io/component: csi-node}
+  template:
+    metadata:
+      labels: {{- include "skerry.labels" . | nindent 8 }}
+        app.kubernetes.io/component: csi-node
+    spec:
+      automountServiceAccountToken: false
+      priorityClassName: system-node-critical
+      # NVMe and NFS connections must outlive the pod, so they cannot be in its network namespace.
+      hostNetwork: true
+      dnsPolicy: ClusterFirstWithHostNet
+      imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+      nodeSelector: {{ toJson $csi.node.nodeSelector }}
+      tolerations: {{ toJson $csi.node.tolerations }}
+      containers:
+        - name: driver
+          image: {{ include "skerry.image" . | quote }}
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          command: [skerry, csi, node]
+          args:
+            - --socket={{ $csi.kubeletDir }}/plugins_registry/{{ $csi.driverName }}.sock
+            - --state={{ $csi.kubeletDir }}/plugins/{{ $csi.driverName }}
+            - --cluster=/cluster
+            - --driver-name={{ $csi.driverName }}
+            - --name=$(NODE_NAME)
+            - --address={{ $csi.storageNetwork | default "$(HOST_IP)" }}
+            {{- if $csi.nfsAddress }}
+            - {{ print "--nfs=" $csi.nfsAddress | quote }}
+            {{- else if .Values.operator.enabled }}
+            - --nfs=skerry-nfs.{{ .Release.Namespace }}.svc
+            {{- end }}
+          env:
+            - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+            - {name: HOST_IP, valueFrom: {fieldRef: {fieldPath: status.hostIP}}}
+          resources: {{ toJson $csi.node.resources }}
+          securityContext: {privileged: true, runAsUser: 0, runAsGroup: 0}
+          volumeMounts:
+            - {name: kubelet, mountPath: {{ $csi.kubeletDir | quote }}, mountPropagation: Bidirectional}
+            - {name: dev, mountPath: /dev}
+            - {name: modules, mountPath: /lib/modules, readOnly: true}
+            - {name: cluster, mountPath: /cluster, readOnly: true}
+      volumes:
+        - {name: kubelet, hostPath: {path: {{ $csi.kubeletDir | quote }}, type: Directory}}
+        - {name: dev, hostPath: {path: /dev}}
+        - {name: modules, hostPath: {path: /lib/modules}}
+        - name: cluster
+          secret: {secretName: {{ $csi.nodeSecret | quote }}}
+{{- end }}

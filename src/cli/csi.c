@@ -1,0 +1,21 @@
+/* `skerry csi controller` and `skerry csi node`. */
+
+#include <string.h>
+
+#include "cli/cli.h"
+#include "kube/csi/csi.h"
+
+int cli_csi(struct cli *c, struct problem *p)
+{
+    const struct csi_config config = {.is_node = strcmp(c->command->verb, "node") == 0,
+                                      .socket = cli_value(c, "--socket"),
+                                      .cluster = cli_value(c, "--cluster"),
+                                      .driver_name = cli_value(c, "--driver-name"),
+                                      .prefix = cli_value(c, "--prefix"),
+                                      .name = cli_value(c, "--name"),
+                                      .address = cli_value(c, "--address"),
+                                      .state = cli_value(c, "--state"),
+                                      .nfs = cli_value(c, "--nfs")};
+
+    return csi_run(&config, p);
+}

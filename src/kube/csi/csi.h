@@ -1,0 +1,27 @@
+/* `skerry csi`: the Container Storage Interface driver. See README.md. */
+
+#ifndef KUBE_CSI_CSI_H
+#define KUBE_CSI_CSI_H
+
+#include <stdbool.h>
+
+#include "admin/problem.h"
+
+/* NULL stands for an option that was not given. */
+struct csi_config {
+    bool is_node;
+    const char *socket;
+    const char *cluster; /* a directory with the files endpoints, token and ca.crt */
+    const char *driver_name;
+
+    /* The controller's. */
+    const char *prefix;
+
+    /* A node's. */
+    const char *name, *address, *state, *nfs;
+};
+
+/* Serves until SIGTERM or SIGINT. -1: it could not start. */
+int csi_run(const struct csi_config *config, struct problem *p);
+
+#endif /* KUBE_CSI_CSI_H */

@@ -1,0 +1,17 @@
+/* ext4 and XFS on a connected image. */
+
+#ifndef KUBE_CSI_FILE_SYSTEM_H
+#define KUBE_CSI_FILE_SYSTEM_H
+
+#include "kube/csi/attachment.h"
+#include "kube/csi/mounts.h"
+
+/* Formats the image first if the cluster says that it is blank. An empty type accepts either file
+ * system, and makes ext4. Each of the options begins with a comma. */
+int csi_fs_mount(struct csi_call *c, struct csi_attachment *a, const char *type, const char *path,
+                 const char *options);
+/* Makes the image blank again if mkfs was interrupted. */
+int csi_fs_undo_format(struct csi_call *c, struct csi_attachment *a);
+int csi_fs_grow(struct csi_call *c, const struct csi_attachment *a, const struct csi_mount *m);
+
+#endif /* KUBE_CSI_FILE_SYSTEM_H */

@@ -1,0 +1,53 @@
+/*
+ * CSI's identifiers, which Kubernetes stores for as long as a volume lives.
+ *
+ *   volume     IMAGE, or volume:VOLUME for a shared one
+ *   snapshot   a volume's id, @, and the snapshot's name
+ *   worker     NAME@ADDRESS
+ *   host NQN   nqn.2026-01.io.skerry:csi:NAME
+ *
+ * They are names rather than refs, because a ref means something else in another cluster. An id that
+ * cannot be parsed is NOT_FOUND.
+ */
+
+#ifndef KUBE_CSI_NAMES_H
+#define KUBE_CSI_NAMES_H
+
+#include "kube/csi/call.h"
+
+#define CSI_SHARED "volume:"
+
+/* With these, the longest id has the 128 bytes that the specification allows. */
+enum { CSI_PREFIX_MAX = 24, CSI_WORD_MAX = 48 };
+
+struct csi_volume {
+    const char *id, *name;
+    bool is_shared;
+    const char *path; /* in the admin API */
+};
+
+struct csi_worker {
+    const char *address;
+    const char *nqn;
+};
+
+/* The text itself if it is short and fit for any name, or else a hash of it. */
+const char *csi_word(struct csi_call *c, const char *text);
+
+const char *csi_uuid(struct csi_call *c, const char *text); /* a hash of it */
+
+char *csi_volume_id(struct csi_call *c, const char *name, bool is_shared);
+int csi_volume_parse(struct csi_call *c, const char *id, struct csi_volume *out);
+json_t *csi_volume_find(struct csi_call *c, const char *id, struct csi_volume *out);
+
+/* These two take a snapshot as the admin API lists it. Its volume may have been deleted. */
+char *csi_snapshot_source(struct csi_call *c, const json_t *row);
+char *csi_snapshot_id(struct csi_call *c, const json_t *row);
+json_t *csi_snapshot_find(struct csi_call *c, const char *id, const char *pool); /* "": any pool */
+
+char *csi_worker_id(struct csi_call *c); /* of this one */
+int csi_worker_parse(struct csi_call *c, const char *id, struct csi_worker *out);
+/* Its row among the attachments of an image. NULL if it has none, which is not an error. */
+const json_t *csi_worker_attachment(const struct csi_worker *w, const json_t *image);
+
+#endif /* KUBE_CSI_NAMES_H */

@@ -1,0 +1,212 @@
+#!/usr/bin/python3
+"""`skerry csi controller` and its gRPC server, against three nodes, with a scoped token: controller.py BUILD_DIR"""
+
+import concurrent.futures
+import contextlib
+import itertools
+import json
+import signal
+import socket
+import subprocess
+
+import grpc
+from world import DIR, MESSAGES, MIB, Controller, Node, capability, entries, run, run_tests, start_cluster, until
+
+A, B = "a@10.0.0.1", "b@10.0.0.2"
+PROBE = "/csi.v1.Identity/Probe"
+nodes = [Node(f"n{k}") for k in (1, 2, 3)]
+skerry = nodes[0]
+start_cluster(nodes)
+skerry("pool create single --replicas 1")
+csi = Controller()
+
+
+@contextlib.contextmanager
+def frozen(*some):
+    for node in some:
+        node.process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        for node in some:
+            node.process.send_signal(signal.SIGCONT)
+        until(skerry.is_whole)
+
+
+def blank(image):
+    answer = json.loads(run("curl", "-s", "--unix-socket", DIR / "n1.sock", f"http://n1/api/v1/images/{image}/blank"))
+    return answer["error"]["code"] if "error" in answer else answer["blank"]
+
+
+def pages(rpc):
+    page = csi(rpc, max_entries=2)
+    yield from page.entries
+    while page.next_token:
+        page = csi(rpc, max_entries=2, starting_token=page.next_token)
+        assert 0 < len(page.entries) <= 2
+        yield from page.entries
+
+
+def test_deletion_in_any_order_leaves_nothing_in_the_trash():
+    for kind, order in itertools.product(("ext4", "shared"), itertools.permutations(range(3))):
+        parent = csi.create("parent", kind)
+        snapshot = csi.snapshot(parent, "snap")
+        ids = [parent, snapshot, csi.create("child", kind, source=snapshot)]
+        for gone in (ids[n] for n in order):
+            if gone == snapshot:  # usable to the last
+                (listed,) = csi("ListSnapshots", source_volume_id=parent).entries
+                assert listed.snapshot.snapshot_id == snapshot == csi.snapshot(parent, "snap")
+                csi("DeleteVolume", volume_id=csi.create("late", kind, source=snapshot))
+            for _ in range(2):
+                csi("DeleteSnapshot", snapshot_id=gone) if gone == snapshot else csi("DeleteVolume", volume_id=gone)
+    for listing in ("image list", "volume list", "snapshot list", "trash list", "image list --hidden"):
+        until(lambda: skerry(listing) == [])
+
+
+def test_a_repeated_create_must_match_the_first():
+    for kind, other in (("ext4", "shared"), ("shared", "ext4")):
+        source = csi.create(f"source-{kind}", kind)
+        assert "source's pool" in csi.create("far", kind, source=source, pool="single", code="INVALID_ARGUMENT")
+        clone = csi.create(kind, kind, 64, source)
+        csi("DeleteVolume", volume_id=source)
+        assert csi.create(kind, kind, 64, source) == clone
+        assert "size" in csi.create(kind, kind, 128, source, "ALREADY_EXISTS")
+        assert "pool" in csi.create(kind, kind, 64, source, "ALREADY_EXISTS", pool="single")
+        assert "source" in csi.create(kind, kind, 64, code="ALREADY_EXISTS")
+        assert "access mode" in csi.create(kind, other, 64, code="ALREADY_EXISTS")
+        csi.create("orphan", kind, source=source, code="NOT_FOUND")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        assert len(set(pool.map(csi.create, ["é ../?&%" * 14] * 3))) == 1
+
+
+def test_parameters_apply_and_a_wrong_one_is_named():
+    claim = {"csi.storage.k8s.io/pvc/namespace": "n" * 63, "csi.storage.k8s.io/pvc/name": "c" * 128}
+    volume = csi.create("tuned", "xfs", pool="single", iops="500", bytesPerSecond="10M", **claim)
+    csi("ControllerModifyVolume", volume_id=volume, mutable_parameters=entries({"burstSeconds": "9"}))
+    image = skerry(f"image show {volume}")
+    assert image.items() >= {"pool": "single", "iops": 500, "bytes_per_second": 10 * MIB, "burst_seconds": 9,
+                             "closed": True, "size_bytes": 300 * MIB}.items() and "claim=ccc" in image["labels"]
+    csi.create("few", "shared", maxFiles="99")
+    assert skerry("volume show k8s-few").items() >= {"max_files": 99, "size_bytes": 32 * MIB}.items()
+    for word, wrong in (("poool", {"poool": "x"}), ("iops", {"iops": "-1"}), ("nowhere", {"pool": "nowhere"}),
+                        ("btrfs", {"kind": "btrfs"}), ("ReadWriteOnce", {"kind": "shared", "source": volume}),
+                        ("source's pool", {"source": csi.snapshot(volume, "near"), "pool": "default"})):
+        assert word in csi.create("wrong", code="INVALID_ARGUMENT", **wrong)
+    csi.create("wrong", mib=1 << 42, code="OUT_OF_RANGE")
+    csi("CreateVolume", "INVALID_ARGUMENT", name="wrong",
+        volume_capabilities=[capability("raw", "MULTI_NODE_MULTI_WRITER")])
+    csi("ControllerGetVolume", "NOT_FOUND", volume_id="k8s-wrong")
+
+
+def test_volumes_grow_and_never_shrink():
+    for kind in ("raw", "shared"):
+        volume = csi.create(f"growing-{kind}", kind)
+        for mib in (64, 64, 48):
+            reply = csi.expand(volume, mib)
+            assert (reply.capacity_bytes, reply.node_expansion_required) == (64 * MIB, kind == "raw")
+        assert csi("ControllerGetVolume", volume_id=volume).volume.capacity_bytes == 64 * MIB
+
+
+def test_an_image_has_one_worker_and_a_shared_volume_many():
+    for kind, second in (("raw", "FAILED_PRECONDITION"), ("shared", "OK")):
+        volume = csi.create(f"used-{kind}", kind)
+        for worker, code in ((A, "OK"), (A, "OK"), (B, second), ("nobody", "NOT_FOUND"), ("c@::/0", "NOT_FOUND")):
+            csi.attach(volume, worker, kind, code)
+        csi.attach(volume, A, kind, "ALREADY_EXISTS", "SINGLE_NODE_READER_ONLY")
+        csi.detach(volume, A)
+        csi.attach(volume, B, kind)
+        csi.detach(volume, A)
+        csi("DeleteVolume", "FAILED_PRECONDITION", volume_id=volume)
+        csi.detach(volume, "")
+        csi("DeleteVolume", volume_id=volume)
+        csi.detach(volume, B)
+
+
+def test_lists_come_in_pages_and_stay_in_the_scope():
+    skerry("image create foreign 1M")
+    csi("DeleteVolume", volume_id="foreign")
+    assert skerry("image show foreign")
+    volumes = [csi.create(f"listed{n}", kind) for n, kind in enumerate(["raw", "shared"] * 2)]
+    snapshots = {csi.snapshot(volume, f"listed{n}") for n, volume in enumerate(volumes)}
+    csi("CreateSnapshot", "ALREADY_EXISTS", source_volume_id=volumes[1], name="listed0")
+    assert {entry.volume.volume_id for entry in pages("ListVolumes")} & {*volumes, "foreign"} == set(volumes)
+    assert {entry.snapshot.snapshot_id for entry in pages("ListSnapshots")} >= snapshots
+    for rpc in ("ListVolumes", "ListSnapshots"):
+        assert list(pages(rpc)) == list(csi(rpc).entries)
+        csi(rpc, "ABORTED", starting_token="nonsense")
+    single = csi("GetCapacity", parameters=entries({"pool": "single"}))
+    assert 0 < csi("GetCapacity").available_capacity < single.available_capacity
+
+
+def test_one_block_anywhere_makes_an_image_and_its_clones_not_blank():
+    skerry("image create wide 100T")
+    assert blank("wide") is True
+    run("qemu-io", "-f", "raw", "-c", "write 77T 512", f"nbd://{skerry.listener('nbd')}/wide")
+    skerry("image clone wide copy --live")
+    assert blank("wide") is False and blank("copy") is False
+
+
+def test_bad_requests_are_refused_and_harm_nobody():
+    csi.send(PROBE, bytes(65537), "RESOURCE_EXHAUSTED")
+    csi.send(PROBE, b"", "RESOURCE_EXHAUSTED", metadata=[(f"key{n}", "x" * 1000) for n in range(17)])
+    csi.send(PROBE, b"\xff", "INTERNAL")
+    csi.send(PROBE, bytes(1000), "UNIMPLEMENTED", compression=grpc.Compression.Gzip)
+    csi("NodeGetInfo", "UNIMPLEMENTED")
+    assert "volume_id" in csi("DeleteVolume", "INVALID_ARGUMENT")
+    with contextlib.ExitStack() as stack:
+        clients = [stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(256)]
+        for client in clients:
+            client.connect(str(csi.socket))
+        csi("Probe", "DEADLINE_EXCEEDED", 0.5)
+        for client in clients:
+            client.sendall(b"GET / HTTP/1.1\r\n\r\n")  # which ends its connection
+        csi("Probe")
+
+
+def test_calls_beyond_the_limit_are_refused_at_once():
+    request = MESSAGES["csi.VolumeId"](volume_id="k8s-none").SerializeToString()
+    with frozen(*nodes), contextlib.ExitStack() as stack:
+        channels = [stack.enter_context(grpc.insecure_channel(csi.target, [("grpc.use_local_subchannel_pool", 1)]))
+                    for _ in range(6)]
+        calls = [channel.unary_unary("/csi.v1.Controller/DeleteVolume").future(request, 30)
+                 for channel in channels for _ in range(100)]
+        until(lambda: sum(call.done() for call in calls) >= 599)
+        codes = [call.code().name for call in calls if call.done()]
+    assert "RESOURCE_EXHAUSTED" in codes and codes.count("ABORTED") >= 511, set(codes)
+
+
+def test_a_retry_says_what_the_first_call_waits_for():
+    with concurrent.futures.ThreadPoolExecutor() as pool, frozen(*nodes):
+        pool.submit(csi.create, "slow")
+        text = until(lambda: csi.create("slow", code="ABORTED", timeout=2))
+        assert "earlier CreateVolume" in text and "waiting for Skerry to answer GET" in text, text
+        until(lambda: "GET /api/v1/" in csi.create("other", code="DEADLINE_EXCEEDED", timeout=2))
+    until(lambda: csi.create("slow"))
+
+
+def test_a_dead_node_is_bypassed_and_its_data_is_not_called_blank():
+    safe, lost = csi.create("safe"), csi.create("lost", pool="single")
+    (DIR / "operator/endpoints").write_text(" ".join(f"https://{node.listener('http')}" for node in nodes[::-1]))
+    csi.process.kill()
+    csi.process.wait()
+    csi.start()
+    nodes[2].kill()
+    until(lambda: csi("ControllerGetVolume", volume_id=lost).status.volume_condition.abnormal)
+    until(lambda: not csi("ControllerGetVolume", volume_id=safe).status.volume_condition.abnormal)
+    assert blank(lost) == "contents_unknown"
+    until(lambda: blank(safe) is True)
+
+
+def test_a_revoked_token_is_not_taken_for_a_deleted_volume():
+    skerry("user delete operator")
+    until(lambda: csi("DeleteVolume", "UNAUTHENTICATED", volume_id="k8s-safe"))
+
+
+def test_its_socket_is_private_until_it_stops():
+    assert csi.socket.stat().st_mode & 0o777 == 0o600
+    assert b"already in use" in subprocess.run(csi.argv, capture_output=True, timeout=30).stderr
+    csi.process.terminate()
+    assert csi.process.wait(30) == 0 and not csi.socket.exists()
+
+
+run_tests(globals())

@@ -1,0 +1,235 @@
+#!/usr/bin/python3
+"""`skerry csi node` on two real kernels, with the kubelet's calls made by the test: workers.py BUILD_DIR"""
+
+import atexit
+import contextlib
+import os
+import shutil
+import signal
+
+from guests import FILES, NFS, Guest, copy_programs, start_storage
+from world import DIR, MIB, Controller, Plugin, capability, run_tests, until
+
+DD = "dd status=none bs=4K count=1"
+
+
+class Worker(Guest):
+    def set_up(self):
+        self.wait_for_boot()
+        self.route_nfs(nodes[0])
+        self.sh("""mv -n /x/lib/*/* /usr/lib/x86_64-linux-gnu; mkdir -p /var/log
+                   /x/bin/socat TCP-LISTEN:1000,fork UNIX:/run/csi.sock >/dev/null 2>&1 &""")
+        self.plugin = Plugin(f"{self.address}:1000")
+        self.restart_plugin()
+        atexit.register(self.save_logs)
+        assert self.plugin("NodeGetInfo").node_id == self.id
+
+    def restart_plugin(self):
+        """Kills it with its children, as the end of its container would."""
+        self.sh(f"""while [ -e /run/csi.pid ] && kill -KILL -$(cat /run/csi.pid); do sleep 0.2; done
+                    PATH=/x/bin:$PATH setsid skerry csi node --socket /run/csi.sock --cluster /x/viewer --nfs {NFS} \
+                        --name {self.name} --address 10.0.2.0/24 --state /var/lib/csi >>/var/log/csi 2>&1 &
+                    echo $! >/run/csi.pid""")
+        until(lambda: self.plugin("Probe"))
+
+
+class Use:
+    """A volume on a worker. As a context, it is published at `path`."""
+
+    def __init__(self, worker, volume, kind, mode=None):
+        self.worker, self.volume, self.kind, self.mode = worker, volume, kind, mode
+        self.path, self.staging = f"/mnt/{volume}", f"/mnt/staging {volume}"
+        worker.sh(f"mkdir -p '{self.staging}'")
+        csi.attach(volume, worker.id, kind, mode=mode)
+
+    def call(self, rpc, code="OK", **fields):
+        return self.worker.plugin(rpc, code, volume_id=self.volume, **fields)
+
+    def stage(self, code="OK", **options):
+        return self.call("NodeStageVolume", code, staging_target_path=self.staging,
+                         volume_capability=capability(self.kind, self.mode), **options)
+
+    def publish(self, code="OK", suffix="", readonly=False):
+        self.call("NodePublishVolume", code, staging_target_path=self.staging, target_path=self.path + suffix,
+                  volume_capability=capability(self.kind, self.mode), readonly=readonly)
+
+    def unpublish(self, suffix=""):
+        self.call("NodeUnpublishVolume", target_path=self.path + suffix)
+
+    def release(self):
+        for _ in range(2):
+            self.unpublish()
+            self.call("NodeUnstageVolume", staging_target_path=self.staging)
+        csi.detach(self.volume, self.worker.id)
+
+    def stats(self):
+        return self.call("NodeGetVolumeStats", volume_path=self.path)
+
+    def sh(self, script, **options):
+        """$V is the volume, and $F a file on it, or the device itself."""
+        return self.worker.sh(f"V={self.path}; F=$V{'' if self.kind == 'raw' else '/file'}\n{script}", **options)
+
+    def write(self, text, **options):
+        self.sh(f"echo {text} | {DD} of=$F conv=sync,notrunc,fsync", **options)
+
+    def read(self):
+        return self.sh(f"{DD} if=$F iflag=direct").strip("\0\n")
+
+    def __enter__(self):
+        self.stage()
+        self.publish()
+        return self
+
+    def __exit__(self, *_):
+        self.release()
+
+
+def new(name, kind, mode=None, **options):
+    return Use(a, csi.create(f"{name}-{kind}", kind, **options), kind, mode)
+
+
+def rot(marker):
+    """Damages every block on the nodes' disks that begins with it."""
+    for node in nodes:
+        with open(f"{node.dir}.disk", "r+b", 0) as disk, contextlib.suppress(OSError):  # ENXIO: no more data
+            while True:
+                at = disk.seek(disk.tell(), os.SEEK_DATA)
+                if disk.read(4096).startswith(marker):
+                    os.pwrite(disk.fileno(), b"#", at)
+
+
+def test_each_kind_is_written_grown_restored_and_cloned():
+    for kind in ("ext4", "xfs", "raw", "shared"):
+        with new("life", kind) as use:
+            use.stage()
+            use.publish()
+            use.write("first")
+            snapshot = csi.snapshot(use.volume, kind)
+            use.write("second")
+            assert use.stats().usage[0].total <= 300 * MIB and not use.stats().volume_condition.abnormal
+            if csi.expand(use.volume, 500).node_expansion_required:
+                use.call("NodeExpandVolume", volume_path=use.path, capacity_range={"required_bytes": 500 * MIB})
+            assert 400 * MIB < use.stats().usage[0].total <= 500 * MIB, (kind, use.stats())
+            for text, source in (("first", snapshot), ("second", use.volume)):
+                with new(text, kind, mib=500, source=source) as copy:
+                    assert copy.read() == text and copy.stats().usage[0].total > 400 * MIB
+
+
+def test_access_modes_are_enforced():
+    for kind in ("ext4", "raw", "shared"):
+        with new("modes", kind) as use:
+            use.write("kept")
+            use.publish("ALREADY_EXISTS", readonly=True)
+            use.unpublish()
+            use.publish(readonly=True)
+            use.write("lost", succeeds=False)
+        with Use(b, use.volume, kind, f"{'MULTI' if kind == 'shared' else 'SINGLE'}_NODE_READER_ONLY") as reader:
+            reader.write("lost", succeeds=False)
+            assert reader.read() == "kept"
+    with new("pod", "ext4", "SINGLE_NODE_SINGLE_WRITER") as use:
+        use.publish("FAILED_PRECONDITION", suffix="2")
+        use.call("NodeUnstageVolume", "FAILED_PRECONDITION", staging_target_path=use.staging)
+    assert "not attached" in use.stage("FAILED_PRECONDITION")
+    with new("full", "shared", mib=1) as use:
+        assert "No space" in use.sh("dd if=/dev/zero of=$F bs=1M count=3 conv=fsync", succeeds=False)
+
+
+def test_mkfs_never_runs_over_data():
+    nodes[0]("pool create single --replicas 1")
+    with new("damaged", "ext4", pool="single") as use:
+        use.write("precious")
+    with Use(a, use.volume, "raw") as raw:
+        assert "holds ext4" in Use(a, use.volume, "xfs").stage("FAILED_PRECONDITION")
+        raw.sh("dd if=$V of=/tmp/start bs=1M count=1; printf unreadable | dd of=$V conv=fsync")
+        rot(b"unreadable")
+        assert "error" in raw.sh(f"{DD} if=$V iflag=direct", succeeds=False)
+        assert "holds data" in use.stage("FAILED_PRECONDITION")
+        raw.sh("blkdiscard --force --length 1M $V")
+        assert "holds data" in use.stage("FAILED_PRECONDITION")
+        raw.sh("dd if=/tmp/start of=$V bs=1M oflag=direct")
+    with Use(a, use.volume, "ext4") as use:
+        assert use.read() == "precious"
+
+
+def test_a_hanging_mkfs_is_named_and_an_interrupted_one_starts_over():
+    a.sh("""echo '#!/bin/sh
+            for device; do :; done; echo unfinished | dd of=$device conv=fsync; rm $0; sleep 999' >/x/bin/mkfs.ext4
+            chmod +x /x/bin/mkfs.ext4""")
+    use = new("interrupted", "ext4")
+    assert "running mkfs.ext4" in use.stage("DEADLINE_EXCEEDED", timeout=12)
+    assert "still running mkfs.ext4" in use.stage("ABORTED", timeout=4)
+    a.sh("while [ -e /x/bin/mkfs.ext4 ]; do sleep 0.2; done")
+    a.restart_plugin()
+    with use:
+        use.write("fine")
+
+
+def test_mounts_outlive_the_plugin():
+    with new("restart", "ext4") as block, new("restart", "shared") as shared:
+        a.sh("kill -KILL $(cat /run/csi.pid)")
+        for use in (block, shared):
+            use.write("meanwhile")
+        a.restart_plugin()
+        for use in (block, shared):
+            use.stage()
+            assert use.read() == "meanwhile" and not use.stats().volume_condition.abnormal
+            use.write("afterwards")
+
+
+def test_volumes_leave_a_frozen_worker_which_writes_nothing_when_it_wakes():
+    """Those named `back` are even attached to it again before it wakes."""
+    uses = [new(name, kind).__enter__()
+            for name, kind in (("moved", "raw"), ("back", "raw"), ("back", "ext4"), ("moved", "shared"))]
+    for use in uses:
+        use.sh(f"""(exec 3<>$F; flock 3; while echo stale | {DD} of=/dev/fd/3 conv=sync,notrunc oflag=direct; do
+                    sleep 1; done; exec 3>&-; : >$V.failed) >/dev/null 2>&1 &""")
+        until(lambda: use.read() == "stale")
+    with Use(b, uses[3].volume, "shared") as shared:
+        shared.sh("flock --nonblock $F true", succeeds=False)
+    a.signal(signal.SIGSTOP)
+    try:
+        for use in uses:
+            csi.detach(use.volume, a.id)
+            with Use(b, use.volume, use.kind) as successor:
+                successor.sh("flock --nonblock $F true")
+                successor.write("newer")
+            if "back" in use.volume:
+                csi.attach(use.volume, a.id, use.kind)
+    finally:
+        a.signal(signal.SIGCONT)
+    for use in uses:
+        use.sh("until [ -e $V.failed ]; do sleep 1; done", timeout=60)
+        until(lambda: use.stats().volume_condition.abnormal)
+        if "back" in use.volume:
+            use.publish()
+            assert use.read() == "newer"
+        use.release()
+        with Use(b, use.volume, use.kind) as successor:
+            assert successor.read() == "newer"
+
+
+def test_a_volume_follows_all_nodes_to_new_nvme_addresses():
+    with new("follow", "ext4") as use:
+        for node in nodes:
+            node.kill()
+            node.nvme_port += 1
+        until(lambda: "no working NVMe path" in use.stats().volume_condition.message)
+        for node in nodes:
+            node.start()
+        use.write("found", timeout=90)
+        assert use.read() == "found"
+
+
+def test_nothing_is_left_on_the_workers():
+    for worker in (a, b):
+        assert worker.sh("find /sys/class/nvme /var/lib/csi -mindepth 1; sed -n '/ .mnt/p' /proc/mounts") == ""
+
+
+nodes = start_storage()
+csi = Controller()
+copy_programs(FILES, "socat")
+shutil.copytree(DIR / "viewer", FILES / "viewer")
+a, b = Worker(101), Worker(102)
+a.set_up()
+b.set_up()
+run_tests(globals())
