@@ -35,6 +35,7 @@ bool s3_date_parse(struct slice text, int64_t *seconds)
 
     return date_copy(text, date) && (date_parse_as(date, "%a, %d %b %Y %H:%M:%S GMT", seconds) ||
                                      date_parse_as(date, "%a, %d %b %Y %H:%M:%S +0000", seconds) ||
+                                     date_parse_as(date, "%a, %d %b %Y %H:%M:%S -0000", seconds) ||
                                      date_parse_as(date, "%A, %d-%b-%y %H:%M:%S GMT", seconds) ||
                                      date_parse_as(date, "%a %b %e %H:%M:%S %Y", seconds));
 }

@@ -257,9 +257,9 @@ static void ranges_of_copies_are_exact(void **state)
 
 static void dates_have_three_forms(void **state)
 {
-    static const char *const same[] = {"Sun, 06 Nov 1994 08:49:37 GMT",
-                                       "Sunday, 06-Nov-94 08:49:37 GMT",
-                                       "Sun Nov  6 08:49:37 1994"};
+    static const char *const same[] = {
+        "Sun, 06 Nov 1994 08:49:37 GMT", "Sun, 06 Nov 1994 08:49:37 -0000",
+        "Sunday, 06-Nov-94 08:49:37 GMT", "Sun Nov  6 08:49:37 1994"};
     int64_t seconds;
     char text[S3_DATE_HTTP_SIZE];
 
