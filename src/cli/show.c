@@ -511,14 +511,17 @@ int cli_export_remove(struct cli *c, struct problem *p)
 static void print_new_key(const json_t *k)
 {
     const char *url = cli_text_of(k, "s3");
+    const bool is_limited =
+        json_is_true(json_object_get(k, "read_only")) ||
+        strspn(cli_text_of(k, "buckets"), "*") < strlen(cli_text_of(k, "buckets"));
     char word[CLI_WORD_MAX];
 
     printf("Created a key for %s. Its secret is never shown again:\n\n", cli_text_of(k, "user"));
     printf("  export AWS_ACCESS_KEY_ID=%s\n", cli_text_of(k, "id"));
     printf("  export AWS_SECRET_ACCESS_KEY=%s\n\n", cli_text_of(k, "secret"));
     if (url[0] != '\0')
-        printf("Next: aws --endpoint-url %s s3 mb s3://my-bucket\n",
-               shell_word(url, word, sizeof(word)));
+        printf("Next: aws --endpoint-url %s s3 %s\n", shell_word(url, word, sizeof(word)),
+               is_limited ? "ls" : "mb s3://my-bucket");
     else
         printf("Next: start a node with --s3 IP:PORT (this one does not serve S3)\n");
 }
