@@ -65,10 +65,16 @@ for k in 1 2 3; do disk $k; done
 until_true 60 is_whole 1 || fail "the cluster did not become healthy"
 read -r -t 300 <&"$from_guest" || fail "the guest did not boot"
 
+host=nqn.2014-08.org.example:guest
 for fs in ext4 xfs; do
     cli 1 image create $fs 320M >/dev/null
-    cli 1 -o json image attach $fs nqn.2014-08.org.example:guest --from 10.77.0.101 >"$dir/attached"
-    while read -r line; do guest "$line"; done < <(jq -r '.nvme.connect[]' "$dir/attached")
+    cli 1 -o json image attach $fs $host --from 10.77.0.101 >"$dir/attached"
+    if [ $fs = ext4 ]; then
+        while read -r line; do guest "$line"; done < <(jq -r '.nvme.connect[]' "$dir/attached")
+    else
+        guest "echo $host >/etc/nvme/hostnqn"
+        guest nvme connect-all --transport=tcp --traddr="$(addr 1)" --trsvcid=4420 --ctrl-loss-tmo=-1 --reconnect-delay=2
+    fi
     guest format $fs "$(jq -r .nvme.uuid "$dir/attached")"
 done
 
