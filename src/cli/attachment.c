@@ -92,6 +92,9 @@ static json_t *attach_options(const struct cli *c)
 
 int cli_image_attach(struct cli *c, struct problem *p)
 {
+    if (names_snapshot(c) && (flag(c, "--shared") != NULL || flag(c, "--exclusive") != NULL))
+        return problem_set(p, PROBLEM_USAGE, "usage",
+                           "a snapshot has no writer, so omit --shared and --exclusive");
     return request(c, "POST", "attach", attach_options(c), p);
 }
 

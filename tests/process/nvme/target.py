@@ -106,6 +106,7 @@ def every_path_hears_of_a_resize():
 def a_snapshot_is_read_only():
     c = writer(N1, demo.create("snapped"))
     demo.cli("snapshot create snapped@then")
+    assert "omit --shared" in demo.cli(f"image attach snapped@then {HOST} --from 127.0.0.1 --shared", fails=True)
     then = Controller(N1, demo.attach("snapped@then")).promoted()
     assert c.write(NEW) == 0 and then.read() == b"w" * 4096
     assert then.identify(0)[99] == 1 and then.write(OLD) == nvme.WRITE_PROTECTED
