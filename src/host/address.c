@@ -107,3 +107,11 @@ bool address_towards(const struct loop_addr *peer, struct loop_addr *out)
     memcpy(out->ip, &name.sin6_addr, sizeof(out->ip));
     return ok;
 }
+
+bool address_is_local(const struct loop_addr *address)
+{
+    struct loop_addr source;
+
+    return address_towards(address, &source) &&
+           memcmp(source.ip, address->ip, sizeof(source.ip)) == 0;
+}

@@ -19,4 +19,7 @@ int address_of(const char *text, struct loop_addr *out, struct problem *p);
  * way there. */
 bool address_towards(const struct loop_addr *peer, struct loop_addr *out);
 
+/* Is it the primary address of one of this machine's networks? */
+bool address_is_local(const struct loop_addr *address);
+
 #endif /* HOST_ADDRESS_H */

@@ -242,6 +242,7 @@ enum conf_key {
     CONF_NVME,
     CONF_NFS,
     CONF_PORTMAPPER,
+    CONF_HAIRPIN,
     CONF_S3,
     CONF_PUBLIC_READ,
     CONF_S3_DOMAIN,
@@ -290,6 +291,7 @@ static const struct {
     {"timers", "refusal", CONF_REFUSAL},
     {"nfs", "listen", CONF_NFS},
     {"nfs", "portmapper", CONF_PORTMAPPER},
+    {"nfs", "hairpin", CONF_HAIRPIN},
     {"s3", "listen", CONF_S3},
     {"s3", "public_read", CONF_PUBLIC_READ},
     {"s3", "domain", CONF_S3_DOMAIN},
@@ -322,6 +324,7 @@ static const char *const conf_takes[CONF_COUNT] = {
     [CONF_NVME] = "IP:PORT or off",
     [CONF_NFS] = "IP:PORT or off",
     [CONF_PORTMAPPER] = "auto, IP:PORT or off",
+    [CONF_HAIRPIN] = "on or off",
     [CONF_S3] = "IP:PORT or off",
     [CONF_PUBLIC_READ] = "on or off",
     [CONF_S3_DOMAIN] =
@@ -420,7 +423,8 @@ static bool conf_set(struct node_conf *conf, enum conf_key what, const char *val
     case CONF_RDMA:
         return conf_network(conf, what, value);
     case CONF_HTTP_API:
-        return conf_switch(value, &conf->http_api);
+    case CONF_HAIRPIN:
+        return conf_switch(value, what == CONF_HAIRPIN ? &conf->nfs_hairpin : &conf->http_api);
     case CONF_NBD_KEYS:
     case CONF_CERTIFICATE:
     case CONF_CERTIFICATE_KEY:

@@ -52,6 +52,7 @@ struct node_conf {
         certificate_key[NODEDIR_PATH_MAX];    /* empty: the cluster's */
     char certificate_names[NODE_DOMAINS_MAX]; /* more names in the cluster's */
     bool s3_private;                          /* no bucket or object is public */
+    bool nfs_hairpin;                         /* see nfs_server_config.is_local */
     bool portmapper_given, portmapper_off;
     bool nvme_given, nvme_off;
     struct loop_addr listen, advertise, nbd, nfs, s3, http, nvme;

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "base/log.h"
+#include "host/address.h"
 
 /* ---- Loops ---- */
 
@@ -165,7 +166,8 @@ static int gateway_nfs_on_loop(void *arg)
     struct nfs_server_config nfs = {.loop = g->thread.loop,
                                     .backend = &g->nfs_backend.base,
                                     .net = g->client.net,
-                                    .listen = n->conf.nfs};
+                                    .listen = n->conf.nfs,
+                                    .is_local = n->conf.nfs_hairpin ? address_is_local : NULL};
     memcpy(nfs.secret, n->identity.secret, sizeof(nfs.secret));
     return nfs_server_create(&nfs, &g->nfs, &bound);
 }

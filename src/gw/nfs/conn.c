@@ -416,6 +416,11 @@ void nfs_conn_start(struct nfs_server *s, struct loop_conn *socket)
     c->server = s;
     c->state = NFS_CONN_OPEN;
     loop_conn_peer(socket, &c->address);
+    if (s->is_local != NULL && s->is_local(&c->address)) {
+        const uint16_t port = c->address.port;
+        loop_conn_local(socket, &c->address);
+        c->address.port = port;
+    }
     struct loop_addr host = c->address;
     host.port = 0;
     c->client_id = nfs_client_id(s, &c->address);

@@ -70,6 +70,7 @@ int nfs_server_create(const struct nfs_server_config *config, struct nfs_server 
 
     s->loop = config->loop;
     s->backend = config->backend;
+    s->is_local = config->is_local;
     s->idle_ns = NFS_IDLE_MS * NS_PER_MS;
     gw_server_init(&s->base, s->loop, &protocol, conns_max);
     int error = gw_server_listen(&s->base, &config->listen, NULL, bound);

@@ -97,6 +97,8 @@ struct nfs_server_config {
     uint8_t secret[32];       /* the cluster's: handles are signed with it */
     uint32_t connections_max; /* 0: 4096 */
     uint64_t memory_max;      /* bytes of buffers; 0: 64 MiB */
+    /* If set: a client on this host counts as coming from the address that it connected to. */
+    bool (*is_local)(const struct loop_addr *client);
 };
 
 /* -errno of the listener. `bound`: the address in use. */
