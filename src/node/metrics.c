@@ -259,7 +259,7 @@ uint32_t node_metrics_sources(void *arg, struct metrics_source out[METRICS_SOURC
     return count;
 }
 
-static bool metrics_is_ready(void *arg, char *why, size_t why_size)
+static bool metrics_is_ready(void *arg, bool ignores_failed_disks, char *why, size_t why_size)
 {
     struct node *n = arg;
     const struct map *map = meta_map(n->meta);
@@ -277,7 +277,8 @@ static bool metrics_is_ready(void *arg, char *why, size_t why_size)
     }
     for (uint32_t i = 0; i < n->osds_count; i++) {
         const struct node_osd *o = n->osds[i];
-        if (o->outcome == NODE_OSD_GONE)
+        if (o->outcome == NODE_OSD_GONE ||
+            (ignores_failed_disks && o->outcome != NODE_OSD_STARTING))
             continue;
         if (o->outcome == NODE_OSD_FAILED || o->outcome == NODE_OSD_BROKEN)
             snprintf(why, why_size, "osd.%u failed: %s", o->id, o->why);

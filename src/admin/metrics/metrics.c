@@ -70,9 +70,10 @@ static void ask_start(struct metrics *m, struct http_request *req)
 
 static void answer_ready(struct metrics *m, struct http_request *req)
 {
+    const bool ignores_failed_disks = strcmp(req->query, "failed_disks=ignore") == 0;
     char why[256] = "";
 
-    if (m->config.is_ready(m->config.arg, why, sizeof(why)))
+    if (m->config.is_ready(m->config.arg, ignores_failed_disks, why, sizeof(why)))
         answer_text(req, 200, "ready");
     else
         answer_text(req, 503, why);

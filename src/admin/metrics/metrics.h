@@ -3,7 +3,8 @@
  *
  *   GET /metrics   metrics for Prometheus; metrics_survey.h says where they come from
  *   GET /healthz   200 as long as the control loop answers
- *   GET /readyz    200 if the node does its part in the cluster, otherwise 503 and a sentence
+ *   GET /readyz    200 if the node does its part in the cluster, otherwise 503 and a sentence.
+ *                  With ?failed_disks=ignore, a disk that is down does not count: gateways work without it
  *
  * With `has_api`, the admin API is served here, too (admin.h), and at / the console (files.h). Then /metrics needs a user's token.
  *
@@ -29,7 +30,7 @@ struct metrics_config {
     /* Whom to ask now; how many. Sources live as long as their loops. */
     uint32_t (*sources)(void *arg, struct metrics_source out[METRICS_SOURCES_MAX]);
     /* False: not, because of `why`. */
-    bool (*is_ready)(void *arg, char *why, size_t why_size);
+    bool (*is_ready)(void *arg, bool ignores_failed_disks, char *why, size_t why_size);
     void *arg;
 };
 
