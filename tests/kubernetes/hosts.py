@@ -63,6 +63,10 @@ class Host:
         (self.root / "dev/disk/by-id").mkdir(parents=True)
         run("cp", "-a", "/dev/null", "/dev/urandom", self.root / "dev")
         run("ip", "netns", "add", name)
+        # As on a real worker, the node address is neither the first nor one of few.
+        run("ip", "-n", name, "link", "add", "public", "up", "type", "bridge")
+        subprocess.run(["ip", "-n", name, "-batch", "-"], check=True, text=True,
+                       input="".join(f"address add 192.0.2.{n}/32 dev public\n" for n in range(1, 70)))
         run("ip", "link", "add", name, "up", "master", "lan", "type", "veth", "peer", "eth0", "netns", name)
         for link in "lo", "eth0":
             run("ip", "-n", name, "link", "set", link, "up")
@@ -75,6 +79,13 @@ class Host:
         self.address = address
         run("ip", "-n", self.name, "address", "flush", "eth0")
         run("ip", "-n", self.name, "address", "add", f"{address}/24", "dev", "eth0")
+
+    def route_service(self, address, endpoint):
+        """What kube-proxy's rules do to a connection from the host itself."""
+        run("ip", "-n", self.name, "route", "add", address, "dev", "public")
+        append = "ip", "netns", "exec", self.name, "iptables", "-t", "nat", "-A"
+        run(*append, "OUTPUT", "-d", address, "-j", "DNAT", "--to-destination", endpoint)
+        run(*append, "POSTROUTING", "-m", "conntrack", "--ctorigdst", address, "-j", "MASQUERADE")
 
     def add_device(self, name, *mkfs):
         """Returns the file behind a new loop device, which disappears with the test."""

@@ -9,6 +9,7 @@ import random
 import re
 import shutil
 import ssl
+import subprocess
 import sys
 import threading
 import time
@@ -20,14 +21,14 @@ import botocore.exceptions
 import nbd
 
 import chart
-from hosts import IMAGE, STATE, Refused, Site, https, kube, run, secret
+from hosts import IMAGE, STATE, UNVERIFIED, Refused, Site, https, kube, run, secret
 
 CRDS = "/apis/skerry.io/v1alpha1"
 CORE = "/api/v1/namespaces/storage"
 CLUSTER, POOLS, BUCKETS = f"{CRDS}/skerryclusters/skerry", f"{CRDS}/skerrypools", f"{CRDS}/namespaces/default/skerrybuckets"
 CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
 PATIENCE = int(os.environ.get("PATIENCE", 300))
-STEPS = "schemas access pools buckets drain upgrade grow replace shrink renumber reinstall".split()
+STEPS = "schemas access pools buckets service failure drain upgrade grow replace shrink renumber reinstall".split()
 BLOCK, BLOCKS = 64 << 10, 256
 
 
@@ -206,7 +207,13 @@ class Test:
         self.checksums = run("cksum", *self.spared)
         select("h1", True)
         select("h2", True)
+        kube("PATCH", "/api/v1/nodes/h2", {"spec": {"taints": [{"key": "node.kubernetes.io/disk-pressure", "effect": "NoSchedule"}]}})
+        # An earlier cluster was erased from the hosts, but is still recorded.
+        kube("POST", "/api/v1/namespaces", {"metadata": {"name": "storage"}})
+        kube("POST", f"{CORE}/configmaps", {"metadata": {"name": "skerry-state"}, "data": {"id": "erased"}})
         self.helm("install")
+        until(lambda: reason(CLUSTER) == "DataMissing")
+        kube("DELETE", f"{CORE}/configmaps/skerry-state")
         self.settle()
         self.id = kube("GET", CLUSTER)["status"]["id"]
         assert self.id == self.skerry("GET", "status")["cluster"]
@@ -278,6 +285,37 @@ class Test:
         create(BUCKETS, "photos")
         until(lambda: reason(photos) == "Provisioned")
         assert self.s3("photos").get_object(**cat)["Body"].read() == b"meow"
+
+    def service(self):
+        """A worker's export holds wherever the NFS Service leads, its own host included, and for no other worker."""
+        def mounts(host, address):
+            url = f"nfs://{address}/shared?version=3&nfsport=2049&mountport=2049"
+            return subprocess.run(["ip", "netns", "exec", host, "nfs-ls", url], capture_output=True, timeout=PATIENCE).returncode == 0
+
+        self.skerry("POST", "volumes", {"name": "shared"})
+        self.skerry("POST", "exports", {"volume": "shared", "network": self.hosts["h1"].address, "any_port": True})
+        for address, endpoint in ("10.96.0.2", "h2"), ("10.96.0.3", "h1"):
+            for host in "h1", "h2":
+                self.hosts[host].route_service(address, self.hosts[endpoint].address)
+            until(lambda: mounts("h1", address))
+            assert not mounts("h2", address)
+
+    def failure(self):
+        """A host with a failed disk stays in the Services, and the status names the disk."""
+        host, before = self.hosts["h2"], self.names("osds")
+        file, link = host.add_device("data-doomed"), host.root / "dev/disk/by-id/data-doomed"
+        (osd,) = until(lambda: {row["name"] for row in self.skerry("GET", "osds") if row["up"] and row["pgs"]} - before)
+        os.truncate(file, 0)
+        run("losetup", "--set-capacity", f"/dev/{link.resolve().name}")
+        link.unlink()
+        self.skerry("POST", "pools", {"name": "new"})  # which writes to every disk
+        until(lambda: f"{osd} is down" in rows()["h2"]["message"])
+        (pod,) = self.site.live_pods("skerry-node-h2")
+        for path, status in ("/readyz", 503), (pod.containers[0].spec["readinessProbe"]["httpGet"]["path"], None):
+            assert refusal(https, host.address, 7480, UNVERIFIED, "GET", path) == status
+        run("/run/image/skerry", "--admin", host.root / "run/skerry-pod/run/admin.sock", "osd", "remove", osd, "--lost")
+        self.skerry("DELETE", "pools/new")
+        self.settle()
 
     def drain(self):
         assert refusal(evict, "h1") == 429

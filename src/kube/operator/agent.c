@@ -125,7 +125,10 @@ static const char *list_contacts(struct agent *a, const json_t *reports)
 static int write_node_file(struct agent *a, const json_t *reports)
 {
     struct pass *pass = &a->pass;
-    const char *text = pass_format(pass, "[net]\ncontacts = %s\n", list_contacts(a, reports));
+    /* A certificate lists at most 64 names, and with IPVS a host has an address per Service. */
+    const char *text =
+        pass_format(pass, "[net]\ncontacts = %s\n[tls]\nnames = %s,skerry-api.%s.svc\n",
+                    list_contacts(a, reports), a->ip, pass->namespace);
     const char *rest = a->node_file;
 
     for (const char *at; (at = strstr(rest, CONF_ADDRESS)) != NULL;

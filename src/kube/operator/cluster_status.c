@@ -46,6 +46,9 @@ static const char *host_message(struct pass *pass, const struct cluster_view *v,
         return host->obstacle;
     if (h->is_leaving && h->has_data)
         return "its data is moving to other hosts";
+    if (h->pod == POD_RUNNING && h->is_up && host->down_osd != NULL)
+        return pass_format(pass, "%s is down: if its disk has failed, replace or remove it",
+                           kobj_text(host->down_osd, "name"));
     if (h->pod != POD_READY)
         return explain_pod(pass, host->pod);
     if (plan_is_held(&v->plan, h))
@@ -69,6 +72,20 @@ static json_t *host_rows(struct pass *pass, const struct cluster_view *v)
     return rows;
 }
 
+/* Every selected host has looked, and none has a node of the recorded cluster. */
+static bool is_data_missing(const struct cluster_view *v)
+{
+    bool has_selected = false;
+
+    for (size_t i = 0; i < v->plan.hosts_count; i++) {
+        const struct plan_host *h = &v->plan.hosts[i];
+        if ((h->is_selected && !h->has_reported) || kobj_is(v->state, "data.id", h->cluster))
+            return false;
+        has_selected |= h->is_selected;
+    }
+    return has_selected;
+}
+
 static struct condition ready_condition(const struct cluster_view *v)
 {
     struct condition c = {.type = "Ready", .is_true = kobj_flag(v->status, "writable")};
@@ -77,6 +94,10 @@ static struct condition ready_condition(const struct cluster_view *v)
     if (v->status != NULL) {
         c.reason = c.is_true ? "Writable" : "NotWritable";
         c.message = kobj_text(v->status, "writable_why");
+    } else if (v->plan.is_founded && is_data_missing(v)) {
+        c.reason = "DataMissing";
+        c.message = "no selected host has the recorded cluster in its dataDir: check both, or, "
+                    "if you erased that cluster, delete ConfigMap " STATE_MAP;
     } else if (v->plan.is_founded) {
         c.reason = "NoQuorum";
         c.message = v->silence;

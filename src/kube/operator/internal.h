@@ -43,6 +43,7 @@ struct cluster_host {
     json_t *entry; /* in spec.nodes */
     json_t *record, *pod, *report;
     json_t *node, *osd; /* Skerry's rows; any one of its OSDs */
+    json_t *down_osd;   /* may be NULL */
     json_t *wanted_record, *wanted_pod;
     const char *obstacle; /* why it cannot stop or drain, or why its action failed; may be NULL */
 };

@@ -255,6 +255,8 @@ static void observe_members(struct pass *pass, struct cluster_view *v, const jso
         if (h == NULL)
             continue;
         h->osd = osd;
+        if (!kobj_flag(osd, "up"))
+            h->down_osd = osd;
         v->plan.hosts[h - v->hosts].has_osds = true;
         v->plan.hosts[h - v->hosts].has_data |= kobj_number(osd, "pgs_needed") > 0;
     }
@@ -309,6 +311,11 @@ static void observe_skerry(struct controller *c, struct cluster_view *v)
     v->plan.has_quorum = true;
     observe_members(pass, v, nodes, osds);
     ask_permissions(c, v);
+    /* A disk that is down halts a rollout, since the new image may be the cause. */
+    for (size_t i = 0; i < v->plan.hosts_count; i++) {
+        if (v->plan.hosts[i].pod == POD_READY && v->hosts[i].down_osd != NULL)
+            v->plan.hosts[i].pod = POD_RUNNING;
+    }
 }
 
 int observe_cluster(struct controller *c, struct cluster_view *v)

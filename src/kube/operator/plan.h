@@ -16,7 +16,7 @@ enum pod_state {
     POD_NONE,
     POD_WAITING, /* for the scheduler, its image or its init container, or after a crash */
     POD_RUNNING,
-    POD_READY,
+    POD_READY, /* and all its disks are up */
     POD_TERMINATING,
     POD_FAILED, /* the kubelet will not restart it */
 };

@@ -21,10 +21,9 @@ static const char *node_file(struct pass *pass, const json_t *spec, const json_t
     const char *text = pass_format(pass,
                                    "[net]\nlisten = " CONF_ADDRESS ":%d\n"
                                    "[http]\nlisten = " CONF_ADDRESS ":%d\ntls = on\napi = on\n"
-                                   "[tls]\nnames = skerry-api.%s.svc\n"
-                                   "[nfs]\nportmapper = off\n"
+                                   "[nfs]\nportmapper = off\nhairpin = on\n"
                                    "[node]\n",
-                                   PORT_PEERS, PORT_API, pass->namespace);
+                                   PORT_PEERS, PORT_API);
 
     if (!kobj_is(record, "location", ""))
         text = pass_format(pass, "%slocation = %s\n", text, kobj_text(record, "location"));
@@ -108,7 +107,7 @@ static json_t *node_container(const json_t *spec, const json_t *record)
         add_port(c, gateways[i], gateway_port(spec, gateways[i]));
     add_probe(c, "startupProbe", "/healthz", 2, START_S / 2);
     add_probe(c, "livenessProbe", "/healthz", 10, 6);
-    add_probe(c, "readinessProbe", "/readyz", 2, 2);
+    add_probe(c, "readinessProbe", "/readyz?failed_disks=ignore", 2, 2);
     return c;
 }
 
@@ -144,11 +143,19 @@ static void add_host_path(json_t *pod, const char *name, const char *path)
 }
 
 /* By affinity rather than nodeName, so that the pod stays off a cordoned host. It can run nowhere
- * else, so there is no point in evicting it from a host that does not respond. */
+ * else, so it tolerates a host in trouble, as the pods of a DaemonSet do. */
 static void pin_to_host(json_t *pod, const char *host)
 {
-    static const char *const taints[] = {"node.kubernetes.io/not-ready",
-                                         "node.kubernetes.io/unreachable"};
+    static const struct {
+        const char *key, *effect;
+    } taints[] = {
+        {"node.kubernetes.io/not-ready", "NoExecute"},
+        {"node.kubernetes.io/unreachable", "NoExecute"},
+        {"node.kubernetes.io/disk-pressure", "NoSchedule"},
+        {"node.kubernetes.io/memory-pressure", "NoSchedule"},
+        {"node.kubernetes.io/pid-pressure", "NoSchedule"},
+        {"node.kubernetes.io/network-unavailable", "NoSchedule"},
+    };
 
     json_object_set_new(pod, "affinity",
                         json_pack("{s:{s:{s:[{s:[{s:s, s:s, s:[s]}]}]}}}", "nodeAffinity",
@@ -157,8 +164,8 @@ static void pin_to_host(json_t *pod, const char *host)
                                   "operator", "In", "values", host));
     for (size_t i = 0; i < COUNT_OF(taints); i++)
         append(pod, "tolerations",
-               json_pack("{s:s, s:s, s:s}", "key", taints[i], "operator", "Exists", "effect",
-                         "NoExecute"));
+               json_pack("{s:s, s:s, s:s}", "key", taints[i].key, "operator", "Exists", "effect",
+                         taints[i].effect));
 }
 
 json_t *pod_manifest(struct pass *pass, const json_t *cluster, const char *host,
