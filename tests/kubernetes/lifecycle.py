@@ -225,6 +225,9 @@ class Test:
 
     def schemas(self):
         chart.check()
+        for value in "csi.prefix=other-", "csi.driverName=other.example.org":
+            upgrade = ["helm", "upgrade", "skerry", chart.CHART, "-n", "storage", "--reuse-values", "--set", value]
+            assert "cannot change" in subprocess.run(upgrade, capture_output=True, text=True).stderr
         assert refusal(lambda: create(f"{CRDS}/skerryclusters", "second", image="x")) == 422
         assert refusal(lambda: create(POOLS, "both", replicas=2, erasureCoding="2+1")) == 422
         for spec in {"dataDir": "/other"}, {"devices": [{"file": "no-size"}]}, {"devices": [{"path": "sda"}]}:

@@ -49,8 +49,9 @@ static int format(struct csi_call *c, struct csi_attachment *a, const char *type
         return csi_fail(c, GRPC_FAILED_PRECONDITION, "%s is blank, and read-only", a->volume.id);
     if (set_formatting(c, a, true) < 0)
         return -1;
+    /* Newer xfsprogs default to nrext64, which Linux before 5.19 cannot mount. */
     const int result = strcmp(type, "xfs") == 0
-                           ? CSI_RUN(c, "mkfs.xfs", "-q", "-K", "-s", "size=4096", file)
+                           ? CSI_RUN(c, "mkfs.xfs", "-q", "-K", "-ssize=4096", "-inrext64=0", file)
                            : CSI_RUN(c, "mkfs.ext4", "-q", "-b4096", "-m0", "-Enodiscard", file);
     return result < 0 ? -1 : set_formatting(c, a, false);
 }

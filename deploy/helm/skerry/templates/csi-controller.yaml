@@ -3,6 +3,13 @@
 {{- end }}
 {{- if .Values.csi.enabled }}
 {{- $csi := .Values.csi }}
+{{- /* Volumes outside the new prefix would look deleted, so detaching them would not fence. */}}
+{{- with lookup "apps/v1" "Deployment" .Release.Namespace "skerry-csi-controller" }}
+{{- $args := (first .spec.template.spec.containers).args }}
+{{- if not (and (has (print "--prefix=" $csi.prefix) $args) (has (print "--driver-name=" $csi.driverName) $args)) }}
+{{- fail (print "csi.prefix and csi.driverName cannot change, because volumes depend on them. Keep those in " $args) }}
+{{- end }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
