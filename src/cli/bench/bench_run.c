@@ -416,11 +416,21 @@ static bool gives_up(struct bench *b, uint64_t now)
     return true;
 }
 
+/* A closed image is only written with the pen: live clones rely on that. */
+static bool needs_pen(const struct bench *b, uint64_t image)
+{
+    const struct map_image *row = map_image(client_map(b->way.net.client), image);
+
+    return b->config->takes_pens || (bench_writes(b->config) && row != NULL && row->is_closed);
+}
+
 static void step_taking(struct bench *b, uint64_t now)
 {
     if (gives_up(b, now))
         return;
-    if (!b->config->takes_pens || b->turn == b->images_count) {
+    while (!b->is_taking && b->turn < b->images_count && !needs_pen(b, b->images[b->turn].id))
+        b->turn++;
+    if (b->turn == b->images_count) {
         enter(b, BENCH_WARMING, WARM_MS * NS_PER_MS);
         return;
     }

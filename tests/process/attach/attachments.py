@@ -186,6 +186,9 @@ def live_clones_of_an_idle_image_miss_no_write(image):
             cli(1, f"image clone {image} idle-{letter}{number} --live")
     for clone in ("a1", "a2", "b1", "b2"):
         assert holds(connected(OUTSIDERS[0], f"idle-{clone}"), clone[0].encode())
+    cli(1, f"bench {image} --pattern write --ops 1 --yes")
+    cli(1, f"image clone {image} idle-benched --live")
+    assert not holds(connected(OUTSIDERS[0], "idle-benched"), b"b")
 
 
 def nvme_hosts_are_known_by_nqn(image):
