@@ -31,7 +31,8 @@ grep -q 'disk of 2.00 GiB each' "$dir/demo.out" || fail "the demo does not say h
 awk -v t="$took" -v l="$limit" 'BEGIN { exit !(t < l) }' || fail "ready after $took s, not $limit"
 
 # demo.json is what the contract says: keys, forms, and argv that is the running command line.
-jq -e '(keys | sort) == ["cluster", "nodes", "s3_key", "s3_secret", "version"]
+jq -e '(keys | sort) == ["cluster", "console", "nodes", "s3_key", "s3_secret", "version"]
+    and (.console | test("^http://127\\.0\\.0\\.1:[0-9]+/#skerry_[0-9a-f]{64}$"))
     and (.s3_key | test("^[A-Z2-7]{20}$")) and (.s3_secret | test("^[A-Za-z0-9+/]{40}$"))
     and (.nodes | length) == 3
     and all(.nodes[]; (keys | sort) == ["admin", "argv", "dir", "metrics", "name", "nbd", "nfs", "nvme", "pid", "s3"]
