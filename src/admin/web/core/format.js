@@ -5,6 +5,7 @@
 export const UNKNOWN = '–';
 
 const PREFIXES = ['', 'K', 'M', 'G', 'T', 'P'];
+const BLOCK_BYTES = 4096;
 const threeDigits = new Intl.NumberFormat('en', { maximumSignificantDigits: 3, useGrouping: false });
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const dateAndTime = new Intl.DateTimeFormat(undefined, { dateStyle: 'medium', timeStyle: 'short' });
@@ -47,10 +48,15 @@ export const sentence = text =>
 
 export const SIZE_PATTERN = String.raw`\s*(\d+(?:\.\d+)?)\s*(?:([KMGTPkmgtp])[Ii]?)?[Bb]?\s*`;
 
-/** @param {string} text Such as `10G` or `1.5 TiB`. Anything else is NaN. */
+/**
+ * Like the command line, it rounds a fraction of M or a larger unit down to whole blocks.
+ * @param {string} text Such as `10G` or `1.5 TiB`. Anything else is NaN.
+ */
 export function parseSize(text) {
   const [, digits, prefix = ''] = text.match(`^${SIZE_PATTERN}$`) ?? [];
-  return Math.round(Number(digits) * 1024 ** PREFIXES.indexOf(prefix.toUpperCase()));
+  const unit = 1024 ** PREFIXES.indexOf(prefix.toUpperCase());
+  const step = unit > BLOCK_BYTES ? BLOCK_BYTES : 1;
+  return Math.floor(Number(digits) * unit / step) * step;
 }
 
 /**
