@@ -16,7 +16,8 @@ class Failures(ConsoleTest):
         self.see("KiB/s", part("Throughput"))
 
         send_signal("n3")
-        self.see("down", part("n3"))
+        self.see("down", part("n3") + "/header")
+        self.see("down", part("n3") + "//li")
         self.see("Cannot lose another node")
         self.see("Clients can write")
         self.see("NODE_DOWN", part("Needs attention"))

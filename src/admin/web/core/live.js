@@ -95,6 +95,11 @@ export function trackReads(view) {
 /** Of the feeds read so far in this redraw, those whose last request failed. */
 export const failedFeeds = () => [...feeds.values()].filter(feed => feed.isRead && feed.error);
 
+/** @param {...Route} routes */
+export function pollNow(...routes) {
+  [...feeds.values()].filter(feed => routes.includes(feed.route)).forEach(feed => feed.poll());
+}
+
 /** Stops polling until refresh(), so that nothing asks for what is being deleted. */
 export function pause() {
   isPaused = true;

@@ -3,7 +3,7 @@
 import { may } from '../core/api.js';
 import { h } from '../core/dom.js';
 import { ago, count, date, duration, latency, plural, sentence, size, throughput } from '../core/format.js';
-import { read } from '../core/live.js';
+import { pollNow, read } from '../core/live.js';
 import { href } from '../core/router.js';
 import { chart } from '../ui/chart.js';
 import { icon } from '../ui/icons.js';
@@ -83,8 +83,23 @@ const activity = ({ nodes, osds, pgs, pools, raft }) => [
       list(read('GET events')?.slice(-RECENT_EVENTS).reverse().map(eventRow), 'No events.'))),
 ];
 
+let lastUpCounts = '';
+
+/**
+ * The health checks and the picture come from separate requests. When one reports a change, the others must not lag behind.
+ * @param {api.Status | undefined} status
+ */
+function keepInStep(status) {
+  const nodes = read('GET nodes');
+  if (!status || !nodes) return;
+  const upCounts = [status.nodes.up, status.osds.up, nodes.filter(node => node.up).length].join();
+  if (lastUpCounts && upCounts !== lastUpCounts) pollNow('GET status', 'GET nodes', 'GET osds');
+  lastUpCounts = upCounts;
+}
+
 export function overviewPage() {
   const status = read('GET status');
+  keepInStep(status);
   return status && [
     pageHeader('Overview', `Cluster ${status.cluster.slice(0, 8)} · Skerry ${status.version}`),
     verdicts(status),
