@@ -21,14 +21,16 @@ import botocore.exceptions
 import nbd
 
 import chart
-from hosts import IMAGE, STATE, UNVERIFIED, Refused, Site, https, kube, run, secret
+from csi.world import Plugin, capability, entries
+from hosts import API_ADDRESS, IMAGE, STATE, UNVERIFIED, Refused, Site, https, kube, run, secret
+from nvme_host import Controller
 
 CRDS = "/apis/skerry.io/v1alpha1"
 CORE = "/api/v1/namespaces/storage"
 CLUSTER, POOLS, BUCKETS = f"{CRDS}/skerryclusters/skerry", f"{CRDS}/skerrypools", f"{CRDS}/namespaces/default/skerrybuckets"
 CLASSES = "/apis/storage.k8s.io/v1/storageclasses"
 PATIENCE = int(os.environ.get("PATIENCE", 300))
-STEPS = "schemas access pools buckets service failure drain upgrade grow replace shrink renumber reinstall".split()
+STEPS = "schemas access volumes pools buckets service failure drain upgrade grow replace shrink renumber reinstall".split()
 BLOCK, BLOCKS = 64 << 10, 256
 
 
@@ -253,6 +255,26 @@ class Test:
         until(lambda: self.skerry("POST", "authority", {"overlap_seconds": 0}))
         until(lambda: old_ca not in secret("storage", "skerry-csi-node")["ca.crt"])
         until(lambda: self.skerry("GET", "images", user="skerry-csi-controller") == [])
+
+    def volumes(self):
+        """The chart's CSI controller works with the operator's Secret and StorageClass."""
+        pod = until(lambda: [pod for pod in self.site.live_pods("skerry-csi-controller") if pod.containers[0].is_ready])[0]
+        until((pod.volumes["socket"] / "csi.sock").exists)
+        pod.update_volumes()
+        csi, storage_class = Plugin(f"unix:{pod.volumes['socket']}/csi.sock"), kube("GET", f"{CLASSES}/skerry")
+        assert csi("GetPluginInfo").name == storage_class["provisioner"]
+        volume = csi("CreateVolume", name="claim", capacity_range={"required_bytes": 32 << 20},
+                     volume_capabilities=[capability("raw")], parameters=entries(storage_class["parameters"])).volume.volume_id
+        csi("ControllerPublishVolume", volume_id=volume, node_id=f"worker@{API_ADDRESS}", volume_capability=capability("raw"))
+        (attachment,) = until(lambda: self.skerry("GET", "images/k8s-claim/attachments", user="skerry-csi-node"))["attachments"]
+        portal = attachment["nvme"]["portals"][0]
+        disk = Controller((portal["address"], portal["port"]), attachment["nvme"]["nqn"], attachment["host"], source=API_ADDRESS)
+        until(disk.is_active)
+        assert disk.write(b"x" * 4096) == 0
+        assert disk.read() == b"x" * 4096
+        disk.close()
+        csi("ControllerUnpublishVolume", volume_id=volume)
+        csi("DeleteVolume", volume_id=volume)
 
     def pools(self):
         kept = create(POOLS, "kept", quota="100Mi")

@@ -4,5 +4,6 @@
 #   tests/kubernetes/lifecycle.sh BUILD_DIR [STEP...]
 here=$(dirname "$0")
 [ "$(id -u)" = 0 ] || { echo "skipped: needs root"; exit 77; }
+export PYTHONPATH="$here/../process/common"
 export KUBE_CONTROLLERS=deployment,replicaset,disruption,endpointslice,garbagecollector,serviceaccount
 exec "$here/control_plane.sh" run /usr/bin/python3 -B -u "$here/lifecycle.py" "$@"
