@@ -175,9 +175,9 @@ static int node_prepare(struct node *n, const struct node_options *c, struct pro
         setup_warn_open("NVMe/TCP", &n->conf.nvme);
     if (!n->conf.nfs_off)
         setup_warn_open("NFS", &n->conf.nfs);
-    if (!n->conf.s3_off)
+    if (!n->conf.s3_off && !n->conf.s3_tls)
         setup_warn_open("S3", &n->conf.s3);
-    if (!n->conf.http_off)
+    if (!n->conf.http_off && !n->conf.http_tls)
         setup_warn_open("HTTP", &n->conf.http);
     if (node_identify(n, p) < 0 || nodedir_count_start(n->conf.dir, &n->incarnation, p) < 0)
         return -1;
