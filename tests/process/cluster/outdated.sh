@@ -26,7 +26,7 @@ cp -a "$dir/demo/n1" "$dir/leader"
 for copy in other fresh leader; do
     port=$(free_port)
     ! timeout 60 "$skerry" node --dir "$dir/$copy" --admin "$dir/$copy/admin.sock" --listen "127.0.0.1:$port" \
-        --nbd off --nfs off --s3 off --http off >"$dir/$copy.log" 2>&1 || fail "the copy \"$copy\" runs beside its node"
+        --nbd off --nvme off --nfs off --s3 off --http off >"$dir/$copy.log" 2>&1 || fail "the copy \"$copy\" runs beside its node"
     [ -e "$dir/$copy/outdated" ] || fail "the copy \"$copy\" was not found out"
     ! grep -q 'leads now' "$dir/$copy.log" || fail "the copy \"$copy\" took part"
     [ "$(where)" = "$before" ] || fail "the others look for node 3 where its copy was"

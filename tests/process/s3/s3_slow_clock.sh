@@ -14,7 +14,7 @@ behind() { LD_PRELOAD=$dir/ahead.so CLOCK_AHEAD_S=$((-400 * 86400)) exec "$skerr
 demo_start --size 1G
 node_kill 1
 node_restart 1 behind
-until_true 60 is_whole 0 || fail "the node does not come back"
+until_true 60 is_whole 1 || fail "the node does not come back"
 python3 -B - <<'EOF' || fail "a slow clock shortens retention"
 import os, signal, time
 from datetime import datetime, timezone

@@ -61,7 +61,8 @@ sed -n 's/^    {"\([A-Z]*\)", "\([a-z0-9-]*\)", \(true\|false\), "\([a-z-]*\)", 
 grep -Ev ' GET ' "$dir/routes" | grep -E '^(metrics|viewer)' && fail "a viewer may change something"
 grep -E ' (users|tokens/none|disks|authority|meta|osds/none/lost)$' "$dir/routes" | grep -Ev '^admin|^viewer GET (disks|authority)$' &&
     fail "what is for admins is for others"
-[ "$(grep -c ^metrics "$dir/routes")" = 1 ] || fail "monitoring may see more than the status"
+[ "$(awk '$1 == "metrics" { print $3 }' "$dir/routes" | xargs)" = "status session" ] ||
+    fail "monitoring may see more than the status and its own user"
 
 rank() { case $1 in metrics) echo 1 ;; viewer) echo 2 ;; operator) echo 3 ;; admin) echo 4 ;; *) echo 0 ;; esac }
 # Each answer's status and code, one connection for all.
