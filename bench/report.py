@@ -25,7 +25,7 @@ that of version {baseline} in the same round, with its range. CPU time is per op
 
 See also: [method](method.md), [where the time goes](profile.md), [overheads](overheads.md), [scaling](scaling.md),
 [erasure coding](codes.md), [snapshots](snapshots.md), [recovery](recovery.md), [the store alone](store.md),
-[placement](placement.md).
+[placement](placement.md), [NVMe/TCP](nvme.md), [NFS](nfs.md), [S3](s3.md).
 """
 COLUMNS = ["load", "rate", "median µs", "p99 µs", "CPU µs"]
 Rounds = list[dict[str, float]]
