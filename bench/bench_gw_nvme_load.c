@@ -319,15 +319,14 @@ static bool parse_options(struct load *l, int argc, char **argv)
         else if (!load_option(&l->plan, argv[i], argv[i + 1]))
             return false;
     }
-    return argc % 2 == 1 && l->tcp != NULL && l->nqn != NULL && l->host_nqn != NULL &&
-           l->plan.size % SECTOR == 0;
+    return argc % 2 == 1 && l->plan.size % SECTOR == 0;
 }
 
 int main(int argc, char **argv)
 {
     static struct load l = {.plan = LOAD_PLAN(32 << 20, COMMANDS_MAX)};
 
-    if (!parse_options(&l, argc, argv)) {
+    if (!parse_options(&l, argc, argv) || l.tcp == NULL || l.nqn == NULL || l.host_nqn == NULL) {
         fprintf(stderr, "usage: see the top of bench/bench_gw_nvme_load.c\n");
         return 2;
     }

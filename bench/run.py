@@ -85,7 +85,8 @@ class Contender:
         """An attachment closes an image to other clients, so NVMe gets its own."""
         image = f"{IMAGES[pool]}-nvme"
         self.fill(image, pool)
-        self.subsystems[pool] = json.loads(self.cluster.cli("-o", "json", "image", "attach", image, HOST_NQN, "--from", "::/0"))["nvme"]
+        attached = self.cluster.cli("-o", "json", "image", "attach", image, HOST_NQN, "--from", "::/0")
+        self.subsystems[pool] = json.loads(attached)["nvme"]
 
     def nvme_load(self, pool: str) -> list[str]:
         subsystem = self.subsystems[pool]
@@ -203,7 +204,8 @@ def main() -> None:
     signal.signal(signal.SIGTERM, on_terminate)
     for name in ("SKERRY_ADMIN", "SKERRY_OUTPUT", "SKERRY_LOG"):
         os.environ.pop(name, None)
-    options.baseline = options.baseline or (options.build if all(map(report.is_nvme, options.setups)) else build_release(options.build))
+    if not options.baseline:
+        options.baseline = options.build if all(map(report.is_nvme, options.setups)) else build_release(options.build)
     words = [*options.setups, "--rounds", options.rounds, "--seconds", options.seconds, "--image-mib", options.image_mib]
     if options.rows != list(ROWS):
         words += ["--rows", ",".join(options.rows)]

@@ -36,7 +36,7 @@ jq 'unique_by(.file) | map(.command |= sub(" -ffat-lto-objects"; ""))' \
     "$build/compile_commands.json" >"$once/compile_commands.json"
 # Paths of a function: a tenth of the usual number; the time goes with it.
 lint c -P "$(nproc)" -n 1 clang-tidy-14 -p "$once" --quiet --header-filter="/(${headers:-none})\$" \
-    --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=22500} \
+    --extra-arg={-Xclang,-analyzer-config,-Xclang,max-nodes=22500} --extra-arg="-isystem$build/proto" \
     2> >(grep -v ' warnings\? generated\.$' >&2)
 [ $status != 0 ] || echo "lint: $({ files c; files h; files pm; files py; files rb; files sh; } | wc -l) files hold"
 exit $status

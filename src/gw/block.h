@@ -48,12 +48,11 @@ struct gw_traffic {
 struct gw_client {
     char image[2 * META_NAME_MAX]; /* or a snapshot; may predate a rename */
     uint64_t number;               /* of the image */
-    struct loop_addr address;
     uint64_t age_ns;
-    bool has_pen;
     struct gw_counts counts;
     const char *host_nqn; /* valid during this turn of the loop; NULL: NBD */
-    bool is_standby;
+    struct loop_addr address;
+    bool has_pen, is_standby;
 };
 
 #endif /* GW_BLOCK_H */

@@ -41,14 +41,14 @@ start_load() {
     makes_progress
 }
 reads_of() { awk '{ sum += $1 } END { print sum }' "/sys/block/$(basename "${device[$1]}" n1)"c*/stat; }
-has_read() { ! kill -0 $fio || [ "$(reads_of "$1")" -ge "$2" ]; }
+has_read() { ! kill -0 "$fio" || [ "$(reads_of "$1")" -ge "$2" ]; }
 makes_progress() {
     local ext4=$(($(reads_of ext4) + 128)) xfs=$(($(reads_of xfs) + 128))
-    eventually has_read ext4 $ext4 && eventually has_read xfs $xfs && kill -0 $fio
+    eventually has_read ext4 $ext4 && eventually has_read xfs $xfs && kill -0 "$fio"
 }
 stop_load() {
-    kill -INT $fio || return 1
-    wait $fio
+    kill -INT "$fio" || return 1
+    wait "$fio"
     answer=$(awk -F ';' '$1 == 3 && $5 == 0 && $6 > 0 {
         printf "%d KiB verified, longest request %d ms", $6, ($39 > $80 ? $39 : $80) / 1000 }' /tmp/fio)
     [ -n "$answer" ] || ! cat /tmp/fio
