@@ -301,6 +301,18 @@ void fault_raft_disk(struct run *r)
     r->raft_disk_ns[i] = sim_now(r->sim) + ns;
 }
 
+/* As the founder is until its first promotion ends. No peer need have what it has committed. */
+static bool is_only_voter(struct run *r, uint32_t i)
+{
+    struct raft_core_status st;
+    uint32_t voters = 0;
+
+    meta_raft_status(r->cluster.nodes[i].meta, &st);
+    for (uint32_t k = 0; k < st.members_count; k++)
+        voters += st.members[k].role == RAFT_CORE_VOTER;
+    return st.leading && voters == 1;
+}
+
 /* The next start meets it. */
 void fault_log(struct run *r)
 {
@@ -310,7 +322,7 @@ void fault_log(struct run *r)
     bool power = prng_chance(p, 1, 2);
 
     if (r->restart_ns[i] != 0 || r->raft_disk_ns[i] != 0 || !atlas_allows(r, FAULT_LOG) ||
-        !faults_hears_leader(r, i))
+        !faults_hears_leader(r, i) || is_only_voter(r, i))
         return;
     faults_begun(r, FAULT_LOG, outage);
     faults_kill_node(r, i, power, outage);
