@@ -310,6 +310,8 @@ void admin_hidden(struct admin_op *op);
 
 /* ---- Routes of image.c ---- */
 
+/* The image that the path names, after admin_look_first(). NULL: answered, or to be started again. */
+const struct map_image *admin_current_image(struct admin_op *op);
 bool admin_image_size(json_int_t size, struct problem *p);
 bool admin_take_writers(struct admin_op *op, const char *writers, struct problem *p);
 /* Labels and description become the command's; `absent` stands for one that the body lacks. */

@@ -15,14 +15,10 @@ static void blank_on_done(struct admin_blank *ask)
 
 void admin_image_blank(struct admin_op *op)
 {
-    const struct map_image *i = map_image_by_name(op->admin->map, op->name);
+    const struct map_image *i = admin_current_image(op);
 
-    if (admin_look_first(op))
+    if (i == NULL)
         return;
-    if (i == NULL) {
-        admin_answer_not_found(op, "image");
-        return;
-    }
     op->u.blank = (struct admin_blank){.image = i->id, .done = blank_on_done};
     op->state = ADMIN_OSDS;
     op->busy = true;

@@ -23,6 +23,16 @@ enum {
     IMAGE_KEEP_MAX = 200, /* an image has 255 layers at most */
 };
 
+const struct map_image *admin_current_image(struct admin_op *op)
+{
+    if (admin_look_first(op))
+        return NULL;
+    const struct map_image *i = map_image_by_name(op->admin->map, op->name);
+    if (i == NULL)
+        admin_answer_not_found(op, "image");
+    return i;
+}
+
 void admin_image(struct admin_op *op)
 {
     const struct map_image *i = map_image_by_name(op->admin->map, op->name);
@@ -288,16 +298,13 @@ void admin_image_lock(struct admin_op *op)
 
 void admin_image_unlock(struct admin_op *op)
 {
-    const struct map_image *i = map_image_by_name(op->admin->map, op->name);
+    const struct map_image *i = admin_current_image(op);
 
-    if (admin_look_first(op))
+    if (i == NULL)
         return;
     op->u.call.command.kind = META_IMAGE_UNLOCK;
-    op->u.call.command.image = i != NULL ? i->id : 0;
-    if (i != NULL)
-        admin_submit(op);
-    else
-        admin_answer_not_found(op, "image");
+    op->u.call.command.image = i->id;
+    admin_submit(op);
 }
 
 static void fence_on_done(struct admin_fence *f)
@@ -332,14 +339,10 @@ void admin_fence_image(struct admin_op *op, const struct map_image *i)
 
 void admin_image_fence(struct admin_op *op)
 {
-    const struct map_image *i = map_image_by_name(op->admin->map, op->name);
+    const struct map_image *i = admin_current_image(op);
 
-    if (admin_look_first(op))
+    if (i == NULL)
         return;
-    if (i == NULL) {
-        admin_answer_not_found(op, "image");
-        return;
-    }
     fence_set(op, i);
     admin_request_id(op, op->u.fence.request_id);
     admin_begin(op, fence_send);
