@@ -46,13 +46,13 @@ struct gw_traffic {
 
 /* An NBD connection or an NVMe controller that has an image open. */
 struct gw_client {
-    char image[2 * META_NAME_MAX]; /* or a snapshot; may predate a rename */
-    uint64_t number;               /* of the image */
+    uint64_t number; /* of the image */
     uint64_t age_ns;
     struct gw_counts counts;
     const char *host_nqn; /* valid during this turn of the loop; NULL: NBD */
     struct loop_addr address;
     bool has_pen, is_standby;
+    char image[2 * META_NAME_MAX]; /* or a snapshot; may predate a rename */
 };
 
 #endif /* GW_BLOCK_H */
