@@ -17,6 +17,7 @@ static const struct source headers[] = {
     {"aws:referer", "referer"},
     {"aws:useragent", "user-agent"},
     {"s3:if-match", "if-match"},
+    {"s3:if-none-match", "if-none-match"},
     AMZ("server-side-encryption-customer-algorithm"),
 };
 
@@ -75,9 +76,6 @@ static struct slice gather(struct s3_request *r)
                     s3_slice(r->server->config.is_https ? "true" : "false")) &&
                 add_headers(&context, r, headers, COUNT_OF(headers));
 
-    /* Policies demand this key to forbid overwrites, which an ETag would not prevent. */
-    if (s3_slice_is(s3_header(&r->headers, "if-none-match"), "*"))
-        fits = fits && add(&context, "s3:if-none-match", s3_slice("*"));
     if (r->op->kind != S3_KIND_GET)
         fits = fits && add_headers(&context, r, headers_of_changes, COUNT_OF(headers_of_changes));
 

@@ -46,29 +46,18 @@ static enum s3_step judge_size(struct s3_request *r)
     return S3_GO_ON;
 }
 
-/* Not a list, a weak ETag or a quoted *, which would pass for an ETag that no object has. */
-static bool is_one_etag(struct slice text)
-{
-    return text.len > 0 && memchr(text.base, ',', text.len) == NULL &&
-           memchr(text.base, '/', text.len) == NULL && memchr(text.base, '*', text.len) == NULL;
-}
-
 enum s3_step s3_put_conditions(struct s3_request *r)
 {
     struct bucket_request *q = &r->meta.request;
     struct slice none = s3_header(&r->headers, "if-none-match");
     struct slice match = s3_header(&r->headers, "if-match");
 
-    q->if_absent = s3_slice_is(none, "*");
-    q->if_differs = none.base != NULL && !q->if_absent;
+    if (none.base != NULL && !s3_slice_is(none, "*"))
+        return s3_refuse(r, S3_NOT_IMPLEMENTED, "If-None-Match of a change can only be *.");
+    q->if_absent = none.base != NULL;
     q->if_match_any = s3_slice_is(match, "*");
     q->if_match = match.base != NULL && !q->if_match_any;
-    if (q->if_differs && (q->if_match || !is_one_etag(none)))
-        return s3_refuse(r, S3_NOT_IMPLEMENTED,
-                         "The conditions of a write can name only one strong ETag.");
-    if (q->if_differs && !r->key.knows_versions)
-        return s3_refuse_below_level(r);
-    if ((q->if_match || q->if_differs) && !s3_etag_parse(q->if_match ? match : none, &q->match))
+    if (q->if_match && !s3_etag_parse(match, &q->match))
         q->match = s3_etag_of_nothing;
     return S3_GO_ON;
 }

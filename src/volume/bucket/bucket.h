@@ -251,7 +251,6 @@ struct bucket_request {
     /* Conditions on what is under the key now, else -ECANCELED (412); judged in the transaction. */
     bool if_absent;    /* If-None-Match: * */
     bool if_match;     /* this etag; nothing there: -ENOENT */
-    bool if_differs;   /* If-None-Match: this etag. From feature level 3 on */
     bool if_match_any; /* If-Match: *; nothing there: -ENOENT */
     struct bucket_etag match;
     /* COPY, PART_COPY: the object source_id under this name, else -ESTALE: look again. */

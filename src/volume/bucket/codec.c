@@ -51,8 +51,7 @@ enum {
     IF_MATCH_ANY = 4,
     SET_HEADERS = 8,
     READS_PUBLIC = 16,
-    IF_DIFFERS = 32,
-    REQUEST_FLAGS = 63,
+    REQUEST_FLAGS = 31,
 
     MINE = 1, /* of a reply */
     MORE = 2,
@@ -239,7 +238,7 @@ static uint8_t request_flags(const struct bucket_request *req)
 {
     return (uint8_t)((req->if_absent ? IF_ABSENT : 0) | (req->if_match ? IF_MATCH : 0) |
                      (req->if_match_any ? IF_MATCH_ANY : 0) | (req->set_headers ? SET_HEADERS : 0) |
-                     (req->reads_public ? READS_PUBLIC : 0) | (req->if_differs ? IF_DIFFERS : 0));
+                     (req->reads_public ? READS_PUBLIC : 0));
 }
 
 static void extension_put(const struct bucket_request *req, uint8_t *out)
@@ -370,7 +369,6 @@ int bucket_request_decode(struct slice bytes, struct bucket_request *out)
         .if_absent = p[1] & IF_ABSENT,
         .if_match = p[1] & IF_MATCH,
         .if_match_any = p[1] & IF_MATCH_ANY,
-        .if_differs = p[1] & IF_DIFFERS,
         .set_headers = p[1] & SET_HEADERS,
         .reads_public = p[1] & READS_PUBLIC,
         .access = p[141],

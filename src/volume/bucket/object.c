@@ -74,7 +74,7 @@ static int object_judge(const struct bucket_call *c, const struct bucket_object_
     bool is_there = row->body != 0;
     const bool matches = is_there && memcmp(&req->match, &there->etag, sizeof(req->match)) == 0;
 
-    if ((req->if_absent && is_there) || (req->if_differs && matches))
+    if (req->if_absent && is_there)
         return -ECANCELED;
     if ((req->if_match || req->if_match_any) && !is_there)
         return -ENOENT;

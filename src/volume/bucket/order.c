@@ -26,9 +26,9 @@ bool bucket_copies_onto_itself(const struct bucket_request *req)
 /* Does what comes of it depend on what is under its key before? */
 static bool depends(const struct bucket_request *req)
 {
-    return req->if_absent || req->if_differs || req->if_match || req->if_match_any ||
-           req->op == BUCKET_ACCESS || req->op == BUCKET_AMEND || req->op == BUCKET_CONFIGURE ||
-           req->version != 0 || bucket_copies_onto_itself(req);
+    return req->if_absent || req->if_match || req->if_match_any || req->op == BUCKET_ACCESS ||
+           req->op == BUCKET_AMEND || req->op == BUCKET_CONFIGURE || req->version != 0 ||
+           bucket_copies_onto_itself(req);
 }
 
 /* Only a ticket of the owner that makes the change is stored. For any other change (also without a

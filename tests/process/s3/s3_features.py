@@ -152,9 +152,10 @@ def conditions(bucket, at):
         writer.meta.events.register("before-call.s3", lambda params, **_: params["headers"].update({"If-None-Match": etag}))
         return outcome(writer.put_object, **at)
     old = s3.put_object(**at, Body=b"old")["ETag"]
-    assert [put_unless(etag) for etag in (old, f'"x", {old}', '"x"', old)] == ["PreconditionFailed", "NotImplemented", "OK", "OK"]
+    assert [put_unless(etag) for etag in (old, '"x"', "*")] == ["NotImplemented", "NotImplemented", "PreconditionFailed"]
     set_policy(bucket, statement(bucket + "/*", "s3:PutObject", "*", "Deny", Condition={"Null": {"s3:if-none-match": True}}))
-    assert [put_unless(etag) for etag in (old, "*")] == [DENIED, "PreconditionFailed"]
+    refused(DENIED, s3.put_object, **at)
+    assert [put_unless(etag) for etag in ('"x"', "*")] == ["NotImplemented", "PreconditionFailed"]
 
 
 def grants(bucket, at):
