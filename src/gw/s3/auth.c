@@ -123,12 +123,12 @@ static enum s3_error claim_check_time(const struct claim *c, int64_t now, struct
     if (!auth->is_presigned)
         return c->at > now + S3_SKEW_S || c->at < now - S3_SKEW_S ? S3_REQUEST_TIME_TOO_SKEWED
                                                                   : S3_OK;
-    if (!s3_slice_to_u64(s3_param(&target->params, "X-Amz-Expires"), &expires) || expires < 1 ||
+    if (!s3_slice_to_u64(s3_param(&target->params, "X-Amz-Expires"), &expires) ||
         expires > S3_EXPIRES_MAX_S)
         return refuse_form(auth, "X-Amz-Expires is a number of seconds from 1 to 604800.");
     if (c->at > now + S3_SKEW_S)
         return refuse(auth, S3_ACCESS_DENIED, "The presigned URL is not valid yet.");
-    if (now > c->at + (int64_t)expires)
+    if (expires == 0 || now > c->at + (int64_t)expires)
         return refuse(auth, S3_ACCESS_DENIED, "The presigned URL has expired.");
     return S3_OK;
 }

@@ -235,7 +235,7 @@ static void errors_of_presigned_urls_have_their_codes(void **state)
         enum s3_error error;
     } cases[] = {
         {"Expires=86400", "Expires=604801", S3_AUTHORIZATION_QUERY_PARAMETERS_ERROR},
-        {"Expires=86400", "Expires=0", S3_AUTHORIZATION_QUERY_PARAMETERS_ERROR},
+        {"Expires=86400", "Expires=0", S3_ACCESS_DENIED},
         {"Expires=86400", "Expires=-1", S3_AUTHORIZATION_QUERY_PARAMETERS_ERROR},
         {"Expires=86400", "Expires=604800", S3_SIGNATURE_DOES_NOT_MATCH},
         {"X-Amz-Date=2", "X-Amz-Data=2", S3_AUTHORIZATION_QUERY_PARAMETERS_ERROR},
