@@ -92,6 +92,10 @@ const struct setting settings[SETTINGS] = {
         {"s3.compliance_max", SETTING_TIME, true, 36525 * DAY, MINUTE, 36525 * DAY,
          "the longest compliance retention that S3 users may set, and so how long they can prevent "
          "a rollback of the buckets; `off` allows none"},
+    [SETTING_S3_OWNERSHIP] =
+        {"s3.ownership", SETTING_OWNERSHIP, true, 0, OWNERSHIP_WRITER, OWNERSHIP_ENFORCED,
+         "default object ownership of new buckets: `BucketOwnerEnforced` disables ACLs, and the "
+         "other two let uploaders read and share their uploads"},
     [SETTING_TRASH_KEEP] = {"trash.keep", SETTING_TIME, true, 7 * DAY, MINUTE, 366 * DAY,
                             "how long deleted images stay restorable, unless their space is "
                             "needed; `off` disables the trash"},
@@ -141,22 +145,33 @@ static bool percent_parse(const char *text, uint64_t *out)
     return (*text == '\0' || strcmp(text, "%") == 0) && str_to_u64(digits, out);
 }
 
-static const char *const levels[] = {
-    [LOG_DEBUG] = "debug", [LOG_INFO] = "info", [LOG_WARN] = "warn", [LOG_ERROR] = "error"};
-
-static bool level_parse(const char *text, uint64_t *out)
+/* The name of a value from s->min to s->max, or NULL if the setting is a quantity. */
+static const char *word_of(const struct setting *s, uint64_t value)
 {
-    for (size_t i = 0; i < COUNT_OF(levels); i++) {
-        *out = i;
-        if (strcasecmp(text, levels[i]) == 0)
+    static const char *const levels[] = {
+        [LOG_DEBUG] = "debug", [LOG_INFO] = "info", [LOG_WARN] = "warn", [LOG_ERROR] = "error"};
+    static const char *const ownerships[] = {[OWNERSHIP_WRITER] = "ObjectWriter",
+                                             [OWNERSHIP_PREFERRED] = "BucketOwnerPreferred",
+                                             [OWNERSHIP_ENFORCED] = "BucketOwnerEnforced"};
+
+    return s->kind == SETTING_LEVEL       ? levels[value]
+           : s->kind == SETTING_OWNERSHIP ? ownerships[value]
+           : s->kind == SETTING_SWITCH    ? "on"
+                                          : NULL;
+}
+
+static bool word_parse(const struct setting *s, const char *text, uint64_t *out)
+{
+    for (*out = s->min; *out <= s->max; ++*out) {
+        if (strcasecmp(text, word_of(s, *out)) == 0)
             return true;
     }
     return false;
 }
 
-static bool value_parse(enum setting_kind kind, const char *text, uint64_t *out)
+static bool value_parse(const struct setting *s, const char *text, uint64_t *out)
 {
-    switch (kind) {
+    switch (s->kind) {
     case SETTING_TIME:
         return str_to_ns(text, out) && *out % 1000 == 0;
     case SETTING_RATE:
@@ -166,10 +181,9 @@ static bool value_parse(enum setting_kind kind, const char *text, uint64_t *out)
     case SETTING_PERCENT:
         return percent_parse(text, out);
     case SETTING_LEVEL:
-        return level_parse(text, out);
     case SETTING_SWITCH:
-        *out = 1;
-        return strcasecmp(text, "on") == 0;
+    case SETTING_OWNERSHIP:
+        return word_parse(s, text, out);
     }
     return false;
 }
@@ -180,7 +194,7 @@ bool setting_parse(const struct setting *s, const char *text, uint64_t *out)
         *out = 0;
         return true;
     }
-    return value_parse(s->kind, text, out) && *out >= s->min && *out <= s->max;
+    return value_parse(s, text, out) && *out >= s->min && *out <= s->max;
 }
 
 struct unit {
@@ -202,13 +216,12 @@ void setting_format(const struct setting *s, uint64_t value, char *dst, size_t d
                                         {"s", NS_PER_S}, {"ms", NS_PER_MS}, {"us", 1000}};
     static const struct unit sizes[] = {
         {"T", MIB << 20}, {"G", MIB << 10}, {"M", MIB}, {"K", 1024}, {"", 1}};
+    const char *word = word_of(s, value);
 
     if (s->has_off && value == 0)
         snprintf(dst, dst_size, "off");
-    else if (s->kind == SETTING_SWITCH)
-        snprintf(dst, dst_size, "on");
-    else if (s->kind == SETTING_LEVEL)
-        snprintf(dst, dst_size, "%s", levels[value]);
+    else if (word != NULL)
+        snprintf(dst, dst_size, "%s", word);
     else if (s->kind == SETTING_TIME || s->kind == SETTING_RATE)
         unit_format(s->kind == SETTING_TIME ? times : sizes, value, dst, dst_size);
     else
@@ -230,6 +243,8 @@ void setting_takes(const struct setting *s, char *dst, size_t dst_size)
         snprintf(dst, dst_size, "debug, info, warn or error");
     else if (s->kind == SETTING_SWITCH)
         snprintf(dst, dst_size, "on or off");
+    else if (s->kind == SETTING_OWNERSHIP)
+        snprintf(dst, dst_size, "ObjectWriter, BucketOwnerPreferred, BucketOwnerEnforced or off");
     else
         snprintf(dst, dst_size, "%s from %s to %s%s", kinds[s->kind], min, max,
                  s->has_off ? ", or off" : "");

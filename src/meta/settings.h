@@ -47,6 +47,7 @@ enum setting_id {
     SETTING_S3_LIFECYCLE_DAY,
     SETTING_S3_SHARDS,
     SETTING_S3_COMPLIANCE_MAX,
+    SETTING_S3_OWNERSHIP,
     SETTINGS,
     /* Set by `jobs pause`, to when it was done: milliseconds since 1970. */
     SETTING_PAUSE_RECOVERY = SETTINGS,
@@ -61,13 +62,16 @@ static_assert((int)SETTINGS <= (int)SETTINGS_MAX, "nobody learns more of them");
 static_assert((int)SETTINGS_ALL <= 64, "a word has a bit for each");
 
 enum setting_kind {
-    SETTING_TIME,    /* ns */
-    SETTING_RATE,    /* bytes a second */
-    SETTING_COUNT,   /* */
-    SETTING_PERCENT, /* */
-    SETTING_LEVEL,   /* enum log_level */
-    SETTING_SWITCH,  /* 1: on */
+    SETTING_TIME,      /* ns */
+    SETTING_RATE,      /* bytes a second */
+    SETTING_COUNT,     /* */
+    SETTING_PERCENT,   /* */
+    SETTING_LEVEL,     /* enum log_level */
+    SETTING_SWITCH,    /* 1: on */
+    SETTING_OWNERSHIP, /* enum setting_ownership */
 };
+
+enum setting_ownership { OWNERSHIP_WRITER = 1, OWNERSHIP_PREFERRED, OWNERSHIP_ENFORCED };
 
 struct setting {
     const char *name; /* PART.WHAT */

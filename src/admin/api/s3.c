@@ -10,6 +10,7 @@
 #include "admin/json.h"
 #include "base/text.h"
 #include "gw/s3/http.h"
+#include "gw/s3/s3.h"
 #include "meta/level.h"
 #include "meta/s3.h"
 #include "net/seal.h"
@@ -423,7 +424,8 @@ static bool bucket_parse(struct admin_op *op, json_t *body, struct bucket_reques
 static void bucket_begin(struct admin_op *op)
 {
     const struct map_volume *v = map_volume_of_buckets(op->admin->map);
-    struct bucket_request request = {.op = BUCKET_MAKE};
+    struct bucket_request request = {.op = BUCKET_MAKE,
+                                     .access = s3_default_ownership(op->admin->map)};
     struct problem p;
     json_t *body = admin_body(op, &p);
     bool is_good = body != NULL && bucket_parse(op, body, &request, &p);

@@ -51,6 +51,8 @@ enum s3_step s3_ownership_take_header(struct s3_request *r)
     struct slice name = s3_header(&r->headers, "x-amz-object-ownership");
     struct bucket_request *q = &r->meta.request;
 
+    if (name.base == NULL)
+        q->access |= r->key.default_ownership;
     for (size_t i = 0; i < COUNT_OF(s3_xml_ownerships) && r->key.knows_access; i++) {
         if (s3_slice_is(name, s3_xml_ownerships[i].name))
             q->access |= s3_xml_ownerships[i].bits;

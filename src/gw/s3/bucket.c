@@ -35,8 +35,19 @@ static enum s3_step read_configuration(struct s3_request *r)
     return s3_ownership_take_header(r);
 }
 
-/* A bucket that one has already is made again, as in the first region of S3: tools rely on it. Its ACL
- * becomes that of the request, and its object ownership, if it names one. */
+/* The bucket's ACL becomes that of the request, and so does its ownership, if the request names one. */
+static enum s3_step reset_access(struct s3_request *r)
+{
+    const bool names_ownership = s3_header(&r->headers, "x-amz-object-ownership").base != NULL;
+    const uint8_t mask = BUCKET_PUBLIC_READ | (names_ownership ? BUCKET_OWNERSHIP : 0);
+
+    r->meta.request.action = r->key.knows_versions ? ACTION_PUT_BUCKET_ACL : ACTION_NONE;
+    r->meta.request.access &= mask;
+    r->state = RESETS;
+    return s3_acl_ask(r, mask);
+}
+
+/* Creating a bucket that one already owns succeeds, as in us-east-1: tools rely on it. */
 static enum s3_step make_run(struct s3_request *r)
 {
     char path[BUCKET_NAME_MAX + 2] = "/";
@@ -53,11 +64,8 @@ static enum s3_step make_run(struct s3_request *r)
     if (is_there && (bucket_settings_find(r->meta.request.settings, BUCKET_LOCK).len > 0 ||
                      bucket_settings_find(r->meta.request.settings, BUCKET_TAGS).len > 0))
         return s3_refuse(r, S3_BUCKET_ALREADY_OWNED_BY_YOU, NULL); /* it would not get them */
-    if (is_there && r->key.knows_access) {
-        r->meta.request.action = r->key.knows_versions ? ACTION_PUT_BUCKET_ACL : ACTION_NONE;
-        r->state = RESETS;
-        return s3_acl_ask(r, BUCKET_PUBLIC_READ | (r->meta.request.access & BUCKET_OWNERSHIP));
-    }
+    if (is_there && r->key.knows_access)
+        return reset_access(r);
     if (!is_there && s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;
     memcpy(path + 1, r->target.bucket.base, r->target.bucket.len);

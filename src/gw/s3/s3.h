@@ -62,8 +62,9 @@ struct s3_key {
     char user[META_NAME_MAX]; /* whose buckets and objects it makes */
     uint64_t volume;          /* the catalog; in a request, the volume that is asked next */
     struct s3_volumes volumes, for_new; /* all, from the catalog on; s3_volumes_for_new() */
-    bool knows_access;   /* its owners know enum bucket_access and enum bucket_setting */
-    bool knows_versions; /* … and the extension of requests */
+    bool knows_access;         /* its owners know enum bucket_access and enum bucket_setting */
+    bool knows_versions;       /* … and the extension of requests */
+    uint8_t default_ownership; /* s3_default_ownership() */
     bool is_read_only;
     char scope[META_NAME_MAX]; /* scope_covers() */
     struct s3_master master;
@@ -78,6 +79,9 @@ struct s3_backend {
     /* As volume_io_start(). With -EKEYREVOKED it comes again. */
     void (*submit)(struct s3_backend *b, struct volume_io *io);
 };
+
+/* The BUCKET_OWNERSHIP bits of a new bucket whose creator chooses none. */
+uint8_t s3_default_ownership(const struct map *map);
 
 /* The buckets and keys of a cluster, by the newest map. */
 struct s3_volumes_backend {

@@ -27,6 +27,15 @@ static void follow_map(struct s3_volumes_backend *b, const struct map *map)
         b->guarded_ms = s3_guarded_ms(map);
 }
 
+uint8_t s3_default_ownership(const struct map *map)
+{
+    static const uint8_t bits[] = {[OWNERSHIP_WRITER] = BUCKET_WRITER_OWNS,
+                                   [OWNERSHIP_PREFERRED] = BUCKET_OWNER_PREFERRED,
+                                   [OWNERSHIP_ENFORCED] = BUCKET_OWNER_ENFORCED};
+
+    return bits[map_config(map, SETTING_S3_OWNERSHIP)];
+}
+
 static int backend_find_key(struct s3_backend *base, const char *access, struct s3_key *out)
 {
     struct s3_volumes_backend *b = container_of(base, struct s3_volumes_backend, base);
@@ -43,6 +52,7 @@ static int backend_find_key(struct s3_backend *base, const char *access, struct 
                            .volume = b->all.ids[0],
                            .volumes = b->all,
                            .for_new = b->for_new,
+                           .default_ownership = s3_default_ownership(map),
                            .knows_access = map->level >= META_LEVEL_ACCESS};
     if (k == NULL)
         return 0;

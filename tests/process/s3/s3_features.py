@@ -171,6 +171,24 @@ def grants(bucket, at):
     assert [outcome(who.get_object, **at) for who in (s3, bob)] == ["OK", DENIED]
 
 
+def ownership(bucket, at):
+    def created(name, **options):
+        s3.create_bucket(Bucket=name, **options)
+        return cli("bucket", "show", name)["ownership"]
+    names = (f"owned-{n}" for n in itertools.count())
+    owner = cli("bucket", "show", bucket)["user"]
+    for rule in "BucketOwnerEnforced", "ObjectWriter", "BucketOwnerPreferred", None:
+        cli("config", "set", "s3.ownership", rule or "off")
+        eventually(lambda: created(next(names)) == rule)
+        assert created(bucket) is None, "an existing bucket changed"
+        assert created(next(names), ObjectOwnership="ObjectWriter") == "ObjectWriter"
+        assert (outcome(s3.create_bucket, Bucket=next(names), ACL="public-read") == "OK") == (rule != "BucketOwnerEnforced")
+        name = cli("bucket", "create", next(names), "--user", owner)["name"]
+        assert cli("bucket", "show", name)["ownership"] == rule
+    for rule in "BucketOwnerEnforced", "ObjectWriter", "BucketOwnerPreferred":
+        assert created(bucket, ObjectOwnership=rule) == rule
+
+
 def limited(bucket, at):
     owner = cli("bucket", "show", bucket)["user"]
     reader, narrow = user(owner, "--read-only"), user(owner, "--bucket", "other,lim*")
@@ -300,7 +318,7 @@ def encryption(bucket, at):
 
 failed = []
 for test in (versions, parts, policies, dropbox, conditions, grants, limited, signatures, forms, quotas, unfinished, encryption,
-             lifecycle, locks):
+             ownership, lifecycle, locks):
     try:
         s3.create_bucket(Bucket=test.__name__)
         test(test.__name__, {"Bucket": test.__name__, "Key": "k"})
