@@ -92,10 +92,11 @@ const struct setting settings[SETTINGS] = {
         {"s3.compliance_max", SETTING_TIME, true, 36525 * DAY, MINUTE, 36525 * DAY,
          "the longest compliance retention that S3 users may set, and so how long they can prevent "
          "a rollback of the buckets; `off` allows none"},
-    [SETTING_S3_OWNERSHIP] =
-        {"s3.ownership", SETTING_OWNERSHIP, true, 0, OWNERSHIP_WRITER, OWNERSHIP_ENFORCED,
-         "default object ownership of new buckets: `BucketOwnerEnforced` disables ACLs, and the "
-         "other two let uploaders read and share their uploads"},
+    [SETTING_S3_OWNERSHIP] = {"s3.ownership", SETTING_OWNERSHIP, true, 0, OWNERSHIP_WRITER,
+                              OWNERSHIP_ENFORCED,
+                              "default object ownership of new buckets: `BucketOwnerEnforced` "
+                              "disables ACLs; with the other two, an upload belongs to its "
+                              "uploader, and the bucket's owner needs a grant to read it"},
     [SETTING_TRASH_KEEP] = {"trash.keep", SETTING_TIME, true, 7 * DAY, MINUTE, 366 * DAY,
                             "how long deleted images stay restorable, unless their space is "
                             "needed; `off` disables the trash"},

@@ -51,14 +51,15 @@ enum s3_step s3_ownership_take_header(struct s3_request *r)
     struct slice name = s3_header(&r->headers, "x-amz-object-ownership");
     struct bucket_request *q = &r->meta.request;
 
-    if (name.base == NULL)
+    if (name.base == NULL) {
         q->access |= r->key.default_ownership;
+        return S3_GO_ON; /* the bucket may exist, so the volume's owner checks the ACL */
+    }
     for (size_t i = 0; i < COUNT_OF(s3_xml_ownerships) && r->key.knows_access; i++) {
         if (s3_slice_is(name, s3_xml_ownerships[i].name))
             q->access |= s3_xml_ownerships[i].bits;
     }
-    return acl_grants_others(acl_effective(q->access, q->attrs.acl), s3_slice(r->key.user)) &&
-                   (q->access & BUCKET_OWNERSHIP) == BUCKET_OWNER_ENFORCED
+    return bucket_acl_conflicts(q, s3_slice(r->key.user))
                ? s3_refuse(r, S3_ACL_WITH_OWNERSHIP, NULL)
                : S3_GO_ON;
 }

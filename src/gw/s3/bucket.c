@@ -66,6 +66,8 @@ static enum s3_step make_run(struct s3_request *r)
         return s3_refuse(r, S3_BUCKET_ALREADY_OWNED_BY_YOU, NULL); /* it would not get them */
     if (is_there && r->key.knows_access)
         return reset_access(r);
+    if (r->state == ASKED && r->meta.result == 0 && r->meta.reply.status == -EOPNOTSUPP)
+        return s3_refuse(r, S3_ACL_WITH_OWNERSHIP, NULL);
     if (!is_there && s3_reply_check(r) == S3_REFUSED)
         return S3_REFUSED;
     memcpy(path + 1, r->target.bucket.base, r->target.bucket.len);

@@ -33,7 +33,7 @@ uint8_t s3_default_ownership(const struct map *map)
                                    [OWNERSHIP_PREFERRED] = BUCKET_OWNER_PREFERRED,
                                    [OWNERSHIP_ENFORCED] = BUCKET_OWNER_ENFORCED};
 
-    return bits[map_config(map, SETTING_S3_OWNERSHIP)];
+    return map->level >= META_LEVEL_VERSIONS ? bits[map_config(map, SETTING_S3_OWNERSHIP)] : 0;
 }
 
 static int backend_find_key(struct s3_backend *base, const char *access, struct s3_key *out)

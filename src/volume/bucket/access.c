@@ -134,6 +134,12 @@ static bool shares(const struct bucket_call *c)
     return acl_grants_others(acl_effective(c->req->access, c->req->attrs.acl), c->bucket.user);
 }
 
+bool bucket_acl_conflicts(const struct bucket_request *make, struct slice owner)
+{
+    return has_no_acls(make->access) &&
+           acl_grants_others(acl_effective(make->access, make->attrs.acl), owner);
+}
+
 static int acl_check(const struct bucket_call *c)
 {
     if (has_no_acls(c->bucket.access) && shares(c))

@@ -134,6 +134,8 @@ static int make(struct bucket_call *c)
         found(c);
         return -EEXIST;
     }
+    if (rc == -ENXIO && bucket_acl_conflicts(c->req, c->req->user))
+        return -EOPNOTSUPP;
     if (rc == -ENXIO && c->req->shard != 0 && c->req->action == ACTION_CREATE_BUCKET)
         return forward_add(c);
     if (rc == -ENXIO)

@@ -294,6 +294,9 @@ struct bucket_request {
     struct slice settings; /* MAKE, CONFIGURE */
 };
 
+/* Whether a BUCKET_MAKE both disables ACLs and grants access by one. It then gets -EOPNOTSUPP. */
+bool bucket_acl_conflicts(const struct bucket_request *make, struct slice owner);
+
 /* An entry of a list: a bucket, an object, a part or an upload; or a common prefix, which has only
  * a name, that ends with the delimiter. */
 struct bucket_entry {

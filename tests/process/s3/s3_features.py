@@ -180,9 +180,10 @@ def ownership(bucket, at):
     for rule in "BucketOwnerEnforced", "ObjectWriter", "BucketOwnerPreferred", None:
         cli("config", "set", "s3.ownership", rule or "off")
         eventually(lambda: created(next(names)) == rule)
-        assert created(bucket) is None, "an existing bucket changed"
+        assert created(bucket, ACL="public-read") is None, "an existing bucket changed"
         assert created(next(names), ObjectOwnership="ObjectWriter") == "ObjectWriter"
-        assert (outcome(s3.create_bucket, Bucket=next(names), ACL="public-read") == "OK") == (rule != "BucketOwnerEnforced")
+        public = outcome(s3.create_bucket, Bucket=next(names), ACL="public-read")
+        assert public == ("InvalidBucketAclWithObjectOwnership" if rule == "BucketOwnerEnforced" else "OK")
         name = cli("bucket", "create", next(names), "--user", owner)["name"]
         assert cli("bucket", "show", name)["ownership"] == rule
     for rule in "BucketOwnerEnforced", "ObjectWriter", "BucketOwnerPreferred":
@@ -318,7 +319,7 @@ def encryption(bucket, at):
 
 failed = []
 for test in (versions, parts, policies, dropbox, conditions, grants, limited, signatures, forms, quotas, unfinished, encryption,
-             ownership, lifecycle, locks):
+             lifecycle, locks, ownership):
     try:
         s3.create_bucket(Bucket=test.__name__)
         test(test.__name__, {"Bucket": test.__name__, "Key": "k"})
