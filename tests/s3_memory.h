@@ -145,10 +145,10 @@ static void s3_memory_answer(struct s3_memory *m, struct s3_meta *a)
     req.ticket_now = ++m->ticket_last;
     s3_memory_sql(m, "BEGIN");
     check(buckets_execute(m->buckets, &req, &reply, m->replies) == 0);
+    len = bucket_reply_encode(&reply, m->reply, sizeof(m->reply)); /* before cleaning reuses it */
     if (m->ticket_last % S3_MEMORY_CLEAN_EVERY == 0)
         s3_memory_clean(m, req.now_ns);
     s3_memory_sql(m, "COMMIT");
-    len = bucket_reply_encode(&reply, m->reply, sizeof(m->reply));
     check(len > 0 && len <= a->memory_size);
     memcpy(a->memory, m->reply, len);
     check(bucket_reply_decode((struct slice){a->memory, len}, &a->reply) == 0);
