@@ -666,6 +666,20 @@ void osd_reserve_handle(struct osd_pg *pg, struct rpc_request *req);
 void osd_room_handle(struct osd *o, struct rpc_request *req);
 void osd_usage_handle(struct osd *o, struct rpc_request *req);
 
+/* ---- space.c ---- */
+
+/* Room for a write on every needed member, as far as their last lease answers say. */
+bool osd_pg_has_room(const struct osd_pg *pg, enum osd_room what); /* NEW or RESERVE: everywhere */
+/* We have room, and what a member has said of its own is older than a lease. Or a quota is in the
+ * way, which the writer's newer map may have raised. */
+bool osd_pg_room_is_unknown(const struct osd_pg *pg, uint64_t writer_revision);
+/* How many blocks of its range the object has. */
+uint32_t osd_blocks_there(const struct store_object *object, const struct wire_osd_io *io);
+/* Is there room for zeros that hide what is below? */
+bool osd_has_room_to_cover(struct osd_pg *pg, const struct store_id *id,
+                           const struct wire_osd_io *io);
+int osd_space_admit(struct osd_pg *pg, const struct rpc_request *req, const struct wire_osd_io *io);
+
 /* ---- pg.c ---- */
 
 struct osd_pg *osd_pg_create(struct osd *o, uint64_t id);
@@ -690,11 +704,6 @@ uint32_t osd_pg_need(const struct osd_pg *pg, const struct store_id *id,
                      uint32_t need[OSD_MEMBERS_MAX]);
 bool osd_pg_in_set(const struct osd_pg *pg, uint32_t osd);
 uint64_t osd_pg_stale_of(const struct osd_pg *pg, uint32_t osd); /* 0: no row */
-/* Room for a write on every needed member, as far as their last lease answers say. */
-bool osd_pg_has_room(const struct osd_pg *pg, enum osd_room what); /* NEW or RESERVE: everywhere */
-/* We have room, and what a member has said of its own is older than a lease. Or a quota is in the
- * way, which the writer's newer map may have raised. */
-bool osd_pg_room_is_unknown(const struct osd_pg *pg, uint64_t writer_revision);
 /* A version for each write that may be let in; else a new epoch is on its way. */
 bool osd_pg_has_versions(const struct osd_pg *pg);
 /* Somebody brings us up to date in this epoch: what we have counts again. */
@@ -850,11 +859,6 @@ int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struc
 int osd_admit_look(const struct osd_pg *pg, const struct rpc_request *req, struct wire_osd_io *io);
 /* 1: it came before, or has nothing to do, and this took care of its answer. */
 int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_io *io);
-/* How many blocks of its range the object has. */
-uint32_t osd_blocks_there(const struct store_object *object, const struct wire_osd_io *io);
-/* Is there room for zeros that hide what is below? */
-bool osd_has_room_to_cover(struct osd_pg *pg, const struct store_id *id,
-                           const struct wire_osd_io *io);
 
 /* Of parts of blocks: what else these hold is read and written again, even if it writes zeros. */
 static inline bool osd_io_is_partial(const struct wire_osd_io *io)
