@@ -22,7 +22,7 @@ static void a_slow_round_trip_makes_nobody_wrong(void **state)
     }
     struct clock_lead ahead = clocks_lead_of(100000 + 5000, 4000, 100000 + 2000);
     assert_int_equal(clocks_ahead_ms(&v, &ahead), 5000);
-    struct clock_lead behind = clocks_lead_of(100000, 20, 100010 + 400 * DAY);
+    struct clock_lead behind = clocks_lead_of(100000, 20, (uint64_t)(100010 + 400 * DAY));
     assert_int_equal(clocks_ahead_ms(&v, &behind), -400 * DAY);
 }
 
