@@ -32,6 +32,8 @@ add_test(NAME layers COMMAND ${CMAKE_SOURCE_DIR}/tests/layers.py ${CMAKE_SOURCE_
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 skerry_programs(unit_tests tests/unit/*/test_*.c test tests/unit PkgConfig::CMOCKA)
 add_dependencies(test_store_mutants test_store_basic test_store_crash test_store_defrag test_store_fault) # it runs them
+target_sources(test_osd_full PRIVATE tests/sim/cluster/cluster.c)
+target_link_libraries(test_osd_full PRIVATE skerry_client)
 if(IS_DIRECTORY /dev/shm) # files in memory take another way
   foreach(contract test_io_contract test_io_uv_contract)
     add_test(NAME ${contract}_in_memory COMMAND ${contract} WORKING_DIRECTORY /dev/shm)

@@ -12,7 +12,7 @@
 enum obstacle_cause {
     OBSTACLE_LAYER_NO_SPACE = 1, /* subject: a layer that is merged or flattened */
     OBSTACLE_LAYER_UNREADABLE,   /* likewise */
-    OBSTACLE_MOVE_NO_SPACE,      /* subject: an OSD that a PG is to move to */
+    OBSTACLE_MOVE_NO_SPACE,      /* subject: an OSD that a PG is to be copied to */
 };
 
 enum { OBSTACLES_MAX = 8 };

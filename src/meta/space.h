@@ -8,7 +8,7 @@
 /* The trash is purged when less than a fifth of a pool's capacity is free. */
 enum { SPACE_TRASH_PART = 5 };
 
-/* Of the `capacity` that an OSD has for clients, what moves must leave free so that no trash is purged. */
+/* Of the `capacity` that an OSD has for clients, what moves and rebuilds must leave free so that no trash is purged. */
 uint64_t space_kept_from_moves(const struct map *m, const struct map_osd *osd, uint64_t capacity);
 
 /* It is down and not expected back. Only such members may be left behind by a PG that goes below

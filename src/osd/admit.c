@@ -323,12 +323,10 @@ static bool admit_fits_its_record(struct osd *o, const struct wire_osd_io *io)
 }
 
 static int admit_room(struct osd_pg *pg, const struct rpc_request *req,
-                      const struct wire_osd_io *io)
+                      const struct wire_osd_io *io, struct osd_space_grant *space)
 {
-    int result = osd_space_admit(pg, req, io);
+    int result = osd_space_admit(pg, req, io, space);
 
-    if (result == -ENOSPC && osd_pg_room_is_unknown(pg, req->revision))
-        return -EBUSY;
     if (result == 0 && (!admit_fits_its_record(pg->osd, io) || !osd_pg_has_versions(pg)))
         result = -EBUSY;
     MARK_IF(result == -ENOSPC, write_finds_no_room);
@@ -358,7 +356,8 @@ static bool admit_would_pile_up(const struct osd_pg *pg)
     return row != NULL && !map_pg_is_served(pg->osd->map, row);
 }
 
-int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_io *io)
+int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_io *io,
+                    struct osd_space_grant *space)
 {
     int result = admit_parse_write(req, io);
 
@@ -382,7 +381,7 @@ int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_
     if (result == 0 && io->is_held && RULE(snapshot_holds_writes))
         result = -EBUSY;
     if (result == 0)
-        result = admit_room(pg, req, io);
+        result = admit_room(pg, req, io, space);
     if (result == -ENOSPC && admit_drops_trim(pg, req, io))
         result = admit_answers(req);
     if (result == -ENOSPC)

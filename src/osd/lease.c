@@ -74,14 +74,6 @@ static struct osd_lease *lease_of(struct osd_pg *pg, uint32_t osd)
     return free_slot;
 }
 
-void osd_lease_note_full(struct osd_pg *pg, uint32_t osd)
-{
-    struct osd_lease *lease = lease_of(pg, osd);
-
-    if (lease != NULL)
-        lease->full = lease->tight = true;
-}
-
 bool osd_leased(const struct osd_pg *pg)
 {
     uint32_t need[OSD_MEMBERS_MAX];
@@ -166,10 +158,21 @@ static void lease_take(struct osd_lease_call *c, const uint8_t *item, uint32_t g
     uint64_t from_ns = MUTANT(lease_from_answer) ? loop_now(o->loop) : c->sent_ns;
     if (from_ns > l->sent_ns)
         l->sent_ns = from_ns;
-    l->full = grant >= LEASE_GRANTED_FULL;
-    l->tight = grant == LEASE_GRANTED_TIGHT;
     if (pg->pending_add == c->to)
         osd_pg_wake(pg);
+}
+
+/* Without a space report, a grant tells only roughly how full the disk is. */
+static void lease_guess_space(struct osd_lease_call *c, uint32_t grant)
+{
+    static const struct osd_tiers tiers[] = {
+        [LEASE_GRANTED] = {OSD_TIER_CLIENT, OSD_TIER_CLIENT},
+        [LEASE_GRANTED_FULL] = {OSD_TIER_REPAIR, OSD_TIER_CLIENT},
+        [LEASE_GRANTED_TIGHT] = {OSD_TIER_NONE, OSD_TIER_TRANSIENT},
+    };
+
+    if (grant != LEASE_REFUSED)
+        osd_peer(c->osd, c->to)->space.tiers = tiers[grant];
 }
 
 static void lease_on_answer(struct rpc_call *call)
@@ -184,12 +187,20 @@ static void lease_on_answer(struct rpc_call *call)
         list_for_each (pos, &o->ours)
             osd_pg_wake(container_of(pos, struct osd_pg, ours_link));
     }
-    if (call->status != 0 || call->reply_body.len != (c->count + 3) / 4) {
+    const size_t len = (c->count + 3) / 4;
+    const bool has_report = call->status == 0 && call->reply_body.len == len + WIRE_SPACE_SIZE;
+    if (call->status != 0 || (call->reply_body.len != len && !has_report)) {
         c->queue_count = 0; /* the next period asks anew */
         return;
     }
-    for (uint32_t i = 0; i < c->count; i++)
-        lease_take(c, lease_item(c, i), (uint32_t)granted[i / 4] >> (2 * (i % 4)) & 3u);
+    if (has_report)
+        osd_disk_report_take(o, c->to, granted + len);
+    for (uint32_t i = 0; i < c->count; i++) {
+        const uint32_t grant = (uint32_t)granted[i / 4] >> (2 * (i % 4)) & 3u;
+        lease_take(c, lease_item(c, i), grant);
+        if (!has_report)
+            lease_guess_space(c, grant);
+    }
     if (c->queue_count > 0) {
         o->leases_wanted = true;
         loop_wake(o->loop, &o->task);
@@ -451,15 +462,18 @@ void osd_lease_handle(struct osd *o, struct rpc_request *req)
         return;
     }
     uint64_t end_ns = osd_lease_end(loop_now(o->loop), get_u32(p + 4) * NS_PER_MS);
-    unsigned yes = osd_has_room(o, OSD_ROOM_NEW)       ? LEASE_GRANTED
-                   : osd_has_room(o, OSD_ROOM_RESERVE) ? LEASE_GRANTED_FULL
-                                                       : LEASE_GRANTED_TIGHT;
+    unsigned yes = osd_disk_has_space(o, OSD_TIER_CLIENT)     ? LEASE_GRANTED
+                   : osd_disk_has_space(o, OSD_TIER_METADATA) ? LEASE_GRANTED_FULL
+                                                              : LEASE_GRANTED_TIGHT;
     for (uint32_t i = 0; i < count; i++) {
         if (lease_grant(o, req, p + WIRE_LEASE_HEAD + WIRE_LEASE_ITEM * (size_t)i, end_ns))
             granted[i / 4] = (uint8_t)(granted[i / 4] | yes << (2 * (i % 4)));
     }
+    size_t len = (count + 3) / 4;
+    if (len + WIRE_SPACE_SIZE <= sizeof(granted))
+        len += osd_disk_report_put(o, granted + len);
     req->status = 0;
-    req->reply_body = (struct slice){granted, (count + 3) / 4};
+    req->reply_body = (struct slice){granted, len};
     rpc_reply(req);
 }
 

@@ -80,6 +80,9 @@ static void sub_step(struct task *task)
         MARK(sub_write_is_fenced_behind_the_store);
         s->osd->counters.epochs_refused_total++;
     }
+    uint8_t report[WIRE_SPACE_SIZE]; /* a body this short is copied by rpc_reply() */
+    if (osd_disk_report_is_due(s->osd, s->req->data_len))
+        s->req->reply_body = (struct slice){report, osd_disk_report_put(s->osd, report)};
     sub_finish(s, fenced ? -EAGAIN : s->sw.result);
 }
 

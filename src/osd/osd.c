@@ -949,6 +949,8 @@ static void osd_tick_pg(struct osd_pg *pg, uint64_t now)
         osd_tick_soon(pg->osd);
     osd_writes_tick(pg, now);
     osd_reads_tick(pg, now);
+    if (pg->view.stale_count > 0)
+        osd_space_release_tombstones(pg);
     if (pg->code.k != 0)
         osd_commits_step(pg);
 }
@@ -1384,7 +1386,7 @@ void osd_status(struct osd *o, struct osd_status *out)
         store_status(o->store, &out->store);
     if (!osd_is_left_out(o, out->slow_osd))
         out->slow_osd = 0;
-    out->full = o->store != NULL && !osd_has_room(o, OSD_ROOM_NEW);
+    out->full = o->store != NULL && !osd_disk_has_space(o, OSD_TIER_CLIENT);
     list_for_each (pos, &o->ours) {
         struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
         out->pgs_primary += pg->mine;

@@ -22,6 +22,7 @@
 #include "osd/osd.h"
 #include "osd/recovery/pace.h"
 #include "osd/slow.h"
+#include "osd/space.h"
 #include "osd/wire.h"
 
 enum {
@@ -164,6 +165,7 @@ struct osd_leg {
     bool is_misplaced; /* its shard is of another position */
     bool has_newer;    /* than what the write goes on top of */
     bool has_nothing;  /* although that is not above W */
+    uint32_t bytes;    /* in flight */
     uint64_t sent_ns, took_ns;
     uint64_t retry_ns; /* 0: at once */
     struct rpc_call call;
@@ -186,6 +188,7 @@ struct osd_write {
     bool zero, partial, local_started, local_done, refused;
     bool deletes; /* nothing of the object is left behind the zeros */
     bool covers;  /* the zeros hide what a layer below has */
+    struct osd_space_grant space;
     int refuse_status;
     int merge_result;
     uint64_t merge_bad; /* … and whose block that was (store_read.bad_image) */
@@ -296,8 +299,6 @@ struct osd_rotten {
 struct osd_lease { /* got from others (R7) */
     uint32_t osd;
     uint64_t sent_ns; /* 0: none */
-    bool full;        /* its store has no room beyond its reserve ... */
-    bool tight;       /* ... and little of that */
 };
 
 /* A member of S, in the life in which its copy was looked at. */
@@ -427,6 +428,7 @@ static_assert(WIRE_OSD_WINDOW % 64 == 0, "a bit for each seq");
 
 /* The incarnation an OSD had in the map that its address was last taken from. */
 struct osd_peer {
+    struct osd_disk_space space;
     struct slow_gauge slow; /* how long it takes to make a write durable; our own store too */
     uint32_t incarnation;
     struct osd_lease_call *lease_call; /* NULL: no PG of ours ever needed it */
@@ -456,14 +458,6 @@ struct osd_uses {
     uint32_t count, told_count;
     struct wire_room_pool now[WIRE_ROOM_POOLS_MAX], told[WIRE_ROOM_POOLS_MAX];
 };
-
-/* Space for a PG that is moving to this disk (room.c). The primary renews it until all is copied. */
-struct osd_reservation {
-    uint64_t pg, bytes;
-    uint64_t end_ns;
-};
-
-enum { OSD_RESERVATIONS_MAX = 128, OSD_RESERVATION_S = 5 };
 
 /* What was trimmed of an object in one go, and is still there (trim.c). */
 struct osd_trim {
@@ -585,8 +579,9 @@ struct osd {
     struct loop_msg *stop_msg;
     struct osd_status counters;
     struct osd_slow_ops slow_ops;
+    struct osd_disk_space space; /* as of the last osd_disk_tiers_now() */
     struct osd_reservation reservations[OSD_RESERVATIONS_MAX];
-    uint64_t refuses_moves_ns; /* until then, it reports that a move did not fit */
+    uint64_t refuses_moves_ns; /* until then, it reports that a copy did not fit */
 
     /* As the cluster has set them (settings.c). */
     uint64_t slow_op_ns, slow_out_ns; /* slow_out_ns 0: a slow OSD is not left out */
@@ -648,37 +643,6 @@ bool osd_was_nothing(struct osd *o, uint64_t pg, uint64_t client, uint64_t seq);
 void osd_note_refusal(struct osd *o, uint64_t pg, const struct wire_osd_io *io, int error);
 int osd_refusal_of(struct osd *o, uint64_t pg,
                    const struct wire_osd_io *io); /* 0: there was none */
-
-/* ---- room.c ---- */
-
-/* R13, in its simple form: room in the own store beyond a reserve. */
-enum osd_room {
-    OSD_ROOM_NEW,
-    OSD_ROOM_RECOVERY, /* what recovery brings */
-    OSD_ROOM_RESERVE,  /* WIRE_OSD_RESERVE */
-    OSD_ROOM_IN_PLACE, /* what replaces its own */
-    OSD_ROOM_COVER,    /* zeros that hide a layer below: only records */
-    OSD_ROOM_SPARE,    /* … and that nobody needs: half of the log is left for others */
-    OSD_ROOM_FREES,    /* what gives room back, but for the record of its request */
-};
-bool osd_has_room(struct osd *o, enum osd_room what);
-void osd_reserve_handle(struct osd_pg *pg, struct rpc_request *req);
-void osd_room_handle(struct osd *o, struct rpc_request *req);
-void osd_usage_handle(struct osd *o, struct rpc_request *req);
-
-/* ---- space.c ---- */
-
-/* Room for a write on every needed member, as far as their last lease answers say. */
-bool osd_pg_has_room(const struct osd_pg *pg, enum osd_room what); /* NEW or RESERVE: everywhere */
-/* We have room, and what a member has said of its own is older than a lease. Or a quota is in the
- * way, which the writer's newer map may have raised. */
-bool osd_pg_room_is_unknown(const struct osd_pg *pg, uint64_t writer_revision);
-/* How many blocks of its range the object has. */
-uint32_t osd_blocks_there(const struct store_object *object, const struct wire_osd_io *io);
-/* Is there room for zeros that hide what is below? */
-bool osd_has_room_to_cover(struct osd_pg *pg, const struct store_id *id,
-                           const struct wire_osd_io *io);
-int osd_space_admit(struct osd_pg *pg, const struct rpc_request *req, const struct wire_osd_io *io);
 
 /* ---- pg.c ---- */
 
@@ -858,7 +822,8 @@ int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struc
 /* The same of a request whose `io` is known: a look at what is there. */
 int osd_admit_look(const struct osd_pg *pg, const struct rpc_request *req, struct wire_osd_io *io);
 /* 1: it came before, or has nothing to do, and this took care of its answer. */
-int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_io *io);
+int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_io *io,
+                    struct osd_space_grant *space);
 
 /* Of parts of blocks: what else these hold is read and written again, even if it writes zeros. */
 static inline bool osd_io_is_partial(const struct wire_osd_io *io)
@@ -884,7 +849,8 @@ struct osd_own_write {
     uint32_t offset, len;
     uint8_t *data;
     const uint32_t *crcs;
-    bool covers;                         /* the zeros hide what is below */
+    bool covers;    /* the zeros hide what is below */
+    bool has_space; /* the caller has checked that; otherwise it may end with -ENOSPC */
     void (*done)(void *arg, int status); /* it has ended, and lets its data go */
     void *arg;
 };
@@ -925,7 +891,6 @@ void osd_leases_renew(struct osd *o);
 void osd_leases_request(struct osd *o);
 void osd_lease_handle(struct osd *o, struct rpc_request *req);
 void osd_release_handle(struct osd *o, struct rpc_request *req);
-void osd_lease_note_full(struct osd_pg *pg, uint32_t osd); /* as if it had said so with a lease */
 void osd_lease_release(struct osd_pg *pg);
 bool osd_leased(const struct osd_pg *pg);
 /* Requests for leases in a row that it has not answered, at most OSD_SILENT: it is not reached. */

@@ -4,131 +4,134 @@
 
 #include <errno.h>
 
-#include "meta/space.h"
+#include "meta/level.h"
 #include "net/wire_osd.h"
 #include "osd/layers/layers.h"
 #include "osd/recovery/recovery.h"
 
 enum {
-    WRITE_RECORD_BYTES = 512, /* of the log, that a write takes at most */
     BUCKETS_AT_ONCE = 8192,
+    RESERVE_BYTES_MIN = 16 << 20,
+    WINDOW_MIB_MAX = 1024,
+    PATIENCE_S = 3, /* several lease renewals, each of which lets shards commit */
 };
 
-/*
- * A twentieth of the store, if nothing else is set, at least 16 MiB, at most a quarter: for what was sent and must be
- * carried through, half of it for recovery, and a quarter more for the databases of volumes. Many
- * small objects use up the log before the slots, so of that an eighth is kept too.
- */
-static uint64_t kept_data(const struct osd *o, const struct store_status *st)
-{
-    uint64_t data = st->data_bytes * o->reserve_percent / 100;
-    uint64_t most = st->data_bytes / (o->reserve_percent <= 25 ? 4 : 2);
+/* ---- Tiers ---- */
 
-    if (data < 16 << 20)
-        data = 16 << 20;
+/* `disk.reserve`, but no more than a quarter of a small disk unless that is asked for. */
+static inline uint64_t kept_data(const struct osd *o, uint64_t data_bytes)
+{
+    const uint64_t most = o->reserve_percent <= 25 ? data_bytes / 4 : data_bytes / 2;
+    uint64_t data = data_bytes * o->reserve_percent / 100;
+
+    if (data < RESERVE_BYTES_MIN)
+        data = RESERVE_BYTES_MIN;
     return data < most ? data : most;
 }
 
-static uint64_t kept_log(const struct store_status *st)
+/* Small objects use up the log before the blocks, so it has a reserve too. */
+static inline uint64_t kept_log(uint64_t log_bytes)
 {
-    return st->log_bytes / 8;
+    return log_bytes / 8;
+}
+
+uint64_t osd_disk_floor(const struct osd *o, const struct store_space *space, enum osd_tier tier)
+{
+    return tier < OSD_TIER_TRANSIENT ? kept_data(o, space->data_bytes) >> tier : STORE_OBJECT_MAX;
+}
+
+static inline uint64_t log_floor(const struct store_space *space, enum osd_tier tier)
+{
+    const uint64_t kept = kept_log(space->log_bytes);
+    const uint64_t floor = tier < OSD_TIER_TRANSIENT ? kept - kept / 4 * tier : 0;
+
+    return floor > OSD_OBJECT_RECORD_BYTES ? floor : OSD_OBJECT_RECORD_BYTES;
 }
 
 static uint64_t records_in_flight(const struct osd *o)
 {
-    return (uint64_t)o->writes_pool.used * WRITE_RECORD_BYTES;
+    return (uint64_t)o->writes_pool.used * OSD_WRITE_RECORD_BYTES;
 }
 
-bool osd_has_room(struct osd *o, enum osd_room what)
+static struct osd_tiers tiers_after(struct osd *o, uint64_t bytes, uint64_t records)
 {
-    struct store_status st;
+    const struct store_space space = store_space(o->store);
+    struct osd_tiers t = osd_tiers_at(OSD_TIER_CLIENT);
 
-    store_status(o->store, &st);
-    uint64_t data = kept_data(o, &st), log = kept_log(&st), records = records_in_flight(o);
-    if (what == OSD_ROOM_RECOVERY) {
-        data /= 2;
-        log -= log / 4;
-    } else if (what == OSD_ROOM_RESERVE) {
-        data /= 4;
-        log /= 2;
-    } else if (what == OSD_ROOM_IN_PLACE) {
-        data = STORE_OBJECT_MAX;
-        log /= 2;
-    } else if (what == OSD_ROOM_COVER) {
-        data = 0;
-    } else if (what == OSD_ROOM_SPARE) {
-        data = 0;
-        log = st.log_bytes / 2;
-    }
-    if (what == OSD_ROOM_FREES)
-        return st.log_reserve_bytes > records;
-    return st.free_bytes > data + o->queued_bytes && st.log_free_bytes > log + records;
+    while (t.blocks < OSD_TIER_NONE &&
+           space.free_bytes <= osd_disk_floor(o, &space, t.blocks) + bytes)
+        t.blocks++;
+    while (t.log < OSD_TIER_NONE && space.log_free_bytes <= log_floor(&space, t.log) + records)
+        t.log++;
+    return t;
 }
 
-enum { REFUSAL_SHOWN_S = 30 }; /* a move that is still wanted is retried several times by then */
-
-/* Moves get none of the reserve, and must not cause the trash to be purged. */
-static uint64_t space_for_moves(struct osd *o)
+static void note_tiers(const struct osd *o, struct osd_disk_space *disk, struct osd_tiers tiers)
 {
-    struct store_status st;
-
-    store_status(o->store, &st);
-    const uint64_t reserve = kept_data(o, &st);
-    const uint64_t kept = reserve + space_kept_from_moves(o->map, map_osd(o->map, o->config.id),
-                                                          st.data_bytes - reserve);
-    return osd_has_room(o, OSD_ROOM_NEW) && st.free_bytes > kept ? st.free_bytes - kept : 0;
+    if (tiers.blocks < OSD_TIER_TRANSIENT)
+        disk->patient_ns = 0;
+    else if (tiers.blocks > disk->tiers.blocks)
+        disk->patient_ns = loop_now(o->loop) + PATIENCE_S * NS_PER_S;
+    disk->tiers = tiers;
 }
 
-static bool reservation_holds(const struct osd *o, const struct osd_reservation *r)
+struct osd_tiers osd_disk_tiers(struct osd *o)
 {
-    const struct map_pg *pg = loop_now(o->loop) < r->end_ns ? map_pg(o->map, r->pg) : NULL;
-
-    return pg != NULL && !map_pg_has(pg, o->config.id);
+    return tiers_after(o, o->queued_bytes, records_in_flight(o));
 }
 
-/*
- * A new move must fit beside all others. One that is under way only has to fit itself: what the others
- * have copied since their last renewal would count twice. It can still fail, as clients come first.
- */
-static int reserve_space(struct osd_pg *pg, uint64_t bytes)
+struct osd_tiers osd_disk_tiers_now(struct osd *o)
 {
-    struct osd *o = pg->osd;
-    struct osd_reservation *own = NULL, *unused = NULL;
-    uint64_t others = 0;
-
-    for (struct osd_reservation *r = o->reservations; r < o->reservations + OSD_RESERVATIONS_MAX;
-         r++) {
-        if (!reservation_holds(o, r))
-            unused = r;
-        else if (r->pg == pg->id)
-            own = r;
-        else
-            others += r->bytes;
-    }
-    if (own != NULL && bytes <= own->bytes)
-        others = 0;
-    own = own != NULL ? own : unused;
-    if (own == NULL)
-        return -EBUSY;
-    const uint64_t space = space_for_moves(o);
-    own->end_ns = 0;
-    if (space <= others || bytes > space - others) {
-        if (others == 0) /* otherwise some moves do go on */
-            o->refuses_moves_ns = loop_now(o->loop) + REFUSAL_SHOWN_S * NS_PER_S;
-        return -ENOSPC;
-    }
-    o->refuses_moves_ns = 0;
-    *own =
-        (struct osd_reservation){pg->id, bytes, loop_now(o->loop) + OSD_RESERVATION_S * NS_PER_S};
-    return 0;
+    note_tiers(o, &o->space, tiers_after(o, 0, 0));
+    return o->space.tiers;
 }
 
-void osd_reserve_handle(struct osd_pg *pg, struct rpc_request *req)
+bool osd_disk_has_space(struct osd *o, enum osd_tier tier)
 {
-    const bool is_valid = req->body.len == sizeof(uint64_t) && req->data_len == 0;
+    const struct store_space space = store_space(o->store);
 
-    rpc_reply_status(req, is_valid ? reserve_space(pg, get_u64(req->body.base)) : -EINVAL);
+    return space.free_bytes > osd_disk_floor(o, &space, tier) + o->queued_bytes &&
+           space.log_free_bytes > log_floor(&space, tier) + records_in_flight(o);
 }
+
+/* ---- Reports to primaries ---- */
+
+bool osd_disk_report_is_due(struct osd *o, uint32_t write_bytes)
+{
+    const struct store_space space = store_space(o->store);
+
+    return space.free_bytes <=
+               kept_data(o, space.data_bytes) + (uint64_t)OSD_WRITES_MAX * write_bytes ||
+           space.log_free_bytes <= kept_log(space.log_bytes);
+}
+
+/* All other OSDs together may have half of our free space in flight. */
+uint32_t osd_disk_report_put(struct osd *o, uint8_t *out)
+{
+    if (o->map->level < META_LEVEL_ALLOCATION)
+        return 0;
+    const struct osd_tiers tiers = osd_disk_tiers_now(o);
+    const uint32_t others = o->map->osds_count > 1 ? o->map->osds_count - 1 : 1;
+    const uint64_t mib = (store_space(o->store).free_bytes / 2 / others) >> 20;
+
+    out[0] = tiers.blocks;
+    out[1] = tiers.log;
+    put_u16(out + 2, (uint16_t)(mib < WINDOW_MIB_MAX ? mib : WINDOW_MIB_MAX));
+    return WIRE_SPACE_SIZE;
+}
+
+void osd_disk_report_take(struct osd *o, uint32_t from, const uint8_t *report)
+{
+    struct osd_disk_space *disk = &osd_peer(o, from)->space;
+    const uint32_t mib = get_u16(report + 2);
+
+    if (report[0] > OSD_TIER_NONE || report[1] > OSD_TIER_NONE || mib > WINDOW_MIB_MAX)
+        return;
+    note_tiers(o, disk, (struct osd_tiers){report[0], report[1]});
+    disk->window = mib > 0 ? mib << 20 : OSD_SMALL_MAX;
+}
+
+/* ---- Reports to nodes ---- */
 
 static bool has_quota(const struct osd *o, uint32_t pool)
 {
@@ -216,7 +219,7 @@ void osd_room_handle(struct osd *o, struct rpc_request *req)
 
     take_quotas(o, req);
     store_status(o->store, &st);
-    uint64_t log = kept_log(&st), data = kept_data(o, &st);
+    uint64_t log = kept_log(st.log_bytes), data = kept_data(o, st.data_bytes);
     struct wire_osd_room room = {.size = st.data_bytes,
                                  .used = st.data_bytes - st.free_bytes,
                                  .total = st.data_bytes - data,
@@ -224,7 +227,7 @@ void osd_room_handle(struct osd *o, struct rpc_request *req)
                                  .recovery_rate_milli = o->pace.copying ? o->pace.rate_milli : 0,
                                  .scrub_permille = st.scrub_permille,
                                  .scrub_started_s = st.scrub_started_s};
-    if (osd_has_room(o, OSD_ROOM_NEW)) {
+    if (osd_disk_has_space(o, OSD_TIER_CLIENT)) {
         room.left = st.free_bytes - data - o->queued_bytes;
         room.small_left = (st.log_free_bytes - log - records_in_flight(o)) / st.log_small_bytes;
     }

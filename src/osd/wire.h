@@ -21,6 +21,7 @@
  *     86  u16 0
  *     88  u32 crc[len / 4096], of a write only
  *   Data: `len` bytes, of a write only.
+ *   Answer: nothing, or a space report if the disk is nearly full.
  *
  * LEASE       primary -> member: grant leases
  *      0  u32 count
@@ -28,7 +29,7 @@
  *      8  per PG: u64 pg, u32 epoch, u32 flags, u64 W, u64 floor of tombstones
  *   The flag WIRE_LEASE_COMPLETE: the receiver is in S, and in the life in which its copy was checked.
  *   Answer: two bits per PG, lowest first: 0 refused, 1 granted, 2 granted and the store is full,
- *   3 granted and its reserve is nearly full too.
+ *   3 granted and its reserve is nearly full too. Then a space report, if the answer stays within 512 bytes.
  *
  * RELEASE     deposed primary -> member: it uses no lease of these PGs below this epoch any more
  *      0  u32 count
@@ -86,9 +87,15 @@
  *   Answer: u64 bits, of the objects that differ here; of a single one also u64 version and u64
  *   digest: what is here (store.h).
  *
- * RESERVE     primary -> newcomer of a move, from level 3: keep other moves out of this space
+ * RESERVE     primary -> newcomer, from level 3: keep other copies out of this space
  *      0  u64 bytes that are still to come; it replaces the PG's last reservation
- *   No answer but the status: -ENOSPC if they do not fit, -EBUSY if too many moves are under way.
+ *      8  u8 optional, from level 4: the priority (WIRE_RESERVE_*)
+ *   No answer but the status: -ENOSPC if they do not fit, -EBUSY if too many copies are under way.
+ *
+ * A space report, from level 4
+ *      0  u8 the first tier that has blocks left (osd/space.h)
+ *      1  u8 the first tier that has log space left
+ *      2  u16 MiB that the receiver may have in flight to this disk
  *
  * An object state
  *      0  u64 image
@@ -143,6 +150,14 @@ enum {
     WIRE_COMPARE_ITEM = 32,
     WIRE_COMPARE_MAX = 64,
     WIRE_STATE_SIZE = 80,
+    WIRE_RESERVE_SIZE = 8,
+    WIRE_SPACE_SIZE = 4,
+};
+
+enum {
+    WIRE_RESERVE_ROUTINE, /* stops before the trash would be purged */
+    WIRE_RESERVE_LAST,    /* the PG has lost all redundancy: up to the clients' limit */
+    WIRE_RESERVE_BLOCKED, /* it takes no writes without this member: half of the reserve too */
 };
 
 enum {

@@ -469,26 +469,35 @@ void store_close(struct store *s)
     free(s);
 }
 
+struct store_space store_space(const struct store *s)
+{
+    const uint64_t slots = s->slots_live + s->promised_slots;
+    const uint64_t records = s->live_bytes + s->promised_bytes, limit = write_log_limit(s);
+
+    return (struct store_space){
+        .data_bytes = s->slots_capacity * STORE_BLOCK,
+        .free_bytes = s->slots_capacity > slots ? (s->slots_capacity - slots) * STORE_BLOCK : 0,
+        .log_bytes = limit,
+        .log_free_bytes = limit > records ? limit - records : 0,
+        .log_reserve_bytes = s->live_limit > records ? s->live_limit - records : 0,
+    };
+}
+
 void store_status(struct store *s, struct store_status *out)
 {
+    const struct store_space space = store_space(s);
     uint64_t data =
         s->slots.count - (s->super.ring_first - 1) - s->super.ring_blocks - SUPER_COPIES;
 
     *out = s->counters;
     out->logdev = s->logdev != NULL ? s->super.logdev : NULL;
     out->size_bytes = s->super.blocks * STORE_BLOCK;
-    out->data_bytes = s->slots_capacity * STORE_BLOCK;
+    out->data_bytes = space.data_bytes;
     out->used_bytes = (data - s->slots.free - discard_held(s)) * STORE_BLOCK;
-    out->free_bytes = s->slots_capacity > s->slots_live + s->promised_slots
-                          ? (s->slots_capacity - s->slots_live - s->promised_slots) * STORE_BLOCK
-                          : 0;
-    out->log_bytes = write_log_limit(s);
-    out->log_free_bytes = out->log_bytes > s->live_bytes + s->promised_bytes
-                              ? out->log_bytes - s->live_bytes - s->promised_bytes
-                              : 0;
-    out->log_reserve_bytes = s->live_limit > s->live_bytes + s->promised_bytes
-                                 ? s->live_limit - s->live_bytes - s->promised_bytes
-                                 : 0;
+    out->free_bytes = space.free_bytes;
+    out->log_bytes = space.log_bytes;
+    out->log_free_bytes = space.log_free_bytes;
+    out->log_reserve_bytes = space.log_reserve_bytes;
     out->log_small_bytes = OBJECT_BYTES + OBJECT_BLOCK_BYTES;
     out->ring_blocks = s->super.ring_blocks;
     out->ring_used_blocks = ring_used(s);

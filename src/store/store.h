@@ -501,6 +501,13 @@ uint32_t store_count(struct store *s, uint64_t pg);
 /* The PGs that have objects here, in no order. Begin with `place` 0. False: there are no more. */
 bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg);
 
+/* The part of the status that writers ask for, at a fraction of its cost. */
+struct store_space {
+    uint64_t data_bytes, free_bytes;
+    uint64_t log_bytes, log_free_bytes, log_reserve_bytes;
+};
+struct store_space store_space(const struct store *s);
+
 struct store_status {
     uint64_t size_bytes, data_bytes, used_bytes,
         free_bytes; /* slots; used includes what waits to be reusable */

@@ -240,6 +240,12 @@ void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate)
     (void)s, (void)period_s, (void)rate;
 }
 
+struct store_space store_space(const struct store *s)
+{
+    (void)s;
+    return (struct store_space){1ull << 30, 1ull << 30, 1ull << 20, 1ull << 20, 0};
+}
+
 void store_status(struct store *s, struct store_status *out)
 {
     (void)s;

@@ -21,7 +21,9 @@ const struct health_code health_codes[] = {
      "Fewer than min_size replicas or shards are up, or a new primary is still activating (a few "
      "seconds).",
      "Start the nodes that `skerry osd list` shows as down, or wait if the groups are activating. "
-     "For a permanently lost disk, `skerry osd remove OSD --lost` reports what would be lost."},
+     "For a permanently lost disk, `skerry osd remove OSD --lost` reports what would be lost. If "
+     "space is lacking, add a disk, or delete an image or volume. Deleting files or objects takes "
+     "writes: lower `--min-size` with `skerry pool set` until that is done."},
     {"PG_IN_DOUBT", STATUS_ERROR,
      "Some placement groups serve no I/O, because a down disk may hold acknowledged writes that "
      "the others lack. They wait for that disk or for your decision.",
@@ -33,7 +35,8 @@ const struct health_code health_codes[] = {
      "Disks are full, and new data fails with \"no space left on device\". Reads, in-place "
      "overwrites and deletes still work, so `writable` stays yes.",
      "Data has grown, or the data of failed disks was rebuilt on the rest.",
-     "Delete data, or add disks with `skerry disk add PATH`. Space is freed in the background; "
+     "Delete data, or add disks with `skerry disk add PATH`. If snapshots hold the data, delete "
+     "them first. Space is freed in the background; "
      "`skerry status` shows what is pending."},
     {"NO_POOL", STATUS_WARN, "Nothing can be stored yet: the pool `default` is missing.",
      "Fewer hosts have a disk than the default pool has replicas.",
@@ -243,10 +246,10 @@ const struct health_code health_codes[] = {
     {"JOB_STALLED", STATUS_WARN,
      "A background job has made no progress for 20 s to 10 minutes, depending on its kind: a "
      "flatten, snapshot deletion, scheduled snapshot, pool conversion, image copy, CA rotation, or "
-     "a rebalance that does not fit. Paused jobs do not count.",
+     "a rebuild or rebalance that does not fit. Paused jobs do not count.",
      "Disks or nodes that it needs are down or full, or a block is unreadable. A conversion also "
      "waits for images that are in use, and stops if its command was interrupted. While the trash "
-     "holds images, a rebalance leaves a fifth of each disk free.",
+     "holds images, rebuilds and moves leave a fifth of each disk free.",
      "Resolve any other check first. `skerry jobs` says what each job waits for: start that node, "
      "stop that client, add disks, empty the trash, or run `skerry pool convert POOL --resume`. "
      "For a schedule, take a snapshot by hand: the error says why. If the wait is intended, run "

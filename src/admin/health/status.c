@@ -401,8 +401,9 @@ static void status_check_room(const struct status_input *in, struct status_repor
         c->count = r->osds_full;
         say(c->message,
             "disks are full: %s; new data is refused there, overwrites in place still work", full);
-        say(c->action, "%sdelete images%s, or add disks with skerry disk add PATH",
+        say(c->action, "%s%sdelete images%s, or add disks with skerry disk add PATH",
             map_has_trash(in->map) ? "empty the trash (skerry trash purge --all), " : "",
+            in->map->snapshots_count > 0 ? "delete snapshots, then " : "",
             in->map->volumes_count > 0
                 ? ", files or objects (their room takes minutes to come back)"
                 : "");
@@ -737,6 +738,17 @@ static bool status_lacks_hosts(const struct map *m, struct status_report *r)
     return false;
 }
 
+/* A PG is active below min_size only if no disk had space for another member. */
+static bool status_has_read_only_pg(const struct map *m)
+{
+    for (const struct map_pg *pg = m->pgs; pg < m->pgs + m->pgs_count; pg++) {
+        const struct map_pool *pool = map_pool(m, (uint32_t)(pg->id >> 32));
+        if (pool != NULL && pg->active && pg->set_count < pool->min_size)
+            return true;
+    }
+    return false;
+}
+
 static void status_blocked(const struct map *m, struct status_report *r)
 {
     struct status_check *c = status_add(r, "PG_BLOCKED", STATUS_ERROR);
@@ -757,6 +769,10 @@ static void status_blocked(const struct map *m, struct status_report *r)
             status_lacks_hosts(m, r)
                 ? "run skerry disk add on more hosts, or accept writes with fewer copies: skerry "
                   "pool set POOL --min-size N"
+            : status_has_read_only_pg(m)
+                ? "no disk has space to rebuild them: bring disks back, add one, or delete an "
+                  "image or volume; to delete files or objects, first lower min_size: skerry pool "
+                  "set POOL --min-size N"
                 : "start the nodes that are down, or bring disks back; skerry osd list shows whose "
                   "copies are missing");
     }

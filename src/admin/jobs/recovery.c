@@ -16,7 +16,6 @@ struct backlog {
 
 static void count_pg(const struct job_view *view, const struct map_pg *pg, struct backlog *b)
 {
-    const bool is_move = pg->set_count >= pg->target_count; /* a repair may use the reserve */
     bool is_pending = false, is_refused = false;
 
     for (uint32_t i = 0; i < pg->target_count; i++) {
@@ -24,7 +23,7 @@ static void count_pg(const struct job_view *view, const struct map_pg *pg, struc
         if (map_pg_has(pg, osd) || !status_osd_is_up(map_osd(view->map, osd)))
             continue;
         is_pending = true;
-        if (is_move && job_view_has_obstacle(view, OBSTACLE_MOVE_NO_SPACE, osd)) {
+        if (job_view_has_obstacle(view, OBSTACLE_MOVE_NO_SPACE, osd)) {
             is_refused = true;
             b->full_osd = osd;
         }
@@ -60,10 +59,16 @@ static void describe_full_osd(const struct map *m, uint32_t osd, char *dst, size
 {
     const struct map_osd *o = map_osd(m, osd);
 
-    snprintf(dst, dst_size, "osd.%u has no space for the data that is to move there%s", osd,
-             space_kept_from_moves(m, o, o->size) > 0
-                 ? ", and keeps a fifth free until the trash is emptied"
-                 : "");
+    if (space_kept_from_moves(m, o, o->size) > 0)
+        snprintf(dst, dst_size,
+                 "osd.%u has no space for more replicas, and keeps a fifth free until the trash is "
+                 "emptied: skerry trash purge --all",
+                 osd);
+    else
+        snprintf(dst, dst_size,
+                 "osd.%u has no space for more replicas: delete data, add disks, or lower its "
+                 "share with skerry osd reweight",
+                 osd);
 }
 
 static void list_recovery(const struct job_view *view, struct job_list *list)

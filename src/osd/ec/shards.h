@@ -148,6 +148,7 @@ struct osd_stripe {
     bool may_pass;           /* what has failed may go well next time */
     bool ignores_absent;     /* … but not because a member of S may come back */
     bool was_busy;           /* … somebody had too much to do */
+    bool is_measured;        /* all old data is fetched, for osd_stripe_growth() */
     bool is_of_sums;         /* the one row stands for all that a shard has (parity.c) */
     uint64_t changes_in;     /* the layer whose parity gets a change; 0: it is made anew */
     struct osd_stripe *anew; /* … whole parity, for shards that could not add it */
@@ -202,7 +203,11 @@ struct code_rows osd_stripe_rows(const struct osd_pg *pg, const struct wire_osd_
 /* Zeros over this range, with nothing below, take no slot on any shard. */
 bool osd_stripe_only_frees(const struct osd_pg *pg, const struct store_id *id,
                            const struct wire_osd_io *io);
-bool osd_stripe_is_of_rows(const struct osd_pg *pg, const struct wire_osd_io *io); /* whole ones */
+/* As far as our own index tells. An overwrite only borrows, unless osd_stripe_growth() finds more. */
+struct osd_cost osd_stripe_cost(const struct osd_pg *pg, const struct store_id *id,
+                                const struct wire_osd_io *io, bool is_zeros);
+/* The positions on which a write of data may allocate more than it frees. */
+uint32_t osd_stripe_growth(struct osd_write *w);
 /* The write has its turn. Fetches what it leaves of its rows, and then wakes it. -errno: not now. */
 int osd_stripe_open(struct osd_write *w);
 /* A snapshot has come between: what was fetched is not enough for rows in a new layer. */

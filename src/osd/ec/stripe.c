@@ -124,17 +124,13 @@ struct code_rows osd_stripe_rows(const struct osd_pg *pg, const struct wire_osd_
     return code_rows_of(&pg->code, io->offset / STORE_BLOCK, wire_pieces(io->offset, io->len), of);
 }
 
-bool osd_stripe_is_of_rows(const struct osd_pg *pg, const struct wire_osd_io *io)
-{
-    struct code_rows of[CODE_SHARDS_MAX];
-
-    return io_leaves(io, &pg->code, osd_stripe_rows(pg, io, of)) == 0;
-}
-
 bool osd_stripe_only_frees(const struct osd_pg *pg, const struct store_id *id,
                            const struct wire_osd_io *io)
 {
-    return osd_stripe_is_of_rows(pg, io) || io_spans_object(pg->osd, id, io);
+    struct code_rows of[CODE_SHARDS_MAX];
+
+    return io_leaves(io, &pg->code, osd_stripe_rows(pg, io, of)) == 0 ||
+           io_spans_object(pg->osd, id, io);
 }
 
 static uint32_t count_rows(struct osd *o, const struct store_id *id, struct code_rows rows)
@@ -147,6 +143,15 @@ static uint32_t count_rows(struct osd *o, const struct store_id *id, struct code
     for (uint32_t row = rows.first; row < rows.first + rows.count; row++)
         count += osd_has_block(own.present, row);
     return count;
+}
+
+static bool rows_are_below(struct osd *o, const struct store_id *top, struct code_rows rows)
+{
+    for (struct store_id id = *top; (id.image = osd_layer_below(o, id.image)) != 0;) {
+        if (count_rows(o, &id, rows) > 0)
+            return true;
+    }
+    return false;
 }
 
 /* The positions that it writes to, if fewer other OSDs have their old data than what it leaves of its rows; else 0. Zeros
@@ -178,7 +183,9 @@ static void write_on_gathered(struct osd_stripe *s)
 {
     struct osd_write *w = s->owner;
 
-    if (s->result == -EBADMSG && s->changes_in != 0) { /* what is lost can still be written anew */
+    /* What is lost can still be overwritten. */
+    if (s->result == -EBADMSG && (s->changes_in != 0 || s->is_measured)) {
+        s->is_measured = false;
         s->changes_in = 0;
         s->needs = write_needs;
         osd_stripe_gather(s, w->id.image, io_leaves(&w->io, &s->code, s->view.rows), 0);
@@ -213,12 +220,15 @@ int osd_stripe_open(struct osd_write *w)
     s->done = write_on_gathered;
     s->owner = w;
     s->wanted = w->deletes ? 0 : io_leaves(&w->io, code, rows);
-    const uint32_t old_parts = write_old_parts(w, s->wanted);
+    s->is_measured = w->space.is_exact && !w->zero;
+    if (s->is_measured)
+        s->wanted = code_data_positions(code);
+    const uint32_t old_parts = s->is_measured ? 0 : write_old_parts(w, s->wanted);
     if (old_parts != 0) {
         s->wanted = old_parts;
         s->changes_in = w->id.image;
     }
-    s->needs = old_parts == 0 ? write_needs : NULL;
+    s->needs = old_parts == 0 && !s->is_measured ? write_needs : NULL;
     w->merges_left = s->wanted != 0;
     if (s->wanted != 0)
         osd_stripe_gather(s, w->id.image, s->wanted, 0);
@@ -230,6 +240,68 @@ bool osd_stripe_is_outdated(const struct osd_write *w)
     if (w->stripe->changes_in != 0)
         return w->stripe->changes_in != w->id.image;
     return osd_shard_is_misplaced(w->pg, &w->id); /* in the layer that it goes to now */
+}
+
+/* ---- Writes: what they allocate ---- */
+
+struct osd_cost osd_stripe_cost(const struct osd_pg *pg, const struct store_id *id,
+                                const struct wire_osd_io *io, bool is_zeros)
+{
+    struct code_rows of[CODE_SHARDS_MAX];
+    const struct code_rows rows = osd_stripe_rows(pg, io, of);
+    const struct osd_cost all = {OSD_ALLOCATES, OSD_ALLOCATES};
+    struct osd_cost cost = {is_zeros ? OSD_FREE : OSD_BORROWS, OSD_BORROWS};
+    struct store_object own;
+
+    if (is_zeros && !osd_layers_have(pg->osd, id, io) && osd_stripe_only_frees(pg, id, io))
+        return (struct osd_cost){OSD_FREE, OSD_FREE};
+    if (!is_zeros && (!osd_look(pg->osd, id, &own) ||
+                      osd_blocks_there(&own, io) < wire_pieces(io->offset, io->len)))
+        return all;
+    const bool exists = store_lookup(pg->osd->store, id, &own);
+    for (struct code_rows row = {rows.first, 1}; row.first < rows.first + rows.count; row.first++) {
+        const bool is_new = !exists || !osd_has_block(own.present, row.first);
+        if (is_new)
+            cost.log = OSD_ALLOCATES;
+        if (io_leaves(io, &pg->code, row) == 0)
+            continue;
+        if (is_new && rows_are_below(pg->osd, id, row))
+            return all; /* the rest of the row is copied up */
+        cost.blocks = OSD_BORROWS;
+    }
+    return cost;
+}
+
+static bool is_zero(const uint8_t *data, size_t len)
+{
+    return data[0] == 0 && memcmp(data, data + 1, len - 1) == 0;
+}
+
+uint32_t osd_stripe_growth(struct osd_write *w)
+{
+    struct osd_stripe *s = w->stripe;
+    const struct code *code = &s->code;
+    int32_t blocks[CODE_SHARDS_MAX] = {0};
+    uint32_t growing = 0;
+
+    osd_stripe_restore(s, w->id.image, code_data_positions(code), code_parity_positions(code));
+    for (uint32_t at = 0, len; at < w->io.len; at += len) {
+        const uint32_t block = (w->io.offset + at) / STORE_BLOCK;
+        const uint32_t position = code_position_of(code, block), row = code_row_of(code, block);
+        const bool was_zero = is_zero(osd_stripe_at(s, position, row), STORE_BLOCK);
+        len = STORE_BLOCK - (w->io.offset + at) % STORE_BLOCK;
+        len = len < w->io.len - at ? len : w->io.len - at;
+        if (is_zero(w->data + at, len)) {
+            blocks[position] -= !was_zero && len == STORE_BLOCK;
+            continue;
+        }
+        blocks[position] += was_zero;
+        for (uint32_t p = code->k; p < code->n; p++)
+            blocks[p] += is_zero(osd_stripe_at(s, p, row), STORE_BLOCK);
+    }
+    for (uint32_t p = 0; p < code->n; p++)
+        growing |= (uint32_t)(blocks[p] > 0) << p;
+    return growing;
 }
 
 /* ---- Writes: what becomes of the rows ---- */
@@ -303,13 +375,9 @@ static bool write_empties_rows(const struct osd_write *w)
     const struct osd_stripe *s = w->stripe;
     const size_t len = (size_t)s->code.k * s->view.rows.count * STORE_BLOCK;
 
-    if (!w->zero || s->data[0] != 0 || memcmp(s->data, s->data + 1, len - 1) != 0)
+    if (!w->zero || !is_zero(s->data, len))
         return false;
-    for (struct store_id id = w->id; (id.image = osd_layer_below(w->osd, id.image)) != 0;) {
-        if (count_rows(w->osd, &id, s->view.rows) > 0 && RULE(zeros_hide))
-            return false;
-    }
-    return true;
+    return !rows_are_below(w->osd, &w->id, s->view.rows) || !RULE(zeros_hide);
 }
 
 static void write_make_holes(struct osd_write *w)

@@ -143,7 +143,7 @@ static void op_read(struct flatten_op *f)
         f->first = f->end == 0 ? b : f->first;
         f->end = b + 1;
     }
-    if (f->end == 0 || !osd_pg_has_room(f->pg, OSD_ROOM_NEW)) {
+    if (f->end == 0 || !osd_pg_has_space(f->pg, OSD_TIER_CLIENT)) {
         if (f->end != 0)
             osd_layer_note_result(f->osd, store_layer_number(f->to.image), -ENOSPC);
         op_end(f, f->end == 0);
@@ -214,6 +214,7 @@ static void op_write_next(struct flatten_op *f)
                                                               .len = (end - first) * STORE_BLOCK,
                                                               .data = op_block(f, first),
                                                               .crcs = f->crcs + first,
+                                                              .has_space = true,
                                                               .done = op_on_wrote,
                                                               .arg = f});
     if (!f->writing) /* too much is under way */

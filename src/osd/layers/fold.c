@@ -114,23 +114,6 @@ static void fold_on_read(struct store_read *r)
     loop_wake(f->osd->loop, &f->task);
 }
 
-/* What only hides gives room back when it folds. Removed files leave that, and may have filled the log with it. */
-static bool fold_has_room(struct osd_fold *f, const struct store_object *object)
-{
-    uint32_t crc;
-
-    f->may_grow = osd_pg_has_room(f->pg, OSD_ROOM_RESERVE);
-    if (f->may_grow)
-        return true;
-    for (uint32_t b = 0; b < STORE_BLOCKS_MAX; b++) {
-        if (osd_has_block(object->present, b) &&
-            (f->pg->code.k != 0 || !store_block_crc(f->osd->store, &f->from, b, &crc) ||
-             osd_takes_slot(&f->from, false, b, crc)))
-            return false;
-    }
-    return osd_has_room(f->osd, OSD_ROOM_FREES);
-}
-
 /* Nobody else writes to the object from now on. */
 static void fold_read(struct osd_fold *f)
 {
@@ -140,10 +123,11 @@ static void fold_read(struct osd_fold *f)
         fold_end(f); /* there is nothing, or another walk will find it */
         return;
     }
-    if (!fold_has_room(f, &object)) {
+    if (osd_pg_is_read_only(f->pg)) {
         fold_fail(f, -ENOSPC);
         return;
     }
+    f->may_grow = osd_pg_has_space(f->pg, OSD_TIER_TRANSIENT);
     memcpy(f->present, object.present, sizeof(f->present));
     f->next = 0;
     f->end = 0;
@@ -216,6 +200,7 @@ static void fold_write(struct osd_fold *f, const struct store_id *id, uint32_t f
                                                      .data = fate == BLOCK_WRITTEN ? data : NULL,
                                                      .crcs = f->crcs + first,
                                                      .covers = fate == BLOCK_COVERED,
+                                                     .has_space = f->may_grow,
                                                      .done = fold_on_wrote,
                                                      .arg = f});
     if (!f->writing) /* too much is under way: another walk will find it */
@@ -234,10 +219,6 @@ static void fold_write_next(struct osd_fold *f)
     for (end = first; end < f->end && block_fate(f, end) == fate; end++)
         ;
     f->next = end;
-    if (first < end && fate != BLOCK_ZEROED && !f->may_grow) {
-        fold_fail(f, -ENOSPC);
-        return;
-    }
     if (first < end) {
         fold_write(f, &f->to, first, end, fate);
         return;
@@ -430,8 +411,11 @@ static void folder_end_turn(struct osd *o, uint64_t now)
     fr->moved = fr->left = false;
 }
 
+/* Deep in the reserve they go one by one: many half-merged objects could leave no space to finish any. */
 static bool has_free_fold(const struct osd_folder *fr)
 {
+    if (is_busy_in(fr, NULL) && !osd_pg_has_space(fr->pg, OSD_TIER_REPAIR))
+        return false;
     for (uint32_t i = 0; i < FOLDS_AT_ONCE; i++) {
         if (fr->folds[i].state == FOLD_FREE)
             return true;

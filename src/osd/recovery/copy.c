@@ -772,14 +772,17 @@ static int32_t push_growth(struct osd *o, const struct osd_state *st)
 }
 
 /* Recovery must not use up what writes that were let in need. */
-static bool push_fits(struct osd *o, const struct osd_copy *c)
+static bool push_fits(struct osd_pg *pg, const struct osd_copy *c)
 {
+    struct osd *o = pg->osd;
     struct store_object own;
 
-    if (c->how == WIRE_PUSH_ACTIVATION || c->st.deleted || osd_has_room(o, OSD_ROOM_RECOVERY))
+    if (c->how == WIRE_PUSH_ACTIVATION || c->st.deleted)
         return true;
-    return store_lookup(o->store, &c->st.id, &own) &&
-           c->st.blocks <= osd_count_blocks(own.present) && push_growth(o, &c->st) <= 0;
+    if (store_lookup(o->store, &c->st.id, &own) && c->st.blocks <= osd_count_blocks(own.present) &&
+        (osd_disk_has_space(o, OSD_TIER_CLIENT) || push_growth(o, &c->st) <= 0))
+        return true;
+    return osd_reservation_draw(pg, c->st.blocks * STORE_BLOCK);
 }
 
 /* A push that comes late, when clients have written meanwhile, changes nothing. */
@@ -816,7 +819,7 @@ static int push_parse(struct osd_pg *pg, struct rpc_request *req, struct osd_cop
         MARK(push_behind_a_later_one_is_refused);
         return -EAGAIN;
     }
-    if (!push_fits(pg->osd, c))
+    if (!push_fits(pg, c))
         return -ENOSPC;
     pg->push_last = number;
     return 0;

@@ -1673,7 +1673,7 @@ void osd_peering_admit(struct osd_peering *p)
     for (uint32_t left = p->full_shards; left != 0; left &= left - 1) {
         const uint32_t osd = p->pg->view.holders[__builtin_ctz(left)];
         if (osd != p->pg->osd->config.id)
-            osd_lease_note_full(p->pg, osd);
+            osd_peer(p->pg->osd, osd)->space.tiers = osd_tiers_at(OSD_TIER_NONE);
     }
 }
 

@@ -19,7 +19,7 @@
  *   BELOW    if it has something newer than all that we have up to w: its list of what lies between
  *   COPYING  object by object, each write-locked while its copy is under way; from then on writes
  *            to it need the member. So do writes to what is equal, after the first copy. A write
- *            to any other object puts it on the list. A move copies only while its space is reserved
+ *            to any other object puts it on the list. Data is copied only into reserved space
  *   JOINING  nothing is left: the member is needed for every write, its lease is asked for, then
  *            GROW is proposed. It stays needed until the view tells what became of that
  *
@@ -38,7 +38,7 @@ enum recovery_state {
 enum { RECOVERY_LIST_PER_STEP = 256 };
 enum {
     RECOVERY_RETRY_MS = 500,
-    RECOVERY_NO_SPACE_MS = 5000,          /* until a move that did not fit is tried again */
+    RECOVERY_NO_SPACE_MS = 5000,          /* until a copy that did not fit is tried again */
     RECOVERY_RENEW_MS = 1000,             /* of its reservation */
     RECOVERY_ASK_AGAIN_MS = 50,           /* who has just come up has not heard of it yet */
     RECOVERY_TRIES = 10,                  /* then another member has its turn */
@@ -81,6 +81,7 @@ struct osd_recovery {
     uint64_t ours;        /* newest version above w that we have, of anything */
     uint64_t left;
     uint64_t bytes_left;        /* of objects that the member lacks altogether */
+    uint64_t bytes_there;       /* … and of those that it has listed */
     uint64_t reserved_ns;       /* when it last reserved them; 0: never */
     bool lacks_space;           /* that is why it failed */
     uint32_t copies, weight;    /* under way */
@@ -611,6 +612,17 @@ static void recovery_line_up(struct osd_recovery *r, struct recovery_object *obj
         list_push(&r->todo, &object->link);
 }
 
+/* Our shard stands for the member's, whose zeros may lie elsewhere. */
+static uint32_t recovery_allocated_bytes(struct osd *o, const struct store_object *own)
+{
+    uint64_t blocks[STORE_BLOCKS_MAX / 64];
+
+    store_zeros(o->store, &own->id, blocks);
+    for (uint32_t i = 0; i < COUNT_OF(blocks); i++)
+        blocks[i] = own->present[i] & ~blocks[i];
+    return osd_count_blocks(blocks) * STORE_BLOCK;
+}
+
 static void recovery_list_ours(struct osd_recovery *r)
 {
     struct osd *o = r->pg->osd;
@@ -634,8 +646,10 @@ static void recovery_list_ours(struct osd_recovery *r)
         object->is_judged = true;
         if (object->state == RECOVERY_OBJECT_DIFFERS)
             recovery_line_up(r, object, own.deleted);
-        if (object->theirs == 0 && object->bytes == 0) {
-            object->bytes = osd_count_blocks(own.present) * STORE_BLOCK;
+        if (object->theirs != 0) {
+            r->bytes_there += recovery_allocated_bytes(o, &own);
+        } else if (object->bytes == 0) {
+            object->bytes = recovery_allocated_bytes(o, &own);
             r->bytes_left += object->bytes;
         }
     }
@@ -761,17 +775,51 @@ static bool recovery_leaves_copies(const struct osd *o)
     return o->copies[OSD_COPY_OWN] < OSD_COPIES_OWN / 4 * 3;
 }
 
-/* R13. A missing replica needs no reservation: it may take half of the disk's reserve. */
+/* Otherwise the pool is taken to have been given more replicas. */
+static bool recovery_follows_loss(const struct osd_pg *pg)
+{
+    const struct map *m = pg->osd->map;
+    const struct map_pool *pool = map_pool(m, (uint32_t)(pg->id >> 32));
+
+    for (uint32_t i = 0; pool != NULL && i < m->osds_count; i++) {
+        if (!m->osds[i].up && map_pool_takes(pool, &m->osds[i]))
+            return true;
+    }
+    return pg->code.k != 0 || pg->view.stale_count > 0;
+}
+
+static uint8_t recovery_priority(const struct osd_recovery *r)
+{
+    const struct osd_pg *pg = r->pg;
+    const bool is_last = pg->view.set_count <= (pg->code.k != 0 ? pg->code.k : 1);
+
+    if (r->activating || osd_pg_is_read_only(pg) || osd_pg_writes_await_shard(pg))
+        return WIRE_RESERVE_BLOCKED;
+    return is_last && !recovery_is_move(pg) && recovery_follows_loss(pg) ? WIRE_RESERVE_LAST
+                                                                         : WIRE_RESERVE_ROUTINE;
+}
+
+/* It has a stale row, or lacked little from the start. */
+static bool recovery_is_return(const struct osd_recovery *r)
+{
+    return r->bound != 0 || (r->reserved_ns == 0 && r->bytes_left < r->bytes_there / 4);
+}
+
+/* R13. A member that returns reserves nothing: it only gets the writes that it missed, most of them in place. */
 static bool recovery_reserve(struct osd_recovery *r)
 {
     const struct osd *o = r->pg->osd;
     const uint64_t age_ns = r->reserved_ns != 0 ? loop_now(o->loop) - r->reserved_ns : UINT64_MAX;
+    const bool is_move = !r->activating && recovery_is_move(r->pg);
+    const bool has_priority = o->map->level >= META_LEVEL_ALLOCATION;
 
-    if (r->activating || !recovery_is_move(r->pg) || o->map->level < META_LEVEL_RESERVE)
+    if (is_move ? o->map->level < META_LEVEL_RESERVE : !has_priority || recovery_is_return(r))
         return true;
     if (age_ns >= RECOVERY_RENEW_MS * NS_PER_MS && !r->in_flight) {
         put_u64(r->body, r->bytes_left);
-        recovery_ask(r, r->member, WIRE_RESERVE, (struct slice){r->body, sizeof(uint64_t)});
+        r->body[WIRE_RESERVE_SIZE] = recovery_priority(r);
+        recovery_ask(r, r->member, WIRE_RESERVE,
+                     (struct slice){r->body, (size_t)WIRE_RESERVE_SIZE + has_priority});
     }
     return age_ns < OSD_RESERVATION_S * NS_PER_S / 2;
 }
@@ -786,6 +834,8 @@ static void recovery_copy_some(struct osd_recovery *r)
     while (!list_empty(&r->todo) && r->copies < most) {
         struct recovery_object *object = container_of(r->todo.next, struct recovery_object, link);
         uint32_t bytes, weight = recovery_weight(r->pg, &object->by_id.id, &bytes);
+        if (bytes > 0 && !recovery_reserve(r)) /* deletions go first, and may make the space */
+            return;
         if (!recovery_may_copy(r, weight) ||
             (kind == OSD_COPY_OWN && !recovery_leaves_copies(r->pg->osd)))
             return;
@@ -874,7 +924,7 @@ static void recovery_give_up(struct osd_recovery *r)
     for (uint32_t i = 0; i < pg->view.target_count && had_its_tries; i++)
         pg->recovery_first = pg->view.target[i] == r->member ? i + 1 : pg->recovery_first;
     uint64_t pause_ms = r->state == RECOVERY_THEIRS ? RECOVERY_ASK_AGAIN_MS : RECOVERY_RETRY_MS;
-    if (r->lacks_space && recovery_is_move(pg))
+    if (r->lacks_space && recovery_priority(r) != WIRE_RESERVE_BLOCKED)
         pause_ms = RECOVERY_NO_SPACE_MS;
     pg->recovery_retry_ns = loop_now(pg->osd->loop) + pause_ms * NS_PER_MS;
     osd_recovery_stop(pg);
@@ -961,8 +1011,7 @@ static bool recovery_advance(struct osd_recovery *r)
     case RECOVERY_COPYING:
         if (r->activating && MUTANT(joiner_gets_nothing))
             return true;
-        if (!list_empty(&r->todo) && recovery_reserve(r))
-            recovery_copy_some(r);
+        recovery_copy_some(r);
         return r->copies == 0 && list_empty(&r->todo);
     case RECOVERY_JOINING:
         return true;

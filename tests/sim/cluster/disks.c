@@ -418,7 +418,7 @@ bool disk_lie(struct cluster_osd *o, bool astray, uint64_t after)
 
 /* ---- A disk that is full ---- */
 
-/* As if so much more were on it that of the room it keeps for what is under way (osd_has_room())
+/* As if so much more were on it that of the room it keeps for what is under way (osd/space.h)
  * only a part is left. What is under way still fits. */
 bool disk_fill(struct cluster_osd *o, uint32_t sixteenths)
 {

@@ -209,7 +209,7 @@ static void a_rebalance_that_does_not_fit_says_why(void **state)
     w.pgs[0].target[w.pgs[0].target_count++] = 1;
     assert_int_equal(stalled_after(1000, NULL), 0);
     obstacles_add(&w.probes.own.obstacles, &w.map, (struct obstacle){1, OBSTACLE_MOVE_NO_SPACE});
-    assert_int_equal(stalled_after(25, NULL), 0); /* it is a repair */
+    assert_int_equal(stalled_after(25, NULL), 1); /* a rebuild */
     w.pgs[0].set[w.pgs[0].set_count++] = 2;
     w.pgs[1].target[w.pgs[1].target_count++] = 1; /* pending for no known reason */
     assert_int_equal(stalled_after(25, NULL), 1);

@@ -166,17 +166,18 @@ static void zeros_go_on_hiding_what_is_below(void **state)
 
 static void a_full_log_folds_what_only_hides(void **state)
 {
-    static const uint8_t zeros[STORE_BLOCK];
-
     (void)state;
     activate();
     grant_leases();
-    world->log_free = 1 << 15;
+    world->log_free = 0;
     make_layers(0, true);
     world_run(50);
-    assert_null(world->read);
-    world->crcs[0] = crc32c_block(IMAGE, 0, 0, zeros, STORE_BLOCK);
-    world_run(3000);
+    struct store_read *data = world->read;
+    world->read = NULL;
+    read_ends(data, 5);
+    assert_int_equal(world->writes_count, 0);
+    for (uint32_t turn = 0; turn < 30 && world->read == NULL; turn++)
+        world_run(100);
     assert_non_null(world->read);
     read_ends(world->read, 0);
     assert_int_equal(world->writes_count, 1);

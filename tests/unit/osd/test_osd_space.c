@@ -19,16 +19,48 @@ static int setup_newcomer(void **state)
     return 0;
 }
 
-static int reserve(uint32_t pg, uint64_t mib)
+static int reserve_as(uint32_t pg, uint64_t mib, uint8_t priority)
 {
     struct request *r = request(WIRE_RESERVE, net_endpoint_make(NET_OSD, 2), 6);
 
     r->req.pg += pg;
     put_u64(r->body, mib << 20);
-    r->req.body.len = sizeof(uint64_t);
+    r->body[WIRE_RESERVE_SIZE] = priority;
+    r->req.body.len = priority != 0 ? WIRE_RESERVE_SIZE + 1 : WIRE_RESERVE_SIZE;
     osd_handle(world->osd, &r->req);
     assert_true(r->answered);
     return r->status;
+}
+
+static int reserve(uint32_t pg, uint64_t mib)
+{
+    return reserve_as(pg, mib, WIRE_RESERVE_ROUTINE);
+}
+
+static void urgent_rebuilds_go_before_moves_and_the_trash(void **state)
+{
+    static struct map_trashed trashed = {.id = IMAGE};
+
+    (void)state;
+    world->map.trash = &trashed;
+    world->map.trash_count = 1;
+    assert_int_equal(reserve(0, 600), 0);
+    assert_int_equal(reserve_as(1, 970, WIRE_RESERVE_LAST), 0);
+    assert_int_equal(reserve_as(1, 990, WIRE_RESERVE_LAST), -ENOSPC);
+    assert_int_equal(reserve_as(1, 990, WIRE_RESERVE_BLOCKED), 0);
+    assert_int_equal(reserve_as(1, 1000, WIRE_RESERVE_BLOCKED), -ENOSPC);
+    assert_int_equal(reserve_as(1, 1, WIRE_RESERVE_BLOCKED + 1), -EINVAL);
+}
+
+static void no_space_report_is_sent_during_an_upgrade(void **state)
+{
+    uint8_t report[WIRE_SPACE_SIZE];
+
+    (void)state;
+    world->map.level = META_LEVEL_ALLOCATION - 1;
+    assert_int_equal(osd_disk_report_put(world->osd, report), 0);
+    world->map.level = META_LEVEL_ALLOCATION;
+    assert_int_equal(osd_disk_report_put(world->osd, report), sizeof(report));
 }
 
 static void two_moves_do_not_get_the_same_space(void **state)
@@ -124,6 +156,9 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(a_move_leaves_the_reserve_and_space_for_the_trash,
                                         setup_newcomer, teardown),
+        cmocka_unit_test_setup_teardown(urgent_rebuilds_go_before_moves_and_the_trash,
+                                        setup_newcomer, teardown),
+        TEST(no_space_report_is_sent_during_an_upgrade),
         TEST(a_pg_without_space_for_a_replica_serves_reads_only),
         TEST(no_pg_goes_below_min_size_during_an_upgrade),
     };
