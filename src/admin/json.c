@@ -11,6 +11,7 @@
 #include "meta/level.h"
 #include "meta/property.h"
 #include "meta/ref.h"
+#include "meta/space.h"
 
 static json_t *json_id(uint64_t id)
 {
@@ -351,6 +352,40 @@ bool admin_say_conversion(const struct map *m, const struct map_pool *p, char *d
     return true;
 }
 
+/* What a disk can hold of a pool, by the rule for added replicas. */
+static uint64_t space_for_pool(const struct map *m, const struct map_osd *o,
+                               const struct room_of_osd *room, uint32_t pool)
+{
+    const uint64_t kept = space_kept_from_moves(m, o, room->now.total);
+    uint64_t bytes = room->now.left > kept ? room->now.left - kept : 0;
+
+    for (uint32_t i = 0; i < room->pools_count; i++)
+        bytes += room->pools[i].pool == pool ? room->pools[i].used : 0;
+    return bytes;
+}
+
+/* An estimate: each disk gets its share of all replicas, but no more than one of each object. */
+static json_t *replicas_that_fit(const struct map *m, const struct map_pool *p,
+                                 const struct room_table *t)
+{
+    struct room_of_pool room;
+    double shares = 0, per_share = META_REPLICAS_MAX;
+
+    if (p->data_shards != 0 || !room_of_pool(t, m, p->id, &room))
+        return json_null();
+    for (const struct map_osd *o = m->osds; o < m->osds + m->osds_count; o++) {
+        if (!map_pool_takes(p, o) || !status_osd_may_hold(m, o) || room_of_osd(t, o->id) == NULL)
+            continue;
+        const double share = (double)map_osd_share(o, map_node(m, o->node));
+        const uint64_t space = space_for_pool(m, o, &t->osds[o->id], p->id);
+        shares += share;
+        if (space < room.stored && (double)space / (double)room.stored / share < per_share)
+            per_share = (double)space / (double)room.stored / share;
+    }
+    const double fit = per_share * shares;
+    return json_count(fit < META_REPLICAS_MAX ? (uint64_t)fit : META_REPLICAS_MAX);
+}
+
 json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const struct admin_osds *q)
 {
     char domain[ADMIN_DOMAIN_MAX];
@@ -392,6 +427,7 @@ json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const str
     json_object_set_new(object, "conversion",
                         admin_say_conversion(m, p, text, sizeof(text)) ? json_string(text)
                                                                        : json_null());
+    json_object_set_new(object, "replicas_that_fit", replicas_that_fit(m, p, &q->room));
     admin_room_of_pool(object, &q->room, m, p->id);
     return object;
 }

@@ -107,6 +107,12 @@ static const struct cli_option events_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option pool_set_options[] = {
+    {FLAGS_OF("PATCH pools/{name}")},
+    {"--dry-run", NULL, "change nothing; only warn if the replicas would not fit"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option pool_convert_options[] = {
     {"--ec", "K+M", "convert to K data and M parity shards"},
     {"--replicas", "N", "convert to N replicas"},
@@ -565,7 +571,7 @@ const struct cli_command cli_commands[] = {
      "A pool replicates or erasure-codes the images, volumes and buckets in it. The pool `default` "
      "is created automatically.",
      cli_pool_create},
-    {"pool", "set", "NAME", 1, 1, ROUTE_OPTIONS("PATCH pools/{name}"),
+    {"pool", "set", "NAME", 1, 1, pool_set_options,
      "change a pool's replication, placement or quota",
      "Works online. A higher --min-size applies once every placement group has that many replicas. "
      "Placement groups split automatically as disks are added, or now with --pgs, up to "

@@ -92,20 +92,39 @@ int cli_pool_create(struct cli *c, struct problem *p)
     return send_pool(c, "POST pools", json_pack("{s:s}", "name", c->args[0]), p);
 }
 
-/* False also if that is not known. */
-static bool copies_overflow(struct cli *c, long copies)
+/* Says nothing if the space is not known. */
+static void warn_of_overflow(const json_t *pool, const char *name, long replicas)
 {
-    struct problem ignored;
+    const json_t *fit = json_object_get(pool, "replicas_that_fit");
+
+    if (!json_is_integer(fit) || replicas <= json_integer_value(fit) ||
+        replicas <= cli_number_of(pool, NULL, "replicas"))
+        return;
+    fprintf(
+        stderr,
+        "warning: the disks have no room for so many copies of pool %s. Replicas are added until\n"
+        "  space runs out, for clients too. Add disks, delete data or empty the trash.\n",
+        name);
+}
+
+/* Prints the pool as it is. */
+static int set_dry_run(struct cli *c, long replicas, struct problem *p)
+{
     json_t *pool;
 
-    if (copies == 0 || cli_request(c, "GET pools/{name}", c->args[0], NULL, &pool, &ignored) < 0)
-        return false;
-    const long now = cli_number_of(pool, NULL, "replicas");
-    const bool overflows = cli_number_of(pool, NULL, "quota_bytes") == 0 &&
-                           cli_number_of(pool, NULL, "stored_bytes") * (copies - now) >
-                               cli_number_of(pool, NULL, "free_bytes") * now;
+    if (cli_request(c, "GET pools/{name}", c->args[0], NULL, &pool, p) < 0)
+        return -1;
+    warn_of_overflow(pool, c->args[0], replicas);
+    if (!cli_print_json(c, pool)) {
+        printf("Pool %s was not changed. ", c->args[0]);
+        if (json_is_integer(json_object_get(pool, "replicas_that_fit")))
+            printf("Replicas that its disks have space for: %ld.\n",
+                   cli_number_of(pool, NULL, "replicas_that_fit"));
+        else
+            printf("There is no estimate of how many replicas fit.\n");
+    }
     json_decref(pool);
-    return overflows;
+    return 0;
 }
 
 int cli_pool_set(struct cli *c, struct problem *p)
@@ -119,17 +138,21 @@ int cli_pool_set(struct cli *c, struct problem *p)
         return -1;
     }
     const long replicas = cli_number_of(body, NULL, "replicas");
-    const bool overflows = copies_overflow(c, replicas);
+    if (cli_value(c, "--dry-run") != NULL) {
+        json_decref(body);
+        return set_dry_run(c, replicas, p);
+    }
+    struct problem ignored;
+    json_t *pool;
+    if (replicas > 0 &&
+        cli_request(c, "GET pools/{name}", c->args[0], NULL, &pool, &ignored) >= 0) {
+        warn_of_overflow(pool, c->args[0], replicas);
+        json_decref(pool);
+    }
     if (send_pool(c, "PATCH pools/{name}", body, p) < 0)
         return -1;
     if (replicas == 1)
         warn_of_one_copy(c->args[0]);
-    if (overflows)
-        fprintf(
-            stderr,
-            "warning: the disks have no room for so many copies of pool %s. They will be full,\n"
-            "  and no client gets more room. Add disks now, or set --replicas back.\n",
-            c->args[0]);
     return 0;
 }
 

@@ -25,6 +25,8 @@ until_true 20 qemu-io -f raw -c "write -P 1 0 500M" "$(of 0 nbd)/big" || fail "n
 until_true 20 stores single ">= 500" || fail "what is written is not counted"
 refused 6 "fills them" "${ask[@]}" osd out osd.3
 cli jobs pause recovery >/dev/null
+cli pool set single --replicas 2 --dry-run 2>&1 | has "no room for so many copies" || fail "a dry run does not warn"
+cli -o json pool show single | jq -e '.replicas == 1 and .replicas_that_fit == 1' >/dev/null || fail "wrong replicas after a dry run"
 cli pool set single --replicas 2 2>&1 | has "no room for so many copies" || fail "more copies than fit are made without a word"
 cli pool set single --replicas 1 2>&1 | has "no room" && fail "fewer copies need room"
 cli image delete big --yes --now >/dev/null
