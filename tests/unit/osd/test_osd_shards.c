@@ -975,6 +975,18 @@ static void a_write_that_was_refused_for_a_lost_row_stays_refused(void **state)
     assert_false(client_io(WIRE_OSD_WRITE, 2, 0, 512)->answered);
 }
 
+static void a_lost_block_can_be_overwritten_at_the_quota(void **state)
+{
+    (void)state;
+    world->pool.quota = 1;
+    have_rows(4);
+    world->osd->over[world->osd->over_count++] = (struct osd_over){world->pool.id, 1};
+    client_io(WIRE_OSD_WRITE, 1, 0, STORE_BLOCK);
+    assert_int_equal(world->writes_count, 0);
+    serve_rows(0, 5);
+    assert_int_equal(world->writes_count, 1);
+}
+
 static void a_pause_of_scrub_leaves_no_object_locked(void **state)
 {
     const struct store_id id = {IMAGE, 0};
@@ -1157,6 +1169,7 @@ int main(void)
         CODED_TEST(a_read_fails_for_a_block_of_its_own),
         CODED_TEST(a_write_does_not_fail_for_a_row_that_it_replaces),
         CODED_TEST(a_write_that_was_refused_for_a_lost_row_stays_refused),
+        CODED_TEST(a_lost_block_can_be_overwritten_at_the_quota),
         CODED_TEST(a_pause_of_scrub_leaves_no_object_locked),
         CODED_TEST(parity_that_waits_for_whole_rows_is_not_blamed_with_who_is_late),
         CODED_TEST(a_change_whose_parity_cannot_be_made_anew_ends_the_epoch),
