@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "base/crc32c.h"
 #include "base/log.h"
 #include "store/defrag_plan.h"
 
@@ -7,11 +8,11 @@
  * Nothing is overwritten in place, so small writes scatter objects and free space. A rotating disk joins both again in
  * the time that others leave, one object after the other (defrag_plan.h says which).
  *
- *     RESTING --> PLANNING --> LOOKING --> READING --> WRITING
- *        ^          |  ^        |   ^                     |
- *        +-no gain--+  +--end---+   +---it is logged------+
+ *     RESTING --> PLANNING --> LOOKING --> READING --> WRITING --> VERIFYING
+ *        ^          |  ^        |   ^                                  |
+ *        +-no gain--+  +--end---+   +---------it is logged-------------+
  *
- * S13: the index names the new slots only when their data is written, and only if the object is still what was read. So no
+ * S13: the index names the new slots only when their data was read back, and only if the object is still what was read. So no
  * read waits for a move, and a write makes it void. From then on it is a copy of the same version, under S1 to S4.
  */
 enum {
@@ -25,6 +26,7 @@ enum {
     DEFRAG_RUNS = 4,  /* that are read at once: others wait for no more seeks */
     DEFRAG_NEAR = 16, /* slots */
     DEFRAG_BUSY_MS = 20,
+    DEFRAG_DRAIN_MS = 2,    /* between polls of the log device */
     DEFRAG_ALONE_MS = 1000, /* without others: then it does not keep to its share */
     DEFRAG_FREE_PARTS = 16, /* one part of the disk must be free */
 };
@@ -35,11 +37,13 @@ enum defrag_state {
     DEFRAG_LOOKING,
     DEFRAG_READING,
     DEFRAG_WRITING,
+    DEFRAG_VERIFYING,
 };
 
 struct defrag_run {
     struct defrag *d;
     struct loop_op op;
+    size_t len; /* of a read */
 };
 
 struct defrag {
@@ -67,8 +71,9 @@ struct defrag {
     struct store_id id;
     uint64_t version;
     struct layout from, to;
-    uint32_t block; /* all before it are read */
-    uint32_t taken; /* slots of `to`, while the index does not have them */
+    uint32_t block;     /* all before it are read */
+    uint32_t taken;     /* slots of `to`, while the index does not have them */
+    bool is_unreadable; /* part of `to` could not be read back */
     uint8_t *buf;
     struct store_read read;
     struct defrag_run runs[STORE_BLOCKS_MAX];
@@ -178,13 +183,36 @@ static void defrag_on_logged(struct store_write *w)
     defrag_came(container_of(w, struct defrag, write));
 }
 
+static bool defrag_copy_is_intact(const struct defrag *d)
+{
+    for (uint32_t b = 0; b < d->to.count; b++) {
+        const uint8_t *block = d->buf + (size_t)b * STORE_BLOCK;
+        if (slot_is_real(d->to.slots[b]) &&
+            crc32c_block(d->id.image, d->id.object, b, block, STORE_BLOCK) != d->to.crcs[b])
+            return false;
+    }
+    return !d->is_unreadable;
+}
+
+static void defrag_note_bad_copy(struct defrag *d)
+{
+    log_warn("store",
+             "defragmentation cannot read back what it wrote: the object stays in place osd=%u",
+             d->s->super.osd);
+    d->s->counters.crc_errors_total++;
+    d->bad[d->bad_count++] = d->id;
+}
+
 static void defrag_log(struct defrag *d)
 {
     struct store *s = d->s;
     struct object *o = defrag_find_unchanged(d);
+    const bool is_intact = defrag_copy_is_intact(d);
 
+    if (!is_intact)
+        defrag_note_bad_copy(d);
     d->write.done = defrag_on_logged;
-    if (o != NULL && !d->is_held && write_relocate(s, &d->write, o, &d->to)) {
+    if (o != NULL && is_intact && !d->is_held && write_relocate(s, &d->write, o, &d->to)) {
         s->counters.defrag_bytes_total += (uint64_t)d->taken * STORE_BLOCK;
         d->state = DEFRAG_LOOKING;
         defrag_await(d);
@@ -197,6 +225,61 @@ static void defrag_log(struct defrag *d)
     }
     d->taken = 0;
     store_wake(s);
+}
+
+static void defrag_each_run(struct defrag *d,
+                            void (*start)(struct defrag *d, uint32_t first, uint32_t count))
+{
+    for (uint32_t b = 0, count; b < d->to.count; b += count) {
+        count = d->to.slots[b] == 0 ? 1 : layout_run(&d->to, b);
+        if (slot_is_real(d->to.slots[b]))
+            start(d, b, count);
+    }
+}
+
+static void defrag_on_read_back(struct loop_op *op)
+{
+    const struct defrag_run *run = container_of(op, struct defrag_run, op);
+
+    device_answered(run->d->s, DEVICE_READS);
+    run->d->is_unreadable |= op->result != (int64_t)run->len;
+    defrag_came(run->d);
+}
+
+static void defrag_read_back_run(struct defrag *d, uint32_t first, uint32_t count)
+{
+    struct defrag_run *run = &d->runs[first];
+    struct store *s = d->s;
+
+    run->len = (size_t)count * STORE_BLOCK;
+    defrag_await(d);
+    device_asked(s, DEVICE_READS, 1);
+    loop_op_init(&run->op, defrag_on_read_back);
+    loop_read(s->loop, &run->op, s->file, d->buf + (size_t)first * STORE_BLOCK, run->len,
+              d->to.slots[first] * STORE_BLOCK);
+}
+
+static bool defrag_copy_is_on_disk(const struct defrag *d)
+{
+    for (uint32_t b = 0; d->s->logdev != NULL && b < d->to.count; b++) {
+        if (slot_is_real(d->to.slots[b]) && logdev_find(d->s->logdev, d->to.slots[b]) != NULL)
+            return false;
+    }
+    return true;
+}
+
+/* A disk may acknowledge a write and drop it, and the old slots may hold the only replica. */
+static void defrag_read_back(struct defrag *d)
+{
+    if (!defrag_copy_is_on_disk(d)) {
+        logdev_drain(d->s->logdev);
+        d->took_ns += DEFRAG_DRAIN_MS * NS_PER_MS;
+        defrag_sleep(d, DEFRAG_WRITING, DEFRAG_DRAIN_MS * NS_PER_MS);
+        return;
+    }
+    d->state = DEFRAG_VERIFYING;
+    d->is_unreadable = false;
+    defrag_each_run(d, defrag_read_back_run);
 }
 
 static void defrag_on_written(struct loop_op *op)
@@ -231,11 +314,7 @@ static void defrag_write(struct defrag *d)
         return;
     }
     d->state = DEFRAG_WRITING;
-    for (uint32_t b = 0, count; b < d->to.count; b += count) {
-        count = d->to.slots[b] == 0 ? 1 : layout_run(&d->to, b);
-        if (slot_is_real(d->to.slots[b]))
-            defrag_write_run(d, b, count);
-    }
+    defrag_each_run(d, defrag_write_run);
 }
 
 static void defrag_on_read(struct store_read *r)
@@ -379,16 +458,17 @@ static void defrag_end_rest(struct defrag *d)
 static void defrag_step(struct task *task)
 {
     struct defrag *d = container_of(task, struct defrag, task);
+    const bool has_copy = d->state == DEFRAG_WRITING || d->state == DEFRAG_VERIFYING;
 
-    check(d->awaited == 0 && (d->taken > 0) == (d->state == DEFRAG_WRITING));
+    check(d->awaited == 0 && (d->taken > 0) == has_copy);
     if (d->s->failed != 0)
         return;
     d->is_held = d->s->config.may_defrag != NULL && !d->s->config.may_defrag(d->s->config.arg);
-    if (d->state != DEFRAG_WRITING && !defrag_may_go_on(d->s)) {
+    if (!has_copy && !defrag_may_go_on(d->s)) {
         defrag_break_off(d);
         return;
     }
-    if (d->state != DEFRAG_WRITING && d->is_held) {
+    if (!has_copy && d->is_held) {
         defrag_sleep(d, d->state, DEFRAG_HELD_MS * NS_PER_MS);
         return;
     }
@@ -406,6 +486,9 @@ static void defrag_step(struct task *task)
         defrag_step_reading(d);
         return;
     case DEFRAG_WRITING:
+        defrag_read_back(d);
+        return;
+    case DEFRAG_VERIFYING:
         defrag_log(d);
         return;
     }
@@ -471,6 +554,6 @@ void defrag_status(const struct store *s, struct store_status *out)
     if (d == NULL)
         return;
     out->is_defragmenting = d->state != DEFRAG_RESTING && s->failed == 0 && !d->is_held;
-    out->is_moving = d->awaited > 0;
+    out->is_moving = d->awaited > 0 || (d->taken > 0 && s->failed == 0);
     out->used_bytes -= (uint64_t)d->taken * STORE_BLOCK;
 }

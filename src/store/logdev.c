@@ -149,12 +149,17 @@ static void round_on_durable(struct loop_op *op)
         logdev_came_from_log(j, op->result);
 }
 
-static void round_on_due(struct loop_timer *t)
+void logdev_drain(struct logdev *j)
 {
-    struct logdev *j = container_of(t, struct logdev, timer);
-
+    if (j->round != ROUND_NONE)
+        return;
     j->is_due = true;
     loop_wake(j->loop, &j->task);
+}
+
+static void round_on_due(struct loop_timer *t)
+{
+    logdev_drain(container_of(t, struct logdev, timer));
 }
 
 static struct loop_op *round_await(struct logdev *j, enum logdev_round state)

@@ -195,6 +195,8 @@ void logdev_serve(struct logdev *j, struct store *s);
 /* As loop_writev(); when it is done, it is durable. A single iovec is copied. */
 void logdev_write(struct logdev *j, struct loop_op *op, const struct iovec *iov, int iov_count,
                   uint64_t slot);
+/* Starts a round now, unless one is running. */
+void logdev_drain(struct logdev *j);
 /* How long one of the two devices has owed an answer. */
 uint64_t logdev_unanswered_ns(const struct logdev *j);
 bool logdev_is_quiet(const struct logdev *j);

@@ -279,6 +279,33 @@ static void a_move_that_is_held_or_fails_leaves_the_object_where_it_was(void **s
     }
 }
 
+static void a_write_that_the_disk_drops_loses_nothing(void **state)
+{
+    (void)state;
+
+    for (int has_logdev = 0; has_logdev <= 1; has_logdev++) {
+        struct world w;
+        begin_scattered(&w);
+        world_crash(&w, false);
+        if (has_logdev)
+            world_attach_logdev(&w, 512);
+        assert_int_equal(world_open(&w), 0);
+        store_set_rotating(w.store, true);
+        store_defrag_set(w.store, 0);
+        world_run(&w, 5 * NS_PER_S);
+        sim_disk_lies_from(w.host, (1 + w.store->super.ring_blocks) * STORE_BLOCK);
+        sim_disk_lie(w.host, WORLD_PATH, SIM_LIE_WRITE_DROPPED, 0);
+        defragment(&w);
+        assert_false(sim_disk_will_lie(w.host));
+        struct op *op = op_new(&w);
+        assert_int_equal(op_read(op, 1, 0, WIDE), 0);
+        op_free(op);
+        assert_int_equal(world_status(&w).crc_errors_total, 1);
+        assert_int_equal(world_status(&w).used_bytes, (uint64_t)WIDE * STORE_BLOCK);
+        world_deinit(&w);
+    }
+}
+
 static bool is_logged(void *arg)
 {
     const struct store *s = arg;
@@ -333,6 +360,7 @@ int main(void)
         cmocka_unit_test(passes_end_if_no_group_becomes_empty),
         cmocka_unit_test(a_move_that_is_held_or_fails_leaves_the_object_where_it_was),
         cmocka_unit_test(a_start_drops_a_move_whose_data_is_torn_and_misses_no_write),
+        cmocka_unit_test(a_write_that_the_disk_drops_loses_nothing),
         cmocka_unit_test(a_reader_goes_first),
         cmocka_unit_test(a_bad_block_is_reported_and_not_copied),
         cmocka_unit_test(a_read_never_waits_for_a_move),
