@@ -596,8 +596,8 @@ void admin_report(struct admin *a, const struct admin_osds *osds, const struct m
         if (row->objects > 0)
             in.recovery_bytes_left += row->recovery_objects_left * (row->used_bytes / row->objects);
         if (row->failed)
-            uses[in.uses_count++] = (struct status_use){
-                .osd = row->id, .is_missing = row->is_missing, .refused = row->why};
+            uses[in.uses_count++] =
+                (struct status_use){.osd = row->id, .error = row->error, .refused = row->why};
         else if (row->data_bytes > 0)
             uses[in.uses_count++] = (struct status_use){.osd = row->id,
                                                         .full = row->full,

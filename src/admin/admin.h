@@ -128,7 +128,7 @@ struct admin_ask {
 struct admin_osd_row {
     uint32_t id;
     bool registered, failed;
-    bool is_missing; /* it failed because its disk or its log device does not exist */
+    int error;       /* with which it failed */
     const char *why; /* … it failed: a sentence of the node's */
     bool full;       /* it refuses what is new */
     uint32_t pgs_primary, pgs_active, pgs_recovering;

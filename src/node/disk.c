@@ -46,6 +46,7 @@ struct disk_job {
     struct loop_file *file;     /* locked from the first look until it is formatted */
     bool in_use;                /* somebody else has it, so it is not locked, but may be read */
     bool made;                  /* we created the file: it goes again if this fails */
+    bool needs_claim;           /* it is taken over from another node */
     bool adopt;                 /* it is a disk of this cluster … */
     struct store_format format; /* … and what it says of itself */
     struct log_device log;
@@ -215,6 +216,7 @@ static int disk_probe_ours(struct disk_job *j, const struct store_format *format
         if (device_must_be_the_store(j->file, j->path, format, p) < 0)
             return -1;
         j->adopt = true;
+        j->needs_claim = k.needs_claim;
         j->in_use = j->in_use && !k.is_down; /* by us: it is let go */
         j->osd = format->osd;
         j->size = format->size;
@@ -618,6 +620,34 @@ static int disk_make_uuid(struct disk_job *j)
     return 0;
 }
 
+/* Its last node may be paused or cut off, and still reach it. Direct I/O shows what that node writes. */
+static int disk_claim(struct disk_job *j)
+{
+    const uint32_t self = j->job.node->identity.node;
+    struct timespec wait = {STORE_CLAIM_WAIT_MS / 1000, STORE_CLAIM_WAIT_MS % 1000 * 1000000L};
+    struct problem *p = &j->d->problem;
+    struct loop_file *file;
+    int result = loop_file_open(j->job.loop, j->path, LOOP_FILE_WRITE | LOOP_FILE_DIRECT, &file);
+
+    if (result < 0)
+        return disk_failed(j, "disk_failed", "open", result);
+    result = store_claim(file, self);
+    if (result == 0) {
+        log_info("node", "claimed osd.%u: waiting for its last node to stop writing", j->osd);
+        while (nanosleep(&wait, &wait) < 0)
+            check(errno == EINTR);
+        result = store_confirm_claim(file, self);
+    }
+    loop_file_close(file);
+    if (result != -EBUSY)
+        return result < 0 ? disk_failed(j, "disk_failed", "claim", result) : 0;
+    problem_set(p, PROBLEM_SAFETY, "disk_served_elsewhere", "another node is opening %.200s",
+                j->path);
+    problem_action(p, "see which node has osd.%u with skerry osd list, stop it, and try again",
+                   j->osd);
+    return -1;
+}
+
 /* The finder takes disks, too: one of this cluster at any time, a new one once it has its number. */
 static int disk_begin(struct disk_job *j, struct node_osd **out)
 {
@@ -651,6 +681,8 @@ static int disk_add(struct disk_job *j)
     if (!j->adopt && (disk_make(j) < 0 || disk_make_uuid(j) < 0))
         return -1;
     if (disk_look_at_log(j) < 0 || (!j->adopt && disk_reserve(j) < 0))
+        return -1;
+    if (j->needs_claim && disk_claim(j) < 0)
         return -1;
     pthread_mutex_lock(&j->job.node->osds_lock);
     int result = disk_begin(j, &o);

@@ -391,6 +391,7 @@ void node_disks_list(void *node, struct admin_disks *q);
 struct disk_known {
     bool is_known;           /* the cluster gave the disk of that uuid that number, … */
     uint32_t node;           /* … and it is of this node */
+    bool needs_claim;        /* another node may still have it open (store/claim.h) */
     bool is_removed;         /* it did, and the OSD has left the cluster since */
     bool has_failed;         /* for good */
     bool is_old;             /* an older state of what that OSD has served with since */

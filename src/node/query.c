@@ -59,7 +59,7 @@ static void query_on_osd(struct survey_question *question)
     r->row = (struct admin_osd_row){.id = r->osd->id,
                                     .registered = status.registered,
                                     .failed = status.failed,
-                                    .is_missing = status.failed && r->osd->error == -ENOENT,
+                                    .error = r->osd->error,
                                     .why = r->osd->why,
                                     .full = status.full,
                                     .pgs_primary = status.pgs_primary,

@@ -468,7 +468,7 @@ static void defrag_step(struct task *task)
         defrag_break_off(d);
         return;
     }
-    if (!has_copy && d->is_held) {
+    if (!has_copy && (d->is_held || !claim_allows_writes(d->s))) {
         defrag_sleep(d, d->state, DEFRAG_HELD_MS * NS_PER_MS);
         return;
     }

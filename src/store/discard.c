@@ -241,7 +241,8 @@ static void discard_step(struct task *task)
         loop_timer_stop(s->loop, &d->timer);
         return;
     }
-    if (s->transfers_pool.used > DISCARD_BUSY_OPS || s->writes_count > DISCARD_BUSY_OPS)
+    if (s->transfers_pool.used > DISCARD_BUSY_OPS || s->writes_count > DISCARD_BUSY_OPS ||
+        !claim_allows_writes(s))
         discard_sleep(d, d->busy_ms);
     else if (came)
         discard_sleep(d, d->pause_ms);

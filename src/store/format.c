@@ -24,6 +24,7 @@ enum {
 #define RUN_PREPARED ((uint64_t)1 << 62)
 #define RUN_SETTLED  ((uint64_t)1 << 63)
 
+static_assert(104 + STORE_LOGDEV_PATH_MAX == 360, "the claimant follows the path");
 static_assert(BLOCK_CRC_AT + 4 == BLOCK_HEADER, "the crc ends the header");
 static_assert(PIECE_HEADER + 8 + 8 * RECORD_DROPS_MAX <= BLOCK_PAYLOAD, "drops fit into a block");
 static_assert(RECORD_HEADER % 8 == 0 && RECORD_RUN % 8 == 0 && RECORD_DEDUP % 8 == 0, "aligned");
@@ -67,6 +68,7 @@ void superblock_encode(const struct superblock *sb, uint8_t block[STORE_BLOCK])
     put_u32(block + 92, sb->logdev_mark);
     put_u64(block + 96, sb->logdev_nonce);
     memcpy(block + 104, sb->logdev, strlen(sb->logdev));
+    put_u32(block + 360, sb->claimant);
     put_u32(block + SUPER_CRC_AT, crc32c(0, block, SUPER_CRC_AT));
 }
 
@@ -89,6 +91,7 @@ int superblock_decode(const uint8_t block[STORE_BLOCK], struct superblock *out)
         .ring_blocks = get_u64(block + 72),
         .nonce = get_u64(block + 80),
         .boot = get_u32(block + 88),
+        .claimant = get_u32(block + 360),
     };
     memcpy(out->cluster, block + 16, 16);
     memcpy(out->uuid, block + 32, 16);

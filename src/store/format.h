@@ -78,6 +78,7 @@ struct superblock {
     uint32_t boot;         /* boots so far */
     uint64_t logdev_nonce; /* 0: it has no log device */
     uint32_t logdev_mark;  /* J5 (logdev.h) */
+    uint32_t claimant;     /* the node that last took the disk over (claim.h); 0: none */
     char logdev[STORE_LOGDEV_PATH_MAX];
 };
 

@@ -22,6 +22,7 @@
 #include "base/heap.h"
 #include "base/pool.h"
 #include "store/slab.h"
+#include "store/claim.h"
 #include "store/format.h"
 #include "store/logdev.h"
 #include "store/map.h"
@@ -387,6 +388,8 @@ struct store {
     uint64_t scrub_want;  /* a block of this number is wanted, to carry them */
     struct scrub *scrub;  /* NULL: off */
     struct log_scrub *log_scrub;
+
+    struct claim claim;
 
     struct discard *discard; /* NULL: off */
 

@@ -240,6 +240,8 @@ static void logdev_step(struct task *task)
     struct logdev *j = container_of(task, struct logdev, task);
 
     check(j->tail <= j->durable && j->durable <= j->head && j->head <= j->tail + j->size);
+    if (!j->has_failed && !claim_allows_writes(j->store))
+        return;
     if (!j->has_failed && !j->round_waits)
         round_step(j);
     if (j->appends)
@@ -248,9 +250,8 @@ static void logdev_step(struct task *task)
     append_more(j);
 }
 
-void logdev_serve(struct logdev *j, struct store *s)
+void logdev_serve(struct logdev *j)
 {
-    j->store = s;
     j->writes = mem_zalloc(LOGDEV_WRITES_MAX * sizeof(*j->writes));
     j->runs = mem_zalloc(LOGDEV_RUNS * sizeof(*j->runs));
     task_init(&j->task, logdev_step);

@@ -109,8 +109,9 @@ struct logdev {
     struct logdev_item *items; /* by slot, from `arm` on and round */
     uint32_t items_count, items_next;
 
+    struct store *store; /* NULL: an offline tool has it */
+
     /* While it serves. */
-    struct store *store;
     struct task task;
     struct loop_timer timer;
     bool is_due, has_failed;
@@ -191,7 +192,7 @@ void logdev_close(struct logdev *j); /* NULL is fine */
 
 /* ---- logdev.c ---- */
 
-void logdev_serve(struct logdev *j, struct store *s);
+void logdev_serve(struct logdev *j);
 /* As loop_writev(); when it is done, it is durable. A single iovec is copied. */
 void logdev_write(struct logdev *j, struct loop_op *op, const struct iovec *iov, int iov_count,
                   uint64_t slot);

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/pool.h"
+#include "store/claim.h"
 
 /* Making a log device, reading it, and emptying it into its disk. */
 
@@ -28,7 +29,7 @@ void logdev_close(struct logdev *j)
 {
     if (j == NULL)
         return;
-    if (j->store != NULL) {
+    if (j->writes != NULL) { /* it has served */
         loop_timer_stop(j->loop, &j->timer);
         task_cancel(&j->task);
     }
@@ -45,10 +46,18 @@ void logdev_close(struct logdev *j)
     free(j);
 }
 
+static int64_t write_now(struct logdev *j, struct loop_file *file, const void *buf, size_t len,
+                         uint64_t offset)
+{
+    const int result = j->store != NULL ? claim_renew_now(j->store) : 0;
+
+    return result < 0 ? result : loop_write_now(file, buf, len, offset);
+}
+
 static int write_checkpoint(struct logdev *j, struct loop_file *file)
 {
     const uint64_t offset = logdev_encode_checkpoint(j, j->tail);
-    const int64_t result = loop_write_now(file, j->checkpoint, STORE_BLOCK, offset);
+    const int64_t result = write_now(j, file, j->checkpoint, STORE_BLOCK, offset);
 
     return result < 0 ? (int)result : loop_flush_now(file);
 }
@@ -261,7 +270,7 @@ static int replay_round(struct logdev *j, struct loop_file *disk, uint8_t *buf)
         size_t len = 0;
         for (int i = 0; i < count; len += run.iov[i++].iov_len)
             memcpy(buf + len, run.iov[i].iov_base, run.iov[i].iov_len);
-        const int64_t result = loop_write_now(disk, buf, len, run.slot * STORE_BLOCK);
+        const int64_t result = write_now(j, disk, buf, len, run.slot * STORE_BLOCK);
         if (result < 0)
             return (int)result;
     }

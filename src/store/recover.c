@@ -128,6 +128,16 @@ static void recover_fail(struct recovery *r, int result, const char *error)
 
 /* ---- Device ---- */
 
+/* Before each write. False: the start has failed, and r is freed. */
+static bool recover_keeps_claim(struct recovery *r)
+{
+    const int result = claim_renew_now(r->s);
+
+    if (result < 0)
+        recover_fail(r, result, claim_error_text(result));
+    return result == 0;
+}
+
 /*
  * A sector that was being written when the power failed may be unreadable until it is written
  * again. That must not keep the store closed. So the range is read again block by block, and an
@@ -254,6 +264,7 @@ static void recover_open(struct recovery *r)
         return;
     }
     r->state = RECOVER_SUPERS;
+    claim_begin(s);
     for (uint32_t i = 0; i < SUPER_COPIES; i++)
         recover_read(r, superblock_place(blocks, i), 1, r->buf + (size_t)i * STORE_BLOCK);
 }
@@ -267,6 +278,9 @@ static const char *super_refuse(const struct store *s, int *result)
         return "belongs to another cluster";
     if (sb->osd != s->config.osd)
         return "is the disk of another OSD";
+    *result = -EBUSY;
+    if (claim_is_foreign(s, sb->claimant))
+        return claim_error_text(*result);
     *result = -EINVAL;
     if (sb->blocks > loop_file_size(s->file) / STORE_BLOCK)
         return "is smaller than when it was created";
@@ -308,6 +322,8 @@ static void recover_raise_boot(struct recovery *r, uint32_t copy)
         recover_fail(r, result, error);
         return;
     }
+    if (!recover_keeps_claim(r))
+        return;
     r->copies = SUPER_COPIES + recover_has_grown(r);
     r->copy_first = (copy + 1) % SUPER_COPIES;
     if (recover_has_grown(r))
@@ -339,6 +355,7 @@ static void recover_open_logdev(struct recovery *r)
         recover_refuse_logdev(r, result, why);
         return;
     }
+    s->logdev->store = s;
     r->state = RECOVER_LOGDEV;
     loop_read(s->loop, &recover_io(r, INT64_MIN)->op, s->logdev->file, r->buf, STORE_BLOCK, 0);
 }
@@ -383,6 +400,8 @@ static void recover_supers(struct recovery *r)
 
 static void recover_other_supers(struct recovery *r)
 {
+    if (!recover_keeps_claim(r))
+        return;
     r->state = RECOVER_BOOT_REST;
     for (uint32_t k = 1; k < r->copies; k++)
         recover_write_super(r, (r->copy_first + k) % r->copies);
@@ -713,6 +732,8 @@ static void recover_start_block(struct recovery *r)
     uint64_t left = drops->count - r->drops_named;
     uint32_t count = left < RECORD_DROPS_MAX ? (uint32_t)left : RECORD_DROPS_MAX;
 
+    if (!recover_keeps_claim(r))
+        return;
     if (left == 0 && s->mark_durable >= s->seq_last) {
         store_opened(s, 0, "");
         return;

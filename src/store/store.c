@@ -198,6 +198,7 @@ int store_probe(struct loop_file *file, struct store_format *out)
         .size = sb.blocks * STORE_BLOCK,
         .object_size = sb.object_size,
         .boots = sb.boot,
+        .claimant = sb.claimant,
         .logdev_nonce = sb.logdev_nonce,
         .self_blocks = sb.ring_first - 1,
     };
@@ -207,10 +208,10 @@ int store_probe(struct loop_file *file, struct store_format *out)
     return 0;
 }
 
-/* ---- A log device comes or goes ---- */
+/* ---- Changing the superblock of a closed store ---- */
 
 /* As by a start: the higher boot number counts, one copy is written at a time, and last the one that was read. */
-static int super_rewrite(struct loop_file *file, struct superblock *sb)
+static int super_rewrite(struct loop_file *file, struct superblock *sb, uint32_t boot)
 {
     const uint64_t blocks = loop_file_size(file) / STORE_BLOCK;
     const uint32_t copies = SUPER_COPIES + (blocks > sb->blocks);
@@ -218,7 +219,7 @@ static int super_rewrite(struct loop_file *file, struct superblock *sb)
     uint8_t *block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
     int result = sb->blocks > blocks || sb->boot == UINT32_MAX ? -EINVAL : 0;
 
-    sb->boot++;
+    sb->boot = boot;
     for (uint32_t k = 1; k <= copies && result == 0; k++) {
         const bool at_new_end = (found + k) % copies == SUPER_COPIES;
         sb->copy = at_new_end ? SUPER_COPIES - 1 : (found + k) % copies;
@@ -229,6 +230,35 @@ static int super_rewrite(struct loop_file *file, struct superblock *sb)
             result = loop_flush_now(file);
     }
     free(block);
+    return result;
+}
+
+/* The boot number stays, or a stale clone could pass for the current disk. */
+int store_claim(struct loop_file *file, uint32_t node)
+{
+    struct superblock sb;
+    const int result = super_find(file, &sb);
+
+    if (result < 0)
+        return result;
+    sb.claimant = node;
+    return super_rewrite(file, &sb, sb.boot);
+}
+
+/* A concurrent start may have overwritten any of the copies, and may be watching that one. */
+int store_confirm_claim(struct loop_file *file, uint32_t node)
+{
+    _Alignas(STORE_BLOCK) uint8_t block[STORE_BLOCK];
+    struct superblock sb, copy;
+    const int result = super_find(file, &sb);
+
+    for (uint32_t i = 0; i < SUPER_COPIES && result == 0; i++) {
+        const uint64_t offset = superblock_place(sb.blocks, i) * STORE_BLOCK;
+        if (loop_read_now(file, block, STORE_BLOCK, offset) != STORE_BLOCK)
+            return -EIO;
+        if (superblock_decode(block, &copy) < 0 || copy.claimant != node)
+            return -EBUSY;
+    }
     return result;
 }
 
@@ -254,7 +284,7 @@ int store_attach_logdev(struct loop_file *file, const struct store_format *f)
         return result < 0 ? result : -EEXIST;
     sb.logdev_nonce = f->logdev_nonce;
     memcpy(sb.logdev, f->logdev, sizeof(sb.logdev));
-    return super_rewrite(file, &sb);
+    return super_rewrite(file, &sb, sb.boot + 1);
 }
 
 int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *path,
@@ -280,7 +310,7 @@ int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *p
     sb.logdev_nonce = 0;
     sb.logdev_mark = 0;
     sb.logdev[0] = '\0';
-    return result < 0 ? result : super_rewrite(file, &sb);
+    return result < 0 ? result : super_rewrite(file, &sb, sb.boot + 1);
 }
 
 /* A copy of a disk that is its own log device has checkpoints too, and is none. */
@@ -349,6 +379,8 @@ static void store_step(struct task *task)
         store_step_failed(s);
         return;
     }
+    if (!claim_allows_writes(s))
+        return;
     store_check(s);
     ring_take_durable(s);
     ring_ack(s);
@@ -417,7 +449,8 @@ void store_opened(struct store *s, int result, const char *error)
         o->drops = s->drops;
         o->drops_count = s->drops_count;
         if (s->logdev != NULL)
-            logdev_serve(s->logdev, s);
+            logdev_serve(s->logdev);
+        claim_watch(s);
         scrub_start(s);
         discard_start(s);
         store_wake(s); /* what the last block could not say is said when it stays quiet */
@@ -454,6 +487,7 @@ void store_close(struct store *s)
     log_scrub_free(s);
     discard_free(s);
     defrag_free(s);
+    claim_free(s);
     loop_timer_stop(s->loop, &s->idle_timer);
     task_cancel(&s->task);
     index_deinit(s);

@@ -73,6 +73,7 @@ struct store_format {
      * than `object_size` (README.md); STORE_LOG_BLOCKS_MIN to a quarter. */
     uint64_t ring_blocks;
     uint32_t boots;                     /* only of store_probe(): how often it was started */
+    uint32_t claimant;                  /* likewise: the node that claimed it last; 0: none */
     char logdev[STORE_LOGDEV_PATH_MAX]; /* where its log device is; empty: it has none */
     uint64_t logdev_nonce;
     uint64_t self_blocks; /* that the disk keeps for a log device of its own; 0: none */
@@ -90,6 +91,12 @@ int store_format_file(struct loop *loop, struct loop_file *file, const struct st
 /* Blocks. Finds out what a file holds without opening the store. -EINVAL: no Skerry store;
  * -ENOTSUP: a newer version created it. */
 int store_probe(struct loop_file *file, struct store_format *out);
+
+/* To take a disk over from another node (claim.h): claim it, wait this long, confirm, and open it.
+ * Both calls block, and need LOOP_FILE_DIRECT. -EBUSY: another node has overwritten the claim. */
+enum { STORE_CLAIM_WAIT_MS = 7000 };
+int store_claim(struct loop_file *file, uint32_t node);
+int store_confirm_claim(struct loop_file *file, uint32_t node);
 
 /* Blocks. Makes an empty log device (logdev.h) of `blocks`, and names it in `f`, for a store that is formatted
  * then, or gets it by store_attach_logdev(). For STORE_LOGDEV_SELF, `logdev` is the disk and `blocks` its self_blocks. */
@@ -115,6 +122,7 @@ struct store_config {
     const char *path;
     uint8_t cluster[16]; /* must be its own: -EPERM ("belongs to another cluster") */
     uint32_t osd;        /* must match: -EPERM */
+    uint32_t node;       /* -EBUSY once another one claims the disk; 0: claims are ignored */
     void (*failed)(void *arg, int error, const char *what); /* once, when the device failed */
     void *arg;
     uint64_t scrub_period_s; /* every block in use is read and checked once in so long; 0: none */

@@ -1,5 +1,6 @@
 #include "admin/health/status.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -316,9 +317,12 @@ static void status_check_refused(const struct status_input *in, struct status_re
     c->count = count;
     say(c->message, "this node does not serve osd.%u%s: %.200s", first->osd,
         count > 1 ? " and others" : "", first->refused);
-    if (first->is_missing)
+    if (first->error == -ENOENT)
         say(c->action,
             "bring it back; if its log device has moved, run skerry store set-log DISK LOG");
+    else if (first->error == -EBUSY)
+        say(c->action, "stop whatever else uses it, and run skerry disk add PATH on the node that "
+                       "should serve it");
     else
         say(c->action, "read the node's log; or stop the node and run skerry store check PATH");
 }

@@ -46,9 +46,9 @@ struct status_check {
 /* How full an OSD is. One of another node has only that. */
 struct status_use {
     uint32_t osd;
+    int error; /* with `refused` */
     bool is_remote;
-    bool is_missing; /* with `refused`: its disk or its log device does not exist */
-    bool full;       /* it refuses what is new */
+    bool full; /* it refuses what is new */
     uint64_t data_bytes, free_bytes;
     uint64_t small_total, small_left; /* objects of one block that its log can take; 0: not known */
     uint32_t slow_osd; /* that this one leaves out for now, because it is slow; 0: none */

@@ -36,6 +36,7 @@ struct world {
     bool opened; /* the open came back */
     uint64_t mutants;
     bool discards;
+    uint32_t node;                       /* 0: claims are ignored */
     uint32_t self_blocks;                /* it is formatted as its own log device */
     uint64_t scrub_period_s, scrub_rate; /* 0: no scrub */
     void (*scrub_bad)(void *arg, const struct store_id *id, uint64_t pg, uint32_t block, int error);
@@ -146,6 +147,7 @@ static inline void world_open_start(struct world *w)
         .config = {.loop = w->loop,
                    .path = WORLD_PATH,
                    .osd = f.osd,
+                   .node = w->node,
                    .failed = world_on_failed,
                    .arg = w,
                    .scrub_period_s = w->scrub_period_s,
