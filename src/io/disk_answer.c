@@ -5,6 +5,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -49,21 +50,29 @@ static void question_end(struct question *q)
     pthread_cond_broadcast(&news);
 }
 
-/* An error is an answer, too. */
-static void *question_main(void *arg)
+static void read_first_block(const char *path)
 {
-    struct question *q = arg;
     void *block = mem_alloc_aligned(BLOCK, BLOCK);
-    int fd = open(q->path, O_RDONLY | O_CLOEXEC | O_DIRECT);
+    int fd = open(path, O_RDONLY | O_CLOEXEC | O_DIRECT);
 
     if (fd < 0 && errno == EINVAL) /* a file in memory */
-        fd = open(q->path, O_RDONLY | O_CLOEXEC);
+        fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd >= 0) {
         ssize_t ignored = pread(fd, block, BLOCK, 0);
         (void)ignored;
         close(fd);
     }
     free(block);
+}
+
+/* An error is an answer, too. Opening anything but a disk may have side effects. */
+static void *question_main(void *arg)
+{
+    struct question *q = arg;
+    struct stat st;
+
+    if (stat(q->path, &st) == 0 && (S_ISREG(st.st_mode) || S_ISBLK(st.st_mode)))
+        read_first_block(q->path);
     pthread_mutex_lock(&lock);
     question_end(q);
     question_leave(q);

@@ -123,7 +123,8 @@ static void disk_let_go_of(struct disk_job *j)
     pthread_mutex_lock(&d.node->osds_lock);
     node_thread_call(&d.node->control, disk_downs_on_control, &d);
     for (uint32_t i = 0; i < d.count; i++) {
-        if (!d.osds[i]->is_closed && disk_is_same(j->path, d.osds[i]->path))
+        if (!d.osds[i]->is_closed && disk_answers(d.osds[i]->path, NODE_DISK_ANSWER_S) &&
+            disk_is_same(j->path, d.osds[i]->path))
             disk_let_go(d.osds[i]);
     }
     pthread_mutex_unlock(&d.node->osds_lock);
@@ -296,6 +297,8 @@ static int disk_refuse_silent(struct disk_job *j, const char *path)
 static int disk_look(struct disk_job *j)
 {
     struct stat st;
+    if (!disk_answers(j->path, NODE_DISK_ANSWER_S))
+        return disk_refuse_silent(j, j->path);
     if (stat(j->path, &st) < 0) {
         if (errno != ENOENT)
             return disk_failed(j, "disk_failed", "inspect", -errno);
@@ -311,8 +314,6 @@ static int disk_look(struct disk_job *j)
     free(real);
     if (S_ISREG(st.st_mode)) /* names like /dev/disk/by-id/… are there to stay, others less so */
         str_copy(j->link, sizeof(j->link), j->path);
-    if (!disk_answers(j->path, NODE_DISK_ANSWER_S))
-        return disk_refuse_silent(j, j->path);
     /* Before the disk is read, which may be served elsewhere meanwhile. */
     if (!node_catch_up(j->job.node))
         return disk_refuse_unasked(j);
@@ -430,7 +431,6 @@ static int disk_look_at_log(struct disk_job *j)
 {
     struct problem *p = &j->d->problem;
     struct store_format of = {.osd = 0};
-    struct stat st;
 
     if (j->d->log[0] == '\0' || (j->adopt && j->format.logdev[0] != '\0'))
         return 0;
@@ -442,8 +442,7 @@ static int disk_look_at_log(struct disk_job *j)
     }
     if (store_logdev_is_self(j->d->log))
         return 0;
-    if (stat(j->d->log, &st) == 0 && S_ISBLK(st.st_mode) &&
-        !disk_answers(j->d->log, NODE_DISK_ANSWER_S))
+    if (!disk_answers(j->d->log, NODE_DISK_ANSWER_S))
         return disk_refuse_silent(j, j->d->log);
     memcpy(of.uuid, j->uuid, sizeof(of.uuid));
     return log_device_open(&j->log, j->job.loop, j->d->log, j->file, &of,
@@ -557,6 +556,19 @@ int node_disk_link(struct node *n, struct loop *loop, uint32_t osd, const char *
     if (symlink(path, aside) < 0 || rename(aside, name) < 0)
         return -errno;
     return loop_dir_sync(loop, dir);
+}
+
+void node_disk_last_path(const struct node *n, uint32_t osd, char path[NODEDIR_PATH_MAX])
+{
+    char name[24], link[NODEDIR_PATH_MAX];
+
+    snprintf(name, sizeof(name), "osd/%u", osd);
+    nodedir_path(n->conf.dir, name, link, sizeof(link));
+    const ssize_t len = readlink(link, path, NODEDIR_PATH_MAX - 1);
+    if (len > 0 && path[0] == '/')
+        path[len] = '\0';
+    else
+        str_copy(path, NODEDIR_PATH_MAX, link);
 }
 
 int node_disk_unlink(struct node *n, struct loop *loop, uint32_t osd)

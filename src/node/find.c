@@ -205,13 +205,12 @@ static int find_probe(struct finder *f, const char *path, bool is_new, struct st
 /* Files are only found by links. */
 static void find_where_they_were(struct finder *f)
 {
-    char dir[NODEDIR_PATH_MAX], link[NODEDIR_PATH_MAX + 16];
+    char last[NODEDIR_PATH_MAX];
     struct store_format store;
 
-    nodedir_path(f->node->conf.dir, "osd", dir, sizeof(dir));
     for (uint32_t i = 0; i < f->missed_count; i++) {
-        snprintf(link, sizeof(link), "%s/%u", dir, f->missed[i].osd);
-        char *real = realpath(link, NULL);
+        node_disk_last_path(f->node, f->missed[i].osd, last);
+        char *real = disk_answers(last, NODE_DISK_ANSWER_S) ? realpath(last, NULL) : NULL;
         if (real != NULL && str_copy(f->missed[i].last, sizeof(f->missed[i].last), real) &&
             find_probe(f, real, false, &store) == 0)
             find_match(f, real, &store);

@@ -104,6 +104,9 @@ struct node_osd {
     struct loop_timer look_timer;
     struct loop_msg msg_proceed;
     bool is_ours;
+    /* Meanwhile, its own loop probes the devices. */
+    struct loop_msg msg_probe;
+    const char *hung; /* says which one does not respond; NULL: both do */
 
     /* On the control loop, told by the OSD's. */
     enum node_osd_outcome outcome;
@@ -377,6 +380,8 @@ void node_finder_stop(struct node *n); /* from now on, it starts nothing */
 /* Write down where the disk of an OSD is: osd/ID in the node directory. Returns -errno. */
 int node_disk_link(struct node *n, struct loop *loop, uint32_t osd, const char *path);
 int node_disk_unlink(struct node *n, struct loop *loop, uint32_t osd);
+/* Reads that link without touching the disk. */
+void node_disk_last_path(const struct node *n, uint32_t osd, char path[NODEDIR_PATH_MAX]);
 
 /* admin's disk_add: on the control loop, hands it to the worker. */
 void node_disk_add(void *node, struct admin_disk *d);

@@ -50,7 +50,8 @@ void node_disk_known(struct node *n, const char *path, const struct store_format
 
     *out = (struct disk_known){0};
     node_thread_call(&n->control, known_on_control, &c);
-    out->is_same = c.path[0] != '\0' && disk_is_same(path, c.path);
+    out->is_same =
+        c.path[0] != '\0' && disk_answers(c.path, NODE_DISK_ANSWER_S) && disk_is_same(path, c.path);
     out->is_twin = out->is_twin && !(out->is_same && out->node == n->identity.node);
     out->is_old = out->is_old || (store->boots <= c.refused && out->is_same);
 }

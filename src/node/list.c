@@ -143,13 +143,14 @@ static int list_paths_on_control(void *arg)
 static void list_add_files(struct list_job *j)
 {
     struct list_files f = {.node = j->job.node, .rows = &j->q->rows[j->q->count]};
-    struct stat st;
     if (j->q->count + NODE_OSDS_MAX > ADMIN_DISKS_MAX)
         return;
     node_thread_call(&f.node->control, list_paths_on_control, &f);
     for (uint32_t i = 0; i < f.count; i++) {
         struct admin_disk_row *row = &f.rows[i];
-        if (stat(row->path, &st) != 0 || !S_ISREG(st.st_mode))
+        struct stat st = {0};
+        if (disk_answers(row->path, NODE_DISK_ANSWER_S) &&
+            (stat(row->path, &st) != 0 || !S_ISREG(st.st_mode)))
             continue;
         row->size_bytes = (uint64_t)st.st_size;
         look_inside(f.node, j->job.loop, row);

@@ -139,6 +139,41 @@ static void osd_on_failed(void *arg, uint32_t id, int error, const char *why)
     loop_post(o->node->control.loop, &o->msg_failed);
 }
 
+/* ---- Whether it responds ----
+ *
+ * On a dead mount, even stat() and open() block for ever. So no thread of the node touches a path
+ * before disk_answers() has. An OSD whose device hangs fails, and the finder retries it.
+ */
+
+static bool osd_has_log_device(struct node_osd *o, struct store_format *format)
+{
+    struct loop_file *file;
+
+    if (loop_file_open(o->thread.loop, o->path, LOOP_FILE_DIRECT, &file) < 0)
+        return false;
+    const int result = store_probe(file, format);
+    loop_file_close(file);
+    return result == 0 && format->logdev[0] != '\0' && !store_logdev_is_self(format->logdev);
+}
+
+static void osd_probe_on_loop(struct loop_msg *msg)
+{
+    struct node_osd *o = container_of(msg, struct node_osd, msg_probe);
+    struct store_format format;
+
+    o->hung = NULL;
+    if (!disk_answers(o->path, NODE_DISK_ANSWER_S)) {
+        o->hung = "its disk does not respond";
+        return;
+    }
+    disk_class_of(o->path, o->class);
+    disk_mark_of(o->path, &o->device);
+    if (!osd_has_log_device(o, &format))
+        return;
+    if (!disk_answers(format.logdev, NODE_DISK_ANSWER_S))
+        o->hung = "its log device does not respond";
+}
+
 /* ---- Whose it is ----
  *
  * Opening a store writes to it. On shared storage another node may serve it by now, and our map may
@@ -148,7 +183,11 @@ static void osd_on_failed(void *arg, uint32_t id, int error, const char *why)
 static void osd_proceed_on_loop(struct loop_msg *msg)
 {
     struct node_osd *o = container_of(msg, struct node_osd, msg_proceed);
-    osd_proceed(o->osd, o->is_ours);
+
+    if (!o->is_ours)
+        osd_proceed(o->osd, 0, "the cluster does not list it as a disk of this node");
+    else
+        osd_proceed(o->osd, o->hung != NULL ? -ETIMEDOUT : 0, o->hung);
 }
 
 static void osd_on_looked(struct meta_call *c)
@@ -183,7 +222,6 @@ static void osd_on_look_timer(struct loop_timer *t)
     } else {
         const struct map_osd *row = map_osd(map, o->id);
         o->is_ours = row != NULL && row->node == o->node->identity.node;
-        o->msg_proceed.run = osd_proceed_on_loop;
         loop_post(o->thread.loop, &o->msg_proceed);
     }
 }
@@ -222,14 +260,12 @@ static int osd_open_on_loop(void *arg)
                                 .scrub_rate = n->conf.scrub_rate,
                                 .discard = n->conf.discard,
                                 .checks_claim = true,
-                                .waits = !o->is_ours,
+                                .waits = true,
                                 .serving = osd_on_serving,
                                 .failed = osd_on_failed,
                                 .unreadable = node_osd_on_unreadable,
                                 .differs = node_osd_on_differs,
                                 .arg = o};
-    disk_class_of(o->path, o->class);
-    disk_mark_of(o->path, &o->device);
     memcpy(config.cluster, n->identity.cluster, sizeof(config.cluster));
     net_serve_again(o->net);
     return osd_open(&config, &o->osd);
@@ -316,6 +352,8 @@ static int osd_create(struct node *n, uint32_t id, struct node_osd **out, struct
     o->id = id;
     o->outcome = NODE_OSD_FAILED; /* until it is opened */
     o->is_closed = true;
+    o->msg_probe.run = osd_probe_on_loop;
+    o->msg_proceed.run = osd_proceed_on_loop;
     o->msg_serving.run = osd_serves_on_control;
     o->msg_failed.run = osd_failed_on_control;
     loop_timer_init(&o->broken_timer, osd_on_broken);
@@ -356,7 +394,9 @@ int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_os
     node_thread_call(&n->control, osd_begin_on_control, o);
     int result = node_thread_call(&o->thread, osd_open_on_loop, o);
     check(result == 0);
+    loop_post(o->thread.loop, &o->msg_probe);
     if (added != NULL) {
+        loop_post(o->thread.loop, &o->msg_proceed);
         *added = o;
         return 0;
     }
@@ -403,7 +443,7 @@ static int osd_compare(const void *a, const void *b)
 
 int node_osds_start_all(struct node *n, struct problem *p)
 {
-    char dir[NODEDIR_PATH_MAX], path[NODEDIR_PATH_MAX + 24], real[NODEDIR_PATH_MAX];
+    char dir[NODEDIR_PATH_MAX], path[NODEDIR_PATH_MAX];
     uint64_t ids[NODE_OSDS_MAX];
     uint32_t count = 0;
     nodedir_path(n->conf.dir, "osd", dir, sizeof(dir));
@@ -421,10 +461,8 @@ int node_osds_start_all(struct node *n, struct problem *p)
 
     for (uint32_t i = 0; i < count; i++) {
         struct problem one;
-        snprintf(path, sizeof(path), "%s/%u", dir, (uint32_t)ids[i]);
-        ssize_t len = readlink(path, real, sizeof(real) - 1);
-        real[len > 0 ? len : 0] = '\0';
-        if (node_osd_start(n, (uint32_t)ids[i], len > 0 ? real : path, NULL, &one) < 0)
+        node_disk_last_path(n, (uint32_t)ids[i], path);
+        if (node_osd_start(n, (uint32_t)ids[i], path, NULL, &one) < 0)
             log_error("node", "%s: %s", one.message, one.why);
     }
     return 0;

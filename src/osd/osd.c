@@ -1306,15 +1306,15 @@ int osd_open(const struct osd_config *config, struct osd **out)
     return 0;
 }
 
-void osd_proceed(struct osd *o, bool is_ours)
+void osd_proceed(struct osd *o, int error, const char *refusal)
 {
     check(o->config.waits && !o->opened);
     if (o->stopping)
         return;
-    if (is_ours)
+    if (refusal == NULL)
         store_open_start(&o->opening);
     else
-        osd_fail(o, 0, "the cluster does not list it as a disk of this node");
+        osd_fail(o, error, refusal);
 }
 
 void osd_stop(struct osd *o, struct loop *to, struct loop_msg *done_msg)

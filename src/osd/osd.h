@@ -59,8 +59,8 @@ struct osd_config {
 
 /* Open the store, register its incarnation, then serve: all in the background. Call on its loop. */
 int osd_open(const struct osd_config *config, struct osd **out);
-/* Once, if it `waits`. Not `is_ours`: it fails, and has not touched its store. */
-void osd_proceed(struct osd *o, bool is_ours);
+/* Once, if it `waits`. With a `refusal`, it fails with `error`, and has not touched its store. */
+void osd_proceed(struct osd *o, int error, const char *refusal);
 /* Its loop has stopped or is dead, or osd_is_over(). */
 void osd_close(struct osd *o);
 

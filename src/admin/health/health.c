@@ -151,8 +151,9 @@ const struct health_code health_codes[] = {
      "Replace it: `skerry osd replace OSD PATH`."},
     {"DISK_REFUSED", STATUS_WARN,
      "This node rejected one of its disks; the message says why. Other nodes do not report this.",
-     "The disk is damaged, belongs to another cluster, was restored from an old image, or is in "
-     "use by another program.",
+     "The disk is damaged, belongs to another cluster, was restored from an old image, does not "
+     "respond, "
+     "is in use by another program, or was claimed by another node.",
      "Read the node's log: `journalctl -u skerry`. Or stop the node and run `skerry store check "
      "PATH`."},
     {"OSD_SLOW", STATUS_WARN,

@@ -9,6 +9,7 @@
 #include <string.h>
 #include <cmocka.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -107,25 +108,25 @@ static void a_wiped_disk_is_empty_at_both_ends_and_stays_sparse(void **state)
     assert_true(st.st_blocks * 512 < 1 << 20);
 }
 
-/* A FIFO says nothing to its reader until somebody writes. */
+/* A write lease blocks whoever else opens the file. */
 static void who_says_nothing_holds_up_nobody(void **state)
 {
     struct disk *d = *state;
     char silent[80], missing[80];
 
-    snprintf(silent, sizeof(silent), "%s.fifo", d->path);
+    snprintf(silent, sizeof(silent), "%s.leased", d->path);
     snprintf(missing, sizeof(missing), "%s.missing", d->path);
-    assert_int_equal(mkfifo(silent, 0600), 0);
+    signal(SIGIO, SIG_IGN);
+    const int fd = open(silent, O_RDWR | O_CREAT | O_EXCL, 0600);
+    assert_int_equal(fcntl(fd, F_SETLEASE, F_WRLCK), 0);
     assert_true(disk_answers(d->path, 10));
     assert_true(disk_answers(missing, 10)); /* an error is an answer */
     assert_false(disk_answers(silent, 1));
     assert_false(disk_answers(silent, 1)); /* … at once: it had its time */
     assert_true(disk_answers(d->path, 10));
 
-    int fd = open(silent, O_WRONLY);
-    assert_true(fd >= 0);
-    assert_true(disk_answers(silent, 10));
     close(fd);
+    assert_true(disk_answers(silent, 10));
     unlink(silent);
 }
 
