@@ -195,7 +195,7 @@ int log_device_open(struct log_device *d, struct loop *loop, const char *name,
         return log_failed(d->path, "use", result, p);
     if (device_must_fit(d->file, name, p) < 0)
         return -1;
-    if (disk_is_ram(d->path) || (is_in_memory(d->file) && !is_in_memory(disk))) {
+    if (disk_is_ram(d->path) && !(is_in_memory(d->file) && is_in_memory(disk))) {
         problem_set(p, PROBLEM_SAFETY, "log_device_failed",
                     "%.200s is in memory: a restart of the host would lose the disk", name);
         problem_action(p, "name a partition of an SSD, or a folder on one");

@@ -5,14 +5,17 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <glob.h>
 #include <limits.h>
+#include <linux/magic.h>
 #include <mntent.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include "base/text.h"
@@ -111,41 +114,71 @@ void disk_class_of(const char *path, char dst[DISK_CLASS_MAX])
     str_copy(dst, DISK_CLASS_MAX, rotates[0] != '0' ? "hdd" : is_nvme ? "nvme" : "ssd");
 }
 
-/* Is that so of the device with this folder in sysfs, or of one that it is made of? */
-static bool sys_any_below(const char *folder, bool (*is_so)(const char *folder))
-{
-    enum { DEPTH_MAX = 8 };
-    char pattern[PATH_MAX];
-    bool is_found = false, has_more = true;
+enum { STACK_DEPTH_MAX = 16 };
 
-    str_copy(pattern, sizeof(pattern), folder);
-    for (int depth = 0; depth < DEPTH_MAX && has_more && !is_found; depth++) {
-        glob_t found = {0};
-        has_more = glob(pattern, 0, NULL, &found) == 0;
-        for (size_t i = 0; has_more && !is_found && i < found.gl_pathc; i++)
-            is_found = is_so(found.gl_pathv[i]);
-        globfree(&found);
-        const size_t len = strlen(pattern);
-        str_copy(pattern + len, sizeof(pattern) - len, "/slaves/*");
-    }
+typedef bool sys_test(const char *folder, int depth);
+
+/* Applies `test` to the members of a device-mapper or md device, or to the disk of a partition. */
+static bool sys_any_below(const char *folder, int depth, sys_test *test)
+{
+    char pattern[PATH_MAX];
+    glob_t found = {0};
+    bool is_found = false;
+    const char *below = sys_number(folder, "partition") != 0 ? ".." : "slaves/*";
+
+    if (depth >= STACK_DEPTH_MAX ||
+        snprintf(pattern, sizeof(pattern), "%s/%s", folder, below) >= (int)sizeof(pattern))
+        return false;
+    glob(pattern, 0, NULL, &found);
+    for (size_t i = 0; i < found.gl_pathc && !is_found; i++)
+        is_found = test(found.gl_pathv[i], depth + 1);
+    globfree(&found);
     return is_found;
 }
 
-static bool sys_is_ram(const char *folder)
-{
-    char place[PATH_MAX];
+static sys_test sys_is_ram;
 
-    return realpath(folder, place) != NULL && (strstr(place, "/virtual/block/ram") != NULL ||
-                                               strstr(place, "/virtual/block/zram") != NULL);
+static bool path_is_ram(const char *path, int depth)
+{
+    char folder[64];
+    struct statfs fs;
+    struct stat st;
+
+    if (depth >= STACK_DEPTH_MAX || stat(path, &st) != 0)
+        return false;
+    if (!S_ISBLK(st.st_mode) && statfs(path, &fs) == 0 &&
+        (fs.f_type == TMPFS_MAGIC || fs.f_type == RAMFS_MAGIC))
+        return true;
+    sys_folder(S_ISBLK(st.st_mode) ? st.st_rdev : st.st_dev, folder);
+    return sys_is_ram(folder, depth + 1);
+}
+
+/* A loop device's file that has no name, such as a memfd, does not survive a reboot either. */
+static bool sys_is_ram(const char *folder, int depth)
+{
+    static const char *const drivers[] = {"/virtual/block/ram", "/virtual/block/zram",
+                                          "/virtual/block/nullb"};
+    char path[PATH_MAX];
+
+    if (realpath(folder, path) == NULL)
+        return false;
+    for (size_t i = 0; i < COUNT_OF(drivers); i++) {
+        if (strstr(path, drivers[i]) != NULL)
+            return true;
+    }
+    sys_line(folder, "loop/backing_file", path, sizeof(path));
+    if (path[0] != '\0')
+        return fnmatch("* (deleted)", path, 0) == 0 || path_is_ram(path, depth);
+    return sys_any_below(folder, depth, sys_is_ram);
 }
 
 bool disk_folder_is_ram(const char *folder)
 {
-    return sys_any_below(folder, sys_is_ram);
+    return sys_is_ram(folder, 0);
 }
 
 /* The link to a device that has gone stays, and leads nowhere. SCSI and NVMe have a state. */
-static bool sys_is_cut_off(const char *folder)
+static bool sys_is_cut_off(const char *folder, int depth)
 {
     static const char *const bad[] = {"offline", "transport-offline", "blocked",   "deleted",
                                       "dead",    "deleting",          "resetting", "connecting"};
@@ -153,16 +186,14 @@ static bool sys_is_cut_off(const char *folder)
     bool is_bad = access(folder, F_OK) != 0;
 
     sys_line(folder, "device/state", state, sizeof(state));
-    if (state[0] == '\0') /* a partition */
-        sys_line(folder, "../device/state", state, sizeof(state));
     for (size_t i = 0; i < COUNT_OF(bad); i++)
         is_bad = is_bad || strcmp(state, bad[i]) == 0;
-    return is_bad;
+    return is_bad || sys_any_below(folder, depth, sys_is_cut_off);
 }
 
 bool disk_folder_is_cut_off(const char *folder)
 {
-    return sys_any_below(folder, sys_is_cut_off);
+    return sys_is_cut_off(folder, 0);
 }
 
 bool disk_is_cut_off(const struct disk_mark *mark)
@@ -175,9 +206,7 @@ bool disk_is_cut_off(const struct disk_mark *mark)
 
 bool disk_is_ram(const char *path)
 {
-    char folder[64], place[SYS_PLACE_MAX];
-
-    return sys_place(path, folder, place) && disk_folder_is_ram(folder);
+    return path_is_ram(path, 0);
 }
 
 bool disk_is_there(const struct disk_mark *mark)

@@ -42,7 +42,8 @@ bool disk_folder_is_cut_off(const char *folder); /* the same of a device's folde
 enum { DISK_CLASS_MAX = 8 };
 void disk_class_of(const char *path, char dst[DISK_CLASS_MAX]);
 
-/* Is it, or a device below it, one that the kernel keeps in memory: /dev/ram0, /dev/zram0? */
+/* Is any part of it on a RAM disk or tmpfs? Looks through file systems, partitions, device-mapper, md
+ * and loop devices. */
 bool disk_is_ram(const char *path);
 bool disk_folder_is_ram(const char *folder); /* the same of a device's folder in sysfs */
 

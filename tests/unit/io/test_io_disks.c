@@ -161,6 +161,47 @@ static void a_ram_disk_is_found_below_other_devices(void **state)
     assert_true(!is_ram[0] && !is_ram[1] && is_ram[2]);
 }
 
+static void put_line(int at, const char *name, const char *text)
+{
+    const int fd = openat(at, name, O_WRONLY | O_CREAT | O_TRUNC, 0600);
+
+    assert_true(dprintf(fd, "%s\n", text) > 0);
+    close(fd);
+}
+
+/* A partition of md0, whose member is a partition of loop0. */
+static void ram_is_found_behind_partitions_and_loop_devices(void **state)
+{
+    static const char *const folders[] = {"md0",   "md0/p1",   "md0/slaves",
+                                          "loop0", "loop0/p1", "loop0/loop"};
+    static const char *const files[] = {"md0/p1/partition", "loop0/p1/partition", "md0/slaves/p1",
+                                        "loop0/loop/backing_file"};
+    static const char *const backings[] = {"/proc/version", "/dev/shm", "/memfd:log (deleted)"};
+    char sys[] = "/tmp/skerry-test-sys-XXXXXX", top[64];
+    bool is_ram[COUNT_OF(backings)];
+
+    (void)state;
+    assert_non_null(mkdtemp(sys));
+    const int at = open(sys, O_DIRECTORY | O_CLOEXEC);
+    snprintf(top, sizeof(top), "%s/md0/p1", sys);
+    for (size_t i = 0; i < COUNT_OF(folders); i++)
+        assert_int_equal(mkdirat(at, folders[i], 0700), 0);
+    put_line(at, files[0], "1");
+    put_line(at, files[1], "1");
+    assert_int_equal(symlinkat("../../loop0/p1", at, files[2]), 0);
+    for (size_t i = 0; i < COUNT_OF(backings); i++) {
+        put_line(at, files[3], backings[i]);
+        is_ram[i] = disk_folder_is_ram(top);
+    }
+    for (size_t i = 0; i < COUNT_OF(files); i++)
+        unlinkat(at, files[i], 0);
+    for (size_t i = COUNT_OF(folders); i-- > 0;)
+        unlinkat(at, folders[i], AT_REMOVEDIR);
+    close(at);
+    rmdir(sys);
+    assert_true(!is_ram[0] && is_ram[1] && is_ram[2]);
+}
+
 /* dm-0 lies on sda, which goes offline, returns, and is pulled out. */
 static void a_disk_that_is_cut_off_is_found_below_another_device(void **state)
 {
@@ -203,6 +244,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_wiped_disk_is_empty_at_both_ends_and_stays_sparse, setup,
                                         teardown),
         cmocka_unit_test(a_ram_disk_is_found_below_other_devices),
+        cmocka_unit_test(ram_is_found_behind_partitions_and_loop_devices),
         cmocka_unit_test(a_disk_that_is_cut_off_is_found_below_another_device),
         cmocka_unit_test_setup_teardown(who_says_nothing_holds_up_nobody, setup, teardown),
     };
