@@ -95,6 +95,7 @@ struct node_osd {
     char path[NODEDIR_PATH_MAX];
     char class[DISK_CLASS_MAX];
     struct disk_mark device; /* none: a file. Written before it serves */
+    bool has_ram_log;        /* a reboot would lose its log device. Likewise */
     struct node_thread thread;
     struct net *net;
     struct osd *osd; /* on its loop; NULL: it is not open */
@@ -213,6 +214,8 @@ struct node {
     struct net_identity net_identity;
     struct net_removed removed;
     bool is_encrypted; /* all nodes know TLS */
+    bool is_io_flusher;
+    atomic_bool lacks_io_flusher; /* it is none, and the host has kernel clients */
     uint32_t incarnation;
     struct nbd_tls *nbd_tls;
     char nbd_url[ADMIN_URL_MAX]; /* empty: no NBD */
@@ -315,6 +318,11 @@ void node_osds_free(struct node *n);
 /* ---- osd.c: on the control loop ---- */
 
 struct net *node_osd_route(struct node *n, uint32_t id);
+
+/* ---- host_risks.c ---- */
+
+void node_check_kernel_clients(struct node *n);                         /* now and then, on main */
+struct host_risks node_host_risks(struct node *n, const struct map *m); /* on the control loop */
 
 /* ---- query.c ---- */
 

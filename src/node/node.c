@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "gw/certificate.h"
 #include "host/coding.h"
+#include "host/io_flusher.h"
 #include "host/service.h"
 #include "host/setup.h"
 #include "io/log_stderr.h"
@@ -165,6 +166,7 @@ static int node_prepare(struct node *n, const struct node_options *c, struct pro
     node_name_s3(n);
     node_make_admin_dir(n->conf.admin);
     log_set(log_stderr(), n->conf.log_level, n->conf.name);
+    n->is_io_flusher = io_flusher_enable();
     if (n->conf.mistake[0] != '\0')
         log_warn("node", "%s", n->conf.mistake);
     if (n->conf.tls == CONF_TLS_OFF)
@@ -280,6 +282,7 @@ static void node_wait_signal(struct node *n, const struct node_options *c, const
         node_remember_peers(n);
         node_demand_tls(n);
         node_measure_dir(n);
+        node_check_kernel_clients(n);
         sig = sigtimedwait(set, NULL, &period);
     } while (sig != SIGTERM && sig != SIGINT);
     node_jobs_close(n);

@@ -162,6 +162,7 @@ static void osd_probe_on_loop(struct loop_msg *msg)
     struct store_format format;
 
     o->hung = NULL;
+    o->has_ram_log = false;
     if (!disk_answers(o->path, NODE_DISK_ANSWER_S)) {
         o->hung = "its disk does not respond";
         return;
@@ -172,6 +173,8 @@ static void osd_probe_on_loop(struct loop_msg *msg)
         return;
     if (!disk_answers(format.logdev, NODE_DISK_ANSWER_S))
         o->hung = "its log device does not respond";
+    else
+        o->has_ram_log = disk_is_ram(format.logdev) && !disk_is_ram(o->path);
 }
 
 /* ---- Whose it is ----

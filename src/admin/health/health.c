@@ -87,6 +87,14 @@ const struct health_code health_codes[] = {
      "Free space there: `df -h /var/lib/skerry` and `df -i /var/lib/skerry` show what is left, "
      "and `journalctl --vacuum-size=200M` shrinks the journal. Never delete files in the node "
      "directory. Restart no node until space is free. The reserve refills by itself."},
+    {"NODE_MAY_DEADLOCK", STATUS_WARN,
+     "A node's host uses the cluster through a mapped image, NVMe/TCP or NFS, and the node could "
+     "not register as an I/O flusher. When memory runs low, the kernel and the node can wait for "
+     "each other.",
+     "The node was started without CAP_SYS_RESOURCE, or in a user namespace.",
+     "Restart it with that capability: use the packaged systemd unit, or give its container "
+     "`--user 0 --cap-add SYS_RESOURCE`. A rootless container cannot have it: move the clients to "
+     "another host."},
     {"VOTER_STUCK", STATUS_WARN,
      "A voter is running but has been unable to persist changes for 10 s, so it does not count "
      "towards quorum.",
@@ -156,6 +164,12 @@ const struct health_code health_codes[] = {
      "is in use by another program, or was claimed by another node.",
      "Read the node's log: `journalctl -u skerry`. Or stop the node and run `skerry store check "
      "PATH`."},
+    {"LOG_DEVICE_IN_RAM", STATUS_WARN,
+     "A disk's log device is backed by RAM, so a reboot would make the disk unreadable. One such "
+     "disk is named for each node.",
+     "The log device was moved to a RAM disk or tmpfs, or an earlier release accepted it there.",
+     "Do not reboot. Stop the node, run `skerry store set-log DISK LOG` with a partition or folder "
+     "on an SSD, or with `none`, and start the node."},
     {"OSD_SLOW", STATUS_WARN,
      "One OSD responds much more slowly than its peers. It is bypassed for 30 s where enough "
      "replicas remain, and for longer each time it recurs. Only nodes that wait for it report "

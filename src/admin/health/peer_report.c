@@ -6,7 +6,12 @@
 #include "meta/pack.h"
 #include "net/removed.h"
 
-enum { REPORT_FIELDS_MIN = 5, REPORT_FIELDS_VOLUMES = 6, REPORT_FIELDS = 7 };
+enum {
+    REPORT_FIELDS_MIN = 5,
+    REPORT_FIELDS_VOLUMES = 6,
+    REPORT_FIELDS_OBSTACLES = 7,
+    REPORT_FIELDS = 8
+};
 
 void peer_report_set_dir(struct peer_report *r, const char *path)
 {
@@ -58,6 +63,20 @@ static void obstacles_get(struct unpack *u, struct obstacles *out)
     }
 }
 
+static void risks_put(struct pack *p, const struct host_risks *risks)
+{
+    pack_array(p, 2);
+    pack_u64(p, risks->ram_log_osd);
+    pack_bool(p, risks->lacks_io_flusher);
+}
+
+static void risks_get(struct unpack *u, struct host_risks *out)
+{
+    unpack_array_exact(u, 2);
+    out->ram_log_osd = unpack_u32(u);
+    out->lacks_io_flusher = unpack_bool(u);
+}
+
 struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPORT_MAX])
 {
     struct pack p;
@@ -77,6 +96,7 @@ struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPOR
     }
     full_volumes_put(&p, &r->full_volumes);
     obstacles_put(&p, &r->obstacles);
+    risks_put(&p, &r->risks);
     check(!p.failed);
     return (struct slice){buf, p.len};
 }
@@ -104,8 +124,10 @@ bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out)
     }
     if (fields >= REPORT_FIELDS_VOLUMES)
         full_volumes_get(&u, &r.full_volumes);
-    if (fields >= REPORT_FIELDS)
+    if (fields >= REPORT_FIELDS_OBSTACLES)
         obstacles_get(&u, &r.obstacles);
+    if (fields >= REPORT_FIELDS)
+        risks_get(&u, &r.risks);
     if (u.failed)
         return false;
     peer_report_set_dir(&r, dir);

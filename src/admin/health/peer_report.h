@@ -3,7 +3,8 @@
  *
  *   [directory, its file system's size, free bytes, layer steps, [[node, fault, MTU]...],
  *    [volumes near a limit, the fullest, its percent of bytes, and of files],
- *    [subject, cause, subject, cause... of its OSDs' obstacles]]
+ *    [subject, cause, subject, cause... of its OSDs' obstacles],
+ *    [an OSD whose log device is in RAM, whether it lacks PR_SET_IO_FLUSHER]]
  *
  * Release 0.3 sends only the first five.
  *
@@ -28,6 +29,11 @@ enum link_fault {
     LINK_DROPS_LARGE, /* small packets arrive, full-size ones do not */
 };
 
+struct host_risks {
+    uint32_t ram_log_osd;  /* the first whose log device is in RAM; 0: none */
+    bool lacks_io_flusher; /* and needs it (host/io_flusher.h) */
+};
+
 struct peer_report {
     uint32_t node;                 /* whose it is; known from the connection */
     char dir[PEER_REPORT_DIR_MAX]; /* the node directory, in printable ASCII */
@@ -41,6 +47,7 @@ struct peer_report {
     } links[PEER_REPORT_LINKS_MAX];
     struct full_volumes full_volumes; /* of those that it owns */
     struct obstacles obstacles;
+    struct host_risks risks;
 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path); /* keeps the end of a long one */

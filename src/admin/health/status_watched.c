@@ -157,6 +157,55 @@ static void check_dirs(const struct status_input *in, struct status_report *r)
              "directory; the node stops once its reserve is used up");
 }
 
+/* ---- Host setup ---- */
+
+static void check_io_flushers(const struct status_input *in, struct status_report *r)
+{
+    char list[STATUS_LIST_MAX] = "";
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < in->probes->reports_count; i++) {
+        const struct peer_report *p = in->probes->reports[i];
+        if (!p->risks.lacks_io_flusher)
+            continue;
+        status_list(list, name_of(in->map, p->node).text);
+        count++;
+    }
+    if (count == 0)
+        return;
+    struct status_check *c = status_add(r, "NODE_MAY_DEADLOCK", STATUS_WARN);
+    c->count = count;
+    snprintf(c->message, sizeof(c->message),
+             "nodes beside kernel clients can hang when memory runs low: %s", list);
+    str_copy(c->action, sizeof(c->action),
+             "restart them with CAP_SYS_RESOURCE; see skerry health explain NODE_MAY_DEADLOCK");
+}
+
+static void check_log_devices(const struct status_input *in, struct status_report *r)
+{
+    char list[STATUS_LIST_MAX] = "", text[STATUS_TEXT_MAX];
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < in->probes->reports_count; i++) {
+        const struct peer_report *p = in->probes->reports[i];
+        if (p->risks.ram_log_osd == 0)
+            continue;
+        snprintf(text, sizeof(text), "osd.%u on %s", p->risks.ram_log_osd,
+                 name_of(in->map, p->node).text);
+        status_list(list, text);
+        count++;
+    }
+    if (count == 0)
+        return;
+    struct status_check *c = status_add(r, "LOG_DEVICE_IN_RAM", STATUS_WARN);
+    c->count = count;
+    snprintf(c->message, sizeof(c->message),
+             "a reboot would lose disks whose log device is in RAM: %s", list);
+    str_copy(c->action, sizeof(c->action),
+             "do not reboot; stop the node, and run skerry store set-log DISK LOG with an SSD, or "
+             "with none");
+}
+
 /* ---- Volumes ---- */
 
 static void check_volumes(const struct status_input *in, struct status_report *r)
@@ -214,6 +263,8 @@ void status_check_watched(const struct status_input *in, struct status_report *r
     if (in->probes != NULL) {
         check_links(in, r);
         check_dirs(in, r);
+        check_io_flushers(in, r);
+        check_log_devices(in, r);
         check_volumes(in, r);
     }
     if (in->jobs != NULL)

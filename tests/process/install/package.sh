@@ -96,7 +96,12 @@ case "\$*" in *skerry-map@*) shift && exec "$dir/bin/map-service" "\$@" ;; esac
 [ "\$*" = "enable --now skerry.service" ] || exit 1
 set -e
 said() { sed -n "s/^\$1=//p" "$unit"; }
-caps() { echo "-all \$(said "\$1")" | sed 's/ CAP_/,+/g; s/ *\$//' | tr A-Z a-z; }
+caps() { # those that this machine has
+    printf %s -all
+    for cap in \$(said "\$1" | sed 's/CAP_//g' | tr A-Z a-z); do
+        if setpriv --dump | grep -q "bounding set:.*\$cap"; then printf ,+%s "\$cap"; fi
+    done
+}
 user=\$(said User) group=\$(said Group)
 for folder in "/var/lib/\$(said StateDirectory)" "/run/\$(said RuntimeDirectory)"; do
     mkdir -p "\$folder"
