@@ -1,0 +1,34 @@
+#!/bin/bash
+# A disk of release 0.3 moves between upgraded nodes. Its superblock records a claim only once the last node is upgraded.
+#
+#   tests/process/upgrade/disk_claim.sh BUILD_DIR
+# shellcheck source=tests/process/lib.sh
+. "$(dirname "$0")/../lib.sh"
+# shellcheck source=tests/process/upgrade/release.sh
+. "$(dirname "$0")/release.sh"
+release_select cd3ead54
+release_program
+
+cli() { "$skerry" --admin "$(of "$1" admin)" -o json "${@:2}"; }
+is_upgraded() { cli 0 status | jq -e '.upgrade == null'; }
+start() {
+    node_restart "$1" "$skerry"
+    until_true 60 is_whole "$1" || fail "node $1 does not come back"
+}
+move() { # FROM TO CLAIMANT
+    node_kill "$1"
+    until_true 30 cli "$2" disk add "$dir/disk" || fail "the disk does not move to node $2"
+    [ "$(od -An -tu4 -j360 -N4 "$dir/disk")" -eq "$3" ] || fail "its claimant is not $3"
+    start "$1"
+}
+
+skerry=$old demo_start --size 256M
+until_true 60 has_voters 0 3 || fail "the cluster has fewer than three voters"
+cli 0 disk add "$dir/disk" --size 128M >/dev/null
+node_kill 1
+start 1
+move 0 1 0
+node_kill 2
+start 2
+until_true 60 is_upgraded || fail "the feature level does not rise"
+move 1 0 1
