@@ -213,15 +213,15 @@ static int disk_probe_ours(struct disk_job *j, const struct store_format *format
         return disk_refuse_served(j, format->osd);
     if (k.is_twin)
         return j->in_use ? disk_refuse_in_use(j) : disk_refuse_twin(j, format->osd);
+    j->format = *format;
+    j->needs_claim = k.needs_claim && format->size <= loop_file_size(j->file);
     if (k.is_known && !k.has_failed && !k.is_old && !k.is_served) {
         if (device_must_be_the_store(j->file, j->path, format, p) < 0)
             return -1;
         j->adopt = true;
-        j->needs_claim = k.needs_claim;
         j->in_use = j->in_use && !k.is_down; /* by us: it is let go */
         j->osd = format->osd;
         j->size = format->size;
-        j->format = *format;
         memcpy(j->uuid, format->uuid, sizeof(j->uuid));
         return 0;
     }
@@ -645,7 +645,8 @@ static int disk_claim(struct disk_job *j)
         return disk_failed(j, "disk_failed", "open", result);
     result = store_claim(file, self);
     if (result == 0) {
-        log_info("node", "claimed osd.%u: waiting for its last node to stop writing", j->osd);
+        log_info("node", "claimed osd.%u: waiting for its last node to stop writing",
+                 j->format.osd);
         while (nanosleep(&wait, &wait) < 0)
             check(errno == EINTR);
         result = store_confirm_claim(file, self);
@@ -656,7 +657,7 @@ static int disk_claim(struct disk_job *j)
     problem_set(p, PROBLEM_SAFETY, "disk_served_elsewhere", "another node is opening %.200s",
                 j->path);
     problem_action(p, "see which node has osd.%u with skerry osd list, stop it, and try again",
-                   j->osd);
+                   j->format.osd);
     return -1;
 }
 
@@ -692,9 +693,8 @@ static int disk_add(struct disk_job *j)
         return -1;
     if (!j->adopt && (disk_make(j) < 0 || disk_make_uuid(j) < 0))
         return -1;
-    if (disk_look_at_log(j) < 0 || (!j->adopt && disk_reserve(j) < 0))
-        return -1;
-    if (j->needs_claim && disk_claim(j) < 0)
+    if (disk_look_at_log(j) < 0 || (j->needs_claim && disk_claim(j) < 0) ||
+        (!j->adopt && disk_reserve(j) < 0))
         return -1;
     pthread_mutex_lock(&j->job.node->osds_lock);
     int result = disk_begin(j, &o);

@@ -31,10 +31,11 @@ static int known_on_control(void *arg)
     }
     k->is_known = row != NULL && memcmp(row->uuid, c->store->uuid, sizeof(row->uuid)) == 0;
     k->is_removed = m != NULL && map_osd_is_removed(m, c->store->osd);
+    const uint32_t self = c->node->identity.node, claimant = c->store->claimant;
+    const bool was_ours = k->is_known ? row->node == self : o != NULL;
+    k->needs_claim = (!was_ours && m != NULL && m->level >= META_LEVEL_DISK_CLAIM) ||
+                     (claimant != 0 && claimant != self);
     if (k->is_known) {
-        const uint32_t self = c->node->identity.node, claimant = c->store->claimant;
-        k->needs_claim = (row->node != self && m->level >= META_LEVEL_DISK_CLAIM) ||
-                         (claimant != 0 && claimant != self);
         k->node = row->node;
         k->has_failed = row->failed || (o != NULL && o->outcome == NODE_OSD_BROKEN);
         k->is_old = c->store->boots < row->incarnation;

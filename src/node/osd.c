@@ -262,7 +262,6 @@ static int osd_open_on_loop(void *arg)
                                 .scrub_by_cluster = !n->conf.scrub_period_given,
                                 .scrub_rate = n->conf.scrub_rate,
                                 .discard = n->conf.discard,
-                                .checks_claim = true,
                                 .waits = true,
                                 .serving = osd_on_serving,
                                 .failed = osd_on_failed,

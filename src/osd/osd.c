@@ -1287,7 +1287,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
                 .loop = o->loop,
                 .path = config->path,
                 .osd = config->id,
-                .node = config->checks_claim ? config->node : 0,
+                .node = config->node,
                 .failed = osd_on_store_failed,
                 .arg = o,
                 .scrub_period_s = o->scrub_period_s,

@@ -43,8 +43,7 @@ struct osd_config {
     bool scrub_by_cluster;   /* the cluster's setting says how long the period is */
     uint64_t scrub_rate;     /* 0: the cluster's setting */
     enum store_discard discard;
-    bool checks_claim; /* other hosts may reach its disk (store/claim.h) */
-    bool waits;        /* with the store, for osd_proceed() */
+    bool waits; /* with the store, for osd_proceed() */
     /* Optional, on the osd's loop: it serves (registered), or it failed for good (error, a
      * sentence; 0: it was removed from the cluster, or is of another node). */
     void (*serving)(void *arg, uint32_t osd, uint32_t incarnation);

@@ -79,7 +79,7 @@ static void claim_on_read(struct loop_op *op)
     struct store *s = container_of(op, struct store, claim.op);
     struct claim *c = &s->claim;
 
-    device_answered(s, DEVICE_READS);
+    c->is_reading = false;
     claim_judge(s, c->block, op->result, c->read_ns);
     if (c->lost != 0)
         store_fail(s, c->lost, claim_error_text(c->lost));
@@ -98,7 +98,7 @@ static void claim_on_timer(struct loop_timer *t)
     struct claim *c = &s->claim;
 
     c->read_ns = loop_now(s->loop);
-    device_asked(s, DEVICE_READS, 1);
+    c->is_reading = true;
     loop_op_init(&c->op, claim_on_read);
     loop_read(s->loop, &c->op, s->file, c->block, STORE_BLOCK, claim_offset(s));
 }

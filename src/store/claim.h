@@ -29,6 +29,7 @@ struct claim {
     uint32_t misses;     /* consecutive copies that were damaged or unreadable */
     uint32_t errors;     /* of these, the unreadable ones */
     int lost;            /* -EBUSY or -ENODEV: the lease is never renewed again */
+    bool is_reading;     /* not counted by device_asked(): its completion would hide a hung read */
 };
 
 /* A start is about to read the superblocks, which gives it the first lease. */

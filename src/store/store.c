@@ -475,9 +475,10 @@ void store_renewed(struct store *s, struct store_renew *n, int result)
 
 bool store_is_quiet(const struct store *s)
 {
-    return s->recovery == NULL && s->for_any.ops == 0 && !discard_is_busy(s) &&
-           list_empty(&s->reads) && list_empty(&s->writes) && list_empty(&s->deferred) &&
-           list_empty(&s->finished) && (s->logdev == NULL || logdev_is_quiet(s->logdev));
+    return s->recovery == NULL && s->for_any.ops == 0 && !s->claim.is_reading &&
+           !discard_is_busy(s) && list_empty(&s->reads) && list_empty(&s->writes) &&
+           list_empty(&s->deferred) && list_empty(&s->finished) &&
+           (s->logdev == NULL || logdev_is_quiet(s->logdev));
 }
 
 void store_close(struct store *s)

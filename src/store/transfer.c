@@ -66,7 +66,10 @@ uint64_t store_unanswered_ns(const struct store *s)
 {
     const uint64_t any = wait_ns(&s->for_any, loop_now(s->loop));
     const uint64_t writes = wait_ns(&s->for_writes, loop_now(s->loop)) / 2;
-    const uint64_t own = any > writes ? any : writes;
+    const uint64_t claim =
+        s->claim.is_reading && !claim_allows_writes(s) ? loop_now(s->loop) - s->claim.read_ns : 0;
+    const uint64_t data = any > writes ? any : writes;
+    const uint64_t own = data > claim ? data : claim;
     const uint64_t of_logdev = s->logdev != NULL ? logdev_unanswered_ns(s->logdev) : 0;
 
     return own > of_logdev ? own : of_logdev;

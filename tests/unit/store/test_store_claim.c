@@ -160,6 +160,23 @@ static void one_readable_superblock_is_enough(void **state)
     world_deinit(&w);
 }
 
+static void renewals_neither_hide_a_hung_read_nor_hang_unnoticed(void **state)
+{
+    struct world w;
+    (void)state;
+
+    begin(&w, 0);
+    world_run(&w, NS_PER_S);
+    device_asked(w.store, DEVICE_READS, 1);
+    world_run(&w, 2 * WAIT_NS);
+    assert_true(store_unanswered_ns(w.store) > WAIT_NS);
+    device_answered(w.store, DEVICE_READS);
+    sim_disk_stick(w.host, 3 * WAIT_NS);
+    world_run(&w, 2 * WAIT_NS);
+    assert_true(store_unanswered_ns(w.store) > WAIT_NS && !store_is_quiet(w.store));
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -168,6 +185,7 @@ int main(void)
         cmocka_unit_test(a_start_and_a_claim_never_both_succeed),
         cmocka_unit_test(a_restart_neither_waits_nor_records_a_claim),
         cmocka_unit_test(one_readable_superblock_is_enough),
+        cmocka_unit_test(renewals_neither_hide_a_hung_read_nor_hang_unnoticed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
