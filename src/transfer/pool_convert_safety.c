@@ -2,7 +2,7 @@
 
 #include "transfer/pool_convert.h"
 
-#include "admin/health/status.h"
+#include "meta/map/map_coverage.h"
 
 /* Of the weakest PGs of a pool. */
 struct safety {
@@ -10,34 +10,17 @@ struct safety {
     bool is_whole;   /* no member is missing, so waiting would gain nothing */
 };
 
-static bool pg_is_where_it_is_wanted(const struct map_pg *g)
-{
-    uint32_t found = 0;
-
-    for (uint32_t t = 0; t < g->target_count; t++) {
-        for (uint32_t i = 0; i < g->set_count; i++)
-            found += g->set[i] == g->target[t];
-    }
-    return found == g->target_count;
-}
-
 static struct safety safety_of(const struct map *m, const struct map_pool *pool)
 {
     uint32_t least = pool->replicas;
     bool is_whole = true;
 
     for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
-        uint32_t up[META_MEMBERS_MAX], count = 0;
         if (g->id >> 32 != pool->id)
             continue;
-        for (uint32_t i = 0; i < g->set_count; i++) {
-            if (status_osd_is_up(map_osd(m, g->set[i])))
-                up[count++] = g->set[i];
-        }
-        const uint32_t domains = map_count_domains(m, pool, up, count);
-        least = domains < least ? domains : least;
-        is_whole = is_whole && count == g->set_count && count >= pool->replicas &&
-                   pg_is_where_it_is_wanted(g);
+        const struct map_coverage c = map_coverage(m, pool, g);
+        least = c.domains < least ? c.domains : least;
+        is_whole = is_whole && c.down + c.vacant + c.arriving + c.awaited == 0;
     }
     return (struct safety){least > map_pool_parts(pool) ? least - map_pool_parts(pool) : 0,
                            is_whole};

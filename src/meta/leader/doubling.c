@@ -4,6 +4,7 @@
 
 #include "base/pool.h"
 #include "meta/level.h"
+#include "meta/map/map_coverage.h"
 
 enum {
     PGS_MIN = 64,
@@ -27,14 +28,7 @@ static bool is_whole(const struct map *map, const struct map_pool *p, uint32_t n
 {
     const struct map_pg *g = map_pg(map, (uint64_t)p->id << 32 | number);
 
-    if (g == NULL || !g->active || g->set_count < p->replicas)
-        return false;
-    for (uint8_t i = 0; i < g->set_count; i++) {
-        const struct map_osd *o = map_osd(map, g->set[i]);
-        if (o == NULL || !o->up)
-            return false;
-    }
-    return true;
+    return g != NULL && map_pg_is_complete(map, p, g);
 }
 
 const struct map_pool *doubling_next(const struct map *map)

@@ -12,6 +12,7 @@
 #include "meta/leader/doubling.h"
 #include "meta/leader/placement.h"
 #include "meta/level.h"
+#include "meta/map/map_coverage.h"
 #include "meta/state/state.h"
 
 static const uint64_t ns_tick = 100 * NS_PER_MS;
@@ -518,7 +519,8 @@ static uint32_t pool_to_settle(const struct map *map)
         bool has_copies = p->min_size_wanted != 0;
         for (uint32_t k = 0; k < p->pg_count && has_copies; k++) {
             const struct map_pg *g = map_pg(map, (uint64_t)p->id << 32 | k);
-            has_copies = g != NULL && g->active && g->set_count >= p->min_size_wanted;
+            has_copies =
+                g != NULL && g->active && map_coverage(map, p, g).domains >= p->min_size_wanted;
         }
         if (has_copies)
             return p->id;
@@ -556,13 +558,8 @@ static bool is_all_complete(const struct map *map)
         const struct map_pg *g = &map->pgs[i];
         const struct map_pool *pool = map_pool(map, (uint32_t)(g->id >> 32));
 
-        if (!g->active || pool == NULL || g->set_count < pool->replicas)
+        if (pool == NULL || !map_pg_is_complete(map, pool, g))
             return false;
-        for (uint8_t k = 0; k < g->set_count; k++) {
-            const struct map_osd *o = map_osd(map, g->set[k]);
-            if (o == NULL || !o->up)
-                return false;
-        }
     }
     return true;
 }
@@ -888,9 +885,15 @@ static bool is_forgettable(struct duties *d, uint64_t now, const struct map *map
 
     if (m == NULL || m->failed || o == NULL)
         return true;
-    if (!m->up)
-        return now - o->down_since_ns >= ns_forget;
-    return !has(g->target, g->target_count, osd) && g->set_count >= g->target_count;
+    if (!m->up && now - o->down_since_ns >= ns_forget)
+        return true;
+    const struct map_pool *pool = map_pool(map, (uint32_t)(g->id >> 32));
+    if (pool == NULL || map_pg_is_target(g, osd) || (!m->up && m->held_back != MAP_OSD_OUT))
+        return false;
+    const struct map_coverage c = map_coverage(map, pool, g);
+    if (c.down == 0 && map_pg_supersedes(map, pool, g, osd))
+        return true;
+    return m->up && (c.vacant == 0 || c.arriving + c.awaited == 0);
 }
 
 static void list_forgets(struct duties *d, uint64_t now, const struct map *map,

@@ -199,6 +199,8 @@ const struct map_stale *map_pg_stale(const struct map_pg *g, uint32_t osd)
     return NULL;
 }
 
+/* Apply decides by this, so it must count members as every release does. Where failure domains make an old replica
+ * needless, the leader removes its row. */
 bool map_pg_needs(const struct map_pg *g, const struct map_pool *pool, uint32_t osd)
 {
     return map_pg_is_target(g, osd) || map_pg_has(g, osd) ||

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/check.h"
 #include "base/pool.h"
 #include "meta/map/map.h"
 
@@ -41,25 +42,32 @@ static const char *location_of(const struct map *m, uint32_t osd)
     return n != NULL ? n->location : NULL;
 }
 
+static bool are_one_domain(const struct map_pool *pool, const char *here, const char *there)
+{
+    return pool != NULL && pool->domain != MAP_DOMAIN_OSD && here != NULL && there != NULL &&
+           map_domain_is_same(here, there, pool->domain);
+}
+
 bool map_are_neighbours(const struct map *m, const struct map_pool *pool, uint32_t osd,
                         uint32_t other)
 {
-    const char *here = location_of(m, osd), *there = location_of(m, other);
-
-    return pool != NULL && pool->domain != MAP_DOMAIN_OSD && here != NULL && there != NULL &&
-           map_domain_is_same(here, there, pool->domain);
+    return are_one_domain(pool, location_of(m, osd), location_of(m, other));
 }
 
 uint32_t map_count_domains(const struct map *m, const struct map_pool *pool, const uint32_t *osds,
                            uint32_t count)
 {
+    const char *seen[2 * META_MEMBERS_MAX]; /* members and targets */
     uint32_t domains = 0;
 
+    check(count <= COUNT_OF(seen));
     for (uint32_t i = 0; i < count; i++) {
+        const char *location = location_of(m, osds[i]);
         uint32_t k = 0;
-        while (k < i && !map_are_neighbours(m, pool, osds[i], osds[k]))
+        while (k < domains && !are_one_domain(pool, location, seen[k]))
             k++;
-        domains += k == i;
+        if (k == domains)
+            seen[domains++] = location;
     }
     return domains;
 }
