@@ -194,8 +194,13 @@ static bool admit_joins_its_first(struct osd_pg *pg, struct rpc_request *req,
         if (w->io.client != io->client || w->io.seq != io->seq || MUTANT(retry_in_flight_unseen))
             continue;
         MARK(retry_finds_its_first_in_flight);
-        if (w->retry != NULL)
+        const struct osd_charge charge = {.requests = 1, .bytes = req->data_len};
+        if (w->retry != NULL) {
             rpc_reply_status(w->retry, -EAGAIN);
+        } else if (!osd_account_charge(pg, &w->charge, charge, false)) {
+            rpc_reply_status(req, -EAGAIN); /* -EBUSY would say that it is not executed */
+            return true;
+        }
         w->retry = req;
         return true;
     }
@@ -347,15 +352,6 @@ static bool admit_drops_trim(struct osd_pg *pg, const struct rpc_request *req,
     return true;
 }
 
-/* A PG that cannot do without a member that is down completes no write. More of them would only take the memory of other PGs. */
-static bool admit_would_pile_up(const struct osd_pg *pg)
-{
-    if (pg->view.set_count > pg->min_size || list_empty(&pg->writes))
-        return false;
-    const struct map_pg *row = map_pg(pg->osd->map, pg->id);
-    return row != NULL && !map_pg_is_served(pg->osd->map, row);
-}
-
 int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_io *io,
                     struct osd_space_grant *space)
 {
@@ -363,8 +359,6 @@ int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_
 
     if (result == 0)
         result = admit_client(pg, req, io);
-    if (result == 0 && admit_would_pile_up(pg))
-        result = -EAGAIN;
     if (result == 0 && MUTANT(epoch_before_dedup))
         result = osd_fence_check(pg->osd, io);
     if (result == 0)

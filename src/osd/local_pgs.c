@@ -18,7 +18,7 @@ static bool row_names_us(const struct osd_pg *pg)
 static bool is_ours(const struct osd_pg *pg)
 {
     return row_names_us(pg) || !list_empty(&pg->writes) || !list_empty(&pg->reads) ||
-           pg->prepareds.first != pg->prepareds.end;
+           !list_empty(&pg->copies) || pg->prepareds.first != pg->prepareds.end;
 }
 
 void osd_ours_note(struct osd_pg *pg)

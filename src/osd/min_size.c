@@ -15,6 +15,11 @@ bool osd_pg_are_neighbours(const struct osd_pg *pg, uint32_t osd, uint32_t other
     return map_are_neighbours(pg->osd->map, pool_of(pg), osd, other);
 }
 
+bool osd_pg_can_spare(const struct osd_pg *pg, uint32_t osd)
+{
+    return pg->coverage.vacant == 0 || map_pg_supersedes(pg->osd->map, pool_of(pg), &pg->view, osd);
+}
+
 bool osd_pg_are_enough(const struct osd_pg *pg, const struct osd_group *g)
 {
     const struct map_pool *pool = pool_of(pg);

@@ -707,6 +707,9 @@ static void osd_handle_member(struct osd *o, struct osd_pg *pg, struct rpc_reque
     case WIRE_RESERVE:
         osd_reserve_handle(pg, req);
         return;
+    case WIRE_HOLD:
+        osd_hold_handle(pg, req);
+        return;
     case WIRE_COMPARE:
         osd_compare_handle(o, pg, req);
         return;
@@ -936,7 +939,7 @@ static bool osd_pg_waits_for_time(const struct osd_pg *pg)
         return true;
     uint32_t self = pg->osd->config.id;
     return pg->acting &&
-           (pg->view.set_count > pg->replicas || osd_recovery_candidate(pg) != 0 ||
+           (pg->coverage.surplus != 0 || osd_recovery_candidate(pg) != 0 ||
             (pg->code.k != 0 && !osd_pg_is_target(pg, self)) || pg->seq >= OSD_SEQ_RENEW ||
             osd_is_left_out(pg->osd, self) || osd_pg_stale_of(pg, self) != 0);
 }
@@ -951,8 +954,10 @@ static void osd_tick_pg(struct osd_pg *pg, uint64_t now)
     osd_reads_tick(pg, now);
     if (pg->view.stale_count > 0)
         osd_space_release_tombstones(pg);
-    if (pg->code.k != 0)
+    if (pg->code.k != 0) {
         osd_commits_step(pg);
+        osd_repairs_tick(pg);
+    }
 }
 
 /* Who goes first, and how many objects at once. */
@@ -1130,6 +1135,7 @@ static void osd_step(struct task *task)
     if (o->registered) {
         osd_trim_in_haste(o, now);
         osd_doubt_reports_step(o, now);
+        osd_holds_step(o);
         osd_repairs_step(o);
         osd_compare_step(o);
         osd_parity_step(o);
@@ -1184,7 +1190,7 @@ static void osd_on_scrub_bad(void *arg, const struct store_id *id, uint64_t pg, 
 /* The map of a node that is cut off stays as it was, but its leases end. */
 static bool osd_pg_is_known_whole(const struct osd_pg *pg)
 {
-    return pg->view.active && pg->view.set_count >= pg->replicas &&
+    return pg->view.active && pg->coverage.vacant + pg->coverage.down == 0 &&
            (pg->mine ? osd_leased(pg) : osd_grants_end(pg) > loop_turn_ns(pg->osd->loop));
 }
 
@@ -1276,7 +1282,9 @@ int osd_open(const struct osd_config *config, struct osd **out)
     o->purge = mem_zalloc(sizeof(*o->purge));
     o->purge->osd = o;
     loop_timer_init(&o->walk, osd_on_walk);
+    osd_accounts_init(o);
     osd_compare_open(o);
+    osd_holds_open(o);
     osd_folds_open(o);
     osd_flattens_open(o);
     o->list_scratch = mem_zalloc(OSD_LIST_CHUNK);
@@ -1365,6 +1373,7 @@ void osd_close(struct osd *o)
     free(o->trims);
     free(o->purge);
     osd_compare_close(o);
+    osd_holds_close(o);
     osd_coder_close(o);
     osd_folds_close(o);
     osd_flattens_close(o);

@@ -16,6 +16,7 @@
 #include "base/prng.h"
 #include "base/state.h"
 #include "meta/doubt.h"
+#include "meta/map/map_coverage.h"
 #include "meta/map/needs.h"
 #include "net/wire_osd.h"
 #include "osd/ec/code.h"
@@ -148,6 +149,11 @@ struct osd_object {
     struct list active;
 };
 
+/* What client requests hold (account.c). */
+struct osd_charge {
+    uint32_t requests, bytes, merges;
+};
+
 /* ---- Client write at the primary ---- */
 
 enum osd_write_state {
@@ -161,6 +167,7 @@ struct osd_leg {
     struct osd_write *write;
     uint32_t osd;
     bool acked, in_flight, refused, is_full;
+    bool is_owed;      /* it counts in osd_peer.acks_owed */
     bool lacks_rows;   /* to add a change of parity to */
     bool is_misplaced; /* its shard is of another position */
     bool has_newer;    /* than what the write goes on top of */
@@ -178,7 +185,8 @@ struct osd_write {
     struct osd_use use;
     struct list link; /* in pg.writes, in order of arrival; versions only grow along it */
     enum osd_write_state state;
-    struct rpc_request *req; /* NULL once answered */
+    struct osd_charge charge; /* with that of its retry */
+    struct rpc_request *req;  /* NULL once answered */
     struct rpc_request *retry;
     void (*own_done)(void *own, int status); /* of osd_write_own(): no client has sent it */
     void *own;
@@ -235,6 +243,7 @@ struct osd_read {
     struct osd_view *view; /* while rows of our shard are read (rows.c) */
     bool begun, refused, done;
     int refuse_status;
+    struct osd_charge charge;
     uint64_t started_ns;
     struct store_read sr;
     uint32_t crcs[STORE_BLOCKS_MAX];
@@ -294,6 +303,7 @@ struct osd_rotten {
     uint64_t next_ns;
     uint32_t tries, waits; /* turns in which a repair began; the last ones, in which none could */
     bool is_told;          /* that it is lost, since it was last found bad */
+    bool is_overtaken;     /* a write has spoiled the last try */
 };
 
 struct osd_lease { /* got from others (R7) */
@@ -325,6 +335,12 @@ struct osd_group {
     uint32_t osds[2 * META_MEMBERS_MAX];
 };
 
+/* A member leaves because placement does not want it. */
+struct osd_departure {
+    const struct osd_pg *pg;
+    uint32_t osd, successor; /* that takes its shard; 0: none */
+};
+
 struct layer_set {
     uint32_t *ids; /* ascending */
     uint32_t count, capacity;
@@ -343,6 +359,7 @@ struct osd_pg {
     uint64_t view_revision;
     uint32_t replicas, min_size, object_size;
     struct code code;
+    struct map_coverage coverage;
 
     /* As a member. */
     uint64_t epochs_ns[OSD_EPOCHS_CALM + 1]; /* when the last ones came */
@@ -384,6 +401,7 @@ struct osd_pg {
     struct list writes; /* struct osd_write, queued ones too */
     struct list reads;
     struct list copies;
+    struct osd_charge charged;
     uint32_t push_counter;
     uint32_t leases_count;
     struct osd_lease leases[OSD_MEMBERS_MAX];
@@ -394,8 +412,10 @@ struct osd_pg {
     uint32_t lapsed; /* `activated` when we found that we had lost writes that are on all of S */
     struct osd_recovery *recovery;
     uint64_t recovery_retry_ns;
-    uint32_t recoveries_failed;
-    uint32_t recovery_first; /* in the target: behind the last one with whom it failed often */
+    uint64_t failing_ns;        /* since when recoveries fail, … */
+    uint32_t recoveries_failed; /* … and how many */
+    uint32_t
+        passed_over; /* a bit for each index of the target: it cannot advance, so others go first */
     uint32_t courted, courted_epoch; /* who was last begun to be brought up to date, and when */
     uint32_t vetted_epoch;           /* in which our copy was compared for a move (move_check.h) */
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
@@ -431,9 +451,11 @@ struct osd_peer {
     struct osd_disk_space space;
     struct slow_gauge slow; /* how long it takes to make a write durable; our own store too */
     uint32_t incarnation;
-    struct osd_lease_call *lease_call; /* NULL: no PG of ours ever needed it */
-    uint32_t down_incarnation;         /* in which the map shows it down; 0: it is up */
-    uint64_t down_ns;                  /* … since then (stuck.c) */
+    struct osd_lease_call *lease_call;         /* NULL: no PG of ours ever needed it */
+    uint32_t down_incarnation;                 /* in which the map shows it down; 0: it is up */
+    uint64_t down_ns;                          /* … since then (stuck.c) */
+    uint64_t prompt_until_ns, probed_until_ns; /* account.c */
+    uint32_t acks_owed;                        /* for our writes */
 };
 
 enum osd_rejoin_state {
@@ -568,9 +590,11 @@ struct osd {
     struct osd_purge *purge;
     uint8_t *list_scratch; /* OSD_LIST_CHUNK */
     struct osd_compare *compare;
-    struct osd_coder *coder; /* NULL: there is no coded PG */
-    struct osd_trim *trims;  /* each object has one place */
-    bool has_trims;          /* or had some */
+    struct osd_holds *holds;
+    struct osd_charge charged, stall_budget; /* of all PGs */
+    struct osd_coder *coder;                 /* NULL: there is no coded PG */
+    struct osd_trim *trims;                  /* each object has one place */
+    bool has_trims;                          /* or had some */
     struct osd_folder *folder;
     struct osd_flattener *flattener;
     struct osd_promise promises[OSD_PROMISES_MAX];
@@ -751,6 +775,21 @@ struct osd_group osd_pg_set_without(const struct osd_pg *pg, const struct osd_gr
 bool osd_pg_are_enough(const struct osd_pg *pg, const struct osd_group *g);
 /* They are in one failure domain of its pool. */
 bool osd_pg_are_neighbours(const struct osd_pg *pg, uint32_t osd, uint32_t other);
+/* S has no vacancy that this non-member would fill. */
+bool osd_pg_can_spare(const struct osd_pg *pg, uint32_t osd);
+
+/* ---- account.c ---- */
+
+void osd_accounts_init(struct osd *o);
+/* Adds `more` to a request's charge, and to its PG's. False: the request is to be refused. */
+bool osd_account_charge(struct osd_pg *pg, struct osd_charge *holder, struct osd_charge more,
+                        bool is_write);
+void osd_account_release(struct osd_pg *pg, const struct osd_charge *holder);
+void osd_account_see_ack(struct osd_peer *peer, uint64_t took_ns, uint64_t now);
+/* A request that is admitted now may have to wait for long. */
+bool osd_pg_is_stalled(const struct osd_pg *pg);
+/* Requests hold more than stalled PGs are allowed to take. */
+bool osd_accounts_are_overdrawn(const struct osd *o);
 
 /* ---- split.c ---- */
 

@@ -52,6 +52,8 @@ static void read_on_store(struct store_read *sr)
 
 static void read_free(struct osd_read *r)
 {
+    if (r->charge.requests > 0)
+        osd_account_release(r->pg, &r->charge);
     if (r->owns_buf)
         pool_put(&r->osd->near_pool, r->buf);
     pool_put(&r->osd->reads_pool, r);
@@ -274,6 +276,15 @@ static void read_step(struct task *task)
         read_step_stored(r);
 }
 
+/* A read that waits only for our own disk is free: no PG is worse off than another there. */
+static bool read_charge(struct osd_read *r)
+{
+    const bool gathers = r->pg->code.k != 0 && r->req->kind == WIRE_OSD_READ;
+    const struct osd_charge charge = {.requests = 1, .bytes = gathers ? r->io.len : 0};
+
+    return (r->begun && !gathers) || osd_account_charge(r->pg, &r->charge, charge, false);
+}
+
 void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
 {
     struct osd *o = pg->osd;
@@ -309,7 +320,7 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
         .refuse = read_on_refuse,
     };
     struct store_id id = osd_head_id(o, &io);
-    if (osd_use_start(pg, &id, &r->use) != 0)
+    if (osd_use_start(pg, &id, &r->use) != 0 || !read_charge(r))
         read_finish(r, -EBUSY);
     else
         MARK_IF(!r->begun, read_waits_for_a_write);

@@ -97,6 +97,12 @@
  *      1  u8 the first tier that has log space left
  *      2  u16 MiB that the receiver may have in flight to this disk
  *
+ * HOLD        member -> primary, from level 4: hold back this object's writes while I repair it
+ *      0  u64 image
+ *      8  u64 object
+ *     16  u64 1: hold; 0: release. Either ends the sender's previous hold
+ *   No answer but the status, once no write is in flight: -EBUSY if another member has a hold.
+ *
  * An object state
  *      0  u64 image
  *      8  u64 object
@@ -128,6 +134,7 @@ enum {
     WIRE_SHARD_READ = 28,
     WIRE_SHARD_SUM = 29,
     WIRE_RESERVE = 30,
+    WIRE_HOLD = 35,
 };
 
 enum {
@@ -146,6 +153,7 @@ enum {
     WIRE_FETCH_SIZE = 24,
     WIRE_FETCH_BLOCK_SIZE = 32,
     WIRE_PUSH_HEAD = 24,
+    WIRE_HOLD_SIZE = 24,
     WIRE_COMPARE_HEAD = 8,
     WIRE_COMPARE_ITEM = 32,
     WIRE_COMPARE_MAX = 64,

@@ -408,7 +408,7 @@ static const uint16_t kinds[] = {
     WIRE_RELEASE,     WIRE_QUERY,      WIRE_LIST,      WIRE_FETCH,       WIRE_PUSH,
     WIRE_OSD_FENCE,   WIRE_COMPARE,    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
     WIRE_OSD_OBJECTS, WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,    WIRE_OSD_PEN,
-    WIRE_RESERVE,
+    WIRE_RESERVE,     WIRE_HOLD,
 };
 
 static bool is_near(uint16_t kind)
@@ -476,6 +476,13 @@ static uint32_t make_shard_read(uint8_t *p)
     return WIRE_SHARD_READ_HEAD + WIRE_SHARD_READ_ITEM;
 }
 
+static uint32_t make_hold(uint8_t *p)
+{
+    put_u64(p, IMAGE);
+    put_u64(p + 16, inputs % 2);
+    return WIRE_HOLD_SIZE;
+}
+
 /* Returns the body's length; `data_len` becomes what such a request carries. */
 static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
 {
@@ -528,6 +535,8 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
         return make_push(p);
     if (kind == WIRE_SHARD_READ)
         return make_shard_read(p);
+    if (kind == WIRE_HOLD)
+        return make_hold(p);
     if (kind == WIRE_QUERY)
         return 0;
     if (kind == WIRE_LIST)

@@ -167,6 +167,8 @@ static const struct mutant_case cases[] = {
          .seed = 8),
     CASE("no_whole_before_drop", "R9", "what is foreign goes before S is whole",
          TEST(test_osd_recovery, what_moved_away_is_kept_until_the_others_are_whole)),
+    CASE("surplus_in_any_domain", "R9", "an unwanted member leaves although coverage falls",
+         TEST(test_osd_domains, the_only_member_in_a_domain_stays)),
     CASE("drops_with_a_row", "R9", "what is foreign goes though a row names it",
          TEST(test_osd_recovery, what_moved_away_is_dropped)),
     CASE("no_purge_memory", "R9", "who dropped something answers a listing by its row",

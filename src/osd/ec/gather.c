@@ -42,7 +42,6 @@ struct osd_stripe *osd_stripe_get(struct osd_pg *pg, uint64_t object, struct cod
     for (uint32_t p = 0; p < pg->code.n; p++)
         s->shards[p] = s->data + (size_t)p * rows.count * STORE_BLOCK;
     pg->stripe_pages += pg->code.n * rows.count;
-    *osd_pool_pages(c, pg) += pg->code.n * rows.count;
     s->pg = pg;
     s->code = pg->code;
     s->view.object = object;
@@ -60,7 +59,6 @@ void osd_stripe_put(struct osd_stripe *s)
         osd_stripe_put(s->anew);
     task_cancel(&s->task);
     s->pg->stripe_pages -= s->code.n * s->view.rows.count;
-    *osd_pool_pages(c, s->pg) -= s->code.n * s->view.rows.count;
     arena_put(&c->pages, s->data, s->code.n * s->view.rows.count);
     pool_put(&c->stripes, s);
 }

@@ -35,18 +35,9 @@ static uint32_t position_of_neighbour(const struct osd_pg *pg, uint32_t osd)
     return pg->code.n;
 }
 
-/* The gap at `position` is that of an OSD which is only away, and writes go on without it. */
-static bool position_awaits_return(const struct osd_pg *pg, uint32_t position)
-{
-    const uint32_t holder = pg->view.holders[position];
-    const struct map_osd *o = map_osd(pg->osd->map, holder);
-
-    return o != NULL && osd_pg_is_target(pg, holder) && !o->failed && !o->given_up &&
-           !osd_pg_writes_await_shard(pg);
-}
-
-/* Who has had a position keeps it: its row counts for that. Others fill a gap before they take the place
- * of a member, and leave alone what an OSD may come back to. A move puts no second shard into a failure domain. */
+/* Who has had a position keeps it: its row counts for that. A newcomer relieves the member in its own failure domain,
+ * since a second shard there would add no coverage, unless writes wait for one more shard. Others fill a gap before they take
+ * the place of a member, and leave alone what an OSD may come back to. */
 uint32_t osd_position_for(const struct osd_pg *pg, uint32_t osd, uint32_t taken)
 {
     uint32_t best = map_pg_position(&pg->view, osd), best_rank = 0;
@@ -63,8 +54,8 @@ uint32_t osd_position_for(const struct osd_pg *pg, uint32_t osd, uint32_t taken)
     const uint32_t neighbour = position_of_neighbour(pg, osd);
     if (pg->peering != NULL || best_rank == 0 || neighbour == pg->code.n)
         return best;
-    if (best_rank != 1)
-        return position_awaits_return(pg, best) ? pg->code.n : best;
+    if (best_rank != 1 && (osd_pg_writes_await_shard(pg) || osd_pg_is_read_only(pg)))
+        return best;
     return pg->view.holders[neighbour] != pg->osd->config.id ? neighbour : pg->code.n;
 }
 

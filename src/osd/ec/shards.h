@@ -40,13 +40,7 @@ struct osd_coder {
     uint32_t rebuild_pages; /* of them */
     struct pool stripes, shard_reads, views, changes, commits, settlings;
     struct code_seeds seeds;
-    uint32_t pool_pages[31]; /* pools may share one */
 };
-
-static inline uint32_t *osd_pool_pages(struct osd_coder *c, const struct osd_pg *pg)
-{
-    return &c->pool_pages[(pg->id >> 32) % COUNT_OF(c->pool_pages)];
-}
 
 /* ---- shard.c: our own shard ---- */
 

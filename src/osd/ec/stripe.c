@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "base/share.h"
 #include "osd/ec/ec.h"
 #include "osd/layers/layers.h"
 #include "osd/scrub/scrub.h"
@@ -16,16 +17,18 @@
  * that change on it, or with none. If a row is new in its layer, all shards get it.
  */
 
-/* Writes that wait for a member keep their rows. So no PG and no pool gets all of the memory, and clients leave some to
- * the activations and recoveries that end such a wait. */
+/* Writes that wait for a member keep their rows. So stalled PGs share half of the memory (account.c), and clients leave
+ * some to the activations and recoveries that end such a wait. */
 static struct osd_stripe *stripe_for_client(struct osd_pg *pg, uint64_t object,
                                             struct code_rows rows)
 {
     struct osd_coder *c = pg->osd->coder;
 
-    if (pg->stripe_pages > OSD_STRIPE_PAGES / 4 + pg->rebuild_pages ||
-        *osd_pool_pages(c, pg) > OSD_STRIPE_PAGES / 2 + c->rebuild_pages ||
-        c->pages.used > OSD_STRIPE_PAGES / 4 * 3 || c->stripes.used > OSD_STRIPES_MAX / 4 * 3)
+    if (!share_allows(pg->stripe_pages - pg->rebuild_pages, (uint64_t)pg->code.n * rows.count,
+                      c->pages.used - c->rebuild_pages, OSD_STRIPE_PAGES / 2) &&
+        osd_pg_is_stalled(pg))
+        return NULL;
+    if (c->pages.used > OSD_STRIPE_PAGES / 4 * 3 || c->stripes.used > OSD_STRIPES_MAX / 4 * 3)
         return NULL;
     return osd_stripe_get(pg, object, rows);
 }

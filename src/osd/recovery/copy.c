@@ -616,6 +616,8 @@ static void copy_step_phase(struct osd_copy *c)
 {
     switch (c->state) {
     case OSD_COPY_LOCKING:
+        if (c->repair && osd_repair_awaits_commit(c))
+            return;
         if (c->use.begun && c->from != 0)
             copy_begin_fetch(c);
         else if (c->use.begun)

@@ -41,7 +41,8 @@ enum {
     RECOVERY_NO_SPACE_MS = 5000,          /* until a copy that did not fit is tried again */
     RECOVERY_RENEW_MS = 1000,             /* of its reservation */
     RECOVERY_ASK_AGAIN_MS = 50,           /* who has just come up has not heard of it yet */
-    RECOVERY_TRIES = 10,                  /* then another member has its turn */
+    RECOVERY_TRIES = 10,                  /* then another joiner has its turn, … */
+    RECOVERY_GRACE_MS = 4000,             /* … but a shard's holder gets at least this long */
     RECOVERY_BURST_NS = 50 * 1000 * 1000, /* longer than a tick, which goes on after a wait */
 };
 
@@ -164,10 +165,16 @@ static void recovery_object_move(struct osd_recovery *r, struct recovery_object 
     list_push(state == RECOVERY_OBJECT_DIFFERS ? &r->todo : &r->others, &object->link);
 }
 
-/* Nothing is missing where the PG is now: others go first. */
+/* The joiner would only relieve a member, so repairs go first. */
+static bool joins_as_move(const struct osd_pg *pg, uint32_t osd, uint32_t position)
+{
+    return pg->code.k != 0 ? osd_pg_in_set(pg, pg->view.holders[position])
+                           : osd_pg_can_spare(pg, osd);
+}
+
 static bool recovery_is_move(const struct osd_pg *pg)
 {
-    return pg->view.set_count >= pg->replicas;
+    return joins_as_move(pg, pg->recovery->member, pg->recovery->position);
 }
 
 /* ---- What others ask ---- */
@@ -234,7 +241,7 @@ bool osd_recovery_has(const struct osd_pg *pg, const struct store_id *id)
 static bool recovery_is_paused(const struct osd_pg *pg)
 {
     const bool lacks_block =
-        pg->unreadable_ns != 0 && pg->view.set_count < pg->replicas &&
+        pg->unreadable_ns != 0 && pg->coverage.missing > 0 &&
         loop_now(pg->osd->loop) < pg->unreadable_ns + OSD_CATCH_UP_S * NS_PER_S;
 
     return pg->osd->recovery_is_paused && !lacks_block && !osd_pg_writes_await_shard(pg) &&
@@ -730,7 +737,7 @@ static void recovery_on_copy(struct osd_copy *c)
 
 uint32_t osd_recovery_rank(const struct osd_pg *pg)
 {
-    return pg->view.set_count <= pg->min_size ? 0 : pg->view.set_count - pg->min_size;
+    return pg->coverage.domains <= pg->min_size ? 0 : pg->coverage.domains - pg->min_size;
 }
 
 bool osd_recovery_is_copying(const struct osd_pg *pg)
@@ -899,9 +906,38 @@ static void recovery_join(struct osd_recovery *r)
     c.set_count = 1;
     c.set[0] = r->member;
     c.osd_incarnation = r->incarnation;
-    if (pg->code.k != 0)
+    if (pg->code.k != 0) {
         c.positions[c.positions_count++] = r->position;
+        PROBE(member_departs,
+              (&(const struct osd_departure){pg, pg->view.holders[r->position], r->member}));
+    }
     osd_pg_propose(pg, &c);
+}
+
+static uint32_t target_bit(const struct osd_pg *pg, uint32_t osd)
+{
+    for (uint32_t i = 0; i < pg->view.target_count; i++) {
+        if (pg->view.target[i] == osd)
+            return 1u << i;
+    }
+    return 0;
+}
+
+/* A joiner that is full, or keeps failing, must not keep out one that could advance. */
+static void recovery_note_failure(const struct osd_recovery *r)
+{
+    struct osd_pg *pg = r->pg;
+    const uint64_t now = loop_now(pg->osd->loop);
+
+    if (pg->recoveries_failed++ == 0)
+        pg->failing_ns = now;
+    const bool may_lose_position = map_pg_position(&pg->view, r->member) < pg->code.n;
+    const bool has_grace =
+        may_lose_position && now < pg->failing_ns + RECOVERY_GRACE_MS * NS_PER_MS;
+    if (r->lacks_space || (pg->recoveries_failed >= RECOVERY_TRIES && !has_grace)) {
+        pg->passed_over |= target_bit(pg, r->member);
+        pg->recoveries_failed = 0;
+    }
 }
 
 /*
@@ -920,9 +956,7 @@ static void recovery_give_up(struct osd_recovery *r)
         return;
     }
     MARK(recovery_is_given_up);
-    const bool had_its_tries = ++pg->recoveries_failed % RECOVERY_TRIES == 0;
-    for (uint32_t i = 0; i < pg->view.target_count && had_its_tries; i++)
-        pg->recovery_first = pg->view.target[i] == r->member ? i + 1 : pg->recovery_first;
+    recovery_note_failure(r);
     uint64_t pause_ms = r->state == RECOVERY_THEIRS ? RECOVERY_ASK_AGAIN_MS : RECOVERY_RETRY_MS;
     if (r->lacks_space && recovery_priority(r) != WIRE_RESERVE_BLOCKED)
         pause_ms = RECOVERY_NO_SPACE_MS;
@@ -933,6 +967,23 @@ static void recovery_give_up(struct osd_recovery *r)
 
 /* ---- The machine ---- */
 
+/* In rising order of priority. A shard's former holder goes before anybody who might take its position. */
+enum joiner_rank { JOINER_NONE, JOINER_PASSED_OVER, JOINER_MOVES, JOINER_REPAIRS, JOINER_RETURNS };
+
+static enum joiner_rank joiner_rank(const struct osd_pg *pg, uint32_t osd)
+{
+    if (!recovery_wants(pg, osd))
+        return JOINER_NONE;
+    const uint32_t position = osd_position_for(pg, osd, 0);
+    if (pg->code.k != 0 && position == pg->code.n)
+        return JOINER_NONE;
+    if ((pg->passed_over & target_bit(pg, osd)) != 0)
+        return JOINER_PASSED_OVER;
+    if (joins_as_move(pg, osd, position))
+        return JOINER_MOVES;
+    return map_pg_position(&pg->view, osd) < pg->code.n ? JOINER_RETURNS : JOINER_REPAIRS;
+}
+
 /*
  * Where placement wants the PG, is up, and is not in S. A full S takes one more than it needs: the
  * member whose place that is leaves when the newcomer has everything (pg.c), so that a move never
@@ -940,21 +991,20 @@ static void recovery_give_up(struct osd_recovery *r)
  */
 uint32_t osd_recovery_candidate(const struct osd_pg *pg)
 {
-    uint32_t newcomer = 0;
+    enum joiner_rank best = JOINER_NONE;
+    uint32_t joiner = 0;
 
-    if (pg->code.k == 0 &&
-        (pg->view.set_count > pg->replicas || pg->view.set_count == META_REPLICAS_MAX))
+    if (pg->coverage.arriving == 0 || pg->coverage.surplus != 0 ||
+        (pg->code.k == 0 && pg->view.set_count == META_REPLICAS_MAX))
         return 0;
     for (uint32_t i = 0; i < pg->view.target_count; i++) {
-        uint32_t osd = pg->view.target[(pg->recovery_first + i) % pg->view.target_count];
-        if (!recovery_wants(pg, osd))
-            continue;
-        if (pg->code.k == 0 || map_pg_position(&pg->view, osd) < pg->code.n)
-            return osd; /* before anybody who might take its position */
-        if (newcomer == 0 && osd_position_for(pg, osd, 0) < pg->code.n)
-            newcomer = osd;
+        const enum joiner_rank rank = joiner_rank(pg, pg->view.target[i]);
+        if (rank > best) {
+            best = rank;
+            joiner = pg->view.target[i];
+        }
     }
-    return newcomer;
+    return joiner;
 }
 
 static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position, bool activating)
@@ -964,13 +1014,13 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
     pg->recovery = r;
     *(activating ? &pg->osd->joinings : &pg->osd->sessions) += 1;
     r->pg = pg;
+    r->member = member;
+    r->position = position;
     r->state = RECOVERY_THEIRS;
     if (!activating && recovery_is_move(pg) && pg->vetted_epoch != pg->view.epoch &&
         RULE(vetting) && osd_vet_init(&r->vet, pg))
         r->state = RECOVERY_VETTING;
     r->activating = activating;
-    r->member = member;
-    r->position = position;
     r->incarnation = osd_incarnation_of(pg->osd, member);
     r->bound = r->above = osd_pg_stale_of(pg, member);
     MARK_IF(r->bound == 0, recovery_compares_everything);
@@ -1041,25 +1091,52 @@ int osd_recovery_for_activation(struct osd_pg *pg, uint32_t member, uint32_t pos
     return lapse != 0 ? lapse : 1;
 }
 
+static void recovery_start_next(struct osd_pg *pg)
+{
+    struct osd *o = pg->osd;
+    uint32_t member = osd_recovery_candidate(pg);
+
+    if (member == 0 || recovery_is_paused(pg) || loop_now(o->loop) < pg->recovery_retry_ns)
+        return;
+    if (joiner_rank(pg, member) == JOINER_PASSED_OVER) { /* all were, so a new round begins */
+        pg->passed_over = 0;
+        member = osd_recovery_candidate(pg);
+    }
+    const uint32_t position = osd_position_for(pg, member, 0);
+    const bool is_move = joins_as_move(pg, member, position);
+    const bool is_worst = osd_recovery_rank(pg) <= o->worst_waiting;
+    uint32_t most = is_move || !is_worst ? o->moves_max : o->sessions_max;
+    if (o->recovery_is_paused) /* those that stand still keep their sessions */
+        most = o->sessions_max + OSD_SESSIONS_MAX;
+    if (o->sessions >= most || (is_move && !osd_pg_is_calm(pg)))
+        return;
+    recovery_start(pg, member, position, false);
+    o->session_last = pg->id;
+}
+
+/* A move may take hours. What it has copied stays for its next turn. */
+static bool recovery_delays_repair(const struct osd_pg *pg)
+{
+    if (pg->coverage.vacant == 0 || pg->pending_add != 0 || !recovery_is_move(pg))
+        return false;
+    const uint32_t next = osd_recovery_candidate(pg);
+    return next != pg->recovery->member && joiner_rank(pg, next) >= JOINER_REPAIRS;
+}
+
 void osd_recovery_step(struct osd_pg *pg)
 {
     struct osd *o = pg->osd;
-    struct osd_recovery *r = pg->recovery;
-    bool is_move = recovery_is_move(pg);
 
-    if (r == NULL) {
-        uint32_t member = osd_recovery_candidate(pg);
-        bool is_worst = osd_recovery_rank(pg) <= o->worst_waiting;
-        uint32_t most = is_move || !is_worst ? o->moves_max : o->sessions_max;
-        if (o->recovery_is_paused) /* those that stand still keep their sessions */
-            most = o->sessions_max + OSD_SESSIONS_MAX;
-        if (member == 0 || recovery_is_paused(pg) || o->sessions >= most ||
-            loop_now(o->loop) < pg->recovery_retry_ns || (is_move && !osd_pg_is_calm(pg)))
-            return;
-        recovery_start(pg, member, osd_position_for(pg, member, 0), false);
-        o->session_last = pg->id;
-        r = pg->recovery;
+    if (pg->recovery != NULL && recovery_delays_repair(pg)) {
+        MARK(move_yields_to_a_repair);
+        osd_recovery_stop(pg);
+        osd_pg_wake_writes(pg);
     }
+    if (pg->recovery == NULL)
+        recovery_start_next(pg);
+    struct osd_recovery *r = pg->recovery;
+    if (r == NULL)
+        return;
     bool is_silent = pg->pending_add != 0 && osd_pg_unanswered(pg, r->member) == OSD_SILENT;
     MARK_IF(is_silent, joiner_is_not_reached);
     if (r->failed || is_silent || osd_incarnation_of(o, r->member) != r->incarnation ||

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 
+#include "meta/level.h"
 #include "osd/recovery/recovery.h"
 
 /*
@@ -16,8 +17,8 @@
  *
  * What scrub finds is mended here too, by the OSD that found it. The primary does it as above.
  * Another member does the same without the lock, which only the primary has. If a write comes
- * between, the versions differ, the copy is not taken, and a later attempt may find a quieter
- * moment. Copies of the same version have the same content: a version is given once, to what is
+ * between, the versions differ, the copy is not taken, and the next attempt asks for a hold
+ * (hold.c). Copies of the same version have the same content: a version is given once, to what is
  * written on top of one other version, and members write it on top of no other (member.c). The
  * version is checked when the new content is handed to the store, which keeps its writes in order.
  *
@@ -31,6 +32,7 @@ enum {
     REPAIR_AT_ONCE = 2,      /* of what scrub found */
     REPAIR_TRIES = 60,
     REPAIR_SHARD_PAUSE_MS = 50,
+    REPAIR_COMMIT_MS = 700, /* leases bring W sooner than this */
     REPAIR_FORGET_S = 10,
     REPAIR_RETRY_MS = 1000,
 };
@@ -159,7 +161,11 @@ void osd_repair_note(struct osd *o, const struct store_id *id, uint64_t pg)
 static void repair_on_done(struct osd_copy *c)
 {
     struct osd *o = c->osd;
+    struct osd_rotten *rotten = rotten_find(o, &c->st.id);
 
+    if (rotten != NULL)
+        rotten->is_overtaken = c->result == -EAGAIN;
+    loop_wake(o->loop, &o->task); /* to release a hold */
     /* The one that was asked first has failed, and a bad sector may take another longer than we wait. */
     bad_note(c->pg, &c->st.id, c->result == -ETIMEDOUT && c->from == 0 ? -EBADMSG : c->result);
     MARK_IF(c->result == -EAGAIN, repair_is_overtaken);
@@ -185,7 +191,26 @@ static void repair_on_done(struct osd_copy *c)
     osd_copy_put(c);
 }
 
-static bool repair_is_under_way(const struct osd_pg *pg, const struct store_id *id)
+bool osd_repair_awaits_commit(const struct osd_copy *c)
+{
+    uint64_t version;
+
+    return c->shard != 0 && loop_now(c->osd->loop) < c->begun_ns + REPAIR_COMMIT_MS * NS_PER_MS &&
+           store_digest(c->osd->store, &c->st.id, &version) == STORE_DIGEST_BUSY;
+}
+
+void osd_repairs_tick(struct osd_pg *pg)
+{
+    list_for_each (pos, &pg->copies) {
+        struct osd_copy *c = container_of(pos, struct osd_copy, link);
+        if (c->repair && c->state == OSD_COPY_LOCKING) {
+            loop_wake(pg->osd->loop, &c->task);
+            osd_tick_soon(pg->osd);
+        }
+    }
+}
+
+bool osd_repair_is_under_way(const struct osd_pg *pg, const struct store_id *id)
 {
     list_for_each (pos, &pg->copies) {
         const struct osd_copy *c = container_of(pos, struct osd_copy, link);
@@ -217,7 +242,7 @@ static bool repair_awaits_return(const struct osd_pg *pg)
     const uint64_t since = pg->unreadable_ns > pg->shrunk_ns ? pg->unreadable_ns : pg->shrunk_ns;
     const uint64_t away_s = (loop_now(pg->osd->loop) - since) / NS_PER_S;
 
-    for (uint32_t i = 0; i < pg->view.stale_count && pg->view.set_count < pg->replicas; i++) {
+    for (uint32_t i = 0; i < pg->view.stale_count && pg->coverage.missing > 0; i++) {
         if (away_s < (osd_is_up(pg->osd, pg->view.stale[i].osd) ? OSD_CATCH_UP_S : OSD_RETURN_S))
             return true;
     }
@@ -253,12 +278,13 @@ static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scru
 {
     uint32_t from = repair_source(pg);
 
-    if (from == 0 || repair_is_under_way(pg, id))
+    if (from == 0 || osd_repair_is_under_way(pg, id))
         return false;
     struct osd_copy *c = osd_copy_get(pg, OSD_COPY_OWN);
     if (c == NULL)
         return false;
     c->scrubbed = scrubbed;
+    c->begun_ns = loop_now(pg->osd->loop);
     pg->osd->repairs += scrubbed;
     c->st.id = *id;
     c->st.dedup_above = UINT64_MAX; /* our dedup records are not concerned */
@@ -310,6 +336,23 @@ static bool rotten_may_try(const struct osd_pg *pg)
            pg->promised <= pg->view.epoch && pg->peering == NULL;
 }
 
+void osd_repair_retry(struct osd_pg *pg, const struct store_id *id)
+{
+    const struct osd_rotten *r = rotten_find(pg->osd, id);
+
+    if (r != NULL && r->pg == pg->id && rotten_is_here(pg->osd, r) && rotten_may_try(pg))
+        repair_begin(pg, id, true);
+}
+
+/* False: not now. */
+static bool rotten_try(struct osd_pg *pg, const struct osd_rotten *r)
+{
+    if (r->is_overtaken && !pg->mine && pg->view.active &&
+        pg->osd->map->level >= META_LEVEL_COVERAGE)
+        return !osd_repair_is_under_way(pg, &r->id) && osd_hold_and_repair(pg, &r->id);
+    return repair_begin(pg, &r->id, true);
+}
+
 /* Before the first try, what the PG remembers is of an earlier damage. */
 static bool rotten_is_lost(struct osd_pg *pg, const struct osd_rotten *r)
 {
@@ -341,7 +384,7 @@ void osd_repairs_step(struct osd *o)
         const bool may_try = rotten_may_try(pg);
         if (may_try && !r->is_told && rotten_is_lost(pg, r))
             r->is_told = osd_repair_tell_loss(o, &r->id);
-        const bool has_begun = may_try && repair_begin(pg, &r->id, true);
+        const bool has_begun = may_try && rotten_try(pg, r);
         r->tries += has_begun;
         r->waits = has_begun ? 0 : r->waits + 1;
     }

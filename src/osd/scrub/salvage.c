@@ -48,7 +48,7 @@ static bool salvage_asks(const struct osd_copy *c, uint32_t osd)
     const struct osd_pg *pg = c->pg;
 
     return c->gives_up || osd_pg_in_set(pg, osd) ||
-           (pg->view.set_count < pg->replicas && map_pg_stale(&pg->view, osd) != NULL);
+           (pg->coverage.missing > 0 && map_pg_stale(&pg->view, osd) != NULL);
 }
 
 static bool salvage_fetch_next(struct osd_copy *c)

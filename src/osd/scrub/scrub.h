@@ -17,6 +17,22 @@ int osd_repair_start(struct osd_pg *pg, const struct store_id *id);
 void osd_repair_note(struct osd *o, const struct store_id *id, uint64_t pg);
 void osd_repairs_step(struct osd *o);
 bool osd_repair_tell_loss(const struct osd *o, const struct store_id *id); /* false: not now */
+void osd_repair_retry(struct osd_pg *pg, const struct store_id *id);       /* of what was noted */
+bool osd_repair_is_under_way(const struct osd_pg *pg, const struct store_id *id);
+/* A repair has its lock, but must wait until our shard's last write is committed. */
+bool osd_repair_awaits_commit(const struct osd_copy *c);
+void osd_repairs_tick(struct osd_pg *pg); /* wakes those */
+
+/* ---- hold.c ---- */
+
+void osd_holds_open(struct osd *o);
+void osd_holds_close(struct osd *o); /* the loop is dead */
+void osd_holds_step(struct osd *o);
+void osd_holds_reset(struct osd_pg *pg); /* its reign is over */
+bool osd_holds_are_quiet(const struct osd *o);
+/* Calls osd_repair_retry() while the primary holds the object's writes back. False: not now. */
+bool osd_hold_and_repair(struct osd_pg *pg, const struct store_id *id);
+void osd_hold_handle(struct osd_pg *pg, struct rpc_request *req);
 
 /* ---- salvage.c ---- */
 

@@ -420,6 +420,31 @@ static void check_heartbeat(struct run *r, const struct meta *m)
         run_fail(r, "node %u cannot read the heartbeat of node %u", m->beat_to, m->config.node);
 }
 
+/* Counted without map_coverage(), which is what this checks. Each node has a location of its own. */
+static uint32_t count_covered(const struct osd_pg *pg, uint32_t without, uint32_t with)
+{
+    const struct map *map = pg->osd->map;
+    const bool by_disk = map_pool(map, (uint32_t)(pg->id >> 32))->domain == MAP_DOMAIN_OSD;
+    struct osd_group domains = {0};
+
+    for (uint32_t i = 0; i < pg->view.set_count; i++) {
+        const struct map_osd *o = map_osd(map, pg->view.set[i] == without ? with : pg->view.set[i]);
+        if (o != NULL && o->up)
+            osd_group_add(&domains, by_disk ? o->id : o->node);
+    }
+    return domains.count < pg->replicas ? domains.count : pg->replicas;
+}
+
+static void check_departure(struct run *r, const struct osd_departure *d)
+{
+    const uint32_t before = count_covered(d->pg, 0, 0);
+    const uint32_t after = count_covered(d->pg, d->osd, d->successor);
+
+    if (after < before)
+        run_fail(r, "pg %llx drops osd.%u, and covers %u failure domains instead of %u",
+                 (unsigned long long)d->pg->id, d->osd, after, before);
+}
+
 static void checks_on_probe(void *arg, const char *point, const void *object)
 {
     struct run *r = arg;
@@ -438,6 +463,8 @@ static void checks_on_probe(void *arg, const char *point, const void *object)
         check_one_leader(r, object);
     } else if (strcmp(point, "heartbeat_is_answered") == 0) {
         check_heartbeat(r, object);
+    } else if (strcmp(point, "member_departs") == 0) {
+        check_departure(r, object);
     } else if (strcmp(point, "copies_differ") == 0) {
         check_copies(r, object);
     } else {
@@ -566,8 +593,9 @@ static void check_memory(struct run *r)
 
 static uint32_t held_by_operations(const struct osd *o)
 {
-    return o->writes_pool.used + o->reads_pool.used + o->subs_pool.used + o->objects_pool.used +
-           o->copies_pool.used + o->merges_pool.used + !osd_coder_is_quiet(o);
+    return o->charged.requests + o->writes_pool.used + o->reads_pool.used + o->subs_pool.used +
+           o->objects_pool.used + o->copies_pool.used + o->merges_pool.used +
+           !osd_coder_is_quiet(o);
 }
 
 static bool is_on_its_way_out(const struct osd *o)

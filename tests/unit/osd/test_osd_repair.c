@@ -2,6 +2,7 @@
 
 #include "tests/unit/osd/osd_world.h"
 
+#include "meta/level.h"
 #include "osd/scrub/scrub.h"
 
 /* ---- What a client reads ---- */
@@ -493,6 +494,80 @@ static void a_mending_push_that_comes_late_changes_nothing(void **state)
     answer_store(0, 0);
 }
 
+/* ---- Objects that are written all the time ---- */
+
+static void overtake_a_repair(uint32_t level)
+{
+    world->map.level = level;
+    world->version = osd_version(4, 7);
+    world->pg.active = true;
+    follow_osd_2();
+    scrub_finds_a_bad_block();
+    answer_fetch(call_to(WIRE_FETCH, 2), osd_version(4, 8));
+    world_run(1100);
+}
+
+static void an_overtaken_repair_has_writes_held_back(void **state)
+{
+    (void)state;
+    overtake_a_repair(META_LEVEL_COVERAGE);
+    assert_null(call_to(WIRE_FETCH, 3));
+    answer(WIRE_HOLD, 2, 0, NULL, 0);
+    answer_fetch(call_to(WIRE_FETCH, 3), osd_version(4, 7));
+    assert_null(call_to(WIRE_HOLD, 2));
+    answer_store(0, 0);
+    assert_int_equal(repaired(), 1);
+    assert_int_equal(get_u64((const uint8_t *)call_to(WIRE_HOLD, 2)->body.base + 16), 0);
+}
+
+static void an_earlier_release_is_not_asked_for_a_hold(void **state)
+{
+    (void)state;
+    overtake_a_repair(META_LEVEL_COVERAGE - 1);
+    assert_null(call_to(WIRE_HOLD, 2));
+    assert_non_null(call_to(WIRE_FETCH, 3));
+}
+
+static struct request *hold(uint32_t member, bool holds)
+{
+    struct request *r = request(WIRE_HOLD, net_endpoint_make(NET_OSD, member), world->pg.epoch);
+
+    put_u64(r->body, IMAGE);
+    put_u64(r->body + 16, holds);
+    r->req.body.len = WIRE_HOLD_SIZE;
+    osd_handle(world->osd, &r->req);
+    world_run(1);
+    return r;
+}
+
+static void a_hold_ends_by_release_timeout_or_a_new_primary(void **state)
+{
+    (void)state;
+    activate();
+    client_write(1);
+    const struct request *r = hold(2, true);
+    client_write(2);
+    assert_false(r->answered);
+    answer_write(0);
+    assert_true(r->answered && r->status == 0);
+    assert_int_equal(hold(3, true)->status, -EBUSY);
+    hold(3, false);
+    assert_int_equal(world->writes_count, 1);
+    hold(2, false);
+    answer_write(1);
+
+    hold(3, true);
+    client_write(3);
+    world_run(1400);
+    assert_int_equal(world->writes_count, 2);
+    world_run(200);
+    assert_int_equal(world->writes_count, 3);
+
+    r = hold(2, true);
+    follow_osd_2();
+    assert_int_equal(r->status, -EAGAIN);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -509,6 +584,9 @@ int main(void)
         TEST(a_repair_takes_no_other_version_than_our_own),
         TEST(what_scrub_finds_is_repaired_by_the_primary),
         TEST(what_scrub_finds_is_repaired_by_a_member_too),
+        TEST(an_overtaken_repair_has_writes_held_back),
+        TEST(an_earlier_release_is_not_asked_for_a_hold),
+        TEST(a_hold_ends_by_release_timeout_or_a_new_primary),
         TEST(a_loss_is_told_once_each_time_it_is_found),
         TEST(what_has_no_other_copy_leaves_room_for_other_repairs),
         TEST(what_scrub_found_and_is_gone_is_not_repaired),

@@ -1100,7 +1100,7 @@ static void what_waited_for_room_while_its_image_went_is_purged(void **state)
     assert_true(world->writes[1]->kind == STORE_REPLACE && world->writes[1]->deleted);
 }
 
-static void a_move_within_a_host_waits_for_another_that_is_away(void **state)
+static void a_move_within_a_host_fills_a_gap_only_if_writes_need_that(void **state)
 {
     struct map_osd osds[4] = {[3] = {.id = 4, .node = 2, .incarnation = 1, .up = true}};
 
@@ -1115,8 +1115,10 @@ static void a_move_within_a_host_waits_for_another_that_is_away(void **state)
     pg->view.set_count = 2;
     pg->view.target[1] = 4;
     osds[2].up = false;
-    assert_int_equal(osd_position_for(pg, 4, 0), pg->code.n);
+    assert_int_equal(osd_position_for(pg, 4, 0), 1);
     osds[2].failed = true;
+    assert_int_equal(osd_position_for(pg, 4, 0), 1);
+    pg->min_size = 3;
     assert_int_equal(osd_position_for(pg, 4, 0), 2);
     pg->view.set_count = 3;
     world->map.osds = world->osds;
@@ -1175,7 +1177,7 @@ int main(void)
         CODED_TEST(a_change_whose_parity_cannot_be_made_anew_ends_the_epoch),
         CODED_TEST(an_exchange_puts_no_second_shard_on_a_host),
         CODED_TEST(what_waited_for_room_while_its_image_went_is_purged),
-        CODED_TEST(a_move_within_a_host_waits_for_another_that_is_away),
+        CODED_TEST(a_move_within_a_host_fills_a_gap_only_if_writes_need_that),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
