@@ -390,12 +390,9 @@ json_t *admin_json_pool(const struct map *m, const struct map_pool *p, const str
 {
     char domain[ADMIN_DOMAIN_MAX];
     uint32_t pgs[STATUS_PG_LAST + 1] = {0};
-    struct status_places places;
-    status_places_init(&places, m);
     for (uint32_t i = 0; i < m->pgs_count; i++)
         if ((uint32_t)(m->pgs[i].id >> 32) == p->id)
-            pgs[status_of_pg(&places, p, &m->pgs[i])]++;
-    status_places_deinit(&places);
+            pgs[status_of_pg(m, p, &m->pgs[i])]++;
     admin_domain_name(p->domain, domain);
 
     json_t *object = json_object();

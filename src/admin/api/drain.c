@@ -7,6 +7,8 @@
 #include "admin/health/status.h"
 #include "base/pool.h"
 #include "base/text.h"
+#include "meta/level.h"
+#include "meta/map/map_coverage.h"
 #include "meta/space.h"
 
 struct need {
@@ -17,7 +19,6 @@ struct places {
     uint32_t left,
         before; /* failure domains with a disk that the pool takes: without those that leave, and with */
     struct need need;
-    bool is_held; /* a disk that leaves is up: it stays in S until that has a member too many */
 };
 
 /* `other` can go nowhere that `pool` cannot. `stays`: and it is bound to its domains no less. */
@@ -75,7 +76,6 @@ static struct places find_places(const struct map *m, const struct room_table *r
             continue;
         struct need *here = &in_domain[locations[n - m->nodes]];
         if (leaving[i]) {
-            p.is_held = p.is_held || o->up;
             p.need.to_move += used_by(m, room, o->id, pool, false, is_stuck);
             here->to_move += used_by(m, room, o->id, pool, true, is_stuck);
         }
@@ -94,7 +94,7 @@ static struct places find_places(const struct map *m, const struct room_table *r
     }
     /* If each domain has every PG, nothing can go to another one. */
     const bool stays =
-        pool->domain != MAP_DOMAIN_OSD && p.before == pool->replicas && p.left == p.before;
+        pool->domain != MAP_DOMAIN_OSD && p.before <= pool->replicas && p.left == p.before;
     for (uint32_t i = 0; stays && i < m->nodes_count; i++) {
         if (seen[i] != 0 && in_domain[i].to_move > in_domain[i].room)
             p.need = in_domain[i];
@@ -117,6 +117,26 @@ static bool pool_needs(const struct map *m, const struct map_pool *pool, const b
     return false;
 }
 
+/* A PG cannot spare a disk that leaves, and no other is going to relieve it. */
+static bool pool_keeps(const struct map *m, const struct map_pool *pool, const bool *leaving)
+{
+    for (uint32_t number = 0; number < pool->pg_count; number++) {
+        const struct map_pg *g = map_pg(m, (uint64_t)pool->id << 32 | number);
+        for (uint32_t i = 0; g != NULL && i < g->set_count; i++) {
+            const struct map_osd *o = map_osd(m, g->set[i]);
+            if (o == NULL || !leaving[o - m->osds] || !o->up)
+                continue;
+            if (m->level < META_LEVEL_COVERAGE) /* its primary may still count disks */
+                return true;
+            const bool awaits_placement = map_pg_is_target(g, o->id) && map_pool_takes(pool, o);
+            const struct map_coverage c = map_coverage(m, pool, g);
+            if (!awaits_placement && c.down + c.arriving == 0 && c.surplus == 0)
+                return true;
+        }
+    }
+    return false;
+}
+
 static void say_places(const struct map_pool *pool, const struct places *p, struct drain_block *out)
 {
     const char *what = pool->domain == MAP_DOMAIN_OSD    ? "disk"
@@ -133,7 +153,14 @@ static void say_places(const struct map_pool *pool, const struct places *p, stru
              map_pool_is_picky(pool) ? " with disks that it takes" : "");
     if (pool->replicas == 1)
         snprintf(out->why, sizeof(out->why), "pool %.80s has no other disk to be on", pool->name);
-    if (pool->data_shards != 0)
+    if (p->left == p->before && p->left > 0)
+        snprintf(out->action, sizeof(out->action),
+                 "start what is down, or add a disk on another %s", what);
+    else if (p->before < pool->replicas && p->left > 0 && pool->domain != MAP_DOMAIN_OSD)
+        snprintf(out->action, sizeof(out->action),
+                 "add a disk on the same %s first, or start or add disks on %u more %ss", what,
+                 pool->replicas - p->left, what);
+    else if (pool->data_shards != 0)
         snprintf(out->action, sizeof(out->action), "add a disk on another %s first", what);
     else if (p->left > 0)
         snprintf(out->action, sizeof(out->action),
@@ -173,10 +200,10 @@ bool drain_is_wanted(const struct map *m, const struct map_osd *o)
  * advised to keep fewer copies. */
 enum shortage { LACKS_ROOM, CODE_LACKS_PLACES, COPIES_LACK_PLACES, NO_OBSTACLE };
 
-static enum shortage find_obstacle(const struct map_pool *pool, const struct places *p)
+static enum shortage find_obstacle(const struct map *m, const struct map_pool *pool,
+                                   const bool *leaving, const struct places *p)
 {
-    /* A new disk fills a gap among the shards before it takes the place of another one. */
-    if (p->left < pool->replicas && (p->left < p->before || p->is_held || pool->data_shards != 0))
+    if (p->left < pool->replicas && (p->left < p->before || pool_keeps(m, pool, leaving)))
         return pool->data_shards != 0 ? CODE_LACKS_PLACES : COPIES_LACK_PLACES;
     return p->need.to_move > p->need.room ? LACKS_ROOM : NO_OBSTACLE;
 }
@@ -189,11 +216,11 @@ bool drain_is_blocked(const struct map *m, const struct room_table *room, const 
 
     for (uint32_t i = 0; i < m->pools_count; i++) { /* without a table, nothing lacks room */
         const struct places p = find_places(m, NULL, &m->pools[i], leaving, is_stuck);
-        is_stuck[i] = find_obstacle(&m->pools[i], &p) != NO_OBSTACLE;
+        is_stuck[i] = find_obstacle(m, &m->pools[i], leaving, &p) != NO_OBSTACLE;
     }
     for (const struct map_pool *pool = m->pools; pool < m->pools + m->pools_count; pool++) {
         const struct places p = find_places(m, room, pool, leaving, is_stuck);
-        const enum shortage found = find_obstacle(pool, &p);
+        const enum shortage found = find_obstacle(m, pool, leaving, &p);
         if (found >= told || !pool_needs(m, pool, leaving))
             continue;
         told = found;

@@ -283,10 +283,11 @@ const struct health_code health_codes[] = {
      "Take one by hand: the error says why. `skerry trash purge` frees the snapshots of deleted "
      "images."},
     {"PG_MISPLACED", STATUS_WARN,
-     "Placement groups have two replicas on one host while other hosts have none, or two shards in "
-     "one failure domain. One failure would take both.",
-     "A host recently joined or returned, or an EC pool lost a host.",
-     "Wait for rebalancing. An EC pool needs one failure domain per shard."},
+     "Placement groups have two replicas or shards in one failure domain, so one failure would "
+     "take both. The message says if some accept writes in fewer domains than `min_size`.",
+     "The pool's failure domain was widened, or a host recently joined, returned or was lost.",
+     "Wait for rebalancing. A pool needs one failure domain per replica or shard: add hosts if "
+     "there are fewer."},
     {0},
 };
 

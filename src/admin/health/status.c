@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "client/client.h"
 #include "meta/leader/duties.h"
+#include "meta/map/map_coverage.h"
 
 static void say(char *dst, const char *fmt, ...) __attribute__((format(printf, 2, 3)));
 
@@ -59,64 +60,37 @@ void status_list(char *list, const char *name)
 
 /* ---- Where OSDs are ---- */
 
-void status_places_init(struct status_places *p, const struct map *m)
+static uint32_t count_hosts_up(const struct map *m)
 {
-    uint32_t *locations = map_locations(m, MAP_DOMAIN_HOST);
-    uint8_t *used = mem_zalloc(m->nodes_count + 1);
+    uint32_t *locations = map_locations(m, MAP_DOMAIN_HOST), hosts = 0;
+    bool *is_counted = mem_zalloc(m->nodes_count + 1);
 
-    *p = (struct status_places){.map = m};
-    p->of_osd = mem_zalloc((m->osds_count + 1) * sizeof(*p->of_osd));
     for (uint32_t i = 0; i < m->osds_count; i++) {
         const struct map_node *n = map_node(m, m->osds[i].node);
-        p->of_osd[i] = n == NULL ? UINT32_MAX : locations[n - m->nodes];
-        if (n == NULL || !status_osd_is_up(&m->osds[i]) || used[p->of_osd[i]])
+        if (n == NULL || !status_osd_is_up(&m->osds[i]))
             continue;
-        used[p->of_osd[i]] = 1;
-        p->up++;
+        hosts += !is_counted[locations[n - m->nodes]];
+        is_counted[locations[n - m->nodes]] = true;
     }
-    free(used);
+    free(is_counted);
     free(locations);
-}
-
-void status_places_deinit(struct status_places *p)
-{
-    free(p->of_osd);
-}
-
-/* At how many locations the members of S are. */
-static uint32_t status_locations(const struct status_places *p, const struct map_pg *pg)
-{
-    uint32_t seen[META_MEMBERS_MAX], count = 0;
-
-    for (uint32_t i = 0; i < pg->set_count; i++) {
-        const struct map_osd *o = map_osd(p->map, pg->set[i]);
-        uint32_t at = 0, location = o == NULL ? UINT32_MAX : p->of_osd[o - p->map->osds];
-        while (at < count && seen[at] != location)
-            at++;
-        seen[at] = location;
-        count += at == count;
-    }
-    return count;
+    return hosts;
 }
 
 void status_say_no_pool(const struct map *m, struct status_no_pool *out)
 {
-    struct status_places places;
-    uint32_t wanted = m->default_replicas;
-
+    const uint32_t wanted = m->default_replicas, hosts = count_hosts_up(m);
     char now[24] = "none has";
 
-    status_places_init(&places, m);
-    if (places.up > 0)
-        snprintf(now, sizeof(now), "%u %s", places.up, places.up == 1 ? "has" : "have");
+    if (hosts > 0)
+        snprintf(now, sizeof(now), "%u %s", hosts, hosts == 1 ? "has" : "have");
     snprintf(out->why, sizeof(out->why),
              "pool \"default\" is created once %u %s a disk that is up; now %s one", wanted,
              wanted == 1 ? "host has" : "hosts have", now);
-    out->action = places.up >= wanted
+    out->action = hosts >= wanted
                       ? "wait a moment; if it was deleted, run skerry pool create default"
                       : "run skerry disk add PATH [--size SIZE] on hosts that have no disk yet; "
                         "with fewer hosts, skerry pool create default --replicas N";
-    status_places_deinit(&places);
 }
 
 /* ---- Placement groups ---- */
@@ -156,27 +130,21 @@ static bool status_pg_serves(const struct map *m, const struct map_pg *pg)
     return (pg->active || is_just_split) && status_osd_is_up(map_osd(m, pg->primary));
 }
 
-enum status_pg status_of_pg(const struct status_places *places, const struct map_pool *pool,
+enum status_pg status_of_pg(const struct map *m, const struct map_pool *pool,
                             const struct map_pg *pg)
 {
-    const struct map *m = places->map;
-    const struct status_members up = status_members_up(m, pg, 0);
+    const struct map_coverage c = map_coverage(m, pool, pg);
 
-    if (up.count < pool->min_size)
-        return STATUS_PG_BLOCKED;
+    if (c.domains < pool->min_size) {
+        const struct status_members up = status_members_up(m, pg, 0);
+        if (!map_are_enough(m, pool, pg, up.osds, up.count))
+            return STATUS_PG_BLOCKED;
+    }
     if (!status_pg_serves(m, pg))
-        return map_are_enough(m, pool, pg, up.osds, up.count) ? STATUS_PG_ACTIVATING
-                                                              : STATUS_PG_BLOCKED;
-    if (up.count < pool->replicas || up.count < pg->set_count)
+        return STATUS_PG_ACTIVATING;
+    if (c.vacant > 0 || c.down > 0 || (c.missing > 0 && c.awaited > 0))
         return STATUS_PG_DEGRADED;
-    if (pool->data_shards != 0 &&
-        map_count_domains(m, pool, pg->set, pg->set_count) < pg->set_count)
-        return STATUS_PG_MISPLACED;
-    if (pool->domain != MAP_DOMAIN_HOST)
-        return STATUS_PG_WHOLE;
-    uint32_t locations = status_locations(places, pg); /* S has one more while it moves */
-    return locations < pool->replicas && locations < places->up ? STATUS_PG_MISPLACED
-                                                                : STATUS_PG_WHOLE;
+    return c.missing > 0 ? STATUS_PG_MISPLACED : STATUS_PG_WHOLE;
 }
 
 /* The node whose loss would block this PG, 0 if there is none. */
@@ -232,16 +200,14 @@ static void status_count_shards(const struct map_pool *pool, uint32_t up, struct
 
 static void status_count_pgs(const struct map *m, struct status_report *r)
 {
-    struct status_places places;
     uint32_t counts[STATUS_PG_LAST + 1] = {0};
 
-    status_places_init(&places, m);
     for (uint32_t i = 0; i < m->pgs_count; i++) {
         const struct map_pg *pg = &m->pgs[i];
         const struct map_pool *pool = map_pool(m, (uint32_t)(pg->id >> 32));
         if (pool == NULL)
             continue;
-        enum status_pg state = status_of_pg(&places, pool, pg);
+        enum status_pg state = status_of_pg(m, pool, pg);
         if (state == STATUS_PG_BLOCKED)
             r->blocked_pool = counts[state] == 0 || r->blocked_pool == pool->id ? pool->id : 0;
         counts[state]++;
@@ -252,7 +218,6 @@ static void status_count_pgs(const struct map *m, struct status_report *r)
         if (state < STATUS_PG_ACTIVATING)
             status_judge_pg(m, pool, pg, r);
     }
-    status_places_deinit(&places);
     r->pgs_whole = counts[STATUS_PG_WHOLE];
     r->pgs_misplaced = counts[STATUS_PG_MISPLACED];
     r->pgs_degraded = counts[STATUS_PG_DEGRADED];
@@ -735,8 +700,10 @@ static bool status_lacks_hosts(const struct map *m, struct status_report *r)
     for (uint32_t i = 0; i < m->pgs_count; i++) {
         const struct map_pg *g = &m->pgs[i];
         const struct map_pool *pool = map_pool(m, (uint32_t)(g->id >> 32));
-        if (pool == NULL || pool->id == judged || g->target_count == 0 ||
-            g->target_count >= pool->replicas)
+        if (pool == NULL || pool->id == judged || g->target_count == 0)
+            continue;
+        const struct map_coverage c = map_coverage(m, pool, g);
+        if (c.missing <= c.arriving)
             continue;
         if (!has_domain_for_each_copy(m, pool)) /* else placement is still to come */
             return status_find(r, "OSD_DOWN") == NULL;
@@ -815,6 +782,54 @@ static void status_check_parity(struct status_report *r)
     say(c->action, "start what is down, or replace it; stop nothing else meanwhile");
 }
 
+/* PGs in this state that accept writes in fewer domains than min_size, as map_are_enough() lets them. */
+static void status_say_narrow(const struct map *m, enum status_pg state, struct status_check *c)
+{
+    const size_t len = strlen(c->message);
+    uint32_t count = 0;
+
+    for (const struct map_pg *g = m->pgs; g < m->pgs + m->pgs_count; g++) {
+        const struct map_pool *pool = map_pool(m, (uint32_t)(g->id >> 32));
+        count += pool != NULL && map_coverage(m, pool, g).domains < pool->min_size &&
+                 status_of_pg(m, pool, g) == state;
+    }
+    if (count > 0)
+        snprintf(c->message + len, sizeof(c->message) - len,
+                 "; %u accept writes in fewer failure domains than min_size", count);
+}
+
+static void status_advise_recovery(const struct map *m, struct status_report *r,
+                                   struct status_check *c, const char *otherwise)
+{
+    if (status_find(r, "OSD_DOWN") != NULL)
+        status_say_out_after(m, c);
+    else if (map_config(m, SETTING_PAUSE_RECOVERY) != 0)
+        say(c->action, "let copies be made again: skerry jobs resume recovery");
+    else if (status_lacks_hosts(m, r))
+        say(c->action, "run skerry disk add on more hosts: there are too few for all copies");
+    else
+        say(c->action, "%s", otherwise);
+}
+
+static void status_check_redundancy(const struct map *m, struct status_report *r)
+{
+    if (r->pgs_degraded > 0) {
+        struct status_check *c = status_add(r, "PG_DEGRADED", STATUS_WARN);
+        say(c->message, "%u of %u placement groups lack a copy or are making one", r->pgs_degraded,
+            r->pgs);
+        status_say_narrow(m, STATUS_PG_DEGRADED, c);
+        status_advise_recovery(m, r, c, "wait: copies are being made");
+    }
+    if (r->pgs_misplaced > 0) {
+        struct status_check *c = status_add(r, "PG_MISPLACED", STATUS_WARN);
+        say(c->message, "%u of %u placement groups have two copies or shards in one failure domain",
+            r->pgs_misplaced, r->pgs);
+        status_say_narrow(m, STATUS_PG_MISPLACED, c);
+        status_advise_recovery(
+            m, r, c, "wait: copies are being moved; until then, one failure costs two copies");
+    }
+}
+
 static void status_judge_writable(const struct status_input *in, const char *missing,
                                   struct status_report *r)
 {
@@ -837,26 +852,7 @@ static void status_judge_writable(const struct status_input *in, const char *mis
     }
     r->knows_shards = r->knows_shards && status_find(r, "NO_QUORUM") == NULL;
     status_check_parity(r);
-    if (r->pgs_degraded > 0) {
-        struct status_check *c = status_add(r, "PG_DEGRADED", STATUS_WARN);
-        say(c->message, "%u of %u placement groups lack a copy or are making one", r->pgs_degraded,
-            r->pgs);
-        if (status_find(r, "OSD_DOWN") != NULL)
-            status_say_out_after(in->map, c);
-        else if (map_config(in->map, SETTING_PAUSE_RECOVERY) != 0)
-            say(c->action, "let copies be made again: skerry jobs resume recovery");
-        else if (status_lacks_hosts(in->map, r))
-            say(c->action, "run skerry disk add on more hosts: there are too few for all copies");
-        else
-            say(c->action, "wait: copies are being made");
-    }
-    if (r->pgs_misplaced > 0) {
-        struct status_check *c = status_add(r, "PG_MISPLACED", STATUS_WARN);
-        say(c->message, "%u of %u placement groups have two copies or shards in one failure domain",
-            r->pgs_misplaced, r->pgs);
-        say(c->action, "wait: copies are being moved; until then, losing that host costs two "
-                       "copies. Shards move only if there is a domain for each");
-    }
+    status_check_redundancy(in->map, r);
 }
 
 static void status_judge_survives(struct status_report *r)

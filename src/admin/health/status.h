@@ -155,16 +155,6 @@ struct status_no_pool {
 };
 void status_say_no_pool(const struct map *m, struct status_no_pool *out);
 
-/* Where the OSDs of a map are. */
-struct status_places {
-    const struct map *map;
-    uint32_t *of_osd; /* locations as numbers, at the places of the map's osds[] */
-    uint32_t up;      /* locations that have an OSD that is up */
-};
-
-void status_places_init(struct status_places *p, const struct map *m);
-void status_places_deinit(struct status_places *p);
-
 enum status_pg {
     STATUS_PG_WHOLE,
     STATUS_PG_MISPLACED,
@@ -173,7 +163,7 @@ enum status_pg {
     STATUS_PG_BLOCKED,
     STATUS_PG_LAST = STATUS_PG_BLOCKED
 };
-enum status_pg status_of_pg(const struct status_places *places, const struct map_pool *pool,
+enum status_pg status_of_pg(const struct map *m, const struct map_pool *pool,
                             const struct map_pg *pg);
 
 #endif /* ADMIN_HEALTH_STATUS_H */

@@ -78,8 +78,8 @@ struct pgs_figures {
 
 static const struct metric_field pgs_fields[] = {
     {PGS(STATUS_PG_WHOLE, "whole"),
-     .help = "Placement groups by state. whole: fully redundant; misplaced: two replicas share a "
-             "host, or two shards a failure domain; degraded: a replica is missing or rebuilding; "
+     .help = "Placement groups by state. whole: fully redundant; misplaced: two replicas or "
+             "shards share a failure domain; degraded: a replica is missing or rebuilding; "
              "activating: no primary yet; blocked: too few replicas are up."},
     {PGS(STATUS_PG_MISPLACED, "misplaced")},
     {PGS(STATUS_PG_DEGRADED, "degraded")},
@@ -94,15 +94,12 @@ const struct metric_table pgs_metrics = {"Placement groups, as this node sees th
 static void metrics_pgs(struct list *rows, const struct map *m)
 {
     struct pgs_figures *pools = mem_zalloc((m->pools_count + 1) * sizeof(*pools));
-    struct status_places places;
 
-    status_places_init(&places, m);
     for (uint32_t i = 0; i < m->pgs_count; i++) {
         const struct map_pool *pool = map_pool(m, (uint32_t)(m->pgs[i].id >> 32));
         if (pool != NULL)
-            pools[pool - m->pools].counts[status_of_pg(&places, pool, &m->pgs[i])]++;
+            pools[pool - m->pools].counts[status_of_pg(m, pool, &m->pgs[i])]++;
     }
-    status_places_deinit(&places);
     for (uint32_t i = 0; i < m->pools_count; i++)
         metric_row_label(metric_row_add(rows, &pgs_metrics, &pools[i]), "pool", m->pools[i].name);
     free(pools);

@@ -14,6 +14,7 @@
 #include "admin/api/drain.h"
 #include "admin/problem.h"
 #include "admin/health/status.h"
+#include "meta/level.h"
 
 /* Three nodes with a disk each, one pool of three copies, two PGs, three voters. */
 struct world {
@@ -169,18 +170,30 @@ static void world_replace_osd_1(struct world *w)
     w->osds[0].held_back = MAP_OSD_OUT;
 }
 
-/* The new disk would fill the gap, and the old one keep its shards. */
-static void no_shard_leaves_a_disk_while_a_host_is_missing(void **state)
+static void a_disk_can_be_replaced_while_a_host_is_missing(void **state)
 {
     (void)state;
     struct world w;
-    for (uint32_t shards = 0; shards <= 2; shards += 2) { /* nor does a copy */
+    for (uint32_t shards = 0; shards <= 2; shards += 2) {
         world_replace_osd_1(&w);
         w.pool.data_shards = shards;
         assert_null(world_judge(&w, "DRAIN_STUCK"));
         w.osds[2].up = false;
         w.osds[2].given_up = true;
-        assert_non_null(world_judge(&w, "DRAIN_STUCK"));
+        w.pool.pg_count = 2;
+        for (uint32_t i = 0; i < 2; i++) {
+            w.pgs[i].set_count = 2;
+            w.pgs[i].target_count = 3;
+            memcpy(w.pgs[i].target, (const uint32_t[]){4, 2, 3}, 3 * sizeof(uint32_t));
+        }
+        assert_non_null(world_judge(&w, "DRAIN_STUCK")); /* during an upgrade */
+        w.map.level = META_LEVEL_COVERAGE;
+        assert_null(world_judge(&w, "DRAIN_STUCK"));
+        w.pgs[0].set[w.pgs[0].set_count++] = 4; /* a second shard on the host cannot be spared */
+        assert_int_equal(world_judge(&w, "DRAIN_STUCK") != NULL, shards != 0);
+        assert_int_equal(w.report.pgs_degraded, 2);
+        w.map.osds_count = 3;
+        assert_non_null(strstr(world_judge(&w, "DRAIN_STUCK")->action, "on the same host"));
     }
 }
 
@@ -665,7 +678,7 @@ static void what_never_started_is_not_counted(void **state)
 }
 
 /* Two copies at one place are two copies, and one host's loss takes both. */
-static void copies_on_one_host_are_misplaced_if_there_are_more_hosts(void **state)
+static void copies_on_one_host_are_misplaced(void **state)
 {
     (void)state;
     struct world w;
@@ -682,9 +695,11 @@ static void copies_on_one_host_are_misplaced_if_there_are_more_hosts(void **stat
     assert_true(w.report.writable);
     assert_int_equal(w.report.health, STATUS_WARN);
     w.osds[2].up = false; /* there is no other host */
-    assert_null(world_judge(&w, "PG_MISPLACED"));
-    assert_int_equal(w.report.pgs_whole, 1);
+    assert_non_null(strstr(world_judge(&w, "PG_MISPLACED")->action, "start what is down"));
+    assert_int_equal(w.report.pgs_whole, 0);
     assert_int_equal(w.report.pgs_degraded, 1);
+    w.pool.min_size = 2;
+    assert_non_null(strstr(world_judge(&w, "PG_MISPLACED")->message, "1 accept writes in fewer"));
 }
 
 static void a_move_to_another_disk_of_a_host_misplaces_nothing(void **state)
@@ -891,7 +906,7 @@ int main(void)
         cmocka_unit_test(pgs_that_are_being_activated_ask_nobody_to_start_anything),
         cmocka_unit_test(a_pg_that_is_split_alarms_nobody),
         cmocka_unit_test(what_never_started_is_not_counted),
-        cmocka_unit_test(copies_on_one_host_are_misplaced_if_there_are_more_hosts),
+        cmocka_unit_test(copies_on_one_host_are_misplaced),
         cmocka_unit_test(a_node_that_was_started_alone_names_the_voters_by_number),
         cmocka_unit_test(two_voters_of_three_survive_no_loss),
         cmocka_unit_test(a_move_to_another_disk_of_a_host_misplaces_nothing),
@@ -900,7 +915,7 @@ int main(void)
         cmocka_unit_test(two_copies_on_one_node_do_not_survive_its_loss),
         cmocka_unit_test(two_copies_on_one_host_are_not_enough_to_begin_with),
         cmocka_unit_test(two_nodes_of_one_host_do_not_survive_the_third),
-        cmocka_unit_test(no_shard_leaves_a_disk_while_a_host_is_missing),
+        cmocka_unit_test(a_disk_can_be_replaced_while_a_host_is_missing),
         cmocka_unit_test(room_on_hosts_that_have_a_copy_already_does_not_count),
         cmocka_unit_test(disks_that_cannot_be_emptied_are_told),
         cmocka_unit_test(a_check_is_muted_until_more_is_affected_or_time_is_up),
