@@ -136,10 +136,13 @@ static void nfs_memory_reap(struct nfs_memory *m, int64_t now_ns)
 {
     const int64_t early_ns = (FS_GARBAGE_S - NFS_MEMORY_GARBAGE_S) * INT64_C(1000000000);
     const struct ages ages = {.now_ns = now_ns + early_ns};
-    uint64_t file, size;
+    struct dead_extent extent = {0};
 
-    check(fs_garbage_next(m->fs, ages, &file, &size) == 0);
-    if (file == 0)
+    do
+        check(fs_garbage_from(m->fs, ages, extent.file + 1, &extent) == 0);
+    while (extent.is_tail);
+    const uint64_t file = extent.file;
+    if (file == 0 || extent.is_held)
         return;
     check(fs_garbage_done(m->fs, file) == 0);
     for (uint64_t i = 0; i <= m->pieces.mask; i++) {

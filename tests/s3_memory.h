@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "gw/s3/s3.h"
 #include "meta/level.h"
+#include "volume/bucket/pins.h"
 
 enum {
     S3_MEMORY_BLOCK = 256 << 10,
@@ -51,7 +52,7 @@ struct s3_memory {
     uint64_t stored_bytes;   /* written: holes are not */
     uint32_t delay_ms;       /* before anything is answered */
     uint32_t refused_one_in; /* moves of bytes, as by a new owner; 0: none */
-    uint32_t garbage_s;      /* bytes of what was replaced stay so long; 0: as long as a node's */
+    struct pins pins;
     struct loop_timer timer;
     struct s3_key key;
     uint8_t replies[BUCKET_REPLY_MAX];
@@ -115,18 +116,17 @@ static void s3_memory_drop(struct s3_memory *m, uint64_t file, uint64_t len)
 /* As an owner does between requests. */
 static void s3_memory_clean(struct s3_memory *m, int64_t now_ns)
 {
-    const int64_t early_s = m->garbage_s > 0 ? BUCKET_GARBAGE_S - (int64_t)m->garbage_s : 0;
-    const struct ages now = {.now_ns = now_ns}, later = {.now_ns = now_ns + early_s * 1000000000};
-    uint64_t content = 1, len;
+    const struct ages now = {.now_ns = now_ns};
+    struct dead_extent extent;
     bool has_more;
 
     check(buckets_clean(m->buckets, now, &has_more) == 0);
-    for (int i = 0; i < S3_MEMORY_CLEAN_EVERY && content != 0; i++) {
-        check(buckets_garbage_next(m->buckets, later, &content, &len) == 0);
-        if (content == 0)
+    for (int i = 0; i < S3_MEMORY_CLEAN_EVERY; i++) {
+        check(buckets_garbage_from(m->buckets, now, 1, &extent) == 0);
+        if (extent.file == 0 || extent.is_held)
             break;
-        s3_memory_drop(m, content, len);
-        check(buckets_garbage_done(m->buckets, content) == 0);
+        s3_memory_drop(m, extent.file, extent.end);
+        check(buckets_garbage_done(m->buckets, extent.file) == 0);
     }
 }
 
@@ -263,6 +263,8 @@ static struct s3_memory *s3_memory_create(struct loop *loop)
     s3_memory_sql(m, "COMMIT");
     check(buckets_open(m->db, &m->buckets) == 0);
     check(buckets_upgrade(m->buckets, META_LEVEL_LAST) == 0);
+    pins_init(&m->pins);
+    buckets_set_pins(m->buckets, &m->pins);
     return m;
 }
 
@@ -280,6 +282,7 @@ static void s3_memory_free(struct s3_memory *m)
     hash_deinit(&m->blocks);
     task_cancel(&m->task);
     buckets_close(m->buckets);
+    pins_deinit(&m->pins);
     sqlite3_close(m->db);
     free(m->jobs);
     free(m);

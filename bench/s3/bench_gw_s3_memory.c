@@ -3,12 +3,11 @@
  * the gateway is without a cluster behind it.
  *
  *   bench_gw_s3_memory [--listen ADDR:PORT] [--memory BYTES] [--delay MS] [--domain NAMES]
- *                      [--requests COUNT] [--refused-one-in COUNT] [--garbage SECONDS]
+ *                      [--requests COUNT] [--refused-one-in COUNT]
  *
  * Key "memory", secret "the-secret-of-memory". --delay: the backend answers one thing in so many
- * ms. --refused-one-in: of so many moves of bytes, as when the buckets get a new owner. --garbage:
- * how long the bytes of what is gone take memory (10 minutes, as on a node). Prints "port N" when it
- * listens. On SIGTERM it stops as a node does, and tells its figures.
+ * ms. --refused-one-in: of so many moves of bytes, as when the buckets get a new owner.
+ * Prints "port N" when it listens. On SIGTERM it stops as a node does, and tells its figures.
  */
 
 #include <pthread.h>
@@ -66,8 +65,7 @@ static int parse_options(int argc, char **argv, struct s3_server_config *config,
         else if (is_good && strcmp(argv[i], "--delay") == 0)
             is_good = str_to_u64(value, &number) && number < 10000;
         else if (is_good &&
-                 (strcmp(argv[i], "--requests") == 0 || strcmp(argv[i], "--refused-one-in") == 0 ||
-                  strcmp(argv[i], "--garbage") == 0))
+                 (strcmp(argv[i], "--requests") == 0 || strcmp(argv[i], "--refused-one-in") == 0))
             is_good = str_to_u64(value, &number) && number < 100000;
         else
             is_good = false;
@@ -81,8 +79,6 @@ static int parse_options(int argc, char **argv, struct s3_server_config *config,
             config->requests_max = (uint32_t)number;
         if (strcmp(argv[i], "--refused-one-in") == 0)
             memory->refused_one_in = (uint32_t)number;
-        if (strcmp(argv[i], "--garbage") == 0)
-            memory->garbage_s = (uint32_t)number;
     }
     return 0;
 }

@@ -10,7 +10,9 @@
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "meta/level.h"
+#include "volume/bucket/pins.h"
 #include "volume/query.h"
+#include "volume/reclaim.h"
 #include "volume/tables.h"
 
 enum {
@@ -20,18 +22,14 @@ enum {
     DB_REPLY_S = 600,        /* so long a reply is kept, … */
     DB_REPLIES_ROOM = 64, /* … while all take no more than this part of the volume's room, … */
     DB_REPLY_SIZE = 512,  /* … for which one counts with its row, … */
-    DB_REPLIES_MIN = 100000,  /* … but so many always, … */
-    DB_REPLIES_MAX = 1 << 21, /* … and never more: 1 GiB */
-    DB_REPLIES_STEP = 1000,   /* are deleted at once */
-    DB_TRIMS = 4, /* pieces of what is cut off are zeroed at once, the rest at leisure */
+    DB_REPLIES_MIN = 100000,   /* … but so many always, … */
+    DB_REPLIES_MAX = 1 << 21,  /* … and never more: 1 GiB */
+    DB_REPLIES_STEP = 1000,    /* are deleted at once */
+    DB_TRIMS = 4,              /* pieces are zeroed for a request before others get their turn */
     DB_TAIL_AHEAD = 256 << 20, /* bytes that are zeroed ahead of a growing file, at most */
     DB_ROWS_MAX = 8192,        /* with more changed rows a transaction takes no further request */
-    DB_CLEAN_REQUESTS = 128,   /* the garbage of so many is freed at once, at most */
-    DB_CLEAN_OBJECTS = 32,     /* so many of a file are freed in the time of one */
-    DB_CLEAN_IDLE = 16,        /* removed files are freed in one commit while no requests come */
-    DB_CLEAN_SMALL = 8,    /* so many files of one object are freed together in the time of one */
-    DB_FREED_S = 5,        /* until the disks have reported the space that was freed */
-    DB_ROOM_PIECES = 1024, /* of garbage are freed before a commit that needs their room */
+    DB_FREED_S = 5,            /* until the disks have reported the space that was freed */
+    DB_ROOM_ROUNDS = 16,       /* of freeing, before a request may try to commit again */
 };
 
 static const char *const db_schema =
@@ -68,24 +66,24 @@ static const char *const db_queries[DB_QUERIES] = {
                      " OR number < (SELECT max(number) FROM done) - ?4)",
 };
 
+struct db_tenure {
+    struct db_time opened;
+    struct reclaim reclaim;
+    struct pins pins;
+};
+
 struct db {
     struct volume_disk disk;
     struct vfs *vfs;
     struct tables tables;
-    struct db_time opened, now;
+    struct db_tenure *tenure;
+    struct db_time now;
+    struct zero_need slow; /* was not met in this batch */
     uint64_t replies_max;
     uint64_t lease_ns, lease_end_ns; /* until then nobody else serves the volume (V3) */
     bool is_new_epoch;               /* no request was executed in it yet */
     int disk_error;                  /* the first, of what does not go through vfs; 0: none */
     sqlite3_stmt *queries[DB_QUERIES];
-    /* A removed file, or content, whose bytes are being freed. */
-    uint64_t garbage, garbage_at;
-    /* Small ones that have lost their rows in this transaction. They are freed together, before it commits. */
-    struct volume_write batch[DB_CLEAN_IDLE * DB_CLEAN_SMALL];
-    uint32_t batch_count, batch_max;
-    uint64_t freed_ns; /* when some was last freed */
-    bool is_idle;      /* no request has come since the last cleaning */
-    uint32_t changes;  /* requests that may have made garbage since some was last freed */
     uint8_t memory[TABLES_REPLY_MAX], reply[TABLES_REPLY_MAX];
 };
 
@@ -130,11 +128,22 @@ static int db_run(struct db *db, enum db_query query, int count, const int64_t *
 
 static struct ages db_ages(const struct db *db)
 {
-    int64_t since_ns = MUTANT(ages_by_wall_clock)
-                           ? db->now.wall_ns - db->opened.wall_ns
-                           : (int64_t)(db->now.steady_ns - db->opened.steady_ns);
+    const struct db_time opened = db->tenure->opened;
+    int64_t since_ns = MUTANT(ages_by_wall_clock) ? db->now.wall_ns - opened.wall_ns
+                                                  : (int64_t)(db->now.steady_ns - opened.steady_ns);
 
-    return (struct ages){db->opened.wall_ns, db->opened.wall_ns + since_ns};
+    return (struct ages){opened.wall_ns, opened.wall_ns + since_ns};
+}
+
+static struct reclaim *db_reclaim(struct db *db)
+{
+    db->tenure->reclaim.ages = db_ages(db);
+    return &db->tenure->reclaim;
+}
+
+static int db_reclaim_result(struct db *db, int code)
+{
+    return db_error(db, db_disk_result(db, code));
 }
 
 static int db_begin(struct db *db)
@@ -239,9 +248,10 @@ static int request_execute(struct db *db, struct db_request *r)
     db->tables.may_cut = r->may_cut;
     int rc = tables_execute(&db->tables, r->request, now, db->memory, db->reply, &len);
     r->wants_cut = db->tables.wants_cut;
-    r->tail_file = db->tables.tail_file;
-    r->tail_end = db->tables.tail_end;
+    r->need = db->tables.need;
     r->spill_file = db->tables.spill_file;
+    if (db->tables.failed_file != 0)
+        reclaim_restart(db_reclaim(db), db->tables.failed_file);
     if (rc == -EPROTO || rc == -EAGAIN) {
         r->status = rc;
         return 0;
@@ -259,7 +269,7 @@ static int request_do(struct db *db, struct db_request *r)
     int result = 0;
 
     r->status = 0;
-    r->wants_cut = r->tail_file = r->spill_file = 0;
+    r->wants_cut = r->need.file = r->spill_file = 0;
     r->reply = NULL;
     r->reply_len = 0;
     if (r->floor != 0)
@@ -302,7 +312,7 @@ static int db_transact(struct db *db, struct db_request *const *requests, uint32
 static int db_refuse(struct db *db, struct db_request *r, int status)
 {
     r->status = 0;
-    r->tail_file = r->spill_file = 0;
+    r->need.file = r->spill_file = 0;
     reply_set(r, db->reply, tables_refuse(&db->tables, status, db->reply));
     if (!r->changes)
         return 0;
@@ -325,56 +335,63 @@ static int db_transact_each(struct db *db, struct db_request *const *requests, u
     return result;
 }
 
-/* ---- Bytes that were cut off ---- */
+/* ---- What comes before a file grows ---- */
 
-/* There is no room, nobody serves some of them, or a block of which a part stays is lost. None is the end of the volume. */
-static bool zeros_must_wait(int result)
+static int db_record_zeros(struct db *db, bool may_write)
 {
-    return result == -ENOSPC || result == -EAGAIN || result == -ENODATA;
+    const int result = db_begin(db);
+
+    return db_commit(db, result == 0 ? db_error(db, reclaim_record(db_reclaim(db), may_write))
+                                     : result);
 }
 
-/* So far that nothing of a row is left: that would have to be read, and may be lost. */
-static uint64_t zeros_end(const struct volume_disk *disk, uint64_t size)
+/* What is still in the way of the request; file 0: nothing. */
+static int db_find_obstacle(struct db *db, const struct zero_need *need, uint64_t ahead,
+                            struct dead_extent *out)
 {
-    const uint64_t in_object = size % disk->object_size;
-    const uint64_t whole = (in_object + disk->unit - 1) / disk->unit * disk->unit;
+    *out = (struct dead_extent){.file = need->file, .end = need->end + ahead, .is_tail = true};
+    const int rc = need->is_stray ? fs_tail_next(db->tables.files, need->file, &out->from)
+                                  : fs_garbage_from(db->tables.files, db_ages(db), need->file, out);
 
-    return size - in_object + (whole < disk->object_size ? whole : disk->object_size);
+    if (out->file != need->file || !out->is_tail || out->is_held || out->from >= need->end)
+        out->file = 0;
+    return db_error(db, rc);
 }
 
-/* Up to *end, or less far if that takes long. Nothing lies behind the end of a file, so its last
- * block or rows go whole. */
-static int db_zero(struct db *db, uint64_t file, uint64_t from, uint64_t *end)
+/* Zeroes further than needed if it can, so that a growing file seldom waits. -EAGAIN: not done yet. */
+static int db_zero_pieces(struct db *db, const struct zero_need *need)
 {
-    uint64_t len = zeros_end(&db->disk, *end) - from;
-    const int result = db->disk.zero(db->disk.arg, file, from, &len);
+    uint64_t ahead = need->end < DB_TAIL_AHEAD ? need->end : DB_TAIL_AHEAD;
 
-    if (!zeros_must_wait(result))
-        db_disk_result(db, result);
-    if (from + len < *end)
-        *end = from + len;
+    for (uint32_t pieces = 0;; pieces++) {
+        struct dead_extent extent;
+        int outcome = 0, result = db_find_obstacle(db, need, ahead, &extent);
+        if (result < 0 || extent.file == 0)
+            return result;
+        if (pieces == DB_TRIMS)
+            return -EAGAIN;
+        result = db_reclaim_result(
+            db, reclaim_expedite(db_reclaim(db), &extent, need->is_stray, &outcome));
+        if (result == 0)
+            result = db_record_zeros(db, true);
+        if (result < 0)
+            return result;
+        if (outcome == -EAGAIN || (outcome < 0 && ahead == 0))
+            return outcome;
+        if (outcome < 0)
+            ahead = 0;
+    }
+}
+
+/* Many requests may wait far out in one tail. Only the first one delays the batch. */
+static int db_zero_for(struct db *db, const struct zero_need *need)
+{
+    if (need->file == db->slow.file && need->end >= db->slow.end)
+        return -EAGAIN;
+    const int result = db_zero_pieces(db, need);
+    if (result == -EAGAIN)
+        db->slow = *need;
     return result;
-}
-
-/* A piece of what was cut off becomes zeroes. *is_done: one did; else there is nothing to do, or it
- * cannot be done now, and the file waits. */
-static int db_trim(struct db *db, bool *is_done)
-{
-    struct fs_trim trim;
-    int result = db_error(db, tables_trim_next(&db->tables, &trim));
-
-    *is_done = false;
-    if (result < 0 || trim.file == 0)
-        return result;
-    result = db_zero(db, trim.file, trim.from, &trim.end);
-    if (zeros_must_wait(result))
-        return 0;
-    *is_done = true;
-    if (result == 0)
-        result = db_begin(db);
-    if (result == 0)
-        result = db_error(db, tables_trim_done(&db->tables, &trim));
-    return db_commit(db, result);
 }
 
 int db_prepare_snapshot(struct db *db)
@@ -385,64 +402,22 @@ int db_prepare_snapshot(struct db *db)
     return db_error(db, fs_trims_abandon(db->tables.files));
 }
 
-static int db_reply_waits(struct db *db, const struct db_request *r, bool *waits)
+/* Withholds a reply whose file has grown over old bytes, unless they can be zeroed now (V7). */
+static int db_screen_reply(struct db *db, struct db_request *r)
 {
-    *waits = false;
+    struct zero_need need;
+
     if (!r->changes || r->reply == NULL)
         return 0;
-    const int result = db_error(
-        db, tables_reply_waits(&db->tables, (struct slice){r->reply, r->reply_len}, waits));
-    *waits = *waits || result < 0;
+    int result =
+        db_error(db, tables_reply_need(&db->tables, (struct slice){r->reply, r->reply_len}, &need));
+    if (result == 0 && need.file != 0)
+        result = db_zero_for(db, &need);
+    if (result < 0 && RULE(cut_wait)) {
+        reply_drop(r);
+        r->status = -EAGAIN;
+    }
     return db_is_lost(db) ? result : 0;
-}
-
-/* Bytes that were cut off are zeroes before who cut them hears of it. If they are many he asks
- * again, and batches without him do not wait for it. */
-static int db_trim_or_hold(struct db *db, struct db_request *const *requests, uint32_t count)
-{
-    bool goes_on = false;
-    int result = 0;
-
-    for (uint32_t i = 0; result == 0 && !goes_on && i < count; i++)
-        result = db_reply_waits(db, requests[i], &goes_on);
-    for (uint32_t i = 0; result == 0 && goes_on && i < DB_TRIMS; i++)
-        result = db_trim(db, &goes_on);
-    if (!db_is_lost(db))
-        result = 0;
-    for (uint32_t i = 0; i < count && result == 0 && db->tables.has_trims; i++) {
-        struct db_request *r = requests[i];
-        bool waits;
-        result = db_reply_waits(db, r, &waits);
-        if (waits && RULE(cut_wait)) {
-            reply_drop(r);
-            r->status = -EAGAIN;
-        }
-    }
-    return result;
-}
-
-/* ---- What comes before a file grows ---- */
-
-/* Bytes of earlier epochs behind its end (F17).
- * Zeroes further than needed if it can, so that a growing file seldom waits. -EAGAIN: not done yet. */
-static int db_zero_tail(struct db *db, uint64_t file, uint64_t needed)
-{
-    uint64_t ahead = needed < DB_TAIL_AHEAD ? needed : DB_TAIL_AHEAD, from = 0;
-    int result = db_error(db, fs_tail_next(db->tables.files, file, &from));
-
-    for (uint32_t i = 0; result == 0 && from < needed && i < DB_TRIMS; i++) {
-        uint64_t end = zeros_end(&db->disk, needed + ahead);
-        result = db_zero(db, file, from, &end);
-        if (result == 0) {
-            MARK(tail_of_a_file_is_zeroed);
-            fs_tail_done(db->tables.files, file, end);
-            from = end;
-        } else if (zeros_must_wait(result) && ahead > 0) {
-            ahead = 0;
-            result = 0;
-        }
-    }
-    return result == 0 && from < needed ? -EAGAIN : result;
 }
 
 /* An inline file moves to its first block (F20). */
@@ -459,7 +434,7 @@ static int db_spill(struct db *db, uint64_t file)
     if (RULE(spilled_bytes))
         result = db->disk.write_files(db->disk.arg, &block, 1);
     if (result < 0)
-        return zeros_must_wait(result) ? result : db_disk_result(db, result);
+        return zero_must_wait(result) ? result : db_disk_result(db, result);
     MARK(inline_file_is_spilled);
     result = db_begin(db);
     return db_commit(db,
@@ -473,7 +448,23 @@ static int db_repeat(struct db *db, struct db_request *r, int result)
         return result;
     if (result == 0 || result == -ESTALE)
         return db_transact_each(db, &r, 1);
-    return result == -EAGAIN ? 0 : db_refuse(db, r, result == -ENOSPC ? result : -EIO);
+    if (result == -EAGAIN || (r->need.file != 0 && !r->need.may_fail))
+        return 0;
+    return db_refuse(db, r, result == -ENOSPC ? result : -EIO);
+}
+
+/* A request can meet each of these obstacles, in this order. */
+static int db_clear_way(struct db *db, struct db_request *r)
+{
+    int result = 0;
+
+    if (r->need.file != 0 && !r->need.is_stray)
+        result = db_repeat(db, r, db_zero_for(db, &r->need));
+    if (result == 0 && r->need.file != 0 && r->need.is_stray)
+        result = db_repeat(db, r, db_zero_for(db, &r->need));
+    if (result == 0 && r->spill_file != 0)
+        result = db_repeat(db, r, db_spill(db, r->spill_file));
+    return result;
 }
 
 void db_see_new_epoch(struct db *db)
@@ -482,14 +473,6 @@ void db_see_new_epoch(struct db *db)
 }
 
 /* ---- Requests, all together ---- */
-
-/* Who only reads makes no garbage, and shall not wait for more of it to go. */
-static void db_count_changes(struct db *db, uint32_t requests, int64_t rows)
-{
-    const uint32_t all = db->changes + (rows < requests ? (uint32_t)rows : requests);
-
-    db->changes = all < DB_CLEAN_REQUESTS ? all : DB_CLEAN_REQUESTS;
-}
 
 static int db_prove_ownership(struct db *db, bool has_written)
 {
@@ -508,7 +491,6 @@ bool db_execute_cached(struct db *db, struct db_request *r, struct db_time now)
     if (now.steady_ns >= db->lease_end_ns || db->is_new_epoch || r->changes || r->floor != 0)
         return false;
     db->now = now;
-    db->is_idle = false;
     const struct tables_time time = {now.wall_ns, db_ages(db).now_ns};
     vfs_set_cached_only(db->vfs, true);
     const bool is_done =
@@ -524,30 +506,26 @@ int db_execute(struct db *db, struct db_request *const *requests, uint32_t *coun
                struct db_time now)
 {
     const uint64_t writes = vfs_writes(db->vfs);
-    const int64_t rows = sqlite3_total_changes64(vfs_db(db->vfs));
 
     db->now = now;
     if (db->tables.files != NULL)
         fs_tails_prepare(db->tables.files, db->is_new_epoch);
-    db->is_new_epoch = db->is_idle = false;
-    db->tables.freed_in_part = db->garbage != 0 ? db->garbage_at : 0;
-    if (now.steady_ns - db->freed_ns > DB_FREED_S * NS_PER_S)
+    db->is_new_epoch = false;
+    db->slow.file = 0;
+    if (db_ages(db).now_ns - db->tenure->reclaim.freed_ns > DB_FREED_S * (int64_t)NS_PER_S)
         db->tables.freed_lately = 0;
     int result = db_transact(db, requests, count);
     if (result < 0 && !db_is_lost(db) && RULE(lone_refusal))
         result = db_transact_each(db, requests, *count);
-    for (uint32_t i = 0; i < *count && result == 0; i++) {
-        struct db_request *r = requests[i];
-        if (r->tail_file != 0)
-            result = db_repeat(db, r, db_zero_tail(db, r->tail_file, r->tail_end));
-        if (result == 0 && r->spill_file != 0)
-            result = db_repeat(db, r, db_spill(db, r->spill_file));
-    }
-    db_count_changes(db, *count, sqlite3_total_changes64(vfs_db(db->vfs)) - rows);
+    for (uint32_t i = 0; i < *count && result == 0; i++)
+        result = db_clear_way(db, requests[i]);
+    const bool has_written = vfs_writes(db->vfs) != writes;
+    if (result == 0 && has_written)
+        db->tenure->reclaim.defers_commits = false;
     if (result == 0 && RULE(read_from_disk))
-        result = db_prove_ownership(db, vfs_writes(db->vfs) != writes);
-    if (result == 0 && db->tables.has_trims)
-        result = db_trim_or_hold(db, requests, *count);
+        result = db_prove_ownership(db, has_written);
+    for (uint32_t i = 0; db->tables.has_trims && i < *count && result == 0; i++)
+        result = db_screen_reply(db, requests[i]);
     for (uint32_t i = 0; i < *count && result < 0; i++)
         reply_drop(requests[i]);
     return result;
@@ -599,96 +577,27 @@ static int clean_tables(struct db *db, bool *has_more)
     return db_commit(db, result);
 }
 
-static void db_note_freed(struct db *db, uint64_t len)
+/* A round of reclaim.h. What the scan has found before a lost page is still freed. */
+static int db_free_garbage(struct db *db, bool waits)
 {
-    db->tables.freed_lately += len;
-    db->freed_ns = db->now.steady_ns;
-}
+    struct reclaim *r = db_reclaim(db);
+    int result = db_reclaim_result(db, reclaim_collect(r, waits));
 
-static int batch_add(struct db *db, uint64_t garbage, uint64_t size)
-{
-    db->batch[db->batch_count++] = (struct volume_write){
-        .file = garbage, .len = (uint32_t)zeros_end(&db->disk, size), .is_zero = true};
-    db->garbage = 0;
-    return db_error(db, tables_garbage_done(&db->tables, garbage));
-}
-
-static int batch_free(struct db *db)
-{
-    const uint32_t count = MUTANT(batch_frees_one) ? 1 : db->batch_count;
-    const int result = db->disk.write_files(db->disk.arg, db->batch, count);
-
-    MARK_IF(result == 0 && count > 1, garbage_is_freed_in_a_batch);
-    for (uint32_t i = 0; i < count && result == 0; i++)
-        db_note_freed(db, db->batch[i].len);
-    return zeros_must_wait(result) ? result : db_disk_result(db, result);
-}
-
-/* A piece of the oldest garbage becomes zeros; with the last it loses its row. *left: how many more may follow at once. */
-static int clean_one(struct db *db, uint64_t *left, bool *has_more)
-{
-    uint64_t garbage = 0, size = 0;
-    int result = db_error(db, tables_garbage_next(&db->tables, db_ages(db), &garbage, &size));
-    const uint64_t allowed = *left;
-
-    *left = 0;
-    if (garbage != db->garbage)
-        db->garbage_at = 0;
-    db->garbage = garbage;
-    *has_more = *has_more || garbage != 0;
-    if (result < 0 || garbage == 0)
-        return result;
-    if (size > 0 && size <= db->disk.object_size && db->batch_count < db->batch_max) {
-        result = batch_add(db, garbage, size);
-        if (db->batch_count < db->batch_max)
-            *left = allowed - (db->batch_count % DB_CLEAN_SMALL == 0);
-        return result;
-    }
-    uint64_t end = size;
-    if (db->garbage_at < size)
-        result = db_zero(db, garbage, db->garbage_at, &end);
-    if (zeros_must_wait(result)) {
-        *has_more = false; /* later */
-        return 0;
-    }
+    if (result == 0)
+        result = db_record_zeros(db, !r->defers_commits);
     if (result < 0)
         return result;
-    const uint64_t len = end > db->garbage_at ? end - db->garbage_at : 0;
-    const uint64_t freed = len / db->disk.object_size / DB_CLEAN_OBJECTS + 1;
-    *left = freed < allowed ? allowed - freed : 0;
-    db->garbage_at = end;
-    if (len > 0)
-        db_note_freed(db, len);
-    if (end < size)
-        return 0;
-    db->garbage = 0;
-    return db_error(db, tables_garbage_done(&db->tables, garbage));
+    const int scanned = db_error(db, reclaim_scan(r));
+    result = db_is_lost(db) ? scanned : db_reclaim_result(db, reclaim_start(r));
+    return result < 0 ? result : scanned;
 }
 
-static int clean_some(struct db *db, uint64_t left, uint32_t batch_max, bool *has_more)
-{
-    int result = db_begin(db);
-
-    db->batch_max = batch_max;
-    while (result == 0 && left > 0)
-        result = clean_one(db, &left, has_more);
-    if (result == 0 && db->batch_count > 0)
-        result = batch_free(db);
-    db->batch_count = db->batch_max = 0;
-    return db_commit(db, result);
-}
-
-/* Each takes two requests at least to make. So it goes as fast as these since the last time can have made it; but no
- * faster, for others wait meanwhile. */
 static int clean_garbage(struct db *db, bool *has_more)
 {
-    const uint64_t left = db->is_idle ? DB_CLEAN_IDLE : db->changes / 2 + 1;
-    const int result = clean_some(db, left, COUNT_OF(db->batch), has_more);
+    const int result = db_free_garbage(db, false);
 
-    db->changes = 0;
-    db->is_idle = true;
-    /* One of the batch cannot be freed now. Those before it need not wait. */
-    return zeros_must_wait(result) && !db_is_lost(db) ? clean_some(db, left, 0, has_more) : result;
+    *has_more = db_has_more(db);
+    return result;
 }
 
 void db_set_written(struct db *db, const uint64_t *files, uint32_t count)
@@ -699,41 +608,38 @@ void db_set_written(struct db *db, const uint64_t *files, uint32_t count)
 
 int db_make_room(struct db *db, struct db_time now)
 {
-    bool has_more = true;
+    struct reclaim *r = &db->tenure->reclaim;
+    int result = 0;
 
     db->now = now;
-    int result = db_begin(db);
-    for (uint32_t i = 0; result == 0 && has_more && i < DB_ROOM_PIECES; i++) {
-        has_more = false;
-        result = clean_one(db, &(uint64_t){1}, &has_more);
-    }
-    result = db_commit(db, result);
+    reclaim_defer_commits(r);
+    for (uint32_t i = 0; result == 0 && r->defers_commits && i < DB_ROOM_ROUNDS; i++)
+        result = db_free_garbage(db, true);
     return db_is_lost(db) ? result : 0;
 }
 
 int db_clean(struct db *db, struct db_time now, bool *has_more)
 {
-    int (*const steps[])(struct db *, bool *) = {db_trim, clean_replies, clean_tables,
-                                                 clean_garbage};
+    int (*const steps[])(struct db *, bool *) = {clean_replies, clean_tables, clean_garbage};
 
     db->now = now;
     *has_more = false;
     for (size_t i = 0; i < COUNT_OF(steps); i++) {
+        if (db->tenure->reclaim.defers_commits && steps[i] != clean_garbage)
+            continue;
         bool goes_on = false;
         const int result = steps[i](db, &goes_on);
         if (result < 0 && db_is_lost(db))
             return result;
         /* One that fails, as for a lost page, stops neither the others nor requests. */
         *has_more = *has_more || (result == 0 && goes_on);
-        if (*has_more && steps[i] == db_trim)
-            break;
     }
     return 0;
 }
 
 bool db_has_more(const struct db *db)
 {
-    return db->tables.has_trims;
+    return reclaim_has_more(&db->tenure->reclaim);
 }
 
 void db_set_agreed_time(struct db *db, int64_t agreed_ms, int64_t day_s, int64_t compliance_max_ms)
@@ -786,13 +692,32 @@ static int db_format(struct db *db, enum map_volume_kind kind)
     return result == 0 ? db_error(db, tables_open(vfs_db(db->vfs), kind, &db->tables)) : result;
 }
 
+static struct db_tenure *db_tenure_create(struct db_time now)
+{
+    struct db_tenure *tenure = mem_zalloc(sizeof(*tenure));
+
+    tenure->opened = now;
+    reclaim_init(&tenure->reclaim);
+    pins_init(&tenure->pins);
+    return tenure;
+}
+
+void db_tenure_free(struct db_tenure *tenure)
+{
+    if (tenure == NULL)
+        return;
+    reclaim_deinit(&tenure->reclaim);
+    pins_deinit(&tenure->pins);
+    free(tenure);
+}
+
 int db_open(const struct volume_disk *disk, enum map_volume_kind kind, struct db_time now,
             struct db **out)
 {
     struct db *db = mem_zalloc(sizeof(*db));
 
     db->disk = *disk;
-    db->opened = db->now = now;
+    db->now = now;
     db->replies_max = DB_REPLIES_MIN;
     db->is_new_epoch = true;
     int result = vfs_open(disk, &db->vfs);
@@ -803,11 +728,13 @@ int db_open(const struct volume_disk *disk, enum map_volume_kind kind, struct db
     if (result == 0)
         result =
             db_error(db, queries_prepare(vfs_db(db->vfs), db_queries, DB_QUERIES, db->queries));
-    if (result == 0)
-        *out = db;
-    else
+    if (result != 0) {
         db_close(db);
-    return result;
+        return result;
+    }
+    db_resume(db, db_tenure_create(now));
+    *out = db;
+    return 0;
 }
 
 int db_upgrade(struct db *db, uint32_t cluster_level)
@@ -839,9 +766,23 @@ void db_set_cache(struct db *db, uint64_t bytes)
     vfs_set_cache(db->vfs, bytes);
 }
 
-void db_keep_ages(struct db *db, struct db_time opened)
+void db_resume(struct db *db, struct db_tenure *tenure)
 {
-    db->opened = opened;
+    db_tenure_free(db->tenure);
+    db->tenure = tenure;
+    tenure->reclaim.disk = &db->disk;
+    tenure->reclaim.tables = &db->tables;
+    if (db->tables.buckets != NULL && db->disk.write != NULL)
+        buckets_set_pins(db->tables.buckets, &tenure->pins);
+}
+
+struct db_tenure *db_suspend(struct db *db)
+{
+    struct db_tenure *tenure = db->tenure;
+
+    db->tenure = NULL;
+    db_close(db);
+    return tenure;
 }
 
 void db_close(struct db *db)
@@ -850,5 +791,6 @@ void db_close(struct db *db)
     tables_close(&db->tables);
     if (db->vfs != NULL)
         vfs_close(db->vfs);
+    db_tenure_free(db->tenure);
     free(db);
 }

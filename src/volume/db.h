@@ -25,6 +25,7 @@
 #include "meta/map/map.h"
 #include "volume/fs/fs.h"
 #include "volume/room.h"
+#include "volume/tables.h"
 #include "volume/vfs.h"
 
 enum { DB_REPLY_INLINE = 512, DB_LEASE_MS = 50 };
@@ -46,7 +47,8 @@ struct db_request {
     uint32_t reply_len;
     uint8_t room[DB_REPLY_INLINE];
     /* Private. */
-    uint64_t tail_file, tail_end, spill_file; /* as in tables.h */
+    struct zero_need need; /* these as in tables.h */
+    uint64_t spill_file;
 };
 
 struct db_time {
@@ -67,8 +69,13 @@ void db_set_cache(struct db *db, uint64_t bytes);
 void db_set_yield(struct db *db, int (*yield)(void *arg), void *arg);
 struct vfs_range db_pages(const struct db *db); /* as vfs_pages() */
 
-/* Nobody else has had the volume since it was `opened` before: ages go on. */
-void db_keep_ages(struct db *db, struct db_time opened);
+/* What an owner remembers while it closes and reopens the database: ages, pins, and the progress of
+ * freeing. It is valid only if nobody else has had the volume in between. */
+struct db_tenure;
+struct db_tenure *db_suspend(struct db *db); /* closes it */
+void db_resume(struct db *db,
+               struct db_tenure *tenure);      /* right after db_open(); takes the tenure */
+void db_tenure_free(struct db_tenure *tenure); /* may be NULL */
 
 /* The image epoch has changed while the database was open. */
 void db_see_new_epoch(struct db *db);
@@ -97,11 +104,11 @@ bool db_request_is_check(enum map_volume_kind kind, struct slice request);
 void db_set_written(struct db *db, const uint64_t *files, uint32_t count);
 
 /* A piece of what is to be done at leisure: bytes that were cut off, or of removed files, clients
- * that are gone. *has_more: there is more that could be done now. */
+ * that are gone. *has_more: there is more that could be done now. Call it again when zeros have ended. */
 int db_clean(struct db *db, struct db_time now, bool *has_more);
 bool db_has_more(const struct db *db); /* the same, after db_execute() */
 
-/* After a commit has found no room: much garbage at once, for a few small files give too little for the next one. */
+/* After a commit has found no room: from now on, cleaning frees all garbage before it commits again. */
 int db_make_room(struct db *db, struct db_time now);
 
 /* As buckets_set_time() and buckets_set_compliance_max(). */

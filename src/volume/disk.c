@@ -6,8 +6,6 @@
 #include "base/mark.h"
 #include "base/pool.h"
 
-enum { DISK_ZERO_OBJECTS = 256 }; /* that hold something, at once: others wait for it */
-
 static void disk_on_op(struct client_op *op)
 {
     struct cluster_disk *d = ((struct cluster_op *)op)->disk;
@@ -145,24 +143,27 @@ static int disk_write(void *arg, const struct volume_write *writes, uint32_t cou
     return result == -ENOSPC ? disk_write_reserve(arg, count) : result;
 }
 
-/* Parts of blocks are written, and whoever frees the rest must not fail for want of room. */
-static int disk_zero(void *arg, uint64_t file, uint64_t offset, uint64_t *len)
+static int disk_ask_zeroer(struct cluster_disk *d, void (*start)(struct worker_ask *ask),
+                           uint64_t awaited, struct zero_batch *batch)
 {
-    struct cluster_disk *d = arg;
-    struct client_op *op = &d->ops[0].op;
+    if (d->worker == NULL || d->zeroer == NULL)
+        return -ECANCELED;
+    d->zero_call = (struct zero_call){.ask.start = start,
+                                      .zeroer = d->zeroer,
+                                      .image = d->image,
+                                      .batch = batch,
+                                      .awaited = awaited};
+    return worker_ask(d->worker, &d->zero_call.ask);
+}
 
-    /* With very small objects a file can be longer than its bytes can be. */
-    const uint64_t limit = (uint64_t)d->disk.object_size << META_FILE_SHIFT;
-    if (offset >= limit)
-        return 0;
-    const uint64_t some = *len < limit - offset ? *len : limit - offset;
-    disk_set(d, 0, CLIENT_ZERO, file, offset, some, NULL);
-    op->reserve = true;
-    op->work_max = DISK_ZERO_OBJECTS;
-    int result = disk_do(d, 1);
-    if (op->len < some)
-        *len = op->len;
-    return result;
+static int disk_zero_start(void *arg, struct zero_batch *batch)
+{
+    return disk_ask_zeroer(arg, zeroer_on_start, 0, batch);
+}
+
+static int disk_zero_collect(void *arg, uint64_t awaited, struct zero_batch *out)
+{
+    return disk_ask_zeroer(arg, zeroer_on_collect, awaited, out);
 }
 
 void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct loop *loop,
@@ -172,7 +173,8 @@ void cluster_disk_init(struct cluster_disk *d, struct worker *worker, struct loo
 
     d->disk = (struct volume_disk){.read = disk_read,
                                    .write = disk_write,
-                                   .zero = disk_zero,
+                                   .zero_start = disk_zero_start,
+                                   .zero_collect = disk_zero_collect,
                                    .write_files = disk_write_files,
                                    .arg = d,
                                    .object_size = grain.object_size,

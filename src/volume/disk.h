@@ -10,6 +10,7 @@
 #include "io/worker.h"
 #include "volume/frozen.h"
 #include "volume/vfs.h"
+#include "volume/zeroer.h"
 
 struct cluster_op {
     struct client_op op; /* first */
@@ -30,7 +31,9 @@ struct cluster_disk {
     uint64_t full_ns;
     /* NULL, or the view that this disk keeps if it can be written, and shows if not. The loop's. */
     struct frozen *frozen;
+    struct zeroer *zeroer; /* set by the caller, unless the disk is read-only */
     /* Private. */
+    struct zero_call zero_call;
     struct worker_ask ask;
     uint32_t count, left;
     int result;

@@ -91,6 +91,15 @@ bool garbage_survey_is_done(const struct garbage_survey *g)
     return g->asks_left == 0;
 }
 
+bool garbage_survey_has_found(const struct garbage_survey *g, uint32_t pool)
+{
+    for (uint32_t i = 0; i < g->asks_count; i++) {
+        if (g->asks[i].pool == pool && g->asks[i].bytes > 0)
+            return true;
+    }
+    return false;
+}
+
 void garbage_survey_apply(const struct garbage_survey *g, const struct map *map,
                           struct room_table *t)
 {

@@ -1,5 +1,5 @@
 /*
- * How much space each pool gets back without anybody's help: removed files, and deleted or replaced
+ * How much space each pool gets back without anybody's help: removed or truncated files, and deleted or replaced
  * S3 objects. To the OSDs these are still data, so the owners of all volumes are asked.
  *
  * The figures err on the high side: holes count, and an abandoned upload counts as complete.
@@ -25,6 +25,8 @@ struct garbage_survey {
 
 void garbage_survey_start(struct garbage_survey *g, const struct map *map);
 bool garbage_survey_is_done(const struct garbage_survey *g);
+/* Whether the last survey found garbage in this pool. */
+bool garbage_survey_has_found(const struct garbage_survey *g, uint32_t pool);
 /* Counts what the last survey found as being freed, like a deleted image. */
 void garbage_survey_apply(const struct garbage_survey *g, const struct map *map,
                           struct room_table *t);

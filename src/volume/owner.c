@@ -103,7 +103,9 @@ struct owned {
 
     struct client_handle *image; /* in our epoch */
     struct cluster_disk disk;
-    struct db *db; /* the worker's while a job runs */
+    struct zeroer zeroer;
+    struct db_tenure *tenure; /* while the database is closed; or NULL */
+    struct db *db;            /* the worker's while a job runs */
 
     struct worker *worker;
     struct worker_job job;
@@ -120,11 +122,10 @@ struct owned {
     struct fs_policy policy;
     struct fs_usage usage; /* after the last job */
     uint64_t answered_total;
-    bool has_more;         /* to clean */
-    uint32_t batches;      /* since it was last cleaned */
-    bool lacks_room;       /* a commit has failed for that since */
-    struct db_time opened; /* first, since another node has had it; 0: not yet */
-    uint64_t serve_at_ns;  /* OPENING: the last owner's lease is over then; 0: not open yet */
+    bool has_more;        /* to clean */
+    uint32_t batches;     /* since it was last cleaned */
+    bool lacks_room;      /* a commit has failed for that since */
+    uint64_t serve_at_ns; /* OPENING: the last owner's lease is over then; 0: not open yet */
     uint64_t clean_at_ns;
     uint64_t *written; /* files that had open WRITEs when the last cleaning began; NULL: unknown */
     uint32_t written_count;
@@ -173,6 +174,7 @@ struct owners {
     struct news news;
     struct list volumes;
     struct readers readers;
+    struct list orphans; /* zeroer_abandon() */
 
     /* Only on the first loop. */
     struct task news_task;
@@ -436,10 +438,16 @@ static void job_open(struct worker_job *job)
     v->result = db_open(&v->disk.disk, v->kind, v->now, &v->db);
     if (v->result != 0)
         return;
-    if (v->opened.steady_ns == 0)
-        v->opened = v->now;
-    db_keep_ages(v->db, v->opened);
+    if (v->tenure != NULL)
+        db_resume(v->db, v->tenure);
+    v->tenure = NULL;
     db_set_room(v->db, &v->room, v->is_full);
+}
+
+/* Cleaning has found no space for its commit. */
+static bool owned_cleaning_rests(const struct owned *v, uint64_t now)
+{
+    return v->clean_at_ns > now + OWNER_CLEAN_MS * NS_PER_MS;
 }
 
 static void job_execute(struct worker_job *job)
@@ -453,7 +461,7 @@ static void job_execute(struct worker_job *job)
     v->result = db_upgrade(v->db, v->level);
     if (v->result == 0)
         v->result = db_execute(v->db, v->batch, &v->executed_count, v->now);
-    if (v->clean_at_ns <= v->now.steady_ns + OWNER_CLEAN_MS * NS_PER_MS) /* else it has no room */
+    if (!owned_cleaning_rests(v, v->now.steady_ns))
         v->has_more = v->has_more || db_has_more(v->db);
     v->batches += 1 + v->executed_count / OWNER_CLEAN_BATCH;
 }
@@ -476,7 +484,7 @@ static void job_close(struct worker_job *job)
 {
     struct owned *v = container_of(job, struct owned, job);
 
-    db_close(v->db);
+    v->tenure = db_suspend(v->db);
     v->db = NULL;
     v->result = 0;
 }
@@ -617,11 +625,19 @@ static void owned_start_fence(struct owned *v, uint64_t image, uint32_t epoch)
     client_fence_start(v->owners->config.client, &v->fence);
 }
 
+static void owned_end_tenure(struct owned *v)
+{
+    zeroer_abandon(&v->zeroer, &v->owners->orphans);
+    db_tenure_free(v->tenure);
+    v->tenure = NULL;
+}
+
 static void owned_free(struct owned *v)
 {
     cache_share_deinit(&v->cache);
     writes_deinit(&v->writes);
     worker_destroy(v->worker);
+    owned_end_tenure(v);
     free(v->written);
     v->disk.worker = NULL;
     cluster_disk_thaw(&v->disk);
@@ -665,7 +681,7 @@ static bool owned_take_epoch(struct owned *v)
     v->writes.epoch = v->fence.epoch_next;
     if (v->fence.epoch != v->epoch_last) {
         writes_forget(&v->writes, loop_now(v->owners->loop));
-        v->opened = (struct db_time){0};
+        owned_end_tenure(v);
     }
     v->epoch_last = v->fence.epoch_next;
     v->has_to_renew = false;
@@ -918,6 +934,13 @@ static void owned_start_check(struct owned *v)
         request_return(r, -EAGAIN);
 }
 
+static uint64_t owned_cleaning_due_ns(const struct owned *v)
+{
+    return v->zeroer.due_ns < v->clean_at_ns && !owned_cleaning_rests(v, loop_now(v->owners->loop))
+               ? v->zeroer.due_ns
+               : v->clean_at_ns;
+}
+
 static void owned_step_serving(struct owned *v)
 {
     struct loop *l = v->owners->loop;
@@ -926,7 +949,7 @@ static void owned_step_serving(struct owned *v)
         owned_await_job(v);
         return;
     }
-    bool is_due = loop_now(l) >= v->clean_at_ns || v->has_more;
+    bool is_due = loop_now(l) >= owned_cleaning_due_ns(v) || v->has_more;
     owned_answer_batch(v);
     if (v->disk.frozen != NULL && v->disk.frozen->error == -ECANCELED) /* the check has ended */
         cluster_disk_thaw(&v->disk);
@@ -949,7 +972,7 @@ static void owned_step_serving(struct owned *v)
     } else if (is_due) {
         owned_clean(v);
     } else {
-        loop_timer_start(l, &v->timer, v->clean_at_ns);
+        loop_timer_start(l, &v->timer, owned_cleaning_due_ns(v));
     }
 }
 
@@ -1041,6 +1064,10 @@ static void owners_add(struct owners *o, uint32_t volume, enum map_volume_kind k
     list_init(&v->long_queue);
     writes_init(&v->writes, loop_now(o->loop));
     cache_share_init(&v->cache, o->config.index == 0 ? &o->cache : &o->news.first->cache);
+    v->zeroer = (struct zeroer){
+        .loop = o->loop, .client = o->config.client, .task = &v->task, .volume = volume};
+    zeroer_init(&v->zeroer);
+    v->disk.zeroer = &v->zeroer;
     task_init(&v->task, owned_step);
     loop_timer_init(&v->timer, owned_on_timer);
     list_push(&o->volumes, &v->link);
@@ -1357,6 +1384,7 @@ int owners_open(const struct owners_config *config, struct owners **out)
     o->config = *config;
     o->loop = config->loop;
     list_init(&o->volumes);
+    list_init(&o->orphans);
     readers_init(&o->readers, o->loop, config->client);
     task_init(&o->task, owners_step);
     loop_timer_init(&o->again, owners_on_timer);
@@ -1375,6 +1403,7 @@ void owners_close(struct owners *o)
     readers_deinit(&o->readers);
     while (!list_empty(&o->volumes))
         owned_free(container_of(o->volumes.next, struct owned, link));
+    zeroer_free_orphans(&o->orphans);
     if (o->config.index == 0) {
         while (!list_empty(&o->taken))
             request_free(container_of(o->taken.next, struct owner_request, taken_link));

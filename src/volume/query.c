@@ -58,18 +58,20 @@ void queries_finalize(sqlite3_stmt **queries, int count)
         sqlite3_finalize(queries[i]);
 }
 
-int query_garbage(sqlite3_stmt *st, struct ages ages, int64_t seconds, uint64_t *number,
-                  uint64_t *size)
+int query_garbage(sqlite3_stmt *st, struct dead_extent *out, int64_t *since_ns)
 {
     bool found;
     int rc = query_row(st, &found);
 
-    *number = *size = 0;
+    *out = (struct dead_extent){0};
+    *since_ns = 0;
     if (rc != 0 || !found)
         return rc;
-    *size = query_column(st, 1);
-    if (ages_is_older(ages, sqlite3_column_int64(st, 2), seconds))
-        *number = query_column(st, 0);
+    *out = (struct dead_extent){.file = query_column(st, 0),
+                                .from = query_column(st, 1),
+                                .end = query_column(st, 2),
+                                .is_tail = query_column(st, 3) != 0};
+    *since_ns = sqlite3_column_int64(st, 4);
     sqlite3_reset(st);
     return 0;
 }

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #include "base/bytes.h"
-#include "volume/ages.h"
+#include "volume/extent.h"
 
 /* Binds the first parameters; the others are the caller's. Returns the statement. */
 sqlite3_stmt *query_bind(sqlite3_stmt *st, int count, const int64_t *values);
@@ -32,10 +32,8 @@ static inline struct slice query_column_bytes(sqlite3_stmt *st, int i)
     return (struct slice){base, (size_t)sqlite3_column_bytes(st, i)};
 }
 
-/* A query for the oldest row of garbage: number, size, since when. Both are 0 if there is none; only
- * the number is if it is not older than so many seconds, so that it may not be freed yet. */
-int query_garbage(sqlite3_stmt *st, struct ages ages, int64_t seconds, uint64_t *number,
-                  uint64_t *size);
+/* Runs a query for one dead extent: file, from, end, is a tail, since when. File 0: none, or an error. */
+int query_garbage(sqlite3_stmt *st, struct dead_extent *out, int64_t *since_ns);
 
 /* Those that were prepared are in `out`, also after an error: queries_finalize(). */
 int queries_prepare(sqlite3 *db, const char *const *sql, int count, sqlite3_stmt **out);

@@ -38,14 +38,22 @@ static int files_execute(struct tables *t, struct slice request, struct tables_t
 {
     struct fs_request req;
     struct fs_reply reply;
-    bool holds = false;
+    uint64_t held_end = 0;
     int rc = fs_request_decode(request, &req);
 
-    t->wants_cut = t->tail_file = t->spill_file = 0;
+    t->wants_cut = t->need.file = t->spill_file = t->failed_file = 0;
     if (rc == 0 && t->has_trims)
-        rc = fs_trim_holds(t->files, &req, &holds);
-    if (rc != 0 || holds)
-        return holds ? -EAGAIN : rc;
+        rc = fs_trim_holds(t->files, &req, &held_end);
+    if (rc != 0)
+        return rc;
+    if (held_end != 0) {
+        t->need = (struct zero_need){.file = req.file,
+                                     .end = held_end,
+                                     .may_fail = req.op == FS_WRITE_CHECK || req.op == FS_SETATTR};
+        return -EAGAIN;
+    }
+    if (req.op == FS_NOT_WRITTEN)
+        t->failed_file = req.file;
     req.now_ns = now.wall_ns;
     req.stamp_ns = now.stamp_ns;
     req.asks_to_cut = t->asks_to_cut;
@@ -58,8 +66,11 @@ static int files_execute(struct tables *t, struct slice request, struct tables_t
         return -EAGAIN;
     }
     if (reply.status == FS_DIRTY_TAIL) {
-        t->tail_file = reply.attr.file;
-        t->tail_end = req.op == FS_WRITE_CHECK ? req.offset + req.len : req.set.size;
+        t->need = (struct zero_need){.file = reply.attr.file,
+                                     .end = req.op == FS_WRITE_CHECK ? req.offset + req.len
+                                                                     : req.set.size,
+                                     .is_stray = true,
+                                     .may_fail = true};
         return -EAGAIN;
     }
     if ((req.op == FS_CREATE || req.op == FS_LOCK) && reply.status == -EAGAIN) {
@@ -99,6 +110,8 @@ static int buckets_execute_bytes(struct tables *t, struct slice request, struct 
     rc = buckets_execute(t->buckets, &req, &reply, memory);
     if (rc != 0)
         return rc;
+    if (req.op == BUCKET_TOTALS && reply.bytes_freeing >= t->freed_in_part)
+        reply.bytes_freeing -= t->freed_in_part;
     *len = bucket_reply_encode(&reply, out, TABLES_REPLY_MAX);
     return 0;
 }
@@ -130,46 +143,37 @@ size_t tables_refuse(const struct tables *t, int status, uint8_t *out)
                : fs_reply_encode(&(struct fs_reply){.status = status}, out, TABLES_REPLY_MAX);
 }
 
-int tables_trim_next(struct tables *t, struct fs_trim *out)
-{
-    *out = (struct fs_trim){0};
-    int rc = t->has_trims ? fs_trim_next(t->files, out) : 0;
-    t->has_trims = t->has_trims && (rc != 0 || out->file != 0);
-    return rc;
-}
-
-int tables_trim_done(struct tables *t, const struct fs_trim *trim)
-{
-    return fs_trim_done(t->files, trim);
-}
-
-int tables_reply_waits(struct tables *t, struct slice bytes, bool *waits)
+int tables_reply_need(struct tables *t, struct slice bytes, struct zero_need *out)
 {
     struct fs_reply reply;
 
-    *waits = false;
-    if (!t->has_trims)
-        return 0;
+    *out = (struct zero_need){0};
     check(fs_reply_decode(bytes, &reply) == 0);
-    if (reply.trim_file == 0)
+    if (reply.trim_file == 0 || reply.attr.size <= reply.trim_from)
         return 0;
-    return fs_trim_holds(t->files, &(struct fs_request){.op = FS_SETATTR, .file = reply.trim_file},
-                         waits);
+    const struct fs_request read = {.op = FS_READ_CHECK, .file = reply.trim_file};
+    const int rc = fs_trim_holds(t->files, &read, &out->end);
+    out->file = out->end != 0 ? read.file : 0;
+    return rc;
 }
 
 int tables_clean(struct tables *t, struct ages ages, bool *has_more)
 {
+    struct fs_trim trim;
+
     *has_more = false;
     if (t->buckets != NULL)
         return buckets_clean(t->buckets, ages, has_more);
+    if (t->has_trims && fs_trim_next(t->files, &trim) == 0)
+        t->has_trims = trim.file != 0;
     const int rc = fs_tick(t->files, ages.now_ns);
     return rc != 0 ? rc : fs_usage_get(t->files, &t->usage);
 }
 
-int tables_garbage_next(struct tables *t, struct ages ages, uint64_t *file, uint64_t *size)
+int tables_garbage_from(struct tables *t, struct ages ages, uint64_t file, struct dead_extent *out)
 {
-    return t->buckets != NULL ? buckets_garbage_next(t->buckets, ages, file, size)
-                              : fs_garbage_next(t->files, ages, file, size);
+    return t->buckets != NULL ? buckets_garbage_from(t->buckets, ages, file, out)
+                              : fs_garbage_from(t->files, ages, file, out);
 }
 
 int tables_garbage_done(struct tables *t, uint64_t file)

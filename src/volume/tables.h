@@ -11,6 +11,13 @@
 enum { TABLES_REPLY_MAX = FS_REPLY_MAX }; /* of either */
 static_assert((int)TABLES_REPLY_MAX == (int)BUCKET_REPLY_MAX, "of either");
 
+/* A request waits until its file is zeroed up to `end`. */
+struct zero_need {
+    uint64_t file, end; /* file 0: it does not */
+    bool is_stray;      /* for what earlier epochs may have left (F17), not for a truncation */
+    bool may_fail;      /* if the zeros do; else the request keeps waiting */
+};
+
 struct tables {
     struct fs *files; /* one of them */
     struct buckets *buckets;
@@ -23,8 +30,9 @@ struct tables {
     /* Of the next request, as in fs.h; and of the last one: the file that it would cut, or 0. */
     bool asks_to_cut;
     uint64_t may_cut, wants_cut;
-    uint64_t tail_file, tail_end; /* of the last one: it needs zeros up to there; or file 0 */
-    uint64_t spill_file; /* of the last one: this inline file has to move to its objects; or 0 */
+    struct zero_need need; /* of the last one */
+    uint64_t failed_file;  /* of the last one: it has reported a failed write to this file; or 0 */
+    uint64_t spill_file;   /* of the last one: this inline file has to move to its objects; or 0 */
 };
 
 struct tables_time {
@@ -52,18 +60,13 @@ bool tables_is_lookup(const struct tables *t, struct slice request);
 /* The reply to a request that cannot be done, for whatever reason. */
 size_t tables_refuse(const struct tables *t, int status, uint8_t *out);
 
-/* Trims (fs.h): a piece of the shortest is zeroed by the caller, from its beginning on. */
-int tables_trim_next(struct tables *t, struct fs_trim *out);
-int tables_trim_done(struct tables *t, const struct fs_trim *trim);
-
-/* May the reply to a request that changed something be given? Not before what it cut is zeroes. */
-int tables_reply_waits(struct tables *t, struct slice reply, bool *waits);
+/* A file may have grown over a tail that is not zeroed yet. Nobody is told so until it is (V7). */
+int tables_reply_need(struct tables *t, struct slice reply, struct zero_need *out);
 
 int tables_clean(struct tables *t, struct ages ages, bool *has_more);
 
-/* The bytes that became garbage first, of those that nobody needs or writes any more;
- * else file 0. */
-int tables_garbage_next(struct tables *t, struct ages ages, uint64_t *file, uint64_t *size);
+/* The garbage queue is sorted by file. Returns its first extent from this file on. */
+int tables_garbage_from(struct tables *t, struct ages ages, uint64_t file, struct dead_extent *out);
 int tables_garbage_done(struct tables *t, uint64_t file);
 
 #endif /* VOLUME_TABLES_H */

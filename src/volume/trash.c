@@ -178,9 +178,11 @@ static void trash_purge(struct trash *t)
 
 static bool trash_is_wanted_without_garbage(const struct trash *t, uint64_t now)
 {
+    const bool may_have_garbage =
+        t->garbage.has_gaps || garbage_survey_has_found(&t->garbage, t->pool);
     struct room_table later;
 
-    if (t->garbage.has_gaps && !trash_want_outlasts_garbage(&t->wants[t->turn - 1], now))
+    if (may_have_garbage && !trash_want_outlasts_garbage(&t->wants[t->turn - 1], now))
         return false;
     room_table_copy(&later, &t->room->table);
     garbage_survey_apply(&t->garbage, t->room->map, &later);

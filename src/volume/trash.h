@@ -2,7 +2,7 @@
  * Images in the trash give way when their room is needed. While a pool has had less than a fifth of
  * its room left for some minutes, the node that leads its first PG purges what was deleted first, and
  * says so among the events. Before that, a wrong quota can be set right. What has no data stays.
- * Garbage of volumes counts as free, since it will go without costing anybody an image.
+ * Garbage of volumes goes first. If some remains, because it is held or keeps coming, it counts as free.
  *
  * Threading: the loop of the volumes.
  */

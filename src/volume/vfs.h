@@ -25,6 +25,7 @@
 #ifndef VOLUME_VFS_H
 #define VOLUME_VFS_H
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -47,20 +48,42 @@ struct volume_write {
     uint64_t file; /* for write_files() */
 };
 
+enum {
+    ZERO_BATCH_MAX = 128,
+    ZERO_OBJECTS_MAX = 256, /* with data, in one piece of a range */
+};
+
+/* Bytes of a file that are to be freed. A result covers the first piece, and `len` says how long that is. */
+struct zero_range {
+    uint64_t tag; /* the caller's; not 0 */
+    uint64_t file, offset, len;
+    int result;
+};
+
+struct zero_batch {
+    uint32_t count;
+    struct zero_range ranges[ZERO_BATCH_MAX];
+};
+
+/* There is no space, a PG is down, or a block of which a part stays is lost. The volume can go on. */
+static inline bool zero_must_wait(int result)
+{
+    return result == -ENOSPC || result == -EAGAIN || result == -ENODATA;
+}
+
 struct volume_disk {
     /* Whole blocks; what was never written is zeros. 0 or -errno; -ENODATA: one is lost. */
     int (*read)(void *arg, void *buf, uint64_t offset, uint32_t len);
     /* All of them, in any order, none overlaps another; 0 when all are durable. NULL: the disk is
      * read-only and never changes. What is committed, such as a schema step, stays in memory. */
     int (*write)(void *arg, const struct volume_write *writes, uint32_t count);
-    /* Free these bytes of another file of the volume: they read as zeros when it is back. Not for
-     * the database. What takes long is done in pieces: *len becomes how far it came, more than 0.
-     * -ENOSPC, -EAGAIN: not now. -ENODATA: what it leaves of a block or row cannot be read. */
-    int (*zero)(void *arg, uint64_t file, uint64_t offset, uint64_t *len);
+    /* Starts to zero ranges of other files of the volume, in the background. */
+    int (*zero_start)(void *arg, struct zero_batch *batch);
+    /* Returns ranges that have ended. If the one with the tag `awaited` has not, it gets a moment. */
+    int (*zero_collect)(void *arg, uint64_t awaited, struct zero_batch *out);
     void *arg;
     uint32_t object_size, unit; /* as in struct client_grain */
-    /* As write(), for other files of the volume, each within one object. Zeros need no `buf`. Fails as
-     * zero() does. */
+    /* As write(), for other files of the volume, each within one object. Fails as zeros do. */
     int (*write_files)(void *arg, const struct volume_write *writes, uint32_t count);
 };
 

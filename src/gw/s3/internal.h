@@ -83,9 +83,12 @@ struct s3_piece {
     struct s3_request *request;
     uint8_t *buf;             /* NULL: there is no such piece now */
     _Atomic bool is_moving;   /* it is the loop's */
+    bool is_in_doubt;         /* the loop's: it waits for the pin's renewal */
     uint64_t content, offset; /* where the backend has it */
     uint64_t nonce;           /* reads: of its segment */
     uint64_t named_ms;        /* reads: when the owner was asked where that is */
+    uint64_t body;            /* reads: which the owner has pinned then, or 0 */
+    uint64_t read_ms;         /* reads: when the data had arrived */
     uint32_t room, len, at;   /* bytes of buf; in it; that were sent */
     uint64_t blocks;          /* writes: bit n: the n-th 4 KiB are to be written */
     int result;
@@ -204,6 +207,7 @@ struct s3_request {
         uint64_t at;                   /* the next byte to read */
         struct bucket_segment segment; /* that we are in */
         size_t segments_len, next;     /* in `segments` */
+        uint64_t body;                 /* that they belong to, if it is pinned */
         uint64_t segments_ms;          /* when they were asked for */
         uint64_t asked_ms;             /* … and the next ones, which may not come */
         bool is_asking, is_fresh;
@@ -211,6 +215,13 @@ struct s3_request {
         uint32_t first, count, depth; /* pieces in use, in order; at most */
         uint64_t depth_ms;            /* when it was last judged */
     } get;
+    struct s3_pin {
+        uint64_t volume, body; /* body 0: there is no pin */
+        uint64_t confirmed_ms; /* the body was intact and pinned at some time after this */
+        uint32_t epoch;
+        struct s3_renewal *renewal; /* that is under way; else the timer runs */
+        struct loop_timer timer;
+    } pin; /* pin.c; the loop's */
     struct s3_search {
         struct slice bucket;
         uint32_t next, rounds; /* through key.volumes */
@@ -258,6 +269,7 @@ struct s3_server {
         uint32_t volume;
         char bucket[BUCKET_NAME_MAX + 1];
     } hints[1 << 14];         /* shard.c */
+    struct list renewals;     /* pin.c */
     struct list probes;       /* shard.c; the oldest first */
     uint32_t rooms_used[251]; /* by questions under way to the volumes with this remainder */
 
@@ -300,6 +312,7 @@ bool s3_piece_take(struct s3_piece *piece, bool wants_buffer);
 void s3_piece_put(struct s3_piece *piece);
 /* To or from where the piece says; is_moving until it is done. */
 void s3_piece_move(struct s3_piece *piece, enum client_op_kind kind);
+void s3_piece_is_done(struct s3_piece *piece);
 void s3_request_leave(struct s3_request *r); /* the loop frees it when nothing is under way */
 void s3_request_free(struct s3_request *r);
 void s3_carry_on_look(struct loop_msg *msg);
@@ -313,6 +326,12 @@ void s3_many_start(struct s3_request *r); /* those of s3_ask_many() that are not
 void s3_ask_refuse(struct s3_request *r, int status);
 void s3_ask_is_done(struct s3_request *r); /* whatever s3_post() was for */
 void s3_request_let_go(struct s3_request *r);
+
+/* pin.c, on the loop */
+void s3_pin_hold(const struct s3_piece *piece); /* before it is read */
+void s3_pin_verify(struct s3_piece *piece);     /* afterwards; leads to s3_piece_is_done() */
+void s3_pin_release(struct s3_request *r);
+void s3_pin_close(struct s3_server *s); /* its loop is dead */
 
 /* shard.c */
 uint64_t s3_shard_guess(struct s3_server *s, const struct s3_key *key, struct slice bucket);

@@ -65,6 +65,7 @@ static void init_pools(struct s3_server *s)
 static void server_free(struct s3_server *s)
 {
     s3_shard_close(s);
+    s3_pin_close(s);
     s3_pool_deinit(&s->requests);
     s3_pool_deinit(&s->replies);
     s3_pool_deinit(&s->buffers);
@@ -86,6 +87,7 @@ int s3_server_create(const struct s3_server_config *config, struct s3_server **o
     s->id = loop_random_u64(s->loop);
     list_init(&s->waiting);
     list_init(&s->probes);
+    list_init(&s->renewals);
     s->look_msg.run = s3_carry_on_look;
     init_pools(s);
     error = find_port(fd, &config->listen, bound);

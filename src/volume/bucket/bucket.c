@@ -245,6 +245,7 @@ static int (*const operations[BUCKET_OP_LAST + 1])(struct bucket_call *c) = {
     [BUCKET_CONFIGURATION] = bucket_configuration,
     [BUCKET_AMEND] = bucket_amend,
     [BUCKET_SWEEPS] = bucket_sweeps,
+    [BUCKET_PIN] = bucket_pin,
 };
 
 /* What was begun may be completed: its bytes are there. */

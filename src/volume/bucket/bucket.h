@@ -19,8 +19,9 @@
  * BUCKET_BEGUN_S become garbage. A gateway that knows earlier that it does not need a number says
  * so (BUCKET_FORGET).
  *
- * The bytes of a replaced object stay readable for BUCKET_GARBAGE_S. A reader that takes longer has
- * to ask for the segments again: -ENOENT says that they may be gone.
+ * From feature level 4 on, a GET pins the object's body for BUCKET_PIN_S, and a reader that takes longer
+ * renews that (BUCKET_PIN). If the reply names no body, the bytes stay readable for BUCKET_GARBAGE_S,
+ * and a slower reader has to ask for the segments again: -ENOENT says that they may be gone.
  *
  * A change names the ticket that was drawn when it began (ticket.h). If it comes after a later
  * change of the same thing, it changes nothing; README.md says how it is answered.
@@ -41,6 +42,7 @@
 #include "base/bytes.h"
 #include "volume/ages.h"
 #include "volume/bucket/permit.h"
+#include "volume/extent.h"
 
 enum {
     BUCKET_NAME_MAX = 63,
@@ -67,6 +69,7 @@ enum {
     BUCKET_CONFIGURE_MAX = 68 << 10, /* a request with more than BUCKET_SETTINGS_SHORT */
     BUCKET_BEGUN_S = 24 * 3600,
     BUCKET_GARBAGE_S = 600,
+    BUCKET_PIN_S = 10,
 };
 
 /* Bytes of a content (what S3 allows in one request), of an object, and of all in a bucket. */
@@ -155,7 +158,9 @@ enum bucket_op {
     /* An entry for each bucket with lifecycle rules. Of its current or last pass: `objects` were
      * examined, object.size removed; object.modified_ns: when the next one is due, 0 while it runs */
     BUCKET_SWEEPS,
-    BUCKET_OP_LAST = BUCKET_SWEEPS
+    /* Feature level 4. body, begun_epoch. -ENOENT: some of its bytes may have been freed */
+    BUCKET_PIN,
+    BUCKET_OP_LAST = BUCKET_PIN
 };
 
 enum bucket_setting {
@@ -289,6 +294,7 @@ struct bucket_request {
     union {
         uint64_t after_upload; /* not 0: and this key's uploads with higher numbers */
         uint64_t forwarder;    /* MAKE: the volume that has sent it here, or 0 */
+        uint64_t body;         /* PIN; GET with an id: its segments, if the object is gone */
     };
     uint32_t count; /* entries or segments at most; 0, or no room in the reply: as many as fit */
     enum bucket_setting setting;
@@ -337,7 +343,8 @@ struct bucket_reply {
     int status; /* 0, or: -ENOENT: no such key; -ENXIO: no such bucket; -ESRCH: no such upload (also
                    one that was completed or aborted); and what the operations say */
     bool mine;
-    uint64_t number; /* BEGIN, TOTALS; MAKE: the bucket's, which HEAD tells as object.id */
+    /* BEGIN, TOTALS; MAKE: the bucket's, which HEAD tells as object.id; GET: the pinned body, or 0 */
+    uint64_t number;
     union {
         uint64_t upload;
         uint64_t bytes_freeing; /* TOTALS: garbage. Up to release 0.3 it is 0 */
@@ -376,6 +383,10 @@ int buckets_open(struct sqlite3 *db, struct buckets **out); /* -ENOENT, -EPROTON
 void buckets_close(struct buckets *b);
 int buckets_upgrade(struct buckets *b, uint32_t cluster_level); /* see schema_upgrade() */
 
+/* Borrows them until it is closed. Without pins, all garbage waits for BUCKET_GARBAGE_S. */
+struct pins;
+void buckets_set_pins(struct buckets *b, struct pins *pins);
+
 /* What the disks have left: BEGIN of more bytes is refused, -ENOSPC. Full: so is all that would add
  * something. */
 void buckets_set_room(struct buckets *b, uint64_t left, bool is_full);
@@ -394,10 +405,9 @@ int buckets_execute(struct buckets *b, const struct bucket_request *req, struct 
  * that are gone, numbers that never came back, lifecycle rules. *has_more: there is more that could be done now. */
 int buckets_clean(struct buckets *b, struct ages ages, bool *has_more);
 
-/* For the reaper, as fs_garbage_next(): the content that became garbage first, if more
- * than BUCKET_GARBAGE_S ago, or 0; and its length as far as it is known (else BUCKET_CONTENT_MAX).
- */
-int buckets_garbage_next(struct buckets *b, struct ages ages, uint64_t *number, uint64_t *len);
+/* As fs_garbage_from(). A content whose length is not known ends at BUCKET_CONTENT_MAX. */
+int buckets_garbage_from(struct buckets *b, struct ages ages, uint64_t number,
+                         struct dead_extent *out);
 int buckets_garbage_done(struct buckets *b, uint64_t number);
 
 /* Reads everything and changes nothing. */

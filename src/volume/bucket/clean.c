@@ -8,6 +8,7 @@
 #include "volume/bucket/internal.h"
 
 #include "base/check.h"
+#include "volume/bucket/pins.h"
 
 enum { CLEAN_ROWS_MAX = 1000 }; /* at once */
 
@@ -67,13 +68,16 @@ static int take_segment(struct buckets *b, uint64_t body, int64_t stamp_ns, bool
     return rc != 0 || s.number == 0 ? rc : bucket_content_release(b, s.number, stamp_ns);
 }
 
-/* *found is false: nothing is loose. */
-static int clean_loose(struct buckets *b, int64_t stamp_ns, bool *found)
+/* *found is false: from *cursor on, nothing is loose that is not pinned. */
+static int clean_loose(struct buckets *b, uint64_t *cursor, int64_t stamp_ns, bool *found)
 {
-    sqlite3_stmt *st = b->queries[BUCKET_LOOSE_GET];
-    int rc = query_row(st, found);
+    sqlite3_stmt *st = bucket_query(b, BUCKET_LOOSE_GET, 1, (int64_t[]){(int64_t)*cursor});
     bool has_row = false;
+    int rc;
 
+    while ((rc = query_row(st, found)) == 0 && *found && b->pins != NULL &&
+           pins_has(b->pins, query_column(st, 0)))
+        *cursor = query_column(st, 0) + 1;
     if (rc != 0 || !*found)
         return rc;
     uint64_t number = query_column(st, 0), kind = query_column(st, 1);
@@ -104,11 +108,13 @@ static int clean_begun(struct buckets *b, struct ages ages, bool *found)
 
 int buckets_clean(struct buckets *b, struct ages ages, bool *has_more)
 {
-    int rc = 0;
+    int64_t stamp_ns;
+    int rc = bucket_holds_tick(b, ages, &stamp_ns);
+    uint64_t cursor = bucket_pins(b) != NULL ? b->pins->inherited_end : 0;
 
     *has_more = true;
     for (int i = 0; i < CLEAN_ROWS_MAX && *has_more && rc == 0; i++) {
-        rc = clean_loose(b, ages.now_ns, has_more);
+        rc = clean_loose(b, &cursor, stamp_ns, has_more);
         if (rc == 0 && !*has_more)
             rc = clean_begun(b, ages, has_more);
     }

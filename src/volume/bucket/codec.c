@@ -27,7 +27,7 @@
  *               8 u64 upload, 16 u64 objects, 24 object; then name, user, headers
  *
  * Valid: the lengths add up to all bytes, each within the limits of bucket.h. Feature level 1 has no
- * access (always 0), and not the flag READS_PUBLIC. COPIES_TAGS needs level 4.
+ * access (always 0), and not the flag READS_PUBLIC. COPIES_TAGS needs level 4, as does a body at 112.
  */
 
 #include "volume/bucket/internal.h"
@@ -353,7 +353,8 @@ uint64_t bucket_request_begun_epoch(struct slice bytes, uint32_t *volume)
 {
     const uint8_t *p = bytes.base;
 
-    if (bytes.len < REQUEST_HEADER || (p[0] != BUCKET_MAKE && get_u16(p + 2) == 0))
+    if (bytes.len < REQUEST_HEADER ||
+        (p[0] != BUCKET_MAKE && p[0] != BUCKET_PIN && get_u16(p + 2) == 0))
         return 0;
     if (p[0] == BUCKET_MAKE)
         *volume = (uint32_t)get_u64(p + 112);

@@ -98,12 +98,14 @@ int bucket_content_forget(struct buckets *b, uint64_t number, int64_t stamp_ns)
     return rc != 0 ? rc : garbage_add(b, number, len, stamp_ns);
 }
 
+/* Their gateway has no write in flight, and nobody has read them. */
 int bucket_forget(struct bucket_call *c)
 {
+    const int64_t stamp_ns = bucket_pins(c->b) != NULL ? BUCKET_NO_WAIT : c->req->stamp_ns;
     int rc = 0;
 
     for (uint32_t i = 0; i < c->req->contents_count && rc == 0; i++)
-        rc = bucket_content_forget(c->b, c->req->contents[i].number, c->req->stamp_ns);
+        rc = bucket_content_forget(c->b, c->req->contents[i].number, stamp_ns);
     return rc;
 }
 
@@ -156,9 +158,15 @@ int bucket_content_release(struct buckets *b, uint64_t number, int64_t stamp_ns)
     return rc != 0 ? rc : garbage_add(b, number, use.len, stamp_ns);
 }
 
-int buckets_garbage_next(struct buckets *b, struct ages ages, uint64_t *number, uint64_t *len)
+int buckets_garbage_from(struct buckets *b, struct ages ages, uint64_t number,
+                         struct dead_extent *out)
 {
-    return query_garbage(b->queries[BUCKET_GARBAGE_GET], ages, BUCKET_GARBAGE_S, number, len);
+    sqlite3_stmt *st = bucket_query(b, BUCKET_GARBAGE_GET, 1, (int64_t[]){(int64_t)number});
+    int64_t since_ns;
+    const int rc = query_garbage(st, out, &since_ns);
+
+    out->is_held = since_ns != BUCKET_NO_WAIT && !ages_is_older(ages, since_ns, BUCKET_GARBAGE_S);
+    return rc;
 }
 
 int buckets_garbage_done(struct buckets *b, uint64_t number)

@@ -17,6 +17,8 @@
 enum bucket_query {
     BUCKET_TOTAL_GET,
     BUCKET_TOTAL_SET,
+    BUCKET_PINS_SINCE_GET,
+    BUCKET_PINS_SINCE_SET,
     BUCKET_ROW_GET,
     BUCKET_ROW_ADD,
     BUCKET_ROW_COUNT,
@@ -122,7 +124,8 @@ struct buckets {
     sqlite3 *db;
     uint32_t level; /* what may be stored (schema.h) */
     sqlite3_stmt *queries[BUCKET_QUERY_COUNT];
-    uint64_t left; /* bytes, on the disks */
+    struct pins *pins; /* or NULL */
+    uint64_t left;     /* bytes, on the disks */
     bool is_full;
     /* Of BUCKET_NUMBERS, by the owner's epoch: a rollback takes the counter back, and clients keep ids of uploads. */
     uint64_t number_min;
@@ -182,6 +185,17 @@ int bucket_body_append(struct buckets *b, uint64_t number, uint64_t *at, uint64_
 int bucket_body_share(struct buckets *b, uint64_t number);
 int bucket_body_release(struct buckets *b, uint64_t number);
 int bucket_segment_read(sqlite3_stmt *st, struct bucket_segment *out);
+
+/* ---- hold.c: what keeps dead data from being freed ---- */
+
+enum { BUCKET_NO_WAIT = -1 }; /* as the stamp of garbage: it need not wait for the timer */
+
+struct bucket_call;
+struct pins *bucket_pins(const struct buckets *b); /* NULL: downloads rely on the timer */
+/* Lets pins expire. *stamp_ns is for contents that lose their last segment now. */
+int bucket_holds_tick(struct buckets *b, struct ages ages, int64_t *stamp_ns);
+void bucket_pin_body(struct bucket_call *c, uint64_t body);
+int bucket_pin(struct bucket_call *c);
 
 /* ---- clean.c ---- */
 

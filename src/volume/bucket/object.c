@@ -265,11 +265,12 @@ static int list_segments(struct bucket_call *c, uint64_t body)
     uint32_t left = c->req->count == 0 ? UINT32_MAX : c->req->count;
     struct bucket_segment s;
     size_t len = 0, used = 1;
-    bool found;
+    bool found, has_content = false;
     int rc = query_row(st, &found);
 
     while (rc == 0 && found && used > 0) {
         rc = bucket_segment_read(st, &s);
+        has_content |= s.number != 0;
         used = rc == 0 && left-- > 0
                    ? bucket_segment_put(c->memory + len, BUCKET_LIST_MAX - len, &s)
                    : 0;
@@ -278,6 +279,8 @@ static int list_segments(struct bucket_call *c, uint64_t body)
             rc = query_row(st, &found);
     }
     sqlite3_reset(st);
+    if (has_content || found)
+        bucket_pin_body(c, body);
     c->reply->more = found;
     c->reply->segments = (struct slice){c->memory, len};
     return rc;
@@ -318,11 +321,21 @@ static struct bucket_attrs visible_attrs(struct bucket_call *c, const struct buc
     return attrs;
 }
 
+/* A download continues after its object or bucket has gone, while the body is intact. */
+static int get_pinned(struct bucket_call *c)
+{
+    const int rc = bucket_pin(c);
+
+    return rc != 0 ? rc : list_segments(c, c->req->body);
+}
+
 int bucket_get(struct bucket_call *c)
 {
     struct bucket_object_row row;
     int rc = bucket_object_open(c, &row);
 
+    if ((rc == -ENOENT || rc == -EIDRM || rc == -ENXIO) && c->req->id != 0 && c->req->body != 0)
+        return get_pinned(c);
     if (rc == 0 && c->req->copies_tags && row.attrs.tags.len > 0)
         rc = bucket_may(c, ACTION_GET_TAGS, &row);
     if (rc != 0)

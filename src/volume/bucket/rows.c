@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "meta/level.h"
 #include "volume/schema.h"
 #include "volume/volume.h"
 
@@ -82,6 +83,8 @@ static const struct schema_step steps[] = {
      " removed INTEGER NOT NULL, key BLOB NOT NULL);"
      "CREATE TABLE unfinished (bucket INTEGER PRIMARY KEY, bytes INTEGER NOT NULL);"
      "CREATE TABLE forward (name BLOB PRIMARY KEY, volume INTEGER NOT NULL) WITHOUT ROWID;"},
+    /* Filled from feature level 4 on (hold.c). */
+    {"total", "pins_since", "ALTER TABLE total ADD COLUMN pins_since INTEGER NOT NULL DEFAULT 0;"},
 };
 
 /* Of buckets that an older program has deleted. */
@@ -105,6 +108,8 @@ static_assert(BUCKET_CORS == 1 && BUCKET_LOCATION == 10, "the queries say so");
 static const char *const queries[BUCKET_QUERY_COUNT] = {
     [BUCKET_TOTAL_GET] = "SELECT number_last, content_last FROM total",
     [BUCKET_TOTAL_SET] = "UPDATE total SET number_last = ?1, content_last = ?2",
+    [BUCKET_PINS_SINCE_GET] = "SELECT pins_since FROM total",
+    [BUCKET_PINS_SINCE_SET] = "UPDATE total SET pins_since = ?1",
 
     [BUCKET_ROW_GET] = "SELECT number, made, objects, bytes, user FROM bucket WHERE name = ?1",
     [BUCKET_ROW_ADD] = "INSERT INTO bucket VALUES (?1, ?3, ?2, 0, 0, ?4)",
@@ -167,15 +172,19 @@ static const char *const queries[BUCKET_QUERY_COUNT] = {
     [BUCKET_CONTENT_SET] = "UPDATE content SET refs = ?2 WHERE number = ?1",
     [BUCKET_CONTENT_DROP] = "DELETE FROM content WHERE number = ?1",
     [BUCKET_GARBAGE_ADD] = "INSERT INTO garbage (content, len, since) VALUES (?1, ?2, ?3)",
-    [BUCKET_GARBAGE_GET] = "SELECT content, len, since FROM garbage ORDER BY number LIMIT 1",
-    /* A queue has no gaps in its numbers. A long one is extrapolated, to bound the time. */
+    [BUCKET_GARBAGE_GET] = "SELECT content, 0, len, 0, since FROM garbage WHERE content >= ?1"
+                           " ORDER BY content LIMIT 1",
+    /* A long queue is extrapolated, to bound the time. What only a dead body uses counts too. */
     [BUCKET_GARBAGE_SIZE] =
-        "SELECT CAST(round(avg(len) * ((SELECT max(number) FROM garbage) - min(number) + 1))"
-        " AS INTEGER) FROM (SELECT number, len FROM garbage ORDER BY number LIMIT 100000)",
+        "SELECT CAST(iif(count(*) < 100000, total(len), avg(len) * (SELECT count(*) FROM garbage))"
+        " + (SELECT total(dead) FROM (SELECT iif(refs = 1, content.len, 0) AS dead FROM loose"
+        " CROSS JOIN segment ON body = loose.number"
+        " LEFT JOIN content ON content.number = segment.content LIMIT 100000))"
+        " AS INTEGER) FROM (SELECT len FROM garbage LIMIT 100000)",
     [BUCKET_GARBAGE_DROP] = "DELETE FROM garbage WHERE content = ?1",
 
     [BUCKET_LOOSE_ADD] = "INSERT INTO loose VALUES (?1, ?2)",
-    [BUCKET_LOOSE_GET] = "SELECT number, kind FROM loose ORDER BY number LIMIT 1",
+    [BUCKET_LOOSE_GET] = "SELECT number, kind FROM loose WHERE number >= ?1 ORDER BY number",
     [BUCKET_LOOSE_DROP] = "DELETE FROM loose WHERE number = ?1",
 
     [BUCKET_SETTING_READ] = "SELECT ticket, value FROM setting WHERE bucket = ?1 AND kind = ?2",
@@ -351,7 +360,14 @@ int buckets_open(sqlite3 *db, struct buckets **out)
 
 int buckets_upgrade(struct buckets *b, uint32_t cluster_level)
 {
-    return schema_upgrade(b->db, cluster_level, &b->level);
+    const bool gains_pins = b->level < META_LEVEL_PINS && cluster_level >= META_LEVEL_PINS;
+    const int rc = schema_upgrade(b->db, cluster_level, &b->level);
+    int64_t last[2] = {0};
+
+    /* In a volume that never had data, no download relies on the timer. */
+    if (rc == 0 && gains_pins && counters_get(b, last) == 0 && last[BUCKET_CONTENTS] == 0)
+        return bucket_run(b, BUCKET_PINS_SINCE_SET, (uint64_t)BUCKET_NO_WAIT);
+    return rc;
 }
 
 void buckets_close(struct buckets *b)

@@ -381,10 +381,12 @@ static int note_leftovers(struct fs *fs, struct fs_node *n, uint64_t from, uint6
         return 0;
     if (end > n->trim_end)
         n->trim_end = end;
-    if (!is_cut)
+    if (!is_cut) {
         n->trim_from = n->trim_end;
-    else if (from < n->trim_from && RULE(cut_goes_back))
+    } else if (from < n->trim_from && RULE(cut_goes_back)) {
         n->trim_from = from;
+        n->cuts++; /* other WRITEs may be open in what was already zeroed (F9) */
+    }
     return fs_node_set(fs, n);
 }
 

@@ -25,6 +25,7 @@
 
 #include "base/bytes.h"
 #include "volume/ages.h"
+#include "volume/extent.h"
 #include "volume/fs/lock.h"
 #include "volume/room.h"
 
@@ -190,12 +191,11 @@ struct fs_reply {
      * take, and will give back soon. */
     uint64_t bytes_total, bytes_free, files_total, files_free;
     /* trim_file is not 0: its bytes trim_from … trim_end - 1 were cut off and are still on the
-     * disks. Whoever owns the volume zeroes them when this is durable, calls fs_trim_done(), and
-     * answers who has cut them when that is durable too. */
+     * disks. Whoever owns the volume zeroes them when this is durable, and calls fs_trim_done(). */
     uint64_t trim_file, trim_from;
     union { /* the same place on the wire */
         uint64_t trim_end;
-        uint64_t bytes_freeing; /* STATFS: sizes of removed files. Up to release 0.2 it is 0 */
+        uint64_t bytes_freeing; /* STATFS: size of the dead extents. Up to release 0.2 it is 0 */
     };
     union {                  /* the same place on the wire */
         uint64_t cuts;       /* WRITE_CHECK: how often the file was cut, for WRITTEN */
@@ -264,12 +264,12 @@ int fs_execute(struct fs *fs, const struct fs_request *req, struct fs_reply *rep
 /* The files that have open WRITEs; the array is borrowed until the next call. NULL, as at first: any may. */
 void fs_set_written(struct fs *fs, const uint64_t *files, uint32_t count);
 
-/* For the reaper: the first removed file that has no open WRITE, or was removed more than FS_GARBAGE_S
- * ago, or 0; and its size. done(): all its bytes are freed. */
-int fs_garbage_next(struct fs *fs, struct ages ages, uint64_t *file, uint64_t *size);
+/* The dead extent of the first file from this one on that has one. A removed file is held while it has an
+ * open WRITE, for at most FS_GARBAGE_S. done(): all bytes of a removed file are freed. */
+int fs_garbage_from(struct fs *fs, struct ages ages, uint64_t file, struct dead_extent *out);
 int fs_garbage_done(struct fs *fs, uint64_t file);
 
-/* What was cut off and is no zeroes yet: the shortest, or file 0. done(): these bytes, from its
+/* What was cut off and is no zeroes yet: any of it, or file 0. done(): these bytes, from its
  * beginning on, are zeroes. */
 struct fs_trim {
     uint64_t file, from, end;
@@ -281,8 +281,9 @@ int fs_trim_done(struct fs *fs, const struct fs_trim *trim);
  * told yet, end before them instead. */
 int fs_trims_abandon(struct fs *fs);
 
-/* Until then old bytes could be seen, or new ones be zeroed: does `req` have to wait for it? */
-int fs_trim_holds(struct fs *fs, const struct fs_request *req, bool *holds);
+/* Until then old bytes could be seen, or new ones be zeroed: `req` has to wait until its file is
+ * zeroed up to *end, unless that is 0. */
+int fs_trim_holds(struct fs *fs, const struct fs_request *req, uint64_t *end);
 
 /*
  * WRITEs of earlier epochs may have left bytes behind the end of any file. A request that would grow
@@ -293,7 +294,7 @@ int fs_trim_holds(struct fs *fs, const struct fs_request *req, bool *holds);
 void fs_tails_prepare(struct fs *fs, bool is_new_epoch);
 bool fs_tail_is_known(const struct fs *fs, uint64_t file); /* then a WRITE_CHECK changes no row */
 int fs_tail_next(struct fs *fs, uint64_t file, uint64_t *from);
-void fs_tail_done(struct fs *fs, uint64_t file, uint64_t end);
+void fs_tail_done(struct fs *fs, const struct fs_trim *zeroed);
 
 /*
  * A request that needs the inline attr.file in its objects gets FS_MUST_SPILL. After that transaction,

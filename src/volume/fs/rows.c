@@ -74,15 +74,18 @@ static const char *const queries[FS_QUERY_COUNT] = {
                       " WHERE id = 1",
     [FS_GARBAGE_ADD] = "INSERT INTO garbage (file, size, since) VALUES (?1, ?2, ?3)"
                        " ON CONFLICT (file) DO UPDATE SET size = max(size, ?2)",
-    [FS_GARBAGE_GET] = "SELECT file, size, since FROM garbage ORDER BY number",
-    [FS_GARBAGE_SIZE] = "SELECT coalesce(sum(size), 0) FROM (SELECT size FROM garbage"
-                        " ORDER BY number LIMIT ?1)",
+    [FS_GARBAGE_GET] = "SELECT file, 0, size, 0, since FROM garbage WHERE file >= ?1 UNION ALL"
+                       " SELECT file, trim_from, trim_end, 1, 0 FROM node INDEXED BY node_trim"
+                       " WHERE trim_end > 0 AND file >= ?1 ORDER BY file LIMIT 1",
+    [FS_GARBAGE_SIZE] = "SELECT coalesce(sum(size), 0) FROM (SELECT size FROM garbage UNION ALL"
+                        " SELECT trim_end - trim_from FROM node INDEXED BY node_trim"
+                        " WHERE trim_end > 0 LIMIT ?1)",
     [FS_GARBAGE_DROP] = "DELETE FROM garbage WHERE file = ?1",
     [FS_INLINE_GET] = "SELECT bytes FROM inline WHERE file = ?1",
     [FS_INLINE_SET] = "REPLACE INTO inline VALUES (?1, ?2)",
     [FS_INLINE_DROP] = "DELETE FROM inline WHERE file = ?1",
     [FS_TRIM_GET] = "SELECT file, trim_from, trim_end FROM node WHERE trim_end > 0"
-                    " AND trim_end > trim_from ORDER BY trim_end - trim_from LIMIT 1",
+                    " AND trim_end > trim_from LIMIT 1",
 };
 
 sqlite3_stmt *fs_query(struct fs *fs, enum fs_query query, int count, const int64_t *values)
@@ -303,23 +306,18 @@ static bool may_be_written(const struct fs *fs, uint64_t file)
     return fs->written == NULL;
 }
 
-int fs_garbage_next(struct fs *fs, struct ages ages, uint64_t *file, uint64_t *size)
+int fs_garbage_from(struct fs *fs, struct ages ages, uint64_t file, struct dead_extent *out)
 {
-    sqlite3_stmt *st = fs->queries[FS_GARBAGE_GET];
-    bool found;
+    int64_t since_ns;
+    const int rc =
+        query_garbage(fs_query(fs, FS_GARBAGE_GET, 1, (int64_t[]){(int64_t)file}), out, &since_ns);
 
-    *file = *size = 0;
-    for (uint32_t skipped = 0; *file == 0 && skipped <= fs->written_count; skipped++) {
-        const int rc = query_row(st, &found);
-        if (rc != 0 || !found)
-            return rc;
-        *size = query_column(st, 1);
-        if (!may_be_written(fs, query_column(st, 0)) || MUTANT(freed_at_once) ||
-            ages_is_older(ages, sqlite3_column_int64(st, 2), FS_GARBAGE_S))
-            *file = query_column(st, 0);
-    }
-    sqlite3_reset(st);
-    return 0;
+    if (out->is_tail)
+        out->is_held = out->from == out->end; /* leftovers, for the next truncation (F11) */
+    else
+        out->is_held = may_be_written(fs, out->file) && !MUTANT(freed_at_once) &&
+                       !ages_is_older(ages, since_ns, FS_GARBAGE_S);
+    return rc;
 }
 
 int fs_garbage_size(struct fs *fs, uint32_t files_max, uint64_t *size)
@@ -377,19 +375,21 @@ int fs_trims_abandon(struct fs *fs)
                         NULL, NULL, NULL);
 }
 
-int fs_trim_holds(struct fs *fs, const struct fs_request *req, bool *holds)
+int fs_trim_holds(struct fs *fs, const struct fs_request *req, uint64_t *end)
 {
+    const bool resizes = req->op == FS_SETATTR && (req->set_mask & FS_SET_SIZE);
+    const bool writes = req->op == FS_WRITE_CHECK || req->op == FS_WRITTEN;
     struct fs_node n;
 
-    *holds = false;
-    if (req->op != FS_SETATTR && req->op != FS_READ_CHECK && req->op != FS_WRITE_CHECK &&
-        req->op != FS_WRITTEN)
+    *end = 0;
+    if (!resizes && !writes && req->op != FS_READ_CHECK)
         return 0;
     int rc = fs_node_get(fs, req->file, &n);
     if (rc != 0)
         return rc == -ESTALE ? 0 : rc;
-    *holds = RULE(hold_during_cut) && n.trim_end > n.trim_from &&
-             (req->op != FS_READ_CHECK || n.attr.size > n.trim_from);
+    const uint64_t reach = resizes ? req->set.size : writes ? req->offset + req->len : n.attr.size;
+    if (n.trim_end > n.trim_from && reach > n.trim_from && RULE(hold_during_cut))
+        *end = reach;
     return 0;
 }
 

@@ -91,10 +91,10 @@ int fs_tail_next(struct fs *fs, uint64_t file, uint64_t *from)
     return 0;
 }
 
-void fs_tail_done(struct fs *fs, uint64_t file, uint64_t end)
+void fs_tail_done(struct fs *fs, const struct fs_trim *zeroed)
 {
-    struct fs_tail *tail = tail_find(fs, file);
+    struct fs_tail *tail = tail_find(fs, zeroed->file);
 
-    check(tail != NULL && end > tail->clean_end);
-    tail->clean_end = end;
+    if (tail != NULL && tail->clean_end == zeroed->from) /* else it was forgotten meanwhile */
+        tail->clean_end = zeroed->end;
 }

@@ -85,9 +85,10 @@ expect(f"a hole of 150 GiB in y: {df(y)}", abs(df(y)[1] - left) < 4)
 # A transaction for each 32 MiB would be 4,768 writes; zeros for each of the 1.2 million objects some 30,000 turns.
 before, began = work(), time.monotonic()
 client.cut(hole, 1 << 30)
+client.cut(hole, 150 << 30)  # this waits until the tail is zeroed
 ms = (time.monotonic() - began) * 1000
 writes, turns = (a - b for a, b in zip(work(), before))
-expect(f"cut to 1 GiB: {writes} writes, {turns} turns, {ms:.0f} ms", 0 < writes < 1000 and turns < 4000)
+expect(f"cut to 1 GiB and extended: {writes} writes, {turns} turns, {ms:.0f} ms", 0 < writes < 1000 and turns < 4000)
 written, why = fill(x, "second", 1000)
 expect(f"{written} MiB more in x, then: {why}", abs(written - left) < 16 and "status 28 " in why)
 expect(f"full: {df(x)}, {df(y)}", df(x)[0] == total and df(x)[1] < 4 and df(y)[1] < 4)

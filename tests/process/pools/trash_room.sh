@@ -1,7 +1,7 @@
 #!/bin/bash
 # Two pools share a disk that is nearly full. The first has only an empty image in its trash, which gives no room. That
-# must not keep the second from purging the image that has it all. And overwritten S3 objects, which are freed only after
-# the trash would give way, must not cost an image.
+# must not keep the second from purging the image that has it all. And overwritten S3 objects, even if a download holds
+# them, must not cost an image.
 #
 #   tests/process/pools/trash_room.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
@@ -75,10 +75,17 @@ head -c 4M /dev/urandom >"$dir/object"
 cli image import "$dir/object" precious --pool later >/dev/null
 cli image delete precious --yes >/dev/null
 key=$(cli -o json s3 key create user | jq -r '.id + ":" + .secret')
-put() { curl -sf -m 30 -X PUT --aws-sigv4 aws:amz:any:s3 -u "$key" -H "x-amz-content-sha256: UNSIGNED-PAYLOAD" "$@"; }
+signed=(curl -sf --aws-sigv4 aws:amz:any:s3 -u "$key" -H "x-amz-content-sha256: UNSIGNED-PAYLOAD")
+put() { "${signed[@]}" -m 30 -X PUT "$@"; }
 until_true 20 put "http://$s3/state" || fail "no bucket"
 for _ in $(seq 21); do put --data-binary "@$dir/object" "http://$s3/state/only" || fail "an upload fails"; done
-until_true 20 free_is "< .size_bytes / 5" || fail "overwritten objects do not fill the pools"
+until_true 30 free_is "> .size_bytes * 0.85" || fail "overwritten objects are not freed"
+head -c 80M /dev/urandom | put --data-binary @- "http://$s3/state/only" || fail "the large upload fails"
+"${signed[@]}" --limit-rate 200K -o "$dir/download" "http://$s3/state/only" &
+pids+=($!)
+until_true 10 test -s "$dir/download" || fail "the download does not begin"
+put --data-binary "@$dir/object" "http://$s3/state/only" || fail "the last upload fails"
+until_true 20 free_is "< .size_bytes / 5" || fail "the download does not fill the pools"
 sleep 3
 truncate -s +300 "$dir/ahead"
 has_lost_image() { cli events | has "purged image precious"; }

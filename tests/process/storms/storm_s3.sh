@@ -18,7 +18,7 @@ done
 here=$(dirname "$0")
 echo "seed $seed"
 
-"$build/bench/bench_gw_s3_memory" --garbage 10 --domain s3.test >"$dir/s3.out" 2>"$dir/s3.log" &
+"$build/bench/bench_gw_s3_memory" --domain s3.test >"$dir/s3.out" 2>"$dir/s3.log" &
 server=$!
 pids+=("$server")
 until_true 10 grep -q '^port ' "$dir/s3.out" || fail "the S3 gateway does not listen"

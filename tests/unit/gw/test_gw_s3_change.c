@@ -315,6 +315,54 @@ static void a_read_that_outlasts_garbage_is_not_believed(void **state)
     world_free(w);
 }
 
+static struct s3_meta *renewal;
+
+static void take_renewal(struct s3_backend *b, struct s3_meta *m)
+{
+    (void)b;
+    assert_int_equal(m->request.op, BUCKET_PIN);
+    renewal = m;
+}
+
+static void zeros_that_outlast_their_pin_need_the_owners_word(void **state)
+{
+    static const struct {
+        uint32_t seconds, byte, is_asked;
+        int status, result;
+    } reads[] = {{1, 0, false, 0, 0},
+                 {BUCKET_PIN_S, 1, false, 0, 0},
+                 {BUCKET_PIN_S, 0, true, 0, 0},
+                 {BUCKET_PIN_S, 0, true, -ENOENT, -ESTALE}};
+    static struct s3_backend backend = {.ask = take_renewal, .submit = read_slowly};
+    static struct s3_server server = {.backend = &backend};
+    static struct s3_request request = {.server = &server, .busy = 1};
+    struct s3_piece *piece = &request.pieces[0];
+    struct world *w = world_create();
+
+    (void)state;
+    server.loop = w->backend.loop;
+    list_init(&server.renewals);
+    *piece = (struct s3_piece){
+        .request = &request, .buf = request.own, .body = 5, .named_ms = s3_clock_ms()};
+    for (size_t i = 0; i < COUNT_OF(reads); i++) {
+        renewal = NULL;
+        piece->len = reads[i].seconds;
+        piece->buf[0] = (uint8_t)reads[i].byte;
+        s3_piece_move(piece, CLIENT_READ);
+        sim_run_until(w->sim, sim_now(w->sim) + NS_PER_MS);
+        assert_int_equal(renewal != NULL, reads[i].is_asked);
+        if (renewal != NULL) {
+            assert_true(piece->is_moving);
+            renewal->reply.status = reads[i].status;
+            renewal->done(renewal);
+        }
+        assert_false(piece->is_moving);
+        assert_int_equal(piece->result, reads[i].result);
+    }
+    s3_pin_release(&request);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -328,6 +376,7 @@ int main(void)
         cmocka_unit_test(who_was_silent_for_long_gets_no_new_ticket),
         cmocka_unit_test(the_clock_goes_on_while_the_host_is_suspended),
         cmocka_unit_test(a_read_that_outlasts_garbage_is_not_believed),
+        cmocka_unit_test(zeros_that_outlast_their_pin_need_the_owners_word),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

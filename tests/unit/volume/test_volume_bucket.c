@@ -94,7 +94,7 @@ static uint64_t garbage(struct world *w, uint64_t *len)
 {
     uint64_t number;
 
-    assert_int_equal(buckets_garbage_next(w->b, much_later, &number, len), 0);
+    assert_int_equal(first_garbage(w, much_later, &number, len), 0);
     if (number != 0)
         assert_int_equal(buckets_garbage_done(w->b, number), 0);
     return number;

@@ -594,12 +594,12 @@ static void clean(struct world *w, struct model *m)
     bool has_more;
 
     assert_int_equal(buckets_clean(w->b, (struct ages){.now_ns = w->now}, &has_more), 0);
-    assert_int_equal(buckets_garbage_next(w->b, much_later, &number, &len), 0);
+    assert_int_equal(first_garbage(w, much_later, &number, &len), 0);
     while (number != 0) {
         assert_int_equal(m->contents[number], GIVEN);
         m->contents[number] = GARBAGE;
         assert_int_equal(buckets_garbage_done(w->b, number), 0);
-        assert_int_equal(buckets_garbage_next(w->b, much_later, &number, &len), 0);
+        assert_int_equal(first_garbage(w, much_later, &number, &len), 0);
     }
     for (int i = 0; i < OBJECTS_MAX; i++) {
         const struct body *b = &m->objects[i].body;

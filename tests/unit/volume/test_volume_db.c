@@ -40,6 +40,7 @@ struct world {
     uint32_t crashes, zeroed, batches;
     uint64_t zeroed_end;
     int zero_result;
+    struct zero_batch ended;
 };
 
 /* As if there were something in every object. */
@@ -58,16 +59,34 @@ static int world_zero(void *arg, uint64_t file, uint64_t offset, uint64_t *len)
     return w->zero_result;
 }
 
-static int world_write_files(void *arg, const struct volume_write *writes, uint32_t count)
+static int world_zero_start(void *arg, struct zero_batch *batch)
 {
     struct world *w = container_of((struct lossy *)arg, struct world, disk);
 
     w->batches++;
-    for (uint32_t i = 0; i < count; i++) {
-        if (writes[i].is_zero)
-            world_zero(arg, writes[i].file, writes[i].offset, &(uint64_t){writes[i].len});
+    for (struct zero_range *z = batch->ranges; z < batch->ranges + batch->count; z++) {
+        z->result = world_zero(arg, z->file, z->offset, &z->len);
+        assert_true(w->ended.count < ZERO_BATCH_MAX);
+        w->ended.ranges[w->ended.count++] = *z;
     }
-    return w->zero_result;
+    return 0;
+}
+
+static int world_zero_collect(void *arg, uint64_t awaited, struct zero_batch *out)
+{
+    struct world *w = container_of((struct lossy *)arg, struct world, disk);
+
+    (void)awaited;
+    *out = w->ended;
+    w->ended.count = 0;
+    return 0;
+}
+
+/* As an owner does, until there is nothing to do. */
+static void world_clean(struct world *w, struct db_time now)
+{
+    for (bool has_more = true; has_more || w->ended.count > 0;)
+        assert_int_equal(db_clean(w->db, now, &has_more), 0);
 }
 
 static void world_init(struct world *w, enum map_volume_kind kind, uint64_t seed)
@@ -78,8 +97,13 @@ static void world_init(struct world *w, enum map_volume_kind kind, uint64_t seed
     hash_init(&w->disk.blocks, 0);
     w->disk.p = &w->p;
     w->disk.calls_left = UINT64_MAX;
-    w->volume = (struct volume_disk){lossy_read, lossy_write, world_zero,       &w->disk,
-                                     OBJECT,     ROWS,        world_write_files};
+    w->volume = (struct volume_disk){.read = lossy_read,
+                                     .write = lossy_write,
+                                     .zero_start = world_zero_start,
+                                     .zero_collect = world_zero_collect,
+                                     .arg = &w->disk,
+                                     .object_size = OBJECT,
+                                     .unit = ROWS};
 }
 
 static void world_deinit(struct world *w)
@@ -396,49 +420,6 @@ static void one_request_that_cannot_be_done_is_refused_alone(void **state)
     world_deinit(&w);
 }
 
-static void a_long_cut_holds_up_only_its_file(void **state)
-{
-    static uint8_t bytes[2][FS_REQUEST_MAX];
-    struct world w;
-    bool has_more;
-
-    (void)state;
-    world_init(&w, MAP_VOLUME_FILES, 1);
-    world_open(&w, false);
-    struct db_request r = {.client = 1, .id = 1, .floor = 1, .changes = true};
-    r.request = request_make(bytes[0], FS_CREATE, FS_ROOT, "file");
-    assert_int_equal(execute_one(&w, &r), 0);
-    struct fs_request change = {.op = FS_WRITTEN, .file = reply_take(&r).attr.file, .len = 1 << 30};
-    r = (struct db_request){.client = 1, .id = 2, .floor = 1, .changes = true};
-    r.request = (struct slice){bytes[0], fs_request_encode(&change, bytes[0], FS_REQUEST_MAX)};
-    assert_int_equal(execute_one(&w, &r), 0);
-    reply_take(&r);
-
-    change = (struct fs_request){.op = FS_SETATTR, .file = change.file, .set_mask = FS_SET_SIZE};
-    change.set.size = 5000;
-    r = (struct db_request){.client = 1, .id = 3, .floor = 1, .changes = true};
-    r.request = (struct slice){bytes[0], fs_request_encode(&change, bytes[0], FS_REQUEST_MAX)};
-    assert_int_equal(execute_one(&w, &r), -EAGAIN);
-    struct db_request other = {.request = request_make(bytes[1], FS_WRITE_CHECK, change.file, "")};
-    assert_int_equal(execute_one(&w, &other), -EAGAIN);
-    other.request = request_make(bytes[1], FS_READ_CHECK, change.file, ""); /* what is left of it */
-    assert_int_equal(execute_one(&w, &other), 0);
-    assert_int_equal(reply_take(&other).attr.size, 5000);
-    assert_int_equal(w.zeroed, 4); /* not for these two */
-    db_close(w.db);                /* the next owner goes on with it */
-    w.db = NULL;
-    world_open(&w, false);
-    assert_int_equal(execute_one(&w, &r), -EAGAIN);
-    do {
-        assert_true(w.zeroed < 64);
-        assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0);
-    } while (has_more);
-    assert_int_equal(w.zeroed, 32);
-    assert_int_equal(execute_one(&w, &r), 0);
-    assert_int_equal(reply_take(&r).attr.size, 5000);
-    world_deinit(&w);
-}
-
 static void bytes_of_a_removed_file_are_freed_after_a_while(void **state)
 {
     static uint8_t bytes[FS_REQUEST_MAX];
@@ -463,7 +444,7 @@ static void bytes_of_a_removed_file_are_freed_after_a_while(void **state)
     assert_int_equal(reply_take(&r).status, 0);
 
     assert_int_equal(db_clean(w.db, at(1, 0), &has_more), 0);
-    assert_false(has_more);
+    assert_int_equal(w.zeroed, 0);
     for (int i = 0; i < 5; i++)
         assert_int_equal(db_clean(w.db, at(600, 0), &has_more), 0);
     assert_false(has_more);
@@ -482,41 +463,89 @@ static struct db_request change_size(uint8_t *buf, uint64_t id, uint64_t file, u
         .client = 1, .id = id, .floor = 1, .changes = true, .request = {buf, len}};
 }
 
-/* Else nobody could make room. */
-static void only_the_files_that_were_cut_wait(int zero_result)
+/* Status -EBUSY: there is no reply yet. */
+static struct fs_reply ask_files(struct world *w, struct fs_request req)
 {
-    static uint8_t bytes[2][FS_REQUEST_MAX];
+    static uint8_t bytes[FS_REQUEST_MAX];
+    struct db_request r = {.request = {bytes, fs_request_encode(&req, bytes, sizeof(bytes))}};
+
+    return execute_one(w, &r) == -EAGAIN ? (struct fs_reply){.status = -EBUSY} : reply_take(&r);
+}
+
+static uint64_t create_file(struct world *w, const char *name, uint64_t size)
+{
+    const struct fs_reply reply = ask_files(w, (struct fs_request){.op = FS_CREATE,
+                                                                   .file = FS_ROOT,
+                                                                   .name = {name, strlen(name)},
+                                                                   .set_mask = FS_SET_SIZE,
+                                                                   .set = {.size = size}});
+
+    assert_int_equal(reply.status, 0);
+    return reply.attr.file;
+}
+
+static void a_long_cut_holds_up_only_its_tail(void **state)
+{
+    static uint8_t bytes[FS_REQUEST_MAX];
+    const struct fs_request grow = {.op = FS_CREATE,
+                                    .file = FS_ROOT,
+                                    .name = {"file", 4},
+                                    .set_mask = FS_SET_SIZE,
+                                    .set = {.size = 1 << 30}};
     struct world w;
-    bool has_more;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_FILES, 1);
+    world_open(&w, false);
+    const uint64_t file = create_file(&w, "file", 1 << 30);
+    struct fs_request write = {.op = FS_WRITE_CHECK, .file = file, .len = 5000},
+                      read = {.op = FS_READ_CHECK, .file = file};
+    struct db_request r = change_size(bytes, 1, file, 5000);
+    assert_int_equal(execute_one(&w, &r), 0);
+    assert_int_equal(reply_take(&r).attr.size, 5000);
+    assert_int_equal(ask_files(&w, write).status, 0);
+    assert_int_equal(ask_files(&w, read).attr.size, 5000);
+    assert_int_equal(w.zeroed, 0);
+    write.offset = 5000; /* an append needs only the first piece */
+    assert_int_equal(ask_files(&w, write).status, 0);
+    assert_int_equal(w.zeroed, 1);
+    write.offset = 900 << 20;
+    assert_int_equal(ask_files(&w, write).status, -EBUSY);
+
+    r.id++;
+    r.request.len = fs_request_encode(&grow, bytes, sizeof(bytes));
+    assert_int_equal(execute_one(&w, &r), -EAGAIN);
+    db_close(w.db); /* the next owner goes on with it */
+    w.db = NULL;
+    world_open(&w, false);
+    assert_int_equal(ask_files(&w, read).status, -EBUSY);
+    assert_int_equal(execute_one(&w, &r), -EAGAIN);
+    world_clean(&w, at(0, 0));
+    assert_int_equal(w.zeroed, 32);
+    assert_int_equal(execute_one(&w, &r), 0);
+    assert_int_equal(reply_take(&r).attr.size, 1 << 30);
+    world_deinit(&w);
+}
+
+/* Else nobody could make room. */
+static void only_the_files_that_were_cut_wait(int zero_result, int growth_status)
+{
+    struct world w;
 
     world_init(&w, MAP_VOLUME_FILES, 1);
     world_open(&w, false);
-    struct db_request r = {.client = 1, .id = 1, .floor = 1, .changes = true};
-    r.request = request_make(bytes[0], FS_CREATE, FS_ROOT, "file");
-    assert_int_equal(execute_one(&w, &r), 0);
-    uint64_t file = reply_take(&r).attr.file;
-    r = change_size(bytes[0], 2, file, 9000);
-    assert_int_equal(execute_one(&w, &r), 0);
-    reply_take(&r);
-
+    struct fs_request write = {
+        .op = FS_WRITE_CHECK, .file = create_file(&w, "file", 9000), .len = 10};
     w.zero_result = zero_result;
-    r = change_size(bytes[0], 3, file, 10);
-    assert_int_equal(execute_one(&w, &r), -EAGAIN);
-    struct db_request other = {.client = 1, .id = 4, .floor = 1, .changes = true};
-    other.request = request_make(bytes[1], FS_CREATE, FS_ROOT, "other");
-    assert_int_equal(execute_one(&w, &other), 0);
-    other = change_size(bytes[1], 5, reply_take(&other).attr.file, 9000);
-    assert_int_equal(execute_one(&w, &other), 0);
-    reply_take(&other);
-    other.id = 6;
-    other.request = request_make(bytes[1], FS_REMOVE, FS_ROOT, "other");
-    assert_int_equal(execute_one(&w, &other), 0);
-    reply_take(&other);
-    assert_int_equal(db_clean(w.db, at(600, 0), &has_more), 0);
-    assert_false(has_more);
+    assert_int_equal(create_file(&w, "file", 10), write.file);
+    assert_int_equal(ask_files(&w, write).status, 0);
+    write.len++;
+    assert_int_equal(ask_files(&w, write).status, growth_status);
+    create_file(&w, "other", 9000);
+    create_file(&w, "other", 0);
+    world_clean(&w, at(0, 0));
     w.zero_result = 0;
-    assert_int_equal(execute_one(&w, &r), 0);
-    assert_int_equal(reply_take(&r).attr.size, 10);
+    assert_int_equal(ask_files(&w, write).status, 0);
     assert_int_equal(w.zeroed_end, ROWS);
     world_deinit(&w);
 }
@@ -524,19 +553,19 @@ static void only_the_files_that_were_cut_wait(int zero_result)
 static void without_room_for_zeros_only_the_files_that_were_cut_wait(void **state)
 {
     (void)state;
-    only_the_files_that_were_cut_wait(-ENOSPC);
+    only_the_files_that_were_cut_wait(-ENOSPC, -ENOSPC);
 }
 
 static void a_file_that_is_cut_in_a_lost_block_does_not_stop_its_volume(void **state)
 {
     (void)state;
-    only_the_files_that_were_cut_wait(-ENODATA);
+    only_the_files_that_were_cut_wait(-ENODATA, -EIO);
 }
 
 static void a_file_that_is_cut_where_nobody_serves_does_not_stop_its_volume(void **state)
 {
     (void)state;
-    only_the_files_that_were_cut_wait(-EAGAIN);
+    only_the_files_that_were_cut_wait(-EAGAIN, -EBUSY);
 }
 
 /* ---- Lost blocks ---- */
@@ -789,7 +818,7 @@ static void bytes_of_a_removed_object_are_freed_after_a_while(void **state)
     assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0); /* its rows */
     assert_false(has_more);
     assert_int_equal(db_clean(w.db, at(BUCKET_GARBAGE_S, 0), &has_more), 0);
-    assert_false(has_more);
+    assert_int_equal(w.zeroed, 0);
     for (int i = 0; i < 5; i++)
         assert_int_equal(db_clean(w.db, at(BUCKET_GARBAGE_S + 1, 0), &has_more), 0);
     assert_false(has_more);
@@ -801,9 +830,7 @@ static void bytes_of_a_removed_object_are_freed_after_a_while(void **state)
 static void garbage_is_freed_as_fast_as_requests_make_it(void **state)
 {
     enum { OBJECTS = 50 };
-    static uint8_t bytes[BUCKET_REQUEST_MAX];
-    const struct bucket_request make = about_key(BUCKET_MAKE, ""),
-                                begin = about_key(BUCKET_BEGIN, "key");
+    const struct bucket_request make = about_key(BUCKET_MAKE, "");
     struct world w;
     bool has_more;
 
@@ -817,18 +844,8 @@ static void garbage_is_freed_as_fast_as_requests_make_it(void **state)
     }
     w.disk.calls_left = UINT64_MAX;
     assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0); /* their rows */
-    for (int i = 0; i < OBJECTS; i++) { /* not by the world, which may open it anew */
-        struct db_request r = {.client = 1, .id = ++w.id, .floor = w.id, .changes = true},
-                          *one = &r;
-        uint32_t count = 1;
-        r.request = (struct slice){bytes, bucket_request_encode(&begin, bytes, sizeof(bytes))};
-        assert_int_equal(db_execute(w.db, &one, &count, at(0, 0)), 0);
-        assert_ptr_equal(r.reply, r.room);
-    }
     assert_int_equal(db_clean(w.db, at(BUCKET_GARBAGE_S + 1, 0), &has_more), 0);
-    assert_int_equal(w.zeroed, OBJECTS / 2 + 1);
-    assert_int_equal(db_clean(w.db, at(BUCKET_GARBAGE_S + 1, 0), &has_more), 0);
-    assert_int_equal(w.zeroed, OBJECTS / 2 + 17); /* a request that comes now waits for 16 */
+    assert_int_equal(w.zeroed, OBJECTS);
     world_deinit(&w);
 }
 
@@ -925,9 +942,9 @@ static void garbage_gets_old_while_one_owner_opens_the_volume_anew(void **state)
     w.disk.calls_left = UINT64_MAX;
     for (int i = 0; i < 5; i++)
         assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0); /* their rows */
-    db_close(w.db);
+    struct db_tenure *tenure = db_suspend(w.db);
     assert_int_equal(db_open(&w.volume, w.kind, at(BUCKET_GARBAGE_S, 0), &w.db), 0);
-    db_keep_ages(w.db, at(0, 0));
+    db_resume(w.db, tenure);
     assert_int_equal(db_make_room(w.db, at(BUCKET_GARBAGE_S + 1, 0)), 0);
     assert_int_equal(w.zeroed, 5); /* all at once */
     world_deinit(&w);
@@ -1007,27 +1024,6 @@ static void what_an_owner_with_a_clock_ahead_removed_is_freed(void **state)
     world_deinit(&w);
 }
 
-/* Status -EBUSY: there is no reply yet. */
-static struct fs_reply ask_files(struct world *w, struct fs_request req)
-{
-    static uint8_t bytes[FS_REQUEST_MAX];
-    struct db_request r = {.request = {bytes, fs_request_encode(&req, bytes, sizeof(bytes))}};
-
-    return execute_one(w, &r) == -EAGAIN ? (struct fs_reply){.status = -EBUSY} : reply_take(&r);
-}
-
-static uint64_t create_file(struct world *w, const char *name, uint64_t size)
-{
-    const struct fs_reply reply = ask_files(w, (struct fs_request){.op = FS_CREATE,
-                                                                   .file = FS_ROOT,
-                                                                   .name = {name, strlen(name)},
-                                                                   .set_mask = FS_SET_SIZE,
-                                                                   .set = {.size = size}});
-
-    assert_int_equal(reply.status, 0);
-    return reply.attr.file;
-}
-
 static void a_write_that_the_next_owner_has_zeroed_is_done_again(void **state)
 {
     struct world w;
@@ -1098,13 +1094,13 @@ static void removed_files_without_open_writes_are_freed_at_once(void **state)
     assert_int_equal(ask_files(&w, remove).status, 0);
     assert_int_equal(ask_files(&w, statfs).bytes_freeing, 71 << 20);
     db_set_written(w.db, &written, 1);
-    assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0);
-    assert_int_equal(ask_files(&w, statfs).bytes_freeing, 39 << 20);
-    while (has_more)
+    for (int i = 0; i < 2; i++) /* the second sees the first piece end */
         assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0);
+    assert_int_equal(ask_files(&w, statfs).bytes_freeing, 39 << 20);
+    world_clean(&w, at(0, 0));
     assert_int_equal(ask_files(&w, statfs).bytes_freeing, 1 << 20);
     db_set_written(w.db, &written, 0);
-    assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0);
+    world_clean(&w, at(0, 0));
     assert_int_equal(ask_files(&w, statfs).bytes_freeing, 0);
 
     /* The disks have not reported the space yet: clients are told to wait for it. */
@@ -1131,11 +1127,10 @@ static void small_files_are_freed_together_and_not_forgotten_before(void **state
     }
     db_set_written(w.db, &none, 0);
     w.zero_result = -EAGAIN;
-    assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0);
-    assert_false(has_more);
+    world_clean(&w, at(0, 0));
     w.zero_result = 0;
     w.batches = 0;
-    assert_int_equal(db_clean(w.db, at(0, 0), &has_more), 0);
+    assert_int_equal(db_clean(w.db, at(1, 0), &has_more), 0);
     assert_int_equal(w.zeroed, FILES);
     assert_int_equal(w.batches, 1);
     world_deinit(&w);
@@ -1154,7 +1149,7 @@ int main(void)
         cmocka_unit_test(a_clock_that_is_ahead_forgets_no_replies),
         cmocka_unit_test(nothing_is_answered_once_the_disk_refuses),
         cmocka_unit_test(one_request_that_cannot_be_done_is_refused_alone),
-        cmocka_unit_test(a_long_cut_holds_up_only_its_file),
+        cmocka_unit_test(a_long_cut_holds_up_only_its_tail),
         cmocka_unit_test(a_write_that_the_next_owner_has_zeroed_is_done_again),
         cmocka_unit_test(an_old_file_grows_only_over_zeros),
         cmocka_unit_test(removed_files_without_open_writes_are_freed_at_once),

@@ -253,20 +253,20 @@ static void a_file_ends_with_its_last_name_and_its_number_is_garbage(void **stat
     assert_int_equal(link_to(w, FS_ROOT, FS_ROOT, "three"), -EISDIR);
     assert_int_equal(simply(w, 0, FS_REMOVE, FS_ROOT, "one"), 0);
     assert_int_equal(look(w, file)->links, 1);
-    assert_int_equal(fs_garbage_next(w->fs, much_later, &garbage, &size), 0);
+    assert_int_equal(first_garbage(w, much_later, &garbage, &size), 0);
     assert_int_equal(garbage, 0);
 
     assert_int_equal(simply(w, 0, FS_REMOVE, FS_ROOT, "two"), 0);
     struct ages ages = {.now_ns = w->now + FS_GARBAGE_S * 1000000000ll};
     assert_int_equal(simply(w, 0, FS_GETATTR, file, ""), -ESTALE);
-    assert_int_equal(fs_garbage_next(w->fs, ages, &garbage, &size), 0);
+    assert_int_equal(first_garbage(w, ages, &garbage, &size), 0);
     assert_int_equal(garbage, 0);
     ages.now_ns++;
-    assert_int_equal(fs_garbage_next(w->fs, ages, &garbage, &size), 0);
+    assert_int_equal(first_garbage(w, ages, &garbage, &size), 0);
     assert_int_equal(garbage, file);
     assert_int_equal(size, 0);
     assert_int_equal(fs_garbage_done(w->fs, file), 0);
-    assert_int_equal(fs_garbage_next(w->fs, much_later, &garbage, &size), 0);
+    assert_int_equal(first_garbage(w, much_later, &garbage, &size), 0);
     assert_int_equal(garbage, 0);
     assert_true(make(w, FS_CREATE, FS_ROOT, "one", 0644) > file);
     world_close(w);
@@ -699,15 +699,15 @@ static void what_a_failed_write_left_goes_with_the_file(void **state)
     uint64_t file = make(w, FS_CREATE, FS_ROOT, "file", 0644);
     not_written(w, file, 8000, 1000);
     assert_int_equal(simply(w, 0, FS_REMOVE, FS_ROOT, "file"), 0);
-    assert_int_equal(fs_garbage_next(w->fs, much_later, &garbage, &size), 0);
+    assert_int_equal(first_garbage(w, much_later, &garbage, &size), 0);
     assert_int_equal(size, 9000);
     not_written(w, file, 10000, 1000); /* it was still under way */
     not_written(w, file, 0, 1000);
-    assert_int_equal(fs_garbage_next(w->fs, much_later, &garbage, &size), 0);
+    assert_int_equal(first_garbage(w, much_later, &garbage, &size), 0);
     assert_int_equal(size, 11000);
     assert_int_equal(fs_garbage_done(w->fs, file), 0);
     not_written(w, file, 0, 1000);
-    assert_int_equal(fs_garbage_next(w->fs, much_later, &garbage, &size), 0);
+    assert_int_equal(first_garbage(w, much_later, &garbage, &size), 0);
     assert_int_equal(garbage, file);
     assert_int_equal(size, 1000);
     world_close(w);

@@ -432,6 +432,7 @@ static int do_not_written(struct file *f, const struct fs_request *r)
     if (end <= f->a.size)
         return 0;
     f->trim_end = end > f->trim_end ? end : f->trim_end;
+    f->cuts += cut && from < f->trim_from;
     if (!cut)
         f->trim_from = f->trim_end;
     else if (from < f->trim_from)

@@ -122,7 +122,7 @@ static void of_two_large_puts_the_one_that_began_last_wins(void **state)
     assert_true(bucket_segment_next(w->r.segments, &at, &s));
     assert_int_equal(s.number, contents[1]);
     const struct ages later = {0, w->now + 3600 * SECOND};
-    assert_int_equal(buckets_garbage_next(w->b, later, &garbage, &len), 0);
+    assert_int_equal(first_garbage(w, later, &garbage, &len), 0);
     assert_int_equal(garbage, contents[0]);
     world_close(w);
 }

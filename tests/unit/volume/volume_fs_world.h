@@ -26,6 +26,17 @@ struct world {
 /* When all that there is is old. */
 static const struct ages much_later = {.now_ns = INT64_MAX};
 
+/* The first garbage, if it may be freed; else 0. */
+static inline int first_garbage(struct world *w, struct ages ages, uint64_t *file, uint64_t *size)
+{
+    struct dead_extent extent;
+    const int rc = fs_garbage_from(w->fs, ages, 1, &extent);
+
+    *file = extent.is_held ? 0 : extent.file;
+    *size = extent.end;
+    return rc;
+}
+
 static void sql(struct world *w, const char *text)
 {
     assert_int_equal(sqlite3_exec(w->db, text, NULL, NULL, NULL), SQLITE_OK);

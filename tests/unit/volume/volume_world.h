@@ -86,13 +86,20 @@ struct block {
     uint8_t data[VFS_BLOCK];
 };
 
+/* The object that has this byte is in a PG that is down. */
+struct outage {
+    uint64_t file, offset; /* file 0: there is none */
+    bool is_in_map;
+};
+
 struct world {
     struct sim *sim;
     enum map_volume_kind kind; /* of the volume */
     struct client parties[PARTIES];
     struct volumes *volumes, *others; /* two gateways, on one loop */
     struct hash blocks;               /* of all files */
-    uint64_t zeroed_bytes, reads;
+    uint64_t freed_bytes, reads;
+    struct outage outage;
     uint32_t level;
     uint64_t hangs_from; /* not 0: handles that are opened now get no answer from this offset on */
     uint32_t epoch, owner; /* by the newest state; owner 0: nobody's */
@@ -127,7 +134,7 @@ static void world_do(struct world *w, const struct client_op *op)
 {
     assert_int_equal((op->offset | op->len) % VFS_BLOCK, 0);
     w->reads += op->kind == CLIENT_READ;
-    w->zeroed_bytes += op->kind == CLIENT_ZERO ? op->len : 0;
+    w->freed_bytes += op->kind == CLIENT_ZERO && op->file != 0 ? op->len : 0;
     for (uint64_t at = 0; at < op->len && op->kind != CLIENT_ZERO; at += VFS_BLOCK) {
         uint8_t *data = world_block(w, op->file, (op->offset + at) / VFS_BLOCK);
         uint8_t *buf = (uint8_t *)op->buf + at;
@@ -143,13 +150,19 @@ static uint64_t world_moment(struct client *c)
     return loop_now(c->loop) + 20000 + prng_below(sim_prng(c->world->sim), 500000);
 }
 
+static bool outage_hits(const struct outage *o, const struct client_op *op)
+{
+    return o->file != 0 && op->file == o->file && o->offset - op->offset < op->len;
+}
+
 static void pending_on_timer(struct loop_timer *t)
 {
     struct pending *p = container_of(t, struct pending, timer);
     struct client *c = p->client;
     struct client_op *op = p->op;
 
-    if (c->is_cut || (op->handle->may_hang && op->offset + op->len >= c->world->hangs_from)) {
+    if (c->is_cut || outage_hits(&c->world->outage, op) ||
+        (op->handle->may_hang && op->offset + op->len >= c->world->hangs_from)) {
         loop_timer_start(c->loop, t, world_moment(c));
         return;
     }
@@ -165,8 +178,7 @@ static void pending_on_timer(struct loop_timer *t)
 
 bool client_op_is_served(const struct client_op *op)
 {
-    (void)op;
-    return true;
+    return !world_current->outage.is_in_map || !outage_hits(&world_current->outage, op);
 }
 
 void client_op_start(struct client *c, struct client_op *op)

@@ -118,6 +118,7 @@ static void leave_on_loop(struct loop_msg *msg)
 {
     struct s3_request *r = container_of(msg, struct s3_request, gone_msg);
 
+    s3_pin_release(r);
     r->is_gone = true;
     if (!list_empty(&r->waiting_link)) {
         stop_waiting(r);
@@ -474,7 +475,7 @@ void s3_ask_key(struct s3_request *r)
 
 /* ---- Bytes ---- */
 
-static void piece_is_done(struct s3_piece *piece)
+void s3_piece_is_done(struct s3_piece *piece)
 {
     struct s3_request *r = piece->request;
 
@@ -525,13 +526,12 @@ static void piece_on_io(struct volume_io *io)
         return;
     }
     piece->result = io->result;
-    if (io->kind == CLIENT_READ &&
-        s3_clock_ms() - piece->named_ms >= (uint64_t)BUCKET_GARBAGE_S * 1000)
-        piece->result = -ESTALE; /* it may have been freed meanwhile, and read as zeros */
-    if (io->kind == CLIENT_WRITE && piece->result == 0 && piece->blocks != 0)
+    if (io->kind == CLIENT_READ && piece->result == 0)
+        s3_pin_verify(piece);
+    else if (io->kind == CLIENT_WRITE && piece->result == 0 && piece->blocks != 0)
         piece_write_next(piece);
     else
-        piece_is_done(piece);
+        s3_piece_is_done(piece);
 }
 
 static void piece_on_loop(struct loop_msg *msg)
@@ -552,6 +552,7 @@ static void piece_on_loop(struct loop_msg *msg)
     piece->io.offset = piece->offset;
     piece->io.len = piece->len;
     piece->io.buf = piece->buf;
+    s3_pin_hold(piece);
     b->submit(b, &piece->io);
 }
 

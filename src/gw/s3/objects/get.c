@@ -123,6 +123,7 @@ static void keep_segments(struct s3_request *r)
     while (bucket_segment_next(all, &at, &segment) && at <= sizeof(r->segments))
         len = at;
     memcpy(r->segments, all.base, len);
+    r->get.body = r->meta.reply.number;
     r->get.segments_len = len;
     r->get.next = 0;
     r->get.segment = (struct bucket_segment){0};
@@ -136,6 +137,7 @@ static enum s3_step ask_segments(struct s3_request *r)
     if (r->get.count > 0 || r->get.has_given)
         return S3_WAIT;
     r->meta.request.id = r->get.object.id;
+    r->meta.request.body = r->get.body;
     r->meta.request.from = r->get.at;
     r->meta.request.part = 0;
     r->meta.request.count = S3_SEGMENTS_MAX;
@@ -152,9 +154,11 @@ static enum s3_step find_segment(struct s3_request *r)
     if (atomic_load(&r->is_asking))
         return S3_WAIT;
     if (r->get.is_asking) {
+        const struct s3_found found = r->found; /* the reply about a deleted object lacks it */
         r->get.is_asking = false;
         if (s3_reply_check(r) == S3_REFUSED)
             return S3_REFUSED;
+        r->found = found;
         keep_segments(r);
         r->get.is_fresh = true;
     } else if (s3_clock_ms() - r->get.segments_ms > SEGMENTS_MS_MAX) {
@@ -186,6 +190,7 @@ static void begin_piece(struct s3_request *r, struct s3_piece *piece)
         memcpy(piece->buf, (const uint8_t *)s->bytes.base + skip, len);
     } else {
         piece->content = s->number;
+        piece->body = r->get.body;
         piece->named_ms = r->get.segments_ms;
         uint64_t to_border = S3_BUFFER_SIZE - piece->offset % S3_BUFFER_SIZE;
         uint64_t room = piece->room < to_border ? piece->room : to_border;
@@ -354,7 +359,7 @@ static enum s3_step find_range(struct s3_request *r)
 enum s3_step s3_object_ask(struct s3_request *r)
 {
     r->meta.request.id = 0;
-    r->meta.request.from = 0;
+    r->meta.request.from = r->is_head ? BUCKET_OBJECT_MAX : 0; /* no segments, so no pin */
     r->meta.request.count = r->is_head || r->meta.request.part != 0 ? 1 : S3_SEGMENTS_MAX;
     r->get.asked_ms = s3_clock_ms();
     return s3_ask(r, BUCKET_GET);
