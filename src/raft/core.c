@@ -779,6 +779,14 @@ void raft_core_status(struct raft_core *r, struct raft_core_status *out)
             raft_guard_is_stuck(&r->guard, i)};
 }
 
+void raft_core_anchor_log(struct raft_core *r)
+{
+    const int error = r->stopped ? 0 : raft_disk_anchor(&r->disk);
+
+    if (error != 0)
+        core_fatal(r, "writing the term file", error);
+}
+
 void raft_core_handle(struct raft_core *r, struct rpc_request *req)
 {
     if (req->kind == RAFT_RPC_FRAGMENT)
@@ -840,6 +848,7 @@ static int core_open_disk(struct raft_core *r)
                                       .id = c->id,
                                       .segment_size = c->segment_size,
                                       .trailing_entries = c->trailing_entries,
+                                      .accepts_short_log = c->accepts_short_log,
                                       .fatal = core_fatal,
                                       .arg = r};
     int rv = raft_disk_open(&r->disk, &config);
@@ -958,6 +967,8 @@ static int core_start(struct raft_core *r)
     core_mark_uncommitted(r);
     if (r->config.is_alone && core_leave_others(r) != 0)
         return -ENOMEM;
+    if (r->config.is_alone && r->disk.term.segment != 0)
+        r->disk.is_anchored = true; /* what a short log has lost is given up with the others */
     r->started = true;
     raft_guard_poll(&r->guard);
     return 0;

@@ -59,7 +59,8 @@ struct raft_core_config {
                   int error); /* storage failed or the log is corrupt: the node must stop. Called
                                  once, with fsm.arg; nothing is answered after it */
     uint64_t segment_size;    /* of the log's files, when dir is made; 0: 8 MiB */
-    bool is_look;  /* it is closed again before its loop runs, and writes no term and no entry */
+    bool is_look; /* it is closed again before its loop runs, and writes no term and no entry */
+    bool accepts_short_log; /* entries in deleted segments are given up for good */
     bool is_alone; /* the other members are lost for good, and not asked any more (raft/alone.c) */
 };
 
@@ -101,6 +102,10 @@ int raft_core_stand_alone(const struct raft_core_alone *how, struct raft_core_st
  */
 int raft_core_open(const struct raft_core_config *config, struct raft_core **out);
 void raft_core_close(struct raft_core *r); /* its loop has stopped or is dead: frees memory only */
+
+/* From now on, raft_core_open() refuses this log if its newest files are missing (L6). Release 0.3
+ * does not keep that record up to date, so it must not run here again. May block. */
+void raft_core_anchor_log(struct raft_core *r);
 
 /* A request of kind RAFT_RPC_KIND_FIRST..LAST came in. */
 void raft_core_handle(struct raft_core *r, struct rpc_request *req);

@@ -153,15 +153,48 @@ uint64_t raft_disk_bad_index(const struct raft_disk *d)
     return raft_log_bad_first(&d->log, d->snapshot_index + 1);
 }
 
+static int disk_on_anchor(void *arg, uint64_t segment)
+{
+    struct raft_disk *d = arg;
+
+    return d->is_anchored ? raft_term_set_segment(&d->term, segment) : 0;
+}
+
+static uint64_t disk_newest_segment(const struct raft_disk *d)
+{
+    return d->log.segments_count > 0 ? d->log.segments[d->log.segments_count - 1].number : 0;
+}
+
+int raft_disk_anchor(struct raft_disk *d)
+{
+    d->is_anchored = true;
+    return disk_on_anchor(d, disk_newest_segment(d));
+}
+
+static int disk_check_anchor(struct raft_disk *d)
+{
+    if (disk_newest_segment(d) >= d->term.segment) {
+        d->is_anchored = d->term.segment != 0;
+        return 0;
+    }
+    log_error("raft", "the newest files of the log are missing dir=%s/log", d->config.dir);
+    /* Opening goes on to create segments, which must not pass for the lost ones. */
+    return d->config.accepts_short_log ? raft_term_set_segment(&d->term, UINT64_MAX) : -EBADMSG;
+}
+
 static int disk_open_log(struct raft_disk *d)
 {
     struct raft_log_config config = {.loop = d->config.loop,
                                      .dir = d->config.dir,
                                      .segment_size = d->config.segment_size,
                                      .fatal = disk_fatal,
+                                     .anchor = disk_on_anchor,
                                      .arg = d};
     int rv = raft_log_open(&d->log, &config);
 
+    const int error = rv == 0 || rv == -ENOENT ? disk_check_anchor(d) : rv;
+    if (error != 0)
+        return error;
     if (rv == -ENOENT && d->snapshot != NULL) {
         /* A crash while the log was dropped for this snapshot. */
         rv = raft_log_create(&config, d->snapshot_index + 1);

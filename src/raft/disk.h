@@ -27,6 +27,7 @@ struct raft_disk_config {
     uint32_t id;
     uint64_t segment_size;     /* 0: the default */
     uint32_t trailing_entries; /* given to the core at load, behind the snapshot */
+    bool accepts_short_log;    /* one that has lost its newest segments */
     void (*fatal)(void *arg, const char *what, int error);
     void *arg;
 };
@@ -48,6 +49,7 @@ struct raft_disk {
     uint64_t tick_ns;
     bool tick_due;
     bool failed;
+    bool is_anchored; /* the term file follows the newest segment (L6) */
 
     struct list appends;   /* struct disk_append */
     struct list truncates; /* struct disk_truncate */
@@ -68,6 +70,9 @@ int raft_disk_create(struct loop *loop, const char *dir, uint64_t segment_size,
  */
 int raft_disk_open(struct raft_disk *d, const struct raft_disk_config *config);
 uint64_t raft_disk_bad_index(const struct raft_disk *d);
+
+/* See raft_core_anchor_log(). Blocks. */
+int raft_disk_anchor(struct raft_disk *d);
 
 /* Before the core is started: replace our snapshot by a peer's, which is durable here. The log is
  * checked against it as at start. Takes `snapshot`. Blocks. */

@@ -141,6 +141,11 @@ static int log_segment_unlink(struct raft_log_disk *log, uint64_t number)
     return rv;
 }
 
+static int log_anchor(struct raft_log_disk *log, uint64_t number)
+{
+    return log->config.anchor != NULL ? log->config.anchor(log->config.arg, number) : 0;
+}
+
 /* ---- Memory ---- */
 
 struct raft_log_record *log_record_add(struct raft_log_disk *log)
@@ -357,6 +362,10 @@ static int log_batch_fill(struct raft_log_disk *log)
             return rv;
     }
 
+    const int error = log_anchor(log, log_tail_segment(log)->number);
+    if (error != 0)
+        return error;
+
     log->batch_first = log->records_count;
     list_for_each (pos, &log->queue) {
         struct raft_log_op *op = container_of(pos, struct raft_log_op, link);
@@ -478,7 +487,9 @@ static int log_drop_segments(struct raft_log_disk *log, uint64_t index)
 
     while (log->segments_count > 1 && log_tail_segment(log)->first_index >= index) {
         log_tail_close(log);
-        int rv = log_segment_unlink(log, log_tail_segment(log)->number);
+        int rv = log_anchor(log, log_tail_segment(log)->number - 1);
+        if (rv == 0)
+            rv = log_segment_unlink(log, log_tail_segment(log)->number);
         if (rv != 0)
             return rv;
         log->segments_count--;
@@ -542,6 +553,10 @@ int raft_log_truncate_now(struct raft_log_disk *log, uint64_t index)
 int raft_log_reset_now(struct raft_log_disk *log, uint64_t next_index)
 {
     check(log->state == RAFT_LOG_IDLE);
+
+    const int error = log_anchor(log, 0);
+    if (error != 0)
+        return error;
 
     uint64_t number = log_tail_segment(log)->number + 1;
     log_tail_close(log);

@@ -116,6 +116,8 @@ struct raft_log_config {
     const char *dir;       /* DIR; the log is in DIR/log */
     uint64_t segment_size; /* of a log that is made now; 0: RAFT_LOG_SEGMENT_SIZE */
     void (*fatal)(void *arg, const char *what, int error);
+    /* Optional: records durably, outside the log, that it reaches this segment (L6); 0: none. */
+    int (*anchor)(void *arg, uint64_t segment);
     void *arg;
 };
 

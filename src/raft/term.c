@@ -21,7 +21,7 @@ enum {
 };
 
 struct term_record {
-    uint64_t generation, term, vote;
+    uint64_t generation, term, vote, segment;
 };
 
 static void term_encode(void *copy, const struct term_record *r)
@@ -34,6 +34,7 @@ static void term_encode(void *copy, const struct term_record *r)
     put_u64(p + 8, r->generation);
     put_u64(p + 16, r->term);
     put_u64(p + 24, r->vote);
+    put_u64(p + 32, r->segment);
     put_u32(p + TERM_CRC_AT, crc32c(0, p, TERM_CRC_AT));
 }
 
@@ -49,6 +50,7 @@ static int term_decode(const void *copy, struct term_record *out)
     out->generation = get_u64(p + 8);
     out->term = get_u64(p + 16);
     out->vote = get_u64(p + 24);
+    out->segment = get_u64(p + 32);
     return 0;
 }
 
@@ -133,7 +135,8 @@ static int term_read_copy(struct raft_term_file *t, unsigned number, struct term
 
 static bool term_is_same(const struct term_record *a, const struct term_record *b)
 {
-    return a->generation == b->generation && a->term == b->term && a->vote == b->vote;
+    return a->generation == b->generation && a->term == b->term && a->vote == b->vote &&
+           a->segment == b->segment;
 }
 
 /* Take the newer good copy, and make both copies equal before anybody acts on it. */
@@ -158,6 +161,7 @@ static int term_load(struct raft_term_file *t)
     t->generation = r[best].generation;
     t->term = r[best].term;
     t->vote = r[best].vote;
+    t->segment = r[best].segment;
     if (rv[0] == 0 && rv[1] == 0 && term_is_same(&r[0], &r[1]))
         return 0;
 
@@ -194,9 +198,10 @@ void raft_term_close(struct raft_term_file *t)
     t->copy = NULL;
 }
 
-static int term_change(struct raft_term_file *t, uint64_t term, uint64_t vote)
+static int term_change(struct raft_term_file *t, uint64_t term, uint64_t vote, uint64_t segment)
 {
-    struct term_record r = {.generation = t->generation + 1, .term = term, .vote = vote};
+    struct term_record r = {
+        .generation = t->generation + 1, .term = term, .vote = vote, .segment = segment};
 
     term_encode(t->copy, &r);
     int rv = term_write(t->file, t->copy);
@@ -205,16 +210,22 @@ static int term_change(struct raft_term_file *t, uint64_t term, uint64_t vote)
     t->generation = r.generation;
     t->term = term;
     t->vote = vote;
+    t->segment = segment;
     return 0;
 }
 
 int raft_term_set(struct raft_term_file *t, uint64_t term)
 {
     check(term >= t->term);
-    return term_change(t, term, 0);
+    return term_change(t, term, 0, t->segment);
 }
 
 int raft_term_set_vote(struct raft_term_file *t, uint64_t vote)
 {
-    return term_change(t, t->term, vote);
+    return term_change(t, t->term, vote, t->segment);
+}
+
+int raft_term_set_segment(struct raft_term_file *t, uint64_t segment)
+{
+    return segment == t->segment ? 0 : term_change(t, t->term, t->vote, segment);
 }

@@ -8,7 +8,7 @@
  *   8  u64  generation: one more for each change
  *  16  u64  term
  *  24  u64  vote: the id voted for in this term, 0 for none
- *  32  u64  0
+ *  32  u64  number of the newest segment of the log; 0: not recorded
  *  40  u32  0
  *  44  u32  crc32c of bytes 0..43
  *  48  ...  zero to 4096
@@ -37,6 +37,7 @@ struct raft_term_file {
     uint64_t generation;
     uint64_t term;
     uint64_t vote;
+    uint64_t segment;
 };
 
 /* Create the file durably, with this term and no vote. -EEXIST if there is one. */
@@ -49,5 +50,6 @@ void raft_term_close(struct raft_term_file *t);
 /* Durable when it returns 0. A new term clears the vote. */
 int raft_term_set(struct raft_term_file *t, uint64_t term);
 int raft_term_set_vote(struct raft_term_file *t, uint64_t vote);
+int raft_term_set_segment(struct raft_term_file *t, uint64_t segment);
 
 #endif /* RAFT_TERM_H */
