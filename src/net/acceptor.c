@@ -143,10 +143,31 @@ static bool slot_is_honest(const struct slot *s)
                : net_endpoint_kind(from) != NET_JOINER || net_endpoint_id(from) == 0;
 }
 
+/* A node is reported once, by its control endpoint. */
+static void slot_report_rival(const struct slot *s)
+{
+    const struct net_acceptor_config *c = &s->acceptor->config;
+    const struct hello *h = &s->shake.hello;
+    struct net_rival rival = {.history = h->history};
+
+    if (net_endpoint_kind(h->from) == NET_CONTROL)
+        rival = (struct net_rival){h->history, h->node, h->advertise};
+    else if (net_endpoint_kind(h->from) == NET_CLIENT && h->life == 0)
+        loop_conn_peer(s->shake.stage.conn, &rival.addr);
+    else
+        return;
+    if (c->rival != NULL)
+        c->rival(c->arg, &rival);
+}
+
 static enum hello_verdict slot_judge(const struct slot *s)
 {
     const struct net_acceptor_config *c = &s->acceptor->config;
+    const uint64_t history = s->shake.hello.history;
 
+    /* First, since our state says nothing about the nodes of another history. */
+    if (history != HISTORY_NONE && history != history_of_node(c->identity.history))
+        return HELLO_OTHER_HISTORY;
     switch (hello_ask(&s->shake.hello, s->shake.hello.from, c->judge, c->arg)) {
     case 0:
         return HELLO_OK;
@@ -181,8 +202,10 @@ static void slot_route(struct slot *s)
                                                                    : slot_judge(s);
 
     s->awaits_turn = false;
+    if (verdict == HELLO_OTHER_HISTORY)
+        slot_report_rival(s);
     if (verdict != HELLO_OK) {
-        hello_decide(&s->shake.hello, verdict, 0, 0);
+        hello_decide(&s->shake.hello, verdict, a->config.identity.node, 0);
         loop_wake(acceptor_loop(a), &s->task);
         return;
     }
@@ -217,7 +240,8 @@ static void slot_step_shaking(struct slot *s)
     if (s->shake.busy || !shake_step(&s->shake))
         return;
     if (s->shake.error != 0) {
-        slot_log(s, "handshake given up", "the connection ended");
+        if (s->shake.has_received) /* else it has only tested whether the port is open */
+            slot_log(s, "handshake given up", "the connection ended");
         slot_close(s);
     } else if (h->state == HELLO_AWAIT_ROUTE) {
         slot_route(s);

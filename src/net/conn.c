@@ -211,7 +211,7 @@ static void conn_call_sent(struct conn *c, struct rpc_call *call, bool ok)
 }
 
 /* The peer's end is gone. That is news only if it owes us answers: clients come and go. */
-static void conn_broke(struct conn *c, const char *reason)
+static void conn_broke(struct conn *c, int64_t result, const char *reason)
 {
     bool is_news = c->is_client && c->peer->calls > 0;
     char remote[NET_ENDPOINT_STR];
@@ -219,6 +219,7 @@ static void conn_broke(struct conn *c, const char *reason)
     if (!is_news)
         log_debug("net", "connection ended: %s self=%s peer=%s", reason, c->net->name,
                   net_endpoint_str(c->remote, remote));
+    presence_note_end(c, result);
     conn_lose(c, -EPIPE, is_news ? reason : NULL);
 }
 
@@ -237,7 +238,7 @@ static void conn_sent(struct conn *c)
             request_finish(container_of(link, struct request, link));
     }
     if (result < 0 && c->state == CONN_OPEN)
-        conn_broke(c, "send failed");
+        conn_broke(c, result, "send failed");
 }
 
 /* ---- Receiving ---- */
@@ -528,7 +529,7 @@ static void conn_received(struct conn *c)
         rx_drop_call(c);
     }
     if (result <= 0 && c->state == CONN_OPEN)
-        conn_broke(c, result == 0 ? "the peer closed it" : "receive failed");
+        conn_broke(c, result, result == 0 ? "the peer closed it" : "receive failed");
 }
 
 /* ---- Life and death ---- */
@@ -648,6 +649,7 @@ void conn_lose(struct conn *c, int why, const char *reason)
         log_info("net", "connection lost: %s self=%s peer=%s", reason, c->net->name,
                  net_endpoint_str(c->remote, remote));
     c->state = CONN_CLOSING;
+    presence_remove(c);
     loop_timer_stop(conn_loop(c), &c->timer);
     stage_close(&c->stage);
     if (c->is_client) {
@@ -734,6 +736,7 @@ struct conn *conn_create(struct net *n, const struct stage *stage, const struct 
         n->conns_incoming++;
     }
     list_push(&n->conns, &c->link);
+    presence_add(c);
     conn_next_tick(c);
     loop_wake(net_loop(n), &c->task);
     return c;

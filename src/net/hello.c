@@ -18,7 +18,7 @@
  *   12 u32 node          16 u8[16] cluster  32 u64 from         40 u64 target
  *   48 u32 incarnation   52 u8[16] advertised ip                68 u16 advertised port  70 u16 0
  *   72 u8[32] nonce     104 u64 life       112 u32 features
- *  116 u8[8] 0          124 u32 crc32c of bytes 0..123
+ *  116 u64 history      124 u32 crc32c of bytes 0..123
  * HELLO_REPLY, 128 bytes:
  *    0 u32 magic          4 u16 message 2    6 u16 version_min   8 u16 version_max
  *   10 u16 version in use, 0: none          12 u32 verdict      16 u8[16] cluster
@@ -31,8 +31,8 @@
  *   60 u32 crc32c of bytes 0..59
  * WELCOME, 64 bytes:
  *    0 u32 magic          4 u16 message 4    6 u16 0             8 u32 verdict
- *   12 u32 node          16 u32 incarnation 20 u64 life         28 u8[32] 0
- *   60 u32 crc32c of bytes 0..59
+ *   12 u32 node          16 u32 incarnation 20 u64 life         28 u64 history
+ *   36 u8[24] 0          60 u32 crc32c of bytes 0..59
  *
  * In every future version, the magic, the message and the version fields keep their places, and
  * HELLO and HELLO_REPLY keep their sizes. Otherwise two versions could not even tell each other
@@ -69,6 +69,7 @@ const char *hello_verdict_text(enum hello_verdict v)
         [HELLO_OUTDATED] = "it runs from a copy of its node's directory",
         [HELLO_REMOVED] = "its node was removed from the cluster",
         [HELLO_NO_TLS] = "one side encrypts, and the other has [net] tls = off",
+        [HELLO_OTHER_HISTORY] = "skerry recover has separated the two; see HISTORY_SPLIT",
     };
 
     check((unsigned)v < HELLO_VERDICTS);
@@ -95,6 +96,7 @@ int hello_verdict_error(enum hello_verdict v)
     case HELLO_MALFORMED:
     case HELLO_NEEDS_TLS:
     case HELLO_NO_TLS:
+    case HELLO_OTHER_HISTORY:
     case HELLO_VERDICTS:
         break;
     }
@@ -183,6 +185,7 @@ static void hello_put_hello(struct hello *h)
     memcpy(h->out + 72, c->nonce, HELLO_NONCE);
     put_u64(h->out + 104, c->identity.life);
     put_u32(h->out + 112, c->features);
+    put_u64(h->out + 116, c->identity.history);
     message_end(h);
     memcpy(h->hello, h->out, HELLO_SIZE);
 }
@@ -223,6 +226,7 @@ static void hello_put_welcome(struct hello *h, enum hello_verdict v, uint32_t no
     put_u32(h->out + 12, node);
     put_u32(h->out + 16, incarnation);
     put_u64(h->out + 20, h->config.identity.life);
+    put_u64(h->out + 28, h->config.identity.history);
     message_end(h);
 }
 
@@ -270,6 +274,9 @@ static void hello_on_hello(struct hello *h)
     memcpy(h->advertise.ip, h->in + 52, 16);
     h->advertise.port = get_u16(h->in + 68);
     h->life = get_u64(h->in + 104);
+    h->history = get_u64(h->in + 116);
+    if (h->life != 0 || endpoint_kind_is(h->from, NET_CONTROL, NET_OSD))
+        h->history = history_of_node(h->history);
     h->features = get_u32(h->in + 112) & h->config.features;
     memcpy(h->hello, h->in, HELLO_SIZE);
 
@@ -304,7 +311,7 @@ static void hello_on_reply(struct hello *h)
         return;
     }
     enum hello_verdict v = hello_peer_verdict(h, 12);
-    if (v == HELLO_OUTDATED || v == HELLO_REMOVED)
+    if (v == HELLO_OUTDATED || v == HELLO_REMOVED || v == HELLO_OTHER_HISTORY)
         v = HELLO_MALFORMED; /* a node ends by these, and the peer has proven nothing yet */
     if (v != HELLO_OK) {
         hello_refuse(h, v, true);
@@ -358,11 +365,12 @@ static void hello_on_welcome(struct hello *h)
         return;
     }
     enum hello_verdict v = hello_peer_verdict(h, 8);
+    h->node = get_u32(h->in + 12);
+    h->history = history_of_node(get_u64(h->in + 28));
     if (v != HELLO_OK) {
         hello_refuse(h, v, true);
         return;
     }
-    h->node = get_u32(h->in + 12);
     h->incarnation = get_u32(h->in + 16);
     h->life = get_u64(h->in + 20);
     hello_await(h, 0);

@@ -43,12 +43,13 @@ enum hello_verdict {
     HELLO_BAD_SECRET = 3,
     HELLO_BAD_ENDPOINT = 4, /* the target is not served here (now) */
     HELLO_BUSY = 5,
-    HELLO_MALFORMED = 6, /* never sent: what came is no handshake of ours */
-    HELLO_NEEDS_TLS = 7, /* plain connections are not taken any more */
-    HELLO_OUTDATED = 8,  /* another process is that node: this one runs from a copy */
-    HELLO_EARLY = 9,     /* an earlier process of its node may still run: again in a moment */
-    HELLO_REMOVED = 10,  /* its node was removed from the cluster */
-    HELLO_NO_TLS = 11,   /* the server encrypts nothing between nodes */
+    HELLO_MALFORMED = 6,      /* never sent: what came is no handshake of ours */
+    HELLO_NEEDS_TLS = 7,      /* plain connections are not taken any more */
+    HELLO_OUTDATED = 8,       /* another process is that node: this one runs from a copy */
+    HELLO_EARLY = 9,          /* an earlier process of its node may still run: again in a moment */
+    HELLO_REMOVED = 10,       /* its node was removed from the cluster */
+    HELLO_NO_TLS = 11,        /* the server encrypts nothing between nodes */
+    HELLO_OTHER_HISTORY = 12, /* net/history.h */
     HELLO_VERDICTS,
 };
 
@@ -91,7 +92,8 @@ struct hello {
     net_endpoint target; /* server: whom the client wants */
     uint32_t node;
     uint32_t incarnation;
-    uint64_t life; /* 0: it does not say */
+    uint64_t life;    /* 0: it does not say */
+    uint64_t history; /* HISTORY_NONE: it is a client that takes any */
     struct loop_addr advertise;
 
     /* Private. */

@@ -8,6 +8,7 @@
  *   shake.c     moves the bytes of one handshake
  *   peer.c      our connections to endpoints: attempts, back-off
  *   local.c     calls between nets of one process
+ *   presence.c  what connections say about a node's process
  *   acceptor.c  the node's port
  */
 
@@ -256,7 +257,7 @@ struct shake {
     struct net_tls *tls;  /* server: if the client begins with it */
     uint64_t token;       /* server: that the client has shown (net/token.h); 0: none */
     const uint8_t *first; /* where the bytes come that are received */
-    bool busy, came, sending;
+    bool busy, came, sending, has_received;
     int error;
     struct task *task;
 };
@@ -292,6 +293,16 @@ struct refusal {
 /* Is it to be told? The same again once a minute only. */
 bool refusal_is_news(struct refusal *last, const struct hello *h, uint64_t now);
 
+struct presence {
+    uint64_t closed_ns,
+        reset_ns; /* when the other end last did that; 0: not since one was opened */
+    uint32_t conns;
+};
+
+void presence_add(const struct conn *c);
+void presence_note_end(const struct conn *c, int64_t result); /* of its last send or receive */
+void presence_remove(const struct conn *c);
+
 struct peer {
     struct net *net;
     net_endpoint endpoint;
@@ -315,6 +326,7 @@ struct peer {
     uint64_t backoff_ns;
     uint64_t not_before_ns;
     struct refusal refusal;
+    struct presence presence;
     uint64_t no_rdma_until_ns;
 
     /* The way back from TCP to RDMA, in PEER_UP. */

@@ -165,6 +165,11 @@ void net_set_incarnation(struct net *n, uint32_t incarnation)
     n->config.incarnation = incarnation;
 }
 
+uint64_t net_history(const struct net *n)
+{
+    return n->config.identity.history;
+}
+
 void net_withdraw(struct net *n)
 {
     atomic_store(&n->withdrawn, true);

@@ -220,15 +220,38 @@ bool refusal_is_news(struct refusal *last, const struct hello *h, uint64_t now)
     return true;
 }
 
+/* A client stays in the history of the first node that welcomes it. Its other attempts may have begun
+ * before that, and older releases compare nothing, so we do not rely on the server's verdict. */
+static bool attempt_meets_rival(struct attempt *a)
+{
+    const struct hello *h = &a->shake.hello;
+    uint64_t *ours = &a->net->config.identity.history;
+
+    if (h->state == HELLO_WELCOMED && *ours == HISTORY_NONE)
+        *ours = h->history;
+    if (h->verdict == HELLO_NEEDS_TLS || h->history == HISTORY_NONE || *ours == HISTORY_NONE)
+        return false;
+    return h->history != *ours;
+}
+
 static void attempt_judge(struct attempt *a)
 {
+    const struct net_config *config = &a->net->config;
     const struct hello *h = &a->shake.hello;
     char endpoint[NET_ENDPOINT_STR], addr[LOOP_ADDR_STR];
 
     loop_addr_format(&a->addr, addr, sizeof(addr));
     net_endpoint_str(a->endpoint, endpoint);
+    if (attempt_meets_rival(a)) {
+        if (refusal_is_news(&a->peer->refusal, h, loop_now(net_loop(a->net))))
+            log_warn("net", "handshake refused: %s self=%s peer=%s addr=%s",
+                     hello_verdict_text(HELLO_OTHER_HISTORY), a->net->name, endpoint, addr);
+        if (config->rival != NULL && h->node != 0)
+            config->rival(config->arg, &(struct net_rival){h->history, h->node, a->addr});
+        attempt_finish(a, -EPIPE);
+        return;
+    }
     if (h->state == HELLO_WELCOMED) {
-        const struct net_config *config = &a->net->config;
         int error = hello_ask(h, a->endpoint, config->judge, config->arg);
         if (error == -ESTALE && refusal_is_news(&a->peer->refusal, h, loop_now(net_loop(a->net))))
             log_warn("net", "%s runs from a copy of its node's directory addr=%s", endpoint, addr);
@@ -655,6 +678,14 @@ void net_want(struct net *n, net_endpoint peer, bool wanted)
 
     p->wanted = wanted;
     loop_wake(net_loop(n), &p->task);
+}
+
+void net_disconnect(struct net *n, net_endpoint peer)
+{
+    struct peer *p = peer_get(n, peer);
+
+    if (p->conn != NULL)
+        conn_lose(p->conn, 0, NULL);
 }
 
 void net_link(struct net *n, net_endpoint peer, struct net *other)

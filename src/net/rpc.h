@@ -42,6 +42,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "io/loop.h"
+#include "net/history.h"
 
 enum {
     NET_BODY_MAX = 512 << 10, /* bytes of a frame's body */
@@ -92,6 +93,7 @@ struct net_identity {
     uint32_t node;               /* 0: none yet */
     struct loop_addr advertise;  /* told to peers in the hello; all zero: not a server */
     uint64_t life;               /* random, of this process; 0: it is no node */
+    uint64_t history;            /* HISTORY_NONE: that of the first node that it meets */
     uint16_t version;            /* the highest that it knows; 0: NET_VERSION */
     struct net_tls *tls;         /* net/tls.h; NULL: nothing is encrypted */
     struct net_removed *removed; /* net/removed.h; NULL: nobody was */
@@ -104,6 +106,13 @@ struct net_claim {
     uint32_t starts; /* how often it was started: the incarnation of its control endpoint */
     uint64_t life;   /* of its process; 0: it does not say, as programs of release 0.1 */
     struct loop_addr advertise;
+};
+
+/* A process that knows the cluster's secret, but is of another history. */
+struct net_rival {
+    uint64_t history;
+    uint32_t node; /* 0: it is a client */
+    struct loop_addr addr;
 };
 
 struct net_config {
@@ -135,6 +144,7 @@ struct net_config {
     /* Optional: is a control endpoint that we have connected to who it says? Otherwise the
      * connection is closed. See the acceptor's. */
     int (*judge)(void *arg, const struct net_claim *claim);
+    void (*rival)(void *arg, const struct net_rival *rival); /* optional: one has refused us */
     void *arg;
 };
 
@@ -169,6 +179,19 @@ void net_kick(struct net *n);
 /* Keep a connection to `peer` up from now on, to save latency and to hear peer_lost; or stop doing
  * so. */
 void net_want(struct net *n, net_endpoint peer, bool wanted);
+
+/* Closes our connection to `peer`, if there is one, so that the next call needs a new one. */
+void net_disconnect(struct net *n, net_endpoint peer);
+
+uint64_t net_history(const struct net *n);
+
+/* Of a node's control endpoint, whoever began the connections. */
+enum net_presence {
+    NET_ABSENT,    /* it has closed them, they have timed out, or there never were any */
+    NET_CONNECTED, /* one is open */
+    NET_RESET,     /* they were reset, and none was closed in order: a firewall may have done it */
+};
+enum net_presence net_presence(struct net *n, uint32_t node);
 
 /* That node was removed from the cluster: no net of this process talks with it any more. */
 void net_shut_out(struct net *n, uint32_t node);
@@ -320,6 +343,7 @@ struct net_acceptor_config {
     /* Optional: may this control endpoint take part? 0; -ESTALE: no, another process is that node;
      * -EAGAIN: not yet. */
     int (*judge)(void *arg, const struct net_claim *claim);
+    void (*rival)(void *arg, const struct net_rival *rival); /* optional: we have refused one */
     void *arg;
 };
 

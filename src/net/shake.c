@@ -18,6 +18,7 @@ void shake_init(struct shake *s, struct loop *loop, struct loop_conn *conn, stru
     loop_op_init(&s->op, shake_on_done);
     s->tls = tls;
     s->token = 0;
+    s->has_received = false;
     s->busy = false;
     s->came = false;
     s->error = 0;
@@ -49,6 +50,7 @@ static void shake_read(struct shake *s, uint32_t len)
 static void shake_take(struct shake *s)
 {
     s->came = false;
+    s->has_received |= !s->sending && s->op.result > 0;
     if (s->op.result < 0)
         s->error = (int)s->op.result;
     else if (s->sending)
