@@ -1,11 +1,12 @@
 /*
- * Inside struct meta: one object on the control loop, in five files.
+ * Inside struct meta: one object on the control loop, in these files.
  *
  *   meta.c        life, maps, where commands go, entries, registration of this start
  *   meta_serve.c  requests of other nodes, of clients, of joiners
  *   meta_beat.c   heartbeats and reports to the leader
  *   meta_lead.c   the duties, while this node leads
  *   meta_copies.c who speaks for a node
+ *   refusals.c    what a refused connection proves
  */
 
 #ifndef META_INTERNAL_H
@@ -57,6 +58,12 @@ struct meta_contact {
     struct loop_addr addr;
     uint32_t node;
     uint32_t incarnation; /* of who was heard */
+};
+
+/* A series of refusals from one node. */
+struct meta_refusals {
+    uint64_t first_ns, last_ns;
+    bool is_blocked; /* it has run meanwhile */
 };
 
 /* An entry under way. */
@@ -151,6 +158,7 @@ struct meta {
     uint8_t *linked; /* by node id: we are connected; what there is to go by without a leader */
     uint64_t alive_revision; /* the leader's then */
     struct reports reports;
+    struct meta_refusals refusals[META_NODES_MAX + 1]; /* by node id */
     struct lives lives;
     struct meta_call copied; /* tells the cluster of a copy */
     bool copied_busy;
@@ -196,9 +204,11 @@ void meta_beat_close(struct meta *m);
 void meta_s3_run(struct meta *m, uint64_t now); /* s3.c */
 void meta_beat_run(struct meta *m, uint64_t now);
 void meta_beat_handle(struct meta *m, struct rpc_request *req);
-/* An attempt to reach it has failed. */
-void meta_miss(struct meta *m, uint32_t node, uint64_t now);
 void meta_report_handle(struct meta *m, struct rpc_request *req);
+
+/* refusals.c */
+bool meta_may_have_exited(struct meta *m, uint32_t node);
+void meta_note_refusal(struct meta *m, uint32_t node); /* of a connection from this process */
 
 /* meta_lead.c */
 void meta_lead_open(struct meta *m);

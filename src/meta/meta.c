@@ -166,6 +166,8 @@ static void publish_step(struct task *task)
     struct map *map;
     struct pack rows;
 
+    if (!m->stopped && meta_state_level(m->state) >= META_LEVEL_HISTORY)
+        raft_core_anchor_log(m->raft);
     if (m->stopped || revision == 0 || (old != NULL && revision <= old->revision))
         return;
     pack_init_growing(&rows);
@@ -424,6 +426,7 @@ void meta_peer_up(struct meta *m, net_endpoint e, uint32_t incarnation)
     if (net_endpoint_kind(e) != NET_CONTROL || net_endpoint_id(e) > META_NODES_MAX)
         return;
     m->linked[net_endpoint_id(e)] = 1;
+    m->refusals[net_endpoint_id(e)] = (struct meta_refusals){0};
     duties_peer_up(&m->duties, (uint32_t)net_endpoint_id(e));
 }
 
@@ -439,12 +442,16 @@ void meta_peer_lost(struct meta *m, net_endpoint e, uint32_t incarnation, int wh
     if (net_endpoint_kind(e) != NET_CONTROL || net_endpoint_id(e) > META_NODES_MAX)
         return;
     m->linked[net_endpoint_id(e)] = 0;
-    duties_peer_lost(&m->duties, now, (uint32_t)net_endpoint_id(e), why);
-    if (why == -ETIMEDOUT && reach_has(&m->missed, (uint32_t)net_endpoint_id(e), now))
-        meta_miss(m, (uint32_t)net_endpoint_id(e), now);
+    const uint32_t node = (uint32_t)net_endpoint_id(e);
     if (why == -ECONNREFUSED)
-        raft_core_peer_refused(m->raft, (uint32_t)net_endpoint_id(e));
-    else if (why != 0 && net_endpoint_id(e) == m->leader)
+        meta_note_refusal(m, node);
+    if (meta_may_have_exited(m, node))
+        duties_peer_lost(&m->duties, now, node, why);
+    if (why == -ETIMEDOUT && reach_has(&m->missed, node, now))
+        meta_miss(m, node, now);
+    if (why == -ECONNREFUSED)
+        raft_core_peer_refused(m->raft, node);
+    else if (why != 0 && node == m->leader)
         net_kick(m->config.net); /* is its process still there? */
     loop_wake(m->config.loop, &m->tick);
 }

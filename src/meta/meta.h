@@ -137,6 +137,10 @@ void meta_init_cluster(struct meta *m, const uint8_t cluster[16], uint32_t repli
 void meta_peer_up(struct meta *m, net_endpoint e, uint32_t incarnation);
 void meta_peer_lost(struct meta *m, net_endpoint e, uint32_t incarnation, int why);
 
+/* Our link to that node does not work. While this is repeated every few seconds, the leader keeps
+ * primaries and volumes on the nodes with the fewest such links. */
+void meta_miss(struct meta *m, uint32_t node, uint64_t now);
+
 /* For `judge` of the control net and of the acceptor (lives.h). If somebody runs from a copy, the
  * whole cluster is told by the setting META_COPY_SETTING. */
 int meta_judge(struct meta *m, const struct net_claim *claim);

@@ -415,17 +415,27 @@ void meta_miss(struct meta *m, uint32_t node, uint64_t now)
 
 /* ---- Reports ---- */
 
+/* 0: the OSD is unknown. */
+static uint32_t node_of_osd(struct meta *m, uint32_t id)
+{
+    const struct map_osd *osd = meta_map(m) != NULL ? map_osd(meta_map(m), id) : NULL;
+
+    return osd != NULL ? osd->node : 0;
+}
+
 static uint32_t report_receiver(void *arg, const struct report *r)
 {
     struct meta *m = arg;
     uint32_t leader = meta_leader(m);
+    const uint32_t node = node_of_osd(m, r->osd);
 
     if (!r->refused) {
-        const struct map_osd *osd = meta_map(m) != NULL ? map_osd(meta_map(m), r->osd) : NULL;
-        if (osd != NULL)
-            meta_miss(m, osd->node, loop_now(m->config.loop));
+        meta_miss(m, node, loop_now(m->config.loop));
         return 0;
     }
+    meta_note_refusal(m, node);
+    if (!meta_may_have_exited(m, node))
+        return 0;
     if (leader != 0 && leader != m->config.node)
         return leader;
     duties_report(&m->duties, r->osd, r->incarnation, r->refused);
@@ -446,7 +456,8 @@ void meta_report_handle(struct meta *m, struct rpc_request *req)
         rpc_reply_status(req, -EPROTO);
         return;
     }
-    duties_report(&m->duties, osd, incarnation, refused);
+    if (meta_may_have_exited(m, node_of_osd(m, osd)))
+        duties_report(&m->duties, osd, incarnation, refused);
     loop_wake(m->config.loop, &m->tick);
     rpc_reply_status(req, 0);
 }

@@ -108,13 +108,13 @@ bool osd_pg_has_heard(const struct osd_pg *pg, uint32_t osd, uint64_t since_ns)
 static void lease_note_silence(struct osd_lease_call *c)
 {
     const uint64_t wait_ns = OSD_SILENT * c->osd->lease_ns / OSD_LEASE_WAITS;
+    const bool has_failed = c->call.status == -EPIPE || c->call.status == -ECONNREFUSED;
 
-    if ((c->call.status != -ETIMEDOUT && c->call.status != -EPIPE) || c->call.answered) {
+    if ((c->call.status != -ETIMEDOUT && !has_failed) || c->call.answered) {
         memset(c->unanswered_ns, 0, sizeof(c->unanswered_ns));
         return;
     }
-    if (c->call.status == -EPIPE && c->unanswered_ns[0] != 0 &&
-        c->sent_ns < c->unanswered_ns[0] + wait_ns)
+    if (has_failed && c->unanswered_ns[0] != 0 && c->sent_ns < c->unanswered_ns[0] + wait_ns)
         return;
     memmove(c->unanswered_ns + 1, c->unanswered_ns, (OSD_SILENT - 1) * sizeof(c->unanswered_ns[0]));
     c->unanswered_ns[0] = c->sent_ns;

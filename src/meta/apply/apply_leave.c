@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/text.h"
+#include "meta/level.h"
 #include "meta/state/state_internal.h"
 
 static bool osd_find(struct meta_state *s, uint32_t osd, struct map_osd *o, struct meta_result *r)
@@ -368,6 +369,14 @@ static void skip_owners(struct meta_state *s)
     }
 }
 
+/* A disk that only the lost voters knew then counts as removed, and cannot pass for a new one. */
+static void skip_osds(struct meta_state *s)
+{
+    const uint32_t spare = (META_OSDS_MAX - s->cluster.osd_last) / 16;
+
+    s->cluster.osd_last += spare < SKIPPED_FEW ? spare : SKIPPED_FEW;
+}
+
 /* Disks may have objects, versions and records of requests under numbers that only the lost voters knew of.
  * Given again, they would show in a new image, outrank newer writes, or pass for them. */
 void apply_numbers_skip(struct meta_state *s, const struct meta_command *c, struct meta_result *r)
@@ -392,6 +401,8 @@ void apply_numbers_skip(struct meta_state *s, const struct meta_command *c, stru
     if (s->cluster.pool_last != 0) /* else the default pool is still to come */
         s->cluster.pool_last += SKIPPED_FEW;
     skip_owners(s);
+    if (s->cluster.feature_level >= META_LEVEL_HISTORY)
+        skip_osds(s);
     state_sessions_clear_clean(s);         /* the lost entries may have changed them */
     s->cluster.volume_last += SKIPPED_FEW; /* NFS clients have handles */
     state_cluster_changed(s);

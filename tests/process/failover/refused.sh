@@ -1,5 +1,5 @@
 #!/bin/bash
-# A node whose address refuses connections while it lives, as behind a firewall: it is taken for dead, others
+# A node whose address refuses connections while it lives, behind a proxy: it is not taken for dead, others
 # serve in its place, and its disk comes back by itself when it is reached again.
 #
 #   tests/process/failover/refused.sh BUILD_DIR
@@ -72,17 +72,28 @@ qemu-io -f raw -c "write -P 1 0 32M" "$image" | grep -q "wrote" || fail "the ima
 
 lives() { grep -c 'msg="\?was declared dead and lives' "$dir/n3.log" || true; }
 process=$(cat "$dir/n3/pid")
-for round in 2 3; do
-    before=$(lives)
-    door_shut
-    dead() { [ "$(lives)" -gt "$before" ]; }
-    until_true 20 dead || fail "node 3 refuses connections, and nobody takes it for dead"
-    qemu-io -f raw -c "write -P $round 0 16M" "$image" | grep -q "wrote" || fail "no writes while node 3 is not reached"
-    sleep 3
-    [ $(($(lives) - before)) -le 4 ] || fail "its disk comes back without a rest: $before, then $(lives)"
+writes() { timeout 40 qemu-io -f raw -c "write -P $1 0 16M" "$image" | grep -q "wrote" || fail "no writes while node 3 is not reached"; }
+returns() {
     door_open
     until_true 60 whole 1 || { cli 1 status; fail "node 3 is reached again, but not every PG is whole"; }
-done
+}
+door_shut
+writes 2
+sleep 3
+[ "$(lives)" = 0 ] || fail "a proxy that refuses connections gets a live OSD declared dead"
+returns
+
+# If it has also been silent until its connections timed out, nothing tells it from a dead node.
+kill -STOP "$process"
+sleep 5
+door_shut
+is_dead() { cli 1 meta dump | jq -e 'any(.osd[]; .dead_incarnation > 0)'; }
+until_true 20 is_dead || true
+kill -CONT "$process"
+has_noticed() { [ "$(lives)" -gt 0 ]; }
+until_true 20 has_noticed || fail "node 3 was silent and refused connections, and nobody took it for dead"
+writes 3
+returns
 [ "$process" = "$(cat "$dir/n3/pid")" ] || fail "node 3 was started again"
 
 # What it has is what was written meanwhile: it serves alone with one other.
@@ -92,4 +103,3 @@ kill -KILL "$first"
 wait "$first" 2>/dev/null || true
 qemu-io -f raw -c "read -P 3 0 16M" -c "read -P 1 16M 16M" "$image" >"$dir/read.out" 2>&1 || { cat "$dir/read.out"; fail "node 3 cannot be read from"; }
 ! grep -q "failed" "$dir/read.out" || fail "node 3 reads other data"
-echo "its disk had $(lives) lives more, in one process"

@@ -1995,6 +1995,50 @@ static void an_osd_whose_host_is_silent_is_down_after_a_while_and_not_dead(void 
     an_osd_that_is_lost(true);
 }
 
+static void an_osd_that_refuses_connections_but_stays_connected_is_not_dead(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open_with_osds(&w, 24);
+    struct node *leader = await_leader(&w), *blocked = a_follower(&w);
+
+    net_acceptor_close_listener(blocked->acceptor);
+    net_disconnect(leader->net, net_endpoint_make(NET_CONTROL, blocked->id));
+    for (uint32_t i = 0; i < 30; i++) {
+        struct meta_access *access = meta_access(w.nodes[1 + i % 3].meta);
+        access->report(access, blocked->id, blocked->starts, true);
+        pass_ms(&w, 200);
+    }
+    const struct map *map = meta_map(leader->meta);
+    assert_true(map_osd(map, blocked->id)->up);
+    assert_int_equal(map_osd(map, blocked->id)->dead_incarnation, 0);
+    for (uint32_t i = 0; i < PGS; i++)
+        assert_int_not_equal(map->pgs[i].primary, blocked->id);
+
+    node_crash(blocked, false);
+    assert_true(within(&w, 4000, osd_is_down, &(struct wait_osd){&w, blocked->id}));
+    assert_int_equal(map_osd(meta_map(leader->meta), blocked->id)->dead_incarnation, 0);
+    world_deinit(&w);
+}
+
+/* A log of an earlier level may go back to a program that does not maintain the anchor. */
+static void the_log_is_anchored_only_from_its_feature_level(void **unused)
+{
+    (void)unused;
+    for (uint16_t level = META_LEVEL_HISTORY - 1; level <= META_LEVEL_HISTORY; level++) {
+        struct world w;
+        uint8_t anchor[8];
+        world_init(&w, 25, 1);
+        w.nodes[1].level = level;
+        world_found(&w);
+        pass_ms(&w, 2000);
+        assert_int_equal(
+            sim_disk_peek(w.nodes[1].host, "node/raft/term", 32, anchor, sizeof(anchor)), 0);
+        assert_int_equal(get_u64(anchor), level == META_LEVEL_HISTORY);
+        world_deinit(&w);
+    }
+}
+
 static void a_new_leader_blames_nobody_for_the_time_before_it(void **unused)
 {
     (void)unused;
@@ -2462,6 +2506,8 @@ int main(void)
         cmocka_unit_test(a_client_that_missed_more_than_is_remembered_gets_everything),
         cmocka_unit_test(an_osd_whose_process_is_killed_is_dead_at_once),
         cmocka_unit_test(an_osd_whose_host_is_silent_is_down_after_a_while_and_not_dead),
+        cmocka_unit_test(an_osd_that_refuses_connections_but_stays_connected_is_not_dead),
+        cmocka_unit_test(the_log_is_anchored_only_from_its_feature_level),
         cmocka_unit_test(a_new_leader_blames_nobody_for_the_time_before_it),
         cmocka_unit_test(a_new_leader_notices_at_once_that_a_node_outside_raft_was_killed),
         cmocka_unit_test(a_client_can_neither_speak_for_a_node_nor_stop_the_cluster),
