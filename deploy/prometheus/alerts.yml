@@ -165,7 +165,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "A link between nodes drops full-size packets, so writes hang. `skerry status` names the link: give its hosts and switch ports the same MTU."
+          summary: "A link between nodes drops full-size packets, so a node is left out and its clients hang. `skerry status` names the link: give its hosts and switch ports the same MTU."
 
       - alert: SkerryNodeDirectoryLow
         expr: max by (cluster) (skerry_cluster_health_check{code="NODE_DIR_FULL"}) > 0

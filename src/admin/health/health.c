@@ -65,15 +65,15 @@ const struct health_code health_codes[] = {
      "A node is running, but others have been unable to connect to it for 10 s. Recovery and "
      "clients that need its disks may wait. The message names each link, with the address and "
      "port.",
-     "A firewall drops incoming connections, a route is missing, or the node advertises an "
+     "A firewall drops or resets new connections, a route is missing, or the node advertises an "
      "address that the others cannot reach.",
      "Allow TCP to that port from all nodes: for example `ufw allow 7400/tcp`, or `firewall-cmd "
      "--permanent --add-port=7400/tcp && firewall-cmd --reload`. On that host, `ss -ltn` shows "
      "where the node listens. No restart is needed."},
     {"LINK_MTU", STATUS_WARN,
      "Small packets get from one node to another, but packets as large as the sender's MTU are "
-     "lost. Heartbeats pass while writes and recovery hang, and a running node may be shown as "
-     "down.",
+     "lost. Writes go on without the node behind that link, if enough replicas remain. Its own "
+     "clients wait, and it may be shown as down.",
      "The hosts use jumbo frames, and a switch port, bond, VLAN or tunnel between them has a "
      "lower MTU. A node that appears in every link is the one behind that port.",
      "Raise the MTU on that device, or lower it on all hosts: `ip link set DEVICE mtu 1500`, and"
@@ -108,6 +108,14 @@ const struct health_code health_codes[] = {
      "Delete the copy at the listed address. If the original is gone, run `skerry node remove NODE "
      "--lost` and rejoin the host; it can keep its disks. Then run `skerry health mute "
      "NODE_COPIED`."},
+    {"HISTORY_SPLIT", STATUS_WARN,
+     "The listed nodes or clients have a cluster state from the other side of a `skerry recover`. "
+     "Their connections are refused, so that the two states cannot mix, and their I/O waits.",
+     "They kept running during the recovery, lost nodes have come back, or two nodes were "
+     "recovered.",
+     "Restart the nodes and mappings that have the old state: a node adopts the recovered one "
+     "within 20 s, unless its side has had a quorum meanwhile. In that case, choose one side. Stop "
+     "the other's nodes, run `skerry node remove NODE --lost` for each, and rejoin their hosts."},
     {"WRITES_LOST", STATUS_WARN,
      "In the last day, a host lost cached writes to an image with `--cache writeback`. The "
      "writer's next flush fails with an I/O error; data flushed earlier is safe. The message names "

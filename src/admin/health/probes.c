@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "base/pool.h"
 #include "io/route.h"
+#include "meta/level.h"
 
 enum {
     PROBE_KIND_REPORT = 152,  /* of the control endpoint: a report -> a report */
@@ -16,6 +17,7 @@ enum {
     DEADLINE_MS = 5000,      /* a connection that is blocked has been closed by then */
     FAULT_ROUNDS = 3,
     FAULT_MS = 7000,
+    KNOCK_RUNS_MIN = 10, /* between knocks at one node */
 
     PADDING_MAX = 16 << 10,
     HEADERS_MAX = 256, /* IP, TCP, TLS and the frame */
@@ -40,6 +42,9 @@ struct probe_peer {
 
     enum link_fault outcome; /* of the last `rounds` rounds, which ended in this time: */
     uint64_t rounds, first_ns, last_ns;
+
+    struct loop_op knock;
+    bool is_knocking, knock_failed;
 
     bool is_old; /* its release does not probe */
     struct peer_report report;
@@ -68,12 +73,17 @@ static void probe_on_done(struct rpc_call *call)
     loop_wake(peer->probes->loop, &peer->task);
 }
 
+static net_endpoint probe_endpoint(const struct probe_peer *peer)
+{
+    return net_endpoint_make(NET_CONTROL, probe_ids | peer->node);
+}
+
 static void probe_send(struct probe_peer *peer, enum probe_state state, struct slice body)
 {
     check(state == peer->state + 1);
     peer->state = state;
     peer->call =
-        (struct rpc_call){.to = net_endpoint_make(NET_CONTROL, probe_ids | peer->node),
+        (struct rpc_call){.to = probe_endpoint(peer),
                           .kind = state == PROBE_REPORT ? PROBE_KIND_REPORT : PROBE_KIND_PADDING,
                           .pg = peer->node, /* another node may have taken over its address */
                           .body = body,
@@ -167,6 +177,38 @@ static bool probe_has_fault(const struct probe_peer *peer)
                FAULT_MS * NS_PER_MS + (peer->outcome == LINK_UNREACHABLE ? doubt_ns : 0);
 }
 
+static void probe_start(struct probe_peer *peer)
+{
+    if (peer->knock_failed)
+        net_disconnect(peer->probes->net, probe_endpoint(peer));
+    peer->knock_failed = false;
+    probe_send(peer, PROBE_REPORT, peer_report_put(&peer->probes->own, peer->body));
+}
+
+/* ---- New connections ---- */
+
+static void knock_on_done(struct loop_op *op)
+{
+    struct probe_peer *peer = container_of(op, struct probe_peer, knock);
+
+    peer->is_knocking = false;
+    peer->knock_failed = op->result < 0;
+    if (op->result >= 0)
+        loop_conn_close(op->conn);
+}
+
+static void knock_start(struct probe_peer *peer)
+{
+    struct loop_addr addr;
+
+    if (peer->is_knocking || peer->rounds == 0 || peer->outcome != LINK_OK ||
+        meta_resolve(peer->probes->meta, net_endpoint_make(NET_CONTROL, peer->node), &addr) < 0)
+        return;
+    peer->is_knocking = true;
+    loop_op_init(&peer->knock, knock_on_done);
+    loop_connect(peer->probes->loop, &peer->knock, &addr);
+}
+
 /* ---- All nodes ---- */
 
 static struct probe_peer *probes_peer(struct probes *p, uint32_t node)
@@ -197,6 +239,8 @@ static void probes_judge(struct probes *p, const struct map_node *n)
     }
     if (probe_has_fault(peer) && p->own.links_count < PEER_REPORT_LINKS_MAX)
         p->own.links[p->own.links_count++] = (struct faulty_link){n->id, peer->outcome, peer->mtu};
+    if (probe_has_fault(peer) && peer->outcome == LINK_DROPS_LARGE)
+        meta_miss(p->meta, n->id, loop_now(p->loop));
     if (!meta_node_is_up(p->meta, n->id))
         return;
     if (!is_recent(p, peer->report_ns))
@@ -221,6 +265,16 @@ static void probes_list_reports(struct probes *p)
     }
 }
 
+/* Older releases would log each knock as a failed handshake. */
+static void probes_knock(struct probes *p, const struct map *m)
+{
+    const uint32_t cycle = m->nodes_count > KNOCK_RUNS_MIN ? m->nodes_count : KNOCK_RUNS_MIN;
+    const uint64_t turn = (p->runs++ + p->own.node) % cycle;
+
+    if (m->level >= META_LEVEL_LINKS && turn < m->nodes_count && is_probed(p, &m->nodes[turn]))
+        knock_start(probes_peer(p, m->nodes[turn].id));
+}
+
 void probes_run(struct probes *p)
 {
     const struct map *m = meta_map(p->meta);
@@ -240,8 +294,11 @@ void probes_run(struct probes *p)
             continue;
         struct probe_peer *peer = probes_peer(p, m->nodes[i].id);
         if (peer->state == PROBE_IDLE && loop_now(p->loop) >= peer->due_ns)
-            probe_send(peer, PROBE_REPORT, peer_report_put(&p->own, peer->body));
+            probe_start(peer);
     }
+    if (m != NULL)
+        probes_knock(p, m);
+    rivals_expire(&p->rivals, count, loop_now(p->loop));
     probes_list_reports(p);
 }
 

@@ -12,7 +12,11 @@
  *
  * Any answer counts, so releases that do not know these calls are probed too. Reports travel both
  * ways, so a node behind a firewall learns of it. Probes have their own connection, because a lost
- * one blocks everything behind it. They only inform: no decision of the cluster depends on them.
+ * one blocks everything behind it. A link that drops large packets is reported to the leader as broken.
+ *
+ * A firewall may spare established connections. So at most once a second, we *knock* at one node: a TCP
+ * connect, which its kernel answers however busy the node is. If that fails, the probes' connection is
+ * closed, and the next rounds show whether a new one can be made.
  *
  * Threading: the control loop. Memory: about 2 KiB for each node.
  */
@@ -21,6 +25,7 @@
 #define ADMIN_HEALTH_PROBES_H
 
 #include "admin/health/peer_report.h"
+#include "admin/health/rivals.h"
 #include "meta/meta.h"
 #include "net/removed.h"
 
@@ -31,6 +36,8 @@ struct probes {
     struct meta *meta;
     uint64_t silence_ns;    /* after which the leader takes a node for down */
     struct peer_report own; /* except for its links */
+    uint64_t history;
+    struct rivals rivals; /* the owner adds to them */
 
     /* As of probes_run(). */
     const struct peer_report *reports[NET_NODES_MAX]; /* recent ones and ours, ordered by node */
@@ -41,6 +48,7 @@ struct probes {
     uint64_t period_ns;   /* between rounds */
 
     /* Private. */
+    uint64_t runs;
     struct probe_peer *peers[NET_NODES_MAX + 1]; /* by node */
 };
 

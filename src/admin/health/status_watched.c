@@ -102,13 +102,49 @@ static void check_links(const struct status_input *in, struct status_report *r)
     }
 }
 
+static void check_rivals(const struct status_input *in, struct status_report *r)
+{
+    const struct rivals *rivals = &in->probes->rivals;
+    char list[STATUS_LIST_MAX] = "", text[STATUS_TEXT_MAX], addr[LOOP_ADDR_STR];
+    bool has_newer = false, has_peer = false;
+
+    if (rivals->count == 0)
+        return;
+    for (uint32_t i = 0; i < rivals->count; i++) {
+        const struct net_rival *who = &rivals->list[i].who;
+        const struct node_name name = name_of(in->map, who->node);
+        loop_addr_format(&who->addr, addr, sizeof(addr));
+        snprintf(text, sizeof(text), "%s at %s", who->node != 0 ? name.text : "a client", addr);
+        status_list(list, text);
+        if (history_is_newer(who->history, in->probes->history))
+            has_newer = true;
+        else if (who->node != 0 && !history_is_newer(in->probes->history, who->history))
+            has_peer = true;
+    }
+    struct status_check *c = status_add(r, "HISTORY_SPLIT", STATUS_WARN);
+    c->count = rivals->count;
+    snprintf(c->message, sizeof(c->message), "skerry recover has separated this node from %s",
+             list);
+    str_copy(c->action, sizeof(c->action),
+             has_newer ? "if this side has no quorum, restart this node to adopt the recovered "
+                         "state; else see skerry health explain HISTORY_SPLIT"
+             : has_peer
+                 ? "two nodes were recovered: stop one, run skerry node remove NODE --lost on the "
+                   "other, and rejoin that host"
+                 : "restart them; if one stays listed, see skerry health explain HISTORY_SPLIT");
+}
+
 void status_blame_links(struct status_report *r)
 {
     static const char *const symptoms[] = {"NO_QUORUM",    "NODE_DOWN",  "VOTER_STUCK",
                                            "OSD_DOWN",     "PG_BLOCKED", "PG_DEGRADED",
                                            "PG_MISPLACED", "NO_PARITY"};
     const struct status_check *cause = status_find(r, "LINK_MTU");
+    const struct status_check *split = status_find(r, "HISTORY_SPLIT");
+    struct status_check *no_quorum = status_find(r, "NO_QUORUM");
 
+    if (split != NULL && no_quorum != NULL) /* its own advice would be another recovery */
+        str_copy(no_quorum->action, sizeof(no_quorum->action), "resolve HISTORY_SPLIT first");
     if (cause == NULL)
         cause = status_find(r, "NODE_UNREACHABLE");
     for (size_t i = 0; i < COUNT_OF(symptoms) && cause != NULL; i++) {
@@ -262,6 +298,7 @@ void status_check_watched(const struct status_input *in, struct status_report *r
 {
     if (in->probes != NULL) {
         check_links(in, r);
+        check_rivals(in, r);
         check_dirs(in, r);
         check_io_flushers(in, r);
         check_log_devices(in, r);

@@ -1,8 +1,9 @@
 #!/bin/bash
 # Four hosts with an MTU of 9000 on one switch. A new host's firewall drops the node's port; later a switch port has
-# an MTU of 1500. Status names both faults. Needs root.
+# an MTU of 1500. Status names both faults, and writes go on. Other scenarios have firewalls that send resets, or spare
+# established connections. Needs root.
 #
-#   tests/process/health/links.sh BUILD_DIR
+#   tests/process/health/links.sh BUILD_DIR [SCENARIOS]
 if [ -z "${SKERRY_OWN_HOSTS:-}" ]; then
     unshare --net --mount true 2>/dev/null || { echo "skipped: namespaces are refused"; exit 77; }
     SKERRY_OWN_HOSTS=1 exec unshare --net --mount "$0" "$@"
@@ -11,7 +12,7 @@ fi
 . "$(dirname "$0")/../lib.sh"
 # shellcheck source=tests/process/health/checks.sh
 . "$(dirname "$0")/checks.sh"
-need jq ip iptables-legacy nsenter curl
+need jq ip iptables-legacy nsenter curl qemu-io
 
 mount -t tmpfs none /run
 mount -t tmpfs none /var/lib
@@ -20,7 +21,7 @@ ask() { "$skerry" --admin "$dir/n$1.sock" "${@:2}"; }
 has_metric() { on 1 curl -s --noproxy '*' http://127.0.0.1:7409/metrics | has "^skerry_cluster_health_check{code=\"$1\"} [1-9]"; }
 start() {
     nsenter --net="/run/netns/host$1" "$skerry" node --dir "$dir/n$1" --admin "$dir/n$1.sock" \
-        --nbd off --nfs off --s3 off --http 127.0.0.1:7409 >>"$dir/n$1.log" 2>&1 &
+        --nbd 127.0.0.1:10809 --nfs off --s3 off --http 127.0.0.1:7409 >>"$dir/n$1.log" 2>&1 &
     pids+=($!)
     until_true 30 ask "$1" osd list || fail "n$1 does not start"
 }
@@ -45,6 +46,8 @@ for k in 2 3; do
 done
 for k in 1 2 3; do ask $k disk add "$dir/disk$k" --size 256M >/dev/null; done
 expect_healthy 1 "the cluster does not become healthy"
+ask 1 image create data 16M >/dev/null
+io() { on "${2:-1}" timeout 60 qemu-io -f raw -c "$1 0 16M" nbd://127.0.0.1/data >/dev/null; }
 
 firewall_is_named() {
     mkdir "$dir/bin"
@@ -71,6 +74,9 @@ EOF
 mtu_is_named() {
     ip link set port3 mtu 1500
     SECONDS=0
+    io "write -P 1" || fail "writes hang on a link that drops large packets"
+    echo "writes go on after $SECONDS s"
+    io "read -P 1" || fail "reads fail on a link that drops large packets"
     for k in 1 2 3; do expect_check $k LINK_MTU "n1 to n3 .MTU 9000.*n2 to n3"; done
     echo "the MTU is named after $SECONDS s"
     status_is 1 'all(.checks[]; .message | test("n1 to n2|n2 to n1") | not)' || fail "a sound link is blamed"
@@ -78,6 +84,45 @@ mtu_is_named() {
     has_metric LINK_MTU || fail "no metric shows the MTU"
     ip link set port3 mtu 9000
     expect_healthy 1 "the warning outlasts the wrong MTU"
+}
+
+nobody_was_dead() { ask 1 meta dump | jq -e 'all(.osd[]; .dead_incarnation == 0)' >/dev/null; }
+
+resets_kill_no_osd() {
+    local reset=(-j REJECT --reject-with tcp-reset)
+    io "write -P 2" || fail "no first write"
+    on 3 iptables-legacy -A INPUT -p tcp --dport 7400 "${reset[@]}" || skip "no packet filter that sends resets"
+    expect_check 1 NODE_UNREACHABLE "n3 at 192.0.2.3:7400"
+    nobody_was_dead || fail "resets on its port get a live OSD declared dead"
+    io "read -P 2" || fail "reads hang on a node whose port is reset"
+    io "write -P 3" || fail "writes hang on a node whose port is reset"
+    on 3 iptables-legacy -A INPUT -p tcp "${reset[@]}"
+    expect_check 1 NODE_DOWN n3
+    io "write -P 4" || fail "writes hang on a node whose connections are all reset"
+    nobody_was_dead || fail "resets of all connections get a live OSD declared dead"
+    on 3 iptables-legacy -F INPUT
+    expect_healthy 1 "the warning outlasts the resets"
+}
+
+resets_between_followers_are_bypassed() {
+    local pair
+    mapfile -t pair < <(ask 1 -o json node list | jq '.[] | select(.leader | not) | .id')
+    for k in 0 1; do
+        on "${pair[k]}" iptables-legacy -A INPUT -p tcp --dport 7400 -s "192.0.2.${pair[1 - k]}" -j REJECT --reject-with tcp-reset
+    done
+    io "write -P 5" "${pair[1]}" || fail "writes hang on resets between two followers"
+    nobody_was_dead || fail "resets between two followers get a live OSD declared dead"
+    for k in 0 1; do on "${pair[k]}" iptables-legacy -F INPUT; done
+    expect_healthy 1 "the warning outlasts the resets between followers"
+}
+
+stateful_firewall_is_named() {
+    on 2 iptables-legacy -A INPUT -p tcp --syn --dport 7400 -j DROP || skip "no packet filter"
+    SECONDS=0
+    for k in 1 2; do expect_check $k NODE_UNREACHABLE "n1 to n2 at 192.0.2.2:7400" 60; done
+    echo "the stateful firewall is named after $SECONDS s"
+    on 2 iptables-legacy -F INPUT
+    expect_healthy 1 "the warning outlasts the stateful firewall"
 }
 
 silent_node_is_only_down() {
