@@ -237,6 +237,7 @@ static int join_run(struct join *j, struct problem *p)
     loop_wake(j->loop, &j->task);
     loop_run(j->loop);
     loop_halt(j->loop);
+    j->id->history = net_history(j->net);
     net_destroy(j->net);
     net_tls_destroy(net.identity.tls);
     return join_take(j, p);

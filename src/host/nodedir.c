@@ -148,8 +148,9 @@ static int dir_make(const char *dir)
 static bool dir_name_is_ours(const char *name)
 {
     static const char *const ours[] = {
-        ".",    "..",  "node.conf",    "joining",    "joining.new", "lock",
-        "raft", "osd", "identity.new", "lost+found", "authority",   "authority.new"};
+        ".",       "..",         "node.conf",    "joining",    "joining.new", "lock",
+        "raft",    "osd",        "identity.new", "lost+found", "authority",   "authority.new",
+        "history", "history.new"};
     for (size_t i = 0; i < COUNT_OF(ours); i++)
         if (strcmp(name, ours[i]) == 0)
             return true;

@@ -6,6 +6,7 @@
  *   incarnation   how often the node was started; durable before the node talks to anybody
  *   encrypted     there if all nodes know TLS
  *   authority     keys of certificates (net/keys.h), once they were replaced
+ *   history       there once the cluster has been recovered (host/history.h)
  *   outdated      there if the cluster has found out that this directory is an old copy
  *   pid           of the running node; removed by an orderly stop
  *   ports         JSON: where the node listens, kept so that a restart listens there again
@@ -43,6 +44,7 @@ struct identity {
     uint8_t cluster[16];
     uint8_t secret[32];
     uint64_t token; /* of a join: `secret` is only its own (net/token.h); 0: it is the cluster's */
+    uint64_t history;    /* of a join: that of the node which answered */
     uint8_t join_id[16]; /* makes the join idempotent */
     uint32_t node;
     char name[META_NAME_MAX];

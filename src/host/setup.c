@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "host/address.h"
+#include "host/history.h"
 #include "host/join.h"
 #include "host/token.h"
 #include "raft/core.h"
@@ -227,6 +228,11 @@ static int write_keys(const char *dir, const struct identity *id, struct problem
     return nodedir_write_keys(dir, &keys, p);
 }
 
+static int write_history(const char *dir, const struct identity *id, struct problem *p)
+{
+    return id->history > HISTORY_FIRST ? history_write(dir, id->history, HISTORY_CURRENT, p) : 0;
+}
+
 int setup_join(const char *dir, const char *token, const char *name, const char *listen,
                struct identity *id, struct problem *p)
 {
@@ -242,7 +248,8 @@ int setup_join(const char *dir, const char *token, const char *name, const char 
     if (setup_name(name, id, p) < 0 || setup_listen_for(listen, id, p) < 0 ||
         setup_random(id->join_id, sizeof(id->join_id), p) < 0 || nodedir_create(dir, p) < 0 ||
         nodedir_join_id(dir, id->join_id, p) < 0 || join_cluster(id, p) < 0 ||
-        write_keys(dir, id, p) < 0 || nodedir_write_identity(dir, id, p) < 0)
+        write_keys(dir, id, p) < 0 || write_history(dir, id, p) < 0 ||
+        nodedir_write_identity(dir, id, p) < 0)
         return -1;
     nodedir_joined(dir);
     return 0;

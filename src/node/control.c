@@ -96,6 +96,7 @@ static int control_start_meta(struct node *n)
                              .handle = control_handle,
                              .peer_up = control_peer_up,
                              .peer_lost = control_peer_lost,
+                             .rival = node_history_on_rival,
                              .judge = control_judge,
                              .arg = n};
     int result = net_create(&net, &n->control_net);
@@ -151,6 +152,7 @@ static int control_listen_on_loop(void *arg)
                                            .listen = n->conf.listen,
                                            .is_closed = true,
                                            .route = control_route,
+                                           .rival = node_history_on_rival,
                                            .judge = control_judge,
                                            .arg = n};
     return net_acceptor_create(&acceptor, &bound, &n->acceptor);
@@ -201,7 +203,7 @@ int node_control_start(struct node *n, struct problem *p)
     if (result < 0)
         return node_cannot_listen_at(result, &n->conf.listen, "for the other nodes", "--listen", p);
     result = node_thread_call(&n->control, control_start_on_loop, n);
-    return result == 0 ? 0 : control_no_log(n, result, p);
+    return result == 0 ? node_history_commit(n, p) : control_no_log(n, result, p);
 }
 
 static int admin_open_on_loop(void *arg)

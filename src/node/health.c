@@ -154,6 +154,7 @@ struct node_health *node_health_open(struct node *n)
     h->probes.loop = n->control.loop;
     h->probes.net = n->control_net;
     h->probes.meta = n->meta;
+    h->probes.history = n->net_identity.history;
     h->probes.silence_ns = n->conf.silence_ms * NS_PER_MS;
     h->probes.own.node = n->identity.node;
     peer_report_set_dir(&h->probes.own, n->conf.dir);

@@ -45,6 +45,7 @@
 #include "node/conf.h"
 #include "node/console.h"
 #include "node/health.h"
+#include "node/history.h"
 #include "node/thread.h"
 #include "osd/osd.h"
 #include "store/store.h"
@@ -213,6 +214,7 @@ struct node {
     struct identity identity;
     struct net_identity net_identity;
     struct net_removed removed;
+    struct node_history history;
     bool is_encrypted; /* all nodes know TLS */
     bool is_io_flusher;
     atomic_bool lacks_io_flusher; /* it is none, and the host has kernel clients */

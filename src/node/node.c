@@ -56,7 +56,7 @@ static int node_check_log(const struct node *n, struct problem *p)
     char term[NODEDIR_PATH_MAX], ports[NODEDIR_PATH_MAX];
     struct stat st;
 
-    if (!nodedir_path(n->conf.dir, "raft/term", term, sizeof(term)) ||
+    if (n->history.is_adopting || !nodedir_path(n->conf.dir, "raft/term", term, sizeof(term)) ||
         !nodedir_path(n->conf.dir, "ports", ports, sizeof(ports)) || stat(term, &st) == 0 ||
         errno != ENOENT || (!n->identity.founder && stat(ports, &st) < 0))
         return 0;
@@ -158,8 +158,8 @@ static int node_prepare(struct node *n, const struct node_options *c, struct pro
     if (node_conf_read(c, &n->conf, p) < 0 ||
         nodedir_read_identity(n->conf.dir, &n->identity, p) < 0 ||
         nodedir_lock(n->conf.dir, p) < 0 || node_check_space(n->conf.dir, p) < 0 ||
-        node_check_log(n, p) < 0 || node_check_admin(&n->conf, p) < 0 ||
-        node_conf_complete(&n->conf, &n->identity, p) < 0)
+        node_history_open(n, p) < 0 || node_check_log(n, p) < 0 ||
+        node_check_admin(&n->conf, p) < 0 || node_conf_complete(&n->conf, &n->identity, p) < 0)
         return -1;
 
     node_name_nbd(n);
@@ -284,7 +284,7 @@ static void node_wait_signal(struct node *n, const struct node_options *c, const
         node_measure_dir(n);
         node_check_kernel_clients(n);
         sig = sigtimedwait(set, NULL, &period);
-    } while (sig != SIGTERM && sig != SIGINT);
+    } while (sig != SIGTERM && sig != SIGINT && !node_history_step(n));
     node_jobs_close(n);
     node_contacts_stop(contacts);
 }
@@ -354,7 +354,8 @@ static void node_stop_serving(struct node *n)
     struct timespec tick = {.tv_nsec = 10 * 1000000L};
     struct timespec last_words = {.tv_nsec = NODE_STOP_LAST_WORDS_MS * 1000000L};
     log_info("node", "stopping");
-    service_notify("STOPPING=1");
+    if (!n->history.wants_restart)
+        service_notify("STOPPING=1");
     node_thread_call(&n->control, refuse_on_control, n);
     while (!node_thread_call(&n->control, idle_on_control, n))
         nanosleep(&tick, NULL);
@@ -447,5 +448,5 @@ int node_main(const struct node_options *c, struct problem *p)
     if (result == 0)
         log_info("node", "stopped");
     watchdog_stop();
-    return result;
+    return n->history.wants_restart ? node_history_restart(p) : result;
 }

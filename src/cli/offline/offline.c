@@ -7,12 +7,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/random.h>
 #include <sys/sendfile.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/check.h"
+#include "host/history.h"
 #include "host/nodedir.h"
+#include "meta/level.h"
 #include "meta/pack.h"
 #include "meta/state/state.h"
 
@@ -118,6 +121,8 @@ static void on_applied(void *arg, const uint8_t request_id[16], const struct met
 struct offline_state {
     struct meta_state *state;
     struct raft_core_fsm fsm;
+    const char *node_dir;
+    uint64_t history; /* that the recovery begins, if any */
     int fatal;
     bool has_skipped;
     uint8_t entry[128];
@@ -162,10 +167,10 @@ static int map_of(struct meta_state *state, const struct map **out)
     return result;
 }
 
-static int read_state(const char *node_dir, const char *copy, uint32_t node, const struct map **out)
+static int read_state(const char *node_dir, const char *copy, uint32_t node,
+                      struct raft_core_status *was, const struct map **out)
 {
     char raft[NODEDIR_PATH_MAX];
-    struct raft_core_status was;
     struct offline_state s;
 
     nodedir_path(node_dir, "raft", raft, sizeof(raft));
@@ -181,24 +186,34 @@ static int read_state(const char *node_dir, const char *copy, uint32_t node, con
     result = state_open(&s);
     if (result < 0)
         return result;
-    result = stand_alone((struct raft_core_alone){.dir = copy, .id = node, .fsm = &s.fsm}, &was);
+    result = stand_alone((struct raft_core_alone){.dir = copy, .id = node, .fsm = &s.fsm}, was);
     if (result == 0)
         result = s.fatal;
-    if (result == 0)
+    if (result == 0 && out != NULL)
         result = map_of(s.state, out);
     meta_state_close(s.state);
     return result;
 }
 
-int offline_map(const char *node_dir, const struct map **out, struct problem *p)
+/* `out` may be NULL. */
+static int read_copy(const char *node_dir, uint32_t node, struct raft_core_status *was,
+                     const struct map **out)
 {
     char copy[] = "/tmp/skerry-state-XXXXXX";
+    int result = mkdtemp(copy) == NULL ? -errno : read_state(node_dir, copy, node, was, out);
+
+    nftw(copy, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+    return result;
+}
+
+int offline_map(const char *node_dir, const struct map **out, struct problem *p)
+{
+    struct raft_core_status was;
     struct identity id;
 
     if (nodedir_read_identity(node_dir, &id, p) < 0)
         return -1;
-    int result = mkdtemp(copy) == NULL ? -errno : read_state(node_dir, copy, id.node, out);
-    nftw(copy, remove_one, 8, FTW_DEPTH | FTW_PHYS);
+    int result = read_copy(node_dir, id.node, &was, out);
     if (result == 0)
         return 0;
     problem_set(p, PROBLEM_FAILED, "no_state", "the cluster's state in %.200s cannot be read",
@@ -209,6 +224,23 @@ int offline_map(const char *node_dir, const struct map **out, struct problem *p)
 }
 
 /* ---- Going on alone ---- */
+
+/* Before the node becomes the only voter, so that it never leads alone in the old history. */
+static int begin_history(struct offline_state *s, uint32_t level)
+{
+    struct history_file old;
+    struct problem p;
+    uint32_t random;
+
+    if (history_read(s->node_dir, &old, &p) < 0)
+        return -EIO;
+    if (level < META_LEVEL_HISTORY && old.history == HISTORY_FIRST)
+        return 0;
+    if (getentropy(&random, sizeof(random)) < 0)
+        return -errno;
+    s->history = history_next(old.history, random);
+    return history_write(s->node_dir, s->history, HISTORY_RECOVERING, &p) < 0 ? -EIO : 0;
+}
 
 /* Nothing, if nodes of an older program may have to read it. */
 static int skip_numbers(void *arg, struct slice *out)
@@ -225,6 +257,7 @@ static int skip_numbers(void *arg, struct slice *out)
             pack_array(&p, 1);
             meta_command_encode(&p, &command);
         }
+        s->fatal = begin_history(s, map->level);
         map_free(map);
     }
     check(!p.failed);
@@ -232,18 +265,28 @@ static int skip_numbers(void *arg, struct slice *out)
     return s->fatal;
 }
 
-int offline_recover(const char *raft_dir, uint32_t node, bool is_look, struct raft_core_status *was)
+int offline_recover(const char *node_dir, uint32_t node, bool is_look, struct raft_core_status *was)
 {
     struct offline_state s;
+    char raft_dir[NODEDIR_PATH_MAX];
+    struct problem p;
     const struct raft_core_alone how = {
         .dir = raft_dir, .id = node, .is_look = is_look, .fsm = &s.fsm, .entry = skip_numbers};
 
     int result = state_open(&s);
     if (result < 0)
         return result;
+    s.node_dir = node_dir;
+    nodedir_path(node_dir, "raft", raft_dir, sizeof(raft_dir));
     result = stand_alone(how, was);
+    /* A log that has lost segments cannot be opened without changing it. */
+    if (result == -EBADMSG && is_look && read_copy(node_dir, node, was, NULL) == 0)
+        result = 0;
     meta_state_close(s.state);
     if (result == 0)
         result = s.fatal;
+    if (result == 0 && s.history != HISTORY_NONE &&
+        history_write(node_dir, s.history, HISTORY_CURRENT, &p) < 0)
+        result = -EIO;
     return result < 0 ? result : s.has_skipped;
 }

@@ -6,16 +6,14 @@
 
 #include "cli/cli.h"
 #include "cli/offline/offline.h"
+#include "host/history.h"
 #include "host/nodedir.h"
 #include "raft/core.h"
 
 static int stand_alone(const char *dir, const struct identity *id, bool is_look,
                        struct raft_core_status *was, struct problem *p)
 {
-    char raft[NODEDIR_PATH_MAX];
-
-    nodedir_path(dir, "raft", raft, sizeof(raft));
-    int result = offline_recover(raft, id->node, is_look, was);
+    int result = offline_recover(dir, id->node, is_look, was);
     if (result >= 0)
         return result;
     problem_set(p, PROBLEM_FAILED, "not_recovered", "the state in %.200s cannot be recovered", dir);
@@ -61,9 +59,11 @@ int cli_recover(struct cli *c, struct problem *p)
     bool is_look = cli_value(c, "--yes") == NULL;
     struct raft_core_status was = {0};
     const char *dir = cli_dir(c);
+    struct history_file history;
     struct identity id;
 
-    if (nodedir_read_identity(dir, &id, p) < 0 || nodedir_lock(dir, p) < 0)
+    if (nodedir_read_identity(dir, &id, p) < 0 || nodedir_lock(dir, p) < 0 ||
+        history_read(dir, &history, p) < 0)
         return -1;
     const int takes_disks = stand_alone(dir, &id, is_look, &was, p);
     if (takes_disks < 0)
@@ -87,7 +87,7 @@ int cli_recover(struct cli *c, struct problem *p)
     if (!cli_print_json(c, object))
         printf("It is the only voter now. Next:\n"
                "  never start the lost nodes again; let their hosts join anew\n"
-               "  stop all others that are left, also those that do not vote\n"
+               "  stop all others that are left, also those that do not vote, and all mappings\n"
                "  start this node\n"
                "  %s\n"
                "  start the others that are left\n"

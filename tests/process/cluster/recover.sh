@@ -87,6 +87,7 @@ while [[ $(cut_has numbers) != *" "* ]]; do
     grep -q 'never start this node' "$dir/cut.out" || fail "nobody warns of a node that may lead alone: $(cat "$dir/cut.out")"
 done
 look "change $(($(cut_has change) - 2))\." || fail "an only voter may have skipped no numbers"
+refused 6 "skerry recover was interrupted in " "$skerry" node --dir "$dir/cut" --admin "$dir/cut.sock"
 
 "$skerry" recover --dir "$home" --yes >"$dir/recover.out" || fail "recover"
 look "numbers 1\." || fail "the others are still voters"
