@@ -798,7 +798,7 @@ static bool recovery_follows_loss(const struct osd_pg *pg)
 static uint8_t recovery_priority(const struct osd_recovery *r)
 {
     const struct osd_pg *pg = r->pg;
-    const bool is_last = pg->view.set_count <= (pg->code.k != 0 ? pg->code.k : 1);
+    const bool is_last = pg->coverage.domains <= (pg->code.k != 0 ? pg->code.k : 1);
 
     if (r->activating || osd_pg_is_read_only(pg) || osd_pg_writes_await_shard(pg))
         return WIRE_RESERVE_BLOCKED;
