@@ -90,7 +90,10 @@ class Client:
         self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         self.socket.bind(("", self.own_port))
         self.own_port = self.socket.getsockname()[1]
-        self.socket.connect((HOST, next(self.ports)))
+        self.socket.connect(self.next_address())
+
+    def next_address(self):
+        return HOST, next(self.ports)
 
     def receive(self, size):
         data = bytearray()

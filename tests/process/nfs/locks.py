@@ -14,10 +14,10 @@ import threading
 import time
 
 from nfs_load import CREATE, LOOKUP, MNT, MODE_ONLY, MOUNT, NFS, Reply, opaque
+from nlm import (BLOCKED, CANCEL, DENIED, FAILED, FBIG, GRANT, GRANTED, LOCK, LOCK_MSG, LOCK_RES, NLM, STALE_FH, TEST, UNLOCK,
+                 UNLOCK_MSG, UNLOCK_RES, LockModel, arguments)
 
-PORTMAP, NLM, NSM = 100000, 100021, 100024
-TEST, LOCK, CANCEL, UNLOCK, GRANT, LOCK_MSG, UNLOCK_MSG, LOCK_RES, UNLOCK_RES = 1, 2, 3, 4, 5, 7, 9, 12, 14
-GRANTED, DENIED, BLOCKED, STALE_FH, FBIG, FAILED = 0, 1, 3, 7, 8, 9
+PORTMAP, NSM = 100000, 100024
 GATEWAYS = "10.77.0.201", "10.77.0.202"
 xids, ports = itertools.count(random.getrandbits(30)), itertools.count(600 if sys.argv[1] == "model" else 700)
 
@@ -75,9 +75,7 @@ class Owner:
         return self
 
     def do(self, procedure, offset=0, length=0, exclusive=True, block=False):
-        args = opaque(self.cookie) + {TEST: u32(exclusive), UNLOCK: b"", UNLOCK_MSG: b""}.get(procedure, u32(block, exclusive))
-        args += opaque(self.name) + self.file + opaque(b"7@host") + struct.pack(">IQQ", 7, offset, length)
-        self.reply = self.call(NLM, procedure, args + (u32(0, self.boot) if procedure in (LOCK, LOCK_MSG) else b""))
+        self.reply = self.call(NLM, procedure, arguments(self, procedure, offset, length, exclusive, block))
         if procedure in (LOCK_MSG, UNLOCK_MSG):
             return None
         assert self.reply.opaque() == self.cookie
@@ -258,16 +256,10 @@ def stories():
 
 def model(flag):
     owners = [(Owner if i < 2 else UdpOwner)(f"host{i}", i % 2).open(b"model") for i in range(4)]
-    held, dice, count = {owner: [0] * 16 for owner in owners}, random.Random(1), 0
+    locks, dice, count = LockModel(owners), random.Random(1), 0
     open(flag, "w").close()
     while os.path.exists(flag) or count < 300:
-        owner, procedure = dice.choice(owners), dice.choice((LOCK, LOCK, UNLOCK, TEST))
-        first, length, mode = dice.randrange(12), dice.randrange(1, 5), dice.choice((1, 2))
-        strongest = max(max(held[other][first:first + length]) for other in owners if other is not owner)
-        conflicts = procedure != UNLOCK and strongest + mode > 2
-        assert owner.do(procedure, first, length, mode == 2) == (DENIED if conflicts else GRANTED), count
-        if procedure != TEST and not conflicts:
-            held[owner][first:first + length] = [mode if procedure == LOCK else 0] * length
+        locks.step(dice)
         count += 1
     assert any(owner.repeats for owner in owners)
     print(f"{count} operations agree with the model")

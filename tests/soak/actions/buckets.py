@@ -1,0 +1,69 @@
+"""Actions on buckets and S3 keys."""
+
+import contextlib
+
+from actions import some, tenant_action
+from admin import Refused
+from journal import Skip
+from space import KIB, MAIN_POOLS, MIB
+from workloads.buckets import Bucket
+
+
+@tenant_action("POST buckets", "DELETE buckets/{name}")
+def use_new_bucket(soak, dice):
+    with Bucket(soak, dice.choice(MAIN_POOLS), "scratch", largest=200 * KIB).create().use() as bucket:
+        with contextlib.suppress(Skip):
+            bucket.put("key")
+            soak.admin.must_refuse(409, "DELETE", f"buckets/{bucket.name}")
+        bucket.verify()
+        bucket.delete()
+
+
+@tenant_action("PATCH buckets/{name}")
+def set_bucket_quota(soak, dice):
+    with some(soak, dice, Bucket).use() as bucket:
+        quota = 0 if bucket.quota else dice.choice((1, 3)) * MIB
+        soak.admin("PATCH", f"buckets/{bucket.name}", {"quota_bytes": quota or None})
+        bucket.quota = quota
+
+
+@tenant_action("POST s3-keys", "DELETE s3-keys/{name}")
+def use_new_s3_key(soak, dice):
+    key = soak.admin("POST", "s3-keys", {"user": "soak"})
+    soak.await_propagation()
+    with some(soak, dice, Bucket).use() as bucket:
+        bucket.key = key["id"], key["secret"]
+        bucket.verify()
+        soak.admin("DELETE", f"s3-keys/{key['id']}")
+        soak.monitor.until(lambda: not bucket.attempt("InvalidAccessKeyId", "list_objects_v2"), "a deleted S3 key still works")
+        bucket.key = soak.s3_key
+
+
+@tenant_action()
+def snapshot_buckets(soak, dice):
+    with soak.space.held():
+        soak.admin("POST", "snapshots", {"name": (name := soak.name("s")), "images": ["volume:s3"], "exist_ok": True})
+        soak.monitor.sleep(dice.randint(1, 4))
+        soak.admin("DELETE", f"snapshots/volume:s3@{name}")
+
+
+@tenant_action()
+def roll_back_buckets(soak, dice):
+    with soak.space.held(), soak.nodes.handover(), contextlib.ExitStack() as stack:
+        for subject in list(soak.subjects):
+            if isinstance(subject, Bucket):
+                stack.enter_context(subject.lock)
+        with some(soak, dice, Bucket, lambda bucket: not bucket.versioned).use() as bucket:
+            soak.admin("POST", "snapshots", {"name": (name := soak.name("s")), "images": ["volume:s3"], "exist_ok": True})
+            stack.callback(soak.admin, "DELETE", f"snapshots/volume:s3@{name}")
+            before = dict(bucket.objects)
+            bucket.remove(bucket.some_key())
+            bucket.put(bucket.some_key(), 8 * KIB)
+            try:
+                soak.admin("POST", f"snapshots/volume:s3@{name}/rollback")
+                bucket.objects = before
+            except Refused as refusal:
+                if refusal.status != 428 or "COMPLIANCE" not in soak.retention_modes:
+                    raise
+                soak.journal.count("explained errors", "retention")
+            bucket.verify()

@@ -1,0 +1,56 @@
+"""Actions on users, tokens, the CA, settings, health and jobs."""
+
+from actions import cluster_action, tenant_action
+
+SETTINGS = {"scrub.period": "2m", "recovery.groups_max": "2", "rebalance.groups_max": "8", "recovery.copies_max": "16",
+            "read.near_max": "off", "volume.cache": "1%", "disk.reserve": "10%", "health.nearfull": "95%", "trash.keep": "1d"}
+
+
+@tenant_action("POST users", "DELETE users/{name}")
+def add_and_delete_user(soak, dice):
+    soak.admin("POST", "users", {"name": (name := soak.name("user")), "role": dice.choice(("viewer", "operator", "admin"))})
+    soak.admin("DELETE", f"users/{name}")
+
+
+@tenant_action("PATCH settings/{name}", "DELETE settings/{name}")
+def change_settings(soak, dice):
+    changed, restored = dice.sample(list(SETTINGS), 2)
+    soak.admin("PATCH", f"settings/{changed}", {"value": SETTINGS[changed]})
+    soak.admin("DELETE", f"settings/{restored}")
+
+
+@tenant_action("POST health/{name}/mute", "POST health/{name}/unmute")
+def mute_check(soak, dice):
+    soak.admin("POST", "health/NEARFULL/mute", {"seconds": 600})
+    soak.admin("POST", "health/NEARFULL/unmute")
+
+
+def await_rotation(soak):
+    soak.await_propagation()
+    soak.advice.pursue("the CA rotation ends", lambda: soak.admin.get("authority")["state"] == "settled")
+
+
+@cluster_action("POST authority", "DELETE tokens/{name}")
+def revoke_token_and_rotate_ca(soak, dice):
+    soak.admin.cli(f"token revoke {soak.admin.cli('token create')['token']}")
+    soak.admin.routes_used().add("DELETE tokens/{name}")  # only the command can find a token's number
+    soak.admin("POST", "authority", {})
+    await_rotation(soak)
+
+
+@cluster_action("DELETE authority")
+def cancel_ca_rotation(soak, dice):
+    with soak.weather.outage(dice.sample(range(1, 7), 6)):
+        soak.admin("POST", "authority", {})
+        soak.monitor.sleep(2)
+        soak.admin("DELETE", "authority")
+    await_rotation(soak)
+
+
+@cluster_action()
+def pause_jobs(soak, dice):
+    kinds = ("recovery", "scrub") + (("merge", "lifecycle", "copy") if soak.admin.level >= 4 else ())
+    with soak.space.held():
+        soak.admin("POST", f"jobs/{dice.choice(kinds)}/pause")
+        soak.monitor.sleep(6)
+        soak.advice.pursue("nothing is paused", lambda: "PAUSED" not in soak.monitor.checks)

@@ -1,0 +1,120 @@
+"""The node processes, and the record of when the harness disturbed them."""
+
+import collections
+import contextlib
+import math
+import os
+import re
+import signal
+import threading
+import time
+from pathlib import Path
+
+AFTERMATH_S = 8  # elections, leases and reconnections go on for this long after a fault
+REPLACEABLE = {5, 6}  # one of these hosts is a member at a time
+
+
+class Nodes:
+    def __init__(self, soak):
+        self.folder, self.journal, self.dice = soak.folder, soak.journal, soak.dice("nodes")
+        self.lock = threading.RLock()
+        self.calls, self.replies = (self.folder / "calls").open("w", buffering=1), (self.folder / "replies").open()
+        self.addresses = {k: self.shell("address_of", k) for k in range(1, 7)}
+        self.pids = {k: int(self.shell("process_of", k)) for k in range(1, 6)}
+        self.down, self.spared, self.starved_at = {}, collections.Counter(), -math.inf
+        self.back_at = dict.fromkeys(self.addresses, -math.inf)
+        self.handover_end = -math.inf
+        # The veteran is never killed, so its leaks add up. The other has the only replica of the pool `frail`.
+        self.veteran, self.frail = self.dice.sample(range(1, 5), 2)
+
+    def shell(self, *words):
+        """Calls a function of run.sh or tests/chaos/cluster.sh."""
+        with self.lock:
+            print(*words, file=self.calls)
+            reply = self.replies.readline().strip()
+        assert reply != "failed", f"{words[0]} fails for n{words[1]}"
+        return reply
+
+    def running(self):
+        return [k for k in list(self.pids) if k not in self.down]
+
+    def pick(self):
+        return self.dice.choice(self.running())
+
+    def disturbed(self, since=None, node=None):
+        """Is this node, or any, out of service or just back? With `since`: was it at any time since then?"""
+        ends = [math.inf if k in self.down else self.back_at[k] for k in ([node] if node else self.addresses)]
+        return max(self.starved_at, *ends) + AFTERMATH_S > (since or time.monotonic())
+
+    @contextlib.contextmanager
+    def handover(self):
+        """An action restarts the owners of volumes, or moves them to other nodes."""
+        self.handover_end = math.inf
+        try:
+            yield
+        finally:
+            self.handover_end = time.monotonic()
+
+    def owners_changed(self, since):
+        return self.disturbed(since) or self.handover_end + AFTERMATH_S > since
+
+    @contextlib.contextmanager
+    def spare(self, node=None):
+        """Keeps faults away from a node, for commands that must run on it."""
+        node = node or self.pick()
+        with self.lock:
+            self.spared[node] += 1
+        try:
+            while node in self.down:
+                time.sleep(0.2)
+            yield node
+        finally:
+            with self.lock:
+                self.spared[node] -= 1
+
+    def take_down(self, how, candidates):
+        """Kills, stops or freezes the first candidate that is available, and returns it."""
+        with self.lock:
+            for node in candidates:
+                if node in self.running() and not self.spared[node] and (node != self.veteran or how == "freeze"):
+                    break
+            else:
+                return None
+            self.down[node] = how
+            self.journal.note(f"{how} n{node}", show=True)
+            self.journal.count("faults", how)
+            os.kill(self.pids[node], {"kill": signal.SIGKILL, "stop": signal.SIGTERM, "freeze": signal.SIGSTOP}[how])
+            if how != "freeze" and (status := self.shell("exit_status_of", node)) != {"kill": "137", "stop": "0"}[how]:
+                self.journal.finding(f"n{node} exits with {status} at a {how}")
+            return node
+
+    def bring_back(self, node):
+        with self.lock:
+            if self.down.setdefault(node, "new") == "freeze":
+                os.kill(self.pids[node], signal.SIGCONT)
+            else:
+                self.shell("back", node)
+                self.pids[node] = int(self.shell("process_of", node))
+            self.back_at[node] = time.monotonic()
+            del self.down[node]
+        self.journal.note(f"n{node} is back", show=True)
+
+    def forget(self, node):
+        with self.lock:
+            self.back_at[node] = time.monotonic()
+            del self.pids[node], self.down[node]
+
+    def check_alive(self):
+        with self.lock:
+            for node in self.running():
+                if not Path(f"/proc/{self.pids[node]}").exists():
+                    self.down[node] = "crash"
+                    last = (self.folder / f"n{node}.log").read_text(errors="replace").splitlines()[-3:]
+                    self.journal.finding(f"n{node} has crashed with status {self.shell('exit_status_of', node)}: {last}")
+                    self.bring_back(node)
+
+    def check_logs(self):
+        """Also finds the crashes of a node's worker processes."""
+        for log in self.folder.glob("n?.log"):
+            for line in re.findall("(?:check failed|Sanitizer|runtime error).*", log.read_text(errors="replace")):
+                self.journal.finding(f"{log.name}: {line}")

@@ -1,0 +1,186 @@
+"""File systems, over NFSv3 and NFSv4.1 in turn. The model is their files' bytes, their snapshots and their quotas."""
+
+import collections
+import math
+import time
+
+from space import KIB, MIB
+from workloads import NoSpace, Subject, agree
+from workloads.images import CLIENT
+from workloads.nfs_clients import Nfs3, Nfs4
+
+BLOCK, FILE_MAX, WRITE_MAX = 4 * KIB, 512 * KIB, 200 * KIB
+
+File = collections.namedtuple("File", "data extent")
+
+
+def written_bytes(data):
+    return BLOCK * sum(data.count(0, at, at + BLOCK) < BLOCK for at in range(0, len(data) - BLOCK, BLOCK))
+
+
+class Volume(Subject):
+    def __init__(self, soak, pool, role, size_limit=MIB, file_limit=7):
+        super().__init__(soak, "volume", pool, role)
+        self.files, self.snapshots, self.shared = {}, {}, {}  # `shared` has an extent for each snapshot and origin
+        self.size_limit, self.file_limit = size_limit, file_limit
+        self.clients, self.mounted = [Nfs3(self), Nfs4(self)], None
+        self.client, self.writing_since = self.clients[0], None
+
+    @property
+    def path(self):
+        return f"volumes/{self.name}"
+
+    @property
+    def root(self):
+        self.mounted = self.mounted or self.clients[0].mount(self.name)
+        return self.mounted
+
+    def create(self):
+        self.admin("POST", "volumes", {"name": self.name, "pool": self.pool, **self.limits()})
+        return self.export()
+
+    def limits(self):
+        return {"size_bytes": self.size_limit, "max_files": self.file_limit}
+
+    def export(self):
+        self.admin("POST", "exports", {"volume": self.name, "network": CLIENT, "squash": "none", "any_port": True})
+        self.soak.await_propagation()
+        return self.enlist()
+
+    def delete(self):
+        self.admin("POST", f"{self.path}/delete", {"any_order": True})
+        self.retire()
+
+    def extents(self):
+        return [file.extent for file in list(self.files.values())] + list(self.shared.values())
+
+    def disconnect(self):
+        for client in self.clients:
+            client.close()
+
+    def used_at_most(self):
+        return BLOCK + sum(math.ceil(len(file.data) / BLOCK) * BLOCK for file in self.files.values())
+
+    def refused(self, what, size, is_at_quota=False):
+        if is_at_quota or self.used_at_most() + size + 2 * BLOCK > self.size_limit:
+            self.soak.journal.count("explained errors", "volume quota")
+        else:
+            self.no_space(what, size)
+
+    def done(self, what):
+        self.soak.journal.count(self.client.protocol, what)
+
+    def handle(self, name):
+        return self.client.lookup(self.root, name)
+
+    def store(self, name, data):
+        extent = self.files[name].extent
+        extent.size = max(extent.size, len(data))
+        self.files[name] = File(data, extent)
+
+    def make(self, name):
+        is_at_quota = len(self.files) + 1 >= self.file_limit
+        try:
+            self.client.create(self.root, name)
+        except NoSpace:
+            self.refused("create", 0, is_at_quota)
+            return False
+        assert not is_at_quota, f"{self.name} exceeds its limit of {self.file_limit} files"
+        self.files[name] = File(b"", self.soak.space.allocate(0))
+        self.done("create")
+        return True
+
+    def explains_disconnect(self):
+        """A new owner cannot tell whether a WRITE is a late duplicate, so the gateway makes the client send it again."""
+        return super().explains_disconnect() or (self.writing_since and self.soak.nodes.owners_changed(self.writing_since))
+
+    def send_write(self, name, offset, data):
+        self.writing_since = time.monotonic()
+        try:
+            self.client.write(self.handle(name), data, offset)
+        finally:
+            self.writing_since = None
+
+    def write(self, name, offset, data):
+        old = self.files[name].data
+        new = old[:offset].ljust(offset, b"\0") + data + old[offset + len(data):]
+        self.soak.journal.note(f"{self.name}: write to {name} at {offset}")
+        try:
+            self.send_write(name, offset, data)
+        except NoSpace:
+            self.refused("write", len(data))
+            found = self.client.read(self.handle(name))
+            size = min(max(len(found), len(old)), len(new))
+            agree(f"{self.name}/{name} after a refused write", found, old.ljust(size, b"\0"), new[:size])
+            self.store(name, found)
+            return False
+        self.store(name, new)
+        if len(new) > len(old) + BLOCK and self.used_at_most() > self.size_limit:
+            used = sum(written_bytes(file.data) for file in self.files.values())
+            assert used <= self.size_limit, f"{self.name} has grown to {used} bytes under a quota of {self.size_limit}"
+        self.done("write")
+        return True
+
+    def write_somewhere(self, name):
+        size = self.dice.choice((100, BLOCK, 5000, 64 * KIB, WRITE_MAX, WRITE_MAX))
+        offset = self.dice.choice((0, len(self.files[name].data), self.dice.randrange(FILE_MAX)))
+        self.write(name, min(offset, FILE_MAX - size), self.payload(size))
+
+    def resize(self, name):
+        self.truncate(name, self.dice.choice((0, 3000, self.dice.randrange(FILE_MAX))))
+
+    def truncate(self, name, size):
+        old = self.files[name].data
+        self.soak.journal.note(f"{self.name}: truncate {name} from {len(old)} to {size}")
+        try:
+            self.client.cut(self.handle(name), size)
+        except NoSpace:
+            if size <= len(old) and not self.shared:
+                raise
+            self.refused("truncate", 0)
+            return
+        self.store(name, old[:size].ljust(size, b"\0"))
+        self.done("truncate")
+
+    def rename(self, name):
+        self.soak.journal.note(f"{self.name}: rename {name} to {(to := self.some_name())}")
+        try:
+            self.client.rename(self.root, name, to)
+        except NoSpace:
+            self.no_space("rename")
+            return
+        self.files[to] = self.files.pop(name)
+        self.done("rename")
+
+    def remove(self, name):
+        self.client.remove(self.root, name)
+        del self.files[name]
+        self.done("remove")
+
+    def read(self, name):
+        agree(f"{self.name}/{name}", self.client.read(self.handle(name)), self.files[name].data)
+        self.done("read")
+
+    def verify_folder(self, what, folder, files):
+        names = self.clients[0].names(folder)
+        assert names == set(files), f"{what} lists {sorted(names)} instead of {sorted(files)}"
+        for name, file in files.items():
+            agree(f"{what}/{name}", self.client.read(self.client.lookup(folder, name)), file.data)
+
+    def verify(self):
+        self.verify_folder(self.name, self.root, self.files)
+        for name, files in self.snapshots.items():
+            self.verify_folder(f"{self.name}@{name}", self.client.lookup(self.handle(".snapshot"), name), files)
+            self.done("snapshot read")
+
+    def some_name(self):
+        return f"file{self.dice.randrange(8)}"
+
+    def step(self):
+        self.client, name = self.dice.choice(self.clients), self.some_name()
+        (step,) = self.dice.choices((self.write_somewhere, self.read, self.resize, self.rename, self.remove), (12, 8, 2, 1, 1))
+        step = step if name in self.files else self.make
+        self.soak.journal.note(f"{self.name}: {step.__name__} {name}")
+        step(name)
+        if self.dice.random() < 0.02:
+            self.verify()
