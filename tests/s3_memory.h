@@ -241,8 +241,10 @@ static struct s3_memory *s3_memory_create(struct loop *loop)
 {
     struct s3_memory *m = mem_zalloc(sizeof(*m));
 
-    m->backend =
-        (struct s3_backend){s3_memory_find_key, s3_memory_ask, s3_memory_draw, s3_memory_submit};
+    m->backend = (struct s3_backend){.find_key = s3_memory_find_key,
+                                     .ask = s3_memory_ask,
+                                     .draw = s3_memory_draw,
+                                     .submit = s3_memory_submit};
     m->loop = loop;
     m->key = (struct s3_key){"memory",
                              "the-secret-of-memory",

@@ -405,6 +405,7 @@ int client_open(const struct client_config *config, struct client **out)
     c->parts_of_max[CLIENT_QUEUE_EXTENTS] = parts_max / 4;
     c->parts_of_max[CLIENT_QUEUE_ZEROS] = parts_max / 4;
     task_init(&c->map_task, client_map_step);
+    task_init(&c->cancel_task, client_parts_see_cancel);
     task_init(&c->id_task, client_id_step);
     loop_timer_init(&c->id_timer, client_on_id_timer);
 
@@ -424,8 +425,11 @@ void client_close(struct client *c)
 {
     struct list *link;
 
-    while ((link = list_pop(&c->handles)) != NULL)
-        free(container_of(link, struct client_handle, link));
+    while ((link = list_pop(&c->handles)) != NULL) {
+        struct client_handle *h = container_of(link, struct client_handle, link);
+        client_account_close(h->lane, h->account);
+        free(h);
+    }
     while (!list_empty(&c->fences))
         client_fence_free(container_of(c->fences.next, struct client_fence, link));
     client_snapshots_free(c);
@@ -455,7 +459,7 @@ struct client_handle *client_handle_copy(const struct client_handle *like)
                                 .object_size = like->object_size,
                                 .volume = like->volume};
     h->lane = client_lane_of(h->client, h->pool);
-    h->lane->handles_count++;
+    h->account = client_account_open(h->lane, h->id);
     client_handle_set_epoch(h, like->epoch);
     list_init(&h->link);
     list_init(&h->writes);
@@ -601,7 +605,7 @@ void client_handle_close(struct client_handle *h)
 {
     check(h->ops_count == 0);
 
-    h->lane->handles_count--;
+    client_account_close(h->lane, h->account);
     client_holes_forget(h->lane, h);
     client_caches_wake(h->client, h->id);
     list_remove(&h->settling_link);

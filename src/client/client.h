@@ -16,6 +16,7 @@
  *                done before will ever be
  *   -EREMCHG     the same for a write, because another client has taken the pen
  *   -ECANCELED   the client is being closed, or the handle has stopped waiting for space
+ *   -EINTR       it was cancelled; of a write, any part may be done, and the rest never will be
  *
  * Threading: one loop. Memory: an op and its buffer belong to the caller until done().
  */
@@ -39,8 +40,8 @@ struct client_config {
     struct meta_access *meta;
     uint32_t node; /* the node it runs in; 0: a separate process */
     uint32_t home; /* the node on its machine; 0: there is none */
-    /* Object requests in flight to each pool, and a quarter of that for zeros over many objects.
-     * The rest queue. 0: 512. */
+    /* An image may have three quarters of so many object requests in flight for reads, as many for
+     * writes, and a quarter for zeros over many objects. The rest queue. 0: 512. */
     uint32_t parts_max;
 };
 
@@ -91,6 +92,7 @@ void client_handle_close(struct client_handle *h); /* no op in flight */
 void client_handle_wait_for_space(struct client_handle *h);
 /* Its user is leaving: ops that wait for space, now or later, end with -ECANCELED. */
 void client_handle_stop_waiting(struct client_handle *h);
+void client_handle_cancel(struct client_handle *h);       /* client_op_cancel() for all its ops */
 bool client_is_waiting_for_space(const struct client *c); /* or was, a moment ago */
 /* A handle writes under the attachment that its host had when it was opened (R16). That host is our
  * own machine, unless one of these is called before the pen is taken. */
@@ -315,6 +317,7 @@ struct client_op {
     int result;
 
     /* Private. */
+    bool is_cancelled;
     struct client *client;
     struct list link;        /* on a queue, until it is cut */
     struct list open_link;   /* on the client's list of ops that are not done */
@@ -337,13 +340,8 @@ struct client_op {
 void client_op_start(struct client *c, struct client_op *op);
 /* False: by the map, it would wait for a PG that is not served. A wide one is taken to need all. */
 bool client_op_is_served(const struct client_op *op);
-
-struct client_range {
-    uint64_t image, file, offset, len;
-};
-
-/* True: the map shows a PG that is not served, and a read or write of this range needs no such PG. */
-bool client_avoids_outage(struct client *c, const struct client_range *range);
+/* Nobody wants its result. It ends soon, unless it is a flush, or a write that an OSD may have executed (C26). */
+void client_op_cancel(struct client_op *op);
 
 /*
  * CLIENT_EXTENTS: what is there in a range of an image or snapshot, and what has changed `since`? No

@@ -15,7 +15,8 @@
  * need. So after a while they are written off: they count no longer, and those in line get their turn.
  *
  * Parts for a PG that has left one unanswered have a window of their own, which may shrink to one part. So
- * a PG that is stuck holds up no other, and what is slower still gets less. In that line PGs take turns.
+ * a PG that is stuck holds up no other, and what is slower still gets less. In that line PGs take turns,
+ * and in the other one images do.
  */
 
 enum {
@@ -25,6 +26,7 @@ enum {
     FLOW_QUICK_MS = 100,
     FLOW_LATE_MS = 400,
     FLOW_STALL_MS = 500,
+    FLOW_IMAGE_BUCKETS = 31,
 };
 
 struct client_flow {
@@ -42,6 +44,8 @@ struct client_flows {
     struct list link;    /* in client_lane.flows */
     uint64_t silent_pgs; /* a bit for each number, round and round */
     struct client_flow usual, silent;
+    uint64_t turn;                           /* of the last part that left the usual line */
+    uint64_t last_turns[FLOW_IMAGE_BUCKETS]; /* given to the images with this remainder */
 };
 
 static uint64_t pg_bit(const struct client_part *p)
@@ -124,13 +128,26 @@ static void flow_write_off(struct client_flow *f, const struct client_part *firs
     f->round++;
 }
 
+/* The n-th waiting part of an image goes behind the n-th of all others. */
+static struct list *flow_place_by_image(struct client_flows *both, struct client_part *p)
+{
+    uint64_t *last = &both->last_turns[p->op->handle->id % FLOW_IMAGE_BUCKETS];
+    struct list *line = &both->usual.waiting, *pos = line;
+
+    p->flow_turn = *last = (*last > both->turn && !list_empty(line) ? *last : both->turn) + 1;
+    while (pos->prev != line &&
+           container_of(pos->prev, struct client_part, flow_link)->flow_turn > p->flow_turn)
+        pos = pos->prev;
+    return pos;
+}
+
 /* Before what it gets in line. The first of a silent PG passes the second of any other. */
-static struct list *flow_place_for(struct client_flow *f, const struct client_part *p)
+static struct list *flow_place_for(struct client_flow *f, struct client_part *p)
 {
     uint64_t before = 0;
 
     if (f == &f->of->usual)
-        return &f->waiting;
+        return flow_place_by_image(f->of, p);
     list_for_each (pos, &f->waiting) {
         const uint64_t bit = pg_bit(container_of(pos, struct client_part, flow_link));
         if (bit == pg_bit(p))
@@ -158,6 +175,8 @@ static bool flow_line_up(struct client_flow *f, struct client_part *p)
     if (!flow_has_room(f, p))
         return false;
     list_remove(&p->flow_link);
+    if (f == &f->of->usual)
+        f->of->turn = p->flow_turn;
     return true;
 }
 

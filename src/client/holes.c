@@ -213,9 +213,9 @@ static void holes_ask(struct client_lane *l)
 /* ---- Turns ---- */
 
 /* The last object of `op`, or of those next in the queue that continue its range. */
-static uint64_t object_last_queued(const struct client_lane *l, const struct client_op *op)
+static uint64_t object_last_queued(const struct client_op *op)
 {
-    const struct list *queue = &l->queues[CLIENT_QUEUE_ZEROS];
+    const struct list *queue = &client_backlog_of(op)->ops;
     uint64_t last = object_last(op);
 
     for (const struct list *pos = op->link.next; pos != queue; pos = pos->next) {
@@ -247,7 +247,7 @@ static uint32_t turn_count(const struct client_lane *l, const struct client_op *
 {
     const struct client_handle *h = op->handle;
     const uint64_t last =
-        op_is_next(l, op) ? (h->size - 1) / h->object_size : object_last_queued(l, op);
+        op_is_next(l, op) ? (h->size - 1) / h->object_size : object_last_queued(op);
     const uint64_t count = last - object_next(op) + 1;
 
     return count < WIRE_HOLES_MAX ? (uint32_t)count : WIRE_HOLES_MAX;

@@ -72,10 +72,25 @@ enum client_queue {
 /* What becomes of an operation that is refused for lack of space. */
 enum client_when_full { CLIENT_FULL_FAILS, CLIENT_FULL_WAITS, CLIENT_FULL_CANCELS };
 
+/* An image's operations of one queue. */
+struct client_backlog {
+    struct list ops;       /* client_op.link, in order of arrival */
+    struct list turn_link; /* in client_lane.turns, unless it is empty or over its share */
+    uint32_t parts, stalled;
+};
+
+/* What an image has of its lane (account.c). */
+struct client_account {
+    struct client_backlog queues[CLIENT_QUEUES];
+    struct hash_link by_image;
+    uint32_t handles_count;
+};
+
 /* An image that somebody has open. */
 struct client_handle {
     struct client *client;
     struct client_lane *lane;
+    struct client_account *account;
     struct list link;
     struct list writes;  /* client_op.handle_link, in order of start */
     struct list flushes; /* client_op.handle_link, in order of start */
@@ -139,10 +154,13 @@ struct client_joint {
     bool is_gathering;  /* it has not been sent, and waits for more */
 };
 
-/* Numbers the writes to one of a pool's original PGs, and to all that were split off it. */
+/* Numbers the writes to a PG (lane.c). */
 struct client_window {
     struct seq_window seqs;
-    struct list waiting; /* client_part.window_link, in order of arrival */
+    struct list waiting;         /* client_part.window_link, in order of arrival */
+    struct client_window *older; /* of its lane */
+    uint32_t parts;              /* that use it */
+    bool is_shared;              /* with PGs that were split off */
 };
 
 struct client_part {
@@ -169,6 +187,7 @@ struct client_part {
     uint32_t tries;
     struct client_flow *flow; /* in which it waits, or is counted while it is SENT; or NULL */
     struct list flow_link;
+    uint64_t flow_turn; /* its place in that line */
     uint64_t flies_since_ns;
     uint32_t flow_round;
     struct client_route route; /* of the last look at the map */
@@ -221,16 +240,17 @@ struct client_lane {
     struct client *client;
     struct list link;
     uint32_t pool;
-    uint32_t handles_count;
-    struct list queues[CLIENT_QUEUES]; /* client_op.link */
+    struct hash accounts;
+    struct list turns[CLIENT_QUEUES]; /* client_backlog.turn_link */
     struct task cut_task;
     struct pool parts;
     struct list flows;
     struct hash flows_by_osd;
     uint32_t parts_of[CLIENT_QUEUES]; /* in use by ops of each queue, unless stalled */
     uint32_t stalled_count;
-    struct map_pool unsplit;       /* the pool with its original PGs */
-    struct client_window *windows; /* one for each of these */
+    struct map_pool row;            /* of its pool, when the number of PGs last changed */
+    struct client_window **windows; /* for each of these */
+    struct client_window *newest_window;
     struct client_holes holes;
     struct client_stream streams[CLIENT_STREAMS];
 };
@@ -325,12 +345,11 @@ struct client {
     struct list looks; /* whose answer came before the map that shows it */
     struct list ops_open;
     struct list lanes;
-    uint64_t outage_revision; /* of the map that has_outage is about */
-    bool has_outage;          /* some PG is not served */
+    struct task cancel_task;
     struct pool legs;
     uint64_t legs_paused_ns; /* until then */
     struct list parts_open;
-    uint32_t parts_of_max[CLIENT_QUEUES]; /* in a lane: no kind can keep the others out */
+    uint32_t parts_of_max[CLIENT_QUEUES]; /* of an image: no kind can keep the others out */
     uint64_t order_last;                  /* of an op */
     struct client_near {
         uint64_t revision;   /* of the newest map by which an OSD has answered us */
@@ -386,10 +405,9 @@ void client_settling_end(struct client_handle *h);
 /* lane.c */
 struct client_lane *client_lane_of(struct client *c, uint32_t pool);
 struct client_window *client_lane_window(const struct client_handle *h, uint64_t object);
-struct client_part *client_lane_get_part(struct client_lane *l, enum client_queue queue);
-void client_lane_stall_part(struct client_lane *l, struct client_part *p);
-void client_lane_put_part(struct client_lane *l, struct client_part *p);
-void client_lanes_see_id(struct client *c); /* a new one */
+void client_lane_split_window(struct client_lane *l,
+                              struct client_window *w); /* shared and unused */
+void client_lanes_see_id(struct client *c);             /* a new one */
 void client_lanes_see_map(struct client *c);
 void client_lanes_free(struct client *c);
 uint32_t client_lanes_count_parts(const struct client *c);
@@ -397,6 +415,36 @@ uint32_t client_lanes_count_parts(const struct client *c);
 static inline void client_lane_wake(struct client_lane *l)
 {
     loop_wake(l->client->loop, &l->cut_task);
+}
+
+/* account.c */
+struct client_account *client_account_open(struct client_lane *l, uint64_t image);
+void client_account_close(struct client_lane *l, struct client_account *a);
+enum client_grant {
+    CLIENT_GRANT_PART,
+    CLIENT_GRANT_OTHERS, /* its image is over its share */
+    CLIENT_GRANT_NOBODY, /* it keeps its turn */
+};
+enum client_grant client_account_grant(const struct client_op *op);
+struct client_part *client_account_get_part(struct client_op *op);
+void client_account_stall_part(struct client_part *p);
+void client_account_put_part(struct client_part *p);
+
+static inline struct client_backlog *client_backlog_of(const struct client_op *op)
+{
+    return &op->handle->account->queues[op->queue];
+}
+
+/* The queue of `op` has got an operation, or may be allowed another part. */
+static inline void client_backlog_wake(const struct client_op *op)
+{
+    struct client_backlog *b = client_backlog_of(op);
+    struct client_lane *l = op->handle->lane;
+
+    if (!list_empty(&b->ops) && list_empty(&b->turn_link))
+        list_push(&l->turns[op->queue], &b->turn_link);
+    if (!list_empty(&l->turns[op->queue]))
+        client_lane_wake(l);
 }
 
 /* notice.c */
@@ -530,6 +578,7 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
 void client_part_see_map(struct client_part *p);
 void client_part_see_id(struct client_part *p);
 void client_part_see_look(struct client_part *p);
+void client_parts_see_cancel(struct task *task); /* client.cancel_task */
 
 /* frozen.c */
 /* Of a read-only image. False: not yet, and client_part_see_look() follows if the cluster answers. */

@@ -5,69 +5,67 @@
 /*
  * A lane for each pool that is used. It stays as long as its pool, or it would number writes from the start again.
  *
- * OSDs remember the names of writes for each PG, and an object changes its PG only in a split. So each original PG has a
- * window of its own, which the PGs split off it share, and a write that hangs fills no other window.
+ * OSDs remember the names of writes for each PG. So each PG has a window of its own, and a write that hangs fills no other.
  *
- * A lane has a budget of parts. A part that waits for a PG that is down, or for a full window, is *stalled*: it gives up its
- * place in the budget, so that operations on other PGs keep their full depth.
+ * In a split, objects take their records along, but an OSD's log still lists these under the parent, whose floor applies to them
+ * after a restart. So the child shares its parent's window until no write uses that. Then both continue from the same number.
  */
 
-static void lane_init_windows(struct client_lane *l, const struct map_pool *pool)
+static struct client_window *lane_add_window(struct client_lane *l)
 {
-    l->unsplit = pool != NULL ? *pool : (struct map_pool){.pg_count = 1}; /* deleted */
-    if (l->unsplit.pg_turn != 0)
-        l->unsplit.pg_count = l->unsplit.pg_first;
-    l->unsplit.pg_turn = 0;
-    l->windows = mem_zalloc(l->unsplit.pg_count * sizeof(*l->windows));
-    for (uint32_t i = 0; i < l->unsplit.pg_count; i++) {
-        seq_window_init(&l->windows[i].seqs);
-        list_init(&l->windows[i].waiting);
+    struct client_window *w = mem_zalloc(sizeof(*w));
+
+    seq_window_init(&w->seqs);
+    list_init(&w->waiting);
+    w->older = l->newest_window;
+    l->newest_window = w;
+    return w;
+}
+
+static struct client_window *lane_inherit_window(struct client_lane *l,
+                                                 struct client_window *parent)
+{
+    if (parent->parts > 0) {
+        parent->is_shared = true;
+        return parent;
     }
+    check(parent->seqs.floor == parent->seqs.next);
+    struct client_window *w = lane_add_window(l);
+    w->seqs = parent->seqs;
+    return w;
+}
+
+void client_lane_split_window(struct client_lane *l, struct client_window *w)
+{
+    uint32_t users = 0;
+
+    w->is_shared = false;
+    for (uint32_t i = 0; i < l->row.pg_count; i++) {
+        if (l->windows[i] == w && users++ > 0)
+            l->windows[i] = lane_inherit_window(l, w);
+    }
+}
+
+static void lane_follow_pool(struct client_lane *l, const struct map_pool *pool)
+{
+    if (pool->pg_count <
+        l->row.pg_count) /* `recover` has undone a split: our numbers would collide */
+        client_set_fenced(l->client);
+    l->windows = mem_realloc(l->windows, pool->pg_count * sizeof(struct client_window *));
+    for (uint32_t i = l->row.pg_count; i < pool->pg_count; i++) {
+        uint32_t parent = i, turn = pool->pg_turn;
+        l->windows[i] = map_pg_parent(pool, &parent, &turn)
+                            ? lane_inherit_window(l, l->windows[parent])
+                            : lane_add_window(l);
+    }
+    l->row = *pool;
 }
 
 struct client_window *client_lane_window(const struct client_handle *h, uint64_t object)
 {
     const struct map_image image = {.root = h->root, .volume = h->volume};
 
-    return &h->lane->windows[(uint32_t)map_pg_of(&h->lane->unsplit, &image, object)];
-}
-
-struct client_part *client_lane_get_part(struct client_lane *l, enum client_queue queue)
-{
-    struct client_part *pooled = pool_get(&l->parts);
-
-    check(pooled != NULL || l->stalled_count > 0);
-    struct client_part *p = pooled != NULL ? pooled : mem_alloc_aligned(sizeof(*p), 64);
-    p->is_on_heap = pooled == NULL;
-    p->is_stalled = false;
-    l->parts_of[queue]++;
-    return p;
-}
-
-/* Operations of the other queues have any number of parts, and need every PG anyway. */
-void client_lane_stall_part(struct client_lane *l, struct client_part *p)
-{
-    const uint32_t queue = p->op->queue;
-
-    if (p->is_stalled || l->stalled_count == CLIENT_STALLED_MAX ||
-        (queue != CLIENT_QUEUE_READS && queue != CLIENT_QUEUE_WRITES))
-        return;
-    p->is_stalled = true;
-    l->stalled_count++;
-    l->parts_of[queue]--;
-    client_lane_wake(l);
-}
-
-void client_lane_put_part(struct client_lane *l, struct client_part *p)
-{
-    if (p->is_stalled)
-        l->stalled_count--;
-    else
-        l->parts_of[p->op->queue]--;
-    if (p->is_on_heap)
-        free(p);
-    else
-        pool_put(&l->parts, p);
+    return h->lane->windows[(uint32_t)map_pg_of(&h->lane->row, &image, object)];
 }
 
 struct client_lane *client_lane_of(struct client *c, uint32_t pool)
@@ -80,14 +78,16 @@ struct client_lane *client_lane_of(struct client *c, uint32_t pool)
     struct client_lane *l = mem_zalloc(sizeof(*l));
     l->client = c;
     l->pool = pool;
-    for (uint32_t q = 0; q < CLIENT_QUEUES; q++)
-        list_init(&l->queues[q]);
+    uint32_t parts = 0;
+    for (uint32_t q = 0; q < CLIENT_QUEUES; q++) {
+        list_init(&l->turns[q]);
+        parts += 2 * c->parts_of_max[q];
+    }
+    hash_init(&l->accounts, 0);
     task_init(&l->cut_task, client_cut_step);
-    pool_init(&l->parts,
-              c->config.parts_max + c->parts_of_max[CLIENT_QUEUE_ZEROS] +
-                  c->parts_of_max[CLIENT_QUEUE_EXTENTS],
-              sizeof(struct client_part), 64);
-    lane_init_windows(l, map_pool(c->map, pool));
+    pool_init(&l->parts, parts, sizeof(struct client_part), 64);
+    const struct map_pool *row = map_pool(c->map, pool);
+    lane_follow_pool(l, row != NULL ? row : &(struct map_pool){.pg_count = 1}); /* deleted */
     list_init(&l->flows);
     hash_init(&l->flows_by_osd, 0);
     list_init(&l->link);
@@ -101,6 +101,11 @@ static void lane_free(struct client_lane *l)
     client_holes_free(l);
     client_flows_free(l);
     pool_deinit(&l->parts);
+    hash_deinit(&l->accounts);
+    for (struct client_window *w = l->newest_window, *older; w != NULL; w = older) {
+        older = w->older;
+        free(w);
+    }
     free(l->windows);
     free(l);
 }
@@ -109,8 +114,8 @@ void client_lanes_see_id(struct client *c)
 {
     list_for_each (pos, &c->lanes) {
         struct client_lane *l = container_of(pos, struct client_lane, link);
-        for (uint32_t i = 0; i < l->unsplit.pg_count; i++)
-            seq_window_init(&l->windows[i].seqs);
+        for (struct client_window *w = l->newest_window; w != NULL; w = w->older)
+            seq_window_init(&w->seqs);
         client_lane_wake(l);
     }
 }
@@ -120,7 +125,10 @@ void client_lanes_see_map(struct client *c)
     for (struct list *pos = c->lanes.next, *next; pos != &c->lanes; pos = next) {
         struct client_lane *l = container_of(pos, struct client_lane, link);
         next = pos->next;
-        if (map_pool(c->map, l->pool) == NULL && l->handles_count == 0 && l->holes.asks_left == 0) {
+        const struct map_pool *pool = map_pool(c->map, l->pool);
+        if (pool != NULL && pool->pg_count != l->row.pg_count)
+            lane_follow_pool(l, pool);
+        if (pool == NULL && l->accounts.count == 0 && l->holes.asks_left == 0) {
             task_cancel(&l->cut_task);
             lane_free(l);
         } else {

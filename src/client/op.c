@@ -12,7 +12,7 @@
  *        +--refused at once-------------+                    |
  *     FLUSHING --earlier writes of the image are done--------+
  *
- * Ops wait in the queues of their pool (enum client_queue), and each queue is cut into parts in order of arrival. So a
+ * Ops wait in the queues of their image (enum client_queue), and each queue is cut into parts in order of arrival. So a
  * write that waits for a client id does not hold up reads, and zeros of terabytes
  * hold up neither.
  */
@@ -80,7 +80,7 @@ static void op_finish(struct client_op *op)
     c->status.ops_in_flight--;
     if (took_ns > c->status.stall_ns_max)
         c->status.stall_ns_max = took_ns;
-    if (op->result != -ENOSPC || !client_space_park(op))
+    if (op->result != -ENOSPC || op->is_cancelled || !client_space_park(op))
         op->done(op);
 }
 
@@ -110,25 +110,13 @@ void client_op_part_done(struct client_op *op, int result)
     check(op->parts_left > 0);
 
     op->parts_left--;
-    if (op->result == 0)
+    if (op->result == 0 || (op->result == -EINTR && result != 0))
         op->result = result;
     if (op->state == CLIENT_OP_RUNNING && op->parts_left == 0)
         loop_wake(op->client->loop, &op->task);
 }
 
 /* ---- Cutting ---- */
-
-static bool cut_is_blocked(const struct client_lane *l, const struct client_op *op)
-{
-    const struct client *c = l->client;
-
-    if (l->parts_of[op->queue] >= c->parts_of_max[op->queue])
-        return true;
-    if ((op->queue == CLIENT_QUEUE_READS || op->queue == CLIENT_QUEUE_WRITES) &&
-        l->parts_of[CLIENT_QUEUE_READS] + l->parts_of[CLIENT_QUEUE_WRITES] == c->config.parts_max)
-        return true;
-    return client_op_is_write(op) && c->id_state != CLIENT_ID_VALID;
-}
 
 static uint32_t cut_at_multiples(uint32_t offset, uint32_t len, uint32_t unit)
 {
@@ -170,7 +158,7 @@ static void cut_range(struct client_op *op, struct client_part *p)
 
 static void cut_part(struct client_lane *l, struct client_op *op)
 {
-    struct client_part *p = client_lane_get_part(l, op->queue);
+    struct client_part *p = client_account_get_part(op);
 
     if (op->kind == CLIENT_EXTENTS)
         client_extents_cut(op, p);
@@ -180,38 +168,67 @@ static void cut_part(struct client_lane *l, struct client_op *op)
     client_part_start(l->client, op, p);
 }
 
-/* False: where there is something to do for it is not known yet. */
+/* Takes `op` off its queue, and lets other images go first. */
+static void cut_end_turn(struct client_lane *l, struct client_op *op)
+{
+    struct client_backlog *b = client_backlog_of(op);
+
+    list_remove(&op->link);
+    list_remove(&b->turn_link);
+    if (!list_empty(&b->ops))
+        list_push(&l->turns[op->queue], &b->turn_link);
+}
+
+static void op_enqueue(struct client_op *op)
+{
+    list_push(&client_backlog_of(op)->ops, &op->link);
+    client_backlog_wake(op);
+}
+
+/* False: no operation of this queue can go on now. */
 static bool cut_some(struct client_lane *l, struct client_op *op)
 {
-    enum client_turn turn =
-        op->queue == CLIENT_QUEUE_ZEROS ? client_holes_pass(l, op) : CLIENT_TURN_CUT;
+    if (client_op_is_write(op) && l->client->id_state != CLIENT_ID_VALID)
+        return false;
+    const enum client_grant grant = client_account_grant(op);
+    if (grant == CLIENT_GRANT_OTHERS)
+        list_remove(&client_backlog_of(op)->turn_link);
+    if (grant != CLIENT_GRANT_PART)
+        return grant == CLIENT_GRANT_OTHERS;
 
+    const enum client_turn turn =
+        op->queue == CLIENT_QUEUE_ZEROS ? client_holes_pass(l, op) : CLIENT_TURN_CUT;
     if (turn == CLIENT_TURN_OVER) {
-        list_remove(&op->link);
-        list_push(&l->queues[op->queue], &op->link);
+        cut_end_turn(l, op);
+        op_enqueue(op);
     }
     if (turn == CLIENT_TURN_CUT && op->cut < op->len)
         cut_part(l, op);
     return turn != CLIENT_TURN_WAIT;
 }
 
-/* A failed op starts nothing more; it only waits for what it has in flight. */
-static void cut_queue(struct client_lane *l, struct list *queue)
+/* It starts nothing more, and only waits for what it has in flight. */
+static void cut_end(struct client_lane *l, struct client_op *op)
 {
-    while (!list_empty(queue)) {
-        struct client_op *op = container_of(queue->next, struct client_op, link);
+    cut_end_turn(l, op);
+    if (op->queue == CLIENT_QUEUE_ZEROS)
+        client_holes_leave(l, op);
+    op_move(op, CLIENT_OP_RUNNING);
+    if (op->parts_left == 0)
+        loop_wake(l->client->loop, &op->task);
+}
 
-        if (op->cut < op->len && op->result == 0) {
-            if (cut_is_blocked(l, op) || !cut_some(l, op))
-                return;
-            continue;
-        }
-        list_remove(&op->link);
-        if (op->queue == CLIENT_QUEUE_ZEROS)
-            client_holes_leave(l, op);
-        op_move(op, CLIENT_OP_RUNNING);
-        if (op->parts_left == 0)
-            loop_wake(l->client->loop, &op->task);
+static void cut_queue(struct client_lane *l, const struct list *turns)
+{
+    while (!list_empty(turns)) {
+        const struct client_backlog *b =
+            container_of(turns->next, struct client_backlog, turn_link);
+        struct client_op *op = container_of(b->ops.next, struct client_op, link);
+
+        if (op->cut >= op->len || op->result != 0)
+            cut_end(l, op);
+        else if (!cut_some(l, op))
+            return;
     }
 }
 
@@ -220,7 +237,41 @@ void client_cut_step(struct task *task)
     struct client_lane *l = container_of(task, struct client_lane, cut_task);
 
     for (uint32_t q = 0; q < CLIENT_QUEUES; q++)
-        cut_queue(l, &l->queues[q]);
+        cut_queue(l, &l->turns[q]);
+}
+
+/* ---- Cancelling ---- */
+
+void client_op_cancel(struct client_op *op)
+{
+    struct client *c = op->client;
+
+    if (op->kind == CLIENT_FLUSH || op->is_cancelled)
+        return;
+    op->is_cancelled = true;
+    if (op->state == CLIENT_OP_HELD) {
+        list_remove(&op->cache_link);
+        client_op_answer(op, -EINTR);
+        client_caches_wake(c, op->handle->id);
+    } else if (op->state == CLIENT_OP_QUEUED) {
+        if (op->result == 0)
+            op->result = -EINTR;
+        cut_end(op->handle->lane, op);
+        client_lane_wake(op->handle->lane);
+    }
+    if (op->parts_left > 0)
+        loop_wake(c->loop, &c->cancel_task);
+}
+
+void client_handle_cancel(struct client_handle *h)
+{
+    if (h->ops_count == 0)
+        return;
+    list_for_each (pos, &h->client->ops_open) {
+        struct client_op *op = container_of(pos, struct client_op, open_link);
+        if (op->handle == h)
+            client_op_cancel(op);
+    }
 }
 
 /* ---- Starting ---- */
@@ -271,8 +322,7 @@ void client_op_go(struct client_op *op)
         client_extents_begin(c, op);
     if (op->queue == CLIENT_QUEUE_WRITES) /* a flush does not wait for zeros of terabytes */
         list_push(&h->writes, &op->handle_link);
-    list_push(&h->lane->queues[op->queue], &op->link);
-    client_lane_wake(h->lane);
+    op_enqueue(op);
 }
 
 void client_op_answer(struct client_op *op, int result)
@@ -283,43 +333,26 @@ void client_op_answer(struct client_op *op, int result)
     loop_wake(op->client->loop, &op->task);
 }
 
-static bool range_is_served(const struct map *map, const struct client_range *r)
+bool client_op_is_served(const struct client_op *op)
 {
-    const struct map_image *image = map_image(map, r->image);
+    const struct map *map = op->handle->client->map;
+    const struct map_image *image = map_image(map, op->handle->id);
     const struct map_pool *pool = image != NULL ? map_pool(map, image->pool) : NULL;
 
-    if (pool == NULL || r->len == 0) /* it ends without waiting */
+    if (pool == NULL || op->len == 0) /* it ends without waiting */
         return true;
-    const uint64_t first = r->offset / pool->object_size;
-    const uint64_t last = first + (r->offset % pool->object_size + r->len - 1) / pool->object_size;
+    if (client_op_is_wide(op))
+        return map_pool_is_served(map, pool->id);
+    const uint64_t first = op->offset / pool->object_size;
+    const uint64_t last =
+        first + (op->offset % pool->object_size + op->len - 1) / pool->object_size;
     for (uint64_t i = first; i <= last; i++) {
         const struct map_pg *pg =
-            map_pg(map, map_pg_of(pool, image, r->file << META_FILE_SHIFT | i));
+            map_pg(map, map_pg_of(pool, image, op->file << META_FILE_SHIFT | i));
         if (pg == NULL || !map_pg_is_served(map, pg))
             return false;
     }
     return true;
-}
-
-bool client_op_is_served(const struct client_op *op)
-{
-    const struct client_handle *h = op->handle;
-    const struct map *map = h->client->map;
-
-    if (client_op_is_wide(op) && map_image(map, h->id) != NULL)
-        return map_pool_is_served(map, h->pool);
-    return range_is_served(map, &(struct client_range){h->id, op->file, op->offset, op->len});
-}
-
-bool client_avoids_outage(struct client *c, const struct client_range *range)
-{
-    if (c->outage_revision != c->map->revision) {
-        c->outage_revision = c->map->revision;
-        c->has_outage = false;
-        for (uint32_t i = 0; i < c->map->pgs_count && !c->has_outage; i++)
-            c->has_outage = !map_pg_is_served(c->map, &c->map->pgs[i]);
-    }
-    return c->has_outage && range->len <= CLIENT_IO_MAX && range_is_served(c->map, range);
 }
 
 void client_op_start(struct client *c, struct client_op *op)
@@ -332,6 +365,7 @@ void client_op_start(struct client *c, struct client_op *op)
 
     op->client = c;
     op->result = op_validate(op);
+    op->is_cancelled = false;
     op->parts_left = 0;
     op->cut = 0;
     op->work = op->passed = 0;

@@ -100,7 +100,7 @@ static bool part_take_name(struct client_part *p)
         (!list_empty(&w->waiting) && w->waiting.next != &p->window_link)) {
         if (list_empty(&p->window_link))
             list_push(&w->waiting, &p->window_link);
-        client_lane_stall_part(p->op->handle->lane, p);
+        client_account_stall_part(p);
         return false;
     }
     list_remove(&p->window_link);
@@ -121,6 +121,25 @@ static void part_drop_name(struct client_part *p)
     c->named_count--;
     if (c->named_count == 0)
         loop_wake(c->loop, &c->id_task);
+}
+
+static void part_enter_window(struct client_part *p)
+{
+    p->window = client_lane_window(p->op->handle, p->object);
+    p->window->parts++;
+    list_init(&p->window_link);
+}
+
+static void part_leave_window(struct client_part *p)
+{
+    struct client_window *w = p->window;
+
+    if (!list_empty(&p->window_link)) {
+        list_remove(&p->window_link);
+        part_wake_unnamed(p->client, w);
+    }
+    if (--w->parts == 0 && w->is_shared)
+        client_lane_split_window(p->op->handle->lane, w);
 }
 
 /* ---- The route ---- */
@@ -405,13 +424,11 @@ static bool part_pg_is_down(const struct client_part *p)
 /* With those that it carries. */
 static void part_stall(struct client_part *p)
 {
-    struct client_lane *lane = p->op->handle->lane;
-
-    client_lane_stall_part(lane, p);
+    client_account_stall_part(p);
     if (!client_part_carries(p))
         return;
     list_for_each (pos, &p->joint.carried)
-        client_lane_stall_part(lane, container_of(pos, struct client_part, joint.link));
+        client_account_stall_part(container_of(pos, struct client_part, joint.link));
 }
 
 static void part_wait(struct client_part *p, uint64_t delay_ns)
@@ -442,19 +459,20 @@ static void part_end(struct client_part *p, int result)
 {
     struct client *c = p->client;
     struct client_op *op = p->op;
-    struct client_lane *lane = op->handle->lane;
 
     loop_timer_stop(c->loop, &p->timer);
     client_flow_leave(p);
     part_drop_name(p);
-    if (part_is_write(p))
+    if (part_is_write(p)) {
         client_near_write_ends(p);
+        part_leave_window(p);
+    }
     part_move(p, CLIENT_PART_DONE);
     list_remove(&p->link);
     task_cancel(&p->task);
-    client_lane_put_part(lane, p);
+    client_account_put_part(p);
     client_op_part_done(op, result);
-    client_lane_wake(lane);
+    client_backlog_wake(op);
 }
 
 static void part_take_spare_name(struct client_part *p)
@@ -506,6 +524,20 @@ static void part_lose_name(struct client_part *p)
     client_flow_leave(p);
     part_drop_name(p);
     part_move(p, CLIENT_PART_UNNAMED);
+}
+
+/* An attempt in flight is left to end by itself, since aborting it can cost the connection. */
+static bool part_can_be_cancelled(const struct client_part *p)
+{
+    return p->op->is_cancelled && !p->maybe_executed &&
+           (p->state == CLIENT_PART_WAITING || p->state == CLIENT_PART_UNNAMED);
+}
+
+static void part_cancel(struct client_part *p)
+{
+    if (client_part_carries(p))
+        part_take_apart(p);
+    part_finish(p, -EINTR);
 }
 
 /* ---- The machine ---- */
@@ -628,6 +660,10 @@ static void part_step(struct task *task)
     struct client_part *p = container_of(task, struct client_part, task);
     struct client *c = p->client;
 
+    if (part_can_be_cancelled(p)) {
+        part_cancel(p);
+        return;
+    }
     switch (p->state) {
     case CLIENT_PART_WAITING:
         if (part_is_write(p) && c->id_state != CLIENT_ID_VALID)
@@ -648,6 +684,10 @@ static void part_step(struct task *task)
         return;
 
     case CLIENT_PART_UNNAMED: /* woken before anybody else may take a number of the new id */
+        if (p->window != client_lane_window(p->op->handle, p->object)) { /* a split was undone */
+            part_leave_window(p);
+            part_enter_window(p);
+        }
         if (c->id_state == CLIENT_ID_VALID && part_take_name(p))
             part_try(p, false);
         return;
@@ -682,8 +722,7 @@ void client_part_start(struct client *c, struct client_op *op, struct client_par
 
     check(wire_pieces(p->offset, p->len) <= WIRE_OSD_PIECES_MAX);
     if (part_is_write(p)) {
-        p->window = client_lane_window(op->handle, p->object);
-        list_init(&p->window_link);
+        part_enter_window(p);
         if (!part_take_name(p))
             p->state = CLIENT_PART_UNNAMED;
         client_near_write_begins(p);
@@ -726,6 +765,17 @@ void client_part_see_look(struct client_part *p)
 {
     if (p->state == CLIENT_PART_WAITING && !part_is_write(p))
         loop_wake(p->client->loop, &p->task);
+}
+
+void client_parts_see_cancel(struct task *task)
+{
+    struct client *c = container_of(task, struct client, cancel_task);
+
+    list_for_each (pos, &c->parts_open) {
+        struct client_part *p = container_of(pos, struct client_part, link);
+        if (part_can_be_cancelled(p))
+            loop_wake(c->loop, &p->task);
+    }
 }
 
 /* The client's id was fenced, or there is a new one. */

@@ -55,8 +55,10 @@ void s3_volumes_of(const struct map *m, uint32_t pool, struct s3_volumes *out)
     *out = (struct s3_volumes){0};
     for (uint32_t i = 0; i < m->volumes_count && out->count < COUNT_OF(out->ids); i++) {
         if (m->volumes[i].kind == MAP_VOLUME_BUCKETS &&
-            (pool == 0 || pool == pool_of(m, &m->volumes[i])))
+            (pool == 0 || pool == pool_of(m, &m->volumes[i]))) {
+            out->pools[out->count] = pool_of(m, &m->volumes[i]);
             out->ids[out->count++] = m->volumes[i].id;
+        }
     }
 }
 

@@ -33,6 +33,7 @@ int64_t s3_guarded_ms(const struct map *m); /* 0: there is no guard */
 /* Volumes of buckets, by id. */
 struct s3_volumes {
     uint32_t count, ids[MAP_BUCKET_VOLUMES_MAX];
+    uint32_t pools[MAP_BUCKET_VOLUMES_MAX]; /* set by s3_volumes_of() */
 };
 
 void s3_volumes_of(const struct map *m, uint32_t pool, struct s3_volumes *out); /* pool 0: all */

@@ -75,6 +75,7 @@ static int volumes_open_on_loop(void *arg)
                              .identity = n->net_identity,
                              .self = volumes_endpoint(n, index),
                              .incarnation = n->incarnation,
+                             .requests_max = OWNERS_NET_REQUESTS,
                              .handle = index == 0 ? volumes_handle : NULL};
     int result = client_net_open(&v->client, &net, meta_access(n->meta), n->identity.node);
     if (result < 0)

@@ -482,8 +482,8 @@ bool store_dedup_find(struct store *s, uint64_t pg, uint64_t client, uint64_t se
 
 /*
  * Records of `client` in `pg` with seq < floor are no longer needed (floor UINT64_MAX: the client
- * is gone). A client has one window for a PG and all that were split off it, so a floor given for one of them is
- * never too high for another. This matters because objects change PGs. The floor is kept in memory:
+ * is gone). Objects change PGs in a split, so a client keeps the parent's floor below every unanswered write
+ * that may be recorded under the parent (client/lane.c). The floor is kept in memory:
  * cleaning no longer copies the records below it. The next record of this client stores it, so that
  * a restart does not gather them all again.
  */

@@ -5,6 +5,7 @@
 
 #include "base/mutant.h"
 #include "base/pool.h"
+#include "volume/account.h"
 #include "volume/snapdir.h"
 #include "volume/wire.h"
 
@@ -13,12 +14,12 @@
  *            ^                                                          |
  *            +----------not now, not here, lost, or owned by another----+
  *
- * Calls beyond CALLS_MAX queue in order of arrival. A call that changes something and has no id
+ * Calls beyond a volume's share of CALLS_MAX queue. A call that changes something and has no id
  * gets one when it begins. These ids rise; the floor is the id of the oldest call that is not done.
  */
 
 enum {
-    CALLS_MAX = 1024,
+    CALLS_MAX = 1536,
     CALLS_AGAIN_MS = 5,
     CALLS_AGAIN_MS_MAX = 100,
     CALLS_TRY_MS = 5000,
@@ -37,7 +38,9 @@ struct call {
     struct list link; /* in volumes.changing, if it has an id of ours */
     enum call_state state;
     bool answered; /* the rpc came back */
-    uint64_t id;   /* ours; 0: it has its own, or needs none */
+    bool was_sent, is_cancelled;
+    struct account *account;
+    uint64_t id; /* ours; 0: it has its own, or needs none */
     uint32_t tries;
     struct task task;
     struct loop_timer timer;
@@ -55,7 +58,7 @@ struct handle {
 };
 
 /* WAITING, for a map that shows its epoch and does not hold the volume --> MOVING --> ENDED */
-enum io_state { IO_WAITING, IO_MOVING, IO_ENDED };
+enum io_state { IO_ENDED, IO_WAITING, IO_MOVING };
 
 /* What is in volume_io.priv. */
 struct io {
@@ -70,8 +73,11 @@ struct io {
 };
 static_assert(sizeof(struct io) <= sizeof(((struct volume_io *)0)->priv), "it fits");
 
-struct call_link { /* what is in volume_call.priv, while it queues */
-    struct list link;
+struct call_link { /* what is in volume_call.priv */
+    struct ledger_waiter waiter;
+    struct call *call; /* NULL: it queues, or is done */
+    struct task cancelled;
+    struct loop *loop;
     struct volume_call *pub;
 };
 static_assert(sizeof(struct call_link) <= sizeof(((struct volume_call *)0)->priv), "it fits");
@@ -83,13 +89,26 @@ struct volumes {
     uint64_t client, id_last;
     struct pool calls;
     struct list changing; /* struct call, by id */
-    struct list queue;    /* struct call_link */
+    struct ledger ledger; /* of `calls` */
     struct list handles;
 };
 
 /* ---- Calls ---- */
 
-static void call_begin(struct volumes *v, struct volume_call *pub);
+static void call_begin(struct volumes *v, struct volume_call *pub, struct account *account);
+
+static struct call_link *link_of(struct volume_call *pub)
+{
+    return (struct call_link *)pub->priv;
+}
+
+static void calls_begin_queued(struct volumes *v)
+{
+    for (struct ledger_waiter *w; (w = ledger_next(&v->ledger)) != NULL;) {
+        call_begin(v, container_of(w, struct call_link, waiter)->pub, w->account);
+        ledger_stop_waiting(w);
+    }
+}
 
 /* The call is its owner's again. */
 static void call_end(struct call *c, int result)
@@ -104,10 +123,10 @@ static void call_end(struct call *c, int result)
         list_remove(&c->long_link);
         free(c->body);
     }
+    account_refund(c->account, 1);
     pool_put(&v->calls, c);
-    struct list *next = list_pop(&v->queue);
-    if (next != NULL)
-        call_begin(v, container_of(next, struct call_link, link)->pub);
+    link_of(pub)->call = NULL;
+    calls_begin_queued(v);
     pub->result = result;
     pub->done(pub);
 }
@@ -187,6 +206,7 @@ static void call_send(struct call *c, uint32_t owner)
     c->rpc.deadline_ns = end < pub->deadline_ns && !pub->slow ? end : pub->deadline_ns;
     c->rpc.done = call_on_answer;
     c->answered = false;
+    c->was_sent = true;
     c->state = CALL_SENT;
     call_look_later(c);
     rpc_call_start(v->config.net, &c->rpc);
@@ -197,8 +217,8 @@ static void call_step_waiting(struct call *c)
     struct volumes *v = c->volumes;
     const struct map *map = client_map(v->config.client);
 
-    if (loop_now(v->loop) >= c->pub->deadline_ns) {
-        call_end(c, -ETIMEDOUT);
+    if (c->is_cancelled || loop_now(v->loop) >= c->pub->deadline_ns) {
+        call_end(c, c->is_cancelled ? -EINTR : -ETIMEDOUT);
         return;
     }
     if (loop_timer_is_running(&c->timer))
@@ -261,11 +281,15 @@ static void call_step(struct task *task)
         call_step_sent(c);
 }
 
-static void call_begin(struct volumes *v, struct volume_call *pub)
+static void call_begin(struct volumes *v, struct volume_call *pub, struct account *account)
 {
     struct call *c = pool_get(&v->calls);
 
     check(c != NULL);
+    account_charge(account, 1);
+    link_of(pub)->call = c;
+    c->account = account;
+    c->was_sent = c->is_cancelled = false;
     c->volumes = v;
     c->pub = pub;
     c->state = CALL_WAITING;
@@ -291,19 +315,41 @@ static void call_begin(struct volumes *v, struct volume_call *pub)
 
 void volume_call_start(struct volumes *v, struct volume_call *pub)
 {
-    struct call_link *l = (struct call_link *)pub->priv;
+    struct account *account =
+        volume_account(&v->ledger, client_map(v->config.client), (uint32_t)pub->volume);
 
     check(pub->done != NULL && pub->deadline_ns != 0 &&
           pub->request.len <= NET_BODY_MAX - VOLUMES_HEAD);
     pub->reply_len = 0;
     pub->owner_epoch = 0;
-    if (v->calls.used < v->calls.count) {
-        call_begin(v, pub);
-        return;
+    *link_of(pub) = (struct call_link){.loop = v->loop, .pub = pub};
+    if (account_allows(account, 1))
+        call_begin(v, pub, account);
+    else
+        ledger_wait(&link_of(pub)->waiter, account);
+}
+
+static void link_on_cancelled(struct task *task)
+{
+    struct volume_call *pub = container_of(task, struct call_link, cancelled)->pub;
+
+    pub->result = -EINTR;
+    pub->done(pub);
+}
+
+/* An attempt in flight is left to end by itself, since aborting it can cost the connection. */
+void volume_call_cancel(struct volume_call *pub)
+{
+    struct call_link *l = link_of(pub);
+
+    if (l->waiter.account != NULL) {
+        ledger_stop_waiting(&l->waiter);
+        task_init(&l->cancelled, link_on_cancelled);
+        loop_wake(l->loop, &l->cancelled);
+    } else if (l->call != NULL) {
+        const bool has_effects = pub->changes || pub->repeats || pub->write != 0;
+        l->call->is_cancelled = !has_effects || !l->call->was_sent;
     }
-    l->pub = pub;
-    list_init(&l->link);
-    list_push(&v->queue, &l->link);
 }
 
 /* ---- Bytes ---- */
@@ -453,6 +499,20 @@ void volume_io_start(struct volumes *v, struct volume_io *pub)
     io_try(io);
 }
 
+void volume_io_cancel(struct volume_io *pub)
+{
+    struct io *io = (struct io *)pub->priv;
+
+    if (io->state == IO_MOVING) {
+        client_op_cancel(&io->op);
+    } else if (io->state == IO_WAITING) {
+        loop_timer_stop(io->volumes->loop, &io->timer);
+        pub->result = -EINTR;
+        io->state = IO_ENDED;
+        loop_wake(io->volumes->loop, &io->task);
+    }
+}
+
 /* ---- Open and close ---- */
 
 int volumes_open(const struct volumes_config *config, struct volumes **out)
@@ -465,7 +525,7 @@ int volumes_open(const struct volumes_config *config, struct volumes **out)
     pool_init(&v->calls, CALLS_MAX, sizeof(struct call), 64);
     list_init(&v->changing);
     list_init(&v->long_calls);
-    list_init(&v->queue);
+    ledger_init(&v->ledger, CALLS_MAX);
     list_init(&v->handles);
     *out = v;
     return 0;
@@ -480,6 +540,7 @@ void volumes_close(struct volumes *v)
         free(container_of(link, struct handle, link));
     list_for_each (pos, &v->long_calls)
         free(container_of(pos, struct call, long_link)->body);
+    ledger_deinit(&v->ledger);
     pool_deinit(&v->calls);
     free(v);
 }

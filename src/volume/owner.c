@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "base/pool.h"
 #include "meta/level.h"
+#include "volume/account.h"
 #include "volume/admit.h"
 #include "volume/bucket/bucket.h"
 #include "volume/cache.h"
@@ -48,9 +49,8 @@ enum owned_state {
 
 enum {
     OWNER_BATCH_MAX = 64,
-    OWNER_REQUESTS_MAX = 2048,
-    OWNER_STALL_MS = 10000, /* of one job. Then only so many wait in each queue: */
-    OWNER_STALL_REQUESTS = 8,
+    OWNER_REQUEST_UNIT = 8 << 10, /* bytes of a long request that count as one more */
+    OWNER_WAIT_MS = 10000, /* for one job; then the queued requests go back to their gateways */
     OWNER_TICKETS_MAX = 1 << 16, /* for one question */
     OWNER_FENCE_MS = 10000,
     OWNER_LEASE_WAIT_MS = DB_LEASE_MS * 11 / 10, /* clocks drift */
@@ -81,6 +81,8 @@ struct owner_request {
     struct owners *serving;     /* has it from when it is lent until it is returned */
     struct list taken_link;     /* in first->taken */
     struct loop_msg msg;
+    struct account *account; /* the first loop's */
+    uint32_t charge;
     struct rpc_request *rpc;
     struct db_request db;
     struct admit admit;
@@ -127,6 +129,7 @@ struct owned {
     bool lacks_room;      /* a commit has failed for that since */
     uint64_t serve_at_ns; /* OPENING: the last owner's lease is over then; 0: not open yet */
     uint64_t clean_at_ns;
+    uint64_t returned_ns; /* when the queues last went back to the gateways */
     uint64_t *written; /* files that had open WRITEs when the last cleaning began; NULL: unknown */
     uint32_t written_count;
 
@@ -183,6 +186,7 @@ struct owners {
     struct cut cut;
     struct pool requests; /* of all loops */
     struct list taken;    /* those in use */
+    struct ledger ledger; /* of those */
     struct cache_budget cache;
     bool is_finishing;
 
@@ -314,6 +318,7 @@ static bool owned_lets_cut(struct owned *v, struct owner_request *r)
 
 static void request_free(struct owner_request *r)
 {
+    account_refund(r->account, r->charge);
     list_remove(&r->taken_link);
     free(r->snapdir.request);
     if (r->db.reply != r->db.room)
@@ -760,45 +765,28 @@ static struct owner_request *owned_find_twin(struct owned *v, const struct owner
     return NULL;
 }
 
-static bool owned_is_stalled(const struct owned *v)
-{
-    return v->has_job && loop_now(v->owners->loop) >= v->now.steady_ns + OWNER_STALL_MS * NS_PER_MS;
-}
-
-/* What waits here has a place in the net, which all volumes share; and if it is of this node, it does not end at its
- * deadline. So it waits at its gateway instead. The first ones stay, or slow jobs could follow each other for ever. */
-static void owned_shorten(struct owned *v, struct list *queue)
-{
-    struct list *last = queue;
-
-    for (uint32_t i = 0; i < OWNER_STALL_REQUESTS && last->next != queue; i++)
-        last = last->next;
-    while (last->next != queue) {
-        struct owner_request *r = container_of(last->next, struct owner_request, link);
-        list_remove(&r->link);
-        request_answer(v, r, -EAGAIN);
-    }
-}
-
+/* A call from this node can neither time out nor be cancelled while we hold it. */
 static void owned_await_job(struct owned *v)
 {
-    if (owned_is_stalled(v)) {
+    const uint64_t now = loop_now(v->owners->loop);
+    uint64_t since_ns = v->returned_ns > v->now.steady_ns ? v->returned_ns : v->now.steady_ns;
+
+    if (now >= since_ns + OWNER_WAIT_MS * NS_PER_MS) {
         if (v->check != NULL)
             request_return(v->check, -EAGAIN);
         v->check = NULL;
-        owned_shorten(v, &v->queue);
-        owned_shorten(v, &v->long_queue);
-    } else if (!loop_timer_is_running(&v->timer)) {
-        loop_timer_start(v->owners->loop, &v->timer, v->now.steady_ns + OWNER_STALL_MS * NS_PER_MS);
+        owned_refuse_queue(v);
+        since_ns = v->returned_ns = now;
     }
+    if (!loop_timer_is_running(&v->timer))
+        loop_timer_start(v->owners->loop, &v->timer, since_ns + OWNER_WAIT_MS * NS_PER_MS);
 }
 
 static void owned_enqueue(struct owned *v, struct owner_request *r)
 {
     struct list *queue = owned_queue(v, r);
-    struct owner_request *twin = queue == &v->long_queue && r->db.changes && !owned_is_stalled(v)
-                                     ? owned_find_twin(v, r)
-                                     : NULL;
+    struct owner_request *twin =
+        queue == &v->long_queue && r->db.changes ? owned_find_twin(v, r) : NULL;
 
     if (twin == NULL) {
         list_push(queue, &r->link);
@@ -1244,17 +1232,22 @@ void owners_handle(struct owners *o, struct rpc_request *rpc)
         rpc_reply_status(rpc, -EINVAL);
         return;
     }
-    struct owner_request *r = o->is_finishing ? NULL : pool_get(&o->requests);
-    if (r == NULL) {
+    volumes_head_get(rpc->body.base, &head);
+    struct account *account = volume_account(&o->ledger, o->map, head.volume);
+    const uint32_t charge = 1 + (uint32_t)(rpc->body.len / OWNER_REQUEST_UNIT);
+    if (o->is_finishing || !account_allows(account, charge)) {
         rpc_reply_status(rpc, -EAGAIN);
         return;
     }
-    volumes_head_get(rpc->body.base, &head);
+    account_charge(account, charge);
+    struct owner_request *r = pool_get(&o->requests);
     const uint32_t index = places_loop_of(&o->places, head.volume);
     *r = (struct owner_request){
         .first = o,
         .serving = index == 0 || index == PLACES_NONE ? o : o->config.others[index - 1],
         .msg.run = request_on_lent,
+        .account = account,
+        .charge = charge,
         .rpc = rpc,
         .db = {.client = head.client,
                .id = head.id,
@@ -1363,7 +1356,8 @@ static void owners_open_first(struct owners *o)
 {
     const struct owners_config *config = &o->config;
 
-    pool_init(&o->requests, OWNER_REQUESTS_MAX, sizeof(struct owner_request), 64);
+    pool_init(&o->requests, OWNERS_REQUESTS_MAX, sizeof(struct owner_request), 64);
+    ledger_init(&o->ledger, OWNERS_REQUESTS_MAX);
     list_init(&o->taken);
     task_init(&o->news_task, news_step);
     for (uint32_t i = 0; i < config->others_count; i++)
@@ -1407,6 +1401,7 @@ void owners_close(struct owners *o)
     if (o->config.index == 0) {
         while (!list_empty(&o->taken))
             request_free(container_of(o->taken.next, struct owner_request, taken_link));
+        ledger_deinit(&o->ledger);
         pool_deinit(&o->requests);
         trash_close(&o->trash);
     }

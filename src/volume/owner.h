@@ -25,6 +25,12 @@ enum { OWNERS_LOOPS_MAX = PLACES_LOOPS_MAX };
 
 struct owners;
 
+enum {
+    OWNERS_REQUESTS_MAX = 1024, /* shared by a node's volumes (base/ledger.h) */
+    /* The net gives one connection a quarter. It knows no volumes, so it must not run out first. */
+    OWNERS_NET_REQUESTS = 4 * OWNERS_REQUESTS_MAX,
+};
+
 struct owners_config {
     struct loop *loop;
     struct client *client;

@@ -63,6 +63,8 @@ struct volume_call {
 };
 
 void volume_call_start(struct volumes *v, struct volume_call *c);
+/* It ends soon with -EINTR, unless it has effects and was sent. Harmless if it is done, or all zero. */
+void volume_call_cancel(struct volume_call *c);
 
 /* Bytes of the file or S3 object with this number. A write is durable when it is done. It is
  * refused (-EKEYREVOKED) once its epoch is over: then ask the owner again. */
@@ -80,5 +82,6 @@ struct volume_io {
 };
 
 void volume_io_start(struct volumes *v, struct volume_io *io);
+void volume_io_cancel(struct volume_io *io); /* as client_op_cancel(); harmless as above */
 
 #endif /* VOLUME_VOLUME_H */

@@ -44,6 +44,7 @@ static void conn_wind_down(struct nbd_conn *c, enum nbd_conn_state next)
 {
     const struct nbd_backend *b = c->server->backend;
 
+    gw_buffer_stop_waiting(&c->share);
     c->state = next;
     if (c->handle != NULL && b->stop_waiting != NULL)
         b->stop_waiting(c->handle);
@@ -56,13 +57,15 @@ static void conn_close_socket(struct nbd_conn *c)
     check(c->state != NBD_CONN_CLOSING);
     if (c->export != NULL)
         nbd_changes_drop(c);
+    /* After a DISC, the protocol wants all earlier requests carried out. */
+    if (c->state == NBD_CONN_TRANSMITTING && c->server->backend->cancel != NULL)
+        c->server->backend->cancel(c->handle);
     conn_wind_down(c, NBD_CONN_CLOSING);
     atomic_fetch_add(&c->front->closing, 1);
     if (c->server == c->front)
         place_set_busy(&c->place); /* it makes room already */
     loop_timer_stop(l, &c->deadline);
     loop_timer_stop(l, &c->lookup);
-    gw_buffer_stop_waiting(&c->share);
     gw_socket_close(&c->socket);
     conn_wake(c);
 }
@@ -139,7 +142,7 @@ static void conn_take_image(struct nbd_conn *c)
         return;
     }
     c->image = c->opened.image;
-    c->pool = c->opened.pool;
+    gw_share_open(&c->share, &c->server->buffers, &c->task, c->opened.pool, c->image);
     c->terms = c->opened.terms;
     nbd_export_join(c, n->name);
 }
@@ -480,13 +483,24 @@ static bool conn_is_answered(const struct nbd_conn *c)
     return c->requests_count == (c->writing != NULL ? 1 : 0);
 }
 
-/* Its buffers go at once. The rest waits for its session, which wakes it. */
+/* A write that was sent may hang for long, and must not keep the buffers of other requests. */
+static void conn_free_idle_requests(struct nbd_conn *c)
+{
+    for (struct list *pos = c->requests.next, *next; pos != &c->requests; pos = next) {
+        struct nbd_request *r = container_of(pos, struct nbd_request, link);
+        next = pos->next;
+        if (r->busy == 0)
+            nbd_request_free(r);
+    }
+}
+
+/* It may have to wait for its session, which wakes it. */
 static void conn_free(struct nbd_conn *c)
 {
     struct nbd_backend *b = c->server->backend;
 
-    while (!list_empty(&c->requests))
-        nbd_request_free(container_of(c->requests.next, struct nbd_request, link));
+    check(list_empty(&c->requests));
+    gw_share_close(&c->share);
     if (b->end != NULL && !b->end(&c->session))
         return;
     if (b->end == NULL && c->handle != NULL)
@@ -527,6 +541,8 @@ static void conn_step(struct task *task)
     c->now_ns = 0;
     if (c->state == NBD_CONN_CLOSING) {
         conn_take_results(c);
+        if (gw_socket_is_over(&c->socket))
+            conn_free_idle_requests(c);
         if (conn_can_be_freed(c))
             conn_free(c);
         return;
@@ -575,7 +591,6 @@ struct nbd_conn *nbd_conn_start(struct nbd_server *s, struct loop_conn *socket)
     loop_conn_peer(socket, &c->address);
     c->is_local = c->address.port == 0 || loop_addr_is_loopback(&c->address);
     gw_socket_init(&c->socket, s->loop, socket, &c->task, c->rx, sizeof(c->rx));
-    gw_share_init(&c->share, &s->buffers, &c->task);
     loop_timer_init(&c->deadline, conn_on_deadline);
     loop_timer_init(&c->lookup, conn_on_lookup);
     list_push(&s->conns, &c->link);

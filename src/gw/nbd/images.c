@@ -158,11 +158,6 @@ static void images_look(struct nbd_backend *b, struct client_look *l, uint64_t d
     client_look_start(container_of(b, struct nbd_images_backend, base)->client, l, deadline_ns);
 }
 
-static bool images_avoids_outage(struct nbd_backend *b, const struct client_range *range)
-{
-    return client_avoids_outage(container_of(b, struct nbd_images_backend, base)->client, range);
-}
-
 void nbd_images_backend_init(struct nbd_images_backend *b, struct client *client)
 {
     *b = (struct nbd_images_backend){
@@ -179,7 +174,7 @@ void nbd_images_backend_init(struct nbd_images_backend *b, struct client *client
                  .extents_next = client_extents_next,
                  .submit = images_submit,
                  .stop_waiting = client_handle_stop_waiting,
-                 .avoids_outage = images_avoids_outage,
+                 .cancel = client_handle_cancel,
                  .take_lease = client_session_take_lease,
                  .cancel_lease = client_session_cancel_lease,
                  .look = images_look,

@@ -67,7 +67,6 @@ struct nbd_request {
     const struct nbd_fault *fault; /* NULL: none so far */
     const struct nbd_fault *told;  /* what the header that was sent last says */
     enum gw_buffer_size buffers;   /* of its pieces; NONE: there are no data */
-    uint32_t pool;                 /* for which these count */
     struct list pieces;            /* in order of offset */
     struct list idle;
     uint64_t cut;      /* bytes given to pieces */
@@ -171,7 +170,6 @@ struct nbd_conn {
     struct list requests, replies;
     uint32_t requests_count;
     uint32_t ops_count; /* with the backend */
-    uint32_t pool;      /* of its image */
     struct gw_share share;
     struct list finished;
     struct nbd_request *writing; /* whose data the socket brings */

@@ -53,7 +53,6 @@ static void conn_on_arrival(struct loop_msg *msg)
     if (s == c->front)
         c->is_lent = false;
     list_push(&s->conns, &c->link);
-    gw_share_init(&c->share, &s->buffers, &c->task);
     loop_timer_start(s->loop, &c->deadline, c->opened_ns + NBD_HANDSHAKE_MS * NS_PER_MS);
     if (s->base.is_stopping || atomic_load(&c->makes_room))
         nbd_conn_drop(c);

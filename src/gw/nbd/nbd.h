@@ -61,8 +61,8 @@ struct nbd_backend {
     void (*submit)(struct nbd_backend *b, struct client_op *op);
     /* As client_handle_stop_waiting(). NULL: no handle waits for space. */
     void (*stop_waiting)(struct client_handle *handle);
-    /* As client_avoids_outage(). NULL: never. */
-    bool (*avoids_outage)(struct nbd_backend *b, const struct client_range *range);
+    /* As client_handle_cancel(). NULL: every op ends soon. */
+    void (*cancel)(struct client_handle *handle);
     /* As client_session_open() with a handle of open(), and client_session_close(). Both NULL: a handle is all that it takes. */
     void (*begin)(struct nbd_backend *b, struct client_session *s, struct session_config config);
     bool (*end)(struct client_session *s);

@@ -89,24 +89,11 @@ static bool request_add_piece(struct nbd_request *r)
 }
 
 /* As many pieces as there are, up to the window. False: not even one. */
-static bool request_take_pieces_of(struct nbd_request *r, uint32_t pool)
+static bool request_take_pieces(struct nbd_request *r)
 {
-    r->pool = pool;
-    gw_share_set_pool(&r->conn->share, pool);
     for (uint32_t i = request_window(r); i > 0 && request_add_piece(r); i--)
         ;
     return !list_empty(&r->idle);
-}
-
-static bool request_take_pieces(struct nbd_request *r)
-{
-    struct nbd_backend *b = r->conn->server->backend;
-    const struct client_range range = {r->conn->image, 0, r->cmd.offset, r->cmd.len};
-
-    if (request_take_pieces_of(r, r->conn->pool))
-        return true;
-    return b->avoids_outage != NULL && b->avoids_outage(b, &range) &&
-           request_take_pieces_of(r, GW_POOL_BYPASS);
 }
 
 static void request_drop_pieces(struct nbd_request *r, struct list *pieces)
@@ -292,7 +279,6 @@ void nbd_request_free(struct nbd_request *r)
     struct nbd_conn *c = r->conn;
 
     check(r->busy == 0);
-    gw_share_set_pool(&c->share, r->pool);
     request_drop_pieces(r, &r->pieces);
     request_drop_pieces(r, &r->idle);
     list_remove(&r->link);
@@ -410,7 +396,7 @@ static bool request_take_error(struct nbd_request *r, int result)
 {
     if (result == -EREMCHG)
         nbd_pen_say_lost(r->conn);
-    if (result == -EPERM || result == -ECANCELED || result == -EREMCHG)
+    if (result == -EPERM || result == -ECANCELED || result == -EINTR || result == -EREMCHG)
         return false;
     if (result == -EKEYREVOKED && nbd_conn_right(r->conn, r->conn->image) == ACCESS_NONE)
         return false; /* the image is in the trash */

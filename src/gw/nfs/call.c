@@ -155,6 +155,13 @@ void nfs_call_answer_written(struct nfs_call *call)
 
 /* ---- The backend ---- */
 
+void nfs_call_await(struct nfs_call *call, enum nfs_call_state state)
+{
+    call->state = state;
+    call->is_lent = true;
+    call->conn->ops_count++;
+}
+
 void nfs_call_finished(struct nfs_call *call)
 {
     struct nfs_conn *c = call->conn;
@@ -187,8 +194,7 @@ bool nfs_call_look_again(struct nfs_call *call)
 
     if (now >= call->started_ns + NFS_LOOK_MS_MAX * NS_PER_MS)
         return false;
-    call->state = NFS_CALL_LOOKING;
-    call->conn->ops_count++;
+    nfs_call_await(call, NFS_CALL_LOOKING);
     loop_timer_start(l, &call->look, now + NFS_LOOK_MS * NS_PER_MS);
     return true;
 }
@@ -197,8 +203,7 @@ void nfs_call_ask(struct nfs_call *call, enum nfs_call_state state)
 {
     struct nfs_server *s = call->conn->server;
 
-    call->state = state;
-    call->conn->ops_count++;
+    nfs_call_await(call, state);
     call->meta.done = call_on_meta;
     s->backend->ask(s->backend, &call->meta);
 }
@@ -237,8 +242,7 @@ void nfs_call_move(struct nfs_call *call, enum client_op_kind kind, uint32_t len
     call->io.buf = call->buf;
     call->io.kind = kind;
     call->io.done = call_on_io;
-    call->state = NFS_CALL_MOVING;
-    call->conn->ops_count++;
+    nfs_call_await(call, NFS_CALL_MOVING);
     s->backend->submit(s->backend, &call->io);
 }
 
@@ -334,7 +338,9 @@ static bool call_is_write(const struct nfs_call *call)
 
 void nfs_call_take_result(struct nfs_call *call)
 {
-    if (call->state == NFS_CALL_LOOKING && call->compound != NULL)
+    if (call->state == NFS_CALL_DROPPED)
+        nfs_call_free(call);
+    else if (call->state == NFS_CALL_LOOKING && call->compound != NULL)
         nfs4_compound_resume(call, NULL);
     else if (call->state == NFS_CALL_LOOKING && call->rpc.program == ONC_NLM)
         nlm_call_run(call);
@@ -352,6 +358,18 @@ void nfs_call_take_result(struct nfs_call *call)
         call_take_bytes(call);
     else
         call_take_reply(call);
+}
+
+/* The owner must hear of the end of a WRITE that it has allowed (F4), and senders of locks and notices may not wait for replies. */
+void nfs_call_cancel(struct nfs_call *call)
+{
+    const struct nfs_backend *b = call->conn->server->backend;
+    const bool owes_report = call_is_write(call) && call->state != NFS_CALL_MOVING &&
+                             (call->state == NFS_CALL_REPORTING || call->has_moved);
+
+    if (b->cancel != NULL && !owes_report &&
+        (call->rpc.program == ONC_NFS || call->rpc.program == ONC_MOUNT))
+        b->cancel(&call->meta, &call->io);
 }
 
 void nfs_call_take_last(struct nfs_call *call)
@@ -440,6 +458,10 @@ void nfs_call_execute(struct nfs_call *call)
     const enum nfs_procedure procedure = (enum nfs_procedure)call->rpc.procedure;
     struct nfs_meta *m = &call->meta;
 
+    if (call->refused_by != NULL) {
+        nfs_call_turn_away(call);
+        return;
+    }
     m->request = call->args.request;
     enum nfs_error error = call_check(call);
     if (error == NFS_OK && m->request.op == FS_READDIR)
@@ -487,6 +509,10 @@ void nfs_call_run(struct nfs_call *call)
         nfs4_compound_run(call);
         return;
     }
+    if (call->refused_by != NULL) {
+        nfs_call_turn_away(call);
+        return;
+    }
     if (call->rpc.program != ONC_NFS) {
         call->rpc.args = in;
         if (call->rpc.program == ONC_MOUNT)
@@ -530,19 +556,27 @@ static bool call_may_be_large(const struct onc_call *rpc)
            (rpc->program == ONC_NFS && (rpc->procedure == NFS_READ || rpc->procedure == NFS_WRITE));
 }
 
-/* By its first handle, which is not checked here: a forged one is answered at once, and so waits for no pool. */
-static bool call_find_export(const struct nfs_conn *c, const struct onc_call *rpc,
-                             struct nfs_export *out)
+/* The handle is not checked here: a forged one is answered at once, and so waits for no pool. */
+static struct nfs_account *call_find_account(struct nfs_conn *c, struct slice handle)
+{
+    struct nfs_export export;
+
+    if (handle.len != NFS_HANDLE_SIZE || nfs_export_find(c, get_u64(handle.base), &export) != 0)
+        return nfs_account_of(c, 0, 0);
+    return nfs_account_of(c, export.pool, get_u64(handle.base));
+}
+
+static struct slice call_first_handle(const struct onc_call *rpc)
 {
     struct xdr_in in = rpc->args;
     struct slice handle = {NULL, 0};
     struct nlm_args lock;
 
-    if (rpc->program == ONC_NFS)
+    if (rpc->program == ONC_NFS && rpc->procedure != NFS_NULL)
         handle = xdr_get_opaque(&in, NFS_HANDLE_SIZE);
     else if (rpc->program == ONC_NLM && nlm_args_parse(rpc->procedure, in, &lock))
         handle = lock.handle;
-    return handle.len == NFS_HANDLE_SIZE && nfs_export_find(c, get_u64(handle.base), out) == 0;
+    return handle;
 }
 
 /* call_check() says the same, and why. */
@@ -559,44 +593,21 @@ static enum gw_buffer_size call_size(const struct onc_call *rpc, const struct nf
                                                                  : GW_BUFFER_SMALL;
 }
 
-/* Only the data of a READ or WRITE counts: which PGs the volume's database needs is not known here. */
-static bool call_avoids_outage(const struct nfs_conn *c, const struct nfs_export *export,
-                               const struct onc_call *rpc, const struct nfs_args *args)
-{
-    struct nfs_backend *b = c->server->backend;
-    struct client_range range = {.image = export->image, .offset = args->request.offset};
-    uint64_t volume;
-
-    if (!call_is_list(rpc) && nfs_handle_get(c->server, args->handle, &volume, &range.file))
-        range.len = args->request.len;
-    return b->avoids_outage != NULL && b->avoids_outage(b, &range);
-}
-
-/* `export` may be NULL. Returns NULL if there is no buffer; the connection is woken when there may be one. */
+/* Returns NULL if it has to wait; the connection is woken when that may be over. */
 static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size,
-                                 const struct nfs_export *export, const struct onc_call *rpc,
+                                 struct nfs_account *account, const struct onc_call *rpc,
                                  const struct nfs_args *args)
 {
-    uint32_t pool = export != NULL ? export->pool : 0;
+    void *buf = nfs_account_admit(c, account, size);
 
-    gw_share_set_pool(&c->share, pool);
-    void *buf = gw_buffer_get(&c->share, size);
-    if (buf == NULL && export != NULL && call_avoids_outage(c, export, rpc, args)) {
-        pool = GW_POOL_BYPASS;
-        gw_share_set_pool(&c->share, pool);
-        buf = gw_buffer_get(&c->share, size);
-    }
-    if (buf == NULL) {
-        gw_buffer_wait(&c->share, size);
+    if (buf == NULL)
         return NULL;
-    }
-    gw_buffer_stop_waiting(&c->share);
     struct nfs_call *call = pool_get(&c->server->calls_pool);
     check(call != NULL); /* there are as many as buffers */
     memset(call, 0, offsetof(struct nfs_call, reply_bytes));
     call->conn = c;
     call->size = size;
-    call->pool = pool;
+    call->account = account;
     call->buf = buf;
     call->rpc = *rpc;
     call->args = *args;
@@ -613,6 +624,26 @@ static struct nfs_call *call_new(struct nfs_conn *c, enum gw_buffer_size size,
     list_push(&c->calls, &call->link);
     c->calls_count++;
     c->server->status.calls_in_flight++;
+    return call;
+}
+
+/* As call_new(). Turning a call away takes a small buffer, which is charged to no volume. */
+static struct nfs_call *call_admit(struct nfs_conn *c, enum gw_buffer_size size,
+                                   struct nfs_account *account, const struct onc_call *rpc,
+                                   const struct nfs_args *args)
+{
+    /* If it queues for that buffer already, it keeps its place. */
+    const bool is_refused = c->blocked != NULL && c->blocked->pool == NFS_REFUSALS_POOL;
+    struct nfs_call *call = is_refused ? NULL : call_new(c, size, account, rpc, args);
+
+    if (call != NULL || (!is_refused && !nfs_account_must_give_way(c, account, size)))
+        return call;
+    call = call_new(c, GW_BUFFER_SMALL, nfs_account_of(c, NFS_REFUSALS_POOL, 0), rpc, args);
+    if (call != NULL) {
+        call->refused_by = account;
+        call->refused_size = size;
+        account->refused_count++;
+    }
     return call;
 }
 
@@ -643,20 +674,19 @@ static bool call_is_late(const struct nfs_conn *c, const struct onc_call *rpc)
 static struct nfs_call *call_start_compound(struct nfs_conn *c, struct onc_call *rpc)
 {
     struct nfs4_head head;
-    struct nfs_export export;
 
     nfs4_head_parse(rpc->args, &head);
     rpc->procedure = head.procedure;
     const struct nfs_args args = {.handle = head.handle,
                                   .request = {.offset = head.offset, .len = head.len}};
     const bool has_handle = head.handle.len > 0;
-    const bool is_exported =
-        has_handle && nfs_export_find(c, get_u64(head.handle.base), &export) == 0;
+    struct nfs_account *account = call_find_account(c, head.handle);
+    const bool is_exported = account->volume != 0;
     const bool is_large =
         call_size(rpc, &args) == GW_BUFFER_LARGE &&
         (has_handle ? is_exported && call_has_genuine_handle(c, &args) : nfs4_root_has_exports(c));
-    struct nfs_call *call = call_new(c, is_large ? GW_BUFFER_LARGE : GW_BUFFER_SMALL,
-                                     is_exported ? &export : NULL, rpc, &args);
+    struct nfs_call *call =
+        call_admit(c, is_large ? GW_BUFFER_LARGE : GW_BUFFER_SMALL, account, rpc, &args);
     if (call == NULL)
         return NULL;
     if (call_is_late(c, rpc)) {
@@ -699,17 +729,17 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
     if (verdict == ONC_FINE && rpc.program == ONC_NFS && rpc.version == 4 &&
         rpc.procedure != NFS_NULL)
         return call_start_compound(c, &rpc);
-    struct nfs_export export;
-    const bool is_exported = verdict == ONC_FINE && call_find_export(c, &rpc, &export);
+    struct nfs_account *account = call_find_account(
+        c, verdict == ONC_FINE ? call_first_handle(&rpc) : (struct slice){NULL, 0});
     if (verdict == ONC_FINE && rpc.program == ONC_NFS && call_may_be_large(&rpc)) {
         struct xdr_in in = rpc.args;
         is_good = nfs_args_parse((enum nfs_procedure)rpc.procedure, &in, &args);
         if (rpc.procedure == NFS_WRITE)
             rpc.args = in; /* what follows are the data */
-        is_welcome = is_good && is_exported && call_has_genuine_handle(c, &args);
+        is_welcome = is_good && account->volume != 0 && call_has_genuine_handle(c, &args);
     }
-    struct nfs_call *call = call_new(c, is_welcome ? call_size(&rpc, &args) : GW_BUFFER_SMALL,
-                                     is_exported ? &export : NULL, &rpc, &args);
+    struct nfs_call *call =
+        call_admit(c, is_welcome ? call_size(&rpc, &args) : GW_BUFFER_SMALL, account, &rpc, &args);
     if (call == NULL)
         return NULL;
     /* Only now: while it waits for a pool, each new connection would take another share of the buffers. */
@@ -723,6 +753,8 @@ struct nfs_call *nfs_call_start(struct nfs_conn *c, struct slice head)
         nfs_call_answer(call);
     } else if (!is_good) {
         nfs_call_answer_garbage(call);
+    } else if (call->refused_by != NULL) {
+        call->need = 0; /* the rest of its record is skipped */
     } else if (!is_welcome) {
         nfs_call_execute(call);
     } else {
@@ -741,7 +773,8 @@ void nfs_call_free(struct nfs_call *call)
     list_remove(&call->reply_link);
     c->calls_count--;
     c->server->status.calls_in_flight--;
-    gw_share_set_pool(&c->share, call->pool);
-    gw_buffer_put(&c->share, call->size, call->buf);
+    if (call->refused_by != NULL)
+        call->refused_by->refused_count--;
+    gw_buffer_put(&call->account->share, call->size, call->buf);
     pool_put(&c->server->calls_pool, call);
 }

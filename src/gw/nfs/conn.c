@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "gw/nfs/internal.h"
+#include "gw/nfs/v4/v4.h"
 
 /*
  *     OPEN --stop--> ENDING --all answered--> CLOSING
@@ -42,7 +43,9 @@ static void conn_close_socket(struct nfs_conn *c)
     c->state = NFS_CONN_CLOSING;
     nfs_writes_stop_waiting(c);
     loop_timer_stop(c->server->loop, &c->watch);
-    gw_buffer_stop_waiting(&c->share);
+    nfs_accounts_stop_waiting(c);
+    list_for_each (pos, &c->calls)
+        nfs_call_cancel(container_of(pos, struct nfs_call, link));
     gw_socket_close(&c->socket);
     conn_wake(c);
 }
@@ -134,7 +137,7 @@ static bool call_is_in_the_way(const struct nfs_call *call, uint64_t since_ns)
     const struct nfs_server *s = call->conn->server;
 
     return loop_now(s->loop) - since_ns > NFS_SLOW_MS * NS_PER_MS &&
-           gw_buffers_are_awaited(&s->buffers, call->size, call->pool);
+           gw_share_is_in_demand(&call->account->share, call->size);
 }
 
 /* A record that comes too slowly, or a reply that is not taken, while others wait for its memory. */
@@ -171,6 +174,9 @@ static bool conn_is_alive(struct nfs_conn *c)
     if (now > c->watch_ns + NFS_STILL_MS * NS_PER_MS)
         return false;
     conn_start_watch(c);
+    nfs_accounts_review(c);
+    if (c->blocked != NULL && loop_conn_is_over(c->socket.conn)) /* nobody reads it */
+        return false;
     if (conn_is_in_the_way(c))
         return false;
     if (conn_is_between_calls(c))
@@ -246,8 +252,6 @@ static bool conn_take_head(struct nfs_conn *c)
         conn_receive(c);
         return false;
     }
-    if (c->calls_count == NFS_DEPTH_MAX)
-        return false; /* until a reply has left */
     c->receiving = nfs_call_start(c, (struct slice){c->head, c->head_len});
     if (c->receiving == NULL)
         return false;
@@ -353,6 +357,7 @@ static void conn_take_results(struct nfs_conn *c)
     while ((link = list_pop(&c->finished)) != NULL) {
         c->ops_count--;
         struct nfs_call *call = container_of(link, struct nfs_call, finished_link);
+        call->is_lent = false;
         if (c->state == NFS_CONN_CLOSING)
             nfs_call_take_last(call);
         else
@@ -360,18 +365,24 @@ static void conn_take_results(struct nfs_conn *c)
     }
 }
 
-/* Everything that is lent out must come back first. */
-static bool conn_can_be_freed(const struct nfs_conn *c)
+/* A change that was sent may hang for long, and must not keep the buffers of other calls. */
+static void conn_free_idle_calls(struct nfs_conn *c)
 {
-    return gw_socket_is_over(&c->socket) && c->ops_count == 0;
+    for (struct list *pos = c->calls.next, *next; pos != &c->calls; pos = next) {
+        struct nfs_call *call = container_of(pos, struct nfs_call, link);
+        next = pos->next;
+        if (!call->is_lent)
+            nfs_call_free(call);
+    }
 }
 
 static void conn_free(struct nfs_conn *c)
 {
     struct nfs_server *s = c->server;
 
-    while (!list_empty(&c->calls))
-        nfs_call_free(container_of(c->calls.next, struct nfs_call, link));
+    check(c->ops_count == 0);
+    nfs_accounts_close(c);
+    task_cancel(&c->task);
     list_remove(&c->link);
     pool_put(&s->conns_pool, c);
     gw_server_conn_gone(&s->base);
@@ -389,7 +400,10 @@ static void conn_step(struct task *task)
 
     conn_take_results(c);
     if (c->state == NFS_CONN_CLOSING) {
-        if (conn_can_be_freed(c))
+        if (!gw_socket_is_over(&c->socket))
+            return;
+        conn_free_idle_calls(c);
+        if (c->calls_count == 0)
             conn_free(c);
         return;
     }
@@ -399,6 +413,8 @@ static void conn_step(struct task *task)
     }
     conn_take_calls(c);
     if (c->must_end) {
+        if (c->has_turned_away && !loop_conn_is_over(c->socket.conn))
+            nfs4_expect_reconnect(c);
         conn_close_socket(c);
         return;
     }
@@ -422,7 +438,7 @@ void nfs_conn_init(struct nfs_conn *c, struct nfs_server *s, void (*step)(struct
     list_init(&c->calls);
     list_init(&c->finished);
     list_init(&c->replies);
-    gw_share_init(&c->share, &s->buffers, &c->task);
+    list_init(&c->accounts);
 }
 
 void nfs_conn_start(struct nfs_server *s, struct loop_conn *socket)
@@ -447,5 +463,6 @@ void nfs_conn_end(struct nfs_conn *c)
 {
     if (c->state == NFS_CONN_OPEN)
         c->state = NFS_CONN_ENDING;
+    nfs_accounts_stop_waiting(c);
     conn_wake(c);
 }

@@ -15,7 +15,7 @@
 enum {
     NFS_CONNECTIONS_DEFAULT = 4096,
     NFS_MEMORY_DEFAULT = 64 << 20,
-    NFS_DEPTH_MAX = 64, /* calls in flight for one connection */
+    NFS_DEPTH_MAX = 64, /* calls in flight for one connection and volume */
     NFS_HANDLES_CACHED = 16384,
     NFS_IOV_MAX = 96,
     NFS_SEND_MAX = 1 << 20, /* bytes of one send, about */
@@ -71,6 +71,7 @@ enum nfs_call_state {
     NFS_CALL_MOVING,    /* a file's bytes */
     NFS_CALL_REPORTING, /* the owner is told of bytes that were written; or asked again if those
                            that were read may have been cut off meanwhile */
+    NFS_CALL_DROPPED,   /* to be freed: it gets no reply */
     NFS_CALL_ANSWERED   /* its turn to be sent, or being sent */
 };
 
@@ -86,6 +87,20 @@ struct nfs_backlog {
     uint64_t came_ns, noted_ns; /* not before which they came; nor what is behind them */
 };
 
+/* What a connection has in flight for one volume; for volume 0, the calls that name none. */
+struct nfs_account {
+    struct list link; /* in conn.accounts */
+    struct gw_share share;
+    uint64_t volume;
+    uint64_t blocked_ns[GW_BUFFER_SIZES]; /* since when no such call has fitted, or 0 */
+    uint32_t pool;
+    uint32_t refused_count; /* calls that name it as refused_by */
+    bool has_dropped[GW_BUFFER_SIZES];
+    bool is_used; /* since the last review */
+};
+
+#define NFS_REFUSALS_POOL UINT32_MAX /* of the account that pays for turning calls away */
+
 struct nfs_call {
     struct nfs_conn *conn;
     struct list link;          /* in conn.calls: all of them */
@@ -94,8 +109,9 @@ struct nfs_call {
     struct list reply_link;    /* in conn.replies */
     enum nfs_call_state state;
     struct onc_call rpc;
-    uint32_t pool; /* for which its buffer counts */
-    enum gw_buffer_size size;
+    struct nfs_account *account;    /* to which its buffer is charged */
+    struct nfs_account *refused_by; /* not NULL: it is only here to be turned away */
+    enum gw_buffer_size size, refused_size;
     uint8_t *buf;
     uint32_t filled, need; /* bytes of its record in buf; at most */
     uint64_t started_ns;
@@ -111,6 +127,7 @@ struct nfs_call {
     uint32_t tries;
     uint32_t count;         /* bytes of a READ that there are */
     uint64_t cuts;          /* of the file of a READ or WRITE, when it was first asked for */
+    bool is_lent;           /* it is counted in conn.ops_count */
     bool has_moved;         /* some bytes of a WRITE may be on the disks */
     enum nfs_error failure; /* of a WRITE or a reboot notice, kept until its last step */
     struct nfs_meta meta;
@@ -165,7 +182,13 @@ struct nfs_conn {
     uint32_t calls_count;
     uint32_t ops_count; /* with the backend */
     uint32_t sending_count;
-    struct gw_share share;
+
+    struct list accounts;
+    struct nfs_account *blocked; /* for which its next call waits, or NULL */
+    uint64_t first_volume;
+    uint32_t exports_seen; /* up to 2; 0: not looked up */
+    bool is_shared;        /* it has been used for several volumes */
+    bool has_turned_away;
 
     uint32_t head_len;
     int iov_count;
@@ -217,6 +240,22 @@ void nfs_conn_start(struct nfs_server *s, struct loop_conn *socket);
 void nfs_conn_end(struct nfs_conn *c);               /* answer what is in flight, then close */
 uint64_t nfs_conn_idle_ns(const struct nfs_conn *c); /* 0: it is not */
 
+/* account.c */
+struct nfs_account *nfs_account_of(struct nfs_conn *c, uint32_t pool, uint64_t volume);
+/* A buffer for one more call. NULL: none now; the connection is woken when there may be. */
+void *nfs_account_admit(struct nfs_conn *c, struct nfs_account *a, enum gw_buffer_size size);
+/* After that has failed: has the call held up the connection for long enough? */
+bool nfs_account_must_give_way(struct nfs_conn *c, const struct nfs_account *a,
+                               enum gw_buffer_size size);
+void nfs_call_turn_away(struct nfs_call *call);
+bool nfs_accounts_have_dropped(
+    const struct nfs_conn *c); /* calls for which its client still waits */
+void nfs_accounts_stop_waiting(struct nfs_conn *c);
+/* Now and then. Sets must_end if calls were dropped that would fit now: the client then resends them. */
+void nfs_accounts_review(struct nfs_conn *c);
+void nfs_accounts_close(struct nfs_conn *c); /* it has no calls */
+void nfs_accounts_free(struct nfs_conn *c);  /* its loop is dead */
+
 /* call.c */
 
 /* `head`: the first bytes of a record, all there are or as many as fit. NULL: no memory now, or
@@ -227,6 +266,9 @@ void nfs_call_reuse(struct nfs_call *call, enum nfs_procedure procedure); /* for
 void nfs_call_execute(struct nfs_call *call); /* its procedure, with call.args */
 void nfs_call_take_result(struct nfs_call *call);
 void nfs_call_take_last(struct nfs_call *call); /* the same, when the connection has ended */
+void nfs_call_cancel(struct nfs_call *call);    /* its connection has ended */
+/* It waits in this state, until nfs_call_finished(). */
+void nfs_call_await(struct nfs_call *call, enum nfs_call_state state);
 void nfs_call_free(struct nfs_call *call);
 /* For an export: the call runs again in a moment. False: it was looked for long enough. */
 bool nfs_call_look_again(struct nfs_call *call);

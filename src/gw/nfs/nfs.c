@@ -58,7 +58,7 @@ static void server_on_tick(struct loop_timer *timer)
 
     list_for_each (pos, &s->conns) {
         struct nfs_conn *c = container_of(pos, struct nfs_conn, link);
-        if (gw_share_is_waiting(&c->share))
+        if (c->blocked != NULL)
             loop_wake(s->loop, &c->task);
     }
     if (s->rpcbind != NULL)
@@ -174,6 +174,8 @@ void nfs_server_close(struct nfs_server *s)
         datagrams_close(s->datagrams);
     if (s->udp != NULL)
         nlm_udp_close(s->udp);
+    list_for_each (pos, &s->conns)
+        nfs_accounts_free(container_of(pos, struct nfs_conn, link));
     nlm_waiters_free(s);
     nlm_monitors_free(s);
     gw_server_deinit(&s->base);

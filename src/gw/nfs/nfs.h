@@ -7,8 +7,8 @@
  * another gateway. Trouble of the cluster makes a call wait; when nobody can say any more whether
  * it was done, the connection ends without an answer, and the client sends it again.
  *
- * Limits: connections, 64 calls in flight for each, memory for all together. At a limit we stop
- * reading from the socket, as the NBD gateway does.
+ * Limits: connections, 64 calls in flight per connection and volume, memory for all together. At a limit
+ * we stop reading from the socket, but not for long if other volumes need it (README.md, F7).
  *
  * Threading: one loop. Memory: all of it is reserved by nfs_server_create().
  */
@@ -30,7 +30,6 @@ struct nfs_export {
     bool read_only;
     bool any_port;                /* else only from ports below 1024, which are root's */
     uint32_t pool;                /* of the volume */
-    uint64_t image;               /* that holds its data */
     bool server_groups, has_anon; /* as in struct map_export */
     uint32_t anon_uid, anon_gid;
     struct map_network network;
@@ -69,8 +68,8 @@ struct nfs_backend {
     bool (*next)(struct nfs_backend *b, uint64_t *volume, char name[META_NAME_MAX]);
     void (*ask)(struct nfs_backend *b, struct nfs_meta *m);
     void (*submit)(struct nfs_backend *b, struct volume_io *io); /* as volume_io_start() */
-    /* As client_avoids_outage(). NULL: never. */
-    bool (*avoids_outage)(struct nfs_backend *b, const struct client_range *range);
+    /* As volume_call_cancel() and volume_io_cancel(). NULL: everything ends soon. */
+    void (*cancel)(struct nfs_meta *m, struct volume_io *io);
     /* 0: version 4.1 is offered; -ENOTSUP: it is not; -EAGAIN: not known yet. NULL: it is not. */
     int (*check_v4)(struct nfs_backend *b);
     uint32_t (*level)(struct nfs_backend *b); /* of the cluster; needed only for version 4.1 */

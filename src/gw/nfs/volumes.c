@@ -36,7 +36,6 @@ static int backend_find_export(struct nfs_backend *b, uint64_t volume,
                                .read_only = e->read_only,
                                .any_port = e->any_port,
                                .pool = image != NULL ? image->pool : 0,
-                               .image = v->image,
                                .server_groups = e->server_groups,
                                .has_anon = e->has_anon,
                                .anon_uid = e->anon_uid,
@@ -136,9 +135,10 @@ static void backend_submit(struct nfs_backend *b, struct volume_io *io)
     volume_io_start(container_of(b, struct nfs_volumes_backend, base)->volumes, io);
 }
 
-static bool backend_avoids_outage(struct nfs_backend *b, const struct client_range *range)
+static void backend_cancel(struct nfs_meta *m, struct volume_io *io)
 {
-    return client_avoids_outage(container_of(b, struct nfs_volumes_backend, base)->client, range);
+    volume_call_cancel(&m->call);
+    volume_io_cancel(io);
 }
 
 static int backend_check_v4(struct nfs_backend *b)
@@ -161,8 +161,8 @@ void nfs_volumes_backend_init(struct nfs_volumes_backend *b, struct loop *loop,
                               struct client *client, struct volumes *volumes)
 {
     *b = (struct nfs_volumes_backend){
-        .base = {backend_find_export, backend_next, backend_ask, backend_submit,
-                 backend_avoids_outage, backend_check_v4, backend_level},
+        .base = {backend_find_export, backend_next, backend_ask, backend_submit, backend_cancel,
+                 backend_check_v4, backend_level},
         .loop = loop,
         .client = client,
         .volumes = volumes,

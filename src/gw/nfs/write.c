@@ -185,8 +185,7 @@ void nfs_write_start(struct nfs_call *call)
     struct nfs_server *s = call->conn->server;
 
     if (write_has_to_wait(call)) {
-        call->state = NFS_CALL_WAITING;
-        call->conn->ops_count++;
+        nfs_call_await(call, NFS_CALL_WAITING);
         list_push(&s->writes_waiting, &call->write_link);
     } else {
         list_push(&s->writes, &call->write_link);

@@ -146,6 +146,7 @@ static void connect_io_queue(struct nvme_queue *q, const struct map_attachment *
     } else {
         c->queues[q->id] = q;
         q->controller = c;
+        gw_share_open(&q->share, q->server->config.buffers, &q->task, c->pool, c->image);
         connect_answer(q, NVME_OK, c->id);
     }
 }

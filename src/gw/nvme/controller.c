@@ -255,8 +255,10 @@ void nvme_controller_retire(struct nvme_controller *c)
     c->is_active = false;
     list_remove(&c->link);
     client_session_cancel_lease(&c->session);
-    if (c->handle != NULL)
+    if (c->handle != NULL) {
+        client_handle_cancel(c->handle);
         client_path_close(&c->path);
+    }
     for (uint32_t id = 1; id <= NVME_IO_QUEUES_MAX; id++) {
         if (c->queues[id] != NULL)
             nvme_queue_close(c->queues[id]);

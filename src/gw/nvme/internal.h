@@ -34,7 +34,6 @@ struct nvme_piece {
     struct list finished_link; /* in queue.finished */
     uint8_t *buf;
     enum gw_buffer_size size;
-    uint32_t pool;   /* that the buffer is charged to */
     uint32_t offset; /* in the command's data */
     uint32_t len, filled;
     bool is_read; /* it is ready to be sent */

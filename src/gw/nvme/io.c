@@ -45,26 +45,14 @@ static uint32_t piece_len(const struct nvme_queue *q, const struct nvme_request 
     return left <= GW_BLOCK_LARGE || r->opcode == NVME_WRITE_ZEROES ? left : to_boundary;
 }
 
-static uint8_t *buffer_get(struct nvme_queue *q, uint32_t pool, enum gw_buffer_size size)
-{
-    gw_share_set_pool(&q->share, pool);
-    return gw_buffer_get(&q->share, size);
-}
-
 /* NULL: there is no buffer now. Write Zeroes takes one too, which bounds the number of pieces. */
 static struct nvme_piece *piece_cut(struct nvme_queue *q, struct nvme_request *r)
 {
     const uint32_t len = piece_len(q, r);
     const enum gw_buffer_size size =
         len <= GW_BLOCK_SMALL || r->opcode == NVME_WRITE_ZEROES ? GW_BUFFER_SMALL : GW_BUFFER_LARGE;
-    const struct client_range range = {q->controller->image, 0, r->offset + r->cut, len};
-    uint32_t pool = q->controller->pool;
-    uint8_t *buf = buffer_get(q, pool, size);
+    uint8_t *buf = gw_buffer_get(&q->share, size);
 
-    if (buf == NULL && r->ranges_left == 0 && client_avoids_outage(q->server->client, &range)) {
-        pool = GW_POOL_BYPASS;
-        buf = buffer_get(q, pool, size);
-    }
     if (buf == NULL) {
         gw_buffer_wait(&q->share, size);
         return NULL;
@@ -72,8 +60,7 @@ static struct nvme_piece *piece_cut(struct nvme_queue *q, struct nvme_request *r
     gw_buffer_stop_waiting(&q->share);
     struct nvme_piece *p = pool_get(&q->server->pieces_pool);
     check(p != NULL);
-    *p = (struct nvme_piece){
-        .request = r, .buf = buf, .size = size, .pool = pool, .offset = r->cut, .len = len};
+    *p = (struct nvme_piece){.request = r, .buf = buf, .size = size, .offset = r->cut, .len = len};
     list_init(&p->link);
     list_init(&p->finished_link);
     list_push(&r->pieces, &p->link);
@@ -84,7 +71,6 @@ static struct nvme_piece *piece_cut(struct nvme_queue *q, struct nvme_request *r
 void nvme_piece_free(struct nvme_queue *q, struct nvme_piece *p)
 {
     list_remove(&p->link);
-    gw_share_set_pool(&q->share, p->pool);
     gw_buffer_put(&q->share, p->size, p->buf);
     pool_put(&q->server->pieces_pool, p);
 }

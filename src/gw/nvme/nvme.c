@@ -112,7 +112,6 @@ static void server_step(struct task *task)
 void nvme_server_adopt(struct nvme_server *s, struct nvme_queue *q)
 {
     list_push(&s->queues, &q->link);
-    gw_share_init(&q->share, s->config.buffers, &q->task);
     server_keep_ticking(s);
     nvme_queue_wake(q);
     if (s->base.is_stopping)

@@ -188,16 +188,37 @@ void nvme_queue_close(struct nvme_queue *q)
     nvme_queue_wake(q);
 }
 
+/* A write that was sent may hang for long, and must not keep the other buffers. */
+static void queue_free_idle_pieces(struct nvme_queue *q)
+{
+    nvme_replies_release(q);
+    if (q->filling != NULL)
+        nvme_piece_free(q, q->filling);
+    q->filling = NULL;
+    list_for_each (at, &q->requests) {
+        struct list *pieces = &container_of(at, struct nvme_request, link)->pieces;
+        for (struct list *pos = pieces->next, *next; pos != pieces; pos = next) {
+            struct nvme_piece *p = container_of(pos, struct nvme_piece, link);
+            next = pos->next;
+            if (p->is_read)
+                nvme_piece_free(q, p);
+        }
+    }
+}
+
 /* A controller does not outlive any of its queues: the host retries their commands elsewhere. */
 static void queue_step_closed(struct nvme_queue *q)
 {
     if (q->controller != NULL)
         nvme_controller_retire(q->controller);
-    if (!gw_socket_is_over(&q->socket) || q->ops_count > 0 || q->connect.is_looking)
+    if (!gw_socket_is_over(&q->socket))
         return;
-    nvme_replies_release(q);
+    queue_free_idle_pieces(q);
+    if (q->ops_count > 0 || q->connect.is_looking)
+        return;
     while (!list_empty(&q->requests))
         nvme_request_free(container_of(q->requests.next, struct nvme_request, link));
+    gw_share_close(&q->share);
     if (q->controller == NULL || nvme_controller_leave(q))
         queue_post(q, q->front, queue_on_return);
 }

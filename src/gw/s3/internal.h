@@ -11,8 +11,10 @@
 
 #include <errno.h>
 #include <microhttpd.h>
+#include <pthread.h>
 #include <stdatomic.h>
 
+#include "base/ledger.h"
 #include "gw/http_guests.h"
 #include "gw/s3/s3.h"
 #include "gw/s3/protocol/chunked.h"
@@ -30,6 +32,16 @@ enum {
     S3_SEGMENTS_MAX = 384,                                 /* that are asked for at once */
     S3_SEGMENTS_SIZE = S3_SEGMENTS_MAX * 32,
     S3_ID_SIZE = 17,
+    S3_HEAVY_MAX = 64, /* requests of each kind with much memory outside the pools */
+};
+
+/* What volumes share. The last two are the heavy requests: rewrites take long, so they count apart. */
+enum s3_resource { S3_SLOTS, S3_BUFFERS, S3_DOCUMENTS, S3_REWRITES, S3_RESOURCES };
+
+/* One unit of these. All zero: none. */
+struct s3_charge {
+    struct account *account;
+    struct account *anonymous; /* in the half to which such requests are limited, or NULL */
 };
 
 static_assert((int)S3_OWN_SIZE >= BUCKET_REQUEST_MAX + 4096, "the reply to a change is short");
@@ -82,6 +94,7 @@ enum s3_gate { S3_GATE_NEW, S3_GATE_KEY, S3_GATE_PERMIT, S3_GATE_CORS, S3_GATE_O
 struct s3_piece {
     struct s3_request *request;
     uint8_t *buf;             /* NULL: there is no such piece now */
+    struct s3_charge charge;  /* for it, unless it is the request's own */
     _Atomic bool is_moving;   /* it is the loop's */
     bool is_in_doubt;         /* the loop's: it waits for the pin's renewal */
     uint64_t content, offset; /* where the backend has it */
@@ -112,8 +125,8 @@ struct s3_request {
     const char *method;
     bool has_body; /* there is one to come, as the headers say */
     bool is_head, has_acl;
-    _Atomic uint32_t *heavy_count; /* of the server, in which it counts; or NULL */
-    uint32_t state;                /* of the operation; 0 at first */
+    struct s3_charge heavy;
+    uint32_t state; /* of the operation; 0 at first */
 
     /* What came of it. */
     enum s3_error error;
@@ -130,9 +143,19 @@ struct s3_request {
     struct loop_msg msg, gone_msg;
     uint64_t started_ns;
     bool is_gone;
-    struct list waiting_link; /* in server.waiting, for room for a reply */
-    uint64_t received, sent;  /* bytes of objects */
-    uint32_t named_epoch;     /* of the owner who told it the numbers of its contents */
+    bool is_abandoned; /* its client has left while it waited */
+    struct {
+        struct list link; /* in server.watched, until it is gone */
+        uint32_t events;  /* at the last look */
+        bool is_seen;
+    } watch;
+    struct s3_meta *cors_meta; /* the loop's, like the next four */
+    struct account *room;
+    struct s3_charge slot;
+    uint64_t slot_volume;
+    struct ledger_waiter waiter; /* in server.rooms */
+    uint64_t received, sent;     /* bytes of objects */
+    uint32_t named_epoch;        /* of the owner who told it the numbers of its contents */
 
     /* The question that is being asked. */
     struct s3_meta meta;
@@ -258,9 +281,13 @@ struct s3_server {
     _Atomic bool is_stopping, is_closing;
     _Atomic uint32_t connections;
     struct s3_pool requests, buffers, replies;
+    pthread_mutex_t ledgers_lock;
+    struct ledger ledgers[S3_RESOURCES], anonymous_ledgers[S3_RESOURCES];
 
     /* The loop's. */
-    struct list waiting; /* s3_request.waiting_link: for room for a reply, in order of arrival */
+    struct ledger rooms; /* of `replies`, while their questions are under way */
+    struct list watched;
+    struct loop_timer watch;
     struct loop_msg look_msg;
     struct loop *stop_to;
     struct loop_msg *stop_msg;
@@ -268,15 +295,12 @@ struct s3_server {
     struct s3_hint {
         uint32_t volume;
         char bucket[BUCKET_NAME_MAX + 1];
-    } hints[1 << 14];         /* shard.c */
-    struct list renewals;     /* pin.c */
-    struct list probes;       /* shard.c; the oldest first */
-    uint32_t rooms_used[251]; /* by questions under way to the volumes with this remainder */
+    } hints[1 << 14];     /* shard.c */
+    struct list renewals; /* pin.c */
+    struct list probes;   /* shard.c; the oldest first */
 
     _Atomic uint32_t waiting_count;
     _Atomic bool look_is_posted;
-    /* Requests with much memory outside the pools. Rewrites take long, so they count apart. */
-    _Atomic uint32_t documents_count, rewrites_count;
 };
 
 /* front.c */
@@ -284,6 +308,22 @@ int s3_front_open(struct s3_server *s, int fd);
 uint64_t s3_clock_ms(void);     /* the clock of loop_now() */
 uint64_t s3_suspended_ms(void); /* for how long this host was suspended since it started */
 void s3_sleep(struct s3_request *r);
+
+/* account.c */
+void s3_accounts_init(struct s3_server *s);
+void s3_accounts_deinit(struct s3_server *s);
+struct account *s3_account_of(struct ledger *l, const struct s3_request *r, uint64_t volume);
+/* In place of what `charge` was for. False: the volume has its share. */
+bool s3_charge(const struct s3_request *r, enum s3_resource what, uint64_t volume,
+               struct s3_charge *charge);
+void s3_refund(struct s3_server *s, struct s3_charge *charge);
+/* On the loop: the request's slot counts for this volume from now on. False: it must be refused. */
+bool s3_charge_slot(struct s3_request *r, uint64_t volume);
+
+/* watch.c */
+void s3_watch_init(struct s3_server *s);
+void s3_watch_add(struct s3_request *r);
+void s3_request_cancel(struct s3_request *r); /* whatever it has with the backend */
 
 /* farewell.c */
 int s3_farewell_open(struct s3_farewell **out);
@@ -315,6 +355,7 @@ void s3_piece_move(struct s3_piece *piece, enum client_op_kind kind);
 void s3_piece_is_done(struct s3_piece *piece);
 void s3_request_leave(struct s3_request *r); /* the loop frees it when nothing is under way */
 void s3_request_free(struct s3_request *r);
+bool s3_room_stop_waiting(struct s3_request *r); /* false: it did not wait */
 void s3_carry_on_look(struct loop_msg *msg);
 void s3_stop_if_idle(struct s3_server *s);
 
@@ -441,7 +482,7 @@ enum s3_step s3_body_begin(struct s3_request *r);
 size_t s3_body_take(struct s3_request *r, const void *data, size_t len); /* fewer: wait */
 void s3_body_end(struct s3_request *r);                                  /* r->error */
 /* Refused if there are too many. */
-enum s3_step s3_count_as_heavy(struct s3_request *r, _Atomic uint32_t *count);
+enum s3_step s3_count_as_heavy(struct s3_request *r, enum s3_resource kind);
 void s3_body_free(struct s3_request *r);
 
 /* answer.c */

@@ -66,6 +66,7 @@ static void server_free(struct s3_server *s)
 {
     s3_shard_close(s);
     s3_pin_close(s);
+    s3_accounts_deinit(s);
     s3_pool_deinit(&s->requests);
     s3_pool_deinit(&s->replies);
     s3_pool_deinit(&s->buffers);
@@ -85,11 +86,12 @@ int s3_server_create(const struct s3_server_config *config, struct s3_server **o
     s->loop = config->loop;
     s->backend = config->backend;
     s->id = loop_random_u64(s->loop);
-    list_init(&s->waiting);
+    s3_watch_init(s);
     list_init(&s->probes);
     list_init(&s->renewals);
     s->look_msg.run = s3_carry_on_look;
     init_pools(s);
+    s3_accounts_init(s);
     error = find_port(fd, &config->listen, bound);
     if (error == 0)
         error = s3_front_open(s, fd);

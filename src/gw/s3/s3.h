@@ -79,6 +79,10 @@ struct s3_backend {
     void (*draw)(struct s3_backend *b, struct s3_ticket *t);
     /* As volume_io_start(). With -EKEYREVOKED it comes again. */
     void (*submit)(struct s3_backend *b, struct volume_io *io);
+    /* As volume_call_cancel() and volume_io_cancel(); a ticket is done at once. All NULL: everything ends soon. */
+    void (*cancel_ask)(struct s3_meta *m);
+    void (*cancel_io)(struct volume_io *io);
+    void (*cancel_draw)(struct s3_ticket *t);
 };
 
 /* The BUCKET_OWNERSHIP bits of a new bucket whose creator chooses none. */

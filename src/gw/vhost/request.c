@@ -368,8 +368,10 @@ void vhost_pieces_drop(struct vhost_session *s)
 {
     struct list *link;
 
-    if (s->image.handle != NULL)
+    if (s->image.handle != NULL) {
         client_handle_stop_waiting(s->image.handle);
+        client_handle_cancel(s->image.handle);
+    }
     gw_buffer_stop_waiting(&s->share);
     while ((link = list_pop(&s->uncut)) != NULL) {
         struct vhost_request *r = container_of(link, struct vhost_request, link);

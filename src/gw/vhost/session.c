@@ -681,6 +681,7 @@ static bool step_ending(struct vhost_session *s)
     if (!client_session_close(&s->image) || !list_empty(&s->bells))
         return false;
     struct vhost_server *server = s->server;
+    gw_share_close(&s->share);
     vhost_session_free(s);
     vhost_server_session_gone(server);
     return true;
@@ -765,7 +766,7 @@ struct vhost_session *vhost_session_start(struct vhost_server *server, int socke
     list_init(&s->uncut);
     list_init(&s->finished);
     list_init(&s->waiting);
-    gw_share_init(&s->share, &server->buffers, &s->task);
+    gw_share_open(&s->share, &server->buffers, &s->task, 0, 0); /* a server has one image */
     for (uint32_t i = 0; i < VHOST_QUEUES_MAX; i++) {
         s->queues[i].session = s;
         s->queues[i].call = -1;

@@ -347,7 +347,7 @@ static void zeros_of_many_objects_wait_for_nobody(void **state)
     begin(&w);
     world_start(&w, &read, CLIENT_READ, 0, WORLD_SIZE, disk);
     world_start(&w, &write, CLIENT_WRITE, 0, WORLD_SIZE, disk);
-    assert_int_equal(w.calls_count, WORLD_PARTS);
+    assert_int_equal(w.calls_count, 2 * (WORLD_PARTS - WORLD_PARTS / 4));
     world_start(&w, &op, CLIENT_ZERO, 0, WORLD_SIZE, NULL);
     for (uint32_t osd = 1; osd <= WORLD_OSDS; osd++)
         answer(&w, osd, OBJECTS, 1);

@@ -469,8 +469,6 @@ static void a_pg_that_is_down_holds_up_no_other(void **state)
     enum { STUCK = WIRE_OSD_WINDOW + 2 * WORLD_PARTS };
     static uint8_t buf[4096];
     struct client_op *stuck = mem_zalloc(STUCK * sizeof(*stuck)), op;
-    const struct client_range dead = {WORLD_IMAGE, 0, WORLD_OBJECT - 1, 2};
-    const struct client_range alive = {WORLD_IMAGE, 0, WORLD_OBJECT, WORLD_OBJECT};
     struct world w;
 
     (void)state;
@@ -479,8 +477,6 @@ static void a_pg_that_is_down_holds_up_no_other(void **state)
     world_publish(&w);
     for (uint32_t i = 0; i < STUCK; i++)
         world_start(&w, &stuck[i], CLIENT_WRITE, 0, 4096, buf);
-    assert_true(client_avoids_outage(w.client, &alive));
-    assert_false(client_avoids_outage(w.client, &dead));
     for (uint32_t i = 0; i <= WIRE_OSD_WINDOW; i++) {
         world_start(&w, &op, CLIENT_WRITE, WORLD_OBJECT, 4096, buf);
         assert_true(w.calls_count > 0);
@@ -491,7 +487,6 @@ static void a_pg_that_is_down_holds_up_no_other(void **state)
     w.done_count = 0;
     w.pgs[world_pg_number(0)].active = true;
     world_publish(&w);
-    assert_false(client_avoids_outage(w.client, &alive));
     while (w.calls_count > 0) {
         const struct wire_osd_io io = world_io(w.calls[0]);
         assert_in_range(io.seq, io.floor, io.floor + WIRE_OSD_WINDOW - 1);
@@ -502,24 +497,38 @@ static void a_pg_that_is_down_holds_up_no_other(void **state)
     free(stuck);
 }
 
-/* An OSD's log may still list an object's records under the PG that it was in before. */
-static void pgs_that_come_of_a_split_share_their_floor(void **state)
+/* Until then, an OSD's log may list a write under the PG that its object was in before. */
+static void split_pgs_share_their_floor_until_earlier_writes_have_ended(void **state)
 {
-    struct client_op ops[WORLD_PGS];
+    const uint64_t sibling = (uint64_t)WORLD_PGS / 2 * WORLD_OBJECT;
+    struct client_op stuck, op;
     struct world w;
 
     (void)state;
-    world_init(&w);
-    w.pool.pg_turn = WORLD_PGS;
+    world_init_without_map(&w, 1);
+    w.pool.pg_count = WORLD_PGS / 2;
+    world_publish(&w);
+    world_give_id(&w);
+    assert_int_equal(client_image_open(w.client, "disk", &w.disk), 0);
+    world_start(&w, &stuck, CLIENT_WRITE, 0, 4096, disk);
+    w.pool.pg_count = w.pool.pg_turn = WORLD_PGS;
     w.pool.pg_first = WORLD_PGS / 2;
     world_publish(&w);
-    client_handle_close(w.disk); /* as a client that starts after the split */
-    client_lanes_free(w.client);
-    assert_int_equal(client_image_open(w.client, "disk", &w.disk), 0);
-    for (uint64_t i = 0; i < WORLD_PGS; i++) {
-        world_start(&w, &ops[i], CLIENT_WRITE, i * WORLD_OBJECT, 4096, disk);
-        assert_int_equal(world_io(w.calls[i]).seq, 1 + i / w.pool.pg_first);
-        assert_int_equal(world_io(w.calls[i]).floor, 1);
+    for (uint32_t seq = 2; seq <= 3; seq++) {
+        world_start(&w, &op, CLIENT_WRITE, sibling, 4096, disk);
+        assert_int_equal(world_io(w.calls[1]).seq, seq);
+        assert_int_equal(world_io(w.calls[1]).floor, 1);
+        world_answer(&w, 1, 0, true);
+    }
+    world_answer(&w, 0, 0, true);
+
+    world_start(&w, &stuck, CLIENT_WRITE, 0, 4096, disk);
+    assert_int_equal(world_io(w.calls[0]).seq, 4);
+    for (uint32_t seq = 4; seq < 2 * WIRE_OSD_WINDOW; seq++) {
+        world_start(&w, &op, CLIENT_WRITE, sibling, 4096, disk);
+        assert_int_equal(w.calls_count, 2);
+        assert_int_equal(world_io(w.calls[1]).floor, seq);
+        world_answer(&w, 1, 0, true);
     }
     world_deinit(&w);
 }
@@ -817,7 +826,7 @@ int main(void)
         cmocka_unit_test(inactive_pg_is_probed_once_a_second),
         cmocka_unit_test(whether_zeros_would_wait_is_known_before),
         cmocka_unit_test(a_pg_that_is_down_holds_up_no_other),
-        cmocka_unit_test(pgs_that_come_of_a_split_share_their_floor),
+        cmocka_unit_test(split_pgs_share_their_floor_until_earlier_writes_have_ended),
         cmocka_unit_test(window_stops_writes_but_not_reads),
         cmocka_unit_test(a_pool_that_is_down_holds_up_no_other),
         cmocka_unit_test(parts_are_bounded_and_the_rest_queues),

@@ -10,7 +10,7 @@
 #include "gw/buffers.h"
 #include "io/sim/sim.h"
 
-enum { COUNT = 32, USERS = 6, POOLS = 3 };
+enum { COUNT = 384, USERS = 1000, DEPTH = 16 };
 
 /* It takes what it wants whenever it is woken, as a connection does. */
 struct user {
@@ -25,6 +25,7 @@ static struct {
     struct loop *loop;
     struct gw_buffers buffers;
     enum gw_buffer_size size; /* that all want */
+    uint32_t users_count;
     struct user users[USERS];
 } world;
 
@@ -59,23 +60,39 @@ static void give_back(struct user *u)
     gw_buffer_put(&u->share, world.size, u->bufs[--u->has]);
 }
 
-/* User i is of pool 1 + i % POOLS. */
+static struct user *user_open(uint32_t pool, uint64_t image, uint32_t wants)
+{
+    struct user *u = &world.users[world.users_count++];
+
+    *u = (struct user){.wants = 0};
+    task_init(&u->task, user_step);
+    gw_share_open(&u->share, &world.buffers, &u->task, pool, image);
+    want(u, wants);
+    run();
+    return u;
+}
+
+/* How many it has in flight, after it has worked for a while. */
+static uint32_t depth_of(struct user *u)
+{
+    for (uint32_t i = 0; i < COUNT && u->has > 0; i++) {
+        give_back(u);
+        want(u, 1);
+        run();
+    }
+    return u->has;
+}
+
 static int setup(void **state)
 {
-    const struct gw_buffer_kind kind = {4096, COUNT};
+    const struct gw_buffer_kind kind = {4096, COUNT / 4};
 
     (void)state;
-    world.size = GW_BUFFER_SMALL;
+    world.size = GW_BUFFER_LARGE;
+    world.users_count = 0;
     world.sim = sim_create(&(struct sim_config){.seed = 1});
     world.loop = sim_loop_create(sim_host_create(world.sim, 1));
-    gw_buffers_init(&world.buffers, world.loop, 0, kind, kind);
-    for (uint32_t i = 0; i < USERS; i++) {
-        struct user *u = &world.users[i];
-        *u = (struct user){.wants = 0};
-        task_init(&u->task, user_step);
-        gw_share_init(&u->share, &world.buffers, &u->task);
-        gw_share_set_pool(&u->share, 1 + i % POOLS);
-    }
+    gw_buffers_init(&world.buffers, world.loop, (uint64_t)COUNT / 3 * 4 * kind.size, kind, kind);
     return 0;
 }
 
@@ -88,170 +105,139 @@ static int teardown(void **state)
     return 0;
 }
 
-static void a_pool_that_gives_nothing_back_stops_no_other(void **state)
+static void a_lone_connection_gets_a_quarter_and_a_lone_image_two_thirds(void **state)
 {
-    struct user *stuck = &world.users[0], *well = &world.users[1];
-
     (void)state;
-    want(stuck, COUNT - 1);
-    want(stuck + POOLS, COUNT - 1);
-    run();
-    assert_true(gw_buffers_are_awaited(&world.buffers, GW_BUFFER_SMALL, 1));
-    assert_false(gw_buffers_are_awaited(&world.buffers, GW_BUFFER_SMALL, 2));
-    for (uint32_t i = 0; i < 100; i++) {
-        want(well, 1);
-        run();
-        assert_int_equal(well->has, 1);
-        give_back(well);
-    }
+    assert_int_equal(user_open(1, 1, COUNT)->has, COUNT / 4);
+    for (uint32_t i = 0; i < 3; i++)
+        depth_of(user_open(1, 1, COUNT));
+    assert_int_equal(world.buffers.pools[world.size].used, COUNT * 2 / 3);
 }
 
-static void the_bypass_stays_open_however_many_pools_are_stuck(void **state)
+static void a_dead_pool_with_many_images_leaves_others_their_depth(void **state)
 {
-    struct user *well = &world.users[0];
-
     (void)state;
-    for (struct user *stuck = well + 1; stuck < world.users + USERS; stuck++)
-        want(stuck, COUNT - 1);
-    run();
-    gw_share_set_pool(&well->share, GW_POOL_BYPASS);
-    want(well, 100);
-    while (well->wants > 0) {
-        run();
-        assert_int_equal(well->has, COUNT / 16);
-        give_back(well);
-    }
+    for (uint32_t image = 1; image < USERS; image++)
+        user_open(1, image, COUNT);
+    struct user *well = user_open(2, USERS, DEPTH);
+    assert_int_equal(depth_of(well), DEPTH);
+    assert_true(gw_share_is_in_demand(&world.users[0].share, world.size));
+    assert_false(gw_share_is_in_demand(&well->share, world.size));
 }
 
-static void a_stuck_bypass_stops_no_other_pool(void **state)
+static void pools_that_fail_one_after_another_leave_others_their_depth(void **state)
 {
-    struct user *stuck = &world.users[0], *well = &world.users[1];
-
     (void)state;
-    gw_share_set_pool(&stuck->share, GW_POOL_BYPASS);
-    want(stuck, COUNT - 1);
-    want(well, COUNT / 2);
-    run();
-    assert_int_equal(well->has, COUNT / 2);
+    for (uint32_t image = 0; image < 80; image++)
+        user_open(2 + image / 10, image, COUNT);
+    assert_int_equal(depth_of(user_open(1, USERS, DEPTH)), DEPTH);
 }
 
-static void in_one_pool_the_first_to_wait_is_the_first_to_be_served(void **state)
+static void clients_that_stall_in_succession_leave_others_of_the_pool_their_depth(void **state)
 {
-    struct user *first = &world.users[0], *second = first + POOLS;
-
     (void)state;
-    want(second, COUNT - COUNT / 8);
-    run();
-    want(first, 1);
-    want(second, 1);
-    run();
-    give_back(second);
-    run();
-    assert_true(first->has == 1 && second->wants == 1);
+    for (uint32_t image = 1; image <= 40; image++)
+        user_open(1, image, COUNT);
+    assert_int_equal(depth_of(user_open(1, USERS, DEPTH)), DEPTH);
+    assert_int_equal(depth_of(user_open(1, 40, DEPTH)), DEPTH);
 }
 
-static void nobody_waits_for_a_buffer_that_it_may_have(void **state)
+static void images_that_were_busy_when_they_stalled_shut_nobody_out(void **state)
+{
+    (void)state;
+    for (uint32_t image = 1; image <= 20; image++)
+        depth_of(user_open(1, image, COUNT));
+    assert_true(depth_of(user_open(1, USERS, 1)) > 0);
+    assert_int_equal(depth_of(user_open(2, USERS + 1, DEPTH)), DEPTH);
+}
+
+static void the_first_of_an_image_to_wait_is_the_first_to_be_served(void **state)
+{
+    struct user *first;
+
+    (void)state;
+    do
+        first = user_open(1, 1, 1);
+    while (first->has == 1);
+    struct user *second = user_open(1, 1, 1);
+    want(&world.users[0], 1);
+    give_back(&world.users[0]);
+    run();
+    assert_true(first->has == 1 && second->has == 0 && world.users[0].has == 0);
+}
+
+static void nobody_queues_for_a_buffer_that_it_may_have(void **state)
 {
     struct prng p;
 
     (void)state;
     prng_init(&p, 1);
+    for (uint32_t i = 0; i < 24; i++)
+        user_open(i % 3, i % 12, 0);
     for (uint32_t turn = 0; turn < 200000; turn++) {
-        struct user *u = &world.users[prng_below(&p, USERS)];
-        if (u->has > 0 && prng_chance(&p, 1, turn % 2000 < 1000 ? 2 : 1))
+        struct user *u = &world.users[prng_below(&p, world.users_count)];
+        if (u->has > 0 && prng_chance(&p, 1, turn % 8000 < 4000 ? 2 : 1))
             give_back(u);
-        else if (u->has + u->wants < COUNT - 4)
+        else if (u->has + u->wants < COUNT / 4)
             want(u, 1 + (uint32_t)prng_below(&p, 3));
         if (prng_chance(&p, 3, 4))
             continue;
         run();
-        for (u = world.users; u < world.users + USERS; u++) {
-            assert_true(u->wants == 0 ||
-                        world.buffers.pools[GW_BUFFER_SMALL].used == COUNT - COUNT / 16 ||
-                        u->share.group->held[GW_BUFFER_SMALL] == COUNT - COUNT / 8);
+        for (u = world.users; u < world.users + world.users_count; u++) {
+            const bool waits_for_its_own = u->has > 0 && u->share.waiter.account == NULL;
+            assert_true(u->wants == 0 || waits_for_its_own ||
+                        !gw_share_allows(&u->share, world.size));
         }
     }
 }
 
-static void who_keeps_large_ones_leaves_some_to_others(void **state)
+/* As for request slots, which need no credit. */
+static void three_stuck_volumes_leave_some_depth_to_a_fourth_in_their_pool(void **state)
 {
-    struct user *well = &world.users[0];
+    struct ledger l;
 
     (void)state;
-    world.size = GW_BUFFER_LARGE;
-    for (struct user *stuck = well + 1; stuck < world.users + USERS; stuck++)
-        gw_share_set_pool(&stuck->share, 1);
-    for (uint32_t turn = 0; turn < COUNT; turn++) { /* at the same time */
-        for (struct user *stuck = well + 1; stuck < world.users + USERS; stuck++)
-            want(stuck, 1);
-        run();
+    ledger_init(&l, 1024);
+    for (uint32_t volume = 1; volume <= 100; volume++) {
+        struct account *a = ledger_account(&l, 1, volume);
+        while (account_allows(a, 1))
+            account_charge(a, 1);
+        assert_true(a->held >= (volume <= 4 ? DEPTH : 1) || l.used > 1024 * 7 / 8);
     }
-    want(well, 1);
-    run();
-    assert_int_equal(well->has, 1);
+    assert_true(account_allows(ledger_account(&l, 2, 0), 4 * DEPTH));
+    ledger_deinit(&l);
 }
 
-static void a_share_grows_when_others_give_back(void **state)
+static void unused_accounts_are_freed(void **state)
 {
-    struct user *first = &world.users[0], *second = first + POOLS;
-
     (void)state;
-    world.size = GW_BUFFER_LARGE;
-    want(first, COUNT - 1);
-    run();
-    want(second, COUNT / 2);
-    run();
-    assert_true(second->has > 0 && second->wants > 0);
-    first->wants = 0;
-    while (first->has > 0)
-        give_back(first);
-    run();
-    assert_int_equal(second->wants, 0);
-}
-
-static void who_has_no_large_one_gets_any_that_is_free(void **state)
-{
-    struct prng p;
-
-    (void)state;
-    world.size = GW_BUFFER_LARGE;
-    prng_init(&p, 1);
-    for (uint32_t turn = 0; turn < 200000; turn++) {
-        struct user *u = &world.users[prng_below(&p, USERS)];
-        if (u->has > 0 && prng_chance(&p, 1, turn % 2000 < 1000 ? 2 : 1)) {
-            give_back(u);
-            want(u, 0);
-        } else if (u->has + u->wants < COUNT - 4) {
-            want(u, 1 + (uint32_t)prng_below(&p, 3));
-        }
-        if (prng_chance(&p, 3, 4))
-            continue;
-        run();
-        for (u = world.users; u < world.users + USERS; u++) {
-            assert_true(u->wants == 0 || u->has > 0 ||
-                        world.buffers.pools[GW_BUFFER_LARGE].used == COUNT - COUNT / 16 ||
-                        u->share.group->held[GW_BUFFER_LARGE] == COUNT - COUNT / 8);
-        }
-    }
+    struct user *stays = user_open(1, 0, 0);
+    for (uint32_t image = 1; image < USERS; image++)
+        gw_share_close(&user_open(image, image, 0)->share);
+    assert_in_range(world.buffers.ledgers[world.size].by_id.count, 2, 100);
+    assert_ptr_equal(ledger_account(&world.buffers.ledgers[world.size], 1, 0),
+                     stays->share.accounts[world.size]);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_pool_that_gives_nothing_back_stops_no_other, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(the_bypass_stays_open_however_many_pools_are_stuck, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_stuck_bypass_stops_no_other_pool, setup, teardown),
-        cmocka_unit_test_setup_teardown(in_one_pool_the_first_to_wait_is_the_first_to_be_served,
+        cmocka_unit_test_setup_teardown(
+            a_lone_connection_gets_a_quarter_and_a_lone_image_two_thirds, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_dead_pool_with_many_images_leaves_others_their_depth,
                                         setup, teardown),
-        cmocka_unit_test_setup_teardown(nobody_waits_for_a_buffer_that_it_may_have, setup,
+        cmocka_unit_test_setup_teardown(pools_that_fail_one_after_another_leave_others_their_depth,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(
+            clients_that_stall_in_succession_leave_others_of_the_pool_their_depth, setup, teardown),
+        cmocka_unit_test_setup_teardown(images_that_were_busy_when_they_stalled_shut_nobody_out,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(the_first_of_an_image_to_wait_is_the_first_to_be_served,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(nobody_queues_for_a_buffer_that_it_may_have, setup,
                                         teardown),
-        cmocka_unit_test_setup_teardown(who_keeps_large_ones_leaves_some_to_others, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_share_grows_when_others_give_back, setup, teardown),
-        cmocka_unit_test_setup_teardown(who_has_no_large_one_gets_any_that_is_free, setup,
-                                        teardown),
+        cmocka_unit_test(three_stuck_volumes_leave_some_depth_to_a_fourth_in_their_pool),
+        cmocka_unit_test_setup_teardown(unused_accounts_are_freed, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

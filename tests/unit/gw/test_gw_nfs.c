@@ -46,7 +46,8 @@ struct rig {
     struct nfs_memory_job held[HELD_MAX];
     uint32_t held_count;
     int export_result;
-    uint32_t pool; /* of all volumes */
+    uint32_t pool;          /* of all volumes */
+    uint64_t second_volume; /* has an export, too */
     struct peer peers[PEERS];
     uint32_t xid, uid, fragment; /* bytes of a fragment; 0: a record is one */
     uint8_t *arg_bytes;
@@ -62,7 +63,8 @@ static int rig_find_export(struct nfs_backend *b, uint64_t volume, const struct 
                            struct nfs_export *out)
 {
     struct rig *r = (struct rig *)b;
-    int found = r->memory->backend.find_export(&r->memory->backend, volume, client, out);
+    int found = r->memory->backend.find_export(
+        &r->memory->backend, volume == r->second_volume ? NFS_MEMORY_VOLUME : volume, client, out);
 
     out->pool = r->pool;
     return r->export_result != 0 ? r->export_result : found;
@@ -467,6 +469,7 @@ static void rig_init(struct rig *r, uint64_t seed)
     r->backend =
         (struct nfs_backend){rig_find_export, rig_next, rig_ask, rig_submit, NULL, NULL, NULL};
     r->pool = 1;
+    r->second_volume = NFS_MEMORY_VOLUME;
     r->sim = sim_create(&config);
     struct sim_host *server = sim_host_create(r->sim, 1), *client = sim_host_create(r->sim, 2);
     r->server_loop = sim_loop_create(server);
@@ -2009,40 +2012,38 @@ static void calls_that_wait_for_one_pool_leave_memory_to_others(void **state)
     rig_deinit(&r);
 }
 
-static bool only_reads_avoid_the_outage(struct nfs_backend *b, const struct client_range *range)
-{
-    (void)b;
-    return range->offset == 8192 && range->len == 100;
-}
-
-static void a_waiting_read_goes_on_once_it_is_known_to_need_no_dead_pg(void **state)
+static void a_stalled_volume_gives_way_on_a_shared_connection(void **state)
 {
     (void)state;
     struct rig r;
     struct peer *p = rig_init_mounted(&r);
+    uint8_t stalled[NFS_HANDLE_SIZE], file[NFS_HANDLE_SIZE];
 
+    create(p, "a", file);
+    nfs_handle_put(r.server, ++r.second_volume, FS_ROOT, stalled);
     r.holds = true;
-    for (uint32_t k = 1; k < 3; k++) {
-        struct peer *stuck = peer_connect(&r, k);
-        for (uint32_t i = 0; i < 60; i++) {
-            arg_handle(&r, r.root);
-            say_call(stuck, NFS_GETATTR);
-        }
+    for (uint32_t i = 0; i < 100; i++) {
+        arg_handle(&r, stalled);
+        say_call(p, NFS_GETATTR);
     }
-    run(&r, ENOUGH_MS);
-    const uint32_t stuck_count = r.held_count;
-    arg_handle(&r, r.root);
-    xdr_put_u64(&r.args, 8192);
-    arg_words(&r, 1, 100);
-    say_call(p, NFS_READ);
-    run(&r, 1000);
-    assert_int_equal(r.held_count, stuck_count);
-    r.backend.avoids_outage = only_reads_avoid_the_outage;
-    run(&r, 1000);
-    assert_int_equal(r.held_count, stuck_count + 1);
+    run(&r, 900);
+    assert_int_equal(p->heard_end, p->heard_start); /* it may only be busy */
+    run(&r, 900);
+    assert_int_equal(r.held_count, NFS_DEPTH_MAX);
+    for (uint32_t i = NFS_DEPTH_MAX; i < 100; i++)
+        hear(p, NFS_JUKEBOX);
+
     r.holds = false;
-    release_all(&r);
-    run(&r, ENOUGH_MS);
+    say_write(p, stalled, 0, 100000, 'x'); /* it may be a retry, so it gets no reply */
+    say_write(p, file, 0, 100000, 'y');
+    run(&r, 2 * (uint64_t)NFS_WATCH_MS);
+    hear_written(p, 100000);
+    assert_int_equal(p->heard_end, p->heard_start);
+    assert_false(p->is_closed);
+    while (r.held_count > 0)
+        refuse(&r, -ENOENT);
+    run(&r, NFS_WATCH_MS);
+    assert_true(p->is_closed); /* so that it is sent again */
     assert_int_equal(rig_status(&r).memory_bytes, 0);
     rig_deinit(&r);
 }
@@ -2104,9 +2105,9 @@ static void who_sends_slowly_makes_way_when_others_wait(void **state)
     for (uint32_t i = 4; i < 6; i++)
         say_write(other, file, i * 100000, 100000, 'x');
     run(&r, 2000);
-    assert_int_equal(r.held_count, 3); /* there is no memory for the last */
+    assert_int_equal(r.held_count, 1); /* the volume has its share: three buffers of five */
     run(&r, 11 * 1000);
-    assert_int_equal(r.held_count, 4);
+    assert_int_equal(r.held_count, 2);
     assert_true(slow->is_closed != also_slow->is_closed);
     release_all(&r);
     rig_deinit(&r);
@@ -2430,7 +2431,7 @@ int main(void)
         cmocka_unit_test(clients_find_the_port_of_nfs),
         cmocka_unit_test(datagrams_are_answered_and_never_with_a_long_list),
         cmocka_unit_test(depth_and_memory_are_bounded),
-        cmocka_unit_test(a_waiting_read_goes_on_once_it_is_known_to_need_no_dead_pg),
+        cmocka_unit_test(a_stalled_volume_gives_way_on_a_shared_connection),
         cmocka_unit_test(calls_that_wait_for_one_pool_leave_memory_to_others),
         cmocka_unit_test(who_sends_little_holds_no_memory),
         cmocka_unit_test(who_sends_slowly_makes_way_when_others_wait),

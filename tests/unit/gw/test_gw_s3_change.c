@@ -37,6 +37,18 @@ void volume_io_start(struct volumes *v, struct volume_io *io)
     fail();
 }
 
+void volume_io_cancel(struct volume_io *io)
+{
+    (void)io;
+    fail();
+}
+
+void volume_call_cancel(struct volume_call *c)
+{
+    (void)c;
+    fail();
+}
+
 static struct volume_call *asked; /* and not answered yet */
 
 void volume_call_start(struct volumes *v, struct volume_call *c)

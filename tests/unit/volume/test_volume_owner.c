@@ -241,10 +241,15 @@ static void a_long_request_that_is_asked_again_keeps_its_place(void **state)
     world_free(w);
 }
 
-/* Each request takes a place in the net, which all volumes share. */
-static void a_volume_that_stalls_holds_few_requests(void **state)
+static void ignore_call(struct volume_call *call)
 {
-    enum { ASKED = 200 };
+    (void)call;
+}
+
+/* Each request takes a place in the net, which all volumes share. */
+static void a_volume_that_stalls_holds_only_its_share(void **state)
+{
+    enum { ASKED = 2 * OWNERS_REQUESTS_MAX };
     (void)state;
     struct world *w = world_create_of(MAP_VOLUME_BUCKETS, 3);
     struct question *q = mem_zalloc(ASKED * sizeof(*q));
@@ -256,15 +261,23 @@ static void a_volume_that_stalls_holds_few_requests(void **state)
         size_t len = bucket_request_encode(&request, q[i].request, sizeof(q[i].request));
         question_send(w, &q[i], len, true);
     }
-    world_pass(w, 28000);
+    world_pass(w, 7000);
     uint32_t held = 0;
     list_for_each (pos, &w->parcels)
         held++;
-    assert_in_range(held, 1, ASKED / 2); /* with those that are on their way just now */
+    assert_in_range(held, 1, OWNERS_REQUESTS_MAX * 3 / 4); /* with those on their way just now */
+    struct volume_call other = q[0].call;
+    other.volume = VOLUME + 1;
+    other.done = ignore_call;
+    volume_call_start(w->volumes, &other);
+    world_pass(w, 1);
+    assert_int_equal(other.result, -ENOENT); /* it has not queued behind them */
+    volume_call_cancel(&q[0].call);          /* a change that was sent goes on */
+    volume_call_cancel(&q[ASKED - 1].call);
     w->parties[1].is_cut = false;
     for (uint32_t i = 0; i < ASKED; i++) {
         question_wait(w, &q[i]);
-        assert_int_equal(q[i].call.result, 0);
+        assert_int_equal(q[i].call.result, i < ASKED - 1 ? 0 : -EINTR);
     }
     free(q);
     world_free(w);
@@ -1471,7 +1484,7 @@ int main(void)
         cmocka_unit_test(what_comes_late_undoes_nothing_newer),
         cmocka_unit_test(who_asks_for_little_does_not_wait_for_all_long_requests),
         cmocka_unit_test(a_long_request_that_is_asked_again_keeps_its_place),
-        cmocka_unit_test(a_volume_that_stalls_holds_few_requests),
+        cmocka_unit_test(a_volume_that_stalls_holds_only_its_share),
         cmocka_unit_test(the_next_owner_gives_a_lost_answer_too),
         cmocka_unit_test(an_owner_with_an_old_map_answers_nothing),
         cmocka_unit_test(an_owner_whose_epoch_has_ended_begins_again),

@@ -181,6 +181,11 @@ bool client_op_is_served(const struct client_op *op)
     return !world_current->outage.is_in_map || !outage_hits(&world_current->outage, op);
 }
 
+void client_op_cancel(struct client_op *op)
+{
+    (void)op; /* as if it had been sent */
+}
+
 void client_op_start(struct client *c, struct client_op *op)
 {
     struct pending *p = mem_zalloc(sizeof(*p));

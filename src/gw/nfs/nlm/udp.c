@@ -38,9 +38,9 @@ struct nlm_udp {
 
 static void exchange_end(struct exchange *x)
 {
-    gw_buffer_stop_waiting(&x->conn.share);
     if (x->call != NULL)
         nfs_call_free(x->call);
+    nfs_accounts_close(&x->conn);
     task_cancel(&x->conn.task);
     list_remove(&x->conn.link);
     atomic_store(&x->is_taken, false);
@@ -166,5 +166,7 @@ int nlm_udp_open(struct nfs_server *s, const struct loop_addr *at, struct nlm_ud
 void nlm_udp_close(struct nlm_udp *u)
 {
     datagrams_close(u->datagrams);
+    list_for_each (pos, &u->running)
+        nfs_accounts_free(container_of(pos, struct nfs_conn, link));
     free(u);
 }

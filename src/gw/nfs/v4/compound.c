@@ -390,7 +390,7 @@ void nfs4_compound_start(struct nfs_call *call, const struct nfs4_head *head)
     call->compound = c;
     call->reply = xdr_out(c->reply, sizeof(c->reply));
     if (!c->has_data)
-        return; /* the client may not write: the rest of its record is dropped */
+        return; /* the client may not write, or not now: the rest of its record is dropped */
     call->filled = (uint32_t)(in->end - in->at) - c->data_at;
     call->need = c->data_len + NFS_CALL_MAX - c->data_at + 1; /* the last byte is one too many */
     memcpy(call->buf, in->at + c->data_at, call->filled);
@@ -456,6 +456,11 @@ void nfs4_compound_run(struct nfs_call *call)
         compound_survey(c);
         compound_step(c, op_begin(c));
     }
+}
+
+bool nfs4_compound_may_delay(const struct nfs_call *call)
+{
+    return call->compound->last_change == 0 || call->compound->is_new;
 }
 
 void nfs4_compound_free(struct nfs_call *call)

@@ -188,7 +188,7 @@ static enum nfs4_status write_refuse(struct nfs4_compound *c)
 
 enum nfs4_status nfs4_write(struct nfs4_compound *c)
 {
-    if (!c->has_data)
+    if (!c->has_data && c->call->refused_by == NULL)
         return write_refuse(c);
     if (c->op.bytes.len > 0) {
         if (!nfs4_claim_buffer(c))

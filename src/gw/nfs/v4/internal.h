@@ -69,6 +69,8 @@ struct nfs4_client {
     bool has_reclaimed;
     uint64_t reclaim_operation;
     uint64_t visit; /* changes when it has been at another gateway: its cached opens are void */
+    uint64_t arrived_ns;   /* before this, it may have been at another gateway */
+    uint64_t dismissed_ns; /* nfs4_expect_reconnect(), or 0 */
 
     struct loop_addr address;
     bool may_hold_locks;
@@ -78,6 +80,7 @@ struct nfs4_client {
 
 struct nfs4_slot {
     uint64_t conn; /* by which its last request came; 0: unknown, as is its sequence */
+    uint64_t used_ns;
     uint32_t sequence;
 };
 
@@ -176,6 +179,7 @@ struct nfs4_compound {
     uint64_t client, session;
     uint32_t slot, sequence;
     uint32_t reply_max, cached_max;
+    bool is_new; /* it is no retry (X8) */
 
     struct nfs4_file current, saved;
 

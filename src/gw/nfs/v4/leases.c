@@ -132,7 +132,7 @@ static void round_add_waiting(struct nfs4_leases *l)
     list_for_each (pos, &l->v4->server->conns) {
         const struct nfs_conn *conn = container_of(pos, struct nfs_conn, link);
         if (conn->state != NFS_CONN_OPEN ||
-            (conn->ops_count == 0 && !gw_share_is_waiting(&conn->share)))
+            (conn->ops_count == 0 && conn->blocked == NULL && !nfs_accounts_have_dropped(conn)))
             continue;
         struct nfs4_client *client = nfs4_client_find(l->v4, conn->v4_client);
         if (client != NULL)

@@ -199,7 +199,7 @@ enum nfs4_status nfs4_create_session(struct nfs4_compound *c)
         return status;
     struct nfs4_session *session = nfs4_session_create(c->v4, client, channel_limit(&op->fore));
     for (int i = 0; i < NFS4_SLOTS_MAX; i++)
-        session->slots[i].conn = connection_id(c);
+        session->slots[i] = (struct nfs4_slot){connection_id(c), c->call->started_ns, 0};
     client->is_adopted = false;
     client->sequence = op->sequence;
     memcpy(client->session, session->id, NFS4_SESSION_SIZE);
@@ -246,8 +246,27 @@ static bool slot_advance(struct nfs4_compound *c, struct nfs4_slot *slot,
     if (slot->conn != 0 && step > 1)
         client->visit++;
     client->may_hold_locks |= may_have_been_away;
-    *slot = (struct nfs4_slot){connection_id(c), c->op.sequence};
+    c->is_new = slot->conn != 0 && step == 1 && slot->used_ns >= client->arrived_ns;
+    *slot = (struct nfs4_slot){connection_id(c), c->call->started_ns, c->op.sequence};
     return true;
+}
+
+void nfs4_expect_reconnect(const struct nfs_conn *c)
+{
+    struct nfs4_client *client = nfs4_client_find(c->server->v4, c->v4_client);
+
+    if (client != NULL)
+        client->dismissed_ns = loop_now(c->server->loop);
+}
+
+static void client_see_connection(struct nfs4_client *client, const struct nfs_conn *conn)
+{
+    enum { RECONNECT_MS = 5000 };
+    const bool is_expected = client->dismissed_ns != 0 &&
+                             conn->began_ns < client->dismissed_ns + RECONNECT_MS * NS_PER_MS;
+
+    if (!is_expected)
+        client->arrived_ns = MAX(client->arrived_ns, conn->began_ns);
 }
 
 static enum nfs4_status sequence_check(const struct nfs4_compound *c,
@@ -272,6 +291,8 @@ enum nfs4_status nfs4_sequence(struct nfs4_compound *c)
         return status;
     struct nfs4_client *client = nfs4_client_find(c->v4, session->client->id);
     check(client == session->client);
+    if (c->call->conn->v4_client != client->id)
+        client_see_connection(client, c->call->conn);
     if (!slot_advance(c, &session->slots[op->slot], client))
         return NFS4ERR_SEQ_MISORDERED;
     client->address = c->call->conn->address;

@@ -40,6 +40,9 @@ void nfs4_compound_start(struct nfs_call *call, const struct nfs4_head *head);
 void nfs4_compound_run(struct nfs_call *call); /* the record is complete */
 /* nfs_call_execute() has ended; or nfs_call_look_again(), if `result` is NULL. */
 void nfs4_compound_resume(struct nfs_call *call, const struct nfs_result *result);
+/* May its client be told to send it again under a new identity (X8)? */
+bool nfs4_compound_may_delay(const struct nfs_call *call);
+void nfs4_expect_reconnect(const struct nfs_conn *c); /* we are closing it while its client waits */
 void nfs4_compound_free(struct nfs_call *call);
 
 /* Stands for the current operation of this request, at every gateway. */

@@ -26,7 +26,7 @@ static void count(struct s3_request *r)
 
     st->written_bytes_total += r->received;
     st->read_bytes_total += r->sent;
-    if (r->status == 0)
+    if (r->status == 0 || r->is_abandoned)
         k->lost_total++;
     else if (r->status >= 500)
         k->failed_total++;
@@ -63,6 +63,7 @@ void s3_request_free(struct s3_request *r)
     s3_reply_done(r);
     for (uint32_t i = 0; i < S3_DEPTH_MAX; i++)
         s3_piece_put(&r->pieces[i]);
+    s3_refund(s, &r->slot);
     s3_pool_put(&s->requests, r);
 }
 
@@ -108,10 +109,13 @@ static void carried(struct s3_request *r)
     free_if_left(r);
 }
 
-static void stop_waiting(struct s3_request *r)
+bool s3_room_stop_waiting(struct s3_request *r)
 {
-    list_remove(&r->waiting_link);
+    if (r->waiter.account == NULL)
+        return false;
+    ledger_stop_waiting(&r->waiter);
     atomic_fetch_sub(&r->server->waiting_count, 1);
+    return true;
 }
 
 static void leave_on_loop(struct loop_msg *msg)
@@ -120,11 +124,12 @@ static void leave_on_loop(struct loop_msg *msg)
 
     s3_pin_release(r);
     r->is_gone = true;
-    if (!list_empty(&r->waiting_link)) {
-        stop_waiting(r);
+    list_remove(&r->watch.link);
+    if (s3_room_stop_waiting(r))
         atomic_fetch_sub(&r->busy, 1);
-    }
-    free_if_left(r);
+    if (atomic_fetch_add(&r->busy, 1) > 0)
+        s3_request_cancel(r);
+    s3_request_let_go(r);
 }
 
 void s3_request_leave(struct s3_request *r)
@@ -143,11 +148,6 @@ void s3_ask_is_done(struct s3_request *r)
 
 static void ask_on_loop(struct loop_msg *msg);
 
-static uint32_t *rooms_used(struct s3_server *s, uint64_t volume)
-{
-    return &s->rooms_used[volume % COUNT_OF(s->rooms_used)];
-}
-
 static bool follow(struct s3_request *r, struct s3_meta *m)
 {
     if (r->is_gone || !s3_shard_follow(r->server, r->key.volumes.ids[0], m))
@@ -160,7 +160,9 @@ static void ask_on_reply(struct s3_meta *m)
 {
     struct s3_request *r = container_of(m, struct s3_request, meta);
 
-    *rooms_used(r->server, m->volume) -= r->reply_is_large;
+    if (r->room != NULL)
+        account_refund(r->room, 1);
+    r->room = NULL;
     if (!follow(r, m)) {
         s3_ask_is_done(r);
         return;
@@ -179,7 +181,10 @@ void s3_ask_start(struct s3_request *r)
     r->meta.volume = r->key.volume;
     r->meta.ticket = s3_change_ticket(r);
     r->meta.done = ask_on_reply;
-    *rooms_used(r->server, r->key.volume) += r->reply_is_large;
+    if (r->reply_is_large) {
+        r->room = s3_account_of(&r->server->rooms, r, r->key.volume);
+        account_charge(r->room, 1);
+    }
     b->ask(b, &r->meta);
 }
 
@@ -249,18 +254,14 @@ static bool op_changes(const struct bucket_request *q)
 
 /* ---- Room for replies ---- */
 
-/* A shard that hangs leaves half of the rooms to the others. */
 static void serve_waiting(struct s3_server *s)
 {
-    for (struct list *pos = s->waiting.next, *next; pos != &s->waiting; pos = next) {
-        struct s3_request *r = container_of(pos, struct s3_request, waiting_link);
-        next = pos->next;
-        if (r->key.volumes.count > 1 && *rooms_used(s, r->key.volume) >= s->replies.count / 2)
-            continue;
+    for (struct ledger_waiter *w; (w = ledger_next(&s->rooms)) != NULL;) {
+        struct s3_request *r = container_of(w, struct s3_request, waiter);
         r->reply_room = s3_pool_get(&s->replies);
         if (r->reply_room == NULL)
             return;
-        stop_waiting(r);
+        s3_room_stop_waiting(r);
         s3_ask_start(r);
     }
 }
@@ -291,9 +292,9 @@ bool s3_piece_take(struct s3_piece *piece, bool wants_buffer)
 {
     struct s3_request *r = piece->request;
 
-    if (r->auth.is_anonymous && s3_pool_is_half_taken(&r->server->buffers))
-        wants_buffer = false;
-    piece->buf = wants_buffer ? s3_pool_get(&r->server->buffers) : NULL;
+    const bool gets_buffer =
+        wants_buffer && s3_charge(r, S3_BUFFERS, r->key.volume, &piece->charge);
+    piece->buf = gets_buffer ? s3_pool_get(&r->server->buffers) : NULL;
     piece->room = S3_BUFFER_SIZE;
     if (piece->buf == NULL && !atomic_exchange(&r->own_is_taken, true)) {
         piece->buf = r->own;
@@ -312,12 +313,17 @@ void s3_piece_put(struct s3_piece *piece)
         atomic_store(&r->own_is_taken, false);
     else if (buf != NULL)
         s3_pool_put(&r->server->buffers, buf);
+    s3_refund(r->server, &piece->charge);
 }
 
 /* ---- From a request's thread to its questions ---- */
 
 static void ask_volume(struct s3_request *r)
 {
+    if (!s3_charge_slot(r, r->key.volume)) {
+        s3_ask_refuse(r, -EUSERS);
+        return;
+    }
     if (r->meta.changes) {
         s3_change_start(r, s3_ask_start);
         return;
@@ -327,7 +333,7 @@ static void ask_volume(struct s3_request *r)
         return;
     }
     atomic_fetch_add(&r->server->waiting_count, 1);
-    list_push(&r->server->waiting, &r->waiting_link);
+    ledger_wait(&r->waiter, s3_account_of(&r->server->rooms, r, r->key.volume));
     serve_waiting(r->server);
 }
 
@@ -424,6 +430,8 @@ enum s3_error s3_status_error(int status)
         return S3_RETENTION_TOO_LONG;
     case -EPERM:
         return S3_INVALID_BUCKET_STATE;
+    case -EUSERS:
+        return S3_SLOW_DOWN;
     case -EAGAIN:
     case -EBUSY:
         return S3_SERVICE_UNAVAILABLE;
@@ -446,8 +454,10 @@ enum s3_step s3_reply_check(struct s3_request *r)
 
 static void key_on_volume(struct s3_request *r)
 {
-    if (!r->is_gone && r->change.ticket.done == NULL && strcmp(r->method, "GET") != 0 &&
-        !r->is_head && !s3_cors_is_preflight(r))
+    if (!s3_charge_slot(r, r->key.volume))
+        r->meta.result = -EUSERS;
+    else if (!r->is_gone && r->change.ticket.done == NULL && strcmp(r->method, "GET") != 0 &&
+             !r->is_head && !s3_cors_is_preflight(r))
         s3_change_begin(r);
     s3_ask_is_done(r);
 }
@@ -465,6 +475,7 @@ static void key_on_loop(struct loop_msg *msg)
         return;
     }
     r->key = key;
+    s3_watch_add(r);
     s3_shard_find(r, r->target.bucket, key_on_volume);
 }
 

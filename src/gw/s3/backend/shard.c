@@ -12,7 +12,7 @@
 
 enum { PROBE_PATIENCE_MS = 1000, SEARCH_ROUNDS = 15 };
 
-/* Asks one volume for a bucket. A call cannot be cancelled, so this may outlive its request. */
+/* Asks one volume for a bucket. It may outlive its request, and then shows that the volume is silent. */
 struct probe {
     struct s3_meta meta; /* asker NULL: the search is over */
     struct list link;    /* in s3_server.probes */
@@ -130,7 +130,8 @@ static void search_step(struct s3_request *r)
     const struct s3_volumes *all = &r->key.volumes;
     const uint64_t overdue_ns = loop_now(r->server->loop) + PROBE_PATIENCE_MS * NS_PER_MS;
 
-    if (r->is_gone || r->search.rounds == SEARCH_ROUNDS) {
+    if (r->is_gone || r->is_abandoned || r->search.rounds == SEARCH_ROUNDS ||
+        !s3_charge_slot(r, 0)) {
         search_end(r);
         return;
     }

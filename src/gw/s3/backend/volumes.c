@@ -267,12 +267,25 @@ static void backend_submit(struct s3_backend *base, struct volume_io *io)
     volume_io_start(b->volumes, io);
 }
 
+static void backend_cancel_ask(struct s3_meta *m)
+{
+    volume_call_cancel(&m->call);
+}
+
+static void backend_cancel_draw(struct s3_ticket *t)
+{
+    list_remove(&t->link);
+    t->result = -EAGAIN;
+    t->done(t);
+}
+
 void s3_volumes_backend_init(struct s3_volumes_backend *b, struct loop *loop, struct client *client,
                              struct volumes *volumes, struct meta_access *meta,
                              const struct keys *keys)
 {
     *b = (struct s3_volumes_backend){
-        .base = {backend_find_key, backend_ask, backend_draw, backend_submit},
+        .base = {backend_find_key, backend_ask, backend_draw, backend_submit, backend_cancel_ask,
+                 volume_io_cancel, backend_cancel_draw},
         .loop = loop,
         .client = client,
         .volumes = volumes,

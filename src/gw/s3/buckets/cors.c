@@ -59,6 +59,8 @@ static void ask_on_loop(struct loop_msg *msg)
     m->memory_size = sizeof(r->cors->memory);
     m->asker = r;
     m->done = on_reply;
+    r->cors_meta = m;
+    s3_watch_add(r);
     b->ask(b, m);
 }
 
@@ -81,7 +83,8 @@ static bool is_worth_asking(const struct s3_request *r)
 {
     return s3_header(&r->headers, "origin").base != NULL &&
            s3_bucket_name_is_valid(r->target.bucket) &&
-           (r->error == S3_OK || !s3_pool_is_half_taken(&r->server->requests));
+           (r->error == S3_OK ||
+            (r->error != S3_SLOW_DOWN && !s3_pool_is_half_taken(&r->server->requests)));
 }
 
 enum s3_step s3_cors_pass(struct s3_request *r)

@@ -167,7 +167,7 @@ static enum s3_step rewrite_begin(struct s3_request *r, uint64_t from, uint64_t 
 
     if (len > BUCKET_CONTENT_MAX)
         return s3_refuse(r, S3_INVALID_REQUEST, "More than 5 GiB must be copied in parts.");
-    if (s3_count_as_heavy(r, &r->server->rewrites_count) == S3_REFUSED)
+    if (s3_count_as_heavy(r, S3_REWRITES) == S3_REFUSED)
         return S3_REFUSED;
     c->buffer = mem_zalloc(BUFFER_SIZE);
     r->get.at = r->get.end = from;

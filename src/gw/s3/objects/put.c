@@ -313,8 +313,9 @@ enum s3_step s3_put_commit(struct s3_request *r, enum bucket_op op)
     } else if (op == BUCKET_PUT && is_inline(r) && s3_must_encrypt(r)) {
         step = s3_encrypt(r, S3_SSE_S3, NULL);
     } else {
-        /* A refusal took nothing; if there is no answer, nobody knows. */
-        r->put.is_given = !is_inline(r) && (r->meta.result != 0 || r->meta.reply.status == 0);
+        /* A refusal took nothing; nor did a cancelled call. Without an answer, nobody knows. */
+        r->put.is_given = !is_inline(r) && (r->meta.result != 0 ? r->meta.result != -EINTR
+                                                                : r->meta.reply.status == 0);
         return s3_reply_check(r);
     }
     if (step != S3_GO_ON)

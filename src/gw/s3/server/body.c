@@ -10,8 +10,6 @@
  * client says about its body is compared at its end, before anything comes of it.
  */
 
-enum { HEAVY_REQUESTS_MAX = 64 }; /* of each kind at a time; half of them anonymous */
-
 static bool is_chunked(enum s3_payload payload)
 {
     return payload != S3_PAYLOAD_UNSIGNED && payload != S3_PAYLOAD_HASHED;
@@ -99,16 +97,10 @@ static enum s3_step begin_sums(struct s3_request *r)
     return S3_GO_ON;
 }
 
-enum s3_step s3_count_as_heavy(struct s3_request *r, _Atomic uint32_t *count)
+enum s3_step s3_count_as_heavy(struct s3_request *r, enum s3_resource kind)
 {
-    const uint32_t most = r->auth.is_anonymous ? HEAVY_REQUESTS_MAX / 2 : HEAVY_REQUESTS_MAX;
-
-    if (atomic_fetch_add(count, 1) < most) {
-        r->heavy_count = count;
-        return S3_GO_ON;
-    }
-    atomic_fetch_sub(count, 1);
-    return s3_refuse(r, S3_SLOW_DOWN, NULL);
+    return s3_charge(r, kind, r->key.volume, &r->heavy) ? S3_GO_ON
+                                                        : s3_refuse(r, S3_SLOW_DOWN, NULL);
 }
 
 static size_t document_max(const struct s3_request *r)
@@ -120,7 +112,7 @@ static enum s3_step begin_xml(struct s3_request *r)
 {
     if (r->op->body != S3_BODY_XML && r->op->body != S3_BODY_DOCUMENT)
         return S3_GO_ON;
-    if (s3_count_as_heavy(r, &r->server->documents_count) == S3_REFUSED)
+    if (s3_count_as_heavy(r, S3_DOCUMENTS) == S3_REFUSED)
         return S3_REFUSED;
     if (r->op->body == S3_BODY_XML)
         r->body.xml = s3_xml_open(r->op->xml);
@@ -146,8 +138,7 @@ void s3_body_free(struct s3_request *r)
     s3_xml_close(b->xml);
     free(b->document);
     json_decref(b->tree);
-    if (r->heavy_count != NULL)
-        atomic_fetch_sub(r->heavy_count, 1);
+    s3_refund(r->server, &r->heavy);
 }
 
 /* ---- Bytes ---- */

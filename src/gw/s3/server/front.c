@@ -117,7 +117,7 @@ static void request_init(struct s3_request *r, struct s3_server *s,
     r->method = method;
     r->uri = uri;
     r->is_head = strcmp(method, "HEAD") == 0;
-    list_init(&r->waiting_link);
+    list_init(&r->watch.link);
     for (uint32_t i = 0; i < S3_DEPTH_MAX; i++)
         r->pieces[i].request = r;
     snprintf(r->id, sizeof(r->id), "%016llX",

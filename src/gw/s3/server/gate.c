@@ -62,13 +62,9 @@ static bool may_be_unsigned(struct s3_request *r)
            route->action != ACTION_CREATE_BUCKET;
 }
 
-/* Half of all places, and of the memory for data, are for those who have a key. */
 static enum s3_step look_at_stranger(struct s3_request *r)
 {
-    if (!may_be_unsigned(r))
-        return s3_refuse(r, S3_ACCESS_DENIED, NULL);
-    return s3_pool_is_half_taken(&r->server->requests) ? s3_refuse(r, S3_SLOW_DOWN, NULL)
-                                                       : S3_GO_ON;
+    return may_be_unsigned(r) ? S3_GO_ON : s3_refuse(r, S3_ACCESS_DENIED, NULL);
 }
 
 static enum s3_step find_target(struct s3_request *r)
@@ -155,7 +151,8 @@ static enum s3_step judge(struct s3_request *r)
     if (r->meta.result == -ENOENT)
         return s3_refuse(r, S3_INVALID_ACCESS_KEY_ID, NULL);
     if (r->meta.result != 0)
-        return s3_refuse(r, S3_SERVICE_UNAVAILABLE, NULL);
+        return s3_refuse(r, r->meta.result == -EUSERS ? S3_SLOW_DOWN : S3_SERVICE_UNAVAILABLE,
+                         NULL);
     if (!r->auth.is_anonymous && check_signature(r) == S3_REFUSED)
         return S3_REFUSED;
     if (s3_asked_take_params(r) == S3_REFUSED)
