@@ -72,6 +72,21 @@ static void a_keep_alive_does_not_wait_for_buffers(void **arg)
         assert_int_equal(world_await(io).status, NVME_OK);
 }
 
+static void a_host_that_leaves_keeps_only_the_buffers_of_what_was_sent(void **arg)
+{
+    struct host_queue *io = *arg;
+
+    world.is_held = true;
+    for (uint16_t cid = 0; cid < 100; cid++)
+        host_put_io(io, NVME_READ, cid, GW_BLOCK_SMALL, NULL);
+    world_run(100);
+    assert_true(gw_buffers_bytes(&world.buffers) > (uint64_t)world.calls_count * GW_BLOCK_SMALL);
+    host_close(io);
+    world_run(100);
+    assert_int_equal(gw_buffers_bytes(&world.buffers),
+                     (uint64_t)world.calls_count * GW_BLOCK_SMALL);
+}
+
 static void a_standby_serves_only_after_the_drain(void **arg)
 {
     struct host_queue *standby = world_connect();
@@ -179,6 +194,7 @@ int main(void)
         TEST(solicited_data_may_follow_writes_that_need_every_buffer),
         TEST(an_error_in_the_middle_fails_only_its_command),
         TEST(a_keep_alive_does_not_wait_for_buffers),
+        TEST(a_host_that_leaves_keeps_only_the_buffers_of_what_was_sent),
         TEST(a_standby_serves_only_after_the_drain),
         TEST(a_path_without_keep_alives_is_replaced),
         TEST(a_node_that_cannot_drain_lets_another_one_try),
