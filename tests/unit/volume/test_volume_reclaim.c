@@ -276,10 +276,10 @@ static void downloads_from_before_an_upgrade_keep_their_timer(void **state)
     upload(w, BUCKET_PUT);
     change_owner(w);
     assert_int_equal(freed_after(w, TIMER_MS), 0);
-    assert_int_equal(freed_after(w, 2 * PIN_MS), SIZE);
+    assert_int_equal(freed_after(w, UINT64_C(2) * PIN_MS), SIZE);
     change_owner(w);
     upload(w, BUCKET_PUT);
-    assert_int_equal(freed_after(w, 2 * PIN_MS), 2 * SIZE);
+    assert_int_equal(freed_after(w, UINT64_C(2) * PIN_MS), 2 * SIZE);
     world_free(w);
 }
 
