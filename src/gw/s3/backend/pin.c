@@ -140,8 +140,11 @@ void s3_pin_release(struct s3_request *r)
     if (r->pin.body == 0)
         return;
     loop_timer_stop(r->server->loop, &r->pin.timer);
-    if (r->pin.renewal != NULL)
+    if (r->pin.renewal != NULL) {
         r->pin.renewal->meta.asker = NULL;
+        if (r->server->backend->cancel_ask != NULL)
+            r->server->backend->cancel_ask(&r->pin.renewal->meta);
+    }
     r->pin.body = 0;
     pin_settle(r, -ECANCELED);
 }

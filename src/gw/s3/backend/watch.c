@@ -35,6 +35,7 @@ static void watch_request(struct s3_request *r)
     if (!is_stuck || atomic_load(&r->busy) == 0 || !s3_client_has_closed(r))
         return;
     r->is_abandoned = true;
+    s3_pin_release(r);
     s3_request_cancel(r);
     if (s3_room_stop_waiting(r))
         s3_ask_refuse(r, -ECONNABORTED);
