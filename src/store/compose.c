@@ -642,6 +642,10 @@ static bool compose_batch(struct store *s, struct batch *b)
     uint64_t first = b->first;
     uint32_t count = b->count;
 
+    /* Most steps have nothing to compose. */
+    if (list_empty(&s->queue) && list_empty(&s->wanted) && s->clean_credit == 0 &&
+        !ring_wants_empty(s))
+        return false;
     composer_begin(&c, s, b);
     if (store_mutated(s, STORE_MUTANT_REWRITE))
         composer_reopen(&c, first, count);
