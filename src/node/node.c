@@ -15,6 +15,7 @@
 #include "host/io_flusher.h"
 #include "host/service.h"
 #include "host/setup.h"
+#include "io/allocator.h"
 #include "io/log_stderr.h"
 #include "net/tls.h"
 #include "node/contacts.h"
@@ -283,6 +284,7 @@ static void node_wait_signal(struct node *n, const struct node_options *c, const
         node_demand_tls(n);
         node_measure_dir(n);
         node_check_kernel_clients(n);
+        allocator_trim_if_requested();
         sig = sigtimedwait(set, NULL, &period);
     } while (sig != SIGTERM && sig != SIGINT && !node_history_step(n));
     node_jobs_close(n);
@@ -424,6 +426,7 @@ int node_main(const struct node_options *c, struct problem *p)
     if (file != NULL)
         return printf("%s is right.\n", file) < 0 ? -1 : 0;
     signal(SIGPIPE, SIG_IGN);
+    allocator_configure();
     if (coding_check(p) < 0 || node_prepare(n, c, p) < 0)
         return -1;
     node_share_descriptors(n);

@@ -11,6 +11,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "host/setup.h"
+#include "io/allocator.h"
 
 enum {
     OSD_GOES_MS = 1000,    /* a device that is pulled out is gone so soon after an error */
@@ -425,8 +426,10 @@ static int osd_let_go_on_loop(void *arg)
     struct node_osd *o = arg;
     if (o->osd != NULL && !osd_is_over(o->osd))
         return -EBUSY;
-    if (o->osd != NULL)
+    if (o->osd != NULL) {
         osd_close(o->osd);
+        allocator_request_trim();
+    }
     o->osd = NULL;
     return 0;
 }

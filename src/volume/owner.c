@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mutant.h"
 #include "base/pool.h"
+#include "io/allocator.h"
 #include "meta/level.h"
 #include "volume/account.h"
 #include "volume/admit.h"
@@ -650,6 +651,7 @@ static void owned_free(struct owned *v)
         db_close(v->db);
     list_remove(&v->link);
     free(v);
+    allocator_request_trim();
 }
 
 static void owned_step_waiting(struct owned *v)
