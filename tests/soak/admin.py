@@ -1,6 +1,5 @@
 """The admin API and the command line, with the retries that a fault explains."""
 
-import collections
 import contextlib
 import errno
 import http.client
@@ -35,7 +34,7 @@ def route_of(method, path):
 class Admin:
     def __init__(self, soak):
         self.soak, self.nodes, self.journal = soak, soak.nodes, soak.journal
-        self.apis, self.succeeded, self.children, self.disks_added = {}, {}, set(), collections.Counter()
+        self.apis, self.succeeded, self.children = {}, {}, set()
         self.level = self.send(1, "GET", "status")[1]["level"]
         self.routes = {" ".join(route) for route in self.apis[1].operations()}
 
@@ -60,7 +59,7 @@ class Admin:
     def __call__(self, method, path, body=None, node=None):
         what, key, first = f"{method} {path} {body or ''}", str(uuid.uuid4()), self.soak.monitor.calm_ticks
         while True:
-            asked, begin = node or self.nodes.pick(), time.monotonic()
+            asked, begin = node or (self.nodes.pick_current if method == "GET" else self.nodes.pick)(), time.monotonic()
             try:
                 status, answer = self.send(asked, method, path, body, None if method == "GET" else key)
             except BROKEN as error:
@@ -141,12 +140,11 @@ class Admin:
             self.children.remove(child)
         return child.wait(), output.read_text(), errors.read_text()
 
-    def new_disk_path(self, node):
-        self.disks_added[node] += 1
+    def new_disk_path(self):
         return str(self.soak.folder / self.soak.name("disk"))
 
     def add_disk(self, node, size):
-        body = {"path": self.new_disk_path(node), "size_bytes": size, "sparse": True}
+        body = {"path": self.new_disk_path(), "size_bytes": size, "sparse": True}
         with self.nodes.spare(node):
             return self("POST", "disks", body, node)["name"]
 
@@ -154,5 +152,5 @@ class Admin:
         state = {"down": dict(self.nodes.down)}
         with contextlib.suppress(*BROKEN):
             for path in "status", "jobs", "pools", "osds", "operations", "clients", "events", "meta", "metrics":
-                state[path] = self.send(self.nodes.pick(), "GET", path)[1]
+                state[path] = self.send(self.nodes.pick_current(), "GET", path)[1]
         return state

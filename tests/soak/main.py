@@ -75,7 +75,7 @@ class Soak:
         self.actions = [action for action in load_actions() if set(action.routes) <= self.admin.routes and
                         any(fnmatch.fnmatch(name, pattern) for pattern in options.actions for name in (action.name, action.deck))]
         self.ballast = self.s3_key = self.first_usage = None
-        self.clients_pause = False
+        self.clients_pause = self.in_overtime = False
         self.loaded = slice(0)  # the samples that were taken under load
 
     def dice(self, purpose):
@@ -85,9 +85,9 @@ class Soak:
         return f"{prefix}{next(self.numbers[prefix])}"
 
     def await_propagation(self):
-        """A change is acknowledged once one node shows it. This waits for the others that run."""
+        """A change is acknowledged once one node shows it. This waits for the others, unless they are dead."""
         def revisions():
-            return [self.admin.revision(node) for node in self.nodes.running()]
+            return [self.admin.revision(node) for node in list(self.nodes.pids) if self.nodes.down.get(node) in (None, "freeze")]
 
         newest = max(revisions())
         self.monitor.until(lambda: min(revisions()) >= newest, "a running node lags behind the cluster state")
@@ -136,7 +136,7 @@ class Soak:
         operators = {"tenant": TenantOperator(self, "tenant"), "cluster": ClusterOperator(self, "cluster")}
         threads = [self.repeat(name, operator.step, self.ending) for name, operator in operators.items() if operator.actions]
         time.sleep(self.options.minutes * 60)
-        end = time.monotonic() + OVERTIME_S
+        self.in_overtime, end = True, time.monotonic() + OVERTIME_S
         while self.options.all_actions and self.missing_actions() and not self.journal.findings and time.monotonic() < end:
             time.sleep(1)
         self.ending.set()
@@ -152,7 +152,7 @@ class Soak:
         counts, is_long = self.journal.counts, self.options.all_actions
         required = [*REQUIRED.items(), *(("steps", row[0]) for row in WORKLOADS), *(REQUIRED_OF_ALL.items() if is_long else ())]
         missing = [f"{group}: {kind}" for group, kinds in required for kind in kinds.split(",") if not counts[group][kind]]
-        missing += self.missing_actions() if is_long else []
+        missing += self.missing_actions() if is_long and not self.journal.findings else []
         assert not missing, f"it has not covered {missing}"
         fills = self.fills()
         assert counts["actions"], "no action has succeeded"

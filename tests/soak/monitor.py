@@ -66,7 +66,8 @@ class Monitor:
         if not self.sample():
             return
         self.ticks += 1
-        self.calm_ticks += not self.nodes.down
+        self.calm_ticks += not self.nodes.absent()
+        self.nodes.check_returns(self.is_serving)
         self.journal.count("seconds", "disturbed" if self.nodes.disturbed() else "undisturbed")
         self.soak.space.check()
         self.check_waits()
@@ -97,6 +98,10 @@ class Monitor:
         time.sleep(0.8)
         self.jobs = [job for job in self.soak.admin.get("jobs") if job["kind"] not in ENDLESS_JOBS]
 
+    def is_serving(self, node):
+        disks = [osd["up"] for osd in self.osds if osd["node"] == f"n{node}"]
+        return bool(disks) and all(disks) and "NO_QUORUM" not in self.checks
+
     def is_blocked(self, pool):
         """Does health tell the clients of this pool why they wait?"""
         blocked = any(self.pools.get(name, {}).get("pgs_blocked") for name in (pool, f"{pool}.new"))
@@ -105,7 +110,7 @@ class Monitor:
     def check_waits(self):
         for wait in list(self.waits):
             subject = wait.subject
-            if subject.gateway in self.nodes.down or self.is_blocked(subject.pool):
+            if subject.gateway in self.nodes.absent() or self.is_blocked(subject.pool):
                 continue
             wait.ticks += 1
             wait.healthy_ticks = 0 if self.soak.advice.complaints() else wait.healthy_ticks + 1

@@ -10,7 +10,8 @@ import threading
 import time
 from pathlib import Path
 
-AFTERMATH_S = 8  # elections, leases and reconnections go on for this long after a fault
+RETURN_TICKS = 90
+AFTERMATH_S = 6  # elections, leases and reconnections go on for this long after a fault
 REPLACEABLE = {5, 6}  # one of these hosts is a member at a time
 
 
@@ -24,6 +25,7 @@ class Nodes:
         self.down, self.spared, self.starved_at = {}, collections.Counter(), -math.inf
         self.back_at = dict.fromkeys(self.addresses, -math.inf)
         self.handover_end = -math.inf
+        self.returning = {}  # nodes that run again but do not serve yet, each with the ticks that this has taken
         # The veteran is never killed, so its leaks add up. The other has the only replica of the pool `frail`.
         self.veteran, self.frail = self.dice.sample(range(1, 5), 2)
 
@@ -38,12 +40,19 @@ class Nodes:
     def running(self):
         return [k for k in list(self.pids) if k not in self.down]
 
+    def absent(self):
+        return {*self.down, *self.returning}
+
     def pick(self):
         return self.dice.choice(self.running())
 
+    def pick_current(self):
+        """A node that has just returned may show an old state."""
+        return self.dice.choice([node for node in self.running() if node not in self.returning] or self.running())
+
     def disturbed(self, since=None, node=None):
         """Is this node, or any, out of service or just back? With `since`: was it at any time since then?"""
-        ends = [math.inf if k in self.down else self.back_at[k] for k in ([node] if node else self.addresses)]
+        ends = [math.inf if k in self.absent() else self.back_at[k] for k in ([node] if node else self.addresses)]
         return max(self.starved_at, *ends) + AFTERMATH_S > (since or time.monotonic())
 
     @contextlib.contextmanager
@@ -61,7 +70,7 @@ class Nodes:
     @contextlib.contextmanager
     def spare(self, node=None):
         """Keeps faults away from a node, for commands that must run on it."""
-        node = node or self.pick()
+        node = node or self.pick_current()
         with self.lock:
             self.spared[node] += 1
         try:
@@ -81,6 +90,7 @@ class Nodes:
             else:
                 return None
             self.down[node] = how
+            self.returning.pop(node, None)
             self.journal.note(f"{how} n{node}", show=True)
             self.journal.count("faults", how)
             os.kill(self.pids[node], {"kill": signal.SIGKILL, "stop": signal.SIGTERM, "freeze": signal.SIGSTOP}[how])
@@ -95,9 +105,19 @@ class Nodes:
             else:
                 self.shell("back", node)
                 self.pids[node] = int(self.shell("process_of", node))
-            self.back_at[node] = time.monotonic()
+            self.back_at[node], self.returning[node] = time.monotonic(), 0
             del self.down[node]
         self.journal.note(f"n{node} is back", show=True)
+
+    def check_returns(self, is_serving):
+        """A node replays its Raft log first, which takes long on a starved machine."""
+        with self.lock:
+            for node in list(self.returning):
+                self.back_at[node], self.returning[node] = time.monotonic(), self.returning[node] + 1
+                if self.returning[node] == RETURN_TICKS:
+                    self.journal.finding(f"n{node} runs again, but it or its disks stay down")
+                if self.returning[node] == RETURN_TICKS or (self.returning[node] > 1 and is_serving(node)):
+                    del self.returning[node]
 
     def forget(self, node):
         with self.lock:

@@ -11,9 +11,12 @@ class Operator:
         self.actions, self.pile = [action for action in soak.actions if action.deck == deck], []
 
     def draw(self):
+        missing = [action for action in self.actions if action.name in self.soak.missing_actions()]
+        if missing and self.soak.in_overtime:
+            return self.order.choice(missing)
         if not self.pile:
             self.pile = self.order.sample(self.actions, len(self.actions))
-            self.pile.sort(key=lambda action: action.name not in self.soak.journal.counts["actions"])
+            self.pile.sort(key=lambda action: action in missing)
         return self.pile.pop()
 
     def perform(self, action):

@@ -53,7 +53,7 @@ class Space:
         self.refusals.append((self.monitor.ticks, what, size, pool))
 
     def justified(self):
-        self.clock += not self.soak.nodes.down and not self.holds
+        self.clock += not self.soak.nodes.absent() and not self.holds
         for extents in self.abandoned, *(subject.extents() for subject in list(self.soak.subjects)):
             self.last_needed.update(dict.fromkeys(extents, self.clock))
         return DATABASES + sum(extent.size for extent, last in self.last_needed.copy().items() if last + GRACE_TICKS > self.clock)

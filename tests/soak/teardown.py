@@ -13,10 +13,11 @@ from workloads.images import purge_trash
 
 IDLE_GAUGES = r"skerry_((?:nbd|nvme|nfs|s3)_(?:connections|memory_bytes|paths)|\w+_in_flight|volume_requests_waiting)(?:{.*})? (\S+)"
 BUCKET_DATABASE = 6 * MIB
-# Buffer pools and caches stay resident once touched. A disk keeps its thread until the node restarts, even if it is removed.
-MEMORY_PER_NODE, MEMORY_PER_THREAD, DESCRIPTORS_PER_THREAD = 96 * MIB, 32 * MIB, 6
 
-Usage = collections.namedtuple("Usage", "memory threads descriptors links")
+# `mapped` is mostly the buffer pools, which stay resident once touched: up to 64 MiB for each of three gateways.
+Usage = collections.namedtuple("Usage", "heap mapped loops descriptors links")
+GROWTH_PER_NODE = Usage(96 * MIB, 192 * MIB, 0, 4, 128)
+GROWTH_PER_DISK = Usage(16 * MIB, 16 * MIB, 1, 6, 32)
 
 
 def descriptors_of(pid):
@@ -25,14 +26,20 @@ def descriptors_of(pid):
             yield os.readlink(descriptor)
 
 
+def memory_of(pid):
+    """Resident bytes in malloc's heaps, which it maps without reserving swap (nr), and in other mappings."""
+    mappings = re.findall(r"(.*)\nSize:(?s:.*?)\nAnonymous: *(\d+)(?s:.*?)\nVmFlags:(.*)", Path(f"/proc/{pid}/smaps").read_text())
+    heap = sum(int(size) for title, size, flags in mappings if "[heap]" in title or "nr" in flags.split())
+    return heap << 10, (sum(int(size) for _, size, _ in mappings) - heap) << 10
+
+
 def usage_of(pid):
     """`links` are the connections between nodes, which are opened on demand. `descriptors` are all others."""
     process, targets = Path(f"/proc/{pid}"), list(descriptors_of(pid))
     rows = [line.split() for table in process.glob("net/tcp*") for line in table.read_text().splitlines()[1:]]
     links = {f"socket:[{row[9]}]" for row in rows if row[3] == "01" and f"{7400:X}" in (row[1][-4:], row[2][-4:])}
-    memory = int(re.search(r"RssAnon:\s*(\d+)", (process / "status").read_text())[1]) << 10
     own_links = sum(target in links for target in targets)
-    return Usage(memory, targets.count("anon_inode:[eventpoll]"), len(targets) - own_links, own_links)
+    return Usage(*memory_of(pid), targets.count("anon_inode:[eventpoll]"), len(targets) - own_links, own_links)
 
 
 def save_memory_maps(soak, when):
@@ -82,7 +89,7 @@ def check_space(soak):
     try:
         soak.admin("DELETE", "volumes/s3")
     except Refused as refusal:
-        if refusal.status != 428 or "COMPLIANCE" not in soak.retention_modes:
+        if refusal.status not in (403, 428) or "COMPLIANCE" not in soak.retention_modes:
             raise
     else:
         await_none(soak, "disks still use space",
@@ -99,9 +106,8 @@ def excess_usage(soak):
     usages = {node: usage_of(pid) for node, pid in soak.nodes.pids.items()}
     soak.journal.note(f"at the start {start}, now {usages}")
     for node, now in usages.items():
-        added = max(0, now.threads - start.threads)
-        limit = Usage(start.memory + MEMORY_PER_NODE + added * MEMORY_PER_THREAD, start.threads + soak.admin.disks_added[node],
-                      start.descriptors + 4 + added * DESCRIPTORS_PER_THREAD, 2 * now.threads * (len(soak.monitor.osds) + len(usages)))
+        added = sum(osd["node"] == f"n{node}" for osd in soak.monitor.osds) - 1
+        limit = [first + fixed + added * each for first, fixed, each in zip(start, GROWTH_PER_NODE, GROWTH_PER_DISK)]
         excess.update({f"n{node} {name} over {most}": value - most
                        for name, value, most in zip(Usage._fields, now, limit) if value > most})
     return excess

@@ -16,7 +16,7 @@ class Weather:
         monitor = self.soak.monitor
         monitor.sleep(5)
         due = monitor.ticks + self.dice.randint(10, 40)
-        while not self.is_due and monitor.ticks < due:
+        while self.nodes.returning or (not self.is_due and monitor.ticks < due):
             time.sleep(0.2)
         self.is_due = False
         time.sleep(self.dice.uniform(0, 2))

@@ -63,7 +63,7 @@ def roll_back_buckets(soak, dice):
                 soak.admin("POST", f"snapshots/volume:s3@{name}/rollback")
                 bucket.objects = before
             except Refused as refusal:
-                if refusal.status != 428 or "COMPLIANCE" not in soak.retention_modes:
+                if refusal.status != 403 or "COMPLIANCE" not in soak.retention_modes:
                     raise
                 soak.journal.count("explained errors", "retention")
             bucket.verify()

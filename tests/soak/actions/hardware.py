@@ -31,7 +31,7 @@ def remove_when_empty(soak, names):
 def replace_disk(soak, dice):
     osd = dice.choice([osd for osd in disks(soak) if host_of(osd) not in soak.nodes.down])
     with soak.ballast.steady():
-        path = soak.admin.new_disk_path(host_of(osd))
+        path = soak.admin.new_disk_path()
         soak.admin.cli(f"osd replace {osd['name']} {path} --size {DISK_SIZE}", host_of(osd), advised=True)
 
 

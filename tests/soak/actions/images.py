@@ -29,7 +29,7 @@ def snapshot_of(image):
 
 def offspring(source, data, pool=None):
     """The model of a clone or copy that is about to be made."""
-    image = Image(source.soak, pool or source.pool, source.role, source.protocol, len(data))
+    image = Image(source.soak, pool or source.pool, source.protocol if pool else source.role, source.protocol, len(data))
     image.data[:] = data
     image.inherited = [] if pool else [*source.extents(), source.soak.space.allocate(source.layer.size)]
     return image

@@ -2,7 +2,7 @@
 
 import contextlib
 
-from actions import cluster_action
+from actions import cluster_action, some
 from admin import PARTIAL, Refused
 from advice import add_disk
 from journal import Skip
@@ -177,8 +177,11 @@ def convert_in_background(soak, dice):
 
 @cluster_action()
 def cancel_conversion(soak, dice):
+    soak.ballast.make_room()
     with converting(soak, "wide"):
-        if convert(soak, "wide", other_scheme(soak, "wide")) or not soak.monitor.pools["wide"]["conversion"]:
-            raise Skip("there is no conversion to cancel")
+        with some(soak, dice, Image, lambda image: image.pool == "wide").use() as image:
+            image.verify()  # which opens it, so that it cannot move
+            if convert(soak, "wide", other_scheme(soak, "wide")) or not soak.monitor.pools["wide"]["conversion"]:
+                raise Skip("there is no conversion to cancel")
         with images_closed(soak, "wide"):
             insist(soak, "wide", "--cancel")

@@ -94,7 +94,7 @@ class Ballast:
         with self.lock:
             lack = self.target - self.soak.space.fill
             if lack > 0 and self.may_grow and not (self.is_full and self.dice.random() < 0.6):
-                for _ in range(4 if self.soak.space.fill < 0.55 else 1):
+                for _ in range(4 if self.soak.space.fill < 0.6 else 1):
                     self.grow()
             elif lack < -0.07 and self.pieces and self.may_grow:
                 self.shrink()

@@ -25,6 +25,7 @@ class Volume(Subject):
         self.size_limit, self.file_limit = size_limit, file_limit
         self.clients, self.mounted = [Nfs3(self), Nfs4(self)], None
         self.client, self.writing_since = self.clients[0], None
+        self.written_at = dict.fromkeys(self.clients, time.monotonic())
 
     @property
     def path(self):
@@ -91,13 +92,14 @@ class Volume(Subject):
         return True
 
     def explains_disconnect(self):
-        """A new owner cannot tell whether a WRITE is a late duplicate, so the gateway makes the client send it again."""
+        """A new owner cannot tell whether a connection's next WRITE is a late duplicate, so it has to be sent again."""
         return super().explains_disconnect() or (self.writing_since and self.soak.nodes.owners_changed(self.writing_since))
 
     def send_write(self, name, offset, data):
-        self.writing_since = time.monotonic()
+        self.writing_since, begin = self.written_at[self.client], time.monotonic()
         try:
             self.client.write(self.handle(name), data, offset)
+            self.written_at[self.client] = begin
         finally:
             self.writing_since = None
 
