@@ -606,12 +606,26 @@ void db_set_written(struct db *db, const uint64_t *files, uint32_t count)
         fs_set_written(db->tables.files, files, count);
 }
 
+/* Every later owner must know that their bodies are no longer intact, so the watermark comes first (Q8). */
+static void db_queue_stranded(struct db *db)
+{
+    struct stranded *s = &db->tenure->reclaim.stranded;
+
+    stranded_clear(s);
+    if (db_error(db, stranded_list(db->tables.buckets, db_ages(db), s)) < 0 ||
+        (s->count > 0 && vfs_raise_watermark(db->vfs, s->bodies_end) < 0))
+        stranded_clear(s);
+    db->tenure->pins.stranded_end = vfs_watermark(db->vfs);
+}
+
 int db_make_room(struct db *db, struct db_time now)
 {
     struct reclaim *r = &db->tenure->reclaim;
     int result = 0;
 
     db->now = now;
+    if (db->tables.buckets != NULL && !r->defers_commits)
+        db_queue_stranded(db);
     reclaim_defer_commits(r);
     for (uint32_t i = 0; result == 0 && r->defers_commits && i < DB_ROOM_ROUNDS; i++)
         result = db_free_garbage(db, true);
@@ -772,6 +786,7 @@ void db_resume(struct db *db, struct db_tenure *tenure)
     db->tenure = tenure;
     tenure->reclaim.disk = &db->disk;
     tenure->reclaim.tables = &db->tables;
+    tenure->pins.stranded_end = vfs_watermark(db->vfs);
     if (db->tables.buckets != NULL && db->disk.write != NULL)
         buckets_set_pins(db->tables.buckets, &tenure->pins);
 }

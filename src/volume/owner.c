@@ -130,7 +130,8 @@ struct owned {
     bool lacks_room;      /* a commit has failed for that since */
     uint64_t serve_at_ns; /* OPENING: the last owner's lease is over then; 0: not open yet */
     uint64_t clean_at_ns;
-    uint64_t returned_ns; /* when the queues last went back to the gateways */
+    uint64_t upgrade_at_ns; /* of the database, after that has found no space */
+    uint64_t returned_ns;   /* when the queues last went back to the gateways */
     uint64_t *written; /* files that had open WRITEs when the last cleaning began; NULL: unknown */
     uint32_t written_count;
 
@@ -456,6 +457,19 @@ static bool owned_cleaning_rests(const struct owned *v, uint64_t now)
     return v->clean_at_ns > now + OWNER_CLEAN_MS * NS_PER_MS;
 }
 
+/* Raising the database's level takes a commit. If there is no space for it, reads go on at the old level. */
+static int owned_upgrade(struct owned *v)
+{
+    bool is_due = v->now.steady_ns >= v->upgrade_at_ns;
+
+    for (uint32_t i = 0; i < v->batch_count && !is_due; i++)
+        is_due = v->batch[i]->changes;
+    const int result = is_due ? db_upgrade(v->db, v->level) : 0;
+    if (result == -ENOSPC)
+        v->upgrade_at_ns = v->now.steady_ns + OWNER_CLEAN_FULL_S * NS_PER_S;
+    return result;
+}
+
 static void job_execute(struct worker_job *job)
 {
     struct owned *v = container_of(job, struct owned, job);
@@ -464,7 +478,7 @@ static void job_execute(struct worker_job *job)
     db_set_policy(v->db, &v->policy);
     db_set_cache(v->db, v->cache_bytes);
     v->executed_count = v->batch_count;
-    v->result = db_upgrade(v->db, v->level);
+    v->result = owned_upgrade(v);
     if (v->result == 0)
         v->result = db_execute(v->db, v->batch, &v->executed_count, v->now);
     if (!owned_cleaning_rests(v, v->now.steady_ns))

@@ -246,6 +246,17 @@ int reclaim_record(struct reclaim *r, bool may_write)
     return rc;
 }
 
+static int queue_from(struct reclaim *r, uint64_t file, struct dead_extent *out)
+{
+    const struct dead_extent *stranded =
+        r->defers_commits ? stranded_from(&r->stranded, file) : NULL;
+    const int rc = tables_garbage_from(r->tables, r->ages, file, out);
+
+    if (rc == 0 && stranded != NULL && (out->file == 0 || stranded->file < out->file))
+        *out = *stranded;
+    return rc;
+}
+
 static void scan_visit(struct reclaim *r, const struct dead_extent *extent)
 {
     struct item *it = item_find(r, tag_of(extent->file, false));
@@ -282,7 +293,7 @@ int reclaim_scan(struct reclaim *r)
         r->cursor = 1;
     for (uint32_t i = 0; i < SCAN_ROWS_MAX && scan_can_go_on(r); i++) {
         struct dead_extent extent;
-        rc = tables_garbage_from(r->tables, r->ages, r->cursor, &extent);
+        rc = queue_from(r, r->cursor, &extent);
         if (extent.file == 0) {
             scan_end(r);
         } else {
@@ -327,7 +338,7 @@ int reclaim_start(struct reclaim *r)
     while (rc == 0 && can_start(r, load)) {
         struct item *it = item_of(list_pop(&r->items[RECLAIM_READY]));
         struct dead_extent extent;
-        rc = tables_garbage_from(r->tables, r->ages, it->extent.file, &extent);
+        rc = queue_from(r, it->extent.file, &extent);
         if (extent.file != it->extent.file || extent.is_held) {
             item_free(r, it);
             continue;
@@ -404,4 +415,5 @@ void reclaim_deinit(struct reclaim *r)
             item_free(r, item_of(link));
     }
     hash_deinit(&r->by_tag);
+    stranded_clear(&r->stranded);
 }

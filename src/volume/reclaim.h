@@ -15,6 +15,7 @@
 
 #include "base/hash.h"
 #include "base/list.h"
+#include "volume/bucket/stranded.h"
 #include "volume/tables.h"
 #include "volume/vfs.h"
 
@@ -31,6 +32,7 @@ struct reclaim {
     const struct volume_disk *disk;
     struct tables *tables;
     struct ages ages;
+    struct stranded stranded; /* part of the queue while commits are deferred */
 
     bool defers_commits; /* from reclaim_defer_commits() until a pass is complete */
     int64_t freed_ns;    /* when something was last freed */

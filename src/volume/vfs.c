@@ -19,7 +19,6 @@
 enum {
     VFS_MAGIC = 0x62644b53, /* "SKdb" */
     VFS_VERSION = 1,
-    VFS_HEADER_SIZE = 36,
     VFS_CHUNK = 1 << 20,               /* the WAL is read, and its size written down, in these */
     VFS_CACHED_PAGE = VFS_BLOCK + 320, /* with SQLite's headers */
     VFS_RUNS = 4,
@@ -75,7 +74,7 @@ struct vfs {
     struct sqlite3 *db;
     int error;
     uint64_t writes_done;
-    uint64_t generation; /* of the newest header */
+    uint64_t generation, watermark; /* of the newest header */
     struct vfs_region file, wal;
     bool is_cached_only;
     bool packs;   /* the WAL, from its next restart on */
@@ -140,19 +139,25 @@ static bool block_is_zero(const uint8_t *p)
 }
 
 /* The other header than the newest: so there is always one that is whole. */
-static int header_write(struct vfs *v)
+static void header_compose(struct vfs *v, uint64_t generation, uint64_t watermark)
 {
     uint8_t *p = v->buf;
 
     memset(p, 0, VFS_BLOCK);
     put_u32(p, VFS_MAGIC);
     put_u32(p + 4, VFS_VERSION);
-    put_u64(p + 8, ++v->generation);
+    put_u64(p + 8, generation);
     put_u64(p + 16, v->file.stored);
     put_u64(p + 24, v->wal.stored);
     put_u32(p + 32, crc32c(0, p, 32));
+    put_u64(p + 36, watermark);
     v->writes[0] =
-        (struct volume_write){.buf = p, .offset = v->generation % 2 * VFS_BLOCK, .len = VFS_BLOCK};
+        (struct volume_write){.buf = p, .offset = generation % 2 * VFS_BLOCK, .len = VFS_BLOCK};
+}
+
+static int header_write(struct vfs *v)
+{
+    header_compose(v, ++v->generation, v->watermark);
     return disk_write(v, 1);
 }
 
@@ -178,6 +183,7 @@ static int header_read(struct vfs *v)
     v->generation = get_u64(p + 8);
     v->file.size = v->file.stored = get_u64(p + 16);
     v->wal.size = v->wal.stored = get_u64(p + 24);
+    v->watermark = get_u64(p + 36);
     return 0;
 }
 
@@ -771,6 +777,24 @@ void vfs_pack_wal(struct vfs *v)
 struct vfs_range vfs_pages(const struct vfs *v)
 {
     return (struct vfs_range){VFS_DB_BEGIN, VFS_DB_BEGIN + v->file.stored};
+}
+
+uint64_t vfs_watermark(const struct vfs *v)
+{
+    return v->watermark;
+}
+
+int vfs_raise_watermark(struct vfs *v, uint64_t watermark)
+{
+    if (v->error != 0 || watermark <= v->watermark)
+        return v->error;
+    header_compose(v, v->generation + 1, watermark);
+    const int result = v->disk.write(v->disk.arg, v->writes, 1);
+    if (result < 0)
+        return result == -ENOSPC ? result : vfs_fail(v, result);
+    v->generation++;
+    v->watermark = watermark;
+    return 0;
 }
 
 uint64_t vfs_writes(const struct vfs *v)

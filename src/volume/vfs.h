@@ -15,7 +15,7 @@
  *   1 GiB + 1 MiB  the database
  *
  *   header: 0 u32 magic   4 u32 version (1)   8 u64 generation   16 u64 database's size
- *          24 u64 WAL's size   32 u32 crc32c of these 32 bytes
+ *          24 u64 WAL's size   32 u32 crc32c of these 32 bytes   36 u64 watermark (0 below level 4)
  *
  * Threading: all calls come from one thread at a time, and block. Memory: the WAL, which is about 4
  * MiB, since a checkpoint follows every 1,000 pages. A large transaction makes it longer, up to
@@ -114,6 +114,11 @@ struct vfs_range {
     uint64_t from, end;
 };
 struct vfs_range vfs_pages(const struct vfs *v);
+
+/* A durable number that only rises. It is overwritten in place, so unlike a commit it allocates nothing.
+ * Raise it outside a transaction. After -ENOSPC, the connection goes on. */
+uint64_t vfs_watermark(const struct vfs *v);
+int vfs_raise_watermark(struct vfs *v, uint64_t watermark);
 
 /* Calls to write that are done, since vfs_open(). */
 uint64_t vfs_writes(const struct vfs *v);

@@ -17,8 +17,6 @@
 enum bucket_query {
     BUCKET_TOTAL_GET,
     BUCKET_TOTAL_SET,
-    BUCKET_PINS_SINCE_GET,
-    BUCKET_PINS_SINCE_SET,
     BUCKET_ROW_GET,
     BUCKET_ROW_ADD,
     BUCKET_ROW_COUNT,
@@ -192,6 +190,8 @@ enum { BUCKET_NO_WAIT = -1 }; /* as the stamp of garbage: it need not wait for t
 
 struct bucket_call;
 struct pins *bucket_pins(const struct buckets *b); /* NULL: downloads rely on the timer */
+bool bucket_relies_on_pins(struct buckets *b, struct ages ages); /* and no download on the timer */
+int bucket_pins_since_set(struct buckets *b, int64_t since_ns);
 /* Lets pins expire. *stamp_ns is for contents that lose their last segment now. */
 int bucket_holds_tick(struct buckets *b, struct ages ages, int64_t *stamp_ns);
 void bucket_pin_body(struct bucket_call *c, uint64_t body);

@@ -14,6 +14,8 @@
 struct pins {
     /* An earlier owner may have pinned any body below this number. It becomes 1 when those expire. */
     uint64_t inherited_end;
+    /* A dead body below this number may have lost data, unless it is pinned here (Q8). */
+    uint64_t stranded_end;
 
     /* Private. */
     struct hash by_body;

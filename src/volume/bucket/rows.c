@@ -83,9 +83,11 @@ static const struct schema_step steps[] = {
      " removed INTEGER NOT NULL, key BLOB NOT NULL);"
      "CREATE TABLE unfinished (bucket INTEGER PRIMARY KEY, bytes INTEGER NOT NULL);"
      "CREATE TABLE forward (name BLOB PRIMARY KEY, volume INTEGER NOT NULL) WITHOUT ROWID;"},
-    /* Filled from feature level 4 on (hold.c). */
-    {"total", "pins_since", "ALTER TABLE total ADD COLUMN pins_since INTEGER NOT NULL DEFAULT 0;"},
 };
+
+/* Applied only at feature level 4 (hold.c), so that a volume of level 3 opens without space for a commit. */
+static const struct schema_step pins_step = {
+    "total", "pins_since", "ALTER TABLE total ADD COLUMN pins_since INTEGER NOT NULL DEFAULT 0;"};
 
 /* Of buckets that an older program has deleted. */
 static const char leftovers[] =
@@ -108,8 +110,6 @@ static_assert(BUCKET_CORS == 1 && BUCKET_LOCATION == 10, "the queries say so");
 static const char *const queries[BUCKET_QUERY_COUNT] = {
     [BUCKET_TOTAL_GET] = "SELECT number_last, content_last FROM total",
     [BUCKET_TOTAL_SET] = "UPDATE total SET number_last = ?1, content_last = ?2",
-    [BUCKET_PINS_SINCE_GET] = "SELECT pins_since FROM total",
-    [BUCKET_PINS_SINCE_SET] = "UPDATE total SET pins_since = ?1",
 
     [BUCKET_ROW_GET] = "SELECT number, made, objects, bytes, user FROM bucket WHERE name = ?1",
     [BUCKET_ROW_ADD] = "INSERT INTO bucket VALUES (?1, ?3, ?2, 0, 0, ?4)",
@@ -336,6 +336,8 @@ int buckets_open(sqlite3 *db, struct buckets **out)
     uint32_t level;
     int rc = schema_open(db, steps, COUNT_OF(steps), &level);
 
+    if (rc == 0 && level >= META_LEVEL_PINS)
+        rc = schema_open(db, &pins_step, 1, &level);
     if (rc == 0)
         rc = sqlite3_exec(db, leftovers, NULL, NULL, NULL);
     if (rc != 0)
@@ -361,12 +363,14 @@ int buckets_open(sqlite3 *db, struct buckets **out)
 int buckets_upgrade(struct buckets *b, uint32_t cluster_level)
 {
     const bool gains_pins = b->level < META_LEVEL_PINS && cluster_level >= META_LEVEL_PINS;
-    const int rc = schema_upgrade(b->db, cluster_level, &b->level);
+    int rc = gains_pins ? schema_open(b->db, &pins_step, 1, &b->level) : 0;
     int64_t last[2] = {0};
 
+    if (rc == 0)
+        rc = schema_upgrade(b->db, cluster_level, &b->level);
     /* In a volume that never had data, no download relies on the timer. */
     if (rc == 0 && gains_pins && counters_get(b, last) == 0 && last[BUCKET_CONTENTS] == 0)
-        return bucket_run(b, BUCKET_PINS_SINCE_SET, (uint64_t)BUCKET_NO_WAIT);
+        return bucket_pins_since_set(b, BUCKET_NO_WAIT);
     return rc;
 }
 

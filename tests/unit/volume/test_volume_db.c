@@ -921,6 +921,22 @@ static void a_clock_that_is_ahead_frees_no_bytes(void **state)
     world_deinit(&w);
 }
 
+/* A schema step would need a commit to open a volume of release 0.3. */
+static void buckets_get_no_new_column_below_level_4(void **state)
+{
+    struct world w;
+
+    (void)state;
+    world_init(&w, MAP_VOLUME_BUCKETS, 1);
+    world_open(&w, false);
+    assert_int_equal(db_upgrade(w.db, META_LEVEL_PINS - 1), 0);
+    world_sql(&w, "REPLACE INTO total VALUES (1, 0, 0)");
+    world_open(&w, false);
+    assert_int_equal(db_upgrade(w.db, META_LEVEL_PINS), 0);
+    world_sql(&w, "SELECT pins_since FROM total");
+    world_deinit(&w);
+}
+
 /* A volume without room is given up and opened again and again. */
 static void garbage_gets_old_while_one_owner_opens_the_volume_anew(void **state)
 {
@@ -1168,6 +1184,7 @@ int main(void)
         cmocka_unit_test(a_clock_that_is_ahead_frees_no_bytes),
         cmocka_unit_test(a_clock_that_is_set_forward_makes_nothing_old),
         cmocka_unit_test(garbage_gets_old_while_one_owner_opens_the_volume_anew),
+        cmocka_unit_test(buckets_get_no_new_column_below_level_4),
         cmocka_unit_test(a_clock_that_is_set_forward_forgets_no_replies),
         cmocka_unit_test(what_an_owner_with_a_clock_ahead_removed_is_freed),
     };

@@ -283,6 +283,89 @@ static void downloads_from_before_an_upgrade_keep_their_timer(void **state)
     world_free(w);
 }
 
+enum { RETRY_MS = 45000 }; /* pins expire, and cleaning tries again after it has found no space */
+
+static void hold(struct world *w, uint64_t body)
+{
+    for (int ms = 0; ms < RETRY_MS; ms += 1000) {
+        assert_int_equal(ASK(w, BUCKET_PIN, .body = body).status, 0);
+        world_pass(w, 1000);
+    }
+}
+
+static void deleted_objects_are_freed_without_a_commit_once_unpinned(void **state)
+{
+    struct world *w = bucket_create(META_LEVEL_PINS);
+    const uint64_t held = ASK(w, .op = BUCKET_GET).number;
+
+    (void)state;
+    upload(w, BUCKET_PUT);
+    const uint64_t lapsed = ASK(w, .op = BUCKET_GET).number;
+    upload(w, BUCKET_PUT);
+    w->has_no_room = true;
+    hold(w, held);
+    assert_int_equal(w->freed_files, 0); /* the next owner could not be warned */
+
+    w->takes_headers = true;
+    hold(w, held);
+    assert_int_equal(w->freed_files, 1 << 2);
+    assert_int_equal(ASK(w, BUCKET_PIN, .body = lapsed).status, -ENOENT);
+    change_owner(w);
+    assert_int_equal(ASK(w, BUCKET_PIN, .body = lapsed).status, -ENOENT);
+    world_pass(w, PIN_MS - 1000);
+    assert_int_equal(w->freed_files, 1 << 2);
+    world_pass(w, RETRY_MS);
+    assert_int_equal(w->freed_files, 1 << 1 | 1 << 2);
+
+    w->has_no_room = false;
+    world_pass(w, RETRY_MS);
+    assert_int_equal(ASK(w, .op = BUCKET_TOTALS).bytes_freeing, 0);
+    assert_int_equal(w->freed_files, 1 << 1 | 1 << 2);
+    world_free(w);
+}
+
+static void an_aborted_upload_is_freed_without_a_commit_except_what_it_shares(void **state)
+{
+    struct world *w = bucket_create(META_LEVEL_PINS);
+    const struct bucket_reply live = ASK(w, .op = BUCKET_GET);
+    const uint64_t id = ASK(w, .op = BUCKET_UPLOAD).upload;
+    const struct bucket_content own = {ASK(w, .op = BUCKET_BEGIN).number, SIZE};
+
+    (void)state;
+    assert_int_equal(ASK(w, BUCKET_PART_PUT, .upload = id, .part = 1, .object.size = SIZE,
+                         .contents = &own, .contents_count = 1)
+                         .status,
+                     0);
+    assert_int_equal(ASK(w, BUCKET_PART_COPY, .upload = id, .part = 2, .source_bucket = {"b", 1},
+                         .source_key = {"key", 3}, .source_id = live.object.id, .source_len = SIZE)
+                         .status,
+                     0);
+    assert_int_equal(ASK(w, BUCKET_ABORT, .upload = id).status, 0);
+    w->has_no_room = w->takes_headers = true;
+    world_pass(w, RETRY_MS);
+    assert_int_equal(w->freed_files, UINT64_C(1) << own.number);
+    change_owner(w);
+    assert_int_equal(ASK(w, BUCKET_PIN, .body = live.number).status, 0);
+    world_free(w);
+}
+
+static void a_volume_without_space_can_be_read_after_an_upgrade(void **state)
+{
+    struct world *w = bucket_create(META_LEVEL_PINS - 1);
+
+    (void)state;
+    w->has_no_room = true;
+    w->level = META_LEVEL_PINS;
+    change_owner(w);
+    const struct bucket_reply got = ASK(w, .op = BUCKET_GET);
+    assert_int_equal(got.object.size, SIZE);
+    assert_int_equal(got.number, 0);
+    w->has_no_room = false;
+    assert_int_equal(ASK(w, .op = BUCKET_FORGET).status, 0); /* any change raises the level */
+    assert_int_not_equal(ASK(w, .op = BUCKET_GET).number, 0);
+    world_free(w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -294,6 +377,9 @@ int main(void)
         cmocka_unit_test(an_object_that_nobody_reads_is_freed_at_once),
         cmocka_unit_test(a_download_holds_its_own_object_while_it_renews_the_pin),
         cmocka_unit_test(downloads_from_before_an_upgrade_keep_their_timer),
+        cmocka_unit_test(deleted_objects_are_freed_without_a_commit_once_unpinned),
+        cmocka_unit_test(an_aborted_upload_is_freed_without_a_commit_except_what_it_shares),
+        cmocka_unit_test(a_volume_without_space_can_be_read_after_an_upgrade),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -99,6 +99,7 @@ struct world {
     struct volumes *volumes, *others; /* two gateways, on one loop */
     struct hash blocks;               /* of all files */
     uint64_t freed_bytes, reads;
+    uint64_t freed_files; /* a bit for each of the first 64 */
     struct outage outage;
     uint32_t level;
     uint64_t hangs_from; /* not 0: handles that are opened now get no answer from this offset on */
@@ -108,6 +109,7 @@ struct world {
     int gateways_end; /* how it ends to ask whether they live; 0: they answer */
     bool disk_hangs;  /* in the middle of a WRITE: no fence ends */
     bool is_deleted, has_no_room;
+    bool takes_headers;    /* even without room, since they are overwritten in place */
     uint32_t lost_answers; /* so many to come are lost; the requests are not */
     bool ends_next_epoch;  /* somebody else fences the image at once behind the next fence */
     struct list parcels;
@@ -135,6 +137,8 @@ static void world_do(struct world *w, const struct client_op *op)
     assert_int_equal((op->offset | op->len) % VFS_BLOCK, 0);
     w->reads += op->kind == CLIENT_READ;
     w->freed_bytes += op->kind == CLIENT_ZERO && op->file != 0 ? op->len : 0;
+    if (op->kind == CLIENT_ZERO && op->file != 0 && op->file < 64)
+        w->freed_files |= UINT64_C(1) << op->file;
     for (uint64_t at = 0; at < op->len && op->kind != CLIENT_ZERO; at += VFS_BLOCK) {
         uint8_t *data = world_block(w, op->file, (op->offset + at) / VFS_BLOCK);
         uint8_t *buf = (uint8_t *)op->buf + at;
@@ -167,7 +171,9 @@ static void pending_on_timer(struct loop_timer *t)
         return;
     }
     op->result = op->handle->epoch == c->world->epoch ? 0 : -EKEYREVOKED;
-    if (op->result == 0 && op->kind == CLIENT_WRITE && c->world->has_no_room)
+    const bool is_header = op->file == 0 && op->offset <= VFS_BLOCK;
+    if (op->result == 0 && op->kind == CLIENT_WRITE && c->world->has_no_room &&
+        !(is_header && c->world->takes_headers))
         op->result = -ENOSPC;
     if (op->result == 0)
         world_do(c->world, op);
