@@ -5,6 +5,7 @@
  */
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "gw/nfs/internal.h"
 #include "gw/nfs/v4/v4.h"
@@ -12,6 +13,8 @@
 enum {
     SHARED_PATIENCE_MS = 1000, /* once the connection has been used for a second volume */
     PATIENCE_MS = 5000,        /* while it only could be: most failovers take less */
+    CREDIT_MS = 50, /* for each admitted call: a volume that keeps this pace is busy, not slow */
+    DEBT_MS_MAX = 2 * SHARED_PATIENCE_MS,
 };
 
 static struct nfs_account *account_create(struct nfs_conn *c, uint32_t pool, uint64_t volume)
@@ -63,6 +66,15 @@ void nfs_accounts_stop_waiting(struct nfs_conn *c)
     c->blocked = NULL;
 }
 
+static void account_end_wait(struct nfs_account *a, enum gw_buffer_size size, uint64_t now)
+{
+    const uint64_t waited_ns = a->blocked_ns[size] != 0 ? now - a->blocked_ns[size] : 0;
+    const uint64_t debt_ns = MIN(a->debt_ns[size] + waited_ns, DEBT_MS_MAX * NS_PER_MS);
+
+    a->debt_ns[size] = debt_ns - MIN(debt_ns, CREDIT_MS * NS_PER_MS);
+    a->blocked_ns[size] = 0;
+}
+
 void *nfs_account_admit(struct nfs_conn *c, struct nfs_account *a, enum gw_buffer_size size)
 {
     const bool has_depth = account_has_depth(c, a);
@@ -72,7 +84,8 @@ void *nfs_account_admit(struct nfs_conn *c, struct nfs_account *a, enum gw_buffe
     void *buf = has_depth ? gw_buffer_get(&a->share, size) : NULL;
     a->is_used = true;
     if (buf != NULL) {
-        a->blocked_ns[size] = 0;
+        if (a->blocked_ns[size] != 0 || a->debt_ns[size] != 0)
+            account_end_wait(a, size, loop_now(c->server->loop));
         nfs_accounts_stop_waiting(c);
         return buf;
     }
@@ -98,14 +111,22 @@ static bool conn_has_several_exports(struct nfs_conn *c)
     return c->exports_seen > 1;
 }
 
+/* Dropping a call costs a reconnect, which a slow volume would cause again and again. */
+static bool call_would_be_dropped(const struct onc_call *rpc)
+{
+    return rpc->program != ONC_NFS ||
+           (rpc->version == 3 && nfs_changes((enum nfs_procedure)rpc->procedure));
+}
+
 bool nfs_account_must_give_way(struct nfs_conn *c, const struct nfs_account *a,
-                               enum gw_buffer_size size)
+                               enum gw_buffer_size size, const struct onc_call *rpc)
 {
     const uint64_t waited_ms = (loop_now(c->server->loop) - a->blocked_ns[size]) / NS_PER_MS;
 
     if (a->volume == 0)
         return false;
-    return c->is_shared ? waited_ms >= SHARED_PATIENCE_MS
+    const uint64_t debt_ms = call_would_be_dropped(rpc) ? 0 : a->debt_ns[size] / NS_PER_MS;
+    return c->is_shared ? waited_ms + debt_ms >= SHARED_PATIENCE_MS
                         : waited_ms >= PATIENCE_MS && conn_has_several_exports(c);
 }
 

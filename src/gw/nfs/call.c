@@ -636,7 +636,7 @@ static struct nfs_call *call_admit(struct nfs_conn *c, enum gw_buffer_size size,
     const bool is_refused = c->blocked != NULL && c->blocked->pool == NFS_REFUSALS_POOL;
     struct nfs_call *call = is_refused ? NULL : call_new(c, size, account, rpc, args);
 
-    if (call != NULL || (!is_refused && !nfs_account_must_give_way(c, account, size)))
+    if (call != NULL || (!is_refused && !nfs_account_must_give_way(c, account, size, rpc)))
         return call;
     call = call_new(c, GW_BUFFER_SMALL, nfs_account_of(c, NFS_REFUSALS_POOL, 0), rpc, args);
     if (call != NULL) {

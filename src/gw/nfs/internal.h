@@ -93,6 +93,7 @@ struct nfs_account {
     struct gw_share share;
     uint64_t volume;
     uint64_t blocked_ns[GW_BUFFER_SIZES]; /* since when no such call has fitted, or 0 */
+    uint64_t debt_ns[GW_BUFFER_SIZES];    /* earlier waits that admissions have not made up for */
     uint32_t pool;
     uint32_t refused_count; /* calls that name it as refused_by */
     bool has_dropped[GW_BUFFER_SIZES];
@@ -246,7 +247,7 @@ struct nfs_account *nfs_account_of(struct nfs_conn *c, uint32_t pool, uint64_t v
 void *nfs_account_admit(struct nfs_conn *c, struct nfs_account *a, enum gw_buffer_size size);
 /* After that has failed: has the call held up the connection for long enough? */
 bool nfs_account_must_give_way(struct nfs_conn *c, const struct nfs_account *a,
-                               enum gw_buffer_size size);
+                               enum gw_buffer_size size, const struct onc_call *rpc);
 void nfs_call_turn_away(struct nfs_call *call);
 bool nfs_accounts_have_dropped(
     const struct nfs_conn *c); /* calls for which its client still waits */

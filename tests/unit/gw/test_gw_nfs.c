@@ -2012,6 +2012,43 @@ static void calls_that_wait_for_one_pool_leave_memory_to_others(void **state)
     rig_deinit(&r);
 }
 
+/* Of 100 calls beyond the depth, on a shared connection. The volume ends one call in each period. */
+static uint32_t calls_admitted_at(uint64_t period_ms, enum nfs_procedure procedure)
+{
+    struct rig r;
+    struct peer *p = rig_init_mounted(&r);
+    uint8_t slow[NFS_HANDLE_SIZE], file[NFS_HANDLE_SIZE];
+    uint32_t ended = 0;
+
+    create(p, "a", file);
+    nfs_handle_put(r.server, ++r.second_volume, FS_ROOT, slow);
+    r.holds = true;
+    for (uint32_t i = 0; i < NFS_DEPTH_MAX + 100; i++) {
+        arg_handle(&r, slow);
+        if (procedure == NFS_REMOVE)
+            arg_words(&r, 2, 1, 'a' << 24);
+        say_call(p, procedure);
+    }
+    for (run(&r, ENOUGH_MS); r.held_count > 0; ended++) {
+        struct nfs_meta *meta = r.held[0].meta;
+        memmove(r.held, r.held + 1, --r.held_count * sizeof(r.held[0]));
+        meta->result = -ENOENT;
+        meta->done(meta);
+        run(&r, period_ms);
+    }
+    assert_false(p->is_closed);
+    rig_deinit(&r);
+    return ended - NFS_DEPTH_MAX;
+}
+
+static void a_slow_volume_gives_way_but_a_busy_one_does_not(void **state)
+{
+    (void)state;
+    assert_in_range(calls_admitted_at(200, NFS_GETATTR), 4, 9);
+    assert_int_equal(calls_admitted_at(40, NFS_GETATTR), 100);
+    assert_int_equal(calls_admitted_at(100, NFS_REMOVE), 100);
+}
+
 static void a_stalled_volume_gives_way_on_a_shared_connection(void **state)
 {
     (void)state;
@@ -2432,6 +2469,7 @@ int main(void)
         cmocka_unit_test(datagrams_are_answered_and_never_with_a_long_list),
         cmocka_unit_test(depth_and_memory_are_bounded),
         cmocka_unit_test(a_stalled_volume_gives_way_on_a_shared_connection),
+        cmocka_unit_test(a_slow_volume_gives_way_but_a_busy_one_does_not),
         cmocka_unit_test(calls_that_wait_for_one_pool_leave_memory_to_others),
         cmocka_unit_test(who_sends_little_holds_no_memory),
         cmocka_unit_test(who_sends_slowly_makes_way_when_others_wait),
