@@ -3,14 +3,10 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "net/budget.h"
 #include "net/internal.h"
 
 enum {
-    REQUESTS_DEFAULT = 1024,
-    BUFFERS_DEFAULT = 256,
-    /* Every class can hold one request of the largest size, whatever the configuration says. */
-    CLASS_PAGES_MIN = (NET_BODY_MAX + NET_DATA_MAX) / ARENA_PAGE,
-    CLASS_REQUESTS_MIN = 2,
     CALLS_EXPECTED = 4096, /* the hash grows beyond, once */
     PEERS_EXPECTED = 64,
 };
@@ -25,33 +21,23 @@ const char *net_endpoint_str(net_endpoint e, char dst[NET_ENDPOINT_STR])
     return dst;
 }
 
-static uint32_t at_least(uint32_t value, uint32_t min)
-{
-    return value < min ? min : value;
-}
-
-static void intake_init(struct intake *in, struct net *n, uint32_t requests, uint32_t pages)
+static void intake_init(struct intake *in, struct net *n, const struct net_budget *budget)
 {
     in->net = n;
-    in->conn_requests_max = at_least(requests / 2, 1);
-    pool_init(&in->requests, requests, sizeof(struct request), 64);
-    arena_init(&in->arena, pages);
+    in->conn_requests_max = budget->conn_requests;
+    pool_init(&in->requests, budget->class_requests, sizeof(struct request), 64);
+    arena_init(&in->arena, budget->class_bytes / ARENA_PAGE);
     for (int i = 0; i < LINE_COUNT; i++)
         list_init(&in->lines[i]);
 }
 
-/* Each class gets half of the requests and three eighths of the memory; a quarter is for
- * answers. */
 static void net_init_limits(struct net *n)
 {
-    uint32_t requests = n->config.requests_max > 0 ? n->config.requests_max : REQUESTS_DEFAULT;
-    uint32_t buffers = n->config.data_buffers > 0 ? n->config.data_buffers : BUFFERS_DEFAULT;
-    uint32_t eighth = buffers * (NET_BUFFER / ARENA_PAGE / 8);
+    const struct net_budget budget = net_budget(n->config.requests_max, n->config.data_buffers);
 
     for (int i = 0; i < INTAKE_COUNT; i++)
-        intake_init(&n->intakes[i], n, at_least(requests / 2, CLASS_REQUESTS_MIN),
-                    at_least(3 * eighth, CLASS_PAGES_MIN));
-    arena_init(&n->replies, at_least(2 * eighth, NET_DATA_MAX / ARENA_PAGE));
+        intake_init(&n->intakes[i], n, &budget);
+    arena_init(&n->replies, budget.reply_bytes / ARENA_PAGE);
 }
 
 /* A welcomed connection belongs to this net now; the handshake's memory goes back to the

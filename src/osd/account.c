@@ -1,6 +1,7 @@
 #include "osd/pg.h"
 
 #include "base/share.h"
+#include "net/budget.h"
 
 /*
  * What client requests hold at a primary is charged to their PG.
@@ -16,16 +17,15 @@
 enum {
     PROMPT_MS = 400, /* beyond this, clients shrink their windows too */
     PROOF_MS = 100,  /* for which one prompt acknowledgement counts */
-    /* What the net lets clients hold (net_init_limits()). */
-    REQUESTS_PER_CONNECTION = 256,
-    CLIENT_BYTES = 12 << 20,
 };
 
 void osd_accounts_init(struct osd *o)
 {
+    const struct net_budget net = net_budget(0, 0); /* an OSD's net has the default size */
+
     o->stall_budget = (struct osd_charge){
-        .requests = REQUESTS_PER_CONNECTION * 2 / 3,
-        .bytes = CLIENT_BYTES * 2 / 3,
+        .requests = net.conn_requests * 2 / 3,
+        .bytes = net.class_bytes * 2 / 3,
         .merges = OSD_MERGES_MAX * 2 / 3,
     };
 }
