@@ -167,6 +167,27 @@ groups:
         annotations:
           summary: "A link between nodes drops full-size packets, so a node is left out and its clients hang. `skerry status` names the link: give its hosts and switch ports the same MTU."
 
+      - alert: SkerryHistorySplit
+        expr: max by (cluster) (skerry_cluster_health_check{code="HISTORY_SPLIT"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Nodes or clients have a cluster state from the other side of a `skerry recover`, so their I/O waits. `skerry status` names them; see `skerry health explain HISTORY_SPLIT`."
+
+      - alert: SkerryLogDeviceInRam
+        expr: max by (cluster) (skerry_cluster_health_check{code="LOG_DEVICE_IN_RAM"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "A disk's log device is in RAM, so a reboot would make the disk unreadable. `skerry status` names it; see `skerry health explain LOG_DEVICE_IN_RAM`."
+
+      - alert: SkerryNodeMayDeadlock
+        expr: max by (cluster) (skerry_cluster_health_check{code="NODE_MAY_DEADLOCK"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A node's host is also a client, and can deadlock when memory runs low. `skerry status` names the node: restart it with CAP_SYS_RESOURCE."
+
       - alert: SkerryNodeDirectoryLow
         expr: max by (cluster) (skerry_cluster_health_check{code="NODE_DIR_FULL"}) > 0
         for: 2m

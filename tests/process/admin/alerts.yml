@@ -400,6 +400,36 @@ tests:
       - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryLinkMtu"}', value: 1}]}
       - {expr: *fires, eval_time: 115m}
 
+  - name: a recovery has split the cluster
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="HISTORY_SPLIT",instance="n1"}', values: 0x29 2x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryHistorySplit"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
+  - name: a log device is in RAM
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="LOG_DEVICE_IN_RAM",instance="n1"}', values: 0x29 2x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryLogDeviceInRam"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
+  - name: a node may deadlock with its host
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="NODE_MAY_DEADLOCK",instance="n1"}', values: 0x29 2x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryNodeMayDeadlock"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
   - name: status reports a node directory
     interval: 1m
     input_series:
