@@ -6,10 +6,14 @@
 #include <stdint.h>
 #include <cmocka.h>
 
+#include <errno.h>
 #include <string.h>
 
 #include "base/check.h"
 #include "base/pool.h"
+#include "io/sim/sim.h"
+#include "meta/level.h"
+#include "volume/bucket/bucket.h"
 #include "volume/room.h"
 #include "volume/trash.h"
 
@@ -26,6 +30,8 @@ static struct world {
     struct room_of_osd said[OSDS + 1];
     struct room_table table;
     struct room_of_pool room;
+    int64_t garbage; /* bytes that a volume reports, or its -errno */
+    bool is_purged;
 } world;
 
 static int set_up(void **state)
@@ -250,6 +256,94 @@ static void an_empty_clone_gives_way_for_its_original(void **state)
     assert_ptr_equal(trash_gives_way(&map, (uint64_t[]){5, 7}, (uint64_t[]){1, 0}, 2), &trashed[1]);
 }
 
+/* ---- The trash in virtual time, with stand-ins for the OSDs, a volume and Raft ---- */
+
+void client_usage_start(struct client *c, struct client_usage *u)
+{
+    (void)c;
+    u->blocks[0] = 1;
+    u->done(u);
+}
+
+int volumes_open(const struct volumes_config *config, struct volumes **out)
+{
+    (void)config;
+    *out = NULL;
+    return 0;
+}
+
+void volumes_close(struct volumes *v)
+{
+    (void)v;
+}
+
+void volume_call_start(struct volumes *v, struct volume_call *c)
+{
+    const struct bucket_reply reply = {.bytes_freeing = (uint64_t)world.garbage};
+
+    (void)v;
+    c->result = world.garbage < 0 ? (int)world.garbage : 0;
+    c->reply_len = (uint32_t)bucket_reply_encode(&reply, c->reply, c->reply_size);
+    c->done(c);
+}
+
+static void on_submit(struct meta_access *meta, struct meta_call *call)
+{
+    (void)meta;
+    world.is_purged = call->command.kind == META_IMAGE_PURGE;
+}
+
+/* At most 60. */
+static uint64_t minutes_until_purge(int64_t garbage)
+{
+    static struct map_image images[] = {{.id = 5, .root = 5, .pool = POOL},
+                                        {.id = 6, .root = 6, .pool = POOL, .volume = 1}};
+    static struct map_trashed trashed = {.id = 5, .name = "old", .deleted_ms = 10};
+    static struct map_volume volume = {.id = 1, .kind = MAP_VOLUME_BUCKETS, .image = 6};
+    struct sim *sim = sim_create(&(struct sim_config){.seed = 1});
+    struct sim_host *host = sim_host_create(sim, 1);
+    const struct room room = {
+        .loop = sim_loop_create(host), .map = &world.map, .table = world.table};
+    struct meta_access meta = {.submit = on_submit};
+    struct trash trash = {0};
+    uint64_t minutes = 0;
+
+    world.map.level = META_LEVEL_LAST;
+    world.map.images = images;
+    world.map.images_count = COUNT_OF(images);
+    world.map.trash = &trashed;
+    world.map.volumes = &volume;
+    world.map.trash_count = world.map.volumes_count = 1;
+    world.pgs[0].primary = world.osds[0].node = 1;
+    world.garbage = garbage;
+    world.is_purged = false;
+    trash_open(&trash, &room, NULL, &meta, 1);
+    for (; minutes < 60; minutes++) {
+        sim_run_until(sim, sim_now(sim) + 60 * NS_PER_S);
+        if (world.is_purged)
+            break;
+    }
+    sim_host_crash(host, false);
+    trash_close(&trash);
+    loop_destroy(room.loop);
+    sim_destroy(sim);
+    return minutes;
+}
+
+static void the_trash_waits_for_garbage_and_then_counts_it_as_free(void **state)
+{
+    (void)state;
+    world.said[1].now.left = 50 * MIB;
+    for (uint32_t i = 1; i <= OSDS; i++) {
+        world.said[i].pools_count = 1;
+        world.said[i].pools[0] = (struct wire_room_pool){.pool = POOL, .used = 250 * MIB};
+    }
+    assert_int_equal(minutes_until_purge(0), 5);
+    assert_int_equal(minutes_until_purge(MIB), 15);
+    assert_int_equal(minutes_until_purge(-ETIMEDOUT), 15);
+    assert_int_equal(minutes_until_purge(100 * MIB), 60);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup(name, set_up)
@@ -263,6 +357,7 @@ int main(void)
         TEST(a_want_of_room_has_to_last),
         TEST(what_has_no_data_does_not_give_way),
         TEST(an_empty_clone_gives_way_for_its_original),
+        TEST(the_trash_waits_for_garbage_and_then_counts_it_as_free),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
