@@ -1,0 +1,313 @@
+#!/usr/bin/env python3
+"""The paged index (../paged-index.md): random histories, with all rules and with each one left out.
+
+    tree.py                    some histories, and each mutant from a seed that exposes it
+    tree.py FROM TO [MUTANT]   these seeds
+
+A history fills a disk of the old format, and migrates it. Writes, look-ups, listings, checkpoints, PG splits, growth,
+damage and power failures then interleave. At the end everything is deleted, which must free every slot.
+"""
+
+import sys
+from collections import Counter
+from random import Random
+from typing import Callable, Iterator, Optional
+
+from tree_pages import PAGE_SIZE, Device, Extent, Key, Pager, Range, Root, Violation, require
+from tree_store import (DATA_ROW, OBJECT, SHORT_RING, SUPERBLOCKS, Block, Found, Geometry, Object, Record, Rows, Store,
+                        account, apply, extents, is_over, layers, marker, pages_max)
+
+ODD, LANES, PGS_MAX = 3, 12, 24  # the pool begins with three PGs, and may outgrow its lanes
+MUTANTS = {  # the rule, and a seed
+    "no_take": (1, 0), "purge_uncovers_entry": (1, 0),
+    "tail_passes_take": (2, 1), "tail_moves_during_checkpoint": (2, 0),
+    "freeze_after_write": (3, 0), "freeze_prepared": (3, 0), "no_copies": (3, 0),
+    "taken_entry_stays": (4, 0), "no_marker": (4, 0),
+    "one_bitmap": (5, 3), "set_bits_first": (5, 0), "space_pages_are_free": (5, 0),
+    "publish_before_flush": (6, 0), "tail_before_cut": (6, 0),
+    "reuse_before_vouched": (7, 8),
+    "reader_keeps_old_root": (8, 0),
+    "new_cut_after_crash": (9, 3), "take_does_not_refreeze": (9, 3),
+    "data_takes_quota": (10, 1), "tree_exceeds_quota": (10, 11), "no_merges": (10, 0),
+    "no_ring_reserve": (11, 1),
+    "bad_page_is_empty": (12, 5), "loss_is_forgotten": (12, 5), "repair_before_loss_is_published": (12, 64),
+    "bad_bitmap_is_free": (13, 5), "serve_before_rebuild_is_published": (13, 0),
+    "migrate_early": (14, 3), "grow_early": (14, 0), "head_leaves_window": (14, 11),
+    "lanes_not_reversed": (15, 1), "shared_lane_unfiltered": (15, 8),
+}
+EVENTS = ("dropped record", "resumed checkpoint", "three levels", "full disk", "repair", "rebuild", "short ring", "growth",
+          "split undone", "listing")
+
+
+class World:
+    def __init__(self, seed: int, mutant: str, events: Counter[str]) -> None:
+        self.random, self.mutant, self.events, self.device = Random(seed), mutant, events, Device()
+        self.device.stable = {1: Block(1), **dict.fromkeys(SUPERBLOCKS, Geometry())}
+        self.store = Store(self.device, mutant, SUPERBLOCKS[0])
+        self.keys: list[Key] = [(OBJECT, self.lane(n), n, layer) for n in self.random.sample(range(48), 9) for layer in (0, 1)]
+        self.history: dict[Key, list[tuple[int, Optional[Object]]]] = {key: [(0, None)] for key in self.keys}  # by ring block
+        self.exposed: set[Key] = set()  # they were below a damaged page
+        self.readers: list[Iterator[None]] = []
+        self.pgs, self.version = ODD, 0
+
+    def truth(self, key: Key) -> Optional[Object]:
+        return self.history[key][-1][1]
+
+    # ---- Placement ----
+
+    def lane(self, place: int) -> int:
+        return place % ODD * 4 + (place % 4 if self.mutant == "lanes_not_reversed" else (0, 2, 1, 3)[place % 4])
+
+    def turn(self) -> int:
+        return next(ODD << n for n in range(4) if ODD << n >= self.pgs)
+
+    def pg_of(self, key: Key) -> int:
+        number = key[2] % self.turn()  # as map_pg_of()
+        return number if number < self.pgs else number - self.turn() // 2
+
+    def range_of(self, pg: int) -> Range:
+        half = self.turn() // 2
+        width = max(1, LANES // (half if self.pgs - half <= pg < half else self.turn()))
+        first = self.lane(pg) // width * width
+        return (OBJECT, first), (OBJECT, first + width)
+
+    def split_pgs(self) -> None:
+        """`recover` may bring back any earlier count."""
+        before, self.pgs = self.pgs, self.random.randint(ODD, PGS_MAX)
+        self.events["split undone"] += self.pgs < before
+
+    # ---- Clients ----
+
+    def submit(self, kind: str, key: Key, base: Optional[Object] = None) -> bool:
+        self.version += 1
+        data = Extent(0, 0) if kind in ("write", "prepare") else None
+        record = self.store.write(Record(kind, key, self.version, self.random.randrange(3), data, base))
+        if record:
+            self.history[key].append((self.store.head.number, apply(self.truth(key) or Object(), record._replace(base=base))))
+        elif not isinstance(self.store.get(key), str):
+            require(data or not self.truth(key), "a deletion was refused")
+            self.events["full disk"] += kind == "write"
+        return record is not None
+
+    def write(self) -> None:
+        key = self.random.choice(self.keys[:self.random.choice((3, len(self.keys), len(self.keys)))])
+        old = self.truth(key)
+        kinds = ("commit", "rollback") if old and old.prepared else ("write",) * 6 + ("prepare", "delete", "purge")
+        self.submit(self.random.choice(kinds), key)
+
+    def read(self, key: Key) -> Iterator[None]:
+        for found in self.store.lookup(key):
+            truth = self.truth(key)
+            yield
+        self.check_found(key, found, truth)
+
+    def list_pg(self, pg: int, above: int) -> Iterator[None]:
+        """Only a key is kept between steps. Whatever does not change meanwhile must be listed."""
+        s, pgs = self.store, self.pgs
+        listed: set[Key] = set()
+        cursor, end = self.range_of(pg)
+        wanted = {k: len(self.history[k]) for k in self.keys if self.pg_of(k) == pg and (o := self.truth(k)) and o.version > above}
+        while self.pgs == pgs:
+            entries, is_whole = s.pager.entries(s.checkpoint.objects, (cursor, end), above)
+            if not is_whole or any(start < end and cursor < stop for start, stop in s.unknown):
+                return
+            keys = [k for k, o in (entries | s.resident()).items() if o and o.version > above and cursor <= k < end]
+            if self.turn() > LANES and self.mutant != "shared_lane_unfiltered":
+                keys = [k for k in keys if self.pg_of(k) == pg]
+            if not keys:
+                require(all(k in listed or len(self.history[k]) > n for k, n in wanted.items()), "a listing missed an object")
+                self.events["listing"] += bool(listed)
+                return
+            require(self.pg_of(min(keys)) == pg and self.truth(min(keys)), "a listing has a foreign object")
+            listed.add(min(keys))
+            cursor = min(keys) + (0,)
+            yield
+
+    def step_readers(self) -> None:
+        if len(self.readers) < 3:
+            key = self.random.choice(self.keys)
+            self.readers += [self.read(key), self.list_pg(self.pg_of(key), self.random.randint(0, self.version))]
+        self.readers = [r for r in self.readers if not is_over(r)]
+
+    def resize(self) -> None:
+        s = self.store
+        if is_over(s.resizing) and (new := s.next_geometry(self.random.random() < 0.1)) != s.geometry:
+            s.resizing = s.set_geometry(new)
+            next(s.resizing)
+
+    # ---- Faults ----
+
+    def crash(self) -> None:
+        s, last = self.store, self.store.head
+        acknowledged = max((n for h in self.history.values() for n, _ in h if n <= s.durable.number))
+        self.device.lose_power(self.random)
+        self.store, self.readers = Store(self.device, self.mutant, self.random.choice(SUPERBLOCKS)), []
+        lost = self.store.dropped | set(range(self.store.end + 1, last.number + 1))
+        require(all(n > acknowledged for n in lost), "an acknowledged write is lost")
+        self.history = {key: [[state for state in h if state[0] not in lost][-1]] for key, h in self.history.items()}
+        has_rebuilt = self.store.checkpoint.published_in > self.store.end
+        self.events.update({"dropped record": len(self.store.dropped), "resumed checkpoint": bool(self.store.frozen),
+                            "rebuild": has_rebuilt})
+        self.check(has_fresh_sums=not has_rebuilt)
+
+    def crash_repeatedly(self) -> None:
+        """No checkpoint gets as far as its pages."""
+        for _ in range(14):
+            for _ in range(len(self.store.ring) + (not self.store.cut)):
+                self.store.step_checkpoint()
+            self.store.flush()
+            self.crash()
+
+    def lose_publication(self) -> None:
+        """The last block rots before another vouches for it (S12), and free slots have been discarded."""
+        s = self.store
+        before = self.device.read(s.geometry.place(s.head.number - 1))
+        if s.head.number != s.checkpoint.published_in or s.window_end or not isinstance(before, Block):
+            return
+        if all(n <= before.mark for n in s.latest.values()):
+            s.flush()
+            for slot in set(range(s.geometry.size)) - s.used - set(s.geometry.ring()) | {s.geometry.place(s.head.number)}:
+                self.device.stable[slot] = None
+            self.crash()
+
+    def damage(self) -> None:
+        checkpoint, pager = self.store.checkpoint, Pager(self.device)
+        pages = list(pager.walk(self.random.choice((checkpoint.objects, checkpoint.space or Root()))))
+        if pages:
+            pointer, _ = self.random.choice(pages)
+            self.exposed |= {key for key in pager.entries(Root(items=(pointer,)))[0] if key[0] < DATA_ROW}
+            self.device.unreadable.add(pointer.value.slot)
+
+    def repair(self) -> None:
+        """Recovery replaces what is unknown. Only the ranges that it began with are resolved."""
+        s, ranges = self.store, list(self.store.unknown)
+        for key in self.keys:
+            if self.truth(key) and isinstance(s.get(key), str):
+                self.events["repair"] += self.submit(self.random.choice(("write", "delete")), key, base=Object())
+        s.flush()
+        for start, end in ranges:
+            if end[0] == OBJECT and not any(start <= k < end and self.truth(k) and isinstance(s.get(k), str) for k in self.keys):
+                s.unknown.remove((start, end))
+
+    # ---- What must hold ----
+
+    def check_found(self, key: Key, found: Found, truth: Optional[Object]) -> None:
+        if isinstance(found, str):
+            require(key in self.exposed if truth else self.exposed, "an undamaged object is unknown")
+        else:
+            require(found == truth, "wrong object" if found else "an object reads as absent")
+
+    def check(self, has_fresh_sums: bool = False) -> None:
+        s, objects = self.store, {}
+        noticed = dict(s.pager.bad)  # checking must not help the store to find damage
+        for key in self.keys:
+            self.check_found(key, found := s.get(key), self.truth(key))
+            if isinstance(found, Object):
+                objects[key] = found
+        pages = list(s.pager.walk(s.checkpoint.objects))
+        entries, is_whole = s.pager.entries(s.checkpoint.objects)
+        s.pager.bad = noticed
+        data, metadata = extents(objects.values()), [p.value for p, _ in pages] + s.space_pages
+        slots = {e.slot for e in data + metadata}
+        require(all(self.device.read(e.slot) == e for e in data), "data was overwritten")
+        require(len(slots) == len(data + metadata) and slots <= s.used, "a slot is free or shared while in use")
+        require(all(slot < s.geometry.size and slot not in s.geometry.ring() for slot in slots), "a slot is out of bounds")
+        require(s.geometry.size - s.geometry.ring_blocks - len(s.used - s.pages) >= s.geometry.page_quota()
+                or self.mutant == "one_bitmap", "a checkpoint might find no slots")
+        require(not is_whole or all(marker(k) in entries or s.is_unknown(marker(k)) for k in entries if k[0] == OBJECT),
+                "an entry has no marker")
+        require(len(metadata) <= pages_max(s.checkpoint.charge)
+                and all(a.child_size + b.child_size > PAGE_SIZE for _, p in pages if p and p.level
+                        for a, b in zip(p.items, p.items[1:])), "the tree is too sparse")
+        counts = s.checkpoint.layers + layers(s.frozen) + layers(s.ring) - layers(s.removed) - layers(s.taken)
+        require(counts >= layers(objects) if self.exposed else counts == layers(objects), "a counter is wrong")
+        self.events["three levels"] += s.checkpoint.objects.level >= 3
+        if has_fresh_sums and not self.exposed:
+            rows: Rows = {}
+            account(rows, DATA_ROW, 1, data)
+            account(rows, s.page_row, 1, metadata)
+            require(rows == {key: row for key, row in s.rows_at_start.items() if any(row)}, "a bitmap or sum is wrong")
+
+    def delete_everything(self) -> None:
+        s = self.store
+        for key in self.keys:
+            self.submit("purge", key)
+        for _ in range(2):
+            s.finish_checkpoint()
+        s.settle()
+        require(self.exposed or s.used == {e.slot for e in s.space_pages}, "a slot has leaked")
+
+    def run(self) -> None:
+        damage = self.random.choice((0, 0, 3))
+        weights: dict[Callable[[], None], float] = {
+            self.write: 40, self.step_readers: 12, self.split_pgs: 1, self.check: 1, self.lose_publication: 10,
+            self.resize: self.random.choice((2, 10)), self.crash: self.random.choice((1, 6)), self.crash_repeatedly: 0.1,
+            self.damage: damage, self.repair: damage, self.device.unreadable.clear: damage / 2,
+            lambda: self.store.step_checkpoint(): self.random.choice((3, 30, 80)),
+            lambda: self.store.flush(): 8, lambda: self.store.clean(): 1}
+        for _ in range(self.random.choice((0, 60))):
+            self.write()
+        for action in self.random.choices(list(weights), list(weights.values()), k=400):
+            action()
+        self.check()
+        self.delete_everything()
+        self.crash()
+        geometry = self.store.geometry
+        self.events.update({"short ring": geometry.ring_blocks == SHORT_RING, "growth": geometry.size > Geometry().size})
+
+
+def crash_at_publication(w: World) -> None:
+    """The prepared object stays in the ring, and its old record lies before that of an evicted one."""
+    w.submit("prepare", w.keys[0])
+    w.submit("write", w.keys[1])
+    list(w.store.set_geometry(Geometry(has_tree=True)))
+    while not w.store.checkpoint.published_in:
+        w.store.step_checkpoint()
+    w.store.flush()
+    w.crash()
+
+
+def leaf_returns_after_rebuild(w: World) -> None:
+    """The rebuild has freed the slots of its objects."""
+    list(w.store.set_geometry(Geometry(has_tree=True)))
+    first, lost = sorted(w.keys)[:2]
+    w.submit("write", lost)
+    w.store.finish_checkpoint()
+    w.exposed.add(lost)
+    w.device.unreadable |= w.store.pages
+    w.crash()
+    w.submit("write", first)
+    w.store.flush()
+    w.device.unreadable.clear()
+    w.crash()
+
+
+def explore(seeds: range, mutant: str, events: Counter[str]) -> Optional[str]:
+    for seed in seeds:
+        try:
+            for history in (World.run, crash_at_publication, leaf_returns_after_rebuild):
+                history(World(seed, mutant, events))
+        except Violation as violation:
+            return f"seed {seed}: {violation}"
+    return None
+
+
+def main(args: list[str]) -> int:
+    if args and not (len(args) in (2, 3) and all(a.isdecimal() for a in args[:2]) and set(args[2:]) <= MUTANTS.keys()):
+        sys.exit(__doc__)
+    events: Counter[str] = Counter()
+    seeds = range(int(args[0]), int(args[1])) if args else range(20)
+    failure = explore(seeds, "".join(args[2:]), events)
+    print(failure or f"{len(seeds)} histories hold: " + ", ".join(f"{name} {events[name]}" for name in EVENTS))
+    if failure or args:
+        return int(failure is not None)
+    has_passed = all(events[name] for name in EVENTS)
+    for mutant, (rule, seed) in MUTANTS.items():
+        failure = explore(range(seed, seed + 100), mutant, Counter())
+        print(f"T{rule:<3}{mutant:36}{failure or 'NOT DETECTED'}")
+        has_passed = has_passed and failure is not None
+    return int(not has_passed)
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))
