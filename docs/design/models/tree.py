@@ -13,40 +13,44 @@ from collections import Counter
 from random import Random
 from typing import Callable, Iterator, Optional
 
-from tree_pages import PAGE_SIZE, Device, Extent, Key, Pager, Range, Root, Violation, require
-from tree_store import (DATA_ROW, OBJECT, SHORT_RING, SUPERBLOCKS, Block, Found, Geometry, Object, Record, Rows, Store,
-                        account, apply, extents, is_over, layers, marker, pages_max)
+from tree_pages import PAGE_SIZE, Device, Extent, Key, Pager, PowerFailure, Range, Root, Violation, require
+from tree_store import (DATA_ROW, GROUP, INVALID_ROW, OBJECT, SHORT_RING, SUPERBLOCKS, UNKNOWN, Block, Found, Geometry, Object,
+                        Record, Rows, Store, account, apply, extents, is_over, layers, marker, pages_max)
 
 ODD, LANES, PGS_MAX = 3, 12, 24  # the pool begins with three PGs, and may outgrow its lanes
 MUTANTS = {  # the rule, and a seed
-    "no_take": (1, 0), "purge_uncovers_entry": (1, 0),
-    "tail_passes_take": (2, 1), "tail_moves_during_checkpoint": (2, 0),
-    "freeze_after_write": (3, 0), "freeze_prepared": (3, 0), "no_copies": (3, 0),
+    "no_take": (1, 0), "purge_uncovers_entry": (1, 1),
+    "tail_passes_take": (2, 3), "tail_moves_during_checkpoint": (2, 0), "tail_passes_loss": (2, 1),
+    "freeze_after_write": (3, 1), "freeze_prepared": (3, 0), "freeze_dedup": (3, 1), "no_copies": (3, 0),
     "taken_entry_stays": (4, 0), "no_marker": (4, 0),
-    "one_bitmap": (5, 3), "set_bits_first": (5, 0), "space_pages_are_free": (5, 0),
-    "publish_before_flush": (6, 0), "tail_before_cut": (6, 0),
+    "one_bitmap": (5, 3), "set_bits_first": (5, 1), "space_pages_are_free": (5, 0),
+    "publish_before_flush": (6, 0), "tail_before_cut": (6, 0), "pages_bypass_log_device": (6, 4),
     "reuse_before_vouched": (7, 8),
-    "reader_keeps_old_root": (8, 0),
-    "new_cut_after_crash": (9, 3), "take_does_not_refreeze": (9, 3),
-    "data_takes_quota": (10, 1), "tree_exceeds_quota": (10, 11), "no_merges": (10, 0),
-    "no_ring_reserve": (11, 1),
-    "bad_page_is_empty": (12, 5), "loss_is_forgotten": (12, 5), "repair_before_loss_is_published": (12, 64),
-    "bad_bitmap_is_free": (13, 5), "serve_before_rebuild_is_published": (13, 0),
-    "migrate_early": (14, 3), "grow_early": (14, 0), "head_leaves_window": (14, 11),
-    "lanes_not_reversed": (15, 1), "shared_lane_unfiltered": (15, 8),
+    "reader_keeps_old_root": (8, 1),
+    "new_cut_after_crash": (9, 3), "take_does_not_refreeze": (9, 3), "start_block_after_copies": (9, 0),
+    "data_takes_quota": (10, 1), "tree_exceeds_quota": (10, 45), "no_merges": (10, 1),
+    "no_ring_reserve": (11, 1), "no_reserve_for_frozen": (11, 0),
+    "bad_page_is_empty": (12, 5), "loss_is_forgotten": (12, 5), "repair_before_loss_is_logged": (12, 0),
+    "rewritten_page_is_lost": (12, 18), "resolve_whole_lane": (12, 1),
+    "bad_bitmap_is_free": (13, 5), "bad_row_is_free": (13, 14), "serve_before_rebuild_is_published": (13, 0),
+    "migrate_early": (14, 8), "grow_early": (14, 4), "head_leaves_window": (14, 26),
+    "lanes_not_reversed": (15, 2), "shared_lane_unfiltered": (15, 10),
 }
 EVENTS = ("dropped record", "resumed checkpoint", "three levels", "full disk", "repair", "rebuild", "short ring", "growth",
-          "split undone", "listing")
+          "split undone", "listing", "trim", "interrupted start", "invalid row")
 
 
 class World:
     def __init__(self, seed: int, mutant: str, events: Counter[str]) -> None:
-        self.random, self.mutant, self.events, self.device = Random(seed), mutant, events, Device()
+        self.random, self.mutant, self.events, self.device = Random(seed), mutant, events, Device(has_log_device=seed % 5 == 4)
         self.device.stable = {1: Block(1), **dict.fromkeys(SUPERBLOCKS, Geometry())}
-        self.store = Store(self.device, mutant, SUPERBLOCKS[0])
+        self.store = Store(self.device, mutant, self.on_trim)
+        self.store.start(SUPERBLOCKS[0])
         self.keys: list[Key] = [(OBJECT, self.lane(n), n, layer) for n in self.random.sample(range(48), 9) for layer in (0, 1)]
         self.history: dict[Key, list[tuple[int, Optional[Object]]]] = {key: [(0, None)] for key in self.keys}  # by ring block
         self.exposed: set[Key] = set()  # they were below a damaged page
+        self.forfeited: set[Key] = set()  # an interrupted rebuild may have reused their slots
+        self.retries: dict[Key, int] = {}  # the block of a request that its client may repeat
         self.readers: list[Iterator[None]] = []
         self.pgs, self.version = ODD, 0
 
@@ -65,9 +69,12 @@ class World:
         number = key[2] % self.turn()  # as map_pg_of()
         return number if number < self.pgs else number - self.turn() // 2
 
-    def range_of(self, pg: int) -> Range:
+    def modulus(self, pg: int) -> int:
         half = self.turn() // 2
-        width = max(1, LANES // (half if self.pgs - half <= pg < half else self.turn()))
+        return half if self.pgs - half <= pg < half else self.turn()
+
+    def range_of(self, pg: int) -> Range:
+        width = max(1, LANES // self.modulus(pg))
         first = self.lane(pg) // width * width
         return (OBJECT, first), (OBJECT, first + width)
 
@@ -78,13 +85,17 @@ class World:
 
     # ---- Clients ----
 
-    def submit(self, kind: str, key: Key, base: Optional[Object] = None) -> bool:
+    def submit(self, kind: str, key: Key, base: Optional[Object] = None, has_dedup: bool = False) -> bool:
         self.version += 1
         data = Extent(0, 0) if kind in ("write", "prepare") else None
-        record = self.store.write(Record(kind, key, self.version, self.random.randrange(3), data, base))
+        record = self.store.write(Record(kind, key, self.version, self.random.randrange(3), data, base, has_dedup))
         if record:
+            if kind == "purge":
+                self.retries.pop(key, None)
+            elif has_dedup:
+                self.retries[key] = self.store.head.number
             self.history[key].append((self.store.head.number, apply(self.truth(key) or Object(), record._replace(base=base))))
-        elif not isinstance(self.store.get(key), str):
+        elif self.store.has_space(self.store.ring_blocks()) and not isinstance(self.store.get(key), str):
             require(data or not self.truth(key), "a deletion was refused")
             self.events["full disk"] += kind == "write"
         return record is not None
@@ -93,7 +104,25 @@ class World:
         key = self.random.choice(self.keys[:self.random.choice((3, len(self.keys), len(self.keys)))])
         old = self.truth(key)
         kinds = ("commit", "rollback") if old and old.prepared else ("write",) * 6 + ("prepare", "delete", "purge")
-        self.submit(self.random.choice(kinds), key)
+        self.submit(self.random.choice(kinds), key, has_dedup=self.random.random() < 0.3)
+
+    def raise_floors(self) -> None:
+        """Nothing is logged, so a start finds the dedup records again."""
+        self.retries.clear()
+        self.store.dedups.clear()
+
+    def trim(self) -> None:
+        s = self.store
+        for key in self.keys:
+            if (o := self.truth(key)) and not extents([o]) and key not in s.dedups:
+                if key in s.ring:
+                    s.trimmed.add(key)
+                else:
+                    self.submit("purge", key)
+
+    def on_trim(self, key: Key) -> None:
+        self.history[key].append((self.store.head.number, None))
+        self.events["trim"] += 1
 
     def read(self, key: Key) -> Iterator[None]:
         for found in self.store.lookup(key):
@@ -109,7 +138,7 @@ class World:
         wanted = {k: len(self.history[k]) for k in self.keys if self.pg_of(k) == pg and (o := self.truth(k)) and o.version > above}
         while self.pgs == pgs:
             entries, is_whole = s.pager.entries(s.checkpoint.objects, (cursor, end), above)
-            if not is_whole or any(start < end and cursor < stop for start, stop in s.unknown):
+            if not is_whole or any(map(s.is_unknown, wanted)):
                 return
             keys = [k for k, o in (entries | s.resident()).items() if o and o.version > above and cursor <= k < end]
             if self.turn() > LANES and self.mutant != "shared_lane_unfiltered":
@@ -137,18 +166,34 @@ class World:
 
     # ---- Faults ----
 
+    def restart(self, last: int) -> set[int]:
+        """Returns the blocks up to `last` that no longer count. The power may fail again meanwhile."""
+        self.device.lose_power(self.random)
+        s = self.store = Store(self.device, self.mutant, self.on_trim)
+        self.device.writes_left = self.random.choice((-1, -1, -1, 3, self.random.randint(1, 8)))
+        lost: set[int] = set()
+        try:
+            s.start(self.random.choice(SUPERBLOCKS))
+        except PowerFailure:
+            self.events["interrupted start"] += 1
+            if s.rebuilt is not None or (s.end and s.checkpoint.published_in > s.end):
+                self.forfeited |= self.exposed
+            lost = self.restart(last)
+        self.device.writes_left = -1
+        return lost | s.dropped | set(range((s.end or last) + 1, last + 1))
+
     def crash(self) -> None:
         s, last = self.store, self.store.head
         acknowledged = max((n for h in self.history.values() for n, _ in h if n <= s.durable.number))
-        self.device.lose_power(self.random)
-        self.store, self.readers = Store(self.device, self.mutant, self.random.choice(SUPERBLOCKS)), []
-        lost = self.store.dropped | set(range(self.store.end + 1, last.number + 1))
+        lost, self.readers = self.restart(last.number), []
+        self.retries = {key: n for key, n in self.retries.items() if n not in lost}
         require(all(n > acknowledged for n in lost), "an acknowledged write is lost")
         self.history = {key: [[state for state in h if state[0] not in lost][-1]] for key, h in self.history.items()}
         has_rebuilt = self.store.checkpoint.published_in > self.store.end
+        has_invalid_row = INVALID_ROW in self.store.rows_at_start.values()
         self.events.update({"dropped record": len(self.store.dropped), "resumed checkpoint": bool(self.store.frozen),
-                            "rebuild": has_rebuilt})
-        self.check(has_fresh_sums=not has_rebuilt)
+                            "rebuild": has_rebuilt, "invalid row": has_invalid_row})
+        self.check(has_fresh_sums=not has_rebuilt and not has_invalid_row)
 
     def crash_repeatedly(self) -> None:
         """No checkpoint gets as far as its pages."""
@@ -166,7 +211,8 @@ class World:
             return
         if all(n <= before.mark for n in s.latest.values()):
             s.flush()
-            for slot in set(range(s.geometry.size)) - s.used - set(s.geometry.ring()) | {s.geometry.place(s.head.number)}:
+            self.device.drain()
+            for slot in set(range(s.geometry.size)) - s.used - s.geometry.ring() | {s.geometry.place(s.head.number)}:
                 self.device.stable[slot] = None
             self.crash()
 
@@ -178,16 +224,24 @@ class World:
             self.exposed |= {key for key in pager.entries(Root(items=(pointer,)))[0] if key[0] < DATA_ROW}
             self.device.unreadable.add(pointer.value.slot)
 
-    def repair(self) -> None:
-        """Recovery replaces what is unknown. Only the ranges that it began with are resolved."""
-        s, ranges = self.store, list(self.store.unknown)
-        for key in self.keys:
-            if self.truth(key) and isinstance(s.get(key), str):
+    def damage_row(self) -> None:
+        if self.store.checkpoint.published_in:
+            self.device.unreadable_rows = {(DATA_ROW, self.random.randrange(self.store.geometry.size) // GROUP)}
+
+    def repair(self, pg: int) -> None:
+        """Recovery replaces some unknown objects. The primary has deleted the others meanwhile."""
+        s, keys = self.store, [key for key in self.keys if self.pg_of(key) == pg]
+        if self.mutant != "repair_before_loss_is_logged":
+            s.log_losses()
+        for key in keys:
+            if self.truth(key) and isinstance(s.get(key), str) and self.random.random() < 0.7:
                 self.events["repair"] += self.submit(self.random.choice(("write", "delete")), key, base=Object())
         s.flush()
-        for start, end in ranges:
-            if end[0] == OBJECT and not any(start <= k < end and self.truth(k) and isinstance(s.get(k), str) for k in self.keys):
-                s.unknown.remove((start, end))
+        if s.wait_for_space() and (deleted := [key for key in keys if s.get(key) == UNKNOWN]):
+            modulus = min(self.modulus(pg), LANES) if self.mutant == "resolve_whole_lane" else self.modulus(pg)
+            s.resolve(modulus, pg % modulus)
+            for key in deleted:
+                self.history[key].append((s.head.number, None))
 
     # ---- What must hold ----
 
@@ -209,9 +263,11 @@ class World:
         s.pager.bad = noticed
         data, metadata = extents(objects.values()), [p.value for p, _ in pages] + s.space_pages
         slots = {e.slot for e in data + metadata}
-        require(all(self.device.read(e.slot) == e for e in data), "data was overwritten")
+        require(self.retries.keys() <= s.dedups, "a retry would run twice")
+        require(all(self.device.read(e.slot) == e for e in extents(o for k, o in objects.items() if k not in self.forfeited)),
+                "data was overwritten")
         require(len(slots) == len(data + metadata) and slots <= s.used, "a slot is free or shared while in use")
-        require(all(slot < s.geometry.size and slot not in s.geometry.ring() for slot in slots), "a slot is out of bounds")
+        require(slots <= set(range(s.geometry.size)) - s.geometry.ring(), "a slot is out of bounds")
         require(s.geometry.size - s.geometry.ring_blocks - len(s.used - s.pages) >= s.geometry.page_quota()
                 or self.mutant == "one_bitmap", "a checkpoint might find no slots")
         require(not is_whole or all(marker(k) in entries or s.is_unknown(marker(k)) for k in entries if k[0] == OBJECT),
@@ -235,14 +291,16 @@ class World:
         for _ in range(2):
             s.finish_checkpoint()
         s.settle()
-        require(self.exposed or s.used == {e.slot for e in s.space_pages}, "a slot has leaked")
+        require(self.exposed or self.device.unreadable_rows or s.used == {e.slot for e in s.space_pages}, "a slot has leaked")
 
     def run(self) -> None:
         damage = self.random.choice((0, 0, 3))
         weights: dict[Callable[[], None], float] = {
             self.write: 40, self.step_readers: 12, self.split_pgs: 1, self.check: 1, self.lose_publication: 10,
             self.resize: self.random.choice((2, 10)), self.crash: self.random.choice((1, 6)), self.crash_repeatedly: 0.1,
-            self.damage: damage, self.repair: damage, self.device.unreadable.clear: damage / 2,
+            self.damage: damage, self.damage_row: damage / 6, self.device.unreadable.clear: damage / 2,
+            lambda: self.repair(self.pg_of(self.random.choice(self.keys))): 2 * damage,
+            self.raise_floors: self.random.choice((0, 3, 10)), self.trim: 1, self.device.drain: 1,
             lambda: self.store.step_checkpoint(): self.random.choice((3, 30, 80)),
             lambda: self.store.flush(): 8, lambda: self.store.clean(): 1}
         for _ in range(self.random.choice((0, 60))):
@@ -282,10 +340,53 @@ def leaf_returns_after_rebuild(w: World) -> None:
     w.crash()
 
 
+def leaf_returns_after_repair(w: World) -> None:
+    """It fails at any step of a checkpoint. Its first two objects share a lane, but not a PG."""
+    w.pgs, w.keys = PGS_MAX, [(OBJECT, 0, n, 0) for n in (0, LANES, 2 * LANES)]
+    w.history, w.exposed = {key: [(0, None)] for key in w.keys}, set(w.keys)
+    list(w.store.set_geometry(Geometry(has_tree=True)))
+    for key in w.keys[:2]:
+        w.submit("write", key)
+    w.store.finish_checkpoint()
+    w.submit("write", w.keys[2])
+    for _ in range(w.random.randrange(5)):
+        w.store.step_checkpoint()
+    w.device.unreadable.add(w.store.checkpoint.objects.items[0].value.slot)
+    w.repair(0)
+    w.submit("purge", w.keys[0])
+    list(w.store.job)
+    w.store.clean()
+    w.device.unreadable.clear()
+    w.crash()
+
+
+def crash_after_each_copy(w: World) -> None:
+    """The ring is full, and the first start revives the dedup records of frozen objects."""
+    s = w.store
+    for key in w.keys[:12]:
+        w.submit("write", key, has_dedup=True)
+    while s.ring_free() > 24:
+        w.submit("delete", w.keys[-1])
+    list(s.set_geometry(Geometry(has_tree=True)))
+    w.raise_floors()
+    while s.ring:
+        s.step_checkpoint()
+    while s.has_space(s.ring_blocks()):
+        w.submit("delete", w.keys[-1])
+    while not w.store.checkpoint.published_in:
+        w.store.flush()
+        w.crash()
+        head = w.store.head
+        while w.store.head is head:
+            w.store.step_checkpoint()
+    w.delete_everything()
+
+
 def explore(seeds: range, mutant: str, events: Counter[str]) -> Optional[str]:
     for seed in seeds:
         try:
-            for history in (World.run, crash_at_publication, leaf_returns_after_rebuild):
+            for history in (World.run, crash_at_publication, leaf_returns_after_rebuild, leaf_returns_after_repair,
+                            crash_after_each_copy):
                 history(World(seed, mutant, events))
         except Violation as violation:
             return f"seed {seed}: {violation}"

@@ -18,23 +18,38 @@ class Violation(Exception):
     pass
 
 
+class PowerFailure(Exception):
+    pass
+
+
 def require(condition: object, otherwise: str) -> None:
     if not condition:
         raise Violation(otherwise)
 
 
 class Device:
-    def __init__(self) -> None:
+    def __init__(self, has_log_device: bool) -> None:
         self.stable: dict[int, Any] = {}
         self.cache: dict[int, Any] = {}
+        self.log_device: dict[int, Any] = {}  # durable, and copied to the disk later
+        self.has_log_device = has_log_device
         self.unreadable: set[int] = set()
+        self.unreadable_rows: set[Key] = set()  # a real space row has a leaf of its own
+        self.writes_left = -1  # until the power fails
 
     def read(self, slot: int) -> Any:
-        return None if slot in self.unreadable else self.cache.get(slot, self.stable.get(slot))
+        return None if slot in self.unreadable else self.cache.get(slot, self.log_device.get(slot, self.stable.get(slot)))
 
-    def write(self, slot: int, content: object) -> None:
-        self.cache[slot] = content
+    def write(self, slot: int, content: object, is_direct: bool = False) -> None:
+        (self.log_device if self.has_log_device and not is_direct else self.cache)[slot] = content
         self.unreadable.discard(slot)
+        self.writes_left -= 1
+        if self.writes_left == 0:
+            raise PowerFailure
+
+    def drain(self) -> None:
+        self.stable |= self.log_device
+        self.log_device = {}
 
     def flush(self, slots: Iterable[int]) -> None:
         """Covers only these slots, so that no rule is saved by somebody else's flush."""
@@ -45,6 +60,7 @@ class Device:
         for slot, content in self.cache.items():
             self.stable[slot] = content if random.random() < 0.8 else random.choice(("torn", self.stable.get(slot)))
         self.cache = {}
+        self.drain()
 
 
 class Extent(NamedTuple):
@@ -94,15 +110,19 @@ def split(level: int, items: list[Item]) -> list[Item]:
 @dataclass
 class Pager:
     device: Device
-    bad: dict[Extent, Key] = field(default_factory=dict)  # never read again; the next checkpoint drops them
+    bypasses_log_device: bool = False
+    bad: dict[Extent, Range] = field(default_factory=dict)  # never read again; the next checkpoint drops them
+    lost: set[Extent] = field(default_factory=set)  # those with a LOST record, which count as empty
 
-    def read(self, pointer: Item) -> Optional[Page]:
+    def read(self, pointer: Item, end: Key) -> Optional[Page]:
         if isinstance(pointer.value, Page):
             return pointer.value
+        if pointer.value in self.lost:
+            return Page(0, [])
         page = self.device.read(pointer.value.slot)
         if isinstance(page, Page) and page.checksum == pointer.value.checksum and pointer.value not in self.bad:
             return page
-        self.bad[pointer.value] = pointer.key
+        self.bad[pointer.value] = (pointer.key, end)
         return None
 
     def walk(self, parent: Root | Page, within: Range = EVERYTHING, above: int = -1,
@@ -110,7 +130,7 @@ class Pager:
         """Reads one page for each step, and skips subtrees that have nothing newer than `above`."""
         for pointer, stop in with_ends(parent.items, end):
             if pointer.key < within[1] and stop > within[0] and pointer.newest > above:
-                page = self.read(pointer)
+                page = self.read(pointer, stop)
                 yield pointer, page
                 if page and page.level > 0:
                     yield from self.walk(page, within, above, stop)
@@ -129,14 +149,14 @@ class Update:
     may_merge: bool = True
     written: list[Extent] = field(default_factory=list)
     retired: list[Extent] = field(default_factory=list)
-    lost: list[Range] = field(default_factory=list)
+    lost: dict[Extent, Range] = field(default_factory=dict)
 
     def open(self, pointer: Item, end: Key) -> list[Item]:
-        page = self.pager.read(pointer)
+        page = self.pager.read(pointer, end)
         if isinstance(pointer.value, Extent):
             self.retired.append(pointer.value)
         if page is None:
-            self.lost.append((pointer.key, end))
+            self.lost[pointer.value] = (pointer.key, end)
         return page.items if page else []
 
     def merge(self, level: int, items: list[Item], end: Key) -> list[Item]:
@@ -157,7 +177,7 @@ class Update:
         start: Key = ()
         for pointer, stop in with_ends(items, end):
             own = {key: item for key, item in changes.items() if start <= key < stop}
-            if own or any(start <= key < stop for key in self.pager.bad.values()):
+            if own or any(start <= key < stop for key, _ in self.pager.bad.values()):
                 out += split(level - 1, self.change(level - 1, self.open(pointer, stop), own, stop))
             else:
                 out.append(pointer)
@@ -169,7 +189,8 @@ class Update:
             return pointer
         level, items, _ = pointer.value
         extent = Extent(self.allocate(), next(checksums))
-        self.pager.device.write(extent.slot, Page(level, [self.write(i) for i in items] if level else items, extent.checksum))
+        page = Page(level, [self.write(i) for i in items] if level else items, extent.checksum)
+        self.pager.device.write(extent.slot, page, self.pager.bypasses_log_device)
         self.written.append(extent)
         return pointer._replace(value=extent)
 

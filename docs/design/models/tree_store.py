@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter
-from typing import Any, Iterable, Iterator, NamedTuple, Optional, Union
+from typing import Any, Callable, Iterable, Iterator, NamedTuple, Optional, Union
 
 from tree_pages import PAGE_SIZE, Changes, Device, Extent, Item, Key, Pager, Range, Root, Update, checksums, require
 
 OBJECT, MARKER, DATA_ROW, PAGE_ROW = range(4)  # a key's first part; an object's others are lane, number and layer
-BAD_PAGE, UNKNOWN = "bad page", "unknown"  # a loss before and after it is published
+BAD_PAGE, UNKNOWN = "bad page", "unknown"  # a loss before and after it is logged
 SUPERBLOCKS = (-1, -2)
 OLD_RING, SHORT_RING, GROUP = 72, 40, 32
 MEMORY, TURNOVER, SPACE_PAGES = 7, 3, 4  # in objects, slots and pages
+SLACK = 4  # ring blocks without a record: for S3, S11, T6 and T7
 
 
 class Geometry(NamedTuple):
@@ -23,10 +24,10 @@ class Geometry(NamedTuple):
     ring_base: int = 0
 
     def place(self, number: int) -> int:
-        return self.ring_first + (number - self.ring_base) % self.ring_blocks
+        return (self.ring_first + (number - self.ring_base) % self.ring_blocks) % OLD_RING
 
-    def ring(self) -> range:
-        return range(self.ring_first, self.ring_first + self.ring_blocks)
+    def ring(self) -> set[int]:
+        return {(self.ring_first + n) % OLD_RING for n in range(self.ring_blocks)}
 
     def page_quota(self) -> int:
         return self.size - self.ring_blocks - self.capacity - TURNOVER
@@ -45,6 +46,17 @@ class Record(NamedTuple):
     block: int = 0
     data: Optional[Extent] = None  # not settled: a start verifies it
     base: Optional[Object] = None  # makes it a full record
+    has_dedup: bool = False
+
+
+class Loss(NamedTuple):
+    """A LOST record. It replaces any earlier one for that page."""
+    page: Extent
+    keys: Range
+    resolved: frozenset[tuple[int, int]] = frozenset()  # PGs, as modulus and remainder
+
+    def hides(self, key: Key) -> bool:
+        return self.keys[0] <= key < self.keys[1] and not (key[0] == OBJECT and any(key[2] % m == r for m, r in self.resolved))
 
 
 class Checkpoint(NamedTuple):
@@ -53,7 +65,7 @@ class Checkpoint(NamedTuple):
     space: Optional[Root] = Root()  # None: the next start rebuilds it
     layers: Counter[int] = Counter()
     charge: int = 0
-    unknown: tuple[Range, ...] = ()
+    unknown: tuple[Loss, ...] = ()
     published_in: int = 0
 
 
@@ -67,15 +79,18 @@ class Block(NamedTuple):
     checkpoint: Checkpoint = Checkpoint()
     record: Optional[Record] = None
     drops: frozenset[int] = frozenset()
+    losses: tuple[Loss, ...] = ()
 
 
 Found = Union[Object, str, None]
 Rows = dict[Key, tuple[frozenset[int], int]]  # a group's bitmap and sum
+INVALID_ROW: tuple[frozenset[int], int] = (frozenset({-1}), 0)
+PURGES = ("purge", "trim")
 
 
 def apply(old: Optional[Object], r: Record) -> Optional[Object]:
     o = r.base or old
-    if o is None or r.kind == "purge":
+    if o is None or r.kind in PURGES:
         return None
     if r.kind in ("write", "commit"):
         block, data = o.prepared or (r.block, r.data)
@@ -110,12 +125,14 @@ def layers(keys: Iterable[Key]) -> Counter[int]:
 def account(rows: Rows, kind: int, sign: int, changed: Iterable[Extent]) -> None:
     for e in changed:
         slots, total = rows.get((kind, e.slot // GROUP), (frozenset(), 0))
-        rows[kind, e.slot // GROUP] = (slots | {e.slot} if sign > 0 else slots - {e.slot}, total + sign * hash(e))
+        if (slots, total) != INVALID_ROW:
+            rows[kind, e.slot // GROUP] = (slots | {e.slot} if sign > 0 else slots - {e.slot}, total + sign * hash(e))
 
 
 class Store:
-    def __init__(self, device: Device, mutant: str, superblock: int) -> None:
-        self.device, self.mutant, self.pager = device, mutant, Pager(device)
+    def __init__(self, device: Device, mutant: str, on_trim: Callable[[Key], None]) -> None:
+        self.device, self.mutant, self.on_trim = device, mutant, on_trim
+        self.pager = Pager(device, mutant == "pages_bypass_log_device")
         self.page_row = DATA_ROW if mutant == "one_bitmap" else PAGE_ROW
         self.ring: dict[Key, Object] = {}
         self.taken: dict[Key, Object] = {}  # the bases of TAKEs since the last cut
@@ -123,31 +140,39 @@ class Store:
         self.frozen: dict[Key, Object] = {}
         self.full: dict[Key, int] = {}  # the block of the newest acknowledged full record
         self.latest: dict[Key, int] = {}  # and of the newest record
-        self.takes: list[int] = []
+        self.takes: list[int] = []  # the blocks of TAKE and LOST records since the last cut
+        self.dedups: set[Key] = set()
+        self.trimmed: set[Key] = set()
+        self.rewritten: set[Extent] = set()  # pages that the running checkpoint has read
         self.in_flight: list[Block] = []
         self.freed: list[tuple[int, int]] = []  # the mark that releases it, and a slot
         self.rebuilt: Optional[Rows] = None
         self.resizing: Iterator[None] = iter(())
         self.window_end: Optional[int] = None
-        copies = [g for g in (device.read(superblock), *map(device.read, SUPERBLOCKS)) if isinstance(g, Geometry)]
+        self.end = 0
+        self.dropped: frozenset[int] = frozenset()
+
+    # ---- Starting ----
+
+    def start(self, superblock: int) -> None:
+        copies = [g for g in (self.device.read(superblock), *map(self.device.read, SUPERBLOCKS)) if isinstance(g, Geometry)]
         require(copies, "no superblock")
         self.geometry = copies[0]
         list(self.set_geometry(self.geometry))
         log = self.read_log()
         self.head = self.durable = log[-1]
         self.tail, self.cut, self.checkpoint = self.head.tail, 0, self.head.checkpoint
-        self.unknown = list(self.checkpoint.unknown)
+        self.unknown = {loss.page: loss for loss in self.checkpoint.unknown}
         self.end, self.dropped = self.head.number, self.replay(log)
         self.load_space()
-        has_verified = any(b.record.data for b in log if b.record and b.number > self.head.mark)
-        if has_verified or self.head.mark < self.checkpoint.published_in:
+        copy_kinds = () if self.mutant == "start_block_after_copies" else ("copy", "trim")
+        has_changes = any(b.losses or (b.record and b.record.kind not in copy_kinds) for b in log if b.number > self.head.mark)
+        if has_changes or self.head.mark < self.checkpoint.published_in:
             self.append(drops=self.dropped)  # S3
             self.flush()
         self.job = self.run_checkpoint() if self.cut else iter(())
-        if self.rebuilt is not None and mutant != "serve_before_rebuild_is_published":
+        if self.rebuilt is not None and self.mutant != "serve_before_rebuild_is_published":
             self.finish_checkpoint()
-
-    # ---- Starting ----
 
     def read_log(self) -> list[Block]:
         found = ((place, self.device.read(place)) for place in self.geometry.ring())
@@ -169,12 +194,13 @@ class Store:
         for b in log:
             if b.number == self.head.cut and self.mutant != "new_cut_after_crash":
                 self.make_cut(b.number)
+            self.note_losses(b)
             if (r := b.record) is None or b.number in named:
                 continue
             if r.key in dropped.values() or (b.number > self.head.mark and r.data and self.device.read(r.data.slot) != r.data):
                 dropped[b.number] = r.key  # S2
                 continue
-            if r.base or r.kind == "purge":
+            if r.base or r.kind in PURGES:
                 headless.discard(r.key)
             elif r.key not in self.ring:
                 headless.add(r.key)
@@ -192,6 +218,7 @@ class Store:
         if self.checkpoint.space is None:
             return None
         rows, is_whole = self.pager.entries(self.checkpoint.space)
+        rows |= dict.fromkeys(self.device.unreadable_rows, (frozenset(), 0) if self.mutant == "bad_row_is_free" else INVALID_ROW)
         return rows if is_whole or self.mutant == "bad_bitmap_is_free" else None
 
     def bases(self) -> dict[Key, Object]:
@@ -210,16 +237,24 @@ class Store:
         return rows
 
     def load_space(self) -> None:
-        """Reads no page of the object tree, unless the space tree is damaged."""
-        if (stored := self.read_space()) is None:
-            stored = self.rebuilt = self.rebuild()
+        """Reads no page of the object tree, unless the space tree is too damaged."""
+        if (stored := self.read_space()) is not None:
+            self.mark_slots(stored)
+            if INVALID_ROW not in stored.values() or len(self.used - self.pages) <= self.geometry.capacity:
+                return
+        self.rebuilt = self.rebuild()
+        self.mark_slots(self.rebuilt)
+
+    def mark_slots(self, stored: Rows) -> None:
         rows = dict(stored)
         account(rows, DATA_ROW, -1, extents(self.bases().values()))
         account(rows, DATA_ROW, 1, extents(self.ring.values()))
         self.space_pages = [p.value for p, _ in self.pager.walk(self.checkpoint.space or Root())]
         account(rows, self.page_row, 1, [] if self.mutant == "space_pages_are_free" else self.space_pages)
         self.rows_at_start = rows
-        self.used = {slot for slots, _ in rows.values() for slot in slots}
+        self.used = {slot for row in rows.values() if row != INVALID_ROW for slot in row[0]}
+        self.used |= {slot for slot in set(range(self.geometry.size)) - self.geometry.ring()
+                      if rows.get((DATA_ROW, slot // GROUP)) == INVALID_ROW}
         self.pages = {slot for key, (slots, _) in rows.items() if key[0] == PAGE_ROW for slot in slots}
 
     # ---- The ring ----
@@ -227,7 +262,7 @@ class Store:
     def needed_tail(self) -> int:
         return min([self.head.number + 1, *self.full.values(), *(b.number for b in self.in_flight)])  # S6
 
-    def append(self, record: Optional[Record] = None, drops: frozenset[int] = frozenset()) -> None:
+    def append(self, record: Optional[Record] = None, drops: frozenset[int] = frozenset(), losses: tuple[Loss, ...] = ()) -> None:
         number = self.head.number + 1
         if number == self.window_end and self.mutant != "head_leaves_window":
             list(self.resizing)
@@ -235,11 +270,18 @@ class Store:
         if not self.cut or self.mutant == "tail_moves_during_checkpoint":
             self.tail = min([self.needed_tail(), *([] if self.mutant == "tail_passes_take" else self.takes)])
         self.head = Block(number, next(checksums), self.head.checksum, self.durable.number, self.tail, self.cut,
-                          self.checkpoint, record, drops)
+                          self.checkpoint, record, drops, losses)
         self.device.write(self.geometry.place(number), self.head)
         self.in_flight.append(self.head)
+        self.note_losses(self.head)
         if record:
             self.freed += [(number, e.slot) for e in self.index(record, number)]
+
+    def note_losses(self, b: Block) -> None:
+        for loss in b.losses:
+            self.unknown[loss.page], self.pager.bad[loss.page] = loss, loss.keys
+            self.pager.lost.add(loss.page)
+            self.takes += [] if self.mutant == "tail_passes_loss" else [b.number]
 
     def index(self, r: Record, number: int) -> list[Extent]:
         """Returns what the record replaces."""
@@ -249,11 +291,16 @@ class Store:
         old = self.ring.pop(r.key, None)
         if new := apply(old, r):
             self.ring[r.key] = new
+        if r.has_dedup and new:
+            self.dedups.add(r.key)
+        elif r.base or not new:
+            self.dedups.discard(r.key)
+        self.trimmed.discard(r.key)
         self.latest[r.key] = number
         return [e for e in extents([old]) if e not in extents([new])]
 
     def acknowledge(self, b: Block) -> None:
-        if b.record and b.record.kind == "purge":
+        if b.record and b.record.kind in PURGES:
             self.full.pop(b.record.key, None)
         elif b.record and b.record.base:
             self.full[b.record.key] = b.number
@@ -274,17 +321,27 @@ class Store:
             self.append()
             self.flush()
 
-    def ring_free(self) -> int:
-        blocks = SHORT_RING if self.window_end else self.geometry.ring_blocks
-        return blocks - (self.head.number + 1 - self.durable.tail)
+    def ring_blocks(self) -> int:
+        return SHORT_RING if self.window_end else self.geometry.ring_blocks
 
-    def ring_reserve(self) -> int:
-        return 2 if self.mutant == "no_ring_reserve" else 2 * (len(self.ring) + len(self.frozen) + 5)
+    def ring_free(self) -> int:
+        return self.ring_blocks() - (self.head.number + 1 - self.durable.tail)
+
+    def has_space(self, ring_blocks: int, is_purge: bool = False) -> bool:
+        """For a TAKE and a change. Only a purge may take the last object."""
+        frozen = 0 if self.mutant == "no_reserve_for_frozen" else len(self.frozen)
+        reserve = SLACK + (0 if self.mutant == "no_ring_reserve" else len(self.ring) + frozen + (1 if is_purge else 2))
+        end = self.head.number + 3
+        return max(end - self.durable.tail + reserve, end - (self.cut or self.head.number + 1) + 2 * reserve) <= ring_blocks
 
     def copy(self, key: Key) -> None:
         if self.latest[key] > self.durable.number:  # S7
             self.flush()
-        self.append(Record("copy", key, base=self.ring[key]))
+        if key in self.trimmed:
+            self.append(Record("trim", key))
+            self.on_trim(key)
+        else:
+            self.append(Record("copy", key, base=self.ring[key], has_dedup=key in self.dedups))
 
     def clean(self) -> None:
         if not self.cut and not self.takes:
@@ -303,7 +360,17 @@ class Store:
         return {**dict.fromkeys(self.removed), **self.frozen, **purged, **self.ring}
 
     def is_unknown(self, key: Key) -> bool:
-        return any(start <= key < end for start, end in self.unknown)
+        return any(loss.hides(key) for loss in self.unknown.values())
+
+    def log_losses(self) -> None:
+        if self.wait_for_space():
+            spared = self.pager.lost | (set() if self.mutant == "rewritten_page_is_lost" else self.rewritten)
+            pages = [p.value for p, page in self.pager.walk(self.checkpoint.objects) if page is None and p.value not in spared]
+            if pages:
+                self.append(losses=tuple(Loss(page, self.pager.bad[page]) for page in pages))
+
+    def resolve(self, modulus: int, pg: int) -> None:
+        self.append(losses=tuple(loss._replace(resolved=loss.resolved | {(modulus, pg)}) for loss in self.unknown.values()))
 
     def lookup(self, key: Key) -> Iterator[Found]:
         """Yields after each page. The last value is the result."""
@@ -345,28 +412,32 @@ class Store:
         data = self.used - self.pages - {slot for _, slot in self.freed}
         if len(extents([new])) > len(extents([old])) and len(data) >= self.geometry.capacity and self.mutant != "data_takes_quota":
             return False
-        if new and new.prepared and sum(bool(o.prepared) for o in self.ring.values()) >= MEMORY // 2:
-            return False
         growth = charge([new]) - charge([old])
         total = self.tree_charge() - charge(self.taken.values()) + charge(self.ring.values())
-        return growth <= 0 or not self.geometry.has_tree or self.fits(total + growth)
+        final_quota = self.geometry._replace(ring_blocks=SHORT_RING).page_quota()
+        return growth <= 0 or not self.geometry.has_tree or 2 * pages_max(total + growth) <= final_quota
 
-    def wait_for_space(self) -> None:
-        if self.geometry.has_tree and len(self.ring.keys() | self.taken.keys()) >= MEMORY:
+    def wait_for_space(self, is_purge: bool = False) -> bool:
+        """False: retained objects fill the ring."""
+        retained = self.dedups | {key for key, o in self.ring.items() if o.prepared}
+        if self.geometry.has_tree and len(self.ring.keys() - retained | self.taken.keys()) >= MEMORY:
             self.finish_checkpoint()
         if len(self.used - self.pages) >= self.geometry.capacity + TURNOVER:
             self.settle()
         for _ in range(2):
-            if self.ring_free() < self.ring_reserve() + 2:
+            if not self.has_space(self.ring_blocks(), is_purge):
                 self.finish_checkpoint() if self.geometry.has_tree else self.clean()
-        require(self.ring_free() >= self.ring_reserve() + 2, "a write waits for ever")
+        has_space = self.has_space(self.ring_blocks(), is_purge)
+        require(has_space or (not is_purge and len(self.ring) > self.ring_blocks() // 3), "a write waits for ever")
+        return has_space
 
     def write(self, r: Record) -> Optional[Record]:
         """Returns the record, with the slot of its data; None if it is refused."""
-        self.wait_for_space()
+        if not self.wait_for_space(r.kind in ("purge", "commit", "rollback")):
+            return None
         old = self.get(r.key)
         if isinstance(old, str):
-            if not r.base or (old == BAD_PAGE and self.mutant != "repair_before_loss_is_published"):
+            if not r.base or (old == BAD_PAGE and self.mutant != "repair_before_loss_is_logged"):
                 return None
             old = None
         if old is None and r.kind != "purge":
@@ -388,12 +459,14 @@ class Store:
 
     def freeze(self, key: Key) -> None:
         self.frozen[key] = self.ring.pop(key)._replace(prepared=None)  # an entry cannot hold one
+        self.dedups.discard(key)
         self.full.pop(key, None)
 
     def may_freeze(self, key: Key) -> bool:
         return ((self.latest[key] < self.cut or self.mutant == "freeze_after_write")
                 and self.latest[key] <= self.durable.number
                 and (not self.ring[key].prepared or self.mutant == "freeze_prepared")
+                and (key not in self.dedups or self.mutant == "freeze_dedup") and key not in self.trimmed
                 and (self.fits(self.tree_charge() + charge([self.ring[key]])) or self.mutant == "tree_exceeds_quota"))
 
     def changes(self) -> Changes:
@@ -417,7 +490,8 @@ class Store:
         for sign, entries, pages in reversed(steps) if self.mutant == "set_bits_first" else steps:
             account(rows, DATA_ROW, sign, extents(entries.values()))
             account(rows, self.page_row, sign, pages)
-        changes: Changes = {key: Item(key, row, 1) for key, row in rows.items() if row != (stored or {}).get(key)}
+        changes: Changes = {key: Item(key, row, 1) for key, row in rows.items()
+                            if row == INVALID_ROW or row != (stored or {}).get(key)}
         return space.run(self.checkpoint.space or Root(), changes)
 
     def run_checkpoint(self) -> Iterator[None]:
@@ -431,6 +505,7 @@ class Store:
         require(self.fits(self.tree_charge()), "the tree could not be rewritten")
         objects, space = (Update(self.pager, self.allocate_page, self.mutant != "no_merges") for _ in range(2))
         root = objects.run(self.checkpoint.objects, self.changes())
+        self.rewritten = set(objects.retired) - objects.lost.keys()
         yield
         space_root = self.write_space(objects, space)
         require(len(self.pages) <= self.geometry.page_quota(), "pages exceed their quota")
@@ -447,16 +522,17 @@ class Store:
 
     def publish(self, root: Root, space_root: Optional[Root], objects: Update, space: Update) -> None:
         number = self.head.number + 1
-        self.unknown += [] if self.mutant == "loss_is_forgotten" else objects.lost
+        if self.mutant != "loss_is_forgotten":
+            self.unknown = {page: Loss(page, keys) for page, keys in objects.lost.items()} | self.unknown
         counts = self.checkpoint.layers - layers(self.removed) + layers(self.frozen)
-        self.checkpoint = Checkpoint(root, space_root, counts, self.tree_charge(), tuple(self.unknown), number)
+        self.checkpoint = Checkpoint(root, space_root, counts, self.tree_charge(), tuple(self.unknown.values()), number)
         if self.mutant == "no_copies":
             self.full = {key: max(n, self.cut) for key, n in self.full.items()}
-        self.cut, self.removed, self.frozen, self.rebuilt = 0, {}, {}, None
+        self.cut, self.removed, self.frozen, self.rebuilt, self.rewritten = 0, {}, {}, None, set()
         self.append()
         retired = objects.retired + (space.retired if space_root else self.space_pages)
         self.space_pages = [e for e in self.space_pages if e not in retired] + space.written
-        self.pager.bad = {e: key for e, key in self.pager.bad.items() if e not in retired and key[0] < DATA_ROW}
+        self.pager.bad = {e: keys for e, keys in self.pager.bad.items() if e not in retired and keys[0][0] < DATA_ROW}
         self.freed += [(0 if self.mutant == "reuse_before_vouched" else number, e.slot) for e in retired]
 
     def step_checkpoint(self) -> None:
@@ -478,7 +554,7 @@ class Store:
         if self.mutant == ("grow_early" if new.size > self.geometry.size else "migrate_early"):
             self.geometry = new
         for copy in SUPERBLOCKS:
-            self.device.write(copy, new)
+            self.device.write(copy, new, is_direct=True)
             yield
             self.device.flush([copy])
         self.geometry, self.window_end = new, None
@@ -489,8 +565,7 @@ class Store:
             return g._replace(has_tree=True)
         if grows and g.size == Geometry().size:
             return g._replace(size=g.size + 20, capacity=g.capacity + 8)
-        is_short = self.ring_free() - self.ring_reserve() >= OLD_RING - SHORT_RING and len(self.ring) <= MEMORY
-        if g.ring_blocks == OLD_RING and is_short and g.place(tail) + SHORT_RING <= OLD_RING:
+        if g.ring_blocks == OLD_RING and self.has_space(SHORT_RING):
             return g._replace(ring_first=g.place(tail), ring_blocks=SHORT_RING, ring_base=tail)
         return g
 
