@@ -179,7 +179,8 @@ def convert_in_background(soak, dice):
 def cancel_conversion(soak, dice):
     soak.ballast.make_room()
     with converting(soak, "wide"):
-        with some(soak, dice, Image, lambda image: image.pool == "wide").use() as image:
+        with soak.weather.lock, some(soak, dice, Image, lambda image: image.pool == "wide").use() as image:
+            soak.monitor.until(lambda: not soak.nodes.absent(), "a node does not return", 100)
             image.verify()  # which opens it, so that it cannot move
             if convert(soak, "wide", other_scheme(soak, "wide")) or not soak.monitor.pools["wide"]["conversion"]:
                 raise Skip("there is no conversion to cancel")

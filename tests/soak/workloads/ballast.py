@@ -11,7 +11,7 @@ from workloads.images import Image
 from workloads.volumes import Volume
 
 LOW = 0.74
-IMAGE_SIZE = 4 * MIB
+IMAGE_SIZE, OBJECT_SIZE = 4 * MIB, 2 * MIB
 
 
 class Ballast:
@@ -39,7 +39,7 @@ class Ballast:
         with contextlib.suppress(Skip), subject.use():
             subject.move()
             if subject is self.bucket:
-                subject.put(name, 2 * MIB)
+                subject.put(name, OBJECT_SIZE)
             elif subject is self.volume:
                 if not subject.make(name):
                     return
@@ -62,11 +62,15 @@ class Ballast:
             return had_some
 
     def make_room(self):
+        """Freed space takes seconds to show, so this deletes by an estimate."""
         self.target = 0.70
-        for _ in range(10):
-            if self.soak.space.fill > 0.78:
-                self.shed(6 * MIB)
-                self.soak.monitor.sleep(2)
+        with self.steady():
+            for tick in range(30):
+                if (excess := self.soak.space.fill - 0.76) < 0.03:
+                    break
+                if tick % 12 == 0:
+                    self.shed(excess * self.soak.monitor.pools["default"]["size_bytes"])
+                self.soak.monitor.sleep(1)
 
     def shrink(self):
         subject, name = self.pieces.pop(self.dice.randrange(len(self.pieces)))
@@ -78,7 +82,7 @@ class Ballast:
                 return IMAGE_SIZE
             subject.read(name)
             subject.remove(name)
-        return MIB
+        return OBJECT_SIZE if subject is self.bucket else MIB
 
     def overwrite(self):
         """Works however full the disks are, as these blocks are allocated and no snapshot shares them."""

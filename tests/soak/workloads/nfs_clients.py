@@ -1,5 +1,7 @@
 """One interface to the tests' NFSv3 and NFSv4.1 clients, whose retransmissions a subject watches."""
 
+import itertools
+
 import nfs4_client
 import nfs_load
 import storm_nfs4 as v4
@@ -9,6 +11,8 @@ from workloads import Busy, NoSpace
 
 NOSPC, DELAY = 28, 10008
 NO_ATTRIBUTES = u32(0, 0)
+# A client reconnects from its old port. The kernel could give an ephemeral one to another client meanwhile.
+ports = itertools.cycle(range(10000, 30000))
 
 
 class Status(AssertionError):
@@ -37,7 +41,7 @@ class Nfs3(nfs_load.Client):
 
     def __init__(self, subject):
         super().__init__([])
-        self.subject = subject
+        self.subject, self.own_port = subject, next(ports)
 
     def next_address(self):
         return self.subject.address, 2049
