@@ -244,9 +244,10 @@ port status "file,path=$dir/status"
 [ -z "$host" ] || port host "pipe,path=$host"
 cat "$dir/output" &
 reader=$!
+# cx16=off: an interrupt just after an emulated cmpxchg16b can find garbage in the flags, and the kernel panics.
 # norandmaps: QEMU reuses translated code only at the same address, so it would translate libc again for every process.
 qemu-system-x86_64 -M q35,usb=off,sata=off,smbus=off -accel tcg,thread=multi,tb-size=512 -smp 1 -m 1024 \
-    -cpu max,la57=off,smap=off,smep=off,pcid=off -nodefaults -no-user-config -display none -no-reboot \
+    -cpu max,la57=off,smap=off,smep=off,pcid=off,cx16=off -nodefaults -no-user-config -display none -no-reboot \
     -kernel "$kept/kernel" -initrd "$dir/initrd" \
     -append "console=ttyS0 quiet loglevel=5 panic=-1 no_timer_check mitigations=off audit=0 nokaslr tsc=$tsc net.ifnames=0 \
         norandmaps cryptomgr.notests guest_address=$address guest_udev=$udev guest_systemd=$systemd \
