@@ -71,5 +71,7 @@ reads_as data
 nvme disconnect-all
 
 dmesg | grep -i nvme
-[ "$(dmesg | grep -cE 'I/O error|WARNING|nvme.*timeout')" = 0 ]
+# A keep-alive may have been on its way to the node that was killed.
+[ "$(dmesg | sed '/nvme0: starting error recovery/,/nvme0: Reconnecting/{/nvme0: .*\(queue 0\|QID 0\)/d}' |
+    grep -cE 'I/O error|WARNING|nvme.*timeout')" = 0 ]
 exit $failures
