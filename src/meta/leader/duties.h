@@ -53,6 +53,7 @@ struct duty_node {
     uint32_t level; /* the highest that its program knows, in this incarnation of the node: */
     uint32_t incarnation;
     uint64_t seen_ns;       /* the last one; or when we began to wait for one */
+    uint64_t steady_ns;     /* until then, reports of broken links may stem from its last silence */
     uint64_t refused_ns;    /* the first refusal in a row; 0: none */
     bool refused_now;       /* not yet taken note of by duties_run() */
     uint64_t slow_until_ns; /* it has not caught up in time to become a voter */

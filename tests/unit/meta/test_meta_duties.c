@@ -178,6 +178,28 @@ static void a_volume_goes_to_a_node_that_all_reach(void **unused)
     world_close(&w);
 }
 
+/* Reports about it expire one by one, and the first node without one would get every volume. */
+static void a_frozen_node_drives_no_volume_from_other_nodes(void **unused)
+{
+    (void)unused;
+    struct map_volume volume = {.id = 1, .owner = 2};
+    struct world w;
+    world_open(&w, 4);
+    w.map.volumes = &volume;
+    w.map.volumes_count = 1;
+    beat(&w);
+    w.silent[4] = true;
+    pass_ms(&w, DOWN_MS / 2);
+    duties_missed(&w.d, 2, (const uint32_t[]){4}, 1);
+    assert_int_equal(give_volumes(&w), 0);
+    w.silent[4] = false;
+    pass_ms(&w, 7000);
+    assert_int_equal(give_volumes(&w), 0);
+    pass_ms(&w, 4000);
+    assert_int_equal(give_volumes(&w), 1); /* the link is really broken */
+    world_close(&w);
+}
+
 /* ---- Who is down ---- */
 
 static void an_osd_that_nobody_names_is_down_after_a_while_and_not_dead(void **unused)
@@ -1697,6 +1719,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(volumes_are_spread_and_leave_a_node_that_is_silent_or_gone),
         cmocka_unit_test(a_volume_goes_to_a_node_that_all_reach),
+        cmocka_unit_test(a_frozen_node_drives_no_volume_from_other_nodes),
         cmocka_unit_test(an_osd_that_nobody_names_is_down_after_a_while_and_not_dead),
         cmocka_unit_test(clients_end_with_their_process),
         cmocka_unit_test(the_paths_of_a_silent_node_are_vacated),
