@@ -106,7 +106,7 @@ static struct duty_osd *osd_at(struct duties *d, uint32_t id)
 /* Five heartbeats fit into down_after_ns. */
 static bool has_skipped_a_heartbeat(const struct duties *d, const struct duty_node *n, uint64_t now)
 {
-    return now - n->seen_ns > d->down_after_ns * 2 / 5;
+    return n->seen_ns != 0 && now - n->seen_ns > d->down_after_ns * 2 / 5;
 }
 
 void duties_heartbeat(struct duties *d, uint64_t now, const struct map *map, uint32_t node,
