@@ -38,6 +38,9 @@ h.connect_socket(socket.create_connection(('127.0.0.1', ${uri##*:}), source_addr
 def others(number):
     for pid in (${others[0]}, ${others[1]}):
         os.kill(pid, number)
+        # Other threads keep running until the main one has taken the signal.
+        while number == signal.SIGSTOP and open(f'/proc/{pid}/stat').read().split()[2] != 'T':
+            time.sleep(0.001)
 def block(letter):
     return letter.encode() * 4096
 def waits(cookie):
