@@ -4,6 +4,7 @@
 
 enum { CREDIT_MAX = 32 };
 
+/* Twice the minimum, since only the first half of the buffers is handed out unconditionally. */
 static uint32_t buffers_count(uint64_t bytes, struct gw_buffer_kind kind)
 {
     uint32_t count = (uint32_t)(bytes / kind.size);

@@ -23,6 +23,7 @@ enum {
     MEMORY_MIB_MAX = 384, /* for each OSD */
     NFS_MIB = 40,         /* reserved by an NFS gateway */
     CODER_MIB = 112,      /* … and with a coded pool, for what osd_coder_open() reserves */
+    CONVERT_MIB = 64,     /* buffers of a conversion, which any node may be running */
     LIST_MAX = 4096,      /* of things on their way out: releases, activations given up */
     QUEUED_BYTES_MAX = OSD_WRITES_MAX * STORE_OBJECT_MAX,
 };
@@ -586,7 +587,7 @@ static void check_memory(struct run *r)
     if (mib > r->result->memory_mib_max)
         r->result->memory_mib_max = mib;
     if (mib > (MEMORY_MIB_MAX + (r->coded.k != 0 ? CODER_MIB : 0u) +
-               (r->sessions != NULL ? NFS_MIB : 0u)) *
+               (r->sessions != NULL ? NFS_MIB : 0u) + (r->converts != NULL ? CONVERT_MIB : 0u)) *
                   r->nodes_count * r->cluster.options.osds)
         run_fail(r, "the world takes %llu MiB", (unsigned long long)mib);
 }
