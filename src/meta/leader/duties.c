@@ -995,7 +995,7 @@ static void run_volumes(struct duties *d, uint64_t now, const struct map *map,
     if (map->volumes_count == 0)
         return;
     uint32_t *cuts = count_cuts(d, now, duties_node_is_alive);
-    uint32_t *lasting = count_cuts(d, now, node_is_steady);
+    uint32_t *lasting = cuts != NULL ? count_cuts(d, now, node_is_steady) : NULL;
     const uint32_t node = least_owner(d, now, map, cuts);
 
     for (uint32_t i = 0; i < map->volumes_count && node != 0 && out->own.volume == 0; i++) {
