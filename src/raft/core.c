@@ -98,6 +98,7 @@ struct raft_core {
     uint32_t refused; /* the leader whose process is gone; 0: none */
     uint32_t refused_tries;
     struct loop_timer refused_timer;
+    struct loop_timer backlog_timer;
 };
 
 static void core_step(struct task *task);
@@ -702,6 +703,11 @@ void raft_core_peer_refused(struct raft_core *r, uint32_t id)
 
 /* ---- The step, status, requests ---- */
 
+static void core_on_backlog(struct loop_timer *t)
+{
+    raft_guard_apply_batch(&container_of(t, struct raft_core, backlog_timer)->guard);
+}
+
 static void core_step(struct task *task)
 {
     struct raft_core *r = container_of(task, struct raft_core, task);
@@ -715,6 +721,8 @@ static void core_step(struct task *task)
     core_submit_waiting(r);
     raft_guard_poll(&r->guard);
     raft_guard_tell(&r->guard);
+    if (raft_guard_has_backlog(&r->guard) && !loop_timer_is_running(&r->backlog_timer))
+        loop_timer_start(r->config.loop, &r->backlog_timer, loop_now(r->config.loop) + NS_PER_MS);
     r->in_step = false;
 }
 
@@ -996,6 +1004,7 @@ void raft_core_close(struct raft_core *r)
     r->guard.closing = true;
     task_cancel(&r->task);
     loop_timer_stop(r->config.loop, &r->refused_timer);
+    loop_timer_stop(r->config.loop, &r->backlog_timer);
     if (r->repair != NULL)
         raft_repair_free(r->repair);
     raft_close(&r->raft, core_on_closed);
@@ -1014,6 +1023,7 @@ int raft_core_open(const struct raft_core_config *config, struct raft_core **out
     list_init(&r->waiting);
     task_init(&r->task, core_step);
     loop_timer_init(&r->refused_timer, core_on_refused);
+    loop_timer_init(&r->backlog_timer, core_on_backlog);
 
     int rv = core_open_disk(r);
     if (rv == 0) {

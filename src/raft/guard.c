@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/mark.h"
+#include "raft/conf.h"
 #include "raft/election.h"
 
 enum { GUARD_HUNG_MS = 3000, GUARD_STUCK_MS = 10000 };
@@ -260,6 +261,17 @@ static void guard_insist_on_snapshot(struct raft_guard *g, struct raft_install_s
         s->last_term = own->term + 1;
 }
 
+/* G18 */
+static void guard_withhold_commit(struct raft_guard *g, struct raft_append_entries *a)
+{
+    const raft_index most = g->raft->commit_index + RAFT_APPLY_BATCH;
+
+    if (a->leader_commit > most) {
+        g->withheld_commit = a->leader_commit;
+        a->leader_commit = most;
+    }
+}
+
 /* A term has one leader. A peer that claims our own term is broken, and the core would consider it
  * impossible. */
 static bool guard_is_impossible(const struct raft_guard *g, raft_term term)
@@ -307,6 +319,7 @@ static void guard_recv(struct raft_io *inner, struct raft_message *m)
         guard_hold_back_entries(g, m);
         guard_skip_to_snapshot(&g->raft->log, m);
         guard_cap_commit(g, &m->append_entries);
+        guard_withhold_commit(g, &m->append_entries);
         /* The core's refusal of an old term looks like a success if the message begins the log. */
         g->in_message = m->append_entries.term >= g->raft->current_term;
     } else if (m->type == RAFT_IO_INSTALL_SNAPSHOT) {
@@ -390,6 +403,49 @@ void raft_guard_tell(struct raft_guard *g)
         MARK(commit_is_told_at_once);
         guard_tell_server(g, &r->configuration.servers[i], p->match_index);
     }
+}
+
+/* ---- G18 ---- */
+
+/* The last entry that is committed, stored here, and known to be the leader's. */
+static raft_index guard_backlog_end(const struct raft_guard *g)
+{
+    const raft_index stored = g->raft->last_stored;
+    const raft_index verified = g->match_index < stored ? g->match_index : stored;
+
+    return g->withheld_commit < verified ? g->withheld_commit : verified;
+}
+
+bool raft_guard_has_backlog(const struct raft_guard *g)
+{
+    const struct raft *r = g->raft;
+
+    return r->state == RAFT_FOLLOWER && r->follower_state.current_leader.id != 0 &&
+           g->match_term == r->current_term && g->installs_count == 0 &&
+           guard_backlog_end(g) > r->commit_index;
+}
+
+/* The core applies only in response to a message: this is a heartbeat that the leader could have sent. */
+void raft_guard_apply_batch(struct raft_guard *g)
+{
+    const raft_index end = guard_backlog_end(g);
+    const struct raft_entry *last =
+        raft_guard_has_backlog(g) ? raft_entry_at(&g->raft->log, end) : NULL;
+    char address[RAFT_ADDRESS_SIZE];
+
+    if (last == NULL)
+        return;
+    struct raft_message m = {
+        .type = RAFT_IO_APPEND_ENTRIES,
+        .server_id = g->raft->follower_state.current_leader.id,
+        .server_address = address,
+        .append_entries = {.term = g->raft->current_term,
+                           .prev_log_index = end,
+                           .prev_log_term = last->term,
+                           .leader_commit = g->withheld_commit},
+    };
+    raft_conf_address((uint32_t)m.server_id, address);
+    guard_recv(g->inner, &m);
 }
 
 /* ---- What goes out ---- */

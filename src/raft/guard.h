@@ -25,6 +25,7 @@
  *  G15  The log is not cut while entries are being written or sent.
  *  G16  Entries that begin before our log are answered with the end of our snapshot.
  *  G17  A snapshot replaces a log that has another entry at its end.
+ *  G18  A follower applies a long backlog in batches, so that its loop keeps running.
  *
  * Besides, followers hear at once that an entry is committed (raft_guard_tell()).
  *
@@ -41,6 +42,8 @@
 
 #include "raft/core.h"
 #include "raft/rollback.h"
+
+enum { RAFT_APPLY_BATCH = 256 }; /* G18: entries */
 
 struct raft_guard {
     struct raft_io io; /* what the core sees; first, so that io is the guard */
@@ -81,6 +84,8 @@ struct raft_guard {
     uint32_t installs_count;
 
     raft_term snapshot_term; /* G17: of the last entry that the message being handled covers */
+
+    raft_index withheld_commit; /* G18: the last commit index that the core was not shown */
 
     /* G9 */
     struct raft_rollback rollback;
@@ -123,5 +128,9 @@ bool raft_guard_is_stuck(const struct raft_guard *g, unsigned place);
 void raft_guard_poll(struct raft_guard *g);
 
 bool raft_guard_is_hung(struct raft_guard *g); /* G8 */
+
+/* G18: while there is a backlog, apply one batch in each turn of the loop. */
+bool raft_guard_has_backlog(const struct raft_guard *g);
+void raft_guard_apply_batch(struct raft_guard *g);
 
 #endif /* RAFT_GUARD_H */

@@ -3,6 +3,7 @@
 #include "tests/unit/raft/raft_cluster.h"
 
 #include "base/check.h"
+#include "raft/guard.h"
 #include "raft/log.h"
 #include "raft/message.h"
 #include "raft/term.h"
@@ -41,6 +42,45 @@ static void three_voters_agree_and_survive_the_loss_of_one(void **state)
     }
     cluster_await_even(&c);
     cluster_check_acked(&c);
+    cluster_deinit(&c);
+}
+
+static void expect_replay_in_batches(struct node *n)
+{
+    struct cluster *c = n->cluster;
+    uint32_t busy_ms = 0;
+
+    for (uint32_t ms = 0; ms < 5000 && n->count < c->history_count; ms++) {
+        const uint64_t before = n->count;
+        sim_run_until(c->sim, sim_now(c->sim) + NS_PER_MS);
+        assert_in_range(n->count - before, 0, 4 * RAFT_APPLY_BATCH);
+        busy_ms += n->count > 0;
+    }
+    assert_int_equal(n->count, c->history_count);
+    assert_in_range(busy_ms, 1, 60); /* one batch for each heartbeat would take 450 */
+}
+
+static void a_long_log_is_replayed_in_batches(void **state)
+{
+    struct cluster c;
+    struct node *second = &c.nodes[2];
+    int result;
+    (void)state;
+
+    cluster_init(&c, 1, 2);
+    cluster_bootstrap(&c);
+    while (c.history_count < 4000) {
+        node_propose(cluster_await_leader(&c), &result);
+        assert_int_equal(cluster_wait(&c, &result, 5), 0);
+    }
+    assert_int_equal(node_start(second), 0);
+    assert_int_equal(node_assign(&c.nodes[1], 2, RAFT_CORE_STANDBY), 0);
+    assert_true(second->count < c.history_count);
+    expect_replay_in_batches(second);
+
+    node_crash(second, true);
+    assert_int_equal(node_start(second), 0);
+    expect_replay_in_batches(second);
     cluster_deinit(&c);
 }
 
@@ -1253,6 +1293,7 @@ int main(void)
         cmocka_unit_test(a_candidate_that_hears_nobody_deposes_one_leader_at_most),
         cmocka_unit_test(the_term_of_the_last_entry_is_not_the_term_of_the_server),
         cmocka_unit_test(a_single_voter_that_loses_power_is_followed_by_its_standby),
+        cmocka_unit_test(a_long_log_is_replayed_in_batches),
         cmocka_unit_test(a_corrupt_entry_is_fetched_from_a_peer),
         cmocka_unit_test(a_corrupt_entry_is_covered_by_a_peers_snapshot),
         cmocka_unit_test(a_damaged_snapshot_of_one_peer_leaves_that_of_the_other),
