@@ -11,6 +11,7 @@
 #include "meta/convert.h"
 #include "meta/leader/doubling.h"
 #include "meta/leader/placement.h"
+#include "meta/leader/stand_in.h"
 #include "meta/level.h"
 #include "meta/map/map_coverage.h"
 #include "meta/state/state.h"
@@ -486,16 +487,20 @@ static void place_all(struct duties *d, const struct placement_osd *osds, const 
 
 static void list_targets(struct duties *d, const struct map *map, struct duties_out *out)
 {
-    for (uint32_t i = 0; i < d->targets_count && out->targets_count < DUTIES_TARGETS_MAX; i++) {
-        const struct meta_pg_target *t = &d->targets[i];
-        const struct map_pg *g = map_pg(map, t->pg);
+    const bool needs_stand_ins = stand_in_may_be_needed(map);
 
-        if (g == NULL || t->count == 0)
+    for (uint32_t i = 0; i < d->targets_count && out->targets_count < DUTIES_TARGETS_MAX; i++) {
+        struct meta_pg_target t = d->targets[i];
+        const struct map_pg *g = map_pg(map, t.pg);
+
+        if (g == NULL || t.count == 0)
             continue;
-        if (g->target_count == t->count &&
-            memcmp(g->target, t->osds, t->count * sizeof(t->osds[0])) == 0)
+        if (needs_stand_ins)
+            stand_in_apply(map, g, &t);
+        if (g->target_count == t.count &&
+            memcmp(g->target, t.osds, t.count * sizeof(t.osds[0])) == 0)
             continue;
-        out->targets[out->targets_count++] = *t;
+        out->targets[out->targets_count++] = t;
     }
 }
 

@@ -1415,6 +1415,29 @@ static uint32_t targets_soon(struct world *w)
     return count;
 }
 
+static void a_replaced_disk_sends_nothing_to_a_host_that_is_down(void **unused)
+{
+    (void)unused;
+    struct world w;
+    world_open(&w, 5);
+    add_pgs(&w);
+    memcpy(w.nodes[4].location, w.nodes[2].location, sizeof(w.nodes[4].location));
+    w.osds[2].held_back = MAP_OSD_OUT; /* osd.5 replaces it */
+    w.osds[3].up = false;
+    assert_int_equal(targets_soon(&w), PGS);
+    for (uint32_t k = 0; k < PGS; k++) {
+        const struct meta_pg_target *t = &w.out.targets[k];
+        assert_true(t->osds[0] == 5 || t->osds[1] == 5 || t->osds[2] == 5);
+        memcpy(w.pgs[k].target, t->osds, sizeof(w.pgs[k].target));
+    }
+    assert_int_equal(targets_soon(&w), 0);
+
+    for (uint32_t k = 0; k < PGS; k++)
+        w.pgs[k].set[2] = 5;
+    assert_int_equal(targets_soon(&w), PGS / 4); /* osd.4 gets its share after all */
+    world_close(&w);
+}
+
 /* Another node leads: the one that is tested, which has only watched until now. */
 static void change_leader(struct world *w)
 {
@@ -1772,6 +1795,7 @@ int main(void)
         cmocka_unit_test(a_node_that_may_come_back_with_its_old_program_is_waited_for),
         cmocka_unit_test(snapshots_of_one_image_hide_no_late_attempt_of_another),
         cmocka_unit_test(an_osd_that_never_started_is_no_target),
+        cmocka_unit_test(a_replaced_disk_sends_nothing_to_a_host_that_is_down),
         cmocka_unit_test(data_moves_to_disks_that_the_pool_takes),
         cmocka_unit_test(a_doubling_begins_by_itself_when_all_is_there_and_nothing_moves),
         cmocka_unit_test(a_change_of_the_leader_moves_no_copy),
