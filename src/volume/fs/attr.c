@@ -305,7 +305,11 @@ int fs_write_check(struct fs_call *c)
     rc = fs_quota_reserve(c->fs, req, c->at[0]);
     if (rc == 0)
         rc = fs_tail_check(c->fs, c->at[0], req->offset + req->len);
-    return rc != 0 ? rc : fs_inline_offer(c);
+    if (rc == 0)
+        rc = fs_inline_offer(c);
+    if (rc != 0) /* a refused WRITE is never reported */
+        fs_quota_release(c->fs, req);
+    return rc;
 }
 
 int fs_read_check(struct fs_call *c)

@@ -102,6 +102,19 @@ static void a_full_volume_takes_only_what_adds_nothing(void **state)
     world_close(w);
 }
 
+/* On a full pool the spill fails, and the WRITE with it. */
+static void a_refused_write_keeps_no_reservation(void **state)
+{
+    struct world *w = world_with_file((struct fs_policy){.bytes_max = 2 * MIB});
+
+    (void)state;
+    assert_int_equal(ASK(w, .op = FS_WRITTEN, .file = THE_FILE, .len = 1, .text = {"x", 1}), 0);
+    assert_int_equal(on_bytes(w, FS_WRITE_CHECK, 0, MIB), FS_MUST_SPILL);
+    assert_int_equal(ASK(w, .op = FS_CREATE, .file = FS_ROOT, .name = {"g", 1}), 0);
+    assert_int_equal(ASK(w, .op = FS_WRITE_CHECK, .file = THE_FILE + 1, .len = MIB), 0);
+    world_close(w);
+}
+
 static void files_are_limited(void **state)
 {
     struct world *w = world_with_file((struct fs_policy){.files_max = 2});
@@ -187,6 +200,7 @@ int main(void)
         cmocka_unit_test(a_file_uses_the_blocks_that_were_written),
         cmocka_unit_test(a_full_volume_takes_only_what_adds_nothing),
         cmocka_unit_test(a_snapshot_in_the_middle_of_a_resize_counts_no_hole_past_the_end),
+        cmocka_unit_test(a_refused_write_keeps_no_reservation),
         cmocka_unit_test(files_are_limited),
         cmocka_unit_test(one_client_cannot_fill_the_lock_table),
         cmocka_unit_test(a_full_lock_table_drops_expired_clients),
