@@ -3,7 +3,7 @@
 from actions import cluster_action, tenant_action
 
 SETTINGS = {"scrub.period": "2m", "recovery.groups_max": "2", "rebalance.groups_max": "8", "recovery.copies_max": "16",
-            "read.near_max": "off", "volume.cache": "1%", "disk.reserve": "10%", "health.nearfull": "95%", "trash.keep": "1d"}
+            "read.near_max": "off", "volume.cache": "1%", "disk.reserve": "10%", "health.nearfull": "80%", "trash.keep": "1d"}
 
 
 @tenant_action("POST users", "DELETE users/{name}")
@@ -34,8 +34,9 @@ def await_rotation(soak):
 def revoke_token_and_rotate_ca(soak, dice):
     soak.admin.cli(f"token revoke {soak.admin.cli('token create')['token']}")
     soak.admin.routes_used().add("DELETE tokens/{name}")  # only the command can find a token's number
-    soak.admin("POST", "authority", {})
-    await_rotation(soak)
+    with soak.nodes.handover():  # every connection is renewed, and a handshake that times out counts as a broken link
+        soak.admin("POST", "authority", {})
+        await_rotation(soak)
 
 
 @cluster_action("DELETE authority")
