@@ -96,6 +96,7 @@ enum {
     META_LEVEL_HISTORY = 4,     /* nodes detect a foreign or shortened history */
     META_LEVEL_LINKS = 4,       /* nodes probe links with large packets and new connections */
     META_LEVEL_DISK_CLAIM = 4,  /* a disk records that a node has it open */
+    META_LEVEL_PAGED = 4,       /* disks keep their index in pages */
     META_LEVEL_LAST = 4
 };
 
