@@ -18,6 +18,9 @@
  * has come. A PREPARE, COMMIT or ROLLBACK that waits shows nothing but its dedup record. A read sees submitted writes only when their data is on the device; the OSD does not
  * read a range with a write in flight (R7).
  *
+ * A *paged* store keeps only part of its index in memory. An object must be pinned (store_pin()) when
+ * it is looked up, and when a read or write of it starts. The operation then keeps what it needs.
+ *
  * Threading: one loop. Memory: ops and what they point to belong to the caller until done().
  * Nothing allocates on the I/O path, except for the growth of the index.
  */
@@ -77,6 +80,7 @@ struct store_format {
     char logdev[STORE_LOGDEV_PATH_MAX]; /* where its log device is; empty: it has none */
     uint64_t logdev_nonce;
     uint64_t self_blocks; /* that the disk keeps for a log device of its own; 0: none */
+    bool is_paged;        /* needs feature level 4 */
 };
 
 /* Blocks. Writes the superblocks and an empty ring, and an empty log device into `self_blocks`; creates the file, or grows it to `size`.
@@ -117,6 +121,15 @@ enum store_discard {
     STORE_DISCARD_OFF,
 };
 
+/* Objects from this number on are placed differently in volumes and in images (map_pg_of()). */
+enum { STORE_FILE_SHIFT = 28 };
+
+enum store_root_kind {
+    STORE_ROOT_UNKNOWN, /* only while the map is too old: listings of the PG wait meanwhile */
+    STORE_ROOT_IMAGE,
+    STORE_ROOT_VOLUME, /* also the answer once the whole family is gone */
+};
+
 struct store_config {
     struct loop *loop;
     const char *path;
@@ -133,9 +146,19 @@ struct store_config {
     bool (*is_gone)(const void *arg, uint64_t image); /* for store_trim(); NULL: none is */
     /* Optional. While it says no, defragmentation begins nothing on the device. */
     bool (*may_defrag)(void *arg);
+    /* Asked for a layer with an object beyond STORE_FILE_SHIFT, until it knows. NULL: an image. */
+    enum store_root_kind (*root_kind)(void *arg, uint64_t image);
+    void (*lost)(void *arg); /* optional: store_unknown() has risen for some PGs */
+    uint64_t memory;         /* the budget of a paged store, in bytes; 0: unlimited */
     enum store_discard discard;
-    bool defrags_all; /* tests only: every object is moved, again and again, on any disk */
+    bool rebuilds_space;      /* the start recounts slots and objects from the leaves (T13) */
+    bool moves_pages;         /* the start rewrites every page */
+    bool avoids_logdev_pages; /* no new page goes to the log device */
+    bool has_tiny_memory; /* tests only: the budget leaves out fixed costs, and has no minimum */
+    bool checks_pins;     /* tests only: a missing pin aborts even if the object is in memory */
+    bool defrags_all;     /* tests only: every object is moved, again and again, on any disk */
     uint64_t mutants; /* tests only: rules to leave out (1 << enum store_mutant); 0 in production */
+    uint64_t paged_mutants; /* likewise, of paged/mutants.h */
 };
 
 /* README.md has the rules; tests/unit/store/test_store_mutants.c says who notices when one is left
@@ -260,6 +283,118 @@ void store_renew_start(struct store *s, struct store_renew *n);
 /* Free the memory. Call it when the loop has stopped or is dead, or if nothing is in flight. */
 void store_close(struct store *s);
 
+/* Changes config.memory. A smaller budget is reached by the next checkpoints. */
+void store_set_memory(struct store *s, uint64_t bytes);
+
+/* Makes it a paged store, in the background. Call it at feature level 4; repeating it is harmless. */
+void store_migrate(struct store *s);
+
+/* Extends a paged store on a device that has grown. Only one at a time. */
+struct store_grow {
+    uint64_t bytes; /* the new size */
+    void (*done)(struct store_grow *g);
+    int result;
+};
+void store_grow_start(struct store *s, struct store_grow *g);
+
+/* ---- Pins ---- */
+
+/* Keeps all layers of one object, or their absence, in memory. It must not move while it is held. */
+struct store_pin {
+    struct store_id id; /* of any layer */
+    void (*done)(struct store_pin *pin);
+    bool is_background; /* the object is not worth caching afterwards */
+    int result;         /* valid in done() */
+
+    /* Private. */
+    struct list link;
+    void *family;
+};
+
+/*
+ * 0: pinned, and no layer becomes unknown while it is. -EBADMSG: pinned, but some layer may be unknown.
+ * -EIO: the store has failed, and look-ups may find nothing. -EINPROGRESS: done() follows with one of
+ * these, in arrival order for each object. Every result needs store_unpin(), which also cancels.
+ * Pins that are held at store_close() are void, and must not be released.
+ */
+int store_pin(struct store *s, struct store_pin *pin);
+void store_unpin(struct store *s, struct store_pin *pin);
+
+/* What store_pin() would return, but -EAGAIN in place of -EINPROGRESS. With any other result, the object
+ * counts as pinned until the caller returns to the loop. So does one layer after store_list() has
+ * listed it, and always a layer with a write in flight, a dedup record or a prepared version. */
+int store_peek(struct store *s, const struct store_id *id);
+
+/* False: store_peek() need not be asked, since it would return 0 for every object. */
+bool store_may_miss(const struct store *s);
+
+/* For tests and tools: while this is set, nothing needs a pin, and pages are read by blocking calls.
+ * Returns the previous setting. */
+bool store_set_blocking(struct store *s, bool is_blocking);
+
+/* ---- Placement ---- */
+
+/*
+ * Gives a pool's map_pool_turn(), PG count and run shift. Call it with each map, before listing or
+ * splitting the pool's PGs. Objects that are not in memory move to their new PGs at once (T15).
+ * Those of a pool that was never set stay in memory.
+ */
+void store_set_pool(struct store *s, uint32_t pool, uint32_t turn, uint32_t pg_count,
+                    uint32_t run_shift);
+
+/* False: the store has no object of any layer of the image's family. */
+bool store_pool_of(struct store *s, uint64_t image, uint32_t *pool);
+
+/* Listings rise by memcmp() of these keys, which are the same on all disks. */
+struct store_key {
+    uint8_t bytes[24];
+};
+
+/* The object need not exist here. False: the pool was never set, or root_kind() does not know yet. */
+bool store_key_of(struct store *s, uint64_t pg, const struct store_id *id, struct store_key *out);
+
+/* ---- Unknown objects (T12) ---- */
+
+/*
+ * Whether this layer of a pinned object may have been lost with a page of the index. If so, look-ups
+ * of it abort, and reads that reach it give -EBADMSG, as do all writes but REPLACE and PURGE. After a
+ * REPLACE it is known. Its absence is only known once the range is resolved.
+ */
+bool store_is_unknown(struct store *s, const struct store_id *id);
+
+/* The serial number of the newest range that is not resolved for this PG; 0: there is none. */
+uint64_t store_unknown(struct store *s, uint64_t pg);
+
+struct store_range {
+    struct store_key first, end;
+};
+
+/* The PG's unresolved ranges, oldest first; they may overlap. Returns how many there are, and fills in at most out_max. */
+uint32_t store_unknown_ranges(struct store *s, uint64_t pg, struct store_range *out,
+                              uint32_t out_max);
+
+/* Both operations concern `pg` alone, and are durable when done() says 0. Any number may run. */
+struct store_resolve {
+    uint64_t pg;
+    uint64_t serial; /* store_resolve_start(): what is missing in ranges up to this one is absent */
+    struct store_range range; /* store_inherit_start(): what is missing here becomes unknown */
+    void (*done)(struct store_resolve *r);
+    int result; /* 0; -EIO; -ENOTSUP: only a paged store that knows the pool can inherit */
+
+    /* Private. */
+    struct list link;
+    uint64_t record;
+};
+void store_resolve_start(struct store *s, struct store_resolve *r);
+void store_inherit_start(struct store *s, struct store_resolve *r);
+
+/* ---- Stable versions ---- */
+
+/* A paged store logs a PG's stable version within a few seconds; 0 clears it. */
+void store_set_stable(struct store *s, uint64_t history, uint64_t pg, uint64_t version);
+/* As far as it is durable, and of this history; otherwise 0. */
+uint64_t store_stable(struct store *s, uint64_t history, uint64_t pg);
+
 /* ---- Writes ---- */
 
 enum store_write_kind {
@@ -380,11 +515,12 @@ struct store_read {
     struct list link;         /* in store.reads from start to done */
     struct list starved_link; /* in store.reads_starved or .reads_blocked */
     struct task task;
+    struct store_pin pin;
     uint64_t number; /* S1: slots freed from here on stay until this read is over */
     uint32_t state, next, ops_left;
     uint32_t asked; /* so many other places, since the device gave an error */
     uint64_t slots[STORE_BLOCKS_MAX];
-    uint32_t expected[STORE_BLOCKS_MAX];
+    uint32_t expected[STORE_BLOCKS_MAX], expected2[STORE_BLOCKS_MAX];
     void *priv;
 };
 
@@ -435,7 +571,7 @@ void store_zeros(struct store *s, const struct store_id *id, uint64_t zeros[STOR
 bool store_block_crc(struct store *s, const struct store_id *id, uint32_t block, uint32_t *crc);
 
 /*
- * Lists the objects of `pg` with version > above, in an order that is stable while the cursor lives
+ * Lists the objects of `pg` with version > above, in the order of their keys
  * (new objects may be missed or seen). Start with a zeroed cursor. Returns how many were put into
  * out.
  *
@@ -444,12 +580,22 @@ bool store_block_crc(struct store *s, const struct store_id *id, uint32_t block,
  * another turn of the loop. The list includes objects that only have dedup records (version 0), and
  * those with a prepared version. The cursor notes the highest version among the objects that were
  * looked at and are not listed, tombstones included, and the image it belongs to; and the newest of
- * these objects whose image is not gone.
+ * these objects whose image is not gone. These notes are complete once it has ended, and are not taken with `image`.
+ *
+ * If a page has to be read, 0 is returned with `is_waiting`, and `wake` is woken when it is worth
+ * calling again. The store keeps no pointer to the cursor, which may be copied, or rebuilt from
+ * `position` and `started`. Unknown objects are left out: ask store_unknown() at the end.
+ * A listing that needs pages of a failed store never ends.
  */
 struct store_cursor {
     uint64_t pg;
-    uint64_t position[2];
-    uint64_t graves; /* set by the caller: tombstones below this version are not noted */
+    uint64_t position[2]; /* image and object of the last one that was passed */
+    uint64_t image;     /* set by the caller: only this layer, at the cost of its objects; 0: all */
+    struct task *wake;  /* set by the caller; NULL: it polls */
+    bool only_prepared; /* set by the caller: only objects with a prepared version; never waits */
+    bool is_waiting;    /* set by each call */
+    uint16_t skip;      /* set by the caller: begin about so many 65,536ths into the PG */
+    uint64_t graves;    /* set by the caller: tombstones below this version are not noted */
     bool (*is_gone)(const void *arg, uint64_t image); /* set by the caller; NULL: none is */
     const void *arg;
     uint32_t looked; /* private: since a call returned 0 */
@@ -462,9 +608,12 @@ struct store_cursor {
 uint32_t store_list(struct store *s, uint64_t pg, uint64_t above, struct store_cursor *cursor,
                     struct store_object *out, uint32_t out_max);
 
+/* Call it before freeing a task that was given as `wake`, unless the store is closed. */
+void store_cancel_wake(struct store *s, struct task *wake);
+
 /*
  * R14: `pg` was split, and `pg_of` says where each of its objects belongs now. Its dedup records go
- * with it. This changes the index alone, and a restart may find an object where it was: then it is
+ * with it. A paged store asks only about those that it cannot place itself. This changes the index alone, and a restart may find an object where it was: then it is
  * done again. Nobody may write to these PGs meanwhile. Begin with `place` 0. False: it has looked at
  * as many objects as `looks` said; call it again, in another turn of the loop.
  */
@@ -528,6 +677,19 @@ struct store_status {
         crc_errors_total;
     uint64_t data_transfers_total, log_transfers_total; /* writes that the device was given */
     uint64_t index_bytes;
+    /* The paged index. */
+    uint64_t memory_bytes, budget_bytes; /* in use; config.memory, or the minimum if that is more */
+    uint64_t memory_min_bytes;           /* fixed costs */
+    uint64_t retained_bytes;             /* of objects that no checkpoint can release */
+    uint64_t hits_total, misses_total;   /* of pins, while store_may_miss() */
+    uint64_t page_reads_total, page_writes_total, bad_pages_total, checkpoints_total;
+    uint64_t throttled_total;               /* writes that waited for a checkpoint */
+    uint64_t page_bytes, logdev_page_bytes; /* all pages; those on the log device */
+    uint64_t logdev_zone_bytes;             /* its space for pages */
+    uint64_t doubtful_bytes;                /* counted as used since their row is invalid (T13) */
+    uint64_t unknown_ranges;                /* that are unresolved for a PG with objects here */
+    uint64_t log_repairs_total, scrub_mismatches_total;
+    bool is_paged, is_migrating, cannot_migrate, is_checkpointing;
     /* Scrub: 0 where it is off. */
     uint32_t scrub_permille;   /* of this round */
     uint64_t scrub_started_s;  /* when it began, seconds since 1970 */
@@ -571,6 +733,25 @@ bool store_has_image(struct store *s, uint64_t image);
 uint32_t store_empty_run(struct store *s, const struct store_id *first, uint32_t stride,
                          uint32_t count, uint32_t lookups);
 
+/*
+ * The same for a store that may miss. `stride` is a multiple of the pool's period. True: `count` has
+ * been lowered to the answer, which holds now, and ends before any unknown object. False: call again with
+ * the same struct when `wake` is woken.
+ */
+struct store_run {
+    struct store_id first;
+    uint32_t stride, count, lookups;
+    struct task *wake;
+
+    /* Private; zero at first. */
+    uint64_t generation, layer;
+    uint32_t step, restarts;
+};
+bool store_find_empty_run(struct store *s, struct store_run *run);
+
+/* Objects of one image that are not tombstones. Like all counters, it includes lost ones (T12). */
+uint64_t store_image_objects(struct store *s, uint64_t image);
+
 /* Slots in use by one image (exact). Zeros of STORE_COVER take none. */
 uint64_t store_image_blocks(struct store *s, uint64_t image);
 /* … by all images of which `is_meant` is true. Goes through all there are. */
@@ -578,7 +759,7 @@ uint64_t store_image_blocks_where(struct store *s,
                                   bool (*is_meant)(const void *arg, uint64_t image),
                                   const void *arg);
 
-/* All images, each once, `buckets` of the index at a time. False: it was gone through to the end;
+/* All images of store_has_image(), each once, `buckets` of the index at a time. False: it was gone through to the end;
  * the next call begins anew. */
 struct store_images {
     uint64_t at, size; /* zeros: from the beginning */

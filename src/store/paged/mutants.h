@@ -1,0 +1,35 @@
+/* Rules of the paged index that a test can leave out, to show that their absence is noticed. */
+
+#ifndef STORE_PAGED_MUTANTS_H
+#define STORE_PAGED_MUTANTS_H
+
+#include "store/internal.h"
+
+enum paged_mutant {
+    /* Checksums, parity and geometry */
+    PAGED_MUTANT_NO_CRC2,
+    PAGED_MUTANT_NO_PARITY,
+    PAGED_MUTANT_GEOMETRY_AT_ONCE,
+    PAGED_MUTANT_GEOMETRY_EARLY,
+    PAGED_MUTANT_WINDOW_UNHELD,
+    /* Look-ups and listings */
+    PAGED_MUTANT_STALE_CACHE,       /* a publication leaves cached entries as they were */
+    PAGED_MUTANT_LIST_HIDDEN,       /* a listing shows entries that were purged since */
+    PAGED_MUTANT_STALE_SUMMARY,     /* a write leaves the newest version of its chunk as it was */
+    PAGED_MUTANT_RUN_IGNORES_TREE,  /* only resident objects end an empty run */
+    PAGED_MUTANT_TRIM_NEWEST,       /* the newest tombstone of the tree goes too */
+    PAGED_MUTANT_SHARED_LANE,       /* T15: a listing takes all entries of its lanes */
+    PAGED_MUTANT_LOST_IS_ABSENT,    /* T12 */
+    PAGED_MUTANT_LOSS_IS_FORGOTTEN, /* T12: the catalog does not store unknown ranges */
+    PAGED_MUTANT_RESOLVE_ALL,       /* T12: one PG resolves a range for all */
+    PAGED_MUTANT_COUNT
+};
+
+static_assert(PAGED_MUTANT_COUNT <= 64, "one bit each");
+
+static inline bool paged_mutated(const struct store *s, enum paged_mutant m)
+{
+    return (s->config.paged_mutants >> m & 1) != 0;
+}
+
+#endif /* STORE_PAGED_MUTANTS_H */
