@@ -1,6 +1,7 @@
 #include "base/crc.h"
 
 #include <isa-l/crc.h>
+#include <isa-l/crc64.h>
 #if defined(__x86_64__) && defined(__GNUC__)
 #include <wmmintrin.h>
 #define HAS_CLMUL
@@ -17,6 +18,11 @@ static const uint64_t poly_ieee = 0xedb88320, poly_32c = 0x82f63b78, poly_nvme =
 uint32_t crc_ieee(uint32_t crc, const void *data, size_t len)
 {
     return crc32_gzip_refl(crc, data, len);
+}
+
+uint64_t crc_jones(uint64_t crc, const void *data, size_t len)
+{
+    return crc64_jones_refl(crc, data, len);
 }
 
 /* ---- CRC-64/NVME, which this version of ISA-L does not have ---- */

@@ -1,5 +1,5 @@
 /*
- * The CRCs that other people's protocols need, and the joining of CRCs. Our own checksum is in
+ * Further CRCs, mostly for other people's protocols, and the joining of CRCs. Our main checksum is in
  * crc32c.h. Start each with 0, and pass the last result to continue.
  */
 
@@ -14,6 +14,9 @@ uint32_t crc_ieee(uint32_t crc, const void *data, size_t len);
 
 /* CRC-64/NVME, of the NVM Command Set specification: of "123456789" 0xae8b14860a799888. */
 uint64_t crc_nvme(uint64_t crc, const void *data, size_t len);
+
+/* CRC-64/Jones, reflected, with all bits inverted before and after: the store's second checksum. */
+uint64_t crc_jones(uint64_t crc, const void *data, size_t len);
 
 /* The crc of some data followed by `len` other bytes, computed from the crc of each. Reads no data;
  * takes time that grows with the logarithm of len. */

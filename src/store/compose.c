@@ -209,7 +209,8 @@ static void draft_delta(struct draft *d, const struct object *o)
 
     d->is.count = end;
     if (first < end)
-        map_read(o->map, o->runs, first, end - first, d->is.slots + first, d->is.crcs + first);
+        map_read(o->map, o->runs, first, end - first, d->is.slots + first, d->is.crcs + first,
+                 d->is.crcs2 + first);
     if (o->deleted && (d->head.flags & RECORD_KEEP) == 0)
         d->head.flags |= RECORD_DELETED;
 }
@@ -259,6 +260,8 @@ static void draft_init(struct draft *d, const struct store *s, const struct obje
     d->head = (struct record_head){
         .kind = RECORD_DELTA,
         .flags = RECORD_KEEP,
+        .has_crcs2 =
+            map_has_crcs2(o->map) || (x->prepared != NULL && map_has_crcs2(x->prepared->map)),
         .id = o->id,
         .pg = object_pg(s, o),
         .shard = (uint8_t)o->shard,
@@ -297,6 +300,9 @@ static bool draft_names(const struct draft *d, bool prepared, uint32_t block, bo
     case RECORD_DELTA:
         return touched && (layout_slot(l, block) != 0 || (d->head.flags & RECORD_CLEAR) == 0);
     case RECORD_PURGE:
+    case RECORD_TAKE:
+    case RECORD_STABLE:
+    case RECORD_LOST:
     case RECORD_DROPS:
         break;
     }
@@ -345,16 +351,16 @@ static void draft_write_runs(struct draft *d, bool prepared, uint8_t *buf)
 /* Most copies: all blocks are settled, and their runs are those of the map. */
 static void draft_write_map(struct draft *d, const struct object *o, uint8_t *buf)
 {
-    const uint32_t *crcs = map_crcs(o->map, o->runs);
-
     d->head.runs_count = o->runs;
     d->head.crcs_count = o->blocks;
     for (uint32_t i = 0; i < o->runs; i++) {
         struct map_run run = map_run(o->map, i);
         record_run_put(buf, i, &(struct record_run){run.first, run.count, run.slot, true, false});
     }
-    for (uint32_t i = 0; i < o->blocks; i++)
-        record_crc_put(buf, &d->head, i, crcs[i]);
+    for (uint32_t i = 0; i < o->blocks; i++) {
+        record_crc_put(buf, &d->head, i, map_crc(o->map, o->runs, i));
+        record_crc2_put(buf, &d->head, i, map_crc2(o->map, o->runs, i));
+    }
 }
 
 static void draft_write_crcs(const struct draft *d, uint8_t *buf)
@@ -364,9 +370,11 @@ static void draft_write_crcs(const struct draft *d, uint8_t *buf)
     for (uint32_t i = 0; i < d->head.runs_count; i++) {
         struct record_run run;
         record_run_get(buf, i, &run);
-        const uint32_t *crcs = run.prepared ? d->changes.crcs : d->is.crcs;
-        for (uint32_t k = 0; run.slot != 0 && k < run.count; k++)
-            record_crc_put(buf, &d->head, n++, crcs[run.first + k]);
+        const struct layout *l = run.prepared ? &d->changes : &d->is;
+        for (uint32_t k = 0; run.slot != 0 && k < run.count; k++, n++) {
+            record_crc_put(buf, &d->head, n, l->crcs[run.first + k]);
+            record_crc2_put(buf, &d->head, n, l->crcs2[run.first + k]);
+        }
     }
     check(n == d->head.crcs_count);
 }
@@ -422,7 +430,7 @@ static uint32_t draft_write(struct draft *d, struct store *s, const struct work 
     record_head_encode(s->scratch, &d->head);
     if (both)
         record_prepared_put(s->scratch, &d->head, &d->prepared);
-    return record_size(d->head.runs_count, d->head.crcs_count, d->head.dedups_count, both);
+    return record_length(&d->head);
 }
 
 /* ---- Its place in the books ---- */

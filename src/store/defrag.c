@@ -188,7 +188,8 @@ static bool defrag_copy_is_intact(const struct defrag *d)
     for (uint32_t b = 0; b < d->to.count; b++) {
         const uint8_t *block = d->buf + (size_t)b * STORE_BLOCK;
         if (slot_is_real(d->to.slots[b]) &&
-            crc32c_block(d->id.image, d->id.object, b, block, STORE_BLOCK) != d->to.crcs[b])
+            (crc32c_block(d->id.image, d->id.object, b, block, STORE_BLOCK) != d->to.crcs[b] ||
+             !block_crc2_matches(block, d->to.crcs2[b])))
             return false;
     }
     return !d->is_unreadable;

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "base/check.h"
+#include "base/crc.h"
 #include "base/crc32c.h"
 #include "store/logdev.h"
 
@@ -11,6 +12,10 @@
 
 enum {
     SUPER_CRC_AT = STORE_BLOCK - 4,
+    SUPER_GROWN_AT = 392,
+    SUPER_CIPHER_AT = 2048, /* 1,024 bytes are reserved for a cipher and wrapped keys */
+    GROWTH_ZONE_PARTS = 50, /* one part of added space is a zone */
+    RECORD_HAS_CRCS2 = 128,
     BLOCK_CRC_AT = BLOCK_HEADER - 4,
     PIECE_FIRST = 1,
     PIECE_LAST = 2,
@@ -25,13 +30,42 @@ enum {
 #define RUN_SETTLED  ((uint64_t)1 << 63)
 
 static_assert(104 + STORE_LOGDEV_PATH_MAX == 360, "the claimant follows the path");
+static_assert(SUPER_GROWN_AT + 8 * SUPER_GROWTHS_MAX <= SUPER_CIPHER_AT, "the sizes fit");
 static_assert(BLOCK_CRC_AT + 4 == BLOCK_HEADER, "the crc ends the header");
-static_assert(PIECE_HEADER + 8 + 8 * RECORD_DROPS_MAX <= BLOCK_PAYLOAD, "drops fit into a block");
+static_assert(PIECE_HEADER + 8 + 8 * RECORD_DROPS_MAX <= PAGED_BLOCK_PAYLOAD,
+              "drops fit into a block");
 static_assert(RECORD_HEADER % 8 == 0 && RECORD_RUN % 8 == 0 && RECORD_DEDUP % 8 == 0, "aligned");
 
 static bool block_is_zero(const uint8_t block[STORE_BLOCK])
 {
     return get_u64(block) == 0 && memcmp(block, block + 8, STORE_BLOCK - 8) == 0;
+}
+
+uint32_t block_crc2(const void *data)
+{
+    const uint32_t crc = (uint32_t)crc_jones(0, data, STORE_BLOCK);
+
+    return crc != 0 ? crc : 1;
+}
+
+void tree_address_put(uint8_t *at, const struct tree_address *a)
+{
+    put_u32(at, (uint32_t)a->slot);
+    put_u16(at + 4, (uint16_t)(a->slot >> 32));
+    put_u32(at + 6, a->crc);
+    put_u32(at + 10, a->crc2);
+    put_u32(at + 14, (uint32_t)a->mirror);
+    put_u16(at + 18, (uint16_t)(a->mirror >> 32));
+}
+
+struct tree_address tree_address_get(const uint8_t *at)
+{
+    return (struct tree_address){
+        .slot = get_u32(at) | (uint64_t)get_u16(at + 4) << 32,
+        .crc = get_u32(at + 6),
+        .crc2 = get_u32(at + 10),
+        .mirror = get_u32(at + 14) | (uint64_t)get_u16(at + 18) << 32,
+    };
 }
 
 /* ---- Superblock ---- */
@@ -42,11 +76,104 @@ uint64_t superblock_place(uint64_t blocks, uint32_t i)
     return i == 0 ? 0 : i == 1 ? blocks / 2 : blocks - 1;
 }
 
+static uint32_t range_add(struct slot_range *out, uint32_t count, uint64_t first, uint64_t blocks)
+{
+    if (blocks > 0)
+        out[count++] = (struct slot_range){first, blocks};
+    return count;
+}
+
+/* A stretch of the ring's area, which may wrap around. */
+static uint32_t range_add_of_area(struct slot_range *out, uint32_t count,
+                                  const struct superblock *sb, uint64_t offset, uint64_t blocks)
+{
+    const uint64_t wrapped = offset + blocks > ring_area(sb) ? offset + blocks - ring_area(sb) : 0;
+
+    count = range_add(out, count, sb->ring_first, wrapped);
+    return range_add(out, count, sb->ring_first + offset, blocks - wrapped);
+}
+
+static uint64_t superblock_grown_to(const struct superblock *sb, uint32_t growth)
+{
+    return growth + 1 < sb->growths ? sb->grown_from[growth + 1] : sb->blocks;
+}
+
+uint32_t superblock_reserved(const struct superblock *sb, struct slot_range out[SUPER_RANGES_MAX])
+{
+    uint32_t count = range_add(out, 0, 0, sb->ring_first);
+
+    count = range_add_of_area(out, count, sb, sb->window_first, sb->ring_blocks);
+    for (uint32_t i = 1; i < SUPER_COPIES; i++)
+        count = range_add(out, count, superblock_place(superblock_formatted(sb), i), 1);
+    for (uint32_t i = 0; i < sb->growths; i++)
+        count = range_add(out, count, superblock_grown_to(sb, i) - 1, 1);
+    return count;
+}
+
+uint32_t superblock_zones(const struct superblock *sb, struct slot_range out[SUPER_RANGES_MAX])
+{
+    const uint64_t window_end = (sb->window_first + sb->ring_blocks) % ring_area(sb);
+    uint32_t count = range_add_of_area(out, 0, sb, window_end, sb->ring_spare);
+
+    for (uint32_t i = 0; i < sb->growths; i++) {
+        const uint64_t added = superblock_grown_to(sb, i) - sb->grown_from[i];
+        count = range_add(out, count, sb->grown_from[i], added / GROWTH_ZONE_PARTS);
+    }
+    return count;
+}
+
+bool superblock_window_is_valid(const struct superblock *sb)
+{
+    const uint64_t before_wrap = ring_area(sb) - sb->window_first;
+
+    if (sb->ring_blocks < RING_BLOCKS_MIN || sb->ring_blocks > ring_area(sb) ||
+        sb->window_first >= ring_area(sb) || sb->window_shift >= sb->ring_blocks)
+        return false;
+    return before_wrap >= sb->ring_blocks ||
+           (before_wrap >= RING_PART_MIN && sb->ring_blocks - before_wrap >= RING_PART_MIN);
+}
+
+/* The older fields keep the values that the disk was formatted with. */
+static void superblock_encode_geometry(const struct superblock *sb, uint8_t block[STORE_BLOCK])
+{
+    put_u32(block + 364, sb->growths);
+    put_u64(block + 368, sb->window_first);
+    put_u64(block + 376, sb->ring_blocks);
+    put_u64(block + 384, sb->window_shift);
+    for (uint32_t i = 0; i < sb->growths; i++)
+        put_u64(block + SUPER_GROWN_AT + (size_t)8 * i, superblock_grown_to(sb, i));
+}
+
+static int superblock_decode_geometry(const uint8_t block[STORE_BLOCK], struct superblock *sb)
+{
+    const uint64_t area = sb->ring_blocks;
+    const uint32_t growths = get_u32(block + 364);
+
+    if (get_u32(block + SUPER_CIPHER_AT) != 0)
+        return -ENOTSUP;
+    sb->window_first = get_u64(block + 368);
+    sb->ring_blocks = get_u64(block + 376);
+    sb->window_shift = get_u64(block + 384);
+    sb->ring_spare = area - sb->ring_blocks;
+    if (growths > SUPER_GROWTHS_MAX || !superblock_window_is_valid(sb))
+        return -EINVAL;
+    while (sb->growths < growths) {
+        const uint64_t blocks = get_u64(block + SUPER_GROWN_AT + (size_t)8 * sb->growths);
+        if (blocks <= sb->blocks || blocks > STORE_SLOTS_MAX)
+            return -EINVAL;
+        sb->grown_from[sb->growths++] = sb->blocks;
+        sb->blocks = blocks;
+    }
+    return 0;
+}
+
 /* The lowest that can say it, so that older programs read what they can. */
 static uint32_t superblock_version(const struct superblock *sb)
 {
-    if (sb->ring_first != 1)
+    if (sb->is_paged)
         return SUPER_VERSION;
+    if (sb->ring_first != 1)
+        return SUPER_VERSION_SELF;
     return sb->logdev_nonce != 0 ? SUPER_VERSION_LOGDEV : SUPER_VERSION_FIRST;
 }
 
@@ -60,15 +187,17 @@ void superblock_encode(const struct superblock *sb, uint8_t block[STORE_BLOCK])
     memcpy(block + 32, sb->uuid, 16);
     put_u32(block + 48, sb->osd);
     put_u32(block + 52, sb->object_size);
-    put_u64(block + 56, sb->blocks);
+    put_u64(block + 56, superblock_formatted(sb));
     put_u64(block + 64, sb->ring_first);
-    put_u64(block + 72, sb->ring_blocks);
+    put_u64(block + 72, ring_area(sb));
     put_u64(block + 80, sb->nonce);
     put_u32(block + 88, sb->boot);
     put_u32(block + 92, sb->logdev_mark);
     put_u64(block + 96, sb->logdev_nonce);
     memcpy(block + 104, sb->logdev, strlen(sb->logdev));
     put_u32(block + 360, sb->claimant);
+    if (sb->is_paged)
+        superblock_encode_geometry(sb, block);
     put_u32(block + SUPER_CRC_AT, crc32c(0, block, SUPER_CRC_AT));
 }
 
@@ -92,6 +221,7 @@ int superblock_decode(const uint8_t block[STORE_BLOCK], struct superblock *out)
         .nonce = get_u64(block + 80),
         .boot = get_u32(block + 88),
         .claimant = get_u32(block + 360),
+        .is_paged = get_u32(block + 8) == SUPER_VERSION,
     };
     memcpy(out->cluster, block + 16, 16);
     memcpy(out->uuid, block + 32, 16);
@@ -109,7 +239,7 @@ int superblock_decode(const uint8_t block[STORE_BLOCK], struct superblock *out)
         out->ring_first + out->ring_blocks > out->blocks / 2 || out->object_size == 0 ||
         out->object_size > STORE_OBJECT_MAX || out->object_size % STORE_BLOCK != 0)
         return -EINVAL;
-    return 0;
+    return out->is_paged ? superblock_decode_geometry(block, out) : 0;
 }
 
 void superblock_doubt(const uint8_t block[STORE_BLOCK], struct block_doubt *out)
@@ -133,13 +263,42 @@ static uint32_t block_crc(const uint8_t block[STORE_BLOCK])
     return crc32c(crc, block + BLOCK_HEADER, BLOCK_PAYLOAD);
 }
 
+static void block_encode_paged(uint8_t block[STORE_BLOCK], const struct block_head *h)
+{
+    put_u32(block + 4, BLOCK_VERSION);
+    put_u32(block + 80, h->flags);
+    put_u64(block + 88, h->cut);
+    tree_address_put(block + 96, &h->checkpoint);
+    put_u32(block + 116, h->group_index);
+    put_u64(block + 120, h->published);
+}
+
+static int block_decode_paged(const uint8_t block[STORE_BLOCK], struct block_head *h)
+{
+    h->flags = get_u32(block + 80);
+    h->cut = get_u64(block + 88);
+    h->checkpoint = tree_address_get(block + 96);
+    h->group_index = get_u32(block + 116);
+    h->published = get_u64(block + 120);
+    if (h->cut > h->seq || h->published > h->seq || h->group_index > PARITY_GROUP_MAX ||
+        h->group_index >= h->seq)
+        return -EINVAL;
+    if (h->flags == BLOCK_PARITY)
+        return h->used == 0 && h->group_index > 0 ? 0 : -EINVAL;
+    return (h->flags & ~(uint32_t)(BLOCK_COPIES | BLOCK_CONTINUES)) == 0 ? 0 : -EINVAL;
+}
+
 void block_seal(uint8_t block[STORE_BLOCK], struct block_head *h)
 {
-    check(h->used <= BLOCK_PAYLOAD && h->tail <= h->seq && h->durable < h->seq);
+    const uint32_t end = block_header(h->is_paged) + h->used;
 
-    memset(block + BLOCK_HEADER + h->used, 0, BLOCK_PAYLOAD - h->used);
+    check(h->used <= block_payload(h->is_paged) && h->tail <= h->seq && h->durable < h->seq);
+    check(h->cut <= h->seq && h->published <= h->seq);
+
+    if (h->flags != BLOCK_PARITY)
+        memset(block + end, 0, STORE_BLOCK - end);
     put_u32(block, BLOCK_MAGIC);
-    put_u32(block + 4, h->zeros ? BLOCK_VERSION : BLOCK_VERSION_FIRST);
+    put_u32(block + 4, h->zeros ? BLOCK_VERSION_ZEROS : BLOCK_VERSION_FIRST);
     put_u64(block + 8, h->nonce);
     put_u64(block + 16, h->seq);
     put_u32(block + 24, h->boot);
@@ -152,6 +311,8 @@ void block_seal(uint8_t block[STORE_BLOCK], struct block_head *h)
     put_u32(block + 72, h->scrub_since);
     put_u32(block + 76, h->used);
     put_u32(block + 80, 0);
+    if (h->is_paged)
+        block_encode_paged(block, h);
     h->crc = block_crc(block);
     put_u32(block + BLOCK_CRC_AT, h->crc);
 }
@@ -177,13 +338,15 @@ int block_open(const uint8_t block[STORE_BLOCK], uint64_t nonce, struct block_he
         .scrub_since = get_u32(block + 72),
         .used = get_u32(block + 76),
         .crc = get_u32(block + BLOCK_CRC_AT),
-        .zeros = get_u32(block + 4) == BLOCK_VERSION,
+        .zeros = get_u32(block + 4) >= BLOCK_VERSION_ZEROS,
+        .is_paged = get_u32(block + 4) == BLOCK_VERSION,
     };
     if (get_u32(block + 4) < BLOCK_VERSION_FIRST || out->seq == 0 || out->tail == 0 ||
-        out->tail > out->seq || out->durable >= out->seq || out->used > BLOCK_PAYLOAD ||
-        out->used % PIECE_ALIGN != 0 || (out->seq | out->mark | out->record) >= BLOCK_NUMBERS_MAX)
+        out->tail > out->seq || out->durable >= out->seq ||
+        out->used > block_payload(out->is_paged) || out->used % PIECE_ALIGN != 0 ||
+        (out->seq | out->mark | out->record) >= BLOCK_NUMBERS_MAX)
         return -EINVAL;
-    return 0;
+    return out->is_paged ? block_decode_paged(block, out) : 0;
 }
 
 void block_doubt(const uint8_t block[STORE_BLOCK], struct block_doubt *out)
@@ -201,10 +364,10 @@ void block_doubt(const uint8_t block[STORE_BLOCK], struct block_doubt *out)
 
 void piece_put(uint8_t block[STORE_BLOCK], struct block_head *h, const struct piece *p)
 {
-    uint8_t *at = block + BLOCK_HEADER + h->used;
+    uint8_t *at = block + block_header(h->is_paged) + h->used;
     uint32_t space = piece_space(p->len);
 
-    check(p->len > 0 && p->len <= BLOCK_ROOM && h->used + space <= BLOCK_PAYLOAD);
+    check(p->len > 0 && p->len <= BLOCK_ROOM && h->used + space <= block_payload(h->is_paged));
     check(p->offset + p->len <= p->total && (p->offset == 0 || h->used == 0));
 
     put_u32(at, p->total);
@@ -230,7 +393,7 @@ int piece_next(const uint8_t block[STORE_BLOCK], const struct block_head *h, str
     if (h->used - at->offset < PIECE_HEADER)
         return -EBADMSG;
 
-    const uint8_t *p = block + BLOCK_HEADER + at->offset;
+    const uint8_t *p = block + block_header(h->is_paged) + at->offset;
     uint32_t flags = get_u16(p + 6);
     *out = (struct piece){
         .seq = h->record + at->index,
@@ -258,7 +421,7 @@ void record_head_encode(uint8_t *buf, const struct record_head *h)
     check(h->dedups_count <= RECORD_DEDUPS_MAX);
 
     buf[0] = (uint8_t)h->kind;
-    buf[1] = (uint8_t)h->flags;
+    buf[1] = (uint8_t)(h->flags | (h->has_crcs2 ? RECORD_HAS_CRCS2 : 0u));
     put_u16(buf + 2, (uint16_t)h->runs_count);
     put_u16(buf + 4, (uint16_t)h->crcs_count);
     put_u16(buf + 6, (uint16_t)h->dedups_count);
@@ -266,8 +429,10 @@ void record_head_encode(uint8_t *buf, const struct record_head *h)
     put_u64(buf + 16, h->id.object);
     put_u64(buf + 24, h->pg | (uint64_t)h->shard << 24);
     put_u64(buf + 32, h->version);
-    if (h->crcs_count % 2 != 0)
-        put_u32(buf + record_crcs_at(h) + h->crcs_count * RECORD_CRC, 0);
+    if (h->crcs_count % 2 != 0) {
+        record_crc_put(buf, h, h->crcs_count, 0);
+        record_crc2_put(buf, h, h->crcs_count, 0);
+    }
 }
 
 static_assert(RECORD_DEDUPS_MAX <= UINT16_MAX, "the count has 16 bits");
@@ -280,7 +445,7 @@ static bool record_slots_ok(const struct record_head *h, const struct record_run
         return run->settled &&
                (h->shard != 0 || (!run->prepared && (h->flags & RECORD_PREPARE) == 0));
     if (run->slot != 0)
-        return run->slot + run->count <= blocks;
+        return run->slot + run->count <= blocks && (run->settled || h->kind != RECORD_TAKE);
     return (h->kind == RECORD_DELTA || run->prepared) && !run->settled;
 }
 
@@ -329,7 +494,11 @@ static bool record_flags_ok(const struct record_head *h)
         return step == 0 || (h->flags & RECORD_KEEP) == 0;
     case RECORD_PURGE:
         return h->flags == 0;
+    case RECORD_TAKE:
+        return (h->flags & ~(uint32_t)RECORD_DELETED) == 0 && h->dedups_count == 0;
     case RECORD_DROPS:
+    case RECORD_STABLE:
+    case RECORD_LOST:
         break;
     }
     return false;
@@ -345,12 +514,13 @@ static bool record_prepared_ok(const uint8_t *buf, const struct record_head *h)
 
 int record_decode(const uint8_t *buf, uint32_t len, uint64_t blocks, struct record_head *out)
 {
-    if (len < RECORD_HEADER || buf[0] < RECORD_FULL || buf[0] > RECORD_PURGE)
+    if (len < RECORD_HEADER || buf[0] < RECORD_FULL || buf[0] > RECORD_TAKE)
         return -EBADMSG;
 
     *out = (struct record_head){
         .kind = (enum record_kind)buf[0],
-        .flags = buf[1],
+        .flags = buf[1] & ~(uint32_t)RECORD_HAS_CRCS2,
+        .has_crcs2 = (buf[1] & RECORD_HAS_CRCS2) != 0,
         .runs_count = get_u16(buf + 2),
         .crcs_count = get_u16(buf + 4),
         .dedups_count = get_u16(buf + 6),
@@ -359,11 +529,9 @@ int record_decode(const uint8_t *buf, uint32_t len, uint64_t blocks, struct reco
         .shard = buf[24 + 3],
         .version = get_u64(buf + 32),
     };
-    bool both = (out->flags & RECORD_BOTH) != 0;
     if (!record_flags_ok(out) || out->shard > STORE_SHARD_MAX ||
         out->runs_count > RECORD_RUNS_MAX || out->crcs_count > RECORD_RUNS_MAX ||
-        out->dedups_count > RECORD_DEDUPS_MAX ||
-        len != record_size(out->runs_count, out->crcs_count, out->dedups_count, both) ||
+        out->dedups_count > RECORD_DEDUPS_MAX || len != record_length(out) ||
         (out->kind == RECORD_PURGE && len != RECORD_HEADER) || !record_runs_ok(buf, out, blocks) ||
         !record_prepared_ok(buf, out))
         return -EBADMSG;
@@ -483,4 +651,52 @@ int drops_decode(const uint8_t *buf, uint32_t len)
 uint64_t drops_get(const uint8_t *buf, uint32_t i)
 {
     return get_u64(buf + drops_size(i));
+}
+
+void stable_encode(uint8_t *buf, uint64_t history, const struct stable_pair *pairs, uint32_t count)
+{
+    check(count <= RECORD_STABLE_MAX);
+    put_u32(buf, RECORD_STABLE);
+    put_u32(buf + 4, count);
+    put_u64(buf + 8, history);
+    for (uint32_t i = 0; i < count; i++) {
+        put_u64(buf + stable_size(i), pairs[i].pg);
+        put_u64(buf + stable_size(i) + 8, pairs[i].version);
+    }
+}
+
+int stable_decode(const uint8_t *buf, uint32_t len, uint64_t *history)
+{
+    if (len < stable_size(0) || get_u32(buf) != RECORD_STABLE)
+        return -EBADMSG;
+
+    const uint32_t count = get_u32(buf + 4);
+    if (count > RECORD_STABLE_MAX || len != stable_size(count))
+        return -EBADMSG;
+    *history = get_u64(buf + 8);
+    return (int)count;
+}
+
+struct stable_pair stable_get(const uint8_t *buf, uint32_t i)
+{
+    return (struct stable_pair){get_u64(buf + stable_size(i)), get_u64(buf + stable_size(i) + 8)};
+}
+
+uint32_t lost_encode(uint8_t *buf, const struct record_lost *lost)
+{
+    check(lost->row_len > 0 && lost->row_len <= RECORD_LOST_ROW_MAX);
+    put_u32(buf, RECORD_LOST);
+    tree_address_put(buf + 4, &lost->page);
+    memcpy(buf + RECORD_LOST_HEADER, lost->row, lost->row_len);
+    return RECORD_LOST_HEADER + lost->row_len;
+}
+
+int lost_decode(const uint8_t *buf, uint32_t len, struct record_lost *out)
+{
+    if (len <= RECORD_LOST_HEADER || len > RECORD_LOST_HEADER + RECORD_LOST_ROW_MAX ||
+        get_u32(buf) != RECORD_LOST)
+        return -EBADMSG;
+    *out = (struct record_lost){tree_address_get(buf + 4), buf + RECORD_LOST_HEADER,
+                                len - RECORD_LOST_HEADER};
+    return 0;
 }

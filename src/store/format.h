@@ -18,17 +18,28 @@ enum {
     SUPER_COPIES = 3,
     SUPER_VERSION_FIRST = 2,
     SUPER_VERSION_LOGDEV = 3, /* of a store with a log device */
-    SUPER_VERSION = 4,        /* … with room for one before its ring */
+    SUPER_VERSION_SELF = 4,   /* … with room for one before its ring */
+    SUPER_VERSION = 5,        /* of a paged store */
+    SUPER_GROWTHS_MAX = 128,
+    SUPER_RANGES_MAX = SUPER_GROWTHS_MAX + SUPER_COPIES + 2,
 
     RING_BLOCKS_MIN = STORE_LOG_BLOCKS_MIN,
+    RING_PART_MIN = 72, /* blocks on either side, where a window wraps around its area */
     BLOCK_VERSION_FIRST = 2,
-    BLOCK_VERSION = 3, /* of blocks that have runs of zeros, or follow such a block */
+    BLOCK_VERSION_ZEROS = 3, /* of blocks that have runs of zeros, or follow such a block */
+    BLOCK_VERSION = 4,       /* of a paged store */
     BLOCK_HEADER = 88,
     BLOCK_PAYLOAD = STORE_BLOCK - BLOCK_HEADER,
     PIECE_HEADER = 8,
     PIECE_ALIGN = 8,
     /* A block that holds one piece holds this much of a record. */
     BLOCK_ROOM = BLOCK_PAYLOAD - PIECE_HEADER,
+    /* A block of a paged store ends early, so that a parity block has space for its own header. */
+    PAGED_BLOCK_HEADER = 128,
+    PARITY_BYTES = STORE_BLOCK - PAGED_BLOCK_HEADER,
+    PAGED_BLOCK_PAYLOAD = PARITY_BYTES - PAGED_BLOCK_HEADER,
+    PAGED_BLOCK_ROOM = PAGED_BLOCK_PAYLOAD - PIECE_HEADER,
+    PARITY_GROUP_MAX = 128, /* blocks that one parity block covers */
 
     RECORD_HEADER = 40,
     RECORD_RUN = 8,
@@ -38,7 +49,7 @@ enum {
     RECORD_DEDUPS_MAX = 8192,
     RECORD_DROPS_MAX = 256,                 /* so that a list of drops never leaves its block */
     RECORD_RUNS_MAX = 2 * STORE_BLOCKS_MAX, /* committed and prepared */
-    RECORD_BYTES_MAX = RECORD_HEADER + RECORD_RUNS_MAX * (RECORD_RUN + RECORD_CRC) +
+    RECORD_BYTES_MAX = RECORD_HEADER + RECORD_RUNS_MAX * (RECORD_RUN + 2 * RECORD_CRC) +
                        RECORD_DEDUPS_MAX * RECORD_DEDUP + RECORD_PREPARED,
 };
 
@@ -64,6 +75,25 @@ static inline uint64_t slot_step(uint64_t slot)
     return slot_is_real(slot);
 }
 
+/* The second checksum of a block: the low half of its CRC-64/Jones. Never 0, which means none. */
+uint32_t block_crc2(const void *data);
+
+static inline bool block_crc2_matches(const void *data, uint32_t crc2)
+{
+    return crc2 == 0 || block_crc2(data) == crc2;
+}
+
+/* Where a page is, and its checksums. Slot 0: no page, or no mirror. */
+struct tree_address {
+    uint64_t slot, mirror;
+    uint32_t crc, crc2;
+};
+
+enum { TREE_ADDRESS_BYTES = 20 };
+
+void tree_address_put(uint8_t *at, const struct tree_address *a);
+struct tree_address tree_address_get(const uint8_t *at);
+
 /* ---- Superblock ---- */
 
 struct superblock {
@@ -80,7 +110,63 @@ struct superblock {
     uint32_t logdev_mark;  /* J5 (logdev.h) */
     uint32_t claimant;     /* the node that last took the disk over (claim.h); 0: none */
     char logdev[STORE_LOGDEV_PATH_MAX];
+
+    /*
+     * The rest is zero unless the store is paged. Its ring is a window of `ring_blocks` in an area
+     * that begins at `ring_first`, and may wrap around the end of that area.
+     */
+    uint64_t ring_spare;   /* blocks of the area outside the window */
+    uint64_t window_first; /* offset of the window in the area */
+    uint64_t
+        window_shift; /* ring block n is at offset (n + window_shift) % ring_blocks of the window */
+    uint64_t grown_from[SUPER_GROWTHS_MAX]; /* earlier values of `blocks`, rising */
+    uint32_t growths;
+    bool is_paged;
 };
+
+/* The size at formatting, which fixes the places of the three superblocks. */
+static inline uint64_t superblock_formatted(const struct superblock *sb)
+{
+    return sb->growths > 0 ? sb->grown_from[0] : sb->blocks;
+}
+
+static inline uint64_t ring_area(const struct superblock *sb)
+{
+    return sb->ring_blocks + sb->ring_spare;
+}
+
+static inline uint64_t ring_window_offset(const struct superblock *sb, uint64_t n)
+{
+    return (n + sb->window_shift) % sb->ring_blocks;
+}
+
+/* The device block of ring block `n`, or of place `n`. */
+static inline uint64_t ring_slot(const struct superblock *sb, uint64_t n)
+{
+    const uint64_t offset = sb->window_first + ring_window_offset(sb, n);
+
+    return sb->ring_first + (offset < ring_area(sb) ? offset : offset - ring_area(sb));
+}
+
+/* How many ring blocks from `n` on are adjacent on the device. Up to RING_PART_MIN blocks never
+ * take more than two transfers. */
+static inline uint64_t ring_contiguous(const struct superblock *sb, uint64_t n)
+{
+    const uint64_t in_window = sb->ring_blocks - ring_window_offset(sb, n);
+    const uint64_t in_area = sb->ring_first + ring_area(sb) - ring_slot(sb, n);
+
+    return in_window < in_area ? in_window : in_area;
+}
+
+struct slot_range {
+    uint64_t first, count;
+};
+
+/* Both return the number of ranges, which rise and are not empty. Reserved blocks are not slots:
+ * superblocks, the ring, and the disk's own log device. Zones are slots that pages prefer. */
+uint32_t superblock_reserved(const struct superblock *sb, struct slot_range out[SUPER_RANGES_MAX]);
+uint32_t superblock_zones(const struct superblock *sb, struct slot_range out[SUPER_RANGES_MAX]);
+bool superblock_window_is_valid(const struct superblock *sb);
 
 /* Where copy `i` lies on a device of `blocks` blocks. */
 uint64_t superblock_place(uint64_t blocks, uint32_t i);
@@ -104,6 +190,12 @@ void block_doubt(const uint8_t block[STORE_BLOCK], struct block_doubt *out); /* 
 /* Numbers of blocks and records are smaller than this; no store lives long enough to reach it. */
 #define BLOCK_NUMBERS_MAX ((uint64_t)1 << 63)
 
+enum block_flags {
+    BLOCK_PARITY = 1,    /* no pieces, but the XOR of its group (parity.h) */
+    BLOCK_COPIES = 2,    /* its batch has only copies (T9) */
+    BLOCK_CONTINUES = 4, /* the next block belongs to the same batch */
+};
+
 struct block_head {
     uint64_t nonce;
     uint64_t seq;         /* 1, 2, …: lies at place seq % ring_blocks */
@@ -118,7 +210,30 @@ struct block_head {
     uint32_t used;        /* bytes of payload */
     uint32_t crc;         /* set by block_seal() */
     bool zeros;           /* version 3: from the tail to here, records may have runs of zeros */
+
+    bool
+        is_paged; /* version 4, which implies `zeros` and has the rest. Set it before piece_put(). */
+    uint32_t flags;
+    uint32_t group_index; /* blocks of its parity group before it */
+    uint64_t cut;         /* of the running checkpoint (T3); 0: none */
+    uint64_t published;   /* the first block that named `checkpoint` (T6) */
+    struct tree_address checkpoint;
 };
+
+static inline uint32_t block_header(bool is_paged)
+{
+    return is_paged ? PAGED_BLOCK_HEADER : BLOCK_HEADER;
+}
+
+static inline uint32_t block_payload(bool is_paged)
+{
+    return is_paged ? PAGED_BLOCK_PAYLOAD : BLOCK_PAYLOAD;
+}
+
+static inline uint32_t block_room(bool is_paged)
+{
+    return block_payload(is_paged) - PIECE_HEADER;
+}
 
 /* Complete the block: the payload lies in place, the header is written, the crc computed. */
 void block_seal(uint8_t block[STORE_BLOCK], struct block_head *h);
@@ -154,11 +269,20 @@ int piece_next(const uint8_t block[STORE_BLOCK], const struct block_head *h, str
 /* ---- Record ---- */
 
 enum record_kind {
-    RECORD_FULL = 1,  /* the object is exactly this */
-    RECORD_DELTA = 2, /* on top of what it was */
-    RECORD_PURGE = 3, /* it is forgotten */
-    RECORD_DROPS = 4, /* these records do not count (S3) */
+    RECORD_FULL = 1,   /* the object is exactly this */
+    RECORD_DELTA = 2,  /* on top of what it was */
+    RECORD_PURGE = 3,  /* it is forgotten */
+    RECORD_DROPS = 4,  /* these records do not count (S3) */
+    RECORD_TAKE = 5,   /* as FULL, all settled: the object leaves the tree in this state (T1) */
+    RECORD_STABLE = 6, /* stable versions of PGs */
+    RECORD_LOST = 7,   /* a key range has become unknown, or is resolved (T12) */
 };
+
+/* Of a whole record, before it is decoded: it may be none of the above. */
+static inline enum record_kind record_kind_of(const uint8_t *buf)
+{
+    return (enum record_kind)buf[0];
+}
 
 enum record_flags {
     RECORD_DELETED = 1, /* a tombstone */
@@ -195,6 +319,7 @@ struct record_head {
     uint32_t crcs_count;
     uint32_t dedups_count; /* DROPS: sequence numbers */
     bool has_zeros;        /* found by record_decode() */
+    bool has_crcs2;        /* second checksums follow the crcs; stored as flag 128 */
     struct store_id id;
     uint64_t pg;
     uint8_t shard; /* lies in bits 24 to 31 of the PG, which no number of a PG has */
@@ -208,13 +333,14 @@ struct record_prepared {
     bool deleted; /* … and the object a tombstone */
 };
 
+/* Without second checksums. */
 static inline uint32_t record_size(uint32_t runs, uint32_t crcs, uint32_t dedups, bool both)
 {
     return RECORD_HEADER + runs * RECORD_RUN + (crcs + crcs % 2) * RECORD_CRC +
            dedups * RECORD_DEDUP + (both ? (uint32_t)RECORD_PREPARED : 0);
 }
 
-/* The sections of a record of this head in a buffer of record_size(): to write, or to read. */
+/* The sections of a record of this head in a buffer of record_length(): to write, or to read. */
 void record_head_encode(uint8_t *buf, const struct record_head *h);
 /* Checks everything but what a slot number may be. `blocks`: of the device. */
 int record_decode(const uint8_t *buf, uint32_t len, uint64_t blocks, struct record_head *out);
@@ -229,14 +355,42 @@ static inline uint32_t record_crcs_at(const struct record_head *h)
     return RECORD_HEADER + h->runs_count * RECORD_RUN;
 }
 
+static inline uint32_t record_crcs_size(const struct record_head *h)
+{
+    return (h->crcs_count + h->crcs_count % 2) * RECORD_CRC;
+}
+
+static inline uint32_t record_crcs2_at(const struct record_head *h)
+{
+    return record_crcs_at(h) + record_crcs_size(h);
+}
+
 static inline uint32_t record_dedups_at(const struct record_head *h)
 {
-    return record_size(h->runs_count, h->crcs_count, 0, false);
+    return record_crcs_at(h) + (record_crcs_size(h) << h->has_crcs2);
 }
 
 static inline uint32_t record_prepared_at(const struct record_head *h)
 {
-    return record_size(h->runs_count, h->crcs_count, h->dedups_count, false);
+    return record_dedups_at(h) + h->dedups_count * RECORD_DEDUP;
+}
+
+static inline uint32_t record_length(const struct record_head *h)
+{
+    return record_prepared_at(h) + ((h->flags & RECORD_BOTH) != 0 ? (uint32_t)RECORD_PREPARED : 0);
+}
+
+/* Without `has_crcs2`, these store nothing and return 0. */
+static inline void record_crc2_put(uint8_t *buf, const struct record_head *h, uint32_t i,
+                                   uint32_t crc2)
+{
+    if (h->has_crcs2)
+        put_u32(buf + record_crcs2_at(h) + (size_t)i * RECORD_CRC, crc2);
+}
+
+static inline uint32_t record_crc2_get(const uint8_t *buf, const struct record_head *h, uint32_t i)
+{
+    return h->has_crcs2 ? get_u32(buf + record_crcs2_at(h) + (size_t)i * RECORD_CRC) : 0;
 }
 
 void record_run_put(uint8_t *buf, uint32_t i, const struct record_run *run);
@@ -269,5 +423,33 @@ void drops_encode(uint8_t *buf, const uint64_t *seqs, uint32_t count);
 /* How many; -EBADMSG. */
 int drops_decode(const uint8_t *buf, uint32_t len);
 uint64_t drops_get(const uint8_t *buf, uint32_t i);
+
+/* STABLE: kind, count, history, and that many pairs. */
+struct stable_pair {
+    uint64_t pg, version;
+};
+
+enum { RECORD_STABLE_MAX = 224 }; /* pairs, so that the record is shorter than a block */
+
+static inline uint32_t stable_size(uint32_t count)
+{
+    return 16 + 16 * count;
+}
+void stable_encode(uint8_t *buf, uint64_t history, const struct stable_pair *pairs, uint32_t count);
+/* The number of pairs, or -EBADMSG. */
+int stable_decode(const uint8_t *buf, uint32_t len, uint64_t *history);
+struct stable_pair stable_get(const uint8_t *buf, uint32_t i);
+
+/* LOST: kind, a page's address, and a row of the catalog, which validates it. */
+struct record_lost {
+    struct tree_address page;
+    const uint8_t *row; /* key and value */
+    uint32_t row_len;
+};
+
+enum { RECORD_LOST_HEADER = 4 + TREE_ADDRESS_BYTES, RECORD_LOST_ROW_MAX = 128 };
+
+uint32_t lost_encode(uint8_t *buf, const struct record_lost *lost);         /* returns the length */
+int lost_decode(const uint8_t *buf, uint32_t len, struct record_lost *out); /* 0 or -EBADMSG */
 
 #endif /* STORE_FORMAT_H */

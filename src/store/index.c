@@ -508,9 +508,9 @@ void object_write(struct store *s, struct object *o, const struct layout *l)
 {
     uint32_t runs = o->runs, blocks = o->blocks, slots = object_slots(o);
 
-    s->maps_bytes -= map_bytes(runs, blocks);
+    s->maps_bytes -= map_bytes(o->map, runs, blocks);
     o->map = map_pack(o->map, &runs, &blocks, l);
-    s->maps_bytes += map_bytes(runs, blocks);
+    s->maps_bytes += map_bytes(o->map, runs, blocks);
     o->runs = runs & 0x1ff;
     o->blocks = blocks & 0x1ff;
     slots_count(s, o->id.image, slots, object_slots(o));
@@ -530,7 +530,7 @@ void prepared_read(const struct object *o, const struct prepared *p, struct layo
     uint32_t end = out->count > changes.count ? out->count : changes.count;
     for (uint32_t b = 0; b < end; b++) {
         if (p->clear || bitmap_has(p->touched, b))
-            layout_set(out, b, layout_slot(&changes, b), changes.crcs[b]);
+            layout_set(out, b, layout_slot(&changes, b), changes.crcs[b], changes.crcs2[b]);
     }
 }
 
@@ -551,7 +551,7 @@ struct prepared *prepared_make(struct store *s, struct object *o, uint64_t versi
     for (uint32_t i = 0; i < COUNT_OF(p->touched); i++)
         p->touched_count += touched[i] != 0 ? (uint32_t)__builtin_popcountll(touched[i]) : 0;
     p->map = map_pack(NULL, &p->runs, &p->blocks, changes);
-    s->maps_bytes += map_bytes(p->runs, p->blocks) + sizeof(*p);
+    s->maps_bytes += map_bytes(p->map, p->runs, p->blocks) + sizeof(*p);
     slots_count(s, o->id.image, 0, prepared_slots(p));
     x->prepared = p;
     return p;
@@ -562,7 +562,7 @@ void prepared_free(struct store *s, struct object *o)
     struct work *x = object_work(s, o);
     struct prepared *p = x->prepared;
 
-    s->maps_bytes -= map_bytes(p->runs, p->blocks) + sizeof(*p);
+    s->maps_bytes -= map_bytes(p->map, p->runs, p->blocks) + sizeof(*p);
     slots_count(s, o->id.image, prepared_slots(p), 0);
     free(p->map);
     free(p);
@@ -717,7 +717,7 @@ bool store_block_crc(struct store *s, const struct store_id *id, uint32_t block,
     uint64_t slot = 0;
 
     if (o != NULL && block < STORE_BLOCKS_MAX)
-        map_read(o->map, o->runs, block, 1, &slot, crc);
+        map_read(o->map, o->runs, block, 1, &slot, crc, &(uint32_t){0});
     return slot != 0;
 }
 

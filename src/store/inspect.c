@@ -604,6 +604,9 @@ static void count_record(struct inspect *in)
     case RECORD_PURGE:
         rep->records_purge++;
         break;
+    case RECORD_TAKE:
+    case RECORD_STABLE:
+    case RECORD_LOST:
     case RECORD_DROPS:
         break;
     }

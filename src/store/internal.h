@@ -184,6 +184,7 @@ struct slot_run {
 struct room {
     struct slot_run slots[STORE_BLOCKS_MAX];     /* where its data goes */
     struct slot_run freed[2 * STORE_BLOCKS_MAX]; /* what it replaces */
+    uint32_t crcs2[STORE_BLOCKS_MAX];            /* of its data */
 };
 
 struct slots {

@@ -25,7 +25,7 @@ static uint32_t run_end(uint64_t run)
 
 static uint64_t run_slot(uint64_t run)
 {
-    return (run & ~MAP_HAS_ZEROS) >> RUN_SLOT_SHIFT;
+    return (run & ~(MAP_HAS_ZEROS | MAP_HAS_CRCS2)) >> RUN_SLOT_SHIFT;
 }
 
 /* The slots of a map with zeros, as map_read() tells them, after they were told as those of others. */
@@ -40,39 +40,40 @@ static void read_zeros(const uint64_t *words, uint32_t runs, uint32_t first, uin
     }
 }
 
-static uint32_t map_size(uint32_t runs, uint32_t blocks)
+static uint32_t map_size(uint32_t runs, uint32_t blocks, bool has_crcs2)
 {
-    return runs * (uint32_t)sizeof(uint64_t) + blocks * (uint32_t)sizeof(uint32_t);
+    return runs * (uint32_t)sizeof(uint64_t) + (blocks << has_crcs2) * (uint32_t)sizeof(uint32_t);
 }
 
-uint32_t map_bytes(uint32_t runs, uint32_t blocks)
+uint32_t map_bytes(const struct map *m, uint32_t runs, uint32_t blocks)
 {
-    uint32_t size = map_size(runs, blocks);
+    uint32_t size = map_size(runs, blocks, map_has_crcs2(m));
 
     return size == 0 ? 0 : (size + MALLOC_HEADER + MALLOC_ALIGN - 1) / MALLOC_ALIGN * MALLOC_ALIGN;
 }
 
 void map_read(const struct map *m, uint32_t runs, uint32_t first, uint32_t count, uint64_t *slots,
-              uint32_t *crcs)
+              uint32_t *crcs, uint32_t *crcs2)
 {
     const uint64_t *words = (const uint64_t *)m;
 
     memset(slots, 0, count * sizeof(*slots));
     memset(crcs, 0, count * sizeof(*crcs));
+    memset(crcs2, 0, count * sizeof(*crcs2));
     if (m == NULL)
         return;
-    const uint32_t *crc = (const uint32_t *)(words + runs);
-    for (uint32_t i = 0; i < runs; i++) {
+    for (uint32_t i = 0, before = 0; i < runs; i++) {
         uint32_t run = run_first(words[i]), len = run_count(words[i]);
         uint32_t from = run > first ? run : first;
         uint32_t to = run + len < first + count ? run + len : first + count;
         if (run >= first + count)
             break;
         for (uint32_t b = from; b < to; b++) {
-            slots[b - first] = (words[i] >> RUN_SLOT_SHIFT) + b - run;
-            crcs[b - first] = crc[b - run];
+            slots[b - first] = run_slot(words[i]) + b - run;
+            crcs[b - first] = map_crc(m, runs, before + b - run);
+            crcs2[b - first] = map_crc2(m, runs, before + b - run);
         }
-        crc += len;
+        before += len;
     }
     if (map_has_zeros(m))
         read_zeros(words, runs, first, count, slots);
@@ -85,18 +86,19 @@ void map_spread(const struct map *m, uint32_t runs, struct layout *out)
     out->count = 0;
     if (m == NULL)
         return;
-    const uint32_t *crc = (const uint32_t *)(words + runs);
+    const uint32_t *crc = map_checksums(m, runs);
+    const bool has_crcs2 = map_has_crcs2(m);
     for (uint32_t i = 0; i < runs; i++) {
         uint32_t first = run_first(words[i]), len = run_count(words[i]);
-        uint64_t slot = words[i] >> RUN_SLOT_SHIFT;
+        uint64_t slot = run_slot(words[i]);
         while (out->count < first)
             out->slots[out->count++] = 0;
         for (uint32_t k = 0; k < len; k++) { /* most runs are short: no memcpy() */
             out->slots[first + k] = slot + k;
-            out->crcs[first + k] = crc[k];
+            out->crcs[first + k] = *crc++;
+            out->crcs2[first + k] = has_crcs2 ? *crc++ : 0;
         }
         out->count = first + len;
-        crc += len;
     }
     if (map_has_zeros(m))
         read_zeros(words, runs, 0, out->count, out->slots);
@@ -139,16 +141,21 @@ struct map_run map_run(const struct map *m, uint32_t i)
     return (struct map_run){run_first(word), run_count(word), run_slot(word)};
 }
 
-const uint32_t *map_crcs(const struct map *m, uint32_t runs)
+static bool layout_has_crcs2(const struct layout *l)
 {
-    return (const uint32_t *)((const uint64_t *)m + runs);
+    for (uint32_t b = 0; b < l->count; b++) {
+        if (l->slots[b] != 0 && l->crcs2[b] != 0)
+            return true;
+    }
+    return false;
 }
 
 struct map *map_pack(struct map *m, uint32_t *runs, uint32_t *blocks, const struct layout *l)
 {
-    const uint32_t old = map_size(*runs, *blocks);
+    const uint32_t old = map_size(*runs, *blocks, map_has_crcs2(m));
+    const bool has_crcs2 = layout_has_crcs2(l);
     uint64_t words[STORE_BLOCKS_MAX], slots = 0;
-    uint32_t crcs[STORE_BLOCKS_MAX], words_count = 0, crcs_count = 0;
+    uint32_t crcs[2 * STORE_BLOCKS_MAX], words_count = 0, crcs_count = 0;
 
     for (uint32_t b = 0; b < l->count;) {
         if (l->slots[b] == 0) {
@@ -159,19 +166,24 @@ struct map *map_pack(struct map *m, uint32_t *runs, uint32_t *blocks, const stru
         words[words_count++] =
             b | (uint64_t)(count - 1) << RUN_COUNT_SHIFT | l->slots[b] << RUN_SLOT_SHIFT;
         slots |= l->slots[b];
-        for (const uint32_t end = b + count; b < end; b++)
+        for (const uint32_t end = b + count; b < end; b++) {
             crcs[crcs_count++] = l->crcs[b];
+            if (has_crcs2)
+                crcs[crcs_count++] = l->crcs2[b];
+        }
     }
     *runs = words_count;
-    *blocks = crcs_count;
+    *blocks = crcs_count >> has_crcs2;
 
-    uint32_t size = map_size(words_count, crcs_count);
+    uint32_t size = map_size(*runs, *blocks, has_crcs2);
     if (size == 0) {
         free(m);
         return NULL;
     }
     if ((slots & SLOT_ZEROS) != 0) /* a bit that no other slot has */
         words[0] |= MAP_HAS_ZEROS;
+    if (has_crcs2)
+        words[0] |= MAP_HAS_CRCS2;
     if (size != old) {
         free(m);
         m = mem_realloc(NULL, size);
@@ -187,7 +199,8 @@ static bool run_goes_on(uint64_t run, uint64_t next)
     return run_end(run) == run_first(next) && run_slot(run) + run_count(run) == run_slot(next);
 }
 
-uint64_t map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, uint32_t crc)
+uint64_t map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, uint32_t crc,
+                  uint32_t crc2)
 {
     uint64_t *words = (uint64_t *)m;
     const uint64_t moved = block | slot << RUN_SLOT_SHIFT;
@@ -195,13 +208,17 @@ uint64_t map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, u
 
     while (i < runs && run_first(words[i]) < block)
         blocks_before += run_count(words[i++]);
-    if (i == runs || run_first(words[i]) != block || run_count(words[i]) != 1 || map_has_zeros(m))
+    if (i == runs || run_first(words[i]) != block || run_count(words[i]) != 1 || map_has_zeros(m) ||
+        map_has_crcs2(m) != (crc2 != 0))
         return 0;
     if ((i > 0 && run_goes_on(words[i - 1], moved)) ||
         (i + 1 < runs && run_goes_on(moved, words[i + 1])))
         return 0;
     const uint64_t before = run_slot(words[i]);
-    words[i] = moved;
-    ((uint32_t *)(words + runs))[blocks_before] = crc;
+    uint32_t *checksums = (uint32_t *)(words + runs) + (blocks_before << map_has_crcs2(m));
+    words[i] = moved | (words[i] & MAP_HAS_CRCS2);
+    checksums[0] = crc;
+    if (crc2 != 0)
+        checksums[1] = crc2;
     return before;
 }

@@ -47,7 +47,9 @@ static int read_verify(struct store_read *r)
         uint32_t crc = crc32c_block(r->id.image, r->id.object, first + i, data, STORE_BLOCK);
         if (r->crcs != NULL)
             r->crcs[i] = crc;
-        if (r->slots[i] != 0 && crc != r->expected[i] && !store_mutated(s, STORE_MUTANT_NO_CRC)) {
+        if (r->slots[i] != 0 &&
+            (crc != r->expected[i] || !block_crc2_matches(data, r->expected2[i])) &&
+            !store_mutated(s, STORE_MUTANT_NO_CRC)) {
             r->bad_block = first + i;
             return -EBADMSG;
         }
@@ -66,14 +68,14 @@ static const struct object *read_object(const struct store_read *r, uint64_t ima
 static uint64_t read_owner(const struct store_read *r, uint32_t block)
 {
     uint64_t image = r->id.image, slot;
-    uint32_t crc;
+    uint32_t crc, crc2;
 
     for (; r->below != NULL && image != 0; image = r->below(r->below_arg, image)) {
         const struct object *o = read_object(r, image);
         if (o == NULL)
             continue;
         const struct work *x = object_work(r->store, o);
-        map_read(o->map, o->runs, block, 1, &slot, &crc);
+        map_read(o->map, o->runs, block, 1, &slot, &crc, &crc2);
         if (slot == r->slots[block - r->offset / STORE_BLOCK] ||
             (r->newest && x != NULL && x->prepared != NULL &&
              bitmap_has(x->prepared->touched, block)))
@@ -201,7 +203,7 @@ static bool read_is_of_prepared(const struct store_read *r, const struct work *x
 }
 
 static void read_find_prepared(const struct store_read *r, const struct object *o, uint64_t *slots,
-                               uint32_t *crcs)
+                               uint32_t *crcs, uint32_t *crcs2)
 {
     const uint32_t first = r->offset / STORE_BLOCK;
     struct layout l;
@@ -210,6 +212,7 @@ static void read_find_prepared(const struct store_read *r, const struct object *
     for (uint32_t i = 0; i < r->len / STORE_BLOCK; i++) {
         slots[i] = layout_slot(&l, first + i);
         crcs[i] = l.crcs[first + i];
+        crcs2[i] = l.crcs2[first + i];
     }
 }
 
@@ -219,7 +222,7 @@ static int read_find(struct store_read *r, const struct object *o, const struct 
     uint32_t first = r->offset / STORE_BLOCK, count = r->len / STORE_BLOCK;
 
     if (!r->prepared && !read_is_of_prepared(r, x)) {
-        map_read(o->map, o->runs, first, count, r->slots, r->expected);
+        map_read(o->map, o->runs, first, count, r->slots, r->expected, r->expected2);
         r->version = o->version; /* not that of writes that wait for room: this is not their data */
         if (x != NULL && store_mutated(r->store, STORE_MUTANT_READ_VERSION))
             r->version = x->version_visible;
@@ -227,7 +230,7 @@ static int read_find(struct store_read *r, const struct object *o, const struct 
     }
     if (x == NULL || x->prepared == NULL)
         return -ENOENT;
-    read_find_prepared(r, o, r->slots, r->expected);
+    read_find_prepared(r, o, r->slots, r->expected, r->expected2);
     r->version = x->prepared->version;
     return 0;
 }
@@ -252,7 +255,7 @@ static bool read_find_below(struct store_read *r)
 {
     const uint32_t first = r->offset / STORE_BLOCK, count = r->len / STORE_BLOCK;
     uint64_t image = r->id.image, slots[STORE_BLOCKS_MAX];
-    uint32_t crcs[STORE_BLOCKS_MAX];
+    uint32_t crcs[STORE_BLOCKS_MAX], crcs2[STORE_BLOCKS_MAX];
 
     while (read_has_holes(r) && (image = r->below(r->below_arg, image)) != 0) {
         const struct object *o = read_object(r, image);
@@ -261,13 +264,14 @@ static bool read_find_below(struct store_read *r)
         if (read_must_wait(r, object_work(r->store, o)))
             return false;
         if (read_is_of_prepared(r, object_work(r->store, o)))
-            read_find_prepared(r, o, slots, crcs);
+            read_find_prepared(r, o, slots, crcs, crcs2);
         else
-            map_read(o->map, o->runs, first, count, slots, crcs);
+            map_read(o->map, o->runs, first, count, slots, crcs, crcs2);
         for (uint32_t i = 0; i < count; i++) {
             if (r->slots[i] == 0) {
                 r->slots[i] = slots[i];
                 r->expected[i] = crcs[i];
+                r->expected2[i] = crcs2[i];
             }
         }
         r->result = 0;

@@ -193,7 +193,9 @@ bool replay_matches(const struct replay *r, const uint8_t *slots, struct replay_
             uint32_t crc =
                 crc32c_block(h->id.image, h->id.object, run.first + k, data, STORE_BLOCK);
             uint32_t expected = record_crc_get(r->s->scratch, h, n);
-            if (crc == expected || store_is_lost(data, &h->id, run.first + k, expected))
+            if ((crc == expected &&
+                 block_crc2_matches(data, record_crc2_get(r->s->scratch, h, n))) ||
+                store_is_lost(data, &h->id, run.first + k, expected))
                 continue;
             if (out != NULL)
                 *out = (struct replay_mismatch){run.first + k, run.slot + k, expected, crc};
@@ -216,10 +218,11 @@ static void replay_runs(const struct replay *r, bool prepared, struct layout *l,
         record_run_get(record, i, &run);
         uint64_t step = slot_step(run.slot);
         for (uint32_t k = 0; k < run.count; k++) {
+            uint32_t crc2 = run.slot == 0 ? 0 : record_crc2_get(record, &r->head, n);
             uint32_t crc = run.slot == 0 ? 0 : record_crc_get(record, &r->head, n++);
             if (run.prepared != prepared)
                 continue;
-            layout_set(l, run.first + k, run.slot + k * step, crc);
+            layout_set(l, run.first + k, run.slot + k * step, crc, crc2);
         }
         if (run.prepared == prepared)
             bitmap_set(touched, run.first, run.count);
@@ -482,6 +485,9 @@ int replay_apply(struct replay *r, bool matches)
     case RECORD_PURGE:
         replay_purge(r, o);
         break;
+    case RECORD_TAKE:
+    case RECORD_STABLE:
+    case RECORD_LOST:
     case RECORD_DROPS:
         never("not a record of an object");
     }

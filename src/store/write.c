@@ -121,20 +121,13 @@ static struct growth write_growth(const struct store_write *w, const struct obje
 static uint32_t write_lost_blocks(const struct store_write *w, const struct object *o,
                                   const struct work *x)
 {
-    uint32_t count = 0, blocks = w->len / STORE_BLOCK;
-    uint64_t slots[STORE_BLOCKS_MAX];
-    uint32_t crcs[STORE_BLOCKS_MAX];
-
     if (o == NULL || (x != NULL && x->deferred != 0))
         return 0;
     if (w->kind == STORE_DELETE)
         return o->blocks;
     if (w->kind != STORE_ZERO)
         return 0;
-    map_read(o->map, o->runs, w->offset / STORE_BLOCK, blocks, slots, crcs);
-    for (uint32_t i = 0; i < blocks; i++)
-        count += slots[i] != 0;
-    return count;
+    return map_count(o->map, o->runs, w->offset / STORE_BLOCK, w->len / STORE_BLOCK, false);
 }
 
 /* By how much the object's full record grows at most. A write that removes blocks pays for the
@@ -319,6 +312,15 @@ static void write_take_slots(struct store *s, struct store_write *w)
     }
 }
 
+static void write_compute_crcs2(const struct store *s, struct store_write *w)
+{
+    struct room *room = w->room;
+    const uint8_t *data = w->data;
+
+    for (uint32_t n = 0; w->data_blocks > 0 && n < w->blocks; n++, data += STORE_BLOCK)
+        room->crcs2[n] = s->super.is_paged ? block_crc2(data) : 0;
+}
+
 /* Its data, in order, to the blocks from `first` on. */
 static void write_place_data(struct store *s, struct store_write *w, struct layout *l,
                              uint32_t first)
@@ -329,7 +331,8 @@ static void write_place_data(struct store *s, struct store_write *w, struct layo
     for (uint32_t i = 0; i < w->slots_count; i++) {
         for (uint32_t k = 0; k < slot_run_count(room->slots[i]); k++, b++) {
             write_free_slot(s, w, layout_slot(l, b));
-            layout_set(l, b, slot_run_first(room->slots[i]) + k, w->crcs[b - first]);
+            layout_set(l, b, slot_run_first(room->slots[i]) + k, w->crcs[b - first],
+                       room->crcs2[b - first]);
         }
     }
 }
@@ -342,10 +345,10 @@ static void write_place_at(const struct store_write *w, const uint64_t *blocks, 
 
     for (uint32_t n = 0; n < w->blocks; n++, b = bitmap_next(blocks, b + 1)) {
         if (write_covers(w, n)) {
-            layout_set(l, b, SLOT_ZEROS, w->crcs[n]);
+            layout_set(l, b, SLOT_ZEROS, w->crcs[n], 0);
             continue;
         }
-        layout_set(l, b, slot_run_first(room->slots[run]) + k, w->crcs[n]);
+        layout_set(l, b, slot_run_first(room->slots[run]) + k, w->crcs[n], room->crcs2[n]);
         if (++k == slot_run_count(room->slots[run])) {
             run++;
             k = 0;
@@ -362,7 +365,7 @@ static void write_place_zeros(struct store *s, struct store_write *w, struct lay
         if (!store_mutated(s, STORE_MUTANT_COVER_KEEPS))
             write_free_slot(s, w, layout_slot(l, b));
         layout_set(l, b, store_mutated(s, STORE_MUTANT_COVER_CLEARS) ? 0 : SLOT_ZEROS,
-                   crc32c_block(w->id.image, w->id.object, b, zeros, STORE_BLOCK));
+                   crc32c_block(w->id.image, w->id.object, b, zeros, STORE_BLOCK), 0);
     }
 }
 
@@ -398,7 +401,8 @@ static bool commit_move_block(struct store *s, struct store_write *w, struct obj
     if (p->touched_count == 0)
         return true;
     const struct map_run run = map_run(p->map, 0);
-    const uint64_t before = map_move(o->map, o->runs, run.first, run.slot, map_crcs(p->map, 1)[0]);
+    const uint64_t before = map_move(o->map, o->runs, run.first, run.slot, map_crc(p->map, 1, 0),
+                                     map_crc2(p->map, 1, 0));
     write_free_slot(s, w, before);
     return before != 0;
 }
@@ -507,7 +511,7 @@ static bool write_move_block(struct store *s, struct store_write *w, struct obje
     if (w->kind != STORE_WRITE || w->blocks != 1)
         return false;
     const uint64_t before = map_move(o->map, o->runs, w->offset / STORE_BLOCK,
-                                     slot_run_first(room->slots[0]), w->crcs[0]);
+                                     slot_run_first(room->slots[0]), w->crcs[0], room->crcs2[0]);
     write_free_slot(s, w, before);
     return before != 0;
 }
@@ -700,6 +704,7 @@ static void write_apply(struct store *s, struct store_write *w, struct object *o
 {
     write_enter(s, w, o, x);
     write_take_slots(s, w);
+    write_compute_crcs2(s, w);
     write_change_object(s, w, o, x);
     write_queue(s, w, o, x);
 }

@@ -132,6 +132,9 @@ static const char *kind_name(const struct record_head *h)
                                                    : "delta";
     case RECORD_PURGE:
         return "purge";
+    case RECORD_TAKE:
+    case RECORD_STABLE:
+    case RECORD_LOST:
     case RECORD_DROPS:
         break;
     }

@@ -20,7 +20,7 @@ static void layout_any(struct layout *l, struct prng *p, uint32_t style)
             slot = 1 + prng_below(p, ((uint64_t)1 << 45) - 2000);
         for (uint32_t end = b + len; b < end && b < STORE_BLOCKS_MAX; b++) {
             if (!hole)
-                layout_set(l, b, slot++, (uint32_t)prng_next(p));
+                layout_set(l, b, slot++, (uint32_t)prng_next(p), style % 2 * (b % 7));
         }
     }
 }
@@ -41,7 +41,7 @@ static uint32_t layout_runs(const struct layout *l, uint32_t *blocks)
 static void map_is(const struct map *m, uint32_t runs, const struct layout *l, struct prng *p)
 {
     uint64_t slots[STORE_BLOCKS_MAX], present[STORE_BLOCKS_MAX / 64];
-    uint32_t crcs[STORE_BLOCKS_MAX], blocks;
+    uint32_t crcs[STORE_BLOCKS_MAX], crcs2[STORE_BLOCKS_MAX], blocks;
     struct layout again;
 
     map_spread(m, runs, &again);
@@ -50,14 +50,16 @@ static void map_is(const struct map *m, uint32_t runs, const struct layout *l, s
     for (uint32_t b = 0; b < STORE_BLOCKS_MAX; b++) {
         assert_true(layout_slot(&again, b) == layout_slot(l, b));
         assert_true(layout_slot(l, b) == 0 || again.crcs[b] == l->crcs[b]);
+        assert_true(layout_slot(l, b) == 0 || again.crcs2[b] == l->crcs2[b]);
         assert_int_equal(bitmap_has(present, b), layout_slot(l, b) != 0);
     }
     uint32_t first = (uint32_t)prng_below(p, STORE_BLOCKS_MAX);
     uint32_t count = 1 + (uint32_t)prng_below(p, STORE_BLOCKS_MAX - first);
-    map_read(m, runs, first, count, slots, crcs);
+    map_read(m, runs, first, count, slots, crcs, crcs2);
     for (uint32_t i = 0; i < count; i++) {
         assert_true(slots[i] == layout_slot(l, first + i));
         assert_true(crcs[i] == (slots[i] == 0 ? 0 : l->crcs[first + i]));
+        assert_true(crcs2[i] == (slots[i] == 0 ? 0 : l->crcs2[first + i]));
     }
 }
 
@@ -78,8 +80,8 @@ static void a_map_says_what_was_packed_in_as_few_runs_as_there_are(void **state)
         m = map_pack(m, &runs, &blocks, &l);
         assert_int_equal(runs, layout_runs(&l, &expected));
         assert_int_equal(blocks, expected);
-        assert_true(map_bytes(runs, blocks) >= runs * 8 + blocks * 4);
-        assert_true(map_bytes(runs, blocks) <= runs * 8 + blocks * 4 + 23);
+        const uint32_t bytes = runs * 8 + blocks * (round % 5 % 2 == 0 ? 4 : 8);
+        assert_in_range(map_bytes(m, runs, blocks), bytes, bytes + 23);
         assert_int_equal(m == NULL, blocks == 0);
         map_is(m, runs, &l, &p);
         most = blocks > most ? blocks : most;
@@ -102,10 +104,11 @@ static void a_block_that_moves_leaves_the_map_that_packing_would(void **state)
     for (uint32_t round = 0; round < ROUNDS; round++) {
         const uint32_t block = (uint32_t)prng_below(&p, BLOCKS), crc = (uint32_t)prng_next(&p);
         const uint64_t slot = prng_below(&p, SLOTS), had = layout_slot(&l, block);
-        const uint64_t told = slot != 0 ? map_move(m, runs, block, slot, crc) : 0;
+        const uint32_t crc2 = round / 1000 % 2 * round;
+        const uint64_t told = slot != 0 ? map_move(m, runs, block, slot, crc, crc2) : 0;
         if (told == 0)
             map_is(m, runs, &l, &p);
-        layout_set(&l, block, slot, crc);
+        layout_set(&l, block, slot, crc, crc2);
         if (told == 0)
             m = map_pack(m, &runs, &blocks, &l);
         assert_true(told == 0 || told == had);

@@ -74,7 +74,7 @@ static uint64_t slot_of(struct world *w, uint64_t object, uint32_t block)
     uint64_t slot;
     uint32_t crc;
 
-    map_read(o->map, o->runs, block, 1, &slot, &crc);
+    map_read(o->map, o->runs, block, 1, &slot, &crc, &(uint32_t){0});
     assert_true(slot != 0);
     return slot;
 }
