@@ -741,7 +741,11 @@ uint32_t store_empty_run(struct store *s, const struct store_id *first, uint32_t
 struct store_run {
     struct store_id first;
     uint32_t stride, count, lookups;
+    bool is_one_layer; /* other layers than that of `first` do not count */
     struct task *wake;
+    /* Optional, with is_one_layer. Then `count` stays and `lookups` is ignored: a bit is set for each
+     * object that is unknown, or exists from the first call to the last, and perhaps for others. */
+    uint64_t *bits;
 
     /* Private; zero at first. */
     uint64_t generation, layer;
