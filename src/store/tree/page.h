@@ -8,25 +8,22 @@
 #ifndef STORE_TREE_PAGE_H
 #define STORE_TREE_PAGE_H
 
-#include <stdbool.h>
-
-#include "base/bytes.h"
+#include "store/format.h"
 
 enum {
-    TREE_PAGE = 4096,
+    TREE_PAGE = STORE_BLOCK,
     TREE_PAGE_HEADER = 64,
     TREE_PAYLOAD = TREE_PAGE - TREE_PAGE_HEADER,
     TREE_KEY = 24,
     TREE_ITEM_HEADER = TREE_KEY + 2,
     TREE_VALUE_MAX = TREE_PAYLOAD - TREE_ITEM_HEADER,
     TREE_ITEMS_MAX = TREE_PAYLOAD / TREE_ITEM_HEADER,
-    TREE_ADDRESS = 20,
     TREE_POINTER = 48,
     TREE_POINTER_MIRRORED = 54,
     TREE_HEIGHT_MAX = 12,
 };
 
-enum tree_id { TREE_OBJECTS, TREE_SPACE, TREE_CATALOG, TREE_COUNT };
+enum tree_id { TREE_OBJECTS, TREE_CATALOG, TREE_COUNT };
 
 /* ---- Keys and items ---- */
 
@@ -67,19 +64,11 @@ struct tree_summary {
 
 /* ---- Addresses ---- */
 
-struct tree_address {
-    uint64_t slot;
-    uint64_t mirror;    /* the slot of a second copy; 0: none */
-    uint32_t crc, crc2; /* unseeded CRC-32C, and the store's second checksum */
-};
-
 static inline bool tree_address_equal(const struct tree_address *a, const struct tree_address *b)
 {
     return a->slot == b->slot && a->crc == b->crc && a->crc2 == b->crc2;
 }
 
-void tree_address_put(uint8_t bytes[TREE_ADDRESS], const struct tree_address *a);
-struct tree_address tree_address_get(const uint8_t bytes[TREE_ADDRESS]);
 /* Sets both checksums. */
 void tree_address_seal(struct tree_address *a, const uint8_t page[TREE_PAGE]);
 bool tree_address_matches(const struct tree_address *a, const uint8_t page[TREE_PAGE]);
@@ -155,8 +144,6 @@ static inline uint64_t tree_pages_max(uint64_t bytes)
 }
 
 /* ---- The checkpoint page ---- */
-
-#define TREE_HEIGHT_INVALID UINT32_MAX /* a space tree that must be rebuilt (T13) */
 
 struct tree_root {
     struct tree_address address;

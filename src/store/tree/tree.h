@@ -5,7 +5,7 @@
  * Readers see the published root. One update at a time builds the next tree beside it.
  *
  * Threading: one loop. Memory: items and pages that a seek returns are valid until the caller
- * returns to the loop.
+ * returns to the loop, or makes a blocking seek.
  */
 
 #ifndef STORE_TREE_TREE_H
@@ -44,6 +44,7 @@ enum {
 
 struct tree_cache_config {
     void (*submit)(struct tree_io *io);
+    int (*read_now)(void *arg, void *page, uint64_t slot); /* for blocking seeks: 0 or -errno */
     void (*wake)(void *arg, struct task *task); /* loop_wake(), or runq_wake() without a loop */
     void *arg;
     uint64_t bytes;      /* any limit works, even 0: only pages in use exceed it */
@@ -73,17 +74,14 @@ struct tree_config {
     /* Optional: woken for new damage, and when tree_may_publish() may have become true. */
     struct task *owner;
     uint32_t fanout_max; /* tests only, for deep trees: 4 or more; 0: as many pointers as fit */
-    /* Each item has its own leaf, so damage loses no key: an update gives the item of a bad leaf an
-     * empty value, and does not call lost(). */
-    bool has_single_items;
 };
 
 struct tree *tree_open(const struct tree_config *config); /* empty */
 /* Abandons a running update and waiting seeks, without touching them. Do not cancel them afterwards. */
 void tree_close(struct tree *t);
 
-/* Publishes a stored root, or the result of the last update. Waiting seeks start over (T8). An
- * invalid height counts as empty. No update may be running. */
+/* Publishes a stored root, or the result of the last update. Waiting seeks start over (T8).
+ * No update may be running. */
 void tree_set_root(struct tree *t, const struct tree_root *root);
 const struct tree_root *tree_root(const struct tree *t);
 uint64_t tree_generation(const struct tree *t); /* counts publications */
@@ -108,6 +106,7 @@ struct tree_seek {
     uint32_t read_ahead;   /* on a miss, also read up to so many of the next leaves that match */
     bool wants_tombstones; /* skip all other items */
     bool is_background;    /* its reads yield to others, and its pages displace few */
+    bool is_blocking;      /* never -EAGAIN: for tools and tests */
     bool skips_leaves;     /* tree_next_page() returns leaves without reading them */
 
     bool has_bad_pages; /* a result of tree_newest() */
@@ -158,6 +157,7 @@ enum { TREE_DAMAGE_MAX = 1 << 16 }; /* pages of one tree; beyond, the cache fail
 struct tree_damage {
     struct tree_key first, end;
     struct tree_address address;
+    uint64_t newest; /* version that it held; UINT64_MAX: not known */
     enum tree_damage_state state;
 };
 
@@ -174,7 +174,6 @@ void tree_report_damage(struct tree *t, const struct tree_pointer *page);
 enum tree_change_kind {
     TREE_PUT,
     TREE_REMOVE, /* the key need not exist */
-    TREE_EDIT,   /* edit() makes the value, once the old one has been read */
     TREE_TOUCH,  /* only rewrites the pages on the path to the key */
 };
 
@@ -188,9 +187,6 @@ struct tree_update {
     /* Keys rise strictly. 1: a change. 0: the end. -EAGAIN: call tree_update_resume() later. Any other
      * error ends the update. It runs up to 256 changes ahead of the other callbacks. */
     int (*next)(struct tree_update *u, struct tree_change *out);
-    /* `value` holds `len` old bytes; -1: the key is new. Returns the new length, or -1 for no item. */
-    int (*edit)(struct tree_update *u, const struct tree_key *key, uint8_t value[TREE_VALUE_MAX],
-                int len);
     /* A free slot; 0 ends the update with -ENOSPC. For a mirror, `twin` is the first copy's, else 0. */
     uint64_t (*allocate)(struct tree_update *u, uint64_t twin);
     /* +1: a page of the new tree. -1: one that only the old tree has, bad and lost ones included, but
@@ -200,6 +196,7 @@ struct tree_update {
     void (*lost)(struct tree_update *u, const struct tree_pointer *page);
     void (*done)(struct tree_update *u); /* all pages are written, but not flushed */
     uint64_t cut;                        /* for the pages' headers */
+    bool rewrites_all;                   /* keep no page of the old tree */
 
     uint64_t applied; /* changes so far */
     /* Valid in done(). The root may also be dropped; the owner then frees the new pages. */
