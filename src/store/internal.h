@@ -26,6 +26,7 @@
 #include "store/format.h"
 #include "store/logdev.h"
 #include "store/map.h"
+#include "store/sums.h"
 
 enum {
     STORE_TRANSFERS_MAX = 2048,     /* data operations on the device; beyond, they wait in order */
@@ -49,9 +50,6 @@ enum {
     /* What an object costs in the ring at most: a full record, cut anywhere. */
     OBJECT_BYTES = RECORD_HEADER + 2 * PIECE_HEADER + 8,
     OBJECT_BLOCK_BYTES = RECORD_RUN + RECORD_CRC,
-    SLOTS_GROUP = 4096,
-    SLOTS_RANK = 128, /* groups are ranked by their free slots, in steps of so many */
-    SLOTS_RANKS = SLOTS_GROUP / SLOTS_RANK + 2, /* the first is for full groups */
     PREPARED_BLOCKS = 2, /* what a prepared part takes besides its blocks, as if it were so many */
 };
 
@@ -185,24 +183,6 @@ struct room {
     struct slot_run slots[STORE_BLOCKS_MAX];     /* where its data goes */
     struct slot_run freed[2 * STORE_BLOCKS_MAX]; /* what it replaces */
     uint32_t crcs2[STORE_BLOCKS_MAX];            /* of its data */
-};
-
-struct slots {
-    uint64_t *words;  /* a bit per block of the device: in use */
-    uint16_t *groups; /* free slots per SLOTS_GROUP */
-    uint64_t *freed;  /* a bit per group: a slot of it was freed since it was last looked at */
-    uint64_t *crumbs; /* a bit per group: few of its slots are free */
-    uint64_t *ranks;  /* for each rank, a bit per group: it has that rank */
-    uint64_t ranks_count[SLOTS_RANKS];
-    uint64_t crumbs_count, roomy_count;
-    uint64_t count;
-    uint64_t free;
-    uint64_t next, crumbs_next; /* where to look first */
-    uint64_t crumbs_from;       /* in the group crumbs_next all slots before this one are used */
-    uint64_t row_next, row_end; /* what slots_take_in_row() has left of its group */
-    uint32_t row_least;         /* … where it passes over shorter runs than this */
-    bool has_arm;               /* the disk rotates */
-    bool is_sparse;             /* a slot that was never written takes no room */
 };
 
 /* Slots that wait: for a durable mark >= seq, and for the reads that began before it (S1). */
@@ -413,21 +393,6 @@ static inline bool store_mutated(const struct store *s, enum store_mutant m)
 }
 
 /* slots.c */
-void slots_init(struct slots *sl, uint64_t count);
-void slots_deinit(struct slots *sl);
-/* Up to `want` slots in a row; without an arm, prefers a run that holds them all. 0: there is none. */
-uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first);
-/* One slot for a block that comes with others: if possible, the one behind that of the last call.
- * One must be free. */
-uint64_t slots_take_in_row(struct slots *sl);
-void slots_mark(struct slots *sl, uint64_t slot, bool used);          /* must change it */
-void slots_mark_used(struct slots *sl, uint64_t first, uint64_t end); /* all must be free */
-bool slots_is_used(const struct slots *sl, uint64_t slot);
-uint64_t slots_groups_count(const struct slots *sl);
-/* First free slot from `from` on and before `end`, of a group that has at least so many; or `end`. */
-uint64_t slots_next_free(const struct slots *sl, uint64_t from, uint64_t end, uint32_t least);
-void slots_return(struct slots *sl, uint64_t slot);      /* it becomes free, and that is no news */
-bool slots_take_freed(struct slots *sl, uint64_t group); /* was any slot of it? it is forgotten */
 void freed_push(struct freed_queue *q, const struct freed *f);
 struct freed *freed_first(struct freed_queue *q); /* NULL when empty */
 void freed_pop(struct freed_queue *q);

@@ -69,29 +69,68 @@ static void slots_sort_group(struct slots *sl, uint64_t group, uint32_t before, 
     slots_rank_group(sl, group, slots_rank(now), true);
 }
 
+/* A new array comes from calloc(), so that its unused parts take no memory. */
+static void *extend(void *array, size_t old_size, size_t size)
+{
+    if (array == NULL)
+        return mem_zalloc(size);
+    uint8_t *longer = mem_realloc(array, size);
+    memset(longer + old_size, 0, size - old_size);
+    return longer;
+}
+
+static void slots_sort_all(struct slots *sl)
+{
+    free(sl->crumbs);
+    free(sl->ranks);
+    sl->crumbs = mem_zalloc(slots_group_words(sl) * sizeof(uint64_t));
+    sl->ranks = mem_zalloc(SLOTS_RANKS * slots_group_words(sl) * sizeof(uint64_t));
+    memset(sl->ranks_count, 0, sizeof(sl->ranks_count));
+    sl->crumbs_count = sl->roomy_count = 0;
+    for (uint64_t group = 0; group < slots_groups_count(sl); group++)
+        slots_sort_group(sl, group, 0, sl->groups[group]);
+}
+
+void slots_grow(struct slots *sl, uint64_t count)
+{
+    const uint64_t old_count = sl->count, old_groups = slots_groups_count(sl);
+    const size_t old_bytes = slots_group_words(sl) * sizeof(uint64_t);
+
+    check(count > old_count);
+    sl->count = count;
+    sl->free += count - old_count;
+    const uint64_t groups = slots_groups_count(sl);
+    const size_t bytes = slots_group_words(sl) * sizeof(uint64_t);
+    sl->words = extend(sl->words, old_groups * (SLOTS_GROUP / 8), groups * (SLOTS_GROUP / 8));
+    sl->groups = extend(sl->groups, old_groups * sizeof(uint16_t), groups * sizeof(uint16_t));
+    sl->zones = extend(sl->zones, old_bytes, bytes);
+    sl->freed = extend(sl->freed, old_bytes, bytes);
+    memset(sl->freed, 0xff, bytes); /* of what was before nothing is known */
+    for (uint64_t slot = old_count, end; slot < count; slot = end) {
+        const uint64_t group = slot / SLOTS_GROUP;
+        end = least_of((group + 1) * SLOTS_GROUP, count);
+        sl->groups[group] = (uint16_t)(sl->groups[group] + end - slot);
+    }
+    slots_sort_all(sl);
+}
+
 void slots_init(struct slots *sl, uint64_t count)
 {
-    *sl = (struct slots){.count = count, .free = count};
-    const uint64_t groups = slots_groups_count(sl);
+    *sl = (struct slots){0};
+    slots_grow(sl, count);
+}
 
-    sl->words = mem_zalloc(groups * (SLOTS_GROUP / 64) * sizeof(uint64_t));
-    sl->groups = mem_zalloc(groups * sizeof(uint16_t));
-    sl->freed = mem_zalloc((groups + 63) / 64 * sizeof(uint64_t));
-    for (uint64_t i = 0; i < (groups + 63) / 64; i++)
-        sl->freed[i] = UINT64_MAX; /* of what was before nothing is known */
-    sl->crumbs = mem_zalloc((groups + 63) / 64 * sizeof(uint64_t));
-    sl->ranks = mem_zalloc(SLOTS_RANKS * slots_group_words(sl) * sizeof(uint64_t));
-    for (uint64_t i = 0; i < groups; i++) {
-        sl->groups[i] = (uint16_t)(count - i * SLOTS_GROUP < SLOTS_GROUP ? count - i * SLOTS_GROUP
-                                                                         : SLOTS_GROUP);
-        slots_sort_group(sl, i, 0, sl->groups[i]);
-    }
+uint64_t slots_bytes(const struct slots *sl)
+{
+    return slots_groups_count(sl) * (SLOTS_GROUP / 8 + sizeof(uint16_t)) +
+           slots_group_words(sl) * (SLOTS_RANKS + 3) * sizeof(uint64_t);
 }
 
 void slots_deinit(struct slots *sl)
 {
     free(sl->words);
     free(sl->groups);
+    free(sl->zones);
     free(sl->freed);
     free(sl->crumbs);
     free(sl->ranks);
@@ -104,10 +143,19 @@ bool slots_is_used(const struct slots *sl, uint64_t slot)
     return (sl->words[slot / 64] >> (slot % 64) & 1) != 0;
 }
 
+static bool slots_is_zone(const struct slots *sl, uint64_t group)
+{
+    return (sl->zones[group / 64] >> (group % 64) & 1) != 0;
+}
+
 static inline void slots_count_free(struct slots *sl, uint64_t group, int32_t change)
 {
     const uint16_t before = sl->groups[group], now = (uint16_t)(before + change);
 
+    if (before == 0 && slots_is_zone(sl, group)) {
+        sl->zone_free += (uint64_t)change;
+        return;
+    }
     sl->free += (uint64_t)change;
     sl->groups[group] = now;
     if (slots_rank(before) != slots_rank(now))
@@ -143,6 +191,40 @@ void slots_mark_used(struct slots *sl, uint64_t first, uint64_t end)
             slots_change(sl, slot, true);
         slot += is_word ? 64 : 1;
     }
+}
+
+/* Without a flag for the CPU, __builtin_popcountll() is a call. This loop is vectorised. */
+uint32_t slots_count_bits(const uint64_t bits[SLOTS_GROUP_WORDS])
+{
+    uint64_t quarters = 0;
+
+    for (uint32_t i = 0; i < SLOTS_GROUP_WORDS; i++) {
+        uint64_t x = bits[i] - (bits[i] >> 1 & 0x5555555555555555u);
+        x = (x & 0x3333333333333333u) + (x >> 2 & 0x3333333333333333u);
+        x = (x + (x >> 4)) & 0x0f0f0f0f0f0f0f0fu;
+        quarters += (x + (x >> 8)) & 0x00ff00ff00ff00ffu;
+    }
+    return (uint32_t)(quarters * 0x0001000100010001u >> 48);
+}
+
+bool slots_use_group(struct slots *sl, uint64_t group, const uint64_t bits[SLOTS_GROUP_WORDS],
+                     uint32_t count)
+{
+    check(group < slots_groups_count(sl));
+    uint64_t *words = &sl->words[group * SLOTS_GROUP_WORDS], clash = 0;
+
+    if (sl->groups[group] < SLOTS_GROUP) {
+        for (uint32_t i = 0; i < SLOTS_GROUP_WORDS; i++)
+            clash |= words[i] & bits[i];
+    }
+    for (uint64_t i = sl->count - group * SLOTS_GROUP; i < SLOTS_GROUP; i++)
+        clash |= bitmap_has(bits, (uint32_t)i);
+    if (clash != 0)
+        return false;
+    for (uint32_t i = 0; i < SLOTS_GROUP_WORDS; i++)
+        words[i] |= bits[i];
+    slots_count_free(sl, group, -(int32_t)count);
+    return true;
 }
 
 void slots_mark(struct slots *sl, uint64_t slot, bool used)
@@ -191,6 +273,8 @@ static uint32_t slots_free_run(const struct slots *sl, uint64_t first, uint32_t 
 {
     uint64_t at = first, end = first + want < sl->count ? first + want : sl->count;
 
+    if (sl->groups[(end - 1) / SLOTS_GROUP] == 0) /* the next group may be in a zone */
+        end = (first / SLOTS_GROUP + 1) * SLOTS_GROUP;
     while (at < end) {
         uint64_t word = sl->words[at / 64] >> (at % 64);
         if (word != 0) {
@@ -414,6 +498,32 @@ uint64_t slots_take_in_row(struct slots *sl)
         slots_open_rows(sl);
     slots_mark(sl, sl->row_next, true);
     return sl->row_next++;
+}
+
+/* ---- Zones ---- */
+
+void slots_make_zone(struct slots *sl, uint64_t first, uint64_t end)
+{
+    check(end <= sl->count);
+    for (uint64_t group = (first + SLOTS_GROUP - 1) / SLOTS_GROUP; group < end / SLOTS_GROUP;
+         group++) {
+        sl->zone_free += sl->groups[group];
+        slots_count_free(sl, group, -(int32_t)sl->groups[group]);
+        sl->zones[group / 64] |= (uint64_t)1 << (group % 64);
+    }
+    sl->row_next = sl->row_end;
+}
+
+uint64_t slots_next_in_zone(const struct slots *sl, uint64_t from)
+{
+    for (uint64_t at = from, end; at < sl->count; at = end) {
+        const uint64_t group = at / SLOTS_GROUP;
+        end = (sl->zones[group / 64] == 0 ? (group | 63) + 1 : group + 1) * SLOTS_GROUP;
+        const uint64_t slot = slots_is_zone(sl, group) ? slots_next_free(sl, at, end, 0) : end;
+        if (slot < end)
+            return slot;
+    }
+    return sl->count;
 }
 
 /* ---- Slots that wait ---- */

@@ -1,0 +1,45 @@
+/*
+ * Where index pages go, and their way to and from the devices. In order of preference, a page gets a slot on the log device behind
+ * its ring, in a zone of the disk, or among the data. The quota (T10) guarantees one.
+ */
+
+#ifndef STORE_PAGED_PAGES_H
+#define STORE_PAGED_PAGES_H
+
+#include "store/tree/page.h"
+
+struct store;
+
+/* Slot PAGES_LOGDEV_FIRST + n is block n of the log device. */
+#define PAGES_LOGDEV_FIRST ((uint64_t)1 << 46)
+
+/* ---- I/O ----
+ * As the loop's calls: the caller has called loop_op_init(), and done() is a completion. Any number may be in flight. */
+
+void pages_read(struct store *s, struct loop_op *op, void *buf, uint64_t slot, uint32_t count);
+int pages_read_now(struct store *s, void *buf, uint64_t slot); /* blocks; 0 or -EIO */
+/* Waits for the lease (S14), and goes through the log device (T6). An error fails the store. */
+void pages_write(struct store *s, struct loop_op *op, const void *buf, uint64_t slot,
+                 uint32_t count);
+/* Makes the completed writes durable, on both devices. An error fails the store. */
+void pages_flush(struct store *s, struct loop_op *op);
+
+/* ---- Slots ---- */
+
+/* Only the object tree's pages are in space rows (T5). */
+enum page_owner { PAGE_OF_OBJECTS, PAGE_OF_CATALOG /* also space rows and the checkpoint page */ };
+
+/* 0: none is free at the moment; that needs a quota that is exceeded. Mirrors are kept apart from the other pages. */
+uint64_t pages_allocate(struct store *s, bool is_mirror);
+/* The running checkpoint has written (1) or retired (-1) the page, and its mirror. */
+void pages_account(struct store *s, enum page_owner owner, const struct tree_address *a, int sign);
+/* T7: frees what the last checkpoint retired, a step at a time. True: finished. */
+bool pages_release(struct store *s);
+/* A start has met a page of the catalog, or the checkpoint page. -EBADMSG: its slot is impossible. */
+int pages_found(struct store *s, const struct tree_address *a);
+
+/* T10: what the object tree may be charged: now, and once the ring has its final length. */
+uint64_t pages_charge_max(const struct store *s);
+uint64_t pages_charge_limit(const struct store *s);
+
+#endif /* STORE_PAGED_PAGES_H */
