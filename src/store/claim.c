@@ -22,7 +22,7 @@ const char *claim_error_text(int error)
 
 static uint64_t claim_offset(const struct store *s)
 {
-    return superblock_place(s->super.blocks, s->claim.copy) * STORE_BLOCK;
+    return superblock_place(superblock_formatted(&s->super), s->claim.copy) * STORE_BLOCK;
 }
 
 /* A claim rewrites every copy, so a disk whose copies are all damaged has not been claimed. */

@@ -127,7 +127,7 @@ bool superblock_window_is_valid(const struct superblock *sb)
     const uint64_t before_wrap = ring_area(sb) - sb->window_first;
 
     if (sb->ring_blocks < RING_BLOCKS_MIN || sb->ring_blocks > ring_area(sb) ||
-        sb->window_first >= ring_area(sb) || sb->window_shift >= sb->ring_blocks)
+        sb->window_first >= ring_area(sb) || sb->window_base >= BLOCK_NUMBERS_MAX)
         return false;
     return before_wrap >= sb->ring_blocks ||
            (before_wrap >= RING_PART_MIN && sb->ring_blocks - before_wrap >= RING_PART_MIN);
@@ -139,7 +139,7 @@ static void superblock_encode_geometry(const struct superblock *sb, uint8_t bloc
     put_u32(block + 364, sb->growths);
     put_u64(block + 368, sb->window_first);
     put_u64(block + 376, sb->ring_blocks);
-    put_u64(block + 384, sb->window_shift);
+    put_u64(block + 384, sb->window_base);
     for (uint32_t i = 0; i < sb->growths; i++)
         put_u64(block + SUPER_GROWN_AT + (size_t)8 * i, superblock_grown_to(sb, i));
 }
@@ -153,7 +153,7 @@ static int superblock_decode_geometry(const uint8_t block[STORE_BLOCK], struct s
         return -ENOTSUP;
     sb->window_first = get_u64(block + 368);
     sb->ring_blocks = get_u64(block + 376);
-    sb->window_shift = get_u64(block + 384);
+    sb->window_base = get_u64(block + 384);
     sb->ring_spare = area - sb->ring_blocks;
     if (growths > SUPER_GROWTHS_MAX || !superblock_window_is_valid(sb))
         return -EINVAL;

@@ -39,7 +39,7 @@ enum {
     PARITY_BYTES = STORE_BLOCK - PAGED_BLOCK_HEADER,
     PAGED_BLOCK_PAYLOAD = PARITY_BYTES - PAGED_BLOCK_HEADER,
     PAGED_BLOCK_ROOM = PAGED_BLOCK_PAYLOAD - PIECE_HEADER,
-    PARITY_GROUP_MAX = 128, /* blocks that one parity block covers */
+    PARITY_GROUP_MAX = 256, /* blocks that one parity block covers */
 
     RECORD_HEADER = 40,
     RECORD_RUN = 8,
@@ -117,8 +117,7 @@ struct superblock {
      */
     uint64_t ring_spare;   /* blocks of the area outside the window */
     uint64_t window_first; /* offset of the window in the area */
-    uint64_t
-        window_shift; /* ring block n is at offset (n + window_shift) % ring_blocks of the window */
+    uint64_t window_base;  /* the ring block that was first at the beginning of the window */
     uint64_t grown_from[SUPER_GROWTHS_MAX]; /* earlier values of `blocks`, rising */
     uint32_t growths;
     bool is_paged;
@@ -137,7 +136,7 @@ static inline uint64_t ring_area(const struct superblock *sb)
 
 static inline uint64_t ring_window_offset(const struct superblock *sb, uint64_t n)
 {
-    return (n + sb->window_shift) % sb->ring_blocks;
+    return (n + sb->ring_blocks - sb->window_base % sb->ring_blocks) % sb->ring_blocks;
 }
 
 /* The device block of ring block `n`, or of place `n`. */

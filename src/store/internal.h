@@ -26,6 +26,7 @@
 #include "store/format.h"
 #include "store/logdev.h"
 #include "store/map.h"
+#include "store/parity.h"
 #include "store/sums.h"
 
 enum {
@@ -45,6 +46,7 @@ enum {
      * beyond, one flush for all of them costs less. */
     STORE_FUA_WRITES = 4,
     STORE_IDLE_NS = 50 * 1000 * 1000, /* then an empty block says what the last one could not */
+    RING_LIVE_TENTHS = 4,             /* of the ring that live state may take; README.md says why */
     STORE_TRIM_STEP = 256,
     STORE_LIST_STEP = 4096, /* objects that one listing call looks at */
     /* What an object costs in the ring at most: a full record, cut anywhere. */
@@ -371,6 +373,7 @@ struct store {
     struct log_scrub *log_scrub;
 
     struct claim claim;
+    struct parity parity;
 
     struct discard *discard; /* NULL: off */
 
@@ -567,6 +570,15 @@ uint64_t clean_reserve(uint64_t bytes);
 void clean_pay(struct store *s, uint64_t bytes);
 void clean_gather(struct store *s);
 bool clean_is_ready(const struct store *s);
+
+/* super.c */
+uint64_t super_paged_ring(const struct superblock *sb); /* its blocks, once migration is complete */
+struct superblock super_paged(const struct superblock *sb); /* with that ring */
+/* A device that has grown since formatting has a fourth copy, in its last block. */
+uint32_t super_copies(const struct superblock *sb, uint64_t device_blocks);
+/* Returns the place of copy `i`. */
+uint64_t super_encode_copy(struct superblock *sb, uint64_t device_blocks, uint32_t i,
+                           uint8_t block[STORE_BLOCK]);
 
 /* recover.c */
 void recovery_start(struct store *s);

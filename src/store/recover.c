@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "store/parity.h"
 #include "store/replay.h"
 #include "store/scan.h"
 
@@ -297,19 +298,16 @@ static const char *super_refuse(const struct store *s, int *result)
  */
 static bool recover_has_grown(const struct recovery *r)
 {
-    return loop_file_size(r->s->file) / STORE_BLOCK > r->s->super.blocks;
+    return loop_file_size(r->s->file) / STORE_BLOCK > superblock_formatted(&r->s->super);
 }
 
 static void recover_write_super(struct recovery *r, uint32_t i)
 {
     struct store *s = r->s;
     uint8_t *block = r->buf + (size_t)i * STORE_BLOCK;
-    bool at_new_end = i == SUPER_COPIES;
-    uint64_t blocks = at_new_end ? loop_file_size(s->file) / STORE_BLOCK : s->super.blocks;
+    const uint64_t device_blocks = loop_file_size(s->file) / STORE_BLOCK;
 
-    s->super.copy = at_new_end ? SUPER_COPIES - 1 : i;
-    superblock_encode(&s->super, block);
-    recover_write(r, superblock_place(blocks, s->super.copy), block);
+    recover_write(r, super_encode_copy(&s->super, device_blocks, i, block), block);
 }
 
 /* A crash may now damage the copy that is being written, but never `copy`, which is whole. */
@@ -413,15 +411,13 @@ static void recover_other_supers(struct recovery *r)
  * end. */
 static void recover_read_ring(struct recovery *r, uint64_t last)
 {
-    uint64_t ring = r->s->super.ring_blocks;
-
     while (r->next <= last && r->next - r->first < BUF_BLOCKS) {
-        uint64_t place = r->next % ring, count = last - r->next + 1;
+        uint64_t adjacent = ring_contiguous(&r->s->super, r->next), count = last - r->next + 1;
         uint64_t room = BUF_BLOCKS - (r->next - r->first);
         count = count < room ? count : room;
-        count = count < ring - place ? count : ring - place;
+        count = count < adjacent ? count : adjacent;
         count = count < PART_BLOCKS ? count : PART_BLOCKS;
-        recover_read(r, r->s->super.ring_first + place, (uint32_t)count,
+        recover_read(r, ring_slot(&r->s->super, r->next), (uint32_t)count,
                      r->buf + (size_t)(r->next - r->first) * STORE_BLOCK);
         r->next += count;
     }
@@ -449,7 +445,7 @@ static void recover_probe(struct recovery *r)
 
     r->state = RECOVER_PROBE;
     for (uint32_t i = 0; i < SCAN_PROBES && i * spacing < ring; i++)
-        recover_read(r, r->s->super.ring_first + i * spacing, 1, r->buf + (size_t)i * STORE_BLOCK);
+        recover_read(r, ring_slot(&r->s->super, i * spacing), 1, r->buf + (size_t)i * STORE_BLOCK);
 }
 
 static void recover_scan(struct recovery *r);
@@ -511,13 +507,41 @@ static void recover_read_log(struct recovery *r)
 
 static void recover_replay(struct recovery *r);
 
+/* Blocks the loop, but only after damage. */
+static bool recover_read_now(void *arg, uint64_t slot, uint8_t *block)
+{
+    return loop_read_now(arg, block, STORE_BLOCK, slot * STORE_BLOCK) == STORE_BLOCK;
+}
+
+static struct ring_reader recover_reader(const struct store *s)
+{
+    return (struct ring_reader){&s->super, recover_read_now, s->file};
+}
+
+/* Opens block `n` of the log. A bad one is rebuilt in memory, and the tail will be moved past it. */
+static int recover_open_block(struct store *s, uint64_t n, uint8_t *block, struct block_head *h)
+{
+    const struct ring_reader reader = recover_reader(s);
+
+    if (block_open(block, s->super.nonce, h) == 0 && h->seq == n)
+        return 0;
+    if (!parity_rebuild(&reader, n, block, h))
+        return -EBADMSG;
+    log_warn("store", "rebuilt a bad block of the log from parity osd=%u block=%llu", s->super.osd,
+             (unsigned long long)n);
+    s->counters.log_repairs_total++;
+    s->clean_past = n;
+    return 0;
+}
+
 static void recover_scan_end(struct recovery *r)
 {
     struct store *s = r->s;
     /* All of a small ring was seen: then nothing is taken on trust. */
     uint64_t floor = r->block > r->floor + s->super.ring_blocks ? 0 : r->floor;
+    const struct ring_reader reader = recover_reader(s);
 
-    if (scan_end_from(&r->scan, floor) < 0) { /* S12 */
+    if (parity_scan_end(&reader, &r->scan, floor) < 0) { /* S12 */
         recover_fail(r, -EBADMSG, "its log is damaged: blocks that were durable are missing");
         return;
     }
@@ -600,13 +624,12 @@ static void recover_read_on(struct recovery *r)
 static int recover_note_fresh(struct recovery *r)
 {
     for (; r->fresh < r->next; r->fresh++) {
-        const uint8_t *block = r->buf + (size_t)(r->fresh - r->first) * STORE_BLOCK;
+        uint8_t *block = r->buf + (size_t)(r->fresh - r->first) * STORE_BLOCK;
         struct block_head h;
-        int result = block_open(block, r->s->super.nonce, &h);
-        if (result == 0)
-            result = replay_note_drops(&r->replay, block, &h);
-        if (result < 0)
+        if (recover_open_block(r->s, r->fresh, block, &h) < 0 ||
+            replay_note_drops(&r->replay, block, &h) < 0)
             return -EBADMSG;
+        parity_resume(&r->s->parity, block, &h, r->block_last);
     }
     return 0;
 }
@@ -701,7 +724,9 @@ static void recover_replay(struct recovery *r)
 static void recover_read_more(struct recovery *r)
 {
     if (recover_note_fresh(r) < 0)
-        recover_fail(r, -EBADMSG, "its log is damaged: a list of drops has impossible contents");
+        recover_fail(
+            r, -EBADMSG,
+            "its log is damaged: a block is missing, or a list of drops has impossible contents");
     else
         recover_replay(r);
 }
@@ -790,7 +815,7 @@ static void recover_check(const struct recovery *r)
         check(s->super.boot > 0 && r->copy_first < r->copies);
         break;
     case RECOVER_PROBE:
-        check(r->scan.highest == 0);
+        check(r->scan.highest == s->super.window_base);
         break;
     case RECOVER_SCAN:
     case RECOVER_REPLAY:

@@ -12,7 +12,17 @@ static bool middle_is_data(const uint8_t *blocks, uint64_t device_blocks)
 
     return (superblock_decode(blocks, &sb) == 0 ||
             superblock_decode(blocks + (size_t)(SUPER_COPIES - 1) * STORE_BLOCK, &sb) == 0) &&
-           sb.blocks < device_blocks;
+           superblock_formatted(&sb) < device_blocks;
+}
+
+/* A change of geometry keeps the boot number (T14), and is never undone. */
+static bool super_is_newer(const struct superblock *a, const struct superblock *b)
+{
+    if (a->nonce != b->nonce || superblock_formatted(a) != superblock_formatted(b))
+        return false;
+    if (a->boot != b->boot)
+        return a->boot > b->boot;
+    return a->is_paged > b->is_paged || a->blocks > b->blocks || a->ring_spare > b->ring_spare;
 }
 
 int scan_supers(const uint8_t *blocks, uint64_t device_blocks, struct superblock *out,
@@ -27,8 +37,7 @@ int scan_supers(const uint8_t *blocks, uint64_t device_blocks, struct superblock
         int result = superblock_decode(blocks + (size_t)i * STORE_BLOCK, &sb);
         if (result == -ENOTSUP)
             return result;
-        if (result < 0 || (found == 0 && (sb.boot <= out->boot || sb.nonce != out->nonce ||
-                                          sb.blocks != out->blocks)))
+        if (result < 0 || (found == 0 && !super_is_newer(&sb, out)))
             continue;
         found = 0;
         *out = sb;
@@ -50,7 +59,7 @@ static uint64_t scan_chunks(const struct scan *sc)
 
 int scan_init(struct scan *sc, const struct superblock *super)
 {
-    *sc = (struct scan){.super = super};
+    *sc = (struct scan){.super = super, .highest = super->window_base};
     sc->chunks = calloc(scan_chunks(sc), sizeof(*sc->chunks));
     return sc->chunks != NULL ? 0 : -ENOMEM;
 }

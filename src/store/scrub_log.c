@@ -4,8 +4,9 @@
 #include "store/internal.h"
 
 /*
- * Only a start reads the log, and it refuses a disk for one bad block there. Unseen, such blocks would gather
- * on all disks until a power failure shows them together. So the log is read once a period, too.
+ * Only a start reads the log, and it refuses a disk for a bad block that parity cannot rebuild.
+ * Unseen, such blocks would gather on all disks until a power failure shows them together. So the log
+ * is read once a period, too.
  * While the store runs, its index has all that a bad block held: cleaning writes that anew (clean_past).
  *
  * The position is not kept, as a start has just read everything.
@@ -26,11 +27,6 @@ struct log_scrub {
     struct loop_op op;
     uint8_t *buf;
 };
-
-static uint64_t log_scrub_slot(const struct store *s, uint64_t block)
-{
-    return s->super.ring_first + block % s->super.ring_blocks;
-}
 
 static void log_scrub_pause(struct log_scrub *ls)
 {
@@ -80,7 +76,7 @@ static void log_scrub_on_read(struct loop_op *op)
 /* What a log device still holds is not on the disk yet. */
 static bool log_scrub_is_on_disk(const struct store *s, uint64_t block)
 {
-    return s->logdev == NULL || logdev_find(s->logdev, log_scrub_slot(s, block)) == NULL;
+    return s->logdev == NULL || logdev_find(s->logdev, ring_slot(&s->super, block)) == NULL;
 }
 
 /* How many from the next one on lie in a row. */
@@ -98,7 +94,7 @@ static uint32_t log_scrub_choose(struct log_scrub *ls)
     while (ls->next < ls->end && !log_scrub_is_on_disk(s, ls->next))
         ls->next++;
     while (count < LOG_SCRUB_BLOCKS && ls->next + count < ls->end &&
-           ls->next % s->super.ring_blocks + count < s->super.ring_blocks &&
+           count < ring_contiguous(&s->super, ls->next) &&
            log_scrub_is_on_disk(s, ls->next + count))
         count++;
     return count;
@@ -120,7 +116,7 @@ static void log_scrub_on_timer(struct loop_timer *t)
     device_asked(s, DEVICE_READS, 1);
     loop_op_init(&ls->op, log_scrub_on_read);
     loop_read(s->loop, &ls->op, s->file, ls->buf, (size_t)ls->count * STORE_BLOCK,
-              log_scrub_slot(s, ls->next) * STORE_BLOCK);
+              ring_slot(&s->super, ls->next) * STORE_BLOCK);
 }
 
 void log_scrub_pace(struct store *s, uint64_t round_ms)
