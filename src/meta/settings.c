@@ -44,6 +44,9 @@ const struct setting settings[SETTINGS] = {
     [SETTING_DISK_DEFRAG] = {"disk.defrag", SETTING_PERCENT, true, 10, 1, 100,
                              "approximate share of a busy HDD's time spent defragmenting; idle "
                              "disks are not limited, and `off` disables it"},
+    [SETTING_DISK_MEMORY] = {"disk.memory", SETTING_SIZE, false, 0, MIB / 16, MIB << 20,
+                             "memory for the index of each disk; with `auto`, a node's disks share "
+                             "a quarter of the RAM of its host or container"},
     [SETTING_DISK_RESERVE] = {"disk.reserve", SETTING_PERCENT, false, 5, 5, 50,
                               "share of each disk reserved for recovery"},
     [SETTING_DISK_SLOW_OUT] = {"disk.slow_out", SETTING_TIME, true, 30 * NS_PER_S, NS_PER_S, DAY,
@@ -182,6 +185,7 @@ static bool value_parse(const struct setting *s, const char *text, uint64_t *out
     case SETTING_TIME:
         return str_to_ns(text, out) && *out % 1000 == 0;
     case SETTING_RATE:
+    case SETTING_SIZE:
         return str_to_size(text, out);
     case SETTING_COUNT:
         return str_to_u64(text, out);
@@ -195,9 +199,15 @@ static bool value_parse(const struct setting *s, const char *text, uint64_t *out
     return false;
 }
 
+/* The word for the value 0, which is outside the range; NULL: there is none. */
+static const char *zero_word(const struct setting *s)
+{
+    return s->has_off ? "off" : s->kind == SETTING_SIZE ? "auto" : NULL;
+}
+
 bool setting_parse(const struct setting *s, const char *text, uint64_t *out)
 {
-    if (s->has_off && strcasecmp(text, "off") == 0) {
+    if (zero_word(s) != NULL && strcasecmp(text, zero_word(s)) == 0) {
         *out = 0;
         return true;
     }
@@ -223,13 +233,11 @@ void setting_format(const struct setting *s, uint64_t value, char *dst, size_t d
                                         {"s", NS_PER_S}, {"ms", NS_PER_MS}, {"us", 1000}};
     static const struct unit sizes[] = {
         {"T", MIB << 20}, {"G", MIB << 10}, {"M", MIB}, {"K", 1024}, {"", 1}};
-    const char *word = word_of(s, value);
+    const char *word = value == 0 && zero_word(s) != NULL ? zero_word(s) : word_of(s, value);
 
-    if (s->has_off && value == 0)
-        snprintf(dst, dst_size, "off");
-    else if (word != NULL)
+    if (word != NULL)
         snprintf(dst, dst_size, "%s", word);
-    else if (s->kind == SETTING_TIME || s->kind == SETTING_RATE)
+    else if (s->kind == SETTING_TIME || s->kind == SETTING_RATE || s->kind == SETTING_SIZE)
         unit_format(s->kind == SETTING_TIME ? times : sizes, value, dst, dst_size);
     else
         snprintf(dst, dst_size, "%llu%s", (unsigned long long)value,
@@ -240,6 +248,7 @@ void setting_takes(const struct setting *s, char *dst, size_t dst_size)
 {
     static const char *const kinds[] = {[SETTING_TIME] = "a time",
                                         [SETTING_RATE] = "bytes a second,",
+                                        [SETTING_SIZE] = "a size",
                                         [SETTING_COUNT] = "a number",
                                         [SETTING_PERCENT] = "a percentage"};
     char min[SETTING_TEXT_MAX], max[SETTING_TEXT_MAX];
@@ -252,9 +261,10 @@ void setting_takes(const struct setting *s, char *dst, size_t dst_size)
         snprintf(dst, dst_size, "on or off");
     else if (s->kind == SETTING_OWNERSHIP)
         snprintf(dst, dst_size, "ObjectWriter, BucketOwnerPreferred, BucketOwnerEnforced or off");
+    else if (zero_word(s) != NULL)
+        snprintf(dst, dst_size, "%s from %s to %s, or %s", kinds[s->kind], min, max, zero_word(s));
     else
-        snprintf(dst, dst_size, "%s from %s to %s%s", kinds[s->kind], min, max,
-                 s->has_off ? ", or off" : "");
+        snprintf(dst, dst_size, "%s from %s to %s", kinds[s->kind], min, max);
 }
 
 /* ---- Maps ---- */

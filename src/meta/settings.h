@@ -27,6 +27,7 @@ enum setting_id {
     SETTING_SCRUB_PERIOD,
     SETTING_SCRUB_RATE_MAX,
     SETTING_DISK_DEFRAG,
+    SETTING_DISK_MEMORY,
     SETTING_DISK_RESERVE,
     SETTING_DISK_SLOW_OUT,
     SETTING_HEALTH_CLOCK_SKEW,
@@ -68,6 +69,7 @@ static_assert((int)SETTINGS_ALL <= 64, "a word has a bit for each");
 enum setting_kind {
     SETTING_TIME,      /* ns */
     SETTING_RATE,      /* bytes a second */
+    SETTING_SIZE,      /* bytes; 0, written "auto": the node chooses */
     SETTING_COUNT,     /* */
     SETTING_PERCENT,   /* */
     SETTING_LEVEL,     /* enum log_level */
