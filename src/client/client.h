@@ -305,6 +305,7 @@ struct client_op {
     bool reserve;   /* WRITE, ZERO: may take the room that is kept back, since it frees some */
     bool is_trim;   /* ZERO: only to free room. What is read there until it is written again may be
                      zeros, or what was there */
+    bool only_changes; /* EXTENTS: `has_data` matters only where it has changed, which is cheaper */
     bool may_cache; /* WRITE: the caller flushes what has to be durable. FLUSH: of such a caller. It
                       ends with -EIO if such writes were lost, until a handle with the pen flushes again */
     void *buf;      /* READ, WRITE; any alignment (page-aligned is faster). EXTENTS: see below */

@@ -106,6 +106,8 @@ void client_extents_ask(struct client_part *p)
         .since = p->op->since, .count = p->count, .stride = p->op->turn, .reach = reach_of(p)};
 
     wire_osd_io_get(p->body, &q.io);
+    if (p->op->only_changes && p->client->map->level >= META_LEVEL_PAGED)
+        q.io.flags |= WIRE_OSD_CHANGES;
     wire_osd_extents_put(p->body, &q);
     call->kind = WIRE_OSD_EXTENTS;
     call->body.len = WIRE_EXTENTS_SIZE;

@@ -58,6 +58,7 @@
  * the data. That has two bitmaps for each object, with a bit for each of its blocks, lowest first:
  * something may be there; it may have changed. What was cleared is known as surely as by a READ.
  * An answer without data, to a question with a reach, counts objects that are empty and unchanged.
+ * With the flag WIRE_OSD_CHANGES (feature level 4), they may be only unchanged.
  *
  * Body of OSD_OBJECTS (feature level 2): which objects of this PG may have changed?
  *    0 as of OSD_EXTENTS, of any object of the PG; count and stride are 0
@@ -121,6 +122,7 @@ enum {
     WIRE_OSD_LEADS = 4,
     WIRE_OSD_NEAR = 8,
     WIRE_OSD_TAIL = 16,
+    WIRE_OSD_CHANGES = 32,
     WIRE_ROWS_SIZE = 60,
     WIRE_ROWS_ANSWER = 12,
     WIRE_ROWS_HOLE = 0,

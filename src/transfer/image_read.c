@@ -22,7 +22,8 @@ static int read_run(struct image_ring *r, const struct client_extent *run, struc
 /* What is there from `at` on, and what has changed? `left`: to the end that the image had when we
  * began. The caller frees the buffer. */
 static int ask(struct image_io *io, struct client_handle *h, uint64_t file, uint64_t at,
-               uint64_t left, uint32_t since, struct client_op *op, struct problem *p)
+               uint64_t left, bool only_changed, uint32_t since, struct client_op *op,
+               struct problem *p)
 {
     *op = (struct client_op){
         .kind = CLIENT_EXTENTS,
@@ -32,6 +33,7 @@ static int ask(struct image_io *io, struct client_handle *h, uint64_t file, uint
         .len = left < CLIENT_EXTENTS_MAX ? left : CLIENT_EXTENTS_MAX,
         .reach = left,
         .since = since,
+        .only_changes = only_changed,
     };
     op->buf = mem_alloc_aligned(client_extents_size(h, at, op->len), IMAGE_BLOCK);
     return image_io_do(io, op, p);
@@ -71,7 +73,7 @@ int image_read_range(struct image_ring *r, uint64_t offset, uint64_t end, bool o
     int result = 0;
 
     for (uint64_t at = offset; at < end && result == 0; at += op.len) {
-        result = ask(r->io, r->handle, r->file, at, end - at, since, &op, p);
+        result = ask(r->io, r->handle, r->file, at, end - at, only_changed, since, &op, p);
         if (result == 0)
             result = read_range(r, &op, only_changed, p);
         free(op.buf);
@@ -101,7 +103,7 @@ int image_has_changed(struct image_io *io, struct client_handle *h, uint32_t sin
 
     *out = false;
     for (uint64_t at = 0; at < size && result == 0 && !*out; at += op.len) {
-        result = ask(io, h, 0, at, size - at, since, &op, p);
+        result = ask(io, h, 0, at, size - at, true, since, &op, p);
         *out = result == 0 && range_has_changed(&op);
         free(op.buf);
     }
