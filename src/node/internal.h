@@ -97,6 +97,8 @@ struct node_osd {
     char class[DISK_CLASS_MAX];
     struct disk_mark device; /* none: a file. Written before it serves */
     bool has_ram_log;        /* a reboot would lose its log device. Likewise */
+    uint64_t host_memory;    /* or the limit of its container, when it was started */
+    uint64_t memory;         /* the budget with which its store is opened */
     struct node_thread thread;
     struct net *net;
     struct osd *osd; /* on its loop; NULL: it is not open */

@@ -12,6 +12,7 @@
 #include "base/text.h"
 #include "host/setup.h"
 #include "io/allocator.h"
+#include "io/cgroup.h"
 
 enum {
     OSD_GOES_MS = 1000,    /* a device that is pulled out is gone so soon after an error */
@@ -189,9 +190,9 @@ static void osd_proceed_on_loop(struct loop_msg *msg)
     struct node_osd *o = container_of(msg, struct node_osd, msg_proceed);
 
     if (!o->is_ours)
-        osd_proceed(o->osd, 0, "the cluster does not list it as a disk of this node");
+        osd_proceed(o->osd, o->memory, 0, "the cluster does not list it as a disk of this node");
     else
-        osd_proceed(o->osd, o->hung != NULL ? -ETIMEDOUT : 0, o->hung);
+        osd_proceed(o->osd, o->memory, o->hung != NULL ? -ETIMEDOUT : 0, o->hung);
 }
 
 static void osd_on_looked(struct meta_call *c)
@@ -226,6 +227,7 @@ static void osd_on_look_timer(struct loop_timer *t)
     } else {
         const struct map_osd *row = map_osd(map, o->id);
         o->is_ours = row != NULL && row->node == o->node->identity.node;
+        o->memory = osd_memory_budget(map, o->node->identity.node, o->host_memory);
         loop_post(o->thread.loop, &o->msg_proceed);
     }
 }
@@ -262,6 +264,7 @@ static int osd_open_on_loop(void *arg)
                                 .scrub_period_s = n->conf.scrub_period_s,
                                 .scrub_by_cluster = !n->conf.scrub_period_given,
                                 .scrub_rate = n->conf.scrub_rate,
+                                .host_memory = o->host_memory,
                                 .discard = n->conf.discard,
                                 .waits = true,
                                 .serving = osd_on_serving,
@@ -377,6 +380,7 @@ static int osd_begin_on_control(void *arg)
     check(o->outcome == NODE_OSD_FAILED || o->outcome == NODE_OSD_GONE);
     o->started_ns = loop_now(o->node->control.loop);
     o->outcome = NODE_OSD_STARTING;
+    o->memory = osd_memory_budget(meta_map(o->node->meta), o->node->identity.node, o->host_memory);
     o->incarnation = 0;
     meta_serve_osd(o->node->meta, o->id, 0, true);
     while (sem_trywait(&o->settled) == 0)
@@ -393,6 +397,7 @@ int node_osd_start(struct node *n, uint32_t id, const char *path, struct node_os
     check(o->is_closed);
     o->is_closed = false;
     o->is_ours = added != NULL;
+    o->host_memory = cgroup_limit_memory(node_host_memory());
     str_copy(o->path, sizeof(o->path), path);
     node_thread_call(&n->control, osd_begin_on_control, o);
     int result = node_thread_call(&o->thread, osd_open_on_loop, o);

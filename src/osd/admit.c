@@ -4,6 +4,7 @@
 
 #include "osd/ec/ec.h"
 #include "osd/layers/layers.h"
+#include "osd/scrub/scrub.h"
 
 /*
  * Which requests of clients come in. All that can be judged before a request waits for anything is
@@ -15,6 +16,7 @@
  *   a retry                of what was executed, or is being executed, is not begun again (R10)
  *   the image's epoch      it is not over (R11)
  *   the image              clients may change it. No gateway decides this
+ *   the object             it was not lost with a page of our index (T12)
  *   reads                  every member that is needed has granted a lease (R7)
  *   writes                 there is something to do, and room for it (R13)
  *
@@ -166,6 +168,16 @@ int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struc
     if ((io->flags & (WIRE_OSD_NEAR | WIRE_OSD_LEADS)) == WIRE_OSD_NEAR)
         return pg->code.k == 0 ? admit_near(pg, req, io) : -EINVAL;
     return admit_look(pg, req, io);
+}
+
+/* A snapshot may add a layer while the request waits, so all layers must be known, and their absence too. */
+int osd_admit_parked_object(struct osd_pg *pg, const struct wire_osd_io *io)
+{
+    const struct store_id id = {io->head, io->object};
+
+    if (store_peek(pg->osd->store, &id) == 0)
+        return 0;
+    return osd_pg_acting(pg) ? osd_pg_meets_unknown(pg, &id) : -EAGAIN;
 }
 
 /* ---- Writes ---- */
@@ -367,6 +379,8 @@ int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_
         result = osd_fence_check(pg->osd, io);
     if (result == 0 && io->is_read_only)
         result = -EROFS;
+    if (result == 0)
+        result = osd_admit_object(pg, io);
     if (result == 0 && admit_is_nothing(pg, req, io))
         result = admit_answers(req);
     if (result == 0 && admit_trims_later(pg, req, io))
@@ -378,7 +392,7 @@ int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_
         result = admit_room(pg, req, io, space);
     if (result == -ENOSPC && admit_drops_trim(pg, req, io))
         result = admit_answers(req);
-    if (result == -ENOSPC)
+    if (result == -ENOSPC || result == -ENODATA)
         osd_note_refusal(pg->osd, pg->id, io, result);
     return result;
 }

@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "osd/layers/layers.h"
+#include "osd/layers/scan.h"
 
 /*
  * Which objects of an image hold nothing? Whoever zeroes terabytes asks this, and then only sends
@@ -11,6 +12,8 @@
  * "Nothing is there" is an answer to a read, and as binding: the primary says it under live leases
  * (R7), and not of an object that somebody uses. For what is in flight may be in our index and on
  * no other member yet, zeros too. An object that is not called a hole may be anything.
+ *
+ * A store that may miss loads no object for this. Those without a marker in any layer are holes.
  *
  * Whoever has the pen of the image may believe the answer for a moment longer, if the pen stays (pen.c).
  * That is not said of an image with a snapshot, since a rollback asks nobody.
@@ -22,7 +25,8 @@ static bool holes_are_known(struct osd *o, uint64_t id)
 {
     const struct osd_pg *pg = osd_pg_find(o, id);
 
-    return pg != NULL && osd_pg_acting(pg) && (osd_leased(pg) || !RULE(lease_for_holes));
+    return pg != NULL && osd_pg_acting(pg) && store_unknown(o->store, id) == 0 &&
+           (osd_leased(pg) || !RULE(lease_for_holes));
 }
 
 /* For how long nobody else writes to the image, or rolls it back; 0: who knows. */
@@ -35,7 +39,7 @@ static uint32_t holes_promise(struct osd *o, uint64_t id)
     return WIRE_PEN_STAY_MS;
 }
 
-/* `is_empty`: no block of the whole image is here. */
+/* `is_empty`: it is known to have no block. */
 static bool is_hole(struct osd *o, const struct store_id *id, bool is_empty)
 {
     uint64_t data[STORE_BLOCKS_MAX / 64];
@@ -46,6 +50,8 @@ static bool is_hole(struct osd *o, const struct store_id *id, bool is_empty)
     }
     if (is_empty)
         return true;
+    if (store_peek(o->store, id) != 0)
+        return false;
     osd_layers_show(o, id, data);
     return osd_count_blocks(data) == 0;
 }
@@ -71,35 +77,99 @@ static uint32_t objects_at_once(struct osd *o, uint64_t layer)
     return LOOKUPS_MAX / layers;
 }
 
-static uint32_t holes_find(struct osd *o, const struct wire_osd_holes *h, uint8_t *bits)
-{
-    const struct map_image *image = map_image(o->map, h->image);
-    const struct map_pool *pool = map_pool(o->map, image->pool);
-    const uint32_t turn = map_pool_period(pool), pgs = turn < h->count ? turn : h->count;
-    const uint64_t head = store_layer(image->root, image->head);
-    const bool is_empty =
-        image->head == 0 && pool->data_shards == 0 && store_image_blocks(o->store, head) == 0;
-    uint64_t known[WIRE_HOLES_MAX / 64] = {0}, lookups = 0;
+/* A column is the objects of the question that are a period apart, and so in one PG. */
+struct holes {
+    const struct map_image *image;
+    const struct map_pool *pool;
+    uint64_t head, first;
+    uint32_t count, period;
+    bool is_empty;                       /* no block of the whole image is here */
+    uint64_t reigns;                     /* a hash of the epochs of the known columns */
+    uint64_t known[WIRE_HOLES_MAX / 64]; /* the columns that we may speak for */
+};
 
-    for (uint32_t i = 0; i < pgs; i++) {
-        if (!holes_are_known(o, map_pg_of(pool, image, h->first + i)))
+/* What the markers say. */
+struct holes_scan {
+    struct layer_scan scan;
+    uint32_t column;
+    uint64_t marked[WIRE_HOLES_MAX / 64]; /* of this column */
+    uint64_t absent[WIRE_HOLES_MAX / 64]; /* of the question */
+};
+
+static uint32_t holes_columns(const struct holes *q)
+{
+    return q->period < q->count ? q->period : q->count;
+}
+
+static uint32_t column_length(const struct holes *q, uint32_t column)
+{
+    return (q->count - column - 1) / q->period + 1;
+}
+
+static void holes_plan(struct osd *o, const struct wire_osd_holes *h, struct holes *q)
+{
+    uint64_t lookups = 0;
+
+    *q = (struct holes){.image = map_image(o->map, h->image), .first = h->first, .count = h->count};
+    q->pool = map_pool(o->map, q->image->pool);
+    q->period = map_pool_period(q->pool);
+    q->head = store_layer(q->image->root, q->image->head);
+    q->is_empty = q->image->head == 0 && q->pool->data_shards == 0 &&
+                  store_image_blocks(o->store, q->head) == 0;
+    for (uint32_t i = 0; i < holes_columns(q); i++) {
+        const uint64_t pg = map_pg_of(q->pool, q->image, q->first + i);
+        if (!holes_are_known(o, pg))
             continue;
-        known[i / 64] |= 1ull << (i % 64);
-        lookups += (h->count - i + pgs - 1) / pgs;
+        q->known[i / 64] |= 1ull << (i % 64);
+        q->reigns = mix64(q->reigns ^ ((uint64_t)i << 32 | osd_pg_find(o, pg)->view.epoch));
+        lookups += column_length(q, i);
     }
-    uint64_t count = h->count;
-    const uint32_t looks = objects_at_once(o, head);
-    if (lookups > looks && !is_empty)
-        count = count * looks / lookups;
-    for (uint32_t i = 0; i < pgs; i++) {
-        if ((known[i / 64] >> (i % 64) & 1) == 0)
+    const uint32_t looks = objects_at_once(o, q->head);
+    if (lookups > looks && !q->is_empty)
+        q->count = (uint32_t)((uint64_t)q->count * looks / lookups);
+}
+
+/* NULL: not yet. If it takes too long, nothing is said of the remaining columns. */
+static const uint64_t *holes_scan(struct osd *o, const struct holes *q)
+{
+    const struct layer_range layers = {.tops = {q->head}};
+    struct osd_parked *parked = o->resumed;
+    struct holes_scan *s =
+        osd_parked_state(parked, layer_range_hash(o, layers) ^ q->reigns ^ q->period, sizeof(*s));
+
+    for (; s->column < holes_columns(q) && !osd_parked_is_overdue(parked); s->column++) {
+        const uint32_t count = column_length(q, s->column);
+        if (!osd_has_block(q->known, s->column))
             continue;
-        for (uint64_t k = i; k < count; k += pgs) {
-            if (is_hole(o, &(struct store_id){head, h->first + k}, is_empty))
+        if (s->scan.run.count == 0)
+            s->scan = (struct layer_scan){layers,
+                                          {.first.object = q->first + s->column,
+                                           .stride = q->period,
+                                           .count = count,
+                                           .wake = &parked->task,
+                                           .bits = s->marked}};
+        if (!layer_scan_step(o, &s->scan))
+            return NULL;
+        for (uint32_t i = 0, k = s->column; i < count; i++, k += q->period)
+            s->absent[k / 64] |= (uint64_t)!osd_has_block(s->marked, i) << (k % 64);
+        memset(s->marked, 0, (count + 63) / 64 * sizeof(*s->marked));
+        s->scan.run.count = 0;
+    }
+    return s->absent;
+}
+
+/* `absent`: NULL if nothing was scanned. */
+static void holes_find(struct osd *o, const struct holes *q, const uint64_t *absent, uint8_t *bits)
+{
+    for (uint32_t i = 0; i < holes_columns(q); i++) {
+        if (!osd_has_block(q->known, i))
+            continue;
+        for (uint32_t k = i; k < q->count; k += q->period) {
+            const bool is_empty = q->is_empty || (absent != NULL && osd_has_block(absent, k));
+            if (is_hole(o, &(struct store_id){q->head, q->first + k}, is_empty))
                 bits[k / 8] |= (uint8_t)(1u << (k % 8));
         }
     }
-    return (uint32_t)count;
 }
 
 static int holes_admit(const struct osd *o, const struct wire_osd_holes *h)
@@ -122,6 +192,8 @@ static int holes_admit(const struct osd *o, const struct wire_osd_holes *h)
 void osd_holes_handle(struct osd *o, struct rpc_request *req)
 {
     struct wire_osd_holes h;
+    struct holes q;
+    const uint64_t *absent = NULL;
     uint8_t body[WIRE_HOLES_ANSWER];
 
     if (req->body.len != WIRE_HOLES_SIZE || req->data_len != 0) {
@@ -130,13 +202,20 @@ void osd_holes_handle(struct osd *o, struct rpc_request *req)
     }
     wire_osd_holes_get(req->body.base, &h);
     int result = holes_admit(o, &h);
+    if (result == 0)
+        holes_plan(o, &h, &q);
+    if (result == 0 && o->resumed != NULL && !q.is_empty && (absent = holes_scan(o, &q)) == NULL) {
+        o->resumed->is_suspended = true;
+        return;
+    }
     uint8_t *bits = result == 0 ? rpc_reply_buffer(req, (h.count + 7) / 8) : NULL;
     if (bits == NULL) {
         rpc_reply_status(req, result == 0 ? -EBUSY : result);
         return;
     }
     memset(bits, 0, (h.count + 7) / 8);
-    uint32_t looked = holes_find(o, &h, bits);
+    holes_find(o, &q, absent, bits);
+    const uint32_t looked = q.count;
     put_u32(body, looked);
     put_u32(body + 4, holes_promise(o, h.image));
     put_u32(body + 8, crc32c(0, bits, (looked + 7) / 8));

@@ -17,7 +17,7 @@
  *   MERGE  only with reads of other ranges: what it does depends on what is there
  *   COPY   only with reads: it must be of one version
  *
- * They begin in order of arrival, so none waits for ever.
+ * They begin in order of arrival, so none waits for ever. None begins before the object is resident.
  */
 
 /* All layers of an object have one turn: their numbers change under those who wait. */
@@ -70,7 +70,10 @@ bool osd_object_is_written(struct osd *o, const struct store_id *id)
     return false;
 }
 
-static struct osd_object *object_get(struct osd_pg *pg, const struct store_id *id)
+static void object_on_loaded(struct store_pin *pin);
+
+static struct osd_object *object_get(struct osd_pg *pg, const struct store_id *id,
+                                     bool is_background)
 {
     struct osd *o = pg->osd;
     struct osd_object *object = osd_object_find(o, id);
@@ -86,6 +89,9 @@ static struct osd_object *object_get(struct osd_pg *pg, const struct store_id *i
     list_init(&object->active);
     struct store_id turn = turn_of(id);
     osd_by_id_add(&o->objects, &object->by_id, &turn);
+    object->pin =
+        (struct store_pin){.id = turn, .done = object_on_loaded, .is_background = is_background};
+    object->pin_result = store_pin(o->store, &object->pin);
     return object;
 }
 
@@ -95,6 +101,7 @@ static void object_put_if_idle(struct osd_object *object)
 
     if (!list_empty(&object->waiting) || !list_empty(&object->active))
         return;
+    store_unpin(o->store, &object->pin);
     hash_remove(&o->objects, &object->by_id.link);
     pool_put(&o->objects_pool, object);
 }
@@ -137,9 +144,29 @@ static bool use_may_begin(const struct osd_object *object, const struct osd_use 
     return true;
 }
 
+/* Refuses the waiting uses that must not look the object up. False: it is not resident yet. */
+static bool object_check_pin(struct osd_object *object)
+{
+    if (object->pin_result == -EINPROGRESS)
+        return false;
+    const int result = store_peek(object->pg->osd->store, &object->pin.id); /* it may be repaired */
+    for (struct list *pos = object->waiting.next, *next; pos != &object->waiting; pos = next) {
+        struct osd_use *u = container_of(pos, struct osd_use, link);
+        next = pos->next;
+        if (result == 0 || (result == -EBADMSG && u->accepts_unknown))
+            continue;
+        list_remove(pos);
+        u->object = NULL;
+        u->refuse(u, result == -EBADMSG ? -EBADMSG : -EAGAIN);
+    }
+    return true;
+}
+
 /* Begin from the front for as long as nothing stands in the way. */
 static void object_advance(struct osd_object *object)
 {
+    if (object->pin_result != 0 && !object_check_pin(object))
+        return;
     while (!list_empty(&object->waiting)) {
         struct osd_use *u = container_of(object->waiting.next, struct osd_use, link);
         if (!use_may_begin(object, u))
@@ -151,9 +178,18 @@ static void object_advance(struct osd_object *object)
     }
 }
 
+static void object_on_loaded(struct store_pin *pin)
+{
+    struct osd_object *object = container_of(pin, struct osd_object, pin);
+
+    object->pin_result = pin->result;
+    object_advance(object);
+    object_put_if_idle(object);
+}
+
 int osd_use_start(struct osd_pg *pg, const struct store_id *id, struct osd_use *u)
 {
-    struct osd_object *object = object_get(pg, id);
+    struct osd_object *object = object_get(pg, id, u->kind == OSD_USE_COPY);
 
     if (object == NULL)
         return -EBUSY;
@@ -163,6 +199,8 @@ int osd_use_start(struct osd_pg *pg, const struct store_id *id, struct osd_use *
     list_init(&u->link);
     list_push(&object->waiting, &u->link);
     object_advance(object);
+    if (u->object == NULL) /* it was refused */
+        object_put_if_idle(object);
     return 0;
 }
 

@@ -26,7 +26,7 @@
  * Everything else is driven by messages and completions.
  */
 
-enum { TICK_MS = 20, PURGE_SCAN_MAX = 256, PURGES_AT_ONCE = 64, TRIM_IN_VAIN_S = 120 };
+enum { TICK_MS = 20, TRIM_IN_VAIN_S = 120 };
 enum { WALK_PAUSE_NS = 200000 }; /* about as long as a step takes */
 enum { FORGET_STEP = 128 };
 /* The device is hung when it has answered nothing for so long, as seen so often: a process that was
@@ -339,18 +339,6 @@ struct osd_pg *osd_pg_of_row(struct osd *o, const struct map_pg *row)
     return pg;
 }
 
-void osd_want_purge(struct osd *o)
-{
-    o->purge_wanted = true;
-    o->purge_again = true;
-}
-
-void osd_purge_see_write(struct osd_pg *pg, const struct store_write *w)
-{
-    if (w->kind == STORE_PREPARE && (pg->foreign || osd_image_is_gone(pg->osd, w->id.image)))
-        osd_want_purge(pg->osd);
-}
-
 static const struct map_pool no_pool = {.replicas = 1, .min_size = 1};
 
 /* Of pools that were deleted: nobody leads them any more, and what is left of them goes. */
@@ -402,7 +390,7 @@ static void osd_look_at_pools(struct osd *o)
 }
 
 /*
- * A purge walks all objects, so only a deletion starts one. Ids only grow and rows are sorted by id,
+ * A purge visits all PGs, so only a deletion starts one. Ids only grow and rows are sorted by id,
  * so counting the old rows reveals it. The store knows of what came and went between two maps.
  */
 static void osd_look_at_images(struct osd *o)
@@ -435,6 +423,9 @@ static void osd_on_map(struct map_feed *f, const struct map *map)
     net_kick(o->net);
     osd_look_at_self(o);
     osd_split_see_map(o);
+    osd_memory_see_map(o);
+    if (o->registered && map->level >= META_LEVEL_PAGED && !o->config.keeps_format)
+        store_migrate(o->store);
     osd_stuck_see_map(o);
     osd_see_rows(o, was_registered && before != map ? before : NULL);
     osd_look_at_pools(o);
@@ -503,156 +494,6 @@ static void osd_propose(struct osd *o)
 void osd_pg_wake_proposers(struct osd *o)
 {
     loop_wake(o->loop, &o->task);
-}
-
-/* ---- Objects of deleted images, and of PGs that moved away ---- */
-
-struct purge_write {
-    struct store_write write;
-    struct osd_purge *purge;
-};
-
-/* In rounds, of one PG each: a round shares one flush, and between two the store has nothing of the PG,
- * which its activation waits for. */
-struct osd_purge {
-    struct purge_write writes[PURGES_AT_ONCE];
-    struct osd *osd;
-    struct osd_pg *pg;
-    struct store_cursor cursor;
-    uint32_t busy; /* of the writes */
-    /* The newest version met in the PG, and its object if that is to go: it waits for the end. Image 0: none. */
-    uint64_t newest;
-    struct store_id last;
-};
-
-static void purge_on_done(struct store_write *w)
-{
-    struct osd_purge *p = container_of(w, struct purge_write, write)->purge;
-
-    osd_pg_store_done(p->pg);
-    if (--p->busy == 0)
-        loop_wake(p->osd->loop, &p->osd->task);
-}
-
-/* Tombstones go when the store forgets them, and the newest one of a PG has to stay. */
-static bool purge_is_due(struct osd *o, const struct osd_pg *pg, const struct store_object *object)
-{
-    const bool is_kept = object->deleted && map_pg(o->map, pg->id) != NULL && RULE(kept_tombstones);
-
-    if (!pg->foreign && (is_kept || !osd_image_is_gone(o, object->id.image)))
-        return false;
-    if (osd_object_find(o, &object->id) == NULL || MUTANT(purged_in_use))
-        return true;
-    MARK(purge_waits_for_an_object_in_use);
-    o->purge_again = true; /* somebody still has to do with it */
-    return false;
-}
-
-/* The next PG in the list, or none: then the pass is over. */
-static void purge_next_pg(struct osd_purge *p)
-{
-    struct osd *o = p->osd;
-    struct list *next = p->pg == NULL ? o->pgs_list.next : p->pg->link.next;
-
-    p->pg = next == &o->pgs_list ? NULL : container_of(next, struct osd_pg, link);
-    p->newest = p->last.image = 0;
-    if (p->pg != NULL)
-        p->cursor = (struct store_cursor){.pg = p->pg->id};
-    else
-        o->purge_wanted = o->purge_again; /* what came up behind the pass */
-}
-
-/* `grave`: not 0: a tombstone of this version stays. */
-static void purge_start(struct osd_purge *p, const struct store_id *id, uint64_t grave)
-{
-    struct purge_write *w = &p->writes[p->busy++];
-
-    check(osd_pg_is_sorted(p->pg));
-    MARK_IF(p->pg->foreign, what_is_foreign_goes);
-    if (p->pg->foreign)
-        p->pg->purged = p->pg->view.epoch;
-    p->pg->store_busy++;
-    w->purge = p;
-    w->write = (struct store_write){.kind = grave != 0 ? STORE_REPLACE : STORE_PURGE,
-                                    .id = *id,
-                                    .pg = p->pg->id,
-                                    .version = grave,
-                                    .deleted = grave != 0,
-                                    .done = purge_on_done};
-    store_write_start(p->osd->store, &w->write);
-}
-
-/*
- * The newest thing of a PG leaves a tombstone. It may be all that shows how much we have seen: older tombstones were trimmed
- * for its sake, and another disk's start brings them back.
- */
-static bool purge_leaves_grave(const struct osd_purge *p)
-{
-    return !p->pg->foreign && map_pg(p->osd->map, p->pg->id) != NULL && RULE(grave_of_the_newest);
-}
-
-static void purge_last(struct osd_purge *p, bool is_newest)
-{
-    const struct store_id id = p->last;
-    struct store_object object;
-
-    p->last.image = 0;
-    if (id.image == 0 || !store_lookup(p->osd->store, &id, &object))
-        return;
-    const bool stays = is_newest && purge_leaves_grave(p);
-    if (object.pg != p->pg->id) /* it was split meanwhile */
-        p->osd->purge_again = true;
-    else if (purge_is_due(p->osd, p->pg, &object))
-        purge_start(p, &id, stays ? object.version : 0);
-}
-
-/* One write at most. */
-static void purge_meet(struct osd_purge *p, const struct store_object *object)
-{
-    const bool is_due = purge_is_due(p->osd, p->pg, object);
-
-    if (object->version > p->newest && purge_leaves_grave(p)) {
-        purge_last(p, false);
-        p->newest = object->version;
-        if (is_due)
-            p->last = object->id;
-    } else if (is_due) {
-        purge_start(p, &object->id, 0);
-    }
-}
-
-/*
- * An image that is gone from the state never comes back (ids are not reused), so each OSD drops its
- * objects by itself; a late write that brings one back is found by a later pass. Some objects a
- * turn.
- */
-static void osd_purge_step(struct osd *o)
-{
-    struct osd_purge *p = o->purge;
-    struct store_object object;
-
-    if (!o->purge_wanted || p->busy > 0 || !o->registered)
-        return;
-    if (p->pg == NULL) {
-        o->purge_again = false;
-        purge_next_pg(p);
-    }
-    while (p->pg != NULL && !osd_pg_is_sorted(p->pg)) { /* it lists what may be another's */
-        o->purge_again = true;
-        purge_next_pg(p);
-    }
-    for (uint32_t i = 0; p->pg != NULL && i < PURGE_SCAN_MAX && p->busy < PURGES_AT_ONCE; i++) {
-        if (store_list(o->store, p->pg->id, 0, &p->cursor, &object, 1) == 0) {
-            if (p->cursor.ended)
-                purge_last(p, true);
-            if (p->cursor.ended && p->busy == 0)
-                purge_next_pg(p);
-            break; /* enough was looked at in this turn */
-        }
-        purge_meet(p, &object);
-    }
-    if (p->pg != NULL && p->busy == 0)
-        osd_walk_on(o);
 }
 
 /* ---- Requests ---- */
@@ -779,6 +620,8 @@ void osd_handle(void *osd, struct rpc_request *req)
         osd_tick_soon(o);
     if (!o->registered || o->failed || o->stopping || o->map == NULL)
         rpc_reply_status(req, -EAGAIN);
+    else if (store_may_miss(o->store) && o->resumed == NULL && osd_park(o, req))
+        return;
     else if (req->kind <= WIRE_OSD_CLIENT_LAST)
         osd_handle_client(o, req);
     else
@@ -1017,6 +860,8 @@ static void osd_on_tick(struct loop_timer *t)
     osd_tick_recovery(o, now);
     osd_tick_slow(o, now);
     osd_tick_device(o, now);
+    osd_parking_tick(o, now);
+    osd_memory_tick(o, now);
     osd_wake_next_recoveries(o);
     list_for_each (pos, &o->ours)
         osd_tick_pg(container_of(pos, struct osd_pg, ours_link), now);
@@ -1148,6 +993,7 @@ static void osd_step(struct task *task)
 
 void osd_reset_all(struct osd *o)
 {
+    osd_parking_refuse(o);
     list_for_each (pos, &o->pgs_list)
         osd_pg_reset(container_of(pos, struct osd_pg, link));
 }
@@ -1257,6 +1103,12 @@ static void osd_init_pools(struct osd *o)
     list_init(&o->recoveries_leaving);
 }
 
+static void osd_open_store(struct osd *o, uint64_t memory)
+{
+    o->opening.config.memory = o->memory.budget = memory;
+    store_open_start(&o->opening);
+}
+
 int osd_open(const struct osd_config *config, struct osd **out)
 {
     struct osd *o = mem_zalloc(sizeof(*o));
@@ -1279,8 +1131,8 @@ int osd_open(const struct osd_config *config, struct osd **out)
     loop_timer_init(&o->tick, osd_on_tick);
     o->changes = mem_zalloc(META_LIST_MAX * sizeof(*o->changes));
     o->trims = mem_zalloc(OSD_TRIMS * sizeof(*o->trims));
-    o->purge = mem_zalloc(sizeof(*o->purge));
-    o->purge->osd = o;
+    osd_purge_open(o);
+    osd_parking_open(o);
     loop_timer_init(&o->walk, osd_on_walk);
     osd_accounts_init(o);
     osd_compare_open(o);
@@ -1288,7 +1140,6 @@ int osd_open(const struct osd_config *config, struct osd **out)
     osd_folds_open(o);
     osd_flattens_open(o);
     o->list_scratch = mem_zalloc(OSD_LIST_CHUNK);
-    o->purge_wanted = true; /* images may have been deleted while we were away */
     o->opening = (struct store_open){
         .config =
             {
@@ -1303,24 +1154,26 @@ int osd_open(const struct osd_config *config, struct osd **out)
                 .scrub_bad = osd_on_scrub_bad,
                 .is_gone = osd_image_is_gone,
                 .may_defrag = osd_may_defrag,
+                .root_kind = osd_root_kind,
+                .checks_pins = config->checks_pins,
                 .discard = config->discard,
             },
         .done = osd_on_opened,
     };
     memcpy(o->opening.config.cluster, config->cluster, sizeof(config->cluster));
     if (!config->waits)
-        store_open_start(&o->opening);
+        osd_open_store(o, config->memory);
     *out = o;
     return 0;
 }
 
-void osd_proceed(struct osd *o, int error, const char *refusal)
+void osd_proceed(struct osd *o, uint64_t memory, int error, const char *refusal)
 {
     check(o->config.waits && !o->opened);
     if (o->stopping)
         return;
     if (refusal == NULL)
-        store_open_start(&o->opening);
+        osd_open_store(o, memory);
     else
         osd_fail(o, error, refusal);
 }
@@ -1350,6 +1203,7 @@ void osd_close(struct osd *o)
         hash_remove(&o->pgs, &pg->by_id);
         osd_pg_free(pg);
     }
+    osd_parking_close(o);
     osd_peerings_free(o);
     osd_recoveries_free(o);
     osd_leases_free(o);
@@ -1371,7 +1225,8 @@ void osd_close(struct osd *o)
     free(o->peers);
     free(o->changes);
     free(o->trims);
-    free(o->purge);
+    osd_purge_close(o);
+    free(o->bookmarks);
     osd_compare_close(o);
     osd_holds_close(o);
     osd_coder_close(o);
@@ -1394,12 +1249,14 @@ void osd_status(struct osd *o, struct osd_status *out)
     out->failed = o->failed;
     if (o->store != NULL)
         store_status(o->store, &out->store);
+    osd_memory_status(o, out);
     if (!osd_is_left_out(o, out->slow_osd))
         out->slow_osd = 0;
     out->full = o->store != NULL && !osd_disk_has_space(o, OSD_TIER_CLIENT);
     list_for_each (pos, &o->ours) {
         struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
         out->pgs_primary += pg->mine;
+        out->pgs_damaged += osd_pg_in_set(pg, o->config.id) && store_unknown(o->store, pg->id) != 0;
         out->pgs_active += osd_pg_acting(pg);
         out->pgs_recovering += pg->recovery != NULL;
         out->recovery_objects_left += osd_recovery_left(pg);

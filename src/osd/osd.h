@@ -42,8 +42,12 @@ struct osd_config {
     uint64_t scrub_period_s; /* of its store, as is the rest; 0: no scrub */
     bool scrub_by_cluster;   /* the cluster's setting says how long the period is */
     uint64_t scrub_rate;     /* 0: the cluster's setting */
+    uint64_t host_memory;    /* for osd_memory_budget() */
+    uint64_t memory;         /* the budget if that gives none; 0: unlimited */
     enum store_discard discard;
-    bool waits; /* with the store, for osd_proceed() */
+    bool keeps_format; /* tests only: its store never migrates */
+    bool checks_pins;  /* tests only: as of the store */
+    bool waits;        /* with the store, for osd_proceed() */
     /* Optional, on the osd's loop: it serves (registered), or it failed for good (error, a
      * sentence; 0: it was removed from the cluster, or is of another node). */
     void (*serving)(void *arg, uint32_t osd, uint32_t incarnation);
@@ -56,10 +60,14 @@ struct osd_config {
     void *arg;
 };
 
+/* `disk.memory`, or else a share of `host_memory` for each disk of the node. `map` may be NULL. */
+uint64_t osd_memory_budget(const struct map *map, uint32_t node, uint64_t host_memory);
+
 /* Open the store, register its incarnation, then serve: all in the background. Call on its loop. */
 int osd_open(const struct osd_config *config, struct osd **out);
-/* Once, if it `waits`. With a `refusal`, it fails with `error`, and has not touched its store. */
-void osd_proceed(struct osd *o, int error, const char *refusal);
+/* Once, if it `waits`. With a `refusal`, it fails with `error`, and has not touched its store.
+ * `memory` is the budget until its first map. */
+void osd_proceed(struct osd *o, uint64_t memory, int error, const char *refusal);
 /* Its loop has stopped or is dead, or osd_is_over(). */
 void osd_close(struct osd *o);
 
@@ -82,7 +90,11 @@ struct osd_status {
     uint32_t id, incarnation;
     bool registered, failed;
     bool full; /* refuses what is new; what takes the place of what is there goes on */
+    bool memory_is_below_minimum; /* the budget does not cover the store's fixed costs */
+    bool memory_is_too_small;     /* for the load of the last minutes */
     uint32_t pgs_primary, pgs_active, pgs_recovering;
+    uint32_t pgs_damaged;                          /* in which it has unknown objects */
+    uint64_t index_hits_total, index_misses_total; /* of clients' I/O, while the store may miss */
     /* Copies compared with others'; found to be another thing; mended; of which nobody can tell
      * which is right. */
     uint64_t computed_shards_total;

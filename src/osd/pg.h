@@ -21,6 +21,7 @@
 #include "net/wire_osd.h"
 #include "osd/ec/code.h"
 #include "osd/osd.h"
+#include "osd/park.h"
 #include "osd/recovery/pace.h"
 #include "osd/slow.h"
 #include "osd/space.h"
@@ -32,6 +33,7 @@ enum {
     OSD_WRITES_MAX = 512,
     OSD_READS_MAX = 512,
     OSD_NEAR_READS_MAX = 256,
+    OSD_NEAR_OVERDUE_MS = 200,
     OSD_SUBS_MAX = 2048,
     OSD_OBJECTS_MAX = 4096,
     OSD_COPIES_OWN = 16,      /* copies under way: activation, repair, recovery of large objects */
@@ -94,6 +96,12 @@ static inline bool osd_same_id(const struct store_id *a, const struct store_id *
     return a->image == b->image && a->object == b->object;
 }
 
+/* … or layers of one object. */
+static inline bool osd_same_object(const struct store_id *a, const struct store_id *b)
+{
+    return store_layer_root(a->image) == store_layer_root(b->image) && a->object == b->object;
+}
+
 /* `present` has a bit for each block of an object that is there. */
 static inline bool osd_has_block(const uint64_t *present, uint32_t block)
 {
@@ -138,6 +146,7 @@ struct osd_use {
     struct osd_object *object;
     struct list link; /* in object.waiting or object.active */
     bool begun;
+    bool accepts_unknown; /* otherwise it is refused with -EBADMSG if a layer may be unknown */
     void (*begin)(struct osd_use *u);              /* its turn has come: wakes */
     void (*refuse)(struct osd_use *u, int status); /* the reign ended while it waited: wakes */
 };
@@ -147,6 +156,8 @@ struct osd_object {
     struct osd_pg *pg;
     struct list waiting;
     struct list active;
+    struct store_pin pin;
+    int pin_result;
 };
 
 /* What client requests hold (account.c). */
@@ -246,6 +257,7 @@ struct osd_read {
     struct osd_charge charge;
     uint64_t started_ns;
     struct store_read sr;
+    struct osd_pin pin; /* while it has a view */
     uint32_t crcs[STORE_BLOCKS_MAX];
     uint8_t body[4 * WIRE_OSD_PIECES_MAX];
 };
@@ -489,6 +501,13 @@ struct osd_trim {
     uint32_t from, end;
 };
 
+struct osd_memory {
+    uint64_t budget; /* 0: unlimited */
+    uint64_t window_end_ns;
+    uint64_t hits, misses; /* when this window began */
+    uint32_t bad_windows;  /* in a row */
+};
+
 /* The last that took long. */
 struct osd_slow_ops {
     struct osd_op ops[OSD_OPS_KEPT];
@@ -588,7 +607,11 @@ struct osd {
         uint64_t next_ns, revision; /* the next one waits for this time, and this map */
     } doubts;
     struct osd_purge *purge;
-    uint8_t *list_scratch; /* OSD_LIST_CHUNK */
+    struct osd_parking *parking;
+    struct osd_parked *resumed; /* the request that is being handled, if it was parked */
+    struct osd_memory memory;
+    struct osd_bookmarks *bookmarks; /* of clients' listings (extents.c); NULL: there was none */
+    uint8_t *list_scratch;           /* OSD_LIST_CHUNK */
     struct osd_compare *compare;
     struct osd_holds *holds;
     struct osd_charge charged, stall_budget; /* of all PGs */
@@ -617,6 +640,27 @@ struct osd {
     uint64_t scrub_period_s; /* 0: off */
 };
 
+/* Of the request that is being handled. */
+static inline uint64_t osd_arrival_ns(const struct osd *o)
+{
+    return o->resumed != NULL ? o->resumed->arrival_ns : loop_turn_ns(o->loop);
+}
+
+/* ---- memory.c ---- */
+
+void osd_memory_see_map(struct osd *o);
+void osd_memory_tick(struct osd *o, uint64_t now);
+void osd_memory_status(const struct osd *o, struct osd_status *out); /* out->store is filled in */
+
+/* ---- purge.c ---- */
+
+void osd_purge_open(struct osd *o);
+void osd_purge_close(struct osd *o);
+void osd_purge_step(struct osd *o);
+void osd_want_purge(struct osd *o);
+/* `w` is done. A PREPARE does not show while it waits for room, so a purge may have gone past it. */
+void osd_purge_see_write(struct osd_pg *pg, const struct store_write *w);
+
 /* ---- settings.c ---- */
 
 /* When there is a new map, and before the first. */
@@ -639,9 +683,6 @@ void osd_ours_prune(struct osd *o);
 struct osd_pg *osd_pg_of_row(struct osd *o, const struct map_pg *row); /* made, if it is new */
 /* It was deleted: whatever there is of it is going, and nobody will ask for it again. */
 bool osd_image_is_gone(const void *osd, uint64_t image);
-void osd_want_purge(struct osd *o);
-/* `w` is done. A PREPARE does not show while it waits for room, so a purge may have gone past it. */
-void osd_purge_see_write(struct osd_pg *pg, const struct store_write *w);
 /* Its task has more objects to look at: after a pause for clients. */
 void osd_walk_on(struct osd *o);
 /* An idle OSD ticks only to renew its leases. Work that waits for time asks for each tick that it needs: … */
@@ -794,6 +835,7 @@ bool osd_accounts_are_overdrawn(const struct osd *o);
 /* ---- split.c ---- */
 
 void osd_split_see_map(struct osd *o);
+enum store_root_kind osd_root_kind(void *osd, uint64_t layer);
 /* The state was recovered from a node that never heard of this PG: its objects return to where they were. */
 void osd_split_take_back(struct osd *o, uint64_t pg);
 void osd_split_step(struct osd *o);
@@ -860,6 +902,12 @@ bool osd_admit_is_near(const struct osd_pg *pg, const struct rpc_request *req);
 int osd_admit_read(const struct osd_pg *pg, const struct rpc_request *req, struct wire_osd_io *io);
 /* The same of a request whose `io` is known: a look at what is there. */
 int osd_admit_look(const struct osd_pg *pg, const struct rpc_request *req, struct wire_osd_io *io);
+/* 0: it may be looked up. A request for an unknown object is always parked first. */
+int osd_admit_parked_object(struct osd_pg *pg, const struct wire_osd_io *io);
+static inline int osd_admit_object(struct osd_pg *pg, const struct wire_osd_io *io)
+{
+    return pg->osd->resumed != NULL ? osd_admit_parked_object(pg, io) : 0;
+}
 /* 1: it came before, or has nothing to do, and this took care of its answer. */
 int osd_admit_write(struct osd_pg *pg, struct rpc_request *req, struct wire_osd_io *io,
                     struct osd_space_grant *space);

@@ -21,8 +21,6 @@
  * that it reads into memory of its own: the request's is freed with the answer.
  */
 
-enum { NEAR_OVERDUE_MS = 200 };
-
 static void read_step(struct task *task);
 
 static void read_on_begin(struct osd_use *u)
@@ -290,6 +288,9 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
     struct osd *o = pg->osd;
     struct wire_osd_io io;
     int result = osd_admit_read(pg, req, &io);
+
+    if (result == 0)
+        result = osd_admit_object(pg, &io);
     struct osd_read *r = result == 0 ? pool_get(&o->reads_pool) : NULL;
 
     if (r == NULL) {
@@ -303,7 +304,7 @@ void osd_read_handle(struct osd_pg *pg, struct rpc_request *req)
     r->req = req;
     r->io = io;
     r->revision = o->map->revision;
-    r->started_ns = loop_turn_ns(o->loop);
+    r->started_ns = osd_arrival_ns(o);
     task_init(&r->task, read_step);
     list_init(&r->link);
     list_push(&pg->reads, &r->link);
@@ -337,7 +338,7 @@ void osd_reads_tick(struct osd_pg *pg, uint64_t now)
     list_for_each (pos, &pg->reads) {
         struct osd_read *r = container_of(pos, struct osd_read, link);
         struct rpc_request *req = r->req;
-        if (!r->owns_buf || req == NULL || now < r->started_ns + NEAR_OVERDUE_MS * NS_PER_MS)
+        if (!r->owns_buf || req == NULL || now < r->started_ns + OSD_NEAR_OVERDUE_MS * NS_PER_MS)
             continue;
         MARK(near_read_is_given_up);
         r->req = NULL;

@@ -7,7 +7,7 @@
 /*
  * A PG was split (R14): some of its objects are in another one from now on. Where each belongs
  * follows from its number (map_pg_of()), so nothing is written. But the store lists objects by PG,
- * and its log may name the PG of long ago: this goes through them once, and again after a restart.
+ * and its log may name the PG of long ago: this goes through those in memory, and again after a restart.
  *
  * Until then neither of the two does anything here, be it for others or for its own activation:
  *
@@ -80,6 +80,7 @@ void osd_split_see_map(struct osd *o)
 
     for (uint32_t i = 0; i < map->pools_count; i++) {
         const struct map_pool *p = &map->pools[i];
+        store_set_pool(o->store, p->id, map_pool_turn(p), p->pg_count, p->run_shift);
         if (p->pg_turn != 0)
             seen = mix64(seen ^ ((uint64_t)p->id << 32 | p->pg_count));
     }
@@ -91,6 +92,18 @@ void osd_split_see_map(struct osd *o)
             split_look_at(o, &map->pools[i]);
     }
     loop_wake(o->loop, &o->task);
+}
+
+enum store_root_kind osd_root_kind(void *osd, uint64_t layer)
+{
+    const struct map *map = ((const struct osd *)osd)->map;
+    struct map_image place;
+
+    if (map == NULL || store_layer_root(layer) > map->image_last)
+        return STORE_ROOT_UNKNOWN;
+    const struct map_image *image =
+        map_layer_place(map, layer, &place) ? &place : map_image_of_root(map, place.root);
+    return image != NULL && image->volume == 0 ? STORE_ROOT_IMAGE : STORE_ROOT_VOLUME;
 }
 
 /* ---- All in its place ---- */
@@ -206,13 +219,10 @@ void osd_split_take_back(struct osd *o, uint64_t pg)
     free(places.clones);
 }
 
-static void split_end(struct osd *o)
+static void split_end(struct osd *o, struct split_places *places)
 {
-    for (uint32_t i = 0; i < o->rotten_count; i++) {
-        struct store_object object;
-        if (store_lookup(o->store, &o->rotten[i].id, &object))
-            o->rotten[i].pg = object.pg;
-    }
+    for (uint32_t i = 0; i < o->rotten_count; i++)
+        o->rotten[i].pg = split_pg_of(places, &o->rotten[i].id, o->rotten[i].pg);
     osd_compare_forget(o);
     osd_want_purge(o);
     list_for_each (pos, &o->pgs_list)
@@ -240,7 +250,7 @@ void osd_split_step(struct osd *o)
         pg->unsorted = false;
         o->unsorted--;
     }
-    free(places.clones);
     if (o->unsorted < before)
-        split_end(o);
+        split_end(o, &places);
+    free(places.clones);
 }

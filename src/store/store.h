@@ -551,6 +551,8 @@ struct store_object {
 bool store_lookup(struct store *s, const struct store_id *id, struct store_object *out);
 /* The same as it would be after a ROLLBACK, but for `prepared` and `dedups`. */
 bool store_lookup_committed(struct store *s, const struct store_id *id, struct store_object *out);
+/* As store_lookup(), but false unless it has a prepared version. It needs no pin. */
+bool store_lookup_prepared(struct store *s, const struct store_id *id, struct store_object *out);
 /* The blocks that its prepared version writes, or makes holes of. */
 void store_prepared_range(struct store *s, const struct store_id *id, uint32_t *first,
                           uint32_t *count);

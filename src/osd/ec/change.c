@@ -57,6 +57,7 @@ int osd_change_start(struct osd_sub *s)
     c->sub = s;
     c->is_added = false;
     s->change = c;
+    osd_pin_resident(s->osd, &c->pin, &s->sw.id);
     r->id = s->sw.id;
     r->offset = s->sw.offset;
     r->len = s->sw.len;
@@ -101,6 +102,7 @@ void osd_change_end(struct osd_sub *s)
     struct osd_coder *coder = s->osd->coder;
 
     arena_put(&coder->pages, s->change->sr.buf, s->change->sr.len / STORE_BLOCK);
+    osd_unpin(&s->change->pin);
     pool_put(&coder->changes, s->change);
 }
 

@@ -45,7 +45,8 @@ static bool commit_start(struct osd_pg *pg, const struct osd_prepared *p)
     struct osd *o = pg->osd;
     struct store_object own;
 
-    if (!store_lookup(o->store, &p->id, &own) || own.prepared != p->version || own.pg != pg->id)
+    if (!store_lookup_prepared(o->store, &p->id, &own) || own.prepared != p->version ||
+        own.pg != pg->id)
         return true;
     struct store_write *w = pool_get(&o->coder->commits);
     if (w == NULL)

@@ -116,8 +116,8 @@ static void parity_ask(struct osd_pg *pg)
     uint64_t version;
     uint32_t members = 0;
 
-    if (!store_lookup(o->store, &p->id, &own) || own.deleted || own.pg != pg->id ||
-        osd_image_is_gone(o, p->id.image)) {
+    if (p->pin.result != 0 || !store_lookup(o->store, &p->id, &own) || own.deleted ||
+        own.pg != pg->id || osd_image_is_gone(o, p->id.image)) {
         p->looks_left = 0;
         return;
     }
@@ -191,10 +191,9 @@ static void parity_next_pg(struct osd *o)
         if (p->pg == 0 ? loop_random_u64(o->loop) % ++seen == 0 : next == 0 && pg->id > p->pg)
             next = pg->id;
     }
-    const uint64_t count = p->pg == 0 && next != 0 ? store_count(o->store, next) : 0;
+    const uint16_t skip = p->pg == 0 && next != 0 ? (uint16_t)loop_random_u64(o->loop) : 0;
     p->pg = next != 0 ? next : first;
-    p->cursor = (struct store_cursor){.pg = p->pg, .started = true};
-    p->cursor.position[0] = count > 0 ? loop_random_u64(o->loop) % count : 0;
+    p->cursor = (struct store_cursor){.pg = p->pg, .wake = &o->task, .skip = skip};
     p->looks_left = 0;
 }
 
@@ -218,27 +217,40 @@ static bool parity_waits_for(struct osd *o, const struct osd_pg *pg)
     return now < p->patient_ns;
 }
 
-void osd_parity_step(struct osd *o)
+/* False: the store has to read a page first. */
+static bool parity_advance(struct osd *o)
 {
-    struct store_object object;
-
-    if (o->coder == NULL || o->coder->parity.is_busy || o->scrub_period_s == 0 ||
-        !parity_takes_turn(o))
-        return;
     struct osd_parity *p = &o->coder->parity;
     struct osd_pg *pg = osd_pg_find(o, p->pg);
+    struct store_object object;
+
     if (parity_waits_for(o, pg))
-        return;
+        return true;
     if (!pg_is_ours(pg) || parity_is_through(p)) {
         parity_next_pg(o);
-        return;
+        return true;
     }
-    if (p->looks_left == 0 && store_list(o->store, pg->id, 0, &p->cursor, &object, 1) == 1) {
+    if (p->looks_left == 0) {
+        if (store_list(o->store, pg->id, 0, &p->cursor, &object, 1) == 0)
+            return !p->cursor.is_waiting;
         p->id = object.id;
         p->looks_left = LOOKS_MAX;
     }
-    if (p->looks_left > 0) {
-        p->looks_left--;
-        parity_ask(pg);
-    }
+    if (osd_pin(o, &p->pin, &p->id, OSD_PIN_BACKGROUND, &o->task) == -EINPROGRESS)
+        return false;
+    p->looks_left--;
+    parity_ask(pg);
+    return true;
+}
+
+void osd_parity_step(struct osd *o)
+{
+    if (o->coder == NULL || o->coder->parity.is_busy)
+        return;
+    struct osd_parity *p = &o->coder->parity;
+    if (!p->is_loading && (o->scrub_period_s == 0 || !parity_takes_turn(o)))
+        return;
+    p->is_loading = !parity_advance(o);
+    if (!p->is_loading)
+        osd_unpin(&p->pin);
 }

@@ -60,10 +60,12 @@ int osd_rows_start(struct osd_read *r)
     int result = rows_look(r, v);
     if (result == 0 && r->sr.len > 0)
         result = rows_read(r, v);
-    if (result == 0 && r->sr.len > 0)
+    if (result == 0 && r->sr.len > 0) {
         r->view = v;
-    else
+        osd_pin_resident(r->osd, &r->pin, &r->sr.id);
+    } else {
         pool_put(views, v);
+    }
     return result;
 }
 
@@ -77,5 +79,6 @@ int osd_rows_end(struct osd_read *r)
     put_u32(r->body + 8, sum);
     pool_put(&r->osd->coder->views, r->view);
     r->view = NULL;
+    osd_unpin(&r->pin);
     return result;
 }

@@ -163,6 +163,8 @@ static bool settle_fits_own(const struct osd_settling *t)
     const struct osd_seen *n = &t->of.newest;
     struct store_object own = {.deleted = true};
 
+    if (store_is_unknown(t->pg->osd->store, &t->of.id))
+        return false;
     store_lookup(t->pg->osd->store, &t->of.id, &own);
     return n->was_deleted
                ? own.deleted
@@ -253,7 +255,8 @@ static void settle_gather(struct osd_settling *t)
     const uint32_t self = map_pg_position(&t->pg->view, t->pg->osd->config.id);
     struct store_object own = {.version = 0};
 
-    if ((c->having >> self & 1) == 0 && !settle_fits_own(t)) {
+    if (store_is_unknown(t->pg->osd->store, &c->id) ||
+        ((c->having >> self & 1) == 0 && !settle_fits_own(t))) {
         t->behind = 1u << self;
         t->waits = 1;
         settle_record(t, -EILSEQ);
@@ -278,9 +281,13 @@ static void settle_step(struct task *task)
     struct osd_settling *t = container_of(task, struct osd_settling, task);
     struct osd_pg *pg = t->pg;
 
-    if (t->waits > 0)
+    if (t->waits > 0 || t->pin.result == -EINPROGRESS)
         return;
-    const bool counts = osd_peering_is_in(pg, t->round);
+    const bool counts = osd_peering_is_in(pg, t->round) && t->pin.result != -EIO;
+    if (counts && t->has_data && t->tries == 0 && t->result == 0) {
+        settle_gather(t);
+        return;
+    }
     if (counts && t->result == -EBADMSG && !t->is_sent && t->tries == GATHER_TRIES &&
         settle_is_in_doubt(t))
         t->result = -ENOTRECOVERABLE;
@@ -301,6 +308,7 @@ static void settle_step(struct task *task)
     if (counts)
         osd_peering_settled(pg, t->result, t->behind, t->deaf);
     osd_stripe_put(t->stripe);
+    osd_unpin(&t->pin);
     task_cancel(&t->task);
     pool_put(&pg->osd->coder->settlings, t);
 }
@@ -315,7 +323,8 @@ bool osd_settle_start(struct osd_pg *pg, const struct osd_case *c, enum osd_verd
 
     if (t == NULL)
         return false;
-    *t = (struct osd_settling){.pg = pg, .round = round, .of = *c, .goes_on = goes_on};
+    *t = (struct osd_settling){
+        .pg = pg, .round = round, .of = *c, .goes_on = goes_on, .has_data = has_data};
     t->stripe =
         osd_stripe_get(pg, c->id.object, has_data ? c->newest.rows : (struct code_rows){0, 1});
     if (t->stripe == NULL) {
@@ -328,7 +337,7 @@ bool osd_settle_start(struct osd_pg *pg, const struct osd_case *c, enum osd_verd
     t->stripe->needs = settle_needs;
     t->stripe->done = settle_on_gathered;
     task_init(&t->task, settle_step);
-    if (has_data)
+    if (osd_pin(pg->osd, &t->pin, &c->id, OSD_PIN_BACKGROUND, &t->task) == 0 && has_data)
         settle_gather(t);
     else
         loop_wake(pg->osd->loop, &t->task);

@@ -21,6 +21,7 @@
 struct osd_shard_read {
     struct osd_pg *pg;
     struct rpc_request *req;
+    struct osd_pin pin;
     struct store_read sr;
     uint32_t crcs[CODE_ROWS_MAX];
     struct osd_view view;
@@ -158,9 +159,16 @@ static uint64_t view_below(const void *view, uint64_t image)
 static int view_check(struct osd *o, const struct osd_view *v, uint32_t position,
                       uint64_t version_read)
 {
+    /* A gather may outlive its write's use of the object. */
+    const int state = store_peek(o->store, &(struct store_id){v->layers[0].image, v->object});
+
+    if (state != 0 && state != -EBADMSG)
+        return -EAGAIN;
     for (uint32_t i = 0; i < v->count; i++) {
         const struct store_id id = {v->layers[i].image, v->object};
         struct store_object own;
+        if (state != 0 && store_is_unknown(o->store, &id))
+            return -EBADMSG;
         const bool is_there = store_lookup(o->store, &id, &own);
         if (is_there && own.waits)
             return -EAGAIN;
@@ -223,7 +231,8 @@ static bool view_parse(const struct osd_pg *pg, struct slice body, struct osd_vi
         const uint8_t *item = p + WIRE_SHARD_READ_HEAD + (size_t)WIRE_SHARD_READ_ITEM * i;
         v->layers[i].image = get_u64(item);
         v->layers[i].digest = get_u64(item + 8);
-        if (i > 0 && v->layers[i].image >= v->layers[i - 1].image)
+        if (i > 0 && (v->layers[i].image >= v->layers[i - 1].image ||
+                      store_layer_root(v->layers[i].image) != store_layer_root(v->layers[0].image)))
             return false;
     }
     return v->rows.count > 0 && v->rows.count <= CODE_ROWS_MAX &&
@@ -243,6 +252,7 @@ static void served_end(struct osd_shard_read *r, int result)
         req->reply_data = r->sr.buf;
         req->reply_data_len = r->sr.len;
     }
+    osd_unpin(&r->pin);
     pool_put(&r->pg->osd->coder->shard_reads, r);
     rpc_reply_status(req, result);
 }
@@ -253,12 +263,12 @@ static uint32_t served_position(const struct osd_shard_read *r)
 }
 
 /* Up to the last row that we have: all shards of that version have the same. */
-static void served_take_all_rows(struct osd_shard_read *r)
+static void served_take_all_rows(struct osd_shard_read *r, const struct store_id *id)
 {
     struct store_object own = {.version = 0};
 
-    store_lookup(r->pg->osd->store, &(struct store_id){r->view.layers[0].image, r->view.object},
-                 &own);
+    if (!store_is_unknown(r->pg->osd->store, id))
+        store_lookup(r->pg->osd->store, id, &own);
     r->view.rows = (struct code_rows){0, CODE_ROWS_MAX};
     while (r->view.rows.count > 1 && !osd_has_block(own.present, r->view.rows.count - 1))
         r->view.rows.count--;
@@ -292,12 +302,15 @@ void osd_shard_read_handle(struct osd *o, struct osd_pg *pg, struct rpc_request 
     }
     r->pg = pg;
     r->req = req;
+    r->pin = (struct osd_pin){0};
     if (!view_parse(pg, req->body, &r->view)) {
         served_end(r, -EINVAL);
         return;
     }
+    const struct store_id top = {r->view.layers[0].image, r->view.object};
+    osd_pin_resident(o, &r->pin, &top);
     if (req->kind == WIRE_SHARD_SUM)
-        served_take_all_rows(r);
+        served_take_all_rows(r, &top);
     r->sr.buf = rpc_reply_buffer(req, r->view.rows.count * STORE_BLOCK);
     r->sr.crcs = r->crcs;
     r->sr.done = served_on_read;

@@ -24,6 +24,8 @@ enum {
 /* A round through the objects of the PGs that we lead (parity.c). */
 struct osd_parity {
     bool is_busy;
+    bool is_loading; /* its turn lasts until the store has read some pages */
+    struct osd_pin pin;
     uint64_t pg; /* 0: it has not begun */
     struct store_cursor cursor;
     struct store_id id;
@@ -91,6 +93,7 @@ int osd_rows_end(struct osd_read *r); /* the store has answered: 0, or why the r
 struct osd_change {
     struct osd_sub *sub;
     bool is_added;
+    struct osd_pin pin;
     struct store_read sr;
 };
 
@@ -245,7 +248,8 @@ struct osd_settling {
     struct task task;
     uint64_t round;
     struct osd_case of;
-    bool goes_on, is_sent;
+    struct osd_pin pin;
+    bool goes_on, has_data, is_sent;
     uint32_t tries;  /* to make the shards */
     uint32_t behind; /* positions that lack what it goes on top of */
     uint32_t deaf;   /* … that have not taken it: osd_is_deaf_by() */

@@ -1,10 +1,13 @@
 #include "osd/layers/layers.h"
 
 #include <errno.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/crc32c.h"
 #include "osd/ec/ec.h"
+#include "osd/layers/scan.h"
+#include "osd/scrub/scrub.h"
 
 /*
  * What of an image is there, and what has changed since a snapshot? The index of the store knows it
@@ -18,9 +21,14 @@
  * "Nothing is there" and "nothing has changed" are answers to a read, and as binding (R7): the
  * primary gives them under live leases. Of an object with a write in flight it says neither, as
  * that may be in our index and on no other member yet. Snapshots have no such writes.
+ *
+ * A store that may miss first scans the layers' markers, and loads only the objects that have one. For a
+ * diff, these are the layers above the common one. An unknown object may be anything.
  */
 
-enum { LOOKUPS_MAX = 4096 }; /* of one question: others wait meanwhile */
+enum { LOOKUPS_MAX = 4096 };                  /* of one question: others wait meanwhile */
+enum { MISSES_MAX = 64, MISSES_OVERDUE = 4 }; /* objects that one question loads */
+enum { BOOKMARKS = 8192 };
 
 struct extents {
     struct osd_pg *pg;
@@ -80,7 +88,7 @@ static void put_blocks(uint8_t *out, const uint64_t *blocks, uint32_t bitmap)
 /* Both bitmaps. The pool may have been split since the question was made: an object that is in
  * another PG now may be anything. */
 static void extents_describe(const struct extents *e, const struct wire_osd_io *io, uint64_t object,
-                             uint8_t *out)
+                             bool is_marked, uint8_t *out)
 {
     const uint32_t bitmap = wire_extents_bitmap(e->pool->object_size);
     uint64_t blocks[STORE_BLOCKS_MAX / 64] = {0};
@@ -91,7 +99,12 @@ static void extents_describe(const struct extents *e, const struct wire_osd_io *
         MARK(extents_of_what_is_written);
         is_known = false;
     }
-    if (!is_known) {
+    if (is_known && !is_marked) {
+        memset(out, (io->flags & WIRE_OSD_CHANGES) != 0 && e->common != 0 ? UINT8_MAX : 0, bitmap);
+        memset(out + bitmap, 0, bitmap);
+        return;
+    }
+    if (!is_known || store_peek(e->pg->osd->store, &(struct store_id){e->shown, object}) != 0) {
         memset(out, UINT8_MAX, 2 * (size_t)bitmap);
         return;
     }
@@ -139,17 +152,118 @@ static int extents_admit(struct extents *e, const struct rpc_request *req,
     return is_of_another ? -EINVAL : 0;
 }
 
-/* How many objects in a row are absent. After a split, they are not all ours to speak for. */
-static uint32_t extents_empty_run(const struct extents *e, const struct wire_osd_extents *q)
-{
-    const uint64_t last = q->io.object + (uint64_t)(q->reach - 1) * q->stride;
+/* ---- Which objects have to be looked up ---- */
 
-    if (q->reach == 0 || q->stride % map_pool_period(e->pool) != 0 ||
-        map_pg_of(e->pool, e->image, last) != e->pg->id)
-        return 0;
-    return store_empty_run(e->pg->osd->store, &(struct store_id){e->shown, q->io.object}, q->stride,
-                           q->reach, LOOKUPS_MAX);
+/* In this order. Each may wait for pages. */
+enum survey_state { SURVEY_NEW, SURVEY_EMPTY_RUN, SURVEY_MARKERS, SURVEY_LOADING };
+
+struct extents_survey {
+    enum survey_state state;
+    uint32_t empty; /* objects in a row that are absent */
+    uint32_t count; /* otherwise, objects to describe */
+    struct layer_scan scan;
+    uint64_t marked[LOOKUPS_MAX / 64]; /* the others are in none of the layers that matter */
+};
+
+/* After a split, they are not all ours to speak for. */
+static bool are_in_pg(const struct extents *e, const struct wire_osd_extents *q, uint32_t count)
+{
+    const uint64_t last = q->io.object + (uint64_t)(count - 1) * q->stride;
+
+    return count > 0 && last >= q->io.object && q->stride % map_pool_period(e->pool) == 0 &&
+           map_pg_of(e->pool, e->image, last) == e->pg->id;
 }
+
+static uint32_t objects_at_once(const struct extents *e, const struct wire_osd_extents *q)
+{
+    const uint32_t looks = e->layers < LOOKUPS_MAX ? LOOKUPS_MAX / (e->layers + 1) : 1;
+
+    return q->count < looks ? q->count : looks;
+}
+
+static struct store_run run_of(const struct extents *e, const struct wire_osd_extents *q,
+                               uint32_t count)
+{
+    struct osd_parked *parked = e->pg->osd->resumed;
+
+    return (struct store_run){.first.object = q->io.object,
+                              .stride = q->stride,
+                              .count = are_in_pg(e, q, count) ? count : 0,
+                              .lookups = LOOKUPS_MAX,
+                              .wake = parked != NULL ? &parked->task : NULL};
+}
+
+static struct extents_survey *survey_in_memory(const struct extents *e,
+                                               const struct wire_osd_extents *q,
+                                               struct extents_survey *s)
+{
+    struct store_run run = run_of(e, q, q->reach);
+
+    run.first.image = e->shown;
+    s->empty = run.count > 0 && store_find_empty_run(e->pg->osd->store, &run) ? run.count : 0;
+    s->count = objects_at_once(e, q);
+    memset(s->marked, UINT8_MAX, sizeof(s->marked));
+    return s;
+}
+
+/* Ends the answer early if too many objects miss. */
+static void survey_load(const struct extents *e, const struct wire_osd_extents *q,
+                        struct extents_survey *s)
+{
+    struct osd *o = e->pg->osd;
+    struct store_id *ids = mem_zalloc(s->count * sizeof(*ids));
+    uint32_t misses_left = osd_parked_is_overdue(o->resumed) ? MISSES_OVERDUE : MISSES_MAX;
+    uint32_t count = 0, i = 0;
+
+    for (; i < s->count && misses_left > 0; i++) {
+        if (!osd_has_block(s->marked, i))
+            continue;
+        ids[count] = (struct store_id){e->shown, q->io.object + (uint64_t)i * q->stride};
+        misses_left -= store_peek(o->store, &ids[count++]) == -EAGAIN;
+    }
+    s->count = i;
+    osd_pins_start(o, &o->resumed->pins, ids, count, &o->resumed->task);
+    free(ids);
+}
+
+/* NULL: not yet. A scan that takes too long is given up, and a few objects are loaded instead. */
+static struct extents_survey *survey_in_pages(const struct extents *e,
+                                              const struct wire_osd_extents *q)
+{
+    struct osd *o = e->pg->osd;
+    const bool is_overdue = osd_parked_is_overdue(o->resumed);
+    const struct layer_range layers = {{e->shown, e->since},
+                                       (q->io.flags & WIRE_OSD_CHANGES) != 0 ? e->common : 0};
+    struct extents_survey *s = osd_parked_state(
+        o->resumed, layer_range_hash(o, layers) ^ map_pool_period(e->pool), sizeof(*s));
+
+    if (s->state == SURVEY_NEW) {
+        s->scan = (struct layer_scan){layers, run_of(e, q, q->reach)};
+        s->state = SURVEY_EMPTY_RUN;
+    }
+    if (s->state == SURVEY_EMPTY_RUN) {
+        if (!is_overdue && !layer_scan_step(o, &s->scan))
+            return NULL;
+        s->empty = is_overdue ? 0 : s->scan.run.count;
+        if (s->empty >= q->count)
+            return s;
+        s->count = objects_at_once(e, q);
+        s->scan = (struct layer_scan){layers, run_of(e, q, s->count)};
+        s->scan.run.bits = s->marked;
+        s->state = SURVEY_MARKERS;
+    }
+    if (s->state == SURVEY_MARKERS) {
+        if (is_overdue || s->scan.run.count == 0)
+            memset(s->marked, UINT8_MAX, sizeof(s->marked));
+        else if (!layer_scan_step(o, &s->scan))
+            return NULL;
+        survey_load(e, q, s);
+        s->state = SURVEY_LOADING;
+    }
+    return osd_pins_are_ready(&o->resumed->pins) ? s : NULL;
+}
+
+/* ---- The answer ---- */
 
 static void extents_reply(struct rpc_request *req, uint32_t count, uint8_t *data, uint32_t len)
 {
@@ -168,21 +282,26 @@ void osd_extents_handle(struct osd_pg *pg, struct rpc_request *req)
 {
     struct extents e = {.pg = pg};
     struct wire_osd_extents q;
-
+    struct extents_survey own;
     int result = extents_admit(&e, req, &q);
     if (result != 0) {
         rpc_reply_status(req, result);
         return;
     }
-    const uint32_t empty = extents_empty_run(&e, &q);
-    if (empty >= q.count) {
-        MARK(extents_are_all_empty);
-        extents_reply(req, empty, NULL, 0);
+    extents_find_common(&e);
+    struct osd_parked *parked = pg->osd->resumed;
+    const struct extents_survey *s =
+        parked != NULL ? survey_in_pages(&e, &q) : survey_in_memory(&e, &q, &own);
+    if (s == NULL) {
+        parked->is_suspended = true;
         return;
     }
-    extents_find_common(&e);
-    const uint32_t looks = e.layers < LOOKUPS_MAX ? LOOKUPS_MAX / (e.layers + 1) : 1;
-    const uint32_t count = q.count < looks ? q.count : looks;
+    if (s->empty >= q.count) {
+        MARK(extents_are_all_empty);
+        extents_reply(req, s->empty, NULL, 0);
+        return;
+    }
+    const uint32_t count = s->count;
     const uint32_t size = 2 * wire_extents_bitmap(e.pool->object_size);
     uint8_t *data = rpc_reply_buffer(req, count * size);
     if (data == NULL) {
@@ -190,52 +309,128 @@ void osd_extents_handle(struct osd_pg *pg, struct rpc_request *req)
         return;
     }
     for (uint32_t i = 0; i < count; i++)
-        extents_describe(&e, &q.io, q.io.object + (uint64_t)i * q.stride, data + (size_t)i * size);
+        extents_describe(&e, &q.io, q.io.object + (uint64_t)i * q.stride,
+                         osd_has_block(s->marked, i), data + (size_t)i * size);
     extents_reply(req, count, data, count * size);
 }
 
 /* ---- Which objects to ask about: a volume has too many that might be there ---- */
 
-/* Those of the layers above the common one. Returns how many; the cursor moves on. */
-static uint32_t objects_list(const struct extents *e, struct store_cursor *cursor, uint8_t *out)
-{
-    struct store_object some[64];
-    uint32_t count = 0, listed;
+/*
+ * A client's cursor is an epoch and the number of a bookmark. If we do not have that bookmark, the
+ * listing begins anew, which only names objects twice.
+ */
+struct osd_bookmarks {
+    uint32_t last;
+    struct bookmark {
+        uint64_t number, pg, layer, position[2];
+        bool started;
+    } items[BOOKMARKS];
+};
 
-    do {
-        listed = store_list(e->pg->osd->store, e->pg->id, 0, cursor, some, COUNT_OF(some));
-        for (const struct store_object *o = some; o < some + listed; o++) {
-            if (store_layer_root(o->id.image) == e->image->root && o->id.image > e->common)
-                put_u64(out + 8 * (size_t)count++, o->id.object);
-        }
-    } while (listed > 0 && !cursor->ended && count + COUNT_OF(some) <= WIRE_OBJECTS_MAX);
-    return count;
+/* One answer, from the layers above the common one. */
+struct objects_page {
+    struct store_cursor cursor; /* its image is 0 after the last layer */
+    uint32_t count;
+    uint8_t numbers[8 * WIRE_OBJECTS_MAX];
+};
+
+static uint64_t bookmark_save(struct osd_pg *pg, const struct store_cursor *c)
+{
+    struct osd *o = pg->osd;
+
+    if (o->bookmarks == NULL)
+        o->bookmarks = mem_zalloc(sizeof(*o->bookmarks));
+    const uint64_t number = (uint64_t)pg->view.epoch << 32 | ++o->bookmarks->last;
+    o->bookmarks->items[number % BOOKMARKS] =
+        (struct bookmark){number, pg->id, c->image, {c->position[0], c->position[1]}, c->started};
+    return number;
 }
 
-/* A cursor is an epoch and a place in our store. Another primary has other places, and begins anew. */
-void osd_objects_handle(struct osd_pg *pg, struct rpc_request *req)
+static struct store_cursor objects_below(const struct extents *e, uint64_t layer)
 {
-    struct extents e = {.pg = pg};
-    struct wire_osd_extents q;
+    const struct layer_range layers = {{e->shown, e->since}, e->common};
+
+    return (struct store_cursor){.pg = e->pg->id,
+                                 .image = layer_range_below(e->pg->osd, layers, layer)};
+}
+
+static struct store_cursor bookmark_load(const struct extents *e, uint64_t number)
+{
+    const struct osd_bookmarks *all = e->pg->osd->bookmarks;
+    const struct bookmark *b = all != NULL ? &all->items[number % BOOKMARKS] : NULL;
+
+    if (b == NULL || b->number != number || number >> 32 != e->pg->view.epoch ||
+        b->pg != e->pg->id || store_layer_root(b->layer) != e->image->root)
+        return objects_below(e, UINT64_MAX);
+    return (struct store_cursor){.pg = b->pg,
+                                 .image = b->layer,
+                                 .position = {b->position[0], b->position[1]},
+                                 .started = b->started};
+}
+
+static void objects_list(const struct extents *e, struct objects_page *page, struct task *wake)
+{
+    struct store_cursor *cursor = &page->cursor;
+    struct store_object some[64];
+
+    while (cursor->image != 0 && page->count + COUNT_OF(some) <= WIRE_OBJECTS_MAX) {
+        cursor->wake = wake;
+        const uint32_t listed =
+            store_list(e->pg->osd->store, e->pg->id, 0, cursor, some, COUNT_OF(some));
+        for (uint32_t i = 0; i < listed; i++)
+            put_u64(page->numbers + 8 * (size_t)page->count++, some[i].id.object);
+        if (cursor->ended)
+            *cursor = objects_below(e, cursor->image);
+        else if (listed == 0)
+            break;
+    }
+}
+
+static void objects_reply(struct osd_pg *pg, struct rpc_request *req,
+                          const struct objects_page *page)
+{
+    uint8_t *data = rpc_reply_buffer(req, sizeof(page->numbers));
+    const uint32_t len = 8 * page->count;
     uint8_t body[WIRE_OBJECTS_ANSWER];
 
-    const int result = extents_admit(&e, req, &q);
-    uint8_t *data = result == 0 ? rpc_reply_buffer(req, 8 * WIRE_OBJECTS_MAX) : NULL;
     if (data == NULL) {
-        rpc_reply_status(req, result != 0 ? result : -EBUSY);
+        rpc_reply_status(req, -EBUSY);
         return;
     }
-    extents_find_common(&e);
-    const uint64_t last = get_u64((const uint8_t *)req->body.base + WIRE_OBJECTS_CURSOR);
-    struct store_cursor cursor = {0};
-    if (last >> 32 == pg->view.epoch)
-        cursor = (struct store_cursor){.pg = pg->id, .position = {(uint32_t)last}, .started = true};
-    const uint32_t len = 8 * objects_list(&e, &cursor, data);
-    put_u64(body, cursor.ended ? 0 : (uint64_t)pg->view.epoch << 32 | cursor.position[0]);
+    memcpy(data, page->numbers, len);
+    put_u64(body, page->cursor.image != 0 ? bookmark_save(pg, &page->cursor) : 0);
     put_u32(body + 8, crc32c(0, data, len));
     req->status = 0;
     req->reply_body = (struct slice){body, sizeof(body)}; /* so short, it is copied */
     req->reply_data = data;
     req->reply_data_len = len;
     rpc_reply(req);
+}
+
+void osd_objects_handle(struct osd_pg *pg, struct rpc_request *req)
+{
+    struct osd_parked *parked = pg->osd->resumed;
+    struct extents e = {.pg = pg};
+    struct wire_osd_extents q;
+    struct objects_page own;
+    int result = extents_admit(&e, req, &q);
+
+    if (result == 0 && store_unknown(pg->osd->store, pg->id) != 0)
+        result = osd_pg_meets_unknown(pg, &(struct store_id){e.shown, q.io.object});
+    if (result != 0) {
+        rpc_reply_status(req, result);
+        return;
+    }
+    extents_find_common(&e);
+    struct objects_page *page = parked != NULL ? osd_parked_state(parked, 0, sizeof(*page)) : &own;
+    if (parked == NULL || page->cursor.pg == 0) {
+        page->cursor = bookmark_load(&e, get_u64(req->body.base + WIRE_OBJECTS_CURSOR));
+        page->count = 0;
+    }
+    objects_list(&e, page, parked != NULL ? &parked->task : NULL);
+    if (parked != NULL && page->cursor.is_waiting && !osd_parked_is_overdue(parked))
+        parked->is_suspended = true;
+    else
+        objects_reply(pg, req, page);
 }

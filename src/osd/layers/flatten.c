@@ -5,6 +5,7 @@
 
 #include "base/pool.h"
 #include "osd/ec/ec.h"
+#include "osd/layers/scan.h"
 #include "osd/scrub/scrub.h"
 
 /*
@@ -338,6 +339,18 @@ static uint32_t next_layer(const struct osd *o, uint32_t behind)
     return first;
 }
 
+/* Begins to list the next lower layer that has objects here. The cursor's image is 0 after the last. */
+static void flattener_list_below(struct osd *o, uint64_t layer)
+{
+    struct osd_flattener *fr = o->flattener;
+    const uint64_t top = store_layer(map_layer(o->map, fr->layer)->root, fr->layer);
+
+    layer = layer_range_below(o, (struct layer_range){.tops = {osd_layer_below(o, top)}}, layer);
+    while (layer != 0 && !store_has_image(o->store, layer))
+        layer = osd_layer_below(o, layer);
+    fr->cursor = (struct store_cursor){.pg = fr->pg->id, .image = layer, .wake = &o->task};
+}
+
 /* The next PG of the pool that we lead and that has not done with the layer. */
 static void flattener_next_pg(struct osd *o, uint32_t pool)
 {
@@ -349,7 +362,7 @@ static void flattener_next_pg(struct osd *o, uint32_t pool)
         struct osd_pg *pg = container_of(next, struct osd_pg, link);
         if (pg->id >> 32 != pool || !osd_pg_acting(pg) || osd_pg_has_flattened(pg, fr->layer))
             continue;
-        if (osd_folds_are_in(pg) || is_busy_in(fr, pg))
+        if (osd_folds_are_in(pg) || is_busy_in(fr, pg) || !osd_layer_check_listing(pg, fr->layer))
             fr->left = true;
         else
             fr->pg = pg;
@@ -358,7 +371,7 @@ static void flattener_next_pg(struct osd *o, uint32_t pool)
     if (fr->pg == NULL)
         return;
     fr->reign = fr->pg->view.activated;
-    fr->cursor = (struct store_cursor){.pg = fr->pg->id};
+    flattener_list_below(o, UINT64_MAX);
 }
 
 static void flattener_end_walk(struct osd *o, uint32_t pool)
@@ -386,13 +399,11 @@ static void flattener_end_round(struct osd *o)
     fr->left = false;
 }
 
-/* Is it of a layer below, and the newest that shows through? Then one look at it is enough. */
+/* Is it the newest that shows through? Then one look at it is enough. */
 static bool shows_through(struct osd *o, uint64_t layer, const struct store_object *object)
 {
     struct store_object other;
 
-    if (object->deleted || store_layer_root(object->id.image) != store_layer_root(layer))
-        return false;
     for (struct store_id id = {layer, object->id.object};
          (id.image = osd_layer_below(o, id.image)) != 0;) {
         if (id.image == object->id.image)
@@ -409,7 +420,11 @@ static bool flattener_look(struct osd *o, uint64_t layer, const struct store_obj
     const struct store_id to = {layer, object->id.object};
     uint64_t missing[STORE_BLOCKS_MAX / 64];
 
-    if (!shows_through(o, layer, object) || MUTANT(flatten_ends_early))
+    if (object->deleted || MUTANT(flatten_ends_early))
+        return true;
+    if (store_peek(o->store, &to) != 0) /* its use will load the other layers */
+        return op_start(o, o->flattener->pg, &to);
+    if (!shows_through(o, layer, object))
         return true;
     bool is_settled = osd_object_find(o, &to) == NULL || !RULE(flatten_waits_for_writes);
     if (is_settled && find_missing(o, &to, missing) && osd_count_blocks(missing) == 0)
@@ -422,16 +437,23 @@ static void flattener_walk(struct osd *o, const struct map_layer *l)
     struct osd_flattener *fr = o->flattener;
     struct store_object object;
 
-    for (uint32_t i = 0; i < SCAN_MAX && !fr->cursor.ended; i++) {
+    if (!osd_layer_check_listing(fr->pg, fr->layer))
+        fr->failed = true;
+    for (uint32_t i = 0; i < SCAN_MAX && fr->cursor.image != 0; i++) {
         const struct store_cursor before = fr->cursor;
-        if (store_list(o->store, fr->pg->id, 0, &fr->cursor, &object, 1) == 0)
-            break; /* enough was looked at in this turn */
-        if (!flattener_look(o, store_layer(l->root, l->id), &object)) {
+        const uint32_t listed = store_list(o->store, fr->pg->id, 0, &fr->cursor, &object, 1);
+        if (listed > 0 && !flattener_look(o, store_layer(l->root, l->id), &object)) {
             fr->cursor = before;
             return;
         }
+        if (fr->cursor.ended)
+            flattener_list_below(o, fr->cursor.image);
+        else if (listed == 0)
+            break; /* enough was looked at in this turn */
     }
-    if (!fr->cursor.ended)
+    if (fr->cursor.is_waiting)
+        return;
+    if (fr->cursor.image != 0)
         osd_walk_on(o);
     else if (!is_busy_in(fr, fr->pg))
         flattener_end_walk(o, l->pool);

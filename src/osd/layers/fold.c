@@ -368,7 +368,7 @@ static void folder_next_pg(struct osd *o)
         if (!osd_pg_acting(pg) || (has_place && pg->id >> 32 != place.pool) ||
             osd_pg_has_folded(pg, fr->layer))
             continue;
-        if (osd_flattens_are_in(pg))
+        if (osd_flattens_are_in(pg) || !osd_layer_check_listing(pg, fr->layer))
             fr->left = true;
         else if (is_there || is_busy_in(fr, pg) || is_written_to(pg, fr->layer))
             fr->pg = pg;
@@ -379,7 +379,7 @@ static void folder_next_pg(struct osd *o)
         return;
     fr->found = is_written_to(fr->pg, fr->layer); /* it may come to lie behind the cursor */
     fr->reign = fr->pg->view.activated;
-    fr->cursor = (struct store_cursor){.pg = fr->pg->id};
+    fr->cursor = (struct store_cursor){.pg = fr->pg->id, .image = layer, .wake = &o->task};
 }
 
 /* Whatever is under way in the PG may fail: then the layer is still there. */
@@ -451,12 +451,14 @@ void osd_folds_step(struct osd *o)
     else if (!osd_pg_is_in_reign(fr->pg, fr->reign)) /* it may have been split */
         folder_end_walk(o);
     for (uint32_t i = 0; fr->pg != NULL && i < SCAN_MAX && has_free_fold(fr); i++) {
+        if (!osd_layer_check_listing(fr->pg, fr->layer))
+            fr->found = true;
         if (store_list(o->store, fr->pg->id, 0, &fr->cursor, &object, 1) == 0) {
             if (fr->cursor.ended)
                 folder_end_walk(o);
             break; /* enough was looked at in this turn */
         }
-        if (object.id.image != store_layer(l->root, l->id) || object.deleted || object.version == 0)
+        if (object.deleted || object.version == 0)
             continue;
         fr->found = true;
         if (!fold_start(o, fr->pg, &object.id))
@@ -464,7 +466,7 @@ void osd_folds_step(struct osd *o)
     }
     if (fr->pg == NULL)
         folder_end_turn(o, now);
-    else if (has_free_fold(fr))
+    else if (has_free_fold(fr) && !fr->cursor.is_waiting)
         osd_walk_on(o);
 }
 

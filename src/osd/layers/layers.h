@@ -45,6 +45,9 @@ bool layer_set_has(const struct layer_set *set, uint32_t layer);
 void layer_set_add(struct layer_set *set, const struct map *m, uint32_t layer);
 /* Records how a step of the layer's job went, so that `skerry jobs` can say why it waits. */
 void osd_layer_note_result(struct osd *o, uint32_t layer, int result);
+/* False: a listing of the PG leaves out unknown objects now. Ask at every step, since a repair may
+ * bring them back behind the cursor. */
+bool osd_layer_check_listing(const struct osd_pg *pg, uint32_t layer);
 void osd_layer_clear_obstacles(struct osd *o, uint32_t layer);
 
 /* ---- fold.c ---- */

@@ -83,3 +83,11 @@ void osd_layer_note_result(struct osd *o, uint32_t layer, int result)
         obstacles_add(set, o->map, (struct obstacle){layer, OBSTACLE_LAYER_UNREADABLE});
     }
 }
+
+bool osd_layer_check_listing(const struct osd_pg *pg, uint32_t layer)
+{
+    if (store_unknown(pg->osd->store, pg->id) == 0)
+        return true;
+    osd_layer_note_result(pg->osd, layer, -EBADMSG);
+    return false;
+}

@@ -66,4 +66,11 @@ bool osd_compare_is_quiet(const struct osd *o); /* it waits for nobody */
 void osd_compare_tell_undecided(struct osd *o, const struct store_id *id);
 void osd_compare_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
 
+/* ---- Unknown objects (T12) ---- */
+
+/* A client needs one. -EAGAIN: another member may have it; -ENODATA: it is lost. */
+int osd_pg_meets_unknown(struct osd_pg *pg, const struct store_id *id);
+/* A purge has been through this foreign PG. */
+void osd_pg_dropped(struct osd_pg *pg);
+
 #endif /* OSD_SCRUB_SCRUB_H */

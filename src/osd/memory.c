@@ -1,0 +1,63 @@
+/* The store's memory budget: how large it is, and whether it suits the load. */
+
+#include "osd/pg.h"
+
+enum {
+    HOST_SHARE = 4, /* by default, a node's disks share one part in so many */
+    WINDOW_S = 60,
+    WINDOW_MISSES_MIN = 600, /* fewer do not trouble even an HDD */
+    WINDOWS_TO_WARN = 5,
+};
+
+uint64_t osd_memory_budget(const struct map *map, uint32_t node, uint64_t host_memory)
+{
+    const uint64_t setting = map_config(map, SETTING_DISK_MEMORY);
+    uint32_t disks = 0;
+
+    if (setting != 0 || host_memory == 0)
+        return setting;
+    for (uint32_t i = 0; map != NULL && i < map->osds_count; i++)
+        disks += map->osds[i].node == node;
+    return host_memory / HOST_SHARE / (disks > 0 ? disks : 1);
+}
+
+void osd_memory_see_map(struct osd *o)
+{
+    uint64_t budget = osd_memory_budget(o->map, o->config.node, o->config.host_memory);
+
+    if (budget == 0)
+        budget = o->config.memory;
+    if (budget == o->memory.budget)
+        return;
+    o->memory.budget = budget;
+    o->memory.bad_windows = 0;
+    store_set_memory(o->store, budget);
+}
+
+void osd_memory_tick(struct osd *o, uint64_t now)
+{
+    struct osd_memory *m = &o->memory;
+    struct store_status st;
+
+    if (now < m->window_end_ns)
+        return;
+    store_status(o->store, &st);
+    const uint64_t hits = o->counters.index_hits_total - m->hits;
+    const uint64_t misses = o->counters.index_misses_total - m->misses;
+    const bool is_warm = st.memory_bytes > m->budget / 2; /* after a start, any budget misses */
+    const bool is_bad = (is_warm && misses >= WINDOW_MISSES_MIN && misses > hits) ||
+                        st.retained_bytes > st.budget_bytes;
+
+    m->bad_windows = is_bad && m->budget != 0 ? m->bad_windows + 1 : 0;
+    m->hits += hits;
+    m->misses += misses;
+    m->window_end_ns = now + WINDOW_S * NS_PER_S;
+}
+
+void osd_memory_status(const struct osd *o, struct osd_status *out)
+{
+    const bool has_budget = out->store.is_paged && o->memory.budget != 0;
+
+    out->memory_is_below_minimum = has_budget && o->memory.budget < out->store.memory_min_bytes;
+    out->memory_is_too_small = has_budget && o->memory.bad_windows >= WINDOWS_TO_WARN;
+}

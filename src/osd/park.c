@@ -1,0 +1,297 @@
+#include "osd/park.h"
+
+#include <stdlib.h>
+
+#include "osd/pg.h"
+
+enum { PARKED_MAX = 2048, QUEUES = 256, QUERY_OVERDUE_MS = 500 };
+
+struct osd_parking {
+    struct pool pool;
+    struct list queues[QUEUES]; /* by a hash of the PG, in order of arrival */
+};
+
+/* ---- What a request needs. A malformed one needs nothing, since its handler refuses it. ---- */
+
+static bool is_query(const struct rpc_request *req)
+{
+    return req->kind == WIRE_OSD_HOLES || req->kind == WIRE_OSD_EXTENTS ||
+           req->kind == WIRE_OSD_OBJECTS;
+}
+
+static bool is_background(const struct rpc_request *req)
+{
+    return req->kind == WIRE_PUSH || req->kind == WIRE_FETCH || req->kind == WIRE_SHARD_SUM;
+}
+
+static bool is_near_read(const struct rpc_request *req)
+{
+    struct wire_osd_io io;
+
+    if (req->kind != WIRE_OSD_READ || req->body.len < WIRE_OSD_IO_SIZE)
+        return false;
+    wire_osd_io_get(req->body.base, &io);
+    return (io.flags & (WIRE_OSD_NEAR | WIRE_OSD_LEADS)) == WIRE_OSD_NEAR;
+}
+
+static bool id_at(struct slice body, size_t image_at, size_t object_at, struct store_id *out)
+{
+    if (body.len < image_at + 8 || body.len < object_at + 8)
+        return false;
+    *out = (struct store_id){get_u64(body.base + image_at), get_u64(body.base + object_at)};
+    return true;
+}
+
+/* A client names an image, which may be a clone. */
+static bool object_of_client(const struct osd *o, struct slice body, struct store_id *out)
+{
+    const struct map_image *image = id_at(body, 0, 8, out) ? map_image(o->map, out->image) : NULL;
+
+    if (image != NULL)
+        out->image = image->root;
+    return image != NULL;
+}
+
+static bool object_of(const struct osd *o, const struct rpc_request *req, struct store_id *out)
+{
+    switch (req->kind) {
+    case WIRE_OSD_READ:
+    case WIRE_OSD_ROWS:
+    case WIRE_OSD_WRITE:
+    case WIRE_OSD_ZERO:
+        return object_of_client(o, req->body, out);
+    case WIRE_SUB_WRITE:
+    case WIRE_FETCH:
+        return id_at(req->body, 0, 8, out);
+    case WIRE_PUSH:
+        return id_at(req->body, WIRE_PUSH_HEAD, WIRE_PUSH_HEAD + 8, out);
+    case WIRE_SHARD_READ:
+    case WIRE_SHARD_SUM:
+        return id_at(req->body, WIRE_SHARD_READ_HEAD, 0, out);
+    default:
+        return false;
+    }
+}
+
+static void pin_compared(struct osd_parked *p)
+{
+    struct store_id ids[WIRE_COMPARE_MAX];
+    uint32_t count = 0;
+
+    for (size_t at = WIRE_COMPARE_HEAD;
+         count < WIRE_COMPARE_MAX && id_at(p->req->body, at, at + 8, &ids[count]);
+         at += WIRE_COMPARE_ITEM)
+        count++;
+    osd_pins_start(p->osd, &p->pins, ids, count, &p->task);
+}
+
+/* ---- Order ---- */
+
+static struct list *queue_of(const struct osd *o, const struct rpc_request *req)
+{
+    return &o->parking->queues[mix64(req->pg) % QUEUES];
+}
+
+/* A member would refuse an object's sub-writes (I1), or a PG's pushes (I6), in another order. */
+static bool keeps_order_with(const struct osd_parked *p, const struct rpc_request *req,
+                             const struct store_id *id)
+{
+    if (p->pin.osd == NULL || p->req->pg != req->pg)
+        return false;
+    return osd_same_object(&p->pin.pin.id, id) ||
+           (p->req->kind == WIRE_PUSH && req->kind == WIRE_PUSH);
+}
+
+static bool has_predecessor(const struct osd *o, const struct rpc_request *req,
+                            const struct store_id *id)
+{
+    const struct list *queue = queue_of(o, req);
+
+    list_for_each (pos, queue) {
+        const struct osd_parked *p = container_of(pos, struct osd_parked, link);
+        if (p->req == req)
+            break;
+        if (keeps_order_with(p, req, id))
+            return true;
+    }
+    return false;
+}
+
+/* Call it before the reply, which frees the request. */
+static void parked_dequeue(struct osd_parked *p)
+{
+    const struct list *queue = queue_of(p->osd, p->req);
+
+    for (struct list *pos = p->link.next; p->pin.osd != NULL && pos != queue; pos = pos->next) {
+        struct osd_parked *later = container_of(pos, struct osd_parked, link);
+        if (keeps_order_with(later, p->req, &p->pin.pin.id))
+            loop_wake(p->osd->loop, &later->task);
+    }
+    list_remove(&p->link);
+}
+
+/* ---- One request ---- */
+
+static void parked_free(struct osd_parked *p)
+{
+    struct osd *o = p->osd;
+
+    osd_unpin(&p->pin);
+    osd_pins_end(&p->pins);
+    if (p->state != NULL)
+        store_cancel_wake(o->store, &p->task);
+    free(p->state);
+    task_cancel(&p->task);
+    pool_put(&o->parking->pool, p);
+}
+
+static void parked_refuse(struct osd_parked *p, int status)
+{
+    parked_dequeue(p);
+    p->req->reply_revision = p->osd->map->revision;
+    rpc_reply_status(p->req, status);
+    parked_free(p);
+}
+
+static bool parked_has_failed(const struct osd_parked *p)
+{
+    for (uint32_t i = 0; i < p->pins.count; i++) {
+        if (p->pins.items[i].result == -EIO)
+            return true;
+    }
+    return p->pin.result == -EIO;
+}
+
+static void parked_step(struct task *task)
+{
+    struct osd_parked *p = container_of(task, struct osd_parked, task);
+    struct osd *o = p->osd;
+
+    if (p->pin.result == -EINPROGRESS || !osd_pins_are_ready(&p->pins) ||
+        (p->pin.osd != NULL && has_predecessor(o, p->req, &p->pin.pin.id)))
+        return;
+    if (parked_has_failed(p)) {
+        parked_refuse(p, -EAGAIN);
+        return;
+    }
+    parked_dequeue(p);
+    p->is_suspended = false;
+    o->resumed = p;
+    osd_handle(o, p->req);
+    o->resumed = NULL;
+    if (p->is_suspended)
+        list_push(queue_of(o, p->req), &p->link);
+    else
+        parked_free(p);
+}
+
+/* `id`: the object of a request that names one. */
+static void parked_start(struct osd *o, struct rpc_request *req, const struct store_id *id)
+{
+    struct osd_parked *p = pool_get(&o->parking->pool);
+
+    if (p == NULL) {
+        rpc_reply_status(req, -EAGAIN); /* -EBUSY would tell a retry that it was not executed */
+        return;
+    }
+    *p = (struct osd_parked){.arrival_ns = loop_turn_ns(o->loop), .osd = o, .req = req};
+    task_init(&p->task, parked_step);
+    list_init(&p->link);
+    list_push(queue_of(o, req), &p->link);
+    if (id != NULL)
+        osd_pin(o, &p->pin, id, is_background(req) ? OSD_PIN_BACKGROUND : OSD_PIN_CLIENT, &p->task);
+    else if (req->kind == WIRE_COMPARE)
+        pin_compared(p);
+    parked_step(&p->task);
+}
+
+bool osd_park(struct osd *o, struct rpc_request *req)
+{
+    struct store_id id;
+
+    if (is_query(req) || req->kind == WIRE_COMPARE) {
+        parked_start(o, req, NULL);
+        return true;
+    }
+    if (!object_of(o, req, &id))
+        return false;
+    const int result = store_peek(o->store, &id);
+    if (!is_background(req)) {
+        o->counters.index_hits_total += result != -EAGAIN;
+        o->counters.index_misses_total += result == -EAGAIN;
+    }
+    if (result == 0 && (o->parking->pool.used == 0 || !has_predecessor(o, req, &id)))
+        return false;
+    parked_start(o, req, &id);
+    return true;
+}
+
+void *osd_parked_state(struct osd_parked *p, uint64_t name, size_t size)
+{
+    if (p->state == NULL || p->state_name != name) {
+        osd_pins_end(&p->pins);
+        free(p->state);
+        p->state = mem_zalloc(size);
+        p->state_name = name;
+    }
+    return p->state;
+}
+
+bool osd_parked_is_overdue(const struct osd_parked *p)
+{
+    return loop_now(p->osd->loop) >= p->arrival_ns + QUERY_OVERDUE_MS * NS_PER_MS;
+}
+
+/* ---- All of them ---- */
+
+/* Senders that have another OSD to ask do not wait for a slow disk. */
+static void parked_tick(struct osd_parked *p, uint64_t now)
+{
+    const struct osd_pg *pg = osd_pg_find(p->osd, p->req->pg);
+
+    if (is_near_read(p->req) && now >= p->arrival_ns + OSD_NEAR_OVERDUE_MS * NS_PER_MS)
+        parked_refuse(p, -ETIMEDOUT);
+    else if (pg != NULL && p->req->epoch < pg->promised && osd_parked_is_overdue(p))
+        parked_refuse(p, -EAGAIN);
+    else if (p->is_suspended && osd_parked_is_overdue(p))
+        loop_wake(p->osd->loop, &p->task);
+}
+
+void osd_parking_tick(struct osd *o, uint64_t now)
+{
+    if (o->parking->pool.used == 0)
+        return;
+    osd_tick_soon(o);
+    for (struct list *queue = o->parking->queues; queue < o->parking->queues + QUEUES; queue++) {
+        for (struct list *pos = queue->next, *next; pos != queue; pos = next) {
+            next = pos->next;
+            parked_tick(container_of(pos, struct osd_parked, link), now);
+        }
+    }
+}
+
+void osd_parking_refuse(struct osd *o)
+{
+    for (struct list *queue = o->parking->queues; queue < o->parking->queues + QUEUES; queue++) {
+        while (!list_empty(queue))
+            parked_refuse(container_of(queue->prev, struct osd_parked, link), -EAGAIN);
+    }
+}
+
+void osd_parking_open(struct osd *o)
+{
+    o->parking = mem_zalloc(sizeof(*o->parking));
+    pool_init(&o->parking->pool, PARKED_MAX, sizeof(struct osd_parked), 64);
+    for (uint32_t i = 0; i < QUEUES; i++)
+        list_init(&o->parking->queues[i]);
+}
+
+void osd_parking_close(struct osd *o)
+{
+    for (struct list *queue = o->parking->queues; queue < o->parking->queues + QUEUES; queue++) {
+        while (!list_empty(queue))
+            parked_free(container_of(list_pop(queue), struct osd_parked, link));
+    }
+    pool_deinit(&o->parking->pool);
+    free(o->parking);
+}
