@@ -181,6 +181,20 @@ groups:
         annotations:
           summary: "A disk's log device is in RAM, so a reboot would make the disk unreadable. `skerry status` names it; see `skerry health explain LOG_DEVICE_IN_RAM`."
 
+      - alert: SkerryIndexDamaged
+        expr: max by (cluster) (skerry_cluster_health_check{code="INDEX_DAMAGED"}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Part of a disk's index is unreadable, and has not been repaired. `skerry status` names the disk; see `skerry health explain INDEX_DAMAGED`."
+
+      - alert: SkerryDiskMemoryLow
+        expr: max by (cluster) (skerry_cluster_health_check{code="DISK_MEMORY_LOW"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "`disk.memory` is too small for a disk, or for its load. `skerry status` names the disk; see `skerry health explain DISK_MEMORY_LOW`."
+
       - alert: SkerryNodeMayDeadlock
         expr: max by (cluster) (skerry_cluster_health_check{code="NODE_MAY_DEADLOCK"}) > 0
         for: 10m

@@ -15,6 +15,7 @@
 #ifndef ADMIN_ADMIN_H
 #define ADMIN_ADMIN_H
 
+#include "admin/health/peer_report.h"
 #include "admin/http.h"
 #include "meta/meta.h"
 #include "meta/obstacles.h"
@@ -125,6 +126,12 @@ struct admin_ask {
 };
 
 /* A row of what the OSDs served here know of themselves. */
+struct admin_osd_index {
+    const char *format; /* "resident", "migrating" or "paged"; NULL: its store is not open */
+    uint64_t memory_bytes, budget_bytes, min_bytes, hits, misses;
+    bool has_trouble[INDEX_TROUBLES];
+};
+
 struct admin_osd_row {
     uint32_t id;
     bool registered, failed;
@@ -140,6 +147,7 @@ struct admin_osd_row {
     uint64_t compare_rounds, differing_objects, mended_objects, undecided_objects; /* osd.h */
     uint64_t discarded_bytes;
     uint64_t layer_steps; /* osd.h */
+    struct admin_osd_index index;
     struct obstacles obstacles;
     uint32_t slow_osd; /* osd.h */
     uint64_t slow_ns, usual_ns;

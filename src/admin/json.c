@@ -216,6 +216,17 @@ static json_t *scrub_json(const struct admin_osd_row *row)
     return object;
 }
 
+static json_t *index_json(const struct admin_osd_index *index)
+{
+    json_t *object = json_object();
+    json_object_set_new(object, "memory_bytes", json_count(index->memory_bytes));
+    json_object_set_new(object, "budget_bytes", json_count(index->budget_bytes));
+    json_object_set_new(object, "min_bytes", json_count(index->min_bytes));
+    json_object_set_new(object, "hits", json_count(index->hits));
+    json_object_set_new(object, "misses", json_count(index->misses));
+    return object;
+}
+
 static void osd_row(json_t *object, const struct admin_osd_row *row)
 {
     json_object_set_new(object, "used_bytes", row ? json_count(row->used_bytes) : json_null());
@@ -233,6 +244,9 @@ static void osd_row(json_t *object, const struct admin_osd_row *row)
     json_object_set_new(object, "log",
                         row && row->log[0] != '\0' ? json_string(row->log) : json_null());
     json_object_set_new(object, "scrub", row ? scrub_json(row) : json_null());
+    const bool is_open = row != NULL && row->index.format != NULL;
+    json_object_set_new(object, "format", is_open ? json_string(row->index.format) : json_null());
+    json_object_set_new(object, "index", is_open ? index_json(&row->index) : json_null());
 }
 
 static const char *osd_state(const struct map_osd *o)

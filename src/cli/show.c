@@ -83,6 +83,19 @@ int cli_node_list(struct cli *c, struct problem *p)
     return show_table(c, "nodes", columns, COUNT_OF(columns), p);
 }
 
+static void print_old_formats(const json_t *osds)
+{
+    for (size_t i = 0; i < json_array_size(osds); i++) {
+        const json_t *osd = json_array_get(osds, i);
+        const char *format = cli_text_of(osd, "format");
+        if (strcmp(format, "migrating") == 0)
+            printf("%s is migrating to the paged format.\n", cli_text_of(osd, "name"));
+        else if (strcmp(format, "resident") == 0)
+            printf("%s has not migrated yet, and keeps its whole index in memory.\n",
+                   cli_text_of(osd, "name"));
+    }
+}
+
 int cli_osd_list(struct cli *c, struct problem *p)
 {
     static const struct cli_column columns[] = {
@@ -111,8 +124,10 @@ int cli_osd_list(struct cli *c, struct problem *p)
     {
         has_log = has_log || json_is_string(json_object_get(osd, "log"));
     }
-    if (!cli_print_json(c, osds))
+    if (!cli_print_json(c, osds)) {
         cli_print_table(osds, columns, (int)COUNT_OF(columns) - !has_log);
+        print_old_formats(osds);
+    }
     json_decref(osds);
     return 0;
 }

@@ -29,6 +29,7 @@
 #include "host/log_device.h"
 #include "host/setup.h"
 #include "io/disks.h"
+#include "meta/level.h"
 #include "store/store.h"
 
 enum {
@@ -499,6 +500,13 @@ static int disk_time_flush(struct disk_job *j)
     return result;
 }
 
+static int disk_may_be_paged_on_control(void *arg)
+{
+    const struct map *map = meta_map(((struct node *)arg)->meta);
+
+    return map != NULL && map->level >= META_LEVEL_PAGED;
+}
+
 static int disk_format(struct disk_job *j)
 {
     struct store_format format = {.osd = j->osd,
@@ -508,6 +516,8 @@ static int disk_format(struct disk_job *j)
     struct loop_file_info info;
     if (store_logdev_is_self(j->d->log))
         format.self_blocks = STORE_LOGDEV_BLOCKS;
+    format.is_paged =
+        node_thread_call(&j->job.node->control, disk_may_be_paged_on_control, j->job.node);
     memcpy(format.cluster, j->job.node->identity.cluster, sizeof(format.cluster));
     memcpy(format.uuid, j->uuid, sizeof(format.uuid));
     if (j->log.file != NULL && log_device_format(&j->log, j->job.loop, &format, &j->d->problem) < 0)

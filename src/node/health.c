@@ -8,13 +8,30 @@
 
 enum { HEALTH_TICK_MS = 1000, HEALTH_PAUSE_MS = 5000, HEALTH_JOBS_MS = 2500 };
 
+static void health_report_index(struct index_troubles *all, const struct admin_osd_row *row)
+{
+    const uint32_t wanted_mib = (uint32_t)((2 * row->index.budget_bytes - 1) >> 20) + 1;
+
+    for (uint32_t kind = 0; kind < INDEX_TROUBLES; kind++) {
+        if (!row->index.has_trouble[kind])
+            continue;
+        if (all->of[kind].count++ == 0)
+            all->of[kind].osd = row->id;
+        if ((kind == INDEX_BELOW_MINIMUM || kind == INDEX_THRASHING) &&
+            wanted_mib > all->wanted_mib)
+            all->wanted_mib = wanted_mib;
+    }
+}
+
 static void health_report_osds(struct peer_report *own, const struct map *m,
                                const struct admin_osds *q)
 {
     own->layer_steps = 0;
     own->obstacles.count = 0;
+    own->index = (struct index_troubles){0};
     for (const struct admin_osd_row *row = q->rows; row < q->rows + q->count; row++) {
         own->layer_steps += row->layer_steps;
+        health_report_index(&own->index, row);
         for (uint32_t i = 0; i < row->obstacles.count && m->level >= META_LEVEL_JOBS; i++)
             obstacles_add(&own->obstacles, m, row->obstacles.items[i]);
     }

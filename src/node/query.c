@@ -50,6 +50,28 @@ static void query_done(struct survey *survey)
     q->done(q);
 }
 
+static struct admin_osd_index index_of(const struct osd_status *status)
+{
+    const struct store_status *st = &status->store;
+
+    if (st->size_bytes == 0 || status->failed)
+        return (struct admin_osd_index){0};
+    return (struct admin_osd_index){
+        .format = st->is_migrating ? "migrating"
+                  : st->is_paged   ? "paged"
+                                   : "resident",
+        .memory_bytes = st->memory_bytes,
+        .budget_bytes = st->budget_bytes,
+        .min_bytes = st->memory_min_bytes,
+        .hits = status->index_hits_total,
+        .misses = status->index_misses_total,
+        .has_trouble = {[INDEX_BELOW_MINIMUM] = status->memory_is_below_minimum,
+                        [INDEX_THRASHING] = status->memory_is_too_small,
+                        [INDEX_DAMAGED] = status->pgs_damaged > 0,
+                        [INDEX_CANNOT_MIGRATE] = st->cannot_migrate},
+    };
+}
+
 static void query_on_osd(struct survey_question *question)
 {
     struct osd_query_row *r = container_of(question, struct osd_query_row, question);
@@ -83,6 +105,7 @@ static void query_on_osd(struct survey_question *question)
                                     .mended_objects = status.mended_objects_total,
                                     .undecided_objects = status.undecided_objects_total,
                                     .layer_steps = status.layer_steps,
+                                    .index = index_of(&status),
                                     .obstacles = status.obstacles,
                                     .slow_osd = status.slow_osd,
                                     .slow_ns = status.slow_mean_ns,

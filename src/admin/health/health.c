@@ -178,6 +178,27 @@ const struct health_code health_codes[] = {
      "The log device was moved to a RAM disk or tmpfs, or an earlier release accepted it there.",
      "Do not reboot. Stop the node, run `skerry store set-log DISK LOG` with a partition or folder "
      "on an SSD, or with `none`, and start the node."},
+    {"DISK_MEMORY_LOW", STATUS_WARN,
+     "A disk's memory budget is below its fixed needs, which it takes anyway. Or, for five "
+     "minutes, most of its I/O has waited for index reads, or objects in use have exceeded the "
+     "budget.",
+     "`disk.memory` is set too low, the host or container has little RAM for its disks, or the "
+     "load is spread over more data than the budget covers.",
+     "Raise it with `skerry config set disk.memory SIZE`, which needs no restart. With `auto`, add "
+     "RAM and restart the node. If the speed is good enough, mute this check."},
+    {"INDEX_DAMAGED", STATUS_WARN,
+     "A page of a disk's index is unreadable. Its objects are repaired from other disks, and their "
+     "I/O waits for that. If no disk has them, it fails with an I/O error.",
+     "The disk has a bad sector, or something else has written to it. This check remains if the "
+     "other replicas are down, or the pool has only one.",
+     "Start any node that is down, and check the disk with `smartctl -a`. Without another replica, "
+     "run `skerry pool accept-loss POOL`, and restore from a backup: the lost objects then read as "
+     "zeros, or as in an older snapshot."},
+    {"DISK_NOT_MIGRATED", STATUS_WARN,
+     "A disk of an earlier release cannot migrate to the paged format. It works as before, but "
+     "keeps its whole index in memory.",
+     "It has so many small objects that their index pages would not fit.",
+     "Delete data, or add disks so that some of it moves away. The migration resumes by itself."},
     {"OSD_SLOW", STATUS_WARN,
      "One OSD responds much more slowly than its peers. It is bypassed for 30 s where enough "
      "replicas remain, and for longer each time it recurs. Only nodes that wait for it report "

@@ -10,7 +10,8 @@ enum {
     REPORT_FIELDS_MIN = 5,
     REPORT_FIELDS_VOLUMES = 6,
     REPORT_FIELDS_OBSTACLES = 7,
-    REPORT_FIELDS = 8
+    REPORT_FIELDS_RISKS = 8,
+    REPORT_FIELDS = 9
 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path)
@@ -77,6 +78,26 @@ static void risks_get(struct unpack *u, struct host_risks *out)
     out->lacks_io_flusher = unpack_bool(u);
 }
 
+static void index_put(struct pack *p, const struct index_troubles *index)
+{
+    pack_array(p, 1 + 2 * INDEX_TROUBLES);
+    pack_u64(p, index->wanted_mib);
+    for (uint32_t i = 0; i < INDEX_TROUBLES; i++) {
+        pack_u64(p, index->of[i].count);
+        pack_u64(p, index->of[i].osd);
+    }
+}
+
+static void index_get(struct unpack *u, struct index_troubles *out)
+{
+    unpack_array_exact(u, 1 + 2 * INDEX_TROUBLES);
+    out->wanted_mib = unpack_u32(u);
+    for (uint32_t i = 0; i < INDEX_TROUBLES; i++) {
+        out->of[i].count = (uint32_t)unpack_u64(u, UINT8_MAX);
+        out->of[i].osd = unpack_u32(u);
+    }
+}
+
 struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPORT_MAX])
 {
     struct pack p;
@@ -97,6 +118,7 @@ struct slice peer_report_put(const struct peer_report *r, uint8_t buf[PEER_REPOR
     full_volumes_put(&p, &r->full_volumes);
     obstacles_put(&p, &r->obstacles);
     risks_put(&p, &r->risks);
+    index_put(&p, &r->index);
     check(!p.failed);
     return (struct slice){buf, p.len};
 }
@@ -119,15 +141,17 @@ bool peer_report_get(struct slice bytes, uint32_t node, struct peer_report *out)
     for (uint32_t i = 0; i < r.links_count; i++) {
         unpack_array_exact(&u, 3);
         r.links[i].to = (uint32_t)unpack_u64(&u, NET_NODES_MAX);
-        r.links[i].fault = unpack_u32(&u);
+        r.links[i].fault = (uint32_t)unpack_u64(&u, UINT8_MAX);
         r.links[i].mtu = unpack_u32(&u);
     }
     if (fields >= REPORT_FIELDS_VOLUMES)
         full_volumes_get(&u, &r.full_volumes);
     if (fields >= REPORT_FIELDS_OBSTACLES)
         obstacles_get(&u, &r.obstacles);
-    if (fields >= REPORT_FIELDS)
+    if (fields >= REPORT_FIELDS_RISKS)
         risks_get(&u, &r.risks);
+    if (fields >= REPORT_FIELDS)
+        index_get(&u, &r.index);
     if (u.failed)
         return false;
     peer_report_set_dir(&r, dir);

@@ -4,7 +4,8 @@
  *   [directory, its file system's size, free bytes, layer steps, [[node, fault, MTU]...],
  *    [volumes near a limit, the fullest, its percent of bytes, and of files],
  *    [subject, cause, subject, cause... of its OSDs' obstacles],
- *    [an OSD whose log device is in RAM, whether it lacks PR_SET_IO_FLUSHER]]
+ *    [an OSD whose log device is in RAM, whether it lacks PR_SET_IO_FLUSHER],
+ *    [MiB of disk.memory that it asks for, and for each enum index_trouble: OSDs, the first one]]
  *
  * Release 0.3 sends only the first five.
  *
@@ -34,6 +35,22 @@ struct host_risks {
     bool lacks_io_flusher; /* and needs it (host/io_flusher.h) */
 };
 
+/* The order is that of a report. */
+enum index_trouble {
+    INDEX_BELOW_MINIMUM,
+    INDEX_THRASHING,
+    INDEX_DAMAGED,
+    INDEX_CANNOT_MIGRATE,
+    INDEX_TROUBLES
+};
+
+struct index_troubles {
+    uint32_t wanted_mib; /* twice the largest budget that is too small */
+    struct {
+        uint32_t count, osd;
+    } of[INDEX_TROUBLES];
+};
+
 struct peer_report {
     uint32_t node;                 /* whose it is; known from the connection */
     char dir[PEER_REPORT_DIR_MAX]; /* the node directory, in printable ASCII */
@@ -48,6 +65,7 @@ struct peer_report {
     struct full_volumes full_volumes; /* of those that it owns */
     struct obstacles obstacles;
     struct host_risks risks;
+    struct index_troubles index;
 };
 
 void peer_report_set_dir(struct peer_report *r, const char *path); /* keeps the end of a long one */

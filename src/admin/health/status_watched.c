@@ -242,6 +242,75 @@ static void check_log_devices(const struct status_input *in, struct status_repor
              "with none");
 }
 
+/* ---- Indexes of disks ---- */
+
+/* The caller adds the action. NULL: no disk has this trouble. */
+static struct status_check *check_index(const struct status_input *in, enum index_trouble kind,
+                                        const char *code, const char *what, struct status_report *r)
+{
+    char list[STATUS_LIST_MAX] = "", text[STATUS_TEXT_MAX];
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < in->probes->reports_count; i++) {
+        const struct peer_report *p = in->probes->reports[i];
+        const uint32_t disks = p->index.of[kind].count;
+        char more[32] = "";
+        if (disks == 0)
+            continue;
+        if (disks > 1)
+            snprintf(more, sizeof(more), " and %u more", disks - 1);
+        snprintf(text, sizeof(text), "osd.%u%s on %s", p->index.of[kind].osd, more,
+                 name_of(in->map, p->node).text);
+        status_list(list, text);
+        count += disks;
+    }
+    if (count == 0)
+        return NULL;
+    struct status_check *c = status_add(r, code, STATUS_WARN);
+    c->count = count;
+    snprintf(c->message, sizeof(c->message), "%.70s: %s", what, list);
+    return c;
+}
+
+static void check_disk_memory(const struct status_input *in, struct status_report *r)
+{
+    struct status_check *c =
+        check_index(in, INDEX_BELOW_MINIMUM, "DISK_MEMORY_LOW",
+                    "disk.memory is below the minimum of these disks, so they exceed it", r);
+    uint32_t mib = 0;
+
+    if (c == NULL)
+        c = check_index(in, INDEX_THRASHING, "DISK_MEMORY_LOW",
+                        "disk.memory is too small for the load on these disks", r);
+    if (c == NULL)
+        return;
+    for (uint32_t i = 0; i < in->probes->reports_count; i++) {
+        if (in->probes->reports[i]->index.wanted_mib > mib)
+            mib = in->probes->reports[i]->index.wanted_mib;
+    }
+    snprintf(c->action, sizeof(c->action),
+             "if every host has that much RAM for each disk, run skerry config set disk.memory "
+             "%uM; else see skerry health explain DISK_MEMORY_LOW",
+             mib);
+}
+
+static void check_indexes(const struct status_input *in, struct status_report *r)
+{
+    struct status_check *c =
+        check_index(in, INDEX_DAMAGED, "INDEX_DAMAGED",
+                    "part of a disk's index is unreadable, and not repaired yet", r);
+
+    if (c != NULL)
+        str_copy(c->action, sizeof(c->action),
+                 "start any node that is down; if this remains, see skerry health explain "
+                 "INDEX_DAMAGED");
+    c = check_index(in, INDEX_CANNOT_MIGRATE, "DISK_NOT_MIGRATED",
+                    "disks have too many objects to migrate, and ignore disk.memory", r);
+    if (c != NULL)
+        str_copy(c->action, sizeof(c->action),
+                 "delete data, or add disks; the migration then resumes by itself");
+}
+
 /* ---- Volumes ---- */
 
 static void check_volumes(const struct status_input *in, struct status_report *r)
@@ -302,6 +371,8 @@ void status_check_watched(const struct status_input *in, struct status_report *r
         check_dirs(in, r);
         check_io_flushers(in, r);
         check_log_devices(in, r);
+        check_disk_memory(in, r);
+        check_indexes(in, r);
         check_volumes(in, r);
     }
     if (in->jobs != NULL)

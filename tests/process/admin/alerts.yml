@@ -420,6 +420,26 @@ tests:
       - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryLogDeviceInRam"}', value: 1}]}
       - {expr: *fires, eval_time: 115m}
 
+  - name: a disk has too little memory
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="DISK_MEMORY_LOW",instance="n1"}', values: 0x29 2x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryDiskMemoryLow"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
+  - name: an index is damaged
+    interval: 1m
+    input_series:
+      - *writable
+      - {series: 'skerry_cluster_health_check{code="INDEX_DAMAGED",instance="n1"}', values: 0x29 2x59 0x30}
+    promql_expr_test:
+      - {expr: *fires, eval_time: 29m}
+      - {expr: *fires, eval_time: 80m, exp_samples: [{labels: '{alertname="SkerryIndexDamaged"}', value: 1}]}
+      - {expr: *fires, eval_time: 115m}
+
   - name: a node may deadlock with its host
     interval: 1m
     input_series:

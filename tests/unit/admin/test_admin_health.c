@@ -26,13 +26,19 @@ static void the_largest_report_fits_and_no_part_of_it_is_accepted(void **state)
     memset(path, 0xff, sizeof(path) - 1);
     peer_report_set_dir(&r, path);
     while (r.links_count < PEER_REPORT_LINKS_MAX)
-        r.links[r.links_count++] = (struct faulty_link){4096, UINT32_MAX, UINT32_MAX};
+        r.links[r.links_count++] = (struct faulty_link){4096, UINT8_MAX, UINT32_MAX};
+    r.index.wanted_mib = UINT32_MAX;
+    for (uint32_t i = 0; i < INDEX_TROUBLES; i++) {
+        r.index.of[i].count = UINT8_MAX;
+        r.index.of[i].osd = UINT32_MAX - i;
+    }
     while (r.obstacles.count < OBSTACLES_MAX)
         r.obstacles.items[r.obstacles.count++] = (struct obstacle){UINT32_MAX, INT8_MAX};
     const struct slice bytes = peer_report_put(&r, buf);
     assert_true(peer_report_get(bytes, 1, &back));
     assert_memory_equal(back.dir, "...?", 4);
     assert_memory_equal(&back.full_volumes, &r.full_volumes, sizeof(r.full_volumes));
+    assert_memory_equal(&back.index, &r.index, sizeof(r.index));
     assert_memory_equal(back.links, r.links, sizeof(r.links));
     assert_true(back.risks.ram_log_osd == UINT32_MAX && back.risks.lacks_io_flusher);
     assert_int_equal(back.obstacles.count, OBSTACLES_MAX);
