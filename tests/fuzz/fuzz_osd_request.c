@@ -14,6 +14,7 @@
 
 #include "io/sim/sim.h"
 #include "osd/ec/shards.h"
+#include "tests/unit/osd/mock_pages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *input, size_t size);
 
@@ -71,6 +72,7 @@ void store_read_start(struct store *s, struct store_read *r)
 bool store_lookup(struct store *s, const struct store_id *id, struct store_object *out)
 {
     (void)s;
+    pages_check_pin(id);
     *out = (struct store_object){.id = *id,
                                  .pg = PG_MEMBER,
                                  .version = object_version,
@@ -91,11 +93,22 @@ void store_prepared_range(struct store *s, const struct store_id *id, uint32_t *
     *first = *count = 0;
 }
 
-uint32_t store_empty_run(struct store *s, const struct store_id *first, uint32_t stride,
-                         uint32_t count, uint32_t lookups)
+bool store_lookup_prepared(struct store *s, const struct store_id *id, struct store_object *out)
 {
-    (void)s, (void)first, (void)stride, (void)lookups;
-    return object_version != 0 ? 0 : count;
+    (void)s, (void)id, (void)out;
+    return false;
+}
+
+bool store_find_empty_run(struct store *s, struct store_run *run)
+{
+    (void)s;
+    if (pages_scan_waits(run->wake))
+        return false;
+    if (object_version != 0 && run->bits != NULL)
+        memset(run->bits, UINT8_MAX, (run->count + 7) / 8);
+    else if (object_version != 0)
+        run->count = 0;
+    return true;
 }
 
 bool store_has_image(struct store *s, uint64_t image)
@@ -382,6 +395,7 @@ static void start(void)
     oc.loop = loop;
     object_version = 0;
     shard = inputs / INPUTS_PER_OSD % 4;
+    pages_init(loop, inputs / INPUTS_PER_OSD % 3 == 1);
     check(osd_open(&oc, &osd) == 0);
     opening->result = 0;
     opening->incarnation = 1;

@@ -5,6 +5,8 @@
  * the place of the libraries'.)
  *
  * The world: OSDs 1 to 3 of one pool with one PG, epoch 5, primary 1, which is us.
+ *
+ * With SKERRY_TEST_COLD set, every look-up misses (mock_pages.h).
  */
 
 #ifndef TESTS_OSD_WORLD_H
@@ -20,6 +22,7 @@
 
 #include "io/sim/sim.h"
 #include "osd/recovery/recovery.h"
+#include "tests/unit/osd/mock_pages.h"
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
@@ -135,6 +138,8 @@ void store_close(struct store *s)
 void store_write_start(struct store *s, struct store_write *w)
 {
     (void)s;
+    if (w->kind != STORE_COMMIT)
+        pages_check_pin(&w->id);
     assert_true(world->writes_count < WRITES_MAX);
     world->writes[world->writes_count++] = w;
     if (w->kind != STORE_DEDUP)
@@ -151,14 +156,14 @@ void store_write_start(struct store *s, struct store_write *w)
 void store_read_start(struct store *s, struct store_read *r)
 {
     (void)s;
+    pages_check_pin(&r->id);
     assert_true(world->read == NULL || world->reads_stay);
     world->read = r;
     r->bad_image = r->id.image;
 }
 
-bool store_lookup(struct store *s, const struct store_id *id, struct store_object *out)
+static inline bool world_object(const struct store_id *id, struct store_object *out)
 {
-    (void)s;
     *out = (struct store_object){.id = *id,
                                  .pg = PG_ID,
                                  .version = world->version,
@@ -170,6 +175,18 @@ bool store_lookup(struct store *s, const struct store_id *id, struct store_objec
                                  .shard = world->shard};
     return world->version != 0 && (!world->is_sparse || id->object == world->object) &&
            (world->layer == 0 || id->image == world->layer);
+}
+
+bool store_lookup(struct store *s, const struct store_id *id, struct store_object *out)
+{
+    assert_false(store_is_unknown(s, id));
+    return world_object(id, out);
+}
+
+bool store_lookup_prepared(struct store *s, const struct store_id *id, struct store_object *out)
+{
+    (void)s;
+    return world_object(id, out) && out->prepared != 0;
 }
 
 bool store_lookup_committed(struct store *s, const struct store_id *id, struct store_object *out)
@@ -204,7 +221,11 @@ void store_zeros(struct store *s, const struct store_id *id, uint64_t zeros[STOR
 uint32_t store_list(struct store *s, uint64_t pg, uint64_t above, struct store_cursor *cursor,
                     struct store_object *out, uint32_t out_max)
 {
-    (void)out_max;
+    (void)s, (void)out_max;
+    cursor->is_waiting = !cursor->started && !cursor->ended && !cursor->only_prepared &&
+                         pages_scan_waits(cursor->wake);
+    if (cursor->is_waiting)
+        return 0;
     if (world->list_gaps > 0) {
         world->list_gaps--;
         if (++world->list_calls_in_turn > world->list_calls_most)
@@ -226,7 +247,10 @@ uint32_t store_list(struct store *s, uint64_t pg, uint64_t above, struct store_c
     struct store_id id = {IMAGE, 0};
     if (world->layer != 0)
         id = (struct store_id){world->layer, world->object};
-    store_lookup(s, &id, out);
+    if (cursor->image != 0 && cursor->image != id.image)
+        return 0;
+    world_object(&id, out);
+    pages.listed = id;
     out->pg = pg;
     return 1;
 }
@@ -271,7 +295,7 @@ void store_dedup_floor(struct store *s, uint64_t pg, uint64_t client, uint64_t f
 
 uint64_t store_digest(struct store *s, const struct store_id *id, uint64_t *version)
 {
-    (void)s, (void)id;
+    assert_false(store_is_unknown(s, id));
     *version = world->version;
     return world->version == 0 ? STORE_DIGEST_NOTHING : world->version + STORE_DIGEST_MIN;
 }
@@ -284,11 +308,22 @@ uint32_t store_dedup_clients(struct store *s, uint64_t *cursor, struct store_cli
     return 0;
 }
 
-uint32_t store_empty_run(struct store *s, const struct store_id *first, uint32_t stride,
-                         uint32_t count, uint32_t lookups)
+bool store_find_empty_run(struct store *s, struct store_run *run)
 {
-    (void)s, (void)first, (void)stride, (void)lookups;
-    return world->version != 0 ? 0 : count;
+    struct store_object object;
+
+    if (pages_scan_waits(run->wake))
+        return false;
+    const bool is_there =
+        world->version != 0 && (!run->is_one_layer || store_has_image(s, run->first.image));
+    if (run->bits == NULL && (is_there || pages.unknown != 0))
+        run->count = 0;
+    for (uint64_t i = 0; run->bits != NULL && i < run->count; i++) {
+        const struct store_id id = {run->first.image, run->first.object + i * run->stride};
+        run->bits[i / 64] |= (uint64_t)(world_object(&id, &object) || pages.unknown != 0)
+                             << (i % 64);
+    }
+    return true;
 }
 
 bool store_has_image(struct store *s, uint64_t image)
@@ -315,7 +350,7 @@ bool store_images_walk(struct store *s, struct store_images *w, uint64_t buckets
                        void (*each)(void *arg, uint64_t image, uint64_t blocks), void *arg)
 {
     (void)s, (void)w, (void)buckets;
-    each(arg, IMAGE, 5);
+    each(arg, world->layer != 0 ? world->layer : IMAGE, 5);
     return false;
 }
 
@@ -374,6 +409,7 @@ void store_status(struct store *s, struct store_status *out)
     (void)s;
     *out = (struct store_status){.failed = world->store_failed,
                                  .is_moving = world->store_moves,
+                                 .memory_bytes = pages.budget,
                                  .data_bytes = 1ull << 30,
                                  .free_bytes = 1ull << 30,
                                  .log_bytes = 1ull << 20,
@@ -479,6 +515,13 @@ static inline void world_run(uint64_t ms)
     sim_run_until(world->sim, sim_now(world->sim) + ms * NS_PER_MS);
 }
 
+static inline void world_handle(struct rpc_request *req)
+{
+    osd_handle(world->osd, req);
+    if (pages.is_cold)
+        world_run(1);
+}
+
 static inline void world_publish(void)
 {
     world->map.revision++;
@@ -554,6 +597,7 @@ static inline void world_create(void)
     world->sim = sim_create(&sim);
     world->host = sim_host_create(world->sim, 1);
     world->loop = sim_loop_create(world->host);
+    pages_init(world->loop, getenv("SKERRY_TEST_COLD") != NULL);
     world->access = (struct meta_access){
         .submit = world_submit, .feed_add = world_feed_add, .report = world_report};
     world_make_map();
@@ -810,7 +854,7 @@ static inline struct request *client_io(uint16_t kind, uint64_t seq, uint32_t of
                 crc32c_block(IMAGE, 0, offset / STORE_BLOCK, r->data, len));
         r->req.body.len += 4;
     }
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     return r;
 }
@@ -839,7 +883,7 @@ static inline struct request *sub_write(uint32_t from, uint32_t epoch, uint64_t 
     put_u32(r->body + 80, 1);
     put_u32(r->body + 88, crc32c_block(IMAGE, 0, 0, r->data, STORE_BLOCK));
     r->req.body.len = WIRE_SUB_WRITE_SIZE + 4;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     return r;
 }
@@ -857,7 +901,7 @@ static inline struct request *ask_for_lease(uint32_t ms, uint64_t stable)
     put_u32(item + 8, world->pg.epoch);
     put_u64(item + 16, stable);
     lease->req.body.len = WIRE_LEASE_HEAD + WIRE_LEASE_ITEM;
-    osd_handle(world->osd, &lease->req);
+    world_handle(&lease->req);
     return lease;
 }
 
@@ -881,7 +925,7 @@ static inline struct request *push_how(uint32_t epoch, uint64_t number, uint32_t
     r->req.body.len = WIRE_PUSH_HEAD + WIRE_STATE_SIZE + 8;
     r->req.data = r->data;
     r->req.data_len = STORE_BLOCK;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     return r;
 }
@@ -919,7 +963,7 @@ static inline bool epoch_is_over(void)
 
     wire_osd_fence_put(r->body, &f);
     r->req.body.len = WIRE_FENCE_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_int_equal(r->status, 0);
     return r->answer[0] == 1;
 }

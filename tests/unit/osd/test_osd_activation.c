@@ -16,7 +16,7 @@ static void a_list_waits_for_what_is_on_its_way_to_the_device(void **state)
 
     struct request *list = request(WIRE_LIST, net_endpoint_make(NET_OSD, 2), 7);
     list->req.body.len = WIRE_LIST_SIZE;
-    osd_handle(world->osd, &list->req);
+    world_handle(&list->req);
     world_run(1);
     assert_false(list->answered);
     answer_store(0, 0);
@@ -306,7 +306,7 @@ static uint64_t known_when_asked(uint32_t epoch)
 {
     struct request *query = request(WIRE_QUERY, net_endpoint_make(NET_OSD, 2), epoch);
 
-    osd_handle(world->osd, &query->req);
+    world_handle(&query->req);
     world_run(1);
     assert_true(query->answered);
     assert_int_equal(query->status, 0);

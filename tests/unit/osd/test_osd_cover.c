@@ -63,7 +63,7 @@ static void a_member_does_as_it_is_told(void **state)
     put_u32(r->body + 76, 3 * STORE_BLOCK);
     put_u32(r->body + 80, 4);
     r->req.body.len = WIRE_SUB_WRITE_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     assert_int_equal(world->writes_count, 1);
     assert_int_equal(world->writes[0]->kind, STORE_COVER);
@@ -97,7 +97,7 @@ static void an_object_that_is_hidden_is_a_hole(void **state)
         world->is_covered = is_hole == 1;
         wire_osd_holes_put(r->body, &h);
         r->req.body.len = WIRE_HOLES_SIZE;
-        osd_handle(world->osd, &r->req);
+        world_handle(&r->req);
         assert_int_equal(r->status, 0);
         assert_int_equal(r->data[0], is_hole);
     }

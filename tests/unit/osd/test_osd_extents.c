@@ -31,7 +31,7 @@ static struct request *ask(void)
     question.io.image_epoch = world->image_epoch;
     wire_osd_extents_put(r->body, &question);
     r->req.body.len = WIRE_EXTENTS_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_true(r->answered);
     return r;
 }
@@ -201,7 +201,7 @@ static int listed(uint32_t layer, uint32_t since, uint64_t cursor)
     wire_osd_extents_put(r->body, &question);
     put_u64(r->body + WIRE_OBJECTS_CURSOR, cursor);
     r->req.body.len = WIRE_OBJECTS_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_true(r->answered);
     assert_true(r->req.reply_data_len == 0 || get_u64(r->data) == world->object);
     return r->status != 0 ? r->status : (int)r->req.reply_data_len / 8;
@@ -223,8 +223,70 @@ static void a_listing_begins_anew_in_another_epoch(void **state)
 {
     (void)state;
     begin();
-    assert_int_equal(listed(FIRST, 0, 5ull << 32 | 1), 0);
+    world->list_gaps = 1;
+    assert_int_equal(listed(FIRST, 0, 0), 0);
+    const uint64_t cursor = get_u64(world->requests[world->requests_count - 1].answer);
+    assert_int_equal(cursor >> 32, 5);
+    assert_int_equal(listed(FIRST, 0, cursor), 1);
+    world->image.head = FIRST; /* only the bookmark still leads to the old head */
+    assert_int_equal(listed(HEAD, 0, cursor), 1);
+    assert_int_equal(listed(HEAD, 0, cursor - (1ull << 32)), 0);
     assert_int_equal(listed(FIRST, 0, 4ull << 32 | 1), 1);
+}
+
+static void a_diff_loads_only_what_has_changed(void **state)
+{
+    (void)state;
+    begin();
+    pages.is_cold = true;
+    pages.loads = 0;
+    world->is_sparse = false;
+    world->layer = store_layer(IMAGE, FIRST);
+    question.io.flags = WIRE_OSD_CHANGES;
+    question.since = OF_FIRST;
+    question.count = question.reach = 1000;
+    const struct request *r = ask();
+    assert_int_equal(get_u32(r->answer), 1000);
+    assert_int_equal(r->req.reply_data_len, 0);
+    assert_int_equal(pages.loads, 0);
+    world->is_sparse = true;
+    world->layer = store_layer(IMAGE, HEAD);
+    r = ask();
+    assert_int_equal(get_u32(r->answer), 1000);
+    assert_int_equal(get_u32(r->data + BITMAP), 1 << BLOCK);
+    assert_int_equal(get_u64(r->data + 8), UINT32_MAX); /* unchanged, and perhaps data */
+    assert_int_equal(pages.loads, 1);
+}
+
+static void a_slow_disk_describes_a_few_objects_before_the_client_times_out(void **state)
+{
+    struct request *r = request(WIRE_OSD_EXTENTS, net_endpoint_make(NET_CLIENT, CLIENT), 5);
+
+    (void)state;
+    begin();
+    pages.is_cold = pages.is_held = true;
+    question.count = question.reach = 1000;
+    wire_osd_extents_put(r->body, &question);
+    r->req.body.len = WIRE_EXTENTS_SIZE;
+    world_handle(&r->req);
+    keep_leases(600);
+    while (!list_empty(&pages.loading))
+        pages_load_pin(container_of(pages.loading.next, struct store_pin, link));
+    world_run(1);
+    assert_in_range(get_u32(r->answer), 1, 8);
+    assert_int_equal(get_u32(r->data), 1 << BLOCK);
+    assert_int_equal(pages.wakes_count, 0);
+}
+
+static void an_unknown_object_may_be_anything(void **state)
+{
+    (void)state;
+    begin();
+    world->version = 0;
+    pages.unknown = 1;
+    question.reach = 1;
+    assert_int_equal(get_u64(ask()->data), UINT64_MAX);
+    assert_int_equal(listed(FIRST, 0, 0), -EAGAIN);
 }
 
 int main(void)
@@ -238,6 +300,9 @@ int main(void)
         TEST(zeros_that_hide_something_have_changed_and_are_no_data),
         TEST(of_what_is_being_written_nothing_is_known),
         TEST(who_has_no_lease_says_nothing),
+        TEST(a_diff_loads_only_what_has_changed),
+        TEST(a_slow_disk_describes_a_few_objects_before_the_client_times_out),
+        TEST(an_unknown_object_may_be_anything),
         TEST(objects_of_another_pg_may_be_anything),
         TEST(one_question_does_not_hold_up_others),
         TEST(what_is_not_to_be_asked_is_refused),

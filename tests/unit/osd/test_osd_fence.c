@@ -12,7 +12,7 @@ static void what_the_store_did_under_an_older_epoch_is_not_acknowledged(void **s
     assert_int_equal(world->writes_count, 1);
 
     struct request *query = request(WIRE_QUERY, net_endpoint_make(NET_OSD, 3), 7);
-    osd_handle(world->osd, &query->req);
+    world_handle(&query->req);
     world_run(1);
     assert_false(query->answered); /* first what is in flight ends */
     answer_store(0, 0);
@@ -34,7 +34,7 @@ static void a_primary_starts_nothing_after_it_has_promised(void **state)
     assert_int_equal(world->writes_count, 0); /* behind the read */
 
     struct request *query = request(WIRE_QUERY, net_endpoint_make(NET_OSD, 2), 6);
-    osd_handle(world->osd, &query->req);
+    world_handle(&query->req);
     world_run(1);
     assert_true(query->answered);
     answer_read();
@@ -125,7 +125,7 @@ static int ask_fence(uint32_t image_epoch)
 
     wire_osd_fence_put(r->body, &f);
     r->req.body.len = WIRE_FENCE_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_true(r->answered);
     return r->status != 0 ? r->status : r->answer[0];
 }
@@ -183,14 +183,14 @@ static void a_fence_that_cannot_be_understood_is_refused(void **state)
         f.count = i == 0 ? WIRE_FENCE_PGS_MAX + 1 : 0;
         wire_osd_fence_put(r->body, &f);
         r->req.body.len = i == 2 ? WIRE_FENCE_SIZE - 1 : WIRE_FENCE_SIZE;
-        osd_handle(world->osd, &r->req);
+        world_handle(&r->req);
         assert_int_equal(r->status, -EINVAL);
     }
     f = (struct wire_osd_fence){.image = IMAGE, .first = UINT32_MAX, .count = WIRE_FENCE_PGS_MAX};
     struct request *r = request(WIRE_OSD_FENCE, net_endpoint_make(NET_CLIENT, CLIENT), 0);
     wire_osd_fence_put(r->body, &f);
     r->req.body.len = WIRE_FENCE_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_int_equal(r->status, 0);
     assert_int_equal(r->answer[0], 0); /* no PG has such a number */
 }

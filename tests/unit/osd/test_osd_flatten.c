@@ -60,7 +60,7 @@ static bool layer_is_done(bool flattens)
 
     wire_osd_fence_put(r->body, &f);
     r->req.body.len = WIRE_FENCE_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_true(r->answered);
     return r->status == 0 && r->answer[0] == 1;
 }

@@ -98,7 +98,7 @@ static bool layer_is_done(void)
 
     wire_osd_fence_put(r->body, &f);
     r->req.body.len = WIRE_FENCE_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_true(r->answered);
     assert_int_equal(r->status, 0);
     return r->answer[0] == 1;

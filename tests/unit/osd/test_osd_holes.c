@@ -11,7 +11,7 @@ static struct request *ask(uint64_t first, uint32_t count)
 
     wire_osd_holes_put(r->body, &h);
     r->req.body.len = WIRE_HOLES_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_true(r->answered);
     return r;
 }
@@ -43,6 +43,25 @@ static void what_has_no_block_is_a_hole(void **state)
     assert_int_equal(holes(), ~(1ull << THERE));
     world->present = 0; /* a tombstone, or all of it was zeroed */
     assert_int_equal(holes(), UINT64_MAX);
+}
+
+static void holes_are_found_without_loading_objects(void **state)
+{
+    (void)state;
+    begin();
+    pages.is_cold = true;
+    pages.loads = 0;
+    assert_int_equal(holes(), ~(1ull << THERE));
+    assert_int_equal(pages.loads, 0);
+}
+
+static void an_unknown_object_is_no_hole(void **state)
+{
+    (void)state;
+    begin();
+    world->version = 0;
+    pages.unknown = 1;
+    assert_int_equal(holes(), 0);
 }
 
 static void who_has_no_lease_knows_of_no_hole(void **state)
@@ -158,6 +177,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(what_has_no_block_is_a_hole),
+        TEST(holes_are_found_without_loading_objects),
+        TEST(an_unknown_object_is_no_hole),
         TEST(who_has_no_lease_knows_of_no_hole),
         TEST(what_is_being_written_is_no_hole),
         TEST(others_pgs_are_not_spoken_of),

@@ -32,7 +32,7 @@ static struct request *read_object(uint64_t object, uint64_t seq)
 
     wire_osd_io_put(r->body, &io);
     r->req.body.len = WIRE_OSD_IO_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     return r;
 }
@@ -126,7 +126,7 @@ static bool attempt_may_go_on(uint32_t attempt, int status)
 
     wire_osd_fence_put(r->body, &f);
     r->req.body.len = WIRE_FENCE_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     assert_true(r->answered);
     assert_int_equal(r->status, status);

@@ -11,7 +11,7 @@ static int ask_for_promise(uint32_t epoch)
     put_u64(r->body, IMAGE);
     put_u32(r->body + 8, epoch);
     r->req.body.len = WIRE_PEN_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_true(r->answered);
     return r->status;
 }
@@ -134,7 +134,7 @@ static void hear_from_primary(uint32_t flags, uint64_t revision)
     put_u32(item + 12, flags);
     r->req.body.len = WIRE_LEASE_HEAD + WIRE_LEASE_ITEM;
     r->req.revision = revision;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_int_equal(r->status, 0);
 }
 
@@ -150,7 +150,7 @@ static const struct request *read_near(uint64_t revision)
     wire_osd_io_put(r->body, &io);
     r->req.body.len = WIRE_OSD_IO_SIZE;
     r->req.revision = revision;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     return r;
 }

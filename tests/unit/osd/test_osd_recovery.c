@@ -507,7 +507,7 @@ static void a_copy_from_before_a_list_is_refused_behind_it(void **state)
         put_u64(list->body + 8, osd_version(6, 3 + 2 * joins));
         put_u32(list->body + 28, joins);
         list->req.body.len = WIRE_LIST_SIZE;
-        osd_handle(world->osd, &list->req);
+        world_handle(&list->req);
         const struct request *late = push(6, osd_version(6, 2 + 2 * joins));
         assert_true(late->answered && late->status == -EAGAIN);
     }
@@ -875,7 +875,7 @@ static struct request *list_to_join(uint32_t epoch, uint64_t above)
     put_u64(r->body, above);
     put_u32(r->body + 28, 1);
     r->req.body.len = WIRE_LIST_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     return r;
 }

@@ -429,7 +429,7 @@ static uint64_t compared(uint64_t digest)
     put_u64(r->body + 24, world->version);
     put_u64(r->body + 32, digest);
     r->req.body.len = WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     assert_true(r->answered);
     assert_int_equal(r->status, 0);
@@ -535,7 +535,7 @@ static struct request *hold(uint32_t member, bool holds)
     put_u64(r->body, IMAGE);
     put_u64(r->body + 16, holds);
     r->req.body.len = WIRE_HOLD_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     return r;
 }

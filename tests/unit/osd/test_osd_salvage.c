@@ -470,7 +470,7 @@ static struct request *push_records(uint64_t number, uint64_t version)
     put_u32(state + 32, 1);
     put_u64(state + WIRE_STATE_SIZE, CLIENT);
     r->req.body.len = WIRE_PUSH_HEAD + WIRE_STATE_SIZE + WIRE_DEDUP_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     return r;
 }
@@ -496,7 +496,7 @@ static struct request *fetch_block(uint64_t block)
     put_u64(r->body + 16, UINT64_MAX);
     put_u64(r->body + WIRE_FETCH_SIZE, block);
     r->req.body.len = WIRE_FETCH_BLOCK_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     if (world->read != NULL)
         serve_read();
     world_run(1);

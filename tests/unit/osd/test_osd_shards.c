@@ -22,7 +22,7 @@ static int setup_coded(void **state)
 static struct request *ask(struct request *r, size_t len)
 {
     r->req.body.len = len;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     return r;
 }

@@ -27,7 +27,7 @@ static int reserve_as(uint32_t pg, uint64_t mib, uint8_t priority)
     put_u64(r->body, mib << 20);
     r->body[WIRE_RESERVE_SIZE] = priority;
     r->req.body.len = priority != 0 ? WIRE_RESERVE_SIZE + 1 : WIRE_RESERVE_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_true(r->answered);
     return r->status;
 }

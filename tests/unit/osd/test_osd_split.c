@@ -32,7 +32,7 @@ static struct request *query(uint64_t pg, uint32_t epoch)
     struct request *r = request(WIRE_QUERY, net_endpoint_make(NET_OSD, 2), epoch);
 
     r->req.pg = pg;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     return r;
 }

@@ -312,7 +312,7 @@ static void a_member_deletes_what_the_primary_does(void **state)
     put_u32(r->body + 76, STORE_BLOCK);
     put_u32(r->body + 80, 3);
     r->req.body.len = WIRE_SUB_WRITE_SIZE;
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     world_run(1);
     assert_int_equal(world->writes_count, 1);
     assert_int_equal(world->writes[0]->kind, STORE_DELETE);
@@ -395,7 +395,7 @@ static void what_is_said_to_be_left_is_what_writes_find(void **state)
     for (uint32_t free = 0; free < 2; free++) {
         world->log_free = (1 << 20) / 8 + free;
         struct request *r = request(WIRE_OSD_ROOM, net_endpoint_make(NET_VOLUMES, 1), 0);
-        osd_handle(world->osd, &r->req);
+        world_handle(&r->req);
         assert_int_equal(r->status, 0);
         wire_osd_room_get(r->answer, &room);
         assert_int_equal(room.total, (1 << 30) - (1 << 30) / 20);
@@ -425,7 +425,7 @@ static void say_that_the_quota_is_reached(uint32_t node)
     put_u64(pools + WIRE_ROOM_OVER_SIZE + 4, STORED);
     r->req.from_node = node;
     r->req.body = (struct slice){pools, sizeof(pools)};
-    osd_handle(world->osd, &r->req);
+    world_handle(&r->req);
     assert_int_equal(r->status, 0);
 }
 
@@ -574,7 +574,7 @@ static void a_deposed_primary_says_what_was_stable(void **state)
     answer_write(0);
     world_run(600);
     struct request *query = request(WIRE_QUERY, net_endpoint_make(NET_OSD, 2), 6);
-    osd_handle(world->osd, &query->req);
+    world_handle(&query->req);
     world_run(1);
     assert_true(query->answered);
     assert_int_equal(get_u64(query->answer), osd_version(5, 1));
@@ -643,7 +643,7 @@ static void a_late_sub_write_brings_nothing_back_on_a_joiner(void **state)
     put_u64(list->body + 16, osd_version(6, 2));
     put_u32(list->body + 28, 1);
     list->req.body.len = WIRE_LIST_SIZE;
-    osd_handle(world->osd, &list->req);
+    world_handle(&list->req);
     assert_true(sub_write(2, 6, osd_version(6, 1), 0)->answered);
     assert_int_equal(world->writes_count, 0);
 }

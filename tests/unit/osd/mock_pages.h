@@ -1,0 +1,167 @@
+/*
+ * The paged index of a store that a test plays.
+ *
+ * A *cold* store has no memory at all: whatever is not pinned misses, and a look-up without a pin
+ * aborts. Pages arrive in the next task of the loop, unless the test holds them back.
+ */
+
+#ifndef TESTS_OSD_MOCK_PAGES_H
+#define TESTS_OSD_MOCK_PAGES_H
+
+#include "osd/pg.h"
+
+static struct mock_pages {
+    struct loop *loop;
+    struct task task;
+    struct list loading, pinned;
+    struct task *wakes[64]; /* of scans that wait */
+    struct store_id listed; /* last: it counts as pinned */
+    uint64_t unknown;       /* the serial number of a range that has all objects; 0: none */
+    uint64_t budget;
+    uint32_t wakes_count, loads;
+    bool is_cold, is_held, scan_is_loaded, has_migrated;
+} pages;
+
+static inline void pages_load_pin(struct store_pin *pin)
+{
+    list_remove(&pin->link);
+    list_push(&pages.pinned, &pin->link);
+    pin->result = pages.unknown != 0 ? -EBADMSG : 0;
+    pin->done(pin);
+}
+
+static inline void pages_load(struct task *task)
+{
+    (void)task;
+    if (pages.is_held)
+        return;
+    while (!list_empty(&pages.loading))
+        pages_load_pin(container_of(pages.loading.next, struct store_pin, link));
+    pages.scan_is_loaded = true;
+    while (pages.wakes_count > 0)
+        loop_wake(pages.loop, pages.wakes[--pages.wakes_count]);
+}
+
+static inline void pages_init(struct loop *loop, bool is_cold)
+{
+    pages = (struct mock_pages){.loop = loop, .is_cold = is_cold};
+    task_init(&pages.task, pages_load);
+    list_init(&pages.loading);
+    list_init(&pages.pinned);
+}
+
+static inline bool pages_are_pinned(const struct store_id *id)
+{
+    list_for_each (pos, &pages.pinned) {
+        if (osd_same_object(&container_of(pos, struct store_pin, link)->id, id))
+            return true;
+    }
+    return !pages.is_cold;
+}
+
+static inline void pages_check_pin(const struct store_id *id)
+{
+    check(pages_are_pinned(id) || osd_same_id(id, &pages.listed));
+}
+
+void store_cancel_wake(struct store *s, struct task *wake)
+{
+    (void)s;
+    for (uint32_t i = 0; i < pages.wakes_count; i++) {
+        if (pages.wakes[i] == wake)
+            pages.wakes[i] = pages.wakes[--pages.wakes_count];
+    }
+}
+
+/* Every other step of a scan waits. */
+static inline bool pages_scan_waits(struct task *wake)
+{
+    const bool waits = pages.is_cold && (pages.is_held || !pages.scan_is_loaded);
+
+    pages.scan_is_loaded = false;
+    if (!waits)
+        return false;
+    store_cancel_wake(NULL, wake);
+    check(pages.wakes_count < COUNT_OF(pages.wakes));
+    if (wake != NULL)
+        pages.wakes[pages.wakes_count++] = wake;
+    loop_wake(pages.loop, &pages.task);
+    return true;
+}
+
+int store_peek(struct store *s, const struct store_id *id)
+{
+    (void)s;
+    return !pages_are_pinned(id) ? -EAGAIN : pages.unknown != 0 ? -EBADMSG : 0;
+}
+
+int store_pin(struct store *s, struct store_pin *pin)
+{
+    const int result = store_peek(s, &pin->id);
+
+    list_init(&pin->link);
+    list_push(result == -EAGAIN ? &pages.loading : &pages.pinned, &pin->link);
+    if (result != -EAGAIN)
+        return result;
+    pages.loads++;
+    loop_wake(pages.loop, &pages.task);
+    return -EINPROGRESS;
+}
+
+void store_unpin(struct store *s, struct store_pin *pin)
+{
+    (void)s;
+    check(!list_empty(&pin->link));
+    list_remove(&pin->link);
+}
+
+bool store_may_miss(const struct store *s)
+{
+    (void)s;
+    return pages.is_cold || pages.unknown != 0;
+}
+
+bool store_is_unknown(struct store *s, const struct store_id *id)
+{
+    (void)s;
+    pages_check_pin(id);
+    return pages.unknown != 0;
+}
+
+uint64_t store_unknown(struct store *s, uint64_t pg)
+{
+    (void)s, (void)pg;
+    return pages.unknown;
+}
+
+void store_set_pool(struct store *s, uint32_t pool, uint32_t turn, uint32_t pg_count,
+                    uint32_t run_shift)
+{
+    (void)s, (void)pool, (void)turn, (void)pg_count, (void)run_shift;
+}
+
+bool store_pool_of(struct store *s, uint64_t image, uint32_t *pool)
+{
+    (void)s, (void)image;
+    *pool = 1;
+    return true;
+}
+
+uint64_t store_image_objects(struct store *s, uint64_t image)
+{
+    return store_has_image(s, image);
+}
+
+void store_set_memory(struct store *s, uint64_t bytes)
+{
+    (void)s;
+    pages.budget = bytes;
+}
+
+void store_migrate(struct store *s)
+{
+    (void)s;
+    pages.has_migrated = true;
+}
+
+#endif /* TESTS_OSD_MOCK_PAGES_H */
