@@ -373,6 +373,8 @@ struct store {
     struct log_scrub *log_scrub;
 
     struct claim claim;
+
+    struct stable *stable; /* NULL: none was ever set */
     struct parity parity;
 
     struct discard *discard; /* NULL: off */

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "store/paged/stable.h"
 #include "store/scan.h"
 
 /* Opening and closing a store, and the one step that takes all decisions. */
@@ -221,6 +222,7 @@ void store_close(struct store *s)
     slots_deinit(&s->slots);
     free(s->freed.items);
     free(s->drops);
+    stable_free(s);
     ring_deinit(s);
     pool_deinit(&s->transfers_pool);
     pool_deinit(&s->rooms_pool);
