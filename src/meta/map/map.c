@@ -5,8 +5,8 @@
 #include <stdlib.h>
 
 #include "base/check.h"
+#include "base/place.h"
 #include "base/pool.h"
-#include "base/prng.h"
 #include "meta/map/rows.h"
 #include "meta/ref.h"
 
@@ -523,24 +523,12 @@ bool map_pool_is_served(const struct map *m, uint32_t pool)
     return pg != NULL;
 }
 
-/*
- * Most files have few objects: they are spread by their numbers.
- *
- * With twice as many PGs, an object is in the same one, or in that which was split off from it. The
- * last ones of a turn may not be there yet.
- */
 uint64_t map_pg_of(const struct map_pool *p, const struct map_image *image, uint64_t object)
 {
-    static const uint64_t stride = 0x9e3779b97f4a7c15;
-    uint64_t place = mix64(image->root) + (object >> p->run_shift);
+    static_assert((int)META_FILE_SHIFT == (int)PLACE_FILE_SHIFT, "files are spread by number");
+    const uint64_t place = place_of(image->root, image->volume != 0, p->run_shift, object);
 
-    if (image->volume != 0)
-        place += (object >> META_FILE_SHIFT) * stride;
-    const uint32_t turn = map_pool_turn(p);
-    uint64_t number = place % turn;
-    if (number >= p->pg_count)
-        number -= turn / 2;
-    return (uint64_t)p->id << 32 | number;
+    return place_pg(place, p->id, map_pool_turn(p), p->pg_count);
 }
 
 /* ---- Blocks ---- */

@@ -13,7 +13,7 @@
 #include "store/store.h"
 #include "store/tree/page.h"
 
-/* The first byte of a key, in all three trees. */
+/* The first byte of a key, in both trees. */
 enum key_kind {
     KEY_ENTRY = 1,
     KEY_MARKER,

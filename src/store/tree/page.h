@@ -46,8 +46,22 @@ static inline bool tree_key_less(const struct tree_key *a, const struct tree_key
 }
 
 /* A big-endian field of `size` bytes, 8 at most. */
-void tree_key_put(struct tree_key *key, uint32_t offset, uint32_t size, uint64_t value);
-uint64_t tree_key_get(const struct tree_key *key, uint32_t offset, uint32_t size);
+static inline void tree_key_put(struct tree_key *key, uint32_t offset, uint32_t size,
+                                uint64_t value)
+{
+    const uint64_t big = htobe64(value);
+
+    memcpy(key->bytes + offset, (const uint8_t *)&big + sizeof(big) - size, size);
+}
+
+static inline uint64_t tree_key_get(const struct tree_key *key, uint32_t offset, uint32_t size)
+{
+    uint64_t big = 0;
+
+    memcpy((uint8_t *)&big + sizeof(big) - size, key->bytes + offset, size);
+    return be64toh(big);
+}
+
 /* The lowest key above all that share the first `prefix` bytes; with TREE_KEY, the successor. */
 struct tree_key tree_key_after(const struct tree_key *key, uint32_t prefix);
 
@@ -55,6 +69,25 @@ struct tree_item {
     struct tree_key key;
     struct slice value;
 };
+
+static inline uint32_t tree_item_size(const struct tree_item *item)
+{
+    return TREE_ITEM_HEADER + (uint32_t)item->value.len;
+}
+
+static inline void tree_item_put(uint8_t *at, const struct tree_item *item)
+{
+    memcpy(at, &item->key, TREE_KEY);
+    put_u16(at + TREE_KEY, (uint16_t)item->value.len);
+    if (item->value.len > 0)
+        memcpy(at + TREE_ITEM_HEADER, item->value.base, item->value.len);
+}
+
+static inline struct tree_item tree_item_get(const uint8_t *at)
+{
+    return (struct tree_item){*(const struct tree_key *)at,
+                              {at + TREE_ITEM_HEADER, get_u16(at + TREE_KEY)}};
+}
 
 /* Of an item, or of all items below a pointer. Seeks use it to skip subtrees. */
 struct tree_summary {

@@ -5,7 +5,7 @@
  * Readers see the published root. One update at a time builds the next tree beside it.
  *
  * Threading: one loop. Memory: items and pages that a seek returns are valid until the caller
- * returns to the loop, or makes a blocking seek.
+ * returns to the loop, publishes a root, or makes a blocking seek.
  */
 
 #ifndef STORE_TREE_TREE_H
@@ -38,7 +38,7 @@ void tree_io_done(struct tree_io *io, int result);
 
 enum {
     TREE_READS_MAX = 128,           /* in flight; more wait inside */
-    TREE_BACKGROUND_READS_MAX = 32, /* of them */
+    TREE_BACKGROUND_READS_MAX = 16, /* of them */
     TREE_WRITES_MAX = 64,           /* an update pauses while so many are in flight */
 };
 
@@ -52,10 +52,11 @@ struct tree_cache_config {
 };
 
 struct tree_cache_status {
-    uint64_t bytes;                    /* of memory, including that of updates */
+    uint64_t bytes;                    /* of cached pages, and lists of retired ones */
     uint64_t hits_total, misses_total; /* seeks that ended without waiting, and the others */
     uint64_t reads_total, writes_total, bad_reads_total;
     uint32_t in_flight;
+    bool has_failed;
 };
 
 struct tree_cache *tree_cache_open(const struct tree_cache_config *config);
@@ -71,13 +72,14 @@ const struct tree_cache_status *tree_cache_status(const struct tree_cache *c);
 struct tree_config {
     struct tree_cache *cache;
     struct tree_format format;
-    /* Optional: woken for new damage, and when tree_may_publish() may have become true. */
+    /* Optional: woken for new damage, for a failure, and when tree_may_publish() may have become true. */
     struct task *owner;
     uint32_t fanout_max; /* tests only, for deep trees: 4 or more; 0: as many pointers as fit */
 };
 
 struct tree *tree_open(const struct tree_config *config); /* empty */
-/* Abandons a running update and waiting seeks, without touching them. Do not cancel them afterwards. */
+/* Only just before its cache. Abandons a running update and waiting seeks without touching them: do not
+ * cancel those afterwards. */
 void tree_close(struct tree *t);
 
 /* Publishes a stored root, or the result of the last update. Waiting seeks start over (T8).
@@ -117,8 +119,8 @@ struct tree_seek {
         struct tree_key from, end, at;
         uint64_t best;
         uint8_t child[TREE_HEIGHT_MAX];
-        uint8_t walked;
-        bool is_waiting, is_restarted, has_best;
+        uint8_t walked, pages;
+        bool is_active, is_waiting, is_restarted, has_best;
     } state;
 };
 
