@@ -47,6 +47,11 @@ void osd_purge_see_write(struct osd_pg *pg, const struct store_write *w)
         osd_want_purge(pg->osd);
 }
 
+static bool pg_is_leaving(const struct osd_pg *pg)
+{
+    return pg->foreign || map_pg(pg->osd->map, pg->id) == NULL;
+}
+
 /* ---- One object ---- */
 
 static void purge_on_done(struct store_write *w)
@@ -99,7 +104,7 @@ static void purge_start(struct osd_purge *p, const struct store_id *id, uint64_t
  */
 static bool purge_leaves_grave(const struct osd_purge *p)
 {
-    return !p->pg->foreign && map_pg(p->osd->map, p->pg->id) != NULL && RULE(grave_of_the_newest);
+    return !pg_is_leaving(p->pg) && RULE(grave_of_the_newest);
 }
 
 static void purge_last(struct osd_purge *p, bool is_newest)
@@ -169,10 +174,8 @@ static bool purge_next_layer(struct osd_purge *p)
 /* False: it has nothing to purge. A PG with fewer objects than there are layers is cheaper to list whole. */
 static bool purge_enter_pg(struct osd_purge *p)
 {
-    const bool is_leaving = p->pg->foreign || map_pg(p->osd->map, p->pg->id) == NULL;
-
     p->layer_next = 0;
-    if (!is_leaving && store_count(p->osd->store, p->pg->id) >= p->layers_count)
+    if (!pg_is_leaving(p->pg) && store_count(p->osd->store, p->pg->id) >= p->layers_count)
         return purge_next_layer(p);
     p->layer_next = p->layers_count;
     p->cursor = (struct store_cursor){.pg = p->pg->id, .wake = &p->osd->task};
@@ -209,7 +212,7 @@ static void purge_leave_pg(struct osd_purge *p)
     purge_last(p, true);
     if (p->busy > 0)
         return;
-    if (p->pg->foreign)
+    if (pg_is_leaving(p->pg))
         osd_pg_dropped(p->pg);
     purge_next_pg(p);
 }

@@ -16,7 +16,7 @@ static inline bool osd_look(struct osd *o, const struct store_id *id, struct sto
     return true;
 }
 
-/* As store_digest(), equal on all members. */
+/* As store_digest(), equal on all members. An unknown object is busy. */
 uint64_t osd_digest(const struct osd_pg *pg, const struct store_id *id, uint64_t *version);
 
 /* From all shards. Another result: -EAGAIN. */

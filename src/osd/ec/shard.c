@@ -97,6 +97,9 @@ uint64_t osd_shard_digest(uint64_t version, const uint64_t *rows)
 
 uint64_t osd_digest(const struct osd_pg *pg, const struct store_id *id, uint64_t *version)
 {
+    *version = 0;
+    if (store_is_unknown(pg->osd->store, id))
+        return STORE_DIGEST_BUSY;
     const uint64_t digest = store_digest(pg->osd->store, id, version);
     struct store_object own;
 

@@ -146,10 +146,25 @@ static void what_is_being_written_is_waited_for(void **state)
     assert_true(layer_is_done(true));
 }
 
+static void a_layer_is_not_cut_off_from_unknown_objects(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    pages.unknown = 1;
+    flatten();
+    keep_leases(1500);
+    assert_false(layer_is_done(true));
+    pages.unknown = 0;
+    keep_leases(1500);
+    assert_true(layer_is_done(true));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(what_shows_through_is_copied_but_for_zeros),
+        TEST(a_layer_is_not_cut_off_from_unknown_objects),
         TEST(what_no_copy_gives_back_keeps_the_layer),
         TEST(no_finished_layer_is_forgotten_however_many_are_pending),
         TEST(what_is_being_written_is_waited_for),

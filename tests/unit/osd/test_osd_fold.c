@@ -118,6 +118,21 @@ static void a_layer_is_done_when_nothing_is_left_of_it(void **state)
     assert_true(layer_is_done());
 }
 
+static void a_layer_that_may_have_unknown_objects_is_not_done(void **state)
+{
+    (void)state;
+    activate();
+    grant_leases();
+    pages.unknown = 1;
+    make_layers(0, true);
+    world->version = 0;
+    keep_leases(1500);
+    assert_false(layer_is_done());
+    pages.unknown = 0;
+    keep_leases(1500);
+    assert_true(layer_is_done());
+}
+
 /* If we fall now, the object is there again, and the next write to it goes to this layer. */
 static void a_deletion_that_only_we_have_does_not_empty_a_layer(void **state)
 {
@@ -198,6 +213,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(an_object_is_brought_down_then_deleted),
         TEST(a_layer_is_done_when_nothing_is_left_of_it),
+        TEST(a_layer_that_may_have_unknown_objects_is_not_done),
         TEST(a_deletion_that_only_we_have_does_not_empty_a_layer),
         TEST(what_an_earlier_reign_has_read_is_not_written),
         TEST(zeros_become_holes_where_nothing_is_below_any_more),
