@@ -12,6 +12,7 @@
 
 nodes=0
 logs=""     # a folder that gets what everybody said, in the end
+memory=""   # disk.memory
 prefix="skerry$$"
 spaces=()
 node=()     # pids
@@ -112,6 +113,7 @@ cluster_start() { # [INIT OPTION...]
         start "$k"
     done
     for k in $(seq "$nodes"); do until_true 30 leads "$k" || fail "node $k does not start"; done
+    [ -z "$memory" ] || until_true 20 cli 1 config set disk.memory "$memory" || fail "disk.memory is not $memory"
 }
 remove_ssd() { rm -rf "$ssd"; }
 disk() { # K [SIZE [NAME]]

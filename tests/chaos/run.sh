@@ -8,6 +8,7 @@
 #
 # With --logs DIR what everybody said is kept there. With --ec the images of weather are erasure-coded.
 # With --ssd each disk has a log device, in a folder that is made in DIR. With --log self each disk of weather is its own.
+# With --memory SIZE that is disk.memory. Otherwise the seed of weather draws it, and two seeds in three get a tiny one.
 # The kind `defrag` comes only if --kinds names it, and makes all disks rotating ones.
 #
 # Two loads go on meanwhile: one by our client library, one through NBD by qemu-storage-daemon, which
@@ -28,6 +29,7 @@ fi
 . "$here/load.sh"
 . "$here/scenarios.sh"
 . "$here/defrag.sh"
+. "$here/memory.sh"
 . "$here/weather.sh"
 shift
 minutes=1 seed=$$ scenario=weather outage=600 ec="" ssd="" weather_disk=256M
@@ -39,6 +41,7 @@ while [ $# -gt 0 ]; do
     --seed) seed=$2 ;;
     --kinds) kinds=$2 ;;
     --ec) ec=$2 ;;
+    --memory) memory=$2 ;;
     --ssd) ssd=$(mktemp -d "$2/skerry-XXXXXX") && at_end+=(remove_ssd) ;;
     --log) ssd=$2 weather_disk=1G ;;
     --scenario) scenario=$2 ;;
@@ -54,4 +57,5 @@ need jq ip python3 qemu-io qemu-img qemu-storage-daemon
 
 "scenario_$scenario"
 no_rule_broken
+[ -z "$memory" ] || note_misses
 figures

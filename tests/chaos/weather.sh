@@ -109,6 +109,7 @@ scenario_weather() {
     local k end choices kind line=""
     RANDOM=$seed
     read -r -a choices <<<"$kinds"
+    draw_memory
     cluster_net 5
     cluster_start
     for k in $(seq "$nodes"); do disk "$k" "$weather_disk"; done
@@ -118,7 +119,7 @@ scenario_weather() {
         cli 1 pool create "$pool" --ec "$ec" >/dev/null || fail "no pool with the code $ec"
         note ec "\"$ec\""
     fi
-    until_true 20 cli 1 image create vol 64M --pool "$pool" || fail "no image"
+    until_true 20 cli 1 image create vol 512M --pool "$pool" || fail "no image"
     until_true 20 cli 1 image create served 64M --pool "$pool" || fail "no image"
     for k in machine cached; do
         until_true 20 cli 1 image create "$k" 8M --pool "$pool" || fail "no image"
@@ -127,11 +128,12 @@ scenario_weather() {
     [[ $kinds != *defrag* ]] || disks_rotate
     load_machine machine
     load_machine_with_cache cached
-    load_client vol
+    if [ "$memory" = auto ]; then load_client vol; else load_client vol --blocks 4096 --stride 131072; fi
     load_nbd $((1 + RANDOM % nodes)) served
     end=$((SECONDS + minutes * 60))
     while [ $SECONDS -lt $end ]; do
         sleep $((1 + RANDOM % 4))
+        sample_lookups
         one "${choices[RANDOM % ${#choices[@]}]}"
         revive
     done

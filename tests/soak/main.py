@@ -20,6 +20,7 @@ from actions import load_actions
 from admin import Admin
 from advice import Advice
 from journal import Journal
+from memory import Memory
 from monitor import Monitor
 from nodes import Nodes
 from operators import ClusterOperator, TenantOperator
@@ -71,6 +72,7 @@ class Soak:
         self.nodes = Nodes(self)
         self.monitor, self.admin = Monitor(self), Admin(self)
         self.space, self.advice, self.weather = Space(self), Advice(self), Weather(self)
+        self.memory = Memory(self)
         self.journal.capture = self.admin.capture
         self.actions = [action for action in load_actions() if set(action.routes) <= self.admin.routes and
                         any(fnmatch.fnmatch(name, pattern) for pattern in options.actions for name in (action.name, action.deck))]
@@ -106,6 +108,7 @@ class Soak:
         admin = self.admin
         self.repeat("monitor", self.monitor.step, threading.Event())
         self.repeat("jobs", self.monitor.sample_jobs, threading.Event())
+        self.memory.set_up()
         disks = {node: admin.add_disk(node, DISK_SIZE) for node in self.nodes.running()}
         admin("PATCH", f"osds/{disks[self.nodes.frail]}", {"tags": "frail"})
         self.monitor.until(lambda: "default" in self.monitor.pools and all(osd["up"] for osd in self.monitor.osds), "no default pool")
@@ -128,6 +131,9 @@ class Soak:
     def load(self):
         clients_end = threading.Event()
         clients = [self.repeat("ballast", self.ballast.step, clients_end)]
+        if self.memory.budget != "auto":
+            clients.append(self.repeat("cold", self.memory.read_cold, clients_end))
+            clients.append(self.repeat("misses", self.memory.sample, clients_end))
         for role, pause, kind, pool, options in WORKLOADS:
             clients.append(self.repeat(role, Workload(self, role, pause, kind, pool, **options).step, clients_end))
         self.monitor.until(lambda: self.space.fill >= 0.7, "the cluster does not fill", 180)
@@ -178,6 +184,7 @@ class Soak:
         if fills := self.fills():
             print(f"fill: least {fills[0]:.0%}, median {fills[len(fills) // 2]:.0%}, most {fills[-1]:.0%}; "
                   f"at least 70% for {sum(fill >= 0.7 for fill in fills) / len(fills):.0%} of the time")
+        print(self.memory.report())
         for number, text in sorted(self.journal.findings):
             print(f"FINDING {number}: {text[:300]}")
         if self.journal.findings or self.options.logs:
@@ -197,6 +204,7 @@ def parse_options():
     parser.add_argument("--seed", type=int, default=random.randrange(10**6))
     parser.add_argument("--all-actions", action="store_true", help="fail unless every action has succeeded")
     parser.add_argument("--actions", nargs="+", default=["*"], help="draw only these: patterns of names, tenant or cluster")
+    parser.add_argument("--memory", help="disk.memory; by default, two seeds in three draw a tiny one")
     parser.add_argument("--keep-going", action="store_true", help="collect all findings")
     parser.add_argument("--logs", type=Path, help="keep the journal and the logs here, even without a finding")
     return parser.parse_args()
