@@ -590,7 +590,8 @@ const struct cli_command cli_commands[] = {
      "activate in-doubt placement groups without their missing disks",
      "For PG_IN_DOUBT, when those disks cannot be brought back. Writes that only they hold are "
      "lost, "
-     "even if they return later. It applies only to the groups that are in doubt now.",
+     "even if they return later. It applies only to the groups that are in doubt now. If there are "
+     "none, it gives up the objects of INDEX_LOST.",
      cli_pool_accept_loss},
     {"pool", "list", "", 0, 0, NULL, "list pools", NULL, cli_pool_list},
     {"pool", "show", "NAME", 1, 1, NULL, "show a pool's settings and fault tolerance", NULL,

@@ -6,19 +6,24 @@
 
 #include "meta/level.h"
 
-static const char prefix[] = "doubt.";
+static const char doubt_prefix[] = "doubt.";
 
 struct doubt_report doubt_report_make(const struct map_pg *pg, uint32_t awaited)
 {
     struct doubt_report report;
 
-    snprintf(report.name, sizeof(report.name), "%s%u.%x", prefix, (uint32_t)(pg->id >> 32),
+    snprintf(report.name, sizeof(report.name), "%s%u.%x", doubt_prefix, (uint32_t)(pg->id >> 32),
              (uint32_t)pg->id);
     snprintf(report.value, sizeof(report.value), "%u %x", pg->epoch, awaited);
     return report;
 }
 
 uint64_t doubt_report_pg(const struct map_setting *setting)
+{
+    return doubt_setting_pg(setting, doubt_prefix);
+}
+
+uint64_t doubt_setting_pg(const struct map_setting *setting, const char *prefix)
 {
     char *end;
 

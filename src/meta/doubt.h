@@ -15,7 +15,7 @@
 #include "meta/command.h"
 #include "meta/map/map.h"
 
-enum { DOUBT_TEXT_MAX = 32 };
+enum { DOUBT_TEXT_MAX = 48 };
 
 struct doubt_report {
     char name[DOUBT_TEXT_MAX], value[DOUBT_TEXT_MAX];
@@ -25,6 +25,8 @@ struct doubt_report {
 struct doubt_report doubt_report_make(const struct map_pg *pg, uint32_t awaited);
 /* The id of the PG that the setting reports on; 0 if it is not a report. */
 uint64_t doubt_report_pg(const struct map_setting *setting);
+/* The same for any setting that is named PREFIX, then POOL.NUMBER. */
+uint64_t doubt_setting_pg(const struct map_setting *setting, const char *prefix);
 
 /* The members that are down: a bit for each index of pg->set. */
 uint32_t doubt_members_down(const struct map *m, const struct map_pg *pg);

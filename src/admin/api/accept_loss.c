@@ -1,12 +1,15 @@
-/* The operator lets the placement groups of a pool that are in doubt go on (meta/doubt.h). */
+/* The operator lets the placement groups of a pool go on that are in doubt (meta/doubt.h), or else
+ * those that have lost a part of their index (meta/index_loss.h). */
 
 #include "admin/internal.h"
 #include "base/check.h"
 #include "meta/doubt.h"
+#include "meta/index_loss.h"
 
 struct acceptance {
     uint32_t pgs, pgs_left; /* in this command; beyond what it can hold */
-    uint32_t count;
+    uint32_t count;         /* of changes; 0: the command is `setting` */
+    struct doubt_report setting;
     struct meta_pg_change changes[META_LIST_MAX];
 };
 
@@ -24,6 +27,9 @@ static void gather_changes(const struct map *m, uint32_t pool, struct acceptance
         a->count += doubt_accept_loss(m, pg, a->changes + a->count);
         a->pgs++;
     }
+    for (uint32_t cursor = 0; (pg = index_loss_next(m, &cursor)) != NULL;)
+        *(a->count == 0 ? &a->pgs : &a->pgs_left) += pg->id >> 32 == pool;
+    a->setting = index_loss_acceptance(m, pool);
 }
 
 static void refuse(struct admin_op *op, const struct acceptance *a)
@@ -61,15 +67,20 @@ static void admin_accept_loss(struct admin_op *op)
         refuse(op, a);
         return;
     }
-    op->u.call.command = (struct meta_command){
-        .kind = META_PG_CHANGE, .list_count = a->count, .changes = a->changes};
+    if (a->count == 0)
+        op->u.call.command = (struct meta_command){
+            .kind = META_SETTING_SET, .name = a->setting.name, .value = a->setting.value};
+    else
+        op->u.call.command = (struct meta_command){
+            .kind = META_PG_CHANGE, .list_count = a->count, .changes = a->changes};
     admin_submit(op);
 }
 
 static void admin_loss_accepted(struct admin_op *op)
 {
     const struct acceptance *a = op->memory;
-    const bool is_complete = a->pgs_left == 0 && op->u.call.result.id == a->count;
+    const bool is_complete =
+        a->pgs_left == 0 && (a->count == 0 || op->u.call.result.id == a->count);
 
     admin_answer(op, 200,
                  json_pack("{s:s, s:I, s:b}", "name", op->name, "pgs", (json_int_t)a->pgs,

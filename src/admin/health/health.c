@@ -137,6 +137,15 @@ const struct health_code health_codes[] = {
      "K times 16 KiB in one write, taking only the unreadable part from the backup. In a volume, "
      "replace the file or object. Then run `skerry health mute DATA_UNREADABLE`, which also hides "
      "further damage to the same images."},
+    {"INDEX_LOST", STATUS_WARN,
+     "A damaged index page cannot be repaired, so its objects return I/O errors. Other objects are "
+     "served. A returning disk whose replicas of them may be outdated is not recovered, which can "
+     "leave the placement group degraded or blocked.",
+     "The pool has one replica, the other replicas are down or out of sync, or all have lost the "
+     "same page.",
+     "Start anything that is down. Otherwise note the images that DATA_UNREADABLE names, and run "
+     "`skerry pool accept-loss POOL --yes`. The objects then get a returning disk's older data, or "
+     "read as never written. Restore those images from a backup."},
     {"DATA_DIFFERS", STATUS_WARN,
      "In the last 15 days, scrub found inconsistent replicas or shards and could not tell which "
      "were right. Reads may silently return wrong data. The message lists all images or volumes "

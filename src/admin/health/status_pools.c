@@ -9,6 +9,7 @@
 #include "base/pool.h"
 #include "base/text.h"
 #include "meta/doubt.h"
+#include "meta/index_loss.h"
 
 enum { QUOTA_WARN_PERCENT = 85 };
 
@@ -151,9 +152,31 @@ static void check_doubts(const struct map *m, struct status_report *r)
         pool->name);
 }
 
+static void check_lost_indexes(const struct map *m, struct status_report *r)
+{
+    uint32_t cursor = 0;
+    const struct map_pg *pg = index_loss_next(m, &cursor);
+    const struct map_pool *pool = pg != NULL ? map_pool(m, (uint32_t)(pg->id >> 32)) : NULL;
+    bool has_other_pools = false;
+
+    if (pool == NULL)
+        return;
+    struct status_check *c = status_add(r, "INDEX_LOST", STATUS_WARN);
+    for (c->count = 0; pg != NULL; pg = index_loss_next(m, &cursor), c->count++)
+        has_other_pools = has_other_pools || pg->id >> 32 != pool->id;
+    snprintf(c->message, sizeof(c->message),
+             "%u placement groups of pool %.40s%s have objects that no disk in sync can find",
+             c->count, pool->name, has_other_pools ? " and others" : "");
+    snprintf(
+        c->action, sizeof(c->action),
+        "start any disks that are down; to give up those objects, run skerry pool accept-loss %s",
+        pool->name);
+}
+
 void status_check_pools(const struct status_input *in, struct status_report *r)
 {
     check_doubts(in->map, r);
+    check_lost_indexes(in->map, r);
     check_drains(in, r);
     for (uint32_t i = 0; i < in->map->pools_count; i++) {
         check_class(in->map, &in->map->pools[i], r);

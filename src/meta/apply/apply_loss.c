@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "meta/doubt.h"
+#include "meta/index_loss.h"
 #include "meta/level.h"
 #include "meta/loss.h"
 #include "meta/state/state_internal.h"
@@ -41,6 +42,8 @@ void apply_loss_report(struct meta_state *s, const char *name)
 {
     struct map_setting mute;
 
+    if (s->cluster.feature_level >= META_LEVEL_PAGED && index_loss_accepted_pool(name) != 0)
+        apply_loss_in_pool(s, index_loss_accepted_pool(name));
     if (s->cluster.feature_level >= META_LEVEL_JOBS &&
         strncmp(name, META_LOSS_SETTING, strlen(META_LOSS_SETTING)) == 0 &&
         state_setting_by_name(s, "mute.WRITES_LOST", &mute) && strcmp(mute.value, "0") != 0)
