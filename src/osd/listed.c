@@ -8,6 +8,21 @@
 
 enum { GROUPS_MAX = 1 << 15 }; /* their sums stay in a processor's cache */
 
+void osd_range_encode(const struct store_range *range, uint8_t out[WIRE_RANGE_SIZE])
+{
+    memcpy(out, range->first.bytes, sizeof(range->first));
+    memcpy(out + 24, range->end.bytes, sizeof(range->end));
+    put_u64(out + 48, range->newest);
+}
+
+bool osd_range_decode(const uint8_t in[WIRE_RANGE_SIZE], struct store_range *out)
+{
+    memcpy(out->first.bytes, in, sizeof(out->first));
+    memcpy(out->end.bytes, in + 24, sizeof(out->end));
+    out->newest = get_u64(in + 48);
+    return osd_key_is_before(&out->first, &out->end);
+}
+
 struct osd_list_question osd_list_question_at(const struct store_cursor *cursor, uint64_t above)
 {
     return (struct osd_list_question){.above = above,
@@ -15,25 +30,32 @@ struct osd_list_question osd_list_question_at(const struct store_cursor *cursor,
                                       .position = {cursor->position[0], cursor->position[1]}};
 }
 
-struct slice osd_list_question_encode(const struct osd_list_question *q,
-                                      uint8_t out[WIRE_LIST_SIZE])
+struct slice osd_list_question_encode(const struct osd_list_question *q, uint8_t *out)
 {
     put_u64(out, q->above);
     put_u64(out + 8, q->goes_on ? q->position[0] : q->number);
     put_u64(out + 16, q->goes_on ? q->position[1] : q->stable);
     put_u32(out + 24, q->goes_on);
     put_u32(out + 28, q->joins);
-    return (struct slice){out, WIRE_LIST_SIZE};
+    if (q->has_range)
+        osd_range_encode(&q->range, out + WIRE_LIST_SIZE);
+    return (struct slice){out, q->has_range ? WIRE_LIST_RANGE_SIZE : WIRE_LIST_SIZE};
 }
 
 bool osd_list_question_decode(struct slice body, struct osd_list_question *out)
 {
     const uint8_t *p = body.base;
+    const bool has_range = body.len == WIRE_LIST_RANGE_SIZE;
 
-    if (body.len != WIRE_LIST_SIZE || get_u32(p + 24) > 1 || get_u32(p + 28) > 1)
+    if ((body.len != WIRE_LIST_SIZE && !has_range) || get_u32(p + 24) > 1 || get_u32(p + 28) > 1)
         return false;
-    *out = (struct osd_list_question){
-        .above = get_u64(p), .goes_on = get_u32(p + 24), .joins = get_u32(p + 28)};
+    *out = (struct osd_list_question){.above = get_u64(p),
+                                      .goes_on = get_u32(p + 24),
+                                      .joins = get_u32(p + 28),
+                                      .has_range = has_range};
+    if (has_range &&
+        (!out->goes_on || out->joins || !osd_range_decode(p + WIRE_LIST_SIZE, &out->range)))
+        return false;
     if (out->goes_on) {
         out->position[0] = get_u64(p + 8);
         out->position[1] = get_u64(p + 16);
@@ -61,7 +83,9 @@ bool osd_list_chunk_decode(struct slice answer, struct store_cursor *cursor,
 
     if (answer.len < WIRE_LIST_HEAD)
         return false;
-    *out = (struct osd_list_chunk){.has_more = get_u32(p + 4) != 0,
+    *out = (struct osd_list_chunk){.has_more = (p[4] & WIRE_LIST_MORE) != 0,
+                                   .has_unknown = (p[4] & WIRE_LIST_UNKNOWN) != 0,
+                                   .logs_stable = (p[4] & WIRE_LIST_LOGS_STABLE) != 0,
                                    .below = get_u64(p + 24),
                                    .below_image = get_u64(p + 32),
                                    .items = {p + WIRE_LIST_HEAD, answer.len - WIRE_LIST_HEAD}};

@@ -1,7 +1,7 @@
 /*
  * LIST (wire.h): its question, the chunks and items of one member's answer, and where those of all members agree.
  *
- * W is kept in memory. After a restart of all members each lists whatever was written since the last activation,
+ * If no member has logged W, after a restart of all of them each lists whatever was written since the last activation,
  * which may be millions of objects, and nearly all of it is the same everywhere. So objects are put into groups by
  * their ids, and each member's part of a group is summed up. Only groups whose sums differ need a closer look.
  */
@@ -17,19 +17,29 @@ struct osd_list_question {
     uint64_t above;
     bool joins;
     bool goes_on; /* at `position`. Else it is the first, which has `number` and `stable` */
+    bool has_range;
     uint64_t position[2];
     uint64_t number, stable;
+    struct store_range range;
 };
 
 struct osd_list_chunk {
-    bool has_more;
+    bool has_more, has_unknown, logs_stable;
     uint64_t below, below_image;
     struct slice items; /* whole ones */
 };
 
+static inline bool osd_key_is_before(const struct store_key *a, const struct store_key *b)
+{
+    return memcmp(a->bytes, b->bytes, sizeof(a->bytes)) < 0;
+}
+
+void osd_range_encode(const struct store_range *range, uint8_t out[WIRE_RANGE_SIZE]);
+bool osd_range_decode(const uint8_t in[WIRE_RANGE_SIZE],
+                      struct store_range *out); /* false: it is empty */
+
 struct osd_list_question osd_list_question_at(const struct store_cursor *cursor, uint64_t above);
-struct slice osd_list_question_encode(const struct osd_list_question *q,
-                                      uint8_t out[WIRE_LIST_SIZE]);
+struct slice osd_list_question_encode(const struct osd_list_question *q, uint8_t *out);
 /* False: it is malformed. */
 bool osd_list_question_decode(struct slice body, struct osd_list_question *out);
 /* Moves the cursor behind the chunk. False: it is malformed, and the cursor stays. */
@@ -48,6 +58,11 @@ struct osd_listed {
 /* False: there is no whole item at *at. The list is broken unless that is its end. */
 bool osd_listed_next(struct slice list, size_t *at, struct osd_listed *out);
 struct store_dedup osd_listed_dedup(const struct osd_listed *l, uint32_t i);
+
+static inline void osd_listed_skip(struct slice *list, size_t size)
+{
+    *list = (struct slice){(const uint8_t *)list->base + size, list->len - size};
+}
 
 struct osd_agreement {
     uint32_t groups; /* a power of two */

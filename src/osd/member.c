@@ -7,6 +7,7 @@
 #include "osd/ec/ec.h"
 #include "osd/listed.h"
 #include "osd/recovery/recovery.h"
+#include "osd/scrub/scrub.h"
 
 /*
  * What a member does for a primary, or for a candidate. Every handler here begins with the promise
@@ -18,6 +19,7 @@
  * So each names the version that it goes on top of:
  *
  *   version <= W                      durable on all members, long ago: acknowledge, change nothing
+ *   the object is unknown             refuse, until it is restored (restore.c)
  *   version <= the object's           we have it: acknowledge, once it is durable
  *   previous == the object's version  apply it
  *   previous < the object's version   the primary may have lost ours: refuse, and say so
@@ -174,6 +176,11 @@ static bool sub_object_busy(const struct osd_pg *pg, const struct store_id *id)
         if (osd_same_id(&s->sw.id, id))
             return true;
     }
+    list_for_each (pos, &pg->copies) {
+        const struct osd_copy *c = container_of(pos, struct osd_copy, link);
+        if (c->restores && c->state == OSD_COPY_REPLACING && osd_same_id(&c->st.id, id))
+            return true;
+    }
     return false;
 }
 
@@ -182,8 +189,6 @@ static int sub_judge(struct osd_sub *s, uint64_t previous)
 {
     struct store_object object;
     const struct store_write *w = &s->sw;
-    bool known = store_lookup(s->osd->store, &w->id, &object);
-    uint64_t have = known ? object.version : 0;
 
     /* The one it goes on top of may have been dropped already; its writer must come to its end. */
     if ((w->version <= s->pg->stable && RULE(write_age)) ||
@@ -191,6 +196,12 @@ static int sub_judge(struct osd_sub *s, uint64_t previous)
         MARK(sub_write_of_long_ago);
         return 0;
     }
+    if (store_is_unknown(s->osd->store, &w->id)) {
+        MARK(sub_write_meets_an_unknown_object);
+        return MUTANT(unknown_is_acknowledged) ? 0 : -EUCLEAN;
+    }
+    bool known = store_lookup(s->osd->store, &w->id, &object);
+    uint64_t have = known ? object.version : 0;
     if (MUTANT(change_made_twice) && w->version == have && sub_is_change(s->req))
         return 1;
     if (w->version <= have) {
@@ -231,7 +242,8 @@ static int sub_judge_shard(struct osd_sub *s, const uint8_t *head)
     if (w->kind == STORE_ROLLBACK)
         return 1;
     const int result = sub_judge(s, get_u64(head + 24));
-    if ((result == -EAGAIN || result == -EEXIST || result == -ENOENT) && activates)
+    if ((result == -EAGAIN || result == -EEXIST || result == -ENOENT || result == -EUCLEAN) &&
+        activates)
         return -EILSEQ; /* nobody will send what it goes on top of */
     if (result == 1)
         osd_write_as_shard(w, head[84]);
@@ -305,7 +317,7 @@ void osd_sub_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
  * lost, and what is not durable does not count as held.
  */
 
-static void list_answer(struct osd_pg *pg, struct rpc_request *req);
+static void list_begin(struct osd_sub *s);
 
 static void query_answer(struct osd_sub *s)
 {
@@ -321,26 +333,19 @@ static void query_answer(struct osd_sub *s)
 
 static void drained_answer(struct osd_sub *s)
 {
-    struct osd_pg *pg = s->pg;
-    struct rpc_request *req = s->req;
-
-    if (req->kind == WIRE_QUERY) {
+    if (s->req->kind == WIRE_QUERY)
         query_answer(s);
-    } else if (req->epoch < pg->promised) {
-        sub_finish(s, -EAGAIN);
-    } else {
-        pool_put(&s->osd->subs_pool, s);
-        list_answer(pg, req);
-    }
+    else
+        list_begin(s);
 }
 
-static void drain(struct osd_pg *pg, struct rpc_request *req)
+static void drain(struct osd_pg *pg, struct rpc_request *req, bool waits)
 {
     struct osd_sub *s = sub_get(pg, req);
 
     if (s == NULL)
         rpc_reply_status(req, -EBUSY);
-    else if (pg->store_busy == 0)
+    else if (pg->store_busy == 0 || !waits)
         drained_answer(s);
     else {
         MARK(query_waits_for_the_store);
@@ -353,7 +358,7 @@ void osd_query_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     (void)o;
     if (req->body.len == sizeof(uint64_t) && get_u64(req->body.base) > pg->round)
         pg->round = get_u64(req->body.base);
-    drain(pg, req);
+    drain(pg, req, true);
 }
 
 void osd_queries_drained(struct osd_pg *pg)
@@ -440,12 +445,31 @@ static uint8_t *list_put_object(struct osd *o, const struct store_object *object
 static uint8_t *list_put_there(struct osd *o, const struct store_cursor *cursor, uint64_t above,
                                uint8_t *p, const uint8_t *end)
 {
-    struct store_object object;
+    struct store_object object = {.id = cursor->there_id, .version = cursor->there};
 
-    if (cursor->there == cursor->below || cursor->there == 0 ||
-        !store_lookup(o->store, &cursor->there_id, &object) || object.version != cursor->there)
+    if (cursor->there == cursor->below || cursor->there == 0)
+        return NULL;
+    /* Only its version matters, so it is not worth a miss. */
+    if (store_peek(o->store, &object.id) == 0 &&
+        (!store_lookup(o->store, &cursor->there_id, &object) || object.version != cursor->there))
         return NULL;
     return list_put_object(o, &object, above, p, end);
+}
+
+/* We have seen what a lost page held, so its loss must not look like a lapse. False: the list is complete. */
+static bool list_note_unknown(const struct osd_pg *pg, struct store_cursor *cursor)
+{
+    const struct osd_ranges ranges = osd_ranges_get(pg);
+    const bool has_unknown =
+        cursor->within != NULL ? osd_ranges_overlap(&ranges, cursor->within) : ranges.count > 0;
+
+    MARK_IF(has_unknown, list_has_an_unknown_range);
+    if (cursor->ended && ranges.newest > cursor->below) {
+        cursor->below = ranges.newest;
+        cursor->below_image = 0;
+    }
+    free(ranges.items);
+    return has_unknown;
 }
 
 uint32_t osd_list_encode(struct osd_pg *pg, uint64_t above, uint64_t due,
@@ -477,13 +501,15 @@ uint32_t osd_list_encode(struct osd_pg *pg, uint64_t above, uint64_t due,
         p = next;
         count++;
     }
+    const bool has_unknown = list_note_unknown(pg, cursor);
     uint8_t *next = list_put_there(o, cursor, above, p, out + out_max);
     if (next != NULL) {
         p = next;
         count++;
     }
     put_u32(out, count);
-    put_u32(out + 4, *more);
+    put_u32(out + 4, (*more ? WIRE_LIST_MORE : 0u) | (has_unknown ? WIRE_LIST_UNKNOWN : 0u) |
+                         (o->logs_stable ? WIRE_LIST_LOGS_STABLE : 0u));
     put_u64(out + 8, cursor->position[0]);
     put_u64(out + 16, cursor->position[1]);
     put_u64(out + 24, cursor->below);
@@ -501,39 +527,85 @@ static void list_on_replied(struct rpc_request *req, void *arg)
 
 /* Most lists are short, for not much is above W: they take no memory. After a failure there is one
  * of each PG at the same time. */
-static void list_answer(struct osd_pg *pg, struct rpc_request *req)
+static int list_set_reply(struct osd_sub *s, uint32_t len)
 {
-    struct osd *o = pg->osd;
-    struct store_cursor cursor = osd_pg_cursor(pg);
-    struct osd_list_question q;
-    bool more;
+    struct rpc_request *req = s->req;
+    const uint8_t *chunk = s->osd->list_scratch;
 
-    const bool is_sound = osd_list_question_decode(req->body, &q);
-    check(is_sound);
-    memcpy(cursor.position, q.position, sizeof(cursor.position));
-    cursor.started = q.goes_on;
-    if (cursor.started && o->copies[OSD_COPY_FETCH] == OSD_COPIES_FETCH) { /* it is no short one */
-        rpc_reply_status(req, -EBUSY);
-        return;
-    }
-    const uint64_t due = q.joins ? 0 : osd_version(req->epoch, 0);
-    uint32_t len =
-        osd_list_encode(pg, q.above, due, &cursor, o->list_scratch, OSD_LIST_CHUNK, &more);
-    req->status = 0;
-    req->reply_body = (struct slice){o->list_scratch, len};
     if (len > NET_BODY_INLINE) {
-        struct osd_copy *c = osd_copy_get(pg, OSD_COPY_FETCH);
-        if (c == NULL) {
-            req->reply_body = (struct slice){0};
-            rpc_reply_status(req, -EBUSY);
-            return;
-        }
-        memcpy(c->body, o->list_scratch, len);
-        req->reply_body.base = c->body;
+        struct osd_copy *c = osd_copy_get(s->pg, OSD_COPY_FETCH);
+        if (c == NULL)
+            return -EBUSY;
+        chunk = memcpy(c->body, chunk, len);
         req->replied = list_on_replied;
         req->replied_arg = c;
     }
-    rpc_reply(req);
+    req->reply_body = (struct slice){chunk, len};
+    return 0;
+}
+
+/* A chunk ends at a page that has to be read. An empty one waits for it, but not as long as the asker. */
+static int list_fill(struct osd_sub *s)
+{
+    struct osd *o = s->osd;
+    struct osd_listing *l = &s->listing;
+    const struct osd_list_question *q = &l->question;
+    const uint32_t epoch = s->req->epoch;
+    bool more;
+
+    if ((epoch < s->pg->promised && RULE(fence)) || !osd_pg_is_sorted(s->pg) || o->failed ||
+        (q->has_range && (epoch != s->pg->view.epoch || !osd_pg_is_complete(s->pg))))
+        return -EAGAIN;
+    if (q->goes_on && o->copies[OSD_COPY_FETCH] == OSD_COPIES_FETCH) /* it is no short one */
+        return -EBUSY;
+    const uint32_t len = osd_list_encode(s->pg, q->above, q->joins ? 0 : osd_version(epoch, 0),
+                                         &l->cursor, o->list_scratch, OSD_LIST_CHUNK, &more);
+    struct osd_listed first;
+    size_t at = WIRE_LIST_HEAD;
+    const bool has_news = osd_listed_next((struct slice){o->list_scratch, len}, &at, &first) &&
+                          (first.version != l->cursor.there || first.version == 0);
+    if (has_news || !l->cursor.is_waiting || l->is_overdue)
+        return list_set_reply(s, len);
+    MARK(list_waits_for_a_page);
+    return -EINPROGRESS;
+}
+
+static void list_step(struct task *task)
+{
+    struct osd_sub *s = container_of(task, struct osd_sub, task);
+    const int result = list_fill(s);
+
+    if (result == -EINPROGRESS)
+        return;
+    loop_timer_stop(s->osd->loop, &s->listing.timer);
+    store_cancel_wake(s->osd->store, task);
+    sub_finish(s, result);
+}
+
+static void list_on_overdue(struct loop_timer *t)
+{
+    struct osd_sub *s = container_of(t, struct osd_sub, listing.timer);
+
+    s->listing.is_overdue = true;
+    loop_wake(s->osd->loop, &s->task);
+}
+
+static void list_begin(struct osd_sub *s)
+{
+    enum { PATIENCE_MS = 500 };
+    struct osd_listing *l = &s->listing;
+
+    *l = (struct osd_listing){.cursor = osd_pg_cursor(s->pg)};
+    const bool is_sound = osd_list_question_decode(s->req->body, &l->question);
+    check(is_sound);
+    memcpy(l->cursor.position, l->question.position, sizeof(l->cursor.position));
+    l->cursor.started = l->question.goes_on;
+    l->cursor.within = l->question.has_range ? &l->question.range : NULL;
+    l->cursor.wake = &s->task;
+    task_init(&s->task, list_step);
+    loop_timer_init(&l->timer, list_on_overdue);
+    loop_timer_start(s->osd->loop, &l->timer, loop_now(s->osd->loop) + PATIENCE_MS * NS_PER_MS);
+    list_step(&s->task);
 }
 
 /* The first chunk waits for what is on its way; whatever begins later is of the asker's epoch, and
@@ -542,7 +614,6 @@ void osd_list_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
 {
     struct osd_list_question q;
 
-    (void)o;
     if (!osd_list_question_decode(req->body, &q)) {
         rpc_reply_status(req, -EINVAL);
         return;
@@ -556,13 +627,16 @@ void osd_list_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     if (q.joins)
         osd_pg_joins(pg, req->epoch);
     if (q.goes_on) {
-        list_answer(pg, req);
+        drain(pg, req, false);
         return;
     }
     if (q.joins) /* a sub-write of an earlier session may still come */
         osd_pg_hear(pg, q.stable, 0);
+    if (q.joins && q.above == 0 && q.number > pg->push_last && req->epoch == pg->view.epoch &&
+        !osd_pg_in_set(pg, o->config.id) && osd_pg_stale_of(pg, o->config.id) == 0)
+        osd_unknown_discard(pg); /* we will get whatever we lack */
     const uint64_t number = RULE(fence_by_list) ? q.number : 0;
     pg->push_last = number > pg->push_last ? number : pg->push_last;
     pg->round = number > pg->round ? number : pg->round;
-    drain(pg, req);
+    drain(pg, req, true);
 }

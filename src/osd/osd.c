@@ -374,6 +374,7 @@ static void osd_find_gone_pgs(struct osd *o)
         }
         MARK(pool_was_deleted_before_a_start);
         osd_pg_view(osd_pg_of_row(o, &gone), &gone, &no_pool, o->map->revision);
+        osd_stable_forget(osd_pg_find(o, id));
         osd_want_purge(o);
     }
 }
@@ -547,6 +548,9 @@ static void osd_handle_member(struct osd *o, struct osd_pg *pg, struct rpc_reque
         return;
     case WIRE_RESERVE:
         osd_reserve_handle(pg, req);
+        return;
+    case WIRE_INHERIT:
+        osd_inherit_handle(pg, req);
         return;
     case WIRE_HOLD:
         osd_hold_handle(pg, req);
@@ -944,7 +948,7 @@ static void osd_trim_in_haste(struct osd *o, uint64_t now)
     list_for_each (pos, &o->pgs_list) {
         struct osd_pg *pg = container_of(pos, struct osd_pg, link);
         if (osd_pg_is_sorted(pg))
-            store_trim(o->store, pg->id, osd_pg_known_floor(pg));
+            osd_pg_trim(pg, osd_pg_known_floor(pg));
     }
 }
 
@@ -968,6 +972,7 @@ static void osd_step(struct task *task)
     if (o->registered && now >= o->lease_next_ns) {
         o->lease_next_ns = loop_period_end(o->loop, o->lease_ns / OSD_LEASE_RENEWALS);
         osd_leases_renew(o);
+        osd_stable_step(o, now);
         osd_forget_tombstones(o);
         osd_ours_prune(o);
     }
@@ -982,6 +987,7 @@ static void osd_step(struct task *task)
         osd_doubt_reports_step(o, now);
         osd_holds_step(o);
         osd_repairs_step(o);
+        osd_restore_step(o, now);
         osd_compare_step(o);
         osd_parity_step(o);
         osd_folds_step(o);
@@ -1024,6 +1030,13 @@ void osd_device_gone(struct osd *o)
 static void osd_on_store_failed(void *arg, int error, const char *what)
 {
     osd_fail(arg, error, what);
+}
+
+/* The range may also cover PGs that are not ours. */
+static void osd_on_page_lost(void *osd)
+{
+    osd_want_purge(osd);
+    osd_restore_wake(osd);
 }
 
 static void osd_on_scrub_bad(void *arg, const struct store_id *id, uint64_t pg, uint32_t block,
@@ -1137,6 +1150,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
     osd_accounts_init(o);
     osd_compare_open(o);
     osd_holds_open(o);
+    osd_restore_open(o);
     osd_folds_open(o);
     osd_flattens_open(o);
     o->list_scratch = mem_zalloc(OSD_LIST_CHUNK);
@@ -1152,6 +1166,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
                 .scrub_period_s = o->scrub_period_s,
                 .scrub_rate = config->scrub_rate,
                 .scrub_bad = osd_on_scrub_bad,
+                .lost = osd_on_page_lost,
                 .is_gone = osd_image_is_gone,
                 .may_defrag = osd_may_defrag,
                 .root_kind = osd_root_kind,
@@ -1229,6 +1244,7 @@ void osd_close(struct osd *o)
     free(o->bookmarks);
     osd_compare_close(o);
     osd_holds_close(o);
+    osd_restore_close(o);
     osd_coder_close(o);
     osd_folds_close(o);
     osd_flattens_close(o);

@@ -38,12 +38,13 @@ struct osd_config {
     /* An OSD much slower than its peers for 10 periods leaves S, if enough are left, and is let
      * back after a while (osd/slow.h); 0: 1000 ms, and the cluster's setting. */
     uint32_t slow_period_ms, slow_out_ms;
-    bool slow_stays;         /* it does not leave */
-    uint64_t scrub_period_s; /* of its store, as is the rest; 0: no scrub */
-    bool scrub_by_cluster;   /* the cluster's setting says how long the period is */
-    uint64_t scrub_rate;     /* 0: the cluster's setting */
-    uint64_t host_memory;    /* for osd_memory_budget() */
-    uint64_t memory;         /* the budget if that gives none; 0: unlimited */
+    uint32_t recovery_window; /* tests only: objects that a recovery keeps in memory */
+    bool slow_stays;          /* it does not leave */
+    uint64_t scrub_period_s;  /* of its store, as is the rest; 0: no scrub */
+    bool scrub_by_cluster;    /* the cluster's setting says how long the period is */
+    uint64_t scrub_rate;      /* 0: the cluster's setting */
+    uint64_t host_memory;     /* for osd_memory_budget() */
+    uint64_t memory;          /* the budget if that gives none; 0: unlimited */
     enum store_discard discard;
     bool keeps_format; /* tests only: its store never migrates */
     bool checks_pins;  /* tests only: as of the store */

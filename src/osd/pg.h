@@ -20,6 +20,7 @@
 #include "meta/map/needs.h"
 #include "net/wire_osd.h"
 #include "osd/ec/code.h"
+#include "osd/listed.h"
 #include "osd/osd.h"
 #include "osd/park.h"
 #include "osd/recovery/pace.h"
@@ -182,6 +183,7 @@ struct osd_leg {
     bool lacks_rows;   /* to add a change of parity to */
     bool is_misplaced; /* its shard is of another position */
     bool has_newer;    /* than what the write goes on top of */
+    bool is_unknown;   /* its index has lost the object */
     bool has_nothing;  /* although that is not above W */
     uint32_t bytes;    /* in flight */
     uint64_t sent_ns, took_ns;
@@ -264,6 +266,14 @@ struct osd_read {
 
 /* ---- Sub-write at a member ---- */
 
+/* One chunk of a LIST, which may wait for pages. */
+struct osd_listing {
+    struct osd_list_question question;
+    struct store_cursor cursor;
+    struct loop_timer timer;
+    bool is_overdue;
+};
+
 struct osd_sub {
     struct osd *osd;
     struct osd_pg *pg;
@@ -271,7 +281,10 @@ struct osd_sub {
     struct list link; /* in pg.subs */
     struct rpc_request *req;
     struct osd_change *change; /* of parity (change.c) */
-    struct store_write sw;
+    union {
+        struct store_write sw;
+        struct osd_listing listing;
+    };
     uint32_t crcs[STORE_BLOCKS_MAX];
 };
 
@@ -316,6 +329,17 @@ struct osd_rotten {
     uint32_t tries, waits; /* turns in which a repair began; the last ones, in which none could */
     bool is_told;          /* that it is lost, since it was last found bad */
     bool is_overtaken;     /* a write has spoiled the last try */
+};
+
+/* Our store has lost pages of a PG's index (unknown.c, restore.c). */
+struct osd_unknown {
+    uint64_t lost;    /* store_unknown() when no member could repair it */
+    uint64_t offered; /* … when a recovery began after its loss was accepted */
+    uint64_t retry_ns;
+    uint32_t failures; /* passes in a row */
+    bool is_changing;
+    struct store_resolve change;
+    struct rpc_request *req; /* that has asked for the change */
 };
 
 struct osd_lease { /* got from others (R7) */
@@ -377,10 +401,11 @@ struct osd_pg {
     uint64_t epochs_ns[OSD_EPOCHS_CALM + 1]; /* when the last ones came */
     uint32_t promised;                       /* R3: nothing of a lower epoch is started or acked */
     uint64_t stable;                         /* W as heard; osd_pg_known() adds what Raft says */
-    uint32_t complete;  /* the epoch in which the primary has said that our copy is (C17) */
-    uint64_t floor;     /* of tombstones, as the primary has said last */
-    uint64_t push_last; /* number of the last push applied, in this incarnation */
-    uint64_t round;     /* the last one of an activation that has asked us, of a coded PG (E9) */
+    uint32_t complete;   /* the epoch in which the primary has said that our copy is (C17) */
+    uint64_t floor;      /* of tombstones, as the primary has said last */
+    uint64_t trim_limit; /* … and what a restart would know to be stable (stable.c) */
+    uint64_t push_last;  /* number of the last push applied, in this incarnation */
+    uint64_t round;      /* the last one of an activation that has asked us, of a coded PG (E9) */
     struct osd_prepareds prepareds;
     struct loop_timer walk;         /* osd_pg_walk_on() */
     uint32_t stripe_pages;          /* that it has of the coder's */
@@ -433,6 +458,7 @@ struct osd_pg {
     uint32_t repair_next;            /* whose turn it is to be asked for a good copy */
     struct osd_bad bad[OSD_BAD_MAX];
     struct osd_stuck stuck;
+    struct osd_unknown unknown;
     uint64_t shrunk_ns; /* when we last saw a member leave S, or saw it first */
     /* When, in a pause of recovery, S was first found to lack a block since then. */
     uint64_t unreadable_ns;
@@ -585,7 +611,7 @@ struct osd {
     struct loop_timer tick;
     uint64_t tick_ns;    /* when the next tick is due */
     uint64_t resumed_ns; /* the last one that found that we had stood still */
-    bool is_trimming;
+    bool is_trimming, logs_stable;
     uint64_t trim_next_ns, trim_until_ns, tombstones; /* osd_trim_in_haste() */
     uint64_t lease_next_ns;                           /* then a new period begins */
     bool leases_wanted;                               /* somebody is to be asked for some */
@@ -614,6 +640,8 @@ struct osd {
     uint8_t *list_scratch;           /* OSD_LIST_CHUNK */
     struct osd_compare *compare;
     struct osd_holds *holds;
+    struct osd_restore *restore;
+    uint64_t stable_next_ns;
     struct osd_charge charged, stall_budget; /* of all PGs */
     struct osd_coder *coder;                 /* NULL: there is no coded PG */
     struct osd_trim *trims;                  /* each object has one place */
@@ -725,6 +753,7 @@ bool osd_pg_is_in_reign(const struct osd_pg *pg, uint32_t activated);
 uint64_t osd_pg_known(const struct osd_pg *pg);
 /* W as the primary knows it. */
 uint64_t osd_pg_stable(const struct osd_pg *pg);
+uint64_t osd_pg_settled(const struct osd_pg *pg); /* whichever of the two applies */
 uint64_t osd_pg_tombstone_floor(const struct osd_pg *pg);
 uint64_t osd_pg_known_floor(const struct osd_pg *pg); /* the same, also where we do not lead */
 void osd_pg_hear(struct osd_pg *pg, uint64_t stable, uint64_t floor);
@@ -738,6 +767,7 @@ bool osd_pg_has_versions(const struct osd_pg *pg);
 /* Somebody brings us up to date in this epoch: what we have counts again. */
 void osd_pg_joins(struct osd_pg *pg, uint32_t epoch);
 bool osd_pg_vouches_for(const struct osd_pg *pg, uint32_t osd); /* its copy is complete */
+bool osd_pg_is_complete(const struct osd_pg *pg); /* ours is, apart from unknown ranges */
 /* It is back from a restart, and what it has was not looked at since. */
 bool osd_pg_is_restarted(const struct osd_pg *pg, uint32_t osd);
 /* Its copy is complete in this life. */
@@ -759,6 +789,7 @@ void osd_pg_propose(struct osd_pg *pg, const struct meta_pg_change *change);
 void osd_pg_shrink(struct osd_pg *pg, const struct osd_group *out);
 /* Ask for an epoch that begins with an activation. */
 void osd_pg_rotate(struct osd_pg *pg);
+void osd_pg_switch(struct osd_pg *pg, uint32_t osd); /* … by this member */
 void osd_pg_change_fill(const struct osd_pg *pg, enum meta_pg_change_kind kind,
                         struct meta_pg_change *c);
 uint64_t osd_pg_push_number(struct osd_pg *pg);
@@ -772,6 +803,17 @@ bool osd_is_left_out(const struct osd *o, uint32_t osd);
 struct osd_peer *osd_peer(struct osd *o, uint32_t id); /* until another one is asked for */
 /* It has made a write durable, in so long a time. */
 void osd_peer_took(struct osd *o, uint32_t osd, uint64_t ns);
+
+/* ---- stable.c ---- */
+
+void osd_stable_load(struct osd_pg *pg);
+void osd_stable_forget(struct osd_pg *pg);
+void osd_stable_step(struct osd *o, uint64_t now); /* with each renewal of the leases */
+
+static inline void osd_pg_trim(struct osd_pg *pg, uint64_t floor)
+{
+    store_trim(pg->osd->store, pg->id, floor < pg->trim_limit ? floor : pg->trim_limit);
+}
 
 /* ---- min_size.c ---- */
 

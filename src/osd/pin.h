@@ -42,6 +42,12 @@ int osd_pin(struct osd *o, struct osd_pin *p, const struct store_id *id, enum os
 void osd_pin_resident(struct osd *o, struct osd_pin *p, const struct store_id *id);
 void osd_unpin(struct osd_pin *p); /* also while it loads, or is not held */
 
+/* Of a result of osd_pin() or store_peek(): store_is_unknown() may be asked. */
+static inline bool osd_pin_is_loaded(int result)
+{
+    return result == 0 || result == -EBADMSG;
+}
+
 /* Background pins of several objects, which load in parallel. Zeroed, it holds nothing. */
 struct osd_pins {
     struct osd_pin *items; /* in the order of their ids */

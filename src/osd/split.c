@@ -35,7 +35,7 @@ static void split_inherit(struct osd_pg *pg, struct osd_pg *old)
 {
     if (osd_pg_acting(old) && osd_pg_stable(old) > old->stable)
         old->stable = osd_pg_stable(old);
-    if (old->stable >> 32 <= old->view.epoch || !RULE(split_stable))
+    if (old->stable > pg->stable && (old->stable >> 32 <= old->view.epoch || !RULE(split_stable)))
         pg->stable = old->stable;
     pg->joins = old->joins;
     pg->purged = old->purged;

@@ -21,7 +21,7 @@
  *     86  u16 0
  *     88  u32 crc[len / 4096], of a write only
  *   Data: `len` bytes, of a write only.
- *   Answer: nothing, or a space report if the disk is nearly full.
+ *   Answer: nothing, or a space report if the disk is nearly full. -EUCLEAN: the object is unknown.
  *
  * LEASE       primary -> member: grant leases
  *      0  u32 count
@@ -56,12 +56,14 @@
  *         rounds before it are refused from now on, so that what is listed stays true. Then W, or 0
  *     24  u32 started: there was an answer
  *     28  u32 joins (1: to bring the member up to date)
+ *     32  optional, from level 4, member -> member: a range. Only keys in it are listed, and only by
+ *         a member whose replica is complete in this epoch
  *   Answer:
  *      0  u32 count
- *      4  u32 more: there is another chunk
+ *      4  u32 flags (WIRE_LIST_*); below level 4 only MORE
  *      8  u64 position[2]
  *     24  u64 highest version, tombstones too, of what this chunk went past because it is not above
- *     32  u64 image of that
+ *     32  u64 image of that; 0 if it is the newest version that an unknown range may have held
  *     40  per object: u64 image, u64 object, u64 version, u16 flags (WIRE_ITEM_*), u16 shard,
  *         u32 dedups; if it is prepared: u64 the version that is committed, u32 first row and u32 rows
  *         that it changes; then per dedup: u64 client, u64 seq, u64 version
@@ -103,6 +105,15 @@
  *     16  u64 1: hold; 0: release. Either ends the sender's previous hold
  *   No answer but the status, once no write is in flight: -EBUSY if another member has a hold.
  *
+ * INHERIT     primary -> joiner, from level 4: what you lack in this range is unknown
+ *      0  a range
+ *   No answer but the status, once that is durable.
+ *
+ * A range
+ *      0  u8 first key[24]
+ *     24  u8 end key[24]
+ *     48  u64 the newest version that it may have held
+ *
  * An object state
  *      0  u64 image
  *      8  u64 object
@@ -135,6 +146,7 @@ enum {
     WIRE_SHARD_SUM = 29,
     WIRE_RESERVE = 30,
     WIRE_HOLD = 35,
+    WIRE_INHERIT = 36,
 };
 
 enum {
@@ -144,6 +156,8 @@ enum {
     WIRE_LEASE_COMPLETE = 1,
     WIRE_RELEASE_ITEM = 16,
     WIRE_LIST_SIZE = 32,
+    WIRE_RANGE_SIZE = 56,
+    WIRE_LIST_RANGE_SIZE = WIRE_LIST_SIZE + WIRE_RANGE_SIZE,
     WIRE_LIST_HEAD = 40,
     WIRE_LIST_ITEM = 32,
     WIRE_LIST_PREPARED = 16,
@@ -175,6 +189,12 @@ enum {
     WIRE_SUB_COVER,  /* zeros that hide a layer below */
     WIRE_SUB_BACK,   /* a shard forgets this version, which it has prepared */
     WIRE_SUB_CHANGE, /* as DATA, but it is added to the rows that a shard of parity has (E7) */
+};
+
+enum {
+    WIRE_LIST_MORE = 1,        /* there is another chunk */
+    WIRE_LIST_UNKNOWN = 2,     /* an unknown range hides a part of what was asked for */
+    WIRE_LIST_LOGS_STABLE = 4, /* the member's W survives a restart */
 };
 
 enum {

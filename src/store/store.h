@@ -367,6 +367,7 @@ uint64_t store_unknown(struct store *s, uint64_t pg);
 
 struct store_range {
     struct store_key first, end;
+    uint64_t newest; /* version that it may have held; UINT64_MAX: not known */
 };
 
 /* The PG's unresolved ranges, oldest first; they may overlap. Returns how many there are, and fills in at most out_max. */
@@ -598,6 +599,8 @@ struct store_cursor {
     bool is_waiting;    /* set by each call */
     uint16_t skip;      /* set by the caller: begin about so many 65,536ths into the PG */
     uint64_t graves;    /* set by the caller: tombstones below this version are not noted */
+    const struct store_range
+        *within; /* set by the caller: only these keys, and no notes; NULL: all */
     bool (*is_gone)(const void *arg, uint64_t image); /* set by the caller; NULL: none is */
     const void *arg;
     uint32_t looked; /* private: since a call returned 0 */

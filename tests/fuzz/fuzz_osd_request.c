@@ -422,7 +422,7 @@ static const uint16_t kinds[] = {
     WIRE_RELEASE,     WIRE_QUERY,      WIRE_LIST,      WIRE_FETCH,       WIRE_PUSH,
     WIRE_OSD_FENCE,   WIRE_COMPARE,    WIRE_OSD_HOLES, WIRE_OSD_EXTENTS, WIRE_OSD_USAGE,
     WIRE_OSD_OBJECTS, WIRE_SHARD_READ, WIRE_SHARD_SUM, WIRE_OSD_ROWS,    WIRE_OSD_PEN,
-    WIRE_RESERVE,     WIRE_HOLD,
+    WIRE_RESERVE,     WIRE_HOLD,       WIRE_INHERIT,
 };
 
 static bool is_near(uint16_t kind)
@@ -497,6 +497,18 @@ static uint32_t make_hold(uint8_t *p)
     return WIRE_HOLD_SIZE;
 }
 
+static uint32_t make_list(uint16_t kind, uint8_t *p)
+{
+    const bool has_range = inputs % 2 != 0;
+    const struct osd_list_question q = {
+        .goes_on = has_range, .has_range = has_range, .range = {.end = {{2}}}};
+
+    if (kind == WIRE_LIST)
+        return (uint32_t)osd_list_question_encode(&q, p).len;
+    osd_range_encode(&q.range, p);
+    return WIRE_RANGE_SIZE;
+}
+
 /* Returns the body's length; `data_len` becomes what such a request carries. */
 static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
 {
@@ -553,8 +565,8 @@ static uint32_t make_body(uint16_t kind, uint8_t *p, uint32_t *data_len)
         return make_hold(p);
     if (kind == WIRE_QUERY)
         return 0;
-    if (kind == WIRE_LIST)
-        return WIRE_LIST_SIZE;
+    if (kind == WIRE_LIST || kind == WIRE_INHERIT)
+        return make_list(kind, p);
     if (kind == WIRE_FETCH)
         return WIRE_FETCH_SIZE;
     put_u32(p, 1);

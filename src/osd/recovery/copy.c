@@ -112,6 +112,7 @@ void osd_copy_put(struct osd_copy *c)
     o->repairs -= c->scrubbed;
     list_remove(&c->link);
     task_cancel(&c->task);
+    osd_unpin(&c->pin);
     copy_put_room(c);
     pool_put(&o->copies_pool, c);
 }
@@ -210,6 +211,23 @@ static void copy_begin_read(struct osd_copy *c);
 static void copy_begin_replace(struct osd_copy *c);
 static void copy_begin_push(struct osd_copy *c);
 
+/* True: the object is in memory, until the copy is put. That of a request already is. */
+static bool copy_pin(struct osd_copy *c)
+{
+    return osd_pin_is_loaded(osd_pin(c->osd, &c->pin, &c->st.id, OSD_PIN_BACKGROUND, &c->task));
+}
+
+static bool copy_is_unknown(const struct osd_copy *c)
+{
+    return store_is_unknown(c->osd->store, &c->st.id);
+}
+
+/* What it would replace. False: nothing, or nothing that we know. */
+static bool copy_lookup_old(const struct osd_copy *c, struct store_object *out)
+{
+    return !copy_is_unknown(c) && store_lookup(c->osd->store, &c->st.id, out);
+}
+
 static void copy_finish(struct osd_copy *c, int result)
 {
     if (c->use.object != NULL)
@@ -298,6 +316,11 @@ static bool copy_is_wanted(const struct osd_copy *c)
     struct store_object own;
     uint64_t version;
 
+    if (c->restores) /* a shard must not commit a version that may still be rolled back */
+        return copy_is_unknown(c) && osd_restore_holds(c->pg, c->epoch, c->expect) &&
+               (c->shard == 0 || c->st.version <= osd_pg_settled(c->pg));
+    if ((c->repair || c->mend) && copy_is_unknown(c))
+        return false;
     if (!c->repair)
         return !c->mend || !c->replace || osd_digest(c->pg, &c->st.id, &version) == c->expect;
     if (c->shard != 0 && store_digest(c->osd->store, &c->st.id, &version) == STORE_DIGEST_BUSY)
@@ -371,7 +394,13 @@ static void copy_begin_read(struct osd_copy *c)
     st->version = 0;
     st->deleted = true;
     memset(st->present, 0, sizeof(st->present));
-    if (store_lookup(o->store, &st->id, &object) && (!is_over || object.deleted)) {
+    if (copy_is_unknown(c) && !MUTANT(unknown_is_absent)) {
+        c->result = -EBADMSG;
+        c->salvages = false;
+        loop_wake(o->loop, &c->task);
+        return;
+    }
+    if (copy_lookup_old(c, &object) && (!is_over || object.deleted)) {
         if (object.waits) { /* this version's blocks are not there yet */
             c->result = -EAGAIN;
             loop_wake(o->loop, &c->task);
@@ -436,7 +465,7 @@ static void copy_begin_replace(struct osd_copy *c)
 {
     struct osd *o = c->osd;
     struct store_object object = {.version = 0};
-    bool known = store_lookup(o->store, &c->st.id, &object);
+    bool known = copy_lookup_old(c, &object);
     bool activation = c->how == WIRE_PUSH_ACTIVATION;
     bool ours_wins = activation && known && object.version >= c->st.version;
     bool nothing = c->st.version == 0 && c->st.dedups_count == 0;
@@ -590,6 +619,17 @@ static void copy_have_blocks(struct osd_copy *c, int result)
     }
 }
 
+static void copy_step_locking(struct osd_copy *c)
+{
+    if (!copy_pin(c) || (c->use.object != NULL && !c->use.begun) ||
+        (c->repair && !copy_is_unknown(c) && osd_repair_awaits_commit(c)))
+        return;
+    if (c->from != 0)
+        copy_begin_fetch(c);
+    else
+        copy_begin_read(c);
+}
+
 static void copy_step_fetching(struct osd_copy *c)
 {
     if (c->salvages && osd_is_unreadable(c->result)) {
@@ -616,12 +656,7 @@ static void copy_step_phase(struct osd_copy *c)
 {
     switch (c->state) {
     case OSD_COPY_LOCKING:
-        if (c->repair && osd_repair_awaits_commit(c))
-            return;
-        if (c->use.begun && c->from != 0)
-            copy_begin_fetch(c);
-        else if (c->use.begun)
-            copy_begin_read(c);
+        copy_step_locking(c);
         return;
     case OSD_COPY_FETCHING:
         copy_step_fetching(c);
@@ -688,15 +723,14 @@ void osd_copy_start(struct osd_copy *c)
         c->use = (struct osd_use){
             .kind = OSD_USE_COPY,
             .len = STORE_OBJECT_MAX,
+            .accepts_unknown = true,
             .begin = copy_on_begin,
             .refuse = copy_on_refuse,
         };
         if (osd_use_start(c->pg, &c->st.id, &c->use) != 0)
             copy_on_refuse(&c->use, -EBUSY);
-    } else if (c->from != 0) {
-        copy_begin_fetch(c);
     } else {
-        copy_begin_read(c);
+        copy_step_locking(c);
     }
 }
 
@@ -755,7 +789,10 @@ void osd_fetch_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req)
     c->st.id = (struct store_id){get_u64(p), get_u64(p + 8)};
     c->st.dedup_above = get_u64(p + 16);
     c->only = is_of_block ? 1 + get_u32(p + WIRE_FETCH_SIZE) : 0;
-    copy_begin_read(c);
+    if (copy_pin(c))
+        copy_begin_read(c);
+    else
+        copy_finish(c, -EAGAIN);
 }
 
 /* By how many slots the copy is bigger than what it replaces, if zeros take none. */
@@ -781,7 +818,7 @@ static bool push_fits(struct osd_pg *pg, const struct osd_copy *c)
 
     if (c->how == WIRE_PUSH_ACTIVATION || c->st.deleted)
         return true;
-    if (store_lookup(o->store, &c->st.id, &own) && c->st.blocks <= osd_count_blocks(own.present) &&
+    if (copy_lookup_old(c, &own) && c->st.blocks <= osd_count_blocks(own.present) &&
         (osd_disk_has_space(o, OSD_TIER_CLIENT) || push_growth(o, &c->st) <= 0))
         return true;
     return osd_reservation_draw(pg, c->st.blocks * STORE_BLOCK);
@@ -812,6 +849,8 @@ static int push_parse(struct osd_pg *pg, struct rpc_request *req, struct osd_cop
         return -EINVAL;
     if (!state_verify(&c->st, req->data))
         return -EBADMSG;
+    if (!copy_pin(c))
+        return -EAGAIN;
     c->is_of_records = get_u32(p + 12) != 0;
     if (c->how == WIRE_PUSH_RECOVERY && pg->osd->copies[OSD_COPY_PUSH] > OSD_COPIES_PUSHED)
         return -EBUSY;

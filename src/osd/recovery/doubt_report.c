@@ -1,11 +1,13 @@
-/* Keeps the cluster's reports of PGs in doubt (meta/doubt.h) in step with our activations. */
+/* Keeps the cluster's reports of PGs in doubt (meta/doubt.h) and of lost indexes (meta/index_loss.h) up to date. */
 
 #include "osd/recovery/recovery.h"
 
 #include <string.h>
 
 #include "base/text.h"
+#include "meta/index_loss.h"
 #include "meta/level.h"
+#include "osd/scrub/scrub.h"
 
 enum { REPORT_PERIOD_S = 1, REPORT_TIMEOUT_S = 3 };
 
@@ -13,12 +15,14 @@ enum { REPORT_PERIOD_S = 1, REPORT_TIMEOUT_S = 3 };
 static bool find_outdated(struct osd *o, struct doubt_report *out)
 {
     for (uint32_t i = 0; i < o->map->settings_count; i++) {
-        const uint64_t id = doubt_report_pg(&o->map->settings[i]);
+        const uint64_t in_doubt = doubt_report_pg(&o->map->settings[i]);
+        const uint64_t id = in_doubt != 0 ? in_doubt : index_loss_pg(&o->map->settings[i]);
         if (id == 0)
             continue;
         const struct osd_pg *pg = osd_pg_find(o, id);
         if (map_pg(o->map, id) == NULL ||
-            (pg != NULL && pg->mine && osd_peering_awaited(pg) == 0)) {
+            (pg != NULL && pg->mine &&
+             (in_doubt != 0 ? osd_peering_awaited(pg) : osd_pg_unknown(pg)) == 0)) {
             out->value[0] = '\0';
             return str_copy(out->name, sizeof(out->name), o->map->settings[i].name);
         }
@@ -30,6 +34,11 @@ static bool find_unreported(struct osd *o, struct doubt_report *out)
 {
     list_for_each (pos, &o->ours) {
         const struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
+        if (pg->mine && osd_unknown_is_lost(pg) &&
+            index_loss_state(o->map, &pg->view, pg->unknown.lost) == INDEX_LOSS_UNREPORTED) {
+            *out = index_loss_report(o->map, &pg->view, pg->unknown.lost);
+            return true;
+        }
         const uint32_t awaited = osd_peering_awaited(pg);
         if (awaited == 0 || awaited != doubt_members_down(o->map, &pg->view))
             continue;

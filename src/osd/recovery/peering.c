@@ -75,6 +75,8 @@ struct peer {
     uint32_t deaf_rounds;         /* in a row, in which a copy did not reach it, … */
     bool is_deaf;                 /* … and this one */
     bool in_flight;
+    bool has_unknown; /* ranges: what it does not list may exist all the same */
+    bool logs_stable;
     bool chosen;        /* a participant of this round: listed when the asking ended */
     uint32_t life_then; /* by the map; 0: it was down */
     struct store_cursor cursor;
@@ -356,6 +358,21 @@ static bool object_counts_at(const struct osd_peering *p, const struct peer_obje
     return seen->committed > p->stable && !seen->was_deleted;
 }
 
+/* A W from a log covers only the tombstones that its own disk has trimmed (stable.c). */
+static bool peering_may_have_forgotten(const struct osd_peering *p)
+{
+    const uint64_t activated = osd_version(p->pg->view.activated, 0);
+    bool one_has_none = false;
+
+    for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
+        if (peer->chosen && peer->stable > activated && !peer->logs_stable)
+            return false;
+        one_has_none =
+            one_has_none || (peer->chosen && peer->stable <= activated && !peer->logs_stable);
+    }
+    return one_has_none || p->stable <= activated;
+}
+
 /*
  * If all have forgotten W, an object that the others have deleted and trimmed looks like the newest thing on a disk that
  * was put back. But then they have something newer than all that this disk has. Else it was in flight, and is missed by
@@ -372,7 +389,7 @@ static uint32_t object_find_revived(const struct osd_peering *p, const struct pe
         return 0;
     for (uint32_t i = 0; i < p->peers_count; i++) {
         const struct peer *peer = &p->peers[i];
-        if (!peer->chosen)
+        if (!peer->chosen || (peer->has_unknown && object->versions[i] == 0))
             continue;
         if (object->versions[i] == 0) {
             without++;
@@ -386,8 +403,7 @@ static uint32_t object_find_revived(const struct osd_peering *p, const struct pe
         }
     }
     const bool is_outvoted = k != 0 && peering_shards_outvote(p, without);
-    const bool is_outdated = p->stable <= osd_version(p->pg->view.activated, 0) &&
-                             newest_without > newest_having &&
+    const bool is_outdated = peering_may_have_forgotten(p) && newest_without > newest_having &&
                              (k != 0 || (uint32_t)__builtin_popcount(having) <= without);
     return (is_outdated || is_outvoted) && RULE(revival_check) ? having : 0;
 }
@@ -462,6 +478,7 @@ static void peer_retry(struct peer *peer)
 
     peer->state = PEER_IDLE;
     peer->list_len = peer->chunks = 0;
+    peer->has_unknown = false;
     peer->retry_ns = loop_now(pg->osd->loop) + ms * NS_PER_MS;
 }
 
@@ -494,6 +511,8 @@ static void peer_take_chunk(struct peer *peer, struct slice answer)
         peer_retry(peer);
         return;
     }
+    peer->has_unknown = peer->has_unknown || (chunk.has_unknown && RULE(unknown_abstains));
+    peer->logs_stable = chunk.logs_stable;
     if (chunk.below > peer->newest)
         peer->newest = chunk.below;
     peer_note_there(peer, chunk.below, chunk.below_image);
@@ -596,13 +615,14 @@ static void peer_list_self(struct peer *peer)
             return;
         peer->stable = osd_pg_known(pg);
         peer->cursor = osd_pg_cursor(pg);
+        peer->cursor.wake = &pg->task;
         peer->newest = peer->there = 0;
         peer->state = PEER_LISTING;
     }
     uint32_t len = osd_list_encode(pg, peer_lists_above(peer), osd_version(pg->view.epoch, 0),
                                    &peer->cursor, peer->answer, OSD_LIST_CHUNK, &more);
     peer_take_chunk(peer, (struct slice){peer->answer, len});
-    if (more)
+    if (more && !peer->cursor.is_waiting)
         osd_pg_walk_on(pg);
 }
 
@@ -1234,13 +1254,21 @@ static bool peering_grants_grace(struct osd_peering *p, uint64_t now)
 /* E10: a version would be rolled back although it may have been acknowledged. */
 static bool peering_waits_for_shards(struct osd_peering *p, uint64_t now)
 {
+    uint32_t unsure = 0;
+
     if (!RULE(wait_for_shards))
         return false;
+    for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++)
+        unsure |= (uint32_t)peer->has_unknown << peer_position(peer);
     list_for_each (pos, &p->todo) {
         const struct peer_object *object = container_of(pos, struct peer_object, link);
-        if (object->verdict != OSD_GOES_BACK || !osd_settle_may_be_acked(p->pg, object->shards))
+        if (object->verdict != OSD_GOES_BACK)
             continue;
-        const bool is_settled = __builtin_popcount(object->shards->lacking) >= 2;
+        struct osd_case witnesses = *object->shards;
+        witnesses.lacking &= ~unsure;
+        if (!osd_settle_may_be_acked(p->pg, &witnesses))
+            continue;
+        const bool is_settled = __builtin_popcount(witnesses.lacking) >= 2;
         if (is_settled ? peering_grants_grace(p, now) : peering_await_absent(p, now)) {
             MARK(version_in_doubt_waits_for_more_shards);
             return true;
@@ -1321,6 +1349,8 @@ static const struct peer *peering_alone_ahead(const struct osd_peering *p, uint6
         return NULL;
     *next = 0;
     for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
+        if (peer->chosen && peer != ahead && peer->has_unknown)
+            return NULL;
         if (peer->chosen && peer != ahead && peer->there > *next)
             *next = peer->there;
     }
@@ -1433,6 +1463,21 @@ static bool peering_waits_for_lists(struct osd_peering *p, uint64_t now)
            now - p->lists_ns < PEERING_SLOWER * (p->enough_ns - p->lists_ns);
 }
 
+/* Joiners are filled by the candidate's index, which cannot be repaired before the PG is active. */
+static bool peering_yields_to_intact(struct osd_peering *p)
+{
+    if (p->joiners_count == 0 || osd_pg_unknown(p->pg) == 0)
+        return false;
+    for (const struct peer *peer = p->peers; peer < p->peers + p->peers_count; peer++) {
+        if (peer->chosen && !peer->has_unknown && peer->osd != p->pg->osd->config.id &&
+            !osd_group_has(&p->pg->lapsed_shards, peer->osd)) {
+            osd_pg_switch(p->pg, peer->osd);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void peering_step_asking(struct osd_peering *p, uint64_t now)
 {
     p->is_read_only = false;
@@ -1455,7 +1500,7 @@ static void peering_step_asking(struct osd_peering *p, uint64_t now)
     peering_build(p);
     const bool is_barred = peering_bars_who_lapsed(p, now);
     peering_watch_map(p, is_barred && peering_is_late(p), now);
-    if (is_barred || peering_waits_for_shards(p, now)) {
+    if (is_barred || peering_waits_for_shards(p, now) || peering_yields_to_intact(p)) {
         p->wants_more = peering_lacks_members(p);
         peering_restart(p);
         return;

@@ -1,4 +1,4 @@
-#include "osd/recovery/recovery.h"
+#include "osd/recovery/session.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -6,8 +6,6 @@
 
 #include "meta/level.h"
 #include "osd/ec/shards.h"
-#include "osd/listed.h"
-#include "osd/scrub/move_check.h"
 #include "osd/scrub/scrub.h"
 
 /*
@@ -24,18 +22,10 @@
  *            GROW is proposed. It stays needed until the view tells what became of that
  *
  * An OSD outside S counts for nothing: our state replaces what differs, newer or older.
+ *
+ * window.c takes over the lists if they are long, and inherit.c decides what our index has lost.
  */
 
-enum recovery_state {
-    RECOVERY_VETTING,
-    RECOVERY_THEIRS,
-    RECOVERY_OURS,
-    RECOVERY_BELOW,
-    RECOVERY_COPYING,
-    RECOVERY_JOINING,
-};
-
-enum { RECOVERY_LIST_PER_STEP = 256 };
 enum {
     RECOVERY_RETRY_MS = 500,
     RECOVERY_NO_SPACE_MS = 5000,          /* until a copy that did not fit is tried again */
@@ -43,57 +33,8 @@ enum {
     RECOVERY_ASK_AGAIN_MS = 50,           /* who has just come up has not heard of it yet */
     RECOVERY_TRIES = 10,                  /* then another joiner has its turn, … */
     RECOVERY_GRACE_MS = 4000,             /* … but a shard's holder gets at least this long */
+    RECOVERY_UNREADABLE_TRIES = 400,      /* in one window: longer than stuck.c waits */
     RECOVERY_BURST_NS = 50 * 1000 * 1000, /* longer than a tick, which goes on after a wait */
-};
-
-enum recovery_object_state {
-    RECOVERY_OBJECT_DIFFERS, /* differs, as far as is known */
-    RECOVERY_OBJECT_EQUAL,   /* the same on both sides, until it is written */
-    RECOVERY_OBJECT_RUNNING, /* waits for its lock, or is being copied: what was written before the
-                                lock is part of it */
-    RECOVERY_OBJECT_COPIED,  /* on the member, which every write of it needs from now on */
-};
-
-struct recovery_object {
-    struct osd_by_id by_id;
-    struct list link; /* in todo if it differs, else in others */
-    enum recovery_object_state state;
-    uint64_t theirs;
-    uint32_t bytes; /* its part of bytes_left */
-    bool is_judged; /* by our own list, or by a write */
-};
-
-struct osd_recovery {
-    struct osd_pg *pg;
-    struct list link; /* in osd.recoveries, or .recoveries_leaving */
-    bool given_up, in_flight, failed;
-    bool has_copied; /* so the lists are compared, and even a member of 0.1 keeps I6 */
-    int lapse;       /* not 0: we may have lost something that another one of S has */
-    bool activating; /* R6e: before the PG is active, for peering.c; there is no GROW */
-    enum recovery_state state;
-    uint32_t member, incarnation;
-    uint32_t position; /* that it gets, of a coded PG */
-    uint64_t bound;    /* w */
-    uint64_t above;    /* what it is asked to list: w, or less in BELOW */
-    uint64_t newest;   /* version that it has, of anything */
-    uint64_t there;    /* highest not above w, tombstones too, of an image that is not gone ... */
-    uint64_t there_image; /* ... and whose that is */
-    bool has_later;       /* it has something above w, of an image that is not gone */
-    uint64_t ours;        /* newest version above w that we have, of anything */
-    uint64_t left;
-    uint64_t bytes_left;        /* of objects that the member lacks altogether */
-    uint64_t bytes_there;       /* … and of those that it has listed */
-    uint64_t reserved_ns;       /* when it last reserved them; 0: never */
-    bool lacks_space;           /* that is why it failed */
-    uint32_t copies, weight;    /* under way */
-    uint32_t copies_most;       /* that the member takes at once, as far as we know */
-    struct store_cursor cursor; /* theirs, then ours */
-    struct osd_vet vet;
-    struct rpc_call call;
-    struct hash objects;
-    struct list todo, others;
-    uint8_t body[WIRE_LIST_SIZE];
-    uint8_t answer[OSD_LIST_CHUNK];
 };
 
 static const uint32_t recovery_moves[] = {
@@ -118,30 +59,43 @@ static void recovery_move(struct osd_recovery *r, enum recovery_state next)
     r->state = next;
 }
 
-static void recovery_free(struct osd_recovery *r)
+void recovery_remove(struct osd_recovery *r, struct recovery_object *object)
 {
-    struct list *heads[] = {&r->todo, &r->others};
+    list_remove(&object->link);
+    hash_remove(&r->objects, &object->by_id.link);
+    free(object);
+}
 
-    if (r->in_flight)
-        return;
+void recovery_remove_all(struct osd_recovery *r)
+{
+    struct list *heads[] = {&r->todo, &r->others, &r->window.waiting};
+
     for (size_t i = 0; i < COUNT_OF(heads); i++) {
         for (struct list *l = list_pop(heads[i]); l != NULL; l = list_pop(heads[i]))
-            free(container_of(l, struct recovery_object, link));
+            recovery_remove(r, container_of(l, struct recovery_object, link));
     }
+    r->left = 0;
+}
+
+static void recovery_free(struct osd_recovery *r)
+{
+    if (r->in_flight)
+        return;
+    recovery_remove_all(r);
+    free(r->unknown.ranges.items);
     list_remove(&r->link);
     hash_deinit(&r->objects);
     free(r);
 }
 
-static struct recovery_object *recovery_find(const struct osd_recovery *r,
-                                             const struct store_id *id)
+struct recovery_object *recovery_find(const struct osd_recovery *r, const struct store_id *id)
 {
     struct osd_by_id *entry = osd_by_id_find(&r->objects, id);
 
     return entry != NULL ? container_of(entry, struct recovery_object, by_id) : NULL;
 }
 
-static struct recovery_object *recovery_add(struct osd_recovery *r, const struct store_id *id)
+struct recovery_object *recovery_add(struct osd_recovery *r, const struct store_id *id)
 {
     struct recovery_object *object = mem_zalloc(sizeof(*object));
 
@@ -152,8 +106,8 @@ static struct recovery_object *recovery_add(struct osd_recovery *r, const struct
     return object;
 }
 
-static void recovery_object_move(struct osd_recovery *r, struct recovery_object *object,
-                                 enum recovery_object_state state)
+void recovery_object_move(struct osd_recovery *r, struct recovery_object *object,
+                          enum recovery_object_state state)
 {
     bool was_left = object->state != RECOVERY_OBJECT_EQUAL;
     bool is_left = state == RECOVERY_OBJECT_DIFFERS || state == RECOVERY_OBJECT_RUNNING;
@@ -206,13 +160,18 @@ static bool recovery_wants(const struct osd_pg *pg, uint32_t osd)
              pg->view.set_count > pg->code.k);
 }
 
+static uint64_t recovery_left(const struct osd_recovery *r)
+{
+    return r->left + (r->window.is_on ? r->window.own_count : 0);
+}
+
 /* Until the lists are compared, a newcomer is taken to lack everything. Of one that comes back nothing is known. */
 static uint64_t recovery_left_for(const struct osd_pg *pg, uint32_t osd)
 {
     const struct osd_recovery *r = pg->recovery;
 
     if (r != NULL && r->member == osd && (r->bound != 0 || r->state > RECOVERY_OURS))
-        return r->left;
+        return recovery_left(r);
     if (pg->mine && recovery_wants(pg, osd) && osd_pg_stale_of(pg, osd) == 0)
         return store_count(pg->osd->store, pg->id);
     return 0;
@@ -223,7 +182,7 @@ uint64_t osd_recovery_left(const struct osd_pg *pg)
     uint64_t left = 0;
 
     if (pg->recovery != NULL && !osd_pg_is_target(pg, pg->recovery->member))
-        left = pg->recovery->left;
+        left = recovery_left(pg->recovery);
     for (uint32_t i = 0; i < pg->view.target_count; i++)
         left += recovery_left_for(pg, pg->view.target[i]);
     return left;
@@ -258,7 +217,8 @@ static bool recovery_keeps_equal(const struct osd_recovery *r, const struct reco
                                  bool grows)
 {
     return (object == NULL || object->state == RECOVERY_OBJECT_EQUAL) && !grows &&
-           (r->has_copied || MUTANT(equal_before_a_copy)) && !recovery_is_paused(r->pg);
+           (r->has_copied || MUTANT(equal_before_a_copy)) && !recovery_is_paused(r->pg) &&
+           !r->window.only_deletes;
 }
 
 void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool grows)
@@ -268,7 +228,12 @@ void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool gro
     if (r == NULL || r->state == RECOVERY_JOINING)
         return;
     struct recovery_object *object = recovery_find(r, id);
-    if (recovery_keeps_equal(r, object, grows)) {
+    const enum window_zone zone = window_zone(r, id);
+    MARK_IF(zone == WINDOW_AHEAD, write_is_ahead_of_the_window);
+    if (object == NULL &&
+        (zone == WINDOW_AHEAD || (r->window.is_on && !RULE(writes_behind_window))))
+        return;
+    if (zone == WINDOW_MERGED && recovery_keeps_equal(r, object, grows)) {
         MARK(write_in_recovery_keeps_an_object_equal);
         if (object == NULL)
             recovery_object_move(r, object = recovery_add(r, id), RECOVERY_OBJECT_EQUAL);
@@ -287,6 +252,16 @@ void osd_recovery_written(struct osd_pg *pg, const struct store_id *id, bool gro
     if (object->state == RECOVERY_OBJECT_DIFFERS) { /* next: soon its writes are on the member */
         list_remove(&object->link);
         list_push_front(&r->todo, &object->link);
+    }
+}
+
+/* A shard that waits for room does not list its write yet. */
+void recovery_note_unlisted_writes(struct osd_recovery *r)
+{
+    list_for_each (pos, &r->pg->writes) {
+        const struct osd_write *w = container_of(pos, struct osd_write, link);
+        if (w->stripe != NULL && w->version != 0 && RULE(writes_before_recovery))
+            osd_recovery_written(r->pg, &w->id, true);
     }
 }
 
@@ -310,33 +285,35 @@ static uint64_t recovery_counted(const struct osd_recovery *r, const struct osd_
     return fits ? l->version : UINT64_MAX;
 }
 
-static void recovery_note_theirs(struct osd_recovery *r, const struct store_id *id,
-                                 uint64_t version, uint64_t counted)
+struct recovery_object *recovery_enter_theirs(struct osd_recovery *r, const struct osd_listed *l)
 {
-    struct recovery_object *object = recovery_find(r, id);
+    struct recovery_object *object = recovery_find(r, &l->id);
 
     if (object == NULL)
-        object = recovery_add(r, id);
-    object->theirs = counted;
-    if (version > r->newest)
-        r->newest = version;
-    if (version <= r->bound)
-        recovery_note_there(r, version, id->image);
-    else if (!osd_image_is_gone(r->pg->osd, id->image))
+        object = recovery_add(r, &l->id);
+    object->theirs = recovery_counted(r, l);
+    return object;
+}
+
+static void recovery_note_theirs(struct osd_recovery *r, const struct osd_listed *l)
+{
+    if (!r->window.is_on)
+        recovery_enter_theirs(r, l);
+    r->window.their_count++;
+    if (l->version > r->newest)
+        r->newest = l->version;
+    if (l->version <= r->bound)
+        recovery_note_there(r, l->version, l->id.image);
+    else if (!osd_image_is_gone(r->pg->osd, l->id.image))
         r->has_later = true;
 }
 
-/* What we have written since is known already. */
-static void recovery_note_below(struct osd_recovery *r, const struct store_id *id, uint64_t version)
+static void recovery_begin_copying(struct osd_recovery *r)
 {
-    const struct osd *o = r->pg->osd;
-    struct store_object own;
-
-    if (recovery_find(r, id) != NULL || osd_image_is_gone(o, id->image) ||
-        (store_lookup(o->store, id, &own) && own.version == version))
-        return;
-    MARK(leftover_is_below_the_row);
-    recovery_add(r, id);
+    window_limit(r);
+    if (r->window.is_on)
+        window_begin(r);
+    recovery_move(r, RECOVERY_COPYING);
 }
 
 static bool recovery_take_theirs(struct osd_recovery *r, struct slice answer)
@@ -346,28 +323,38 @@ static bool recovery_take_theirs(struct osd_recovery *r, struct slice answer)
 
     if (!osd_list_chunk_decode(answer, &r->cursor, &chunk))
         return false;
+    if (r->state == RECOVERY_COPYING) {
+        r->window.items = chunk.items;
+        r->cursor.ended = !chunk.has_more;
+        return true;
+    }
     if (chunk.below > r->newest)
         r->newest = chunk.below;
     recovery_note_there(r, chunk.below, chunk.below_image);
     for (size_t at = 0; osd_listed_next(chunk.items, &at, &l);) {
-        if (r->state == RECOVERY_BELOW)
-            recovery_note_below(r, &l.id, recovery_counted(r, &l));
-        else
-            recovery_note_theirs(r, &l.id, l.version, recovery_counted(r, &l));
+        if (r->state == RECOVERY_THEIRS)
+            recovery_note_theirs(r, &l);
+        else if (!r->window.is_on && !osd_image_is_gone(r->pg->osd, l.id.image))
+            recovery_enter_theirs(r, &l);
     }
     if (chunk.has_more)
         return true;
     if (r->state == RECOVERY_BELOW) {
-        recovery_move(r, RECOVERY_COPYING);
+        recovery_begin_copying(r);
     } else {
         recovery_move(r, RECOVERY_OURS);
         r->cursor = osd_pg_cursor(r->pg);
+        r->cursor.wake = &r->pg->task;
     }
     return true;
 }
 
 static bool recovery_take(struct osd_recovery *r, struct slice answer)
 {
+    if (r->call.kind == WIRE_INHERIT) {
+        r->unknown.sent++;
+        return true;
+    }
     return r->state == RECOVERY_VETTING ? osd_vet_take(&r->vet, answer)
                                         : recovery_take_theirs(r, answer);
 }
@@ -390,6 +377,16 @@ static void recovery_on_answer(struct rpc_call *call)
     osd_pg_wake(r->pg);
 }
 
+/* With a complete table, deletions have gone first. A window has yet to look for them. */
+static void recovery_fail_data(struct osd_recovery *r, int error)
+{
+    r->lacks_space = error == -ENOSPC;
+    if (r->lacks_space && r->window.is_on && r->window.their_count + r->bound > 0)
+        r->window.only_deletes = true;
+    else
+        r->failed = true;
+}
+
 static void recovery_on_reserved(struct rpc_call *call)
 {
     struct osd_recovery *r = container_of(call, struct osd_recovery, call);
@@ -403,12 +400,12 @@ static void recovery_on_reserved(struct rpc_call *call)
     if (call->status == 0)
         r->reserved_ns = loop_now(r->pg->osd->loop);
     else if (!list_empty(&r->todo))
-        r->failed = true;
+        recovery_fail_data(r, call->status);
     r->lacks_space = call->status == -ENOSPC;
     osd_pg_wake(r->pg);
 }
 
-static void recovery_ask(struct osd_recovery *r, uint32_t osd, uint16_t kind, struct slice body)
+void recovery_ask(struct osd_recovery *r, uint32_t osd, uint16_t kind, struct slice body)
 {
     struct osd *o = r->pg->osd;
 
@@ -423,17 +420,19 @@ static void recovery_ask(struct osd_recovery *r, uint32_t osd, uint16_t kind, st
         .body = body,
         .deadline_ns = loop_now(o->loop) + 2 * NS_PER_S,
         .body_buf = r->answer,
-        .body_buf_size = sizeof(r->answer),
+        .body_buf_size = kind == WIRE_RESERVE ? 0 : sizeof(r->answer),
         .done = kind == WIRE_RESERVE ? recovery_on_reserved : recovery_on_answer,
     };
     rpc_call_start(o->net, &r->call);
 }
 
-static void recovery_ask_theirs(struct osd_recovery *r)
+void recovery_ask_theirs(struct osd_recovery *r)
 {
     struct osd_list_question q = osd_list_question_at(&r->cursor, r->above);
 
     q.joins = true;
+    if (q.above == 0 && r->bound != 0 && r->pg->osd->map->level >= META_LEVEL_PAGED)
+        q.above = 1; /* 0 promises it all that it lacks */
     if (!q.goes_on) {
         q.number = osd_pg_push_number(r->pg);
         q.stable = r->activating ? 0 : osd_pg_stable(r->pg);
@@ -550,23 +549,6 @@ static void recovery_admit_lapse(struct osd_recovery *r)
         recovery_mend_lapse(r, r->pg->osd->config.id);
 }
 
-/* What only they have is compared too: it may be a leftover of a write that never was. */
-static void recovery_judge_the_rest(struct osd_recovery *r)
-{
-    for (struct list *pos = r->todo.next, *next; pos != &r->todo; pos = next) {
-        struct recovery_object *object = container_of(pos, struct recovery_object, link);
-        struct store_object own = {.version = 0};
-        next = pos->next;
-        if (object->is_judged)
-            continue;
-        object->is_judged = true;
-        if ((store_lookup(r->pg->osd->store, &object->by_id.id, &own) &&
-             own.version == object->theirs) ||
-            MUTANT(leftovers_stay))
-            recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
-    }
-}
-
 /*
  * What it has between our newest version up to w, and w, we have overwritten since; or we never had
  * it. A disk that was put back may bring a leftover back that an earlier recovery had removed, and if
@@ -574,11 +556,14 @@ static void recovery_judge_the_rest(struct osd_recovery *r)
  */
 static void recovery_look_below(struct osd_recovery *r)
 {
-    if (r->bound == 0 || r->there <= r->cursor.there || !RULE(list_below_row)) {
-        recovery_move(r, RECOVERY_COPYING);
+    const bool looks = r->above != 0 && r->there > r->cursor.there && RULE(list_below_row);
+
+    if (looks)
+        r->above = r->cursor.there;
+    if (!looks || r->window.is_on) {
+        recovery_begin_copying(r);
         return;
     }
-    r->above = r->cursor.there;
     r->cursor = (struct store_cursor){.pg = r->pg->id};
     recovery_move(r, RECOVERY_BELOW);
 }
@@ -588,6 +573,8 @@ static void recovery_compare(struct osd_recovery *r)
 {
     const struct osd *o = r->pg->osd;
 
+    if (r->unknown.ranges.newest > r->ours) /* a lost page is no lapse */
+        r->ours = r->unknown.ranges.newest;
     if ((r->there != 0 && osd_image_is_gone(o, r->there_image)) ||
         (r->cursor.there != 0 && osd_image_is_gone(o, r->cursor.there_id.image))) {
         r->failed = true; /* since it was listed: what else there is counts */
@@ -603,7 +590,6 @@ static void recovery_compare(struct osd_recovery *r)
         MARK(member_lacks_what_is_gone);
         recovery_forget_row(r);
     } else {
-        recovery_judge_the_rest(r);
         recovery_look_below(r);
     }
 }
@@ -620,7 +606,7 @@ static void recovery_line_up(struct osd_recovery *r, struct recovery_object *obj
 }
 
 /* Our shard stands for the member's, whose zeros may lie elsewhere. */
-static uint32_t recovery_allocated_bytes(struct osd *o, const struct store_object *own)
+uint32_t recovery_allocated_bytes(struct osd *o, const struct store_object *own)
 {
     uint64_t blocks[STORE_BLOCKS_MAX / 64];
 
@@ -628,6 +614,28 @@ static uint32_t recovery_allocated_bytes(struct osd *o, const struct store_objec
     for (uint32_t i = 0; i < COUNT_OF(blocks); i++)
         blocks[i] = own->present[i] & ~blocks[i];
     return osd_count_blocks(blocks) * STORE_BLOCK;
+}
+
+static void recovery_enter_ours(struct osd_recovery *r, const struct store_object *own,
+                                uint32_t bytes)
+{
+    struct recovery_object *object = recovery_find(r, &own->id);
+
+    if (object == NULL)
+        object = recovery_add(r, &own->id);
+    else if (!object->is_judged && own->version != 0 &&
+             (object->theirs == own->version ||
+              (object->theirs > own->version && MUTANT(leftovers_stay))))
+        recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
+    object->is_judged = true;
+    if (object->state == RECOVERY_OBJECT_DIFFERS)
+        recovery_line_up(r, object, own->deleted);
+    if (object->theirs != 0) {
+        r->bytes_there += bytes;
+    } else if (object->bytes == 0) {
+        object->bytes = bytes;
+        r->bytes_left += object->bytes;
+    }
 }
 
 static void recovery_list_ours(struct osd_recovery *r)
@@ -643,27 +651,16 @@ static void recovery_list_ours(struct osd_recovery *r)
         }
         if (own.version > r->ours)
             r->ours = own.version;
-        struct recovery_object *object = recovery_find(r, &own.id);
-        if (object == NULL)
-            object = recovery_add(r, &own.id);
-        else if (!object->is_judged && own.version != 0 &&
-                 (object->theirs == own.version ||
-                  (object->theirs > own.version && MUTANT(leftovers_stay))))
-            recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
-        object->is_judged = true;
-        if (object->state == RECOVERY_OBJECT_DIFFERS)
-            recovery_line_up(r, object, own.deleted);
-        if (object->theirs != 0) {
-            r->bytes_there += recovery_allocated_bytes(o, &own);
-        } else if (object->bytes == 0) {
-            object->bytes = recovery_allocated_bytes(o, &own);
-            r->bytes_left += object->bytes;
-        }
+        const uint32_t bytes = recovery_allocated_bytes(o, &own);
+        r->window.own_count++;
+        r->window.own_bytes += bytes;
+        if (!r->window.is_on)
+            recovery_enter_ours(r, &own, bytes);
     }
-    if (r->state == RECOVERY_OURS && !r->cursor.ended)
-        osd_pg_walk_on(r->pg);
-    else
+    if (r->state != RECOVERY_OURS || r->cursor.ended)
         osd_pg_wake(r->pg);
+    else if (!r->cursor.is_waiting)
+        osd_pg_walk_on(r->pg);
 }
 
 /* ---- Copies ---- */
@@ -703,6 +700,23 @@ static void recovery_wake_others(const struct osd_recovery *r)
         osd_pg_wake(container_of(pos, struct osd_recovery, link)->pg);
 }
 
+/* To begin again would cost a large PG more time than stuck.c remembers a failure. */
+static void recovery_copy_failed(struct osd_recovery *r, struct recovery_object *object, int error)
+{
+    struct recovery_window *w = &r->window;
+
+    recovery_object_move(r, object, RECOVERY_OBJECT_DIFFERS);
+    if (w->is_on && osd_is_unreadable(error) && w->retries < RECOVERY_UNREADABLE_TRIES) {
+        const uint64_t now = loop_now(r->pg->osd->loop);
+        w->retries += now >= w->retry_ns;
+        w->retry_ns = now + RECOVERY_RETRY_MS * NS_PER_MS;
+        list_remove(&object->link);
+        list_push_front(&r->todo, &object->link);
+    } else {
+        recovery_fail_data(r, error);
+    }
+}
+
 static void recovery_on_copy(struct osd_copy *c)
 {
     struct osd_recovery *r = c->owner;
@@ -718,12 +732,12 @@ static void recovery_on_copy(struct osd_copy *c)
         r->pg->osd->counters.recovered_objects_total++;
         r->copies_most++;
         r->has_copied = true;
-        r->bytes_left -= object->bytes;
+        r->bytes_left -= object->bytes < r->bytes_left ? object->bytes : r->bytes_left;
     } else if (c->result == -EBUSY) {
         recovery_copy_again(r, object);
     } else {
-        r->lacks_space = c->result == -ENOSPC;
-        r->failed = true;
+        recovery_copy_failed(r, object, c->result);
+        r->failed = r->failed || c->st.blocks == 0;
     }
     osd_stuck_note(r->pg, &object->by_id.id, c->result);
     if (osd_is_unreadable(c->result))
@@ -831,6 +845,48 @@ static bool recovery_reserve(struct osd_recovery *r)
     return age_ns < OSD_RESERVATION_S * NS_PER_S / 2;
 }
 
+/* What only they have listed is compared now: it may be a leftover of a write that never was. */
+static bool recovery_needs_copy(struct osd_recovery *r, struct recovery_object *object)
+{
+    struct store *store = r->pg->osd->store;
+    struct store_object own = {.version = 0};
+
+    if (store_is_unknown(store, &object->by_id.id)) {
+        r->failed = r->failed || !inherit_admits(r, object);
+        return false;
+    }
+    const bool is_here = store_lookup(store, &object->by_id.id, &own);
+    if (!object->is_judged &&
+        ((is_here && own.version == object->theirs) || MUTANT(leftovers_stay)))
+        return false;
+    MARK_IF(!object->is_judged && object->theirs != 0 && object->theirs <= r->bound,
+            leftover_is_below_the_row);
+    object->is_judged = true;
+    return !r->window.only_deletes || osd_count_blocks(own.present) == 0;
+}
+
+/* The next one to copy, which is pinned. NULL: none for now. */
+static struct recovery_object *recovery_next(struct osd_recovery *r)
+{
+    struct osd_pg *pg = r->pg;
+
+    for (uint32_t i = 0; i < RECOVERY_LIST_PER_STEP; i++) {
+        if (list_empty(&r->todo) || r->failed || loop_now(pg->osd->loop) < r->window.retry_ns) {
+            osd_unpin(&r->pin);
+            return NULL;
+        }
+        struct recovery_object *object = container_of(r->todo.next, struct recovery_object, link);
+        if (!osd_pin_is_loaded(
+                osd_pin(pg->osd, &r->pin, &object->by_id.id, OSD_PIN_BACKGROUND, &pg->task)))
+            return NULL;
+        if (recovery_needs_copy(r, object))
+            return object;
+        recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
+    }
+    osd_pg_walk_on(pg);
+    return NULL;
+}
+
 static void recovery_copy_some(struct osd_recovery *r)
 {
     enum osd_copy_kind kind = recovery_is_of_small(r->pg) ? OSD_COPY_RECOVERY : OSD_COPY_OWN;
@@ -838,8 +894,7 @@ static void recovery_copy_some(struct osd_recovery *r)
 
     if (most > r->copies_most)
         most = r->copies_most;
-    while (!list_empty(&r->todo) && r->copies < most) {
-        struct recovery_object *object = container_of(r->todo.next, struct recovery_object, link);
+    for (struct recovery_object *object; r->copies < most && (object = recovery_next(r)) != NULL;) {
         uint32_t bytes, weight = recovery_weight(r->pg, &object->by_id.id, &bytes);
         if (bytes > 0 && !recovery_reserve(r)) /* deletions go first, and may make the space */
             return;
@@ -934,7 +989,8 @@ static void recovery_note_failure(const struct osd_recovery *r)
     const bool may_lose_position = map_pg_position(&pg->view, r->member) < pg->code.n;
     const bool has_grace =
         may_lose_position && now < pg->failing_ns + RECOVERY_GRACE_MS * NS_PER_MS;
-    if (r->lacks_space || (pg->recoveries_failed >= RECOVERY_TRIES && !has_grace)) {
+    if (r->lacks_space || r->unknown.is_blocked ||
+        (pg->recoveries_failed >= RECOVERY_TRIES && !has_grace)) {
         pg->passed_over |= target_bit(pg, r->member);
         pg->recoveries_failed = 0;
     }
@@ -958,8 +1014,8 @@ static void recovery_give_up(struct osd_recovery *r)
     MARK(recovery_is_given_up);
     recovery_note_failure(r);
     uint64_t pause_ms = r->state == RECOVERY_THEIRS ? RECOVERY_ASK_AGAIN_MS : RECOVERY_RETRY_MS;
-    if (r->lacks_space && recovery_priority(r) != WIRE_RESERVE_BLOCKED)
-        pause_ms = RECOVERY_NO_SPACE_MS;
+    if (r->unknown.is_blocked || (r->lacks_space && recovery_priority(r) != WIRE_RESERVE_BLOCKED))
+        pause_ms = RECOVERY_NO_SPACE_MS + r->window.first_pass_ns / NS_PER_MS;
     pg->recovery_retry_ns = loop_now(pg->osd->loop) + pause_ms * NS_PER_MS;
     osd_recovery_stop(pg);
     osd_pg_wake_writes(pg);
@@ -1035,16 +1091,32 @@ static void recovery_start(struct osd_pg *pg, uint32_t member, uint32_t position
     list_init(&r->todo);
     list_init(&r->others);
     hash_init(&r->objects, 64);
-    list_for_each (pos, &pg->writes) { /* a shard that waits for room does not list it yet */
-        const struct osd_write *w = container_of(pos, struct osd_write, link);
-        if (w->stripe != NULL && w->version != 0 && RULE(writes_before_recovery))
-            osd_recovery_written(pg, &w->id, true);
-    }
+    list_init(&r->window.waiting);
+    r->begun_ns = loop_now(pg->osd->loop);
+    inherit_begin(r);
+    recovery_note_unlisted_writes(r);
+}
+
+static bool recovery_step_copying(struct osd_recovery *r)
+{
+    recovery_copy_some(r);
+    if (r->failed || !window_step(r) || r->copies > 0 || !list_empty(&r->todo))
+        return false;
+    if (r->window.only_deletes)
+        r->failed = r->lacks_space = true;
+    return !r->failed && inherit_step(r);
 }
 
 /* True when the member has everything and nothing is under way. */
 static bool recovery_advance(struct osd_recovery *r)
 {
+    if (r->state != RECOVERY_JOINING && osd_pg_unknown(r->pg) != r->unknown.ranges.serial &&
+        RULE(end_at_new_damage)) {
+        MARK(unknown_ranges_change_in_a_recovery);
+        r->failed = true;
+        return false;
+    }
+    window_limit(r);
     switch (r->state) {
     case RECOVERY_VETTING:
         if (!r->in_flight)
@@ -1061,8 +1133,7 @@ static bool recovery_advance(struct osd_recovery *r)
     case RECOVERY_COPYING:
         if (r->activating && MUTANT(joiner_gets_nothing))
             return true;
-        recovery_copy_some(r);
-        return r->copies == 0 && list_empty(&r->todo);
+        return recovery_step_copying(r);
     case RECOVERY_JOINING:
         return true;
     }
@@ -1097,6 +1168,8 @@ static void recovery_start_next(struct osd_pg *pg)
     uint32_t member = osd_recovery_candidate(pg);
 
     if (member == 0 || recovery_is_paused(pg) || loop_now(o->loop) < pg->recovery_retry_ns)
+        return;
+    if (osd_pg_unknown(pg) != 0 && pg->unknown.failures == 0) /* its repair is usually quick */
         return;
     if (joiner_rank(pg, member) == JOINER_PASSED_OVER) { /* all were, so a new round begins */
         pg->passed_over = 0;
@@ -1163,6 +1236,8 @@ void osd_recovery_stop(struct osd_pg *pg)
     *(r->activating ? &pg->osd->joinings : &pg->osd->sessions) -= 1;
     pg->osd->recovery_copies -= r->weight; /* nobody hears of them any more */
     r->given_up = true;
+    osd_unpin(&r->pin);
+    osd_unpin(&r->vet.pin);
     osd_copies_reset(pg, false);
     list_remove(&r->link);
     list_push(&pg->osd->recoveries_leaving, &r->link);

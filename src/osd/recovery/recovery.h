@@ -4,6 +4,7 @@
 #define OSD_RECOVERY_RECOVERY_H
 
 #include "osd/pg.h"
+#include "osd/pin.h"
 
 /* ---- An object's whole state, on its way ---- */
 
@@ -21,7 +22,7 @@ struct osd_state {
 };
 
 enum osd_copy_state {
-    OSD_COPY_LOCKING,   /* its turn at the object (recovery) */
+    OSD_COPY_LOCKING,   /* its pin, and its turn at the object (recovery) */
     OSD_COPY_FETCHING,  /* the state from another OSD */
     OSD_COPY_READING,   /* the blocks from the own store */
     OSD_COPY_SALVAGING, /* … or one by one, from whoever has them */
@@ -51,6 +52,7 @@ struct osd_copy {
     struct osd_pg *pg;
     struct task task;
     struct osd_use use;
+    struct osd_pin pin;
     struct list link; /* in pg.copies */
     enum osd_copy_state state;
     enum osd_copy_kind kind;
@@ -60,6 +62,7 @@ struct osd_copy {
     bool repair;   /* the own store cannot read it (repair.c) */
     bool mend;     /* copies differ (compare.c) */
     bool scrubbed; /* … as scrub found out */
+    bool restores; /* … or the object is unknown here (restore.c) */
     bool refused;
     bool is_of_records; /* activation: all have its version, so no blocks go with it */
     bool is_fetching;
@@ -69,7 +72,7 @@ struct osd_copy {
     uint8_t row_tries; /* … and how often the row that it is at could not be */
     uint32_t from;     /* OSD to fetch from; 0: the own store has it */
     uint32_t how;      /* WIRE_PUSH_* */
-    uint64_t expect;   /* … MEND: digest of what it replaces */
+    uint64_t expect;   /* … MEND: digest of what it replaces; to restore: store_unknown() */
     uint32_t epoch;    /* it was started in */
     uint32_t weight;   /* recovery: its part of osd.recovery_copies */
     uint64_t begun_ns; /* … and since when */

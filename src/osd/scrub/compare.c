@@ -148,7 +148,7 @@ static uint64_t settled_digest(struct osd_pg *pg, const struct store_id *id, uin
 {
     struct osd *o = pg->osd;
     uint64_t digest = osd_digest(pg, id, version);
-    uint64_t stable = osd_pg_acting(pg) ? osd_pg_stable(pg) : osd_pg_known(pg);
+    uint64_t stable = osd_pg_settled(pg);
 
     if (osd_image_is_gone(o, id->image) || osd_object_is_written(o, id) || *version > stable)
         return STORE_DIGEST_BUSY;
@@ -232,8 +232,9 @@ void osd_told_fill(struct osd_told *t, struct osd_pg *pg, struct store_cursor *c
 {
     struct store_object object;
 
-    t->count = 0;
-    for (uint32_t i = 0; i < WIRE_COMPARE_MAX; i++) {
+    if (!cursor->is_waiting)
+        t->count = 0;
+    for (uint32_t i = t->count; i < WIRE_COMPARE_MAX; i++) {
         if (store_list(pg->osd->store, pg->id, 0, cursor, &object, 1) == 0)
             break;
         uint64_t version, digest = settled_digest(pg, &object.id, &version);
@@ -243,6 +244,8 @@ void osd_told_fill(struct osd_told *t, struct osd_pg *pg, struct store_cursor *c
                  version, digest);
         t->ids[t->count++] = object.id;
     }
+    if (cursor->is_waiting)
+        return;
     pg->osd->counters.compared_objects_total += t->count;
     put_u32(t->body, t->count);
     put_u32(t->body + 4, 0);
@@ -283,10 +286,11 @@ static void compare_next_pg(struct osd_compare *c)
     if (link == &o->pgs_list) {
         o->counters.compare_rounds_total++;
         c->at = 0;
+        c->cursor.is_waiting = false;
         return;
     }
     c->at = container_of(link, const struct osd_pg, link)->id;
-    c->cursor = (struct store_cursor){.pg = c->at};
+    c->cursor = (struct store_cursor){.pg = c->at, .wake = &o->task};
 }
 
 /* A node that never runs for a whole period gets round all the same, in time. */
@@ -320,16 +324,17 @@ static uint64_t compare_pause_ns(const struct osd_compare *c)
 
 static void telling_step(struct osd_compare *c, uint64_t now)
 {
-    if (c->telling.waits > 0 || now < c->next_ns)
+    if (c->telling.waits > 0 || (now < c->next_ns && !c->cursor.is_waiting))
         return;
-    c->next_ns = now + compare_pause_ns(c);
+    if (!c->cursor.is_waiting)
+        c->next_ns = now + compare_pause_ns(c);
     struct osd_pg *pg = c->at != 0 ? osd_pg_find(c->osd, c->at) : NULL;
     if (pg == NULL || c->cursor.ended || !pg_takes_part(pg)) {
         compare_next_pg(c);
         return;
     }
     osd_told_fill(&c->telling.told, pg, &c->cursor);
-    if (c->telling.told.count > 0)
+    if (c->telling.told.count > 0 && !c->cursor.is_waiting)
         telling_send(c, pg);
 }
 

@@ -49,12 +49,13 @@ static bool vet_lacks(struct osd_pg *pg, const struct osd_listed *theirs)
     struct store_object own;
 
     if (theirs->is_deleted || theirs->version == 0 || theirs->version > osd_pg_stable(pg) ||
-        osd_image_is_gone(pg->osd, theirs->id.image))
+        osd_image_is_gone(pg->osd, theirs->id.image) ||
+        store_is_unknown(pg->osd->store, &theirs->id))
         return false;
     return !store_lookup(pg->osd->store, &theirs->id, &own);
 }
 
-/* What the last answer has shown. False: compare.c has no room for all of it yet. */
+/* What the last answer has shown. False: a page is being read, or compare.c has no room for all of it yet. */
 static bool vet_hand_over(struct osd_vet *v, struct osd_pg *pg)
 {
     struct osd_listed theirs;
@@ -64,10 +65,16 @@ static bool vet_hand_over(struct osd_vet *v, struct osd_pg *pg)
             return false;
     }
     for (size_t size = 0; osd_listed_next(v->list, &size, &theirs); size = 0) {
+        if (!osd_pin_is_loaded(
+                osd_pin(pg->osd, &v->pin, &theirs.id, OSD_PIN_BACKGROUND, &pg->task))) {
+            osd_vet_pause(v);
+            return false;
+        }
         if (vet_lacks(pg, &theirs) && !osd_compare_suspect(pg, &theirs.id))
             return false;
-        v->list = (struct slice){(const uint8_t *)v->list.base + size, v->list.len - size};
+        osd_listed_skip(&v->list, size);
     }
+    osd_unpin(&v->pin);
     return true;
 }
 
@@ -83,8 +90,13 @@ static struct osd_vet_question vet_ask_for_list(struct osd_vet *v)
 static enum osd_vet_next vet_tell(struct osd_vet *v, struct osd_pg *pg,
                                   struct osd_vet_question *out)
 {
+    v->cursor.wake = &pg->task;
     if (!v->has_question)
         osd_told_fill(&v->told, pg, &v->cursor);
+    if (v->cursor.is_waiting) {
+        osd_vet_pause(v);
+        return OSD_VET_WAIT;
+    }
     v->has_question = v->told.count > 0;
     if (!v->has_question) {
         osd_pg_walk_on(pg);

@@ -23,7 +23,8 @@ struct osd_vet {
     uint64_t differs;  /* of `told`, and not yet handed to compare.c */
     struct slice list; /* the same of their last chunk */
     uint64_t waited_ns, waits_since_ns;
-    uint64_t mended; /* by this OSD, at the last step */
+    uint64_t mended;    /* by this OSD, at the last step */
+    struct osd_pin pin; /* of the first object in `list`; the owner releases it */
     uint8_t body[WIRE_LIST_SIZE];
 };
 

@@ -56,11 +56,19 @@ static uint32_t bad_tries_enough(const struct osd_pg *pg)
     return pg->code.k != 0 ? REPAIR_SHARD_ROUNDS : REPAIR_ROUNDS * repair_others(pg);
 }
 
-static uint64_t bad_version(const struct osd_pg *pg, const struct store_id *id)
+/* Without waiting for a page. */
+static bool can_look_up(const struct osd *o, const struct store_id *id)
+{
+    return osd_pin_is_loaded(store_peek(o->store, id)) && !store_is_unknown(o->store, id);
+}
+
+static uint64_t bad_version(const struct osd_pg *pg, const struct osd_bad *b)
 {
     struct store_object own;
 
-    return store_lookup(pg->osd->store, id, &own) ? own.version : 0;
+    if (!can_look_up(pg->osd, &b->id))
+        return b->version;
+    return store_lookup(pg->osd->store, &b->id, &own) ? own.version : 0;
 }
 
 static bool bad_is_old(const struct osd_pg *pg, const struct osd_bad *b)
@@ -74,7 +82,7 @@ static struct osd_bad *bad_find(struct osd_pg *pg, const struct store_id *id)
     for (struct osd_bad *b = pg->bad; b < pg->bad + OSD_BAD_MAX; b++) {
         if (b->tries == 0 || !osd_same_id(&b->id, id))
             continue;
-        if (!bad_is_old(pg, b) || (pg->code.k == 0 && b->version == bad_version(pg, id)))
+        if (!bad_is_old(pg, b) || (pg->code.k == 0 && b->version == bad_version(pg, b)))
             return b;
         b->tries = 0;
     }
@@ -111,7 +119,7 @@ static void bad_note(struct osd_pg *pg, const struct store_id *id, int result)
         return;
     b->tries++;
     b->tried_ns = loop_now(pg->osd->loop);
-    b->version = bad_version(pg, id);
+    b->version = bad_version(pg, b);
 }
 
 /* All shards were asked in vain. Requests that come together are one try. */
@@ -143,6 +151,19 @@ static void rotten_forget(struct osd *o, const struct store_id *id)
         *r = o->rotten[--o->rotten_count];
 }
 
+/* May there be anything left to mend? If the object is not in memory, a repair finds out. */
+static bool rotten_is_here(struct osd *o, const struct osd_rotten *r)
+{
+    const struct osd_pg *pg = osd_pg_find(o, r->pg);
+    struct store_object own;
+
+    if (pg == NULL || pg->foreign || osd_image_is_gone(o, r->id.image))
+        return false;
+    if (store_peek(o->store, &r->id) == -EAGAIN)
+        return true;
+    return can_look_up(o, &r->id) && store_lookup(o->store, &r->id, &own) && !own.deleted;
+}
+
 /* What finds no room comes again with the next round of scrub. */
 void osd_repair_note(struct osd *o, const struct store_id *id, uint64_t pg)
 {
@@ -165,6 +186,8 @@ static void repair_on_done(struct osd_copy *c)
 
     if (rotten != NULL)
         rotten->is_overtaken = c->result == -EAGAIN;
+    if (rotten != NULL && !rotten_is_here(o, rotten))
+        rotten_forget(o, &c->st.id);
     loop_wake(o->loop, &o->task); /* to release a hold */
     /* The one that was asked first has failed, and a bad sector may take another longer than we wait. */
     bad_note(c->pg, &c->st.id, c->result == -ETIMEDOUT && c->from == 0 ? -EBADMSG : c->result);
@@ -237,7 +260,7 @@ static uint32_t repair_source(struct osd_pg *pg)
 
 /* A node that is restarted is back in seconds. To wait for that is better than an error, which ends a
  * guest's file system. */
-static bool repair_awaits_return(const struct osd_pg *pg)
+bool osd_repair_awaits_return(const struct osd_pg *pg)
 {
     const uint64_t since = pg->unreadable_ns > pg->shrunk_ns ? pg->unreadable_ns : pg->shrunk_ns;
     const uint64_t away_s = (loop_now(pg->osd->loop) - since) / NS_PER_S;
@@ -258,7 +281,7 @@ static int repair_hope(struct osd_pg *pg, const struct store_id *id)
     if (st.failed) /* not the object, but the whole device: another primary will have it, or we when
                       the device is back */
         return -EAGAIN;
-    if (repair_awaits_return(pg))
+    if (osd_repair_awaits_return(pg))
         return -EAGAIN;
     if (repair_others(pg) == 0)
         return -ENODATA;
@@ -300,12 +323,19 @@ static bool repair_begin(struct osd_pg *pg, const struct store_id *id, bool scru
     return true;
 }
 
-int osd_repair_start(struct osd_pg *pg, const struct store_id *id)
+void osd_repair_needs_joiner(struct osd_pg *pg)
 {
     if (pg->osd->recovery_is_paused && pg->unreadable_ns <= pg->shrunk_ns) {
         pg->unreadable_ns = loop_now(pg->osd->loop);
         osd_pg_wake(pg);
     }
+}
+
+int osd_repair_start(struct osd_pg *pg, const struct store_id *id)
+{
+    if (store_peek(pg->osd->store, id) == -EBADMSG && store_is_unknown(pg->osd->store, id))
+        return osd_pg_meets_unknown(pg, id);
+    osd_repair_needs_joiner(pg);
     if (pg->code.k != 0)
         bad_note_shards(pg, id);
     const int hope = repair_hope(pg, id);
@@ -315,16 +345,6 @@ int osd_repair_start(struct osd_pg *pg, const struct store_id *id)
     if (pg->code.k == 0)
         repair_begin(pg, id, false); /* who reads it again asks again */
     return hope;
-}
-
-/* Is there anything left to mend? */
-static bool rotten_is_here(struct osd *o, const struct osd_rotten *r)
-{
-    const struct osd_pg *pg = osd_pg_find(o, r->pg);
-    struct store_object own;
-
-    return pg != NULL && !pg->foreign && !osd_image_is_gone(o, r->id.image) &&
-           store_lookup(o->store, &r->id, &own) && !own.deleted;
 }
 
 /* A member of S, and nothing newer was promised; as primary, an active one. */

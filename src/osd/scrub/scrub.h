@@ -4,6 +4,7 @@
 #define OSD_SCRUB_SCRUB_H
 
 #include "osd/pg.h"
+#include "osd/pin.h"
 
 struct osd_copy;
 
@@ -21,7 +22,40 @@ void osd_repair_retry(struct osd_pg *pg, const struct store_id *id);       /* of
 bool osd_repair_is_under_way(const struct osd_pg *pg, const struct store_id *id);
 /* A repair has its lock, but must wait until our shard's last write is committed. */
 bool osd_repair_awaits_commit(const struct osd_copy *c);
-void osd_repairs_tick(struct osd_pg *pg); /* wakes those */
+void osd_repairs_tick(struct osd_pg *pg);               /* wakes those */
+bool osd_repair_awaits_return(const struct osd_pg *pg); /* of a member that has just left */
+void osd_repair_needs_joiner(struct osd_pg *pg);        /* so recovery runs even if it is paused */
+
+/* ---- unknown.c ---- */
+
+struct osd_ranges {
+    struct store_range *items; /* the caller frees them */
+    uint64_t serial, newest;   /* the highest of each */
+    uint32_t count;
+};
+
+uint64_t osd_pg_unknown(const struct osd_pg *pg); /* store_unknown() */
+struct osd_ranges osd_ranges_get(const struct osd_pg *pg);
+bool osd_ranges_overlap(const struct osd_ranges *r, const struct store_range *other);
+/* The answer to whoever needs an unknown object. -EAGAIN: it may be restored; -ENODATA: it is lost. */
+int osd_pg_meets_unknown(struct osd_pg *pg, const struct store_id *id);
+bool osd_unknown_is_lost(const struct osd_pg *pg);     /* no member can repair it */
+bool osd_unknown_is_accepted(const struct osd_pg *pg); /* by an operator */
+/* These two do nothing while the PG's ranges are being changed. */
+void osd_unknown_resolve(struct osd_pg *pg, uint64_t serial);
+void osd_unknown_discard(struct osd_pg *pg); /* nobody relies on our replica */
+void osd_pg_dropped(struct osd_pg *pg);      /* it has moved away, and its objects are purged */
+void osd_inherit_handle(struct osd_pg *pg, struct rpc_request *req);
+
+/* ---- restore.c ---- */
+
+void osd_restore_open(struct osd *o);
+void osd_restore_close(struct osd *o); /* after the store */
+void osd_restore_step(struct osd *o, uint64_t now);
+void osd_restore_wake(struct osd *o);
+bool osd_restore_is_quiet(const struct osd *o);
+/* Whether a pass that began in this epoch, and with this store_unknown(), may go on. */
+bool osd_restore_holds(const struct osd_pg *pg, uint32_t epoch, uint64_t serial);
 
 /* ---- hold.c ---- */
 
@@ -50,7 +84,8 @@ struct osd_told {
     uint8_t body[WIRE_COMPARE_HEAD + WIRE_COMPARE_ITEM * WIRE_COMPARE_MAX];
 };
 
-/* With the next ones that are not being changed. There may be none although the cursor has not ended. */
+/* With the next ones that are not being changed. There may be none although the cursor has not ended.
+ * If the cursor is waiting, the next call continues. */
 void osd_told_fill(struct osd_told *t, struct osd_pg *pg, struct store_cursor *cursor);
 struct slice osd_told_body(const struct osd_told *t);
 
@@ -65,12 +100,5 @@ bool osd_compare_is_quiet(const struct osd *o); /* it waits for nobody */
 /* For the operator, who alone can mend it. */
 void osd_compare_tell_undecided(struct osd *o, const struct store_id *id);
 void osd_compare_handle(struct osd *o, struct osd_pg *pg, struct rpc_request *req);
-
-/* ---- Unknown objects (T12) ---- */
-
-/* A client needs one. -EAGAIN: another member may have it; -ENODATA: it is lost. */
-int osd_pg_meets_unknown(struct osd_pg *pg, const struct store_id *id);
-/* A purge has been through this foreign PG. */
-void osd_pg_dropped(struct osd_pg *pg);
 
 #endif /* OSD_SCRUB_SCRUB_H */

@@ -17,9 +17,12 @@ static struct mock_pages {
     struct task *wakes[64]; /* of scans that wait */
     struct store_id listed; /* last: it counts as pinned */
     uint64_t unknown;       /* the serial number of a range that has all objects; 0: none */
+    uint64_t unknown_newest;
+    struct store_resolve *change; /* under way */
+    uint64_t stable_wanted, stable_logged;
     uint64_t budget;
     uint32_t wakes_count, loads;
-    bool is_cold, is_held, scan_is_loaded, has_migrated;
+    bool is_cold, is_held, scan_is_loaded, has_migrated, logs_stable;
 } pages;
 
 static inline void pages_load_pin(struct store_pin *pin)
@@ -37,6 +40,12 @@ static inline void pages_load(struct task *task)
         return;
     while (!list_empty(&pages.loading))
         pages_load_pin(container_of(pages.loading.next, struct store_pin, link));
+    struct store_resolve *change = pages.change;
+    pages.change = NULL;
+    if (change != NULL) {
+        pages.unknown = change->serial != 0 ? 0 : pages.unknown + 1;
+        change->done(change);
+    }
     pages.scan_is_loaded = true;
     while (pages.wakes_count > 0)
         loop_wake(pages.loop, pages.wakes[--pages.wakes_count]);
@@ -132,6 +141,52 @@ uint64_t store_unknown(struct store *s, uint64_t pg)
 {
     (void)s, (void)pg;
     return pages.unknown;
+}
+
+uint32_t store_unknown_ranges(struct store *s, uint64_t pg, struct store_range *out,
+                              uint32_t out_max)
+{
+    (void)s, (void)pg;
+    if (out_max > 0)
+        *out = (struct store_range){.end = {{UINT8_MAX}}, .newest = pages.unknown_newest};
+    return pages.unknown != 0;
+}
+
+void store_resolve_start(struct store *s, struct store_resolve *r)
+{
+    (void)s;
+    pages.change = r;
+    loop_wake(pages.loop, &pages.task);
+}
+
+void store_inherit_start(struct store *s, struct store_resolve *r)
+{
+    store_resolve_start(s, r);
+}
+
+bool store_key_of(struct store *s, uint64_t pg, const struct store_id *id, struct store_key *out)
+{
+    (void)s, (void)pg;
+    *out = (struct store_key){{1, (uint8_t)id->image, (uint8_t)id->object}};
+    return true;
+}
+
+void store_set_stable(struct store *s, uint64_t history, uint64_t pg, uint64_t version)
+{
+    (void)s, (void)history, (void)pg;
+    pages.stable_wanted = version;
+}
+
+uint64_t store_stable(struct store *s, uint64_t history, uint64_t pg)
+{
+    (void)s, (void)history, (void)pg;
+    return pages.stable_logged;
+}
+
+uint64_t net_history(const struct net *n)
+{
+    (void)n;
+    return 0;
 }
 
 void store_set_pool(struct store *s, uint32_t pool, uint32_t turn, uint32_t pg_count,

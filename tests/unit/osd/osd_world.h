@@ -409,6 +409,7 @@ void store_status(struct store *s, struct store_status *out)
     (void)s;
     *out = (struct store_status){.failed = world->store_failed,
                                  .is_moving = world->store_moves,
+                                 .is_paged = pages.logs_stable,
                                  .memory_bytes = pages.budget,
                                  .data_bytes = 1ull << 30,
                                  .free_bytes = 1ull << 30,

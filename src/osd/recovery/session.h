@@ -1,0 +1,126 @@
+/* One recovery of one joiner: what recovery.c shares with window.c and inherit.c. */
+
+#ifndef OSD_RECOVERY_SESSION_H
+#define OSD_RECOVERY_SESSION_H
+
+#include "osd/listed.h"
+#include "osd/recovery/recovery.h"
+#include "osd/scrub/move_check.h"
+
+enum recovery_state {
+    RECOVERY_VETTING,
+    RECOVERY_THEIRS,
+    RECOVERY_OURS,
+    RECOVERY_BELOW,
+    RECOVERY_COPYING,
+    RECOVERY_JOINING,
+};
+
+enum { RECOVERY_LIST_PER_STEP = 256 };
+
+enum recovery_object_state {
+    RECOVERY_OBJECT_DIFFERS, /* differs, as far as is known */
+    RECOVERY_OBJECT_EQUAL,   /* the same on both sides, until it is written */
+    RECOVERY_OBJECT_RUNNING, /* waits for its lock, or is being copied: what was written before the
+                                lock is part of it */
+    RECOVERY_OBJECT_COPIED,  /* on the member, which every write of it needs from now on */
+};
+
+struct recovery_object {
+    struct osd_by_id by_id;
+    struct list link; /* in todo if it differs, else in others */
+    enum recovery_object_state state;
+    uint64_t theirs, ours; /* as listed; ours only in a window */
+    uint32_t bytes;        /* its part of bytes_left */
+    bool is_judged;        /* by our own list, or by a write */
+};
+
+struct recovery_window {
+    bool is_on;
+    bool only_deletes; /* the joiner is full, and may get space from later deletions */
+    uint32_t retries;  /* of unreadable objects */
+    uint64_t retry_ns;
+    uint64_t own_count, own_bytes, their_count; /* of the first pass; the second counts ours down */
+    uint64_t first_pass_ns;
+    struct store_key merged, listed;
+    struct store_cursor own;
+    struct slice items;  /* the rest of the joiner's last chunk */
+    struct list waiting; /* our objects after `merged` */
+};
+
+/* Our unknown ranges. The session ends if they change. */
+struct recovery_unknown {
+    struct osd_ranges ranges;
+    uint32_t sent;
+    bool is_older; /* than the joiner's stale row */
+    bool is_accepted, is_blocked;
+};
+
+struct osd_recovery {
+    struct osd_pg *pg;
+    struct list link; /* in osd.recoveries, or .recoveries_leaving */
+    bool given_up, in_flight, failed;
+    bool has_copied; /* so the lists are compared, and even a member of 0.1 keeps I6 */
+    int lapse;       /* not 0: we may have lost something that another one of S has */
+    bool activating; /* R6e: before the PG is active, for peering.c; there is no GROW */
+    enum recovery_state state;
+    uint32_t member, incarnation;
+    uint32_t position; /* that it gets, of a coded PG */
+    uint64_t bound;    /* w */
+    uint64_t above;    /* what it is asked to list: w, or less in BELOW */
+    uint64_t newest;   /* version that it has, of anything */
+    uint64_t there;    /* highest not above w, tombstones too, of an image that is not gone ... */
+    uint64_t there_image; /* ... and whose that is */
+    bool has_later;       /* it has something above w, of an image that is not gone */
+    uint64_t ours;        /* newest version above w that we have, of anything */
+    uint64_t left;
+    uint64_t bytes_left;        /* of objects that the member lacks altogether */
+    uint64_t bytes_there;       /* … and of those that it has listed */
+    uint64_t reserved_ns;       /* when it last reserved them; 0: never */
+    bool lacks_space;           /* that is why it failed */
+    uint32_t copies, weight;    /* under way */
+    uint32_t copies_most;       /* that the member takes at once, as far as we know */
+    struct store_cursor cursor; /* theirs, then ours */
+    struct osd_vet vet;
+    struct rpc_call call;
+    struct hash objects;
+    struct list todo, others;
+    uint64_t begun_ns;
+    struct osd_pin pin; /* of the first object in `todo` */
+    struct recovery_window window;
+    struct recovery_unknown unknown;
+    uint8_t body[WIRE_RANGE_SIZE];
+    uint8_t answer[OSD_LIST_CHUNK];
+};
+
+/* ---- recovery.c ---- */
+
+struct recovery_object *recovery_find(const struct osd_recovery *r, const struct store_id *id);
+struct recovery_object *recovery_add(struct osd_recovery *r, const struct store_id *id);
+struct recovery_object *recovery_enter_theirs(struct osd_recovery *r, const struct osd_listed *l);
+void recovery_object_move(struct osd_recovery *r, struct recovery_object *object,
+                          enum recovery_object_state state);
+void recovery_remove(struct osd_recovery *r, struct recovery_object *object);
+void recovery_remove_all(struct osd_recovery *r);
+void recovery_note_unlisted_writes(struct osd_recovery *r);
+uint32_t recovery_allocated_bytes(struct osd *o, const struct store_object *own);
+void recovery_ask(struct osd_recovery *r, uint32_t osd, uint16_t kind, struct slice body);
+void recovery_ask_theirs(struct osd_recovery *r);
+
+/* ---- window.c ---- */
+
+enum window_zone { WINDOW_MERGED, WINDOW_LISTED, WINDOW_AHEAD };
+
+enum window_zone window_zone(const struct osd_recovery *r, const struct store_id *id);
+void window_limit(struct osd_recovery *r); /* keeps the table small; call it at every step */
+void window_begin(struct osd_recovery *r);
+bool window_step(struct osd_recovery *r); /* true: all that still differs is in the table */
+
+/* ---- inherit.c ---- */
+
+void inherit_begin(struct osd_recovery *r);
+/* The joiner has an object that is unknown to us. False: it must stay out. */
+bool inherit_admits(struct osd_recovery *r, const struct recovery_object *object);
+bool inherit_step(struct osd_recovery *r); /* true: the joiner has all ranges that it needs */
+
+#endif /* OSD_RECOVERY_SESSION_H */

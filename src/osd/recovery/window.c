@@ -1,0 +1,195 @@
+/*
+ * Recovery in bounded memory. If the table outgrows the window, the first pass over the lists keeps
+ * only their totals. A second pass merges them in key order, a little ahead of the copies:
+ *
+ *   up to `merged`    as with a complete table: an object that is not in it is equal
+ *   up to `listed`    our objects wait for the joiner's list, and whatever is written differs
+ *   beyond            writes are not tracked, since our listing will find them
+ *
+ * Only efficiency depends on the joiner's order: an object that finds no partner is copied, or
+ * looked up in our store.
+ */
+
+#include "osd/recovery/session.h"
+
+#include <string.h>
+
+#include "meta/level.h"
+
+enum {
+    WINDOW_OBJECTS = 8192,
+    WINDOW_BATCH = 64,
+    WRITTEN_SLACK = 2 * OSD_WRITES_MAX,
+};
+
+static uint64_t window_size(const struct osd_recovery *r)
+{
+    const uint32_t size = r->pg->osd->config.recovery_window;
+
+    return size != 0 ? size : WINDOW_OBJECTS;
+}
+
+static bool window_key(const struct osd_recovery *r, const struct store_id *id,
+                       struct store_key *key)
+{
+    return store_key_of(r->pg->osd->store, r->pg->id, id, key);
+}
+
+enum window_zone window_zone(const struct osd_recovery *r, const struct store_id *id)
+{
+    const struct recovery_window *w = &r->window;
+    struct store_key key;
+
+    if (!w->is_on)
+        return WINDOW_MERGED;
+    if (r->state < RECOVERY_COPYING)
+        return WINDOW_AHEAD;
+    if (!window_key(r, id, &key))
+        return WINDOW_LISTED;
+    if (osd_key_is_before(&w->listed, &key))
+        return WINDOW_AHEAD;
+    return osd_key_is_before(&w->merged, &key) ? WINDOW_LISTED : WINDOW_MERGED;
+}
+
+/* ---- The limit ---- */
+
+/* A copied object that is not being written is equal, like those that are not in the table. */
+static void window_prune(struct osd_recovery *r)
+{
+    for (uint32_t i = 0; i < WRITTEN_SLACK && i < r->objects.count; i++) {
+        if (r->objects.count <= r->left + window_size(r) / 2)
+            return;
+        struct recovery_object *object = container_of(r->others.next, struct recovery_object, link);
+        if (object->state == RECOVERY_OBJECT_RUNNING ||
+            (osd_object_is_written(r->pg->osd, &object->by_id.id) && RULE(written_stays_in_table)))
+            list_push(&r->others, list_pop(&r->others));
+        else
+            recovery_remove(r, object);
+    }
+}
+
+void window_limit(struct osd_recovery *r)
+{
+    /* Earlier releases list in no particular order. */
+    if (r->objects.count <= window_size(r) || r->pg->osd->map->level < META_LEVEL_PAGED)
+        return;
+    if (r->state < RECOVERY_COPYING) {
+        MARK(recovery_needs_a_window);
+        r->window.is_on = true;
+        recovery_remove_all(r);
+        return;
+    }
+    window_prune(r);
+    /* Clients add objects faster than they are copied. The next session will find them by listing. */
+    if (r->left > 2 * window_size(r) + WRITTEN_SLACK)
+        r->failed = true;
+}
+
+/* ---- The second pass ---- */
+
+void window_begin(struct osd_recovery *r)
+{
+    struct recovery_window *w = &r->window;
+    const uint64_t common = w->their_count < w->own_count ? w->their_count : w->own_count;
+
+    r->bytes_there = common > 0 ? w->own_bytes / w->own_count * common : 0;
+    r->bytes_left = w->own_bytes - r->bytes_there;
+    r->cursor = (struct store_cursor){.pg = r->pg->id};
+    w->own = (struct store_cursor){.pg = r->pg->id, .wake = &r->pg->task};
+    w->first_pass_ns = loop_now(r->pg->osd->loop) - r->begun_ns;
+}
+
+static void window_list_ours(struct osd_recovery *r)
+{
+    struct recovery_window *w = &r->window;
+    struct osd *o = r->pg->osd;
+    struct store_object own;
+
+    for (uint32_t i = 0; i < WINDOW_BATCH && i < window_size(r); i++) {
+        if (store_list(o->store, r->pg->id, r->bound, &w->own, &own, 1) == 0)
+            break;
+        w->own_count -= w->own_count > 0;
+        if (recovery_find(r, &own.id) != NULL)
+            continue;
+        struct recovery_object *object = recovery_add(r, &own.id);
+        object->ours = own.version;
+        object->bytes = recovery_allocated_bytes(o, &own);
+        list_remove(&object->link);
+        list_push(&w->waiting, &object->link);
+    }
+    const struct store_id last = {w->own.position[0], w->own.position[1]};
+    if (w->own.ended) {
+        memset(&w->listed, UINT8_MAX, sizeof(w->listed));
+        w->own_count = 0;
+    } else if (last.image != 0) {
+        struct store_key key = w->listed;
+        r->failed = r->failed || !window_key(r, &last, &key);
+        w->listed = osd_key_is_before(&w->listed, &key) ? key : w->listed;
+    }
+    recovery_note_unlisted_writes(r);
+}
+
+static void window_settle(struct osd_recovery *r)
+{
+    struct recovery_window *w = &r->window;
+
+    w->merged = w->listed;
+    while (!list_empty(&w->waiting)) {
+        struct recovery_object *object =
+            container_of(list_pop(&w->waiting), struct recovery_object, link);
+        object->is_judged = true;
+        list_push(&r->todo, &object->link);
+        if (object->ours != 0 && (object->ours == object->theirs ||
+                                  (object->theirs != 0 && MUTANT(window_ignores_versions))))
+            recovery_object_move(r, object, RECOVERY_OBJECT_EQUAL);
+    }
+}
+
+/* Takes some of the joiner's objects. True: all up to `listed` are taken. */
+static bool window_take_theirs(struct osd_recovery *r)
+{
+    struct recovery_window *w = &r->window;
+    struct osd_listed l;
+
+    for (size_t size = 0, count = 0; osd_listed_next(w->items, &size, &l); size = 0) {
+        /* Disks may disagree on the keys of an image that is gone. */
+        const bool is_gone = osd_image_is_gone(r->pg->osd, l.id.image);
+        if (!is_gone && window_zone(r, &l.id) == WINDOW_AHEAD)
+            return true;
+        if (++count > RECOVERY_LIST_PER_STEP)
+            return false;
+        recovery_enter_theirs(r, &l)->bytes = 0;
+        osd_listed_skip(&w->items, size);
+    }
+    return r->cursor.ended;
+}
+
+static bool window_is_merged(const struct recovery_window *w)
+{
+    return !osd_key_is_before(&w->merged, &w->listed) && list_empty(&w->waiting);
+}
+
+bool window_step(struct osd_recovery *r)
+{
+    struct recovery_window *w = &r->window;
+
+    if (!w->is_on || (w->own.ended && window_is_merged(w)))
+        return true;
+    if (r->left >= window_size(r) && !list_empty(&r->todo))
+        return false;
+    /* This also keeps all copies behind the first chunk, which fences earlier ones (I6). */
+    if (w->items.len == 0 && !r->cursor.ended) {
+        if (!r->in_flight)
+            recovery_ask_theirs(r);
+        return false;
+    }
+    if (window_is_merged(w)) {
+        window_list_ours(r);
+        if (w->own.is_waiting && window_is_merged(w))
+            return false;
+    }
+    if (window_take_theirs(r))
+        window_settle(r);
+    osd_pg_walk_on(r->pg);
+    return false;
+}
