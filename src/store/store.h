@@ -148,6 +148,8 @@ struct store_config {
     bool (*may_defrag)(void *arg);
     /* Asked for a layer with an object beyond STORE_FILE_SHIFT, until it knows. NULL: an image. */
     enum store_root_kind (*root_kind)(void *arg, uint64_t image);
+    /* Optional: a layer's pool, if known. Otherwise an unknown range of any pool may hide its objects. */
+    bool (*pool_of)(void *arg, uint64_t image, uint32_t *pool);
     void (*lost)(void *arg); /* optional: store_unknown() has risen for some PGs */
     uint64_t memory;         /* the budget of a paged store, in bytes; 0: unlimited */
     enum store_discard discard;
@@ -367,6 +369,7 @@ uint64_t store_unknown(struct store *s, uint64_t pg);
 
 struct store_range {
     struct store_key first, end;
+    uint64_t newest; /* no lost object had a higher version */
     uint64_t newest; /* version that it may have held; UINT64_MAX: not known */
 };
 
@@ -381,10 +384,6 @@ struct store_resolve {
     struct store_range range; /* store_inherit_start(): what is missing here becomes unknown */
     void (*done)(struct store_resolve *r);
     int result; /* 0; -EIO; -ENOTSUP: only a paged store that knows the pool can inherit */
-
-    /* Private. */
-    struct list link;
-    uint64_t record;
 };
 void store_resolve_start(struct store *s, struct store_resolve *r);
 void store_inherit_start(struct store *s, struct store_resolve *r);
@@ -554,6 +553,8 @@ bool store_lookup(struct store *s, const struct store_id *id, struct store_objec
 bool store_lookup_committed(struct store *s, const struct store_id *id, struct store_object *out);
 /* As store_lookup(), but false unless it has a prepared version. It needs no pin. */
 bool store_lookup_prepared(struct store *s, const struct store_id *id, struct store_object *out);
+/* As store_lookup(), but false without a prepared version. Needs no pin. */
+bool store_lookup_prepared(struct store *s, const struct store_id *id, struct store_object *out);
 /* The blocks that its prepared version writes, or makes holes of. */
 void store_prepared_range(struct store *s, const struct store_id *id, uint32_t *first,
                           uint32_t *count);
@@ -595,7 +596,7 @@ struct store_cursor {
     uint64_t position[2]; /* image and object of the last one that was passed */
     uint64_t image;     /* set by the caller: only this layer, at the cost of its objects; 0: all */
     struct task *wake;  /* set by the caller; NULL: it polls */
-    bool only_prepared; /* set by the caller: only objects with a prepared version; never waits */
+    bool only_prepared; /* set by the caller: only objects with a prepared version; reads no page */
     bool is_waiting;    /* set by each call */
     uint16_t skip;      /* set by the caller: begin about so many 65,536ths into the PG */
     uint64_t graves;    /* set by the caller: tombstones below this version are not noted */
@@ -758,7 +759,7 @@ struct store_run {
 };
 bool store_find_empty_run(struct store *s, struct store_run *run);
 
-/* Objects of one image that are not tombstones. Like all counters, it includes lost ones (T12). */
+/* Objects of one image that are not tombstones, plus its prepared versions. Like all counters, it includes lost ones (T12). */
 uint64_t store_image_objects(struct store *s, uint64_t image);
 
 /* Slots in use by one image (exact). Zeros of STORE_COVER take none. */
