@@ -3,6 +3,7 @@
 #include "base/crc32c.h"
 #include "base/log.h"
 #include "store/defrag_plan.h"
+#include "store/walk.h"
 
 /*
  * Nothing is overwritten in place, so small writes scatter objects and free space. A rotating disk joins both again in
@@ -21,8 +22,10 @@ enum {
     DEFRAG_HELD_MS = 1000,
     DEFRAG_BAD_MAX = 16,     /* objects with bad blocks: then it ends until the next start */
     DEFRAG_SETTLE_MS = 1000, /* after a pass, for its last slots to return */
-    DEFRAG_LOOK = 512,       /* buckets and objects that one step looks at */
+    DEFRAG_LOOK = 512,       /* objects that one step looks at */
     DEFRAG_LOOK_MS = 5,
+    DEFRAG_WALK_MS =
+        100,          /* of reading the index between pauses, in which its pages may be evicted */
     DEFRAG_RUNS = 4,  /* that are read at once: others wait for no more seeks */
     DEFRAG_NEAR = 16, /* slots */
     DEFRAG_BUSY_MS = 20,
@@ -52,17 +55,17 @@ struct defrag {
     struct loop_timer timer;
     enum defrag_state state;
     bool is_held;     /* by may_defrag(), at the last step */
-    uint32_t awaited; /* reads and writes of ours */
+    uint32_t awaited; /* reads and writes of ours, or the walk */
 
     uint64_t asked_ns, took_ns; /* when these began; what they took since the last pause */
     uint64_t others, others_ns; /* operations so far, and when that last changed */
 
     struct defrag_plan plan;
-    uint32_t passes;       /* since the last rest */
-    uint64_t writes_then;  /* of others, when that ended */
-    uint64_t bytes_told;   /* to the log */
-    uint64_t bucket;       /* of the index */
-    uint32_t bucket_looks; /* objects of it that had their turn */
+    uint32_t passes;      /* since the last rest */
+    uint64_t writes_then; /* of others, when that ended */
+    uint64_t bytes_told;  /* to the log */
+    struct object_walk walk;
+    uint64_t walk_ns; /* for which this pass has waited for pages of the index */
 
     struct store_id bad[DEFRAG_BAD_MAX]; /* a drive may take seconds for each try */
     uint32_t bad_count;
@@ -107,14 +110,16 @@ static void defrag_sleep(struct defrag *d, enum defrag_state next, uint64_t ns)
 
 static void defrag_rest(struct defrag *d)
 {
-    const uint64_t looks = (d->s->buckets_mask + d->s->objects_count) / DEFRAG_LOOK;
-    const uint64_t rest_s = looks * DEFRAG_LOOK_MS * DEFRAG_REST_LOOKS / 1000;
+    const uint64_t look_ms =
+        d->s->objects_count / DEFRAG_LOOK * DEFRAG_LOOK_MS + d->walk_ns / NS_PER_MS;
+    const uint64_t rest_s = look_ms * DEFRAG_REST_LOOKS / 1000;
     const uint64_t moved = d->s->counters.defrag_bytes_total - d->bytes_told;
 
     if (moved > 0 && !d->s->config.defrags_all)
         log_info("store", "has defragmented data osd=%u bytes=%llu", d->s->super.osd,
                  (unsigned long long)moved);
     d->bytes_told += moved;
+    object_walk_unpin(&d->walk);
     defrag_sleep(d, DEFRAG_RESTING, (rest_s > DEFRAG_REST_S ? rest_s : DEFRAG_REST_S) * NS_PER_S);
 }
 
@@ -161,9 +166,9 @@ static uint64_t defrag_take_pause_ns(struct defrag *d)
 /* ---- One object ---- */
 
 /* NULL: it has changed, or is about to. */
-static struct object *defrag_find_unchanged(const struct defrag *d)
+static const struct object *defrag_find_unchanged(const struct defrag *d)
 {
-    struct object *o = object_find(d->s, &d->id);
+    const struct object *o = object_walk_pinned(&d->walk);
     struct layout now;
 
     if (o == NULL || !object_is_at_rest(d->s, o))
@@ -174,7 +179,8 @@ static struct object *defrag_find_unchanged(const struct defrag *d)
     bool is_same = o->version == d->version && now.count == d->from.count;
     for (uint32_t b = 0; b < now.count && is_same; b++)
         is_same = now.slots[b] == d->from.slots[b] &&
-                  (now.slots[b] == 0 || now.crcs[b] == d->from.crcs[b]);
+                  (now.slots[b] == 0 ||
+                   (now.crcs[b] == d->from.crcs[b] && now.crcs2[b] == d->from.crcs2[b]));
     return is_same ? o : NULL;
 }
 
@@ -207,13 +213,14 @@ static void defrag_note_bad_copy(struct defrag *d)
 static void defrag_log(struct defrag *d)
 {
     struct store *s = d->s;
-    struct object *o = defrag_find_unchanged(d);
+    const struct object *o = defrag_find_unchanged(d);
     const bool is_intact = defrag_copy_is_intact(d);
 
     if (!is_intact)
         defrag_note_bad_copy(d);
     d->write.done = defrag_on_logged;
-    if (o != NULL && is_intact && !d->is_held && write_relocate(s, &d->write, o, &d->to)) {
+    if (o != NULL && is_intact && !d->is_held &&
+        write_relocate(s, &d->write, (struct object *)(uintptr_t)o, &d->to)) {
         s->counters.defrag_bytes_total += (uint64_t)d->taken * STORE_BLOCK;
         d->state = DEFRAG_LOOKING;
         defrag_await(d);
@@ -355,10 +362,10 @@ static void defrag_read(struct defrag *d)
 }
 
 /* An object with a bad block stays where it is, and is mended as if scrub had found it. */
-static void defrag_note_bad(struct defrag *d, const struct object *o)
+static void defrag_note_bad(struct defrag *d)
 {
     d->bad[d->bad_count++] = d->id;
-    scrub_tell_bad(d->s, &d->id, object_pg(d->s, o), d->read.bad_block, d->read.result);
+    scrub_tell_bad(d->s, &d->id, d->walk.cursor.pg, d->read.bad_block, d->read.result);
 }
 
 static void defrag_step_reading(struct defrag *d)
@@ -368,7 +375,7 @@ static void defrag_step_reading(struct defrag *d)
     if (o == NULL || d->read.result != 0) {
         defrag_sleep(d, DEFRAG_LOOKING, 0);
         if (o != NULL)
-            defrag_note_bad(d, o);
+            defrag_note_bad(d);
         return;
     }
     const uint64_t pause_ns = defrag_take_pause_ns(d);
@@ -382,17 +389,22 @@ static void defrag_step_reading(struct defrag *d)
 
 /* ---- Passes ---- */
 
-/* NULL: a bucket has ended. One that is missed because its bucket has changed is for the next pass. */
-static const struct object *defrag_next_object(struct defrag *d)
+static void defrag_on_walked(struct object_walk *w)
 {
-    const struct store *s = d->s;
-    const struct object *o = object_at(s, s->buckets[d->bucket]);
+    struct defrag *d = container_of(w, struct defrag, walk);
 
-    for (uint32_t i = 0; i < d->bucket_looks && o != NULL; i++)
-        o = object_at(s, o->by_id);
-    d->bucket_looks = o != NULL ? d->bucket_looks + 1 : 0;
-    d->bucket += o == NULL;
-    return o;
+    d->walk_ns += loop_now(d->s->loop) - d->asked_ns;
+    defrag_came(d);
+}
+
+/* Reads of the index count towards its share of the disk's time. */
+static void defrag_follow_walk(struct defrag *d, enum defrag_state next, uint64_t pause_ns)
+{
+    d->state = next;
+    if (d->walk.is_waiting)
+        defrag_await(d);
+    else
+        defrag_sleep(d, next, pause_ns);
 }
 
 static bool defrag_wants(const struct defrag *d, const struct object *o)
@@ -410,12 +422,19 @@ static bool defrag_wants(const struct defrag *d, const struct object *o)
 
 static void defrag_look(struct defrag *d)
 {
-    for (uint32_t looks = 0; looks < DEFRAG_LOOK; looks++) {
-        if (d->bucket > d->s->buckets_mask) {
+    const uint64_t pause_ns =
+        d->took_ns >= DEFRAG_WALK_MS * NS_PER_MS ? defrag_take_pause_ns(d) : 0;
+
+    if (pause_ns > 0) {
+        defrag_sleep(d, DEFRAG_LOOKING, pause_ns);
+        return;
+    }
+    for (uint32_t looks = 0; looks < DEFRAG_LOOK && !d->walk.is_waiting; looks++) {
+        if (d->walk.has_ended) {
             defrag_sleep(d, DEFRAG_PLANNING, DEFRAG_SETTLE_MS * NS_PER_MS);
             return;
         }
-        const struct object *o = defrag_next_object(d);
+        const struct object *o = object_walk_next(&d->walk);
         if (o == NULL || !defrag_wants(d, o))
             continue;
         d->id = o->id;
@@ -423,10 +442,11 @@ static void defrag_look(struct defrag *d)
         object_read(o, &d->from);
         d->block = 0;
         d->read.result = 0;
-        defrag_sleep(d, DEFRAG_READING, 0);
+        object_walk_pin(&d->walk);
+        defrag_follow_walk(d, DEFRAG_READING, 0);
         return;
     }
-    defrag_sleep(d, DEFRAG_LOOKING, DEFRAG_LOOK_MS * NS_PER_MS);
+    defrag_follow_walk(d, DEFRAG_LOOKING, DEFRAG_LOOK_MS * NS_PER_MS);
 }
 
 /* The first pass may use up empty groups for what it joins. Each later one must add some, so they come to an end. */
@@ -441,7 +461,8 @@ static void defrag_begin_pass(struct defrag *d)
         return;
     }
     d->passes++;
-    d->bucket = d->bucket_looks = 0;
+    d->walk_ns = 0;
+    object_walk_rewind(&d->walk);
     defrag_look(d);
 }
 
@@ -511,6 +532,7 @@ static struct defrag *defrag_new(struct store *s)
     d->s = s;
     d->buf = mem_alloc_aligned(STORE_OBJECT_MAX, STORE_BLOCK);
     task_init(&d->task, defrag_step);
+    object_walk_init(&d->walk, s, defrag_on_walked);
     loop_timer_init(&d->timer, defrag_on_timer);
     d->writes_then = UINT64_MAX;
     defrag_sleep(d, DEFRAG_RESTING, DEFRAG_REST_S * NS_PER_S);
@@ -544,8 +566,14 @@ void defrag_free(struct store *s)
     s->defrag = NULL;
     loop_timer_stop(s->loop, &d->timer);
     task_cancel(&d->task);
+    object_walk_deinit(&d->walk);
     free(d->buf);
     free(d);
+}
+
+const struct layout *defrag_held(const struct store *s)
+{
+    return s->defrag != NULL && s->defrag->taken > 0 ? &s->defrag->to : NULL;
 }
 
 void defrag_status(const struct store *s, struct store_status *out)
@@ -555,6 +583,6 @@ void defrag_status(const struct store *s, struct store_status *out)
     if (d == NULL)
         return;
     out->is_defragmenting = d->state != DEFRAG_RESTING && s->failed == 0 && !d->is_held;
-    out->is_moving = d->awaited > 0 || (d->taken > 0 && s->failed == 0);
+    out->is_moving = (d->awaited > 0 && !d->walk.is_waiting) || (d->taken > 0 && s->failed == 0);
     out->used_bytes -= (uint64_t)d->taken * STORE_BLOCK;
 }

@@ -121,6 +121,8 @@ bool defrag_plan_place(struct defrag_plan *p, struct slots *sl, struct layout *l
 
     for (uint32_t b = 0; b < l->count; b++)
         count += slot_is_real(l->slots[b]);
+    if (slots_for_data(sl) < count)
+        return false;
     if (plan_room(p, sl, count) < count && !plan_find_emptiest(p, sl, count, &further))
         return false;
     for (uint32_t b = 0; b < l->count; b++) {

@@ -139,7 +139,7 @@ static void discard_submit(struct discard *d, uint64_t first, uint64_t count)
 static void discard_take(struct discard *d, uint64_t first, uint64_t count)
 {
     struct store *s = d->store;
-    uint64_t most = s->slots.free / 2 / d->align * d->align;
+    uint64_t most = slots_for_data(&s->slots) / 2 / d->align * d->align;
 
     if (!list_empty(&s->deferred) || s->slots.free < d->keep || most < d->least) {
         d->at = first;

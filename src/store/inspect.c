@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "store/inspect_internal.h"
+#include "store/paged/space.h"
 
 /*
  * Finds out what a start would find, in the order of recover.c: superblocks, the whole ring, its
@@ -812,7 +813,7 @@ static void explain_contradictions(struct inspect *in)
     struct layout l;
 
     inspect_all(in, find_headless);
-    slots_deinit(&s->slots);
+    space_free(s);
     store_limits(s);
     for (const struct object *o = object_at(s, s->age_first); o != NULL;
          o = object_at(s, o->age_next)) {

@@ -182,6 +182,7 @@ struct slot_run {
 
 /* Of a write, from when it is applied until it is answered. */
 struct room {
+    uint32_t seed;                               /* sums_object_seed() */
     struct slot_run slots[STORE_BLOCKS_MAX];     /* where its data goes */
     struct slot_run freed[2 * STORE_BLOCKS_MAX]; /* what it replaces */
     uint32_t crcs2[STORE_BLOCKS_MAX];            /* of its data */
@@ -323,6 +324,9 @@ struct store {
 
     /* Slots. */
     struct slots slots;
+    struct sums sums;
+    struct space *space;     /* paged/space.h */
+    struct list page_writes; /* that wait for pages_submit() */
     struct freed_queue freed;
     uint64_t slots_live;     /* in the index */
     uint64_t slots_capacity; /* that data may take; the rest is turnover */
@@ -361,12 +365,12 @@ struct store {
     uint64_t mark_durable;
     uint64_t durable_said; /* what the last durable block says is durable */
     bool flush_running, flush_done;
-    struct device_wait for_any, for_writes;
+    struct device_wait for_any, for_writes, for_logdev_pages;
     uint64_t flush_head; /* the flush covers ring blocks up to here */
     struct loop_op flush_op;
 
     /* Scrub (scrub.c): carried by every ring block. */
-    uint64_t scrub_at;    /* buckets of objects before it are done */
+    uint64_t scrub_at;    /* parts of the round that are done */
     uint32_t scrub_since; /* when this round began: seconds since 1970; 0: there was none */
     uint64_t scrub_want;  /* a block of this number is wanted, to carry them */
     struct scrub *scrub;  /* NULL: off */
@@ -458,6 +462,16 @@ static inline uint32_t slot_run_count(struct slot_run run)
     return (uint32_t)(run.word >> 48);
 }
 
+/* Appends zeros. A new array comes from calloc(), so that its unused parts take no memory. */
+static inline void *array_extend(void *array, size_t old_size, size_t size)
+{
+    if (array == NULL)
+        return mem_zalloc(size);
+    uint8_t *longer = mem_realloc(array, size);
+    memset(longer + old_size, 0, size - old_size);
+    return longer;
+}
+
 static inline bool bitmap_has(const uint64_t *words, uint32_t i)
 {
     return (words[i / 64] >> (i % 64) & 1) != 0;
@@ -520,6 +534,8 @@ void reads_submit_starved(struct store *s);
 
 /* transfer.c */
 struct transfer *transfer_get(struct store *s, enum device_use use);
+void device_wait_begin(struct device_wait *w, uint32_t ops, uint64_t now);
+void device_wait_end(struct device_wait *w, uint64_t now);
 /* For store_unanswered_ns(): operations of the device that begin, and one that has ended. */
 void device_asked(struct store *s, enum device_use use, uint32_t ops);
 void device_answered(struct store *s, enum device_use use);
@@ -602,6 +618,8 @@ void log_scrub_free(struct store *s);
 
 /* defrag.c */
 void defrag_free(struct store *s);
+/* The slots that a move has taken, while the index does not name them; otherwise NULL. */
+const struct layout *defrag_held(const struct store *s);
 void defrag_status(const struct store *s, struct store_status *out);
 
 /* discard.c: once it is open */

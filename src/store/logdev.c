@@ -19,8 +19,9 @@ enum {
     ROUND_AFTER_MS = 1000, /* … or after so long */
 };
 
-static_assert((int)LOGDEV_WRITES_MAX >= STORE_TRANSFERS_MAX + 2 * STORE_BATCHES + STORE_BLOCKS_MAX,
-              "all may wait, and the runs of a move");
+static_assert((int)LOGDEV_WRITES_MAX >=
+                  STORE_TRANSFERS_MAX + 2 * STORE_BATCHES + STORE_BLOCKS_MAX + 1024,
+              "all may wait, with the runs of a move and the pages of a checkpoint");
 
 static void logdev_came(struct logdev *j, int64_t result, const char *what)
 {

@@ -11,11 +11,14 @@
  * first and the last of these blocks, so that a partition table written by mistake takes only one. A copy
  * of such a disk has its log device with it, so J4 and J5 do not find it out.
  *
+ * A paged store keeps index pages behind the ring, if the fast device is larger (paged/pages.h). Then it
+ * needs that device even while the ring is empty.
+ *
  * On the fast device, in blocks: two checkpoints, written in turn, and then the ring. Block number n
  * lies at place n mod size. The ring holds entries: a header and its blocks, never across the end.
  *
  *   checkpoint   0 "SKERRYLC"   8 nonce   16 count of checkpoints   24 tail   32 chain (4)
- *                36 size (4)    40 boots of the store (4)   44 mark (4)
+ *                36 size (4)    40 boots of the store (4)   44 mark (4)   48 blocks for pages
  *   header       0 "SKERRYLE"   8 nonce   16 its number   24 all before this number was durable
  *                32 chain (4)   36 blocks (4)   40 CRC-32 (IEEE) of the blocks (4)   48 their places on the disk
  *
@@ -93,7 +96,9 @@ struct logdev {
     const struct superblock *super;
     uint32_t boot; /* of the store, and durable in all copies of its superblock */
     uint32_t mark;
-    uint32_t size; /* blocks of the ring */
+    uint32_t size;            /* blocks of the ring */
+    uint64_t device_blocks;   /* of the fast device, when it was loaded */
+    uint64_t page_blocks_min; /* logdev_page_blocks(), as the newest checkpoint says */
     uint8_t *memory;
     struct logdev_block *blocks;
     struct hash by_slot;
@@ -142,6 +147,16 @@ static inline uint64_t logdev_checkpoint_offset(const struct logdev *j, uint64_t
 static inline uint64_t logdev_offset(const struct logdev *j, uint64_t number)
 {
     return (LOGDEV_CHECKPOINTS + number % j->size) * STORE_BLOCK;
+}
+
+/* The blocks behind the ring, where index pages may be. */
+static inline uint64_t logdev_page_blocks(const struct logdev *j)
+{
+    const uint64_t ring_end = LOGDEV_CHECKPOINTS + j->size;
+
+    return j->super->is_paged && !j->is_self && j->device_blocks > ring_end
+               ? j->device_blocks - ring_end
+               : 0;
 }
 
 /* The store's ring may take another quarter of the disk, and ends before the superblock in the middle. */

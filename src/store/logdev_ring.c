@@ -151,6 +151,7 @@ uint64_t logdev_encode_checkpoint(struct logdev *j, uint64_t tail)
     put_u32(j->checkpoint + 36, j->size);
     put_u32(j->checkpoint + 40, j->boot);
     put_u32(j->checkpoint + 44, j->mark);
+    put_u64(j->checkpoint + 48, logdev_page_blocks(j));
     head_end(j->checkpoint);
     return logdev_checkpoint_offset(j, j->checkpoints % LOGDEV_CHECKPOINTS);
 }
@@ -168,6 +169,7 @@ int64_t logdev_take_checkpoint(struct logdev *j, const uint8_t *block)
     j->chain = get_u32(block + 32);
     j->size = size;
     j->mark = get_u32(block + 44);
+    j->page_blocks_min = get_u64(block + 48);
     return get_u32(block + 40);
 }
 

@@ -127,6 +127,7 @@ static int load_checkpoint(struct logdev *j, const char **why)
         boots = newer >= 0 ? newer : boots;
     }
     j->boot = (uint32_t)boots;
+    j->device_blocks = room;
     if (boots < 0 && j->is_self) {
         *why = "has a log device that is damaged: it has no checkpoint";
         return -EBADMSG;
@@ -141,7 +142,7 @@ static int load_checkpoint(struct logdev *j, const char **why)
         *why = "is an older copy: its log device has served with a newer one since";
     else if (j->mark < j->super->logdev_mark)
         *why = "has a log device, but what is there now is an older copy of it";
-    else if (room < LOGDEV_CHECKPOINTS + j->size)
+    else if (room < LOGDEV_CHECKPOINTS + j->size || logdev_page_blocks(j) < j->page_blocks_min)
         *why = "has a log device that is smaller than it was";
     else
         return 0;

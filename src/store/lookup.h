@@ -22,6 +22,9 @@ void lookup_deinit(struct store *s);
 bool object_exists(struct store *s, const struct store_id *id); /* resident, in any layer */
 void object_trim(struct store *s, struct object *o); /* a tombstone at rest in the ring */
 
+const struct object *lookup_object(struct store *s, const struct store_id *id);
+uint64_t catalog_charge(const struct store *s);
+
 /* show.c */
 void object_show(const struct store *s, const struct object *o, struct store_object *out);
 

@@ -199,8 +199,8 @@ static bool run_goes_on(uint64_t run, uint64_t next)
     return run_end(run) == run_first(next) && run_slot(run) + run_count(run) == run_slot(next);
 }
 
-uint64_t map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, uint32_t crc,
-                  uint32_t crc2)
+struct map_block map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, uint32_t crc,
+                          uint32_t crc2)
 {
     uint64_t *words = (uint64_t *)m;
     const uint64_t moved = block | slot << RUN_SLOT_SHIFT;
@@ -210,12 +210,13 @@ uint64_t map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, u
         blocks_before += run_count(words[i++]);
     if (i == runs || run_first(words[i]) != block || run_count(words[i]) != 1 || map_has_zeros(m) ||
         map_has_crcs2(m) != (crc2 != 0))
-        return 0;
+        return (struct map_block){0};
     if ((i > 0 && run_goes_on(words[i - 1], moved)) ||
         (i + 1 < runs && run_goes_on(moved, words[i + 1])))
-        return 0;
-    const uint64_t before = run_slot(words[i]);
+        return (struct map_block){0};
     uint32_t *checksums = (uint32_t *)(words + runs) + (blocks_before << map_has_crcs2(m));
+    const struct map_block before = {run_slot(words[i]), checksums[0],
+                                     crc2 != 0 ? checksums[1] : 0};
     words[i] = moved | (words[i] & MAP_HAS_CRCS2);
     checksums[0] = crc;
     if (crc2 != 0)

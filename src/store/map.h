@@ -117,10 +117,15 @@ static inline uint32_t map_crc2(const struct map *m, uint32_t runs, uint32_t i)
 /* Replace `m` (which it frees, or uses again) by what `l` says; tells the new counts. */
 struct map *map_pack(struct map *m, uint32_t *runs, uint32_t *blocks, const struct layout *l);
 
+struct map_block {
+    uint64_t slot;
+    uint32_t crc, crc2;
+};
+
 /* The same for one block that goes to another slot, if that leaves the runs as they are: most do in an
- * object that is overwritten at random. Returns the slot that it had; 0: it takes map_pack(). */
-uint64_t map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, uint32_t crc,
-                  uint32_t crc2);
+ * object that is overwritten at random. Returns what it was; slot 0: it takes map_pack(). */
+struct map_block map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, uint32_t crc,
+                          uint32_t crc2);
 
 /* Bytes of a map with these counts, with what the allocator takes for it. */
 uint32_t map_bytes(const struct map *m, uint32_t runs, uint32_t blocks);

@@ -5,6 +5,7 @@
 
 #include "base/crc32c.h"
 #include "store/lost.h"
+#include "store/paged/space.h"
 
 /* ---- Sets ---- */
 
@@ -498,36 +499,9 @@ int replay_apply(struct replay *r, bool matches)
 
 /* ---- The end ---- */
 
-static int replay_mark_slots(struct store *s, const struct layout *l)
-{
-    for (uint32_t b = 0; b < l->count; b++) {
-        if (!slot_is_real(l->slots[b]))
-            continue;
-        if (slots_is_used(&s->slots, l->slots[b]))
-            return -EBADMSG;
-        slots_mark(&s->slots, l->slots[b], true);
-    }
-    return 0;
-}
-
-static int replay_settle(struct store *s, const struct object *o)
-{
-    const struct work *x = object_work(s, o);
-    struct layout l;
-
-    object_read(o, &l);
-    int result = replay_mark_slots(s, &l);
-    if (result == 0 && x != NULL && x->prepared != NULL) {
-        prepared_changes(x->prepared, &l);
-        result = replay_mark_slots(s, &l);
-    }
-    return result;
-}
-
 int replay_end(struct replay *r)
 {
     struct store *s = r->s;
-    int result = 0;
 
     for (uint64_t i = 0; i < r->broken_count; i++) {
         struct object *o = r->broken[i];
@@ -541,8 +515,5 @@ int replay_end(struct replay *r)
         return -EBADMSG;
     if (s->seq_last < r->mark) /* the last records lie before the tail */
         s->seq_last = r->mark;
-    for (struct object *o = object_at(s, s->age_first); o != NULL && result == 0;
-         o = object_at(s, o->age_next))
-        result = replay_settle(s, o);
-    return result;
+    return space_mark_ring(s);
 }

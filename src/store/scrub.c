@@ -1,6 +1,6 @@
-#include <errno.h>
+#include "store/scrub.h"
+
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/log.h"
 #include "base/prng.h"
@@ -10,18 +10,16 @@
  * Scrubbing reads and checks every block in use once per round. Rounds follow each other, so that
  * damage is found while another copy is still good.
  *
- * The position is a bucket of the index. The number of buckets, and the bucket of an object, only
- * depend on the device and the object's id, so the position means the same after a restart. Each
- * block of the ring carries it (store.scrub_at: all buckets before it are done), with the time at
- * which the round began. Within a bucket, objects are taken in the order of their ids. So an object
- * that exists from the beginning to the end of a round is read in it, whatever else comes and goes,
- * restarts included. (After a restart, the objects of one bucket, and what came since the last
- * block of the ring, may be read once more.) If an object has a prepared version, that one is read
- * first: if it is committed meanwhile, its blocks are read again, not missed.
+ * A *sweep* checks the groups of slots in disk order (scrub_group.c). Groups that do not match their
+ * sums are *suspects*. Beside the sweep, one search at a time finds their bad blocks
+ * (scrub_locate.c), and takes all suspects that have gathered. A round ends when both are done.
  *
- *     PAUSE --timer: a goal, some buckets on--> LOOK --an object with blocks--> READ
- *       ^                                        | ^                             |
- *       +-------------- goal reached ------------+ +-- after the rate's pause ---+
+ * A round has a fixed number of *parts*, over which the groups are spread evenly. Each block of the
+ * ring says how many are done (store.scrub_at), and when the round began. That count stays before the
+ * first suspect that is not located yet. So a block that keeps its slot for a whole round is checked
+ * in it, restarts included.
+ *
+ *     pause --timer: a goal, some parts on--> sweep --goal reached--> pause
  *
  * Pace. From one pause to the next, scrub does the share of the round that the time left asks for.
  * The pauses are random, so that the disks of a cluster do not work in step; for the same reason,
@@ -40,44 +38,44 @@ enum {
     SCRUB_BEAT_MS = 100,   /* the shortest pause */
     SCRUB_BUSY_OPS = 4,    /* more than this in flight: others go first */
     SCRUB_BUSY_MS = 20,
-    SCRUB_LOOK = 4096, /* buckets that one step looks at */
+    SCRUB_LOOK = 4096, /* groups that one step looks at */
+    SCRUB_STEP_MS = 1,
+    SCRUB_PARTS_MIN = 1024,
+    SCRUB_PARTS_MAX = 1 << 28,
     SCRUB_HASTE = 4,
     SCRUB_PART = 64, /* it is polite until it is this part of a round behind */
     SCRUB_SAY_MS = 10 * 60 * 1000,
 };
 
-/* A year: times a number of buckets it fits 64 bits. */
+/* A year: times a number of parts it fits 64 bits. */
 static const uint64_t period_ms_max = 366ull * 86400 * 1000;
-
-enum scrub_state { SCRUB_PAUSE, SCRUB_GO, SCRUB_READ };
 
 struct scrub {
     struct store *s;
     struct task task;
     struct loop_timer timer;
-    enum scrub_state state;
     uint64_t round_ms;    /* what a round aims at: 15/16 of the period */
     uint64_t deadline_ms; /* of loop_now(): when this round should be done */
     uint64_t over_ms;     /* … and when its period is over */
-    uint64_t goal;        /* PAUSE is over when all buckets before this one are done */
+    uint64_t parts;
+    uint64_t at, goal; /* parts that are swept, and that will be before the next pause */
     uint64_t rate;
-    uint64_t wake_ns;   /* nothing is done before */
+    uint64_t pause_ns;  /* the sweep rests until then */
+    uint64_t read_ns;   /* the rate allows no read before */
     uint64_t say_ms;    /* the next time to look whether the position was written down */
     uint64_t said_head; /* … the last block at the time before */
-    uint64_t blocks_said;
+    uint64_t said_at;
 
-    /* The object that is being read, in bucket store.scrub_at. */
-    bool has_last;
-    struct store_id last; /* the last one taken in this bucket; the one at work while has_object */
-    bool has_object;
-    bool prepared; /* its prepared version is read now; then what is */
-    bool single;   /* something was wrong: one block at a time, so that each is named */
-    uint64_t pg;
-    uint64_t wanted[STORE_BLOCKS_MAX / 64]; /* blocks to be read still */
+    uint64_t next_group; /* for space_group() */
+    struct space_group group;
+    struct group_check *check;
+    bool is_checking; /* that group */
 
-    struct store_read read;
-    bool came; /* … the read did */
-    uint8_t *buf;
+    uint64_t *suspects;
+    uint64_t suspects_count;
+    struct locate *locate; /* NULL: no search is running */
+    uint64_t suspects_at,
+        locate_at; /* the part of the first one that waits, and of the first in that search */
 };
 
 static uint64_t scrub_now_ms(const struct scrub *sc)
@@ -90,17 +88,21 @@ static uint64_t scrub_wall_s(const struct scrub *sc)
     return loop_wall_ms(sc->s->loop) / 1000;
 }
 
-static uint64_t scrub_buckets(const struct scrub *sc)
+/* The stored position depends on this number, so all releases must agree on it. */
+static uint64_t scrub_parts_of(const struct superblock *sb)
 {
-    return sc->s->buckets_mask + 1;
+    const uint64_t objects = superblock_formatted(sb) / (sb->object_size / STORE_BLOCK);
+    uint64_t parts = SCRUB_PARTS_MIN;
+
+    while (parts < objects && parts < SCRUB_PARTS_MAX)
+        parts *= 2;
+    return parts;
 }
 
-/* What an even round takes for the buckets that are left. */
+/* What an even round takes for the parts that are left. */
 static uint64_t scrub_need_ms(const struct scrub *sc)
 {
-    uint64_t buckets = scrub_buckets(sc);
-
-    return (buckets - sc->s->scrub_at) * sc->round_ms / buckets;
+    return (sc->parts - sc->at) * sc->round_ms / sc->parts;
 }
 
 static uint64_t scrub_have_ms(const struct scrub *sc, uint64_t now_ms)
@@ -114,7 +116,7 @@ static void scrub_begin_round(struct scrub *sc, uint64_t past_ms)
 {
     struct store *s = sc->s;
 
-    s->scrub_at = 0;
+    s->scrub_at = sc->at = sc->next_group = 0;
     s->scrub_since = (uint32_t)(scrub_wall_s(sc) - past_ms / 1000);
     sc->deadline_ms = scrub_now_ms(sc) + sc->round_ms - past_ms;
     sc->over_ms = sc->deadline_ms + sc->round_ms / 15;
@@ -148,215 +150,25 @@ static void scrub_resume(struct scrub *sc)
     sc->deadline_ms = now_ms + (left_ms > need_ms / SCRUB_HASTE ? left_ms : need_ms / SCRUB_HASTE);
 }
 
-/* ---- What is next ---- */
+/* ---- Pace ---- */
 
-/* The next object of the bucket by id, after `last`; NULL: there is none. */
-static struct object *scrub_next_in_bucket(const struct scrub *sc)
-{
-    const struct store *s = sc->s;
-    struct object *best = NULL;
-
-    for (struct object *o = object_at(s, s->buckets[s->scrub_at]); o != NULL;
-         o = object_at(s, o->by_id)) {
-        bool after = !sc->has_last || o->id.image > sc->last.image ||
-                     (o->id.image == sc->last.image && o->id.object > sc->last.object);
-        bool before = best == NULL || o->id.image < best->id.image ||
-                      (o->id.image == best->id.image && o->id.object < best->id.object);
-        if (after && before)
-            best = o;
-    }
-    return best;
-}
-
-static bool scrub_wants_any(const struct scrub *sc)
-{
-    for (uint32_t i = 0; i < COUNT_OF(sc->wanted); i++) {
-        if (sc->wanted[i] != 0)
-            return true;
-    }
-    return false;
-}
-
-/* What there is to read of the object at work; false: nothing more. */
-static bool scrub_want(struct scrub *sc)
-{
-    const struct object *o;
-
-    while (sc->has_object) {
-        if (scrub_wants_any(sc))
-            return true;
-        sc->single = false;
-        if (!sc->prepared) {
-            sc->has_object = false;
-            break;
-        }
-        sc->prepared = false;
-        o = object_find(sc->s, &sc->last);
-        if (o == NULL)
-            continue;
-        sc->pg = object_pg(sc->s, o);
-        map_present(o->map, o->runs, o->blocks, sc->wanted);
-    }
-    return false;
-}
-
-static void scrub_take_object(struct scrub *sc, const struct object *o)
-{
-    const struct work *x = object_work(sc->s, o);
-
-    sc->has_last = true;
-    sc->last = o->id;
-    sc->pg = object_pg(sc->s, o);
-    sc->has_object = true;
-    sc->single = false;
-    sc->prepared = true; /* first */
-    memset(sc->wanted, 0, sizeof(sc->wanted));
-    if (x != NULL && x->prepared != NULL)
-        map_present(x->prepared->map, x->prepared->runs, x->prepared->blocks, sc->wanted);
-}
-
-/* True: there is something to read. False: the goal is reached, or `*looked` is used up. */
-static bool scrub_find(struct scrub *sc, uint32_t *looked)
-{
-    struct store *s = sc->s;
-
-    while (!scrub_want(sc)) {
-        if (*looked == SCRUB_LOOK || s->scrub_at >= sc->goal)
-            return false;
-        const struct object *o = scrub_next_in_bucket(sc);
-        if (o != NULL) {
-            scrub_take_object(sc, o);
-            (*looked)++;
-            continue;
-        }
-        sc->has_last = false;
-        s->scrub_at++;
-        (*looked)++;
-        if (s->scrub_at == scrub_buckets(sc)) {
-            scrub_end_round(sc);
-            return false;
-        }
-    }
-    return true;
-}
-
-/* ---- Reading ---- */
-
-/* From the first block that is wanted: all there are, with the holes between them; but of the
- * prepared version only what it changes. */
-static void scrub_range(const struct scrub *sc, uint32_t *first, uint32_t *count)
-{
-    uint32_t b = 0;
-
-    while (!bitmap_has(sc->wanted, b))
-        b++;
-    *first = b;
-    *count = 1;
-    for (b++; b < STORE_BLOCKS_MAX && !sc->single; b++) {
-        if (bitmap_has(sc->wanted, b))
-            *count = b - *first + 1;
-        else if (sc->prepared)
-            break;
-    }
-}
-
-static void scrub_on_read(struct store_read *r)
-{
-    struct scrub *sc = container_of(r, struct scrub, read);
-
-    sc->came = true;
-    loop_wake(sc->s->loop, &sc->task);
-}
-
-static void scrub_read(struct scrub *sc)
-{
-    struct store *s = sc->s;
-    uint32_t first, count, blocks = 0;
-
-    scrub_range(sc, &first, &count);
-    for (uint32_t b = first; b < first + count; b++)
-        blocks += bitmap_has(sc->wanted, b);
-    sc->state = SCRUB_READ;
-    sc->came = false;
-    sc->wake_ns = loop_now(s->loop) + blocks * STORE_BLOCK * NS_PER_S / sc->rate;
-    sc->read = (struct store_read){
-        .id = sc->last,
-        .offset = first * STORE_BLOCK,
-        .len = count * STORE_BLOCK,
-        .buf = sc->buf,
-        .prepared = sc->prepared,
-        .done = scrub_on_read,
-    };
-    s->own_reads++;
-    store_read_start(s, &sc->read);
-}
-
-void scrub_tell_bad(struct store *s, const struct store_id *id, uint64_t pg, uint32_t block,
-                    int error)
-{
-    s->counters.scrub_bad_total++;
-    log_warn("store", "scrub: bad block osd=%u image=%llu object=%llu block=%u error=%d",
-             s->super.osd, (unsigned long long)id->image, (unsigned long long)id->object, block,
-             error);
-    if (s->config.scrub_bad != NULL)
-        s->config.scrub_bad(s->config.arg, id, pg, block, error);
-}
-
-/* Blocks first .. first + count - 1 need not be read any more. */
-static void scrub_done_with(struct scrub *sc, uint32_t first, uint32_t count)
-{
-    for (uint32_t b = first; b < first + count; b++) {
-        sc->s->counters.scrub_blocks_total += bitmap_has(sc->wanted, b);
-        sc->wanted[b / 64] &= ~((uint64_t)1 << (b % 64));
-    }
-}
-
-/* An error of a longer range is not said of a block yet: all of it is read again, one by one. */
-static void scrub_take_read(struct scrub *sc)
-{
-    const struct store_read *r = &sc->read;
-    uint32_t first = r->offset / STORE_BLOCK, count = r->len / STORE_BLOCK;
-
-    sc->state = SCRUB_GO;
-    if (r->result == -EBADMSG) {
-        scrub_done_with(sc, first, r->bad_block - first + 1);
-        sc->single = true;
-        scrub_tell_bad(sc->s, &sc->last, sc->pg, r->bad_block, -EBADMSG);
-    } else if (r->result == -EIO && count > 1) {
-        sc->single = true;
-    } else {
-        scrub_done_with(sc, first, count);
-        if (r->result == -EIO)
-            scrub_tell_bad(sc->s, &sc->last, sc->pg, first, -EIO);
-    }
-}
-
-/* ---- The machine ---- */
-
-static void scrub_sleep(struct scrub *sc, uint64_t until_ns)
-{
-    sc->wake_ns = until_ns;
-    loop_timer_start(sc->s->loop, &sc->timer, until_ns);
-}
-
-/* A while, and how far it shall be after it: the fraction of a bucket counts as a chance. */
+/* A while, and how far it shall be after it: the fraction of a part counts as a chance. */
 static void scrub_pause(struct scrub *sc)
 {
     struct store *s = sc->s;
     uint64_t now_ms = scrub_now_ms(sc), have_ms = scrub_have_ms(sc, now_ms);
-    uint64_t left = scrub_buckets(sc) - s->scrub_at, beat_ms = have_ms / left;
+    uint64_t left = sc->parts - sc->at, beat_ms = have_ms / left;
 
-    sc->state = SCRUB_PAUSE;
     if (beat_ms < SCRUB_BEAT_MS)
         beat_ms = SCRUB_BEAT_MS;
-    sc->goal = scrub_buckets(sc);
+    sc->goal = sc->parts;
     if (have_ms > beat_ms) {
         uint64_t part = left * beat_ms;
         bool more = loop_random_u64(s->loop) % have_ms < part % have_ms;
-        sc->goal = s->scrub_at + part / have_ms + more;
+        sc->goal = sc->at + part / have_ms + more;
     }
     beat_ms = beat_ms / 2 + loop_random_u64(s->loop) % beat_ms;
-    scrub_sleep(sc, (now_ms + beat_ms) * NS_PER_MS);
+    sc->pause_ns = (now_ms + beat_ms) * NS_PER_MS;
 }
 
 /* Others have the device, and there is time. */
@@ -388,72 +200,157 @@ static void scrub_say(struct scrub *sc)
 
     if (now_ms < sc->say_ms)
         return;
-    if (s->head == sc->said_head && s->counters.scrub_blocks_total != sc->blocks_said) {
+    if (s->head == sc->said_head && s->slots_live > 0 && s->scrub_at != sc->said_at) {
         s->scrub_want = s->head + 1;
         store_wake(s);
     }
     sc->said_head = s->scrub_want > s->head ? s->scrub_want : s->head;
-    sc->blocks_said = s->counters.scrub_blocks_total;
+    sc->said_at = s->scrub_at;
     sc->say_ms = now_ms + scrub_say_every_ms(sc);
 }
 
-static void scrub_go(struct scrub *sc)
-{
-    struct store *s = sc->s;
-    uint32_t looked = 0;
+/* ---- Suspects ---- */
 
-    if (!scrub_find(sc, &looked)) {
-        if (s->scrub_at < sc->goal)
-            loop_wake(s->loop, &sc->task);
-        else
-            scrub_pause(sc);
-        scrub_say(sc);
-    } else if (scrub_is_polite(sc)) {
-        scrub_sleep(sc, loop_now(s->loop) + SCRUB_BUSY_MS * NS_PER_MS);
-    } else {
-        scrub_read(sc);
-    }
+void scrub_tell_bad(struct store *s, const struct store_id *id, uint64_t pg, uint32_t block,
+                    int error)
+{
+    s->counters.scrub_bad_total++;
+    log_warn("store", "scrub: bad block osd=%u image=%llu object=%llu block=%u error=%d",
+             s->super.osd, (unsigned long long)id->image, (unsigned long long)id->object, block,
+             error);
+    if (s->config.scrub_bad != NULL)
+        s->config.scrub_bad(s->config.arg, id, pg, block, error);
 }
 
-static void scrub_check(const struct scrub *sc)
+static void scrub_suspect_group(struct scrub *sc)
 {
-    check(sc->s->scrub_at < scrub_buckets(sc));
-    switch (sc->state) {
-    case SCRUB_PAUSE:
-        check(!sc->has_object && sc->s->scrub_at <= sc->goal);
-        break;
-    case SCRUB_GO:
-        break;
-    case SCRUB_READ:
-        check(sc->has_object && scrub_wants_any(sc));
-        break;
+    const uint64_t count = sc->suspects_count++;
+
+    if (count == 0)
+        sc->suspects_at = sc->at;
+    if ((count & (count - 1)) == 0)
+        sc->suspects = mem_realloc(sc->suspects, (2 * count + 1) * sizeof(*sc->suspects));
+    sc->suspects[count] = sc->group.first / SLOTS_GROUP;
+}
+
+static bool scrub_has_suspects(const struct scrub *sc)
+{
+    return sc->locate != NULL || sc->suspects_count > 0;
+}
+
+static enum scrub_progress scrub_search(struct scrub *sc, uint32_t *blocks)
+{
+    if (sc->locate == NULL) {
+        sc->locate = locate_new(sc->s, &sc->task, sc->suspects, sc->suspects_count);
+        sc->locate_at = sc->suspects_at;
+        sc->suspects = NULL;
+        sc->suspects_count = 0;
     }
+    const enum scrub_progress progress = locate_step(sc->locate, blocks);
+    if (progress != SCRUB_ENDED)
+        return progress;
+    locate_free(sc->locate);
+    sc->locate = NULL;
+    return SCRUB_CONTINUES;
+}
+
+/* ---- The sweep ---- */
+
+/* False: the goal is reached. */
+static bool scrub_next_group(struct scrub *sc)
+{
+    sc->at = least_of(sc->next_group * sc->parts / space_groups_count(sc->s), sc->goal);
+    if (sc->at == sc->goal)
+        return false;
+    sc->group = space_group(sc->s, sc->next_group++);
+    sc->is_checking = !sc->group.is_doubtful && sc->group.sums->groups[sc->group.number].slots > 0;
+    if (sc->is_checking)
+        group_check_begin(sc->check, &sc->group);
+    else if (sc->group.is_doubtful)
+        scrub_suspect_group(sc);
+    return true;
+}
+
+static void scrub_end_group(struct scrub *sc)
+{
+    sc->is_checking = false;
+    if (group_check_matches(sc->check))
+        return;
+    sc->s->counters.scrub_mismatches_total++;
+    scrub_suspect_group(sc);
+}
+
+static enum scrub_progress scrub_sweep(struct scrub *sc, uint32_t *blocks)
+{
+    for (uint32_t looked = 0; looked < SCRUB_LOOK; looked++) {
+        if (sc->is_checking) {
+            const enum scrub_progress progress = group_check_step(sc->check, blocks);
+            if (progress != SCRUB_ENDED)
+                return progress;
+            scrub_end_group(sc);
+        }
+        if (!scrub_next_group(sc))
+            return SCRUB_ENDED;
+    }
+    return SCRUB_CONTINUES;
+}
+
+/* ---- The machine ---- */
+
+static bool scrub_is_sweeping(const struct scrub *sc)
+{
+    return sc->at < sc->parts && loop_now(sc->s->loop) >= sc->pause_ns;
+}
+
+static void scrub_note_position(struct scrub *sc)
+{
+    const uint64_t done = sc->locate != NULL       ? sc->locate_at
+                          : sc->suspects_count > 0 ? sc->suspects_at
+                                                   : sc->at;
+
+    sc->s->scrub_at = done;
+    if (done == sc->parts) {
+        scrub_end_round(sc);
+        scrub_pause(sc);
+    }
+    scrub_say(sc);
+}
+
+/* True: there is more to do that waits for nothing. */
+static bool scrub_work(struct scrub *sc)
+{
+    enum scrub_progress sweep = SCRUB_WAITS, search = SCRUB_WAITS;
+    uint32_t blocks = 0;
+
+    if (scrub_is_sweeping(sc))
+        sweep = scrub_sweep(sc, &blocks);
+    if (sweep == SCRUB_ENDED && sc->at < sc->parts)
+        scrub_pause(sc);
+    if (scrub_has_suspects(sc))
+        search = scrub_search(sc, &blocks);
+    sc->read_ns = loop_now(sc->s->loop) + (uint64_t)blocks * STORE_BLOCK * NS_PER_S / sc->rate;
+    scrub_note_position(sc);
+    return sweep == SCRUB_CONTINUES || search == SCRUB_CONTINUES;
 }
 
 static void scrub_step(struct task *task)
 {
     struct scrub *sc = container_of(task, struct scrub, task);
     struct store *s = sc->s;
+    const uint64_t now = loop_now(s->loop);
 
-    scrub_check(sc);
-    if (sc->state == SCRUB_READ && !sc->came)
+    check(s->scrub_at < sc->parts && sc->at <= sc->goal && sc->goal <= sc->parts);
+    loop_timer_stop(s->loop, &sc->timer);
+    if (s->failed != 0 || s->config.scrub_period_s == 0)
         return;
-    if (s->failed != 0) {
-        loop_timer_stop(s->loop, &sc->timer);
-        return;
-    }
-    if (sc->state == SCRUB_READ)
-        scrub_take_read(sc);
-    if (s->config.scrub_period_s == 0) {
-        loop_timer_stop(s->loop, &sc->timer);
-        return;
-    }
-    if (loop_now(s->loop) < sc->wake_ns) {
-        scrub_sleep(sc, sc->wake_ns);
-        return;
-    }
-    sc->state = SCRUB_GO;
-    scrub_go(sc);
+    if (now < sc->read_ns)
+        loop_timer_start(s->loop, &sc->timer, sc->read_ns);
+    else if ((scrub_is_sweeping(sc) || scrub_has_suspects(sc)) && scrub_is_polite(sc))
+        loop_timer_start(s->loop, &sc->timer, now + SCRUB_BUSY_MS * NS_PER_MS);
+    else if (scrub_work(sc))
+        loop_timer_start(s->loop, &sc->timer, now + SCRUB_STEP_MS * NS_PER_MS);
+    else if (now < sc->pause_ns)
+        loop_timer_start(s->loop, &sc->timer, sc->pause_ns);
 }
 
 static void scrub_on_timer(struct loop_timer *t)
@@ -483,17 +380,21 @@ void scrub_start(struct store *s)
     struct scrub *sc = mem_zalloc(sizeof(*sc));
     s->scrub = sc;
     sc->s = s;
-    sc->buf = mem_alloc_aligned(STORE_OBJECT_MAX, STORE_BLOCK);
+    sc->check = group_check_new(s, &sc->task);
+    sc->parts = scrub_parts_of(&s->super);
+    sc->at = least_of(s->scrub_at, sc->parts);
+    sc->next_group = (sc->at * space_groups_count(s) + sc->parts - 1) / sc->parts;
     scrub_set_pace(sc);
     task_init(&sc->task, scrub_step);
     loop_timer_init(&sc->timer, scrub_on_timer);
-    if (s->scrub_since == 0 || s->scrub_at >= scrub_buckets(sc))
+    if (s->scrub_since == 0 || s->scrub_at >= sc->parts)
         scrub_begin_round(sc, loop_random_u64(s->loop) % (sc->round_ms - sc->round_ms / 8));
     else
         scrub_resume(sc);
     sc->said_head = s->head;
     sc->say_ms = scrub_now_ms(sc) + scrub_say_every_ms(sc);
     scrub_pause(sc);
+    loop_timer_start(s->loop, &sc->timer, sc->pause_ns);
 }
 
 void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate)
@@ -513,10 +414,9 @@ void store_scrub_set(struct store *s, uint64_t period_s, uint64_t rate)
     if (is_same)
         return;
     scrub_resume(sc);
-    if (sc->state == SCRUB_PAUSE)
+    if (loop_now(s->loop) < sc->pause_ns)
         scrub_pause(sc);
-    else
-        loop_wake(s->loop, &sc->task);
+    loop_wake(s->loop, &sc->task);
 }
 
 void scrub_free(struct store *s)
@@ -528,7 +428,9 @@ void scrub_free(struct store *s)
     s->scrub = NULL;
     loop_timer_stop(s->loop, &sc->timer);
     task_cancel(&sc->task);
-    free(sc->buf);
+    group_check_free(sc->check);
+    locate_free(sc->locate);
+    free(sc->suspects);
     free(sc);
 }
 
@@ -538,7 +440,7 @@ void scrub_status(const struct store *s, struct store_status *out)
 
     if (sc == NULL || s->config.scrub_period_s == 0)
         return;
-    out->scrub_permille = (uint32_t)(s->scrub_at * 1000 / scrub_buckets(sc));
+    out->scrub_permille = (uint32_t)(least_of(sc->at, sc->parts - 1) * 1000 / sc->parts);
     out->scrub_started_s = s->scrub_since;
     out->scrub_late = scrub_now_ms(sc) > sc->over_ms;
 }

@@ -69,16 +69,6 @@ static void slots_sort_group(struct slots *sl, uint64_t group, uint32_t before, 
     slots_rank_group(sl, group, slots_rank(now), true);
 }
 
-/* A new array comes from calloc(), so that its unused parts take no memory. */
-static void *extend(void *array, size_t old_size, size_t size)
-{
-    if (array == NULL)
-        return mem_zalloc(size);
-    uint8_t *longer = mem_realloc(array, size);
-    memset(longer + old_size, 0, size - old_size);
-    return longer;
-}
-
 static void slots_sort_all(struct slots *sl)
 {
     free(sl->crumbs);
@@ -101,10 +91,10 @@ void slots_grow(struct slots *sl, uint64_t count)
     sl->free += count - old_count;
     const uint64_t groups = slots_groups_count(sl);
     const size_t bytes = slots_group_words(sl) * sizeof(uint64_t);
-    sl->words = extend(sl->words, old_groups * (SLOTS_GROUP / 8), groups * (SLOTS_GROUP / 8));
-    sl->groups = extend(sl->groups, old_groups * sizeof(uint16_t), groups * sizeof(uint16_t));
-    sl->zones = extend(sl->zones, old_bytes, bytes);
-    sl->freed = extend(sl->freed, old_bytes, bytes);
+    sl->words = array_extend(sl->words, old_groups * (SLOTS_GROUP / 8), groups * (SLOTS_GROUP / 8));
+    sl->groups = array_extend(sl->groups, old_groups * sizeof(uint16_t), groups * sizeof(uint16_t));
+    sl->zones = array_extend(sl->zones, old_bytes, bytes);
+    sl->freed = array_extend(sl->freed, old_bytes, bytes);
     memset(sl->freed, 0xff, bytes); /* of what was before nothing is known */
     for (uint64_t slot = old_count, end; slot < count; slot = end) {
         const uint64_t group = slot / SLOTS_GROUP;
@@ -173,24 +163,44 @@ static void slots_change(struct slots *sl, uint64_t slot, bool used)
 }
 
 /* The 64 slots of one word. */
-static void slots_use_word(struct slots *sl, uint64_t first)
+static void slots_change_word(struct slots *sl, uint64_t first, bool used)
 {
-    check(sl->words[first / 64] == 0);
-    sl->words[first / 64] = UINT64_MAX;
-    slots_count_free(sl, first / SLOTS_GROUP, -64);
+    check(sl->words[first / 64] == (used ? 0 : UINT64_MAX));
+    sl->words[first / 64] = used ? UINT64_MAX : 0;
+    slots_count_free(sl, first / SLOTS_GROUP, used ? -64 : 64);
 }
 
-void slots_mark_used(struct slots *sl, uint64_t first, uint64_t end)
+static void slots_change_range(struct slots *sl, uint64_t first, uint64_t end, bool used)
 {
     check(end <= sl->count);
     for (uint64_t slot = first; slot < end;) {
         const bool is_word = slot % 64 == 0 && end - slot >= 64;
         if (is_word)
-            slots_use_word(sl, slot);
+            slots_change_word(sl, slot, used);
         else
-            slots_change(sl, slot, true);
+            slots_change(sl, slot, used);
         slot += is_word ? 64 : 1;
     }
+}
+
+void slots_mark_used(struct slots *sl, uint64_t first, uint64_t end)
+{
+    slots_change_range(sl, first, end, true);
+}
+
+void slots_mark_free(struct slots *sl, uint64_t first, uint64_t end)
+{
+    slots_change_range(sl, first, end, false);
+    sl->crumbs_from = sl->crumbs_next * SLOTS_GROUP;
+}
+
+void slots_clear_bits(uint64_t bits[SLOTS_GROUP_WORDS], uint64_t group, uint64_t first,
+                      uint64_t count)
+{
+    const uint64_t begin = group * SLOTS_GROUP, end = least_of(first + count, begin + SLOTS_GROUP);
+
+    for (uint64_t slot = first > begin ? first : begin; slot < end; slot++)
+        bits[(slot - begin) / 64] &= ~((uint64_t)1 << (slot % 64));
 }
 
 /* Without a flag for the CPU, __builtin_popcountll() is a call. This loop is vectorised. */

@@ -20,7 +20,7 @@ enum {
 struct slots {
     uint64_t *words;  /* a bit per block of the device: in use */
     uint16_t *groups; /* free slots per SLOTS_GROUP; 0 in a zone */
-    uint64_t *zones; /* a bit per group: it lies in a zone */
+    uint64_t *zones;  /* a bit per group: it lies in a zone */
     uint64_t *freed;  /* a bit per group: a slot of it was freed since it was last looked at */
     uint64_t *crumbs; /* a bit per group: few of its slots are free */
     uint64_t *ranks;  /* for each rank, a bit per group: it has that rank */
@@ -29,7 +29,7 @@ struct slots {
     uint64_t count;
     uint64_t free; /* outside zones */
     uint64_t zone_free;
-    uint64_t kept; /* what pages have left of their quota (T10) */
+    uint64_t kept;              /* what pages have left of their quota (T10) */
     uint64_t next, crumbs_next; /* where to look first */
     uint64_t crumbs_from;       /* in the group crumbs_next all slots before this one are used */
     uint64_t row_next, row_end; /* what slots_take_in_row() has left of its group */
@@ -55,6 +55,7 @@ uint32_t slots_take(struct slots *sl, uint32_t want, uint64_t *first);
 uint64_t slots_take_in_row(struct slots *sl);
 void slots_mark(struct slots *sl, uint64_t slot, bool used);          /* must change it */
 void slots_mark_used(struct slots *sl, uint64_t first, uint64_t end); /* all must be free */
+void slots_mark_free(struct slots *sl, uint64_t first, uint64_t end); /* all must be used */
 bool slots_is_used(const struct slots *sl, uint64_t slot);
 uint64_t slots_groups_count(const struct slots *sl);
 /* First free slot from `from` on and before `end`, of a group that has at least so many; or `end`. */
@@ -66,8 +67,12 @@ bool slots_take_freed(struct slots *sl, uint64_t group); /* was any slot of it? 
 void slots_grow(struct slots *sl, uint64_t count);
 /* How many bits of a group's bitmap are set. */
 uint32_t slots_count_bits(const uint64_t bits[SLOTS_GROUP_WORDS]);
+/* Clears the bits of these slots in the bitmap of `group`, as far as they lie in it. */
+void slots_clear_bits(uint64_t bits[SLOTS_GROUP_WORDS], uint64_t group, uint64_t first,
+                      uint64_t count);
 /* Marks the `count` slots in `bits` as used. False: one is in use or beyond the end, and nothing has changed. */
-bool slots_use_group(struct slots *sl, uint64_t group, const uint64_t bits[SLOTS_GROUP_WORDS], uint32_t count);
+bool slots_use_group(struct slots *sl, uint64_t group, const uint64_t bits[SLOTS_GROUP_WORDS],
+                     uint32_t count);
 /* Only the whole groups of the range. They may have used slots, or be in a zone already. */
 void slots_make_zone(struct slots *sl, uint64_t first, uint64_t end);
 /* The first free slot of any zone from `from` on; sl->count: none. */

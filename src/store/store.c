@@ -7,14 +7,11 @@
 
 #include "base/log.h"
 #include "store/paged/stable.h"
+#include "store/paged/pages.h"
+#include "store/paged/space.h"
 #include "store/scan.h"
 
 /* Opening and closing a store, and the one step that takes all decisions. */
-
-enum {
-    TURNOVER_SLOTS_MIN = 4 * STORE_BLOCKS_MAX,
-    TURNOVER_PARTS = 20, /* one part of the slots is kept for turnover */
-};
 
 /* ---- What fits ---- */
 
@@ -41,20 +38,8 @@ void store_set_rotating(struct store *s, bool rotates)
 
 void store_limits(struct store *s)
 {
-    const struct superblock *sb = &s->super;
-    uint64_t turnover;
-
-    slots_init(&s->slots, sb->blocks);
-    s->slots.has_arm = sb->logdev_nonce != 0;
-    s->slots.is_sparse = s->info.is_sparse;
-    for (uint32_t i = 0; i < SUPER_COPIES; i++)
-        slots_mark(&s->slots, superblock_place(sb->blocks, i), true);
-    slots_mark_used(&s->slots, 1, sb->ring_first + sb->ring_blocks);
-    turnover = s->slots.free / TURNOVER_PARTS;
-    if (turnover < TURNOVER_SLOTS_MIN)
-        turnover = TURNOVER_SLOTS_MIN;
-    s->slots_capacity = s->slots.free > turnover ? s->slots.free - turnover : 0;
-    s->live_limit = ring_live_limit(sb->ring_blocks);
+    space_init(s);
+    s->live_limit = ring_live_limit(s->super.ring_blocks);
 }
 
 /* ---- The step ---- */
@@ -83,6 +68,7 @@ static void store_step_failed(struct store *s)
         log_error("store", "failed: %s osd=%u error=%d", s->failed_what, s->super.osd, s->failed);
         s->config.failed(s->config.arg, s->failed, s->failed_what);
     }
+    pages_submit(s);
     writes_fail_all(s);
     reads_unblock(s);
     reads_submit_starved(s);
@@ -120,6 +106,8 @@ static void store_step(struct task *task)
     compose(s);
     if ((s->queue_blocked || s->copies_blocked) && !s->cleaning)
         store_wake(s); /* cleaning begins with the next step */
+    if (!list_empty(&s->page_writes))
+        pages_submit(s);
     ring_flush(s);
     ring_watch_idle(s);
     writes_finish(s);
@@ -202,9 +190,9 @@ void store_renewed(struct store *s, struct store_renew *n, int result)
 
 bool store_is_quiet(const struct store *s)
 {
-    return s->recovery == NULL && s->for_any.ops == 0 && !s->claim.is_reading &&
-           !discard_is_busy(s) && list_empty(&s->reads) && list_empty(&s->writes) &&
-           list_empty(&s->deferred) && list_empty(&s->finished) &&
+    return s->recovery == NULL && s->for_any.ops == 0 && s->for_logdev_pages.ops == 0 &&
+           !s->claim.is_reading && !discard_is_busy(s) && list_empty(&s->reads) &&
+           list_empty(&s->writes) && list_empty(&s->deferred) && list_empty(&s->finished) &&
            (s->logdev == NULL || logdev_is_quiet(s->logdev));
 }
 
@@ -219,7 +207,7 @@ void store_close(struct store *s)
     loop_timer_stop(s->loop, &s->idle_timer);
     task_cancel(&s->task);
     index_deinit(s);
-    slots_deinit(&s->slots);
+    space_free(s);
     free(s->freed.items);
     free(s->drops);
     stable_free(s);
@@ -249,14 +237,11 @@ struct store_space store_space(const struct store *s)
 void store_status(struct store *s, struct store_status *out)
 {
     const struct store_space space = store_space(s);
-    uint64_t data =
-        s->slots.count - (s->super.ring_first - 1) - s->super.ring_blocks - SUPER_COPIES;
 
     *out = s->counters;
     out->logdev = s->logdev != NULL ? s->super.logdev : NULL;
     out->size_bytes = s->super.blocks * STORE_BLOCK;
     out->data_bytes = space.data_bytes;
-    out->used_bytes = (data - s->slots.free - discard_held(s)) * STORE_BLOCK;
     out->free_bytes = space.free_bytes;
     out->log_bytes = space.log_bytes;
     out->log_free_bytes = space.log_free_bytes;
@@ -271,6 +256,7 @@ void store_status(struct store *s, struct store_status *out)
                        s->places_bytes + (s->buckets_mask + 1) * sizeof(*s->buckets) +
                        (s->regions_mask + 1) * sizeof(*s->regions) +
                        s->dedups_count * sizeof(struct dedup);
+    space_status(s, out);
     scrub_status(s, out);
     defrag_status(s, out);
     out->failed = s->failed != 0;

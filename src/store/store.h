@@ -133,6 +133,7 @@ enum store_root_kind {
 struct store_config {
     struct loop *loop;
     const char *path;
+    const char *logdev;  /* where its log device is now; NULL: where the superblock says */
     uint8_t cluster[16]; /* must be its own: -EPERM ("belongs to another cluster") */
     uint32_t osd;        /* must match: -EPERM */
     uint32_t node;       /* -EBUSY once another one claims the disk; 0: claims are ignored */
@@ -695,6 +696,7 @@ struct store_status {
     uint64_t doubtful_bytes;                /* counted as used since their row is invalid (T13) */
     uint64_t unknown_ranges;                /* that are unresolved for a PG with objects here */
     uint64_t log_repairs_total, scrub_mismatches_total;
+    uint64_t bad_rows_total, rebuilds_total; /* of the space map (T13) */
     bool is_paged, is_migrating, cannot_migrate, is_checkpointing;
     /* Scrub: 0 where it is off. */
     uint32_t scrub_permille;   /* of this round */

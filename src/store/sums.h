@@ -20,7 +20,8 @@ struct group_sum {
 };
 
 /* `sign`: 1 or -1. */
-static inline void group_sum_add(struct group_sum *sum, int sign, uint64_t slot, uint32_t crc, uint32_t crc2)
+static inline void group_sum_add(struct group_sum *sum, int sign, uint64_t slot, uint32_t crc,
+                                 uint32_t crc2)
 {
     const uint32_t mixed = (uint32_t)slot * 0x9e3779b1u;
     const uint32_t weight = ((mixed ^ mixed >> 15) | 1) * (uint32_t)sign;
@@ -36,6 +37,44 @@ void group_sum_merge(struct group_sum *sum, int sign, const struct group_sum *ot
 
 /* A block's crc32c_block(), XOR its object's seed, XOR its own, is the plain crc32c() of its data. */
 uint32_t sums_object_seed(const struct store_id *id);
-uint32_t sums_block_seed(uint32_t block);
+
+extern uint32_t sums_block_seeds[STORE_BLOCKS_MAX];
+
+static inline uint32_t sums_block_seed(uint32_t block)
+{
+    return sums_block_seeds[block];
+}
+
+/*
+ * The sums of one device, over the blocks that the index names and the settled pages.
+ *
+ * Scrub *watches* one group while it reads it. Blocks that arrive meanwhile are ignored, and those that leave are struck off.
+ * So writes neither wait for scrub nor make it start over.
+ */
+struct sums {
+    struct group_sum *groups;
+    uint64_t groups_count;
+    uint64_t watched;                    /* UINT64_MAX: none */
+    uint64_t members[SLOTS_GROUP_WORDS]; /* of the watched group */
+    struct group_sum expected;           /* of the members */
+};
+
+void sums_grow(struct sums *sums, uint64_t groups_count); /* from zeros at first */
+void sums_deinit(struct sums *sums);
+void sums_strike_off(struct sums *sums, uint64_t slot, uint32_t crc, uint32_t crc2);
+
+static inline void sums_add(struct sums *sums, uint64_t slot, uint32_t crc, uint32_t crc2)
+{
+    group_sum_add(&sums->groups[slot / SLOTS_GROUP], 1, slot, crc, crc2);
+}
+
+static inline void sums_remove(struct sums *sums, uint64_t slot, uint32_t crc, uint32_t crc2)
+{
+    group_sum_add(&sums->groups[slot / SLOTS_GROUP], -1, slot, crc, crc2);
+    if (slot / SLOTS_GROUP == sums->watched)
+        sums_strike_off(sums, slot, crc, crc2);
+}
+
+void sums_add_layout(struct sums *sums, const struct store_id *id, const struct layout *l);
 
 #endif /* STORE_SUMS_H */

@@ -7,14 +7,14 @@
  * ops wait in store.unsent or store.reads_starved.
  */
 
-static void wait_begin(struct device_wait *w, uint32_t ops, uint64_t now)
+void device_wait_begin(struct device_wait *w, uint32_t ops, uint64_t now)
 {
     if (w->ops == 0)
         w->answered_ns = now;
     w->ops += ops;
 }
 
-static void wait_end(struct device_wait *w, uint64_t now)
+void device_wait_end(struct device_wait *w, uint64_t now)
 {
     check(w->ops > 0);
     w->ops--;
@@ -30,9 +30,9 @@ void device_asked(struct store *s, enum device_use use, uint32_t ops)
 {
     const uint64_t now = loop_turn_ns(s->loop);
 
-    wait_begin(&s->for_any, ops, now);
+    device_wait_begin(&s->for_any, ops, now);
     if (use == DEVICE_WRITES)
-        wait_begin(&s->for_writes, ops, now);
+        device_wait_begin(&s->for_writes, ops, now);
 }
 
 void device_write(struct store *s, struct loop_op *op, const struct iovec *parts,
@@ -55,9 +55,9 @@ void device_answered(struct store *s, enum device_use use)
 {
     const uint64_t now = loop_turn_ns(s->loop);
 
-    wait_end(&s->for_any, now);
+    device_wait_end(&s->for_any, now);
     if (use == DEVICE_WRITES)
-        wait_end(&s->for_writes, now);
+        device_wait_end(&s->for_writes, now);
 }
 
 /* One device must not hide the other, nor reads the writes: a frozen file system, or a thin pool that is
@@ -70,7 +70,9 @@ uint64_t store_unanswered_ns(const struct store *s)
         s->claim.is_reading && !claim_allows_writes(s) ? loop_now(s->loop) - s->claim.read_ns : 0;
     const uint64_t data = any > writes ? any : writes;
     const uint64_t own = data > claim ? data : claim;
-    const uint64_t of_logdev = s->logdev != NULL ? logdev_unanswered_ns(s->logdev) : 0;
+    const uint64_t ring = s->logdev != NULL ? logdev_unanswered_ns(s->logdev) : 0;
+    const uint64_t pages = wait_ns(&s->for_logdev_pages, loop_now(s->loop));
+    const uint64_t of_logdev = ring > pages ? ring : pages;
 
     return own > of_logdev ? own : of_logdev;
 }

@@ -253,15 +253,28 @@ static int write_order(struct store_write *w, const struct object *o, const stru
 
 /* ---- Into the index ---- */
 
-static void write_free_slot(struct store *s, struct store_write *w, uint64_t slot)
+/* The n-th block of its data becomes block `b` of the object. */
+static inline void write_sum_slot(struct store *s, const struct store_write *w, uint32_t n,
+                                  uint32_t b, uint64_t slot)
 {
+    const struct room *room = w->room;
+
+    sums_add(&s->sums, slot, w->crcs[n] ^ room->seed ^ sums_block_seed(b), room->crcs2[n]);
+}
+
+static void write_free_slot(struct store *s, struct store_write *w, uint32_t b,
+                            struct map_block old)
+{
+    struct room *room = w->room;
+    const uint64_t slot = old.slot;
+
     if (!slot_is_real(slot))
         return;
+    sums_remove(&s->sums, slot, old.crc ^ room->seed ^ sums_block_seed(b), old.crc2);
     if (store_mutated(s, STORE_MUTANT_REUSE_NOW)) {
         slots_mark(&s->slots, slot, false);
         return;
     }
-    struct room *room = w->room;
     struct slot_run *last = w->freed_count == 0 ? NULL : &room->freed[w->freed_count - 1];
     if (last != NULL && slot_run_first(*last) + slot_run_count(*last) == slot)
         *last = slot_run_make(slot_run_first(*last), slot_run_count(*last) + 1);
@@ -269,11 +282,18 @@ static void write_free_slot(struct store *s, struct store_write *w, uint64_t slo
         room->freed[w->freed_count++] = slot_run_make(slot, 1);
 }
 
+static inline void write_free_block(struct store *s, struct store_write *w, const struct layout *l,
+                                    uint32_t b)
+{
+    if (layout_slot(l, b) != 0)
+        write_free_slot(s, w, b, (struct map_block){l->slots[b], l->crcs[b], l->crcs2[b]});
+}
+
 static void write_clear(struct store *s, struct store_write *w, struct layout *l, uint32_t first,
                         uint32_t count)
 {
     for (uint32_t b = first; b < first + count && b < l->count; b++) {
-        write_free_slot(s, w, l->slots[b]);
+        write_free_block(s, w, l, b);
         l->slots[b] = 0;
     }
 }
@@ -330,9 +350,10 @@ static void write_place_data(struct store *s, struct store_write *w, struct layo
 
     for (uint32_t i = 0; i < w->slots_count; i++) {
         for (uint32_t k = 0; k < slot_run_count(room->slots[i]); k++, b++) {
-            write_free_slot(s, w, layout_slot(l, b));
+            write_free_block(s, w, l, b);
             layout_set(l, b, slot_run_first(room->slots[i]) + k, w->crcs[b - first],
                        room->crcs2[b - first]);
+            write_sum_slot(s, w, b - first, b, l->slots[b]);
         }
     }
 }
@@ -349,6 +370,7 @@ static void write_place_at(const struct store_write *w, const uint64_t *blocks, 
             continue;
         }
         layout_set(l, b, slot_run_first(room->slots[run]) + k, w->crcs[n], room->crcs2[n]);
+        write_sum_slot(w->store, w, n, b, l->slots[b]);
         if (++k == slot_run_count(room->slots[run])) {
             run++;
             k = 0;
@@ -363,7 +385,7 @@ static void write_place_zeros(struct store *s, struct store_write *w, struct lay
 
     for (uint32_t b = first; b < first + w->blocks; b++) {
         if (!store_mutated(s, STORE_MUTANT_COVER_KEEPS))
-            write_free_slot(s, w, layout_slot(l, b));
+            write_free_block(s, w, l, b);
         layout_set(l, b, store_mutated(s, STORE_MUTANT_COVER_CLEARS) ? 0 : SLOT_ZEROS,
                    crc32c_block(w->id.image, w->id.object, b, zeros, STORE_BLOCK), 0);
     }
@@ -401,10 +423,10 @@ static bool commit_move_block(struct store *s, struct store_write *w, struct obj
     if (p->touched_count == 0)
         return true;
     const struct map_run run = map_run(p->map, 0);
-    const uint64_t before = map_move(o->map, o->runs, run.first, run.slot, map_crc(p->map, 1, 0),
-                                     map_crc2(p->map, 1, 0));
-    write_free_slot(s, w, before);
-    return before != 0;
+    const struct map_block before = map_move(o->map, o->runs, run.first, run.slot,
+                                             map_crc(p->map, 1, 0), map_crc2(p->map, 1, 0));
+    write_free_slot(s, w, run.first, before);
+    return before.slot != 0;
 }
 
 static void commit_map_anew(struct store *s, struct store_write *w, struct object *o,
@@ -416,7 +438,7 @@ static void commit_map_anew(struct store *s, struct store_write *w, struct objec
     prepared_read(o, p, &now);
     for (uint32_t b = 0; b < before.count; b++) {
         if (before.slots[b] != layout_slot(&now, b))
-            write_free_slot(s, w, before.slots[b]);
+            write_free_block(s, w, &before, b);
     }
     object_write(s, o, &now);
 }
@@ -510,10 +532,14 @@ static bool write_move_block(struct store *s, struct store_write *w, struct obje
 
     if (w->kind != STORE_WRITE || w->blocks != 1)
         return false;
-    const uint64_t before = map_move(o->map, o->runs, w->offset / STORE_BLOCK,
-                                     slot_run_first(room->slots[0]), w->crcs[0], room->crcs2[0]);
-    write_free_slot(s, w, before);
-    return before != 0;
+    const struct map_block before =
+        map_move(o->map, o->runs, w->offset / STORE_BLOCK, slot_run_first(room->slots[0]),
+                 w->crcs[0], room->crcs2[0]);
+    if (before.slot == 0)
+        return false;
+    write_free_slot(s, w, w->offset / STORE_BLOCK, before);
+    write_sum_slot(s, w, 0, w->offset / STORE_BLOCK, slot_run_first(room->slots[0]));
+    return true;
 }
 
 static void write_map_anew(struct store *s, struct store_write *w, struct object *o)
@@ -675,7 +701,8 @@ static inline void write_enter(struct store *s, struct store_write *w, const str
     list_push(&s->writes, &w->link);
     s->writes_count++;
     s->queued_count++;
-    w->room = pool_get(&s->rooms_pool);
+    struct room *room = w->room = pool_get(&s->rooms_pool);
+    room->seed = sums_object_seed(&o->id);
     w->queued_bytes = write_record_bytes(s, w, o, x);
     s->queued_bytes += w->queued_bytes;
 }
@@ -851,6 +878,7 @@ bool write_relocate(struct store *s, struct store_write *w, struct object *o,
     write_enter(s, w, o, x);
     object_read(o, &from);
     write_clear(s, w, &from, 0, STORE_BLOCKS_MAX);
+    sums_add_layout(&s->sums, &o->id, to);
     object_write(s, o, to);
     o->full_needed = true;
     write_queue(s, w, o, x);

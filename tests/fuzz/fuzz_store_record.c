@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "store/replay.h"
+#include "store/paged/space.h"
 
 enum {
     BLOCKS = 4096, /* of the device */
@@ -64,7 +65,7 @@ static struct store *store_make(void)
 static void store_free(struct store *s)
 {
     index_deinit(s);
-    slots_deinit(&s->slots);
+    space_free(s);
     free(s->scratch);
     free(s);
 }

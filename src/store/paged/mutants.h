@@ -12,6 +12,15 @@ enum paged_mutant {
     PAGED_MUTANT_GEOMETRY_AT_ONCE,
     PAGED_MUTANT_GEOMETRY_EARLY,
     PAGED_MUTANT_WINDOW_UNHELD,
+    /* Space */
+    PAGED_MUTANT_BASE_KEEPS_SLOTS,    /* T5: the rows do not lose a base */
+    PAGED_MUTANT_CATALOG_PAGES_FREE,  /* T5: a start does not mark the pages that are in no row */
+    PAGED_MUTANT_PAGES_BYPASS_LOGDEV, /* T6 */
+    PAGED_MUTANT_LOGDEV_PAGES_UNFLUSHED, /* T6 */
+    PAGED_MUTANT_DATA_TAKES_QUOTA,       /* T10 */
+    PAGED_MUTANT_BAD_ROW_IS_FREE,        /* T13 */
+    PAGED_MUTANT_REBUILD_WITHOUT_BASES,  /* T13 */
+    PAGED_MUTANT_SCRUB_UNOWNED,          /* scrub sums up slots that wait to be free */
     /* Look-ups and listings */
     PAGED_MUTANT_STALE_CACHE,       /* a publication leaves cached entries as they were */
     PAGED_MUTANT_LIST_HIDDEN,       /* a listing shows entries that were purged since */

@@ -10,12 +10,13 @@
 
 struct store;
 
-/* Slot PAGES_LOGDEV_FIRST + n is block n of the log device. */
-#define PAGES_LOGDEV_FIRST ((uint64_t)1 << 46)
+/* Slot PAGES_LOGDEV_FIRST + n is block n of the log device. It is the first of a space row. */
+#define PAGES_LOGDEV_FIRST ((uint64_t)7 << 43)
 
 /* ---- I/O ----
  * As the loop's calls: the caller has called loop_op_init(), and done() is a completion. Any number may be in flight. */
 
+/* Only a read of one slot sees what is still in the log device's ring. */
 void pages_read(struct store *s, struct loop_op *op, void *buf, uint64_t slot, uint32_t count);
 int pages_read_now(struct store *s, void *buf, uint64_t slot); /* blocks; 0 or -EIO */
 /* Waits for the lease (S14), and goes through the log device (T6). An error fails the store. */
@@ -23,14 +24,18 @@ void pages_write(struct store *s, struct loop_op *op, const void *buf, uint64_t 
                  uint32_t count);
 /* Makes the completed writes durable, on both devices. An error fails the store. */
 void pages_flush(struct store *s, struct loop_op *op);
+/* For the store's step, also after a failure: starts or ends what is in store.page_writes. */
+void pages_submit(struct store *s);
 
 /* ---- Slots ---- */
 
 /* Only the object tree's pages are in space rows (T5). */
 enum page_owner { PAGE_OF_OBJECTS, PAGE_OF_CATALOG /* also space rows and the checkpoint page */ };
 
-/* 0: none is free at the moment; that needs a quota that is exceeded. Mirrors are kept apart from the other pages. */
-uint64_t pages_allocate(struct store *s, bool is_mirror);
+/* The quota is free. That takes a moment after migration, until the slots of earlier writes have returned. */
+bool pages_are_ready(const struct store *s);
+/* A mirror is kept away from its `twin`, which is 0 for a first copy. 0: no slot is free. */
+uint64_t pages_allocate(struct store *s, uint64_t twin);
 /* The running checkpoint has written (1) or retired (-1) the page, and its mirror. */
 void pages_account(struct store *s, enum page_owner owner, const struct tree_address *a, int sign);
 /* T7: frees what the last checkpoint retired, a step at a time. True: finished. */

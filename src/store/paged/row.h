@@ -7,7 +7,7 @@
  *     0  "SKSR"    4  kind (4)    8  row number (8)    16  reserved
  *    64  for each group: bitmap (512), sum of CRC-32Cs (4), sum of second checksums (4), slots (2), slots without a second checksum (2)
  *
- * The catalog finds it. The key is the kind (1) and the row number (8, big-endian). The value is the page's address, or empty if the
+ * The catalog finds it. The key is 3 for data or 4 for pages (1) and the row number (8, big-endian). The value is the page's address, or empty if the
  * row is invalid (T13). A row that the catalog lacks has no slot in use.
  */
 
@@ -21,7 +21,6 @@ enum {
     ROW_GROUPS = 7,
     ROW_SLOTS = ROW_GROUPS * SLOTS_GROUP,
     ROW_WORDS = ROW_GROUPS * SLOTS_GROUP_WORDS,
-    ROW_KEY_FIRST = 3, /* plus the kind: a key's first byte */
 };
 
 enum row_kind { ROW_DATA, ROW_PAGES, ROW_KINDS };
@@ -32,9 +31,11 @@ struct row {
     struct group_sum sums[ROW_GROUPS];
 };
 
-void row_encode(const struct row *row, enum row_kind kind, uint64_t number, uint8_t page[STORE_BLOCK]);
+void row_encode(const struct row *row, enum row_kind kind, uint64_t number,
+                uint8_t page[STORE_BLOCK]);
 /* 0; -EBADMSG: it is no such row. The counts are left to row_is_consistent(). */
-int row_decode(const uint8_t page[STORE_BLOCK], enum row_kind kind, uint64_t number, struct row *out);
+int row_decode(const uint8_t page[STORE_BLOCK], enum row_kind kind, uint64_t number,
+               struct row *out);
 /* Each group counts as many slots as its bitmap has. */
 bool row_is_consistent(const struct row *row);
 bool row_is_empty(const struct row *row);

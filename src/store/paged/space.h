@@ -1,18 +1,22 @@
 /*
  * Which slots are in use, across checkpoints and starts (T5, T13).
+ *
+ * The stored rows (row.h) describe the published tree. Objects that leave or enter it are noted as deltas (delta.h), which the next
+ * checkpoint applies. So the slots in use are the rows, plus the deltas, plus the ring's objects, and a start reads no leaf.
  */
 
 #ifndef STORE_PAGED_SPACE_H
 #define STORE_PAGED_SPACE_H
 
 #include "store/paged/row.h"
+#include "store/tree/tree.h"
 
 /* For both formats: sets up store.space, store.slots and store.slots_capacity from the superblock, once a log device is loaded. */
 void space_init(struct store *s);
 void space_resize(struct store *s, const struct superblock *old); /* after any change of T14 */
 void space_free(struct store *s);                                 /* also without space_init() */
-uint64_t space_fixed_bytes(const struct store *s);                /* memory that follows the disk's size */
-uint64_t space_delta_bytes(const struct store *s);              /* memory that checkpoints release */
+uint64_t space_fixed_bytes(const struct store *s); /* memory that follows the disk's size */
+uint64_t space_delta_bytes(const struct store *s); /* memory that checkpoints release */
 void space_status(const struct store *s, struct store_status *out); /* used_bytes too */
 
 /* ---- Checkpoints. Replay calls the first three in the log's order. ---- */
@@ -30,17 +34,39 @@ struct space_op {
 void space_update_start(struct store *s, struct space_op *op);
 uint32_t space_update_permille(const struct store *s);
 /* Then the catalog's update takes their addresses, in key order. An item is valid until the next call. False: the end. */
-bool space_next_change(struct store *s, struct tree_item *out);
+bool space_next_change(struct store *s, struct tree_change *out);
 
 /* ---- A start ---- */
 
 /* 1: taken. 0: the item is not a space row's. -EBADMSG. */
 int space_load_row(struct store *s, const struct tree_item *item);
-/* Marks the slots of a ring object, or its prepared version, in either format. -EBADMSG: one is used twice. */
-int space_mark(struct store *s, const struct store_id *id, const struct layout *l);
-/* On a paged store, after replay and space_mark(): marks all other slots, and may rebuild (T13). 0 or -EBADMSG. */
+/* Marks the slots of the ring's objects, in either format. -EBADMSG: one is used twice. */
+int space_mark_ring(struct store *s);
+/* On a paged store, after that: marks all other slots, and may rebuild (T13). 0 or -EBADMSG. */
 void space_load_start(struct store *s, struct space_op *op);
 /* After that: a checkpoint must be published before the store serves. With config.moves_pages, it must rewrite every page. */
 bool space_needs_checkpoint(const struct store *s);
+
+/* ---- Scrub ---- */
+
+/* The groups of the disk, and then those of the log device. */
+uint64_t space_groups_count(const struct store *s);
+
+struct space_group {
+    struct sums *sums; /* of its device */
+    uint64_t number;   /* on that device */
+    uint64_t first;    /* slot, as pages_read() takes it */
+    bool is_doubtful;  /* its sum is not known (T13) */
+};
+
+struct space_group space_group(const struct store *s, uint64_t index);
+/* Its used slots, without reserved blocks and the pages that a checkpoint is exchanging. */
+void space_group_slots(const struct store *s, const struct space_group *g,
+                       uint64_t out[SLOTS_GROUP_WORDS]);
+
+/* The page of the first stored row from `*cursor` on, which begins at 0. False: there is none. */
+bool space_find_row_page(const struct store *s, uint64_t *cursor, struct tree_address *out);
+/* The next checkpoint writes that row again, or makes it invalid. */
+void space_report_row(struct store *s, uint64_t cursor);
 
 #endif /* STORE_PAGED_SPACE_H */

@@ -105,7 +105,7 @@ static void a_block_that_moves_leaves_the_map_that_packing_would(void **state)
         const uint32_t block = (uint32_t)prng_below(&p, BLOCKS), crc = (uint32_t)prng_next(&p);
         const uint64_t slot = prng_below(&p, SLOTS), had = layout_slot(&l, block);
         const uint32_t crc2 = round / 1000 % 2 * round;
-        const uint64_t told = slot != 0 ? map_move(m, runs, block, slot, crc, crc2) : 0;
+        const uint64_t told = slot != 0 ? map_move(m, runs, block, slot, crc, crc2).slot : 0;
         if (told == 0)
             map_is(m, runs, &l, &p);
         layout_set(&l, block, slot, crc, crc2);
