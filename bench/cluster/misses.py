@@ -40,12 +40,13 @@ class Node:
     def bench(self, pattern: str, depth: int, ops: int) -> float:
         """Operations per second."""
         answer = self.run("bench", "cold", "--yes", "--stride", "128K", "--pattern", pattern, "--depth", str(depth), "--ops", str(ops))
-        return float(json.loads(answer)["iops"])
+        return float(json.loads(answer)[pattern.removeprefix("rand")]["iops"])
 
     def counters(self) -> list[float]:
         """CPU time in µs, misses, page reads and page writes."""
-        text = subprocess.check_output(["curl", "-sS", "--unix-socket", self.admin, "http://skerry/metrics"], text=True)
-        values = {line.split("{")[0]: float(line.split()[-1]) for line in text.splitlines() if line.startswith("skerry_osd_index")}
+        text = subprocess.check_output(["curl", "-sS", "--unix-socket", self.admin, "http://localhost/api/v1/metrics"])
+        lines = json.loads(text)[0]["metrics"]
+        values = {line.split("{")[0]: float(line.split()[-1]) for line in lines if line.startswith("skerry_osd_index")}
         ticks = sum(map(int, Path(f"/proc/{self.process.pid}/stat").read_text(encoding="ascii").rsplit(")", 1)[1].split()[11:13]))
         return [ticks * 1e6 / os.sysconf("SC_CLK_TCK"),
                 *(values[f"skerry_osd_index_{name}_total"] for name in ("misses", "page_reads", "page_writes"))]

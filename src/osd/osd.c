@@ -1170,6 +1170,7 @@ int osd_open(const struct osd_config *config, struct osd **out)
                 .is_gone = osd_image_is_gone,
                 .may_defrag = osd_may_defrag,
                 .root_kind = osd_root_kind,
+                .pool_of = osd_pool_of,
                 .checks_pins = config->checks_pins,
                 .discard = config->discard,
             },

@@ -132,6 +132,14 @@ static void parked_dequeue(struct osd_parked *p)
 
 /* ---- One request ---- */
 
+static void count_lookup(struct osd *o, const struct rpc_request *req, bool is_miss)
+{
+    if (is_background(req))
+        return;
+    o->counters.index_hits_total += !is_miss;
+    o->counters.index_misses_total += is_miss;
+}
+
 static void parked_free(struct osd_parked *p)
 {
     struct osd *o = p->osd;
@@ -174,6 +182,8 @@ static void parked_step(struct task *task)
         parked_refuse(p, -EAGAIN);
         return;
     }
+    if (p->pin.osd != NULL)
+        count_lookup(o, p->req, p->pin.pin.has_waited);
     parked_dequeue(p);
     p->is_suspended = false;
     o->resumed = p;
@@ -215,13 +225,11 @@ bool osd_park(struct osd *o, struct rpc_request *req)
     }
     if (!object_of(o, req, &id))
         return false;
-    const int result = store_peek(o->store, &id);
-    if (!is_background(req)) {
-        o->counters.index_hits_total += result != -EAGAIN;
-        o->counters.index_misses_total += result == -EAGAIN;
-    }
-    if (result == 0 && (o->parking->pool.used == 0 || !has_predecessor(o, req, &id)))
+    if (store_peek(o->store, &id) == 0 &&
+        (o->parking->pool.used == 0 || !has_predecessor(o, req, &id))) {
+        count_lookup(o, req, false);
         return false;
+    }
     parked_start(o, req, &id);
     return true;
 }

@@ -877,7 +877,9 @@ bool osd_accounts_are_overdrawn(const struct osd *o);
 /* ---- split.c ---- */
 
 void osd_split_see_map(struct osd *o);
+/* For the store's configuration. */
 enum store_root_kind osd_root_kind(void *osd, uint64_t layer);
+bool osd_pool_of(void *osd, uint64_t layer, uint32_t *pool);
 /* The state was recovered from a node that never heard of this PG: its objects return to where they were. */
 void osd_split_take_back(struct osd *o, uint64_t pg);
 void osd_split_step(struct osd *o);

@@ -94,6 +94,13 @@ void osd_split_see_map(struct osd *o)
     loop_wake(o->loop, &o->task);
 }
 
+/* Some image that is placed like the layer, perhaps in `place`. NULL: the map knows none. */
+static const struct map_image *placed_like(const struct map *map, uint64_t layer,
+                                           struct map_image *place)
+{
+    return map_layer_place(map, layer, place) ? place : map_image_of_root(map, place->root);
+}
+
 enum store_root_kind osd_root_kind(void *osd, uint64_t layer)
 {
     const struct map *map = ((const struct osd *)osd)->map;
@@ -101,9 +108,19 @@ enum store_root_kind osd_root_kind(void *osd, uint64_t layer)
 
     if (map == NULL || store_layer_root(layer) > map->image_last)
         return STORE_ROOT_UNKNOWN;
-    const struct map_image *image =
-        map_layer_place(map, layer, &place) ? &place : map_image_of_root(map, place.root);
+    const struct map_image *image = placed_like(map, layer, &place);
     return image != NULL && image->volume == 0 ? STORE_ROOT_IMAGE : STORE_ROOT_VOLUME;
+}
+
+bool osd_pool_of(void *osd, uint64_t layer, uint32_t *pool)
+{
+    const struct map *map = ((const struct osd *)osd)->map;
+    struct map_image place;
+    const struct map_image *image = map != NULL ? placed_like(map, layer, &place) : NULL;
+
+    if (image != NULL)
+        *pool = image->pool;
+    return image != NULL;
 }
 
 /* ---- All in its place ---- */

@@ -307,6 +307,7 @@ struct store_pin {
     struct store_id id; /* of any layer */
     void (*done)(struct store_pin *pin);
     bool is_background; /* the object is not worth caching afterwards */
+    bool has_waited;    /* set before done(): a page had to be read */
     int result;         /* valid in done() */
 
     /* Private. */

@@ -200,9 +200,8 @@ const struct health_code health_codes[] = {
      "I/O waits for that. If no disk has them, it fails with an I/O error.",
      "The disk has a bad sector, or something else has written to it. This check remains if the "
      "other replicas are down, or the pool has only one.",
-     "Start any node that is down, and check the disk with `smartctl -a`. Without another replica, "
-     "run `skerry pool accept-loss POOL`, and restore from a backup: the lost objects then read as "
-     "zeros, or as in an older snapshot."},
+     "Start any node that is down, and check the disk with `smartctl -a`. If no replica can repair "
+     "it, follow INDEX_LOST."},
     {"DISK_NOT_MIGRATED", STATUS_WARN,
      "A disk of an earlier release cannot migrate to the paged format. It works as before, but "
      "keeps its whole index in memory.",

@@ -10,7 +10,10 @@ blocks=1024
 on() { "$skerry" --admin "$(of "$1" admin)" "${@:2}"; }
 check_of() { on "$1" -o json status | jq -e ".checks[] | select(.code == \"$2\")"; } # NODE CODE
 lacks() { ! check_of "$@"; }
-metric() { curl -sS --unix-socket "$(of "$1" admin)" http://skerry/metrics | awk "/^skerry_osd_$2{/ { print \$2 }"; }
+metric() { # NODE NAME
+    curl -fsS --unix-socket "$(of "$1" admin)" http://localhost/api/v1/metrics |
+        jq -r ".[] | select(.node == \"n$(($1 + 1))\") | .metrics[]" | awk "/^skerry_osd_$2{/ { print \$2 }"
+}
 pool_id() { on 0 -o json pool list | jq ".[] | select(.name == \"$1\") | .id"; }
 primary_of() { # POOL: the index of its node
     local osd

@@ -30,6 +30,7 @@ static inline void pages_load_pin(struct store_pin *pin)
     list_remove(&pin->link);
     list_push(&pages.pinned, &pin->link);
     pin->result = pages.unknown != 0 ? -EBADMSG : 0;
+    pin->has_waited = true;
     pin->done(pin);
 }
 
