@@ -290,6 +290,7 @@ int cli_mount(struct cli *c, struct problem *p);
 int cli_unmount(struct cli *c, struct problem *p);
 int cli_meta_dump(struct cli *c, struct problem *p);
 int cli_store_format(struct cli *c, struct problem *p);
+int cli_store_rebuild(struct cli *c, struct problem *p);
 int cli_store_set_log(struct cli *c, struct problem *p);
 int cli_store_check(struct cli *c, struct problem *p);
 int cli_store_dump(struct cli *c, struct problem *p);

@@ -832,8 +832,14 @@ const struct cli_command cli_commands[] = {
      "add, replace or remove a disk's log device",
      "Stop the node first. SSD is a partition of at least 128 MiB, or a directory, which disks can "
      "share. self needs a disk added with --log self. The old log device must be present so that "
-     "it can be flushed; if it was renamed, pass its new name.",
+     "it can be flushed; if it was renamed, pass its new name. Space beyond 128 MiB holds the "
+     "disk's index, which moves back to the disk when that log device leaves.",
      cli_store_set_log},
+    {"store", "rebuild", "DISK", 1, 1, NULL, "rewrite a disk's index and recount its space",
+     "Stop the node first. Regains the space that a damaged index has cost, and moves the index to "
+     "the log device if that has space for it. Reads the whole index twice, which can take days on "
+     "a full HDD. It is safe to interrupt.",
+     cli_store_rebuild},
     {"store", "check", "PATH", 1, 1, NULL, "check a disk offline",
      "Read-only. Checks the superblocks, the log and the most recent writes. Exits 0 if a node "
      "would accept the disk, 1 if it is damaged, 2 if it is in use or not a store. Needs as much "

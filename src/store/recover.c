@@ -346,8 +346,8 @@ static void recover_open_logdev(struct recovery *r)
 {
     struct store *s = r->s;
     const char *why;
-    const char *path = s->config.logdev != NULL ? s->config.logdev : s->super.logdev;
-    const int result = logdev_open(s->loop, &s->super, path, s->file, true, &s->logdev, &why);
+    const int result =
+        logdev_open(s->loop, &s->super, s->super.logdev, s->file, true, &s->logdev, &why);
 
     if (result < 0) {
         recover_refuse_logdev(r, result, why);

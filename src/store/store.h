@@ -109,8 +109,13 @@ int store_format_logdev(struct loop *loop, struct loop_file *logdev, const char 
 /* A log device comes to a store that has none, or leaves it from `path`. Both block, and a crash leaves the
  * store whole, with it or without. */
 int store_attach_logdev(struct loop_file *file, const struct store_format *f);
-int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *path,
+/* It is at `path` now. */
+int store_rename_logdev(struct loop *loop, struct loop_file *file, const char *path,
                         const char **why);
+/* -ENOTEMPTY: it may hold index pages. Then start the store with config.moves_pages and
+ * avoids_logdev_pages, close it, and pass that incarnation in place of 0. */
+int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *path,
+                        uint32_t emptied_in, const char **why);
 bool store_owns_logdev(const struct store_format *of, struct loop_file *logdev);
 
 /* Is the space of free blocks given back to the device or file system, in the background? */
@@ -133,7 +138,6 @@ enum store_root_kind {
 struct store_config {
     struct loop *loop;
     const char *path;
-    const char *logdev;  /* where its log device is now; NULL: where the superblock says */
     uint8_t cluster[16]; /* must be its own: -EPERM ("belongs to another cluster") */
     uint32_t osd;        /* must match: -EPERM */
     uint32_t node;       /* -EBUSY once another one claims the disk; 0: claims are ignored */

@@ -270,8 +270,29 @@ int store_attach_logdev(struct loop_file *file, const struct store_format *f)
     return super_rewrite(file, &sb, sb.boot + 1);
 }
 
-int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *path,
+int store_rename_logdev(struct loop *loop, struct loop_file *file, const char *path,
                         const char **why)
+{
+    struct superblock sb;
+    struct logdev *j = NULL;
+    int result = super_find(file, &sb);
+
+    *why = "holds no Skerry store";
+    if (result == 0)
+        result = logdev_open(loop, &sb, path, file, false, &j, why);
+    if (result == 0)
+        result = logdev_load(j, why);
+    logdev_close(j);
+    if (result < 0)
+        return result;
+    *why = "cannot be written to";
+    memset(sb.logdev, 0, sizeof(sb.logdev));
+    return str_copy(sb.logdev, sizeof(sb.logdev), path) ? super_rewrite(file, &sb, sb.boot + 1)
+                                                        : -ENAMETOOLONG;
+}
+
+int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *path,
+                        uint32_t emptied_in, const char **why)
 {
     struct superblock sb;
     struct logdev *j;
@@ -285,6 +306,10 @@ int store_detach_logdev(struct loop *loop, struct loop_file *file, const char *p
     result = logdev_open(loop, &sb, path, file, true, &j, why);
     if (result == 0)
         result = logdev_load(j, why);
+    if (result == 0 && logdev_page_blocks(j) > 0 && sb.boot != emptied_in) {
+        *why = "has index pages on its log device";
+        result = -ENOTEMPTY;
+    }
     if (result == 0) {
         *why = "cannot be brought up to date from its log device";
         result = logdev_replay(j, file);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "cli/offline/store_rebuild.h"
 #include "host/log_device.h"
 #include "host/setup.h"
 #include "io/disks.h"
@@ -16,16 +17,28 @@ static int set_log_refuse(const char *path, const char *why, struct problem *p)
     return -1;
 }
 
-/* What it holds goes to the disk. `path`: where it is now. */
-static int set_log_detach(struct cli *c, struct loop *loop, struct loop_file *disk,
-                          const char *path, const struct store_format *of, struct problem *p)
+static int set_log_open(const char *path, struct loop *loop, struct loop_file **disk,
+                        struct problem *p)
 {
-    const char *why = NULL;
+    const int result = loop_file_open(loop, path, LOOP_FILE_WRITE | LOOP_FILE_LOCK, disk);
 
-    if (store_detach_logdev(loop, disk, path, &why) == 0)
+    if (result == 0)
         return 0;
+    set_log_refuse(path, "cannot be opened", p);
+    problem_why(p, "%s",
+                result == -EWOULDBLOCK || result == -EBUSY
+                    ? "it is in use: stop the node that serves it"
+                    : strerror(-result));
+    if (result == -ENOENT)
+        problem_action(p, "name the disk by its path; ls -l osd/ in its node's directory shows it");
+    return -1;
+}
+
+static int set_log_refuse_old(struct cli *c, const char *why, const struct store_format *of,
+                              struct problem *p)
+{
     set_log_refuse(c->args[0], why, p);
-    if (store_logdev_is_self(path)) {
+    if (store_logdev_is_self(of->logdev)) {
         problem_action(p, "if the disk is broken: skerry osd remove osd.%u --lost", of->osd);
         return -1;
     }
@@ -36,6 +49,25 @@ static int set_log_detach(struct cli *c, struct loop *loop, struct loop_file *di
         "skerry osd remove osd.%u --lost",
         of->osd);
     return -1;
+}
+
+/* What it holds goes to the disk. Index pages take a start of the store, which needs the disk's lock. */
+static int set_log_detach(struct cli *c, struct loop *loop, struct loop_file **disk,
+                          const struct store_format *of, struct problem *p)
+{
+    struct store_rebuild rebuild = {.path = c->args[0], .format = of, .empties_logdev = true};
+    const char *why = NULL;
+    int result = store_detach_logdev(loop, *disk, of->logdev, 0, &why);
+
+    if (result == -ENOTEMPTY) {
+        loop_file_close(*disk);
+        *disk = NULL;
+        if (store_rebuild_run(&rebuild, p) < 0 || set_log_open(c->args[0], loop, disk, p) < 0)
+            return -1;
+        check(rebuild.status.logdev_page_bytes == 0);
+        result = store_detach_logdev(loop, *disk, of->logdev, rebuild.boot, &why);
+    }
+    return result < 0 ? set_log_refuse_old(c, why, of, p) : 0;
 }
 
 /* `now` and `unneeded` may be empty. */
@@ -58,7 +90,7 @@ static void set_log_say(struct cli *c, const char *now, const char *unneeded)
     json_decref(said);
 }
 
-static int set_log_to_self(struct cli *c, struct loop *loop, struct loop_file *disk,
+static int set_log_to_self(struct cli *c, struct loop *loop, struct loop_file **disk,
                            const struct store_format *of, struct problem *p)
 {
     struct store_format with = *of;
@@ -72,28 +104,40 @@ static int set_log_to_self(struct cli *c, struct loop *loop, struct loop_file *d
                        of->osd);
         return -1;
     }
-    if (set_log_detach(c, loop, disk, of->logdev, of, p) < 0)
+    if (set_log_detach(c, loop, disk, of, p) < 0)
         return -1;
-    if (store_format_logdev(loop, disk, STORE_LOGDEV_SELF, (uint32_t)of->self_blocks, &with) < 0 ||
-        store_attach_logdev(disk, &with) < 0)
+    if (store_format_logdev(loop, *disk, STORE_LOGDEV_SELF, (uint32_t)of->self_blocks, &with) < 0 ||
+        store_attach_logdev(*disk, &with) < 0)
         return set_log_refuse(c->args[0], "cannot be written to", p);
     set_log_say(c, STORE_LOGDEV_SELF, of->logdev);
     return 0;
 }
 
+static int set_log_rename(struct cli *c, struct loop *loop, struct loop_file *disk,
+                          struct log_device *d, const struct store_format *of, struct problem *p)
+{
+    const char *why = NULL;
+
+    log_device_close(d);
+    if (store_rename_logdev(loop, disk, d->path, &why) < 0)
+        return set_log_refuse_old(c, why, of, p);
+    set_log_say(c, d->path, "");
+    return 0;
+}
+
 /* The new one is looked at before anything changes. It may be the old one, under this or another name. */
-static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, const char *name,
+static int set_log(struct cli *c, struct loop *loop, struct loop_file **disk, const char *name,
                    struct log_device *d, struct problem *p)
 {
     struct store_format of;
 
-    if (store_probe(disk, &of) < 0)
+    if (store_probe(*disk, &of) < 0)
         return set_log_refuse(c->args[0], "holds no Skerry store that this version reads", p);
-    if (device_must_be_the_store(disk, c->args[0], &of, p) < 0)
+    if (device_must_be_the_store(*disk, c->args[0], &of, p) < 0)
         return -1;
     if (name != NULL && store_logdev_is_self(name))
         return set_log_to_self(c, loop, disk, &of, p);
-    if (name != NULL && log_device_open(d, loop, name, disk, &of, p) < 0)
+    if (name != NULL && log_device_open(d, loop, name, *disk, &of, p) < 0)
         return -1;
     const bool is_same = d->file != NULL && store_owns_logdev(&of, d->file);
     const bool has_moved = is_same && !log_device_is_at(loop, of.logdev, &of);
@@ -111,16 +155,18 @@ static int set_log(struct cli *c, struct loop *loop, struct loop_file *disk, con
         return 0;
     }
     if (has_moved)
-        log_device_close(d);
-    if (set_log_detach(c, loop, disk, has_moved ? d->path : of.logdev, &of, p) < 0)
-        return -1;
+        return set_log_rename(c, loop, *disk, d, &of, p);
     struct store_format with = of;
-    if ((has_moved && log_device_open(d, loop, name, disk, &of, p) < 0) ||
+    if (set_log_detach(c, loop, disk, &of, p) < 0 ||
         (name != NULL && log_device_format(d, loop, &with, p) < 0))
         return -1;
-    if (name != NULL && store_attach_logdev(disk, &with) < 0)
+    if (name != NULL && store_attach_logdev(*disk, &with) < 0)
         return set_log_refuse(c->args[0], "cannot be written to", p);
-    set_log_say(c, d->path, has_moved ? "" : of.logdev);
+    set_log_say(c, d->path, of.logdev);
+    if (!c->json && name != NULL && of.is_paged &&
+        loop_file_size(d->file) / STORE_BLOCK > STORE_LOGDEV_BLOCKS)
+        printf("Its index moves there as it changes, or at once with: skerry store rebuild %s\n",
+               c->args[0]);
     return 0;
 }
 
@@ -137,20 +183,11 @@ int cli_store_set_log(struct cli *c, struct problem *p)
     int result = loop_create(&loop, LOOP_AUTO, 1);
     if (result < 0)
         return setup_no_loop(LOOP_AUTO, result, p);
-    result = loop_file_open(loop, c->args[0], LOOP_FILE_WRITE | LOOP_FILE_LOCK, &disk);
-    if (result < 0) {
-        set_log_refuse(c->args[0], "cannot be opened", p);
-        problem_why(p, "%s",
-                    result == -EWOULDBLOCK || result == -EBUSY
-                        ? "it is in use: stop the node that serves it"
-                        : strerror(-result));
-        if (result == -ENOENT)
-            problem_action(
-                p, "name the disk by its path; ls -l osd/ in its node's directory shows it");
-    } else {
-        result = set_log(c, loop, disk, is_none ? NULL : name, &d, p);
+    result = set_log_open(c->args[0], loop, &disk, p);
+    if (result == 0)
+        result = set_log(c, loop, &disk, is_none ? NULL : name, &d, p);
+    if (disk != NULL)
         loop_file_close(disk);
-    }
     log_device_close(&d);
     loop_destroy(loop);
     return result < 0 ? -1 : 0;

@@ -348,7 +348,7 @@ static void detach_until_it_is_not_cut_off(const char *logdev)
         world_crash(&w, true);
         assert_int_equal(loop_file_open(w.loop, WORLD_PATH, LOOP_FILE_WRITE, &file), 0);
         sim_disk_fail(w.host, "", SIM_DISK_ANY, calls, -ENODEV, false);
-        result = store_detach_logdev(w.loop, file, logdev, &why);
+        result = store_detach_logdev(w.loop, file, logdev, 0, &why);
         loop_file_close(file);
         assert_int_equal(world_restart(&w, true), 0);
         assert_true(result != 0 || (w.store->logdev == NULL && calls > 10));
