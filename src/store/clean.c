@@ -11,6 +11,9 @@
  * that are already in the ring, and those only wait for the device. A write may join the queue only
  * if its record will find room beside the reserve (ring_has_room()). Writes that are not composed
  * yet do not delay the copy of their object: the copy takes them in, and becomes their record.
+ *
+ * A paged store cleans only while its index fits and nothing holds the tail. Instead of hurrying, it
+ * makes a checkpoint.
  */
 enum {
     CLEAN_SLACK = STORE_START_RESERVE + 8,
@@ -46,7 +49,7 @@ static uint64_t clean_fill(const struct store *s, uint64_t play_max)
 {
     uint64_t least = clean_reserve(s->live_bytes), reserve = clean_reserve(s->ring_bytes);
     uint64_t used = ring_used(s);
-    uint64_t limit = s->super.ring_blocks > reserve ? s->super.ring_blocks - reserve : 0;
+    uint64_t limit = s->ring_limit > reserve ? s->ring_limit - reserve : 0;
 
     if (limit > least + play_max)
         limit = least + play_max;
@@ -62,11 +65,22 @@ static uint64_t clean_fill(const struct store *s, uint64_t play_max)
 static uint64_t clean_stale(const struct store *s)
 {
     const uint64_t least = clean_reserve(s->live_bytes), reserve = clean_reserve(s->ring_bytes);
-    const uint64_t limit = ring_half(s->super.ring_blocks);
+    const uint64_t limit = ring_half(s->ring_limit);
 
     if (reserve <= least)
         return 0;
     return reserve >= limit ? 1000 : (reserve - least) * 1000 / (limit - least);
+}
+
+/* The budget limits the log, too. 0: copies would take too much of it, or gain nothing. */
+static uint64_t clean_fill_paged(const struct store *s, uint64_t fill)
+{
+    const struct budget *b = &s->budget;
+
+    if (!clean_is_possible(s) || CLEAN_PLAY_LIVE * clean_reserve(s->live_bytes) > b->blocks_max ||
+        CLEAN_PLAY_LIVE * (uint64_t)s->objects.count > b->records_max)
+        return 0;
+    return b->log_load > fill ? b->log_load : fill;
 }
 
 /*
@@ -87,6 +101,8 @@ void clean_pay(struct store *s, uint64_t bytes)
 
     if (stale > fill)
         fill = stale < 1000 ? stale : 1000;
+    if (s->super.is_paged)
+        fill = clean_fill_paged(s, fill);
     if (fill <= CLEAN_FILL_BEGIN)
         s->clean_credit = 0;
     else
@@ -108,17 +124,39 @@ static uint64_t clean_want(struct store *s, uint64_t limit)
         bytes += object_bytes(s, o);
         count++;
     }
+    const struct object *oldest = object_at(s, s->age_first);
+    struct note *note = notes_oldest(s, oldest != NULL ? object_full(s, oldest) : 0);
+    if (note != NULL)
+        note_log(s, note);
     return bytes;
+}
+
+void clean_abandon(struct store *s)
+{
+    while (!list_empty(&s->wanted))
+        object_rest(s, container_of(list_pop(&s->wanted), struct work, in_wanted)->object);
+    s->clean_credit = 0;
+}
+
+/* The store may have become a paged one in the middle of a round. */
+bool clean_must_hurry(const struct store *s)
+{
+    return clean_may_hurry(s) &&
+           (s->queue_blocked || ring_used(s) + clean_reserve(s->ring_bytes) > s->ring_limit);
 }
 
 void clean_gather(struct store *s)
 {
-    s->cleaning = s->queue_blocked || s->deferred_blocked || s->copies_blocked ||
-                  s->tail_durable <= s->clean_past || clean_fill(s, UINT32_MAX) >= CLEAN_FILL_HASTE;
+    if (s->super.is_paged)
+        s->cleaning = clean_must_hurry(s);
+    else
+        s->cleaning = s->queue_blocked || s->deferred_blocked || s->copies_blocked ||
+                      s->tail_durable <= s->clean_past ||
+                      clean_fill(s, UINT32_MAX) >= CLEAN_FILL_HASTE;
     if (!list_empty(&s->wanted))
         return;
     if (s->cleaning) {
-        clean_want(s, CLEAN_GROUP_BYTES);
+        clean_want(s, s->super.is_paged ? PAGED_GROUP_BYTES : CLEAN_GROUP_BYTES);
     } else if (s->clean_credit >= BLOCK_ROOM / 4) {
         uint64_t bytes = clean_want(s, s->clean_credit);
         s->clean_credit -= bytes < s->clean_credit ? bytes : s->clean_credit;

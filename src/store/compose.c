@@ -1,6 +1,7 @@
 #include <string.h>
 
-#include "store/internal.h"
+#include "store/lookup.h"
+#include "store/paged/mutants.h"
 
 /*
  * Turns changes of the index into ring blocks. An object gets one record per batch, with everything
@@ -10,7 +11,10 @@
  * Order matters: the mark and the tail of a batch are taken before its records are numbered, so
  * that no block speaks about itself.
  */
-enum { COMPOSE_PIECE_MIN = 128 }; /* less room than this at the end of a block stays empty */
+enum {
+    COMPOSE_PIECE_MIN = 128, /* less room than this at the end of a block stays empty */
+    PUBLISH_BLOCKS = 4,      /* those of T6 and T7, and their parity */
+};
 
 struct composer {
     struct store *s;
@@ -19,45 +23,56 @@ struct composer {
     struct block_head head; /* … its header: what the pieces fill in */
     uint64_t blocks_max;
     uint64_t bytes, copied; /* of records so far; of them, copies by cleaning */
+    uint32_t flags;         /* of its blocks */
 };
 
 /* ---- Blocks ---- */
 
+/* Adds what every block says of the store. */
+static void compose_seal(struct store *s, uint8_t *block, struct block_head *h)
+{
+    h->nonce = s->super.nonce;
+    h->boot = s->super.boot;
+    h->prev_crc = s->head_crc;
+    h->scrub_at = s->scrub_at;
+    h->scrub_since = s->scrub_since;
+    h->zeros = s->zeros_block >= h->tail;
+    h->cut = s->checkpoint.cut;
+    h->published = s->checkpoint.published;
+    h->checkpoint = s->checkpoint.address;
+    parity_seal(&s->parity, block, h);
+    s->head_crc = h->crc;
+}
+
 static void composer_close_block(struct composer *c)
 {
-    struct store *s = c->s;
     struct block_head *h = &c->head;
 
     if (c->block == NULL)
         return;
-    h->nonce = s->super.nonce;
     h->seq = c->b->first + c->b->count - 1;
-    h->boot = s->super.boot;
-    h->prev_crc = s->head_crc;
     h->mark = c->b->mark;
     h->tail = c->b->tail;
     h->durable = c->b->durable;
-    h->scrub_at = s->scrub_at;
-    h->scrub_since = s->scrub_since;
-    h->zeros = s->zeros_block >= h->tail;
-    block_seal(c->block, h);
-    s->head_crc = h->crc;
+    compose_seal(c->s, c->block, h);
     c->block = NULL;
 }
 
 static void composer_open_block(struct composer *c)
 {
+    if (c->flags == BLOCK_COPIES)
+        c->head.flags |= BLOCK_CONTINUES;
     composer_close_block(c);
     check(c->b->count < STORE_BATCH_BLOCKS);
     c->block = c->b->buf + (size_t)c->b->count * STORE_BLOCK;
     c->b->count++;
-    c->head = (struct block_head){0};
+    c->head = (struct block_head){.is_paged = c->s->super.is_paged, .flags = c->flags};
 }
 
 /* What fits into the rest of the open block. */
 static uint32_t composer_room(const struct composer *c)
 {
-    uint32_t free = c->block == NULL ? 0 : BLOCK_PAYLOAD - c->head.used;
+    uint32_t free = c->block == NULL ? 0 : block_payload(c->head.is_paged) - c->head.used;
 
     return free < PIECE_HEADER + PIECE_ALIGN ? 0 : free - PIECE_HEADER;
 }
@@ -71,14 +86,15 @@ static uint32_t composer_new_blocks(const struct composer *c, uint32_t len)
         return 0;
     if (room >= COMPOSE_PIECE_MIN)
         len -= room;
-    return (len + BLOCK_ROOM - 1) / BLOCK_ROOM;
+    return (len - 1) / block_room(c->s->super.is_paged) + 1;
 }
 
 static bool composer_fits(const struct composer *c, uint32_t len)
 {
     uint64_t blocks = c->b->count + composer_new_blocks(c, len);
 
-    return blocks <= STORE_BATCH_BLOCKS && blocks <= c->blocks_max;
+    return blocks + c->s->super.is_paged <= STORE_BATCH_BLOCKS /* with parity */ &&
+           blocks <= c->blocks_max;
 }
 
 /* Returns the block its first piece lies in. */
@@ -244,7 +260,7 @@ static bool draft_is_too_long(const struct store *s, const struct work *x)
  * Decides which kind of record the waiting writes make, and what it must name. Steps that do not
  * come alone make a full record. Dedup records that a floor has dropped from memory are still in
  * the ring, so a full record must come before a restart could find more of them than a record
- * holds.
+ * holds. The first record after a cut is a full one, too (T3).
  */
 static void draft_init(struct draft *d, const struct store *s, const struct object *o,
                        const struct work *x, bool copy)
@@ -276,6 +292,7 @@ static void draft_init(struct draft *d, const struct store *s, const struct obje
         d->head.version = 0;
         d->head.dedups_count = 0;
     } else if (o->full_needed || copy || draft_is_too_long(s, x) ||
+               (object_precedes_cut(s, o) && !paged_mutated(s, PAGED_MUTANT_FREEZE_WRITTEN)) ||
                (x->steps_waiting > 0 && !alone)) {
         draft_full(d, s, o, x);
     } else if (x->steps_waiting > 0) {
@@ -348,18 +365,18 @@ static void draft_write_runs(struct draft *d, bool prepared, uint8_t *buf)
     }
 }
 
-/* Most copies: all blocks are settled, and their runs are those of the map. */
-static void draft_write_map(struct draft *d, const struct object *o, uint8_t *buf)
+/* TAKEs and most copies: all blocks are settled, and their runs are those of the map. */
+static void record_put_map(uint8_t *buf, struct record_head *h, const struct object *o)
 {
-    d->head.runs_count = o->runs;
-    d->head.crcs_count = o->blocks;
+    h->runs_count = o->runs;
+    h->crcs_count = o->blocks;
     for (uint32_t i = 0; i < o->runs; i++) {
         struct map_run run = map_run(o->map, i);
         record_run_put(buf, i, &(struct record_run){run.first, run.count, run.slot, true, false});
     }
     for (uint32_t i = 0; i < o->blocks; i++) {
-        record_crc_put(buf, &d->head, i, map_crc(o->map, o->runs, i));
-        record_crc2_put(buf, &d->head, i, map_crc2(o->map, o->runs, i));
+        record_crc_put(buf, h, i, map_crc(o->map, o->runs, i));
+        record_crc2_put(buf, h, i, map_crc2(o->map, o->runs, i));
     }
 }
 
@@ -417,7 +434,7 @@ static uint32_t draft_write(struct draft *d, struct store *s, const struct work 
     bool both = d->head.kind == RECORD_FULL && (d->head.flags & RECORD_BOTH) != 0;
 
     if (d->at_rest) {
-        draft_write_map(d, x->object, s->scratch);
+        record_put_map(s->scratch, &d->head, x->object);
     } else {
         draft_write_runs(d, false, s->scratch);
         if (both) {
@@ -519,6 +536,56 @@ static bool compose_record(struct composer *c, struct object *o, bool copy)
     return true;
 }
 
+/* ---- Records that no write waits for. A start drops none, so they need no struct record. ---- */
+
+/* From store.scratch. Returns its first block. */
+static uint64_t compose_scratch(struct composer *c, uint32_t len)
+{
+    const uint64_t first = composer_put(c, ++c->s->seq_last, c->s->scratch, len);
+
+    c->bytes += len;
+    c->s->head_records = c->b->first + c->b->count - 1;
+    return first;
+}
+
+/* It carries the placement, which the published catalog may lack if the object was only frozen (T9). */
+static bool compose_take(struct composer *c, struct object *o, struct work *x)
+{
+    struct store *s = c->s;
+    struct record_head h = {
+        .kind = paged_mutated(s, PAGED_MUTANT_NO_TAKE) ? RECORD_FULL : RECORD_TAKE,
+        .flags = x->base->deleted ? RECORD_DELETED : 0,
+        .has_crcs2 = map_has_crcs2(x->base->map),
+        .id = o->id,
+        .pg = object_pg(s, o),
+        .shard = (uint8_t)x->base->shard,
+        .version = x->base->version,
+    };
+
+    check(list_empty(&x->records));
+    record_put_map(s->scratch, &h, x->base);
+    record_head_encode(s->scratch, &h);
+    catalog_placement_put(s, &o->id, s->scratch + record_prepared_at(&h));
+    if (!composer_fits(c, record_length(&h)))
+        return false;
+    changes_log_take(s, o, x->base, compose_scratch(c, record_length(&h)));
+    object_copy_free(s, x->base);
+    x->base = NULL;
+    return true;
+}
+
+static bool compose_note(struct composer *c, struct note *n)
+{
+    if (!composer_fits(c, n->bytes_max))
+        return false;
+    list_remove(&n->in_waiting);
+    const uint32_t len = n->encode(c->s, n, c->s->scratch);
+    check(len > 0 && len <= n->bytes_max);
+    const uint64_t first = compose_scratch(c, len);
+    note_composed(c->s, n, first, c->s->head_records);
+    return true;
+}
+
 /* ---- Batches ---- */
 
 static void composer_begin(struct composer *c, struct store *s, struct batch *b)
@@ -531,12 +598,40 @@ static void composer_begin(struct composer *c, struct store *s, struct batch *b)
     b->durable = s->head_durable;
 }
 
-/* Blocks that ordinary records may fill in this batch. */
-static uint64_t compose_room(struct store *s)
+static uint64_t compose_free(const struct store *s, uint64_t reserve)
 {
-    uint64_t kept = ring_used(s) + clean_reserve(s->ring_bytes);
+    const uint64_t kept = ring_used(s) + reserve;
 
-    return kept < s->super.ring_blocks ? s->super.ring_blocks - kept : 0;
+    return kept < s->ring_limit ? s->ring_limit - kept : 0;
+}
+
+/* Blocks that ordinary records may fill in this batch. A cut waits for the queue, so where cleaning cannot
+ * help, admission alone keeps the reserve. */
+static uint64_t compose_room(const struct store *s)
+{
+    return compose_free(s, clean_may_hurry(s) ? clean_reserve(s->ring_bytes) : PUBLISH_BLOCKS);
+}
+
+/* Of a wanted object. False: it does not fit. */
+static bool compose_copy(struct composer *c, struct object *o)
+{
+    const bool trimmed = o->trimmed, full_needed = o->full_needed;
+
+    if (trimmed && store_mutated(c->s, STORE_MUTANT_TRIM_UNSAID)) {
+        list_remove(&object_work(c->s, o)->in_wanted);
+        object_set_full(c->s, o, 0);
+        return true;
+    }
+    if (trimmed)
+        object_forget(o);
+    if (compose_record(c, o, true))
+        return true;
+    if (trimmed) { /* nothing says yet that it is forgotten */
+        o->trimmed = true;
+        o->gone = false;
+        o->full_needed = full_needed;
+    }
+    return false;
 }
 
 /* In haste, copies may use the space that is kept for them; clean.c argues that it is enough.
@@ -544,34 +639,69 @@ static uint64_t compose_room(struct store *s)
 static void compose_copies(struct composer *c)
 {
     struct store *s = c->s;
+    const bool is_optional = s->super.is_paged && !s->cleaning;
 
-    if (!clean_is_ready(s) || (!s->cleaning && list_empty(&s->queue)))
+    if (s->checkpoint.cut != 0 || !clean_is_ready(s) || (!s->cleaning && list_empty(&s->queue)))
         return;
-    c->blocks_max = compose_room(s);
-    if (s->cleaning) {
-        uint64_t kept = ring_used(s) + STORE_START_RESERVE;
-        c->blocks_max = kept < s->super.ring_blocks ? s->super.ring_blocks - kept : 0;
-    }
+    c->blocks_max = s->cleaning ? compose_free(s, STORE_START_RESERVE) : compose_room(s);
     while (!list_empty(&s->wanted)) {
         struct object *o = container_of(s->wanted.next, struct work, in_wanted)->object;
-        if (o->trimmed && store_mutated(s, STORE_MUTANT_TRIM_UNSAID)) {
-            list_remove(&object_work(s, o)->in_wanted);
-            object_set_full(s, o, 0);
-            continue;
-        }
-        bool trimmed = o->trimmed, full_needed = o->full_needed;
-        if (trimmed)
-            object_forget(o);
-        if (!compose_record(c, o, true)) {
-            if (trimmed) { /* nothing says yet that it is forgotten */
-                o->trimmed = true;
-                o->gone = false;
-                o->full_needed = full_needed;
-            }
+        if (is_optional && !ring_admits(s, c->bytes + OBJECT_BYTES + object_bytes(s, o), 0, 0)) {
+            clean_abandon(s);
+        } else if (!compose_copy(c, o)) {
             s->copies_blocked = c->b->count == 0;
             return;
         }
     }
+}
+
+/* A batch of their own, which takes in no write: so a crash cannot waste the reserve (T9). */
+static void compose_past_cut(struct composer *c)
+{
+    struct store *s = c->s;
+    const uint64_t seq = s->seq_last;
+    struct note *note;
+
+    c->flags = paged_mutated(s, PAGED_MUTANT_TORN_COPIES_STAY) ? 0 : BLOCK_COPIES;
+    c->blocks_max = compose_free(s, PUBLISH_BLOCKS);
+    while (!list_empty(&s->wanted)) {
+        struct work *x = container_of(s->wanted.next, struct work, in_wanted);
+        const uint32_t bytes = x->bytes_ring;
+        if (!list_empty(&x->waiting))
+            list_remove(&x->in_wanted);
+        else if (compose_copy(c, x->object))
+            checkpoint_copied(s, bytes);
+        else
+            break;
+    }
+    while ((note = notes_oldest(s, s->checkpoint.cut)) != NULL && compose_note(c, note))
+        continue;
+    budget_copied(s, c->b->count, s->seq_last - seq);
+    s->checkpoint.has_copies = c->b->count == 0 && (!list_empty(&s->wanted) || note != NULL);
+    if (c->b->count == 0)
+        c->flags = 0;
+}
+
+static void compose_notes(struct composer *c, struct list *notes)
+{
+    struct store *s = c->s;
+
+    while (!list_empty(notes) && !s->notes_blocked) {
+        struct note *n = container_of(notes->next, struct note, in_waiting);
+        s->notes_blocked = !ring_admits(s, c->bytes + n->bytes_max,
+                                        n->is_kept && !n->is_counted ? n->bytes_max : 0, 0);
+        c->blocks_max = compose_room(s);
+        if (s->notes_blocked || !compose_note(c, n))
+            return;
+    }
+}
+
+/* After a cut, the record is a full one, whose old blocks are only settled if nothing is in flight (S7). */
+static bool compose_must_wait(const struct store *s, const struct object *o, const struct work *x)
+{
+    if (s->checkpoint.cut != 0)
+        return !list_empty(&x->records) && object_precedes_cut(s, o);
+    return !list_empty(&x->in_wanted);
 }
 
 /* Composes all but `leave` of the queued writes. Objects that cleaning wants wait for it: their
@@ -585,13 +715,14 @@ static void compose_queue(struct composer *c, uint32_t leave)
     while (!list_empty(&s->queue) && s->queued_count > leave) {
         struct store_write *w = container_of(s->queue.next, struct store_write, queue_link);
         struct object *o = w->object;
-        if (!list_empty(&object_work(s, o)->in_wanted)) {
+        struct work *x = object_work(s, o);
+        if (compose_must_wait(s, o, x)) {
             list_remove(&w->queue_link);
             list_push(&passed, &w->queue_link);
             continue;
         }
         c->blocks_max = compose_room(s);
-        if (!compose_record(c, o, false)) {
+        if ((x->base != NULL && !compose_take(c, o, x)) || !compose_record(c, o, false)) {
             s->queue_blocked = c->b->count == 0;
             break;
         }
@@ -652,15 +783,24 @@ static bool compose_batch(struct store *s, struct batch *b)
 
     /* Most steps have nothing to compose. */
     if (list_empty(&s->queue) && list_empty(&s->wanted) && s->clean_credit == 0 &&
-        !ring_wants_empty(s))
+        list_empty(&s->notes.urgent) && list_empty(&s->notes.waiting) &&
+        !s->checkpoint.has_copies && !ring_wants_empty(s))
         return false;
     composer_begin(&c, s, b);
     if (store_mutated(s, STORE_MUTANT_REWRITE))
         composer_reopen(&c, first, count);
-    compose_copies(&c);
-    c.copied = c.bytes;
-    compose_queue(&c, compose_leave(s));
-    clean_pay(s, c.bytes - c.copied);
+    /* A checkpoint's copies and the writes take turns. */
+    if (s->checkpoint.has_copies && (!s->copied_last || list_empty(&s->queue)))
+        compose_past_cut(&c);
+    s->copied_last = b->count > 0 && s->checkpoint.cut != 0;
+    if (!s->copied_last) {
+        compose_copies(&c);
+        compose_notes(&c, &s->notes.urgent);
+        compose_notes(&c, &s->notes.waiting);
+        c.copied = c.bytes;
+        compose_queue(&c, compose_leave(s));
+        clean_pay(s, c.bytes - c.copied);
+    }
     if (b->count == 0 && ring_wants_empty(s))
         composer_open_block(&c);
     if (b->count == 0)
@@ -679,6 +819,7 @@ void compose(struct store *s)
     struct batch *b;
 
     s->queue_blocked = false;
+    s->notes_blocked = false;
     s->copies_blocked = false;
     while ((b = compose_free_batch(s)) != NULL && compose_batch(s, b))
         ;
@@ -689,15 +830,10 @@ void compose_start_block(struct store *s, uint8_t *block, const uint64_t *drops,
 {
     uint8_t record[8 + 8 * RECORD_DROPS_MAX];
     struct block_head h = {
-        .nonce = s->super.nonce,
         .seq = ++s->head,
-        .boot = s->super.boot,
-        .prev_crc = s->head_crc,
         .tail = s->tail,
         .durable = s->head_durable,
-        .scrub_at = s->scrub_at,
-        .scrub_since = s->scrub_since,
-        .zeros = s->zeros_block >= s->tail,
+        .is_paged = s->super.is_paged,
     };
 
     if (count > 0) {
@@ -707,6 +843,5 @@ void compose_start_block(struct store *s, uint8_t *block, const uint64_t *drops,
         piece_put(block, &h, &p);
     }
     h.mark = raise_mark ? s->seq_last : s->mark_durable;
-    block_seal(block, &h);
-    s->head_crc = h.crc;
+    compose_seal(s, block, &h);
 }

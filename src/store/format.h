@@ -46,6 +46,7 @@ enum {
     RECORD_CRC = 4,
     RECORD_DEDUP = 24,
     RECORD_PREPARED = 16,
+    RECORD_PLACEMENT = 16, /* of a TAKE, where a FULL has its prepared part */
     RECORD_DEDUPS_MAX = 8192,
     RECORD_DROPS_MAX = 256,                 /* so that a list of drops never leaves its block */
     RECORD_RUNS_MAX = 2 * STORE_BLOCKS_MAX, /* committed and prepared */
@@ -376,6 +377,8 @@ static inline uint32_t record_prepared_at(const struct record_head *h)
 
 static inline uint32_t record_length(const struct record_head *h)
 {
+    if (h->kind == RECORD_TAKE)
+        return record_prepared_at(h) + RECORD_PLACEMENT;
     return record_prepared_at(h) + ((h->flags & RECORD_BOTH) != 0 ? (uint32_t)RECORD_PREPARED : 0);
 }
 

@@ -4,19 +4,21 @@
 
 #include "base/prng.h"
 #include "store/lookup.h"
+#include "store/paged/mutants.h"
+#include "store/paged/trees.h"
 
 /*
  * What the device holds, in memory: objects by id, by PG, and by the age of their newest full
  * record. Nothing here decides. write.c and replay.c say what becomes of an object, and call
  * object_account() when they have changed one.
  *
- * Objects are named by handles. The table of buckets never grows, so no insert ever stops the store
- * to move ten million entries. It is as long as the device has room for objects of full size; with
- * smaller objects, a bucket holds a few.
+ * Objects are named by handles. The table grows and shrinks by one bucket at a time (linear hashing),
+ * so no insert ever stops the store to move ten million entries.
  */
 enum {
     BUCKETS_MIN = 1024,
-    BUCKETS_MAX = 1 << 28,
+    BUCKETS_PER_OBJECT_MAX = 4,
+    OBJECT_MEMORY = 256, /* typically */
 };
 
 void index_init(struct store *s)
@@ -28,16 +30,23 @@ void index_init(struct store *s)
     lookup_init(s);
     heap_init(&s->held);
     list_init(&s->wanted);
+    notes_init(&s->notes);
+    changes_init(&s->changes);
+    checkpoint_init(&s->checkpoint);
+    s->buckets = mem_zalloc(BUCKETS_MIN * sizeof(*s->buckets));
+    s->buckets_count = BUCKETS_MIN;
+    s->buckets_mask = BUCKETS_MIN - 1;
 }
 
 void index_size(struct store *s)
 {
     uint64_t objects = s->super.blocks / (s->super.object_size / STORE_BLOCK), count = BUCKETS_MIN;
 
-    while (count < objects && count < BUCKETS_MAX)
+    if (s->super.is_paged && s->config.memory != 0 && objects > s->config.memory / OBJECT_MEMORY)
+        objects = s->config.memory / OBJECT_MEMORY;
+    while (count < objects && count < 1 << 28)
         count *= 2;
-    s->buckets = mem_zalloc(count * sizeof(*s->buckets));
-    s->buckets_mask = count - 1;
+    trees_open(s);
     usage_size(s, count);
 }
 
@@ -46,19 +55,61 @@ struct object *object_at(const struct store *s, uint32_t handle)
     return handle == 0 ? NULL : slab_at(&s->objects, handle);
 }
 
-static uint32_t object_handle(const struct store *s, const struct object *o)
+uint32_t object_handle(const struct store *s, const struct object *o)
 {
     return slab_handle(&s->objects, o);
 }
 
-/* ---- Objects ---- */
+/* ---- The table ---- */
 
-static uint32_t *object_bucket(struct store *s, const struct store_id *id)
+static inline uint32_t *object_bucket(struct store *s, const struct store_id *id)
 {
-    return &s->buckets[object_key(id) & s->buckets_mask];
+    const uint64_t i = object_key(id) & s->buckets_mask;
+
+    return &s->buckets[i < s->buckets_count ? i : i & s->buckets_mask >> 1];
 }
 
-struct object *object_find(struct store *s, const struct store_id *id)
+static void table_link(struct store *s, struct object *o)
+{
+    uint32_t *bucket = object_bucket(s, &o->id);
+
+    o->by_id = *bucket;
+    *bucket = object_handle(s, o);
+}
+
+static void table_rehash(struct store *s, uint64_t bucket)
+{
+    struct object *o = object_at(s, s->buckets[bucket]);
+
+    s->buckets[bucket] = 0;
+    for (struct object *next; o != NULL; o = next) {
+        next = object_at(s, o->by_id);
+        table_link(s, o);
+    }
+}
+
+static void table_grow(struct store *s)
+{
+    const uint64_t count = s->buckets_count++;
+
+    if (count > s->buckets_mask) {
+        s->buckets = mem_realloc(s->buckets, 2 * count * sizeof(*s->buckets));
+        memset(s->buckets + count, 0, count * sizeof(*s->buckets));
+        s->buckets_mask = 2 * count - 1;
+    }
+    table_rehash(s, count & s->buckets_mask >> 1);
+}
+
+static void table_shrink(struct store *s)
+{
+    table_rehash(s, --s->buckets_count);
+    if (s->buckets_count - 1 == s->buckets_mask >> 1) {
+        s->buckets_mask >>= 1;
+        s->buckets = mem_realloc(s->buckets, s->buckets_count * sizeof(*s->buckets));
+    }
+}
+
+static inline struct object *table_find(struct store *s, const struct store_id *id)
 {
     struct object *o = object_at(s, *object_bucket(s, id));
 
@@ -67,40 +118,135 @@ struct object *object_find(struct store *s, const struct store_id *id)
     return o;
 }
 
+/* ---- Objects ---- */
+
+struct object *object_find(struct store *s, const struct store_id *id)
+{
+    struct object *o = table_find(s, id);
+
+    return o != NULL && o->state != OBJECT_SHADOW ? o : NULL;
+}
+
+bool index_hides(struct store *s, const struct store_id *id)
+{
+    const struct object *o = table_find(s, id);
+
+    return o != NULL && (o->state != OBJECT_SHADOW || !paged_mutated(s, PAGED_MUTANT_NO_SHADOW));
+}
+
+static struct object *object_new(struct store *s, const struct object *state)
+{
+    struct object *o = slab_take(&s->objects);
+
+    check(o != NULL); /* write_admit() and the log's size see to it */
+    *o = *state;
+    o->full_place = FULL_NOWHERE;
+    table_link(s, o);
+    while (s->buckets_count < (uint64_t)s->objects.count * 3 / 2)
+        table_grow(s);
+    return o;
+}
+
+void object_free(struct store *s, struct object *o)
+{
+    uint32_t *link = object_bucket(s, &o->id);
+
+    check(o->work == 0 && o->full_place == FULL_NOWHERE && o->bases == 0);
+    while (*link != object_handle(s, o))
+        link = &object_at(s, *link)->by_id;
+    *link = o->by_id;
+    s->maps_bytes -= map_bytes(o->map, o->runs, o->blocks);
+    free(o->map);
+    slab_put(&s->objects, o);
+    while (s->buckets_count > BUCKETS_MIN + (uint64_t)s->objects.count * BUCKETS_PER_OBJECT_MAX)
+        table_shrink(s);
+}
+
 struct object *object_get(struct store *s, const struct store_id *id, uint64_t pg)
 {
-    struct object *o = object_find(s, id);
+    struct object *o = table_find(s, id);
 
-    if (o != NULL) {
+    if (o != NULL && o->state != OBJECT_SHADOW) {
         object_set_pg(s, o, pg);
         return o;
     }
-    o = slab_take(&s->objects);
-    check(o != NULL); /* write_admit() and the log's size see to it */
-    uint32_t *bucket = object_bucket(s, id);
-    o->id = *id;
-    o->gone = true;
-    o->full_needed = true;
-    o->deleted = true;
-    o->full_place = FULL_NOWHERE;
-    o->by_id = *bucket;
-    *bucket = object_handle(s, o);
+    if (o == NULL)
+        o = object_new(
+            s, &(struct object){.id = *id, .gone = true, .full_needed = true, .deleted = true});
+    o->state = OBJECT_RING;
+    s->charge += object_charge(o);
     pgs_add(s, o, pg);
     usage_add(s, id);
     return o;
 }
 
-static void object_free(struct store *s, struct object *o)
+static void object_remove(struct store *s, struct object *o)
 {
-    uint32_t *link = object_bucket(s, &o->id);
-
-    check(o->map == NULL && o->work == 0 && o->full_place == FULL_NOWHERE);
-    while (*link != object_handle(s, o))
-        link = &object_at(s, *link)->by_id;
-    *link = o->by_id;
+    check(o->map == NULL);
+    s->charge -= object_charge(o);
     pgs_remove(s, o);
     usage_remove(s, &o->id);
-    slab_put(&s->objects, o);
+    o->state = OBJECT_SHADOW;
+    o->shard = 0;
+    o->is_stranded = false;
+    if (o->bases == 0)
+        object_free(s, o);
+}
+
+/* ---- From and to the tree ---- */
+
+static struct object object_clone(struct store *s, const struct object *o)
+{
+    s->maps_bytes += map_bytes(o->map, o->runs, o->blocks);
+    return (struct object){
+        .id = o->id,
+        .version = o->version,
+        .map = map_copy(o->map, o->runs, o->blocks),
+        .shard = o->shard,
+        .state = OBJECT_CLEAN,
+        .runs = o->runs,
+        .blocks = o->blocks,
+        .deleted = o->deleted,
+    };
+}
+
+struct object *object_copy(struct store *s, const struct object *o)
+{
+    struct object *copy = mem_realloc(NULL, sizeof(*copy));
+
+    *copy = object_clone(s, o);
+    s->maps_bytes += sizeof(*copy);
+    return copy;
+}
+
+void object_copy_free(struct store *s, struct object *copy)
+{
+    s->maps_bytes -= sizeof(*copy) + map_bytes(copy->map, copy->runs, copy->blocks);
+    free(copy->map);
+    free(copy);
+}
+
+struct object *object_load(struct store *s, const struct object *entry, uint64_t pg)
+{
+    const struct object state = object_clone(s, entry);
+    struct object *o = object_new(s, &state);
+
+    lookup_page_in(s, o, pg);
+    return o;
+}
+
+static void object_evict(struct store *s, struct object *o)
+{
+    lookup_page_out(s, o);
+    object_free(s, o);
+}
+
+uint32_t object_charge(const struct object *o)
+{
+    if (o->runs <= 1)
+        return entry_charge(o->blocks, o->blocks);
+    const struct map_run last = map_run(o->map, o->runs - 1u);
+    return entry_charge(o->blocks, last.first + last.count - map_run(o->map, 0).first);
 }
 
 /* ---- Age ---- */
@@ -140,18 +286,17 @@ void object_set_full(struct store *s, struct object *o, uint64_t block)
     o->full_place = FULL_NOWHERE;
     if (block == 0)
         return;
-    o->full_place = (uint32_t)(block % s->super.ring_blocks);
+    o->full_place = (uint32_t)(block % FULL_NOWHERE);
     age_push(s, o);
 }
 
 /* It lies after the durable tail, and less than a ring further. */
 uint64_t object_full(const struct store *s, const struct object *o)
 {
-    uint64_t ring = s->super.ring_blocks;
-
     if (o->full_place == FULL_NOWHERE)
         return 0;
-    return s->tail_durable + (o->full_place + ring - s->tail_durable % ring) % ring;
+    return s->tail_durable +
+           ((uint64_t)o->full_place + FULL_NOWHERE - s->tail_durable % FULL_NOWHERE) % FULL_NOWHERE;
 }
 
 /* ---- Work ---- */
@@ -177,6 +322,12 @@ static uint32_t bytes_of(uint32_t blocks, uint32_t dedups)
     return (uint32_t)OBJECT_BYTES + blocks * OBJECT_BLOCK_BYTES + dedups * RECORD_DEDUP;
 }
 
+/* Without a prepared version. */
+static inline uint32_t object_own_blocks(const struct object *o)
+{
+    return o->blocks + (map_has_crcs2(o->map) ? blocks_for_crcs2(o->blocks) : 0);
+}
+
 struct work *object_work_make(struct store *s, struct object *o)
 {
     struct work *x = object_work(s, o);
@@ -184,15 +335,15 @@ struct work *object_work_make(struct store *s, struct object *o)
     if (x != NULL)
         return x;
     x = slab_take(&s->works);
-    check(x != NULL);
-    o->work = slab_handle(&s->works, x);
+    check(x != NULL && slab_handle(&s->works, x) <= WORK_HANDLE_MAX);
+    o->work = slab_handle(&s->works, x) & WORK_HANDLE_MAX;
     x->object = o;
     list_init(&x->in_wanted);
     list_init(&x->dedups);
     list_init(&x->waiting);
     list_init(&x->records);
     list_init(&x->writing);
-    x->ring_blocks = x->next_blocks = (uint32_t)o->blocks + o->ring_more;
+    x->ring_blocks = x->next_blocks = object_own_blocks(o) + o->ring_more;
     x->ring_dedups = o->ring_dedups;
     x->next_dedups = o->ring_dedups;
     x->version_visible = o->version;
@@ -200,8 +351,11 @@ struct work *object_work_make(struct store *s, struct object *o)
     x->gone_visible = o->gone || o->trimmed;
     x->counted_object = object_is_plain(o);
     x->counted_tombstone = object_is_tombstone(o);
-    x->bytes_counted = o->gone || o->trimmed ? 0 : bytes_of(o->blocks, 0);
-    x->bytes_ring = o->gone ? 0 : bytes_of(x->ring_blocks, o->ring_dedups);
+    if (o->state != OBJECT_RING || o->gone)
+        return x;
+    x->bytes_counted = o->trimmed ? 0 : bytes_of(object_own_blocks(o), 0);
+    x->bytes_retained = o->is_stranded ? x->bytes_counted : 0;
+    x->bytes_ring = bytes_of(x->ring_blocks, o->ring_dedups);
     return x;
 }
 
@@ -229,7 +383,7 @@ static void work_free(struct store *s, struct object *o, struct work *x)
 static bool work_is_over(const struct object *o, const struct work *x)
 {
     return list_empty(&x->in_wanted) && x->dedups_count == 0 && x->prepared == NULL &&
-           x->ring_blocks == x->next_blocks && x->ring_blocks - o->blocks <= UINT8_MAX &&
+           x->ring_blocks == x->next_blocks && x->ring_blocks - object_own_blocks(o) <= UINT8_MAX &&
            x->ring_dedups == x->next_dedups && x->ring_dedups <= UINT8_MAX;
 }
 
@@ -251,12 +405,14 @@ void object_rest(struct store *s, struct object *o)
             work_free(s, o, x);
         } else if (work_is_over(o, x)) {
             o->ring_dedups = (uint8_t)x->ring_dedups;
-            o->ring_more = (uint8_t)(x->ring_blocks - o->blocks);
+            o->ring_more = (uint8_t)(x->ring_blocks - object_own_blocks(o));
             work_free(s, o, x);
         }
     }
     if (o->gone && !o->headless && !o->broken)
-        object_free(s, o);
+        object_remove(s, o);
+    else if (o->state == OBJECT_CLEAN)
+        object_evict(s, o);
 }
 
 bool object_is_hidden(const struct store *s, const struct object *o)
@@ -271,8 +427,10 @@ uint32_t object_blocks(const struct store *s, const struct object *o)
     const struct work *x = object_work(s, o);
 
     if (x == NULL || x->prepared == NULL)
-        return o->blocks;
-    return o->blocks + x->prepared->touched_count + PREPARED_BLOCKS;
+        return object_own_blocks(o);
+    const uint32_t blocks = o->blocks + x->prepared->touched_count;
+    const bool has_crcs2 = map_has_crcs2(o->map) || map_has_crcs2(x->prepared->map);
+    return blocks + (has_crcs2 ? blocks_for_crcs2(blocks) : 0) + PREPARED_BLOCKS;
 }
 
 uint32_t object_bytes(const struct store *s, const struct object *o)
@@ -284,12 +442,31 @@ uint32_t object_bytes(const struct store *s, const struct object *o)
     return bytes_of(object_blocks(s, o), x == NULL ? 0 : x->dedups_count);
 }
 
+static inline void work_retain(struct store *s, const struct object *o, struct work *x,
+                               uint32_t bytes)
+{
+    if (x->dedups_count + x->promised_dedups == 0 && x->prepared == NULL &&
+        x->deferred == x->deferred_states && !o->is_stranded)
+        bytes = 0;
+    s->retained_bytes = s->retained_bytes + bytes - x->bytes_retained;
+    x->bytes_retained = bytes;
+}
+
+void object_account_retained(struct store *s, const struct object *o, struct work *x)
+{
+    work_retain(s, o, x, object_bytes(s, o));
+}
+
 void object_account(struct store *s, struct object *o)
 {
     struct work *x = object_work(s, o);
-    uint32_t bytes = object_bytes(s, o), blocks = object_blocks(s, o);
+    const uint32_t blocks = object_blocks(s, o);
+    uint32_t bytes = o->gone || o->trimmed ? 0 : bytes_of(blocks, x->dedups_count);
     bool is_object = object_is_plain(o), is_tombstone = object_is_tombstone(o);
 
+    work_retain(s, o, x, bytes);
+    if (o->state != OBJECT_RING)
+        bytes = 0;
     s->live_bytes = s->live_bytes + bytes - x->bytes_counted;
     x->bytes_counted = bytes;
     if (is_object != x->counted_object)
@@ -307,7 +484,8 @@ void object_account(struct store *s, struct object *o)
         x->ring_blocks = blocks;
     if (x->next_blocks < blocks)
         x->next_blocks = blocks;
-    object_account_ring(s, x);
+    if (o->state == OBJECT_RING)
+        object_account_ring(s, x);
 }
 
 void object_account_ring(struct store *s, struct work *x)
@@ -344,11 +522,13 @@ void object_write(struct store *s, struct object *o, const struct layout *l)
 {
     uint32_t runs = o->runs, blocks = o->blocks, slots = object_slots(o);
 
+    s->charge -= object_charge(o);
     s->maps_bytes -= map_bytes(o->map, runs, blocks);
     o->map = map_pack(o->map, &runs, &blocks, l);
     s->maps_bytes += map_bytes(o->map, runs, blocks);
     o->runs = runs & 0x1ff;
     o->blocks = blocks & 0x1ff;
+    s->charge += object_charge(o);
     usage_slots(s, o->id.image, slots, object_slots(o));
 }
 
@@ -411,8 +591,12 @@ static void object_drop(struct store *s, struct object *o)
 {
     struct work *x = object_work(s, o);
 
+    if (o->state == OBJECT_SHADOW)
+        return;
     if (x != NULL) {
         dedup_free_all(s, x);
+        if (x->base != NULL)
+            object_copy_free(s, x->base);
         if (x->prepared != NULL)
             prepared_free(s, o);
     }
@@ -423,7 +607,7 @@ static void object_drop(struct store *s, struct object *o)
 
 void index_deinit(struct store *s)
 {
-    for (uint64_t i = 0; s->buckets != NULL && i <= s->buckets_mask && s->objects.count > 0; i++) {
+    for (uint64_t i = 0; i < s->buckets_count; i++) {
         for (struct object *o = object_at(s, s->buckets[i]); o != NULL; o = object_at(s, o->by_id))
             object_drop(s, o);
     }
@@ -435,6 +619,9 @@ void index_deinit(struct store *s)
     hash_deinit(&s->dedups);
     hash_deinit(&s->clients);
     lookup_deinit(s);
+    trees_close(s);
+    checkpoint_deinit(s);
+    changes_deinit(s);
 }
 
 bool object_exists(struct store *s, const struct store_id *id)
@@ -442,13 +629,15 @@ bool object_exists(struct store *s, const struct store_id *id)
     const uint64_t root = store_layer_root(id->image);
     const struct object *o = object_at(s, *object_bucket(s, id));
 
-    while (o != NULL && (o->id.object != id->object || store_layer_root(o->id.image) != root))
+    while (o != NULL && (o->id.object != id->object || store_layer_root(o->id.image) != root ||
+                         o->state == OBJECT_SHADOW))
         o = object_at(s, o->by_id);
     return o != NULL;
 }
 
 void object_trim(struct store *s, struct object *o)
 {
+    check(o->state == OBJECT_RING);
     object_work_make(s, o);
     o->trimmed = true;
     o->version = 0;

@@ -26,6 +26,10 @@
 #include "store/format.h"
 #include "store/logdev.h"
 #include "store/map.h"
+#include "store/paged/budget.h"
+#include "store/paged/changes.h"
+#include "store/paged/checkpoint.h"
+#include "store/paged/note.h"
 #include "store/parity.h"
 #include "store/sums.h"
 
@@ -47,6 +51,8 @@ enum {
     STORE_FUA_WRITES = 4,
     STORE_IDLE_NS = 50 * 1000 * 1000, /* then an empty block says what the last one could not */
     RING_LIVE_TENTHS = 4,             /* of the ring that live state may take; README.md says why */
+    /* Of copies in a paged store. Longer groups make up for its shorter blocks and their parity. */
+    PAGED_GROUP_BYTES = 24 * BLOCK_ROOM,
     STORE_TRIM_STEP = 256,
     STORE_LIST_STEP = 4096, /* objects that one listing call looks at */
     /* What an object costs in the ring at most: a full record, cut anywhere. */
@@ -66,6 +72,16 @@ static_assert((RECORD_BYTES_MAX + RECORD_BYTES_MAX / 4) / BLOCK_ROOM + 1 < RING_
 
 /* ---- Index ---- */
 
+/* Only a paged store has the last three; paged/changes.h has the diagram. */
+enum object_state {
+    OBJECT_RING,   /* the log has it, or is about to */
+    OBJECT_FROZEN, /* on its way into the tree (T3) */
+    OBJECT_CLEAN,  /* as in the tree, and only in the index while a write waits */
+    OBJECT_SHADOW, /* purged: it only hides its entry, and object_find() passes over it (T1) */
+};
+
+enum { WORK_HANDLE_MAX = (1 << 27) - 1 };
+
 /*
  * What the store keeps of every object, in 64 bytes, because there may be ten million of them.
  * While something is going on with the object, or still has to be done, it also has a struct work.
@@ -78,11 +94,14 @@ struct object {
     uint32_t age_prev, age_next; /* store.age: by its newest full record that is composed */
     uint32_t pg : 19;            /* in store.pgs_by_index */
     uint32_t shard : 5;
-    /* While it has no work: by how many work.ring_blocks and next_blocks exceed `blocks`. */
+    /* While it has no work: by how many work.ring_blocks and next_blocks exceed object_blocks(). */
     uint32_t ring_more : 8;
     uint32_t pg_place;   /* in the PG's places */
-    uint32_t full_place; /* where in the ring its newest full record begins that is composed */
-    uint32_t work;
+    uint32_t full_place; /* the block of its newest composed full record, modulo FULL_NOWHERE */
+    uint32_t work : 27;
+    uint32_t state : 2;   /* enum object_state */
+    uint32_t bases : 2;   /* times that it was taken, as far as no checkpoint has released them */
+    bool is_stranded : 1; /* the last checkpoint had no placement or quota for it */
     uint32_t runs : 9, blocks : 9; /* of the map */
     bool gone : 1;                 /* purged, or not made yet */
     bool deleted : 1;
@@ -120,6 +139,7 @@ struct work {
      * one, or a purge, is in flight. */
     struct heap_node held;
     struct prepared *prepared;
+    struct object *base;      /* its state in the tree, until the TAKE is composed (T1) */
     uint64_t version_visible; /* with deferred writes */
     uint32_t dedups_count;
     uint32_t deferred;
@@ -127,6 +147,7 @@ struct work {
     uint32_t steps_waiting;   /* of erasure coding, in `waiting` */
     uint32_t promised_dedups; /* of deferred writes, not in the list yet */
     uint32_t bytes_counted;   /* in store.live_bytes */
+    uint32_t bytes_retained;  /* in store.retained_bytes */
     uint32_t bytes_ring;      /* in store.ring_bytes: what a restart may find of it, at most */
     uint32_t ring_blocks, ring_dedups; /* that bytes_ring stands for */
     uint32_t next_blocks, next_dedups; /* … once the newest full record is acked: its own, and all
@@ -290,6 +311,7 @@ struct store {
     struct task task;
     struct loop_timer idle_timer;
     bool idle_due;
+    bool is_started; /* the log has been read, or the start has failed */
     int failed;
     const char *failed_what;
     bool failed_told;
@@ -298,7 +320,8 @@ struct store {
 
     /* Index. */
     struct slab objects, works;
-    uint32_t *buckets; /* of objects; as many as the device has room for objects of full size */
+    uint32_t *buckets; /* of objects; those from buckets_count up to the mask are empty */
+    uint64_t buckets_count;
     uint64_t buckets_mask;
     uint32_t *regions; /* objects in all regions that share a hash (store_empty_run()) */
     uint64_t regions_mask;
@@ -314,6 +337,7 @@ struct store {
     bool cleaning;         /* in haste */
     bool copies_blocked;   /* a copy found no room in the ring */
     bool queue_blocked;    /* a record found no room in the ring */
+    bool notes_blocked;    /* likewise a note */
     bool deferred_blocked; /* a write waits until its object may grow in the ring */
     uint64_t objects_count, tombstones_count, dedups_count;
     uint64_t live_bytes;   /* of full records of all objects as they are */
@@ -321,6 +345,18 @@ struct store {
     uint64_t queued_bytes; /* records of all writes that wait to be composed, at most */
     uint64_t promised_bytes, promised_slots;
     uint64_t live_limit;
+    uint64_t
+        retained_bytes; /* of full records that a checkpoint would copy, once deferred writes are applied */
+    uint64_t charge; /* what all objects would take in the tree (T10) */
+
+    /* The paged index. */
+    struct tree_cache *tree_cache;
+    struct tree *trees[TREE_COUNT];
+    struct task trees_task;
+    struct budget budget;
+    struct notes notes;
+    struct checkpoint checkpoint;
+    struct changes changes;
 
     /* Slots. */
     struct slots slots;
@@ -339,7 +375,8 @@ struct store {
     struct list unsent;            /* store_write.flush_link: data that waits for writes_submit() */
     struct list written, flushing; /* store_write.flush_link */
     uint32_t writes_count;
-    uint32_t queued_count; /* in `queue` */
+    uint32_t writing_blocks; /* of their data */
+    uint32_t queued_count;   /* in `queue` */
     struct pool rooms_pool;
     struct list reads, reads_starved, reads_blocked;
     uint64_t read_number;
@@ -347,6 +384,8 @@ struct store {
     uint32_t transfers_writing;
 
     /* Ring. */
+    uint64_t ring_limit; /* super.ring_blocks, or what it is shrinking to (T14) */
+    bool copied_last;    /* the last batch had only the copies of a checkpoint */
     struct pool records_pool;
     struct list records;   /* composed, not acked */
     struct list undurable; /* of them, those whose data is not durable */
@@ -408,12 +447,22 @@ void freed_pop(struct freed_queue *q);
 
 /* index.c */
 void index_init(struct store *s);
-void index_size(struct store *s); /* the buckets, once the device is known */
+void index_size(struct store *s); /* once the superblock is known */
 void index_deinit(struct store *s);
 struct object *object_find(struct store *s, const struct store_id *id); /* also hidden ones */
 struct object *object_get(struct store *s, const struct store_id *id,
                           uint64_t pg);                           /* made hidden */
 struct object *object_at(const struct store *s, uint32_t handle); /* NULL for 0 */
+uint32_t object_handle(const struct store *s, const struct object *o);
+bool index_hides(struct store *s,
+                 const struct store_id *id); /* its entry in the tree does not count */
+/* Makes a clean object of an entry of the tree. object_rest() evicts it again, unless it is taken. */
+struct object *object_load(struct store *s, const struct object *entry, uint64_t pg);
+void object_free(struct store *s, struct object *o); /* a shadow */
+/* Its current version, outside the index. */
+struct object *object_copy(struct store *s, const struct object *o);
+void object_copy_free(struct store *s, struct object *copy);
+uint32_t object_charge(const struct object *o);
 uint64_t object_pg(const struct store *s, const struct object *o);
 void object_set_pg(struct store *s, struct object *o, uint64_t pg);
 /* NULL: nothing goes on with it. */
@@ -426,10 +475,12 @@ bool object_is_hidden(const struct store *s, const struct object *o);
 bool object_is_at_rest(const struct store *s, const struct object *o);
 /* Keep counters and accounts right after any change of `o`, which has work. */
 void object_account(struct store *s, struct object *o);
-uint32_t object_bytes(const struct store *s, const struct object *o);
+uint32_t object_bytes(const struct store *s,
+                      const struct object *o); /* of its full record, at most */
+void object_account_retained(struct store *s, const struct object *o, struct work *x);
 /* What a restart may find of it: after a change of ring_blocks or ring_dedups. */
 void object_account_ring(struct store *s, struct work *x);
-/* Blocks that its records name: of both versions. */
+/* Blocks that its records name: of both versions, and with blocks_for_crcs2(). */
 uint32_t object_blocks(const struct store *s, const struct object *o);
 uint32_t object_slots(const struct object *o); /* that its map takes */
 void object_read(const struct object *o, struct layout *out);
@@ -446,6 +497,19 @@ void object_forget(struct object *o);
 /* Its newest full record begins in this block of the ring (0: it has none), composed or found. */
 void object_set_full(struct store *s, struct object *o, uint64_t block);
 uint64_t object_full(const struct store *s, const struct object *o); /* 0: none */
+
+/* The running checkpoint has yet to freeze or copy it. */
+static inline bool object_precedes_cut(const struct store *s, const struct object *o)
+{
+    return s->checkpoint.cut != 0 && o->full_place != FULL_NOWHERE &&
+           object_full(s, o) < s->checkpoint.cut;
+}
+
+/* The ring's accounts count second checksums as further blocks. So a migration changes no account. */
+static inline uint32_t blocks_for_crcs2(uint32_t blocks)
+{
+    return (blocks * RECORD_CRC + OBJECT_BLOCK_BYTES - 1) / OBJECT_BLOCK_BYTES;
+}
 
 static inline struct slot_run slot_run_make(uint64_t first, uint32_t count)
 {
@@ -519,7 +583,7 @@ void dedup_free_clients(struct store *s);
 uint32_t write_dedups(const struct store_write *w); /* records it brings */
 /* An object at rest gets these slots, which are taken and have its data (S13). Of `w` the caller sets only done(), and then wakes the store. False:
  * it would have to wait, and nothing has changed. */
-bool write_relocate(struct store *s, struct store_write *w, struct object *o,
+bool write_relocate(struct store *s, struct store_write *w, const struct object *found,
                     const struct layout *to);
 void writes_run_deferred(struct store *s);
 void writes_submit(struct store *s);
@@ -561,6 +625,12 @@ uint64_t ring_used(const struct store *s); /* blocks that may not be written to 
  * `bytes` in the ring? If so, everything queued finds space, at the latest when cleaning has gone
  * through the whole ring. */
 bool ring_has_room(const struct store *s, uint64_t queued, uint64_t bytes);
+/* The same in a paged store (T11), where `taken` more bytes come into the ring from the tree. */
+bool ring_admits(const struct store *s, uint64_t queued, uint64_t bytes, uint64_t taken);
+int64_t ring_slack(const struct store *s); /* blocks that T11 leaves to ordinary records */
+bool ring_fits(const struct store *s, uint64_t ring_blocks); /* T11 would hold in such a ring */
+uint64_t ring_needed_from(const struct store *s,
+                          uint64_t first_new); /* the tail, were it not for T2 */
 uint64_t ring_mark(const struct store *s);
 uint64_t ring_tail(const struct store *s, uint64_t first_new); /* where the tail may be now */
 void record_write_durable(struct record *r);
@@ -587,6 +657,21 @@ uint64_t clean_reserve(uint64_t bytes);
 /* So many bytes of ordinary records went to the head. */
 void clean_pay(struct store *s, uint64_t bytes);
 void clean_gather(struct store *s);
+void clean_abandon(struct store *s); /* the objects that it has gathered */
+/* A paged store lacks the reserve for a checkpoint, and has to clean first. */
+bool clean_must_hurry(const struct store *s);
+
+/* Copies can move the tail (T2). */
+static inline bool clean_is_possible(const struct store *s)
+{
+    return s->checkpoint.state == CHECKPOINT_IDLE && s->checkpoint.held == 0;
+}
+
+static inline bool clean_may_hurry(const struct store *s)
+{
+    return list_empty(&s->notes.kept) && clean_is_possible(s);
+}
+
 bool clean_is_ready(const struct store *s);
 
 /* super.c */
@@ -602,8 +687,8 @@ uint64_t super_encode_copy(struct superblock *sb, uint64_t device_blocks, uint32
 void recovery_start(struct store *s);
 void recovery_free(struct store *s);
 
-/* write.c: of records, that writes may bring live state to */
-uint64_t write_log_limit(const struct store *s);
+/* write.c: the part of a limit on the index that writes of new blocks may use */
+uint64_t write_log_limit(uint64_t limit);
 
 /* scrub.c: once it is open; off unless configured */
 void scrub_start(struct store *s);
@@ -634,5 +719,7 @@ void store_wake(struct store *s);
 void store_opened(struct store *s, int result, const char *error);
 void store_renewed(struct store *s, struct store_renew *n, int result);
 void store_limits(struct store *s); /* slots and ring, from the superblock */
+void store_limit_ring(struct store *s, uint64_t ring_blocks);               /* sets ring_limit */
+void store_geometry_changed(struct store *s, const struct superblock *old); /* T14 */
 
 #endif /* STORE_INTERNAL_H */

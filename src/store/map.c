@@ -45,6 +45,13 @@ static uint32_t map_size(uint32_t runs, uint32_t blocks, bool has_crcs2)
     return runs * (uint32_t)sizeof(uint64_t) + (blocks << has_crcs2) * (uint32_t)sizeof(uint32_t);
 }
 
+struct map *map_copy(const struct map *m, uint32_t runs, uint32_t blocks)
+{
+    const uint32_t size = map_size(runs, blocks, map_has_crcs2(m));
+
+    return m != NULL ? memcpy(mem_realloc(NULL, size), m, size) : NULL;
+}
+
 uint32_t map_bytes(const struct map *m, uint32_t runs, uint32_t blocks)
 {
     uint32_t size = map_size(runs, blocks, map_has_crcs2(m));

@@ -127,6 +127,8 @@ struct map_block {
 struct map_block map_move(struct map *m, uint32_t runs, uint32_t block, uint64_t slot, uint32_t crc,
                           uint32_t crc2);
 
+struct map *map_copy(const struct map *m, uint32_t runs, uint32_t blocks);
+
 /* Bytes of a map with these counts, with what the allocator takes for it. */
 uint32_t map_bytes(const struct map *m, uint32_t runs, uint32_t blocks);
 

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "store/parity.h"
+#include "store/paged/trees.h"
 #include "store/replay.h"
 #include "store/scan.h"
 
@@ -21,9 +22,11 @@
  *                      finds the end (S5), and corruption (S12)
  *   --> SCAN_SURE      reads what would come after the end once more, so that a misdirected read
  *                      cannot hide the youngest blocks
+ *   --> CATALOG        of the checkpoint that the last block names, if any
  *   --> REPLAY <--> VERIFY
  *                      goes from the tail on, block by block; a record beyond the mark waits until
  *                      its slots are read (S2)
+ *   --> SPACE          only of a paged store: marks the slots of the tree and its objects
  *   --> START_BLOCK --> START_FLUSH --> (another START_BLOCK) --> open
  *
  * store_renew_start() gives an open store the boot number of another start without reading it
@@ -45,8 +48,10 @@ enum recovery_state {
     RECOVER_PROBE,
     RECOVER_SCAN,
     RECOVER_SCAN_SURE,
+    RECOVER_CATALOG,
     RECOVER_REPLAY,
     RECOVER_VERIFY,
+    RECOVER_SPACE,
     RECOVER_START_BLOCK,
     RECOVER_START_FLUSH,
 };
@@ -87,13 +92,15 @@ struct recovery {
     uint32_t copy_found;
     uint32_t copies, copy_first; /* BOOT_FIRST: of so many copies, this one */
     struct scan scan;
-    uint32_t scans;       /* SCAN: so many came to nothing */
-    uint64_t floor;       /* SCAN: blocks up to it are not looked at, but by REPLAY */
-    uint64_t block;       /* SCAN, REPLAY: at this one */
-    uint64_t block_last;  /* REPLAY: up to this one */
-    uint64_t first, next; /* … in buf: blocks first .. next - 1 */
-    uint64_t fresh;       /* REPLAY: of them, those that were read last begin here */
-    uint32_t prev_crc;    /* REPLAY: of the block before */
+    uint32_t scans;        /* SCAN: so many came to nothing */
+    uint64_t floor;        /* SCAN: blocks up to it are not looked at, but by REPLAY */
+    uint64_t block;        /* SCAN, REPLAY: at this one */
+    uint64_t block_last;   /* REPLAY: up to this one */
+    uint64_t first, next;  /* … in buf: blocks first .. next - 1 */
+    uint64_t fresh;        /* REPLAY: of them, those that were read last begin here */
+    uint32_t prev_crc;     /* REPLAY: of the block before */
+    struct tree_seek seek; /* CATALOG */
+    struct space_op space; /* SPACE */
     struct replay replay;
     struct piece_at at;   /* … in the block's payload */
     uint64_t drops_named; /* START_BLOCK: in blocks so far */
@@ -550,16 +557,35 @@ static void recover_scan_end(struct recovery *r)
     recover_read_ring(r, r->scan.end + PART_BLOCKS);
 }
 
-static void recover_log(struct recovery *r)
+static void recover_catalog(struct recovery *r)
 {
     struct store *s = r->s;
+    const int result = trees_load_catalog(s, &r->seek);
 
-    scan_adopt(&r->scan, s);
+    if (result == -EAGAIN)
+        return;
+    if (result < 0) {
+        recover_fail(r, result, "its index is damaged: both copies of a catalog page are bad");
+        return;
+    }
+    task_cancel(&r->task);
     replay_begin(&r->replay, s->tail, s->head, s->mark_durable);
     r->block = s->tail;
     r->block_last = s->head;
     r->first = r->next = s->tail;
     recover_replay(r);
+}
+
+static void recover_log(struct recovery *r)
+{
+    scan_adopt(&r->scan, r->s);
+    if (trees_load_roots(r->s) < 0) {
+        recover_fail(r, -EBADMSG, "its index is damaged: both copies of its checkpoint are bad");
+        return;
+    }
+    r->state = RECOVER_CATALOG;
+    r->seek.wake = &r->task;
+    recover_catalog(r);
 }
 
 /* A part of the ring that was misread, together with everything that would vouch for it, is not
@@ -659,6 +685,22 @@ static bool recover_verify(struct recovery *r)
 
 static void recover_start_block(struct recovery *r);
 
+static void recover_on_space(struct space_op *op)
+{
+    struct recovery *r = container_of(op, struct recovery, space);
+
+    loop_wake(r->s->loop, &r->task);
+}
+
+static void recover_space_loaded(struct recovery *r)
+{
+    if (r->space.result < 0)
+        recover_fail(r, r->space.result,
+                     "its index is damaged: it contradicts the log about which blocks are used");
+    else
+        recover_start_block(r);
+}
+
 static void recover_replayed(struct recovery *r)
 {
     struct store *s = r->s;
@@ -674,7 +716,13 @@ static void recover_replayed(struct recovery *r)
     s->drops = r->replay.drops;
     s->drops_count = r->replay.drops_count;
     r->replay.drops = NULL;
-    recover_start_block(r);
+    if (!s->super.is_paged) {
+        recover_start_block(r);
+        return;
+    }
+    r->state = RECOVER_SPACE;
+    r->space.done = recover_on_space;
+    space_load_start(s, &r->space);
 }
 
 /* One block. 1: it is read to its end; 0: a record waits for its slots; -EBADMSG. */
@@ -759,7 +807,9 @@ static void recover_start_block(struct recovery *r)
 
     if (!recover_keeps_claim(r))
         return;
-    if (left == 0 && s->mark_durable >= s->seq_last) {
+    /* The pages that the last checkpoint replaced count as free, so a block has to vouch for it (T7). */
+    if (left == 0 && (s->mark_durable >= s->seq_last || !r->replay.has_changes) &&
+        s->durable_said >= s->checkpoint.published) {
         store_opened(s, 0, "");
         return;
     }
@@ -777,13 +827,14 @@ static void recover_start_block(struct recovery *r)
                         store_mutated(s, STORE_MUTANT_NO_DROPS) ? 0 : count, raise_mark);
     r->drops_named += count;
     r->state = RECOVER_START_BLOCK;
-    recover_write(r, s->super.ring_first + s->head % s->super.ring_blocks, r->buf);
+    recover_write(r, ring_slot(&s->super, s->head), r->buf);
 }
 
 static void recover_started(struct recovery *r)
 {
     struct store *s = r->s;
 
+    s->durable_said = s->head_durable;
     s->head_durable = s->head_records = s->head;
     if (r->drops_named == r->replay.dropped.count)
         s->mark_durable = s->seq_last;
@@ -824,6 +875,10 @@ static void recover_check(const struct recovery *r)
         break;
     case RECOVER_SCAN_SURE:
         check(r->first == r->scan.end + 1 && r->first < r->next);
+        break;
+    case RECOVER_CATALOG:
+    case RECOVER_SPACE:
+        check(s->super.is_paged);
         break;
     case RECOVER_START_BLOCK:
     case RECOVER_START_FLUSH:
@@ -885,6 +940,12 @@ static void recover_step(struct task *task)
     case RECOVER_SCAN_SURE:
         recover_scan_sure(r);
         break;
+    case RECOVER_CATALOG:
+        recover_catalog(r);
+        break;
+    case RECOVER_SPACE:
+        recover_space_loaded(r);
+        break;
     case RECOVER_REPLAY:
         recover_read_more(r);
         break;
@@ -937,6 +998,9 @@ void recovery_free(struct store *s)
         return;
     s->recovery = NULL;
     loop_timer_stop(s->loop, &r->timer);
+    if (r->state == RECOVER_CATALOG)
+        tree_cancel(s->trees[TREE_CATALOG], &r->seek);
+    task_cancel(&r->task);
     replay_deinit(&r->replay);
     scan_deinit(&r->scan);
     free(r->buf);

@@ -4,8 +4,10 @@
 #include <stdlib.h>
 
 #include "base/crc32c.h"
+#include "store/lookup.h"
 #include "store/lost.h"
-#include "store/paged/space.h"
+#include "store/paged/mutants.h"
+#include "store/paged/stable.h"
 
 /* ---- Sets ---- */
 
@@ -136,13 +138,42 @@ int replay_add_piece(struct replay *r, const struct piece *p, uint64_t block_seq
     return r->len == r->total;
 }
 
+/* A whole record. 1: it is an object's; 0: it has been dealt with; -EBADMSG. */
+static int replay_decode(struct replay *r, const struct block_head *h)
+{
+    struct store *s = r->s;
+    const enum record_kind kind = record_kind_of(s->scratch);
+
+    if (r->len >= sizeof(uint32_t) && get_u32(s->scratch) == RECORD_DROPS)
+        return 0;
+    if (kind >= RECORD_TAKE && !(h->is_paged && s->super.is_paged))
+        return -EBADMSG;
+    if (kind == RECORD_STABLE)
+        return stable_replay(s, s->scratch, r->len, r->first_block);
+    if (kind == RECORD_LOST) {
+        checkpoint_hold_tail(s, r->first_block);
+        return unknown_replay(s, s->scratch, r->len);
+    }
+    if (record_decode(s->scratch, r->len, s->super.blocks, &r->head) < 0 ||
+        (r->head.has_zeros && !h->zeros))
+        return -EBADMSG;
+    if (r->head.has_zeros)
+        s->zeros_block = h->seq;
+    return 1;
+}
+
 int replay_next(struct replay *r, const uint8_t *block, const struct block_head *h,
                 struct piece_at *at)
 {
     struct piece p;
     int result;
 
+    if (h->seq == r->s->checkpoint.cut && r->s->checkpoint.state == CHECKPOINT_IDLE)
+        checkpoint_begin(r->s);
     while ((result = piece_next(block, h, at, &p)) == 1) {
+        if (r->s->seq_last == 0 && p.offset == 0)
+            r->s->budget.first_record = p.seq - 1;
+        r->has_changes |= p.seq > r->mark && (h->flags & BLOCK_COPIES) == 0;
         result = replay_add_piece(r, &p, h->seq);
         if (result < 0)
             return result;
@@ -150,14 +181,9 @@ int replay_next(struct replay *r, const uint8_t *block, const struct block_head 
             continue;
         r->open = false;
         r->boot = h->boot;
-        if (r->len >= sizeof(uint32_t) && get_u32(r->s->scratch) == RECORD_DROPS)
-            continue;
-        result = record_decode(r->s->scratch, r->len, r->s->super.blocks, &r->head);
-        if (result == 0 && r->head.has_zeros && !h->zeros)
-            return -EBADMSG;
-        if (r->head.has_zeros)
-            r->s->zeros_block = h->seq;
-        return result < 0 ? result : 1;
+        result = replay_decode(r, h);
+        if (result != 0)
+            return result;
     }
     return result;
 }
@@ -454,11 +480,81 @@ static void replay_account(struct store *s, struct object *o)
     object_rest(s, o);
 }
 
+/* ---- TAKE ---- */
+
+static bool replay_has_same_state(const struct object *a, const struct object *b)
+{
+    return a->version == b->version && a->deleted == b->deleted && a->runs == b->runs &&
+           a->blocks == b->blocks;
+}
+
+/* The unpublished checkpoint had frozen it, so floors had passed its dedup records (T9). */
+static int replay_refreeze(struct store *s, struct object *o, const struct object *base)
+{
+    if (s->checkpoint.state != CHECKPOINT_FREEZING || !object_precedes_cut(s, o) || o->broken ||
+        !object_is_at_rest(s, o) || !replay_has_same_state(o, base))
+        return -EBADMSG;
+    dedup_drop_above(s, o, 0, true);
+    changes_freeze(s, o);
+    return 0;
+}
+
+static int replay_take_base(struct replay *r, const struct object *base)
+{
+    struct store *s = r->s;
+    struct object *o = object_find(s, &base->id);
+
+    if (catalog_placement_replay(s, &base->id, r->head.pg,
+                                 s->scratch + record_prepared_at(&r->head)) < 0)
+        return -EBADMSG;
+    if (o != NULL && paged_mutated(s, PAGED_MUTANT_NO_REFREEZE)) {
+        object_set_full(s, o, r->first_block);
+        return 0;
+    }
+    if (o != NULL ? replay_refreeze(s, o, base) < 0
+                  : index_hides(s, &base->id) || s->checkpoint.address.slot == 0)
+        return -EBADMSG;
+    if (o == NULL)
+        o = object_load(s, base, r->head.pg);
+    object_set_pg(s, o, r->head.pg);
+    object_work_make(s, o);
+    changes_take(s, o);
+    changes_log_take(s, o, base, r->first_block);
+    object_rest(s, o);
+    return 0;
+}
+
+static int replay_take(struct replay *r)
+{
+    struct layout l;
+    uint64_t touched[STORE_BLOCKS_MAX / 64] = {0};
+    uint32_t runs = 0, blocks = 0;
+
+    l.count = 0;
+    replay_runs(r, false, &l, touched);
+    struct map *map = map_pack(NULL, &runs, &blocks, &l);
+    const int result = replay_take_base(r, &(struct object){
+                                               .id = r->head.id,
+                                               .version = r->head.version,
+                                               .map = map,
+                                               .shard = r->head.shard & 0x1fu,
+                                               .runs = runs & 0x1ff,
+                                               .blocks = blocks & 0x1ff,
+                                               .deleted = (r->head.flags & RECORD_DELETED) != 0,
+                                           });
+    free(map);
+    return result;
+}
+
+/* ---- Any record of an object ---- */
+
 int replay_apply(struct replay *r, bool matches)
 {
     struct store *s = r->s;
     int result = 0;
 
+    if (r->head.kind == RECORD_TAKE)
+        return replay_take(r);
     if (replay_seqs_has(&r->named, r->seq)) {
         replay_note_drop(r);
         /* Beyond the mark: the start that named it was cut off, and may have had more records of
@@ -475,7 +571,9 @@ int replay_apply(struct replay *r, bool matches)
     }
     struct object *o = object_get(s, &r->head.id, r->head.pg);
     o->shard = r->head.shard & 0x1fu;
-    object_work_make(s, o);
+    const struct work *x = object_work_make(s, o);
+    if (s->checkpoint.state == CHECKPOINT_FREEZING && object_precedes_cut(s, o))
+        checkpoint_copied(s, x->bytes_ring);
     switch (r->head.kind) {
     case RECORD_FULL:
         replay_full(r, o);
@@ -511,8 +609,10 @@ int replay_end(struct replay *r)
     r->broken_count = 0;
     if (r->drops_count > 0)
         qsort(r->drops, r->drops_count, sizeof(*r->drops), drops_compare);
-    if (r->headless_count > 0)
+    if (r->headless_count > 0 || (s->checkpoint.cut != 0 && s->checkpoint.state == CHECKPOINT_IDLE))
         return -EBADMSG;
+    if (s->seq_last == 0)
+        s->budget.first_record = r->mark;
     if (s->seq_last < r->mark) /* the last records lie before the tail */
         s->seq_last = r->mark;
     return space_mark_ring(s);

@@ -22,6 +22,7 @@ struct replay {
     struct replay_seqs named;    /* dropped by earlier starts, sorted by replay_begin() */
     struct replay_seqs named_in; /* … and the blocks that say so */
     bool begun;
+    bool has_changes; /* beyond the mark: records other than the copies of a checkpoint (T9) */
     struct replay_seqs dropped; /* by this one */
     struct store_drop *drops;   /* what is lacking by both */
     uint64_t drops_count, drops_capacity;

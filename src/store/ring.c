@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "store/internal.h"
+#include "store/paged/mutants.h"
 
 /*
  * Blocks on their way to the ring, and what their durability allows: answers (S4), reuse of slots
@@ -60,6 +60,54 @@ bool ring_has_room(const struct store *s, uint64_t queued, uint64_t bytes)
            s->super.ring_blocks;
 }
 
+/* ---- The reserve of a paged store (T11) ---- */
+
+enum {
+    /* Its queue never waits for space, so this is kept for batches that end early, and for parity. */
+    RING_QUEUE_MARGIN = 6,
+    RING_TAKE_BLOCKS = 2, /* the longest TAKE */
+};
+
+/* Free blocks beyond the copies of the running or next checkpoint, and those of the one after it. */
+static inline int64_t ring_spare(const struct store *s, uint64_t ring_blocks, uint64_t bytes)
+{
+    const struct checkpoint *c = &s->checkpoint;
+    const uint64_t next = clean_reserve(s->ring_bytes + bytes);
+    const uint64_t first = paged_mutated(s, PAGED_MUTANT_NO_COPY_RESERVE) ? clean_reserve(0)
+                           : c->cut != 0 ? clean_reserve(c->uncopied_bytes)
+                                         : next;
+    const uint64_t from_tail = ring_used(s) + RING_QUEUE_MARGIN;
+    const uint64_t from_cut = (c->cut != 0 ? s->head + 1 - c->cut : 0) + next;
+
+    return (int64_t)(ring_blocks - first - (from_tail > from_cut ? from_tail : from_cut));
+}
+
+/* A record that adds nothing may exceed the limit on ring_bytes by a TAKE. So PURGE, COMMIT and ROLLBACK always get through. */
+bool ring_admits(const struct store *s, uint64_t queued, uint64_t bytes, uint64_t taken)
+{
+    return clean_reserve(s->ring_bytes + bytes) <=
+               ring_half(s->ring_limit) + (bytes == 0 ? RING_TAKE_BLOCKS : 0) &&
+           ring_spare(s, s->ring_limit, bytes + taken) >=
+               (int64_t)clean_blocks(s->queued_bytes + queued);
+}
+
+int64_t ring_slack(const struct store *s)
+{
+    const int64_t spare = ring_spare(s, s->ring_limit, 0);
+    const int64_t below_half =
+        2 * (int64_t)(ring_half(s->ring_limit) - clean_reserve(s->ring_bytes));
+
+    return spare < below_half ? spare : below_half;
+}
+
+bool ring_fits(const struct store *s, uint64_t ring_blocks)
+{
+    return clean_reserve(s->ring_bytes + s->promised_bytes) <= ring_half(ring_blocks) &&
+           ring_spare(s, ring_blocks, 0) >= (int64_t)clean_blocks(s->queued_bytes);
+}
+
+/* ---- Mark and tail ---- */
+
 uint64_t ring_mark(const struct store *s)
 {
     if (store_mutated(s, STORE_MUTANT_MARK_MAX)) {
@@ -78,7 +126,7 @@ uint64_t ring_mark(const struct store *s)
  * The tail may pass neither a record in flight nor the newest acked full record of an object. A
  * later one that is in flight may be dropped, together with all later records of the object.
  */
-uint64_t ring_tail(const struct store *s, uint64_t first_new)
+uint64_t ring_needed_from(const struct store *s, uint64_t first_new)
 {
     const struct object *oldest = object_at(s, s->age_first);
     const struct heap_node *held = heap_min(&s->held);
@@ -98,7 +146,17 @@ uint64_t ring_tail(const struct store *s, uint64_t first_new)
         tail = object_full(s, oldest);
     if (held != NULL && held->key < tail)
         tail = held->key;
-    return tail;
+    const struct note *note = notes_oldest(s, tail);
+    return note != NULL ? note->first_block : tail;
+}
+
+uint64_t ring_tail(const struct store *s, uint64_t first_new)
+{
+    const struct checkpoint *c = &s->checkpoint;
+
+    if (c->cut != 0 && !paged_mutated(s, PAGED_MUTANT_TAIL_MOVES))
+        return s->tail;
+    return ring_needed_from(s, c->held != 0 ? c->held : first_new);
 }
 
 /* One write less whose data is not durable. */
@@ -143,11 +201,10 @@ static void batch_write(struct batch *b, struct loop_op *op, uint32_t from, uint
 /* In two writes where the ring's end lies between. */
 void ring_submit(struct store *s, struct batch *b)
 {
-    uint64_t ring = s->super.ring_blocks;
-    uint64_t place = b->first % ring;
-    uint32_t count = b->count < ring - place || store_mutated(s, STORE_MUTANT_WRONG_WRAP)
-                         ? b->count
-                         : (uint32_t)(ring - place);
+    const uint64_t adjacent = ring_contiguous(&s->super, b->first);
+    const uint32_t count = b->count < adjacent || store_mutated(s, STORE_MUTANT_WRONG_WRAP)
+                               ? b->count
+                               : (uint32_t)adjacent;
 
     check(b->state == BATCH_FREE && b->count > 0 && b->first + b->count - 1 == s->head);
     b->state = BATCH_WRITING;
@@ -158,9 +215,9 @@ void ring_submit(struct store *s, struct batch *b)
     loop_op_init(&b->ops[0], batch_on_first);
     loop_op_init(&b->ops[1], batch_on_second);
     b->fua = s->sync == SYNC_FUA && s->writes_count <= STORE_FUA_WRITES;
-    batch_write(b, &b->ops[0], 0, count, s->super.ring_first + place);
+    batch_write(b, &b->ops[0], 0, count, ring_slot(&s->super, b->first));
     if (count < b->count)
-        batch_write(b, &b->ops[1], count, b->count - count, s->super.ring_first);
+        batch_write(b, &b->ops[1], count, b->count - count, ring_slot(&s->super, b->first + count));
 }
 
 /* How many batches from the first on a flush would make durable, and their last block. */
@@ -268,6 +325,7 @@ void ring_take_durable(struct store *s)
         b->state = BATCH_FREE;
         list_remove(&b->link);
     }
+    notes_acknowledge(s);
 }
 
 /* The tail stays behind this one now (S6); what came before it is found no more. */
@@ -296,6 +354,7 @@ static void record_ack(struct store *s, struct record *r)
         struct store_write *w = container_of(l, struct store_write, object_link);
         list_remove(&w->link);
         s->writes_count--;
+        s->writing_blocks -= w->data_blocks;
         write_finish(s, w, 0);
     }
     if (r->full || r->purge)
@@ -357,28 +416,43 @@ void ring_release_slots(struct store *s)
 /* What a block composed now could say that no durable one says. */
 static bool ring_has_news(struct store *s)
 {
+    /* Passing the last block alone would gain nothing. */
+    const uint64_t limit = s->super.is_paged ? s->head : s->head + 1;
+
     return (s->freed.count > 0 && ring_mark(s) > s->mark_durable) ||
-           ring_tail(s, s->head + 1) > s->tail_durable;
+           ring_tail(s, limit) > s->tail_durable;
 }
 
-/*
- * True at once if somebody waits for slots or for space in the ring. Otherwise after a quiet while:
- * then the empty block also says that the last records are durable (S2, S12), so that later damage
- * to them is noticed. Beyond the space for ordinary blocks, only if it frees space.
- */
-bool ring_wants_empty(struct store *s)
+static bool ring_has_space_for_empty(const struct store *s)
 {
-    if (!list_empty(&s->batches))
-        return false;
-    if (ring_used(s) + clean_reserve(s->ring_bytes) >= s->super.ring_blocks &&
-        ring_tail(s, s->head + 1) == s->tail_durable)
-        return false;
+    if (ring_tail(s, s->head + 1) != s->tail_durable)
+        return true;
+    if (s->super.is_paged)
+        return ring_spare(s, s->ring_limit, 0) > 0;
+    return ring_used(s) + clean_reserve(s->ring_bytes) < s->super.ring_blocks;
+}
+
+static bool ring_has_reason_for_empty(struct store *s)
+{
     if (s->scrub_want > s->head)
         return true;
     if ((!list_empty(&s->deferred) || s->queue_blocked || s->cleaning) && ring_has_news(s))
         return !store_mutated(s, STORE_MUTANT_NO_EMPTY);
     return s->idle_due && !store_mutated(s, STORE_MUTANT_NO_IDLE) &&
            (s->durable_said < s->head_records || s->mark_durable < s->seq_last || ring_has_news(s));
+}
+
+/*
+ * True at once if somebody waits for slots or for space in the ring. Otherwise after a quiet while:
+ * then the empty block also says that the last records are durable (S2, S12), so that later damage
+ * to them is noticed. Beyond the space for ordinary blocks, only if it frees space,
+ * publishes a checkpoint (T6), or vouches for that (T7).
+ */
+bool ring_wants_empty(struct store *s)
+{
+    return list_empty(&s->batches) &&
+           (s->durable_said < s->checkpoint.published ||
+            (ring_has_reason_for_empty(s) && ring_has_space_for_empty(s)));
 }
 
 void ring_watch_idle(struct store *s)

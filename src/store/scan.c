@@ -92,8 +92,9 @@ int scan_see(struct scan *sc, uint64_t place, const uint8_t *block, struct block
     struct seen *e = scan_place(sc, place);
     if (e == NULL)
         return -ENOMEM;
-    *e = (struct seen){h->seq,      h->tail, h->mark,     h->durable,
-                       h->scrub_at, h->crc,  h->prev_crc, h->scrub_since};
+    *e = (struct seen){h->seq,      h->tail, h->mark,      h->durable,
+                       h->scrub_at, h->crc,  h->prev_crc,  h->scrub_since,
+                       h->flags,    h->cut,  h->published, h->checkpoint};
     sc->highest = h->seq > sc->highest ? h->seq : sc->highest;
     sc->durable = h->durable > sc->durable ? h->durable : sc->durable;
     return 1;
@@ -109,7 +110,8 @@ const struct seen *scan_block(const struct scan *sc, uint64_t seq)
                : NULL;
 }
 
-/* S5: the highest block whose whole run from its own tail, or from the floor, is there. 0: none. */
+/* S5: the highest block whose whole run from its own tail, or from the floor, is there, and
+ * that is not inside a batch of copies (T9). 0: none. */
 static uint64_t scan_find_end(const struct scan *sc, uint64_t floor)
 {
     uint64_t ring = sc->super->ring_blocks, highest = sc->highest;
@@ -126,7 +128,8 @@ static uint64_t scan_find_end(const struct scan *sc, uint64_t floor)
         bool whole = mutants_have(sc->mutants, STORE_MUTANT_END_HIGHEST);
         if (e != NULL && !chained)
             run = n;
-        if (e != NULL && (run <= e->tail || run == floor + 1 || whole))
+        if (e != NULL && (e->flags & BLOCK_CONTINUES) == 0 &&
+            (run <= e->tail || run == floor + 1 || whole))
             end = n;
         before = e;
     }
@@ -156,6 +159,9 @@ void scan_adopt(const struct scan *sc, struct store *s)
     s->tail = s->tail_durable = last->tail;
     s->mark_durable = last->mark;
     s->durable_said = last->durable;
+    s->checkpoint.cut = last->cut;
+    s->checkpoint.published = last->published;
+    s->checkpoint.address = last->checkpoint;
     s->scrub_at = last->scrub_at;
     s->scrub_since = last->scrub_since;
 }

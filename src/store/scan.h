@@ -24,7 +24,9 @@ void scan_fill_unreadable(uint8_t *buf, uint64_t first, uint32_t count);
 /* What is kept of each block of the ring, by its place; seq 0: no block. */
 struct seen {
     uint64_t seq, tail, mark, durable, scrub_at;
-    uint32_t crc, prev_crc, scrub_since;
+    uint32_t crc, prev_crc, scrub_since, flags;
+    uint64_t cut, published;
+    struct tree_address checkpoint;
 };
 
 enum { SCAN_CHUNK = 512 };

@@ -1,7 +1,7 @@
 /*
  * Many items of one size, named by 32-bit handles. That takes half the memory of pointers, which
  * counts with ten million items. Items do not move. Chunks of 256 KiB are allocated when needed,
- * and kept.
+ * and freed when they are empty, unless no other has a free item.
  *
  * Handle 0 names no item.
  */
@@ -12,7 +12,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "base/check.h"
+#include "base/list.h"
 
 enum {
     SLAB_CHUNK = 256 << 10,
@@ -21,15 +21,15 @@ enum {
 #define SLAB_HANDLE_MAX ((uint32_t)1 << 31) /* handles are below */
 
 struct slab {
-    uint8_t **chunks;
+    uint8_t **chunks; /* NULL: vacant */
+    struct list open; /* chunks with a free item */
     uint32_t chunks_count, chunks_capacity;
+    uint32_t vacant;     /* no lower place in `chunks` is */
     uint32_t item_shift; /* log2 of the item's size */
-    uint32_t fresh;      /* handles from here on were never given out */
-    uint32_t free;       /* the first free one: each begins with the handle of the next */
     uint32_t count;      /* in use */
 };
 
-/* `item_size` a power of two from 16 to 4096. */
+/* `item_size` a power of two from 32 to 4096. */
 void slab_init(struct slab *a, uint32_t item_size);
 void slab_deinit(struct slab *a);
 /* Zeroed. NULL: no handle is left. Allocates once in a while. */

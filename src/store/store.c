@@ -39,14 +39,31 @@ void store_set_rotating(struct store *s, bool rotates)
 void store_limits(struct store *s)
 {
     space_init(s);
-    s->live_limit = ring_live_limit(s->super.ring_blocks);
+    store_limit_ring(s, s->super.ring_blocks);
+}
+
+void store_limit_ring(struct store *s, uint64_t ring_blocks)
+{
+    s->ring_limit = ring_blocks;
+    s->live_limit = ring_live_limit(ring_blocks);
+}
+
+void store_geometry_changed(struct store *s, const struct superblock *old)
+{
+    space_resize(s, old);
+    store_limit_ring(s, s->super.ring_blocks);
+    budget_reset(s);
+    checkpoint_retry(s);
+    store_wake(s);
 }
 
 /* ---- The step ---- */
 
+/* Replay changes the index before the store may take steps, and an inspection takes none. */
 void store_wake(struct store *s)
 {
-    loop_wake(s->loop, &s->task);
+    if (s->is_started)
+        loop_wake(s->loop, &s->task);
 }
 
 /* A completion: what follows is the step's. */
@@ -55,20 +72,56 @@ void store_fail(struct store *s, int error, const char *what)
     if (s->failed == 0) {
         s->failed = error;
         s->failed_what = what;
+        if (s->tree_cache != NULL)
+            tree_cache_fail(s->tree_cache);
     }
     store_wake(s);
+}
+
+static void store_answer_open(struct store *s)
+{
+    struct store_open *o = s->open;
+
+    s->open = NULL;
+    o->result = s->failed;
+    if (s->failed == 0) {
+        o->drops = s->drops;
+        o->drops_count = s->drops_count;
+        scrub_start(s);
+        discard_start(s);
+        store_wake(s); /* what the last block could not say is said when it stays quiet */
+    } else {
+        if (o->error[0] == '\0')
+            snprintf(o->error, sizeof(o->error), "a read or write of the disk failed");
+        o->store = NULL;
+        store_close(s);
+    }
+    o->done(o);
+}
+
+/* A start that has failed closes the store, once the device has given everything back. */
+static void store_abandon_open(struct store *s)
+{
+    if (store_is_quiet(s))
+        store_answer_open(s);
+    else
+        loop_timer_start(s->loop, &s->idle_timer, loop_now(s->loop) + NS_PER_MS);
 }
 
 /* What the device still holds comes back by and by, each time with a step. */
 static void store_step_failed(struct store *s)
 {
     loop_timer_stop(s->loop, &s->idle_timer);
+    pages_submit(s);
+    if (s->open != NULL) {
+        store_abandon_open(s);
+        return;
+    }
     if (!s->failed_told) {
         s->failed_told = true;
         log_error("store", "failed: %s osd=%u error=%d", s->failed_what, s->super.osd, s->failed);
         s->config.failed(s->config.arg, s->failed, s->failed_what);
     }
-    pages_submit(s);
     writes_fail_all(s);
     reads_unblock(s);
     reads_submit_starved(s);
@@ -104,13 +157,18 @@ static void store_step(struct task *task)
     reads_submit_starved(s);
     clean_gather(s);
     compose(s);
-    if ((s->queue_blocked || s->copies_blocked) && !s->cleaning)
+    if ((s->queue_blocked || s->copies_blocked) && !s->cleaning && clean_may_hurry(s))
         store_wake(s); /* cleaning begins with the next step */
+    if (s->super.is_paged)
+        checkpoint_step(s);
     if (!list_empty(&s->page_writes))
         pages_submit(s);
     ring_flush(s);
     ring_watch_idle(s);
-    writes_finish(s);
+    if (s->open == NULL)
+        writes_finish(s);
+    else if (s->counters.checkpoints_total > 0 && s->failed == 0)
+        store_answer_open(s);
 }
 
 static void store_on_idle(struct loop_timer *t)
@@ -155,25 +213,23 @@ void store_opened(struct store *s, int result, const char *error)
 {
     struct store_open *o = s->open;
 
-    s->open = NULL;
     recovery_free(s);
-    o->result = result;
     snprintf(o->error, sizeof(o->error), "%.*s", (int)sizeof(o->error) - 1, error);
     o->incarnation = s->super.boot;
-    if (result == 0) {
-        o->drops = s->drops;
-        o->drops_count = s->drops_count;
-        if (s->logdev != NULL)
-            logdev_serve(s->logdev);
-        claim_watch(s);
-        scrub_start(s);
-        discard_start(s);
-        store_wake(s); /* what the last block could not say is said when it stays quiet */
-    } else {
-        o->store = NULL;
-        store_close(s);
+    s->is_started = true;
+    if (result < 0 || s->failed != 0) {
+        store_fail(s, result, "start");
+        store_abandon_open(s);
+        return;
     }
-    o->done(o);
+    if (s->logdev != NULL)
+        logdev_serve(s->logdev);
+    claim_watch(s);
+    budget_reset(s);
+    if (s->super.is_paged && space_needs_checkpoint(s))
+        checkpoint_want(s); /* T13: the step answers when it is published */
+    else
+        store_answer_open(s);
 }
 
 void store_renewed(struct store *s, struct store_renew *n, int result)
@@ -193,6 +249,7 @@ bool store_is_quiet(const struct store *s)
     return s->recovery == NULL && s->for_any.ops == 0 && s->for_logdev_pages.ops == 0 &&
            !s->claim.is_reading && !discard_is_busy(s) && list_empty(&s->reads) &&
            list_empty(&s->writes) && list_empty(&s->deferred) && list_empty(&s->finished) &&
+           (s->tree_cache == NULL || tree_cache_status(s->tree_cache)->in_flight == 0) &&
            (s->logdev == NULL || logdev_is_quiet(s->logdev));
 }
 
@@ -220,17 +277,29 @@ void store_close(struct store *s)
     free(s);
 }
 
+/* How much of `limit` the objects take. For a paged store, the greater share: of the tree's quota, or of the ring. */
+static uint64_t store_index_used(const struct store *s, uint64_t limit)
+{
+    if (!s->super.is_paged)
+        return s->live_bytes + s->promised_bytes;
+    const uint64_t of_tree = s->charge + s->promised_bytes;
+    const double share = (double)(s->retained_bytes + s->promised_bytes) / (double)s->live_limit;
+    const uint64_t of_ring = (uint64_t)(share * (double)limit);
+    return of_tree > of_ring ? of_tree : of_ring;
+}
+
 struct store_space store_space(const struct store *s)
 {
     const uint64_t slots = s->slots_live + s->promised_slots;
-    const uint64_t records = s->live_bytes + s->promised_bytes, limit = write_log_limit(s);
+    const uint64_t whole = s->super.is_paged ? pages_charge_limit(s) : s->live_limit;
+    const uint64_t records = store_index_used(s, whole), limit = write_log_limit(whole);
 
     return (struct store_space){
         .data_bytes = s->slots_capacity * STORE_BLOCK,
         .free_bytes = s->slots_capacity > slots ? (s->slots_capacity - slots) * STORE_BLOCK : 0,
         .log_bytes = limit,
         .log_free_bytes = limit > records ? limit - records : 0,
-        .log_reserve_bytes = s->live_limit > records ? s->live_limit - records : 0,
+        .log_reserve_bytes = whole > records ? whole - records : 0,
     };
 }
 
@@ -246,16 +315,18 @@ void store_status(struct store *s, struct store_status *out)
     out->log_bytes = space.log_bytes;
     out->log_free_bytes = space.log_free_bytes;
     out->log_reserve_bytes = space.log_reserve_bytes;
-    out->log_small_bytes = OBJECT_BYTES + OBJECT_BLOCK_BYTES;
+    out->log_small_bytes =
+        s->super.is_paged ? entry_charge(1, 1) : OBJECT_BYTES + OBJECT_BLOCK_BYTES;
     out->ring_blocks = s->super.ring_blocks;
     out->ring_used_blocks = ring_used(s);
     out->objects = s->objects_count;
     out->tombstones = s->tombstones_count;
     out->dedups = s->dedups_count;
-    out->index_bytes = slab_bytes(&s->objects) + slab_bytes(&s->works) + s->maps_bytes +
-                       s->places_bytes + (s->buckets_mask + 1) * sizeof(*s->buckets) +
-                       (s->regions_mask + 1) * sizeof(*s->regions) +
-                       s->dedups_count * sizeof(struct dedup);
+    out->is_paged = s->super.is_paged;
+    out->is_checkpointing = s->checkpoint.state != CHECKPOINT_IDLE;
+    out->page_reads_total = tree_cache_status(s->tree_cache)->reads_total;
+    out->page_writes_total += tree_cache_status(s->tree_cache)->writes_total;
+    budget_status(s, out);
     space_status(s, out);
     scrub_status(s, out);
     defrag_status(s, out);

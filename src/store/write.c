@@ -3,7 +3,8 @@
 
 #include "base/crc32c.h"
 #include "base/state.h"
-#include "store/internal.h"
+#include "store/lookup.h"
+#include "store/paged/pages.h"
 
 /* Takes a write from its submission to its answer; internal.h has the picture. */
 
@@ -130,6 +131,16 @@ static uint32_t write_lost_blocks(const struct store_write *w, const struct obje
     return map_count(o->map, o->runs, w->offset / STORE_BLOCK, w->len / STORE_BLOCK, false);
 }
 
+/* What second checksums add to `blocks` new ones. The first that an object gets takes space for all of its blocks. */
+static inline uint32_t write_crcs2_blocks(const struct store_write *w, const struct object *o,
+                                          uint32_t blocks)
+{
+    if (!w->store->super.is_paged)
+        return 0;
+    return blocks_for_crcs2(
+        o != NULL && w->data_blocks > 0 && !map_has_crcs2(o->map) ? blocks + o->blocks : blocks);
+}
+
 /* By how much the object's full record grows at most. A write that removes blocks pays for the
  * record of its request with the space that these took in the log: it is never refused for lack of
  * it (R13). */
@@ -143,9 +154,16 @@ static uint32_t write_new_bytes(const struct store_write *w, const struct object
         return 0;
     if (w->kind == STORE_PREPARE)
         blocks = w->len / STORE_BLOCK + PREPARED_BLOCKS;
+    blocks += write_crcs2_blocks(w, o, blocks);
     uint32_t bytes = (known ? 0 : (uint32_t)OBJECT_BYTES) + blocks * OBJECT_BLOCK_BYTES +
                      write_dedups(w) * RECORD_DEDUP;
     return known && bytes > lost ? bytes - lost : known ? 0 : bytes;
+}
+
+/* Of the TAKE that has to come first (T1). */
+static inline uint32_t write_take_bytes(const struct store *s, const struct object *o)
+{
+    return o->state != OBJECT_RING ? object_bytes(s, o) + RECORD_PLACEMENT : 0;
 }
 
 /* How much space in the ring composing the write takes at most: what it changes, or the whole
@@ -157,12 +175,13 @@ static uint32_t write_record_bytes(const struct store *s, const struct store_wri
     uint32_t blocks = range ? w->len / STORE_BLOCK : w->blocks;
     bool full = o->full_needed || o->trimmed || w->kind == STORE_REPLACE ||
                 x->next_dedups + write_dedups(w) > RECORD_DEDUPS_MAX || x->steps_waiting > 0 ||
-                (write_is_step(w) && !list_empty(&x->waiting));
+                (write_is_step(w) && !list_empty(&x->waiting)) || object_precedes_cut(s, o);
 
     if (w->kind == STORE_PREPARE)
         blocks += PREPARED_BLOCKS;
+    blocks += write_crcs2_blocks(w, o, blocks);
     return (uint32_t)OBJECT_BYTES + blocks * OBJECT_BLOCK_BYTES + write_dedups(w) * RECORD_DEDUP +
-           (full ? object_bytes(s, o) : 0);
+           (full ? object_bytes(s, o) : 0) + write_take_bytes(s, o);
 }
 
 /* The request's record of a write that pays with blocks stays in ring_bytes until these blocks are
@@ -173,19 +192,49 @@ static bool write_has_ring_room(const struct store *s, const struct store_write 
 {
     uint32_t bytes = w->promised_bytes;
 
+    if (s->super.is_paged) {
+        const uint32_t taken = write_take_bytes(s, o);
+        if (bytes == 0 && taken != 0) /* a dedup record keeps the base in the ring */
+            bytes = write_dedups(w) * RECORD_DEDUP;
+        return ring_admits(s, write_record_bytes(s, w, o, x), bytes, taken);
+    }
     if (x->bytes_ring == 0 && bytes == 0) /* purged before it was known */
         bytes = OBJECT_BYTES;
     return ring_has_room(s, write_record_bytes(s, w, o, x), bytes);
 }
 
 /*
- * Writes that take no slots may use the last space of the ring, so that deletes get through. So may
+ * Writes that take no slots may use the last space of the ring or tree, so that deletes get through. So may
  * a copy that replaces an object: the OSD asks for space before it accepts one for recovery, and an
  * activation brings no more than what was in flight.
  */
-uint64_t write_log_limit(const struct store *s)
+uint64_t write_log_limit(uint64_t limit)
 {
-    return s->live_limit - s->live_limit / 16;
+    return limit - limit / 16;
+}
+
+static bool write_exceeds(const struct store_write *w, uint64_t bytes, uint64_t limit)
+{
+    const bool grows = w->kind == STORE_WRITE || w->kind == STORE_COVER ||
+                       (w->kind == STORE_PREPARE && w->blocks > 0);
+
+    return w->store->promised_bytes + bytes > (grows ? write_log_limit(limit) : limit);
+}
+
+/* The ring of a paged store limits only what no checkpoint can release. The page quota limits the rest (T10). */
+static bool write_fits_into_index(const struct store *s, const struct store_write *w,
+                                  const struct object *o, const struct work *x, uint32_t new_blocks,
+                                  uint32_t bytes)
+{
+    if (!s->super.is_paged)
+        return bytes == 0 || !write_exceeds(w, s->live_bytes + bytes, s->live_limit);
+    if (bytes > 0 && (new_blocks > 0 || o == NULL) &&
+        write_exceeds(w, s->charge + bytes, pages_charge_limit(s)))
+        return false;
+    const bool is_retained = o != NULL && (x != NULL ? x->bytes_retained != 0 : o->is_stranded);
+    if (o != NULL && !is_retained && (write_dedups(w) > 0 || w->kind == STORE_PREPARE))
+        bytes += w->kind == STORE_DELETE ? OBJECT_BYTES + RECORD_DEDUP : object_bytes(s, o);
+    return bytes == 0 || !write_exceeds(w, s->retained_bytes + bytes, s->live_limit);
 }
 
 static bool write_seqs_ok(const struct store_write *w)
@@ -203,17 +252,17 @@ static int write_admit(struct store *s, struct store_write *w, const struct obje
     struct growth g = write_growth(w, o, x);
     uint32_t bytes = write_new_bytes(w, o, x, g.blocks);
     uint32_t dedups = write_dedups(w), had = x == NULL ? 0 : x->dedups_count + x->promised_dedups;
-    bool grows = w->kind == STORE_WRITE || w->kind == STORE_COVER ||
-                 (w->kind == STORE_PREPARE && w->blocks > 0);
-    uint64_t limit = grows ? write_log_limit(s) : s->live_limit;
 
     if (s->failed != 0)
         return -EIO;
+    if (o == NULL && w->kind != STORE_REPLACE && w->kind != STORE_PURGE &&
+        store_is_unknown(s, &w->id))
+        return -EBADMSG;
     if (!write_seqs_ok(w))
         return -EINVAL;
     if (g.slots > 0 && s->slots_live + s->promised_slots + g.slots > s->slots_capacity)
         return -ENOSPC;
-    if (bytes > 0 && s->live_bytes + s->promised_bytes + bytes > limit)
+    if (!write_fits_into_index(s, w, o, x, g.blocks, bytes))
         return -ENOSPC;
     if (o == NULL && s->objects.count >= OBJECTS_MAX)
         return -ENOSPC;
@@ -695,8 +744,8 @@ static void write_count_dedups(const struct store_write *w, struct work *x)
 }
 
 /* Before the index changes … */
-static inline void write_enter(struct store *s, struct store_write *w, const struct object *o,
-                               const struct work *x)
+static inline void write_enter(struct store *s, struct store_write *w, struct object *o,
+                               struct work *x)
 {
     list_push(&s->writes, &w->link);
     s->writes_count++;
@@ -705,6 +754,12 @@ static inline void write_enter(struct store *s, struct store_write *w, const str
     room->seed = sums_object_seed(&o->id);
     w->queued_bytes = write_record_bytes(s, w, o, x);
     s->queued_bytes += w->queued_bytes;
+    s->writing_blocks += w->data_blocks;
+    s->checkpoint.futile = 0;
+    if (o->state != OBJECT_RING) {
+        x->base = object_copy(s, o);
+        changes_take(s, o);
+    }
 }
 
 /* … and after. */
@@ -805,7 +860,18 @@ static void write_defer(struct store *s, struct store_write *w, struct object *o
         }
     }
     write_promise_dedup(s, w, o);
+    object_account_retained(s, o, x);
+    s->counters.throttled_total += s->budget.is_throttled;
     list_push(&s->deferred, &w->link);
+}
+
+/* Apart from space in the ring. */
+static inline bool write_lacks_resources(const struct store *s, const struct store_write *w)
+{
+    return s->writes_count == STORE_WRITES_MAX || slots_for_data(&s->slots) < w->data_blocks ||
+           (s->super.is_paged &&
+            (s->budget.is_throttled || !list_empty(&s->notes.urgent) || s->deferred_blocked ||
+             s->writing_blocks + w->data_blocks > BUDGET_WRITING_BLOCKS));
 }
 
 static bool write_must_wait(const struct store *s, const struct store_write *w,
@@ -813,8 +879,8 @@ static bool write_must_wait(const struct store *s, const struct store_write *w,
 {
     bool after = x->deferred > 0 && !store_mutated(s, STORE_MUTANT_OVERTAKE);
 
-    return after || s->writes_count == STORE_WRITES_MAX || !write_has_ring_room(s, w, o, x) ||
-           (w->data_blocks > 0 && (s->slots.free < w->data_blocks || !list_empty(&s->deferred)));
+    return after || write_lacks_resources(s, w) || !write_has_ring_room(s, w, o, x) ||
+           (w->data_blocks > 0 && !list_empty(&s->deferred));
 }
 
 /* Its done() comes at the end of the step. */
@@ -837,13 +903,14 @@ void store_write_start(struct store *s, struct store_write *w)
     s->counters.writes_total++;
     store_wake(s);
 
-    int result = write_admit(s, w, o);
-    if (result != 0 || (o == NULL && (w->kind == STORE_COMMIT || w->kind == STORE_ROLLBACK))) {
+    const struct object *found = o != NULL || s->failed != 0 ? o : lookup_object(s, &w->id);
+    int result = write_admit(s, w, found);
+    if (result != 0 || (found == NULL && (w->kind == STORE_COMMIT || w->kind == STORE_ROLLBACK))) {
         write_finish(s, w, result == 0 && w->kind == STORE_COMMIT ? -ENOENT : result);
         return;
     }
     if (o == NULL)
-        o = object_get(s, &w->id, w->pg);
+        o = found != NULL ? object_load(s, found, w->pg) : object_get(s, &w->id, w->pg);
     struct work *x = object_work_make(s, o);
     bool wait = write_must_wait(s, w, o, x);
     result = wait ? 0 : write_order(w, o, x);
@@ -861,9 +928,13 @@ void store_write_start(struct store *s, struct store_write *w)
 }
 
 /* To the log it is a copy, whose data is written and waits for a flush. */
-bool write_relocate(struct store *s, struct store_write *w, struct object *o,
+bool write_relocate(struct store *s, struct store_write *w, const struct object *found,
                     const struct layout *to)
 {
+    struct object *o = object_find(s, &found->id);
+
+    if (o == NULL)
+        o = object_load(s, found, object_pg(s, found));
     struct work *x = object_work_make(s, o);
     struct layout from;
 
@@ -888,8 +959,9 @@ bool write_relocate(struct store *s, struct store_write *w, struct object *o,
     return true;
 }
 
-/* Its turn has come. */
-static void write_undefer(struct store *s, struct store_write *w, struct object *o, struct work *x)
+/* Its turn has come, or it is refused. */
+static void write_undefer(struct store *s, struct store_write *w, struct object *o, struct work *x,
+                          int refusal)
 {
     list_remove(&w->link);
     x->deferred--;
@@ -897,7 +969,7 @@ static void write_undefer(struct store *s, struct store_write *w, struct object 
     s->promised_slots -= w->promised_slots;
     s->promised_bytes -= w->promised_bytes;
     x->promised_dedups -= w->dedups_count;
-    int result = write_order(w, o, x);
+    int result = refusal != 0 ? refusal : write_order(w, o, x);
     if (result == 0) {
         write_apply(s, w, o, x);
         return;
@@ -909,6 +981,21 @@ static void write_undefer(struct store *s, struct store_write *w, struct object 
     write_finish(s, w, result);
 }
 
+/* Objects that turned out to be stranded fill the ring. Later writes of the object go too, since they build on this one. */
+static void writes_refuse_deferred(struct store *s, struct object *o, struct work *x)
+{
+    struct list *l = s->deferred.next;
+
+    for (uint32_t left = x->deferred; left > 0;) {
+        struct store_write *w = container_of(l, struct store_write, link);
+        l = l->next;
+        if (w->object != o)
+            continue;
+        left--;
+        write_undefer(s, w, o, x, -ENOSPC);
+    }
+}
+
 /* In order; each finds its slots once those that wait have returned, and its room in the ring once
  * cleaning has made some. */
 void writes_run_deferred(struct store *s)
@@ -918,13 +1005,19 @@ void writes_run_deferred(struct store *s)
         struct store_write *w = container_of(s->deferred.next, struct store_write, link);
         struct object *o = w->object;
         struct work *x = object_work(s, o);
-        if (s->writes_count == STORE_WRITES_MAX || s->slots.free < w->data_blocks)
+        const bool lacks = write_lacks_resources(s, w);
+        /* Slots return by a block of the log, for which a paged store may need a checkpoint. */
+        if (lacks && !s->super.is_paged)
             return;
-        if (!write_has_ring_room(s, w, o, x)) {
-            s->deferred_blocked = true;
-            return;
+        const bool has_room = write_has_ring_room(s, w, o, x);
+        if (!has_room && checkpoint_is_futile(s)) {
+            writes_refuse_deferred(s, o, x);
+            continue;
         }
-        write_undefer(s, w, o, x);
+        s->deferred_blocked = !has_room;
+        if (lacks || !has_room)
+            return;
+        write_undefer(s, w, o, x, 0);
     }
 }
 

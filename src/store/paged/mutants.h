@@ -6,6 +6,23 @@
 #include "store/internal.h"
 
 enum paged_mutant {
+    /* Taking, freezing and publishing */
+    PAGED_MUTANT_NO_TAKE,            /* T1: the base is logged as a FULL */
+    PAGED_MUTANT_NO_SHADOW,          /* T1: a purge uncovers the entry */
+    PAGED_MUTANT_TAIL_PASSES_TAKE,   /* T2 */
+    PAGED_MUTANT_TAIL_MOVES,         /* T2: during a checkpoint */
+    PAGED_MUTANT_FREEZE_WRITTEN,     /* T3: an object with a delta after the cut is frozen */
+    PAGED_MUTANT_FREEZE_DEDUPS,      /* T3 */
+    PAGED_MUTANT_FROZEN_CHANGES,     /* T3: the tree gets what was written since */
+    PAGED_MUTANT_TAKEN_ENTRY_STAYS,  /* T4 */
+    PAGED_MUTANT_NO_MARKER,          /* T4 */
+    PAGED_MUTANT_PUBLISH_UNFLUSHED,  /* T6 */
+    PAGED_MUTANT_PAGES_REUSED_EARLY, /* T7 */
+    PAGED_MUTANT_NO_REFREEZE,        /* T9: replay takes the TAKE of a resident object for a copy */
+    PAGED_MUTANT_TORN_COPIES_STAY,   /* T9: batches of copies are like any others */
+    PAGED_MUTANT_TREE_EXCEEDS_QUOTA, /* T10 */
+    PAGED_MUTANT_NO_COPY_RESERVE,    /* T11 */
+    PAGED_MUTANT_UNPACED,            /* writes use up their share at the start of a checkpoint */
     /* Checksums, parity and geometry */
     PAGED_MUTANT_NO_CRC2,
     PAGED_MUTANT_NO_PARITY,

@@ -33,6 +33,7 @@ struct note {
 };
 
 struct notes {
+    struct list urgent;    /* waiting, and not kept: no write may begin meanwhile */
     struct list waiting;   /* for space in the ring */
     struct list in_flight; /* by last_block */
     struct list kept;      /* by first_block */
@@ -40,7 +41,7 @@ struct notes {
 
 /* After the owner has set its fields. */
 void note_init(struct note *n);
-/* Logs it soon, before any write that waits. Repeated calls before encode() make one record. */
+/* Logs it soon; unless it is kept, before any write that is not applied yet. Repeated calls before encode() make one record. */
 void note_log(struct store *s, struct note *n);
 /* No callback follows. A start may still find its records. */
 void note_drop(struct store *s, struct note *n);

@@ -1,0 +1,231 @@
+#include "store/paged/budget.h"
+
+#include "io/allocator.h"
+#include "store/lookup.h"
+#include "store/paged/mutants.h"
+
+enum {
+    /* A generation ends here. The rest is for writes while the previous checkpoint releases its own. */
+    LOAD_DUE = 900,
+    LOAD_FULL = 1000,
+    RING_SPARE_PARTS = 4, /* it also ends with one part of the ring's slack left */
+    /* For both generations: the log may take 45 % of the budget, and have a record for each kilobyte of it. */
+    LOG_PERCENT = 45,
+    BYTES_PER_RECORD = 1000,
+    LOG_BLOCKS_MIN = 32,
+    RECORDS_MIN = 64,
+    VARIABLE_PARTS = 4, /* however high the fixed costs are, one part of the budget comes on top */
+    CACHE_PARTS = 16,   /* the caches always get one part of the rest */
+    SPARE_PARTS = 12, /* one is left to recovery, dedup records and the allocator's fragmentation */
+    OBJECT_COST =
+        sizeof(struct object) + 96, /* with its bucket, its place in a PG, and two changes */
+    MALLOC_OVERHEAD = 16,
+    DIVIDE_BLOCKS = 256,
+    TRIM_BYTES_MIN = 4 << 20,
+};
+
+#define UNLIMITED ((uint64_t)1 << 50)
+
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static uint64_t excess(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
+/* ---- Memory ---- */
+
+static uint64_t pool_bytes(const struct pool *p)
+{
+    return (uint64_t)p->fresh * p->item_size;
+}
+
+static uint64_t fixed_bytes(const struct store *s)
+{
+    return sizeof(*s) + RECORD_BYTES_MAX +
+           (uint64_t)STORE_BATCHES * STORE_BATCH_BLOCKS * STORE_BLOCK + pool_bytes(&s->rooms_pool) +
+           pool_bytes(&s->transfers_pool) + pool_bytes(&s->records_pool) +
+           s->freed.capacity * sizeof(struct freed) + space_fixed_bytes(s);
+}
+
+static uint64_t index_bytes(const struct store *s)
+{
+    return slab_bytes(&s->objects) + slab_bytes(&s->works) + s->maps_bytes +
+           (s->buckets_mask + 1) * sizeof(*s->buckets) + lookup_bytes(s) +
+           s->dedups_count * (sizeof(struct dedup) + MALLOC_OVERHEAD) +
+           s->clients.count * (sizeof(struct dedup_client) + MALLOC_OVERHEAD) +
+           (s->dedups.mask + s->clients.mask) * sizeof(void *) + changes_bytes(&s->changes) +
+           space_delta_bytes(s);
+}
+
+/* The changes to the space rows take about a quarter as much as the maps. */
+uint64_t budget_index_cost(const struct store *s)
+{
+    return (uint64_t)s->objects.count * OBJECT_COST + s->maps_bytes + s->maps_bytes / 4;
+}
+
+static uint64_t configured_bytes(const struct store *s)
+{
+    return s->config.memory != 0 && s->config.memory < UNLIMITED ? s->config.memory : UNLIMITED;
+}
+
+static uint64_t variable_bytes(const struct store *s)
+{
+    return larger(excess(configured_bytes(s), fixed_bytes(s)),
+                  configured_bytes(s) / VARIABLE_PARTS);
+}
+
+/* The caches borrow what resident objects do not use. */
+static void budget_divide(struct store *s)
+{
+    struct budget *b = &s->budget;
+    const uint64_t variable = variable_bytes(s), usable = variable - variable / SPARE_PARTS;
+
+    b->cost_max = (usable - variable / CACHE_PARTS) / 2 + 1;
+    b->divided_head = s->head;
+    b->divided_cost = budget_index_cost(s);
+    cache_set_limit(s, larger(excess(usable, index_bytes(s)), variable / CACHE_PARTS));
+}
+
+void budget_status(const struct store *s, struct store_status *out)
+{
+    out->index_bytes = index_bytes(s) + cache_bytes(s);
+    out->memory_min_bytes = fixed_bytes(s);
+    out->memory_bytes = out->memory_min_bytes + out->index_bytes;
+    out->budget_bytes = s->config.memory != 0 ? out->memory_min_bytes + variable_bytes(s) : 0;
+    out->retained_bytes = s->retained_bytes;
+}
+
+/* ---- Pacing ---- */
+
+/* Cleaning has moved the tail into this generation. Records are taken to be spread evenly over its blocks. */
+static void budget_follow_tail(struct store *s)
+{
+    struct budget *b = &s->budget;
+    const uint64_t blocks = s->head + 1 - b->first_block, passed = s->tail - b->first_block;
+
+    b->first_record +=
+        (uint64_t)((double)(s->seq_last - b->first_record) * (double)passed / (double)blocks);
+    b->first_block = s->tail;
+}
+
+static uint64_t budget_log_load(const struct store *s)
+{
+    const struct budget *b = &s->budget;
+
+    return larger((s->head + 1 - b->first_block) * LOAD_FULL / b->blocks_max,
+                  (s->seq_last - b->first_record) * LOAD_FULL / b->records_max);
+}
+
+static uint64_t budget_load(struct store *s)
+{
+    struct budget *b = &s->budget;
+
+    b->log_load = budget_log_load(s);
+    return larger(excess(budget_index_cost(s), b->old_cost) * LOAD_FULL / b->cost_max, b->log_load);
+}
+
+/* Writes get their generation and the ring's slack in step with the checkpoint, so they never wait for all of it. */
+static bool budget_is_ahead(const struct store *s, uint64_t load)
+{
+    const struct budget *b = &s->budget;
+    const uint64_t permille =
+        paged_mutated(s, PAGED_MUTANT_UNPACED) ? 1000 : checkpoint_permille(s);
+    const uint64_t share = larger(excess(LOAD_DUE, b->load_first), (LOAD_FULL - LOAD_DUE) / 2);
+
+    return load > b->load_first + share * permille / 1000 ||
+           ring_slack(s) < b->slack * (int64_t)(1000 - permille) / 1000;
+}
+
+void budget_review(struct store *s)
+{
+    struct budget *b = &s->budget;
+    const bool was_throttled = b->is_throttled, is_idle = s->checkpoint.state == CHECKPOINT_IDLE;
+
+    if (is_idle && !was_throttled && b->reviewed_head == s->head)
+        return;
+    const uint64_t cost = budget_index_cost(s);
+    b->reviewed_head = s->head;
+    if (!is_idle || s->head >= b->divided_head + DIVIDE_BLOCKS ||
+        cost > b->divided_cost + b->cost_max / 64)
+        budget_divide(s);
+    if (b->old_cost > cost)
+        b->old_cost = cost;
+    if (s->tail > b->first_block)
+        budget_follow_tail(s);
+    const uint64_t load = budget_load(s);
+    b->is_spent = is_idle && (load >= LOAD_DUE || (b->slack >= STORE_START_RESERVE &&
+                                                   ring_slack(s) < b->slack / RING_SPARE_PARTS));
+    b->is_throttled = s->checkpoint.cut != 0 ? budget_is_ahead(s, load) : load >= LOAD_FULL;
+    if (was_throttled && !b->is_throttled)
+        store_wake(s);
+}
+
+void budget_reset(struct store *s)
+{
+    struct budget *b = &s->budget;
+
+    b->blocks_max =
+        larger(configured_bytes(s) * LOG_PERCENT / 100 / STORE_BLOCK / 2, LOG_BLOCKS_MIN);
+    b->records_max = larger(configured_bytes(s) / BYTES_PER_RECORD / 2, RECORDS_MIN);
+    b->first_block = larger(b->first_block, s->tail);
+    b->reviewed_head = 0;
+    budget_divide(s);
+    b->load_first = budget_load(s);
+    b->slack = s->checkpoint.cut != 0 ? ring_slack(s)
+                                      : 2 * (int64_t)(ring_half(s->ring_limit) - clean_reserve(0));
+}
+
+void store_set_memory(struct store *s, uint64_t bytes)
+{
+    if (bytes == s->config.memory)
+        return;
+    s->config.memory = bytes;
+    if (!s->is_started)
+        return;
+    budget_reset(s);
+    store_wake(s);
+}
+
+/* ---- Generations ---- */
+
+void budget_cut(struct store *s)
+{
+    struct budget *b = &s->budget;
+
+    b->old_cost = budget_index_cost(s);
+    b->first_block = s->checkpoint.cut;
+    b->first_record = s->seq_last;
+    b->load_first = 0;
+    b->slack = ring_slack(s);
+    b->is_throttled = false;
+}
+
+void budget_copied(struct store *s, uint64_t blocks, uint64_t records)
+{
+    s->budget.first_block += blocks;
+    s->budget.first_record += records;
+}
+
+void budget_release(struct store *s, uint64_t cost)
+{
+    struct budget *b = &s->budget;
+
+    b->needs_trim |= b->old_cost > 2 * b->cost_max + TRIM_BYTES_MIN && cost > 0;
+    b->old_cost = excess(b->old_cost, cost);
+}
+
+void budget_end(struct store *s)
+{
+    struct budget *b = &s->budget;
+
+    b->slack = ring_slack(s);
+    b->reviewed_head = 0;
+    budget_divide(s);
+    if (b->needs_trim)
+        allocator_request_trim();
+    b->needs_trim = false;
+}

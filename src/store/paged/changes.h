@@ -1,0 +1,59 @@
+/*
+ * What the next object tree will lose and gain: the entries that were taken (T1), and the objects that
+ * were frozen (T3).
+ *
+ *                     a write                      its turn: the base is saved
+ *     only in the tree -------> CLEAN -------------------------------------------> RING --purged--> SHADOW
+ *            ^                  |   ^                                              |  ^                |
+ *            +--no write waits--+   +--publication-- FROZEN <------checkpoint------+  |           publication
+ *                                                      +----a write: base saved-------+                v
+ *                                                                                                   nowhere
+ */
+
+#ifndef STORE_PAGED_CHANGES_H
+#define STORE_PAGED_CHANGES_H
+
+#include "base/hash.h"
+#include "store/paged/entry.h"
+#include "store/tree/tree.h"
+
+struct object;
+struct store;
+
+struct change_list {
+    struct change *items;
+    uint32_t count, capacity;
+};
+
+struct changes {
+    struct change_list taken;   /* since the last cut */
+    struct change_list removed; /* taken before it */
+    struct change_list frozen;
+    struct hash retaken;       /* frozen states of objects that have been written since */
+    struct keyed_change *heap; /* what the tree's update has yet to get, lowest key first */
+    uint64_t heap_count, heap_capacity;
+    uint64_t
+        frozen_ring_bytes; /* part of store.ring_bytes, since a start finds them in the ring (T11) */
+    uint64_t charge;       /* by which the next tree grows (T10); wraps around */
+    uint64_t merged;       /* progress of the update: two for each entry of the heap */
+    uint32_t gathered;     /* of `removed`, into the heap */
+    uint8_t value[ENTRY_VALUE_MAX];
+};
+
+void changes_init(struct changes *c);
+void changes_deinit(struct store *s);
+uint64_t changes_bytes(const struct changes *c); /* of memory */
+
+/* Brings a clean or frozen object, which has work, into the ring. Its TAKE is due. */
+void changes_take(struct store *s, struct object *o);
+/* That TAKE is composed or replayed, which decides its side of the cut. */
+void changes_log_take(struct store *s, struct object *o, const struct object *base, uint64_t block);
+
+/* A checkpoint calls these in order. Those that return a bool do limited work, until they return true. */
+void changes_cut(struct store *s);
+bool changes_gather(struct store *s);
+void changes_freeze(struct store *s, struct object *o);
+int changes_next(struct store *s, struct tree_change *out); /* as tree_update.next() */
+bool changes_release(struct store *s);                      /* once the publication is durable */
+
+#endif /* STORE_PAGED_CHANGES_H */
