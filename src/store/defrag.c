@@ -219,8 +219,7 @@ static void defrag_log(struct defrag *d)
     if (!is_intact)
         defrag_note_bad_copy(d);
     d->write.done = defrag_on_logged;
-    if (o != NULL && is_intact && !d->is_held &&
-        write_relocate(s, &d->write, (struct object *)(uintptr_t)o, &d->to)) {
+    if (o != NULL && is_intact && !d->is_held && write_relocate(s, &d->write, o, &d->to)) {
         s->counters.defrag_bytes_total += (uint64_t)d->taken * STORE_BLOCK;
         d->state = DEFRAG_LOOKING;
         defrag_await(d);
