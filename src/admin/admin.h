@@ -36,7 +36,7 @@ struct admin_disk {
     /* Valid in done(). */
     struct problem problem; /* kind NONE: it worked */
     uint32_t osd;
-    uint64_t size_bytes;
+    uint64_t size_bytes, added_bytes;
     bool is_back;      /* it was an OSD of this cluster before, and still is the same */
     uint64_t flush_ns; /* what a durable write took; 0: not tried */
 };
@@ -206,6 +206,7 @@ struct admin_config {
     struct path_watch *paths;     /* health/path_watch.h */
 
     void (*disk_add)(void *arg, struct admin_disk *d);
+    void (*disk_grow)(void *arg, struct admin_disk *d); /* takes osd, size and sparse */
     void (*disks)(void *arg, struct admin_disks *q);
     void (*image_fence)(void *arg, struct admin_fence *f);
     void (*image_snapshot)(void *arg, struct admin_snapshot *s);

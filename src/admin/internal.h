@@ -171,6 +171,8 @@ void admin_submit(struct admin_op *op);
 /* The command has no number, as what the path names is not there. It may be gone by this very request, which comes
  * again: then the state has the result. Else `p` is the answer. */
 void admin_submit_missing(struct admin_op *op, const struct problem *p);
+/* Of "osd.3" or "3". 0: not the name of an OSD. */
+uint32_t admin_osd_number(const char *name);
 /* finish() runs with a map that shows everything that was answered anywhere before. */
 void admin_catch_up(struct admin_op *op);
 /* For a change whose command has no name that the state could compare: the name may be another's

@@ -273,6 +273,7 @@ int cli_osd_set(struct cli *c, struct problem *p);
 int cli_osd_out(struct cli *c, struct problem *p);
 int cli_osd_in(struct cli *c, struct problem *p);
 int cli_osd_reweight(struct cli *c, struct problem *p);
+int cli_osd_grow(struct cli *c, struct problem *p);
 int cli_osd_drain(struct cli *c, struct problem *p);
 int cli_osd_replace(struct cli *c, struct problem *p);
 int cli_osd_remove(struct cli *c, struct problem *p);

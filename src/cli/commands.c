@@ -558,6 +558,10 @@ const struct cli_command cli_commands[] = {
      "The class is detected as hdd, ssd or nvme by default. Pools that select a class or tags "
      "(`skerry pool set`) rebalance to match.",
      cli_osd_set},
+    {"osd", "grow", "OSD", 1, 1, ROUTE_OPTIONS("POST osds/{name}/grow"), "enlarge an OSD online",
+     "Run it on the OSD's node, after enlarging the device. The OSD's weight rises with its size, "
+     "so data moves to it. An OSD cannot shrink.",
+     cli_osd_grow},
     {"osd", "replace", "OSD PATH", 2, 2, ROUTE_OPTIONS("POST disks"),
      "replace a failed or retiring disk",
      "Run it on the node with the new disk. Adds the disk with the old OSD's class and tags, waits "

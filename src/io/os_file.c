@@ -175,7 +175,11 @@ uint64_t os_file_size(const struct loop_file *base)
 {
     const struct os_file *f = (const struct os_file *)base;
     struct stat st;
+    uint64_t size;
 
+    /* A device may grow while it is open. One that was unplugged reports 0. */
+    if (f->is_device && ioctl(f->fd, BLKGETSIZE64, &size) == 0 && size > f->size)
+        return size;
     /* If a file system has gone away, such as a server's, the file keeps its last known size. */
     if (f->is_device || f->fd < 0 || fstat(f->fd, &st) != 0)
         return f->size;

@@ -422,6 +422,11 @@ struct disk_known {
 void node_disk_known(struct node *n, const char *path, const struct store_format *store,
                      struct disk_known *out);
 
+/* ---- grow.c ---- */
+
+/* admin's disk_grow: on the control loop, hands it to the worker. */
+void node_disk_grow(void *node, struct admin_disk *d);
+
 /* ---- worker.c ---- */
 
 struct node_job {

@@ -879,12 +879,30 @@ static bool osd_lacks_class(const struct osd *o, const struct map_osd *self)
            o->map->level >= META_LEVEL_CLASSES;
 }
 
+static bool osd_outgrew_map(const struct osd *o, const struct map_osd *self)
+{
+    return o->has_grown && o->map->level >= META_LEVEL_PAGED &&
+           self->size < store_space(o->store).data_bytes;
+}
+
+int osd_grow(struct osd *o, uint64_t bytes)
+{
+    if (o->failed || o->stopping || !o->registered)
+        return -ENODEV;
+
+    const struct map_osd *self = map_osd(o->map, o->config.id);
+    const int result = store_grow(o->store, bytes);
+    o->has_grown = true;
+    return result == 0 && (self == NULL || osd_outgrew_map(o, self)) ? -EINPROGRESS : result;
+}
+
 static void osd_keep_registered(struct osd *o)
 {
     const struct map_osd *self = o->map != NULL ? map_osd(o->map, o->config.id) : NULL;
 
     if (o->opened && self != NULL && o->unsorted == 0 &&
-        (!self->up || self->incarnation < o->incarnation || osd_lacks_class(o, self)))
+        (!self->up || self->incarnation < o->incarnation || osd_lacks_class(o, self) ||
+         osd_outgrew_map(o, self)))
         osd_register(o);
 }
 

@@ -75,6 +75,9 @@ void osd_close(struct osd *o);
 /* Its owner sees that the device is gone: it fails now, not at its next write. */
 void osd_device_gone(struct osd *o);
 
+/* As store_grow(), but it returns 0 only when the map shows the new capacity, too. -ENODEV: it is not serving. */
+int osd_grow(struct osd *o, uint64_t bytes);
+
 /* After failed(): has everybody let go of its memory? Then it may be closed although its loop runs,
  * and another one opened there. Ask again now and then: this also begins the end. */
 bool osd_is_over(struct osd *o);

@@ -563,6 +563,7 @@ struct osd {
     uint32_t incarnation;
     uint64_t life; /* random: tells us from another process that came to the same incarnation */
     bool opened, registering, registered, failed, stopping;
+    bool has_grown;                     /* the map may show too small a size */
     bool has_refused;                   /* any write, for lack of room */
     uint64_t register_next_ns;          /* not before */
     uint64_t drops_told, drops_telling; /* of opening.drops (doubt.c) */

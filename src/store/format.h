@@ -20,7 +20,7 @@ enum {
     SUPER_VERSION_LOGDEV = 3, /* of a store with a log device */
     SUPER_VERSION_SELF = 4,   /* … with room for one before its ring */
     SUPER_VERSION = 5,        /* of a paged store */
-    SUPER_GROWTHS_MAX = 128,
+    SUPER_GROWTHS_MAX = STORE_GROWTHS_MAX,
     SUPER_RANGES_MAX = SUPER_GROWTHS_MAX + SUPER_COPIES + 2,
 
     RING_BLOCKS_MIN = STORE_LOG_BLOCKS_MIN,

@@ -331,7 +331,7 @@ static void recover_raise_boot(struct recovery *r, uint32_t copy)
         return;
     r->copies = SUPER_COPIES + recover_has_grown(r);
     r->copy_first = (copy + 1) % SUPER_COPIES;
-    if (recover_has_grown(r))
+    if (r->copies > SUPER_COPIES)
         r->copy_first = copy == 0 ? SUPER_COPIES : 0;
     s->super.boot++;
     r->state = RECOVER_BOOT_FIRST;

@@ -296,13 +296,12 @@ void store_set_memory(struct store *s, uint64_t bytes);
 /* Makes it a paged store, in the background. Call it at feature level 4; repeating it is harmless. */
 void store_migrate(struct store *s);
 
-/* Extends a paged store on a device that has grown. Only one at a time. */
-struct store_grow {
-    uint64_t bytes; /* the new size */
-    void (*done)(struct store_grow *g);
-    int result;
-};
-void store_grow_start(struct store *s, struct store_grow *g);
+/*
+ * Extends a store whose device has grown. 0: it has at least this size. -EINPROGRESS: call again. -ENOTSUP: it is
+ * not paged. -ERANGE: the device is smaller. -E2BIG: it has grown STORE_GROWTHS_MAX times. -EIO.
+ */
+enum { STORE_GROWTHS_MAX = 128 };
+int store_grow(struct store *s, uint64_t bytes);
 
 /* ---- Pins ---- */
 

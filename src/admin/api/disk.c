@@ -86,6 +86,45 @@ static void admin_disk_added(struct admin_op *op)
                            d->log[0] != '\0' ? problem_text(d->log) : NULL));
 }
 
+/* ---- Growing one ---- */
+
+static void admin_send_growth(struct admin_op *op)
+{
+    op->state = ADMIN_DISK;
+    op->busy = true;
+    op->admin->config.disk_grow(op->admin->config.arg, &op->u.disk);
+}
+
+static void admin_disk_grow(struct admin_op *op)
+{
+    const struct map *map = op->admin->map;
+
+    op->u.disk = (struct admin_disk){
+        .osd = admin_osd_number(op->name),
+        .size = body_number(op->body, "size_bytes", 0),
+        .sparse = body_flag(op->body, "sparse"),
+        .done = admin_on_disk,
+    };
+    if (map == NULL || map_osd(map, op->u.disk.osd) == NULL)
+        admin_answer_not_found(op, "osd");
+    else
+        admin_begin(op, admin_send_growth);
+}
+
+static void admin_disk_grown(struct admin_op *op)
+{
+    const struct admin_disk *d = &op->u.disk;
+
+    if (d->problem.kind != PROBLEM_NONE) {
+        admin_answer_problem(op, &d->problem);
+        return;
+    }
+    admin_answer(op, 200,
+                 json_pack("{s:o, s:o, s:I, s:I}", "name", json_sprintf("osd.%u", d->osd), "path",
+                           problem_text(d->path), "size_bytes", (json_int_t)d->size_bytes,
+                           "added_bytes", (json_int_t)d->added_bytes));
+}
+
 /* ---- Which there are ---- */
 
 static void admin_on_disks(struct admin_disks *q)
@@ -148,6 +187,15 @@ static const struct field add_fields[] = {
     {0},
 };
 
+static const struct field grow_fields[] = {
+    {"size_bytes", FIELD_INTEGER, .max = INT64_MAX,
+     .text = "the new size, to which a file is extended (default: all of the file or device)",
+     .flag = "--size", .value = "SIZE", .form = FLAG_SIZE},
+    {"sparse", FIELD_BOOLEAN, .text = "do not preallocate the added part of a file",
+     .flag = "--sparse"},
+    {0},
+};
+
 const struct route disk_routes[] = {
     {ROUTE(GET, "disks", ROLE_VIEWER, SCOPE_CLOSED, NO_EVENT), .id = "listLocalDisks",
      .summary = "List local disks", .lists = "Disk", .start = admin_disks,
@@ -156,5 +204,9 @@ const struct route disk_routes[] = {
     {ROUTE(POST, "disks", ROLE_ADMIN, SCOPE_CLOSED, "added"), .id = "addDisk",
      .summary = "Add a disk", .body = add_fields, .returns = "DiskAdded", .creates = true,
      .start = admin_disk_add, .finish = admin_disk_added},
+
+    {ROUTE(POST, "osds/{name}/grow", ROLE_ADMIN, SCOPE_CLOSED, "grew"), .id = "growOsd",
+     .summary = "Grow an OSD of this node", .body = grow_fields, .body_is_optional = true,
+     .returns = "DiskGrown", .start = admin_disk_grow, .finish = admin_disk_grown},
     {0},
 };

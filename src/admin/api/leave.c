@@ -16,8 +16,7 @@
 
 /* ---- Names ---- */
 
-/* "osd.3", or "3". 0: no OSD is called so. */
-static uint32_t osd_number(const char *name)
+uint32_t admin_osd_number(const char *name)
 {
     const char *digits = strncmp(name, "osd.", 4) == 0 ? name + 4 : name;
     char *end;
@@ -43,7 +42,7 @@ static const struct map_node *find_node(const struct map *m, const char *name)
 static bool take_osd(struct admin_op *op, enum meta_kind kind)
 {
     op->u.call.command.kind = kind;
-    op->u.call.command.osd = osd_number(op->name);
+    op->u.call.command.osd = admin_osd_number(op->name);
     return op->u.call.command.osd != 0;
 }
 
@@ -66,7 +65,7 @@ static void submit_for_node(struct admin_op *op, enum meta_kind kind)
 
 static void admin_osd_show(struct admin_op *op)
 {
-    const struct map_osd *o = map_osd(op->admin->map, osd_number(op->name));
+    const struct map_osd *o = map_osd(op->admin->map, admin_osd_number(op->name));
 
     if (o == NULL)
         admin_answer_not_found(op, "osd");
@@ -221,7 +220,7 @@ static json_t *list_last_copies(const struct stop *s)
 /* Marks what one of the names means: "3" may be an OSD and a node. False: there is no such thing. */
 static bool stop_name(const struct stop *s, const char *name)
 {
-    const struct map_osd *o = map_osd(s->map, osd_number(name));
+    const struct map_osd *o = map_osd(s->map, admin_osd_number(name));
     const struct map_node *n = find_node(s->map, name);
 
     if (o != NULL)

@@ -144,6 +144,27 @@ int cli_osd_reweight(struct cli *c, struct problem *p)
     return say_osd(c, words, p);
 }
 
+int cli_osd_grow(struct cli *c, struct problem *p)
+{
+    char size[32], added[32];
+    json_t *reply;
+
+    if (cli_request(c, "POST osds/{name}/grow", c->args[0], NULL, &reply, p) < 0)
+        return -1;
+    const uint64_t added_bytes = (uint64_t)cli_number_of(reply, NULL, "added_bytes");
+    size_to_str((uint64_t)cli_number_of(reply, NULL, "size_bytes"), size, sizeof(size));
+    size_to_str(added_bytes, added, sizeof(added));
+    if (!cli_print_json(c, reply)) {
+        if (added_bytes > 0)
+            printf("%s has grown by %s, to %s.\n", cli_text_of(reply, "name"), added, size);
+        else
+            printf("%s already has %s. Enlarge %s first, or pass a larger --size.\n",
+                   cli_text_of(reply, "name"), size, cli_text_of(reply, "path"));
+    }
+    json_decref(reply);
+    return 0;
+}
+
 int cli_osd_set(struct cli *c, struct problem *p)
 {
     json_t *osd;

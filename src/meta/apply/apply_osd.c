@@ -67,6 +67,16 @@ static bool take_class(struct map_osd *o, const struct meta_command *c)
            str_copy(o->class, sizeof(o->class), c->class);
 }
 
+/* A delayed command cannot undo a growth. */
+static bool take_growth(const struct meta_state *s, struct map_osd *o, uint64_t size)
+{
+    if (s->cluster.feature_level < META_LEVEL_PAGED || size <= o->size)
+        return false;
+    o->size = size;
+    o->weight = weight_of(size);
+    return true;
+}
+
 static void mark_down(struct map_osd *o, uint64_t time_ms)
 {
     if (o->up)
@@ -87,9 +97,9 @@ static void osd_up_again(struct meta_state *s, const struct meta_command *c, str
                         c->osd, o->incarnation);
         return;
     }
-    bool is_classed = take_class(o, c);
+    bool is_classed = take_class(o, c), has_grown = take_growth(s, o, c->size);
     if (o->up) {
-        if (is_classed)
+        if (is_classed || has_grown)
             state_osd_put(s, o);
         return;
     }

@@ -76,6 +76,7 @@ DELETIONS = [
     ("DELETE", "settings/trash.keep"),
     ("DELETE", "pools/p"),
     ("POST", "disks", {"path": f"{DIR}/disk2", "size_bytes": 256 << 20, "sparse": True}),
+    ("POST", "osds/osd.2/grow", {"size_bytes": 320 << 20, "sparse": True}),
     ("POST", "authority", {}),
     ("DELETE", "authority"),
 ]

@@ -4,7 +4,7 @@ import shutil
 
 from actions import cluster_action
 from nodes import REPLACEABLE
-from space import DISK_SIZE
+from space import DISK_SIZE, MIB
 
 
 def host_of(osd):
@@ -54,6 +54,18 @@ def drain_extra_disks(soak, dice):
         for name in extra:
             soak.admin("PATCH", f"osds/{name}", {"share_percent": 0})
         remove_when_empty(soak, extra)
+
+
+@cluster_action("POST osds/{name}/grow")
+def grow_disk(soak, dice):
+    """Only a little, so that the cluster stays nearly full."""
+    osd = dice.choice([osd for osd in disks(soak) if osd["up"] and host_of(osd) not in soak.nodes.down])
+    route, node = f"osds/{osd['name']}/grow", host_of(osd)
+    with soak.ballast.steady(), soak.weather.lock, soak.nodes.spare(node):
+        soak.monitor.until(lambda: any(o["up"] for o in disks(soak) if o["name"] == osd["name"]), f"{osd['name']} stays down")
+        size = soak.admin("POST", route, {"sparse": True}, node)["size_bytes"] + dice.randint(1, 4) * MIB
+        soak.admin("POST", route, {"size_bytes": size, "sparse": True}, node)
+        assert soak.admin("GET", f"osds/{osd['name']}")["size_bytes"] > osd["size_bytes"], "the map keeps the old capacity"
 
 
 @cluster_action()
