@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "store/lookup.h"
+#include "store/paged/geometry.h"
 #include "store/paged/mutants.h"
 
 /*
@@ -774,6 +775,19 @@ static void composer_reopen(struct composer *c, uint64_t first, uint32_t count)
     s->head_crc = c->head.prev_crc;
 }
 
+/* After the batch's last block is sealed. Without space, the group goes on. */
+static void compose_parity(struct composer *c)
+{
+    struct store *s = c->s;
+
+    if (s->parity.count < (s->idle_due ? 1 : PARITY_GROUP) ||
+        c->b->count >= compose_free(s, PUBLISH_BLOCKS))
+        return;
+    check(c->b->count < STORE_BATCH_BLOCKS);
+    parity_end_group(&s->parity, c->b->buf + (size_t)c->b->count++ * STORE_BLOCK, &c->head);
+    s->head_crc = c->head.crc;
+}
+
 /* True: a batch went to the device. */
 static bool compose_batch(struct store *s, struct batch *b)
 {
@@ -785,6 +799,8 @@ static bool compose_batch(struct store *s, struct batch *b)
     if (list_empty(&s->queue) && list_empty(&s->wanted) && s->clean_credit == 0 &&
         list_empty(&s->notes.urgent) && list_empty(&s->notes.waiting) &&
         !s->checkpoint.has_copies && !ring_wants_empty(s))
+        return false;
+    if (s->geometry != NULL && geometry_holds_head(s))
         return false;
     composer_begin(&c, s, b);
     if (store_mutated(s, STORE_MUTANT_REWRITE))
@@ -806,6 +822,7 @@ static bool compose_batch(struct store *s, struct batch *b)
     if (b->count == 0)
         return false;
     composer_close_block(&c);
+    compose_parity(&c);
     s->head += b->count;
     s->tail = b->tail;
     s->counters.blocks_total += b->count;

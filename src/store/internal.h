@@ -419,6 +419,8 @@ struct store {
 
     struct stable *stable; /* NULL: none was ever set */
     struct parity parity;
+    struct geometry *geometry;   /* NULL unless it is changing */
+    struct migration *migration; /* NULL unless one is under way */
 
     struct discard *discard; /* NULL: off */
 

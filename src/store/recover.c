@@ -338,6 +338,19 @@ static void recover_raise_boot(struct recovery *r, uint32_t copy)
     recover_write_super(r, r->copy_first);
 }
 
+/* All copies are whole since the start, unless a change of geometry is writing one (T14). */
+static void recover_renew(struct recovery *r)
+{
+    struct store *s = r->s;
+
+    if (s->geometry == NULL)
+        recover_raise_boot(r, 0);
+    else if (s->failed != 0)
+        recover_fail(r, s->failed, s->failed_what);
+    else
+        loop_timer_start(s->loop, &r->timer, loop_now(s->loop) + LOCK_TRY_MS * NS_PER_MS);
+}
+
 /* ---- A log device. The rest of a start knows nothing of it: the disk gets all that it holds first. ---- */
 
 static void recover_refuse_logdev(struct recovery *r, int result, const char *why)
@@ -911,7 +924,7 @@ static void recover_step(struct task *task)
         recover_logdev(r);
         break;
     case RECOVER_RENEW:
-        recover_raise_boot(r, 0); /* all are whole since the start */
+        recover_renew(r);
         break;
     case RECOVER_BOOT_FIRST:
         if (store_mutated(r->s, STORE_MUTANT_SUPER_AT_ONCE))

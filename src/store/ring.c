@@ -432,6 +432,13 @@ static bool ring_has_space_for_empty(const struct store *s)
     return ring_used(s) + clean_reserve(s->ring_bytes) < s->super.ring_blocks;
 }
 
+/* Some record is not vouched for, or some block has no parity. */
+static bool ring_is_exposed(const struct store *s)
+{
+    return s->durable_said < s->head_records || s->mark_durable < s->seq_last ||
+           s->parity.count > 0;
+}
+
 static bool ring_has_reason_for_empty(struct store *s)
 {
     if (s->scrub_want > s->head)
@@ -439,7 +446,7 @@ static bool ring_has_reason_for_empty(struct store *s)
     if ((!list_empty(&s->deferred) || s->queue_blocked || s->cleaning) && ring_has_news(s))
         return !store_mutated(s, STORE_MUTANT_NO_EMPTY);
     return s->idle_due && !store_mutated(s, STORE_MUTANT_NO_IDLE) &&
-           (s->durable_said < s->head_records || s->mark_durable < s->seq_last || ring_has_news(s));
+           (ring_is_exposed(s) || ring_has_news(s));
 }
 
 /*
@@ -458,9 +465,8 @@ bool ring_wants_empty(struct store *s)
 void ring_watch_idle(struct store *s)
 {
     bool quiet = list_empty(&s->batches) && list_empty(&s->queue);
-    bool unsaid = s->durable_said < s->head_records || s->mark_durable < s->seq_last;
 
-    if (!quiet || !unsaid)
+    if (!quiet || !ring_is_exposed(s))
         loop_timer_stop(s->loop, &s->idle_timer);
     else if (!loop_timer_is_running(&s->idle_timer))
         loop_timer_start(s->loop, &s->idle_timer, loop_now(s->loop) + STORE_IDLE_NS);

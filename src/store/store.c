@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "store/paged/stable.h"
+#include "store/paged/geometry.h"
 #include "store/paged/pages.h"
 #include "store/paged/space.h"
 #include "store/scan.h"
@@ -148,6 +149,8 @@ static void store_step(struct task *task)
     if (!claim_allows_writes(s))
         return;
     store_check(s);
+    if (s->geometry != NULL)
+        geometry_step(s);
     ring_take_durable(s);
     ring_ack(s);
     ring_release_slots(s);
@@ -261,6 +264,8 @@ void store_close(struct store *s)
     discard_free(s);
     defrag_free(s);
     claim_free(s);
+    migration_free(s);
+    geometry_free(s);
     loop_timer_stop(s->loop, &s->idle_timer);
     task_cancel(&s->task);
     index_deinit(s);
@@ -328,6 +333,7 @@ void store_status(struct store *s, struct store_status *out)
     out->page_writes_total += tree_cache_status(s->tree_cache)->writes_total;
     budget_status(s, out);
     space_status(s, out);
+    migration_status(s, out);
     scrub_status(s, out);
     defrag_status(s, out);
     out->failed = s->failed != 0;

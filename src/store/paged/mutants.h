@@ -23,12 +23,10 @@ enum paged_mutant {
     PAGED_MUTANT_TREE_EXCEEDS_QUOTA, /* T10 */
     PAGED_MUTANT_NO_COPY_RESERVE,    /* T11 */
     PAGED_MUTANT_UNPACED,            /* writes use up their share at the start of a checkpoint */
-    /* Checksums, parity and geometry */
-    PAGED_MUTANT_NO_CRC2,
-    PAGED_MUTANT_NO_PARITY,
-    PAGED_MUTANT_GEOMETRY_AT_ONCE,
-    PAGED_MUTANT_GEOMETRY_EARLY,
-    PAGED_MUTANT_WINDOW_UNHELD,
+    /* Changes of geometry (T14) */
+    PAGED_MUTANT_GEOMETRY_AT_ONCE, /* no flush between the superblocks */
+    PAGED_MUTANT_GEOMETRY_EARLY,   /* it is used before they have it */
+    PAGED_MUTANT_WINDOW_UNHELD,    /* the head may leave the coming window */
     /* Space */
     PAGED_MUTANT_BASE_KEEPS_SLOTS,    /* T5: the rows do not lose a base */
     PAGED_MUTANT_CATALOG_PAGES_FREE,  /* T5: a start does not mark the pages that are in no row */

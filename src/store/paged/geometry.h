@@ -1,0 +1,42 @@
+/*
+ * Changing the format, the ring or the size of an open store (T14).
+ *
+ * The superblocks are rewritten one at a time. A crash meanwhile may leave either geometry, so the
+ * store does only what is right in both, until the last copy is durable.
+ */
+
+#ifndef STORE_PAGED_GEOMETRY_H
+#define STORE_PAGED_GEOMETRY_H
+
+#include "store/format.h"
+
+/* For each copy: READY --> WRITING --> WRITTEN --> FLUSHING --> READY. */
+enum geometry_state { GEOMETRY_READY, GEOMETRY_WRITING, GEOMETRY_WRITTEN, GEOMETRY_FLUSHING };
+
+struct geometry {
+    struct store *store;
+    struct superblock next;
+    struct loop_op op;
+    uint8_t *block;
+    uint64_t device_blocks; /* when the change began */
+    uint32_t copies_left;
+    enum geometry_state state;
+};
+
+/* ---- geometry.c: store.geometry is NULL unless a change is under way ---- */
+
+bool geometry_may_change(const struct store *s);
+void geometry_change(struct store *s, const struct superblock *next);
+/* True: another batch might leave the coming window, where the two geometries disagree about its place. */
+bool geometry_holds_head(const struct store *s);
+void geometry_step(struct store *s);
+void geometry_free(struct store *s);
+
+/* ---- migrate.c: store.migration is NULL unless one is under way ---- */
+
+/* Pure. Shortens the ring to `blocks`, so that the blocks tail .. head keep their places. False: no such window exists now. */
+bool migration_find_window(struct superblock *sb, uint64_t blocks, uint64_t tail, uint64_t head);
+void migration_status(const struct store *s, struct store_status *out);
+void migration_free(struct store *s);
+
+#endif /* STORE_PAGED_GEOMETRY_H */
