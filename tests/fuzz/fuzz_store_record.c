@@ -108,6 +108,7 @@ static uint32_t record_any(struct input *in, uint8_t *buf)
         .version = take(in) % 16u,
     };
     bool both = (h.flags & RECORD_BOTH) != 0;
+    h.has_crcs2 = h.version % 2 != 0;
     uint32_t runs = take(in) % RUNS_MAX, dedups = take(in) % DEDUPS_MAX;
 
     for (uint32_t i = 0; i < runs; i++) {
@@ -118,8 +119,10 @@ static uint32_t record_any(struct input *in, uint8_t *buf)
         h.crcs_count += run.slot != 0 ? run.count : 0;
     }
     h.dedups_count = dedups;
-    for (uint32_t i = 0; i < h.crcs_count; i++)
+    for (uint32_t i = 0; i < h.crcs_count; i++) {
         record_crc_put(buf, &h, i, take(in));
+        record_crc2_put(buf, &h, i, i % 3);
+    }
     for (uint32_t i = 0; i < dedups; i++) {
         struct store_dedup d = {take(in) % 3u, take(in) % 8u, take(in) % 16u};
         record_dedup_put(buf, &h, i, &d);
@@ -130,7 +133,7 @@ static uint32_t record_any(struct input *in, uint8_t *buf)
         struct record_prepared p = {take(in), (take(in) & 1) != 0, (take(in) & 1) != 0};
         record_prepared_put(buf, &h, &p);
     }
-    return record_size(h.runs_count, h.crcs_count, h.dedups_count, both);
+    return record_length(&h);
 }
 
 /* What was decoded says the same when it is written again. */

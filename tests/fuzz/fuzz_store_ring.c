@@ -103,12 +103,13 @@ static void block_fill(uint8_t *block, struct block_head *h, uint64_t *seq, cons
     if (len == 0)
         return;
     if (control % 4 == 0) {
-        len = len < BLOCK_PAYLOAD ? len & ~(size_t)7 : BLOCK_PAYLOAD;
-        memcpy(block + BLOCK_HEADER, *data, len);
+        len = len < block_payload(h->is_paged) ? len & ~(size_t)7 : block_payload(h->is_paged);
+        memcpy(block + block_header(h->is_paged), *data, len);
         h->record = *seq + 1;
         h->used = (uint32_t)len;
     } else {
-        uint32_t part = (uint32_t)len < BLOCK_ROOM ? (uint32_t)len : BLOCK_ROOM;
+        uint32_t part =
+            (uint32_t)len < block_room(h->is_paged) ? (uint32_t)len : block_room(h->is_paged);
         struct piece p = {.seq = ++*seq, .total = part, .len = part, .bytes = *data};
         piece_put(block, h, &p);
     }
@@ -122,6 +123,7 @@ static void world_put_log(struct world *w, const uint8_t *data, size_t size)
     struct superblock sb;
     struct block_head head;
     uint8_t *block = mem_alloc_aligned(STORE_BLOCK, STORE_BLOCK);
+    struct parity parity = {0};
     uint64_t seq = 0;
 
     check(loop_file_open(w->loop, PATH, LOOP_FILE_WRITE, &file) == 0);
@@ -139,11 +141,19 @@ static void world_put_log(struct world *w, const uint8_t *data, size_t size)
             .mark = control >> 8 & 0xff,
             .tail = 1 + (control >> 16) % (i + 2),
             .durable = (control >> 24) % (i + 2),
+            .is_paged = sb.is_paged,
+            .flags = control >> 32 & (BLOCK_COPIES | BLOCK_CONTINUES),
+            .cut = (control >> 40 & 0xff) % (i + 3),
         };
         memset(block, 0, STORE_BLOCK);
-        block_fill(block, &h, &seq, &data, &size);
-        block_seal(block, &h);
-        head = h;
+        if (parity.count > 0 && (control & 1) != 0) {
+            parity_end_group(&parity, block, &head);
+        } else {
+            block_fill(block, &h, &seq, &data, &size);
+            parity_seal(&parity, block, &h);
+            head = h;
+        }
+        block[STORE_BLOCK / 2] ^= sb.is_paged && (control & 14) == 2;
         check(loop_write_now(file, block, STORE_BLOCK, (1 + h.seq) * STORE_BLOCK) == STORE_BLOCK);
     }
     check(loop_flush_now(file) == 0);
@@ -154,7 +164,8 @@ static void world_put_log(struct world *w, const uint8_t *data, size_t size)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct world w = {.sim = sim_create(&(struct sim_config){.seed = 1})};
-    struct store_format f = {.osd = 1, .size = SIZE, .object_size = 128 << 10};
+    struct store_format f = {
+        .osd = 1, .size = SIZE, .object_size = 128 << 10, .is_paged = size % 2 != 0};
 
     w.host = sim_host_create(w.sim, 1);
     w.loop = sim_loop_create(w.host);

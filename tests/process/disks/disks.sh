@@ -577,6 +577,21 @@ time.sleep(600)' "$disk" >"$dir/taken.out" &
     delpart "$parted" 1
 }
 
+step_grow() {
+    truncate -s 128M "$dir/grown"
+    attach 0 "$dir/grown"
+    "$skerry" disk add "$(device 0)" >/dev/null
+    until_true 20 "$skerry" osd grow osd.1 || fail "the disk has not migrated"
+    refused 2 'enlarge the device first' "$skerry" osd grow osd.1 --size 256M
+    truncate -s 256M "$dir/grown"
+    losetup --set-capacity "$(device 0)"
+    "$skerry" osd grow osd.1 | has 'has grown by 128' || fail "the OSD does not fill its larger device"
+    stop
+    "$skerry" store check "$(device 0)" | has '65536 blocks' || fail "the new size is not on the device"
+    detach 0
+    start
+}
+
 own_dev
 for step in $(declare -F | sed -n 's/^declare -f step_//p'); do
     [[ $step =~ ${2:-.} ]] || continue

@@ -154,7 +154,7 @@ static void a_superblock_keeps_every_rule(void **state)
     (void)state;
     assert_int_equal(super_with(8, 3, false), -EINVAL); /* it names no log device */
     assert_int_equal(super_with(8, 4, false), -EINVAL); /* it has no room for one */
-    assert_int_equal(super_with(8, 5, false), -ENOTSUP);
+    assert_int_equal(super_with(8, 6, false), -ENOTSUP);
     assert_int_equal(super_with(8, 1, false), -EINVAL);
     assert_int_equal(super_with(12, 3, false), -EINVAL);
     assert_int_equal(super_with(52, 0, false), -EINVAL);
@@ -257,7 +257,7 @@ static int block_with(uint32_t at, uint64_t value, bool wide)
 static void a_ring_block_keeps_every_rule(void **state)
 {
     (void)state;
-    assert_int_equal(block_with(4, 4, false), -ENOTSUP);
+    assert_int_equal(block_with(4, 5, false), -ENOTSUP);
     assert_int_equal(block_with(4, 3, false), 0);
     assert_int_equal(block_with(4, 1, false), -EINVAL);
     assert_int_equal(block_with(16, 0, true), -EINVAL);
@@ -593,6 +593,182 @@ static void drops_name_records(void **state)
     assert_int_equal(drops_decode(buf, 24), -EBADMSG);
 }
 
+/* ---- The paged format ---- */
+
+/* Its window wraps around the area, and it has grown twice. */
+static struct superblock paged_super(void)
+{
+    struct superblock sb = any_super();
+
+    sb.is_paged = true;
+    sb.ring_blocks = 600;
+    sb.ring_spare = 1800;
+    sb.window_first = 2300;
+    sb.window_base = 4700;
+    sb.grown_from[sb.growths++] = 16384;
+    sb.grown_from[sb.growths++] = 21384;
+    sb.blocks = 21385;
+    return sb;
+}
+
+static void a_paged_superblock_keeps_the_older_fields(void **state)
+{
+    static const uint64_t fields[][2] = {{56, 16384}, {72, 2400},   {368, 2300},  {376, 600},
+                                         {384, 4700}, {392, 21384}, {400, 21385}, {408, 0}};
+    struct superblock sb = paged_super();
+    uint8_t block[STORE_BLOCK], again[STORE_BLOCK];
+    (void)state;
+
+    superblock_encode(&sb, block);
+    assert_true(get_u32(block + 8) == 5 && get_u32(block + 364) == 2);
+    for (size_t i = 0; i < COUNT_OF(fields); i++)
+        assert_int_equal(get_u64(block + fields[i][0]), fields[i][1]);
+    assert_int_equal(superblock_decode(block, &sb), 0);
+    superblock_encode(&sb, again);
+    assert_memory_equal(block, again, STORE_BLOCK);
+}
+
+struct field_rule {
+    uint32_t at, value;
+    int result;
+};
+
+static void a_paged_superblock_keeps_every_rule(void **state)
+{
+    static const struct field_rule rules[] = {
+        {364, 3, -EINVAL},       {364, 129, -EINVAL},      {368, 2400, -EINVAL},
+        {368, 2329, -EINVAL},    {368, 2328, 0},           {368, 1871, -EINVAL},
+        {368, 1800, 0},          {376, 255, -EINVAL},      {376, 2401, -EINVAL},
+        {376, 2400, 0},          {388, 1u << 31, -EINVAL}, {392, 16384, -EINVAL},
+        {404, 1 << 13, -EINVAL}, {2048, 1, -ENOTSUP},
+    };
+    uint8_t block[STORE_BLOCK];
+    (void)state;
+
+    for (size_t i = 0; i < COUNT_OF(rules); i++) {
+        struct superblock sb = paged_super();
+        superblock_encode(&sb, block);
+        put_u32(block + rules[i].at, rules[i].value);
+        super_seal(block);
+        assert_int_equal(superblock_decode(block, &sb), rules[i].result);
+    }
+}
+
+static void the_window_and_the_growths_divide_the_device(void **state)
+{
+    static const struct slot_range reserved[] = {{0, 1},     {1, 500},   {2301, 100}, {8192, 1},
+                                                 {16383, 1}, {21383, 1}, {21384, 1}};
+    static const struct slot_range zones[] = {{501, 1800}, {16384, 100}};
+    const struct superblock sb = paged_super();
+    struct slot_range found[SUPER_RANGES_MAX];
+    (void)state;
+
+    assert_int_equal(superblock_reserved(&sb, found), COUNT_OF(reserved));
+    assert_memory_equal(found, reserved, sizeof(reserved));
+    assert_int_equal(superblock_zones(&sb, found), COUNT_OF(zones));
+    assert_memory_equal(found, zones, sizeof(zones));
+    assert_true(ring_slot(&sb, 4700) == 2301 && ring_contiguous(&sb, 4700) == 100);
+    assert_true(ring_slot(&sb, 4800) == 1 && ring_contiguous(&sb, 4800) == 500);
+    assert_int_equal(ring_slot(&sb, 5300), 2301);
+}
+
+static void a_copy_that_missed_a_change_of_geometry_does_not_count(void **state)
+{
+    struct superblock old = paged_super(), sb = paged_super();
+    uint8_t blocks[SUPER_COPIES][STORE_BLOCK] = {{0}};
+    uint32_t copy;
+    (void)state;
+
+    old.blocks = old.grown_from[--old.growths];
+    superblock_encode(&old, blocks[0]);
+    superblock_encode(&sb, blocks[2]);
+    sb.boot++; /* a client's data, in the middle of the larger device */
+    superblock_encode(&sb, blocks[1]);
+    assert_int_equal(scan_supers((uint8_t *)blocks, sb.blocks, &old, &copy), 0);
+    assert_true(copy == 2 && old.blocks == sb.blocks);
+}
+
+static void a_paged_block_keeps_every_rule(void **state)
+{
+    static const struct field_rule rules[] = {
+        {76, 3840, 0}, {76, 3848, -EINVAL}, {80, 1, 0},    {80, 3, -EINVAL},
+        {80, 6, 0},    {80, 8, -EINVAL},    {88, 900, 0},  {88, 901, -EINVAL},
+        {116, 256, 0}, {116, 257, -EINVAL}, {120, 900, 0}, {120, 901, -EINVAL},
+    };
+    static const uint8_t address[] = {1, 0, 0, 0, 0, 0x40, 3, 0, 0, 0,
+                                      4, 0, 0, 0, 2, 0,    0, 0, 0, 0};
+    struct block_head h = {.seq = 900, .tail = 1, .is_paged = true, .group_index = 1}, out;
+    uint8_t block[STORE_BLOCK];
+    (void)state;
+
+    h.checkpoint = (struct tree_address){((uint64_t)1 << 46) + 1, 2, 3, 4};
+    for (size_t i = 0; i < COUNT_OF(rules); i++) {
+        block_seal(block, &h);
+        assert_memory_equal(block + 96, address, sizeof(address));
+        put_u32(block + rules[i].at, rules[i].value);
+        put_u32(block + 84, crc32c(crc32c(0, block, 84), block + 88, STORE_BLOCK - 88));
+        assert_int_equal(block_open(block, 0, &out), rules[i].result);
+        if (rules[i].result == 0)
+            assert_memory_equal(&out.checkpoint, &h.checkpoint, sizeof(h.checkpoint));
+    }
+}
+
+static int take_with(uint32_t flags, uint32_t dedups, bool settled)
+{
+    struct record_head h = {RECORD_TAKE, flags, 1, 1, dedups, .has_crcs2 = true};
+    uint8_t buf[128];
+
+    memset(buf, 1, sizeof(buf));
+    record_run_put(buf, 0, &(struct record_run){0, 1, 1000, settled, false});
+    record_crc_put(buf, &h, 0, 0xa1);
+    record_crc2_put(buf, &h, 0, 0xb2);
+    record_head_encode(buf, &h);
+    assert_true(buf[0] == 5 && buf[1] == (flags | 128));
+    assert_true(get_u64(buf + 48) == 0xa1 && get_u64(buf + 56) == 0xb2);
+    return record_decode(buf, record_length(&h), STORE_SLOTS_MAX, &h);
+}
+
+static void the_records_of_a_paged_store_keep_every_rule(void **state)
+{
+    uint8_t buf[STORE_BLOCK] = {0};
+    struct record_lost lost = {{7, 0, 8, 9}, (const uint8_t *)"row", 3};
+    uint64_t history;
+    (void)state;
+
+    assert_int_equal(take_with(0, 0, true), 0);
+    assert_int_equal(take_with(0, 0, false), -EBADMSG);
+    assert_int_equal(take_with(0, 1, true), -EBADMSG);
+    assert_int_equal(take_with(RECORD_BOTH, 0, true), -EBADMSG);
+
+    stable_encode(buf, 77, (struct stable_pair[]){{1, 2}, {3, 4}}, 2);
+    assert_int_equal(stable_decode(buf, 48, &history), 2);
+    assert_true(history == 77 && stable_get(buf, 1).pg == 3 && get_u64(buf + 40) == 4);
+    assert_int_equal(stable_decode(buf, 40, &history), -EBADMSG);
+    put_u32(buf + 4, RECORD_STABLE_MAX + 1);
+    assert_int_equal(stable_decode(buf, stable_size(RECORD_STABLE_MAX + 1), &history), -EBADMSG);
+
+    assert_int_equal(lost_encode(buf, &lost), 27);
+    assert_int_equal(lost_decode(buf, 27, &lost), 0);
+    assert_true(lost.page.slot == 7 && lost.row == buf + 24 && lost.row_len == 3);
+    assert_int_equal(lost_decode(buf, 24, &lost), -EBADMSG);
+    assert_int_equal(lost_decode(buf, 25 + RECORD_LOST_ROW_MAX, &lost), -EBADMSG);
+}
+
+static void the_second_checksum_is_half_of_crc_64_jones(void **state)
+{
+    uint8_t block[STORE_BLOCK];
+    uint64_t crc = UINT64_MAX;
+    (void)state;
+
+    for (uint32_t i = 0; i < STORE_BLOCK; i++) {
+        block[i] = (uint8_t)(i % 251);
+        crc ^= block[i];
+        for (uint32_t bit = 0; bit < 8; bit++)
+            crc = crc >> 1 ^ (crc & 1) * 0x95ac9329ac4bc9b5;
+    }
+    assert_int_equal(block_crc2(block), (uint32_t)~crc);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -612,6 +788,13 @@ int main(void)
         cmocka_unit_test(a_request_says_how_far_below_it_the_floor_is),
         cmocka_unit_test(a_purge_is_its_header),
         cmocka_unit_test(drops_name_records),
+        cmocka_unit_test(a_paged_superblock_keeps_the_older_fields),
+        cmocka_unit_test(a_paged_superblock_keeps_every_rule),
+        cmocka_unit_test(the_window_and_the_growths_divide_the_device),
+        cmocka_unit_test(a_copy_that_missed_a_change_of_geometry_does_not_count),
+        cmocka_unit_test(a_paged_block_keeps_every_rule),
+        cmocka_unit_test(the_records_of_a_paged_store_keep_every_rule),
+        cmocka_unit_test(the_second_checksum_is_half_of_crc_64_jones),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
