@@ -14,7 +14,7 @@
 #include <malloc.h>
 
 enum {
-    LEDGER_ITEMS = 4, /* objects 1 to 4 of image 1; an even one is in PG 0 */
+    LEDGER_ITEMS = 4, /* objects 1 to 4 of image 1, in two PGs */
     LEDGER_BLOCKS = 8,
     LEDGER_GROUPS = 12, /* of dedup records, of a state */
     LEDGER_JOBS = 24,
@@ -62,13 +62,14 @@ enum step_kind {
     STEP_PREPARE,
     STEP_COMMIT,
     STEP_ROLLBACK,
-    STEP_TRIM,    /* of the item's PG, up to its version */
-    STEP_FLOOR,   /* of a client */
-    STEP_READ,    /* the whole object */
-    STEP_WAIT,    /* until all is answered */
-    STEP_SETTLE,  /* … and the store has nothing more to say */
-    STEP_CRASH,   /* of the process, and a start */
-    STEP_RESTART, /* with power loss */
+    STEP_TRIM,       /* of the item's PG, up to its version */
+    STEP_FLOOR,      /* of a client */
+    STEP_READ,       /* the whole object */
+    STEP_WAIT,       /* until all is answered */
+    STEP_SETTLE,     /* … and the store has nothing more to say */
+    STEP_CRASH,      /* of the process, and a start */
+    STEP_RESTART,    /* with power loss */
+    STEP_CHECKPOINT, /* it begins, or else a migration; with `quiet`, floors pass all requests first */
     STEP_KINDS
 };
 
@@ -284,7 +285,7 @@ static inline bool shape_matches(struct ledger *l, struct store *s, uint32_t ite
     if (!store_lookup_committed(s, &id, &o))
         return !shape->there || shape_is_trimmable(l, item, shape);
     return shape->there && o.version == shape->version && o.deleted == shape->deleted &&
-           o.prepared == shape->pending.version && o.pg == item_pg(item) &&
+           o.prepared == shape->pending.version && o.pg == world_pg(l->w, id.object) &&
            blocks_match(s, item, shape, &o) && dedups_match(l, s, item, shape);
 }
 
@@ -377,6 +378,11 @@ static inline void ledger_read(struct ledger *l, struct world *w, uint32_t item,
  */
 static inline bool ledger_check(struct ledger *l, struct world *w, bool adopt)
 {
+    const char *error =
+        w->store->super.is_paged && !l->device_lost ? store_audit(w->store, 0) : NULL;
+
+    if (error != NULL && w->store->failed == 0)
+        ledger_fault(l, "%s", error);
     for (uint32_t i = 0; i < LEDGER_ITEMS && l->error[0] == 0; i++) {
         struct item *it = &l->items[i];
         int k = ledger_find(l, w->store, i);
@@ -754,16 +760,30 @@ static inline void ledger_trim(struct ledger *l, uint32_t item)
 
     if (version > *trimmed)
         *trimmed = version;
-    store_trim(l->w->store, item_pg(item), *trimmed);
+    store_trim(l->w->store, world_pg(l->w, item_object(item)), *trimmed);
 }
 
 static inline void ledger_floor(struct ledger *l, uint32_t item)
 {
     uint64_t client = 1 + item % LEDGER_CLIENTS;
 
-    l->floors[client] = l->seq > 20 ? l->seq - 20 : 0;
+    if (l->seq > l->floors[client] + 20)
+        l->floors[client] = l->seq - 20;
     for (uint64_t pg = 0; pg < 2; pg++)
         store_dedup_floor(l->w->store, pg, client, l->floors[client]);
+}
+
+static inline void ledger_checkpoint(struct ledger *l, bool forgets)
+{
+    for (uint64_t client = 1; client <= LEDGER_CLIENTS && forgets; client++) {
+        l->floors[client] = l->seq + 1;
+        for (uint64_t pg = 0; pg < 2; pg++)
+            store_dedup_floor(l->w->store, pg, client, l->floors[client]);
+    }
+    if (l->w->store->super.is_paged)
+        checkpoint_want(l->w->store);
+    else
+        store_migrate(l->w->store);
 }
 
 static inline void ledger_step(struct ledger *l, const struct step *st)
@@ -800,6 +820,9 @@ static inline void ledger_step(struct ledger *l, const struct step *st)
     case STEP_CRASH:
     case STEP_RESTART:
         ledger_restart(l, st->kind == STEP_RESTART);
+        break;
+    case STEP_CHECKPOINT:
+        ledger_checkpoint(l, st->quiet);
         break;
     case STEP_KINDS:
         never("not a step");
@@ -841,6 +864,8 @@ static inline bool probe_look(struct probe *m, const struct sim_image *image,
                               const struct ledger *known)
 {
     m->states++;
+    m->w.memory = known->w->memory;
+    m->w.pg_count = known->w->pg_count;
     ledger_copy(&m->ledger, known);
     world_crash(&m->w, false);
     assert_int_equal(sim_image_put(m->w.host, WORLD_PATH, image, choices, power_loss), 0);

@@ -5,6 +5,9 @@
  *
  * Two things are made scarce so that they run out all the time: free slots (most of the device is
  * marked as used), and the ring (long lists of dedup records fill it).
+ *
+ * Some seeds have a paged store, or one that migrates at a random moment. Their budgets are mostly
+ * tiny, and their PGs split and merge.
  */
 
 #ifndef TEST_STORE_LIVES_H
@@ -20,6 +23,10 @@ enum {
     CLIENTS = 5,
     DEDUPS_MAX = 3000, /* in one list; it takes 18 blocks of the ring */
     FREE_SLOTS = OBJECTS * BLOCKS + 100,
+    PAGE_SLOTS = 768, /* the quota that a migration will need */
+    FILLERS = 40,     /* objects without slots, which spread the others over several leaves */
+    FILLER_BLOCKS = 96,
+    PGS_MAX = 8,
 };
 
 /* Requests first .. first + count - 1 of a client, executed as `version`. */
@@ -50,6 +57,8 @@ struct model {
     struct state *states;
     uint32_t count, capacity;
     uint32_t acked;
+    struct store_pin pin;
+    struct life *life; /* while it is being pinned */
 };
 
 struct slot {
@@ -70,7 +79,7 @@ struct life {
     struct store_dedup *found; /* room for a list */
     uint64_t version, value, seq;
     uint64_t floors[CLIENTS + 1];
-    uint64_t trimmed[2]; /* by PG */
+    uint64_t trimmed[2]; /* of even and odd objects */
     uint64_t ballast, ring;
     uint32_t boots;
     uint32_t incarnation; /* the last one that was told */
@@ -78,11 +87,15 @@ struct life {
     uint32_t active;     /* that are written to in this life; the others grow old */
     uint32_t big_chance; /* per cent of lists that are long */
     uint32_t list_max;
-    bool flood; /* most writes are long records that replace each other, all around */
-    bool moves; /* all objects are defragmented all the time */
+    bool flood;   /* most writes are long records that replace each other, all around */
+    bool moves;   /* all objects are defragmented all the time */
+    bool pages;   /* the store is paged, or will be */
+    bool forgets; /* floors follow the requests closely, so most objects can be frozen */
+    uint32_t fillers;
     uint32_t turn;
     struct {
         uint64_t writes, reads, cleaned, laps, dropped, discarded, moved;
+        uint64_t checkpoints, resumed, misses, throttled, migrations, splits;
     } total;
     char error[200];
 };
@@ -262,7 +275,8 @@ static inline bool state_matches(struct life *l, const struct model *m, const st
      * told the floors yet, old requests are left. */
     if (!s->there && o.version == 0 && o.prepared == 0)
         return o.deleted && blocks_match(l, m, s, &o) && dedups_match(l, m, s);
-    if (!s->there || o.version != s->version || o.deleted != s->deleted || o.pg != m->id.object % 2)
+    if (!s->there || o.version != s->version || o.deleted != s->deleted ||
+        o.pg != world_pg(&l->w, m->id.object))
         return false;
     if (with_content &&
         (o.prepared != s->pending.version || (o.prepared != 0 && !pending_matches(l, m, s))))
@@ -582,6 +596,7 @@ static inline void life_write(struct life *l)
     s->busy = true;
     s->reading = false;
     s->started = sim_now(l->w.sim);
+    l->w.store->slots_capacity = OBJECTS * BLOCKS - 10; /* a migration sets it anew */
     store_write_start(l->w.store, &s->op->w);
     if (s->op->w.result == -ENOSPC || s->expected != 0)
         m->count--;
@@ -684,7 +699,7 @@ static inline void life_floor(struct life *l)
     if (floor < l->floors[client])
         return;
     l->floors[client] = floor;
-    for (uint64_t pg = 0; pg < 2; pg++)
+    for (uint64_t pg = 0; pg < PGS_MAX; pg++)
         store_dedup_floor(l->w.store, pg, client, floor);
 }
 
@@ -695,7 +710,8 @@ static inline void life_trim(struct life *l)
 
     if (floor > l->trimmed[pg])
         l->trimmed[pg] = floor;
-    store_trim(l->w.store, pg, l->trimmed[pg]);
+    for (uint64_t object = pg; object < (l->pages ? PGS_MAX : 2); object += 2)
+        store_trim(l->w.store, world_pg(&l->w, object), l->trimmed[pg]);
 }
 
 /* Whoever asks again is told so, from the moment a write was started on, whatever it waits for. */
@@ -717,9 +733,13 @@ static inline void life_run(struct life *l)
 {
     uint64_t dice = prng_below(l->p, 100);
 
+    store_set_blocking(l->w.store, false);
     world_run(&l->w, dice < 60   ? prng_below(l->p, 200 * 1000)
                      : dice < 97 ? prng_below(l->p, 2 * NS_PER_MS)
                                  : prng_below(l->p, 150 * NS_PER_MS));
+    store_set_blocking(l->w.store, true);
+    if (l->w.failed_count > 0)
+        fault(l, "the store has failed: %s (%d)", l->w.store->failed_what, l->w.failed_error);
     for (uint32_t i = 0; i < OPS; i++) {
         if (l->slots[i].busy && sim_now(l->w.sim) - l->slots[i].started > 5 * NS_PER_S)
             fault(l, "a %s of object %u does not end", l->slots[i].reading ? "read" : "write",
@@ -742,36 +762,107 @@ static inline uint32_t life_busy_count(const struct life *l)
  * the same. */
 static inline void life_check_books(struct life *l)
 {
-    const struct store *s = l->w.store;
-    uint64_t live = 0, ring = 0, slots = 0, objects = 0, tombstones = 0, dedups = 0;
+    const char *error = store_audit(l->w.store, l->ballast);
 
-    for (uint32_t i = 0; i < OBJECTS; i++) {
-        const struct object *o = object_find(l->w.store, &l->models[i].id);
-        if (o == NULL)
-            continue;
-        const struct work *x = object_work(s, o);
-        live += object_bytes(s, o);
-        ring += x != NULL ? x->bytes_ring
-                : o->gone
-                    ? 0
-                    : OBJECT_BYTES + (uint32_t)(o->blocks + o->ring_more) * OBJECT_BLOCK_BYTES +
-                          (uint32_t)o->ring_dedups * RECORD_DEDUP;
-        slots += object_slots(o) + (x != NULL && x->prepared != NULL ? x->prepared->blocks : 0);
-        dedups += x != NULL ? x->dedups_count : 0;
-        objects += !o->gone && !o->trimmed && !o->deleted;
-        tombstones += !o->gone && !o->trimmed && o->deleted && o->version != 0;
-    }
-    if (live != s->live_bytes || ring != s->ring_bytes || slots != s->slots_live)
-        fault(l, "the books say %llu, %llu bytes and %llu slots; it is %llu, %llu and %llu",
-              (unsigned long long)s->live_bytes, (unsigned long long)s->ring_bytes,
-              (unsigned long long)s->slots_live, (unsigned long long)live, (unsigned long long)ring,
-              (unsigned long long)slots);
-    if (objects != s->objects_count || tombstones != s->tombstones_count ||
-        dedups != s->dedups_count)
-        fault(l, "objects, tombstones or dedup records are miscounted");
-    if ((s->queued_bytes | s->promised_bytes | s->promised_slots | s->queued_count) != 0)
-        fault(l, "nothing is queued, and room is kept for it");
+    if (error != NULL)
+        fault(l, "boot %u: %s", l->boots, error);
 }
+
+/* ---- A paged store ---- */
+
+static inline uint64_t any_memory(struct life *l)
+{
+    return prng_chance(l->p, 1, 6) ? 0 : (uint64_t)WORLD_TINY_MEMORY / 8 << prng_below(l->p, 6);
+}
+
+static inline void life_on_pinned(struct store_pin *pin)
+{
+    struct model *m = container_of(pin, struct model, pin);
+    struct life *l = m->life;
+    const uint32_t object = (uint32_t)(m - l->models);
+
+    if (pin->result != 0 || (!has_steps(l, object) && !state_matches(l, m, model_newest(m), false)))
+        fault(l, "object %u: a pin (%d) shows another state than the newest", object, pin->result);
+    m->life = NULL;
+    store_unpin(l->w.store, pin);
+}
+
+static inline void life_pin(struct life *l)
+{
+    struct model *m = &l->models[prng_below(l->p, OBJECTS)];
+
+    if (m->life != NULL)
+        return;
+    m->life = l;
+    m->pin = (struct store_pin){.id = m->id, .done = life_on_pinned};
+    store_set_blocking(l->w.store, false);
+    m->pin.result = store_pin(l->w.store, &m->pin);
+    if (m->pin.result == -EINPROGRESS)
+        l->total.misses++;
+    else
+        life_on_pinned(&m->pin);
+    store_set_blocking(l->w.store, true);
+}
+
+static inline void life_forget(struct life *l)
+{
+    for (uint64_t client = 1; client <= CLIENTS; client++) {
+        l->floors[client] = l->seq + 1;
+        for (uint64_t pg = 0; pg < PGS_MAX; pg++)
+            store_dedup_floor(l->w.store, pg, client, l->floors[client]);
+    }
+}
+
+static inline void life_split(struct life *l)
+{
+    while (life_busy_count(l) > 0 && l->error[0] == 0)
+        life_run(l);
+    world_set_pgs(&l->w, 2 + (uint32_t)prng_below(l->p, PGS_MAX - 1));
+    l->total.splits++;
+}
+
+static inline void life_page(struct life *l)
+{
+    struct store *s = l->w.store;
+    const uint64_t dice = prng_below(l->p, 1000);
+
+    if (dice < 100)
+        life_pin(l);
+    else if (dice < 110 && s->super.is_paged)
+        checkpoint_want(s);
+    else if (dice >= 110 && dice < 114)
+        store_migrate(s);
+    else if (dice >= 114 && dice < 117)
+        life_split(l);
+    else if (dice >= 117 && dice < 120)
+        store_set_memory(s, any_memory(l));
+    else if (dice >= 120 && dice < 124)
+        life_check_books(l);
+    else if (dice >= 800 && l->forgets)
+        life_forget(l);
+}
+
+static inline void life_open_paged(struct life *l)
+{
+    struct store_object o;
+
+    l->total.resumed += l->w.store->checkpoint.cut != 0;
+    l->forgets = prng_chance(l->p, 3, 4);
+    world_set_pgs(&l->w, l->w.pg_count);
+    life_check_books(l);
+    for (; l->fillers < FILLERS && l->error[0] == 0; l->fillers++) {
+        struct op *op = l->slots[0].op;
+        op_prepare_range(op, STORE_COVER, OBJECTS + 1 + l->fillers, 1, 0, FILLER_BLOCKS, 0);
+        assert_int_equal(op_run(op), 0);
+    }
+    for (uint64_t i = 0; i < l->fillers && l->error[0] == 0; i++) {
+        if (!store_lookup(l->w.store, &(struct store_id){1, OBJECTS + 1 + i}, &o) ||
+            bitmap_end(o.present) != FILLER_BLOCKS)
+            fault(l, "boot %u: an object that nobody writes to is lost", l->boots);
+    }
+}
+
+/* ---- From start to crash ---- */
 
 /* All comes to an end, and then exactly what lives takes slots. */
 static inline void life_settle(struct life *l)
@@ -780,6 +871,10 @@ static inline void life_settle(struct life *l)
         life_run(l);
     store_defrag_set(l->w.store, 0);
     world_settle(&l->w);
+    for (uint32_t i = 0; i < 10 && !checkpoint_is_idle(l->w.store); i++)
+        world_settle(&l->w);
+    if (!checkpoint_is_idle(l->w.store))
+        fault(l, "checkpoints do not end");
     struct store_status st = world_status(&l->w);
     uint64_t live = model_live_blocks(l);
     if (l->error[0] == 0 && st.used_bytes / STORE_BLOCK != live + l->ballast)
@@ -801,10 +896,11 @@ static inline void life_settle(struct life *l)
 static inline void life_squeeze(struct life *l)
 {
     struct store *s = l->w.store;
+    const uint64_t left = FREE_SLOTS + (l->pages && !s->super.is_paged ? PAGE_SLOTS : 0u);
 
     l->ballast = 0;
     for (uint64_t slot = s->slots.count;
-         slot-- > 0 && s->slots.free + s->slots_live > FREE_SLOTS;) {
+         slot-- > 0 && slots_for_data(&s->slots) + s->slots_live > left;) {
         if (slots_is_used(&s->slots, slot))
             continue;
         slots_mark(&s->slots, slot, true);
@@ -854,6 +950,8 @@ static inline bool life_open(struct life *l)
 {
     struct world *w = &l->w;
 
+    if (l->pages)
+        w->memory = any_memory(l);
     world_open_start(w);
     l->boots++;
     if (prng_chance(l->p, 1, 5)) {
@@ -874,9 +972,11 @@ static inline bool life_open(struct life *l)
         store_set_rotating(w->store, !w->store->slots.has_arm);
     life_squeeze(l);
     life_discard(l);
+    if (l->pages)
+        life_open_paged(l);
     w->store->config.defrags_all = l->moves;
     store_defrag_set(w->store, l->moves ? 100 : 0);
-    for (uint32_t i = 0; i < OBJECTS; i++)
+    for (uint32_t i = 0; i < OBJECTS && l->error[0] == 0; i++)
         life_check_object(l, i);
     return l->error[0] == 0;
 }
@@ -923,6 +1023,8 @@ static inline void life_steps(struct life *l)
 
     life_choose(l);
     for (uint32_t i = 0; i < steps && l->error[0] == 0; i++) {
+        if (l->pages)
+            life_page(l);
         uint64_t dice = prng_below(l->p, 100);
         uint32_t busy = life_busy_count(l);
         waits = crowd > 0 && (busy == OPS || (waits && busy + crowd > OPS));
@@ -949,11 +1051,16 @@ static inline void life_crash(struct life *l)
         l->total.cleaned += s->counters.cleaned_total;
         l->total.discarded += s->counters.discarded_bytes_total;
         l->total.moved += s->counters.defrag_bytes_total;
+        l->total.checkpoints += s->counters.checkpoints_total;
+        l->total.throttled += s->counters.throttled_total;
+        l->total.migrations = s->super.is_paged && !l->w.is_paged;
         l->total.laps = s->head / l->ring;
     }
     world_crash(&l->w, prng_chance(l->p, 2, 3));
     for (uint32_t i = 0; i < OPS; i++)
         l->slots[i].busy = false;
+    for (uint32_t i = 0; i < OBJECTS; i++)
+        l->models[i].life = NULL;
 }
 
 /* One disk in four writes through its cache, one makes single writes durable. */
@@ -974,6 +1081,13 @@ static inline void life_choose_disk(struct life *l, uint64_t seed)
 
 enum { LIVES_WITH_LOGDEV = 1 << 30 }; /* from this seed on, the store has a log device */
 enum { LIVES_WITH_MOVES = 1 << 29 };  /* a bit of the seed */
+enum { LIVES_PAGED = 1 << 28 };       /* likewise */
+
+/* For a series of seeds: about every second one is paged. */
+static inline uint64_t lives_either_format(uint64_t seed)
+{
+    return mix64(seed) % 2 == 0 ? seed | LIVES_PAGED : seed;
+}
 
 static inline void life_init(struct life *l, uint64_t seed, uint64_t mutants)
 {
@@ -986,6 +1100,11 @@ static inline void life_init(struct life *l, uint64_t seed, uint64_t mutants)
     l->w.discards = seed / 4 % 2 == 0;
     life_choose_disk(l, seed);
     l->p = sim_prng(l->w.sim);
+    l->pages = (seed & LIVES_PAGED) != 0 || l->w.is_paged;
+    if (l->pages) {
+        world_make_paged(&l->w, 0);
+        l->w.is_paged = prng_chance(l->p, 2, 3);
+    }
     l->objects = prng_chance(l->p, 1, 2) ? OBJECTS : 1 + (uint32_t)prng_below(l->p, 8);
     l->big_chance = prng_chance(l->p, 1, 2) ? 60 : prng_chance(l->p, 1, 2) ? 8 : 0;
     if (prng_chance(l->p, 2, 3))

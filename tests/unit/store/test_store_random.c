@@ -10,13 +10,6 @@ enum { SEEDS = 50 };
 enum { SEEDS = 600 };
 #endif
 
-static uint64_t env_number(const char *name, uint64_t otherwise)
-{
-    const char *text = getenv(name);
-
-    return text != NULL ? strtoull(text, NULL, 10) : otherwise;
-}
-
 /* SEED=n: that one. BOOTS=n, and perhaps FIRST=seed: from there on until there were so many boots
  * (tests/store_campaign.sh). */
 static void whatever_happens_each_object_is_in_one_state_at_or_after_the_last_acked(void **state)
@@ -25,29 +18,42 @@ static void whatever_happens_each_object_is_in_one_state_at_or_after_the_last_ac
     uint64_t first = env_number("SEED", env_number("FIRST", 1)), seed = first;
     uint64_t boots_wanted = only ? 0 : env_number("BOOTS", 0);
     uint64_t writes = 0, cleaned = 0, laps = 0, boots = 0, discarded = 0;
+    unsigned long long checkpoints = 0, resumed = 0, misses = 0, throttled = 0, migrations = 0,
+                       splits = 0;
     time_t begin = time(NULL);
     (void)state;
 
     do {
         struct life l;
-        lives(&l, seed, 0);
+        const uint64_t drawn = only ? seed : lives_either_format(seed);
+        lives(&l, drawn, 0);
         if (l.error[0] != 0)
-            fail_msg("SEED=%llu: %s", (unsigned long long)seed, l.error);
+            fail_msg("SEED=%llu: %s", (unsigned long long)drawn, l.error);
         writes += l.total.writes;
         cleaned += l.total.cleaned;
         laps += l.total.laps;
         discarded += l.total.discarded;
+        checkpoints += l.total.checkpoints;
+        resumed += l.total.resumed;
+        misses += l.total.misses;
+        throttled += l.total.throttled;
+        migrations += l.total.migrations;
+        splits += l.total.splits;
         boots += l.boots;
         seed++;
     } while (boots_wanted > 0 ? boots < boots_wanted : !only && seed < first + SEEDS);
     printf("{\"first_seed\": %llu, \"seeds\": %llu, \"boots\": %llu, \"writes_acked\": %llu, "
            "\"copies_by_cleaning\": %llu, \"laps_of_the_ring\": %llu, \"slots_discarded\": %llu, "
-           "\"seconds\": %lld}\n",
+           "\"checkpoints\": %llu, \"resumed\": %llu, \"misses\": %llu, \"throttled\": %llu, "
+           "\"migrations\": %llu, \"splits\": %llu, \"seconds\": %lld}\n",
            (unsigned long long)first, (unsigned long long)(seed - first), (unsigned long long)boots,
            (unsigned long long)writes, (unsigned long long)cleaned, (unsigned long long)laps,
-           (unsigned long long)discarded / STORE_BLOCK, (long long)(time(NULL) - begin));
+           (unsigned long long)discarded / STORE_BLOCK, checkpoints, resumed, misses, throttled,
+           migrations, splits, (long long)(time(NULL) - begin));
     fflush(stdout);
     assert_true(boots < 3000 || (cleaned > 1000 && laps > SEEDS / 4 && discarded > 0));
+    assert_true(boots < 250 || (checkpoints > boots / 2 && misses > boots && resumed > boots / 50 &&
+                                throttled > 0 && migrations > 0 && splits > 0));
 }
 
 int main(void)

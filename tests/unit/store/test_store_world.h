@@ -14,8 +14,10 @@
 #include <errno.h>
 
 #include "base/crc32c.h"
+#include "base/place.h"
 #include "io/sim/sim.h"
 #include "store/internal.h"
+#include "test_store_audit.h"
 
 #define WORLD_PATH   "osd"
 #define WORLD_LOGDEV "logdev"
@@ -25,6 +27,7 @@ enum {
     WORLD_BLOCKS = WORLD_SIZE / STORE_BLOCK,
     WORLD_RING = 563, /* blocks; what store_format() gives such a store */
     WORLD_OSD = 7,
+    WORLD_TINY_MEMORY = 64 << 10, /* a few dozen objects cause a checkpoint */
 };
 
 struct world {
@@ -34,7 +37,11 @@ struct world {
     struct store_open open;
     struct store *store;
     bool opened; /* the open came back */
-    uint64_t mutants;
+    uint64_t mutants, paged_mutants;
+    uint64_t memory;   /* 0: unlimited */
+    uint32_t pg_count; /* of pool 0, which is set when the store opens; 0: it is not */
+    bool is_paged;     /* it is formatted so */
+    bool pins;         /* the test pins for itself; otherwise misses block */
     bool discards;
     uint32_t node;                       /* 0: claims are ignored */
     uint32_t self_blocks;                /* it is formatted as its own log device */
@@ -53,12 +60,62 @@ static inline struct store_format world_format(void)
     return f;
 }
 
+static inline uint64_t env_number(const char *name, uint64_t otherwise)
+{
+    const char *text = getenv(name);
+
+    return text != NULL ? strtoull(text, NULL, 0) : otherwise;
+}
+
+/* Before the store is formatted. */
+static inline void world_make_paged(struct world *w, uint64_t memory)
+{
+    w->is_paged = true;
+    w->memory = memory;
+    w->pg_count = 2;
+}
+
+static inline uint32_t world_turn(const struct world *w)
+{
+    uint32_t turn = 1;
+
+    while (turn < w->pg_count)
+        turn *= 2;
+    return turn;
+}
+
+/* Of an object of image 1. With two PGs or more, even and odd objects never share one. */
+static inline uint64_t world_pg(const struct world *w, uint64_t object)
+{
+    if (w == NULL || w->pg_count == 0)
+        return object % 2;
+    return place_pg(place_of(1, false, 0, object), 0, world_turn(w), w->pg_count);
+}
+
+static inline uint64_t world_on_split(void *arg, const struct store_id *id, uint64_t pg)
+{
+    return id->image == 1 ? world_pg(arg, id->object) : pg;
+}
+
+/* Splits pool 0 or undoes that, up to 16 PGs. */
+static inline void world_set_pgs(struct world *w, uint32_t pg_count)
+{
+    w->pg_count = pg_count;
+    store_set_pool(w->store, 0, world_turn(w), pg_count, 0);
+    for (uint64_t pg = 0; pg < 16; pg++) {
+        uint32_t place = 0, looks = UINT32_MAX;
+        assert_true(store_split(w->store, pg, &place, &looks, world_on_split, w));
+    }
+}
+
+/* STORE_PAGED=bytes makes all stores paged ones with that budget. test_store_mutants.c sets the masks. */
 static inline void world_create(struct world *w, const struct sim_config *config)
 {
-    const char *mutants = getenv("STORE_MUTANTS"); /* test_store_mutants.c */
-
     *w = (struct world){.sim = sim_create(config)};
-    w->mutants = mutants != NULL ? strtoull(mutants, NULL, 0) : 0;
+    w->mutants = env_number("STORE_MUTANTS", 0);
+    w->paged_mutants = env_number("STORE_PAGED_MUTANTS", 0);
+    if (getenv("STORE_PAGED") != NULL)
+        world_make_paged(w, env_number("STORE_PAGED", 0));
     w->host = sim_host_create(w->sim, 1);
     w->loop = sim_loop_create(w->host);
 }
@@ -68,6 +125,7 @@ static inline void world_format_store(struct world *w)
     struct store_format f = world_format();
 
     f.self_blocks = w->self_blocks;
+    f.is_paged = w->is_paged;
     assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);
 }
@@ -95,6 +153,7 @@ static inline void world_shrink_ring(struct world *w, uint64_t ring_blocks)
         assert_int_equal(loop_read_now(file, block, STORE_BLOCK, at), STORE_BLOCK);
         assert_int_equal(superblock_decode(block, &sb), 0);
         sb.ring_blocks = ring_blocks;
+        sb.ring_spare = 0;
         superblock_encode(&sb, block);
         assert_int_equal(loop_write_now(file, block, STORE_BLOCK, at), STORE_BLOCK);
     }
@@ -135,6 +194,11 @@ static inline void world_on_opened(struct store_open *o)
 
     w->opened = true;
     w->store = o->store;
+    if (w->store == NULL)
+        return;
+    store_set_blocking(w->store, !w->pins);
+    if (w->pg_count != 0)
+        store_set_pool(w->store, 0, world_turn(w), w->pg_count, 0);
 }
 
 static inline void world_open_start(struct world *w)
@@ -154,7 +218,10 @@ static inline void world_open_start(struct world *w)
                    .scrub_rate = w->scrub_rate,
                    .scrub_bad = w->scrub_bad,
                    .discard = w->discards ? STORE_DISCARD_AUTO : STORE_DISCARD_OFF,
-                   .mutants = w->mutants},
+                   .memory = w->memory,
+                   .checks_pins = w->pins,
+                   .mutants = w->mutants,
+                   .paged_mutants = w->paged_mutants},
         .done = world_on_opened,
     };
     memcpy(w->open.config.cluster, f.cluster, sizeof(f.cluster));
@@ -310,7 +377,7 @@ static inline void op_prepare(struct op *op, enum store_write_kind kind, uint64_
     op->w = (struct store_write){
         .kind = kind,
         .id = {1, object},
-        .pg = object % 2,
+        .pg = world_pg(op->world, object),
         .version = version,
         .data = op->data,
         .crcs = op->crcs,
@@ -408,6 +475,35 @@ static inline struct store_status world_status(struct world *w)
 static inline void world_settle(struct world *w)
 {
     world_run(w, 400 * NS_PER_MS);
+}
+
+static inline void world_init_paged(struct world *w, uint64_t seed, uint64_t memory)
+{
+    world_create(w, &(struct sim_config){.seed = seed});
+    world_make_paged(w, memory);
+    world_format_store(w);
+    assert_int_equal(world_open(w), 0);
+}
+
+static inline bool world_has_no_checkpoint(void *arg)
+{
+    return checkpoint_is_idle(((struct world *)arg)->store);
+}
+
+/* Moves all that it can into the tree. */
+static inline void world_checkpoint(struct world *w)
+{
+    checkpoint_want(w->store);
+    assert_true(
+        sim_run_until_true(w->sim, world_has_no_checkpoint, w, sim_now(w->sim) + 60 * NS_PER_S));
+}
+
+static inline void world_audit(struct world *w)
+{
+    const char *error = store_audit(w->store, 0);
+
+    if (error != NULL)
+        fail_msg("%s", error);
 }
 
 #endif /* TEST_STORE_WORLD_H */
