@@ -566,7 +566,7 @@ static bool compose_take(struct composer *c, struct object *o, struct work *x)
     check(list_empty(&x->records));
     record_put_map(s->scratch, &h, x->base);
     record_head_encode(s->scratch, &h);
-    catalog_placement_put(s, &o->id, s->scratch + record_prepared_at(&h));
+    placement_put(s, &o->id, s->scratch + record_prepared_at(&h));
     if (!composer_fits(c, record_length(&h)))
         return false;
     changes_log_take(s, o, x->base, compose_scratch(c, record_length(&h)));

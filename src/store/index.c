@@ -176,7 +176,7 @@ struct object *object_get(struct store *s, const struct store_id *id, uint64_t p
     o->state = OBJECT_RING;
     s->charge += object_charge(o);
     pgs_add(s, o, pg);
-    usage_add(s, id);
+    usage_add(s, id, pg);
     return o;
 }
 
@@ -338,6 +338,7 @@ struct work *object_work_make(struct store *s, struct object *o)
     check(x != NULL && slab_handle(&s->works, x) <= WORK_HANDLE_MAX);
     o->work = slab_handle(&s->works, x) & WORK_HANDLE_MAX;
     x->object = o;
+    pgs_touch(s, o);
     list_init(&x->in_wanted);
     list_init(&x->dedups);
     list_init(&x->waiting);
@@ -568,7 +569,7 @@ struct prepared *prepared_make(struct store *s, struct object *o, uint64_t versi
         p->touched_count += touched[i] != 0 ? (uint32_t)__builtin_popcountll(touched[i]) : 0;
     p->map = map_pack(NULL, &p->runs, &p->blocks, changes);
     s->maps_bytes += map_bytes(p->map, p->runs, p->blocks) + sizeof(*p);
-    usage_slots(s, o->id.image, 0, prepared_slots(p));
+    usage_prepared(s, o->id.image, prepared_slots(p), 1);
     x->prepared = p;
     return p;
 }
@@ -579,7 +580,7 @@ void prepared_free(struct store *s, struct object *o)
     struct prepared *p = x->prepared;
 
     s->maps_bytes -= map_bytes(p->map, p->runs, p->blocks) + sizeof(*p);
-    usage_slots(s, o->id.image, prepared_slots(p), 0);
+    usage_prepared(s, o->id.image, prepared_slots(p), -1);
     free(p->map);
     free(p);
     x->prepared = NULL;
@@ -600,8 +601,6 @@ static void object_drop(struct store *s, struct object *o)
         if (x->prepared != NULL)
             prepared_free(s, o);
     }
-    usage_slots(s, o->id.image, object_slots(o), 0);
-    usage_remove(s, &o->id);
     free(o->map);
 }
 
@@ -618,8 +617,8 @@ void index_deinit(struct store *s)
     slab_deinit(&s->works);
     hash_deinit(&s->dedups);
     hash_deinit(&s->clients);
-    lookup_deinit(s);
     trees_close(s);
+    lookup_deinit(s);
     checkpoint_deinit(s);
     changes_deinit(s);
 }

@@ -92,11 +92,11 @@ struct object {
     struct map *map;
     uint32_t by_id;              /* the next of the same bucket */
     uint32_t age_prev, age_next; /* store.age: by its newest full record that is composed */
-    uint32_t pg : 19;            /* in store.pgs_by_index */
+    uint32_t pg : 19;            /* in pgs.by_index */
     uint32_t shard : 5;
     /* While it has no work: by how many work.ring_blocks and next_blocks exceed object_blocks(). */
     uint32_t ring_more : 8;
-    uint32_t pg_place;   /* in the PG's places */
+    uint32_t pg_place;   /* in pg.unsorted, or see ORDER_PLACED */
     uint32_t full_place; /* the block of its newest composed full record, modulo FULL_NOWHERE */
     uint32_t work : 27;
     uint32_t state : 2;   /* enum object_state */
@@ -160,19 +160,6 @@ struct work {
 enum { WORK_SIZE = 256 };
 static_assert(sizeof(struct work) <= WORK_SIZE, "a power of two for the slab");
 
-struct pg {
-    struct hash_link by_id;
-    uint64_t id;
-    uint32_t index;
-    uint32_t *places; /* handles of its objects; what was freed is used again (PLACE_FREE) */
-    uint32_t places_count, places_capacity, places_free;
-    uint32_t objects;
-    uint32_t trim_place;
-    /* [0]: of images that are there; [1]: of all. */
-    uint64_t trim_newest[2]; /* tombstone that may go, of those met in this round of trims ... */
-    uint64_t trim_below[2];  /* ... and in the last one: that stays */
-};
-
 struct dedup {
     struct hash_link by_request;
     struct list in_object, in_client;
@@ -187,11 +174,6 @@ struct dedup_client {
     struct list dedups; /* by seq */
     uint64_t pg, id;
     uint64_t floor; /* the highest one we were told; 0: none */
-};
-
-struct image_use {
-    struct hash_link by_id;
-    uint64_t id, blocks, objects;
 };
 
 /* ---- Slots ---- */
@@ -323,15 +305,11 @@ struct store {
     uint32_t *buckets; /* of objects; those from buckets_count up to the mask are empty */
     uint64_t buckets_count;
     uint64_t buckets_mask;
-    uint32_t *regions; /* objects in all regions that share a hash (store_empty_run()) */
-    uint64_t regions_mask;
-    struct hash pgs, dedups, clients, images;
-    struct pg **pgs_by_index; /* NULL: free */
-    uint32_t pgs_count, pgs_free;
+    struct hash dedups, clients;
     uint32_t age_first, age_last; /* oldest first: what cleaning takes next */
     struct heap held;             /* struct work: where else the tail stays (S6) */
     struct list wanted;
-    uint64_t maps_bytes, places_bytes;
+    uint64_t maps_bytes;
     uint64_t clean_credit; /* bytes that may be copied without haste */
     uint64_t clean_past;   /* a bad block of the ring, which the tail is to pass; 0: none */
     bool cleaning;         /* in haste */
@@ -357,6 +335,17 @@ struct store {
     struct notes notes;
     struct checkpoint checkpoint;
     struct changes changes;
+
+    /* Look-ups, listings and counters (lookup.h). */
+    struct pgs *pgs;
+    struct usage *usage;
+    struct placement *placement;
+    struct catalog *catalog;
+    struct object_cache *object_cache;
+    struct seeks *seeks;
+    struct unknown *unknown;
+    struct trimmer *trimmer; /* NULL: it has never run */
+    bool may_miss, is_blocking;
 
     /* Slots. */
     struct slots slots;

@@ -1,266 +1,260 @@
+#include "store/pgs.h"
+
 #include <stdlib.h>
 
 #include "store/lookup.h"
+#include "store/paged/mutants.h"
 
-enum {
-    /* In a PG's places: free, and the place of the next free one. */
-    PLACE_NONE = 0x7fffffff,
-};
-#define PLACE_FREE ((uint32_t)1 << 31)
+enum { UNSORTED_MAX = 256 }; /* so that peering after a failure has little to sort */
 
-/* ---- PGs: objects by place ---- */
-
-static struct pg *pg_find(struct store *s, uint64_t id)
+void pgs_init(struct store *s)
 {
-    struct hash_link *l = hash_find(&s->pgs, id);
+    s->pgs = mem_zalloc(sizeof(*s->pgs));
+    hash_init(&s->pgs->by_id, 64);
+    slab_init(&s->pgs->chunks, ORDER_CHUNK_SIZE);
+}
+
+uint64_t pgs_bytes(const struct store *s)
+{
+    return s->pgs->bytes + (uint64_t)s->pgs->chunks.count * ORDER_CHUNK_SIZE;
+}
+
+struct pg *pgs_find(const struct store *s, uint64_t id)
+{
+    struct hash_link *l = hash_find(&s->pgs->by_id, id);
 
     return l == NULL ? NULL : container_of(l, struct pg, by_id);
 }
 
-static struct pg *pg_get(struct store *s, uint64_t id)
+struct pg *pgs_get(struct store *s, uint64_t id)
 {
-    struct pg *pg = pg_find(s, id);
-    uint32_t index = s->pgs_free; /* none below is */
+    struct pgs *pgs = s->pgs;
+    struct pg *pg = pgs_find(s, id);
+    uint32_t index = pgs->first_free;
 
     if (pg != NULL)
         return pg;
-    while (index < s->pgs_count && s->pgs_by_index[index] != NULL)
+    while (index < pgs->capacity && pgs->by_index[index] != NULL)
         index++;
-    if (index == s->pgs_count) {
-        s->pgs_count = s->pgs_count == 0 ? 64 : 2 * s->pgs_count;
-        s->pgs_by_index = mem_realloc(s->pgs_by_index, s->pgs_count * sizeof(*s->pgs_by_index));
-        memset(s->pgs_by_index + index, 0, (s->pgs_count - index) * sizeof(*s->pgs_by_index));
+    if (index == pgs->capacity) {
+        pgs->capacity = index == 0 ? 64 : 2 * index;
+        pgs->by_index = mem_realloc(pgs->by_index, pgs->capacity * sizeof(struct pg *));
+        memset(pgs->by_index + index, 0, (pgs->capacity - index) * sizeof(struct pg *));
     }
     pg = mem_zalloc(sizeof(*pg));
     pg->id = id;
     pg->index = index;
-    pg->places_free = PLACE_NONE;
-    s->pgs_by_index[index] = pg;
-    s->pgs_free = index + 1;
-    hash_insert(&s->pgs, &pg->by_id, id);
+    pg->pool = placement_get_pool(s, (uint32_t)(id >> 32));
+    for (enum order_kind kind = 0; kind < ORDER_KINDS; kind++)
+        pg->orders[kind] = (struct order){.store = s, .pool = pg->pool, .kind = kind};
+    list_init(&pg->trim.in_queue);
+    pgs->by_index[index] = pg;
+    pgs->first_free = index + 1;
+    pgs->bytes += sizeof(*pg);
+    hash_insert(&pgs->by_id, &pg->by_id, id);
     return pg;
 }
 
-static void pg_free(struct store *s, struct pg *pg)
+static void pg_free(struct pgs *pgs, struct pg *pg)
 {
-    hash_remove(&s->pgs, &pg->by_id);
-    s->pgs_by_index[pg->index] = NULL;
-    if (pg->index < s->pgs_free)
-        s->pgs_free = pg->index;
-    s->places_bytes -= pg->places_capacity * sizeof(*pg->places);
-    free(pg->places);
+    for (enum order_kind kind = 0; kind < ORDER_KINDS; kind++)
+        order_clear(&pg->orders[kind]);
+    list_remove(&pg->trim.in_queue);
+    hash_remove(&pgs->by_id, &pg->by_id);
+    pgs->by_index[pg->index] = NULL;
+    if (pg->index < pgs->first_free)
+        pgs->first_free = pg->index;
+    pgs->bytes -= sizeof(*pg) + pg->unsorted_capacity * sizeof(*pg->unsorted);
+    free(pg->unsorted);
     free(pg);
 }
 
-static uint32_t pg_take_place(struct store *s, struct pg *pg)
+void pgs_free(struct store *s)
 {
-    uint32_t place = pg->places_free;
+    struct pgs *pgs = s->pgs;
 
-    if (place != PLACE_NONE) {
-        pg->places_free = pg->places[place] & ~PLACE_FREE;
-        return place;
+    for (uint32_t i = 0; i < pgs->capacity; i++) {
+        if (pgs->by_index[i] != NULL)
+            pg_free(pgs, pgs->by_index[i]);
     }
-    if (pg->places_count == pg->places_capacity) {
-        uint32_t capacity = pg->places_capacity + pg->places_capacity / 4 + 16;
-        pg->places = mem_realloc(pg->places, capacity * sizeof(*pg->places));
-        s->places_bytes += (capacity - pg->places_capacity) * sizeof(*pg->places);
-        pg->places_capacity = capacity;
+    free(pgs->by_index);
+    hash_deinit(&pgs->by_id);
+    slab_deinit(&pgs->chunks);
+    free(pgs);
+}
+
+/* ---- Sorting ---- */
+
+static void unsorted_resize(struct store *s, struct pg *pg)
+{
+    s->pgs->bytes -= pg->unsorted_capacity * sizeof(*pg->unsorted);
+    pg->unsorted_capacity = pg->unsorted_count + pg->unsorted_count / 4 + 16;
+    pg->unsorted = mem_realloc(pg->unsorted, pg->unsorted_capacity * sizeof(*pg->unsorted));
+    s->pgs->bytes += pg->unsorted_capacity * sizeof(*pg->unsorted);
+}
+
+static void unsorted_push(struct store *s, struct pg *pg, struct object *o)
+{
+    if (pg->unsorted_count == pg->unsorted_capacity)
+        unsorted_resize(s, pg);
+    o->pg_place = pg->unsorted_count++;
+    pg->unsorted[o->pg_place] = slab_handle(&s->objects, o);
+}
+
+/* The last one takes its place, so a walk from the end misses none. */
+static void unsorted_remove(struct store *s, struct pg *pg, const struct object *o)
+{
+    const uint32_t last = pg->unsorted[--pg->unsorted_count];
+
+    check(object_at(s, pg->unsorted[o->pg_place]) == o);
+    pg->unsorted[o->pg_place] = last;
+    object_at(s, last)->pg_place = o->pg_place;
+    if (pg->unsorted_capacity / 2 > pg->unsorted_count + UNSORTED_MAX)
+        unsorted_resize(s, pg);
+}
+
+uint32_t pgs_sort(struct store *s, struct pg *pg, uint32_t limit)
+{
+    const uint32_t before = pg->unsorted_count;
+
+    for (uint32_t i = before; i > 0 && before - i < limit; i--) {
+        struct object *o = object_at(s, pg->unsorted[i - 1]);
+        if (!placement_decide(s, pg->pool, &o->id))
+            continue;
+        unsorted_remove(s, pg, o);
+        for (enum order_kind kind = 0; kind < ORDER_KINDS; kind++)
+            order_insert(&pg->orders[kind], o);
     }
-    return pg->places_count++;
+    return before - pg->unsorted_count;
+}
+
+void pgs_unsort(struct store *s, const struct pool_use *pool)
+{
+    for (uint32_t i = 0; i < s->pgs->capacity; i++) {
+        struct pg *pg = s->pgs->by_index[i];
+        if (pg == NULL || pg->pool != pool)
+            continue;
+        struct order_scan scan = {.order = &pg->orders[ORDER_BY_ENTRY]};
+        for (struct object *o; (o = order_next(&scan)) != NULL;)
+            unsorted_push(s, pg, o);
+        for (enum order_kind kind = 0; kind < ORDER_KINDS; kind++)
+            order_clear(&pg->orders[kind]);
+    }
+}
+
+/* ---- Objects ---- */
+
+static bool pg_is_empty(const struct pg *pg)
+{
+    return pg->objects == 0 && placement_count(pg->pool, pg->id, TALLY_PAGED_OUT) == 0;
 }
 
 void pgs_add(struct store *s, struct object *o, uint64_t id)
 {
-    struct pg *pg = pg_get(s, id);
+    struct pg *pg = pgs_get(s, id);
 
     check(pg->index <= PG_INDEX_MAX);
+    if (pg->unsorted_count >= UNSORTED_MAX && pg->pool->is_current)
+        pgs_sort(s, pg, 2);
     o->pg = pg->index & PG_INDEX_MAX;
-    o->pg_place = pg_take_place(s, pg);
-    pg->places[o->pg_place] = slab_handle(&s->objects, o);
+    unsorted_push(s, pg, o);
     pg->objects++;
 }
 
 void pgs_remove(struct store *s, struct object *o)
 {
-    struct pg *pg = s->pgs_by_index[o->pg];
+    struct pg *pg = s->pgs->by_index[o->pg];
 
-    check(pg->places[o->pg_place] == slab_handle(&s->objects, o));
-    pg->places[o->pg_place] = PLACE_FREE | pg->places_free;
-    pg->places_free = o->pg_place;
+    if ((o->pg_place & ORDER_PLACED) == 0) {
+        unsorted_remove(s, pg, o);
+    } else {
+        for (enum order_kind kind = 0; kind < ORDER_KINDS; kind++)
+            order_remove(&pg->orders[kind], o);
+    }
+    o->pg_place = 0;
     pg->objects--;
-    if (pg->objects == 0)
-        pg_free(s, pg);
+    if (pg_is_empty(pg))
+        pg_free(s->pgs, pg);
 }
 
-static struct object *pg_object(const struct store *s, const struct pg *pg, uint32_t place)
+void pgs_touch(struct store *s, const struct object *o)
 {
-    return (pg->places[place] & PLACE_FREE) != 0 ? NULL : object_at(s, pg->places[place]);
+    if ((o->pg_place & ORDER_PLACED) == 0 || paged_mutated(s, PAGED_MUTANT_STALE_SUMMARY))
+        return;
+    struct order_chunk *c = slab_at(&s->pgs->chunks, o->pg_place & ~ORDER_PLACED);
+    c->newest = ORDER_NEWEST_STALE;
 }
 
 uint64_t object_pg(const struct store *s, const struct object *o)
 {
-    return s->pgs_by_index[o->pg]->id;
+    if (o->pg_place == CACHE_PLACE)
+        return placement_pg(s, &o->id);
+    return s->pgs->by_index[o->pg]->id;
 }
 
 void object_set_pg(struct store *s, struct object *o, uint64_t pg)
 {
-    if (object_pg(s, o) == pg)
+    if (s->pgs->by_index[o->pg]->id == pg)
         return;
     dedup_rekey(s, o, pg);
     pgs_remove(s, o);
     pgs_add(s, o, pg);
 }
 
-static bool object_is_deleted(const struct store *s, const struct object *o)
+bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg_id)
 {
-    const struct work *x = object_work(s, o);
-
-    return x != NULL ? x->deleted_visible : o->deleted;
-}
-
-/* It is newer than anything noted whose image is not gone. */
-static void cursor_note(struct store_cursor *cursor, const struct store_id *id, uint64_t version)
-{
-    if (version > cursor->below) {
-        cursor->below = version;
-        cursor->below_image = id->image;
-    }
-    if (cursor->is_gone != NULL && cursor->is_gone(cursor->arg, id->image))
-        return;
-    cursor->there = version;
-    cursor->there_id = *id;
-}
-
-/* position[0]: the place to look at next. */
-uint32_t store_list(struct store *s, uint64_t pg_id, uint64_t above, struct store_cursor *cursor,
-                    struct store_object *out, uint32_t out_max)
-{
-    const struct pg *pg = pg_find(s, pg_id);
-    uint64_t end = pg == NULL ? 0 : pg->places_count;
-    if (pg != NULL && store_mutated(s, STORE_MUTANT_LIST_SHORT))
-        end = pg->objects;
-    uint32_t count = 0;
-
-    if (!cursor->started)
-        *cursor = (struct store_cursor){.pg = pg_id,
-                                        .graves = cursor->graves,
-                                        .is_gone = cursor->is_gone,
-                                        .arg = cursor->arg,
-                                        .started = true};
-    for (; cursor->looked < STORE_LIST_STEP && count < out_max && cursor->position[0] < end;
-         cursor->looked++) {
-        const struct object *o = pg_object(s, pg, (uint32_t)cursor->position[0]++);
-        if (o == NULL || object_is_hidden(s, o))
-            continue;
-        const struct work *x = object_work(s, o);
-        uint64_t version = x != NULL ? x->version_visible : o->version;
-        if (version > above || version == 0 || (x != NULL && x->prepared != NULL)) {
-            object_show(s, o, &out[count++]);
-            continue;
+    while (*place < s->pgs->capacity) {
+        const struct pg *pg = s->pgs->by_index[(*place)++];
+        if (pg != NULL && !pg_is_empty(pg)) {
+            *pg_id = pg->id;
+            return true;
         }
-        if (version > cursor->there && (version >= cursor->graves || !object_is_deleted(s, o)))
-            cursor_note(cursor, &o->id, version);
     }
-    cursor->ended = cursor->position[0] >= end;
-    if (count == 0)
-        cursor->looked = 0;
-    return count;
+    return false;
+}
+
+uint32_t store_count(struct store *s, uint64_t pg_id)
+{
+    const struct pg *pg = pgs_find(s, pg_id);
+    const uint64_t count =
+        pg == NULL ? 0 : pg->objects + placement_count(pg->pool, pg_id, TALLY_PAGED_OUT);
+
+    return count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
+}
+
+/* ---- Splits ---- */
+
+/* Unsorted objects come first, since they may be sorted in meanwhile. *place - 1 of them are left. */
+static struct object *split_next(struct store *s, struct pg *pg, uint32_t *place)
+{
+    const struct order *order = &pg->orders[ORDER_BY_ENTRY];
+
+    if (*place == 0)
+        pg->split_from = (struct order_key){0};
+    if (*place == 0 || *place > pg->unsorted_count)
+        *place = pg->unsorted_count + 1;
+    if (*place > 1)
+        return object_at(s, pg->unsorted[--*place - 1]);
+    struct order_scan scan = order_seek(order, &pg->split_from);
+    struct object *o = order_next(&scan);
+    if (o != NULL)
+        pg->split_from = order_key_after(order_key_of(order, &o->id));
+    return o;
 }
 
 bool store_split(struct store *s, uint64_t pg_id, uint32_t *place, uint32_t *looks,
                  uint64_t (*pg_of)(void *arg, const struct store_id *id, uint64_t pg), void *arg)
 {
-    const struct pg *pg = pg_find(s, pg_id);
-
-    for (; pg != NULL && *place < pg->places_count; --*looks) {
+    for (struct pg *pg; (pg = pgs_find(s, pg_id)) != NULL;
+         --*looks) { /* it goes with its last object */
         if (*looks == 0)
             return false;
-        struct object *o = pg_object(s, pg, (*place)++);
-        uint64_t now = o == NULL ? pg_id : pg_of(arg, &o->id, pg_id);
-        if (now == pg_id)
-            continue;
-        object_set_pg(s, o, now);
-        pg = pg_find(s, pg_id); /* it goes with its last object */
+        struct object *o = split_next(s, pg, place);
+        if (o == NULL)
+            break;
+        const bool is_known = s->super.is_paged && placement_is_known(s, pg->pool, &o->id);
+        object_set_pg(s, o, is_known ? placement_pg(s, &o->id) : pg_of(arg, &o->id, pg_id));
     }
+    checkpoint_retry(s);
     return true;
-}
-
-static bool object_is_trimmable(const struct store *s, const struct object *o, uint64_t floor)
-{
-    const struct work *x = object_work(s, o);
-
-    if (o->gone || o->trimmed || !o->deleted || o->version > floor)
-        return false;
-    return object_is_at_rest(s, o) && (x == NULL || x->dedups_count == 0);
-}
-
-bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg_id)
-{
-    while (*place < s->pgs_count && s->pgs_by_index[*place] == NULL)
-        ++*place;
-    if (*place == s->pgs_count)
-        return false;
-    *pg_id = s->pgs_by_index[(*place)++]->id;
-    return true;
-}
-
-uint32_t store_count(struct store *s, uint64_t pg_id)
-{
-    const struct pg *pg = pg_find(s, pg_id);
-
-    return pg != NULL ? pg->objects : 0;
-}
-
-/*
- * A tombstone that is no longer needed leaves memory when cleaning comes to it, which writes a
- * purge in place of a copy. The tombstone may be a delta, so the tail must not pass the full record
- * below it without that purge. Until then, a restart may bring it back, and its place in the ring
- * is accounted for.
- *
- * The newest tombstone stays. It says how much this store has seen, in case another store still has
- * what was deleted. One of an image that is gone already displaces no other: it does not say what others must have seen.
- */
-void store_trim(struct store *s, uint64_t pg_id, uint64_t floor)
-{
-    struct pg *pg = pg_find(s, pg_id);
-
-    if (pg == NULL || s->tombstones_count == 0)
-        return;
-    for (uint32_t n = 0; n < STORE_TRIM_STEP && pg->trim_place < pg->places_count; n++) {
-        struct object *o = pg_object(s, pg, pg->trim_place++);
-        if (o == NULL || !object_is_trimmable(s, o, floor))
-            continue;
-        const bool is_gone =
-            s->config.is_gone != NULL && s->config.is_gone(s->config.arg, o->id.image);
-        for (size_t i = is_gone; i < COUNT_OF(pg->trim_newest); i++) {
-            if (o->version > pg->trim_newest[i])
-                pg->trim_newest[i] = o->version;
-        }
-        if (o->version >= pg->trim_below[is_gone])
-            continue;
-        object_trim(s, o);
-    }
-    if (pg->trim_place < pg->places_count)
-        return;
-    pg->trim_place = 0;
-    memcpy(pg->trim_below, pg->trim_newest, sizeof(pg->trim_below));
-    memset(pg->trim_newest, 0, sizeof(pg->trim_newest));
-}
-
-void lookup_init(struct store *s)
-{
-    hash_init(&s->pgs, 64);
-    hash_init(&s->images, 64);
-}
-
-void lookup_deinit(struct store *s)
-{
-    for (uint32_t i = 0; i < s->pgs_count; i++) {
-        if (s->pgs_by_index[i] != NULL)
-            pg_free(s, s->pgs_by_index[i]);
-    }
-    free(s->pgs_by_index);
-    free(s->regions);
-    hash_deinit(&s->pgs);
-    hash_deinit(&s->images);
 }

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/crc32c.h"
-#include "store/internal.h"
+#include "store/lookup.h"
 
 /*
  *     start --> BLOCKED (data of an overlapping write is on its way) --> READING --> done
@@ -26,6 +26,8 @@ static void read_finish(struct store_read *r, int result)
 
     list_remove(&r->link);
     list_remove(&r->starved_link);
+    if (r->is_pinned)
+        store_unpin(s, &r->pin);
     if (s->freed.count > 0)
         store_wake(s);
     r->result = result;
@@ -59,9 +61,28 @@ static int read_verify(struct store_read *r)
 
 static const struct object *read_object(const struct store_read *r, uint64_t image)
 {
-    const struct object *o = object_find(r->store, &(struct store_id){image, r->id.object});
+    const struct object *o = lookup_object(r->store, &(struct store_id){image, r->id.object});
 
     return o != NULL && !object_is_hidden(r->store, o) ? o : NULL;
+}
+
+/* A repair that waits for its turn has no data yet. A read that was blocked may hold just the one
+ * layer, and find it purged. */
+static bool read_is_unknown(const struct store_read *r, const struct store_id *id)
+{
+    if (!r->is_pinned && cache_require(r->store, id) != 0)
+        return true;
+    const struct object *o = read_object(r, id->image);
+    return (o != NULL ? o->gone : r->is_pinned) && unknown_hides(r->store, id, TREE_KEY);
+}
+
+static bool read_meets_unknown(struct store_read *r, uint64_t image)
+{
+    if (!r->store->may_miss || !read_is_unknown(r, &(struct store_id){image, r->id.object}))
+        return false;
+    r->result = -EBADMSG;
+    r->bad_image = image;
+    return true;
 }
 
 /* Whose block this is, of those that were looked at. */
@@ -132,7 +153,8 @@ static void read_step(struct task *task)
             s->counters.crc_errors_total++;
         }
     }
-    r->bad_image = result == -EBADMSG || result == -EIO ? read_owner(r, r->bad_block) : 0;
+    if (r->bad_image == 0 && (result == -EBADMSG || result == -EIO))
+        r->bad_image = read_owner(r, r->bad_block);
     if (result == -EIO && s->failed == 0)
         read_ask(r);
     else
@@ -258,6 +280,8 @@ static bool read_find_below(struct store_read *r)
     uint32_t crcs[STORE_BLOCKS_MAX], crcs2[STORE_BLOCKS_MAX];
 
     while (read_has_holes(r) && (image = r->below(r->below_arg, image)) != 0) {
+        if (read_meets_unknown(r, image))
+            break;
         const struct object *o = read_object(r, image);
         if (o == NULL)
             continue;
@@ -282,16 +306,22 @@ static bool read_find_below(struct store_read *r)
 static void read_begin(struct store_read *r)
 {
     struct store *s = r->store;
+    const bool is_unknown = read_meets_unknown(r, r->id.image);
     const struct object *o = read_object(r, r->id.image);
     const struct work *x = o == NULL ? NULL : object_work(s, o);
     bool waits = read_must_wait(r, x);
 
     if (!waits) {
         r->version = 0;
-        r->result = o != NULL ? read_find(r, o, x) : -ENOENT;
+        r->result = is_unknown ? -EBADMSG : o != NULL ? read_find(r, o, x) : -ENOENT;
         if (r->result != 0)
             memset(r->slots, 0, r->len / STORE_BLOCK * sizeof(*r->slots));
-        waits = r->below != NULL && !read_find_below(r);
+        waits = r->below != NULL && !is_unknown && !read_find_below(r);
+    }
+    if ((waits || (s->may_miss && r->below != NULL)) && !r->is_pinned) { /* it looks again later */
+        r->pin.id = r->id;
+        r->is_pinned = true;
+        cache_hold(s, &r->pin);
     }
     if (waits) {
         list_push(&s->reads_blocked, &r->starved_link);
@@ -315,6 +345,8 @@ void store_read_start(struct store *s, struct store_read *r)
     r->state = READ_BLOCKED;
     r->result = 0;
     r->asked = 0;
+    r->bad_image = 0;
+    r->is_pinned = false;
     r->bad_block = r->offset / STORE_BLOCK;
     list_init(&r->link);
     list_init(&r->starved_link);

@@ -504,8 +504,7 @@ static int replay_take_base(struct replay *r, const struct object *base)
     struct store *s = r->s;
     struct object *o = object_find(s, &base->id);
 
-    if (catalog_placement_replay(s, &base->id, r->head.pg,
-                                 s->scratch + record_prepared_at(&r->head)) < 0)
+    if (placement_replay(s, &base->id, s->scratch + record_prepared_at(&r->head)) < 0)
         return -EBADMSG;
     if (o != NULL && paged_mutated(s, PAGED_MUTANT_NO_REFREEZE)) {
         object_set_full(s, o, r->first_block);

@@ -36,9 +36,27 @@ void object_show(const struct store *s, const struct object *o, struct store_obj
         out->present[i] = (p->clear ? 0 : out->present[i] & ~p->touched[i]) | written[i];
 }
 
-bool store_lookup_committed(struct store *s, const struct store_id *id, struct store_object *out)
+static const struct object *object_pinned(struct store *s, const struct store_id *id)
+{
+    if (s->may_miss && cache_require(s, id) != 0)
+        never("an unknown object was looked up");
+    return lookup_object(s, id);
+}
+
+bool store_lookup_prepared(struct store *s, const struct store_id *id, struct store_object *out)
 {
     const struct object *o = object_find(s, id);
+    const struct work *x = o != NULL ? object_work(s, o) : NULL;
+
+    if (x == NULL || x->prepared == NULL || object_is_hidden(s, o))
+        return false;
+    object_show(s, o, out);
+    return true;
+}
+
+bool store_lookup_committed(struct store *s, const struct store_id *id, struct store_object *out)
+{
+    const struct object *o = object_pinned(s, id);
 
     if (o == NULL || object_is_hidden(s, o))
         return false;
@@ -58,7 +76,7 @@ void store_prepared_range(struct store *s, const struct store_id *id, uint32_t *
 
 bool store_lookup(struct store *s, const struct store_id *id, struct store_object *out)
 {
-    const struct object *o = object_find(s, id);
+    const struct object *o = object_pinned(s, id);
 
     if (o == NULL || object_is_hidden(s, o))
         return false;
@@ -68,7 +86,7 @@ bool store_lookup(struct store *s, const struct store_id *id, struct store_objec
 
 uint64_t store_digest(struct store *s, const struct store_id *id, uint64_t *version)
 {
-    const struct object *o = object_find(s, id);
+    const struct object *o = object_pinned(s, id);
     struct layout l;
 
     *version = 0;
@@ -90,7 +108,7 @@ uint64_t store_digest(struct store *s, const struct store_id *id, uint64_t *vers
 
 void store_zeros(struct store *s, const struct store_id *id, uint64_t zeros[STORE_BLOCKS_MAX / 64])
 {
-    const struct object *o = object_find(s, id);
+    const struct object *o = object_pinned(s, id);
 
     memset(zeros, 0, STORE_BLOCKS_MAX / 8);
     for (uint32_t i = 0; o != NULL && i < o->runs; i++) {
@@ -102,7 +120,7 @@ void store_zeros(struct store *s, const struct store_id *id, uint64_t zeros[STOR
 
 bool store_block_crc(struct store *s, const struct store_id *id, uint32_t block, uint32_t *crc)
 {
-    const struct object *o = object_find(s, id);
+    const struct object *o = object_pinned(s, id);
     uint64_t slot = 0;
 
     if (o != NULL && block < STORE_BLOCKS_MAX)

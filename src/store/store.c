@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/log.h"
+#include "store/lookup.h"
 #include "store/paged/stable.h"
 #include "store/paged/geometry.h"
 #include "store/paged/pages.h"
@@ -123,6 +124,7 @@ static void store_step_failed(struct store *s)
         log_error("store", "failed: %s osd=%u error=%d", s->failed_what, s->super.osd, s->failed);
         s->config.failed(s->config.arg, s->failed, s->failed_what);
     }
+    unknown_wake(s);
     writes_fail_all(s);
     reads_unblock(s);
     reads_submit_starved(s);
@@ -250,8 +252,9 @@ void store_renewed(struct store *s, struct store_renew *n, int result)
 bool store_is_quiet(const struct store *s)
 {
     return s->recovery == NULL && s->for_any.ops == 0 && s->for_logdev_pages.ops == 0 &&
-           !s->claim.is_reading && !discard_is_busy(s) && list_empty(&s->reads) &&
-           list_empty(&s->writes) && list_empty(&s->deferred) && list_empty(&s->finished) &&
+           !s->claim.is_reading && !discard_is_busy(s) && unknown_is_quiet(s) &&
+           list_empty(&s->reads) && list_empty(&s->writes) && list_empty(&s->deferred) &&
+           list_empty(&s->finished) &&
            (s->tree_cache == NULL || tree_cache_status(s->tree_cache)->in_flight == 0) &&
            (s->logdev == NULL || logdev_is_quiet(s->logdev));
 }
@@ -331,6 +334,7 @@ void store_status(struct store *s, struct store_status *out)
     out->is_checkpointing = s->checkpoint.state != CHECKPOINT_IDLE;
     out->page_reads_total = tree_cache_status(s->tree_cache)->reads_total;
     out->page_writes_total += tree_cache_status(s->tree_cache)->writes_total;
+    out->unknown_ranges = unknown_count(s);
     budget_status(s, out);
     space_status(s, out);
     migration_status(s, out);

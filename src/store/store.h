@@ -226,7 +226,7 @@ enum store_mutant {
     STORE_MUTANT_FLOOR_TAKES,    /* the records of the floor go too */
     STORE_MUTANT_WRONG_WRAP,     /* a batch across the ring's end is one write */
     STORE_MUTANT_SLOTS_LEAK,     /* freed slots do not return */
-    STORE_MUTANT_LIST_SHORT,     /* a listing looks at as many places as there are objects */
+    STORE_MUTANT_LIST_SHORT,     /* a listing leaves out objects that are not sorted in yet */
     /* Erasure coding */
     STORE_MUTANT_PREPARE_FREES,  /* the slots of what is return with a PREPARE */
     STORE_MUTANT_COMMIT_UNSAID,  /* the record of a COMMIT does not say so */
@@ -375,7 +375,6 @@ uint64_t store_unknown(struct store *s, uint64_t pg);
 struct store_range {
     struct store_key first, end;
     uint64_t newest; /* no lost object had a higher version */
-    uint64_t newest; /* version that it may have held; UINT64_MAX: not known */
 };
 
 /* The PG's unresolved ranges, oldest first; they may overlap. Returns how many there are, and fills in at most out_max. */
@@ -521,6 +520,7 @@ struct store_read {
     struct list starved_link; /* in store.reads_starved or .reads_blocked */
     struct task task;
     struct store_pin pin;
+    bool is_pinned;
     uint64_t number; /* S1: slots freed from here on stay until this read is over */
     uint32_t state, next, ops_left;
     uint32_t asked; /* so many other places, since the device gave an error */
@@ -557,8 +557,6 @@ bool store_lookup(struct store *s, const struct store_id *id, struct store_objec
 /* The same as it would be after a ROLLBACK, but for `prepared` and `dedups`. */
 bool store_lookup_committed(struct store *s, const struct store_id *id, struct store_object *out);
 /* As store_lookup(), but false unless it has a prepared version. It needs no pin. */
-bool store_lookup_prepared(struct store *s, const struct store_id *id, struct store_object *out);
-/* As store_lookup(), but false without a prepared version. Needs no pin. */
 bool store_lookup_prepared(struct store *s, const struct store_id *id, struct store_object *out);
 /* The blocks that its prepared version writes, or makes holes of. */
 void store_prepared_range(struct store *s, const struct store_id *id, uint32_t *first,
@@ -698,7 +696,7 @@ struct store_status {
     uint64_t page_bytes, logdev_page_bytes; /* all pages; those on the log device */
     uint64_t logdev_zone_bytes;             /* its space for pages */
     uint64_t doubtful_bytes;                /* counted as used since their row is invalid (T13) */
-    uint64_t unknown_ranges;                /* that are unresolved for a PG with objects here */
+    uint64_t unknown_ranges;                /* that are not resolved */
     uint64_t log_repairs_total, scrub_mismatches_total;
     uint64_t bad_rows_total, rebuilds_total; /* of the space map (T13) */
     bool is_paged, is_migrating, cannot_migrate, is_checkpointing;
@@ -741,12 +739,8 @@ bool store_has_image(struct store *s, uint64_t image);
 /*
  * Of `count` objects, `stride` apart: how many in a row are in no layer of the image's family, not even as a tombstone or
  * a write in flight? It stops early after `lookups`; one usually passes 1,024 consecutive objects that are all absent.
- */
-uint32_t store_empty_run(struct store *s, const struct store_id *first, uint32_t stride,
-                         uint32_t count, uint32_t lookups);
-
-/*
- * The same for a store that may miss. `stride` is a multiple of the pool's period. True: `count` has
+ *
+ * `stride` is a multiple of the pool's period. True: `count` has
  * been lowered to the answer, which holds now, and ends before any unknown object. False: call again with
  * the same struct when `wake` is woken.
  */
@@ -761,7 +755,7 @@ struct store_run {
 
     /* Private; zero at first. */
     uint64_t generation, layer;
-    uint32_t step, restarts;
+    uint32_t step, period, restarts;
 };
 bool store_find_empty_run(struct store *s, struct store_run *run);
 

@@ -255,9 +255,6 @@ static int write_admit(struct store *s, struct store_write *w, const struct obje
 
     if (s->failed != 0)
         return -EIO;
-    if (o == NULL && w->kind != STORE_REPLACE && w->kind != STORE_PURGE &&
-        store_is_unknown(s, &w->id))
-        return -EBADMSG;
     if (!write_seqs_ok(w))
         return -EINVAL;
     if (g.slots > 0 && s->slots_live + s->promised_slots + g.slots > s->slots_capacity)
@@ -903,8 +900,10 @@ void store_write_start(struct store *s, struct store_write *w)
     s->counters.writes_total++;
     store_wake(s);
 
-    const struct object *found = o != NULL || s->failed != 0 ? o : lookup_object(s, &w->id);
-    int result = write_admit(s, w, found);
+    int result = s->may_miss ? cache_admit(s, w) : 0;
+    const struct object *found = o == NULL && s->may_miss ? cache_find(s, &w->id) : o;
+    if (result == 0)
+        result = write_admit(s, w, found);
     if (result != 0 || (found == NULL && (w->kind == STORE_COMMIT || w->kind == STORE_ROLLBACK))) {
         write_finish(s, w, result == 0 && w->kind == STORE_COMMIT ? -ENOENT : result);
         return;

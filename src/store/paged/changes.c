@@ -123,10 +123,10 @@ static struct keyed_change keyed_pop(struct changes *c)
 static void change_schedule(struct store *s, const struct change *change, int sign)
 {
     const struct store_id *id = &object_at(s, change->handle)->id;
-    const struct keyed_change keyed = {catalog_entry_key(s, id), change->handle,
+    const struct keyed_change keyed = {placement_entry_key(s, id), change->handle,
                                        sign > 0 ? TREE_PUT : TREE_REMOVE};
 
-    catalog_account(s, id, change->slots, change->deleted, sign);
+    usage_stored(s, id, change->slots, usage_kind_of(change->deleted, change->has_version), sign);
     s->changes.charge += (uint64_t)((int64_t)sign * change->charge);
     if (sign > 0 || !paged_mutated(s, PAGED_MUTANT_TAKEN_ENTRY_STAYS))
         keyed_push(&s->changes, &keyed);

@@ -207,7 +207,7 @@ static bool object_fits_into_tree(struct store *s, const struct object *o)
     const uint64_t charge =
         s->checkpoint.roots[TREE_OBJECTS].charge + s->changes.charge + object_charge(o);
 
-    return catalog_is_placed(s, o) &&
+    return placement_matches(s, o) &&
            (charge <= pages_charge_max(s) || paged_mutated(s, PAGED_MUTANT_TREE_EXCEEDS_QUOTA));
 }
 

@@ -132,5 +132,7 @@ int trees_load_catalog(struct store *s, struct tree_seek *seek)
         if (trees_load_page(s, &pointer, page) < 0)
             return -EBADMSG;
     }
-    return result;
+    if (result == 0)
+        lookup_published(s);
+    return result == 0 ? catalog_loaded(s) : result;
 }

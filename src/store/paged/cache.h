@@ -1,0 +1,51 @@
+/*
+ * Pins, and the cache of clean objects and of absence. Its unit is the *family*: all layers of one
+ * object. It mirrors the published tree wherever the index does not hide that, so the index and the
+ * checkpoint need not know of pins.
+ *
+ * Only the cache's own task evicts. So what a call finds stays until its caller returns to the loop.
+ */
+
+#ifndef STORE_PAGED_CACHE_H
+#define STORE_PAGED_CACHE_H
+
+#include "store/internal.h"
+#include "store/tree/tree.h"
+
+#define CACHE_PLACE \
+    ((uint32_t)INT32_MAX) /* object.pg_place of a cached object, which is in no PG's list */
+
+void cache_init(struct store *s);
+void cache_free(struct store *s);
+/* Both cover the page cache too. Pinned objects may exceed the limit. */
+void cache_set_limit(struct store *s, uint64_t bytes);
+uint64_t cache_bytes(const struct store *s);
+
+/* Sets store.may_miss for good, before the first object leaves memory or becomes unknown. */
+void cache_enable(struct store *s);
+/* After a publication, before the index stops hiding an id: the tree has `o` there, or nothing. */
+void cache_update(struct store *s, const struct store_id *id, const struct object *o);
+
+/* ---- Only while store.may_miss ---- */
+
+/* The cached entry, unless the index hides it. NULL proves nothing without cache_require(). */
+const struct object *cache_find(struct store *s, const struct store_id *id);
+/* Aborts unless this layer counts as pinned. 0, or -EBADMSG if it is unknown. */
+int cache_require(struct store *s, const struct store_id *id);
+/* The same for a write, of which some kinds are allowed on unknown objects. */
+int cache_admit(struct store *s, const struct store_write *w);
+/* This one layer counts as pinned for the turn. The entry must not be hidden. */
+const struct object *cache_list_entry(struct store *s, const struct tree_item *entry);
+void cache_list_resident(struct store *s, const struct store_id *id);
+
+/* ---- At any time ---- */
+
+/* Keeps the layers that are in memory now until store_unpin(), and reads nothing. */
+void cache_hold(struct store *s, struct store_pin *pin);
+/* Before a range becomes unknown: pinned families keep knowing which layers they lack. */
+void cache_spare_pinned(struct store *s);
+/* The cached entries of a lost page. each() may start a write. */
+void cache_visit(struct store *s, const struct tree_key *first, const struct tree_key *end,
+                 void (*each)(struct store *s, const struct store_id *id));
+
+#endif /* STORE_PAGED_CACHE_H */
