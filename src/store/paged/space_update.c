@@ -105,6 +105,7 @@ static void job_write(struct space *sp, struct row_job *j, const struct row *row
     row_encode(row, sp->tables[j->id.table].kind, space_row_number(sp, j->id), j->page);
     tree_address_seal(&j->written, j->page);
     pages_account(s, PAGE_OF_CATALOG, &j->written, 1);
+    s->counters.page_writes_total++;
     pages_write(s, job_await(j, JOB_WRITING), j->page, j->written.slot, 1);
 }
 
