@@ -3,11 +3,40 @@
  * look like deletions:
  *
  *   the joiner left S after all that was lost   it keeps its objects, and we then repair ours from it
- *   otherwise, and it has none there            it inherits the ranges
+ *   otherwise, and it has none there            it inherits the ranges, once nobody else may know them
  *   it has some, which may be outdated          it stays out until we are repaired, or the loss is accepted
  */
 
 #include "osd/recovery/session.h"
+
+enum { RETURN_S = 3600 };
+
+static void inherit_block(struct osd_recovery *r)
+{
+    r->unknown.is_blocked = r->failed = true;
+    if (r->activating) /* no repair runs that could find this out */
+        r->pg->unknown.lost = r->unknown.ranges.serial;
+}
+
+/* When S is whole again, all others drop what may be the last replicas. */
+static bool inherit_is_premature(const struct osd_recovery *r)
+{
+    struct osd_pg *pg = r->pg;
+    const uint64_t now = loop_now(pg->osd->loop);
+    bool one_is_away = false;
+
+    if (!r->activating && !osd_unknown_is_lost(pg))
+        return true;
+    for (uint32_t i = 0; r->activating && i < pg->view.set_count; i++)
+        one_is_away = one_is_away || !osd_peering_has(pg, pg->view.set[i]);
+    for (uint32_t i = 0; i < pg->view.stale_count; i++) {
+        const uint32_t osd = pg->view.stale[i].osd;
+        one_is_away = one_is_away || (osd != r->member && !osd_pg_in_set(pg, osd));
+    }
+    if (pg->unknown.awaits_ns == 0)
+        pg->unknown.awaits_ns = now + RETURN_S * NS_PER_S;
+    return one_is_away && now < pg->unknown.awaits_ns;
+}
 
 void inherit_begin(struct osd_recovery *r)
 {
@@ -21,22 +50,22 @@ void inherit_begin(struct osd_recovery *r)
     MARK_IF(u->is_older, joiner_knows_what_the_primary_lost);
     if (u->is_accepted)
         r->pg->unknown.offered = u->ranges.serial;
-    else if (!u->is_older)
-        r->above = 0;
+    if (u->is_accepted || u->is_older)
+        return;
+    r->above = 0;
+    if (inherit_is_premature(r) && RULE(wait_before_inheritance))
+        inherit_block(r);
 }
 
-bool inherit_admits(struct osd_recovery *r, const struct recovery_object *object)
+void inherit_judge(struct osd_recovery *r, const struct recovery_object *object)
 {
-    struct recovery_unknown *u = &r->unknown;
+    const struct recovery_unknown *u = &r->unknown;
 
     if (u->is_accepted || (u->is_older && object->theirs <= r->bound) ||
         osd_image_is_gone(r->pg->osd, object->by_id.id.image) || MUTANT(stale_object_is_kept))
-        return true;
+        return;
     MARK(joiner_has_what_nobody_can_check);
-    u->is_blocked = true;
-    if (r->activating) /* no repair runs that could find this out */
-        r->pg->unknown.lost = u->ranges.serial;
-    return false;
+    inherit_block(r);
 }
 
 bool inherit_step(struct osd_recovery *r)

@@ -852,7 +852,7 @@ static bool recovery_needs_copy(struct osd_recovery *r, struct recovery_object *
     struct store_object own = {.version = 0};
 
     if (store_is_unknown(store, &object->by_id.id)) {
-        r->failed = r->failed || !inherit_admits(r, object);
+        inherit_judge(r, object);
         return false;
     }
     const bool is_here = store_lookup(store, &object->by_id.id, &own);
@@ -1014,7 +1014,8 @@ static void recovery_give_up(struct osd_recovery *r)
     MARK(recovery_is_given_up);
     recovery_note_failure(r);
     uint64_t pause_ms = r->state == RECOVERY_THEIRS ? RECOVERY_ASK_AGAIN_MS : RECOVERY_RETRY_MS;
-    if (r->unknown.is_blocked || (r->lacks_space && recovery_priority(r) != WIRE_RESERVE_BLOCKED))
+    if ((r->unknown.is_blocked && r->state == RECOVERY_COPYING) ||
+        (r->lacks_space && recovery_priority(r) != WIRE_RESERVE_BLOCKED))
         pause_ms = RECOVERY_NO_SPACE_MS + r->window.first_pass_ns / NS_PER_MS;
     pg->recovery_retry_ns = loop_now(pg->osd->loop) + pause_ms * NS_PER_MS;
     osd_recovery_stop(pg);

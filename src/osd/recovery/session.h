@@ -119,8 +119,8 @@ bool window_step(struct osd_recovery *r); /* true: all that still differs is in 
 /* ---- inherit.c ---- */
 
 void inherit_begin(struct osd_recovery *r);
-/* The joiner has an object that is unknown to us. False: it must stay out. */
-bool inherit_admits(struct osd_recovery *r, const struct recovery_object *object);
+/* The joiner has an object that is unknown to us. That may end the session. */
+void inherit_judge(struct osd_recovery *r, const struct recovery_object *object);
 bool inherit_step(struct osd_recovery *r); /* true: the joiner has all ranges that it needs */
 
 #endif /* OSD_RECOVERY_SESSION_H */

@@ -48,6 +48,11 @@ bool osd_unknown_is_lost(const struct osd_pg *pg)
     return pg->unknown.lost != 0 && pg->unknown.lost == osd_pg_unknown(pg);
 }
 
+void osd_unknown_retry(struct osd_pg *pg)
+{
+    pg->unknown.lost = pg->unknown.retry_ns = pg->unknown.failures = 0;
+}
+
 bool osd_unknown_is_accepted(const struct osd_pg *pg)
 {
     const uint64_t serial = osd_pg_unknown(pg);
@@ -75,6 +80,7 @@ static void change_on_done(struct store_resolve *change)
 
     pg->unknown.is_changing = false;
     pg->unknown.req = NULL;
+    pg->unknown.awaits_ns = 0;
     if (req != NULL)
         rpc_reply_status(req, req->epoch < pg->promised ? -EAGAIN : change->result);
     osd_pg_store_done(pg);
