@@ -73,6 +73,13 @@ static const struct {
     [KNOB_DOUBT] = {"doubt", 0, 3,
                     "in the end a PG is in doubt; 2: its loss is accepted; 3: a power cut instead"},
     [KNOB_OBJECT_KIB] = {"object_kib", 128, 32768, "clients use a pool with objects of this size"},
+    [KNOB_FORMAT] = {"format", 0, 2,
+                     "stores 0 keep the old format, 1 migrate under load, 2 are paged"},
+    [KNOB_MEMORY_KIB] = {"memory_kib", 0, 1 << 20, "each store's memory budget; 0: unlimited"},
+    [KNOB_WINDOW] = {"window", 0, 8192, "objects in the table of a recovery; 0: as in production"},
+    [KNOB_GROWTH] = {"growth", 0, 1, "disks grow"},
+    [KNOB_PAGE_ROT_MS] = {"page_rot_ms", 0, 600000,
+                          "mean time between attempts to corrupt an index page; 0: none"},
     [KNOB_FILES] = {"files", 0, 1, "a volume of files, and its clients"},
 };
 

@@ -589,6 +589,40 @@ static const struct mutant_case cases[] = {
          TEST(test_osd_shards, a_recovery_waits_for_a_write_that_our_store_does_not_list_yet)),
     CASE("no_written_differs", "E11", "a write that waits for room leaves its object equal",
          TEST(test_osd_shards, a_write_that_our_store_does_not_show_yet_is_not_taken_for_equal)),
+    CASE("no_logged_stable", "R8", "a restart forgets W",
+         TEST(test_osd_paged_cluster, peering_after_a_full_stop_reads_only_recent_pages)),
+    CASE("logged_stable_too_high", "R8", "the logged W covers writes in flight",
+         TEST(test_osd_unknown, a_tombstone_stays_until_the_logged_w_covers_it)),
+    CASE("no_log_before_trim", "R8", "tombstones above the logged W are trimmed",
+         TEST(test_osd_unknown, a_tombstone_stays_until_the_logged_w_covers_it)),
+    CASE("no_writes_behind_window", "R9", "writes behind the window bypass the joiner",
+         TEST(test_osd_paged_cluster, a_member_catches_up_through_a_window_while_clients_write)),
+    CASE("no_written_stays_in_table", "R9", "a write in flight stops needing the joiner",
+         TEST(test_osd_unknown, a_copied_object_needs_the_joiner_until_its_write_ends)),
+    CASE("window_ignores_versions", "R8", "whatever the joiner lists is equal",
+         TEST(test_osd_paged_cluster, a_full_comparison_copies_only_what_differs)),
+    CASE("no_unknown_abstains", "T12", "a damaged member testifies to a deletion",
+         TEST(test_osd_unknown, a_damaged_member_is_no_witness_of_a_deletion)),
+    CASE("unknown_is_acknowledged", "T12", "a write to an unknown object is skipped",
+         TEST(test_osd_unknown, an_unknown_object_is_neither_written_nor_given_out)),
+    CASE("unknown_is_absent", "T12", "an unknown object is copied as deleted",
+         TEST(test_osd_unknown, an_unknown_object_is_neither_written_nor_given_out)),
+    CASE("no_intact_source", "T12", "a damaged source resolves a range",
+         TEST(test_osd_unknown, a_range_is_resolved_only_by_a_source_that_knows_all_of_it)),
+    CASE("no_epoch_of_restore", "T12", "a repair outlives its epoch",
+         TEST(test_osd_unknown, a_list_from_an_earlier_epoch_resolves_nothing)),
+    CASE("no_copy_before_resolve", "T12", "a range is resolved without its objects",
+         TEST(test_osd_paged_cluster, two_damaged_replicas_repair_each_other)),
+    CASE("no_end_at_new_damage", "T12", "a recovery ignores a page that is lost meanwhile",
+         TEST(test_osd_unknown, a_page_that_is_lost_during_a_recovery_ends_it)),
+    CASE("no_inheritance", "T12", "a newcomer takes lost objects for absent",
+         TEST(test_osd_paged_cluster, lost_objects_move_as_errors_until_the_loss_is_accepted)),
+    CASE("no_wait_before_inheritance", "T12", "a newcomer displaces the last intact replica",
+         TEST(test_osd_paged_cluster, a_newcomer_waits_while_a_former_member_may_return)),
+    CASE("any_row_knows_a_range", "T12", "a stale row vouches for newer lost objects",
+         TEST(test_osd_paged_cluster, outdated_objects_are_kept_but_served_only_after_acceptance)),
+    CASE("stale_object_is_kept", "T12", "a joiner brings in objects that nobody can check",
+         TEST(test_osd_paged_cluster, outdated_objects_are_kept_but_served_only_after_acceptance)),
 };
 
 uint32_t mutants_count(void)
@@ -705,7 +739,9 @@ static void options_for(struct run_options *options, const struct run_options *o
 {
     *options = *o;
     options->mutant = mutant;
-    options->knobs.own[KNOB_CODED] = 0; /* unless the rule is one of shards */
+    options->knobs.own[KNOB_CODED] = 0;          /* unless the rule is one of shards */
+    if (o->knobs.own[KNOB_FORMAT] == KNOB_UNSET) /* their seeds were chosen for its timing */
+        options->knobs.own[KNOB_FORMAT] = PAGING_OLD;
     for (uint32_t i = 0; i < MUTANT_SETS_MAX; i++)
         check(cases[mutant].set[i] == NULL || knobs_set(&options->knobs, cases[mutant].set[i]));
 }

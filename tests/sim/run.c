@@ -192,19 +192,8 @@ static void run_dump(struct run *r)
 
 /* ---- The order of things ---- */
 
-static bool run_setup(struct run *r)
+static struct cluster_options run_cluster_options(struct run *r)
 {
-    struct meta_result result;
-    struct meta_command image = {
-        .kind = META_IMAGE_CREATE, .name = "sim", .size = IMAGE_BYTES, .pool = 1};
-    struct meta_command pool = {
-        .kind = META_POOL_CREATE,
-        .name = "sim",
-        .replicas = CLUSTER_FOUNDERS,
-        .min_size = 2,
-        .pg_count = (uint32_t)run_knob(r, KNOB_PGS, r->splits.pgs),
-        .object_size = (uint32_t)run_knob(r, KNOB_OBJECT_KIB, CLUSTER_OBJECT >> 10) << 10,
-    };
     uint64_t snapshot = prng_chance(&r->tides, 1, 3) ? 64 + prng_below(&r->tides, 400) : 0;
     r->has_defrag = run_knob(r, KNOB_DEFRAG, 0) != 0;
     struct cluster_options options = {
@@ -230,6 +219,25 @@ static bool run_setup(struct run *r)
         .level = r->upgrade.is_on ? META_LEVEL_FIRST : 0,
         .voter_dead_ms = r->weights[FAULT_WIPE] != 0 ? VOTER_DEAD_MS : 0,
     };
+
+    paging_init(r, &options);
+    return options;
+}
+
+static bool run_setup(struct run *r)
+{
+    struct meta_result result;
+    struct meta_command image = {
+        .kind = META_IMAGE_CREATE, .name = "sim", .size = IMAGE_BYTES, .pool = 1};
+    struct meta_command pool = {
+        .kind = META_POOL_CREATE,
+        .name = "sim",
+        .replicas = CLUSTER_FOUNDERS,
+        .min_size = 2,
+        .pg_count = (uint32_t)run_knob(r, KNOB_PGS, r->splits.pgs),
+        .object_size = (uint32_t)run_knob(r, KNOB_OBJECT_KIB, CLUSTER_OBJECT >> 10) << 10,
+    };
+    const struct cluster_options options = run_cluster_options(r);
 
     if (!cluster_create(&r->cluster, r->sim, &options)) {
         run_fail(r, "the cluster did not come up");
@@ -402,6 +410,18 @@ static void run_upgrade(struct run *r)
         run_fail(r, "the feature level has not risen %d s after an upgrade", LEVEL_LIMIT_S);
 }
 
+static void run_settle_disks(struct run *r)
+{
+    const uint64_t limit = sim_now(r->sim) + HEAL_LIMIT_S * NS_PER_S;
+
+    while (!run_failed(r) && !paging_settle(r) && sim_now(r->sim) < limit)
+        run_for(r, STEP_MS * NS_PER_MS);
+    if (!run_failed(r) && !paging_settle(r))
+        run_fail(r, "a disk was still migrating or growing %d s after healing", HEAL_LIMIT_S);
+    if (r->paging.grows)
+        run_wait_whole(r, "a disk has grown");
+}
+
 /* The audits want disks at rest. */
 static void run_end_defrag(struct run *r)
 {
@@ -432,6 +452,7 @@ static void run_heal(struct run *r)
     run_wait_idle(r, "an operation");
     if (!upgrade_is_over(r))
         run_upgrade(r);
+    run_settle_disks(r);
     run_until(r, sim_now(r->sim) + QUIET_MS * NS_PER_MS);
     if (!run_failed(r))
         audit_rot(r);
@@ -467,6 +488,21 @@ static void run_wait_quiet(struct run *r)
         checks_quiet(r);
 }
 
+/* The slots of lost objects stay in use until a start recounts them. Then space must be exact again. */
+static void run_reclaim_leaks(struct run *r)
+{
+    for (uint32_t i = 0; i < CLUSTER_OSDS && !run_failed(r); i++) {
+        if (!audit_finds_leak(r, i))
+            continue;
+        MARK(space_of_lost_objects_is_reclaimed);
+        r->cluster.osds[i].rebuilds_space = true;
+        faults_end_node(r, i % CLUSTER_NODES, false, 1);
+        run_for(r, LET_GO_MS * NS_PER_MS);
+        run_wait_whole(r, "a rebuild of space");
+        run_wait_quiet(r);
+    }
+}
+
 /* Every replica has its turn as primary of everything, and every register is read from it. */
 static void run_read_all(struct run *r)
 {
@@ -491,6 +527,7 @@ static void run_read_all(struct run *r)
     workers_audit(r, 0);
     run_wait_idle(r, "a read");
     run_wait_quiet(r);
+    run_reclaim_leaks(r);
 }
 
 /* What is still under way may have been done, and read: beyond tolerance, or in a seed that has
@@ -603,6 +640,7 @@ static void run_doubts(struct run *r)
     run_for(r, LET_GO_MS * NS_PER_MS);
     run_wait_whole(r, "a power cut");
     run_wait_quiet(r);
+    run_reclaim_leaks(r);
     if (!run_failed(r))
         audit_cluster(r);
 }
@@ -692,7 +730,7 @@ static void run_to_its_end(struct run *r)
     if (is_beyond && !run_failed(r))
         run_beyond(r);
     bool core = run_knob(r, KNOB_CORE, prng_chance(&r->tides, 1, 3)) != 0 && !is_beyond;
-    core = core && coded_spares_a_node(r);
+    core = core && coded_spares_a_node(r) && !paging_has_damage(r);
     core = core && !atlas_log_is_away(r); /* with two of three it could not serve */
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++)
         core = core && !faults_disk_is_lost(r, i) && r->next_disk[i] == DISK_STAYS;

@@ -50,6 +50,7 @@
 #include "tests/sim/marks.h"
 #include "tests/sim/operators/converts.h"
 #include "tests/sim/operators/copiers.h"
+#include "tests/sim/operators/paging.h"
 #include "tests/sim/operators/shares.h"
 #include "tests/sim/operators/splits.h"
 #include "tests/sim/operators/upgrade.h"
@@ -171,6 +172,11 @@ enum knob {
     KNOB_DOUBT,
     KNOB_OBJECT_KIB,
     KNOB_FAMILIES,
+    KNOB_FORMAT,
+    KNOB_MEMORY_KIB,
+    KNOB_WINDOW,
+    KNOB_GROWTH,
+    KNOB_PAGE_ROT_MS,
     KNOBS
 };
 
@@ -379,6 +385,7 @@ struct run {
     uint64_t hold_ns[CLUSTER_NODES];
     uint64_t stop_outage_ns[CLUSTER_NODES]; /* for so long who stops in order is gone then */
     struct upgrade upgrade;
+    struct paging paging;
     struct shares shares, classes, leavers;
     struct splits splits;
     bool damaging; /* a copy is made another one (copies.c) */
@@ -460,6 +467,7 @@ void audit_rot(struct run *r); /* mended without a reader */
 void copies_damage_one(struct run *r);
 /* The same to a primary, whose PG is then to leave another member. */
 void copies_damage_and_move(struct run *r);
+bool audit_finds_leak(struct run *r, uint32_t place); /* that a lost page may explain */
 void audit_states(struct run *r);
 void audit_cluster(struct run *r);
 

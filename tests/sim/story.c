@@ -147,16 +147,16 @@ static void look_at(const struct story *s, uint32_t place, struct held *out)
     if (!out->up)
         return;
     struct store_id id = {o->map->images[0].id, g->offset / CLUSTER_OBJECT};
-    const struct object *object = object_find(o->store, &id);
-    if (object == NULL)
+    struct store_object object;
+    if (!view_lookup(o->store, &id, &object))
         return;
     out->there = true;
-    out->version = object->version;
-    object_read(object, &l);
-    uint64_t slot = object->deleted ? 0 : layout_slot(&l, block);
+    out->version = object.version;
+    view_layout(o->store, &id, true, &l);
+    uint64_t slot = object.deleted ? 0 : layout_slot(&l, block);
     if (!slot_is_real(slot))
         return;
-    disk_peek_slot(&s->run->cluster.osds[place], slot, bytes);
+    view_read_slot(&s->run->cluster.osds[place], slot, bytes);
     out->value = get_u64(bytes + g->offset % STORE_BLOCK);
 }
 

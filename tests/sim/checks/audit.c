@@ -64,10 +64,16 @@ static uint32_t count_objects(struct run *r, uint32_t place, uint64_t pg)
 {
     struct store_cursor cursor = {.pg = pg};
     struct store_object object;
-    uint32_t count = 0;
+    struct view_walk walk = {.pg = pg};
+    uint32_t count = 0, held = 0;
 
     while (store_list(store_at(r, place), pg, 0, &cursor, &object, 1) != 0)
         count += is_kept(&object);
+    while (view_next(store_at(r, place), &walk, &object))
+        held += is_kept(&object);
+    if (count != held)
+        run_fail(r, "osd.%u lists %u objects of pg %llx, and holds %u", osd_id(r, place), count,
+                 (unsigned long long)pg, held);
     return count;
 }
 
@@ -109,10 +115,10 @@ static void compare_pg(struct run *r, const struct map_pg *pg)
 
 static bool pg_is_sound(struct run *r, const struct map_pg *pg, uint32_t place)
 {
-    struct store_cursor cursor = {.pg = pg->id};
+    struct view_walk walk = {.pg = pg->id};
     struct store_object object;
 
-    while (store_list(store_at(r, place), pg->id, 0, &cursor, &object, 1) != 0) {
+    while (view_next(store_at(r, place), &walk, &object)) {
         if (!disk_object_is_sound(&r->cluster.osds[place], &object.id))
             return false;
     }
@@ -137,38 +143,46 @@ static bool all_is_sound(struct run *r)
 void audit_rot(struct run *r)
 {
     for (uint64_t i = 0; i < 3 * r->cluster.options.scrub_s; i++) {
-        if (all_is_sound(r))
+        if (!paging_has_damage(r) && all_is_sound(r))
             return;
         r->result->scrub_s++;
         sim_run_until(r->sim, sim_now(r->sim) + NS_PER_S);
     }
-    run_fail(r, "a rotten block was not mended by scrub");
+    run_fail(r, "a rotten block or page was not mended by scrub");
 }
 
 /* ---- Space ---- */
 
-static uint64_t count_blocks(struct run *r, uint32_t place, const struct map *map)
+static uint64_t count_blocks(struct run *r, uint32_t place)
 {
+    struct view_walk walk = {0};
     struct store_object object;
+    struct layout l;
     uint64_t blocks = 0;
 
-    for (uint32_t i = 0; i < map->pgs_count; i++) {
-        struct store_cursor cursor = {.pg = map->pgs[i].id};
-        while (store_list(store_at(r, place), map->pgs[i].id, 0, &cursor, &object, 1) != 0) {
-            const struct object *o = object_find(store_at(r, place), &object.id);
-            for (uint32_t k = 0; k < COUNT_OF(object.present); k++)
-                blocks += (uint64_t)__builtin_popcountll(object.present[k]);
-            blocks -= map_zeros(o->map, o->runs); /* they take no slot */
-        }
+    while (view_next(store_at(r, place), &walk, &object)) {
+        view_layout(store_at(r, place), &object.id, true, &l);
+        for (uint32_t b = 0; b < l.count; b++)
+            blocks += slot_is_real(l.slots[b]);
     }
     return blocks;
+}
+
+bool audit_finds_leak(struct run *r, uint32_t place)
+{
+    struct store_status st;
+
+    if (!is_there(r, place) || !r->paging.disks[place].may_leak)
+        return false;
+    store_status(store_at(r, place), &st);
+    return st.used_bytes > count_blocks(r, place) * STORE_BLOCK;
 }
 
 /* What the store says it uses is what its objects hold. */
 static void check_space(struct run *r, uint32_t place, const struct map *map)
 {
     struct store_status st;
-    uint64_t blocks = count_blocks(r, place, map), image = 0;
+    uint64_t blocks = count_blocks(r, place), image = 0;
 
     for (uint32_t i = 0; i < map->images_count; i++)
         image += store_image_blocks(store_at(r, place), map->images[i].id);
@@ -282,12 +296,21 @@ void audit_states(struct run *r)
     }
 }
 
+static void set_blocking(struct run *r, bool is_blocking)
+{
+    for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
+        if (is_there(r, i))
+            store_set_blocking(store_at(r, i), is_blocking);
+    }
+}
+
 void audit_cluster(struct run *r)
 {
     audit_states(r); /* time passes: there may be a newer map */
     const struct map *map = r->cluster.osds[0].object->map;
     check_layers(r, map);
     check_nodes(r, map);
+    set_blocking(r, true);
     for (uint32_t i = 0; i < map->pgs_count; i++)
         compare_pg(r, &map->pgs[i]);
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
@@ -296,4 +319,5 @@ void audit_cluster(struct run *r)
         check_space(r, i, map);
         check_gone_pools(r, i, map);
     }
+    set_blocking(r, false);
 }

@@ -11,6 +11,8 @@
 #include "client/internal.h"
 #include "meta/internal.h"
 #include "osd/ec/shards.h"
+#include "store/lookup.h"
+#include "tests/sim/cluster/view.h"
 #include "tests/sim/faults/atlas.h"
 #include "tests/sim/checks/stripes.h"
 
@@ -166,7 +168,7 @@ static void copy_what_is_durable(struct sim_host *from, struct sim_host *to, con
 
 /* The version that this device shows of an object after it lost all it may lose. */
 static bool version_after_loss(const struct cluster_osd *of, const struct store_id *id,
-                               uint64_t *version)
+                               bool may_be_unknown, uint64_t *version)
 {
     const struct osd *o = of->object;
     struct sim_config config = {.seed = 1};
@@ -196,6 +198,10 @@ static bool version_after_loss(const struct cluster_osd *of, const struct store_
     bool opened = sim_run_until_true(world, loss_is_over, &loss, sim_now(world) + 60 * NS_PER_S) &&
                   loss.open.result == 0;
     if (opened)
+        store_set_blocking(loss.open.store, true);
+    if (opened && store_is_unknown(loss.open.store, id))
+        object.version = may_be_unknown ? UINT64_MAX : 0;
+    else if (opened)
         store_lookup(loss.open.store, id, &object);
     *version = object.version;
     sim_host_crash(host, false);
@@ -210,7 +216,7 @@ static void check_power_loss(struct run *r, const struct cluster_osd *o, const s
 {
     uint64_t version;
 
-    if (!version_after_loss(o, &a->id, &version))
+    if (!version_after_loss(o, &a->id, r->paging.disks[o - r->cluster.osds].may_leak, &version))
         run_fail(r, "the store of osd.%u would not open after a loss of power", o->id);
     else if (version < a->version)
         run_fail(r,
@@ -260,15 +266,15 @@ static bool lacks_write(struct run *r, const struct map_pg *pg, struct osd *o,
 {
     struct store_object object = {.version = 0};
 
-    store_lookup(o->store, id, &object);
+    view_lookup(o->store, id, &object);
     *has = object.version;
-    if (object.version >= version)
+    if (object.version >= version || view_is_unknown(o->store, id))
         return false;
     if (object.version != 0 && !(object.deleted && is_later))
         return true;
     for (uint32_t i = 0; i < pg->set_count; i++) {
         struct osd *other = osd_at(r, cluster_find_osd(&r->cluster, pg->set[i]));
-        if (other != NULL && store_lookup(other->store, id, &object) && !object.deleted &&
+        if (other != NULL && view_lookup(other->store, id, &object) && !object.deleted &&
             object.version == version)
             return true;
     }
@@ -505,15 +511,15 @@ static bool has_new_set(struct run *r, const struct osd_pg *pg)
 static void check_objects_of(struct run *r, const struct osd_pg *pg,
                              const struct cluster_osd *const *holders, const struct osd *o)
 {
-    struct store_cursor cursor = {.pg = pg->id};
+    struct view_walk walk = {.pg = pg->id};
     struct store_object object, own;
 
-    while (!cursor.ended) {
-        if (store_list(o->store, pg->id, 0, &cursor, &object, 1) == 0 || object.deleted ||
+    while (view_next(o->store, &walk, &object)) {
+        if (view_is_unknown(pg->osd->store, &object.id) || object.deleted ||
             image_is_gone(r, object.id.image))
             continue;
         if (o == pg->osd || (osd_object_belongs(pg, &object.id) &&
-                             (!store_lookup(pg->osd->store, &object.id, &own) || own.deleted)))
+                             (!view_lookup(pg->osd->store, &object.id, &own) || own.deleted)))
             stripes_check(r, pg, holders, &object.id);
     }
 }
@@ -567,6 +573,8 @@ static void check_limits(struct run *r, struct osd *o)
         o->sessions > OSD_SESSIONS_MAX || o->joinings > OSD_SESSIONS_MAX)
         run_fail(r, "osd.%u: %llu bytes queued, %u rotten, %u and %u sessions", o->config.id,
                  (unsigned long long)o->queued_bytes, o->rotten_count, o->sessions, o->joinings);
+    if (unknown_count(o->store) > 0 && !r->exceeded && !r->paging.has_lost_pages)
+        run_fail(r, "osd.%u has lost an index page, though none was damaged", o->config.id);
     if (list_length(&o->releases) > LIST_MAX || list_length(&o->peerings_leaving) > LIST_MAX ||
         list_length(&o->recoveries_leaving) > LIST_MAX)
         run_fail(r, "osd.%u: what is on its way out piles up", o->config.id);

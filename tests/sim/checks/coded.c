@@ -83,7 +83,7 @@ void coded_audit(struct run *r, const struct map_pg *pg, const struct store_obje
 
     for (uint32_t p = 0; p < pg->holders_count; p++) {
         struct store_object shard = {.version = 0};
-        store_lookup(holder_of(r, pg, p)->object->store, &object->id, &shard);
+        view_lookup(holder_of(r, pg, p)->object->store, &object->id, &shard);
         if (shard.shard == p + 1 && shard.prepared == 0)
             continue;
         run_fail(r, "position %u has object %llu as shard %u, and has prepared %llx", p, number,

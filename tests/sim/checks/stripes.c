@@ -45,8 +45,8 @@ static struct store_object shard_in(struct store *s, const struct store_id *id)
 {
     struct store_object object;
 
-    return store_lookup(s, id, &object) && !object.deleted ? object
-                                                           : (struct store_object){.id = *id};
+    return view_lookup(s, id, &object) && !object.deleted ? object
+                                                          : (struct store_object){.id = *id};
 }
 
 /* ---- Records ---- */
@@ -98,6 +98,8 @@ static const char *judge_shard(struct run *r, const struct osd_pg *pg, const str
     const struct store_object theirs = shard_in(member->store, &own->id);
     const struct osd_write *w = write_in_flight(pg, &own->id);
 
+    if (view_is_unknown(member->store, &own->id))
+        return NULL;
     if (theirs.version != 0 && theirs.version < highest_commit(r, &own->id))
         return "less than was committed";
     if (w != NULL)

@@ -296,6 +296,10 @@ void cluster_open_osd(struct cluster_osd *o)
         .arg = o,
         .lease_ms = options->lease_ms,
         .subwrite_timeout_ms = options->subwrite_ms,
+        .memory = options->memory,
+        .checks_pins = options->checks_pins,
+        .keeps_format = options->keeps_format,
+        .recovery_window = options->recovery_window,
         .slow_period_ms = 250,
         .slow_out_ms = 2000,
         .scrub_period_s = options->scrub_s,
@@ -309,6 +313,8 @@ void cluster_open_osd(struct cluster_osd *o)
     check(osd_open(&osd, &o->object) == 0);
     o->object->opening.store->config.mutants = options->store_mutants;
     o->object->opening.store->config.defrags_all = options->defrags_all;
+    o->object->opening.store->config.rebuilds_space = o->rebuilds_space;
+    o->rebuilds_space = false;
 }
 
 /* What `skerry init` and `skerry join` leave behind, durably. */
@@ -546,12 +552,13 @@ static uint64_t osd_bytes(const struct cluster *c)
     return c->options.osd_bytes != 0 ? c->options.osd_bytes : CLUSTER_OSD_BYTES;
 }
 
-static void format_log_device(struct loop *loop, const char *path, struct store_format *format)
+static void format_log_device(struct loop *loop, const char *path, uint64_t blocks,
+                              struct store_format *format)
 {
     struct loop_file *file;
 
     check(loop_file_open(loop, path, LOOP_FILE_WRITE | LOOP_FILE_CREATE, &file) == 0);
-    check(loop_file_resize(file, (uint64_t)CLUSTER_LOG_BLOCKS * STORE_BLOCK, false) == 0);
+    check(loop_file_resize(file, blocks * STORE_BLOCK, false) == 0);
     check(store_format_logdev(loop, file, path, CLUSTER_LOG_BLOCKS, format) == 0);
     loop_file_close(file);
 }
@@ -559,14 +566,17 @@ static void format_log_device(struct loop *loop, const char *path, struct store_
 void cluster_format_devices(const struct cluster_osd *o, struct loop *loop, const uint8_t uuid[16])
 {
     const struct cluster *c = o->node->cluster;
-    struct store_format format = {
-        .osd = o->id, .size = osd_bytes(c), .object_size = CLUSTER_OBJECT};
+    struct store_format format = {.osd = o->id,
+                                  .size = osd_bytes(c),
+                                  .object_size = CLUSTER_OBJECT,
+                                  .is_paged = !c->options.old_format};
 
     memcpy(format.cluster, c->identity.cluster, sizeof(format.cluster));
     memcpy(format.uuid, uuid, sizeof(format.uuid));
     format.self_blocks = c->options.own_log_devices ? CLUSTER_LOG_BLOCKS : 0;
     if (o->log_path != NULL)
-        format_log_device(loop, o->log_path, &format);
+        format_log_device(loop, o->log_path,
+                          CLUSTER_LOG_BLOCKS * (c->options.log_device_pages ? 4u : 1u), &format);
     check(store_format(loop, o->path, &format, false) == 0 && loop_dir_sync(loop, "/") == 0);
 }
 

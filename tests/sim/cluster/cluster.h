@@ -78,6 +78,7 @@ struct cluster_osd {
     /* Its disk is lost: it failed or was refused, and the process lives. */
     bool may_lose; /* that is to happen: it may */
     bool lost;
+    bool rebuilds_space; /* at its next start */
     enum cluster_swap swap;
     bool swap_calling;
     struct meta_call fail_call, swap_call;
@@ -153,14 +154,19 @@ struct cluster_options {
     uint32_t lease_ms, subwrite_ms;
     uint64_t scrub_s;          /* 0: no scrub */
     uint32_t snapshot_entries; /* of Raft */
-    uint64_t osd_bytes;        /* of an OSD's device; 0: a small one */
+    uint32_t recovery_window;
+    uint64_t memory;    /* of each store; 0: unlimited */
+    uint64_t osd_bytes; /* of an OSD's device; 0: a small one */
     /* What else runs in a node's process (services.h); NULL: nothing. */
     void (*services_open)(struct cluster_node *n);
     void (*services_close)(struct cluster_node *n);
     bool volumes, gateways, nfs, nvme; /* of which these */
     bool log_devices, own_log_devices;
     bool defrags_all;
-    bool rdma; /* nodes have RDMA devices, and use them */
+    bool old_format, keeps_format; /* of new stores; and they do not migrate by themselves */
+    bool checks_pins;
+    bool log_device_pages; /* log devices have space for some index pages */
+    bool rdma;             /* nodes have RDMA devices, and use them */
     bool
         keeps_lost; /* lost OSDs are not removed: if they had the last copy, that would give its data up */
     bool bare; /* no pool comes by itself, and none is waited for; nothing is discarded */

@@ -7,7 +7,7 @@
 #include "osd/pg.h"
 #include "store/internal.h"
 
-static bool osd_serves(const struct cluster_osd *o)
+bool disk_serves(const struct cluster_osd *o)
 {
     return o->node->running && !o->node->stopped && o->object != NULL && o->object->registered &&
            !o->object->failed;
@@ -16,12 +16,12 @@ static bool osd_serves(const struct cluster_osd *o)
 /* ---- Objects on it ---- */
 
 /* Its blocks are not on their way to the device. */
-static struct object *find_settled(const struct cluster_osd *o, const struct store_id *id)
+static bool is_settled(const struct cluster_osd *o, const struct store_id *id)
 {
-    struct object *object = osd_serves(o) ? object_find(o->object->store, id) : NULL;
+    struct store_object object;
 
-    return object != NULL && !object->deleted && osd_object_find(o->object, id) == NULL ? object
-                                                                                        : NULL;
+    return disk_serves(o) && view_lookup(o->object->store, id, &object) && !object.deleted &&
+           osd_object_find(o->object, id) == NULL;
 }
 
 /* By the map of `o`: a copy of who is not in S is no copy. */
@@ -29,7 +29,7 @@ static bool is_in_set(const struct cluster_osd *o, const struct store_id *id, ui
 {
     struct store_object object;
 
-    if (!store_lookup(o->object->store, id, &object))
+    if (!view_lookup(o->object->store, id, &object))
         return false;
     const struct map_pg *pg = map_pg(o->object->map, object.pg);
     for (uint32_t i = 0; pg != NULL && i < pg->set_count; i++) {
@@ -41,21 +41,10 @@ static bool is_in_set(const struct cluster_osd *o, const struct store_id *id, ui
 
 static bool find_image(const struct cluster_osd *o, uint64_t offset, struct store_id *id)
 {
-    if (!osd_serves(o) || o->object->map->images_count == 0)
+    if (!disk_serves(o) || o->object->map->images_count == 0)
         return false;
     *id = (struct store_id){o->object->map->images[0].id, offset / CLUSTER_OBJECT};
     return true;
-}
-
-static void newest_layout(const struct cluster_osd *o, const struct object *object,
-                          struct layout *l)
-{
-    const struct work *x = object_work(o->object->store, object);
-
-    if (x != NULL && x->prepared != NULL)
-        prepared_read(object, x->prepared, l);
-    else
-        object_read(object, l);
 }
 
 /* So many members of the PG it takes to read it. */
@@ -71,37 +60,16 @@ static uint64_t block_slot(const struct cluster_osd *o, uint64_t offset)
 {
     struct store_id id;
     struct layout l;
+    struct store_object object;
 
-    const struct object *object = find_image(o, offset, &id) ? find_settled(o, &id) : NULL;
-    if (object == NULL)
+    if (!find_image(o, offset, &id) || !is_settled(o, &id) ||
+        !view_lookup(o->object->store, &id, &object))
         return 0;
-    const struct code *code = &osd_pg_find(o->object, object_pg(o->object->store, object))->code;
+    const struct code *code = &osd_pg_find(o->object, object.pg)->code;
     const uint32_t block = (uint32_t)(offset % CLUSTER_OBJECT) / STORE_BLOCK;
-    newest_layout(o, object, &l);
+    view_layout(o->object->store, &id, true, &l);
     const uint64_t slot = layout_slot(&l, code->k != 0 ? code_row_of(code, block) : block);
     return slot_is_real(slot) ? slot : 0;
-}
-
-/* NULL: the disk has the newest. */
-static const uint8_t *in_log_device(const struct cluster_osd *o, uint64_t slot)
-{
-    const struct logdev *j = o->object->store->logdev;
-
-    return j != NULL ? logdev_find(j, slot) : NULL;
-}
-
-void disk_peek_slot(const struct cluster_osd *o, uint64_t slot, uint8_t *out)
-{
-    check(sim_disk_peek(o->node->host, o->path, slot * STORE_BLOCK, out, STORE_BLOCK) == 0);
-    check((o->object->store->logdev != NULL) ==
-          (o->log_path != NULL || o->node->cluster->options.own_log_devices));
-    logdev_overlay(o->object->store->logdev, slot, 1, out);
-}
-
-static bool flip(const struct cluster_osd *o, uint64_t slot, uint32_t bit)
-{
-    return in_log_device(o, slot) == NULL &&
-           sim_disk_flip(o->node->host, o->path, 8ull * STORE_BLOCK * slot + bit) == 0;
 }
 
 bool disk_peek_block(const struct cluster_osd *o, const struct store_id *id, uint32_t block,
@@ -109,11 +77,11 @@ bool disk_peek_block(const struct cluster_osd *o, const struct store_id *id, uin
 {
     struct layout l;
 
-    newest_layout(o, object_find(o->object->store, id), &l);
+    view_layout(o->object->store, id, true, &l);
     const uint64_t slot = layout_slot(&l, block);
     memset(out, 0, STORE_BLOCK);
     if (slot_is_real(slot))
-        disk_peek_slot(o, slot, out);
+        view_read_slot(o, slot, out);
     return slot != 0 &&
            l.crcs[block] == crc32c_block(id->image, id->object, block, out, STORE_BLOCK);
 }
@@ -127,7 +95,7 @@ static bool layout_is_sound(const struct cluster_osd *o, const struct store_id *
         uint64_t slot = layout_slot(l, b);
         if (!slot_is_real(slot))
             continue;
-        disk_peek_slot(o, slot, block);
+        view_read_slot(o, slot, block);
         if (crc32c_block(id->image, id->object, b, block, STORE_BLOCK) != l->crcs[b])
             return false;
     }
@@ -137,15 +105,15 @@ static bool layout_is_sound(const struct cluster_osd *o, const struct store_id *
 /* The version that it may go back to, too. */
 bool disk_object_is_sound(const struct cluster_osd *o, const struct store_id *id)
 {
-    const struct object *object = object_find(o->object->store, id);
-    struct layout committed, newest;
+    struct store *s = o->object->store;
+    struct store_object object;
+    struct layout l;
 
-    if (object == NULL)
+    if (!view_lookup(s, id, &object))
         return true;
-    object_read(object, &committed);
-    newest_layout(o, object, &newest);
-    return layout_is_sound(o, id, &committed) &&
-           (object->shard == 0 || layout_is_sound(o, id, &newest));
+    view_layout(s, id, false, &l);
+    return layout_is_sound(o, id, &l) &&
+           (object.prepared == 0 || (view_layout(s, id, true, &l) && layout_is_sound(o, id, &l)));
 }
 
 /* ---- Bit rot ---- */
@@ -156,7 +124,7 @@ bool disks_rot_all(struct cluster *c, uint64_t offset, uint32_t bit)
 
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
         uint64_t slot = block_slot(&c->osds[i], offset);
-        any = (slot != 0 && flip(&c->osds[i], slot, bit)) || any;
+        any = (slot != 0 && view_flip_slot(&c->osds[i], slot, bit)) || any;
     }
     return any;
 }
@@ -171,13 +139,12 @@ bool disk_rot_fresh(struct cluster_osd *o, uint64_t offset, uint64_t record)
     const struct store *s = o->object->store;
     const struct map_image *image = map_image_by_name(o->object->map, "sim");
     const struct store_id id = {store_layer(image->root, image->head), offset / CLUSTER_OBJECT};
-    const struct object *object = find_settled(o, &id);
     struct layout l;
 
-    if (object == NULL || s->mark_durable > record || s->head != s->head_durable)
+    if (!is_settled(o, &id) || s->mark_durable > record || s->head != s->head_durable)
         return false;
-    newest_layout(o, object, &l);
-    return slot_is_real(layout_slot(&l, 0)) && flip(o, layout_slot(&l, 0), 0);
+    view_layout(o->object->store, &id, true, &l);
+    return slot_is_real(layout_slot(&l, 0)) && view_flip_slot(o, layout_slot(&l, 0), 0);
 }
 
 /* Enough other members of S have the object as this one has it, and all of it sound. */
@@ -189,21 +156,22 @@ static bool can_be_mended(const struct cluster_osd *o, const struct store_object
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
         const struct cluster_osd *other = &c->osds[i];
         struct store_object copy;
-        elsewhere += other != o && find_settled(other, &object->id) != NULL &&
-                     store_lookup(other->object->store, &object->id, &copy) &&
+        elsewhere += other != o && is_settled(other, &object->id) &&
+                     view_lookup(other->object->store, &object->id, &copy) &&
                      copy.version == object->version && is_in_set(o, &object->id, other->id) &&
-                     disk_object_is_sound(other, &object->id);
+                     disk_object_is_sound(other, &object->id) &&
+                     !view_is_damaged(other->object->store);
     }
     return elsewhere >= parts_of(o->object->map, object->pg);
 }
 
 /* Any of those that take a slot; 0: none does. */
-static uint64_t any_slot(const struct cluster_osd *o, const struct object *object, struct prng *p)
+static uint64_t any_slot(const struct cluster_osd *o, struct store_id id, struct prng *p)
 {
     struct layout l;
     uint64_t slot = 0, seen = 0;
 
-    newest_layout(o, object, &l);
+    view_layout(o->object->store, &id, true, &l);
     for (uint32_t b = 0; b < l.count; b++) {
         if (slot_is_real(l.slots[b]) && prng_below(p, ++seen) == 0)
             slot = l.slots[b];
@@ -214,20 +182,18 @@ static uint64_t any_slot(const struct cluster_osd *o, const struct object *objec
 bool disk_rot(struct cluster_osd *o, struct prng *p, struct store_id *id)
 {
     struct store_object object, chosen = {.version = 0};
-    uint64_t pg, seen = 0;
+    struct view_walk walk = {0};
+    uint64_t seen = 0;
 
-    for (uint32_t place = 0; osd_serves(o) && store_next_pg(o->object->store, &place, &pg);) {
-        struct store_cursor cursor = {.pg = pg};
-        while (store_list(o->object->store, pg, 0, &cursor, &object, 1) != 0) {
-            if (find_settled(o, &object.id) != NULL && prng_below(p, ++seen) == 0)
-                chosen = object;
-        }
+    while (disk_serves(o) && view_next(o->object->store, &walk, &object)) {
+        if (is_settled(o, &object.id) && prng_below(p, ++seen) == 0)
+            chosen = object;
     }
     if (seen == 0 || !can_be_mended(o, &chosen))
         return false;
-    const uint64_t slot = any_slot(o, find_settled(o, &chosen.id), p);
+    const uint64_t slot = any_slot(o, chosen.id, p);
     *id = chosen.id;
-    return slot != 0 && flip(o, slot, (uint32_t)prng_below(p, 8ull * STORE_BLOCK));
+    return slot != 0 && view_flip_slot(o, slot, (uint32_t)prng_below(p, 8ull * STORE_BLOCK));
 }
 
 /* S, if all of it run and have it sound in this version. None is about to leave, with what it alone has. */
@@ -237,9 +203,10 @@ static uint32_t find_copies(struct cluster *c, const struct map_pg *pg,
     for (uint32_t i = 0; i < pg->set_count; i++) {
         struct store_object copy;
         copies[i] = &c->osds[cluster_find_osd(c, pg->set[i])];
-        if (!map_pg_is_target(pg, pg->set[i]) || find_settled(copies[i], &object->id) == NULL ||
-            !store_lookup(copies[i]->object->store, &object->id, &copy) ||
-            copy.version != object->version || !disk_object_is_sound(copies[i], &object->id))
+        if (!map_pg_is_target(pg, pg->set[i]) || !is_settled(copies[i], &object->id) ||
+            !view_lookup(copies[i]->object->store, &object->id, &copy) ||
+            copy.version != object->version || !disk_object_is_sound(copies[i], &object->id) ||
+            view_is_damaged(copies[i]->object->store))
             return 0;
     }
     return pg->set_count;
@@ -259,9 +226,9 @@ static bool object_rot_apart(struct cluster *c, const struct map_pg *pg,
         const uint64_t sound = prng_below(p, count);
         for (uint32_t i = 0; i < count; i++) {
             struct layout l;
-            newest_layout(copies[i], find_settled(copies[i], &object->id), &l);
+            view_layout(copies[i]->object->store, &object->id, true, &l);
             if (i != sound && slot_is_real(layout_slot(&l, b)))
-                any = flip(copies[i], layout_slot(&l, b), b) || any;
+                any = view_flip_slot(copies[i], layout_slot(&l, b), b) || any;
         }
     }
     return any;
@@ -274,10 +241,10 @@ uint32_t disks_rot_apart(struct cluster *c, struct prng *p, uint32_t most)
 
     for (const struct map_pg *pg = map->pgs; pg < map->pgs + map->pgs_count; pg++) {
         const struct cluster_osd *o = &c->osds[cluster_find_osd(c, pg->primary)];
-        struct store_cursor cursor = {.pg = pg->id};
+        struct view_walk walk = {.pg = pg->id};
         struct store_object object;
-        while (count < most && osd_serves(o) && parts_of(map, pg->id) == 1 &&
-               store_list(o->object->store, pg->id, 0, &cursor, &object, 1) != 0)
+        while (count < most && disk_serves(o) && parts_of(map, pg->id) == 1 &&
+               view_next(o->object->store, &walk, &object))
             count += object_rot_apart(c, pg, &object, p);
     }
     return count;
@@ -289,7 +256,7 @@ uint64_t disks_end_defrag(struct cluster *c)
 
     c->options.defrags_all = false;
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
-        if (!osd_serves(&c->osds[i]))
+        if (!disk_serves(&c->osds[i]))
             continue;
         struct store *s = c->osds[i].object->store;
         s->config.defrags_all = false;
@@ -302,10 +269,10 @@ uint64_t disks_end_defrag(struct cluster *c)
 
 static bool osd_is_sound(const struct cluster_osd *o, uint64_t pg)
 {
-    struct store_cursor cursor = {.pg = pg};
+    struct view_walk walk = {.pg = pg};
     struct store_object object;
 
-    while (store_list(o->object->store, pg, 0, &cursor, &object, 1) != 0) {
+    while (view_next(o->object->store, &walk, &object)) {
         if (!disk_object_is_sound(o, &object.id))
             return false;
     }
@@ -334,7 +301,9 @@ bool disk_can_be_spared(struct cluster_osd *o)
     struct cluster *c = o->node->cluster;
 
     for (uint32_t i = 0; i < cluster_osds(c); i++) {
-        if (cluster_has_node(c, i % CLUSTER_NODES) && !osd_serves(&c->osds[i]))
+        if (cluster_has_node(c, i % CLUSTER_NODES) &&
+            (!disk_serves(&c->osds[i]) ||
+             (&c->osds[i] != o && view_is_damaged(c->osds[i].object->store))))
             return false;
     }
     const struct map *map = cluster_newest_map(c);
@@ -350,13 +319,13 @@ bool disk_can_be_spared(struct cluster_osd *o)
 static bool other_has_all(const struct map *map, const struct cluster_osd *o, uint64_t pg,
                           const struct cluster_osd *other)
 {
-    struct store_cursor cursor = {.pg = pg};
+    struct view_walk walk = {.pg = pg};
     struct store_object object, theirs;
 
-    while (store_list(o->object->store, pg, 0, &cursor, &object, 1) != 0) {
+    while (view_next(o->object->store, &walk, &object)) {
         if (object.deleted || map_image(map, object.id.image) == NULL)
             continue;
-        if (!store_lookup(other->object->store, &object.id, &theirs) ||
+        if (!view_lookup(other->object->store, &object.id, &theirs) ||
             theirs.version < object.version)
             return false;
     }
@@ -403,12 +372,12 @@ static uint64_t data_offset(const struct cluster_osd *o)
 {
     const struct superblock *sb = &o->object->store->super;
 
-    return (sb->ring_first + sb->ring_blocks) * STORE_BLOCK;
+    return (sb->ring_first + sb->ring_blocks + sb->ring_spare) * STORE_BLOCK;
 }
 
 bool disk_lie(struct cluster_osd *o, bool astray, uint64_t after)
 {
-    if (!osd_serves(o) || !disk_can_be_spared(o))
+    if (!disk_serves(o) || !disk_can_be_spared(o))
         return false;
     sim_disk_lies_from(o->node->host, data_offset(o));
     sim_disk_lie(o->node->host, o->path, astray ? SIM_LIE_WRITE_MISDIRECTED : SIM_LIE_WRITE_DROPPED,
@@ -422,7 +391,7 @@ bool disk_lie(struct cluster_osd *o, bool astray, uint64_t after)
  * only a part is left. What is under way still fits. */
 bool disk_fill(struct cluster_osd *o, uint32_t sixteenths)
 {
-    if (!osd_serves(o) || o->ballast != 0)
+    if (!disk_serves(o) || o->ballast != 0)
         return false;
     struct store *s = o->object->store;
     uint64_t kept = s->slots_capacity / 4 * sixteenths / 16;
@@ -486,7 +455,7 @@ void disk_roll_back(struct cluster_osd *o, const struct sim_image *image)
 
 bool disk_break(struct cluster_osd *o, bool flush, uint64_t after, int error)
 {
-    if (!osd_serves(o) || !disk_can_be_spared(o) || o->gone_count == CLUSTER_GONE_MAX)
+    if (!disk_serves(o) || !disk_can_be_spared(o) || o->gone_count == CLUSTER_GONE_MAX)
         return false;
     o->may_lose = true;
     sim_disk_fail(o->node->host, o->path, flush ? SIM_DISK_FLUSH : SIM_DISK_WRITE, after, error,

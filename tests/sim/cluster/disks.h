@@ -3,7 +3,9 @@
 #ifndef TESTS_SIM_DISKS_H
 #define TESTS_SIM_DISKS_H
 
-#include "tests/sim/cluster/cluster.h"
+#include "tests/sim/cluster/view.h"
+
+bool disk_serves(const struct cluster_osd *o);
 
 /* ---- What may be lost ---- */
 
@@ -17,8 +19,6 @@ bool disk_is_matched(struct cluster_osd *o);
 /* By the newest map, S of each PG has somebody else, elsewhere, with the disk that he had. */
 bool node_can_be_spared(struct cluster *c, uint32_t index);
 
-/* As it lies on the disk, or in its log device. The store is open. */
-void disk_peek_slot(const struct cluster_osd *o, uint64_t slot, uint8_t *out);
 /* As it lies on the device; zeros if it takes no slot. The object is there. False: it does not fit its checksum. */
 bool disk_peek_block(const struct cluster_osd *o, const struct store_id *id, uint32_t block,
                      uint8_t *out);

@@ -12,6 +12,7 @@
 #include "base/pool.h"
 #include "osd/ec/ec.h"
 #include "osd/pg.h"
+#include "tests/sim/cluster/view.h"
 #include "tests/sim/run.h"
 
 enum damage { DAMAGE_LOST, DAMAGE_OLDER, DAMAGE_OTHER, DAMAGE_KINDS };
@@ -58,7 +59,9 @@ static void copy_damage(struct run *r, uint32_t place, const struct map_pg *pg,
     crc = crc32c_block(object->id.image, object->id.object, 0, data, STORE_BLOCK);
     run_note(r, "a copy is made another one: osd, object", r->cluster.osds[place].id,
              object->id.object);
+    store_set_blocking(store_at(r, place), true);
     store_write_start(store_at(r, place), &w);
+    store_set_blocking(store_at(r, place), false);
     if (!sim_run_until_true(r->sim, is_set, &done, sim_now(r->sim) + 10 * NS_PER_S))
         run_fail(r, "a copy could not be damaged");
     free(data);
@@ -81,13 +84,12 @@ static const struct map_pg *pick_object(struct run *r, uint32_t place, uint64_t 
 
     for (uint32_t i = 0; i < map->pgs_count; i++) {
         const struct map_pg *pg = &map->pgs[i];
-        struct store_cursor cursor = {.pg = pg->id};
+        struct view_walk walk = {.pg = pg->id};
         bool is_member = false;
         for (uint32_t k = 0; k < pg->set_count; k++)
             is_member = is_member || pg->set[k] == r->cluster.osds[place].id;
-        while (is_member && pg->set_count >= 3 && !is_moving(pg) && !cursor.ended) {
-            if (store_list(store_at(r, place), pg->id, 0, &cursor, out, 1) == 0)
-                continue;
+        while (is_member && pg->set_count >= 3 && !is_moving(pg) &&
+               view_next(store_at(r, place), &walk, out)) {
             if (!out->deleted && out->version != 0 && n-- == 0)
                 return pg;
         }
@@ -103,8 +105,10 @@ static bool copies_are_equal(struct run *r, uint64_t pg_id, const struct store_i
 
     for (uint32_t k = 0; k < pg->set_count; k++) {
         uint32_t place = cluster_find_osd(&r->cluster, pg->set[k]);
+        store_set_blocking(store_at(r, place), true);
         uint64_t digest =
             osd_digest(osd_pg_find(r->cluster.osds[place].object, pg_id), id, &version);
+        store_set_blocking(store_at(r, place), false);
         if (digest == STORE_DIGEST_BUSY || (k > 0 && digest != first))
             return false;
         first = digest;
@@ -128,7 +132,7 @@ static void damage_and_wait(struct run *r, bool moves)
     if (moves) {
         const struct store_id id = object.id;
         place = cluster_find_osd(&r->cluster, row->primary);
-        store_lookup(store_at(r, place), &id, &object);
+        view_lookup(store_at(r, place), &id, &object);
     }
     r->damaging = true;
     copy_damage(r, place, row, &object, (enum damage)prng_below(p, DAMAGE_KINDS));

@@ -548,6 +548,7 @@ void faults_due(struct run *r)
 void faults_step(struct run *r)
 {
     upgrade_step(r);
+    paging_step(r);
     faults_due(r);
     faults_keep_disk(r);
     faults_look_at_put_back(r, sim_now(r->sim));

@@ -155,6 +155,7 @@ void fault_lie(struct run *r)
     run_note(r, astray ? "a write goes astray on osd, after" : "a write is lost on osd, after",
              r->cluster.osds[i].id, after);
     r->liar = i;
+    paging_expect_damage(r, i);
     r->rotten_ns = sim_now(r->sim) + ROTTEN_S * NS_PER_S;
     r->lie_ns = sim_now(r->sim) + LIE_S * NS_PER_S;
     r->frail_ns = sim_now(r->sim) + FRAIL_S * NS_PER_S;

@@ -1,0 +1,153 @@
+#include "tests/sim/operators/paging.h"
+
+#include "osd/pg.h"
+#include "store/internal.h"
+#include "tests/sim/cluster/disks.h"
+#include "tests/sim/cluster/view.h"
+#include "tests/sim/faults/atlas.h"
+#include "tests/sim/faults/faults.h"
+
+enum { STEP_MS = 20, GROW_GAP_MS = 8000, GROWTHS_MAX = 2, MIGRATE_WITHIN_S = 45 };
+
+void paging_init(struct run *r, struct cluster_options *options)
+{
+    static const uint32_t budgets_kib[] = {16, 16, 64, 64, 64, 256, 1024, 0};
+    static const uint32_t windows[] = {1, 2, 8, 0};
+    struct paging *g = &r->paging;
+    struct prng *p = &g->prng;
+
+    views_reset();
+    prng_init(p, mix64(r->result->seed ^ 0x706167696e67ull));
+    const uint64_t tenth = prng_below(p, 10);
+    g->format = (enum paging_format)run_knob(r, KNOB_FORMAT,
+                                             tenth == 0  ? PAGING_OLD
+                                             : tenth < 3 ? PAGING_MIGRATES
+                                                         : PAGING_PAGED);
+    options->memory =
+        run_knob(r, KNOB_MEMORY_KIB, budgets_kib[prng_below(p, COUNT_OF(budgets_kib))]) << 10;
+    options->recovery_window =
+        (uint32_t)run_knob(r, KNOB_WINDOW, windows[prng_below(p, COUNT_OF(windows))]);
+    options->checks_pins = prng_chance(p, 1, 2);
+    options->log_device_pages = prng_chance(p, 1, 2);
+    options->old_format = g->format != PAGING_PAGED || r->upgrade.is_on;
+    options->keeps_format =
+        g->format == PAGING_OLD || (g->format == PAGING_MIGRATES && !r->upgrade.is_on);
+    const bool is_free = run_knob(r, KNOB_ONLY, 0) == 0;
+    g->grows = run_knob(r, KNOB_GROWTH, prng_chance(p, 1, 5) && is_free) != 0;
+    g->rot_gap_ms = run_knob(r, KNOB_PAGE_ROT_MS,
+                             prng_chance(p, 1, 3) && is_free && coded_spares_data(r) ? 1500 : 0);
+    for (uint32_t i = 0; i < CLUSTER_OSDS; i++)
+        g->disks[i].migrate_ns = prng_below(p, MIGRATE_WITHIN_S * NS_PER_S);
+    run_note(r, "format of the stores, and their budget in KiB", g->format, options->memory >> 10);
+}
+
+/* ---- Migration and growth ---- */
+
+static void mark_status(const struct osd_status *st)
+{
+    MARK_IF(st->store.checkpoints_total > 0, store_makes_a_checkpoint);
+    MARK_IF(st->store.throttled_total > 0, write_waits_for_a_checkpoint);
+    MARK_IF(st->store.misses_total > 0, look_up_reads_a_page);
+    MARK_IF(st->store.is_migrating && st->store.objects > 0, store_migrates_under_load);
+    MARK_IF(st->store.logdev_page_bytes > 0, pages_lie_on_the_log_device);
+    MARK_IF(st->index_misses_total > st->index_hits_total + 100, most_requests_miss);
+}
+
+/* False: it is still migrating or growing. */
+static bool disk_step(struct run *r, uint32_t place)
+{
+    struct paging_disk *d = &r->paging.disks[place];
+    struct cluster_osd *o = &r->cluster.osds[place];
+    const bool migrates = r->paging.format != PAGING_OLD;
+    struct osd_status st;
+
+    if (!disk_serves(o))
+        return true;
+    if (migrates && o->object->config.keeps_format && sim_now(r->sim) >= d->migrate_ns) {
+        o->object->config.keeps_format = false;
+        store_migrate(o->object->store);
+    }
+    osd_status(o->object, &st);
+    mark_status(&st);
+    if (d->osd != o->id)
+        d->wanted_bytes = 0;
+    if (d->wanted_bytes != 0 && st.store.is_paged && !st.store.is_migrating) {
+        struct loop_file *file = o->object->store->file;
+        if (loop_file_size(file) < d->wanted_bytes &&
+            loop_file_resize(file, d->wanted_bytes, false) != 0)
+            return false;
+        if (osd_grow(o->object, d->wanted_bytes) == 0) {
+            MARK(disk_has_grown);
+            d->wanted_bytes = 0;
+        }
+    }
+    return !migrates || (st.store.is_paged && !st.store.is_migrating && d->wanted_bytes == 0);
+}
+
+static void grow_a_disk(struct run *r, uint32_t place)
+{
+    struct paging_disk *d = &r->paging.disks[place];
+
+    if (d->wanted_bytes != 0 || d->growths == GROWTHS_MAX)
+        return;
+    d->osd = r->cluster.osds[place].id;
+    d->wanted_bytes = (uint64_t)CLUSTER_OSD_BYTES * (1 + ++d->growths);
+    run_note(r, "a disk grows: osd, MiB", d->osd, d->wanted_bytes >> 20);
+}
+
+bool paging_settle(struct run *r)
+{
+    bool is_settled = true;
+
+    for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
+        r->paging.disks[i].migrate_ns = 0;
+        is_settled = disk_step(r, i) && is_settled;
+    }
+    return is_settled;
+}
+
+/* ---- Damage ---- */
+
+void paging_expect_damage(struct run *r, uint32_t place)
+{
+    r->paging.has_lost_pages = r->paging.disks[place].may_leak = true;
+}
+
+static void rot_a_page(struct run *r, uint32_t place)
+{
+    struct paging *g = &r->paging;
+    struct cluster_osd *o = &r->cluster.osds[place];
+    const uint32_t bit = (uint32_t)prng_below(&g->prng, 8ull * STORE_BLOCK);
+
+    if (!disk_serves(o) || !atlas_allows(r, FAULT_DISK) || !disk_can_be_spared(o))
+        return;
+    const uint64_t slot = view_any_page(o->object->store, &g->prng);
+    if (slot == 0 || !view_flip_slot(o, slot, bit))
+        return;
+    MARK(index_page_rots);
+    run_note(r, "an index page rots: osd, slot", o->id, slot);
+    paging_expect_damage(r, place);
+    r->rotten_ns = sim_now(r->sim) + 2 * NS_PER_S * CLUSTER_SCRUB_S;
+}
+
+bool paging_has_damage(struct run *r)
+{
+    for (uint32_t i = 0; i < CLUSTER_OSDS; i++) {
+        const struct cluster_osd *o = &r->cluster.osds[i];
+        if (r->paging.disks[i].may_leak && (!disk_serves(o) || view_is_damaged(o->object->store)))
+            return true;
+    }
+    return false;
+}
+
+void paging_step(struct run *r)
+{
+    struct paging *g = &r->paging;
+    const uint32_t place = faults_any_disk(r, &g->prng);
+
+    disk_step(r, place);
+    if (g->grows && prng_chance(&g->prng, STEP_MS, GROW_GAP_MS))
+        grow_a_disk(r, place);
+    if (g->rot_gap_ms != 0 && prng_below(&g->prng, g->rot_gap_ms) < STEP_MS)
+        rot_a_page(r, place);
+}

@@ -1,0 +1,439 @@
+/* One PG on four simulated nodes, whose stores have far less memory than objects. */
+
+#include <errno.h>
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "meta/index_loss.h"
+#include "meta/loss.h"
+#include "osd/recovery/session.h"
+#include "store/internal.h"
+#include "tests/sim/cluster/view.h"
+
+#define TEST(f) cmocka_unit_test_teardown(f, teardown)
+
+enum { NODES = 4, OBJECTS = 600, DEPTH = 20, WINDOW = 16, LIMIT_S = 200, VICTIM = 100 };
+
+static struct {
+    struct sim *sim;
+    struct cluster cluster;
+    struct client_handle *image;
+    uint64_t pg, image_id, last_value, table_max;
+    uint64_t values[OBJECTS]; /* in the first bytes of each object */
+    uint32_t pending;
+} w;
+
+/* ---- The cluster. Node 0 has the client, and no data. ---- */
+
+static const struct map *the_map(void)
+{
+    return cluster_newest_map(&w.cluster);
+}
+
+static const struct map_pg *the_pg(void)
+{
+    return map_pg(the_map(), w.pg);
+}
+
+static uint32_t primary(void)
+{
+    return cluster_find_osd(&w.cluster, the_pg()->primary);
+}
+
+static uint32_t secondary(void)
+{
+    return cluster_find_osd(&w.cluster, the_pg()->set[the_pg()->set[0] == the_pg()->primary]);
+}
+
+static struct store *store_of(uint32_t node)
+{
+    return w.cluster.osds[node].object->store;
+}
+
+static void run_for(uint64_t seconds)
+{
+    sim_run_until(w.sim, sim_now(w.sim) + seconds * NS_PER_S);
+}
+
+static void step(uint64_t deadline_ns)
+{
+    assert_true(sim_now(w.sim) < deadline_ns);
+    sim_run_until(w.sim, sim_now(w.sim) + NS_PER_MS);
+    for (uint32_t i = 0; i < NODES; i++) {
+        struct osd *o = w.cluster.osds[i].object;
+        const struct osd_pg *pg = o != NULL ? osd_pg_find(o, w.pg) : NULL;
+        const struct osd_recovery *r = pg != NULL ? pg->recovery : NULL;
+        if (r != NULL && r->state == RECOVERY_COPYING && r->objects.count > w.table_max)
+            w.table_max = r->objects.count;
+    }
+}
+
+#define AWAIT(condition)                                                                  \
+    for (const uint64_t deadline_ns = sim_now(w.sim) + LIMIT_S * NS_PER_S; !(condition);) \
+    step(deadline_ns)
+
+static uint64_t command(struct meta_command c)
+{
+    struct meta_result result;
+
+    if (!cluster_command(&w.cluster, 0, &c, &result))
+        fail_msg("%s", result.message);
+    return result.id;
+}
+
+static void take_out(uint32_t node)
+{
+    command((struct meta_command){.kind = META_OSD_SET,
+                                  .osd = w.cluster.osds[node].id,
+                                  .held_back = MAP_OSD_OUT,
+                                  .class = "",
+                                  .tags = ""});
+}
+
+static bool is_member(uint32_t node)
+{
+    return map_pg_has(the_pg(), w.cluster.osds[node].id);
+}
+
+static void stop(uint32_t node)
+{
+    cluster_crash_node(&w.cluster, node, false);
+    AWAIT(!is_member(node) && the_pg()->active);
+}
+
+static bool loss_is_reported(void)
+{
+    return index_loss_next(the_map(), &(uint32_t){0}) != NULL;
+}
+
+static void accept_loss(void)
+{
+    AWAIT(loss_is_reported());
+    const struct doubt_report setting = index_loss_acceptance(the_map(), (uint32_t)(w.pg >> 32));
+    command((struct meta_command){
+        .kind = META_SETTING_SET, .name = setting.name, .value = setting.value});
+    AWAIT(!loss_is_reported());
+}
+
+/* ---- Its client ---- */
+
+static void on_op(struct client_op *op)
+{
+    (void)op;
+    w.pending--;
+}
+
+struct tally {
+    uint32_t errors, zeros, others; /* all that is not the last value */
+};
+
+/* On `count` objects, `stride` apart. */
+static struct tally each(enum client_op_kind kind, uint32_t first, uint32_t count, uint32_t stride)
+{
+    static uint8_t blocks[DEPTH][STORE_BLOCK];
+    struct client_op ops[DEPTH];
+    struct tally t = {0};
+
+    for (uint32_t done = 0; done < count; done += DEPTH) {
+        const uint32_t batch = w.pending = count - done < DEPTH ? count - done : DEPTH;
+        for (uint32_t i = 0; i < batch; i++) {
+            const uint64_t object = (first + (done + i) * stride) % OBJECTS;
+            if (kind != CLIENT_READ)
+                put_u64(blocks[i], w.values[object] = kind == CLIENT_WRITE ? ++w.last_value : 0);
+            ops[i] = (struct client_op){.kind = kind,
+                                        .handle = w.image,
+                                        .offset = object * CLUSTER_OBJECT,
+                                        .len = STORE_BLOCK,
+                                        .buf = blocks[i],
+                                        .done = on_op};
+            client_op_start(w.cluster.nodes[0].client, &ops[i]);
+        }
+        AWAIT(w.pending == 0);
+        for (uint32_t i = 0; i < batch; i++) {
+            assert_true(ops[i].result == 0 || kind == CLIENT_READ);
+            if (ops[i].result != 0)
+                t.errors++;
+            else if (get_u64(blocks[i]) != w.values[ops[i].offset / CLUSTER_OBJECT])
+                ++*(get_u64(blocks[i]) == 0 ? &t.zeros : &t.others);
+        }
+    }
+    return t;
+}
+
+/* Nothing may be wrong without an error. */
+static uint32_t count_errors(void)
+{
+    const struct tally t = each(CLIENT_READ, 0, OBJECTS, 1);
+
+    assert_int_equal(t.zeros + t.others, 0);
+    return t.errors;
+}
+
+static void begin(uint32_t replicas, uint32_t data_shards, uint32_t min_size)
+{
+    const struct cluster_options options = {.nodes = NODES,
+                                            .bare = true,
+                                            .memory = 64 << 10,
+                                            .checks_pins = true,
+                                            .recovery_window = WINDOW};
+
+    memset(&w, 0, sizeof(w));
+    views_reset();
+    w.sim = sim_create(&(struct sim_config){.seed = 1});
+    assert_true(cluster_create(&w.cluster, w.sim, &options));
+    cluster_start_node(&w.cluster, NODES - 1);
+    take_out(0);
+    run_for(3);
+    const uint64_t pool = command((struct meta_command){.kind = META_POOL_CREATE,
+                                                        .name = "pool",
+                                                        .replicas = replicas,
+                                                        .data_shards = data_shards,
+                                                        .min_size = min_size,
+                                                        .pg_count = 1,
+                                                        .object_size = CLUSTER_OBJECT});
+    w.pg = pool << 32;
+    w.image_id = command((struct meta_command){
+        .kind = META_IMAGE_CREATE, .name = "vm", .size = 1ull << 30, .pool = (uint32_t)pool});
+    run_for(1);
+    assert_int_equal(client_image_open(w.cluster.nodes[0].client, "vm", &w.image), 0);
+    each(CLIENT_WRITE, 0, OBJECTS, 1);
+    run_for(3);
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    if (w.pending != 0) /* a failed test has left operations on its stack */
+        exit(1);
+    client_handle_close(w.image);
+    cluster_destroy(&w.cluster);
+    sim_destroy(w.sim);
+    return 0;
+}
+
+/* ---- Its stores ---- */
+
+static void page_out(uint32_t node)
+{
+    for (uint32_t i = 0; i < 2; i++) {
+        checkpoint_want(store_of(node));
+        AWAIT(checkpoint_is_idle(store_of(node)));
+    }
+}
+
+static void corrupt_leaf(uint32_t node, uint64_t object)
+{
+    page_out(node);
+    const uint64_t slot = view_leaf_of(store_of(node), &(struct store_id){w.image_id, object});
+    assert_true(slot != 0 && view_flip_slot(&w.cluster.osds[node], slot, 1000));
+}
+
+/* As a scrub would. */
+static void lose_leaf(uint32_t node, uint64_t object)
+{
+    struct store_cursor cursor = {.pg = w.pg};
+    struct store_object found;
+
+    corrupt_leaf(node, object);
+    store_set_blocking(store_of(node), true);
+    while (!cursor.ended)
+        store_list(store_of(node), w.pg, 0, &cursor, &found, 1);
+    store_set_blocking(store_of(node), false);
+    assert_true(store_unknown(store_of(node), w.pg) != 0);
+}
+
+static void assert_members_are_equal(void)
+{
+    for (struct store_id id = {w.image_id, 0}; id.object < OBJECTS; id.object++) {
+        uint64_t first = 0;
+        for (uint32_t i = 0; i < the_pg()->set_count; i++) {
+            struct store_object o = {.deleted = true};
+            view_lookup(store_of(cluster_find_osd(&w.cluster, the_pg()->set[i])), &id, &o);
+            first = i == 0 ? o.version : first;
+            assert_true(w.values[id.object] == 0 ? o.deleted : !o.deleted && o.version == first);
+        }
+    }
+}
+
+/* ---- Peering and recovery ---- */
+
+static void peering_after_a_full_stop_reads_only_recent_pages(void **state)
+{
+    (void)state;
+    begin(3, 0, 2);
+    const uint32_t epoch = the_pg()->epoch;
+    for (uint32_t i = 1; i < NODES; i++)
+        page_out(i);
+    for (uint32_t i = 1; i < NODES; i++)
+        cluster_crash_node(&w.cluster, i, true);
+    for (uint32_t i = 1; i < NODES; i++)
+        cluster_start_node(&w.cluster, i);
+    AWAIT(store_of(1) != NULL);
+    const uint64_t before = tree_cache_status(store_of(1)->tree_cache)->reads_total;
+    AWAIT(the_pg()->activated > epoch);
+    assert_int_equal(the_pg()->set_count, 3);
+    assert_in_range(tree_cache_status(store_of(1)->tree_cache)->reads_total - before, 0, 4);
+    assert_int_equal(count_errors(), 0);
+}
+
+static void a_member_catches_up_through_a_window_while_clients_write(void **state)
+{
+    (void)state;
+    begin(3, 0, 2);
+    const uint32_t node = secondary();
+    stop(node);
+    each(CLIENT_WRITE, 0, OBJECTS / 2, 2);
+    each(CLIENT_ZERO, 0, OBJECTS / 5, 5);
+    cluster_start_node(&w.cluster, node);
+    AWAIT(w.table_max > 0);
+    for (uint32_t i = 0; !is_member(node); i++) {
+        assert_true(i < OBJECTS);
+        each(i % 4 == 0 ? CLIENT_ZERO : CLIENT_WRITE, 7 * i, 1, 1);
+    }
+    assert_in_range(w.table_max, 1, 3 * WINDOW);
+    assert_members_are_equal();
+}
+
+static void a_full_comparison_copies_only_what_differs(void **state)
+{
+    (void)state;
+    begin(3, 0, 2);
+    const uint32_t node = secondary();
+    stop(node);
+    struct meta_pg_change forget = {.kind = META_PG_FORGET_STALE,
+                                    .pg = w.pg,
+                                    .epoch = the_pg()->epoch,
+                                    .set_count = 1,
+                                    .set = {w.cluster.osds[node].id}};
+    assert_int_equal(
+        command((struct meta_command){.kind = META_PG_CHANGE, .list_count = 1, .changes = &forget}),
+        1);
+    each(CLIENT_WRITE, 1, 10, 2);
+    each(CLIENT_ZERO, 0, 100, 6);
+    run_for(10); /* the tombstones are trimmed */
+    cluster_start_node(&w.cluster, node);
+    AWAIT(is_member(node));
+    assert_members_are_equal();
+    assert_int_equal(w.cluster.osds[primary()].object->counters.recovered_objects_total, 110);
+    assert_in_range(w.table_max, 1, 3 * WINDOW);
+}
+
+/* ---- Lost pages ---- */
+
+static void repair_two_members(void)
+{
+    const uint32_t epoch = the_pg()->epoch;
+
+    corrupt_leaf(primary(), VICTIM);
+    lose_leaf(secondary(), VICTIM + 1); /* its lane is half the pool away */
+    assert_int_equal(count_errors(), 0);
+    AWAIT(!view_is_damaged(store_of(primary())) && !view_is_damaged(store_of(secondary())));
+    assert_members_are_equal();
+    assert_int_equal(the_pg()->epoch, epoch);
+}
+
+static void two_damaged_replicas_repair_each_other(void **state)
+{
+    (void)state;
+    begin(2, 0, 2);
+    repair_two_members();
+}
+
+static void two_damaged_shards_are_rebuilt_with_one_parity(void **state)
+{
+    (void)state;
+    begin(3, 2, 2);
+    repair_two_members();
+    stop(secondary());
+    assert_int_equal(count_errors(), 0);
+}
+
+static void lost_objects_move_as_errors_until_the_loss_is_accepted(void **state)
+{
+    (void)state;
+    begin(1, 0, 1);
+    const uint32_t node = primary();
+    lose_leaf(node, VICTIM);
+    const uint32_t lost = count_errors();
+    assert_in_range(lost, 1, OBJECTS / 6);
+    take_out(node);
+    AWAIT(!is_member(node) && !view_is_damaged(store_of(node)));
+    assert_int_equal(count_errors(), lost);
+
+    run_for(2); /* for the new primary's report */
+    accept_loss();
+    const struct tally t = each(CLIENT_READ, 0, OBJECTS, 1);
+    assert_true(t.zeros == lost && t.errors + t.others == 0);
+    assert_int_equal(pool_loss_count(the_map(), (uint32_t)(w.pg >> 32)), 1);
+
+    each(CLIENT_WRITE, 0, OBJECTS, 1);
+    lose_leaf(primary(), VICTIM); /* the acceptance does not cover this */
+    run_for(10);
+    assert_true(count_errors() > 0 && loss_is_reported());
+}
+
+static void the_last_member_is_repaired_by_one_that_returns(void **state)
+{
+    (void)state;
+    begin(2, 0, 1);
+    const uint32_t node = secondary(), last = primary();
+    stop(node);
+    lose_leaf(last, VICTIM);
+    AWAIT(loss_is_reported());
+    cluster_start_node(&w.cluster, node);
+    AWAIT(!view_is_damaged(store_of(last)) && !loss_is_reported());
+    assert_int_equal(count_errors(), 0);
+    assert_members_are_equal();
+}
+
+static void a_newcomer_waits_while_a_former_member_may_return(void **state)
+{
+    (void)state;
+    begin(2, 0, 1);
+    const uint32_t node = secondary();
+    stop(node);
+    lose_leaf(primary(), VICTIM);
+    take_out(node);
+    run_for(20);
+    assert_false(map_pg_is_target(the_pg(), w.cluster.osds[node].id));
+    assert_int_equal(the_pg()->set_count, 1);
+}
+
+static void outdated_objects_are_kept_but_served_only_after_acceptance(void **state)
+{
+    (void)state;
+    begin(2, 0, 1);
+    const uint32_t node = secondary();
+    stop(node);
+    each(CLIENT_WRITE, VICTIM, 1, 1);
+    each(CLIENT_WRITE, VICTIM + 1, DEPTH, 2); /* they release its dedup record, and the cache */
+    lose_leaf(primary(), VICTIM);
+    cluster_start_node(&w.cluster, node);
+    run_for(15);
+    assert_false(is_member(node));
+    accept_loss();
+    const struct tally t = each(CLIENT_READ, 0, OBJECTS, 1);
+    assert_true(t.others == 1 && t.errors + t.zeros == 0);
+    assert_members_are_equal();
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(peering_after_a_full_stop_reads_only_recent_pages),
+        TEST(a_member_catches_up_through_a_window_while_clients_write),
+        TEST(a_full_comparison_copies_only_what_differs),
+        TEST(two_damaged_replicas_repair_each_other),
+        TEST(two_damaged_shards_are_rebuilt_with_one_parity),
+        TEST(lost_objects_move_as_errors_until_the_loss_is_accepted),
+        TEST(the_last_member_is_repaired_by_one_that_returns),
+        TEST(a_newcomer_waits_while_a_former_member_may_return),
+        TEST(outdated_objects_are_kept_but_served_only_after_acceptance),
+    };
+
+    log_set(NULL, LOG_INFO, "paged");
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

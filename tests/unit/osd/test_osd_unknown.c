@@ -1,0 +1,265 @@
+/* Single rules of replication over a paged index: the logged W, listings that wait, and unknown ranges. */
+
+#include "tests/unit/osd/osd_world.h"
+
+#include "meta/level.h"
+#include "osd/scrub/scrub.h"
+
+static struct osd_pg *the_pg(void)
+{
+    return osd_pg_find(world->osd, PG_ID);
+}
+
+static void answer_empty_list(uint32_t osd, uint8_t flags)
+{
+    const uint8_t head[WIRE_LIST_HEAD] = {[4] = flags};
+
+    answer(WIRE_LIST, osd, 0, head, sizeof(head));
+}
+
+static struct request *ask_for_list(struct osd_list_question q)
+{
+    struct request *r = request(WIRE_LIST, net_endpoint_make(NET_OSD, 2), world->pg.epoch);
+
+    r->req.body = osd_list_question_encode(&q, r->body);
+    world_handle(&r->req);
+    return r;
+}
+
+static void lose_a_page(void)
+{
+    pages.unknown++;
+    world->opening->config.lost(world->osd);
+    world_run(1);
+}
+
+/* ---- The logged W ---- */
+
+static void a_tombstone_stays_until_the_logged_w_covers_it(void **state)
+{
+    (void)state;
+    pages.logs_stable = true;
+    activate();
+    client_write(1);
+    answer_write(0);
+    keep_leases(3000);
+    assert_int_equal(pages.stable_wanted, osd_version(5, 1));
+    assert_int_equal(world->trimmed, osd_version(5, 0));
+    pages.stable_logged = pages.stable_wanted;
+    keep_leases(600);
+    assert_int_equal(world->trimmed, osd_version(5, 1));
+}
+
+static void a_joiner_does_not_log_w(void **state)
+{
+    (void)state;
+    pages.logs_stable = true;
+    world->pg.set[0] = 3;
+    world->pg.set_count = 2;
+    follow_osd_2();
+    ask_for_lease(1000, osd_version(6, 9));
+    world_run(3000);
+    assert_int_equal(pages.stable_wanted, 0);
+}
+
+/* OSD 3 has object 0 of version 4.3, which OSD 2 and we lack. OSD 2 has something newer. */
+static void find_a_lone_object(uint8_t flags_of_2, uint64_t logged_by_3)
+{
+    uint8_t list[WIRE_LIST_HEAD + WIRE_LIST_ITEM] = {1, [4] = flags_of_2}, stable[8] = {0};
+
+    put_u64(list + WIRE_LIST_HEAD, IMAGE);
+    put_u64(list + WIRE_LIST_HEAD + 8, 1);
+    put_u64(list + WIRE_LIST_HEAD + 16, osd_version(4, 9));
+    answer(WIRE_QUERY, 2, 0, stable, sizeof(stable));
+    answer(WIRE_LIST, 2, 0, list, sizeof(list));
+    list[4] = WIRE_LIST_LOGS_STABLE;
+    put_u64(list + WIRE_LIST_HEAD + 8, 0);
+    put_u64(list + WIRE_LIST_HEAD + 16, osd_version(4, 3));
+    put_u64(stable, logged_by_3);
+    answer(WIRE_QUERY, 3, 0, stable, sizeof(stable));
+    answer(WIRE_LIST, 3, 0, list, sizeof(list));
+}
+
+static void an_old_logged_w_does_not_revive_what_unmigrated_disks_have_trimmed(void **state)
+{
+    (void)state;
+    find_a_lone_object(0, osd_version(4, 1));
+    expect_proposal(META_PG_EXPEL, 3);
+}
+
+static void a_damaged_member_is_no_witness_of_a_deletion(void **state)
+{
+    (void)state;
+    find_a_lone_object(WIRE_LIST_UNKNOWN, 0);
+    assert_null(world->proposal);
+    assert_non_null(call_to(WIRE_FETCH, 3));
+}
+
+/* ---- Listings ---- */
+
+static void a_list_waits_for_its_page_but_not_as_long_as_the_asker(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    pages.is_cold = pages.is_held = true;
+    const struct request *r = ask_for_list((struct osd_list_question){0});
+    world_run(400);
+    assert_false(r->answered);
+    world_run(200);
+    assert_true(r->answered && r->status == 0);
+    assert_int_equal(r->answer[4], WIRE_LIST_MORE);
+}
+
+static void a_list_that_has_waited_is_fenced_by_a_newer_epoch(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    pages.is_cold = pages.is_held = true;
+    const struct request *r = ask_for_list((struct osd_list_question){0});
+    world->pg.epoch++;
+    world_publish();
+    world_run(600);
+    assert_int_equal(r->status, -EAGAIN);
+}
+
+static void only_a_complete_member_lists_a_range(void **state)
+{
+    const struct osd_list_question q = {
+        .goes_on = true, .has_range = true, .range = {.end = {{2}}}};
+
+    (void)state;
+    world->pg.active = true;
+    follow_osd_2();
+    assert_int_equal(ask_for_list(q)->status, -EAGAIN);
+    the_pg()->complete = world->pg.epoch;
+    pages.unknown = 1;
+    const struct request *r = ask_for_list(q);
+    assert_true(r->answered && r->status == 0);
+    assert_int_equal(r->answer[4], WIRE_LIST_UNKNOWN);
+}
+
+/* ---- Unknown objects ---- */
+
+static void an_unknown_object_is_neither_written_nor_given_out(void **state)
+{
+    (void)state;
+    follow_osd_2();
+    lose_a_page();
+    assert_int_equal(sub_write(2, 6, osd_version(6, 1), 0)->status, -EUCLEAN);
+    struct request *fetch = request(WIRE_FETCH, net_endpoint_make(NET_OSD, 2), 6);
+    put_u64(fetch->body, IMAGE);
+    fetch->req.body.len = WIRE_FETCH_SIZE;
+    world_handle(&fetch->req);
+    world_run(1);
+    assert_int_equal(fetch->status, -EBADMSG);
+}
+
+static void a_write_that_a_needed_member_cannot_apply_is_left_to_an_activation(void **state)
+{
+    (void)state;
+    world->pool.min_size = 3;
+    activate();
+    client_write(1);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    for (int turn = 0; turn < 30 && world->proposal == NULL; turn++) {
+        answer(WIRE_SUB_WRITE, 3, -EUCLEAN, NULL, 0);
+        keep_leases(100);
+    }
+    expect_proposal(META_PG_ROTATE, 0);
+}
+
+static void a_range_is_resolved_only_by_a_source_that_knows_all_of_it(void **state)
+{
+    (void)state;
+    activate();
+    lose_a_page();
+    answer_empty_list(2, WIRE_LIST_UNKNOWN);
+    assert_int_equal(pages.unknown, 1);
+    answer_empty_list(3, 0);
+    assert_int_equal(pages.unknown, 0);
+}
+
+static void a_range_is_lost_only_when_all_members_have_answered(void **state)
+{
+    const struct store_id id = {IMAGE, 0};
+
+    (void)state;
+    activate();
+    lose_a_page();
+    answer_empty_list(2, WIRE_LIST_UNKNOWN);
+    answer(WIRE_LIST, 3, -ETIMEDOUT, NULL, 0);
+    assert_int_equal(osd_pg_meets_unknown(the_pg(), &id), -EAGAIN);
+    world_run(300);
+    answer_empty_list(2, WIRE_LIST_UNKNOWN);
+    answer_empty_list(3, WIRE_LIST_UNKNOWN);
+    assert_int_equal(osd_pg_meets_unknown(the_pg(), &id), -ENODATA);
+}
+
+static void a_list_from_an_earlier_epoch_resolves_nothing(void **state)
+{
+    (void)state;
+    activate();
+    lose_a_page();
+    world->pg.epoch++;
+    world_publish();
+    answer_empty_list(2, 0);
+    assert_int_equal(pages.unknown, 1);
+}
+
+/* ---- Recovery ---- */
+
+static void a_page_that_is_lost_during_a_recovery_ends_it(void **state)
+{
+    (void)state;
+    activate();
+    lose_osd_3();
+    world_run(30);
+    pages.unknown = 1;
+    answer_list(3, 0);
+    world_run(30);
+    assert_int_equal(the_pg()->pending_add, 0);
+}
+
+static void a_copied_object_needs_the_joiner_until_its_write_ends(void **state)
+{
+    (void)state;
+    world->map.level = META_LEVEL_PAGED;
+    activate();
+    lose_osd_3();
+    world_run(30);
+    answer_list(3, 2);
+    answer(WIRE_PUSH, 3, 0, NULL, 0);
+    const struct request *r = client_write(1);
+    world->osd->config.recovery_window = 1;
+    world_run(30);
+    answer_store(0, 0);
+    answer(WIRE_SUB_WRITE, 2, 0, NULL, 0);
+    assert_false(r->answered);
+    answer(WIRE_SUB_WRITE, 3, 0, NULL, 0);
+    assert_true(r->answered);
+    assert_false(osd_recovery_has(the_pg(), &(struct store_id){IMAGE, 0}));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(a_tombstone_stays_until_the_logged_w_covers_it),
+        TEST(a_joiner_does_not_log_w),
+        TEST(an_old_logged_w_does_not_revive_what_unmigrated_disks_have_trimmed),
+        TEST(a_damaged_member_is_no_witness_of_a_deletion),
+        TEST(a_list_waits_for_its_page_but_not_as_long_as_the_asker),
+        TEST(a_list_that_has_waited_is_fenced_by_a_newer_epoch),
+        TEST(only_a_complete_member_lists_a_range),
+        TEST(an_unknown_object_is_neither_written_nor_given_out),
+        TEST(a_write_that_a_needed_member_cannot_apply_is_left_to_an_activation),
+        TEST(a_range_is_resolved_only_by_a_source_that_knows_all_of_it),
+        TEST(a_range_is_lost_only_when_all_members_have_answered),
+        TEST(a_list_from_an_earlier_epoch_resolves_nothing),
+        TEST(a_page_that_is_lost_during_a_recovery_ends_it),
+        TEST(a_copied_object_needs_the_joiner_until_its_write_ends),
+    };
+
+    log_set(NULL, LOG_INFO, "unknown");
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
