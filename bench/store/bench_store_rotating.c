@@ -1,13 +1,13 @@
 /*
  * The store on a simulated rotating disk (src/io/sim/arm.c), beside that disk alone.
  *
- *   bench_store_rotating new|aged|full|large [log|self] [rested]
+ *   bench_store_rotating new|aged|full|large [log|self] [rested|scrub]
  *
  * A store of 4 GiB is half filled. For `aged`, three times as many blocks are then overwritten, at
  * random. `full` is the same with four fifths. `large` is a new store whose pool has objects of
  * 4 MiB: it gets each as four of 1 MiB. With `log` it has a log device, which takes 20 to 300 us for
  * a write; with `self` the disk is its own. `rested`: before it is measured, it is left alone until it has
- * joined what is scattered.
+ * joined what is scattered. `scrub`: it is paged, and an unthrottled round of scrub is measured instead.
  *
  * Each kind of work writes three times what the log device holds, or for 20 s of simulated time. No
  * object is written in sequence twice, which would find its free space joined. A full log device
@@ -23,6 +23,7 @@
 
 #include "base/check.h"
 #include "base/crc32c.h"
+#include "base/place.h"
 #include "base/pool.h"
 #include "io/sim/sim.h"
 #include "store/store.h"
@@ -37,6 +38,8 @@ enum {
     PAUSE_NS = 20000000,
     AGES = 3,
     DEFRAG_PERCENT = 10,
+    PGS = 16,
+    SCRUB_MEMORY = 1 << 20, /* so that the index is on the disk */
 };
 
 #define SIZE ((uint64_t)4 << 30)
@@ -147,7 +150,7 @@ static void writer_write(struct loop_timer *t)
         w->crcs[i] = crc32c_block(1, object, first + i, bench.data, STORE_BLOCK);
     w->write = (struct store_write){.kind = STORE_WRITE,
                                     .id = {1, object},
-                                    .pg = object % 16,
+                                    .pg = place_pg(place_of(1, false, 0, object), 0, PGS, PGS),
                                     .version = bench.version,
                                     .offset = first * STORE_BLOCK,
                                     .len = len,
@@ -207,6 +210,8 @@ static void on_opened(struct store_open *o)
 {
     check(o->result == 0);
     bench.store = o->store;
+    store_set_pool(bench.store, 0, PGS, PGS, 0);
+    store_set_blocking(bench.store, true);
     bench.running = 0;
 }
 
@@ -221,11 +226,12 @@ static struct loop_file *make_file(const char *path, uint64_t size)
     return file;
 }
 
-static void open_store(struct loop_file *log, bool is_own_log)
+static void open_store(struct loop_file *log, bool is_own_log, bool is_paged)
 {
     static struct store_open opening = {.config = {.path = "store", .failed = on_failed},
                                         .done = on_opened};
     struct store_format format = {.size = SIZE,
+                                  .is_paged = is_paged,
                                   .object_size = bench.object_blocks * STORE_BLOCK,
                                   .self_blocks = is_own_log ? STORE_LOGDEV_BLOCKS : 0};
     int result =
@@ -297,10 +303,58 @@ static void leave_alone(void)
     tell_reads("after");
 }
 
+/* False: an aim is missed. */
+static bool compare_all(struct loop_file *raw, bool is_large, bool has_aims)
+{
+    printf("| writes a second | the disk alone | the store | times | its longest write, ms "
+           "|\n|---|---|---|---|---|\n");
+    bool has_missed = false;
+    for (uint32_t i = 0; i < (is_large ? COUNT_OF(large_works) : COUNT_OF(works)); i++) {
+        const struct work *work = is_large ? &large_works[i] : &works[i];
+        if (compare(work, raw) || !has_aims)
+            continue;
+        fprintf(stderr, "FAILED: %s: less than %.1f times the disk alone\n", work->name, work->aim);
+        has_missed = true;
+    }
+    return !has_missed;
+}
+
+static bool has_scrubbed(void *arg)
+{
+    struct store_status *status = arg;
+
+    store_status(bench.store, status);
+    return status->scrub_rounds_total > 0;
+}
+
+/* The model reads as fast as it writes. False: the aim is missed. */
+static bool compare_scrub(struct loop_file *raw, bool has_aim)
+{
+    struct store_status status;
+
+    store_set_memory(bench.store, SCRUB_MEMORY);
+    sim_run_until(bench.sim, sim_now(bench.sim) + 600 * NS_PER_S);
+    const uint64_t begin = sim_now(bench.sim);
+    store_scrub_set(bench.store, 1, UINT32_MAX);
+    sim_run_until_true(bench.sim, has_scrubbed, &status, UINT64_MAX / 2);
+    store_scrub_set(bench.store, 0, 0);
+    check(status.scrub_mismatches_total == 0 && status.page_bytes > 0);
+    const double seconds = (double)(sim_now(bench.sim) - begin) / 1e9;
+    const double checked = (double)status.scrub_blocks_total * STORE_BLOCK / 1e6;
+
+    bench.raw = raw;
+    const double alone = run(bench.object_blocks, 4, RUN_BLOCKS / bench.object_blocks, SECONDS) *
+                         bench.object_blocks * STORE_BLOCK / 1e6;
+    printf("scrub checked %.0f MB in %.1f s: %.0f MB/s, %.2f of the disk's %.0f MB/s\n", checked,
+           seconds, checked / seconds, checked / seconds / alone, alone);
+    return !has_aim || checked / seconds >= 0.7 * alone;
+}
+
 int main(int argc, char **argv)
 {
     const bool rests = argc > 2 && strcmp(argv[argc - 1], "rested") == 0;
-    argc -= rests;
+    const bool scrubs = argc > 2 && strcmp(argv[argc - 1], "scrub") == 0;
+    argc -= rests || scrubs;
     const bool has_log = argc == 3 && strcmp(argv[2], "log") == 0;
     const bool is_own_log = argc == 3 && store_logdev_is_self(argv[2]);
     const char *kind = argc == 2 + has_log + is_own_log ? argv[1] : "";
@@ -308,7 +362,8 @@ int main(int argc, char **argv)
     const bool is_aged = is_full || strcmp(kind, "aged") == 0;
 
     if (!is_aged && !is_large && strcmp(kind, "new") != 0) {
-        fprintf(stderr, "usage: bench_store_rotating new|aged|full|large [log|self] [rested]\n");
+        fprintf(stderr,
+                "usage: bench_store_rotating new|aged|full|large [log|self] [rested|scrub]\n");
         return 2;
     }
     bench.object_blocks = is_large ? LARGE_BLOCKS : OBJECT_BLOCKS;
@@ -323,7 +378,7 @@ int main(int argc, char **argv)
     sim_disk_rotate(host, log);
     sim_disk_set_info(host, &(struct loop_file_info){
                                 .is_device = true, .is_volatile = true, .io_align = STORE_BLOCK});
-    open_store(log, is_own_log);
+    open_store(log, is_own_log, scrubs);
     store_set_rotating(bench.store, true);
     bench.read = (struct store_read){
         .len = OBJECT_BLOCKS * STORE_BLOCK,
@@ -335,15 +390,7 @@ int main(int argc, char **argv)
         run(1, DEPTH_MAX, AGES * bench.objects * bench.object_blocks, 0);
     if (rests)
         leave_alone();
-    printf("| writes a second | the disk alone | the store | times | its longest write, ms "
-           "|\n|---|---|---|---|---|\n");
-    bool has_missed = false;
-    for (uint32_t i = 0; i < (is_large ? COUNT_OF(large_works) : COUNT_OF(works)); i++) {
-        const struct work *work = is_large ? &large_works[i] : &works[i];
-        if (compare(work, raw) || !has_log || is_aged)
-            continue;
-        fprintf(stderr, "FAILED: %s: less than %.1f times the disk alone\n", work->name, work->aim);
-        has_missed = true;
-    }
-    return has_missed;
+    if (scrubs)
+        return !compare_scrub(raw, is_full);
+    return !compare_all(raw, is_large, has_log && !is_aged);
 }

@@ -125,6 +125,7 @@ static void check_take_block(struct group_check *c, uint32_t i, const uint8_t *d
     c->crcs[i] = crc32c(0, data, STORE_BLOCK);
     c->crcs2[i] = c->has_crcs2 ? block_crc2(data) : 0;
     bitmap_set(c->is_read, i, 1);
+    c->s->counters.scrub_blocks_total += c->attempts == 1;
 }
 
 static void check_on_read(struct loop_op *op)
@@ -207,7 +208,6 @@ enum scrub_progress group_check_step(struct group_check *c, uint32_t *blocks)
         check_begin_attempt(c);
         return SCRUB_CONTINUES;
     }
-    c->s->counters.scrub_blocks_total += c->group.sums->expected.slots;
     c->group.sums->watched = UINT64_MAX;
     return SCRUB_ENDED;
 }

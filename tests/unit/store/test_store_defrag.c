@@ -2,6 +2,8 @@
 
 #include "test_store_lives.h"
 
+#include "store/lookup.h"
+
 enum { SEEDS = 40, WIDE = 32, GROUPS_APART = 6, PERCENT = 10, HOUR_S = 3600 };
 
 static void whatever_happens_to_moves_each_object_is_as_it_was_written(void **state)
@@ -12,7 +14,8 @@ static void whatever_happens_to_moves_each_object_is_as_it_was_written(void **st
     (void)state;
 
     for (uint64_t i = 0; i < seeds; i++) {
-        const uint64_t seed = i + LIVES_WITH_MOVES + (i % 3 == 0 ? LIVES_WITH_LOGDEV : 0u);
+        const uint64_t seed =
+            lives_either_format(i + LIVES_WITH_MOVES + (i % 3 == 0 ? LIVES_WITH_LOGDEV : 0u));
         struct life l;
         lives(&l, seed, 0);
         if (l.error[0] != 0)
@@ -28,6 +31,7 @@ static void begin(struct world *w, uint64_t groups)
 
     f.size = groups * SLOTS_GROUP * STORE_BLOCK;
     world_create(w, &(struct sim_config){.seed = 1});
+    f.is_paged = w->is_paged;
     assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);
     sim_disk_set_info(
@@ -51,12 +55,14 @@ static void begin_scattered(struct world *w)
 {
     begin(w, GROUPS_APART + 2);
     write_scattered(w, 1, WIDE);
+    if (w->is_paged)
+        world_checkpoint(w);
     world_settle(w);
 }
 
 static const struct object *object_of(struct world *w, uint64_t object)
 {
-    return object_find(w->store, &(struct store_id){1, object});
+    return lookup_object(w->store, &(struct store_id){1, object});
 }
 
 static uint64_t moved_blocks(struct world *w)
@@ -365,8 +371,12 @@ int main(void)
         cmocka_unit_test(a_bad_block_is_reported_and_not_copied),
         cmocka_unit_test(a_read_never_waits_for_a_move),
         cmocka_unit_test(a_move_that_loses_its_power_is_whole_or_has_not_happened),
+    };
+    const struct CMUnitTest random_tests[] = {
         cmocka_unit_test(whatever_happens_to_moves_each_object_is_as_it_was_written),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests(random_tests, NULL, NULL);
+    failed += cmocka_run_group_tests(tests, NULL, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, NULL);
 }

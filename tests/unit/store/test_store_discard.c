@@ -228,5 +228,6 @@ int main(void)
         cmocka_unit_test(auto_leaves_alone_what_is_reserved_or_cannot),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, NULL);
 }

@@ -11,7 +11,8 @@ static void whatever_happens_each_object_is_in_one_state_at_or_after_the_last_ac
     uint64_t writes = 0;
     (void)state;
 
-    for (uint64_t seed = LIVES_WITH_LOGDEV; seed < LIVES_WITH_LOGDEV + seeds; seed++) {
+    for (uint64_t i = 0; i < seeds; i++) {
+        const uint64_t seed = lives_either_format(LIVES_WITH_LOGDEV + i);
         struct life l;
         lives(&l, seed, 0);
         if (l.error[0] != 0)
@@ -429,7 +430,6 @@ static void a_disk_that_is_its_own_logdev_fails_as_a_disk(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(whatever_happens_each_object_is_in_one_state_at_or_after_the_last_acked),
         cmocka_unit_test(what_is_left_alone_reaches_the_disk),
         cmocka_unit_test(a_disk_is_refused_without_its_logdev_and_served_when_that_is_back),
         cmocka_unit_test(damage_to_what_was_answered_is_not_taken_for_the_end),
@@ -451,6 +451,11 @@ int main(void)
         cmocka_unit_test(a_logdev_that_goes_during_a_start_is_not_taken_for_damaged),
         cmocka_unit_test(a_disk_that_is_its_own_logdev_fails_as_a_disk),
     };
+    const struct CMUnitTest random_tests[] = {
+        cmocka_unit_test(whatever_happens_each_object_is_in_one_state_at_or_after_the_last_acked),
+    };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests(random_tests, NULL, NULL);
+    failed += cmocka_run_group_tests(tests, NULL, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, NULL);
 }

@@ -2,11 +2,12 @@
 
 #include "test_store_world.h"
 
+#include "store/lookup.h"
+
 enum { HOUR = 3600, MINUTE = 60, BAD_MAX = 64 };
 
 struct bad {
     struct store_id id;
-    uint64_t pg;
     uint32_t block;
     int error;
 };
@@ -18,9 +19,9 @@ static struct {
 
 static void on_bad(void *arg, const struct store_id *id, uint64_t pg, uint32_t block, int error)
 {
-    (void)arg;
+    assert_int_equal(pg, world_pg(arg, id->object));
     assert_true(bads.count < BAD_MAX);
-    bads.items[bads.count++] = (struct bad){*id, pg, block, error};
+    bads.items[bads.count++] = (struct bad){*id, block, error};
 }
 
 static uint32_t bads_of(uint64_t object, uint32_t block, int error)
@@ -29,21 +30,51 @@ static uint32_t bads_of(uint64_t object, uint32_t block, int error)
 
     for (uint32_t i = 0; i < bads.count; i++) {
         const struct bad *b = &bads.items[i];
-        count += b->id.image == 1 && b->id.object == object && b->block == block &&
-                 b->error == error && b->pg == object % 2;
+        count +=
+            b->id.image == 1 && b->id.object == object && b->block == block && b->error == error;
     }
     return count;
 }
 
-static void scrub_world(struct world *w, uint64_t seed, uint64_t period_s, uint64_t rate)
+static void scrub_world_of(struct world *w, uint64_t seed, uint64_t period_s, uint64_t rate,
+                           uint64_t size)
 {
+    struct store_format f = world_format();
+
     bads.count = 0;
     world_create(w, &(struct sim_config){.seed = seed});
     w->scrub_period_s = period_s;
     w->scrub_rate = rate;
     w->scrub_bad = on_bad;
-    world_format_store(w);
+    f.size = size;
+    f.ring_blocks = WORLD_RING;
+    f.is_paged = w->is_paged;
+    assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
+    assert_int_equal(loop_dir_sync(w->loop, "."), 0);
     assert_int_equal(world_open(w), 0);
+}
+
+static void scrub_world(struct world *w, uint64_t seed, uint64_t period_s, uint64_t rate)
+{
+    scrub_world_of(w, seed, period_s, rate, WORLD_SIZE);
+}
+
+/* Scrub is paced by groups, so each object gets one. No pages add to what it reads. */
+static void spread_world(struct world *w, uint64_t seed, uint64_t period_s, uint64_t objects,
+                         uint32_t blocks)
+{
+    scrub_world_of(w, seed, period_s, 0, objects * SLOTS_GROUP * STORE_BLOCK);
+    w->memory = 0;
+    store_set_memory(w->store, 0);
+    for (uint64_t i = 1; i <= objects; i++) {
+        w->store->slots.next = (i - 1) * SLOTS_GROUP;
+        assert_int_equal(world_write(w, i, i, 0, blocks, 1000 * i), 0);
+    }
+}
+
+static uint64_t pages(struct world *w)
+{
+    return world_status(w).page_bytes / STORE_BLOCK;
 }
 
 static void run_s(struct world *w, uint64_t seconds)
@@ -70,7 +101,7 @@ static void run_round(struct world *w)
 
 static uint64_t slot_of(struct world *w, uint64_t object, uint32_t block)
 {
-    const struct object *o = object_find(w->store, &(struct store_id){1, object});
+    const struct object *o = lookup_object(w->store, &(struct store_id){1, object});
     uint64_t slot;
     uint32_t crc;
 
@@ -101,7 +132,7 @@ static void all_in_use_is_read_once_within_the_period(void **state)
         for (uint32_t round = 0; round < 3; round++) {
             uint64_t blocks = world_status(&w).scrub_blocks_total, from = sim_now(w.sim);
             run_round(&w);
-            assert_int_equal(world_status(&w).scrub_blocks_total - blocks, 49 * 3 - 1);
+            assert_int_equal(world_status(&w).scrub_blocks_total - blocks, 49 * 3 - 1 + pages(&w));
             uint64_t took = (sim_now(w.sim) - from) / NS_PER_S;
             assert_in_range(took, HOUR * 8 / 10, HOUR);
             assert_false(world_status(&w).scrub_late);
@@ -118,8 +149,7 @@ static void reads_are_spread_over_the_round(void **state)
     uint32_t idle = 0;
     (void)state;
 
-    scrub_world(&w, 5, HOUR, 0);
-    fill(&w, 300, 2);
+    spread_world(&w, 5, HOUR, 300, 2);
     run_round(&w);
     before = world_status(&w).scrub_blocks_total;
     for (uint32_t i = 0; i < 50; i++) {
@@ -163,7 +193,7 @@ static void each_rotten_block_is_told_once_a_round_by_name(void **state)
     uint64_t blocks = world_status(&w).scrub_blocks_total;
     run_round(&w);
     assert_int_equal(bads.count, 0);
-    assert_int_equal(world_status(&w).scrub_blocks_total - blocks, 20 * 8);
+    assert_int_equal(world_status(&w).scrub_blocks_total - blocks, 20 * 8 + pages(&w));
     assert_int_equal(w.failed_count, 0);
     world_deinit(&w);
 }
@@ -177,12 +207,12 @@ static void what_the_device_does_not_give_back_is_told_too(void **state)
     log_scrub_free(w.store); /* reads are counted */
     fill(&w, 1, 4);
     run_round(&w);
-    for (uint32_t i = 0; i < 5; i++) /* all four, and each; the device itself answers in between */
-        sim_disk_fail(w.host, "", SIM_DISK_READ, 2 * i, -EIO, true);
+    sim_disk_scratch(w.host, WORLD_PATH, slot_of(&w, 1, 0) * STORE_BLOCK, 4 * STORE_BLOCK);
     run_round(&w);
     assert_int_equal(bads.count, 4);
     for (uint32_t b = 0; b < 4; b++)
         assert_int_equal(bads_of(1, b, -EIO), 1);
+    sim_disk_scratch(w.host, WORLD_PATH, 0, 0);
     run_round(&w);
     assert_int_equal(bads.count, 4);
     /* An error that passes is none. */
@@ -195,7 +225,7 @@ static void what_the_device_does_not_give_back_is_told_too(void **state)
 
 static uint64_t log_offset(const struct world *w, uint64_t block)
 {
-    return (w->store->super.ring_first + block % w->store->super.ring_blocks) * STORE_BLOCK;
+    return ring_slot(&w->store->super, block) * STORE_BLOCK;
 }
 
 /* Wherever in a log that has gone round it lies; flipped or unreadable; with or without a log device. */
@@ -275,8 +305,7 @@ static void a_restart_goes_on_where_it_was(void **state)
     for (uint64_t seed = 10; seed < 14; seed++) {
         uint64_t read = 0;
         uint32_t restarts = 0;
-        scrub_world(&w, seed, HOUR, 0);
-        fill(&w, 200, 2);
+        spread_world(&w, seed, HOUR, 200, 2);
         world_settle(&w);
         run_round(&w);
         uint64_t from = sim_now(w.sim), before = world_status(&w).scrub_blocks_total;
@@ -432,8 +461,7 @@ static void when_others_are_busy_it_waits(void **state)
     struct load l;
     (void)state;
 
-    scrub_world(&w, 32, 2 * HOUR, 0);
-    fill(&w, 2000, 1);
+    spread_world(&w, 32, 2 * HOUR, 2000, 1);
     run_round(&w);
     run_s(&w, 10 * MINUTE);
     load_init(&l, &w);
@@ -455,8 +483,7 @@ static void steps_of_the_wall_clock_do_no_harm(void **state)
     (void)state;
 
     for (uint32_t i = 0; i < COUNT_OF(steps); i++) {
-        scrub_world(&w, 40 + i, HOUR, 0);
-        fill(&w, 300, 4);
+        spread_world(&w, 40 + i, HOUR, 300, 4);
         run_round(&w);
         run_s(&w, 10 * MINUTE);
         w.store->scrub_since = (uint32_t)((int64_t)w.store->scrub_since - steps[i]);
@@ -510,7 +537,7 @@ static void a_quiet_store_says_its_position_now_and_then(void **state)
     run_round(&w);
     uint64_t head = w.store->head;
     run_s(&w, 24 * HOUR);
-    assert_in_range(w.store->head - head, 24 * 3, 24 * 6);
+    assert_in_range((w.store->head - head) / (1 + w.is_paged), 24 * 3, 24 * 6);
     world_deinit(&w);
 }
 
@@ -540,9 +567,9 @@ static void without_a_period_nothing_is_read(void **state)
 
     scrub_world(&w, 70, 0, 0);
     fill(&w, 10, 2);
-    uint64_t reads = world_status(&w).reads_total;
+    uint64_t reads = world_status(&w).scrub_blocks_total;
     run_s(&w, 100 * HOUR);
-    assert_int_equal(world_status(&w).reads_total, reads);
+    assert_int_equal(world_status(&w).scrub_blocks_total, reads);
     assert_int_equal(world_status(&w).scrub_permille, 0);
     world_deinit(&w);
 }
@@ -588,9 +615,9 @@ static void a_failed_store_is_not_scrubbed(void **state)
     sim_disk_fail(w.host, "", SIM_DISK_WRITE, 0, -EIO, true);
     assert_int_equal(world_write(&w, 1, 100, 0, 1, 1), -EIO);
     run_s(&w, 1);
-    uint64_t reads = world_status(&w).reads_total;
+    uint64_t reads = world_status(&w).scrub_blocks_total;
     run_s(&w, HOUR);
-    assert_int_equal(world_status(&w).reads_total, reads);
+    assert_int_equal(world_status(&w).scrub_blocks_total, reads);
     assert_int_equal(bads.count, 0);
     world_deinit(&w);
 }
@@ -618,5 +645,6 @@ int main(void)
         cmocka_unit_test(a_failed_store_is_not_scrubbed),
     };
 
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    return failed + cmocka_run_group_tests(tests, world_page_all, NULL);
 }

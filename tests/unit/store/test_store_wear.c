@@ -85,20 +85,22 @@ static void wear_check(struct wear *x)
     op_free(op);
 }
 
-static void overwriting_a_nearly_full_store_never_stops(void **state)
+static void wear_out(uint64_t memory, uint64_t writes)
 {
     struct wear x = {0};
     uint64_t cleaned = 0;
-    (void)state;
 
-    world_init(&x.w, 70);
+    if (memory > 0)
+        world_init_paged(&x.w, 70, memory);
+    else
+        world_init(&x.w, 70);
     x.values = mem_zalloc((uint64_t)WORLD_BLOCKS * 2 * sizeof(*x.values));
     wear_fill(&x);
     assert_true(world_status(&x.w).free_bytes < OBJECT_BLOCKS * STORE_BLOCK);
     for (uint32_t i = 0; i < DEPTH; i++)
         x.ops[i] = op_new(&x.w);
     for (uint32_t round = 1; round <= RESTARTS; round++) {
-        x.stop_at = (uint64_t)WRITES / RESTARTS * round;
+        x.stop_at = writes / RESTARTS * round;
         x.idle = false;
         x.last_done = sim_now(x.w.sim);
         for (uint32_t i = 0; i < DEPTH; i++)
@@ -115,12 +117,25 @@ static void overwriting_a_nearly_full_store_never_stops(void **state)
     printf("%llu objects, %llu laps of the ring, %llu copies, %llu us at most without a write\n",
            (unsigned long long)x.objects, (unsigned long long)(x.w.store->head / WORLD_RING),
            (unsigned long long)cleaned, (unsigned long long)(x.longest / 1000));
-    assert_true(x.w.store->head / WORLD_RING > 100);
+    assert_true(x.w.store->head / WORLD_RING > 100 * writes / WRITES);
+    assert_int_equal(world_status(&x.w).page_bytes > 0, x.w.is_paged);
     assert_true(x.longest < 20 * NS_PER_MS);
     for (uint32_t i = 0; i < DEPTH; i++)
         op_free(x.ops[i]);
     free(x.values);
     world_deinit(&x.w);
+}
+
+static void overwriting_a_nearly_full_store_never_stops(void **state)
+{
+    (void)state;
+    wear_out(0, WRITES);
+}
+
+static void nor_does_it_while_checkpoints_need_slots_too(void **state)
+{
+    (void)state;
+    wear_out(4 * WORLD_TINY_MEMORY, WRITES / 100);
 }
 
 /* ---- Objects come and go beside others that stay ---- */
@@ -204,6 +219,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(overwriting_a_nearly_full_store_never_stops),
+        cmocka_unit_test(nor_does_it_while_checkpoints_need_slots_too),
         cmocka_unit_test(what_was_deleted_is_cleaned_before_writes_must_wait_for_that),
     };
 

@@ -120,6 +120,16 @@ static inline void world_create(struct world *w, const struct sim_config *config
     w->loop = sim_loop_create(w->host);
 }
 
+/* A group's setup, to repeat its tests on paged stores with a tiny budget. */
+static inline int world_page_all(void **state)
+{
+    char memory[24];
+    (void)state;
+
+    snprintf(memory, sizeof(memory), "%d", WORLD_TINY_MEMORY);
+    return setenv("STORE_PAGED", memory, 0);
+}
+
 static inline void world_format_store(struct world *w)
 {
     struct store_format f = world_format();
