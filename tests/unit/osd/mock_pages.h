@@ -214,6 +214,12 @@ void store_set_memory(struct store *s, uint64_t bytes)
     pages.budget = bytes;
 }
 
+int store_grow(struct store *s, uint64_t bytes)
+{
+    (void)s, (void)bytes;
+    return -ENOTSUP;
+}
+
 void store_migrate(struct store *s)
 {
     (void)s;
