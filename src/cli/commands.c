@@ -367,6 +367,11 @@ static const struct cli_option store_format_options[] = {
     {NULL, NULL, NULL},
 };
 
+static const struct cli_option store_check_options[] = {
+    {"--quick", NULL, "check only the index pages that a start reads"},
+    {NULL, NULL, NULL},
+};
+
 static const struct cli_option store_dump_options[] = {
     {"--superblock", NULL, "show the copies of the superblock"},
     {"--ring", NULL, "show the log's blocks and records"},
@@ -844,9 +849,9 @@ const struct cli_command cli_commands[] = {
      "the log device if that has space for it. Reads the whole index twice, which can take days on "
      "a full HDD. It is safe to interrupt.",
      cli_store_rebuild},
-    {"store", "check", "PATH", 1, 1, NULL, "check a disk offline",
-     "Read-only. Checks the superblocks, the log and the most recent writes. Exits 0 if a node "
-     "would accept the disk, 1 if it is damaged, 2 if it is in use or not a store. Needs as much "
+    {"store", "check", "PATH", 1, 1, store_check_options, "check a disk offline",
+     "Read-only. Checks the superblocks, the log, the index and the most recent writes. Exits 0 if "
+     "the disk is sound, 1 if it is damaged, 2 if it is in use or not a store. Needs about as much "
      "memory as serving the disk.",
      cli_store_check},
     {"store", "dump", "PATH", 1, 1, store_dump_options, "dump a disk's metadata",

@@ -8,6 +8,9 @@
 
 #include "store/inspect_internal.h"
 #include "store/paged/space.h"
+#include "store/paged/stable.h"
+#include "store/parity.h"
+#include "store/usage.h"
 
 /*
  * Finds out what a start would find, in the order of recover.c: superblocks, the whole ring, its
@@ -15,7 +18,7 @@
  * rest still has a meaning:
  *
  *   - the device shrank: nothing is read except the superblocks;
- *   - the log has no end: no records are read;
+ *   - the log has no end, or the catalog is lost: no records are read;
  *   - the log is cut (S12): its records are read up to the remaining end, and show the state of
  *     that moment;
  *   - a record has impossible contents: the records before it are read.
@@ -26,6 +29,7 @@
 static const struct {
     const char *name;
     enum inspect_severity severity;
+    enum inspect_verdict verdict; /* of damage that a start accepts */
 } codes[INSPECT_CODES_COUNT] = {
     [INSPECT_SUPER_DAMAGED] = {"super_damaged", INSPECT_WARN},
     [INSPECT_SUPER_OLDER] = {"super_older", INSPECT_NOTE},
@@ -33,7 +37,7 @@ static const struct {
     [INSPECT_DEVICE_GREW] = {"device_grew", INSPECT_NOTE},
     [INSPECT_DEVICE_SHRANK] = {"device_shrank", INSPECT_DAMAGE},
     [INSPECT_BOOTS_USED_UP] = {"boots_used_up", INSPECT_DAMAGE},
-    [INSPECT_LOG_UNREADABLE] = {"log_unreadable", INSPECT_DAMAGE},
+    [INSPECT_LOG_UNREADABLE] = {"log_unreadable", INSPECT_WARN},
     [INSPECT_LOG_NEWER] = {"log_newer", INSPECT_DAMAGE},
     [INSPECT_LOG_SCRAP] = {"log_scrap", INSPECT_NOTE},
     [INSPECT_LOG_MISPLACED] = {"log_misplaced", INSPECT_WARN},
@@ -47,10 +51,20 @@ static const struct {
     [INSPECT_RECORD_BAD] = {"record_bad", INSPECT_DAMAGE},
     [INSPECT_RECORD_CONTRADICTS] = {"record_contradicts", INSPECT_DAMAGE},
     [INSPECT_RECORD_DROPPED] = {"record_dropped", INSPECT_NOTE},
-    [INSPECT_RECORD_ROTTEN] = {"record_rotten", INSPECT_DAMAGE},
+    [INSPECT_RECORD_ROTTEN] = {"record_rotten", INSPECT_DAMAGE, INSPECT_LOSES},
     [INSPECT_OBJECT_HEADLESS] = {"object_headless", INSPECT_DAMAGE},
     [INSPECT_SLOT_SHARED] = {"slot_shared", INSPECT_DAMAGE},
     [INSPECT_SLOT_OUTSIDE] = {"slot_outside", INSPECT_DAMAGE},
+    [INSPECT_LOG_REBUILT] = {"log_rebuilt", INSPECT_WARN},
+    [INSPECT_CATALOG_LOST] = {"catalog_lost", INSPECT_DAMAGE},
+    [INSPECT_PAGE_DEGRADED] = {"page_degraded", INSPECT_WARN},
+    [INSPECT_PAGE_LOST] = {"page_lost", INSPECT_DAMAGE, INSPECT_GAPS},
+    [INSPECT_MARKERS_LOST] = {"markers_lost", INSPECT_WARN},
+    [INSPECT_RANGES_UNKNOWN] = {"ranges_unknown", INSPECT_DAMAGE, INSPECT_GAPS},
+    [INSPECT_ENTRY_CONTRADICTS] = {"entry_contradicts", INSPECT_DAMAGE, INSPECT_GAPS},
+    [INSPECT_SPACE_DAMAGED] = {"space_damaged", INSPECT_WARN},
+    [INSPECT_SPACE_IN_DOUBT] = {"space_in_doubt", INSPECT_WARN},
+    [INSPECT_SPACE_REBUILT] = {"space_rebuilt", INSPECT_WARN},
 };
 
 const char *inspect_code_name(enum inspect_code code)
@@ -68,9 +82,9 @@ void inspect_find(struct inspect *in, enum inspect_code code, uint64_t place, co
     };
     va_list args;
 
-    enum inspect_verdict verdict = code == INSPECT_RECORD_ROTTEN  ? INSPECT_LOSES
-                                   : f.severity == INSPECT_DAMAGE ? INSPECT_DAMAGED
-                                                                  : INSPECT_SOUND;
+    enum inspect_verdict verdict = codes[code].verdict;
+    if (f.severity == INSPECT_DAMAGE && verdict == INSPECT_SOUND)
+        verdict = INSPECT_DAMAGED;
     if (verdict > in->report.verdict)
         in->report.verdict = verdict;
     if (in->report.counts[code]++ >= INSPECT_TOLD_MAX)
@@ -164,8 +178,8 @@ static int inspect_supers(struct inspect *in, char *error)
             return -ENOTSUP;
         return inspect_error(error, -EINVAL, "holds no Skerry store");
     }
-    if (sb->blocks < in->report.device_blocks)
-        supers_read(in, sb->blocks);
+    if (superblock_formatted(sb) < in->report.device_blocks)
+        supers_read(in, superblock_formatted(sb));
     return 0;
 }
 
@@ -182,14 +196,21 @@ static int inspect_logdev(struct inspect *in, char *error)
     return result;
 }
 
+/* An export reads an image in order, so it needs a leaf of every lane at once. */
+static uint64_t inspect_cache_bytes(const struct superblock *sb)
+{
+    const uint64_t pages = least_of(sb->blocks / 64, (uint64_t)2 * LANES_MIN);
+
+    return sb->is_paged ? pages * TREE_PAGE : 0;
+}
+
 /* Ring and slots, before the first record. */
 static int inspect_memory(struct inspect *in, char *error)
 {
     const struct superblock *sb = &in->report.super;
     char needs[64];
 
-    in->memory = scan_bytes(sb) + sb->blocks / 8 + sb->blocks / 4096 * 2 +
-                 sb->blocks / (sb->object_size / STORE_BLOCK + 1) * 2 * sizeof(uint32_t);
+    in->memory = scan_bytes(sb) + sb->blocks / 7 /* bitmap and sums */ + inspect_cache_bytes(sb);
     if (in->config.memory_max == 0 || in->memory <= in->config.memory_max)
         return 0;
     snprintf(needs, sizeof(needs), "%llu", (unsigned long long)(in->memory >> 20));
@@ -229,7 +250,8 @@ void inspect_close(struct inspect *in)
     scan_deinit(&in->scan);
     if (in->s != NULL) {
         index_deinit(in->s);
-        slots_deinit(&in->s->slots);
+        space_free(in->s);
+        stable_free(in->s);
         free(in->s->scratch);
         free(in->s);
     }
@@ -242,17 +264,28 @@ void inspect_close(struct inspect *in)
     free(in);
 }
 
+/* There is no map: only the catalog knows. */
+static enum store_root_kind inspect_root_kind(void *arg, uint64_t image)
+{
+    (void)arg, (void)image;
+    return STORE_ROOT_UNKNOWN;
+}
+
 /* What records are put into: as store_open_start() makes it, without what runs. */
 static void inspect_make_index(struct inspect *in)
 {
     struct store *s = mem_zalloc(sizeof(*s));
 
-    s->loop = in->config.loop;
+    s->file = in->file;
+    s->logdev = in->logdev;
+    s->config.root_kind = inspect_root_kind;
+    s->config.memory = inspect_cache_bytes(&in->report.super);
     s->super = in->report.super;
     s->scratch = mem_alloc_aligned(RECORD_BYTES_MAX, 64);
     index_init(s);
     store_limits(s);
     index_size(s);
+    tree_cache_set_limit(s->tree_cache, s->config.memory);
     in->s = s;
     in->replay.s = s;
 }
@@ -308,8 +341,9 @@ static void check_super(struct inspect *in, uint32_t i)
         return;
     }
     if (memcmp(sb->cluster, best->cluster, 16) != 0 || memcmp(sb->uuid, best->uuid, 16) != 0 ||
-        sb->nonce != best->nonce || sb->osd != best->osd || sb->blocks != best->blocks ||
-        sb->ring_first != best->ring_first || sb->ring_blocks != best->ring_blocks)
+        sb->nonce != best->nonce || sb->osd != best->osd ||
+        superblock_formatted(sb) != superblock_formatted(best) ||
+        sb->ring_first != best->ring_first || ring_area(sb) != ring_area(best))
         inspect_find(in, INSPECT_SUPER_DIFFERS, copy->place,
                      "superblock %u of %d belongs to another store (boot %u); the newest one "
                      "counts, of boot %u",
@@ -319,6 +353,12 @@ static void check_super(struct inspect *in, uint32_t i)
                      "superblock %u of %d is of boot %u, the newest one of boot %u: a start was "
                      "interrupted between the two",
                      i + 1, SUPER_COPIES, sb->boot, best->boot);
+    else if (sb->is_paged != best->is_paged || sb->blocks != best->blocks ||
+             sb->ring_blocks != best->ring_blocks)
+        inspect_find(in, INSPECT_SUPER_OLDER, copy->place,
+                     "superblock %u of %d has another format or size: a migration or growth was "
+                     "interrupted, and the next start makes them equal",
+                     i + 1, SUPER_COPIES);
     else if (sb->copy != i)
         inspect_find(in, INSPECT_SUPER_DIFFERS, copy->place,
                      "superblock %u of %d says that it is number %u", i + 1, SUPER_COPIES,
@@ -355,16 +395,16 @@ static bool check_supers(struct inspect *in)
 static void ring_read_chunk(struct inspect *in, uint64_t place)
 {
     const struct superblock *sb = &in->report.super;
-    uint64_t left = sb->ring_blocks - place;
+    uint64_t left = least_of(sb->ring_blocks - place, ring_contiguous(sb, place));
 
     in->chunk_place = place;
     in->chunk_count = left < INSPECT_CHUNK ? (uint32_t)left : INSPECT_CHUNK;
     memset(in->chunk_errors, 0, sizeof(in->chunk_errors));
-    if (inspect_read(in, sb->ring_first + place, in->chunk_count, in->chunk))
+    if (inspect_read(in, ring_slot(sb, place), in->chunk_count, in->chunk))
         return;
     for (uint32_t i = 0; i < in->chunk_count; i++)
         in->chunk_errors[i] =
-            !inspect_read(in, sb->ring_first + place + i, 1, in->chunk + (size_t)i * STORE_BLOCK);
+            !inspect_read(in, ring_slot(sb, place) + i, 1, in->chunk + (size_t)i * STORE_BLOCK);
 }
 
 const uint8_t *inspect_ring(struct inspect *in, uint64_t place)
@@ -396,9 +436,34 @@ enum inspect_place_state inspect_place(struct inspect *in, uint64_t place, struc
     return d.has_magic && d.nonce == sb->nonce ? INSPECT_PLACE_BROKEN : INSPECT_PLACE_OTHER;
 }
 
+static bool inspect_read_one(void *arg, uint64_t slot, uint8_t *block)
+{
+    return inspect_read(arg, slot, 1, block);
+}
+
+const uint8_t *inspect_log_block(struct inspect *in, uint64_t n, struct block_head *h)
+{
+    const struct ring_reader reader = {&in->report.super, inspect_read_one, in};
+    const uint8_t *block;
+
+    if (inspect_place(in, n % in->report.super.ring_blocks, h, &block) == INSPECT_PLACE_VALID &&
+        h->seq == n)
+        return block;
+    return parity_rebuild(&reader, n, in->rebuilt, h) ? in->rebuilt : NULL;
+}
+
+static void check_drops(struct inspect *in, const uint8_t *block, const struct block_head *h)
+{
+    if (replay_note_drops(&in->replay, block, h) < 0)
+        inspect_find(in, INSPECT_DROPS_BAD, inspect_ring_place(in, h->seq),
+                     "block %llu of the log has a valid checksum, but impossible contents; a "
+                     "start refuses the disk",
+                     (unsigned long long)h->seq);
+}
+
 static void check_place(struct inspect *in, uint64_t place)
 {
-    uint64_t at = in->report.super.ring_first + place;
+    uint64_t at = inspect_ring_place(in, place);
     struct block_head h;
     const uint8_t *block;
 
@@ -407,11 +472,7 @@ static void check_place(struct inspect *in, uint64_t place)
         in->report.places_valid++;
         if (scan_see(&in->scan, place, block, &h) == -ENOMEM)
             in->no_memory = true;
-        if (replay_note_drops(&in->replay, block, &h) < 0)
-            inspect_find(in, INSPECT_DROPS_BAD, at,
-                         "block %llu of the log has a valid checksum, but impossible contents; a "
-                         "start refuses the disk",
-                         (unsigned long long)h.seq);
+        check_drops(in, block, &h);
         break;
     case INSPECT_PLACE_EMPTY:
         in->report.places_empty++;
@@ -439,7 +500,7 @@ static void check_place(struct inspect *in, uint64_t place)
         break;
     case INSPECT_PLACE_UNREADABLE:
         inspect_find(in, INSPECT_LOG_UNREADABLE, at,
-                     "the device cannot read this block of the log; a start refuses the disk");
+                     "the device cannot read this block of the log, so it counts as missing");
         break;
     }
 }
@@ -553,15 +614,44 @@ static void check_scrap(struct inspect *in)
         if (inspect_place(in, in->scrap[i], &h, &block) != INSPECT_PLACE_BROKEN)
             continue;
         block_doubt(block, &d);
-        inspect_find(in, INSPECT_LOG_SCRAP, rep->super.ring_first + in->scrap[i],
+        inspect_find(in, INSPECT_LOG_SCRAP, inspect_ring_place(in, in->scrap[i]),
                      "a block of the log with the number %llu is torn or damaged (its checksum is "
                      "%08x, but its bytes give %08x)%s",
                      (unsigned long long)d.seq, d.crc, d.crc_found,
-                     rep->verdict == INSPECT_DAMAGED ? ""
+                     rep->verdict == INSPECT_DAMAGED || rep->counts[INSPECT_LOG_REBUILT] > 0 ? ""
                      : d.seq > rep->end ? "; it is after the end, and was never acknowledged"
                                         : "; the log no longer needs it");
     }
     rep->counts[INSPECT_LOG_SCRAP] = in->scrap_count;
+}
+
+/* Blocks are missing. True: parity makes up for all of them. */
+static bool check_parity(struct inspect *in)
+{
+    const struct ring_reader reader = {&in->report.super, inspect_read_one, in};
+    const bool is_whole = parity_scan_end(&reader, &in->scan, 0) == 0;
+    const struct seen *last = scan_block(&in->scan, in->scan.end);
+    struct block_head h;
+    char why[160];
+
+    if (last == NULL || !in->report.super.is_paged)
+        return false;
+    for (uint64_t n = last->tail; n <= last->seq; n++) {
+        if (inspect_log_block(in, n, &h) != in->rebuilt)
+            continue;
+        check_drops(in, in->rebuilt, &h);
+        explain_lost(in, n, why, sizeof(why));
+        if (is_whole || n <= last->durable)
+            inspect_find(
+                in, INSPECT_LOG_REBUILT, inspect_ring_place(in, n),
+                "block %llu of the log is damaged, but a start rebuilds it from parity: %s",
+                (unsigned long long)n, why);
+        else
+            inspect_find(in, INSPECT_LOG_BLOCK_LOST, inspect_ring_place(in, n),
+                         "block %llu of the log is lost, and its parity may be outdated: %s",
+                         (unsigned long long)n, why);
+    }
+    return is_whole;
 }
 
 /* True: there are records to read. */
@@ -571,7 +661,7 @@ static bool check_ring(struct inspect *in)
 
     for (uint64_t place = 0; place < rep->super.ring_blocks; place++)
         check_place(in, place);
-    bool is_cut = scan_end(&in->scan) < 0;
+    bool is_cut = scan_end(&in->scan) < 0 && !check_parity(in);
     rep->end = in->scan.end;
     rep->highest = in->scan.highest;
     rep->durable = in->scan.durable;
@@ -581,6 +671,9 @@ static bool check_ring(struct inspect *in)
                      "disk: its data must come from other copies");
     if (is_cut && rep->durable > rep->end)
         check_cut(in);
+    else if (is_cut && rep->end != 0)
+        inspect_find(in, INSPECT_LOG_CUT, INSPECT_NO_PLACE,
+                     "a durable block of the log is missing, so a start refuses the disk");
     else if (rep->end != 0)
         check_torn(in);
     check_scrap(in);
@@ -606,6 +699,8 @@ static void count_record(struct inspect *in)
         rep->records_purge++;
         break;
     case RECORD_TAKE:
+        rep->records_take++;
+        break;
     case RECORD_STABLE:
     case RECORD_LOST:
     case RECORD_DROPS:
@@ -669,7 +764,7 @@ static int check_record(struct inspect *in, const uint8_t *block, const struct b
             in, INSPECT_RECORD_BAD, place,
             "a record in block %llu of the log, near its byte %llu, has a valid checksum, but "
             "impossible contents. A start refuses the disk; below is the state up to there",
-            (unsigned long long)h->seq, (unsigned long long)(BLOCK_HEADER + offset));
+            (unsigned long long)h->seq, (unsigned long long)(block_header(h->is_paged) + offset));
     if (result != 1)
         return result;
     count_record(in);
@@ -677,12 +772,15 @@ static int check_record(struct inspect *in, const uint8_t *block, const struct b
         in->report.records_beyond_mark++;
         matches = check_slots(in, h->seq);
     }
+    const bool is_take = r->head.kind == RECORD_TAKE;
     if (replay_apply(r, matches) < 0)
-        inspect_find(in, INSPECT_RECORD_CONTRADICTS, place,
-                     "record %llu, of object %llu/%llu, commits or rolls back version %llu, which "
-                     "was not prepared. A start refuses the disk",
-                     (unsigned long long)r->seq, (unsigned long long)r->head.id.image,
-                     (unsigned long long)r->head.id.object, (unsigned long long)r->head.version);
+        inspect_find(
+            in, INSPECT_RECORD_CONTRADICTS, place,
+            "record %llu, of object %llu/%llu, %s version %llu, which %s. A start refuses the disk",
+            (unsigned long long)r->seq, (unsigned long long)r->head.id.image,
+            (unsigned long long)r->head.id.object,
+            is_take ? "takes from the tree" : "commits or rolls back",
+            (unsigned long long)r->head.version, is_take ? "cannot be there" : "was not prepared");
     return 1;
 }
 
@@ -703,12 +801,10 @@ static int check_records(struct inspect *in)
 
     for (uint64_t n = in->s->tail; n <= last; n++) {
         struct block_head h;
-        const uint8_t *block;
+        const uint8_t *block = inspect_log_block(in, n, &h);
         struct piece_at at = {0};
         int result = 1;
-        if (inspect_place(in, n % in->report.super.ring_blocks, &h, &block) !=
-                INSPECT_PLACE_VALID ||
-            h.seq != n)
+        if (block == NULL)
             return -EBADMSG; /* it was there a moment ago */
         while (result == 1)
             result = check_record(in, block, &h, &at);
@@ -769,11 +865,12 @@ static const struct object *slot_owner(struct inspect *in, uint64_t slot,
 
 static bool slot_is_system(const struct superblock *sb, uint64_t slot)
 {
-    bool is_super = false;
+    struct slot_range ranges[SUPER_RANGES_MAX];
 
-    for (uint32_t i = 0; i < SUPER_COPIES; i++)
-        is_super = is_super || slot == superblock_place(sb->blocks, i);
-    return is_super || slot < sb->ring_first + sb->ring_blocks;
+    for (uint32_t i = superblock_reserved(sb, ranges); i-- > 0;)
+        if (slot - ranges[i].first < ranges[i].count)
+            return true;
+    return false;
 }
 
 static void find_slots(struct inspect *in, const struct object *o, const struct layout *l)
@@ -825,6 +922,10 @@ static void explain_contradictions(struct inspect *in)
         prepared_changes(x->prepared, &l);
         find_slots(in, o, &l);
     }
+    if (in->report.verdict != INSPECT_DAMAGED)
+        inspect_find(
+            in, INSPECT_RECORD_CONTRADICTS, INSPECT_NO_PLACE,
+            "the log names a checkpoint whose beginning it lacks. A start refuses the disk");
 }
 
 /* ---- The sum ---- */
@@ -844,17 +945,21 @@ static struct inspect_image *image_of(struct inspect *in, uint64_t id)
     return low < rep->images_count && in->images[low].id == id ? &in->images[low] : NULL;
 }
 
-static void image_note(struct inspect *in, struct object *o)
+/* With what is only in the tree. */
+static void image_note(void *arg, uint64_t id, uint64_t blocks)
 {
+    struct inspect *in = arg;
     struct inspect_report *rep = &in->report;
+    const struct tally *paged_out = &usage_find_image(in->s, id)->tallies[TALLY_PAGED_OUT];
 
-    if (o->gone)
-        return;
     if (rep->images_count == in->images_capacity) {
         in->images_capacity = in->images_capacity == 0 ? 64 : 2 * in->images_capacity;
         in->images = mem_realloc(in->images, in->images_capacity * sizeof(*in->images));
     }
-    in->images[rep->images_count++] = (struct inspect_image){.id = o->id.image};
+    in->images[rep->images_count++] = (struct inspect_image){.id = id,
+                                                             .objects = paged_out->objects,
+                                                             .tombstones = paged_out->tombstones,
+                                                             .blocks = blocks};
 }
 
 static int image_compare(const void *a, const void *b)
@@ -862,18 +967,6 @@ static int image_compare(const void *a, const void *b)
     const struct inspect_image *x = a, *y = b;
 
     return x->id < y->id ? -1 : x->id > y->id;
-}
-
-static void images_unique(struct inspect *in)
-{
-    uint64_t n = 0;
-
-    if (in->report.images_count > 0)
-        qsort(in->images, in->report.images_count, sizeof(*in->images), image_compare);
-    for (uint64_t i = 0; i < in->report.images_count; i++)
-        if (n == 0 || in->images[n - 1].id != in->images[i].id)
-            in->images[n++] = in->images[i];
-    in->report.images_count = n;
 }
 
 static void image_count(struct inspect *in, struct object *o)
@@ -885,10 +978,8 @@ static void image_count(struct inspect *in, struct object *o)
     struct inspect_image *image = image_of(in, o->id.image);
     image->objects += !o->deleted;
     image->tombstones += o->deleted && o->version != 0;
-    image->blocks += object_slots(o);
     if (x != NULL && x->prepared != NULL) {
         image->prepared++;
-        image->blocks += prepared_slots(x->prepared);
         in->report.prepared++;
     }
 }
@@ -902,21 +993,23 @@ static void sum_state(struct inspect *in)
     rep->records_dropped = in->replay.dropped.count;
     rep->records_named = in->replay.named.count;
     rep->record_last = s->seq_last;
-    inspect_all(in, image_note);
-    images_unique(in);
+    store_images_walk(s, &(struct store_images){0}, UINT64_MAX, image_note, in);
+    if (rep->images_count > 0)
+        qsort(in->images, rep->images_count, sizeof(*in->images), image_compare);
     inspect_all(in, image_count);
     rep->images = in->images;
     store_status(s, &rep->status);
 }
 
-/* A start writes a block if it has anything to drop, or a mark to raise. */
+/* A start writes a block if it has anything to drop, a mark to raise, or a checkpoint to vouch for. */
 static void check_room(struct inspect *in)
 {
     struct inspect_report *rep = &in->report;
     const struct store_status *st = &rep->status;
     uint64_t starts = rep->records_dropped / RECORD_DROPS_MAX + 1;
 
-    if ((rep->records_dropped > 0 || rep->mark < rep->record_last) &&
+    if ((rep->records_dropped > 0 || (rep->mark < rep->record_last && in->replay.has_changes) ||
+         in->s->durable_said < rep->checkpoint_published) &&
         st->ring_used_blocks + starts > st->ring_blocks)
         inspect_find(in, INSPECT_LOG_NO_ROOM, INSPECT_NO_PLACE,
                      "the log uses %llu of its %llu blocks, but a start has to write %llu more, so "
@@ -926,9 +1019,9 @@ static void check_room(struct inspect *in)
     if (st->log_free_bytes < st->log_bytes / 10)
         inspect_find(in, INSPECT_LOG_NEARLY_FULL, INSPECT_NO_PLACE,
                      "the records of all objects use %llu of the %llu bytes that they may take in "
-                     "the log: new objects will be refused before the space for data is used up",
+                     "the %s: new objects will be refused before the space for data is used up",
                      (unsigned long long)(st->log_bytes - st->log_free_bytes),
-                     (unsigned long long)st->log_bytes);
+                     (unsigned long long)st->log_bytes, st->is_paged ? "index" : "log");
 }
 
 static int check_state(struct inspect *in, char *error)
@@ -940,6 +1033,8 @@ static int check_state(struct inspect *in, char *error)
     rep->mark = in->s->mark_durable;
     rep->scrub_at = in->s->scrub_at;
     rep->scrub_since = in->s->scrub_since;
+    if (!inspect_load_checkpoint(in))
+        return 0;
     replay_begin(&in->replay, rep->tail, rep->end, rep->mark);
     int result = check_records(in);
     if (result == -ENOMEM) {
@@ -950,12 +1045,14 @@ static int check_state(struct inspect *in, char *error)
         return result;
     }
     if (result < 0) {
-        inspect_find(in, INSPECT_LOG_UNREADABLE, INSPECT_NO_PLACE,
+        inspect_find(in, INSPECT_LOG_BLOCK_LOST, INSPECT_NO_PLACE,
                      "the log reads differently each time: do not trust the device");
         return 0;
     }
     if (replay_end(&in->replay) < 0)
         explain_contradictions(in);
+    if (rep->super.is_paged && rep->verdict != INSPECT_DAMAGED)
+        inspect_check_pages(in);
     sum_state(in);
     check_room(in);
     return 0;

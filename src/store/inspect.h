@@ -5,8 +5,8 @@
  * It reads superblocks, log and records with the code of a start (scan.h, replay.h), so the two
  * cannot disagree. What it adds is explanations, and that it continues where a start would stop.
  *
- * Memory: as much as a start takes, which is 56 bytes for each block of the log, a bit for each
- * block of the device, and the index (README.md); at most `memory_max`. Threading: one loop. It
+ * Memory: as much as a start takes, which is 96 bytes for each block of the log, a bit for each
+ * block of the device, the objects in the log, and a small page cache; at most `memory_max`. Threading: one loop. It
  * only has to run for inspect_verify_start(); everything else blocks.
  */
 
@@ -47,6 +47,16 @@ enum inspect_code {
     INSPECT_OBJECT_HEADLESS,
     INSPECT_SLOT_SHARED,
     INSPECT_SLOT_OUTSIDE,
+    INSPECT_LOG_REBUILT,
+    INSPECT_CATALOG_LOST,
+    INSPECT_PAGE_DEGRADED,
+    INSPECT_PAGE_LOST,
+    INSPECT_MARKERS_LOST,
+    INSPECT_RANGES_UNKNOWN,
+    INSPECT_ENTRY_CONTRADICTS,
+    INSPECT_SPACE_DAMAGED,
+    INSPECT_SPACE_IN_DOUBT,
+    INSPECT_SPACE_REBUILT,
     INSPECT_CODES_COUNT
 };
 
@@ -69,6 +79,7 @@ struct inspect_config {
     const char *path;
     uint64_t memory_max; /* bytes; 0: no limit */
     bool only_supers;    /* nothing else is looked at, so a log device need not be there */
+    bool skips_tree;     /* check only the pages that a start reads */
     void (*found)(void *arg, const struct inspect_finding *f);
     void *arg;
 };
@@ -90,6 +101,7 @@ void inspect_close(struct inspect *in);
 enum inspect_verdict {
     INSPECT_SOUND,
     INSPECT_DROPS,   /* sound: a start drops records that were never answered */
+    INSPECT_GAPS,    /* a start serves it, but its index has lost some objects */
     INSPECT_LOSES,   /* a start drops records that may have been answered: their data is rotten */
     INSPECT_DAMAGED, /* a start refuses it */
 };
@@ -125,6 +137,12 @@ struct inspect_report {
     uint64_t records_dropped;     /* … a start would drop these */
     uint64_t records_named;       /* dropped by earlier starts */
     uint64_t record_last;
+
+    /* Of a paged store. */
+    uint64_t records_take;
+    uint64_t checkpoint_published, checkpoint_cut; /* blocks of the log; 0: none, and none runs */
+    uint64_t pages_checked;                        /* of the object tree */
+    uint32_t tree_height;
 
     /* Of what it says. */
     struct store_status status;
@@ -165,9 +183,11 @@ struct inspect_record {
     uint64_t seq;
     uint64_t block_first, block_last;
     uint32_t len;
-    const uint8_t *bytes;    /* whole; until the call returns */
-    struct record_head head; /* kind DROPS: only dedups_count is set, how many it names */
-    bool is_bad;             /* it cannot be decoded; head is not set */
+    const uint8_t *bytes; /* whole; until the call returns */
+    struct record_head
+        head; /* unless is_of_object, only kind; and in dedups_count its drops or pairs */
+    bool is_of_object;
+    bool is_bad; /* it cannot be decoded; head is not set */
     bool is_beyond_mark, is_dropped;
 };
 
@@ -188,8 +208,9 @@ struct inspect_object {
     uint64_t pg, version;
     bool deleted;
     uint32_t blocks, dedups;
-    uint64_t full_block; /* of the ring: where its newest full record begins */
-    uint64_t prepared;   /* version; 0: none */
+    uint64_t
+        full_block;    /* of the ring: where its newest full record begins; 0: it is in the tree */
+    uint64_t prepared; /* version; 0: none */
     bool prepared_clear, prepared_deleted;
     uint32_t prepared_blocks;
     const struct layout *now;     /* until the call returns */
@@ -198,12 +219,12 @@ struct inspect_object {
     uint8_t shard;                /* 1 + its position; 0: a whole copy */
 };
 
-/* In the order of their newest full records. */
-void inspect_objects(struct inspect *in, void (*each)(void *arg, const struct inspect_object *o),
+/* Those in the log by their newest full records, then the others by key. False: the index has lost some. */
+bool inspect_objects(struct inspect *in, void (*each)(void *arg, const struct inspect_object *o),
                      void *arg);
-/* Calls it once, or not: false. */
-bool inspect_object(struct inspect *in, const struct store_id *id,
-                    void (*each)(void *arg, const struct inspect_object *o), void *arg);
+/* 1: it has called `each`. 0: there is none. -EBADMSG: it may have been lost with an index page. */
+int inspect_object(struct inspect *in, const struct store_id *id,
+                   void (*each)(void *arg, const struct inspect_object *o), void *arg);
 
 /* ---- Data: after inspect_check() with has_state ---- */
 

@@ -5,14 +5,14 @@
 #include "store/inspect_internal.h"
 
 /*
- * Every slot in use is read once and compared. Objects are taken in the order of their newest full
- * records, which is roughly the order in which they were written. Consecutive slots become one
+ * Every slot in use is read once and compared. Objects are taken as inspect_objects() lists them.
+ * Consecutive slots become one
  * read, even if they belong to several objects. If the device cannot read such a range, its blocks
  * are read one by one: only one of them may be bad.
  */
 struct verify_entry {
     struct store_id id;
-    uint32_t block, crc;
+    uint32_t block, crc, crc2;
     bool prepared;
 };
 
@@ -35,44 +35,30 @@ struct verifier {
     struct verify_read reads[INSPECT_READS];
 
     /* Where it is: this block of this object, of what is or of the prepared version. */
-    const struct object *object;
-    struct layout layout;
-    bool prepared, is_loaded;
+    struct inspect_cursor cursor;
+    const struct layout *layout;
     uint32_t block;
 };
 
 /* ---- The next slot ---- */
 
-static void verify_load(struct verifier *r)
-{
-    const struct work *x = object_work(r->in->s, r->object);
-
-    if (r->prepared && x != NULL && x->prepared != NULL)
-        prepared_changes(x->prepared, &r->layout);
-    else if (r->prepared)
-        r->layout.count = 0;
-    else
-        object_read(r->object, &r->layout);
-    r->is_loaded = true;
-    r->block = 0;
-}
-
 /* False: there are no more. Else r->block of r->layout has a slot. */
 static bool verify_find(struct verifier *r)
 {
-    while (r->object != NULL) {
-        if (!r->is_loaded)
-            verify_load(r);
-        while (r->block < r->layout.count && !slot_is_real(r->layout.slots[r->block]))
+    const struct inspect_view *view = &r->cursor.view;
+
+    for (;; r->block = 0) {
+        while (r->block < r->layout->count && !slot_is_real(r->layout->slots[r->block]))
             r->block++;
-        if (r->block < r->layout.count)
+        if (r->block < r->layout->count)
             return true;
-        if (r->prepared)
-            r->object = object_at(r->in->s, r->object->age_next);
-        r->prepared = !r->prepared;
-        r->is_loaded = false;
+        if (r->layout == &view->now)
+            r->layout = &view->changes;
+        else if (inspect_cursor_next(&r->cursor))
+            r->layout = &view->now;
+        else
+            return false;
     }
-    return false;
 }
 
 /* ---- Reading ---- */
@@ -89,16 +75,17 @@ static bool verify_start_read(struct verifier *r, struct verify_read *read)
 {
     read->count = 0;
     while (read->count < INSPECT_READ_BLOCKS && verify_find(r)) {
-        uint64_t slot = r->layout.slots[r->block];
+        uint64_t slot = r->layout->slots[r->block];
         if (read->count == 0)
             read->first = slot;
         else if (slot != read->first + read->count)
             break;
         read->entries[read->count++] = (struct verify_entry){
-            .id = r->object->id,
+            .id = r->cursor.view.object.id,
             .block = r->block,
-            .crc = r->layout.crcs[r->block],
-            .prepared = r->prepared,
+            .crc = r->layout->crcs[r->block],
+            .crc2 = r->layout->crcs2[r->block],
+            .prepared = r->layout == &r->cursor.view.changes,
         };
         r->block++;
     }
@@ -128,9 +115,13 @@ static void verify_block(struct verifier *r, struct verify_read *read, uint32_t 
 
     r->v->blocks_done++;
     if (error == 0) {
-        bad.found = crc32c_block(e->id.image, e->id.object, e->block,
-                                 read->buf + (size_t)i * STORE_BLOCK, STORE_BLOCK);
-        if (bad.found == e->crc)
+        const uint8_t *data = read->buf + (size_t)i * STORE_BLOCK;
+        bad.found = crc32c_block(e->id.image, e->id.object, e->block, data, STORE_BLOCK);
+        if (bad.found == e->crc && e->crc2 != 0) {
+            bad.expected = e->crc2;
+            bad.found = block_crc2(data);
+        }
+        if (bad.found == bad.expected)
             return;
         bad.error = -EBADMSG;
     }
@@ -189,7 +180,8 @@ void inspect_verify_start(struct inspect_verify *v)
     check(s != NULL && v->in->report.has_state);
     r->v = v;
     r->in = v->in;
-    r->object = object_at(s, s->age_first);
+    inspect_cursor_init(&r->cursor, v->in);
+    r->layout = &r->cursor.view.changes;
     for (uint32_t i = 0; i < INSPECT_READS; i++) {
         r->reads[i].r = r;
         r->reads[i].buf = mem_alloc_aligned((size_t)INSPECT_READ_BLOCKS * STORE_BLOCK, STORE_BLOCK);
@@ -198,5 +190,5 @@ void inspect_verify_start(struct inspect_verify *v)
     v->blocks_done = 0;
     v->blocks_bad = 0;
     task_init(&r->task, verify_step);
-    loop_wake(s->loop, &r->task);
+    loop_wake(v->in->config.loop, &r->task);
 }

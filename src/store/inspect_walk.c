@@ -1,11 +1,9 @@
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "base/crc32c.h"
 #include "store/inspect_internal.h"
 
-/* The log block by block, and the objects one by one. */
+/* The log block by block. */
 
 const char *inspect_place_name(enum inspect_place_state state)
 {
@@ -28,6 +26,29 @@ struct walker {
     struct store *s;
 };
 
+static int walk_decode(const struct inspect *in, struct inspect_record *r)
+{
+    const uint32_t kind = r->len >= sizeof(uint32_t) ? get_u32(r->bytes) : 0;
+    struct record_lost lost;
+    uint64_t history;
+    int count;
+
+    if (kind == RECORD_DROPS) {
+        count = drops_decode(r->bytes, r->len);
+    } else if (kind == RECORD_STABLE) {
+        count = stable_decode(r->bytes, r->len, &history);
+    } else if (kind == RECORD_LOST) {
+        count = lost_decode(r->bytes, r->len, &lost);
+    } else {
+        const int result = record_decode(r->bytes, r->len, in->report.super.blocks, &r->head);
+        r->is_of_object = result == 0;
+        return result;
+    }
+    r->head.kind = (enum record_kind)kind;
+    r->head.dedups_count = count < 0 ? 0 : (uint32_t)count;
+    return count;
+}
+
 static void walk_record(struct walker *w, uint64_t block_seq)
 {
     const struct inspect *in = w->in;
@@ -40,14 +61,7 @@ static void walk_record(struct walker *w, uint64_t block_seq)
         .is_beyond_mark = in->report.has_state && w->replay.seq > in->report.mark,
     };
 
-    if (r.len >= sizeof(uint32_t) && get_u32(r.bytes) == RECORD_DROPS) {
-        int count = drops_decode(r.bytes, r.len);
-        r.head = (struct record_head){.kind = RECORD_DROPS,
-                                      .dedups_count = count < 0 ? 0 : (uint32_t)count};
-        r.is_bad = count < 0;
-    } else {
-        r.is_bad = record_decode(r.bytes, r.len, in->report.super.blocks, &r.head) < 0;
-    }
+    r.is_bad = walk_decode(in, &r) < 0;
     r.is_dropped =
         replay_seqs_has(&in->replay.dropped, r.seq) || replay_seqs_has(&in->replay.named, r.seq);
     w->walk->record(w->walk->arg, &r);
@@ -82,7 +96,7 @@ static void walk_block(struct walker *w, uint64_t n)
     const uint8_t *block;
     struct inspect_block b = {
         .seq = n,
-        .place = rep->super.ring_first + place,
+        .place = inspect_ring_place(w->in, n),
         .is_needed = rep->has_state && n >= rep->tail && n <= rep->end,
     };
 
@@ -91,7 +105,9 @@ static void walk_block(struct walker *w, uint64_t n)
         w->walk->block(w->walk->arg, &b);
     if (w->walk->record == NULL)
         return;
-    if (b.state == INSPECT_PLACE_VALID && b.head.seq == n)
+    if (b.state != INSPECT_PLACE_VALID || b.head.seq != n)
+        block = b.is_needed ? inspect_log_block(w->in, n, &b.head) : NULL;
+    if (block != NULL)
         walk_records(w, block, &b.head);
     else
         w->replay.open = false;
@@ -117,80 +133,4 @@ void inspect_walk(struct inspect *in, const struct inspect_walk *walk)
         walk_block(&w, n);
     free(w.s->scratch);
     free(w.s);
-}
-
-/* ---- Objects ---- */
-
-static void object_visit(struct inspect *in, const struct object *o,
-                         void (*each)(void *arg, const struct inspect_object *o), void *arg)
-{
-    const struct work *x = object_work(in->s, o);
-    const struct prepared *p = x == NULL ? NULL : x->prepared;
-    struct layout now, changes, next;
-    struct inspect_object out = {
-        .id = o->id,
-        .pg = object_pg(in->s, o),
-        .version = o->version,
-        .deleted = o->deleted,
-        .blocks = o->blocks,
-        .dedups = x == NULL ? 0 : x->dedups_count,
-        .full_block = object_full(in->s, o),
-        .now = &now,
-        .changes = &changes,
-        .next = p != NULL ? &next : &now,
-        .shard = (uint8_t)o->shard,
-    };
-
-    changes.count = 0;
-    object_read(o, &now);
-    if (p != NULL) {
-        prepared_changes(p, &changes);
-        prepared_read(o, p, &next);
-        out.prepared = p->version;
-        out.prepared_clear = p->clear;
-        out.prepared_deleted = p->deleted;
-        out.prepared_blocks = p->blocks;
-    }
-    each(arg, &out);
-}
-
-void inspect_objects(struct inspect *in, void (*each)(void *arg, const struct inspect_object *o),
-                     void *arg)
-{
-    struct store *s = in->s;
-
-    if (s == NULL)
-        return;
-    for (const struct object *o = object_at(s, s->age_first); o != NULL;
-         o = object_at(s, o->age_next))
-        object_visit(in, o, each, arg);
-}
-
-bool inspect_object(struct inspect *in, const struct store_id *id,
-                    void (*each)(void *arg, const struct inspect_object *o), void *arg)
-{
-    const struct object *o = in->s == NULL ? NULL : object_find(in->s, id);
-
-    if (o == NULL || o->gone)
-        return false;
-    object_visit(in, o, each, arg);
-    return true;
-}
-
-int inspect_block(struct inspect *in, const struct store_id *id, const struct layout *l,
-                  uint32_t block, uint8_t buf[STORE_BLOCK])
-{
-    uint64_t slot = layout_slot(l, block);
-    int64_t len = STORE_BLOCK;
-
-    if (slot == SLOT_ZEROS)
-        memset(buf, 0, STORE_BLOCK);
-    else
-        len = loop_read_now(in->file, buf, STORE_BLOCK, slot * STORE_BLOCK);
-    if (len != STORE_BLOCK)
-        return len < 0 ? (int)len : -EIO;
-    logdev_overlay(in->logdev, slot, 1, buf);
-    return crc32c_block(id->image, id->object, block, buf, STORE_BLOCK) == l->crcs[block]
-               ? 0
-               : -EBADMSG;
 }

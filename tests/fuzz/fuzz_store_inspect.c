@@ -237,7 +237,7 @@ static void on_record(void *arg, const struct inspect_record *r)
         return;
     for (uint32_t i = 0; r->head.kind == RECORD_DROPS && i < r->head.dedups_count; i++)
         w->sum += drops_get(r->bytes, i);
-    if (r->head.kind == RECORD_DROPS)
+    if (!r->is_of_object)
         return;
     for (uint32_t i = 0; i < r->head.runs_count; i++) {
         record_run_get(r->bytes, i, &run);

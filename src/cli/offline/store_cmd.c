@@ -106,7 +106,7 @@ static uint64_t store_memory_max(void)
 }
 
 static int store_cmd_inspect(struct store_cmd *sc, struct cli *c, const char *path,
-                             bool only_supers, struct problem *p)
+                             struct inspect_config config, struct problem *p)
 {
     char error[INSPECT_ERROR_MAX] = "";
 
@@ -114,14 +114,11 @@ static int store_cmd_inspect(struct store_cmd *sc, struct cli *c, const char *pa
     int result = loop_create(&sc->loop, LOOP_AUTO, STORE_ENTRIES);
     if (result < 0)
         return setup_no_loop(LOOP_AUTO, result, p);
-    struct inspect_config config = {
-        .loop = sc->loop,
-        .path = sc->path,
-        .memory_max = store_memory_max(),
-        .only_supers = only_supers,
-        .found = store_on_found,
-        .arg = sc,
-    };
+    config.loop = sc->loop;
+    config.path = sc->path;
+    config.memory_max = store_memory_max();
+    config.found = store_on_found;
+    config.arg = sc;
     result = inspect_open(&config, &sc->in, error);
     if (result == 0)
         result = inspect_check(sc->in, &sc->report, error);
@@ -130,12 +127,12 @@ static int store_cmd_inspect(struct store_cmd *sc, struct cli *c, const char *pa
 
 int store_cmd_open(struct store_cmd *sc, struct cli *c, const char *path, struct problem *p)
 {
-    return store_cmd_inspect(sc, c, path, false, p);
+    return store_cmd_inspect(sc, c, path, (struct inspect_config){.skips_tree = true}, p);
 }
 
 int store_cmd_open_supers(struct store_cmd *sc, struct cli *c, const char *path, struct problem *p)
 {
-    return store_cmd_inspect(sc, c, path, true, p);
+    return store_cmd_inspect(sc, c, path, (struct inspect_config){.only_supers = true}, p);
 }
 
 void store_cmd_close(struct store_cmd *sc)
@@ -167,6 +164,7 @@ json_t *store_cmd_super(const struct inspect_super *copy, uint32_t number)
     store_cmd_put(o, "blocks", sb->blocks);
     store_cmd_put(o, "log_first_block", sb->ring_first);
     store_cmd_put(o, "log_blocks", sb->ring_blocks);
+    json_object_set_new(o, "paged", json_boolean(sb->is_paged));
     json_object_set_new(o, "nonce", store_cmd_hex64(sb->nonce));
     json_object_set_new(o, "log_device",
                         sb->logdev[0] != '\0' ? problem_text(sb->logdev) : json_null());
@@ -206,10 +204,26 @@ static json_t *report_records(const struct inspect_report *rep)
     store_cmd_put(o, "delta", rep->records_delta);
     store_cmd_put(o, "delta_of_two_phases", rep->records_steps);
     store_cmd_put(o, "purge", rep->records_purge);
+    store_cmd_put(o, "take", rep->records_take);
     store_cmd_put(o, "last", rep->record_last);
     store_cmd_put(o, "beyond_mark", rep->records_beyond_mark);
     store_cmd_put(o, "to_be_dropped", rep->records_dropped);
     store_cmd_put(o, "dropped_before", rep->records_named);
+    return o;
+}
+
+static json_t *report_tree(const struct inspect_report *rep)
+{
+    json_t *o = json_object();
+
+    store_cmd_put(o, "bytes", rep->status.page_bytes);
+    store_cmd_put(o, "bytes_on_log_device", rep->status.logdev_page_bytes);
+    store_cmd_put(o, "height", rep->tree_height);
+    store_cmd_put(o, "pages_checked", rep->pages_checked);
+    store_cmd_put(o, "published_in", rep->checkpoint_published);
+    store_cmd_put(o, "cut", rep->checkpoint_cut);
+    store_cmd_put(o, "unknown_ranges", rep->status.unknown_ranges);
+    store_cmd_put(o, "doubtful_bytes", rep->status.doubtful_bytes);
     return o;
 }
 
@@ -235,6 +249,7 @@ static const char *verdict_name(const struct inspect_report *rep)
 {
     return rep->verdict == INSPECT_SOUND   ? "sound"
            : rep->verdict == INSPECT_DROPS ? "sound_drops_unanswered"
+           : rep->verdict == INSPECT_GAPS  ? "bad_index"
            : rep->verdict == INSPECT_LOSES ? "loses_answered"
                                            : "damaged";
 }
@@ -260,6 +275,7 @@ static json_t *report_json(const struct store_cmd *sc)
         store_cmd_put(o, "data_bytes", rep->status.data_bytes);
         store_cmd_put(o, "index_bytes", rep->status.index_bytes);
         json_object_set_new(o, "images", report_images(rep));
+        json_object_set_new(o, "tree", rep->super.is_paged ? report_tree(rep) : json_null());
     }
     for (int code = 0; code < INSPECT_CODES_COUNT; code++)
         if (rep->counts[code] > 0)
@@ -337,6 +353,24 @@ static void print_scrub(const struct inspect_report *rep)
            when);
 }
 
+static void print_tree(const struct inspect_report *rep)
+{
+    char size[32];
+
+    size_to_str(rep->status.page_bytes, size, sizeof(size));
+    if (!rep->super.is_paged)
+        printf("index        not paged: all of it is in the log\n");
+    else if (rep->checkpoint_published == 0)
+        printf("index        paged, but all of it is still in the log\n");
+    else
+        printf("index        %s in pages, as of block %" PRIu64 " of the log; %" PRIu64
+               " pages of objects checked\n",
+               size, rep->checkpoint_published, rep->pages_checked);
+    if (rep->checkpoint_cut != 0)
+        printf("             a start resumes the checkpoint that began at block %" PRIu64 "\n",
+               rep->checkpoint_cut);
+}
+
 static void print_state(const struct inspect_report *rep)
 {
     char used[32], room[32];
@@ -347,6 +381,7 @@ static void print_state(const struct inspect_report *rep)
            " prepared versions, %" PRIu64 " records of requests\n",
            rep->status.objects, rep->status.tombstones, rep->prepared, rep->status.dedups);
     printf("space        %s of %s in use\n", used, room);
+    print_tree(rep);
     print_scrub(rep);
     if (rep->verdict == INSPECT_DAMAGED)
         printf("             (as far as the log can be read, so not the latest state)\n");
@@ -405,6 +440,9 @@ static void print_verdict(const struct store_cmd *sc, uint64_t bad)
                " records, and some of these writes were acknowledged: make sure that the cluster "
                "is whole without this disk before you start its node\n",
                rep->records_dropped);
+    else if (rep->verdict == INSPECT_GAPS)
+        printf("\ndamaged: part of the index is lost. A node serves this disk, and repairs the "
+               "affected objects from other disks\n");
     else if (bad > 0)
         printf("\ndamaged: %" PRIu64 " blocks of data cannot be read. A node serves this disk, and "
                "reads these blocks from other copies\n",
@@ -421,7 +459,8 @@ static void print_verdict(const struct store_cmd *sc, uint64_t bad)
 int cli_store_check(struct cli *c, struct problem *p)
 {
     struct store_cmd sc;
-    int result = store_cmd_open(&sc, c, c->args[0], p);
+    const struct inspect_config config = {.skips_tree = cli_value(c, "--quick") != NULL};
+    int result = store_cmd_inspect(&sc, c, c->args[0], config, p);
 
     if (result == 0) {
         json_t *o = report_json(&sc);
@@ -430,7 +469,7 @@ int cli_store_check(struct cli *c, struct problem *p)
             print_verdict(&sc, 0);
         }
         json_decref(o);
-        c->exit_code = sc.report.verdict >= INSPECT_LOSES;
+        c->exit_code = sc.report.verdict >= INSPECT_GAPS;
     }
     store_cmd_close(&sc);
     return result;
@@ -533,7 +572,7 @@ static void verify_say(struct store_verify *sv)
 int cli_store_verify(struct cli *c, struct problem *p)
 {
     struct store_verify sv = {.bad = json_array()};
-    int result = store_cmd_open(&sv.sc, c, c->args[0], p);
+    int result = store_cmd_inspect(&sv.sc, c, c->args[0], (struct inspect_config){0}, p);
 
     if (result == 0) {
         if (!c->json)
@@ -549,7 +588,7 @@ int cli_store_verify(struct cli *c, struct problem *p)
         if (!cli_print_json(c, o))
             verify_say(&sv);
         json_decref(o);
-        c->exit_code = sv.sc.report.verdict >= INSPECT_LOSES || sv.v.blocks_bad > 0;
+        c->exit_code = sv.sc.report.verdict >= INSPECT_GAPS || sv.v.blocks_bad > 0;
     }
     json_decref(sv.bad);
     store_cmd_close(&sv.sc);

@@ -56,6 +56,8 @@ static void dump_super(const struct dump *d, uint32_t i)
            "  object size %u  log %" PRIu64 " blocks from %" PRIu64 "  nonce %016" PRIx64 "\n",
            sb->boot, sb->osd, cluster, uuid, sb->blocks, sb->object_size, sb->ring_blocks,
            sb->ring_first, sb->nonce);
+    if (sb->is_paged)
+        printf("  paged index\n");
     if (sb->logdev[0] != '\0')
         printf("  log device %s\n", sb->logdev);
 }
@@ -94,6 +96,9 @@ static void dump_block_json(const struct dump *d, const struct inspect_block *b)
         store_cmd_put(o, "used", h->used);
         json_object_set_new(o, "crc", store_cmd_hex32(h->crc));
         json_object_set_new(o, "prev_crc", store_cmd_hex32(h->prev_crc));
+        json_object_set_new(o, "parity", json_boolean(h->flags == BLOCK_PARITY));
+        store_cmd_put(o, "cut", h->cut);
+        store_cmd_put(o, "checkpoint_slot", h->checkpoint.slot);
     }
     dump_line(o);
 }
@@ -118,6 +123,9 @@ static void dump_on_block(void *arg, const struct inspect_block *b)
            "  used %u  crc %08x  prev %08x  scrub %" PRIu64 "/%u\n",
            h->boot, h->mark, h->tail, h->durable, h->record, h->used, h->crc, h->prev_crc,
            h->scrub_at, h->scrub_since);
+    if (h->is_paged)
+        printf("  cut %" PRIu64 "  checkpoint in slot %" PRIu64 "%s\n", h->cut, h->checkpoint.slot,
+               h->flags == BLOCK_PARITY ? "  parity" : "");
 }
 
 static const char *kind_name(const struct record_head *h)
@@ -133,8 +141,11 @@ static const char *kind_name(const struct record_head *h)
     case RECORD_PURGE:
         return "purge";
     case RECORD_TAKE:
+        return "take";
     case RECORD_STABLE:
+        return "stable";
     case RECORD_LOST:
+        return "lost";
     case RECORD_DROPS:
         break;
     }
@@ -190,6 +201,20 @@ static json_t *record_dedups_json(const struct inspect_record *r)
     return list;
 }
 
+/* The first pair only numbers the record's sheet. */
+static json_t *record_stable_json(const struct inspect_record *r)
+{
+    json_t *list = json_array();
+
+    for (uint32_t i = 1; i < r->head.dedups_count; i++) {
+        json_t *o = json_object();
+        store_cmd_put(o, "pg", stable_get(r->bytes, i).pg);
+        store_cmd_put(o, "version", stable_get(r->bytes, i).version);
+        json_array_append_new(list, o);
+    }
+    return list;
+}
+
 static void dump_record_json(const struct inspect_record *r)
 {
     const struct record_head *h = &r->head;
@@ -204,7 +229,12 @@ static void dump_record_json(const struct inspect_record *r)
         json_object_set_new(o, "kind", json_string(kind_name(h)));
     if (!r->is_bad && h->kind == RECORD_DROPS)
         json_object_set_new(o, "drops", record_dedups_json(r));
-    if (!r->is_bad && h->kind != RECORD_DROPS) {
+    if (!r->is_bad && h->kind == RECORD_STABLE)
+        json_object_set_new(o, "stable", record_stable_json(r));
+    struct record_lost lost;
+    if (lost_decode(r->bytes, r->len, &lost) == 0)
+        put_slot(o, lost.page.slot);
+    if (r->is_of_object) {
         store_cmd_put(o, "image", h->id.image);
         store_cmd_put(o, "object", h->id.object);
         store_cmd_put(o, "pg", h->pg);
@@ -274,7 +304,7 @@ static void dump_on_record(void *arg, const struct inspect_record *r)
 {
     const struct dump *d = arg;
     const struct record_head *h = &r->head;
-    bool is_object = !r->is_bad && h->kind != RECORD_DROPS;
+    bool is_object = r->is_of_object;
 
     if (d->has_object && (!is_object || h->id.image != d->id.image || h->id.object != d->id.object))
         return;
@@ -389,9 +419,13 @@ static void dump_on_object(void *arg, const struct inspect_object *o)
     }
     printf("object %" PRIu64 "/%" PRIu64 "  pg %" PRIu64 "  version %" PRIu64
            "%s  blocks %u  requests "
-           "%u  full record in block %" PRIu64 "\n",
+           "%u  ",
            o->id.image, o->id.object, o->pg, o->version, o->deleted ? "  deleted" : "", o->blocks,
-           o->dedups, o->full_block);
+           o->dedups);
+    if (o->full_block != 0)
+        printf("full record in block %" PRIu64 "\n", o->full_block);
+    else
+        printf("in the tree\n");
     if (d->runs)
         layout_print(o->now);
     if (o->prepared == 0)
@@ -426,12 +460,16 @@ static int dump_object(struct dump *d, const char *text, struct problem *p)
         return -1;
     d->has_object = true;
     d->runs = true;
-    bool there = inspect_object(d->sc.in, &d->id, dump_on_object, d);
+    int there = inspect_object(d->sc.in, &d->id, dump_on_object, d);
     if (!d->sc.c->json)
         printf("its records in the log, as far back as the log goes:\n");
     inspect_walk(d->sc.in, &walk);
     d->has_object = false;
     d->runs = false;
+    if (there < 0)
+        return problem_set(p, PROBLEM_FAILED, "damaged",
+                           "object %" PRIu64 "/%" PRIu64 " may have been lost with an index page",
+                           d->id.image, d->id.object);
     return there
                ? 0
                : problem_set(p, PROBLEM_NOT_FOUND, "object_not_found",
@@ -459,8 +497,9 @@ static int dump_all(struct dump *d, struct cli *c, struct problem *p)
         return -1;
     if (object != NULL && dump_object(d, object, p) < 0)
         return -1;
-    if (objects || all)
-        inspect_objects(d->sc.in, dump_on_object, d);
+    if ((objects || all) && !inspect_objects(d->sc.in, dump_on_object, d))
+        fprintf(stderr,
+                "note: the index is damaged, so objects may be missing (see skerry store check)\n");
     return 0;
 }
 

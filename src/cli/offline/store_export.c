@@ -86,7 +86,8 @@ static void find_copies(struct export *e, const struct store_id *id)
         copy->is_there = false;
         copy->version = copy->prepared = 0;
         copy->is_in_sync = pg != NULL && is_in_sync(pg, &e->disks[i]);
-        inspect_object(e->disks[i].in, id, on_copy, copy);
+        if (inspect_object(e->disks[i].in, id, on_copy, copy) < 0)
+            copy->is_in_sync = false; /* its index has lost it, which must not read as a hole */
     }
 }
 

@@ -44,6 +44,8 @@ int space_load_row(struct store *s, const struct tree_item *item);
 int space_mark_ring(struct store *s);
 /* On a paged store, after that: marks all other slots, and may rebuild (T13). 0 or -EBADMSG. */
 void space_load_start(struct store *s, struct space_op *op);
+/* The same for an inspection, which has no loop. It blocks, and names each row's page that is damaged. */
+int space_load_now(struct store *s, void (*bad_row)(void *arg, uint64_t slot), void *arg);
 /* After that: a checkpoint must be published before the store serves. With config.moves_pages, it must rewrite every page. */
 bool space_needs_checkpoint(const struct store *s);
 

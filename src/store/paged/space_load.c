@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "base/log.h"
+#include "store/lookup.h"
 #include "store/paged/space_internal.h"
 
 /*
@@ -295,7 +296,8 @@ static void load_finish(struct space *sp, int result)
                  sp->s->super.osd, (unsigned long long)sp->doubtful * STORE_BLOCK);
     space_load_free(sp);
     op->result = result;
-    op->done(op);
+    if (op->done != NULL)
+        op->done(op);
 }
 
 static void load_step_reading(struct space_load *l)
@@ -314,7 +316,8 @@ static void load_step_reading(struct space_load *l)
              s->super.osd);
     space_reset_slots(l->sp);
     space_rebuild_begin(l->sp, &l->seek, &l->task);
-    loop_wake(s->loop, &l->task);
+    l->seek.is_blocking = s->loop == NULL;
+    lookup_wake(s, &l->task);
 }
 
 static void load_step_rebuilding(struct space_load *l)
@@ -351,7 +354,28 @@ void space_load_start(struct store *s, struct space_op *op)
     l->op = op;
     load_list_rows(l);
     task_init(&l->task, load_step);
-    loop_wake(s->loop, &l->task);
+    lookup_wake(s, &l->task);
+}
+
+int space_load_now(struct store *s, void (*bad_row)(void *arg, uint64_t slot), void *arg)
+{
+    _Alignas(STORE_BLOCK) uint8_t page[STORE_BLOCK];
+    struct space_op op = {0};
+
+    check(s->loop == NULL);
+    space_load_start(s, &op);
+    struct space_load *l = s->space->load;
+    for (; l->rows_next < l->rows_count; l->rows_next++) {
+        const struct stored_row *row = &l->rows[l->rows_next];
+        struct load_read r = {.rows = row, .pages = page, .count = 1};
+        r.op.result = pages_read_now(s, page, row->slot) == 0 ? STORE_BLOCK : -EIO;
+        load_take_read(l, &r);
+        if (space_ref(s->space, row->id)->is_doubtful)
+            bad_row(arg, row->slot);
+    }
+    while (s->space->load != NULL)
+        load_step(&l->task);
+    return op.result;
 }
 
 bool space_needs_checkpoint(const struct store *s)

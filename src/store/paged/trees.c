@@ -5,7 +5,10 @@
 #include "store/lookup.h"
 #include "store/paged/pages.h"
 
-enum { READ_ATTEMPTS = 2 };
+enum {
+    READ_ATTEMPTS = 2,
+    START_CACHE_BYTES = 1 << 20, /* for read-ahead, until the budget is divided */
+};
 
 static void trees_on_io(struct loop_op *op)
 {
@@ -45,6 +48,8 @@ static void trees_on_news(struct task *task)
                 checkpoint_want(s);
         }
     }
+    if (tree_cache_status(s->tree_cache)->has_failed)
+        store_fail(s, -EIO, "read of the index");
     unknown_wake(s);
     store_wake(s);
 }
@@ -58,7 +63,14 @@ void trees_open(struct store *s)
 
     task_init(&s->trees_task, trees_on_news);
     s->tree_cache = tree_cache_open(&(struct tree_cache_config){
-        .submit = trees_submit, .read_now = trees_read_now, .wake = trees_wake, .arg = s});
+        .submit = trees_submit,
+        .read_now = trees_read_now,
+        .wake = trees_wake,
+        .arg = s,
+        .bytes = s->config.memory != 0 ? least_of(s->config.memory / 4, START_CACHE_BYTES)
+                                       : START_CACHE_BYTES,
+        .checks_mirrors = s->loop == NULL,
+    });
     for (uint32_t i = 0; i < TREE_COUNT; i++)
         s->trees[i] = tree_open(&(struct tree_config){
             .cache = s->tree_cache, .format = formats[i], .owner = &s->trees_task});

@@ -170,7 +170,8 @@ static uint64_t frame_slot(const struct tree_frame *f)
 /* After a publication its slot may hold anything, which is no damage (T8). */
 static bool frame_is_abandoned(const struct tree_frame *f)
 {
-    return f->generation != f->tree->generation || frame_cache(f)->status.has_failed;
+    return (f->generation != f->tree->generation && !f->tree->config.trusts_stale_reads) ||
+           frame_cache(f)->status.has_failed;
 }
 
 static bool frame_turn_to_mirror(struct tree_frame *f)

@@ -5,6 +5,8 @@
 
 #include "test_store_world.h"
 #include "store/inspect.h"
+#include "store/lookup.h"
+#include "store/paged/mutants.h"
 
 enum { FOUND_MAX = 200 };
 
@@ -210,7 +212,7 @@ static void memory_has_a_limit_and_what_exceeds_it_is_said(void **state)
     world_crash(&w, true);
     assert_int_equal(look_open(&l, &w, 1000), -ENOMEM);
     assert_non_null(strstr(l.error, "memory"));
-    assert_int_equal(look_open(&l, &w, 100 << 10), 0); /* enough to begin with */
+    assert_int_equal(look_open(&l, &w, 64 << 10), 0); /* enough to begin with */
     assert_int_equal(inspect_check(l.in, &l.rep, l.error), -ENOMEM);
     assert_non_null(strstr(l.error, "memory"));
     look_end(&l);
@@ -338,7 +340,7 @@ static void a_rotten_block_of_the_log_is_named_and_what_goes_with_it(void **stat
 
 struct walked {
     uint64_t ring, blocks, records, first, last;
-    uint32_t kinds[5];
+    uint32_t kinds[RECORD_LOST + 1];
 };
 
 static void walk_on_block(void *arg, const struct inspect_block *b)
@@ -599,7 +601,10 @@ struct life {
     struct prng rng;
     struct op *ops[LIFE_OPS];
     uint64_t version;
-    uint32_t damaged, dropped;
+    uint64_t page; /* the last of a checkpoint */
+    uint32_t damaged, dropped, resumed;
+    uint64_t counts[INSPECT_CODES_COUNT];
+    bool is_paged;
 };
 
 static void life_op(struct life *f, struct op *op)
@@ -615,7 +620,7 @@ static void life_op(struct life *f, struct op *op)
     op_prepare_range(op, kind, object, f->version, first, count, f->version * 100);
     if (kind == STORE_DELETE || kind == STORE_PURGE)
         op->w.offset = op->w.len = 0;
-    if (kind == STORE_WRITE && prng_below(&f->rng, 2) == 0) {
+    if (kind == STORE_WRITE && prng_below(&f->rng, f->is_paged ? 16 : 2) == 0) {
         op->w.client = 1 + prng_below(&f->rng, 3);
         op->w.seq = f->version;
     }
@@ -627,11 +632,16 @@ static void life_run(struct life *f)
     for (uint32_t i = 0; i < LIFE_OPS; i++) {
         f->ops[i] = op_new(&f->w);
         life_op(f, f->ops[i]);
+        if (i == 0 && f->is_paged)
+            store_migrate(f->w.store);
+        if (f->w.store->super.is_paged && prng_below(&f->rng, 12) == 0)
+            checkpoint_want(f->w.store);
         if (prng_below(&f->rng, 3) == 0)
             world_run(&f->w, prng_below(&f->rng, 2000 * 1000));
     }
     if (prng_below(&f->rng, 4) == 0)
         world_settle(&f->w);
+    f->page = f->w.store->checkpoint.address.slot;
     world_crash(&f->w, prng_below(&f->rng, 3) != 0);
     for (uint32_t i = 0; i < LIFE_OPS; i++)
         op_free(f->ops[i]);
@@ -643,7 +653,9 @@ static void life_rot(struct life *f, const struct inspect_report *rep)
     uint64_t block = prng_below(&f->rng, WORLD_BLOCKS), back = prng_below(&f->rng, 30);
 
     if (prng_below(&f->rng, 4) != 0)
-        block = 1 + (rep->end > back ? rep->end - back : rep->end) % rep->super.ring_blocks;
+        block = ring_slot(&rep->super, rep->end > back ? rep->end - back : rep->end);
+    if (f->page != 0 && prng_below(&f->rng, 2) == 0)
+        block = f->page - prng_below(&f->rng, 8) % f->page;
     flip(&f->w, block, (uint32_t)prng_below(&f->rng, STORE_BLOCK * 8));
 }
 
@@ -658,6 +670,8 @@ static bool life_compare(struct life *f, const struct inspect_report *rep)
     struct store_status status = world_status(&f->w);
     assert_int_equal(status.objects, rep->status.objects);
     assert_int_equal(status.tombstones, rep->status.tombstones);
+    assert_int_equal(status.rebuilds_total, rep->counts[INSPECT_SPACE_REBUILT]);
+    assert_int_equal(status.log_repairs_total, rep->counts[INSPECT_LOG_REBUILT]);
     assert_int_equal(status.dedups, rep->status.dedups);
     assert_int_equal(status.used_bytes, rep->status.used_bytes);
     assert_int_equal(store_image_blocks(f->w.store, 1),
@@ -670,7 +684,13 @@ static void life(struct life *f, uint64_t seed)
     struct look l;
     bool alive = true;
 
-    world_init(&f->w, seed);
+    world_create(&f->w, &(struct sim_config){.seed = seed});
+    if (f->is_paged)
+        world_make_paged(&f->w, WORLD_TINY_MEMORY);
+    f->w.is_paged = f->is_paged && seed % 3 != 0; /* the others migrate */
+    f->w.self_blocks = f->is_paged && seed % 4 == 0 ? 1024 : 0;
+    world_format_store(&f->w);
+    assert_int_equal(world_open(&f->w), 0);
     for (uint32_t i = 0; i < LIFE_ROUNDS && alive; i++) {
         life_run(f);
         look(&l, &f->w);
@@ -689,6 +709,9 @@ static void life(struct life *f, uint64_t seed)
         look_end(&l);
         f->dropped += rep.records_dropped > 0;
         f->damaged += rep.verdict == INSPECT_DAMAGED;
+        f->resumed += rep.checkpoint_cut != 0;
+        for (int code = 0; code < INSPECT_CODES_COUNT; code++)
+            f->counts[code] += rep.counts[code];
         alive = life_compare(f, &rep);
     }
     world_deinit(&f->w);
@@ -706,6 +729,24 @@ static void check_and_a_start_agree_whatever_happened(void **state)
     }
     print_message("%u damaged, %u with records to drop\n", f.damaged, f.dropped);
     assert_true(f.damaged > 10 && f.dropped > 10);
+}
+
+static void check_and_a_start_agree_on_paged_stores(void **state)
+{
+    struct life f = {.is_paged = true};
+    (void)state;
+
+    for (uint64_t seed = 1; seed <= env_number("SEEDS", 60); seed++) {
+        prng_init(&f.rng, seed);
+        f.version = 0;
+        life(&f, seed);
+    }
+    assert_true(f.damaged > 0 && f.resumed > 0);
+    assert_int_not_equal(f.counts[INSPECT_LOG_REBUILT], 0);
+    assert_int_not_equal(f.counts[INSPECT_PAGE_DEGRADED], 0);
+    assert_int_not_equal(f.counts[INSPECT_PAGE_LOST], 0);
+    assert_int_not_equal(f.counts[INSPECT_SPACE_REBUILT], 0);
+    assert_int_equal(f.counts[INSPECT_ENTRY_CONTRADICTS] + f.counts[INSPECT_SUPER_DIFFERS], 0);
 }
 
 /* ---- Data ---- */
@@ -856,6 +897,151 @@ static void format_takes_the_log_that_is_asked_for(void **state)
     world_deinit(&w);
 }
 
+/* ---- Paged stores ---- */
+
+enum { PAGED_OBJECTS = 200 };
+
+/* All are in the tree, but 0 was then written again, and 1 purged. */
+static void fill_paged(struct world *w)
+{
+    world_init_paged(w, 30, 0);
+    for (uint64_t o = 0; o < PAGED_OBJECTS; o++)
+        assert_int_equal(world_write(w, o, 10, 100, 1, 1 + o), 0);
+    world_checkpoint(w);
+    assert_int_equal(world_write(w, 0, 11, 100, 1, 999), 0);
+    assert_int_equal(world_change(w, STORE_PURGE, 1, 0, 0, 0), 0);
+    store_set_stable(w->store, 1, 1, 10);
+    world_run(w, 10 * NS_PER_S);
+}
+
+static void count_paged(void *arg, const struct inspect_object *o)
+{
+    ++*(uint32_t *)arg;
+    assert_int_equal(o->version, o->id.object == 0 ? 11 : 10);
+    assert_int_equal(o->full_block != 0, o->id.object == 0);
+    assert_int_equal(o->pg, world_pg(&(struct world){.pg_count = 2}, o->id.object));
+    assert_int_equal(o->blocks, 1);
+}
+
+static void objects_in_the_tree_are_listed_found_and_verified(void **state)
+{
+    struct world w;
+    struct look l;
+    struct verify k;
+    struct walked all = {0};
+    uint32_t count = 0;
+    uint64_t slots[2];
+    (void)state;
+
+    fill_paged(&w);
+    world_crash(&w, true);
+    look(&l, &w);
+    assert_int_equal(l.found_count, 0);
+    assert_int_equal(l.rep.images[0].objects, PAGED_OBJECTS - 1);
+    assert_true(inspect_objects(l.in, count_paged, &count));
+    assert_int_equal(count, PAGED_OBJECTS - 1);
+    for (uint64_t o = 0; o <= PAGED_OBJECTS; o++)
+        assert_int_equal(inspect_object(l.in, &(struct store_id){1, o}, count_paged, &count),
+                         o != 1 && o < PAGED_OBJECTS);
+    inspect_walk(l.in, &(struct inspect_walk){.record = walk_on_record, .arg = &all});
+    assert_true(all.kinds[RECORD_TAKE] == 2 && all.kinds[RECORD_STABLE] == 1);
+    assert_int_equal(inspect_object(l.in, &(struct store_id){1, 77}, take_slots, slots), 1);
+    flip(&w, slots[0], 5);
+    verify(&k, &w, &l);
+    assert_int_equal(k.v.blocks_done, PAGED_OBJECTS - 1);
+    assert_true(k.bad_count == 1 && k.bad[0].id.object == 77);
+    look_end(&l);
+    world_deinit(&w);
+}
+
+static uint64_t leaf_of(struct world *w, uint64_t object)
+{
+    struct tree_seek seek = {placement_entry_key(w->store, &(struct store_id){1, object}),
+                             tree_key_end, .is_blocking = true};
+    const struct tree_page *page;
+    struct tree_pointer p = {.level = 1};
+
+    while (p.level > 0)
+        assert_int_equal(tree_next_page(w->store->trees[TREE_OBJECTS], &seek, &p, &page), 1);
+    return p.address.slot;
+}
+
+/* Before a node has met the page, once it has logged the loss, and once the page is dropped. */
+static void the_objects_of_a_bad_leaf_are_unknown_and_never_absent(void **state)
+{
+    struct world w;
+    struct look l;
+    uint64_t value;
+    (void)state;
+
+    fill_paged(&w);
+    const uint64_t leaf = leaf_of(&w, 77);
+    flip(&w, leaf, 2000);
+    for (uint32_t round = 0; round < 3; round++) {
+        uint32_t count = 0;
+        world_crash(&w, true);
+        look(&l, &w);
+        assert_int_equal(l.rep.verdict, INSPECT_GAPS);
+        assert_int_equal(look_has(&l, INSPECT_PAGE_LOST, leaf), round == 0);
+        assert_int_equal(l.rep.counts[INSPECT_RANGES_UNKNOWN], round > 0);
+        assert_false(inspect_objects(l.in, count_paged, &count));
+        assert_in_range(count, PAGED_OBJECTS / 2, PAGED_OBJECTS - 2);
+        for (uint64_t o = 2; o < PAGED_OBJECTS; o++)
+            assert_int_not_equal(
+                inspect_object(l.in, &(struct store_id){1, o}, count_paged, &count), 0);
+        look_end(&l);
+        assert_int_equal(world_open(&w), 0);
+        assert_int_equal(world_read(&w, 77, 100, &value), -EBADMSG);
+        if (round == 1) {
+            world_checkpoint(&w);
+            assert_int_equal(world_write(&w, 0, 11, 100, 1, 999), 0);
+        }
+        world_settle(&w);
+    }
+    world_deinit(&w);
+}
+
+static void a_bad_mirror_is_named_and_two_bad_copies_lose_the_catalog(void **state)
+{
+    struct world w;
+    struct look l;
+    (void)state;
+
+    for (uint32_t i = 0; i < 2; i++) {
+        fill_paged(&w);
+        const struct checkpoint *c = &w.store->checkpoint;
+        const struct tree_address a = i == 0 ? c->address : c->roots[TREE_CATALOG].address;
+        world_crash(&w, true);
+        flip(&w, a.mirror, 9);
+        look(&l, &w);
+        assert_true(l.rep.verdict == INSPECT_SOUND &&
+                    look_has(&l, INSPECT_PAGE_DEGRADED, a.mirror));
+        look_end(&l);
+        flip(&w, a.slot, 9);
+        look(&l, &w);
+        assert_true(l.rep.verdict == INSPECT_DAMAGED && look_has(&l, INSPECT_CATALOG_LOST, a.slot));
+        look_end(&l);
+        assert_int_equal(world_open(&w), -EBADMSG);
+        world_deinit(&w);
+    }
+}
+
+static void an_entry_whose_slots_count_as_free_is_found(void **state)
+{
+    struct world w;
+    struct look l;
+    (void)state;
+
+    fill_paged(&w);
+    w.store->config.paged_mutants = 1u << PAGED_MUTANT_TAKEN_ENTRY_STAYS;
+    world_checkpoint(&w);
+    world_crash(&w, true);
+    look(&l, &w);
+    assert_int_equal(l.rep.counts[INSPECT_ENTRY_CONTRADICTS], 1);
+    look_end(&l);
+    world_deinit(&w);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -878,6 +1064,11 @@ int main(void)
         cmocka_unit_test(what_cannot_be_read_at_once_is_read_block_by_block),
         cmocka_unit_test(a_log_that_cannot_be_read_is_no_crash),
         cmocka_unit_test(format_takes_the_log_that_is_asked_for),
+        cmocka_unit_test(check_and_a_start_agree_on_paged_stores),
+        cmocka_unit_test(objects_in_the_tree_are_listed_found_and_verified),
+        cmocka_unit_test(the_objects_of_a_bad_leaf_are_unknown_and_never_absent),
+        cmocka_unit_test(a_bad_mirror_is_named_and_two_bad_copies_lose_the_catalog),
+        cmocka_unit_test(an_entry_whose_slots_count_as_free_is_found),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -817,10 +817,8 @@ static void a_page_that_the_update_has_read_returns_with_the_publication(void **
     assert_null(tree_next_damage(w.tree, NULL));
 }
 
-static void a_restarted_look_up_delays_the_next_publication(void **state)
+static void publish_during_a_read(void)
 {
-    (void)state;
-    world_fill(100, 0);
     put(0);
     update_start();
     settle();
@@ -829,10 +827,29 @@ static void a_restarted_look_up_delays_the_next_publication(void **state)
         assert_true(step());
     assert_true(tree_may_publish(w.tree));
     publish();
+}
+
+static void a_restarted_look_up_delays_the_next_publication(void **state)
+{
+    (void)state;
+    world_fill(100, 0);
+    publish_during_a_read();
     assert_false(tree_may_publish(w.tree));
     settle();
     assert_true(tree_may_publish(w.tree));
     assert_int_equal(status()->bad_reads_total, 0);
+}
+
+static void without_t8_a_reused_slot_passes_for_damage(void **state)
+{
+    (void)state;
+    world_fill(100, 0);
+    tree_close(w.tree);
+    w.tree = tree_open(&(struct tree_config){w.cache, w.format, .trusts_stale_reads = true});
+    tree_set_root(w.tree, &w.update.root);
+    publish_during_a_read();
+    settle();
+    assert_non_null(tree_next_damage(w.tree, NULL));
 }
 
 static void an_update_ends_whichever_allocation_or_write_fails(void **state)
@@ -884,6 +901,7 @@ int main(void)
         TEST(a_page_is_rewritten_from_its_mirror_or_the_cache),
         TEST(a_page_that_the_update_has_read_returns_with_the_publication),
         TEST(a_restarted_look_up_delays_the_next_publication),
+        TEST(without_t8_a_reused_slot_passes_for_damage),
         TEST(an_update_ends_whichever_allocation_or_write_fails),
         TEST(a_tree_can_be_closed_in_the_middle_of_an_update),
     };
