@@ -114,7 +114,7 @@ static bool check_space(struct inspect *in)
 /* ---- The object tree ---- */
 
 /* What a start takes on trust. NULL: it holds. */
-static const char *entry_fault(struct store *s, const struct tree_item *entry)
+static const char *entry_fault(struct store *s, const struct tree_item *entry, uint64_t *slots)
 {
     const struct store_id id = key_id(&entry->key);
     struct tree_key key;
@@ -126,6 +126,7 @@ static const char *entry_fault(struct store *s, const struct tree_item *entry)
         return NULL;
     entry_decode(entry->value, &l);
     for (uint32_t b = 0; b < l.count; b++) {
+        *slots += slot_is_real(l.slots[b]);
         if (slot_is_real(l.slots[b]) && !slots_is_used(&s->slots, l.slots[b]))
             return "has a block that counts as free: run skerry store rebuild before a node "
                    "overwrites it";
@@ -133,13 +134,16 @@ static const char *entry_fault(struct store *s, const struct tree_item *entry)
     return NULL;
 }
 
-static void check_leaf(struct inspect *in, uint64_t slot, const struct tree_page *leaf)
+/* Returns the slots of its entries that nothing hides. */
+static uint64_t check_leaf(struct inspect *in, uint64_t slot, const struct tree_page *leaf)
 {
     char text[INSPECT_TEXT_MAX];
+    uint64_t slots = 0;
 
     for (uint32_t i = 0; i < leaf->count; i++) {
         const struct tree_item item = tree_page_item(leaf, i);
-        const char *fault = key_kind(&item.key) == KEY_ENTRY ? entry_fault(in->s, &item) : NULL;
+        const char *fault =
+            key_kind(&item.key) == KEY_ENTRY ? entry_fault(in->s, &item, &slots) : NULL;
         if (fault == NULL)
             continue;
         const struct store_id id = key_id(&item.key);
@@ -147,6 +151,19 @@ static void check_leaf(struct inspect *in, uint64_t slot, const struct tree_page
                  fault);
         find_page(in, INSPECT_ENTRY_CONTRADICTS, slot, text);
     }
+    return slots;
+}
+
+/* Including those of lost objects. */
+static uint64_t paged_out_slots(const struct store *s)
+{
+    uint64_t slots = 0;
+
+    list_for_each (root, &s->usage->all_roots) {
+        list_for_each (l, &container_of(root, struct root_use, in_all)->images)
+            slots += container_of(l, struct image_use, in_root)->tallies[TALLY_PAGED_OUT].slots;
+    }
+    return slots;
 }
 
 static void check_tree(struct inspect *in)
@@ -154,15 +171,21 @@ static void check_tree(struct inspect *in)
     struct tree_seek seek = {.end = tree_key_end, .is_blocking = true, .is_background = true};
     const struct tree_page *page;
     struct tree_pointer pointer;
+    uint64_t slots = 0;
 
     for (;;) {
         const int result = tree_next_page(in->s->trees[TREE_OBJECTS], &seek, &pointer, &page);
         if (result != 1 && result != -EBADMSG)
-            return;
+            break;
         in->report.pages_checked++;
         if (result == 1 && pointer.level == 0)
-            check_leaf(in, pointer.address.slot, page);
+            slots += check_leaf(in, pointer.address.slot, page);
     }
+    if (slots > paged_out_slots(in->s))
+        inspect_find(in, INSPECT_ENTRY_CONTRADICTS, INSPECT_NO_PLACE,
+                     "the objects in the tree have %" PRIu64
+                     " blocks, but the catalog counts %" PRIu64,
+                     slots, paged_out_slots(in->s));
 }
 
 void inspect_check_pages(struct inspect *in)

@@ -163,7 +163,7 @@ json_t *store_cmd_super(const struct inspect_super *copy, uint32_t number)
     store_cmd_put(o, "object_size_bytes", sb->object_size);
     store_cmd_put(o, "blocks", sb->blocks);
     store_cmd_put(o, "log_first_block", sb->ring_first);
-    store_cmd_put(o, "log_blocks", sb->ring_blocks);
+    store_cmd_put(o, "log_blocks", ring_area(sb));
     json_object_set_new(o, "paged", json_boolean(sb->is_paged));
     json_object_set_new(o, "nonce", store_cmd_hex64(sb->nonce));
     json_object_set_new(o, "log_device",

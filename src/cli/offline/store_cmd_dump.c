@@ -54,10 +54,10 @@ static void dump_super(const struct dump *d, uint32_t i)
     uuid_encode(sb->uuid, uuid);
     printf(" boot %u, osd.%u\n  cluster %s  uuid %s\n  blocks %" PRIu64
            "  object size %u  log %" PRIu64 " blocks from %" PRIu64 "  nonce %016" PRIx64 "\n",
-           sb->boot, sb->osd, cluster, uuid, sb->blocks, sb->object_size, sb->ring_blocks,
+           sb->boot, sb->osd, cluster, uuid, sb->blocks, sb->object_size, ring_area(sb),
            sb->ring_first, sb->nonce);
     if (sb->is_paged)
-        printf("  paged index\n");
+        printf("  paged index: the log uses %" PRIu64 " of its blocks\n", sb->ring_blocks);
     if (sb->logdev[0] != '\0')
         printf("  log device %s\n", sb->logdev);
 }

@@ -104,6 +104,10 @@ until_true 30 is_whole || fail "not whole"
 cli image create v 64M >/dev/null
 head -c 20M /dev/urandom >"$dir/data"
 qemu-img convert -n -f raw -O raw "$dir/data" "nbd://127.0.0.1:$port/v"
+for _ in 1 2; do # each pause ends a parity group
+    sleep 0.3
+    qemu-img convert -n -f raw -O raw "$dir/data" "nbd://127.0.0.1:$port/v"
+done
 refused 2 'is in use' "$skerry" store check "$dir/d1"
 refused 2 'is in use' "$skerry" store format "$dir/d1" --osd 1 --force
 stop KILL
@@ -147,9 +151,13 @@ code 1 "$skerry" store verify "$dir/d1"
 says "byte $((byte - 100)): checksum"
 flip "$dir/d1" "$byte"
 
-end=$(jq .log.end "$dir/check")
-byte=$(((1 + (end - 5) % $(jq .log.blocks "$dir/check")) * 4096 + 700))
+# Parity makes up for one block of a group, but not for two.
+"$skerry" -o json store dump "$dir/d1" --ring >"$dir/ring"
+byte=$(jq -s 'map(select(.parity))[-2].byte - 4096 + 700' "$dir/ring")
 flip "$dir/d1" "$byte"
+code 0 "$skerry" store check "$dir/d1"
+says "log_rebuilt, at block $((byte / 4096)) of the device"
+flip "$dir/d1" $((byte + 4096))
 code 1 "$skerry" store check "$dir/d1"
 says "log_block_lost, at block $((byte / 4096)) of the device"
 says 'damaged: no node serves this disk'
@@ -161,6 +169,7 @@ cli -o json status | jq -e '.checks[] | select(.code == "DISK_REFUSED") | .messa
     { cli status; fail "status does not say that the disk is refused"; }
 stop TERM
 flip "$dir/d1" "$byte"
+flip "$dir/d1" $((byte + 4096))
 
 flip "$dir/d1" 20
 code 0 "$skerry" store check "$dir/d1"
@@ -171,5 +180,34 @@ qemu-img compare -q -f raw -F raw "$dir/data" "nbd://127.0.0.1:$port/v" || fail 
 stop TERM
 check "$dir/d1" | jq -e '.verdict == "sound" and .findings == [] and .records.beyond_mark == 0' >/dev/null ||
     { check "$dir/d1"; fail "not sound after all"; }
+
+# ---- An index in pages, and its leaves damaged ----
+
+start
+until_true 40 is_whole || fail "not served"
+cli config set disk.memory 256K >/dev/null
+head -c 64M /dev/urandom >"$dir/data"
+qemu-img convert -n -f raw -O raw "$dir/data" "nbd://127.0.0.1:$port/v"
+stop KILL
+code 0 "$skerry" -o json store verify "$dir/d1"
+jq -e '.tree.pages_checked > 3 and .blocks_read == ([.images[].blocks] | add)' "$dir/said" >/dev/null || fail "verify skips the tree"
+code 0 "$skerry" store export v "$dir/d1" --dir "$dir/n1" --output "$dir/whole"
+cmp "$dir/data" "$dir/whole" || fail "export from the tree"
+code 0 "$skerry" store dump "$dir/d1" --objects
+one=$(awk '/in the tree$/ { print $2; exit }' "$dir/said")
+
+python3 - "$dir/d1" <<'PY'
+import mmap, sys
+with open(sys.argv[1], "r+b") as f, mmap.mmap(f.fileno(), 0) as disk:
+    for at in range(0, len(disk), 4096):
+        if disk[at:at + 8] == b"SKPG\1\0\0\0":
+            disk[at + 100] ^= 1
+PY
+code 0 "$skerry" store check --quick "$dir/d1"
+code 1 "$skerry" -o json store check "$dir/d1"
+jq -e '.verdict == "bad_index" and .findings_count.page_lost > 0' "$dir/said" >/dev/null || fail "bad leaves are not reported"
+refused 1 'lost with an index page' "$skerry" store dump "$dir/d1" --object "$one"
+code 8 "$skerry" store export v "$dir/d1" --dir "$dir/n1" --output "$dir/part"
+says 'they may be old, or missing'
 
 echo "format, check, dump and verify say what is there"

@@ -1033,11 +1033,13 @@ static void an_entry_whose_slots_count_as_free_is_found(void **state)
     (void)state;
 
     fill_paged(&w);
+    for (uint64_t o = 2; o < 50; o++) /* more slots than the new pages reuse */
+        assert_int_equal(world_change(&w, STORE_PURGE, o, 0, 0, 0), 0);
     w.store->config.paged_mutants = 1u << PAGED_MUTANT_TAKEN_ENTRY_STAYS;
     world_checkpoint(&w);
     world_crash(&w, true);
     look(&l, &w);
-    assert_int_equal(l.rep.counts[INSPECT_ENTRY_CONTRADICTS], 1);
+    assert_in_range(l.rep.counts[INSPECT_ENTRY_CONTRADICTS], 2, 50);
     look_end(&l);
     world_deinit(&w);
 }
