@@ -141,8 +141,8 @@ void clean_abandon(struct store *s)
 /* The store may have become a paged one in the middle of a round. */
 bool clean_must_hurry(const struct store *s)
 {
-    return clean_may_hurry(s) &&
-           (s->queue_blocked || ring_used(s) + clean_reserve(s->ring_bytes) > s->ring_limit);
+    return clean_may_hurry(s) && (s->queue_blocked || s->copies_blocked ||
+                                  ring_used(s) + clean_reserve(s->ring_bytes) > s->ring_limit);
 }
 
 void clean_gather(struct store *s)

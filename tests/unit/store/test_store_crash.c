@@ -7,7 +7,7 @@
  * these starts are looked at in the same way while they are at it: the power may go twice.
  *
  * By default a sample, SEED=n another one. SWEEP=sequences: all sequences, of the choices a sample.
- * SWEEP=full: all sequences, and all choices up to 2^12; that takes a day.
+ * SWEEP=full: all sequences, and all choices up to 2^12; that takes a day. STORE_PAGED=1: only the paged stores.
  */
 
 #include "test_store_ledger.h"
@@ -52,6 +52,7 @@ struct base {
     const char *name;
     struct sim_image *image;
     struct ledger ledger;
+    uint32_t pg_count; /* not 0: each sequence has a checkpoint, or a migration */
 };
 
 struct crash {
@@ -62,7 +63,7 @@ struct crash {
     struct sim_image *base;
     bool full;
     uint32_t choices_max;
-    uint64_t sequences, copies, images, states, seconds, sampled;
+    uint64_t sequences, copies, images, states, seconds, sampled, checkpoints, resumed;
     uint32_t pages_max;
     /* While the probe's start is watched. */
     const struct ledger *known;
@@ -143,6 +144,7 @@ static void crash_look(struct crash *c, const struct sim_image *i,
         sim_disk_watch(c->probe.w.host, crash_on_start, c);
     bool right = probe_look(&c->probe, i, choices, true, &c->l);
     sim_disk_watch(c->probe.w.host, NULL, NULL);
+    c->resumed += right && c->probe.w.store->checkpoint.work_total > 0;
     if (right && c->states % 16 == 8)
         right = probe_look_again(&c->probe, true);
     if (!right && !c->broken) {
@@ -186,21 +188,30 @@ static void sequence_run(struct crash *c, const uint32_t *letters, uint32_t len,
 {
     static const uint64_t pauses[] = {0, 60, 300, 700}; /* us */
     struct ledger *l = &c->l;
+    const uint64_t cut_before = c->w.pg_count != 0 ? prng_below(&c->p, len + 1) : UINT64_MAX;
+    const struct step checkpoint = {
+        .kind = STEP_CHECKPOINT, .quiet = c->sequences % 3 != 0, .pause_ns = 1000};
 
     for (uint32_t k = 0; k < len && l->error[0] == 0; k++) {
         if (together ? k == 0 : k == len - 1)
             sim_disk_watch(c->w.host, crash_on_call, c);
+        if (k == cut_before)
+            ledger_step(l, &checkpoint);
         if (together && k > 0) /* in one batch of the log, in several, or after the others */
             world_run(&c->w, pauses[prng_below(&c->p, COUNT_OF(pauses))] * 1000);
         ledger_step(l, &alphabet[letters[k]].step);
         if (!together)
             ledger_wait(l);
     }
+    if (l->error[0] == 0 && cut_before == len)
+        ledger_step(l, &checkpoint);
     if (l->error[0] == 0 && ledger_wait(l))
         world_settle(&c->w);
     sim_disk_watch(c->w.host, NULL, NULL);
-    if (c->w.store != NULL)
+    if (c->w.store != NULL) {
         c->copies += world_status(&c->w).cleaned_total;
+        c->checkpoints += world_status(&c->w).checkpoints_total;
+    }
     c->sequences++;
 }
 
@@ -215,6 +226,8 @@ static void sequence(struct crash *c, const struct base *base, const uint32_t *l
     ledger_copy(l, &base->ledger);
     assert_int_equal(sim_image_put(c->w.host, WORLD_PATH, base->image, NULL, true), 0);
     c->w.discards = c->sequences % 4 == 0; /* many pages are open then, of slots that are free */
+    c->w.pg_count = base->pg_count;
+    c->w.memory = WORLD_TINY_MEMORY;
     assert_int_equal(world_open(&c->w), 0);
     sequence_run(c, letters, len, together);
     if (l->error[0] != 0)
@@ -244,16 +257,43 @@ static void sequences(struct crash *c, const struct base *base, uint32_t len, bo
 
 /* ---- Bases ---- */
 
+enum base_kind {
+    BASE_FRESH,
+    BASE_WRAPS,
+    BASE_CLEANS_SOON,
+    BASE_CLEANS,
+    BASE_MIGRATES,
+    BASE_IN_TREE,
+    BASE_TAKEN,
+    BASES
+};
+
+static const char *const base_names[BASES] = {"fresh",     "wrapping",  "soon cleaning", "cleaning",
+                                              "migrating", "paged out", "taken"};
+
+/* All objects go into the tree. */
+static void base_page_out(struct ledger *l, bool takes_one)
+{
+    ledger_step(l, &(struct step){.kind = STEP_CHECKPOINT, .quiet = true});
+    world_settle(l->w);
+    assert_int_equal(l->w->store->objects.count, 0);
+    if (takes_one)
+        ledger_step(l, &(struct step){.kind = STEP_WRITE, .first = 2, .count = 1});
+    ledger_wait(l);
+}
+
 /* Three objects with something in them, and the second one written to so many times, a block of
  * the ring each. Returns how many of them it took until cleaning copied something. */
-static uint32_t base_make(struct base *base, const char *name, uint32_t writes)
+static uint32_t base_make(struct base *base, enum base_kind kind, uint32_t writes)
 {
     struct world w;
     struct ledger *l = &base->ledger;
     uint32_t cleans_after = 0;
 
-    *base = (struct base){.name = name};
+    *base = (struct base){.name = base_names[kind], .pg_count = kind >= BASE_MIGRATES ? 2 : 0};
     world_create(&w, &(struct sim_config){.seed = 90});
+    w.pg_count = base->pg_count;
+    w.is_paged = kind >= BASE_IN_TREE;
     world_format_store(&w);
     world_shrink_ring(&w, RING_BLOCKS_MIN);
     ledger_init(l, &w);
@@ -267,6 +307,8 @@ static uint32_t base_make(struct base *base, const char *name, uint32_t writes)
         if (cleans_after == 0 && world_status(&w).cleaned_total > 0)
             cleans_after = i + 1;
     }
+    if (w.is_paged)
+        base_page_out(l, kind == BASE_TAKEN);
     world_settle(&w);
     assert_string_equal(l->error, "");
     base->image = sim_image_take(w.host, WORLD_PATH);
@@ -281,22 +323,19 @@ static void base_deinit(struct base *base)
     ledger_deinit(&base->ledger);
 }
 
-enum base_kind { BASE_FRESH, BASE_WRAPS, BASE_CLEANS_SOON, BASE_CLEANS, BASES };
-
 /* Fresh; or a few blocks before the ring's end; or so full that cleaning will copy for what comes:
  * at once if that is much. */
 static void base_make_kind(struct base *base, enum base_kind kind)
 {
-    static const char *const names[BASES] = {"fresh", "wrapping", "soon cleaning", "cleaning"};
-    uint32_t writes = kind == BASE_FRESH ? 0 : RING_BLOCKS_MIN - 6;
+    uint32_t writes = kind == BASE_WRAPS ? RING_BLOCKS_MIN - 6 : 0;
 
-    if (kind > BASE_WRAPS) {
-        writes = base_make(base, names[kind], 4 * RING_BLOCKS_MIN);
+    if (kind == BASE_CLEANS_SOON || kind == BASE_CLEANS) {
+        writes = base_make(base, kind, 4 * RING_BLOCKS_MIN);
         assert_true(writes > 50);
         writes -= kind == BASE_CLEANS ? 2 : 12;
         base_deinit(base);
     }
-    base_make(base, names[kind], writes);
+    base_make(base, kind, writes);
 }
 
 /* ---- The test ---- */
@@ -305,23 +344,26 @@ static void whatever_a_crash_leaves_is_a_state_at_or_after_the_last_answer(void 
 {
     const char *sweep = getenv("SWEEP"), *seed = getenv("SEED");
     struct crash *c = mem_zalloc(sizeof(*c));
+    const uint32_t first_kind = getenv("STORE_PAGED") != NULL ? BASE_MIGRATES : BASE_FRESH;
     time_t begin = time(NULL);
     (void)state;
 
     bool all_choices = sweep != NULL && strcmp(sweep, "full") == 0;
     c->full = all_choices || (sweep != NULL && strcmp(sweep, "sequences") == 0);
-    c->choices_max = all_choices ? CHOICES_MAX : CHOICES_SAMPLE;
     prng_init(&c->p, seed == NULL ? 1 : strtoull(seed, NULL, 10));
     world_create(&c->w, &(struct sim_config){.seed = 91});
     world_format_store(&c->w);
     ledger_init(&c->l, &c->w);
     probe_init(&c->probe, 92);
     probe_init(&c->second, 93);
-    for (uint32_t kind = 0; kind < BASES; kind++) {
+    for (uint32_t kind = first_kind; kind < BASES; kind++) {
+        const bool is_long = kind >= BASE_MIGRATES; /* a checkpoint makes many calls */
         struct base base;
+        c->choices_max = all_choices ? CHOICES_MAX : is_long ? CHOICES_SAMPLE / 8 : CHOICES_SAMPLE;
         base_make_kind(&base, kind);
         for (uint32_t len = 1; len <= SEQUENCE_MAX; len++) {
             uint64_t step = c->full || len == 1 ? 1 : len == 2 ? 11 * SPARSE : 180 * SPARSE;
+            step *= is_long && !c->full ? 3 : 1;
             sequences(c, &base, len, false, step);
             sequences(c, &base, len, true, step);
         }
@@ -334,7 +376,8 @@ static void whatever_a_crash_leaves_is_a_state_at_or_after_the_last_answer(void 
            (unsigned long long)c->images, (unsigned long long)c->sampled,
            (unsigned long long)c->states, (unsigned long long)c->seconds, c->pages_max,
            (long long)(time(NULL) - begin));
-    assert_true(c->states > 10000 / SPARSE && c->seconds > 1000 / SPARSE);
+    assert_true(first_kind > 0 || (c->states > 10000 / SPARSE && c->seconds > 1000 / SPARSE));
+    assert_true(c->checkpoints > 80 / SPARSE && c->resumed > 400 / SPARSE);
     assert_true(c->copies > 20 / SPARSE);
     world_deinit(&c->w);
     ledger_deinit(&c->l);

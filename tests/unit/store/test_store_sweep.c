@@ -4,14 +4,25 @@
  *
  * The ring is the smallest there may be, and long lists of dedup records fill it: it goes round
  * while cleaning makes room. SWEEP=full: several workloads, more choices at each crash.
+ *
+ * A shorter workload migrates the store, and makes checkpoints.
  */
 
 #include "test_store_ledger.h"
 
-enum { STEPS = 253, LIFE = 46, LIST_MAX = 2400, FILLS = 15 };
+enum {
+    STEPS = 253,
+    PAGED_STEPS = 100,
+    CHECKPOINT_EVERY = 11,
+    LIFE = 46,
+    LIST_MAX = 2400,
+    FILLS = 15
+};
 
 struct plan {
     uint64_t seed;
+    uint32_t count;
+    bool is_paged;
     struct step steps[STEPS];
 };
 
@@ -45,12 +56,14 @@ static enum step_kind plan_kind(struct prng *p, uint32_t i)
     return shares[k].kind;
 }
 
-static void plan_make(struct plan *plan, uint64_t seed)
+static void plan_make(struct plan *plan, uint64_t seed, bool is_paged)
 {
     struct prng p;
 
     prng_init(&p, seed);
     plan->seed = seed;
+    plan->is_paged = is_paged;
+    plan->count = is_paged && !sweep_is_full() ? PAGED_STEPS : STEPS;
     for (uint32_t i = 0; i < STEPS; i++) {
         struct step *st = &plan->steps[i];
         uint32_t first = (uint32_t)prng_below(&p, LEDGER_BLOCKS);
@@ -68,19 +81,27 @@ static void plan_make(struct plan *plan, uint64_t seed)
             .deletes = prng_chance(&p, 1, 6),
             .pause_ns = prng_chance(&p, 1, 2) ? 0 : (uint32_t)prng_below(&p, 900 * 1000),
         };
+        if (is_paged && i % CHECKPOINT_EVERY == 0) {
+            st->kind = STEP_CHECKPOINT;
+            st->quiet = !st->lower;
+        }
     }
 }
 
 /* A store with a small ring that is nearly full, open. */
-static void sweep_init(struct world *w, struct ledger *l)
+static void sweep_init(struct world *w, struct ledger *l, const struct plan *plan)
 {
     world_create(w, &(struct sim_config){.seed = 77});
     w->discards = true;
+    if (plan->is_paged) {
+        w->memory = WORLD_TINY_MEMORY;
+        w->pg_count = 2;
+    }
     world_format_store(w);
     world_shrink_ring(w, RING_BLOCKS_MIN);
     ledger_init(l, w);
     assert_int_equal(world_open(w), 0);
-    for (uint32_t i = 0; i < FILLS; i++) {
+    for (uint32_t i = 0; i < (plan->is_paged && !sweep_is_full() ? 1 : FILLS); i++) {
         ledger_step(
             l, &(struct step){.kind = STEP_REPLACE, .item = 3, .present = 1, .list = LIST_MAX});
         assert_true(ledger_wait(l));
@@ -126,7 +147,7 @@ static void sweep_restart(struct ledger *l, bool power_loss, struct failures *f)
 /* Until the device fails. */
 static void sweep_run(struct ledger *l, const struct plan *plan, struct failures *f)
 {
-    for (uint32_t i = 0; i < STEPS && l->error[0] == 0 && l->w->failed_count == 0; i++) {
+    for (uint32_t i = 0; i < plan->count && l->error[0] == 0 && l->w->failed_count == 0; i++) {
         const struct step *st = &plan->steps[i];
         if (st->kind == STEP_CRASH || st->kind == STEP_RESTART)
             sweep_restart(l, st->kind == STEP_RESTART, f);
@@ -146,7 +167,7 @@ static void sweep_fail_at(const struct plan *plan, uint64_t n, int error, struct
     struct world w;
     struct ledger l;
 
-    sweep_init(&w, &l);
+    sweep_init(&w, &l, plan);
     l.device_fails = true;
     f->error = error;
     sim_disk_fail(w.host, WORLD_PATH, SIM_DISK_ANY, n, error, true);
@@ -186,7 +207,7 @@ static void sweep_fail_and_go_on(const struct plan *plan, uint64_t n, struct lea
     struct ledger l;
     struct failures f = {0};
 
-    sweep_init(&w, &l);
+    sweep_init(&w, &l, plan);
     l.device_fails = true;
     sim_disk_fail(w.host, WORLD_PATH, SIM_DISK_FLUSH, n, sim_disk_error(n), true);
     sweep_run(&l, plan, &f);
@@ -226,16 +247,17 @@ static uint64_t sweep_count(const struct plan *plan, uint64_t *laps, uint64_t *c
     struct ledger l;
     struct count c = {0};
 
-    sweep_init(&w, &l);
+    sweep_init(&w, &l, plan);
     sim_disk_watch(w.host, count_on_call, &c);
     *laps = *copies = 0;
-    for (uint32_t i = 0; i < STEPS && l.error[0] == 0; i++) {
+    for (uint32_t i = 0; i < plan->count && l.error[0] == 0; i++) {
         if (plan->steps[i].kind == STEP_CRASH || plan->steps[i].kind == STEP_RESTART)
             *copies += world_status(&w).cleaned_total;
         ledger_step(&l, &plan->steps[i]);
     }
     ledger_wait(&l);
     *copies += world_status(&w).cleaned_total;
+    assert_true(!plan->is_paged || w.store->checkpoint.roots[TREE_OBJECTS].height > 0);
     *laps = w.store->head / w.store->super.ring_blocks;
     if (l.error[0] != 0)
         fail_msg("%s", l.error);
@@ -246,15 +268,15 @@ static uint64_t sweep_count(const struct plan *plan, uint64_t *laps, uint64_t *c
 
 static void whichever_device_call_fails_nothing_answered_is_lost(void **state)
 {
-    uint64_t plans = sweep_is_full() ? 5 : 1, calls = 0, laps, copies;
+    uint64_t plans = sweep_is_full() ? 10 : 2, calls = 0, laps, copies;
     struct failures f[COUNT_OF(meanings)] = {0};
     (void)state;
 
     for (uint64_t k = 0; k < plans; k++) {
         struct plan plan;
-        plan_make(&plan, 1 + k);
+        plan_make(&plan, 1 + k / 2, k % 2 == 1);
         uint64_t count = sweep_count(&plan, &laps, &copies);
-        assert_true(laps > 0 && copies > 0);
+        assert_true((laps > 0 || plan.is_paged) && copies > 0);
         for (uint64_t i = 0; i < count * COUNT_OF(meanings); i++) {
             uint64_t n = i / COUNT_OF(meanings), m = i % COUNT_OF(meanings);
             if (sweep_is_full() || mix64(n) % COUNT_OF(meanings) == m)
@@ -277,7 +299,7 @@ static void what_a_failed_flush_left_is_never_shown_as_something_else(void **sta
     struct leavings left = {0};
     (void)state;
 
-    plan_make(&plan, 1);
+    plan_make(&plan, 1, false);
     for (uint64_t n = 0; n < 60; n++)
         sweep_fail_and_go_on(&plan, n, &left);
     printf("%llu flushes failed: %llu starts refused, %llu reads of bad blocks\n",
@@ -344,19 +366,19 @@ static void watcher_on_call(void *arg, enum sim_disk_op op)
 
 static void whenever_the_process_or_the_power_goes_all_is_as_promised(void **state)
 {
-    uint64_t plans = sweep_is_full() ? 5 : 1, calls = 0, states = 0, pages = 0;
+    uint64_t plans = sweep_is_full() ? 10 : 2, calls = 0, states = 0, pages = 0;
     (void)state;
 
     for (uint64_t k = 0; k < plans; k++) {
         struct plan plan;
         struct watcher *x = mem_zalloc(sizeof(*x));
-        plan_make(&plan, 1 + k);
+        plan_make(&plan, 1 + k / 2, k % 2 == 1);
         prng_init(&x->p, 500 + k);
         x->rounds = sweep_is_full() ? 20 : 1;
         probe_init(&x->probe, 78);
-        sweep_init(&x->w, &x->l);
+        sweep_init(&x->w, &x->l, &plan);
         sim_disk_watch(x->w.host, watcher_on_call, x);
-        for (uint32_t i = 0; i < STEPS && x->l.error[0] == 0; i++)
+        for (uint32_t i = 0; i < plan.count && x->l.error[0] == 0; i++)
             ledger_step(&x->l, &plan.steps[i]);
         if (x->l.error[0] == 0 && ledger_wait(&x->l))
             world_settle(&x->w);
