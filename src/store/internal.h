@@ -143,6 +143,7 @@ struct work {
     uint64_t version_visible; /* with deferred writes */
     uint32_t dedups_count;
     uint32_t deferred;
+    uint32_t deferred_plain;  /* … of kind STORE_WRITE */
     uint32_t deferred_states; /* … that show a version before their turn has come */
     uint32_t steps_waiting;   /* of erasure coding, in `waiting` */
     uint32_t promised_dedups; /* of deferred writes, not in the list yet */

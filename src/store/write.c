@@ -95,15 +95,15 @@ struct growth {
     uint32_t blocks, slots;
 };
 
-/* By how much the index grows at most. What an object will hold that has deferred writes is not
- * known yet. */
+/* By how much the index grows at most. What an object will hold is not known yet if a deferred
+ * write may remove blocks. */
 static struct growth write_growth(const struct store_write *w, const struct object *o,
                                   const struct work *x)
 {
     const uint32_t first = w->offset / STORE_BLOCK;
     struct growth g = {w->blocks, w->data_blocks};
 
-    if (o == NULL || w->blocks == 0 || (x != NULL && x->deferred != 0))
+    if (o == NULL || w->blocks == 0 || (x != NULL && x->deferred != x->deferred_plain))
         return g;
     if (w->kind == STORE_REPLACE) {
         uint32_t had = object_slots(o);
@@ -843,6 +843,7 @@ static void write_defer(struct store *s, struct store_write *w, struct object *o
 {
     write_move(w, WRITE_DEFERRED);
     x->deferred++;
+    x->deferred_plain += w->kind == STORE_WRITE;
     x->deferred_states += write_shows_early(w);
     s->promised_slots += w->promised_slots;
     s->promised_bytes += w->promised_bytes;
@@ -964,6 +965,7 @@ static void write_undefer(struct store *s, struct store_write *w, struct object 
 {
     list_remove(&w->link);
     x->deferred--;
+    x->deferred_plain -= w->kind == STORE_WRITE;
     x->deferred_states -= write_shows_early(w);
     s->promised_slots -= w->promised_slots;
     s->promised_bytes -= w->promised_bytes;

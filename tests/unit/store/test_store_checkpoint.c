@@ -122,13 +122,13 @@ static void an_index_that_fits_needs_no_checkpoint(void **state)
 
     world_init_paged(&w, 1, 64 << 20);
     run(&w, covers(0, 100, OBJECT_BLOCKS), 0);
-    store_set_stable(w.store, 1, 0, 7);
+    store_set_stable(w.store, 1, 1, 7);
     world_run(&w, 20 * NS_PER_S);
     overwrites.among = 50;
     run(&w, overwrites, 0);
     assert_true(w.store->head > 2 * w.store->super.ring_blocks);
     assert_int_equal(world_status(&w).checkpoints_total, 0);
-    assert_int_equal(store_stable(w.store, 1, 0), 7);
+    assert_int_equal(store_stable(w.store, 1, 1), 7);
     finish(&w);
 }
 
@@ -337,7 +337,8 @@ static void repeated_crashes_in_a_checkpoint_use_no_space_in_the_ring(void **sta
         assert_true(sim_run_until_true(w.sim, is_copying, &w, sim_now(w.sim) + NS_PER_S));
         const struct batch *b = container_of(w.store->batches.next, struct batch, link);
         const uint64_t torn = ring_slot(&w.store->super, b->first + b->count - 2);
-        assert_true(b->count > 8 && (head == 0 || b->first == head));
+        assert_in_range(b->count, 8, STORE_BATCH_BLOCKS);
+        assert_int_equal(b->first, head != 0 ? head : w.store->checkpoint.cut);
         head = b->first;
         while (b->state == BATCH_WRITING)
             world_run(&w, 1000);
