@@ -319,7 +319,7 @@ static bool is_copying(void *arg)
 {
     const struct store *s = ((struct world *)arg)->store;
 
-    return (s->copied_last && s->head > s->head_durable) || checkpoint_is_idle(s);
+    return s->checkpoint.cut != 0 && s->head >= s->checkpoint.cut;
 }
 
 /* Each batch of copies is torn near its end. */
