@@ -149,7 +149,7 @@ static int run_scan_tree(struct store *s, const struct root_use *root, struct st
                 return -EAGAIN;
             }
             const int result = run_seek(s, image, run);
-            if (result < 0)
+            if (result < 0 && result != -EINTR)
                 return result;
         }
         if (++run->layer == 0)

@@ -292,36 +292,42 @@ static int listing_next(struct listing *l, const struct object **out)
     return 1;
 }
 
-static uint32_t listing_run(struct listing *l, struct store_object *out, uint32_t out_max)
+/* 0: the end. 1: there may be more. Otherwise as seek_ask(). */
+static int listing_run(struct listing *l, struct store_object *out, uint32_t out_max,
+                       uint32_t *count)
 {
     struct store_cursor *c = l->cursor;
     const struct object *o;
-    uint32_t count = 0;
-    int result = 1;
 
     listing_init(l);
-    while (count < out_max && c->looked < STORE_LIST_STEP && (result = listing_next(l, &o)) == 1) {
-        c->looked++;
+    for (; *count < out_max && c->looked < STORE_LIST_STEP; c->looked++) {
+        const int result = listing_next(l, &o);
+        if (result != 1)
+            return result == 0 ? listing_finish(l) : result;
         if (o == NULL || !listing_judge(l, o))
             continue;
         cache_list_resident(l->store, &o->id);
-        object_show(l->store, o, &out[count++]);
+        object_show(l->store, o, &out[(*count)++]);
     }
-    if (result == 0)
-        result = listing_finish(l);
-    else if (result == 1 && !l->has_tree && listing_fill(l) == 0 && l->resident == NULL)
-        result = 0;
-    c->ended = result == 0;
-    c->is_waiting = result < 0 && count == 0;
-    return count;
+    return l->has_tree || listing_fill(l) != 0 || l->resident != NULL;
+}
+
+/* 0: all resident objects are in order. 1: not yet. -EAGAIN: some wait for a map that knows their images. */
+static int listing_sort(struct store *s, struct pg *pg, struct task *wake)
+{
+    if (pg->unsorted_count == 0 || store_mutated(s, STORE_MUTANT_LIST_SHORT))
+        return 0;
+    if (pgs_sort(s, pg, STORE_LIST_STEP) > 0)
+        return pg->unsorted_count > 0;
+    seeks_sleep(s, wake);
+    return -EAGAIN;
 }
 
 uint32_t store_list(struct store *s, uint64_t pg_id, uint64_t above, struct store_cursor *c,
                     struct store_object *out, uint32_t out_max)
 {
     struct pg *pg = pgs_find(s, pg_id);
-    struct listing l = {
-        .store = s, .cursor = c, .pg = pg, .above = c->only_prepared ? UINT64_MAX : above};
+    int result = pg != NULL ? -EINTR : 0;
     uint32_t count = 0;
 
     if (!c->started) {
@@ -329,18 +335,13 @@ uint32_t store_list(struct store *s, uint64_t pg_id, uint64_t above, struct stor
         c->position[0] = c->position[1] = c->below = c->below_image = c->there = c->looked = 0;
         c->started = true;
     }
-    c->ended = pg == NULL;
-    c->is_waiting = false;
-    if (pg == NULL)
-        return 0;
-    const bool skips_unsorted = store_mutated(s, STORE_MUTANT_LIST_SHORT);
-    const uint32_t sorted = skips_unsorted ? 0 : pgs_sort(s, pg, STORE_LIST_STEP);
-    if (pg->unsorted_count == 0 || skips_unsorted) {
-        count = listing_run(&l, out, out_max);
-    } else if (sorted == 0) { /* for a map that knows their images */
-        c->is_waiting = true;
-        seeks_sleep(s, c->wake);
+    while (result == -EINTR && (result = listing_sort(s, pg, c->wake)) == 0) {
+        struct listing l = {
+            .store = s, .cursor = c, .pg = pg, .above = c->only_prepared ? UINT64_MAX : above};
+        result = listing_run(&l, out, out_max, &count);
     }
+    c->ended = result == 0;
+    c->is_waiting = result < 0 && count == 0;
     if (count == 0)
         c->looked = 0;
     return count;

@@ -894,6 +894,7 @@ void write_finish(struct store *s, struct store_write *w, int result)
 
 void store_write_start(struct store *s, struct store_write *w)
 {
+    int result = s->may_miss ? cache_admit(s, w) : 0;
     struct object *o = object_find(s, &w->id);
 
     write_init(s, w);
@@ -901,7 +902,6 @@ void store_write_start(struct store *s, struct store_write *w)
     s->counters.writes_total++;
     store_wake(s);
 
-    int result = s->may_miss ? cache_admit(s, w) : 0;
     const struct object *found = o == NULL && s->may_miss ? cache_find(s, &w->id) : o;
     if (result == 0)
         result = write_admit(s, w, found);

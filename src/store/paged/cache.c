@@ -370,14 +370,14 @@ const struct object *cache_find(struct store *s, const struct store_id *id)
 
 int cache_require(struct store *s, const struct store_id *id)
 {
+    if (s->is_blocking && (s->config.checks_pins || !index_hides(s, id)))
+        store_peek(s, id);
     const struct object *o = object_find(s, id);
     const bool is_visible = o != NULL && !object_is_hidden(s, o);
     const bool is_strict = s->config.checks_pins && (o == NULL || o->work == 0);
 
     if ((is_visible && !is_strict) || s->failed != 0)
         return 0;
-    if (s->is_blocking)
-        store_peek(s, id);
     const struct family *f = family_find(s->object_cache, id);
     const bool is_pinned = f != NULL && (f->pins > 0 || f->is_recent);
     check(is_pinned || !is_strict);
@@ -403,7 +403,7 @@ int cache_admit(struct store *s, const struct store_write *w)
     if (result == 0 || (w->kind != STORE_REPLACE && w->kind != STORE_PURGE))
         return result;
     /* A blocking caller may have met a bad page that is not lost yet. */
-    return !s->is_blocking || family_find(s->object_cache, &w->id)->is_complete ? 0 : result;
+    return index_hides(s, &w->id) || family_find(s->object_cache, &w->id)->is_complete ? 0 : result;
 }
 
 const struct object *cache_list_entry(struct store *s, const struct tree_item *entry)

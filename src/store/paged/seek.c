@@ -271,10 +271,13 @@ static struct search *search_start(struct seeks *k, const struct seek_query *q)
 int seek_ask(struct store *s, const struct seek_query *query, struct task *wake,
              struct seek_answer *out)
 {
+    const uint64_t losses = s->counters.bad_pages_total;
     struct search *h = s->is_blocking ? NULL : search_find(s->seeks, query);
 
     if (h == NULL)
         h = search_start(s->seeks, query);
+    if (s->counters.bad_pages_total != losses)
+        return -EINTR;
     if (h->result == -EAGAIN)
         waiter_add(s->seeks, &h->waiters, wake);
     *out = h->answer;

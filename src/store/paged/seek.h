@@ -32,7 +32,8 @@ void seeks_init(struct store *s);
 void seeks_free(struct store *s);
 
 /* 1: found. 0: there is none. -EAGAIN: ask again when `wake`, which may be NULL, is woken. -EIO.
- * -EBADMSG: only in blocking mode, for a bad page that cannot be declared lost yet. */
+ * Only in blocking mode: -EBADMSG for a bad page that cannot be declared lost yet, and -EINTR if one
+ * just was, so that markers may be unknown and other objects resident. */
 int seek_ask(struct store *s, const struct seek_query *query, struct task *wake,
              struct seek_answer *out);
 /* As tree_next(), but it waits until a bad page is lost or replaced. The owner ends with store_cancel_wake(). */
