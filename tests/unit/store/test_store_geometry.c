@@ -67,7 +67,6 @@ static int rig_open(struct rig *r)
 {
     world_open_start(&r->w);
     r->w.store->config.memory = BUDGET;
-    r->w.store->config.has_tiny_memory = true;
     r->w.store->config.paged_mutants = r->shape.mutants;
     assert_true(world_wait(&r->w, &r->w.opened, 60 * NS_PER_S));
     if (r->w.open.result == 0) {

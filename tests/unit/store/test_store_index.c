@@ -1,5 +1,6 @@
 /* What the index is made of: maps of blocks, slabs of items, listings; and what an object costs. */
 
+#include "store/pgs.h"
 #include "test_store_world.h"
 
 #include "store/map.h"
@@ -239,21 +240,22 @@ static void a_listing_takes_bounded_steps(void **state)
         calls++;
     }
     assert_int_equal(total, 5);
+    /* They are sorted in steps too, and the old ones are then skipped. */
     assert_int_equal(calls, (MANY + 5 + STORE_LIST_STEP - 1) / STORE_LIST_STEP);
     cursor = (struct store_cursor){0}; /* asked for one at a time, it is so many until it says 0 */
     uint32_t turns = 0;
     for (total = 0; !cursor.ended; turns++) {
-        uint64_t from = cursor.position[0];
+        uint64_t from = total;
         while (store_list(w.store, 7, 0, &cursor, out, 1) != 0)
             total++;
-        assert_true(cursor.position[0] - from <= STORE_LIST_STEP);
+        assert_true(total - from <= STORE_LIST_STEP);
     }
     assert_int_equal(total, MANY + 5);
     assert_true(turns >= 3);
     world_deinit(&w);
 }
 
-/* While objects go and come, those that stay are listed once; and holes are used again. */
+/* While objects go and come, those that stay are listed once. */
 static void a_cursor_is_stable_while_objects_come_and_go(void **state)
 {
     struct world w;
@@ -265,7 +267,6 @@ static void a_cursor_is_stable_while_objects_come_and_go(void **state)
 
     big_init(&w, 256 << 20);
     bulk(&w, STORE_WRITE, 7, 1, MANY, 10, 0, 1);
-    uint64_t bytes = w.store->places_bytes;
     for (uint32_t round = 0; !cursor.ended; round++) {
         uint32_t count = store_list(w.store, 7, 0, &cursor, out, COUNT_OF(out));
         for (uint32_t i = 0; i < count; i++) {
@@ -282,7 +283,7 @@ static void a_cursor_is_stable_while_objects_come_and_go(void **state)
     }
     for (uint64_t object = 2; object <= MANY; object += 2)
         assert_int_equal(seen[object], 1);
-    assert_int_equal(w.store->places_bytes, bytes);
+    assert_true(pgs_bytes(w.store) <= 18 * MANY); /* two orders of half-full chunks */
     assert_int_equal(world_status(&w).objects, MANY);
     world_deinit(&w);
 }
