@@ -131,7 +131,7 @@ static void listing_init(struct listing *l)
     l->takes_notes = l->above > 0 && c->image == 0 && c->within == NULL && !c->only_prepared;
     l->has_tree = listing_has_tree(l);
     l->query.read_ahead = READ_AHEAD;
-    l->query.is_background = l->above == 0 && c->image == 0;
+    l->query.is_background = l->above == 0 && l->order->kind == ORDER_BY_ENTRY;
     if (l->order->kind == ORDER_BY_ENTRY)
         l->query.version_min = version_after(l->above);
     listing_seek(l);

@@ -144,9 +144,10 @@ void pgs_unsort(struct store *s, const struct pool_use *pool)
 
 /* ---- Objects ---- */
 
-static bool pg_is_empty(const struct pg *pg)
+static bool pg_is_empty(struct store *s, const struct pg *pg)
 {
-    return pg->objects == 0 && placement_count(pg->pool, pg->id, TALLY_PAGED_OUT) == 0;
+    return pg->objects == 0 && placement_count(pg->pool, pg->id) == 0 &&
+           store_unknown(s, pg->id) == 0;
 }
 
 void pgs_add(struct store *s, struct object *o, uint64_t id)
@@ -173,7 +174,7 @@ void pgs_remove(struct store *s, struct object *o)
     }
     o->pg_place = 0;
     pg->objects--;
-    if (pg_is_empty(pg))
+    if (pg_is_empty(s, pg))
         pg_free(s->pgs, pg);
 }
 
@@ -205,7 +206,7 @@ bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg_id)
 {
     while (*place < s->pgs->capacity) {
         const struct pg *pg = s->pgs->by_index[(*place)++];
-        if (pg != NULL && !pg_is_empty(pg)) {
+        if (pg != NULL && !pg_is_empty(s, pg)) {
             *pg_id = pg->id;
             return true;
         }
@@ -216,8 +217,7 @@ bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg_id)
 uint32_t store_count(struct store *s, uint64_t pg_id)
 {
     const struct pg *pg = pgs_find(s, pg_id);
-    const uint64_t count =
-        pg == NULL ? 0 : pg->objects + placement_count(pg->pool, pg_id, TALLY_PAGED_OUT);
+    const uint64_t count = pg == NULL ? 0 : pg->objects + placement_count(pg->pool, pg_id);
 
     return count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
 }

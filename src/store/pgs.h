@@ -2,7 +2,7 @@
  * Resident objects by PG. A new one first joins an unsorted array, which costs a write next to
  * nothing. It is sorted in when the array gets long, or the PG is listed.
  *
- * A PG exists here while it has an object, resident or not.
+ * A PG exists here while it has an object, resident or not, or an unknown range.
  */
 
 #ifndef STORE_PGS_H

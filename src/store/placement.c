@@ -64,7 +64,7 @@ void placement_set_pool(struct store *s, const struct lanes *lanes)
     pool->is_set = true;
     for (uint32_t i = 0; i < lanes->pg_count && pool->groups_count > 0; i++) {
         const uint64_t pg = (uint64_t)lanes->pool << 32 | i;
-        if (placement_count(pool, pg, TALLY_PAGED_OUT) > 0)
+        if (placement_count(pool, pg) > 0)
             trim_reset(&pgs_get(s, pg)->trim);
     }
 }
@@ -245,6 +245,7 @@ void placement_recount_begin(struct store *s)
         for (uint32_t i = 0; i < pool->groups_count; i++) {
             struct lane_group *group = pool->groups[i];
             for (uint32_t k = 0; group != NULL && k < CATALOG_LANES; k++) {
+                group->recounted |= (uint64_t)(group->entries[TALLY_STORED][k] > 0) << k;
                 group->entries[TALLY_STORED][k] -= group->entries[TALLY_PAGED_OUT][k];
                 group->entries[TALLY_PAGED_OUT][k] = 0;
             }
@@ -252,20 +253,38 @@ void placement_recount_begin(struct store *s)
     }
 }
 
-uint64_t placement_count(const struct pool_use *pool, uint64_t pg, enum tally_kind which)
+static const struct lane_group *group_of(const struct pool_use *pool, uint32_t lane)
+{
+    return lane / CATALOG_LANES < pool->groups_count ? pool->groups[lane / CATALOG_LANES] : NULL;
+}
+
+uint64_t placement_count(const struct pool_use *pool, uint64_t pg)
 {
     uint64_t count = 0;
 
     if (pool->groups_count == 0)
         return 0;
     const struct lane_range range = lanes_of_pg(&pool->lanes, pg);
-    for (uint32_t lane = range.first; lane < range.end && lane / CATALOG_LANES < pool->groups_count;
-         lane++) {
-        const struct lane_group *group = pool->groups[lane / CATALOG_LANES];
+    for (uint32_t lane = range.first; lane < range.end; lane++) {
+        const struct lane_group *group = group_of(pool, lane);
         if (group != NULL)
-            count += group->entries[which][lane % CATALOG_LANES];
+            count += group->entries[TALLY_PAGED_OUT][lane % CATALOG_LANES];
         else
             lane |= CATALOG_LANES - 1;
     }
     return count;
+}
+
+bool placement_may_have_entries(const struct pool_use *pool, uint64_t pg)
+{
+    const struct lane_range range = lanes_of_pg(&pool->lanes, pg);
+
+    for (uint32_t lane = range.first; lane < range.end; lane++) {
+        const struct lane_group *group = group_of(pool, lane);
+        const uint32_t k = lane % CATALOG_LANES;
+        if (group != NULL &&
+            (group->entries[TALLY_STORED][k] > 0 || bitmap_has(&group->recounted, k)))
+            return true;
+    }
+    return false;
 }

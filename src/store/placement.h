@@ -12,6 +12,7 @@ enum { PLACEMENT_BYTES = 16 };
 
 struct lane_group {
     uint32_t entries[TALLY_KINDS][CATALOG_LANES];
+    uint64_t recounted; /* a bit for each lane that had entries before a rebuild */
 };
 
 struct pool_use {
@@ -68,7 +69,9 @@ int placement_replay(struct store *s, const struct store_id *id, const uint8_t i
 struct lane_group *placement_get_group(struct store *s, struct pool_use *pool, uint32_t index);
 void placement_tally(struct store *s, const struct store_id *id, enum tally_kind which, int sign);
 void placement_recount_begin(struct store *s);
-/* Entries in the PG's lanes, including those of other PGs that share its lane. */
-uint64_t placement_count(const struct pool_use *pool, uint64_t pg, enum tally_kind which);
+/* Paged-out entries in the PG's lanes, including those of other PGs that share its lane. */
+uint64_t placement_count(const struct pool_use *pool, uint64_t pg);
+/* False: no page, readable or not, has an entry of this PG. */
+bool placement_may_have_entries(const struct pool_use *pool, uint64_t pg);
 
 #endif /* STORE_PLACEMENT_H */

@@ -161,9 +161,8 @@ struct store_config {
     bool rebuilds_space;      /* the start recounts slots and objects from the leaves (T13) */
     bool moves_pages;         /* the start rewrites every page */
     bool avoids_logdev_pages; /* no new page goes to the log device */
-    bool has_tiny_memory; /* tests only: the budget leaves out fixed costs, and has no minimum */
-    bool checks_pins;     /* tests only: a missing pin aborts even if the object is in memory */
-    bool defrags_all;     /* tests only: every object is moved, again and again, on any disk */
+    bool checks_pins;         /* tests only: a missing pin aborts even if the object is in memory */
+    bool defrags_all;         /* tests only: every object is moved, again and again, on any disk */
     uint64_t mutants; /* tests only: rules to leave out (1 << enum store_mutant); 0 in production */
     uint64_t paged_mutants; /* likewise, of paged/mutants.h */
 };
@@ -588,6 +587,7 @@ bool store_block_crc(struct store *s, const struct store_id *id, uint32_t block,
  * those with a prepared version. The cursor notes the highest version among the objects that were
  * looked at and are not listed, tombstones included, and the image it belongs to; and the newest of
  * these objects whose image is not gone. These notes are complete once it has ended, and are not taken with `image`.
+ * `there` may be too low if hundreds of newer objects are of images that are gone.
  *
  * If a page has to be read, 0 is returned with `is_waiting`, and `wake` is woken when it is worth
  * calling again. The store keeps no pointer to the cursor, which may be copied, or rebuilt from
@@ -662,9 +662,9 @@ uint32_t store_dedup_clients(struct store *s, uint64_t *cursor, struct store_cli
  * store_list() tells how much this store has seen. Each call does a limited amount of work; repeat
  * it now and then. */
 void store_trim(struct store *s, uint64_t pg, uint64_t floor);
-/* How many objects it has, tombstones too. */
+/* How many objects it has, tombstones too. With more than 8,192 PGs in the pool, it may be too high. */
 uint32_t store_count(struct store *s, uint64_t pg);
-/* The PGs that have objects here, in no order. Begin with `place` 0. False: there are no more. */
+/* The PGs that have objects or unknown ranges here, in no order. Begin with `place` 0. False: there are no more. */
 bool store_next_pg(struct store *s, uint32_t *place, uint64_t *pg);
 
 /* The part of the status that writers ask for, at a fraction of its cost. */

@@ -35,7 +35,7 @@ static void query(struct store *s)
     uint64_t pg;
 
     for (uint32_t place = 0; store_next_pg(s, &place, &pg);) {
-        check(store_count(s, pg) > 0);
+        check(store_count(s, pg) > 0 || store_unknown(s, pg) != 0);
         check((store_unknown(s, pg) != 0) == (store_unknown_ranges(s, pg, &range, 1) > 0));
         unknown_hides(s, &(struct store_id){1, pg}, KEY_PREFIX_OBJECT);
     }

@@ -452,22 +452,21 @@ void cache_spare_pinned(struct store *s)
     }
 }
 
-void cache_visit(struct store *s, const struct tree_key *first, const struct tree_key *end,
-                 void (*each)(struct store *s, const struct store_id *id))
+void cache_evacuate(struct store *s,
+                    void (*each)(struct store *s, const struct object *o, const void *arg),
+                    const void *arg)
 {
     struct object_cache *c = s->object_cache;
+    const struct list *lists[] = {&c->pinned, &c->recent};
 
-    for (uint64_t i = 0; i <= c->families.mask; i++) {
-        for (struct hash_link *l = c->families.buckets[i]; l != NULL; l = l->next) {
-            struct family *f = container_of(l, struct family, by_id);
-            for (const struct layer *layer = f->layers, *next; layer != NULL; layer = next) {
-                const struct store_id id = layer->object.id;
-                next = layer->next;
-                if (index_hides(s, &id))
-                    continue;
-                const struct tree_key key = placement_entry_key(s, &id);
-                if (!tree_key_less(&key, first) && tree_key_less(&key, end))
-                    each(s, &id);
+    while (!list_empty(&c->idle))
+        family_free(c, container_of(list_pop(&c->idle), struct family, link));
+    for (size_t i = 0; i < COUNT_OF(lists); i++) {
+        list_for_each (l, lists[i]) {
+            const struct family *f = container_of(l, struct family, link);
+            for (const struct layer *layer = f->layers; layer != NULL; layer = layer->next) {
+                if (!index_hides(s, &layer->object.id))
+                    each(s, &layer->object, arg);
             }
         }
     }

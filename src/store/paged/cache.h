@@ -3,7 +3,7 @@
  * object. It mirrors the published tree wherever the index does not hide that, so the index and the
  * checkpoint need not know of pins.
  *
- * Only the cache's own task evicts. So what a call finds stays until its caller returns to the loop.
+ * What a peek or listing finds stays until its caller returns to the loop.
  */
 
 #ifndef STORE_PAGED_CACHE_H
@@ -44,8 +44,9 @@ void cache_list_resident(struct store *s, const struct store_id *id);
 void cache_hold(struct store *s, struct store_pin *pin);
 /* Before a range becomes unknown: pinned families keep knowing which layers they lack. */
 void cache_spare_pinned(struct store *s);
-/* The cached entries of a lost page. each() may start a write. */
-void cache_visit(struct store *s, const struct tree_key *first, const struct tree_key *end,
-                 void (*each)(struct store *s, const struct store_id *id));
+/* After the loss of a page: evicts all that it can, and visits the remaining entries. each() may start a write. */
+void cache_evacuate(struct store *s,
+                    void (*each)(struct store *s, const struct object *o, const void *arg),
+                    const void *arg);
 
 #endif /* STORE_PAGED_CACHE_H */

@@ -128,7 +128,12 @@ int catalog_load_row(struct store *s, const struct tree_item *item)
 int catalog_loaded(struct store *s)
 {
     list_for_each (l, &s->placement->all_pools) {
-        if (!container_of(l, struct pool_use, in_all)->is_set)
+        const struct pool_use *pool = container_of(l, struct pool_use, in_all);
+        if (pool->groups_count > 0 && !pool->is_set)
+            return -EBADMSG;
+    }
+    list_for_each (l, &s->usage->all_roots) {
+        if (!container_of(l, struct root_use, in_all)->pool->is_set)
             return -EBADMSG;
     }
     return 0;

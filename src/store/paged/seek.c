@@ -9,6 +9,7 @@
 
 enum {
     SLEEP_NS = 50 * 1000 * 1000,
+    GONE_MAX = 512, /* entries that a search with is_gone() passes over */
     ANSWERS_MIN = 8,
     ANSWERS_PER_CALLER = 4, /* a step of a listing may need three answers at once */
 };
@@ -24,6 +25,7 @@ struct search {
     struct seek_answer answer;
     void *value; /* a copy of the answer's */
     int result;  /* -EAGAIN while it runs */
+    uint32_t rejected;
 };
 
 struct waiter {
@@ -142,11 +144,15 @@ static bool search_may_note(const struct search *h, const struct tree_key *key, 
 
 static bool search_accepts(struct tree_seek *seek, const struct tree_item *item)
 {
-    const struct search *h = container_of(seek, struct search, seek);
+    struct search *h = container_of(seek, struct search, seek);
     const struct entry e = entry_decode(item->value, NULL);
 
-    return (!e.deleted || e.version >= h->query.graves) &&
-           search_may_note(h, &item->key, e.version);
+    if ((!e.deleted || e.version >= h->query.graves) && search_may_note(h, &item->key, e.version))
+        return true;
+    /* A deleted image may have millions of the newest entries. This ends the search with its best so far. */
+    if (h->query.is_gone != NULL && ++h->rejected == GONE_MAX)
+        seek->version_min = UINT64_MAX;
+    return false;
 }
 
 static int search_run(struct search *h)

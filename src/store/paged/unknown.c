@@ -23,7 +23,7 @@ struct report {
     struct store_resolve *op;
 };
 
-/* Takes a cached entry of a lost page into the ring. Look-ups have seen it, so it must not vanish. */
+/* Takes an entry of a lost page from memory into the ring. Look-ups have seen it, so it must not vanish. */
 struct rescue {
     struct list link;
     struct store_write write;
@@ -138,7 +138,10 @@ void unknown_add(struct store *s, const struct unknown_range *range)
     added->keys = *range;
     list_init(&added->link);
     list_push_front(before, &added->link);
-    u->entry_ranges += range->modulus != 0;
+    if (range->modulus != 0) {
+        u->entry_ranges++;
+        pgs_get(s, (uint64_t)range->pool << 32 | range->remainder);
+    }
     cache_enable(s);
 }
 
@@ -406,16 +409,34 @@ static void rescue_on_done(struct store_write *w)
     free(r);
 }
 
-static void rescue_start(struct store *s, const struct store_id *id)
+static void rescue_start(struct store *s, const struct object *o, const void *arg)
 {
+    const struct unknown_range *page = arg;
+    const struct store_id *id = &o->id;
+    const struct tree_key key = placement_entry_key(s, id);
+
+    if (tree_key_less(&key, &page->first) || !tree_key_less(&key, &page->end))
+        return;
     struct rescue *r = mem_zalloc(sizeof(*r));
 
     r->write = (struct store_write){
-        .kind = STORE_DEDUP, .id = *id, .pg = placement_pg(s, id), .done = rescue_on_done};
+        .kind = STORE_DEDUP, .id = *id, .pg = object_pg(s, o), .done = rescue_on_done};
     list_init(&r->link);
     list_push(&s->unknown->rescues, &r->link);
-    cache_list_resident(s, id);
     store_write_start(s, &r->write);
+}
+
+/* Until its TAKE is composed, the object of a write depends on its page too. */
+static void rescue_written(struct store *s, const struct list *writes,
+                           const struct unknown_range *page)
+{
+    list_for_each (l, writes) {
+        const struct store_write *w = container_of(l, struct store_write, link);
+        const struct object *o = w->object;
+        if (w->done != rescue_on_done && !object_is_hidden(s, o) &&
+            (o->state == OBJECT_CLEAN || object_work(s, o)->base != NULL))
+            rescue_start(s, o, page);
+    }
 }
 
 /* A page's keys also span the gaps between this disk's PGs, where it had nothing to lose. */
@@ -426,8 +447,7 @@ static void lose_entries(struct store *s, const struct pool_use *pool,
         const uint64_t pg = (uint64_t)pool->lanes.pool << 32 | i;
         struct unknown_range range = range_of_pg(s, pg);
         range.newest = page->newest;
-        if (range_clip(&range, page->first, page->end) &&
-            placement_count(pool, pg, TALLY_STORED) > 0)
+        if (range_clip(&range, page->first, page->end) && placement_may_have_entries(pool, pg))
             report_log(s, report_create(KEY_UNKNOWN, &range, NULL));
     }
 }
@@ -446,7 +466,11 @@ static void lose_page(struct store *s, struct tree_address address,
     r->page = address;
     report_log(s, r);
     tree_mark_lost(s->trees[TREE_OBJECTS], &address, &page->first, &page->end);
-    cache_visit(s, &page->first, &page->end, rescue_start);
+    if (key_kind(&page->first) != KEY_MARKER && s->failed == 0) {
+        rescue_written(s, &s->writes, page);
+        rescue_written(s, &s->deferred, page);
+        cache_evacuate(s, rescue_start, page);
+    }
     seeks_invalidate(s);
     s->counters.bad_pages_total++;
     s->unknown->has_news = true;

@@ -96,7 +96,8 @@ bool tree_may_publish(const struct tree *t);
 /*
  * Zero it, and set the query. After -EAGAIN the seek holds pages and must stay in place: repeat the
  * call when `wake` runs (earlier does no harm), or cancel it. Of the query, only `from` and `end` may
- * change meanwhile. After any other result it holds nothing.
+ * change meanwhile, and accepts() may raise `version_min`.
+ * After any other result it holds nothing.
  *
  * Each result is true of the tree that is published when it is returned: -EAGAIN never moves `from`.
  * Any call may return -EIO after tree_cache_fail().

@@ -414,6 +414,63 @@ static void cached_objects_survive_their_page(void **state)
     repair_all_and_verify(m);
 }
 
+static void a_page_that_a_rebuild_finds_bad_is_unknown_too(void **state)
+{
+    struct campaign *c = *state;
+    struct model *m = campaign_open(c, NULL);
+    uint64_t pg;
+
+    model_checkpoint(m);
+    model_restart(m);
+    struct tree_seek seek = {.end = tree_key_end, .is_blocking = true};
+    const struct tree_page *page;
+    struct tree_pointer p;
+    do
+        assert_int_equal(tree_next_page(m->w.store->trees[TREE_OBJECTS], &seek, &p, &page), 1);
+    while (p.address.mirror != 0);
+    target_flip(c, &(struct target){.slot = p.address.slot});
+    m->rebuilds = true;
+    model_restart(m);
+    m->rebuilds = false;
+    model_restart(m);
+    assert_int_equal(world_status(&m->w).objects, 0);
+    assert_true(store_next_pg(m->w.store, &(uint32_t){0}, &pg));
+    assert_true(model_verify_all(m) > 0);
+    repair_all_and_verify(m);
+}
+
+/* The write is refused in the end, so nothing else would log the object. */
+static void an_object_whose_write_waits_survives_its_page(void **state)
+{
+    struct campaign *c = *state;
+    const struct target *t = target_of(c, ENTRY_LEAF);
+    struct model *m = campaign_open(c, NULL);
+    struct expected *e = target_victim(c, t, 0);
+    struct store *s = m->w.store;
+    struct op op = {.w = {.kind = STORE_ROLLBACK,
+                          .id = e->id,
+                          .pg = model_pg(m, &e->id),
+                          .version = 1,
+                          .done = op_on_written}};
+    struct model_pin p;
+
+    assert_int_equal(model_pin(m, &p, &e->id), 0);
+    cache_set_limit(s, 0);
+    world_settle(&m->w);
+    target_flip(c, t);
+    s->budget.is_throttled = true;
+    store_write_start(s, &op.w);
+    store_unpin(s, &p.pin);
+    assert_false(list_empty(&s->deferred));
+    store_set_blocking(s, true);
+    assert_true(store_is_unknown(s, &target_victim(c, t, 1)->id));
+    model_wait(m, &op.done);
+    assert_int_equal(op.w.result, -ESTALE);
+    resolve(m, op.w.pg, store_unknown(s, op.w.pg));
+    model_restart(m);
+    assert_false(model_verify(m, e));
+}
+
 static void each_half_of_a_split_resolves_for_itself(void **state)
 {
     struct campaign *c = *state;
@@ -467,6 +524,8 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_loss_is_final_even_if_the_page_returns),
         cmocka_unit_test(an_unknown_layer_fails_reads_from_above_and_writes),
         cmocka_unit_test(cached_objects_survive_their_page),
+        cmocka_unit_test(a_page_that_a_rebuild_finds_bad_is_unknown_too),
+        cmocka_unit_test(an_object_whose_write_waits_survives_its_page),
         cmocka_unit_test(each_half_of_a_split_resolves_for_itself),
         cmocka_unit_test(an_inherited_range_hides_only_what_is_missing),
         cmocka_unit_test(a_listing_that_meets_bad_markers_falls_back_on_entries),

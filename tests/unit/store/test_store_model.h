@@ -43,7 +43,7 @@ struct model {
     uint8_t *data;
     uint32_t count, turn, pg_count;
     uint32_t started, pending, losses;
-    bool is_idle, is_woken, lacks_map, trusts_pins;
+    bool is_idle, is_woken, lacks_map, trusts_pins, rebuilds;
 };
 
 /* ---- Placement ---- */
@@ -150,6 +150,7 @@ static inline int model_open(struct model *m)
                    .lost = model_on_lost,
                    .memory = m->memory,
                    .discard = STORE_DISCARD_OFF,
+                   .rebuilds_space = m->rebuilds,
                    .checks_pins = !m->trusts_pins,
                    .paged_mutants = w->paged_mutants},
         .done = world_on_opened,
@@ -477,7 +478,8 @@ static inline void model_check_holes(struct model *m, struct store_id first)
 
     model_find_run(m, &layer);
     model_find_run(m, &all);
-    const bool is_exact = store_unknown(m->w.store, model_pg(m, &first)) == 0;
+    /* The marker of a lost object stays. */
+    const bool is_exact = m->losses == 0 && store_unknown(m->w.store, model_pg(m, &first)) == 0;
     for (uint32_t i = 0; i < count; i++) {
         bool may_exist = !is_exact;
         for (uint32_t k = 0; k < MODEL_LAYERS; k++) {
