@@ -2,8 +2,6 @@
 
 #include "test_store_lives.h"
 
-#include "store/lookup.h"
-
 enum { SEEDS = 40, WIDE = 32, GROUPS_APART = 6, PERCENT = 10, HOUR_S = 3600 };
 
 static void whatever_happens_to_moves_each_object_is_as_it_was_written(void **state)
@@ -60,11 +58,6 @@ static void begin_scattered(struct world *w)
     world_settle(w);
 }
 
-static const struct object *object_of(struct world *w, uint64_t object)
-{
-    return lookup_object(w->store, &(struct store_id){1, object});
-}
-
 static uint64_t moved_blocks(struct world *w)
 {
     return world_status(w).defrag_bytes_total / STORE_BLOCK;
@@ -94,7 +87,7 @@ static void an_object_is_joined_and_keeps_its_holes_and_zeros(void **state)
     assert_int_equal(world_status(&w).used_bytes, (uint64_t)WIDE * STORE_BLOCK);
     assert_int_equal(world_restart(&w, true), 0);
     assert_int_equal(store_digest(w.store, &id, &version), digest);
-    assert_int_equal(object_of(&w, 1)->runs, 2);
+    assert_int_equal(world_object(&w, 1)->runs, 2);
     for (uint32_t b = 0; b < WIDE; b++) {
         assert_int_equal(world_read(&w, 1, b, &value), 0);
         assert_int_equal(value, b < 2 ? 0 : b + 1);
@@ -217,7 +210,7 @@ static void a_bad_block_is_reported_and_not_copied(void **state)
     (void)state;
 
     begin_scattered(&w);
-    const uint64_t slot = map_run(object_of(&w, 1)->map, WIDE - 1).slot;
+    const uint64_t slot = map_run(world_object(&w, 1)->map, WIDE - 1).slot;
     assert_int_equal(sim_disk_flip(w.host, WORLD_PATH, slot * STORE_BLOCK * 8), 0);
     w.store->config.scrub_bad = on_bad;
     expect_function_call(on_bad);
@@ -280,7 +273,7 @@ static void a_move_that_is_held_or_fails_leaves_the_object_where_it_was(void **s
         assert_true(store_is_quiet(w.store) && !world_status(&w).is_defragmenting);
         assert_int_equal(world_status(&w).used_bytes, (uint64_t)WIDE * STORE_BLOCK);
         assert_int_equal(world_restart(&w, true), 0);
-        assert_int_equal(object_of(&w, 1)->runs, WIDE);
+        assert_int_equal(world_object(&w, 1)->runs, WIDE);
         world_deinit(&w);
     }
 }
@@ -328,10 +321,10 @@ static void a_start_drops_a_move_whose_data_is_torn_and_misses_no_write(void **s
     begin_scattered(&w);
     run_until_it_writes(&w);
     assert_true(sim_run_until_true(w.sim, is_logged, w.store, sim_now(w.sim) + NS_PER_S));
-    const uint64_t slot = map_run(object_of(&w, 1)->map, 0).slot;
+    const uint64_t slot = map_run(world_object(&w, 1)->map, 0).slot;
     assert_int_equal(sim_disk_flip(w.host, WORLD_PATH, slot * STORE_BLOCK * 8), 0);
     assert_int_equal(world_restart(&w, true), 0);
-    assert_true(w.open.drops_count == 0 && object_of(&w, 1)->runs == WIDE);
+    assert_true(w.open.drops_count == 0 && world_object(&w, 1)->runs == WIDE);
     assert_int_equal(world_read(&w, 1, 0, &value), 0);
     world_deinit(&w);
 }
@@ -341,7 +334,7 @@ static void a_move_that_loses_its_power_is_whole_or_has_not_happened(void **stat
     uint32_t outcomes[2] = {0};
     (void)state;
 
-    for (uint64_t us = 0; us < 1000; us += 20) {
+    for (uint64_t us = 0; us < 2000; us += 40) {
         struct world w;
         begin_scattered(&w);
         run_until_it_writes(&w);
@@ -351,7 +344,7 @@ static void a_move_that_loses_its_power_is_whole_or_has_not_happened(void **stat
         struct op *op = op_new(&w);
         assert_int_equal(op_read(op, 1, 0, WIDE), 0);
         op_free(op);
-        outcomes[object_of(&w, 1)->runs == 1]++;
+        outcomes[world_object(&w, 1)->runs == 1]++;
         world_deinit(&w);
     }
     assert_true(outcomes[0] > 0 && outcomes[1] > 0);

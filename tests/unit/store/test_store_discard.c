@@ -47,6 +47,7 @@ static void what_is_freed_is_given_back_once(void **state)
     (void)state;
 
     discard_world(&w, 1, NULL);
+    store_set_memory(w.store, 0); /* checkpoints would free slots too */
     write_all(&w, 40, 1);
     run_passes(&w, 2);
     uint64_t before = discarded(&w), free = w.store->slots.free;
@@ -122,7 +123,7 @@ static void a_pool_of_slots_that_is_nearly_empty_is_left_alone(void **state)
     discard_world(&w, 5, NULL);
     run_passes(&w, 2);
     struct slots *sl = &w.store->slots;
-    for (uint64_t slot = 0; slot < sl->count && sl->free > 600; slot++) {
+    for (uint64_t slot = 0; slot < sl->count && sl->free > 1000; slot++) {
         if (!slots_is_used(sl, slot))
             slots_mark(sl, slot, true);
     }
@@ -146,22 +147,22 @@ static void a_write_waits_for_slots_that_come_back(void **state)
     discard_world(&w, 6, NULL);
     run_passes(&w, 2);
     struct store *s = w.store;
-    for (uint64_t slot = 0; slot < s->slots.count && s->slots.free > 40; slot++) {
+    for (uint64_t slot = 0; slot < s->slots.count && slots_for_data(&s->slots) > 40; slot++) {
         if (!slots_is_used(&s->slots, slot))
             slots_mark(&s->slots, slot, true);
     }
     assert_int_equal(world_write(&w, 1, 1, 0, 32, 1), 0);
     assert_int_equal(world_change(&w, STORE_DELETE, 1, 2, 0, 0), 0);
     world_settle(&w);
-    assert_int_equal(s->slots.free, 40);
+    assert_int_equal(slots_for_data(&s->slots), 40);
     s->discard->keep = 0;
     sim_disk_set_slow(w.host, 1, 1, 3 * NS_PER_S);
     for (uint32_t i = 0; i < 10000 && s->discard->held == 0; i++)
         world_run(&w, 10 * NS_PER_MS);
     assert_int_equal(s->discard->held, 20);
-    assert_int_equal(s->slots.free, 20);
+    assert_int_equal(slots_for_data(&s->slots), 20);
     assert_int_equal(world_status(&w).used_bytes / STORE_BLOCK,
-                     s->slots.count - s->super.ring_blocks - SUPER_COPIES - 40);
+                     s->slots.count - s->super.ring_blocks - SUPER_COPIES - s->slots.kept - 40);
     uint64_t before = discarded(&w);
     struct op *op = op_new(&w);
     op_prepare_range(op, STORE_WRITE, 2, 3, 0, 32, 55);

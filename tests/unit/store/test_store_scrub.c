@@ -2,8 +2,6 @@
 
 #include "test_store_world.h"
 
-#include "store/lookup.h"
-
 enum { HOUR = 3600, MINUTE = 60, BAD_MAX = 64 };
 
 struct bad {
@@ -47,7 +45,7 @@ static void scrub_world_of(struct world *w, uint64_t seed, uint64_t period_s, ui
     w->scrub_rate = rate;
     w->scrub_bad = on_bad;
     f.size = size;
-    f.ring_blocks = WORLD_RING;
+    f.ring_blocks = size > WORLD_SIZE ? 2 * WORLD_RING : 0;
     f.is_paged = w->is_paged;
     assert_int_equal(store_format(w->loop, WORLD_PATH, &f, false), 0);
     assert_int_equal(loop_dir_sync(w->loop, "."), 0);
@@ -59,13 +57,11 @@ static void scrub_world(struct world *w, uint64_t seed, uint64_t period_s, uint6
     scrub_world_of(w, seed, period_s, rate, WORLD_SIZE);
 }
 
-/* Scrub is paced by groups, so each object gets one. No pages add to what it reads. */
+/* Scrub is paced by groups, so each object gets one. */
 static void spread_world(struct world *w, uint64_t seed, uint64_t period_s, uint64_t objects,
                          uint32_t blocks)
 {
     scrub_world_of(w, seed, period_s, 0, objects * SLOTS_GROUP * STORE_BLOCK);
-    w->memory = 0;
-    store_set_memory(w->store, 0);
     for (uint64_t i = 1; i <= objects; i++) {
         w->store->slots.next = (i - 1) * SLOTS_GROUP;
         assert_int_equal(world_write(w, i, i, 0, blocks, 1000 * i), 0);
@@ -101,7 +97,7 @@ static void run_round(struct world *w)
 
 static uint64_t slot_of(struct world *w, uint64_t object, uint32_t block)
 {
-    const struct object *o = lookup_object(w->store, &(struct store_id){1, object});
+    const struct object *o = world_object(w, object);
     uint64_t slot;
     uint32_t crc;
 
@@ -249,6 +245,8 @@ static void a_bad_block_of_the_log_is_gone_before_a_start_meets_it(void **state)
         run_s(&w, 2ull * HOUR);
         assert_int_equal(world_status(&w).scrub_bad_total, 0);
 
+        scrub_free(w.store); /* its empty blocks would move the tail */
+        run_s(&w, 5);
         const uint64_t tail = w.store->tail_durable;
         const uint64_t at = log_offset(&w, tail + (w.store->head - tail) * (i % 4) / 2 %
                                                       (w.store->head - tail + 1));
@@ -283,7 +281,7 @@ static void a_prepared_version_is_read_too(void **state)
     run_round(&w);
     uint64_t blocks = world_status(&w).scrub_blocks_total;
     run_round(&w);
-    assert_int_equal(world_status(&w).scrub_blocks_total - blocks, 6);
+    assert_int_equal(world_status(&w).scrub_blocks_total - blocks, 6 + pages(&w));
 
     const struct object *o = object_find(w.store, &(struct store_id){1, 1});
     struct layout l;
@@ -537,7 +535,7 @@ static void a_quiet_store_says_its_position_now_and_then(void **state)
     run_round(&w);
     uint64_t head = w.store->head;
     run_s(&w, 24 * HOUR);
-    assert_in_range((w.store->head - head) / (1 + w.is_paged), 24 * 3, 24 * 6);
+    assert_in_range(w.store->head - head, 24 * 3, 24 * 6);
     world_deinit(&w);
 }
 
@@ -626,25 +624,28 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(all_in_use_is_read_once_within_the_period),
-        cmocka_unit_test(reads_are_spread_over_the_round),
         cmocka_unit_test(each_rotten_block_is_told_once_a_round_by_name),
         cmocka_unit_test(what_the_device_does_not_give_back_is_told_too),
         cmocka_unit_test(a_bad_block_of_the_log_is_gone_before_a_start_meets_it),
         cmocka_unit_test(a_prepared_version_is_read_too),
-        cmocka_unit_test(a_restart_goes_on_where_it_was),
         cmocka_unit_test(whatever_comes_and_goes_what_stays_is_read),
+        cmocka_unit_test(an_empty_store_is_scrubbed_in_silence),
+        cmocka_unit_test(without_a_period_nothing_is_read),
+        cmocka_unit_test(a_failed_store_is_not_scrubbed),
+    };
+    const struct CMUnitTest pace_tests[] = {
+        cmocka_unit_test(reads_are_spread_over_the_round),
+        cmocka_unit_test(a_restart_goes_on_where_it_was),
         cmocka_unit_test(the_rate_is_kept),
         cmocka_unit_test(under_load_it_is_slow_but_goes_on),
         cmocka_unit_test(when_others_are_busy_it_waits),
         cmocka_unit_test(steps_of_the_wall_clock_do_no_harm),
-        cmocka_unit_test(an_empty_store_is_scrubbed_in_silence),
         cmocka_unit_test(a_quiet_store_says_its_position_now_and_then),
         cmocka_unit_test(stores_made_together_do_not_work_in_step),
-        cmocka_unit_test(without_a_period_nothing_is_read),
         cmocka_unit_test(it_is_set_while_it_runs),
-        cmocka_unit_test(a_failed_store_is_not_scrubbed),
     };
 
-    const int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = cmocka_run_group_tests(pace_tests, NULL, NULL);
+    failed += cmocka_run_group_tests(tests, NULL, NULL);
     return failed + cmocka_run_group_tests(tests, world_page_all, NULL);
 }

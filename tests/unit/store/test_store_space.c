@@ -2,7 +2,6 @@
 
 #include "test_store_world.h"
 
-#include "store/lookup.h"
 #include "store/paged/space_internal.h"
 
 enum {
@@ -224,11 +223,7 @@ static void flip(uint64_t slot, uint64_t bit)
 
 static uint64_t slot_of(uint64_t object)
 {
-    store_set_blocking(t.w.store, true);
-    const uint64_t slot =
-        map_run(lookup_object(t.w.store, &(struct store_id){1, object})->map, 0).slot;
-    store_set_blocking(t.w.store, false);
-    return slot;
+    return map_run(world_object(&t.w, object)->map, 0).slot;
 }
 
 static struct tree_address first_page(enum tree_id tree, uint32_t level)
@@ -505,7 +500,10 @@ static void scrub_reads_the_index_only_for_mismatches_and_takes_them_together(vo
     assert_int_equal(status().page_reads_total, reads);
     assert_int_equal(status().scrub_blocks_total * STORE_BLOCK,
                      status().used_bytes + status().page_bytes);
-    for (uint64_t object = 0; object < OBJECTS; object += 2)
+    flip(slot_of(0), 0);
+    scrub();
+    const uint64_t one_search = status().page_reads_total - reads;
+    for (uint64_t object = 2; object < OBJECTS; object += 2)
         flip(slot_of(object), object);
     flip(row_of(TABLE_DATA, slot_of(100))->slot, 999); /* no sum is known there */
     restart(0);
@@ -515,7 +513,7 @@ static void scrub_reads_the_index_only_for_mismatches_and_takes_them_together(vo
     scrub();
     for (uint64_t object = 0; object < OBJECTS; object++)
         assert_int_equal(t.reports[object], object % 2 == 0);
-    assert_in_range(status().page_reads_total - before, 1, 5 * OBJECTS);
+    assert_in_range(status().page_reads_total - before, 1, 10 * one_search);
     end();
 }
 

@@ -16,7 +16,7 @@
 #include "base/crc32c.h"
 #include "base/place.h"
 #include "io/sim/sim.h"
-#include "store/internal.h"
+#include "store/lookup.h"
 #include "test_store_audit.h"
 
 #define WORLD_PATH   "osd"
@@ -471,6 +471,17 @@ static inline int world_read(struct world *w, uint64_t object, uint32_t block, u
         assert_true(block_is(op->data, *value));
     op_free(op);
     return result;
+}
+
+/* Of image 1, wherever it is. Valid until the loop runs. */
+static inline const struct object *world_object(struct world *w, uint64_t object)
+{
+    const struct store_id id = {1, object};
+    const bool was_blocking = store_set_blocking(w->store, true);
+
+    assert_true(store_lookup(w->store, &id, &(struct store_object){0}));
+    store_set_blocking(w->store, was_blocking);
+    return lookup_object(w->store, &id);
 }
 
 static inline struct store_status world_status(struct world *w)
