@@ -221,9 +221,14 @@ void store_zeros(struct store *s, const struct store_id *id, uint64_t zeros[STOR
 uint32_t store_list(struct store *s, uint64_t pg, uint64_t above, struct store_cursor *cursor,
                     struct store_object *out, uint32_t out_max)
 {
+    enum { BEFORE_A_MISS = 99 };
+
     (void)s, (void)out_max;
+    if (cursor->position[0] == BEFORE_A_MISS)
+        cursor->started = false;
     cursor->is_waiting = !cursor->started && !cursor->ended && !cursor->only_prepared &&
                          pages_scan_waits(cursor->wake);
+    cursor->position[0] = cursor->is_waiting ? BEFORE_A_MISS : 0;
     if (cursor->is_waiting)
         return 0;
     if (world->list_gaps > 0) {
@@ -519,7 +524,7 @@ static inline void world_run(uint64_t ms)
 static inline void world_handle(struct rpc_request *req)
 {
     osd_handle(world->osd, req);
-    if (pages.is_cold)
+    if (pages.is_cold && !((struct request *)req)->answered)
         world_run(1);
 }
 

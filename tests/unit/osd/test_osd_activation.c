@@ -31,6 +31,7 @@ static void of_many_dedup_records_the_newest_are_listed(void **state)
     bool more;
 
     (void)state;
+    pages.is_cold = false; /* it asks for one chunk */
     world->version = 5000;
     world->dedups_many = 5000;
     osd_list_encode(osd_pg_find(world->osd, PG_ID), 0, 0, &cursor, chunk, OSD_LIST_CHUNK, &more);
@@ -54,6 +55,7 @@ static void the_newest_of_what_is_not_gone_is_listed(void **state)
     bool more;
 
     (void)state;
+    pages.is_cold = false; /* it asks for one chunk */
     world->version = osd_version(4, 7);
     osd_list_encode(osd_pg_find(world->osd, PG_ID), osd_version(4, 9), 0, &cursor, chunk,
                     sizeof(chunk), &more);
@@ -136,7 +138,8 @@ static void a_listing_without_end_leaves_the_loop_to_others(void **state)
 
     (void)state;
     world->version = osd_version(4, 7);
-    world->list_gaps = 2; /* what a member answers */
+    pages.is_cold = false; /* it counts the calls */
+    world->list_gaps = 2;  /* what a member answers */
     for (uint32_t i = 0; i < 3; i++) {
         osd_list_encode(osd_pg_find(world->osd, PG_ID), 0, 0, &cursor, chunk, sizeof(chunk), &more);
         assert_int_equal(get_u32(chunk), i == 2);

@@ -91,6 +91,7 @@ static void an_object_that_is_hidden_is_a_hole(void **state)
     (void)state;
     begin();
     world->layer = 0;
+    pages.is_cold = false; /* a marker does not tell */
     for (uint32_t is_hole = 0; is_hole < 2; is_hole++) {
         struct wire_osd_holes h = {IMAGE, 0, world->image_epoch, 1};
         struct request *r = request(WIRE_OSD_HOLES, net_endpoint_make(NET_CLIENT, CLIENT), 0);

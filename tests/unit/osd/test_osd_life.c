@@ -89,6 +89,7 @@ static void only_a_deletion_makes_an_osd_walk_its_objects(void **state)
     world_run(100);
     assert_int_equal(world->list_gaps, 1);
 
+    world->layer = images[1].id;
     images[1].id = images[1].root = ++world->map.image_last; /* one goes, and one comes */
     world_publish();
     world_run(100);

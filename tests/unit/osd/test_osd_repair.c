@@ -137,6 +137,7 @@ static void what_was_lost_and_is_overwritten_is_not_lost_when_it_rots_here(void 
     const struct store_id id = {IMAGE, 0};
 
     (void)state;
+    pages.is_cold = false; /* a read has pinned it */
     activate();
     struct osd_pg *pg = osd_pg_find(world->osd, PG_ID);
     world->version = osd_version(4, 7);
@@ -393,6 +394,7 @@ static void what_has_no_other_copy_leaves_room_for_other_repairs(void **state)
 static void what_scrub_found_and_is_gone_is_not_repaired(void **state)
 {
     (void)state;
+    pages.is_cold = false; /* otherwise only a repair finds that out */
     follow_osd_2();
     world->version = 0;
     scrub_finds_a_bad_block();
