@@ -80,7 +80,7 @@ static uint64_t clean_fill_paged(const struct store *s, uint64_t fill)
     if (!clean_is_possible(s) || CLEAN_PLAY_LIVE * clean_reserve(s->live_bytes) > b->blocks_max ||
         CLEAN_PLAY_LIVE * (uint64_t)s->objects.count > b->records_max)
         return 0;
-    return b->log_load > fill ? b->log_load : fill;
+    return b->log_permille > fill ? b->log_permille : fill;
 }
 
 /*

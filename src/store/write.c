@@ -753,6 +753,7 @@ static inline void write_enter(struct store *s, struct store_write *w, struct ob
     s->queued_bytes += w->queued_bytes;
     s->writing_blocks += w->data_blocks;
     s->checkpoint.futile = 0;
+    s->budget.trickle -= s->budget.trickle > 0;
     if (o->state != OBJECT_RING) {
         x->base = object_copy(s, o);
         changes_take(s, o);
@@ -868,8 +869,8 @@ static inline bool write_lacks_resources(const struct store *s, const struct sto
 {
     return s->writes_count == STORE_WRITES_MAX || slots_for_data(&s->slots) < w->data_blocks ||
            (s->super.is_paged &&
-            (s->budget.is_throttled || !list_empty(&s->notes.urgent) || s->deferred_blocked ||
-             s->writing_blocks + w->data_blocks > BUDGET_WRITING_BLOCKS));
+            ((s->budget.is_throttled && s->budget.trickle == 0) || !list_empty(&s->notes.urgent) ||
+             s->deferred_blocked || s->writing_blocks + w->data_blocks > BUDGET_WRITING_BLOCKS));
 }
 
 static bool write_must_wait(const struct store *s, const struct store_write *w,

@@ -5,10 +5,14 @@
 #include "store/paged/mutants.h"
 
 enum {
-    /* A generation ends here. The rest is for writes while the previous checkpoint releases its own. */
-    LOAD_DUE = 900,
-    LOAD_FULL = 1000,
-    RING_SPARE_PARTS = 4, /* it also ends with one part of the ring's slack left */
+    LOAD_FULL = 1 << 20, /* a generation has used its half of the memory, blocks or records */
+    LOAD_SPARE = LOAD_FULL / 20, /* for writes that are under way, or trickle */
+    LOAD_DUE = LOAD_FULL - LOAD_SPARE,
+    /* While a checkpoint stalls, so many writes pass in each period, until they have used the spare load. */
+    TRICKLE_WRITES = 8,
+    TRICKLE_NS = 100 * 1000 * 1000,
+    TRICKLE_RECORDS = 512, /* that any generation may reach in this way */
+    RING_SPARE_PARTS = 4,  /* a checkpoint is also due with one part of the ring's slack left */
     /* For both generations: the log may take 45 % of the budget, and have a record for each kilobyte of it. */
     LOG_PERCENT = 45,
     BYTES_PER_RECORD = 1000,
@@ -19,6 +23,7 @@ enum {
     SPARE_PARTS = 12, /* one is left to recovery, dedup records and the allocator's fragmentation */
     OBJECT_COST =
         sizeof(struct object) + 96, /* with its bucket, its place in a PG, and two changes */
+    BACKGROUND_BYTES = 5 << 18,     /* the buffers of scrub, and those of defragmentation */
     MALLOC_OVERHEAD = 16,
     DIVIDE_BLOCKS = 256,
     TRIM_BYTES_MIN = 4 << 20,
@@ -43,12 +48,21 @@ static uint64_t pool_bytes(const struct pool *p)
     return (uint64_t)p->fresh * p->item_size;
 }
 
+static uint64_t logdev_bytes(const struct logdev *j)
+{
+    return j != NULL
+               ? j->size * (STORE_BLOCK + sizeof(*j->blocks) + sizeof(*j->items) + sizeof(void *))
+               : 0;
+}
+
 static uint64_t fixed_bytes(const struct store *s)
 {
     return sizeof(*s) + RECORD_BYTES_MAX +
            (uint64_t)STORE_BATCHES * STORE_BATCH_BLOCKS * STORE_BLOCK + pool_bytes(&s->rooms_pool) +
            pool_bytes(&s->transfers_pool) + pool_bytes(&s->records_pool) +
-           s->freed.capacity * sizeof(struct freed) + space_fixed_bytes(s);
+           s->freed.capacity * sizeof(struct freed) + space_fixed_bytes(s) +
+           logdev_bytes(s->logdev) + (s->scrub != NULL ? BACKGROUND_BYTES : 0u) +
+           (s->defrag != NULL ? BACKGROUND_BYTES : 0u);
 }
 
 static uint64_t index_bytes(const struct store *s)
@@ -124,20 +138,34 @@ static uint64_t budget_load(struct store *s)
 {
     struct budget *b = &s->budget;
 
-    b->log_load = budget_log_load(s);
-    return larger(excess(budget_index_cost(s), b->old_cost) * LOAD_FULL / b->cost_max, b->log_load);
+    const uint64_t log_load = budget_log_load(s);
+    b->log_permille = log_load * 1000 / LOAD_FULL;
+    return larger(excess(budget_index_cost(s), b->old_cost) * LOAD_FULL / b->cost_max, log_load);
 }
 
 /* Writes get their generation and the ring's slack in step with the checkpoint, so they never wait for all of it. */
-static bool budget_is_ahead(const struct store *s, uint64_t load)
+static void budget_pace(struct store *s, uint64_t load)
 {
-    const struct budget *b = &s->budget;
-    const uint64_t permille =
-        paged_mutated(s, PAGED_MUTANT_UNPACED) ? 1000 : checkpoint_permille(s);
-    const uint64_t share = larger(excess(LOAD_DUE, b->load_first), (LOAD_FULL - LOAD_DUE) / 2);
+    struct budget *b = &s->budget;
+    const bool is_paced =
+        s->checkpoint.state != CHECKPOINT_IDLE && !paged_mutated(s, PAGED_MUTANT_UNPACED);
+    const double progress = is_paced ? checkpoint_progress(s) : 1;
+    const uint64_t share = larger(excess(LOAD_DUE, b->load_first), LOAD_SPARE / 2);
+    const uint64_t allowed =
+        is_paced ? b->load_first + (uint64_t)((double)share * progress) : LOAD_FULL;
+    const bool is_ahead =
+        load > allowed ||
+        (is_paced && ring_slack(s) < (int64_t)((double)b->slack * (1 - progress)));
+    const bool may_trickle =
+        load < allowed + LOAD_SPARE || s->seq_last - b->first_record < TRICKLE_RECORDS;
+    const uint64_t now = loop_turn_ns(s->loop);
 
-    return load > b->load_first + share * permille / 1000 ||
-           ring_slack(s) < b->slack * (int64_t)(1000 - permille) / 1000;
+    if (is_ahead == b->is_throttled && (!is_ahead || now < b->trickle_ns))
+        return;
+    b->trickle = is_ahead && b->is_throttled && may_trickle ? TRICKLE_WRITES : 0;
+    b->trickle_ns = now + TRICKLE_NS;
+    b->is_throttled = is_ahead;
+    store_wake(s);
 }
 
 void budget_review(struct store *s)
@@ -159,9 +187,8 @@ void budget_review(struct store *s)
     const uint64_t load = budget_load(s);
     b->is_spent = is_idle && (load >= LOAD_DUE || (b->slack >= STORE_START_RESERVE &&
                                                    ring_slack(s) < b->slack / RING_SPARE_PARTS));
-    b->is_throttled = s->checkpoint.cut != 0 ? budget_is_ahead(s, load) : load >= LOAD_FULL;
-    if (was_throttled && !b->is_throttled)
-        store_wake(s);
+    if (!is_idle || was_throttled || b->is_spent)
+        budget_pace(s, load);
 }
 
 void budget_reset(struct store *s)
@@ -175,8 +202,9 @@ void budget_reset(struct store *s)
     b->reviewed_head = 0;
     budget_divide(s);
     b->load_first = budget_load(s);
-    b->slack = s->checkpoint.cut != 0 ? ring_slack(s)
-                                      : 2 * (int64_t)(ring_half(s->ring_limit) - clean_reserve(0));
+    b->slack = s->checkpoint.state != CHECKPOINT_IDLE
+                   ? ring_slack(s)
+                   : 2 * (int64_t)(ring_half(s->ring_limit) - clean_reserve(0));
 }
 
 void store_set_memory(struct store *s, uint64_t bytes)

@@ -19,10 +19,12 @@ struct budget {
     uint64_t old_cost;                  /* the part of budget_index_cost() from earlier ones */
     uint64_t first_block, first_record; /* of this one, as if copies past the cut came first */
     int64_t slack;                      /* ring_slack() when the last checkpoint began or ended */
-    uint64_t load_first;                /* of this generation when pacing began, in permille */
-    uint64_t log_load; /* its use of blocks or records at the last review, in permille */
+    uint64_t load_first;                /* of this generation when pacing began */
+    uint64_t log_permille;              /* its use of blocks or records at the last review */
     uint64_t reviewed_head;
     uint64_t divided_head, divided_cost; /* when memory was last divided */
+    uint64_t trickle_ns;                 /* when `trickle` is renewed */
+    uint32_t trickle;                    /* writes that may pass although it is throttled */
     bool needs_trim;   /* more is released than will be reused, as after a migration */
     bool is_spent;     /* a checkpoint is due */
     bool is_throttled; /* writes wait for its progress */

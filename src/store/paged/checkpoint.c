@@ -32,6 +32,7 @@ static void checkpoint_move(struct checkpoint *c, enum checkpoint_state next)
     check((c->cut == 0) == (next == CHECKPOINT_RELEASING || next == CHECKPOINT_IDLE));
 
     c->state = next;
+    c->work_done = 0;
     c->is_waiting = next >= CHECKPOINT_OBJECTS && next <= CHECKPOINT_FLUSHING;
 }
 
@@ -104,22 +105,23 @@ bool checkpoint_is_futile(const struct store *s)
            s->retained_bytes >= c->retained_bytes;
 }
 
-uint32_t checkpoint_permille(const struct store *s)
+double checkpoint_progress(const struct store *s)
 {
-    static const uint32_t begins[] = {
-        [CHECKPOINT_FREEZING] = 50,    [CHECKPOINT_OBJECTS] = 150, [CHECKPOINT_SPACE] = 750,
-        [CHECKPOINT_CATALOG] = 950,    [CHECKPOINT_PAGE] = 980,    [CHECKPOINT_FLUSHING] = 1000,
-        [CHECKPOINT_RELEASING] = 1000,
+    static const struct {
+        double begin, share;
+    } phases[] = {
+        [CHECKPOINT_FREEZING] = {0.03, 0.10},  [CHECKPOINT_OBJECTS] = {0.13, 0.60},
+        [CHECKPOINT_SPACE] = {0.73, 0.14},     [CHECKPOINT_CATALOG] = {0.87, 0.02},
+        [CHECKPOINT_PAGE] = {0.90, 0},         [CHECKPOINT_FLUSHING] = {0.92, 0},
+        [CHECKPOINT_RELEASING] = {0.93, 0.07},
     };
     const struct checkpoint *c = &s->checkpoint;
-    uint64_t part = 0;
+    double part = c->work_done < c->work_total ? (double)c->work_done / (double)c->work_total : 1;
 
-    check(c->cut != 0);
+    check(c->state != CHECKPOINT_IDLE);
     if (c->state == CHECKPOINT_SPACE)
-        part = space_update_permille(s);
-    else if (c->state <= CHECKPOINT_OBJECTS)
-        part = c->work_done < c->work_total ? c->work_done * 1000 / c->work_total : 1000;
-    return begins[c->state] + (uint32_t)((begins[c->state + 1] - begins[c->state]) * part / 1000);
+        part = space_update_progress(s);
+    return phases[c->state].begin + phases[c->state].share * part;
 }
 
 /* ---- A rebuild (T13). The published charge is corrected by as much as the live one. ---- */
@@ -171,8 +173,7 @@ void checkpoint_begin(struct store *s)
     c->held = 0;
     c->uncopied_bytes = s->ring_bytes;
     c->has_stranded = false;
-    c->work_done = 0;
-    c->work_total = s->objects.count;
+    c->work_total = s->objects.count + s->changes.taken.count;
     changes_cut(s);
     budget_cut(s);
 }
@@ -297,6 +298,7 @@ static int update_next_row(struct tree_update *u, struct tree_change *out)
     struct store *s = update_store(u);
     struct checkpoint *c = &s->checkpoint;
 
+    c->work_done++;
     c->has_space_rows = c->has_space_rows && space_next_change(s, out);
     return c->has_space_rows ? 1 : catalog_next_change(s, out);
 }
@@ -364,7 +366,6 @@ static void checkpoint_write_objects(struct store *s)
         return;
     }
     checkpoint_move(c, CHECKPOINT_OBJECTS);
-    c->work_done = 0;
     c->work_total = 2 * s->changes.heap_count;
     checkpoint_update(s, TREE_OBJECTS);
 }
@@ -384,6 +385,7 @@ static void checkpoint_write_catalog(struct store *s)
 {
     checkpoint_move(&s->checkpoint, CHECKPOINT_CATALOG);
     s->checkpoint.has_space_rows = true;
+    s->checkpoint.work_total = s->super.blocks / ROW_SLOTS;
     catalog_seal(s);
     checkpoint_update(s, TREE_CATALOG);
 }
@@ -447,6 +449,7 @@ static void checkpoint_publish(struct store *s)
     c->published = s->head + 1;
     c->address = c->next_address;
     checkpoint_move(c, CHECKPOINT_RELEASING);
+    c->work_total = s->changes.removed.count + s->changes.frozen.count;
     for (uint32_t i = 0; i < TREE_COUNT; i++) {
         c->roots[i] = c->next_roots[i];
         tree_set_root(s->trees[i], &c->roots[i]);
@@ -463,6 +466,7 @@ static void checkpoint_release(struct store *s)
     const uint64_t cost = budget_index_cost(s);
     const bool has_more = !changes_release(s), is_vouched = s->durable_said >= c->published;
 
+    c->work_done += CHECKPOINT_STEP;
     budget_release(s, cost - budget_index_cost(s));
     if (has_more || (is_vouched && !pages_release(s))) {
         checkpoint_yield(s, 0);
@@ -478,7 +482,7 @@ static void checkpoint_release(struct store *s)
 
 static void checkpoint_advance(struct store *s)
 {
-    const struct checkpoint *c = &s->checkpoint;
+    struct checkpoint *c = &s->checkpoint;
 
     switch (c->state) {
     case CHECKPOINT_IDLE:
@@ -486,10 +490,12 @@ static void checkpoint_advance(struct store *s)
             checkpoint_cut(s);
         break;
     case CHECKPOINT_FREEZING:
-        if (!changes_gather(s))
+        if (!changes_gather(s)) {
+            c->work_done += CHECKPOINT_STEP;
             checkpoint_yield(s, 0);
-        else if (!c->has_copies && checkpoint_freeze(s))
+        } else if (!c->has_copies && checkpoint_freeze(s)) {
             checkpoint_write_objects(s);
+        }
         break;
     case CHECKPOINT_OBJECTS:
         checkpoint_write_space(s);

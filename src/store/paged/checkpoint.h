@@ -47,7 +47,7 @@ struct checkpoint {
     bool is_waiting;        /* for one of the operations below */
     bool has_space_rows;    /* CATALOG: more may come */
     uint32_t pages_written; /* PAGE */
-    uint64_t work_done, work_total; /* FREEZING and OBJECTS */
+    uint64_t work_done, work_total; /* in this state */
 
     struct tree_root next_roots[TREE_COUNT];
     struct tree_address next_address;
@@ -67,7 +67,7 @@ void checkpoint_want(struct store *s);
 void checkpoint_retry(struct store *s);
 bool checkpoint_is_idle(const struct store *s); /* none runs or is wanted */
 bool checkpoint_is_releasing(const struct store *s);
-uint32_t checkpoint_permille(const struct store *s);
+double checkpoint_progress(const struct store *s); /* from 0 to 1 */
 
 /* After replay, a rebuild (T13) passes every item of the object tree, to correct charge and counters. */
 void checkpoint_recount_begin(struct store *s);

@@ -32,7 +32,7 @@ struct space_op {
 
 /* After the object tree is written: writes the changed rows, without a flush. An error has failed the store. */
 void space_update_start(struct store *s, struct space_op *op);
-uint32_t space_update_permille(const struct store *s);
+double space_update_progress(const struct store *s); /* from 0 to 1 */
 /* Then the catalog's update takes their addresses, in key order. An item is valid until the next call. False: the end. */
 bool space_next_change(struct store *s, struct tree_change *out);
 

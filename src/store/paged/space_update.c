@@ -232,13 +232,12 @@ void space_update_start(struct store *s, struct space_op *op)
     loop_wake(s->loop, &u->task);
 }
 
-uint32_t space_update_permille(const struct store *s)
+double space_update_progress(const struct store *s)
 {
     const struct space_update *u = s->space->update;
 
-    return u == NULL || u->rows_total == 0
-               ? 1000
-               : (uint32_t)(1000 - 1000 * rows_left(u->sp) / u->rows_total);
+    return u == NULL || u->rows_total == 0 ? 1
+                                           : 1 - (double)rows_left(u->sp) / (double)u->rows_total;
 }
 
 void space_update_free(struct space *sp)
