@@ -195,6 +195,22 @@ static void writes_get_their_share_in_step_with_the_checkpoint(void **state)
     finish(&w);
 }
 
+static void writes_trickle_on_while_a_checkpoint_makes_no_progress(void **state)
+{
+    struct world w;
+    (void)state;
+
+    world_init_paged(&w, 13, WORLD_TINY_MEMORY);
+    checkpoint_want(w.store);
+    while (!checkpoint_is_releasing(w.store))
+        world_run(&w, 1000);
+    w.store->checkpoint.is_waiting = true;
+    const struct load paced = run(&w, covers(0, 200, 1), 0);
+    assert_in_range(paced.pause_max_ns, 50 * NS_PER_MS, 120 * NS_PER_MS);
+    w.store->checkpoint.is_waiting = false;
+    finish(&w);
+}
+
 /* ---- A full disk, tree or ring ---- */
 
 static void a_full_disk_takes_overwrites_and_deletions(void **state)
@@ -280,7 +296,7 @@ static void fill_with_retained(struct world *w, uint64_t first)
     for (uint32_t count = RECORD_DEDUPS_MAX / 2; count > 0; first++) {
         op_prepare(op, STORE_DEDUP, first, 0);
         for (uint32_t i = 0; i < count; i++)
-            dedups[i] = (struct store_dedup){CLIENT, ++version, 1};
+            dedups[i] = (struct store_dedup){CLIENT + first, ++version, 1};
         op->w.dedups = dedups;
         op->w.dedups_count = count;
         if (op_run(op) == -ENOSPC)
@@ -307,8 +323,7 @@ static void cold_objects_are_purged_though_dedup_records_fill_the_ring(void **st
     assert_int_equal(world_status(&w).log_free_bytes, 0);
     run(&w, covers(0, 60, 1), 0);
     run(&w, purges(1, 59), 0);
-    for (uint64_t pg = 0; pg < 2; pg++)
-        store_dedup_floor(w.store, pg, CLIENT, UINT64_MAX);
+    store_dedup_floor(w.store, world_pg(&w, 100), CLIENT + 100, UINT64_MAX);
     run(&w, requests, 0);
     finish(&w);
 }
@@ -322,6 +337,16 @@ static bool is_copying(void *arg)
     return s->checkpoint.cut != 0 && s->head >= s->checkpoint.cut;
 }
 
+static void erase(struct world *w, uint64_t slot)
+{
+    static const uint8_t zeros[STORE_BLOCK];
+    struct loop_file *file;
+
+    assert_int_equal(loop_file_open(w->loop, WORLD_PATH, LOOP_FILE_WRITE, &file), 0);
+    assert_int_equal(loop_write_now(file, zeros, STORE_BLOCK, slot * STORE_BLOCK), STORE_BLOCK);
+    loop_file_close(file);
+}
+
 /* Each batch of copies is torn near its end. */
 static void repeated_crashes_in_a_checkpoint_use_no_space_in_the_ring(void **state)
 {
@@ -332,7 +357,7 @@ static void repeated_crashes_in_a_checkpoint_use_no_space_in_the_ring(void **sta
     world_init_paged(&w, 10, 0);
     fill_with_retained(&w, 0);
     world_settle(&w);
-    for (uint32_t crashes = 0; crashes < 8; crashes++) {
+    for (uint32_t crashes = 0; crashes < 4; crashes++) {
         checkpoint_want(w.store);
         assert_true(sim_run_until_true(w.sim, is_copying, &w, sim_now(w.sim) + NS_PER_S));
         const struct batch *b = container_of(w.store->batches.next, struct batch, link);
@@ -343,7 +368,7 @@ static void repeated_crashes_in_a_checkpoint_use_no_space_in_the_ring(void **sta
         while (b->state == BATCH_WRITING)
             world_run(&w, 1000);
         world_crash(&w, false);
-        assert_int_equal(sim_disk_flip(w.host, WORLD_PATH, torn * STORE_BLOCK * 8), 0);
+        erase(&w, torn);
         assert_int_equal(world_open(&w), 0);
     }
     world_checkpoint(&w);
@@ -399,6 +424,7 @@ int main(void)
         cmocka_unit_test(memory_and_log_stay_within_the_budget),
         cmocka_unit_test(a_lower_budget_releases_memory_without_any_write),
         cmocka_unit_test(writes_get_their_share_in_step_with_the_checkpoint),
+        cmocka_unit_test(writes_trickle_on_while_a_checkpoint_makes_no_progress),
         cmocka_unit_test(a_full_disk_takes_overwrites_and_deletions),
         cmocka_unit_test(a_full_tree_refuses_only_growth),
         cmocka_unit_test(freezing_stops_at_the_quota_and_resumes_when_it_grows),

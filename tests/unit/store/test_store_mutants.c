@@ -3,7 +3,7 @@
  * rule, or by a test program beside this one, which must then fail. What caught it, and how soon,
  * is printed.
  *
- * ONLY=NAME: one of them. VERBOSE=1: with what the store says of it.
+ * ONLY=NAME: one of them; ONLY=paged: those of the paged index. VERBOSE=1: with what the store says of it.
  */
 
 #include "test_store_lives.h"
@@ -13,7 +13,9 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { SEEDS = 500, NOTE_MAX = 160 };
+#include "store/paged/mutants.h"
+
+enum { SEEDS = 500, NOTE_MAX = 160, PAGED_FIRST = 64 };
 
 /* ---- Tests of single rules, for what no life comes upon ---- */
 
@@ -74,7 +76,7 @@ static void a_full_record_in_flight_does_not_move_the_tail(void **state)
 /* ---- The table ---- */
 
 static const struct mutant {
-    enum store_mutant mutant;
+    uint32_t mutant; /* enum store_mutant; from PAGED_FIRST on, enum paged_mutant */
     const char *name;
     const char *rule;
     const char *program; /* that catches it; NULL: the lives, or `test` */
@@ -149,6 +151,34 @@ static const struct mutant {
 
 static_assert(COUNT_OF(mutants) == STORE_MUTANT_COUNT, "each of them");
 
+#define PAGED_BY(name, rule, program)                                 \
+    {                                                                 \
+        PAGED_FIRST + PAGED_MUTANT_##name, #name, rule, program, NULL \
+    }
+#define PAGED(name, rule) PAGED_BY(name, rule, NULL)
+
+/* test_store_geometry.c runs those of T14 itself. */
+static const struct mutant paged_mutants[] = {
+    PAGED(NO_TAKE, "T1"),
+    PAGED(NO_SHADOW, "T1"),
+    PAGED(TAIL_PASSES_TAKE, "T2"),
+    PAGED(TAIL_MOVES, "T2"),
+    PAGED(FREEZE_WRITTEN, "T3"),
+    PAGED(FREEZE_DEDUPS, "T3"),
+    PAGED(FROZEN_CHANGES, "T3"),
+    PAGED(TAKEN_ENTRY_STAYS, "T4"),
+    PAGED(NO_MARKER, "T4"),
+    PAGED(BASE_KEEPS_SLOTS, "T5"),
+    PAGED(CATALOG_PAGES_FREE, "T5"),
+    PAGED_BY(PUBLISH_UNFLUSHED, "T6", "test_store_crash"),
+    PAGED(PAGES_REUSED_EARLY, "T7"),
+    PAGED(NO_REFREEZE, "T9"),
+    PAGED_BY(TORN_COPIES_STAY, "T9", "test_store_checkpoint"),
+    PAGED_BY(TREE_EXCEEDS_QUOTA, "T10", "test_store_checkpoint"),
+    PAGED(NO_COPY_RESERVE, "T11"),
+    PAGED_BY(UNPACED, "pacing", "test_store_checkpoint"),
+};
+
 static char program_path[4096];
 
 /* ---- In a process of its own, which may also die of a check ---- */
@@ -160,16 +190,16 @@ static void note(int to, const char *text)
     _exit(written < 0 ? 2 : 1);
 }
 
-static void child_lives(uint64_t bits, int to)
+static void child_lives(uint64_t first, int to)
 {
-    for (uint64_t seed = 1; seed <= SEEDS; seed++) {
+    for (uint64_t seed = first + 1; seed <= first + SEEDS; seed++) {
         char text[NOTE_MAX];
         struct life l;
         /* Last words of who dies of a check. */
         snprintf(text, sizeof(text), "seed %llu", (unsigned long long)seed);
         if (pwrite(to, text, strlen(text), 0) < 0)
             _exit(2);
-        lives(&l, seed, bits);
+        lives(&l, seed, 0);
         if (l.error[0] == 0)
             continue;
         snprintf(text, sizeof(text), "seed %llu: %.120s", (unsigned long long)seed, l.error);
@@ -197,19 +227,20 @@ static void child_program(const struct mutant *m)
 
 static void child_run(const struct mutant *m, int to)
 {
-    uint64_t bits = (uint64_t)1 << m->mutant;
+    const bool is_paged = m->mutant >= PAGED_FIRST;
+    uint64_t bits = (uint64_t)1 << m->mutant % PAGED_FIRST;
     char text[32];
 
     if (getenv("VERBOSE") == NULL &&
         (freopen("/dev/null", "w", stderr) == NULL || freopen("/dev/null", "w", stdout) == NULL))
         _exit(3);
     snprintf(text, sizeof(text), "0x%llx", (unsigned long long)bits);
-    setenv("STORE_MUTANTS", text, 1);
+    setenv(is_paged ? "STORE_PAGED_MUTANTS" : "STORE_MUTANTS", text, 1);
     if (m->program != NULL)
         child_program(m);
     if (m->test != NULL)
         child_test(m);
-    child_lives(bits, to);
+    child_lives(is_paged ? LIVES_PAGED : 0, to);
 }
 
 static double seconds(void)
@@ -240,7 +271,7 @@ static bool mutant_is_caught(const struct mutant *m)
      * meant. */
     bool caught = WIFSIGNALED(status) ? WTERMSIG(status) == SIGABRT : WEXITSTATUS(status) != 0;
     assert_true(WIFSIGNALED(status) || WEXITSTATUS(status) != 3); /* could not even be run */
-    printf("%-16s %-8s %5.1f s  %-22s %s%s\n", m->name, m->rule, seconds() - began,
+    printf("%-22s %-8s %5.1f s  %-22s %s%s\n", m->name, m->rule, seconds() - began,
            !caught              ? "SURVIVED"
            : m->program != NULL ? m->program
            : m->test != NULL    ? "a test here"
@@ -258,6 +289,10 @@ static void a_store_that_leaves_out_one_rule_is_caught(void **state)
     for (uint32_t i = 0; i < COUNT_OF(mutants); i++) {
         if (only == NULL || strcmp(only, mutants[i].name) == 0)
             missed += !mutant_is_caught(&mutants[i]);
+    }
+    for (uint32_t i = 0; i < COUNT_OF(paged_mutants); i++) {
+        if (only == NULL || strcmp(only, "paged") == 0 || strcmp(only, paged_mutants[i].name) == 0)
+            missed += !mutant_is_caught(&paged_mutants[i]);
     }
     assert_int_equal(missed, 0);
 }
