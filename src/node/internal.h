@@ -246,6 +246,7 @@ struct node {
     struct list surveys;  /* of the control loop: io/survey.h */
     struct list says_all; /* of activity.c */
     pthread_mutex_t osds_lock;
+    atomic_uint migrating_osd; /* whose turn it is; 0: nobody's */
     struct finder *finder;
     struct node_console console;
     struct map_feed control_settings;

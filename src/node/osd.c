@@ -124,6 +124,15 @@ static void osd_on_serving(void *arg, uint32_t id, uint32_t incarnation)
         loop_post(o->node->control.loop, &o->msg_serving);
 }
 
+static bool osd_lock_migration(void *arg, bool is_wanted)
+{
+    struct node_osd *o = arg;
+    unsigned holder = is_wanted ? 0 : o->id;
+
+    atomic_compare_exchange_strong(&o->node->migrating_osd, &holder, is_wanted ? o->id : 0);
+    return atomic_load(&o->node->migrating_osd) == o->id;
+}
+
 static void osd_on_failed(void *arg, uint32_t id, int error, const char *why)
 {
     struct node_osd *o = arg;
@@ -135,6 +144,7 @@ static void osd_on_failed(void *arg, uint32_t id, int error, const char *why)
     if (error != 0)
         log_error(sub, "%s path=%s", o->why, o->path);
     o->error = error;
+    osd_lock_migration(o, false);
     osd_status(o->osd, &status);
     o->refused = error == -ESTALE ? status.incarnation : 0;
     net_withdraw(o->net); /* the disk may be in another node now */
@@ -271,6 +281,7 @@ static int osd_open_on_loop(void *arg)
                                 .failed = osd_on_failed,
                                 .unreadable = node_osd_on_unreadable,
                                 .differs = node_osd_on_differs,
+                                .lock_migration = osd_lock_migration,
                                 .arg = o};
     memcpy(config.cluster, n->identity.cluster, sizeof(config.cluster));
     net_serve_again(o->net);

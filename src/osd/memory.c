@@ -1,6 +1,8 @@
-/* The store's memory budget: how large it is, and whether it suits the load. */
+/* The store's memory budget: how large it is, from when it applies, and whether it suits the load. */
 
 #include "osd/pg.h"
+
+#include "meta/level.h"
 
 enum {
     HOST_SHARE = 4, /* by default, a node's disks share one part in so many */
@@ -32,6 +34,29 @@ void osd_memory_see_map(struct osd *o)
     o->memory.budget = budget;
     o->memory.bad_windows = 0;
     store_set_memory(o->store, budget);
+}
+
+static bool lock_migration(const struct osd *o, bool is_wanted)
+{
+    return o->config.lock_migration == NULL || o->config.lock_migration(o->config.arg, is_wanted);
+}
+
+/* Until its first checkpoint ends, a migration needs more memory than the old format. So a node's disks take turns. */
+void osd_migration_step(struct osd *o)
+{
+    struct store_status st;
+
+    if (o->memory.is_past_migration || !o->registered || o->failed ||
+        o->map->level < META_LEVEL_PAGED || o->config.keeps_format)
+        return;
+    store_status(o->store, &st);
+    if (!st.is_paged && !lock_migration(o, true))
+        return;
+    store_migrate(o->store);
+    store_status(o->store, &st);
+    o->memory.is_past_migration =
+        !st.is_migrating || (st.is_paged && st.memory_bytes <= st.budget_bytes);
+    lock_migration(o, !o->memory.is_past_migration);
 }
 
 void osd_memory_tick(struct osd *o, uint64_t now)

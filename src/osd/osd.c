@@ -425,8 +425,7 @@ static void osd_on_map(struct map_feed *f, const struct map *map)
     osd_look_at_self(o);
     osd_split_see_map(o);
     osd_memory_see_map(o);
-    if (o->registered && map->level >= META_LEVEL_PAGED && !o->config.keeps_format)
-        store_migrate(o->store);
+    osd_migration_step(o);
     osd_stuck_see_map(o);
     osd_see_rows(o, was_registered && before != map ? before : NULL);
     osd_look_at_pools(o);
@@ -866,6 +865,7 @@ static void osd_on_tick(struct loop_timer *t)
     osd_tick_device(o, now);
     osd_parking_tick(o, now);
     osd_memory_tick(o, now);
+    osd_migration_step(o);
     osd_wake_next_recoveries(o);
     list_for_each (pos, &o->ours)
         osd_tick_pg(container_of(pos, struct osd_pg, ours_link), now);

@@ -58,6 +58,8 @@ struct osd_config {
     bool (*unreadable)(void *arg, uint64_t layer);
     /* The same, if copies or shards of an object do not agree, and it is not sure which are right. */
     bool (*differs)(void *arg, uint64_t layer);
+    /* Optional: a lock that a node's disks hold to migrate. True: we have it now. failed() releases it too. */
+    bool (*lock_migration)(void *arg, bool is_wanted);
     void *arg;
 };
 

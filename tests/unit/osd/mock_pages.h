@@ -22,7 +22,7 @@ static struct mock_pages {
     uint64_t stable_wanted, stable_logged;
     uint64_t budget;
     uint32_t wakes_count, loads;
-    bool is_cold, is_held, scan_is_loaded, has_migrated, logs_stable;
+    bool is_cold, is_held, scan_is_loaded, is_migrating, has_migrated, logs_stable;
 } pages;
 
 static inline void pages_load_pin(struct store_pin *pin)
@@ -223,6 +223,7 @@ int store_grow(struct store *s, uint64_t bytes)
 void store_migrate(struct store *s)
 {
     (void)s;
+    pages.is_migrating |= !pages.has_migrated;
     pages.has_migrated = true;
 }
 

@@ -416,6 +416,7 @@ void store_status(struct store *s, struct store_status *out)
                                  .is_moving = world->store_moves,
                                  .is_paged = pages.logs_stable,
                                  .memory_bytes = pages.budget,
+                                 .is_migrating = pages.is_migrating,
                                  .data_bytes = 1ull << 30,
                                  .free_bytes = 1ull << 30,
                                  .log_bytes = 1ull << 20,

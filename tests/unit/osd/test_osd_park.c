@@ -232,6 +232,33 @@ static void a_store_migrates_only_when_the_level_has_risen(void **state)
     assert_true(pages.has_migrated);
 }
 
+static uint32_t migrating_osd;
+
+static bool lock_migration(void *arg, bool is_wanted)
+{
+    (void)arg;
+    if (migrating_osd == 0 || migrating_osd == SELF)
+        migrating_osd = is_wanted ? SELF : 0;
+    return migrating_osd == SELF;
+}
+
+static void the_disks_of_a_node_migrate_in_turn(void **state)
+{
+    (void)state;
+    world->osd->config.lock_migration = lock_migration;
+    migrating_osd = 2;
+    world->map.level = META_LEVEL_PAGED;
+    world_publish();
+    assert_false(pages.is_migrating);
+    migrating_osd = 0;
+    world_run(600);
+    assert_true(pages.is_migrating);
+    assert_int_equal(migrating_osd, SELF);
+    pages.is_migrating = false;
+    world_run(600);
+    assert_int_equal(migrating_osd, 0);
+}
+
 static void a_new_image_lists_nothing(void **state)
 {
     (void)state;
@@ -259,6 +286,7 @@ int main(void)
         TEST(the_disks_of_a_node_share_a_quarter_of_its_memory),
         TEST(only_lasting_misses_say_that_the_budget_is_too_small),
         TEST(a_store_migrates_only_when_the_level_has_risen),
+        TEST(the_disks_of_a_node_migrate_in_turn),
         TEST(a_new_image_lists_nothing),
     };
 
