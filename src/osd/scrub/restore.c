@@ -48,7 +48,7 @@ struct osd_restore {
     struct pass pass;
     uint64_t search_ns; /* when to look for a damaged PG */
     uint32_t copies;
-    bool in_flight;
+    bool in_flight, has_damage;
     struct osd_pin pin;
     struct rpc_call call;
     uint8_t body[WIRE_LIST_RANGE_SIZE];
@@ -301,12 +301,13 @@ static struct osd_pg *restore_find_pg(struct osd_restore *r, uint64_t now)
     struct osd_pg *next = NULL;
 
     r->search_ns = now + NS_PER_S;
+    r->has_damage = false;
     list_for_each (pos, &r->osd->ours) {
         struct osd_pg *pg = container_of(pos, struct osd_pg, ours_link);
         if (osd_pg_unknown(pg) == 0)
             continue;
         r->search_ns = now + RETRY_MS * NS_PER_MS;
-        osd_tick_by(r->osd, r->search_ns);
+        r->has_damage = true;
         if (pg->unknown.retry_ns <= now && !pg->unknown.is_changing && osd_pg_is_complete(pg) &&
             (next == NULL || pg->unknown.retry_ns < next->unknown.retry_ns))
             next = pg;
@@ -334,6 +335,8 @@ void osd_restore_step(struct osd *o, uint64_t now)
 
     if (r->pass.pg == NULL) {
         struct osd_pg *pg = now >= r->search_ns ? restore_find_pg(r, now) : NULL;
+        if (r->has_damage)
+            osd_tick_by(o, r->search_ns);
         if (pg == NULL)
             return;
         r->pass = (struct pass){.pg = pg, .ranges = osd_ranges_get(pg), .epoch = pg->view.epoch};
