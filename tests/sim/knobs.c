@@ -77,6 +77,7 @@ static const struct {
                      "stores 0 keep the old format, 1 migrate under load, 2 are paged"},
     [KNOB_MEMORY_KIB] = {"memory_kib", 0, 1 << 20, "each store's memory budget; 0: unlimited"},
     [KNOB_WINDOW] = {"window", 0, 8192, "objects in the table of a recovery; 0: as in production"},
+    [KNOB_SCATTER] = {"scatter", 0, 1, "clients use hundreds of objects at random"},
     [KNOB_GROWTH] = {"growth", 0, 1, "disks grow"},
     [KNOB_PAGE_ROT_MS] = {"page_rot_ms", 0, 600000,
                           "mean time between attempts to corrupt an index page; 0: none"},

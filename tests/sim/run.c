@@ -115,6 +115,7 @@ void run_until(struct run *r, uint64_t ns)
     upgrade_look(r);
     movers_step(r->movers);
     images_step(r->images);
+    scatter_step(r->scatter);
     snaps_step(r->snaps);
     rollbacks_step(r->rollbacks);
     guest_step(r->guest);
@@ -268,7 +269,7 @@ static bool run_setup(struct run *r)
     if (!movers_setup(r->movers) || pool_of_files == 0 || !files_setup(r->files, pool_of_files) ||
         !sessions_setup(r->sessions) || !multipath_setup(r->multipath) ||
         !converted_setup(r->converted, pool_of_files) || !residents_setup(r->residents) ||
-        !machines_setup(r->machines)) {
+        !machines_setup(r->machines) || !scatter_setup(r->scatter)) {
         run_fail(r, "an image or a volume was not created");
         return false;
     }
@@ -525,6 +526,7 @@ static void run_read_all(struct run *r)
     if (run_failed(r))
         return;
     workers_audit(r, 0);
+    scatter_read_all(r->scatter);
     run_wait_idle(r, "a read");
     run_wait_quiet(r);
     run_reclaim_leaks(r);
@@ -558,6 +560,7 @@ static void run_check(struct run *r)
         r->result->bad_b = b;
     }
     fences_check(r->fences);
+    scatter_check(r->scatter);
     snaps_check(r->snaps);
     rollbacks_check(r->rollbacks);
     residents_check(r->residents);
@@ -662,6 +665,7 @@ static void run_deinit(struct run *r)
     workers_deinit(r);
     fences_free(r->fences);
     images_free(r->images);
+    scatter_free(r->scatter);
     snaps_free(r->snaps);
     rollbacks_free(r->rollbacks);
     guest_free(r->guest);

@@ -42,6 +42,7 @@
 #include "tests/sim/clients/resizes.h"
 #include "tests/sim/clients/rivals.h"
 #include "tests/sim/clients/rollbacks.h"
+#include "tests/sim/clients/scatter.h"
 #include "tests/sim/clients/sessions.h"
 #include "tests/sim/clients/snaps.h"
 #include "tests/sim/clients/sparse.h"
@@ -176,6 +177,7 @@ enum knob {
     KNOB_MEMORY_KIB,
     KNOB_WINDOW,
     KNOB_GROWTH,
+    KNOB_SCATTER,
     KNOB_PAGE_ROT_MS,
     KNOBS
 };
@@ -306,6 +308,7 @@ struct run {
     struct attachments *attachments; /* NULL in most seeds */
     struct movers *movers;           /* these three: NULL in some seeds */
     struct images *images;
+    struct scatter *scatter;
     struct snaps *snaps;
     struct guest *guest;
     struct residents *residents;

@@ -412,6 +412,7 @@ void workers_lost(struct run *r, uint32_t node)
     }
     fences_lost(r->fences, node);
     images_lost(r->images, node);
+    scatter_lost(r->scatter, node);
     snaps_lost(r->snaps, node);
     rollbacks_lost(r->rollbacks, node);
     residents_lost(r->residents, node);
@@ -458,10 +459,10 @@ bool workers_idle(const struct run *r)
             return false;
     }
     return fences_idle(r->fences) && movers_idle(r->movers) && images_idle(r->images) &&
-           snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) && files_idle(r->files) &&
-           families_idle(r->families) && small_idle(r->small) && resizes_idle(r->resizes) &&
-           sparse_idle(r->sparse) && sessions_idle(r->sessions) && guest_idle(r->guest) &&
-           residents_idle(r->residents) && converts_idle(r->converts) &&
+           scatter_idle(r->scatter) && snaps_idle(r->snaps) && rollbacks_idle(r->rollbacks) &&
+           files_idle(r->files) && families_idle(r->families) && small_idle(r->small) &&
+           resizes_idle(r->resizes) && sparse_idle(r->sparse) && sessions_idle(r->sessions) &&
+           guest_idle(r->guest) && residents_idle(r->residents) && converts_idle(r->converts) &&
            converted_idle(r->converted) && copiers_idle(r->copiers) && machines_idle(r->machines) &&
            attachments_idle(r->attachments) && multipath_idle(r->multipath) &&
            rivals_idle(r->rivals);

@@ -38,6 +38,8 @@ void paging_init(struct run *r, struct cluster_options *options)
                              prng_chance(p, 1, 3) && is_free && coded_spares_data(r) ? 1500 : 0);
     for (uint32_t i = 0; i < CLUSTER_OSDS; i++)
         g->disks[i].migrate_ns = prng_below(p, MIGRATE_WITHIN_S * NS_PER_S);
+    if (run_knob(r, KNOB_SCATTER, prng_chance(p, 1, 2) && g->format != PAGING_OLD) != 0)
+        r->scatter = scatter_create(r);
     run_note(r, "format of the stores, and their budget in KiB", g->format, options->memory >> 10);
 }
 

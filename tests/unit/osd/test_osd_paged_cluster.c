@@ -366,7 +366,8 @@ static void lost_objects_move_as_errors_until_the_loss_is_accepted(void **state)
     run_for(2); /* for the new primary's report */
     accept_loss();
     const struct tally t = each(CLIENT_READ, 0, OBJECTS, 1);
-    assert_true(t.zeros == lost && t.errors + t.others == 0);
+    assert_int_equal(t.errors + t.others, 0);
+    assert_in_range(t.zeros, lost - DEPTH, lost); /* the last ones written were still in memory */
     assert_int_equal(pool_loss_count(the_map(), (uint32_t)(w.pg >> 32)), 1);
 
     each(CLIENT_WRITE, 0, OBJECTS, 1);

@@ -224,13 +224,14 @@ static void a_page_that_is_lost_during_a_recovery_ends_it(void **state)
 static void a_copied_object_needs_the_joiner_until_its_write_ends(void **state)
 {
     (void)state;
-    world->map.level = META_LEVEL_PAGED;
     activate();
     lose_osd_3();
     world_run(30);
     answer_list(3, 2);
+    world_run(30);
     answer(WIRE_PUSH, 3, 0, NULL, 0);
     const struct request *r = client_write(1);
+    world->map.level = META_LEVEL_PAGED;
     world->osd->config.recovery_window = 1;
     world_run(30);
     answer_store(0, 0);
