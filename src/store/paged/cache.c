@@ -8,8 +8,9 @@
 #include "store/paged/mutants.h"
 
 enum {
-    EVICTIONS_MAX = 4096, /* in one turn */
-    OVERHEAD_BYTES = 16,  /* of an allocation, and its share of the hash table */
+    UPPER_PAGES_BYTES = 64 << 20, /* pages get two thirds up to here, and one third of the rest */
+    EVICTIONS_MAX = 4096,         /* in one turn */
+    OVERHEAD_BYTES = 16,          /* of an allocation, and its share of the hash table */
 };
 
 struct layer {
@@ -46,6 +47,7 @@ struct object_cache {
     struct hash families;
     struct list pinned, recent, idle; /* the least recently used first */
     uint64_t bytes, limit;
+    bool is_partial; /* otherwise it has every entry of the tree, and nothing misses */
 };
 
 /* ---- Layers ---- */
@@ -141,6 +143,7 @@ static struct family *family_get(struct object_cache *c, const struct store_id *
 
 static void family_free(struct object_cache *c, struct family *f)
 {
+    c->is_partial = c->is_partial || f->layers != NULL;
     while (f->layers != NULL)
         layer_remove(c, &f->layers);
     if (f->load != NULL)
@@ -180,13 +183,14 @@ static void family_unpin(struct object_cache *c, struct family *f)
 }
 
 /* Whether the counters prove that the tree has nothing more to say about the object. */
-static bool family_is_resident(struct store *s, const struct store_id *id)
+static bool family_is_in_memory(struct store *s, const struct store_id *id)
 {
     const struct root_use *root = usage_find_root(s, id->image);
 
-    if (root == NULL || root->paged_out == 0 || !placement_decide(s, root->pool, id))
+    if (!s->object_cache->is_partial || root == NULL || root->paged_out == 0 ||
+        !placement_decide(s, root->pool, id))
         return true;
-    return root->images.next == root->images.prev && object_find(s, id) != NULL;
+    return root->images.next == root->images.prev && lookup_object(s, id) != NULL;
 }
 
 static struct tree_seek family_seek(const struct store *s, const struct family *f)
@@ -214,7 +218,7 @@ static int family_read(struct store *s, struct family *f, struct tree_seek *seek
 /* Completes it if that takes no waiting. False: it needs a load. */
 static bool family_try(struct store *s, struct family *f, const struct store_id *id)
 {
-    f->is_complete = f->is_complete || family_is_resident(s, id);
+    f->is_complete = f->is_complete || family_is_in_memory(s, id);
     if (!f->is_complete && s->is_blocking) {
         struct tree_seek seek = family_seek(s, f);
         seek.is_blocking = seek.is_background = true;
@@ -423,12 +427,32 @@ void cache_list_resident(struct store *s, const struct store_id *id)
 
 /* ---- Changes of the tree ---- */
 
+/* Recently written objects stay while there is space, but displace nothing. */
+static struct family *family_adopt(struct object_cache *c, const struct store_id *id)
+{
+    if (c->bytes >= c->limit) {
+        c->is_partial = true;
+        return NULL;
+    }
+    struct family *f = family_get(c, id);
+    f->is_complete = !c->is_partial;
+    family_move(f, &c->idle);
+    return f;
+}
+
+void cache_start_cold(struct store *s)
+{
+    s->object_cache->is_partial = true;
+}
+
 void cache_update(struct store *s, const struct store_id *id, const struct object *o)
 {
     struct object_cache *c = s->object_cache;
     struct family *f = s->may_miss ? family_find(c, id) : NULL;
     struct layout l;
 
+    if (f == NULL && o != NULL)
+        f = family_adopt(c, id);
     if (f == NULL)
         return;
     struct layer **link = layer_link(f, id->image);
@@ -438,6 +462,7 @@ void cache_update(struct store *s, const struct store_id *id, const struct objec
         layer_remove(c, link);
     if (o == NULL)
         return;
+    f->is_wanted = true;
     object_read(o, &l);
     layer_add(c, f, id->image, (struct entry){o->version, (uint8_t)o->shard, o->deleted}, &l);
     lookup_wake(s, &c->task);
@@ -500,7 +525,7 @@ void cache_set_limit(struct store *s, uint64_t bytes)
 {
     struct object_cache *c = s->object_cache;
 
-    c->limit = bytes / 3;
+    c->limit = bytes / 3 + (bytes > UPPER_PAGES_BYTES ? (bytes - UPPER_PAGES_BYTES) / 3 : 0);
     if (s->tree_cache != NULL)
         tree_cache_set_limit(s->tree_cache, bytes - c->limit);
     if (c->bytes > c->limit && !list_empty(&c->idle))

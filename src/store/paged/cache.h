@@ -23,6 +23,8 @@ uint64_t cache_bytes(const struct store *s);
 
 /* Sets store.may_miss for good, before the first object leaves memory or becomes unknown. */
 void cache_enable(struct store *s);
+/* A start has found entries in the tree. */
+void cache_start_cold(struct store *s);
 /* After a publication, before the index stops hiding an id: the tree has `o` there, or nothing. */
 void cache_update(struct store *s, const struct store_id *id, const struct object *o);
 

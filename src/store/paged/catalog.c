@@ -104,6 +104,7 @@ int catalog_load_row(struct store *s, const struct tree_item *item)
         if (usage_find_root(s, row.image.id) == NULL)
             return -EBADMSG;
         usage_load(s, row.image.id, row.image.tally, 1);
+        cache_start_cold(s);
         break;
     case KEY_LANE:
         load_lanes(s, &row);

@@ -154,6 +154,25 @@ static void a_pin_outlasts_the_first_checkpoint(void **state)
     model_deinit(&m);
 }
 
+static void a_checkpoint_leaves_an_index_that_fits_in_memory(void **state)
+{
+    struct model m = {.count = 240, .turn = 2, .memory = AMPLE};
+    (void)state;
+
+    model_init(&m, 8);
+    model_fill(&m, STORE_COVER);
+    assert_int_equal(m.w.store->objects.count, 0);
+    for (uint32_t i = 0; i < m.count; i++)
+        assert_int_equal(store_peek(m.w.store, &m.objects[i].id), 0);
+    assert_int_equal(store_peek(m.w.store, &(struct store_id){1, 1000}), 0);
+    store_set_memory(m.w.store, TINY);
+    world_settle(&m.w);
+    assert_int_equal(model_verify_all(&m), 0);
+    world_settle(&m.w);
+    assert_true(cache_bytes(m.w.store) <= TINY && world_status(&m.w).misses_total > 0);
+    model_deinit(&m);
+}
+
 static void waiting_pins_share_a_load_and_may_be_cancelled(void **state)
 {
     struct model m = {.count = 120, .turn = 2, .memory = AMPLE};
@@ -327,6 +346,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_pin_outlasts_the_first_checkpoint),
+        cmocka_unit_test(a_checkpoint_leaves_an_index_that_fits_in_memory),
         cmocka_unit_test(waiting_pins_share_a_load_and_may_be_cancelled),
         cmocka_unit_test(unchanged_resident_objects_are_skipped_too),
         cmocka_unit_test(objects_of_an_undecided_root_wait_for_the_map),
