@@ -176,6 +176,15 @@ static const struct mutant paged_mutants[] = {
     PAGED_BY(TORN_COPIES_STAY, "T9", "test_store_checkpoint"),
     PAGED_BY(TREE_EXCEEDS_QUOTA, "T10", "test_store_checkpoint"),
     PAGED(NO_COPY_RESERVE, "T11"),
+    PAGED_BY(STALE_CACHE, "cache", "test_store_lookup"),
+    PAGED_BY(LIST_HIDDEN, "list", "test_store_lookup"),
+    PAGED_BY(STALE_SUMMARY, "list", "test_store_lookup"),
+    PAGED_BY(RUN_IGNORES_TREE, "holes", "test_store_lookup"),
+    PAGED_BY(TRIM_NEWEST, "trim", "test_store_lookup"),
+    PAGED_BY(SHARED_LANE, "T15", "test_store_lookup"),
+    PAGED_BY(LOST_IS_ABSENT, "T12", "test_store_flip_paged"),
+    PAGED_BY(LOSS_IS_FORGOTTEN, "T12", "test_store_flip_paged"),
+    PAGED_BY(RESOLVE_ALL, "T12", "test_store_flip_paged"),
     PAGED_BY(UNPACED, "pacing", "test_store_checkpoint"),
 };
 
