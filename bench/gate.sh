@@ -2,6 +2,7 @@
 # Has an operation become more expensive? In instructions, which are the same each time: a fixed load in
 # the simulator under callgrind (bench/instructions/bench_osd_path.c), of a plain build with gcc, compared with
 # bench/instructions/gate.baseline. Fails when a kind of operation takes over 5 % more.
+# The disks are paged, with their whole index in memory. Their second checksum, "crc2", is not in the totals.
 #
 #   bench/gate.sh BUILD_DIR [--accept]     --accept: this is the baseline from now on
 #   bench/gate.sh BUILD_DIR KIND...        only these, "write-4k-1" for instance: takes less long

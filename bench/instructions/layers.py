@@ -7,6 +7,8 @@ Prints "FOLDER INSTRUCTIONS_PER_OPERATION" lines, the most expensive first, and 
 of base/, a look-up in the map or a library's (crc32c, memcpy) costs who called it from another folder. The simulator, which
 stands for disks and network, and the bench's own code are left out; so are raft/ and meta/ with their
 libraries, which work by the clock and not by the operation.
+
+The store's second checksum is printed as "crc2", and is not part of "all".
 """
 
 import re
@@ -33,7 +35,7 @@ def read(lines):
     """Instructions by folder."""
     names = {"f": {}, "fn": {}}
     folder = callee = None
-    in_call = False
+    in_call = calls_crc2 = False
     file_path = callee_path = ""
     costs = defaultdict(int)
     functions = {}  # function -> its file: "cfn" without "cfi" is in the file of the caller
@@ -58,7 +60,7 @@ def read(lines):
             folder = folder_of(file_path)
             callee_path = file_path
         elif equals and key == "cfn":
-            name("fn", value)
+            calls_crc2 = name("fn", value).startswith(("crc_jones", "crc64_jones"))
             callee = folder_of(callee_path)
             callee_path = file_path
         elif equals and key == "calls":
@@ -66,7 +68,7 @@ def read(lines):
         elif line and (line[0].isdigit() or line[0] in "+-*"):
             cost = int(line.split()[1]) if " " in line else 0
             if folder is not None and (not in_call or callee is None):
-                costs[folder] += cost
+                costs["crc2" if in_call and calls_crc2 else folder] += cost
             in_call = False
     return costs
 
@@ -80,7 +82,7 @@ def main():
     costs = {folder: cost for folder, cost in costs.items() if folder not in LEFT_OUT}
     for folder, cost in sorted(costs.items(), key=lambda item: -item[1]):
         print(folder, round(cost / count))
-    print("all", round(sum(costs.values()) / count))
+    print("all", round((sum(costs.values()) - costs.get("crc2", 0)) / count))
 
 
 main()

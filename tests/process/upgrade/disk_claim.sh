@@ -1,5 +1,6 @@
 #!/bin/bash
 # A disk of release 0.3 moves between upgraded nodes. Its superblock records a claim only once the last node is upgraded.
+# Until then, new disks keep the old format, and cannot grow.
 #
 #   tests/process/upgrade/disk_claim.sh BUILD_DIR
 # shellcheck source=tests/process/lib.sh
@@ -28,7 +29,11 @@ cli 0 disk add "$dir/disk" --size 128M >/dev/null
 node_kill 1
 start 1
 move 0 1 0
+added=$(cli 1 disk add "$dir/new" --size 128M | jq -r .name)
+refused 1 'disk format of release 0.3' "$skerry" --admin "$(of 1 admin)" osd grow "$added" --size 256M
+[ "$(od -An -tu4 -j8 -N4 "$dir/new")" -eq 2 ] || fail "the release could not open a new disk"
 node_kill 2
 start 2
 until_true 60 is_upgraded || fail "the feature level does not rise"
+until_true 30 cli 1 osd grow osd.4 --size 256M || fail "the release's disk does not grow"
 move 1 0 1

@@ -91,9 +91,8 @@ offline() {
     note
     demo_stop
     new_program late
-    [ "$old_level" = 1 ] || return 0
-    refused 1 'written by a newer version' "$old" store check "$dir/demo/n1/disk"
-    refused 2 'its format is 4' "$old" store check "$dir/own"
+    refused 2 'its format is 5' "$old" store check "$dir/demo/n1/disk"
+    refused 2 'its format is 5' "$old" store check "$dir/own"
 }
 new_program() { # COMMAND: with the new nodes
     skerry=$new
@@ -101,6 +100,7 @@ new_program() { # COMMAND: with the new nodes
     same 0 "after the upgrade"
     [ "$old_level" = 1 ] || same_without_a_node
     if [ "$1" = late ]; then
+        migrate_disks || fail "the disks of the release do not migrate"
         split_groups || fail "the placement groups of the release are not split"
         sed -i 's/"pg_count":64,/"pg_count":128,/' "$dir/shown"
         same 2 "after they were split"
@@ -115,6 +115,7 @@ new_program() { # COMMAND: with the new nodes
     same 1 "after it was changed"
     checked
     demo_stop
+    "$new" store verify "$dir/demo/n1/disk" >"$dir/verify.out" || fail "a disk is damaged: $(cat "$dir/verify.out")"
 }
 
 # Only a degraded read uses the parity that the release has written.
@@ -127,8 +128,19 @@ same_without_a_node() {
     for i in 0 1 2; do until_true 60 is_whole $i || fail "not whole by node $i, after node 0 was killed"; done
 }
 
+# From here on, most look-ups read index pages.
+migrate_disks() {
+    until_true 30 is_upgraded && cli config set disk.memory 256K >/dev/null && until_true 60 are_paged
+}
+are_paged() {
+    local i
+    for i in 0 1 2; do
+        "$new" --admin "$(of $i admin)" -o json osd list | jq -e 'map(.format | values) | unique == ["paged"]' || return 1
+    done
+}
+
 split_groups() {
-    until_true 30 is_upgraded && cli pool set default --pgs 128 >/dev/null && until_true 120 are_split
+    cli pool set default --pgs 128 >/dev/null && until_true 120 are_split
 }
 are_split() { cli -o json pool show default | jq -e '.pg_count == 128 and .pgs_whole == 128'; }
 

@@ -461,7 +461,24 @@ static void a_full_disk_migrates(void **state)
 static void a_full_log_migrates(void **state)
 {
     (void)state;
-    migrate_when_full((struct shape){.blocks = 32, .covers = true, .size = 256 << 20});
+    migrate_when_full((struct shape){.blocks = 8, .covers = true, .size = 256 << 20});
+}
+
+static void a_disk_keeps_its_format_until_its_tree_would_fit(void **state)
+{
+    struct rig *r = rig_new((struct shape){.blocks = 32, .covers = true});
+    (void)state;
+
+    rig_fill(r, OBJECTS);
+    store_migrate(r->w.store);
+    world_settle(&r->w);
+    assert_true(world_status(&r->w).cannot_migrate && !world_status(&r->w).is_paged);
+    for (const uint32_t kept = r->count * 9 / 10; r->count > kept;)
+        assert_int_equal(world_change(&r->w, STORE_PURGE, --r->count, 0, 0, 0), 0);
+    world_run(&r->w, 3 * NS_PER_S);
+    assert_migrated(r->w.store);
+    assert_true(rig_survives_restart(r));
+    rig_free(r);
 }
 
 /* Its log is shorter than the distance between probes, and the rest of the window is from the old ring. */
@@ -497,7 +514,9 @@ static uint32_t harm_of_a_slow_change(uint64_t mutants)
     world_run(&r->w, 1000);
     sim_disk_clear_faults(r->w.host);
     rig_churn(r, 600, 1, r->count);
+    assert_int_equal(is_shrinking(r->w.store), mutants != 0); /* or the writes have waited */
     rig_note_crash(r);
+    rig_watch(r, 1, 1);
     world_run(&r->w, 21 * NS_PER_S);
     rig_note_crash(r);
     return rig_sweep(r);
@@ -633,6 +652,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(migration_survives_a_crash_at_any_point),
         cmocka_unit_test(a_full_disk_migrates),
         cmocka_unit_test(a_full_log_migrates),
+        cmocka_unit_test(a_disk_keeps_its_format_until_its_tree_would_fit),
         cmocka_unit_test(a_start_finds_the_log_in_a_large_new_window),
         cmocka_unit_test(the_head_stays_in_both_rings_until_the_change_is_durable),
         cmocka_unit_test(growth_survives_a_crash_at_any_point),
