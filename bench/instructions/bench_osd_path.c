@@ -170,8 +170,10 @@ static void guest_failed(void *arg, uint32_t osd, int error, const char *why)
 static void guest_format(const struct path_osd *g, const uint8_t uuid[16])
 {
     const struct cluster *c = g->node->cluster;
-    struct store_format format = {
-        .osd = g->id, .size = c->options.osd_bytes, .object_size = CLUSTER_OBJECT};
+    struct store_format format = {.osd = g->id,
+                                  .size = c->options.osd_bytes,
+                                  .object_size = CLUSTER_OBJECT,
+                                  .is_paged = true};
 
     memcpy(format.cluster, c->identity.cluster, sizeof(format.cluster));
     memcpy(format.uuid, uuid, sizeof(format.uuid));
@@ -474,6 +476,7 @@ static struct store_status stores_status(struct path *p)
         osd_status(i < CLUSTER_FOUNDERS ? p->cluster.osds[i].object
                                         : p->guests[i - CLUSTER_FOUNDERS].osd,
                    &status);
+        check(status.store.is_paged && !status.store.is_migrating);
         all.index_bytes += status.store.index_bytes;
         all.objects += status.store.objects;
         all.cleaned_total += status.store.cleaned_total;

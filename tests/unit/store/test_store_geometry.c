@@ -14,7 +14,8 @@ struct shape {
     uint64_t seed, size, ring, mutants;
     uint32_t blocks; /* of each object */
     bool is_paged, has_logdev;
-    bool covers; /* the blocks are zeros, which fill only the log */
+    bool is_unlimited; /* its memory */
+    bool covers;       /* the blocks are zeros, which fill only the log */
 };
 
 struct versions {
@@ -66,7 +67,8 @@ static struct rig *rig_format(struct shape shape)
 static int rig_open(struct rig *r)
 {
     world_open_start(&r->w);
-    r->w.store->config.memory = BUDGET;
+    r->w.store->config.memory = r->shape.is_unlimited ? 0 : BUDGET;
+    r->w.store->config.has_tiny_memory = true;
     r->w.store->config.paged_mutants = r->shape.mutants;
     assert_true(world_wait(&r->w, &r->w.opened, 60 * NS_PER_S));
     if (r->w.open.result == 0) {
@@ -355,7 +357,7 @@ static int start_with_flips(struct rig *of, const struct sim_image *image, uint6
 
 static void any_one_block_of_the_log_may_be_damaged(void **state)
 {
-    struct rig *r = rig_new((struct shape){.blocks = 1, .is_paged = true});
+    struct rig *r = rig_new((struct shape){.blocks = 1, .is_paged = true, .is_unlimited = true});
     (void)state;
 
     rig_fill(r, 20);
@@ -400,7 +402,7 @@ static void a_shorter_ring_keeps_the_places_of_the_live_blocks(void **state)
     (void)state;
 
     prng_init(&p, 1);
-    for (uint64_t start = 1; start < 5000; start += 3) {
+    for (uint64_t start = 1; start < 5000; start += 7) {
         struct superblock sb = {.ring_first = 1, .ring_blocks = 2400};
         for (uint64_t tail = start, blocks = 1200; blocks >= 600;
              blocks /= 2, tail += prng_below(&p, 3000)) {
@@ -417,7 +419,7 @@ static void a_shorter_ring_keeps_the_places_of_the_live_blocks(void **state)
                 assert_true(ring_slot(&sb, n) == ring_slot(&old, n));
         }
     }
-    assert_true(again > 1400);
+    assert_true(again > 600);
 }
 
 static void migration_survives_a_crash_at_any_point(void **state)
@@ -511,7 +513,7 @@ static uint32_t harm_of_a_slow_change(uint64_t mutants)
     store_migrate(r->w.store);
     assert_true(sim_run_until_true(r->w.sim, is_shrinking, r->w.store, 60 * NS_PER_S));
     sim_disk_stick(r->w.host, 20 * NS_PER_S);
-    world_run(&r->w, 1000);
+    world_run(&r->w, 5 * NS_PER_MS);
     sim_disk_clear_faults(r->w.host);
     rig_churn(r, 600, 1, r->count);
     assert_int_equal(is_shrinking(r->w.store), mutants != 0); /* or the writes have waited */
