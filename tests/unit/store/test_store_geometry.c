@@ -66,11 +66,9 @@ static struct rig *rig_format(struct shape shape)
 
 static int rig_open(struct rig *r)
 {
-    world_open_start(&r->w);
-    r->w.store->config.memory = r->shape.is_unlimited ? 0 : BUDGET;
-    r->w.store->config.has_tiny_memory = true;
-    r->w.store->config.paged_mutants = r->shape.mutants;
-    assert_true(world_wait(&r->w, &r->w.opened, 60 * NS_PER_S));
+    r->w.memory = r->shape.is_unlimited ? 0 : BUDGET;
+    r->w.paged_mutants = r->shape.mutants;
+    assert_int_not_equal(world_open(&r->w), -ETIMEDOUT);
     if (r->w.open.result == 0) {
         store_set_blocking(r->w.store, true);
         store_set_pool(r->w.store, POOL, 1, 1, 0);
@@ -245,6 +243,7 @@ static bool crash_is_harmless(struct rig *of, const struct crash *c, bool tears)
     if (is_harmless && r->shape.mutants == 0) {
         rig_migrate(r);
         assert_migrated(r->w.store);
+        world_audit(&r->w);
         is_harmless = rig_survives_restart(r);
     }
     rig_free(r);
@@ -325,6 +324,28 @@ static void a_lost_write_of_a_block_that_ends_in_its_own_crc_is_detected(void **
     assert_int_equal(read_after_lost_write(true, 1), -ENOENT);     /* S2 drops it */
     assert_int_equal(read_after_lost_write(true, 20), -EBADMSG);   /* from the log */
     assert_int_equal(read_after_lost_write(true, 1000), -EBADMSG); /* from the tree */
+}
+
+static void a_move_onto_an_earlier_version_is_checked_too(void **state)
+{
+    struct rig *r = rig_new((struct shape){.blocks = 1, .is_paged = true});
+    struct store *s = r->w.store;
+    (void)state;
+
+    write_with_own_crc(r);
+    world_settle(&r->w);
+    for (uint64_t slot = 0; slot < WORLD_BLOCKS; slot++) {
+        if (!slots_is_used(&s->slots, slot))
+            plant_stale_block(r, slot);
+    }
+    sim_disk_lie(r->w.host, WORLD_PATH, SIM_LIE_WRITE_DROPPED, 0);
+    s->config.defrags_all = true;
+    store_defrag_set(s, 100);
+    world_run(&r->w, 2 * NS_PER_S);
+    assert_int_equal(world_status(&r->w).crc_errors_total, 1);
+    assert_int_equal(op_read(r->ops[0], 0, 0, 1), 0);
+    assert_int_equal(block_value(r->ops[0]->data), 2);
+    rig_free(r);
 }
 
 /* ---- Parity ---- */
@@ -447,7 +468,7 @@ static void migrate_when_full(struct shape shape)
     rig_fill(r, OBJECTS);
     assert_true(r->refused > 0);
     rig_churn(r, 300, 1, r->count / 2);
-    rig_watch(r, 4000, 64);
+    rig_watch(r, 4000, 100);
     rig_migrate(r);
     assert_migrated(r->w.store);
     assert_true(rig_is_intact(r));
@@ -463,7 +484,7 @@ static void a_full_disk_migrates(void **state)
 static void a_full_log_migrates(void **state)
 {
     (void)state;
-    migrate_when_full((struct shape){.blocks = 8, .covers = true, .size = 256 << 20});
+    migrate_when_full((struct shape){.blocks = 4, .covers = true, .size = 256 << 20});
 }
 
 static void a_disk_keeps_its_format_until_its_tree_would_fit(void **state)
@@ -475,7 +496,7 @@ static void a_disk_keeps_its_format_until_its_tree_would_fit(void **state)
     store_migrate(r->w.store);
     world_settle(&r->w);
     assert_true(world_status(&r->w).cannot_migrate && !world_status(&r->w).is_paged);
-    for (const uint32_t kept = r->count * 9 / 10; r->count > kept;)
+    for (const uint32_t kept = r->count * 3 / 4; r->count > kept;)
         assert_int_equal(world_change(&r->w, STORE_PURGE, --r->count, 0, 0, 0), 0);
     world_run(&r->w, 3 * NS_PER_S);
     assert_migrated(r->w.store);
@@ -497,6 +518,13 @@ static void a_start_finds_the_log_in_a_large_new_window(void **state)
     rig_free(r);
 }
 
+static bool has_checkpointed(void *arg)
+{
+    const struct store *s = arg;
+
+    return s->checkpoint.published != 0 && checkpoint_is_idle(s);
+}
+
 static bool is_shrinking(void *arg)
 {
     const struct store *s = arg;
@@ -511,9 +539,10 @@ static uint32_t harm_of_a_slow_change(uint64_t mutants)
 
     rig_fill(r, 10);
     store_migrate(r->w.store);
+    assert_true(sim_run_until_true(r->w.sim, has_checkpointed, r->w.store, 60 * NS_PER_S));
+    sim_disk_set_slow(r->w.host, 1, 1, 20 * NS_PER_S);
     assert_true(sim_run_until_true(r->w.sim, is_shrinking, r->w.store, 60 * NS_PER_S));
-    sim_disk_stick(r->w.host, 20 * NS_PER_S);
-    world_run(&r->w, 5 * NS_PER_MS);
+    world_run(&r->w, 1000);
     sim_disk_clear_faults(r->w.host);
     rig_churn(r, 600, 1, r->count);
     assert_int_equal(is_shrinking(r->w.store), mutants != 0); /* or the writes have waited */
@@ -648,6 +677,7 @@ int main(int argc, char **argv)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_lost_write_of_a_block_that_ends_in_its_own_crc_is_detected),
+        cmocka_unit_test(a_move_onto_an_earlier_version_is_checked_too),
         cmocka_unit_test(any_one_block_of_the_log_may_be_damaged),
         cmocka_unit_test(an_unreadable_block_is_rebuilt_in_a_ring_that_has_wrapped),
         cmocka_unit_test(a_shorter_ring_keeps_the_places_of_the_live_blocks),
