@@ -3,6 +3,7 @@
 #include <errno.h>
 
 #include "store/internal.h"
+#include "store/paged/geometry.h"
 
 /*
  * The log device of a store that serves. Writes are appended as room allows. Beside that go the rounds:
@@ -221,7 +222,8 @@ static void round_step(struct logdev *j)
         round_write_more(j);
         return;
     case ROUND_FLUSHING:
-        round_write_checkpoint(j, ROUND_CHECKPOINT);
+        if (!geometry_is_flushing(j->store))
+            round_write_checkpoint(j, ROUND_CHECKPOINT);
         return;
     case ROUND_CHECKPOINT:
         round_write_checkpoint(j, ROUND_OTHER_CHECKPOINT);

@@ -81,6 +81,10 @@ static void geometry_on_io(struct loop_op *op)
         if (s->logdev != NULL) /* a failed flush may have lost blocks of a round (J2) */
             s->logdev->has_failed = true;
     }
+    if (s->logdev != NULL)
+        loop_wake(s->loop, &s->logdev->task);
+    else if (!was_write)
+        s->flush_running = false;
     g->state = was_write ? GEOMETRY_WRITTEN : GEOMETRY_READY;
     store_wake(s);
 }
@@ -93,6 +97,20 @@ static struct loop_op *geometry_op(struct geometry *g, enum geometry_state state
     return &g->op;
 }
 
+/* Only one flush hears of a failed write-back, so the ring's wait for this one. With a log device, its round waits instead. */
+static void geometry_flush(struct store *s)
+{
+    if (s->flush_running)
+        return;
+    s->flush_running = s->logdev == NULL;
+    loop_flush(s->loop, geometry_op(s->geometry, GEOMETRY_FLUSHING), s->file);
+}
+
+bool geometry_is_flushing(const struct store *s)
+{
+    return s->geometry != NULL && s->geometry->state == GEOMETRY_FLUSHING;
+}
+
 /* From the last copy to the first: on a device that has just grown, a start finds only the first one. */
 void geometry_step(struct store *s)
 {
@@ -101,7 +119,7 @@ void geometry_step(struct store *s)
     if (g->state == GEOMETRY_WRITING || g->state == GEOMETRY_FLUSHING)
         return;
     if (g->state == GEOMETRY_WRITTEN && !paged_mutated(s, PAGED_MUTANT_GEOMETRY_AT_ONCE)) {
-        loop_flush(s->loop, geometry_op(g, GEOMETRY_FLUSHING), s->file);
+        geometry_flush(s);
     } else if (g->copies_left > 0) {
         const uint64_t place =
             super_encode_copy(&g->next, g->device_blocks, --g->copies_left, g->block);

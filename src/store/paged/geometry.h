@@ -29,6 +29,7 @@ bool geometry_may_change(const struct store *s);
 void geometry_change(struct store *s, const struct superblock *next);
 /* True: another batch might leave the coming window, where the two geometries disagree about its place. */
 bool geometry_holds_head(const struct store *s);
+bool geometry_is_flushing(const struct store *s);
 void geometry_step(struct store *s);
 void geometry_free(struct store *s);
 

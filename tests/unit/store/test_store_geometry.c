@@ -338,6 +338,7 @@ static void a_move_onto_an_earlier_version_is_checked_too(void **state)
         if (!slots_is_used(&s->slots, slot))
             plant_stale_block(r, slot);
     }
+    world_run(&r->w, 60 * NS_PER_S); /* the time that those calls take */
     sim_disk_lie(r->w.host, WORLD_PATH, SIM_LIE_WRITE_DROPPED, 0);
     s->config.defrags_all = true;
     store_defrag_set(s, 100);
@@ -652,6 +653,35 @@ static void a_device_error_during_growth_loses_nothing(void **state)
     }
 }
 
+static bool is_flushing(void *arg)
+{
+    return ((const struct store *)arg)->geometry->state == GEOMETRY_FLUSHING;
+}
+
+/* Linux reports a failed write-back to one flush only, so a concurrent one proves nothing. */
+static void no_flush_overtakes_that_of_a_superblock(void **state)
+{
+    (void)state;
+    for (int has_logdev = 0; has_logdev <= 1; has_logdev++) {
+        struct rig *r =
+            rig_new((struct shape){.blocks = 128, .is_paged = true, .has_logdev = has_logdev});
+        struct store *s = r->w.store;
+        assert_int_equal(loop_file_resize(s->file, 80 << 20, false), 0);
+        world_run(&r->w, 60 * NS_PER_S);
+        const uint64_t tail = has_logdev ? s->logdev->tail : 0;
+        sim_disk_set_slow(r->w.host, 1, 1, 20 * NS_PER_S);
+        sim_disk_fail(r->w.host, WORLD_PATH, SIM_DISK_FLUSH, 0, -EIO, true);
+        assert_int_equal(store_grow(s, 80 << 20), -EINPROGRESS);
+        assert_true(sim_run_until_true(r->w.sim, is_flushing, s, 100 * NS_PER_S));
+        sim_disk_clear_faults(r->w.host);
+        rig_fill(r, 1);
+        world_run(&r->w, 21 * NS_PER_S);
+        assert_int_equal(r->w.failed_count, 1);
+        assert_true(has_logdev ? s->logdev->tail == tail : r->refused == 1);
+        rig_free(r);
+    }
+}
+
 static void growth_has_limits(void **state)
 {
     struct rig *r = rig_new((struct shape){.blocks = 1});
@@ -691,6 +721,7 @@ int main(int argc, char **argv)
         cmocka_unit_test(a_full_disk_takes_more_after_it_has_grown),
         cmocka_unit_test(growth_and_a_new_incarnation_take_turns),
         cmocka_unit_test(a_device_error_during_growth_loses_nothing),
+        cmocka_unit_test(no_flush_overtakes_that_of_a_superblock),
         cmocka_unit_test(growth_has_limits),
     };
 
