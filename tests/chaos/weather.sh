@@ -119,7 +119,7 @@ scenario_weather() {
         cli 1 pool create "$pool" --ec "$ec" >/dev/null || fail "no pool with the code $ec"
         note ec "\"$ec\""
     fi
-    until_true 20 cli 1 image create vol 512M --pool "$pool" || fail "no image"
+    until_true 20 cli 1 image create vol 1G --pool "$pool" || fail "no image"
     until_true 20 cli 1 image create served 64M --pool "$pool" || fail "no image"
     for k in machine cached; do
         until_true 20 cli 1 image create "$k" 8M --pool "$pool" || fail "no image"
@@ -128,7 +128,7 @@ scenario_weather() {
     [[ $kinds != *defrag* ]] || disks_rotate
     load_machine machine
     load_machine_with_cache cached
-    if [ "$memory" = auto ]; then load_client vol; else load_client vol --blocks 4096 --stride 131072; fi
+    if [ "$memory" = auto ]; then load_client vol; else load_client vol --blocks 8192 --stride 131072 --depth 64; fi
     load_nbd $((1 + RANDOM % nodes)) served
     end=$((SECONDS + minutes * 60))
     while [ $SECONDS -lt $end ]; do
