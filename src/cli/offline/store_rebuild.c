@@ -64,6 +64,11 @@ int store_rebuild_run(struct store_rebuild *r, struct problem *p)
     if (o.result == 0)
         store_close(o.store);
     loop_destroy(o.config.loop);
+    if (r->status.bad_pages_total > 0)
+        fprintf(stderr,
+                "warning: unreadable pages were dropped from the index of %s (%llu). Their objects "
+                "are lost on this disk: start its node, which repairs them from other replicas.\n",
+                r->path, (unsigned long long)r->status.bad_pages_total);
     if (o.result == 0)
         return 0;
     rebuild_refuse(r->path, o.error, p);
@@ -95,10 +100,10 @@ static int rebuild_probe(struct loop *loop, const char *path, struct store_forma
 static void rebuild_print(struct cli *c, const struct store_status *st)
 {
     char index[32], on_log[32], unused[32];
-    json_t *said =
-        json_pack("{s:o, s:I, s:I, s:I}", "path", problem_text(c->args[0]), "index_bytes",
-                  (json_int_t)st->page_bytes, "index_bytes_on_log",
-                  (json_int_t)st->logdev_page_bytes, "free_bytes", (json_int_t)st->free_bytes);
+    json_t *said = json_pack(
+        "{s:o, s:I, s:I, s:I, s:I}", "path", problem_text(c->args[0]), "index_bytes",
+        (json_int_t)st->page_bytes, "index_bytes_on_log", (json_int_t)st->logdev_page_bytes,
+        "free_bytes", (json_int_t)st->free_bytes, "lost_pages", (json_int_t)st->bad_pages_total);
 
     size_to_str(st->page_bytes, index, sizeof(index));
     size_to_str(st->logdev_page_bytes, on_log, sizeof(on_log));

@@ -15,7 +15,7 @@ struct store_rebuild {
     struct store_status status; /* without `logdev` */
 };
 
-/* Blocks, for as long as it takes to read and write the whole index. 0, or -1 with the problem. */
+/* Blocks, for as long as it takes to read and write the whole index, and warns of lost pages. 0, or -1 with the problem. */
 int store_rebuild_run(struct store_rebuild *r, struct problem *p);
 
 #endif /* CLI_OFFLINE_STORE_REBUILD_H */

@@ -64,7 +64,11 @@ static int set_log_detach(struct cli *c, struct loop *loop, struct loop_file **d
         *disk = NULL;
         if (store_rebuild_run(&rebuild, p) < 0 || set_log_open(c->args[0], loop, disk, p) < 0)
             return -1;
-        check(rebuild.status.logdev_page_bytes == 0);
+        if (rebuild.status.logdev_page_bytes > 0) { /* their parent went bad meanwhile */
+            set_log_refuse(c->args[0], why, p);
+            problem_action(p, "repeat the command");
+            return -1;
+        }
         result = store_detach_logdev(loop, *disk, of->logdev, rebuild.boot, &why);
     }
     return result < 0 ? set_log_refuse_old(c, why, of, p) : 0;
